@@ -1,12 +1,13 @@
 /*
- * load.c - a load generator that costs less than the servers it measures: GET or SET over a key space. One thread;
- * epoll says who has replies, and io_uring reads and writes for all of them in two system calls.
+ * load.c - a load generator that costs less than the servers it measures. One thread; epoll says who has replies, and
+ * io_uring reads and writes for all of them in two system calls.
  *
- *   load -p PORT [-h ADDRESS] [-c CLIENTS] [-P PIPELINE] [-r KEYS] [-d VALUE_BYTES] [-s SECONDS | -n REQUESTS] GET|SET
+ *   load -p PORT [-h ADDRESS] [-c CLIENTS] [-P PIPELINE] [-r KEYS] [-S SEED] [-s SECONDS | -n REQUESTS] COMMAND ARGUMENT...
+ *   load -p PORT ... [-d VALUE_BYTES] GET|SET          short for GET key:__rand_int__ and SET key:__rand_int__ VALUE
  *
- * Each connection sends PIPELINE requests, reads all their replies and sends the next ones. Keys are those of
- * `redis-benchmark -r KEYS ... key:__rand_int__`. Prints one line, latencies from the write to the whole of the
- * replies:
+ * Each __rand_int__ becomes a random number below KEYS in twelve digits, as in redis-benchmark; __next_int__ counts the
+ * requests, modulo KEYS. Each connection sends PIPELINE requests, reads all their replies and sends the next ones.
+ * Prints one line, latencies from the write to the whole of the replies:
  *
  *   rate=98765.4 requests=1000000 seconds=10.125 p50_us=480 p90_us=610 p99_us=900 p999_us=1500 max_us=4000
  *
@@ -14,6 +15,7 @@
  */
 #include "base/check.h"
 #include "base/rng.h"
+#include "base/words.h"
 #include "server/net/ring.h"
 
 #include <arpa/inet.h>
@@ -35,6 +37,8 @@ enum {
     PIPELINE_MAX = 1000,
     VALUE_BYTES_MAX = 1 << 20,
     KEY_DIGITS = 12,
+    WORDS_MAX = 256,
+    NUMBERS_MAX = 256, /* in one request */
     INPUT_BYTES = 256 << 10,
     SLOT_BYTES = (4 << 10) + 192, /* not a power of two: they would share a set of the processor's cache */
     STEPS = 32,                   /* of a doubling of the latency: each bucket is 3 % wide */
@@ -43,7 +47,7 @@ enum {
 
 struct client {
     int fd;
-    unsigned awaited;         /* replies */
+    unsigned awaited;         /* replies, and elements of the arrays that have begun */
     char *requests;           /* PIPELINE of them */
     size_t to_write, to_skip; /* bytes of the requests, and of a value that is being read */
     char line[64];            /* the beginning of a reply that came in two reads */
@@ -53,15 +57,18 @@ struct client {
 
 static struct {
     const char *address;
-    bool sets; /* SET, otherwise GET */
     unsigned port, clients, pipeline;
-    uint64_t keys, value_bytes, requests, seconds;
-} options = {.address = "127.0.0.1", .clients = 50, .pipeline = 1, .keys = 1000000, .value_bytes = 128, .seconds = 5};
+    uint64_t keys, value_bytes, requests, seconds, seed;
+} options = {.address = "127.0.0.1", .clients = 50, .pipeline = 1, .keys = 1000000, .value_bytes = 128, .seconds = 5, .seed = 1};
 
 static struct rng rng;
-static char *request; /* each is a copy of this one with other digits, at key_at */
-static size_t request_bytes, key_at;
-static uint64_t latencies[BUCKETS], done, longest_ns;
+static struct buf request; /* each is a copy of this one with other digits */
+static struct {
+    size_t at;
+    bool random;
+} numbers[NUMBERS_MAX];
+static size_t number_count;
+static uint64_t latencies[BUCKETS], sent, done, longest_ns;
 static int poller;
 
 _Noreturn static void fail(const char *what, const char *why)
@@ -103,7 +110,7 @@ static double latency_at(double part)
 /* What the turn's one system call has not taken, or everything where there is none. */
 static void write_rest(struct client *c)
 {
-    size_t size = request_bytes * options.pipeline;
+    size_t size = request.size * options.pipeline;
 
     while (c->to_write > 0) {
         ssize_t written = write(c->fd, c->requests + size - c->to_write, c->to_write);
@@ -118,36 +125,64 @@ static void write_rest(struct client *c)
 
 static void next_requests(struct client *c, uint64_t now)
 {
-    for (unsigned i = 0; i < options.pipeline; i++) {
-        uint64_t key = rng_below(&rng, options.keys);
-        char *digits = c->requests + i * request_bytes + key_at;
+    if (options.requests > 0 && sent >= options.requests)
+        return;
+    for (unsigned i = 0; i < options.pipeline; i++, sent++)
+        for (size_t k = 0; k < number_count; k++) {
+            uint64_t key = numbers[k].random ? rng_below(&rng, options.keys) : sent % options.keys;
+            char *digits = c->requests + i * request.size + numbers[k].at;
 
-        for (int d = KEY_DIGITS - 1; d >= 0; d--, key /= 10)
-            digits[d] = (char)('0' + key % 10);
-    }
+            for (int d = KEY_DIGITS - 1; d >= 0; d--, key /= 10)
+                digits[d] = (char)('0' + key % 10);
+        }
     c->awaited = options.pipeline;
-    c->to_write = request_bytes * options.pipeline;
+    c->to_write = request.size * options.pipeline;
     c->sent_ns = now;
 }
 
-/* ---- Replies: +OK, $-1 or a value ---- */
+/* ---- Replies, in RESP2 ---- */
 
-static void end_line(struct client *c)
+/* `line` ends with CR LF, or with a zero byte where it was cut. */
+static void end_line(struct client *c, const char *line)
 {
-    c->line[c->line_size < sizeof c->line ? c->line_size : sizeof c->line - 1] = '\0';
-    c->line_size = 0;
-    if (c->line[0] == '$' && c->line[1] != '-')
-        c->to_skip = strtoull(c->line + 1, NULL, 10) + 2;
-    else if (c->line[0] != '+' && c->line[0] != '$')
-        fail("reply", c->line);
-    if (c->to_skip == 0)
+    size_t count = 0;
+
+    for (const char *digit = line + 1; *digit >= '0' && *digit <= '9'; digit++)
+        count = count * 10 + (size_t)(*digit - '0');
+    if (line[0] == '-')
+        fail("reply", strndup(line, strcspn(line, "\r")));
+    if (line[0] == '*')
+        c->awaited += (unsigned)count;
+    if (line[0] == '$' && line[1] != '-')
+        c->to_skip = count + 2;
+    else
         c->awaited--;
+}
+
+/* Takes a line or the beginning of one; returns the bytes used. */
+static size_t take_line(struct client *c, const char *data, size_t size)
+{
+    size_t used = 1;
+
+    while (used < size && data[used - 1] != '\n')
+        used++;
+    if (c->line_size == 0 && data[used - 1] == '\n') {
+        end_line(c, data);
+        return used;
+    }
+    for (size_t i = 0; i < used && c->line_size < sizeof c->line - 1; i++)
+        c->line[c->line_size++] = data[i];
+    if (data[used - 1] == '\n') {
+        c->line[c->line_size] = '\0';
+        c->line_size = 0;
+        end_line(c, c->line);
+    }
+    return used;
 }
 
 static void take_replies(struct client *c, const char *data, size_t size)
 {
     while (size > 0) {
-        const char *end;
         size_t used;
 
         if (c->awaited == 0)
@@ -157,12 +192,7 @@ static void take_replies(struct client *c, const char *data, size_t size)
             c->to_skip -= used;
             c->awaited -= c->to_skip == 0;
         } else {
-            end = memchr(data, '\n', size);
-            used = end != NULL ? (size_t)(end - data) + 1 : size;
-            for (size_t i = 0; i < used && c->line_size < sizeof c->line; i++)
-                c->line[c->line_size++] = data[i];
-            if (end != NULL)
-                end_line(c);
+            used = take_line(c, data, size);
         }
         data += used;
         size -= used;
@@ -211,6 +241,8 @@ static uint64_t turn(struct ring *ring, const struct epoll_event *events, size_t
     for (size_t i = 0; i < count; i++) {
         struct client *c = events[i].data.ptr;
 
+        if (c->awaited == 0) /* all requests have been sent */
+            continue;
         write_rest(c);
         if (in[i].done > 0)
             take_replies(c, slots[i], (size_t)in[i].done);
@@ -233,16 +265,27 @@ static uint64_t turn(struct ring *ring, const struct epoll_event *events, size_t
 
 /* ---- Beginning and end ---- */
 
-static void make_request(void)
+static void make_request(char **argv, size_t argc)
 {
-    request = malloc(options.value_bytes + 100);
-    check(request != NULL);
-    request_bytes = (size_t)sprintf(request, "*%d\r\n$3\r\n%s\r\n$16\r\nkey:%0*d\r\n", options.sets ? 3 : 2,
-                                    options.sets ? "SET" : "GET", KEY_DIGITS, 0);
-    key_at = request_bytes - KEY_DIGITS - 2;
-    if (options.sets)
-        request_bytes += (size_t)sprintf(request + request_bytes, "$%d\r\n%0*d\r\n", (int)options.value_bytes,
-                                         (int)options.value_bytes, 0);
+    static char value[VALUE_BYTES_MAX];
+    struct slice words[WORDS_MAX] = {[1] = SLICE_LITERAL("key:__rand_int__"), [2] = slice_of(value, options.value_bytes)};
+
+    memset(value, '0', options.value_bytes);
+    for (size_t i = 0; i < argc; i++)
+        words[i] = slice_of(argv[i], strlen(argv[i]));
+    if (argc == 1)
+        argc = slice_is(words[0], "get") ? 2 : slice_is(words[0], "set") ? 3 : 1;
+    (void)words_append(&request, words, argc);
+    for (size_t at = 0; at + KEY_DIGITS <= request.size; at++) {
+        bool random = memcmp(request.data + at, "__rand_int__", KEY_DIGITS) == 0;
+
+        if (!random && memcmp(request.data + at, "__next_int__", KEY_DIGITS) != 0)
+            continue;
+        if (number_count == NUMBERS_MAX)
+            fail("usage", "more than 256 numbers in a request");
+        numbers[number_count].at = at;
+        numbers[number_count++].random = random;
+    }
 }
 
 static void connect_client(struct client *c)
@@ -258,10 +301,10 @@ static void connect_client(struct client *c)
         fail("connect", strerror(errno));
     setsockopt(c->fd, IPPROTO_TCP, TCP_NODELAY, &on, sizeof on);
     check(fcntl(c->fd, F_SETFL, O_NONBLOCK) == 0 && epoll_ctl(poller, EPOLL_CTL_ADD, c->fd, &event) == 0);
-    c->requests = malloc(request_bytes * options.pipeline);
+    c->requests = malloc(request.size * options.pipeline);
     check(c->requests != NULL);
     for (unsigned i = 0; i < options.pipeline; i++)
-        memcpy(c->requests + i * request_bytes, request, request_bytes);
+        memcpy(c->requests + i * request.size, request.data, request.size);
 }
 
 static uint64_t number(const char *text, uint64_t most)
@@ -278,7 +321,7 @@ static void read_options(int argc, char **argv)
 {
     int letter;
 
-    while ((letter = getopt(argc, argv, "h:p:c:P:r:d:s:n:")) != -1)
+    while ((letter = getopt(argc, argv, "+h:p:c:P:r:d:s:n:S:")) != -1)
         switch (letter) {
         case 'h': options.address = optarg; break;
         case 'p': options.port = (unsigned)number(optarg, 65535); break;
@@ -288,12 +331,11 @@ static void read_options(int argc, char **argv)
         case 'd': options.value_bytes = number(optarg, VALUE_BYTES_MAX); break;
         case 's': options.seconds = number(optarg, 86400); break;
         case 'n': options.requests = number(optarg, UINT64_MAX); break;
+        case 'S': options.seed = number(optarg, UINT64_MAX); break;
         default: exit(2);
         }
-    if (options.port == 0 || optind != argc - 1 ||
-        (strcmp(argv[optind], "GET") != 0 && strcmp(argv[optind], "SET") != 0))
-        fail("usage", "load -p PORT [options] GET|SET; bench/load.c has the options");
-    options.sets = argv[optind][0] == 'S';
+    if (options.port == 0 || optind == argc || argc - optind > WORDS_MAX)
+        fail("usage", "load -p PORT [options] COMMAND ARGUMENT...; bench/load.c has the options");
 }
 
 int main(int argc, char **argv)
@@ -305,8 +347,8 @@ int main(int argc, char **argv)
     double seconds;
 
     read_options(argc, argv);
-    rng_seed(&rng, 1);
-    make_request();
+    rng_seed(&rng, options.seed);
+    make_request(argv + optind, (size_t)(argc - optind));
     poller = epoll_create1(0);
     clients = calloc(options.clients, sizeof *clients);
     check(poller >= 0 && clients != NULL);
