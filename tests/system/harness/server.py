@@ -103,7 +103,7 @@ class Server:
 
     @property
     def is_redis(self):
-        return "redis-server" in os.path.basename(self.binary)
+        return any(name in os.path.basename(self.binary) for name in ("redis-server", "valkey-server"))
 
     @property
     def address(self):
