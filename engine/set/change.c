@@ -69,7 +69,6 @@ static void make_empty(struct obj *o, enum obj_type type)
     o->form = obj_rows(type) == OBJ_ROWS_CHUNKS ? OBJ_PLAIN : OBJ_PACKED;
     o->marks = 0;
     o->count = 0;
-    o->expire_ms = 0;
     o->value_size = 0;
 }
 
@@ -162,14 +161,17 @@ unsigned txn_deletions(const struct txn *t, struct slice key)
     return atomic_load_explicit(&t->set->deletions[hash_name(key) % DELETION_COUNTERS], memory_order_relaxed);
 }
 
+void txn_reset_value(struct txn *t, struct obj *o, enum obj_type type)
+{
+    drop_elements(t, touch(t, o));
+    make_empty(o, type);
+}
+
 void txn_reset(struct txn *t, struct obj *o, enum obj_type type)
 {
-    struct touched *entry = touch(t, o);
-
-    drop_elements(t, entry);
+    txn_reset_value(t, o, type);
     if (o->expire_ms != 0)
-        count(t, entry, 0, -1);
-    make_empty(o, type);
+        txn_expire(t, o, 0);
 }
 
 void txn_expire(struct txn *t, struct obj *o, msec_t expire_ms)

@@ -72,6 +72,7 @@ lsn_t txn_log_end(const struct txn *t);
 /* Empties the object and gives it another type, same key: what SET and the *STORE commands do to an old value. Drops
  * elements, marks and the expiry. Emits nothing. */
 void txn_reset(struct txn *t, struct obj *o, enum obj_type type);
+void txn_reset_value(struct txn *t, struct obj *o, enum obj_type type); /* the same, but the expiry stays */
 
 /* Sets the expiry (unix ms; 0 = none) and keeps the counts. Emits nothing. */
 void txn_expire(struct txn *t, struct obj *o, msec_t expire_ms);

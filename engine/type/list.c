@@ -358,7 +358,6 @@ static enum err measure(struct txn *t, struct obj *o, uint64_t from, uint64_t to
 /* Builds the list anew from a few of its elements; the old ones are left to the reaper. */
 static enum err rebuild(struct txn *t, struct obj *o, uint64_t start, uint64_t n)
 {
-    msec_t expire_ms = o->expire_ms;
     struct buf run = {0};
     struct list_walk w;
     struct packed p;
@@ -369,9 +368,7 @@ static enum err rebuild(struct txn *t, struct obj *o, uint64_t start, uint64_t n
         packed_write(&run, w.element);
     list_walk_end(&w);
     if (e == OK) {
-        txn_reset(t, o, OBJ_LIST);
-        if (expire_ms != 0)
-            txn_expire(t, o, expire_ms);
+        txn_reset_value(t, o, OBJ_LIST);
         p = packed_begin(buf_slice(&run));
         while (e == OK && packed_next(&p))
             e = list_push(t, o, LIST_TAIL, p.entry);

@@ -151,11 +151,8 @@ static enum err rest_begin(struct txn *t, struct obj *o, uint64_t count, struct 
 static enum err build_anew(struct txn *t, struct obj *o, struct stream_head *head, uint64_t count, const struct rest *r)
 {
     struct packed p = packed_begin(buf_slice(&r->rows));
-    msec_t expire_ms = o->expire_ms;
 
-    txn_reset(t, o, OBJ_STREAM);
-    if (expire_ms != 0)
-        txn_expire(t, o, expire_ms);
+    txn_reset_value(t, o, OBJ_STREAM);
     TRY(txn_make_big(t, o));
     obj_value_splice(o, o->value_size, 0, slice_of(head, sizeof *head));
     while (packed_next(&p)) {

@@ -51,15 +51,10 @@ enum err string_read(struct txn *t, struct obj *o, uint64_t from, uint8_t *out, 
 
 enum err string_set(struct txn *t, struct obj *o, struct slice value, bool keep_expiry)
 {
-    if (__builtin_expect(o->type != OBJ_STRING || o->form != OBJ_PLAIN, 0)) {
-        msec_t expire_ms = keep_expiry ? o->expire_ms : 0;
-
-        txn_reset(t, o, OBJ_STRING);
-        if (expire_ms != 0)
-            txn_expire(t, o, expire_ms);
-    } else if (o->expire_ms != 0 && !keep_expiry) {
+    if (__builtin_expect(o->type != OBJ_STRING || o->form != OBJ_PLAIN, 0))
+        txn_reset_value(t, o, OBJ_STRING);
+    if (o->expire_ms != 0 && !keep_expiry)
         txn_expire(t, o, 0);
-    }
     o->marks = 0;
     if (value.size > OBJ_STRING_PLAIN_MAX) {
         o->value_size = 0;

@@ -7,6 +7,8 @@ FAR_MS = 4102444800000            # 2100: an expiry that no run reaches
 
 
 class Commands:
+    entries_read = True              # of consumer groups: whether they are compared
+
     def __init__(self, rng, keys_per_type=6, restarts=False):
         self.rng = rng
         self.keys_per_type = keys_per_type
@@ -15,6 +17,9 @@ class Commands:
         self.follow = []             # commands that belong right behind the last one
         self.kinds = [(getattr(self, name), name[2:]) for name in sorted(dir(self))
                       if name.startswith("a_")]
+
+    def without(self, *names):
+        self.kinds = [kind for kind in self.kinds if kind[1] not in names]
 
     # ---- Words ----
 
