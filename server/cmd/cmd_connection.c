@@ -6,14 +6,12 @@
 #include "base/num.h"
 #include "server/acl/acl.h"
 #include "server/client/clients.h"
+#include "server/conf/config.h"
 #include "server/node/node.h"
 #include "server/run/call.h"
 #include "server/run/execute.h"
 #include "server/run/session.h"
 #include "server/script/script.h"
-
-/* The version whose behaviour we follow; clients choose features by it. */
-#define REDIS_VERSION "7.2.4"
 
 static enum err ping(struct call *c)
 {
@@ -107,7 +105,7 @@ static enum err hello_reply(struct call *c)
     (void)reply_bulk_str(c, "server");
     (void)reply_bulk_str(c, "redis");
     (void)reply_bulk_str(c, "version");
-    (void)reply_bulk_str(c, REDIS_VERSION);
+    (void)reply_bulk_str(c, config_redis_version(node_config(c->node)));
     (void)reply_bulk_str(c, "proto");
     (void)reply_int(c, s->protocol);
     (void)reply_bulk_str(c, "id");

@@ -102,6 +102,9 @@ bool config_is_set(const struct config *c, const char *name); /* by a file, the 
 int64_t config_int(const struct config *c, const char *name); /* also memory (bytes) and enum (index) */
 int64_t config_int_at(const struct config *c, size_t option); /* for who asks often: option_find searches */
 
+/* The version of Redis that clients are told, who choose features by it. c may be NULL. */
+const char *config_redis_version(const struct config *c);
+
 /* Appends the canonical text. */
 void config_text(struct config *c, size_t option, struct buf *out);
 /* A copy with a terminator in `out`, which is emptied first; returns its text. */

@@ -24,6 +24,7 @@ static const char *const pubsub_words[] = {"allchannels", "resetchannels", NULL}
 static const char *const facility_words[] = {"user",   "local0", "local1", "local2", "local3",
                                              "local4", "local5", "local6", "local7", NULL};
 static const char *const engine_words[] = {"auto", "epoll", "io_uring", NULL};
+static const char *const version_words[] = {"7.2.4", "7.4.0", NULL};
 static const char *const propagation_words[] = {"ignore", "panic", "panic-on-replicas", NULL};
 
 #define B(name, alias, flags, standard, help) {name, alias, OPTION_BOOL, flags, standard, 0, 1, yes_no, help, NULL}
@@ -269,6 +270,8 @@ const struct option option_table[] = {
     I("workers", NULL, IMM, "0", 0, 256, "threads that execute commands; 0: the machine's cores less one"),
     E("io-engine", NULL, IMM, "auto", engine_words,
       "epoll: a system call for each read and reply; io_uring: one for those of many clients; auto: both, where the system has io_uring"),
+    E("announce-redis-version", NULL, 0, "7.2.4", version_words,
+      "the version in INFO and HELLO; some clients use hash field expiry or their own cache only from 7.4 on"),
     I("reader-threads", NULL, IMM, "32", 2, 128, "threads for commands that wait for the disk"),
     M("wal-segment-bytes", NULL, IMM, "16mb", 65536, ANY, "size of a log segment"),
     M("wal-floor-bytes-max", NULL, IMM, "256mb", 65536, ANY, "log that a restart may have to replay"),
@@ -363,4 +366,9 @@ size_t option_find(struct slice name)
             return i;
     }
     return SIZE_MAX;
+}
+
+const char *config_redis_version(const struct config *c)
+{
+    return version_words[c != NULL ? config_int(c, "announce-redis-version") : 0];
 }

@@ -68,7 +68,7 @@ void info_server(struct node *n, struct buf *out)
     msec_t now = node_now(n), up = clock_steady_ms() - node_started_ms(n);
 
     uname(&name);
-    LINE(out, "redis_version:7.2.4");
+    LINE(out, "redis_version:%s", config_redis_version(node_config(n)));
     LINE(out, "server_name:cairn");
     LINE(out, "cairn_version:%s", CAIRN_VERSION);
     LINE(out, "redis_git_sha1:00000000");

@@ -1,9 +1,11 @@
 """Client side caching: who keeps a key is told when it changes, once, and never misses a change."""
+import os
 import random
 import subprocess
 import threading
 import time
 
+from harness import peers
 from harness.cluster import Cluster
 from harness.node import node_command
 from harness.resp import show
@@ -237,3 +239,12 @@ def _():
         done = subprocess.run(command, capture_output=True, timeout=100, env=environment)
         text = (done.stdout + done.stderr).decode()
         true(done.returncode == 0 and text.rstrip().endswith("done"), text[-1500:])
+
+
+@test("the cache of redis-py works on a node and on a cluster that announce version 7.4")
+def _():
+    program = [peers.program("redis-py", "python"), os.path.join(os.path.dirname(__file__), "python", "cache.py")]
+    with Server(announce_redis_version="7.4.0") as s, Cluster(3, announce_redis_version="7.4.0") as cluster:
+        for port, kind in ((s.port, "Redis"), (cluster.nodes[0].port, "RedisCluster")):
+            done = subprocess.run([*program, str(port), kind], capture_output=True, text=True, timeout=200)
+            equal(done.returncode, 0, done.stderr[-1500:])
