@@ -44,6 +44,12 @@ struct cluster_map {
 void cluster_map(struct cluster *c, struct cluster_map *out);
 void cluster_map_free(struct cluster_map *map);
 
+/* Whether this node, or its master, owns the slot. */
+static inline bool routing_in_my_shard(const struct cluster_map *map, slot_t slot)
+{
+    return map->owner[slot] != ROUTING_NOBODY && map->owner[slot] == (map->replica ? map->my_master : map->myself);
+}
+
 /* What is known about a command that has keys (or a shard channel). */
 struct routing_request {
     slot_t slot;         /* of the first key */

@@ -44,6 +44,7 @@
 #include "server/run/pool.h"
 #include "server/run/registry.h"
 #include "server/run/replay.h"
+#include "server/run/hot_keys.h"
 #include "server/run/slot_usage.h"
 #include "server/run/stats.h"
 #include "server/run/waiting.h"
@@ -256,6 +257,8 @@ enum err node_prepare(const struct options *o, struct node **out)
     atomic_init(&n->observe_from_us, -1);
     atomic_init(&n->observe_from_bytes, -1);
     n->slot_usage = slot_usage_new();
+    n->hot_keys = hot_keys_new();
+    node_add_tick(n, hot_keys_tick, n->hot_keys);
     atomic_init(&n->loading, true);
     atomic_init(&n->loading_since_ms, n->started_ms);
     n->clients = clients_new(&o->limits);
@@ -332,6 +335,7 @@ void node_close(struct node *n, bool drain)
     clients_free(n->clients);
     stats_free(n->stats);
     slot_usage_free(n->slot_usage);
+    hot_keys_free(n->hot_keys);
     registry_free(n->registry);
     if (n->lock_fd >= 0)
         close(n->lock_fd);

@@ -236,8 +236,10 @@ enum err set_scan(struct set *s, unsigned db, unsigned only, uint64_t cursor, si
         page_fini(&p);
         if (e != OK)
             return e;
-        if (only < SLOTS)
+        if (only < SLOTS) {
+            *next = p.whole ? 0 : (uint32_t)((p.last_hash | CURSOR_REST) + 1);
             return OK;
+        }
         if (!p.whole) {
             *next = (number << CURSOR_HASH_BITS) + (p.last_hash >> (32 - CURSOR_HASH_BITS)) + 1;
             return OK;

@@ -60,7 +60,8 @@ uint64_t set_expires_shown(struct set *s, unsigned db);
  * One page of a scan. cursor: 0 starts; *next 0 is the end. Calls `each` for at least one key (unless the end is
  * reached) and about `count` of them; keys whose expiry has passed are left out. The object passed is the record
  * (type, form, count) and borrowed for the call; its value may be absent. slot: SLOTS for all that are not hidden; else
- * one page of this one, cursor is the hash to begin at, *next 0. Cursors are below 2^31: redis-cli's import keeps them in an int.
+ * one page of this one, cursor and *next are hashes to begin at. Cursors over all slots are below 2^31: redis-cli's import keeps
+ * them in an int.
  */
 typedef void set_each(void *context, const struct obj *o);
 enum err set_scan(struct set *s, unsigned db, unsigned slot, uint64_t cursor, size_t count, msec_t now_ms,
@@ -143,6 +144,8 @@ struct set_slot_figures {
     uint64_t keys, commands;
 };
 void set_slot_figures(struct set *s, unsigned db, slot_t slot, struct set_slot_figures *out);
+/* What the objects of a slot that are in memory take there. Looks at each of them. */
+uint64_t set_slot_memory_bytes(struct set *s, unsigned db, slot_t slot);
 /* For slots from `first` on, what they take on disk: an estimate, without what is in memory only. Reads indexes of files. */
 void set_slot_disk_bytes(struct set *s, unsigned db, slot_t first, size_t count, uint64_t *bytes);
 

@@ -19,6 +19,23 @@ void set_slot_figures(struct set *s, unsigned db, slot_t number, struct set_slot
     pthread_mutex_unlock(&s->locks[number]);
 }
 
+uint64_t set_slot_memory_bytes(struct set *s, unsigned db, slot_t number)
+{
+    const struct space *space;
+    uint64_t bytes = 0;
+
+    pthread_mutex_lock(&s->locks[number]);
+    space = set_space(s, db);
+    for (uint32_t i = 0; space != NULL && i < space->slots[number].table.capacity; i++) {
+        const struct obj *o = table_at(&space->slots[number].table, i);
+
+        if (o != NULL)
+            bytes += obj_memory(o) + (o->elements != NULL ? o->elements->bytes : 0);
+    }
+    pthread_mutex_unlock(&s->locks[number]);
+    return bytes;
+}
+
 void set_slot_disk_bytes(struct set *s, unsigned db, slot_t first, size_t count, uint64_t *bytes)
 {
     struct space *space = set_space(s, db);

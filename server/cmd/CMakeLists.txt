@@ -28,6 +28,7 @@ room(server_cmd
         cmd_geo_search.c
         cmd_hash.c
         cmd_hash_expire.c
+        cmd_hotkeys.c
         cmd_hyperloglog.c
         cmd_info.c
         cmd_keys.c
@@ -36,7 +37,7 @@ room(server_cmd
         cmd_list_blocking.c
         cmd_migrate.c migrate_stream.c
         cmd_monitor.c
-        cmd_scan.c
+        cmd_scan.c cluster_cursor.c
         cmd_pubsub.c
         cmd_script.c
         cmd_random.c

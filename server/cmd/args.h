@@ -22,6 +22,13 @@ static inline enum err arg_at_least(struct call *c, size_t i, int64_t least, con
     return OK;
 }
 
+static inline enum err arg_slot(struct call *c, size_t i, int64_t *out)
+{
+    if (!num_parse_i64(c->argv[i], out) || *out < 0 || *out >= SLOTS)
+        return reply_error(c, "ERR Invalid or out of range slot");
+    return OK;
+}
+
 /* A number that Redis keeps in an int: of a database. */
 static inline enum err arg_int(struct call *c, size_t i, int64_t *out)
 {

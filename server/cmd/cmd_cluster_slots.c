@@ -10,6 +10,7 @@
 #include "cluster/report.h"
 #include "engine/set/set.h"
 #include "server/cluster/cluster_service.h"
+#include "server/cmd/args.h"
 #include "server/cmd/cmd_cluster_priv.h"
 #include "server/run/slot_usage.h"
 
@@ -71,9 +72,9 @@ static enum err cluster_getkeysinslot(struct call *c)
 
 /* ---- CLUSTER SLOT-STATS ---- */
 
-enum metric { METRIC_KEYS, METRIC_CPU, METRIC_IN, METRIC_OUT, METRICS };
+enum metric { METRIC_KEYS, METRIC_CPU, METRIC_IN, METRIC_OUT, METRIC_MEMORY, METRICS };
 
-static const char *const metric_names[METRICS] = {"key-count", "cpu-usec", "network-bytes-in", "network-bytes-out"};
+static const char *const metric_names[METRICS] = {"key-count", "cpu-usec", "network-bytes-in", "network-bytes-out", "memory-bytes"};
 
 struct slot_figures {
     slot_t slot;
@@ -104,6 +105,8 @@ static void figures_read(const struct call *c, slot_t slot, struct slot_figures 
 
     slot_usage_get(node_slot_usage(c->node), slot, &cost);
     *out = (struct slot_figures){slot, {set_slot_keys(node_set(c->node), 0, slot), cost.cpu_ns / 1000, cost.bytes_in, cost.bytes_out}};
+    if (metrics_shown(c) > METRIC_MEMORY)
+        out->values[METRIC_MEMORY] = set_slot_memory_bytes(node_set(c->node), 0, slot);
 }
 
 static enum err stats_reply(struct call *c, const struct slot_figures *slots, size_t count)
@@ -148,9 +151,8 @@ static enum err stats_parse(struct call *c, struct stats_request *r)
     *r = (struct stats_request){.last = SLOTS - 1, .limit = SLOTS};
     if (slice_is(c->argv[2], "slotsrange") && c->argc == 5) {
         r->ranged = true;
-        if (!num_parse_i64(c->argv[3], &r->first) || !num_parse_i64(c->argv[4], &r->last) || r->first < 0 ||
-            r->first >= SLOTS || r->last < 0 || r->last >= SLOTS)
-            return reply_error(c, "ERR Invalid or out of range slot");
+        TRY(arg_slot(c, 3, &r->first));
+        TRY(arg_slot(c, 4, &r->last));
         if (r->first > r->last)
             return reply_error(c, "ERR Start slot number %d is greater than end slot number %d", (int)r->first, (int)r->last);
         return OK;

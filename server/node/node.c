@@ -280,6 +280,11 @@ struct slot_usage *node_slot_usage(const struct node *n)
     return n->slot_usage;
 }
 
+struct hot_keys *node_hot_keys(const struct node *n)
+{
+    return n->hot_keys;
+}
+
 void node_add_tick(struct node *n, node_tick *tick, void *context)
 {
     check(n->ticks < NODE_HOOKS_MAX);

@@ -155,6 +155,7 @@ void node_set_observe(struct node *n, node_observe *observe, void *context);
 void node_observe_from(struct node *n, int64_t duration_us, int64_t bytes); /* negative: never; any thread */
 
 struct slot_usage *node_slot_usage(const struct node *n);
+struct hot_keys *node_hot_keys(const struct node *n);
 
 /* Whether this node is a replica now: set by whoever changes the role (replication, cluster). Any thread. */
 bool node_is_replica(const struct node *n);

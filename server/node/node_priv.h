@@ -80,6 +80,7 @@ struct node {
     node_default_user *default_user;
     void *authentication_context;
     struct slot_usage *slot_usage;
+    struct hot_keys *hot_keys;
     node_observe *observe;
     void *observe_context;
     node_deliver *deliver;

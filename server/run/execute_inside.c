@@ -15,6 +15,7 @@
 #include "server/client/monitor.h"
 #include "server/node/node_priv.h"
 #include "server/run/errors.h"
+#include "server/run/hot_keys.h"
 #include "server/run/redact.h"
 #include "server/run/slot_usage.h"
 #include "server/run/stats.h"
@@ -46,6 +47,21 @@ static void account_slot(const struct executor *x, const struct session *s, cons
         slot_usage_add(x->node->slot_usage, x->slots[0], &(struct slot_cost){spent_ns, cost->request_bytes, cost->reply_bytes});
 }
 
+/* The same for its keys. The executor's list will not do: in EXEC it has the keys of all commands. */
+static void account_keys(struct executor *x, const struct call *c, uint64_t spent_ns, const struct node_cost *cost)
+{
+    const uint64_t by_metric[HOT_METRICS] = {[HOT_CPU_NS] = spent_ns, [HOT_NET_BYTES] = cost->request_bytes + cost->reply_bytes};
+
+    if (c->txn == NULL || c->session->in_script || c->session->is_primary)
+        return;
+    (void)keys_find(c->command, c->argv, c->argc, &x->places);
+    buf_clear(&x->scratch);
+    for (size_t i = 0; i < x->places.count; i++)
+        buf_append(&x->scratch, &c->argv[key_places_at(&x->places, i)->index], sizeof *c->argv);
+    if (x->places.count > 0)
+        hot_keys_add(x->node->hot_keys, (const struct slice *)x->scratch.data, x->places.count, by_metric);
+}
+
 /* Statistics, logs of commands, MONITOR of a command that was run to its end. */
 static void account(struct executor *x, const struct call *call, uint64_t began_ns, size_t mark)
 {
@@ -69,6 +85,8 @@ static void account(struct executor *x, const struct call *call, uint64_t began_
         n->observe(n->observe_context, s, command, call->argv, call->argc, &cost);
     if (__builtin_expect(slot_usage_on(n->slot_usage), 0))
         account_slot(x, s, command, spent, &cost);
+    if (__builtin_expect(hot_keys_active(n->hot_keys), 0))
+        account_keys(x, call, spent, &cost);
     if (__builtin_expect(n->clients != NULL && monitor_active(n->clients), 0) && s->waiter == NULL)
         feed_monitor(x, s, command, call->argv, call->argc);
 }

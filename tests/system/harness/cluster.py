@@ -116,3 +116,9 @@ class Cluster:
             if first <= slot <= last:
                 return next(n for n in self.nodes if n.port == port)
         return None
+
+
+def take_all_slots(connection):
+    """A cluster of this node alone."""
+    connection.must("CLUSTER", "ADDSLOTSRANGE", "0", "16383")
+    wait_until(lambda: b"cluster_state:ok" in connection.must("CLUSTER", "INFO"), 30, "the cluster works")
