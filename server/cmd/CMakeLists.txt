@@ -27,7 +27,7 @@ room(server_cmd
         cmd_geo.c
         cmd_geo_search.c
         cmd_hash.c
-        cmd_hash_expire.c
+        cmd_hash_expire.c field_options.c
         cmd_hotkeys.c
         cmd_hyperloglog.c
         cmd_info.c

@@ -11,64 +11,7 @@
 #include "engine/type/hash.h"
 #include "engine/type/hash_timed.h"
 #include "server/cmd/args.h"
-
-enum { TIME_MS_MAX_BITS = 46 }; /* Redis keeps a field's time in so many */
-
-/* ---- Words ---- */
-
-struct fields {
-    const struct slice *words;
-    size_t count;
-};
-
-/* FIELDS numfields field ..., from word `at` to the end; step: words for each. */
-static enum err fields_parse(struct call *c, size_t at, size_t step, const char *few, struct fields *out)
-{
-    int64_t count;
-
-    if (at + 1 >= c->argc || !slice_is(c->argv[at], "FIELDS"))
-        return reply_error(c, "ERR Mandatory argument FIELDS is missing or not at the right position");
-    if (!num_parse_i64(c->argv[at + 1], &count) || count < 1)
-        return reply_error(c, "ERR %s", few);
-    if ((uint64_t)count > c->argc || (size_t)count * step != c->argc - at - 2)
-        return reply_error(c, "ERR The `numfields` parameter must match the number of arguments");
-    *out = (struct fields){c->argv + at + 2, (size_t)count};
-    return OK;
-}
-
-static const char few_fields[] = "Number of fields must be a positive integer";
-
-/* unit_ms: of the word; base_ms: what it counts from. */
-static enum err time_parse(struct call *c, size_t word, int64_t unit_ms, msec_t base_ms, msec_t *out)
-{
-    int64_t ms;
-
-    if (!num_parse_i64(c->argv[word], &ms))
-        return ERR_NOT_INTEGER;
-    if (ms < 0)
-        return reply_error(c, "ERR invalid expire time, must be >= 0");
-    if (__builtin_mul_overflow(ms, unit_ms, &ms) || ms > (INT64_C(1) << TIME_MS_MAX_BITS) - 2 - base_ms)
-        return reply_error(c, "ERR invalid expire time in '%s' command", c->command->name);
-    *out = ms + base_ms != 0 ? ms + base_ms : 1;
-    return OK;
-}
-
-enum time_word { TIME_NONE, TIME_EX, TIME_PX, TIME_EXAT, TIME_PXAT };
-
-static enum time_word time_word(struct slice word)
-{
-    static const char *const names[] = {[TIME_EX] = "EX", [TIME_PX] = "PX", [TIME_EXAT] = "EXAT", [TIME_PXAT] = "PXAT"};
-
-    for (enum time_word w = TIME_EX; w <= TIME_PXAT; w++)
-        if (slice_is(word, names[w]))
-            return w;
-    return TIME_NONE;
-}
-
-static enum err time_of_word(struct call *c, enum time_word w, size_t word, msec_t *out)
-{
-    return time_parse(c, word, w == TIME_EX || w == TIME_EXAT ? 1000 : 1, w == TIME_EX || w == TIME_PX ? txn_now(c->txn) : 0, out);
-}
+#include "server/cmd/field_options.h"
 
 /* ---- Effects ---- */
 
@@ -122,15 +65,13 @@ static void finish(struct call *c, struct obj *o, const char *event, const struc
 
 /* ---- HEXPIRE ---- */
 
-enum condition { ALWAYS, IF_NONE, IF_SOME, IF_GREATER, IF_LESS };
-
-static bool holds(enum condition condition, msec_t now, msec_t new)
+static bool holds(enum field_condition condition, msec_t now, msec_t new)
 {
     switch (condition) {
-    case IF_NONE: return now == 0;
-    case IF_SOME: return now != 0;
-    case IF_GREATER: return now != 0 && new > now;
-    case IF_LESS: return now == 0 || new < now;
+    case FIELD_IF_NONE: return now == 0;
+    case FIELD_IF_SOME: return now != 0;
+    case FIELD_IF_GREATER: return now != 0 && new > now;
+    case FIELD_IF_LESS: return now == 0 || new < now;
     default: return true;
     }
 }
@@ -140,7 +81,7 @@ enum { NO_FIELD = -2, NOT_SET = 0, SET = 1, DELETED = 2 }; /* Redis' replies */
 struct expiry {
     struct buf changed, removed;
     msec_t expire_ms;
-    enum condition condition;
+    enum field_condition condition;
 };
 
 static enum err expire_field(struct call *c, struct obj *o, struct slice field, struct expiry *x, int *result)
@@ -175,23 +116,20 @@ static enum err look_ahead(struct call *c, struct obj *o, const struct fields *f
 
 static enum err hexpire_by(struct call *c, int64_t unit_ms, msec_t base_ms)
 {
-    static const char *const conditions[] = {[IF_NONE] = "NX", [IF_SOME] = "XX", [IF_GREATER] = "GT", [IF_LESS] = "LT"};
-    struct expiry x = {.condition = ALWAYS};
+    struct expiry x = {0};
+    struct field_options options;
     char text[NUM_TEXT_MAX];
     struct fields fields;
     struct obj *o = NULL;
-    size_t at = 3, mark = reply_mark(c);
+    size_t mark = reply_mark(c);
     enum err e = txn_write(c->txn, c->argv[1], OBJ_HASH, &o);
 
     if (e != OK && e != ERR_NOT_FOUND)
         return e;
-    TRY(time_parse(c, 2, unit_ms, base_ms, &x.expire_ms));
-    for (enum condition i = IF_NONE; i <= IF_LESS && at == 3; i++)
-        if (slice_is(c->argv[3], conditions[i])) {
-            x.condition = i;
-            at = 4;
-        }
-    TRY(fields_parse(c, at, 1, "Parameter `numFields` should be greater than 0", &fields));
+    TRY(field_time_parse(c, 2, unit_ms, base_ms, &x.expire_ms));
+    TRY(field_options_parse(c, FIELD_HEXPIRE, &options));
+    x.condition = options.condition;
+    fields = options.fields;
     if (o != NULL)
         TRY(look_ahead(c, o, &fields, 1));
     (void)reply_array(c, fields.count);
@@ -243,7 +181,7 @@ static enum err hpersist(struct call *c) /* HPERSIST key FIELDS numfields field 
 
     if (e != OK && e != ERR_NOT_FOUND)
         return e;
-    TRY(fields_parse(c, 2, 1, few_fields, &fields));
+    TRY(field_list_parse(c, &fields));
     if (o != NULL)
         TRY(element_warm(c->txn, o, fields.words, fields.count, 1));
     (void)reply_array(c, fields.count);
@@ -279,7 +217,7 @@ static enum err times(struct call *c, int64_t unit_ms, msec_t base_ms)
 
     if (e != OK && e != ERR_NOT_FOUND)
         return e;
-    TRY(fields_parse(c, 2, 1, few_fields, &fields));
+    TRY(field_list_parse(c, &fields));
     (void)reply_array(c, fields.count);
     for (size_t i = 0; i < fields.count; i++) {
         struct hash_field f = {0};
@@ -336,7 +274,7 @@ static enum err hgetdel(struct call *c) /* HGETDEL key FIELDS numfields field [f
 
     if (e != OK && e != ERR_NOT_FOUND)
         return e;
-    TRY(fields_parse(c, 2, 1, few_fields, &fields));
+    TRY(field_list_parse(c, &fields));
     if (o != NULL)
         TRY(element_warm(c->txn, o, fields.words, fields.count, 1));
     (void)reply_array(c, fields.count);
@@ -360,10 +298,10 @@ static enum err hgetdel(struct call *c) /* HGETDEL key FIELDS numfields field [f
 
 static enum err hgetex(struct call *c) /* HGETEX key [EX s|PX ms|EXAT s|PXAT ms|PERSIST] FIELDS numfields field [field ...] */
 {
-    enum time_word unit = time_word(c->argv[2]);
-    bool persists = slice_is(c->argv[2], "PERSIST");
-    struct expiry x = {.condition = persists ? IF_SOME : ALWAYS};
-    size_t at = unit != TIME_NONE ? 4 : persists ? 3 : 2, mark = reply_mark(c);
+    struct expiry x = {.condition = FIELD_ALWAYS};
+    struct field_options options;
+    size_t mark = reply_mark(c);
+    bool persists;
     char text[NUM_TEXT_MAX];
     struct fields fields;
     struct obj *o = NULL;
@@ -371,11 +309,12 @@ static enum err hgetex(struct call *c) /* HGETEX key [EX s|PX ms|EXAT s|PXAT ms|
 
     if (e != OK && e != ERR_NOT_FOUND)
         return e;
-    if (unit != TIME_NONE)
-        TRY(time_of_word(c, unit, 3, &x.expire_ms));
-    TRY(fields_parse(c, at, 1, few_fields, &fields));
+    TRY(field_options_parse(c, FIELD_HGETEX, &options));
+    x.expire_ms = options.expire_ms;
+    persists = options.instead;
+    fields = options.fields;
     if (o != NULL)
-        TRY(unit != TIME_NONE ? look_ahead(c, o, &fields, 1) : element_warm(c->txn, o, fields.words, fields.count, 1));
+        TRY(x.expire_ms != 0 ? look_ahead(c, o, &fields, 1) : element_warm(c->txn, o, fields.words, fields.count, 1));
     (void)reply_array(c, fields.count);
     e = OK;
     for (size_t i = 0; i < fields.count && e == OK; i++) {
@@ -386,7 +325,7 @@ static enum err hgetex(struct call *c) /* HGETEX key [EX s|PX ms|EXAT s|PXAT ms|
         e = reply_field(c, o, fields.words[i], &found);
         if (e != OK || !found)
             continue;
-        if (unit != TIME_NONE) {
+        if (x.expire_ms != 0) {
             e = expire_field(c, o, fields.words[i], &x, &result);
         } else if (persists && (e = hash_field_get(c->txn, o, fields.words[i], &f)) == OK && f.expire_ms != 0) {
             note(&x.changed, fields.words[i]);
@@ -406,47 +345,12 @@ static enum err hgetex(struct call *c) /* HGETEX key [EX s|PX ms|EXAT s|PXAT ms|
 
 /* ---- HSETEX ---- */
 
-struct setting {
-    struct fields fields; /* with values */
-    msec_t expire_ms;     /* 0: none */
-    bool keeps, none, all; /* KEEPTTL, FNX, FXX */
-};
-
-static enum err setting_parse(struct call *c, struct setting *s)
-{
-    size_t i = 2;
-
-    *s = (struct setting){0};
-    for (; i < c->argc && !slice_is(c->argv[i], "FIELDS"); i++) {
-        enum time_word unit = time_word(c->argv[i]);
-
-        if (unit != TIME_NONE || slice_is(c->argv[i], "KEEPTTL")) {
-            if (s->expire_ms != 0 || s->keeps)
-                return reply_error(c, "ERR Only one of EX, PX, EXAT, PXAT or KEEPTTL arguments can be specified");
-            s->keeps = unit == TIME_NONE;
-            if (unit != TIME_NONE && i + 1 == c->argc)
-                return reply_error(c, "ERR missing expire time");
-            if (unit != TIME_NONE)
-                TRY(time_of_word(c, unit, ++i, &s->expire_ms));
-        } else if (slice_is(c->argv[i], "FNX") || slice_is(c->argv[i], "FXX")) {
-            if (s->none || s->all)
-                return reply_error(c, "ERR Only one of FXX or FNX arguments can be specified");
-            s->none = slice_is(c->argv[i], "FNX");
-            s->all = !s->none;
-        } else {
-            return reply_error(c, "ERR unknown argument: %.*s", (int)(c->argv[i].size < 128 ? c->argv[i].size : 128),
-                               (const char *)c->argv[i].data);
-        }
-    }
-    return fields_parse(c, i, 2, few_fields, &s->fields);
-}
-
 /* Whether FNX or FXX lets the command go on. */
-static enum err setting_holds(struct call *c, struct obj *o, const struct setting *s, bool *holds_)
+static enum err setting_holds(struct call *c, struct obj *o, const struct field_options *s, bool *holds_)
 {
     size_t found = 0;
 
-    for (size_t i = 0; o != NULL && i < s->fields.count && (s->none || s->all); i++) {
+    for (size_t i = 0; o != NULL && i < s->fields.count && s->condition != FIELD_ALWAYS; i++) {
         struct hash_field f;
         enum err e = hash_field_get(c->txn, o, s->fields.words[2 * i], &f);
 
@@ -454,17 +358,17 @@ static enum err setting_holds(struct call *c, struct obj *o, const struct settin
             return e;
         found += e == OK;
     }
-    *holds_ = !(s->none && found > 0) && !(s->all && found < s->fields.count);
+    *holds_ = found == (s->condition == FIELD_IF_SOME ? s->fields.count : 0);
     return OK;
 }
 
-static enum err set_one(struct call *c, struct obj *o, const struct setting *s, struct slice field, struct slice value)
+static enum err set_one(struct call *c, struct obj *o, const struct field_options *s, struct slice field, struct slice value)
 {
     struct hash_field old = {0};
     bool created;
     enum err e;
 
-    if (s->keeps && hash_is_timed(o)) {
+    if (s->instead && hash_is_timed(o)) {
         TRY(hash_field_settle(c->txn, o, field));
         e = hash_field_get(c->txn, o, field, &old);
         if (e != OK && e != ERR_NOT_FOUND)
@@ -475,7 +379,7 @@ static enum err set_one(struct call *c, struct obj *o, const struct setting *s, 
     return s->expire_ms != 0 ? hash_field_expire(c->txn, o, field, s->expire_ms) : OK;
 }
 
-static void log_setting(struct call *c, struct obj *o, const struct setting *s)
+static void log_setting(struct call *c, struct obj *o, const struct field_options *s)
 {
     char text[NUM_TEXT_MAX];
     struct effect_run run;
@@ -484,7 +388,7 @@ static void log_setting(struct call *c, struct obj *o, const struct setting *s)
     for (size_t i = 0; i < s->fields.count; i++) {
         const struct slice *pair = s->fields.words + 2 * i;
 
-        if (s->keeps)
+        if (s->instead)
             effect_run_whole(&run, (const struct slice[]){SLICE_LITERAL("HSETEX"), obj_key(o), SLICE_LITERAL("KEEPTTL"),
                                                           SLICE_LITERAL("FIELDS"), SLICE_LITERAL("1"), pair[0], pair[1]}, 7);
         else
@@ -498,7 +402,7 @@ static void log_setting(struct call *c, struct obj *o, const struct setting *s)
 }
 
 /* The new time has passed: the fields go. */
-static enum err set_past(struct call *c, struct obj *o, const struct setting *s)
+static enum err set_past(struct call *c, struct obj *o, const struct field_options *s)
 {
     struct buf removed = {0};
     enum err e = OK;
@@ -522,11 +426,11 @@ static enum err set_past(struct call *c, struct obj *o, const struct setting *s)
 static enum err hsetex(struct call *c)
 {
     struct obj *o = NULL;
-    struct setting s;
+    struct field_options s;
     bool go_on;
     enum err e;
 
-    TRY(setting_parse(c, &s));
+    TRY(field_options_parse(c, FIELD_HSETEX, &s));
     e = txn_write(c->txn, c->argv[1], OBJ_HASH, &o);
     if (e != OK && e != ERR_NOT_FOUND)
         return e;
@@ -535,7 +439,7 @@ static enum err hsetex(struct call *c)
     if (o != NULL)
         TRY(s.expire_ms != 0 ? look_ahead(c, o, &s.fields, 2) : element_warm(c->txn, o, s.fields.words, s.fields.count, 2));
     TRY(setting_holds(c, o, &s, &go_on));
-    if (!go_on || (o == NULL && s.all))
+    if (!go_on)
         return reply_int(c, 0);
     if (s.expire_ms != 0 && s.expire_ms <= txn_now(c->txn) && !txn_is_replay(c->txn))
         return set_past(c, o, &s);

@@ -111,7 +111,7 @@ static void streams_end(struct call *c, const struct streams *s)
 
 /* ---- XREAD ---- */
 
-/* The words once more, with what "$" means now. */
+/* The words once more, with what "$" and "+" mean now. */
 static void remember_ids(struct call *c, const struct read *r, const struct stream_id *ids)
 {
     size_t bytes = c->argc * sizeof *c->argv, at = bytes;
@@ -124,7 +124,7 @@ static void remember_ids(struct call *c, const struct read *r, const struct stre
     for (size_t i = 0; i < r->streams; i++) {
         struct slice *word = &words[r->streams_at + r->streams + i];
 
-        if (is_word(*word, '$'))
+        if (is_word(*word, '$') || is_word(*word, '+'))
             *word = stream_id_format((char *)c->scratch->data + at, ids[i]);
         at += STREAM_ID_TEXT;
     }
@@ -147,12 +147,16 @@ static enum err read_ids(struct call *c, const struct read *r, struct stream_id 
 
         if (is_word(c->argv[at], '>'))
             return reply_error(c, "ERR The > ID can be specified only when calling XREADGROUP using the GROUP <group> <consumer> option.");
-        if (is_word(c->argv[at], '$')) {
+        if (is_word(c->argv[at], '$') || is_word(c->argv[at], '+')) {
             enum err e = find_read(c, r->streams_at + i, &o);
 
             if (e != OK && e != ERR_NOT_FOUND)
                 return e;
             ids[i] = e == OK ? stream_head_get(o).last : (struct stream_id){0};
+            if (e == OK && o->count > 0 && is_word(c->argv[at], '+')) {
+                TRY(stream_edge(c->txn, o, true, &ids[i]));
+                (void)stream_id_previous(&ids[i]);
+            }
             continue;
         }
         TRY(arg_stream_id(c, at, 0, &ids[i]));
@@ -245,10 +249,10 @@ static enum err check_groups(struct call *c, const struct read *r, struct group_
         size_t at = r->streams_at + r->streams + i;
         struct stream_id id;
 
-        if (is_word(c->argv[at], '$'))
-            return reply_error(c, "ERR The $ ID is meaningless in the context of XREADGROUP: you want to read the history of this "
-                                  "consumer by specifying a proper ID, or use the > ID to get new messages. The $ ID would just "
-                                  "return an empty result set.");
+        if (is_word(c->argv[at], '$') || is_word(c->argv[at], '+'))
+            return reply_error(c, "ERR The %c ID is meaningless in the context of XREADGROUP: you want to read the history of this "
+                                  "consumer by specifying a proper ID, or use the > ID to get new messages. The %c ID would just "
+                                  "return an empty result set.", c->argv[at].data[0], c->argv[at].data[0]);
         TRY(find_group(c, r, i, &last->o, &last->g));
         if (!is_word(c->argv[at], '>'))
             TRY(arg_stream_id(c, at, 0, &id));

@@ -21,15 +21,10 @@ static enum err digest(struct call *c) /* DIGEST key */
     return reply_bulk_str(c, text);
 }
 
-static enum err delete_if(struct call *c, const struct string_options *options)
+static enum err delete_if(struct call *c, struct obj *o, const struct string_options *options)
 {
     bool holds = true;
-    struct obj *o;
-    enum err e = txn_write(c->txn, c->argv[1], OBJ_ANY, &o);
 
-    if (e == ERR_NOT_FOUND)
-        return reply_int(c, 0);
-    TRY(e);
     if (options->flags != 0)
         TRY(string_condition(c, o, options, &holds));
     if (holds)
@@ -40,18 +35,30 @@ static enum err delete_if(struct call *c, const struct string_options *options)
 static enum err delex(struct call *c) /* DELEX key [IFEQ value | IFNE value | IFDEQ digest | IFDNE digest] */
 {
     struct string_options options = {0};
+    struct obj *o;
+    enum err e;
 
     if (c->argc != 2 && c->argc != 4)
         return reply_arity(c);
-    TRY(string_options_parse(c, 2, OPTIONS_IF, &options));
-    return delete_if(c, &options);
+    e = txn_write(c->txn, c->argv[1], OBJ_ANY, &o);
+    if (e != OK)
+        return e == ERR_NOT_FOUND ? reply_int(c, 0) : e;
+    if (c->argc == 4 && o->type != OBJ_STRING)
+        return reply_error(c, "ERR Key should be of string type if conditions are specified");
+    if (string_options_parse(c, 2, OPTIONS_IF, &options) != OK)
+        return reply_error(c, "ERR Invalid condition. Use IFEQ, IFNE, IFDEQ, or IFDNE");
+    return delete_if(c, o, &options);
 }
 
 static enum err delifeq(struct call *c) /* DELIFEQ key value */
 {
     const struct string_options options = {.flags = OPTION_IFEQ, .match = c->argv[2]};
+    struct obj *o;
+    enum err e = txn_write(c->txn, c->argv[1], OBJ_ANY, &o);
 
-    return delete_if(c, &options);
+    if (e != OK)
+        return e == ERR_NOT_FOUND ? reply_int(c, 0) : e;
+    return delete_if(c, o, &options);
 }
 
 /* Looks all keys up, so that no look-up waits once something has been changed. */

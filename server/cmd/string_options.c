@@ -89,15 +89,13 @@ enum err string_condition(struct call *c, struct obj *o, const struct string_opt
 
     if (o != NULL && o->type != OBJ_STRING)
         return ERR_WRONG_TYPE;
-    if ((options->flags & (OPTION_IFDEQ | OPTION_IFDNE)) != 0) {
+    if (o != NULL && (options->flags & (OPTION_IFDEQ | OPTION_IFDNE)) != 0) {
         char digest[STRING_DIGEST_CHARS + 1];
 
         if (!is_digest(options->match))
-            return reply_error(c, "ERR digest must be exactly 16 hexadecimal characters");
-        if (o != NULL) {
-            TRY(string_digest(c, o, digest));
-            equal = strncasecmp(digest, (const char *)options->match.data, STRING_DIGEST_CHARS) == 0;
-        }
+            return reply_error(c, "ERR must be exactly 16 hexadecimal characters");
+        TRY(string_digest(c, o, digest));
+        equal = strncasecmp(digest, (const char *)options->match.data, STRING_DIGEST_CHARS) == 0;
     } else if (o != NULL && string_length(o) == options->match.size) {
         struct slice value;
 

@@ -2,6 +2,7 @@
 from collections import Counter
 
 from harness import dump
+from harness.cluster import take_all_slots
 from harness.resp import expect, show
 from harness.runner import equal, test, true
 from harness.server import Server, wait_until
@@ -25,7 +26,7 @@ def _():
             ("TTL k", ":100"),
             ("SET k 4 IFEQ 3 NX", "-ERR syntax error"),
             ("SET k 4 IFEQ", "-ERR syntax error"),
-            ("SET k 4 IFDEQ 12", "-ERR digest must be exactly 16 hexadecimal characters"),
+            ("SET k 4 IFDEQ 12", "-ERR must be exactly 16 hexadecimal characters"),
             ("DIGEST nokey", "nil"),
         ])
         equal(c.must("SET", "empty", ""), b"OK")
@@ -38,7 +39,7 @@ def _():
             ("DELEX k IFNE 5", ":0"),
             (f"DELEX k IFDEQ {digest}", ":0"),
             ("DELEX k IFEQ", "-ERR wrong number of arguments for 'delex' command"),
-            ("DELEX k IF 5", "-ERR syntax error"),
+            ("DELEX k IF 5", "-ERR Invalid condition. Use IFEQ, IFNE, IFDEQ, or IFDNE"),
             ("DELEX k IFEQ 5", ":1"),
             ("DELEX k IFEQ 5", ":0"),
             ("SET k 6", "+OK"),
@@ -46,7 +47,7 @@ def _():
             ("DELIFEQ k 6", ":1"),
             ("LPUSH l x", ":1"),
             ("SET l 1 IFEQ x", WRONG_TYPE),
-            ("DELEX l IFNE x", WRONG_TYPE),
+            ("DELEX l IFNE x", "-ERR Key should be of string type if conditions are specified"),
             ("DELIFEQ l x", WRONG_TYPE),
             ("DELEX l", ":1"),
         ])
@@ -116,8 +117,7 @@ def _():
 @test("CLUSTER SLOT-STATS counts processor time and traffic when it is asked to")
 def _():
     with Server(cluster=True) as server, server.connect() as c:
-        c.must("CLUSTER", "ADDSLOTSRANGE", "0", "16383")
-        wait_until(lambda: b"cluster_state:ok" in c.must("CLUSTER", "INFO"), 30, "the cluster works")
+        take_all_slots(c)
         slot = c.must("CLUSTER", "KEYSLOT", "k")
         c.must("SET", "k", "x" * 1000)
 
@@ -136,7 +136,8 @@ def _():
         true(100 * 1000 < after[b"network-bytes-out"] < 102 * 1000, f"out: {after}")
         true(1000 + 2000 < after[b"network-bytes-in"] < 1000 + 3000, f"in: {after}")
         true(after[b"cpu-usec"] > 0, f"time: {after}")
-        for metric in ("key-count", "cpu-usec", "network-bytes-in", "network-bytes-out"):
+        true(1000 < after[b"memory-bytes"] < 1500, f"memory: {after}")
+        for metric in ("key-count", "cpu-usec", "network-bytes-in", "network-bytes-out", "memory-bytes"):
             equal(c.must("CLUSTER", "SLOT-STATS", "ORDERBY", metric, "LIMIT", "1")[0][0], slot)
         c.must("CONFIG", "RESETSTAT")
         true(stats()[b"network-bytes-out"] < 1000, "after CONFIG RESETSTAT")
@@ -234,3 +235,13 @@ def _():
         server.restart(kill=True)
         with server.connect() as again:
             equal(dump.dump(again), before)
+
+
+@test("XREAD with + gives the last entry, or waits for the first")
+def _():
+    with Server() as server, server.connect() as c, server.connect() as waiting:
+        waiting.send("XREAD", "BLOCK", 0, "STREAMS", "s", "+")
+        wait_until(lambda: server.info("clients")["blocked_clients"] == "1", 30, "it waits")
+        c.pipeline([("XADD", "s", i, "f", "v") for i in (1, 2, 3)])
+        equal(show(waiting.read()), '[["s", [["1-0", ["f", "v"]]]]]')
+        expect(c, [("XDEL s 3", ":1"), ("XREAD COUNT 5 STREAMS s none + +", '[["s", [["2-0", ["f", "v"]]]]]')])

@@ -3,8 +3,9 @@ import os
 import random
 import time
 
-from harness import dump, script
+from harness import dump, peers, script
 from harness.random_commands import Commands
+from harness.random_newer import NewerCommands
 from harness.resp import short, show
 from harness.runner import equal, test
 from harness.seed import seed
@@ -19,7 +20,7 @@ def compare(connections, batch, seed):
     replies = [c.pipeline([words for words, _ in batch]) for c in connections]
     for (words, mark), got, wanted in zip(batch, *replies):
         marks = ("", "~", "%") if words[0] == "EXEC" else (mark,)
-        if words[0] == "EXEC" and got[1] and wanted[1] and len(got[1]) == len(wanted[1]):
+        if words[0] == "EXEC" and got[0] == wanted[0] == "*" and got[1] and wanted[1] and len(got[1]) == len(wanted[1]):
             fine = all(any(script.same(m, a, b) for m in marks) for a, b in zip(got[1], wanted[1]))
         else:
             fine = script.same(mark, got, wanted)
@@ -37,29 +38,29 @@ def next_batch(commands, rng):
     return batch
 
 
-def compare_content(connections, seed):
+def compare_content(connections, seed, entries_read):
     contents = [dump.dump(c) for c in connections]
-    found = dump.differences(contents[0], contents[1])
+    found = dump.differences(contents[0], contents[1], entries_read=entries_read)
     if found:
         raise AssertionError(f"CAIRN_SEED={seed}: the data differ\n" + "\n".join(found))
     equal(connections[0].must("DBSIZE"), len(contents[0]), "DBSIZE against a full SCAN")
 
 
-def play(seed, protocol, subject, restarts=()):
+def play(seed, protocol, subject, restarts=(), kind=Commands, beside=redis):
     print(f"      seed {seed}")
     rng = random.Random(seed)
-    commands = Commands(rng, restarts=bool(restarts))
-    with subject, redis() as reference:
+    commands = kind(rng, restarts=bool(restarts))
+    with beside() as reference, subject:
         connections = [s.connect(protocol=protocol) for s in (subject, reference)]
         for number in range(ROUNDS):
             compare(connections, next_batch(commands, rng), seed)
             if number % 200 == 199:
-                compare_content(connections, seed)
+                compare_content(connections, seed, kind.entries_read)
             if number in restarts:
                 subject.restart(kill=restarts[number])
                 connections[0] = subject.connect(protocol=protocol)
-                compare_content(connections, seed)
-        compare_content(connections, seed)
+                compare_content(connections, seed, kind.entries_read)
+        compare_content(connections, seed, kind.entries_read)
 
 
 @test("random commands give Redis' replies in RESP2", seconds=180)
@@ -78,6 +79,11 @@ def _():
     subject = Server() if subject_is_redis() else Server(maxmemory="64mb")
     play(SEED + 2, 2, subject, restarts={ROUNDS // 5: True, 2 * ROUNDS // 5: False, 3 * ROUNDS // 5: True,
                                          4 * ROUNDS // 5: True})
+
+
+@test("random commands of Redis 7.4 to 8.4, with restarts and kill -9 between them, give the replies of Redis 8", seconds=240)
+def _():
+    play(SEED + 4, 3, Server(maxmemory="64mb"), {ROUNDS // 3: True, 2 * ROUNDS // 3: False}, NewerCommands, peers.redis8)
 
 
 @test("a full SCAN returns every key that stays, whatever happens to others", seconds=120)

@@ -1,0 +1,125 @@
+/*
+ * field_options.c - one parser, and a row for what differs between the commands. Errors are those of Redis 8.8.
+ */
+#include "server/cmd/field_options.h"
+
+#include "engine/set/txn.h"
+#include "server/cmd/args.h"
+#include "server/run/registry.h"
+
+enum {
+    TIME_MS_MAX_BITS = 46, /* Redis keeps a field's time in so many */
+    SHOWN_BYTES_MAX = 128,
+};
+
+static const struct grammar {
+    size_t first, step;  /* the first option's word; words for each field */
+    const char *instead; /* NULL: the time is no option */
+    const char *conditions[FIELD_CONDITIONS];
+    const char *two_conditions, *bad_count;
+} grammars[] = {
+    [FIELD_HEXPIRE] = {3, 1, NULL, {NULL, "NX", "XX", "GT", "LT"}, "Multiple condition flags specified",
+                       "Parameter `numFields` should be greater than 0"},
+    [FIELD_HGETEX] = {2, 1, "PERSIST", {NULL}, NULL, "invalid number of fields"},
+    [FIELD_HSETEX] = {2, 2, "KEEPTTL", {NULL, "FNX", "FXX"}, "Only one of FXX or FNX arguments can be specified",
+                      "invalid number of fields"},
+};
+
+static const struct unit {
+    const char *word;
+    int64_t ms;
+    bool relative;
+} units[] = {{"EX", 1000, true}, {"PX", 1, true}, {"EXAT", 1000, false}, {"PXAT", 1, false}};
+
+enum err field_list_parse(struct call *c, struct fields *out)
+{
+    int64_t count;
+
+    if (!slice_is(c->argv[2], "FIELDS"))
+        return reply_error(c, "ERR Mandatory argument FIELDS is missing or not at the right position");
+    TRY(arg_at_least(c, 3, 1, "Number of fields must be a positive integer", &count));
+    if ((uint64_t)count != c->argc - 4)
+        return reply_error(c, "ERR The `numfields` parameter must match the number of arguments");
+    *out = (struct fields){c->argv + 4, (size_t)count};
+    return OK;
+}
+
+enum err field_time_parse(struct call *c, size_t word, int64_t unit_ms, msec_t base_ms, msec_t *out)
+{
+    int64_t ms;
+
+    TRY(arg_i64(c, word, &ms));
+    if (ms < 0)
+        return reply_error(c, "ERR invalid expire time, must be >= 0");
+    if (__builtin_mul_overflow(ms, unit_ms, &ms) || ms > (INT64_C(1) << TIME_MS_MAX_BITS) - 2 - base_ms)
+        return reply_error(c, "ERR invalid expire time in '%s' command", c->command->name);
+    *out = ms + base_ms != 0 ? ms + base_ms : 1;
+    return OK;
+}
+
+/* ---- Options: *at is the word after the option's name, and moves past its arguments ---- */
+
+static enum err parse_fields(struct call *c, const struct grammar *g, size_t *at, struct fields *out)
+{
+    int64_t count;
+
+    if (out->count > 0)
+        return reply_error(c, "ERR FIELDS keyword specified multiple times");
+    if (g == &grammars[FIELD_HEXPIRE] && *at + 2 > c->argc)
+        return reply_error(c, "ERR FIELDS requires at least numfields and one field argument");
+    if (*at == c->argc)
+        return reply_arity(c);
+    if (!num_parse_i64(c->argv[(*at)++], &count) || count < 1 || count > INT32_MAX)
+        return reply_error(c, "ERR %s", g->bad_count);
+    if ((size_t)count * g->step > c->argc - *at)
+        return reply_error(c, "ERR wrong number of arguments");
+    *out = (struct fields){c->argv + *at, (size_t)count};
+    *at += out->count * g->step;
+    return OK;
+}
+
+/* unit NULL: the word that stands instead. */
+static enum err parse_time(struct call *c, const struct grammar *g, const struct unit *unit, size_t *at, struct field_options *o)
+{
+    if (o->expire_ms != 0 || o->instead)
+        return reply_error(c, "ERR Only one of EX, PX, EXAT, PXAT or %s arguments can be specified", g->instead);
+    o->instead = unit == NULL;
+    if (unit == NULL)
+        return OK;
+    if (*at == c->argc)
+        return reply_error(c, "ERR missing expire time");
+    return field_time_parse(c, (*at)++, unit->ms, unit->relative ? txn_now(c->txn) : 0, &o->expire_ms);
+}
+
+static enum err parse_option(struct call *c, const struct grammar *g, size_t *at, struct field_options *o)
+{
+    struct slice word = c->argv[(*at)++];
+
+    if (slice_is(word, "FIELDS"))
+        return parse_fields(c, g, at, &o->fields);
+    if (g->instead != NULL && slice_is(word, g->instead))
+        return parse_time(c, g, NULL, at, o);
+    for (size_t i = 0; g->instead != NULL && i < sizeof units / sizeof *units; i++)
+        if (slice_is(word, units[i].word))
+            return parse_time(c, g, &units[i], at, o);
+    for (enum field_condition i = FIELD_IF_NONE; i < FIELD_CONDITIONS && g->conditions[i] != NULL; i++) {
+        if (!slice_is(word, g->conditions[i]))
+            continue;
+        o->condition = o->condition == FIELD_ALWAYS || o->condition == i ? i : FIELD_CONDITIONS; /* two: refused at the end */
+        return OK;
+    }
+    return reply_error(c, "ERR unknown argument: %.*s", (int)(word.size < SHOWN_BYTES_MAX ? word.size : SHOWN_BYTES_MAX),
+                       (const char *)word.data);
+}
+
+enum err field_options_parse(struct call *c, enum field_command command, struct field_options *out)
+{
+    const struct grammar *g = &grammars[command];
+
+    *out = (struct field_options){.condition = FIELD_ALWAYS};
+    for (size_t at = g->first; at < c->argc;)
+        TRY(parse_option(c, g, &at, out));
+    if (out->fields.count == 0)
+        return reply_error(c, "ERR missing FIELDS argument");
+    return out->condition != FIELD_CONDITIONS ? OK : reply_error(c, "ERR %s", g->two_conditions);
+}
