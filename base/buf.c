@@ -17,20 +17,17 @@ void buf_free(struct buf *b)
     *b = (struct buf){0};
 }
 
-uint8_t *buf_reserve(struct buf *b, size_t more)
+void buf_grow(struct buf *b, size_t more)
 {
-    if (b->capacity - b->size < more) {
-        size_t need = b->size + more;
-        size_t capacity = need + (need < LARGE_BYTES ? need / 2 : need / 4); /* by a share: growing costs no more than filling */
+    size_t need = b->size + more;
+    size_t capacity = need + (need < LARGE_BYTES ? need / 2 : need / 4); /* by a share: growing costs no more than filling */
 
-        check(need >= more);
-        if (capacity < CAPACITY_MIN)
-            capacity = CAPACITY_MIN;
-        b->data = realloc(b->data, capacity);
-        check(b->data != NULL);
-        b->capacity = capacity;
-    }
-    return b->data + b->size;
+    check(need >= more);
+    if (capacity < CAPACITY_MIN)
+        capacity = CAPACITY_MIN;
+    b->data = realloc(b->data, capacity);
+    check(b->data != NULL);
+    b->capacity = capacity;
 }
 
 uint8_t *buf_reserve_pages(struct buf *b, size_t more)

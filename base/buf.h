@@ -16,8 +16,15 @@ struct buf {
 
 void buf_free(struct buf *b); /* leaves an empty, valid buf */
 
+void buf_grow(struct buf *b, size_t more); /* for buf_reserve */
+
 /* Room for at least `more` bytes behind the end; returns where they go. The size is not changed. */
-uint8_t *buf_reserve(struct buf *b, size_t more);
+static inline uint8_t *buf_reserve(struct buf *b, size_t more)
+{
+    if (__builtin_expect(b->capacity - b->size < more, 0))
+        buf_grow(b, more);
+    return b->data + b->size;
+}
 
 /* The same, and the system has given the memory: filling it waits for no page. For large texts that are filled under a lock. */
 uint8_t *buf_reserve_pages(struct buf *b, size_t more);
@@ -36,9 +43,7 @@ static inline void buf_append(struct buf *b, const void *data, size_t size)
 {
     if (size == 0)
         return;
-    if (b->capacity - b->size < size)
-        buf_reserve(b, size);
-    memcpy(b->data + b->size, data, size);
+    memcpy(buf_reserve(b, size), data, size);
     b->size += size;
 }
 

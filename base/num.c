@@ -4,6 +4,7 @@
 #include "base/num.h"
 
 #include <errno.h>
+#include <float.h>
 #include <math.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -55,11 +56,37 @@ static bool terminated(struct slice text, char *out, size_t out_size)
     return memchr(out, '\0', text.size) == NULL;
 }
 
+/* Up to 15 digits, perhaps with a point. They and the power of ten are exact as doubles, so the division rounds as strtod does. */
+static bool parse_short_decimal(struct slice text, double *out)
+{
+    bool negative = text.size > 0 && text.data[0] == '-', point = false;
+    int64_t digits = 0, power = 1;
+    size_t count = 0;
+
+    for (size_t i = negative; i < text.size; i++) {
+        unsigned digit = (unsigned)text.data[i] - '0';
+
+        if (text.data[i] == '.' && !point) {
+            point = true;
+            continue;
+        }
+        if (digit > 9 || ++count > DBL_DIG)
+            return false;
+        digits = digits * 10 + digit;
+        power *= point ? 10 : 1;
+    }
+    if (count > 0)
+        *out = (double)digits / (double)(negative ? -power : power);
+    return count > 0;
+}
+
 bool num_parse_double(struct slice text, double *out)
 {
     char copy[512], *end;
     double value;
 
+    if (parse_short_decimal(text, out))
+        return true;
     if (!terminated(text, copy, sizeof copy))
         return false;
     errno = 0;
@@ -90,24 +117,15 @@ size_t num_format_u64(char out[NUM_TEXT_MAX], uint64_t value)
     static const char pairs[] = "00010203040506070809101112131415161718192021222324252627282930313233343536373839404142434445"
                                 "46474849505152535455565758596061626364656667686970717273747576777879808182838485868788899091"
                                 "9293949596979899";
-    char digits[20];
-    size_t at = sizeof digits;
+    size_t size = 1, at;
 
-    while (value >= 100) {
-        unsigned two = (unsigned)(value % 100) * 2;
-
-        value /= 100;
-        digits[--at] = pairs[two + 1];
-        digits[--at] = pairs[two];
-    }
-    if (value >= 10) {
-        digits[--at] = pairs[value * 2 + 1];
-        digits[--at] = pairs[value * 2];
-    } else {
-        digits[--at] = (char)('0' + value);
-    }
-    memcpy(out, digits + at, sizeof digits - at);
-    return sizeof digits - at;
+    for (uint64_t power = 10; size < 20 && value >= power; power *= 10)
+        size++;
+    for (at = size; at >= 2; at -= 2, value /= 100)
+        memcpy(out + at - 2, pairs + value % 100 * 2, 2);
+    if (at == 1)
+        out[0] = (char)('0' + value);
+    return size;
 }
 
 size_t num_format_i64(char out[NUM_TEXT_MAX], int64_t value)
@@ -133,7 +151,8 @@ static size_t shortest(char *out, double value)
     size_t n = 0, at = 0;
     int exponent, scale;
 
-    for (int precision = 0; precision <= 16; precision++) {
+    /* If fewer than DBL_DIG digits do, these are the same with zeros at the end; not so where a double has fewer bits. */
+    for (int precision = isnormal(value) ? DBL_DIG - 1 : 0; precision <= 16; precision++) {
         snprintf(text, sizeof text, "%.*e", precision, value);
         if (strtod(text, NULL) == value)
             break;
@@ -141,6 +160,8 @@ static size_t shortest(char *out, double value)
     for (const char *p = text; *p != 'e'; p++)
         if (*p >= '0' && *p <= '9')
             digits[n++] = *p;
+    while (n > 1 && digits[n - 1] == '0')
+        n--;
     exponent = atoi(strchr(text, 'e') + 1);
     scale = exponent - (int)n + 1;
     if (text[0] == '-')

@@ -5,23 +5,30 @@
 
 #include "base/num.h"
 
-enum { HEAD_MAX = 24 };
+enum { HEAD_MAX = NUM_TEXT_MAX + 3 };
+
+/* Returns the end. Most sizes are small. */
+static inline uint8_t *head_at(uint8_t *p, char kind, size_t n)
+{
+    *p++ = (uint8_t)kind;
+    if (n >= 1000) {
+        p += num_format_u64((char *)p, n);
+    } else {
+        if (n >= 100)
+            *p++ = (uint8_t)('0' + n / 100);
+        if (n >= 10)
+            *p++ = (uint8_t)('0' + n / 10 % 10);
+        *p++ = (uint8_t)('0' + n % 10);
+    }
+    memcpy(p, "\r\n", 2);
+    return p + 2;
+}
 
 static void head(struct buf *out, char kind, size_t n)
 {
     uint8_t *p = buf_reserve(out, HEAD_MAX);
-    char digits[20];
-    size_t at = sizeof digits, size;
 
-    do
-        digits[--at] = (char)('0' + n % 10);
-    while ((n /= 10) != 0);
-    size = sizeof digits - at;
-    p[0] = (uint8_t)kind;
-    memcpy(p + 1, digits + at, size);
-    p[size + 1] = '\r';
-    p[size + 2] = '\n';
-    out->size += size + 3;
+    out->size += (size_t)(head_at(p, kind, n) - p);
 }
 
 void words_head(struct buf *out, size_t count)
@@ -36,9 +43,12 @@ void words_size(struct buf *out, size_t size)
 
 void words_add(struct buf *out, struct slice word)
 {
-    head(out, '$', word.size);
-    buf_append_slice(out, word);
-    buf_append(out, "\r\n", 2);
+    uint8_t *p = head_at(buf_reserve(out, HEAD_MAX + word.size + 2), '$', word.size);
+
+    if (word.size > 0)
+        memcpy(p, word.data, word.size);
+    memcpy(p + word.size, "\r\n", 2);
+    out->size = (size_t)(p - out->data) + word.size + 2;
 }
 
 void words_add_number(struct buf *out, int64_t number)

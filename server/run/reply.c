@@ -8,6 +8,7 @@
 #include <stdio.h>
 
 #include "base/num.h"
+#include "base/words.h"
 #include "server/run/call.h"
 
 enum { HEADER_BYTES_MAX = 24, ERROR_BYTES_MAX = 1024 };
@@ -31,14 +32,6 @@ static void header(struct buf *out, char type, int64_t value)
     at[size++] = '\r';
     at[size++] = '\n';
     out->size += size;
-}
-
-static void bulk(struct buf *out, char type, struct slice value)
-{
-    header(out, type, (int64_t)value.size);
-    buf_reserve(out, value.size + 2);
-    buf_append_slice(out, value);
-    buf_append(out, "\r\n", 2);
 }
 
 int reply_protocol(const struct call *c)
@@ -68,7 +61,7 @@ enum err reply_int(struct call *c, int64_t value)
 
 enum err reply_bulk(struct call *c, struct slice value)
 {
-    bulk(c->reply->out, '$', value);
+    words_add(c->reply->out, value);
     return OK;
 }
 
