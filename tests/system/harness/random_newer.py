@@ -2,7 +2,7 @@
 from harness.random_commands import FAR_MS, Commands
 
 REFS = ([], ["KEEPREF"], ["DELREF"], ["ACKED"])
-WRONG_WORDS = ("-1", "0", "x", "", "NX", "FIELDS", "99999999999999999999")
+WRONG_WORDS = ("-1", "0", "x", "", "LT", "FIELDS", "99999999999999999999")
 
 
 class NewerCommands(Commands):
