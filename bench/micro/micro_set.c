@@ -99,12 +99,11 @@ static double run(struct set *set, struct txn *t, size_t keys, size_t operations
             q[i].slot = hash_slot(q[i].key);
         }
         if (prefetch) {
+            struct set_wanted wanted[BATCH];
+
             for (int i = 0; i < BATCH; i++)
-                set_prefetch_slot(set, 0, q[i].slot);
-            for (int i = 0; i < BATCH; i++)
-                set_prefetch_cell(set, 0, q[i].slot, hash_name(q[i].key), false);
-            for (int i = 0; i < BATCH; i++)
-                set_prefetch_object(set, 0, q[i].slot, hash_name(q[i].key), false);
+                wanted[i] = (struct set_wanted){hash_name(q[i].key), q[i].slot, write};
+            set_prefetch(set, 0, wanted, BATCH, false);
         }
         for (int i = 0; i < BATCH; i++)
             execute(t, &q[i], value, write);

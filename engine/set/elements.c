@@ -2,7 +2,8 @@
  * elements.c - the table of a BIG object's elements, and its changes.
  *
  * (1) Linear hashing over small open-addressing segments: no insertion moves more than a segment's worth of cells,
- *     however many elements there are. A cell is 16 bits of mixed hash over the low 48 bits of the pointer.
+ *     however many elements there are. A cell is the upper 16 bits of the hash over the low 48 bits of the pointer, so it can
+ *     be moved inside its segment without a look at the element.
  * (2) A flying element is never written, moved or freed.
  * (3) changes holds each active element once, at its `at`.
  */
@@ -22,7 +23,13 @@ enum {
 
 static uint64_t cell_tag(uint32_t hash)
 {
-    return (uint64_t)(hash * UINT32_C(0x9E3779B1) >> 16) << 48;
+    return (uint64_t)(hash >> 16) << 48;
+}
+
+static uint64_t cell_new(const struct element *el)
+{
+    check((uintptr_t)el >> 48 == 0);
+    return cell_tag(el->hash) | (uint64_t)(uintptr_t)el;
 }
 
 /* The lower bits of the hash choose the segment, others the place in it. */
@@ -40,14 +47,13 @@ static struct segment *segment_of(const struct elements *e, uint32_t hash)
     return &e->segments[i];
 }
 
-static void place(struct segment *s, struct element *el)
+static void place(struct segment *s, uint64_t cell)
 {
-    uint32_t mask = s->capacity - 1, i = home(el->hash, mask);
+    uint32_t mask = s->capacity - 1, i = home((uint32_t)(cell >> 32), mask);
 
-    check((uintptr_t)el >> 48 == 0);
     while (s->cells[i] != 0)
         i = (i + 1) & mask;
-    s->cells[i] = cell_tag(el->hash) | (uint64_t)(uintptr_t)el;
+    s->cells[i] = cell;
     s->used++;
 }
 
@@ -61,7 +67,7 @@ static void segment_resize(struct segment *s, uint32_t capacity)
     s->used = 0;
     for (uint32_t i = 0; i < old.capacity; i++)
         if (old.cells[i] != 0)
-            place(s, element_of_cell(old.cells[i]));
+            place(s, old.cells[i]);
     free(old.cells);
 }
 
@@ -76,7 +82,7 @@ static void segment_add(struct elements *e, struct segment *s, struct element *e
     e->bytes += (s->capacity - before) * sizeof *s->cells;
     if (s->capacity > e->segment_cells)
         e->segment_cells = s->capacity;
-    place(s, el);
+    place(s, cell_new(el));
 }
 
 static uint64_t *cell_of(const struct segment *s, const struct element *el)
@@ -96,7 +102,7 @@ static void segment_remove(struct segment *s, const struct element *el)
 
     /* Each follower moves into the hole unless its home lies behind the hole. */
     for (uint32_t i = (hole + 1) & mask; s->cells[i] != 0; i = (i + 1) & mask) {
-        uint32_t from = home(element_of_cell(s->cells[i])->hash, mask);
+        uint32_t from = home((uint32_t)(s->cells[i] >> 32), mask);
 
         if (((i - from) & mask) >= ((i - hole) & mask)) {
             s->cells[hole] = s->cells[i];
@@ -123,7 +129,15 @@ static void grow(struct elements *e)
     high = &e->segments[e->segment_count++];
     old = *low;
     *low = *high = (struct segment){0};
-    e->bytes -= old.capacity * sizeof *old.cells;
+    if (old.capacity > CELLS_MIN) { /* each gets about half */
+        segment_resize(low, old.capacity / 2);
+        segment_resize(high, old.capacity / 2);
+    } else {
+        e->bytes -= old.capacity * sizeof *old.cells;
+    }
+    for (uint32_t i = 0; i < old.capacity; i++)
+        if (old.cells[i] != 0)
+            prefetch_bytes(element_of_cell(old.cells[i]), 1);
     for (uint32_t i = 0; i < old.capacity; i++)
         if (old.cells[i] != 0) {
             struct element *el = element_of_cell(old.cells[i]);
@@ -418,7 +432,7 @@ static void change(struct elements *e, struct element *before, struct element *e
         change_add(e, el);
         return;
     }
-    *cell_of(segment_of(e, el->hash), before) = cell_tag(el->hash) | (uint64_t)(uintptr_t)el;
+    *cell_of(segment_of(e, el->hash), before) = cell_new(el);
     if (active(e, before)) {
         el->generation = e->generation;
         el->at = before->at;
@@ -486,7 +500,7 @@ void elements_note(struct elements *e, struct element *el, struct slice value)
     other->generation = el->generation; /* clean when el has landed */
     if (e->ordered)
         ordered_replace(e, el, other);
-    *cell_of(segment_of(e, el->hash), el) = cell_tag(el->hash) | (uint64_t)(uintptr_t)other;
+    *cell_of(segment_of(e, el->hash), el) = cell_new(other);
     el->replaced = 1;
     push(&e->dead, &e->dead_count, &e->dead_capacity, el);
 }

@@ -20,6 +20,7 @@
 #define CAIRN_ENGINE_SET_ELEMENTS_H
 
 #include "base/buf.h"
+#include "base/prefetch.h"
 #include "base/slice.h"
 #include "base/types.h"
 #include "engine/set/obj.h"
@@ -105,6 +106,11 @@ static inline struct slice element_name(const struct element *el)
 static inline struct slice element_value(const struct element *el)
 {
     return slice_of(el->bytes + el->name_size, el->value_size);
+}
+
+static inline void element_prefetch(const struct element *el)
+{
+    prefetch_bytes(el, 2 * sizeof *el);
 }
 
 /* Changes. old: sorted sets only, the score until now, NULL if the member is new (value is the new score). */

@@ -17,7 +17,7 @@ struct flight_sort {
     uintptr_t element; /* lowest bit: the row of the old score */
 };
 
-enum { SORT_KEPT_MAX = 1 << 18 };
+enum { SORT_KEPT_MAX = 1 << 18, AHEAD = 8 /* elements that are prefetched */ };
 
 #define GROW(array, count, capacity)                                        \
     do {                                                                    \
@@ -75,9 +75,12 @@ void flight_clear(struct flight *f)
 
 void flight_add_row(struct flight *f, bool tomb)
 {
+    uint32_t order;
+
+    memcpy(&order, f->key.data + sizeof(slot_t), sizeof order);
     GROW(f->rows, f->row_count, f->row_capacity);
     f->rows[f->row_count++] = (struct flight_row){.key_at = f->arena.size, .key_size = (uint32_t)f->key.size,
-                                                  .value_size = (uint32_t)f->record.size, .tomb = tomb};
+                                                  .value_size = (uint32_t)f->record.size, .order = __builtin_bswap32(order), .tomb = tomb};
     buf_append_slice(&f->arena, buf_slice(&f->key));
     buf_append_slice(&f->arena, buf_slice(&f->record));
     f->bytes += f->key.size + f->record.size;
@@ -113,6 +116,8 @@ static int by_key(const void *a, const void *b, void *flight)
     const struct flight *f = flight;
     const struct flight_row *x = a, *y = b;
 
+    if (x->order != y->order)
+        return x->order < y->order ? -1 : 1;
     return slice_compare(slice_of(f->arena.data + x->key_at, x->key_size),
                          slice_of(f->arena.data + y->key_at, y->key_size));
 }
@@ -285,6 +290,8 @@ void flight_row_get(struct flight *f, size_t i, struct slice *key, struct slice 
         *tomb = row->tomb;
         return;
     }
+    if (i + AHEAD < f->row_count && row[AHEAD].of_element)
+        element_prefetch(row[AHEAD].element);
     flight = &f->elements[row->elements];
     element_row(row->element, row->which, flight->type, flight->slot, flight->id, &f->key, value, tomb);
     *key = buf_slice(&f->key);

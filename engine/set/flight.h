@@ -18,7 +18,10 @@ struct flight_row {
         const struct element *element;
     };
     uint32_t key_size, value_size; /* in the arena */
-    uint32_t elements;             /* of an element: which of the flight's elements_flight */
+    union {
+        uint32_t elements; /* of an element: which of the flight's elements_flight */
+        uint32_t order;    /* in the arena: the four bytes after the slot, which mostly decide a comparison */
+    };
     uint8_t which;                 /* of an element: enum element_row */
     bool of_element, tomb;
 };

@@ -41,11 +41,14 @@ static bool lock_for_a_moment(pthread_mutex_t *lock)
     return pthread_mutex_timedlock(lock, &until) == 0;
 }
 
+bool slot_lock_soon(struct set *s, slot_t slot)
+{
+    return lock_try(&s->locks[slot], LOCK_SPINS) || lock_for_a_moment(&s->locks[slot]);
+}
+
 bool slot_lock_next(struct set *s, slot_t slot)
 {
-    if (pthread_mutex_trylock(&s->locks[slot]) == 0)
-        return true;
-    while (!lock_for_a_moment(&s->locks[slot]))
+    while (!slot_lock_soon(s, slot))
         if (atomic_load(&s->roam_waits) > 0)
             return false;
     return true;

@@ -13,7 +13,7 @@
 
 enum { FILL = ORDER_BLOCK_MAX * 3 / 4 };
 
-static int compare(const struct order_entry *e, double score, struct slice member)
+static inline int compare(const struct order_entry *e, double score, struct slice member)
 {
     if (e->score != score)
         return e->score < score ? -1 : 1;
@@ -35,10 +35,12 @@ static void block_insert(struct order *o, uint32_t at)
         o->block_capacity = o->block_capacity != 0 ? o->block_capacity * 2 : 8;
         o->blocks = realloc(o->blocks, o->block_capacity * sizeof *o->blocks);
         o->sizes = realloc(o->sizes, o->block_capacity * sizeof *o->sizes);
-        check(o->blocks != NULL && o->sizes != NULL);
+        o->lasts = realloc(o->lasts, o->block_capacity * sizeof *o->lasts);
+        check(o->blocks != NULL && o->sizes != NULL && o->lasts != NULL);
     }
     memmove(o->blocks + at + 1, o->blocks + at, (o->block_count - at) * sizeof *o->blocks);
     memmove(o->sizes + at + 1, o->sizes + at, (o->block_count - at) * sizeof *o->sizes);
+    memmove(o->lasts + at + 1, o->lasts + at, (o->block_count - at) * sizeof *o->lasts);
     o->blocks[at] = malloc(sizeof **o->blocks);
     check(o->blocks[at] != NULL);
     o->sizes[at] = 0;
@@ -51,6 +53,21 @@ static void block_remove(struct order *o, uint32_t at)
     o->block_count--;
     memmove(o->blocks + at, o->blocks + at + 1, (o->block_count - at) * sizeof *o->blocks);
     memmove(o->sizes + at, o->sizes + at + 1, (o->block_count - at) * sizeof *o->sizes);
+    memmove(o->lasts + at, o->lasts + at + 1, (o->block_count - at) * sizeof *o->lasts);
+}
+
+/* The block's entries have changed; there is at least one. */
+static void block_resize(struct order *o, uint32_t at, uint32_t size)
+{
+    o->sizes[at] = size;
+    o->lasts[at] = o->blocks[at]->entries[size - 1].score;
+}
+
+static inline bool block_is_before(const struct order *o, uint32_t at, double score, struct slice member)
+{
+    if (o->lasts[at] != score)
+        return o->lasts[at] < score;
+    return compare(&o->blocks[at]->entries[o->sizes[at] - 1], score, member) < 0;
 }
 
 struct order *order_new(struct order_entry *entries, size_t count)
@@ -65,7 +82,7 @@ struct order *order_new(struct order_entry *entries, size_t count)
 
         block_insert(o, last);
         memcpy(o->blocks[last]->entries, entries + i, n * sizeof *entries);
-        o->sizes[last] = n;
+        block_resize(o, last, n);
     }
     o->count = count;
     return o;
@@ -79,12 +96,13 @@ void order_free(struct order *o)
         free(o->blocks[i]);
     free(o->blocks);
     free(o->sizes);
+    free(o->lasts);
     free(o);
 }
 
 size_t order_bytes(const struct order *o)
 {
-    return sizeof *o + o->block_count * sizeof **o->blocks + o->block_capacity * (sizeof *o->blocks + sizeof *o->sizes);
+    return sizeof *o + o->block_count * sizeof **o->blocks + o->block_capacity * (sizeof *o->blocks + sizeof *o->sizes + sizeof *o->lasts);
 }
 
 /* ---- Places ---- */
@@ -94,12 +112,12 @@ struct order_place order_find(const struct order *o, double score, struct slice 
     uint32_t low = 0, high = o->block_count; /* the first block whose last entry is at or beyond */
     struct order_place place = {0};
 
-    if (high > 0 && compare(&o->blocks[high - 1]->entries[o->sizes[high - 1] - 1], score, member) < 0)
+    if (high > 0 && block_is_before(o, high - 1, score, member))
         return (struct order_place){.block = high}; /* what grows at its end is asked for that most */
     while (low < high) {
         uint32_t middle = low + (high - low) / 2;
 
-        if (compare(&o->blocks[middle]->entries[o->sizes[middle] - 1], score, member) < 0)
+        if (block_is_before(o, middle, score, member))
             low = middle + 1;
         else
             high = middle;
@@ -108,6 +126,7 @@ struct order_place order_find(const struct order *o, double score, struct slice 
     if (low == o->block_count)
         return place;
     high = o->sizes[low];
+    prefetch_bytes(o->blocks[low], high * sizeof(struct order_entry));
     while (place.at < high) {
         uint32_t middle = place.at + (high - place.at) / 2;
 
@@ -155,6 +174,14 @@ const struct order_entry *order_next(const struct order *o, struct order_place *
     return &o->blocks[place->block]->entries[place->at++];
 }
 
+void order_prefetch(const struct order *o, struct order_place place, bool back)
+{
+    const struct order_entry *entry;
+
+    for (int i = 0; i < ORDER_AHEAD && (entry = order_next(o, &place, back)) != NULL; i++)
+        element_prefetch(entry->element);
+}
+
 /* ---- Changes ---- */
 
 struct order_place order_insert(struct order *o, double score, struct element *el)
@@ -175,15 +202,15 @@ struct order_place order_insert(struct order *o, double score, struct element *e
         block_insert(o, place.block + 1);
         low = o->blocks[place.block];
         memcpy(o->blocks[place.block + 1]->entries, low->entries + keep, (ORDER_BLOCK_MAX - keep) * sizeof *low->entries);
-        o->sizes[place.block + 1] = ORDER_BLOCK_MAX - keep;
-        o->sizes[place.block] = keep;
+        block_resize(o, place.block + 1, ORDER_BLOCK_MAX - keep);
+        block_resize(o, place.block, keep);
         if (place.at > keep)
             place = (struct order_place){place.block + 1, place.at - keep};
     }
     entries = o->blocks[place.block]->entries;
     memmove(entries + place.at + 1, entries + place.at, (o->sizes[place.block] - place.at) * sizeof *entries);
     entries[place.at] = (struct order_entry){score, el};
-    o->sizes[place.block]++;
+    block_resize(o, place.block, o->sizes[place.block] + 1);
     o->count++;
     o->version++;
     return place;
@@ -196,7 +223,7 @@ static bool join(struct order *o, uint32_t at)
         return false;
     memcpy(o->blocks[at]->entries + o->sizes[at], o->blocks[at + 1]->entries,
            o->sizes[at + 1] * sizeof *o->blocks[at]->entries);
-    o->sizes[at] += o->sizes[at + 1];
+    block_resize(o, at, o->sizes[at] + o->sizes[at + 1]);
     block_remove(o, at + 1);
     return true;
 }
@@ -216,6 +243,7 @@ struct order_place order_remove(struct order *o, double score, const struct elem
         block_remove(o, place.block);
         return (struct order_place){place.block, 0};
     }
+    block_resize(o, place.block, o->sizes[place.block]);
     (void)join(o, place.block);
     if (place.block > 0) {
         uint32_t before = o->sizes[place.block - 1];

@@ -31,6 +31,7 @@ struct order_block {
 struct order {
     struct order_block **blocks;
     uint32_t *sizes; /* of the blocks; none is empty */
+    double *lasts;   /* the score of each block's last entry: a search for the block stays in the processor's cache */
     uint32_t block_count, block_capacity;
     uint64_t count;
     uint64_t version; /* of the last change */
@@ -56,5 +57,9 @@ uint64_t order_rank(const struct order *o, struct order_place place);
 
 /* The entry behind (or, back, in front of) the place, which moves over it; NULL at the end. */
 const struct order_entry *order_next(const struct order *o, struct order_place *place, bool back);
+
+/* For a walk that goes on from the place: prefetches the next ORDER_AHEAD elements. */
+enum { ORDER_AHEAD = 8 };
+void order_prefetch(const struct order *o, struct order_place place, bool back);
 
 #endif

@@ -17,17 +17,18 @@
 
 enum {
     TRIM_LOOKS_MAX = 4096, /* elements that one call looks at: a slot is locked */
-    NEAR_BITS = 5,
+    NEAR_BITS = 3,         /* neighbours whose cells share a line of the cache */
+    SEQ_FEW = 4,
 };
 
 /*
  * A number has to tell names apart in the 53 bits of a double. A name is
  *
- *     0 | u64 ..                              the number is that u64
- *     byte | u32 | byte | u64 ..              small numbers in few bits, so that most of the u64 finds room
- *     byte | u32 | 2    | u32 | byte | u64 ..
+ *     0 | id                                  the number is that of the id
+ *     byte | u32 | byte | id                  small numbers in few bits, so that most of the id finds room
+ *     byte | u32 | 2    | u32 | byte | id
  *
- * most significant byte first: entries by milliseconds, what is pending of a group, what is pending of its consumers.
+ * most significant byte first: entries, what is pending of a group, what is pending of its consumers.
  */
 struct squeeze {
     struct slice name;
@@ -40,6 +41,11 @@ static uint64_t part(struct squeeze *s, size_t size)
 {
     uint64_t value = 0;
 
+    if (s->at + sizeof value <= s->name.size) {
+        memcpy(&value, s->name.data + s->at, sizeof value);
+        s->at += size;
+        return __builtin_bswap64(value) >> (64 - 8 * size);
+    }
     for (size_t end = s->at + size; s->at < end; s->at++)
         value = value << 8 | (s->at < s->name.size ? s->name.data[s->at] : 0);
     return value;
@@ -65,18 +71,28 @@ static void squeeze_u32(struct squeeze *s, uint64_t value)
         squeeze(s, value - (UINT64_C(1) << (digits - 1)), digits - 1);
 }
 
+/* An id in ID_BITS: its time, until the year 2109, and the first thousand numbers of a millisecond. A later time gives more bits. */
+enum { SEQ_BITS = 10, ID_BITS = 42 + SEQ_BITS };
+
+static uint64_t id_number(struct squeeze *s)
+{
+    const uint64_t seq_max = (1 << SEQ_BITS) - 1;
+    uint64_t ms = part(s, 8), seq = part(s, 8);
+
+    if (ms >> (ID_BITS - SEQ_BITS) != 0)
+        return (UINT64_C(1) << ID_BITS) + (ms >> 2);
+    return ms << SEQ_BITS | (seq < seq_max ? seq : seq_max);
+}
+
 uint64_t ordered_number(struct slice name)
 {
-    enum { FREE_BITS = 63, KIND_OWN = 2, KIND_BITS = 2, TIME_BITS = 42 };
-    const uint64_t time_max = (UINT64_C(1) << TIME_BITS) - 1;
+    enum { FREE_BITS = 63, KIND_OWN = 2, KIND_BITS = 2 };
+    const uint64_t id_max = (UINT64_C(1) << ID_BITS) - 1;
     struct squeeze s = {.name = name, .at = 1, .number = UINT64_C(1) << FREE_BITS, .bits = FREE_BITS};
-    uint64_t kind, time;
+    uint64_t kind, id;
 
-    if (name.size == 0 || name.data[0] == 0) {
-        uint64_t number = part(&s, 8);
-
-        return number >> FREE_BITS == 0 ? number : (UINT64_C(1) << FREE_BITS) - 1;
-    }
+    if (name.size == 0 || name.data[0] == 0)
+        return id_number(&s);
     if (name.data[0] > 1)
         return UINT64_MAX;
     squeeze_u32(&s, part(&s, 4));
@@ -91,19 +107,19 @@ uint64_t ordered_number(struct slice name)
             return s.number | ((UINT64_C(1) << s.bits) - 1);
         squeeze(&s, kind, 1);
     }
-    time = part(&s, 8);
-    squeeze(&s, time < time_max ? time : time_max, TIME_BITS);
+    id = id_number(&s);
+    squeeze(&s, id < id_max ? id : id_max, ID_BITS);
     return s.number;
 }
 
 /*
- * Names end with an id: milliseconds and a number, 8 bytes each. Those of 32 milliseconds with the same number meet in one segment, in
- * cells side by side: entries are written and read in order, and what is written in a moment stays in the processor's cache.
+ * Names end with an id: milliseconds and a number, 8 bytes each. Entries are written and read in order, so neighbours meet in one
+ * segment, in cells side by side: neighbours in time where a millisecond has few entries, in number where it has many.
  */
 uint32_t ordered_hash(struct slice name)
 {
     const uint32_t near = (1u << NEAR_BITS) - 1;
-    uint64_t ms, seq, far;
+    uint64_t ms, seq, along, far;
 
     if (name.size <= sizeof ms + sizeof seq)
         return hash_name(name);
@@ -111,9 +127,10 @@ uint32_t ordered_hash(struct slice name)
     memcpy(&seq, name.data + name.size - 8, sizeof seq);
     ms = __builtin_bswap64(ms);
     seq = __builtin_bswap64(seq);
-    far = (ms >> NEAR_BITS ^ (uint64_t)hash_name(slice_of(name.data, name.size - 16)) << 32) * UINT64_C(0x9E3779B97F4A7C15);
-    far = (far ^ far >> 32 ^ seq) * UINT64_C(0xD6E8FEB86659FD93);
-    return (uint32_t)(far >> 32) ^ ((uint32_t)ms & near) << ELEMENTS_PLACE_BIT;
+    along = seq < SEQ_FEW ? ms : seq;
+    far = (along >> NEAR_BITS ^ (uint64_t)hash_name(slice_of(name.data, name.size - 16)) << 32) * UINT64_C(0x9E3779B97F4A7C15);
+    far = (far ^ far >> 32 ^ (seq < SEQ_FEW ? seq : ms)) * UINT64_C(0xD6E8FEB86659FD93);
+    return (uint32_t)(far >> 32) ^ ((uint32_t)along & near) << ELEMENTS_PLACE_BIT;
 }
 
 static double number_of(struct slice name)

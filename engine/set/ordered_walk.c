@@ -133,6 +133,8 @@ enum err ordered_walk_next(struct txn_cursor *c)
 
     if (c->version != e->order->version)
         find_place(c);
+    if (c->started && c->place.at % ORDER_AHEAD == 0)
+        order_prefetch(e->order, c->place, c->reverse);
     over = c->place;
     entry = order_next(e->order, &over, c->reverse);
     el = entry != NULL ? entry->element : NULL;
@@ -176,6 +178,8 @@ void txn_ordered_append(struct txn *t, struct obj *o, struct slice after, struct
 
     txn_element_put(t, o, name, value);
     e = o->elements;
+    if (e->complete) /* it has no gaps */
+        return;
     place = at = ordered_find(e, name);
     before = order_next(e->order, &place, true);
     if (before != NULL && slice_compare(element_name(before->element), after) >= 0) {

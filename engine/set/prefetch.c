@@ -1,71 +1,76 @@
 /*
- * prefetch.c - lock and slot, then the cell, then the object: each step needs what the one before it fetched.
+ * prefetch.c - lock and slot, then the cell, then the object, then its value: each step needs what the one before it fetched.
  *
- * Measured with 1 M keys of 128 bytes: look-ups are nearly all cache misses, and overlapping those of 16 commands halves
- * the cost of a GET. Cells are read only under the slot's lock (held: the caller has it, or a wave's owner for it): without
- * it they may be freed memory.
+ * Among millions of keys every step misses the cache and the TLB. Taking each step for all keys overlaps these misses. Tables are
+ * read only under the slot's lock, or they might be freed memory. The locks are tried, never waited for, and kept through all steps:
+ * an atomic instruction between two prefetches would wait for the first.
  */
 #include "engine/set/set_priv.h"
 
-void set_prefetch_slot(struct set *s, unsigned db, slot_t slot)
-{
-    struct space *space = set_space(s, db);
+enum { PROBES_MAX = 8 };
 
-    __builtin_prefetch(&s->locks[slot], 1);
-    if (space != NULL) {
-        __builtin_prefetch(&space->slots[slot], 1);
-        __builtin_prefetch((const char *)&space->slots[slot] + sizeof(struct slot) - 1, 1);
-    }
-}
-
-static void prefetch_cell(const struct table *t, uint32_t hash)
-{
-    if (t->used > 0)
-        __builtin_prefetch(&t->cells[hash & (t->capacity - 1)]);
-}
-
-static void prefetch_object(const struct table *t, uint32_t hash)
-{
-    for (uint32_t i = hash, n = 0; t->used > 0 && n < 4; i++, n++) {
-        uint64_t cell = t->cells[i & (t->capacity - 1)];
-
-        if (cell == 0)
-            break;
-        if (cell >> 48 == hash >> 16) {
-            const char *o = (const char *)table_at(t, i & (t->capacity - 1));
-
-            __builtin_prefetch(o, 1);
-            __builtin_prefetch(o + 64, 1);
-            __builtin_prefetch(o + 128, 1);
-            __builtin_prefetch(o + 192, 1);
-            break;
-        }
-    }
-}
-
-static inline void with_table(struct set *s, unsigned db, slot_t slot, uint32_t hash, bool held,
-                       void (*prefetch)(const struct table *t, uint32_t hash))
-{
-    struct space *space = set_space(s, db);
-
-    if (space == NULL || (!held && pthread_mutex_trylock(&s->locks[slot]) != 0))
-        return;
-    prefetch(&space->slots[slot].table, hash);
-    if (!held)
-        pthread_mutex_unlock(&s->locks[slot]);
-}
+struct ahead {
+    const struct slot *slot; /* NULL: somebody else has it */
+    const struct obj *o;
+    bool locked; /* here */
+};
 
 void set_prefetch_lock(struct set *s, slot_t slot)
 {
-    __builtin_prefetch(&s->locks[slot], 1);
+    prefetch_bytes(&s->locks[slot], sizeof s->locks[slot]);
 }
 
-void set_prefetch_cell(struct set *s, unsigned db, slot_t slot, uint32_t hash, bool held)
+static void fetch_cell(const struct slot *slot, const struct set_wanted *key)
 {
-    with_table(s, db, slot, hash, held, prefetch_cell);
+    if (slot->table.used > 0)
+        prefetch_bytes(&slot->table.cells[key->hash & (slot->table.capacity - 1)], 2 * sizeof(uint64_t));
+    if (key->writes && slot->dirty != NULL)
+        prefetch_bytes(&slot->dirty[slot->dirty_count], 1);
 }
 
-void set_prefetch_object(struct set *s, unsigned db, slot_t slot, uint32_t hash, bool held)
+/* Probably the key's. */
+static const struct obj *fetch_object(const struct table *t, uint32_t hash)
 {
-    with_table(s, db, slot, hash, held, prefetch_object);
+    for (uint32_t n = 0; t->used > 0 && n < PROBES_MAX; n++) {
+        uint32_t i = (hash + n) & (t->capacity - 1);
+
+        if (t->cells[i] == 0)
+            break;
+        if (t->cells[i] >> 48 == hash >> 16) {
+            obj_prefetch(table_at(t, i));
+            return table_at(t, i);
+        }
+    }
+    return NULL;
+}
+
+void set_prefetch(struct set *s, unsigned db, const struct set_wanted *keys, size_t count, bool held)
+{
+    struct space *space = set_space(s, db);
+    struct ahead ahead[SET_PREFETCH_MAX];
+
+    check(count <= SET_PREFETCH_MAX);
+    if (space == NULL)
+        return;
+    for (size_t i = 0; i < count; i++) {
+        set_prefetch_lock(s, keys[i].slot);
+        prefetch_bytes(&space->slots[keys[i].slot], sizeof(struct slot));
+    }
+    for (size_t i = 0; i < count; i++) {
+        bool ours = held || (i > 0 && keys[i - 1].slot == keys[i].slot && ahead[i - 1].slot != NULL);
+
+        ahead[i].locked = !ours && pthread_mutex_trylock(&s->locks[keys[i].slot]) == 0;
+        ahead[i].slot = ours || ahead[i].locked ? &space->slots[keys[i].slot] : NULL;
+    }
+    for (size_t i = 0; i < count; i++)
+        if (ahead[i].slot != NULL)
+            fetch_cell(ahead[i].slot, &keys[i]);
+    for (size_t i = 0; i < count; i++)
+        ahead[i].o = ahead[i].slot != NULL ? fetch_object(&ahead[i].slot->table, keys[i].hash) : NULL;
+    for (size_t i = 0; i < count; i++)
+        if (ahead[i].o != NULL)
+            obj_prefetch_value(ahead[i].o);
+    for (size_t i = 0; i < count; i++)
+        if (ahead[i].locked)
+            pthread_mutex_unlock(&s->locks[keys[i].slot]);
 }

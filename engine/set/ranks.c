@@ -91,6 +91,7 @@ static enum err order_of(struct txn *t, struct obj *o, bool may_fetch, struct or
 static void begin(struct txn *t, const struct order *order, struct order_place place, bool reverse, struct txn_cursor *c)
 {
     *c = (struct txn_cursor){.txn = t, .reverse = reverse, .order = order, .place = place, .version = order->version};
+    order_prefetch(order, place, reverse);
 }
 
 enum err order_walk(struct txn *t, struct obj *o, double score, struct slice member, bool reverse, struct txn_cursor *c)
@@ -135,6 +136,8 @@ enum err order_walk_next(struct txn_cursor *c)
 
     if (c->version != c->order->version)
         return err_set(ERR_CORRUPT, "a sorted set was changed under a walk");
+    if (c->place.at % ORDER_AHEAD == 0)
+        order_prefetch(c->order, c->place, c->reverse);
     entry = order_next(c->order, &c->place, c->reverse);
     if (entry == NULL)
         return ERR_NOT_FOUND;

@@ -79,15 +79,18 @@ static inline enum err set_flush_db(struct set *s, unsigned db, lsn_t *end)
 enum err set_swap_db(struct set *s, unsigned a, unsigned b, lsn_t *end) WARN_UNUSED;
 
 /*
- * Brings what a look-up will touch into the processor's cache. A worker that has parsed several commands calls the three
- * steps in turn for all of them, then executes: the misses of one command overlap with those of the others. Hints only:
- * nothing is changed, and a slot that is locked by somebody else is left out. held: the slots are locked on the caller's behalf
- * (a lane, txn.h). set_prefetch_lock alone is for who locks them for others.
+ * Brings what look-ups will touch into the processor's cache. A worker that has parsed several commands calls it before it executes
+ * them. A hint only: nothing is changed, and a slot that is locked by somebody else is left out. held: the slots are locked on the
+ * caller's behalf (a lane, txn.h). set_prefetch_lock is for who locks them for others.
  */
+enum { SET_PREFETCH_MAX = 16 };
+struct set_wanted {
+    uint32_t hash;
+    slot_t slot;
+    bool writes;
+};
 void set_prefetch_lock(struct set *s, slot_t slot);
-void set_prefetch_slot(struct set *s, unsigned db, slot_t slot);
-void set_prefetch_cell(struct set *s, unsigned db, slot_t slot, uint32_t hash, bool held);
-void set_prefetch_object(struct set *s, unsigned db, slot_t slot, uint32_t hash, bool held);
+void set_prefetch(struct set *s, unsigned db, const struct set_wanted *keys, size_t count, bool held);
 
 /* ---- Durability ---- */
 

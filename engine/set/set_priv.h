@@ -11,6 +11,7 @@
 
 #include "base/check.h"
 #include "base/hash.h"
+#include "base/prefetch.h"
 #include "engine/key/row.h"
 #include "engine/set/elements.h"
 #include "engine/set/events.h"
@@ -322,6 +323,17 @@ void events_free(struct txn *t);
 struct obj *obj_new(uint32_t hash, struct slice key, size_t value_room);
 void obj_free(struct obj *o);
 
+/* Into the processor's cache: the header and a usual key, without reading them; later, when they are there, the value. */
+static inline void obj_prefetch(const struct obj *o)
+{
+    prefetch_bytes(o, sizeof *o + 24);
+}
+
+static inline void obj_prefetch_value(const struct obj *o)
+{
+    prefetch_bytes(o->value, o->value_size < 1024 ? o->value_size + 1 : 1024);
+}
+
 /* databases.c */
 static inline struct space *set_space(struct set *s, unsigned db) /* NULL if never written */
 {
@@ -419,6 +431,7 @@ void locks_release(struct txn *t);
 /* locks.c: locks a slot behind others that the caller holds. False: let go of them all, call slot_lock_yield, and begin anew. */
 bool slot_lock_next(struct set *s, slot_t slot);
 void slot_lock_yield(struct set *s);
+bool slot_lock_soon(struct set *s, slot_t slot); /* false after a millisecond */
 
 /* txn.c: what txn_begin sets and txn_end does, but for the locks and the writer */
 void txn_start(struct txn *t, const struct txn_options *options);

@@ -11,8 +11,8 @@
  *     memtables are switched only under the gate, with the journal synced through its tail.
  * (2) A pass visits every slot that has changed (slot_changed). The floor it writes is the journal's tail from before its first
  *     visit, lowered to the oldest frame in the making at that time. It goes into a batch after the last piece and never falls.
- * (3) A transaction that waits for a flight to land may hold slot locks: the writer therefore never blocks on a slot
- *     while something is in the air.
+ * (3) A transaction that waits for a flight to land may hold slot locks: the writer therefore waits for a slot only
+ *     some milliseconds while something is in the air.
  */
 #include "engine/set/flight.h"
 
@@ -34,7 +34,8 @@ enum {
     PIECES = 16, /* of what may be dirty, between these bounds */
     INGEST_BYTES_MIN = 8 << 20,
     MEMTABLE_BYTES_MIN = 4 << 20, /* RocksDB itself switches at 32 MB or more */
-    LOCK_SPINS = 2000,
+    LOCK_TRIES = 5, /* a millisecond each: a worker may have been preempted with the slot locked */
+    AHEAD = 16,     /* objects that are prefetched */
     IDLE_DRAIN_MS = 2000,
     REST_MS = 1000, /* without a pass */
     LOOK_MS = 20, /* between two looks whether a pass is due */
@@ -93,15 +94,29 @@ void record_of(const struct obj *o, struct buf *out)
 
 /* ---- Pick ---- */
 
+static void prefetch_dirty(const struct slot *slot, uint32_t from)
+{
+    uint32_t end = slot->dirty_count - from < AHEAD ? slot->dirty_count : from + AHEAD;
+
+    for (uint32_t i = from; i < end; i++)
+        obj_prefetch(slot->dirty[i]);
+    for (uint32_t i = from; i < end; i++)
+        obj_prefetch_value(slot->dirty[i]);
+}
+
 static void pick_slot(struct set *s, struct flight *f, slot_t number)
 {
     struct slot *slot = &f->space->slots[number];
 
     for (uint32_t i = 0; i < slot->dirty_count; i++) {
         struct obj *o = slot->dirty[i];
-        bool tomb = (o->state & STATE_TOMB) != 0;
-        uint64_t stale = o->state & STATE_BLIND ? blind_resolve(s, f->space, o, &f->key) : 0;
+        uint64_t stale;
+        bool tomb;
 
+        if (i % AHEAD == 0)
+            prefetch_dirty(slot, i);
+        tomb = (o->state & STATE_TOMB) != 0;
+        stale = o->state & STATE_BLIND ? blind_resolve(s, f->space, o, &f->key) : 0;
         if (stale != 0) {
             row_garbage(&f->key, number, stale);
             buf_clear(&f->record);
@@ -244,6 +259,8 @@ static enum err land_piece(struct set *s, struct flight *f, bool locked)
     for (size_t i = 0, k = 0; i < f->object_count;) {
         slot_t number = f->objects[i].slot;
 
+        for (size_t j = i; j < f->object_count && f->objects[j].slot == number; j++)
+            obj_prefetch(f->objects[j].o);
         if (!locked)
             pthread_mutex_lock(&s->locks[number]);
         for (; k < f->elements_count && f->elements[k].slot == number; k++)
@@ -265,11 +282,9 @@ static enum err lock_slot(struct set *s, struct flight *f, slot_t number)
 {
     enum err e = OK;
 
-    for (int i = 0; i < LOCK_SPINS; i++) {
-        if (pthread_mutex_trylock(&s->locks[number]) == 0)
+    for (int i = 0; i < LOCK_TRIES; i++)
+        if (slot_lock_soon(s, number))
             return OK;
-        __builtin_ia32_pause();
-    }
     e = land_piece(s, f, false); /* rule (3) */
     pthread_mutex_lock(&s->locks[number]);
     return e;

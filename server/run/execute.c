@@ -266,13 +266,13 @@ static enum executed queue(struct executor *x, struct session *s, const struct c
 /* CLIENT PAUSE holds back what may write, or everything; replicas and our own work go on. */
 static bool held(struct executor *x, const struct session *s, const struct command *command, const struct slice *argv, size_t argc)
 {
-    if (s->client == NULL || s->is_replica || s->is_primary || s->waiter != NULL || strcmp(command->name, "client|unpause") == 0)
+    if (s->client == NULL || s->is_replica || s->is_primary || s->waiter != NULL)
         return false;
     switch (clients_paused(x->node->clients)) {
     case CLIENT_PAUSE_NONE:
         return false;
     case CLIENT_PAUSE_ALL:
-        return true;
+        return strcmp(command->name, "client|unpause") != 0;
     case CLIENT_PAUSE_WRITE:
         if (strcmp(command->name, "exec") == 0)
             return multi_may_write(&s->multi);
@@ -362,17 +362,16 @@ void execute_plan(struct executor *x, const struct slice *argv, size_t argc, str
 
 void execute_prefetch(struct executor *x, unsigned db, const struct plan *plans, size_t count, bool held)
 {
-    struct set *set = x->node->set;
+    for (const struct plan *p = plans; p < plans + count;) {
+        struct set_wanted keys[SET_PREFETCH_MAX];
+        size_t n = 0;
 
-    for (size_t i = 0; i < count; i++)
-        if (plans[i].ahead)
-            set_prefetch_slot(set, db, plans[i].slot);
-    for (size_t i = 0; i < count; i++)
-        if (plans[i].ahead)
-            set_prefetch_cell(set, db, plans[i].slot, plans[i].hash, held);
-    for (size_t i = 0; i < count; i++)
-        if (plans[i].ahead)
-            set_prefetch_object(set, db, plans[i].slot, plans[i].hash, held);
+        for (; p < plans + count && n < SET_PREFETCH_MAX; p++)
+            if (p->ahead)
+                keys[n++] = (struct set_wanted){p->hash, p->slot, command_may_write(p->command)};
+        if (n > 0)
+            set_prefetch(x->node->set, db, keys, n, held);
+    }
 }
 
 enum executed execute(struct executor *x, struct session *s, const struct slice *argv, size_t argc, struct slice raw,

@@ -200,6 +200,8 @@ static struct slice row_name(struct rng *rng, uint8_t out[32])
         for (size_t k = parts[i]; k-- > 0; size++)
             out[size] = (uint8_t)(value >> 8 * k);
     }
+    if (out[0] == 0 && rng_below(rng, 2) == 0) /* an entry with one of few times: its number decides */
+        memset(out + 1, 0, 7 + 7 * rng_below(rng, 2));
     return slice_of(out, end);
 }
 
