@@ -145,6 +145,8 @@ static bool lies_in(const struct geo_area *a, struct geo_point p, double *distan
         if (geo_distance_north(p.latitude, a->centre.latitude) > a->height * a->unit / 2 ||
             geo_distance(p, east) > a->width * a->unit / 2)
             return false;
+    } else if (geo_distance_north(p.latitude, a->centre.latitude) > a->radius * a->unit + 1) {
+        return false; /* without trigonometry; the metre is for its rounding */
     }
     *distance = geo_distance(a->centre, p);
     return a->box || *distance <= a->radius * a->unit;

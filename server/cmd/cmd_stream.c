@@ -219,15 +219,15 @@ static size_t threshold_words(const struct obj *o, const struct stream_trim *tri
     return acked ? 4 : 3;
 }
 
-static void log_add(struct call *c, struct obj *o, const struct add *a, struct stream_id id, bool trimmed)
+static void log_add(struct call *c, struct obj *o, const struct add *a, struct slice id, bool trimmed)
 {
-    char text[STREAM_ID_TEXT], threshold[STREAM_ID_TEXT + NUM_TEXT_MAX];
+    char threshold[STREAM_ID_TEXT + NUM_TEXT_MAX];
     struct slice words[3 + THRESHOLD_WORDS] = {SLICE_LITERAL("XADD"), c->argv[1]};
     size_t count = 2;
 
     if (trimmed)
         count += threshold_words(o, &a->trim, threshold, words + count);
-    words[count++] = stream_id_format(text, id);
+    words[count++] = id;
     buf_clear(c->scratch);
     buf_append(c->scratch, words, count * sizeof *words);
     buf_append(c->scratch, c->argv + a->id_at + 1, (c->argc - a->id_at - 1) * sizeof *words);
@@ -243,7 +243,9 @@ static enum err find_or_create(struct call *c, const struct add *a, struct obj *
 
 static enum err xadd(struct call *c) /* XADD key [NOMKSTREAM] [MAXLEN|MINID [=|~] threshold [LIMIT n]] *|id field value ... */
 {
+    char digits[STREAM_ID_TEXT];
     struct stream_id last = {0}, id;
+    struct slice text;
     uint64_t removed = 0;
     struct obj *o = NULL;
     struct add a;
@@ -272,14 +274,14 @@ static enum err xadd(struct call *c) /* XADD key [NOMKSTREAM] [MAXLEN|MINID [=|~
     stream_fields_write(c->scratch, c->argv + a.id_at + 1, c->argc - a.id_at - 1);
     stream_append(c->txn, o, id, buf_slice(c->scratch));
     TRY(stream_trim(c->txn, o, &a.trim, &removed));
+    text = stream_id_format(digits, id);
     if (a.how != ID_GIVEN || a.trim.approximate || a.ruled)
-        log_add(c, o, &a, id, removed > 0);
+        log_add(c, o, &a, text, removed > 0);
     if (removed > 0) {
         txn_event(c->txn, c->argv[1], EVENT_STREAM, "xadd");
         txn_event(c->txn, c->argv[1], EVENT_STREAM, "xtrim");
     }
-    reply_stream_id(c, id);
-    return OK;
+    return reply_bulk(c, text);
 }
 
 /* ---- Removing ---- */

@@ -317,8 +317,10 @@ static void log_delivery(struct call *c, struct obj *o, const struct stream_grou
                          const struct stream_id *ids, size_t count)
 {
     char now[NUM_TEXT_MAX], texts[CLAIM_WORDS_MAX][STREAM_ID_TEXT];
-    struct slice words[CLAIM_WORDS_MAX + 12] = {SLICE_LITERAL("XCLAIM"), obj_key(o), g->name, consumer->name, SLICE_LITERAL("0")};
+    const struct slice head[5] = {SLICE_LITERAL("XCLAIM"), obj_key(o), g->name, consumer->name, SLICE_LITERAL("0")};
+    struct slice words[CLAIM_WORDS_MAX + 12]; /* an initialiser would clear all 16 kB */
 
+    memcpy(words, head, sizeof head);
     for (size_t at = 0; at < count;) {
         size_t n = 5, i = 0;
 
