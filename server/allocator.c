@@ -8,9 +8,12 @@
 #include <stddef.h>
 #include <sys/prctl.h>
 
-/* jemalloc reads this when the program begins. Without jemalloc it is nothing but a name. */
+/*
+ * jemalloc reads this when the program begins. Without jemalloc it is nothing but a name. One arena for each core instead of four:
+ * each keeps partly used huge pages.
+ */
 extern const char *malloc_conf;
-const char *malloc_conf = "thp:always";
+const char *malloc_conf = "thp:always,percpu_arena:percpu";
 
 extern int mallctl(const char *name, void *old, size_t *old_size, void *new, size_t new_size) __attribute__((weak));
 

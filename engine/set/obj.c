@@ -12,6 +12,14 @@ static bool value_is_inline(const struct obj *o)
     return o->value == o->key + o->key_size;
 }
 
+/* What jemalloc gives for so many bytes: multiples of 16, and four sizes for each doubling. */
+static size_t size_class(size_t size)
+{
+    size_t step = size <= 128 ? 16 : (size_t)1 << (61 - __builtin_clzll(size - 1));
+
+    return (size + step - 1) & ~(step - 1);
+}
+
 struct obj *obj_new(uint32_t hash, struct slice key, size_t value_room)
 {
     /* Rounded up so that a value of the same size class fits the next time. */
@@ -42,7 +50,7 @@ uint8_t *obj_value_reserve(struct obj *o, size_t size)
 
     if (size <= o->value_capacity)
         return o->value;
-    capacity = size + size / 4;
+    capacity = size_class(size + size / 8);
     check(capacity <= UINT32_MAX);
     if (value_is_inline(o)) {
         value = malloc(capacity);

@@ -93,8 +93,8 @@ static rocksdb_options_t *options_make(const struct store_options *o, rocksdb_ca
     rocksdb_options_set_write_buffer_size(options, o->write_buffer_bytes * BUFFER_HEADROOM);
     rocksdb_options_set_max_write_buffer_number(options, BUFFERS_MAX);
     rocksdb_options_set_arena_block_size(options, 256 << 10);
-    /* The bloom's size is a part of the write buffer; keep it at a tenth of what is really filled. */
-    rocksdb_options_set_memtable_prefix_bloom_size_ratio(options, 0.1 / BUFFER_HEADROOM);
+    /* The bloom's size is a part of the write buffer; a fiftieth of what is really filled is ten bits for a row of 64 bytes. */
+    rocksdb_options_set_memtable_prefix_bloom_size_ratio(options, 0.02 / BUFFER_HEADROOM);
     rocksdb_options_set_memtable_whole_key_filtering(options, 1);
     rocksdb_options_set_max_bytes_for_level_base(options, level_bytes(o));
     rocksdb_options_set_level0_file_num_compaction_trigger(options, level0_files(o));

@@ -61,6 +61,7 @@ static enum err set_packed(struct txn *t, struct obj *o, struct slice field, str
         packed_replace(o, &place, value);
         *created = false;
     } else {
+        (void)obj_value_reserve(o, o->value_size + packed_entry_bytes(field.size) + packed_entry_bytes(value.size));
         packed_append(o, field);
         packed_append(o, value);
         o->count++;

@@ -65,17 +65,21 @@ enum err string_set(struct txn *t, struct obj *o, struct slice value, bool keep_
     return OK;
 }
 
+struct obj *string_create(struct txn *t, struct slice key, size_t size)
+{
+    txn_size_hint(t, size <= OBJ_STRING_PLAIN_MAX ? size : 0);
+    return txn_create(t, key, OBJ_STRING);
+}
+
 enum err string_store(struct txn *t, struct slice key, struct slice value, struct obj **out)
 {
     struct obj *o;
     enum err e = txn_write(t, key, OBJ_ANY, &o);
 
-    if (e == ERR_NOT_FOUND) {
-        txn_size_hint(t, value.size <= OBJ_STRING_PLAIN_MAX ? value.size : 0);
-        o = txn_create(t, key, OBJ_STRING);
-    } else if (e != OK) {
+    if (e == ERR_NOT_FOUND)
+        o = string_create(t, key, value.size);
+    else if (e != OK)
         return e;
-    }
     TRY(string_set(t, o, value, false));
     if (out != NULL)
         *out = o;

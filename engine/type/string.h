@@ -55,6 +55,9 @@ enum err string_set(struct txn *t, struct obj *o, struct slice value, bool keep_
  * one look-up, and the object's memory is used again. */
 enum err string_store(struct txn *t, struct slice key, struct slice value, struct obj **out) WARN_UNUSED;
 
+/* An empty string for a key that is absent, in one allocation with room for a value of `size` bytes. */
+struct obj *string_create(struct txn *t, struct slice key, size_t size);
+
 /* Edits: the value grows as needed, gaps are zeros. `bytes` must not point into o. ERR_TOO_BIG beyond
  * txn_string_max (not in replay). */
 enum err string_append(struct txn *t, struct obj *o, struct slice bytes) WARN_UNUSED;

@@ -50,9 +50,13 @@ static enum err merge(struct call *c, size_t first, uint8_t *registers, bool *de
 
 static enum err find_or_make(struct call *c, struct obj **out, bool *created)
 {
-    TRY(txn_write_or_create(c->txn, c->argv[1], OBJ_STRING, out, created));
+    enum { FIRST_BYTES = 32 }; /* the header and some registers: in one allocation with the key */
+    enum err e = txn_write(c->txn, c->argv[1], OBJ_STRING, out);
+
+    *created = e == ERR_NOT_FOUND;
     if (!*created)
-        return hyperloglog_check(c->txn, *out);
+        return e == OK ? hyperloglog_check(c->txn, *out) : e;
+    *out = string_create(c->txn, c->argv[1], FIRST_BYTES);
     hyperloglog_make(*out);
     return OK;
 }

@@ -123,7 +123,7 @@ void string_effect_set(struct call *c, struct obj *o, struct slice value, const 
 
 enum err string_assign(struct call *c, struct obj *found, const struct string_assignment *a)
 {
-    struct obj *o = found != NULL ? found : txn_create(c->txn, a->key, OBJ_STRING);
+    struct obj *o = found != NULL ? found : string_create(c->txn, a->key, a->value.size);
 
     TRY(string_set(c->txn, o, a->value, a->keep_expiry));
     if (a->expire_ms != 0)
