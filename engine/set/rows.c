@@ -106,12 +106,11 @@ static void delete(struct txn *t, struct obj *o)
 
 static enum err get(struct txn *t, struct obj *o, struct slice *value)
 {
-    enum store_tier tier = tier_of(t);
+    enum store_tier tier;
 
-    if (tier == STORE_CACHED && near_take(t))
-        tier = STORE_NEAR;
+    TRY(lookup_tier(t, false, &tier));
     store_value_free(&t->value);
-    TRY(store_get(t->set->store, family_of(t, o), tier, buf_slice(&t->row), &t->value));
+    TRY(lookup_ended(t, tier, store_get(t->set->store, family_of(t, o), tier, buf_slice(&t->row), &t->value)));
     *value = t->value.bytes;
     return OK;
 }

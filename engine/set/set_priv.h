@@ -254,6 +254,8 @@ struct txn {
     struct rng rng;
     atomic_uint_fast64_t hits, misses; /* of txn_read; written by the owner only */
     atomic_uint_fast64_t active_since; /* journal position from before its frame; 0: none in the making */
+    int near_failed;                   /* moving share of the look-ups for which the page cache did not suffice: lookup_tier */
+    unsigned near_skipped;
 
     /* While it runs */
     struct txn_options options;
@@ -488,7 +490,10 @@ void wait_landed(struct set *s);
 enum err rows_down(struct txn *t, struct obj *o); /* before a walk over the store: what memory has beyond it lands */
 struct family *family_of(struct txn *t, const struct obj *o);
 enum store_tier tier_of(const struct txn *t);
-bool near_take(struct txn *t); /* whether one more look-up may read the page cache, where it must not wait */
+
+/* txn.c: how far a look-up in the store may go; ERR_COLD: it is left to a thread that may wait. once: the caller keeps the value */
+enum err lookup_tier(struct txn *t, bool once, enum store_tier *out) WARN_UNUSED;
+enum err lookup_ended(struct txn *t, enum store_tier tier, enum err e); /* returns e */
 
 /* ranks.c: all elements of a hash, set or sorted set into memory, if they are few and there is room; ERR_NOT_FOUND: they are not */
 enum err elements_fetch(struct txn *t, struct obj *o);

@@ -155,12 +155,32 @@ bool txn_may_wait(const struct txn *t)
     return t->options.may_wait || t->changed;
 }
 
-bool near_take(struct txn *t)
+/*
+ * A look-up that finds the page cache lacking is made twice, and its first try starts the disk on the worker's time. Where more than a
+ * quarter end so, only one in NEAR_PROBE is still tried here, to notice when that changes.
+ */
+enum { NEAR_ALL = 1 << 10, NEAR_MEMORY = 32, NEAR_PROBE = 32 };
+
+enum err lookup_tier(struct txn *t, bool once, enum store_tier *out)
 {
-    if (t->options.near == 0)
-        return false;
-    t->options.near--;
-    return true;
+    if (txn_may_wait(t)) {
+        *out = once ? STORE_DISK_ONCE : STORE_DISK;
+    } else if (t->options.near == 0) {
+        *out = STORE_CACHED;
+    } else if (t->near_failed > NEAR_ALL / 4 && ++t->near_skipped % NEAR_PROBE != 0) {
+        return ERR_COLD;
+    } else {
+        t->options.near--;
+        *out = once ? STORE_NEAR_ONCE : STORE_NEAR;
+    }
+    return OK;
+}
+
+enum err lookup_ended(struct txn *t, enum store_tier tier, enum err e)
+{
+    if (tier == STORE_NEAR || tier == STORE_NEAR_ONCE)
+        t->near_failed += ((e == ERR_COLD ? NEAR_ALL : 0) - t->near_failed) / NEAR_MEMORY;
+    return e;
 }
 
 uint64_t txn_string_max(const struct txn *t)
@@ -202,8 +222,8 @@ static enum err find(struct txn *t, slot_t number, uint32_t hash, struct slice k
     if (o == NULL) {
         if (!t->options.replay && slot->live == slot->keys)
             return ERR_NOT_FOUND;
-        tier = txn_may_wait(t) ? STORE_DISK_ONCE : near_take(t) ? STORE_NEAR_ONCE : STORE_CACHED;
-        TRY(load_record(s, t->space, number, hash, key, tier, &t->row, &o));
+        TRY(lookup_tier(t, true, &tier));
+        TRY(lookup_ended(t, tier, load_record(s, t->space, number, hash, key, tier, &t->row, &o)));
         o->db = (uint16_t)t->db;
         o->usage = cold_usage(s, slot);
         o->weight = weight_of(o);
