@@ -1,6 +1,8 @@
 # bench
 add_executable(load load.c ${CMAKE_SOURCE_DIR}/server/net/ring.c)
 target_link_libraries(load PRIVATE cairn_base)
+add_executable(micro_cold micro/micro_cold.c)
+target_link_libraries(micro_cold PRIVATE cairn_engine_store allocator)
 
 if(NOT CAIRN_BENCH)
     return()
@@ -12,8 +14,6 @@ target_link_libraries(micro_wal PRIVATE cairn_persistence allocator)
 add_executable(micro_families micro/micro_families.c micro/make_families.cc)
 target_link_libraries(micro_families PRIVATE cairn_flags rocksdb)
 target_compile_features(micro_families PRIVATE cxx_std_17)
-add_executable(micro_cold micro/micro_cold.c)
-target_link_libraries(micro_cold PRIVATE cairn_engine_store allocator)
 
 add_executable(micro_lua micro/micro_lua.c)
 target_compile_definitions(micro_lua PRIVATE MICRO_LUAJIT)
