@@ -5,3 +5,4 @@ room(persistence
     LIBRARIES PkgConfig::ZSTD Threads::Threads)
 add_subdirectory(rdb)
 add_subdirectory(encrypted)
+add_subdirectory(s3)

@@ -283,7 +283,7 @@ const struct option option_table[] = {
     I("repl-copies-max", NULL, 0, "2", 1, 64, "such copies that are sent at a time; other replicas wait their turn"),
     I("repl-copy-hold-seconds", NULL, 0, "60", 0, 86400, "files of a copy that broke off are held for the replica's return"),
     I("repl-apply-threads", NULL, 0, "0", 0, 16, "threads that execute a master's stream; 1: one that does all; 0: by the machine's cores"),
-    S("archive-repository", NULL, 0, "", "a master adds its log to this repository of cairn-snapshot; empty: no"),
+    S("archive-repository", NULL, 0, "", "a master adds its log to this repository of cairn-snapshot: a folder or s3://BUCKET/FOLDER"),
     S("archive-key-file", NULL, 0, "", "the key of that repository if it is encrypted (cairn-snapshot backup --key-file)"),
     I("archive-interval", NULL, 0, "60", 1, 86400, "seconds after which what was written is archived, at the latest"),
     M("archive-lag-max", NULL, 0, "1gb", 1 << 20, ANY, "log kept for a repository that does not take it; then a gap comes"),

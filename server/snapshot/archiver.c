@@ -13,6 +13,7 @@
 #include "persistence/archive.h"
 #include "persistence/atomic_file.h"
 #include "persistence/encrypted/encrypted_vfs.h"
+#include "persistence/s3/s3_vfs.h"
 #include "persistence/wal.h"
 #include "persistence/wal_reader.h"
 #include "server/conf/config.h"
@@ -32,7 +33,8 @@ struct archiver {
     pthread_t thread;
     /* The thread's own */
     char dir[VFS_PATH_MAX]; /* the repository's log folder */
-    struct vfs *vfs;        /* encrypts if the repository has a key */
+    struct vfs *medium;     /* the system's, or object storage */
+    struct vfs *vfs;        /* the same, or one on it that encrypts */
     struct key key;
     struct archive_run run; /* replid "": none */
     uint32_t generation;    /* of the log that it continues */
@@ -40,7 +42,8 @@ struct archiver {
     /* Under lock */
     pthread_mutex_t lock;
     pthread_cond_t wake;
-    bool running, stopping;
+    bool running;
+    atomic_bool stopping; /* requests to object storage read it without the lock */
     int hold; /* of the log, at `position`; -1: none */
     lsn_t position;
     msec_t reached_ms; /* unix time; 0: nothing archived yet */
@@ -256,10 +259,10 @@ static void key_use(struct archiver *a, const struct key *key)
 {
     if (strcmp(a->key.id, key != NULL ? key->id : "") == 0)
         return;
-    if (a->vfs != vfs_posix())
+    if (a->vfs != a->medium)
         encrypted_vfs_free(a->vfs);
     a->key = key != NULL ? *key : (struct key){.id = ""};
-    a->vfs = key != NULL ? encrypted_vfs_new(vfs_posix(), &a->key) : vfs_posix();
+    a->vfs = key != NULL ? encrypted_vfs_new(a->medium, &a->key) : a->medium;
     a->run.replid[0] = '\0';
 }
 
@@ -280,26 +283,45 @@ static enum err key_find(struct archiver *a, const char *path, struct slice mark
     return e == OK ? OK : err_context(e, "archive-key-file");
 }
 
+static void medium_leave(struct archiver *a)
+{
+    key_use(a, NULL);
+    if (a->medium != vfs_posix())
+        s3_vfs_close(a->medium);
+    a->vfs = a->medium = vfs_posix();
+    a->dir[0] = a->run.replid[0] = '\0';
+}
+
+static enum err medium_use(struct archiver *a, const char *path)
+{
+    char dir[VFS_PATH_MAX];
+
+    vfs_path(dir, path, ARCHIVE_FOLDER);
+    if (strcmp(dir, a->dir) == 0)
+        return OK;
+    medium_leave(a);
+    if (s3_is_url(path))
+        TRY(s3_vfs_open(&(struct s3_options){.url = path, .cancelled = &a->stopping}, &a->medium));
+    a->vfs = a->medium;
+    memcpy(a->dir, dir, sizeof a->dir);
+    return OK;
+}
+
 static enum err find_repository(struct archiver *a, const char *path)
 {
     struct buf mark = {0};
-    char dir[VFS_PATH_MAX];
     enum err e;
 
     if (strlen(path) >= VFS_PATH_MAX - 256)
         return err_set(ERR_INVALID, "archive-repository: the path is too long");
-    e = atomic_file_read(vfs_posix(), path, REPOSITORY_MARK, REPOSITORY_MARK_BYTES_MAX, &mark);
+    TRY(medium_use(a, path));
+    e = atomic_file_read(a->medium, path, REPOSITORY_MARK, REPOSITORY_MARK_BYTES_MAX, &mark);
     if (e == ERR_NOT_FOUND) /* a disk that is not mounted must not become a folder on this one */
         e = err_set(e, "%s is no repository: cairn-snapshot backup makes one", path);
     if (e == OK)
         e = key_find(a, path, buf_slice(&mark));
     buf_free(&mark);
-    TRY(e);
-    vfs_path(dir, path, ARCHIVE_FOLDER);
-    if (strcmp(dir, a->dir) != 0)
-        a->run.replid[0] = '\0';
-    memcpy(a->dir, dir, sizeof a->dir);
-    return OK;
+    return e;
 }
 
 static enum err round_run(struct archiver *a, const char *path)
@@ -425,7 +447,7 @@ struct archiver *archiver_new(struct node *n)
 
     check(a != NULL);
     a->node = n;
-    a->vfs = vfs_posix();
+    a->vfs = a->medium = vfs_posix();
     a->hold = -1;
     pthread_mutex_init(&a->lock, NULL);
     thread_cond_init(&a->wake);
@@ -445,7 +467,7 @@ void archiver_free(struct archiver *a)
     if (a->running)
         pthread_join(a->thread, NULL);
     rest(a);
-    key_use(a, NULL);
+    medium_leave(a);
     pthread_mutex_destroy(&a->lock);
     pthread_cond_destroy(&a->wake);
     free(a);

@@ -3,39 +3,19 @@ import os
 import random
 import subprocess
 import time
-from datetime import datetime, timezone
 
 from harness.clock import Clock
+from harness.cluster import Cluster
 from harness.disk import small_disk
 from harness.runner import equal, test, true
 from harness.seed import seed
 from harness.server import Server, wait_until
-from harness.snapshots import Repository, flipped, need_tool
+from harness.snapshots import Repository, archived, archiving, digest, flipped, need_tool, utc
 
 SEED = seed(29)
 INSTANTS = 20
 HOUR = 3600
 APART_S = 0.02                      # the log's clock is some milliseconds coarse
-
-
-def utc(seconds: float) -> str:
-    return datetime.fromtimestamp(seconds, timezone.utc).strftime("%Y-%m-%d %H:%M:%S.%f")[:-3]
-
-
-def archived(node: Server) -> None:
-    """Waits until the repository has everything that was written by now."""
-    wait_until(lambda: (node.info("archive")["archive_lag_bytes"], node.info("archive")["archive_last_error"]) == ("0", ""), 60,
-               "everything is archived")
-    time.sleep(1.5)                 # and a round later the archive says so
-
-
-def archiving(repository: Repository) -> dict[str, object]:
-    return {"archive-repository": repository.path, "archive-interval": "1", "enable_debug_command": "yes"}
-
-
-def digest(node: Server) -> object:
-    with node.connect() as c:
-        return c.must("DEBUG", "DIGEST")
 
 
 def segments(repository: Repository) -> list[str]:
@@ -179,3 +159,26 @@ def _() -> None:
             equal((c.must("GET", "after"), c.must("DBSIZE")), (b"the backup", 6001))
     finally:
         subprocess.run(["umount", "-l", small], check=False)
+
+
+@test("keys of slots that moved after the backup are restored from their new master; its data folder alone is refused", seconds=240)
+def _() -> None:
+    need_tool()
+    repository, keys = Repository(), [f"key:{i}" for i in range(3000)]
+    with Cluster(3, **archiving(repository)) as cluster:
+        for node in cluster.nodes:
+            with node.connect() as c:
+                c.pipeline([("SET", key, key) for key in keys])       # each takes its own
+        repository.backup(cluster.nodes[0])
+        source, target = cluster.owner(0), cluster.owner(16383)
+        with source.connect() as c:
+            c.must("CLUSTER", "MIGRATESLOTS", "SLOTSRANGE", 0, 2000, "NODE", cluster.id_of(target))
+        wait_until(lambda: cluster.agree() and cluster.owner(0) is target, 60, "the slots have moved")
+        for node in cluster.nodes:
+            archived(node)
+    with Server() as one, one.connect() as c:
+        repository.run("restore", "--until=latest", "--keys=*", f"--port={one.port}", "latest")
+        equal(c.must("MGET", *keys), [key.encode() for key in keys])
+        number = next(line[5] for line in repository.run("show").splitlines() if target.address in line)
+        text = repository.run("restore", "--until=latest", f"--node={number}", "latest", os.path.join(one.folder, "other"), status=1)
+        true("moved to this node" in text, text)

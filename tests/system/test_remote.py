@@ -6,20 +6,9 @@ import signal
 from harness import s3
 from harness.runner import equal, test, true
 from harness.server import Server, wait_until
-from harness.snapshots import Repository, flipped, need_tool
+from harness.snapshots import Repository, digest, fill, flipped, need_tool
 
 PLACE = f"s3://{s3.BUCKET}/some/folder"
-
-
-def fill(node: Server, megabytes: int, prefix: str = "key") -> None:
-    with node.connect() as c:
-        for at in range(megabytes):
-            c.pipeline([("SET", f"{prefix}:{at}:{i}", os.urandom(1000)) for i in range(1000)])
-
-
-def digest(node: Server) -> object:
-    with node.connect() as c:
-        return c.must("DEBUG", "DIGEST")
 
 
 def pulled(storage: s3.S3) -> Repository:

@@ -1,4 +1,5 @@
 """cairn-snapshot: backups of running nodes and clusters, and what is restored from them."""
+import contextlib
 import os
 import random
 import signal
@@ -15,7 +16,7 @@ from harness.resp import ConnectionLost
 from harness.runner import equal, test, true
 from harness.seed import seed
 from harness.server import DidNotStart, Server, free_port, wait_until
-from harness.snapshots import Repository, copied, flipped, need_tool
+from harness.snapshots import Chain, Repository, copied, flipped, need_tool
 
 SEED = seed(13)
 
@@ -76,6 +77,34 @@ def _() -> None:
             ledger.server = restored
             ledger.check(began[0])
             true(ledger.acknowledged > 100, f"seed {SEED}: the writers wrote too little to show anything")
+
+
+@test("while its node is killed at random moments under load, a backup fails or holds all that was acknowledged before it", seconds=240)
+def _() -> None:
+    need_tool()
+    print(f"      seed {SEED}")
+    repository, rng, taken = Repository(), random.Random(SEED), 0
+    for turn, patience in enumerate([0, rng.random() / 20, rng.random() / 5, rng.random() / 2, None]):
+        with Server(**{"wal-floor-bytes-max": "200kb"}) as node:
+            ledger, ended = Ledger(node, SEED + turn), []
+
+            def end() -> None:
+                began, process = time.time(), repository.start("backup", f"--port={node.port}", "--rate=20mb")
+                with contextlib.suppress(subprocess.TimeoutExpired):
+                    process.wait(patience)
+                node.kill()
+                process.communicate()
+                ended.extend((began, process.returncode))
+
+            bulk(node, 3000)
+            ledger.run(0.5, end)
+        true(ended[1] in (0, 1), f"the backup ended with {ended[1]}")
+        taken += ended[1] == 0
+        equal((len(repository.names()), "status:ok" in repository.run("verify")), (taken, True))
+        if ended[1] == 0:
+            with repository.restore(enable_debug_command="yes") as ledger.server:
+                ledger.check(ended[0])
+    true(0 < taken < 5, f"{taken} of 5 backups were taken")
 
 
 @test("the second backup copies only what is new")
@@ -244,27 +273,6 @@ def _() -> None:
     with repository.restore(enable_debug_command="yes") as restored:
         with restored.connect() as c:
             equal((c.must("GET", "round"), c.must("DBSIZE")), (b"3", 5001))
-
-
-class Chain(threading.Thread):
-    """Writes a number to one master and, once that is acknowledged, to the next: a backup may lack the end of it only."""
-
-    def __init__(self, cluster: Cluster) -> None:
-        super().__init__(daemon=True)
-        self.places = [(node, f"{{{cluster.tags_of(node)[0]}}}:chain") for node in cluster.nodes]
-        self.number, self.stop, self.longest = 0, False, 0.0
-
-    def run(self) -> None:
-        connections = [node.connect() for node, _ in self.places]
-        try:
-            while not self.stop:
-                self.number += 1
-                for connection, (_, key) in zip(connections, self.places):
-                    began = time.monotonic()
-                    connection.must("SET", key, self.number)
-                    self.longest = max(self.longest, time.monotonic() - began)
-        except (OSError, ConnectionLost):
-            pass
 
 
 @test("a cluster is backed up from any node at one moment, and restored as a cluster", seconds=240)

@@ -11,7 +11,6 @@
 #include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
-#include <unistd.h>
 
 /* Clocks of nodes and of whoever takes backups may differ by so much. */
 enum { MARGIN_MS = 3600 * 1000 };
@@ -104,7 +103,7 @@ static enum err segment_prune(const struct segment_dir *d, size_t i, msec_t befo
     io->bytes += *old ? s.file_bytes : 0;
     vfs_path(path, d->path, s.name);
     segment_close(&s);
-    return !*old || io->dry_run || unlink(path) == 0 ? OK : repository_failed(path);
+    return !*old || io->dry_run ? OK : d->vfs->unlink(d->vfs->context, path);
 }
 
 static enum err run_prune(const struct runs *all, const struct archive_run *run, msec_t before_ms, struct archived_pruned *io)
@@ -122,8 +121,10 @@ static enum err run_prune(const struct runs *all, const struct archive_run *run,
     if (e != OK || !over || io->dry_run)
         return e;
     snprintf(text, sizeof text, "%.4000s.run", path);
-    if (unlink(text) != 0)
-        return repository_failed(text);
+    TRY(all->vfs->unlink(all->vfs->context, text));
+    vfs_path(text, path, HISTORY_FILE);
+    if (s3_is_url(path))
+        return all->vfs->unlink(all->vfs->context, text);
     folder_remove(path);
     return OK;
 }

@@ -278,14 +278,14 @@ static enum err run(const char **words, size_t count)
 int part_backup(int argc, char **argv)
 {
     static const struct option_row rows[] = {
-        REPOSITORY_KEY_ROW,
+        REPOSITORY_ROWS,
         {"--rate", NULL, OPTION_BYTES, &rate_max, "BYTES", "copy at most so much a second, as 20mb (75mb; 0: no limit)"},
         {"--one-node", NULL, OPTION_FLAG, &one_node, NULL, "of a cluster only the node that is asked"},
         {"--no-pause", NULL, OPTION_FLAG, &no_pause, NULL, "of a cluster: the nodes' moments may differ by some milliseconds"},
     };
     static const struct command_words c = {
         .usage = "backup [OPTIONS] REPOSITORY",
-        .about = "Copies a running node, or all masters of its cluster, into REPOSITORY: a folder, made if it is not there.\n"
+        .about = "Copies a running node, or all masters of its cluster, into REPOSITORY: a folder or s3://BUCKET/FOLDER, made if need be.\n"
                  "Only files that the repository lacks are copied. Clients go on; the writes of a cluster are paused for a round trip.\n"
                  "The user needs: +snapshot +info +ping, in a cluster also +cluster|nodes +client|pause +client|unpause.\n",
         .rows = rows, .count = sizeof rows / sizeof *rows, .link = &asked, .least = 1, .most = 1,

@@ -61,24 +61,6 @@ static enum err place_file(const char *from, const char *to)
     return e;
 }
 
-static enum err gather(const struct helper_data *d, struct keys_copy *c)
-{
-    bool owned[SLOTS];
-    char dir[VFS_PATH_MAX];
-    struct helper *h;
-    enum err e;
-
-    TRY(helper_open_node(d, dir, &h));
-    manifest_slots(d->node, owned);
-    c->slots = owned;
-    c->from = helper_link(h);
-    e = keys_copy(c);
-    c->slots = NULL;
-    helper_stop(h);
-    folder_remove(dir);
-    return e;
-}
-
 static enum err export_all(struct helper_data *d, const struct manifest *m, struct helper *h, const char *dir, const char *to)
 {
     struct progress progress = {.what = "gathering", .unit = "keys"};
@@ -94,7 +76,7 @@ static enum err export_all(struct helper_data *d, const struct manifest *m, stru
     progress_begin(&progress);
     for (size_t i = 0; i < m->count && m->cluster && e == OK; i++) {
         d->node = &m->nodes[i];
-        e = gather(d, &c);
+        e = keys_copy_node(&c, d, true);
     }
     (void)progress_end(&progress);
     target_close(c.to);
@@ -149,7 +131,7 @@ static enum err export(const char **words, size_t count)
 int part_export(int argc, char **argv)
 {
     static const struct option_row rows[] = {
-        REPOSITORY_KEY_ROW,
+        REPOSITORY_ROWS,
         {"--until", NULL, OPTION_TEXT, &until_text, "TIME", "go on from the backup with the archived log, as restore does"},
         {"--server", NULL, OPTION_TEXT, &server_program, "FILE", "the cairn-server that reads the backup (the one beside this program)"},
     };

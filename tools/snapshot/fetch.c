@@ -13,7 +13,6 @@
 #include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
-#include <sys/stat.h>
 #include <unistd.h>
 
 enum { PIECE_BYTES = 1 << 20, AHEAD = 4, DIRTY_BYTES = 1 << 20 };
@@ -121,8 +120,7 @@ static void write_out(int fd, uint64_t from, uint64_t end)
 
 /* The file in the repository. */
 struct copy {
-    const char *path;
-    int fd;
+    struct repository_draft draft;
     uint64_t written;
     struct hash_run *sum;
     struct encrypted_run *run; /* NULL: it is not encrypted */
@@ -132,8 +130,9 @@ struct copy {
 static enum err copy_write(struct copy *c, struct slice bytes)
 {
     hash_run_add(c->sum, bytes);
-    TRY(write_all(c->fd, bytes, c->path));
-    write_out(c->fd, c->written, c->written + bytes.size);
+    TRY(write_all(c->draft.fd, bytes, c->draft.path));
+    if (c->draft.lasts)
+        write_out(c->draft.fd, c->written, c->written + bytes.size);
     c->written += bytes.size;
     return OK;
 }
@@ -174,14 +173,11 @@ static enum err copy_file(struct fetch *f, struct link *l, struct manifest_file 
 {
     struct repository_file as = {.sum = 0};
     const struct key *key = repository_key(f->repository);
-    char path[VFS_PATH_MAX];
-    struct copy c = {.path = path};
+    char name[REPOSITORY_NAME_MAX];
+    struct copy c = {.written = 0};
     enum err e;
 
-    repository_unfinished(f->repository, path);
-    c.fd = open(path, O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, 0600);
-    if (c.fd < 0)
-        return repository_failed(path);
+    TRY(repository_draft_begin(f->repository, &c.draft));
     c.sum = hash_run_new();
     c.run = key != NULL ? encrypted_begin(key, file->id, ENCRYPT) : NULL;
     e = copy_pieces(f, l, file, &c);
@@ -189,17 +185,12 @@ static enum err copy_file(struct fetch *f, struct link *l, struct manifest_file 
     hash_run_free(c.sum);
     encrypted_free(c.run);
     buf_free(&c.encrypted);
-    if (e == OK && fsync(c.fd) != 0)
-        e = repository_failed(path);
-    if (close(c.fd) != 0 && e == OK)
-        e = repository_failed(path);
     if (e == OK) {
         memcpy(as.id, file->id, sizeof as.id);
         as.sum = file->sum;
-        e = repository_keep(f->repository, path, &as);
+        e = repository_draft_keep(f->repository, &c.draft, repository_file_name(&as, name));
     }
-    if (e != OK)
-        (void)unlink(path);
+    repository_draft_end(&c.draft);
     return e;
 }
 
@@ -209,13 +200,8 @@ static enum err copy_file(struct fetch *f, struct link *l, struct manifest_file 
 static bool is_there(struct fetch *f, struct manifest_file *file)
 {
     const struct repository_file *known = repository_find(f->repository, file->id);
-    char path[VFS_PATH_MAX];
-    struct stat s;
 
-    if (known == NULL)
-        return false;
-    repository_file_path(f->repository, known, path);
-    if (stat(path, &s) != 0 || (uint64_t)s.st_size != repository_file_bytes(f->repository, file->bytes))
+    if (known == NULL || known->bytes != repository_file_bytes(f->repository, file->bytes))
         return false;
     file->sum = known->sum;
     return true;

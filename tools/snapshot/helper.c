@@ -38,18 +38,11 @@ static enum err make_folder(const char *parent, const char *name, char dir[VFS_P
     return mkdtemp(dir) != NULL ? OK : repository_failed(dir);
 }
 
-static const char *temporary(void)
-{
-    const char *of_user = getenv("TMPDIR");
-
-    return of_user != NULL && of_user[0] != '\0' ? of_user : P_tmpdir;
-}
-
 enum err helper_folder(const char *parent, char dir[VFS_PATH_MAX])
 {
     if (parent != NULL && make_folder(parent, "open-XXXXXX", dir) == OK)
         return OK;
-    return make_folder(temporary(), "cairn-snapshot-XXXXXX", dir);
+    return make_folder(folder_temporary(), "cairn-snapshot-XXXXXX", dir);
 }
 
 /* ---- The program ---- */
@@ -198,7 +191,7 @@ enum err helper_open_node(const struct helper_data *d, char dir[VFS_PATH_MAX], s
     enum err e;
 
     vfs_path(parent, repository_path(d->repository), "unfinished");
-    TRY(helper_folder(repository_key(d->repository) == NULL ? parent : NULL, dir)); /* not in clear beside what is encrypted */
+    TRY(helper_folder(repository_is_plain_folder(d->repository) ? parent : NULL, dir)); /* never in clear beside what is encrypted */
     progress_begin(&progress);
     e = place_node(&p, dir);
     (void)progress_end(&progress);

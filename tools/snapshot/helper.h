@@ -25,8 +25,8 @@ struct link_options helper_options_link(const struct helper *h); /* for more con
 void helper_stop(struct helper *h); /* at once; accepts NULL. The folder stays */
 
 /*
- * One that has a node's data of a backup, in a folder that is made for it in the repository, or in TMPDIR if that cannot be written to or
- * is encrypted.
+ * One that has a node's data of a backup, in a folder that is made for it in the repository, or in TMPDIR if that cannot be written to, is
+ * encrypted or lies in object storage.
  */
 struct helper_data {
     const struct repository *repository;

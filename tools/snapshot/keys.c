@@ -5,6 +5,8 @@
 
 #include "base/check.h"
 #include "base/hash.h"
+#include "tools/snapshot/folder.h"
+#include "tools/snapshot/helper.h"
 #include "tools/snapshot/slots.h"
 
 #include <inttypes.h>
@@ -144,6 +146,26 @@ static enum err copy_one(void *context, uint64_t db, uint64_t keys)
 enum err keys_copy(struct keys_copy *c)
 {
     return databases(c->from, copy_one, c);
+}
+
+enum err keys_copy_node(const struct keys_copy *c, const struct helper_data *d, bool cluster)
+{
+    struct helper_data data = *d;
+    struct keys_copy copy = *c;
+    bool owned[SLOTS];
+    char dir[VFS_PATH_MAX];
+    struct helper *h;
+    enum err e;
+
+    manifest_slots(d->node, owned);
+    copy.slots = data.until.slots = cluster ? owned : NULL;
+    data.until.takes_slots = true;
+    TRY(helper_open_node(&data, dir, &h));
+    copy.from = helper_link(h);
+    e = keys_copy(&copy);
+    helper_stop(h);
+    folder_remove(dir);
+    return e;
 }
 
 static enum err count_one(void *context, uint64_t db, uint64_t keys)

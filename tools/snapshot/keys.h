@@ -19,6 +19,10 @@ struct keys_copy {
 
 enum err keys_copy(struct keys_copy *c) WARN_UNUSED;
 
+/* The same from a node of a backup, which is opened for it: `from` and `slots` are not read. */
+struct helper_data;
+enum err keys_copy_node(const struct keys_copy *c, const struct helper_data *d, bool cluster) WARN_UNUSED;
+
 /* The keys of these names, of the database that both have selected. */
 struct answer;
 enum err keys_copy_named(const struct keys_copy *c, const struct answer *names, size_t count) WARN_UNUSED;

@@ -14,7 +14,6 @@
 #include <fcntl.h>
 #include <inttypes.h>
 #include <stdlib.h>
-#include <sys/stat.h>
 #include <unistd.h>
 
 enum { BLOCK_BYTES = 1 << 20 };
@@ -54,11 +53,11 @@ static enum err list(const char **words, size_t count)
 
 int part_list(int argc, char **argv)
 {
-    static const struct option_row rows[] = {REPOSITORY_KEY_ROW};
+    static const struct option_row rows[] = {REPOSITORY_ROWS};
     static const struct command_words c = {
         .usage = "list [OPTIONS] REPOSITORY",
         .about = "Lists the backups of REPOSITORY, the oldest first, and the archived log. Backups share files: sizes are of each alone.\n",
-        .rows = rows, .count = 1, .least = 1, .most = 1};
+        .rows = rows, .count = sizeof rows / sizeof *rows, .least = 1, .most = 1};
 
     return part_run(&c, argc, argv, list);
 }
@@ -98,10 +97,10 @@ static enum err show(const char **words, size_t count)
 
 int part_show(int argc, char **argv)
 {
-    static const struct option_row rows[] = {{"--files", NULL, OPTION_FLAG, &show_files, NULL, "name every file too"}, REPOSITORY_KEY_ROW};
+    static const struct option_row rows[] = {{"--files", NULL, OPTION_FLAG, &show_files, NULL, "name every file too"}, REPOSITORY_ROWS};
     static const struct command_words c = {
         .usage = "show [OPTIONS] REPOSITORY [NAME]", .about = "Describes one backup, by default the latest.\n",
-        .rows = rows, .count = 2, .least = 1, .most = 2};
+        .rows = rows, .count = sizeof rows / sizeof *rows, .least = 1, .most = 2};
 
     return part_run(&c, argc, argv, show);
 }
@@ -143,8 +142,8 @@ static enum err sum_file(struct verify *v, const char *path, const struct reposi
     struct encrypted_run *encrypted = key != NULL ? encrypted_begin(key, f->id, DECRYPT) : NULL;
     uint8_t *block = malloc(BLOCK_BYTES);
     struct buf plain = {0};
-    enum err e = OK;
-    int fd = open(path, O_RDONLY | O_CLOEXEC);
+    int fd = -1;
+    enum err e = repository_file_open(v->repository, f, &fd);
     ssize_t n = -1;
 
     check(block != NULL);
@@ -161,7 +160,7 @@ static enum err sum_file(struct verify *v, const char *path, const struct reposi
     if (e == OK && n == 0)
         e = open_block(encrypted, (struct slice){0}, &plain);
     *sum = hash_run_end(run);
-    if (n < 0)
+    if (n < 0 && fd >= 0)
         e = repository_failed(path);
     if (fd >= 0)
         close(fd);
@@ -199,13 +198,8 @@ static void verify_manifest(struct verify *v, const struct manifest *m)
         for (size_t k = 0; k < m->nodes[i].count; k++) {
             const struct manifest_file *f = &m->nodes[i].files[k];
             const struct repository_file *there = repository_find(v->repository, f->id);
-            char path[VFS_PATH_MAX] = "";
-            struct stat s;
 
-            if (there != NULL)
-                repository_file_path(v->repository, there, path);
-            if (there != NULL && there->sum == f->sum && stat(path, &s) == 0 &&
-                (uint64_t)s.st_size == repository_file_bytes(v->repository, f->bytes))
+            if (there != NULL && there->sum == f->sum && there->bytes == repository_file_bytes(v->repository, f->bytes))
                 continue;
             (void)err_set(ERR_CORRUPT, "backup %s cannot be restored: its file %s (%s) is missing or another one", m->name, f->path, f->id);
             found(v, err_text());
@@ -254,7 +248,7 @@ static enum err verify(const char **words, size_t count)
 int part_verify(int argc, char **argv)
 {
     static const struct option_row rows[] = {
-        REPOSITORY_KEY_ROW,
+        REPOSITORY_ROWS,
         {"--report", NULL, OPTION_FLAG, &report, NULL, "if all is well, tell the node below, or its cluster: for metrics and alerts"},
     };
     static const struct command_words c = {

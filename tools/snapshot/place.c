@@ -84,18 +84,22 @@ static enum err copy_bytes(struct placing *g, struct encrypted_run *run, int fro
         TRY(write_all(to, run != NULL ? buf_slice(&g->plain) : slice_of(g->block, (size_t)n), path));
         if (n == 0)
             return OK;
+        if (!g->p->link) /* it will be synced: the disk begins now */
+            (void)sync_file_range(to, 0, 0, SYNC_FILE_RANGE_WRITE);
         progress_add(g->p->progress, (uint64_t)n);
     }
 }
 
-static enum err copy_file(struct placing *g, const struct manifest_file *f, const char *from, const char *to)
+static enum err copy_file(struct placing *g, const struct manifest_file *f, const struct repository_file *there, const char *to)
 {
+    char from[VFS_PATH_MAX];
     const struct key *key = repository_key(g->p->repository);
     struct encrypted_run *run = key != NULL ? encrypted_begin(key, f->id, DECRYPT) : NULL;
-    int in = open(from, O_RDONLY | O_CLOEXEC), out = -1;
+    int in = -1, out = -1;
     uint64_t sum;
-    enum err e = in >= 0 ? OK : repository_failed(from);
+    enum err e = repository_file_open(g->p->repository, there, &in);
 
+    repository_file_path(g->p->repository, there, from);
     if (e == OK && (out = open(to, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0644)) < 0)
         e = repository_failed(to);
     if (e == OK)
@@ -123,12 +127,12 @@ static enum err put_file(struct placing *g, const struct manifest_file *f)
         return err_set(ERR_CORRUPT, "the repository lacks the file %s (%s)", f->path, f->id);
     repository_file_path(g->p->repository, there, from);
     vfs_path(to, g->inside, f->path);
-    if (g->p->link && repository_key(g->p->repository) == NULL && size > 4 &&
+    if (g->p->link && repository_is_plain_folder(g->p->repository) && size > 4 &&
         strcmp(f->path + size - 4, ".sst") == 0 && link(from, to) == 0) {
         progress_add(g->p->progress, f->bytes);
         return OK;
     }
-    return copy_file(g, f, from, to);
+    return copy_file(g, f, there, to);
 }
 
 static enum err fill(struct placing *g)

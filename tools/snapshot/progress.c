@@ -12,7 +12,7 @@
 #include <time.h>
 #include <unistd.h>
 
-enum { PRINT_US = 200000, NAP_US_MAX = 1000000 };
+enum { PRINT_US = 200000, NAP_US_MAX = 1000000, BAR_CHARS = 16 };
 
 const char *progress_bytes(uint64_t bytes, char out[PROGRESS_TEXT_MAX])
 {
@@ -71,8 +71,9 @@ static void print(struct progress *p, int64_t now)
     if (!p->shown)
         return;
     if (p->total > 0)
-        fprintf(stderr, "\r\033[K%s: %s of %s, %s/s, %.0f s left", p->what, amount(p, p->done, done), amount(p, p->total, total),
-                amount(p, (uint64_t)speed, rate), p->total > p->done && speed > 0 ? (double)(p->total - p->done) / speed : 0);
+        fprintf(stderr, "\r\033[K%s: [%-*.*s] %s of %s, %s/s, %.0f s left", p->what, BAR_CHARS, (int)(p->done * BAR_CHARS / p->total),
+                "################", amount(p, p->done, done), amount(p, p->total, total), amount(p, (uint64_t)speed, rate),
+                p->total > p->done && speed > 0 ? (double)(p->total - p->done) / speed : 0);
     else
         fprintf(stderr, "\r\033[K%s: %s, %s/s", p->what, amount(p, p->done, done), amount(p, (uint64_t)speed, rate));
 }

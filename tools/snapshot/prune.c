@@ -13,7 +13,6 @@
 
 #include <inttypes.h>
 #include <stdlib.h>
-#include <sys/stat.h>
 #include <time.h>
 
 enum { RULES = 6 };
@@ -94,13 +93,9 @@ static enum err sweep(struct prune *p)
     if (p->used_count > 0)
         qsort(p->used, p->used_count, sizeof *p->used, by_text);
     for (size_t i = 0; i < count; i++) {
-        char path[VFS_PATH_MAX];
-        struct stat s;
-
         if (p->used_count > 0 && bsearch(files[i].id, p->used, p->used_count, sizeof *p->used, by_text) != NULL)
             continue;
-        repository_file_path(p->repository, &files[i], path);
-        p->bytes += stat(path, &s) == 0 ? (uint64_t)s.st_size : 0;
+        p->bytes += files[i].bytes;
         p->files++;
         if (!dry_run)
             TRY(repository_file_remove(p->repository, &files[i]));
@@ -196,7 +191,7 @@ static enum err prune(const char **words, size_t count)
 int part_prune(int argc, char **argv)
 {
     static const struct option_row rows[] = {
-        REPOSITORY_KEY_ROW,
+        REPOSITORY_ROWS,
         {"--keep-last", NULL, OPTION_NUMBER, &keep[0], "N", "the newest N"},
         {"--keep-hourly", NULL, OPTION_NUMBER, &keep[1], "N", "the newest of each of the last N hours that have one"},
         {"--keep-daily", NULL, OPTION_NUMBER, &keep[2], "N", "the same by days"},

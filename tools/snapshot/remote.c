@@ -14,7 +14,6 @@
 #include "persistence/segment.h"
 #include "tools/snapshot/progress.h"
 #include "tools/snapshot/repository.h"
-#include "tools/snapshot/s3.h"
 
 #include <fts.h>
 #include <inttypes.h>
@@ -54,7 +53,6 @@ struct remote {
     uint64_t copied, same, deleted;
 };
 
-static struct s3_options asked;
 static bool delete_others;
 static uint64_t rate_max;
 
@@ -147,7 +145,7 @@ static void list_here(struct remote *r)
 
 static enum err list_there(struct remote *r)
 {
-    TRY(s3_list(r->s3, object_add, &r->there));
+    TRY(s3_list(r->s3, "", true, object_add, &r->there));
     sort(&r->there);
     return OK;
 }
@@ -249,7 +247,7 @@ static enum err push_all(struct remote *r, const struct runs *runs)
             continue;
         }
         vfs_path(path, repository_path(r->repository), o->name);
-        TRY(s3_put(r->s3, o->name, path));
+        TRY(s3_put_path(r->s3, o->name, path));
         r->copied++;
     }
     return delete_kind(r, false);
@@ -264,7 +262,7 @@ static enum err push_mark(struct remote *r)
 
     mark_format(NULL, &plain);
     if (e == OK && there.size > 0 && !slice_equal(buf_slice(&there), mark))
-        e = err_set(ERR_INVALID, "%s holds a repository that is not encrypted, or with another key: name another folder", asked.url);
+        e = err_set(ERR_INVALID, "%s holds a repository that is not encrypted, or with another key: name another folder", repository_s3.url);
     else if (e == OK && there.size == 0 && !slice_equal(buf_slice(&plain), mark))
         e = s3_put_bytes(r->s3, REPOSITORY_MARK, mark);
     buf_free(&there);
@@ -294,18 +292,19 @@ static enum err push(struct remote *r)
 
 static enum err pull_one(struct remote *r, const struct object *o)
 {
-    char path[VFS_PATH_MAX], to[VFS_PATH_MAX];
+    struct repository_draft draft;
     struct repository_file f;
     uint64_t sum;
+    enum err e;
 
-    repository_unfinished(r->repository, path);
-    TRY(s3_get(r->s3, o->name, path, &sum));
-    if (o->kind == KIND_FILE && repository_file_parse(o->name, &f) && f.sum != sum) {
-        (void)unlink(path);
-        return err_set(ERR_CORRUPT, "%s is damaged there", o->name);
-    }
-    vfs_path(to, repository_path(r->repository), o->name);
-    return repository_place(path, to);
+    TRY(repository_draft_begin(r->repository, &draft));
+    e = s3_get(r->s3, o->name, draft.fd, &sum);
+    if (e == OK && o->kind == KIND_FILE && repository_file_parse(o->name, &f) && f.sum != sum)
+        e = err_set(ERR_CORRUPT, "%s is damaged there", o->name);
+    if (e == OK)
+        e = repository_draft_keep(r->repository, &draft, o->name);
+    repository_draft_end(&draft);
+    return e;
 }
 
 static enum err pull(struct remote *r)
@@ -332,24 +331,28 @@ static enum err open_here(struct remote *r, const char *path, enum repository_us
     enum err e = OK;
 
     if (use == REPOSITORY_ADD)
-        e = r->there.count > 0 ? mark_there(r, &mark) : err_set(ERR_NOT_FOUND, "%s holds no repository", asked.url);
+        e = r->there.count > 0 ? mark_there(r, &mark) : err_set(ERR_NOT_FOUND, "%s holds no repository", repository_s3.url);
     if (e == OK)
         e = repository_open_sealed(path, use, buf_slice(&mark), &r->repository);
     buf_free(&mark);
     return e;
 }
 
+static void count_moved(void *progress, uint64_t bytes)
+{
+    progress_add(progress, bytes);
+}
+
 static enum err run(const char *repository, enum repository_use use, enum err (*copy)(struct remote *r))
 {
     struct remote r = {.progress = {.what = use == REPOSITORY_ADD ? "pulling" : "pushing", .rate_max = rate_max}};
-    struct s3_options o = asked;
+    struct s3_options o = repository_s3;
     char size[PROGRESS_TEXT_MAX];
     double seconds;
     enum err e;
 
-    o.progress = &r.progress;
-    if (strncmp(asked.url, "s3://", 5) != 0)
-        return err_set(ERR_INVALID, "%s: not s3://BUCKET/FOLDER", asked.url);
+    o.moved = count_moved;
+    o.context = &r.progress;
     TRY(s3_open(&o, &r.s3));
     e = list_there(&r);
     if (e == OK)
@@ -371,20 +374,19 @@ static enum err run(const char *repository, enum repository_use use, enum err (*
 static enum err run_push(const char **words, size_t count)
 {
     (void)count;
-    asked.url = words[1];
+    repository_s3.url = words[1];
     return run(words[0], REPOSITORY_READ, push);
 }
 
 static enum err run_pull(const char **words, size_t count)
 {
     (void)count;
-    asked.url = words[0];
+    repository_s3.url = words[0];
     return run(words[1], REPOSITORY_ADD, pull);
 }
 
-#define REMOTE_ROWS                                                                                                             \
-    {"--endpoint", NULL, OPTION_TEXT, &asked.endpoint, "URL", "the service, as https://host:port (AWS_ENDPOINT_URL; Amazon's)"}, \
-    {"--region", NULL, OPTION_TEXT, &asked.region, "NAME", "its region (AWS_REGION; us-east-1)"},                               \
+#define REMOTE_ROWS     \
+    REPOSITORY_S3_ROWS, \
     {"--rate", NULL, OPTION_BYTES, &rate_max, "BYTES", "copy at most so much a second, as 20mb (no limit)"}
 
 int part_push(int argc, char **argv)

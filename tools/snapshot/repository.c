@@ -1,38 +1,27 @@
 /*
- * repository.c - a folder with a lock, files by id, manifests by name.
+ * repository.c - the mark and the key, files by id, manifests by name: what is the same on every medium.
  */
-#include "tools/snapshot/repository.h"
+#include "tools/snapshot/repository_priv.h"
 
 #include "base/check.h"
 #include "persistence/atomic_file.h"
 #include "persistence/encrypted/encrypted_vfs.h"
-#include "tools/snapshot/folder.h"
 
-#include <dirent.h>
 #include <errno.h>
-#include <fcntl.h>
 #include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
-#include <sys/file.h>
-#include <sys/stat.h>
 #include <unistd.h>
 
 const char *repository_key_file;
+struct s3_options repository_s3;
 
-enum { MANIFEST_BYTES_MAX = 1 << 30, FILE_NAME_BYTES = MANIFEST_ID_BYTES + 1 + 16, FOLDERS = 256 };
+enum { MANIFEST_BYTES_MAX = 1 << 30, FILE_NAME_BYTES = MANIFEST_ID_BYTES + 1 + 16 };
 
-struct repository {
-    char path[VFS_PATH_MAX];
-    struct key key;
-    bool encrypted; /* and the key is here */
-    struct vfs *vfs;
-    struct buf mark;
-    int lock;
-    unsigned unfinished;
-    struct repository_file *files; /* by id */
-    size_t count;
-};
+bool repository_is_plain_folder(const struct repository *r)
+{
+    return r->medium == &medium_folder && !r->encrypted;
+}
 
 const char *repository_path(const struct repository *r)
 {
@@ -80,25 +69,13 @@ static void inside(const struct repository *r, const char *name, char out[VFS_PA
 
 static enum err make(struct repository *r)
 {
-    static const char *const folders[] = {"files", "snapshots", "unfinished"};
-    char path[VFS_PATH_MAX];
-
-    if (mkdir(r->path, 0700) != 0 && errno != EEXIST)
-        return repository_failed(r->path);
-    if (!folder_is_empty(r->path))
-        return err_set(ERR_INVALID, "%s is no repository and not empty: name a new folder", r->path);
-    for (size_t i = 0; i < sizeof folders / sizeof *folders; i++) {
-        inside(r, folders[i], path);
-        if (mkdir(path, 0700) != 0)
-            return repository_failed(path);
-    }
-    return atomic_file_write(vfs_posix(), r->path, REPOSITORY_MARK, buf_slice(&r->mark));
+    TRY(r->medium->make(r));
+    return atomic_file_write(r->bare, r->path, REPOSITORY_MARK, buf_slice(&r->mark));
 }
 
-/* ERR_NOT_FOUND: no repository is there. */
-static enum err mark_read(struct repository *r)
+enum err repository_mark_read(struct repository *r)
 {
-    enum err e = atomic_file_read(vfs_posix(), r->path, REPOSITORY_MARK, REPOSITORY_MARK_BYTES_MAX, &r->mark);
+    enum err e = atomic_file_read(r->bare, r->path, REPOSITORY_MARK, REPOSITORY_MARK_BYTES_MAX, &r->mark);
 
     return e == ERR_NOT_FOUND ? err_set(e, "%s: no repository is there (it has no file " REPOSITORY_MARK ")", r->path) : e;
 }
@@ -122,14 +99,14 @@ static enum err key_find(struct repository *r, bool fresh)
 
 static enum err open_with_key(struct repository *r, enum repository_use use)
 {
-    enum err e = mark_read(r);
+    enum err e = r->medium->mark_read(r);
     bool fresh = e == ERR_NOT_FOUND && use == REPOSITORY_ADD;
 
     if (e != OK && !fresh)
         return e;
     TRY(key_find(r, fresh));
     if (r->encrypted)
-        r->vfs = encrypted_vfs_new(vfs_posix(), &r->key);
+        r->vfs = encrypted_vfs_new(r->bare, &r->key);
     if (!fresh)
         return mark_check(r->path, buf_slice(&r->mark), repository_key(r));
     mark_format(repository_key(r), &r->mark);
@@ -139,7 +116,7 @@ static enum err open_with_key(struct repository *r, enum repository_use use)
 static enum err open_sealed(struct repository *r, enum repository_use use, struct slice mark)
 {
     char id[KEY_ID_CHARS + 1];
-    enum err e = mark_read(r);
+    enum err e = r->medium->mark_read(r);
 
     if (e == ERR_NOT_FOUND && use == REPOSITORY_ADD && mark.size > 0) {
         buf_append_slice(&r->mark, mark);
@@ -150,34 +127,6 @@ static enum err open_sealed(struct repository *r, enum repository_use use, struc
     TRY(mark_parse(r->path, buf_slice(&r->mark), id));
     if (mark.size > 0 && !slice_equal(mark, buf_slice(&r->mark)))
         return err_set(ERR_INVALID, "%s is no copy of that repository: one is encrypted, or with another key", r->path);
-    return OK;
-}
-
-/* Nobody else is there: what a backup left that was interrupted goes. */
-static void clean_up(struct repository *r)
-{
-    char path[VFS_PATH_MAX];
-
-    inside(r, "unfinished", path);
-    folder_empty(path);
-}
-
-static enum err lock(struct repository *r, enum repository_use use)
-{
-    char path[VFS_PATH_MAX];
-
-    inside(r, "lock", path);
-    r->lock = open(path, O_CREAT | O_RDWR | O_CLOEXEC, 0600);
-    if (r->lock < 0 && use == REPOSITORY_READ)
-        return OK; /* a medium that nobody can write to */
-    if (r->lock < 0)
-        return repository_failed(path);
-    if (use != REPOSITORY_READ && flock(r->lock, LOCK_EX | LOCK_NB) == 0)
-        clean_up(r);
-    else if (use == REPOSITORY_DELETE)
-        return err_set(ERR_BUSY, "%s: another cairn-snapshot uses the repository: try again when it has ended", r->path);
-    if (use != REPOSITORY_DELETE && flock(r->lock, LOCK_SH) != 0) /* waits while somebody deletes */
-        return repository_failed(path);
     return OK;
 }
 
@@ -202,19 +151,25 @@ static bool name_parse(const char *name, struct repository_file *out)
     return manifest_id_valid(f.id);
 }
 
-bool repository_file_parse(const char *name, struct repository_file *out)
+/* "<2>/<id>.<sum>" */
+static bool path_parse(const char *name, struct repository_file *out)
 {
-    return strncmp(name, "files/", 6) == 0 && strlen(name) == 9 + FILE_NAME_BYTES && name[8] == '/' &&
-           strncmp(name + 6, name + 9, 2) == 0 && name_parse(name + 9, out);
+    return strlen(name) == 3 + FILE_NAME_BYTES && name[2] == '/' && strncmp(name, name + 3, 2) == 0 && name_parse(name + 3, out);
 }
 
-static void index_name(void *context, const char *name)
+bool repository_file_parse(const char *name, struct repository_file *out)
 {
-    struct repository *r = context;
+    return strncmp(name, "files/", 6) == 0 && path_parse(name + 6, out);
+}
+
+void repository_index(void *repository, const char *name, uint64_t bytes)
+{
+    struct repository *r = repository;
     struct repository_file f;
 
-    if (!name_parse(name, &f))
+    if (!path_parse(name, &f))
         return;
+    f.bytes = bytes;
     if ((r->count & (r->count - 1)) == 0) { /* room for a power of two */
         r->files = realloc(r->files, (r->count == 0 ? 1 : 2 * r->count) * sizeof *r->files);
         check(r->files != NULL);
@@ -224,18 +179,7 @@ static void index_name(void *context, const char *name)
 
 static enum err index_files(struct repository *r)
 {
-    struct vfs *vfs = vfs_posix();
-
-    for (int i = 0; i < FOLDERS; i++) {
-        char name[16], path[VFS_PATH_MAX];
-        enum err e;
-
-        snprintf(name, sizeof name, "files/%02x", i);
-        inside(r, name, path);
-        e = vfs->list(vfs->context, path, index_name, r);
-        if (e != OK && e != ERR_NOT_FOUND)
-            return e;
-    }
+    TRY(r->medium->index(r));
     if (r->count > 0)
         qsort(r->files, r->count, sizeof *r->files, by_id);
     return OK;
@@ -257,64 +201,52 @@ const struct repository_file *repository_find(const struct repository *r, const 
     return bsearch(&key, r->files, r->count, sizeof *r->files, by_id);
 }
 
+const char *repository_file_name(const struct repository_file *f, char out[REPOSITORY_NAME_MAX])
+{
+    snprintf(out, REPOSITORY_NAME_MAX, "files/%.2s/%s.%016" PRIx64, f->id, f->id, f->sum);
+    return out;
+}
+
 void repository_file_path(const struct repository *r, const struct repository_file *f, char out[VFS_PATH_MAX])
 {
-    char name[80];
+    char name[REPOSITORY_NAME_MAX];
 
-    snprintf(name, sizeof name, "files/%.2s/%s.%016" PRIx64, f->id, f->id, f->sum);
-    inside(r, name, out);
+    inside(r, repository_file_name(f, name), out);
 }
 
-void repository_unfinished(struct repository *r, char out[VFS_PATH_MAX])
+enum err repository_file_open(const struct repository *r, const struct repository_file *f, int *fd)
 {
-    char name[64];
+    char name[REPOSITORY_NAME_MAX];
 
-    snprintf(name, sizeof name, "unfinished/%ld-%u", (long)getpid(), r->unfinished++);
-    inside(r, name, out);
+    return r->medium->read(r, repository_file_name(f, name), fd);
 }
 
-enum err repository_keep(struct repository *r, const char *path, const struct repository_file *as)
+enum err repository_draft_begin(struct repository *r, struct repository_draft *out)
 {
-    char to[VFS_PATH_MAX], folder[VFS_PATH_MAX], name[16];
-    struct vfs *vfs = vfs_posix();
-
-    snprintf(name, sizeof name, "files/%.2s", as->id);
-    inside(r, name, folder);
-    TRY(vfs->make_dir(vfs->context, folder));
-    repository_file_path(r, as, to);
-    if (rename(path, to) != 0)
-        return repository_failed(to);
-    return vfs->sync_dir(vfs->context, folder);
+    return r->medium->draft(r, out);
 }
 
-enum err repository_place(const char *path, const char *to)
+enum err repository_draft_keep(struct repository *r, const struct repository_draft *d, const char *name)
 {
-    char folder[VFS_PATH_MAX], *slash;
+    return r->medium->keep(r, d, name);
+}
 
-    snprintf(folder, sizeof folder, "%s", to);
-    slash = strrchr(folder, '/');
-    check(slash != NULL);
-    *slash = '\0';
-    if (mkdir(folder, 0700) != 0 && errno == ENOENT) { /* log/<run> */
-        slash = strrchr(folder, '/');
-        *slash = '\0';
-        if (mkdir(folder, 0700) != 0)
-            return repository_failed(folder);
-        *slash = '/';
-        if (mkdir(folder, 0700) != 0)
-            return repository_failed(folder);
-    }
-    if (rename(path, to) != 0)
-        return repository_failed(to);
-    return vfs_posix()->sync_dir(vfs_posix()->context, folder);
+void repository_draft_end(const struct repository_draft *d)
+{
+    close(d->fd);
+    if (d->lasts)
+        (void)unlink(d->path); /* unless it was kept */
 }
 
 enum err repository_file_remove(struct repository *r, const struct repository_file *f)
 {
     char path[VFS_PATH_MAX];
+    enum err e;
 
+    TRY(r->medium->still_locked(r));
     repository_file_path(r, f, path);
-    return unlink(path) == 0 || errno == ENOENT ? OK : repository_failed(path);
+    e = r->bare->unlink(r->bare->context, path);
+    return e == ERR_NOT_FOUND ? OK : e;
 }
 
 /* ---- Manifests ---- */
@@ -401,12 +333,19 @@ enum err repository_save(struct repository *r, const struct manifest *m)
     char path[VFS_PATH_MAX], file[VFS_PATH_MAX];
     struct buf text = {0};
     enum err e;
+    int other;
 
-    manifest_format(m, &text);
+    TRY(r->medium->still_locked(r));
     inside(r, "snapshots", path);
     vfs_path(file, path, m->name);
-    e = access(file, F_OK) != 0 ? atomic_file_write(r->vfs, path, m->name, buf_slice(&text))
-                                : err_set(ERR_EXISTS, "%s: another backup has that name: run it again", file);
+    e = r->bare->open(r->bare->context, file, VFS_READ, &other);
+    if (e == OK) {
+        r->bare->close(r->bare->context, other);
+        return err_set(ERR_EXISTS, "%s: another backup has that name: run it again", file);
+    }
+    manifest_format(m, &text);
+    if (e == ERR_NOT_FOUND)
+        e = atomic_file_write(r->vfs, path, m->name, buf_slice(&text));
     buf_free(&text);
     return e == ERR_NO_SPACE ? repository_full(path) : e;
 }
@@ -417,9 +356,8 @@ enum err repository_remove(struct repository *r, const char *name)
 
     inside(r, "snapshots", path);
     vfs_path(file, path, name);
-    if (unlink(file) != 0)
-        return repository_failed(file);
-    return vfs_posix()->sync_dir(vfs_posix()->context, path);
+    TRY(r->bare->unlink(r->bare->context, file));
+    return r->bare->sync_dir(r->bare->context, path);
 }
 
 /* ---- Life ---- */
@@ -431,13 +369,17 @@ static enum err open_as(const char *path, enum repository_use use, const struct 
 
     check(r != NULL);
     r->lock = -1;
-    r->vfs = vfs_posix();
+    r->use = use;
+    r->medium = s3_is_url(path) ? &medium_bucket : &medium_folder;
     if ((size_t)snprintf(r->path, sizeof r->path, "%s", path) >= sizeof r->path - 256)
         e = err_set(ERR_INVALID, "the path is too long");
     if (e == OK)
+        e = r->medium->open(r);
+    r->vfs = r->bare;
+    if (e == OK)
         e = sealed != NULL ? open_sealed(r, use, *sealed) : open_with_key(r, use);
     if (e == OK)
-        e = lock(r, use);
+        e = r->medium->lock(r);
     if (e == OK)
         e = index_files(r);
     if (e != OK) {
@@ -455,6 +397,8 @@ enum err repository_open(const char *path, enum repository_use use, struct repos
 
 enum err repository_open_sealed(const char *path, enum repository_use use, struct slice mark, struct repository **out)
 {
+    if (s3_is_url(path))
+        return err_set(ERR_INVALID, "%s: one side of a copy must be a folder", path);
     return open_as(path, use, &mark, out);
 }
 
@@ -462,10 +406,9 @@ void repository_close(struct repository *r)
 {
     if (r == NULL)
         return;
-    if (r->lock >= 0)
-        close(r->lock);
-    if (r->vfs != vfs_posix())
+    if (r->vfs != r->bare)
         encrypted_vfs_free(r->vfs);
+    r->medium->close(r);
     buf_free(&r->mark);
     free(r->files);
     free(r);

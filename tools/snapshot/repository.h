@@ -1,9 +1,9 @@
 /*
- * repository.h - the folder in which backups are kept; drawn in the README.
+ * repository.h - the folder, or the place in object storage, where backups are kept; drawn in the README.
  *
  * (1) What has its name in files/ is whole and durable; so is a manifest.
  * (2) A manifest is there only after all its files, and goes before any of them.
- * (3) Whoever deletes has the folder alone.
+ * (3) Whoever deletes has it alone.
  * (4) Of an encrypted one all but the mark is encrypted (persistence/encrypted), and sums are of what is on the disk: whoever copies the
  *     repository needs no key.
  */
@@ -11,6 +11,7 @@
 #define CAIRN_TOOLS_SNAPSHOT_REPOSITORY_H
 
 #include "persistence/encrypted/encrypted_file.h"
+#include "persistence/s3/s3.h"
 #include "persistence/vfs.h"
 #include "tools/snapshot/manifest.h"
 
@@ -22,10 +23,15 @@ enum repository_use {
 
 struct repository;
 
-/* The option of every command that looks into a repository. */
+/* The options of every command that looks into a repository. */
 extern const char *repository_key_file;
-#define REPOSITORY_KEY_ROW \
-    {"--key-file", NULL, OPTION_TEXT, &repository_key_file, "FILE", "the key of an encrypted repository: 64 hexadecimal digits"}
+extern struct s3_options repository_s3;
+#define REPOSITORY_S3_ROWS                                                                                                                \
+    {"--endpoint", NULL, OPTION_TEXT, &repository_s3.endpoint, "URL", "the service of s3://, as https://host:port (AWS_ENDPOINT_URL)"}, \
+    {"--region", NULL, OPTION_TEXT, &repository_s3.region, "NAME", "its region (AWS_REGION; us-east-1)"}
+#define REPOSITORY_ROWS                                                                                                        \
+    {"--key-file", NULL, OPTION_TEXT, &repository_key_file, "FILE", "the key of an encrypted repository: 64 hexadecimal digits"}, \
+    REPOSITORY_S3_ROWS
 
 /*
  * ERR_NOT_FOUND: the folder is none. ERR_INVALID: its key is another one. The text says what to do. A new repository is encrypted if a key
@@ -40,12 +46,13 @@ const char *repository_path(const struct repository *r);
 const struct key *repository_key(const struct repository *r); /* NULL: it is not encrypted, or was opened sealed */
 struct vfs *repository_vfs(const struct repository *r);       /* for its manifests and the archived log */
 struct slice repository_mark(const struct repository *r);
+bool repository_is_plain_folder(const struct repository *r); /* a server can open its files where they are */
 
 /* ---- Files ---- */
 
 struct repository_file {
     char id[MANIFEST_ID_BYTES + 1];
-    uint64_t sum;
+    uint64_t sum, bytes;
 };
 
 /* Those that were there at the opening, by id. */
@@ -55,16 +62,24 @@ const struct repository_file *repository_find(const struct repository *r, const 
 /* What a file of so many bytes takes in this repository. */
 uint64_t repository_file_bytes(const struct repository *r, uint64_t bytes);
 void repository_file_path(const struct repository *r, const struct repository_file *f, char out[VFS_PATH_MAX]);
+/* For reading, from its beginning; the caller closes it. */
+enum err repository_file_open(const struct repository *r, const struct repository_file *f, int *fd) WARN_UNUSED;
 
-/* "files/<2>/<id>.<sum>", below the repository. */
+/* "files/<2>/<id>.<sum>", below the repository, and back. */
+enum { REPOSITORY_NAME_MAX = 80 };
+const char *repository_file_name(const struct repository_file *f, char out[REPOSITORY_NAME_MAX]);
 bool repository_file_parse(const char *name, struct repository_file *out);
 
-/* A path that nobody else writes to, for a file or a folder that is not finished. */
-void repository_unfinished(struct repository *r, char out[VFS_PATH_MAX]);
-/* A whole and synced file gets its name. */
-enum err repository_keep(struct repository *r, const char *path, const struct repository_file *as) WARN_UNUSED;
-/* The same for any file of the repository; folders are made. Replaces what is there. */
-enum err repository_place(const char *path, const char *to) WARN_UNUSED;
+/* A file that is being written. _keep makes it durable under a name, and replaces what was there; _end follows in any case. */
+struct repository_draft {
+    int fd;
+    char path[VFS_PATH_MAX];
+    bool lasts; /* this very file is kept, not a copy of it */
+};
+enum err repository_draft_begin(struct repository *r, struct repository_draft *out) WARN_UNUSED;
+enum err repository_draft_keep(struct repository *r, const struct repository_draft *d, const char *name) WARN_UNUSED;
+void repository_draft_end(const struct repository_draft *d);
+
 enum err repository_file_remove(struct repository *r, const struct repository_file *f) WARN_UNUSED;
 
 /* ---- Manifests ---- */

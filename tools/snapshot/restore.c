@@ -10,7 +10,6 @@
 #include "base/hash.h"
 #include "base/num.h"
 #include "base/rng.h"
-#include "tools/snapshot/folder.h"
 #include "tools/snapshot/helper.h"
 #include "tools/snapshot/keys.h"
 #include "tools/snapshot/place.h"
@@ -107,24 +106,6 @@ static enum err nodes_conf(const struct manifest *m, size_t self, struct buf *ou
 
 /* ---- Keys into a running node ---- */
 
-static enum err node_keys(const struct helper_data *d, bool cluster, struct keys_copy *c)
-{
-    bool owned[SLOTS];
-    char dir[VFS_PATH_MAX];
-    struct helper *h;
-    enum err e;
-
-    TRY(helper_open_node(d, dir, &h));
-    manifest_slots(d->node, owned);
-    c->slots = cluster ? owned : NULL;
-    c->from = helper_link(h);
-    e = keys_copy(c);
-    c->slots = NULL;
-    helper_stop(h);
-    folder_remove(dir);
-    return e;
-}
-
 static enum err restore_keys(const struct repository *r, const struct manifest *m, const struct until *u)
 {
     struct helper_data d = {.repository = r, .program = server_program, .until = *u};
@@ -141,7 +122,7 @@ static enum err restore_keys(const struct repository *r, const struct manifest *
     for (size_t i = 0; i < m->count && e == OK; i++)
         if (node_number == 0 || (size_t)node_number == i + 1) {
             d.node = &m->nodes[i];
-            e = node_keys(&d, m->cluster, &c);
+            e = keys_copy_node(&c, &d, m->cluster);
         }
     target_figures(c.to, &done);
     printf("%s: %llu keys restored in %.1f s, %llu were there and stay%s\n", m->name, (unsigned long long)done.restored,
@@ -172,6 +153,7 @@ static enum err restore_node(const struct repository *r, const struct manifest *
     size_t i = node_number > 0 ? (size_t)node_number - 1 : 0;
     struct progress progress = {.what = "restoring", .rate_max = rate_max};
     struct buf conf = {0};
+    bool owned[SLOTS];
     struct place p = {.repository = r, .until = *u, .progress = &progress};
     enum err e = OK;
 
@@ -183,8 +165,11 @@ static enum err restore_node(const struct repository *r, const struct manifest *
     p.node = &m->nodes[i];
     for (size_t k = 0; k < p.node->count; k++)
         progress.total += p.node->files[k].bytes;
-    if (m->cluster)
+    if (m->cluster) {
+        manifest_slots(p.node, owned);
+        p.until.slots = owned;
         e = nodes_conf(m, i, &conf);
+    }
     p.nodes_conf = buf_slice(&conf);
     progress_begin(&progress);
     if (e == OK)
@@ -221,7 +206,7 @@ int part_restore(int argc, char **argv)
         {"--node", NULL, OPTION_NUMBER, &node_number, "N", "which node of a cluster's backup, as \"show\" numbers them"},
         {"--nodes", NULL, OPTION_TEXT, &node_addresses, "LIST",
          "where the restored masters will listen, all of them in their order: IP:PORT,IP:PORT,..."},
-        REPOSITORY_KEY_ROW,
+        REPOSITORY_ROWS,
         {"--until", NULL, OPTION_TEXT, &until_text, "TIME", "go on from the backup with the archived log: '2026-12-31 23:59:59' (UTC), a "
                                                            "position, or latest"},
         {"--rate", NULL, OPTION_BYTES, &rate_max, "BYTES", "write at most so much a second, as 20mb (no limit)"},

@@ -166,31 +166,50 @@ static bool next_run(const struct way *w, struct archive_run *out, lsn_t *limit)
     return *limit > w->at;
 }
 
+static enum err note_slots(const struct until *u, const struct frame *f)
+{
+    char time[PROGRESS_TEXT_MAX];
+
+    for (uint32_t i = 0; u->slots != NULL && i < f->effects; i++) {
+        struct journal_effect effect = frame_effect(f, i);
+
+        if (effect.slot >= SLOTS || effect.keys <= 0 || u->slots[effect.slot])
+            continue;
+        if (!u->takes_slots)
+            return err_set(ERR_INVALID, "slot %u moved to this node at %s UTC, after the backup: name an earlier moment, or restore "
+                                        "with --keys '*' into an empty cluster", effect.slot, progress_time(f->head.time_ms, time));
+        u->slots[effect.slot] = true;
+    }
+    return OK;
+}
+
+static enum err take_frame(struct way *w, const struct frame *f)
+{
+    w->over = f->head.time_ms > w->until->time_ms || f->end > w->until->position;
+    if (w->over)
+        return OK;
+    TRY(note_slots(w->until, f));
+    w->at = f->end;
+    return fwrite(f->bytes.data, f->bytes.size, 1, w->out) == 1 ? OK : repository_failed("the restored log");
+}
+
 static enum err follow(struct way *w, const struct archive_run *r, lsn_t limit)
 {
     char path[VFS_PATH_MAX];
     struct wal_reader *reader;
-    enum err e;
+    enum err e = OK;
 
     archive_path(r, w->dir, path);
     TRY(wal_reader_open_dir(w->vfs, path, w->at, &reader));
-    while (w->at < limit && !w->over) {
+    while (w->at < limit && !w->over && e == OK) {
         struct frame f;
 
         e = wal_reader_next(reader, &f);
-        if (e != OK) {
-            wal_reader_close(reader);
-            return e == ERR_NOT_FOUND ? err_set(ERR_CORRUPT, "%s ends at position %" PRIu64, path, w->at) : e;
-        }
-        w->over = f.head.time_ms > w->until->time_ms || f.end > w->until->position;
-        if (!w->over && fwrite(f.bytes.data, f.bytes.size, 1, w->out) != 1) {
-            wal_reader_close(reader);
-            return repository_failed(path);
-        }
-        w->at = w->over ? w->at : f.end;
+        if (e == OK)
+            e = take_frame(w, &f);
     }
     wal_reader_close(reader);
-    return OK;
+    return e == ERR_NOT_FOUND ? err_set(ERR_CORRUPT, "%s ends at position %" PRIu64, path, w->at) : e;
 }
 
 static enum err way_go(struct way *w)

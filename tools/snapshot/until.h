@@ -11,6 +11,9 @@ struct until {
     bool wanted;
     msec_t time_ms;     /* changes of later times are left out; INT64_MAX: everything that was archived */
     uint64_t position;  /* and those that end behind it; UINT64_MAX: any */
+    /* Of a cluster's node; else NULL. Slots may have moved to it since the backup: */
+    bool *slots;        /* those that it had then */
+    bool takes_slots;   /* others that get keys on the way are added; false: they are an error */
 };
 
 /* "2026-12-31 23:59:59", with fractions or not, in UTC; a position; or "latest". */

@@ -4,10 +4,15 @@ import os
 import random
 import re
 import subprocess
+import threading
+import time
+from datetime import datetime, timezone
 from typing import Iterator, Optional
 
+from harness.cluster import Cluster
+from harness.resp import ConnectionLost
 from harness.runner import skip
-from harness.server import SUBJECT, Server, subject_is_redis, temporary_folder
+from harness.server import SUBJECT, Server, subject_is_redis, temporary_folder, wait_until
 
 TOOL = os.path.join(os.path.dirname(SUBJECT), "tools", "cairn-snapshot")
 
@@ -82,3 +87,50 @@ def copied(text: str) -> tuple[int, int]:
     if found is None:
         raise AssertionError(f"no figures in {text!r}")
     return int(found[1]), int(found[2])
+
+
+def utc(seconds: float) -> str:
+    return datetime.fromtimestamp(seconds, timezone.utc).strftime("%Y-%m-%d %H:%M:%S.%f")[:-3]
+
+
+def archived(node: Server) -> None:
+    """Waits until the repository has everything that was written by now."""
+    wait_until(lambda: (node.info("archive")["archive_lag_bytes"], node.info("archive")["archive_last_error"]) == ("0", ""), 60,
+               "everything is archived")
+    time.sleep(1.5)                 # and a round later the archive says so
+
+
+def archiving(repository: Repository) -> dict[str, object]:
+    return {"archive-repository": repository.path, "archive-interval": "1", "enable_debug_command": "yes"}
+
+
+def digest(node: Server) -> object:
+    with node.connect() as c:
+        return c.must("DEBUG", "DIGEST")
+
+
+def fill(node: Server, megabytes: int, prefix: str = "key") -> None:
+    with node.connect() as c:
+        for at in range(megabytes):
+            c.pipeline([("SET", f"{prefix}:{at}:{i}", os.urandom(1000)) for i in range(1000)])
+
+
+class Chain(threading.Thread):
+    """Writes a number to one master and, once that is acknowledged, to the next: a backup may lack the end of it only."""
+
+    def __init__(self, cluster: Cluster) -> None:
+        super().__init__(daemon=True)
+        self.places = [(node, f"{{{cluster.tags_of(node)[0]}}}:chain") for node in cluster.nodes]
+        self.number, self.stop, self.longest = 0, False, 0.0
+
+    def run(self) -> None:
+        connections = [node.connect() for node, _ in self.places]
+        try:
+            while not self.stop:
+                self.number += 1
+                for connection, (_, key) in zip(connections, self.places):
+                    began = time.monotonic()
+                    connection.must("SET", key, self.number)
+                    self.longest = max(self.longest, time.monotonic() - began)
+        except (OSError, ConnectionLost):
+            pass

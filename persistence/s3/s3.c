@@ -4,12 +4,12 @@
  * Each body is sent with its SHA-256, so a store refuses what was damaged on the way. Libcurl signs the query as it stands: its
  * parameters are written in the order of the alphabet, each with a "=".
  */
-#include "tools/snapshot/s3.h"
+#include "persistence/s3/s3.h"
 
 #include "base/check.h"
 #include "base/clock.h"
 #include "base/hash.h"
-#include "tools/snapshot/repository.h"
+#include "persistence/s3/s3_xml.h"
 
 #include <curl/curl.h>
 #include <errno.h>
@@ -35,7 +35,7 @@ struct s3 {
     char base[1024];   /* "https://host/bucket/" */
     char prefix[512];  /* "" or "some/folder/" */
     char login[1024], sign[128], token[4096];
-    struct progress *progress;
+    struct s3_options options; /* without its strings */
 };
 
 struct request {
@@ -56,6 +56,29 @@ struct request {
 
 /* ---- Bytes ---- */
 
+static enum err file_failed(const char *name)
+{
+    return err_set(errno == ENOSPC || errno == EDQUOT ? ERR_NO_SPACE : ERR_IO, "the local copy of %s: %s", name, strerror(errno));
+}
+
+static void report_moved(const struct s3 *s, size_t bytes)
+{
+    if (s->options.moved != NULL)
+        s->options.moved(s->options.context, bytes);
+}
+
+static bool is_cancelled(const struct s3 *s)
+{
+    return s->options.cancelled != NULL && atomic_load(s->options.cancelled);
+}
+
+/* Libcurl calls it about once a second, also while nothing moves. */
+static int on_progress(void *s3, curl_off_t to_get, curl_off_t got, curl_off_t to_put, curl_off_t put)
+{
+    (void)to_get, (void)got, (void)to_put, (void)put;
+    return is_cancelled(s3);
+}
+
 static size_t on_send(char *to, size_t size, size_t count, void *context)
 {
     struct request *r = context;
@@ -63,7 +86,7 @@ static size_t on_send(char *to, size_t size, size_t count, void *context)
 
     memcpy(to, r->body.data + r->sent, n);
     r->sent += n;
-    progress_add(r->s3->progress, n);
+    report_moved(r->s3, n);
     return n;
 }
 
@@ -84,14 +107,14 @@ static size_t on_answer(char *from, size_t size, size_t count, void *context)
         ssize_t put = write(r->file, from + at, n - at);
 
         if (put < 0 && errno != EINTR) {
-            r->failed = repository_failed(r->name);
+            r->failed = file_failed(r->name);
             return 0;
         }
         at += put > 0 ? (size_t)put : 0;
     }
     hash_run_add(r->sum, slice_of((uint8_t *)from, n));
     r->written += n;
-    progress_add(r->s3->progress, n);
+    report_moved(r->s3, n);
     return n;
 }
 
@@ -113,25 +136,6 @@ static size_t on_header(char *line, size_t size, size_t count, void *context)
 
 /* ---- What an answer says ---- */
 
-/* The text of the next <tag> from *at on, which moves behind it. */
-static bool element(const char **at, const char *tag, char *out, size_t room)
-{
-    char open[64], close[64];
-    const char *from, *to;
-
-    snprintf(open, sizeof open, "<%s>", tag);
-    snprintf(close, sizeof close, "</%s>", tag);
-    from = strstr(*at, open);
-    to = from != NULL ? strstr(from, close) : NULL;
-    if (to == NULL || (size_t)(to - from) - strlen(open) >= room)
-        return false;
-    from += strlen(open);
-    memcpy(out, from, (size_t)(to - from));
-    out[to - from] = '\0';
-    *at = to + strlen(close);
-    return true;
-}
-
 static const char *answer_of(struct request *r)
 {
     buf_append_byte(&r->answer, '\0');
@@ -144,11 +148,12 @@ static enum err refused(struct request *r)
     const char *text = answer_of(r), *at = text;
     char code[100] = "", message[300] = "";
 
-    (void)element(&at, "Code", code, sizeof code);
+    (void)s3_xml_element(&at, "Code", code, sizeof code);
     at = text;
-    (void)element(&at, "Message", message, sizeof message);
-    return err_set(r->status == 404 ? ERR_NOT_FOUND : ERR_IO, "%s%s: status %ld %s %s", r->s3->base, r->name != NULL ? r->name : "",
-                   r->status, code, message);
+    (void)s3_xml_element(&at, "Message", message, sizeof message);
+    code[strcspn(code, "\r\n")] = message[strcspn(message, "\r\n")] = '\0'; /* it becomes a line of the log and of INFO */
+    return err_set(r->status == 404 && strcmp(code, "NoSuchBucket") != 0 ? ERR_NOT_FOUND : ERR_IO, "%s%s%s: status %ld %s %s",
+                   r->s3->base, r->s3->prefix, r->name != NULL ? r->name : "", r->status, code, message);
 }
 
 /* ---- Requests ---- */
@@ -197,6 +202,9 @@ static CURLcode send_once(struct s3 *s, struct request *r)
     curl_easy_setopt(s->curl, CURLOPT_WRITEDATA, r);
     curl_easy_setopt(s->curl, CURLOPT_HEADERFUNCTION, on_header);
     curl_easy_setopt(s->curl, CURLOPT_HEADERDATA, r);
+    curl_easy_setopt(s->curl, CURLOPT_XFERINFOFUNCTION, on_progress);
+    curl_easy_setopt(s->curl, CURLOPT_XFERINFODATA, s);
+    curl_easy_setopt(s->curl, CURLOPT_NOPROGRESS, 0L);
     curl_easy_setopt(s->curl, CURLOPT_PROTOCOLS_STR, "http,https");
     curl_easy_setopt(s->curl, CURLOPT_NOSIGNAL, 1L);
     curl_easy_setopt(s->curl, CURLOPT_CONNECTTIMEOUT, (long)STALL_SECONDS);
@@ -220,7 +228,7 @@ static enum err rewind_request(struct request *r)
     if (r->file < 0)
         return OK;
     (void)hash_run_end(r->sum);
-    return ftruncate(r->file, 0) == 0 && lseek(r->file, 0, SEEK_SET) == 0 ? OK : repository_failed(r->name);
+    return ftruncate(r->file, 0) == 0 && lseek(r->file, 0, SEEK_SET) == 0 ? OK : file_failed(r->name);
 }
 
 static bool is_passing(CURLcode code, long status)
@@ -235,8 +243,10 @@ static enum err request(struct s3 *s, struct request *r)
 
     r->s3 = s;
     for (int i = 0; i < TRIES; i++) {
-        if (i > 0)
-            clock_nap_ms(PAUSE_MS << (i - 1));
+        for (int naps = (1 << i) / 2; naps > 0 && !is_cancelled(s); naps--)
+            clock_nap_ms(PAUSE_MS);
+        if (is_cancelled(s))
+            return err_set(ERR_CLOSED, "%s: the request was cancelled", s->base);
         TRY(rewind_request(r));
         code = send_once(s, r);
         if (r->failed != OK)
@@ -259,7 +269,7 @@ static enum err read_part(int fd, uint8_t *to, size_t size, uint64_t offset, con
         if (n == 0)
             return err_set(ERR_IO, "%s became shorter", path);
         if (n < 0 && errno != EINTR)
-            return repository_failed(path);
+            return file_failed(path);
         at += n > 0 ? (size_t)n : 0;
     }
     return OK;
@@ -293,7 +303,7 @@ static enum err finish(struct s3 *s, const char *name, const char *upload, const
     return e;
 }
 
-static enum err put_parts(struct s3 *s, const char *name, const char *path, int fd, uint64_t size, uint8_t *block)
+static enum err put_parts(struct s3 *s, const char *name, int fd, uint64_t size, uint8_t *block)
 {
     struct request begin = {.method = "POST", .name = name, .query = "uploads=", .file = -1};
     struct buf parts = {0};
@@ -303,7 +313,7 @@ static enum err put_parts(struct s3 *s, const char *name, const char *path, int 
 
     if (e == OK) {
         at = answer_of(&begin);
-        if (!element(&at, "UploadId", upload, sizeof upload))
+        if (!s3_xml_element(&at, "UploadId", upload, sizeof upload))
             e = err_set(ERR_PROTOCOL, "%s begins no upload", s->base);
     }
     buf_free(&begin.answer);
@@ -315,7 +325,7 @@ static enum err put_parts(struct s3 *s, const char *name, const char *path, int 
         char query[1200];
 
         snprintf(query, sizeof query, "partNumber=%u&uploadId=%s", number, upload);
-        e = read_part(fd, block, n, from, path);
+        e = read_part(fd, block, n, from, name);
         if (e == OK)
             e = put_part(s, name, query, slice_of(block, n), &parts, number);
     }
@@ -331,30 +341,36 @@ static enum err put_parts(struct s3 *s, const char *name, const char *path, int 
     return err_set(e, "%s", text);
 }
 
-enum err s3_put(struct s3 *s, const char *name, const char *path)
+enum err s3_put(struct s3 *s, const char *name, int file)
 {
-    int fd = open(path, O_RDONLY | O_CLOEXEC);
     uint8_t *block;
     struct stat about;
     enum err e;
 
-    if (fd < 0 || fstat(fd, &about) != 0) {
-        e = repository_failed(path);
-        if (fd >= 0)
-            close(fd);
-        return e;
-    }
-    block = malloc(PART_BYTES);
+    if (fstat(file, &about) != 0)
+        return file_failed(name);
+    block = malloc(about.st_size < PART_BYTES ? (size_t)about.st_size + 1 : PART_BYTES);
     check(block != NULL);
     if (about.st_size > PART_BYTES) {
-        e = put_parts(s, name, path, fd, (uint64_t)about.st_size, block);
+        e = put_parts(s, name, file, (uint64_t)about.st_size, block);
     } else {
-        e = read_part(fd, block, (size_t)about.st_size, 0, path);
+        e = read_part(file, block, (size_t)about.st_size, 0, name);
         if (e == OK)
-            e = put_part(s, name, "", slice_of(block, (size_t)about.st_size), NULL, 0);
+            e = s3_put_bytes(s, name, slice_of(block, (size_t)about.st_size));
     }
     free(block);
-    close(fd);
+    return e;
+}
+
+enum err s3_put_path(struct s3 *s, const char *name, const char *path)
+{
+    int file = open(path, O_RDONLY | O_CLOEXEC);
+    enum err e;
+
+    if (file < 0)
+        return file_failed(name);
+    e = s3_put(s, name, file);
+    close(file);
     return e;
 }
 
@@ -363,28 +379,15 @@ enum err s3_put_bytes(struct s3 *s, const char *name, struct slice bytes)
     return put_part(s, name, "", bytes, NULL, 0);
 }
 
-enum err s3_get(struct s3 *s, const char *name, const char *path, uint64_t *sum)
+enum err s3_get(struct s3 *s, const char *name, int file, uint64_t *sum)
 {
-    struct request r = {.method = "GET", .name = name, .query = ""};
-    char text[512];
-    enum err e;
+    struct request r = {.method = "GET", .name = name, .query = "", .file = file, .sum = hash_run_new()};
+    enum err e = request(s, &r);
 
-    r.file = open(path, O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, 0600);
-    if (r.file < 0)
-        return repository_failed(path);
-    r.sum = hash_run_new();
-    e = request(s, &r);
     *sum = hash_run_end(r.sum);
     hash_run_free(r.sum);
     buf_free(&r.answer);
-    if (e == OK && fsync(r.file) != 0)
-        e = repository_failed(path);
-    close(r.file);
-    if (e == OK)
-        return OK;
-    snprintf(text, sizeof text, "%s", err_text());
-    (void)unlink(path);
-    return err_set(e, "%s", text);
+    return e;
 }
 
 enum err s3_get_bytes(struct s3 *s, const char *name, struct buf *out)
@@ -409,37 +412,29 @@ enum err s3_delete(struct s3 *s, const char *name)
 
 /* ---- Listing ---- */
 
-static void page_take(const struct s3 *s, const char *text, s3_each *each, void *context)
+enum err s3_list(struct s3 *s, const char *folder, bool deep, s3_each *each, void *context)
 {
-    char name[1100], size[32];
+    char token[1100] = "", more[8] = "true", whole[2 * sizeof s->prefix];
 
-    while (element(&text, "Key", name, sizeof name))
-        if (element(&text, "Size", size, sizeof size) && strncmp(name, s->prefix, strlen(s->prefix)) == 0)
-            each(context, name + strlen(s->prefix), strtoull(size, NULL, 10));
-}
-
-enum err s3_list(struct s3 *s, s3_each *each, void *context)
-{
-    char token[1100] = "", more[8] = "true";
-
+    snprintf(whole, sizeof whole, "%s%s", s->prefix, folder);
     while (strcmp(more, "true") == 0) {
-        char query[URL_BYTES / 2], *escaped = curl_easy_escape(s->curl, token, 0), *prefix = curl_easy_escape(s->curl, s->prefix, 0);
+        char query[URL_BYTES / 2], *escaped = curl_easy_escape(s->curl, token, 0), *prefix = curl_easy_escape(s->curl, whole, 0);
         struct request r = {.method = "GET", .query = query, .file = -1};
         const char *text, *at;
         enum err e;
 
-        snprintf(query, sizeof query, "%s%s%slist-type=2&prefix=%s", token[0] != '\0' ? "continuation-token=" : "", escaped,
-                 token[0] != '\0' ? "&" : "", prefix);
+        snprintf(query, sizeof query, "%s%s%s%slist-type=2&prefix=%s", token[0] != '\0' ? "continuation-token=" : "", escaped,
+                 token[0] != '\0' ? "&" : "", deep ? "" : "delimiter=%2F&", prefix);
         curl_free(escaped);
         curl_free(prefix);
         e = request(s, &r);
         if (e == OK) {
             text = at = answer_of(&r);
-            page_take(s, text, each, context);
-            if (!element(&at, "IsTruncated", more, sizeof more))
+            s3_xml_objects(text, whole, each, context);
+            if (!s3_xml_element(&at, "IsTruncated", more, sizeof more))
                 more[0] = '\0';
             at = text;
-            if (strcmp(more, "true") == 0 && !element(&at, "NextContinuationToken", token, sizeof token))
+            if (strcmp(more, "true") == 0 && !s3_xml_element(&at, "NextContinuationToken", token, sizeof token))
                 e = err_set(ERR_PROTOCOL, "%s does not say how its list goes on", s->base);
         }
         buf_free(&r.answer);
@@ -491,6 +486,8 @@ enum err s3_open(const struct s3_options *o, struct s3 **out)
     struct s3 *s;
     enum err e;
 
+    if (!s3_is_url(o->url))
+        return err_set(ERR_INVALID, "%s: not s3://BUCKET/FOLDER", o->url);
     if (key == NULL || secret == NULL)
         return err_set(ERR_INVALID, "set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY");
     s = calloc(1, sizeof *s);
@@ -503,7 +500,7 @@ enum err s3_open(const struct s3_options *o, struct s3 **out)
         free(s);
         return e;
     }
-    s->progress = o->progress;
+    s->options = (struct s3_options){.cancelled = o->cancelled, .moved = o->moved, .context = o->context};
     s->curl = curl_easy_init();
     check(s->curl != NULL);
     *out = s;
