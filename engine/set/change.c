@@ -125,6 +125,8 @@ static void drop_elements(struct txn *t, struct touched *entry)
 
     if (o->form != OBJ_BIG)
         return;
+    if (!(o->state & STATE_SURE) || (o->elements != NULL && o->elements->count >= DROP_LATER_COUNT))
+        atomic_fetch_add_explicit(&t->set->freed_later, 1, memory_order_relaxed);
     drop_later(t, obj_take_elements(t->set, o));
     if (o->state & STATE_SURE)
         return; /* nothing of it has ever left */

@@ -265,6 +265,7 @@ void set_figures(struct set *s, struct set_figures *out)
         .loads = atomic_load(&s->loads),
         .evictions = atomic_load(&s->evictions),
         .expired = atomic_load(&s->expired),
+        .freed_later = atomic_load(&s->freed_later),
         .drains = atomic_load(&s->drains),
         .drained_objects = atomic_load(&s->drained),
         .drain_ingests = atomic_load(&s->drain_ingests),

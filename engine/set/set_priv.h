@@ -159,6 +159,7 @@ struct set {
     atomic_int_fast64_t bytes, dirty_bytes, objects;
     atomic_int_fast64_t dirty_grace; /* what replay left dirty: nobody waits for that to drain; 0: it has */
     atomic_uint_fast64_t hits, misses, loads, evictions, expired, drains, drained, drain_ingests, drain_batches, stalls, delayed;
+    atomic_uint_fast64_t freed_later;
     atomic_bool weighs;          /* changes count in data_bytes */
     atomic_bool counts_uses;     /* an LFU policy is selected */
     atomic_int_fast64_t data_bytes;

@@ -177,8 +177,10 @@ void info_memory(struct node *n, struct buf *out)
 {
     struct buf policy = {0};
     struct memory_parts p;
+    struct watch_figures w;
 
     memory_parts(n, &p);
+    watch_figures(node_watch(n), &w);
     info_size(out, "used_memory", p.used);
     info_size(out, "used_memory_rss", p.allocator.resident);
     info_size(out, "used_memory_peak", p.peak);
@@ -206,7 +208,7 @@ void info_memory(struct node *n, struct buf *out)
     LINE(out, "mem_allocator:%s", p.allocator.exact ? "jemalloc" : "libc");
     info_number(out, "active_defrag_running", 0);
     info_number(out, "lazyfree_pending_objects", 0);
-    info_number(out, "lazyfreed_objects", 0);
+    info_number(out, "lazyfreed_objects", w.set.freed_later);
 }
 
 /* ---- CPU ---- */

@@ -305,6 +305,7 @@ void watch_figures(struct watch *w, struct watch_figures *out)
     out->set.hits -= w->zero.hits;
     out->set.misses -= w->zero.misses;
     out->set.expired -= w->zero.expired;
+    out->set.freed_later -= w->zero.freed_later;
     out->set.evictions -= w->zero.evictions;
     pthread_mutex_unlock(&w->lock);
 }
