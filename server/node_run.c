@@ -14,11 +14,9 @@
 #include "server/http/http.h"
 #include "server/lifecycle.h"
 #include "server/migration/move.h"
-#include "server/net/listener.h"
 #include "server/net/loop.h"
-#include "server/net/tls.h"
-#include "server/net/tls_settings.h"
 #include "server/node/node_priv.h"
+#include "server/ports.h"
 #include "server/replication/repl.h"
 #include "server/script/script.h"
 #include "server/start_settings.h"
@@ -40,9 +38,7 @@ struct main_loop {
         enum err error;
         char text[512];
     } recovery;
-    struct listener *listener;
-    struct tls_context **tls; /* all that were in use: connections may live longer than a change */
-    size_t tls_count;
+    struct ports *ports;
 };
 
 static void close_handles(struct main_loop *m)
@@ -52,8 +48,7 @@ static void close_handles(struct main_loop *m)
     uv_close((uv_handle_t *)&m->timer, NULL);
     uv_close((uv_handle_t *)&m->wake, NULL);
     uv_close((uv_handle_t *)&m->recovered, NULL);
-    listener_close(m->listener);
-    m->listener = NULL;
+    ports_close(m->ports);
 }
 
 static void on_signal(uv_signal_t *handle, int number)
@@ -72,28 +67,16 @@ static void on_main_wake(uv_async_t *async)
         close_handles(m);
 }
 
-static void keep_tls(struct main_loop *m, struct tls_context *tls)
-{
-    m->tls = realloc(m->tls, (m->tls_count + 1) * sizeof *m->tls);
-    check(m->tls != NULL);
-    m->tls[m->tls_count++] = tls;
-}
-
 static void on_tick(uv_timer_t *timer)
 {
     struct main_loop *m = timer->data;
     struct node *n = m->node;
     msec_t now_ms = clock_steady_ms();
-    struct tls_context *tls;
 
     if (node_loading(n, NULL)) /* the rooms that tick may use the log */
         return;
-    if ((tls = atomic_exchange(&n->tls_next, NULL)) != NULL) {
-        listener_tls(m->listener, tls);
-        keep_tls(m, tls);
-    }
-
-    for (size_t i = 0; i < n->ticks; i++)
+    ports_tick(m->ports);
+    for (size_t i = 0; i < n->ticks && !atomic_load(&n->ticks_paused); i++)
         n->tick[i].tick(n->tick[i].context, now_ms);
 }
 
@@ -161,7 +144,6 @@ static void loop_init(struct main_loop *m, struct node *n)
 enum err node_run(struct node *n, const struct options *o, node_ready *listening, node_ready *ready, void *context)
 {
     struct main_loop m = {0};
-    struct tls_context *tls = NULL;
     struct workers *workers = NULL;
     struct http *http = NULL;
     enum err e;
@@ -169,20 +151,10 @@ enum err node_run(struct node *n, const struct options *o, node_ready *listening
     m.recovery = (struct recovery){.options = o, .ready = ready, .context = context};
     loop_init(&m, n);
     n->wake = &m.wake;
-    e = o->tls_port != 0 ? tls_context_from_settings(n->config, &tls) : OK;
-    if (tls != NULL)
-        keep_tls(&m, tls);
+    m.ports = ports_new(n, &m.loop);
+    e = workers_start(n, n->workers, &workers);
     if (e == OK)
-        e = workers_start(n, n->workers, &workers);
-    if (e == OK) {
-        const struct listener_options options = {
-            .node = n, .workers = workers, .loop = &m.loop, .bind = o->bind, .bind_count = o->bind_count,
-            .port = o->port, .tls_port = o->tls_port, .backlog = o->backlog, .unix_path = o->unix_path,
-            .unix_group = o->unix_group,
-            .unix_permissions = o->unix_permissions, .tls = tls};
-
-        e = listener_open(&options, &m.listener);
-    }
+        e = ports_open(m.ports, workers);
     if (e == OK)
         e = http_open(n, workers, &http);
     if (e == OK) {
@@ -212,15 +184,7 @@ enum err node_run(struct node *n, const struct options *o, node_ready *listening
     if (workers != NULL)
         workers_stop(workers);
     workers_free(workers);
-    node_tls_replace(n, NULL);
-    for (size_t i = 0; i < m.tls_count; i++)
-        tls_context_free(m.tls[i]);
-    free(m.tls);
+    ports_free(m.ports);
     check(uv_loop_close(&m.loop) == 0);
     return e;
-}
-
-void node_tls_replace(struct node *n, struct tls_context *take_tls)
-{
-    tls_context_free(atomic_exchange(&n->tls_next, take_tls)); /* one that was never taken up */
 }

@@ -77,6 +77,12 @@ static enum err debug_expire(struct call *c) /* DEBUG SET-ACTIVE-EXPIRE 0|1 */
     return reply_ok(c);
 }
 
+static enum err debug_pause_cron(struct call *c) /* DEBUG PAUSE-CRON 0|1 */
+{
+    node_pause_ticks(c->node, !slice_equal(c->argv[2], SLICE_LITERAL("0")));
+    return reply_ok(c);
+}
+
 static enum err debug_scripts(struct call *c) /* DEBUG SET-DISABLE-DENY-SCRIPTS 0|1 */
 {
     scripts_allow_all(c->node, !slice_equal(c->argv[2], SLICE_LITERAL("0")));
@@ -483,6 +489,8 @@ static enum err help(struct call *c) /* DEBUG HELP */
         "    Show low level info about `key` and associated value.",
         "PANIC",
         "    Crash the server simulating a panic.",
+        "PAUSE-CRON <0|1>",
+        "    Setting it to 1 stops the periodic work of the main thread.",
         "POPULATE <count> [<prefix>] [<size>]",
         "    Create <count> string keys named key:<num>. If <prefix> is specified then",
         "    it is used instead of the 'key' prefix.",
@@ -524,6 +532,7 @@ static const struct {
     {"ERROR", 3, 3, debug_error},
     {"SEGFAULT", 2, 2, debug_crash},
     {"PANIC", 2, 2, debug_crash},
+    {"PAUSE-CRON", 3, 3, debug_pause_cron},
     {"SET-ACTIVE-EXPIRE", 3, 3, debug_expire},
     {"SET-DISABLE-DENY-SCRIPTS", 3, 3, debug_scripts},
     {"SLOT-MIGRATION-DELAY", 3, 3, debug_migration_delay},

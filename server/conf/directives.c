@@ -51,8 +51,8 @@ enum {
 
 const struct option option_table[] = {
     /* Network */
-    I("port", NULL, IMM, "6379", 0, 65535, "client port, plain text; 0: none"),
-    Z("bind", OPTION_LIST, IMM, "* -::*", shape_bind, "addresses to listen on; a leading - makes one optional"),
+    I("port", NULL, 0, "6379", 0, 65535, "client port, plain text; 0: none"),
+    Z("bind", OPTION_LIST, 0, "* -::*", shape_bind, "addresses to listen on; a leading - makes one optional"),
     Z("bind-source-addr", OPTION_STRING, 0, "", shape_address, "numeric address that connections to masters and other nodes leave from"),
     B("protected-mode", NULL, 0, "yes", "without a password, only loopback clients are served"),
     I("tcp-backlog", NULL, IMM, "511", 0, INT32_MAX, "connections waiting to be accepted"),

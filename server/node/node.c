@@ -285,6 +285,11 @@ struct hot_keys *node_hot_keys(const struct node *n)
     return n->hot_keys;
 }
 
+void node_pause_ticks(struct node *n, bool paused)
+{
+    atomic_store(&n->ticks_paused, paused);
+}
+
 void node_add_tick(struct node *n, node_tick *tick, void *context)
 {
     check(n->ticks < NODE_HOOKS_MAX);

@@ -164,6 +164,7 @@ void node_set_replica(struct node *n, bool replica);
 /* About ten times a second on the main thread, without locks: sampling, background decisions. */
 typedef void node_tick(void *context, msec_t now_ms); /* clock_steady_ms() */
 void node_add_tick(struct node *n, node_tick *tick, void *context);
+void node_pause_ticks(struct node *n, bool paused); /* DEBUG PAUSE-CRON */
 
 /* ---- Life ---- */
 

@@ -58,7 +58,8 @@ struct node {
     int lock_fd; /* of the data directory */
     unsigned databases;
     bool cluster;
-    int port, tls_port;
+    atomic_int port; /* CONFIG SET may change it */
+    int tls_port;
     char *dir, *config_file;
     char run_id[41];
     msec_t started_ms;
@@ -68,7 +69,7 @@ struct node {
     node_gate *route, *permit;
     void *route_context, *permit_context;
     const struct node_functions *functions;
-    atomic_bool memory_short;
+    atomic_bool memory_short, ticks_paused;
     atomic_uint_fast64_t stream_node_entries;
     node_exec_guard *exec_guard;
     void *exec_guard_context;

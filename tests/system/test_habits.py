@@ -194,3 +194,23 @@ def _():
                 c.must(*words.split())
             equal(show(waiting.read()), '["k", "next"]')
             equal(c.must("CLIENT", "UNBLOCK", number), 0)
+
+
+@test("lazyfreed_objects counts large values that were deleted, until CONFIG RESETSTAT")
+def _():
+    with Server() as server, server.connect() as c:
+        c.pipeline([("SADD", "large", *range(5000)), ("SADD", "small", 1), ("UNLINK", "large", "small")])
+        wait_until(lambda: server.info("memory")["lazyfreed_objects"] == "1", 30, "one is counted")
+        c.must("CONFIG", "RESETSTAT")
+        equal(server.info("memory")["lazyfreed_objects"], "0")
+
+
+@test("DEBUG PAUSE-CRON holds the periodic work back")
+def _():
+    with Server(enable_debug_command="yes") as server, server.connect() as c:
+        c.must("DEBUG", "PAUSE-CRON", 1)
+        c.must("HOTKEYS", "START", "METRICS", 1, "NET", "DURATION", 1)
+        c.must("DEBUG", "SLEEP", 1.3)
+        equal(c.must("HOTKEYS", "GET")[0][:2], [b"tracking-active", 1])
+        c.must("DEBUG", "PAUSE-CRON", 0)
+        wait_until(lambda: c.must("HOTKEYS", "GET")[0][1] == 0, 30, "the recording ends")
