@@ -155,6 +155,8 @@ bool ordered_joined(const struct elements *e, struct order_place place);
 void ordered_join(struct elements *e, struct order_place place);
 /* A clean element as the store has it, which must not be in the table. Returns its place. */
 struct order_place ordered_remember(struct elements *e, struct slice name, struct slice value);
+/* The elements from `from` to before `to` go. The caller deletes the store's rows in the same change, so clean ones leave no tomb. */
+void ordered_drop(struct elements *e, struct slice from, struct slice to);
 /* As elements_trim. */
 size_t ordered_trim(struct elements *e, bool all, size_t enough);
 

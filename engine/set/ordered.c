@@ -214,6 +214,25 @@ struct order_place ordered_remember(struct elements *e, struct slice name, struc
     return insert(e, elements_remember(e, ordered_hash(name), name, value));
 }
 
+void ordered_drop(struct elements *e, struct slice from, struct slice to)
+{
+    for (;;) { /* from the last one down: nothing moves inside a block */
+        struct order_place place = ordered_find(e, to);
+        const struct order_entry *entry = order_next(e->order, &place, true);
+        struct element *el = entry != NULL ? entry->element : NULL;
+
+        if (el == NULL || slice_compare(element_name(el), from) < 0)
+            return;
+        if (el->generation > e->landed) {
+            elements_remove(e, el->hash, element_name(el), NULL);
+        } else {
+            e->changed++;
+            (void)take_out(e, el, true);
+            elements_forget(e, el);
+        }
+    }
+}
+
 /* In order, so that what is forgotten leaves few gaps: the oldest entries first, those in use one round later. */
 size_t ordered_trim(struct elements *e, bool all, size_t enough)
 {

@@ -283,6 +283,24 @@ void txn_element_delete(struct txn *t, struct obj *o, struct slice name)
     elements_remove(elements_of(o), hash_of(o, name), name, NULL);
 }
 
+void txn_ordered_drop(struct txn *t, struct obj *o, struct slice from, struct slice to)
+{
+    struct touched *entry = touch(t, o);
+    uint64_t id = obj_big_get(o).id;
+
+    ordered_drop(elements_of(o), from, to);
+    if (o->state & STATE_SURE) /* the store has no row of it */
+        return;
+    if (o->elements->flying) /* rule (2): the deletion must not be there before an older record */
+        wait_landed(t->set);
+    entry->through = true;
+    row_ordered(&t->row, o->slot, id, from);
+    row_ordered(&t->row2, o->slot, id, to);
+    batch_delete_range(t->batch, family_of(t, o), buf_slice(&t->row), buf_slice(&t->row2));
+    land(t);
+    store_note_dense(t->set->store, family_of(t, o), buf_slice(&t->row), buf_slice(&t->row2));
+}
+
 /* ---- Members of sorted sets ---- */
 
 void txn_member_put(struct txn *t, struct obj *o, struct slice member, double score, const double *old)

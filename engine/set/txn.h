@@ -199,6 +199,11 @@ enum err txn_score_rank(struct txn *t, struct obj *o, double score, struct slice
  */
 enum err txn_ordered(struct txn *t, struct obj *o, struct slice from, bool reverse, struct txn_cursor *c) WARN_UNUSED;
 void txn_ordered_append(struct txn *t, struct obj *o, struct slice after, struct slice name, struct slice value);
+/*
+ * All elements from `from` to before `to` go, with one deletion of a range in the store and no memory for those that are only there.
+ * For very many: each such range slows reads until compaction has removed it. The thread must be one that may wait.
+ */
+void txn_ordered_drop(struct txn *t, struct obj *o, struct slice from, struct slice to);
 /* An element in memory gets another value of the same size, which is not logged, and may be lost. Does nothing if it is not there. */
 void txn_ordered_note(struct obj *o, struct slice name, struct slice value);
 

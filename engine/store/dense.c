@@ -30,6 +30,11 @@ void dense_add(struct store *s, unsigned uid, struct slice from, struct slice to
     pthread_mutex_unlock(&s->lock);
 }
 
+void store_note_dense(struct store *s, const struct family *f, struct slice from, struct slice to)
+{
+    dense_add(s, f->uid, from, to);
+}
+
 void dense_fini(struct store *s)
 {
     for (size_t i = 0; i < s->dense_count; i++) {

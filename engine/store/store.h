@@ -165,6 +165,7 @@ void store_compact(struct store *s, unsigned uid, struct slice from, struct slic
  * Walks remember ranges where they passed over many deleted rows. store_thin_out rewrites the files of one, without what was deleted, and
  * waits for it; the memtables should have been flushed. ERR_AGAIN: RocksDB is at these files itself.
  */
+void store_note_dense(struct store *s, const struct family *f, struct slice from, struct slice to); /* for who has just deleted them */
 bool store_is_dense(struct store *s);
 enum err store_thin_out(struct store *s) WARN_UNUSED;
 

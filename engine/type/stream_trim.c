@@ -2,7 +2,7 @@
  * stream_trim.c - the oldest entries of a stream go.
  *
  * (1) Where little stays of much, the stream is built anew from that, and the old rows are the reaper's: the time of a trim follows
- *     what goes or what stays, whichever is less.
+ *     what goes or what stays, whichever is less. Where very many go and many stay, the fewer are counted, and the rows go as one range.
  * (2) Where groups are asked, each entry costs a look-up for each of them.
  * (3) Redis lets go of whole nodes if it may (~). What is removed here is what it would remove.
  */
@@ -15,6 +15,7 @@
 
 enum {
     TRIM_PIECE = 256,
+    RANGE_LEAST = 100000,      /* so many are worth a compaction of their own */
     ANEW_LEAST = 1024,         /* fewer entries go one by one */
     ANEW_TIMES = 4,            /* to copy a row takes as long as to remove so many */
     ANEW_BYTES_MAX = 16 << 20, /* of what stays: it is copied, and written before the reply */
@@ -187,6 +188,45 @@ static enum err remove_first_anew(struct txn *t, struct obj *o, uint64_t gone)
     return e;
 }
 
+/* ---- As one range ---- */
+
+/* Walks over `count` entries from one end: their bytes, and the id of the innermost. */
+static enum err measure_end(struct txn *t, struct obj *o, bool newest, uint64_t count, uint64_t *bytes, struct stream_id *id)
+{
+    struct stream_walk w;
+    enum err e = OK;
+
+    *bytes = 0;
+    TRY(stream_walk_begin(t, o, (struct stream_id){0, 0}, STREAM_ID_MAX, newest, &w));
+    for (uint64_t i = 0; i < count && (e = stream_walk_next(&w)) == OK; i++)
+        *bytes += STREAM_ENTRY_NAME + w.run.size;
+    *id = w.id;
+    stream_walk_end(&w);
+    return e == ERR_NOT_FOUND ? err_set(ERR_CORRUPT, "a stream has fewer entries than it counts") : e;
+}
+
+static enum err remove_first_range(struct txn *t, struct obj *o, uint64_t gone)
+{
+    struct stream_head head = stream_head_get(o);
+    struct stream_name from = stream_entry_name(head.first), to;
+    uint64_t stays = o->count - gone, bytes;
+    bool by_rest = stays < gone;
+
+    if (!txn_may_wait(t))
+        return ERR_COLD;
+    TRY(measure_end(t, o, by_rest, by_rest ? stays : gone, &bytes, &head.first));
+    if (stays == 0)
+        head.first = head.last;
+    if (stays == 0 || !by_rest)
+        (void)stream_id_next(&head.first);
+    to = stays > 0 ? stream_entry_name(head.first) : (struct stream_name){.bytes = {STREAM_ROW_GROUP}, .size = 1};
+    txn_ordered_drop(t, o, stream_name_slice(&from), stream_name_slice(&to));
+    o->count = stays;
+    stream_weigh(o, 0, by_rest ? obj_big_get(o).spare - bytes : bytes);
+    stream_head_set(t, o, &head);
+    return OK;
+}
+
 /* ---- One by one ---- */
 
 /* The first `count` entries go, piece by piece: a walk does not like changes. */
@@ -315,7 +355,7 @@ enum err stream_trim(struct txn *t, struct obj *o, const struct stream_trim *tri
         return OK;
     e = remove_first_anew(t, o, n);
     if (e == ERR_NOT_FOUND)
-        e = remove_first(t, o, n);
+        e = n >= RANGE_LEAST ? remove_first_range(t, o, n) : remove_first(t, o, n);
     TRY(e);
     *removed = n;
     return OK;

@@ -1,12 +1,15 @@
 """Streams: what a comparison with Redis, reply by reply, does not show."""
+import os
 import random
+import subprocess
 import time
 
 from harness import dump
 from harness.dump import named
 from harness.runner import equal, test, true
 from harness.seed import seed_of
-from harness.server import Server, redis
+from harness.server import SUBJECT, Server, redis, wait_until
+from harness.snapshots import digest
 
 
 @test("a consumer is seen with each read, and active with those that give it something")
@@ -53,3 +56,35 @@ def _():
                 server.restart(kill=True)
                 ours = server.connect()
             equal(dump.differences(dump.dump(ours), dump.dump(theirs)), [], f"turn {turn}")
+
+
+@test("trims of more than 100,000 entries leave what they leave in Redis, also on replicas and after kill -9", seconds=240)
+def _():
+    fill = "for i = ARGV[1], ARGV[1] + 9999 do redis.call('XADD', KEYS[1], i, 'f', string.rep('v', i % 90)) end"
+    questions = [("XLEN", "s"), ("XRANGE", "s", "-", "+", "COUNT", 3), ("XREVRANGE", "s", "+", "-", "COUNT", 3), ("XPENDING", "s", "g"),
+                 ("XDEL", "s", 5, 110_000, 200_000), ("DEBUG", "DIGEST")]
+    small = {"maxmemory": "32mb", "enable_debug_command": "yes"}
+    with Server(maxdata="1gb", **small) as server, redis(enable_debug_command="yes", appendonly="no") as reference, \
+            Server(replicaof=("127.0.0.1", server.port), **small) as replica:
+        def both(*commands):
+            with server.connect(timeout=120) as ours, reference.connect(timeout=120) as theirs:
+                equal(ours.pipeline(commands), theirs.pipeline(commands), str(commands[0])[:80])
+
+        both(*[("EVAL", fill, 1, "s", first) for first in range(1, 400_000, 10_000)])
+        both(("XGROUP", "CREATE", "s", "g", 0), ("XREADGROUP", "GROUP", "g", "c", "COUNT", 30_000, "STREAMS", "s", ">"))
+        both(("MULTI",), ("XDEL", "s", 7), ("XTRIM", "s", "MAXLEN", 280_000), ("XDEL", "s", 8), ("EXEC",), *questions)
+        server.restart(kill=True)
+        both(("XTRIM", "s", "MINID", 290_000), *questions)              # fewer stay than go
+        with Server(replicaof=("127.0.0.1", server.port), **small) as late:
+            wanted = digest(reference)
+            for copy in (replica, late):
+                wait_until(lambda: copy.info("replication")["master_link_status"] == "up" and digest(copy) == wanted, 120, "the same data")
+        both(("XTRIM", "s", "MAXLEN", 0), ("XADD", "s", 500_000, "f", "v"), *questions)     # all, but much is pending
+        server.restart(kill=True)
+        both(*questions)
+        wait_until(lambda: server.info()["data_weighed"] == "1", 60, "the data are weighed")
+        true(int(server.info()["data_bytes"]) < 1000, "what went is not counted any more")
+        server.stop()
+        checked = subprocess.run([os.path.join(os.path.dirname(SUBJECT), "tools", "cairn-check"), "store", server.folder],
+                                 capture_output=True, text=True)
+        true("status:ok" in checked.stdout, checked.stdout + checked.stderr)
