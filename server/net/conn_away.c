@@ -169,6 +169,21 @@ static void resume(struct conn *c)
         conn_watch(c);
 }
 
+static void take_job_reply(struct conn *c)
+{
+    if (c->out.size == 0 && c->job_reply.capacity > OUTPUT_KEEP_BYTES) { /* a large one is not copied */
+        buf_free(&c->out);
+        c->out = c->job_reply;
+        c->job_reply = (struct buf){0};
+        return;
+    }
+    conn_output_take(c);
+    buf_append_slice(&c->out, buf_slice(&c->job_reply));
+    if (c->job_reply.capacity > OUTPUT_KEEP_BYTES)
+        buf_free(&c->job_reply);
+    buf_clear(&c->job_reply);
+}
+
 void conn_away_done(struct conn *c)
 {
     c->worker->away_count--;
@@ -185,11 +200,7 @@ void conn_away_done(struct conn *c)
         }
         return;
     }
-    conn_output_take(c);
-    buf_append_slice(&c->out, buf_slice(&c->job_reply));
-    if (c->job_reply.capacity > OUTPUT_KEEP_BYTES)
-        buf_free(&c->job_reply);
-    buf_clear(&c->job_reply);
+    take_job_reply(c);
     conn_push_behind(c);
     request_over(c);
     if (c->job_result == EXECUTE_BLOCKED) {
