@@ -33,7 +33,7 @@ struct backup {
 };
 
 static struct link_options asked;
-static uint64_t rate_max = 75 << 20; /* what two cores do beside clients that want all of them */
+static uint64_t rate_max = 50 << 20; /* what two cores do beside clients that want all of them */
 static bool one_node, no_pause;
 
 /* ---- Nodes ---- */
@@ -279,7 +279,7 @@ int part_backup(int argc, char **argv)
 {
     static const struct option_row rows[] = {
         REPOSITORY_ROWS,
-        {"--rate", NULL, OPTION_BYTES, &rate_max, "BYTES", "copy at most so much a second, as 20mb (75mb; 0: no limit)"},
+        {"--rate", NULL, OPTION_BYTES, &rate_max, "BYTES", "copy at most so much a second, as 20mb (50mb; 0: no limit)"},
         {"--one-node", NULL, OPTION_FLAG, &one_node, NULL, "of a cluster only the node that is asked"},
         {"--no-pause", NULL, OPTION_FLAG, &no_pause, NULL, "of a cluster: the nodes' moments may differ by some milliseconds"},
     };

@@ -113,9 +113,11 @@ static void write_out(int fd, uint64_t from, uint64_t end)
         return;
     end -= end % DIRTY_BYTES;
     (void)sync_file_range(fd, (off_t)(end - DIRTY_BYTES), DIRTY_BYTES, SYNC_FILE_RANGE_WRITE);
-    if (end >= 2 * DIRTY_BYTES)
-        (void)sync_file_range(fd, (off_t)(end - 2 * DIRTY_BYTES), DIRTY_BYTES,
-                              SYNC_FILE_RANGE_WAIT_BEFORE | SYNC_FILE_RANGE_WRITE | SYNC_FILE_RANGE_WAIT_AFTER);
+    if (end < 2 * DIRTY_BYTES)
+        return;
+    (void)sync_file_range(fd, (off_t)(end - 2 * DIRTY_BYTES), DIRTY_BYTES,
+                          SYNC_FILE_RANGE_WAIT_BEFORE | SYNC_FILE_RANGE_WRITE | SYNC_FILE_RANGE_WAIT_AFTER);
+    (void)posix_fadvise(fd, 0, (off_t)(end - DIRTY_BYTES), POSIX_FADV_DONTNEED); /* the page cache is better spent on the node's data */
 }
 
 /* The file in the repository. */
