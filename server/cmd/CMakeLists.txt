@@ -17,6 +17,7 @@ room(server_cmd
         cmd_client.c client_filter.c
         cmd_cluster.c
         cmd_cluster_slots.c
+        cmd_clusterscan.c cluster_cursor.c
         cmd_command.c
         cmd_config.c
         cmd_connection.c
@@ -37,7 +38,7 @@ room(server_cmd
         cmd_list_blocking.c
         cmd_migrate.c migrate_stream.c
         cmd_monitor.c
-        cmd_scan.c cluster_cursor.c
+        cmd_scan.c scan_page.c
         cmd_pubsub.c
         cmd_script.c
         cmd_random.c

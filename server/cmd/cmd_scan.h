@@ -1,5 +1,5 @@
 /*
- * cmd_scan.h - SCAN, CLUSTERSCAN, HSCAN, SSCAN; and what ZSCAN shares with them.
+ * cmd_scan.h - SCAN, HSCAN, SSCAN; and what ZSCAN shares with them.
  */
 #ifndef CAIRN_SERVER_CMD_CMD_SCAN_H
 #define CAIRN_SERVER_CMD_CMD_SCAN_H

@@ -262,7 +262,8 @@ static enum err push_mark(struct remote *r)
 
     mark_format(NULL, &plain);
     if (e == OK && there.size > 0 && !slice_equal(buf_slice(&there), mark))
-        e = err_set(ERR_INVALID, "%s holds a repository that is not encrypted, or with another key: name another folder", repository_s3.url);
+        e = err_set(ERR_INVALID, "%s holds a repository that is not encrypted, or with another key: name another folder",
+                    repository_s3.url);
     else if (e == OK && there.size == 0 && !slice_equal(buf_slice(&plain), mark))
         e = s3_put_bytes(r->s3, REPOSITORY_MARK, mark);
     buf_free(&there);
