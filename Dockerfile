@@ -8,12 +8,13 @@
 FROM debian:bookworm-slim AS build
 COPY tools/build-packages /
 RUN apt-get update && xargs apt-get install -y --no-install-recommends dpkg-dev file </build-packages
+COPY tools/build-rocksdb /
+RUN /build-rocksdb
 COPY . /src
-WORKDIR /src
-RUN cmake --preset release -DCAIRN_TESTS=OFF && cmake --build build/release && cd build/release && cpack -G DEB
+RUN /src/tools/build-deb
 
 FROM debian:bookworm-slim
-COPY --from=build /src/build/release/*.deb /package/
+COPY --from=build /src/build/deb/*.deb /package/
 # A fixed number, so that volumes can be prepared for it.
 RUN groupadd --system --gid 999 cairn && useradd --system --uid 999 --gid 999 --home /var/lib/cairn cairn \
     && apt-get update && apt-get install -y --no-install-recommends /package/*.deb redis-tools python3-minimal \

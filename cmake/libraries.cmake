@@ -10,6 +10,8 @@ pkg_check_modules(MICROHTTPD REQUIRED IMPORTED_TARGET libmicrohttpd)
 pkg_check_modules(GNUTLS REQUIRED IMPORTED_TARGET gnutls) # libmicrohttpd's TLS
 
 # RocksDB is linked statically: measured 26 % faster writes than the shared library.
+unset(ROCKSDB_LIBRARY CACHE) # ROCKSDB_ROOT may have changed
+unset(ROCKSDB_INCLUDE CACHE)
 if(ROCKSDB_ROOT)
     find_library(ROCKSDB_LIBRARY librocksdb.a PATHS ${ROCKSDB_ROOT}/lib ${ROCKSDB_ROOT} NO_DEFAULT_PATH REQUIRED)
     find_path(ROCKSDB_INCLUDE rocksdb/c.h PATHS ${ROCKSDB_ROOT}/include NO_DEFAULT_PATH REQUIRED)
