@@ -294,6 +294,7 @@ void repl_feed_tick(struct repl *r, msec_t now_ms)
 
     if (atomic_load(&r->listed) == 0) {
         atomic_store(&r->good, 0);
+        r->pinged_ms = now_ms; /* the period begins with the first replica */
         return;
     }
     pthread_mutex_lock(&r->list_lock);
