@@ -125,6 +125,7 @@ static void write_rest(struct client *c)
 
 static void next_requests(struct client *c, uint64_t now)
 {
+    check(c->requests != NULL);
     if (options.requests > 0 && sent >= options.requests)
         return;
     for (unsigned i = 0; i < options.pipeline; i++, sent++)

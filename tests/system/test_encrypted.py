@@ -7,7 +7,7 @@ from harness import s3
 from harness.runner import equal, test, true
 from harness.seed import seed
 from harness.server import Server, temporary_folder, wait_until
-from harness.snapshots import Repository, copied, flipped, need_tool
+from harness.snapshots import Repository, copied, digest, flipped, need_tool
 
 SEED = seed(31)
 SECRET = "a word that nobody else should read"
@@ -28,11 +28,6 @@ class Encrypted(Repository):
 def fill(node: Server, count: int = 2000) -> None:
     with node.connect() as c:
         c.pipeline([("SET", f"key:{i}", f"{SECRET} {i}") for i in range(count)])
-
-
-def digest(node: Server) -> object:
-    with node.connect() as c:
-        return c.must("DEBUG", "DIGEST")
 
 
 def all_files(repository: Repository) -> list[str]:

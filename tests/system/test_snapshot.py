@@ -4,7 +4,6 @@ import os
 import random
 import signal
 import subprocess
-import threading
 import time
 
 from harness import dump, samples
@@ -12,18 +11,12 @@ from harness.certificates import certificate
 from harness.cluster import Cluster
 from harness.disk import small_disk
 from harness.ledger import Ledger
-from harness.resp import ConnectionLost
 from harness.runner import equal, test, true
 from harness.seed import seed
 from harness.server import DidNotStart, Server, free_port, wait_until
-from harness.snapshots import Chain, Repository, copied, flipped, need_tool
+from harness.snapshots import Chain, Repository, copied, digest, flipped, need_tool
 
 SEED = seed(13)
-
-
-def digest(node: Server) -> bytes:
-    with node.connect() as c:
-        return c.must("DEBUG", "DIGEST")
 
 
 def bulk(node: Server, count: int, size: int = 1000, prefix: str = "bulk") -> None:
