@@ -17,7 +17,7 @@ FROM debian:bookworm-slim
 COPY --from=build /src/build/deb/*.deb /package/
 # A fixed number, so that volumes can be prepared for it.
 RUN groupadd --system --gid 999 cairn && useradd --system --uid 999 --gid 999 --home /var/lib/cairn cairn \
-    && apt-get update && apt-get install -y --no-install-recommends /package/*.deb redis-tools python3-minimal \
+    && apt-get update && apt-get install -y --no-install-recommends /package/*.deb redis-tools python3-minimal ca-certificates \
     && rm -rf /package /var/lib/apt/lists/* && install -d -o cairn -g cairn /data
 COPY tools/deploy/container-entry tools/deploy/create-cluster /usr/local/bin/
 USER 999:999

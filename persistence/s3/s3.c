@@ -2,7 +2,8 @@
  * s3.c - requests of S3's REST interface by libcurl, which signs them (Signature Version 4).
  *
  * Each body is sent with its SHA-256, so a store refuses what was damaged on the way. Libcurl signs the query as it stands: its
- * parameters are written in the order of the alphabet, each with a "=".
+ * parameters are written in the order of the alphabet, each with a "=". No header is switched off ("Expect:"): version 7.88 would
+ * sign it and not send it.
  */
 #include "persistence/s3/s3.h"
 
@@ -143,6 +144,17 @@ static const char *answer_of(struct request *r)
     return (const char *)r->answer.data;
 }
 
+/* An element's text, escaped. False if there is none, or it does not fit. */
+static bool element_for_query(struct request *r, const char *name, char *out, size_t size)
+{
+    const char *at = answer_of(r);
+    char *escaped = s3_xml_element(&at, name, out, size) ? curl_easy_escape(r->s3->curl, out, 0) : NULL;
+    bool found = escaped != NULL && (size_t)snprintf(out, size, "%s", escaped) < size;
+
+    curl_free(escaped);
+    return found;
+}
+
 static enum err refused(struct request *r)
 {
     const char *text = answer_of(r), *at = text;
@@ -173,7 +185,6 @@ static struct curl_slist *headers(const struct s3 *s, const struct request *r)
         snprintf(line, sizeof line, "x-amz-security-token: %s", s->token);
         list = curl_slist_append(list, line);
     }
-    list = curl_slist_append(list, "Expect:");
     return curl_slist_append(list, "Content-Type: application/octet-stream");
 }
 
@@ -308,14 +319,10 @@ static enum err put_parts(struct s3 *s, const char *name, int fd, uint64_t size,
     struct request begin = {.method = "POST", .name = name, .query = "uploads=", .file = -1};
     struct buf parts = {0};
     char upload[1024], text[512];
-    const char *at;
     enum err e = request(s, &begin);
 
-    if (e == OK) {
-        at = answer_of(&begin);
-        if (!s3_xml_element(&at, "UploadId", upload, sizeof upload))
-            e = err_set(ERR_PROTOCOL, "%s begins no upload", s->base);
-    }
+    if (e == OK && !element_for_query(&begin, "UploadId", upload, sizeof upload))
+        e = err_set(ERR_PROTOCOL, "%s begins no upload", s->base);
     buf_free(&begin.answer);
     TRY(e);
     buf_append_str(&parts, "<CompleteMultipartUpload>");
@@ -418,14 +425,13 @@ enum err s3_list(struct s3 *s, const char *folder, bool deep, s3_each *each, voi
 
     snprintf(whole, sizeof whole, "%s%s", s->prefix, folder);
     while (strcmp(more, "true") == 0) {
-        char query[URL_BYTES / 2], *escaped = curl_easy_escape(s->curl, token, 0), *prefix = curl_easy_escape(s->curl, whole, 0);
+        char query[URL_BYTES / 2], *prefix = curl_easy_escape(s->curl, whole, 0);
         struct request r = {.method = "GET", .query = query, .file = -1};
         const char *text, *at;
         enum err e;
 
-        snprintf(query, sizeof query, "%s%s%s%slist-type=2&prefix=%s", token[0] != '\0' ? "continuation-token=" : "", escaped,
+        snprintf(query, sizeof query, "%s%s%s%slist-type=2&prefix=%s", token[0] != '\0' ? "continuation-token=" : "", token,
                  token[0] != '\0' ? "&" : "", deep ? "" : "delimiter=%2F&", prefix);
-        curl_free(escaped);
         curl_free(prefix);
         e = request(s, &r);
         if (e == OK) {
@@ -433,8 +439,7 @@ enum err s3_list(struct s3 *s, const char *folder, bool deep, s3_each *each, voi
             s3_xml_objects(text, whole, each, context);
             if (!s3_xml_element(&at, "IsTruncated", more, sizeof more))
                 more[0] = '\0';
-            at = text;
-            if (strcmp(more, "true") == 0 && !s3_xml_element(&at, "NextContinuationToken", token, sizeof token))
+            if (strcmp(more, "true") == 0 && !element_for_query(&r, "NextContinuationToken", token, sizeof token))
                 e = err_set(ERR_PROTOCOL, "%s does not say how its list goes on", s->base);
         }
         buf_free(&r.answer);

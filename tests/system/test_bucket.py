@@ -55,6 +55,26 @@ def _() -> None:
         equal((objects(storage, "locks"), os.listdir(repository.environment["TMPDIR"])), ([], []), "what is left behind")
 
 
+@test("MinIO accepts every kind of request: files in parts, lists of more than a page, deletions", seconds=240)
+def _() -> None:
+    need_tool()
+    with s3.minio() as environment, Server(enable_debug_command="yes") as node:
+        repository, folder = Repository(), Repository()
+        repository.path = f"s3://{s3.BUCKET}/folder"
+        repository.environment = folder.environment = environment
+        folder.backup(node)
+        place, name = os.path.split(folder.files()[0])
+        for i in range(1100):                                 # as if interrupted backups had left them
+            os.link(os.path.join(place, name), os.path.join(place, f"{name[:2]}{i:010x}{name[12:]}"))
+        folder.run("push", repository.path)
+        fill(node, 40)
+        repository.backup(node)
+        true("freed 1100 files" in repository.run("prune", "--keep-last=2"), "those of both pages")
+        true("status:ok" in repository.run("verify"), "whole")
+        with repository.restore(enable_debug_command="yes") as restored:
+            equal(digest(restored), digest(node))
+
+
 @test("what push has sent is a repository to restore from and to go on with")
 def _() -> None:
     with s3.S3() as storage, Server(enable_debug_command="yes") as node:

@@ -1,7 +1,9 @@
 """s3.py - an S3 server on loopback (s3rver, of npm), behind a proxy that checks every signature and may fail requests.
 
-s3rver takes any well-formed signature, so the proxy computes each anew, as the manual of Signature Version 4 has it.
+s3rver takes any well-formed signature, so the proxy computes each anew, as the manual of Signature Version 4 has it. MinIO is the
+second opinion on that.
 """
+import contextlib
 import hashlib
 import hmac
 import http.client
@@ -10,8 +12,9 @@ import os
 import subprocess
 import threading
 import urllib.parse
-from typing import Callable, Optional
+from typing import Callable, Iterator, Optional
 
+from harness import peers
 from harness.runner import skip
 from harness.server import ROOT, forget_folder, free_port, port_is_free, temporary_folder, wait_until
 
@@ -33,7 +36,7 @@ def signature(method: str, target: str, headers: http.client.HTTPMessage, secret
     path, _, query = target.partition("?")
     pairs = sorted(pair if "=" in pair else pair + "=" for pair in query.split("&")) if query else []
     request = "\n".join([method, path, "&".join(pairs),
-                         *(f"{name}:{' '.join((headers[name] or '').split())}" for name in signed.split(";")), "", signed,
+                         *(f"{name}:{' '.join(headers.get(name, 'not sent').split())}" for name in signed.split(";")), "", signed,
                          headers["x-amz-content-sha256"]])
     text = "\n".join(["AWS4-HMAC-SHA256", headers["x-amz-date"], scope, hashlib.sha256(request.encode()).hexdigest()])
     key = ("AWS4" + secret).encode()
@@ -118,3 +121,21 @@ class S3:
         base = os.path.join(self.folder, BUCKET)
         found = [os.path.relpath(os.path.join(folder, name), base) for folder, _, names in os.walk(base) for name in names]
         return sorted({urllib.parse.unquote(name.split("._S3rver_")[0]) for name in found if "._S3rver_" in name})
+
+
+@contextlib.contextmanager
+def minio() -> Iterator[dict[str, str]]:
+    """A MinIO with BUCKET in it; yields the environment for its clients."""
+    binary, folder, port = peers.program("minio-server", "minio"), temporary_folder("cairn-minio"), free_port()
+    secret = "a/long+secret"
+    os.makedirs(os.path.join(folder, "data", BUCKET))
+    environment = {"HOME": folder, "MINIO_UPDATE": "off", "MINIO_BROWSER": "off", "MINIO_ROOT_USER": KEY, "MINIO_ROOT_PASSWORD": secret}
+    with subprocess.Popen([binary, "server", "--address", f"127.0.0.1:{port}", os.path.join(folder, "data")], env=environment,
+                          stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL) as process:
+        try:
+            wait_until(lambda: not port_is_free(port), 60, "MinIO listens")      # it answers 503 until it is ready
+            yield {"AWS_ACCESS_KEY_ID": KEY, "AWS_SECRET_ACCESS_KEY": secret, "AWS_ENDPOINT_URL": f"http://127.0.0.1:{port}",
+                   "no_proxy": "127.0.0.1"}
+        finally:
+            process.kill()
+    forget_folder(folder)
