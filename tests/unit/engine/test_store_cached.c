@@ -4,14 +4,11 @@
 #include "engine/store/store.h"
 #include "tests/unit/suite.h"
 
-#include <dirent.h>
-#include <fcntl.h>
+#include <errno.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-#include <sys/mman.h>
-#include <sys/stat.h>
-#include <unistd.h>
+#include <sys/uio.h>
 
 enum { FILES = 40, ROWS = 20 };
 
@@ -72,39 +69,18 @@ static void remove_folder(void)
     ck_assert(system(command) == 0);
 }
 
-/* Asks the system to forget a file; whether it has. A file system in memory does not. */
-static bool forget(int folder, const char *name)
+/* An empty page cache is simulated. The real one would not stay empty: a read that it refuses starts the disk all the same. */
+static bool page_cache_empty;
+
+ssize_t __real_preadv2(int fd, const struct iovec *parts, int count, off_t offset, int flags);
+ssize_t __wrap_preadv2(int fd, const struct iovec *parts, int count, off_t offset, int flags);
+
+ssize_t __wrap_preadv2(int fd, const struct iovec *parts, int count, off_t offset, int flags)
 {
-    int fd = openat(folder, name, O_RDONLY | O_CLOEXEC);
-    struct stat file;
-    unsigned char pages[64] = {0};
-    bool gone = true;
-    void *map;
-
-    ck_assert(fd >= 0 && fstat(fd, &file) == 0);
-    ck_assert_int_eq(posix_fadvise(fd, 0, 0, POSIX_FADV_DONTNEED), 0);
-    map = mmap(NULL, (size_t)file.st_size, PROT_READ, MAP_SHARED, fd, 0);
-    ck_assert(map != MAP_FAILED && (size_t)file.st_size <= sizeof pages * (size_t)sysconf(_SC_PAGESIZE));
-    ck_assert_int_eq(mincore(map, (size_t)file.st_size, pages), 0);
-    for (size_t i = 0; i < sizeof pages; i++)
-        gone = gone && (pages[i] & 1) == 0;
-    munmap(map, (size_t)file.st_size);
-    close(fd);
-    return gone;
-}
-
-static bool forget_all(void)
-{
-    DIR *folder = opendir(dir);
-    struct dirent *entry;
-    bool gone = true;
-
-    ck_assert(folder != NULL);
-    while ((entry = readdir(folder)) != NULL)
-        if (strstr(entry->d_name, ".sst") != NULL)
-            gone = forget(dirfd(folder), entry->d_name) && gone;
-    closedir(folder);
-    return gone;
+    if (!page_cache_empty || (flags & RWF_NOWAIT) == 0)
+        return __real_preadv2(fd, parts, count, offset, flags);
+    errno = EAGAIN;
+    return -1;
 }
 
 /* How many rows a read of that tier finds; the others are cold. */
@@ -137,9 +113,10 @@ START_TEST(store__reads_the_page_cache_and_not_the_disk_where_it_must_not_wait)
     ck_assert_int_eq(found(store, STORE_CACHED), 0);
     ck_assert_int_eq(found(store, STORE_NEAR_ONCE), FILES * ROWS);
     ck_assert_int_eq(found(store, STORE_CACHED), 0);
-    if (forget_all())
-        ck_assert_int_eq(found(store, STORE_NEAR_ONCE), 0);
+    page_cache_empty = true;
+    ck_assert_int_eq(found(store, STORE_NEAR_ONCE), 0);
     ck_assert_int_eq(found(store, STORE_DISK_ONCE), FILES * ROWS);
+    page_cache_empty = false;
     ck_assert_int_eq(found(store, STORE_NEAR), FILES * ROWS);
     ck_assert_int_eq(found(store, STORE_CACHED), FILES * ROWS);
     store_close(store);
