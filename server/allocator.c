@@ -10,10 +10,10 @@
 
 /*
  * jemalloc reads this when the program begins. Without jemalloc it is nothing but a name. One arena for each core instead of four:
- * each keeps partly used huge pages.
+ * each keeps partly used huge pages. (percpu_arena is refused, with a message, where a process may not use all cores.)
  */
 extern const char *malloc_conf;
-const char *malloc_conf = "thp:always,percpu_arena:percpu";
+const char *malloc_conf = "thp:always,narenas_ratio:1";
 
 extern int mallctl(const char *name, void *old, size_t *old_size, void *new, size_t new_size) __attribute__((weak));
 

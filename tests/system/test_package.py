@@ -168,3 +168,10 @@ def _() -> None:
         options = set(re.findall(r"(?<![\w-])--[a-z][a-z-]*[a-z]", printed)) - {"--keep"}
         equal({o for o in options if o not in page}, set(), "cairn-snapshot.1 lacks")
         equal(options - completed(command, "--", "2"), set(), f"completion lacks, for {command}")
+
+
+@test("a server that may use only one of the cores, as in a container, starts without a complaint of its allocator")
+def _() -> None:
+    core = min(os.sched_getaffinity(0))
+    done = subprocess.run(["taskset", "-c", str(core), SUBJECT, "--version"], capture_output=True, text=True)
+    equal((done.returncode, done.stderr), (0, ""))
