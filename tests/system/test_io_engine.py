@@ -1,4 +1,5 @@
 """What io-engine chooses, and turns of many clients on each engine: all that arrived is read at once, and answered at once."""
+import contextlib
 import os
 import sys
 
@@ -22,8 +23,11 @@ os.execv(sys.argv[1], sys.argv[1:])
 
 def rings(server):
     """How many the process has open."""
-    folder = f"/proc/{server.pid}/fd"
-    return [os.readlink(os.path.join(folder, name)) for name in os.listdir(folder)].count("anon_inode:[io_uring]")
+    folder, count = f"/proc/{server.pid}/fd", 0
+    for name in os.listdir(folder):
+        with contextlib.suppress(FileNotFoundError):          # closed since it was listed
+            count += os.readlink(os.path.join(folder, name)) == "anon_inode:[io_uring]"
+    return count
 
 
 def in_one_turn(server, connections, requests):
