@@ -14,9 +14,11 @@ enum { FILES = 40, ROWS = 20 };
 
 static char dir[64];
 
+/* Level 0 has room for all files: a compaction would replace a file, and the blocks of the new one are in no cache. */
 static struct store *open_store(int max_open_files)
 {
-    struct store_options options = {.path = dir, .block_cache_bytes = 1 << 20, .write_buffer_bytes = 1 << 20, .max_open_files = max_open_files};
+    struct store_options options = {.path = dir, .block_cache_bytes = 1 << 20, .write_buffer_bytes = 1 << 20,
+                                    .burst_bytes = (uint64_t)FILES << 26, .max_open_files = max_open_files};
     struct store *store;
 
     ck_assert_int_eq(store_open(&options, &store), OK);
