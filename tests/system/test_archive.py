@@ -5,7 +5,7 @@ import subprocess
 import time
 
 from harness.clock import Clock
-from harness.cluster import Cluster
+from harness.cluster import Cluster, cli
 from harness.disk import small_disk
 from harness.runner import equal, test, true
 from harness.seed import seed
@@ -182,3 +182,60 @@ def _() -> None:
         number = next(line[5] for line in repository.run("show").splitlines() if target.address in line)
         text = repository.run("restore", "--until=latest", f"--node={number}", "latest", os.path.join(one.folder, "other"), status=1)
         true("moved to this node" in text, text)
+
+
+@test("the latest moment of a cluster has no write without those before it, though one master's archive ends early", seconds=240)
+def _() -> None:
+    need_tool()
+    repository = Repository()
+    with Cluster(3, **archiving(repository)) as cluster:
+        repository.backup(cluster.nodes[0])
+        keys = [f"{{{cluster.tags_of(node)[0]}}}step" for node in cluster.nodes]
+
+        def step(number: int, archivers: list[Server]) -> None:
+            for node, key in zip(cluster.nodes, keys):
+                with node.connect() as c:
+                    c.must("SET", key, number)
+            for node in archivers:
+                archived(node)
+
+        step(1, cluster.nodes)
+        with cluster.nodes[0].connect() as c:
+            c.must("CONFIG", "SET", "archive-repository", repository.path + "-away")
+        wait_until(lambda: "no repository" in cluster.nodes[0].info("archive")["archive_last_error"], 60, "its archive has ended")
+        time.sleep(APART_S)
+        step(2, cluster.nodes[1:])
+    for until, wanted in (("latest", [b"1", b"1", b"1"]), ("all", [b"1", b"2", b"2"])):
+        with Server() as one, one.connect() as c:
+            text = repository.run("restore", f"--until={until}", "--keys=*", f"--port={one.port}", "latest")
+            equal(c.must("MGET", *keys), wanted, text)
+            equal(cluster.nodes[0].address in text, until == "latest", text)
+
+
+@test("a master that joined after the backup is rebuilt from its archived log, or named in a warning", seconds=240)
+def _() -> None:
+    need_tool()
+    repository, keys = Repository(), [f"key:{i}" for i in range(3000)]
+    with Cluster(3, **archiving(repository)) as cluster:
+        def write(some: list[str]) -> None:
+            for node in cluster.nodes:
+                with node.connect() as c:
+                    c.pipeline([("SET", key, key) for key in some])   # each takes its own
+
+        write(keys[:2000])
+        repository.backup(cluster.nodes[0])
+        added = cluster.add_server(**archiving(repository))
+        cli("--cluster", "add-node", added.address, cluster.nodes[0].address)
+        cluster.wait_ok()
+        with cluster.owner(0).connect() as c:
+            c.must("CLUSTER", "MIGRATESLOTS", "SLOTSRANGE", 0, 2000, "NODE", cluster.id_of(added))
+        wait_until(lambda: cluster.agree() and cluster.owner(0) is added, 60, "the slots have moved")
+        write(keys[2000:])
+        for node in cluster.nodes:
+            archived(node)
+    with Server() as one, one.connect() as c:
+        text = repository.run("restore", "--until=latest", "--added-masters", "--keys=*", f"--port={one.port}", "latest")
+        equal(c.must("MGET", *keys), [key.encode() for key in keys], text)
+        file = os.path.join(one.folder, "all.rdb")
+        true("3000 keys" in repository.run("export", "--until=all", "--added-masters", "latest", file), "all are exported")
+        true("the keys of 1 master(s) are left out" in repository.run("export", "--until=latest", "latest", file), "a warning")

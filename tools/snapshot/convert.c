@@ -8,6 +8,7 @@
 #include "tools/snapshot/folder.h"
 #include "tools/snapshot/helper.h"
 #include "tools/snapshot/keys.h"
+#include "tools/snapshot/masters.h"
 #include "tools/snapshot/place.h"
 
 #include <errno.h>
@@ -22,7 +23,7 @@
 
 static const char *server_program, *until_text;
 static struct link_options asked;
-static bool key_replace;
+static bool key_replace, added_masters;
 
 /* ---- export ---- */
 
@@ -115,9 +116,11 @@ static enum err export(const char **words, size_t count)
         repository_close(r);
         return e;
     }
+    e = masters_settle(r, added_masters, &d.until, &m);
     d.repository = r;
     d.node = &m.nodes[0];
-    e = m.cluster ? open_empty(dir, &h) : helper_open_node(&d, dir, &h);
+    if (e == OK)
+        e = m.cluster ? open_empty(dir, &h) : helper_open_node(&d, dir, &h);
     if (e == OK) {
         e = export_all(&d, &m, h, dir, words[2]);
         helper_stop(h);
@@ -133,6 +136,7 @@ int part_export(int argc, char **argv)
     static const struct option_row rows[] = {
         REPOSITORY_ROWS,
         {"--until", NULL, OPTION_TEXT, &until_text, "TIME", "go on from the backup with the archived log, as restore does"},
+        MASTERS_ROW(&added_masters),
         {"--server", NULL, OPTION_TEXT, &server_program, "FILE", "the cairn-server that reads the backup (the one beside this program)"},
     };
     static const struct command_words c = {

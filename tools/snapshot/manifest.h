@@ -44,6 +44,7 @@ struct manifest_node {
     uint64_t position, databases;
     struct manifest_file *files;
     size_t count;
+    char first_replid[MANIFEST_NODE_ID_BYTES + 1]; /* never in the text: of a master without files that masters.h has added */
 };
 
 struct manifest {

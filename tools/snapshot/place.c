@@ -135,6 +135,15 @@ static enum err put_file(struct placing *g, const struct manifest_file *f)
     return copy_file(g, f, there, to);
 }
 
+/* A master that joined after the backup has no files: its log begins at position 0. */
+static enum err begin_log(const struct manifest_node *n, const char *dir)
+{
+    struct history h = {.generation = 1, .boot = "none"};
+
+    memcpy(h.replid, n->first_replid, sizeof h.replid);
+    return history_save(vfs_posix(), dir, &h);
+}
+
 static enum err fill(struct placing *g)
 {
     static const char *const folders[] = {"log", "store"};
@@ -150,6 +159,8 @@ static enum err fill(struct placing *g)
     if (!g->p->until.wanted)
         return OK;
     vfs_path(path, g->inside, "log");
+    if (g->p->node->first_replid[0] != '\0')
+        TRY(begin_log(g->p->node, path));
     TRY(until_continue(g->p->repository, &g->p->until, path, g->p->node->position));
     return geteuid() != 0 ? OK : folder_give(path, &g->owner);
 }

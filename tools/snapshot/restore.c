@@ -12,6 +12,7 @@
 #include "base/rng.h"
 #include "tools/snapshot/helper.h"
 #include "tools/snapshot/keys.h"
+#include "tools/snapshot/masters.h"
 #include "tools/snapshot/place.h"
 
 #include <stdlib.h>
@@ -21,7 +22,7 @@ enum { BUS_PORT_OFFSET = 10000 };
 
 static long node_number;
 static const char *node_addresses, *key_pattern, *server_program, *until_text;
-static bool key_replace;
+static bool key_replace, added_masters;
 static uint64_t rate_max;
 static struct link_options asked;
 
@@ -190,10 +191,13 @@ static enum err run(const char **words, size_t count)
 
     if ((key_pattern != NULL) == (count == 3))
         return err_set(ERR_INVALID, "%s", key_pattern != NULL ? "--keys restores into a running node: name no folder" : "name a folder");
+    if (added_masters && key_pattern == NULL)
+        return err_set(ERR_INVALID, "--added-masters needs --keys: restore with --keys '*' into an empty cluster");
     TRY(repository_open(words[0], REPOSITORY_READ, &r));
     e = until_load(r, &o, &u, &m);
     if (e == OK) {
-        e = key_pattern != NULL ? restore_keys(r, &m, &u) : restore_node(r, &m, &u, words[2]);
+        if ((e = masters_settle(r, added_masters, &u, &m)) == OK)
+            e = key_pattern != NULL ? restore_keys(r, &m, &u) : restore_node(r, &m, &u, words[2]);
         manifest_free(&m);
     }
     repository_close(r);
@@ -208,7 +212,8 @@ int part_restore(int argc, char **argv)
          "where the restored masters will listen, all of them in their order: IP:PORT,IP:PORT,..."},
         REPOSITORY_ROWS,
         {"--until", NULL, OPTION_TEXT, &until_text, "TIME", "go on from the backup with the archived log: '2026-12-31 23:59:59' (UTC), a "
-                                                           "position, or latest"},
+                                                           "position, latest or all"},
+        MASTERS_ROW(&added_masters),
         {"--rate", NULL, OPTION_BYTES, &rate_max, "BYTES", "write at most so much a second, as 20mb (no limit)"},
         {"--keys", NULL, OPTION_TEXT, &key_pattern, "PATTERN", "put the keys that match (as in KEYS) into the node or cluster below"},
         {"--replace", NULL, OPTION_FLAG, &key_replace, NULL, "with --keys: overwrite keys that are there"},

@@ -38,10 +38,10 @@ struct way {
 enum err until_parse(const char *text, struct until *out)
 {
     static const char *const formats[] = {"%Y-%m-%d %H:%M:%S", "%Y-%m-%dT%H:%M:%S", "%Y-%m-%d %H:%M"};
-    struct until u = {.wanted = true, .time_ms = INT64_MAX, .position = UINT64_MAX};
+    struct until u = {.wanted = true, .latest = strcmp(text, "latest") == 0, .time_ms = INT64_MAX, .position = UINT64_MAX};
 
     *out = u;
-    if (strcmp(text, "latest") == 0 || num_parse_u64(slice_str(text), &out->position))
+    if (u.latest || strcmp(text, "all") == 0 || num_parse_u64(slice_str(text), &out->position))
         return OK;
     for (size_t i = 0; i < sizeof formats / sizeof *formats; i++) {
         struct tm utc = {0};
@@ -58,7 +58,7 @@ enum err until_parse(const char *text, struct until *out)
         *out = u;
         return OK;
     }
-    return err_set(ERR_INVALID, "--until takes a time in UTC, as '2026-12-31 23:59:59', a position, or latest; not '%s'", text);
+    return err_set(ERR_INVALID, "--until takes a time in UTC, as '2026-12-31 23:59:59', a position, latest or all; not '%s'", text);
 }
 
 static bool is_before(const struct manifest *m, const struct until *u, size_t node)
@@ -272,14 +272,34 @@ static enum err continue_log(struct way *w, const char *dir)
     return history_save(vfs_posix(), dir, &h);
 }
 
+/* The caller frees w->runs. */
+static enum err way_open(struct way *w, const struct repository *r, const struct until *u, uint64_t cut)
+{
+    *w = (struct way){.until = u, .vfs = repository_vfs(r), .at = cut};
+    vfs_path(w->dir, repository_path(r), ARCHIVE_FOLDER);
+    return archive_runs(w->vfs, w->dir, &w->runs, &w->count);
+}
+
 enum err until_continue(const struct repository *r, const struct until *u, const char *dir, uint64_t cut)
 {
-    struct way w = {.until = u, .vfs = repository_vfs(r), .at = cut};
+    struct way w;
     enum err e;
 
-    vfs_path(w.dir, repository_path(r), ARCHIVE_FOLDER);
-    TRY(archive_runs(w.vfs, w.dir, &w.runs, &w.count));
+    TRY(way_open(&w, r, u, cut));
     e = continue_log(&w, dir);
+    free(w.runs);
+    return e;
+}
+
+enum err until_reach(const struct repository *r, const struct history *backup, uint64_t cut, msec_t *out)
+{
+    const struct until all = {.time_ms = INT64_MAX};
+    struct way w;
+    enum err e;
+
+    TRY(way_open(&w, r, &all, cut));
+    if ((e = way_end(&w, backup)) == OK)
+        *out = w.last.reached_ms;
     free(w.runs);
     return e;
 }
