@@ -13,6 +13,7 @@
 #include <rocksdb/options.h>
 #include <rocksdb/perf_context.h>
 #include <rocksdb/statistics.h>
+#include <rocksdb/table.h>
 #include <rocksdb/table_properties.h>
 #include <rocksdb/version.h>
 
@@ -255,7 +256,64 @@ public:
 #endif
 };
 
+/* Writes each file by one of two factories. Either reads both kinds: a file says how it was made. */
+class Tables : public rocksdb::TableFactory {
+public:
+    Tables(const std::shared_ptr<TableFactory> &whole, files_rocksdb_wanted *wanted, const void *context)
+        : whole(whole), wanted(wanted), context(context)
+    {
+        rocksdb::BlockBasedTableOptions options = *whole->GetOptions<rocksdb::BlockBasedTableOptions>();
+
+        options.index_type = rocksdb::BlockBasedTableOptions::kTwoLevelIndexSearch;
+        options.partition_filters = true;
+        partitioned.reset(rocksdb::NewBlockBasedTableFactory(options));
+    }
+
+    const char *Name() const override
+    {
+        return "Tables";
+    }
+
+    const Customizable *Inner() const override
+    {
+        return whole.get();
+    }
+
+    bool IsDeleteRangeSupported() const override
+    {
+        return true;
+    }
+
+    std::unique_ptr<TableFactory> Clone() const /* overrides in later versions only */
+    {
+        return std::make_unique<Tables>(whole, wanted, context);
+    }
+
+    using TableFactory::NewTableReader;
+    rocksdb::Status NewTableReader(const rocksdb::ReadOptions &read, const rocksdb::TableReaderOptions &options,
+                                   std::unique_ptr<rocksdb::RandomAccessFileReader> &&file, uint64_t size,
+                                   std::unique_ptr<rocksdb::TableReader> *out, bool prefetch) const override
+    {
+        return whole->NewTableReader(read, options, std::move(file), size, out, prefetch);
+    }
+
+    rocksdb::TableBuilder *NewTableBuilder(const rocksdb::TableBuilderOptions &options, rocksdb::WritableFileWriter *file) const override
+    {
+        return (wanted(context) ? partitioned : whole)->NewTableBuilder(options, file);
+    }
+
+private:
+    std::shared_ptr<TableFactory> whole, partitioned;
+    files_rocksdb_wanted *const wanted;
+    const void *const context;
+};
+
 } /* namespace */
+
+extern "C" void files_rocksdb_partition_when(rocksdb_options_t *options, files_rocksdb_wanted *wanted, const void *context)
+{
+    options->rep.table_factory = std::make_shared<Tables>(options->rep.table_factory, wanted, context);
+}
 
 extern "C" void files_rocksdb_own(rocksdb_options_t *options)
 {

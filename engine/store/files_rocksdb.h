@@ -65,6 +65,13 @@ void files_rocksdb_flush_at_once(rocksdb_flushoptions_t *options);
 void files_rocksdb_own(rocksdb_options_t *options);
 void files_rocksdb_page_cache_only(bool only);
 
+/*
+ * A file that is begun while `wanted` says true gets its index and filter in partitions. RocksDB's own options for that are fixed while the
+ * database is open. Call it after the table options are set; `wanted` is called on any thread.
+ */
+typedef bool files_rocksdb_wanted(const void *context);
+void files_rocksdb_partition_when(rocksdb_options_t *options, files_rocksdb_wanted *wanted, const void *context);
+
 /* RocksDB counts these from now on, without taking times. Before the database is opened. */
 void files_rocksdb_count(rocksdb_options_t *options);
 struct files_rocksdb_counts {

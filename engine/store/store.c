@@ -12,18 +12,17 @@
 #include "base/clock.h"
 #include "base/machine.h"
 
-#include <dirent.h>
 #include <stdlib.h>
 #include <string.h>
-#include <sys/stat.h>
 
 enum {
     FLUSH_POLL_US = 500,
     BUFFER_HEADROOM = 8,    /* RocksDB's own flush would start at this many times the caller's */
-    BLOOM_BITS_PER_KEY = 10,
     LEVEL_BURSTS = 2,       /* what the first levels hold: docs/internals/storage.md */
     LEVEL_BYTES_MIN = 256 << 20,
     L0_FILE_BYTES = 64 << 20, /* drains arrive as large sorted files: measured well */
+    L1_FILE_BYTES = 8 << 20,  /* twice as much in each further level. Rows that are appended have the last file written again */
+    COMPACTION_BYTES_MAX = 1600 << 20, /* RocksDB's default for files of 64 MB */
     L0_FILES_MIN = 12,
     L0_NEVER = 1 << 20, /* RocksDB would slow down and stop writes, with slots locked: the working set slows its writers (store_behind) */
     BUFFERS_MAX = 64,   /* the same */
@@ -32,9 +31,7 @@ enum {
     JOBS_MAX = 16,
     BLOCK_BYTES = 4096,
     INDEX_RESTART = 16, /* keys and offsets as differences: the index takes a third */
-    METADATA_PART = 32, /* of a file at most this part is index and filter, with small values */
     LEAN_ARENA_BYTES = 16 << 10,
-    CACHE_LEAST = 4,    /* of its share, whatever index and filters take */
 };
 
 enum err store_error(char *text, const char *doing)
@@ -79,14 +76,27 @@ static int jobs_by_cores(void)
     return jobs < JOBS_MIN ? JOBS_MIN : jobs > JOBS_MAX ? JOBS_MAX : (int)jobs;
 }
 
-static rocksdb_options_t *options_make(const struct store_options *o, rocksdb_cache_t *cache, bool metadata_whole,
-                                       bool for_sst)
+static void table_options_set(rocksdb_options_t *options, rocksdb_cache_t *cache)
 {
-    static const int compression[7] = {rocksdb_no_compression,  rocksdb_no_compression,  rocksdb_lz4_compression,
+    rocksdb_block_based_table_options_t *table = rocksdb_block_based_options_create();
+
+    rocksdb_block_based_options_set_block_size(table, BLOCK_BYTES);
+    rocksdb_block_based_options_set_block_cache(table, cache);
+    rocksdb_block_based_options_set_filter_policy(table, rocksdb_filterpolicy_create_bloom_full(BLOOM_BITS_PER_KEY));
+    rocksdb_block_based_options_set_index_block_restart_interval(table, INDEX_RESTART);
+    rocksdb_block_based_options_set_cache_index_and_filter_blocks(table, 0); /* partitions of them are cached all the same */
+    rocksdb_block_based_options_set_metadata_block_size(table, BLOCK_BYTES);
+    rocksdb_block_based_options_set_format_version(table, 5);
+    rocksdb_options_set_block_based_table_factory(options, table);
+    rocksdb_block_based_options_destroy(table);
+}
+
+static rocksdb_options_t *options_make(struct store *s, const struct store_options *o, bool for_sst)
+{
+    static const int compression[7] = {rocksdb_no_compression,  rocksdb_lz4_compression, rocksdb_lz4_compression,
                                        rocksdb_lz4_compression, rocksdb_lz4_compression, rocksdb_lz4_compression,
                                        rocksdb_lz4_compression};
     rocksdb_options_t *options = rocksdb_options_create();
-    rocksdb_block_based_table_options_t *table = rocksdb_block_based_options_create();
 
     rocksdb_options_set_create_if_missing(options, !o->read_only);
     files_rocksdb_own(options);
@@ -97,6 +107,9 @@ static rocksdb_options_t *options_make(const struct store_options *o, rocksdb_ca
     rocksdb_options_set_memtable_prefix_bloom_size_ratio(options, 0.02 / BUFFER_HEADROOM);
     rocksdb_options_set_memtable_whole_key_filtering(options, 1);
     rocksdb_options_set_max_bytes_for_level_base(options, level_bytes(o));
+    rocksdb_options_set_target_file_size_base(options, L1_FILE_BYTES);
+    rocksdb_options_set_target_file_size_multiplier(options, 2);
+    rocksdb_options_set_max_compaction_bytes(options, COMPACTION_BYTES_MAX);
     rocksdb_options_set_level0_file_num_compaction_trigger(options, level0_files(o));
     rocksdb_options_set_level0_slowdown_writes_trigger(options, L0_NEVER);
     rocksdb_options_set_level0_stop_writes_trigger(options, L0_NEVER);
@@ -117,54 +130,9 @@ static rocksdb_options_t *options_make(const struct store_options *o, rocksdb_ca
     rocksdb_options_set_info_log_level(options, 2); /* warnings */
     rocksdb_options_set_keep_log_file_num(options, 4);
     rocksdb_options_set_max_manifest_file_size(options, 16 << 20);
-
-    rocksdb_block_based_options_set_block_size(table, BLOCK_BYTES);
-    rocksdb_block_based_options_set_block_cache(table, cache);
-    rocksdb_block_based_options_set_filter_policy(table, rocksdb_filterpolicy_create_bloom_full(BLOOM_BITS_PER_KEY));
-    rocksdb_block_based_options_set_index_block_restart_interval(table, INDEX_RESTART);
-    /* Whole indexes and filters stay in memory with their file. Parts of them come and go with the block cache. */
-    rocksdb_block_based_options_set_cache_index_and_filter_blocks(table, 0);
-    if (!metadata_whole) {
-        rocksdb_block_based_options_set_index_type(table, rocksdb_block_based_table_index_type_two_level_index_search);
-        rocksdb_block_based_options_set_partition_filters(table, 1);
-        rocksdb_block_based_options_set_metadata_block_size(table, BLOCK_BYTES);
-    }
-    rocksdb_block_based_options_set_format_version(table, 5);
-    rocksdb_options_set_block_based_table_factory(options, table);
-    rocksdb_block_based_options_destroy(table);
+    table_options_set(options, s->cache);
+    files_rocksdb_partition_when(options, metadata_partitioned, s);
     return options;
-}
-
-/* The bytes of the SST files in a folder; 0 if there is none. */
-static uint64_t files_bytes(const char *path)
-{
-    DIR *folder = opendir(path);
-    struct dirent *entry;
-    uint64_t sum = 0;
-
-    if (folder == NULL)
-        return 0;
-    while ((entry = readdir(folder)) != NULL) {
-        size_t length = strlen(entry->d_name);
-        struct stat file;
-
-        if (length > 4 && strcmp(entry->d_name + length - 4, ".sst") == 0 &&
-            fstatat(dirfd(folder), entry->d_name, &file, 0) == 0)
-            sum += (uint64_t)file.st_size;
-    }
-    closedir(folder);
-    return sum;
-}
-
-/* The block cache gets what whole indexes and filters leave of its share. */
-static void cache_balance(struct store *s)
-{
-    uint64_t share = atomic_load(&s->cache_share), metadata;
-
-    if (!s->metadata_whole)
-        return;
-    metadata = store_property(s, "rocksdb.estimate-table-readers-mem");
-    rocksdb_cache_set_capacity(s->cache, metadata < share - share / CACHE_LEAST ? share - metadata : share / CACHE_LEAST);
 }
 
 enum err store_open(const struct store_options *options, struct store **out)
@@ -179,24 +147,21 @@ enum err store_open(const struct store_options *options, struct store **out)
     s->read_only = options->read_only;
     s->level0_files = (unsigned)level0_files(options);
     s->level_bytes = level_bytes(options);
-    s->cache = rocksdb_cache_create_lru(options->block_cache_bytes);
-    atomic_init(&s->cache_share, options->block_cache_bytes);
-    s->metadata_whole = files_bytes(options->path) / METADATA_PART < options->block_cache_bytes / 2;
-    s->options = options_make(options, s->cache, s->metadata_whole, false);
+    metadata_init(s, options->block_cache_bytes);
+    s->options = options_make(s, options, false);
     files_rocksdb_count(s->options);
-    s->lean_options = options_make(options, s->cache, s->metadata_whole, false);
+    s->lean_options = options_make(s, options, false);
     rocksdb_options_set_arena_block_size(s->lean_options, LEAN_ARENA_BYTES);
     rocksdb_options_set_memtable_prefix_bloom_size_ratio(s->lean_options, 0);
-    s->sst_options = options_make(options, s->cache, s->metadata_whole, true);
+    s->sst_options = options_make(s, options, true);
     for (int tier = STORE_CACHED; tier < STORE_TIERS; tier++) {
         static const int rocksdb_tier[STORE_TIERS] = {[STORE_CACHED] = 1, [STORE_PERSISTED] = 2}; /* kBlockCacheTier, kPersistedTier */
 
         s->read[tier] = rocksdb_readoptions_create();
         rocksdb_readoptions_set_read_tier(s->read[tier], rocksdb_tier[tier]);
     }
-    /* Parts of indexes must stay in the cache, and RocksDB knows no difference. */
-    rocksdb_readoptions_set_fill_cache(s->read[STORE_DISK_ONCE], !s->metadata_whole);
-    rocksdb_readoptions_set_fill_cache(s->read[STORE_NEAR_ONCE], !s->metadata_whole);
+    rocksdb_readoptions_set_fill_cache(s->read[STORE_DISK_ONCE], 0);
+    rocksdb_readoptions_set_fill_cache(s->read[STORE_NEAR_ONCE], 0);
     s->write = rocksdb_writeoptions_create();
     rocksdb_writeoptions_disable_WAL(s->write, 1);
     s->flush = rocksdb_flushoptions_create();
@@ -211,7 +176,7 @@ enum err store_open(const struct store_options *options, struct store **out)
         store_close(s);
         return e;
     }
-    cache_balance(s);
+    metadata_balance(s);
     *out = s;
     return OK;
 }
@@ -248,13 +213,6 @@ void store_close(struct store *s)
     free(s);
 }
 
-void store_cache_resize(struct store *s, uint64_t block_cache_bytes)
-{
-    atomic_store(&s->cache_share, block_cache_bytes);
-    rocksdb_cache_set_capacity(s->cache, block_cache_bytes);
-    cache_balance(s);
-}
-
 const char *store_path(const struct store *s)
 {
     return s->path;
@@ -286,6 +244,8 @@ static enum err get(struct store *s, rocksdb_column_family_handle_t *handle, enu
     char *error = NULL;
     size_t size;
 
+    if ((tier == STORE_NEAR_ONCE || tier == STORE_DISK_ONCE) && metadata_partitioned(s))
+        tier = STORE_DISK; /* partitions must stay in the cache, and RocksDB treats them like data */
     if (near)
         files_rocksdb_page_cache_only(true);
     pin = rocksdb_get_pinned_cf(s->db, s->read[tier], handle, (const char *)key.data, key.size, &error);
@@ -480,7 +440,7 @@ enum err store_flush_await(struct store *s)
             return err_set(ERR_IO, "a file of the store in %s cannot be written (see LOG there)", s->path);
         clock_nap_us(FLUSH_POLL_US);
     }
-    cache_balance(s); /* there are other files now */
+    metadata_balance(s); /* there are other files now */
     return OK;
 }
 

@@ -39,7 +39,7 @@ struct store {
     rocksdb_readoptions_t *read[STORE_TIERS];
     unsigned level0_files; /* so many make a compaction begin */
     uint64_t level_bytes;
-    bool metadata_whole;           /* new files get whole indexes and filters, which stay in memory */
+    atomic_bool partitioned;       /* the indexes and filters of new files: metadata.c */
     atomic_uint_fast64_t cache_share; /* bytes for them and the block cache together */
     rocksdb_writeoptions_t *write;
     rocksdb_flushoptions_t *flush;
@@ -77,5 +77,11 @@ enum err family_open_all(struct store *s);
 
 /* A generation that was just made becomes the uid's current one; returns the one before, or NULL. */
 struct family *family_put(struct store *s, rocksdb_column_family_handle_t *handle, unsigned uid, lsn_t born);
+
+/* metadata.c */
+enum { BLOOM_BITS_PER_KEY = 10 };
+void metadata_init(struct store *s, uint64_t share); /* makes the block cache */
+bool metadata_partitioned(const void *store);
+void metadata_balance(struct store *s); /* after the files or the share have changed */
 
 #endif
