@@ -65,6 +65,7 @@ void space_free(struct space *space)
                 obj_free(table_at(&slot->table, k));
         table_free(&slot->table);
         free(slot->dirty);
+        free(slot->hints);
     }
     munmap(space->slots, SLOTS_BYTES);
     free(space);

@@ -13,6 +13,7 @@
 #include "base/clock.h"
 #include "base/log.h"
 #include "engine/key/row.h"
+#include "engine/set/hints.h"
 
 enum {
     EXPIRE_KEYS_MAX = 256, /* in one transaction */
@@ -97,55 +98,53 @@ static void expire_cells(struct txn *t, struct space *space, slot_t number, stru
 
 /* ---- In the store ---- */
 
+/* Deletes the key of a hint, or fields of it, if their time has come. *due_ms: when more fields expire; 0: no new hint is needed. */
+static enum err expire_hinted(struct txn *t, struct slot *slot, struct slice key, msec_t now_ms, msec_t *due_ms)
+{
+    msec_t in_memory_ms = atomic_load_explicit(&slot->next_expire_ms, memory_order_relaxed);
+    struct obj *o = NULL;
+    enum err e = txn_write(t, key, OBJ_ANY, &o);
+
+    *due_ms = 0;
+    if (e == ERR_NOT_FOUND) { /* its short stay in memory is no reason to look through the table */
+        atomic_store_explicit(&slot->next_expire_ms, in_memory_ms, memory_order_relaxed);
+        return OK;
+    }
+    if (e == OK && obj_due_ms(o) != 0 && obj_due_ms(o) <= now_ms)
+        *due_ms = expire_fields(t, o, now_ms);
+    return e;
+}
+
 /* Follows the hints of keys that are only in the store; the slot is locked by t. *stale: the hints, to be removed behind the commit. */
 static enum err expire_cold(struct txn *t, struct space *space, slot_t number, msec_t now_ms, struct batch *stale)
 {
     struct slot *slot = &space->slots[number];
     struct family *f = set_family(t->set, space);
-    struct buf key = {0};
-    struct cursor *c = NULL;
-    msec_t next = NEVER_MS, hinted = 0, due;
-    enum err e;
+    struct hint hint;
 
-    TRY(slot_rows_open(t->set, space, number, ROW_EXPIRY, STORE_DISK, &c));
-    row_expiry(&key, number, slot->hint_ms, (struct slice){0});
-    for (cursor_seek(c, buf_slice(&key)); cursor_valid(c); cursor_next(c)) {
-        struct row row;
-        struct obj *o = NULL;
+    TRY(hints_begin(t->set, space, number, now_ms));
+    while (hints_take(slot, now_ms, &hint)) {
+        msec_t due_ms;
+        enum err e = expire_hinted(t, slot, hint.key, now_ms, &due_ms);
 
-        if ((e = row_parse(cursor_key(c), &row)) != OK)
-            goto done;
-        if (row.expire_ms > now_ms || batch_count(stale) >= EXPIRE_KEYS_MAX) {
-            next = row.expire_ms;
-            break;
+        if (e != OK) {
+            hints_forget(t->set, slot);
+            return e;
         }
-        buf_clear(&key);
-        buf_append_slice(&key, row.name);
-        e = txn_write(t, buf_slice(&key), OBJ_ANY, &o); /* deletes it if its time has come */
-        if (e != OK && e != ERR_NOT_FOUND)
-            goto done;
-        if (e == OK && obj_due_ms(o) != 0 && obj_due_ms(o) <= now_ms && (due = expire_fields(t, o, now_ms)) != 0) {
-            row_expiry(&key, number, due, row.name); /* also if nothing of it has changed */
-            batch_put(stale, f, buf_slice(&key), (struct slice){0});
-            slot_expires(space, &slot->next_expire_ms, due);
-            if (hinted == 0 || due < hinted)
-                hinted = due;
+        row_expiry(&t->row, number, hint.ms, hint.key);
+        batch_delete(stale, f, buf_slice(&t->row));
+        if (due_ms != 0) { /* also if nothing of it has changed */
+            row_expiry(&t->row, number, due_ms, hint.key);
+            batch_put(stale, f, buf_slice(&t->row), (struct slice){0});
+            slot_expires(space, &slot->next_expire_ms, due_ms);
+            hints_added(slot, due_ms);
         }
-        batch_delete(stale, f, cursor_key(c));
     }
-    e = cursor_valid(c) ? OK : cursor_end(c);
-    if (e != OK)
-        goto done;
-    slot->hint_ms = next;
-    if (hinted != 0)
-        slot_hinted(slot, hinted);
+    hints_end(t->set, slot);
     atomic_store_explicit(&slot->cold_expire_ms, 0, memory_order_relaxed);
-    if (next != NEVER_MS)
-        slot_expires(space, &slot->cold_expire_ms, next);
-done:
-    cursor_close(c);
-    buf_free(&key);
-    return e;
+    if (slot->hint_ms != NEVER_MS)
+        slot_expires(space, &slot->cold_expire_ms, slot->hint_ms);
+    return OK;
 }
 
 /* ---- Slots ---- */

@@ -15,6 +15,7 @@
 #include "base/log.h"
 #include "base/words.h"
 #include "engine/key/row.h"
+#include "engine/set/hints.h"
 
 #include <stdlib.h>
 
@@ -102,6 +103,7 @@ void set_forget_slot(struct set *s, struct slot *slot)
     slot->dirty_count = slot->dirty_capacity = slot->live = 0;
     slot->next_expire_ms = slot->cold_expire_ms = 0;
     slot->cold_s = 0;
+    hints_forget(s, slot);
     weight_forget(s, slot);
 }
 

@@ -167,7 +167,7 @@ static size_t evict_slot(struct set *s, struct space *space, slot_t number)
         freed += victims[i]->charged;
         obj_forget(s, slot, victims[i]);
     }
-    if (slot->table.used == 0)
+    if (slot->table.used == 0 && slot->hints == NULL)
         slot_bits_clear(&space->loaded, number);
     atomic_fetch_add_explicit(&s->evictions, count, memory_order_relaxed);
     return freed;

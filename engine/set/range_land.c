@@ -15,6 +15,7 @@
 #include "base/hash.h"
 #include "engine/key/record.h"
 #include "engine/key/row.h"
+#include "engine/set/hints.h"
 #include "engine/set/script.h"
 #include "engine/set/set_priv.h"
 
@@ -363,7 +364,7 @@ static void settle_slots(struct set *s, struct space *space, const struct landin
             weight_unknown(s, slot);
         if (r->expire_ms != 0) {
             slot_expires(space, &slot->cold_expire_ms, r->expire_ms);
-            slot_hinted(slot, r->expire_ms);
+            hints_added(slot, r->expire_ms);
         }
         slot_unlock(s, l, r->slot);
     }

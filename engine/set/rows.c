@@ -16,6 +16,7 @@
 #include "base/hash.h"
 #include "base/rng.h"
 #include "engine/key/row.h"
+#include "engine/set/hints.h"
 
 #include <math.h>
 
@@ -215,7 +216,7 @@ void write_through(struct txn *t, struct space *space, struct obj *o)
         batch_put(t->batch, f, buf_slice(&t->row), buf_slice(&t->record));
         if (obj_due_ms(o) != 0) {
             row_expiry(&t->row, o->slot, obj_due_ms(o), obj_key(o));
-            slot_hinted(slot, obj_due_ms(o));
+            hints_added(slot, obj_due_ms(o));
             batch_put(t->batch, f, buf_slice(&t->row), (struct slice){0});
         }
         if (o->elements != NULL)

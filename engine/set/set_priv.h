@@ -73,6 +73,7 @@ struct slot {
     _Atomic msec_t next_expire_ms; /* nothing in memory expires before; 0: nothing expires. The keeper reads both without the lock */
     _Atomic msec_t cold_expire_ms; /* the same for what is only in the store */
     msec_t hint_ms;                /* the store has no expiry hint before it */
+    struct hints *hints;           /* read ahead (hints.h); NULL: none */
 };
 
 /* A bit for each slot. Set and cleared with the slot locked, read by anybody. */
@@ -115,7 +116,7 @@ struct space { /* One logical database */
     lsn_t counts_at; /* as that of its slots: the counts hold all through it. Changed with the world stopped */
     _Atomic msec_t expire_ms; /* nothing of any slot expires before; 0: nothing expires */
     struct slot_bits changed; /* slots with something that is not in the store: dirty objects, unsaved counts */
-    struct slot_bits loaded;  /* slots with objects in memory */
+    struct slot_bits loaded;  /* slots with objects or hints in memory */
     _Atomic msec_t average_ttl_ms; /* of keys with an expiry; what the keeper saw; 0: nothing yet */
 };
 
@@ -396,13 +397,6 @@ static inline void slot_expires(struct space *space, _Atomic msec_t *bound, msec
     all = atomic_load(&space->expire_ms);
     while ((all == 0 || ms < all) && !atomic_compare_exchange_weak(&space->expire_ms, &all, ms))
         continue;
-}
-
-/* With the slot locked: an expiry hint is in the store now. */
-static inline void slot_hinted(struct slot *slot, msec_t ms)
-{
-    if (ms < slot->hint_ms)
-        slot->hint_ms = ms;
 }
 
 /* scan.c */

@@ -22,6 +22,7 @@
 #include "base/thread.h"
 #include "engine/key/record.h"
 #include "engine/key/row.h"
+#include "engine/set/hints.h"
 
 #include <stdio.h>
 #include <stdlib.h>
@@ -267,7 +268,7 @@ static enum err land_piece(struct set *s, struct flight *f, bool locked)
             settle_elements(s, &f->elements[k]);
         for (; i < f->object_count && f->objects[i].slot == number; i++) {
             if (f->objects[i].hint_ms != 0)
-                slot_hinted(&f->space->slots[number], f->objects[i].hint_ms);
+                hints_added(&f->space->slots[number], f->objects[i].hint_ms);
             settle_object(s, &f->space->slots[number], f->objects[i].o);
         }
         if (!locked)
