@@ -16,6 +16,7 @@ enum {
     BEHIND_STEP = 50,
     DELAY_US = 100,
     DELAY_US_MAX = 100000,
+    NAP_US_MIN = 2000, /* delays are added up: a nap for each change would take the processor time that compaction needs */
     FOLLOW_PART = 16,  /* one thread applies what all clients of a primary wrote */
     STALL_MS_MAX = 200,
 };
@@ -77,7 +78,11 @@ void pressure_wait(struct txn *t)
         delay /= FOLLOW_PART;
     if (delay > 0 && t != s->keeper_txn && t != s->evictor_txn) { /* they make room */
         atomic_fetch_add_explicit(&s->delayed, 1, memory_order_relaxed);
-        clock_nap_us(delay);
+        t->owed_us += delay;
+        if (t->owed_us >= NAP_US_MIN) {
+            clock_nap_us(t->owed_us);
+            t->owed_us = 0;
+        }
     }
     for (int i = 0; i < STALL_MS_MAX && is_full(s); i++) {
         atomic_fetch_add_explicit(&s->stalls, 1, memory_order_relaxed);

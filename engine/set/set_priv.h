@@ -258,6 +258,7 @@ struct txn {
     atomic_uint_fast64_t active_since; /* journal position from before its frame; 0: none in the making */
     int near_failed;                   /* moving share of the look-ups for which the page cache did not suffice: lookup_tier */
     unsigned near_skipped;
+    unsigned owed_us;                  /* of delays that it has not waited yet: pressure.c */
 
     /* While it runs */
     struct txn_options options;
