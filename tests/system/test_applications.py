@@ -1,12 +1,14 @@
 """Other people's libraries at their real jobs, on one node and on a cluster, while a node fails."""
+import contextlib
 import importlib.util
 import os
 import subprocess
 import sys
 
-from harness.cluster import Cluster
+from harness.cluster import Cluster, wait_for_replicas
 from harness.features import has
 from harness.node import node_command
+from harness.proxy import Proxy
 from harness.runner import skip, test, true
 from harness.server import HERE, Server, free_port, redis, temporary_folder, wait_until
 
@@ -14,12 +16,17 @@ NODE = "bull bullmq redlock rate-limiter connect-redis socket.io"
 SINGLE_ONLY = "bee-queue"                              # they know no cluster
 
 
-def wait_for_replicas(nodes):
-    """Every replica has what its master had written when this began."""
-    found = [n.info("replication") for n in nodes]
-    wanted = {i["master_replid"]: int(i["master_repl_offset"]) for i in found if i["role"] == "master"}
-    wait_until(lambda: all(int(i["master_repl_offset"]) >= wanted.get(i["master_replid"], 0)
-                           for i in [n.info("replication") for n in nodes]), 30, "the replicas have all")
+@contextlib.contextmanager
+def one_slot():
+    """An address that leads to the master of {app} in a cluster, and a function that kills that master."""
+    # The libraries that need this do not try again after CLUSTERDOWN. The timeout is long so that a busy machine causes none.
+    with Cluster(6, replicas=1, cluster_node_timeout="5000") as c, Proxy(c.owner_of("{app}").port) as address:
+        def fail():
+            _, heir = c.fail_over("{app}")
+            wait_until(lambda: c.info(heir)["cluster_state"] == "ok", 30, "the new master serves")
+            address.target = heir.port
+
+        yield address, fail
 
 
 def run(command, environment, fail):
@@ -48,7 +55,7 @@ def on_node_js(kind, names, servers, fail):
 
 
 def in_python(place, fail):
-    """place: a server's port, or Sentinel's with an "s" before it."""
+    """place: see python/jobs.py."""
     if any(importlib.util.find_spec(name) is None for name in ("celery", "django_redis", "rq")):
         skip("Celery, rq or django-redis is not there: tests/run installs them")
     names = ["celery", "django", "redis_py"] + (["rq"] if has("streams") else [])
@@ -65,22 +72,25 @@ def _():
 @test("Node.js applications do their work on a cluster, also when a master is killed", seconds=240)
 def _():
     with Cluster(6, replicas=1, cluster_node_timeout="2000") as c:
-        def fail():
-            """The owner of the applications' keys dies, its replica takes over, and it comes back as a replica of that one."""
-            wait_for_replicas(c.nodes)
-            dead = c.owner_of("{app}")
-            others = [n for n in c.nodes if n is not dead]
-            dead.kill()
-            wait_until(lambda: all(c.owner_of("{app}", n) not in (dead, None) for n in others), 30, "a replica takes over")
-            dead.start()
-
-        on_node_js("cluster", NODE.split(), c.nodes, fail)
+        on_node_js("cluster", NODE.split(), c.nodes, lambda: c.fail_over("{app}")[0].start())
 
 
 @test("Celery, rq, django-redis and redis-py do their work on one node, also when it is killed and comes back", seconds=180)
 def _():
     with Server() as s:
         in_python(s.port, lambda: s.restart(kill=True))
+
+
+@test("Celery, rq, django-redis and redis-py do their work in one slot of a cluster, also when its master is killed", seconds=240)
+def _():
+    with one_slot() as (address, fail):
+        in_python(f"c{address.port}", fail)
+
+
+@test("bee-queue does its work in one slot of a cluster, also when its master is killed", seconds=240)
+def _():
+    with one_slot() as (address, fail):
+        on_node_js("single", [SINGLE_ONLY], [address], fail)
 
 
 @test("Celery, rq, django-redis and redis-py go on when Redis Sentinel puts a replica in the place of a dead master", seconds=180)

@@ -292,10 +292,18 @@ def _():
         print("      " + out.strip())
 
 
-@test("hiredis reads redirections and the slot map of a cluster")
+@test("hiredis reads redirections and the slot map of a cluster, before and after a failover", seconds=240)
 def _():
     program = hiredis()
-    with Cluster(3) as cluster:
-        code, out, err = run(program, cluster.nodes[0].port)
+
+    def ask(node):
+        code, out, err = run(program, node.port)
         equal(code, 0, err)
         true(out.startswith("ok"), out)
+
+    with Cluster(6, replicas=1, cluster_node_timeout="5000") as cluster:
+        ask(cluster.owner_of("a"))
+        dead, _ = cluster.fail_over("b")
+        others = [n for n in cluster.nodes if n is not dead]
+        wait_until(lambda: all(cluster.info(n)["cluster_state"] == "ok" for n in others), 30, "all nodes serve")
+        ask(cluster.owner_of("a", others[0]))

@@ -18,6 +18,15 @@ def fields(text):
     return dict(line.split(":", 1) for line in text.decode().split("\r\n") if ":" in line)
 
 
+def wait_for_replicas(nodes):
+    """Every replica has what its master had written when this began."""
+    wait_until(lambda: all(n.info("replication").get("master_link_status", "up") == "up" for n in nodes), 60, "the replicas follow")
+    found = [n.info("replication") for n in nodes]
+    wanted = {i["master_replid"]: int(i["master_repl_offset"]) for i in found if i["role"] == "master"}
+    wait_until(lambda: all(int(i["master_repl_offset"]) >= wanted.get(i["master_replid"], 0)
+                           for i in [n.info("replication") for n in nodes]), 30, "the replicas have all")
+
+
 class Cluster:
     def __init__(self, count=3, binaries=None, create=True, replicas=0, network=None, **options):
         """network: the nodes live in its namespaces (harness.netns) instead of on loopback."""
@@ -106,6 +115,15 @@ class Cluster:
     def owner_of(self, key, seen_by=None):
         with (seen_by or self.nodes[0]).connect() as c:
             return self.owner(c.must("CLUSTER", "KEYSLOT", key), seen_by)
+
+    def fail_over(self, key):
+        """The master of the key is killed, and its replica takes over. Returns both."""
+        wait_for_replicas(self.nodes)
+        dead = self.owner_of(key)
+        others = [n for n in self.nodes if n is not dead]
+        dead.kill()
+        wait_until(lambda: all(self.owner_of(key, n) not in (dead, None) for n in others), 60, "a replica takes over")
+        return dead, self.owner_of(key, others[0])
 
     def tags_of(self, node, count=1):
         """Names whose slots this node serves."""

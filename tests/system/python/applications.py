@@ -1,6 +1,6 @@
 """applications.py - Celery, rq, django-redis and redis-py at their jobs, as ../node/applications.js has it for Node.js.
 
-Takes the port of the server, or of Sentinel with an "s" before it, and the applications' names. Says "ready" after the first round; a
+Takes the place of the server (see jobs.py) and the applications' names. Says "ready" after the first round; a
 line on its input begins the second, and it ends with "done". Each function is an application: it does its work, yields, and does it
 again with what it left.
 """
@@ -40,9 +40,9 @@ def with_celery():
         tasks = celery.chord([jobs.add.s(i, number) for i in range(20)])
         assert tasks(jobs.total.s()).get(timeout=90) == sum(range(20)) + 20 * number
         if number == 1:
-            left = jobs.add.apply_async((40, 2), queue="later")
+            left = jobs.add.apply_async((40, 2), queue=jobs.TAG + "later")
             yield
-            until(lambda: jobs.app.control.add_consumer("later", reply=True, timeout=2), "the worker takes another queue")
+            until(lambda: jobs.app.control.add_consumer(jobs.TAG + "later", reply=True, timeout=2), "the worker takes another queue")
             assert left.get(timeout=90) == 42
 
 
@@ -71,7 +71,7 @@ def with_django():
     else:
         place = {"LOCATION": f"redis://127.0.0.1:{jobs.PORT}/0"}
     django.conf.settings.configure(
-        CACHES={"default": dict(place, BACKEND="django_redis.cache.RedisCache")}, SECRET_KEY="x",
+        CACHES={"default": dict(place, BACKEND="django_redis.cache.RedisCache", KEY_PREFIX=jobs.TAG)}, SECRET_KEY="x",
         SESSION_ENGINE="django.contrib.sessions.backends.cache",
         DJANGO_REDIS_CONNECTION_FACTORY="django_redis.pool." + ("SentinelConnectionFactory" if jobs.BY_SENTINEL else "ConnectionFactory"))
     from django.core.cache import cache
@@ -96,21 +96,21 @@ def with_django():
 
 def with_redis_py():
     """Transactions of several threads that watch a key, and messages to a listener that finds the server again."""
-    client, heard = jobs.connect(decode_responses=True), []
+    client, heard, key = jobs.connect(decode_responses=True), [], jobs.TAG + "sum"
     listener = client.pubsub()
     listener.subscribe(news=lambda message: heard.append(message["data"]))
     thread = listener.run_in_thread(sleep_time=0.05, daemon=True, exception_handler=lambda *_: time.sleep(0.1))
 
     def add():
         for _ in range(10):
-            client.transaction(lambda pipe: (value := int(pipe.get("sum") or 0), pipe.multi(), pipe.set("sum", value + 1)), "sum")
+            client.transaction(lambda pipe: (value := int(pipe.get(key) or 0), pipe.multi(), pipe.set(key, value + 1)), key)
     for number in (1, 2):
         threads = [threading.Thread(target=add) for _ in range(4)]
         for each in threads:
             each.start()
         for each in threads:
             each.join()
-        assert client.get("sum") == str(40 * number), client.get("sum")
+        assert client.get(key) == str(40 * number), client.get(key)
         until(lambda: client.publish("news", f"edition {number}") and f"edition {number}" in heard, "the news are heard")
         if number == 1:
             yield

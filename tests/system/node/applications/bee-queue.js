@@ -9,7 +9,9 @@ module.exports = async ({serverPort, assert, until}) => {
 
   async function open(workers) {
     if (queue) await queue.close(100).catch(() => {}); // its connections broke with the server
-    queue = new Queue('sums', {redis: {port: serverPort, retry_strategy: () => 50}, isWorker: workers, stallInterval: 1000});
+    queue = new Queue('sums', {
+      prefix: '{app}', redis: {port: serverPort, retry_strategy: () => 50}, isWorker: workers, stallInterval: 1000,
+    });
     queue.on('error', () => {});
     await queue.ready();
     if (workers) {

@@ -5,7 +5,7 @@ const session = require('express-session');
 const {RedisStore} = require('connect-redis');
 
 module.exports = async ({nodeRedis, port, assert, until}) => {
-  const client = await nodeRedis(), here = port();
+  const client = await nodeRedis({RESP: 3}), here = port();
   const store = new RedisStore({client, prefix: '{app}visitor:', ttl: 1000});
   const handle = session({store, secret: 'keyboard', resave: false, saveUninitialized: false});
   const site = http.createServer((request, response) => handle(request, response, (error) => {

@@ -3,7 +3,7 @@
 const {RateLimiterRedis, BurstyRateLimiter} = require('rate-limiter-flexible');
 
 module.exports = async ({ioredis, nodeRedis, assert}) => {
-  const one = ioredis(), other = await nodeRedis();
+  const one = ioredis(), other = await nodeRedis({RESP: 2});
   const limiters = [
     new RateLimiterRedis({storeClient: one, keyPrefix: '{app}a', points: 10, duration: 100, blockDuration: 50}),
     new RateLimiterRedis({storeClient: other, useRedisPackage: true, keyPrefix: '{app}b', points: 10, duration: 100}),
