@@ -15,7 +15,7 @@
 #include <stdlib.h>
 #include <unistd.h>
 
-enum { PIECE_BYTES = 1 << 20, AHEAD = 4, DIRTY_BYTES = 1 << 20 };
+enum { PIECE_BYTES = 1 << 20, AHEAD = 4, DIRTY_BYTES = 4 << 20 };
 
 /* ---- The list ---- */
 
