@@ -21,7 +21,8 @@ enum {
     LEVEL_BURSTS = 2,       /* what the first levels hold: docs/internals/storage.md */
     LEVEL_BYTES_MIN = 256 << 20,
     L0_FILE_BYTES = 64 << 20, /* drains arrive as large sorted files: measured well */
-    L1_FILE_BYTES = 8 << 20,  /* twice as much in each further level. Rows that are appended have the last file written again */
+    L1_FILES = 64,
+    L1_FILE_BYTES_MIN = 8 << 20,
     COMPACTION_BYTES_MAX = 1600 << 20, /* RocksDB's default for files of 64 MB */
     L0_FILES_MIN = 12,
     L0_NEVER = 1 << 20, /* RocksDB would slow down and stop writes, with slots locked: the working set slows its writers (store_behind) */
@@ -69,6 +70,14 @@ static int level0_files(const struct store_options *o)
     return files > L0_FILES_MIN ? (int)files : L0_FILES_MIN;
 }
 
+/* Small beside what a compaction brings: rows that are appended have the last file written again. Twice as much in each further level. */
+static uint64_t level1_file_bytes(const struct store_options *o)
+{
+    uint64_t bytes = level_bytes(o) / L1_FILES;
+
+    return bytes > L1_FILE_BYTES_MIN ? bytes : L1_FILE_BYTES_MIN;
+}
+
 static int jobs_by_cores(void)
 {
     size_t jobs = 1 + machine_here().cores / 2;
@@ -107,7 +116,7 @@ static rocksdb_options_t *options_make(struct store *s, const struct store_optio
     rocksdb_options_set_memtable_prefix_bloom_size_ratio(options, 0.02 / BUFFER_HEADROOM);
     rocksdb_options_set_memtable_whole_key_filtering(options, 1);
     rocksdb_options_set_max_bytes_for_level_base(options, level_bytes(o));
-    rocksdb_options_set_target_file_size_base(options, L1_FILE_BYTES);
+    rocksdb_options_set_target_file_size_base(options, level1_file_bytes(o));
     rocksdb_options_set_target_file_size_multiplier(options, 2);
     rocksdb_options_set_max_compaction_bytes(options, COMPACTION_BYTES_MAX);
     rocksdb_options_set_level0_file_num_compaction_trigger(options, level0_files(o));
