@@ -231,10 +231,15 @@ static bool join(struct order *o, uint32_t at)
 struct order_place order_remove(struct order *o, double score, const struct element *el)
 {
     struct order_place place = order_find(o, score, element_name(el));
-    struct order_entry *entries;
 
     check(place.block < o->block_count && o->blocks[place.block]->entries[place.at].element == el);
-    entries = o->blocks[place.block]->entries;
+    return order_remove_at(o, place);
+}
+
+struct order_place order_remove_at(struct order *o, struct order_place place)
+{
+    struct order_entry *entries = o->blocks[place.block]->entries;
+
     o->sizes[place.block]--;
     memmove(entries + place.at, entries + place.at + 1, (o->sizes[place.block] - place.at) * sizeof *entries);
     o->count--;

@@ -49,6 +49,7 @@ size_t order_bytes(const struct order *o);
 
 struct order_place order_insert(struct order *o, double score, struct element *el); /* its place: in front of it */
 struct order_place order_remove(struct order *o, double score, const struct element *el); /* must be there; where it was */
+struct order_place order_remove_at(struct order *o, struct order_place place);            /* not the end of a block */
 
 /* In front of the first entry at or beyond (score, member). member.size == SIZE_MAX: behind all members of the score. */
 struct order_place order_find(const struct order *o, double score, struct slice member);

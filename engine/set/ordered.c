@@ -182,14 +182,13 @@ static struct order_place insert(struct elements *e, struct element *el)
     return place;
 }
 
-/* known: what lay between it and its neighbours stays known; else it is merely forgotten. Returns where it was. */
-static struct order_place take_out(struct elements *e, const struct element *el, bool known)
+/* Its row goes: what is known of the gaps on both sides stays known. */
+static void take_out(struct elements *e, const struct element *el)
 {
     struct order_place place = order_remove(e->order, number_of(element_name(el)), el);
 
-    joined_set(e, place, known && el->joined && ordered_joined(e, place));
+    joined_set(e, place, el->joined && ordered_joined(e, place));
     elements_order_weigh(e);
-    return place;
 }
 
 void ordered_replace(struct elements *e, const struct element *before, struct element *el)
@@ -203,7 +202,7 @@ void ordered_replace(struct elements *e, const struct element *before, struct el
         e->order->blocks[place.block]->entries[place.at].element = el;
         el->joined = before->joined;
     } else if (was) {
-        (void)take_out(e, before, true);
+        take_out(e, before);
     } else if (is) {
         (void)insert(e, el);
     }
@@ -227,7 +226,7 @@ void ordered_drop(struct elements *e, struct slice from, struct slice to)
             elements_remove(e, el->hash, element_name(el), NULL);
         } else {
             e->changed++;
-            (void)take_out(e, el, true);
+            take_out(e, el);
             elements_forget(e, el);
         }
     }
@@ -250,6 +249,8 @@ size_t ordered_trim(struct elements *e, bool all, size_t enough)
 
         if (entry == NULL)
             break;
+        if (looks % ORDER_AHEAD == 0)
+            order_prefetch(e->order, next, false);
         el = entry->element;
         if (el->generation > e->landed || (!all && el->referenced)) {
             el->referenced = 0;
@@ -257,7 +258,9 @@ size_t ordered_trim(struct elements *e, bool all, size_t enough)
             place = next;
             continue;
         }
-        place = take_out(e, el, false);
+        place = order_remove_at(e->order, (struct order_place){next.block, next.at - 1});
+        joined_set(e, place, false);
+        elements_order_weigh(e);
         elements_forget(e, el);
         e->complete = false;
     }
