@@ -105,8 +105,13 @@ static void figures_read(const struct call *c, slot_t slot, struct slot_figures 
 
     slot_usage_get(node_slot_usage(c->node), slot, &cost);
     *out = (struct slot_figures){slot, {set_slot_keys(node_set(c->node), 0, slot), cost.cpu_ns / 1000, cost.bytes_in, cost.bytes_out}};
-    if (metrics_shown(c) > METRIC_MEMORY)
-        out->values[METRIC_MEMORY] = set_slot_memory_bytes(node_set(c->node), 0, slot);
+}
+
+/* It walks the slots' objects. */
+static void memory_read(const struct call *c, struct slot_figures *slots, size_t count)
+{
+    for (size_t i = 0; i < count && metrics_shown(c) > METRIC_MEMORY; i++)
+        slots[i].values[METRIC_MEMORY] = set_slot_memory_bytes(node_set(c->node), 0, slots[i].slot);
 }
 
 static enum err stats_reply(struct call *c, const struct slot_figures *slots, size_t count)
@@ -203,11 +208,15 @@ static enum err cluster_slot_stats(struct call *c)
     for (int64_t slot = r.first; slot <= r.last; slot++)
         if (stats->mine[slot])
             figures_read(c, (slot_t)slot, &slots[count++]);
+    if (r.metric == METRIC_MEMORY)
+        memory_read(c, slots, count);
     if (!r.ranged) {
         qsort_r(slots, count, sizeof *slots, by_metric, &r);
         if (count > (size_t)r.limit)
             count = (size_t)r.limit;
     }
+    if (r.metric != METRIC_MEMORY)
+        memory_read(c, slots, count);
     e = stats_reply(c, slots, count);
     free(stats);
     free(slots);
