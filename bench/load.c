@@ -7,6 +7,7 @@
  *
  * Each __rand_int__ becomes a random number below KEYS in twelve digits, as in redis-benchmark; __next_int__ counts the
  * requests, modulo KEYS. Each connection sends PIPELINE requests, reads all their replies and sends the next ones.
+ * A request may be several commands, with the word ";" between them.
  * Prints one line, latencies from the write to the whole of the replies:
  *
  *   rate=98765.4 requests=1000000 seconds=10.125 p50_us=480 p90_us=610 p99_us=900 p999_us=1500 max_us=4000
@@ -68,6 +69,7 @@ static struct {
     bool random;
 } numbers[NUMBERS_MAX];
 static size_t number_count;
+static unsigned commands; /* of a request */
 static uint64_t latencies[BUCKETS], sent, done, longest_ns;
 static int poller;
 
@@ -136,7 +138,7 @@ static void next_requests(struct client *c, uint64_t now)
             for (int d = KEY_DIGITS - 1; d >= 0; d--, key /= 10)
                 digits[d] = (char)('0' + key % 10);
         }
-    c->awaited = options.pipeline;
+    c->awaited = options.pipeline * commands;
     c->to_write = request.size * options.pipeline;
     c->sent_ns = now;
 }
@@ -276,7 +278,12 @@ static void make_request(char **argv, size_t argc)
         words[i] = slice_of(argv[i], strlen(argv[i]));
     if (argc == 1)
         argc = slice_is(words[0], "get") ? 2 : slice_is(words[0], "set") ? 3 : 1;
-    (void)words_append(&request, words, argc);
+    for (size_t first = 0, end = 1; end <= argc; end++)
+        if (end > first && (end == argc || slice_is(words[end], ";"))) {
+            (void)words_append(&request, words + first, end - first);
+            commands++;
+            first = end + 1;
+        }
     for (size_t at = 0; at + KEY_DIGITS <= request.size; at++) {
         bool random = memcmp(request.data + at, "__rand_int__", KEY_DIGITS) == 0;
 
