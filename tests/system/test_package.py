@@ -5,6 +5,7 @@ import re
 import subprocess
 
 import yaml
+from harness import peers
 from harness.cluster import cli, fields
 from harness.runner import equal, skip, test, true
 from harness.server import ROOT, SUBJECT, Server, free_port, subject_is_redis, temporary_folder, wait_until
@@ -129,6 +130,15 @@ def _() -> None:
     with open(DEPLOY + "/kubernetes/cairn.yml") as f:
         kinds = [each["kind"] for each in yaml.safe_load_all(f)]
     equal(kinds, ["ConfigMap", "Service", "PodDisruptionBudget", "StatefulSet", "Job"])
+
+
+@test("Docker Compose accepts the compose files")
+def _() -> None:
+    compose = peers.program("docker-compose", "docker-compose")
+    for name, nodes in (("three-nodes", 3), ("six-nodes", 6)):
+        read = subprocess.run([compose, "-f", f"{DEPLOY}/compose/{name}.yml", "config"], capture_output=True, text=True)
+        equal((read.returncode, read.stderr), (0, ""), name)
+        equal(len(yaml.safe_load(read.stdout)["services"]), nodes + 1, f"{name}: the nodes, and what makes a cluster of them")
 
 
 @test("man pages and completion name every option that a program's help has")
