@@ -81,7 +81,7 @@ enum err hints_begin(struct set *s, struct space *space, slot_t number, msec_t n
     msec_t until_ms = 0;
     enum err e;
 
-    if (first(slot->hints, &hint))
+    if (first(slot->hints, &hint) && slot->hints->until_ms > now_ms) /* else more is due than the list has */
         return OK;
     hints_forget(s, slot);
     TRY(slot_rows_open(s, space, number, ROW_EXPIRY, STORE_DISK, &c));
