@@ -11,6 +11,7 @@
 enum {
     ASKED_NS = 200,    /* one filter, which is not in the processor's cache */
     MERGED_NS = 10,    /* one byte */
+    COMPRESSED = 3,    /* bytes for one of level 1 */
     ASKED_MIN = 10000, /* below it nothing is looked at */
     FILES_MIN = 3,     /* as many as reads would ask afterwards */
 };
@@ -25,7 +26,7 @@ static uint64_t merge_bytes(struct store *s, const struct family *f)
         rocksdb_level_metadata_t *l = rocksdb_column_family_metadata_get_level_metadata(metadata, level);
         bool few = level == 0 && rocksdb_level_metadata_get_file_count(l) < FILES_MIN;
 
-        bytes += rocksdb_level_metadata_get_size(l);
+        bytes += rocksdb_level_metadata_get_size(l) * (level == 0 ? 1 : COMPRESSED);
         rocksdb_level_metadata_destroy(l);
         if (few) {
             bytes = 0;
