@@ -37,13 +37,13 @@ const setting = {
     return client;
   },
 
-  /* Whether all that an ioredis client was answered outlives the loss of a node: in a cluster when a replica has it. */
+  /* The port of the master, if all that it has answered outlives its loss: in a cluster when a replica has it. Else false. */
   async safe(client) {
-    if (kind === 'single') return true;
+    if (kind === 'single') return Number(ports[0]);
     for (const node of client.nodes('master')) {
       try {
         await node.set('{app}mark', 1); // WAIT is about what its own connection wrote
-        return await node.wait(1, 1000) > 0;
+        return await node.wait(1, 1000) > 0 && node.options.port;
       } catch (e) {} // another one has the slot, or this one is gone
     }
     return false;

@@ -23,7 +23,7 @@ module.exports = async ({ioredis, until, assert, pause, safe}) => {
     if (lasting.ended.has(job.id)) twice.push(job.id);
   }, {...options(), concurrency: 2, stalledInterval: 1000, lockDuration: 3000});
   const all = [queue, steady, events, families, worker, steadyWorker], news = {added: [], ended: []};
-  let goesOn = true;
+  let goesOn = true, lastMaster;
 
   for (const each of all) each.on('error', () => {}); // they connect again
   steadyWorker.on('completed', (job) => news.ended.push(job.id)); // its end was acknowledged
@@ -40,9 +40,14 @@ module.exports = async ({ioredis, until, assert, pause, safe}) => {
       news.added.push(`n${number}`);
       if (number % 10 === 0) {
         const before = {added: news.added.splice(0), ended: news.ended.splice(0)};
+        const master = await safe(clients[0]);
 
-        if (await safe(clients[0]))
+        if (master && master === lastMaster) {
           for (const what of ['added', 'ended']) before[what].forEach((id) => lasting[what].add(id));
+        } else if (master) { // a new master's WAIT says nothing about what the old one answered
+          lastMaster = master;
+          news.added.length = news.ended.length = 0;
+        }
       }
       await pause(5);
     }
