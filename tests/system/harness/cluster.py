@@ -122,7 +122,7 @@ class Cluster:
         dead = self.owner_of(key)
         others = [n for n in self.nodes if n is not dead]
         dead.kill()
-        wait_until(lambda: all(self.owner_of(key, n) not in (dead, None) for n in others), 60, "a replica takes over")
+        wait_until(lambda: all(self.owner_of(key, n) not in (dead, None) for n in others), 30, "a replica takes over")
         return dead, self.owner_of(key, others[0])
 
     def tags_of(self, node, count=1):
