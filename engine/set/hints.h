@@ -25,7 +25,7 @@ enum err hints_begin(struct set *s, struct space *space, slot_t number, msec_t n
 bool hints_take(struct slot *slot, msec_t now_ms, struct hint *out);
 void hints_end(struct set *s, struct slot *slot); /* sets slot->hint_ms */
 
-/* Drops what was read ahead. In place of hints_end, it has the next visit meet the taken hints again. */
+/* Drops what was read ahead. If called instead of hints_end, the next visit returns the taken hints again. */
 void hints_forget(struct set *s, struct slot *slot);
 
 /* A hint for that time, or several from then on, are in the store now. */

@@ -11,7 +11,7 @@
 enum {
     ASKED_NS = 200,    /* one filter, which is not in the processor's cache */
     MERGED_NS = 10,    /* one byte */
-    COMPRESSED = 3,    /* bytes for one of level 1 */
+    COMPRESSED = 3,    /* the assumed compression ratio of level 1 */
     ASKED_MIN = 10000, /* below it nothing is looked at */
     FILES_MIN = 3,     /* as many as reads would ask afterwards */
 };

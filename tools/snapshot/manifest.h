@@ -44,7 +44,7 @@ struct manifest_node {
     uint64_t position, databases;
     struct manifest_file *files;
     size_t count;
-    char first_replid[MANIFEST_NODE_ID_BYTES + 1]; /* never in the text: of a master without files that masters.h has added */
+    char first_replid[MANIFEST_NODE_ID_BYTES + 1]; /* set only for a master added by masters_settle; not stored */
 };
 
 struct manifest {
