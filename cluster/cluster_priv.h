@@ -110,6 +110,7 @@ struct link {
     uint64_t claim_mark;   /* of them, PINGs from before this node's open claim: claim.h */
     msec_t asked; /* the first PING since the last PONG on it; 0: all are answered */
     unsigned unanswered; /* outbound: PINGs and MEETs without their PONG, which come in order */
+    struct buf published; /* while it connects: whole messages, sent when it is up */
     char peer_ip[CLUSTER_IP_SIZE];  /* inbound only */
     char local_ip[CLUSTER_IP_SIZE]; /* inbound only */
     struct link *next; /* in its bucket */

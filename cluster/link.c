@@ -54,6 +54,7 @@ static void link_forget(struct cluster *c, struct link *l)
     while (*at != l)
         at = &(*at)->next;
     *at = l->next;
+    buf_free(&l->published);
     free(l);
 }
 
@@ -97,6 +98,7 @@ void link_on_up(struct cluster *c, link_t id)
         return;
     l->connected = true;
     n = l->node;
+    message_send_published(c, l); /* their headers are older than the PING's */
     message_send_ping(c, l, node_is(n, NODE_MEET) ? CODEC_MEET : CODEC_PING);
     n->flags &= (uint16_t)~NODE_MEET;
 }

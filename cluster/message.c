@@ -182,9 +182,26 @@ void message_publish(struct cluster *c, struct slice channel, struct slice bytes
     for (size_t i = 0; i < c->node_count; i++) {
         struct node *n = c->nodes[i];
 
-        if (node_reachable(n) && (!sharded || node_same_shard(n, c->myself)))
+        if (n->out == NULL || node_is(n, NODE_HANDSHAKE) || (sharded && !node_same_shard(n, c->myself)))
+            continue;
+        if (n->out->connected)
             send_on(c, n->out, type, message);
+        else if (n->out->published.size + message.size <= MESSAGE_KEPT_BYTES_MAX)
+            buf_append_slice(&n->out->published, message);
     }
+}
+
+void message_send_published(struct cluster *c, struct link *l)
+{
+    for (size_t at = 0, size = 0; at < l->published.size; at += size) {
+        struct slice rest = slice_of(l->published.data + at, l->published.size - at);
+        struct codec_header h;
+
+        check(cluster_frame(rest, &size) == OK);
+        codec_read_header(rest, &h);
+        send_on(c, l, (enum codec_type)h.type, action_copy(c, slice_of(rest.data, size)));
+    }
+    buf_free(&l->published);
 }
 
 void message_send_update(struct cluster *c, struct node *to, const struct node *subject)

@@ -20,7 +20,11 @@ void message_broadcast_pong(struct cluster *c);
 void message_ping_masters(struct cluster *c);
 void message_pong_siblings(struct cluster *c); /* the other replicas of my master */
 void message_broadcast_fail(struct cluster *c, const struct node *failing);
+
+/* A link that is still connecting keeps the messages that fit into MESSAGE_KEPT_BYTES_MAX, for message_send_published. */
+enum { MESSAGE_KEPT_BYTES_MAX = 4 << 20 };
 void message_publish(struct cluster *c, struct slice channel, struct slice bytes, bool sharded);
+void message_send_published(struct cluster *c, struct link *l);
 
 /* Tells `to` who owns subject's slots, and with which epoch. */
 void message_send_update(struct cluster *c, struct node *to, const struct node *subject);

@@ -521,6 +521,8 @@ enum err cluster_service_open(const struct cluster_service_options *options, str
 void cluster_service_start(struct cluster_service *s)
 {
     cluster_service_step(s, &(struct cluster_event){.type = CLUSTER_EVENT_START}, NULL, NULL);
+    /* Links are begun before the bus thread passes on what clients have published. */
+    cluster_service_step(s, &(struct cluster_event){.type = CLUSTER_EVENT_TICK}, NULL, NULL);
     bus_start(s->bus);
 }
 

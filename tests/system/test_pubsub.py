@@ -156,6 +156,18 @@ def _():
                    30, "one offset on both")
 
 
+@test("the first messages that a restarted node accepts reach subscribers on other nodes")
+def _():
+    with Cluster(3) as c, c.nodes[1].connect() as subscriber:
+        subscriber.must("SUBSCRIBE", "news")
+        for _ in range(3):
+            c.nodes[0].restart(kill=True)
+            with c.nodes[0].connect() as publisher:
+                for number in range(20):
+                    publisher.must("PUBLISH", "news", number)
+            equal([int(message[2]) for message in read(subscriber, 20)], list(range(20)))
+
+
 @test("subscribers of a shard channel are told when its slot leaves")
 def _():
     if subject_is_redis():

@@ -1,6 +1,7 @@
 /*
  * test_join.c - MEET, handshakes, ids, addresses and forgetting.
  */
+#include "cluster/message.h"
 #include "lab.h"
 #include "tests/unit/suite.h"
 
@@ -273,6 +274,36 @@ START_TEST(publish__of_a_known_node_is_delivered_and_ours_goes_to_all)
 }
 END_TEST
 
+START_TEST(publish__waits_for_a_link_that_connects_up_to_a_limit)
+{
+    static uint8_t text[MESSAGE_KEPT_BYTES_MAX / 4];
+    struct lab l;
+    struct peer *a;
+    link_t link;
+
+    lab_open(&l);
+    a = lab_peer(&l, 0, 'a', 1, 0, 9);
+    lab_step(&l, &(struct cluster_event){.type = CLUSTER_EVENT_LINK_DOWN, .link = a->out});
+    lab_ticks(&l, CLUSTER_TICK_MS);
+    link = lab_node(&l, a)->out->id;
+    for (text[0] = 0; text[0] < 5; text[0]++) {
+        lab_step(&l, &(struct cluster_event){
+                         .type = CLUSTER_EVENT_PUBLISH, .channel = SLICE_LITERAL("news"), .bytes = slice_of(text, sizeof text)});
+        ck_assert_ptr_null(lab_sent(&l, CODEC_PUBLISH, 0));
+    }
+    lab_step(&l, &(struct cluster_event){.type = CLUSTER_EVENT_LINK_UP, .link = link});
+    for (unsigned i = 0; i < 3; i++) {
+        struct codec_publish p;
+
+        ck_assert_ptr_nonnull(lab_sent(&l, CODEC_PUBLISH, i));
+        codec_read_publish(lab_sent(&l, CODEC_PUBLISH, i)->bytes, &p);
+        ck_assert_uint_eq(p.message.data[0], i);
+    }
+    ck_assert_ptr_null(lab_sent(&l, CODEC_PUBLISH, 3));
+    lab_close(&l);
+}
+END_TEST
+
 START_TEST(link__a_second_inbound_one_of_a_node_replaces_the_first)
 {
     struct lab l;
@@ -377,6 +408,7 @@ int main(void)
     tcase_add_test(tests, extensions__go_only_to_peers_that_showed_the_bit);
     tcase_add_test(tests, forget__tells_others_by_extension_and_obeys_theirs);
     tcase_add_test(tests, publish__of_a_known_node_is_delivered_and_ours_goes_to_all);
+    tcase_add_test(tests, publish__waits_for_a_link_that_connects_up_to_a_limit);
     tcase_add_test(tests, link__a_second_inbound_one_of_a_node_replaces_the_first);
     tcase_add_test(tests, address__of_this_node_follows_its_peers_when_none_reaches_it_at_the_old_one);
     tcase_add_test(tests, address__that_is_announced_stays_whatever_peers_connect_to);
