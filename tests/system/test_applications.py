@@ -5,6 +5,7 @@ import os
 import subprocess
 import sys
 
+from harness import peers
 from harness.cluster import Cluster, wait_for_replicas
 from harness.features import has
 from harness.node import node_command
@@ -27,6 +28,13 @@ def one_slot():
             address.target = heir.port
 
         yield address, fail
+
+
+def fail_and_return(c):
+    """The master of {app} is killed, and comes back as a replica. Published messages reach it only when the others have connected."""
+    dead, _ = c.fail_over("{app}")
+    dead.start()
+    wait_until(lambda: all(row["link"] == "connected" for n in c.nodes for row in c.table(n).values()), 30, "all nodes are linked")
 
 
 def run(command, environment, fail):
@@ -72,7 +80,14 @@ def _():
 @test("Node.js applications do their work on a cluster, also when a master is killed", seconds=240)
 def _():
     with Cluster(6, replicas=1, cluster_node_timeout="2000") as c:
-        on_node_js("cluster", NODE.split(), c.nodes, lambda: c.fail_over("{app}")[0].start())
+        on_node_js("cluster", NODE.split(), c.nodes, lambda: fail_and_return(c))
+
+
+@test("redis-py's RedisCluster does its work on all shards, also when a master is killed", seconds=240)
+def _():
+    program = [peers.program("redis-py", "python"), os.path.join(os.path.dirname(HERE), "python", "redis_cluster.py")]
+    with Cluster(6, replicas=1, cluster_node_timeout="5000") as c:
+        run(program + [str(n.port) for n in c.nodes], os.environ, lambda: c.fail_over("{app}"))
 
 
 @test("Celery, rq, django-redis and redis-py do their work on one node, also when it is killed and comes back", seconds=180)

@@ -32,6 +32,7 @@ const setting = {
   ioredis(options = {}) {
     const client = kind === 'single' ? new Redis(Number(ports[0]), {maxRetriesPerRequest: null, ...options}) : new Redis.Cluster(ports.map((port) => ({host: '127.0.0.1', port: Number(port)})), {
       redisOptions: options, clusterRetryStrategy: () => 100, retryDelayOnFailover: 100, retryDelayOnClusterDown: 100,
+      enableReadyCheck: false, // see docs/compatibility.md
     });
     client.on('error', () => {}); // it connects again
     return client;
