@@ -34,6 +34,7 @@ struct vfs {
     enum err (*write_at)(void *context, int handle, struct slice bytes, uint64_t offset);
     enum err (*sync)(void *context, int handle); /* fdatasync */
     enum err (*truncate)(void *context, int handle, uint64_t size);
+    void (*allocate)(void *context, int handle, uint64_t size); /* a hint: blocks for what will be appended. May be NULL */
     enum err (*size)(void *context, int handle, uint64_t *size);
     enum err (*rename)(void *context, const char *from, const char *to); /* replaces `to` atomically */
     enum err (*unlink)(void *context, const char *path);

@@ -94,6 +94,12 @@ static enum err posix_truncate(void *context, int handle, uint64_t size)
     return ftruncate(handle, (off_t)size) == 0 ? OK : failed("truncate", NULL);
 }
 
+static void posix_allocate(void *context, int handle, uint64_t size)
+{
+    (void)context;
+    (void)fallocate(handle, FALLOC_FL_KEEP_SIZE, 0, (off_t)size);
+}
+
 static enum err posix_size(void *context, int handle, uint64_t *size)
 {
     struct stat st;
@@ -216,6 +222,7 @@ struct vfs *vfs_posix(void)
         .write_at = posix_write_at,
         .sync = posix_sync,
         .truncate = posix_truncate,
+        .allocate = posix_allocate,
         .size = posix_size,
         .rename = posix_rename,
         .unlink = posix_unlink,

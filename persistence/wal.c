@@ -8,8 +8,8 @@
  * A frame enters the queue under the lock that also gives it its position, so bytes are in position order from the
  * beginning and a write or a sync covers a prefix: there are no holes to wait for. Its text is copied under that lock,
  * a large one before it or not at all (wal_queue.h).
- * A full segment is left at the next write; it stays on the list of unsynced ones until a sync has covered it, so that
- * no writer ever waits for a disk.
+ * A full segment is left when the next one's file is there (wal_spare.c); it stays on the list of unsynced ones until a sync has
+ * covered it, so that no writer waits for a disk.
  */
 #include "base/check.h"
 #include "base/log.h"
@@ -240,7 +240,7 @@ enum err wal_segment_begin(struct wal *wal, lsn_t first, uint64_t history, uint1
     head.time_ms = segment.time_ms = segment.begun_ms = wal->vfs->now_ms(wal->vfs->context);
     vfs_path(path, wal->dir, name);
     segment_head_write(bytes, &head);
-    TRY(wal->vfs->open(wal->vfs->context, path, VFS_CREATE, &segment.handle));
+    TRY(wal_spare_take(wal, path, &segment.handle));
     e = wal->vfs->write_at(wal->vfs->context, segment.handle, slice_of(bytes, sizeof bytes), 0);
     if (e != OK) {
         wal->vfs->close(wal->vfs->context, segment.handle);
@@ -266,7 +266,8 @@ static enum err segment_put(struct wal *wal, lsn_t end)
 {
     struct wal_segment current = wal_current_segment(wal), *last;
 
-    if (current.bytes >= wal->options.segment_bytes && current.end > current.first) {
+    if (current.bytes >= wal->options.segment_bytes && current.end > current.first &&
+        !wal_spare_awaited(wal, current.bytes + wal->writing.size)) {
         TRY(wal_segment_begin(wal, current.end, wal->written_history, wal->written_db));
         current = wal_current_segment(wal);
     }
@@ -390,12 +391,14 @@ static void round_end(struct wal *wal, const struct sync_round *round)
             continue;
         if (round->files[i].complete) {
             s->synced = true;
-            wal->vfs->close(wal->vfs->context, s->handle);
             s->handle = -1;
         }
         i++;
     }
     pthread_mutex_unlock(&wal->files_lock);
+    for (size_t i = 0; i < round->count; i++) /* closing may wait for the disk, and writers need files_lock */
+        if (round->files[i].complete)
+            wal->vfs->close(wal->vfs->context, round->files[i].handle);
 }
 
 static void count_sync(struct wal *wal, uint64_t us)

@@ -272,6 +272,7 @@ enum err wal_threads_start(struct wal *wal)
 {
     enum err e;
 
+    TRY(wal_spare_start(wal)); /* it outlives the others: closing the log writes once more */
     TRY(thread_start(&wal->syncer, "log-sync", syncer_run, wal));
     if ((e = thread_start(&wal->keeper, "log-keeper", keeper_run, wal)) != OK) {
         pthread_mutex_lock(&wal->files_lock);

@@ -434,6 +434,7 @@ static void locks_init(struct wal *wal)
 
 static void wal_free(struct wal *wal)
 {
+    wal_spare_stop(wal);
     for (size_t i = 0; i < wal->segments_count; i++)
         if (wal->segments[i].handle >= 0)
             wal->vfs->close(wal->vfs->context, wal->segments[i].handle);

@@ -26,6 +26,13 @@ struct wal_segment {
     bool damaged;        /* could not be sealed; left as it is */
 };
 
+struct wal_spare { /* wal_spare.c */
+    pthread_t thread;
+    bool running; /* changes only while nobody writes */
+    enum { SPARE_NONE, SPARE_WANTED, SPARE_READY, SPARE_FAILED } state;
+    int handle;   /* while it is ready */
+};
+
 struct wal {
     /* Set once */
     struct vfs *vfs;
@@ -80,7 +87,8 @@ struct wal {
     lsn_t holds[WAL_HOLDS_MAX]; /* UINT64_MAX: free */
     bool stopping;
     bool rotated;            /* there may be something to seal */
-    pthread_cond_t wake;     /* of both threads */
+    struct wal_spare spare;
+    pthread_cond_t wake;     /* of all threads */
 
     /* Under keep_lock */
     pthread_mutex_t keep_lock;
@@ -97,6 +105,14 @@ struct wal_segment wal_current_segment(struct wal *wal);
 
 /* wal_room.c, under write_lock: what is left of the room is no part of the file any more. */
 enum err wal_room_cut(struct wal *wal) WARN_UNUSED;
+
+/* wal_spare.c */
+enum err wal_spare_start(struct wal *wal) WARN_UNUSED;
+void wal_spare_stop(struct wal *wal);
+/* Under write_lock, when the current segment is full. True: the next write, which takes it to `bytes`, still goes there. */
+bool wal_spare_awaited(struct wal *wal, uint64_t bytes);
+/* Under write_lock: an empty file at `path`; the spare if it is ready, else a new one. */
+enum err wal_spare_take(struct wal *wal, const char *path, int *handle) WARN_UNUSED;
 
 /* Adds to the list; under files_lock (or before the log is shared). */
 struct wal_segment *wal_segment_add(struct wal *wal, const struct wal_segment *segment);

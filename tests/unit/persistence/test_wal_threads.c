@@ -172,6 +172,66 @@ START_TEST(wal__does_not_sync_by_itself_under_no)
 }
 END_TEST
 
+/* A disk on which the spare file takes until the test lets it go on. */
+enum spare_fate { SPARE_IS_MADE, SPARE_IS_REFUSED, SPARE_IS_DELETED, SPARE_FATES };
+static enum spare_fate spare_fate;
+static pthread_mutex_t spare_gate = PTHREAD_MUTEX_INITIALIZER;
+static atomic_uint created_by_writers;
+
+static enum err slow_open(void *context, const char *path, enum vfs_mode mode, int *handle)
+{
+    if (strstr(path, "next.tmp") == NULL) {
+        created_by_writers += mode == VFS_CREATE && strcmp(strrchr(path, '.'), ".log") == 0;
+        return vfs_posix()->open(context, path, mode, handle);
+    }
+    pthread_mutex_lock(&spare_gate);
+    pthread_mutex_unlock(&spare_gate);
+    if (spare_fate == SPARE_IS_REFUSED)
+        return err_set(ERR_IO, "refused");
+    TRY(vfs_posix()->open(context, path, mode, handle));
+    return spare_fate == SPARE_IS_DELETED ? vfs_posix()->unlink(context, path) : OK;
+}
+
+/* Returns the number of segments afterwards. */
+static uint64_t write_one(size_t size, struct buf *stream)
+{
+    struct wal_figures figures;
+
+    ck_assert_int_eq(wal_write_to(wal, help_set(wal, 0, 1, size, stream)), OK);
+    wal_figures(wal, &figures);
+    return figures.segments;
+}
+
+START_TEST(wal__writes_on_while_the_next_file_is_created_and_does_without_it)
+{
+    static struct vfs slow;
+    struct buf stream = {0}, found = {0};
+
+    slow = *vfs_posix();
+    slow.open = slow_open;
+    spare_fate = (enum spare_fate)_i;
+    options.segment_bytes = 1 << 20;
+    ck_assert_int_eq(wal_open(&slow, dir, &options, NULL, &wal), OK);
+    created_by_writers = 0;
+    help_select(&stream, 0);
+    pthread_mutex_lock(&spare_gate);
+    ck_assert_uint_eq(write_one(1 << 20, &stream), 1);
+    ck_assert_uint_eq(write_one(10, &stream), 1);
+    ck_assert_uint_eq(write_one(1 << 20, &stream), 2);
+    ck_assert_uint_eq(created_by_writers, 1);
+    pthread_mutex_unlock(&spare_gate);
+    while (write_one(10, &stream) == 2)
+        usleep(5000);
+    ck_assert_uint_eq(created_by_writers, spare_fate == SPARE_IS_MADE ? 1 : 2);
+    wal_close(wal);
+    open_log();
+    ck_assert_int_eq(help_read(wal, 0, &found), ERR_NOT_FOUND);
+    ck_assert(slice_equal(buf_slice(&found), buf_slice(&stream)));
+    buf_free(&found);
+    buf_free(&stream);
+}
+END_TEST
+
 int main(void)
 {
     TCase *tests = tcase_create("all");
@@ -181,5 +241,6 @@ int main(void)
     tcase_add_test(tests, wal__takes_changes_from_many_threads_while_it_is_read_sealed_and_synced);
     tcase_add_test(tests, wal__syncs_every_second_by_itself);
     tcase_add_test(tests, wal__does_not_sync_by_itself_under_no);
+    tcase_add_loop_test(tests, wal__writes_on_while_the_next_file_is_created_and_does_without_it, 0, SPARE_FATES);
     return suite_run("wal_threads", tests);
 }
