@@ -68,7 +68,7 @@ static void make_empty(struct obj *o, enum obj_type type)
     o->type = (uint8_t)type;
     o->form = obj_rows(type) == OBJ_ROWS_CHUNKS ? OBJ_PLAIN : OBJ_PACKED;
     o->marks = 0;
-    o->count = 0;
+    obj_count_set(o, 0);
     o->value_size = 0;
 }
 
@@ -125,7 +125,7 @@ static void drop_elements(struct txn *t, struct touched *entry)
 
     if (o->form != OBJ_BIG)
         return;
-    if (!(o->state & STATE_SURE) || (o->elements != NULL && o->elements->count >= DROP_LATER_COUNT))
+    if (!(o->state & STATE_SURE) || (obj_elements(o) != NULL && obj_elements(o)->count >= DROP_LATER_COUNT))
         atomic_fetch_add_explicit(&t->set->freed_later, 1, memory_order_relaxed);
     drop_later(t, obj_take_elements(t->set, o));
     if (o->state & STATE_SURE)
@@ -153,7 +153,7 @@ void txn_delete(struct txn *t, struct obj *o)
     o->state |= STATE_TOMB;
     o->form = OBJ_PLAIN;
     o->expire_ms = 0;
-    o->count = 0;
+    obj_count_set(o, 0);
     o->value_size = 0;
     TXN_EFFECT(t, o, SLICE_LITERAL("DEL"), obj_key(o));
 }

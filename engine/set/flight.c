@@ -88,7 +88,7 @@ void flight_add_row(struct flight *f, bool tomb)
 
 void flight_add_object(struct flight *f, struct obj *o, slot_t slot)
 {
-    struct elements *e = o->elements;
+    struct elements *e = obj_elements(o);
     struct elements_flight *flight;
 
     GROW(f->objects, f->object_count, f->object_capacity);

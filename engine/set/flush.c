@@ -88,10 +88,10 @@ void set_forget_slot(struct set *s, struct slot *slot)
         if (o == NULL)
             continue;
         if (o->state & STATE_DIRTY)
-            atomic_fetch_sub(&s->dirty_bytes, o->charged);
+            atomic_fetch_sub(&s->dirty_bytes, obj_charged(o));
         obj_drop_elements(s, o);
-        if (o->charged != 0) {
-            atomic_fetch_sub(&s->bytes, o->charged);
+        if (obj_charged(o) != 0) {
+            atomic_fetch_sub(&s->bytes, obj_charged(o));
             atomic_fetch_sub(&s->objects, 1);
         }
         obj_free(o);

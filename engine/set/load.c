@@ -31,11 +31,11 @@ enum err load_record(struct set *s, struct space *space, slot_t slot, uint32_t h
     TRY(store_get(s->store, set_family(s, space), tier, buf_slice(scratch), &value));
     e = record_decode(value.bytes, &r);
     if (e == OK) {
-        o = obj_new(hash, key, r.value.size);
+        o = obj_new(hash, key, r.form == OBJ_BIG ? 0 : r.value.size);
         o->type = r.type;
         o->form = r.form;
         o->marks = r.marks;
-        o->count = r.count;
+        obj_count_set(o, r.count);
         o->expire_ms = r.expire_ms;
         o->last_change = r.last_change;
         o->slot = slot;
@@ -86,11 +86,11 @@ static void elements_charge(struct txn *t, struct elements *e)
 
 struct elements *obj_take_elements(struct set *s, struct obj *o)
 {
-    struct elements *e = o->elements;
+    struct elements *e = obj_elements(o);
 
     if (e == NULL)
         return NULL;
-    o->elements = NULL;
+    obj_elements_set(o, NULL);
     atomic_fetch_sub_explicit(&s->bytes, (int64_t)e->charged, memory_order_relaxed);
     atomic_fetch_sub_explicit(&s->dirty_bytes, (int64_t)e->charged_dirty, memory_order_relaxed);
     e->charged = e->charged_dirty = 0;
@@ -104,16 +104,15 @@ void obj_drop_elements(struct set *s, struct obj *o)
 
 void obj_charge(struct txn *t, struct obj *o)
 {
-    size_t memory = obj_memory(o);
-    int64_t more = (int64_t)memory - o->charged;
+    int64_t more = (int64_t)obj_memory(o) - (int64_t)obj_charged(o);
 
-    if (o->elements != NULL)
-        elements_charge(t, o->elements);
+    if (obj_elements(o) != NULL)
+        elements_charge(t, obj_elements(o));
     if (more == 0)
         return;
-    if (o->charged == 0)
+    if (obj_charged(o) == 0)
         t->objects_delta++;
-    o->charged = (uint32_t)memory;
+    obj_mark_charged(o);
     t->bytes_delta += more;
     if (o->state & STATE_DIRTY)
         atomic_fetch_add_explicit(&t->set->dirty_bytes, more, memory_order_relaxed);
@@ -127,8 +126,8 @@ void obj_forget(struct set *s, struct slot *slot, struct obj *o)
         slot->live--;
     table_remove(&slot->table, o);
     obj_drop_elements(s, o);
-    if (o->charged != 0) {
-        atomic_fetch_sub_explicit(&s->bytes, o->charged, memory_order_relaxed);
+    if (obj_charged(o) != 0) {
+        atomic_fetch_sub_explicit(&s->bytes, obj_charged(o), memory_order_relaxed);
         atomic_fetch_sub_explicit(&s->objects, 1, memory_order_relaxed);
     }
     obj_free(o);
@@ -146,10 +145,10 @@ static size_t evict_slot(struct set *s, struct space *space, slot_t number)
 
         if (o == NULL)
             continue;
-        if (o->elements != NULL && freed < TRIM_BYTES_MAX) {
-            size_t trimmed = elements_trim(o->elements, false, TRIM_BYTES_MAX, atomic_load(&s->budget_bytes) / 4);
+        if (obj_elements(o) != NULL && freed < TRIM_BYTES_MAX) {
+            size_t trimmed = elements_trim(obj_elements(o), false, TRIM_BYTES_MAX, atomic_load(&s->budget_bytes) / 4);
 
-            o->elements->charged -= trimmed;
+            obj_elements(o)->charged -= trimmed;
             atomic_fetch_sub_explicit(&s->bytes, (int64_t)trimmed, memory_order_relaxed);
             freed += trimmed;
         }
@@ -164,7 +163,7 @@ static size_t evict_slot(struct set *s, struct space *space, slot_t number)
         if (obj_due_ms(victims[i]) != 0)
             slot_expires(space, &slot->cold_expire_ms, obj_due_ms(victims[i]));
         cold_note(slot, victims[i]);
-        freed += victims[i]->charged;
+        freed += obj_charged(victims[i]);
         obj_forget(s, slot, victims[i]);
     }
     if (slot->table.used == 0 && slot->hints == NULL)

@@ -33,13 +33,13 @@ void txn_loose_end(struct txn *t)
 
 void txn_adopt(struct txn *t, struct obj *o, struct obj *loose)
 {
-    check(o->type == loose->type && o->elements == NULL && o->count == 0 && o->value_size == 0);
+    check(o->type == loose->type && obj_elements(o) == NULL && obj_count(o) == 0 && o->value_size == 0);
     o->form = loose->form;
     o->marks = loose->marks;
-    o->count = loose->count;
+    obj_count_set(o, obj_count(loose));
     obj_value_set(o, obj_value(loose));
-    o->elements = loose->elements;
-    loose->elements = NULL;
+    obj_elements_set(o, obj_elements(loose));
+    obj_elements_set(loose, NULL);
     txn_changed(t, o);
 }
 

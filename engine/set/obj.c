@@ -1,16 +1,18 @@
 /*
- * obj.c - an object's memory: header, key and, when it fits, the value in one allocation.
+ * obj.c - an object's memory: header, key and, when it fits, the value in one allocation; else a body beside it, which it then keeps.
  */
-#include "engine/set/set_priv.h"
+#include "engine/set/obj_priv.h"
 
 #include "base/check.h"
+#include "engine/set/elements.h"
 
 #include <stdlib.h>
 
-static bool value_is_inline(const struct obj *o)
-{
-    return o->value == o->key + o->key_size;
-}
+enum {
+    UNIT_BYTES = 16,
+    SMALL_BYTES_MAX = 3584, /* the largest size class that obj.units can name */
+    SHRINK_BYTES_MIN = 1024,
+};
 
 /* What jemalloc gives for so many bytes: multiples of 16, and four sizes for each doubling. */
 static size_t size_class(size_t size)
@@ -20,64 +22,101 @@ static size_t size_class(size_t size)
     return (size + step - 1) & ~(step - 1);
 }
 
+static size_t head_bytes(const struct obj *o)
+{
+    return o->units != 0 ? (size_t)o->units * UNIT_BYTES : sizeof *o + o->key_size;
+}
+
+/* Afterwards it has a body with room for at least `size` bytes, which must hold the present value. */
+static void body_resize(struct obj *o, size_t size)
+{
+    size_t whole = size_class(sizeof *o->body + size);
+    struct obj_body *body = realloc(o->has_body ? o->body : NULL, whole);
+
+    check(body != NULL && whole <= UINT32_MAX);
+    if (!o->has_body) {
+        *body = (struct obj_body){
+            .count = o->small.count, .charged = (uint32_t)obj_charged(o), .dirty_index = o->small.dirty_index, .weight = o->small.weight};
+        memcpy(body->value, obj_bytes(o), o->value_size);
+    }
+    body->capacity = (uint32_t)(whole - sizeof *body);
+    o->body = body;
+    o->has_body = true;
+}
+
+static struct obj_body *body_of(struct obj *o)
+{
+    if (!o->has_body)
+        body_resize(o, o->value_size);
+    return o->body;
+}
+
 struct obj *obj_new(uint32_t hash, struct slice key, size_t value_room)
 {
-    /* Rounded up so that a value of the same size class fits the next time. */
-    size_t whole = (sizeof(struct obj) + key.size + value_room + 15) & ~(size_t)15;
+    size_t least = sizeof(struct obj) + key.size;
+    bool small = least + value_room <= SMALL_BYTES_MAX;
+    size_t whole = small ? size_class(least + value_room) : least;
     struct obj *o = malloc(whole);
 
-    check(o != NULL && whole - sizeof *o - key.size <= UINT32_MAX);
-    *o = (struct obj){.hash = hash, .key_size = (uint32_t)key.size};
+    check(o != NULL);
+    *o = (struct obj){.hash = hash, .key_size = (uint32_t)key.size, .units = small ? (uint8_t)(whole / UNIT_BYTES) : 0, .small = {0}};
     if (key.size > 0)
         memcpy(o->key, key.data, key.size);
-    o->value = o->key + key.size;
-    o->value_capacity = (uint32_t)(whole - sizeof *o - key.size);
+    if (!small)
+        body_resize(o, value_room);
     return o;
 }
 
 void obj_free(struct obj *o)
 {
-    elements_drop(o->elements);
-    if (!value_is_inline(o))
-        free(o->value);
+    if (o->has_body) {
+        elements_drop(o->body->elements);
+        free(o->body);
+    }
     free(o);
+}
+
+void obj_count_set(struct obj *o, uint64_t count)
+{
+    if (o->has_body || count > UINT16_MAX)
+        body_of(o)->count = count;
+    else
+        o->small.count = (uint16_t)count;
+}
+
+void obj_weight_set(struct obj *o, uint32_t weight)
+{
+    if (o->has_body || weight > UINT16_MAX)
+        body_of(o)->weight = weight;
+    else
+        o->small.weight = (uint16_t)weight;
+}
+
+void obj_elements_set(struct obj *o, struct elements *e)
+{
+    if (o->has_body || e != NULL)
+        body_of(o)->elements = e;
 }
 
 uint8_t *obj_value_reserve(struct obj *o, size_t size)
 {
-    size_t capacity;
-    uint8_t *value;
-
-    if (size <= o->value_capacity)
-        return o->value;
-    capacity = size_class(size + size / 8);
-    check(capacity <= UINT32_MAX);
-    if (value_is_inline(o)) {
-        value = malloc(capacity);
-        check(value != NULL);
-        if (o->value_size > 0)
-            memcpy(value, o->value, o->value_size);
-    } else {
-        value = realloc(o->value, capacity);
-        check(value != NULL);
-    }
-    o->value = value;
-    o->value_capacity = (uint32_t)capacity;
-    return value;
+    if (size > (o->has_body ? o->body->capacity : head_bytes(o) - sizeof *o - o->key_size))
+        body_resize(o, size + size / 8);
+    else if (o->form == OBJ_BIG && !o->has_body) /* now, so that counting its elements does not move the value */
+        body_resize(o, size > o->value_size ? size : o->value_size);
+    return obj_bytes(o);
 }
 
 void obj_value_set(struct obj *o, struct slice value)
 {
-    /* A much smaller value gives its memory back. */
-    if (!value_is_inline(o) && o->value_capacity > 1024 && value.size < o->value_capacity / 2) {
-        free(o->value);
-        o->value = o->key + o->key_size;
-        o->value_capacity = 0; /* the inline room may be larger; its size is not kept */
-        o->value_size = 0;
-    }
-    obj_value_reserve(o, value.size);
+    uint8_t *bytes;
+
+    o->value_size = 0;
+    if (o->has_body && o->body->capacity > SHRINK_BYTES_MIN && value.size < o->body->capacity / 2)
+        body_resize(o, value.size);
+    bytes = obj_value_reserve(o, value.size);
     if (value.size > 0)
-        memcpy(o->value, value.data, value.size);
+        memcpy(bytes, value.data, value.size);
     o->value_size = (uint32_t)value.size;
 }
 
@@ -99,7 +138,7 @@ struct obj_big obj_big_get(const struct obj *o)
     struct obj_big big;
 
     check(o->form == OBJ_BIG && o->value_size >= sizeof big);
-    memcpy(&big, o->value, sizeof big);
+    memcpy(&big, obj_bytes(o), sizeof big);
     return big;
 }
 
@@ -110,10 +149,25 @@ void obj_big_set(struct obj *o, const struct obj_big *big)
         obj_value_reserve(o, sizeof *big);
         o->value_size = sizeof *big;
     }
-    memcpy(o->value, big, sizeof *big);
+    memcpy(obj_bytes(o), big, sizeof *big);
 }
 
 size_t obj_memory(const struct obj *o)
 {
-    return sizeof *o + o->key_size + o->value_capacity + sizeof(uint64_t);
+    return head_bytes(o) + (o->has_body ? sizeof *o->body + o->body->capacity : 0) + sizeof(uint64_t); /* and its cell */
+}
+
+size_t obj_charged(const struct obj *o)
+{
+    if (o->has_body)
+        return o->body->charged;
+    return o->charged ? obj_memory(o) : 0;
+}
+
+void obj_mark_charged(struct obj *o)
+{
+    if (o->has_body)
+        o->body->charged = (uint32_t)obj_memory(o);
+    else
+        o->charged = true;
 }

@@ -8,6 +8,9 @@
  *           its ids.
  *           What the store does not have of them yet, and what was used lately, is in memory beside it (elements.h)
  *
+ * Most keys are small, so an object is one allocation: 48 bytes, the key, the value. One that outgrows it gets a second allocation, its
+ * body, which has the value and the fields that only large objects need. A BIG object has a body as soon as it has a value.
+ *
  * The pointer of an object stays valid as long as its slot's lock is held. All fields are guarded by that lock.
  * The types read and write key, value, count, marks and form, and tell the transaction (txn_changed); the rest is the
  * working set's.
@@ -70,28 +73,40 @@ enum {
 
 struct elements;
 
+struct obj_body {
+    uint64_t count;
+    struct elements *elements;
+    uint32_t capacity; /* of value */
+    uint32_t charged, dirty_index, weight;
+    uint8_t value[];
+};
+
 struct obj {
     uint32_t hash;          /* hash_name(key) */
     uint8_t type;           /* enum obj_type */
-    uint8_t form;           /* enum obj_form */
-    uint8_t marks;          /* enum obj_mark */
+    uint8_t form : 3;       /* enum obj_form */
+    uint8_t marks : 3;      /* enum obj_mark */
+    bool has_body : 1;
+    bool charged : 1;       /* working set only: it is accounted for, without a body */
     uint8_t state;          /* working set only */
+    uint8_t units;          /* of 16 bytes in this allocation; 0: it ends with the key */
     uint32_t key_size;
-    uint32_t usage;         /* when and how often it was used (usage.h): OBJECT IDLETIME and FREQ, eviction */
-    uint64_t count;         /* elements of a collection; bytes of a BIG string */
-    msec_t expire_ms;       /* 0: none. Change it by txn_expire only */
-    lsn_t last_change;
-    struct elements *elements; /* working set only: of a BIG collection, what is in memory; NULL: nothing */
-    uint8_t *value;
     uint32_t value_size;
-    uint32_t value_capacity;
-    uint32_t charged;       /* working set only: bytes accounted for it */
-    uint32_t dirty_index;   /* working set only: position in the slot's dirty list */
+    uint32_t usage;         /* when and how often it was used (usage.h): OBJECT IDLETIME and FREQ, eviction */
     slot_t slot;
     uint16_t db;
-    uint32_t weight;        /* working set only: bytes that it counts in the data set (weight.c) */
-    uint8_t key[];          /* key_size bytes, then inline room for a small value */
+    msec_t expire_ms;       /* 0: none. Change it by txn_expire only */
+    lsn_t last_change;
+    union {
+        struct obj_body *body;
+        struct {
+            uint32_t dirty_index;
+            uint16_t count, weight;
+        } small;
+    };
+    uint8_t key[];          /* key_size bytes, then room for the value */
 };
+_Static_assert(sizeof(struct obj) == 48, "each key in memory pays for it");
 
 #define OBJ_BIG_FIRST (UINT64_C(1) << 63) /* obj_big.first of a new object */
 
@@ -101,17 +116,45 @@ struct obj_big {
     uint64_t spare; /* streams: bytes of all entries. OBJ_HASH_TIMED: no field expires before it, 0: none does. Else the type's own */
 };
 
+/* An empty string that is in no table. value_room: the bytes that its value is expected to have. */
+struct obj *obj_new(uint32_t hash, struct slice key, size_t value_room);
+void obj_free(struct obj *o);
+
 static inline struct slice obj_key(const struct obj *o)
 {
     return slice_of(o->key, o->key_size);
 }
 
-static inline struct slice obj_value(const struct obj *o)
+/* Of the value. They move when it gets more room. */
+static inline uint8_t *obj_bytes(const struct obj *o)
 {
-    return slice_of(o->value, o->value_size);
+    return o->has_body ? o->body->value : (uint8_t *)o->key + o->key_size;
 }
 
-/* Room for `size` value bytes in all; present bytes are kept, value_size is not changed. Returns o->value. */
+static inline struct slice obj_value(const struct obj *o)
+{
+    return slice_of(obj_bytes(o), o->value_size);
+}
+
+/* Elements of a collection; bytes of a BIG string. */
+static inline uint64_t obj_count(const struct obj *o)
+{
+    return o->has_body ? o->body->count : o->small.count;
+}
+
+void obj_count_set(struct obj *o, uint64_t count);
+
+static inline void obj_count_add(struct obj *o, uint64_t more)
+{
+    obj_count_set(o, obj_count(o) + more);
+}
+
+static inline void obj_count_subtract(struct obj *o, uint64_t fewer)
+{
+    obj_count_set(o, obj_count(o) - fewer);
+}
+
+/* Room for `size` value bytes in all; present bytes are kept, value_size is not changed. Returns obj_bytes. */
 uint8_t *obj_value_reserve(struct obj *o, size_t size);
 
 /* Replaces the value; `value` must not point into the object's own value. */

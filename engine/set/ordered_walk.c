@@ -22,12 +22,12 @@ enum placed { /* the cursor of the store */
 /* Behind what was given; or where the walk begins. */
 static void find_place(struct txn_cursor *c)
 {
-    const struct order *order = c->o->elements->order;
+    const struct order *order = obj_elements(c->o)->order;
     struct order_place behind;
     const struct order_entry *entry;
 
     c->version = order->version;
-    c->place = behind = ordered_find(c->o->elements, c->last);
+    c->place = behind = ordered_find(obj_elements(c->o), c->last);
     entry = order_next(order, &behind, false);
     if (c->reverse != c->started && entry != NULL && slice_equal(element_name(entry->element), c->last))
         c->place = behind;
@@ -36,8 +36,8 @@ static void find_place(struct txn_cursor *c)
 enum err txn_ordered(struct txn *t, struct obj *o, struct slice from, bool reverse, struct txn_cursor *c)
 {
     check(o->form == OBJ_BIG && obj_rows(o->type) == OBJ_ROWS_ORDERED);
-    if (o->elements == NULL)
-        o->elements = elements_new((enum obj_type)o->type, false);
+    if (obj_elements(o) == NULL)
+        obj_elements_set(o, elements_new((enum obj_type)o->type, false));
     *c = (struct txn_cursor){.txn = t, .o = o, .kind = WALK_ORDERED, .reverse = reverse, .last = from};
     find_place(c);
     return OK;
@@ -54,7 +54,7 @@ static enum err give(struct txn_cursor *c, struct slice name, struct slice value
 static enum err give_element(struct txn_cursor *c, struct element *el)
 {
     el->referenced = 1;
-    (void)order_next(c->o->elements->order, &c->place, c->reverse);
+    (void)order_next(obj_elements(c->o)->order, &c->place, c->reverse);
     c->touching = true;
     return give(c, element_name(el), element_value(el));
 }
@@ -100,7 +100,7 @@ static enum err store_next(struct txn_cursor *c, struct row *row)
 /* A row of the store that memory does not have becomes an element, if there is room. */
 static enum err give_row(struct txn_cursor *c, struct slice name)
 {
-    struct elements *e = c->o->elements;
+    struct elements *e = obj_elements(c->o);
     struct slice value = cursor_value(c->iterator);
     struct order_place at, behind;
     bool touching = c->touching;
@@ -123,7 +123,7 @@ static enum err give_row(struct txn_cursor *c, struct slice name)
 
 enum err ordered_walk_next(struct txn_cursor *c)
 {
-    struct elements *e = c->o->elements;
+    struct elements *e = obj_elements(c->o);
     const struct order_entry *entry;
     struct order_place over;
     struct element *el;
@@ -177,7 +177,7 @@ void txn_ordered_append(struct txn *t, struct obj *o, struct slice after, struct
     struct elements *e;
 
     txn_element_put(t, o, name, value);
-    e = o->elements;
+    e = obj_elements(o);
     if (e->complete) /* it has no gaps */
         return;
     place = at = ordered_find(e, name);
@@ -190,7 +190,7 @@ void txn_ordered_append(struct txn *t, struct obj *o, struct slice after, struct
 
 void txn_ordered_note(struct obj *o, struct slice name, struct slice value)
 {
-    struct elements *e = o->elements;
+    struct elements *e = obj_elements(o);
     struct element *el = e != NULL ? elements_find(e, ordered_hash(name), name) : NULL;
 
     if (el != NULL && !el->tomb && el->value_size == value.size)

@@ -33,17 +33,17 @@ static enum err fetch(struct txn *t, struct obj *o)
 
     TRY(txn_elements(t, o, 0, &c)); /* what memory has beyond the store is there now */
     while ((e = txn_cursor_next(&c)) == OK) {
-        if (elements_find(o->elements, c.hash, c.name) == NULL)
-            (void)elements_remember(o->elements, c.hash, c.name, c.value);
+        if (elements_find(obj_elements(o), c.hash, c.name) == NULL)
+            (void)elements_remember(obj_elements(o), c.hash, c.name, c.value);
         n++;
     }
     txn_cursor_close(&c);
     if (e != ERR_NOT_FOUND)
         return e;
-    if (n != o->count)
+    if (n != obj_count(o))
         return err_set(ERR_CORRUPT, "a collection has %llu rows, not %llu", (unsigned long long)n,
-                       (unsigned long long)o->count);
-    o->elements->complete = true;
+                       (unsigned long long)obj_count(o));
+    obj_elements(o)->complete = true;
     return OK;
 }
 
@@ -51,11 +51,11 @@ enum err elements_fetch(struct txn *t, struct obj *o)
 {
     enum obj_rows rows = obj_rows(o->type);
 
-    if (o->form != OBJ_BIG || (rows != OBJ_ROWS_NAMED && rows != OBJ_ROWS_SCORED) || o->count > FETCH_MAX ||
-        !fits(t, o->count * MEMBER_BYTES))
+    if (o->form != OBJ_BIG || (rows != OBJ_ROWS_NAMED && rows != OBJ_ROWS_SCORED) || obj_count(o) > FETCH_MAX ||
+        !fits(t, obj_count(o) * MEMBER_BYTES))
         return ERR_NOT_FOUND;
-    if (o->elements == NULL)
-        o->elements = elements_new(o->type, false);
+    if (obj_elements(o) == NULL)
+        obj_elements_set(o, elements_new(o->type, false));
     TRY(fetch(t, o));
     obj_charge(t, o);
     return OK;
@@ -63,18 +63,18 @@ enum err elements_fetch(struct txn *t, struct obj *o)
 
 static enum err order_of(struct txn *t, struct obj *o, bool may_fetch, struct order **out)
 {
-    struct elements *e = o->elements;
+    struct elements *e = obj_elements(o);
 
     if (obj_rows(o->type) != OBJ_ROWS_SCORED || (e == NULL && !may_fetch))
         return ERR_NOT_FOUND;
     if (e == NULL)
-        e = o->elements = elements_new(o->type, false);
+        obj_elements_set(o, e = elements_new(o->type, false));
     if (e->order == NULL) {
         if (!e->complete && !may_fetch)
             return ERR_NOT_FOUND;
-        if (!fits(t, o->count * (e->complete ? sizeof(struct order_entry) * 2 : MEMBER_BYTES)))
+        if (!fits(t, obj_count(o) * (e->complete ? sizeof(struct order_entry) * 2 : MEMBER_BYTES)))
             return ERR_NOT_FOUND;
-        if (o->count > SMALL && !txn_may_wait(t))
+        if (obj_count(o) > SMALL && !txn_may_wait(t))
             return ERR_COLD;
         if (!e->complete)
             TRY(fetch(t, o));
@@ -82,9 +82,9 @@ static enum err order_of(struct txn *t, struct obj *o, bool may_fetch, struct or
         obj_charge(t, o);
     }
     *out = elements_order(e);
-    if ((*out)->count != o->count)
+    if ((*out)->count != obj_count(o))
         return err_set(ERR_CORRUPT, "a sorted set has %llu members in order, not %llu",
-                       (unsigned long long)(*out)->count, (unsigned long long)o->count);
+                       (unsigned long long)(*out)->count, (unsigned long long)obj_count(o));
     return OK;
 }
 

@@ -121,9 +121,9 @@ static enum err get(struct txn *t, struct obj *o, struct slice *value)
 static struct elements *elements_of(struct obj *o)
 {
     check(o->form == OBJ_BIG && obj_rows(o->type) != OBJ_ROWS_CHUNKS);
-    if (o->elements == NULL)
-        o->elements = elements_new(o->type, false);
-    return o->elements;
+    if (obj_elements(o) == NULL)
+        obj_elements_set(o, elements_new(o->type, false));
+    return obj_elements(o);
 }
 
 /* Memory tells, or the store, of which memory then knows; t->row is the element's row, once `row` has made it. */
@@ -172,7 +172,7 @@ static void element_batch(struct txn *t, struct family *f, const struct obj *o, 
 /* The changed rows of o go to the batch: nothing of it is changed any more when that has landed. */
 static void elements_batch(struct txn *t, struct family *f, struct obj *o)
 {
-    struct elements *e = o->elements;
+    struct elements *e = obj_elements(o);
     uint64_t id = obj_big_get(o).id;
 
     for (size_t i = 0; i < e->change_count; i++) {
@@ -219,7 +219,7 @@ void write_through(struct txn *t, struct space *space, struct obj *o)
             hints_added(slot, obj_due_ms(o));
             batch_put(t->batch, f, buf_slice(&t->row), (struct slice){0});
         }
-        if (o->elements != NULL)
+        if (obj_elements(o) != NULL)
             elements_batch(t, f, o);
     }
     o->state &= ~STATE_SURE;
@@ -253,9 +253,9 @@ enum err txn_make_big(struct txn *t, struct obj *o)
     o->value_size = 0;
     obj_big_set(o, &big);
     if (obj_rows(o->type) != OBJ_ROWS_CHUNKS)
-        o->elements = elements_new(o->type, true);
+        obj_elements_set(o, elements_new(o->type, true));
     if (o->type == OBJ_HASH_TIMED) /* it will be asked what is due: sorting a million fields then would keep its clients waiting */
-        (void)elements_order(o->elements);
+        (void)elements_order(obj_elements(o));
     (void)touch(t, o);
     return OK;
 }
@@ -292,7 +292,7 @@ void txn_ordered_drop(struct txn *t, struct obj *o, struct slice from, struct sl
     ordered_drop(elements_of(o), from, to);
     if (o->state & STATE_SURE) /* the store has no row of it */
         return;
-    if (o->elements->flying) /* rule (2): the deletion must not be there before an older record */
+    if (obj_elements(o)->flying) /* rule (2): the deletion must not be there before an older record */
         wait_landed(t->set);
     entry->through = true;
     row_ordered(&t->row, o->slot, id, from);
@@ -385,7 +385,7 @@ static struct touched *uncommitted(struct txn *t, const struct obj *o)
  */
 enum err rows_down(struct txn *t, struct obj *o)
 {
-    struct elements *e = o->elements;
+    struct elements *e = obj_elements(o);
     struct touched *entry;
     bool gate_held = t->gate_held;
 

@@ -89,7 +89,7 @@ static enum err page_store(struct set *s, struct space *space, slot_t number, ui
         o->type = r.type;
         o->form = r.form;
         o->marks = r.marks;
-        o->count = r.count;
+        obj_count_set(o, r.count);
         o->expire_ms = r.expire_ms;
         page_add(p, o, true);
     }
@@ -321,10 +321,10 @@ void set_evict_all(struct set *s)
             while (i < slot->table.capacity) {
                 struct obj *o = table_at(&slot->table, i);
 
-                if (o != NULL && o->elements != NULL) {
-                    size_t trimmed = elements_trim(o->elements, true, SIZE_MAX, 0);
+                if (o != NULL && obj_elements(o) != NULL) {
+                    size_t trimmed = elements_trim(obj_elements(o), true, SIZE_MAX, 0);
 
-                    o->elements->charged -= trimmed;
+                    obj_elements(o)->charged -= trimmed;
                     atomic_fetch_sub(&s->bytes, (int64_t)trimmed);
                 }
                 if (o == NULL || o->state & (STATE_DIRTY | STATE_FLYING)) {

@@ -17,6 +17,7 @@
 #include "engine/set/events.h"
 #include "engine/set/journal.h"
 #include "engine/set/maxdata.h"
+#include "engine/set/obj_priv.h"
 #include "engine/set/set.h"
 #include "engine/set/txn.h"
 #include "engine/store/store.h"
@@ -324,21 +325,6 @@ void events_deliver(struct txn *t);
 void events_free(struct txn *t);
 #define LISTENED(t) __builtin_expect((t)->listens != 0, 0)
 
-/* obj.c */
-struct obj *obj_new(uint32_t hash, struct slice key, size_t value_room);
-void obj_free(struct obj *o);
-
-/* Into the processor's cache: the header and a usual key, without reading them; later, when they are there, the value. */
-static inline void obj_prefetch(const struct obj *o)
-{
-    prefetch_bytes(o, sizeof *o + 24);
-}
-
-static inline void obj_prefetch_value(const struct obj *o)
-{
-    prefetch_bytes(o->value, o->value_size < 1024 ? o->value_size + 1 : 1024);
-}
-
 /* databases.c */
 static inline struct space *set_space(struct set *s, unsigned db) /* NULL if never written */
 {
@@ -526,7 +512,7 @@ static inline void cold_note(struct slot *slot, const struct obj *o) /* it leave
 struct weighing { /* where it is */
     unsigned slot, turn;
 };
-uint32_t weight_of(const struct obj *o); /* as in obj.weight */
+uint32_t weight_of(const struct obj *o); /* as obj_weight has it */
 void weigh_change(struct txn *t, const struct touched *entry);
 void weight_pass_on(struct txn *t);
 void weight_forget(struct set *s, struct slot *slot);  /* the slot is emptied: it is locked */

@@ -30,7 +30,7 @@ uint64_t set_slot_memory_bytes(struct set *s, unsigned db, slot_t number)
         const struct obj *o = table_at(&space->slots[number].table, i);
 
         if (o != NULL)
-            bytes += obj_memory(o) + (o->elements != NULL ? o->elements->bytes : 0);
+            bytes += obj_memory(o) + (obj_elements(o) != NULL ? obj_elements(o)->bytes : 0);
     }
     pthread_mutex_unlock(&s->locks[number]);
     return bytes;

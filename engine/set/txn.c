@@ -226,7 +226,7 @@ static enum err find(struct txn *t, slot_t number, uint32_t hash, struct slice k
         TRY(lookup_ended(t, tier, load_record(s, t->space, number, hash, key, tier, &t->row, &o)));
         o->db = (uint16_t)t->db;
         o->usage = cold_usage(s, slot);
-        o->weight = weight_of(o);
+        obj_weight_set(o, weight_of(o));
         slot_add(t->space, number, o);
         slot->live++;
         if (obj_due_ms(o) != 0)

@@ -131,7 +131,7 @@ enum err set_view_open(struct set *s, struct set_view **out)
 static bool is_clean(const struct obj *o)
 {
     return (o->state & (STATE_DIRTY | STATE_FLYING | STATE_HELD)) == 0 &&
-           (o->elements == NULL || (!o->elements->flying && o->elements->change_count == 0));
+           (obj_elements(o) == NULL || (!obj_elements(o)->flying && obj_elements(o)->change_count == 0));
 }
 
 static enum err open_key_cursor(struct set *s, struct space *space, slot_t slot, struct slice name, struct cursor **out)

@@ -53,12 +53,12 @@ static struct element *list_element(const struct obj *o, uint64_t index)
     uint8_t name[8];
     uint32_t hash = elements_index(index, name);
 
-    return elements_find(o->elements, hash, slice_of(name, sizeof name));
+    return elements_find(obj_elements(o), hash, slice_of(name, sizeof name));
 }
 
 enum err txn_indexes(struct txn *t, struct obj *o, uint64_t index, bool reverse, struct txn_cursor *c)
 {
-    struct element *el = obj_rows(o->type) == OBJ_ROWS_INDEXED && o->elements != NULL ? list_element(o, index) : NULL;
+    struct element *el = obj_rows(o->type) == OBJ_ROWS_INDEXED && obj_elements(o) != NULL ? list_element(o, index) : NULL;
 
     if (el == NULL || el->tomb) /* also where a walk begins in front of the first */
         return store_indexes(t, o, index, reverse, c);
@@ -70,7 +70,7 @@ static enum err list_next(struct txn_cursor *c)
 {
     struct element *el = list_element(c->o, c->version);
 
-    if (el == NULL && !c->o->elements->complete) {
+    if (el == NULL && !obj_elements(c->o)->complete) {
         TRY(store_indexes(c->txn, c->o, c->version, c->reverse, c));
         return txn_cursor_next(c);
     }
@@ -100,18 +100,18 @@ enum err txn_scores(struct txn *t, struct obj *o, double score, struct slice mem
 
 bool txn_in_memory(const struct obj *o)
 {
-    return o->form == OBJ_BIG && o->elements != NULL && o->elements->complete;
+    return o->form == OBJ_BIG && obj_elements(o) != NULL && obj_elements(o)->complete;
 }
 
 bool txn_is_large(const struct obj *o)
 {
-    const struct elements *e = o->elements;
+    const struct elements *e = obj_elements(o);
 
     if (o->form != OBJ_BIG)
         return false;
     if (obj_rows(o->type) == OBJ_ROWS_CHUNKS)
-        return o->count >= LARGE_BYTES;
-    return (e != NULL && e->bytes >= LARGE_BYTES) || ((e == NULL || !e->complete) && o->count >= LARGE_COUNT);
+        return obj_count(o) >= LARGE_BYTES;
+    return (e != NULL && e->bytes >= LARGE_BYTES) || ((e == NULL || !e->complete) && obj_count(o) >= LARGE_COUNT);
 }
 
 enum err txn_elements_all(struct txn *t, struct obj *o, struct txn_cursor *c)
@@ -121,13 +121,13 @@ enum err txn_elements_all(struct txn *t, struct obj *o, struct txn_cursor *c)
     if (e == ERR_NOT_FOUND)
         return txn_elements(t, o, 0, c);
     TRY(e);
-    *c = (struct txn_cursor){.txn = t, .o = o, .kind = WALK_ALL, .version = o->elements->changed};
+    *c = (struct txn_cursor){.txn = t, .o = o, .kind = WALK_ALL, .version = obj_elements(o)->changed};
     return OK;
 }
 
 static enum err all_next(struct txn_cursor *c)
 {
-    const struct elements *e = c->o->elements;
+    const struct elements *e = obj_elements(c->o);
 
     if (e == NULL || c->version != e->changed)
         return err_set(ERR_CORRUPT, "a collection was changed under a walk");
@@ -150,7 +150,7 @@ static enum err all_next(struct txn_cursor *c)
 
 enum err txn_element_random(struct txn *t, struct obj *o, struct slice *name, struct slice *value)
 {
-    const struct elements *e = o->elements;
+    const struct elements *e = obj_elements(o);
 
     if (!txn_in_memory(o))
         return ERR_NOT_FOUND;

@@ -63,7 +63,7 @@ static uint64_t unpack(uint32_t packed)
 
 uint32_t weight_of(const struct obj *o)
 {
-    const struct record r = {.type = o->type, .form = o->form, .count = o->count, .value = obj_value(o)};
+    const struct record r = {.type = o->type, .form = o->form, .count = obj_count(o), .value = obj_value(o)};
 
     return o->state & STATE_TOMB ? 0 : pack(weight(&r, o->key_size));
 }
@@ -92,13 +92,13 @@ void weigh_change(struct txn *t, const struct touched *entry)
 {
     struct slot *slot = &entry->space->slots[entry->slot];
     struct obj *o = entry->o;
-    uint32_t before = o->weight;
+    uint32_t before = obj_weight(o);
     int64_t delta, step = atomic_load_explicit(&t->set->maxdata.step, memory_order_relaxed);
 
     if (entry->db >= SET_DATABASES_MAX || o->hash >= HASHES - slot->unweighed)
         return;
-    o->weight = weight_of(o);
-    delta = (int64_t)(unpack(o->weight) - unpack(before));
+    obj_weight_set(o, weight_of(o));
+    delta = (int64_t)(unpack(obj_weight(o)) - unpack(before));
     slot->weight += (uint64_t)delta;
     delta += atomic_load_explicit(&t->weight_delta, memory_order_relaxed);
     atomic_store_explicit(&t->weight_delta, delta, memory_order_relaxed);
@@ -165,8 +165,8 @@ static enum err weigh_part(struct set *s, struct space *space, slot_t number)
 
         if (o == NULL || o->hash < from || o->hash >= end)
             continue;
-        o->weight = weight_of(o);
-        bytes += unpack(o->weight);
+        obj_weight_set(o, weight_of(o));
+        bytes += unpack(obj_weight(o));
     }
     slot->unweighed = HASHES - end;
     slot->weight += bytes;

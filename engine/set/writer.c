@@ -55,10 +55,10 @@ void obj_dirty(struct set *s, struct slot *slot, struct obj *o)
         slot->dirty = realloc(slot->dirty, slot->dirty_capacity * sizeof *slot->dirty);
         check(slot->dirty != NULL);
     }
-    o->dirty_index = slot->dirty_count;
+    *obj_dirty_index(o) = slot->dirty_count;
     slot->dirty[slot->dirty_count++] = o;
     o->state |= STATE_DIRTY;
-    atomic_fetch_add_explicit(&s->dirty_bytes, o->charged, memory_order_relaxed);
+    atomic_fetch_add_explicit(&s->dirty_bytes, obj_charged(o), memory_order_relaxed);
 }
 
 void obj_clean(struct set *s, struct slot *slot, struct obj *o)
@@ -69,10 +69,10 @@ void obj_clean(struct set *s, struct slot *slot, struct obj *o)
         return;
     check(!(o->state & STATE_HELD));
     last = slot->dirty[--slot->dirty_count];
-    slot->dirty[o->dirty_index] = last;
-    last->dirty_index = o->dirty_index;
+    slot->dirty[*obj_dirty_index(o)] = last;
+    *obj_dirty_index(last) = *obj_dirty_index(o);
     o->state &= ~STATE_DIRTY;
-    atomic_fetch_sub_explicit(&s->dirty_bytes, o->charged, memory_order_relaxed);
+    atomic_fetch_sub_explicit(&s->dirty_bytes, obj_charged(o), memory_order_relaxed);
     if (slot->dirty_count == 0) {
         free(slot->dirty);
         slot->dirty = NULL;
@@ -87,7 +87,7 @@ void record_of(const struct obj *o, struct buf *out)
                        .marks = o->marks,
                        .last_change = o->last_change,
                        .expire_ms = o->expire_ms,
-                       .count = o->count,
+                       .count = obj_count(o),
                        .value = obj_value(o)};
 
     record_encode(out, &r);

@@ -52,7 +52,7 @@ void element_list_again(struct element_list *l, size_t i)
 
 static enum err random_packed(struct txn *t, struct obj *o, struct slice *name, struct slice *value)
 {
-    uint64_t skip = rng_below(txn_rng(t), o->count);
+    uint64_t skip = rng_below(txn_rng(t), obj_count(o));
     struct element_walk w;
 
     TRY(element_walk_begin(t, o, &w));
@@ -87,7 +87,7 @@ static enum err random_big(struct txn *t, struct obj *o, struct buf *scratch, st
         if (e != ERR_NOT_FOUND)
             return e;
         if (whole && before == skip)
-            return err_set(ERR_CORRUPT, "a collection of %llu elements has no rows", (unsigned long long)o->count);
+            return err_set(ERR_CORRUPT, "a collection of %llu elements has no rows", (unsigned long long)obj_count(o));
         from = 0; /* around the end */
         whole = true;
     }
@@ -103,7 +103,7 @@ static enum err random_big(struct txn *t, struct obj *o, struct buf *scratch, st
 
 enum err element_random(struct txn *t, struct obj *o, struct buf *scratch, struct slice *name, struct slice *value)
 {
-    check(o->count > 0);
+    check(obj_count(o) > 0);
     if (o->form != OBJ_BIG)
         return random_packed(t, o, name, value);
     TRY(random_big(t, o, scratch, name, value));
@@ -128,7 +128,7 @@ static void shuffle(struct txn *t, struct element_list *l, size_t from)
 /* Selection sampling: each element is taken with the chance (still wanted) / (still to come). */
 static enum err walk_distinct(struct txn *t, struct obj *o, uint64_t count, struct element_list *l)
 {
-    uint64_t left = o->count;
+    uint64_t left = obj_count(o);
     struct element_walk w;
     enum err e = OK;
 
@@ -160,7 +160,7 @@ static enum err walk_repeats(struct txn *t, struct obj *o, uint64_t count, struc
 
     check(positions != NULL);
     for (uint64_t i = 0; i < count; i++)
-        positions[i] = rng_below(txn_rng(t), o->count);
+        positions[i] = rng_below(txn_rng(t), obj_count(o));
     qsort(positions, count, sizeof *positions, position_order);
     if ((e = element_walk_begin(t, o, &w)) != OK)
         goto out;
@@ -205,16 +205,16 @@ enum err element_sample(struct txn *t, struct obj *o, uint64_t count, bool repea
 {
     size_t from = l->count;
 
-    if (!repeats && count > o->count)
-        count = o->count;
+    if (!repeats && count > obj_count(o))
+        count = obj_count(o);
     if (count == 0)
         return OK;
     if (o->form == OBJ_BIG && elements_too_many(t, count * WALK_SHARE))
         return ERR_COLD;
-    if (o->form == OBJ_BIG && count < o->count / WALK_SHARE)
+    if (o->form == OBJ_BIG && count < obj_count(o) / WALK_SHARE)
         return pick_one_by_one(t, o, count, repeats, l);
     TRY(repeats ? walk_repeats(t, o, count, l) : walk_distinct(t, o, count, l));
-    if (repeats || count < o->count) /* all elements come as they are */
+    if (repeats || count < obj_count(o)) /* all elements come as they are */
         shuffle(t, l, from);
     return OK;
 }
@@ -256,9 +256,9 @@ enum err element_take(struct txn *t, struct obj *o, uint64_t count, struct eleme
     uint32_t from = big.spare != 0 ? (uint32_t)big.spare : (uint32_t)rng_next(txn_rng(t));
     struct taking taking = {.left = count};
 
-    check(count < o->count);
+    check(count < obj_count(o));
     if (count < WINDOW)
-        taking.skip = rng_below(txn_rng(t), o->count - count < WINDOW ? o->count - count + 1 : WINDOW);
+        taking.skip = rng_below(txn_rng(t), obj_count(o) - count < WINDOW ? obj_count(o) - count + 1 : WINDOW);
     TRY(take_between(t, o, from, UINT64_MAX, &taking, l));
     if (taking.left > 0)
         TRY(take_between(t, o, 0, from, &taking, l));

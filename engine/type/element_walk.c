@@ -23,7 +23,7 @@ enum err element_walk_begin(struct txn *t, struct obj *o, struct element_walk *w
     w->timed = hash_is_timed(o);
     w->value = (struct slice){0};
     if (w->big)
-        return elements_too_many(t, o->count) ? ERR_COLD : txn_elements_all(t, o, &w->cursor);
+        return elements_too_many(t, obj_count(o)) ? ERR_COLD : txn_elements_all(t, o, &w->cursor);
     w->packed = packed_begin(obj_value(o));
     return OK;
 }
@@ -57,7 +57,7 @@ void element_walk_end(struct element_walk *w)
 
 enum err element_make_big(struct txn *t, struct obj *o)
 {
-    uint64_t count = o->count;
+    uint64_t count = obj_count(o);
     struct buf run = {0};
     struct packed p;
     enum err e;
@@ -73,7 +73,7 @@ enum err element_make_big(struct txn *t, struct obj *o)
         txn_element_put(t, o, name, value);
         element_weigh(o, name.size + value.size, 0);
     }
-    o->count = count;
+    obj_count_set(o, count);
     buf_free(&run);
     return e;
 }
@@ -96,24 +96,24 @@ static bool pack(struct txn *t, struct obj *o, struct buf *run)
         count++;
     }
     element_walk_end(&w);
-    return e == ERR_NOT_FOUND && count == o->count && run->size <= SHRINK_BYTES_MAX;
+    return e == ERR_NOT_FOUND && count == obj_count(o) && run->size <= SHRINK_BYTES_MAX;
 }
 
 void element_shrink(struct txn *t, struct obj *o)
 {
-    bool power_of_two = (o->count & (o->count - 1)) == 0;
+    bool power_of_two = (obj_count(o) & (obj_count(o) - 1)) == 0;
     struct buf run = {0};
 
-    if (o->form != OBJ_BIG || hash_is_timed(o) || o->count == 0 || o->count > SHRINK_COUNT_MAX || !power_of_two)
+    if (o->form != OBJ_BIG || hash_is_timed(o) || obj_count(o) == 0 || obj_count(o) > SHRINK_COUNT_MAX || !power_of_two)
         return;
     if (pack(t, o, &run)) {
         msec_t expire_ms = o->expire_ms;
-        uint64_t count = o->count;
+        uint64_t count = obj_count(o);
         uint8_t marks = o->marks;
 
         txn_reset(t, o, (enum obj_type)o->type);
         obj_value_set(o, buf_slice(&run));
-        o->count = count;
+        obj_count_set(o, count);
         o->marks = marks;
         if (expire_ms != 0)
             txn_expire(t, o, expire_ms);

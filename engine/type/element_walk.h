@@ -52,7 +52,7 @@ static inline bool elements_too_many(const struct txn *t, uint64_t count)
 /* Whether a PACKED object has outgrown that form. */
 static inline bool element_outgrown(const struct obj *o)
 {
-    return o->count > OBJ_PACKED_ENTRIES_MAX || o->value_size > OBJ_PACKED_BYTES_MAX;
+    return obj_count(o) > OBJ_PACKED_ENTRIES_MAX || o->value_size > OBJ_PACKED_BYTES_MAX;
 }
 
 /* So many bytes of names and values have come to a BIG hash or set, and gone from it. */

@@ -48,7 +48,7 @@ enum err hash_get(struct txn *t, struct obj *o, struct slice field, struct slice
 
 static void mark(struct obj *o, struct slice field, struct slice value)
 {
-    if (o->count > HASH_LISTPACK_ENTRIES_MAX || field.size > HASH_LISTPACK_VALUE_MAX ||
+    if (obj_count(o) > HASH_LISTPACK_ENTRIES_MAX || field.size > HASH_LISTPACK_VALUE_MAX ||
         value.size > HASH_LISTPACK_VALUE_MAX)
         o->marks |= OBJ_MARK_LARGE;
 }
@@ -64,7 +64,7 @@ static enum err set_packed(struct txn *t, struct obj *o, struct slice field, str
         (void)obj_value_reserve(o, o->value_size + packed_entry_bytes(field.size) + packed_entry_bytes(value.size));
         packed_append(o, field);
         packed_append(o, value);
-        o->count++;
+        obj_count_add(o, 1);
         *created = true;
     }
     mark(o, field, value);
@@ -89,7 +89,7 @@ enum err hash_set(struct txn *t, struct obj *o, struct slice field, struct slice
     *created = e == ERR_NOT_FOUND;
     element_weigh(o, value.size + (*created ? field.size : 0), *created ? 0 : old.size);
     txn_element_put(t, o, field, value);
-    o->count += *created;
+    obj_count_add(o, *created);
     mark(o, field, value);
     txn_changed(t, o);
     return OK;
@@ -134,7 +134,7 @@ enum err hash_remove(struct txn *t, struct obj *o, struct slice field, bool *rem
             return OK;
         packed_remove(o, name.at, place.next);
     }
-    o->count--;
+    obj_count_subtract(o, 1);
     txn_changed(t, o);
     element_shrink(t, o);
     *removed = true;
@@ -151,7 +151,7 @@ enum err hash_delete(struct txn *t, struct obj *o, const struct slice *fields, s
 
         TRY(hash_remove(t, o, fields[i], &one));
         n += one;
-        if (o->count == 0) {
+        if (obj_count(o) == 0) {
             txn_delete(t, o);
             break;
         }

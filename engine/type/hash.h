@@ -1,5 +1,5 @@
 /*
- * hash.h - hashes: fields with values, in one packed run (PACKED) or a row each (BIG). o->count is the number of
+ * hash.h - hashes: fields with values, in one packed run (PACKED) or a row each (BIG). obj_count is the number of
  * fields.
  *
  * Objects passed in are hashes found by txn_read (for reading) or txn_write / txn_create (for changing). A function

@@ -56,7 +56,7 @@ static void remove(struct txn *t, struct obj *o, struct slice field, const struc
 {
     element_weigh(o, 0, field.size + f->value.size);
     txn_member_delete(t, o, field, time_of(f->expire_ms));
-    o->count--;
+    obj_count_subtract(o, 1);
     txn_changed(t, o);
 }
 
@@ -101,8 +101,8 @@ enum err hash_field_put(struct txn *t, struct obj *o, struct slice field, const 
     time = time_of(old.expire_ms);
     element_weigh(o, value->value.size + (*created ? field.size : 0), *created ? 0 : old.value.size);
     put(t, o, field, value, *created ? NULL : &time);
-    o->count += *created;
-    if (o->count > HASH_LISTPACK_ENTRIES_MAX || field.size > HASH_LISTPACK_VALUE_MAX || value->value.size > HASH_LISTPACK_VALUE_MAX)
+    obj_count_add(o, *created);
+    if (obj_count(o) > HASH_LISTPACK_ENTRIES_MAX || field.size > HASH_LISTPACK_VALUE_MAX || value->value.size > HASH_LISTPACK_VALUE_MAX)
         o->marks |= OBJ_MARK_LARGE;
     txn_changed(t, o);
     return OK;
@@ -125,14 +125,14 @@ enum err hash_field_delete(struct txn *t, struct obj *o, struct slice field, boo
 enum err hash_may_expire(struct txn *t, const struct obj *o)
 {
     TRY(txn_format(t, OBJ_HASH_TIMED));
-    return !hash_is_timed(o) && elements_too_many(t, o->count) ? ERR_COLD : OK;
+    return !hash_is_timed(o) && elements_too_many(t, obj_count(o)) ? ERR_COLD : OK;
 }
 
 /* Once in the life of a hash: all its fields become rows with times. */
 static enum err make_timed(struct txn *t, struct obj *o)
 {
     msec_t expire_ms = o->expire_ms;
-    uint64_t count = o->count;
+    uint64_t count = obj_count(o);
     uint8_t marks = o->marks;
     struct element_walk w;
     struct buf run = {0};
@@ -159,7 +159,7 @@ static enum err make_timed(struct txn *t, struct obj *o)
     }
     buf_free(&run);
     TRY(e);
-    o->count = count;
+    obj_count_set(o, count);
     o->marks = marks;
     if (expire_ms != 0)
         txn_expire(t, o, expire_ms);
@@ -229,7 +229,7 @@ enum err hash_expire_due(struct txn *t, struct obj *o, size_t most, msec_t *next
     }
     effect_run_end(&run);
     buf_free(&names);
-    if (e == OK && o->count == 0)
+    if (e == OK && obj_count(o) == 0)
         txn_delete(t, o);
     txn_event(t, obj_key(o), EVENT_HASH, "hexpired");
     return e;

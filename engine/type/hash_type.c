@@ -27,8 +27,8 @@ static enum err build(struct value_build *b, const struct value_part *part)
 {
     struct obj *o = b->o;
 
-    o->count++;
-    if (o->count > HASH_LISTPACK_ENTRIES_MAX || part->name.size > HASH_LISTPACK_VALUE_MAX || part->value.size > HASH_LISTPACK_VALUE_MAX)
+    obj_count_add(o, 1);
+    if (obj_count(o) > HASH_LISTPACK_ENTRIES_MAX || part->name.size > HASH_LISTPACK_VALUE_MAX || part->value.size > HASH_LISTPACK_VALUE_MAX)
         o->marks |= OBJ_MARK_LARGE;
     if (o->form == OBJ_BIG) {
         txn_element_put(b->txn, o, part->name, part->value);

@@ -61,23 +61,23 @@ void hyperloglog_make(struct obj *o)
 
 bool hyperloglog_is_dense(const struct obj *o)
 {
-    return o->value[FORM_AT] == FORM_DENSE;
+    return obj_bytes(o)[FORM_AT] == FORM_DENSE;
 }
 
 static struct slice registers_of(const struct obj *o)
 {
-    return slice_of(o->value + HYPERLOGLOG_HEADER_BYTES, o->value_size - HYPERLOGLOG_HEADER_BYTES);
+    return slice_of(obj_bytes(o) + HYPERLOGLOG_HEADER_BYTES, o->value_size - HYPERLOGLOG_HEADER_BYTES);
 }
 
 void hyperloglog_cache(struct obj *o, uint64_t count)
 {
     for (int i = 0; i < 8; i++)
-        o->value[COUNT_AT + i] = (uint8_t)(count >> 8 * i);
+        obj_bytes(o)[COUNT_AT + i] = (uint8_t)(count >> 8 * i);
 }
 
 static void forget_count(struct obj *o)
 {
-    o->value[COUNT_OLD_AT] |= 0x80;
+    obj_bytes(o)[COUNT_OLD_AT] |= 0x80;
 }
 
 /* ---- Elements ---- */
@@ -150,7 +150,7 @@ enum err hyperloglog_make_dense(struct obj *o)
 
     if (hyperloglog_is_dense(o))
         return OK;
-    memcpy(dense, o->value, HYPERLOGLOG_HEADER_BYTES);
+    memcpy(dense, obj_bytes(o), HYPERLOGLOG_HEADER_BYTES);
     dense[FORM_AT] = FORM_DENSE;
     for (size_t at = 0; at < runs.size; at += run.bytes, index += run.registers) {
         if (!hyperloglog_run_read(runs, at, &run) || index + run.registers > HYPERLOGLOG_REGISTERS)
@@ -176,7 +176,7 @@ static enum err raise(struct obj *o, unsigned index, unsigned value, size_t spar
         case HYPERLOGLOG_FULL: TRY(hyperloglog_make_dense(o)); break;
         }
     }
-    if (dense_raise(o->value + HYPERLOGLOG_HEADER_BYTES, index, value))
+    if (dense_raise(obj_bytes(o) + HYPERLOGLOG_HEADER_BYTES, index, value))
         *changed = true;
     return OK;
 }
@@ -297,11 +297,11 @@ enum err hyperloglog_count(const struct obj *o, uint64_t *count, bool *cached)
     unsigned with[VALUES] = {0}, registers = 0;
     struct hyperloglog_run run;
 
-    *cached = (o->value[COUNT_OLD_AT] & 0x80) == 0;
+    *cached = (obj_bytes(o)[COUNT_OLD_AT] & 0x80) == 0;
     if (*cached) {
         *count = 0;
         for (int i = 8; i-- > 0;)
-            *count = *count << 8 | o->value[COUNT_AT + i];
+            *count = *count << 8 | obj_bytes(o)[COUNT_AT + i];
         return OK;
     }
     if (hyperloglog_is_dense(o)) {

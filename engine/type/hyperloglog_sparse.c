@@ -9,7 +9,7 @@ enum { ZEROS_SHORT_MAX = 64, VALUES_MAX = 4, SPLIT_BYTES_MAX = 5, JOIN_RUNS = 5 
 
 static struct slice runs_of(const struct obj *o)
 {
-    return slice_of(o->value + HYPERLOGLOG_HEADER_BYTES, o->value_size - HYPERLOGLOG_HEADER_BYTES);
+    return slice_of(obj_bytes(o) + HYPERLOGLOG_HEADER_BYTES, o->value_size - HYPERLOGLOG_HEADER_BYTES);
 }
 
 static uint8_t values_byte(unsigned value, unsigned registers)

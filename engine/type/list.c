@@ -30,13 +30,13 @@ const char *list_encoding(const struct obj *o)
 
 static enum err broken(const struct obj *o)
 {
-    return err_set(ERR_CORRUPT, "a list of %llu elements has fewer", (unsigned long long)o->count);
+    return err_set(ERR_CORRUPT, "a list of %llu elements has fewer", (unsigned long long)obj_count(o));
 }
 
 /* Whether a packed list stays one when it gets `elements` more (0: one is exchanged) and `bytes` more. */
 static bool fits(const struct obj *o, unsigned elements, int64_t bytes)
 {
-    return o->count + elements <= OBJ_PACKED_ENTRIES_MAX && (int64_t)o->value_size + bytes <= OBJ_PACKED_BYTES_MAX;
+    return obj_count(o) + elements <= OBJ_PACKED_ENTRIES_MAX && (int64_t)o->value_size + bytes <= OBJ_PACKED_BYTES_MAX;
 }
 
 /* The place of an element of a packed list. */
@@ -59,7 +59,7 @@ enum err list_push(struct txn *t, struct obj *o, enum list_end end, struct slice
     if (o->form == OBJ_PACKED) {
         if (fits(o, 1, (int64_t)packed_entry_bytes(element.size))) {
             packed_insert(o, end == LIST_HEAD ? 0 : o->value_size, element);
-            o->count++;
+            obj_count_add(o, 1);
             txn_changed(t, o);
             return OK;
         }
@@ -77,10 +77,10 @@ static enum err packed_drop(struct txn *t, struct obj *o, enum list_end end, uin
         TRY(locate(o, n - 1, &p));
         packed_remove(o, 0, p.next);
     } else {
-        TRY(locate(o, o->count - n, &p));
+        TRY(locate(o, obj_count(o) - n, &p));
         packed_remove(o, p.at, o->value_size);
     }
-    o->count -= n;
+    obj_count_subtract(o, n);
     txn_changed(t, o);
     return OK;
 }
@@ -88,7 +88,7 @@ static enum err packed_drop(struct txn *t, struct obj *o, enum list_end end, uin
 /* Removes n elements at one end; listpack_bytes is used for BIG ones. */
 static enum err drop(struct txn *t, struct obj *o, enum list_end end, uint64_t n, uint64_t listpack_bytes)
 {
-    if (n == o->count)
+    if (n == obj_count(o))
         txn_delete(t, o);
     else if (o->form == OBJ_PACKED)
         return packed_drop(t, o, end, n);
@@ -109,11 +109,11 @@ enum err list_pop(struct txn *t, struct obj *o, enum list_end end, struct buf *o
 
 enum err list_pop_many(struct txn *t, struct obj *o, enum list_end end, uint64_t n, list_each *each, void *context)
 {
-    uint64_t listpack_bytes = 0, left = n, start = end == LIST_HEAD ? 0 : o->count - 1;
+    uint64_t listpack_bytes = 0, left = n, start = end == LIST_HEAD ? 0 : obj_count(o) - 1;
     struct list_walk w;
     enum err e;
 
-    check(n >= 1 && n <= o->count);
+    check(n >= 1 && n <= obj_count(o));
     if (n == 1) {
         struct slice element;
 
@@ -143,7 +143,7 @@ enum err list_pop_many(struct txn *t, struct obj *o, enum list_end end, uint64_t
 enum err list_pop_logged(struct txn *t, struct obj *o, enum list_end end, uint64_t n, list_each *each, void *context)
 {
     struct slice verb = end == LIST_HEAD ? SLICE_LITERAL("LPOP") : SLICE_LITERAL("RPOP");
-    bool remains = n < o->count;
+    bool remains = n < obj_count(o);
     char text[NUM_TEXT_MAX];
 
     TRY(list_pop_many(t, o, end, n, each, context));
@@ -169,8 +169,8 @@ static enum err rotate(struct txn *t, struct obj *o, enum list_end from, enum li
     struct slice element;
     size_t mark = out->size;
 
-    TRY(list_get(t, o, from == LIST_HEAD ? 0 : o->count - 1, &element));
-    if (from == to || o->count == 1) {
+    TRY(list_get(t, o, from == LIST_HEAD ? 0 : obj_count(o) - 1, &element));
+    if (from == to || obj_count(o) == 1) {
         buf_append_slice(out, element);
         txn_changed(t, o);
     } else {
@@ -221,7 +221,7 @@ enum err list_get(struct txn *t, struct obj *o, uint64_t index, struct slice *el
 {
     struct packed p;
 
-    check(index < o->count);
+    check(index < obj_count(o));
     if (o->form == OBJ_BIG)
         return list_big_get(t, o, index, element);
     TRY(locate(o, index, &p));
@@ -233,7 +233,7 @@ enum err list_set(struct txn *t, struct obj *o, uint64_t index, struct slice ele
 {
     struct packed p;
 
-    check(index < o->count);
+    check(index < obj_count(o));
     if (o->form == OBJ_PACKED) {
         TRY(locate(o, index, &p));
         if (fits(o, 0, (int64_t)packed_entry_bytes(element.size) - (int64_t)(p.next - p.at))) {
@@ -250,14 +250,14 @@ enum err list_insert(struct txn *t, struct obj *o, uint64_t index, struct slice 
 {
     struct packed p;
 
-    check(index <= o->count);
-    if (index == 0 || index == o->count)
+    check(index <= obj_count(o));
+    if (index == 0 || index == obj_count(o))
         return list_push(t, o, index == 0 ? LIST_HEAD : LIST_TAIL, element);
     if (o->form == OBJ_PACKED) {
         if (fits(o, 1, (int64_t)packed_entry_bytes(element.size))) {
             TRY(locate(o, index, &p));
             packed_insert(o, p.at, element);
-            o->count++;
+            obj_count_add(o, 1);
             txn_changed(t, o);
             return OK;
         }
@@ -275,8 +275,8 @@ static enum err matches(struct txn *t, struct obj *o, struct slice element, bool
     size_t n;
     enum err e;
 
-    TRY(list_long_walk(t, o, o->count));
-    TRY(list_walk_begin(t, o, reverse ? o->count - 1 : 0, reverse, &w));
+    TRY(list_long_walk(t, o, obj_count(o)));
+    TRY(list_walk_begin(t, o, reverse ? obj_count(o) - 1 : 0, reverse, &w));
     while ((e = list_walk_next(&w)) == OK) {
         if (!slice_equal(w.element, element))
             continue;
@@ -309,11 +309,11 @@ static void packed_remove_at(struct txn *t, struct obj *o, const uint64_t *index
             next++;
             continue;
         }
-        memmove(o->value + to, o->value + p.at, p.next - p.at);
+        memmove(obj_bytes(o) + to, obj_bytes(o) + p.at, p.next - p.at);
         to += p.next - p.at;
     }
     o->value_size = (uint32_t)to;
-    o->count -= count;
+    obj_count_subtract(o, count);
     txn_changed(t, o);
 }
 
@@ -326,7 +326,7 @@ enum err list_remove(struct txn *t, struct obj *o, struct slice element, int64_t
     const uint64_t *at = (const uint64_t *)(void *)indexes.data;
 
     if (e == OK && n > 0) {
-        if (n == o->count)
+        if (n == obj_count(o))
             txn_delete(t, o);
         else if (o->form == OBJ_PACKED)
             packed_remove_at(t, o, at, n);
@@ -379,9 +379,9 @@ static enum err rebuild(struct txn *t, struct obj *o, uint64_t start, uint64_t n
 
 enum err list_trim(struct txn *t, struct obj *o, uint64_t start, uint64_t n)
 {
-    uint64_t tail = o->count - start - n, head_bytes = 0, tail_bytes = 0;
+    uint64_t tail = obj_count(o) - start - n, head_bytes = 0, tail_bytes = 0;
 
-    check(start + n <= o->count);
+    check(start + n <= obj_count(o));
     if (n == 0) {
         txn_delete(t, o);
         return OK;
@@ -391,7 +391,7 @@ enum err list_trim(struct txn *t, struct obj *o, uint64_t start, uint64_t n)
         if (n < start + tail)
             return rebuild(t, o, start, n);
         TRY(measure(t, o, 0, start, &head_bytes));
-        TRY(measure(t, o, start + n, o->count, &tail_bytes));
+        TRY(measure(t, o, start + n, obj_count(o), &tail_bytes));
     }
     txn_changed(t, o); /* also when everything is kept: whoever watches the key is told */
     if (tail > 0)
@@ -413,7 +413,7 @@ enum err list_copy(struct txn *t, struct obj *from, struct obj *to)
     if (from->form == OBJ_BIG)
         return list_big_copy(t, from, to);
     obj_value_set(to, obj_value(from));
-    to->count = from->count;
+    obj_count_set(to, obj_count(from));
     to->marks = from->marks;
     txn_changed(t, to);
     return OK;

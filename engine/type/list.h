@@ -22,7 +22,7 @@ enum list_end { LIST_HEAD, LIST_TAIL };
 
 static inline uint64_t list_length(const struct obj *o)
 {
-    return o->count;
+    return obj_count(o);
 }
 
 /* OBJECT ENCODING: "listpack" or "quicklist". */

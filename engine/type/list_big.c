@@ -50,9 +50,9 @@ enum err list_big_load(const struct obj *o, struct list_big *out)
 
     if (o->value_size < VALUE_HEAD_BYTES)
         return err_set(ERR_CORRUPT, "a list's record has %u bytes", o->value_size);
-    memcpy(&b, o->value, sizeof b);
+    memcpy(&b, obj_bytes(o), sizeof b);
     if (b.ends.head_bytes > o->value_size - VALUE_HEAD_BYTES ||
-        (uint64_t)b.ends.head_count + b.ends.tail_count > o->count)
+        (uint64_t)b.ends.head_count + b.ends.tail_count > obj_count(o))
         return err_set(ERR_CORRUPT, "a list's ends do not fit its record");
     *out = b;
     return OK;
@@ -62,16 +62,16 @@ struct slice list_big_run(const struct obj *o, const struct list_big *b, enum li
 {
     size_t at = run_at(b, end);
 
-    return slice_of(o->value + at, end == LIST_HEAD ? b->ends.head_bytes : o->value_size - at);
+    return slice_of(obj_bytes(o) + at, end == LIST_HEAD ? b->ends.head_bytes : o->value_size - at);
 }
 
 /* All elements are in the runs: gives them all to one of the two. */
 static void run_take_all(struct obj *o, struct list_big *b, enum list_end end)
 {
     check(list_big_rows(o, b) == 0);
-    b->ends.head_count = end == LIST_HEAD ? (uint32_t)o->count : 0;
+    b->ends.head_count = end == LIST_HEAD ? (uint32_t)obj_count(o) : 0;
     b->ends.head_bytes = end == LIST_HEAD ? o->value_size - VALUE_HEAD_BYTES : 0;
-    b->ends.tail_count = end == LIST_HEAD ? 0 : (uint32_t)o->count;
+    b->ends.tail_count = end == LIST_HEAD ? 0 : (uint32_t)obj_count(o);
 }
 
 enum err list_big_locate(struct slice run, uint64_t index, struct packed *place)
@@ -88,7 +88,7 @@ enum err list_big_locate(struct slice run, uint64_t index, struct packed *place)
 
 enum err list_big_make(struct txn *t, struct obj *o)
 {
-    struct list_big b = {.ends = {.head_count = (uint32_t)o->count, .head_bytes = o->value_size}};
+    struct list_big b = {.ends = {.head_count = (uint32_t)obj_count(o), .head_bytes = o->value_size}};
     struct buf old = {0};
     struct packed p;
     size_t entries = 0;
@@ -97,8 +97,8 @@ enum err list_big_make(struct txn *t, struct obj *o)
     p = packed_begin(obj_value(o));
     for (; packed_next(&p); entries++)
         b.big.spare += list_big_bytes(p.entry);
-    if (entries != o->count)
-        return err_set(ERR_CORRUPT, "a packed list has %zu elements, not %llu", entries, (unsigned long long)o->count);
+    if (entries != obj_count(o))
+        return err_set(ERR_CORRUPT, "a packed list has %zu elements, not %llu", entries, (unsigned long long)obj_count(o));
     buf_append_slice(&old, obj_value(o));
     e = txn_make_big(t, o);
     if (e == OK) {
@@ -106,7 +106,7 @@ enum err list_big_make(struct txn *t, struct obj *o)
         b.big.first = FIRST_ROW;
         obj_value_reserve(o, VALUE_HEAD_BYTES + old.size);
         if (old.size > 0)
-            memcpy(o->value + VALUE_HEAD_BYTES, old.data, old.size);
+            memcpy(obj_bytes(o) + VALUE_HEAD_BYTES, old.data, old.size);
         o->value_size = (uint32_t)(VALUE_HEAD_BYTES + old.size);
         save(t, o, &b);
     }
@@ -129,8 +129,8 @@ enum err list_big_copy(struct txn *t, struct obj *from, struct obj *to)
     if (e == OK) {
         b.big.id = obj_big_get(to).id;
         obj_value_set(to, obj_value(from));
-        memcpy(to->value, &b, sizeof b);
-        to->count = from->count;
+        memcpy(obj_bytes(to), &b, sizeof b);
+        obj_count_set(to, obj_count(from));
         to->marks = from->marks;
         txn_changed(t, to);
         for (; left > 0 && (e = txn_cursor_next(&c)) == OK; left--)
@@ -186,7 +186,7 @@ enum err list_big_spill(struct txn *t, struct obj *o, struct list_big *b, enum l
 /* How many rows make about half a run, if they are like the rest of the list. */
 static uint64_t rows_for_run(const struct obj *o, const struct list_big *b)
 {
-    uint64_t n = RUN_BYTES_MAX / 2 / (b->big.spare / o->count + 1), rows = list_big_rows(o, b);
+    uint64_t n = RUN_BYTES_MAX / 2 / (b->big.spare / obj_count(o) + 1), rows = list_big_rows(o, b);
 
     if (n > RUN_ENTRIES_MAX / 2)
         n = RUN_ENTRIES_MAX / 2;
@@ -281,7 +281,7 @@ enum err list_big_push(struct txn *t, struct obj *o, enum list_end end, struct s
     } else {
         run_insert(o, &b, end, end == LIST_HEAD ? 0 : list_big_run(o, &b, end).size, element);
     }
-    o->count++;
+    obj_count_add(o, 1);
     b.big.spare += list_big_bytes(element);
     save(t, o, &b);
     return OK;
@@ -305,7 +305,7 @@ static enum err run_drop(struct obj *o, struct list_big *b, enum list_end run, e
         from = p.at;
     }
     run_remove(o, b, run, from, to, k);
-    o->count -= k;
+    obj_count_subtract(o, k);
     *n -= k;
     return OK;
 }
@@ -316,7 +316,7 @@ enum err list_big_drop(struct txn *t, struct obj *o, enum list_end end, uint64_t
     struct list_big b;
     uint64_t rows, k;
 
-    check(n < o->count);
+    check(n < obj_count(o));
     TRY(list_big_load(o, &b));
     rows = list_big_rows(o, &b);
     TRY(run_drop(o, &b, end, end, &n));
@@ -325,7 +325,7 @@ enum err list_big_drop(struct txn *t, struct obj *o, enum list_end end, uint64_t
         txn_index_delete(t, o, end == LIST_HEAD ? b.big.first + i : b.big.first + rows - 1 - i);
     if (end == LIST_HEAD)
         b.big.first += k;
-    o->count -= k;
+    obj_count_subtract(o, k);
     n -= k;
     TRY(run_drop(o, &b, far, end, &n));
     b.big.spare -= listpack_bytes;
@@ -341,7 +341,7 @@ static enum err row_get(struct txn *t, struct obj *o, const struct list_big *b, 
 
     if (e == ERR_NOT_FOUND)
         return err_set(ERR_CORRUPT, "row %llu of a list of %llu is missing", (unsigned long long)i,
-                       (unsigned long long)o->count);
+                       (unsigned long long)obj_count(o));
     return e;
 }
 

@@ -34,7 +34,7 @@ enum err list_big_load(const struct obj *o, struct list_big *out) WARN_UNUSED;
 
 static inline uint64_t list_big_rows(const struct obj *o, const struct list_big *b)
 {
-    return o->count - b->ends.head_count - b->ends.tail_count;
+    return obj_count(o) - b->ends.head_count - b->ends.tail_count;
 }
 
 /* The bytes of a run; borrowed from the object. */

@@ -113,7 +113,7 @@ enum err list_big_insert(struct txn *t, struct obj *o, uint64_t index, struct sl
         run_insert(o, &b, end, p.next, element);
         break;
     }
-    o->count++;
+    obj_count_add(o, 1);
     b.big.spare += list_big_bytes(element);
     save(t, o, &b);
     return OK;
@@ -142,7 +142,7 @@ static enum err rows_remove(struct txn *t, struct obj *o, struct list_big *b, co
             txn_index_delete(t, o, gone + i);
         if (up)
             b->big.first += count;
-        o->count -= count;
+        obj_count_subtract(o, count);
     }
     buf_free(&run);
     return e;
@@ -157,7 +157,7 @@ static enum err run_remove_at(struct obj *o, struct list_big *b, enum list_end e
 
         TRY(list_big_locate(list_big_run(o, b, end), numbers[count] - base, &p));
         run_remove(o, b, end, p.at, p.next, 1);
-        o->count--;
+        obj_count_subtract(o, 1);
     }
     return OK;
 }
@@ -169,7 +169,7 @@ enum err list_big_remove(struct txn *t, struct obj *o, const uint64_t *indexes, 
     struct list_big b;
     enum err e;
 
-    check(count > 0 && count < o->count);
+    check(count > 0 && count < obj_count(o));
     TRY(list_big_load(o, &b));
     behind = b.ends.head_count + list_big_rows(o, &b);
     while (head < count && indexes[head] < b.ends.head_count)

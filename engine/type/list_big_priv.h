@@ -26,7 +26,7 @@ static inline void save(struct txn *t, struct obj *o, const struct list_big *b)
         o->marks |= OBJ_MARK_LARGE;
     else if (b->big.spare + LISTPACK_HEAD_BYTES <= LISTPACK_BYTES_MAX / 2)
         o->marks &= (uint8_t)~OBJ_MARK_LARGE;
-    memcpy(o->value, b, sizeof *b);
+    memcpy(obj_bytes(o), b, sizeof *b);
     txn_changed_record(t, o);
 }
 

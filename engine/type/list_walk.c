@@ -9,15 +9,15 @@ enum { PART_NONE, PART_HEAD, PART_ROWS, PART_TAIL };
 
 enum err list_walk_begin(struct txn *t, struct obj *o, uint64_t start, bool reverse, struct list_walk *w)
 {
-    check(start < o->count);
+    check(start < obj_count(o));
     w->txn = t;
     w->o = o;
     w->next = start;
-    w->left = reverse ? start + 1 : o->count - start;
+    w->left = reverse ? start + 1 : obj_count(o) - start;
     w->reverse = reverse;
     w->part = PART_NONE;
     w->open = false;
-    w->head = o->count; /* a packed list is all head */
+    w->head = obj_count(o); /* a packed list is all head */
     w->rows = 0;
     if (o->form == OBJ_BIG) {
         struct list_big b;
@@ -37,7 +37,7 @@ enum err list_walk_begin(struct txn *t, struct obj *o, uint64_t start, bool reve
 static enum err broken(const struct list_walk *w)
 {
     return err_set(ERR_CORRUPT, "element %llu of a list of %llu is missing", (unsigned long long)w->next,
-                   (unsigned long long)w->o->count);
+                   (unsigned long long)obj_count(w->o));
 }
 
 /* Goes to entry number `at` of a run: in front of it, or, in reverse, with the beginnings of all up to it. */

@@ -132,7 +132,7 @@ void packed_replace(struct obj *o, const struct packed *place, struct slice entr
 
     if (place->entry.size == entry.size) {
         if (entry.size > 0)
-            memcpy(o->value + (place->next - entry.size), entry.data, entry.size);
+            memcpy(obj_bytes(o) + (place->next - entry.size), entry.data, entry.size);
         return;
     }
     packed_remove(o, at, place->next);

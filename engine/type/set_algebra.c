@@ -54,7 +54,7 @@ static uint64_t elements_of(const struct operands *s)
     uint64_t n = 0;
 
     for (size_t i = 0; i < s->count; i++)
-        n += s->sets[i] != NULL ? s->sets[i]->count : 0;
+        n += s->sets[i] != NULL ? obj_count(s->sets[i]) : 0;
     return n;
 }
 
@@ -62,7 +62,7 @@ static int by_count(const void *a, const void *b)
 {
     const struct obj *x = *(struct obj *const *)a, *y = *(struct obj *const *)b;
 
-    return (x->count > y->count) - (x->count < y->count);
+    return (obj_count(x) > obj_count(y)) - (obj_count(x) < obj_count(y));
 }
 
 /* out NULL: only counts. */
@@ -154,11 +154,11 @@ static enum err subtract(struct txn *t, struct operands *s, struct name_set *out
         if (s->sets[i] == s->sets[0])
             return OK;
         if (s->sets[i] != NULL) {
-            others += s->sets[i]->count;
+            others += obj_count(s->sets[i]);
             present++;
         }
     }
-    if (s->sets[0]->count * present < others) /* a probe costs a few times what a step of a walk does */
+    if (obj_count(s->sets[0]) * present < others) /* a probe costs a few times what a step of a walk does */
         return subtract_by_probing(t, s, out);
     TRY(merge(t, s->sets[0], true, out));
     for (size_t i = 1; i < s->count && out->count > 0; i++)

@@ -28,13 +28,13 @@ static enum err build(struct value_build *b, const struct value_part *part)
     struct slice member = part->name;
     int64_t number;
 
-    o->count++;
+    obj_count_add(o, 1);
     if (member.size > INTEGER_TEXT_MAX || !num_parse_i64(member, &number)) {
         o->marks |= OBJ_MARK_MIXED;
         if (member.size > SETS_LISTPACK_VALUE_MAX)
             o->marks |= OBJ_MARK_LARGE;
     }
-    if (o->count > (o->marks & OBJ_MARK_MIXED ? SETS_LISTPACK_ENTRIES_MAX : SETS_INTSET_ENTRIES_MAX))
+    if (obj_count(o) > (o->marks & OBJ_MARK_MIXED ? SETS_LISTPACK_ENTRIES_MAX : SETS_INTSET_ENTRIES_MAX))
         o->marks |= OBJ_MARK_LARGE;
     if (o->form == OBJ_BIG) {
         txn_element_put(b->txn, o, member, (struct slice){0});

@@ -61,14 +61,14 @@ static void mark(struct obj *o, struct slice member)
         if (member.size > SETS_LISTPACK_VALUE_MAX)
             o->marks |= OBJ_MARK_LARGE;
     }
-    if (o->count > (o->marks & OBJ_MARK_MIXED ? SETS_LISTPACK_ENTRIES_MAX : SETS_INTSET_ENTRIES_MAX))
+    if (obj_count(o) > (o->marks & OBJ_MARK_MIXED ? SETS_LISTPACK_ENTRIES_MAX : SETS_INTSET_ENTRIES_MAX))
         o->marks |= OBJ_MARK_LARGE;
 }
 
 /* Redis chooses by the number of words before it knows how many are new. */
 static void mark_for(struct obj *o, struct slice first, size_t count)
 {
-    bool mixed = o->marks & OBJ_MARK_MIXED || (o->count == 0 && !is_integer(first));
+    bool mixed = o->marks & OBJ_MARK_MIXED || (obj_count(o) == 0 && !is_integer(first));
 
     if (count > (mixed ? SETS_LISTPACK_ENTRIES_MAX : SETS_INTSET_ENTRIES_MAX))
         o->marks |= OBJ_MARK_LARGE;
@@ -82,7 +82,7 @@ enum err sets_add(struct txn *t, struct obj *o, struct slice member, bool *added
     *added = !has;
     if (has)
         return OK;
-    o->count++;
+    obj_count_add(o, 1);
     mark(o, member);
     if (o->form == OBJ_BIG) {
         txn_element_put(t, o, member, (struct slice){0});
@@ -127,7 +127,7 @@ static enum err remove_one(struct txn *t, struct obj *o, struct slice member, bo
             return OK;
         packed_remove(o, place.at, place.next);
     }
-    o->count--;
+    obj_count_subtract(o, 1);
     txn_changed(t, o);
     element_shrink(t, o);
     *removed = true;
@@ -144,7 +144,7 @@ enum err sets_remove(struct txn *t, struct obj *o, const struct slice *members, 
 
         TRY(remove_one(t, o, members[i], &one));
         n += one;
-        if (o->count == 0) {
+        if (obj_count(o) == 0) {
             txn_delete(t, o);
             break;
         }
@@ -156,19 +156,19 @@ enum err sets_remove(struct txn *t, struct obj *o, const struct slice *members, 
 /* Finds the members to pop, fewer than there are. */
 static enum err choose(struct txn *t, struct obj *o, uint64_t count, struct element_list *l)
 {
-    if (o->form == OBJ_BIG && count <= o->count / POP_SHARE && !txn_in_memory(o))
+    if (o->form == OBJ_BIG && count <= obj_count(o) / POP_SHARE && !txn_in_memory(o))
         return elements_too_many(t, count) ? ERR_COLD : element_take(t, o, count, l);
     return element_sample(t, o, count, false, l);
 }
 
 enum err sets_pop_many(struct txn *t, struct obj *o, uint64_t count, struct element_list *l)
 {
-    bool all = count >= o->count;
+    bool all = count >= obj_count(o);
     size_t from = l->count;
     struct effect_run run;
     enum err e = OK;
 
-    TRY(all ? element_sample(t, o, o->count, false, l) : choose(t, o, count, l));
+    TRY(all ? element_sample(t, o, obj_count(o), false, l) : choose(t, o, count, l));
     if (all) {
         txn_delete(t, o);
         return OK;
@@ -194,7 +194,7 @@ static enum err pop_packed(struct txn *t, struct obj *o, struct buf *out)
     buf_append_slice(out, name);
     name = slice_of(out->data + at, out->size - at);
     TRY(remove_one(t, o, name, &removed));
-    if (o->count == 0)
+    if (obj_count(o) == 0)
         txn_delete(t, o);
     else
         TXN_EFFECT(t, o, SLICE_LITERAL("SREM"), obj_key(o), name);
@@ -212,7 +212,7 @@ enum err sets_pop(struct txn *t, struct obj *o, struct buf *out)
     if (e == OK && l.count == 1)
         buf_append_slice(out, element_list_name(&l, 0));
     else if (e == OK)
-        e = err_set(ERR_CORRUPT, "a set of %llu members has no rows", (unsigned long long)o->count);
+        e = err_set(ERR_CORRUPT, "a set of %llu members has no rows", (unsigned long long)obj_count(o));
     element_list_free(&l);
     return e;
 }
@@ -238,7 +238,7 @@ enum err sets_move(struct txn *t, struct slice source, struct slice destination,
     if (!has || from == to)
         return OK;
     TRY(remove_one(t, from, member, &done));
-    if (from->count == 0)
+    if (obj_count(from) == 0)
         txn_delete(t, from);
     else
         TXN_EFFECT(t, from, SLICE_LITERAL("SREM"), source, member);
@@ -263,7 +263,7 @@ static enum err fill(struct txn *t, struct obj *o, const struct name_set *member
     for (size_t i = 0; i < members->length; i++) {
         if (!name_set_at(members, i, &member))
             continue;
-        o->count++;
+        obj_count_add(o, 1);
         mark(o, member);
         if (o->form == OBJ_BIG) {
             txn_element_put(t, o, member, (struct slice){0});

@@ -1,5 +1,5 @@
 /*
- * sets.h - Redis' sets: members in one packed run (PACKED) or a row each (BIG). o->count is the number of members.
+ * sets.h - Redis' sets: members in one packed run (PACKED) or a row each (BIG). obj_count is the number of members.
  *
  * Objects passed in are sets found by txn_read (for reading) or txn_write / txn_create (for changing). A function that
  * changes reads first: ERR_COLD means that nothing was changed. None emits effects unless it says so, except through

@@ -75,9 +75,9 @@ static enum err load_list_part(struct job *j, struct obj *o)
     struct list_walk w;
     enum err e = ERR_NOT_FOUND;
 
-    if (j->skip >= o->count || j->want == 0)
+    if (j->skip >= obj_count(o) || j->want == 0)
         return OK;
-    TRY(list_walk_begin(j->txn, o, down ? o->count - 1 - j->skip : j->skip, down, &w));
+    TRY(list_walk_begin(j->txn, o, down ? obj_count(o) - 1 - j->skip : j->skip, down, &w));
     while (j->count < j->want && (e = list_walk_next(&w)) == OK)
         item_add(j, w.element);
     list_walk_end(&w);
@@ -152,7 +152,7 @@ static enum err load(struct job *j, struct slice key)
         return e == ERR_NOT_FOUND ? OK : e;
     if (o->type != OBJ_LIST && o->type != OBJ_SET && o->type != OBJ_ZSET)
         return ERR_WRONG_TYPE;
-    if (elements_too_many(j->txn, o->count))
+    if (elements_too_many(j->txn, obj_count(o)))
         return ERR_COLD;
     j->sorted = !options->has_by || sort_pattern_varies(options->by);
     j->by_pattern = options->has_by && j->sorted;

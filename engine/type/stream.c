@@ -17,13 +17,13 @@ struct stream_head stream_head_get(const struct obj *o)
 {
     struct stream_head head;
 
-    memcpy(&head, o->value + head_at(o), sizeof head);
+    memcpy(&head, obj_bytes(o) + head_at(o), sizeof head);
     return head;
 }
 
 void stream_head_set(struct txn *t, struct obj *o, const struct stream_head *head)
 {
-    memcpy(o->value + head_at(o), head, sizeof *head);
+    memcpy(obj_bytes(o) + head_at(o), head, sizeof *head);
     txn_changed(t, o);
 }
 
@@ -65,7 +65,8 @@ void stream_append(struct txn *t, struct obj *o, struct stream_id id, struct sli
     txn_ordered_append(t, o, stream_name_slice(&after), stream_name_slice(&name), run);
     head.last = id;
     head.added++;
-    if (o->count++ == 0)
+    obj_count_add(o, 1);
+    if (obj_count(o) == 1)
         head.first = id;
     stream_weigh(o, STREAM_ENTRY_NAME + run.size, 0);
     stream_head_set(t, o, &head);
@@ -75,7 +76,7 @@ enum err stream_get(struct txn *t, struct obj *o, struct stream_id id, struct sl
 {
     struct stream_name name = stream_entry_name(id);
 
-    if (o->count == 0 || stream_id_compare(id, stream_head_get(o).last) > 0)
+    if (obj_count(o) == 0 || stream_id_compare(id, stream_head_get(o).last) > 0)
         return ERR_NOT_FOUND;
     return txn_element_get(t, o, stream_name_slice(&name), run);
 }
@@ -85,7 +86,7 @@ void stream_entry_remove(struct txn *t, struct obj *o, struct stream_id id, stru
     struct stream_name name = stream_entry_name(id);
 
     txn_element_delete(t, o, stream_name_slice(&name));
-    o->count--;
+    obj_count_subtract(o, 1);
     if (stream_id_compare(id, head->first) == 0)
         (void)stream_id_next(&head->first);
 }
@@ -127,7 +128,7 @@ enum err stream_walk_begin(struct txn *t, struct obj *o, struct stream_id from, 
         from = head.first;
     if (stream_id_compare(to, head.last) > 0)
         to = head.last;
-    w->done = o->count == 0 || stream_id_compare(from, to) > 0;
+    w->done = obj_count(o) == 0 || stream_id_compare(from, to) > 0;
     if (w->done)
         return OK;
     w->end = reverse ? from : to;

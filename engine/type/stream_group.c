@@ -178,7 +178,7 @@ enum err stream_has_holes(struct txn *t, struct obj *o, struct stream_id from, b
     struct stream_id first;
 
     *out = false;
-    if (o->count == 0 || stream_id_is_zero(head.deleted) || stream_id_compare(head.first, head.deleted) > 0 ||
+    if (obj_count(o) == 0 || stream_id_is_zero(head.deleted) || stream_id_compare(head.first, head.deleted) > 0 ||
         stream_id_compare(from, head.deleted) > 0)
         return OK;
     TRY(stream_edge(t, o, false, &first));
@@ -202,9 +202,9 @@ enum err stream_position(struct txn *t, struct obj *o, struct stream_id id, int6
     struct stream_head head = stream_head_get(o);
     struct stream_id first = {0};
 
-    if (o->count > 0 && stream_id_compare(id, head.last) < 0)
+    if (obj_count(o) > 0 && stream_id_compare(id, head.last) < 0)
         TRY(stream_edge(t, o, false, &first));
-    *out = stream_position_of(&head, o->count, first, id);
+    *out = stream_position_of(&head, obj_count(o), first, id);
     return OK;
 }
 

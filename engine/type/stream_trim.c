@@ -27,7 +27,7 @@ enum {
  * number of all entries so far is a multiple of their size. */
 static uint64_t surplus(const struct obj *o, const struct stream_trim *trim, uint64_t more)
 {
-    uint64_t count = o->count + more, gone = stream_head_get(o).added - o->count, n;
+    uint64_t count = obj_count(o) + more, gone = stream_head_get(o).added - obj_count(o), n;
 
     if (trim->by == STREAM_TRIM_MINID)
         return count;
@@ -45,11 +45,11 @@ static uint64_t surplus(const struct obj *o, const struct stream_trim *trim, uin
 /* The same limit and alignment for what a MINID lets go: `n` entries are below it, of `count`. */
 static uint64_t permitted(const struct obj *o, const struct stream_trim *trim, uint64_t n)
 {
-    uint64_t gone = stream_head_get(o).added - o->count;
+    uint64_t gone = stream_head_get(o).added - obj_count(o);
 
     if (!trim->approximate)
         return n;
-    if (n < o->count) {
+    if (n < obj_count(o)) {
         uint64_t whole = (gone + n) / trim->node * trim->node;
 
         n = whole > gone ? whole - gone : 0;
@@ -68,7 +68,7 @@ enum err stream_trim_warm(struct txn *t, struct obj *o, const struct stream_trim
     uint64_t n = surplus(o, trim, more);
     enum err e = OK;
 
-    if (n == 0 || o->count == 0 || txn_has_changes(t))
+    if (n == 0 || obj_count(o) == 0 || txn_has_changes(t))
         return OK;
     if (trim->by == STREAM_TRIM_MAXLEN && elements_too_many(t, n))
         return ERR_COLD;
@@ -98,7 +98,7 @@ static enum err count_below(struct txn *t, struct obj *o, struct stream_id id_mi
         ++*count;
         e = stream_walk_next(&down);
         if (e == ERR_NOT_FOUND) {
-            *count = o->count - above < most ? o->count - above : most;
+            *count = obj_count(o) - above < most ? obj_count(o) - above : most;
             break;
         }
         above++;
@@ -163,7 +163,7 @@ static enum err build_anew(struct txn *t, struct obj *o, struct stream_head *hea
             break;
         txn_element_put(t, o, name, p.entry);
     }
-    o->count = count;
+    obj_count_set(o, count);
     stream_weigh(o, r->bytes, 0);
     return OK;
 }
@@ -172,7 +172,7 @@ static enum err build_anew(struct txn *t, struct obj *o, struct stream_head *hea
 static enum err remove_first_anew(struct txn *t, struct obj *o, uint64_t gone)
 {
     struct stream_head head = stream_head_get(o);
-    uint64_t stays = o->count - gone;
+    uint64_t stays = obj_count(o) - gone;
     struct stream_name from;
     struct rest r = {0};
     enum err e;
@@ -209,7 +209,7 @@ static enum err remove_first_range(struct txn *t, struct obj *o, uint64_t gone)
 {
     struct stream_head head = stream_head_get(o);
     struct stream_name from = stream_entry_name(head.first), to;
-    uint64_t stays = o->count - gone, bytes;
+    uint64_t stays = obj_count(o) - gone, bytes;
     bool by_rest = stays < gone;
 
     if (!txn_may_wait(t))
@@ -221,7 +221,7 @@ static enum err remove_first_range(struct txn *t, struct obj *o, uint64_t gone)
         (void)stream_id_next(&head.first);
     to = stays > 0 ? stream_entry_name(head.first) : (struct stream_name){.bytes = {STREAM_ROW_GROUP}, .size = 1};
     txn_ordered_drop(t, o, stream_name_slice(&from), stream_name_slice(&to));
-    o->count = stays;
+    obj_count_set(o, stays);
     stream_weigh(o, 0, by_rest ? obj_big_get(o).spare - bytes : bytes);
     stream_head_set(t, o, &head);
     return OK;
@@ -285,7 +285,7 @@ static enum err oldest_read(struct txn *t, struct obj *o, struct stream_id from,
 
 static bool trimmed(const struct obj *o, const struct stream_trim *trim, uint64_t removed)
 {
-    return (trim->by == STREAM_TRIM_MAXLEN && o->count <= trim->length_max) ||
+    return (trim->by == STREAM_TRIM_MAXLEN && obj_count(o) <= trim->length_max) ||
            (trim->approximate && trim->limit > 0 && removed >= trim->limit);
 }
 

@@ -30,7 +30,7 @@ enum err string_range(struct txn *t, struct obj *o, uint64_t from, uint64_t size
     check(from + size <= string_length(o));
     if (o->form == OBJ_BIG)
         return string_big_range(t, o, from, size, scratch, out);
-    *out = slice_of(o->value + from, size);
+    *out = slice_of(obj_bytes(o) + from, size);
     return OK;
 }
 
@@ -44,7 +44,7 @@ enum err string_read(struct txn *t, struct obj *o, uint64_t from, uint8_t *out, 
     if (have > size)
         have = size;
     if (have > 0)
-        memcpy(out, o->value + from, have);
+        memcpy(out, obj_bytes(o) + from, have);
     memset(out + have, 0, size - have);
     return OK;
 }
@@ -111,7 +111,7 @@ static void pad(struct obj *o, size_t length)
 {
     if (o->value_size < length) {
         obj_value_reserve(o, length);
-        memset(o->value + o->value_size, 0, length - o->value_size);
+        memset(obj_bytes(o) + o->value_size, 0, length - o->value_size);
         o->value_size = (uint32_t)length;
     }
 }
@@ -124,7 +124,7 @@ enum err string_grow(struct txn *t, struct obj *o, uint64_t length)
     if (o->form == OBJ_PLAIN && length > OBJ_STRING_PLAIN_MAX)
         TRY(convert(t, o));
     if (o->form == OBJ_BIG)
-        o->count = length;
+        obj_count_set(o, length);
     else
         pad(o, length);
     o->marks |= OBJ_MARK_RAW;
@@ -148,8 +148,8 @@ enum err string_write(struct txn *t, struct obj *o, uint64_t at, struct slice by
     }
     obj_value_reserve(o, end);
     if (at > o->value_size)
-        memset(o->value + o->value_size, 0, at - o->value_size);
-    memcpy(o->value + at, bytes.data, bytes.size);
+        memset(obj_bytes(o) + o->value_size, 0, at - o->value_size);
+    memcpy(obj_bytes(o) + at, bytes.data, bytes.size);
     if (o->value_size < end)
         o->value_size = (uint32_t)end;
     o->marks |= OBJ_MARK_RAW;
@@ -192,7 +192,7 @@ enum err string_walk_next(struct string_walk *w)
     if (w->o->form == OBJ_PLAIN) {
         w->done = true;
         w->offset = w->from;
-        w->run = slice_of(w->o->value + w->from, w->to - w->from);
+        w->run = slice_of(obj_bytes(w->o) + w->from, w->to - w->from);
         return OK;
     }
     for (;;) {

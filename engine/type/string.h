@@ -18,7 +18,7 @@
 
 static inline uint64_t string_length(const struct obj *o)
 {
-    return o->form == OBJ_BIG ? o->count : o->value_size;
+    return o->form == OBJ_BIG ? obj_count(o) : o->value_size;
 }
 
 /* OBJECT ENCODING: "int", "embstr" or "raw". */
@@ -34,7 +34,7 @@ static inline enum err string_get(struct txn *t, struct obj *o, struct buf *scra
         *out = obj_value(o);
         return OK;
     }
-    return string_big_range(t, o, 0, o->count, scratch, out);
+    return string_big_range(t, o, 0, obj_count(o), scratch, out);
 }
 
 /* Bytes [from, from + size) of the value, which must lie inside it. Borrows as string_get does. */

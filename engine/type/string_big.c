@@ -15,7 +15,7 @@ static enum err chunk_get(struct txn *t, struct obj *o, uint64_t index, struct s
 {
     struct slice row = {0};
 
-    if (index * OBJ_CHUNK_BYTES < o->count) {
+    if (index * OBJ_CHUNK_BYTES < obj_count(o)) {
         enum err e = txn_index_get(t, o, index, &row);
 
         if (e != OK && e != ERR_NOT_FOUND)
@@ -35,7 +35,7 @@ enum err string_big_make(struct txn *t, struct obj *o, struct slice value)
 
         txn_index_put(t, o, at / OBJ_CHUNK_BYTES, slice_of(value.data + at, size));
     }
-    o->count = value.size;
+    obj_count_set(o, value.size);
     txn_changed(t, o);
     return OK;
 }
@@ -68,7 +68,7 @@ enum err string_big_range(struct txn *t, struct obj *o, uint64_t from, uint64_t 
     struct string_walk w;
     enum err e;
 
-    check(from + size <= o->count);
+    check(from + size <= obj_count(o));
     buf_clear(scratch);
     buf_reserve(scratch, size);
     if (size <= 2 * OBJ_CHUNK_BYTES) { /* few look-ups are cheaper than a walk */
@@ -130,8 +130,8 @@ enum err string_big_write(struct txn *t, struct obj *o, uint64_t at, struct slic
         at += size;
         bytes = slice_of(bytes.data + size, bytes.size - size);
     }
-    if (o->count < end)
-        o->count = end;
+    if (obj_count(o) < end)
+        obj_count_set(o, end);
     txn_changed(t, o);
     return OK;
 }

@@ -1,7 +1,7 @@
 /*
  * string_big.h - long strings: chunks of OBJ_CHUNK_BYTES, one row each. Only for string.c; others use string.h.
  *
- * Chunk i holds the bytes from i * OBJ_CHUNK_BYTES on. o->count is the length. A missing chunk, and what a chunk's row
+ * Chunk i holds the bytes from i * OBJ_CHUNK_BYTES on. obj_count is the length. A missing chunk, and what a chunk's row
  * does not hold of its chunk, are zeros; a row never holds bytes beyond the length.
  */
 #ifndef CAIRN_ENGINE_TYPE_STRING_BIG_H

@@ -85,7 +85,7 @@ static enum err copy_chunks(struct txn *t, struct obj *from, struct obj *to)
     enum err e;
 
     TRY(txn_make_big(t, to));
-    to->count = from->count;
+    obj_count_set(to, obj_count(from));
     TRY(txn_indexes(t, from, 0, false, &c));
     while ((e = txn_cursor_next(&c)) == OK)
         txn_index_put(t, to, c.index, c.value);

@@ -45,7 +45,7 @@ enum err value_digest(struct txn *t, struct obj *o, struct buf *scratch, const s
 enum err value_rows_memory(struct txn *t, struct obj *o, uint64_t samples, uint64_t *bytes)
 {
     enum obj_rows kind = obj_rows(o->type);
-    uint64_t seen = 0, sum = 0, rows = o->count;
+    uint64_t seen = 0, sum = 0, rows = obj_count(o);
     struct txn_cursor cursor;
     enum err e = OK;
 
@@ -53,7 +53,7 @@ enum err value_rows_memory(struct txn *t, struct obj *o, uint64_t samples, uint6
     if (o->form != OBJ_BIG)
         return OK;
     if (kind == OBJ_ROWS_CHUNKS)
-        rows = (o->count + OBJ_CHUNK_BYTES - 1) / OBJ_CHUNK_BYTES;
+        rows = (obj_count(o) + OBJ_CHUNK_BYTES - 1) / OBJ_CHUNK_BYTES;
     if (kind == OBJ_ROWS_CHUNKS || kind == OBJ_ROWS_INDEXED)
         TRY(txn_indexes(t, o, 0, false, &cursor));
     else if (kind == OBJ_ROWS_ORDERED)

@@ -27,7 +27,7 @@ enum err value_copy(struct txn *t, struct obj *from, struct obj *to)
 {
     const struct type *type = type_of(from->type);
 
-    check(type != NULL && to->type == from->type && to->count == 0 && to->value_size == 0);
+    check(type != NULL && to->type == from->type && obj_count(to) == 0 && to->value_size == 0);
     return type->copy(t, from, to);
 }
 
@@ -85,7 +85,7 @@ enum err value_copy_parts(struct txn *t, struct obj *from, struct obj *to)
         TRY(make_big(t, from, to));
     else
         obj_value_set(to, obj_value(from));
-    to->count = from->form == OBJ_BIG ? 0 : from->count;
+    obj_count_set(to, from->form == OBJ_BIG ? 0 : obj_count(from));
     to->marks = from->marks;
     txn_changed(t, to);
     effect_run_begin(&run, t, to, NULL);

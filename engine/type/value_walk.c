@@ -17,7 +17,7 @@ static enum err unknown(unsigned type)
 /* Rows of a BIG object, as many as a walk over it passes. */
 static uint64_t rows_of(const struct obj *o)
 {
-    return obj_rows(o->type) == OBJ_ROWS_CHUNKS ? o->count / OBJ_CHUNK_BYTES : o->count;
+    return obj_rows(o->type) == OBJ_ROWS_CHUNKS ? obj_count(o) / OBJ_CHUNK_BYTES : obj_count(o);
 }
 
 enum err value_walk_object(struct txn *t, struct obj *o, struct value_walk *w)
@@ -30,7 +30,7 @@ enum err value_walk_object(struct txn *t, struct obj *o, struct value_walk *w)
     if (o->form == OBJ_BIG && elements_too_many(t, rows_of(o)))
         return ERR_COLD;
     *w = (struct value_walk){.type = type, .key = obj_key(o), .form = (enum obj_form)o->form, .marks = o->marks,
-                             .count = plain ? o->value_size : o->count, .value = obj_value(o), .run = obj_value(o), .txn = t, .o = o};
+                             .count = plain ? o->value_size : obj_count(o), .value = obj_value(o), .run = obj_value(o), .txn = t, .o = o};
     return OK;
 }
 

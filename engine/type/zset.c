@@ -39,7 +39,7 @@ const char *zset_encoding(const struct obj *o)
 /* After a member came in and was counted. */
 static void mark(struct obj *o, struct slice member)
 {
-    if (o->count > ZSET_LISTPACK_ENTRIES_MAX || member.size > ZSET_LISTPACK_VALUE_MAX)
+    if (obj_count(o) > ZSET_LISTPACK_ENTRIES_MAX || member.size > ZSET_LISTPACK_VALUE_MAX)
         o->marks |= OBJ_MARK_LARGE;
 }
 
@@ -76,12 +76,12 @@ enum err zset_score(struct txn *t, struct obj *o, struct slice member, double *s
 void zset_big_delete(struct txn *t, struct obj *o, struct slice member, double score)
 {
     txn_member_delete(t, o, member, score);
-    o->count--;
+    obj_count_subtract(o, 1);
 }
 
 enum err zset_make_big(struct txn *t, struct obj *o)
 {
-    uint64_t count = o->count;
+    uint64_t count = obj_count(o);
     struct zset_pair p = {0};
     struct buf run = {0};
     enum err e;
@@ -90,7 +90,7 @@ enum err zset_make_big(struct txn *t, struct obj *o)
     e = txn_make_big(t, o);
     while (e == OK && zset_pair_next(buf_slice(&run), &p))
         txn_member_put(t, o, p.member, p.score, NULL);
-    o->count = count;
+    obj_count_set(o, count);
     buf_free(&run);
     return e;
 }
@@ -137,7 +137,7 @@ static enum err update_packed(struct txn *t, struct obj *o, struct slice member,
     if (*change < ZSET_UPDATED)
         return OK;
     zset_packed_put(o, &place, member, wanted);
-    o->count += *change == ZSET_ADDED;
+    obj_count_add(o, *change == ZSET_ADDED);
     mark(o, member);
     txn_changed(t, o);
     return __builtin_expect(zset_packed_outgrown(o), 0) ? zset_make_big(t, o) : OK;
@@ -159,7 +159,7 @@ static enum err update_big(struct txn *t, struct obj *o, struct slice member, do
     if (*change < ZSET_UPDATED)
         return OK;
     txn_member_put(t, o, member, wanted, *change == ZSET_UPDATED ? &old : NULL);
-    o->count += *change == ZSET_ADDED;
+    obj_count_add(o, *change == ZSET_ADDED);
     mark(o, member);
     zset_ends_added(o, wanted, member);
     if (*change == ZSET_UPDATED)
@@ -207,7 +207,7 @@ static enum err remove_one(struct txn *t, struct obj *o, struct slice member, bo
         if (e != OK)
             return e == ERR_NOT_FOUND ? OK : e;
         zset_big_delete(t, o, member, score);
-        if (o->count > 0) {
+        if (obj_count(o) > 0) {
             zset_ends_removed(o, 1);
             TRY(zset_tidy(t, o, 1, true));
         }
@@ -215,7 +215,7 @@ static enum err remove_one(struct txn *t, struct obj *o, struct slice member, bo
         if (!zset_packed_find(o, member, &pair))
             return OK;
         packed_remove(o, pair.at, pair.next);
-        o->count--;
+        obj_count_subtract(o, 1);
     }
     txn_changed(t, o);
     *removed = true;
@@ -232,7 +232,7 @@ enum err zset_remove(struct txn *t, struct obj *o, const struct slice *members, 
 
         TRY(remove_one(t, o, members[i], &one));
         n += one;
-        if (o->count == 0) {
+        if (obj_count(o) == 0) {
             txn_delete(t, o);
             break;
         }
@@ -290,7 +290,7 @@ static enum err fill(struct txn *t, struct obj *o, const struct element_list *pa
             txn_member_put(t, o, member, score, NULL);
         else
             zset_packed_append(o, member, score);
-        o->count++;
+        obj_count_add(o, 1);
         mark(o, member);
     }
     txn_changed(t, o);
@@ -306,9 +306,9 @@ static enum err rewrite(struct txn *t, struct obj *o, bool only_small)
     uint8_t marks = o->marks;
     enum err e = zset_range_collect(t, o, &all, &pairs);
 
-    if (e == OK && pairs.count != o->count)
+    if (e == OK && pairs.count != obj_count(o))
         e = err_set(ERR_CORRUPT, "a sorted set has %zu rows in order, not %llu", pairs.count,
-                    (unsigned long long)o->count);
+                    (unsigned long long)obj_count(o));
     if (e == OK && (!only_small || pairs.bytes.size <= OBJ_PACKED_BYTES_MAX / 2)) {
         txn_reset(t, o, OBJ_ZSET);
         e = fill(t, o, &pairs);
@@ -322,15 +322,15 @@ static enum err rewrite(struct txn *t, struct obj *o, bool only_small)
 
 enum err zset_tidy(struct txn *t, struct obj *o, uint64_t removed, bool fewer)
 {
-    bool power_of_two = (o->count & (o->count - 1)) == 0; /* tried at few sizes only */
-    bool small = fewer && power_of_two && o->count <= ZSET_PACKED_PAIRS_MAX / 2;
+    bool power_of_two = (obj_count(o) & (obj_count(o) - 1)) == 0; /* tried at few sizes only */
+    bool small = fewer && power_of_two && obj_count(o) <= ZSET_PACKED_PAIRS_MAX / 2;
     struct obj_big big = obj_big_get(o);
     bool worn;
 
     big.first += removed;
     obj_big_set(o, &big);
-    worn = o->count <= REWRITE_COUNT_MAX &&
-           big.first - MARKS_NONE >= REWRITE_MARKS_MIN + REWRITE_MARKS_PER_MEMBER * o->count;
+    worn = obj_count(o) <= REWRITE_COUNT_MAX &&
+           big.first - MARKS_NONE >= REWRITE_MARKS_MIN + REWRITE_MARKS_PER_MEMBER * obj_count(o);
     return worn || small ? rewrite(t, o, !worn) : OK;
 }
 

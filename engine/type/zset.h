@@ -1,5 +1,5 @@
 /*
- * zset.h - sorted sets: members with a score, in the order of (score, member). o->count is the number of members.
+ * zset.h - sorted sets: members with a score, in the order of (score, member). obj_count is the number of members.
  *
  *   PACKED  one run of pairs in that order (engine/type/zset_packed.h)
  *   BIG     for each member an E row (its score, 8 bytes, little-endian double) and an S row (the order)
@@ -27,7 +27,7 @@ const char *zset_encoding(const struct obj *o);
 
 static inline uint64_t zset_length(const struct obj *o)
 {
-    return o->count;
+    return obj_count(o);
 }
 
 /* ERR_NOT_FOUND: no such member. */

@@ -29,7 +29,7 @@ enum err zset_operands_find(struct txn *t, const struct slice *keys, size_t coun
 
 static uint64_t size_of(const struct zset_operand *s)
 {
-    return s->o != NULL ? s->o->count : 0;
+    return s->o != NULL ? obj_count(s->o) : 0;
 }
 
 static int by_size(const void *a, const void *b)

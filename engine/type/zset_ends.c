@@ -22,7 +22,7 @@ struct ends {
 static bool ends_read(const struct obj *o, struct ends *e)
 {
     size_t size = o->value_size - sizeof(struct obj_big), bytes = HEAD_BYTES;
-    const uint8_t *at = o->value + sizeof(struct obj_big);
+    const uint8_t *at = obj_bytes(o) + sizeof(struct obj_big);
 
     if (__builtin_expect(size < HEAD_BYTES, 1))
         return false;
@@ -69,7 +69,7 @@ static void ends_write(struct obj *o, const struct ends *e)
 
 void zset_ends_narrow(const struct obj *o, bool reverse, double *score, struct slice *member)
 {
-    const uint8_t *members = o->value + sizeof(struct obj_big) + HEAD_BYTES;
+    const uint8_t *members = obj_bytes(o) + sizeof(struct obj_big) + HEAD_BYTES;
     int order, i = reverse;
     struct ends e;
 

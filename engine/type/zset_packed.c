@@ -105,12 +105,12 @@ static void move(struct obj *o, const struct zset_place *place, struct slice mem
     size_t from = place->old.at, end = place->old.next, bytes = end - from, to = place->insert_at;
 
     if (to <= from) {
-        memmove(o->value + to + bytes, o->value + to, from - to);
+        memmove(obj_bytes(o) + to + bytes, obj_bytes(o) + to, from - to);
     } else {
         to -= bytes;
-        memmove(o->value + from, o->value + end, to - from);
+        memmove(obj_bytes(o) + from, obj_bytes(o) + end, to - from);
     }
-    pair_write(o->value + to, member, score);
+    pair_write(obj_bytes(o) + to, member, score);
 }
 
 void zset_packed_put(struct obj *o, const struct zset_place *place, struct slice member, double score)

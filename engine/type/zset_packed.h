@@ -80,7 +80,7 @@ void zset_packed_append(struct obj *o, struct slice member, double score);
 /* Whether it must become BIG. */
 static inline bool zset_packed_outgrown(const struct obj *o)
 {
-    return o->count > ZSET_PACKED_PAIRS_MAX || o->value_size > OBJ_PACKED_BYTES_MAX;
+    return obj_count(o) > ZSET_PACKED_PAIRS_MAX || o->value_size > OBJ_PACKED_BYTES_MAX;
 }
 
 #endif

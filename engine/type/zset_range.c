@@ -119,7 +119,7 @@ static enum err begin_by_rank(struct txn *t, struct obj *o, struct zset_range_wa
     uint64_t first = 0;
 
     w->inside = true;
-    w->left = zset_range_ranks(w->range, o->count, &first);
+    w->left = zset_range_ranks(w->range, obj_count(o), &first);
     if (w->left == 0)
         return OK;
     TRY(zset_walk_rank(t, o, first, w->range->reverse, &w->walk));
@@ -266,7 +266,7 @@ enum err zset_range_count(struct txn *t, struct obj *o, const struct zset_range 
 
     if (range->by == ZSET_BY_SCORE && range->limit < 0 && range->offset == 0 && range->min == -INFINITY &&
         range->max == INFINITY && !range->min_exclusive && !range->max_exclusive) {
-        *count = o->count;
+        *count = obj_count(o);
         return OK;
     }
     if (o->form == OBJ_BIG && range->by == ZSET_BY_SCORE && range->limit < 0 && range->offset == 0) {
@@ -319,7 +319,7 @@ static enum err take_packed(struct txn *t, struct obj *o, const struct zset_rang
         return e;
     if (n > 0) {
         packed_remove(o, from, to);
-        o->count -= n;
+        obj_count_subtract(o, n);
         txn_changed(t, o);
     }
     *removed = n;
@@ -352,8 +352,8 @@ static enum err take_big(struct txn *t, struct obj *o, const struct zset_range *
     n = l.count - (from_end && l.count > (uint64_t)range->stop + 1);
     for (size_t i = 0; i < n && each != NULL; i++)
         each(context, element_list_name(&l, i), zset_list_score(&l, i));
-    if (n == o->count) {
-        o->count = 0;
+    if (n == obj_count(o)) {
+        obj_count_set(o, 0);
     } else if (n > 0) {
         take_rows(t, o, &l, n);
         if (n < l.count)
@@ -373,7 +373,7 @@ enum err zset_range_take(struct txn *t, struct obj *o, const struct zset_range *
                          void *context, uint64_t *removed)
 {
     TRY((o->form == OBJ_BIG ? take_big : take_packed)(t, o, range, each, context, removed));
-    if (o->count == 0)
+    if (obj_count(o) == 0)
         txn_delete(t, o);
     return OK;
 }

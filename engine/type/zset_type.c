@@ -60,7 +60,7 @@ static void build_packed(struct value_build *b, struct slice member, double scor
 {
     struct obj *o = b->o;
 
-    if (o->count == 0 || zset_order(b->last_score, buf_slice(&b->last), score, member) < 0) {
+    if (obj_count(o) == 0 || zset_order(b->last_score, buf_slice(&b->last), score, member) < 0) {
         zset_packed_append(o, member, score);
         b->last_score = score;
         buf_clear(&b->last);
@@ -71,7 +71,7 @@ static void build_packed(struct value_build *b, struct slice member, double scor
         zset_packed_place(o, member, score, &place);
         zset_packed_put(o, &place, member, score);
     }
-    o->count++;
+    obj_count_add(o, 1);
 }
 
 static enum err build(struct value_build *b, const struct value_part *part)
@@ -81,12 +81,12 @@ static enum err build(struct value_build *b, const struct value_part *part)
 
     if (o->form == OBJ_BIG) {
         txn_member_put(b->txn, o, part->name, score, NULL);
-        o->count++;
+        obj_count_add(o, 1);
     } else {
         build_packed(b, part->name, score);
         txn_changed(b->txn, o);
     }
-    if (o->count > ZSET_LISTPACK_ENTRIES_MAX || part->name.size > ZSET_LISTPACK_VALUE_MAX)
+    if (obj_count(o) > ZSET_LISTPACK_ENTRIES_MAX || part->name.size > ZSET_LISTPACK_VALUE_MAX)
         o->marks |= OBJ_MARK_LARGE;
     return o->form != OBJ_BIG && zset_packed_outgrown(o) ? zset_make_big(b->txn, o) : OK;
 }

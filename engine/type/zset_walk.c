@@ -20,7 +20,7 @@ static void init(struct zset_walk *w, struct txn *t, struct obj *o, bool reverse
     w->run = w->big ? (struct slice){0} : obj_value(o);
     w->at = w->next = 0;
     w->places_count = 0;
-    w->count = o->count;
+    w->count = obj_count(o);
 }
 
 /* ---- PACKED ---- */
@@ -156,7 +156,7 @@ enum err zset_walk_from(struct txn *t, struct obj *o, double score, struct slice
 
 enum err zset_walk_rank(struct txn *t, struct obj *o, uint64_t rank, bool reverse, struct zset_walk *w)
 {
-    uint64_t behind = o->count - 1 - rank;
+    uint64_t behind = obj_count(o) - 1 - rank;
     bool near;
     enum err e;
 
@@ -230,7 +230,7 @@ static enum err big_rank_of(struct txn *t, struct obj *o, double score, struct s
         if (found) {
             *below = n;
         } else if ((e = txn_cursor_next(&over)) == ERR_NOT_FOUND && n > 0) { /* n pairs: this one and those above */
-            *below = o->count - n;
+            *below = obj_count(o) - n;
             found = true;
         } else if (e == OK && elements_too_many(t, 2 * n)) {
             e = ERR_COLD;
@@ -257,6 +257,6 @@ enum err zset_walk_rank_of(struct txn *t, struct obj *o, double score, struct sl
             e = big_rank_of(t, o, score, member, &below);
         TRY(e);
     }
-    *rank = reverse ? o->count - 1 - below : below;
+    *rank = reverse ? obj_count(o) - 1 - below : below;
     return OK;
 }

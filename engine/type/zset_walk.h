@@ -45,7 +45,7 @@ enum err zset_walk_first(struct txn *t, struct obj *o, bool reverse, struct zset
 enum err zset_walk_from(struct txn *t, struct obj *o, double score, struct slice member, bool reverse,
                         struct zset_walk *w) WARN_UNUSED;
 
-/* From the pair number `rank`, counted from 0 in the walk's direction; rank < o->count. */
+/* From the pair number `rank`, counted from 0 in the walk's direction; rank < obj_count. */
 enum err zset_walk_rank(struct txn *t, struct obj *o, uint64_t rank, bool reverse, struct zset_walk *w) WARN_UNUSED;
 
 enum err zset_walk_next(struct zset_walk *w) WARN_UNUSED;

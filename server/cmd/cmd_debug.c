@@ -209,7 +209,7 @@ static enum err txn_open(struct call *c, struct txn *t, unsigned db, struct slic
 static void object_text(struct call *c, const struct obj *o)
 {
     static const char *const forms[] = {"plain", "packed", "big"};
-    uint64_t size = o->form == OBJ_BIG ? o->count : o->value_size;
+    uint64_t size = o->form == OBJ_BIG ? obj_count(o) : o->value_size;
     unsigned now_s = (unsigned)(node_now(c->node) / 1000);
     char text[320];
 
@@ -219,7 +219,7 @@ static void object_text(struct call *c, const struct obj *o)
         "slot:%u last_change:%llu",
         (const void *)o, (long long)keyspace_references(o), keyspace_encoding(o), (unsigned long long)size,
         o->usage >> 8, usage_idle_s(o->usage, now_s),
-        o->form <= OBJ_BIG ? forms[o->form] : "?", (unsigned long long)o->count, o->slot,
+        o->form <= OBJ_BIG ? forms[o->form] : "?", (unsigned long long)obj_count(o), o->slot,
         (unsigned long long)o->last_change);
     (void)reply_status(c, text);
 }

@@ -188,7 +188,7 @@ static enum err hlen(struct call *c) /* HLEN key */
     struct obj *o;
 
     TRY(find(c, &o));
-    return reply_int(c, o != NULL ? (int64_t)o->count : 0);
+    return reply_int(c, o != NULL ? (int64_t)obj_count(o) : 0);
 }
 
 /* ---- Everything ---- */

@@ -39,7 +39,7 @@ static void log_removed(struct call *c, struct obj *o, const struct buf *fields)
     const struct slice *words = (const struct slice *)(const void *)fields->data;
     struct effect_run run;
 
-    if (fields->size == 0 || o->count == 0) /* txn_delete logs that */
+    if (fields->size == 0 || obj_count(o) == 0) /* txn_delete logs that */
         return;
     effect_run_begin(&run, c->txn, o, "HDEL");
     for (size_t i = 0; i < fields->size / sizeof *words; i++)
@@ -55,7 +55,7 @@ static void note(struct buf *list, struct slice field)
 /* The end of a command that changed some fields and removed others. */
 static void finish(struct call *c, struct obj *o, const char *event, const struct buf *changed, const struct buf *removed)
 {
-    if (o->count == 0)
+    if (obj_count(o) == 0)
         txn_delete(c->txn, o);
     if (removed->size > 0)
         event = "hdel";
@@ -137,7 +137,7 @@ static enum err hexpire_by(struct call *c, int64_t unit_ms, msec_t base_ms)
     for (size_t i = 0; i < fields.count && e == OK; i++) {
         int result = NO_FIELD;
 
-        if (o != NULL && o->count > 0)
+        if (o != NULL && obj_count(o) > 0)
             e = expire_field(c, o, fields.words[i], &x, &result);
         (void)reply_int(c, result);
     }
@@ -255,7 +255,7 @@ static enum err hpexpiretime(struct call *c) /* HPEXPIRETIME key FIELDS ... */
 static enum err reply_field(struct call *c, struct obj *o, struct slice field, bool *found)
 {
     struct slice value;
-    enum err e = o != NULL && o->count > 0 ? hash_get(c->txn, o, field, &value) : ERR_NOT_FOUND;
+    enum err e = o != NULL && obj_count(o) > 0 ? hash_get(c->txn, o, field, &value) : ERR_NOT_FOUND;
 
     *found = e == OK;
     if (e == ERR_NOT_FOUND)
@@ -407,7 +407,7 @@ static enum err set_past(struct call *c, struct obj *o, const struct field_optio
     struct buf removed = {0};
     enum err e = OK;
 
-    for (size_t i = 0; o != NULL && i < s->fields.count && o->count > 0 && e == OK; i++) {
+    for (size_t i = 0; o != NULL && i < s->fields.count && obj_count(o) > 0 && e == OK; i++) {
         bool gone;
 
         e = hash_remove(c->txn, o, s->fields.words[2 * i], &gone);

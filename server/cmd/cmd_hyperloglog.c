@@ -134,7 +134,7 @@ static enum err debug_registers(struct call *c, struct obj *o)
 
 static enum err debug_decode(struct call *c, const struct obj *o)
 {
-    struct slice runs = slice_of(o->value + HYPERLOGLOG_HEADER_BYTES, o->value_size - HYPERLOGLOG_HEADER_BYTES);
+    struct slice runs = slice_of(obj_bytes(o) + HYPERLOGLOG_HEADER_BYTES, o->value_size - HYPERLOGLOG_HEADER_BYTES);
     struct hyperloglog_run run;
 
     if (hyperloglog_is_dense(o))
@@ -209,14 +209,11 @@ static enum err selftest(struct call *c, struct obj *dense, struct obj *sparse)
 
 static enum err pfselftest(struct call *c) /* PFSELFTEST */
 {
-    struct obj *dense = calloc(2, sizeof *dense), *sparse = dense + 1;
-    enum err e;
+    struct obj *dense = obj_new(0, SLICE_LITERAL("dense"), 0), *sparse = obj_new(0, SLICE_LITERAL("sparse"), 0);
+    enum err e = selftest(c, dense, sparse);
 
-    check(dense != NULL);
-    e = selftest(c, dense, sparse);
-    free(dense->value);
-    free(sparse->value);
-    free(dense);
+    obj_free(dense);
+    obj_free(sparse);
     return e;
 }
 

@@ -89,7 +89,7 @@ static enum err scard(struct call *c) /* SCARD key */
     struct obj *o;
 
     TRY(find(c, &o));
-    return reply_int(c, o != NULL ? (int64_t)o->count : 0);
+    return reply_int(c, o != NULL ? (int64_t)obj_count(o) : 0);
 }
 
 static enum err smembers(struct call *c) /* SMEMBERS key */

@@ -210,11 +210,11 @@ static size_t threshold_words(const struct obj *o, const struct stream_trim *tri
                               struct slice out[THRESHOLD_WORDS])
 {
     bool acked = trim->refs == STREAM_REFS_ACKED && stream_head_get(o).groups > 0;
-    bool length = trim->by == STREAM_TRIM_MAXLEN || o->count == 0 || acked;
+    bool length = trim->by == STREAM_TRIM_MAXLEN || obj_count(o) == 0 || acked;
 
     out[0] = length ? SLICE_LITERAL("MAXLEN") : SLICE_LITERAL("MINID");
     out[1] = SLICE_LITERAL("=");
-    out[2] = length ? slice_of(text, num_format_u64(text, o->count)) : stream_id_format(text, stream_head_get(o).first);
+    out[2] = length ? slice_of(text, num_format_u64(text, obj_count(o))) : stream_id_format(text, stream_head_get(o).first);
     out[3] = SLICE_LITERAL("ACKED");
     return acked ? 4 : 3;
 }
@@ -362,11 +362,11 @@ static enum err xsetid(struct call *c) /* XSETID key last-id [ENTRIESADDED n] [M
     head = stream_head_get(o);
     if (stream_id_compare(last, head.deleted) < 0)
         return reply_error(c, "ERR The ID specified in XSETID is smaller than current max_deleted_entry_id");
-    if (o->count > 0) {
+    if (obj_count(o) > 0) {
         TRY(stream_edge(c->txn, o, true, &top));
         if (stream_id_compare(last, top) < 0)
             return reply_error(c, "ERR The ID specified in XSETID is smaller than the target stream top item");
-        if (added >= 0 && (uint64_t)added < o->count)
+        if (added >= 0 && (uint64_t)added < obj_count(o))
             return reply_error(c, "ERR The entries_added specified in XSETID is smaller than the target stream length");
     }
     head.last = last;
@@ -387,7 +387,7 @@ static enum err xlen(struct call *c) /* XLEN key */
 
     if (e != OK && e != ERR_NOT_FOUND)
         return e;
-    return reply_int(c, e == OK ? (int64_t)o->count : 0);
+    return reply_int(c, e == OK ? (int64_t)obj_count(o) : 0);
 }
 
 enum err cmd_stream_bound(struct call *c, size_t i, bool start, struct stream_id *out)

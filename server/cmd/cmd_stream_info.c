@@ -65,11 +65,11 @@ static enum err stream_fields(struct call *c, struct obj *o)
     struct stream_head head = stream_head_get(o);
     struct stream_id first = {0};
     enum err e = stream_edge(c->txn, o, false, &first);
-    int64_t nodes = (int64_t)((o->count + NODE_ENTRIES - 1) / NODE_ENTRIES);
+    int64_t nodes = (int64_t)((obj_count(o) + NODE_ENTRIES - 1) / NODE_ENTRIES);
 
     if (e != OK && e != ERR_NOT_FOUND)
         return e;
-    field_int(c, "length", (int64_t)o->count);
+    field_int(c, "length", (int64_t)obj_count(o));
     field_int(c, "radix-tree-keys", nodes);
     field_int(c, "radix-tree-nodes", nodes + 1);
     field_id(c, "last-generated-id", head.last);

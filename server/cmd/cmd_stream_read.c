@@ -153,7 +153,7 @@ static enum err read_ids(struct call *c, const struct read *r, struct stream_id 
             if (e != OK && e != ERR_NOT_FOUND)
                 return e;
             ids[i] = e == OK ? stream_head_get(o).last : (struct stream_id){0};
-            if (e == OK && o->count > 0 && is_word(c->argv[at], '+')) {
+            if (e == OK && obj_count(o) > 0 && is_word(c->argv[at], '+')) {
                 TRY(stream_edge(c->txn, o, true, &ids[i]));
                 (void)stream_id_previous(&ids[i]);
             }
@@ -172,7 +172,7 @@ static enum err reply_behind(struct call *c, struct streams *s, struct slice key
     struct stream_walk w;
     enum err e;
 
-    if (o->count == 0 || stream_id_compare(id, stream_head_get(o).last) >= 0 || !stream_id_next(&id))
+    if (obj_count(o) == 0 || stream_id_compare(id, stream_head_get(o).last) >= 0 || !stream_id_next(&id))
         return ERR_NOT_FOUND;
     TRY(stream_walk_begin(c->txn, o, id, STREAM_ID_MAX, false, &w));
     e = stream_walk_next(&w);

@@ -16,12 +16,11 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 /* The value in memory of exactly its size, so that a read past its end is seen. */
 static void fill(struct obj *o, struct slice value)
 {
-    free(o->value);
-    *o = (struct obj){.type = OBJ_STRING, .form = OBJ_PLAIN};
-    o->value = malloc(value.size);
-    check(o->value != NULL);
-    memcpy(o->value, value.data, value.size);
-    o->value_size = o->value_capacity = (uint32_t)value.size;
+    free(o->body);
+    *o = (struct obj){.type = OBJ_STRING, .form = OBJ_PLAIN, .has_body = true, .body = calloc(1, sizeof *o->body + value.size)};
+    check(o->body != NULL);
+    memcpy(o->body->value, value.data, value.size);
+    o->value_size = o->body->capacity = (uint32_t)value.size;
 }
 
 /* The estimate of its registers; false: it is corrupt. */
@@ -106,7 +105,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
         else
             check(hyperloglog_raise(&o, registers, 0) == OK);
     }
-    free(o.value);
+    free(o.body);
     buf_free(&value);
     return 0;
 }

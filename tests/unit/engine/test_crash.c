@@ -67,7 +67,7 @@ static void add_element(struct txn *t, struct slice key, struct slice name)
     }
     if (txn_element_get(t, o, name, &value) == ERR_NOT_FOUND) {
         txn_element_put(t, o, name, (struct slice){0});
-        o->count++;
+        obj_count_add(o, 1);
     }
     txn_changed(t, o);
     TXN_EFFECT(t, o, SLICE_LITERAL("ADD"), key, name);
@@ -138,7 +138,7 @@ static bool equals(struct crash_node *n, const struct state *s)
             WANT(txn_begin(n->txn, &slot, 1, &options) == OK);
             e = txn_read(n->txn, key, OBJ_ANY, &o);
             if (s->big[db][i] > 0) {
-                same = e == OK && o->form == OBJ_BIG && o->count == (uint64_t)s->big[db][i];
+                same = e == OK && o->form == OBJ_BIG && obj_count(o) == (uint64_t)s->big[db][i];
                 if (same) {
                     WANT(txn_elements(n->txn, o, 0, &c) == OK);
                     while (txn_cursor_next(&c) == OK)
@@ -155,7 +155,7 @@ static bool equals(struct crash_node *n, const struct state *s)
             txn_end(n->txn);
             if (!same) {
                 fprintf(stderr, "db%u key %d: err %d form %d count %lu, want value '%s' big %d\n", db, i, (int)e,
-                        e == OK ? o->form : -1, e == OK ? (unsigned long)o->count : 0, s->value[db][i], s->big[db][i]);
+                        e == OK ? o->form : -1, e == OK ? (unsigned long)obj_count(o) : 0, s->value[db][i], s->big[db][i]);
                 return false;
             }
         }
@@ -328,7 +328,7 @@ static void command(struct crash_node *n, struct rng *r)
             } else if (what[i] < 8) {
                 char element[16];
                 struct obj *o = NULL;
-                uint64_t have = txn_write(n->txn, names_of[i], OBJ_ANY, &o) == OK && o->form == OBJ_BIG ? o->count : 0;
+                uint64_t have = txn_write(n->txn, names_of[i], OBJ_ANY, &o) == OK && o->form == OBJ_BIG ? obj_count(o) : 0;
 
                 snprintf(element, sizeof element, "e%lu", (unsigned long)have);
                 add_element(n->txn, names_of[i], slice_str(element));

@@ -66,7 +66,7 @@ static void add(struct txn *t, struct slice key, struct slice member, struct sli
         WANT(txn_make_big(t, o) == OK);
     old = old_score(t, o, member, &has);
     txn_member_put(t, o, member, score, has ? &old : NULL);
-    o->count += !has;
+    obj_count_add(o, !has);
     txn_changed(t, o);
     TXN_EFFECT(t, o, SLICE_LITERAL("ZADD"), key, member, text);
 }
@@ -82,12 +82,12 @@ static void take(struct txn *t, struct slice key, struct slice member)
     old = old_score(t, o, member, &has);
     if (!has)
         return;
-    if (o->count == 1) {
+    if (obj_count(o) == 1) {
         txn_delete(t, o);
         return;
     }
     txn_member_delete(t, o, member, old);
-    o->count--;
+    obj_count_subtract(o, 1);
     txn_changed(t, o);
     TXN_EFFECT(t, o, SLICE_LITERAL("ZREM"), key, member);
 }
@@ -178,8 +178,8 @@ static bool key_equals(struct txn *t, struct obj *o, const int score[MEMBERS])
     while (txn_cursor_next(&c) == OK)
         rows++;
     txn_cursor_close(&c);
-    if (o->count != (uint64_t)members || rows != members || !ordered(t, o, score, members)) {
-        fprintf(stderr, "%d members, count %lu, %d rows\n", members, (unsigned long)o->count, rows);
+    if (obj_count(o) != (uint64_t)members || rows != members || !ordered(t, o, score, members)) {
+        fprintf(stderr, "%d members, count %lu, %d rows\n", members, (unsigned long)obj_count(o), rows);
         return false;
     }
     return true;

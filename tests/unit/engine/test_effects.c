@@ -64,7 +64,7 @@ static void dump_elements(struct txn *t, struct obj *o, struct buf *out)
     }
     ck_assert_int_eq(e, ERR_NOT_FOUND);
     element_walk_end(&w);
-    ck_assert_uint_eq(count, o->count);
+    ck_assert_uint_eq(count, obj_count(o));
     qsort(items, count, sizeof *items, by_text);
     for (size_t i = 0; i < count; i++) {
         buf_append_str(out, items[i]);

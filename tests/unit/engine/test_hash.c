@@ -69,7 +69,7 @@ static uint64_t length(enum obj_form *form, const char **encoding)
     uint64_t count = 0;
 
     if (txn_read(t, S("h"), OBJ_HASH, &o) == OK) {
-        count = o->count;
+        count = obj_count(o);
         if (form != NULL)
             *form = o->form;
         if (encoding != NULL)
@@ -108,7 +108,7 @@ static void check_same(const struct model *m)
 
     ck_assert_int_eq(e, m->count == 0 ? ERR_NOT_FOUND : OK);
     if (e == OK) {
-        ck_assert_uint_eq(o->count, m->count);
+        ck_assert_uint_eq(obj_count(o), m->count);
         ck_assert_int_eq(element_walk_begin(t, o, &w), OK);
         while ((e = element_walk_next(&w)) == OK) {
             char name[16];
@@ -474,10 +474,10 @@ START_TEST(hash__a_cold_look_up_changes_nothing)
     ck_assert_str_eq(harness_text(h), "");
     t = harness_begin(h, "h", NULL);
     ck_assert_int_eq(txn_write(t, S("h"), OBJ_HASH, &o), OK);
-    ck_assert_uint_eq(o->count, 1000);
+    ck_assert_uint_eq(obj_count(o), 1000);
     ck_assert_int_eq(hash_set_many(t, o, words, 2, &created), OK);
     ck_assert_uint_eq(created, 1);
-    ck_assert_uint_eq(o->count, 1001);
+    ck_assert_uint_eq(obj_count(o), 1001);
     harness_end_as(h, "HSET h n1 x new x");
 }
 END_TEST

@@ -93,7 +93,7 @@ static int by_text(const void *a, const void *b)
 /* Names and values, which come in no order, sorted. */
 static void dump_elements(struct txn *t, struct obj *o, struct buf *out)
 {
-    char **texts = calloc(o->count, sizeof *texts);
+    char **texts = calloc(obj_count(o), sizeof *texts);
     struct element_walk w;
     size_t n = 0;
 
@@ -107,7 +107,7 @@ static void dump_elements(struct txn *t, struct obj *o, struct buf *out)
         for (size_t i = 0; i < w.value.size; i++)
             buf_append_format(&text, o->type == OBJ_ZSET ? "%02x" : "%c", w.value.data[i]);
         buf_append(&text, " ", 2); /* and the end of the string */
-        ck_assert_uint_lt(n, o->count);
+        ck_assert_uint_lt(n, obj_count(o));
         texts[n++] = (char *)text.data;
     }
     element_walk_end(&w);
@@ -135,7 +135,7 @@ static void dump(unsigned db, const char *key, struct buf *out)
         struct slice value;
 
         buf_append_format(out, "%s %d %llu %lld %s:", keyspace_type_name(o->type), o->form,
-                          (unsigned long long)o->count, (long long)o->expire_ms, keyspace_encoding(o));
+                          (unsigned long long)obj_count(o), (long long)o->expire_ms, keyspace_encoding(o));
         if (o->type == OBJ_STRING) {
             ck_assert_int_eq(string_get(t, o, &scratch, &value), OK);
             buf_append_slice(out, value);

@@ -56,7 +56,7 @@ static void add_members(struct harness *h, const char *key, int count)
     for (int i = 0; i < count; i++) {
         snprintf(text, sizeof text, "m%d", i);
         txn_element_put(t, o, slice_str(text), (struct slice){0});
-        o->count++;
+        obj_count_add(o, 1);
     }
     txn_changed(t, o);
     TXN_EFFECT(t, o, SLICE_LITERAL("SADD"), slice_str(key), SLICE_LITERAL("m0"));

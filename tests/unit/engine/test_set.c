@@ -192,7 +192,7 @@ START_TEST(set__big_rows_are_read_in_the_transaction_that_writes_them)
 
         snprintf(name, sizeof name, "m%d", i);
         txn_member_put(t, o, slice_str(name), score, NULL);
-        o->count++;
+        obj_count_add(o, 1);
     }
     txn_changed(t, o);
     ck_assert(txn_element_get(t, o, SLICE_LITERAL("m7"), &value) == OK);
@@ -203,7 +203,7 @@ START_TEST(set__big_rows_are_read_in_the_transaction_that_writes_them)
 
     t = harness_begin(h, "z", NULL);
     ck_assert(txn_read(t, SLICE_LITERAL("z"), OBJ_ZSET, &o) == OK);
-    ck_assert_uint_eq(o->count, 500);
+    ck_assert_uint_eq(obj_count(o), 500);
     ck_assert(txn_scores(t, o, -INFINITY, (struct slice){0}, false, &c) == OK);
     while ((e = txn_cursor_next(&c)) == OK) {
         ck_assert(c.score >= last);

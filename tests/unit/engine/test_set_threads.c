@@ -66,11 +66,11 @@ static void write_big(struct worker *w, struct txn *t, struct slice key, int i)
         txn_reset(t, o, OBJ_SET);
         check(txn_make_big(t, o) == OK);
     }
-    snprintf(name, sizeof name, "%lu", (unsigned long)o->count);
+    snprintf(name, sizeof name, "%lu", (unsigned long)obj_count(o));
     txn_element_put(t, o, slice_str(name), (struct slice){0});
-    o->count++;
+    obj_count_add(o, 1);
     txn_changed(t, o);
-    w->big[i] = o->count;
+    w->big[i] = obj_count(o);
     w->model[i][0] = '\0';
 }
 
@@ -83,7 +83,7 @@ static bool agrees(struct worker *w, struct txn *t, struct slice key, int i)
         struct txn_cursor c;
         uint64_t n = 0;
 
-        if (e != OK || o->form != OBJ_BIG || o->count != w->big[i] || txn_elements(t, o, 0, &c) != OK)
+        if (e != OK || o->form != OBJ_BIG || obj_count(o) != w->big[i] || txn_elements(t, o, 0, &c) != OK)
             return false;
         while (txn_cursor_next(&c) == OK)
             n++;

@@ -61,7 +61,7 @@ static uint64_t size_of(const char *key)
 {
     struct txn *t = harness_begin(h, key, NULL);
     struct obj *o = NULL;
-    uint64_t n = txn_read(t, S(key), OBJ_SET, &o) == OK ? o->count : 0;
+    uint64_t n = txn_read(t, S(key), OBJ_SET, &o) == OK ? obj_count(o) : 0;
 
     harness_end(h);
     return n;
@@ -131,7 +131,7 @@ static void check_same(const struct model *m)
 
         ck_assert_int_eq(e, m->count[k] == 0 ? ERR_NOT_FOUND : OK);
         if (e == OK) {
-            ck_assert_uint_eq(o->count, m->count[k]);
+            ck_assert_uint_eq(obj_count(o), m->count[k]);
             ck_assert_int_eq(element_walk_begin(t, o, &w), OK);
             while ((e = element_walk_next(&w)) == OK) {
                 size_t i = number_of(w.name);

@@ -46,10 +46,10 @@ START_TEST(string__set_reuses_the_memory_of_a_value_of_the_same_size)
 
     (void)run(h, "SET k 0123456789");
     o = look("k");
-    value = o->value;
+    value = obj_bytes(o);
     (void)run(h, "SET k abcdefghij");
     ck_assert_ptr_eq(look("k"), o);
-    ck_assert_ptr_eq(o->value, value);
+    ck_assert_ptr_eq(obj_bytes(o), value);
     ck_assert_str_eq(run(h, "GET k"), "$10 abcdefghij");
 }
 END_TEST

@@ -48,7 +48,7 @@ static void add_member(struct txn *t, struct slice key, size_t number)
         check(txn_make_big(t, o) == OK);
     snprintf(text, sizeof text, "m%zu", number);
     txn_element_put(t, o, slice_str(text), (struct slice){0});
-    o->count++;
+    obj_count_add(o, 1);
     txn_changed(t, o);
     TXN_EFFECT(t, o, SLICE_LITERAL("SADD"), key, slice_str(text));
 }

@@ -87,7 +87,7 @@ static void element_add(struct txn *t, struct obj *o, const char *name)
     e = txn_element_get(t, o, slice_str(name), &value);
     check(e == OK || e == ERR_NOT_FOUND);
     txn_element_put(t, o, slice_str(name), (struct slice){0});
-    o->count += e == ERR_NOT_FOUND;
+    obj_count_add(o, e == ERR_NOT_FOUND);
     txn_changed(t, o);
 }
 
@@ -102,7 +102,7 @@ static void chunk_put(struct txn *t, struct obj *o, const char *value)
     }
     txn_index_put(t, o, 0, slice_of(filler, sizeof filler));
     txn_index_put(t, o, 1, slice_str(value));
-    o->count = 2;
+    obj_count_set(o, 2);
     txn_changed(t, o);
 }
 
@@ -322,7 +322,7 @@ static void compare_key(struct harness *a, struct harness *b, const char *key)
 
     ck_assert_msg(e == f, "%s: %s and %s", key, err_name(e), err_name(f));
     if (e == OK) {
-        ck_assert_msg(x->type == y->type && x->form == y->form && x->count == y->count && x->expire_ms == y->expire_ms &&
+        ck_assert_msg(x->type == y->type && x->form == y->form && obj_count(x) == obj_count(y) && x->expire_ms == y->expire_ms &&
                       x->last_change == y->last_change, "%s differs", key);
         if (x->form == OBJ_PLAIN) {
             ck_assert_msg(slice_equal(obj_value(x), obj_value(y)), "%s differs", key);
