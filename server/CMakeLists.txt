@@ -53,6 +53,6 @@ set(CAIRN_ROOMS "$<LINK_GROUP:RESCAN,${rooms}>" CACHE INTERNAL "all rooms, for w
 add_library(cairn_server_whole STATIC start_settings.c live_settings.c space.c import.c import_find.c import_folder.c import_unknown.c import_aof.c node_open.c node_run.c ports.c memory_split.c files.c ${CMAKE_BINARY_DIR}/generated/server/tables.c)
 target_link_libraries(cairn_server_whole PUBLIC cairn_flags ${CAIRN_ROOMS})
 
-add_executable(cairn_server main.c supervise.c allocator.c)
+add_executable(cairn_server main.c supervise.c allocator.c pin_code.c)
 set_target_properties(cairn_server PROPERTIES OUTPUT_NAME cairn-server RUNTIME_OUTPUT_DIRECTORY ${CMAKE_BINARY_DIR})
 target_link_libraries(cairn_server PRIVATE cairn_server_whole allocator)

@@ -16,6 +16,7 @@
 #include "server/files.h"
 #include "server/lifecycle.h"
 #include "server/node/node_priv.h"
+#include "server/pin_code.h"
 #include "server/start_settings.h"
 #include "server/supervise.h"
 
@@ -161,6 +162,7 @@ static int serve(struct options *o)
     if (o->daemonize)
         daemonize();
     allocator_choose(&o->allocator);
+    pin_code();
     log_event(LOG_NOTICE, "Cairn %s is starting: pid=%d dir=%s", CAIRN_VERSION, (int)getpid(), o->dir);
     config_report(o->config);
     if (is_supervised(o))

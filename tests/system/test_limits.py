@@ -1,4 +1,5 @@
 """What the server refuses, and what it bounds."""
+import resource
 import socket
 import time
 
@@ -329,6 +330,16 @@ def _():
             line = next(l for l in c.must("INFO", "keyspace").decode().splitlines() if l.startswith("db0:"))
             return int(line.rsplit("avg_ttl=", 1)[1].split(",")[0])
         wait_until(lambda: 900000 < average() <= 1000000, 5, "the average is that of the keys")
+
+
+@test("the server locks its code in memory, and nothing that is written to")
+def _():
+    if subject_is_redis() or 0 <= resource.getrlimit(resource.RLIMIT_MEMLOCK)[0] < 8 << 20:
+        skip("nothing is locked here")
+    with Server() as server, open(f"/proc/{server.pid}/smaps") as f:
+        locked = [flags for flags in map(str.split, f) if flags[0] == "VmFlags:" and "lo" in flags]
+    true(any("ex" in flags for flags in locked), "no code is locked")
+    equal([flags for flags in locked if "wr" in flags], [])
 
 
 @test("memory lies on large pages from 1 GB on, and never with disable-thp yes")
