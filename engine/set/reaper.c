@@ -183,7 +183,7 @@ void reaper_find(struct set *s)
         enum err e;
 
         pthread_mutex_lock(&s->locks[0]); /* no family goes meanwhile; the cursor keeps what it saw */
-        e = cursor_open(s->store, set_family(s, space), STORE_DISK, buf_slice(&lower), buf_slice(&upper), &c);
+        e = cursor_open(s->store, set_family(s, space), STORE_DISK_ONCE, buf_slice(&lower), buf_slice(&upper), &c);
         pthread_mutex_unlock(&s->locks[0]);
         if (e == OK)
             e = garbage_of_space(s, space, c);
