@@ -30,16 +30,6 @@ def rings(server):
     return count
 
 
-def in_one_turn(server, connections, requests):
-    """Everybody's bytes are there before the server looks."""
-    server.pause()
-    try:
-        for c, data in zip(connections, requests):
-            c.send_raw(data)
-    finally:
-        server.resume()
-
-
 @test("io-engine chooses; where the system forbids io_uring a server says so once and serves with epoll")
 def _():
     if subject_is_redis():
@@ -53,7 +43,7 @@ def _():
         with Server(binary=sys.executable, arguments=["-c", FORBID, SUBJECT], io_engine=engine, workers="2") as server:
             equal(rings(server), 0, engine)
             with server.connect() as one, server.connect() as other:
-                in_one_turn(server, [one, other], [encode(("PING",))] * 2)
+                server.in_one_turn([one, other], [encode(("PING",))] * 2)
                 equal([c.read() for c in (one, other)], [("+", b"PONG")] * 2)
             with open(server.log_path, errors="replace") as f:
                 equal(f.read().count("no io_uring"), 1, "lines about it")
@@ -70,8 +60,8 @@ def _():
                 # Some requests come in two pieces, the second one with the next turn.
                 whole = [encode(("ECHO", text)) * count for text, count in zip(texts, counts)]
                 cuts = [len(data) - (5 if i % 10 == 3 else 0) for i, data in enumerate(whole)]
-                in_one_turn(server, connections, [data[:cut] for data, cut in zip(whole, cuts)])
-                in_one_turn(server, connections, [data[cut:] for data, cut in zip(whole, cuts)])
+                server.in_one_turn(connections, [data[:cut] for data, cut in zip(whole, cuts)])
+                server.in_one_turn(connections, [data[cut:] for data, cut in zip(whole, cuts)])
                 for i, c in enumerate(connections):
                     equal([c.read() for _ in range(counts[i])], [("$", texts[i])] * counts[i], f"{engine}, turn {turn}, client {i}")
             for c in connections:
@@ -92,7 +82,7 @@ def _():
             requests[6] = encode(("PUBLISH", "news", "hello"))
             requests[7] = encode(("GET", "large"))
             requests[8] = encode(("CLIENT", "PAUSE", "100", "WRITE"))
-            in_one_turn(server, connections, requests)
+            server.in_one_turn(connections, requests)
             equal(connections[5].read(), (":", 10), engine)
             equal(connections[6].read(), (":", 20), engine)
             equal(connections[8].read(), ("+", b"OK"), engine)

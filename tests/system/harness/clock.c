@@ -2,7 +2,6 @@
  * clock.c - moves the wall clock of one process, as an operator or NTP would: preloaded, it adds to CLOCK_REALTIME the seconds
  * that the file $CLOCK_FILE holds (8 bytes).
  */
-#define _GNU_SOURCE
 #include <dlfcn.h>
 #include <errno.h>
 #include <fcntl.h>

@@ -239,6 +239,15 @@ class Server:
     def resume(self):
         os.kill(self.pid, signal.SIGCONT)
 
+    def in_one_turn(self, connections, requests):
+        """Everybody's bytes are there before the server looks."""
+        self.pause()
+        try:
+            for c, data in zip(connections, requests):
+                c.send_raw(data)
+        finally:
+            self.resume()
+
     def stands_still(self):
         for task in os.listdir(f"/proc/{self.pid}/task"):
             with open(f"/proc/{self.pid}/task/{task}/stat") as f:
