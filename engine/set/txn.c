@@ -161,13 +161,18 @@ bool txn_may_wait(const struct txn *t)
  */
 enum { NEAR_ALL = 1 << 10, NEAR_MEMORY = 32, NEAR_PROBE = 32 };
 
+bool txn_meets_disk(const struct txn *t)
+{
+    return t->near_failed > NEAR_ALL / 4;
+}
+
 enum err lookup_tier(struct txn *t, bool once, enum store_tier *out)
 {
     if (txn_may_wait(t)) {
         *out = once ? STORE_DISK_ONCE : STORE_DISK;
     } else if (t->options.near == 0) {
         *out = STORE_CACHED;
-    } else if (t->near_failed > NEAR_ALL / 4 && ++t->near_skipped % NEAR_PROBE != 0) {
+    } else if (!t->options.starts_reads && txn_meets_disk(t) && ++t->near_skipped % NEAR_PROBE != 0) {
         return ERR_COLD;
     } else {
         t->options.near--;
@@ -236,6 +241,20 @@ static enum err find(struct txn *t, slot_t number, uint32_t hash, struct slice k
     }
     *out = o;
     return OK;
+}
+
+enum err txn_preload(struct txn *t, unsigned db, slot_t slot, struct slice key, size_t *bytes)
+{
+    struct obj *o = NULL;
+    enum err e;
+
+    TRY(txn_begin(t, &slot, 1, &(struct txn_options){.db = db, .near = 1, .starts_reads = true}));
+    if ((e = find(t, slot, hash_name(key), key, &o)) == OK) {
+        o->state |= STATE_REFERENCED;
+        *bytes += obj_memory(o);
+    }
+    txn_end(t);
+    return e;
 }
 
 static bool expired(const struct txn *t, const struct obj *o)

@@ -237,6 +237,7 @@ struct txn_options {
     unsigned db;
     bool may_wait; /* may this thread wait for the disk and for locks? */
     unsigned near; /* where it may not: so many look-ups read what the system's page cache has, some microseconds each */
+    bool starts_reads; /* they do so even if txn_meets_disk: the caller wants the disk to start */
     bool replay;
     bool keep_expired; /* reads hide expired keys but leave them: on replicas, while writes are paused */
     bool follow;       /* a command of the primary's stream, see txn_follow; nothing expires by the clock */
@@ -253,6 +254,15 @@ struct txn_options {
 /* One per thread that executes commands; NULL only for lack of memory. */
 struct txn *txn_new(struct set *set, uint64_t seed);
 void txn_free(struct txn *t);
+
+/*
+ * Between two transactions: brings a key into memory if that needs no waiting, and adds its size to *bytes. This is no use of the key,
+ * and does not expire it. ERR_COLD: the disk has started to read it. ERR_BUSY, ERR_NOT_FOUND, ERR_IO, ERR_CORRUPT.
+ */
+enum err txn_preload(struct txn *t, unsigned db, slot_t slot, struct slice key, size_t *bytes) WARN_UNUSED;
+
+/* Whether the page cache often lacked what this thread looked up lately. Most of its `near` look-ups then say ERR_COLD without trying. */
+bool txn_meets_disk(const struct txn *t);
 
 /*
  * Locks the slots (sorted ascending, no doubles; count may be 0) and starts. Without may_wait a held lock gives

@@ -24,6 +24,7 @@
 #include <string>
 #include <sys/uio.h>
 #include <unistd.h>
+#include <utility>
 #include <vector>
 
 struct rocksdb_t {
@@ -155,7 +156,9 @@ extern "C" void files_rocksdb_flush_at_once(rocksdb_flushoptions_t *options)
 
 namespace {
 
-thread_local bool page_cache_only; /* this thread's reads must not wait for the disk */
+thread_local bool page_cache_only; /* this thread's reads must not wait for the disk, */
+thread_local uint64_t awaited;     /* but for this one */
+thread_local uint64_t started;     /* the last one that was given up for that reason */
 
 rocksdb::IOStatus not_near()
 {
@@ -177,19 +180,23 @@ public:
     rocksdb::IOStatus Read(uint64_t offset, size_t size, const rocksdb::IOOptions &, rocksdb::Slice *out, char *to,
                            rocksdb::IODebugContext *) const override
     {
+        const uint64_t read = name_of(offset);
+        const bool wait = !page_cache_only || read == awaited;
         size_t got = 0;
 
         while (got < size) {
             struct iovec rest = {to + got, size - got};
-            ssize_t n = page_cache_only ? preadv2(fd, &rest, 1, (off_t)(offset + got), RWF_NOWAIT)
-                                        : pread(fd, rest.iov_base, rest.iov_len, (off_t)(offset + got));
+            ssize_t n = wait ? pread(fd, rest.iov_base, rest.iov_len, (off_t)(offset + got))
+                             : preadv2(fd, &rest, 1, (off_t)(offset + got), RWF_NOWAIT);
 
             if (n == 0)
                 break;
             if (n < 0 && errno == EINTR)
                 continue;
-            if (n < 0 && page_cache_only && (errno == EAGAIN || errno == EOPNOTSUPP))
+            if (n < 0 && !wait && (errno == EAGAIN || errno == EOPNOTSUPP)) {
+                started = errno == EAGAIN ? read : 0;
                 return not_near();
+            }
             if (n < 0)
                 return rocksdb::IOStatus::IOError("read " + name, strerror(errno));
             got += (size_t)n;
@@ -219,6 +226,12 @@ public:
     }
 
 private:
+    /* Never 0. If two reads share a name, a thread that was willing to wait for one waits for the other. */
+    uint64_t name_of(uint64_t offset) const
+    {
+        return ((uint64_t)fd + 1) << 40 | offset;
+    }
+
     const std::string name;
     const int fd;
 };
@@ -328,6 +341,16 @@ extern "C" void files_rocksdb_own(rocksdb_options_t *options)
 extern "C" void files_rocksdb_page_cache_only(bool only)
 {
     page_cache_only = only;
+}
+
+extern "C" uint64_t files_rocksdb_take_started(void)
+{
+    return std::exchange(started, 0);
+}
+
+extern "C" void files_rocksdb_await(uint64_t read)
+{
+    awaited = read;
 }
 
 extern "C" uint64_t files_rocksdb_deleted_passed(void)

@@ -64,6 +64,8 @@ void files_rocksdb_flush_at_once(rocksdb_flushoptions_t *options);
  */
 void files_rocksdb_own(rocksdb_options_t *options);
 void files_rocksdb_page_cache_only(bool only);
+uint64_t files_rocksdb_take_started(void); /* as store_take_started_read */
+void files_rocksdb_await(uint64_t read);   /* as store_await_read */
 
 /*
  * A file that is begun while `wanted` says true gets its index and filter in partitions. RocksDB's own options for that are fixed while the

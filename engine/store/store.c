@@ -291,6 +291,16 @@ void store_value_free(struct store_value *v)
     *v = (struct store_value){0};
 }
 
+store_read_t store_take_started_read(void)
+{
+    return files_rocksdb_take_started();
+}
+
+void store_await_read(store_read_t read)
+{
+    files_rocksdb_await(read);
+}
+
 /* ---- Writing ---- */
 
 struct batch *batch_new(void)

@@ -97,6 +97,17 @@ enum err store_meta_get(struct store *s, struct slice key, struct store_value *o
 void store_value_free(struct store_value *v);
 
 /*
+ * A STORE_NEAR look-up that the page cache cannot answer has started the disk on the missing block (Linux 5.9 and later). So one thread
+ * can have many reads under way, and wait for them later.
+ *
+ * store_take_started_read names the last read that this thread started, once; 0: there is none. After store_await_read this thread's
+ * STORE_NEAR look-ups wait for that read and for no other; 0: for none.
+ */
+typedef uint64_t store_read_t;
+store_read_t store_take_started_read(void);
+void store_await_read(store_read_t read);
+
+/*
  * A walk over [lower, upper), as the rows were when it was opened; both are copied. After a seek or step,
  * cursor_valid; when it is false, cursor_error tells the end (ERR_NOT_FOUND) from ERR_COLD and ERR_IO.
  *

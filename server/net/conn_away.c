@@ -6,11 +6,9 @@
  * (2) A connection that was closed meanwhile is released on the way back.
  */
 #include "engine/set/set.h"
+#include "engine/set/txn.h"
 #include "server/client/clients.h"
 #include "server/net/conn_priv.h"
-
-#include <stddef.h>
-#include <string.h>
 
 #include "server/node/node_priv.h"
 
@@ -31,74 +29,17 @@ void conn_unhold(struct conn *c)
     atomic_fetch_sub(&c->worker->clients->blocked, 1);
 }
 
-/* Nobody will read the reply, and there is nothing else to it; or it would take an element for nobody (BLPOP). */
-static bool is_in_vain(const struct conn *c)
-{
-    const struct command *command = LOAD(c->client->command);
-
-    if (command == NULL)
-        return false;
-    if (takes_elements(command))
-        return client_has_left(c->client);
-    return (LOAD(c->client->flags) & CLIENT_FLAG_CLOSING) != 0 &&
-           ((command->flags & FACT_READONLY) != 0 || strcmp(command->name, "info") == 0);
-}
-
-/*
- * On a pool thread: executes the requests behind the one that went away, for the next ones often need the disk too, and
- * each way through the pool costs as much as several reads. What must run elsewhere (a long command, one about the
- * connection, bytes that are no whole canonical array) is left to the worker.
- */
-static void job_go_on(struct conn *c, struct executor *x)
-{
-    struct resp_words words = {0};
-    struct resp_request r;
-    struct plan plan;
-    const char *error;
-
-    for (int i = 0; i < BATCH_MAX && c->job_reply.size < OUTPUT_PAUSE_BYTES; i++) {
-        size_t at = c->query_at + c->request_used;
-        enum executed result;
-
-        if (c->session.close_after_reply || c->session.multi.open || at >= c->query.size || c->query.data[at] != '*')
-            break;
-        words.count = 0;
-        if (resp_parse(&c->parser, c->query.data + at, c->query.size - at, &words, &r, &error) != RESP_REQUEST) {
-            resp_rewind(&c->parser);
-            break;
-        }
-        if (r.argc == 0)
-            break;
-        execute_plan(x, words.words + r.first, r.argc, &plan);
-        if (plan.command == NULL || (plan.command->how & (COMMAND_NO_TXN | COMMAND_SLOW | COMMAND_CONNECTION)) != 0)
-            break;
-        result = execute(x, &c->session, words.words + r.first, r.argc, r.raw, &plan, &c->job_reply);
-        if (result == EXECUTE_AWAY || result == EXECUTE_HELD) /* nothing happened: the worker's turn */
-            break;
-        c->request_used += r.used;
-        c->job_result = result;
-        if (result == EXECUTE_BLOCKED) /* the session is no longer ours */
-            break;
-    }
-    resp_words_free(&words);
-}
-
-static void job_run(struct pool_job *job, struct executor *x)
-{
-    struct conn *c = (struct conn *)((char *)job - offsetof(struct conn, job));
-
-    c->job_result = is_in_vain(c) ? EXECUTE_DONE
-                                  : execute(x, &c->session, c->argv, c->argc, c->raw, NULL, &c->job_reply);
-    if (c->job_result == EXECUTE_DONE)
-        job_go_on(c, x);
-    c->job_block_ms = x->block_ms;
-    worker_post(&c->worker->shared, &c->away_done);
-}
-
 /* Writers that wait for the disk are slow, too: reads find a thread meanwhile. */
 static bool will_wait(struct conn *c, const struct command *command)
 {
     return command != NULL && (command_may_write(command) || c->session.multi.open) && set_pressed(node_set(c->worker->node));
+}
+
+/* Whether a block of the disk is probably all that it lacks. Several keys or requests are read ahead by their own job instead. */
+static bool lacks_a_block(const struct conn *c, const struct command *command)
+{
+    return (c->read != 0 || txn_meets_disk(c->worker->x.txn)) && !c->tried && command->single_key > 0 &&
+           c->query_at + c->request_used == c->query.size;
 }
 
 static enum pool_kind kind_of(struct conn *c, const struct command *command)
@@ -106,18 +47,21 @@ static enum pool_kind kind_of(struct conn *c, const struct command *command)
     if (will_wait(c, command) && (command->how & COMMAND_LONG) == 0)
         return POOL_SLOW;
     if (command == NULL || (command->how & COMMAND_SLOW) == 0)
-        return POOL_QUICK;
+        return command != NULL && lacks_a_block(c, command) ? POOL_READ : POOL_QUICK;
     return (command->how & COMMAND_LONG) != 0 ? POOL_LONG : POOL_SLOW;
 }
 
 void conn_submit(struct conn *c)
 {
-    const struct command *command = registry_resolve(c->worker->node->registry, c->argv, c->argc, NULL);
+    enum pool_kind kind;
 
+    c->read = store_take_started_read();
+    kind = kind_of(c, registry_resolve(c->worker->node->registry, c->argv, c->argc, NULL));
     c->state = CONN_AWAY;
-    c->job.run = job_run;
+    c->job.run = kind == POOL_READ ? conn_job_try_group : conn_job_run;
+    c->tried |= kind == POOL_READ;
     c->worker->away_count++;
-    pool_submit(c->worker->node->pool, &c->job, kind_of(c, command));
+    pool_submit(c->worker->node->pool, &c->job, kind);
 }
 
 static void on_timer(uv_timer_t *timer)
@@ -144,6 +88,7 @@ static void request_over(struct conn *c)
 {
     c->query_at += c->request_used;
     c->argc = c->request_used = 0;
+    c->tried = false;
     c->raw = (struct slice){0};
     if (c->query_at == c->query.size) {
         buf_clear(&c->query);
@@ -187,7 +132,7 @@ static void take_job_reply(struct conn *c)
 void conn_away_done(struct conn *c)
 {
     c->worker->away_count--;
-    if (c->job_result == EXECUTE_AWAY) { /* a key that was being moved away is free again */
+    if (c->job_result == EXECUTE_AWAY) { /* it needs more than a block; or a key that was being moved away is free again */
         conn_submit(c);
         return;
     }

@@ -1,5 +1,5 @@
 /*
- * conn_priv.h - what the files of a connection (conn, conn_input, conn_output, conn_away) ask of each other. Worker thread only.
+ * conn_priv.h - what the files of a connection ask of each other. Worker thread only, but for conn_job.c.
  */
 #ifndef CAIRN_SERVER_NET_CONN_PRIV_H
 #define CAIRN_SERVER_NET_CONN_PRIV_H
@@ -79,5 +79,9 @@ void conn_submit(struct conn *c);                  /* the request kept in the co
 void conn_block(struct conn *c, msec_t block_ms);  /* the session has gone to who it waits for; 0: for ever */
 void conn_hold(struct conn *c);                    /* CLIENT PAUSE: a client that is held counts as blocked, as in Redis */
 void conn_unhold(struct conn *c);
+
+/* ---- conn_job.c: on a pool thread ---- */
+void conn_job_run(struct pool_job *job, struct executor *x);         /* the request, and those behind it */
+void conn_job_try_group(struct pool_job *first, struct executor *x); /* requests of several connections, as far as reads suffice */
 
 #endif

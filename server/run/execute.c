@@ -102,7 +102,7 @@ static enum executed run_locked(struct executor *x, struct session *s, const str
     const struct command *command = plan->command;
     struct reply reply = {.out = out, .protocol = s->protocol, .error_at = SIZE_MAX};
     const struct txn_options options = {.now_ms = x->now_ms, .db = s->db, .may_wait = x->may_wait, .near = x->near,
-                                        .replay = s->is_primary && !s->is_loader,
+                                        .starts_reads = x->starts_reads, .replay = s->is_primary && !s->is_loader,
                                         .keep_expired = execute_keeps_expired(x), .timeless = s->arrival != NULL,
                                         .client = s->client,
                                         .no_touch = s->no_touch && strcmp(command->name, "touch") != 0, .roams = roams,
@@ -131,6 +131,7 @@ static enum executed run_locked(struct executor *x, struct session *s, const str
         execute_keys_begin(x);
         execute_keys_add(x, command, argv, argc);
         execute_keys_end(x);
+        execute_read_ahead(x, s, x->keys, x->key_count);
     }
     e = txn_begin(x->txn, x->slots, x->slot_count, &options);
     if (__builtin_expect(e != OK, 0)) {

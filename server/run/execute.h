@@ -37,6 +37,7 @@ struct executor {
     struct stats_shard *stats;
     bool may_wait;
     unsigned near;     /* as in struct txn_options, for the next commands */
+    bool starts_reads; /* the same */
     msec_t now_ms;     /* the owner sets it at the start of each turn */
     uint64_t clock_ns; /* when the last command ended, if the next follows directly; 0: read the clock */
     msec_t block_ms;   /* after EXECUTE_BLOCKED: for how long; 0: for ever */
@@ -83,6 +84,12 @@ void execute_plan(struct executor *x, const struct slice *argv, size_t argc, str
 
 /* Brings what the requests will touch into the processor's cache, all misses at once. held: as in engine/set/set.h. */
 void execute_prefetch(struct executor *x, unsigned db, const struct plan *plans, size_t count, bool held);
+
+/*
+ * With nothing locked: loads those of a client's keys that the page cache has, and starts the disk on all the others. Commands would
+ * otherwise wait for one read after the other. Does nothing for a single key, or on a thread that must not wait.
+ */
+void execute_read_ahead(struct executor *x, const struct session *s, const struct slice *keys, size_t count);
 
 /*
  * The parts, for EXEC, scripts and replay: a command inside the transaction that the executor has open. Its slots must

@@ -1,5 +1,5 @@
 /*
- * execute_keys.c - the keys that a command names and the slots to lock for them, in the executor's two lists.
+ * execute_keys.c - the keys that a command names and the slots to lock for them, in the executor's two lists; reading keys ahead.
  */
 #include "server/run/execute.h"
 
@@ -7,6 +7,13 @@
 
 #include "base/check.h"
 #include "base/hash.h"
+#include "engine/set/txn.h"
+
+enum {
+    AHEAD_KEYS_MAX = 16384,    /* their blocks take 64 MB of the page cache, or more */
+    AHEAD_BYTES_MAX = 1 << 20, /* of loaded keys: more might be evicted before they are used */
+    AHEAD_ABSENT_MAX = 4,      /* more absent keys than present ones: each is looked up twice for nothing */
+};
 
 void execute_keys_begin(struct executor *x)
 {
@@ -71,4 +78,16 @@ void execute_keys_end(struct executor *x)
         if (i == 0 || x->slots[i] != x->slots[kept - 1])
             x->slots[kept++] = x->slots[i];
     x->slot_count = kept;
+}
+
+void execute_read_ahead(struct executor *x, const struct session *s, const struct slice *keys, size_t count)
+{
+    size_t bytes = 0;
+    int absent = 0;
+
+    if (!x->may_wait || count < 2 || s->client == NULL || s->is_primary || s->arrival != NULL)
+        return;
+    /* Errors are left to the command, which meets them again. */
+    for (size_t i = 0; i < count && i < AHEAD_KEYS_MAX && bytes < AHEAD_BYTES_MAX && absent < AHEAD_ABSENT_MAX; i++)
+        absent += txn_preload(x->txn, s->db, hash_slot(keys[i]), keys[i], &bytes) == ERR_NOT_FOUND ? 1 : -1;
 }

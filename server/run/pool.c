@@ -12,7 +12,7 @@
 #include "base/check.h"
 #include "base/clock.h"
 #include "base/thread.h"
-#include "server/node/node.h"
+#include "server/node/node_priv.h"
 #include "server/run/execute.h"
 #include "server/run/stats.h"
 
@@ -21,17 +21,18 @@ enum { LONG_IDLE_MS = 10000 };
 struct queue {
     struct pool_job *head, **tail;
     size_t count;
+    size_t threads, threads_max; /* that run its jobs; POOL_LONG has a limit of its own */
 };
 
 struct pool {
     struct node *node; /* Set once */
-    size_t threads, slow_max;
+    size_t threads;
     pthread_t *thread;
 
     pthread_mutex_t lock; /* guards the rest */
     pthread_cond_t work;
     struct queue queues[POOL_KINDS];
-    size_t running, slow_running, idle;
+    size_t running, idle;
     size_t long_threads, long_idle;
     pthread_cond_t long_work, long_gone;
     bool waking; /* a thread was woken and has not looked at the queues yet */
@@ -47,15 +48,28 @@ static void put(struct queue *q, struct pool_job *job)
     q->count++;
 }
 
-static struct pool_job *take(struct queue *q)
+/* The first `count` jobs as a list. */
+static struct pool_job *take(struct queue *q, size_t count)
 {
-    struct pool_job *job = q->head;
+    struct pool_job *first = q->head, *last = first;
 
-    q->head = job->next;
+    for (size_t i = 1; i < count; i++)
+        last = last->next;
+    q->head = last->next;
+    last->next = NULL;
     if (q->head == NULL)
         q->tail = &q->head;
-    q->count--;
-    return job;
+    q->count -= count;
+    return first;
+}
+
+/* The first queue that has a job and may have one more thread; NULL: none. */
+static struct queue *next_queue(struct pool *p)
+{
+    for (struct queue *q = p->queues; q < p->queues + POOL_LONG; q++)
+        if (q->count > 0 && q->threads < q->threads_max)
+            return q;
+    return NULL;
 }
 
 /*
@@ -64,56 +78,52 @@ static struct pool_job *take(struct queue *q)
  */
 static void wake_one(struct pool *p)
 {
-    if (p->waking || p->idle == 0)
+    if (p->waking || p->idle == 0 || next_queue(p) == NULL)
         return;
     p->waking = true;
     pthread_cond_signal(&p->work);
 }
 
-/* Under lock, which is let go meanwhile. */
-static void run_job(struct pool *p, struct executor *x, struct pool_job *job)
+/* Runs a job of the queue, or a group. Under lock, which is let go meanwhile. */
+static void run_next(struct pool *p, struct executor *x, struct queue *q)
 {
-    p->running++;
+    size_t most = q == &p->queues[POOL_READ] ? POOL_GROUP_MAX : 1, count = q->count < most ? q->count : most;
+    struct pool_job *job = take(q, count);
+
+    q->threads++;
+    p->running += count;
+    wake_one(p);
     pthread_mutex_unlock(&p->lock);
     x->now_ms = node_now(p->node);
     x->clock_ns = 0;
     job->run(job, x);
     pthread_mutex_lock(&p->lock);
-    p->running--;
-    p->done++;
+    q->threads--;
+    p->running -= count;
+    p->done += count;
 }
 
 static void *pool_thread(void *argument)
 {
     struct pool *p = argument;
-    struct queue *quick = &p->queues[POOL_QUICK], *slows = &p->queues[POOL_SLOW];
     struct executor x;
 
     executor_init(&x, p->node, (uint64_t)(uintptr_t)&x ^ stats_clock_ns(), true);
     pthread_mutex_lock(&p->lock);
     for (;;) {
-        struct pool_job *job;
-        bool slow = slows->count > 0 && p->slow_running < p->slow_max;
+        struct queue *q = next_queue(p);
 
-        if (quick->count == 0 && !slow) {
-            if (p->stopping && slows->count == 0)
-                break;
-            p->idle++;
-            pthread_cond_wait(&p->work, &p->lock);
-            p->idle--;
-            p->waking = false;
+        if (q != NULL) {
+            run_next(p, &x, q);
             continue;
         }
-        /* Quick first; a slow one when there is nothing quick. */
-        slow = slow && quick->count == 0;
-        job = take(slow ? slows : quick);
-        p->slow_running += slow;
-        if (quick->count > 0 || (slows->count > 0 && p->slow_running < p->slow_max))
-            wake_one(p);
-        run_job(p, &x, job);
-        p->slow_running -= slow;
+        if (p->stopping) /* what is still queued is left to the threads that run its kind */
+            break;
+        p->idle++;
+        pthread_cond_wait(&p->work, &p->lock);
+        p->idle--;
+        p->waking = false;
     }
-    pthread_cond_broadcast(&p->work);
     pthread_mutex_unlock(&p->lock);
     executor_fini(&x);
     return NULL;
@@ -142,7 +152,7 @@ static void *long_thread(void *argument)
     pthread_mutex_lock(&p->lock);
     do {
         while (p->queues[POOL_LONG].count > 0)
-            run_job(p, &x, take(&p->queues[POOL_LONG]));
+            run_next(p, &x, &p->queues[POOL_LONG]);
     } while (wait_for_long(p));
     pthread_mutex_unlock(&p->lock);
     executor_fini(&x);
@@ -174,7 +184,9 @@ enum err pool_new(struct node *n, size_t threads, struct pool **out)
     check(p != NULL);
     check(threads >= POOL_THREADS_MIN && threads <= POOL_THREADS_MAX);
     p->node = n;
-    p->slow_max = threads / 2;
+    p->queues[POOL_READ].threads_max = n->workers < threads / 2 ? n->workers + 1 : threads / 2;
+    p->queues[POOL_QUICK].threads_max = threads;
+    p->queues[POOL_SLOW].threads_max = threads / 2;
     for (unsigned kind = 0; kind < POOL_KINDS; kind++)
         p->queues[kind].tail = &p->queues[kind].head;
     pthread_mutex_init(&p->lock, NULL);
@@ -231,7 +243,8 @@ void pool_free(struct pool *p)
 void pool_figures(struct pool *p, struct pool_figures *out)
 {
     pthread_mutex_lock(&p->lock);
-    *out = (struct pool_figures){p->threads, p->queues[POOL_QUICK].count + p->queues[POOL_SLOW].count + p->queues[POOL_LONG].count,
-                                   p->running, p->done};
+    *out = (struct pool_figures){.threads = p->threads, .running = p->running, .done = p->done};
+    for (unsigned kind = 0; kind < POOL_KINDS; kind++)
+        out->queued += p->queues[kind].count;
     pthread_mutex_unlock(&p->lock);
 }

@@ -3,6 +3,9 @@
  *
  * Slow jobs (KEYS, SAVE) get at most half of the threads, so that cold reads always find one. What waits for other nodes (a target of a
  * migration for a majority, for its replicas) is long: it gets a thread beside these, and is in nobody's way.
+ *
+ * Jobs that only need a block of the disk run in groups: one thread starts the reads of all and then waits for them. Few threads do that,
+ * so that groups grow with the load. A thread for each read would sleep and wake once for each.
  */
 #ifndef CAIRN_SERVER_RUN_POOL_H
 #define CAIRN_SERVER_RUN_POOL_H
@@ -19,11 +22,12 @@ struct executor;
 /* Embedded in what the job is about; owned by the submitter until run returns, and run may free it. */
 struct pool_job {
     void (*run)(struct pool_job *job, struct executor *x);
-    struct pool_job *next; /* the pool's */
+    struct pool_job *next; /* the pool's; while a group of POOL_READ runs, its next job or NULL */
 };
 
-enum { POOL_THREADS_MIN = 2, POOL_THREADS_MAX = 128, POOL_LONG_MAX = 64 };
+enum { POOL_THREADS_MIN = 2, POOL_THREADS_MAX = 128, POOL_LONG_MAX = 64, POOL_GROUP_MAX = 32 };
 enum pool_kind {
+    POOL_READ, /* all have the same `run`, which is called once for a group, with its first job */
     POOL_QUICK,
     POOL_SLOW,
     POOL_LONG, /* at most POOL_LONG_MAX at once */

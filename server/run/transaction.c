@@ -191,6 +191,7 @@ static enum err exec_now(struct call *c)
         set_await_eviction(node_set(x->node));
     }
     collect(x, m);
+    execute_read_ahead(x, s, x->keys, x->key_count);
     e = txn_begin(x->txn, x->slots, x->slot_count, &options);
     if (e == ERR_AGAIN) {
         size_t mark = c->reply->out->size;

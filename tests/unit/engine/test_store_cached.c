@@ -126,6 +126,29 @@ START_TEST(store__reads_the_page_cache_and_not_the_disk_where_it_must_not_wait)
 }
 END_TEST
 
+START_TEST(store__waits_for_the_read_that_it_is_told_to_and_for_no_other)
+{
+    struct store_value value = {0};
+    struct store *store;
+    store_read_t read;
+    char text[16];
+
+    make_folder();
+    store = open_store(-1);
+    page_cache_empty = true;
+    ck_assert_int_eq(store_get(store, store_family(store, 1), STORE_NEAR_ONCE, key_of(7, 1, text), &value), ERR_COLD);
+    read = store_take_started_read();
+    ck_assert(read != 0 && store_take_started_read() == 0);
+    store_await_read(read);
+    ck_assert_int_eq(found(store, STORE_NEAR_ONCE), ROWS); /* a file has one block */
+    store_await_read(0);
+    ck_assert_int_eq(found(store, STORE_NEAR_ONCE), 0);
+    page_cache_empty = false;
+    store_close(store);
+    remove_folder();
+}
+END_TEST
+
 START_TEST(store__opens_no_file_where_it_must_not_wait)
 {
     struct store *store;
@@ -176,6 +199,7 @@ int main(void)
     TCase *tests = tcase_create("all");
 
     tcase_add_test(tests, store__reads_the_page_cache_and_not_the_disk_where_it_must_not_wait);
+    tcase_add_test(tests, store__waits_for_the_read_that_it_is_told_to_and_for_no_other);
     tcase_add_test(tests, store__opens_no_file_where_it_must_not_wait);
     tcase_add_test(tests, store__gives_no_empty_value_for_a_row_whose_file_is_not_open);
     return suite_run("store_cached", tests);

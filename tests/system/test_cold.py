@@ -1,0 +1,96 @@
+"""Commands whose data are on disk only: many reads are under way at once, and every client gets its own replies."""
+import contextlib
+
+from harness.page_cache import PageCache
+from harness.resp import encode, plain
+from harness.runner import equal, skip, test, true
+from harness.server import Server, subject_is_redis, wait_until
+
+KEYS = 400
+
+
+def value(i):
+    """Fills a block of its own."""
+    return f"{i:05d}".encode() * 1000
+
+
+@contextlib.contextmanager
+def on_disk():
+    """A server with the strings key:i and a hash with the fields i, none of them in memory or in the page cache."""
+    if subject_is_redis():
+        skip("Redis has everything in memory")
+    cache = PageCache()
+    with Server(env=cache.env, workers="1", maxmemory="64mb") as server:
+        with server.connect() as c:
+            for i in range(KEYS):
+                c.pipeline([("SET", f"key:{i}", value(i)), ("HSET", "hash", i, value(i))])
+        server.restart()
+        wait_until(cache.stays_empty, 60, "the reads of the start are over")
+        yield server, cache
+
+
+def in_one_turn(server, connections, commands):
+    server.in_one_turn(connections, map(encode, commands))
+
+
+@test("a pipeline, a command with many keys and a transaction start all their reads before they wait for one")
+def _():
+    with on_disk() as (server, cache), server.connect() as c:
+        def gets(numbers):
+            return [("GET", f"key:{i}") for i in numbers]
+
+        for first, read in ((0, lambda numbers: [plain(r) for r in c.pipeline(gets(numbers))]),
+                            (100, lambda numbers: c.must("MGET", *(f"key:{i}" for i in numbers))),
+                            (200, lambda numbers: plain(c.pipeline([("MULTI",), *gets(numbers), ("EXEC",)])[-1]))):
+            numbers = range(first, first + 60)
+            cache.empty()
+            equal(read(numbers), [value(i) for i in numbers])
+            true(cache.reads()[0] >= 50, f"keys from {first}: {cache.reads()}")
+
+
+@test("reading ahead changes nothing: a pipeline sees its own writes, its database, and keys that have expired")
+def _():
+    with on_disk() as (server, _), server.connect() as c:
+        replies = c.pipeline([("GET", "key:0"), ("DEL", "key:1"), ("GET", "key:1"), ("APPEND", "key:2", "x"), ("GET", "key:2"),
+                              ("PEXPIREAT", "key:3", 1), ("GET", "key:3"), ("GET", "absent"), ("SELECT", 1), ("GET", "key:4")])
+        equal([plain(r) for r in replies], [value(0), 1, None, 5001, value(2) + b"x", 1, None, None, b"OK", None])
+        equal([server.info()[name] for name in ("keyspace_hits", "keyspace_misses")], ["2", "4"])
+
+
+@test("clients with one request each share a thread for their reads, of keys and of elements")
+def _():
+    with on_disk() as (server, cache):
+        connections = [server.connect() for _ in range(100)]
+        for first, command in ((0, lambda i: ("GET", f"key:{i}")), (100, lambda i: ("GETDEL", f"key:{i}"))):
+            numbers = range(first, first + len(connections))
+            cache.empty()
+            in_one_turn(server, connections, [command(i) for i in numbers])
+            equal([plain(c.read()) for c in connections], [value(i) for i in numbers])
+            most, not_started = cache.reads()
+            true(most >= 16 and not_started < 30, f"{command(0)[0]}: {most} at once, {not_started} one by one")
+        in_one_turn(server, connections, [("HGET", "hash", i) for i in range(len(connections))])
+        equal([plain(c.read()) for c in connections], [value(i) for i in range(len(connections))])
+        equal(connections[0].must("DBSIZE"), KEYS + 1 - len(connections))
+        for c in connections:
+            c.close()
+
+
+@test("a request that waits for a script's slot, or whose client has left, holds up no other read")
+def _():
+    with on_disk() as (server, _), server.connect() as script, server.connect() as waiting:
+        connections = [server.connect() for _ in range(60)]
+        in_one_turn(server, connections, [("GET", f"key:{i}") for i in range(100, 160)])   # the worker leaves look-ups to the pool now
+        equal([plain(c.read()) for c in connections], [value(i) for i in range(100, 160)])
+        script.must("CONFIG", "SET", "busy-reply-threshold", 100)
+        script.send("EVAL", "while true do end", 1, "key:399")
+        wait_until(lambda: waiting.command("EXISTS", "key:399")[0] == "-", 30, "the script is busy")
+        in_one_turn(server, [waiting] + connections, [("GET", "key:399")] + [("GET", f"key:{i}") for i in range(60)])
+        for c in connections[::2]:
+            c.close()
+        equal([plain(c.read()) for c in connections[1::2]], [value(i) for i in range(1, 60, 2)])
+        true(waiting.read()[1].startswith(b"BUSY"), "the script's slot was served")
+        waiting.must("SCRIPT", "KILL")
+        equal(script.read()[0], "-")
+        equal(waiting.must("GET", "key:399"), value(399))
+        for c in connections[1::2]:
+            c.close()
