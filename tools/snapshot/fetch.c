@@ -7,15 +7,13 @@
 
 #include "base/check.h"
 #include "base/hash.h"
+#include "tools/snapshot/file_writer.h"
 
-#include <errno.h>
-#include <fcntl.h>
 #include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
-#include <unistd.h>
 
-enum { PIECE_BYTES = 1 << 20, AHEAD = 4, DIRTY_BYTES = 4 << 20 };
+enum { PIECE_BYTES = 1 << 20, AHEAD = 4 };
 
 /* ---- The list ---- */
 
@@ -91,39 +89,10 @@ static enum err take_piece(struct link *l, const struct manifest_file *f, uint64
     return err_set(ERR_CORRUPT, "%s: a piece of %s came damaged or short: run the backup again", link_address(l), f->path);
 }
 
-static enum err write_all(int fd, struct slice bytes, const char *path)
-{
-    while (bytes.size > 0) {
-        ssize_t n = write(fd, bytes.data, bytes.size);
-
-        if (n < 0 && errno != EINTR)
-            return repository_failed(path);
-        bytes = slice_of(bytes.data + (n > 0 ? n : 0), bytes.size - (size_t)(n > 0 ? n : 0));
-    }
-    return OK;
-}
-
-/*
- * The disk writes all the time. Were it left to the sync at the end, a node on the same disk would wait for a whole file with each sync of
- * its log. An error comes again with that sync.
- */
-static void write_out(int fd, uint64_t from, uint64_t end)
-{
-    if (end / DIRTY_BYTES == from / DIRTY_BYTES)
-        return;
-    end -= end % DIRTY_BYTES;
-    (void)sync_file_range(fd, (off_t)(end - DIRTY_BYTES), DIRTY_BYTES, SYNC_FILE_RANGE_WRITE);
-    if (end < 2 * DIRTY_BYTES)
-        return;
-    (void)sync_file_range(fd, (off_t)(end - 2 * DIRTY_BYTES), DIRTY_BYTES,
-                          SYNC_FILE_RANGE_WAIT_BEFORE | SYNC_FILE_RANGE_WRITE | SYNC_FILE_RANGE_WAIT_AFTER);
-    (void)posix_fadvise(fd, 0, (off_t)(end - DIRTY_BYTES), POSIX_FADV_DONTNEED); /* the page cache is better spent on the node's data */
-}
-
 /* The file in the repository. */
 struct copy {
     struct repository_draft draft;
-    uint64_t written;
+    struct file_writer *writer;
     struct hash_run *sum;
     struct encrypted_run *run; /* NULL: it is not encrypted */
     struct buf encrypted;
@@ -132,11 +101,7 @@ struct copy {
 static enum err copy_write(struct copy *c, struct slice bytes)
 {
     hash_run_add(c->sum, bytes);
-    TRY(write_all(c->draft.fd, bytes, c->draft.path));
-    if (c->draft.lasts)
-        write_out(c->draft.fd, c->written, c->written + bytes.size);
-    c->written += bytes.size;
-    return OK;
+    return file_writer_add(c->writer, bytes);
 }
 
 /* bytes empty: the end. */
@@ -176,13 +141,17 @@ static enum err copy_file(struct fetch *f, struct link *l, struct manifest_file 
     struct repository_file as = {.sum = 0};
     const struct key *key = repository_key(f->repository);
     char name[REPOSITORY_NAME_MAX];
-    struct copy c = {.written = 0};
+    struct copy c = {.writer = NULL};
     enum err e;
 
     TRY(repository_draft_begin(f->repository, &c.draft));
+    c.writer = file_writer_new(c.draft.fd, c.draft.path, !c.draft.lasts);
     c.sum = hash_run_new();
     c.run = key != NULL ? encrypted_begin(key, file->id, ENCRYPT) : NULL;
     e = copy_pieces(f, l, file, &c);
+    if (e == OK)
+        e = file_writer_end(c.writer);
+    file_writer_free(c.writer);
     file->sum = hash_run_end(c.sum);
     hash_run_free(c.sum);
     encrypted_free(c.run);

@@ -8,6 +8,7 @@
 
 #include "base/check.h"
 #include "base/hash.h"
+#include "tools/snapshot/file_writer.h"
 #include "tools/snapshot/folder.h"
 
 #include <errno.h>
@@ -19,10 +20,7 @@
 
 #define UNFINISHED "restore.unfinished" /* as in server/node_open.c */
 
-enum {
-    BLOCK_BYTES = 1 << 20,
-    DIRTY_BLOCKS = 16, /* go to the disk together; one by one they are a third slower */
-};
+enum { BLOCK_BYTES = 256 << 10 };
 
 static const char *const parts[] = {"log", "nodes.conf", "store"}; /* in the order in which they are renamed */
 
@@ -35,7 +33,6 @@ struct placing {
     struct hash_run *run;
     uint8_t *block;
     struct buf plain; /* what an encrypted file's block says */
-    int behind;       /* the last file, which the disk writes while the next one is copied; -1: none */
 };
 
 /* Only root may give files away, and only root needs to. */
@@ -61,54 +58,23 @@ static enum err make_folder(const struct placing *g, const char *path)
 
 /* ---- Files ---- */
 
-static enum err write_all(int to, struct slice bytes, const char *path)
-{
-    for (size_t at = 0; at < bytes.size;) {
-        ssize_t put = write(to, bytes.data + at, bytes.size - at);
-
-        if (put < 0)
-            return repository_failed(path);
-        at += (size_t)put;
-    }
-    return OK;
-}
-
 /* run: NULL if the file is not encrypted. */
-static enum err copy_bytes(struct placing *g, struct encrypted_run *run, int from, int to, const char *path)
+static enum err copy_bytes(struct placing *g, struct encrypted_run *run, int from, struct file_writer *to, const char *from_path)
 {
-    for (size_t blocks = 1;; blocks++) {
+    for (;;) {
         ssize_t n = read(from, g->block, BLOCK_BYTES);
 
         if (n < 0)
-            return repository_failed(path);
+            return repository_failed(from_path);
         buf_clear(&g->plain);
         hash_run_add(g->run, slice_of(g->block, (size_t)n));
         if (run != NULL)
             TRY(n > 0 ? encrypted_add(run, slice_of(g->block, (size_t)n), &g->plain) : encrypted_end(run, &g->plain));
-        TRY(write_all(to, run != NULL ? buf_slice(&g->plain) : slice_of(g->block, (size_t)n), path));
-        if (!g->p->link && (n == 0 || blocks % DIRTY_BLOCKS == 0)) /* it will be synced: the disk begins now */
-            (void)sync_file_range(to, 0, 0, SYNC_FILE_RANGE_WRITE);
+        TRY(file_writer_add(to, run != NULL ? buf_slice(&g->plain) : slice_of(g->block, (size_t)n)));
         if (n == 0)
-            return OK;
+            return file_writer_end(to);
         progress_add(g->p->progress, (uint64_t)n);
     }
-}
-
-/* Waits for the file before `next`, and frees its pages: a restore of any size takes the page cache of two files. */
-static enum err leave_behind(struct placing *g, int next)
-{
-    int fd = g->behind;
-    enum err e = OK;
-
-    g->behind = next;
-    if (fd < 0)
-        return OK;
-    if (!g->p->link) {
-        if (sync_file_range(fd, 0, 0, SYNC_FILE_RANGE_WAIT_BEFORE) != 0 && errno != ENOSYS)
-            e = repository_failed(g->inside);
-        (void)posix_fadvise(fd, 0, 0, POSIX_FADV_DONTNEED);
-    }
-    return close(fd) != 0 && e == OK ? repository_failed(g->inside) : e;
 }
 
 static enum err copy_file(struct placing *g, const struct manifest_file *f, const struct repository_file *there, const char *to)
@@ -123,8 +89,12 @@ static enum err copy_file(struct placing *g, const struct manifest_file *f, cons
     repository_file_path(g->p->repository, there, from);
     if (e == OK && (out = open(to, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0644)) < 0)
         e = repository_failed(to);
-    if (e == OK)
-        e = copy_bytes(g, run, in, out, to);
+    if (e == OK) {
+        struct file_writer *writer = file_writer_new(out, to, g->p->link);
+
+        e = copy_bytes(g, run, in, writer, from);
+        file_writer_free(writer);
+    }
     encrypted_free(run);
     sum = hash_run_end(g->run);
     if (e == ERR_CORRUPT || (e == OK && sum != f->sum))
@@ -133,10 +103,8 @@ static enum err copy_file(struct placing *g, const struct manifest_file *f, cons
         e = give(g, out, to);
     if (in >= 0)
         close(in);
-    if (e == OK)
-        return leave_behind(g, out);
-    if (out >= 0)
-        close(out);
+    if (out >= 0 && close(out) != 0 && e == OK)
+        e = repository_failed(to);
     return e;
 }
 
@@ -179,7 +147,6 @@ static enum err fill(struct placing *g)
     }
     for (size_t i = 0; i < g->p->node->count; i++)
         TRY(put_file(g, &g->p->node->files[i]));
-    TRY(leave_behind(g, -1));
     if (!g->p->until.wanted)
         return OK;
     vfs_path(path, g->inside, "log");
@@ -257,7 +224,7 @@ static void clear_interrupted(const struct placing *g)
 
 enum err place_node(const struct place *p, const char *dir)
 {
-    struct placing g = {.p = p, .behind = -1};
+    struct placing g = {.p = p};
     char text[512];
     enum err e;
 
@@ -276,8 +243,6 @@ enum err place_node(const struct place *p, const char *dir)
     check(g.block != NULL);
     e = place(&g);
     snprintf(text, sizeof text, "%s", err_text());
-    if (g.behind >= 0)
-        close(g.behind);
     if (e != OK)
         remove_parts(&g, PARTS);
     folder_remove(g.inside);
