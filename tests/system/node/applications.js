@@ -52,7 +52,9 @@ const setting = {
 
   async nodeRedis(options = {}) {
     const rootNodes = ports.map((port) => ({url: `redis://127.0.0.1:${port}`}));
-    const client = kind === 'single' ? createClient({...rootNodes[0], ...options}) : createCluster({rootNodes, ...options});
+    // A cluster's PUBLISH goes to each node in turn. By default it waits up to two seconds there if that node has just come back.
+    const defaults = {socket: {reconnectStrategy: 100}};
+    const client = kind === 'single' ? createClient({...rootNodes[0], ...options}) : createCluster({rootNodes, defaults, ...options});
     client.on('error', () => {}); // it connects again
     await client.connect();
     return client;
