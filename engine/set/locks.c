@@ -5,6 +5,7 @@
  *     While it does, everybody who waits with slots locked lets go of them (slot_lock_next).
  * (2) `roam` is waited for with no slot locked.
  * (3) Whoever keeps slots for long says so (txn_occupy). Clients do not wait for such a slot: txn_begin tells them.
+ * (4) A thread whose transaction holds every slot may call what walks over slots: slot_visit then locks nothing.
  */
 #include "engine/set/set_priv.h"
 
@@ -16,6 +17,8 @@
 #include <time.h>
 
 enum { LOCK_SPINS = 200, ROAM_SPINS = 2000, LOOK_MS = 1 };
+
+static _Thread_local const struct set *held_whole; /* this thread's transaction holds all its slots */
 
 static bool lock_try(pthread_mutex_t *lock, int spins)
 {
@@ -58,6 +61,27 @@ void slot_lock_yield(struct set *s)
 {
     while (atomic_load(&s->roam_waits) > 0)
         clock_nap_ms(LOOK_MS);
+}
+
+void slot_visit(struct set *s, slot_t slot)
+{
+    if (held_whole != s)
+        pthread_mutex_lock(&s->locks[slot]);
+}
+
+void slot_leave(struct set *s, slot_t slot)
+{
+    if (held_whole != s)
+        pthread_mutex_unlock(&s->locks[slot]);
+}
+
+static void slots_reserve(struct txn *t, size_t count)
+{
+    if (count <= t->slot_capacity)
+        return;
+    t->slot_capacity = count > 2 * t->slot_capacity ? count : 2 * t->slot_capacity;
+    t->slots = realloc(t->slots, t->slot_capacity * sizeof *t->slots);
+    check(t->slots != NULL);
 }
 
 /* ---- In order ---- */
@@ -103,10 +127,11 @@ enum err locks_take(struct txn *t, const slot_t *slots, size_t count, const stru
     struct set *s = t->set;
     enum err e;
 
-    if (count > t->slot_capacity) {
-        t->slots = realloc(t->slots, count * sizeof *t->slots);
-        check(t->slots != NULL);
-        t->slot_capacity = count;
+    slots_reserve(t, options->all_slots ? SLOTS : count);
+    if (__builtin_expect(options->all_slots, 0)) {
+        for (count = 0; count < SLOTS; count++)
+            t->slots[count] = (slot_t)count;
+        slots = t->slots;
     }
     if (__builtin_expect(options->roams, 0)) {
         TRY(lock_one(t, &s->roam, &s->roam_occupied, true, options));
@@ -117,11 +142,16 @@ enum err locks_take(struct txn *t, const slot_t *slots, size_t count, const stru
             locks_release(t);
             return e;
         }
-        slot_lock_yield(s);
+        if (options->yields) /* it looks again, for the slot may be occupied by then */
+            clock_nap_ms(LOOK_MS);
+        else
+            slot_lock_yield(s);
     }
     for (size_t i = 0; i < count; i++)
         t->slots[i] = slots[i];
     t->slot_count = count;
+    if (__builtin_expect(count == SLOTS, 0))
+        held_whole = s;
     return OK;
 }
 
@@ -131,6 +161,8 @@ void locks_release(struct txn *t)
 
     if (__builtin_expect(t->occupies != 0, 0))
         txn_occupy(t, 0);
+    if (__builtin_expect(t->slot_count == SLOTS, 0))
+        held_whole = NULL;
     for (size_t i = t->slot_count; i-- > 0;)
         pthread_mutex_unlock(&s->locks[t->slots[i]]);
     t->slot_count = 0;
@@ -141,43 +173,101 @@ void locks_release(struct txn *t)
 
 /* ---- On the way ---- */
 
-enum err txn_roam(struct txn *t)
+static bool roam_try(struct txn *t)
 {
     if (t->roams)
-        return OK;
-    check(!t->changed);
-    if (!lock_try(&t->set->roam, ROAM_SPINS)) /* its owner may want our slots */
-        return ERR_BUSY;
-    t->roams = true;
-    if (t->occupies != 0)
+        return true;
+    t->roams = lock_try(&t->set->roam, ROAM_SPINS); /* no waiting: its owner may want our slots */
+    if (t->roams && t->occupies != 0)
         txn_occupy(t, t->occupies);
-    return OK;
+    return t->roams;
 }
 
-enum err txn_cover(struct txn *t, slot_t slot)
+enum err txn_roam(struct txn *t)
+{
+    check(t->roams || !t->changed);
+    return roam_try(t) ? OK : ERR_BUSY;
+}
+
+/* While the slot is occupied, so are ours: their clients are told why they wait. */
+static void roam_wait(struct txn *t, slot_t slot)
+{
+    struct set *s = t->set;
+    unsigned own = t->occupies;
+
+    atomic_fetch_add(&s->roam_waits, 1);
+    while (!lock_for_a_moment(&s->locks[slot])) {
+        unsigned theirs = atomic_load_explicit(&s->occupied[slot], memory_order_relaxed);
+
+        if (theirs > t->occupies)
+            txn_occupy(t, theirs);
+    }
+    atomic_fetch_sub(&s->roam_waits, 1);
+    if (t->occupies != own)
+        txn_occupy(t, own);
+}
+
+/* The slot was just locked, and is the transaction's from now on. */
+static void adopt(struct txn *t, slot_t slot)
 {
     struct set *s = t->set;
 
-    if (!lock_try(&s->locks[slot], LOCK_SPINS)) {
-        if (!t->roams) {
-            check(!t->changed);
-            return ERR_BUSY;
-        }
-        atomic_fetch_add(&s->roam_waits, 1);
-        pthread_mutex_lock(&s->locks[slot]);
-        atomic_fetch_sub(&s->roam_waits, 1);
-    }
-    if (t->slot_count == t->slot_capacity) {
-        t->slot_capacity = t->slot_capacity != 0 ? 2 * t->slot_capacity : 16;
-        t->slots = realloc(t->slots, t->slot_capacity * sizeof *t->slots);
-        check(t->slots != NULL);
-    }
+    slots_reserve(t, t->slot_count + 1);
     t->slots[t->slot_count++] = slot;
+    if (t->slot_count == SLOTS)
+        held_whole = s;
     if (t->occupies != 0)
         atomic_store_explicit(&s->occupied[slot], (unsigned char)t->occupies, memory_order_relaxed);
     if (atomic_load_explicit(&s->still_count, memory_order_relaxed) > 0 && atomic_load_explicit(&s->still[slot], memory_order_relaxed))
         t->options.keep_expired = true;
+}
+
+enum err txn_cover(struct txn *t, slot_t slot)
+{
+    if (!lock_try(&t->set->locks[slot], LOCK_SPINS)) {
+        if (!t->roams) {
+            check(!t->changed);
+            return ERR_BUSY;
+        }
+        roam_wait(t, slot);
+    }
+    adopt(t, slot);
     return OK;
+}
+
+/* Locks all slots that are not `ours` and returns SLOTS. Or returns one that is held for long, with none of them locked. */
+static unsigned lock_others(struct set *s, const bool *ours)
+{
+    for (unsigned slot = 0; slot < SLOTS; slot++) {
+        if (ours[slot] || slot_lock_soon(s, (slot_t)slot))
+            continue;
+        for (unsigned i = 0; i < slot; i++)
+            if (!ours[i])
+                pthread_mutex_unlock(&s->locks[i]);
+        return slot;
+    }
+    return SLOTS;
+}
+
+/* A script that loops may keep its slot for ever: the wait for it must not stop the clients of all other slots. */
+bool txn_cover_all(struct txn *t)
+{
+    bool ours[SLOTS] = {false};
+
+    if (t->slot_count == SLOTS)
+        return true;
+    if (!roam_try(t))
+        return false;
+    for (size_t i = 0; i < t->slot_count; i++)
+        ours[t->slots[i]] = true;
+    for (unsigned held; (held = lock_others(t->set, ours)) < SLOTS; ours[held] = true) {
+        roam_wait(t, (slot_t)held);
+        adopt(t, (slot_t)held);
+    }
+    for (unsigned slot = 0; slot < SLOTS; slot++)
+        if (!ours[slot])
+            adopt(t, (slot_t)slot);
+    return true;
 }
 
 const slot_t *txn_slots(const struct txn *t, size_t *count)

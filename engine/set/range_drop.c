@@ -147,7 +147,10 @@ static slot_t lock_some(struct set *s, struct space *space, slot_t first, slot_t
     unsigned i = first;
 
     for (; i <= last && i - first < RANGE_DROP_SLOTS_MAX; i++) {
-        pthread_mutex_lock(&s->locks[i]);
+        if (i == first)
+            pthread_mutex_lock(&s->locks[i]);
+        else if (!slot_lock_next(s, (slot_t)i))
+            break;
         keys += space->slots[i].keys;
         if (keys > RANGE_DROP_KEYS_MAX && i > first) {
             pthread_mutex_unlock(&s->locks[i]);

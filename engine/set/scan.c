@@ -220,7 +220,7 @@ enum err set_scan(struct set *s, unsigned db, unsigned only, uint64_t cursor, si
         struct space *space;
         enum err e = OK;
 
-        pthread_mutex_lock(&s->locks[number]);
+        slot_visit(s, (slot_t)number);
         space = set_space(s, db); /* under the lock: who waited for a SWAPDB walks the other one */
         if (space == NULL || space->slots[number].keys == 0 || (only >= SLOTS && atomic_load(&s->hidden[number])))
             p.whole = true;
@@ -232,7 +232,7 @@ enum err set_scan(struct set *s, unsigned db, unsigned only, uint64_t cursor, si
             each(context, p.objects[i]);
             given++;
         }
-        pthread_mutex_unlock(&s->locks[number]);
+        slot_leave(s, (slot_t)number);
         page_fini(&p);
         if (e != OK)
             return e;
@@ -249,10 +249,10 @@ enum err set_scan(struct set *s, unsigned db, unsigned only, uint64_t cursor, si
         struct space *space;
         bool empty;
 
-        pthread_mutex_lock(&s->locks[number]);
+        slot_visit(s, (slot_t)number);
         space = set_space(s, db);
         empty = space == NULL || space->slots[number].keys == 0 || atomic_load(&s->hidden[number]);
-        pthread_mutex_unlock(&s->locks[number]);
+        slot_leave(s, (slot_t)number);
         if (!empty)
             break;
         number++;

@@ -242,9 +242,9 @@ uint64_t set_slot_keys(struct set *s, unsigned db, slot_t slot)
 
     if (space == NULL)
         return 0;
-    pthread_mutex_lock(&s->locks[slot]);
+    slot_visit(s, slot);
     keys = space->slots[slot].keys;
-    pthread_mutex_unlock(&s->locks[slot]);
+    slot_leave(s, slot);
     return keys;
 }
 

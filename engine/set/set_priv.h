@@ -417,6 +417,10 @@ bool slot_lock_next(struct set *s, slot_t slot);
 void slot_lock_yield(struct set *s);
 bool slot_lock_soon(struct set *s, slot_t slot); /* false after a millisecond */
 
+/* locks.c: lock and unlock of one slot, for code that a transaction with all slots may call as well */
+void slot_visit(struct set *s, slot_t slot);
+void slot_leave(struct set *s, slot_t slot);
+
 /* txn.c: what txn_begin sets and txn_end does, but for the locks and the writer */
 void txn_start(struct txn *t, const struct txn_options *options);
 void txn_leave(struct txn *t);

@@ -87,8 +87,8 @@ enum err txn_begin(struct txn *t, const slot_t *slots, size_t count, const struc
 
     TRY(locks_take(t, slots, count, options));
     txn_start(t, options);
-    for (size_t i = 0; i < count && atomic_load_explicit(&s->still_count, memory_order_relaxed) > 0; i++)
-        if (atomic_load_explicit(&s->still[slots[i]], memory_order_relaxed))
+    for (size_t i = 0; i < t->slot_count && atomic_load_explicit(&s->still_count, memory_order_relaxed) > 0; i++)
+        if (atomic_load_explicit(&s->still[t->slots[i]], memory_order_relaxed))
             t->options.keep_expired = true;
     return OK;
 }
@@ -148,6 +148,11 @@ bool txn_is_replay(const struct txn *t)
 bool txn_has_changes(const struct txn *t)
 {
     return t->command_changed;
+}
+
+bool txn_can_restart(const struct txn *t)
+{
+    return !t->changed;
 }
 
 bool txn_may_wait(const struct txn *t)

@@ -244,6 +244,7 @@ struct txn_options {
     bool timeless;     /* keys that come from another node, which says when they go: nothing expires here */
     const void *client; /* whose command it is, for who hears of changed keys (events.h); NULL: nobody's */
     bool no_touch;     /* look-ups do not count as a use of the key (CLIENT NO-TOUCH) */
+    bool all_slots;    /* it locks every slot, whichever are named */
     bool roams;        /* it may lock further slots while it runs, see txn_roam */
     bool may_roam;     /* it may call txn_roam: until then its reads leave expired keys, as their removal is a change */
     bool yields;       /* it does not wait for slots that are occupied, see txn_occupy */
@@ -278,6 +279,10 @@ enum err txn_begin(struct txn *t, const slot_t *slots, size_t count, const struc
  */
 enum err txn_roam(struct txn *t) WARN_UNUSED;
 enum err txn_cover(struct txn *t, slot_t slot) WARN_UNUSED;
+bool txn_can_restart(const struct txn *t); /* nothing was changed since txn_begin, not even by a look-up */
+
+/* Locks all other slots, after which set_scan and set_slot_keys may be called. False: another transaction has the right to roam. */
+bool txn_cover_all(struct txn *t) WARN_UNUSED;
 const slot_t *txn_slots(const struct txn *t, size_t *count); /* those that it has locked; until the next txn_cover */
 
 /*

@@ -46,7 +46,7 @@ static enum err keys(struct call *c) /* KEYS pattern */
 {
     struct listing l = {c, c->argv[1], slice_equal(c->argv[1], SLICE_LITERAL("*")), 0};
     size_t mark = reply_mark(c), at = reply_defer(c);
-    msec_t now_ms = node_now(c->node);
+    msec_t now_ms = c->executor->now_ms;
     uint64_t cursor = 0;
 
     do {
@@ -151,8 +151,8 @@ static enum err swapdb(struct call *c) /* SWAPDB index1 index2 */
 
 static const struct command_binding rows[] = {
     {"dbsize", dbsize, COMMAND_NO_TXN | COMMAND_ALONE},
-    {"keys", keys, COMMAND_NO_TXN | COMMAND_SLOW | COMMAND_COLD_EXEC},
-    {"randomkey", randomkey, COMMAND_NO_TXN | COMMAND_SLOW | COMMAND_COLD_EXEC},
+    {"keys", keys, COMMAND_NO_TXN | COMMAND_SLOW | COMMAND_WALKS},
+    {"randomkey", randomkey, COMMAND_NO_TXN | COMMAND_SLOW | COMMAND_WALKS},
     {"flushdb", flushdb, COMMAND_NO_TXN | COMMAND_SLOW | COMMAND_COLD_EXEC},
     {"flushall", flushall, COMMAND_NO_TXN | COMMAND_SLOW | COMMAND_COLD_EXEC},
     {"swapdb", swapdb, COMMAND_NO_TXN | COMMAND_SLOW | COMMAND_COLD_EXEC},

@@ -119,7 +119,7 @@ static enum err scan(struct call *c) /* SCAN cursor [MATCH pattern] [COUNT count
     if (!cursor_parse(c->argv[1], &cursor))
         return reply_error(c, "ERR invalid cursor");
     TRY(scan_page_begin(c, 2, SCAN_TAKES_TYPE, &p));
-    p.now_ms = node_now(c->node);
+    p.now_ms = c->executor->now_ms;
     /* 0: expired keys come too */
     e = set_scan(node_set(c->node), session_db(c->session), SLOTS, cursor, p.count, 0, scan_page_key, &p, &next);
     if (e == OK)
@@ -131,6 +131,6 @@ static enum err scan(struct call *c) /* SCAN cursor [MATCH pattern] [COUNT count
 static const struct command_binding rows[] = {
     {"hscan", hscan, 0},
     {"sscan", sscan, 0},
-    {"scan", scan, COMMAND_NO_TXN | COMMAND_SLOW | COMMAND_COLD_EXEC},
+    {"scan", scan, COMMAND_NO_TXN | COMMAND_SLOW | COMMAND_WALKS},
 };
 const struct command_table cmd_scan_table = COMMAND_TABLE(rows);

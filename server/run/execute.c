@@ -183,7 +183,7 @@ static enum executed run_with_txn(struct executor *x, struct session *s, const s
         prepare(x, s, plan->command, argv, argc, out);
     result = run_locked(x, s, plan, argv, argc, raw, out, false);
     /* A slot that it came upon was held: */
-    if (__builtin_expect(result == EXECUTE_AWAY, 0) && x->may_wait && execute_roams(x, plan->command))
+    if (__builtin_expect(result == EXECUTE_AWAY, 0) && x->may_wait && (plan->command->how & COMMAND_ROAMS) != 0)
         result = run_locked(x, s, plan, argv, argc, raw, out, true);
     drop_prepared(x);
     return result;

@@ -211,9 +211,17 @@ enum err execute_expire(struct executor *x, unsigned db, struct slice key)
     const struct txn_options options = {.now_ms = x->now_ms, .db = db, .may_wait = true,
                                         .keep_expired = execute_keeps_expired(x)};
     slot_t slot = hash_slot(key);
+    size_t locked;
     struct obj *o;
     enum err e;
 
+    (void)txn_slots(x->txn, &locked);
+    if (locked == SLOTS) { /* inside EXEC or a script */
+        txn_select(x->txn, db);
+        e = txn_peek(x->txn, key, &o);
+        txn_command_end(x->txn, (struct slice){0}, NULL, 0);
+        return e;
+    }
     TRY(txn_begin(x->txn, &slot, 1, &options));
     e = txn_peek(x->txn, key, &o);
     execute_abandon(x);

@@ -2,10 +2,10 @@
  * transaction.c - EXEC: all queued commands under the locks of all their slots, as one atomic frame of the log.
  *
  * Commands without a transaction of their own (COMMAND_NO_TXN) run in their place. Those that take no slot lock
- * (COMMAND_ALONE, COMMAND_CONNECTION) run with the slots locked. The others (FLUSHALL, KEYS, SCAN, SAVE ...) could wait
- * for a lock that this thread holds, so the frame is committed before them and another one is begun behind them: such
- * an EXEC is not atomic across that command, everything else in it is. Whatever does not fit a plain transaction runs on
- * a thread that may wait, so that nothing has to be run twice.
+ * (COMMAND_ALONE, COMMAND_CONNECTION) run with the slots locked; for those that walk over keys (COMMAND_WALKS) all slots are locked.
+ * The others (FLUSHALL, INFO, SAVE ...) could wait for a lock that this thread holds, so the frame is committed before them and another
+ * one is begun behind them: such an EXEC is not atomic across that command, everything else in it is. Whatever does not fit a plain
+ * transaction runs on a thread that may wait, so that nothing has to be run twice.
  */
 #include <stdio.h>
 #include <stdlib.h>
@@ -26,7 +26,7 @@
 
 static bool needs_unlocked(const struct command *c)
 {
-    return (c->how & COMMAND_NO_TXN) != 0 && (c->how & (COMMAND_ALONE | COMMAND_CONNECTION)) == 0;
+    return (c->how & COMMAND_NO_TXN) != 0 && (c->how & (COMMAND_ALONE | COMMAND_CONNECTION | COMMAND_WALKS)) == 0;
 }
 
 /* Whether a thread that must not wait may try: no command in it has an effect outside of the transaction. */
@@ -53,12 +53,16 @@ static const struct slice *words_of(struct executor *x, const struct multi *m, s
     return x->words;
 }
 
-static bool roams(const struct executor *x, const struct multi *m)
+static struct txn_options options_of(const struct executor *x, const struct session *s)
 {
-    for (size_t i = 0; i < m->count; i++)
-        if (execute_roams(x, m->commands[i].command))
-            return true;
-    return false;
+    struct txn_options o = {.now_ms = x->now_ms, .db = s->db, .may_wait = x->may_wait, .replay = s->is_primary && !s->is_loader,
+                            .keep_expired = execute_keeps_expired(x), .client = s->client, .no_touch = s->no_touch, .yields = true};
+
+    for (size_t i = 0; i < s->multi.count; i++) {
+        o.roams |= execute_roams(x, s->multi.commands[i].command);
+        o.all_slots |= (s->multi.commands[i].command->how & COMMAND_WALKS) != 0;
+    }
+    return o;
 }
 
 /* The keys and slots of everything: queued commands and watched keys. */
@@ -119,14 +123,14 @@ static enum err gates(struct executor *x, struct call *c, struct multi *m)
 static enum err run_unlocked(struct executor *x, struct session *s, const struct multi_command *queued,
                              const struct slice *argv, struct slice raw, struct buf *out)
 {
-    struct txn_options options = {.now_ms = x->now_ms, .db = s->db, .may_wait = true,
-                                  .keep_expired = execute_keeps_expired(x)};
+    struct txn_options options;
     enum err e;
 
     TRY(execute_commit(x, s));
     e = execute_inside(x, s, queued->command, argv, queued->argc, raw, out);
     check(e == OK || e == ERR_REPLIED); /* it may wait */
-    options.db = s->db;
+    options = options_of(x, s);
+    options.yields = false; /* it cannot begin anew */
     return txn_begin(x->txn, x->slots, x->slot_count, &options);
 }
 
@@ -168,11 +172,7 @@ static enum err exec_now(struct call *c)
     struct executor *x = c->executor;
     struct session *s = c->session;
     struct multi *m = &s->multi;
-    const struct txn_options options = {.now_ms = x->now_ms, .db = s->db, .may_wait = x->may_wait,
-                                        .replay = s->is_primary && !s->is_loader,
-                                        .keep_expired = execute_keeps_expired(x),
-                                        .client = s->client,
-                                        .no_touch = s->no_touch, .roams = roams(x, m), .yields = true};
+    const struct txn_options options = options_of(x, s);
     bool touched = false;
     uint64_t generation;
     enum err e;

@@ -122,6 +122,8 @@ enum err script_eval(struct call *c, bool by_sha, bool read_only)
     TRY(script_check_flags(c, compiled->flags, read_only));
     if (!txn_may_wait(c->txn) && !is_trusted(&compiled->script->quick, compiled->loops))
         return ERR_COLD;
+    run.walks = compiled->walks;
+    TRY(run_prepare(&run));
     memcpy(name, compiled->script->sha, sizeof name);
     run.name = name;
     run.flags = compiled->flags;

@@ -135,6 +135,8 @@ enum err function_call(struct call *c, bool read_only)
     TRY(script_check_flags(c, f->flags, read_only));
     if (!txn_may_wait(c->txn) && !is_trusted(&f->library->quick, f->library->loops))
         return ERR_COLD;
+    run.walks = f->library->walks;
+    TRY(run_prepare(&run));
     run.name = f->name;
     run.callback = callback;
     run.flags = f->flags;

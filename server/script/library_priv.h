@@ -21,7 +21,7 @@ struct library {
     struct buf code;
     struct function *functions;
     size_t count;
-    bool loops;
+    bool loops, walks;
     atomic_uint quick; /* is_trusted */
 };
 

@@ -14,6 +14,7 @@
 #include <stdlib.h>
 
 #include "base/check.h"
+#include "base/glob.h"
 #include "base/hash.h"
 #include "base/log.h"
 #include "server/acl/acl.h"
@@ -256,7 +257,7 @@ static bool needs_unlocked(const struct command *c, const struct slice *argv, si
 }
 
 /*
- * A command that locks slots itself (KEYS, SCAN, FLUSHALL ...), as inside EXEC: what the script has changed is committed, the command runs
+ * A command that takes locks itself (FLUSHALL, INFO ...), as inside EXEC: what the script has changed is committed, the command runs
  * with nothing locked, and another frame begins behind it.
  */
 static enum err run_unlocked(struct run *run, struct interpreter *it, const struct command *command, const struct slice *argv, size_t argc,
@@ -264,13 +265,16 @@ static enum err run_unlocked(struct run *run, struct interpreter *it, const stru
 {
     struct executor *x = run->call->executor;
     struct session *s = run->call->session;
-    const struct txn_options options = {.now_ms = x->now_ms, .db = s->db, .may_wait = true, .roams = !node_is_cluster(x->node),
-                                        .keep_expired = execute_keeps_expired(x), .no_touch = s->no_touch};
+    struct txn_options options = {.now_ms = x->now_ms, .db = s->db, .may_wait = true, .roams = !node_is_cluster(x->node) || run->walks,
+                                  .keep_expired = execute_keeps_expired(x), .client = s->client, .no_touch = s->no_touch};
     bool may_wait = x->may_wait;
+    size_t locked;
     enum err e;
 
     if (!txn_may_wait(x->txn))
         return ERR_COLD;
+    (void)txn_slots(x->txn, &locked);
+    options.all_slots = locked == SLOTS; /* the EXEC around it may need them */
     if (execute_commit(x, s) != OK) {
         log_event(LOG_WARNING, "commit failed: error=\"%s\"", err_text());
         abort();
@@ -280,8 +284,28 @@ static enum err run_unlocked(struct run *run, struct interpreter *it, const stru
     x->may_wait = may_wait;
     check(e == OK || e == ERR_REPLIED);
     check(txn_begin(x->txn, run->slots, run->slot_count, &options) == OK);
-    cover_all_of(it, run->slots, run->slot_count);
+    cover_all_of(it, run->slots, options.all_slots && !node_is_cluster(x->node) ? SLOTS : run->slot_count);
     return e;
+}
+
+/*
+ * KEYS, SCAN and the like: the script gets every slot, up to its end. That takes the right to roam. Only in a cluster can a script have
+ * written without it, if script_may_walk was wrong; while another script has the right, this one is then divided as by FLUSHALL.
+ */
+static enum err run_walk(struct run *run, struct interpreter *it, const struct command *command, const struct slice *argv, size_t argc)
+{
+    struct executor *x = run->call->executor;
+    bool cluster = node_is_cluster(x->node);
+
+    if (!txn_may_wait(x->txn))
+        return ERR_COLD;
+    if (!cluster)
+        TRY(txn_roam(x->txn));
+    if (!txn_cover_all(x->txn))
+        return run_unlocked(run, it, command, argv, argc, &it->reply);
+    if (!cluster) /* in a cluster the slots of keys that were not declared stay forbidden */
+        cover_all_of(it, NULL, SLOTS);
+    return execute_inside(x, run->call->session, command, argv, argc, (struct slice){0}, &it->reply);
 }
 
 /* False: it was killed before, and ends now. */
@@ -311,6 +335,8 @@ static enum err run_inside(struct run *run, struct interpreter *it, const struct
         return e;
     if ((command->flags & FACT_WRITE) != 0 && !may_write(run, it))
         return ERR_BUSY;
+    if ((command->how & COMMAND_WALKS) != 0)
+        return run_walk(run, it, command, argv, argc);
     if (needs_unlocked(command, argv, argc))
         return run_unlocked(run, it, command, argv, argc, &it->reply);
     txn_select(x->txn, s->db);
@@ -318,6 +344,23 @@ static enum err run_inside(struct run *run, struct interpreter *it, const struct
     if ((command->how & COMMAND_NO_TXN) != 0 && (command->flags & (FACT_READONLY | FACT_FAST)) == 0 && e != ERR_COLD && e != ERR_BUSY)
         txn_must_finish(x->txn);
     return e;
+}
+
+bool script_may_walk(struct slice text)
+{
+    static const char *const patterns[] = {"*['\"]keys['\"]*", "*['\"]scan['\"]*", "*['\"]randomkey['\"]*", "*keysinslot['\"]*"};
+
+    for (size_t i = 0; i < sizeof patterns / sizeof *patterns; i++)
+        if (glob_match(slice_str(patterns[i]), text, true))
+            return true;
+    return false;
+}
+
+enum err run_prepare(struct run *run)
+{
+    struct call *c = run->call;
+
+    return run->walks && node_is_cluster(c->node) && !c->session->in_exec && txn_can_restart(c->txn) ? txn_roam(c->txn) : OK;
 }
 
 int run_command(lua_State *lua, bool raise)

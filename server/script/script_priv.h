@@ -89,7 +89,7 @@ struct compiled {
     struct script *script;
     uint64_t body_hash;
     unsigned flags; /* of its header */
-    bool loops;
+    bool loops, walks;
     int function;   /* in the registry */
 };
 
@@ -202,6 +202,7 @@ struct run {
     const char *name;      /* sha or function, for errors */
     unsigned flags;
     bool read_only, is_function;
+    bool walks;            /* script_may_walk */
     int protocol;          /* redis.setresp */
     bool wrote, killed; /* what its thread knows of its fate */
     int callback;          /* of a function */
@@ -213,6 +214,11 @@ struct run {
     bool too_long;         /* it wanted to go beyond: nothing more is added */
     enum err stop;         /* ERR_COLD, ERR_BUSY: it must begin anew on another thread. OK: it goes on */
 };
+
+/* Whether the text names a command that needs every slot, such as KEYS. A guess: names may be computed. */
+bool script_may_walk(struct slice text);
+/* Takes what the script cannot wait for once it has written. ERR_BUSY: it must begin anew. */
+enum err run_prepare(struct run *run) WARN_UNUSED;
 
 /* redis.call and redis.pcall. */
 int run_command(lua_State *lua, bool raise);
