@@ -96,7 +96,7 @@ def _() -> None:
     with Folder() as folder:
         settings = folder + "/cluster.conf"
         with open(DEPLOY + "/compose/cluster.conf") as f, open(settings, "w") as copy:
-            copy.write(f.read())
+            copy.write(f.read() + "\ncluster-announce-hostname localhost\n")        # a name that differs from the address
         nodes = [Server(arguments=[settings], appendonly=None, save=None) for _ in range(3)]
         try:
             for node in nodes:

@@ -3,7 +3,8 @@
 #     docker compose -f tools/deploy/compose/six-nodes.yml up -d
 #     redis-cli -c -p 7000 SET greeting hello
 #
-# Clients are told localhost:7000 and so on; nodes reach each other by their addresses below. `create` makes the cluster once.
+# The nodes have no password, so only this machine reaches them. Clients are told 127.0.0.1:7000 and so on; nodes reach each other by their
+# addresses below. `create` makes the cluster once.
 x-node: &node
   image: cairn
   build: ../../..
@@ -15,7 +16,7 @@ services:
     <<: *node
     command: [/etc/cairn/cluster.conf, --port, "7000"]
     environment: {CAIRN_PORT: "7000"}
-    ports: ["7000:7000"]
+    ports: ["127.0.0.1:7000:7000"]
     volumes: ["./cluster.conf:/etc/cairn/cluster.conf:ro", "node0:/data"]
     networks: {cairn: {ipv4_address: 172.28.7.10}}
 
@@ -23,7 +24,7 @@ services:
     <<: *node
     command: [/etc/cairn/cluster.conf, --port, "7001"]
     environment: {CAIRN_PORT: "7001"}
-    ports: ["7001:7001"]
+    ports: ["127.0.0.1:7001:7001"]
     volumes: ["./cluster.conf:/etc/cairn/cluster.conf:ro", "node1:/data"]
     networks: {cairn: {ipv4_address: 172.28.7.11}}
 
@@ -31,7 +32,7 @@ services:
     <<: *node
     command: [/etc/cairn/cluster.conf, --port, "7002"]
     environment: {CAIRN_PORT: "7002"}
-    ports: ["7002:7002"]
+    ports: ["127.0.0.1:7002:7002"]
     volumes: ["./cluster.conf:/etc/cairn/cluster.conf:ro", "node2:/data"]
     networks: {cairn: {ipv4_address: 172.28.7.12}}
 
@@ -39,7 +40,7 @@ services:
     <<: *node
     command: [/etc/cairn/cluster.conf, --port, "7003"]
     environment: {CAIRN_PORT: "7003"}
-    ports: ["7003:7003"]
+    ports: ["127.0.0.1:7003:7003"]
     volumes: ["./cluster.conf:/etc/cairn/cluster.conf:ro", "node3:/data"]
     networks: {cairn: {ipv4_address: 172.28.7.13}}
 
@@ -47,7 +48,7 @@ services:
     <<: *node
     command: [/etc/cairn/cluster.conf, --port, "7004"]
     environment: {CAIRN_PORT: "7004"}
-    ports: ["7004:7004"]
+    ports: ["127.0.0.1:7004:7004"]
     volumes: ["./cluster.conf:/etc/cairn/cluster.conf:ro", "node4:/data"]
     networks: {cairn: {ipv4_address: 172.28.7.14}}
 
@@ -55,7 +56,7 @@ services:
     <<: *node
     command: [/etc/cairn/cluster.conf, --port, "7005"]
     environment: {CAIRN_PORT: "7005"}
-    ports: ["7005:7005"]
+    ports: ["127.0.0.1:7005:7005"]
     volumes: ["./cluster.conf:/etc/cairn/cluster.conf:ro", "node5:/data"]
     networks: {cairn: {ipv4_address: 172.28.7.15}}
 
