@@ -220,6 +220,9 @@ bool script_may_walk(struct slice text);
 /* Takes what the script cannot wait for once it has written. ERR_BUSY: it must begin anew. */
 enum err run_prepare(struct run *run) WARN_UNUSED;
 
+/* The slots whose keys the script may use without locking more. With count SLOTS, slots is not read. */
+void run_note_locked(struct interpreter *it, const slot_t *slots, size_t count);
+
 /* redis.call and redis.pcall. */
 int run_command(lua_State *lua, bool raise);
 int run_check_command(lua_State *lua); /* redis.acl_check_cmd */
