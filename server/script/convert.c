@@ -26,12 +26,12 @@ static struct slice line_of(struct slice reply, size_t *used)
 
 static int64_t count_of(struct slice line)
 {
-    int64_t n = 0;
     bool negative = line.size > 0 && line.data[0] == '-';
+    uint64_t n = 0; /* the least integer has no positive one */
 
     for (size_t i = negative; i < line.size; i++)
-        n = n * 10 + (line.data[i] - '0');
-    return negative ? -n : n;
+        n = n * 10 + (uint64_t)(line.data[i] - '0');
+    return (int64_t)(negative ? -n : n);
 }
 
 static void push_slice(lua_State *lua, struct slice s)
