@@ -72,7 +72,8 @@ def temporary_folder(name="cairn-test"):
 
 def forget_folder(folder):
     _folders.discard(folder)
-    shutil.rmtree(folder, ignore_errors=True)
+    if not os.environ.get("CAIRN_KEEP"):
+        shutil.rmtree(folder, ignore_errors=True)
 
 
 class DidNotStart(AssertionError):
@@ -225,7 +226,9 @@ class Server:
             self.start()
         return self
 
-    def __exit__(self, *_):
+    def __exit__(self, failure=None, *_):
+        if failure is not None and self.process is not None and self.process.poll() not in (None, 0, -signal.SIGKILL):
+            print(f"      the server on port {self.port} ended with {self.process.returncode}:\n{self.log_tail()}")
         self.kill()
         forget_folder(self.folder)
 
@@ -320,6 +323,5 @@ def _clean_up():
         if process.poll() is None:
             process.kill()
             process.wait()
-    if not os.environ.get("CAIRN_KEEP"):
-        for folder in list(_folders):
-            shutil.rmtree(folder, ignore_errors=True)
+    for folder in list(_folders):
+        forget_folder(folder)
