@@ -1,12 +1,11 @@
 """KEYS, SCAN and RANDOMKEY inside scripts and transactions: they see what was changed before them, and nobody else comes between."""
 import contextlib
 import itertools
-import threading
 from typing import Callable, Iterator
 
 from harness.cluster import take_all_slots
 from harness.resp import Connection, plain
-from harness.runner import equal, test, true
+from harness.runner import equal, side_by_side, test, true
 from harness.server import Server, redis, wait_until
 
 ROUNDS = 150
@@ -21,22 +20,12 @@ def node(cluster: bool, **options: object) -> Iterator[Server]:
         yield s
 
 
-def side_by_side(s: Server, count: int, work: Callable[[Connection, int], None]) -> None:
-    failures: list[BaseException] = []
-
+def clients(s: Server, count: int, work: Callable[[Connection, int], None]) -> None:
     def client(number: int) -> None:
-        try:
-            with s.connect() as c:
-                work(c, number)
-        except BaseException as e:
-            failures.append(e)
+        with s.connect() as c:
+            work(c, number)
 
-    threads = [threading.Thread(target=client, args=(i,)) for i in range(count)]
-    for t in threads:
-        t.start()
-    for t in threads:
-        t.join()
-    equal(failures, [])
+    side_by_side(count, client)
 
 
 @test("scripts and transactions that write, list keys and delete again never see each other's keys", seconds=120)
@@ -57,7 +46,7 @@ def _() -> None:
     for cluster in (False, True):
         with node(cluster) as s, s.connect() as first:
             first.must("FUNCTION", "LOAD", f"#!lua name=l\nredis.register_function('walk', function(KEYS) {body} end)")
-            side_by_side(s, 6, work)
+            clients(s, 6, work)
 
 
 @test("scripts of a cluster that compute the name of KEYS do not wait for each other for ever, and still keep to their slot")
@@ -70,7 +59,7 @@ def _() -> None:
         equal(int(c.must("GET", f"key:{number}")), ROUNDS)
 
     with node(cluster=True) as s:
-        side_by_side(s, 4, work)
+        clients(s, 4, work)
 
 
 @test("a crash leaves nothing of a script that wrote, listed keys and had not ended")

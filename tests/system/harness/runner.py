@@ -7,6 +7,7 @@
 A test fails by raising, and leaves out what cannot be done here with skip("why"). Every test has a time limit. Tests run
 in lanes side by side (lanes.py); test(..., alone=True) is one that measures time and needs the machine for itself.
 """
+import concurrent.futures
 import fnmatch
 import signal
 import sys
@@ -45,6 +46,12 @@ def skip(why):
 def equal(got, wanted, what=""):
     if got != wanted:
         raise AssertionError(f"{what + ': ' if what else ''}expected {wanted!r}, got {got!r}"[:2000])
+
+
+def side_by_side(count, work):
+    """Runs work(0) to work(count - 1), each on a thread, and raises what the first of them raised."""
+    with concurrent.futures.ThreadPoolExecutor(count) as threads:
+        list(threads.map(work, range(count)))
 
 
 def true(condition, what):
