@@ -19,31 +19,51 @@ enum {
     TRIM_BYTES_MAX = 64 << 10,
 };
 
+enum err load_decode(struct slice record, slot_t slot, uint32_t hash, struct slice key, struct obj **out)
+{
+    struct record r;
+    struct obj *o;
+
+    TRY(record_decode(record, &r));
+    o = obj_new(hash, key, r.form == OBJ_BIG ? 0 : r.value.size);
+    o->type = r.type;
+    o->form = r.form;
+    o->marks = r.marks;
+    obj_count_set(o, r.count);
+    o->expire_ms = r.expire_ms;
+    o->last_change = r.last_change;
+    o->slot = slot;
+    obj_value_set(o, r.value);
+    *out = o;
+    return OK;
+}
+
 enum err load_record(struct set *s, struct space *space, slot_t slot, uint32_t hash, struct slice key,
                      enum store_tier tier, struct buf *scratch, struct obj **out)
 {
     struct store_value value = {0};
-    struct record r;
-    struct obj *o;
     enum err e;
 
     row_key(scratch, slot, hash, key);
     TRY(store_get(s->store, set_family(s, space), tier, buf_slice(scratch), &value));
-    e = record_decode(value.bytes, &r);
-    if (e == OK) {
-        o = obj_new(hash, key, r.form == OBJ_BIG ? 0 : r.value.size);
-        o->type = r.type;
-        o->form = r.form;
-        o->marks = r.marks;
-        obj_count_set(o, r.count);
-        o->expire_ms = r.expire_ms;
-        o->last_change = r.last_change;
-        o->slot = slot;
-        obj_value_set(o, r.value);
-        *out = o;
-    }
+    e = load_decode(value.bytes, slot, hash, key, out);
     store_value_free(&value);
     return e;
+}
+
+void load_admit(struct txn *t, struct obj *o)
+{
+    struct slot *slot = &t->space->slots[o->slot];
+
+    o->db = (uint16_t)t->db;
+    o->usage = cold_usage(t->set, slot);
+    obj_weight_set(o, weight_of(o));
+    slot_add(t->space, o->slot, o);
+    slot->live++;
+    if (obj_due_ms(o) != 0)
+        slot_expires(t->space, &slot->next_expire_ms, obj_due_ms(o));
+    obj_charge(t, o);
+    atomic_fetch_add_explicit(&t->set->loads, 1, memory_order_relaxed);
 }
 
 uint64_t blind_resolve(struct set *s, struct space *space, struct obj *o, struct buf *scratch)
@@ -140,6 +160,9 @@ static size_t evict_slot(struct set *s, struct space *space, slot_t number)
     struct obj *victims[EVICT_VICTIMS_MAX];
     size_t count = 0, freed = 0;
 
+    for (uint32_t i = 0; i < slot->table.capacity && i < 2 * EVICT_VICTIMS_MAX; i++)
+        if (table_at(&slot->table, i) != NULL)
+            prefetch_bytes(table_at(&slot->table, i), sizeof(struct obj));
     for (uint32_t i = 0; i < slot->table.capacity && count < EVICT_VICTIMS_MAX; i++) {
         struct obj *o = table_at(&slot->table, i);
 

@@ -493,6 +493,8 @@ uint64_t blind_resolve(struct set *s, struct space *space, struct obj *o, struct
 /* load.c: objects from records; eviction */
 enum err load_record(struct set *s, struct space *space, slot_t slot, uint32_t hash, struct slice key,
                      enum store_tier tier, struct buf *scratch, struct obj **out);
+enum err load_decode(struct slice record, slot_t slot, uint32_t hash, struct slice key, struct obj **out);
+void load_admit(struct txn *t, struct obj *o); /* into its slot of the selected database, which is locked and lacks it */
 void obj_charge(struct txn *t, struct obj *o);
 void obj_drop_elements(struct set *s, struct obj *o); /* from memory only; accounts */
 struct elements *obj_take_elements(struct set *s, struct obj *o); /* the same, but they are the caller's, who drops them; or NULL */

@@ -234,32 +234,10 @@ static enum err find(struct txn *t, slot_t number, uint32_t hash, struct slice k
             return ERR_NOT_FOUND;
         TRY(lookup_tier(t, true, &tier));
         TRY(lookup_ended(t, tier, load_record(s, t->space, number, hash, key, tier, &t->row, &o)));
-        o->db = (uint16_t)t->db;
-        o->usage = cold_usage(s, slot);
-        obj_weight_set(o, weight_of(o));
-        slot_add(t->space, number, o);
-        slot->live++;
-        if (obj_due_ms(o) != 0)
-            slot_expires(t->space, &slot->next_expire_ms, obj_due_ms(o));
-        obj_charge(t, o);
-        atomic_fetch_add_explicit(&s->loads, 1, memory_order_relaxed);
+        load_admit(t, o);
     }
     *out = o;
     return OK;
-}
-
-enum err txn_preload(struct txn *t, unsigned db, slot_t slot, struct slice key, size_t *bytes)
-{
-    struct obj *o = NULL;
-    enum err e;
-
-    TRY(txn_begin(t, &slot, 1, &(struct txn_options){.db = db, .near = 1, .starts_reads = true}));
-    if ((e = find(t, slot, hash_name(key), key, &o)) == OK) {
-        o->state |= STATE_REFERENCED;
-        *bytes += obj_memory(o);
-    }
-    txn_end(t);
-    return e;
 }
 
 static bool expired(const struct txn *t, const struct obj *o)

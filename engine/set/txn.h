@@ -257,10 +257,15 @@ struct txn *txn_new(struct set *set, uint64_t seed);
 void txn_free(struct txn *t);
 
 /*
- * Between two transactions: brings a key into memory if that needs no waiting, and adds its size to *bytes. This is no use of the key,
- * and does not expire it. ERR_COLD: the disk has started to read it. ERR_BUSY, ERR_NOT_FOUND, ERR_IO, ERR_CORRUPT.
+ * Between two transactions: brings keys into memory as far as that needs no waiting, and starts the disk on the others. This is no use
+ * of a key, and does not expire it. Adds to *out.
  */
-enum err txn_preload(struct txn *t, unsigned db, slot_t slot, struct slice key, size_t *bytes) WARN_UNUSED;
+enum { TXN_PRELOAD_MAX = 16 };
+struct txn_preloaded {
+    size_t bytes;  /* of the objects that came */
+    size_t absent; /* keys that the store was asked for and does not have */
+};
+void txn_preload(struct txn *t, unsigned db, const struct slice *keys, size_t count, struct txn_preloaded *out);
 
 /* Whether the page cache often lacked what this thread looked up lately. Most of its `near` look-ups then say ERR_COLD without trying. */
 bool txn_meets_disk(const struct txn *t);

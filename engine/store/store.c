@@ -245,29 +245,39 @@ static bool is_value(struct store *s, rocksdb_column_family_handle_t *handle, st
     return found;
 }
 
+static const rocksdb_readoptions_t *read_options(const struct store *s, enum store_tier tier)
+{
+    bool once = tier == STORE_NEAR_ONCE || tier == STORE_DISK_ONCE;
+
+    return s->read[once && metadata_partitioned(s) ? STORE_DISK : tier]; /* partitions must stay in the cache, like data to RocksDB */
+}
+
+static struct store_value value_of(rocksdb_pinnableslice_t *take_pin)
+{
+    struct store_value v = {.pin = take_pin};
+
+    v.bytes.data = (const uint8_t *)rocksdb_pinnableslice_value(take_pin, &v.bytes.size);
+    return v;
+}
+
 static enum err get(struct store *s, rocksdb_column_family_handle_t *handle, enum store_tier tier, struct slice key,
                     struct store_value *out)
 {
     bool near = tier == STORE_NEAR || tier == STORE_NEAR_ONCE;
     rocksdb_pinnableslice_t *pin;
     char *error = NULL;
-    size_t size;
 
-    if ((tier == STORE_NEAR_ONCE || tier == STORE_DISK_ONCE) && metadata_partitioned(s))
-        tier = STORE_DISK; /* partitions must stay in the cache, and RocksDB treats them like data */
     if (near)
         files_rocksdb_page_cache_only(true);
-    pin = rocksdb_get_pinned_cf(s->db, s->read[tier], handle, (const char *)key.data, key.size, &error);
+    pin = rocksdb_get_pinned_cf(s->db, read_options(s, tier), handle, (const char *)key.data, key.size, &error);
     if (near)
         files_rocksdb_page_cache_only(false);
     if (error != NULL)
         return store_error(error, "read");
     if (pin == NULL)
         return ERR_NOT_FOUND;
-    out->pin = pin;
-    out->bytes.data = (const uint8_t *)rocksdb_pinnableslice_value(pin, &size);
-    out->bytes.size = size;
-    if (size == 0 && tier == STORE_CACHED && !is_value(s, handle, key)) {
+    *out = value_of(pin);
+    if (out->bytes.size == 0 && tier == STORE_CACHED && !is_value(s, handle, key)) {
         store_value_free(out);
         return ERR_COLD;
     }
@@ -277,6 +287,28 @@ static enum err get(struct store *s, rocksdb_column_family_handle_t *handle, enu
 enum err store_get(struct store *s, struct family *f, enum store_tier tier, struct slice key, struct store_value *out)
 {
     return get(s, f->handle, tier, key, out);
+}
+
+void store_get_near(struct store *s, struct family *f, struct store_lookup *lookups, size_t count)
+{
+    const char *keys[STORE_LOOKUPS_MAX];
+    size_t sizes[STORE_LOOKUPS_MAX];
+    rocksdb_pinnableslice_t *pins[STORE_LOOKUPS_MAX];
+    char *errors[STORE_LOOKUPS_MAX];
+
+    check(count > 0 && count <= STORE_LOOKUPS_MAX);
+    for (size_t i = 0; i < count; i++) {
+        keys[i] = (const char *)lookups[i].key.data;
+        sizes[i] = lookups[i].key.size;
+    }
+    files_rocksdb_page_cache_only(true);
+    rocksdb_batched_multi_get_cf(s->db, read_options(s, STORE_NEAR_ONCE), f->handle, count, keys, sizes, pins, errors, false);
+    files_rocksdb_page_cache_only(false);
+    for (size_t i = 0; i < count; i++) {
+        lookups[i].result = pins[i] != NULL ? OK : errors[i] != NULL ? ERR_COLD : ERR_NOT_FOUND;
+        lookups[i].value = pins[i] != NULL ? value_of(pins[i]) : (struct store_value){0};
+        rocksdb_free(errors[i]);
+    }
 }
 
 enum err store_meta_get(struct store *s, struct slice key, struct store_value *out)

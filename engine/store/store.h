@@ -96,6 +96,15 @@ enum err store_get(struct store *s, struct family *f, enum store_tier tier, stru
 enum err store_meta_get(struct store *s, struct slice key, struct store_value *out) WARN_UNUSED;
 void store_value_free(struct store_value *v);
 
+/* Several different keys as with STORE_NEAR_ONCE, for a fifth less time each. */
+enum { STORE_LOOKUPS_MAX = 32 };
+struct store_lookup {
+    struct slice key;
+    enum err result; /* OK, ERR_NOT_FOUND; ERR_COLD for any other end, whose reason store_get tells */
+    struct store_value value;
+};
+void store_get_near(struct store *s, struct family *f, struct store_lookup *lookups, size_t count);
+
 /*
  * A STORE_NEAR look-up that the page cache cannot answer has started the disk on the missing block (Linux 5.9 and later). So one thread
  * can have many reads under way, and wait for them later.

@@ -82,7 +82,6 @@ static void followers_read_ahead(struct conn *c, struct executor *x, const struc
     for (size_t i = 0; i < f->count; i++)
         if (f->plans[i].single)
             keys[count++] = f->words.words[f->requests[i].first + f->plans[i].command->single_key];
-    execute_prefetch(x, c->session.db, f->plans, f->count, false);
     execute_read_ahead(x, &c->session, keys, count);
 }
 

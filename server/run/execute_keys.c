@@ -12,7 +12,6 @@
 enum {
     AHEAD_KEYS_MAX = 16384,    /* their blocks take 64 MB of the page cache, or more */
     AHEAD_BYTES_MAX = 1 << 20, /* of loaded keys: more might be evicted before they are used */
-    AHEAD_ABSENT_MAX = 4,      /* more absent keys than present ones: each is looked up twice for nothing */
 };
 
 void execute_keys_begin(struct executor *x)
@@ -82,12 +81,11 @@ void execute_keys_end(struct executor *x)
 
 void execute_read_ahead(struct executor *x, const struct session *s, const struct slice *keys, size_t count)
 {
-    size_t bytes = 0;
-    int absent = 0;
+    struct txn_preloaded done = {0};
 
     if (!x->may_wait || count < 2 || s->client == NULL || s->is_primary || s->arrival != NULL)
         return;
-    /* Errors are left to the command, which meets them again. */
-    for (size_t i = 0; i < count && i < AHEAD_KEYS_MAX && bytes < AHEAD_BYTES_MAX && absent < AHEAD_ABSENT_MAX; i++)
-        absent += txn_preload(x->txn, s->db, hash_slot(keys[i]), keys[i], &bytes) == ERR_NOT_FOUND ? 1 : -1;
+    /* An absent key is looked up twice for nothing: it ends where most are. */
+    for (size_t at = 0; at < count && at < AHEAD_KEYS_MAX && done.bytes < AHEAD_BYTES_MAX && 2 * done.absent <= at; at += TXN_PRELOAD_MAX)
+        txn_preload(x->txn, s->db, keys + at, count - at < TXN_PRELOAD_MAX ? count - at : TXN_PRELOAD_MAX, &done);
 }

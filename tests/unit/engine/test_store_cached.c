@@ -149,6 +149,49 @@ START_TEST(store__waits_for_the_read_that_it_is_told_to_and_for_no_other)
 }
 END_TEST
 
+/* Two rows of each of the first files, which share their block. */
+static void get_pairs(struct store *store, struct store_lookup lookups[STORE_LOOKUPS_MAX])
+{
+    static char texts[STORE_LOOKUPS_MAX][16];
+
+    for (int i = 0; i < STORE_LOOKUPS_MAX; i++)
+        lookups[i].key = key_of(i / 2, i % 2, texts[i]);
+    store_get_near(store, store_family(store, 1), lookups, STORE_LOOKUPS_MAX);
+}
+
+START_TEST(store__gives_several_rows_at_once_and_never_an_older_one)
+{
+    struct store_lookup lookups[STORE_LOOKUPS_MAX];
+    struct batch *b = batch_new();
+    struct store *store;
+    char from[16], to[16];
+
+    make_folder();
+    store = open_store(-1);
+    batch_delete_range(b, store_family(store, 1), key_of(0, 0, from), key_of(1, 1, to));
+    batch_delete(b, store_family(store, 1), key_of(1, 1, from));
+    ck_assert_int_eq(store_write(store, b), OK);
+    for (int flushed = 0; flushed < 2; flushed++) {
+        page_cache_empty = true;
+        get_pairs(store, lookups);
+        for (int i = 0; i < STORE_LOOKUPS_MAX; i++)
+            ck_assert(lookups[i].result == ERR_COLD || (i < 4 && lookups[i].result == ERR_NOT_FOUND));
+        page_cache_empty = false;
+        get_pairs(store, lookups);
+        for (int i = 0; i < STORE_LOOKUPS_MAX; i++) {
+            ck_assert_int_eq(lookups[i].result, i < 4 ? ERR_NOT_FOUND : OK);
+            ck_assert(i < 4 || slice_equal(lookups[i].value.bytes, value_of(i % 2)));
+            store_value_free(&lookups[i].value);
+        }
+        ck_assert_int_eq(store_flush_begin(store), OK);
+        ck_assert_int_eq(store_flush_await(store), OK);
+    }
+    batch_free(b);
+    store_close(store);
+    remove_folder();
+}
+END_TEST
+
 START_TEST(store__opens_no_file_where_it_must_not_wait)
 {
     struct store *store;
@@ -200,6 +243,7 @@ int main(void)
 
     tcase_add_test(tests, store__reads_the_page_cache_and_not_the_disk_where_it_must_not_wait);
     tcase_add_test(tests, store__waits_for_the_read_that_it_is_told_to_and_for_no_other);
+    tcase_add_test(tests, store__gives_several_rows_at_once_and_never_an_older_one);
     tcase_add_test(tests, store__opens_no_file_where_it_must_not_wait);
     tcase_add_test(tests, store__gives_no_empty_value_for_a_row_whose_file_is_not_open);
     return suite_run("store_cached", tests);
