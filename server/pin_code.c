@@ -5,6 +5,8 @@
 
 #include <link.h>
 #include <sys/mman.h>
+#include <sys/syscall.h>
+#include <unistd.h>
 
 static int pin_segments(struct dl_phdr_info *file, size_t size, void *context)
 {
@@ -14,8 +16,8 @@ static int pin_segments(struct dl_phdr_info *file, size_t size, void *context)
     for (size_t i = 0; i < file->dlpi_phnum; i++) {
         const ElfW(Phdr) *segment = &file->dlpi_phdr[i];
 
-        if (segment->p_type == PT_LOAD && segment->p_flags == *flags)
-            (void)mlock2((const void *)(file->dlpi_addr + segment->p_vaddr), segment->p_memsz, MLOCK_ONFAULT);
+        if (segment->p_type == PT_LOAD && segment->p_flags == *flags) /* the loader gives addresses as numbers */
+            (void)syscall(SYS_mlock2, file->dlpi_addr + segment->p_vaddr, segment->p_memsz, MLOCK_ONFAULT);
     }
     return 0;
 }

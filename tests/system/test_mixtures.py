@@ -40,7 +40,8 @@ class Mixer:
 
     def key(self, like: bytes) -> bytes:
         """Keys of the command scripts that begin alike mostly have one type."""
-        return b"{%s}%s%d" % ((self.tag if self.cluster else self.rng.choice("abc")).encode(), like[:1].hex().encode(), self.rng.randrange(2))
+        tag = self.tag if self.cluster else self.rng.choice("abc")
+        return f"{{{tag}}}{like[:1].hex()}{self.rng.randrange(2)}".encode()
 
     def command(self) -> list[bytes]:
         if self.rng.random() < 0.15:

@@ -37,7 +37,8 @@ def _() -> None:
         key = f"key:{number}".encode()
         for _ in range(ROUNDS):
             if number % 3 == 2:
-                got = plain(c.pipeline([("MULTI",), ("SET", key, 1), ("KEYS", "*"), ("SCAN", 0), ("RANDOMKEY",), ("DEL", key), ("EXEC",)])[-1])
+                queued = [("SET", key, 1), ("KEYS", "*"), ("SCAN", 0), ("RANDOMKEY",), ("DEL", key)]
+                got = plain(c.pipeline([("MULTI",), *queued, ("EXEC",)])[-1])
                 got = [got[1], got[2][1], got[3]]
             else:
                 got = c.must("FCALL", "walk", 1, key) if number % 3 else c.must("EVAL", body, 1, key)
