@@ -123,6 +123,7 @@ static bool try_request(struct conn *c, struct executor *x)
 {
     (void)store_take_started_read();
     store_await_read(c->read);
+    x->clock_ns = 0; /* the tries of others are not part of its duration */
     execute_request(c, x);
     store_await_read(0);
     c->read = store_take_started_read();
