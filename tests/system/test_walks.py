@@ -58,6 +58,8 @@ def _() -> None:
         for _ in range(ROUNDS):
             true(b"non local key" in c.must("EVAL", body, 1, f"key:{number}", "KEYS"), "another slot was read")
         equal(int(c.must("GET", f"key:{number}")), ROUNDS)
+        replies = c.pipeline([("MULTI",), ("KEYS", "x"), ("EVAL", body, 1, f"key:{number}", "KEYS"), ("EXEC",)])
+        true(b"non local key" in plain(replies[-1])[1], "another slot was read in a transaction")
 
     with node(cluster=True) as s:
         clients(s, 4, work)
