@@ -3,6 +3,8 @@
  *
  * The slots stay locked from the look into their tables until the objects are there, so the records are the current ones. Locks are
  * tried, never waited for. Whatever goes wrong is left to the command, which looks its key up as always.
+ *
+ * This runs before a command is admitted, so it leaves alone what no command may look at: hidden slots, and everything during replay.
  */
 #include "engine/set/set_priv.h"
 
@@ -26,11 +28,12 @@ static void lock_slots(struct set *s, struct wanted *w, size_t count)
     }
 }
 
-static bool is_missing(const struct space *space, const struct wanted *w, size_t i)
+static bool is_missing(const struct txn *t, const struct wanted *w, size_t i)
 {
-    const struct slot *slot = &space->slots[w[i].slot];
+    const struct slot *slot = &t->space->slots[w[i].slot];
 
-    if (!w[i].ours || slot->live == slot->keys || table_find(&slot->table, w[i].hash, w[i].key) != NULL)
+    if (!w[i].ours || slot->live == slot->keys || atomic_load(&t->set->hidden[w[i].slot]) ||
+        table_find(&slot->table, w[i].hash, w[i].key) != NULL)
         return false;
     for (size_t k = 0; k < i; k++)
         if (w[k].ours && w[k].hash == w[i].hash && slice_equal(w[k].key, w[i].key))
@@ -46,7 +49,7 @@ static void load_missing(struct txn *t, const struct wanted *w, size_t count, st
 
     buf_clear(&t->row2);
     for (size_t i = 0; i < count; i++) {
-        if (!is_missing(t->space, w, i))
+        if (!is_missing(t, w, i))
             continue;
         row_key(&t->row, w[i].slot, w[i].hash, w[i].key);
         buf_append_slice(&t->row2, buf_slice(&t->row));
@@ -78,6 +81,8 @@ void txn_preload(struct txn *t, unsigned db, const struct slice *keys, size_t co
     struct set_wanted places[TXN_PRELOAD_MAX];
 
     check(count > 0 && count <= TXN_PRELOAD_MAX && t->slot_count == 0);
+    if (atomic_load(&s->replaying) != 0)
+        return;
     for (size_t i = 0; i < count; i++) {
         w[i] = (struct wanted){.key = keys[i], .hash = hash_name(keys[i]), .slot = hash_slot(keys[i])};
         places[i] = (struct set_wanted){.hash = w[i].hash, .slot = w[i].slot};

@@ -83,9 +83,9 @@ void execute_read_ahead(struct executor *x, const struct session *s, const struc
 {
     struct txn_preloaded done = {0};
 
-    if (!x->may_wait || count < 2 || s->client == NULL || s->is_primary || s->arrival != NULL)
+    if (!x->may_wait || count < 2 || s->client == NULL || !s->authenticated || s->is_primary || s->arrival != NULL)
         return;
-    /* An absent key is looked up twice for nothing: it ends where most are. */
+    /* An absent key is looked up twice for nothing, so stop when most keys are absent. */
     for (size_t at = 0; at < count && at < AHEAD_KEYS_MAX && done.bytes < AHEAD_BYTES_MAX && 2 * done.absent <= at; at += TXN_PRELOAD_MAX)
         txn_preload(x->txn, s->db, keys + at, count - at < TXN_PRELOAD_MAX ? count - at : TXN_PRELOAD_MAX, &done);
 }
