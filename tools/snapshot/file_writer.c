@@ -89,8 +89,8 @@ static enum err write_buffer(struct file_writer *w)
     w->filled = 0;
     w->offset += (off_t)bytes.size;
     if (w->direct && bytes.size == BUFFER_BYTES) {
-        w->flying = (struct aiocb){
-            .aio_fildes = w->fd, .aio_offset = offset, .aio_buf = full, .aio_nbytes = BUFFER_BYTES, .aio_sigevent.sigev_notify = SIGEV_NONE};
+        w->flying = (struct aiocb){.aio_fildes = w->fd, .aio_offset = offset, .aio_buf = full, .aio_nbytes = BUFFER_BYTES};
+        w->flying.aio_sigevent.sigev_notify = SIGEV_NONE;
         if (aio_write(&w->flying) == 0)
             return OK;
         w->flying.aio_nbytes = 0;
