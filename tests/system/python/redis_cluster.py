@@ -25,9 +25,10 @@ def store(number: int) -> None:
 def publish(number: int) -> None:
     listener = client.pubsub()
     listener.ssubscribe("{app}news")
-    assert listener.get_sharded_message(timeout=30)["type"] == "ssubscribe"
+    node = client.get_node_from_key("{app}news")                 # without a node get_sharded_message ignores its timeout
+    assert listener.get_sharded_message(timeout=30, target_node=node)["type"] == "ssubscribe"
     assert client.spublish("{app}news", number) == 1
-    assert listener.get_sharded_message(timeout=30)["data"] == str(number)
+    assert listener.get_sharded_message(timeout=30, target_node=node)["data"] == str(number)
     listener.disconnect()
 
 
