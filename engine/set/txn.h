@@ -237,7 +237,7 @@ struct txn_options {
     unsigned db;
     bool may_wait; /* may this thread wait for the disk and for locks? */
     unsigned near; /* where it may not: so many look-ups read what the system's page cache has, some microseconds each */
-    bool starts_reads; /* they do so even if txn_meets_disk: the caller wants the disk to start */
+    bool starts_reads; /* `near` look-ups are tried even if txn_meets_disk, in order to start their reads */
     bool replay;
     bool keep_expired; /* reads hide expired keys but leave them: on replicas, while writes are paused */
     bool follow;       /* a command of the primary's stream, see txn_follow; nothing expires by the clock */
@@ -257,8 +257,8 @@ struct txn *txn_new(struct set *set, uint64_t seed);
 void txn_free(struct txn *t);
 
 /*
- * Between two transactions: brings keys into memory as far as that needs no waiting, and starts the disk on the others. This is no use
- * of a key, and does not expire it. Adds to *out.
+ * Between two transactions: brings keys into memory as far as that needs no waiting, and starts the disk on the others. Keys are not
+ * counted as accessed, and not expired. Adds to *out.
  */
 enum { TXN_PRELOAD_MAX = 16 };
 struct txn_preloaded {
