@@ -37,7 +37,7 @@ struct executor {
     struct stats_shard *stats;
     bool may_wait;
     unsigned near;     /* as in struct txn_options, for the next commands */
-    bool starts_reads; /* the same */
+    bool starts_reads; /* as in struct txn_options */
     msec_t now_ms;     /* the owner sets it at the start of each turn */
     uint64_t clock_ns; /* when the last command ended, if the next follows directly; 0: read the clock */
     msec_t block_ms;   /* after EXECUTE_BLOCKED: for how long; 0: for ever */
@@ -98,6 +98,12 @@ void execute_read_ahead(struct executor *x, const struct session *s, const struc
  */
 enum err execute_inside(struct executor *x, struct session *s, const struct command *command, const struct slice *argv,
                         size_t argc, struct slice raw, struct buf *out) WARN_UNUSED;
+
+/* Whether EXEC or a script must commit and unlock its slots before it runs this command. */
+static inline bool execute_needs_unlocked(const struct command *c)
+{
+    return (c->how & COMMAND_NO_TXN) != 0 && (c->how & (COMMAND_ALONE | COMMAND_CONNECTION | COMMAND_WALKS)) == 0;
+}
 
 /* Makes the checks that need no locks: known, arity, NOAUTH, no-multi, NOPERM. False:
  * refused, the error is in out. command: as registry_resolve gave it, NULL included. */

@@ -24,11 +24,6 @@
 #include "server/run/stats.h"
 #include "server/run/waiting.h"
 
-static bool needs_unlocked(const struct command *c)
-{
-    return (c->how & COMMAND_NO_TXN) != 0 && (c->how & (COMMAND_ALONE | COMMAND_CONNECTION | COMMAND_WALKS)) == 0;
-}
-
 /* Whether a thread that must not wait may try: no command in it has an effect outside of the transaction. */
 static bool is_plain(const struct multi *m)
 {
@@ -151,7 +146,7 @@ static enum err run_queue(struct executor *x, struct call *c, struct multi *m)
             c->reply->error_at = SIZE_MAX; /* the command's error, not EXEC's */
             continue;
         }
-        if (needs_unlocked(queued->command)) {
+        if (execute_needs_unlocked(queued->command)) {
             if (run_unlocked(x, s, queued, argv, multi_raw(m, i), out) != OK) {
                 log_event(LOG_WARNING, "exec failed: error=\"%s\"", err_text());
                 abort();

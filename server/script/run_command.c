@@ -225,7 +225,7 @@ static bool needs_unlocked(const struct command *c, const struct slice *argv, si
 {
     if (strcmp(c->name, "debug") == 0 && argc > 1 && slice_is(argv[1], "SLEEP"))
         return false; /* tests use it to see that time stands still */
-    return (c->how & COMMAND_NO_TXN) != 0 && (c->how & (COMMAND_ALONE | COMMAND_CONNECTION)) == 0;
+    return execute_needs_unlocked(c);
 }
 
 /*
