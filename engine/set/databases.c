@@ -64,7 +64,6 @@ void space_free(struct space *space)
             if (slot->table.cells[k] != 0)
                 obj_free(table_at(&slot->table, k));
         table_free(&slot->table);
-        free(slot->dirty);
         free(slot->hints);
     }
     munmap(space->slots, SLOTS_BYTES);

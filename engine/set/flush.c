@@ -97,10 +97,7 @@ void set_forget_slot(struct set *s, struct slot *slot)
         obj_free(o);
     }
     table_free(&slot->table);
-    free(slot->dirty);
-    slot->table = (struct table){0};
-    slot->dirty = NULL;
-    slot->dirty_count = slot->dirty_capacity = slot->live = 0;
+    slot->live = 0;
     slot->next_expire_ms = slot->cold_expire_ms = 0;
     slot->cold_s = 0;
     hints_forget(s, slot);

@@ -35,8 +35,7 @@ static void body_resize(struct obj *o, size_t size)
 
     check(body != NULL && whole <= UINT32_MAX);
     if (!o->has_body) {
-        *body = (struct obj_body){
-            .count = o->small.count, .charged = (uint32_t)obj_charged(o), .dirty_index = o->small.dirty_index, .weight = o->small.weight};
+        *body = (struct obj_body){.count = o->small.count, .charged = (uint32_t)obj_charged(o), .weight = o->small.weight};
         memcpy(body->value, obj_bytes(o), o->value_size);
     }
     body->capacity = (uint32_t)(whole - sizeof *body);
@@ -78,18 +77,18 @@ void obj_free(struct obj *o)
 
 void obj_count_set(struct obj *o, uint64_t count)
 {
-    if (o->has_body || count > UINT16_MAX)
+    if (o->has_body || count > UINT32_MAX)
         body_of(o)->count = count;
     else
-        o->small.count = (uint16_t)count;
+        o->small.count = (uint32_t)count;
 }
 
 void obj_weight_set(struct obj *o, uint32_t weight)
 {
-    if (o->has_body || weight > UINT16_MAX)
-        body_of(o)->weight = weight;
+    if (o->has_body)
+        o->body->weight = weight;
     else
-        o->small.weight = (uint16_t)weight;
+        o->small.weight = weight;
 }
 
 void obj_elements_set(struct obj *o, struct elements *e)

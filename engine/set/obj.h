@@ -77,7 +77,7 @@ struct obj_body {
     uint64_t count;
     struct elements *elements;
     uint32_t capacity; /* of value */
-    uint32_t charged, dirty_index, weight;
+    uint32_t charged, weight;
     uint8_t value[];
 };
 
@@ -100,8 +100,7 @@ struct obj {
     union {
         struct obj_body *body;
         struct {
-            uint32_t dirty_index;
-            uint16_t count, weight;
+            uint32_t count, weight;
         } small;
     };
     uint8_t key[];          /* key_size bytes, then room for the value */

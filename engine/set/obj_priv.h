@@ -18,12 +18,6 @@ void obj_elements_set(struct obj *o, struct elements *e);
 size_t obj_charged(const struct obj *o);
 void obj_mark_charged(struct obj *o);
 
-/* Its position in the slot's dirty list. */
-static inline uint32_t *obj_dirty_index(struct obj *o)
-{
-    return o->has_body ? &o->body->dirty_index : &o->small.dirty_index;
-}
-
 /* Bytes that it counts in the data set (weight.c). */
 static inline uint32_t obj_weight(const struct obj *o)
 {

@@ -20,12 +20,14 @@ void set_prefetch_lock(struct set *s, slot_t slot)
     prefetch_bytes(&s->locks[slot], sizeof s->locks[slot]);
 }
 
-static void fetch_cell(const struct slot *slot, const struct set_wanted *key)
+static void fetch_cell(const struct table *t, const struct set_wanted *key)
 {
-    if (slot->table.used > 0)
-        prefetch_bytes(&slot->table.cells[key->hash & (slot->table.capacity - 1)], 2 * sizeof(uint64_t));
-    if (key->writes && slot->dirty != NULL)
-        prefetch_bytes(&slot->dirty[slot->dirty_count], 1);
+    uint32_t home = key->hash & (t->capacity - 1);
+
+    if (t->used > 0)
+        prefetch_bytes(&t->cells[home], 2 * sizeof *t->cells);
+    if (key->writes && t->marks != NULL)
+        prefetch_bytes(&t->marks[home / 64], 1);
 }
 
 /* Probably the key's. */
@@ -64,7 +66,7 @@ void set_prefetch(struct set *s, unsigned db, const struct set_wanted *keys, siz
     }
     for (size_t i = 0; i < count; i++)
         if (ahead[i].slot != NULL)
-            fetch_cell(ahead[i].slot, &keys[i]);
+            fetch_cell(&ahead[i].slot->table, &keys[i]);
     for (size_t i = 0; i < count; i++)
         ahead[i].o = ahead[i].slot != NULL ? fetch_object(&ahead[i].slot->table, keys[i].hash) : NULL;
     for (size_t i = 0; i < count; i++)

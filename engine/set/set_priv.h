@@ -19,6 +19,7 @@
 #include "engine/set/maxdata.h"
 #include "engine/set/obj_priv.h"
 #include "engine/set/set.h"
+#include "engine/set/table.h"
 #include "engine/set/txn.h"
 #include "engine/store/store.h"
 
@@ -26,7 +27,7 @@
 #include <stdatomic.h>
 
 enum obj_state {
-    STATE_DIRTY = 1,      /* in its slot's dirty list */
+    STATE_DIRTY = 1,      /* not (wholly) in the store; marked in its slot's table */
     STATE_FLYING = 2,     /* picked by the writer, not yet in the store */
     STATE_TOMB = 4,       /* deleted; stays until the deletion is in the store */
     STATE_REFERENCED = 8, /* used since the eviction hand last passed */
@@ -42,30 +43,12 @@ enum obj_state {
 enum { DATABASES_ALL = 2 * SET_DATABASES_MAX };
 enum { DELETION_COUNTERS = 1 << 14 };
 
-/* Open addressing; a cell is the upper 16 bits of the hash over the low 48 bits of the pointer; 0 is empty. */
-struct table {
-    uint64_t *cells;
-    uint32_t capacity; /* 0 or a power of two */
-    uint32_t used;
-};
-
-struct obj *table_find(const struct table *t, uint32_t hash, struct slice key);
-void table_add(struct table *t, struct obj *o);    /* must not be there */
-void table_remove(struct table *t, struct obj *o); /* must be there */
-void table_free(struct table *t);                  /* not the objects */
-static inline struct obj *table_at(const struct table *t, uint32_t i)
-{
-    return (struct obj *)(uintptr_t)(t->cells[i] & UINT64_C(0xffffffffffff));
-}
-
 /* Under the slot's lock. All zero is an empty slot: a database has memory for those that it uses (databases.c). */
 struct slot {
     struct table table;
     uint64_t keys, expires;  /* of all keys, in memory or not */
     uint32_t live;           /* objects in memory that are no tombstones; == keys: the slot is complete */
-    uint32_t dirty_count, dirty_capacity;
     uint32_t commands;       /* that clients sent for it; begins anew at 2^32 */
-    struct obj **dirty;      /* objects not (wholly) in the store */
     uint32_t cold_s;         /* no object that left memory was used after it (usage.h); 0: none has left */
     uint64_t weight;         /* bytes of the keys that are weighed, */
     uint64_t unweighed;      /* but for those with that many last hashes (weight.c) */

@@ -3,14 +3,16 @@
  *
  * (1) Load is at most three quarters.
  * (2) Every object is reachable from its home cell without an empty cell between.
+ * (3) An empty cell has no mark.
  */
-#include "engine/set/set_priv.h"
+#include "engine/set/table.h"
 
 #include "base/check.h"
 
 #include <stdlib.h>
+#include <string.h>
 
-enum { CAPACITY_MIN = 8 };
+enum { CAPACITY_MIN = 8, WORD_BITS = 64 };
 
 static uint64_t cell_of(struct obj *o)
 {
@@ -38,26 +40,89 @@ struct obj *table_find(const struct table *t, uint32_t hash, struct slice key)
     }
 }
 
-static void place(struct table *t, uint64_t cell, uint32_t hash)
+static uint32_t index_of(const struct table *t, const struct obj *o)
+{
+    uint32_t mask = t->capacity - 1, i = o->hash & mask;
+
+    while (table_at(t, i) != o) {
+        check(t->cells[i] != 0);
+        i = (i + 1) & mask;
+    }
+    return i;
+}
+
+/* ---- Marks ---- */
+
+static bool is_marked(const struct table *t, uint32_t i)
+{
+    return t->marks != NULL && (t->marks[i / WORD_BITS] >> i % WORD_BITS & 1) != 0;
+}
+
+static void mark(struct table *t, uint32_t i)
+{
+    if (t->marks == NULL) {
+        t->marks = calloc((t->capacity + WORD_BITS - 1) / WORD_BITS, sizeof *t->marks);
+        check(t->marks != NULL);
+    }
+    t->marks[i / WORD_BITS] |= UINT64_C(1) << i % WORD_BITS;
+}
+
+static void unmark(struct table *t, uint32_t i)
+{
+    if (t->marks != NULL)
+        t->marks[i / WORD_BITS] &= ~(UINT64_C(1) << i % WORD_BITS);
+}
+
+void table_mark(struct table *t, const struct obj *o)
+{
+    mark(t, index_of(t, o));
+}
+
+void table_unmark(struct table *t, const struct obj *o)
+{
+    unmark(t, index_of(t, o));
+}
+
+uint32_t table_next_marked(const struct table *t, uint32_t i)
+{
+    for (; t->marks != NULL && i < t->capacity; i += WORD_BITS - i % WORD_BITS) {
+        uint64_t word = t->marks[i / WORD_BITS] >> i % WORD_BITS;
+
+        if (word != 0)
+            return i + (uint32_t)__builtin_ctzll(word);
+    }
+    return t->capacity;
+}
+
+/* ---- Adding, removing ---- */
+
+/* Returns where. */
+static uint32_t place(struct table *t, uint64_t cell, uint32_t hash)
 {
     uint32_t mask = t->capacity - 1, i = hash & mask;
 
     while (t->cells[i] != 0)
         i = (i + 1) & mask;
     t->cells[i] = cell;
+    return i;
 }
 
 static void resize(struct table *t, uint32_t capacity)
 {
     struct table old = *t;
 
-    t->cells = calloc(capacity, sizeof *t->cells);
+    *t = (struct table){.cells = calloc(capacity, sizeof *t->cells), .capacity = capacity, .used = old.used};
     check(t->cells != NULL);
-    t->capacity = capacity;
-    for (uint32_t i = 0; i < old.capacity; i++)
-        if (old.cells[i] != 0)
-            place(t, old.cells[i], table_at(&old, i)->hash);
-    free(old.cells);
+    for (uint32_t i = 0; i < old.capacity; i++) {
+        uint32_t at;
+
+        if (old.cells[i] == 0)
+            continue;
+        at = place(t, old.cells[i], table_at(&old, i)->hash);
+        if (is_marked(&old, i))
+            mark(t, at);
+    }
+    table_free(&old);
 }
 
 void table_add(struct table *t, struct obj *o)
@@ -70,35 +135,35 @@ void table_add(struct table *t, struct obj *o)
     t->used++;
 }
 
-void table_remove(struct table *t, struct obj *o)
+void table_remove(struct table *t, const struct obj *o)
 {
-    uint32_t mask = t->capacity - 1, hole = o->hash & mask;
+    uint32_t mask = t->capacity - 1, hole = index_of(t, o);
 
-    while (table_at(t, hole) != o) {
-        check(t->cells[hole] != 0);
-        hole = (hole + 1) & mask;
-    }
+    check(!is_marked(t, hole));
     /* Each follower moves into the hole unless its home lies behind the hole. */
     for (uint32_t i = (hole + 1) & mask; t->cells[i] != 0; i = (i + 1) & mask) {
         uint32_t home = table_at(t, i)->hash & mask;
 
-        if (((i - home) & mask) >= ((i - hole) & mask)) {
-            t->cells[hole] = t->cells[i];
-            hole = i;
+        if (((i - home) & mask) < ((i - hole) & mask))
+            continue;
+        t->cells[hole] = t->cells[i];
+        if (is_marked(t, i)) {
+            unmark(t, i);
+            mark(t, hole);
         }
+        hole = i;
     }
     t->cells[hole] = 0;
     t->used--;
-    if (t->used == 0) {
-        free(t->cells);
-        *t = (struct table){0};
-    } else if (t->capacity > CAPACITY_MIN && t->used * 8 < t->capacity) {
+    if (t->used == 0)
+        table_free(t);
+    else if (t->capacity > CAPACITY_MIN && t->used * 8 < t->capacity)
         resize(t, t->capacity / 2);
-    }
 }
 
 void table_free(struct table *t)
 {
     free(t->cells);
+    free(t->marks);
     *t = (struct table){0};
 }

@@ -7,7 +7,7 @@
  *                                                txn_lane_begin; of each command: txn_lane_slot, run, txn_command_end,
  *                                                txn_lane_frame
  *   txn_wave_append      frame by frame, in the stream's order, when every lane has executed all of its commands
- *                                                txn_lane_land: positions, dirty lists, rows
+ *                                                txn_lane_land: positions, dirty marks, rows
  *   txn_wave_end, txn_end                        txn_lane_end, at any time
  *
  * (1) A slot belongs to one lane. Its commands see each other's changes as those of one EXEC do, before any frame is appended.

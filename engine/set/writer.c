@@ -42,7 +42,7 @@ enum {
     LOOK_MS = 20, /* between two looks whether a pass is due */
 };
 
-/* ---- Dirty lists (slot locked) ---- */
+/* ---- Dirty objects (slot locked) ---- */
 
 void obj_dirty(struct set *s, struct slot *slot, struct obj *o)
 {
@@ -50,34 +50,19 @@ void obj_dirty(struct set *s, struct slot *slot, struct obj *o)
         o->state |= STATE_AGAIN;
     if (o->state & STATE_DIRTY)
         return;
-    if (slot->dirty_count == slot->dirty_capacity) {
-        slot->dirty_capacity = slot->dirty_capacity != 0 ? slot->dirty_capacity * 2 : 8;
-        slot->dirty = realloc(slot->dirty, slot->dirty_capacity * sizeof *slot->dirty);
-        check(slot->dirty != NULL);
-    }
-    *obj_dirty_index(o) = slot->dirty_count;
-    slot->dirty[slot->dirty_count++] = o;
+    table_mark(&slot->table, o);
     o->state |= STATE_DIRTY;
     atomic_fetch_add_explicit(&s->dirty_bytes, obj_charged(o), memory_order_relaxed);
 }
 
 void obj_clean(struct set *s, struct slot *slot, struct obj *o)
 {
-    struct obj *last;
-
     if (!(o->state & STATE_DIRTY))
         return;
     check(!(o->state & STATE_HELD));
-    last = slot->dirty[--slot->dirty_count];
-    slot->dirty[*obj_dirty_index(o)] = last;
-    *obj_dirty_index(last) = *obj_dirty_index(o);
+    table_unmark(&slot->table, o);
     o->state &= ~STATE_DIRTY;
     atomic_fetch_sub_explicit(&s->dirty_bytes, obj_charged(o), memory_order_relaxed);
-    if (slot->dirty_count == 0) {
-        free(slot->dirty);
-        slot->dirty = NULL;
-        slot->dirty_capacity = 0;
-    }
 }
 
 void record_of(const struct obj *o, struct buf *out)
@@ -95,50 +80,63 @@ void record_of(const struct obj *o, struct buf *out)
 
 /* ---- Pick ---- */
 
-static void prefetch_dirty(const struct slot *slot, uint32_t from)
+static void pick_object(struct set *s, struct flight *f, slot_t number, struct obj *o)
 {
-    uint32_t end = slot->dirty_count - from < AHEAD ? slot->dirty_count : from + AHEAD;
+    bool tomb = (o->state & STATE_TOMB) != 0;
+    uint64_t stale = o->state & STATE_BLIND ? blind_resolve(s, f->space, o, &f->key) : 0;
 
-    for (uint32_t i = from; i < end; i++)
-        obj_prefetch(slot->dirty[i]);
-    for (uint32_t i = from; i < end; i++)
-        obj_prefetch_value(slot->dirty[i]);
+    if (stale != 0) {
+        row_garbage(&f->key, number, stale);
+        buf_clear(&f->record);
+        flight_add_row(f, false);
+        set_garbage_add(s, &(struct garbage){f->space->uid, number, stale});
+    }
+    row_key(&f->key, number, o->hash, obj_key(o));
+    buf_clear(&f->record);
+    if (!tomb)
+        record_of(o, &f->record);
+    flight_add_row(f, tomb);
+    if (!tomb && obj_due_ms(o) != 0) {
+        row_expiry(&f->key, number, obj_due_ms(o), obj_key(o));
+        buf_clear(&f->record);
+        flight_add_row(f, false);
+    }
+    o->state = (uint8_t)((o->state | STATE_FLYING | STATE_HELD) & ~(STATE_SURE | STATE_AGAIN));
+    if (o->last_change > f->last)
+        f->last = o->last_change;
+    flight_add_object(f, o, number);
+}
+
+/* Some objects at a time, in steps, so that their cache misses overlap. */
+static void pick_objects(struct set *s, struct flight *f, slot_t number)
+{
+    const struct table *table = &f->space->slots[number].table;
+
+    for (uint32_t at = table_next_marked(table, 0); at < table->capacity;) {
+        struct obj *some[AHEAD];
+        size_t count = 0;
+
+        for (; count < AHEAD && at < table->capacity; at = table_next_marked(table, at + 1)) {
+            some[count] = table_at(table, at);
+            obj_prefetch(some[count++]);
+        }
+        for (size_t i = 0; i < count; i++)
+            obj_prefetch_value(some[i]);
+        for (size_t i = 0; i < count; i++)
+            pick_object(s, f, number, some[i]);
+    }
+}
+
+static bool has_unsaved(const struct slot *slot)
+{
+    return slot->counts_since != 0 || table_next_marked(&slot->table, 0) < slot->table.capacity;
 }
 
 static void pick_slot(struct set *s, struct flight *f, slot_t number)
 {
     struct slot *slot = &f->space->slots[number];
 
-    for (uint32_t i = 0; i < slot->dirty_count; i++) {
-        struct obj *o = slot->dirty[i];
-        uint64_t stale;
-        bool tomb;
-
-        if (i % AHEAD == 0)
-            prefetch_dirty(slot, i);
-        tomb = (o->state & STATE_TOMB) != 0;
-        stale = o->state & STATE_BLIND ? blind_resolve(s, f->space, o, &f->key) : 0;
-        if (stale != 0) {
-            row_garbage(&f->key, number, stale);
-            buf_clear(&f->record);
-            flight_add_row(f, false);
-            set_garbage_add(s, &(struct garbage){f->space->uid, number, stale});
-        }
-        row_key(&f->key, number, o->hash, obj_key(o));
-        buf_clear(&f->record);
-        if (!tomb)
-            record_of(o, &f->record);
-        flight_add_row(f, tomb);
-        if (!tomb && obj_due_ms(o) != 0) {
-            row_expiry(&f->key, number, obj_due_ms(o), obj_key(o));
-            buf_clear(&f->record);
-            flight_add_row(f, false);
-        }
-        o->state = (uint8_t)((o->state | STATE_FLYING | STATE_HELD) & ~(STATE_SURE | STATE_AGAIN));
-        if (o->last_change > f->last)
-            f->last = o->last_change;
-        flight_add_object(f, o, number);
-    }
+    pick_objects(s, f, number);
     if (slot->counts_since != 0) {
         /* Through which position these counts are right: in replay, through the last delta; else, the slot being
          * locked, through everything appended. */
@@ -335,7 +333,7 @@ enum err drain_space(struct set *s, struct space *space, lsn_t floor, bool locke
             e = lock_slot(s, f, (slot_t)number);
         slot_bits_clear(&space->changed, (slot_t)number);
         first = f->row_count;
-        if (e == OK && (slot->dirty_count > 0 || slot->counts_since != 0)) {
+        if (e == OK && has_unsaved(slot)) {
             if (f->object_count == 0)
                 in_air_set(s, true);
             pick_slot(s, f, (slot_t)number);

@@ -22,6 +22,7 @@ unit_test(stage_kill SOURCES test_stage_kill.c USES persistence engine_set)
 foreach(call store_meta_put store_write store_family_create store_family_remove store_ingest store_flush_begin)
     target_link_options(test_stage_kill PRIVATE -Wl,--wrap=${call})
 endforeach()
+unit_test(table SOURCES test_table.c USES engine_set)
 unit_test(order SOURCES test_order.c USES engine_set)
 unit_test(keyspace SOURCES test_keyspace.c USES engine_harness engine_type engine_set)
 
