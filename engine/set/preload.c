@@ -1,5 +1,5 @@
 /*
- * preload.c - brings keys into memory before their commands run, many with one call of the store.
+ * preload.c - brings keys and elements into memory before their commands run, many with one call of the store.
  *
  * The slots stay locked from the look into their tables until the objects are there, so the records are the current ones. Locks are
  * tried, never waited for. Whatever goes wrong is left to the command, which looks its key up as always.
@@ -10,6 +10,43 @@
 
 #include "base/hash.h"
 #include "engine/key/row.h"
+
+/* Rows for one call of the store. Their keys lie one after the other in t->row2. */
+struct rows {
+    size_t count;
+    size_t whose[TXN_PRELOAD_MAX]; /* of each: its index among the caller's keys or names */
+    struct store_lookup lookups[TXN_PRELOAD_MAX];
+};
+
+/* Adds t->row. */
+static void rows_add(struct txn *t, struct rows *r, size_t whose)
+{
+    if (r->count == 0)
+        buf_clear(&t->row2);
+    buf_append_slice(&t->row2, buf_slice(&t->row));
+    r->whose[r->count] = whose;
+    r->lookups[r->count++] = (struct store_lookup){.key.size = t->row.size};
+}
+
+static void rows_look_up(struct txn *t, struct rows *r, struct txn_preloaded *out)
+{
+    if (r->count == 0)
+        return;
+    for (size_t i = 0, at = 0; i < r->count; at += r->lookups[i++].key.size)
+        r->lookups[i].key.data = t->row2.data + at;
+    store_get_near(t->set->store, set_family(t->set, t->space), r->lookups, r->count);
+    for (size_t i = 0; i < r->count; i++)
+        out->absent += r->lookups[i].result == ERR_NOT_FOUND;
+}
+
+static void admit(struct txn *t, struct obj *o, struct txn_preloaded *out)
+{
+    load_admit(t, o);
+    o->state |= STATE_REFERENCED;
+    out->bytes += obj_memory(o);
+}
+
+/* ---- Keys ---- */
 
 struct wanted {
     struct slice key;
@@ -43,34 +80,22 @@ static bool is_missing(const struct txn *t, const struct wanted *w, size_t i)
 
 static void load_missing(struct txn *t, const struct wanted *w, size_t count, struct txn_preloaded *out)
 {
-    const struct wanted *missing[TXN_PRELOAD_MAX];
-    struct store_lookup lookups[TXN_PRELOAD_MAX];
-    size_t n = 0;
+    struct rows r = {0};
 
-    buf_clear(&t->row2);
     for (size_t i = 0; i < count; i++) {
         if (!is_missing(t, w, i))
             continue;
         row_key(&t->row, w[i].slot, w[i].hash, w[i].key);
-        buf_append_slice(&t->row2, buf_slice(&t->row));
-        lookups[n] = (struct store_lookup){.key.size = t->row.size};
-        missing[n++] = &w[i];
+        rows_add(t, &r, i);
     }
-    if (n == 0)
-        return;
-    for (size_t i = 0, at = 0; i < n; at += lookups[i++].key.size)
-        lookups[i].key.data = t->row2.data + at;
-    store_get_near(t->set->store, set_family(t->set, t->space), lookups, n);
-    for (size_t i = 0; i < n; i++) {
+    rows_look_up(t, &r, out);
+    for (size_t i = 0; i < r.count; i++) {
+        const struct wanted *key = &w[r.whose[i]];
         struct obj *o;
 
-        out->absent += lookups[i].result == ERR_NOT_FOUND;
-        if (lookups[i].result == OK && load_decode(lookups[i].value.bytes, missing[i]->slot, missing[i]->hash, missing[i]->key, &o) == OK) {
-            load_admit(t, o);
-            o->state |= STATE_REFERENCED;
-            out->bytes += obj_memory(o);
-        }
-        store_value_free(&lookups[i].value);
+        if (r.lookups[i].result == OK && load_decode(r.lookups[i].value.bytes, key->slot, key->hash, key->key, &o) == OK)
+            admit(t, o, out);
+        store_value_free(&r.lookups[i].value);
     }
 }
 
@@ -81,6 +106,7 @@ void txn_preload(struct txn *t, unsigned db, const struct slice *keys, size_t co
     struct set_wanted places[TXN_PRELOAD_MAX];
 
     check(count > 0 && count <= TXN_PRELOAD_MAX && t->slot_count == 0);
+    out->named += count;
     if (atomic_load(&s->replaying) != 0)
         return;
     for (size_t i = 0; i < count; i++) {
@@ -95,5 +121,74 @@ void txn_preload(struct txn *t, unsigned db, const struct slice *keys, size_t co
     for (size_t i = 0; i < count; i++)
         if (w[i].locked)
             pthread_mutex_unlock(&s->locks[w[i].slot]);
+    evict_some(t);
+}
+
+/* ---- Elements ---- */
+
+/* The key's object, if it has elements by name that may be in the store only. */
+static struct obj *find_collection(struct txn *t, slot_t number, struct slice key, struct txn_preloaded *out)
+{
+    const struct slot *slot = &t->space->slots[number];
+    uint32_t hash = hash_name(key);
+    struct obj *o = table_find(&slot->table, hash, key);
+
+    if (o == NULL) {
+        if (slot->live == slot->keys || load_record(t->set, t->space, number, hash, key, STORE_DISK_ONCE, &t->row, &o) != OK)
+            return NULL;
+        admit(t, o, out);
+    }
+    if ((o->state & STATE_TOMB) != 0 || o->form != OBJ_BIG || (obj_rows(o->type) != OBJ_ROWS_NAMED && obj_rows(o->type) != OBJ_ROWS_SCORED))
+        return NULL;
+    return elements_of(o)->complete ? NULL : o;
+}
+
+static bool is_repeated(const struct slice *names, size_t i)
+{
+    for (size_t k = 0; k < i; k++)
+        if (slice_equal(names[k], names[i]))
+            return true;
+    return false;
+}
+
+static void load_elements(struct txn *t, struct obj *o, const struct slice *names, size_t count, struct txn_preloaded *out)
+{
+    uint32_t hashes[TXN_PRELOAD_MAX];
+    struct rows r = {0};
+
+    for (size_t i = 0; i < count; i++) {
+        hashes[i] = hash_name(names[i]);
+        if (elements_find(obj_elements(o), hashes[i], names[i]) != NULL || is_repeated(names, i))
+            continue;
+        row_element(&t->row, o->slot, obj_big_get(o).id, hashes[i], names[i]);
+        rows_add(t, &r, i);
+    }
+    rows_look_up(t, &r, out);
+    for (size_t i = 0; i < r.count; i++) {
+        struct slice name = names[r.whose[i]], value = r.lookups[i].value.bytes;
+
+        if (r.lookups[i].result == OK) {
+            elements_remember(obj_elements(o), hashes[r.whose[i]], name, value)->referenced = 1;
+            out->bytes += sizeof(struct element) + name.size + value.size;
+        }
+        store_value_free(&r.lookups[i].value);
+    }
+    obj_charge(t, o);
+}
+
+void txn_preload_elements(struct txn *t, unsigned db, struct slice key, const struct slice *names, size_t count, struct txn_preloaded *out)
+{
+    struct set *s = t->set;
+    slot_t number = hash_slot(key);
+    struct obj *o;
+
+    check(count > 0 && count <= TXN_PRELOAD_MAX && t->slot_count == 0);
+    out->named += count;
+    if (atomic_load(&s->replaying) != 0 || pthread_mutex_trylock(&s->locks[number]) != 0)
+        return;
+    txn_select(t, db);
+    if (t->space != NULL && !atomic_load(&s->hidden[number]) && (o = find_collection(t, number, key, out)) != NULL)
+        load_elements(t, o, names, count, out);
+    pthread_mutex_unlock(&s->locks[number]);
     evict_some(t);
 }

@@ -118,7 +118,7 @@ static enum err get(struct txn *t, struct obj *o, struct slice *value)
 
 /* ---- Elements in memory ---- */
 
-static struct elements *elements_of(struct obj *o)
+struct elements *elements_of(struct obj *o)
 {
     check(o->form == OBJ_BIG && obj_rows(o->type) != OBJ_ROWS_CHUNKS);
     if (obj_elements(o) == NULL)

@@ -458,6 +458,7 @@ void wait_landed(struct set *s);
 
 enum err rows_down(struct txn *t, struct obj *o); /* before a walk over the store: what memory has beyond it lands */
 struct family *family_of(struct txn *t, const struct obj *o);
+struct elements *elements_of(struct obj *o); /* of a BIG collection; made if it has none in memory */
 enum store_tier tier_of(const struct txn *t);
 
 /* txn.c: how far a look-up in the store may go; ERR_COLD: it is left to a thread that may wait. once: the caller keeps the value */

@@ -262,10 +262,13 @@ void txn_free(struct txn *t);
  */
 enum { TXN_PRELOAD_MAX = 16 };
 struct txn_preloaded {
-    size_t bytes;  /* of the objects that came */
-    size_t absent; /* keys that the store was asked for and does not have */
+    size_t named;  /* keys or elements, in memory or not */
+    size_t absent; /* of them: the store was asked and does not have them */
+    size_t bytes;  /* of what came */
 };
 void txn_preload(struct txn *t, unsigned db, const struct slice *keys, size_t count, struct txn_preloaded *out);
+/* The same for fields or members of one big collection. It waits for the key's record, which says where they are. */
+void txn_preload_elements(struct txn *t, unsigned db, struct slice key, const struct slice *names, size_t count, struct txn_preloaded *out);
 
 /* Whether the page cache often lacked what this thread looked up lately. Most of its `near` look-ups then say ERR_COLD without trying. */
 bool txn_meets_disk(const struct txn *t);

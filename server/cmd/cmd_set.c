@@ -240,11 +240,11 @@ static enum err sintercard(struct call *c) /* SINTERCARD numkeys key [key ...] [
 }
 
 static const struct command_binding rows[] = {
-    {"sadd", sadd, 0},
-    {"srem", srem, 0},
+    {"sadd", sadd, COMMAND_NAMES},
+    {"srem", srem, COMMAND_NAMES},
     {"smove", smove, 0},
-    {"sismember", sismember, 0},
-    {"smismember", smismember, 0},
+    {"sismember", sismember, COMMAND_NAMES},
+    {"smismember", smismember, COMMAND_NAMES},
     {"scard", scard, 0},
     {"smembers", smembers, 0},
     {"spop", spop, 0},

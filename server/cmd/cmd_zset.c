@@ -262,12 +262,12 @@ static enum err zscan(struct call *c) /* ZSCAN key cursor [MATCH pattern] [COUNT
 }
 
 static const struct command_binding rows[] = {
-    {"zadd", zadd, 0},
-    {"zincrby", zincrby, 0},
-    {"zrem", zrem, 0},
+    {"zadd", zadd, COMMAND_SCORES_NAMES},
+    {"zincrby", zincrby, COMMAND_SCORES_NAMES},
+    {"zrem", zrem, COMMAND_NAMES},
     {"zcard", zcard, 0},
-    {"zscore", zscore, 0},
-    {"zmscore", zmscore, 0},
+    {"zscore", zscore, COMMAND_NAMES},
+    {"zmscore", zmscore, COMMAND_NAMES},
     {"zrank", zrank, 0},
     {"zrevrank", zrevrank, 0},
     {"zscan", zscan, 0},

@@ -11,6 +11,7 @@
 #include "server/net/conn_priv.h"
 
 #include "server/node/node_priv.h"
+#include "server/run/read_ahead.h"
 
 /* ---- Going ---- */
 
@@ -35,11 +36,11 @@ static bool will_wait(struct conn *c, const struct command *command)
     return command != NULL && (command_may_write(command) || c->session.multi.open) && set_pressed(node_set(c->worker->node));
 }
 
-/* Whether a block of the disk is probably all that it lacks. Several keys or requests are read ahead by their own job instead. */
+/* Whether a block of the disk is probably all that it lacks. Several keys, elements or requests are read ahead by their own job instead. */
 static bool lacks_a_block(const struct conn *c, const struct command *command)
 {
     return (c->read != 0 || txn_meets_disk(c->worker->x.txn)) && !c->tried && command->single_key > 0 &&
-           c->query_at + c->request_used == c->query.size;
+           read_ahead_name_count(command, c->argc) <= 1 && c->query_at + c->request_used == c->query.size;
 }
 
 static enum pool_kind kind_of(struct conn *c, const struct command *command)

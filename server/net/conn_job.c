@@ -9,6 +9,8 @@
 #include <stddef.h>
 #include <string.h>
 
+#include "server/run/read_ahead.h"
+
 enum { GROUP_ROUNDS = 7 }; /* filter, index and data of a key, the same of its element, and a round to use the last one */
 
 static struct conn *conn_of(struct pool_job *job)
@@ -74,6 +76,7 @@ static void followers_read_ahead(struct conn *c, struct executor *x, const struc
 {
     struct slice keys[1 + BATCH_MAX];
     size_t count = 0;
+    struct txn_preloaded done = {0};
     struct plan first;
 
     execute_plan(x, c->argv, c->argc, &first);
@@ -82,7 +85,11 @@ static void followers_read_ahead(struct conn *c, struct executor *x, const struc
     for (size_t i = 0; i < f->count; i++)
         if (f->plans[i].single)
             keys[count++] = f->words.words[f->requests[i].first + f->plans[i].command->single_key];
-    execute_read_ahead(x, &c->session, keys, count);
+    read_ahead_keys(x, &c->session, keys, count);
+    if (first.single)
+        read_ahead_elements(x, &c->session, first.command, c->argv, c->argc, &done);
+    for (size_t i = 0; i < f->count; i++)
+        read_ahead_elements(x, &c->session, f->plans[i].command, f->words.words + f->requests[i].first, f->requests[i].argc, &done);
 }
 
 static void followers_execute(struct conn *c, struct executor *x, const struct followers *f)

@@ -27,6 +27,10 @@ enum { /* How the executor runs it, beyond what the facts say. */
     COMMAND_LONG = 512,      /* SLOW, and waits for other nodes: on a thread beside the pool's */
     COMMAND_ROAMS = 1024,    /* outside of a cluster it may touch keys that it did not name: txn_roam */
     COMMAND_RENAMED = 128,  /* set by registry_rename: clients know no command by its own name */
+    /* Which arguments after the key name fields or members, so that these can be read ahead: */
+    COMMAND_NAMES = 4096,         /* all (HMGET) */
+    COMMAND_NAMES_VALUES = 8192,  /* the first of each pair (HSET) */
+    COMMAND_SCORES_NAMES = 16384, /* the second of each pair (ZADD) */
 };
 
 struct command_binding {

@@ -20,6 +20,7 @@
 #include "engine/set/txn.h"
 #include "server/client/clients.h"
 #include "server/node/node_priv.h"
+#include "server/run/read_ahead.h"
 #include "server/run/stats.h"
 #include "server/run/waiting.h"
 
@@ -124,6 +125,8 @@ static enum executed run_locked(struct executor *x, struct session *s, const str
         x->keys[0] = argv[command->single_key];
         x->slots[0] = plan->slot;
         x->key_count = x->slot_count = 1;
+        if (__builtin_expect(x->may_wait, 0) && read_ahead_name_count(command, argc) > 1)
+            read_ahead_elements(x, s, command, argv, argc, &(struct txn_preloaded){0});
     } else if (keys_everywhere(command, argv, argc, node_is_cluster(x->node))) {
         execute_keys_begin(x);
         execute_slots_all(x);
@@ -131,7 +134,7 @@ static enum executed run_locked(struct executor *x, struct session *s, const str
         execute_keys_begin(x);
         execute_keys_add(x, command, argv, argc);
         execute_keys_end(x);
-        execute_read_ahead(x, s, x->keys, x->key_count);
+        read_ahead_keys(x, s, x->keys, x->key_count);
     }
     e = txn_begin(x->txn, x->slots, x->slot_count, &options);
     if (__builtin_expect(e != OK, 0)) {

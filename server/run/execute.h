@@ -86,12 +86,6 @@ void execute_plan(struct executor *x, const struct slice *argv, size_t argc, str
 void execute_prefetch(struct executor *x, unsigned db, const struct plan *plans, size_t count, bool held);
 
 /*
- * With nothing locked: loads those of a client's keys that the page cache has, and starts the disk on all the others. Commands would
- * otherwise wait for one read after the other. Does nothing for a single key, or on a thread that must not wait.
- */
-void execute_read_ahead(struct executor *x, const struct session *s, const struct slice *keys, size_t count);
-
-/*
  * The parts, for EXEC, scripts and replay: a command inside the transaction that the executor has open. Its slots must
  * be locked. Returns what the command returned (errors of a client are already replies: ERR_REPLIED); ERR_COLD and
  * ERR_BUSY: nothing was done or written.

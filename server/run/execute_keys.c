@@ -1,5 +1,5 @@
 /*
- * execute_keys.c - the keys that a command names and the slots to lock for them, in the executor's two lists; reading keys ahead.
+ * execute_keys.c - the keys that a command names and the slots to lock for them, in the executor's two lists.
  */
 #include "server/run/execute.h"
 
@@ -7,12 +7,6 @@
 
 #include "base/check.h"
 #include "base/hash.h"
-#include "engine/set/txn.h"
-
-enum {
-    AHEAD_KEYS_MAX = 16384,    /* their blocks take 64 MB of the page cache, or more */
-    AHEAD_BYTES_MAX = 1 << 20, /* of loaded keys: more might be evicted before they are used */
-};
 
 void execute_keys_begin(struct executor *x)
 {
@@ -77,15 +71,4 @@ void execute_keys_end(struct executor *x)
         if (i == 0 || x->slots[i] != x->slots[kept - 1])
             x->slots[kept++] = x->slots[i];
     x->slot_count = kept;
-}
-
-void execute_read_ahead(struct executor *x, const struct session *s, const struct slice *keys, size_t count)
-{
-    struct txn_preloaded done = {0};
-
-    if (!x->may_wait || count < 2 || s->client == NULL || !s->authenticated || s->is_primary || s->arrival != NULL)
-        return;
-    /* An absent key is looked up twice for nothing, so stop when most keys are absent. */
-    for (size_t at = 0; at < count && at < AHEAD_KEYS_MAX && done.bytes < AHEAD_BYTES_MAX && 2 * done.absent <= at; at += TXN_PRELOAD_MAX)
-        txn_preload(x->txn, s->db, keys + at, count - at < TXN_PRELOAD_MAX ? count - at : TXN_PRELOAD_MAX, &done);
 }

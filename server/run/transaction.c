@@ -22,6 +22,7 @@
 #include "server/run/errors.h"
 #include "server/run/execute_priv.h"
 #include "server/run/stats.h"
+#include "server/run/read_ahead.h"
 #include "server/run/waiting.h"
 
 /* Whether a thread that must not wait may try: no command in it has an effect outside of the transaction. */
@@ -162,6 +163,17 @@ static enum err run_queue(struct executor *x, struct call *c, struct multi *m)
     return OK;
 }
 
+static void read_ahead(struct executor *x, struct session *s)
+{
+    struct multi *m = &s->multi;
+    struct txn_preloaded done = {0};
+
+    read_ahead_keys(x, s, x->keys, x->key_count);
+    for (size_t i = 0; i < m->count && x->may_wait; i++)
+        if (read_ahead_name_count(m->commands[i].command, m->commands[i].argc) > 0)
+            read_ahead_elements(x, s, m->commands[i].command, words_of(x, m, i), m->commands[i].argc, &done);
+}
+
 static enum err exec_now(struct call *c)
 {
     struct executor *x = c->executor;
@@ -186,7 +198,7 @@ static enum err exec_now(struct call *c)
         set_await_eviction(node_set(x->node));
     }
     collect(x, m);
-    execute_read_ahead(x, s, x->keys, x->key_count);
+    read_ahead(x, s);
     e = txn_begin(x->txn, x->slots, x->slot_count, &options);
     if (e == ERR_AGAIN) {
         size_t mark = c->reply->out->size;

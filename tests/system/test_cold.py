@@ -16,14 +16,16 @@ def value(i):
 
 @contextlib.contextmanager
 def on_disk():
-    """A server with the strings key:i and a hash with the fields i, none of them in memory or in the page cache."""
+    """A server with the strings key:i and a hash with the fields i, a set and a sorted set with the members value(i), none of them in
+    memory or in the page cache."""
     if subject_is_redis():
         skip("Redis has everything in memory")
     cache = PageCache()
     with Server(env=cache.env, workers="1", maxmemory="64mb") as server:
         with server.connect() as c:
             for i in range(KEYS):
-                c.pipeline([("SET", f"key:{i}", value(i)), ("HSET", "hash", i, value(i))])
+                c.pipeline([("SET", f"key:{i}", value(i)), ("HSET", "hash", i, value(i)), ("SADD", "set", value(i)),
+                            ("ZADD", "zset", i, value(i))])
         server.restart()
         wait_until(cache.stays_empty, 60, "the reads of the start are over")
         yield server, cache
@@ -48,6 +50,41 @@ def _():
             true(cache.reads()[0] >= 50, f"keys from {first}: {cache.reads()}")
 
 
+@test("fields and members of a pipeline, a command and a transaction start all their reads before they wait for one")
+def _():
+    with on_disk() as (server, cache), server.connect() as c:
+        def each(first, words):
+            return [words(i) for i in range(first, first + 60)]
+
+        def joined(first, words):
+            return [word for some in each(first, words) for word in some]
+
+        for commands, last_replies in (
+                (each(0, lambda i: ("HGET", "hash", i)), each(0, value)),
+                ([("HMGET", "hash", *each(60, int))], [each(60, value)]),
+                ([("MULTI",), *each(120, lambda i: ("HSTRLEN", "hash", i)), ("EXEC",)], [[5000] * 60]),
+                ([("HSET", "hash", *joined(180, lambda i: (i, "new")))], [0]),
+                ([("SMISMEMBER", "set", *each(0, value))], [[1] * 60]),
+                (each(60, lambda i: ("SREM", "set", value(i))), [1] * 60),
+                ([("ZMSCORE", "zset", *each(0, value))], [each(0, lambda i: b"%d" % i)]),
+                ([("ZADD", "zset", "CH", *joined(60, lambda i: (-1, value(i))))], [60]),
+                ([("ZADD", "zset", "XX", "CH", *joined(120, lambda i: (-1, value(i))))], [60])):
+            cache.empty()
+            equal([plain(r) for r in c.pipeline(commands)][-len(last_replies):], last_replies)
+            true(cache.reads()[0] >= 45, f"{commands[-1][0]}: {cache.reads()}")
+
+
+@test("reading elements ahead changes nothing: a pipeline sees its own writes, and wrong requests get their errors")
+def _():
+    with on_disk() as (server, _), server.connect() as c:
+        replies = c.pipeline([("HGET", "hash", 0), ("HDEL", "hash", 1, 1), ("HMGET", "hash", 1, 2, 2, "absent"), ("HSET", "hash", 3, "new"),
+                              ("HGET", "hash", 3), ("DEL", "hash"), ("HMGET", "hash", 4, 5)])
+        equal([plain(r) for r in replies], [value(0), 1, [None, value(2), value(2), None], 0, b"new", 1, [None, None]])
+        replies = c.pipeline([("GET", "key:0"), ("HMGET", "set", value(0), value(1)), ("HMGET", "key:1", 0, 1), ("HGET",), ("ZADD", "zset"),
+                              ("ZADD", "zset", 1), ("HSET", "set", 1, 2, 3)])
+        equal([r[1].split()[0] for r in replies[1:]], [b"WRONGTYPE"] * 2 + [b"ERR"] * 4)
+
+
 @test("reading ahead changes nothing: a pipeline sees its own writes, its database, and keys that have expired")
 def _():
     with on_disk() as (server, _), server.connect() as c:
@@ -70,7 +107,7 @@ def _():
             true(most >= 16 and not_started < 30, f"{command(0)[0]}: {most} at once, {not_started} one by one")
         in_one_turn(server, connections, [("HGET", "hash", i) for i in range(len(connections))])
         equal([plain(c.read()) for c in connections], [value(i) for i in range(len(connections))])
-        equal(connections[0].must("DBSIZE"), KEYS + 1 - len(connections))
+        equal(connections[0].must("DBSIZE"), KEYS + 3 - len(connections))
         for c in connections:
             c.close()
 

@@ -1,0 +1,61 @@
+/*
+ * read_ahead.c - who may read ahead, how far, and which arguments name elements.
+ */
+#include "server/run/read_ahead.h"
+
+enum {
+    NAMED_MAX = 16384,   /* their blocks take 64 MB of the page cache, or more */
+    BYTES_MAX = 1 << 20, /* of what was loaded: more might be evicted before it is used */
+    ABSENT_FREE = 2,
+    FIRST_NAME = 2, /* after the command and its key */
+};
+
+static bool is_allowed(const struct executor *x, const struct session *s)
+{
+    return x->may_wait && s->client != NULL && s->authenticated && !s->is_primary && s->arrival == NULL;
+}
+
+/* What is absent is looked up twice for nothing, so stop when most is absent. */
+static bool pays(const struct txn_preloaded *done)
+{
+    return done->named < NAMED_MAX && done->bytes < BYTES_MAX && done->absent <= done->named / 2 + ABSENT_FREE;
+}
+
+void read_ahead_keys(struct executor *x, const struct session *s, const struct slice *keys, size_t count)
+{
+    struct txn_preloaded done = {0};
+
+    if (!is_allowed(x, s) || count < 2)
+        return;
+    for (size_t at = 0; at < count && pays(&done); at += TXN_PRELOAD_MAX)
+        txn_preload(x->txn, s->db, keys + at, count - at < TXN_PRELOAD_MAX ? count - at : TXN_PRELOAD_MAX, &done);
+}
+
+static size_t step_of(const struct command *command)
+{
+    return (command->how & COMMAND_NAMES) != 0 ? 1 : 2;
+}
+
+size_t read_ahead_name_count(const struct command *command, size_t argc)
+{
+    if ((command->how & (COMMAND_NAMES | COMMAND_NAMES_VALUES | COMMAND_SCORES_NAMES)) == 0 || argc <= FIRST_NAME)
+        return 0;
+    return (argc - FIRST_NAME) / step_of(command);
+}
+
+void read_ahead_elements(struct executor *x, const struct session *s, const struct command *command, const struct slice *argv, size_t argc,
+                         struct txn_preloaded *done)
+{
+    size_t left = read_ahead_name_count(command, argc), step = step_of(command);
+    /* Scores and names end with the request. An option before them may pass for a name, which costs a look-up. */
+    size_t at = (command->how & COMMAND_SCORES_NAMES) != 0 ? argc - left * step + 1 : FIRST_NAME;
+
+    while (left > 0 && is_allowed(x, s) && pays(done)) {
+        struct slice names[TXN_PRELOAD_MAX];
+        size_t count = 0;
+
+        for (; count < TXN_PRELOAD_MAX && left > 0; left--, at += step)
+            names[count++] = argv[at];
+        txn_preload_elements(x->txn, s->db, argv[1], names, count, done);
+    }
+}

@@ -1,0 +1,22 @@
+/*
+ * read_ahead.h - loads what the page cache has of a client's keys and elements, and starts the disk on all the others.
+ *
+ * Commands would otherwise wait for one read after the other. Call it with nothing locked. It does nothing on a thread that must not wait.
+ */
+#ifndef CAIRN_SERVER_RUN_READ_AHEAD_H
+#define CAIRN_SERVER_RUN_READ_AHEAD_H
+
+#include "engine/set/txn.h"
+#include "server/run/execute.h"
+
+/* Does nothing for a single key. */
+void read_ahead_keys(struct executor *x, const struct session *s, const struct slice *keys, size_t count);
+
+/* How many fields or members a request names; 0 if its command does not say where (COMMAND_NAMES). */
+size_t read_ahead_name_count(const struct command *command, size_t argc);
+
+/* Those of one request. Requests that are read ahead together share *done, which begins as zero and bounds their work. */
+void read_ahead_elements(struct executor *x, const struct session *s, const struct command *command, const struct slice *argv, size_t argc,
+                         struct txn_preloaded *done);
+
+#endif
