@@ -237,7 +237,7 @@ struct txn_options {
     unsigned db;
     bool may_wait; /* may this thread wait for the disk and for locks? */
     unsigned near; /* where it may not: so many look-ups read what the system's page cache has, some microseconds each */
-    bool starts_reads; /* `near` look-ups are tried even if txn_meets_disk, in order to start their reads */
+    bool gathers;  /* `near` look-ups are tried even if txn_meets_disk, for store_gather_read */
     bool replay;
     bool keep_expired; /* reads hide expired keys but leave them: on replicas, while writes are paused */
     bool follow;       /* a command of the primary's stream, see txn_follow; nothing expires by the clock */

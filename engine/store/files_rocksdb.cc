@@ -6,6 +6,8 @@
  */
 #include "engine/store/files_rocksdb.h"
 
+#include "engine/store/table_file.h"
+
 #include <rocksdb/db.h>
 #include <rocksdb/env.h>
 #include <rocksdb/file_system.h>
@@ -22,8 +24,6 @@
 #include <fcntl.h>
 #include <memory>
 #include <string>
-#include <sys/uio.h>
-#include <unistd.h>
 #include <utility>
 #include <vector>
 
@@ -156,10 +156,6 @@ extern "C" void files_rocksdb_flush_at_once(rocksdb_flushoptions_t *options)
 
 namespace {
 
-thread_local bool page_cache_only; /* this thread's reads must not wait for the disk, */
-thread_local uint64_t awaited;     /* but for this one */
-thread_local uint64_t started;     /* the last one that was given up for that reason */
-
 rocksdb::IOStatus not_near()
 {
     return rocksdb::status_to_io_status(rocksdb::Status::Incomplete());
@@ -168,46 +164,31 @@ rocksdb::IOStatus not_near()
 /* As RocksDB's own, but for a thread that must not wait. */
 class TableFile : public rocksdb::FSRandomAccessFile {
 public:
-    TableFile(const std::string &name, int fd) : name(name), fd(fd)
+    TableFile(const std::string &name, int fd) : name(name), fd(fd), file(table_file_new(fd))
     {
     }
 
     ~TableFile() override
     {
-        close(fd);
+        table_file_unref(file);
     }
 
     rocksdb::IOStatus Read(uint64_t offset, size_t size, const rocksdb::IOOptions &, rocksdb::Slice *out, char *to,
                            rocksdb::IODebugContext *) const override
     {
-        const uint64_t read = name_of(offset);
-        const bool wait = !page_cache_only || read == awaited;
-        size_t got = 0;
+        const ssize_t got = table_file_read(file, offset, size, to);
 
-        while (got < size) {
-            struct iovec rest = {to + got, size - got};
-            ssize_t n = wait ? pread(fd, rest.iov_base, rest.iov_len, (off_t)(offset + got))
-                             : preadv2(fd, &rest, 1, (off_t)(offset + got), RWF_NOWAIT);
-
-            if (n == 0)
-                break;
-            if (n < 0 && errno == EINTR)
-                continue;
-            if (n < 0 && !wait && (errno == EAGAIN || errno == EOPNOTSUPP)) {
-                started = errno == EAGAIN ? read : 0;
-                return not_near();
-            }
-            if (n < 0)
-                return rocksdb::IOStatus::IOError("read " + name, strerror(errno));
-            got += (size_t)n;
-        }
-        *out = rocksdb::Slice(to, got);
+        if (got == TABLE_FILE_COLD)
+            return not_near();
+        if (got == TABLE_FILE_FAILED)
+            return rocksdb::IOStatus::IOError("read " + name, strerror(errno));
+        *out = rocksdb::Slice(to, (size_t)got);
         return rocksdb::IOStatus::OK();
     }
 
     rocksdb::IOStatus Prefetch(uint64_t offset, size_t size, const rocksdb::IOOptions &, rocksdb::IODebugContext *) override
     {
-        if (!page_cache_only && readahead(fd, (off_t)offset, size) != 0)
+        if (!table_file_is_near() && readahead(fd, (off_t)offset, size) != 0)
             return rocksdb::IOStatus::IOError("read ahead " + name, strerror(errno));
         return rocksdb::IOStatus::OK();
     }
@@ -226,14 +207,9 @@ public:
     }
 
 private:
-    /* Never 0. If two reads share a name, a thread that was willing to wait for one waits for the other. */
-    uint64_t name_of(uint64_t offset) const
-    {
-        return ((uint64_t)fd + 1) << 40 | offset;
-    }
-
     const std::string name;
-    const int fd;
+    const int fd; /* owned by: */
+    struct table_file *const file;
 };
 
 class Files : public rocksdb::FileSystemWrapper {
@@ -250,7 +226,7 @@ public:
     {
         int fd;
 
-        if (page_cache_only)
+        if (table_file_is_near())
             return not_near();
         if (options.use_mmap_reads || options.use_direct_reads || (fd = open(name.c_str(), O_RDONLY | O_CLOEXEC)) < 0)
             return FileSystemWrapper::NewRandomAccessFile(name, options, out, debug); /* which says what is wrong */
@@ -336,21 +312,6 @@ extern "C" void files_rocksdb_own(rocksdb_options_t *options)
 #if WITHOUT_OPTION_FILES
     options->rep.fail_if_options_file_error = false;
 #endif
-}
-
-extern "C" void files_rocksdb_page_cache_only(bool only)
-{
-    page_cache_only = only;
-}
-
-extern "C" uint64_t files_rocksdb_take_started(void)
-{
-    return std::exchange(started, 0);
-}
-
-extern "C" void files_rocksdb_await(uint64_t read)
-{
-    awaited = read;
 }
 
 extern "C" uint64_t files_rocksdb_deleted_passed(void)

@@ -60,12 +60,9 @@ void files_rocksdb_flush_at_once(rocksdb_flushoptions_t *options);
  * How RocksDB uses files, from the next open on:
  * - it keeps no file of options. It would write those of all families, and read them again, each time a family is created or dropped:
  *   40 ms with 100 families. Nobody needs it: the options are given at each open. From RocksDB 10.2 on it cannot be left out;
- * - a thread that says so reads only what the system's page cache has: else its read ends with "Result incomplete".
+ * - sorted files are read by table_file.c. A read that must not wait for the disk, and would, ends with "Result incomplete".
  */
 void files_rocksdb_own(rocksdb_options_t *options);
-void files_rocksdb_page_cache_only(bool only);
-uint64_t files_rocksdb_take_started(void); /* as store_take_started_read */
-void files_rocksdb_await(uint64_t read);   /* as store_await_read */
 
 /*
  * A file that is begun while `wanted` says true gets its index and filter in partitions. RocksDB's own options for that are fixed while the

@@ -7,6 +7,7 @@
  */
 #include "engine/store/files_rocksdb.h"
 #include "engine/store/store_priv.h"
+#include "engine/store/table_file.h"
 
 #include "base/check.h"
 #include "base/clock.h"
@@ -268,10 +269,10 @@ static enum err get(struct store *s, rocksdb_column_family_handle_t *handle, enu
     char *error = NULL;
 
     if (near)
-        files_rocksdb_page_cache_only(true);
+        table_file_set_near(true);
     pin = rocksdb_get_pinned_cf(s->db, read_options(s, tier), handle, (const char *)key.data, key.size, &error);
     if (near)
-        files_rocksdb_page_cache_only(false);
+        table_file_set_near(false);
     if (error != NULL)
         return store_error(error, "read");
     if (pin == NULL)
@@ -301,9 +302,9 @@ void store_get_near(struct store *s, struct family *f, struct store_lookup *look
         keys[i] = (const char *)lookups[i].key.data;
         sizes[i] = lookups[i].key.size;
     }
-    files_rocksdb_page_cache_only(true);
+    table_file_set_near(true);
     rocksdb_batched_multi_get_cf(s->db, read_options(s, STORE_NEAR_ONCE), f->handle, count, keys, sizes, pins, errors, false);
-    files_rocksdb_page_cache_only(false);
+    table_file_set_near(false);
     for (size_t i = 0; i < count; i++) {
         lookups[i].result = pins[i] != NULL ? OK : errors[i] != NULL ? ERR_COLD : ERR_NOT_FOUND;
         lookups[i].value = pins[i] != NULL ? value_of(pins[i]) : (struct store_value){0};
@@ -321,16 +322,6 @@ void store_value_free(struct store_value *v)
     if (v->pin != NULL)
         rocksdb_pinnableslice_destroy(v->pin);
     *v = (struct store_value){0};
-}
-
-store_read_t store_take_started_read(void)
-{
-    return files_rocksdb_take_started();
-}
-
-void store_await_read(store_read_t read)
-{
-    files_rocksdb_await(read);
 }
 
 /* ---- Writing ---- */

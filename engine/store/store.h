@@ -107,14 +107,16 @@ void store_get_near(struct store *s, struct family *f, struct store_lookup *look
 
 /*
  * A STORE_NEAR look-up that the page cache cannot answer has started the disk on the missing block (Linux 5.9 and later). So one thread
- * can have many reads under way, and wait for them later.
+ * can have many reads under way.
  *
- * store_take_started_read names the last read that this thread started, once; 0: there is none. After store_await_read this thread's
- * STORE_NEAR look-ups wait for that read and for no other; 0: for none.
+ * Between store_gather_begin and store_gather_end this thread's STORE_NEAR look-ups read nothing: they note the block that they lack and
+ * end with ERR_COLD. store_gather_read reads all noted blocks at once and waits for them. The same look-ups then find them, and may note
+ * further ones. store_gather_wanted: a look-up since the last call lacked a block that the next store_gather_read will bring.
  */
-typedef uint64_t store_read_t;
-store_read_t store_take_started_read(void);
-void store_await_read(store_read_t read);
+void store_gather_begin(void);
+bool store_gather_wanted(void);
+void store_gather_read(void);
+void store_gather_end(void);
 
 /*
  * A walk over [lower, upper), as the rows were when it was opened; both are copied. After a seek or step,

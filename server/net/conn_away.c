@@ -39,7 +39,7 @@ static bool will_wait(struct conn *c, const struct command *command)
 /* Whether a block of the disk is probably all that it lacks. Several keys, elements or requests are read ahead by their own job instead. */
 static bool lacks_a_block(const struct conn *c, const struct command *command)
 {
-    return (c->read != 0 || txn_meets_disk(c->worker->x.txn)) && !c->tried && command->single_key > 0 &&
+    return txn_meets_disk(c->worker->x.txn) && !c->tried && command->single_key > 0 &&
            read_ahead_name_count(command, c->argc) <= 1 && c->query_at + c->request_used == c->query.size;
 }
 
@@ -54,10 +54,8 @@ static enum pool_kind kind_of(struct conn *c, const struct command *command)
 
 void conn_submit(struct conn *c)
 {
-    enum pool_kind kind;
+    enum pool_kind kind = kind_of(c, registry_resolve(c->worker->node->registry, c->argv, c->argc, NULL));
 
-    c->read = store_take_started_read();
-    kind = kind_of(c, registry_resolve(c->worker->node->registry, c->argv, c->argc, NULL));
     c->state = CONN_AWAY;
     c->job.run = kind == POOL_READ ? conn_job_try_group : conn_job_run;
     c->tried |= kind == POOL_READ;

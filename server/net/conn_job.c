@@ -9,6 +9,7 @@
 #include <stddef.h>
 #include <string.h>
 
+#include "engine/store/store.h"
 #include "server/run/read_ahead.h"
 
 enum { GROUP_ROUNDS = 7 }; /* filter, index and data of a key, the same of its element, and a round to use the last one */
@@ -125,16 +126,12 @@ void conn_job_run(struct pool_job *job, struct executor *x)
 
 /* ---- A group ---- */
 
-/* Waits only for the read that the try before started. Returns whether this one started another, and so deserves a further try. */
+/* Returns whether it lacks a block that is about to be read, and so deserves a further try. */
 static bool try_request(struct conn *c, struct executor *x)
 {
-    (void)store_take_started_read();
-    store_await_read(c->read);
     x->clock_ns = 0; /* the tries of others are not part of its duration */
     execute_request(c, x);
-    store_await_read(0);
-    c->read = store_take_started_read();
-    return c->job_result == EXECUTE_AWAY && c->read != 0;
+    return store_gather_wanted() && c->job_result == EXECUTE_AWAY;
 }
 
 /* A request that needs more than reads, such as a lock, would hold up the group: it comes back as EXECUTE_AWAY. */
@@ -146,16 +143,19 @@ void conn_job_try_group(struct pool_job *first, struct executor *x)
     for (struct pool_job *job = first; job != NULL; job = job->next)
         open[count++] = conn_of(job);
     x->may_wait = false;
-    x->starts_reads = true;
+    x->gathers = true;
     x->near = NEAR_MAX;
-    for (int round = 0; round < GROUP_ROUNDS; round++) {
+    store_gather_begin();
+    for (int round = 0; round < GROUP_ROUNDS && count > 0; round++) {
         size_t kept = 0;
 
+        store_gather_read();
         for (size_t i = 0; i < count; i++)
             if (try_request(open[i], x))
                 open[kept++] = open[i];
         count = kept;
     }
+    store_gather_end();
     x->may_wait = true;
     for (struct pool_job *job = first, *next; job != NULL; job = next) { /* together, so that a worker wakes once for all */
         next = job->next;

@@ -16,7 +16,6 @@
 #include <stdatomic.h>
 #include <uv.h>
 
-#include "engine/store/store.h"
 #include "server/client/client_priv.h"
 #include "server/client/clients.h"
 #include "server/run/execute.h"
@@ -82,7 +81,6 @@ struct conn {
     struct message away_done; /* posted by the pool thread; never freed by itself */
     bool sent_more;           /* it did not wait for its reply: stop reading until it comes */
     bool tried;               /* the request has been in a POOL_READ group */
-    store_read_t read;        /* the last one that was started for it; 0: none */
     struct buf job_reply;
     enum executed job_result;
     msec_t job_block_ms;

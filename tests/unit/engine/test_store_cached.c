@@ -85,6 +85,19 @@ ssize_t __wrap_preadv2(int fd, const struct iovec *parts, int count, off_t offse
     return -1;
 }
 
+static bool disk_fails;
+
+ssize_t __real_pread(int fd, void *to, size_t size, off_t offset);
+ssize_t __wrap_pread(int fd, void *to, size_t size, off_t offset);
+
+ssize_t __wrap_pread(int fd, void *to, size_t size, off_t offset)
+{
+    if (!disk_fails)
+        return __real_pread(fd, to, size, offset);
+    errno = EIO;
+    return -1;
+}
+
 /* How many rows a read of that tier finds; the others are cold. */
 static int found(struct store *store, enum store_tier tier)
 {
@@ -126,24 +139,80 @@ START_TEST(store__reads_the_page_cache_and_not_the_disk_where_it_must_not_wait)
 }
 END_TEST
 
-START_TEST(store__waits_for_the_read_that_it_is_told_to_and_for_no_other)
+static enum err get_near(struct store *store, int file, int row)
+{
+    struct store_value value = {0};
+    char text[16];
+    enum err e = store_get(store, store_family(store, 1), STORE_NEAR_ONCE, key_of(file, row, text), &value);
+
+    ck_assert(e != OK || slice_equal(value.bytes, value_of(row)));
+    store_value_free(&value);
+    return e;
+}
+
+/* With the blocks in the page cache, and without. */
+START_TEST(store__gathers_the_blocks_that_were_lacking_and_no_others)
+{
+    struct store *store;
+
+    make_folder();
+    store = open_store(-1);
+    page_cache_empty = _i == 1;
+    store_gather_begin();
+    for (int row = 0; row < 2; row++) { /* a file has one block */
+        ck_assert_int_eq(get_near(store, 7, row), ERR_COLD);
+        ck_assert(store_gather_wanted());
+    }
+    ck_assert_int_eq(get_near(store, 9, 0), ERR_COLD);
+    ck_assert(store_gather_wanted());
+    store_gather_read();
+    ck_assert_int_eq(get_near(store, 7, 1), OK);
+    ck_assert(!store_gather_wanted());
+    ck_assert_int_eq(found(store, STORE_NEAR_ONCE), 2 * ROWS);
+    store_gather_read();
+    ck_assert_int_eq(found(store, STORE_NEAR_ONCE), FILES * ROWS);
+    store_gather_end();
+    ck_assert_int_eq(found(store, STORE_NEAR_ONCE), page_cache_empty ? 0 : FILES * ROWS);
+    page_cache_empty = false;
+    store_close(store);
+    remove_folder();
+}
+END_TEST
+
+START_TEST(store__never_gives_a_gathered_block_for_one_of_another_file)
+{
+    struct store *store;
+
+    make_folder();
+    store = open_store(20);
+    store_gather_begin();
+    for (int round = 0; round < 4; round++) {
+        (void)found(store, STORE_NEAR_ONCE);
+        ck_assert_int_eq(found(store, STORE_DISK_ONCE), FILES * ROWS); /* closes files, and opens others */
+        store_gather_read();
+    }
+    store_gather_end();
+    store_close(store);
+    remove_folder();
+}
+END_TEST
+
+START_TEST(store__leaves_the_error_of_a_gathered_read_to_who_may_wait)
 {
     struct store_value value = {0};
     struct store *store;
-    store_read_t read;
     char text[16];
 
     make_folder();
     store = open_store(-1);
-    page_cache_empty = true;
-    ck_assert_int_eq(store_get(store, store_family(store, 1), STORE_NEAR_ONCE, key_of(7, 1, text), &value), ERR_COLD);
-    read = store_take_started_read();
-    ck_assert(read != 0 && store_take_started_read() == 0);
-    store_await_read(read);
-    ck_assert_int_eq(found(store, STORE_NEAR_ONCE), ROWS); /* a file has one block */
-    store_await_read(0);
-    ck_assert_int_eq(found(store, STORE_NEAR_ONCE), 0);
-    page_cache_empty = false;
+    page_cache_empty = disk_fails = true;
+    store_gather_begin();
+    ck_assert(get_near(store, 7, 1) == ERR_COLD && store_gather_wanted());
+    store_gather_read();
+    ck_assert(get_near(store, 7, 1) == ERR_COLD && !store_gather_wanted());
+    store_gather_end();
+    ck_assert_int_eq(store_get(store, store_family(store, 1), STORE_DISK_ONCE, key_of(7, 1, text), &value), ERR_IO);
+    page_cache_empty = disk_fails = false;
     store_close(store);
     remove_folder();
 }
@@ -242,7 +311,9 @@ int main(void)
     TCase *tests = tcase_create("all");
 
     tcase_add_test(tests, store__reads_the_page_cache_and_not_the_disk_where_it_must_not_wait);
-    tcase_add_test(tests, store__waits_for_the_read_that_it_is_told_to_and_for_no_other);
+    tcase_add_loop_test(tests, store__gathers_the_blocks_that_were_lacking_and_no_others, 0, 2);
+    tcase_add_test(tests, store__never_gives_a_gathered_block_for_one_of_another_file);
+    tcase_add_test(tests, store__leaves_the_error_of_a_gathered_read_to_who_may_wait);
     tcase_add_test(tests, store__gives_several_rows_at_once_and_never_an_older_one);
     tcase_add_test(tests, store__opens_no_file_where_it_must_not_wait);
     tcase_add_test(tests, store__gives_no_empty_value_for_a_row_whose_file_is_not_open);

@@ -1,0 +1,179 @@
+/*
+ * table_file.c - reads of sorted files: waiting for the disk, from the page cache only, or gathered and made together.
+ *
+ * Gathered reads reach the disk one right after the other, with no look-up between them, so the disk takes them in batches and the thread
+ * sleeps once for all.
+ *
+ * (1) A sorted file never changes, so a gathered block is right for as long as it is kept.
+ * (2) A gathered block holds its file: RocksDB may close that meanwhile, and the next file would get its descriptor or its address.
+ * (3) A gathered read reports no error. Its look-up stays cold, and whoever may wait for it meets the error.
+ */
+#include "engine/store/table_file.h"
+
+#include "base/check.h"
+#include "engine/store/store.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <stdatomic.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/uio.h>
+#include <unistd.h>
+
+enum { GATHER_BLOCKS_MAX = 256, GATHER_BYTES_MAX = 4 << 20 }; /* further blocks are read as without gathering */
+
+struct table_file {
+    atomic_uint references;
+    int fd;
+};
+
+struct block {
+    struct table_file *file;
+    uint64_t offset;
+    size_t size;
+    uint8_t *bytes;
+    bool whole; /* all its bytes have been read */
+};
+
+struct gather {
+    size_t count, bytes;
+    size_t tried; /* the first so many blocks have been read, or have failed */
+    bool wanted;  /* store_gather_wanted */
+    struct block blocks[GATHER_BLOCKS_MAX];
+};
+
+static _Thread_local bool near_only;
+static _Thread_local struct gather *gathering; /* NULL: this thread does not */
+
+struct table_file *table_file_new(int take_fd)
+{
+    struct table_file *f = malloc(sizeof *f);
+
+    check(f != NULL);
+    atomic_init(&f->references, 1);
+    f->fd = take_fd;
+    return f;
+}
+
+void table_file_unref(struct table_file *f)
+{
+    if (atomic_fetch_sub(&f->references, 1) > 1)
+        return;
+    close(f->fd);
+    free(f);
+}
+
+void table_file_set_near(bool near)
+{
+    near_only = near;
+}
+
+bool table_file_is_near(void)
+{
+    return near_only;
+}
+
+/* A read that may not wait and finds the page cache lacking starts the disk (Linux 5.9 and later). */
+static ssize_t read_now(const struct table_file *f, uint64_t offset, size_t size, uint8_t *to, bool may_wait)
+{
+    size_t got = 0;
+
+    while (got < size) {
+        struct iovec rest = {to + got, size - got};
+        ssize_t n = may_wait ? pread(f->fd, rest.iov_base, rest.iov_len, (off_t)(offset + got))
+                             : preadv2(f->fd, &rest, 1, (off_t)(offset + got), RWF_NOWAIT);
+
+        if (n == 0)
+            break;
+        if (n > 0)
+            got += (size_t)n;
+        else if (errno != EINTR)
+            return !may_wait && (errno == EAGAIN || errno == EOPNOTSUPP) ? TABLE_FILE_COLD : TABLE_FILE_FAILED;
+    }
+    return (ssize_t)got;
+}
+
+/* ---- Gathering ---- */
+
+/* Finds the block, or adds it; NULL: there is no room. */
+static struct block *block_of(struct gather *g, struct table_file *f, uint64_t offset, size_t size)
+{
+    struct block *b;
+
+    for (b = g->blocks; b < g->blocks + g->count; b++)
+        if (b->offset == offset && b->file == f && b->size == size)
+            return b;
+    if (g->count == GATHER_BLOCKS_MAX || size > GATHER_BYTES_MAX - g->bytes)
+        return NULL;
+    atomic_fetch_add(&f->references, 1);
+    *b = (struct block){.file = f, .offset = offset, .size = size, .bytes = malloc(size)};
+    check(b->bytes != NULL);
+    g->count++;
+    g->bytes += size;
+    return b;
+}
+
+ssize_t table_file_read(struct table_file *f, uint64_t offset, size_t size, void *to)
+{
+    const struct block *b = near_only && gathering != NULL && size > 0 ? block_of(gathering, f, offset, size) : NULL;
+
+    if (b == NULL)
+        return read_now(f, offset, size, to, !near_only);
+    if (!b->whole) {
+        gathering->wanted |= b >= gathering->blocks + gathering->tried;
+        return TABLE_FILE_COLD;
+    }
+    memcpy(to, b->bytes, size);
+    return (ssize_t)size;
+}
+
+void store_gather_begin(void)
+{
+    check(gathering == NULL);
+    gathering = malloc(sizeof *gathering);
+    check(gathering != NULL);
+    gathering->count = gathering->bytes = gathering->tried = 0;
+    gathering->wanted = false;
+}
+
+bool store_gather_wanted(void)
+{
+    bool wanted = gathering->wanted;
+
+    gathering->wanted = false;
+    return wanted;
+}
+
+static void block_start(struct block *b)
+{
+    ssize_t got = read_now(b->file, b->offset, b->size, b->bytes, false);
+
+    b->whole = got == (ssize_t)b->size;
+    if (got == TABLE_FILE_COLD && errno == EOPNOTSUPP) /* a file system without RWF_NOWAIT */
+        (void)posix_fadvise(b->file->fd, (off_t)b->offset, (off_t)b->size, POSIX_FADV_WILLNEED);
+}
+
+void store_gather_read(void)
+{
+    struct gather *g = gathering;
+
+    for (size_t i = g->tried; i < g->count; i++)
+        block_start(&g->blocks[i]);
+    for (size_t i = g->count; i-- > g->tried;) { /* when the last has come, the others usually have too */
+        struct block *b = &g->blocks[i];
+
+        b->whole = b->whole || read_now(b->file, b->offset, b->size, b->bytes, true) == (ssize_t)b->size;
+    }
+    g->tried = g->count;
+}
+
+void store_gather_end(void)
+{
+    for (size_t i = 0; i < gathering->count; i++) {
+        table_file_unref(gathering->blocks[i].file);
+        free(gathering->blocks[i].bytes);
+    }
+    free(gathering);
+    gathering = NULL;
+}
