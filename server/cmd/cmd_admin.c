@@ -144,7 +144,7 @@ enum { QUICK = COMMAND_NO_TXN | COMMAND_ALONE };
 static const struct command_binding rows[] = {
     {"module|list", module_list, QUICK},
     {"module|help", module_help, QUICK},
-    {"save", save, COMMAND_NO_TXN | COMMAND_SLOW | COMMAND_COLD_EXEC},
+    {"save", save, COMMAND_NO_TXN | COMMAND_SLOW},
     {"bgsave", bgsave, QUICK},
     {"bgrewriteaof", bgrewriteaof, QUICK},
     {"lastsave", lastsave, QUICK},

@@ -9,7 +9,7 @@
 #include "server/run/command.h"
 #include "server/run/reply.h"
 
-enum { WAITS = COMMAND_NO_TXN | COMMAND_SLOW | COMMAND_COLD_EXEC, QUICK = COMMAND_NO_TXN | COMMAND_ALONE };
+enum { WAITS = COMMAND_NO_TXN | COMMAND_SLOW, QUICK = COMMAND_NO_TXN | COMMAND_ALONE };
 
 static inline struct cluster_service *service(struct call *c)
 {

@@ -153,8 +153,8 @@ static const struct command_binding rows[] = {
     {"dbsize", dbsize, COMMAND_NO_TXN | COMMAND_ALONE},
     {"keys", keys, COMMAND_NO_TXN | COMMAND_SLOW | COMMAND_WALKS},
     {"randomkey", randomkey, COMMAND_NO_TXN | COMMAND_SLOW | COMMAND_WALKS},
-    {"flushdb", flushdb, COMMAND_NO_TXN | COMMAND_SLOW | COMMAND_COLD_EXEC},
-    {"flushall", flushall, COMMAND_NO_TXN | COMMAND_SLOW | COMMAND_COLD_EXEC},
-    {"swapdb", swapdb, COMMAND_NO_TXN | COMMAND_SLOW | COMMAND_COLD_EXEC},
+    {"flushdb", flushdb, COMMAND_NO_TXN | COMMAND_SLOW},
+    {"flushall", flushall, COMMAND_NO_TXN | COMMAND_SLOW},
+    {"swapdb", swapdb, COMMAND_NO_TXN | COMMAND_SLOW},
 };
 const struct command_table cmd_database_table = COMMAND_TABLE(rows);

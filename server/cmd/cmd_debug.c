@@ -576,6 +576,6 @@ static enum err debug(struct call *c) /* DEBUG subcommand [...] */
 }
 
 static const struct command_binding rows[] = {
-    {"debug", debug, COMMAND_NO_TXN | COMMAND_SLOW | COMMAND_COLD_EXEC},
+    {"debug", debug, COMMAND_NO_TXN | COMMAND_SLOW},
 };
 const struct command_table cmd_debug_table = COMMAND_TABLE(rows);

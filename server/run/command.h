@@ -13,11 +13,10 @@
 struct call;
 
 enum { /* How the executor runs it, beyond what the facts say. */
-    COMMAND_NO_TXN = 1,  /* touches no keys through a transaction: PING, CONFIG, SCAN, DBSIZE, FLUSHALL ... */
+    COMMAND_NO_TXN = 1,  /* touches no keys through a transaction: PING, CONFIG, SCAN, DBSIZE, FLUSHALL ... Inside EXEC it runs
+                          * between two frames, with no slot locked, unless it is WALKS or ALONE */
     COMMAND_SLOW = 2,    /* may take long or wait for the disk: always run on a pool thread (KEYS, SCAN, SAVE) */
     COMMAND_CONNECTION = 4, /* changes the connection itself; run by server/run directly (MULTI, EXEC, AUTH, HELLO, QUIT) */
-    COMMAND_COLD_EXEC = 8, /* NO_TXN, and takes slot locks itself (INFO, SAVE, FLUSHALL): inside EXEC it runs between
-                            * two frames, with no slot locked */
     COMMAND_WALKS = 2048,  /* NO_TXN, and lists or counts keys of any slot (KEYS, SCAN): inside EXEC it runs with every slot locked */
     COMMAND_ALL_SLOTS = 16, /* in a transaction that holds every slot */
     COMMAND_ALONE = 32,     /* NO_TXN, takes no slot lock and is quick: inside EXEC it runs with the slots locked */
