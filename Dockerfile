@@ -8,8 +8,9 @@
 FROM debian:bookworm-slim AS build
 COPY tools/build-packages /
 RUN apt-get update && xargs apt-get install -y --no-install-recommends dpkg-dev file </build-packages
-COPY tools/build-rocksdb /
-RUN /build-rocksdb
+COPY tools/build-rocksdb /src/tools/
+COPY engine/store/training.c /src/engine/store/
+RUN /src/tools/build-rocksdb
 COPY . /src
 RUN /src/tools/build-deb
 

@@ -3,3 +3,7 @@ room(engine_store SOURCES store.c family.c cursor.c dense.c level0.c metadata.c 
 target_compile_features(cairn_engine_store PRIVATE ${ROCKSDB_CXX_STANDARD})
 # RocksDB's own objects are not instrumented, and the fuzzers are linked as C, without the C++ part of that runtime.
 set_source_files_properties(files_rocksdb.cc PROPERTIES COMPILE_OPTIONS -fno-sanitize=undefined)
+
+# tools/build-rocksdb makes the program. Here it is only compiled, so that a mistake shows at once.
+add_library(store_training OBJECT training.c)
+target_link_libraries(store_training PRIVATE cairn_flags rocksdb)
