@@ -35,8 +35,10 @@ static void rows_look_up(struct txn *t, struct rows *r, struct txn_preloaded *ou
     for (size_t i = 0, at = 0; i < r->count; at += r->lookups[i++].key.size)
         r->lookups[i].key.data = t->row2.data + at;
     store_get_near(t->set->store, set_family(t->set, t->space), r->lookups, r->count);
-    for (size_t i = 0; i < r->count; i++)
+    for (size_t i = 0; i < r->count; i++) {
         out->absent += r->lookups[i].result == ERR_NOT_FOUND;
+        out->cold += r->lookups[i].result == ERR_COLD;
+    }
 }
 
 static void admit(struct txn *t, struct obj *o, struct txn_preloaded *out)

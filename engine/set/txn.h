@@ -264,6 +264,7 @@ enum { TXN_PRELOAD_MAX = 16 };
 struct txn_preloaded {
     size_t named;  /* keys or elements, in memory or not */
     size_t absent; /* of them: the store was asked and does not have them */
+    size_t cold;   /* of them: the disk is needed */
     size_t bytes;  /* of what came */
 };
 void txn_preload(struct txn *t, unsigned db, const struct slice *keys, size_t count, struct txn_preloaded *out);

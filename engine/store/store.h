@@ -115,7 +115,7 @@ void store_get_near(struct store *s, struct family *f, struct store_lookup *look
  */
 void store_gather_begin(void);
 bool store_gather_wanted(void);
-void store_gather_read(void);
+size_t store_gather_read(void); /* returns how many blocks the page cache lacked */
 void store_gather_end(void);
 
 /*

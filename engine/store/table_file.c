@@ -21,7 +21,7 @@
 #include <sys/uio.h>
 #include <unistd.h>
 
-enum { GATHER_BLOCKS_MAX = 256, GATHER_BYTES_MAX = 4 << 20 }; /* further blocks are read as without gathering */
+enum { GATHER_BLOCKS_MAX = 256, GATHER_BYTES_MAX = 1 << 20 }; /* further blocks are read as without gathering */
 
 struct table_file {
     atomic_uint references;
@@ -154,18 +154,22 @@ static void block_start(struct block *b)
         (void)posix_fadvise(b->file->fd, (off_t)b->offset, (off_t)b->size, POSIX_FADV_WILLNEED);
 }
 
-void store_gather_read(void)
+size_t store_gather_read(void)
 {
     struct gather *g = gathering;
+    size_t cold = 0;
 
-    for (size_t i = g->tried; i < g->count; i++)
+    for (size_t i = g->tried; i < g->count; i++) {
         block_start(&g->blocks[i]);
+        cold += !g->blocks[i].whole;
+    }
     for (size_t i = g->count; i-- > g->tried;) { /* when the last has come, the others usually have too */
         struct block *b = &g->blocks[i];
 
         b->whole = b->whole || read_now(b->file, b->offset, b->size, b->bytes, true) == (ssize_t)b->size;
     }
     g->tried = g->count;
+    return cold;
 }
 
 void store_gather_end(void)

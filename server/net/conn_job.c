@@ -149,7 +149,7 @@ void conn_job_try_group(struct pool_job *first, struct executor *x)
     for (int round = 0; round < GROUP_ROUNDS && count > 0; round++) {
         size_t kept = 0;
 
-        store_gather_read();
+        (void)store_gather_read();
         for (size_t i = 0; i < count; i++)
             if (try_request(open[i], x))
                 open[kept++] = open[i];

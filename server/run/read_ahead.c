@@ -3,11 +3,15 @@
  */
 #include "server/run/read_ahead.h"
 
+#include "engine/store/store.h"
+
 enum {
-    NAMED_MAX = 16384,   /* their blocks take 64 MB of the page cache, or more */
-    BYTES_MAX = 1 << 20, /* of what was loaded: more might be evicted before it is used */
-    ABSENT_FREE = 2,
-    FIRST_NAME = 2, /* after the command and its key */
+    NAMED_MAX = 16384,    /* their blocks take 64 MB of the page cache, or more */
+    BYTES_MAX = 1 << 20,  /* of what was loaded: more might be evicted before it is used */
+    ABSENT_FREE = 2,      /* so many may be absent in any case */
+    FIRST_NAME = 2,       /* after the command and its key */
+    GATHER_KEYS_MAX = 80, /* a pipeline's; the reads of more are only started, which keeps the disk busier */
+    GATHER_ROUNDS = 3,    /* filter, index, data */
 };
 
 static bool is_allowed(const struct executor *x, const struct session *s)
@@ -21,14 +25,39 @@ static bool pays(const struct txn_preloaded *done)
     return done->named < NAMED_MAX && done->bytes < BYTES_MAX && done->absent <= done->named / 2 + ABSENT_FREE;
 }
 
-void read_ahead_keys(struct executor *x, const struct session *s, const struct slice *keys, size_t count)
+/* Returns how many look-ups the page cache did not answer. */
+static size_t preload(struct executor *x, unsigned db, const struct slice *keys, size_t count)
 {
     struct txn_preloaded done = {0};
 
+    for (size_t at = 0; at < count && pays(&done); at += TXN_PRELOAD_MAX)
+        txn_preload(x->txn, db, keys + at, count - at < TXN_PRELOAD_MAX ? count - at : TXN_PRELOAD_MAX, &done);
+    return done.cold;
+}
+
+/* Waits for the keys. Cheaper than starting each read by itself if the disk is needed, dearer if not. Returns how many reads needed it. */
+static size_t gather(struct executor *x, unsigned db, const struct slice *keys, size_t count)
+{
+    size_t cold = 0;
+
+    store_gather_begin();
+    (void)preload(x, db, keys, count);
+    for (int round = 0; round < GATHER_ROUNDS && store_gather_wanted(); round++) {
+        cold += store_gather_read();
+        (void)preload(x, db, keys, count);
+    }
+    store_gather_end();
+    return cold;
+}
+
+void read_ahead_keys(struct executor *x, const struct session *s, const struct slice *keys, size_t count)
+{
+    size_t cold;
+
     if (!is_allowed(x, s) || count < 2)
         return;
-    for (size_t at = 0; at < count && pays(&done); at += TXN_PRELOAD_MAX)
-        txn_preload(x->txn, s->db, keys + at, count - at < TXN_PRELOAD_MAX ? count - at : TXN_PRELOAD_MAX, &done);
+    cold = x->met_disk && count <= GATHER_KEYS_MAX ? gather(x, s->db, keys, count) : preload(x, s->db, keys, count);
+    x->met_disk = cold > count / 2;
 }
 
 static size_t step_of(const struct command *command)

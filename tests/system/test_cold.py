@@ -15,13 +15,13 @@ def value(i):
 
 
 @contextlib.contextmanager
-def on_disk():
+def on_disk(**settings):
     """A server with the strings key:i and a hash with the fields i, a set and a sorted set with the members value(i), none of them in
     memory or in the page cache."""
     if subject_is_redis():
         skip("Redis has everything in memory")
     cache = PageCache()
-    with Server(env=cache.env, workers="1", maxmemory="64mb") as server:
+    with Server(env=cache.env, workers="1", maxmemory="64mb", **settings) as server:
         with server.connect() as c:
             for i in range(KEYS):
                 c.pipeline([("SET", f"key:{i}", value(i)), ("HSET", "hash", i, value(i)), ("SADD", "set", value(i)),
@@ -48,6 +48,16 @@ def _():
             cache.empty()
             equal(read(numbers), [value(i) for i in numbers])
             true(cache.reads()[0] >= 50, f"keys from {first}: {cache.reads()}")
+
+
+@test("a thread that has met the disk gathers the reads of its next pipelines, with absent and repeated keys among them")
+def _():
+    with on_disk(reader_threads="2") as (server, cache), server.connect() as c:
+        for first in range(0, KEYS, 40):
+            numbers = [*range(first, first + 40), first, KEYS]
+            cache.empty()
+            equal([plain(r) for r in c.pipeline([("GET", f"key:{i}") for i in numbers])], [value(i) if i < KEYS else None for i in numbers])
+            true(cache.reads()[0] >= 30, f"keys from {first}: {cache.reads()}")
 
 
 @test("fields and members of a pipeline, a command and a transaction start all their reads before they wait for one")

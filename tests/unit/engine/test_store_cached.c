@@ -165,7 +165,7 @@ START_TEST(store__gathers_the_blocks_that_were_lacking_and_no_others)
     }
     ck_assert_int_eq(get_near(store, 9, 0), ERR_COLD);
     ck_assert(store_gather_wanted());
-    store_gather_read();
+    ck_assert_uint_eq(store_gather_read(), page_cache_empty ? 2 : 0);
     ck_assert_int_eq(get_near(store, 7, 1), OK);
     ck_assert(!store_gather_wanted());
     ck_assert_int_eq(found(store, STORE_NEAR_ONCE), 2 * ROWS);
