@@ -17,7 +17,9 @@ __attribute__((constructor)) static void suite_patience(void)
 /* Where a random test begins: its own number, or SEED's. */
 static inline uint64_t suite_seed(uint64_t usual)
 {
-    return getenv("SEED") != NULL ? strtoull(getenv("SEED"), NULL, 10) : usual;
+    const char *seed = getenv("SEED");
+
+    return seed != NULL ? strtoull(seed, NULL, 10) : usual;
 }
 
 /* What main returns. The runner owns the tests. CK_RUN_CASE and the other variables of Check choose among them. */
