@@ -177,7 +177,7 @@ enum err lookup_tier(struct txn *t, bool once, enum store_tier *out)
         *out = once ? STORE_DISK_ONCE : STORE_DISK;
     } else if (t->options.near == 0) {
         *out = STORE_CACHED;
-    } else if (!t->options.gathers && txn_meets_disk(t) && ++t->near_skipped % NEAR_PROBE != 0) {
+    } else if (txn_meets_disk(t) && !store_is_gathering() && ++t->near_skipped % NEAR_PROBE != 0) {
         return ERR_COLD;
     } else {
         t->options.near--;

@@ -237,7 +237,6 @@ struct txn_options {
     unsigned db;
     bool may_wait; /* may this thread wait for the disk and for locks? */
     unsigned near; /* where it may not: so many look-ups read what the system's page cache has, some microseconds each */
-    bool gathers;  /* `near` look-ups are tried even if txn_meets_disk, for store_gather_read */
     bool replay;
     bool keep_expired; /* reads hide expired keys but leave them: on replicas, while writes are paused */
     bool follow;       /* a command of the primary's stream, see txn_follow; nothing expires by the clock */
@@ -271,7 +270,10 @@ void txn_preload(struct txn *t, unsigned db, const struct slice *keys, size_t co
 /* The same for fields or members of one big collection. It waits for the key's record, which says where they are. */
 void txn_preload_elements(struct txn *t, unsigned db, struct slice key, const struct slice *names, size_t count, struct txn_preloaded *out);
 
-/* Whether the page cache often lacked what this thread looked up lately. Most of its `near` look-ups then say ERR_COLD without trying. */
+/*
+ * Whether the page cache often lacked what this thread looked up lately. Most of its `near` look-ups then say ERR_COLD without trying,
+ * unless it is gathering reads.
+ */
 bool txn_meets_disk(const struct txn *t);
 
 /*

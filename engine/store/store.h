@@ -117,6 +117,7 @@ void store_gather_begin(void);
 bool store_gather_wanted(void);
 size_t store_gather_read(void); /* returns how many blocks the page cache lacked */
 void store_gather_end(void);
+bool store_is_gathering(void); /* this thread */
 
 /*
  * A walk over [lower, upper), as the rows were when it was opened; both are copied. After a seek or step,

@@ -181,3 +181,8 @@ void store_gather_end(void)
     free(gathering);
     gathering = NULL;
 }
+
+bool store_is_gathering(void)
+{
+    return gathering != NULL;
+}

@@ -143,7 +143,6 @@ void conn_job_try_group(struct pool_job *first, struct executor *x)
     for (struct pool_job *job = first; job != NULL; job = job->next)
         open[count++] = conn_of(job);
     x->may_wait = false;
-    x->gathers = true;
     x->near = NEAR_MAX;
     store_gather_begin();
     for (int round = 0; round < GROUP_ROUNDS && count > 0; round++) {

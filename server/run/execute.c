@@ -103,7 +103,7 @@ static enum executed run_locked(struct executor *x, struct session *s, const str
     const struct command *command = plan->command;
     struct reply reply = {.out = out, .protocol = s->protocol, .error_at = SIZE_MAX};
     const struct txn_options options = {.now_ms = x->now_ms, .db = s->db, .may_wait = x->may_wait, .near = x->near,
-                                        .gathers = x->gathers, .replay = s->is_primary && !s->is_loader,
+                                        .replay = s->is_primary && !s->is_loader,
                                         .keep_expired = execute_keeps_expired(x), .timeless = s->arrival != NULL,
                                         .client = s->client,
                                         .no_touch = s->no_touch && strcmp(command->name, "touch") != 0, .roams = roams,

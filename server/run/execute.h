@@ -37,7 +37,6 @@ struct executor {
     struct stats_shard *stats;
     bool may_wait;
     unsigned near;     /* as in struct txn_options, for the next commands */
-    bool gathers;      /* as in struct txn_options */
     bool met_disk;     /* most keys that it last read ahead were not in the page cache */
     msec_t now_ms;     /* the owner sets it at the start of each turn */
     uint64_t clock_ns; /* when the last command ended, if the next follows directly; 0: read the clock */
