@@ -1,5 +1,5 @@
 /*
- * bare.c - a server that does no work: the most that any server can reach with this machine's sockets and load.c.
+ * bare.c - a server that does no work: shows what Cairn's way of using sockets costs by itself.
  *
  *   bare PORT
  *

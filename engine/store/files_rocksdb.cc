@@ -208,7 +208,7 @@ public:
 
 private:
     const std::string name;
-    const int fd; /* owned by: */
+    const int fd; /* `file` closes it */
     struct table_file *const file;
 };
 

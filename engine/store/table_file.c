@@ -6,7 +6,7 @@
  *
  * (1) A sorted file never changes, so a gathered block is right for as long as it is kept.
  * (2) A gathered block holds its file: RocksDB may close that meanwhile, and the next file would get its descriptor or its address.
- * (3) A gathered read reports no error. Its look-up stays cold, and whoever may wait for it meets the error.
+ * (3) A gathered read reports no error. Its look-up returns ERR_COLD, and the blocking read that follows reports the error.
  */
 #include "engine/store/table_file.h"
 

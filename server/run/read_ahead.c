@@ -10,7 +10,7 @@ enum {
     BYTES_MAX = 1 << 20,  /* of what was loaded: more might be evicted before it is used */
     ABSENT_FREE = 2,      /* so many may be absent in any case */
     FIRST_NAME = 2,       /* after the command and its key */
-    GATHER_KEYS_MAX = 80, /* a pipeline's; the reads of more are only started, which keeps the disk busier */
+    GATHER_KEYS_MAX = 80, /* covers a pipeline. Longer lists only start their reads, so all are under way at once */
     GATHER_ROUNDS = 3,    /* filter, index, data */
 };
 
@@ -19,7 +19,7 @@ static bool is_allowed(const struct executor *x, const struct session *s)
     return x->may_wait && s->client != NULL && s->authenticated && !s->is_primary && s->arrival == NULL;
 }
 
-/* What is absent is looked up twice for nothing, so stop when most is absent. */
+/* An absent key or element is looked up twice for nothing, so stop when most are absent. */
 static bool pays(const struct txn_preloaded *done)
 {
     return done->named < NAMED_MAX && done->bytes < BYTES_MAX && done->absent <= done->named / 2 + ABSENT_FREE;
@@ -35,7 +35,7 @@ static size_t preload(struct executor *x, unsigned db, const struct slice *keys,
     return done.cold;
 }
 
-/* Waits for the keys. Cheaper than starting each read by itself if the disk is needed, dearer if not. Returns how many reads needed it. */
+/* Loads the keys and waits for the disk. Pays only if most are not in the page cache. Returns how many blocks were not. */
 static size_t gather(struct executor *x, unsigned db, const struct slice *keys, size_t count)
 {
     size_t cold = 0;

@@ -1,5 +1,5 @@
 /*
- * read_ahead.h - loads what the page cache has of a client's keys and elements, and starts the disk on all the others.
+ * read_ahead.h - reads a client's keys and elements before its commands run, many at a time.
  *
  * Commands would otherwise wait for one read after the other. Call it with nothing locked. It does nothing on a thread that must not wait.
  */

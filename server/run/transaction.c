@@ -21,8 +21,8 @@
 #include "server/run/busy.h"
 #include "server/run/errors.h"
 #include "server/run/execute_priv.h"
-#include "server/run/stats.h"
 #include "server/run/read_ahead.h"
+#include "server/run/stats.h"
 #include "server/run/waiting.h"
 
 /* Whether a thread that must not wait may try: no command in it has an effect outside of the transaction. */
