@@ -1,5 +1,6 @@
 """snapshots.py - cairn-snapshot, run as people run it, on repositories in folders of their own."""
 import contextlib
+import ctypes
 import os
 import random
 import re
@@ -66,18 +67,29 @@ class Repository:
         return node
 
 
+def contents(file: bytes) -> bytes:
+    """What a file holds: for a sealed segment of the log (persistence/README.md) its header and what follows it, decompressed."""
+    if not file.startswith(b"CAIRNZST"):
+        return file
+    head, frame = file[:64], file[64:]
+    raw = ctypes.create_string_buffer(min(int.from_bytes(head[48:56], "little"), 1 << 28))
+    size = ctypes.CDLL("libzstd.so.1").ZSTD_decompress(raw, ctypes.c_size_t(len(raw)), frame, ctypes.c_size_t(len(frame)))
+    return head + raw.raw[:size] if size >= 0 else file
+
+
 @contextlib.contextmanager
 def flipped(path: str, rng: random.Random) -> Iterator[None]:
-    """One bit of the file is another one for a while."""
+    """One bit of the file is another one for a while. It is a bit that matters: a zstd frame has some that change nothing in it."""
     with open(path, "r+b") as f:
-        at, bit = rng.randrange(os.path.getsize(path)), 1 << rng.randrange(8)
-        f.seek(at)
-        byte = f.read(1)[0]
-        for value in (byte ^ bit, byte):
+        whole = changed = f.read()
+        while contents(changed) == contents(whole):
+            at, bit = rng.randrange(len(whole)), 1 << rng.randrange(8)
+            changed = whole[:at] + bytes([whole[at] ^ bit]) + whole[at + 1:]
+        for file in (changed, whole):
             f.seek(at)
-            f.write(bytes([value]))
+            f.write(file[at:at + 1])
             f.flush()
-            if value != byte:
+            if file is changed:
                 yield
 
 
