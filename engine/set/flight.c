@@ -8,6 +8,7 @@
 #include "engine/set/flight.h"
 
 #include "base/check.h"
+#include "base/prefetch.h"
 #include "engine/key/row.h"
 
 #include <stdlib.h>
@@ -17,7 +18,11 @@ struct flight_sort {
     uintptr_t element; /* lowest bit: the row of the old score */
 };
 
-enum { SORT_KEPT_MAX = 1 << 18, AHEAD = 8 /* elements that are prefetched */ };
+enum {
+    SORT_KEPT_MAX = 1 << 18,
+    AHEAD = 8,         /* rows that are prefetched */
+    AHEAD_BYTES = 512, /* of each; the processor fetches the rest of a long one by itself */
+};
 
 #define GROW(array, count, capacity)                                        \
     do {                                                                    \
@@ -279,19 +284,30 @@ void flight_finish(struct flight *f, size_t first)
     f->elements_rowed = f->elements_count;
 }
 
+/* Sorted rows lie anywhere in the arena, which has left the processor's cache by now. */
+static void row_prefetch(const struct flight *f, const struct flight_row *row)
+{
+    size_t size = (size_t)row->key_size + row->value_size;
+
+    if (row->of_element)
+        element_prefetch(row->element);
+    else
+        prefetch_bytes(f->arena.data + row->key_at, size < AHEAD_BYTES ? size : AHEAD_BYTES);
+}
+
 void flight_row_get(struct flight *f, size_t i, struct slice *key, struct slice *value, bool *tomb)
 {
     const struct flight_row *row = &f->rows[i];
     const struct elements_flight *flight;
 
+    if (i + AHEAD < f->row_count)
+        row_prefetch(f, &row[AHEAD]);
     if (!row->of_element) {
         *key = slice_of(f->arena.data + row->key_at, row->key_size);
         *value = slice_of(key->data + row->key_size, row->value_size);
         *tomb = row->tomb;
         return;
     }
-    if (i + AHEAD < f->row_count && row[AHEAD].of_element)
-        element_prefetch(row[AHEAD].element);
     flight = &f->elements[row->elements];
     element_row(row->element, row->which, flight->type, flight->slot, flight->id, &f->key, value, tomb);
     *key = buf_slice(&f->key);
