@@ -112,6 +112,7 @@ static enum err open_data(struct node *n, const struct options *o)
     store.write_buffer_bytes = memory.buffers;
     set.dirty_bytes_max = memory.dirty < o->dirty_bytes_max ? memory.dirty : o->dirty_bytes_max;
     store.burst_bytes = set.dirty_bytes_max;
+    store.memory_bytes = memory.total;
     TRY(store_open(&store, &n->store));
     TRY(repl_load_resume(n->wal, n->store));
     wal_figures(n->wal, &log);

@@ -239,8 +239,7 @@ enum err store_family_drop(struct store *s, struct family *f)
     return store_error(error, "drop a family");
 }
 
-/* It is not freed before family_unuse; NULL: there is none. */
-static struct family *family_use(struct store *s, unsigned uid)
+struct family *family_use(struct store *s, unsigned uid)
 {
     struct family *f;
 

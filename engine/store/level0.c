@@ -61,12 +61,8 @@ enum err store_merge(struct store *s)
     enum err e = OK;
 
     for (unsigned uid = 0; uid < atomic_load(&s->families_end) && e == OK; uid++) {
-        struct family *f;
+        struct family *f = family_use(s, uid);
 
-        pthread_mutex_lock(&s->lock);
-        if ((f = atomic_load(&s->families[uid])) != NULL)
-            f->users++;
-        pthread_mutex_unlock(&s->lock);
         if (f == NULL)
             continue;
         if (merge_bytes(s, f) > 0)

@@ -19,16 +19,7 @@
 enum {
     FLUSH_POLL_US = 500,
     BUFFER_HEADROOM = 8,    /* RocksDB's own flush would start at this many times the caller's */
-    LEVEL_BURSTS = 2,       /* what the first levels hold: docs/internals/storage.md */
-    LEVEL_BYTES_MIN = 256 << 20,
-    L0_FILE_BYTES = 64 << 20, /* drains arrive as large sorted files: measured well */
-    L1_FILES = 64,
-    L1_FILE_BYTES_MIN = 8 << 20,
-    COMPACTION_BYTES_MAX = 1600 << 20, /* RocksDB's default for files of 64 MB */
-    L0_FILES_MIN = 12,
-    L0_NEVER = 1 << 20, /* RocksDB would slow down and stop writes, with slots locked: the working set slows its writers (store_behind) */
-    BUFFERS_MAX = 64,   /* the same */
-    LEVELS_BEHIND = 16, /* so many times the first level, in bytes that wait for compaction, count as the files that make it begin */
+    BUFFERS_MAX = 64,       /* RocksDB would stop writes, with slots locked: the working set slows its writers (store_behind) */
     JOBS_MIN = 2,
     JOBS_MAX = 16,
     BLOCK_BYTES = 4096,
@@ -54,29 +45,6 @@ enum err store_error(char *text, const char *doing)
         e = err_set(ERR_IO, "%s: %s", doing, text);
     rocksdb_free(text);
     return e;
-}
-
-/* The first level takes what comes at once, and some more. */
-static uint64_t level_bytes(const struct store_options *o)
-{
-    uint64_t bytes = o->burst_bytes * LEVEL_BURSTS;
-
-    return bytes > LEVEL_BYTES_MIN ? bytes : LEVEL_BYTES_MIN;
-}
-
-static int level0_files(const struct store_options *o)
-{
-    uint64_t files = level_bytes(o) / L0_FILE_BYTES;
-
-    return files > L0_FILES_MIN ? (int)files : L0_FILES_MIN;
-}
-
-/* Small beside what a compaction brings: rows that are appended have the last file written again. Twice as much in each further level. */
-static uint64_t level1_file_bytes(const struct store_options *o)
-{
-    uint64_t bytes = level_bytes(o) / L1_FILES;
-
-    return bytes > L1_FILE_BYTES_MIN ? bytes : L1_FILE_BYTES_MIN;
 }
 
 static int jobs_by_cores(void)
@@ -116,15 +84,7 @@ static rocksdb_options_t *options_make(struct store *s, const struct store_optio
     /* The bloom's size is a part of the write buffer; a fiftieth of what is really filled is ten bits for a row of 64 bytes. */
     rocksdb_options_set_memtable_prefix_bloom_size_ratio(options, 0.02 / BUFFER_HEADROOM);
     rocksdb_options_set_memtable_whole_key_filtering(options, 1);
-    rocksdb_options_set_max_bytes_for_level_base(options, level_bytes(o));
-    rocksdb_options_set_target_file_size_base(options, level1_file_bytes(o));
-    rocksdb_options_set_target_file_size_multiplier(options, 2);
-    rocksdb_options_set_max_compaction_bytes(options, COMPACTION_BYTES_MAX);
-    rocksdb_options_set_level0_file_num_compaction_trigger(options, level0_files(o));
-    rocksdb_options_set_level0_slowdown_writes_trigger(options, L0_NEVER);
-    rocksdb_options_set_level0_stop_writes_trigger(options, L0_NEVER);
-    rocksdb_options_set_soft_pending_compaction_bytes_limit(options, 0);
-    rocksdb_options_set_hard_pending_compaction_bytes_limit(options, 0);
+    levels_configure(&s->levels, options);
     rocksdb_options_set_max_background_jobs(options, o->background_jobs > 0 ? o->background_jobs : jobs_by_cores());
     if (for_sst) {
         /* RocksDB would write a sorted file as for the bottom level; drains land in level 0 and are soon compacted. */
@@ -155,8 +115,7 @@ enum err store_open(const struct store_options *options, struct store **out)
     pthread_mutex_init(&s->lock, NULL);
     s->path = strdup(options->path);
     s->read_only = options->read_only;
-    s->level0_files = (unsigned)level0_files(options);
-    s->level_bytes = level_bytes(options);
+    levels_init(&s->levels, options);
     metadata_init(s, options->block_cache_bytes);
     s->options = options_make(s, options, false);
     files_rocksdb_count(s->options);
@@ -417,18 +376,6 @@ enum err store_flush_begin(struct store *s)
     return OK;
 }
 
-#define LEVEL0_PROPERTY "rocksdb.num-files-at-level0"
-
-/* RocksDB has this one as text only. */
-static uint64_t files_at_level0(struct store *s, const struct family *f)
-{
-    char *text = rocksdb_property_value_cf(s->db, f->handle, LEVEL0_PROPERTY);
-    uint64_t files = text != NULL ? strtoull(text, NULL, 10) : 0;
-
-    rocksdb_free(text);
-    return files;
-}
-
 uint64_t store_property(struct store *s, const char *name)
 {
     bool level0 = strcmp(name, LEVEL0_PROPERTY) == 0;
@@ -446,33 +393,12 @@ uint64_t store_property(struct store *s, const char *name)
         uint64_t value = 0;
 
         if (f != NULL && level0)
-            sum += files_at_level0(s, f);
+            sum += levels_files_at_0(s, f);
         else if (f != NULL && rocksdb_property_int_cf(s->db, f->handle, name, &value) == 0)
             sum += value;
     }
     pthread_mutex_unlock(&s->lock);
     return sum;
-}
-
-unsigned store_behind(struct store *s)
-{
-    uint64_t most = 0;
-
-    pthread_mutex_lock(&s->lock);
-    for (unsigned uid = 0; uid < atomic_load(&s->families_end); uid++) {
-        struct family *f = atomic_load(&s->families[uid]);
-        uint64_t bytes = 0, behind;
-
-        if (f == NULL)
-            continue;
-        behind = files_at_level0(s, f) * 100 / s->level0_files;
-        (void)rocksdb_property_int_cf(s->db, f->handle, "rocksdb.estimate-pending-compaction-bytes", &bytes);
-        bytes = bytes * 100 / (s->level_bytes * LEVELS_BEHIND);
-        most = behind > most ? behind : most;
-        most = bytes > most ? bytes : most;
-    }
-    pthread_mutex_unlock(&s->lock);
-    return most < UINT32_MAX ? (unsigned)most : UINT32_MAX;
 }
 
 enum err store_flush_await(struct store *s)
@@ -483,6 +409,7 @@ enum err store_flush_await(struct store *s)
         clock_nap_us(FLUSH_POLL_US);
     }
     metadata_balance(s); /* there are other files now */
+    levels_balance(s);
     return OK;
 }
 
@@ -496,36 +423,6 @@ void store_figures(const struct store *s, struct store_figures *out)
                                   .flushed_bytes = c.flushed_bytes,
                                   .compaction_read_bytes = c.compaction_read_bytes,
                                   .compaction_written_bytes = c.compaction_written_bytes};
-}
-
-static void add_levels(struct store *s, const struct family *f, struct store_level out[STORE_LEVELS])
-{
-    rocksdb_column_family_metadata_t *metadata = rocksdb_get_column_family_metadata_cf(s->db, f->handle);
-    size_t count = rocksdb_column_family_metadata_get_level_count(metadata);
-
-    for (size_t i = 0; i < count && i < STORE_LEVELS; i++) {
-        rocksdb_level_metadata_t *level = rocksdb_column_family_metadata_get_level_metadata(metadata, i);
-
-        out[i].files += rocksdb_level_metadata_get_file_count(level);
-        out[i].bytes += rocksdb_level_metadata_get_size(level);
-        rocksdb_level_metadata_destroy(level);
-    }
-    rocksdb_column_family_metadata_destroy(metadata);
-}
-
-void store_levels(struct store *s, struct store_level out[STORE_LEVELS])
-{
-    unsigned end = atomic_load(&s->families_end);
-
-    memset(out, 0, STORE_LEVELS * sizeof *out);
-    pthread_mutex_lock(&s->lock); /* as in store_property */
-    for (unsigned uid = 0; uid < end; uid++) {
-        const struct family *f = atomic_load(&s->families[uid]);
-
-        if (f != NULL)
-            add_levels(s, f, out);
-    }
-    pthread_mutex_unlock(&s->lock);
 }
 
 uint64_t store_memtable_bytes(struct store *s)

@@ -19,6 +19,7 @@ struct family {
     lsn_t born;
     unsigned users; /* under the store's lock: store_compact */
     bool gone;      /* under the store's lock: dropped; the last user frees it */
+    atomic_uint level0_trigger; /* levels.c; 0: as it was opened */
 };
 
 enum { DENSE_MAX = 16 };
@@ -26,6 +27,10 @@ enum { DENSE_MAX = 16 };
 struct dense { /* dense.c */
     unsigned uid;
     struct buf from, to;
+};
+
+struct levels { /* levels.c */
+    uint64_t least, most; /* bytes of level 0 */
 };
 
 struct store {
@@ -37,8 +42,7 @@ struct store {
     rocksdb_options_t *lean_options; /* of families that are usually small: family_options */
     rocksdb_cache_t *cache;
     rocksdb_readoptions_t *read[STORE_TIERS];
-    unsigned level0_files; /* so many make a compaction begin */
-    uint64_t level_bytes;
+    struct levels levels;
     atomic_bool partitioned;       /* the indexes and filters of new files: metadata.c */
     atomic_uint_fast64_t cache_share; /* bytes for them and the block cache together */
     rocksdb_writeoptions_t *write;
@@ -60,6 +64,15 @@ struct store {
 void dense_add(struct store *s, unsigned uid, struct slice from, struct slice to);
 void dense_fini(struct store *s);
 
+/* levels.c */
+#define LEVEL0_PROPERTY "rocksdb.num-files-at-level0"
+void levels_init(struct levels *l, const struct store_options *o);
+void levels_configure(const struct levels *l, rocksdb_options_t *options);
+void levels_balance(struct store *s); /* after the files have changed */
+uint64_t levels_files_at_0(struct store *s, const struct family *f);
+
+/* The current generation, which is not freed before family_unuse; NULL: there is none. */
+struct family *family_use(struct store *s, unsigned uid);
 /* Undoes users++; frees a generation that was dropped meanwhile. */
 void family_unuse(struct store *s, struct family *f);
 

@@ -1,0 +1,183 @@
+/*
+ * levels.c - how large the levels are, and how far compaction is behind.
+ *
+ * A compaction of level 0 rewrites all of level 1. If level 0 had a fixed size, each written row would cost more as the data grow. So
+ * level 0 of a family holds as many bytes as its level 1 has before compression, between two bounds:
+ *
+ *   least   twice what the caller writes at once, and at least LEVEL_BYTES_MIN
+ *   most    half of the memory, and at most LEVEL_BYTES_MAX. This is also the size of level 1
+ *
+ * RocksDB counts level 0 in files. The count is not saved: a start begins with the least, and so merges what reads would have to ask.
+ */
+#include "engine/store/store_priv.h"
+
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#define LEVEL_BYTES_MAX (UINT64_C(8) << 30) /* a compaction needs room on disk for a second level 1 */
+
+enum {
+    LEVEL_BURSTS = 2,
+    LEVEL_BYTES_MIN = 256 << 20,
+    L0_FILE_BYTES = 48 << 20, /* the average: four files of 64 MB, what is left of a pass, and its counts */
+    L0_FILES_MIN = 12,
+    L0_NEVER = 1 << 20, /* RocksDB would slow down and stop writes, with slots locked: the working set slows its writers (store_behind) */
+    L1_FILES = 64,
+    L1_FILE_BYTES_MIN = 8 << 20,
+    COMPACTION_BYTES_MAX = 1600 << 20, /* RocksDB's default for files of 64 MB */
+    COMPACTION_READ_BYTES = 128 << 10, /* of each file at a time; else RocksDB 7 makes a system call for each block */
+    LEVELS_BEHIND = 16, /* so many times the first level, in bytes that wait for compaction, count as the files that make it begin */
+};
+
+static uint64_t between(uint64_t value, uint64_t least, uint64_t most)
+{
+    return value < least ? least : value > most ? most : value;
+}
+
+static unsigned files_for(uint64_t bytes)
+{
+    return (unsigned)between(bytes / L0_FILE_BYTES, L0_FILES_MIN, L0_NEVER);
+}
+
+void levels_init(struct levels *l, const struct store_options *o)
+{
+    l->least = between(o->burst_bytes * LEVEL_BURSTS, LEVEL_BYTES_MIN, LEVEL_BYTES_MAX);
+    l->most = between(o->memory_bytes / 2, l->least, LEVEL_BYTES_MAX);
+}
+
+void levels_configure(const struct levels *l, rocksdb_options_t *options)
+{
+    rocksdb_options_set_max_bytes_for_level_base(options, l->most);
+    /* Small beside what a compaction brings: rows that are appended have the last file written again. */
+    rocksdb_options_set_target_file_size_base(options, between(l->least / L1_FILES, L1_FILE_BYTES_MIN, UINT64_MAX));
+    rocksdb_options_set_target_file_size_multiplier(options, 2);
+    rocksdb_options_set_max_compaction_bytes(options, COMPACTION_BYTES_MAX);
+    rocksdb_options_compaction_readahead_size(options, COMPACTION_READ_BYTES);
+    rocksdb_options_set_level0_file_num_compaction_trigger(options, (int)files_for(l->least));
+    rocksdb_options_set_level0_slowdown_writes_trigger(options, L0_NEVER);
+    rocksdb_options_set_level0_stop_writes_trigger(options, L0_NEVER);
+    rocksdb_options_set_soft_pending_compaction_bytes_limit(options, 0);
+    rocksdb_options_set_hard_pending_compaction_bytes_limit(options, 0);
+}
+
+/* ---- Level 0 follows level 1 ---- */
+
+/* RocksDB has this one as text only. */
+uint64_t levels_files_at_0(struct store *s, const struct family *f)
+{
+    char *text = rocksdb_property_value_cf(s->db, f->handle, LEVEL0_PROPERTY);
+    uint64_t files = text != NULL ? strtoull(text, NULL, 10) : 0;
+
+    rocksdb_free(text);
+    return files;
+}
+
+/* So many files make a compaction begin. */
+static unsigned trigger_of(const struct store *s, const struct family *f)
+{
+    unsigned trigger = atomic_load(&f->level0_trigger);
+
+    return trigger != 0 ? trigger : files_for(s->levels.least);
+}
+
+static uint64_t number_after(const char *text, const char *name)
+{
+    const char *at = text != NULL ? strstr(text, name) : NULL;
+
+    return at != NULL ? strtoull(at + strlen(name), NULL, 10) : 0;
+}
+
+/* Of its keys and values, before compression. */
+static uint64_t level1_bytes(struct store *s, const struct family *f)
+{
+    char *text = rocksdb_property_value_cf(s->db, f->handle, "rocksdb.aggregated-table-properties-at-level1");
+    uint64_t bytes = number_after(text, "raw key size=") + number_after(text, "raw value size=");
+
+    rocksdb_free(text);
+    return bytes;
+}
+
+static void follow(struct store *s, struct family *f)
+{
+    const char *name = "level0_file_num_compaction_trigger";
+    char number[16], *error = NULL;
+    const char *value = number;
+    unsigned trigger;
+
+    if (levels_files_at_0(s, f) < files_for(s->levels.least) / 2) /* no trigger is near */
+        return;
+    trigger = files_for(between(level1_bytes(s, f), s->levels.least, s->levels.most));
+    if (trigger == trigger_of(s, f))
+        return;
+    snprintf(number, sizeof number, "%u", trigger);
+    rocksdb_set_options_cf(s->db, f->handle, 1, &name, &value, &error);
+    if (error == NULL) /* else the old one holds, and the next flush tries again */
+        atomic_store(&f->level0_trigger, trigger);
+    rocksdb_free(error);
+}
+
+void levels_balance(struct store *s)
+{
+    for (unsigned uid = 0; s->levels.most > s->levels.least && uid < atomic_load(&s->families_end); uid++) {
+        struct family *f = family_use(s, uid);
+
+        if (f == NULL)
+            continue;
+        follow(s, f);
+        family_unuse(s, f);
+    }
+}
+
+/* ---- Figures ---- */
+
+unsigned store_behind(struct store *s)
+{
+    uint64_t most = 0;
+
+    pthread_mutex_lock(&s->lock);
+    for (unsigned uid = 0; uid < atomic_load(&s->families_end); uid++) {
+        struct family *f = atomic_load(&s->families[uid]);
+        uint64_t bytes = 0, behind;
+
+        if (f == NULL)
+            continue;
+        behind = levels_files_at_0(s, f) * 100 / trigger_of(s, f);
+        (void)rocksdb_property_int_cf(s->db, f->handle, "rocksdb.estimate-pending-compaction-bytes", &bytes);
+        bytes = bytes * 100 / (s->levels.most * LEVELS_BEHIND);
+        most = behind > most ? behind : most;
+        most = bytes > most ? bytes : most;
+    }
+    pthread_mutex_unlock(&s->lock);
+    return most < UINT32_MAX ? (unsigned)most : UINT32_MAX;
+}
+
+static void add_levels(struct store *s, const struct family *f, struct store_level out[STORE_LEVELS])
+{
+    rocksdb_column_family_metadata_t *metadata = rocksdb_get_column_family_metadata_cf(s->db, f->handle);
+    size_t count = rocksdb_column_family_metadata_get_level_count(metadata);
+
+    for (size_t i = 0; i < count && i < STORE_LEVELS; i++) {
+        rocksdb_level_metadata_t *level = rocksdb_column_family_metadata_get_level_metadata(metadata, i);
+
+        out[i].files += rocksdb_level_metadata_get_file_count(level);
+        out[i].bytes += rocksdb_level_metadata_get_size(level);
+        rocksdb_level_metadata_destroy(level);
+    }
+    rocksdb_column_family_metadata_destroy(metadata);
+}
+
+void store_levels(struct store *s, struct store_level out[STORE_LEVELS])
+{
+    unsigned end = atomic_load(&s->families_end);
+
+    memset(out, 0, STORE_LEVELS * sizeof *out);
+    pthread_mutex_lock(&s->lock); /* as in store_property */
+    for (unsigned uid = 0; uid < end; uid++) {
+        const struct family *f = atomic_load(&s->families[uid]);
+
+        if (f != NULL)
+            add_levels(s, f, out);
+    }
+    pthread_mutex_unlock(&s->lock);
+}
