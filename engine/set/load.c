@@ -1,8 +1,7 @@
 /*
- * load.c - objects come from records and go by eviction; what they weigh is accounted here.
+ * load.c - objects come from records and leave memory; what they weigh is accounted here.
  *
- * (1) Only clean objects are evicted: everything in them is in the store, expiry hint included.
- * (2) bytes and objects of the set are the sums over all tables, up to what transactions have not yet passed on.
+ * bytes and objects of the set are the sums over all tables, up to what transactions have not yet passed on.
  */
 #include "engine/set/set_priv.h"
 
@@ -10,14 +9,7 @@
 #include "engine/key/record.h"
 #include "engine/key/row.h"
 
-enum {
-    CLEAN_LEAST_PART = 16,
-    EVICT_SLOTS_MAX = 64,
-    EVICT_TURNS_MAX = 256, /* databases looked at for the next slot */
-    EVICT_VICTIMS_MAX = 32,
-    DELTA_BYTES_MAX = 64 << 10,
-    TRIM_BYTES_MAX = 64 << 10,
-};
+enum { DELTA_BYTES_MAX = 64 << 10 };
 
 enum err load_decode(struct slice record, slot_t slot, uint32_t hash, struct slice key, struct obj **out)
 {
@@ -82,7 +74,7 @@ uint64_t blind_resolve(struct set *s, struct space *space, struct obj *o, struct
     return id;
 }
 
-static void delta_pass_on(struct txn *t, bool now)
+void delta_pass_on(struct txn *t, bool now)
 {
     if (now || t->bytes_delta > DELTA_BYTES_MAX || t->bytes_delta < -DELTA_BYTES_MAX) {
         atomic_fetch_add_explicit(&t->set->bytes, t->bytes_delta, memory_order_relaxed);
@@ -151,97 +143,4 @@ void obj_forget(struct set *s, struct slot *slot, struct obj *o)
         atomic_fetch_sub_explicit(&s->objects, 1, memory_order_relaxed);
     }
     obj_free(o);
-}
-
-/* One pass of the hand over a slot: what was used since the last pass gets another round. */
-static size_t evict_slot(struct set *s, struct space *space, slot_t number)
-{
-    struct slot *slot = &space->slots[number];
-    struct obj *victims[EVICT_VICTIMS_MAX];
-    size_t count = 0, freed = 0;
-
-    for (uint32_t i = 0; i < slot->table.capacity && i < 2 * EVICT_VICTIMS_MAX; i++)
-        if (table_at(&slot->table, i) != NULL)
-            prefetch_bytes(table_at(&slot->table, i), sizeof(struct obj));
-    for (uint32_t i = 0; i < slot->table.capacity && count < EVICT_VICTIMS_MAX; i++) {
-        struct obj *o = table_at(&slot->table, i);
-
-        if (o == NULL)
-            continue;
-        if (obj_elements(o) != NULL && freed < TRIM_BYTES_MAX) {
-            size_t trimmed = elements_trim(obj_elements(o), false, TRIM_BYTES_MAX, atomic_load(&s->budget_bytes) / 4);
-
-            obj_elements(o)->charged -= trimmed;
-            atomic_fetch_sub_explicit(&s->bytes, (int64_t)trimmed, memory_order_relaxed);
-            freed += trimmed;
-        }
-        if (o->state & (STATE_DIRTY | STATE_FLYING))
-            continue;
-        if (o->state & STATE_REFERENCED)
-            o->state &= ~STATE_REFERENCED;
-        else
-            victims[count++] = o;
-    }
-    for (size_t i = 0; i < count; i++) {
-        if (obj_due_ms(victims[i]) != 0)
-            slot_expires(space, &slot->cold_expire_ms, obj_due_ms(victims[i]));
-        cold_note(slot, victims[i]);
-        freed += obj_charged(victims[i]);
-        obj_forget(s, slot, victims[i]);
-    }
-    if (slot->table.used == 0 && slot->hints == NULL)
-        slot_bits_clear(&space->loaded, number);
-    atomic_fetch_add_explicit(&s->evictions, count, memory_order_relaxed);
-    return freed;
-}
-
-/* The hand goes on to the next slot that has something in memory, through one database after the other. */
-static struct space *evict_next(struct set *s, slot_t *slot)
-{
-    unsigned count = atomic_load(&s->made_count);
-
-    for (int turns = 0; turns < EVICT_TURNS_MAX; turns++) {
-        unsigned hand = atomic_load_explicit(&s->eviction_hand, memory_order_relaxed), from = hand % SLOTS;
-        struct space *space = set_space(s, s->made[hand / SLOTS % count]);
-        unsigned at = space != NULL ? slot_bits_next(&space->loaded, from) : SLOTS;
-
-        if (!atomic_compare_exchange_strong(&s->eviction_hand, &hand, hand - from + (at < SLOTS ? at + 1 : SLOTS)) || at == SLOTS)
-            continue;
-        *slot = (slot_t)at;
-        return space;
-    }
-    return NULL;
-}
-
-void evict_some(struct txn *t)
-{
-    struct set *s = t->set;
-    int64_t budget = (int64_t)atomic_load_explicit(&s->budget_bytes, memory_order_relaxed);
-    size_t freed = 0;
-
-    if (atomic_load_explicit(&s->bytes, memory_order_relaxed) + t->bytes_delta <= budget)
-        return;
-    delta_pass_on(t, true);
-    if (atomic_load_explicit(&s->bytes, memory_order_relaxed) - atomic_load_explicit(&s->dirty_bytes, memory_order_relaxed) <
-        budget / CLEAN_LEAST_PART) { /* a look through many slots would find next to nothing */
-        set_wake_writer(s);
-        return;
-    }
-    for (int tries = 0; tries < EVICT_SLOTS_MAX; tries++) {
-        slot_t slot = 0;
-        struct space *space = evict_next(s, &slot);
-
-        if (space == NULL)
-            return;
-        if (pthread_mutex_trylock(&s->locks[slot]) != 0)
-            continue;
-        freed += evict_slot(s, space, slot);
-        pthread_mutex_unlock(&s->locks[slot]);
-        if (freed > 4096 && atomic_load_explicit(&s->bytes, memory_order_relaxed) <= budget)
-            return;
-        if (freed > 64 << 10)
-            return;
-    }
-    if (freed == 0)
-        set_wake_writer(s);
 }

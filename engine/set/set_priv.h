@@ -50,6 +50,7 @@ struct slot {
     uint32_t live;           /* objects in memory that are no tombstones; == keys: the slot is complete */
     uint32_t commands;       /* that clients sent for it; begins anew at 2^32 */
     uint32_t cold_s;         /* no object that left memory was used after it (usage.h); 0: none has left */
+    uint32_t hand;           /* the line of the table where eviction goes on (sweep.c) */
     uint64_t weight;         /* bytes of the keys that are weighed, */
     uint64_t unweighed;      /* but for those with that many last hashes (weight.c) */
     lsn_t counts_since;      /* first change of keys/expires that is not in a count row; 0: none */
@@ -474,7 +475,7 @@ enum err order_walk_next(struct txn_cursor *c);
 /* For a BLIND object about to be written: the id of the BIG record that the store has, 0 if none. Clears BLIND. */
 uint64_t blind_resolve(struct set *s, struct space *space, struct obj *o, struct buf *scratch);
 
-/* load.c: objects from records; eviction */
+/* load.c: objects from records; accounting */
 enum err load_record(struct set *s, struct space *space, slot_t slot, uint32_t hash, struct slice key,
                      enum store_tier tier, struct buf *scratch, struct obj **out);
 enum err load_decode(struct slice record, slot_t slot, uint32_t hash, struct slice key, struct obj **out);
@@ -483,6 +484,9 @@ void obj_charge(struct txn *t, struct obj *o);
 void obj_drop_elements(struct set *s, struct obj *o); /* from memory only; accounts */
 struct elements *obj_take_elements(struct set *s, struct obj *o); /* the same, but they are the caller's, who drops them; or NULL */
 void obj_forget(struct set *s, struct slot *slot, struct obj *o); /* out of table and memory; accounts */
+void delta_pass_on(struct txn *t, bool now); /* what t has charged, to the set; unless `now`, only if that is much */
+
+/* sweep.c */
 void evict_some(struct txn *t);
 
 /* How an object was used that comes from the store: not after any other of its slot has left memory. */

@@ -1,0 +1,163 @@
+/*
+ * sweep.c - clean objects leave memory when it is full, by a clock: what was used since the hand last passed gets another round.
+ *
+ * (1) Only clean objects are evicted: everything in them is in the store, expiry hint included.
+ * (2) The set's hand goes through the slots. It stays at each for a quarter of its table, so an object is passed as often in a large
+ *     slot as in a small one.
+ * (3) A slot's hand goes through the lines of its table in the order of their reversed bits. In their own order it would empty one
+ *     end while new keys fill the other, until a look-up there has to probe most of the table.
+ * Keys are never deleted here: that is evictor.c.
+ */
+#include "engine/set/set_priv.h"
+
+enum {
+    CLEAN_LEAST_PART = 16,
+    VISITS_MAX = 128, /* of slots, after one command */
+    TURNS_MAX = 256,  /* databases looked at for the next slot */
+    LINE_CELLS = 8,   /* a line of the processor's cache */
+    QUARTERS = 4,
+    VISIT_LINES = 8,  /* while the slot is locked */
+    VISIT_CELLS = VISIT_LINES * LINE_CELLS,
+    TRIM_BYTES_MAX = 64 << 10,
+    FREED_LEAST = 4096,
+    FREED_ENOUGH = 64 << 10,
+};
+
+/* ---- In a slot ---- */
+
+/* Counts up with the bits reversed, as the cursor of Redis' SCAN does: the position keeps its meaning when the table is resized. */
+static uint32_t line_after(uint32_t line, uint32_t lines)
+{
+    uint32_t bit = lines / 2;
+
+    for (; (line & bit) != 0; bit /= 2)
+        line ^= bit;
+    return line | bit;
+}
+
+/*
+ * The objects of the next lines. *more: the quarter is not finished. A small table counts as four lines, the last ones empty; each slot
+ * begins at another line, or three rounds in four would find nothing in any of them.
+ */
+static size_t next_objects(struct slot *slot, slot_t number, struct obj *objects[VISIT_CELLS], bool *more)
+{
+    const struct table *table = &slot->table;
+    uint32_t lines = table->capacity > QUARTERS * LINE_CELLS ? table->capacity / LINE_CELLS : QUARTERS;
+    size_t count = 0;
+
+    *more = true;
+    for (int i = 0; i < VISIT_LINES && *more; i++) {
+        uint32_t hand = slot->hand & (lines - 1), first = (hand ^ number % QUARTERS) * LINE_CELLS;
+
+        for (uint32_t at = first; at < first + LINE_CELLS && at < table->capacity; at++)
+            if ((objects[count] = table_at(table, at)) != NULL)
+                prefetch_bytes(objects[count++], sizeof(struct obj));
+        slot->hand = line_after(hand, lines);
+        *more = slot->hand % QUARTERS == hand % QUARTERS;
+    }
+    return count;
+}
+
+static size_t trim(struct set *s, struct elements *e)
+{
+    size_t trimmed = elements_trim(e, false, TRIM_BYTES_MAX, atomic_load(&s->budget_bytes) / 4);
+
+    e->charged -= trimmed;
+    atomic_fetch_sub_explicit(&s->bytes, (int64_t)trimmed, memory_order_relaxed);
+    return trimmed;
+}
+
+/* Returns the bytes freed. */
+static size_t visit(struct set *s, struct space *space, slot_t number, bool *more)
+{
+    struct slot *slot = &space->slots[number];
+    struct obj *objects[VISIT_CELLS];
+    size_t count = next_objects(slot, number, objects, more), evicted = 0, freed = 0;
+
+    for (size_t i = 0; i < count; i++) {
+        struct obj *o = objects[i];
+
+        if (obj_elements(o) != NULL && freed < TRIM_BYTES_MAX)
+            freed += trim(s, obj_elements(o));
+        if (o->state & (STATE_DIRTY | STATE_FLYING))
+            continue;
+        if (o->state & STATE_REFERENCED)
+            o->state &= ~STATE_REFERENCED;
+        else
+            objects[evicted++] = o;
+    }
+    for (size_t i = 0; i < evicted; i++) {
+        if (obj_due_ms(objects[i]) != 0)
+            slot_expires(space, &slot->cold_expire_ms, obj_due_ms(objects[i]));
+        cold_note(slot, objects[i]);
+        freed += obj_charged(objects[i]);
+        obj_forget(s, slot, objects[i]);
+    }
+    if (slot->table.used == 0 && slot->hints == NULL)
+        slot_bits_clear(&space->loaded, number);
+    atomic_fetch_add_explicit(&s->evictions, evicted, memory_order_relaxed);
+    return freed;
+}
+
+/* ---- From slot to slot ---- */
+
+/* Moves the hand past the next slot that has something in memory, through one database after the other. *place: the slot's. */
+static struct space *next_slot(struct set *s, unsigned *place)
+{
+    unsigned count = atomic_load(&s->made_count);
+
+    for (int turns = 0; turns < TURNS_MAX; turns++) {
+        unsigned hand = atomic_load_explicit(&s->eviction_hand, memory_order_relaxed), from = hand % SLOTS;
+        struct space *space = set_space(s, s->made[hand / SLOTS % count]);
+        unsigned at = space != NULL ? slot_bits_next(&space->loaded, from) : SLOTS;
+
+        if (!atomic_compare_exchange_strong(&s->eviction_hand, &hand, hand - from + (at < SLOTS ? at + 1 : SLOTS)) || at == SLOTS)
+            continue;
+        *place = hand - from + at;
+        return space;
+    }
+    return NULL;
+}
+
+/* Unless another thread has moved the hand on: then the slot's quarter is finished in the next round. */
+static void stay_at(struct set *s, unsigned place)
+{
+    unsigned next = place + 1;
+
+    (void)atomic_compare_exchange_strong(&s->eviction_hand, &next, place);
+}
+
+void evict_some(struct txn *t)
+{
+    struct set *s = t->set;
+    int64_t budget = (int64_t)atomic_load_explicit(&s->budget_bytes, memory_order_relaxed);
+    size_t freed = 0;
+
+    if (atomic_load_explicit(&s->bytes, memory_order_relaxed) + t->bytes_delta <= budget)
+        return;
+    delta_pass_on(t, true);
+    if (atomic_load_explicit(&s->bytes, memory_order_relaxed) - atomic_load_explicit(&s->dirty_bytes, memory_order_relaxed) <
+        budget / CLEAN_LEAST_PART) { /* a look through many slots would find next to nothing */
+        set_wake_writer(s);
+        return;
+    }
+    for (int visits = 0; visits < VISITS_MAX; visits++) {
+        unsigned place = 0;
+        struct space *space = next_slot(s, &place);
+        slot_t number = (slot_t)(place % SLOTS);
+        bool more;
+
+        if (space == NULL)
+            return;
+        if (pthread_mutex_trylock(&s->locks[number]) != 0)
+            continue;
+        freed += visit(s, space, number, &more);
+        pthread_mutex_unlock(&s->locks[number]);
+        if (more)
+            stay_at(s, place);
+        if (freed > FREED_ENOUGH || (freed > FREED_LEAST && atomic_load_explicit(&s->bytes, memory_order_relaxed) <= budget))
+            return;
+    }
+    if (freed == 0)
+        set_wake_writer(s);
+}
