@@ -55,6 +55,7 @@ struct cells { /* of a slot's table, that are behind */
     uint32_t at, capacity;
     bool done;
     bool fields; /* of a hash more are due than went at once */
+    bool hints;  /* more are due than one visit takes */
 };
 
 /* Deletes what has expired among some cells; the slot is locked by t. What a removal moves is met again, or was never passed. */
@@ -98,13 +99,34 @@ static void expire_cells(struct txn *t, struct space *space, slot_t number, stru
 
 /* ---- In the store ---- */
 
-/* Deletes the key of a hint, or fields of it, if their time has come. *due_ms: when more fields expire; 0: no new hint is needed. */
-static enum err expire_hinted(struct txn *t, struct slot *slot, struct slice key, msec_t now_ms, msec_t *due_ms)
+/*
+ * Loads the key from the page cache. If that lacks it, the other keys that are due probably need the disk too: starts all their reads,
+ * so that they overlap. Returns whether it did.
+ */
+static bool load_or_start_reads(struct txn *t, slot_t number, struct slice key, msec_t now_ms)
 {
-    msec_t in_memory_ms = atomic_load_explicit(&slot->next_expire_ms, memory_order_relaxed);
-    struct obj *o = NULL;
-    enum err e = txn_write(t, key, OBJ_ANY, &o);
+    struct slice keys[HINTS_MAX];
+    struct obj *o;
 
+    if (preload_key(t, number, key, STORE_NEAR_ONCE, &o, &(struct txn_preloaded){0}) != ERR_COLD)
+        return false;
+    preload_start_reads(t, number, keys, hints_due(&t->space->slots[number], now_ms, keys));
+    return true;
+}
+
+/*
+ * Deletes the key of a hint, or fields of it, if their time has come. *started: the reads of this visit are under way.
+ * *due_ms: when more fields expire; 0: no new hint is needed.
+ */
+static enum err expire_hinted(struct txn *t, slot_t number, struct slice key, bool *started, msec_t *due_ms)
+{
+    struct slot *slot = &t->space->slots[number];
+    msec_t now_ms = t->options.now_ms, in_memory_ms = atomic_load_explicit(&slot->next_expire_ms, memory_order_relaxed);
+    struct obj *o = NULL;
+    enum err e;
+
+    *started = *started || load_or_start_reads(t, number, key, now_ms);
+    e = txn_write(t, key, OBJ_ANY, &o);
     *due_ms = 0;
     if (e == ERR_NOT_FOUND) { /* its short stay in memory is no reason to look through the table */
         atomic_store_explicit(&slot->next_expire_ms, in_memory_ms, memory_order_relaxed);
@@ -121,11 +143,12 @@ static enum err expire_cold(struct txn *t, struct space *space, slot_t number, m
     struct slot *slot = &space->slots[number];
     struct family *f = set_family(t->set, space);
     struct hint hint;
+    bool started = false;
 
     TRY(hints_begin(t->set, space, number, now_ms));
     while (hints_take(slot, now_ms, &hint)) {
         msec_t due_ms;
-        enum err e = expire_hinted(t, slot, hint.key, now_ms, &due_ms);
+        enum err e = expire_hinted(t, number, hint.key, &started, &due_ms);
 
         if (e != OK) {
             hints_forget(t->set, slot);
@@ -180,6 +203,7 @@ static bool expire_some(struct set *s, struct space *space, unsigned db, slot_t 
     if (c->done && is_due(&slot->cold_expire_ms, now_ms)) {
         stale = batch_new();
         e = expire_cold(t, space, number, now_ms, stale);
+        c->hints = e == OK && is_due(&slot->cold_expire_ms, now_ms);
     }
     if (e != OK)
         log_event(LOG_WARNING, "keeper: expiry in slot %u: %s", number, err_text());
@@ -198,13 +222,14 @@ static bool slot_is_due(struct set *s, struct slot *slot, slot_t number, msec_t 
     return (is_due(&slot->next_expire_ms, now_ms) || is_due(&slot->cold_expire_ms, now_ms)) && !atomic_load(&s->still[number]);
 }
 
-static void expire_slot(struct set *s, struct space *space, unsigned db, slot_t number, msec_t now_ms, int64_t until_us)
+/* Returns whether hints are left that are due. */
+static bool expire_slot(struct set *s, struct space *space, unsigned db, slot_t number, msec_t now_ms, int64_t until_us)
 {
     struct slot *slot = &space->slots[number];
+    struct cells c = {0};
 
     while (slot_is_due(s, slot, number, now_ms)) {
-        struct cells c = {0};
-
+        c = (struct cells){0};
         while (expire_some(s, space, db, number, &c, now_ms) && !s->stopping)
             continue;
         if (!c.fields || clock_us(CLOCK_MONOTONIC) > until_us || s->stopping)
@@ -213,6 +238,7 @@ static void expire_slot(struct set *s, struct space *space, unsigned db, slot_t 
     }
     bound_lower(&space->expire_ms, atomic_load_explicit(&slot->next_expire_ms, memory_order_relaxed));
     bound_lower(&space->expire_ms, atomic_load_explicit(&slot->cold_expire_ms, memory_order_relaxed));
+    return c.hints;
 }
 
 /* The next database that has something due; NULL: none has. */
@@ -236,14 +262,18 @@ bool expiry_cycle(struct set *s, struct expiry *x, int64_t until_us)
     msec_t now_ms = 0;
 
     for (;;) {
-        if (x->space == NULL && (x->space = pick(s, x)) == NULL)
-            return true;
+        if (x->space == NULL && (x->space = pick(s, x)) == NULL) {
+            if (!x->behind)
+                return true;
+            x->behind = false;
+            continue;
+        }
         for (; x->slot < SLOTS; x->slot++) {
             if (x->slot % CLOCK_SLOTS == 0 && (clock_us(CLOCK_MONOTONIC) > until_us || s->stopping))
                 return false;
             if (x->slot % CLOCK_SLOTS == 0 || now_ms == 0)
                 now_ms = clock_ms(CLOCK_REALTIME);
-            expire_slot(s, x->space, x->db, (slot_t)x->slot, now_ms, until_us);
+            x->behind |= expire_slot(s, x->space, x->db, (slot_t)x->slot, now_ms, until_us);
         }
         x->space = NULL;
     }

@@ -15,6 +15,8 @@ struct set;
 struct space;
 struct slot;
 
+enum { HINTS_MAX = 256 }; /* of one visit: their keys go in one transaction */
+
 struct hint {
     msec_t ms;
     struct slice key; /* valid until hints_end */
@@ -23,6 +25,7 @@ struct hint {
 /* One visit: begin, take until it says false, end. The caller deletes the rows of what it took before the next visit. */
 enum err hints_begin(struct set *s, struct space *space, slot_t number, msec_t now_ms) WARN_UNUSED;
 bool hints_take(struct slot *slot, msec_t now_ms, struct hint *out);
+size_t hints_due(const struct slot *slot, msec_t now_ms, struct slice keys[HINTS_MAX]); /* what is left to take; returns how many */
 void hints_end(struct set *s, struct slot *slot); /* sets slot->hint_ms */
 
 /* Drops what was read ahead. If called instead of hints_end, the next visit returns the taken hints again. */

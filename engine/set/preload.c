@@ -50,6 +50,22 @@ static void admit(struct txn *t, struct obj *o, struct txn_preloaded *out)
 
 /* ---- Keys ---- */
 
+enum err preload_key(struct txn *t, slot_t number, struct slice key, enum store_tier tier, struct obj **out, struct txn_preloaded *done)
+{
+    const struct slot *slot = &t->space->slots[number];
+    uint32_t hash = hash_name(key);
+    struct obj *o = table_find(&slot->table, hash, key);
+
+    if (o == NULL) {
+        if (slot->live == slot->keys)
+            return ERR_NOT_FOUND;
+        TRY(load_record(t->set, t->space, number, hash, key, tier, &t->row, &o));
+        admit(t, o, done);
+    }
+    *out = o;
+    return OK;
+}
+
 struct wanted {
     struct slice key;
     uint32_t hash;
@@ -80,16 +96,21 @@ static bool is_missing(const struct txn *t, const struct wanted *w, size_t i)
     return true;
 }
 
-static void load_missing(struct txn *t, const struct wanted *w, size_t count, struct txn_preloaded *out)
+static void add_missing(struct txn *t, const struct wanted *w, size_t count, struct rows *r)
 {
-    struct rows r = {0};
-
     for (size_t i = 0; i < count; i++) {
         if (!is_missing(t, w, i))
             continue;
         row_key(&t->row, w[i].slot, w[i].hash, w[i].key);
-        rows_add(t, &r, i);
+        rows_add(t, r, i);
     }
+}
+
+static void load_missing(struct txn *t, const struct wanted *w, size_t count, struct txn_preloaded *out)
+{
+    struct rows r = {0};
+
+    add_missing(t, w, count, &r);
     rows_look_up(t, &r, out);
     for (size_t i = 0; i < r.count; i++) {
         const struct wanted *key = &w[r.whose[i]];
@@ -126,20 +147,31 @@ void txn_preload(struct txn *t, unsigned db, const struct slice *keys, size_t co
     evict_some(t);
 }
 
+void preload_start_reads(struct txn *t, slot_t number, const struct slice *keys, size_t count)
+{
+    for (size_t at = 0; at < count;) {
+        struct wanted w[TXN_PRELOAD_MAX];
+        struct rows r = {0};
+        size_t some = 0;
+
+        for (; some < TXN_PRELOAD_MAX && at < count; at++)
+            w[some++] = (struct wanted){.key = keys[at], .hash = hash_name(keys[at]), .slot = number, .ours = true};
+        add_missing(t, w, some, &r);
+        rows_look_up(t, &r, &(struct txn_preloaded){0});
+        for (size_t i = 0; i < r.count; i++)
+            store_value_free(&r.lookups[i].value);
+    }
+}
+
 /* ---- Elements ---- */
 
 /* The key's object, if it has elements by name that may be in the store only. */
 static struct obj *find_collection(struct txn *t, slot_t number, struct slice key, struct txn_preloaded *out)
 {
-    const struct slot *slot = &t->space->slots[number];
-    uint32_t hash = hash_name(key);
-    struct obj *o = table_find(&slot->table, hash, key);
+    struct obj *o = NULL;
 
-    if (o == NULL) {
-        if (slot->live == slot->keys || load_record(t->set, t->space, number, hash, key, STORE_DISK_ONCE, &t->row, &o) != OK)
-            return NULL;
-        admit(t, o, out);
-    }
+    if (preload_key(t, number, key, STORE_DISK_ONCE, &o, out) != OK)
+        return NULL;
     if ((o->state & STATE_TOMB) != 0 || o->form != OBJ_BIG || (obj_rows(o->type) != OBJ_ROWS_NAMED && obj_rows(o->type) != OBJ_ROWS_SCORED))
         return NULL;
     return elements_of(o)->complete ? NULL : o;

@@ -558,6 +558,10 @@ enum err set_drain_most(struct set *s);
 void pressure_measure(struct set *s); /* now and then: how long writers wait */
 void pressure_wait(struct txn *t);    /* behind a change, with no slot locked */
 
+/* preload.c, with the slot of the selected database locked */
+enum err preload_key(struct txn *t, slot_t number, struct slice key, enum store_tier tier, struct obj **out, struct txn_preloaded *done);
+void preload_start_reads(struct txn *t, slot_t number, const struct slice *keys, size_t count); /* of the disk; loads nothing */
+
 /* keeper.c */
 void *keeper_run(void *set);
 
@@ -574,6 +578,7 @@ struct expiry { /* where it is */
     unsigned slot;
     struct space *space; /* that is gone through; NULL: the next one is to be picked */
     unsigned db;
+    bool behind; /* a slot had more hints due than one visit takes: the next round follows at once */
 };
 bool expiry_cycle(struct set *s, struct expiry *x, int64_t until_us);
 

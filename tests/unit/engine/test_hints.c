@@ -6,6 +6,7 @@
 
 #include "engine/set/hints.h"
 #include "engine/set/set_priv.h"
+#include "engine/store/files_rocksdb.h"
 
 #include <stdio.h>
 
@@ -37,33 +38,38 @@ static unsigned number_of(struct slice key)
     return number;
 }
 
-/* Visits the slot as the keeper does, until nothing is due. */
-static void take_due(void)
+/* Visits the slot as the keeper does, if something is due. *last_ms: of the hint before. */
+static bool visit(msec_t *last_ms)
 {
     const slot_t number = hash_slot(SLICE_LITERAL("a"));
     struct txn *t = harness_begin(h, "a", NULL);
     struct slot *slot = &t->space->slots[number];
     struct batch *taken = batch_new();
-    msec_t last_ms = 0;
+    bool is_due = slot->hint_ms <= h->now_ms;
+    struct hint hint;
 
-    while (slot->hint_ms <= h->now_ms) {
-        struct hint hint;
-
+    if (is_due) {
         ck_assert_int_eq(hints_begin(h->set, t->space, number, h->now_ms), OK);
         while (hints_take(slot, h->now_ms, &hint)) {
-            ck_assert(last_ms <= hint.ms && hint.ms <= h->now_ms);
+            ck_assert(*last_ms <= hint.ms && hint.ms <= h->now_ms);
             ck_assert_int_eq(due[number_of(hint.key)], hint.ms);
             due[number_of(hint.key)] = 0;
-            last_ms = hint.ms;
+            *last_ms = hint.ms;
             row_expiry(&t->row, number, hint.ms, hint.key);
             batch_delete(taken, set_family(h->set, t->space), buf_slice(&t->row));
         }
         hints_end(h->set, slot);
         ck_assert_int_eq(store_write(h->store, taken), OK);
-        batch_clear(taken);
     }
     batch_free(taken);
     harness_abort(h);
+    return is_due;
+}
+
+static void take_due(void)
+{
+    for (msec_t last_ms = 0; visit(&last_ms);)
+        continue;
     for (unsigned i = 0; i < KEYS; i++)
         ck_assert_msg(due[i] == 0 || due[i] > h->now_ms, "the hint of key %u was missed", i);
 }
@@ -86,13 +92,34 @@ START_TEST(hints__that_arrive_among_those_read_ahead_are_not_missed)
 }
 END_TEST
 
-START_TEST(hints__of_one_moment_come_in_several_visits)
+START_TEST(hints__of_one_moment_come_in_several_visits_that_pass_no_deleted_ones)
 {
+    uint64_t passed;
+
     h = harness_open(64 << 20);
     for (unsigned i = 0; i < KEYS; i++)
         put(i, 10);
     harness_cool(h);
     take_due();
+    h->now_ms += 10;
+    passed = files_rocksdb_deleted_passed();
+    take_due();
+    ck_assert_uint_eq(files_rocksdb_deleted_passed(), passed);
+    harness_close(h);
+}
+END_TEST
+
+START_TEST(hints__that_arrive_before_the_key_where_a_visit_stopped_are_not_missed)
+{
+    h = harness_open(64 << 20);
+    for (unsigned i = 1; i < KEYS; i++)
+        put(i, 10);
+    harness_cool(h);
+    h->now_ms += 10;
+    ck_assert(visit(&(msec_t){0}));
+    h->now_ms -= 10;
+    put(0, 10);
+    ck_assert_int_eq(writer_pass(h->set, false), OK);
     h->now_ms += 10;
     take_due();
     harness_close(h);
@@ -105,6 +132,7 @@ int main(void)
 
     tcase_set_timeout(tests, 60);
     tcase_add_test(tests, hints__that_arrive_among_those_read_ahead_are_not_missed);
-    tcase_add_test(tests, hints__of_one_moment_come_in_several_visits);
+    tcase_add_test(tests, hints__of_one_moment_come_in_several_visits_that_pass_no_deleted_ones);
+    tcase_add_test(tests, hints__that_arrive_before_the_key_where_a_visit_stopped_are_not_missed);
     return suite_run("hints", tests);
 }
