@@ -5,6 +5,9 @@
  * what redis-cli --cluster import has room for. A page of one slot takes the store's rows from that hash on, replaces those
  * that memory knows better, adds those that only memory has, and ends behind all hashes that a cursor does not tell apart.
  * A complete slot needs no store.
+ *
+ * A table is not in that order, so each page reads all of its cells. A walk therefore takes a large slot in about PAGES_MAX pages, however
+ * few keys it asks for; else its time would grow with the square of the keys.
  */
 #include "engine/set/set_priv.h"
 
@@ -15,7 +18,7 @@
 
 #include <stdlib.h>
 
-enum { CURSOR_HASH_BITS = 17, CURSOR_REST = (1 << (32 - CURSOR_HASH_BITS)) - 1 };
+enum { CURSOR_HASH_BITS = 17, CURSOR_REST = (1 << (32 - CURSOR_HASH_BITS)) - 1, PAGES_MAX = 512 };
 
 struct page {
     struct obj **objects; /* borrowed from memory, or owned copies */
@@ -108,12 +111,13 @@ static int by_hash(const void *a, const void *b)
     return (x->hash > y->hash) - (x->hash < y->hash);
 }
 
-/* A cell carries the upper half of its object's hash: most objects that a page does not want are not looked at. */
+/*
+ * A cell carries the upper half of its object's hash: most objects that a page does not want are not looked at. The range comes first
+ * and is one comparison, since the processor can predict that and not whether a cell is empty.
+ */
 static bool cell_wanted(const struct table *t, uint32_t i, uint32_t from, uint32_t last)
 {
-    uint32_t half = (uint32_t)(t->cells[i] >> 48);
-
-    return t->cells[i] != 0 && half >= from >> 16 && half <= last >> 16;
+    return (uint32_t)(t->cells[i] >> 48) - (from >> 16) <= (last >> 16) - (from >> 16) && t->cells[i] != 0;
 }
 
 static bool is_live(const struct obj *o, uint32_t from, uint32_t last)
@@ -152,7 +156,7 @@ static void heap_add(uint32_t *heap, size_t count, uint32_t hash)
  * walk over the cells, without sorting what is not given. */
 static uint32_t page_end(const struct table *t, uint32_t from, size_t count)
 {
-    uint32_t last = UINT32_MAX, *heap;
+    uint32_t end = UINT32_MAX, *heap;
     size_t size = 0;
     bool more = false;
 
@@ -163,12 +167,9 @@ static uint32_t page_end(const struct table *t, uint32_t from, size_t count)
     for (uint32_t i = 0; i < t->capacity; i++) {
         const struct obj *o;
 
-        if (t->cells[i] == 0 || (uint32_t)(t->cells[i] >> 48) < from >> 16)
+        more |= t->cells[i] >> 48 > end >> 16; /* or a tombstone: then the next page is an empty one */
+        if (!cell_wanted(t, i, from, end))
             continue;
-        if (size == count && (uint32_t)(t->cells[i] >> 48) > heap[0] >> 16) {
-            more = true; /* or a tombstone: then the next page is an empty one */
-            continue;
-        }
         o = table_at(t, i);
         if (!is_live(o, from, UINT32_MAX))
             continue;
@@ -179,11 +180,10 @@ static uint32_t page_end(const struct table *t, uint32_t from, size_t count)
             if (o->hash < heap[0])
                 heap_replace(heap, count, o->hash);
         }
+        end = size == count ? heap[0] : end;
     }
-    if (size == count && more)
-        last = heap[0] | CURSOR_REST;
     free(heap);
-    return last;
+    return more ? end | CURSOR_REST : UINT32_MAX;
 }
 
 static enum err page_read(struct set *s, struct space *space, slot_t number, uint32_t from, size_t count, struct page *p)
@@ -203,6 +203,19 @@ static enum err page_read(struct set *s, struct space *space, slot_t number, uin
     if (complete && p->count > 0)
         qsort(p->objects, p->count, sizeof *p->objects, by_hash); /* none is owned: no flags to carry along */
     return OK;
+}
+
+static bool has_expired(const struct obj *o, msec_t now_ms)
+{
+    return o->expire_ms != 0 && o->expire_ms <= now_ms;
+}
+
+/* The first page is as it was asked for: callers that want some keys and no walk read no other. */
+static size_t page_keys(const struct slot *slot, uint32_t from, size_t count)
+{
+    size_t least = slot->table.used / PAGES_MAX;
+
+    return from != 0 && count < least ? least : count;
 }
 
 enum err set_scan(struct set *s, unsigned db, unsigned only, uint64_t cursor, size_t count, msec_t now_ms, set_each *each,
@@ -225,9 +238,9 @@ enum err set_scan(struct set *s, unsigned db, unsigned only, uint64_t cursor, si
         if (space == NULL || space->slots[number].keys == 0 || (only >= SLOTS && atomic_load(&s->hidden[number])))
             p.whole = true;
         else
-            e = page_read(s, space, (slot_t)number, from, count - given, &p);
+            e = page_read(s, space, (slot_t)number, from, page_keys(&space->slots[number], from, count - given), &p);
         for (size_t i = 0; e == OK && i < p.count; i++) {
-            if (p.objects[i]->expire_ms != 0 && p.objects[i]->expire_ms <= now_ms)
+            if (has_expired(p.objects[i], now_ms))
                 continue;
             each(context, p.objects[i]);
             given++;
@@ -262,31 +275,39 @@ enum err set_scan(struct set *s, unsigned db, unsigned only, uint64_t cursor, si
     return OK;
 }
 
-struct taken {
-    struct buf *key;
-    bool some; /* the empty key is a key */
-};
-
-static void take_key(void *context, const struct obj *o)
+/* Appends the first key from that hash on. ERR_NOT_FOUND: there is none, or those that were found have expired. */
+static enum err key_from(struct set *s, unsigned db, slot_t number, uint32_t from, msec_t now_ms, struct buf *key)
 {
-    struct taken *taken = context;
+    struct page p = {0};
+    struct space *space;
+    enum err e = OK;
+    size_t i = 0;
 
-    if (!taken->some)
-        buf_append_slice(taken->key, obj_key(o));
-    taken->some = true;
+    slot_visit(s, number);
+    if ((space = set_space(s, db)) != NULL && space->slots[number].keys > 0)
+        e = page_read(s, space, number, from, 1, &p);
+    while (i < p.count && has_expired(p.objects[i], now_ms))
+        i++;
+    if (e == OK && i == p.count)
+        e = ERR_NOT_FOUND;
+    if (e == OK)
+        buf_append_slice(key, obj_key(p.objects[i]));
+    slot_leave(s, number);
+    page_fini(&p);
+    return e;
 }
 
 enum err set_random_key(struct set *s, unsigned db, msec_t now_ms, uint64_t random, struct buf *key)
 {
     struct space *space = set_space(s, db);
     uint64_t keys = set_keys_shown(s, db);
-    struct taken taken = {key, false};
 
     enum { TRIES = 100 }; /* many keys may have expired without being removed yet */
 
     for (int i = 0; i < TRIES && space != NULL && keys > 0; i++) {
-        uint64_t rank = random % keys, next;
+        uint64_t rank = random % keys;
         unsigned number = 0;
+        enum err e;
 
         for (; number < SLOTS; number++) {
             uint64_t here = atomic_load(&s->hidden[number]) ? 0 : set_slot_keys(s, db, (slot_t)number);
@@ -298,11 +319,11 @@ enum err set_random_key(struct set *s, unsigned db, msec_t now_ms, uint64_t rand
         if (number == SLOTS)
             number = (unsigned)(random % SLOTS);
         buf_clear(key);
-        TRY(set_scan(s, db, number, random >> 32, 1, now_ms, take_key, &taken, &next));
-        if (!taken.some)
-            TRY(set_scan(s, db, number, 0, 1, now_ms, take_key, &taken, &next));
-        if (taken.some)
-            return OK;
+        e = key_from(s, db, (slot_t)number, (uint32_t)(random >> 32), now_ms, key);
+        if (e == ERR_NOT_FOUND)
+            e = key_from(s, db, (slot_t)number, 0, now_ms, key);
+        if (e != ERR_NOT_FOUND)
+            return e;
         random = random * UINT64_C(6364136223846793005) + 1442695040888963407u;
     }
     return ERR_NOT_FOUND;

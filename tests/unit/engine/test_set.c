@@ -338,6 +338,27 @@ START_TEST(set__scan_does_not_part_keys_that_a_cursor_does_not_tell_apart)
 }
 END_TEST
 
+START_TEST(set__scan_takes_a_large_slot_in_a_bounded_number_of_pages)
+{
+    enum { KEYS = 5000 };
+    static int seen[KEYS];
+    uint64_t cursor = 0;
+    char key[16];
+    int pages = 0;
+
+    for (int i = 0; i < KEYS; i++) {
+        snprintf(key, sizeof key, "{t}%d", i);
+        put(key, "v");
+    }
+    do
+        ck_assert(set_scan(h->set, 0, SLOTS, cursor, 1, h->now_ms, collect_tagged, seen, &cursor) == OK);
+    while (++pages < KEYS && cursor != 0);
+    ck_assert_int_lt(pages, 600);
+    for (int i = 0; i < KEYS; i++)
+        ck_assert_int_eq(seen[i], 1);
+}
+END_TEST
+
 START_TEST(set__hidden_slots_are_counted_and_walked_only_by_who_names_them)
 {
     slot_t slot = hash_slot(SLICE_LITERAL("{t}"));
@@ -465,6 +486,7 @@ int main(void)
     tcase_add_test(tc, set__a_database_is_made_only_when_the_log_before_it_is_durable);
     tcase_add_test(tc, set__scan_gives_every_key_once_wherever_it_is);
     tcase_add_test(tc, set__scan_does_not_part_keys_that_a_cursor_does_not_tell_apart);
+    tcase_add_test(tc, set__scan_takes_a_large_slot_in_a_bounded_number_of_pages);
     tcase_add_test(tc, set__hidden_slots_are_counted_and_walked_only_by_who_names_them);
     tcase_add_test(tc, set__random_operations_agree_with_a_model_under_a_tiny_budget);
     tcase_add_test(tc, row__sortable_doubles_keep_their_order);
