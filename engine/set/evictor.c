@@ -15,6 +15,7 @@
 #include "engine/key/row.h"
 
 #include <stdlib.h>
+#include <string.h>
 
 enum {
     IDLE_MS = 50,       /* between two looks, without a bound or when there was nothing to evict */
@@ -47,6 +48,7 @@ struct evictor {
     struct candidate *list;
     size_t count, capacity;
     struct buf keys;
+    bool empty[SLOTS]; /* had nothing to offer in this cycle: with few hash tags, locking the others would take most of a round */
 };
 
 /* ---- What there is to choose from ---- */
@@ -151,11 +153,15 @@ static void look_around(struct evictor *v, size_t enough)
     v->count = 0;
     buf_clear(&v->keys);
     v->now_ms = clock_ms(CLOCK_REALTIME);
-    for (unsigned slots = 0; slots < SLOTS && v->count < enough && !v->set->stopping; slots++) {
+    for (unsigned slots = 0; slots < SLOTS && v->count < enough; slots++, v->slot = (v->slot + 1) % SLOTS) {
+        size_t before = v->count;
+
+        if (v->empty[v->slot] || v->set->stopping)
+            continue;
         for (unsigned turn = 0, db; (space = set_space_next(v->set, &turn, &db)) != NULL;)
             if (db < SET_DATABASES_MAX && atomic_load_explicit(&space->keys, memory_order_relaxed) > 0)
                 look_at(v, space, db, (slot_t)v->slot);
-        v->slot = (v->slot + 1) % SLOTS;
+        v->empty[v->slot] = v->count == before;
     }
 }
 
@@ -219,6 +225,10 @@ static bool evict_round(struct evictor *v)
     v->policy = (enum set_policy)atomic_load(&s->maxdata.policy);
     v->pace = usage_pace_of(s);
     look_around(v, (size_t)samples * LOOKED_PER_SAMPLE);
+    if (v->count == 0) { /* writers are refused if nothing is found, so look everywhere first */
+        memset(v->empty, 0, sizeof v->empty);
+        look_around(v, (size_t)samples * LOOKED_PER_SAMPLE);
+    }
     qsort(v->list, v->count, sizeof *v->list, by_rank);
     chosen = v->count / (samples * CHOSEN_PER_SAMPLE) + 1;
     for (size_t i = 0; i < v->count && (i < chosen || gone == 0) && data_bytes(s) > most(s); i++)
@@ -243,6 +253,7 @@ void *evictor_run(void *set)
         }
         weigh_some(s, &v.weighing, until_us);
         until_us += EVICT_US;
+        memset(v.empty, 0, sizeof v.empty);
         while (found && !s->stopping && is_wanted(s) && clock_us(CLOCK_MONOTONIC) < until_us)
             found = evict_round(&v);
         atomic_store(&s->maxdata.barren, !found);
