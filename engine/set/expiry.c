@@ -1,12 +1,16 @@
 /*
  * expiry.c - keys whose time has come, in memory and in the store.
  *
- * (1) A slot's next_expire_ms (memory) and cold_expire_ms (store only) are lower bounds, and the database's expire_ms is one of all
- *     of them: what has nothing due is passed over without a lock.
+ * (1) A slot's next_expire_ms (memory) and cold_expire_ms (store only) are lower bounds, but for (6), and the database's expire_ms is
+ *     one of all of them: what has nothing due is passed over without a lock.
  * (2) An expiry hint in the store says that a key may expire then; the key record decides. Hints are removed when they come due,
  *     behind the frame that removes the key.
  * (3) A walk over hints begins where the last one ended (hint_ms), not among the removed ones.
  * (4) A slot is locked for some thousand cells of its table at a time, however many keys it has.
+ * (5) A walk over a table finds next_expire_ms anew, so it must meet every object. It pauses only at an empty cell: removals move
+ *     objects towards their home cell, and so none from beyond that cell to before it.
+ * (6) After a walk a large table rests, so that walks take a small part of the time. Its keys are deleted that much later; commands do
+ *     not see them meanwhile.
  */
 #include "engine/set/set_priv.h"
 
@@ -18,6 +22,7 @@
 enum {
     EXPIRE_KEYS_MAX = 256, /* in one transaction */
     EXPIRE_CELLS_MAX = 4096,
+    CELLS_PER_REST_MS = 8192, /* a walk over them takes about a tenth of that */
     RETRY_MS = 1000, /* after an error */
     EXPIRE_FIELDS_MAX = 2000, /* of one hash, while its slot is locked */
     CLOCK_SLOTS = 16, /* visited between two looks at the clock */
@@ -51,39 +56,57 @@ static msec_t expire_fields(struct txn *t, struct obj *o, msec_t now_ms)
 
 /* ---- In memory ---- */
 
-struct cells { /* of a slot's table, that are behind */
+struct cells { /* a walk over a slot's table */
     uint32_t at, capacity;
-    bool done;
+    bool begun, done;
     bool fields; /* of a hash more are due than went at once */
     bool hints;  /* more are due than one visit takes */
 };
 
-/* Deletes what has expired among some cells; the slot is locked by t. What a removal moves is met again, or was never passed. */
-static void expire_cells(struct txn *t, struct space *space, slot_t number, struct cells *c, msec_t now_ms)
+/* Goes on by some cells. Returns how many objects are due among them. */
+static size_t find_due(struct space *space, struct slot *slot, struct cells *c, msec_t now_ms, struct obj *due[EXPIRE_KEYS_MAX])
 {
-    struct slot *slot = &space->slots[number];
     const struct table *table = &slot->table;
-    struct obj *due[EXPIRE_KEYS_MAX];
+    uint32_t i = c->at, enough = c->at + EXPIRE_CELLS_MAX;
     size_t count = 0;
-    uint32_t i;
 
-    if (c->at == 0 || c->capacity != table->capacity) {
-        *c = (struct cells){.capacity = table->capacity, .fields = c->fields};
-        atomic_store_explicit(&slot->next_expire_ms, 0, memory_order_relaxed); /* found out again on the way */
-    }
-    for (i = c->at; i < table->capacity && i < c->at + EXPIRE_CELLS_MAX && count < EXPIRE_KEYS_MAX; i++) {
+    for (; i < table->capacity && c->at < enough && count < EXPIRE_KEYS_MAX; i++) {
         struct obj *o = table_at(table, i);
 
-        if (o == NULL || o->state & STATE_TOMB || obj_due_ms(o) == 0)
+        if (o == NULL)
+            c->at = i;
+        else if (o->state & STATE_TOMB || obj_due_ms(o) == 0)
             continue;
-        if (obj_due_ms(o) <= now_ms)
+        else if (obj_due_ms(o) <= now_ms)
             due[count++] = o;
         else
             slot_expires(space, &slot->next_expire_ms, obj_due_ms(o));
     }
-    c->done = i == table->capacity && (count == 0 || c->at == 0);
-    if (count == 0)
-        c->at = i;
+    c->done = i == table->capacity;
+    return count;
+}
+
+static void rest(struct slot *slot, msec_t now_ms)
+{
+    msec_t next_ms = atomic_load_explicit(&slot->next_expire_ms, memory_order_relaxed);
+    msec_t until_ms = now_ms + slot->table.capacity / CELLS_PER_REST_MS;
+
+    if (next_ms != 0 && next_ms < until_ms)
+        atomic_store_explicit(&slot->next_expire_ms, until_ms, memory_order_relaxed);
+}
+
+/* Deletes what has expired among some cells; the slot is locked by t. */
+static void expire_cells(struct txn *t, struct space *space, slot_t number, struct cells *c, msec_t now_ms)
+{
+    struct slot *slot = &space->slots[number];
+    struct obj *due[EXPIRE_KEYS_MAX];
+    size_t count;
+
+    if (!c->begun || c->capacity != slot->table.capacity) {
+        *c = (struct cells){.capacity = slot->table.capacity, .begun = true, .fields = c->fields};
+        atomic_store_explicit(&slot->next_expire_ms, 0, memory_order_relaxed);
+    }
+    count = find_due(space, slot, c, now_ms, due);
     for (size_t k = 0; k < count; k++) {
         msec_t next = 0;
 
@@ -95,6 +118,8 @@ static void expire_cells(struct txn *t, struct space *space, slot_t number, stru
             c->fields |= next <= now_ms;
         }
     }
+    if (c->done && !c->fields && c->capacity >= CELLS_PER_REST_MS)
+        rest(slot, clock_ms(CLOCK_REALTIME));
 }
 
 /* ---- In the store ---- */
@@ -196,7 +221,7 @@ static bool expire_some(struct set *s, struct space *space, unsigned db, slot_t 
         txn_end(t);
         return false;
     }
-    if (c->at != 0 || is_due(&slot->next_expire_ms, now_ms))
+    if (c->begun || is_due(&slot->next_expire_ms, now_ms))
         expire_cells(t, space, number, c, now_ms);
     else
         c->done = true;

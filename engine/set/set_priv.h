@@ -55,7 +55,7 @@ struct slot {
     uint64_t unweighed;      /* but for those with that many last hashes (weight.c) */
     lsn_t counts_since;      /* first change of keys/expires that is not in a count row; 0: none */
     lsn_t counts_at;         /* of the last saved count row; in replay, of the last delta: the counts hold all through it */
-    _Atomic msec_t next_expire_ms; /* nothing in memory expires before; 0: nothing expires. The keeper reads both without the lock */
+    _Atomic msec_t next_expire_ms; /* expiry.c need not walk the table before; 0: nothing expires. Both are read without the lock */
     _Atomic msec_t cold_expire_ms; /* the same for what is only in the store */
     msec_t hint_ms;                /* the store has no expiry hint before it */
     struct hints *hints;           /* read ahead (hints.h); NULL: none */

@@ -1,5 +1,5 @@
 /*
- * test_expiry_cold.c - keys that expire on disk are read together, and each only once while the page cache has them.
+ * test_expiry.c - many keys of one slot expire: all of them, in memory and on disk, where they are read together and only once.
  */
 #include "tests/unit/engine/harness.h"
 #include "tests/unit/suite.h"
@@ -67,11 +67,20 @@ static void put(unsigned number, bool expires)
     harness_end_as(h, "SOME WORDS");
 }
 
-static void open_cold(void)
+static void open_harness(void)
 {
-    h = harness_open(64 << 20);
-    for (unsigned i = 0; i < 2 * KEYS; i++)
+    h = harness_open(256 << 20);
+}
+
+static void fill(unsigned lasting)
+{
+    for (unsigned i = 0; i < KEYS + lasting; i++)
         put(i, i < KEYS);
+}
+
+static void fill_disk(void)
+{
+    fill(KEYS);
     harness_cool(h);
     disk.reads = 0;
 }
@@ -91,8 +100,17 @@ static void expire_all(void)
     ck_assert_uint_eq(figures.expired, KEYS);
 }
 
+/* With 8000 keys beside them the table is passed in several transactions too. */
+START_TEST(expiry__deletes_all_due_keys_in_memory_when_they_take_several_transactions)
+{
+    fill(_i == 0 ? 0 : 8000);
+    expire_all();
+}
+END_TEST
+
 START_TEST(expiry__starts_the_reads_of_all_due_keys_before_it_waits_for_the_disk)
 {
+    fill_disk();
     disk.page_cache_empty = true;
     expire_all();
     ck_assert_uint_ge(disk.started_at_wait, HINTS_MAX / 2); /* neighbours are read as one */
@@ -102,6 +120,7 @@ END_TEST
 
 START_TEST(expiry__reads_a_key_once_when_the_page_cache_has_it)
 {
+    fill_disk();
     expire_all();
     ck_assert_uint_ge(disk.reads, KEYS);
     ck_assert_uint_le(disk.reads, KEYS + KEYS / 10); /* and the hints */
@@ -112,8 +131,9 @@ int main(void)
 {
     TCase *tests = tcase_create("all");
 
-    tcase_add_checked_fixture(tests, open_cold, close_harness);
+    tcase_add_checked_fixture(tests, open_harness, close_harness);
+    tcase_add_loop_test(tests, expiry__deletes_all_due_keys_in_memory_when_they_take_several_transactions, 0, 2);
     tcase_add_test(tests, expiry__starts_the_reads_of_all_due_keys_before_it_waits_for_the_disk);
     tcase_add_test(tests, expiry__reads_a_key_once_when_the_page_cache_has_it);
-    return suite_run("expiry_cold", tests);
+    return suite_run("expiry", tests);
 }
