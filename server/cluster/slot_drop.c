@@ -56,20 +56,20 @@ static void take(void *context, const struct obj *o)
     keys->count++;
 }
 
-/* Deletes some keys of the slot; *left tells whether there were any. */
-static enum err round_of(struct slot_drop *d, slot_t slot, bool *left, lsn_t *end)
+/* Deletes a page of the slot's keys and moves the cursor on; *left tells whether the slot may have more. */
+static enum err round_of(struct slot_drop *d, slot_t slot, uint64_t *cursor, bool *left, lsn_t *end)
 {
     struct txn *t = d->txn;
     struct txn_options options = {.may_wait = true, .now_ms = clock_ms(CLOCK_REALTIME)};
     struct keys keys = {0};
-    uint64_t next;
+    uint64_t from = *cursor;
     enum err e;
 
     /* now 0: keys whose time has passed are taken too */
-    if ((e = set_scan(d->options.set, 0, slot, 0, KEYS_PER_ROUND, 0, take, &keys, &next)) != OK)
+    if ((e = set_scan(d->options.set, 0, slot, from, KEYS_PER_ROUND, 0, take, &keys, cursor)) != OK)
         goto done;
-    *left = keys.count > 0;
-    if (!*left)
+    *left = keys.count > 0 || from != 0 || *cursor != 0;
+    if (keys.count == 0)
         goto done;
     check(txn_begin(t, &slot, 1, &options) == OK);
     if (d->options.forbidden(d->options.context)) {
@@ -114,10 +114,11 @@ static bool is_stopping(struct slot_drop *d)
 static enum err thin_out(struct slot_drop *d, slot_t slot)
 {
     bool left = true;
+    uint64_t cursor = 0;
     lsn_t end = 0;
 
     while (left && !is_stopping(d) && set_slot_keys(d->options.set, 0, slot) > RANGE_DROP_SLOT_KEYS_MAX)
-        TRY(round_of(d, slot, &left, &end));
+        TRY(round_of(d, slot, &cursor, &left, &end));
     return OK;
 }
 
