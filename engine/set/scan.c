@@ -210,7 +210,7 @@ static bool has_expired(const struct obj *o, msec_t now_ms)
     return o->expire_ms != 0 && o->expire_ms <= now_ms;
 }
 
-/* The first page is as it was asked for: callers that want some keys and no walk read no other. */
+/* A first page may be the end of a page over several slots, and is as it was asked for. */
 static size_t page_keys(const struct slot *slot, uint32_t from, size_t count)
 {
     size_t least = slot->table.used / PAGES_MAX;
@@ -273,6 +273,51 @@ enum err set_scan(struct set *s, unsigned db, unsigned only, uint64_t cursor, si
     if (number < SLOTS)
         *next = number << CURSOR_HASH_BITS;
     return OK;
+}
+
+/* ---- Any keys ---- */
+
+static void some_in_memory(const struct slot *slot, uint32_t from, size_t count, struct page *p)
+{
+    const struct table *table = &slot->table;
+
+    for (uint32_t i = 0; i < table->capacity && p->count < count && p->count < slot->live; i++) {
+        struct obj *o = table_at(table, (from + i) & (table->capacity - 1));
+
+        if (o != NULL && !(o->state & STATE_TOMB))
+            page_add(p, o, false);
+    }
+}
+
+enum err set_slot_some(struct set *s, unsigned db, slot_t number, size_t count, set_each *each, void *context)
+{
+    struct page p = {0};
+    struct space *space;
+    size_t wrapped = SIZE_MAX; /* from here on the page was read from the slot's beginning */
+    uint32_t from = 0;
+    enum err e = OK;
+
+    slot_visit(s, number);
+    if ((space = set_space(s, db)) != NULL) {
+        const struct slot *slot = &space->slots[number];
+
+        count = count < slot->keys ? count : slot->keys;
+        /* Callers delete what they get. From one fixed place each call would pass over all that went before. */
+        from = count < slot->keys ? hash_name(slice_of(&slot->keys, sizeof slot->keys)) : 0;
+        some_in_memory(slot, from, count, &p);
+        if (p.count < count)
+            e = page_store(s, space, number, from, count, &p);
+        if (e == OK && p.count < count && from != 0) {
+            wrapped = p.count;
+            e = page_store(s, space, number, 0, count, &p);
+        }
+    }
+    for (size_t i = 0; e == OK && i < p.count && i < count; i++)
+        if (i < wrapped || p.objects[i]->hash < from)
+            each(context, p.objects[i]);
+    slot_leave(s, number);
+    page_fini(&p);
+    return e;
 }
 
 /* Appends the first key from that hash on. ERR_NOT_FOUND: there is none, or those that were found have expired. */

@@ -67,6 +67,9 @@ typedef void set_each(void *context, const struct obj *o);
 enum err set_scan(struct set *s, unsigned db, unsigned slot, uint64_t cursor, size_t count, msec_t now_ms,
                   set_each *each, void *context, uint64_t *next) WARN_UNUSED;
 
+/* Any `count` keys of a slot, or all that it has; expired ones too. The same ones while nothing changes. `each` as for set_scan. */
+enum err set_slot_some(struct set *s, unsigned db, slot_t slot, size_t count, set_each *each, void *context) WARN_UNUSED;
+
 /* A live key, nearly uniform; ERR_NOT_FOUND if there is none. */
 enum err set_random_key(struct set *s, unsigned db, msec_t now_ms, uint64_t random, struct buf *key) WARN_UNUSED;
 

@@ -36,15 +36,13 @@ static enum err cluster_countkeysinslot(struct call *c)
 
 struct taker {
     struct call *c;
-    size_t count, most;
+    size_t count;
 };
 
 static void take_key(void *context, const struct obj *o)
 {
     struct taker *t = context;
 
-    if (t->count == t->most) /* a page ends behind a whole hash */
-        return;
     (void)reply_bulk(t->c, obj_key(o));
     t->count++;
 }
@@ -53,7 +51,6 @@ static enum err cluster_getkeysinslot(struct call *c)
 {
     int64_t slot, most;
     struct taker t = {.c = c};
-    uint64_t next;
     size_t mark;
 
     NEEDS_CLUSTER(c);
@@ -61,11 +58,8 @@ static enum err cluster_getkeysinslot(struct call *c)
         return ERR_NOT_INTEGER;
     if (slot < 0 || slot >= SLOTS || most < 0)
         return reply_error(c, "ERR Invalid slot or number of keys");
-    t.most = (size_t)most;
     mark = reply_defer(c);
-    /* Time 0: keys whose expiry has passed still have to be moved or dropped. */
-    if (most > 0)
-        TRY(set_scan(node_set(c->node), 0, (unsigned)slot, 0, t.most, 0, take_key, &t, &next));
+    TRY(set_slot_some(node_set(c->node), 0, (slot_t)slot, (size_t)most, take_key, &t));
     reply_defer_array(c, mark, t.count);
     return OK;
 }

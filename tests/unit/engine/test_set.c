@@ -359,6 +359,40 @@ START_TEST(set__scan_takes_a_large_slot_in_a_bounded_number_of_pages)
 }
 END_TEST
 
+static void collect_name(void *names, const struct obj *o)
+{
+    buf_append_format(names, "%.*s ", (int)o->key_size, o->key);
+}
+
+/* As redis-cli moves a slot. In memory, on disk, and half of each; a key that came twice in an answer could not be deleted twice. */
+START_TEST(set__some_keys_of_a_slot_are_as_many_as_asked_for_until_none_is_left)
+{
+    enum { KEYS = 1000, SOME = 7 };
+    const int cold[] = {0, KEYS, KEYS / 2};
+    slot_t slot = hash_slot(SLICE_LITERAL("{t}"));
+    struct buf names = {0};
+    char key[16];
+
+    for (int i = 1; i <= KEYS; i++) {
+        snprintf(key, sizeof key, "{t}%d", i);
+        put(key, "v");
+        if (i == cold[_i])
+            harness_cool(h);
+    }
+    for (int left = KEYS; left > 0; left -= SOME) {
+        char *rest;
+
+        buf_clear(&names);
+        ck_assert(set_slot_some(h->set, 0, slot, SOME, collect_name, &names) == OK);
+        buf_append(&names, "", 1);
+        for (char *name = strtok_r((char *)names.data, " ", &rest); name != NULL; name = strtok_r(NULL, " ", &rest))
+            delete(name);
+        ck_assert_uint_eq(set_slot_keys(h->set, 0, slot), left > SOME ? left - SOME : 0);
+    }
+    buf_free(&names);
+}
+END_TEST
+
 START_TEST(set__hidden_slots_are_counted_and_walked_only_by_who_names_them)
 {
     slot_t slot = hash_slot(SLICE_LITERAL("{t}"));
@@ -486,6 +520,7 @@ int main(void)
     tcase_add_test(tc, set__a_database_is_made_only_when_the_log_before_it_is_durable);
     tcase_add_test(tc, set__scan_gives_every_key_once_wherever_it_is);
     tcase_add_test(tc, set__scan_does_not_part_keys_that_a_cursor_does_not_tell_apart);
+    tcase_add_loop_test(tc, set__some_keys_of_a_slot_are_as_many_as_asked_for_until_none_is_left, 0, 3);
     tcase_add_test(tc, set__scan_takes_a_large_slot_in_a_bounded_number_of_pages);
     tcase_add_test(tc, set__hidden_slots_are_counted_and_walked_only_by_who_names_them);
     tcase_add_test(tc, set__random_operations_agree_with_a_model_under_a_tiny_budget);
