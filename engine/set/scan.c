@@ -24,8 +24,7 @@ struct page {
     struct obj **objects; /* borrowed from memory, or owned copies */
     bool *owned;
     size_t count, capacity;
-    bool whole; /* reaches the slot's end */
-    uint32_t last_hash;
+    uint32_t last_hash; /* UINT32_MAX: it reaches the slot's end */
 };
 
 static void page_add(struct page *p, struct obj *o, bool owned)
@@ -61,7 +60,7 @@ enum err slot_rows_open(struct set *s, struct space *space, slot_t number, enum 
     return e;
 }
 
-/* Rows of the store from `from` on, those only that memory does not know. */
+/* Rows of the store from `from` through p->last_hash, those only that memory does not know. Ends the page earlier when it has `count`. */
 static enum err page_store(struct set *s, struct space *space, slot_t number, uint32_t from, size_t count,
                            struct page *p)
 {
@@ -69,8 +68,6 @@ static enum err page_store(struct set *s, struct space *space, slot_t number, ui
     struct cursor *c = NULL;
     enum err e;
 
-    p->whole = true;
-    p->last_hash = UINT32_MAX;
     TRY(slot_rows_open(s, space, number, ROW_KEY, STORE_DISK, &c));
     row_key(&first, number, from, (struct slice){0});
     for (cursor_seek(c, buf_slice(&first)); cursor_valid(c); cursor_next(c)) {
@@ -80,12 +77,8 @@ static enum err page_store(struct set *s, struct space *space, slot_t number, ui
 
         if ((e = row_parse(cursor_key(c), &row)) != OK || (e = record_decode(cursor_value(c), &r)) != OK)
             goto done;
-        if (p->count >= count && row.hash > (p->last_hash | CURSOR_REST)) {
-            p->last_hash |= CURSOR_REST;
-            p->whole = false;
+        if (row.hash > p->last_hash)
             goto done;
-        }
-        p->last_hash = row.hash;
         if (table_find(&space->slots[number].table, row.hash, row.name) != NULL)
             continue;
         o = obj_new(row.hash, row.name, 0);
@@ -95,8 +88,9 @@ static enum err page_store(struct set *s, struct space *space, slot_t number, ui
         obj_count_set(o, r.count);
         o->expire_ms = r.expire_ms;
         page_add(p, o, true);
+        if (p->count == count)
+            p->last_hash = row.hash | CURSOR_REST;
     }
-    p->last_hash = UINT32_MAX;
     e = cursor_end(c);
 done:
     cursor_close(c);
@@ -191,12 +185,9 @@ static enum err page_read(struct set *s, struct space *space, slot_t number, uin
     struct slot *slot = &space->slots[number];
     bool complete = slot->live == slot->keys;
 
-    if (complete) {
-        p->last_hash = page_end(&slot->table, from, count);
-        p->whole = p->last_hash == UINT32_MAX;
-    } else {
+    p->last_hash = page_end(&slot->table, from, count);
+    if (!complete)
         TRY(page_store(s, space, number, from, count, p));
-    }
     for (uint32_t i = 0; i < slot->table.capacity; i++)
         if (cell_wanted(&slot->table, i, from, p->last_hash) && is_live(table_at(&slot->table, i), from, p->last_hash))
             page_add(p, table_at(&slot->table, i), false);
@@ -229,15 +220,13 @@ enum err set_scan(struct set *s, unsigned db, unsigned only, uint64_t cursor, si
     if (set_space(s, db) == NULL)
         return OK;
     for (; number < SLOTS && given < count; from = 0, number++) {
-        struct page p = {0};
+        struct page p = {.last_hash = UINT32_MAX};
         struct space *space;
         enum err e = OK;
 
         slot_visit(s, (slot_t)number);
         space = set_space(s, db); /* under the lock: who waited for a SWAPDB walks the other one */
-        if (space == NULL || space->slots[number].keys == 0 || (only >= SLOTS && atomic_load(&s->hidden[number])))
-            p.whole = true;
-        else
+        if (space != NULL && space->slots[number].keys > 0 && (only < SLOTS || !atomic_load(&s->hidden[number])))
             e = page_read(s, space, (slot_t)number, from, page_keys(&space->slots[number], from, count - given), &p);
         for (size_t i = 0; e == OK && i < p.count; i++) {
             if (has_expired(p.objects[i], now_ms))
@@ -250,10 +239,10 @@ enum err set_scan(struct set *s, unsigned db, unsigned only, uint64_t cursor, si
         if (e != OK)
             return e;
         if (only < SLOTS) {
-            *next = p.whole ? 0 : (uint32_t)((p.last_hash | CURSOR_REST) + 1);
+            *next = p.last_hash == UINT32_MAX ? 0 : p.last_hash + 1;
             return OK;
         }
-        if (!p.whole) {
+        if (p.last_hash != UINT32_MAX) {
             *next = (number << CURSOR_HASH_BITS) + (p.last_hash >> (32 - CURSOR_HASH_BITS)) + 1;
             return OK;
         }
@@ -291,7 +280,7 @@ static void some_in_memory(const struct slot *slot, uint32_t from, size_t count,
 
 enum err set_slot_some(struct set *s, unsigned db, slot_t number, size_t count, set_each *each, void *context)
 {
-    struct page p = {0};
+    struct page p = {.last_hash = UINT32_MAX};
     struct space *space;
     size_t wrapped = SIZE_MAX; /* from here on the page was read from the slot's beginning */
     uint32_t from = 0;

@@ -338,6 +338,7 @@ START_TEST(set__scan_does_not_part_keys_that_a_cursor_does_not_tell_apart)
 }
 END_TEST
 
+/* Also when the store has a key that memory lacks. */
 START_TEST(set__scan_takes_a_large_slot_in_a_bounded_number_of_pages)
 {
     enum { KEYS = 5000 };
@@ -349,11 +350,13 @@ START_TEST(set__scan_takes_a_large_slot_in_a_bounded_number_of_pages)
     for (int i = 0; i < KEYS; i++) {
         snprintf(key, sizeof key, "{t}%d", i);
         put(key, "v");
+        if (i == 0 && _i == 1)
+            harness_cool(h);
     }
     do
         ck_assert(set_scan(h->set, 0, SLOTS, cursor, 1, h->now_ms, collect_tagged, seen, &cursor) == OK);
     while (++pages < KEYS && cursor != 0);
-    ck_assert_int_lt(pages, 600);
+    ck_assert(pages > 400 && pages < 600);
     for (int i = 0; i < KEYS; i++)
         ck_assert_int_eq(seen[i], 1);
 }
@@ -521,7 +524,7 @@ int main(void)
     tcase_add_test(tc, set__scan_gives_every_key_once_wherever_it_is);
     tcase_add_test(tc, set__scan_does_not_part_keys_that_a_cursor_does_not_tell_apart);
     tcase_add_loop_test(tc, set__some_keys_of_a_slot_are_as_many_as_asked_for_until_none_is_left, 0, 3);
-    tcase_add_test(tc, set__scan_takes_a_large_slot_in_a_bounded_number_of_pages);
+    tcase_add_loop_test(tc, set__scan_takes_a_large_slot_in_a_bounded_number_of_pages, 0, 2);
     tcase_add_test(tc, set__hidden_slots_are_counted_and_walked_only_by_who_names_them);
     tcase_add_test(tc, set__random_operations_agree_with_a_model_under_a_tiny_budget);
     tcase_add_test(tc, row__sortable_doubles_keep_their_order);
