@@ -201,7 +201,7 @@ static bool has_expired(const struct obj *o, msec_t now_ms)
     return o->expire_ms != 0 && o->expire_ms <= now_ms;
 }
 
-/* A first page may be the end of a page over several slots, and is as it was asked for. */
+/* A slot's first page keeps the requested size: it may complete a page that began in an earlier slot. */
 static size_t page_keys(const struct slot *slot, uint32_t from, size_t count)
 {
     size_t least = slot->table.used / PAGES_MAX;
@@ -291,7 +291,7 @@ enum err set_slot_some(struct set *s, unsigned db, slot_t number, size_t count, 
         const struct slot *slot = &space->slots[number];
 
         count = count < slot->keys ? count : slot->keys;
-        /* Callers delete what they get. From one fixed place each call would pass over all that went before. */
+        /* Callers delete what they get. Vary the start, or each call would pass over all keys deleted so far. */
         from = count < slot->keys ? hash_name(slice_of(&slot->keys, sizeof slot->keys)) : 0;
         some_in_memory(slot, from, count, &p);
         if (p.count < count)
@@ -361,38 +361,4 @@ enum err set_random_key(struct set *s, unsigned db, msec_t now_ms, uint64_t rand
         random = random * UINT64_C(6364136223846793005) + 1442695040888963407u;
     }
     return ERR_NOT_FOUND;
-}
-
-void set_evict_all(struct set *s)
-{
-    struct space *space;
-
-    for (unsigned turn = 0, db; (space = set_space_next(s, &turn, &db)) != NULL;) {
-        for (unsigned number = 0; (number = slot_bits_next(&space->loaded, number)) < SLOTS; number++) {
-            struct slot *slot = &space->slots[number];
-            uint32_t i = 0;
-
-            pthread_mutex_lock(&s->locks[number]);
-            while (i < slot->table.capacity) {
-                struct obj *o = table_at(&slot->table, i);
-
-                if (o != NULL && obj_elements(o) != NULL) {
-                    size_t trimmed = elements_trim(obj_elements(o), true, SIZE_MAX, 0);
-
-                    obj_elements(o)->charged -= trimmed;
-                    atomic_fetch_sub(&s->bytes, (int64_t)trimmed);
-                }
-                if (o == NULL || o->state & (STATE_DIRTY | STATE_FLYING)) {
-                    i++;
-                    continue;
-                }
-                if (obj_due_ms(o) != 0)
-                    slot_expires(space, &slot->cold_expire_ms, obj_due_ms(o));
-                cold_note(slot, o);
-                obj_forget(s, slot, o);
-                i = 0; /* removal moves objects */
-            }
-            pthread_mutex_unlock(&s->locks[number]);
-        }
-    }
 }

@@ -58,13 +58,22 @@ static size_t next_objects(struct slot *slot, slot_t number, struct obj *objects
     return count;
 }
 
-static size_t trim(struct set *s, struct elements *e)
+/* Evicts clean elements: all of them, or some that were not used. Returns the bytes freed. */
+static size_t trim(struct set *s, struct elements *e, bool all)
 {
-    size_t trimmed = elements_trim(e, false, TRIM_BYTES_MAX, atomic_load(&s->budget_bytes) / 4);
+    size_t trimmed = elements_trim(e, all, all ? SIZE_MAX : TRIM_BYTES_MAX, all ? 0 : atomic_load(&s->budget_bytes) / 4);
 
     e->charged -= trimmed;
     atomic_fetch_sub_explicit(&s->bytes, (int64_t)trimmed, memory_order_relaxed);
     return trimmed;
+}
+
+static void evict(struct set *s, struct space *space, struct slot *slot, struct obj *o)
+{
+    if (obj_due_ms(o) != 0)
+        slot_expires(space, &slot->cold_expire_ms, obj_due_ms(o));
+    cold_note(slot, o);
+    obj_forget(s, slot, o);
 }
 
 /* Returns the bytes freed. */
@@ -78,7 +87,7 @@ static size_t visit(struct set *s, struct space *space, slot_t number, bool *mor
         struct obj *o = objects[i];
 
         if (obj_elements(o) != NULL && freed < TRIM_BYTES_MAX)
-            freed += trim(s, obj_elements(o));
+            freed += trim(s, obj_elements(o), false);
         if (o->state & (STATE_DIRTY | STATE_FLYING))
             continue;
         if (o->state & STATE_REFERENCED)
@@ -87,11 +96,8 @@ static size_t visit(struct set *s, struct space *space, slot_t number, bool *mor
             objects[evicted++] = o;
     }
     for (size_t i = 0; i < evicted; i++) {
-        if (obj_due_ms(objects[i]) != 0)
-            slot_expires(space, &slot->cold_expire_ms, obj_due_ms(objects[i]));
-        cold_note(slot, objects[i]);
         freed += obj_charged(objects[i]);
-        obj_forget(s, slot, objects[i]);
+        evict(s, space, slot, objects[i]);
     }
     if (slot->table.used == 0 && slot->hints == NULL)
         slot_bits_clear(&space->loaded, number);
@@ -119,7 +125,7 @@ static struct space *next_slot(struct set *s, unsigned *place)
     return NULL;
 }
 
-/* Unless another thread has moved the hand on: then the slot's quarter is finished in the next round. */
+/* Moves the hand back to the slot. If another thread has moved it on, the next round finishes the slot's quarter. */
 static void stay_at(struct set *s, unsigned place)
 {
     unsigned next = place + 1;
@@ -160,4 +166,31 @@ void evict_some(struct txn *t)
     }
     if (freed == 0)
         set_wake_writer(s);
+}
+
+void set_evict_all(struct set *s)
+{
+    struct space *space;
+
+    for (unsigned turn = 0, db; (space = set_space_next(s, &turn, &db)) != NULL;) {
+        for (unsigned number = 0; (number = slot_bits_next(&space->loaded, number)) < SLOTS; number++) {
+            struct slot *slot = &space->slots[number];
+            uint32_t i = 0;
+
+            pthread_mutex_lock(&s->locks[number]);
+            while (i < slot->table.capacity) {
+                struct obj *o = table_at(&slot->table, i);
+
+                if (o != NULL && obj_elements(o) != NULL)
+                    (void)trim(s, obj_elements(o), true);
+                if (o == NULL || o->state & (STATE_DIRTY | STATE_FLYING)) {
+                    i++;
+                    continue;
+                }
+                evict(s, space, slot, o);
+                i = 0; /* removal moves objects */
+            }
+            pthread_mutex_unlock(&s->locks[number]);
+        }
+    }
 }
