@@ -1,5 +1,6 @@
 /*
- * keeper.c - the background thread: keys whose time has come (expiry.c), the average time to live, the reaper (reaper.c).
+ * keeper.c - the background thread: keys whose time has come (expiry.c), the average time to live, the reaper (reaper.c),
+ * eviction after the budget fell (sweep.c).
  *
  * A cycle uses a fifth of the thread's time. While more expires than that is enough for, expiry takes three quarters: keys that come
  * faster than they go would fill the disk.
@@ -13,6 +14,7 @@ enum {
     EXPIRE_US = 5000,
     EXPIRE_BEHIND_US = 60000,
     REAP_US = 5000,
+    SWEEP_US = 10000,
     TTL_CYCLES = 5,        /* so often are the time to live and the store looked at */
     TTL_SLOTS = 32,        /* looked at in a cycle */
     TTL_CELLS_MAX = 256,
@@ -81,6 +83,7 @@ void *keeper_run(void *set)
         if (atomic_exchange(&s->garbage_wanted, false))
             reaper_find(s);
         reaper_cycle(s, &reaper, clock_us(CLOCK_MONOTONIC) + REAP_US);
+        sweep_cycle(s, clock_us(CLOCK_MONOTONIC) + SWEEP_US);
         clock_nap_ms(CYCLE_MS);
     }
     buf_free(&reaper.behind);

@@ -282,11 +282,6 @@ void set_figures(struct set *s, struct set_figures *out)
     pthread_mutex_unlock(&s->threads_lock);
 }
 
-void set_budget(struct set *s, uint64_t budget_bytes)
-{
-    atomic_store(&s->budget_bytes, budget_bytes);
-}
-
 void set_string_max(struct set *s, uint64_t bytes)
 {
     const uint64_t most = UINT32_MAX - (64 << 10); /* an effect's text has a length of 32 bits */

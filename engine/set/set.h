@@ -156,6 +156,7 @@ uint64_t set_slot_memory_bytes(struct set *s, unsigned db, slot_t slot);
 /* For slots from `first` on, what they take on disk: an estimate, without what is in memory only. Reads indexes of files. */
 void set_slot_disk_bytes(struct set *s, unsigned db, slot_t first, size_t count, uint64_t *bytes);
 
+/* Any thread. If objects take more, they are evicted in the background. */
 void set_budget(struct set *s, uint64_t budget_bytes);
 
 /*

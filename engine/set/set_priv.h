@@ -160,6 +160,7 @@ struct set {
     atomic_uint_fast64_t floor; /* persisted */
     atomic_uint deletions[DELETION_COUNTERS]; /* of keys, by their hash: txn_deletions */
     atomic_uint eviction_hand;
+    atomic_uint sweep_cycles; /* that may still free nothing: sweep_cycle */
     atomic_bool expire_enabled;
     struct set_listener listener;
     atomic_uint listens;   /* enum event_class, EVENTS_CHANGES, EVENTS_LOST: what is reported */
@@ -488,6 +489,7 @@ void delta_pass_on(struct txn *t, bool now); /* what t has charged, to the set; 
 
 /* sweep.c */
 void evict_some(struct txn *t);
+void sweep_cycle(struct set *s, int64_t until_us); /* on the background thread; CLOCK_MONOTONIC */
 
 /* How an object was used that comes from the store: not after any other of its slot has left memory. */
 static inline uint32_t cold_usage(const struct set *s, const struct slot *slot)

@@ -6,9 +6,12 @@
  *     slot as in a small one.
  * (3) A slot's hand goes through the lines of its table in the order of their reversed bits. In their own order it would empty one
  *     end while new keys fill the other, until a look-up there has to probe most of the table.
+ * (4) A command evicts about as much as it adds. When the budget falls, the background thread evicts too: there may be no commands.
  * Keys are never deleted here: that is evictor.c.
  */
 #include "engine/set/set_priv.h"
+
+#include "base/clock.h"
 
 enum {
     CLEAN_LEAST_PART = 16,
@@ -21,6 +24,7 @@ enum {
     TRIM_BYTES_MAX = 64 << 10,
     FREED_LEAST = 4096,
     FREED_ENOUGH = 64 << 10,
+    VAIN_CYCLES_MAX = 200, /* then the background thread leaves the rest to commands */
 };
 
 /* ---- In a slot ---- */
@@ -133,6 +137,13 @@ static void stay_at(struct set *s, unsigned place)
     (void)atomic_compare_exchange_strong(&s->eviction_hand, &next, place);
 }
 
+/* Else a look through many slots would find next to nothing. */
+static bool has_enough_clean(struct set *s, int64_t budget)
+{
+    return atomic_load_explicit(&s->bytes, memory_order_relaxed) - atomic_load_explicit(&s->dirty_bytes, memory_order_relaxed) >=
+           budget / CLEAN_LEAST_PART;
+}
+
 void evict_some(struct txn *t)
 {
     struct set *s = t->set;
@@ -142,8 +153,7 @@ void evict_some(struct txn *t)
     if (atomic_load_explicit(&s->bytes, memory_order_relaxed) + t->bytes_delta <= budget)
         return;
     delta_pass_on(t, true);
-    if (atomic_load_explicit(&s->bytes, memory_order_relaxed) - atomic_load_explicit(&s->dirty_bytes, memory_order_relaxed) <
-        budget / CLEAN_LEAST_PART) { /* a look through many slots would find next to nothing */
+    if (!has_enough_clean(s, budget)) {
         set_wake_writer(s);
         return;
     }
@@ -166,6 +176,26 @@ void evict_some(struct txn *t)
     }
     if (freed == 0)
         set_wake_writer(s);
+}
+
+/* ---- A smaller budget ---- */
+
+void set_budget(struct set *s, uint64_t budget_bytes)
+{
+    if (atomic_exchange(&s->budget_bytes, budget_bytes) > budget_bytes)
+        atomic_store(&s->sweep_cycles, VAIN_CYCLES_MAX);
+}
+
+void sweep_cycle(struct set *s, int64_t until_us)
+{
+    int64_t budget = (int64_t)atomic_load(&s->budget_bytes), before = atomic_load(&s->bytes);
+
+    if (atomic_load(&s->sweep_cycles) == 0)
+        return;
+    while (atomic_load(&s->bytes) > budget && has_enough_clean(s, budget) && clock_us(CLOCK_MONOTONIC) < until_us)
+        evict_some(s->keeper_txn);
+    if (atomic_load(&s->bytes) >= before)
+        atomic_fetch_sub(&s->sweep_cycles, 1);
 }
 
 void set_evict_all(struct set *s)

@@ -4,6 +4,7 @@
 #include "tests/unit/engine/harness.h"
 #include "tests/unit/suite.h"
 
+#include "base/clock.h"
 #include "base/hash.h"
 #include "engine/set/set_priv.h"
 
@@ -116,6 +117,18 @@ START_TEST(sweep__keeps_the_hot_keys_of_small_slots_beside_a_large_one)
 }
 END_TEST
 
+START_TEST(sweep__follows_a_smaller_budget_without_commands)
+{
+    for (unsigned i = 0; i < KEYS / 5; i++)
+        (void)get("{a}%u", i);
+    ck_assert_int_gt(atomic_load(&h->set->bytes), BUDGET / 2);
+    set_budget(h->set, BUDGET / 10);
+    while (atomic_load(&h->set->bytes) > BUDGET / 10)
+        clock_nap_ms(1);
+    ck_assert_int_gt(atomic_load(&h->set->bytes), BUDGET / 20);
+}
+END_TEST
+
 int main(void)
 {
     TCase *tests = tcase_create("all");
@@ -124,5 +137,6 @@ int main(void)
     tcase_add_test(tests, sweep__leaves_no_long_runs_in_the_table_of_a_large_slot);
     tcase_add_test(tests, sweep__keeps_the_hot_keys_of_a_large_slot);
     tcase_add_test(tests, sweep__keeps_the_hot_keys_of_small_slots_beside_a_large_one);
+    tcase_add_test(tests, sweep__follows_a_smaller_budget_without_commands);
     return suite_run("sweep", tests);
 }
