@@ -68,12 +68,21 @@ static void note_memory(struct node *n, struct config *c)
     node_set_memory_short(n, most > 0 && most < MEMORY_LEAST);
 }
 
+/* Objects make way for the other users of memory: an evicted object can be read from the store again. */
+static void budget_objects(struct node *n)
+{
+    const struct memory_use use = {.cache_unused = store_cache_unused(node_store(n)), .unread = clients_unread_bytes(node_clients(n))};
+
+    set_budget(node_set(n), memory_split_objects(node_objects_share(n), &use));
+}
+
 static enum err memory(void *context, struct config *c)
 {
     struct memory_split m = memory_split_here((uint64_t)config_int(c, "maxmemory"));
 
-    set_budget(node_set(context), m.set);
     store_cache_resize(node_store(context), m.cache);
+    node_set_objects_share(context, m.set);
+    budget_objects(context);
     note_memory(context, c);
     return OK;
 }
@@ -187,18 +196,11 @@ static enum err tracking_keys(void *context, struct config *c)
     return OK;
 }
 
-/* What is held for clients that do not read comes out of the working set: what is evicted there can be read from the store. */
-static void clients_tick(void *context, msec_t now_ms)
+static void memory_tick(void *context, msec_t now_ms)
 {
-    uint64_t unread;
-
     (void)now_ms;
     (void)clients_evict(node_clients(context));
-    if (clients_unread_moved(node_clients(context), &unread)) {
-        struct memory_split m = memory_split_here((uint64_t)config_int(node_config(context), "maxmemory"));
-
-        set_budget(node_set(context), unread < m.set / 2 ? m.set - unread : m.set / 2);
-    }
+    budget_objects(context);
 }
 
 void settings_watch(struct node *n, struct config *c)
@@ -274,7 +276,7 @@ void settings_watch(struct node *n, struct config *c)
     (void)data(n, c);
     (void)slot_stats(n, c);
     (void)streams(n, c);
-    node_add_tick(n, clients_tick, n);
+    node_add_tick(n, memory_tick, n);
     for (size_t i = 0; i < sizeof table / sizeof *table; i++)
         config_on_change(c, table[i].name, table[i].fn, n);
 }

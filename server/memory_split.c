@@ -7,6 +7,9 @@
  *   dirty   1/4      1 MB .. 1 GB: a small part drains too often, and rows of few changes cost compaction
  *   clients 1/16     query and output buffers
  *   set              what is left: the objects, dirty ones included
+ *
+ * Only walks, ranges and partitioned indexes fill the block cache, so many nodes leave it empty. Objects borrow most of what it does not
+ * use; the remainder covers its growth until they have been evicted.
  */
 #include "server/memory_split.h"
 
@@ -30,4 +33,11 @@ struct memory_split memory_split_of(uint64_t maxmemory, uint64_t machine_bytes)
 struct memory_split memory_split_here(uint64_t maxmemory)
 {
     return memory_split_of(maxmemory, machine_here().memory_bytes);
+}
+
+uint64_t memory_split_objects(uint64_t set, const struct memory_use *use)
+{
+    uint64_t bytes = set + use->cache_unused / 4 * 3;
+
+    return use->unread < bytes - set / 2 ? bytes - use->unread : set / 2;
 }

@@ -18,4 +18,12 @@ struct memory_split {
 struct memory_split memory_split_of(uint64_t maxmemory, uint64_t machine_bytes);
 struct memory_split memory_split_here(uint64_t maxmemory); /* on this machine, in this container */
 
+struct memory_use {
+    uint64_t cache_unused; /* of the block cache's share */
+    uint64_t unread;       /* held for clients that do not read their replies */
+};
+
+/* What objects may take now, given their own share `set`. At least half of that. */
+uint64_t memory_split_objects(uint64_t set, const struct memory_use *use);
+
 #endif

@@ -119,6 +119,7 @@ static enum err open_data(struct node *n, const struct options *o)
     set.log_first = log.first;
     set.store = n->store;
     set.budget_bytes = memory.set;
+    node_set_objects_share(n, memory.set);
     return set_open(&set, &n->set);
 }
 

@@ -70,3 +70,10 @@ void store_cache_resize(struct store *s, uint64_t block_cache_bytes)
     atomic_store(&s->cache_share, block_cache_bytes);
     metadata_balance(s);
 }
+
+uint64_t store_cache_unused(struct store *s)
+{
+    uint64_t capacity = rocksdb_cache_get_capacity(s->cache), used = rocksdb_cache_get_usage(s->cache);
+
+    return capacity > used ? capacity - used : 0;
+}

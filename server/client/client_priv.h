@@ -62,7 +62,6 @@ struct clients {
     struct client **monitors; /* references */
     size_t monitor_capacity;
     _Atomic uint64_t unread; /* held for clients that do not read their replies: net/conn_unread.c */
-    uint64_t unread_seen;    /* clients_unread_moved */
     _Atomic uint64_t unknown; /* held for clients that have not authenticated: net/conn_unknown.c */
     _Atomic uint64_t accepted, rejected, reads, writes, received, sent, output_limit_closes, query_limit_closes, evicted;
     _Atomic uint64_t base_accepted, base_rejected, base_reads, base_writes, base_received, base_sent,

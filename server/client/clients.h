@@ -90,8 +90,8 @@ struct client_limits client_limits_default(void);
 struct clients *clients_new(const struct client_limits *limits);
 void clients_free(struct clients *c); /* no client is left */
 
-/* Bytes held for clients that do not read. True: it has changed much since this was last true. One thread. */
-bool clients_unread_moved(struct clients *c, uint64_t *bytes);
+/* Held for clients that do not read their replies. */
+uint64_t clients_unread_bytes(struct clients *c);
 
 /* At any time (CONFIG SET); workers take it up in their next turn. */
 void clients_limits_set(struct clients *c, const struct client_limits *limits);

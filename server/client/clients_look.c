@@ -136,16 +136,9 @@ struct client *clients_find(struct clients *c, uint64_t id)
 
 /* ---- Figures of all ---- */
 
-bool clients_unread_moved(struct clients *c, uint64_t *bytes)
+uint64_t clients_unread_bytes(struct clients *c)
 {
-    const uint64_t step = 16 << 20;
-    bool moved;
-
-    *bytes = LOAD(c->unread);
-    moved = *bytes > c->unread_seen + step || *bytes + step < c->unread_seen || (*bytes == 0 && c->unread_seen != 0);
-    if (moved)
-        c->unread_seen = *bytes;
-    return moved;
+    return LOAD(c->unread);
 }
 
 void clients_figures(struct clients *c, struct clients_figures *out)

@@ -204,6 +204,16 @@ bool node_memory_short(const struct node *n)
     return atomic_load_explicit(&n->memory_short, memory_order_relaxed);
 }
 
+void node_set_objects_share(struct node *n, uint64_t bytes)
+{
+    atomic_store(&n->objects_share, bytes);
+}
+
+uint64_t node_objects_share(const struct node *n)
+{
+    return atomic_load(&n->objects_share);
+}
+
 void node_set_functions(struct node *n, const struct node_functions *f)
 {
     n->functions = f;

@@ -107,6 +107,10 @@ const struct node_functions *node_functions(const struct node *n); /* NULL: ther
 void node_set_memory_short(struct node *n, bool is_short);
 bool node_memory_short(const struct node *n);
 
+/* The objects' own share of maxmemory, in bytes (memory_split.h). */
+void node_set_objects_share(struct node *n, uint64_t bytes);
+uint64_t node_objects_share(const struct node *n);
+
 /* stream-node-max-entries, which every XADD with MAXLEN asks for. */
 void node_set_stream_node_entries(struct node *n, uint64_t entries);
 uint64_t node_stream_node_entries(const struct node *n);

@@ -70,7 +70,7 @@ struct node {
     void *route_context, *permit_context;
     const struct node_functions *functions;
     atomic_bool memory_short, ticks_paused;
-    atomic_uint_fast64_t stream_node_entries;
+    atomic_uint_fast64_t objects_share, stream_node_entries;
     node_exec_guard *exec_guard;
     void *exec_guard_context;
     struct node_admit_hook admit[NODE_HOOKS_MAX];

@@ -406,6 +406,15 @@ START_TEST(recovery__finds_everything_that_was_committed)
 }
 END_TEST
 
+START_TEST(memory__objects_borrow_unused_cache_and_make_way_for_unread_replies)
+{
+    ck_assert_uint_eq(memory_split_objects(1000, &(struct memory_use){0}), 1000);
+    ck_assert_uint_eq(memory_split_objects(1000, &(struct memory_use){.cache_unused = 400}), 1300);
+    ck_assert_uint_eq(memory_split_objects(1000, &(struct memory_use){.cache_unused = 400, .unread = 700}), 600);
+    ck_assert_uint_eq(memory_split_objects(1000, &(struct memory_use){.cache_unused = 400, .unread = 5000}), 500);
+}
+END_TEST
+
 START_TEST(memory__split_never_exceeds_the_whole)
 {
     for (uint64_t total = 1 << 20; total < (uint64_t)1 << 40; total *= 2) {
@@ -445,5 +454,6 @@ int main(void)
     tcase_add_test(tests, stats__count_calls_failures_and_refusals);
     tcase_add_test(tests, recovery__finds_everything_that_was_committed);
     tcase_add_test(tests, memory__split_never_exceeds_the_whole);
+    tcase_add_test(tests, memory__objects_borrow_unused_cache_and_make_way_for_unread_replies);
     return suite_run("execute", tests);
 }

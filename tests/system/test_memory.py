@@ -1,0 +1,52 @@
+"""How maxmemory is shared between objects and RocksDB's block cache."""
+from harness.runner import equal, skip, test, true
+from harness.server import Server, subject_is_redis, wait_until
+
+MB = 1 << 20
+MAXMEMORY = 128 * MB
+OWN_SHARE = 80 * MB                                           # of objects: less the cache, the clients and two write buffers
+
+
+def small_server() -> Server:
+    if subject_is_redis():
+        skip("Redis has no block cache")
+    return Server(maxmemory=str(MAXMEMORY))
+
+
+def figure(server: Server, name: str) -> int:
+    return int(server.info()[name])
+
+
+def fill(server: Server, keys: int) -> None:
+    """Each takes about a kilobyte."""
+    with server.connect(timeout=120) as c:
+        for base in range(0, keys, 1000):
+            c.pipeline([("SET", f"key:{i}", f"{i:09}" * 100) for i in range(base, base + 1000)])
+
+
+@test("objects borrow the memory that the block cache does not use")
+def _() -> None:
+    with small_server() as server:
+        wait_until(lambda: figure(server, "set_budget_bytes") > OWN_SHARE, what="the loan")
+        fill(server, 90_000)
+        true(figure(server, "set_bytes") > OWN_SHARE, "the keys fit without a loan")
+        equal(figure(server, "set_evictions"), 0)
+
+
+@test("objects give memory back when a walk fills the block cache, with no further command")
+def _() -> None:
+    with small_server() as server, server.connect(timeout=120) as c:
+        fill(server, 200_000)
+        true(figure(server, "set_bytes") > OWN_SHARE + 16 * MB, "the objects have borrowed little")
+        equal(len(c.must("KEYS", "*")), 200_000)
+        true(figure(server, "store_cache_bytes") > 24 * MB, "the walk has not filled the cache")
+        wait_until(lambda: figure(server, "set_bytes") < OWN_SHARE + 2 * MB, what="the eviction")
+
+
+@test("an idle server frees memory when maxmemory is lowered")
+def _() -> None:
+    with small_server() as server, server.connect() as c:
+        fill(server, 90_000)
+        c.must("CONFIG", "SET", "maxmemory", "32mb")
+        wait_until(lambda: figure(server, "set_bytes") < 32 * MB, what="the eviction")
+        equal(c.must("GET", "key:7"), b"000000007" * 100)
