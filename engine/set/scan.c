@@ -18,7 +18,12 @@
 
 #include <stdlib.h>
 
-enum { CURSOR_HASH_BITS = 17, CURSOR_REST = (1 << (32 - CURSOR_HASH_BITS)) - 1, PAGES_MAX = 512 };
+enum {
+    CURSOR_HASH_BITS = 17,
+    CURSOR_REST = (1 << (32 - CURSOR_HASH_BITS)) - 1,
+    PAGES_MAX = 512,
+    RANDOM_TRIES = 100, /* the chosen slot may be emptied before it is locked */
+};
 
 struct page {
     struct obj **objects; /* borrowed from memory, or owned copies */
@@ -309,54 +314,56 @@ enum err set_slot_some(struct set *s, unsigned db, slot_t number, size_t count, 
     return e;
 }
 
-/* Appends the first key from that hash on. ERR_NOT_FOUND: there is none, or those that were found have expired. */
-static enum err key_from(struct set *s, unsigned db, slot_t number, uint32_t from, msec_t now_ms, struct buf *key)
+/* `rank` decides between memory and the keys that only the store has, in proportion; `from` is the cell or the hash to begin at. */
+static enum err one_key(struct set *s, struct space *space, slot_t number, uint64_t rank, uint32_t from, struct page *p)
 {
-    struct page p = {0};
-    struct space *space;
-    enum err e = OK;
-    size_t i = 0;
+    const struct slot *slot = &space->slots[number];
 
-    slot_visit(s, number);
-    if ((space = set_space(s, db)) != NULL && space->slots[number].keys > 0)
-        e = page_read(s, space, number, from, 1, &p);
-    while (i < p.count && has_expired(p.objects[i], now_ms))
-        i++;
-    if (e == OK && i == p.count)
-        e = ERR_NOT_FOUND;
-    if (e == OK)
-        buf_append_slice(key, obj_key(p.objects[i]));
-    slot_leave(s, number);
-    page_fini(&p);
-    return e;
+    if (rank % slot->keys < slot->live) {
+        some_in_memory(slot, from, 1, p);
+        return OK;
+    }
+    TRY(page_store(s, space, number, from, 1, p));
+    return p->count > 0 ? OK : page_store(s, space, number, 0, 1, p);
 }
 
-enum err set_random_key(struct set *s, unsigned db, msec_t now_ms, uint64_t random, struct buf *key)
+/* The slot of the key with that rank among all; *rank becomes its rank in the slot. The last slot, if keys have gone meanwhile. */
+static slot_t slot_of_rank(struct set *s, unsigned db, uint64_t *rank)
 {
-    struct space *space = set_space(s, db);
-    uint64_t keys = set_keys_shown(s, db);
+    slot_t number = 0;
 
-    enum { TRIES = 100 }; /* many keys may have expired without being removed yet */
+    for (; number < SLOTS - 1; number++) {
+        uint64_t here = atomic_load(&s->hidden[number]) ? 0 : set_slot_keys(s, db, number);
 
-    for (int i = 0; i < TRIES && space != NULL && keys > 0; i++) {
-        uint64_t rank = random % keys;
-        unsigned number = 0;
-        enum err e;
+        if (*rank < here)
+            break;
+        *rank -= here;
+    }
+    return number;
+}
 
-        for (; number < SLOTS; number++) {
-            uint64_t here = atomic_load(&s->hidden[number]) ? 0 : set_slot_keys(s, db, (slot_t)number);
+enum err set_random_key(struct set *s, unsigned db, uint64_t random, struct buf *key)
+{
+    for (int i = 0; i < RANDOM_TRIES; i++) {
+        uint64_t keys = set_keys_shown(s, db);
+        uint64_t rank = keys > 0 ? random % keys : 0;
+        struct page p = {.last_hash = UINT32_MAX};
+        struct space *space;
+        slot_t number;
+        enum err e = OK;
 
-            if (rank < here)
-                break;
-            rank -= here;
-        }
-        if (number == SLOTS)
-            number = (unsigned)(random % SLOTS);
+        if (keys == 0)
+            break;
+        number = slot_of_rank(s, db, &rank);
+        slot_visit(s, number);
+        if ((space = set_space(s, db)) != NULL && space->slots[number].keys > 0 && !atomic_load(&s->hidden[number]))
+            e = one_key(s, space, number, rank, (uint32_t)(random >> 32), &p);
         buf_clear(key);
-        e = key_from(s, db, (slot_t)number, (uint32_t)(random >> 32), now_ms, key);
-        if (e == ERR_NOT_FOUND)
-            e = key_from(s, db, (slot_t)number, 0, now_ms, key);
-        if (e != ERR_NOT_FOUND)
+        if (e == OK && p.count > 0)
+            buf_append_slice(key, obj_key(p.objects[0]));
+        slot_leave(s, number);
+        page_fini(&p);
+        if (e != OK || p.count > 0)
             return e;
         random = random * UINT64_C(6364136223846793005) + 1442695040888963407u;
     }

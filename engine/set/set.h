@@ -70,8 +70,8 @@ enum err set_scan(struct set *s, unsigned db, unsigned slot, uint64_t cursor, si
 /* Any `count` keys of a slot, or all that it has; expired ones too. The same ones while nothing changes. `each` as for set_scan. */
 enum err set_slot_some(struct set *s, unsigned db, slot_t slot, size_t count, set_each *each, void *context) WARN_UNUSED;
 
-/* A live key, nearly uniform; ERR_NOT_FOUND if there is none. */
-enum err set_random_key(struct set *s, unsigned db, msec_t now_ms, uint64_t random, struct buf *key) WARN_UNUSED;
+/* Any key, nearly uniform; it may have expired. ERR_NOT_FOUND if there is none. */
+enum err set_random_key(struct set *s, unsigned db, uint64_t random, struct buf *key) WARN_UNUSED;
 
 /* Empties databases; *end is the log position that the reply must wait for, 0 if there was nothing in them. */
 enum err set_flush_dbs(struct set *s, unsigned first, unsigned count, lsn_t *end) WARN_UNUSED;

@@ -69,7 +69,7 @@ static enum err randomkey(struct call *c) /* RANDOMKEY */
         enum err e;
 
         check(getrandom(&random, sizeof random, 0) == sizeof random);
-        e = set_random_key(node_set(c->node), session_db(c->session), 0, random, c->scratch);
+        e = set_random_key(node_set(c->node), session_db(c->session), random, c->scratch);
         if (e == ERR_NOT_FOUND)
             return reply_null(c);
         TRY(e);

@@ -396,6 +396,43 @@ START_TEST(set__some_keys_of_a_slot_are_as_many_as_asked_for_until_none_is_left)
 }
 END_TEST
 
+/* In memory, on disk, and a quarter on disk. Every second key has been deleted. */
+START_TEST(set__a_random_key_is_any_that_exists_wherever_it_is)
+{
+    enum { KEYS = 40, DRAWS = 20000 };
+    const int cold[] = {0, KEYS, KEYS / 4};
+    int seen[KEYS + 1] = {0}, of_first_quarter = 0;
+    struct buf key = {0};
+    struct rng r;
+    char name[16];
+
+    for (int i = 1; i <= KEYS; i++) {
+        snprintf(name, sizeof name, "{t}%d", i);
+        put(name, "v");
+        if (i == cold[_i])
+            harness_cool(h);
+    }
+    for (int i = 2; i <= KEYS; i += 2) {
+        snprintf(name, sizeof name, "{t}%d", i);
+        delete(name);
+    }
+    rng_seed(&r, 1);
+    for (int draw = 0; draw < DRAWS; draw++) {
+        int64_t i = 0;
+
+        if (set_random_key(h->set, 0, rng_next(&r), &key) != OK || !num_parse_i64(slice_of(key.data + 3, key.size - 3), &i))
+            ck_abort_msg("draw %d gave no key", draw);
+        seen[i]++;
+        of_first_quarter += i <= KEYS / 4;
+    }
+    for (int i = 1; i <= KEYS; i++)
+        ck_assert_int_eq(seen[i] > 0, i % 2);
+    if (cold[_i] == KEYS / 4)
+        ck_assert(of_first_quarter > DRAWS / 5 && of_first_quarter < DRAWS / 3);
+    buf_free(&key);
+}
+END_TEST
+
 START_TEST(set__hidden_slots_are_counted_and_walked_only_by_who_names_them)
 {
     slot_t slot = hash_slot(SLICE_LITERAL("{t}"));
@@ -422,7 +459,7 @@ START_TEST(set__hidden_slots_are_counted_and_walked_only_by_who_names_them)
     ck_assert_int_eq(seen[2], 1);
     ck_assert_int_eq(seen[3], 1);
     for (uint64_t random = 0; random < 50; random++) {
-        ck_assert(set_random_key(h->set, 0, h->now_ms, random * 77777777777u, &key) == OK);
+        ck_assert(set_random_key(h->set, 0, random * 77777777777u, &key) == OK);
         ck_assert(slice_equal(buf_slice(&key), SLICE_LITERAL("k5")));
     }
     buf_free(&key);
@@ -525,6 +562,7 @@ int main(void)
     tcase_add_test(tc, set__scan_does_not_part_keys_that_a_cursor_does_not_tell_apart);
     tcase_add_loop_test(tc, set__some_keys_of_a_slot_are_as_many_as_asked_for_until_none_is_left, 0, 3);
     tcase_add_loop_test(tc, set__scan_takes_a_large_slot_in_a_bounded_number_of_pages, 0, 2);
+    tcase_add_loop_test(tc, set__a_random_key_is_any_that_exists_wherever_it_is, 0, 3);
     tcase_add_test(tc, set__hidden_slots_are_counted_and_walked_only_by_who_names_them);
     tcase_add_test(tc, set__random_operations_agree_with_a_model_under_a_tiny_budget);
     tcase_add_test(tc, row__sortable_doubles_keep_their_order);
