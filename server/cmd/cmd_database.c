@@ -16,7 +16,7 @@
 #include "server/run/execute.h"
 #include "server/run/session.h"
 
-enum { KEYS_PAGE = 1000 };
+enum { KEYS_PAGE = 32768 }; /* each page of a slot reads its whole table, and holds its lock */
 
 static enum err dbsize(struct call *c) /* DBSIZE */
 {
