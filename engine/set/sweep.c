@@ -198,28 +198,34 @@ void sweep_cycle(struct set *s, int64_t until_us)
         atomic_fetch_sub(&s->sweep_cycles, 1);
 }
 
+/* ---- Everything ---- */
+
+static void evict_slot(struct set *s, struct space *space, struct slot *slot)
+{
+    for (uint32_t i = 0; i < slot->table.capacity;) {
+        struct obj *o = table_at(&slot->table, i);
+        uint32_t capacity = slot->table.capacity;
+
+        if (o != NULL && obj_elements(o) != NULL)
+            (void)trim(s, obj_elements(o), true);
+        if (o == NULL || o->state & (STATE_DIRTY | STATE_FLYING)) {
+            i++;
+            continue;
+        }
+        evict(s, space, slot, o); /* a later object may move into its cell */
+        if (slot->table.capacity != capacity)
+            i = 0;
+    }
+}
+
 void set_evict_all(struct set *s)
 {
     struct space *space;
 
     for (unsigned turn = 0, db; (space = set_space_next(s, &turn, &db)) != NULL;) {
         for (unsigned number = 0; (number = slot_bits_next(&space->loaded, number)) < SLOTS; number++) {
-            struct slot *slot = &space->slots[number];
-            uint32_t i = 0;
-
             pthread_mutex_lock(&s->locks[number]);
-            while (i < slot->table.capacity) {
-                struct obj *o = table_at(&slot->table, i);
-
-                if (o != NULL && obj_elements(o) != NULL)
-                    (void)trim(s, obj_elements(o), true);
-                if (o == NULL || o->state & (STATE_DIRTY | STATE_FLYING)) {
-                    i++;
-                    continue;
-                }
-                evict(s, space, slot, o);
-                i = 0; /* removal moves objects */
-            }
+            evict_slot(s, space, &space->slots[number]);
             pthread_mutex_unlock(&s->locks[number]);
         }
     }
