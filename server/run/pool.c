@@ -16,7 +16,7 @@
 #include "server/run/execute.h"
 #include "server/run/stats.h"
 
-enum { LONG_IDLE_MS = 10000 };
+enum { LONG_IDLE_MS = 10000, GROUP_LEAST = 16, GROUPS = 3 };
 
 struct queue {
     struct pool_job *head, **tail;
@@ -84,10 +84,21 @@ static void wake_one(struct pool *p)
     pthread_cond_signal(&p->work);
 }
 
+/*
+ * A group's replies leave together, and its clients' next requests come together. Were all clients in one or two groups, the worker, the
+ * pool and the disk would take turns; with GROUPS they work at the same time. Smaller groups than GROUP_LEAST cost more than that gains.
+ */
+static size_t group_most(const struct pool *p)
+{
+    size_t part = (p->queues[POOL_READ].count + p->running) / GROUPS;
+
+    return part < GROUP_LEAST ? GROUP_LEAST : part > POOL_GROUP_MAX ? POOL_GROUP_MAX : part;
+}
+
 /* Runs a job of the queue, or a group. Under lock, which is let go meanwhile. */
 static void run_next(struct pool *p, struct executor *x, struct queue *q)
 {
-    size_t most = q == &p->queues[POOL_READ] ? POOL_GROUP_MAX : 1, count = q->count < most ? q->count : most;
+    size_t most = q == &p->queues[POOL_READ] ? group_most(p) : 1, count = q->count < most ? q->count : most;
     struct pool_job *job = take(q, count);
 
     q->threads++;
@@ -184,7 +195,7 @@ enum err pool_new(struct node *n, size_t threads, struct pool **out)
     check(p != NULL);
     check(threads >= POOL_THREADS_MIN && threads <= POOL_THREADS_MAX);
     p->node = n;
-    p->queues[POOL_READ].threads_max = n->workers < threads / 2 ? n->workers + 1 : threads / 2;
+    p->queues[POOL_READ].threads_max = n->workers + GROUPS - 1 < threads / 2 ? n->workers + GROUPS - 1 : threads / 2;
     p->queues[POOL_QUICK].threads_max = threads;
     p->queues[POOL_SLOW].threads_max = threads / 2;
     for (unsigned kind = 0; kind < POOL_KINDS; kind++)
