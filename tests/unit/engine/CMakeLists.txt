@@ -4,6 +4,7 @@ add_library(cairn_engine_harness ALIAS engine_harness)
 
 unit_test(set SOURCES test_set.c USES engine_harness engine_set)
 unit_test(databases SOURCES test_databases.c USES engine_set)
+unit_test(scan SOURCES test_scan.c USES engine_harness engine_set)
 unit_test(sweep SOURCES test_sweep.c USES engine_harness engine_set)
 unit_test(reaper SOURCES test_reaper.c USES engine_harness engine_set)
 unit_test(hints SOURCES test_hints.c USES engine_harness engine_set)
