@@ -301,6 +301,33 @@ START_TEST(wal__what_a_failed_sync_left_in_memory_only_is_on_disk_after_the_next
 }
 END_TEST
 
+/* Megabytes of small frames with a large one between them. */
+START_TEST(wal__a_start_writes_a_long_unsynced_tail_again_in_few_calls)
+{
+    enum { FRAMES = 6000, CALLS_MAX = 20 };
+    uint64_t writes;
+
+    options.segment_bytes = 16 << 20;
+    open_log();
+    help_select(&expected, 0);
+    for (unsigned i = 0; i < FRAMES; i++)
+        help_set(wal, 0, i, i == FRAMES / 2 ? 2 << 20 : 500, &expected);
+    ck_assert_int_eq(wal_write(wal), OK);
+    disk->forgets = disk->sticky = true;
+    disk->fail_at = disk->changes + 1;
+    ck_assert_int_eq(wal_sync_to(wal, wal_tail(wal)), ERR_IO);
+    disk->fail_at = 0;
+    kill_log();
+    writes = disk->writes;
+    open_log();
+    ck_assert_uint_le(disk->writes - writes, CALLS_MAX);
+    kill_log();
+    fake_power_cut(disk, FAKE_CUT_DROP);
+    open_log();
+    reads_back(0);
+}
+END_TEST
+
 int main(void)
 {
     TCase *tests = tcase_create("all");
@@ -321,5 +348,6 @@ int main(void)
     tcase_add_test(tests, wal_reader__tells_a_torn_end_from_damage_in_a_directory);
     tcase_add_test(tests, wal__refuses_to_unseal_damage);
     tcase_add_test(tests, wal__what_a_failed_sync_left_in_memory_only_is_on_disk_after_the_next_start);
+    tcase_add_test(tests, wal__a_start_writes_a_long_unsynced_tail_again_in_few_calls);
     return suite_run("wal_starts", tests);
 }
