@@ -330,23 +330,22 @@ static enum err one_key(struct set *s, struct space *space, slot_t number, uint6
 /* The slot of the key with that rank among all; *rank becomes its rank in the slot. The last slot, if keys have gone meanwhile. */
 static slot_t slot_of_rank(struct set *s, unsigned db, uint64_t *rank)
 {
-    slot_t number = 0;
+    unsigned number = 0;
 
     for (; number < SLOTS - 1; number++) {
-        uint64_t here = atomic_load(&s->hidden[number]) ? 0 : set_slot_keys(s, db, number);
+        uint64_t here = atomic_load(&s->hidden[number]) ? 0 : set_slot_keys(s, db, (slot_t)number);
 
         if (*rank < here)
             break;
         *rank -= here;
     }
-    return number;
+    return (slot_t)number;
 }
 
 enum err set_random_key(struct set *s, unsigned db, uint64_t random, struct buf *key)
 {
     for (int i = 0; i < RANDOM_TRIES; i++) {
-        uint64_t keys = set_keys_shown(s, db);
-        uint64_t rank = keys > 0 ? random % keys : 0;
+        uint64_t keys = set_keys_shown(s, db), rank;
         struct page p = {.last_hash = UINT32_MAX};
         struct space *space;
         slot_t number;
@@ -354,6 +353,7 @@ enum err set_random_key(struct set *s, unsigned db, uint64_t random, struct buf 
 
         if (keys == 0)
             break;
+        rank = random % keys;
         number = slot_of_rank(s, db, &rank);
         slot_visit(s, number);
         if ((space = set_space(s, db)) != NULL && space->slots[number].keys > 0 && !atomic_load(&s->hidden[number]))
