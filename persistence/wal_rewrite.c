@@ -13,7 +13,7 @@
 
 enum { CHUNK_BYTES = 1 << 20 };
 
-/* Collects consecutive frames: a system call for each would take most of a start's time. */
+/* Collects consecutive frames, so that one system call writes many. */
 struct output {
     struct vfs *vfs;
     int handle;

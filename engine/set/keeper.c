@@ -3,7 +3,7 @@
  * eviction after the budget fell (sweep.c).
  *
  * A cycle uses a fifth of the thread's time. While more expires than that is enough for, expiry takes three quarters: keys that come
- * faster than they go would fill the disk.
+ * faster than they go would fill the disk. Eviction adds up to SWEEP_US to a cycle.
  */
 #include "engine/set/set_priv.h"
 

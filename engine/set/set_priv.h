@@ -160,7 +160,7 @@ struct set {
     atomic_uint_fast64_t floor; /* persisted */
     atomic_uint deletions[DELETION_COUNTERS]; /* of keys, by their hash: txn_deletions */
     atomic_uint eviction_hand;
-    atomic_uint sweep_cycles; /* that may still free nothing: sweep_cycle */
+    atomic_uint sweep_cycles; /* sweep_cycle stops after this many more cycles that free nothing */
     atomic_bool expire_enabled;
     struct set_listener listener;
     atomic_uint listens;   /* enum event_class, EVENTS_CHANGES, EVENTS_LOST: what is reported */

@@ -85,8 +85,8 @@ static void wake_one(struct pool *p)
 }
 
 /*
- * A group's replies leave together, and its clients' next requests come together. Were all clients in one or two groups, the worker, the
- * pool and the disk would take turns; with GROUPS they work at the same time. Smaller groups than GROUP_LEAST cost more than that gains.
+ * The clients of a group get their replies together and send their next requests together. With only one or two groups the worker, the
+ * pool and the disk wait for each other; with GROUPS they work at the same time. Groups below GROUP_LEAST cost more than they gain.
  */
 static size_t group_most(const struct pool *p)
 {
