@@ -292,6 +292,8 @@ const struct option option_table[] = {
     S("metrics-bind", NULL, IMM, "127.0.0.1", "its address; *: all"),
     I("metrics-port", NULL, IMM, "9121", 0, 65535, "the port; 0: none"),
     S("metrics-token", NULL, 0, "", "who asks for metrics sends it: Authorization: Bearer ..."),
+    Z("metrics-allowed-hosts", OPTION_LIST, 0, "", shape_hostnames,
+      "more host names under which the console takes commands without a password; *: any"),
     B("metrics-tls", NULL, IMM, "no", "that port speaks TLS, with tls-cert-file and tls-key-file"),
     /* Redis 7.4 to 8.4, Valkey 8 and 9: their files start here */
     B("hide-user-data-from-log", NULL, OTHER, "yes", "accepted: the log holds no values"),

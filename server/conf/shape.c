@@ -10,7 +10,7 @@
 
 #include "base/num.h"
 
-enum { BIND_MAX = 16, HZ_MAX = 500, HOSTNAME_BYTES_MAX = 255, NODE_NAME_BYTES_MAX = 255 };
+enum { BIND_MAX = 16, HZ_MAX = 500, HOSTNAMES_MAX = 64, HOSTNAME_BYTES_MAX = 255, NODE_NAME_BYTES_MAX = 255 };
 
 void shape_word(struct buf *text, const char *word)
 {
@@ -355,6 +355,22 @@ enum err shape_hostname(struct slice old, char *const *words, size_t count, stru
         if (!isalnum((unsigned char)*p) && *p != '-' && *p != '.')
             return invalid("Hostnames may only contain alphanumeric characters, hyphens or dots");
     buf_append_str(text, words[0]);
+    return OK;
+}
+
+enum err shape_hostnames(struct slice old, char *const *words, size_t count, struct buf *text, int64_t *number)
+{
+    static const char allowed[] = "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789-._";
+
+    (void)old;
+    if (count > HOSTNAMES_MAX)
+        return invalid("At most 64 host names may be listed");
+    for (size_t i = 0; i < count; i++)
+        if (strlen(words[i]) > HOSTNAME_BYTES_MAX || (words[i][strspn(words[i], allowed)] != '\0' && strcmp(words[i], "*") != 0))
+            return invalid("Each word must be * or a host name of less than 256 characters, without a scheme or port");
+    *number = (int64_t)count;
+    if (!is_empty(words, count))
+        join(text, words, count);
     return OK;
 }
 

@@ -3,6 +3,7 @@
  *
  * Health checks answer everybody. The other pages answer who sends metrics-token; without one, who connects from this machine or
  * shows a certificate that tls-ca-cert-file vouches for; anybody only if protected-mode is off.
+ * Commands also need a password, or one of the node's own names in the Host header.
  */
 #include "server/http/access.h"
 
@@ -11,9 +12,11 @@
 #include <openssl/crypto.h>
 #include <string.h>
 
+#include "server/acl/acl.h"
 #include "server/client/peer.h"
 #include "server/conf/config.h"
 #include "server/http/answer.h"
+#include "server/http/host.h"
 #include "server/node/node.h"
 
 static bool has_token(struct MHD_Connection *c, struct slice token)
@@ -67,3 +70,34 @@ const char *access_refusal_text(unsigned status)
                : "This page answers connections from this machine only. Set metrics-token, or metrics-tls with tls-ca-cert-file, "
                  "or, in a trusted network, protected-mode no.";
 }
+
+/* Whether a password stands between the request and its commands. A request without a user is judged as the default user's. */
+static bool needs_password(const struct http_request *r)
+{
+    struct acl *acl = node_acl(r->node);
+    struct rules *user = acl != NULL ? acl_find(acl, slice_str(r->user != NULL ? r->user : "default")) : NULL;
+    bool needs = user == NULL || !rules_is_on(user) || !rules_need_no_password(user);
+    struct slice other;
+
+    /* Another node may know the same user without a password, so the password must be right here. */
+    if (needs && r->user != NULL && http_argument(r, "node", &other))
+        needs = user != NULL && rules_is_on(user) && rules_accept_password(user, slice_str(r->password));
+    rules_unref(user);
+    return acl != NULL && needs;
+}
+
+bool access_is_foreign(const struct http_request *r, bool verifies)
+{
+    struct MHD_Connection *c = r->connection;
+    struct buf token = {0};
+    bool sent_token;
+
+    if (host_is_own(r->node, MHD_lookup_connection_value(c, MHD_HEADER_KIND, MHD_HTTP_HEADER_HOST)))
+        return false;
+    sent_token = config_string(node_config(r->node), "metrics-token", &token)[0] != '\0' && has_token(c, slice_str((char *)token.data));
+    buf_free(&token);
+    return !sent_token && !(verifies && has_certificate(c)) && !needs_password(r);
+}
+
+const char access_foreign_text[] = "Without a valid password, commands are accepted only under an IP address, localhost or a name that the "
+                                   "node announces. To use this host name, add it to metrics-allowed-hosts.";

@@ -12,4 +12,11 @@ struct http_request;
 unsigned access_refusal(const struct http_request *r, bool verifies);
 const char *access_refusal_text(unsigned status);
 
+/*
+ * Whether a request with commands may come from a foreign web page: it names a host that is not this node's (host.h), and nothing that
+ * such a page cannot know will be checked before its commands run. For a request that has passed access_refusal or names a user.
+ */
+bool access_is_foreign(const struct http_request *r, bool verifies);
+extern const char access_foreign_text[];
+
 #endif

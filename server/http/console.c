@@ -5,6 +5,7 @@
  * may send what the page needs to show the cluster: no keys are in it, and it changes nothing.
  *
  * No other site's page can send commands through a visitor's browser: the body's type makes the browser ask first, and nobody says yes.
+ * A page whose own name points at this node is stopped by the check of the Host header (host.h).
  */
 #include <stdlib.h>
 #include <string.h>

@@ -138,6 +138,8 @@ static void take_commands(const struct http *h, struct http_request *r, const st
     r->password = password != NULL ? password : "";
     if (refused != 0)
         http_refuse(a, refused, access_refusal_text(refused));
+    else if (access_is_foreign(r, h->verifies))
+        http_refuse(a, MHD_HTTP_FORBIDDEN, access_foreign_text);
     else if (!is_resp(r->connection))
         http_refuse(a, MHD_HTTP_UNSUPPORTED_MEDIA_TYPE, "Commands are sent as application/x-resp.");
     else if (in->too_large)
