@@ -41,6 +41,8 @@ void txn_adopt(struct txn *t, struct obj *o, struct obj *loose)
     obj_elements_set(o, obj_elements(loose));
     obj_elements_set(loose, NULL);
     txn_changed(t, o);
+    if (o->type == OBJ_HASH_TIMED && obj_big_get(o).spare != 0) /* the background thread has not seen the loose object */
+        txn_field_expires(t, o, (msec_t)obj_big_get(o).spare);
 }
 
 void txn_loose_free(struct obj *loose)

@@ -18,6 +18,27 @@ const char *hash_encoding(const struct obj *o)
     return (o->marks & OBJ_MARK_LARGE) != 0 ? "hashtable" : "listpack";
 }
 
+enum err hash_write(struct txn *t, struct slice key, const struct hash_names *names, struct obj **out)
+{
+    struct obj *o;
+
+    TRY(txn_write(t, key, OBJ_HASH, &o));
+    if (__builtin_expect(hash_is_timed(o), 0))
+        TRY(hash_fields_settle(t, o, names));
+    *out = o;
+    return OK;
+}
+
+enum err hash_write_or_create(struct txn *t, struct slice key, const struct hash_names *names, struct obj **out)
+{
+    enum err e = hash_write(t, key, names, out);
+
+    if (e != ERR_NOT_FOUND)
+        return e;
+    *out = txn_create(t, key, OBJ_HASH);
+    return OK;
+}
+
 /* The places of a field and its value in a PACKED hash. */
 static bool find(const struct obj *o, struct slice field, struct packed *name, struct packed *value)
 {
@@ -79,10 +100,8 @@ enum err hash_set(struct txn *t, struct obj *o, struct slice field, struct slice
 
     if (__builtin_expect(o->form != OBJ_BIG, 1))
         return set_packed(t, o, field, value, created);
-    if (hash_is_timed(o)) {
-        TRY(hash_field_settle(t, o, field));
+    if (hash_is_timed(o))
         return hash_field_put(t, o, field, &(struct hash_field){.value = value}, created);
-    }
     e = txn_element_get(t, o, field, &old);
     if (e != OK && e != ERR_NOT_FOUND)
         return e;
@@ -119,10 +138,8 @@ enum err hash_remove(struct txn *t, struct obj *o, struct slice field, bool *rem
     enum err e;
 
     *removed = false;
-    if (hash_is_timed(o)) {
-        TRY(hash_field_settle(t, o, field));
+    if (hash_is_timed(o))
         return hash_field_delete(t, o, field, removed);
-    }
     if (o->form == OBJ_BIG) {
         e = txn_element_get(t, o, field, &old);
         if (e != OK)
@@ -170,7 +187,6 @@ static enum err replace(struct txn *t, struct obj *o, struct slice field, struct
     *expire_ms = 0;
     if (!hash_is_timed(o))
         return hash_set(t, o, field, value, &created);
-    TRY(hash_field_settle(t, o, field));
     e = hash_field_get(t, o, field, &old);
     if (e != OK && e != ERR_NOT_FOUND)
         return e;

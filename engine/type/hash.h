@@ -2,7 +2,7 @@
  * hash.h - hashes: fields with values, in one packed run (PACKED) or a row each (BIG). obj_count is the number of
  * fields.
  *
- * Objects passed in are hashes found by txn_read (for reading) or txn_write / txn_create (for changing). A function
+ * Objects passed in are hashes found by txn_read (for reading) or hash_write / txn_create (for changing). A function
  * that changes reads first: ERR_COLD means that nothing was changed. None emits effects, except through txn_delete.
  * Fields and values passed in must not point into the object. Cost: PACKED O(bytes of the run), BIG one row.
  */
@@ -20,6 +20,20 @@ enum { HASH_LISTPACK_ENTRIES_MAX = 512, HASH_LISTPACK_VALUE_MAX = 64 };
 
 /* OBJECT ENCODING: "listpack" or "hashtable". */
 const char *hash_encoding(const struct obj *o);
+
+/* The fields that a command names: words[0], words[step], words[2 * step] ... */
+struct hash_names {
+    const struct slice *words;
+    size_t count, step;
+};
+
+/*
+ * txn_write for a command that is about to set or remove these fields. Those that have expired are removed first, with effects of their
+ * own, so that a replica or a replay, where nothing expires by the clock, applies the command to the same fields. If they were the last
+ * ones, the key is deleted with its TTL, and the result is ERR_NOT_FOUND. Call it before the command's first change.
+ */
+enum err hash_write(struct txn *t, struct slice key, const struct hash_names *names, struct obj **out) WARN_UNUSED;
+enum err hash_write_or_create(struct txn *t, struct slice key, const struct hash_names *names, struct obj **out) WARN_UNUSED;
 
 /* ERR_NOT_FOUND: no such field. *value borrows until the object changes or the next row function. */
 enum err hash_get(struct txn *t, struct obj *o, struct slice field, struct slice *value) WARN_UNUSED;

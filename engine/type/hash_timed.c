@@ -60,22 +60,6 @@ static void remove(struct txn *t, struct obj *o, struct slice field, const struc
     txn_changed(t, o);
 }
 
-enum err hash_field_settle(struct txn *t, struct obj *o, struct slice field)
-{
-    struct txn_aside before;
-    struct hash_field f;
-    enum err e = look_up(t, o, field, &f);
-
-    if (e != OK || !hash_field_gone(t, &f))
-        return e == ERR_NOT_FOUND ? OK : e;
-    before = txn_aside_begin(t);
-    remove(t, o, field, &f);
-    TXN_EFFECT(t, o, SLICE_LITERAL("HDEL"), obj_key(o), field);
-    txn_event(t, obj_key(o), EVENT_HASH, "hexpired");
-    txn_aside_end(t, before);
-    return OK;
-}
-
 static void put(struct txn *t, struct obj *o, struct slice field, const struct hash_field *new, const double *old)
 {
     double time = time_of(new->expire_ms);
@@ -183,7 +167,58 @@ enum err hash_field_expire(struct txn *t, struct obj *o, struct slice field, mse
     return OK;
 }
 
-/* ---- What is due ---- */
+/* ---- Expired fields ---- */
+
+/* Removes the fields of a packed run and logs that. The key goes with its last field. */
+static enum err remove_expired(struct txn *t, struct obj *o, struct slice names)
+{
+    struct packed p = packed_begin(names);
+    struct effect_run run;
+    enum err e = OK;
+
+    effect_run_begin(&run, t, o, "HDEL");
+    while (e == OK && packed_next(&p)) {
+        bool removed;
+
+        e = hash_field_delete(t, o, p.entry, &removed);
+        if (removed)
+            effect_run_add(&run, p.entry);
+    }
+    effect_run_end(&run);
+    if (e == OK && obj_count(o) == 0)
+        txn_delete(t, o);
+    txn_event(t, obj_key(o), EVENT_HASH, "hexpired");
+    return e;
+}
+
+enum err hash_fields_settle(struct txn *t, struct obj *o, const struct hash_names *names)
+{
+    struct buf expired = {0};
+    enum err e = OK;
+
+    if (txn_is_replay(t))
+        return OK;
+    for (size_t i = 0; i < names->count && (e == OK || e == ERR_NOT_FOUND); i++) {
+        struct slice name = names->words[i * names->step];
+        struct hash_field f;
+
+        e = look_up(t, o, name, &f);
+        if (e == OK && hash_field_gone(t, &f))
+            packed_write(&expired, name);
+    }
+    if (e == ERR_NOT_FOUND)
+        e = OK;
+    if (e == OK && expired.size > 0) {
+        const struct txn_aside before = txn_aside_begin(t);
+
+        e = remove_expired(t, o, buf_slice(&expired));
+        txn_aside_end(t, before);
+        if (e == OK && obj_count(o) == 0)
+            e = ERR_NOT_FOUND;
+    }
+    buf_free(&expired);
+    return e;
+}
 
 /* The first fields by time into `names`; *next: the time of the one behind them, 0: none has any. */
 static enum err find_due(struct txn *t, struct obj *o, size_t most, struct buf *names, msec_t *next)
@@ -211,26 +246,10 @@ static enum err find_due(struct txn *t, struct obj *o, size_t most, struct buf *
 enum err hash_expire_due(struct txn *t, struct obj *o, size_t most, msec_t *next)
 {
     struct buf names = {0};
-    struct effect_run run;
-    struct packed p;
     enum err e = find_due(t, o, most, &names, next);
 
-    if (e != OK || names.size == 0) {
-        buf_free(&names);
-        return e;
-    }
-    effect_run_begin(&run, t, o, "HDEL");
-    p = packed_begin(buf_slice(&names));
-    while (e == OK && packed_next(&p)) {
-        bool removed;
-
-        e = hash_field_delete(t, o, p.entry, &removed);
-        effect_run_add(&run, p.entry);
-    }
-    effect_run_end(&run);
+    if (e == OK && names.size > 0)
+        e = remove_expired(t, o, buf_slice(&names));
     buf_free(&names);
-    if (e == OK && obj_count(o) == 0)
-        txn_delete(t, o);
-    txn_event(t, obj_key(o), EVENT_HASH, "hexpired");
     return e;
 }

@@ -3,8 +3,8 @@
  *
  * The first field that is given a time makes the hash one of another type (OBJ_HASH_TIMED), which it then stays. Each field is a row
  * that begins with its time; a second row by time is there for who looks for what is due: no walk over the fields is needed. A field
- * whose time has come is not there for anybody who looks, and is removed, with an HDEL of its own, by the background thread or by a
- * command that changes it.
+ * whose time has come is not there for anybody who looks, and is removed, with an HDEL of its own, by the background thread or by
+ * hash_write, before the first change of a command that names it.
  *
  * o: as in hash.h, always OBJ_HASH_TIMED but for hash_field_expire.
  */
@@ -14,6 +14,7 @@
 #include "base/err.h"
 #include "engine/set/obj.h"
 #include "engine/set/txn.h"
+#include "engine/type/hash.h"
 
 enum { HASH_TIME_BYTES = sizeof(double) }; /* in front of each value: ms, +infinity if it does not expire */
 
@@ -36,8 +37,8 @@ bool hash_field_gone(const struct txn *t, const struct hash_field *f);
 /* ERR_NOT_FOUND: no such field, or its time has come. Of a hash of either type. */
 enum err hash_field_get(struct txn *t, struct obj *o, struct slice field, struct hash_field *out) WARN_UNUSED;
 
-/* Removes the field if its time has come, before a command changes it. */
-enum err hash_field_settle(struct txn *t, struct obj *o, struct slice field) WARN_UNUSED;
+/* The part of hash_write that removes expired fields. ERR_NOT_FOUND: they were the last ones, and the key is deleted. */
+enum err hash_fields_settle(struct txn *t, struct obj *o, const struct hash_names *names) WARN_UNUSED;
 
 /* Sets value and time. *created: the field is new. */
 enum err hash_field_put(struct txn *t, struct obj *o, struct slice field, const struct hash_field *value, bool *created) WARN_UNUSED;

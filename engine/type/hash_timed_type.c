@@ -56,7 +56,7 @@ static void command(struct effect_run *run, const struct value_part *part)
 
 static void digest(const struct value_digest *d, const struct value_part *part)
 {
-    d->add_pair(d->sum, part->name, part->value);
+    (isinf(part->score) ? d->add_pair : d->add_timed_pair)(d->sum, part->name, part->value);
 }
 
 const struct type hash_timed_type = {

@@ -201,7 +201,7 @@ static enum err look_up(struct job *j, struct slice pattern, struct slice elemen
     buf_append(&j->key, star + 1, tail);
     TRY(txn_read(j->txn, buf_slice(&j->key), OBJ_ANY, &o));
     if (field.size > 0)
-        return o->type == OBJ_HASH ? hash_get(j->txn, o, field, value) : ERR_NOT_FOUND;
+        return o->type == OBJ_HASH || o->type == OBJ_HASH_TIMED ? hash_get(j->txn, o, field, value) : ERR_NOT_FOUND;
     return o->type == OBJ_STRING ? string_get(j->txn, o, &j->scratch, value) : ERR_NOT_FOUND;
 }
 

@@ -18,6 +18,7 @@ struct value_digest {
     void (*mix)(void *sum, struct slice bytes);
     void (*add)(void *sum, struct slice bytes);
     void (*add_pair)(void *sum, struct slice left, struct slice right);
+    void (*add_timed_pair)(void *sum, struct slice left, struct slice right); /* add_pair for a hash field that has a TTL */
 };
 
 /* A value that is put together from parts. Zeroed, with txn and o, is the beginning; free `last` at the end. */

@@ -24,13 +24,27 @@ static enum err find(struct call *c, struct obj **out)
 
 /* ---- Set ---- */
 
+/* The fields of a command that has one in every `step` words after its key. */
+static struct hash_names names_of(const struct call *c, size_t step)
+{
+    return (struct hash_names){.words = c->argv + 2, .count = (c->argc - 2) / step, .step = step};
+}
+
+/* The hash of a command whose words after the key are pairs of a field and a value; it is created if the key is absent. */
+static enum err find_or_create(struct call *c, struct obj **out)
+{
+    const struct hash_names names = names_of(c, 2);
+
+    return hash_write_or_create(c->txn, c->argv[1], &names, out);
+}
+
 static enum err set_pairs(struct call *c, uint64_t *created)
 {
     struct obj *o;
 
     if (c->argc % 2 != 0)
         return reply_arity(c);
-    TRY(txn_write_or_create(c->txn, c->argv[1], OBJ_HASH, &o, NULL));
+    TRY(find_or_create(c, &o));
     return hash_set_many(c->txn, o, c->argv + 2, (c->argc - 2) / 2, created);
 }
 
@@ -55,19 +69,12 @@ static enum err hsetnx(struct call *c) /* HSETNX key field value */
     struct slice old;
     struct obj *o;
     bool created;
-    enum err e = txn_write(c->txn, c->argv[1], OBJ_HASH, &o);
+    enum err e;
 
-    if (e == OK) {
-        e = hash_get(c->txn, o, c->argv[2], &old);
-        if (e == OK)
-            return reply_int(c, 0);
-        if (e != ERR_NOT_FOUND)
-            return e;
-    } else if (e == ERR_NOT_FOUND) {
-        o = txn_create(c->txn, c->argv[1], OBJ_HASH);
-    } else {
-        return e;
-    }
+    TRY(find_or_create(c, &o));
+    e = hash_get(c->txn, o, c->argv[2], &old);
+    if (e != ERR_NOT_FOUND)
+        return e == OK ? reply_int(c, 0) : e;
     TRY(hash_set(c->txn, o, c->argv[2], c->argv[3], &created));
     return reply_int(c, 1);
 }
@@ -79,7 +86,7 @@ static enum err hincrby(struct call *c) /* HINCRBY key field increment */
     enum err e;
 
     TRY(arg_i64(c, 3, &by));
-    TRY(txn_write_or_create(c->txn, c->argv[1], OBJ_HASH, &o, NULL));
+    TRY(find_or_create(c, &o));
     e = hash_increment(c->txn, o, c->argv[2], by, &result);
     if (e == ERR_NOT_INTEGER)
         return reply_error(c, "ERR hash value is not an integer");
@@ -99,7 +106,7 @@ static enum err hincrbyfloat(struct call *c) /* HINCRBYFLOAT key field increment
         return ERR_NOT_FLOAT;
     if (isinf(by) || isnan(by))
         return reply_error(c, "ERR value is NaN or Infinity");
-    TRY(txn_write_or_create(c->txn, c->argv[1], OBJ_HASH, &o, NULL));
+    TRY(find_or_create(c, &o));
     e = hash_increment_float(c->txn, o, c->argv[2], by, text, &size);
     if (e == ERR_NOT_FLOAT)
         return reply_error(c, "ERR hash value is not a float");
@@ -109,9 +116,10 @@ static enum err hincrbyfloat(struct call *c) /* HINCRBYFLOAT key field increment
 
 static enum err hdel(struct call *c) /* HDEL key field [field ...] */
 {
+    const struct hash_names names = names_of(c, 1);
     uint64_t removed;
     struct obj *o;
-    enum err e = txn_write(c->txn, c->argv[1], OBJ_HASH, &o);
+    enum err e = hash_write(c->txn, c->argv[1], &names, &o);
 
     if (e == ERR_NOT_FOUND)
         return reply_int(c, 0);

@@ -369,7 +369,6 @@ static enum err set_one(struct call *c, struct obj *o, const struct field_option
     enum err e;
 
     if (s->instead && hash_is_timed(o)) {
-        TRY(hash_field_settle(c->txn, o, field));
         e = hash_field_get(c->txn, o, field, &old);
         if (e != OK && e != ERR_NOT_FOUND)
             return e;
@@ -431,7 +430,7 @@ static enum err hsetex(struct call *c)
     enum err e;
 
     TRY(field_options_parse(c, FIELD_HSETEX, &s));
-    e = txn_write(c->txn, c->argv[1], OBJ_HASH, &o);
+    e = hash_write(c->txn, c->argv[1], &(struct hash_names){.words = s.fields.words, .count = s.fields.count, .step = 2}, &o);
     if (e != OK && e != ERR_NOT_FOUND)
         return e;
     if (s.expire_ms != 0)

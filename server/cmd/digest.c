@@ -61,11 +61,22 @@ static void value_add_pair(void *sum, struct slice left, struct slice right)
     digest_add(sum, slice_of(pair.bytes, DIGEST_BYTES));
 }
 
+static void value_add_timed_pair(void *sum, struct slice left, struct slice right)
+{
+    struct digest pair = {{0}};
+
+    digest_mix(&pair, left);
+    digest_mix(&pair, right);
+    digest_add(&pair, SLICE_LITERAL("!!hexpire!!"));
+    digest_add(sum, slice_of(pair.bytes, DIGEST_BYTES));
+}
+
 enum err digest_value(struct txn *t, struct obj *o, struct buf *scratch, struct digest *out)
 {
-    const struct value_digest sink = {.sum = out, .mix = value_mix, .add = value_add, .add_pair = value_add_pair};
+    const struct value_digest sink = {
+        .sum = out, .mix = value_mix, .add = value_add, .add_pair = value_add_pair, .add_timed_pair = value_add_timed_pair};
 
-    digest_mix_number(out, (uint32_t)o->type); /* the same numbers as there */
+    digest_mix_number(out, o->type == OBJ_HASH_TIMED ? OBJ_HASH : o->type); /* Redis' type numbers */
     TRY(value_digest(t, o, scratch, &sink));
     if (o->expire_ms != 0)
         digest_add(out, SLICE_LITERAL("!!expire!!"));
