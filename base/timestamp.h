@@ -1,0 +1,22 @@
+/*
+ * timestamp.h - dates and times in the notation of ISO 8601 and RFC 3339.
+ */
+#ifndef CAIRN_BASE_TIMESTAMP_H
+#define CAIRN_BASE_TIMESTAMP_H
+
+#include "base/types.h"
+
+#include <stdbool.h>
+
+/*
+ * Parses DATE [TIME] [ZONE] into Unix time in milliseconds:
+ *
+ *   DATE   2026-12-31                                       alone, it means 00:00:00
+ *   TIME   23:59, 23:59:59, 23:59:59.123 or 23:59:59,123    after a "T" or spaces; rounded to the nearest millisecond
+ *   ZONE   Z, UTC, GMT, +02, +0200, +02:00 or UTC+02:00     the default is UTC
+ *
+ * Returns false for any other text, and for a date or time that does not exist.
+ */
+bool timestamp_parse(const char *text, msec_t *out);
+
+#endif
