@@ -1,0 +1,53 @@
+"""cairn-cluster connects as redis-cli does: with TLS, client certificates and passwords."""
+import os
+import subprocess
+
+from harness.certificates import certificate, cli_words
+from harness.runner import equal, skip, test, true
+from harness.server import ROOT, Server, free_port, subject_is_redis, temporary_folder, wait_until
+
+
+def tool(*words: object, status: int = 0, **variables: str) -> str:
+    environment = {k: v for k, v in os.environ.items() if k not in ("REDISCLI_AUTH", "CAIRN_USER", "CAIRN_PASSWORD")} | variables
+    done = subprocess.run([os.path.join(ROOT, "tools", "cairn-cluster"), *map(str, words)], capture_output=True, text=True, timeout=120,
+                          env=environment)
+    equal((done.returncode, "Traceback" in done.stderr), (status, False), done.stdout + done.stderr)
+    return done.stdout + done.stderr
+
+
+@test("cairn-cluster moves slots over TLS with a client certificate and REDISCLI_AUTH, and says which option is missing")
+def _() -> None:
+    if subject_is_redis():
+        skip("the tool moves whole slots")
+    options = certificate(tls_cluster="yes", requirepass="p@ss", masterauth="p@ss", cluster=True)
+    tls, login = cli_words(options), {"REDISCLI_AUTH": "p@ss"}
+    with Server(tls_port=free_port(), **options) as a, Server(tls_port=free_port(), **options) as b:
+        first, second = (f"127.0.0.1:{node.options['tls_port']}" for node in (a, b))
+        with a.connect() as c:
+            c.must("CLUSTER", "ADDSLOTSRANGE", 0, 16383)
+            c.must("CLUSTER", "MEET", "127.0.0.1", b.options["tls_port"])
+        for node in (a, b):
+            with node.connect() as c:
+                wait_until(lambda: b"cluster_state:ok" in c.must("CLUSTER", "INFO") and
+                           c.must("CLUSTER", "NODES").count(b"master") == 2, 60, "the nodes know each other")
+        tool("move", first, "--to", second, "--range", "0-99", *tls, **login)
+        true("100 slots: 0-99" in tool("status", second, *tls, "-a", "p@ss"), "they have moved")
+        password_file = os.path.join(temporary_folder(), "password")
+        for encoding in ("utf-8-sig", "utf-16"):
+            with open(password_file, "w", encoding=encoding, newline="") as f:
+                f.write("p@ss\r\n")
+            tool("status", first, *tls, "--user", "default", "--password-file", password_file)
+        tool("status", f"rediss://default:p%40ss@{first}", *tls[1:])
+        tool("status", first, "--tls", "--insecure", *tls[3:], CAIRN_PASSWORD="p@ss", REDISCLI_AUTH="wrong")
+        for words, advice in (([], "require --tls"), (["--tls", *tls[3:]], "--cacert names"), (tls[:3], "require --cert and --key"),
+                              (tls[1:], "only used with --tls"), (["--tls", "--cacert", "/no/file"], "/no/file")):
+            true(advice in tool("status", first, *words, status=1, **login), advice)
+        true("NOAUTH" in tool("status", first, *tls, status=1), "without the password")
+
+
+@test("cairn-cluster works with a cluster without passwords although REDISCLI_AUTH is set")
+def _() -> None:
+    if subject_is_redis():
+        skip("the tool moves whole slots")
+    with Server(cluster=True) as node:
+        true("0 slots" in tool("status", node.address, REDISCLI_AUTH="for another cluster"), "the status")
