@@ -10,6 +10,7 @@
 #include "base/clock.h"
 #include "base/num.h"
 #include "base/thread.h"
+#include "tools/snapshot/interrupt.h"
 
 #include <inttypes.h>
 #include <stdio.h>
@@ -58,12 +59,13 @@ static void *keep_renewing(void *lock)
 {
     struct bucket_lock *l = lock;
 
-    for (int64_t tried_s = now_s(); !atomic_load(&l->released); clock_nap_ms(LOOK_MS))
+    for (int64_t tried_s = now_s(); !atomic_load(&l->released) && !interrupt_has_stopped_writes(); clock_nap_ms(LOOK_MS))
         if (now_s() - tried_s >= RENEW_S) {
             tried_s = now_s();
             (void)!renew(l); /* bucket_lock_check reports when it has failed for too long */
         }
-    (void)!s3_delete(l->s3, l->name); /* or it becomes stale */
+    (void)!s3_delete_anyway(l->s3, l->name); /* or it becomes stale */
+    interrupt_allow();
     return NULL;
 }
 
@@ -85,13 +87,13 @@ static bool conflicts(const struct bucket_lock *l, const char *other)
            (strncmp(other, EXCLUSIVE, strlen(EXCLUSIVE)) == 0 || (l->exclusive && strncmp(other, SHARED, strlen(SHARED)) == 0));
 }
 
-/* OK if it has gone or is stale. */
+/* OK if it has gone or is stale. A lock whose time cannot be read may be in use. */
 static enum err pass_over(struct bucket_lock *l, const char *other)
 {
     struct buf text = {0};
     enum err e = s3_get_bytes(l->s3, other, &text);
     int64_t renewed_s = 0;
-    bool alive = e == OK && num_parse_i64(buf_slice(&text), &renewed_s) && renewed_s > now_s() - STALE_S;
+    bool alive = e == OK && (!num_parse_i64(buf_slice(&text), &renewed_s) || renewed_s > now_s() - STALE_S);
 
     buf_free(&text);
     if (e != OK)
@@ -128,6 +130,7 @@ enum err bucket_lock_take(const struct s3_options *where, bool exclusive, struct
     check(l != NULL && getrandom(&random, sizeof random, 0) == sizeof random);
     *l = (struct bucket_lock){.s3 = s3, .exclusive = exclusive, .renewed_s = now_s()};
     snprintf(l->name, sizeof l->name, "%s%016" PRIx64, exclusive ? EXCLUSIVE : SHARED, random);
+    interrupt_defer();
     e = renew(l);
     if (e == OK)
         e = look_around(l);

@@ -5,6 +5,7 @@
 #include "persistence/s3/s3_vfs.h"
 #include "tools/snapshot/bucket_lock.h"
 #include "tools/snapshot/folder.h"
+#include "tools/snapshot/interrupt.h"
 #include "tools/snapshot/repository_priv.h"
 
 #include <fcntl.h>
@@ -20,6 +21,8 @@ static struct s3 *service(const struct repository *r)
 static enum err bucket_open(struct repository *r)
 {
     repository_s3.url = r->path;
+    if (r->use != REPOSITORY_READ)
+        interrupt_watch(&repository_s3);
     return s3_vfs_open(&repository_s3, &r->bare);
 }
 

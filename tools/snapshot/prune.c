@@ -10,6 +10,7 @@
 #include "tools/snapshot/archived.h"
 #include "tools/snapshot/progress.h"
 #include "tools/snapshot/repository.h"
+#include "tools/snapshot/uploads.h"
 
 #include <inttypes.h>
 #include <stdlib.h>
@@ -181,6 +182,8 @@ static enum err prune(const char **words, size_t count)
         e = prune_all(&p);
     if (e == OK)
         printf("%s%" PRIu64 " files, %s\n", dry_run ? "would free " : "freed ", p.files, progress_bytes(p.bytes, size));
+    if (e == OK)
+        e = uploads_prune(p.repository, dry_run);
     repository_names_free(&p.names);
     free(p.stays);
     free(p.used);

@@ -12,6 +12,7 @@
 #include "persistence/archive.h"
 #include "persistence/atomic_file.h"
 #include "persistence/segment.h"
+#include "tools/snapshot/interrupt.h"
 #include "tools/snapshot/progress.h"
 #include "tools/snapshot/repository.h"
 
@@ -376,6 +377,7 @@ static enum err run_push(const char **words, size_t count)
 {
     (void)count;
     repository_s3.url = words[1];
+    interrupt_watch(&repository_s3);
     return run(words[0], REPOSITORY_READ, push);
 }
 
@@ -399,7 +401,7 @@ int part_push(int argc, char **argv)
     static const struct command_words c = {
         .usage = "push [OPTIONS] REPOSITORY s3://BUCKET/FOLDER",
         .about = "Copies to object storage what it lacks of REPOSITORY.\n"
-                 "The keys are those of AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY.\n",
+                 "Credentials come from AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, or from the AWS profile (AWS_PROFILE).\n",
         .rows = rows, .count = sizeof rows / sizeof *rows, .least = 2, .most = 2};
 
     return part_run(&c, argc, argv, run_push);

@@ -28,6 +28,7 @@ extern const char *repository_key_file;
 extern struct s3_options repository_s3;
 #define REPOSITORY_S3_ROWS                                                                                                                \
     {"--endpoint", NULL, OPTION_TEXT, &repository_s3.endpoint, "URL", "the service of s3://, as https://host:port (AWS_ENDPOINT_URL)"}, \
+    {"--addressing", NULL, OPTION_TEXT, &repository_s3.addressing, "STYLE", "auto, path or virtual (the bucket in the host name)"},     \
     {"--region", NULL, OPTION_TEXT, &repository_s3.region, "NAME", "its region (AWS_REGION; us-east-1)"}
 #define REPOSITORY_ROWS                                                                                                        \
     {"--key-file", NULL, OPTION_TEXT, &repository_key_file, "FILE", "the key of an encrypted repository: 64 hexadecimal digits"}, \

@@ -21,6 +21,13 @@ from harness.server import ROOT, forget_folder, free_port, port_is_free, tempora
 KEY, SECRET, BUCKET = "S3RVER", "S3RVER", "backups"
 
 
+def environment(endpoint: str, secret: str = SECRET) -> dict[str, str]:
+    """For a client of a local service. It overrides whatever AWS settings the user who runs the tests has."""
+    return {name: "" for name in os.environ if name.startswith("AWS_")} | {
+        "AWS_ACCESS_KEY_ID": KEY, "AWS_SECRET_ACCESS_KEY": secret, "AWS_ENDPOINT_URL": endpoint, "AWS_CONFIG_FILE": os.devnull,
+        "AWS_SHARED_CREDENTIALS_FILE": os.devnull, "no_proxy": "*"}
+
+
 def program() -> str:
     for modules in (os.environ.get("CAIRN_NODE_MODULES"), os.path.join(ROOT, "build", "node", "node_modules")):
         if modules and os.path.exists(os.path.join(modules, ".bin", "s3rver")):
@@ -97,8 +104,7 @@ class S3:
         self.folder, self.inner, self.port = temporary_folder("cairn-s3"), free_port(), free_port()
         self.requests = 0
         self.fault: Optional[Callable[[int], str]] = None
-        self.environment = {"AWS_ACCESS_KEY_ID": KEY, "AWS_SECRET_ACCESS_KEY": SECRET, "AWS_ENDPOINT_URL": f"http://127.0.0.1:{self.port}",
-                            "no_proxy": "127.0.0.1"}
+        self.environment = environment(f"http://127.0.0.1:{self.port}")
 
     def __enter__(self) -> "S3":
         self.process = subprocess.Popen([program(), "-d", self.folder, "-a", "127.0.0.1", "-p", str(self.inner), "--no-vhost-buckets",
@@ -125,17 +131,17 @@ class S3:
 
 @contextlib.contextmanager
 def minio() -> Iterator[dict[str, str]]:
-    """A MinIO with BUCKET in it; yields the environment for its clients."""
+    """A MinIO with BUCKET in it; yields the environment for its clients. It also serves BUCKET.s3.localhost."""
     binary, folder, port = peers.program("minio-server", "minio"), temporary_folder("cairn-minio"), free_port()
     secret = "a/long+secret"
     os.makedirs(os.path.join(folder, "data", BUCKET))
-    environment = {"HOME": folder, "MINIO_UPDATE": "off", "MINIO_BROWSER": "off", "MINIO_ROOT_USER": KEY, "MINIO_ROOT_PASSWORD": secret}
-    with subprocess.Popen([binary, "server", "--address", f"127.0.0.1:{port}", os.path.join(folder, "data")], env=environment,
+    settings = {"HOME": folder, "MINIO_UPDATE": "off", "MINIO_BROWSER": "off", "MINIO_ROOT_USER": KEY, "MINIO_ROOT_PASSWORD": secret,
+                "MINIO_DOMAIN": "s3.localhost"}
+    with subprocess.Popen([binary, "server", "--address", f"127.0.0.1:{port}", os.path.join(folder, "data")], env=settings,
                           stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL) as process:
         try:
             wait_until(lambda: not port_is_free(port), 60, "MinIO listens")      # it answers 503 until it is ready
-            yield {"AWS_ACCESS_KEY_ID": KEY, "AWS_SECRET_ACCESS_KEY": secret, "AWS_ENDPOINT_URL": f"http://127.0.0.1:{port}",
-                   "no_proxy": "127.0.0.1"}
+            yield environment(f"http://127.0.0.1:{port}", secret)
         finally:
             process.kill()
     forget_folder(folder)

@@ -1,0 +1,160 @@
+"""Credentials, endpoints, certificates and addressing, as the AWS tools take them. Every endpoint here leads to loopback."""
+import json
+import os
+import subprocess
+import time
+
+from harness import s3
+from harness.runner import equal, skip, test, true
+from harness.s3_mock import Mock
+from harness.server import Server, temporary_folder, wait_until
+from harness.snapshots import Repository, archiving, digest, fill, need_tool
+
+NO_KEYS = {"AWS_ACCESS_KEY_ID": "", "AWS_SECRET_ACCESS_KEY": ""}
+
+
+def write(mock: Mock, name: str, text: str) -> str:
+    """Replaces a file in ~/.aws in one step."""
+    path = os.path.join(mock.home, ".aws", name)
+    os.makedirs(os.path.dirname(path), exist_ok=True)
+    with open(path + ".new", "w", encoding="utf-8", newline="") as f:
+        f.write(text)
+    os.replace(path + ".new", path)
+    return path
+
+
+def issue(mock: Mock, key: str, seconds: float = 3600) -> str:
+    """Temporary credentials as a credential_process prints them. The mock accepts them until a test revokes them."""
+    mock.keys[key] = ("secret/" + key, "token" * 1000 + key, float("inf"))
+    return json.dumps({"Version": 1, "AccessKeyId": key, "SecretAccessKey": mock.keys[key][0], "SessionToken": mock.keys[key][1],
+                       "Expiration": time.strftime("%Y-%m-%dT%H:%M:%S+00:00", time.gmtime(time.time() + seconds))})
+
+
+def section(mock: Mock, title: str, key: str) -> str:
+    issue(mock, key)
+    return f"[{title}]\naws_access_key_id = {key}\naws_secret_access_key = {mock.keys[key][0]}\naws_session_token = {mock.keys[key][1]}\n"
+
+
+def used_with(mock: Mock, *options: str, **environment: str) -> tuple[str, str, str]:
+    """The key, region and host of a command that has reached the empty bucket."""
+    text = mock.repository(**environment).run("list", *options, status=1)
+    true("holds no repository" in text, text)
+    return mock.requests[-1].key, mock.requests[-1].region, mock.requests[-1].host
+
+
+def await_round(mock: Mock, key: str) -> None:
+    seen = len(mock.requests)
+    wait_until(lambda: any(r.operation == "PutObject" and r.key == key for r in mock.requests[seen:]), 60, f"the node archives as {key}")
+
+
+@test("credentials come from the environment, the credentials file, credential_process and the config file, in that order")
+def _() -> None:
+    with Mock() as mock:
+        true("no credentials were found" in mock.repository(**NO_KEYS).run("list", status=1), "none anywhere")
+        config = section(mock, "profile other", "OTHER") + section(mock, "default", "CONFIG") + "region = eu-west-3\n"
+        write(mock, "config", config)
+        equal(used_with(mock, **NO_KEYS)[:2], ("CONFIG", "eu-west-3"))
+        write(mock, "config", config + f'credential_process = cat "{write(mock, "with space", issue(mock, "PROCESS"))}"\n')
+        equal(used_with(mock, **NO_KEYS)[0], "PROCESS")
+        write(mock, "credentials", "\ufeff" + section(mock, "default", "FILE").replace("\n", "\r\n"))
+        equal(used_with(mock, **NO_KEYS)[0], "FILE")
+        equal(used_with(mock, AWS_REGION="eu-north-1")[:2], (s3.KEY, "eu-north-1"))
+        equal(used_with(mock, AWS_PROFILE="other", **NO_KEYS)[:2], ("OTHER", "us-east-1"))
+        elsewhere = write(mock, "elsewhere", section(mock, "default", "ELSEWHERE"))
+        equal(used_with(mock, AWS_SHARED_CREDENTIALS_FILE=elsewhere, **NO_KEYS)[0], "ELSEWHERE")
+
+
+@test("a source of credentials that does not work is named, its secrets are not, and nothing is sent")
+def _() -> None:
+    with Mock() as mock:
+        for setting, words in (("credential_process = echo hush; exit 3", "credential_process: the command exited with status 3"),
+                               ("credential_process = echo '{\"SecretAccessKey\": hush'", "is not JSON"),
+                               ("credential_process = yes hush", "printed more than 64 kB"),
+                               (f"credential_process = cat {write(mock, 'old', issue(mock, 'OLD', -60))}", "already expired"),
+                               ("aws_access_key_id = hush", "the secret access key is missing"),
+                               ("role_arn = arn:aws:iam::1:role/backup", "role_arn is not supported"),
+                               ("hush", ".aws/config: line 2")):
+            write(mock, "config", f"[default]\n{setting}\n")
+            text = mock.repository(**NO_KEYS).run("list", status=1)
+            true(words in text and "hush" not in text, text)
+        equal(mock.requests, [])
+
+
+@test("an archiving server renews credentials before they expire and when they are rejected, and stops while their command hangs")
+def _() -> None:
+    with Mock() as mock:
+        repository = mock.repository(**NO_KEYS)
+        write(mock, "config", f"[default]\ncredential_process = cat {write(mock, 'issued', issue(mock, 'FIRST'))}\n")
+        with Server(env=repository.environment, **archiving(repository)) as node:
+            repository.backup(node)
+            await_round(mock, "FIRST")
+            issued = write(mock, "issued", issue(mock, "SECOND"))
+            mock.keys["FIRST"] = (*mock.keys["FIRST"][:2], 0)
+            await_round(mock, "SECOND")
+            # Keys that claim to last for three seconds from each call. The mock never rejects them, so only their expiry renews them.
+            write(mock, "issued", issue(mock, "SHORT"))
+            soon = "$(date -u -d '3 seconds' +%FT%T.%NZ)"
+            write(mock, "config", f"[default]\ncredential_process = sed \"s/[0-9-]*T[0-9:]*+00:00/{soon}/\" {issued}\n")
+            del mock.keys["SECOND"]
+            await_round(mock, "SHORT")
+            write(mock, "credentials", section(mock, "default", "FILE"))
+            await_round(mock, "FILE")
+            fill(node, 1)
+            wait_until(lambda: node.info("archive")["archive_lag_bytes"] == "0", 60, "everything is archived")
+            with repository.restore("latest", "--until=latest", enable_debug_command="yes") as restored:
+                equal(digest(restored), digest(node))
+            started = os.path.join(mock.home, "started")
+            write(mock, "credentials", f"[default]\ncredential_process = touch {started}; exec sleep 600\n")
+            del mock.keys["FILE"]
+            wait_until(lambda: os.path.exists(started), 60, "the command runs")
+            equal(node.stop(), 0)
+
+
+@test("the endpoint is that of the option, AWS_ENDPOINT_URL_S3, AWS_ENDPOINT_URL or the profile, and the bucket may be in its host name")
+def _() -> None:
+    with Mock() as mock:
+        wrong, named = mock.url + "/wrong", f"http://localhost:{mock.port}"
+        used_with(mock, f"--endpoint={mock.url}", AWS_ENDPOINT_URL_S3=wrong, AWS_ENDPOINT_URL=wrong)
+        used_with(mock, AWS_ENDPOINT_URL_S3=mock.url, AWS_ENDPOINT_URL=wrong)
+        equal(used_with(mock, AWS_ENDPOINT_URL=named)[2], "localhost")
+        equal(used_with(mock, "--addressing=virtual", AWS_ENDPOINT_URL=named)[2], "backups.localhost")
+        equal(used_with(mock, AWS_ENDPOINT_URL=named, AWS_S3_ADDRESSING_STYLE="virtual")[2], "backups.localhost")
+        true("is not a host name" in mock.repository().run("list", "--addressing=virtual", status=1), "an IP address")
+        write(mock, "config", f"[default]\nendpoint_url = {wrong}\ns3 =\n  addressing_style = virtual\n")
+        equal(used_with(mock, AWS_ENDPOINT_URL=named)[2], "backups.localhost")
+
+
+@test("AWS_CA_BUNDLE and ca_bundle name the certificates to trust, and any other certificate is refused")
+def _() -> None:
+    cert, key = (os.path.join(temporary_folder(), name) for name in ("cert.pem", "key.pem"))
+    try:
+        subprocess.run(["openssl", "req", "-x509", "-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:P-256", "-nodes", "-subj", "/CN=mock",
+                        "-addext", "subjectAltName=IP:127.0.0.1", "-keyout", key, "-out", cert], check=True, capture_output=True)
+    except FileNotFoundError:
+        skip("no openssl")
+    with Mock((cert, key)) as mock:
+        for environment in ({}, {"AWS_CA_BUNDLE": cert + ".missing"},
+                            {"AWS_CA_BUNDLE": cert, "AWS_ENDPOINT_URL": f"https://localhost:{mock.port}"}):
+            true("AWS_CA_BUNDLE names" in mock.repository(**environment).run("list", status=1), f"refused with {environment}")
+        equal(mock.requests, [])
+        used_with(mock, AWS_CA_BUNDLE=cert)
+        write(mock, "config", f"[default]\nca_bundle = {cert}\n")
+        used_with(mock)
+
+
+@test("MinIO accepts virtual-hosted requests that are signed with the keys of a credential_process", seconds=240)
+def _() -> None:
+    need_tool()
+    with s3.minio() as environment, Server(enable_debug_command="yes") as node:
+        keys = {"Version": 1, "AccessKeyId": environment["AWS_ACCESS_KEY_ID"], "SecretAccessKey": environment["AWS_SECRET_ACCESS_KEY"]}
+        config, repository = os.path.join(temporary_folder(), "config"), Repository()
+        with open(config, "w") as f:
+            f.write(f"[default]\ncredential_process = echo '{json.dumps(keys)}'\ns3 =\n  addressing_style = virtual\n")
+        endpoint = environment["AWS_ENDPOINT_URL"].replace("127.0.0.1", "s3.localhost")
+        repository.path = f"s3://{s3.BUCKET}/folder"
+        repository.environment = environment | NO_KEYS | {"AWS_CONFIG_FILE": config, "AWS_ENDPOINT_URL": endpoint}
+        fill(node, 18)
+        repository.backup(node)
+        true("warning" not in repository.run("prune", "--keep-last=1"), "it lists unfinished uploads")
+        with repository.restore(enable_debug_command="yes") as restored:
+            equal(digest(restored), digest(node))
