@@ -1,3 +1,3 @@
 room(engine_set
-    SOURCES obj.c table.c load.c sweep.c counts.c txn.c locks.c change.c commit.c events.c wave.c rows.c walks.c elements.c elements_flight.c order.c ordered.c ordered_walk.c ranks.c flight.c writer.c keeper.c pressure.c expiry.c hints.c reaper.c thinner.c scan.c flush.c script.c range_drop.c range_land.c prefetch.c preload.c view.c loose.c stage.c checkpoint.c image.c databases.c databases_old.c slot_figures.c weight.c maxdata.c evictor.c set.c
+    SOURCES obj.c table.c load.c sweep.c counts.c txn.c locks.c change.c commit.c events.c wave.c rows.c walks.c elements.c elements_flight.c order.c ordered.c ordered_walk.c ranks.c flight.c writer.c keeper.c pressure.c expiry.c hints.c reaper.c thinner.c scan.c random.c draw.c flush.c script.c range_drop.c range_land.c prefetch.c preload.c view.c loose.c stage.c checkpoint.c image.c databases.c databases_old.c slot_figures.c weight.c maxdata.c evictor.c set.c
     USES base engine_key engine_store)

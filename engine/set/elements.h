@@ -62,6 +62,8 @@ struct elements {
     bool end_joined;          /* ordered: no row lies behind the last one in memory */
     bool orphan;              /* the object is gone; whoever settles frees this */
     bool flying;              /* changes are with the writer, not settled */
+    uint8_t crowding;         /* of the rows in the store, for random draws (draw.h) */
+    uint64_t draw_cost;       /* of those draws, in rows read */
     uint32_t generation, landed;
     struct element **changes;
     size_t change_count, change_capacity;

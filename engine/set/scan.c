@@ -22,7 +22,6 @@ enum {
     CURSOR_HASH_BITS = 17,
     CURSOR_REST = (1 << (32 - CURSOR_HASH_BITS)) - 1,
     PAGES_MAX = 512,
-    RANDOM_TRIES = 100, /* the chosen slot may be emptied before it is locked */
 };
 
 struct page {
@@ -312,60 +311,4 @@ enum err set_slot_some(struct set *s, unsigned db, slot_t number, size_t count, 
     slot_leave(s, number);
     page_fini(&p);
     return e;
-}
-
-/* `rank` decides between memory and the keys that only the store has, in proportion; `from` is the cell or the hash to begin at. */
-static enum err one_key(struct set *s, struct space *space, slot_t number, uint64_t rank, uint32_t from, struct page *p)
-{
-    const struct slot *slot = &space->slots[number];
-
-    if (rank % slot->keys < slot->live) {
-        some_in_memory(slot, from, 1, p);
-        return OK;
-    }
-    TRY(page_store(s, space, number, from, 1, p));
-    return p->count > 0 ? OK : page_store(s, space, number, 0, 1, p);
-}
-
-/* The slot of the key with that rank among all; *rank becomes its rank in the slot. The last slot, if keys have gone meanwhile. */
-static slot_t slot_of_rank(struct set *s, unsigned db, uint64_t *rank)
-{
-    unsigned number = 0;
-
-    for (; number < SLOTS - 1; number++) {
-        uint64_t here = atomic_load(&s->hidden[number]) ? 0 : set_slot_keys(s, db, (slot_t)number);
-
-        if (*rank < here)
-            break;
-        *rank -= here;
-    }
-    return (slot_t)number;
-}
-
-enum err set_random_key(struct set *s, unsigned db, uint64_t random, struct buf *key)
-{
-    for (int i = 0; i < RANDOM_TRIES; i++) {
-        uint64_t keys = set_keys_shown(s, db), rank;
-        struct page p = {.last_hash = UINT32_MAX};
-        struct space *space;
-        slot_t number;
-        enum err e = OK;
-
-        if (keys == 0)
-            break;
-        rank = random % keys;
-        number = slot_of_rank(s, db, &rank);
-        slot_visit(s, number);
-        if ((space = set_space(s, db)) != NULL && space->slots[number].keys > 0 && !atomic_load(&s->hidden[number]))
-            e = one_key(s, space, number, rank, (uint32_t)(random >> 32), &p);
-        buf_clear(key);
-        if (e == OK && p.count > 0)
-            buf_append_slice(key, obj_key(p.objects[0]));
-        slot_leave(s, number);
-        page_fini(&p);
-        if (e != OK || p.count > 0)
-            return e;
-        random = random * UINT64_C(6364136223846793005) + 1442695040888963407u;
-    }
-    return ERR_NOT_FOUND;
 }

@@ -59,6 +59,7 @@ struct slot {
     _Atomic msec_t cold_expire_ms; /* the same for what is only in the store */
     msec_t hint_ms;                /* the store has no expiry hint before it */
     struct hints *hints;           /* read ahead (hints.h); NULL: none */
+    uint8_t crowding;              /* of its keys in the store, for RANDOMKEY (draw.h) */
 };
 
 /* A bit for each slot. Set and cleared with the slot locked, read by anybody. */

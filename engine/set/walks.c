@@ -10,7 +10,7 @@
 #include "base/check.h"
 #include "engine/key/row.h"
 
-enum { RANDOM_TRIES = 400, LARGE_BYTES = 1 << 20, LARGE_COUNT = 5000 };
+enum { LARGE_BYTES = 1 << 20, LARGE_COUNT = 5000 };
 
 
 /* Opens over all rows of the object's kind and seeks to t->row (or backwards from it). */
@@ -96,7 +96,7 @@ enum err txn_scores(struct txn *t, struct obj *o, double score, struct slice mem
     return walk(t, o, WALK_SCORES, reverse, c);
 }
 
-/* ---- All, in no order; and any ---- */
+/* ---- All, in no order ---- */
 
 bool txn_in_memory(const struct obj *o)
 {
@@ -144,26 +144,6 @@ static enum err all_next(struct txn_cursor *c)
             c->hash = el->hash;
             return OK;
         }
-    }
-    return ERR_NOT_FOUND;
-}
-
-enum err txn_element_random(struct txn *t, struct obj *o, struct slice *name, struct slice *value)
-{
-    const struct elements *e = obj_elements(o);
-
-    if (!txn_in_memory(o))
-        return ERR_NOT_FOUND;
-    for (int i = 0; i < RANDOM_TRIES; i++) {
-        const struct segment *s = &e->segments[rng_below(txn_rng(t), e->segment_count)];
-        uint64_t at = rng_below(txn_rng(t), e->segment_cells); /* of the largest: so each cell is as likely as any other */
-        const struct element *el = at < s->capacity ? element_of_cell(s->cells[at]) : NULL;
-
-        if (el == NULL || el->tomb)
-            continue;
-        *name = element_name(el);
-        *value = element_value(el);
-        return OK;
     }
     return ERR_NOT_FOUND;
 }

@@ -11,10 +11,9 @@
 #include "engine/type/name_set.h"
 
 enum {
-    STEPS_MAX = 8,    /* behind a random hash */
-    WALK_SHARE = 20,  /* a sample of at least 1/20 is drawn in one walk: a seek costs about as much as 20 rows */
-    TRIES_PER_PICK = 50,
-    WINDOW = 16,      /* one of the next so many is taken */
+    WALK_SHARE = 20,       /* a sample of at least 1/20 of the elements is drawn in one walk if they are in memory, */
+    WALK_SHARE_STORE = 80, /* or of 1/80 if they are not: a draw from the store costs about as much as 80 rows of a walk */
+    TRIES_PER_PICK = 50,   /* draws may fail: they repeat an element, or meet an expired field */
 };
 
 void element_list_free(struct element_list *l)
@@ -50,6 +49,28 @@ void element_list_again(struct element_list *l, size_t i)
 
 /* ---- One ---- */
 
+/* Whether some fields of a hash may have expired without being removed yet. */
+static bool hides_fields(const struct txn *t, const struct obj *o)
+{
+    return hash_is_timed(o) && hash_field_gone(t, &(struct hash_field){.expire_ms = (msec_t)obj_big_get(o).spare});
+}
+
+/* How many elements a walk gives. */
+static enum err count_shown(struct txn *t, struct obj *o, uint64_t *count)
+{
+    struct element_walk w;
+    enum err e;
+
+    *count = obj_count(o);
+    if (!hides_fields(t, o))
+        return OK;
+    TRY(element_walk_begin(t, o, &w));
+    for (*count = 0; (e = element_walk_next(&w)) == OK;)
+        ++*count;
+    element_walk_end(&w);
+    return e == ERR_NOT_FOUND ? OK : e;
+}
+
 static enum err random_packed(struct txn *t, struct obj *o, struct slice *name, struct slice *value)
 {
     uint64_t skip = rng_below(txn_rng(t), obj_count(o));
@@ -64,52 +85,13 @@ static enum err random_packed(struct txn *t, struct obj *o, struct slice *name, 
     return OK;
 }
 
-static enum err random_big(struct txn *t, struct obj *o, struct buf *scratch, struct slice *name, struct slice *value)
-{
-    uint64_t skip = rng_below(txn_rng(t), STEPS_MAX);
-    uint32_t from = (uint32_t)rng_next(txn_rng(t));
-    bool whole = false; /* this walk is over all elements */
-    struct txn_cursor c;
-    size_t size;
-    enum err e = txn_element_random(t, o, name, value);
-
-    if (e != ERR_NOT_FOUND)
-        return e;
-    for (;;) {
-        uint64_t before = skip;
-
-        TRY(txn_elements(t, o, from, &c));
-        while ((e = txn_cursor_next(&c)) == OK && skip > 0)
-            skip--;
-        if (e == OK)
-            break;
-        txn_cursor_close(&c);
-        if (e != ERR_NOT_FOUND)
-            return e;
-        if (whole && before == skip)
-            return err_set(ERR_CORRUPT, "a collection of %llu elements has no rows", (unsigned long long)obj_count(o));
-        from = 0; /* around the end */
-        whole = true;
-    }
-    buf_clear(scratch);
-    buf_append_slice(scratch, c.name);
-    buf_append_slice(scratch, c.value);
-    size = c.name.size;
-    txn_cursor_close(&c);
-    *name = slice_of(scratch->data, size);
-    *value = slice_of(scratch->data + size, scratch->size - size);
-    return OK;
-}
-
-enum err element_random(struct txn *t, struct obj *o, struct buf *scratch, struct slice *name, struct slice *value)
+enum err element_random(struct txn *t, struct obj *o, struct slice *name, struct slice *value)
 {
     check(obj_count(o) > 0);
     if (o->form != OBJ_BIG)
         return random_packed(t, o, name, value);
-    TRY(random_big(t, o, scratch, name, value));
-    if (hash_is_timed(o) && !element_shown(t, value))
-        *value = slice_of(value->data + HASH_TIME_BYTES, value->size - HASH_TIME_BYTES); /* about to be removed: its time has just come */
-    return OK;
+    TRY(txn_element_random(t, o, name, value));
+    return !hash_is_timed(o) || element_shown(t, value) ? OK : ERR_NOT_FOUND;
 }
 
 /* ---- Many ---- */
@@ -126,9 +108,8 @@ static void shuffle(struct txn *t, struct element_list *l, size_t from)
 }
 
 /* Selection sampling: each element is taken with the chance (still wanted) / (still to come). */
-static enum err walk_distinct(struct txn *t, struct obj *o, uint64_t count, struct element_list *l)
+static enum err walk_distinct(struct txn *t, struct obj *o, uint64_t count, uint64_t left, struct element_list *l)
 {
-    uint64_t left = obj_count(o);
     struct element_walk w;
     enum err e = OK;
 
@@ -152,7 +133,7 @@ static int position_order(const void *a, const void *b)
 }
 
 /* Random positions, sorted, are met in one walk. */
-static enum err walk_repeats(struct txn *t, struct obj *o, uint64_t count, struct element_list *l)
+static enum err walk_repeats(struct txn *t, struct obj *o, uint64_t count, uint64_t shown, struct element_list *l)
 {
     uint64_t *positions = malloc(count * sizeof *positions), position = 0;
     struct element_walk w;
@@ -160,7 +141,7 @@ static enum err walk_repeats(struct txn *t, struct obj *o, uint64_t count, struc
 
     check(positions != NULL);
     for (uint64_t i = 0; i < count; i++)
-        positions[i] = rng_below(txn_rng(t), obj_count(o));
+        positions[i] = rng_below(txn_rng(t), shown);
     qsort(positions, count, sizeof *positions, position_order);
     if ((e = element_walk_begin(t, o, &w)) != OK)
         goto out;
@@ -179,90 +160,53 @@ out:
     return e == ERR_NOT_FOUND ? OK : e;
 }
 
+/* ERR_NOT_FOUND: too many draws failed, and l is as it was. */
 static enum err pick_one_by_one(struct txn *t, struct obj *o, uint64_t count, bool repeats, struct element_list *l)
 {
-    uint64_t tries = count * TRIES_PER_PICK;
+    size_t from = l->count;
     struct name_set taken = {0};
-    struct buf scratch = {0};
     enum err e = OK;
 
-    while (count > 0 && tries-- > 0) {
+    for (uint64_t tries = 0; l->count - from < count && tries < count * TRIES_PER_PICK && (e == OK || e == ERR_NOT_FOUND); tries++) {
         struct slice name, value;
 
-        if ((e = element_random(t, o, &scratch, &name, &value)) != OK)
-            break;
-        if (!repeats && !name_set_add(&taken, name))
-            continue;
-        element_list_add(l, name, value);
-        count--;
+        e = element_random(t, o, &name, &value);
+        if (e == OK && (repeats || name_set_add(&taken, name)))
+            element_list_add(l, name, value);
     }
     name_set_free(&taken);
-    buf_free(&scratch);
-    return e;
+    if (l->count - from == count)
+        return OK;
+    l->count = from;
+    return e == OK ? ERR_NOT_FOUND : e;
 }
 
 enum err element_sample(struct txn *t, struct obj *o, uint64_t count, bool repeats, struct element_list *l)
 {
     size_t from = l->count;
+    uint64_t shown;
 
     if (!repeats && count > obj_count(o))
         count = obj_count(o);
     if (count == 0)
         return OK;
-    if (o->form == OBJ_BIG && elements_too_many(t, count * WALK_SHARE))
-        return ERR_COLD;
-    if (o->form == OBJ_BIG && count < obj_count(o) / WALK_SHARE)
-        return pick_one_by_one(t, o, count, repeats, l);
-    TRY(repeats ? walk_repeats(t, o, count, l) : walk_distinct(t, o, count, l));
-    if (repeats || count < obj_count(o)) /* all elements come as they are */
-        shuffle(t, l, from);
-    return OK;
-}
+    if (o->form == OBJ_BIG) {
+        bool in_memory = txn_in_memory(o);
+        enum err e = ERR_NOT_FOUND;
 
-/* ---- For removal ---- */
-
-struct taking {
-    uint64_t skip, left;
-    bool seen;
-    uint32_t place; /* hash of the first element met */
-};
-
-/* Goes from a hash up to (not including) another; UINT64_MAX: to the end. */
-static enum err take_between(struct txn *t, struct obj *o, uint32_t from, uint64_t to, struct taking *taking,
-                             struct element_list *l)
-{
-    struct txn_cursor c;
-    enum err e = OK;
-
-    TRY(txn_elements(t, o, from, &c));
-    while (taking->left > 0 && (e = txn_cursor_next(&c)) == OK && c.hash < to) {
-        if (!taking->seen)
-            taking->place = c.hash;
-        taking->seen = true;
-        if (taking->skip > 0) {
-            taking->skip--;
-            continue;
-        }
-        element_list_add(l, c.name, c.value);
-        taking->left--;
+        /* A sample that was given up when it met the disk would favour what is cached. */
+        if (in_memory ? elements_too_many(t, count * WALK_SHARE) : !txn_may_wait(t))
+            return ERR_COLD;
+        if (count == 1 || count < obj_count(o) / (in_memory ? WALK_SHARE : WALK_SHARE_STORE))
+            e = pick_one_by_one(t, o, count, repeats, l);
+        if (e != ERR_NOT_FOUND)
+            return e;
     }
-    txn_cursor_close(&c);
-    return e == ERR_NOT_FOUND ? OK : e;
-}
-
-enum err element_take(struct txn *t, struct obj *o, uint64_t count, struct element_list *l)
-{
-    struct obj_big big = obj_big_get(o);
-    uint32_t from = big.spare != 0 ? (uint32_t)big.spare : (uint32_t)rng_next(txn_rng(t));
-    struct taking taking = {.left = count};
-
-    check(count < obj_count(o));
-    if (count < WINDOW)
-        taking.skip = rng_below(txn_rng(t), obj_count(o) - count < WINDOW ? obj_count(o) - count + 1 : WINDOW);
-    TRY(take_between(t, o, from, UINT64_MAX, &taking, l));
-    if (taking.left > 0)
-        TRY(take_between(t, o, 0, from, &taking, l));
-    big.spare = UINT64_C(1) << 32 | taking.place;
-    obj_big_set(o, &big);
+    TRY(count_shown(t, o, &shown));
+    if (shown == 0)
+        return OK;
+    TRY(repeats ? walk_repeats(t, o, count, shown, l) : walk_distinct(t, o, count, shown, l));
+    if (repeats || count < shown) /* all elements come as they are */
+        shuffle(t, l, from);
     return OK;
 }

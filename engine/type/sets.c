@@ -13,8 +13,6 @@
 #include "engine/type/name_set.h"
 #include "engine/type/packed.h"
 
-enum { POP_SHARE = 20 }; /* SPOP of at most 1/20 of a BIG set takes neighbours; more is drawn in one walk */
-
 const char *sets_encoding(const struct obj *o)
 {
     if (o->marks & OBJ_MARK_LARGE)
@@ -153,14 +151,6 @@ enum err sets_remove(struct txn *t, struct obj *o, const struct slice *members, 
     return OK;
 }
 
-/* Finds the members to pop, fewer than there are. */
-static enum err choose(struct txn *t, struct obj *o, uint64_t count, struct element_list *l)
-{
-    if (o->form == OBJ_BIG && count <= obj_count(o) / POP_SHARE && !txn_in_memory(o))
-        return elements_too_many(t, count) ? ERR_COLD : element_take(t, o, count, l);
-    return element_sample(t, o, count, false, l);
-}
-
 enum err sets_pop_many(struct txn *t, struct obj *o, uint64_t count, struct element_list *l)
 {
     bool all = count >= obj_count(o);
@@ -168,7 +158,7 @@ enum err sets_pop_many(struct txn *t, struct obj *o, uint64_t count, struct elem
     struct effect_run run;
     enum err e = OK;
 
-    TRY(all ? element_sample(t, o, obj_count(o), false, l) : choose(t, o, count, l));
+    TRY(element_sample(t, o, count, false, l));
     if (all) {
         txn_delete(t, o);
         return OK;
@@ -184,13 +174,13 @@ enum err sets_pop_many(struct txn *t, struct obj *o, uint64_t count, struct elem
     return e;
 }
 
-static enum err pop_packed(struct txn *t, struct obj *o, struct buf *out)
+enum err sets_pop(struct txn *t, struct obj *o, struct buf *out)
 {
     size_t at = out->size;
     struct slice name, value;
     bool removed;
 
-    TRY(element_random(t, o, out, &name, &value)); /* borrows from the object */
+    TRY(element_random(t, o, &name, &value)); /* borrows from the object */
     buf_append_slice(out, name);
     name = slice_of(out->data + at, out->size - at);
     TRY(remove_one(t, o, name, &removed));
@@ -199,22 +189,6 @@ static enum err pop_packed(struct txn *t, struct obj *o, struct buf *out)
     else
         TXN_EFFECT(t, o, SLICE_LITERAL("SREM"), obj_key(o), name);
     return OK;
-}
-
-enum err sets_pop(struct txn *t, struct obj *o, struct buf *out)
-{
-    struct element_list l = {0};
-    enum err e;
-
-    if (o->form != OBJ_BIG)
-        return pop_packed(t, o, out);
-    e = sets_pop_many(t, o, 1, &l);
-    if (e == OK && l.count == 1)
-        buf_append_slice(out, element_list_name(&l, 0));
-    else if (e == OK)
-        e = err_set(ERR_CORRUPT, "a set of %llu members has no rows", (unsigned long long)obj_count(o));
-    element_list_free(&l);
-    return e;
 }
 
 enum err sets_move(struct txn *t, struct slice source, struct slice destination, struct slice member, bool *moved)

@@ -30,10 +30,24 @@ static enum err many(struct call *c, struct obj *o, int64_t count, bool with)
     return e;
 }
 
+static enum err one(struct call *c, struct obj *o)
+{
+    struct element_list list = {0};
+    struct slice name, value;
+    enum err e = element_random(c->txn, o, &name, &value);
+
+    if (e != ERR_NOT_FOUND)
+        return e == OK ? reply_bulk(c, name) : e;
+    e = element_sample(c->txn, o, 1, false, &list); /* the field has expired, and so may all others */
+    if (e == OK)
+        e = list.count > 0 ? reply_bulk(c, element_list_name(&list, 0)) : reply_null(c);
+    element_list_free(&list);
+    return e;
+}
+
 /* with: the word behind the count; NULL: there is none. */
 static enum err sample(struct call *c, enum obj_type type, const char *with)
 {
-    struct slice name, value;
     int64_t count = 0;
     struct obj *o;
     enum err e;
@@ -54,8 +68,7 @@ static enum err sample(struct call *c, enum obj_type type, const char *with)
         return reply_error(c, "ERR value is out of range");
     if (c->argc > 2)
         return many(c, o, count, c->argc > 3);
-    TRY(element_random(c->txn, o, c->scratch, &name, &value));
-    return reply_bulk(c, name);
+    return one(c, o);
 }
 
 static enum err hrandfield(struct call *c) /* HRANDFIELD key [count [WITHVALUES]] */

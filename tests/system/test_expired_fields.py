@@ -63,6 +63,7 @@ def run_all_commands(master: Server) -> None:
                      for shape, how, (i, line) in itertools.product(SHAPES, ("alone", "multi"), enumerate(COMMANDS))}
             expire_x_and_y(c, {key: SHAPES[shape] for key, (shape, _, _) in cases.items()})
             if place == "disk":
+                c.must("DEBUG", "DRAIN")
                 c.must("DEBUG", "EVICT")
             for key, (_, how, line) in cases.items():
                 commands = [[{"K": key, "OTHER": key + "/other"}.get(word, word) for word in part.split()] for part in line.split(";")]

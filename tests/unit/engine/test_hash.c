@@ -425,7 +425,6 @@ END_TEST
 START_TEST(hash__single_draws_reach_all_of_a_big_hash_evenly)
 {
     unsigned seen[1000] = {0}, zero = 0, most = 0;
-    struct buf scratch = {0};
     struct txn *t;
     struct obj *o;
 
@@ -435,7 +434,7 @@ START_TEST(hash__single_draws_reach_all_of_a_big_hash_evenly)
     for (int i = 0; i < 20000; i++) {
         struct slice name, value;
 
-        ck_assert_int_eq(element_random(t, o, &scratch, &name, &value), OK);
+        ck_assert_int_eq(element_random(t, o, &name, &value), OK);
         scan_each(seen, name, value);
     }
     for (int i = 0; i < 1000; i++) {
@@ -444,7 +443,6 @@ START_TEST(hash__single_draws_reach_all_of_a_big_hash_evenly)
     }
     ck_assert_uint_lt(zero, 5);
     ck_assert_uint_lt(most, 80);
-    buf_free(&scratch);
     harness_end(h);
 }
 END_TEST
