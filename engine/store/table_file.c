@@ -84,6 +84,10 @@ static ssize_t read_now(const struct table_file *f, uint64_t offset, size_t size
         ssize_t n = may_wait ? pread(f->fd, rest.iov_base, rest.iov_len, (off_t)(offset + got))
                              : preadv2(f->fd, &rest, 1, (off_t)(offset + got), RWF_NOWAIT);
 
+        if (n == 0 && !may_wait) { /* Linux 5.9 and 5.10 may return 0 for bytes that are not cached: see BUGS in readv(2) */
+            errno = EAGAIN;
+            return TABLE_FILE_COLD;
+        }
         if (n == 0)
             break;
         if (n > 0)
