@@ -26,6 +26,7 @@
 #include "cluster/receive.h"
 #include "cluster/slots.h"
 #include "cluster/state.h"
+#include "cluster/stepdown.h"
 
 #include <stdio.h>
 #include <stdlib.h>
@@ -140,6 +141,7 @@ enum err cluster_new(const struct cluster_options *options, struct cluster **out
         cluster_changed_durable(c);
     }
     apply_config(c, &options->config);
+    stepdown_open(c, options);
     *out = c;
     return OK;
 fail:
@@ -326,6 +328,7 @@ static void replication(struct cluster *c, const struct cluster_replication *r)
     c->repl_link_up = r->link_up;
     c->repl_heard = c->now - r->age_ms;
     manual_on_replication(c, r);
+    stepdown_on_replication(c, r);
 }
 
 static void handle(struct cluster *c, const struct cluster_event *event)

@@ -88,6 +88,8 @@ struct cluster_options {
     struct cluster_config config;
     struct cluster_keys keys;
     bool replication; /* the driver obeys REPLICATE, PROMOTE, PAUSE, OFFSET_WANTED; false: this node stays a master */
+    uint64_t copy_id; /* of the data in place, below 2^63; it changes when data may have been lost (stepdown.h). 0: not tracked */
+    bool no_history;  /* nothing was ever written to the data in place */
     unsigned planted_bugs; /* CLUSTER_BUG_*: only for the simulator's own test */
 };
 
@@ -190,6 +192,8 @@ struct cluster_replication {
     msec_t age_ms;      /* replica: link up: since the last byte from the master; down: since it went down */
     bool paused;        /* master: the pause of CLUSTER_PAUSE is in force, no command that began before it still runs,
                          * and `offset` is the end: nothing is written before the pause ends */
+    bool damaged;       /* some of the data cannot be read: a master hands over, and a replica is elected only by an operator */
+    bool leaving;       /* master: it is about to stop, and hands over first */
 };
 
 struct cluster_event {
@@ -299,6 +303,12 @@ bool cluster_is_ok(const struct cluster *c);
  * and compares it with the clock at every write, so that a process that was stopped accepts nothing when it goes on.
  */
 msec_t cluster_writes_until(const struct cluster *c);
+
+/* This master has lost data that a replica may still have. It serves no keys and no replicas until that is settled (stepdown.h). */
+bool cluster_data_lost(const struct cluster *c);
+
+/* Whether this master reaches a replica that may be elected, and enough masters to elect it. */
+bool cluster_can_step_down(const struct cluster *c);
 
 /* Keys of an earlier ownership are still being dropped: nothing may be imported into the slot. */
 bool cluster_slot_dropping(const struct cluster *c, slot_t slot);

@@ -168,6 +168,16 @@ struct manual {
     bool may_start;
 };
 
+/* This node's reasons not to be a master. See stepdown.h. */
+struct stepdown {
+    uint64_t copy_id;       /* as nodes.conf has it; 0: none */
+    uint64_t found_copy_id; /* of the data in place */
+    bool lost, damaged, leaving;
+    msec_t ask_at;     /* the next request to a replica */
+    unsigned asked;    /* requests so far */
+    msec_t all_up_at;  /* lost: since when every replica answers; 0: not all do */
+};
+
 struct cluster {
     /* Set once, or by CONFIG. */
     struct cluster_config config;
@@ -230,6 +240,7 @@ struct cluster {
 
     struct own_election election;
     struct manual manual;
+    struct stepdown stepdown;
 
     msec_t elsewhere_since; /* its peers reach this node at another address than its own; 0: they do not */
     uint64_t ticks;
@@ -277,10 +288,10 @@ void cluster_map_changed(struct cluster *c);     /* owners, addresses, roles */
 uint64_t cluster_slot_keys(const struct cluster *c, slot_t slot);
 bool cluster_has_keys(const struct cluster *c);
 
-/* The offset that peers are told: a replica whose data is not whole has none. */
+/* The offset that peers are told: a replica whose data is not whole, or is damaged, has none. */
 static inline uint64_t cluster_my_offset(const struct cluster *c)
 {
-    return c->myself->master == NULL || c->repl_whole ? c->repl_offset : 0;
+    return c->myself->master == NULL || (c->repl_whole && !c->stepdown.damaged) ? c->repl_offset : 0;
 }
 
 static inline bool bit_get(const uint8_t *bits, unsigned at)

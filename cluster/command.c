@@ -21,6 +21,7 @@
 #include "cluster/node.h"
 #include "cluster/role.h"
 #include "cluster/slots.h"
+#include "cluster/stepdown.h"
 
 #include <arpa/inet.h>
 #include <stdarg.h>
@@ -527,6 +528,8 @@ static void failover(struct cluster *c, struct words w)
         reply_words(c, "FAILOVER");
     else if (w.count == 1 && !force && !takeover)
         reply_error(c, "syntax error");
+    else if (takeover && stepdown_accept_loss(c))
+        reply_ok(c);
     else if (node_is_master(me))
         reply_error(c, "You should send CLUSTER FAILOVER to a replica");
     else if (me->master == NULL)
@@ -535,6 +538,8 @@ static void failover(struct cluster *c, struct words w)
         reply_error(c, "Master is down or failed, please use CLUSTER FAILOVER FORCE");
     else if (!c->repl_whole)
         reply_error(c, "The data of this replica is not complete, it cannot become a master");
+    else if (c->stepdown.damaged && !force && !takeover)
+        reply_error(c, "The data of this replica is damaged. If it is the last copy, use CLUSTER FAILOVER FORCE");
     else {
         manual_begin(c, takeover ? MANUAL_TAKEOVER : force ? MANUAL_FORCE : MANUAL_PLANNED);
         reply_ok(c);

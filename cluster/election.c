@@ -151,7 +151,7 @@ static bool may_stand(const struct cluster *c)
         return false;
     if (c->manual.may_start)
         return true;
-    return node_is(master, NODE_FAIL) && !c->config.replica_no_failover && !data_too_old(c);
+    return node_is(master, NODE_FAIL) && !c->config.replica_no_failover && !c->stepdown.damaged && !data_too_old(c);
 }
 
 msec_t election_wait_ms(const struct cluster *c)

@@ -6,7 +6,7 @@
  *   vars currentEpoch N lastVoteEpoch N [droppingSlots first-last,...] [arrivingSlots first-last,...]
  *       [departingSlots first-last,...]
  *       [masterOpen id>first-last,...;id<...;]
- *       [claimedSlots first-last,... claimBasis N] [ballots master:candidate:epoch,...]
+ *       [claimedSlots first-last,... claimBasis N] [ballots master:candidate:epoch,...] [copyId N]
  *
  * (1) What is printed loads to the same nodes, slots, marks, epochs and vote.
  *     The bracketed ones are ours; Redis skips variables that it does not know.
@@ -107,6 +107,8 @@ void nodes_conf_print(const struct cluster *c, struct buf *out)
     }
     buf_append_format(out, "vars currentEpoch %llu lastVoteEpoch %llu", (unsigned long long)c->current_epoch,
                       (unsigned long long)(c->planted_bugs & CLUSTER_BUG_VOTE_NOT_PERSISTED ? 0 : c->last_vote_epoch));
+    if (c->stepdown.copy_id != 0)
+        buf_append_format(out, " copyId %llu", (unsigned long long)c->stepdown.copy_id);
     if (c->dropping_count > 0)
         print_bits("droppingSlots", c->dropping, out);
     if (c->arriving_count > 0 && (c->planted_bugs & CLUSTER_BUG_ARRIVAL_NOT_MARKED) == 0)
@@ -465,6 +467,8 @@ static enum err load_vars(struct cluster *c, struct slice rest)
             c->last_vote_epoch = value;
         } else if (slice_equal(name, SLICE_LITERAL("claimBasis"))) {
             claim_load_basis(c, value);
+        } else if (slice_equal(name, SLICE_LITERAL("copyId"))) {
+            c->stepdown.copy_id = value;
         }
     }
     return OK;

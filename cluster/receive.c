@@ -20,6 +20,7 @@
 #include "cluster/manual.h"
 #include "cluster/message.h"
 #include "cluster/node.h"
+#include "cluster/stepdown.h"
 #include "cluster/update.h"
 
 struct incoming {
@@ -246,7 +247,10 @@ static void dispatch(struct cluster *c, struct incoming *in)
         election_on_request(c, in->sender, &in->h);
         break;
     case CODEC_MFSTART:
-        manual_on_start(c, in->sender);
+        if (in->sender == c->myself->master)
+            stepdown_on_request(c, &in->h);
+        else
+            manual_on_start(c, in->sender);
         break;
     case CODEC_AUTH_ACK:
         election_on_ack(c, in->sender, &in->h);

@@ -108,7 +108,7 @@ bool state_is_heard(const struct cluster *c)
 bool state_update(struct cluster *c)
 {
     bool minority = in_minority(c), new = is_new(c), master = node_is_master(c->myself);
-    bool ok = !minority && (!c->config.require_full_coverage || covered(c));
+    bool ok = !minority && !cluster_data_lost(c) && (!c->config.require_full_coverage || covered(c));
 
     if (c->ok_from == 0)
         c->ok_from = c->now + (new ? 0 : STARTUP_DELAY_MS);

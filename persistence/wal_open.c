@@ -43,8 +43,8 @@ struct scan {
 };
 
 static const char *const advice =
-    "Bring the file back from a backup, or let this node copy its data from a replica; to give up everything behind this "
-    "position instead: cairn-check log --fix";
+    "If this node has a replica, promote that replica first and then rebuild this node from it (docs/repair.md). Otherwise restore a "
+    "backup, or give up everything after this position with: cairn-check log --fix";
 
 /* ---- Walking ---- */
 

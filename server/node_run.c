@@ -11,23 +11,27 @@
 #include "base/log.h"
 #include "base/thread.h"
 #include "server/cluster/cluster_service.h"
+#include "server/conf/config.h"
 #include "server/http/http.h"
 #include "server/lifecycle.h"
 #include "server/migration/move.h"
 #include "server/net/loop.h"
 #include "server/node/node_priv.h"
+#include "server/node_stop.h"
 #include "server/ports.h"
 #include "server/replication/repl.h"
 #include "server/script/script.h"
+#include "server/snapshot/archiver.h"
 #include "server/start_settings.h"
 
-enum { TICK_MS = 100 };
+enum { TICK_MS = 100, STOP_STEP_MS = 2 };
 
 struct main_loop {
     struct node *node;
     uv_loop_t loop;
     uv_signal_t term, interrupt;
-    uv_timer_t timer;
+    uv_timer_t timer, stop_timer;
+    struct stop stop;
     uv_async_t wake, recovered;
     struct recovery { /* on a thread of its own, from the listener's opening to on_recovered */
         pthread_t thread;
@@ -46,6 +50,7 @@ static void close_handles(struct main_loop *m)
     uv_close((uv_handle_t *)&m->term, NULL);
     uv_close((uv_handle_t *)&m->interrupt, NULL);
     uv_close((uv_handle_t *)&m->timer, NULL);
+    uv_close((uv_handle_t *)&m->stop_timer, NULL);
     uv_close((uv_handle_t *)&m->wake, NULL);
     uv_close((uv_handle_t *)&m->recovered, NULL);
     ports_close(m->ports);
@@ -54,17 +59,31 @@ static void close_handles(struct main_loop *m)
 static void on_signal(uv_signal_t *handle, int number)
 {
     struct main_loop *m = handle->data;
+    unsigned how = (unsigned)config_int(m->node->config, number == SIGTERM ? "shutdown-on-sigterm" : "shutdown-on-sigint");
 
     log_event(LOG_WARNING, "Received %s, stopping", number == SIGTERM ? "SIGTERM" : "SIGINT");
-    node_shutdown(m->node, SHUTDOWN_DEFAULT);
+    if (number == SIGINT && node_is_stopping(m->node)) /* a second Ctrl-C does not wait, as in Redis */
+        how |= SHUTDOWN_NOW | SHUTDOWN_FORCE;
+    node_shutdown(m->node, how);
+}
+
+static void on_stop_step(uv_timer_t *timer)
+{
+    struct main_loop *m = timer->data;
+    enum stop_phase phase = stop_step(&m->stop);
+
+    if (phase == STOP_IDLE)
+        uv_timer_stop(timer);
+    else if (phase == STOP_DONE)
+        close_handles(m);
 }
 
 static void on_main_wake(uv_async_t *async)
 {
     struct main_loop *m = async->data;
 
-    if (node_is_stopping(m->node) && !uv_is_closing((uv_handle_t *)&m->wake))
-        close_handles(m);
+    if (!uv_is_closing((uv_handle_t *)&m->wake))
+        uv_timer_start(&m->stop_timer, on_stop_step, 0, STOP_STEP_MS);
 }
 
 static void on_tick(uv_timer_t *timer)
@@ -135,7 +154,9 @@ static void loop_init(struct main_loop *m, struct node *n)
     uv_signal_init(&m->loop, &m->term);
     uv_signal_init(&m->loop, &m->interrupt);
     uv_timer_init(&m->loop, &m->timer);
-    m->term.data = m->interrupt.data = m->timer.data = m->wake.data = m->recovered.data = m;
+    uv_timer_init(&m->loop, &m->stop_timer);
+    m->stop = (struct stop){.node = n};
+    m->term.data = m->interrupt.data = m->timer.data = m->stop_timer.data = m->wake.data = m->recovered.data = m;
     uv_signal_start(&m->term, on_signal, SIGTERM);
     uv_signal_start(&m->interrupt, on_signal, SIGINT);
     uv_timer_start(&m->timer, on_tick, TICK_MS, TICK_MS);
@@ -184,6 +205,8 @@ enum err node_run(struct node *n, const struct options *o, node_ready *listening
     if (workers != NULL)
         workers_stop(workers);
     workers_free(workers);
+    if (n->archiver != NULL && e == OK && (atomic_load(&n->shutdown) & SHUTDOWN_NOW) == 0)
+        archiver_finish(n->archiver, config_int(n->config, "shutdown-timeout") * 1000);
     ports_free(m.ports);
     check(uv_loop_close(&m.loop) == 0);
     return e;

@@ -55,6 +55,7 @@ struct clients {
     uint64_t next_id;
     _Atomic msec_t pause_write_until, pause_all_until; /* unix ms; 0: not. The first: the later of the two below */
     msec_t asked_write_until, hold_write_until;        /* under lock: CLIENT PAUSE; a change of roles */
+    bool stop_holds_writes;                            /* under lock: the node is about to stop */
     struct worker_shared **workers; /* Set once the workers run */
     size_t worker_count;
     size_t conn_bytes; /* what a connection takes beside its buffers */

@@ -148,6 +148,8 @@ msec_t clients_unpause(struct clients *c);
  * the other (as in Redis 7.2). Returns how long writes wait, for whatever reason.
  */
 msec_t clients_hold_writes(struct clients *c, msec_t until_ms);
+/* Writes wait because the node is about to stop. Independent of the other two pauses; returns how long writes wait. */
+msec_t clients_hold_for_stop(struct clients *c, bool on);
 void clients_retry_held(struct clients *c); /* what held them back may be over */
 enum client_pause clients_paused(struct clients *c);
 
@@ -202,6 +204,9 @@ bool client_was_unblocked(const struct client *c);
 
 /* What its parked command waits for may have come true (server/run/parked.h); in vain is fine. */
 void client_look(struct client *c);
+
+/* client_look for every blocked client. */
+void clients_look_all(struct clients *c);
 
 /* Ends all blocking commands: the node became a replica. */
 void clients_unblock_all(struct clients *c);

@@ -11,6 +11,8 @@
 #include "server/client/client_priv.h"
 #include "server/client/clients.h"
 
+enum { STOP_HOLD_MS = 7 * 24 * 3600 * 1000 };
+
 /* ---- One ---- */
 
 void client_push(struct client *c, struct slice bytes)
@@ -158,6 +160,15 @@ void client_look(struct client *c)
     worker_post(c->worker, m);
 }
 
+void clients_look_all(struct clients *c)
+{
+    pthread_mutex_lock(&c->lock);
+    for (struct client *client = c->first; client != NULL; client = client->next)
+        if ((LOAD(client->flags) & CLIENT_FLAG_BLOCKED) != 0)
+            client_look(client);
+    pthread_mutex_unlock(&c->lock);
+}
+
 void clients_unblock_all(struct clients *c)
 {
     pthread_mutex_lock(&c->lock);
@@ -178,6 +189,8 @@ static msec_t pause_write_set(struct clients *c)
 {
     msec_t until_ms = c->asked_write_until > c->hold_write_until ? c->asked_write_until : c->hold_write_until;
 
+    if (c->stop_holds_writes)
+        until_ms = clock_steady_ms() + STOP_HOLD_MS;
     STORE(c->pause_write_until, until_ms);
     return until_ms;
 }
@@ -217,6 +230,19 @@ msec_t clients_hold_writes(struct clients *c, msec_t until_ms)
     until_ms = pause_write_set(c);
     pthread_mutex_unlock(&c->lock);
     if (ends)
+        clients_retry_held(c);
+    return until_ms;
+}
+
+msec_t clients_hold_for_stop(struct clients *c, bool on)
+{
+    msec_t until_ms;
+
+    pthread_mutex_lock(&c->lock);
+    c->stop_holds_writes = on;
+    until_ms = pause_write_set(c);
+    pthread_mutex_unlock(&c->lock);
+    if (!on)
         clients_retry_held(c);
     return until_ms;
 }

@@ -17,8 +17,10 @@
 #include "base/rng.h"
 #include "engine/set/journal.h"
 #include "engine/set/set.h"
+#include "persistence/copy_id.h"
 #include "persistence/state_file.h"
 #include "persistence/vfs.h"
+#include "persistence/wal.h"
 #include "server/client/clients.h"
 #include "server/cluster/bus.h"
 #include "server/cluster/map_board.h"
@@ -71,6 +73,7 @@ struct cluster_service {
     bool hides;              /* Under lock: a bit of hidden is set */
     uint8_t hidden[SLOTS / 8]; /* Under lock: slots whose keys are not listed, as another shard's */
     bool held;               /* Under lock: the hold on writes is complete, the log's end is final */
+    bool leaving;            /* Under lock: cluster_service_step_down */
 };
 
 static msec_t now_of(const struct cluster_service *s)
@@ -145,6 +148,8 @@ static void publish(struct cluster_service *s)
 
     check(map != NULL);
     cluster_map(s->core, map);
+    if (s->repl != NULL)
+        repl_set_data_lost(s->repl, cluster_data_lost(s->core));
     hide(s);
     map_publish(s->board, map);
     shard_channels_look(s);
@@ -270,6 +275,7 @@ static void report(struct cluster_service *s)
     }
     repl_report(s->repl, &r);
     r.paused = r.master == NULL && s->held && write_hold_active(s->hold);
+    r.leaving = s->leaving;
     (void)step_core(s, &(struct cluster_event){.type = CLUSTER_EVENT_REPLICATION, .replication = &r});
 }
 
@@ -431,6 +437,17 @@ static uint64_t count_keys(void *context, slot_t slot)
     return set_slot_keys(context, 0, slot);
 }
 
+static enum err copy_id_open(struct cluster_service *s, struct cluster_options *core)
+{
+    char log_dir[VFS_PATH_MAX];
+    uint64_t random;
+
+    check(getrandom(&random, sizeof random, 0) == sizeof random);
+    vfs_path(log_dir, node_dir(s->node), "log");
+    core->no_history = wal_tail(node_wal(s->node)) == 0;
+    return copy_id_get(vfs_posix(), log_dir, random, &core->copy_id);
+}
+
 static enum err core_open(struct cluster_service *s, const struct cluster_service_options *options)
 {
     struct cluster_options core = {.config = options->config,
@@ -440,6 +457,7 @@ static enum err core_open(struct cluster_service *s, const struct cluster_servic
     bool noted = false;
     enum err e;
 
+    TRY(copy_id_open(s, &core));
     s->file = state_file_new(vfs_posix(), s->dir, s->config_file);
     e = state_file_read(s->file, NODES_CONF_BYTES_MAX, &conf, &noted);
     if (e == OK && noted) /* durable before anything is said of it */
@@ -511,6 +529,10 @@ enum err cluster_service_open(const struct cluster_service_options *options, str
                                                         .forbidden = is_replica,
                                                         .context = s});
     s->hold = write_hold_new(s->node, on_held, s);
+    if (cluster_data_lost(s->core))
+        log_event(LOG_WARNING, "data_lost: the data in %s is not the copy that %s belongs to. This master serves no keys until a replica "
+                               "has taken over. To serve what is left instead, send it CLUSTER FAILOVER TAKEOVER",
+                  node_dir(s->node), s->config_file);
     publish(s);
     node_set_route(s->node, route_gate, s);
     node_set_exec_guard(s->node, guard_exec, s);
@@ -576,6 +598,25 @@ struct slot_drop *cluster_service_drop(struct cluster_service *s)
 bool cluster_service_writes_held(const struct cluster_service *s)
 {
     return write_hold_active(s->hold);
+}
+
+void cluster_service_step_down(struct cluster_service *s, bool on)
+{
+    pthread_mutex_lock(&s->lock);
+    s->leaving = on;
+    if (on)
+        report(s);
+    pthread_mutex_unlock(&s->lock);
+}
+
+bool cluster_service_can_step_down(struct cluster_service *s)
+{
+    bool can;
+
+    pthread_mutex_lock(&s->lock);
+    can = cluster_can_step_down(s->core);
+    pthread_mutex_unlock(&s->lock);
+    return can;
 }
 
 const struct cluster_map *cluster_service_map(struct cluster_service *s)

@@ -75,6 +75,10 @@ void cluster_service_map_done(struct cluster_service *s);
 /* A planned failover holds writes back: none may begin (write_hold.h). Any thread. */
 bool cluster_service_writes_held(const struct cluster_service *s);
 
+/* While on, this master asks its replicas to take over (cluster/stepdown.h). */
+void cluster_service_step_down(struct cluster_service *s, bool on);
+bool cluster_service_can_step_down(struct cluster_service *s);
+
 /* A majority of the masters is known to have heard this node lately enough. Any thread; cheap. */
 bool cluster_service_may_write(const struct cluster_service *s);
 

@@ -9,6 +9,7 @@
 #include "server/client/clients.h"
 #include "server/cluster/cluster_service.h"
 #include "server/node/node.h"
+#include "server/replication/repl.h"
 #include "server/run/facts.h"
 #include "server/run/gate.h"
 #include "server/run/registry.h"
@@ -71,6 +72,8 @@ enum err route_gate(void *context, const struct gate *g)
 
     if (g->key_count == 0 || g->session->is_primary)
         return OK;
+    if (repl_data_lost(node_replication(g->session->node))) /* also with cluster-allow-reads-when-down */
+        return gate_refuse(g, "CLUSTERDOWN This master has lost data and waits for a replica to take over");
     if (request.write && g->txn != NULL && cluster_service_writes_held(service))
         return ERR_BUSY; /* it came past the pause: it is run again, and waits there */
     if (request.write && !cluster_service_may_write(service))

@@ -1,15 +1,52 @@
 /*
- * cmd_shutdown.c - SHUTDOWN [NOSAVE | SAVE] [NOW] [FORCE] [ABORT]
+ * cmd_shutdown.c - SHUTDOWN [NOSAVE | SAVE] [NOW] [FORCE] [FAILOVER] [ABORT]
  *
- * There is no reply when it succeeds: the connection ends with the server. Everything is in the log in any case; NOSAVE
- * only leaves out the drain that spares the next start its replay, SAVE writes an RDB file first.
+ * The main thread carries out the stop (server/node_stop.c) while the client waits. There is no reply when it succeeds: the connection
+ * ends with the server. Everything is in the log in any case. NOSAVE only leaves out the flush that spares the next start its replay.
  */
 #include "server/cmd/cmd_shutdown.h"
 
+#include <stdlib.h>
+
+#include "base/check.h"
 #include "server/node/node.h"
 #include "server/run/call.h"
-#include "server/stat/save.h"
-#include "server/stat/watch.h"
+#include "server/run/parked.h"
+#include "server/run/session.h"
+
+struct stop_wait {
+    struct parked parked;
+    struct node *node;
+};
+
+static bool is_cancelled(struct parked *p)
+{
+    return !node_is_stopping(((struct stop_wait *)p)->node);
+}
+
+static void answer(struct parked *p, struct call *c)
+{
+    (void)p;
+    (void)reply_error(c, "ERR Errors trying to SHUTDOWN. Check logs.");
+}
+
+static void wait_free(struct parked *p)
+{
+    free(p);
+}
+
+static enum err wait_for_stop(struct call *c)
+{
+    struct stop_wait *w;
+
+    if (!call_can_park(c))
+        return OK;
+    w = malloc(sizeof *w);
+    check(w != NULL);
+    *w = (struct stop_wait){.parked = {.ready = is_cancelled, .answer = answer, .free = wait_free}, .node = c->node};
+    client_look(c->session->client); /* the stop may be cancelled before the client counts as blocked */
+    return call_park(c, &w->parked, 0);
+}
 
 static enum err shutdown_server(struct call *c)
 {
@@ -25,6 +62,8 @@ static enum err shutdown_server(struct call *c)
             how |= SHUTDOWN_NOW;
         else if (slice_is(c->argv[i], "force"))
             how |= SHUTDOWN_FORCE;
+        else if (slice_is(c->argv[i], "failover"))
+            how |= SHUTDOWN_FAILOVER;
         else if (slice_is(c->argv[i], "abort"))
             abort_it = true;
         else
@@ -34,10 +73,8 @@ static enum err shutdown_server(struct call *c)
         return reply_syntax(c);
     if (abort_it)
         return node_shutdown_abort(c->node) ? reply_ok(c) : reply_error(c, "ERR No shutdown in progress.");
-    if (how & SHUTDOWN_SAVE && save_now(watch_save(node_watch(c->node))) != OK && !(how & SHUTDOWN_FORCE))
-        return reply_error(c, "ERR Errors trying to SHUTDOWN. Check logs.");
     node_shutdown(c->node, how);
-    return OK;
+    return wait_for_stop(c);
 }
 
 static const struct command_binding rows[] = {

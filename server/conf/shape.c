@@ -258,25 +258,26 @@ enum err shape_file_name(struct slice old, char *const *words, size_t count, str
 
 enum err shape_shutdown(struct slice old, char *const *words, size_t count, struct buf *text, int64_t *number)
 {
-    static const char *const known[] = {"default", "save", "nosave", "now", "force"};
-    static const int64_t bits[] = {0, 2, 1, 4, 8}; /* enum shutdown_how */
+    static const char *const known[] = {"default", "save", "nosave", "now", "force", "failover"};
+    static const int64_t bits[] = {0, 2, 1, 4, 8, 16}; /* enum shutdown_how */
+    const size_t known_count = sizeof known / sizeof *known;
 
     (void)old;
     *number = 0;
     for (size_t i = 0; i < count; i++) {
         size_t k = 0;
 
-        while (k < 5 && strcasecmp(words[i], known[k]) != 0)
+        while (k < known_count && strcasecmp(words[i], known[k]) != 0)
             k++;
-        if (k == 5)
-            return invalid("argument(s) must be one of the following: default, save, nosave, now, force");
+        if (k == known_count)
+            return invalid("argument(s) must be one of the following: default, save, nosave, now, force, failover");
         *number |= bits[k];
     }
     if (count == 0)
-        return invalid("argument(s) must be one of the following: default, save, nosave, now, force");
+        return invalid("argument(s) must be one of the following: default, save, nosave, now, force, failover");
     if ((*number & 3) == 3)
         return invalid("shutdown options SAVE and NOSAVE can't be used simultaneously");
-    for (size_t k = 1; k < 5; k++)
+    for (size_t k = 1; k < known_count; k++)
         if ((*number & bits[k]) != 0)
             shape_word(text, known[k]);
     if (*number == 0)

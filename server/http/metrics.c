@@ -79,6 +79,7 @@ const struct metric metrics_own[] = {
     G("replicas_connected", "connected_slaves", 1, "Replicas of this node."),
     G("full_syncs_running", "copies_running", 1, "Whole copies being sent to replicas."),
     G("full_syncs_waiting", "copies_waiting", 1, "Replicas that wait for their turn to get one."),
+    G("data_loss_detected", "data_loss_detected", 1, "1 if this master, or the master of this replica, came back without its data."),
     G("replication_position_bytes", "master_repl_offset", 1, "End of the replication stream; a replica's is what it has applied."),
     G("replication_backlog_bytes", "repl_backlog_histlen", 1, "How far back the log reaches for replicas that return."),
     G("replication_backlog_seconds", "repl_backlog_seconds", 1, "The same in time, at least."),

@@ -11,7 +11,7 @@
 #include "persistence/wal.h"
 #include "server/node/node_priv.h"
 
-enum { SHUTDOWN_ASKED = 0x100 };
+enum { SHUTDOWN_ASKED = 0x100, SHUTDOWN_COMMITTED = 0x200 };
 
 /* ---- Accessors ---- */
 
@@ -63,6 +63,11 @@ struct moves *node_moves(struct node *n)
 struct snapshots *node_snapshots(struct node *n)
 {
     return n->snapshots;
+}
+
+struct integrity *node_integrity(struct node *n)
+{
+    return n->integrity;
 }
 
 struct repl *node_replication(struct node *n)
@@ -317,14 +322,29 @@ enum err node_await(struct node *n, lsn_t lsn)
 
 void node_shutdown(struct node *n, unsigned how)
 {
-    atomic_store(&n->shutdown, SHUTDOWN_ASKED | how);
+    atomic_fetch_or(&n->shutdown, SHUTDOWN_ASKED | how);
     if (n->wake != NULL)
         uv_async_send(n->wake);
 }
 
 bool node_shutdown_abort(struct node *n)
 {
-    return atomic_exchange(&n->shutdown, 0) != 0;
+    unsigned was = atomic_load(&n->shutdown);
+
+    while (was != 0 && (was & SHUTDOWN_COMMITTED) == 0)
+        if (atomic_compare_exchange_weak(&n->shutdown, &was, 0))
+            return true;
+    return false;
+}
+
+bool node_shutdown_commit(struct node *n)
+{
+    unsigned was = atomic_load(&n->shutdown);
+
+    while (was != 0)
+        if (atomic_compare_exchange_weak(&n->shutdown, &was, was | SHUTDOWN_COMMITTED))
+            return true;
+    return false;
 }
 
 bool node_is_stopping(const struct node *n)

@@ -33,6 +33,7 @@ struct pubsub;
 struct repl;
 struct session;
 struct snapshots;
+struct integrity;
 struct command;
 
 /* ---- What the node is made of (all set before the first command runs, constant afterwards) ---- */
@@ -56,6 +57,7 @@ struct pubsub *node_pubsub(struct node *n);       /* server/pubsub */
 struct scripts *node_scripts(struct node *n);     /* server/script */
 struct repl *node_replication(struct node *n);   /* server/replication/repl.h; NULL when composed without one (tests) */
 struct snapshots *node_snapshots(struct node *n); /* server/snapshot */
+struct integrity *node_integrity(struct node *n); /* server/integrity: damaged files, the scrub */
 struct cluster_service *node_cluster(struct node *n); /* server/cluster; NULL: cluster-enabled no, or it loads */
 struct moves *node_moves(struct node *n);             /* server/migration; NULL as node_cluster */
 
@@ -183,12 +185,21 @@ bool node_loading(const struct node *n, struct node_loading *out); /* out may be
  * while it loads. */
 void node_imported(const struct node *n, uint64_t *keys, uint64_t *expired);
 
-enum shutdown_how { SHUTDOWN_DEFAULT = 0, SHUTDOWN_NOSAVE = 1, SHUTDOWN_SAVE = 2, SHUTDOWN_NOW = 4, SHUTDOWN_FORCE = 8 };
+enum shutdown_how {
+    SHUTDOWN_DEFAULT = 0,
+    SHUTDOWN_NOSAVE = 1,
+    SHUTDOWN_SAVE = 2,
+    SHUTDOWN_NOW = 4,
+    SHUTDOWN_FORCE = 8,
+    SHUTDOWN_FAILOVER = 16,
+};
 
-/* Asks the main thread for a clean stop: returns at once. Any thread. */
+/* Asks the main thread for a clean stop and returns at once. A second request adds its options to the first. Any thread. */
 void node_shutdown(struct node *n, unsigned how);
-/* False if no stop is under way. */
+/* Cancels the stop. False if none is under way, or if it is too late. */
 bool node_shutdown_abort(struct node *n);
+/* From here on the stop cannot be cancelled. False if it has been. */
+bool node_shutdown_commit(struct node *n);
 bool node_is_stopping(const struct node *n);
 
 /* ---- Durability ---- */

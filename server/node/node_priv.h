@@ -15,7 +15,7 @@ struct tls_context;
 struct scripts;
 struct uv_async_s;
 
-enum { NODE_HOOKS_MAX = 8 };
+enum { NODE_HOOKS_MAX = 16 };
 
 struct node_admit_hook {
     node_gate *gate;
@@ -53,6 +53,7 @@ struct node {
     struct repl *repl;
     struct snapshots *snapshots;
     struct archiver *archiver;
+    struct integrity *integrity;
     bool log_lossless; /* as the log was found */
     struct import *import; /* what is taken over from Redis at the first start; NULL: nothing */
     int lock_fd; /* of the data directory */
@@ -95,7 +96,7 @@ struct node {
     atomic_bool loading;                 /* recovery runs; what it makes (cluster_service, route) may not be looked at */
     _Atomic lsn_t loading_from, loading_at, loading_end;
     atomic_int_fast64_t loading_since_ms;
-    atomic_uint shutdown;                /* 0: running; else 0x100 + enum shutdown_how */
+    atomic_uint shutdown;                /* 0: running; else enum shutdown_how and the flags of node.c */
     struct uv_async_s *wake;             /* of the main loop; NULL before it runs */
     _Atomic(struct tls_context *) tls_next; /* for the listener to take up; NULL: none */
 };

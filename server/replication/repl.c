@@ -105,6 +105,8 @@ static enum err gate(void *context, const struct gate *g)
     bool write = (g->command->flags & FACT_WRITE) != 0;
 
     if (!node_is_replica(r->node)) {
+        if (write && repl_data_lost(r)) /* commands with keys are refused earlier, by the route */
+            return gate_refuse(g, "CLUSTERDOWN This master has lost data and waits for a replica to take over");
         if (__builtin_expect(write && least > 0, 0) && (int64_t)atomic_load(&r->good) < least)
             return gate_refuse(g, "NOREPLICAS Not enough good replicas to write.");
         return OK;
@@ -173,6 +175,17 @@ void repl_report(struct repl *r, struct cluster_replication *out)
     pthread_mutex_unlock(&r->link_lock);
 }
 
+void repl_set_data_lost(struct repl *r, bool lost)
+{
+    if (r != NULL)
+        atomic_store(&r->data_lost, lost);
+}
+
+bool repl_data_lost(const struct repl *r)
+{
+    return r != NULL && atomic_load_explicit(&r->data_lost, memory_order_relaxed);
+}
+
 void repl_want_offset(struct repl *r, uint64_t offset)
 {
     atomic_store(&r->wanted, offset); /* the report of the next tick tells it */
@@ -196,7 +209,7 @@ static void tick(void *context, msec_t now_ms)
  */
 static enum err history_open(struct repl *r, bool lossless)
 {
-    bool was_replica = repl_role_saved(r), has_primary;
+    bool was_replica, has_primary;
     char **words = NULL;
     size_t count = config_words(node_config(r->node), "replicaof", &words);
     uint64_t random;
@@ -209,6 +222,8 @@ static enum err history_open(struct repl *r, bool lossless)
         atomic_store(&r->link_state, REPL_LINK_CONNECT);
     }
     config_words_free(words, count);
+    was_replica = repl_source_load(r);
+    r->started_empty = !has_primary && !was_replica && wal_tail(r->wal) == 0;
     if (has_primary || (was_replica && node_is_cluster(r->node)))
         return repl_role_follow(r);
     if (was_replica)
@@ -234,6 +249,7 @@ enum err repl_open(struct node *n, bool lossless, struct repl **out)
     atomic_init(&r->copy_total, -1);
     pthread_mutex_init(&r->role_lock, NULL);
     pthread_mutex_init(&r->publish_lock, NULL);
+    pthread_mutex_init(&r->source_lock, NULL);
     pthread_mutex_init(&r->link_lock, NULL);
     pthread_mutex_init(&r->list_lock, NULL);
     thread_cond_init(&r->link_changed);
@@ -290,6 +306,7 @@ void repl_close(struct repl *r)
     receive_close(r->receive);
     pthread_mutex_destroy(&r->role_lock);
     pthread_mutex_destroy(&r->publish_lock);
+    pthread_mutex_destroy(&r->source_lock);
     pthread_mutex_destroy(&r->link_lock);
     pthread_mutex_destroy(&r->list_lock);
     pthread_cond_destroy(&r->link_changed);

@@ -52,6 +52,9 @@ void repl_follow(struct repl *r, const char *node_id, const char *ip, uint16_t p
 void repl_promote(struct repl *r);
 /* Whose data this is, how far, and whether it is whole. Takes one short lock. */
 void repl_report(struct repl *r, struct cluster_replication *out);
+/* This master has lost data (cluster/stepdown.h). It refuses its replicas meanwhile, so that they keep theirs. Cheap; NULL is fine. */
+void repl_set_data_lost(struct repl *r, bool lost);
+bool repl_data_lost(const struct repl *r);
 /* Tells the core once this position is applied. */
 void repl_want_offset(struct repl *r, uint64_t offset);
 
@@ -96,6 +99,19 @@ enum err repl_wait(struct repl *r, struct call *c, const struct repl_wait *wante
  * Asks them. For threads that may wait.
  */
 bool repl_all_have(struct repl *r, lsn_t lsn, msec_t deadline_ms) WARN_UNUSED;
+
+/* A master that is about to stop waits for its replicas. Begins as {0}. */
+struct repl_catch_up {
+    bool may_ask;    /* in: a request for acknowledgements may be appended to the log, although writes are paused */
+    size_t replicas; /* out: how many replicas take the stream */
+    lsn_t target;    /* they must acknowledge this position */
+    lsn_t seen;      /* the end of the log after the last call */
+    bool asked;      /* for this target */
+};
+/* Whether every replica that takes the stream has acknowledged the end of the log. Does not wait: call it again. True on a replica. */
+bool repl_catch_up(struct repl *r, struct repl_catch_up *state) WARN_UNUSED;
+/* Logs each replica that has not. */
+void repl_catch_up_report(struct repl *r, const struct repl_catch_up *state);
 
 /*
  * What the replicas of a primary must know of its slots when one of them leads: it is said in the stream, in a PING with a message,

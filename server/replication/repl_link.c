@@ -342,6 +342,8 @@ static enum err talk(struct repl_wire *w)
     if (e == OK)
         e = repl_lost_ask(w, &primary);
     if (e == OK)
+        e = repl_source_check(w, &primary);
+    if (e == OK)
         e = psync(w, primary.is_cairn, &request, &line);
     buf_free(&request);
     TRY(e);
@@ -349,6 +351,8 @@ static enum err talk(struct repl_wire *w)
         return go_on(w, replid);
     if (repl_text_fullresync(line, replid, &offset))
         return copy_all(w, replid, offset, &primary);
+    if (begins(line, "-" REPL_DATA_LOST))
+        repl_source_lost_data(r);
     return refused("PSYNC", line);
 }
 

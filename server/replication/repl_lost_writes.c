@@ -24,21 +24,21 @@ static uint64_t bytes_max(struct repl *r)
 
 /* ---- The primary's history ---- */
 
-enum err repl_lost_ask(struct repl_wire *w, struct repl_peer_history *out)
+enum err repl_ask_info(struct repl_wire *w, const char *section, struct slice *out)
 {
-    const struct slice question = SLICE_LITERAL("*2\r\n$4\r\nINFO\r\n$11\r\nreplication\r\n");
+    char question[64];
     struct slice line;
     int64_t size;
 
-    *out = (struct repl_peer_history){0};
-    TRY(repl_wire_send(w, question));
+    snprintf(question, sizeof question, "*2\r\n$4\r\nINFO\r\n$%zu\r\n%s\r\n", strlen(section), section);
+    TRY(repl_wire_send(w, slice_str(question)));
     do
         TRY(repl_wire_line(w, &line));
     while (line.size == 0);
     if (line.data[0] == '-') {
         log_event(LOG_WARNING, "primary_history_unknown answer=\"%.*s\"", (int)(line.size < 100 ? line.size : 100),
                   (const char *)line.data);
-        return OK;
+        return ERR_NOT_FOUND;
     }
     if (line.data[0] != '$' || !num_parse_i64(slice_of(line.data + 1, line.size - 1), &size) || size < 0 ||
         size > INFO_BYTES_MAX)
@@ -46,9 +46,20 @@ enum err repl_lost_ask(struct repl_wire *w, struct repl_peer_history *out)
                        (const char *)line.data);
     while (w->in.size - w->in_at < (size_t)size + 2)
         TRY(repl_wire_fill(w));
-    (void)repl_text_history(slice_of(w->in.data + w->in_at, (size_t)size), out);
+    *out = slice_of(w->in.data + w->in_at, (size_t)size);
     w->in_at += (size_t)size + 2;
     return OK;
+}
+
+enum err repl_lost_ask(struct repl_wire *w, struct repl_peer_history *out)
+{
+    struct slice info;
+    enum err e = repl_ask_info(w, "replication", &info);
+
+    *out = (struct repl_peer_history){0};
+    if (e == OK)
+        (void)repl_text_history(info, out);
+    return e == ERR_NOT_FOUND ? OK : e;
 }
 
 /* ---- Saving ---- */

@@ -33,6 +33,7 @@ struct receive;
 
 enum {
     REPL_HOST_MAX = 256,
+    REPL_SOURCE_MAX = REPL_HOST_MAX + 8, /* host:port, or a node id */
     REPL_IP_MAX = 64,
     REPL_ERROR_MAX = 200,
     REPL_FEED_PENDING_MAX = 1 << 20,  /* a replica that has this much unsent gets no more: the rest waits on disk */
@@ -40,6 +41,8 @@ enum {
     REPL_COPY_PENDING_MAX = 4 << 20,
     REPL_COPY_GROUP_MAX = 32,         /* replicas that share one snapshot */
 };
+
+#define REPL_DATA_LOST "NOMASTERLINK This master has lost data and waits for a replica to take over"
 
 /* What a replica is at, as INFO names it. */
 enum replica_state { REPLICA_WAITS, REPLICA_COPIES, REPLICA_ONLINE };
@@ -80,11 +83,13 @@ struct repl {
     struct wal *wal;
     struct repl_settings settings;
     bool started;
+    bool started_empty; /* this process began with an empty log, and as a master */
     size_t cores_lanes; /* repl-apply-threads 0 */
 
     /* The role: who changes it, and who appends PING or GETACK, holds role_lock */
     pthread_mutex_t role_lock;
     pthread_mutex_t publish_lock; /* around the append of a message, which holds nothing else: a leaf */
+    pthread_mutex_t source_lock;  /* around writing the file of repl_source.c; before link_lock */
     char primary_id[HISTORY_ID_BYTES + 1]; /* of the cluster node; "" */
 
     /* Under link_lock; short */
@@ -97,6 +102,8 @@ struct repl {
     int link_fd;              /* -1; to shut it down */
     bool stopping;
     msec_t down_since_ms, last_io_ms;
+    char source[REPL_SOURCE_MAX]; /* repl_source.c: the master that the data is a copy of; "": none, or it may be replaced */
+    char refused_replid[HISTORY_ID_BYTES + 1]; /* the link thread's: the history of a master that came back empty */
     bool failover_psync;      /* the next PSYNC says FAILOVER */
     char link_error[REPL_ERROR_MAX]; /* why the last link ended; one line */
     unsigned copies_unfit;    /* the link thread's: copies in a row that hold what is not taken here */
@@ -112,6 +119,8 @@ struct repl {
     /* Any thread */
     _Atomic int link_state;   /* enum repl_link_state */
     atomic_bool whole;        /* the data is a complete copy of the primary's history */
+    atomic_bool keeps_data;   /* the last try to connect found a master that came back empty */
+    atomic_bool data_lost;    /* repl_set_data_lost */
     _Atomic uint64_t copy_bytes;   /* received of the copy under way */
     _Atomic int64_t copy_total;    /* -1 unknown */
     _Atomic uint64_t input_bytes, output_bytes;
@@ -175,6 +184,8 @@ void repl_wait_look(struct repl *r);
 
 /* ---- repl_lost_writes.c ---- */
 void repl_lost_open(struct repl *r);
+/* A section of the primary's INFO, borrowed until the next fill. ERR_NOT_FOUND: it refuses. */
+enum err repl_ask_info(struct repl_wire *w, const char *section, struct slice *out) WARN_UNUSED;
 /* On a fresh connection, before PSYNC. A primary that does not tell is no error. */
 enum err repl_lost_ask(struct repl_wire *w, struct repl_peer_history *out) WARN_UNUSED;
 /* Before a whole copy. An error: nothing may be thrown away. */
@@ -229,9 +240,23 @@ size_t repl_apply_threads(struct repl *r);
 /* Receives a whole copy that is replid's at lsn and puts it into the place of the data. *db: selected in the stream. */
 enum err repl_load_run(struct repl_wire *w, const char *replid, lsn_t lsn) WARN_UNUSED;
 
+/* ---- repl_source.c ---- */
+/* At the start: reads the file. Returns whether the log was following another node when the process ended. */
+bool repl_source_load(struct repl *r);
+/* Durably: the log follows another node. */
+enum err repl_source_save(struct repl *r) WARN_UNUSED;
+/* The log is this node's own again. */
+void repl_source_remove(struct repl *r);
+/* The link thread, when the stream begins: the data is a copy of the present master's. */
+enum err repl_source_note(struct repl *r) WARN_UNUSED;
+/* Under role_lock: the operator has named a master, whose data may replace this node's. */
+enum err repl_source_forget(struct repl *r) WARN_UNUSED;
+/* Before PSYNC. An error: the master has come back empty, and the data is kept. */
+enum err repl_source_check(struct repl_wire *w, const struct repl_peer_history *master) WARN_UNUSED;
+/* The master has answered REPL_DATA_LOST. */
+void repl_source_lost_data(struct repl *r);
+
 /* ---- repl_role.c ---- */
-/* Whether the log was following another node when the process ended. */
-bool repl_role_saved(struct repl *r);
 /* Under role_lock: the parts of a change of role without the link. */
 enum err repl_role_follow(struct repl *r) WARN_UNUSED;
 enum err repl_role_lead(struct repl *r) WARN_UNUSED;

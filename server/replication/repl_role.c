@@ -1,7 +1,7 @@
 /*
  * repl_role.c - becoming a replica, becoming a primary, and handing over (FAILOVER).
  *
- * While a node follows another one, its log is that one's stream: a small file in the data directory says so from before
+ * While a node follows another one, its log is that one's stream: a small file (repl_source.c) says so from before
  * the first foreign byte until a history of its own has begun. A start that finds the file and is no replica any more
  * begins a new history before anybody can write (repl.c).
  *
@@ -20,14 +20,10 @@
 #include "base/log.h"
 #include "base/num.h"
 #include "engine/set/set.h"
-#include "persistence/atomic_file.h"
-#include "persistence/vfs.h"
 #include "server/client/clients.h"
 #include "server/conf/config.h"
 #include "server/replication/repl_priv.h"
 #include "server/run/call.h"
-
-#define ROLE_FILE "replica"
 
 enum { FAILOVER_PAUSE_MS = 24 * 3600 * 1000 };
 
@@ -36,36 +32,12 @@ enum repl_link_state repl_link_state(struct repl *r)
     return (enum repl_link_state)atomic_load(&r->link_state);
 }
 
-/* ---- The file ---- */
-
-static enum err role_save(struct repl *r)
-{
-    return atomic_file_write(vfs_posix(), node_dir(r->node), ROLE_FILE, SLICE_LITERAL("this log follows another node\n"));
-}
-
-static enum err role_forget(struct repl *r)
-{
-    char path[VFS_PATH_MAX];
-
-    vfs_path(path, node_dir(r->node), ROLE_FILE);
-    (void)unlink(path); /* absent is fine; left over only means one more history than needed */
-    return OK;
-}
-
-bool repl_role_saved(struct repl *r)
-{
-    char path[VFS_PATH_MAX];
-
-    vfs_path(path, node_dir(r->node), ROLE_FILE);
-    return access(path, F_OK) == 0;
-}
-
 /* ---- Roles ---- */
 
 /* Under role_lock. From here on only the primary's stream goes into the log. */
 enum err repl_role_follow(struct repl *r)
 {
-    TRY(role_save(r));
+    TRY(repl_source_save(r));
     node_set_replica(r->node, true);
     pthread_mutex_lock(&r->publish_lock); /* a message that is being written is in the log before the first foreign byte */
     pthread_mutex_unlock(&r->publish_lock);
@@ -84,7 +56,7 @@ enum err repl_role_lead(struct repl *r)
 
     check(getrandom(&random, sizeof random, 0) == sizeof random);
     TRY(wal_history_fork(r->wal, random));
-    TRY(role_forget(r));
+    repl_source_remove(r);
     wal_follow(r->wal, false);
     set_follow(node_set(r->node), false);
     node_set_replica(r->node, false);
@@ -143,7 +115,11 @@ enum err repl_become_replica(struct repl *r, const char *host, int port, bool *a
     pthread_mutex_lock(&r->link_lock);
     *already = node_is_replica(r->node) && r->port == port && strcmp(r->host, host) == 0;
     pthread_mutex_unlock(&r->link_lock);
-    if (!*already)
+    if (!node_is_cluster(r->node) && node_is_replica(r->node) && (!*already || repl_link_state(r) != REPL_LINK_CONNECTED)) {
+        e = repl_source_forget(r);
+        *already = *already && !atomic_load(&r->keeps_data);
+    }
+    if (e == OK && !*already)
         e = follow_address(r, host, port, false);
     pthread_mutex_unlock(&r->role_lock);
     return e;

@@ -264,6 +264,8 @@ enum err repl_psync(struct repl *r, struct call *c)
         TRY(repl_take_over(r, c, c->argv[1]));
     if (node_is_replica(r->node) && repl_link_state(r) != REPL_LINK_CONNECTED)
         return reply_error(c, "NOMASTERLINK Can't SYNC while not connected with my master");
+    if (repl_data_lost(r))
+        return reply_error(c, REPL_DATA_LOST);
     if (atomic_load(&r->failover_state) == FAILOVER_RUNS)
         return reply_error(c, "NOMASTERLINK Can't SYNC while failing over");
     if (!plain_sync && !num_parse_i64(c->argv[2], &offset))

@@ -315,6 +315,7 @@ enum err repl_stream_run(struct repl_wire *w)
     struct stream st = {.repl = r, .wire = w};
     enum err e;
 
+    TRY(repl_source_note(r));
     applier_init(&st.a, r, 2);
     st.ahead = &st.aheads[0];
     st.coming = &st.aheads[1];

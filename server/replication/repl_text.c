@@ -143,6 +143,7 @@ bool repl_text_history(struct slice info, struct repl_peer_history *out)
         ancestor_add(&out->history, text, slice_str(last));
     }
     out->is_cairn = field(info, "repl_backlog_seconds", &text); /* no Redis says that */
+    out->started_empty = field(info, "started_empty", &text) && slice_is(text, "1");
     out->known = true;
     return true;
 }

@@ -43,6 +43,7 @@ struct archiver {
     pthread_mutex_t lock;
     pthread_cond_t wake;
     bool running;
+    bool finishing, finished; /* the last round is wanted; it is over */
     atomic_bool stopping; /* requests to object storage read it without the lock */
     int hold; /* of the log, at `position`; -1: none */
     lsn_t position;
@@ -375,7 +376,7 @@ static bool is_due(const struct archiver *a)
            (a->error[0] == '\0' && a->run.replid[0] != '\0' && wal_tail(node_wal(a->node)) - a->run.reached > PART_BYTES);
 }
 
-static void look(struct archiver *a)
+static void look(struct archiver *a, bool at_once)
 {
     struct buf path = {0};
     const char *repository = config_string(node_config(a->node), "archive-repository", &path);
@@ -383,7 +384,7 @@ static void look(struct archiver *a)
 
     if (repository[0] == '\0' || node_is_replica(a->node) || node_loading(a->node, NULL)) {
         rest(a);
-    } else if (is_due(a)) {
+    } else if (at_once || is_due(a)) {
         a->tried_ms = clock_steady_ms();
         err_clear();
         e = round_run(a, repository);
@@ -401,11 +402,16 @@ static void *run(void *context)
 
     (void)setpriority(PRIO_PROCESS, (id_t)gettid(), 10);
     pthread_mutex_lock(&a->lock);
-    while (!a->stopping) {
+    while (!a->stopping && !a->finished) {
+        bool last = a->finishing;
+
         pthread_mutex_unlock(&a->lock);
-        look(a);
+        look(a, last);
         pthread_mutex_lock(&a->lock);
-        if (!a->stopping)
+        a->finished = last;
+        if (last)
+            pthread_cond_broadcast(&a->wake);
+        else if (!a->stopping && !a->finishing)
             (void)thread_wait_until(&a->wake, &a->lock, clock_steady_ms() + LOOK_MS);
     }
     pthread_mutex_unlock(&a->lock);
@@ -454,6 +460,26 @@ struct archiver *archiver_new(struct node *n)
     watch_section_add(node_watch(n), "archive", section, a);
     node_add_tick(n, tick, a);
     return a;
+}
+
+void archiver_finish(struct archiver *a, msec_t timeout_ms)
+{
+    msec_t until_ms = clock_steady_ms() + timeout_ms;
+
+    if (node_is_replica(a->node) || node_loading(a->node, NULL))
+        return;
+    tick(a, 0); /* the thread may not have been started yet */
+    if (!a->running)
+        return;
+    pthread_mutex_lock(&a->lock);
+    a->finishing = true;
+    pthread_cond_broadcast(&a->wake);
+    while (!a->finished && thread_wait_until(&a->wake, &a->lock, until_ms))
+        continue;
+    if (!a->finished || a->error[0] != '\0')
+        log_event(LOG_WARNING, "archive_incomplete_at_stop behind=%" PRIu64 " error=\"%s\": the next start archives the rest", behind(a),
+                  a->finished ? a->error : "shutdown-timeout has passed");
+    pthread_mutex_unlock(&a->lock);
 }
 
 void archiver_free(struct archiver *a)

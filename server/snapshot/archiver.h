@@ -7,11 +7,15 @@
 #ifndef CAIRN_SERVER_SNAPSHOT_ARCHIVER_H
 #define CAIRN_SERVER_SNAPSHOT_ARCHIVER_H
 
+#include "base/types.h"
+
 struct archiver;
 struct node;
 
 /* Adds the section `archive` to INFO. The thread starts with the first `archive-repository`. */
 struct archiver *archiver_new(struct node *n);
+/* At a clean stop, when no client is left: archives the end of the log. Waits at most timeout_ms, and logs a failure. */
+void archiver_finish(struct archiver *a, msec_t timeout_ms);
 void archiver_free(struct archiver *a); /* the log is still open; accepts NULL */
 
 #endif

@@ -146,6 +146,6 @@ def _() -> None:
     with socket.create_server(("127.0.0.1", 0)) as silent:
         environment = dict(s3.S3().environment, AWS_ENDPOINT_URL=f"http://127.0.0.1:{silent.getsockname()[1]}")
         silent.settimeout(60)
-        with Server(env=environment, archive_repository="s3://backups/x") as node, silent.accept()[0]:
+        with Server(env=environment, archive_repository="s3://backups/x", shutdown_timeout=1) as node, silent.accept()[0]:
             fill(node, 2)
             equal(node.stop(), 0)

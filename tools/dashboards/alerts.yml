@@ -53,6 +53,14 @@ groups:
           runbook: docs/monitoring.md#cairnstorefailed
 
       # Only where backups are verified at all. A node that starts knows of none: so Prometheus remembers.
+      - alert: CairnMasterLostData
+        expr: cairn_data_loss_detected > 0
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: "A master came back without its data; {{ $labels.instance }} waits for a decision"
+          runbook: docs/monitoring.md#cairnmasterlostdata
+
       - alert: CairnBackupOld
         expr: time() - max by (cluster) (max_over_time(cairn_backup_verified_timestamp_seconds[14d]) > 0) > 2 * 86400
         for: 5m

@@ -153,7 +153,7 @@ START_TEST(set__refuses_bad_shapes)
     refuses("maxmemory-clients", "101%", "percentage argument must be less or equal to 100");
     refuses("maxmemory-clients", "-5", "argument must be a memory or percent value");
     refuses("shutdown-on-sigterm", "nosave bla",
-            "argument(s) must be one of the following: default, save, nosave, now, force");
+            "argument(s) must be one of the following: default, save, nosave, now, force, failover");
     refuses("shutdown-on-sigterm", "save nosave", "shutdown options SAVE and NOSAVE can't be used simultaneously");
     refuses("cluster-announce-hostname", "a b", "Hostnames may only contain alphanumeric characters, hyphens or dots");
 }

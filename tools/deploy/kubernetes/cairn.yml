@@ -12,6 +12,7 @@ data:
     protected-mode no
     metrics-port 9121
     metrics-bind *
+    shutdown-on-sigterm failover
 ---
 apiVersion: v1
 kind: Service
@@ -43,6 +44,8 @@ spec:
   serviceName: cairn
   replicas: 6
   podManagementPolicy: Parallel
+  # A rolling update stops one pod at a time. A master hands over to its replica first (shutdown-on-sigterm above).
+  minReadySeconds: 10
   selector: {matchLabels: {app: cairn}}
   template:
     metadata:

@@ -1,0 +1,71 @@
+/*
+ * repl_catch_up.c - before a master stops, its replicas acknowledge the end of its log.
+ *
+ * The request (REPLCONF GETACK) is part of the stream, and Redis answers it with the offset before it. So the target is the end of the
+ * log before the request.
+ */
+#include <inttypes.h>
+
+#include "base/log.h"
+#include "server/client/clients.h"
+#include "server/replication/repl_priv.h"
+
+static bool acknowledges(const struct replica *p)
+{
+    return !p->gone && p->state == REPLICA_ONLINE && !p->no_acks;
+}
+
+static size_t count_lagging(struct repl *r, struct repl_catch_up *state)
+{
+    size_t lagging = 0;
+
+    state->replicas = 0;
+    pthread_mutex_lock(&r->list_lock);
+    for (const struct replica *p = r->replicas; p != NULL; p = p->next) {
+        state->replicas += acknowledges(p);
+        lagging += acknowledges(p) && p->acked < state->target;
+    }
+    pthread_mutex_unlock(&r->list_lock);
+    return lagging;
+}
+
+/* Under role_lock. */
+static void ask(struct repl *r, struct repl_catch_up *state)
+{
+    const struct slice text = SLICE_LITERAL("*3\r\n$8\r\nREPLCONF\r\n$6\r\nGETACK\r\n$1\r\n*\r\n");
+    const struct journal_effect effect = {.bytes = (uint32_t)text.size, .slot = SLOT_NODE, .kind = JOURNAL_MARK};
+
+    state->seen = wal_append(r->wal, &effect, 1, text);
+    state->target = state->seen - text.size;
+    state->asked = true;
+}
+
+bool repl_catch_up(struct repl *r, struct repl_catch_up *state)
+{
+    size_t lagging = 0;
+
+    pthread_mutex_lock(&r->role_lock);
+    state->replicas = 0;
+    if (!node_is_replica(r->node)) {
+        lsn_t tail = wal_tail(r->wal);
+
+        if (tail != state->seen)
+            *state = (struct repl_catch_up){.may_ask = state->may_ask, .target = tail, .seen = tail};
+        lagging = count_lagging(r, state);
+        if (lagging > 0 && !state->asked && state->may_ask)
+            ask(r, state);
+        if (lagging > 0 && wal_write(r->wal) != OK)
+            log_event(LOG_WARNING, "replica_ping_failed error=\"%s\"", err_text());
+    }
+    pthread_mutex_unlock(&r->role_lock);
+    return lagging == 0;
+}
+
+void repl_catch_up_report(struct repl *r, const struct repl_catch_up *state)
+{
+    pthread_mutex_lock(&r->list_lock);
+    for (const struct replica *p = r->replicas; p != NULL && state->replicas > 0; p = p->next)
+        if (acknowledges(p) && p->acked < state->target)
+            log_event(LOG_WARNING, "shutdown_replica_lags address=%s bytes=%" PRIu64, client_address(p->client), state->target - p->acked);
+    pthread_mutex_unlock(&r->list_lock);
+}

@@ -1,0 +1,166 @@
+/*
+ * repl_source.c - whose copy a replica's data is, and keeping that data when the master comes back without it.
+ *
+ * The file `replica` in the data directory exists while the log follows another node. Its second line names the source of the data:
+ *
+ *   this log follows another node
+ *   source <node id, or host:port outside a cluster, or nothing>
+ *
+ * Older versions wrote only the first line and read none. Outside a cluster the configured master then counts as the source.
+ */
+#include <stdio.h>
+#include <string.h>
+#include <unistd.h>
+
+#include "engine/set/set.h"
+#include "persistence/atomic_file.h"
+#include "persistence/vfs.h"
+#include "server/conf/config.h"
+#include "server/replication/repl_priv.h"
+
+#define ROLE_FILE "replica"
+#define HEAD "this log follows another node\nsource "
+
+/* ---- The file ---- */
+
+/* Under link_lock, or before the threads start. */
+static void name_master(const struct repl *r, char out[REPL_SOURCE_MAX])
+{
+    if (node_is_cluster(r->node))
+        snprintf(out, REPL_SOURCE_MAX, "%s", r->primary_id);
+    else
+        snprintf(out, REPL_SOURCE_MAX, "%s:%u", r->host, (unsigned)(uint16_t)r->port);
+}
+
+bool repl_source_load(struct repl *r)
+{
+    const size_t head = strlen(HEAD);
+    struct buf text = {0};
+    enum err e = atomic_file_read(vfs_posix(), node_dir(r->node), ROLE_FILE, head + REPL_SOURCE_MAX, &text);
+
+    if (e == OK && text.size > head && memcmp(text.data, HEAD, head) == 0)
+        snprintf(r->source, sizeof r->source, "%.*s", (int)(text.size - head - 1), (const char *)text.data + head);
+    else if (e != ERR_NOT_FOUND)
+        name_master(r, r->source);
+    buf_free(&text);
+    return e != ERR_NOT_FOUND;
+}
+
+enum err repl_source_save(struct repl *r)
+{
+    char text[sizeof HEAD + REPL_SOURCE_MAX];
+    enum err e;
+
+    pthread_mutex_lock(&r->source_lock);
+    pthread_mutex_lock(&r->link_lock);
+    snprintf(text, sizeof text, HEAD "%s\n", r->source);
+    pthread_mutex_unlock(&r->link_lock);
+    e = atomic_file_write(vfs_posix(), node_dir(r->node), ROLE_FILE, slice_str(text));
+    pthread_mutex_unlock(&r->source_lock);
+    return e;
+}
+
+static void clear(struct repl *r)
+{
+    pthread_mutex_lock(&r->link_lock);
+    r->source[0] = '\0';
+    pthread_mutex_unlock(&r->link_lock);
+}
+
+void repl_source_remove(struct repl *r)
+{
+    char path[VFS_PATH_MAX];
+
+    clear(r);
+    vfs_path(path, node_dir(r->node), ROLE_FILE);
+    (void)unlink(path); /* absent is fine; left over only means one more history than needed */
+}
+
+enum err repl_source_forget(struct repl *r)
+{
+    clear(r);
+    return repl_source_save(r);
+}
+
+enum err repl_source_note(struct repl *r)
+{
+    char master[REPL_SOURCE_MAX];
+    bool changed;
+
+    pthread_mutex_lock(&r->link_lock);
+    name_master(r, master);
+    changed = r->host[0] != '\0' && strcmp(master, r->source) != 0; /* no host: the link is being halted */
+    if (changed)
+        memcpy(r->source, master, sizeof master);
+    pthread_mutex_unlock(&r->link_lock);
+    return changed ? repl_source_save(r) : OK;
+}
+
+/* ---- A master without its data ---- */
+
+static bool is_copy_of_master(struct repl *r)
+{
+    char master[REPL_SOURCE_MAX];
+    bool same;
+
+    pthread_mutex_lock(&r->link_lock);
+    name_master(r, master);
+    same = r->source[0] != '\0' && strcmp(master, r->source) == 0;
+    pthread_mutex_unlock(&r->link_lock);
+    return same;
+}
+
+/* The master cannot confirm this copy, as it does after a start of the replica. It is the best that the shard has. */
+void repl_source_lost_data(struct repl *r)
+{
+    if (is_copy_of_master(r) && wal_tail(r->wal) > 0)
+        atomic_store(&r->whole, true);
+}
+
+static bool has_keys(struct repl *r)
+{
+    for (unsigned db = 0; db < node_databases(r->node); db++)
+        if (set_keys(node_set(r->node), db) > 0)
+            return true;
+    return false;
+}
+
+static bool is_unrelated(struct repl *r, const struct repl_peer_history *master)
+{
+    struct history own;
+    lsn_t branch;
+
+    wal_history(r->wal, &own);
+    return master->known && !history_branch(&own, wal_tail(r->wal), &master->history, master->tail, &branch);
+}
+
+/* A master that came back empty does not become acceptable because clients have written to it since. */
+static enum err came_back_empty(struct repl_wire *w, const struct repl_peer_history *master, bool *empty)
+{
+    const char *refused = w->repl->refused_replid;
+    struct slice keyspace;
+    enum err e;
+
+    *empty = master->started_empty || (refused[0] != '\0' && history_holds(&master->history, refused, 0, master->tail));
+    if (*empty)
+        return OK;
+    e = repl_ask_info(w, "keyspace", &keyspace);
+    *empty = e == OK && (keyspace.size == 0 || memmem(keyspace.data, keyspace.size, ":keys=", 6) == NULL);
+    return e == ERR_NOT_FOUND ? OK : e;
+}
+
+enum err repl_source_check(struct repl_wire *w, const struct repl_peer_history *master)
+{
+    struct repl *r = w->repl;
+    bool empty = false;
+
+    if (!node_is_cluster(r->node) && !config_bool(node_config(r->node), "replica-follow-empty-master") && is_copy_of_master(r) &&
+        is_unrelated(r, master) && has_keys(r))
+        TRY(came_back_empty(w, master, &empty));
+    atomic_store(&r->keeps_data, empty);
+    if (!empty)
+        return OK;
+    memcpy(r->refused_replid, master->history.replid, sizeof r->refused_replid);
+    return err_set(ERR_INVALID, "the master came back empty, with an unrelated history, so this replica keeps its data. "
+                                "REPLICAOF NO ONE makes it the master; REPLICAOF host port discards the data");
+}

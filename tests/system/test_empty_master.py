@@ -1,0 +1,196 @@
+"""A master that comes back with less data than its replica does not erase the replica."""
+import glob
+import os
+import re
+import shutil
+import subprocess
+
+from harness.cluster import Cluster, cli, take_all_slots
+from harness.replicas import wait_caught_up, wait_linked
+from harness.runner import equal, test, true
+from harness.server import SUBJECT, Server, redis, wait_until
+
+KEYS = 500
+CHECK = os.path.join(os.path.dirname(SUBJECT), "tools", "cairn-check")
+
+
+def fill(node: Server) -> None:
+    with node.connect() as c:
+        c.pipeline([("SET", f"key{i}", i) for i in range(KEYS)])
+
+
+def keys_of(node: Server) -> int:
+    with node.connect() as c:
+        return int(c.must("DBSIZE"))
+
+
+def replication(node: Server, field: str) -> str:
+    return str(node.info("replication").get(field))
+
+
+def wipe(node: Server) -> None:
+    for name in ("log", "store", "appendonlydir"):
+        shutil.rmtree(os.path.join(node.folder, name), ignore_errors=True)
+
+
+def make_shard(cluster: Cluster) -> None:
+    """The first node becomes the master of all slots, and the others its replicas."""
+    master = cluster.nodes[0]
+    with master.connect() as c:
+        take_all_slots(c)
+    fill(master)
+    for replica in cluster.nodes[1:]:
+        with replica.connect() as c:
+            c.must("CLUSTER", "MEET", "127.0.0.1", master.port)
+            wait_until(lambda: c.command("CLUSTER", "REPLICATE", cluster.id_of(master))[0] == "+", 30, "the replica knows its master")
+        wait_linked(replica)
+        wait_caught_up(replica, master)
+    with master.connect() as c:
+        wait_until(lambda: len(c.must("CLUSTER", "SLOTS")[0]) == 2 + len(cluster.nodes), 30, "the master lists its replicas")
+        c.must("CLUSTER", "SAVECONFIG")
+
+
+def wait_healed(new_master: Server, old_master: Server, keys: int = KEYS) -> None:
+    wait_until(lambda: replication(new_master, "role") == "master", 30, "the replica takes over")
+    wait_linked(old_master)
+    wait_caught_up(old_master, new_master)
+    equal((keys_of(new_master), keys_of(old_master)), (keys, keys))
+
+
+def shard(count: int = 2) -> Cluster:
+    """No node is ever marked as failed, so only the master's request leads to a failover."""
+    return Cluster(count, create=False, cluster_node_timeout=600000, cluster_allow_reads_when_down="yes")
+
+
+@test("a cluster master that lost its disk hands over to the replica with the newest data and copies from it")
+def _() -> None:
+    with shard(3) as cluster:
+        master, stale, newest = cluster.nodes
+        make_shard(cluster)
+        stale.kill()
+        with master.connect() as c:
+            c.must("SET", "late", "1")
+        wait_caught_up(newest, master)
+        master.kill()
+        wipe(master)
+        stale.start()
+        master.start()
+        wait_healed(newest, master, KEYS + 1)
+        wait_until(lambda: keys_of(stale) == KEYS + 1, 30, "the other replica follows")
+
+
+@test("a cluster master that lost its disk waits for a replica that is down, also across restarts and with an older nodes.conf")
+def _() -> None:
+    with shard() as cluster:
+        master, replica = cluster.nodes
+        make_shard(cluster)
+        replica.kill()
+        master.stop()
+        wipe(master)
+        with open(os.path.join(master.folder, "nodes.conf"), "r+") as f:
+            text, found = re.subn(r" copyId \d+", "", f.read())
+            equal(found, 1)
+            f.seek(0)
+            f.write(text)
+            f.truncate()
+        for _ in range(2):
+            master.start()
+            equal(replication(master, "data_loss_detected"), "1")
+            with master.connect() as c:
+                for words in (("GET", "key1"), ("SET", "key1", "x"), ("EVAL", "return redis.call('GET', KEYS[1])", 1, "key1")):
+                    true(c.command(*words)[1].startswith(b"CLUSTERDOWN This master has lost data"), str(words))
+                equal(c.command("FLUSHALL")[0], "-", "a write without keys would raise the master's offset")
+            master.kill()
+        master.start()
+        replica.start()
+        wait_healed(replica, master)
+
+
+@test("a cluster master whose log was cut by cairn-check hands over, and serves again if nothing was cut")
+def _() -> None:
+    with shard() as cluster:
+        master, replica = cluster.nodes
+        make_shard(cluster)
+        with master.connect() as c:  # after the full sync's flush, so these are only in the log
+            c.pipeline([("SET", f"late{i}", i) for i in range(10)])
+        wait_caught_up(replica, master)
+        log = os.path.join(master.folder, "log")
+        for damaged in (False, True):
+            master.kill()
+            if damaged:
+                with open(max(glob.glob(log + "/*.log")), "r+b") as f:
+                    f.seek(f.read().index(b"late5"))
+                    f.write(b"K")
+            subprocess.run([CHECK, "log", "--fix", log], check=True, capture_output=True)
+            master.start()
+            if not damaged:
+                wait_until(lambda: replication(master, "data_loss_detected") == "0", 30, "the master has all there is")
+                equal(replication(master, "role"), "master")
+        wait_healed(replica, master, KEYS + 10)
+
+
+@test("CLUSTER FAILOVER TAKEOVER lets a master that lost data serve what it has")
+def _() -> None:
+    with shard() as cluster:
+        master, replica = cluster.nodes
+        make_shard(cluster)
+        replica.kill()
+        master.kill()
+        wipe(master)
+        master.start()
+        with master.connect() as c:
+            c.must("CLUSTER", "FAILOVER", "TAKEOVER")
+            equal(c.must("GET", "key1"), None)
+            equal(c.command("CLUSTER", "FAILOVER", "TAKEOVER")[0], "-", "a second time")
+        master.restart(kill=True)
+        equal(replication(master, "data_loss_detected"), "0")
+
+
+@test("the manual's procedures replace a disk and then a dead node")
+def _() -> None:
+    with shard() as cluster:
+        first, second = cluster.nodes
+        make_shard(cluster)
+        cli("-p", second.port, "CLUSTER", "FAILOVER")
+        wait_until(lambda: replication(second, "role") == "master", 30, "the replica takes over")
+        first.stop()
+        wipe(first)
+        first.start()
+        wait_healed(second, first)
+
+        dead = cluster.id_of(first)
+        first.kill()
+        new = cluster.add_server()
+        cli("--cluster", "add-node", new.address, second.address, "--cluster-slave", "--cluster-master-id", cluster.id_of(second))
+        wait_healed(second, new)
+        for node in (second, new):
+            cli("-p", node.port, "CLUSTER", "FORGET", dead)
+            true(dead not in cluster.table(node), "the dead node is forgotten")
+
+
+def wait_refusal(replica: Server) -> None:
+    wait_until(lambda: replication(replica, "data_loss_detected") == "1" and
+               "came back empty" in replication(replica, "master_link_last_error"), 30, "the replica says why it does not follow")
+    equal(keys_of(replica), KEYS)
+
+
+@test("a replica keeps its data when its master comes back empty, until REPLICAOF or the directive says otherwise")
+def _() -> None:
+    for make in (Server, redis):
+        with make(repl_diskless_sync_delay=0) as master, Server(replicaof=["127.0.0.1", master.port]) as replica:
+            fill(master)
+            wait_until(lambda: keys_of(replica) == KEYS and replication(replica, "master_link_status") == "up", 30, "the first copy")
+            master.kill()
+            wipe(master)
+            master.start()
+            wait_refusal(replica)
+            with master.connect() as c:
+                c.must("SET", "new", "1")
+            if make is Server:  # the replica now meets a master that has been written to
+                replica.restart(kill=True)
+                wait_refusal(replica)
+            with replica.connect() as c:
+                c.must(*(("REPLICAOF", "127.0.0.1", master.port) if make is Server else
+                         ("CONFIG", "SET", "replica-follow-empty-master", "yes")))
+            wait_linked(replica)
+            equal((keys_of(replica), replication(replica, "data_loss_detected")), (1, "0"))
