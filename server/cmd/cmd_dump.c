@@ -191,10 +191,12 @@ static enum err restore(struct call *c) /* RESTORE key ttl payload [REPLACE] [AB
             txn_delete(c->txn, o);
         return reply_ok(c);
     }
-    if (o != NULL)
+    if (o != NULL) {
+        txn_event(c->txn, c->argv[1], EVENT_NEW, "new"); /* Redis deletes the old key and creates another one. */
         txn_reset(c->txn, o, type);
-    else
+    } else {
         o = txn_create(c->txn, c->argv[1], type);
+    }
     p = prepared_of(c);
     if (p != NULL && p->loose != NULL)
         txn_adopt(c->txn, o, p->loose);
