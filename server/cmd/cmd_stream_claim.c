@@ -189,8 +189,6 @@ static enum err xclaim(struct call *c) /* XCLAIM key group consumer min-idle-tim
     TRY(arg_at_least(c, 4, INT64_MIN, "Invalid min-idle-time argument for XCLAIM", &m.idle_min_ms));
     for (; ids < c->argc && stream_id_parse(c->argv[ids], 0, &id); ids++)
         buf_append(c->scratch, &id, sizeof id);
-    if (ids == 5)
-        return arg_stream_id(c, 5, 0, &id);
     TRY(read_options(c, ids, &m));
     for (size_t i = 0; i < ids - 5 && !txn_has_changes(c->txn); i++) {
         struct stream_pending_row old;
