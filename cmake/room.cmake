@@ -23,8 +23,12 @@ function(unit_test NAME)
     add_test(NAME ${NAME} COMMAND test_${NAME})
 endfunction()
 
-# fuzzer(NAME SOURCES fuzz_x.c USES rooms): a libFuzzer program, only with CAIRN_FUZZ.
+# fuzzer(NAME SOURCES fuzz_x.c USES rooms): a libFuzzer program, only with CAIRN_FUZZ. It starts from tests/fuzz/seeds/NAME.
 function(fuzzer NAME)
+    file(GLOB seeds ${CMAKE_SOURCE_DIR}/tests/fuzz/seeds/${NAME}/*)
+    if(NOT seeds)
+        message(FATAL_ERROR "fuzz_${NAME} has no seeds: put at least one valid input into tests/fuzz/seeds/${NAME}/")
+    endif()
     if(NOT CAIRN_FUZZ)
         return()
     endif()
