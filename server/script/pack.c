@@ -103,9 +103,19 @@ static bool format_next(struct format *f, size_t total)
 
 /* ---- Packing ---- */
 
+/* C does not define the conversion of a number that does not fit 64 bits. These are the results of Redis on x86-64. */
+static uint64_t integer_bits(double number)
+{
+    if (number >= 0x1p64)
+        return 0;
+    if (number >= 0)
+        return (uint64_t)number;
+    return number >= -0x1p63 ? (uint64_t)(int64_t)number : UINT64_C(1) << 63; /* NaN too */
+}
+
 static void put_integer(struct buf *out, const struct format *f, double number)
 {
-    uint64_t value = number < 0 ? (uint64_t)(int64_t)number : (uint64_t)number;
+    uint64_t value = integer_bits(number);
     uint8_t *to = buf_reserve(out, f->size);
 
     for (size_t i = 0; i < f->size; i++) {
