@@ -9,8 +9,10 @@ set(ROCKSDB_ROOT "" CACHE PATH "A RocksDB of your own: its include/ and lib/ are
 if(NOT CMAKE_BUILD_TYPE)
     set(CMAKE_BUILD_TYPE Release)
 endif()
-set(CMAKE_C_FLAGS_RELEASE "-O2 -g")
-set(CMAKE_CXX_FLAGS_RELEASE "-O2 -g")
+# The presets for sanitizers and fuzzers choose flags that compile faster.
+set(CAIRN_OPTIMIZE "-O2 -g" CACHE STRING "The levels of optimization and of debug information")
+set(CMAKE_C_FLAGS_RELEASE "${CAIRN_OPTIMIZE}")
+set(CMAKE_CXX_FLAGS_RELEASE "${CAIRN_OPTIMIZE}")
 
 # RocksDB is linked statically into every program, which takes GNU ld three to ten seconds of processor time each.
 find_program(MOLD mold)
@@ -32,6 +34,9 @@ if(CAIRN_SANITIZE)
     target_link_options(cairn_flags INTERFACE -fsanitize=${CAIRN_SANITIZE})
 endif()
 if(CAIRN_FUZZ)
-    target_compile_options(cairn_flags INTERFACE -fsanitize=fuzzer-no-link,address,undefined)
+    # Undefined behaviour ends a fuzzer. The exception is for NULL + 0, which clang reports for every empty buffer; the asan preset
+    # checks pointer arithmetic with gcc.
+    target_compile_options(cairn_flags INTERFACE -fsanitize=fuzzer-no-link,address,undefined -fno-sanitize-recover=all
+        -fsanitize-recover=pointer-overflow)
     target_link_options(cairn_flags INTERFACE -fsanitize=address,undefined)
 endif()

@@ -1,3 +1,10 @@
+# The preset does not optimize, which saves two thirds of the build. These folders are where the slowest fuzzers spend their time.
+if(CAIRN_FUZZ)
+    foreach(room base cluster server_conf)
+        target_compile_options(cairn_${room} PRIVATE -O2)
+    endforeach()
+endif()
+
 fuzzer(log SOURCES fuzz_log.c ../unit/persistence/fake_vfs.c USES persistence)
 fuzzer(resp SOURCES fuzz_resp.c USES server_run)
 fuzzer(resp_scan SOURCES fuzz_resp_scan.c USES server_run)
