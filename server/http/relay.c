@@ -1,7 +1,8 @@
 /*
  * relay.c - a connection for each request of a page, closed behind it: its login is never another user's.
  *
- * This node is asked as any other, without a network between: no address, port or TLS is needed.
+ * This node is asked as any other, without a network between: no address, port or TLS is needed. The exception is a visitor who has not
+ * signed in while `masteruser` is set: that user may have only the rights that replication needs, so this node answers directly.
  */
 #include "server/http/relay.h"
 
@@ -16,6 +17,8 @@
 #include "server/net/loop.h"
 #include "server/net/remote.h"
 #include "server/node/node.h"
+#include "server/run/execute.h"
+#include "server/run/resp.h"
 #include "server/run/resp_scan.h"
 
 /* ---- The connection ---- */
@@ -112,6 +115,50 @@ static enum err run(const struct relay *r, struct remote *c, struct buf *replies
     return OK;
 }
 
+/* ---- Without a connection ---- */
+
+static bool has_masteruser(struct node *n)
+{
+    struct buf name = {0};
+    bool has = config_string(node_config(n), "masteruser", &name)[0] != '\0';
+
+    buf_free(&name);
+    return has;
+}
+
+/* The session has no user, so access control is not asked. */
+static enum err run_directly(const struct relay *r, struct buf *replies)
+{
+    struct session session = {.node = r->node, .protocol = 3, .reply = SESSION_REPLY_ON, .authenticated = true};
+    struct resp_words words = {0};
+    struct resp_request request = {.used = 0};
+    struct resp_parser parser;
+    struct buf commands = {0};
+    struct executor x;
+    enum err e = OK;
+
+    buf_append_slice(&commands, r->commands);
+    resp_init(&parser, commands.size);
+    parser.authenticated = true;
+    executor_init(&x, r->node, 1, true);
+    for (size_t at = 0; at < commands.size && e == OK; at += request.used, words.count = 0) {
+        const char *error;
+
+        if (resp_parse(&parser, commands.data + at, commands.size - at, &words, &request, &error) != RESP_REQUEST)
+            e = err_set(ERR_PROTOCOL, "a command is not an array of strings");
+        else if (execute(&x, &session, words.words + request.first, request.argc, request.raw, NULL, replies) != EXECUTE_DONE)
+            e = err_set(ERR_AGAIN, "the node's clients are paused");
+        else if (replies->size > RELAY_BYTES_MAX)
+            e = err_set(ERR_PROTOCOL, "the reply is larger than %d MB", RELAY_BYTES_MAX >> 20);
+    }
+    session_fini(&session);
+    executor_fini(&x);
+    resp_fini(&parser);
+    resp_words_free(&words);
+    buf_free(&commands);
+    return e;
+}
+
 enum err relay_run(const struct relay *r, struct buf *replies)
 {
     struct remotes *remotes = node_remotes(r->node);
@@ -121,6 +168,8 @@ enum err relay_run(const struct relay *r, struct buf *replies)
 
     err_clear(); /* some failures have no text */
     TRY(find(r, &place));
+    if (place.here && !r->signed_in && has_masteruser(r->node))
+        return run_directly(r, replies);
     if (place.here) {
         TRY(workers_connect(r->workers, &here.fd));
         e = run(r, &here, replies);

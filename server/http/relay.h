@@ -20,7 +20,7 @@ struct relay {
     struct slice to;             /* a node's id; empty: this one */
     bool signed_in;              /* as this user; else as nodes log in at each other */
     struct slice user, password;
-    struct slice commands;       /* whole requests */
+    struct slice commands;       /* whole requests; without a user, the caller allows only those that show the cluster */
     size_t count;                /* how many */
     msec_t timeout_ms;           /* for each step: the connection, a write, a read */
 };

@@ -18,29 +18,34 @@ struct known { /* nodes that answer, and how manifests name them */
     size_t count;
 };
 
-void report_to(struct link *l, const char *what, int64_t time_ms)
+static enum err report_send(struct link *l, const char *what, int64_t time_ms)
 {
     char text[24];
     struct answer r;
 
     snprintf(text, sizeof text, "%" PRId64, time_ms);
-    if (link_ask(l, &r, "SNAPSHOT", "REPORT", what, text) == OK)
-        answer_free(&r);
-    else
+    TRY(link_ask(l, &r, "SNAPSHOT", "REPORT", what, text));
+    answer_free(&r);
+    return OK;
+}
+
+void report_to(struct link *l, const char *what, int64_t time_ms)
+{
+    if (report_send(l, what, time_ms) != OK)
         err_clear();
 }
 
 static enum err add(struct known *k, struct link *take_l, bool cluster)
 {
-    struct answer r;
+    struct buf slots = {0};
+    enum err e;
 
     k->links[k->count++] = take_l;
     if (!cluster)
         return OK;
-    TRY(link_ask(take_l, &r, "CLUSTER", "MYID"));
-    snprintf(k->ids[k->count - 1], sizeof k->ids[0], "%s", answer_text(&r));
-    answer_free(&r);
-    return OK;
+    e = nodes_self(take_l, k->ids[k->count - 1], &slots); /* the user who takes backups may not run CLUSTER MYID */
+    buf_free(&slots);
+    return e == ERR_BUSY ? OK : e; /* slots that are moving do not matter here */
 }
 
 static enum err add_masters(struct known *k, struct link *seed, const struct link_options *asked)
@@ -126,7 +131,7 @@ enum err report_verified(const struct repository *r, const struct link_options *
         e = newest_of(r, k, &time_ms);
     for (size_t i = 0; i < k->count; i++) {
         if (e == OK)
-            report_to(k->links[i], "VERIFIED", time_ms);
+            e = report_send(k->links[i], "VERIFIED", time_ms);
         link_close(k->links[i]);
     }
     free(k);
