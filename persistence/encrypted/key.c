@@ -3,10 +3,12 @@
  */
 #include "persistence/encrypted/key.h"
 
+#include "base/bom.h"
 #include "base/check.h"
 #include "persistence/atomic_file.h"
 #include "persistence/vfs.h"
 
+#include <ctype.h>
 #include <errno.h>
 #include <fcntl.h>
 #include <openssl/crypto.h>
@@ -43,8 +45,10 @@ bool key_parse(struct slice text, struct key *out)
 {
     struct key k;
 
-    while (text.size > 0 && (text.data[text.size - 1] == '\n' || text.data[text.size - 1] == '\r' || text.data[text.size - 1] == ' '))
+    while (text.size > 0 && isspace(text.data[text.size - 1]))
         text.size--;
+    while (text.size > 0 && isspace(text.data[0]))
+        text = slice_of(text.data + 1, text.size - 1);
     if (text.size != (size_t)2 * KEY_BYTES)
         return false;
     for (int i = 0; i < KEY_BYTES; i++) {
@@ -69,6 +73,7 @@ enum err key_load(const char *path, struct key *out)
 {
     uint8_t text[FILE_BYTES_MAX];
     int fd = open(path, O_RDONLY | O_CLOEXEC);
+    struct buf decoded = {0};
     ssize_t n;
     bool good;
 
@@ -82,7 +87,9 @@ enum err key_load(const char *path, struct key *out)
         return e;
     }
     close(fd);
-    good = key_parse(slice_of(text, (size_t)n), out);
+    good = bom_decode(slice_of(text, (size_t)n), &decoded) && key_parse(buf_slice(&decoded), out);
+    OPENSSL_cleanse(decoded.data, decoded.size);
+    buf_free(&decoded);
     OPENSSL_cleanse(text, sizeof text);
     if (good)
         return OK;

@@ -37,9 +37,10 @@ static enum err walk(const char *path, folder_each *each, const void *context)
 
 static enum err any(const void *context, const char *path)
 {
+    struct stat about;
+
     (void)context;
-    (void)path;
-    return ERR_EXISTS;
+    return strcmp(strrchr(path, '/'), "/lost+found") == 0 && lstat(path, &about) == 0 && S_ISDIR(about.st_mode) ? OK : ERR_EXISTS;
 }
 
 bool folder_is_empty(const char *path)

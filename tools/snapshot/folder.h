@@ -10,7 +10,7 @@
 #include <stdint.h>
 #include <sys/stat.h>
 
-bool folder_is_empty(const char *path); /* true also of one that is not there */
+bool folder_is_empty(const char *path); /* or missing, or it holds only the lost+found of a new file system */
 void folder_empty(const char *path);
 void folder_remove(const char *path);
 

@@ -3,6 +3,7 @@
  */
 #include "tools/snapshot/link.h"
 
+#include "base/bom.h"
 #include "base/check.h"
 
 #include <errno.h>
@@ -203,16 +204,28 @@ static enum err secure(struct link *l, const struct link_options *o)
 
 static enum err password_read(const char *path, char out[PASSWORD_MAX])
 {
+    uint8_t file[4 * PASSWORD_MAX];
     FILE *f = fopen(path, "re");
-    size_t n;
+    struct buf text = {0};
+    size_t n, line = 0;
+    enum err e = OK;
 
     if (f == NULL)
         return err_set(ERR_INVALID, "%s: %s", path, strerror(errno));
-    n = fread(out, 1, PASSWORD_MAX - 1, f);
+    n = fread(file, 1, sizeof file, f);
+    if (ferror(f))
+        e = err_set(ERR_INVALID, "%s: %s", path, strerror(errno));
+    else if (!bom_decode(slice_of(file, n), &text))
+        e = err_set(ERR_INVALID, "%s is not valid UTF-16: save it as UTF-8", path);
     fclose(f);
-    out[n] = '\0';
-    out[strcspn(out, "\r\n")] = '\0';
-    return out[0] != '\0' ? OK : err_set(ERR_INVALID, "%s: the first line holds no password", path);
+    while (line < text.size && text.data[line] != '\r' && text.data[line] != '\n')
+        line++;
+    if (e == OK && (line == 0 || line >= PASSWORD_MAX || memchr(text.data, '\0', line) != NULL))
+        e = err_set(ERR_INVALID, "%s: the first line holds no password (text of 1 to %d bytes)", path, PASSWORD_MAX - 1);
+    if (e == OK)
+        snprintf(out, PASSWORD_MAX, "%.*s", (int)line, (const char *)text.data);
+    buf_free(&text);
+    return e;
 }
 
 static enum err log_in(struct link *l, const struct link_options *o)

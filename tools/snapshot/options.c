@@ -4,18 +4,22 @@
 #include "tools/snapshot/options.h"
 
 #include "base/num.h"
+#include "tools/snapshot/link_url.h"
 
-enum { LINK_ROWS = 15, HELP_COLUMN = 28 };
+enum { LINK_ROWS = 17, HELP_COLUMN = 28 };
 
 static void link_rows(struct link_options *l, struct option_row rows[LINK_ROWS])
 {
+    static bool ignored;
     const struct option_row all[LINK_ROWS] = {
         {"--host", "-h", OPTION_TEXT, &l->host, "HOST", "the node (127.0.0.1)"},
         {"--port", "-p", OPTION_TEXT, &l->port, "PORT", "its port (6379)"},
         {"--socket", "-s", OPTION_TEXT, &l->socket, "PATH", "its Unix socket, in place of host and port"},
+        {"--uri", "-u", OPTION_URL, l, "URL", "the node as redis://[[USER]:PASSWORD@]HOST[:PORT], or rediss://... for TLS"},
         {"--user", NULL, OPTION_TEXT, &l->user, "NAME", "log in as this user (default)"},
         {"--password-file", NULL, OPTION_TEXT, &l->password_file, "FILE", "its first line is the password (else: REDISCLI_AUTH)"},
         {"--pass", "-a", OPTION_TEXT, &l->password, "TEXT", "the password, for others to see in the list of processes"},
+        {"--no-auth-warning", NULL, OPTION_FLAG, &ignored, NULL, "has no effect"},
         {"--timeout", NULL, OPTION_NUMBER, &l->timeout_s, "SECONDS", "longest wait for an answer (600)"},
         {"--tls", NULL, OPTION_FLAG, &l->tls, NULL, "speak TLS"},
         {"--cacert", NULL, OPTION_TEXT, &l->cacert, "FILE", "certificates to believe (the system's)"},
@@ -75,6 +79,7 @@ static bool bytes_parse(const char *text, uint64_t *out)
 
 static enum err value_set(const struct option_row *r, const char *text)
 {
+    static char url_strings[LINK_URL_BYTES_MAX];
     int64_t number;
 
     switch (r->kind) {
@@ -91,6 +96,8 @@ static enum err value_set(const struct option_row *r, const char *text)
         return OK;
     case OPTION_BYTES:
         return bytes_parse(text, r->value) ? OK : err_set(ERR_SYNTAX, "%s %s: not a size, as 500kb or 20mb", r->name, text);
+    case OPTION_URL:
+        return link_url_parse(text, url_strings, r->value);
     }
     return ERR_SYNTAX;
 }

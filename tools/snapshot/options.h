@@ -13,6 +13,7 @@ enum option_kind {
     OPTION_TEXT,   /* const char * */
     OPTION_NUMBER, /* long, not negative */
     OPTION_BYTES,  /* uint64_t: 100, 100kb, 10mb, 1gb */
+    OPTION_URL,    /* struct link_options: redis://... */
 };
 
 struct option_row {
