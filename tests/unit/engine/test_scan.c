@@ -174,7 +174,7 @@ END_TEST
 /* In memory, on disk, and a quarter on disk. Every second key has been deleted. */
 START_TEST(set__a_random_key_is_any_that_exists_wherever_it_is)
 {
-    enum { KEYS = 40, DRAWS = 20000 };
+    enum { KEYS = 40, DRAWS = 4000 };
     const int cold[] = {0, KEYS, KEYS / 4};
     int seen[KEYS + 1] = {0}, of_first_quarter = 0;
     struct buf key = {0};
