@@ -6,7 +6,10 @@
 
 #include <check.h>
 #include <stdint.h>
+#include <stdio.h>
 #include <stdlib.h>
+#include <string.h>
+#include <sys/random.h>
 
 /* Check gives a test four seconds unless its case says otherwise: a loaded machine needs more. */
 __attribute__((constructor)) static void suite_patience(void)
@@ -14,12 +17,39 @@ __attribute__((constructor)) static void suite_patience(void)
     setenv("CK_DEFAULT_TIMEOUT", "60", 0);
 }
 
-/* Where a random test begins: its own number, or SEED's. */
+/* Turns "random" and the alias SEED into a number in CAIRN_SEED, before Check forks, so that one number replays the whole program. */
+__attribute__((constructor)) static void suite_choose_seed(void)
+{
+    const char *wanted = getenv("CAIRN_SEED");
+    char text[16];
+    uint32_t bits;
+
+    if (wanted == NULL || wanted[0] == '\0')
+        wanted = getenv("SEED");
+    if (wanted == NULL || wanted[0] == '\0') {
+        unsetenv("CAIRN_SEED");
+        return;
+    }
+    if (strcmp(wanted, "random") == 0 && getentropy(&bits, sizeof bits) == 0) {
+        snprintf(text, sizeof text, "%u", (unsigned)(bits >> 2) + 1);
+        wanted = text;
+    }
+    if (wanted[strspn(wanted, "0123456789")] != '\0') {
+        fprintf(stderr, "CAIRN_SEED must be a number or \"random\", not \"%s\"\n", wanted);
+        exit(2);
+    }
+    setenv("CAIRN_SEED", wanted, 1);
+}
+
+/* The seed of a random test: CAIRN_SEED if it is set, else the test's usual one. It is printed, so that a failure can be replayed. */
 static inline uint64_t suite_seed(uint64_t usual)
 {
-    const char *seed = getenv("SEED");
+    const char *wanted = getenv("CAIRN_SEED");
+    uint64_t seed = wanted != NULL ? strtoull(wanted, NULL, 10) : usual;
 
-    return seed != NULL ? strtoull(seed, NULL, 10) : usual;
+    printf("CAIRN_SEED=%llu\n", (unsigned long long)seed);
+    fflush(stdout);
+    return seed;
 }
 
 /* What main returns. The runner owns the tests. CK_RUN_CASE and the other variables of Check choose among them. */

@@ -11,7 +11,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-enum { SEED = 5, ROUNDS = 20000 };
+enum { ROUNDS = 20000 };
 
 START_TEST(num__writes_integers_around_every_power_of_ten)
 {
@@ -33,7 +33,7 @@ START_TEST(num__reads_decimals_as_strtod_does)
     static const char signs[] = "0001234567890123456789..-";
     struct rng rng;
 
-    rng_seed(&rng, SEED);
+    rng_seed(&rng, suite_seed(5));
     for (int i = 0; i < ROUNDS; i++) {
         char text[20] = "", *end;
         double value = 0, wanted;
@@ -43,8 +43,7 @@ START_TEST(num__reads_decimals_as_strtod_does)
             text[k] = signs[rng_below(&rng, sizeof signs - 1)];
         wanted = strtod(text, &end);
         read = num_parse_double(slice_str(text), &value);
-        ck_assert_msg(read == (*end == '\0') && (!read || (value == wanted && !signbit(value) == !signbit(wanted))), "seed %d: %s", SEED,
-                      text);
+        ck_assert_msg(read == (*end == '\0') && (!read || (value == wanted && !signbit(value) == !signbit(wanted))), "%s", text);
     }
 }
 END_TEST

@@ -8,6 +8,7 @@
 #include "engine/store/store.h"
 #include "persistence/vfs.h"
 #include "persistence/wal.h"
+#include "tests/unit/suite.h"
 
 #include <check.h>
 #include <signal.h>
@@ -95,12 +96,12 @@ void crash_node_open(struct crash_node *n, const char *dir, const struct crash_n
 void crash_rounds(int rounds, uint64_t us_max, void (*life)(const char *dir, uint64_t seed))
 {
     char dir[64], remove[128];
-    uint64_t seed = getenv("SEED") != NULL ? strtoull(getenv("SEED"), NULL, 10) : 3;
+    uint64_t seed = suite_seed(3);
     struct rng r;
 
     if (getenv("ROUNDS") != NULL)
         rounds = atoi(getenv("ROUNDS"));
-    printf("SEED=%lu ROUNDS=%d\n", (unsigned long)seed, rounds);
+    printf("ROUNDS=%d\n", rounds);
     rng_seed(&r, seed);
     snprintf(dir, sizeof dir, "%s/cairn-crash-XXXXXX", getenv("TMPDIR") != NULL ? getenv("TMPDIR") : "/tmp");
     ck_assert(mkdtemp(dir) != NULL);

@@ -51,7 +51,7 @@ size_t crash_words(struct slice text, struct slice words[4]);
 void *crash_ledger_new(size_t size);
 
 /*
- * So many rounds (or ROUNDS; SEED chooses them): a child begins its life, which counts `lives` when it has recovered and
+ * So many rounds (or ROUNDS; CAIRN_SEED chooses them): a child begins its life, which counts `lives` when it has recovered and
  * never returns, and is killed up to us_max microseconds later.
  */
 void crash_rounds(int rounds, uint64_t us_max, void (*life)(const char *dir, uint64_t seed));

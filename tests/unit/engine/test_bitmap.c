@@ -133,7 +133,7 @@ START_TEST(bitmap__random_bits_give_what_an_array_gives_plain_and_chunked_warm_a
     struct model m = {malloc(MODEL_BYTES), 0};
     unsigned colds = run_colds();
 
-    for (uint64_t seed = 1; seed <= 4; seed++) {
+    for (uint64_t seed = suite_seed(1), seeds_end = seed + 4; seed < seeds_end; seed++) {
         struct rng r;
 
         rng_seed(&r, seed);

@@ -10,7 +10,7 @@
 
 #include <stdio.h>
 
-enum { KEYS = 3000, ROUNDS = 60, SEED = 7 };
+enum { KEYS = 3000, ROUNDS = 60 };
 
 static struct harness *h;
 static msec_t due[KEYS]; /* 0: not written yet, or its hint was taken */
@@ -78,8 +78,7 @@ START_TEST(hints__that_arrive_among_those_read_ahead_are_not_missed)
 {
     struct rng rng;
 
-    printf("seed %d\n", SEED);
-    rng_seed(&rng, SEED);
+    rng_seed(&rng, suite_seed(7));
     h = harness_open(1 << 30);
     for (unsigned round = 0, number = 0; round < ROUNDS; round++) {
         while (number < KEYS / ROUNDS * (round + 1))

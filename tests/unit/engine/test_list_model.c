@@ -264,7 +264,7 @@ START_TEST(list__random_operations_give_what_an_array_gives_packed_and_big_warm_
     unsigned colds = run_colds();
     struct model m = {0};
 
-    for (uint64_t seed = 1; seed <= 8; seed++) {
+    for (uint64_t seed = suite_seed(1), seeds_end = seed + 8; seed < seeds_end; seed++) {
         struct rng r;
 
         rng_seed(&r, seed);

@@ -97,7 +97,6 @@ START_TEST(order__agrees_with_a_sorted_array_through_changes_and_flights)
     struct elements_flight flight = {0};
     struct rng r;
 
-    printf("SEED=%lu\n", (unsigned long)seed);
     rng_seed(&r, seed);
     for (int i = 0; i < MEMBERS; i++)
         m.score[i] = NAN;

@@ -275,7 +275,6 @@ START_TEST(set__random_operations_agree_with_a_model_under_a_tiny_budget)
     struct rng r;
     uint64_t seed = suite_seed(7), count = 0;
 
-    printf("SEED=%lu\n", (unsigned long)seed);
     rng_seed(&r, seed);
     set_budget(h->set, 8000);
     for (int step = 0; step < STEPS; step++) {

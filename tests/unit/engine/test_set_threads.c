@@ -142,7 +142,6 @@ START_TEST(set__threads_see_their_own_writes_through_drains_and_evictions)
     pthread_t threads[THREADS];
     uint64_t seed = suite_seed(11), keys = 0;
 
-    printf("SEED=%lu\n", (unsigned long)seed);
     for (int i = 0; i < THREADS; i++) {
         workers[i] = (struct worker){.h = h, .number = i, .seed = seed + (uint64_t)i};
         pthread_create(&threads[i], NULL, run, &workers[i]);

@@ -184,7 +184,7 @@ START_TEST(string__random_edits_give_what_an_array_gives_plain_and_chunked_warm_
     unsigned colds = run_colds(), big = 0, plain = 0;
     struct slice get[2] = {SLICE_LITERAL("GET"), SLICE_LITERAL("k")};
 
-    for (uint64_t seed = 1; seed <= 6; seed++) {
+    for (uint64_t seed = suite_seed(1), seeds_end = seed + 6; seed < seeds_end; seed++) {
         struct rng r;
 
         rng_seed(&r, seed);

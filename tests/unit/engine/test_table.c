@@ -66,7 +66,6 @@ START_TEST(table__marks_stay_with_their_objects)
     struct model m = {0};
     struct rng rng;
 
-    printf("SEED=%llu\n", (unsigned long long)seed);
     rng_seed(&rng, seed);
     for (unsigned i = 0; i < OBJECTS; i++)
         m.objects[i] = obj_new(UINT32_MAX - (uint32_t)rng_below(&rng, _i == 0 ? UINT32_MAX : 40), slice_of(&i, sizeof i), 0);

@@ -309,11 +309,6 @@ static void *drain(void *context)
 
 /* ---- Tests ---- */
 
-static uint64_t seed(void)
-{
-    return getenv("SEED") != NULL ? strtoull(getenv("SEED"), NULL, 10) : 5;
-}
-
 static void compare_key(struct harness *a, struct harness *b, const char *key)
 {
     struct txn *t = harness_begin(a, key, NULL), *u = harness_begin(b, key, NULL);
@@ -376,8 +371,7 @@ static void run_stream(uint64_t budget, bool with_others)
     pthread_t reader, drainer;
     struct rng r;
 
-    printf("SEED=%lu\n", (unsigned long)seed());
-    rng_seed(&r, seed());
+    rng_seed(&r, suite_seed(5));
     team_start(&team, waved);
     if (with_others) {
         pthread_create(&reader, NULL, read_pairs, &others);

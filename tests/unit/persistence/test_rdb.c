@@ -500,12 +500,12 @@ static void write_file(uint64_t seed, bool compress, struct buf *file, struct bu
 
 START_TEST(rdb__reads_back_what_it_wrote)
 {
-    for (uint64_t seed = 1; seed <= 12; seed++) {
+    for (uint64_t seed = suite_seed(1), seeds_end = seed + 12; seed < seeds_end; seed++) {
         struct buf file = {0}, expected = {0}, text;
         enum err e;
 
         write_file(seed, seed % 2 == 0, &file, &expected);
-        e = show_file(buf_slice(&file), 1 + seed * 1000, &text);
+        e = show_file(buf_slice(&file), 1 + (1 + (seed - 1) % 12) * 1000, &text);
         ck_assert_msg(e == ERR_NOT_FOUND, "seed %d: %s", (int)seed, err_text());
         ck_assert_msg(strcmp((char *)text.data, (char *)expected.data) == 0, "seed %d", (int)seed);
         buf_free(&file);

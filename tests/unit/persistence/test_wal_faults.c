@@ -221,7 +221,7 @@ END_TEST
 /* Many lives on one disk: a crash never leads to a refusal, and never loses what was acknowledged. */
 START_TEST(wal__survives_any_series_of_crashes)
 {
-    for (uint64_t seed = 1; seed <= 60; seed++) {
+    for (uint64_t seed = suite_seed(1), seeds_end = seed + 60; seed < seeds_end; seed++) {
         struct life l;
         struct rng rng;
 
@@ -250,7 +250,7 @@ END_TEST
 
 START_TEST(wal__a_start_that_fails_can_be_repeated)
 {
-    for (uint64_t seed = 1; seed <= 4; seed++) {
+    for (uint64_t seed = suite_seed(1), seeds_end = seed + 4; seed < seeds_end; seed++) {
         bool failed = true;
 
         for (uint64_t n = 1; failed; n++) {

@@ -214,7 +214,7 @@ END_TEST
 START_TEST(resp__random_requests_survive_random_cuts)
 {
     struct rng rng;
-    uint64_t seed = 20240917;
+    uint64_t seed = suite_seed(20240917);
 
     rng_seed(&rng, seed);
     for (int round = 0; round < 300; round++) {
