@@ -85,15 +85,24 @@ def _run_one(each):
     return result, detail, time.monotonic() - started
 
 
-def run(patterns, ports, use_ports, list_only=False):
-    """ports: first and last of them; use_ports(lane, lanes) takes a part of them for this process."""
-    chosen = [t for t in _tests if not patterns or any(
-        p == t.group or fnmatch.fnmatch(f"{t.group}: {t.name}".lower(), f"*{p.lower()}*") for p in patterns)]
+def _matches(pattern, each):
+    return pattern == each.group or fnmatch.fnmatch(f"{each.group}: {each.name}".lower(), f"*{pattern.lower()}*")
+
+
+def run(patterns, ports, use_ports, list_only=False, alone=None):
+    """
+    ports: first and last of them; use_ports(lane, lanes) takes a part of them for this process.
+    alone: True runs only the chosen tests that measure time, False only the others.
+    """
+    unmatched = [p for p in patterns if not any(_matches(p, t) for t in _tests)]
+    chosen = [t for t in _tests if (not patterns or any(_matches(p, t) for p in patterns)) and alone in (None, t.alone)]
+    for pattern in unmatched:
+        print(f"FAIL  no test's name contains {pattern!r}")
     if list_only:
         for each in chosen:
             print(f"{each.group}: {each.name}")
-        return 0
-    counts = {"passed": 0, "failed": 0, "skipped": 0}
+        return 1 if unmatched else 0
+    counts = {"passed": 0, "failed": len(unmatched), "skipped": 0}
     failures = []
 
     def report(each, result, detail, seconds, printed):
@@ -110,4 +119,4 @@ def run(patterns, ports, use_ports, list_only=False):
     if failures:
         print("\nfailed:\n  " + "\n  ".join(failures))
     print(f"{counts['passed']} passed, {counts['failed']} failed, {counts['skipped']} skipped")
-    return 1 if counts["failed"] or not chosen else 0
+    return 1 if counts["failed"] else 0

@@ -21,7 +21,7 @@ ROOT = os.path.dirname(os.path.dirname(os.path.dirname(HERE)))
 REDIS = os.environ.get("REDIS_SERVER", "redis-server")
 REDIS_CLI = os.environ.get("REDIS_CLI", "redis-cli")
 SUBJECT = os.environ.get("CAIRN_SERVER", os.path.join(ROOT, "build", "release", "cairn-server"))
-PORTS = [int(p) for p in os.environ.get("CAIRN_TEST_PORTS", "21800-21899").split("-")]
+PORTS = [int(p) for p in os.environ.get("CAIRN_TEST_PORTS", "21800-21999").split("-")]
 
 IO_ENGINE = os.environ.get("CAIRN_IO_ENGINE", "")
 
