@@ -1,0 +1,158 @@
+"""results.py - reads the logs of jobs, counts their tests, and prints the progress and the summary of a run.
+
+A job's `form` says what its log holds:
+
+    status    nothing to count: the job is one test, which passes if the exit status is 0
+    setup     the same, but success is not counted as a test
+    check     the output of a Check program
+    totals    a line for each test and "N passed, N failed[, N skipped]" at the end; only what did not pass is shown
+    live      the same, and every line is shown as it appears
+
+Whatever the log says, a job that ran out of time or ended with another status than 0 counts at least one failure.
+"""
+from __future__ import annotations
+
+import fnmatch
+import re
+import time
+
+from scheduler import Job, Step
+
+TOTALS = re.compile(r"^(\d+) passed, (\d+) failed(?:, (\d+) skipped)?$", re.M)
+CHECK_TOTALS = re.compile(r"Checks: (\d+), Failures: (\d+), Errors: (\d+)")
+TIMED_TEST = re.compile(r"^(?:ok  |FAIL)  (.*) \((\d+\.\d) s\)$", re.M)
+SKIPPED_TEST = re.compile(r"^skip  (.*)$", re.M)
+TROUBLE = re.compile(r"\berror\b|\bError\b|ERROR|FAILED|SUMMARY|undefined|Test unit|:[FE]:")
+SLOWEST_SHOWN = 20
+
+
+def read_list(path: str) -> list[str]:
+    """The lines of a file, without comments and empty ones."""
+    with open(path) as f:
+        return [line for line in map(str.strip, f) if line and not line.startswith("#")]
+
+
+def _log_bytes(job: Job, start: int = 0) -> bytes:
+    try:
+        with open(job.log, "rb") as f:
+            f.seek(start)
+            return f.read()
+    except FileNotFoundError:       # somebody removed build/; a log without totals is a failure
+        return b""
+
+
+class Results:
+    def __init__(self, expected_skips: list[str] | None) -> None:
+        """expected_skips: patterns for "group: name: reason", and any other skip is a failure. None: every skip is allowed."""
+        self.expected_skips = expected_skips
+        self.began = time.monotonic()
+        self.passed = self.failed = self.skipped = 0
+        self.failures: list[str] = []
+        self.skips: list[str] = []
+        self.durations: list[tuple[float, str]] = []
+        self.shown_bytes: dict[Job, int] = {}
+
+    def fail(self, what: str, count: int = 1) -> None:
+        self.failed += count
+        self.failures.append(what)
+        print(f"FAIL  {what}")
+
+    # ---- What the scheduler reports ----
+
+    def job_running(self, job: Job) -> None:
+        if job.form != "live":
+            return
+        if job not in self.shown_bytes:
+            print(f"\n== {job.name} ({job.started - self.began:.0f} s)")
+        fresh = _log_bytes(job, self.shown_bytes.setdefault(job, 0))
+        if not job.ended:
+            fresh = fresh[:fresh.rfind(b"\n") + 1]
+        self.shown_bytes[job] += len(fresh)
+        for line in fresh.decode(errors="replace").splitlines():
+            if not TOTALS.match(line):
+                print(line)
+
+    def job_ended(self, job: Job) -> bool:
+        self.job_running(job)
+        text, failed_before = _log_bytes(job).decode(errors="replace"), self.failed
+        read = {"status": self._read_status, "setup": self._read_status, "check": self._read_check,
+                "totals": self._read_totals, "live": self._read_totals}[job.form]
+        note = read(job, text)
+        if self.failed > failed_before:
+            return False
+        if note is None or job.status != 0 or job.timed_out:
+            lines = text.splitlines()
+            for line in [*[line for line in lines[:-10] if TROUBLE.search(line)][:15], *lines[-10:]]:
+                print("      " + line[:300])
+            how = f"took longer than {job.seconds:.0f} s" if job.timed_out else f"ended with status {job.status}"
+            self.fail(f"{job.name}: {how}{' and counted no tests' if note is None else ''} (see {job.log})")
+            return False
+        self.passed += job.form == "status"
+        print(f"ok    {job.name}{': ' + note if note else ''} ({job.ended - job.started:.1f} s)")
+        return True
+
+    def step_left_out(self, step: Step, why: str) -> None:
+        self.fail(f"{step.name}: not run, because {why}")
+
+    # ---- Logs. Each reader counts, and returns a note for the job's line, or None if the log lacks its totals. ----
+
+    def _read_status(self, job: Job, text: str) -> str | None:
+        return (re.findall(job.summary, text, re.M) or [""])[-1] if job.summary else ""
+
+    def _read_check(self, job: Job, text: str) -> str | None:
+        suites = [[int(number) for number in found] for found in CHECK_TOTALS.findall(text)]
+        checks, failed = sum(suite[0] for suite in suites), sum(suite[1] + suite[2] for suite in suites)
+        self.passed += checks - failed
+        self.durations.append((job.ended - job.started, job.name))
+        if failed:
+            for line in re.findall(r"^.*:[FE]:.*$", text, re.M)[:10]:
+                print("      " + line)
+            self.fail(f"{job.name}: {failed} of {checks} (see {job.log})", failed)
+        return str(checks) if checks else None
+
+    def _read_totals(self, job: Job, text: str) -> str | None:
+        if job.form == "totals":
+            for line in text.splitlines():
+                if not line.startswith("ok ") and not TOTALS.match(line):
+                    print(line)
+        self.durations += [(float(seconds), f"{name} [{job.name}]") for name, seconds in TIMED_TEST.findall(text)]
+        totals = TOTALS.findall(text)
+        if not totals:
+            return None
+        passed, failed, skipped = (int(number or 0) for number in totals[-1])
+        self.passed += passed
+        if failed:
+            self.fail(f"{job.name}: {failed} of them (see {job.log})", failed)
+        named = [re.sub(r" \(\d+\.\d s\):", ":", line, count=1) for line in SKIPPED_TEST.findall(text)]
+        for what in named + ["a test that the log does not name"] * (skipped - len(named)):
+            self._count_skip(job, what)
+        return str(passed)
+
+    def _count_skip(self, job: Job, what: str) -> None:
+        if self.expected_skips is None or any(fnmatch.fnmatchcase(what, pattern) for pattern in self.expected_skips):
+            self.skipped += 1
+            self.skips.append(f"{what} [{job.name}]")
+        else:
+            self.fail(f"{job.name}: a skip that is not in tests/expected-skips.txt: {what}")
+
+    # ---- The end ----
+
+    def _print_times(self, steps: list[Step]) -> None:
+        print(f"\n{'step':<44}{'start':>8}{'elapsed':>9}{'CPU':>7}  (seconds; steps overlap)")
+        for step in steps:
+            jobs = [job for job in step.jobs or [] if job.ended]
+            if jobs:
+                start, end = min(job.started for job in jobs), max(job.ended for job in jobs)
+                print(f"{step.name:<44}{start - self.began:8.0f}{end - start:9.0f}{sum(job.cpu_seconds for job in jobs):7.0f}")
+        if self.durations:
+            print("\nslowest tests:")
+        for seconds, name in sorted(self.durations, reverse=True)[:SLOWEST_SHOWN]:
+            print(f"{seconds:7.1f} s  {name}")
+
+    def print_summary(self, steps: list[Step]) -> None:
+        self._print_times(steps)
+        for title, lines in (("skipped", self.skips), ("failed", self.failures)):
+            if lines:
+                print(f"\n{title}:\n  " + "\n  ".join(lines))
+        print(f"\ntook {time.monotonic() - self.began:.0f} s; logs are in build/logs")
+        print(f"{self.passed} passed, {self.failed} failed" + (f", {self.skipped} skipped" if self.skipped else ""))
