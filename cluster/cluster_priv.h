@@ -83,6 +83,12 @@ struct node {
     msec_t orphaned_since; /* a master whose replicas are all gone; 0: it is not orphaned */
     uint64_t repl_offset;
     uint64_t vote_epoch;   /* of my election for which it voted */
+    msec_t vote_time;      /* when that vote came */
+    uint64_t denied_epoch; /* of my election in which it answered AUTH_DENIED */
+    uint64_t voted_epoch;   /* of this node's last vote to replace it; the time is voted_time */
+    uint64_t granted_epoch; /* of this node's last vote for it */
+    uint64_t turn_epoch;    /* a master: the last epoch in which one of its replicas asked for votes */
+    msec_t turn_end;        /* a failed master: when its replicas' turn is over (turn.h); 0: it has not begun */
     uint64_t refused_epoch; /* of my election in which its vote does not count: it may have been replaced */
     unsigned open_count;    /* of its slots, those of its open claim */
     uint64_t claim_basis;   /* of that */
@@ -91,6 +97,7 @@ struct node {
     bool master_failed;    /* a replica that says it holds its master as FAIL */
     struct link *out, *in;
     bool extensions; /* the peer showed that it understands ping extensions */
+    uint8_t features; /* enum codec_feature, as of its last message */
     uint64_t stamp;  /* of the last message whose gossip names it: no entry twice */
 
     struct failure_report *reports;
@@ -146,11 +153,16 @@ struct ballot {
 /* This node's own election; a restart forgets it, and with it the votes. See election.c. */
 struct own_election {
     msec_t at; /* when the request leaves or left; 0: none is planned */
+    msec_t delay_ms; /* of the plan: it starts again while other shards have their turn */
     bool sent;
     uint64_t epoch;
     unsigned rank, votes;
     msec_t asked;                      /* first */
     msec_t ask_again, ask_interval_ms; /* those who have not voted */
+    msec_t answered;                   /* the last vote or denial of this round, or its start */
+    bool contested;                    /* another shard's candidate has asked in this epoch, or a voter has denied its vote */
+    unsigned retries;                  /* rounds of this plan that were given up early */
+    msec_t retry_at;                   /* the next round does not start before */
 };
 
 /* A manual failover, on either side. See manual.c. */
@@ -287,6 +299,12 @@ void cluster_tell_all(struct cluster *c, unsigned ticks); /* a PONG to all at th
 void cluster_map_changed(struct cluster *c);     /* owners, addresses, roles */
 uint64_t cluster_slot_keys(const struct cluster *c, slot_t slot);
 bool cluster_has_keys(const struct cluster *c);
+
+/* The enum codec_feature bits of this node. */
+static inline uint8_t cluster_features(const struct cluster *c)
+{
+    return (c->planted_bugs & CLUSTER_REDIS_SCHEDULE) != 0 ? 0 : CODEC_FEATURES;
+}
 
 /* The offset that peers are told: a replica whose data is not whole, or is damaged, has none. */
 static inline uint64_t cluster_my_offset(const struct cluster *c)

@@ -10,9 +10,9 @@
  *      14    2 number of gossip entries               2248    2 bus port
  *      16    8 current epoch                          2250    2 flags
  *      24    8 config epoch                           2252    1 cluster state
- *      32    8 replication offset                     2253    3 message flags
- *      40   40 sender's id                            2256      body
- *      80 2048 slots, least significant bit first
+ *      32    8 replication offset                     2253    2 message flags
+ *      40   40 sender's id                            2255    1 features
+ *      80 2048 slots, least significant bit first     2256      body
  *
  * (1) No read happens before codec_check has shown that it is inside the message.
  * (2) Texts come out terminated and harmless: an id is an id, a name holds no separator of nodes.conf.
@@ -42,6 +42,7 @@ enum {
     AT_FLAGS = 2250,
     AT_STATE = 2252,
     AT_MFLAGS = 2253,
+    AT_FEATURES = 2255,
     VERSION = 1,
     FRAME_SIZE = 8,
     UPDATE_SIZE = 8 + CLUSTER_ID_SIZE + CODEC_SLOTS_SIZE,
@@ -234,6 +235,8 @@ enum err codec_check(struct slice m)
     case CODEC_AUTH_ACK:
     case CODEC_MFSTART:
         return check_body(m, 0, NULL, 0);
+    case CODEC_AUTH_DENIED:
+        return check_body(m, 8, NULL, 0);
     case CODEC_UPDATE:
         return check_body(m, UPDATE_SIZE, NULL, 0);
     case CODEC_MODULE:
@@ -258,6 +261,7 @@ void codec_read_header(struct slice m, struct codec_header *out)
     out->flags = get16(p + AT_FLAGS);
     out->state = p[AT_STATE];
     out->mflags = p[AT_MFLAGS];
+    out->features = p[AT_FEATURES];
     out->current_epoch = get64(p + AT_CURRENT_EPOCH);
     out->config_epoch = get64(p + AT_CONFIG_EPOCH);
     out->offset = get64(p + AT_OFFSET);
@@ -390,6 +394,11 @@ bool codec_read_update(struct slice m, struct codec_update *out)
     return codec_id_valid(out->id) && out->config_epoch <= CODEC_EPOCH_MAX;
 }
 
+uint64_t codec_read_denial(struct slice m)
+{
+    return get64(m.data + CODEC_HEADER_SIZE);
+}
+
 void codec_read_publish(struct slice m, struct codec_publish *out)
 {
     const uint8_t *p = m.data + CODEC_HEADER_SIZE;
@@ -429,6 +438,7 @@ void codec_write_header(struct buf *b, const struct codec_header *h)
     put16(p + AT_FLAGS, h->flags);
     p[AT_STATE] = h->state;
     p[AT_MFLAGS] = h->mflags;
+    p[AT_FEATURES] = h->features;
 }
 
 void codec_write_gossip(struct buf *b, const struct codec_gossip *g)
@@ -489,6 +499,11 @@ void codec_write_fail(struct buf *b, const char *id)
     buf_append(b, id, CLUSTER_ID_SIZE);
 }
 
+void codec_write_denial(struct buf *b, uint64_t epoch)
+{
+    put64(append_zeros(b, 8), epoch);
+}
+
 void codec_write_update(struct buf *b, const struct codec_update *u)
 {
     uint8_t *p = append_zeros(b, UPDATE_SIZE);
@@ -519,8 +534,9 @@ void codec_finish(struct buf *b, uint16_t gossip_count, uint16_t extension_count
 const char *codec_type_name(unsigned type)
 {
     static const char *const names[] = {"ping",     "pong",   "meet",    "fail",   "publish",     "auth-req",
-                                        "auth-ack", "update", "mfstart", "module", "publishshard"};
+                                        "auth-ack", "update", "mfstart", "module", "publishshard",
+                                        [CODEC_AUTH_DENIED] = "auth-denied"};
 
     _Static_assert(sizeof names / sizeof names[0] == CODEC_TYPES, "a name for each type");
-    return type < CODEC_TYPES ? names[type] : "unknown";
+    return type < CODEC_TYPES && names[type] != NULL ? names[type] : "unknown";
 }

@@ -22,6 +22,7 @@ enum codec_type {
     CODEC_MFSTART = 8,
     CODEC_MODULE = 9,
     CODEC_PUBLISH_SHARD = 10,
+    CODEC_AUTH_DENIED = 0x60, /* Cairn's own, for nodes with CODEC_FEATURE_TURNS: no vote in this epoch, but in a new one */
     CODEC_TYPES, /* one more than the last */
 };
 
@@ -45,6 +46,12 @@ enum {
     CODEC_EXT_CLAIM = 0x6361, /* Cairn's own: an open claim (claim.h). Redis skips what it does not know */
 };
 
+/* What the sender of a message can do beyond Redis 7; the last byte of the message flags, which Redis leaves zero. Never renumber. */
+enum codec_feature {
+    CODEC_FEATURE_TURNS = 1, /* it stands for election in turn, knows AUTH_DENIED, and votes again for a candidate that lost */
+    CODEC_FEATURES = CODEC_FEATURE_TURNS,
+};
+
 struct codec_header {
     uint16_t type;
     uint16_t count;      /* gossip entries */
@@ -55,6 +62,7 @@ struct codec_header {
     uint16_t flags;
     uint8_t state; /* 0 ok, 1 fail */
     uint8_t mflags;
+    uint8_t features;
     uint64_t current_epoch, config_epoch, offset;
     char sender[CLUSTER_ID_SIZE + 1];
     char master[CLUSTER_ID_SIZE + 1]; /* "": the sender is a master */
@@ -116,6 +124,7 @@ bool codec_read_forgotten(struct slice message, unsigned at, struct codec_forgot
 
 bool codec_read_fail(struct slice message, char id[CLUSTER_ID_SIZE + 1]); /* false: no valid id */
 bool codec_read_update(struct slice message, struct codec_update *out);   /* false: no valid id or epoch */
+uint64_t codec_read_denial(struct slice message);                         /* the epoch of the request */
 void codec_read_publish(struct slice message, struct codec_publish *out);
 
 /* ---- Writing: header first, then the body's parts in order, then codec_finish ---- */
@@ -128,6 +137,7 @@ void codec_write_extension_shard_id(struct buf *b, const char *id);
 void codec_write_extension_claim(struct buf *b, uint64_t basis, const uint8_t *slots);
 void codec_write_extension_forgotten(struct buf *b, const struct codec_forgotten *f);
 void codec_write_fail(struct buf *b, const char *id);
+void codec_write_denial(struct buf *b, uint64_t epoch);
 void codec_write_update(struct buf *b, const struct codec_update *u);
 void codec_write_publish(struct buf *b, const struct codec_publish *p);
 void codec_finish(struct buf *b, uint16_t gossip_count, uint16_t extension_count);

@@ -65,6 +65,13 @@ static bool is_due(const struct cluster *c, const struct node *n)
     return c->now - n->answered > (interval > least ? interval : least);
 }
 
+/* A candidate waits for the other replicas of its shard unless it holds them as failing, and they may have died with the master. */
+static bool sibling_is_due(const struct cluster *c, const struct node *n)
+{
+    return n->master != NULL && n->master == c->myself->master && cluster_features(c) != 0 &&
+           c->now - n->answered > c->config.node_timeout_ms / VOTER_PING_PART;
+}
+
 static void tend_link(struct cluster *c, struct node *n)
 {
     msec_t timeout = c->config.node_timeout_ms;
@@ -73,7 +80,7 @@ static void tend_link(struct cluster *c, struct node *n)
         link_close(c, n->out);
     if (n->out == NULL || !n->out->connected)
         return;
-    if ((n->ping_sent == 0 && (c->now - n->pong_received > timeout / 2 || is_due(c, n))) ||
+    if ((n->ping_sent == 0 && (c->now - n->pong_received > timeout / 2 || is_due(c, n) || sibling_is_due(c, n))) ||
         (manual_is_paused(c) && c->manual.replica == n))
         message_send_ping(c, n->out, CODEC_PING);
 }

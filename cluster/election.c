@@ -1,23 +1,22 @@
 /*
  * election.c - a replica replaces its failed master (docs/internals/cluster.md, V).
  *
- * The candidate:
- *                 stand: planned              begin: epoch + 1,            on_ack: quorum
+ *                 plan                        begin: epoch + 1,            on_ack: quorum
  *      no election ------------> waiting -----> request to all ----> asking ------------> master, claims the slots
- *           ^                       |  rank grows: later                |  not answered: asks again, same epoch
- *           +-----------------------+-----------------------------------+
+ *           ^                     | ^   rank grows: later              | |  not answered: asks again, same epoch
+ *           |                     | '------ the round is lost ---------' |
+ *           +---------------------+--------------------------------------+
  *             master is back, or no quorum in time (then a new plan)
  *
- * (1) One vote per epoch, also across a crash: last_vote_epoch is durable before the ack leaves.
- * (2) One replacement of a master per 2 x node timeout, so that the winner's news can spread.
- * (3) No vote for a candidate whose claim is older than what is known of its slots.
- * (4) A replica whose data is not whole never stands; one whose data is too old stands only if an operator asks.
- * (5) A vote names the masters that may have been replaced without knowing it; their votes do not count beside it (ballot.h).
- * (6) What the master stopped claiming is another's, of whom the winner may not have heard. It claims that openly (claim.h), by
+ * (1) Only votes of the present round count. A round that was given up is never won: voters rely on that (ballot.h).
+ * (2) A replica whose data is not whole never stands; one whose data is too old stands only if an operator asks.
+ * (3) What the master stopped claiming is another's, of whom the winner may not have heard. It claims that openly (claim.h), by
  *     basis 0: only if nobody else has it.
- * (7) Faster than Redis where it is safe: a candidate that knows itself to be the best of its shard, because every other
+ * (4) Faster than Redis where it is safe: a candidate that knows itself to be the best of its shard, because every other
  *     reachable replica told it so after the master failed (as newer Valkey does), does not wait; and it asks again
  *     those who have not voted, so that a voter that hears of the failure after the request loses no round.
+ * (5) Candidates of different shards take turns (turn.h). If they meet all the same, the loser starts a new round at once, provided
+ *     that enough voters would vote in it.
  */
 #include "cluster/election.h"
 
@@ -31,6 +30,7 @@
 #include "cluster/node.h"
 #include "cluster/role.h"
 #include "cluster/slots.h"
+#include "cluster/turn.h"
 
 enum {
     DELAY_MS = 500,      /* FAIL should reach the voters before the request does */
@@ -39,61 +39,10 @@ enum {
     WAIT_FACTOR = 2,     /* x node timeout: for the votes; voters do not vote again earlier either */
     WAIT_MIN_MS = 2000,
     ASK_AGAIN_MS = 100,  /* doubles each time */
+    RETRIES_AT_ONCE = 3, /* lost rounds that are repeated without delay */
+    RETRY_DELAY_MS = 50, /* then a random delay up to this, which doubles each time */
+    RETRIES_MAX = 10,    /* then the round runs out, and a new plan is made */
 };
-
-/* ---- The voter ---- */
-/* NULL: the vote may be given. */
-static const char *refusal(const struct cluster *c, const struct node *candidate, const struct codec_header *h)
-{
-    const struct node *master = candidate->master;
-    bool forced = (h->mflags & CODEC_MFLAG_FORCE_ACK) != 0;
-
-    if (!node_is_voter(c->myself))
-        return "this node has no vote";
-    if (h->current_epoch < c->current_epoch)
-        return "its epoch is old";
-    if (c->last_vote_epoch == c->current_epoch && (c->planted_bugs & CLUSTER_BUG_VOTE_TWICE) == 0)
-        return "already voted in this epoch";
-    if (node_is_master(candidate) || master == NULL)
-        return "it is a master, or its master is not known";
-    if (!node_is(master, NODE_FAIL) && !forced)
-        return "its master is up";
-    if (c->now - master->voted_time < c->config.node_timeout_ms * VOTE_PAUSE_FACTOR && master->voted_time != 0 &&
-        (c->planted_bugs & CLUSTER_BUG_VOTE_TWICE) == 0)
-        return "a vote to replace this master was given a short time ago";
-    for (unsigned slot = 0; slot < SLOTS; slot++) {
-        const struct node *owner = bit_get(h->slots, slot) ? c->owner[slot] : NULL;
-
-        if (owner != NULL && (owner->config_epoch > h->config_epoch || (owner != master && ballot_epoch_of(c, owner) > h->config_epoch)))
-            return "it claims a slot with an old config epoch";
-    }
-    if (candidate->out == NULL || !candidate->out->connected)
-        return "there is no link to tell it";
-    return NULL;
-}
-
-void election_on_request(struct cluster *c, struct node *candidate, const struct codec_header *h)
-{
-    uint8_t ballots[CODEC_SLOTS_SIZE];
-    const char *why;
-    bool known;
-
-    ballot_on_request(c, candidate, h);
-    why = refusal(c, candidate, h);
-    if (why != NULL) {
-        action_log(c, LOG_NOTICE, "Failover auth denied to %.40s for epoch %llu: %s", candidate->id,
-                   (unsigned long long)h->current_epoch, why);
-        return;
-    }
-    c->last_vote_epoch = c->current_epoch;
-    candidate->master->voted_time = c->now;
-    known = ballot_write(c, ballots);
-    ballot_cast(c, candidate->master, candidate);
-    cluster_changed_durable(c);
-    message_send_vote(c, candidate, known ? ballots : NULL);
-    action_log(c, LOG_NOTICE, "Failover auth granted to %.40s for epoch %llu", candidate->id,
-               (unsigned long long)c->current_epoch);
-}
 
 /* ---- The candidate ---- */
 
@@ -174,7 +123,8 @@ static void plan(struct cluster *c)
     *e = (struct own_election){.at = c->now};
     if (!c->manual.may_start) {
         e->rank = rank(c);
-        e->at += DELAY_MS + (msec_t)rng_below(&c->rng, DELAY_RANDOM_MS) + (msec_t)e->rank * DELAY_RANK_MS;
+        e->delay_ms = DELAY_MS + (msec_t)rng_below(&c->rng, DELAY_RANDOM_MS);
+        e->at += e->delay_ms + (msec_t)e->rank * DELAY_RANK_MS;
         c->tell_siblings = true;
     }
     action_log(c, LOG_NOTICE, "Start of election delayed for %lld milliseconds (rank #%u, offset %llu).",
@@ -217,9 +167,92 @@ static void begin(struct cluster *c)
     epoch_see(c, c->current_epoch + 1);
     e->epoch = c->current_epoch;
     e->sent = true;
-    e->asked = c->now;
+    e->contested = false;
+    e->ask_interval_ms = 0;
+    e->at = e->asked = e->answered = c->now;
     action_log(c, LOG_NOTICE, "Starting a failover election for epoch %llu.", (unsigned long long)e->epoch);
     ask(c);
+}
+
+/* ---- Rounds that are lost ---- */
+
+void election_on_rival(struct cluster *c, const struct node *candidate, const struct codec_header *h)
+{
+    turn_on_request(c, candidate, h->current_epoch);
+    if (c->election.sent && h->current_epoch == c->election.epoch && !is_sibling(c, candidate))
+        c->election.contested = true;
+}
+
+void election_on_denial(struct cluster *c, struct node *voter, uint64_t epoch)
+{
+    struct own_election *e = &c->election;
+
+    if (!e->sent || epoch != e->epoch || voter->vote_epoch == epoch || voter->denied_epoch == epoch)
+        return;
+    voter->denied_epoch = epoch;
+    e->answered = c->now;
+    e->contested = true;
+}
+
+/* Whether the voter would answer a new round. Redis votes only once in 2 x node timeout to replace a master. */
+static bool would_vote(const struct cluster *c, const struct node *n)
+{
+    return node_is_voter(n) && !node_is(n, NODE_PFAIL | NODE_FAIL) && n->refused_epoch != c->election.epoch &&
+           (node_has(n, CODEC_FEATURE_TURNS) || n->vote_time == 0 || c->now - n->vote_time > c->config.node_timeout_ms * VOTE_PAUSE_FACTOR);
+}
+
+/*
+ * Whether this round is lost, and a new one could be won. Denials prove it. Without enough of them (Redis sends
+ * none, and a voter may have died) it is assumed when no answer has come for a whole turn, or for longer after several retries.
+ */
+static bool should_retry(const struct cluster *c)
+{
+    const struct own_election *e = &c->election;
+    unsigned willing = 0, undecided = 0, quorum;
+
+    if ((!e->contested && c->current_epoch == e->epoch) || e->retries == RETRIES_MAX)
+        return false;
+    for (size_t i = 1; i < c->node_count; i++) {
+        const struct node *n = c->nodes[i];
+
+        if (!would_vote(c, n))
+            continue;
+        willing++;
+        undecided += n->vote_epoch != e->epoch && n->denied_epoch != e->epoch && n->config_epoch < e->epoch; /* not elected since */
+    }
+    quorum = node_quorum(c);
+    return willing >= quorum && (e->votes + undecided < quorum || c->now - e->answered > turn_length_ms(c) * (1 + e->retries));
+}
+
+/* Planned failovers do not take turns, so only a random delay keeps them from meeting again. */
+static void retry(struct cluster *c)
+{
+    struct own_election *e = &c->election;
+
+    action_log(c, LOG_NOTICE, "The failover election for epoch %llu is lost. Trying again.",
+               (unsigned long long)e->epoch);
+    e->sent = false;
+    e->votes = 0;
+    e->retry_at = c->now;
+    if (c->manual.may_start)
+        e->retry_at += 1 + (msec_t)rng_below(&c->rng, (uint64_t)RETRY_DELAY_MS * (1 + e->retries));
+    else if (e->retries >= RETRIES_AT_ONCE)
+        e->retry_at += (msec_t)rng_below(&c->rng, (uint64_t)RETRY_DELAY_MS << (e->retries - RETRIES_AT_ONCE));
+    e->retries++;
+}
+
+/* ---- The schedule ---- */
+
+/* A replica that may not be its shard's best keeps its delay ahead of it, or it would stand together with the best when the turn comes. */
+static bool waits_for_turn(struct cluster *c)
+{
+    struct own_election *e = &c->election;
+
+    if (c->manual.may_start || cluster_features(c) == 0 || turn_is_mine(c))
+        return false;
+    if (e->retries == 0 && !known_best(c))
+        e->at = c->now + e->delay_ms + (msec_t)e->rank * DELAY_RANK_MS;
+    return true;
 }
 
 void election_run(struct cluster *c)
@@ -233,9 +266,11 @@ void election_run(struct cluster *c)
     }
     if (e->at == 0 || c->now - e->at > retry_ms(c))
         plan(c);
+    if (e->sent && cluster_features(c) != 0 && should_retry(c))
+        retry(c);
     if (!e->sent && !c->manual.may_start)
         adjust(c);
-    if (c->now < e->at)
+    if ((!e->sent && waits_for_turn(c)) || c->now < e->at || c->now < e->retry_at)
         return;
     if (!e->sent)
         begin(c);
@@ -301,6 +336,7 @@ void election_on_ack(struct cluster *c, struct node *voter, const struct codec_h
         voter->vote_epoch == e->epoch || c->now - e->at > election_wait_ms(c))
         return;
     voter->vote_epoch = e->epoch;
+    voter->vote_time = e->answered = c->now;
     if (voter->heard_us < e->asked)
         voter->heard_us = e->asked;
     if (h->mflags & CODEC_MFLAG_BALLOTS)

@@ -1,5 +1,5 @@
 /*
- * election.h - a replica wants to replace its failed master: the candidate's side and the voter's.
+ * election.h - a replica wants to replace its failed master: the candidate's side. The voter's is vote.h.
  */
 #ifndef CAIRN_CLUSTER_ELECTION_H
 #define CAIRN_CLUSTER_ELECTION_H
@@ -7,8 +7,11 @@
 #include "cluster/cluster_priv.h"
 #include "cluster/codec.h"
 
-/* A replica asks for this master's vote: grants it by the rules, or stays silent. */
-void election_on_request(struct cluster *c, struct node *candidate, const struct codec_header *h);
+/* Another replica asks for votes. */
+void election_on_rival(struct cluster *c, const struct node *candidate, const struct codec_header *h);
+
+/* A voter has no vote for me in that epoch, but would have one in a new epoch. */
+void election_on_denial(struct cluster *c, struct node *voter, uint64_t epoch);
 
 /* A vote for me; the one that completes the quorum makes me a master. */
 void election_on_ack(struct cluster *c, struct node *voter, const struct codec_header *h);

@@ -19,6 +19,7 @@ static void set_fail(struct cluster *c, struct node *n)
 {
     node_set_flags(c, n, NODE_FAIL, NODE_PFAIL);
     n->fail_time = c->now;
+    n->turn_end = 0;
     if (n == c->myself->master)
         c->tell_siblings = true; /* who knows that all know need not wait (election.c) */
 }

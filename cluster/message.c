@@ -37,6 +37,7 @@ static void begin(struct cluster *c, struct buf *b, enum codec_type type, unsign
                  (me->master != NULL && node_is(me->master, NODE_FAIL) ? CODEC_FLAG_MASTER_FAILED : 0),
         .state = c->ok ? 0 : 1,
         .mflags = (uint8_t)(mflags | (manual_is_paused(c) ? CODEC_MFLAG_PAUSED : 0)),
+        .features = cluster_features(c),
         .current_epoch = c->current_epoch,
         .config_epoch = owner->config_epoch,
         .offset = cluster_my_offset(c),
@@ -228,6 +229,17 @@ void message_send_vote(struct cluster *c, struct node *to, const uint8_t *ballot
         return;
     begin(c, &b, CODEC_AUTH_ACK, ballots != NULL ? CODEC_MFLAG_BALLOTS : 0, ballots);
     send_on(c, to->out, CODEC_AUTH_ACK, end(c, &b, 0, 0));
+}
+
+void message_send_denial(struct cluster *c, struct node *to, uint64_t epoch)
+{
+    struct buf b = {0};
+
+    if (!node_reachable(to))
+        return;
+    begin(c, &b, CODEC_AUTH_DENIED, 0, NULL);
+    codec_write_denial(&b, epoch);
+    send_on(c, to->out, CODEC_AUTH_DENIED, end(c, &b, 0, 0));
 }
 
 bool message_send_plain(struct cluster *c, struct node *to, enum codec_type type, unsigned mflags)

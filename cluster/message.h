@@ -32,6 +32,9 @@ void message_send_update(struct cluster *c, struct node *to, const struct node *
 /* A vote, AUTH_ACK. ballots: CODEC_SLOTS_SIZE bytes of ballot_write; NULL: none. */
 void message_send_vote(struct cluster *c, struct node *to, const uint8_t *ballots);
 
+/* AUTH_DENIED for the request of that epoch. */
+void message_send_denial(struct cluster *c, struct node *to, uint64_t epoch);
+
 /* A message without body (AUTH_REQUEST, MFSTART). False if there is no link. */
 bool message_send_plain(struct cluster *c, struct node *to, enum codec_type type, unsigned mflags);
 

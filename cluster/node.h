@@ -30,6 +30,17 @@ static inline bool node_is(const struct node *n, unsigned flags)
     return (n->flags & flags) != 0;
 }
 
+static inline bool node_has(const struct node *n, enum codec_feature feature)
+{
+    return (n->features & feature) != 0;
+}
+
+/* Both this node and n have the feature. */
+static inline bool node_share(const struct cluster *c, const struct node *n, enum codec_feature feature)
+{
+    return (cluster_features(c) & n->features & feature) != 0;
+}
+
 /* A master with at least one slot: it counts in `size`, and it votes. */
 static inline bool node_is_voter(const struct node *n)
 {

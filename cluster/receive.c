@@ -22,6 +22,7 @@
 #include "cluster/node.h"
 #include "cluster/stepdown.h"
 #include "cluster/update.h"
+#include "cluster/vote.h"
 
 struct incoming {
     link_t link;
@@ -40,6 +41,7 @@ static void apply_header(struct cluster *c, struct incoming *in)
 
     n->data_received = c->now;
     n->repl_offset = in->h.offset;
+    n->features = in->h.features;
     n->master_failed = (in->h.flags & CODEC_FLAG_MASTER_FAILED) != 0;
     manual_on_hint(c, n, &in->h);
     if (in->h.current_epoch > n->seen_epoch)
@@ -244,7 +246,11 @@ static void dispatch(struct cluster *c, struct incoming *in)
         receive_update(c, in);
         break;
     case CODEC_AUTH_REQUEST:
-        election_on_request(c, in->sender, &in->h);
+        election_on_rival(c, in->sender, &in->h);
+        vote_on_request(c, in->sender, &in->h);
+        break;
+    case CODEC_AUTH_DENIED:
+        election_on_denial(c, in->sender, codec_read_denial(in->bytes));
         break;
     case CODEC_MFSTART:
         if (in->sender == c->myself->master)

@@ -12,18 +12,23 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-void checker_init(struct checker *c)
+void checker_init(struct checker *c, unsigned nodes)
 {
     memset(c, 0, sizeof *c);
-    memset(c->keys_at, CHECKER_NOBODY, sizeof c->keys_at);
+    for (unsigned s = 0; s < SLOTS; s++)
+        c->keys_at[s] = CHECKER_NOBODY;
+    c->node_count = nodes;
+    c->nodes = calloc(nodes, sizeof *c->nodes);
+    check(c->nodes != NULL);
 }
 
 void checker_fini(struct checker *c)
 {
     for (unsigned s = 0; s < SLOTS; s++)
         free(c->claims[s]);
-    for (unsigned i = 0; i < SIM_NODES_MAX; i++)
+    for (unsigned i = 0; i < c->node_count; i++)
         free(c->nodes[i].votes);
+    free(c->nodes);
 }
 
 void checker_fail(struct checker *c, const char *format, ...)
@@ -125,7 +130,7 @@ static unsigned votes_for(const struct checker *c, unsigned candidate, uint64_t 
 {
     unsigned count = 0;
 
-    for (unsigned i = 0; i < SIM_NODES_MAX; i++) {
+    for (unsigned i = 0; i < c->node_count; i++) {
         const struct checker_node *n = &c->nodes[i];
         bool voted = false;
 
@@ -185,7 +190,7 @@ static void on_stepped(void *context, struct sim_node *node)
         checker_fail(c, "node %u: current epoch fell from %llu to %llu", node->index,
                      (unsigned long long)n->seen_current, (unsigned long long)current);
     n->seen_current = current;
-    if (world_steps(c->world) % 512 == 0)
+    if (world_steps(c->world) % (512 * (1 + (uint64_t)c->node_count / 32)) == 0) /* its cost grows with the number of nodes */
         check_core(c, node->index, node->core);
 }
 

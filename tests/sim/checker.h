@@ -14,7 +14,7 @@
 
 #include "world.h"
 
-enum { CHECKER_NOBODY = 0xFF };
+enum { CHECKER_NOBODY = 0xFFFF };
 
 struct claim {
     uint64_t epoch;
@@ -37,17 +37,18 @@ struct checker_node {
 
 struct checker {
     struct world *world;
-    struct checker_node nodes[SIM_NODES_MAX];
+    struct checker_node *nodes;
+    unsigned node_count;
     struct claim *claims[SLOTS];
     unsigned claim_count[SLOTS];
-    uint8_t keys_at[SLOTS]; /* which node truly holds keys of this slot, or CHECKER_NOBODY */
+    uint16_t keys_at[SLOTS]; /* which node truly holds keys of this slot, or CHECKER_NOBODY */
     unsigned votes;         /* given in all, for statistics */
     bool claims_may_meet;   /* (3) is left out: epochs taken without a vote (atomic migrations) may be the same for a moment */
     bool failed;
     char text[512];
 };
 
-void checker_init(struct checker *c);
+void checker_init(struct checker *c, unsigned nodes);
 void checker_fini(struct checker *c);
 
 /* The observer that feeds it. */

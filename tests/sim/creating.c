@@ -174,7 +174,7 @@ struct creating_result creating_history(const struct creating_options *options)
     check(h != NULL);
     h->nodes = w.nodes;
     h->masters = (w.nodes + 1) / 2;
-    checker_init(&h->checker);
+    checker_init(&h->checker, w.nodes);
     h->world = world_new(&w, &observer, &h->checker.world);
     world_run_until(h->world, (msec_t)rng_below(world_rng(h->world), STARTED_MAX_MS));
     make(h);

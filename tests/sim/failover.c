@@ -279,7 +279,7 @@ static void set_up(struct history *h, const struct failover_options *o, struct r
     draw(h, o, rng, &w);
     rng_seed(&h->rng, rng_next(rng));
     layout_name(&h->layout, &h->rng);
-    checker_init(&h->checker);
+    checker_init(&h->checker, w.nodes);
     data_init(&h->data, &h->checker, rng_next(rng), h->node_timeout_ms, o->planted_bugs);
     for (unsigned i = 0; i < h->layout.nodes; i++)
         data_place(&h->data, i, layout_master(&h->layout, i));

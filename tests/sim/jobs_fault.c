@@ -42,7 +42,7 @@ static void cut(struct jobs *j, const bool *inside)
 
     for (unsigned a = 0; a < world_node_count(j->checker->world); a++)
         for (unsigned b = 0; b < world_node_count(j->checker->world); b++)
-            net->cut[a][b] |= inside[a] != inside[b];
+            net->cut[a * net->nodes + b] |= inside[a] != inside[b];
     net->partitioned = true;
     net->partitioned_at = world_now(j->checker->world);
 }
@@ -61,7 +61,7 @@ static void cut_between(struct jobs *j, unsigned a, unsigned b)
 {
     struct network *net = world_network(j->checker->world);
 
-    net->cut[a][b] = net->cut[b][a] = true;
+    net->cut[a * net->nodes + b] = net->cut[b * net->nodes + a] = true;
     net->partitioned = true;
     net->partitioned_at = world_now(j->checker->world);
 }

@@ -11,7 +11,7 @@
 
 struct layout {
     unsigned nodes, masters, owners; /* the first masters, of which the first own the slots */
-    char ids[SIM_NODES_MAX][CLUSTER_ID_SIZE + 1];
+    char ids[WORLD_NODES_MAX][CLUSTER_ID_SIZE + 1];
 };
 
 /* Draws the ids, when the numbers are set. */

@@ -10,11 +10,14 @@
  *     sim --creating --seeds 1..99  new clusters: how soon all nodes know the slots, the replicas and a failover
  *     sim --measure --seeds 1..999 [--timeout MS] [--replicas N] [--redis PERCENT] [--crashes N] [--limit TIMEOUTS]
  *                                   how long the slots of a crashed master stay unserved
+ *     sim --lose minority|machine|zone --seeds 1..99 [--nodes N] [--timeout MS] [--replicas N] [--redis PERCENT] [--limit TIMEOUTS]
+ *                                   the same when several masters die together
  */
 #include "creating.h"
 #include "failover.h"
 #include "jobs_fault.h"
 #include "moving.h"
+#include "outage.h"
 #include "run.h"
 
 #include <stdio.h>
@@ -23,9 +26,11 @@
 #include <time.h>
 
 struct arguments {
+    char **words; /* the command line */
     struct failover_options options; /* those of run_options are among them */
     unsigned long long first, last;
     bool failover, moving, creating, all_cells;
+    enum outage outage;
     int watch; /* a slot of --moving; -1: none */
     double limit; /* of measuring: 99 of 100 failovers take at most that many node timeouts; 0: none */
 };
@@ -44,7 +49,8 @@ struct totals {
 
 static int usage(void)
 {
-    fprintf(stderr, "usage: sim [--failover | --moving [--all-cells] | --creating | --measure] [--seed N | --seeds N..M] [--nodes N] [--seconds N] [--plant BITS]\n"
+    fprintf(stderr, "usage: sim [--failover | --moving [--all-cells] | --creating | --measure | --lose minority|machine|zone]\n"
+                    "           [--seed N | --seeds N..M] [--nodes N] [--seconds N] [--plant BITS]\n"
                     "           [--timeout MS] [--replicas N] [--redis PERCENT] [--crashes N] [--limit TIMEOUTS] [--verbose] [--watch SLOT]\n");
     return 2;
 }
@@ -93,26 +99,28 @@ static bool parse(struct arguments *a, int argc, char **argv)
             a->all_cells = true;
         else if (strcmp(argv[i], "--measure") == 0)
             a->failover = a->options.measure = true;
+        else if (strcmp(argv[i], "--lose") == 0 && i + 1 < argc && outage_named(argv[i + 1]) != OUTAGE_NONE)
+            a->outage = outage_named(argv[++i]);
         else if (i + 1 == argc || !parse_number(a, argv[i], argv[i + 1]))
             return false;
         else
             i++;
     }
-    return a->options.nodes != 1 && a->options.nodes <= 128 && a->last >= a->first;
+    a->failover |= a->outage != OUTAGE_NONE;
+    return a->options.nodes != 1 && a->options.nodes <= (a->outage != OUTAGE_NONE ? WORLD_NODES_MAX : SIM_NODES_MAX) &&
+           a->last >= a->first;
 }
 
 static void print_replay(const struct arguments *a, unsigned long long seed)
 {
-    const struct failover_options *o = &a->options;
-
-    fprintf(stderr, "replay: sim%s --seed %llu", o->measure ? " --measure" : a->failover ? " --failover" : a->moving ? " --moving" : a->creating ? " --creating" : "", seed);
-    if (o->nodes != 0)
-        fprintf(stderr, " --nodes %u", o->nodes);
-    if (o->seconds != 0)
-        fprintf(stderr, " --seconds %u", o->seconds);
-    if (o->planted_bugs != 0)
-        fprintf(stderr, " --plant %u", o->planted_bugs);
-    fprintf(stderr, " --verbose\n");
+    fprintf(stderr, "replay: sim");
+    for (char **word = a->words + 1; *word != NULL; word++) {
+        if (strcmp(*word, "--seed") == 0 || strcmp(*word, "--seeds") == 0)
+            word++;
+        else if (strcmp(*word, "--verbose") != 0 && strcmp(*word, "--all-cells") != 0)
+            fprintf(stderr, " %s", *word);
+    }
+    fprintf(stderr, " --seed %llu --verbose\n", seed);
 }
 
 /* NULL, or what was violated. */
@@ -181,7 +189,7 @@ static bool history(const struct arguments *a, unsigned long long seed, struct t
     } else if (a->creating) {
         text = creating(a, seed, t, &nodes);
     } else if (a->failover) {
-        f = failover_history(&fo);
+        f = a->outage != OUTAGE_NONE ? outage_history(&fo, a->outage) : failover_history(&fo);
         t->votes += f.votes;
         t->steps += f.steps;
         t->promotions += f.promotions;
@@ -254,7 +262,7 @@ static bool print_totals(const struct arguments *a, struct totals *t, double sec
 
 int main(int argc, char **argv)
 {
-    struct arguments a = {.first = 1, .last = 1, .watch = -1};
+    struct arguments a = {.words = argv, .first = 1, .last = 1, .watch = -1};
     struct totals t = {0};
     clock_t begin = clock();
     bool good;

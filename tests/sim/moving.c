@@ -201,7 +201,7 @@ struct moving_result moving_history(const struct moving_options *o)
     w = draw(h, o, &rng);
     rng_seed(&h->rng, rng_next(&rng));
     layout_name(&h->layout, &h->rng);
-    checker_init(&h->checker);
+    checker_init(&h->checker, w.nodes);
     h->checker.claims_may_meet = true;
     stock_init(&h->stock, &h->checker, rng_next(&rng), o->planted_bugs);
     for (unsigned i = 0; i < h->layout.nodes; i++)

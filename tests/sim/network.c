@@ -3,6 +3,9 @@
  */
 #include "network.h"
 
+#include "base/check.h"
+
+#include <stdlib.h>
 #include <string.h>
 
 void network_init(struct network *n, const struct network_options *options, unsigned nodes, uint64_t seed)
@@ -10,18 +13,36 @@ void network_init(struct network *n, const struct network_options *options, unsi
     memset(n, 0, sizeof *n);
     n->options = *options;
     n->nodes = nodes;
+    n->cut = calloc((size_t)nodes * nodes, sizeof *n->cut);
+    check(n->cut != NULL);
     rng_seed(&n->rng, seed);
+}
+
+void network_fini(struct network *n)
+{
+    free(n->cut);
+}
+
+void network_split(struct network *n, const bool *side)
+{
+    for (unsigned i = 0; i < n->nodes; i++)
+        for (unsigned j = 0; j < n->nodes; j++)
+            n->cut[i * n->nodes + j] = side[i] != side[j];
+}
+
+void network_heal(struct network *n)
+{
+    memset(n->cut, 0, (size_t)n->nodes * n->nodes * sizeof *n->cut);
+    n->partitioned = false;
 }
 
 static void cut_halves(struct network *n)
 {
-    bool side[SIM_NODES_MAX];
+    bool side[WORLD_NODES_MAX];
 
     for (unsigned i = 0; i < n->nodes; i++)
         side[i] = rng_below(&n->rng, 2) != 0;
-    for (unsigned i = 0; i < n->nodes; i++)
-        for (unsigned j = 0; j < n->nodes; j++)
-            n->cut[i][j] = side[i] != side[j];
+    network_split(n, side);
 }
 
 static void cut_one(struct network *n, bool both_ways)
@@ -29,8 +50,8 @@ static void cut_one(struct network *n, bool both_ways)
     unsigned alone = (unsigned)rng_below(&n->rng, n->nodes);
 
     for (unsigned i = 0; i < n->nodes; i++) {
-        n->cut[alone][i] = i != alone;
-        n->cut[i][alone] = i != alone && both_ways;
+        n->cut[alone * n->nodes + i] = i != alone;
+        n->cut[i * n->nodes + alone] = i != alone && both_ways;
     }
 }
 
@@ -41,8 +62,7 @@ bool network_second(struct network *n, msec_t now)
     if (n->partitioned) {
         if (now - n->partitioned_at < n->options.partition_min_ms || !network_chance(n, n->options.heal_per_mille))
             return false;
-        memset(n->cut, 0, sizeof n->cut);
-        n->partitioned = false;
+        network_heal(n);
         return true;
     }
     if (!network_chance(n, n->options.partition_per_mille))
@@ -67,8 +87,7 @@ bool network_second(struct network *n, msec_t now)
 void network_calm(struct network *n)
 {
     n->calm = true;
-    n->partitioned = false;
-    memset(n->cut, 0, sizeof n->cut);
+    network_heal(n);
 }
 
 msec_t network_delay(struct network *n)

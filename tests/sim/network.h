@@ -11,7 +11,10 @@
 
 #include <stdbool.h>
 
-enum { SIM_NODES_MAX = 128 };
+enum {
+    WORLD_NODES_MAX = 1000,
+    SIM_NODES_MAX = 128, /* of the histories that model the nodes' data, with a table of all pairs */
+};
 
 enum partition_shape {
     PARTITION_HALVES,   /* two groups of random size */
@@ -38,13 +41,18 @@ struct network {
     struct network_options options;
     struct rng rng;
     unsigned nodes;
-    bool cut[SIM_NODES_MAX][SIM_NODES_MAX]; /* from, to */
+    bool *cut; /* nodes x nodes: from, to */
     bool partitioned;
     bool calm; /* no faults any more */
     msec_t partitioned_at;
 };
 
 void network_init(struct network *n, const struct network_options *options, unsigned nodes, uint64_t seed);
+void network_fini(struct network *n);
+
+/* Cuts the nodes with side[i] off from the others, until network_heal. */
+void network_split(struct network *n, const bool *side);
+void network_heal(struct network *n);
 
 /* Once a second of simulated time: begins or ends a partition. True if it changed. */
 bool network_second(struct network *n, msec_t now);
@@ -54,7 +62,7 @@ void network_calm(struct network *n);
 
 static inline bool network_cut(const struct network *n, unsigned from, unsigned to)
 {
-    return n->cut[from][to];
+    return n->cut[from * n->nodes + to];
 }
 
 msec_t network_delay(struct network *n);

@@ -93,7 +93,7 @@ static void create(struct operator *o)
 
         for (unsigned i = 0; i < o->masters; i++)
             if (slot >= boundary(o, i) && slot < boundary(o, i + 1))
-                o->checker->keys_at[slot] = (uint8_t)i;
+                o->checker->keys_at[slot] = (uint16_t)i;
     }
     o->step = OPERATOR_JOIN;
 }
@@ -175,7 +175,7 @@ static void move_keys(struct operator *o)
         network_cut(world_network(o->world), o->from, o->to) || network_cut(world_network(o->world), o->to, o->from))
         return;
     if (o->checker->keys_at[o->slot] == o->from)
-        o->checker->keys_at[o->slot] = (uint8_t)o->to;
+        o->checker->keys_at[o->slot] = (uint16_t)o->to;
     o->step = OPERATOR_CLAIM;
 }
 

@@ -112,7 +112,7 @@ struct run_result run(const struct run_options *options)
     w = draw_world(options, &rng);
     masters = w.replication ? (w.nodes + 1) / 2 : w.nodes;
     until = (options->seconds != 0 ? options->seconds : 15 + rng_below(&rng, 30)) * (msec_t)1000;
-    checker_init(&h->checker);
+    checker_init(&h->checker, w.nodes);
     observer = checker_observer(&h->checker);
     h->node_timeout_ms = w.node_timeout_ms;
     rng_seed(&h->rng, rng_next(&rng));

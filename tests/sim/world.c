@@ -42,15 +42,10 @@ void world_crash(struct world *w, unsigned node)
     world_crash_for(w, node, 1 + (msec_t)rng_below(&w->rng, (uint64_t)w->options.down_max_ms + 1));
 }
 
-void world_crash_for(struct world *w, unsigned node, msec_t down_ms)
+static void crash(struct world *w, struct sim_node *n, bool silent)
 {
-    struct sim_node *n = &w->nodes[node];
-    bool silent = rng_below(&w->rng, 2) != 0;
-
-    if (n->core == NULL)
-        return;
     if (w->options.verbose)
-        printf("%8lld node %u crashes\n", (long long)w->now, node);
+        printf("%8lld node %u crashes\n", (long long)w->now, n->index);
     if (n->has_unsynced && rng_below(&w->rng, 2) != 0) {
         buf_clear(&n->durable);
         buf_append_slice(&n->durable, buf_slice(&n->unsynced));
@@ -64,6 +59,23 @@ void world_crash_for(struct world *w, unsigned node, msec_t down_ms)
     n->core = NULL;
     if (w->observer.crashed != NULL)
         w->observer.crashed(w->observer.context, n);
+}
+
+void world_lose(struct world *w, unsigned node, enum world_loss how)
+{
+    check(w->nodes[node].core != NULL);
+    w->nodes[node].powerless = how == WORLD_POWERLESS;
+    crash(w, &w->nodes[node], how == WORLD_POWERLESS);
+}
+
+void world_crash_for(struct world *w, unsigned node, msec_t down_ms)
+{
+    struct sim_node *n = &w->nodes[node];
+    bool silent = rng_below(&w->rng, 2) != 0;
+
+    if (n->core == NULL)
+        return;
+    crash(w, n, silent);
     heap_push(w, (struct event){.time = w->now + down_ms, .type = EVENT_RESTART, .node = node,
                            .life = n->life});
 }
@@ -71,11 +83,11 @@ void world_crash_for(struct world *w, unsigned node, msec_t down_ms)
 /* Obeys one action; false if the node crashed before it. */
 static bool obey(struct world *w, struct sim_node *n, const struct cluster_action *a)
 {
-    bool crash = !w->calm && w->options.crash_per_million_actions > 0 &&
-                 rng_below(&w->rng, 1000000) < w->options.crash_per_million_actions *
-                                                   (a->type == CLUSTER_SEND || a->type == CLUSTER_PERSIST ? 1 : 4);
+    bool dies = !w->calm && w->options.crash_per_million_actions > 0 &&
+                rng_below(&w->rng, 1000000) < w->options.crash_per_million_actions *
+                                                  (a->type == CLUSTER_SEND || a->type == CLUSTER_PERSIST ? 1 : 4);
 
-    if (crash)
+    if (dies)
         return false;
     if (w->observer.obeyed != NULL)
         w->observer.obeyed(w->observer.context, n, a);
@@ -165,6 +177,7 @@ static void start(struct world *w, struct sim_node *n)
                 (int)n->durable.size, (const char *)n->durable.data);
         abort();
     }
+    n->powerless = false;
     snprintf(n->id, sizeof n->id, "%s", cluster_my_id(n->core));
     if (w->observer.restarted != NULL)
         w->observer.restarted(w->observer.context, n);
@@ -179,7 +192,9 @@ struct world *world_new(const struct world_options *options, const struct world_
 {
     struct world *w = calloc(1, sizeof *w);
 
-    check(w != NULL && options->nodes > 0 && options->nodes <= SIM_NODES_MAX);
+    check(w != NULL && options->nodes > 0 && options->nodes <= WORLD_NODES_MAX);
+    w->nodes = calloc(options->nodes, sizeof *w->nodes);
+    check(w->nodes != NULL);
     *out = w;
     w->options = *options;
     w->observer = *observer;
@@ -231,6 +246,8 @@ void world_free(struct world *w)
             links_release(e.conn);
         }
     }
+    network_fini(&w->network);
+    free(w->nodes);
     free(w->heap);
     free(w);
 }
@@ -286,7 +303,7 @@ static void on_arrive(struct world *w, struct event *e)
     if (!conn->side[0].open)
         return;
     if (n->core == NULL) {
-        if (rng_below(&w->rng, 2) != 0) /* refused; else the host is down and nothing answers */
+        if (!n->powerless && rng_below(&w->rng, 2) != 0) /* refused; else the host is down and nothing answers */
             links_schedule(w, EVENT_FAILED, conn, 0, w->now + network_delay(&w->network));
         return;
     }

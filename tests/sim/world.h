@@ -46,8 +46,9 @@ struct sim_node {
     struct buf durable;   /* nodes.conf as it would be found after a crash */
     struct buf unsynced;  /* written without sync: may or may not survive */
     bool has_unsynced;
+    bool powerless;       /* its machine is off: a connection to it is not even refused */
     uint64_t next_inbound;
-    struct world_end *ends;
+    struct world_end *ends; /* sorted by link */
     size_t end_count, end_capacity;
     uint8_t last_header[2256]; /* of its last PING: what a candidate's request looks like */
     bool has_header;
@@ -100,6 +101,11 @@ bool world_event(struct world *w, unsigned node, const struct cluster_event *eve
 
 void world_crash(struct world *w, unsigned node);
 void world_crash_for(struct world *w, unsigned node, msec_t down_ms);
+
+/* The node stays down until world_calm. Peers hear at once of a killed process; of a machine that lost its power they hear nothing. */
+enum world_loss { WORLD_KILLED, WORLD_POWERLESS };
+void world_lose(struct world *w, unsigned node, enum world_loss how);
+
 void world_calm(struct world *w); /* no faults from here on; nodes that are down come back now */
 
 #endif

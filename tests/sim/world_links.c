@@ -15,35 +15,51 @@ void links_release(struct conn *conn)
         free(conn);
 }
 
+/* The first end whose link is not smaller. */
+static size_t place_of(const struct sim_node *n, link_t link)
+{
+    size_t low = 0, high = n->end_count;
+
+    while (low < high) {
+        size_t middle = (low + high) / 2;
+
+        if (n->ends[middle].link < link)
+            low = middle + 1;
+        else
+            high = middle;
+    }
+    return low;
+}
+
 void links_add(struct sim_node *n, link_t link, struct conn *conn)
 {
+    size_t at = place_of(n, link);
+
     if (n->end_count == n->end_capacity) {
         n->end_capacity = n->end_capacity == 0 ? 16 : n->end_capacity * 2;
         n->ends = realloc(n->ends, n->end_capacity * sizeof *n->ends);
         check(n->ends != NULL);
     }
-    n->ends[n->end_count++] = (struct world_end){link, conn};
+    memmove(&n->ends[at + 1], &n->ends[at], (n->end_count++ - at) * sizeof *n->ends);
+    n->ends[at] = (struct world_end){link, conn};
 }
 
 static struct conn *links_find(const struct sim_node *n, link_t link, int *side)
 {
-    for (size_t i = 0; i < n->end_count; i++) {
-        if (n->ends[i].link != link)
-            continue;
-        *side = (link & CLUSTER_LINK_INBOUND) != 0;
-        return n->ends[i].conn;
-    }
-    return NULL;
+    size_t at = place_of(n, link);
+
+    if (at == n->end_count || n->ends[at].link != link)
+        return NULL;
+    *side = (link & CLUSTER_LINK_INBOUND) != 0;
+    return n->ends[at].conn;
 }
 
 void links_remove(struct sim_node *n, link_t link)
 {
-    for (size_t i = 0; i < n->end_count; i++) {
-        if (n->ends[i].link == link) {
-            n->ends[i] = n->ends[--n->end_count];
-            return;
-        }
-    }
+    size_t at = place_of(n, link);
+
+    if (at < n->end_count && n->ends[at].link == link)
+        memmove(&n->ends[at], &n->ends[at + 1], (--n->end_count - at) * sizeof *n->ends);
 }
 
 /* When something sent now by `from` reaches `to`; -1: never. */

@@ -53,7 +53,7 @@ struct world {
     uint64_t order, steps;
     struct event *heap;
     size_t heap_count, heap_capacity;
-    struct sim_node nodes[SIM_NODES_MAX];
+    struct sim_node *nodes;
     bool calm;
 };
 

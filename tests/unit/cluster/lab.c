@@ -121,6 +121,7 @@ struct codec_header lab_header(const struct peer *p, enum codec_type type)
         .bus_port = (uint16_t)(p->port + 10000),
         .flags = p->master != NULL ? NODE_REPLICA | NODE_MYSELF : NODE_MASTER | NODE_MYSELF,
         .mflags = (uint8_t)p->mflags,
+        .features = (uint8_t)p->features,
         .current_epoch = p->current_epoch,
         .config_epoch = owner->config_epoch,
         .offset = p->offset,

@@ -25,7 +25,7 @@ struct peer {
     uint64_t current_epoch, config_epoch, offset;
     const struct peer *master; /* NULL: it is a master */
     uint8_t slots[SLOTS / 8];
-    unsigned mflags;
+    unsigned mflags, features;
 };
 
 struct lab {
