@@ -26,7 +26,7 @@
 
 enum {
     CLUSTER_ID_SIZE = 40,       /* a node id: lower-case hex, on the wire without terminator */
-    CLUSTER_IP_SIZE = 46,       /* a numeric address with its terminator, as on the wire */
+    CLUSTER_IP_SIZE = 46,       /* an address or a short host name with its terminator, as on the wire */
     CLUSTER_NAME_SIZE = 256,    /* host name, node name, with terminator */
     CLUSTER_TICK_MS = 100,      /* the driver's timer */
     CLUSTER_PORT_INCREMENT = 10000,
@@ -216,7 +216,7 @@ struct cluster_event {
 /* ---- Actions -------------------------------------------------------------------------------------------------- */
 
 enum cluster_action_type {
-    CLUSTER_CONNECT,   /* link, ip, port: connect; answer with LINK_UP or LINK_FAILED */
+    CLUSTER_CONNECT,   /* link, text (an ip or a host name), port: connect; answer with LINK_UP or LINK_FAILED */
     CLUSTER_CLOSE,     /* link: flush nothing, close; no LINK_DOWN follows */
     CLUSTER_SEND,      /* link, bytes: one whole message; a connecting link is never written to */
     CLUSTER_PERSIST,   /* bytes: the new nodes.conf. sync: durable before anything behind it, and before the reply */

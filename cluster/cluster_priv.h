@@ -96,6 +96,8 @@ struct node {
     uint64_t agreed;        /* to which open claim of this node: claim_number */
     bool master_failed;    /* a replica that says it holds its master as FAIL */
     struct link *out, *in;
+    msec_t name_at;    /* its host name is not tried again before: dial.c */
+    bool dialled_name; /* the last outbound link went to its host name instead of its address */
     bool extensions; /* the peer showed that it understands ping extensions */
     uint8_t features; /* enum codec_feature, as of its last message */
     uint64_t stamp;  /* of the last message whose gossip names it: no entry twice */

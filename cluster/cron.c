@@ -6,6 +6,7 @@
 #include "cluster/arrival.h"
 #include "cluster/action.h"
 #include "cluster/claim.h"
+#include "cluster/dial.h"
 #include "cluster/failure.h"
 #include "cluster/handshake.h"
 #include "cluster/link.h"
@@ -87,8 +88,7 @@ static void tend_link(struct cluster *c, struct node *n)
 
 static void tend_node(struct cluster *c, struct node *n)
 {
-    if (n->out == NULL && !node_is(n, NODE_NOADDR) && n->bus_port != 0 && n->ip[0] != '\0')
-        link_connect(c, n);
+    dial_tick(c, n);
     if (node_is(n, NODE_HANDSHAKE))
         return;
     tend_link(c, n);

@@ -10,6 +10,7 @@
 #include "cluster/handshake.h"
 
 #include "cluster/action.h"
+#include "cluster/dial.h"
 #include "cluster/link.h"
 #include "cluster/node.h"
 
@@ -60,8 +61,10 @@ bool handshake_on_reply(struct cluster *c, struct link *l, const struct codec_he
 {
     struct node *n = l->node, *known = node_find(c, h->sender);
 
-    if (known == n)
+    if (known == n) {
+        dial_on_answer(c, l);
         return true;
+    }
     if (node_is(n, NODE_HANDSHAKE)) {
         if (known != NULL) {
             /* It is known already, perhaps under another address. */
@@ -83,13 +86,7 @@ bool handshake_on_reply(struct cluster *c, struct link *l, const struct codec_he
         action_log(c, LOG_NOTICE, "Handshake with node %.40s (%s:%u) completed", n->id, n->ip, n->port);
         return true;
     }
-    /* Another node lives at this address now. The ping clock goes on: it is noticed if it does not come back. */
-    action_log(c, LOG_NOTICE, "Node %.40s does not answer at %s:%u, node %.40s does", n->id, n->ip, n->port, h->sender);
-    node_set_flags(c, n, NODE_NOADDR, 0);
-    node_set_address(c, n, "", 0, 0, 0);
-    if (n->ping_sent == 0)
-        n->ping_sent = c->now;
-    link_close(c, l);
+    dial_on_stranger(c, l, h->sender);
     return false;
 }
 

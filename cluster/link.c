@@ -58,7 +58,7 @@ static void link_forget(struct cluster *c, struct link *l)
     free(l);
 }
 
-void link_connect(struct cluster *c, struct node *n)
+void link_connect(struct cluster *c, struct node *n, const char *host)
 {
     struct link *l = link_add(c, ++c->next_link);
 
@@ -68,7 +68,7 @@ void link_connect(struct cluster *c, struct node *n)
     /* A peer that answers nothing at all must be noticed too: the clock runs from the first attempt. */
     if (n->ping_sent == 0 && !node_is(n, NODE_HANDSHAKE))
         n->ping_sent = c->now;
-    action_connect(c, l->id, n->ip, n->bus_port);
+    action_connect(c, l->id, host, n->bus_port);
 }
 
 void link_tie(struct cluster *c, struct link *l, struct node *n)

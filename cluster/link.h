@@ -8,8 +8,8 @@
 
 struct link *link_find(const struct cluster *c, link_t id); /* NULL: unknown */
 
-/* Starts n's outbound link (n has none, and an address). */
-void link_connect(struct cluster *c, struct node *n);
+/* Starts n's outbound link (n has none) to an address or a host name. */
+void link_connect(struct cluster *c, struct node *n, const char *host);
 
 /* Forgets an inbound link's earlier node if it has one, and ties it to n; an older inbound link of n is closed. */
 void link_tie(struct cluster *c, struct link *l, struct node *n);

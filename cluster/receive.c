@@ -180,7 +180,9 @@ static void receive_ping(struct cluster *c, struct incoming *in)
     }
     epoch_resolve_collision(c, in->sender);
     gossip_read(c, in->sender, &in->h, in->bytes);
-    node_set_names(c, in->sender, in->ext.hostname, in->ext.nodename);
+    /* After a restart Cairn sends no extensions until it has heard this node. Its name must outlive that: it may be needed to find it. */
+    if (in->h.extensions > 0 || in->h.features == 0)
+        node_set_names(c, in->sender, in->ext.hostname, in->ext.nodename);
     apply_forgotten(c, in);
 }
 

@@ -8,6 +8,7 @@
 #include <unistd.h>
 
 #include "base/check.h"
+#include "base/log.h"
 #include "server/conf/config.h"
 #include "server/memory_split.h"
 
@@ -79,6 +80,26 @@ static void copy_text(struct config *c, const char *name, char *out, size_t size
     buf_free(&b);
 }
 
+/* The address field of the bus is too short for many Kubernetes names. Such a name travels as the host name instead. */
+static void announce_names(struct config *c, struct cluster_config *out)
+{
+    char address[CLUSTER_NAME_SIZE];
+    size_t size;
+
+    copy_text(c, "cluster-announce-hostname", out->announce_hostname, sizeof out->announce_hostname);
+    copy_text(c, "cluster-announce-ip", address, sizeof address);
+    size = strlen(address) + 1;
+    if (size <= sizeof out->announce_ip) {
+        memcpy(out->announce_ip, address, size);
+        return;
+    }
+    log_event(LOG_WARNING, "cluster-announce-ip has more than %d characters, so peers use the address that they see. The name is %s",
+              CLUSTER_IP_SIZE - 1,
+              out->announce_hostname[0] == '\0' ? "announced as this node's host name." : "ignored in favour of cluster-announce-hostname.");
+    if (out->announce_hostname[0] == '\0')
+        memcpy(out->announce_hostname, address, size);
+}
+
 void options_cluster(struct config *c, struct cluster_config *out)
 {
     cluster_config_default(out);
@@ -87,11 +108,10 @@ void options_cluster(struct config *c, struct cluster_config *out)
     out->bus_port = (uint16_t)config_int(c, "cluster-port");
     out->tls_cluster = config_bool(c, "tls-cluster");
     out->tls_replication = config_bool(c, "tls-replication");
-    copy_text(c, "cluster-announce-ip", out->announce_ip, sizeof out->announce_ip);
     out->announce_port = (uint16_t)config_int(c, "cluster-announce-port");
     out->announce_tls_port = (uint16_t)config_int(c, "cluster-announce-tls-port");
     out->announce_bus_port = (uint16_t)config_int(c, "cluster-announce-bus-port");
-    copy_text(c, "cluster-announce-hostname", out->announce_hostname, sizeof out->announce_hostname);
+    announce_names(c, out);
     copy_text(c, "cluster-announce-human-nodename", out->announce_human_nodename, sizeof out->announce_human_nodename);
     out->preferred_endpoint = (enum cluster_endpoint)config_int(c, "cluster-preferred-endpoint-type");
     out->node_timeout_ms = config_int(c, "cluster-node-timeout");

@@ -8,6 +8,7 @@
 #include "base/check.h"
 #include "base/thread.h"
 #include "server/cluster/bus_priv.h"
+#include "server/cluster/resolver.h"
 #include "server/net/tls.h"
 
 #include <stdio.h>
@@ -22,10 +23,9 @@ struct request {
     link_t link;
     size_t channel_size;           /* DELIVER: the first of the bytes */
     bool sharded;
-    char ip[CLUSTER_IP_SIZE];
     uint16_t port;
     size_t size;
-    uint8_t bytes[];
+    uint8_t bytes[];               /* CONNECT: the address or name, with its terminator */
 };
 
 /* ---- Connecting, accepting ---- */
@@ -46,6 +46,8 @@ static void on_connected(uv_connect_t *request, int status)
         bus_link_down(l, false);
         return;
     }
+    if (l->name != NULL)
+        resolver_confirm(l->bus->resolver, l->name, l->port);
     bus_link_open(l);
 }
 
@@ -63,16 +65,56 @@ static bool leave_from(struct bus *b, struct link *l, sa_family_t family)
     return uv_tcp_bind(&l->tcp, (struct sockaddr *)&address, 0) == 0;
 }
 
+static void connect_at(struct link *l, const struct sockaddr_storage *address)
+{
+    if (!leave_from(l->bus, l, address->ss_family) ||
+        uv_tcp_connect(&l->connect, &l->tcp, (const struct sockaddr *)address, on_connected) != 0)
+        bus_link_down(l, false);
+}
+
+static void connect_by_name(struct link *l)
+{
+    struct bus *b = l->bus;
+    struct resolver_question question = {l->name, l->port, (msec_t)(uv_now(&b->loop) - l->since_ms)};
+    struct sockaddr_storage address;
+    enum err e = resolver_ask(b->resolver, &question, &address);
+
+    l->resolving = e == ERR_AGAIN;
+    b->any_resolving |= l->resolving;
+    if (e == OK)
+        connect_at(l, &address);
+    else if (e != ERR_AGAIN)
+        bus_link_down(l, false);
+}
+
+/* At a tick: the links that wait for a lookup ask again. */
+static void connect_resolved(struct bus *b)
+{
+    b->any_resolving = false;
+    for (size_t i = 0; i < BUS_LINK_BUCKETS; i++)
+        for (struct link *l = b->buckets[i], *next; l != NULL; l = next) {
+            next = l->next;
+            if (l->resolving)
+                connect_by_name(l);
+        }
+}
+
 static void connect_to(struct bus *b, const struct request *r)
 {
     struct link *l = bus_link_new(b, r->link);
+    const char *host = (const char *)r->bytes;
     struct sockaddr_storage address;
 
     l->connect.data = l;
-    snprintf(l->peer, sizeof l->peer, "%s", r->ip);
-    if (address_of(r->ip, r->port, &address) != 0 || !leave_from(b, l, address.ss_family) ||
-        uv_tcp_connect(&l->connect, &l->tcp, (struct sockaddr *)&address, on_connected) != 0)
-        bus_link_down(l, false);
+    l->port = r->port;
+    snprintf(l->peer, sizeof l->peer, "%s", host);
+    if (address_of(host, r->port, &address) == 0) {
+        connect_at(l, &address);
+        return;
+    }
+    l->name = strdup(host);
+    check(l->name != NULL);
+    connect_by_name(l);
 }
 
 static void name_of(const struct sockaddr_storage *address, char out[CLUSTER_IP_SIZE])
@@ -178,6 +220,8 @@ static void on_timer(uv_timer_t *timer)
 
     if (b->tls != NULL)
         bus_links_look(b);
+    if (b->any_resolving)
+        connect_resolved(b);
     bus_tell(timer->data, (struct cluster_event){.type = CLUSTER_EVENT_TICK});
 }
 
@@ -201,6 +245,7 @@ enum err bus_open(const struct bus_options *options, struct bus **out)
     atomic_init(&b->send_buffer_max, options->send_buffer_max);
     b->last = &b->first;
     b->next_inbound = 1;
+    b->resolver = resolver_new();
     pthread_mutex_init(&b->lock, NULL);
     check(uv_loop_init(&b->loop) == 0);
     check(uv_async_init(&b->loop, &b->wake, on_wake) == 0);
@@ -254,6 +299,7 @@ void bus_close(struct bus *b)
         b->first = r->next;
         free(r);
     }
+    resolver_free(b->resolver);
     tls_context_free(b->tls);
     tls_context_free(atomic_load(&b->tls_next));
     pthread_mutex_destroy(&b->lock);
@@ -262,14 +308,13 @@ void bus_close(struct bus *b)
 
 void bus_obey(struct bus *b, const struct cluster_action *action)
 {
-    struct request *r = malloc(sizeof *r + action->bytes.size);
+    struct slice bytes = action->type == CLUSTER_CONNECT ? slice_of(action->text, strlen(action->text) + 1) : action->bytes;
+    struct request *r = malloc(sizeof *r + bytes.size);
 
     check(r != NULL);
-    *r = (struct request){.type = action->type, .link = action->link, .port = action->port, .size = action->bytes.size};
-    if (action->type == CLUSTER_CONNECT)
-        snprintf(r->ip, sizeof r->ip, "%s", action->text);
-    if (action->bytes.size > 0)
-        memcpy(r->bytes, action->bytes.data, action->bytes.size);
+    *r = (struct request){.type = action->type, .link = action->link, .port = action->port, .size = bytes.size};
+    if (bytes.size > 0)
+        memcpy(r->bytes, bytes.data, bytes.size);
     pthread_mutex_lock(&b->lock);
     *b->last = r;
     b->last = &r->next;

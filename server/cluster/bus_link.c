@@ -66,6 +66,7 @@ static void on_closed(uv_handle_t *handle)
 
     tls_pipe_free(l->tls);
     buf_free(&l->in);
+    free(l->name);
     free(l);
 }
 

@@ -12,6 +12,7 @@
 #include <uv.h>
 
 struct request;
+struct resolver;
 struct tls_pipe;
 
 enum { BUS_READ_BYTES = 64 << 10, BUS_LISTENERS_MAX = 16, BUS_LINK_BUCKETS = 1024 };
@@ -23,6 +24,9 @@ struct link {
     struct link *next; /* in its bucket */
     link_t id;
     bool up, closing;
+    char *name;                  /* outbound: the host name that it goes to; NULL: an address was given */
+    uint16_t port;
+    bool resolving;              /* it waits for the name's address */
     struct tls_pipe *tls;        /* NULL: plain */
     uint64_t since_ms;           /* of the loop's clock */
     char local[CLUSTER_IP_SIZE], peer[CLUSTER_IP_SIZE];
@@ -41,6 +45,8 @@ struct bus {
     uv_loop_t loop;
     uv_timer_t timer;
     link_t next_inbound;
+    struct resolver *resolver;
+    bool any_resolving;
     uint8_t read_buffer[BUS_READ_BYTES];
     struct tls_context *tls;     /* NULL: plain */
     uint64_t looked_ms, told_ms; /* for old handshakes; of failures, in the log */

@@ -359,6 +359,18 @@ enum err shape_hostname(struct slice old, char *const *words, size_t count, stru
     return OK;
 }
 
+enum err shape_host(struct slice old, char *const *words, size_t count, struct buf *text, int64_t *number)
+{
+    if (strlen(words[0]) >= INET6_ADDRSTRLEN)
+        return shape_hostname(old, words, count, text, number);
+    *number = 0;
+    for (const char *p = words[0]; *p != '\0'; p++)
+        if (!isalnum((unsigned char)*p) && strchr(".:-_%", *p) == NULL)
+            return invalid("The value must be an IP address or a host name");
+    buf_append_str(text, words[0]);
+    return OK;
+}
+
 enum err shape_hostnames(struct slice old, char *const *words, size_t count, struct buf *text, int64_t *number)
 {
     static const char allowed[] = "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789-._";
