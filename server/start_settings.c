@@ -95,7 +95,7 @@ static void announce_names(struct config *c, struct cluster_config *out)
     }
     log_event(LOG_WARNING, "cluster-announce-ip has more than %d characters, so peers use the address that they see. The name is %s",
               CLUSTER_IP_SIZE - 1,
-              out->announce_hostname[0] == '\0' ? "announced as this node's host name." : "ignored in favour of cluster-announce-hostname.");
+              out->announce_hostname[0] == '\0' ? "announced as this node's host name." : "ignored: cluster-announce-hostname is set.");
     if (out->announce_hostname[0] == '\0')
         memcpy(out->announce_hostname, address, size);
 }

@@ -158,7 +158,7 @@ static struct entry *add(struct resolver *r, const char *name, uint16_t port)
     struct entry *e = calloc(1, sizeof *e), **oldest = &r->entries;
 
     check(e != NULL);
-    if (r->entry_count == ENTRIES_MAX) {
+    if (r->entries != NULL && r->entry_count == ENTRIES_MAX) {
         for (struct entry **at = &r->entries; *at != NULL; at = &(*at)->next)
             if ((*at)->asked < (*oldest)->asked)
                 oldest = at;

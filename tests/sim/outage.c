@@ -5,6 +5,7 @@
  */
 #include "outage.h"
 
+#include "base/check.h"
 #include "fleet.h"
 
 #include <string.h>
@@ -36,6 +37,7 @@ static bool is_lost(const struct layout *l, unsigned node, enum outage outage)
 {
     unsigned places = outages[outage].places;
 
+    check(l->masters > 0);
     return places == 0 ? node < (l->masters - 1) / 2 : place_of(l, node, places) == (l->masters - 1) % places;
 }
 

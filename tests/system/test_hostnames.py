@@ -85,6 +85,19 @@ def _() -> None:
                        "clients are told the new addresses")
 
 
+@test("nodes without usable names find each other at new addresses after one of them is told to meet the others", seconds=240)
+def _() -> None:
+    with pods("cluster_announce_human_nodename") as (c, _):
+        for pod in c.nodes:
+            pod.stop()
+        for pod, last in zip(c.nodes, [21, 22, 23, 24]):
+            pod.start_at(f"127.0.0.{last}")
+        with c.nodes[0].connect() as x:
+            for pod in c.nodes[1:]:
+                x.must("CLUSTER", "MEET", pod.host, pod.port)
+        wait_until(lambda: is_whole(c), 60, "the nodes find each other")
+
+
 @test("a name in cluster-announce-ip forms a cluster, appears in MOVED, and is looked up again after a restart", seconds=240)
 def _() -> None:
     with pods("cluster_announce_ip") as (c, hosts):

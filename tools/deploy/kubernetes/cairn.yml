@@ -1,6 +1,7 @@
 # Three masters and their replicas: kubectl apply -f tools/deploy/kubernetes/cairn.yml
 #
-# A pod that comes back with another address is found again: the others see its new one. The job makes the cluster once.
+# Each pod announces its name in the headless service, so the pods find each other again even if all addresses change together.
+# The job makes the cluster once.
 apiVersion: v1
 kind: ConfigMap
 metadata:
@@ -62,7 +63,8 @@ spec:
       containers:
         - name: cairn
           image: cairn
-          args: [/etc/cairn/node.conf]
+          args: [/etc/cairn/node.conf, --cluster-announce-hostname, "$(POD_NAME).cairn"]
+          env: [{name: POD_NAME, valueFrom: {fieldRef: {fieldPath: metadata.name}}}]
           ports: [{containerPort: 6379}, {containerPort: 16379}, {containerPort: 9121}]
           # A long recovery is not a failure: the start may take an hour.
           startupProbe: {exec: {command: [sh, -c, "redis-cli PING | grep -q PONG"]}, periodSeconds: 5, failureThreshold: 720}
