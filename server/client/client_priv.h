@@ -56,6 +56,10 @@ struct clients {
     _Atomic msec_t pause_write_until, pause_all_until; /* unix ms; 0: not. The first: the later of the two below */
     msec_t asked_write_until, hold_write_until;        /* under lock: CLIENT PAUSE; a change of roles */
     bool stop_holds_writes;                            /* under lock: the node is about to stop */
+    struct backup_hold {
+        uint64_t client;
+        msec_t until_ms;
+    } backup_holds[CLIENTS_BACKUP_HOLDS_MAX]; /* under lock; one whose time is over is free */
     struct worker_shared **workers; /* Set once the workers run */
     size_t worker_count;
     size_t conn_bytes; /* what a connection takes beside its buffers */

@@ -150,6 +150,12 @@ msec_t clients_unpause(struct clients *c);
 msec_t clients_hold_writes(struct clients *c, msec_t until_ms);
 /* Writes wait because the node is about to stop. Independent of the other two pauses; returns how long writes wait. */
 msec_t clients_hold_for_stop(struct clients *c, bool on);
+/*
+ * Writes wait for the backup of one client until then; 0 ends that. Independent of all other pauses, also of other backups. *out: how long
+ * writes wait. False: too many backups hold writes already.
+ */
+enum { CLIENTS_BACKUP_HOLDS_MAX = 16 };
+bool clients_hold_for_backup(struct clients *c, uint64_t client, msec_t until_ms, msec_t *out);
 void clients_retry_held(struct clients *c); /* what held them back may be over */
 enum client_pause clients_paused(struct clients *c);
 

@@ -189,6 +189,9 @@ static msec_t pause_write_set(struct clients *c)
 {
     msec_t until_ms = c->asked_write_until > c->hold_write_until ? c->asked_write_until : c->hold_write_until;
 
+    for (size_t i = 0; i < CLIENTS_BACKUP_HOLDS_MAX; i++)
+        if (c->backup_holds[i].until_ms > until_ms)
+            until_ms = c->backup_holds[i].until_ms;
     if (c->stop_holds_writes)
         until_ms = clock_steady_ms() + STOP_HOLD_MS;
     STORE(c->pause_write_until, until_ms);
@@ -245,6 +248,26 @@ msec_t clients_hold_for_stop(struct clients *c, bool on)
     if (!on)
         clients_retry_held(c);
     return until_ms;
+}
+
+bool clients_hold_for_backup(struct clients *c, uint64_t client, msec_t until_ms, msec_t *out)
+{
+    msec_t now_ms = clock_steady_ms();
+    struct backup_hold *place = NULL;
+
+    pthread_mutex_lock(&c->lock);
+    for (struct backup_hold *h = c->backup_holds; h < c->backup_holds + CLIENTS_BACKUP_HOLDS_MAX; h++)
+        if (h->client == client || h->until_ms <= now_ms) {
+            h->until_ms = 0;
+            place = h;
+        }
+    if (place != NULL)
+        *place = (struct backup_hold){.client = client, .until_ms = until_ms};
+    *out = pause_write_set(c);
+    pthread_mutex_unlock(&c->lock);
+    if (until_ms == 0)
+        clients_retry_held(c);
+    return place != NULL || until_ms == 0;
 }
 
 void clients_retry_held(struct clients *c)

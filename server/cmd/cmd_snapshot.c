@@ -3,11 +3,18 @@
  */
 #include "server/cmd/cmd_snapshot.h"
 
+#include "base/clock.h"
+#include "base/num.h"
+#include "engine/set/set.h"
+#include "server/client/clients.h"
 #include "server/cmd/help.h"
 #include "server/migration/bulk.h"
 #include "server/node/node.h"
 #include "server/run/call.h"
+#include "server/run/session.h"
 #include "server/snapshot/snapshots.h"
+
+enum { PAUSE_MS_MAX = 10000 };
 
 static enum err begin(struct call *c)
 {
@@ -34,6 +41,23 @@ static enum err end(struct call *c)
     return snapshot_end(node_snapshots(c->node), c);
 }
 
+static enum err pause_writes(struct call *c) /* SNAPSHOT PAUSE milliseconds */
+{
+    msec_t until_ms;
+    int64_t ms;
+
+    if (!num_parse_i64(c->argv[2], &ms))
+        return ERR_NOT_INTEGER;
+    if (ms < 0 || ms > PAUSE_MS_MAX)
+        return reply_error(c, "ERR the pause must be from 0 to %d milliseconds", PAUSE_MS_MAX);
+    if (c->session->client == NULL || c->session->in_exec)
+        return reply_error(c, "ERR SNAPSHOT needs a connection of its own, outside of MULTI and scripts");
+    if (!clients_hold_for_backup(node_clients(c->node), client_id(c->session->client), ms > 0 ? clock_steady_ms() + ms : 0, &until_ms))
+        return reply_error(c, "ERR %d backups are pausing writes already", CLIENTS_BACKUP_HOLDS_MAX);
+    set_expire_hold(node_set(c->node), until_ms);
+    return reply_ok(c);
+}
+
 static enum err report(struct call *c)
 {
     return snapshot_report(node_snapshots(c->node), c);
@@ -52,6 +76,8 @@ static enum err help(struct call *c)
         "    Return the snapshot's position and its files: path, bytes, id.",
         "LOAD <db> <frame>",
         "    Put the keys of a frame that SLOTS returned into slots that hold none. Return how many.",
+        "PAUSE <milliseconds>",
+        "    Make writes wait for at most this long; 0 ends this connection's pause. Independent of CLIENT PAUSE and UNPAUSE.",
         "READ <path> <offset> <bytes>",
         "    Return bytes of a file, and their XXH3.",
         "REPORT SAVED|VERIFIED <unix-time-milliseconds>",
@@ -73,6 +99,7 @@ static const struct command_binding rows[] = {
     {"snapshot|files", files, SLOW},
     {"snapshot|help", help, QUICK},
     {"snapshot|load", bulk_load, SLOW},
+    {"snapshot|pause", pause_writes, QUICK},
     {"snapshot|read", read_file, SLOW},
     {"snapshot|report", report, QUICK},
     {"snapshot|slots", bulk_slots, SLOW},
