@@ -34,9 +34,9 @@ if(CAIRN_SANITIZE)
     target_link_options(cairn_flags INTERFACE -fsanitize=${CAIRN_SANITIZE})
 endif()
 if(CAIRN_FUZZ)
-    # Undefined behaviour ends a fuzzer. The exception is for NULL + 0, which clang reports for every empty buffer; the asan preset
-    # checks pointer arithmetic with gcc.
+    # Undefined behaviour ends a fuzzer. Pointer arithmetic is left to the asan preset: clang reports NULL + 0 for every empty buffer,
+    # and libFuzzer would trace the comparisons that the check adds.
     target_compile_options(cairn_flags INTERFACE -fsanitize=fuzzer-no-link,address,undefined -fno-sanitize-recover=all
-        -fsanitize-recover=pointer-overflow)
+        -fno-sanitize=pointer-overflow)
     target_link_options(cairn_flags INTERFACE -fsanitize=address,undefined)
 endif()
