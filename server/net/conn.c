@@ -31,7 +31,7 @@ void conn_watch(struct conn *c)
         events |= UV_READABLE;
     if (c->state == CONN_BLOCKED)
         events |= UV_DISCONNECT;
-    if (conn_output_pending(c) > 0 && !c->to_flush)
+    if (conn_output_pending(c) > c->held_bytes && !c->to_flush)
         events |= UV_WRITABLE;
     if (c->tls_wants_write)
         events |= UV_WRITABLE;
@@ -94,6 +94,8 @@ static void handle_closed(uv_handle_t *handle)
         worker_flush_forget(w, c);
     if (c->later)
         worker_later_forget(w, c);
+    if (c->awaits_log)
+        conn_held_forget(c);
     session_fini(&c->session);
     client_unref(c->client);
     resp_fini(&c->parser);

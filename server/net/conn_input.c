@@ -328,12 +328,23 @@ static void count_received(struct conn *c, size_t got)
     c->wide = got >= SLOT_BYTES;
 }
 
+/* A client that has closed only its sending side still gets the replies that wait for the log. */
+static void end_of_input(struct conn *c)
+{
+    if (c->held_bytes == 0) {
+        conn_close(c);
+        return;
+    }
+    conn_close_after_reply(c);
+    conn_watch(c);
+}
+
 void conn_received(struct conn *c, uint8_t *data, size_t got)
 {
     size_t used;
 
     if (got == 0) {
-        conn_close(c);
+        end_of_input(c);
         return;
     }
     count_received(c, got);
@@ -368,8 +379,12 @@ void conn_readable(struct conn *c)
         conn_watch(c);
         return;
     }
-    if (got <= 0) {
+    if (got < 0) {
         conn_close(c);
+        return;
+    }
+    if (got == 0) {
+        end_of_input(c);
         return;
     }
     if (shared) {

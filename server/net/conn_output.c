@@ -1,7 +1,7 @@
 /*
  * conn_output.c - the bytes that a client is to get: written as far as the socket takes them, bounded by its output limits.
  *
- * (1) Replies go to the output buffer; the worker writes it at the end of the turn, after the log.
+ * (1) Replies go to the output buffer; the worker writes it at the end of the turn, as far as the log is safe (conn_held.c).
  * (2) An empty output buffer goes back to its worker: an idle connection owns none.
  */
 #include "server/net/conn_priv.h"
@@ -20,7 +20,7 @@ static const struct client_output_limit *limit_of(const struct conn *c)
 static bool over_limit(struct conn *c)
 {
     const struct client_output_limit *limit = limit_of(c);
-    size_t pending = conn_output_pending(c);
+    size_t pending = conn_output_pending(c) - c->held_bytes; /* a slow disk is not the client's fault */
 
     if (c->overrun || (limit->hard_bytes != 0 && pending >= limit->hard_bytes))
         return true;
@@ -76,13 +76,14 @@ static ssize_t write_some(struct conn *c)
 {
     c->tls_wants_read = c->tls_wants_write = false;
     if (c->tls != NULL)
-        return tls_write(c->tls, c->out.data + c->out_at, conn_output_pending(c), &c->tls_wants_read, &c->tls_wants_write);
-    return send(c->fd, c->out.data + c->out_at, conn_output_pending(c), MSG_NOSIGNAL);
+        return tls_write(c->tls, c->out.data + c->out_at, c->sendable, &c->tls_wants_read, &c->tls_wants_write);
+    return send(c->fd, c->out.data + c->out_at, c->sendable, MSG_NOSIGNAL);
 }
 
 void conn_sent(struct conn *c, size_t bytes)
 {
     c->out_at += bytes;
+    c->sendable -= bytes;
     atomic_fetch_add_explicit(&c->worker->clients->sent, bytes, memory_order_relaxed);
     STORE(c->client->sent, LOAD(c->client->sent) + bytes);
 }
@@ -94,7 +95,7 @@ void conn_flush(struct conn *c)
     if (c->dead || (c->overrun && conn_enforce_limit(c)))
         return;
     before = conn_output_pending(c);
-    while (conn_output_pending(c) > 0) {
+    while (c->sendable > 0) {
         ssize_t written = write_some(c);
 
         if (written < 0) {
@@ -123,10 +124,10 @@ void conn_flush(struct conn *c)
         buf_consume(&c->out, c->out_at);
         c->out_at = 0;
     }
-    if (__builtin_expect(conn_is_unknown(c), 0) && conn_unknown_close(c, conn_output_pending(c)))
+    if (__builtin_expect(conn_is_unknown(c), 0) && conn_unknown_close(c, c->sendable))
         return;
     if (__builtin_expect(c->choked || c->unread != 0, 0))
-        conn_unread_flushed(c, conn_output_pending(c) < before);
+        conn_unread_flushed(c, conn_output_pending(c) < before || c->sendable == 0);
     conn_watch(c);
 }
 

@@ -60,6 +60,9 @@ void conn_output_take(struct conn *c);      /* a spare buffer of the worker, if 
 void conn_output_give_back(struct conn *c); /* the output is written, or was empty */
 bool conn_enforce_limit(struct conn *c);    /* true: it was over its output limit, and is closed */
 
+/* ---- conn_held.c ---- */
+void conn_held_forget(struct conn *c); /* it awaits the log, and is about to be freed */
+
 /* ---- conn_unread.c: for connections that are choked, or were (`unread` is not 0) ---- */
 void conn_unread_count(struct conn *c);               /* its buffers have changed */
 void conn_unread_flushed(struct conn *c, bool taken); /* goes on if it may; taken: the client has read something */

@@ -15,7 +15,8 @@
 #include "base/thread.h"
 #include "persistence/wal.h"
 #include "server/client/clients.h"
-#include "server/net/net_priv.h"
+#include "server/net/conn_priv.h"
+#include "server/net/syncer.h"
 #include "server/net/tls.h"
 #include "server/node/node_priv.h"
 #include "server/run/stats.h"
@@ -42,6 +43,7 @@ static void stop(struct worker *w)
     struct conn *next;
 
     w->stopping = true;
+    conn_held_look_again(w);
     flush(w); /* what was executed is answered */
     for (struct conn *c = w->conns; c != NULL; c = next) {
         next = c->next;
@@ -236,9 +238,37 @@ static void on_idle(uv_idle_t *idle)
     }
 }
 
+/* Says how much of each connection's output may leave. A worker writes the log itself, but waits for a sync only when it stops. */
+static void clear_output(struct worker *w, struct conn *all)
+{
+    struct wal *wal = w->node->wal;
+    lsn_t tail = wal_tail(wal), safe;
+    enum err e = OK;
+
+    if (w->stopping)
+        e = node_await(w->node, tail);
+    else if (wal_fsync_policy(wal) != WAL_FSYNC_ALWAYS)
+        e = wal_write_to(wal, tail);
+    if (e != OK) {
+        log_event(LOG_WARNING, "log failed: error=\"%s\"", err_text());
+        abort(); /* nothing may be acknowledged any more */
+    }
+    safe = syncer_safe(w->node);
+    for (struct conn *c = all; c != NULL; c = c->next_flush) {
+        if (__builtin_expect(c->mark_count == 0 && tail <= safe, 1))
+            c->sendable = conn_output_pending(c);
+        else if (!c->dead)
+            conn_held_update(c, tail, safe);
+    }
+    if (w->awaiting != NULL)
+        syncer_ask(w->node->syncer, w->shared.index);
+}
+
 /* The log first, then the replies that depend on it. A client that keeps up with its replies could keep us here. */
 static void flush(struct worker *w)
 {
+    if (syncer_answered(w->node->syncer, w->shared.index))
+        conn_held_look_again(w);
     for (int round = 0;; round++) {
         struct conn *c, *next;
 
@@ -251,10 +281,7 @@ static void flush(struct worker *w)
             break;
         }
         w->flush = NULL;
-        if (node_await(w->node, wal_tail(w->node->wal)) != OK) {
-            log_event(LOG_WARNING, "log failed: error=\"%s\"", err_text());
-            abort(); /* nothing may be acknowledged any more */
-        }
+        clear_output(w, c);
         if (w->io != NULL)
             turn_io_send(w, c);
         for (; c != NULL; c = next) {
@@ -387,6 +414,7 @@ enum err workers_start(struct node *n, size_t count, struct workers **out)
     n->clients->worker_count = count;
     n->clients->conn_bytes = sizeof(struct conn);
     pthread_mutex_unlock(&n->clients->lock);
+    n->syncer = syncer_start(n, all->pointers, count);
     for (size_t i = 0; i < count; i++) {
         char name[16];
 
@@ -429,6 +457,7 @@ void workers_stop(struct workers *all)
         worker_post(&all->worker[i].shared, message_new(MESSAGE_STOP, NULL));
     for (size_t i = 0; i < all->count; i++)
         pthread_join(all->worker[i].thread, NULL);
+    syncer_stop(all->node->syncer);
     pthread_mutex_lock(&all->node->clients->lock);
     all->node->clients->workers = NULL;
     all->node->clients->worker_count = 0;
@@ -441,6 +470,8 @@ void workers_free(struct workers *all)
         return;
     for (size_t i = 0; i < all->count; i++)
         worker_fini(&all->worker[i]);
+    syncer_free(all->node->syncer);
+    all->node->syncer = NULL;
     free(all->worker);
     free(all->pointers);
     free(all);

@@ -31,6 +31,7 @@ enum {
     NEAR_MAX = 4,                  /* so many requests read the page cache here, each so many times; more are a pool thread's */
     OUTPUT_PAUSE_BYTES = 1 << 20,  /* beyond it further requests wait for a flush, and perhaps for the client: conn_unread.c */
     OUTPUT_KEEP_BYTES = 16 << 10,  /* larger output buffers are given back when empty */
+    OUTPUT_MARKS_MAX = 4,          /* log positions that a connection's output waits for: conn_held.c */
     SPARE_BUFFERS = 64,
     SPARE_BYTES_MAX = 2 << 20, /* of a worker's empty output buffers: large ones too, for growing one anew costs page faults */
     LOG_PENDING_BYTES = 16 << 20,  /* a long turn hands its log bytes over from time to time */
@@ -60,6 +61,13 @@ struct conn {
     struct slice raw;
     struct buf out;
     size_t out_at;
+    size_t sendable, held_bytes; /* of the output that is pending: conn_held.c */
+    size_t mark_count;
+    struct {
+        size_t bytes;
+        lsn_t position;
+    } marks[OUTPUT_MARKS_MAX];
+    bool awaits_log; /* it is in the worker's list `awaiting` */
     bool to_flush;
     bool wide;    /* its last read did not fit into a slot of turn_io.c */
     bool later;   /* its slice of the turn was over: goes on in the next one */
@@ -74,7 +82,7 @@ struct conn {
     bool dead;    /* the socket is closed; waits for its handles, or for its session to come back */
     bool timed; /* the timer runs for a blocked command */
     bool delivered_early; /* the wait was over before the pool thread said that it had begun */
-    struct conn *next_flush, *next_later;
+    struct conn *next_flush, *next_later, *next_awaiting;
     msec_t soft_since_ms;
     /* AWAY */
     struct pool_job job;
@@ -99,7 +107,7 @@ struct worker {
     uv_timer_t cron;
     uv_idle_t idle; /* active while there is somebody in `later` */
     struct executor x;
-    struct conn *conns, *flush, *later;
+    struct conn *conns, *flush, *later, *awaiting;
     size_t conn_count, away_count;
     bool fresh;    /* the time was read in this turn */
     uint64_t turn_began_ns;
@@ -143,7 +151,9 @@ void turn_io_send(struct worker *w, struct conn *all); /* the replies of a flush
 
 /* ---- connections (conn.c and its parts: conn_priv.h); worker thread only ---- */
 void conn_open(struct worker *w, int fd, unsigned flags, void *tls);
-void conn_flush(struct conn *c);               /* writes what it can */
+void conn_flush(struct conn *c);               /* writes what it can, and may */
+void conn_held_update(struct conn *c, lsn_t tail, lsn_t safe); /* marks new output with `tail`, and releases what is safe */
+void conn_held_look_again(struct worker *w);   /* all connections with held output go on the flush list */
 void conn_next_slice(struct conn *c);          /* goes on with what its last slice left */
 void conn_append(struct conn *c, struct slice bytes); /* to the output, and flushes this turn */
 void conn_close_soon(struct conn *c);          /* after what is in the output */

@@ -42,6 +42,7 @@ struct node {
     struct stats *stats;
     struct pool *pool;
     struct waiting *waiting;
+    struct syncer *syncer; /* server/net/syncer.h; made with the workers */
     struct busy *busy; /* keys that are being moved away */
     struct watch *watch;
     struct scripts *scripts;
