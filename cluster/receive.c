@@ -221,6 +221,7 @@ static void receive_publish(struct cluster *c, struct incoming *in)
     a->channel = p.channel;
     a->bytes = p.message;
     a->sharded = in->h.type == CODEC_PUBLISH_SHARD;
+    a->offset = in->sender != NULL && in->sender == c->myself->master ? in->h.offset : 0;
 }
 
 static void dispatch(struct cluster *c, struct incoming *in)

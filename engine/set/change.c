@@ -99,6 +99,7 @@ struct obj *txn_create(struct txn *t, struct slice key, enum obj_type type)
     make_empty(o, type);
     o->usage = usage_of((uint32_t)(t->options.now_ms / 1000), USAGE_NEW);
     count(t, touch(t, o), 1, 0);
+    watches_note(t->set, o);
     if (LISTENED(t))
         events_new(t);
     return o;
@@ -146,7 +147,8 @@ void txn_delete(struct txn *t, struct obj *o)
     struct touched *entry = touch(t, o);
 
     check(!(o->state & STATE_TOMB));
-    atomic_fetch_add_explicit(&t->set->deletions[o->hash % DELETION_COUNTERS], 1, memory_order_relaxed);
+    if (o->expire_ms == 0 || o->expire_ms > txn_now(t)) /* SWAPDB may have brought a key that its watcher never saw */
+        watches_note(t->set, o);
     drop_elements(t, entry);
     count(t, entry, -1, o->expire_ms != 0 ? -1 : 0);
     entry->space->slots[o->slot].live--;
@@ -156,11 +158,6 @@ void txn_delete(struct txn *t, struct obj *o)
     obj_count_set(o, 0);
     o->value_size = 0;
     TXN_EFFECT(t, o, SLICE_LITERAL("DEL"), obj_key(o));
-}
-
-unsigned txn_deletions(const struct txn *t, struct slice key)
-{
-    return atomic_load_explicit(&t->set->deletions[hash_name(key) % DELETION_COUNTERS], memory_order_relaxed);
 }
 
 void txn_reset_value(struct txn *t, struct obj *o, enum obj_type type)

@@ -4,6 +4,7 @@
  * (1) active_since is published before the frame is appended and cleared after every change is marked dirty or has
  *     landed, so that the writer's floor never passes a change it has not seen.
  * (2) Rows land under the gate, held until the frame is in the journal.
+ * (3) The frame is appended and the transaction's events and outputs are released in one step (events.c).
  */
 #include "engine/set/set_priv.h"
 
@@ -85,6 +86,25 @@ void txn_effect(struct txn *t, struct obj *o, const struct slice *words, size_t 
     t->command_effects++;
 }
 
+void txn_node_effect(struct txn *t, enum journal_kind kind, unsigned db, struct slice text)
+{
+    struct journal_effect *e;
+
+    text_begin(t, db);
+    buf_append_slice(&t->text, text);
+    e = effect_add(t, text.size);
+    e->kind = (uint16_t)kind;
+    e->db = (uint16_t)db;
+}
+
+void txn_mark(struct txn *t, const struct slice *words, size_t count)
+{
+    buf_clear(&t->record);
+    (void)words_append(&t->record, words, count);
+    txn_node_effect(t, JOURNAL_MARK, t->db, buf_slice(&t->record));
+    t->marks++;
+}
+
 void txn_command_end(struct txn *t, struct slice raw, const struct slice *words, size_t count_)
 {
     if (t->command_changed && t->command_effects == 0 && !t->options.replay) {
@@ -109,12 +129,12 @@ void txn_command_end(struct txn *t, struct slice raw, const struct slice *words,
 static struct slice text_finish(struct txn *t)
 {
     struct journal_effect *own;
-    size_t keys = 0;
+    size_t commands = t->marks;
     uint16_t db;
 
     for (size_t i = t->frame_effects; i < t->effect_count; i++)
-        keys += t->effects[i].kind == JOURNAL_KEY;
-    if (keys < 2)
+        commands += t->effects[i].kind != JOURNAL_MARK;
+    if (commands < 2)
         return slice_of(t->text.data + MULTI_BYTES, t->text.size - MULTI_BYTES);
     memcpy(t->text.data, "*1\r\n$5\r\nMULTI\r\n", MULTI_BYTES);
     buf_append(&t->text, "*1\r\n$4\r\nEXEC\r\n", 14);
@@ -161,38 +181,64 @@ static void deltas_join(struct journal_effect *effects, size_t count)
 }
 
 /*
+ * Turns the effects about keys into local ones, and drops the others. They will all stand at the end of the frame, after any FLUSHDB and
+ * SWAPDB in it. So each gets the database that its key ends up in, and one whose key is flushed later is left out.
+ */
+static void keep_local(struct txn *t, struct slice own)
+{
+    size_t kept = t->frame_effects, at = 0, passed = 0;
+
+    for (size_t i = t->frame_effects; i < t->effect_count; i++) {
+        struct journal_effect e = t->effects[i];
+
+        if (e.kind == JOURNAL_KEY && (t->replacement_count == 0 || replacements_follow(t, passed, &e.db))) {
+            buf_append(&t->translated, own.data + at, e.bytes);
+            e.kind |= JOURNAL_LOCAL;
+            t->effects[kept++] = e;
+        }
+        passed += e.kind == JOURNAL_FLUSH || e.kind == JOURNAL_SWAP;
+        at += e.bytes;
+    }
+    t->effect_count = kept;
+    deltas_join(t->effects + t->frame_effects, kept - t->frame_effects);
+}
+
+/* Inserts an effect for the next bytes of the stream at index *at, before the local effects. */
+static void stream_add(struct txn *t, size_t *at, size_t bytes, enum journal_kind kind, unsigned db)
+{
+    if (bytes == 0)
+        return;
+    (void)effect_add(t, 0);
+    memmove(t->effects + *at + 1, t->effects + *at, (t->effect_count - 1 - *at) * sizeof *t->effects);
+    t->effects[(*at)++] = (struct journal_effect){.bytes = (uint32_t)bytes, .slot = SLOT_NODE, .kind = (uint16_t)kind, .db = (uint16_t)db};
+}
+
+/*
  * The frame of a transaction that follows a primary: its bytes as they came. If they are what this transaction would have
  * written itself, as a stream of another Cairn node is, its effects are those of the stream; else the bytes are a MARK
- * and the effects are local. Returns whether they are local.
+ * and the effects are local. FLUSHDB and SWAPDB need positions of their own, so they stay effects of the stream. Returns whether the
+ * effects are local.
  */
 static bool stream_finish(struct txn *t, struct slice own, struct slice *text)
 {
-    size_t kept = t->frame_effects, at = 0, from = t->translated.size;
-    struct journal_effect *first;
+    size_t from = t->translated.size, at = t->frame_effects, done = 0;
 
     if (slice_equal(own, t->stream)) {
         *text = t->stream;
         return false;
     }
     buf_append_slice(&t->translated, t->stream);
-    for (size_t i = t->frame_effects; i < t->effect_count; i++) {
-        struct journal_effect e = t->effects[i];
+    keep_local(t, own);
+    for (size_t i = 0; i < t->replacement_count; i++) {
+        const struct replacement *r = &t->replacements[i];
+        size_t begin = (size_t)(r->command.data - t->stream.data);
 
-        if (e.kind != JOURNAL_MARK) {
-            buf_append(&t->translated, own.data + at, e.bytes);
-            e.kind |= JOURNAL_LOCAL;
-            t->effects[kept++] = e;
-        }
-        at += e.bytes;
+        check(begin >= done && begin + r->command.size <= t->stream.size);
+        stream_add(t, &at, begin - done, JOURNAL_MARK, r->a);
+        stream_add(t, &at, r->command.size, r->kind, r->a);
+        done = begin + r->command.size;
     }
-    t->effect_count = kept;
-    kept -= t->frame_effects;
-    deltas_join(t->effects + t->frame_effects, kept);
-    (void)effect_add(t, 0);
-    first = t->effects + t->frame_effects;
-    memmove(first + 1, first, kept * sizeof *first);
-    *first = (struct journal_effect){.bytes = (uint32_t)t->stream.size, .slot = SLOT_NODE, .kind = JOURNAL_MARK,
-                                     .db = (uint16_t)t->stream_db};
+    stream_add(t, &at, t->stream.size - done, JOURNAL_MARK, t->stream_db);
     *text = slice_of(t->translated.data + from, t->translated.size - from);
     return true;
 }
@@ -303,31 +349,47 @@ void txn_account(struct txn *t)
     }
 }
 
-enum err txn_commit(struct txn *t, lsn_t *end)
+/* The commit step: the frame goes into the log, and what the transaction has to say goes out. Returns the frame's end. */
+static lsn_t append_and_release(struct txn *t, bool rows, struct stamp *where)
 {
     struct set *s = t->set;
+    const struct events_part all = {.events_end = t->events.count, .touched_end = t->touched_count};
+    bool releases = __builtin_expect((t->listens | t->events.count) != 0, 0) && events_any(t, &all);
+    struct slice text;
+    bool local = txn_frame(t, &text);
+    lsn_t end;
+
+    atomic_store(&t->active_since, s->journal->tail(s->journal->context) + 1);
+    if (rows)
+        gate_read(t);
+    if (releases)
+        events_lock(s);
+    where->base = s->journal->append(s->journal->context, t->effects, t->effect_count, text, t->options.follow ? NULL : &t->text);
+    if (releases)
+        events_release(t, &all, true);
+    end = where->base + (t->options.follow ? t->stream.size : text.size);
+    where->all_at = local ? end : 0;
+    return end;
+}
+
+enum err txn_commit(struct txn *t, lsn_t *end)
+{
     bool rows;
     struct stamp where = {0};
-    lsn_t position = 0;
 
     *end = 0;
     if (!t->changed && !t->options.follow) {
-        if (LISTENED(t))
-            events_deliver(t); /* misses */
+        if (__builtin_expect(t->events.count > 0, 0)) { /* misses, published messages */
+            events_lock(t->set);
+            events_release(t, &(struct events_part){.events_end = t->events.count}, false);
+            events_clear(t);
+        }
         return OK;
     }
     check(t->options.replay || t->unbound == t->touched_count);
     rows = txn_lands_rows(t);
     if (!t->options.replay) {
-        struct slice text;
-        bool local = txn_frame(t, &text);
-
-        atomic_store(&t->active_since, s->journal->tail(s->journal->context) + 1);
-        if (rows)
-            gate_read(t);
-        where.base = s->journal->append(s->journal->context, t->effects, t->effect_count, text, t->options.follow ? NULL : &t->text);
-        position = where.base + (t->options.follow ? t->stream.size : text.size);
-        where.all_at = local ? position : 0;
+        *end = append_and_release(t, rows, &where);
     } else {
         check(t->replay_lsn != 0);
         if (rows)
@@ -339,10 +401,11 @@ enum err txn_commit(struct txn *t, lsn_t *end)
         txn_settle(t);
     gate_done(t);
     atomic_store_explicit(&t->active_since, 0, memory_order_release);
-    if (LISTENED(t))
-        events_deliver(t);
     txn_account(t);
-    t->touched_count = t->unbound = t->effect_count = 0;
-    *end = position;
-    return OK;
+    if (__builtin_expect(t->replacement_count > 0, 0))
+        replacements_place(t, where.base);
+    if (__builtin_expect(t->events.count > 0, 0))
+        events_clear(t);
+    t->touched_count = t->unbound = t->effect_count = t->events.touched = t->marks = 0;
+    return __builtin_expect(t->replacement_count > 0, 0) ? replacements_finish(t) : OK;
 }

@@ -1,7 +1,11 @@
 /*
  * events.c - events of a transaction: collected while its commands run, handed on when it is in the log.
  *
- * t->listens is 0 while nobody listens: then none of this is called.
+ * t->listens is 0 while nobody listens: then the list holds only outputs.
+ *
+ * (1) A transaction that has anything to release appends its frame and releases under one lock. So all listeners hear of transactions in
+ *     the order of the log, never before the frame is there, and nothing falls between two events of one transaction.
+ * (2) A transaction with nothing to release does not take that lock.
  */
 #include "engine/set/set_priv.h"
 
@@ -9,14 +13,26 @@
 
 #include <stdlib.h>
 
+enum { RELEASE_SPINS = 200 };
 enum { SEARCHED_MAX = 64, SEARCHED_NEAR = 8 }; /* entries of a large command: its keys' changes stand side by side */
 
 struct key_event {
+    struct txn_output *output; /* not NULL: the entry is this output and nothing else */
     enum event_class class;
     unsigned db;
     const char *name;
     size_t key_at, key_size; /* in event_keys */
 };
+
+static void append(struct txn_events *e, struct key_event event)
+{
+    if (e->count == e->capacity) {
+        e->capacity = e->capacity != 0 ? 2 * e->capacity : 8;
+        e->list = realloc(e->list, e->capacity * sizeof *e->list);
+        check(e->list != NULL);
+    }
+    e->list[e->count++] = event;
+}
 
 static void add(struct txn *t, unsigned db, struct slice key, enum event_class class, const char *name)
 {
@@ -24,13 +40,23 @@ static void add(struct txn *t, unsigned db, struct slice key, enum event_class c
 
     if ((t->listens & class) == 0)
         return;
-    if (e->count == e->capacity) {
-        e->capacity = e->capacity != 0 ? 2 * e->capacity : 8;
-        e->list = realloc(e->list, e->capacity * sizeof *e->list);
-        check(e->list != NULL);
-    }
-    e->list[e->count++] = (struct key_event){class, db, name, e->keys.size, key.size};
+    append(e, (struct key_event){.class = class, .db = db, .name = name, .key_at = e->keys.size, .key_size = key.size});
     buf_append_slice(&e->keys, key);
+}
+
+void txn_add_output(struct txn *t, struct txn_output *output)
+{
+    check(t->open || t->lent);
+    append(&t->events, (struct key_event){.output = output});
+}
+
+void events_clear(struct txn *t)
+{
+    for (size_t i = 0; i < t->events.count; i++)
+        if (t->events.list[i].output != NULL)
+            t->events.list[i].output->discard(t->events.list[i].output);
+    t->events.count = 0;
+    buf_clear(&t->events.keys);
 }
 
 void events_free(struct txn *t)
@@ -39,11 +65,13 @@ void events_free(struct txn *t)
     buf_free(&t->events.keys);
 }
 
-void events_begin(struct txn *t)
+void events_listen(struct txn *t)
 {
-    t->events.count = t->events.touched = 0;
-    t->events.rule = NULL;
-    buf_clear(&t->events.keys);
+    if (t->options.replay || t->command_changed)
+        return;
+    if (t->listens == 0)
+        t->events.touched = t->touched_count;
+    t->listens = atomic_load_explicit(&t->set->listens, memory_order_relaxed);
     if ((t->listens & EVENTS_LOST) != 0)
         t->listens |= LOST_CLASSES;
 }
@@ -111,13 +139,21 @@ void events_expired(struct txn *t, struct obj *o)
 /* ---- The keys that were changed ---- */
 
 struct set_changes {
-    const struct txn *txn;
+    struct set *set;
+    struct txn *txn;             /* NULL: slots were dropped, and `names` has the keys */
     const struct touched *first;
+    const struct slice *names;
     size_t count;
 };
 
 bool set_changes_next(const struct set_changes *c, size_t *at, struct slice *key)
 {
+    if (c->txn == NULL) {
+        if (*at >= c->count)
+            return false;
+        *key = c->names[(*at)++];
+        return true;
+    }
     while (*at < c->count && *at > 0 && c->first[*at].o == c->first[*at - 1].o)
         ++*at;
     if (*at >= c->count)
@@ -128,7 +164,15 @@ bool set_changes_next(const struct set_changes *c, size_t *at, struct slice *key
 
 const void *set_changes_client(const struct set_changes *c)
 {
-    return c->txn->options.client;
+    return c->txn != NULL ? c->txn->options.client : NULL;
+}
+
+void set_changes_add_output(const struct set_changes *c, struct txn_output *output)
+{
+    if (c->txn != NULL)
+        txn_add_output(c->txn, output);
+    else
+        set_release_output(c->set, output);
 }
 
 /* ---- The end of a command ---- */
@@ -182,7 +226,8 @@ void events_command(struct txn *t)
             report(t, rule, entry);
     }
     if ((t->listens & EVENTS_CHANGES) != 0 && t->touched_count > t->events.touched) {
-        const struct set_changes changes = {t, t->touched + t->events.touched, t->touched_count - t->events.touched};
+        const struct set_changes changes = {.txn = t, .first = t->touched + t->events.touched,
+                                            .count = t->touched_count - t->events.touched};
 
         t->set->listener.changed(t->set->listener.context, &changes);
     }
@@ -192,21 +237,63 @@ void events_command(struct txn *t)
 
 /* ---- The end of the transaction ---- */
 
-void events_deliver(struct txn *t)
+static bool reports_changes(const struct txn *t, const struct events_part *part)
+{
+    return (t->listens & EVENTS_CHANGES) != 0 && part->touched_end > part->touched;
+}
+
+bool events_any(const struct txn *t, const struct events_part *part)
+{
+    return part->events_end > part->events || reports_changes(t, part);
+}
+
+void events_lock(struct set *s)
+{
+    if (!lock_try(&s->release, RELEASE_SPINS))
+        pthread_mutex_lock(&s->release);
+}
+
+void events_release(struct txn *t, const struct events_part *part, bool logged)
 {
     const struct set_listener *listener = &t->set->listener;
-    const struct set_changes changes = {t, t->touched, t->touched_count};
 
-    for (size_t i = 0; i < t->events.count; i++) {
-        const struct key_event *e = &t->events.list[i];
+    for (size_t i = part->events; i < part->events_end; i++) {
+        struct key_event *e = &t->events.list[i];
 
-        listener->event(listener->context, e->db, e->class, e->name, slice_of(t->events.keys.data + e->key_at, e->key_size));
+        if (e->output != NULL)
+            e->output->release(e->output, logged);
+        else
+            listener->event(listener->context, e->db, e->class, e->name, slice_of(t->events.keys.data + e->key_at, e->key_size));
+        e->output = NULL;
     }
-    t->events.count = t->events.touched = 0;
-    buf_clear(&t->events.keys);
-    if ((t->listens & EVENTS_CHANGES) != 0 && t->touched_count > 0)
-        listener->committed(listener->context, &changes);
+    if (reports_changes(t, part))
+        listener->committed(listener->context, &(struct set_changes){.txn = t, .first = t->touched + part->touched,
+                                                                     .count = part->touched_end - part->touched});
+    pthread_mutex_unlock(&t->set->release);
 }
+
+/* ---- Without a transaction ---- */
+
+void set_release_output(struct set *s, struct txn_output *output)
+{
+    events_lock(s);
+    output->release(output, false);
+    pthread_mutex_unlock(&s->release);
+}
+
+void set_report_dropped(struct set *s, const struct slice *keys, size_t count)
+{
+    const struct set_changes changes = {.set = s, .names = keys, .count = count};
+
+    if ((atomic_load(&s->listens) & EVENTS_CHANGES) == 0 || count == 0)
+        return;
+    s->listener.changed(s->listener.context, &changes);
+    events_lock(s);
+    s->listener.committed(s->listener.context, &changes);
+    pthread_mutex_unlock(&s->release);
+}
+
+/* ---- Listeners ---- */
 
 void set_listen(struct set *s, const struct set_listener *listener)
 {

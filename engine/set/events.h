@@ -1,5 +1,8 @@
 /*
- * events.h - what happens to keys, for those who listen: keyspace notifications, client side caching.
+ * events.h - what a transaction reports to others: keyspace events, changed keys, and outputs of the server such as published messages.
+ *
+ * All of it is collected while the transaction runs and released by txn_commit, in one piece and in the order of the log. A transaction
+ * that ends without a commit, because it has to restart, releases nothing.
  *
  * A command's event stands in the table of server/run/events.c, and is reported for each key that the command has changed; "del"
  * follows by itself when the key has gone. What does not fit a row calls txn_event. While nobody listens all of this costs a branch.
@@ -56,12 +59,26 @@ void txn_event(struct txn *t, struct slice key, enum event_class class, const ch
 void txn_event_moved(struct txn *t, unsigned db, struct slice key, enum event_class class, const char *name);
 
 /*
- * Who listens is called when the change is in the log (`changed`: before that), in the order of the changes of a key, with its slot
- * locked: it takes leaf locks only.
+ * Something that the server sends when the transaction commits. Exactly one of the two functions is called, and it may free the output.
+ * `release` runs under the release lock, which only leaf locks may follow. logged: the transaction wrote a frame, with its marks.
+ */
+struct txn_output {
+    void (*release)(struct txn_output *output, bool logged);
+    void (*discard)(struct txn_output *output);
+};
+void txn_add_output(struct txn *t, struct txn_output *output);
+
+/* Releases an output that belongs to no transaction, so that it never falls between the outputs of one. */
+void set_release_output(struct set *s, struct txn_output *output);
+
+/*
+ * The listener is called with the keys' slots locked, and takes leaf locks only. `changed` is called at the end of a command, and sends
+ * nothing itself: it adds outputs. The others are called under the release lock.
  */
 struct set_changes; /* the keys that a command or a transaction has changed */
 bool set_changes_next(const struct set_changes *c, size_t *at, struct slice *key); /* *at is 0 at first; false: no more */
 const void *set_changes_client(const struct set_changes *c);                      /* txn_options.client */
+void set_changes_add_output(const struct set_changes *c, struct txn_output *output); /* only inside `changed` */
 
 struct set_listener {
     void *context;
@@ -70,7 +87,7 @@ struct set_listener {
     void (*committed)(void *context, const struct set_changes *changes); /* by all commands of a transaction */
 };
 void set_listen(struct set *s, const struct set_listener *listener); /* before commands run */
-/* Which classes of events are wanted, and whether changed keys are. Any thread, any time; transactions that run go on as they began. */
+/* Which classes of events are wanted, and whether changed keys are. Any thread, any time; it holds from the next command on. */
 void set_listen_for(struct set *s, unsigned classes, bool changes);
 /* Expired and evicted keys are reported whatever set_listen_for says: for who must know of keys that go without a command. */
 void set_listen_for_lost(struct set *s, bool on);

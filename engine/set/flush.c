@@ -1,5 +1,6 @@
 /*
- * flush.c - changes of a whole database: FLUSHDB and SWAPDB. Both stop the world: pass, then all slots.
+ * flush.c - changes of a whole database: FLUSHDB and SWAPDB. Both stop the world: pass, then all slots. Inside a transaction they
+ * take another way: txn_databases.c.
  *
  * FLUSHDB: the frame is durable, then a new generation of the family is created (its name holds its born position),
  * then the old one is dropped. A crash between leaves two, of which the newer counts; replay skips what is not beyond
@@ -132,12 +133,14 @@ static enum err delete_rows(struct set *s, struct space *space, struct batch *ba
 }
 
 /* The rows of all slots, and their counts. */
-static enum err flush_rows(struct set *s, struct space *space, bool *few)
+enum err flush_few_rows(struct set *s, struct space *space, struct batch *batch, bool *few)
 {
     struct buf from = {0}, to = {0};
-    struct batch *batch = batch_new();
     enum err e;
 
+    *few = atomic_load(&space->keys) <= FLUSH_ROWS_MAX;
+    if (!*few)
+        return OK;
     row_slot(&from, 0);
     row_slot(&to, SLOTS);
     e = delete_rows(s, space, batch, buf_slice(&from), buf_slice(&to), few);
@@ -147,9 +150,6 @@ static enum err flush_rows(struct set *s, struct space *space, bool *few)
         row_successor(&to);
         e = delete_rows(s, space, batch, buf_slice(&from), buf_slice(&to), few);
     }
-    if (e == OK && *few && batch_count(batch) > 0)
-        e = store_write(s->store, batch);
-    batch_free(batch);
     buf_free(&from);
     buf_free(&to);
     return e;
@@ -158,10 +158,14 @@ static enum err flush_rows(struct set *s, struct space *space, bool *few)
 static enum err flush_space(struct set *s, struct space *space, lsn_t lsn)
 {
     struct family *old = NULL;
+    struct batch *batch = batch_new();
     bool few = false;
+    enum err e = flush_few_rows(s, space, batch, &few);
 
-    if (atomic_load(&space->keys) <= FLUSH_ROWS_MAX)
-        TRY(flush_rows(s, space, &few));
+    if (e == OK && few && batch_count(batch) > 0)
+        e = store_write(s->store, batch);
+    batch_free(batch);
+    TRY(e);
     if (!few)
         TRY(store_family_create(s->store, space->uid, lsn, &old));
     set_forget_all(s, space, lsn);
@@ -190,27 +194,41 @@ enum err set_flush_dbs(struct set *s, unsigned first, unsigned count, lsn_t *end
     return e;
 }
 
-static enum err swap_spaces(struct set *s, unsigned a, unsigned b, lsn_t lsn)
+void swap_in_memory(struct set *s, struct replacement *r)
 {
-    struct space *first = set_space_make(s, a), *second = set_space_make(s, b);
-    uint16_t uid = s->uids[a];
+    r->first = set_space_make(s, r->a);
+    r->second = set_space_make(s, r->b);
+    set_space_put(s, r->a, r->second);
+    set_space_put(s, r->b, r->first);
+    space_renumber(r->second, r->a);
+    space_renumber(r->first, r->b);
+}
+
+enum err swap_on_disk(struct set *s, const struct replacement *r)
+{
+    uint16_t uid = s->uids[r->a];
 
     /* Replay must still meet the frame itself, should the order not be saved. */
-    TRY(drain_space(s, first, lsn, true));
-    TRY(drain_space(s, second, lsn, true));
+    TRY(drain_space(s, r->first, r->lsn, true));
+    TRY(drain_space(s, r->second, r->lsn, true));
     TRY(writer_flush(s));
-    s->uids[a] = s->uids[b];
-    s->uids[b] = uid;
-    s->swapped_at = lsn;
-    TRY(set_order_save(s));
-    set_space_put(s, a, second);
-    set_space_put(s, b, first);
-    space_renumber(second, a);
-    space_renumber(first, b);
+    s->uids[r->a] = s->uids[r->b];
+    s->uids[r->b] = uid;
+    s->swapped_at = r->lsn;
+    return set_order_save(s);
+}
+
+static enum err swap_spaces(struct set *s, unsigned a, unsigned b, lsn_t lsn)
+{
+    struct replacement r = {.kind = JOURNAL_SWAP, .a = a, .b = b, .lsn = lsn,
+                            .first = set_space_make(s, a), .second = set_space_make(s, b)};
+
+    TRY(swap_on_disk(s, &r));
+    swap_in_memory(s, &r);
     return OK;
 }
 
-static void swap_words(struct buf *out, unsigned a, unsigned b)
+void swap_words(struct buf *out, unsigned a, unsigned b)
 {
     words_head(out, 3);
     words_add(out, SLICE_LITERAL("SWAPDB"));

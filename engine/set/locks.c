@@ -3,7 +3,8 @@
  *
  * (1) Whoever waits for a slot holds only lower ones, but for one transaction at a time, the owner of `roam`: it waits for any slot.
  *     While it does, everybody who waits with slots locked lets go of them (slot_lock_next).
- * (2) `roam` is waited for with no slot locked.
+ * (2) `roam` and `pass` are waited for with no slot locked. A transaction that needs one of them after it has changed something waits
+ *     for PATIENCE_MS at most, because their owner may be waiting for its slots.
  * (3) Whoever keeps slots for long says so (txn_occupy). Clients do not wait for such a slot: txn_begin tells them.
  * (4) A thread whose transaction holds every slot may call what walks over slots: slot_visit then locks nothing.
  */
@@ -16,11 +17,11 @@
 #include <string.h>
 #include <time.h>
 
-enum { LOCK_SPINS = 200, ROAM_SPINS = 2000, LOOK_MS = 1 };
+enum { LOCK_SPINS = 200, ROAM_SPINS = 2000, LOOK_MS = 1, PATIENCE_MS = 1000 };
 
 static _Thread_local const struct set *held_whole; /* this thread's transaction holds all its slots */
 
-static bool lock_try(pthread_mutex_t *lock, int spins)
+bool lock_try(pthread_mutex_t *lock, int spins)
 {
     for (int i = 0; i < spins; i++) {
         if (pthread_mutex_trylock(lock) == 0)
@@ -137,6 +138,11 @@ enum err locks_take(struct txn *t, const slot_t *slots, size_t count, const stru
         TRY(lock_one(t, &s->roam, &s->roam_occupied, true, options));
         t->roams = true;
     }
+    if (__builtin_expect(options->stops_writer, 0)) {
+        check(options->may_wait);
+        pthread_mutex_lock(&s->pass);
+        t->stops_writer = true;
+    }
     while (__builtin_expect((e = lock_all(t, slots, count, options)) != OK, 0)) {
         if (e == ERR_AGAIN || !options->may_wait) {
             locks_release(t);
@@ -166,6 +172,9 @@ void locks_release(struct txn *t)
     for (size_t i = t->slot_count; i-- > 0;)
         pthread_mutex_unlock(&s->locks[t->slots[i]]);
     t->slot_count = 0;
+    if (__builtin_expect(t->stops_writer, 0))
+        pthread_mutex_unlock(&s->pass);
+    t->stops_writer = false;
     if (t->roams)
         pthread_mutex_unlock(&s->roam);
     t->roams = false;
@@ -173,20 +182,36 @@ void locks_release(struct txn *t)
 
 /* ---- On the way ---- */
 
-static bool roam_try(struct txn *t)
+/* Takes a lock that stands above the slots in the lock order, although slots are locked. */
+static enum err lock_out_of_order(const struct txn *t, pthread_mutex_t *lock)
 {
-    if (t->roams)
-        return true;
-    t->roams = lock_try(&t->set->roam, ROAM_SPINS); /* no waiting: its owner may want our slots */
-    if (t->roams && t->occupies != 0)
-        txn_occupy(t, t->occupies);
-    return t->roams;
+    if (lock_try(lock, ROAM_SPINS))
+        return OK;
+    if (txn_can_restart(t))
+        return ERR_BUSY;
+    for (int waited_ms = 0; waited_ms < PATIENCE_MS; waited_ms += LOOK_MS)
+        if (lock_for_a_moment(lock))
+            return OK;
+    return ERR_AGAIN;
 }
 
 enum err txn_roam(struct txn *t)
 {
-    check(t->roams || !t->changed);
-    return roam_try(t) ? OK : ERR_BUSY;
+    if (t->roams)
+        return OK;
+    TRY(lock_out_of_order(t, &t->set->roam));
+    t->roams = true;
+    if (t->occupies != 0)
+        txn_occupy(t, t->occupies);
+    return OK;
+}
+
+enum err txn_stop_writer(struct txn *t)
+{
+    if (!t->stops_writer)
+        TRY(lock_out_of_order(t, &t->set->pass));
+    t->stops_writer = true;
+    return OK;
 }
 
 /* While the slot is occupied, so are ours: their clients are told why they wait. */
@@ -225,10 +250,9 @@ static void adopt(struct txn *t, slot_t slot)
 enum err txn_cover(struct txn *t, slot_t slot)
 {
     if (!lock_try(&t->set->locks[slot], LOCK_SPINS)) {
-        if (!t->roams) {
-            check(!t->changed);
+        if (!t->roams && txn_can_restart(t))
             return ERR_BUSY;
-        }
+        TRY(txn_roam(t));
         roam_wait(t, slot);
     }
     adopt(t, slot);
@@ -250,14 +274,13 @@ static unsigned lock_others(struct set *s, const bool *ours)
 }
 
 /* A script that loops may keep its slot for ever: the wait for it must not stop the clients of all other slots. */
-bool txn_cover_all(struct txn *t)
+enum err txn_cover_all(struct txn *t)
 {
     bool ours[SLOTS] = {false};
 
     if (t->slot_count == SLOTS)
-        return true;
-    if (!roam_try(t))
-        return false;
+        return OK;
+    TRY(txn_roam(t));
     for (size_t i = 0; i < t->slot_count; i++)
         ours[t->slots[i]] = true;
     for (unsigned held; (held = lock_others(t->set, ours)) < SLOTS; ours[held] = true) {
@@ -267,7 +290,7 @@ bool txn_cover_all(struct txn *t)
     for (unsigned slot = 0; slot < SLOTS; slot++)
         if (!ours[slot])
             adopt(t, (slot_t)slot);
-    return true;
+    return OK;
 }
 
 const slot_t *txn_slots(const struct txn *t, size_t *count)

@@ -20,10 +20,15 @@
 
 #include <stdlib.h>
 
+struct place { /* in the script's text */
+    size_t at, size;
+};
+
 struct drop {
     struct set *set;
     struct space *space;
     struct script script;
+    struct buf places;  /* struct place of each name */
     slot_t first, last; /* locked */
     uint64_t keys;
 };
@@ -35,7 +40,25 @@ static void add_name(struct drop *d, slot_t slot, struct slice name, bool expire
     size_t at = script_key(&d->script, slot);
 
     WORDS(&d->script.text, SLICE_LITERAL("DEL"), name);
+    buf_append(&d->places, &(struct place){d->script.text.size - 2 - name.size, name.size}, sizeof(struct place));
     (void)script_effect(&d->script, at, -1, expires ? -1 : 0);
+}
+
+/* Clients that cache these keys would hear of no further change from this node. */
+static void report_names(const struct drop *d)
+{
+    enum { NAMES_MAX = 256 }; /* in one message */
+    const struct place *places = (const struct place *)d->places.data;
+    size_t all = d->places.size / sizeof *places;
+    struct slice names[NAMES_MAX];
+
+    for (size_t i = 0; i < all;) {
+        size_t count = 0;
+
+        for (; count < NAMES_MAX && i < all; i++)
+            names[count++] = slice_of(d->script.text.data + places[i].at, places[i].size);
+        set_report_dropped(d->set, names, count);
+    }
 }
 
 static void names_in_memory(struct drop *d, slot_t number)
@@ -130,6 +153,7 @@ static enum err drop_locked(struct drop *d, lsn_t *end)
         e = delete_rows(d);
         check(e == OK); /* the change is in the log: a store that refuses it ends the process, replay redoes it */
         pthread_rwlock_unlock(&s->gate);
+        report_names(d);
     }
     for (unsigned i = d->first; i <= d->last && d->keys > 0; i++) {
         struct slot *slot = &d->space->slots[i];
@@ -184,6 +208,7 @@ enum err range_drop(struct set *s, unsigned db, slot_t first, slot_t last, unsig
         pthread_mutex_unlock(&s->locks[i]);
     pthread_mutex_unlock(&s->pass);
     script_free(&d.script);
+    buf_free(&d.places);
     if (e == OK) {
         *keys = d.keys;
         *next = d.last + 1u;

@@ -99,7 +99,10 @@ enum err set_open(const struct set_options *options, struct set **out)
     s->replay_floors = calloc(SET_DATABASES_MAX, sizeof *s->replay_floors);
     for (unsigned i = 0; i < SLOTS; i++)
         pthread_mutex_init(&s->locks[i], NULL);
+    for (unsigned i = 0; i < WATCH_LOCKS; i++)
+        pthread_mutex_init(&s->watch_locks[i], NULL);
     pthread_mutex_init(&s->roam, NULL);
+    pthread_mutex_init(&s->release, NULL);
     pthread_rwlockattr_init(&attr);
     pthread_rwlockattr_setkind_np(&attr, PTHREAD_RWLOCK_PREFER_WRITER_NONRECURSIVE_NP);
     pthread_rwlock_init(&s->gate, &attr);

@@ -55,6 +55,11 @@ uint64_t set_slot_keys(struct set *s, unsigned db, slot_t slot); /* exact, O(1):
 void set_hide(struct set *s, slot_t slot, bool hide);
 uint64_t set_keys_shown(struct set *s, unsigned db); /* exact, O(1): DBSIZE */
 uint64_t set_expires_shown(struct set *s, unsigned db);
+/*
+ * As set_keys_shown, but never from the middle of a transaction that flushes or swaps databases. Call it with no slot locked.
+ * ERR_BUSY: such a transaction runs, and the caller may not wait.
+ */
+enum err set_keys_committed(struct set *s, unsigned db, bool may_wait, uint64_t *out) WARN_UNUSED;
 
 /*
  * One page of a scan. cursor: 0 starts; *next 0 is the end. Calls `each` for at least one key (unless the end is

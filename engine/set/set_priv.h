@@ -1,8 +1,8 @@
 /*
  * set_priv.h - the working set from inside: spaces, slots, tables, transactions, the writer's state.
  *
- * Lock order: pass (one drain, flush or swap of databases at a time) -> slot locks, ascending -> gate -> the journal's
- * own lock. The gate is held for reading from the first row a transaction lands until its frame is in the journal, and
+ * Lock order: roam -> pass (one drain, flush or swap of databases at a time) -> slot locks, ascending -> gate -> release -> the
+ * journal's own lock. The gate is held for reading from the first row a transaction lands until its frame is in the journal, and
  * for writing while memtables are switched: so a memtable that becomes a file never holds half of an atomic change, and
  * everything in it is in the journal, which is then synced.
  */
@@ -21,6 +21,7 @@
 #include "engine/set/set.h"
 #include "engine/set/table.h"
 #include "engine/set/txn.h"
+#include "engine/set/watches.h"
 #include "engine/store/store.h"
 
 #include <pthread.h>
@@ -41,7 +42,7 @@ enum obj_state {
 
 /* Databases are numbered below SET_DATABASES_MAX; that much behind each lies its place on the stage (stage.h). */
 enum { DATABASES_ALL = 2 * SET_DATABASES_MAX };
-enum { DELETION_COUNTERS = 1 << 14 };
+enum { WATCH_BUCKETS = 1 << 14, WATCH_LOCKS = 64 };
 
 /* Under the slot's lock. All zero is an empty slot: a database has memory for those that it uses (databases.c). */
 struct slot {
@@ -103,6 +104,7 @@ struct space { /* One logical database */
     _Atomic msec_t expire_ms; /* nothing of any slot expires before; 0: nothing expires */
     struct slot_bits changed; /* slots with something that is not in the store: dirty objects, unsaved counts */
     struct slot_bits loaded;  /* slots with objects or hints in memory */
+    atomic_bool compact_wanted; /* all its rows were deleted as one range: the thinner gives their space back */
     _Atomic msec_t average_ttl_ms; /* of keys with an expiry; what the keeper saw; 0: nothing yet */
 };
 
@@ -159,7 +161,10 @@ struct set {
         atomic_bool unweighed, again; /* some keys are to be weighed; some that the weighing has passed */
     } maxdata;
     atomic_uint_fast64_t floor; /* persisted */
-    atomic_uint deletions[DELETION_COUNTERS]; /* of keys, by their hash: txn_deletions */
+    _Atomic(struct key_watch *) watches[WATCH_BUCKETS]; /* by the key's hash; each list is under one of watch_locks */
+    pthread_mutex_t watch_locks[WATCH_LOCKS];
+    atomic_bool compact_wanted; /* of some space */
+    atomic_uint replacing; /* odd while an open transaction has flushed or swapped a database */
     atomic_uint eviction_hand;
     atomic_uint sweep_cycles; /* sweep_cycle stops after this many more cycles that free nothing */
     atomic_bool expire_enabled;
@@ -180,6 +185,8 @@ struct set {
     atomic_uint roam_waits;  /* its owner waits for a slot */
 
     pthread_rwlock_t gate;
+
+    pthread_mutex_t release; /* held from the append of a frame until its transaction's outputs are released */
 
     pthread_mutex_t pass; /* one drain at a time */
     struct flight *flight; /* Under pass */
@@ -228,13 +235,23 @@ struct txn_events { /* events.c */
     size_t touched; /* the running command's entries of txn.touched begin there */
 };
 
-/* What one command of a lane becomes (wave.c): touched and effects up to `touched_end` and `effect_count` are its own. */
+/* What one command of a lane becomes (wave.c): its parts of the lane's touched objects, effects and events. */
 struct lane_frame {
-    size_t touched_end, effects, effect_count;
+    size_t touched, touched_end, effects, effect_count;
+    size_t events, events_end;
     struct slice stream;
     size_t text_at, text_size; /* in translated, if local: text that is not the stream's own */
     bool local;
     lsn_t base;                /* once it is appended */
+};
+
+/* A FLUSHDB or SWAPDB inside a transaction (txn_databases.c). */
+struct replacement {
+    enum journal_kind kind;
+    unsigned a, b;                /* b and the spaces: only of a swap */
+    struct space *first, *second;
+    struct slice command;         /* in the primary's stream */
+    lsn_t lsn;                    /* known at the commit */
 };
 
 struct txn {
@@ -253,10 +270,12 @@ struct txn {
     struct space *space; /* of db; NULL until first written */
     slot_t *slots;
     size_t slot_count, slot_capacity;
+    bool open;
     bool changed;   /* since txn_begin */
     bool command_changed;
     bool gate_held;
     bool roams;     /* holds set->roam */
+    bool stops_writer; /* holds set->pass */
     unsigned occupies, blocked; /* txn_occupy, txn_occupied */
     bool failed;    /* a write to the store failed: fatal */
     lsn_t replay_lsn;
@@ -270,8 +289,10 @@ struct txn {
     struct lane_frame *frames;
     size_t frame_count, frame_capacity;
 
-    lsn_t expired_change;     /* txn_expired_change */
-    unsigned listens;         /* 0: nobody does, and events is not looked at */
+    struct replacement *replacements;
+    size_t replacement_count, replacement_capacity;
+    size_t marks;             /* effects from txn_mark */
+    unsigned listens;         /* 0: nobody does, and events holds only outputs */
     struct txn_events events;
     struct touched *touched;
     size_t touched_count, touched_capacity, unbound;
@@ -300,16 +321,47 @@ void set_unlock_all(struct set *s);
 /* All objects of a slot leave memory, whatever the store has of them; counts stay. pass is held, so nothing flies. */
 void set_forget_slot(struct set *s, struct slot *slot);
 void set_forget_all(struct set *s, struct space *space, lsn_t at);
+/* Adds deletions of all rows of a database to the batch. *few false: they are too many for that, and the batch is useless. */
+enum err flush_few_rows(struct set *s, struct space *space, struct batch *batch, bool *few) WARN_UNUSED;
+/* The two halves of SWAPDB, with the world stopped: in memory, and on disk for a swap that the synced log has at r->lsn. */
+void swap_in_memory(struct set *s, struct replacement *r);
+enum err swap_on_disk(struct set *s, const struct replacement *r) WARN_UNUSED;
+void swap_words(struct buf *out, unsigned a, unsigned b);
+
+/* txn_databases.c; only for transactions that have replacements */
+void replacements_place(struct txn *t, lsn_t base);   /* the frame is in the journal at `base` */
+enum err replacements_finish(struct txn *t) WARN_UNUSED; /* the last step of the commit */
+/* The database in which a change of `db` ends up after the replacements from the i-th on. False: one of them flushes it. */
+bool replacements_follow(const struct txn *t, size_t i, uint16_t *db);
+
+/* watches.c: o was created or deleted */
+void watches_touch(struct set *s, const struct obj *o);
+static inline void watches_note(struct set *s, const struct obj *o)
+{
+    if (__builtin_expect(atomic_load_explicit(&s->watches[o->hash % WATCH_BUCKETS], memory_order_relaxed) != NULL, 0))
+        watches_touch(s, o);
+}
 
 /* events.c; only while t->listens is not 0 */
-void events_begin(struct txn *t);
 void events_new(struct txn *t);      /* the last entry of touched is that of a new key */
 void events_miss(struct txn *t, struct slice key, unsigned how); /* EVENT_MISSES, EVENT_WRITE_MISSES */
 void events_expired(struct txn *t, struct obj *o); /* it was deleted just now */
 void events_command(struct txn *t);
-void events_deliver(struct txn *t);
-void events_free(struct txn *t);
 #define LISTENED(t) __builtin_expect((t)->listens != 0, 0)
+
+/* events.c; for any transaction */
+void events_listen(struct txn *t); /* between commands: takes up what set_listen_for says now */
+struct events_part {               /* what belongs to one frame */
+    size_t events, events_end, touched, touched_end;
+};
+bool events_any(const struct txn *t, const struct events_part *part);
+void events_lock(struct set *s);
+/* Under events_lock, which it ends. logged: the part's frame was appended under the same lock. */
+void events_release(struct txn *t, const struct events_part *part, bool logged);
+void events_clear(struct txn *t);  /* discards what was not released */
+void events_free(struct txn *t);
+/* Reports keys that were deleted without a transaction, with their slots locked. */
+void set_report_dropped(struct set *s, const struct slice *keys, size_t count);
 
 /* databases.c */
 static inline struct space *set_space(struct set *s, unsigned db) /* NULL if never written */
@@ -402,6 +454,7 @@ void locks_release(struct txn *t);
 bool slot_lock_next(struct set *s, slot_t slot);
 void slot_lock_yield(struct set *s);
 bool slot_lock_soon(struct set *s, slot_t slot); /* false after a millisecond */
+bool lock_try(pthread_mutex_t *lock, int spins);
 
 /* locks.c: lock and unlock of one slot, for code that a transaction with all slots may call as well */
 void slot_visit(struct set *s, slot_t slot);
@@ -425,6 +478,8 @@ void txn_stamp(struct txn *t, const struct stamp *where);
 bool txn_lands_rows(const struct txn *t);
 void txn_settle(struct txn *t);
 void txn_account(struct txn *t);
+/* commit.c: adds an effect about a whole database, or a mark; the text is a RESP array */
+void txn_node_effect(struct txn *t, enum journal_kind kind, unsigned db, struct slice text);
 
 /* change.c: the entry that collects what the running effect does to o; touch_record: to its record only */
 struct touched *touch(struct txn *t, struct obj *o);

@@ -13,10 +13,10 @@ void set_slot_figures(struct set *s, unsigned db, slot_t number, struct set_slot
     *out = (struct set_slot_figures){0};
     if (space == NULL)
         return;
-    pthread_mutex_lock(&s->locks[number]);
+    slot_visit(s, number);
     out->keys = space->slots[number].keys;
     out->commands = space->slots[number].commands;
-    pthread_mutex_unlock(&s->locks[number]);
+    slot_leave(s, number);
 }
 
 uint64_t set_slot_memory_bytes(struct set *s, unsigned db, slot_t number)
@@ -24,7 +24,7 @@ uint64_t set_slot_memory_bytes(struct set *s, unsigned db, slot_t number)
     const struct space *space;
     uint64_t bytes = 0;
 
-    pthread_mutex_lock(&s->locks[number]);
+    slot_visit(s, number);
     space = set_space(s, db);
     for (uint32_t i = 0; space != NULL && i < space->slots[number].table.capacity; i++) {
         const struct obj *o = table_at(&space->slots[number].table, i);
@@ -32,7 +32,7 @@ uint64_t set_slot_memory_bytes(struct set *s, unsigned db, slot_t number)
         if (o != NULL)
             bytes += obj_memory(o) + (obj_elements(o) != NULL ? obj_elements(o)->bytes : 0);
     }
-    pthread_mutex_unlock(&s->locks[number]);
+    slot_leave(s, number);
     return bytes;
 }
 

@@ -8,8 +8,9 @@
 
 #include "base/clock.h"
 #include "base/log.h"
+#include "engine/set/range.h"
 
-enum { LOOK_MS = 50, REST_PART = 3, REST_MS_MAX = 60000 };
+enum { LOOK_MS = 50, REST_PART = 3, REST_MS_MAX = 60000, COMPACT_SLOTS = 256 };
 
 static void thin_out(struct set *s)
 {
@@ -32,6 +33,23 @@ static void merge(struct set *s)
         log_event(LOG_WARNING, "store: files are not merged: %s", err_text());
 }
 
+/* A database was flushed inside a transaction. Some slots at a time, so that a stop does not wait for all of them. */
+static void compact_flushed(struct set *s)
+{
+    struct space *space;
+    uint64_t freed;
+
+    for (unsigned i = 0, db; (space = set_space_next(s, &i, &db)) != NULL;) {
+        if (db >= SET_DATABASES_MAX || !atomic_exchange(&space->compact_wanted, false))
+            continue;
+        for (unsigned first = 0; first < SLOTS && !s->stopping; first += COMPACT_SLOTS)
+            if (range_compact(s, db, (slot_t)first, (slot_t)(first + COMPACT_SLOTS - 1), &freed) != OK) {
+                log_event(LOG_WARNING, "store: the space of flushed database %u is not freed yet: %s", db, err_text());
+                break;
+            }
+    }
+}
+
 void *thinner_run(void *set)
 {
     struct set *s = set;
@@ -41,7 +59,9 @@ void *thinner_run(void *set)
         int64_t now = clock_ms(CLOCK_MONOTONIC);
         void (*work)(struct set * s) = NULL;
 
-        if (now >= rest_until)
+        if (now >= rest_until && atomic_exchange(&s->compact_wanted, false))
+            work = compact_flushed;
+        else if (now >= rest_until)
             work = store_is_dense(s->store) ? thin_out : store_merge_pays(s->store) ? merge : NULL;
         if (work != NULL) {
             int64_t rest;

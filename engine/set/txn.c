@@ -11,6 +11,7 @@
 
 #include <stdlib.h>
 
+static _Thread_local unsigned open_here; /* transactions of this thread between txn_begin and txn_end */
 
 struct txn *txn_new(struct set *set, uint64_t seed)
 {
@@ -58,6 +59,7 @@ void txn_free(struct txn *t)
     free(t->garbage);
     free(t->dropped);
     free(t->frames);
+    free(t->replacements);
     free(t);
 }
 
@@ -73,12 +75,11 @@ void txn_start(struct txn *t, const struct txn_options *options)
     t->touched_count = t->unbound = t->effect_count = t->command_effects = 0;
     t->frame_effects = t->frame_touched = t->frame_count = 0;
     t->text.size = t->translated.size = 0;
-    t->replay_lsn = t->expired_change = 0;
-    t->size_hint = 0;
+    t->replay_lsn = 0;
+    t->size_hint = t->marks = 0;
+    t->listens = 0;
+    t->events.rule = NULL;
     txn_select(t, options->db);
-    t->listens = options->replay ? 0 : atomic_load_explicit(&t->set->listens, memory_order_relaxed);
-    if (LISTENED(t))
-        events_begin(t);
 }
 
 enum err txn_begin(struct txn *t, const slot_t *slots, size_t count, const struct txn_options *options)
@@ -86,6 +87,8 @@ enum err txn_begin(struct txn *t, const slot_t *slots, size_t count, const struc
     struct set *s = t->set;
 
     TRY(locks_take(t, slots, count, options));
+    t->open = true;
+    open_here++;
     txn_start(t, options);
     for (size_t i = 0; i < t->slot_count && atomic_load_explicit(&s->still_count, memory_order_relaxed) > 0; i++)
         if (atomic_load_explicit(&s->still[t->slots[i]], memory_order_relaxed))
@@ -93,9 +96,14 @@ enum err txn_begin(struct txn *t, const slot_t *slots, size_t count, const struc
     return OK;
 }
 
-void txn_must_finish(struct txn *t)
+bool txn_is_open(const struct txn *t)
 {
-    t->options.may_wait = true;
+    return t->open;
+}
+
+bool txn_open_in_this_thread(void)
+{
+    return open_here > 0;
 }
 
 void txn_leave(struct txn *t)
@@ -105,13 +113,17 @@ void txn_leave(struct txn *t)
     store_value_free(&t->value);
     if (batch_count(t->batch) > 0) /* an aborted command */
         batch_clear(t->batch);
-    t->garbage_count = 0;
+    t->garbage_count = t->effect_count = 0;
+    if (__builtin_expect(t->events.count > 0, 0))
+        events_clear(t);
     evict_some(t);
 }
 
 void txn_end(struct txn *t)
 {
-    check(!t->gate_held && !t->lent);
+    check(!t->gate_held && !t->lent && t->replacement_count == 0);
+    open_here -= t->open;
+    t->open = false;
     locks_release(t);
     txn_leave(t);
     if (t->changed)
@@ -123,6 +135,8 @@ void txn_select(struct txn *t, unsigned db)
     check(db < DATABASES_ALL);
     t->db = db;
     t->space = set_space(t->set, db);
+    if (__builtin_expect(t->listens != atomic_load_explicit(&t->set->listens, memory_order_relaxed), 0))
+        events_listen(t);
 }
 
 unsigned txn_db(const struct txn *t)
@@ -130,8 +144,15 @@ unsigned txn_db(const struct txn *t)
     return t->db;
 }
 
+/* Most commands never ask, and so never pay for the clock. Remembering the answer does not change what the caller sees of t. */
 msec_t txn_now(const struct txn *t)
 {
+    if (t->options.reads_clock) {
+        struct txn_options *options = (struct txn_options *)&t->options;
+
+        options->now_ms = clock_ms(CLOCK_REALTIME);
+        options->reads_clock = false;
+    }
     return t->options.now_ms;
 }
 
@@ -242,7 +263,7 @@ static enum err find(struct txn *t, slot_t number, uint32_t hash, struct slice k
 
 static bool expired(const struct txn *t, const struct obj *o)
 {
-    return o->expire_ms != 0 && o->expire_ms <= t->options.now_ms && !txn_is_replay(t);
+    return o->expire_ms != 0 && o->expire_ms <= txn_now(t) && !txn_is_replay(t);
 }
 
 static enum err find_live(struct txn *t, struct slice key, enum obj_type type, struct obj **out)
@@ -288,23 +309,12 @@ static void expire_now(struct txn *t, struct obj *o)
     size_t effects = t->command_effects;
     bool changed = t->command_changed;
 
-    t->expired_change = o->last_change;
     txn_delete(t, o);
     if (LISTENED(t))
         events_expired(t, o);
     t->command_effects = effects;
     t->command_changed = changed;
     atomic_fetch_add_explicit(&t->set->expired, 1, memory_order_relaxed);
-}
-
-lsn_t txn_expired_change(const struct txn *t)
-{
-    return t->expired_change;
-}
-
-lsn_t txn_log_end(const struct txn *t)
-{
-    return t->set->journal->tail(t->set->journal->context);
 }
 
 static bool leaves_expired(const struct txn *t)

@@ -62,13 +62,6 @@ void txn_changed_record(struct txn *t, struct obj *o);
 /* Removes the key and its elements; emits DEL. The object must not be used afterwards. */
 void txn_delete(struct txn *t, struct obj *o);
 
-/* Changes whenever the key is deleted, and seldom otherwise: who finds no key twice learns whether there was one in between. */
-unsigned txn_deletions(const struct txn *t, struct slice key);
-/* The last change of the key that this transaction found expired and removed last; 0: there was none. */
-lsn_t txn_expired_change(const struct txn *t);
-/* The end of the log: what changes a key from now on is behind it, as the key's slot is locked. */
-lsn_t txn_log_end(const struct txn *t);
-
 /* Empties the object and gives it another type, same key: what SET and the *STORE commands do to an old value. Drops
  * elements, marks and the expiry. Emits nothing. */
 void txn_reset(struct txn *t, struct obj *o, enum obj_type type);
@@ -90,7 +83,7 @@ bool txn_has_changes(const struct txn *t);
  * anything, and is run again on a thread where it keeps no other client waiting. */
 bool txn_may_wait(const struct txn *t);
 
-/* Unix time in ms, frozen for the whole transaction; and a seeded generator. */
+/* Unix time in ms, frozen for the whole transaction (see txn_options.reads_clock); and a seeded generator. */
 msec_t txn_now(const struct txn *t);
 struct rng *txn_rng(struct txn *t);
 
@@ -235,6 +228,7 @@ void txn_effect_room(struct txn *t, size_t bytes);
 struct txn_options {
     msec_t now_ms;
     unsigned db;
+    bool reads_clock; /* now_ms is only an estimate: the transaction reads the clock when it first needs the time, under its locks */
     bool may_wait; /* may this thread wait for the disk and for locks? */
     unsigned near; /* where it may not: so many look-ups read what the system's page cache has, some microseconds each */
     bool replay;
@@ -245,6 +239,7 @@ struct txn_options {
     bool no_touch;     /* look-ups do not count as a use of the key (CLIENT NO-TOUCH) */
     bool all_slots;    /* it locks every slot, whichever are named */
     bool roams;        /* it may lock further slots while it runs, see txn_roam */
+    bool stops_writer; /* it may flush or swap databases, see txn_stop_writer. Needs may_wait */
     bool may_roam;     /* it may call txn_roam: until then its reads leave expired keys, as their removal is a change */
     bool yields;       /* it does not wait for slots that are occupied, see txn_occupy */
     uint32_t hash;     /* hash_name of: */
@@ -282,19 +277,41 @@ bool txn_meets_disk(const struct txn *t);
  */
 enum err txn_begin(struct txn *t, const slot_t *slots, size_t count, const struct txn_options *options) WARN_UNUSED;
 
+/* Whether t is between txn_begin and txn_end; and whether any transaction of the calling thread is. */
+bool txn_is_open(const struct txn *t);
+bool txn_open_in_this_thread(void);
+
 /*
- * A transaction that learns only while it runs which slots it needs (a script outside a cluster). txn_cover locks one more, which is not
- * locked yet. Of those that have changed something only one at a time may do so: it has the right to roam, from options.roams or, before
- * its first change, from txn_roam. Whoever else waits for a slot with others locked lets go of them for it. ERR_BUSY: nothing was
- * changed; end it, and begin anew with options.roams on a thread that may wait.
+ * A transaction that learns only while it runs which slots it needs (a script). txn_cover locks one more slot, and txn_cover_all all
+ * others, after which set_scan and set_slot_keys may be called. Only one transaction at a time may wait for a slot out of order: it has
+ * the right to roam, from options.roams or from txn_roam. Whoever else waits for a slot with others locked lets go of them for it.
+ *
+ * ERR_BUSY: nothing was changed yet; end the transaction, and begin anew with options.roams on a thread that may wait.
+ * ERR_AGAIN: it has changed something without that right, and did not get it within a second, because its owner may be waiting for
+ * this transaction's slots. The transaction is intact.
  */
 enum err txn_roam(struct txn *t) WARN_UNUSED;
 enum err txn_cover(struct txn *t, slot_t slot) WARN_UNUSED;
+enum err txn_cover_all(struct txn *t) WARN_UNUSED;
 bool txn_can_restart(const struct txn *t); /* nothing was changed since txn_begin, not even by a look-up */
-
-/* Locks all other slots, after which set_scan and set_slot_keys may be called. False: another transaction has the right to roam. */
-bool txn_cover_all(struct txn *t) WARN_UNUSED;
 const slot_t *txn_slots(const struct txn *t, size_t *count); /* those that it has locked; until the next txn_cover */
+
+/* Keeps the writer from draining until txn_end. The errors are those of txn_roam; begin anew with options.stops_writer. */
+enum err txn_stop_writer(struct txn *t) WARN_UNUSED;
+
+/*
+ * FLUSHDB and SWAPDB as one of the transaction's commands: they go into its frame, so a crash keeps all of it or nothing. The
+ * transaction must hold all slots and have stopped the writer. With options.follow, `command` is the command's text inside the bytes
+ * that txn_follow gets later; otherwise it is not used.
+ */
+void txn_flush_db(struct txn *t, unsigned db, struct slice command);
+void txn_swap_db(struct txn *t, unsigned a, unsigned b, struct slice command);
+
+/*
+ * Adds a command that changes no data, such as PUBLISH, to the frame for replicas. It is no change: the transaction can still restart,
+ * and writes no frame if it changes nothing else.
+ */
+void txn_mark(struct txn *t, const struct slice *words, size_t count);
 
 /*
  * Says that this transaction keeps its slots for long: `how`, from 1 up, until its end. txn_begin with options.yields then does not wait
@@ -303,9 +320,6 @@ const slot_t *txn_slots(const struct txn *t, size_t *count); /* those that it ha
 void txn_occupy(struct txn *t, unsigned how);
 unsigned txn_occupied(const struct txn *t);
 
-/* What cannot be taken back has happened outside of the transaction: from now on look-ups wait for the disk, as after a change. */
-void txn_must_finish(struct txn *t);
-
 /*
  * The end of one command of the transaction. If it changed something and emitted no effect, logs its words; `raw` is
  * the RESP array as it came (preferred when not empty), else it is built from words.
@@ -313,8 +327,8 @@ void txn_must_finish(struct txn *t);
 void txn_command_end(struct txn *t, struct slice raw, const struct slice *words, size_t count);
 
 /*
- * Hands the frame to the log, stamps the objects, lands the rows. *end: the log position that the reply must wait for
- * (0: nothing was changed). In replay nothing is logged: the effect at `replay_lsn` is what is being redone.
+ * Hands the frame to the log, releases the outputs (events.h), stamps the objects, lands the rows. *end: the log position that the
+ * reply must wait for (0: nothing was changed). In replay nothing is logged: the effect at `replay_lsn` is being redone.
  */
 enum err txn_commit(struct txn *t, lsn_t *end) WARN_UNUSED;
 void txn_replay_at(struct txn *t, lsn_t lsn);

@@ -6,7 +6,7 @@
  *   txn_wave_begin(w)    active_since, the gate
  *                                                txn_lane_begin; of each command: txn_lane_slot, run, txn_command_end,
  *                                                txn_lane_frame
- *   txn_wave_append      frame by frame, in the stream's order, when every lane has executed all of its commands
+ *   txn_wave_append      frame by frame with its events, in the stream's order, when every lane has executed its commands
  *                                                txn_lane_land: positions, dirty marks, rows
  *   txn_wave_end, txn_end                        txn_lane_end, at any time
  *
@@ -42,9 +42,15 @@ lsn_t txn_wave_append(struct txn *w, struct txn *lane, size_t i)
     const struct journal *journal = w->set->journal;
     struct lane_frame *f = &lane->frames[i];
     struct slice text = f->local ? slice_of(lane->translated.data + f->text_at, f->text_size) : f->stream;
+    const struct events_part part = {f->events, f->events_end, f->touched, f->touched_end};
+    bool releases = events_any(lane, &part);
 
     check(w->gate_held && lane->lent && i < lane->frame_count && f->base == NOT_APPENDED);
+    if (releases)
+        events_lock(w->set);
     f->base = journal->append(journal->context, lane->effects + f->effects, f->effect_count, text, NULL);
+    if (releases)
+        events_release(lane, &part, true);
     return f->base + f->stream.size;
 }
 
@@ -93,7 +99,10 @@ void txn_lane_frame(struct txn *t, struct slice stream, unsigned db)
     f->local = txn_frame(t, &text);
     f->text_size = text.size;
     f->effect_count = t->effect_count - f->effects;
+    f->touched = t->frame_touched;
     f->touched_end = t->touched_count;
+    f->events = t->frame_count > 1 ? f[-1].events_end : 0;
+    f->events_end = t->events.count;
     t->frame_effects = t->effect_count;
     t->frame_touched = t->touched_count;
 }
@@ -116,8 +125,6 @@ void txn_lane_land(struct txn *t)
     }
     if (txn_lands_rows(t))
         txn_settle(t);
-    if (LISTENED(t))
-        events_deliver(t);
     txn_account(t);
     t->touched_count = t->unbound = t->effect_count = 0;
     t->slot_count = 0;

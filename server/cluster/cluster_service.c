@@ -8,6 +8,8 @@
  * (3) A write is let in only before writes_until_ms, whatever this file's threads are doing: a process that was stopped,
  *     or whose bus thread waits for a slow disk, must not write where a replica may have been promoted meanwhile.
  * (4) Time starts at the wall clock and moves with the monotonic one.
+ * (5) The owner of the lock may wait for slots, so EXEC and scripts, which hold slots, must not wait for it. They read the core under
+ *     core_lock, which is held only while the core computes, and leave new settings for the next tick.
  */
 #include "server/cluster/cluster_service.h"
 
@@ -17,6 +19,7 @@
 #include "base/rng.h"
 #include "engine/set/journal.h"
 #include "engine/set/set.h"
+#include "engine/set/txn.h"
 #include "persistence/copy_id.h"
 #include "persistence/state_file.h"
 #include "persistence/vfs.h"
@@ -67,7 +70,11 @@ struct cluster_service {
     atomic_bool look_again;         /* the map has changed since the last tick */
 
     pthread_mutex_t lock;    /* recursive: EXEC holds it around its commands */
-    struct cluster *core;    /* Under lock */
+    pthread_mutex_t core_lock; /* taken after lock and slots */
+    struct cluster *core;    /* Changed under both locks, read under either */
+    struct cluster_config *put_off; /* Under core_lock: settings for the next tick; NULL: none */
+    bool stepping;           /* Under lock: core_lock is held too */
+    lsn_t reported;          /* Under lock: the log's end as the core knows it */
     struct buf unsaved;      /* Under lock: nodes.conf that may wait; empty: nothing waits */
     bool saves_next;         /* Under lock: this step ends with a save, a note is not needed */
     bool hides;              /* Under lock: a bit of hidden is set */
@@ -165,6 +172,17 @@ static void flush_data(struct cluster_service *s)
     tracking_flushed(node_pubsub(s->node));
 }
 
+/* A message of this replica's master waits for the data that was written before it, as long as the stream flows. */
+static void deliver(struct cluster_service *s, const struct cluster_action *a)
+{
+    struct cluster_replication r = {0};
+
+    if (a->offset != 0 && s->repl != NULL)
+        repl_report(s->repl, &r);
+    if (node_pubsub(s->node) != NULL)
+        pubsub_receive(node_pubsub(s->node), a->sharded ? CHANNEL_SHARD : CHANNEL_PLAIN, a->channel, a->bytes, r.link_up ? a->offset : 0);
+}
+
 static void obey(struct cluster_service *s, const struct cluster_action *a)
 {
     switch (a->type) {
@@ -201,8 +219,7 @@ static void obey(struct cluster_service *s, const struct cluster_action *a)
         log_event((enum log_level)a->level, "cluster: %s", a->text);
         break;
     case CLUSTER_DELIVER:
-        if (node_pubsub(s->node) != NULL)
-            (void)pubsub_publish(node_pubsub(s->node), a->sharded ? CHANNEL_SHARD : CHANNEL_PLAIN, a->channel, a->bytes);
+        deliver(s, a);
         break;
     case CLUSTER_REPLICATE:
         repl_follow(s->repl, a->node, a->text, a->port);
@@ -218,8 +235,13 @@ static void obey(struct cluster_service *s, const struct cluster_action *a)
 
 static struct cluster_actions step_core(struct cluster_service *s, const struct cluster_event *event)
 {
-    struct cluster_actions todo = cluster_step(s->core, event, now_of(s));
+    struct cluster_actions todo;
 
+    pthread_mutex_lock(&s->core_lock);
+    s->stepping = true;
+    todo = cluster_step(s->core, event, now_of(s));
+    s->stepping = false;
+    pthread_mutex_unlock(&s->core_lock);
     for (size_t i = 0; i < todo.count; i++)
         obey(s, &todo.list[i]);
     return todo;
@@ -276,6 +298,7 @@ static void report(struct cluster_service *s)
     repl_report(s->repl, &r);
     r.paused = r.master == NULL && s->held && write_hold_active(s->hold);
     r.leaving = s->leaving;
+    s->reported = r.offset;
     (void)step_core(s, &(struct cluster_event){.type = CLUSTER_EVENT_REPLICATION, .replication = &r});
 }
 
@@ -287,14 +310,38 @@ static void note_lease(struct cluster_service *s)
     atomic_store(&s->writes_until_ms, until == INT64_MAX ? until : until - s->wall_start_ms + s->monotonic_start_ms);
 }
 
+/* Under lock: applies the settings that a transaction has left, unless newer ones follow anyway. */
+static void take_put_off(struct cluster_service *s, bool outdated)
+{
+    struct cluster_config *config;
+
+    pthread_mutex_lock(&s->core_lock);
+    config = s->put_off;
+    s->put_off = NULL;
+    pthread_mutex_unlock(&s->core_lock);
+    if (config != NULL && !outdated)
+        (void)step_core(s, &(struct cluster_event){.type = CLUSTER_EVENT_CONFIG, .config = config});
+    free(config);
+}
+
+/* The header of a published message tells replicas which data it must not overtake. */
+static bool needs_report(const struct cluster_service *s, const struct cluster_event *event)
+{
+    if (s->repl == NULL || event->type == CLUSTER_EVENT_START)
+        return false;
+    return event->type == CLUSTER_EVENT_TICK || node_is_replica(s->node) ||
+           (event->type == CLUSTER_EVENT_PUBLISH && s->reported != wal_tail(node_wal(s->node)));
+}
+
 void cluster_service_step(struct cluster_service *s, const struct cluster_event *event, struct cluster_reply *reply,
                           struct buf *text)
 {
     struct cluster_actions todo;
 
     pthread_mutex_lock(&s->lock);
-    if (s->repl != NULL && event->type != CLUSTER_EVENT_START &&
-        (event->type == CLUSTER_EVENT_TICK || node_is_replica(s->node)))
+    if (event->type == CLUSTER_EVENT_TICK || event->type == CLUSTER_EVENT_CONFIG)
+        take_put_off(s, event->type == CLUSTER_EVENT_CONFIG);
+    if (needs_report(s, event))
         report(s);
     s->saves_next = event->type == CLUSTER_EVENT_TICK;
     todo = step_core(s, event);
@@ -432,9 +479,18 @@ static enum err lock_files(struct cluster_service *s)
     return OK;
 }
 
+/* It waits for the slot, whose owner may want to read the core meanwhile. */
 static uint64_t count_keys(void *context, slot_t slot)
 {
-    return set_slot_keys(context, 0, slot);
+    struct cluster_service *s = context;
+    uint64_t keys;
+
+    if (s->stepping)
+        pthread_mutex_unlock(&s->core_lock);
+    keys = set_slot_keys(node_set(s->node), 0, slot);
+    if (s->stepping)
+        pthread_mutex_lock(&s->core_lock);
+    return keys;
 }
 
 static enum err copy_id_open(struct cluster_service *s, struct cluster_options *core)
@@ -451,7 +507,7 @@ static enum err copy_id_open(struct cluster_service *s, struct cluster_options *
 static enum err core_open(struct cluster_service *s, const struct cluster_service_options *options)
 {
     struct cluster_options core = {.config = options->config,
-                                   .keys = {count_keys, node_set(s->node)},
+                                   .keys = {count_keys, s},
                                    .replication = s->repl != NULL};
     struct buf conf = {0};
     bool noted = false;
@@ -480,6 +536,7 @@ static void init_lock(struct cluster_service *s)
     pthread_mutexattr_init(&recursive);
     pthread_mutexattr_settype(&recursive, PTHREAD_MUTEX_RECURSIVE);
     pthread_mutex_init(&s->lock, &recursive);
+    pthread_mutex_init(&s->core_lock, NULL);
     pthread_mutexattr_destroy(&recursive);
 }
 
@@ -566,6 +623,8 @@ void cluster_service_close(struct cluster_service *s)
         close(s->lock_fd);
     buf_free(&s->unsaved);
     pthread_mutex_destroy(&s->lock);
+    pthread_mutex_destroy(&s->core_lock);
+    free(s->put_off);
     free(s->dir);
     free(s->config_file);
     free(s);
@@ -575,9 +634,11 @@ void cluster_service_close(struct cluster_service *s)
 
 void cluster_service_read(struct cluster_service *s, cluster_service_reader *read, void *context)
 {
-    pthread_mutex_lock(&s->lock);
+    pthread_mutex_t *lock = txn_open_in_this_thread() ? &s->core_lock : &s->lock;
+
+    pthread_mutex_lock(lock);
     read(context, s->core);
-    pthread_mutex_unlock(&s->lock);
+    pthread_mutex_unlock(lock);
 }
 
 void cluster_service_set_migration(struct cluster_service *s, const struct cluster_migration *migration)
@@ -637,7 +698,16 @@ void cluster_service_set_source(struct cluster_service *s, const char *address)
 void cluster_service_configure(struct cluster_service *s, const struct cluster_config *config, uint64_t send_buffer_max)
 {
     bus_set_send_buffer_max(s->bus, send_buffer_max);
-    cluster_service_step(s, &(struct cluster_event){.type = CLUSTER_EVENT_CONFIG, .config = config}, NULL, NULL);
+    if (!txn_open_in_this_thread()) {
+        cluster_service_step(s, &(struct cluster_event){.type = CLUSTER_EVENT_CONFIG, .config = config}, NULL, NULL);
+        return;
+    }
+    pthread_mutex_lock(&s->core_lock);
+    if (s->put_off == NULL)
+        s->put_off = malloc(sizeof *config);
+    check(s->put_off != NULL);
+    *s->put_off = *config;
+    pthread_mutex_unlock(&s->core_lock);
 }
 
 bool cluster_service_speaks_tls(const struct cluster_service *s)

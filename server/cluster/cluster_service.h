@@ -64,7 +64,7 @@ typedef bool cluster_service_guard(void *context, struct cluster *core);
 bool cluster_service_step_if(struct cluster_service *s, cluster_service_guard *guard, void *context,
                              const struct cluster_event *event);
 
-/* Calls read under the lock; it may step the core itself. */
+/* Calls read under the lock; it may step the core itself. Inside a transaction it gets only the core's lock, and must only read. */
 typedef void cluster_service_reader(void *context, struct cluster *core);
 void cluster_service_read(struct cluster_service *s, cluster_service_reader *read, void *context);
 

@@ -74,8 +74,8 @@ enum err route_gate(void *context, const struct gate *g)
         return OK;
     if (repl_data_lost(node_replication(g->session->node))) /* also with cluster-allow-reads-when-down */
         return gate_refuse(g, "CLUSTERDOWN This master has lost data and waits for a replica to take over");
-    if (request.write && g->txn != NULL && cluster_service_writes_held(service))
-        return ERR_BUSY; /* it came past the pause: it is run again, and waits there */
+    if (request.write && g->txn != NULL && txn_can_restart(g->txn) && cluster_service_writes_held(service))
+        return ERR_BUSY; /* it came past the pause: it is run again, and waits there. The pause waits for a script that has written */
     if (request.write && !cluster_service_may_write(service))
         return gate_refuse(g, "CLUSTERDOWN The cluster is down");
     if (g->session->arrival != NULL)

@@ -9,7 +9,7 @@
 #include "server/run/command.h"
 #include "server/run/reply.h"
 
-enum { WAITS = COMMAND_NO_TXN | COMMAND_SLOW, QUICK = COMMAND_NO_TXN | COMMAND_ALONE };
+enum { WAITS = COMMAND_NO_TXN | COMMAND_SLOW, READS = WAITS | COMMAND_ALONE, QUICK = COMMAND_NO_TXN | COMMAND_ALONE };
 
 static inline struct cluster_service *service(struct call *c)
 {

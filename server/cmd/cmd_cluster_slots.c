@@ -221,7 +221,7 @@ static const struct command_binding rows[] = {
     {"cluster|countkeysinslot", cluster_countkeysinslot, COMMAND_NO_TXN | COMMAND_WALKS},
     {"cluster|getkeysinslot", cluster_getkeysinslot, COMMAND_NO_TXN | COMMAND_SLOW | COMMAND_WALKS},
     {"cluster|keyslot", cluster_keyslot, QUICK},
-    {"cluster|slot-stats", cluster_slot_stats, WAITS},
+    {"cluster|slot-stats", cluster_slot_stats, WAITS | COMMAND_WALKS},
 };
 
 const struct command_table cmd_cluster_slots_table = COMMAND_TABLE(rows);

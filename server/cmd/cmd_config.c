@@ -147,8 +147,8 @@ static enum err help(struct call *c) /* CONFIG HELP */
 /* Listeners of a change may take any lock but a slot's; REWRITE waits for the disk. */
 static const struct command_binding rows[] = {
     {"config|get", config_get, COMMAND_NO_TXN | COMMAND_ALONE},
-    {"config|set", config_set_, COMMAND_NO_TXN | COMMAND_SLOW},
-    {"config|rewrite", config_rewrite_, COMMAND_NO_TXN | COMMAND_SLOW},
+    {"config|set", config_set_, COMMAND_NO_TXN | COMMAND_SLOW | COMMAND_ALONE},
+    {"config|rewrite", config_rewrite_, COMMAND_NO_TXN | COMMAND_SLOW | COMMAND_ALONE},
     {"config|resetstat", config_resetstat, COMMAND_NO_TXN | COMMAND_ALONE},
     {"config|help", help, COMMAND_NO_TXN | COMMAND_ALONE},
 };

@@ -1,5 +1,6 @@
 /*
- * cmd_database.c - commands about whole databases. They use the working set directly, which locks slots as it goes.
+ * cmd_database.c - commands about whole databases. They use the working set directly, which locks slots as it goes. Inside
+ * EXEC or a script they work in its transaction, which holds all slots (server/run/inside.h).
  */
 #include "server/cmd/cmd_database.h"
 
@@ -20,7 +21,11 @@ enum { KEYS_PAGE = 32768 }; /* each page of a slot reads its whole table, and ho
 
 static enum err dbsize(struct call *c) /* DBSIZE */
 {
-    return reply_int(c, (int64_t)set_keys_shown(node_set(c->node), session_db(c->session)));
+    uint64_t keys = set_keys_shown(node_set(c->node), session_db(c->session));
+
+    if (!txn_is_open(c->executor->txn)) /* else it holds slots, and must not wait for a transaction that wants them */
+        TRY(set_keys_committed(node_set(c->node), session_db(c->session), c->executor->may_wait, &keys));
+    return reply_int(c, (int64_t)keys);
 }
 
 /* ---- KEYS ---- */
@@ -46,7 +51,7 @@ static enum err keys(struct call *c) /* KEYS pattern */
 {
     struct listing l = {c, c->argv[1], slice_equal(c->argv[1], SLICE_LITERAL("*")), 0};
     size_t mark = reply_mark(c), at = reply_defer(c);
-    msec_t now_ms = c->executor->now_ms;
+    msec_t now_ms = execute_now(c->executor);
     uint64_t cursor = 0;
 
     do {
@@ -103,7 +108,10 @@ static enum err flush(struct call *c, unsigned first, unsigned count)
         return OK;
     if (node_cluster(c->node) != NULL)
         moves_note_flush(node_moves(c->node));
-    TRY(set_flush_dbs(node_set(c->node), first, count, &end));
+    for (unsigned db = first; db < first + count && txn_is_open(c->executor->txn); db++)
+        txn_flush_db(c->executor->txn, db, c->raw);
+    if (!txn_is_open(c->executor->txn))
+        TRY(set_flush_dbs(node_set(c->node), first, count, &end));
     call_wait_for(c, end);
     execute_serve_all(c->executor, c->session); /* XREADGROUP hears that its group is gone */
     return OK;
@@ -113,7 +121,7 @@ static enum err flushdb(struct call *c) /* FLUSHDB [ASYNC|SYNC] */
 {
     TRY(flush_options(c));
     TRY(flush(c, session_db(c->session), 1));
-    tracking_flushed(node_pubsub(c->node));
+    tracking_flushed_by(node_pubsub(c->node), c->executor->txn);
     return reply_ok(c);
 }
 
@@ -121,7 +129,7 @@ static enum err flushall(struct call *c) /* FLUSHALL [ASYNC|SYNC] */
 {
     TRY(flush_options(c));
     TRY(flush(c, 0, node_databases(c->node)));
-    tracking_flushed(node_pubsub(c->node));
+    tracking_flushed_by(node_pubsub(c->node), c->executor->txn);
     return reply_ok(c);
 }
 
@@ -143,8 +151,13 @@ static enum err swapdb(struct call *c) /* SWAPDB index1 index2 */
     TRY(database_parse(c, 2, "second", &b));
     if (a < 0 || a >= count || b < 0 || b >= count)
         return reply_error(c, "ERR DB index is out of range");
-    TRY(set_swap_db(node_set(c->node), (unsigned)a, (unsigned)b, &end));
+    if (txn_is_open(c->executor->txn))
+        txn_swap_db(c->executor->txn, (unsigned)a, (unsigned)b, c->raw);
+    else
+        TRY(set_swap_db(node_set(c->node), (unsigned)a, (unsigned)b, &end));
     call_wait_for(c, end);
+    if (a != b)
+        tracking_flushed_by(node_pubsub(c->node), c->executor->txn);
     execute_serve_all(c->executor, c->session);
     return reply_ok(c);
 }
@@ -153,8 +166,8 @@ static const struct command_binding rows[] = {
     {"dbsize", dbsize, COMMAND_NO_TXN | COMMAND_ALONE},
     {"keys", keys, COMMAND_NO_TXN | COMMAND_SLOW | COMMAND_WALKS},
     {"randomkey", randomkey, COMMAND_NO_TXN | COMMAND_SLOW | COMMAND_WALKS},
-    {"flushdb", flushdb, COMMAND_NO_TXN | COMMAND_SLOW},
-    {"flushall", flushall, COMMAND_NO_TXN | COMMAND_SLOW},
-    {"swapdb", swapdb, COMMAND_NO_TXN | COMMAND_SLOW},
+    {"flushdb", flushdb, COMMAND_NO_TXN | COMMAND_SLOW | COMMAND_FLUSHES},
+    {"flushall", flushall, COMMAND_NO_TXN | COMMAND_SLOW | COMMAND_FLUSHES},
+    {"swapdb", swapdb, COMMAND_NO_TXN | COMMAND_SLOW | COMMAND_FLUSHES},
 };
 const struct command_table cmd_database_table = COMMAND_TABLE(rows);

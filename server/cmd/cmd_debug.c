@@ -1,6 +1,6 @@
 /*
  * cmd_debug.c - what tests ask for: pauses, reading everything back from the disk, a fingerprint of all data, replies
- * of every kind. Looks at keys in transactions of its own, slot by slot.
+ * of every kind. Looks at keys in transactions of its own, slot by slot; inside EXEC or a script it uses theirs, which holds all slots.
  */
 #include "server/cmd/cmd_debug.h"
 
@@ -27,6 +27,7 @@
 #include "server/conf/config.h"
 #include "server/migration/move.h"
 #include "server/node/node.h"
+#include "server/run/execute.h"
 #include "server/run/session.h"
 #include "server/script/library.h"
 #include "server/script/script.h"
@@ -190,6 +191,8 @@ static struct txn *txn_make(struct call *c)
     uint64_t seed;
     struct txn *t;
 
+    if (txn_is_open(c->executor->txn))
+        return c->executor->txn;
     check(getrandom(&seed, sizeof seed, 0) == sizeof seed);
     t = txn_new(node_set(c->node), seed);
     check(t != NULL);
@@ -203,7 +206,24 @@ static enum err txn_open(struct call *c, struct txn *t, unsigned db, struct slic
                                   .keep_expired = true, .timeless = expired};
     slot_t slot = hash_slot(key);
 
-    return txn_begin(t, &slot, 1, &options);
+    if (t != c->executor->txn)
+        return txn_begin(t, &slot, 1, &options);
+    txn_select(t, db);
+    return OK;
+}
+
+static void txn_close(struct call *c, struct txn *t)
+{
+    if (t != c->executor->txn)
+        txn_end(t);
+    else
+        txn_command_end(t, (struct slice){0}, NULL, 0);
+}
+
+static void txn_drop(struct call *c, struct txn *t)
+{
+    if (t != c->executor->txn)
+        txn_free(t);
 }
 
 static void object_text(struct call *c, const struct obj *o)
@@ -234,9 +254,9 @@ static enum err debug_object(struct call *c) /* DEBUG OBJECT key */
         e = txn_peek(t, c->argv[2], &o);
         if (e == OK)
             object_text(c, o);
-        txn_end(t);
+        txn_close(c, t);
     }
-    txn_free(t);
+    txn_drop(c, t);
     return e == ERR_NOT_FOUND ? ERR_NO_KEY : e;
 }
 
@@ -253,7 +273,7 @@ static enum err key_digest(struct call *c, struct txn *t, unsigned db, struct sl
     e = txn_peek(t, key, &o);
     if (e == OK)
         e = digest_value(t, o, c->scratch, out);
-    txn_end(t);
+    txn_close(c, t);
     return e;
 }
 
@@ -323,7 +343,7 @@ static enum err debug_digest(struct call *c) /* DEBUG DIGEST */
     for (unsigned db = 0; db < node_databases(c->node) && e == OK; db++)
         if (set_keys(node_set(c->node), db) > 0)
             e = database_digest(c, t, db, &sum);
-    txn_free(t);
+    txn_drop(c, t);
     TRY(e);
     digest_text(&sum, &text);
     buf_append_byte(&text, 0);
@@ -350,7 +370,7 @@ static enum err debug_digest_value(struct call *c) /* DEBUG DIGEST-VALUE key [ke
         buf_append_byte(c->scratch, 0);
         (void)reply_status(c, (const char *)c->scratch->data);
     }
-    txn_free(t);
+    txn_drop(c, t);
     return e == OK ? OK : reply_take_back(c, mark, e);
 }
 
@@ -369,11 +389,12 @@ static enum err populate_one(struct call *c, struct txn *t, struct slice key, st
         e = string_store(t, key, value, NULL);
         if (e == OK) {
             txn_command_end(t, (struct slice){0}, words, 3);
-            e = txn_commit(t, &end);
+            if (t != c->executor->txn)
+                e = txn_commit(t, &end);
             call_wait_for(c, end);
         }
     }
-    txn_end(t);
+    txn_close(c, t);
     return e;
 }
 
@@ -402,7 +423,7 @@ static enum err debug_populate(struct call *c) /* DEBUG POPULATE count [prefix] 
         }
         e = populate_one(c, t, buf_slice(&key), buf_slice(&value));
     }
-    txn_free(t);
+    txn_drop(c, t);
     buf_free(&key);
     buf_free(&value);
     TRY(e);
@@ -576,6 +597,6 @@ static enum err debug(struct call *c) /* DEBUG subcommand [...] */
 }
 
 static const struct command_binding rows[] = {
-    {"debug", debug, COMMAND_NO_TXN | COMMAND_SLOW},
+    {"debug", debug, COMMAND_NO_TXN | COMMAND_SLOW | COMMAND_ALONE}, /* some subcommands need more: server/run/inside.c */
 };
 const struct command_table cmd_debug_table = COMMAND_TABLE(rows);

@@ -139,7 +139,7 @@ static enum err help(struct call *c) /* FUNCTION HELP */
 }
 
 /* Changes wait for the store. */
-enum { QUICK = COMMAND_NO_TXN | COMMAND_ALONE, CHANGES = COMMAND_NO_TXN | COMMAND_SLOW };
+enum { QUICK = COMMAND_NO_TXN | COMMAND_ALONE, CHANGES = COMMAND_NO_TXN | COMMAND_SLOW | COMMAND_WALKS };
 
 static const struct command_binding rows[] = {
     {"fcall", fcall, COMMAND_ROAMS},

@@ -15,7 +15,7 @@ static enum err info(struct call *c) /* INFO [section ...] */
 }
 
 static const struct command_binding rows[] = {
-    {"info", info, COMMAND_NO_TXN | COMMAND_SLOW},
+    {"info", info, COMMAND_NO_TXN | COMMAND_SLOW | COMMAND_ALONE},
 };
 
 const struct command_table cmd_info_table = COMMAND_TABLE(rows);

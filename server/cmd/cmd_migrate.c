@@ -8,6 +8,7 @@
  * (2) Memory: one batch, that is, BATCH_BYTES and a value. A large one goes alone, and is read while it is sent: its slot is
  *     locked for a moment (migrate_stream.h).
  * (3) Whatever happens, the marks go.
+ * (4) Inside EXEC or a script the slots stay locked, the deletions belong to that transaction, and large values are sent from memory.
  */
 #include "server/cmd/cmd_migrate.h"
 
@@ -65,6 +66,7 @@ struct migrate {
     char error[256]; /* the first one that the target replied; "": none */
     const char *trouble; /* which step failed; NULL: none */
     bool any;
+    bool inside; /* a transaction, which holds the slots */
 };
 
 /* ---- Words ---- */
@@ -129,9 +131,11 @@ static int slot_order(const void *a, const void *b)
 
 static enum err lock(struct migrate *m, const struct slice *keys, size_t count)
 {
-    const struct txn_options options = {.now_ms = node_now(m->c->node), .db = m->c->session->db, .may_wait = true};
+    const struct txn_options options = {.now_ms = m->x->now_ms, .reads_clock = true, .db = m->c->session->db, .may_wait = true};
     size_t kept = 0;
 
+    if (m->inside)
+        return OK;
     for (size_t i = 0; i < count; i++)
         m->slots[i] = hash_slot(keys[i]);
     qsort(m->slots, count, sizeof *m->slots, slot_order);
@@ -139,6 +143,13 @@ static enum err lock(struct migrate *m, const struct slice *keys, size_t count)
         if (i == 0 || m->slots[i] != m->slots[kept - 1])
             m->slots[kept++] = m->slots[i];
     return txn_begin(m->x->txn, m->slots, kept, &options);
+}
+
+static void unlock(struct migrate *m)
+{
+    txn_command_end(m->x->txn, (struct slice){0}, NULL, 0);
+    if (!m->inside)
+        execute_commit(m->x, m->c->session);
 }
 
 static const char *command_of(const struct migrate *m)
@@ -212,7 +223,7 @@ static enum err gather(struct migrate *m)
         }
         if (!m->copy)
             m->marked[m->marked_count++] = key;
-        if (txn_is_large(o)) {
+        if (txn_is_large(o) && !m->inside) {
             m->is_large = true;
             m->ttl = ttl_of(m, o);
             m->items[m->item_count++] = (struct item){.key = key};
@@ -220,7 +231,7 @@ static enum err gather(struct migrate *m)
             break;
         }
     }
-    execute_abandon(m->x);
+    unlock(m);
     if (e == ERR_BUSY && m->item_count > 0)
         return OK;
     return e;
@@ -238,7 +249,7 @@ static enum err put_whole(struct migrate *m)
     TRY(lock(m, &item.key, 1));
     if ((e = txn_peek(m->x->txn, item.key, &o)) == OK)
         e = put_restore(m, o, item.key);
-    execute_abandon(m->x);
+    unlock(m);
     return e == ERR_NOT_FOUND ? OK : e;
 }
 
@@ -383,11 +394,7 @@ static enum err forget_acknowledged(struct migrate *m)
         else if (e != ERR_NOT_FOUND) /* a failing disk: it stays, and is found on both sides */
             log_event(LOG_WARNING, "migrate: a moved key cannot be deleted: error=\"%s\"", err_text());
     }
-    txn_command_end(m->x->txn, (struct slice){0}, NULL, 0);
-    if (execute_commit(m->x, m->c->session) != OK) {
-        log_event(LOG_WARNING, "commit failed: error=\"%s\"", err_text());
-        abort();
-    }
+    unlock(m);
     for (size_t i = 0; i < count; i++)
         waiting_lost(node_waiting(m->c->node), keys[i]);
     return OK;
@@ -436,6 +443,7 @@ static enum err migrate(struct call *c)
     check(m != NULL);
     m->c = c;
     m->x = c->executor;
+    m->inside = txn_is_open(m->x->txn);
     e = run(m);
     check(m->marked_count == 0);
     migrate_stream_close(m->large);
@@ -447,6 +455,6 @@ static enum err migrate(struct call *c)
 }
 
 static const struct command_binding rows[] = {
-    {"migrate", migrate, COMMAND_NO_TXN | COMMAND_SLOW | COMMAND_LONG},
+    {"migrate", migrate, COMMAND_NO_TXN | COMMAND_SLOW | COMMAND_LONG | COMMAND_ALONE},
 };
 const struct command_table cmd_migrate_table = COMMAND_TABLE(rows);

@@ -1,17 +1,23 @@
 /*
  * cmd_pubsub.c - channels, patterns and shard channels: subscribing, publishing, looking. The tables are in server/pubsub.
  *
- * A message reaches the subscribers of other nodes by the cluster bus; outside a cluster those of the replicas by the stream.
+ * A message reaches the subscribers of other nodes by the cluster bus; outside a cluster those of the replicas by the stream. Inside EXEC
+ * or a script it is an output of the transaction: it is sent once, at the commit, and replicas get it in the frame with the data.
  */
 #include "server/cmd/cmd_pubsub.h"
 
+#include <stdlib.h>
+
+#include "base/check.h"
 #include "base/glob.h"
 #include "server/cluster/cluster_service.h"
 #include "server/cmd/args.h"
 #include "server/cmd/help.h"
+#include "server/net/syncer.h"
 #include "server/node/node.h"
 #include "server/pubsub/pubsub.h"
 #include "server/replication/repl.h"
+#include "server/run/execute.h"
 #include "server/run/session.h"
 
 /* ---- Subscribing ---- */
@@ -94,17 +100,107 @@ static enum err sunsubscribe(struct call *c) /* SUNSUBSCRIBE [shardchannel ...] 
 
 /* ---- Publishing ---- */
 
+struct publication {
+    struct txn_output output;
+    struct node *node;
+    enum channel_kind kind;
+    bool local;  /* it came from the primary, or the node is loading: other nodes are not told */
+    bool marked; /* the transaction's frame has it */
+    size_t receivers;
+    struct slice words[3];
+    uint8_t bytes[]; /* of channel and text, where they have to be copied */
+};
+
+struct bus_message {
+    struct syncer_held held;
+    struct cluster_service *cluster;
+    bool sharded;
+    size_t channel_size, text_size;
+    uint8_t bytes[];
+};
+
+static void send_held(struct syncer_held *held)
+{
+    struct bus_message *m = (struct bus_message *)held;
+
+    cluster_service_publish(m->cluster, slice_of(m->bytes, m->channel_size), slice_of(m->bytes + m->channel_size, m->text_size),
+                            m->sharded);
+    free(m);
+}
+
+/* Other nodes must not hear of a transaction that a crash of this one could still undo. Later messages keep their order. */
+static void send_to_bus(const struct publication *p, bool logged)
+{
+    struct slice channel = p->words[1], text = p->words[2];
+    struct bus_message *m;
+
+    if (!logged && !syncer_holds_any(p->node)) {
+        cluster_service_publish(node_cluster(p->node), channel, text, p->kind == CHANNEL_SHARD);
+        return;
+    }
+    m = malloc(sizeof *m + channel.size + text.size);
+    check(m != NULL);
+    *m = (struct bus_message){.held.release = send_held, .cluster = node_cluster(p->node), .sharded = p->kind == CHANNEL_SHARD,
+                              .channel_size = channel.size, .text_size = text.size};
+    memcpy(m->bytes, channel.data, channel.size);
+    memcpy(m->bytes + channel.size, text.data, text.size);
+    syncer_hold(p->node, &m->held);
+}
+
+static void send_message(struct txn_output *output, bool logged)
+{
+    struct publication *p = (struct publication *)output;
+    struct node *n = p->node;
+
+    p->receivers = pubsub_publish(node_pubsub(n), p->kind, p->words[1], p->words[2]);
+    if (p->local)
+        return;
+    if (node_cluster(n) != NULL)
+        send_to_bus(p, logged);
+    else if (node_replication(n) != NULL && !(logged && p->marked))
+        repl_publish(node_replication(n), p->words, 3);
+}
+
+static void free_copy(struct txn_output *output)
+{
+    free(output);
+}
+
+static void send_copy(struct txn_output *output, bool logged)
+{
+    send_message(output, logged);
+    free_copy(output);
+}
+
+static void publish_at_commit(struct txn *t, const struct publication *message)
+{
+    struct slice channel = message->words[1], text = message->words[2];
+    struct publication *p = malloc(sizeof *p + channel.size + text.size);
+    struct repl *repl = node_replication(message->node);
+
+    check(p != NULL);
+    *p = *message;
+    p->output = (struct txn_output){send_copy, free_copy};
+    p->words[1] = slice_of(memcpy(p->bytes, channel.data, channel.size), channel.size);
+    p->words[2] = slice_of(memcpy(p->bytes + channel.size, text.data, text.size), text.size);
+    p->marked = !p->local && !node_is_cluster(p->node) && repl != NULL && repl_takes_messages(repl);
+    if (p->marked)
+        txn_mark(t, p->words, 3);
+    txn_add_output(t, &p->output);
+}
+
 static enum err publish_to(struct call *c, enum channel_kind kind)
 {
-    size_t receivers = pubsub_publish(node_pubsub(c->node), kind, c->argv[1], c->argv[2]);
+    struct publication p = {.output.release = send_message, .node = c->node, .kind = kind,
+                            .local = c->session->is_primary || node_loading(c->node, NULL),
+                            .words = {slice_str(kind == CHANNEL_SHARD ? "SPUBLISH" : "PUBLISH"), c->argv[1], c->argv[2]}};
 
-    if (c->session->is_primary || node_loading(c->node, NULL))
-        return reply_int(c, (int64_t)receivers);
-    if (node_cluster(c->node) != NULL)
-        cluster_service_publish(node_cluster(c->node), c->argv[1], c->argv[2], kind == CHANNEL_SHARD);
-    else if (node_replication(c->node) != NULL)
-        repl_publish(node_replication(c->node), c->argv, c->argc);
-    return reply_int(c, (int64_t)receivers);
+    if (txn_is_open(c->executor->txn)) {
+        publish_at_commit(c->executor->txn, &p);
+        return reply_int(c, (int64_t)pubsub_receivers(node_pubsub(c->node), kind, c->argv[1]));
+    }
+    set_release_output(node_set(c->node), &p.output);
+    return reply_int(c, (int64_t)p.receivers);
 }
 
 static enum err publish(struct call *c) /* PUBLISH channel message */

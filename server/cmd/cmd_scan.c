@@ -119,7 +119,7 @@ static enum err scan(struct call *c) /* SCAN cursor [MATCH pattern] [COUNT count
     if (!cursor_parse(c->argv[1], &cursor))
         return reply_error(c, "ERR invalid cursor");
     TRY(scan_page_begin(c, 2, SCAN_TAKES_TYPE, &p));
-    p.now_ms = c->executor->now_ms;
+    p.now_ms = execute_now(c->executor);
     /* 0: expired keys come too */
     e = set_scan(node_set(c->node), session_db(c->session), SLOTS, cursor, p.count, 0, scan_page_key, &p, &next);
     if (e == OK)

@@ -474,7 +474,7 @@ static enum err memory_help(struct call *c) /* MEMORY HELP */
     return reply_help(c, lines);
 }
 
-enum { QUICK = COMMAND_NO_TXN | COMMAND_ALONE, SLOW = COMMAND_NO_TXN | COMMAND_SLOW };
+enum { QUICK = COMMAND_NO_TXN | COMMAND_ALONE, SLOW = QUICK | COMMAND_SLOW };
 
 static const struct command_binding rows[] = {
     {"slowlog|get", slowlog_get, QUICK},

@@ -179,10 +179,14 @@ void value_store(struct config *c, size_t option, struct slice text, int64_t num
 struct config *config_new(void)
 {
     struct config *c = calloc(1, sizeof *c + option_count * sizeof *c->values);
+    pthread_mutexattr_t recursive;
     struct buf text = {0};
 
     check(c != NULL);
-    pthread_mutex_init(&c->change, NULL);
+    pthread_mutexattr_init(&recursive);
+    pthread_mutexattr_settype(&recursive, PTHREAD_MUTEX_RECURSIVE);
+    pthread_mutex_init(&c->change, &recursive); /* see config_hold */
+    pthread_mutexattr_destroy(&recursive);
     pthread_mutex_init(&c->lock, NULL);
     for (size_t i = 0; i < option_count; i++) {
         struct slice none = {0};
@@ -214,6 +218,16 @@ void config_free(struct config *c)
     pthread_mutex_destroy(&c->change);
     pthread_mutex_destroy(&c->lock);
     free(c);
+}
+
+void config_hold(struct config *c)
+{
+    pthread_mutex_lock(&c->change);
+}
+
+void config_release(struct config *c)
+{
+    pthread_mutex_unlock(&c->change);
 }
 
 /* ---- Reading ---- */

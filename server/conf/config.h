@@ -167,4 +167,8 @@ enum err config_apply(struct config *c, struct slice name, char **words, size_t 
 /* "64mb" and the like. */
 bool config_parse_memory(struct slice text, int64_t *bytes);
 
+/* Between these two calls only the calling thread changes settings or rewrites the file. Call with no other lock held. */
+void config_hold(struct config *c);
+void config_release(struct config *c);
+
 #endif

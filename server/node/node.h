@@ -101,6 +101,8 @@ struct node_functions {
     void (*close)(void *set);
     /* May this EVAL or FCALL write? Its script may have said that it does not. */
     bool (*may_write)(struct node *n, const struct command *command, const struct slice *argv, size_t argc);
+    /* Do its script or its arguments name FLUSHDB, FLUSHALL or SWAPDB? */
+    bool (*may_flush)(struct node *n, const struct command *command, const struct slice *argv, size_t argc);
 };
 void node_set_functions(struct node *n, const struct node_functions *f);
 const struct node_functions *node_functions(const struct node *n); /* NULL: there are none (tests) */

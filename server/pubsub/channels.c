@@ -346,6 +346,7 @@ struct pubsub *pubsub_new(struct node *n)
     pthread_rwlock_init(&p->lock, &writers_first);
     pthread_rwlockattr_destroy(&writers_first);
     delivery_open(p);
+    received_open(p);
     tracking_open(p);
     keyspace_open(p);
     node_add_session_end(n, on_session_end, p);
@@ -362,6 +363,7 @@ void pubsub_free(struct pubsub *p)
     if (p == NULL)
         return;
     tracking_close(p);
+    received_close(p);
     delivery_close(p);
     for (int kind = 0; kind < CHANNEL_KINDS; kind++) {
         check(p->names[kind].count == 0);

@@ -1,7 +1,7 @@
 /*
  * delivery.c - messages on their way: built once by the publisher, put down by each worker for the subscribers that it serves.
  *
- * (1) A worker's queue keeps the order in which messages were published.
+ * (1) Messages are published under one lock, and a worker's queue keeps their order: all subscribers of the node see the same one.
  * (2) It holds QUEUE_BYTES_MAX at most. A worker that falls further behind has lost messages, and closes its subscribers, as the
  *     output limit closes one that does not read.
  */
@@ -140,26 +140,48 @@ static void post(struct pubsub *p, struct message *m)
             }
 }
 
-size_t pubsub_publish(struct pubsub *p, enum channel_kind kind, struct slice name, struct slice text)
+/* With the lock held: counts the subscribers of the channel and of patterns that match it. m, unless NULL, gets them all. */
+static size_t match_all(struct pubsub *p, enum channel_kind kind, struct slice name, struct message *m)
 {
     const struct names *patterns = &p->names[CHANNEL_PATTERN];
-    struct channel *channel;
+    struct channel *channel = channel_find(p, kind, name);
+    size_t receivers = channel != NULL ? channel->count : 0;
+
+    if (channel != NULL && m != NULL)
+        (void)match_add(m, channel);
+    for (size_t i = 0; kind == CHANNEL_PLAIN && patterns->count > 0 && i < patterns->capacity; i++)
+        for (struct channel *c = patterns->buckets[i]; c != NULL; c = c->next) {
+            if (!glob_match(channel_name(c), name, false))
+                continue;
+            receivers += c->count;
+            if (m != NULL)
+                (void)match_add(m, c);
+        }
+    return receivers;
+}
+
+size_t pubsub_receivers(struct pubsub *p, enum channel_kind kind, struct slice name)
+{
+    size_t receivers;
+
+    if (!pubsub_has_listeners(p, kind))
+        return 0;
+    pthread_rwlock_rdlock(&p->lock);
+    receivers = match_all(p, kind, name, NULL);
+    pthread_rwlock_unlock(&p->lock);
+    return receivers;
+}
+
+size_t pubsub_publish(struct pubsub *p, enum channel_kind kind, struct slice name, struct slice text)
+{
     struct message *m;
-    size_t receivers = 0;
+    size_t receivers;
 
     if (!pubsub_has_listeners(p, kind))
         return 0;
     m = message_new(p);
     pthread_rwlock_rdlock(&p->lock);
-    if ((channel = channel_find(p, kind, name)) != NULL)
-        (void)match_add(m, channel);
-    for (size_t i = 0; kind == CHANNEL_PLAIN && patterns->count > 0 && i < patterns->capacity; i++)
-        for (struct channel *c = patterns->buckets[i]; c != NULL; c = c->next)
-            if (glob_match(channel_name(c), name, false))
-                (void)match_add(m, c);
-    for (size_t i = 0; i < m->count; i++)
-        receivers += m->matches[i].channel->count;
-    if (receivers > 0) {
+    if ((receivers = match_all(p, kind, name, m)) > 0) {
         write_out(m, name, text);
         m->number = atomic_fetch_add_explicit(&p->published, 1, memory_order_relaxed);
         post(p, m);

@@ -4,7 +4,7 @@
  *   __keyspace@<db>__:<key>    message: the event       K
  *   __keyevent@<db>__:<event>  message: the key         E
  *
- * Called when the change is in the log and its slot still locked, so a key's events come in the order of its changes. They stay on this
+ * Called in the commit step, so events come in the order of the log, and never before their change is in it. They stay on this
  * node; a replica reports what it applies.
  */
 #include "server/pubsub/pubsub_priv.h"

@@ -29,9 +29,20 @@ bool pubsub_first(struct pubsub *p, const struct session *s, enum channel_kind k
 
 /*
  * To the subscribers of the channel, and for CHANNEL_PLAIN to those of patterns that match it: returns how many. They get messages in
- * the order of the calls. Other nodes are not told.
+ * the order of the calls. Other nodes are not told. Call it only while an output is released (engine/set/events.h): that lock gives all
+ * subscribers the same order.
  */
 size_t pubsub_publish(struct pubsub *p, enum channel_kind kind, struct slice channel, struct slice text);
+
+/*
+ * The same for a message from another node: it takes that lock itself. position, unless 0: the message is from this replica's master, and
+ * waits until the log has got there. Whoever applies the master's stream calls pubsub_catch_up from time to time.
+ */
+void pubsub_receive(struct pubsub *p, enum channel_kind kind, struct slice channel, struct slice text, lsn_t position);
+void pubsub_catch_up(struct pubsub *p);
+
+/* What pubsub_publish would return now. */
+size_t pubsub_receivers(struct pubsub *p, enum channel_kind kind, struct slice channel);
 
 /* Whether a message of that kind could have any subscriber: one or two relaxed loads. */
 bool pubsub_has_listeners(const struct pubsub *p, enum channel_kind kind);

@@ -66,6 +66,12 @@ struct queue { /* of a worker */
     bool lost; /* it was longer than QUEUE_BYTES_MAX */
 };
 
+struct early_messages { /* received.c */
+    pthread_mutex_t lock; /* comes before the set's release lock */
+    struct received *first, *last;
+    atomic_size_t bytes;
+};
+
 struct pubsub {
     struct node *node;
     size_t workers;
@@ -74,6 +80,7 @@ struct pubsub {
     atomic_uint_fast64_t published; /* messages so far; grows with lock held */
     struct queue *queues;
     struct tracking *tracking;
+    struct early_messages early;
     atomic_uint notify; /* notify-keyspace-events */
 };
 
@@ -91,6 +98,10 @@ static inline struct slice channel_name(const struct channel *c)
 /* ---- keyspace.c ---- */
 void keyspace_open(struct pubsub *p);
 void keyspace_listen(struct pubsub *p); /* the settings have changed, or somebody tracks, or nobody */
+
+/* ---- received.c ---- */
+void received_open(struct pubsub *p);
+void received_close(struct pubsub *p);
 
 /* ---- tracking.c ---- */
 struct set_changes;

@@ -2,7 +2,8 @@
  * tracking.c - client side caching: who keeps which keys, and telling them that a key has changed.
  *
  * (1) A key is remembered with its slot locked, before the reply leaves, and a command's changes are reported with their slots locked: none
- *     is missed. The message goes through the client's own worker and follows the reply that brought the key.
+ *     is missed. The message is sent when the transaction commits. It goes through the client's own worker and follows the
+ *     reply that brought the key.
  * (2) A client is told of a key once; then the key is forgotten until it is read again.
  * (3) The table holds tracking-table-max-keys at most: beyond it keys are forgotten at random, and told as if they had changed.
  * (4) As in Redis a key is its name: the same name in another database counts as the same key.
@@ -18,6 +19,7 @@
 #include "base/words.h"
 #include "engine/set/events.h"
 #include "engine/set/set.h"
+#include "engine/set/txn.h"
 #include "server/conf/config.h"
 #include "server/client/clients.h"
 #include "server/node/node.h"
@@ -95,14 +97,16 @@ static void tracker_unref(struct tracker *who)
 static void tell(struct pubsub *p, struct tracker *who, struct slice keys, const void *client)
 {
     struct client *to;
+    bool redirected; /* perhaps to itself */
 
     if (!atomic_load(&who->on))
         return;
     pthread_mutex_lock(&who->lock);
-    to = client_ref(who->redirect != NULL ? who->redirect : who->client);
+    redirected = who->redirect != NULL;
+    to = client_ref(redirected ? who->redirect : who->client);
     pthread_mutex_unlock(&who->lock);
     if (client_is_open(to)) {
-        delivery_direct(p, to, to == who->client ? DIRECT_INVALIDATE : DIRECT_REDIRECTED, keys, to == client);
+        delivery_direct(p, to, redirected ? DIRECT_REDIRECTED : DIRECT_INVALIDATE, keys, to == client);
     } else if (to != who->client) {
         struct buf id = {0};
 
@@ -324,9 +328,56 @@ static void tell_prefixes(struct pubsub *p, const struct set_changes *changes)
     buf_free(&text);
 }
 
+/* What a transaction has to tell when it commits. */
+struct invalidation {
+    struct txn_output output;
+    struct pubsub *pubsub;
+    const struct client *client; /* who changed the keys */
+    struct kept *first;          /* taken out of the table; NULL: databases were flushed */
+};
+
+static void invalidation_release(struct txn_output *output, bool logged)
+{
+    struct invalidation *v = (struct invalidation *)output;
+
+    (void)logged;
+    if (v->first == NULL)
+        tracking_flushed(v->pubsub);
+    for (struct kept *k = v->first, *next; k != NULL; k = next) {
+        next = k->next;
+        kept_tell(v->pubsub, k, v->client);
+    }
+    free(v);
+}
+
+/* The table has forgotten these keys, so their clients must forget them too. */
+static void invalidation_discard(struct txn_output *output)
+{
+    invalidation_release(output, false);
+}
+
+static struct txn_output *invalidation_new(struct pubsub *p, const struct client *client, struct kept *take_keys)
+{
+    struct invalidation *v = malloc(sizeof *v);
+
+    check(v != NULL);
+    *v = (struct invalidation){{invalidation_release, invalidation_discard}, p, client, take_keys};
+    return &v->output;
+}
+
+void tracking_flushed_by(struct pubsub *p, struct txn *t)
+{
+    if (txn_is_open(t))
+        txn_add_output(t, invalidation_new(p, NULL, NULL));
+    else
+        tracking_flushed(p);
+}
+
+/* The keys leave the table now, because a later command of the same transaction may read them again. */
 void tracking_changed(struct pubsub *p, const struct set_changes *changes)
 {
     struct tracking *t = p->tracking;
+    struct kept *first = NULL, **last = &first;
     struct slice key;
 
     for (size_t at = 0; atomic_load_explicit(&t->keys, memory_order_relaxed) > 0 && set_changes_next(changes, &at, &key);) {
@@ -338,9 +389,14 @@ void tracking_changed(struct pubsub *p, const struct set_changes *changes)
         if (shard->count > 0 && *(cell = kept_find(shard, hash, key)) != NULL)
             k = kept_take(t, shard, cell);
         pthread_mutex_unlock(&shard->lock);
-        if (k != NULL)
-            kept_tell(p, k, set_changes_client(changes));
+        if (k != NULL) {
+            *last = k;
+            last = &k->next;
+        }
     }
+    *last = NULL;
+    if (first != NULL)
+        set_changes_add_output(changes, invalidation_new(p, set_changes_client(changes), first));
 }
 
 void tracking_committed(struct pubsub *p, const struct set_changes *changes)

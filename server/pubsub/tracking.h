@@ -11,6 +11,7 @@
 #include "server/pubsub/pubsub.h"
 
 struct client;
+struct txn;
 
 enum tracking_flag { /* CLIENT TRACKING's words */
     TRACKING_BCAST = 1,
@@ -42,6 +43,7 @@ void tracking_keys_max(struct pubsub *p, size_t keys);
 
 /* Databases were emptied or replaced: everybody who tracks is told to drop all. */
 void tracking_flushed(struct pubsub *p);
+void tracking_flushed_by(struct pubsub *p, struct txn *t); /* the same; if t is open, when it commits */
 
 bool tracking_has_keys(const struct pubsub *p);
 

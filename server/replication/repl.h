@@ -63,6 +63,7 @@ void repl_want_offset(struct repl *r, uint64_t offset);
  * without replicas, or on one. At once; slots may be locked.
  */
 void repl_publish(struct repl *r, const struct slice *words, size_t count);
+bool repl_takes_messages(struct repl *r); /* whether there are replicas to send them to */
 
 enum repl_link_state { /* as ROLE tells them */
     REPL_LINK_NONE,

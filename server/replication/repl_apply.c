@@ -16,6 +16,7 @@
 #include "server/pubsub/tracking.h"
 #include "server/replication/repl_priv.h"
 #include "server/run/resp.h"
+#include "server/run/waiting.h"
 
 void applier_init(struct applier *a, struct repl *repl, uint64_t seed)
 {
@@ -44,15 +45,36 @@ static void not_applied(struct applier *a, struct slice name, struct slice reply
                   (const char *)reply.data);
 }
 
-enum err applier_run(struct applier *a, const struct command *command, const struct slice *argv, size_t argc, unsigned db,
-                     bool with_txn)
+static bool every_slot(void *context, slot_t slot)
+{
+    (void)context;
+    (void)slot;
+    return true;
+}
+
+/* Clients may be blocked in XREAD here too. They run again on a pool thread, which waits for the slot until the frame is committed. */
+static void wake_readers(struct applier *a, const struct command *command, const struct slice *argv, size_t argc)
+{
+    struct waiting *w = node_waiting(a->repl->node);
+
+    if (__builtin_expect(!waiting_any(w), 1))
+        return;
+    if ((command->how & COMMAND_FLUSHES) != 0)
+        waiting_reroute(w, every_slot, NULL);
+    (void)keys_find(command, argv, argc, &a->x.places);
+    for (size_t i = 0; i < a->x.places.count; i++)
+        waiting_wake(w, argv[key_places_at(&a->x.places, i)->index]);
+}
+
+/* raw: the command's bytes in the stream, which FLUSHDB and SWAPDB need inside a transaction. */
+static enum err run_raw(struct applier *a, const struct command *command, const struct slice *argv, size_t argc, struct slice raw,
+                        bool with_txn)
 {
     struct reply reply = {.out = &a->out, .protocol = 2, .error_at = SIZE_MAX};
-    struct call c = {.command = command, .argc = argc, .argv = argv, .txn = with_txn ? a->x.txn : NULL, .reply = &reply,
+    struct call c = {.command = command, .argc = argc, .argv = argv, .raw = raw, .txn = with_txn ? a->x.txn : NULL, .reply = &reply,
                      .session = &a->session, .node = a->repl->node, .scratch = &a->x.scratch, .executor = &a->x};
     enum err e;
 
-    a->session.db = db;
     buf_clear(&a->out);
     buf_clear(&a->x.scratch);
     if (with_txn)
@@ -64,7 +86,15 @@ enum err applier_run(struct applier *a, const struct command *command, const str
     }
     if (e != OK)
         not_applied(a, slice_str(command->name), slice_of(a->out.data, a->out.size > 2 ? a->out.size - 2 : 0));
+    wake_readers(a, command, argv, argc);
     return e;
+}
+
+enum err applier_run(struct applier *a, const struct command *command, const struct slice *argv, size_t argc, unsigned db,
+                     bool with_txn)
+{
+    a->session.db = db;
+    return run_raw(a, command, argv, argc, (struct slice){0}, with_txn);
 }
 
 /* ---- What is no plain transaction ---- */
@@ -112,8 +142,7 @@ static bool whole_database(struct applier *a, const char *name, const struct sli
         log_event(LOG_WARNING, "stream_apply_failed command=%s error=\"%s\"", name, err_text());
         abort();
     }
-    if (strncmp(name, "flush", 5) == 0)
-        tracking_flushed(node_pubsub(a->repl->node));
+    tracking_flushed(node_pubsub(a->repl->node));
     return true;
 }
 
@@ -128,8 +157,10 @@ static bool special(struct applier *a, const struct command *command, const stru
     }
     if ((command->how & COMMAND_NO_TXN) == 0)
         return false;
-    if (whole_database(a, command->name, argv, argc, raw))
+    if (whole_database(a, command->name, argv, argc, raw)) {
+        wake_readers(a, command, argv, argc);
         return true;
+    }
     if (strcmp(command->name, "select") == 0)
         (void)select_db(a, argv, argc);
     else if (strcmp(command->name, "replconf") == 0)
@@ -148,15 +179,14 @@ static bool special(struct applier *a, const struct command *command, const stru
 static void commit(struct applier *a, struct slice raw)
 {
     txn_follow(a->x.txn, raw, a->db);
-    if (execute_commit(&a->x, NULL) != OK) {
-        log_event(LOG_WARNING, "commit failed: error=\"%s\"", err_text());
-        abort();
-    }
+    execute_commit(&a->x, NULL);
+    buf_clear(&a->x.ready); /* what FLUSHDB noted: wake_readers has seen to it */
 }
 
-static void begin(struct applier *a)
+static void begin(struct applier *a, bool flushes)
 {
-    const struct txn_options options = {.now_ms = node_now(a->repl->node), .db = a->db, .may_wait = true, .follow = true};
+    const struct txn_options options = {.now_ms = node_now(a->repl->node), .db = a->db, .may_wait = true, .follow = true,
+                                        .all_slots = flushes, .stops_writer = flushes};
 
     a->x.now_ms = options.now_ms;
     if (txn_begin(a->x.txn, a->x.slots, a->x.slot_count, &options) != OK) {
@@ -189,43 +219,67 @@ void applier_one(struct applier *a, const struct slice *argv, size_t argc, struc
         execute_slots_all(&a->x);
     else if (!plan->single)
         execute_keys_end(&a->x);
-    begin(a);
+    begin(a, false);
     (void)applier_run(a, command, argv, argc, a->db, true);
     txn_command_end(a->x.txn, raw, argv, argc);
     commit(a, raw);
 }
 
-/* Whether everything between MULTI and EXEC fits one transaction. */
+static bool is_named(const struct command *c, const char *name)
+{
+    return strcmp(c->name, name) == 0;
+}
+
+static bool other_databases_are_empty(struct applier *a)
+{
+    for (unsigned db = 0; db < node_databases(a->repl->node); db++)
+        if (db != a->db && set_keys(node_set(a->repl->node), db) > 0)
+            return false;
+    return true;
+}
+
+/*
+ * Whether everything between MULTI and EXEC fits one transaction. Only Redis sends what does not: FUNCTION, and a FLUSHALL that may empty
+ * several databases, each of which needs a command of its own in the frame.
+ */
 static bool is_plain(struct applier *a, const struct stream_transaction *t)
 {
+    bool flushes_all = false, one_database = true;
+
     for (size_t i = 1; i + 1 < t->count; i++) {
         const struct resp_request *q = &t->requests[i];
         const struct command *c =
             registry_resolve(node_registry(a->repl->node), t->words + q->first, q->argc, NULL);
 
-        if (c == NULL || c->run == NULL || !command_arity_fits(c, q->argc) ||
-            ((c->how & COMMAND_NO_TXN) != 0 && strcmp(c->name, "select") != 0))
+        if (c == NULL || c->run == NULL || !command_arity_fits(c, q->argc))
             return false;
+        if ((c->how & (COMMAND_NO_TXN | COMMAND_FLUSHES)) == COMMAND_NO_TXN && !is_named(c, "select") && !is_named(c, "publish") &&
+            !is_named(c, "spublish"))
+            return false;
+        flushes_all |= is_named(c, "flushall");
+        one_database &= !is_named(c, "select") && !is_named(c, "swapdb") && !is_named(c, "move") && !is_named(c, "copy");
     }
-    return true;
+    return !flushes_all || (one_database && other_databases_are_empty(a));
 }
 
 static void apply_plain(struct applier *a, const struct stream_transaction *t, struct slice raw)
 {
     const struct registry *registry = node_registry(a->repl->node);
-    bool all = false;
+    bool all = false, flushes = false;
 
     execute_keys_begin(&a->x);
     for (size_t i = 1; i + 1 < t->count; i++) {
         const struct slice *argv = t->words + t->requests[i].first;
+        const struct command *command = registry_resolve(registry, argv, t->requests[i].argc, NULL);
 
-        keys_add(a, registry_resolve(registry, argv, t->requests[i].argc, NULL), argv, t->requests[i].argc, &all);
+        keys_add(a, command, argv, t->requests[i].argc, &all);
+        flushes |= (command->how & COMMAND_FLUSHES) != 0;
     }
     if (all)
         execute_slots_all(&a->x);
     else
         execute_keys_end(&a->x);
-    begin(a);
+    begin(a, flushes);
     for (size_t i = 1; i + 1 < t->count; i++) {
         const struct resp_request *q = &t->requests[i];
         const struct slice *argv = t->words + q->first;
@@ -236,7 +290,8 @@ static void apply_plain(struct applier *a, const struct stream_transaction *t, s
                 txn_select(a->x.txn, a->db);
             continue;
         }
-        (void)applier_run(a, command, argv, q->argc, a->db, true);
+        a->session.db = a->db;
+        (void)run_raw(a, command, argv, q->argc, q->raw, (command->how & COMMAND_NO_TXN) == 0);
         txn_command_end(a->x.txn, q->raw, argv, q->argc);
     }
     commit(a, raw);
@@ -248,7 +303,7 @@ void applier_transaction(struct applier *a, const struct stream_transaction *t, 
         apply_plain(a, t, raw);
         return;
     }
-    for (size_t i = 0; i < t->count; i++) { /* FLUSHALL among them: as the primary, one by one */
+    for (size_t i = 0; i < t->count; i++) {
         const struct slice *argv = t->words + t->requests[i].first;
         struct plan plan;
 

@@ -238,12 +238,17 @@ void repl_mark(struct repl *r, struct slice text)
     pthread_mutex_unlock(&r->role_lock);
 }
 
+bool repl_takes_messages(struct repl *r)
+{
+    return atomic_load_explicit(&r->listed, memory_order_relaxed) > 0;
+}
+
 void repl_publish(struct repl *r, const struct slice *words, size_t count)
 {
     struct journal_effect effect = {.slot = SLOT_NODE, .kind = JOURNAL_MARK};
     struct buf text = {0};
 
-    if (atomic_load_explicit(&r->listed, memory_order_relaxed) == 0)
+    if (!repl_takes_messages(r))
         return;
     effect.bytes = (uint32_t)words_append(&text, words, count);
     pthread_mutex_lock(&r->publish_lock);

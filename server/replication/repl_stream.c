@@ -15,6 +15,7 @@
 #include "base/clock.h"
 #include "base/log.h"
 #include "server/client/clients.h"
+#include "server/pubsub/pubsub.h"
 #include "server/replication/repl_apply.h"
 #include "server/replication/repl_apply_threads.h"
 #include "server/replication/repl_priv.h"
@@ -293,6 +294,8 @@ static enum err follow(struct stream *st)
         enum err e = step(st);
         size_t had;
 
+        if (node_pubsub(st->repl->node) != NULL)
+            pubsub_catch_up(node_pubsub(st->repl->node));
         if (e == OK)
             continue;
         TRY(settle(st));

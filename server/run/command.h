@@ -13,18 +13,20 @@
 struct call;
 
 enum { /* How the executor runs it, beyond what the facts say. */
-    COMMAND_NO_TXN = 1,  /* touches no keys through a transaction: PING, CONFIG, SCAN, DBSIZE, FLUSHALL ... Inside EXEC it runs
-                          * between two frames, with no slot locked, unless it is WALKS or ALONE */
+    COMMAND_NO_TXN = 1,  /* gets no transaction of its own: PING, CONFIG, SCAN, DBSIZE, FLUSHALL ... Inside EXEC or a script it runs
+                          * apart (inside.h), unless it is ALONE, WALKS, FLUSHES or CONNECTION */
     COMMAND_SLOW = 2,    /* may take long or wait for the disk: always run on a pool thread (KEYS, SCAN, SAVE) */
     COMMAND_CONNECTION = 4, /* changes the connection itself; run by server/run directly (MULTI, EXEC, AUTH, HELLO, QUIT) */
     COMMAND_WALKS = 2048,  /* NO_TXN, and lists or counts keys of any slot (KEYS, SCAN): inside EXEC it runs with every slot locked */
     COMMAND_ALL_SLOTS = 16, /* in a transaction that holds every slot */
-    COMMAND_ALONE = 32,     /* NO_TXN, takes no slot lock and is quick: inside EXEC it runs with the slots locked */
+    COMMAND_ALONE = 32,     /* NO_TXN, and inside EXEC it runs with the slots locked: it waits neither for a slot nor for
+                             * a lock whose owner may do so */
+    COMMAND_FLUSHES = 32768, /* NO_TXN, and empties or swaps databases: as WALKS, and the writer is stopped too (txn_stop_writer) */
     COMMAND_NOT_QUEUED = 64, /* runs at once also between MULTI and EXEC (EXEC, DISCARD, MULTI, WATCH, QUIT, RESET) */
     COMMAND_PREPARES = 256, /* on a thread that may wait it is first run with no slot locked and txn NULL: what takes long and
                              * needs no keys it leaves in executor.prepared. Not inside EXEC */
     COMMAND_LONG = 512,      /* SLOW, and waits for other nodes: on a thread beside the pool's */
-    COMMAND_ROAMS = 1024,    /* outside of a cluster it may touch keys that it did not name: txn_roam */
+    COMMAND_ROAMS = 1024,    /* a script: it may touch keys that it did not name (txn_roam) */
     COMMAND_RENAMED = 128,  /* set by registry_rename: clients know no command by its own name */
     /* Which arguments after the key name fields or members, so that these can be read ahead: */
     COMMAND_NAMES = 4096,         /* all (HMGET) */

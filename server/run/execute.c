@@ -14,11 +14,11 @@
 
 #include "base/check.h"
 #include "base/hash.h"
-#include "base/log.h"
 #include "engine/set/maxdata.h"
 #include "engine/set/set.h"
 #include "engine/set/txn.h"
 #include "server/client/clients.h"
+#include "server/client/monitor.h"
 #include "server/node/node_priv.h"
 #include "server/run/read_ahead.h"
 #include "server/run/stats.h"
@@ -102,18 +102,21 @@ static enum executed run_locked(struct executor *x, struct session *s, const str
 {
     const struct command *command = plan->command;
     struct reply reply = {.out = out, .protocol = s->protocol, .error_at = SIZE_MAX};
-    const struct txn_options options = {.now_ms = x->now_ms, .db = s->db, .may_wait = x->may_wait, .near = x->near,
-                                        .replay = s->is_primary && !s->is_loader,
-                                        .keep_expired = execute_keeps_expired(x), .timeless = s->arrival != NULL,
-                                        .client = s->client,
-                                        .no_touch = s->no_touch && strcmp(command->name, "touch") != 0, .roams = roams,
-                                        .may_roam = execute_roams(x, command),
-                                        .yields = s->client != NULL && s->waiter == NULL, .hash = plan->hash,
-                                        .key = plan->single ? argv[command->single_key] : (struct slice){0}};
+    struct txn_options options = execute_options(x, s);
     enum executed result = EXECUTE_DONE;
     uint64_t generation;
     enum err e;
 
+    options.near = x->near;
+    options.timeless = s->arrival != NULL;
+    options.no_touch = s->no_touch && strcmp(command->name, "touch") != 0;
+    options.may_roam = (command->how & COMMAND_ROAMS) != 0;
+    options.roams = roams;
+    options.stops_writer = roams && x->stops_writer;
+    options.yields = s->client != NULL && s->waiter == NULL;
+    options.hash = plan->hash;
+    if (plan->single)
+        options.key = argv[command->single_key];
     if (command_may_write(command) && !x->may_wait && set_pressed(node_set(x->node)))
         return EXECUTE_AWAY;
     if (__builtin_expect(waits_for_room(x, s, command), 0)) {
@@ -168,12 +171,31 @@ static enum executed run_locked(struct executor *x, struct session *s, const str
         result = EXECUTE_BLOCKED;
         s = NULL; /* no longer ours */
     }
-    if ((e = execute_commit(x, s)) != OK) {
-        log_event(LOG_WARNING, "commit failed: error=%s text=\"%s\"", err_name(e), err_text());
-        abort(); /* memory and store may differ now: recovery from the log puts that right */
-    }
+    execute_commit(x, s);
     if (__builtin_expect(waiting_any(x->node->waiting), 0) && result == EXECUTE_DONE && (command->flags & FACT_READONLY) == 0)
         waiting_serve(x->node->waiting, x, x->keys, x->key_count);
+    return result;
+}
+
+/*
+ * A script learns only while it runs what it needs. On a thread that may wait it begins anew with the right to roam when a slot that it
+ * came upon was held, and once more if it has to stop the writer. MONITOR would show each attempt, so then the first is left out.
+ */
+static enum executed run_script(struct executor *x, struct session *s, const struct plan *plan,
+                                const struct slice *argv, size_t argc, struct slice raw, struct buf *out)
+{
+    enum executed result = EXECUTE_AWAY;
+    bool stopped_writer = false;
+
+    x->stops_writer = false;
+    if (x->node->clients == NULL || !monitor_active(x->node->clients))
+        result = run_locked(x, s, plan, argv, argc, raw, out, false);
+    if (result == EXECUTE_AWAY) {
+        stopped_writer = x->stops_writer;
+        result = run_locked(x, s, plan, argv, argc, raw, out, true);
+    }
+    if (result == EXECUTE_AWAY && x->stops_writer && !stopped_writer)
+        result = run_locked(x, s, plan, argv, argc, raw, out, true);
     return result;
 }
 
@@ -182,12 +204,11 @@ static enum executed run_with_txn(struct executor *x, struct session *s, const s
 {
     enum executed result;
 
+    if (__builtin_expect((plan->command->how & COMMAND_ROAMS) != 0, 0) && x->may_wait)
+        return run_script(x, s, plan, argv, argc, raw, out);
     if (__builtin_expect((plan->command->how & COMMAND_PREPARES) != 0, 0) && x->may_wait)
         prepare(x, s, plan->command, argv, argc, out);
     result = run_locked(x, s, plan, argv, argc, raw, out, false);
-    /* A slot that it came upon was held: */
-    if (__builtin_expect(result == EXECUTE_AWAY, 0) && x->may_wait && (plan->command->how & COMMAND_ROAMS) != 0)
-        result = run_locked(x, s, plan, argv, argc, raw, out, true);
     drop_prepared(x);
     return result;
 }
@@ -225,8 +246,7 @@ static enum executed run_without_txn(struct executor *x, struct session *s, cons
 static enum err queue_gates(struct executor *x, struct session *s, const struct command *command, const struct slice *argv,
                             size_t argc, struct reply *reply)
 {
-    const struct txn_options options = {.now_ms = x->now_ms, .db = s->db, .may_wait = x->may_wait,
-                                        .keep_expired = execute_keeps_expired(x)};
+    const struct txn_options options = execute_options(x, s);
     enum err e = execute_gates(x, s, command, argv, argc, NULL, reply);
 
     if (__builtin_expect(e == OK || e == ERR_REPLIED, 1))

@@ -4,7 +4,7 @@
  * Each thread that runs commands (a worker, a pool thread, replay) has one struct executor. A worker's must not wait:
  * what needs the disk, a held lock or much time comes back as EXECUTE_AWAY, without effect, and is run again by a pool
  * thread, whose executor may wait. Replies may leave only after the journal's tail of then is as safe as appendfsync
- * wants (node_await); the caller sees to that once per turn.
+ * wants; the caller sees to that (server/net/conn_held.c).
  */
 #ifndef CAIRN_SERVER_RUN_EXECUTE_H
 #define CAIRN_SERVER_RUN_EXECUTE_H
@@ -38,7 +38,7 @@ struct executor {
     bool may_wait;
     unsigned near;     /* as in struct txn_options, for the next commands */
     bool met_disk;     /* most keys that it last read ahead were not in the page cache */
-    msec_t now_ms;     /* the owner sets it at the start of each turn */
+    msec_t now_ms;     /* an estimate, which the owner sets at the start of each turn; see execute_now */
     uint64_t clock_ns; /* when the last command ended, if the next follows directly; 0: read the clock */
     msec_t block_ms;   /* after EXECUTE_BLOCKED: for how long; 0: for ever */
     struct wait_request wait; /* of the command that has just said it blocks */
@@ -56,6 +56,7 @@ struct executor {
     struct prepared *interpreter; /* server/script's, kept from one script to the next; NULL: none ran yet */
     int64_t script_us;   /* TIME inside the running script; 0: not asked yet */
     struct recent_command recent[RECENT_COMMANDS];
+    bool stops_writer;   /* a script said ERR_BUSY because it needs txn_options.stops_writer */
     bool held;           /* a command without a transaction met what it may not write now, and said ERR_BUSY */
 };
 
@@ -93,11 +94,11 @@ void execute_prefetch(struct executor *x, unsigned db, const struct plan *plans,
 enum err execute_inside(struct executor *x, struct session *s, const struct command *command, const struct slice *argv,
                         size_t argc, struct slice raw, struct buf *out) WARN_UNUSED;
 
-/* Whether EXEC or a script must commit and unlock its slots before it runs this command. */
-static inline bool execute_needs_unlocked(const struct command *c)
-{
-    return (c->how & COMMAND_NO_TXN) != 0 && (c->how & (COMMAND_ALONE | COMMAND_CONNECTION | COMMAND_WALKS)) == 0;
-}
+/* The options that every transaction of this session begins with. */
+struct txn_options execute_options(const struct executor *x, const struct session *s);
+
+/* Unix time in ms for a command without a transaction: that of the EXEC or script around it, or else the clock's. */
+msec_t execute_now(const struct executor *x);
 
 /* Makes the checks that need no locks: known, arity, NOAUTH, no-multi, NOPERM. False:
  * refused, the error is in out. command: as registry_resolve gave it, NULL included. */
@@ -127,8 +128,12 @@ enum err execute_admit(struct executor *x, struct session *s, const struct comma
 bool execute_meets_busy(struct executor *x, const struct session *s, unsigned db, uint64_t *generation);
 enum executed execute_hold(struct executor *x, uint64_t generation);
 
-/* Commits what the transaction changed and unlocks. s may be NULL. */
-enum err execute_commit(struct executor *x, struct session *s) WARN_UNUSED;
+/*
+ * The commit step: the frame goes into the log, and the transaction's messages, events and invalidations are released with it. Then
+ * the slots are unlocked. s, which may be NULL, learns the position for WAIT. A failure ends the process, because memory and store may
+ * differ; recovery from the log puts that right.
+ */
+void execute_commit(struct executor *x, struct session *s);
 
 /* Gives up a transaction whose command was refused: only what look-ups removed because of its time stays done. */
 void execute_abandon(struct executor *x);
@@ -140,7 +145,7 @@ bool execute_keeps_expired(const struct executor *x);
  * that may wait. */
 enum err execute_expire(struct executor *x, unsigned db, struct slice key) WARN_UNUSED;
 
-/* Serves all who wait for keys, after a whole database has changed; nothing is locked. Inside EXEC: at its end. */
+/* Serves all who wait for keys, after a whole database has changed. Inside EXEC or a script: after its commit. */
 void execute_serve_all(struct executor *x, const struct session *s);
 
 /* CLIENT REPLY, and what ASKING leaves: at the end of a request whose reply is in out from `mark` on. */

@@ -171,26 +171,38 @@ enum err execute_inside(struct executor *x, struct session *s, const struct comm
     return e == OK ? OK : ERR_REPLIED;
 }
 
-enum err execute_commit(struct executor *x, struct session *s)
+void execute_commit(struct executor *x, struct session *s)
 {
     lsn_t end = 0;
     enum err e = txn_commit(x->txn, &end);
 
+    if (__builtin_expect(e != OK, 0)) {
+        log_event(LOG_WARNING, "commit failed: error=%s text=\"%s\"", err_name(e), err_text());
+        abort();
+    }
     txn_end(x->txn);
     if (end > x->end)
         x->end = end;
     if (s != NULL && end > s->last_write)
         s->last_write = end;
-    return e;
 }
 
 void execute_abandon(struct executor *x)
 {
     txn_command_end(x->txn, (struct slice){0}, NULL, 0);
-    if (execute_commit(x, NULL) != OK) {
-        log_event(LOG_WARNING, "commit failed: error=\"%s\"", err_text());
-        abort();
-    }
+    execute_commit(x, NULL);
+}
+
+struct txn_options execute_options(const struct executor *x, const struct session *s)
+{
+    return (struct txn_options){.now_ms = x->now_ms, .reads_clock = !s->is_loader, .db = s->db, .may_wait = x->may_wait,
+                                .replay = s->is_primary && !s->is_loader, .keep_expired = execute_keeps_expired(x),
+                                .client = s->client, .no_touch = s->no_touch};
+}
+
+msec_t execute_now(const struct executor *x)
+{
+    return txn_is_open(x->txn) ? txn_now(x->txn) : node_now(x->node);
 }
 
 bool execute_keeps_expired(const struct executor *x)
@@ -203,20 +215,18 @@ bool execute_keeps_expired(const struct executor *x)
 void execute_serve_all(struct executor *x, const struct session *s)
 {
     if (waiting_any(x->node->waiting))
-        waiting_serve_all(x->node->waiting, x, s->in_exec || s->in_script);
+        waiting_serve_all(x->node->waiting, x, s->in_exec || s->in_script || txn_is_open(x->txn));
 }
 
 enum err execute_expire(struct executor *x, unsigned db, struct slice key)
 {
-    const struct txn_options options = {.now_ms = x->now_ms, .db = db, .may_wait = true,
+    const struct txn_options options = {.now_ms = x->now_ms, .reads_clock = true, .db = db, .may_wait = true,
                                         .keep_expired = execute_keeps_expired(x)};
     slot_t slot = hash_slot(key);
-    size_t locked;
     struct obj *o;
     enum err e;
 
-    (void)txn_slots(x->txn, &locked);
-    if (locked == SLOTS) { /* inside EXEC or a script */
+    if (txn_is_open(x->txn)) { /* inside EXEC or a script, which hold all slots */
         txn_select(x->txn, db);
         e = txn_peek(x->txn, key, &o);
         txn_command_end(x->txn, (struct slice){0}, NULL, 0);

@@ -14,12 +14,6 @@ enum err execute_gates(struct executor *x, struct session *s, const struct comma
 /* A transaction could not begin because of a slot that is occupied. True: the refusal is in the reply. False: to be held. */
 bool execute_refuse_busy(const struct executor *x, struct reply *reply);
 
-/* Whether the command may lock slots beside those of the keys it names: txn_roam. */
-static inline bool execute_roams(const struct executor *x, const struct command *command)
-{
-    return (command->how & COMMAND_ROAMS) != 0 && !node_is_cluster(x->node);
-}
-
 /* The command was refused with the error in the reply: counted; an open MULTI fails. command: NULL if there is none. */
 void execute_rejected(struct executor *x, struct session *s, const struct command *command, const struct reply *reply);
 

@@ -7,6 +7,7 @@
 
 #include "base/check.h"
 #include "engine/set/txn.h"
+#include "engine/set/watches.h"
 #include "server/run/registry.h"
 
 static void *grown(void *array, size_t *capacity, size_t need, size_t item_bytes)
@@ -61,8 +62,10 @@ struct slice multi_raw(const struct multi *m, size_t i)
 
 void multi_unwatch(struct multi *m)
 {
-    for (size_t i = 0; i < m->watch_count; i++)
+    for (size_t i = 0; i < m->watch_count; i++) {
+        key_watch_free(m->watches[i].missing);
         free(m->watches[i].key);
+    }
     m->watch_count = m->watch_bytes = 0;
 }
 
@@ -110,9 +113,8 @@ enum err multi_watch(struct multi *m, struct txn *t, struct slice key)
     m->watches = grown(m->watches, &m->watch_capacity, m->watch_count + 1, sizeof *m->watches);
     w = &m->watches[m->watch_count++];
     m->watch_bytes += sizeof *m->watches + key.size;
-    *w = (struct multi_watch){.db = db, .present = o != NULL, .last_change = o != NULL ? o->last_change : 0,
-                              .deletions = txn_deletions(t, key), .since = txn_log_end(t), .key_size = key.size,
-                              .key = malloc(key.size + 1)};
+    *w = (struct multi_watch){.db = db, .last_change = o != NULL ? o->last_change : 0, .missing = o == NULL ? key_watch_new(t, key) : NULL,
+                              .key_size = key.size, .key = malloc(key.size + 1)};
     check(w->key != NULL);
     memcpy(w->key, key.data, key.size);
     return OK;
@@ -128,19 +130,16 @@ enum err multi_touched(const struct multi *m, struct txn *t, bool *touched)
         const struct multi_watch *w = &m->watches[i];
         struct slice key = slice_of(w->key, w->key_size);
         struct obj *o = NULL;
-        unsigned deletions = txn_deletions(t, key);
 
         txn_select(t, w->db);
         e = txn_read(t, key, OBJ_ANY, &o);
         if (e != OK && e != ERR_NOT_FOUND)
             break;
         e = OK;
-        if ((o != NULL) != w->present)
-            *touched = true;
-        else if (o != NULL)
-            *touched = o->last_change != w->last_change;
-        else /* a key that this look removed as expired counts if it was made since: SWAPDB may have brought an old one */
-            *touched = deletions != w->deletions || txn_expired_change(t) > w->since;
+        if (w->missing != NULL)
+            *touched = o != NULL || key_watch_touched(w->missing);
+        else
+            *touched = o == NULL || o->last_change != w->last_change;
     }
     txn_select(t, db);
     return e;

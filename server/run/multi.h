@@ -9,6 +9,7 @@
 #include "base/types.h"
 
 struct command;
+struct key_watch;
 struct txn;
 
 struct multi_command {
@@ -27,10 +28,8 @@ struct multi_word {
 
 struct multi_watch {
     unsigned db;
-    bool present;
-    lsn_t last_change;
-    unsigned deletions; /* txn_deletions of a key that is not there */
-    lsn_t since;        /* the log's end at WATCH */
+    lsn_t last_change;         /* of a key that existed at WATCH */
+    struct key_watch *missing; /* owned; NULL: the key existed */
     size_t key_size;
     uint8_t *key; /* owned */
 };

@@ -1,11 +1,9 @@
 /*
  * transaction.c - EXEC: all queued commands under the locks of all their slots, as one atomic frame of the log.
  *
- * Commands without a transaction of their own (COMMAND_NO_TXN) run in their place. Those that take no slot lock
- * (COMMAND_ALONE, COMMAND_CONNECTION) run with the slots locked; for those that walk over keys (COMMAND_WALKS) all slots are locked.
- * The others (FLUSHALL, INFO, SAVE ...) could wait for a lock that this thread holds, so the frame is committed before them and another
- * one is begun behind them: such an EXEC is not atomic across that command, everything else in it is. Whatever does not fit a plain
- * transaction runs on a thread that may wait, so that nothing has to be run twice.
+ * The queue is read first to learn which locks it needs (inside.h). Commands that must run apart are put off until after the commit,
+ * and their replies are inserted in their places. Whatever does not fit a plain transaction runs on a thread that may wait, so that
+ * nothing has to be run twice.
  */
 #include <stdio.h>
 #include <stdlib.h>
@@ -13,29 +11,45 @@
 
 #include "base/check.h"
 #include "base/hash.h"
-#include "base/log.h"
 #include "engine/set/maxdata.h"
 #include "engine/set/set.h"
 #include "engine/set/txn.h"
+#include "server/client/monitor.h"
+#include "server/conf/config.h"
 #include "server/node/node_priv.h"
 #include "server/run/busy.h"
 #include "server/run/errors.h"
 #include "server/run/execute_priv.h"
+#include "server/run/inside.h"
 #include "server/run/read_ahead.h"
 #include "server/run/stats.h"
 #include "server/run/waiting.h"
 
-/* Whether a thread that must not wait may try: no command in it has an effect outside of the transaction. */
-static bool is_plain(const struct multi *m)
-{
-    for (size_t i = 0; i < m->count; i++) {
-        const struct command *c = m->commands[i].command;
+/* What the queue needs, and where it stands. */
+struct exec {
+    bool plain;      /* a thread that must not wait may try: a restart would repeat nothing that anybody has seen */
+    bool configures; /* it has CONFIG SET or CONFIG REWRITE */
+    struct txn_options options;
+    size_t inside;      /* the commands before this one run in the transaction, unless they are put off */
+    struct buf put_off; /* struct put_off */
+};
 
-        if ((c->how & (COMMAND_NO_TXN | COMMAND_SLOW | COMMAND_ALL_SLOTS)) != 0 && strcmp(c->name, "ping") != 0 &&
-            strcmp(c->name, "select") != 0 && strcmp(c->name, "echo") != 0)
-            return false;
-    }
-    return true;
+struct put_off { /* a command that runs apart, after commands that follow it in the queue */
+    size_t index, reply_at;
+    unsigned db;
+    int protocol;
+};
+
+static bool is_plain(const struct command *c)
+{
+    static const char *const repeatable[] = {"ping", "select", "echo", "publish", "spublish"};
+
+    if ((c->how & (COMMAND_NO_TXN | COMMAND_SLOW | COMMAND_ALL_SLOTS)) == 0)
+        return true;
+    for (size_t i = 0; i < sizeof repeatable / sizeof *repeatable; i++)
+        if (strcmp(c->name, repeatable[i]) == 0)
+            return true;
+    return false;
 }
 
 static const struct slice *words_of(struct executor *x, const struct multi *m, size_t i)
@@ -49,16 +63,39 @@ static const struct slice *words_of(struct executor *x, const struct multi *m, s
     return x->words;
 }
 
-static struct txn_options options_of(const struct executor *x, const struct session *s)
+/* The transaction ends at the first command that must run apart and is followed by none that uses data. */
+static struct exec exec_plan(struct executor *x, const struct session *s)
 {
-    struct txn_options o = {.now_ms = x->now_ms, .db = s->db, .may_wait = x->may_wait, .replay = s->is_primary && !s->is_loader,
-                            .keep_expired = execute_keeps_expired(x), .client = s->client, .no_touch = s->no_touch, .yields = true};
+    const struct multi *m = &s->multi;
+    const struct node_functions *scripts = x->node->functions;
+    struct exec plan = {.plain = x->node->clients == NULL || !monitor_active(x->node->clients), .options = execute_options(x, s),
+                        .inside = m->count};
 
-    for (size_t i = 0; i < s->multi.count; i++) {
-        o.roams |= execute_roams(x, s->multi.commands[i].command);
-        o.all_slots |= (s->multi.commands[i].command->how & COMMAND_WALKS) != 0;
+    plan.options.yields = true;
+    for (size_t i = 0; i < m->count; i++) {
+        const struct command *c = m->commands[i].command;
+        enum inside needs = INSIDE_KEYS;
+
+        if ((c->how & (COMMAND_NO_TXN | COMMAND_ROAMS)) != 0) {
+            const struct slice *argv = words_of(x, m, i);
+
+            needs = inside_needs(c, argv, m->commands[i].argc);
+            plan.options.stops_writer |= (c->how & COMMAND_ROAMS) != 0 && scripts != NULL &&
+                                         scripts->may_flush(x->node, c, argv, m->commands[i].argc);
+            plan.configures |= strcmp(c->name, "config|set") == 0 || strcmp(c->name, "config|rewrite") == 0;
+        }
+        plan.plain &= is_plain(c);
+        plan.options.roams |= (c->how & COMMAND_ROAMS) != 0;
+        plan.options.all_slots |= needs == INSIDE_ALL_SLOTS || needs == INSIDE_NO_WRITER;
+        plan.options.stops_writer |= needs == INSIDE_NO_WRITER;
+        if (inside_uses_data(c, needs))
+            plan.inside = m->count;
+        else if (needs == INSIDE_APART && plan.inside == m->count)
+            plan.inside = i;
     }
-    return o;
+    plan.plain &= !plan.options.stops_writer;
+    plan.configures &= x->node->config != NULL;
+    return plan;
 }
 
 /* The keys and slots of everything: queued commands and watched keys. */
@@ -115,43 +152,32 @@ static enum err gates(struct executor *x, struct call *c, struct multi *m)
     return OK;
 }
 
-/* A COMMAND_NO_TXN command that may take locks: with nothing locked, between two frames. */
-static enum err run_unlocked(struct executor *x, struct session *s, const struct multi_command *queued,
-                             const struct slice *argv, struct slice raw, struct buf *out)
+static bool is_permitted(struct call *c, const struct multi_command *queued, const struct slice *argv)
 {
-    struct txn_options options;
-    enum err e;
-
-    TRY(execute_commit(x, s));
-    e = execute_inside(x, s, queued->command, argv, queued->argc, raw, out);
-    check(e == OK || e == ERR_REPLIED); /* it may wait */
-    options = options_of(x, s);
-    options.yields = false; /* it cannot begin anew */
-    return txn_begin(x->txn, x->slots, x->slot_count, &options);
+    if (execute_permit(c->executor, c->session, queued->command, argv, queued->argc, c->reply) == OK)
+        return true;
+    c->reply->error_at = SIZE_MAX; /* the command's error, not EXEC's */
+    return false;
 }
 
-static enum err run_queue(struct executor *x, struct call *c, struct multi *m)
+static enum err run_inside(struct executor *x, struct call *c, struct exec *plan)
 {
     struct session *s = c->session;
+    struct multi *m = &s->multi;
     unsigned db = s->db;
 
     (void)reply_array(c, m->count);
-    for (size_t i = 0; i < m->count; i++) {
+    for (size_t i = 0; i < plan->inside; i++) {
         const struct multi_command *queued = &m->commands[i];
         const struct slice *argv = words_of(x, m, i);
         struct buf *out = c->reply->out;
         enum err e;
 
         txn_select(x->txn, s->db);
-        if (execute_permit(x, s, queued->command, argv, queued->argc, c->reply) != OK) {
-            c->reply->error_at = SIZE_MAX; /* the command's error, not EXEC's */
+        if (!is_permitted(c, queued, argv))
             continue;
-        }
-        if (execute_needs_unlocked(queued->command)) {
-            if (run_unlocked(x, s, queued, argv, multi_raw(m, i), out) != OK) {
-                log_event(LOG_WARNING, "exec failed: error=\"%s\"", err_text());
-                abort();
-            }
+        if (inside_needs(queued->command, argv, queued->argc) == INSIDE_APART) {
+            buf_append(&plan->put_off, &(struct put_off){i, out->size, s->db, s->protocol}, sizeof(struct put_off));
             continue;
         }
         e = execute_inside(x, s, queued->command, argv, queued->argc, multi_raw(m, i), out);
@@ -161,6 +187,65 @@ static enum err run_queue(struct executor *x, struct call *c, struct multi *m)
         }
     }
     return OK;
+}
+
+static void run_put_off(struct executor *x, struct call *c, const struct exec *plan)
+{
+    const struct put_off *list = (const struct put_off *)plan->put_off.data;
+    struct session *s = c->session;
+    struct buf *out = c->reply->out, rest = {0};
+    size_t count = plan->put_off.size / sizeof *list, first = list[0].reply_at;
+    unsigned db = s->db;
+    int protocol = s->protocol;
+
+    buf_append(&rest, out->data + first, out->size - first);
+    out->size = first;
+    for (size_t i = 0; i < count; i++) {
+        const struct multi_command *queued = &s->multi.commands[list[i].index];
+        size_t from = list[i].reply_at - first, to = i + 1 < count ? list[i + 1].reply_at - first : rest.size;
+
+        s->db = list[i].db;
+        s->protocol = list[i].protocol;
+        inside_run_apart(x, s, queued->command, words_of(x, &s->multi, list[i].index), queued->argc, out);
+        if (to > from)
+            buf_append(out, rest.data + from, to - from);
+    }
+    s->db = db;
+    s->protocol = protocol;
+    buf_free(&rest);
+}
+
+static bool changes_cluster(const struct multi *m)
+{
+    for (size_t i = 0; i < m->count; i++)
+        if (strncmp(m->commands[i].command->name, "cluster|", 8) == 0)
+            return true;
+    return false;
+}
+
+/* redis-cli --cluster fix takes a slot by DELSLOTS, ADDSLOTS, BUMPEPOCH: a claim of another node that came between them would undo it. */
+static void run_after_commit(struct executor *x, struct call *c, const struct exec *plan)
+{
+    struct node *n = c->node;
+    struct multi *m = &c->session->multi;
+    bool guarded = n->exec_guard != NULL && changes_cluster(m);
+
+    if (guarded && plan->configures) /* the settings' lock comes before the cluster's */
+        config_hold(n->config);
+    if (guarded)
+        n->exec_guard(n->exec_guard_context, true);
+    if (plan->put_off.size > 0)
+        run_put_off(x, c, plan);
+    for (size_t i = plan->inside; i < m->count; i++) {
+        const struct slice *argv = words_of(x, m, i);
+
+        if (is_permitted(c, &m->commands[i], argv))
+            inside_run_apart(x, c->session, m->commands[i].command, argv, m->commands[i].argc, c->reply->out);
+    }
+    if (guarded)
+        n->exec_guard(n->exec_guard_context, false);
+    if (guarded && plan->configures)
+        config_release(n->config);
 }
 
 static void read_ahead(struct executor *x, struct session *s)
@@ -174,14 +259,59 @@ static void read_ahead(struct executor *x, struct session *s)
             read_ahead_elements(x, s, m->commands[i].command, words_of(x, m, i), m->commands[i].argc, &done);
 }
 
-static enum err exec_now(struct call *c)
+/* Locks the slots and makes the checks. OK with the transaction open; otherwise EXEC's result. *touched: a watched key has changed. */
+static enum err begin(struct executor *x, struct call *c, const struct exec *plan, bool *touched)
+{
+    struct session *s = c->session;
+    struct multi *m = &s->multi;
+    uint64_t generation;
+    enum err e = txn_begin(x->txn, x->slots, x->slot_count, &plan->options);
+
+    if (e == ERR_AGAIN) {
+        size_t mark = c->reply->out->size;
+
+        x->held = !execute_refuse_busy(x, c->reply);
+        return x->held ? ERR_BUSY : transaction_abort(c, mark);
+    }
+    TRY(e);
+    (void)txn_now(x->txn); /* time stands still from here on */
+    if ((e = multi_touched(m, x->txn, touched)) == OK && !*touched)
+        e = gates(x, c, m);
+    if (e == OK && !*touched && busy_any(x->node->busy) && multi_may_write(m) && execute_meets_busy(x, s, s->db, &generation)) {
+        execute_abandon(x);
+        x->held = execute_hold(x, generation) == EXECUTE_HELD;
+        return ERR_BUSY;
+    }
+    if (e != OK)
+        execute_abandon(x);
+    return e;
+}
+
+/* OK: it is committed, or a watched key has changed. */
+static enum err run_transaction(struct executor *x, struct call *c, struct exec *plan, bool *touched)
+{
+    enum err e;
+
+    TRY(begin(x, c, plan, touched));
+    if (*touched) {
+        execute_abandon(x);
+        return reply_null_array(c);
+    }
+    c->session->in_exec = true;
+    if ((e = run_inside(x, c, plan)) == OK)
+        execute_commit(x, c->session);
+    else
+        txn_end(x->txn);
+    return e;
+}
+
+enum err transaction_exec(struct call *c)
 {
     struct executor *x = c->executor;
     struct session *s = c->session;
     struct multi *m = &s->multi;
-    const struct txn_options options = options_of(x, s);
+    struct exec plan;
     bool touched = false;
-    uint64_t generation;
     enum err e;
 
     if (!m->open)
@@ -190,7 +320,8 @@ static enum err exec_now(struct call *c)
         multi_clear(m, true);
         return reply_error(c, "EXECABORT Transaction discarded because of previous errors.");
     }
-    if (!x->may_wait && (!is_plain(m) || (multi_may_write(m) && set_pressed(node_set(x->node)))))
+    plan = exec_plan(x, s);
+    if (!x->may_wait && (!plan.plain || (multi_may_write(m) && set_pressed(node_set(x->node)))))
         return ERR_COLD;
     if (__builtin_expect(set_overfull(node_set(x->node)), 0) && multi_may_write(m) && !s->is_primary) {
         if (!x->may_wait)
@@ -199,74 +330,18 @@ static enum err exec_now(struct call *c)
     }
     collect(x, m);
     read_ahead(x, s);
-    e = txn_begin(x->txn, x->slots, x->slot_count, &options);
-    if (e == ERR_AGAIN) {
-        size_t mark = c->reply->out->size;
-
-        x->held = !execute_refuse_busy(x, c->reply);
-        if (x->held)
-            return ERR_BUSY;
-        multi_clear(m, true);
-        return transaction_abort(c, mark);
-    }
-    TRY(e);
-    if ((e = multi_touched(m, x->txn, &touched)) != OK) {
-        txn_end(x->txn);
-        return e;
-    }
-    if (touched) {
-        execute_abandon(x);
-        multi_clear(m, true);
-        return reply_null_array(c);
-    }
-    e = gates(x, c, m);
-    if (e != OK) {
-        execute_abandon(x);
-        if (e == ERR_REPLIED)
-            multi_clear(m, true);
-        return e;
-    }
-    if (busy_any(x->node->busy) && multi_may_write(m) && execute_meets_busy(x, s, s->db, &generation)) {
-        execute_abandon(x);
-        x->held = execute_hold(x, generation) == EXECUTE_HELD;
-        return ERR_BUSY;
-    }
-    s->in_exec = true;
-    e = run_queue(x, c, m);
+    if (plan.configures) /* another CONFIG SET may hold that lock while it waits, indirectly, for a slot */
+        config_hold(x->node->config);
+    e = run_transaction(x, c, &plan, &touched);
+    if (plan.configures)
+        config_release(x->node->config);
+    if (e == OK && !touched && (plan.inside < m->count || plan.put_off.size > 0))
+        run_after_commit(x, c, &plan);
     s->in_exec = false;
-    if (e != OK) {
-        txn_end(x->txn);
-        return e;
-    }
-    if ((e = execute_commit(x, s)) != OK) {
-        log_event(LOG_WARNING, "commit failed: error=%s text=\"%s\"", err_name(e), err_text());
-        abort();
-    }
-    if (waiting_any(x->node->waiting))
+    buf_free(&plan.put_off);
+    if (e == OK && !touched && waiting_any(x->node->waiting))
         waiting_serve(x->node->waiting, x, x->keys, x->key_count);
-    multi_clear(m, true);
-    return OK;
-}
-
-static bool changes_cluster(const struct multi *m)
-{
-    for (size_t i = 0; i < m->count; i++)
-        if (strncmp(m->commands[i].command->name, "cluster|", 8) == 0)
-            return true;
-    return false;
-}
-
-/* redis-cli --cluster fix takes a slot by DELSLOTS, ADDSLOTS, BUMPEPOCH: a claim of another node that came between them would undo it. */
-enum err transaction_exec(struct call *c)
-{
-    struct node *n = c->node;
-    bool guarded = n->exec_guard != NULL && c->executor->may_wait && changes_cluster(&c->session->multi);
-    enum err e;
-
-    if (guarded)
-        n->exec_guard(n->exec_guard_context, true);
-    e = exec_now(c);
-    if (guarded)
-        n->exec_guard(n->exec_guard_context, false);
+    if (e == OK || e == ERR_REPLIED)
+        multi_clear(m, true);
     return e;
 }

@@ -463,6 +463,14 @@ void waiting_lost(struct waiting *w, struct slice key)
     pthread_mutex_unlock(&w->lock);
 }
 
+void waiting_wake(struct waiting *w, struct slice key)
+{
+    pthread_mutex_lock(&w->lock);
+    if (queue_find(w, key) != NULL)
+        serve_later(w, key);
+    pthread_mutex_unlock(&w->lock);
+}
+
 static void ready_add(struct executor *x, struct slice key)
 {
     buf_append(&x->ready, &key.size, sizeof key.size);

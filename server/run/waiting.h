@@ -55,7 +55,10 @@ void waiting_note(struct waiting *w, struct executor *x, const struct slice *key
  */
 void waiting_lost(struct waiting *w, struct slice key);
 
-/* The same for all who wait: a whole database has changed. later: only notes it for x's next waiting_serve. */
+/* On a replica: the master's stream is changing the key, whose slot may be locked. Its waiters (XREAD) are served on a pool thread. */
+void waiting_wake(struct waiting *w, struct slice key);
+
+/* As waiting_serve, for all who wait: a whole database has changed. later: only notes it for x's next waiting_serve. */
 void waiting_serve_all(struct waiting *w, struct executor *x, bool later);
 
 /*

@@ -116,7 +116,7 @@ static struct entry *add(struct cache *c, struct entry **at, struct slice body, 
     struct script *s = malloc(sizeof *s + body.size);
 
     check(e != NULL && s != NULL);
-    *s = (struct script){.references = 1, .size = body.size};
+    *s = (struct script){.references = 1, .flushes = (reach_of_names(body) & REACH_FLUSH) != 0, .size = body.size};
     memcpy(s->sha, sha, sizeof s->sha);
     memcpy(s->body, body.data, body.size);
     *e = (struct entry){.script = s, .kept = kept};

@@ -78,6 +78,25 @@ bool script_may_write(struct node *n, const struct command *command, const struc
     return (flags_of(n, strcmp(command->name, "evalsha") == 0, argv[1]) & SCRIPT_NO_WRITES) == 0;
 }
 
+bool script_may_flush(struct node *n, const struct command *command, const struct slice *argv, size_t argc)
+{
+    struct script *script;
+    bool flushes;
+
+    if ((command->flags & FACT_READONLY) != 0)
+        return false;
+    if ((reach_of_arguments(argv, argc) & REACH_FLUSH) != 0)
+        return true;
+    if (command->name[0] == 'f')
+        return (function_reach(n, argv[1]) & REACH_FLUSH) != 0;
+    if (strcmp(command->name, "eval") == 0)
+        return (reach_of_names(argv[1]) & REACH_FLUSH) != 0;
+    script = cache_find(node_scripts(n)->cache, argv[1]);
+    flushes = script != NULL && script->flushes;
+    script_unref(script);
+    return flushes;
+}
+
 enum err script_monitor(struct call *c)
 {
     if (node_clients(c->node) != NULL && monitor_active(node_clients(c->node))) {
@@ -122,11 +141,11 @@ enum err script_eval(struct call *c, bool by_sha, bool read_only)
     TRY(script_check_flags(c, compiled->flags, read_only));
     if (!txn_may_wait(c->txn) && !is_trusted(&compiled->script->quick, compiled->loops))
         return ERR_COLD;
-    run.walks = compiled->walks;
-    TRY(run_prepare(&run));
+    run.reach = compiled->reach;
+    run.flags = compiled->flags;
+    TRY(run_prepare(&run, keys));
     memcpy(name, compiled->script->sha, sizeof name);
     run.name = name;
-    run.flags = compiled->flags;
     run.read_only = read_only || (compiled->flags & SCRIPT_NO_WRITES) != 0;
     lua_rawgeti(it->lua, LUA_REGISTRYINDEX, it->globals);
     push_words(it->lua, c->argv + 3, keys);

@@ -103,6 +103,16 @@ unsigned function_flags(struct node *n, struct slice name)
     return flags;
 }
 
+unsigned function_reach(struct node *n, struct slice name)
+{
+    struct library_set *set = libraries_ref(n);
+    size_t at = place_of(set, name);
+    unsigned reach = at < set->function_count ? set->functions[at]->library->reach : 0;
+
+    libraries_unref(set);
+    return reach;
+}
+
 /* ---- FCALL ---- */
 
 static enum err count_keys(struct call *c, size_t *out)
@@ -135,11 +145,11 @@ enum err function_call(struct call *c, bool read_only)
     TRY(script_check_flags(c, f->flags, read_only));
     if (!txn_may_wait(c->txn) && !is_trusted(&f->library->quick, f->library->loops))
         return ERR_COLD;
-    run.walks = f->library->walks;
-    TRY(run_prepare(&run));
+    run.reach = f->library->reach;
+    run.flags = f->flags;
+    TRY(run_prepare(&run, keys));
     run.name = f->name;
     run.callback = callback;
-    run.flags = f->flags;
     run.read_only = read_only || (f->flags & SCRIPT_NO_WRITES) != 0;
     lua_rawgeti(it->lua, LUA_REGISTRYINDEX, callback);
     push_words(it->lua, c->argv + 3, keys);

@@ -393,7 +393,8 @@ enum err compiled_add(struct interpreter *it, struct script *take_script, const 
     if (l->count == l->capacity)
         list_grow(l);
     l->entries[l->count] = (struct compiled){.script = take_script, .body_hash = hash_sum(body), .flags = header.flags, .loops = it->loops,
-                                             .walks = script_may_walk(body), .function = luaL_ref(it->lua, LUA_REGISTRYINDEX)};
+                                             .reach = reach_of_text(it->scripts->node, body),
+                                             .function = luaL_ref(it->lua, LUA_REGISTRYINDEX)};
     index_add(l, l->by_sha, sha_hash((const uint8_t *)take_script->sha), (uint32_t)l->count);
     index_add(l, l->by_body, l->entries[l->count].body_hash, (uint32_t)l->count);
     *out = &l->entries[l->count++];

@@ -504,7 +504,7 @@ static void close_set(void *set)
 
 enum err libraries_open(struct node *n)
 {
-    static const struct node_functions functions = {open_set, libraries_source, close_set, script_may_write};
+    static const struct node_functions functions = {open_set, libraries_source, close_set, script_may_write, script_may_flush};
     struct libraries *l = node_scripts(n)->libraries;
     struct store_value value = {0};
     struct library **list = NULL;

@@ -21,7 +21,8 @@ struct library {
     struct buf code;
     struct function *functions;
     size_t count;
-    bool loops, walks;
+    bool loops;
+    unsigned reach; /* reach_of_text */
     atomic_uint quick; /* is_trusted */
 };
 
@@ -47,6 +48,9 @@ int library_register(lua_State *lua); /* redis.register_function */
 
 /* The callback of a function in this interpreter, which has the current libraries then. NULL: there is none of that name. */
 const struct function *function_find(struct interpreter *it, struct slice name, int *callback);
+
+/* The reach of its library; 0: there is no such function. */
+unsigned function_reach(struct node *n, struct slice name);
 
 /* The flags of a function of that name; SCRIPT_PLAIN: there is none. */
 unsigned function_flags(struct node *n, struct slice name);

@@ -232,7 +232,7 @@ enum err library_read(struct interpreter *it, struct slice code, struct library 
     atomic_init(&l->references, 1);
     l->name = header.name;
     l->loops = it->loops;
-    l->walks = script_may_walk(code);
+    l->reach = reach_of_text(it->scripts->node, code);
     buf_append_slice(&l->code, code);
     if ((e = run_text(it, l)) != OK) {
         library_unref(l);

@@ -135,16 +135,14 @@ static void lend(struct interpreter *it, struct run *run, struct lent *l)
 {
     struct executor *x = run->call->executor;
     struct session *s = run->call->session;
-    const slot_t *held = x->slots;
-    size_t held_count = x->slot_count;
+    size_t held_count; /* an earlier command of the same EXEC may have locked more than its keys */
+    const slot_t *held = txn_slots(x->txn, &held_count);
 
     *l = (struct lent){.keys = x->keys, .slots = x->slots, .key_capacity = x->key_capacity, .slot_capacity = x->slot_capacity,
                        .key_count = x->key_count, .slot_count = x->slot_count, .db = s->db, .protocol = s->protocol,
                        .in_script = s->in_script};
     run->slots = x->slots;
     run->slot_count = x->slot_count;
-    if (!node_is_cluster(x->node)) /* an earlier command of the same EXEC may have locked more than its keys */
-        held = txn_slots(x->txn, &held_count);
     run_note_locked(it, held, held_count);
     if (it->key_capacity == 0) {
         it->key_capacity = it->slot_capacity = KEYS_AT_FIRST;

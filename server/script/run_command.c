@@ -1,8 +1,9 @@
 /*
  * run_command.c - the commands that a script calls: their words, whether they may run, the slots that they need.
  *
- * A key of a slot that was not declared is an error in a cluster. Outside of one the slot is locked as soon as it is named (txn_cover),
- * and before its first write a script takes the right to wait for such locks (txn_roam), so that two of them cannot wait for each other.
+ * The slot of a key that was not declared is locked as soon as it is named (txn_cover). Before its first write a script takes the right
+ * to wait for such locks (txn_roam), so that two of them cannot wait for each other. In a cluster, scripts that stay within their slot by
+ * their flags or plainly by their text (reach.c) do without, and so write side by side.
  */
 #include "server/script/script_priv.h"
 
@@ -10,12 +11,11 @@
 #include <stdlib.h>
 
 #include "base/check.h"
-#include "base/glob.h"
 #include "base/hash.h"
-#include "base/log.h"
 #include "server/acl/acl.h"
 #include "server/node/node.h"
 #include "server/run/busy.h"
+#include "server/run/inside.h"
 #include "server/run/waiting.h"
 
 /* ---- Slots ---- */
@@ -153,38 +153,65 @@ static void note_ready(struct run *run, struct executor *x)
         waiting_note(w, x, x->keys, x->key_count);
 }
 
+/* The result of txn_roam and its like, for a script that may have changed something. */
+static enum err locked(enum err e, struct reply *reply)
+{
+    if (e != ERR_AGAIN)
+        return e;
+    return refuse(reply, "TRYAGAIN The script has already written, and this command needs a lock that is in use. Write the command's name "
+                         "in quotes in the script's text, so that the lock is taken in advance");
+}
+
 /* Locks what is not locked yet. OK; ERR_REPLIED; ERR_BUSY: the script must begin anew. */
 static enum err cover(struct run *run, struct interpreter *it, struct executor *x, bool writes, struct reply *reply)
 {
-    if (!node_is_cluster(x->node) && writes)
-        TRY(txn_roam(x->txn));
+    if (run->roams && writes)
+        TRY(locked(txn_roam(x->txn), reply));
     for (size_t i = 0; i < x->slot_count; i++) {
         if (is_covered(it, x->slots[i]))
             continue;
-        if (node_is_cluster(x->node))
-            return refuse(reply, run->flags & SCRIPT_PLAIN
-                                     ? "ERR Script attempted to access a non local key in a cluster node"
-                                     : "ERR Script attempted to access keys that do not hash to the same slot");
-        TRY(txn_cover(x->txn, x->slots[i]));
+        TRY(locked(txn_cover(x->txn, x->slots[i]), reply));
         it->covered[x->slots[i] / 64] |= UINT64_C(1) << (x->slots[i] % 64);
     }
     return OK;
 }
 
-/* In a cluster a slot may be on its way to another node, and some of its keys there already. */
-static enum err check_here(struct run *run, struct executor *x, const struct command *command, const struct slice *argv, size_t argc,
+static bool begins_with(const struct buf *out, size_t mark, const char *prefix)
+{
+    return out->size - mark >= strlen(prefix) && memcmp(out->data + mark, prefix, strlen(prefix)) == 0;
+}
+
+/* In a cluster the slot may belong to another node, or be on its way there with some of its keys gone already. */
+static enum err check_here(struct run *run, struct txn *txn, const struct command *command, const struct slice *argv, size_t argc,
                            struct reply *reply)
 {
     size_t mark = reply->out->size;
-    enum err e = execute_route(x, run->call->session, command, argv, argc, x->txn, reply);
+    enum err e = execute_route(run->call->executor, run->call->session, command, argv, argc, txn, reply);
+    bool crosses = e == ERR_REPLIED && begins_with(reply->out, mark, "-CROSSSLOT");
+    struct call c = {.reply = reply};
 
-    if (e != ERR_REPLIED)
-        return e;
-    if (memcmp(reply->out->data + mark, "-MOVED", 6) != 0 && memcmp(reply->out->data + mark, "-ASK", 4) != 0)
+    if (!crosses && (e != ERR_REPLIED || (!begins_with(reply->out, mark, "-MOVED") && !begins_with(reply->out, mark, "-ASK"))))
         return e;
     reply->out->size = mark;
     reply->error_at = SIZE_MAX;
+    if (crosses)
+        return reply_error(&c, "ERR Command '%s' in script attempted to access keys that don't hash to the same slot", command->name);
     return refuse(reply, "ERR Script attempted to access a non local key in a cluster node");
+}
+
+/* A script with a header stays in one slot unless it has the flag allow-cross-slot-keys. */
+static enum err check_own_slot(struct run *run, struct executor *x, const struct command *command, const struct slice *argv, size_t argc,
+                               struct reply *reply)
+{
+    if (!node_is_cluster(x->node) || (run->flags & (SCRIPT_PLAIN | SCRIPT_CROSS_SLOTS)) != 0 || x->key_count == 0)
+        return OK;
+    if (run->own_slot == SLOTS && x->slot_count == 1)
+        run->own_slot = x->slots[0];
+    if (x->slot_count == 1 && x->slots[0] == run->own_slot)
+        return OK;
+    if (check_here(run, NULL, command, argv, argc, reply) == ERR_REPLIED)
+        return ERR_REPLIED;
+    return refuse(reply, "ERR Script attempted to access keys that do not hash to the same slot");
 }
 
 static enum err prepare_keys(struct run *run, struct interpreter *it, const struct command *command, const struct slice *argv, size_t argc,
@@ -207,8 +234,9 @@ static enum err prepare_keys(struct run *run, struct interpreter *it, const stru
     }
     if (x->slot_count == 0)
         return OK;
+    TRY(check_own_slot(run, x, command, argv, argc, reply));
     TRY(cover(run, it, x, writes, reply));
-    TRY(check_here(run, x, command, argv, argc, reply));
+    TRY(check_here(run, x->txn, command, argv, argc, reply));
     if (writes && busy_any(node_busy(x->node)) && execute_meets_busy(x, run->call->session, run->call->session->db, &generation)) {
         if (!txn_may_wait(x->txn))
             return ERR_BUSY;
@@ -221,63 +249,39 @@ static enum err prepare_keys(struct run *run, struct interpreter *it, const stru
 
 /* ---- Running it ---- */
 
-static bool needs_unlocked(const struct command *c, const struct slice *argv, size_t argc)
-{
-    if (strcmp(c->name, "debug") == 0 && argc > 1 && slice_is(argv[1], "SLEEP"))
-        return false; /* tests use it to see that time stands still */
-    return execute_needs_unlocked(c);
-}
-
-/*
- * A command that takes locks itself (FLUSHALL, INFO ...), as inside EXEC: what the script has changed is committed, the command runs
- * with nothing locked, and another frame begins behind it.
- */
-static enum err run_unlocked(struct run *run, struct interpreter *it, const struct command *command, const struct slice *argv, size_t argc,
-                             struct buf *out)
+/* Until it uses data, a script may let go of its slots and take them again: nobody can tell. It then takes all that it may need. */
+static enum err run_apart(struct run *run, struct interpreter *it, const struct command *command, const struct slice *argv, size_t argc,
+                          struct reply *reply)
 {
     struct executor *x = run->call->executor;
     struct session *s = run->call->session;
-    struct txn_options options = {.now_ms = x->now_ms, .db = s->db, .may_wait = true, .roams = !node_is_cluster(x->node) || run->walks,
-                                  .keep_expired = execute_keeps_expired(x), .client = s->client, .no_touch = s->no_touch};
-    bool may_wait = x->may_wait;
-    size_t locked;
-    enum err e;
+    struct txn_options options = execute_options(x, s);
+    struct call c = {.reply = reply};
 
-    if (!txn_may_wait(x->txn))
+    if (run->used_data || s->in_exec)
+        return reply_error(&c, "ERR '%s' cannot be part of a transaction: a script outside of MULTI may call it before it uses any key",
+                           command->name);
+    if (!x->may_wait)
         return ERR_COLD;
-    (void)txn_slots(x->txn, &locked);
-    options.all_slots = locked == SLOTS; /* the EXEC around it may need them */
-    if (execute_commit(x, s) != OK) {
-        log_event(LOG_WARNING, "commit failed: error=\"%s\"", err_text());
-        abort();
-    }
-    x->may_wait = true;
-    e = execute_inside(x, s, command, argv, argc, (struct slice){0}, out);
-    x->may_wait = may_wait;
-    check(e == OK || e == ERR_REPLIED);
+    execute_abandon(x);
+    inside_run_apart(x, s, command, argv, argc, reply->out);
+    options.roams = true;
+    options.stops_writer = (run->reach & REACH_FLUSH) != 0;
     check(txn_begin(x->txn, run->slots, run->slot_count, &options) == OK);
-    run_note_locked(it, run->slots, options.all_slots && !node_is_cluster(x->node) ? SLOTS : run->slot_count);
-    return e;
+    run_note_locked(it, run->slots, run->slot_count);
+    return OK;
 }
 
-/*
- * KEYS, SCAN and the like: the script gets every slot, up to its end. That takes the right to roam. Only in a cluster can a script have
- * written without it, if script_may_walk was wrong; while another script has the right, this one is then divided as by FLUSHALL.
- */
-static enum err run_walk(struct run *run, struct interpreter *it, const struct command *command, const struct slice *argv, size_t argc)
+/* Takes what a command without a transaction of its own needs. */
+static enum err prepare_node(struct interpreter *it, struct executor *x, const struct command *command, enum inside needs,
+                             struct reply *reply)
 {
-    struct executor *x = run->call->executor;
-    bool cluster = node_is_cluster(x->node);
-
-    if (!txn_may_wait(x->txn))
+    if (((command->how & COMMAND_SLOW) != 0 || needs != INSIDE_KEYS) && !txn_may_wait(x->txn))
         return ERR_COLD;
-    if (!cluster)
-        TRY(txn_roam(x->txn));
-    if (!txn_cover_all(x->txn))
-        return run_unlocked(run, it, command, argv, argc, &it->reply);
-    if (!cluster) /* in a cluster the slots of keys that were not declared stay forbidden */
+    TRY(locked(inside_prepare(x, needs), reply));
+    if (needs != INSIDE_KEYS)
         run_note_locked(it, NULL, SLOTS);
-    return execute_inside(x, run->call->session, command, argv, argc, (struct slice){0}, &it->reply);
+    return OK;
 }
 
 /* False: it was killed before, and ends now. */
@@ -298,41 +302,39 @@ static enum err run_inside(struct run *run, struct interpreter *it, const struct
     struct session *s = run->call->session;
     struct reply reply = {.out = &it->reply, .protocol = s->protocol, .error_at = SIZE_MAX};
     enum err e = check_allowed(run, command, argv, argc, &reply);
+    enum inside needs = e == OK ? inside_needs(command, argv, argc) : INSIDE_KEYS;
 
-    if (e == OK)
-        e = prepare_keys(run, it, command, argv, argc, &reply);
+    if (needs == INSIDE_APART)
+        e = run_apart(run, it, command, argv, argc, &reply);
+    else if (e == OK && (e = prepare_keys(run, it, command, argv, argc, &reply)) == OK && (command->how & COMMAND_NO_TXN) != 0)
+        e = prepare_node(it, x, command, needs, &reply);
     if (e == ERR_REPLIED)
         execute_count_refusal(x, command, &reply);
-    if (e != OK)
+    if (e != OK || needs == INSIDE_APART)
         return e;
     if ((command->flags & FACT_WRITE) != 0 && !may_write(run, it))
         return ERR_BUSY;
-    if ((command->how & COMMAND_WALKS) != 0)
-        return run_walk(run, it, command, argv, argc);
-    if (needs_unlocked(command, argv, argc))
-        return run_unlocked(run, it, command, argv, argc, &it->reply);
+    run->used_data |= inside_uses_data(command, needs);
     txn_select(x->txn, s->db);
-    e = execute_inside(x, s, command, argv, argc, (struct slice){0}, &it->reply);
-    if ((command->how & COMMAND_NO_TXN) != 0 && (command->flags & (FACT_READONLY | FACT_FAST)) == 0 && e != ERR_COLD && e != ERR_BUSY)
-        txn_must_finish(x->txn);
-    return e;
+    return execute_inside(x, s, command, argv, argc, (struct slice){0}, &it->reply);
 }
 
-bool script_may_walk(struct slice text)
-{
-    static const char *const patterns[] = {"*['\"]keys['\"]*", "*['\"]scan['\"]*", "*['\"]randomkey['\"]*", "*keysinslot['\"]*"};
-
-    for (size_t i = 0; i < sizeof patterns / sizeof *patterns; i++)
-        if (glob_match(slice_str(patterns[i]), text, true))
-            return true;
-    return false;
-}
-
-enum err run_prepare(struct run *run)
+enum err run_prepare(struct run *run, size_t keys)
 {
     struct call *c = run->call;
+    bool cluster = node_is_cluster(c->node), one_slot = cluster && (run->flags & (SCRIPT_PLAIN | SCRIPT_CROSS_SLOTS)) == 0;
 
-    return run->walks && node_is_cluster(c->node) && !c->session->in_exec && txn_can_restart(c->txn) ? txn_roam(c->txn) : OK;
+    (void)txn_now(c->txn); /* time stands still from here on */
+    run->reach |= reach_of_arguments(c->argv, c->argc);
+    run->roams = !cluster || (run->reach & REACH_ALL_SLOTS) != 0 || (!one_slot && (run->reach & REACH_OTHER_KEYS) != 0);
+    run->own_slot = one_slot && keys > 0 ? hash_slot(c->argv[3]) : SLOTS;
+    if ((run->reach & REACH_FLUSH) == 0 || c->session->in_exec || (c->command->flags & FACT_READONLY) != 0 || !txn_can_restart(c->txn))
+        return OK;
+    if (!c->executor->may_wait)
+        return ERR_COLD;
+    c->executor->stops_writer = true;
+    TRY(txn_roam(c->txn));
+    return txn_stop_writer(c->txn);
 }
 
 int run_command(lua_State *lua, bool raise)

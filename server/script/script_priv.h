@@ -36,6 +36,7 @@ struct script { /* constant once it is in the cache, but for the first two */
     atomic_uint references;
     atomic_uint quick; /* how often it was over soon: is_trusted */
     char sha[SCRIPT_SHA + 1]; /* lower case */
+    bool flushes;             /* its text has REACH_FLUSH */
     size_t size;
     uint8_t body[];
 };
@@ -89,7 +90,8 @@ struct compiled {
     struct script *script;
     uint64_t body_hash;
     unsigned flags; /* of its header */
-    bool loops, walks;
+    bool loops;
+    unsigned reach; /* reach_of_text */
     int function;   /* in the registry */
 };
 
@@ -202,7 +204,10 @@ struct run {
     const char *name;      /* sha or function, for errors */
     unsigned flags;
     bool read_only, is_function;
-    bool walks;            /* script_may_walk */
+    unsigned reach;        /* of its text and its arguments */
+    bool roams;            /* it takes the right to roam before its first write */
+    bool used_data;        /* so a command that has to run apart would divide it */
+    unsigned own_slot;     /* in a cluster, the only slot that its flags allow it; SLOTS: none yet */
     int protocol;          /* redis.setresp */
     bool wrote, killed; /* what its thread knows of its fate */
     int callback;          /* of a function */
@@ -215,10 +220,14 @@ struct run {
     enum err stop;         /* ERR_COLD, ERR_BUSY: it must begin anew on another thread. OK: it goes on */
 };
 
-/* Whether the text names a command that needs every slot, such as KEYS. A guess: names may be computed. */
-bool script_may_walk(struct slice text);
-/* Takes what the script cannot wait for once it has written. ERR_BUSY: it must begin anew. */
-enum err run_prepare(struct run *run) WARN_UNUSED;
+/* What a script may need beyond the slots of its declared keys (reach.c). */
+enum { REACH_OTHER_KEYS = 1, REACH_ALL_SLOTS = 2, REACH_FLUSH = 4 };
+unsigned reach_of_text(struct node *n, struct slice text);
+unsigned reach_of_names(struct slice text); /* without REACH_OTHER_KEYS */
+unsigned reach_of_arguments(const struct slice *argv, size_t argc);
+
+/* With run->flags and run->reach set: takes what the script cannot wait for later. ERR_COLD, ERR_BUSY: it must begin anew. */
+enum err run_prepare(struct run *run, size_t keys) WARN_UNUSED;
 
 /* The slots whose keys the script may use without locking more. With count SLOTS, slots is not read. */
 void run_note_locked(struct interpreter *it, const slot_t *slots, size_t count);
@@ -267,6 +276,7 @@ enum err script_count_keys(struct call *c, size_t *out) WARN_UNUSED; /* argv[2];
 enum err script_check_flags(struct call *c, unsigned flags, bool read_only) WARN_UNUSED;
 /* EVAL, FCALL and their kin: what their header or flags say. */
 bool script_may_write(struct node *n, const struct command *command, const struct slice *argv, size_t argc);
+bool script_may_flush(struct node *n, const struct command *command, const struct slice *argv, size_t argc);
 enum err script_monitor(struct call *c) WARN_UNUSED; /* MONITOR shows the call before the commands in it. ERR_COLD: elsewhere */
 void push_words(lua_State *lua, const struct slice *words, size_t count); /* as an array */
 

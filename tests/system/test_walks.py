@@ -50,16 +50,16 @@ def _() -> None:
             clients(s, 6, work)
 
 
-@test("scripts of a cluster that compute the name of KEYS do not wait for each other for ever, and still keep to their slot")
+@test("scripts of a cluster that compute the name of KEYS do not wait for each other for ever, and keep to the slots of their flags")
 def _() -> None:
-    body = "redis.call('INCR', KEYS[1]) redis.call(ARGV[1], '*') return redis.pcall('GET', 'elsewhere').err"
+    body = "#!lua\nredis.call('INCR', KEYS[1]) redis.call(ARGV[1], '*') return redis.pcall('GET', 'elsewhere').err"
 
     def work(c: Connection, number: int) -> None:
         for _ in range(ROUNDS):
-            true(b"non local key" in c.must("EVAL", body, 1, f"key:{number}", "KEYS"), "another slot was read")
+            true(b"same slot" in c.must("EVAL", body, 1, f"key:{number}", "KEYS"), "another slot was read")
         equal(int(c.must("GET", f"key:{number}")), ROUNDS)
         replies = c.pipeline([("MULTI",), ("KEYS", "x"), ("EVAL", body, 1, f"key:{number}", "KEYS"), ("EXEC",)])
-        true(b"non local key" in plain(replies[-1])[1], "another slot was read in a transaction")
+        true(b"same slot" in plain(replies[-1])[1], "another slot was read in a transaction")
 
     with node(cluster=True) as s:
         clients(s, 4, work)

@@ -85,6 +85,12 @@ enum err execute_expire(struct executor *x, unsigned db, struct slice key)
     return OK; /* SCAN is not run here */
 }
 
+msec_t execute_now(const struct executor *x)
+{
+    (void)x;
+    return 0; /* only SCAN asks */
+}
+
 static enum err nothing(struct call *c)
 {
     return reply_ok(c);

@@ -1,0 +1,70 @@
+/*
+ * inside.c - which locks a command needs inside EXEC or a script, and running those that need none to be held.
+ */
+#include "server/run/inside.h"
+
+#include <string.h>
+
+#include "base/check.h"
+
+/* Commands whose needs depend on one of their words: on the subcommand, or on any word from there on. */
+static const struct {
+    const char *command, *word;
+    enum inside needs;
+} exceptions[] = {
+    {"debug", "digest", INSIDE_ALL_SLOTS},   {"debug", "digest-value", INSIDE_ALL_SLOTS}, {"debug", "object", INSIDE_ALL_SLOTS},
+    {"debug", "populate", INSIDE_ALL_SLOTS}, {"debug", "drain", INSIDE_APART},            {"debug", "evict", INSIDE_APART},
+    {"debug", "flush-store", INSIDE_APART},  {"debug", "loadaof", INSIDE_APART},          {"debug", "reload", INSIDE_APART},
+    {"config|set", "port", INSIDE_APART},    {"config|set", "bind", INSIDE_APART}, /* they wait for the main thread */
+};
+
+static bool has_word(const struct command *command, const struct slice *argv, size_t argc, const char *word)
+{
+    if (command->parent == NULL)
+        return argc > 1 && slice_is(argv[1], word);
+    for (size_t i = 2; i < argc; i += 2)
+        if (slice_is(argv[i], word))
+            return true;
+    return false;
+}
+
+enum inside inside_needs(const struct command *command, const struct slice *argv, size_t argc)
+{
+    if ((command->how & COMMAND_NO_TXN) == 0)
+        return INSIDE_KEYS;
+    for (size_t i = 0; (command->how & COMMAND_SLOW) != 0 && i < sizeof exceptions / sizeof *exceptions; i++)
+        if (strcmp(command->name, exceptions[i].command) == 0 && has_word(command, argv, argc, exceptions[i].word))
+            return exceptions[i].needs;
+    if ((command->how & COMMAND_FLUSHES) != 0)
+        return INSIDE_NO_WRITER;
+    if ((command->how & COMMAND_WALKS) != 0)
+        return INSIDE_ALL_SLOTS;
+    return (command->how & (COMMAND_ALONE | COMMAND_CONNECTION)) != 0 ? INSIDE_KEYS : INSIDE_APART;
+}
+
+bool inside_uses_data(const struct command *command, enum inside needs)
+{
+    if (needs != INSIDE_KEYS)
+        return needs != INSIDE_APART;
+    return (command->how & COMMAND_NO_TXN) == 0 || (command->flags & (FACT_READONLY | FACT_WRITE | FACT_MAY_REPLICATE)) != 0;
+}
+
+enum err inside_prepare(struct executor *x, enum inside needs)
+{
+    enum err e = OK;
+
+    check(needs != INSIDE_APART);
+    if (needs == INSIDE_NO_WRITER && (e = txn_stop_writer(x->txn)) == ERR_BUSY)
+        x->stops_writer = true;
+    return e == OK && needs != INSIDE_KEYS ? txn_cover_all(x->txn) : e;
+}
+
+void inside_run_apart(struct executor *x, struct session *s, const struct command *command, const struct slice *argv, size_t argc,
+                      struct buf *out)
+{
+    enum err e;
+
+    check(x->may_wait && !txn_is_open(x->txn));
+    e = execute_inside(x, s, command, argv, argc, (struct slice){0}, out);
+    check(e == OK || e == ERR_REPLIED); /* it may wait */
+}
