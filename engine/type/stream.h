@@ -58,10 +58,14 @@ enum stream_refs_rule {
     STREAM_REFS_ACKED,  /* it does not go */
 };
 
+struct stream_node_limits {
+    uint64_t entries, bytes; /* stream-node-max-entries and -bytes; 0: no limit */
+};
+
 struct stream_trim {
     enum { STREAM_TRIM_NONE, STREAM_TRIM_MAXLEN, STREAM_TRIM_MINID } by;
     bool approximate;    /* only whole nodes, as Redis has them */
-    uint64_t node;       /* entries of a node */
+    struct stream_node_limits node;
     uint64_t limit;      /* of removed entries, if approximate; 0: none */
     uint64_t length_max;
     struct stream_id id_min;

@@ -7,7 +7,7 @@
 
 #include <stdlib.h>
 
-enum { REMOVE_PIECE = 256, ROW_BYTES = 256 };
+enum { REMOVE_PIECE = 256, ROW_BYTES = 256, SEEN_LOGGED_MS = 1000 };
 
 /* ---- Rows that end with a name ---- */
 
@@ -172,39 +172,43 @@ enum err stream_group_destroy(struct txn *t, struct obj *o, const struct stream_
 
 /* ---- Counting what was read ---- */
 
-enum err stream_has_holes(struct txn *t, struct obj *o, struct stream_id from, bool *out)
+/* Whether XDEL has removed an entry at or after `from`, so that counting from there does not work. */
+static bool has_holes(const struct stream_head *head, struct stream_id from)
 {
-    struct stream_head head = stream_head_get(o);
-    struct stream_id first;
-
-    *out = false;
-    if (obj_count(o) == 0 || stream_id_is_zero(head.deleted) || stream_id_compare(head.first, head.deleted) > 0 ||
-        stream_id_compare(from, head.deleted) > 0)
-        return OK;
-    TRY(stream_edge(t, o, false, &first));
-    *out = stream_id_compare(first, head.deleted) <= 0;
-    return OK;
+    return !stream_id_is_zero(head->deleted) && stream_id_compare(from, head->deleted) <= 0;
 }
 
 int64_t stream_position_of(const struct stream_head *head, uint64_t count, struct stream_id first, struct stream_id id)
 {
     int last = stream_id_compare(id, head->last), order = stream_id_compare(id, first);
 
-    if (last == 0 || head->added == 0 || (count == 0 && last < 0))
+    if (head->added == 0 || (count == 0 && last <= 0))
         return (int64_t)head->added;
-    if (last > 0 || order > 0 || (!stream_id_is_zero(head->deleted) && stream_id_compare(head->deleted, first) >= 0))
+    if (!stream_id_is_zero(id) && stream_id_compare(id, head->deleted) < 0)
+        return STREAM_READ_UNKNOWN;
+    if (last == 0)
+        return (int64_t)head->added;
+    if (last > 0 || order > 0 || has_holes(head, first))
         return STREAM_READ_UNKNOWN;
     return (int64_t)(head->added - count) + (order == 0);
 }
 
-enum err stream_position(struct txn *t, struct obj *o, struct stream_id id, int64_t *out)
+enum err stream_group_advance(struct txn *t, struct obj *o, struct stream_group *g, const struct stream_id *ids, size_t count)
 {
     struct stream_head head = stream_head_get(o);
-    struct stream_id first = {0};
+    struct stream_id first = head.first;
+    struct slice run;
 
-    if (obj_count(o) > 0 && stream_id_compare(id, head.last) < 0)
+    /* The first entry is often on disk only. It is not needed while the group counts on from an entry that still exists. */
+    if (g->row.read == STREAM_READ_UNKNOWN || has_holes(&head, g->row.last) || stream_get(t, o, g->row.last, &run) != OK)
         TRY(stream_edge(t, o, false, &first));
-    *out = stream_position_of(&head, obj_count(o), first, id);
+    for (size_t i = 0; i < count; i++) {
+        if (g->row.read != STREAM_READ_UNKNOWN && stream_id_compare(g->row.last, first) >= 0 && !has_holes(&head, g->row.last))
+            g->row.read++;
+        else
+            g->row.read = stream_position_of(&head, obj_count(o), first, ids[i]);
+        g->row.last = ids[i];
+    }
     return OK;
 }
 
@@ -212,15 +216,17 @@ enum err stream_group_lag(struct txn *t, struct obj *o, const struct stream_grou
 {
     struct stream_head head = stream_head_get(o);
     int64_t read = g->row.read;
-    bool holes = false;
+    struct stream_id first;
 
     *out = 0;
-    if (head.added == 0)
+    if (obj_count(o) == 0)
         return OK;
-    TRY(stream_has_holes(t, o, g->row.last, &holes));
-    if (read == STREAM_READ_UNKNOWN || holes)
-        TRY(stream_position(t, o, g->row.last, &read));
-    *out = read == STREAM_READ_UNKNOWN ? STREAM_READ_UNKNOWN : (int64_t)head.added - read;
+    TRY(stream_edge(t, o, false, &first));
+    if (stream_id_compare(g->row.last, first) < 0 && !has_holes(&head, first)) /* all that is left is unread */
+        read = (int64_t)(head.added - obj_count(o));
+    else if (read == STREAM_READ_UNKNOWN || has_holes(&head, g->row.last))
+        read = stream_position_of(&head, obj_count(o), first, g->row.last);
+    *out = read == STREAM_READ_UNKNOWN ? STREAM_LAG_UNKNOWN : (int64_t)head.added - read;
     return OK;
 }
 
@@ -257,12 +263,37 @@ void stream_consumer_create(struct txn *t, struct obj *o, struct stream_group *g
     stream_consumer_save(t, o, g, out);
 }
 
+void stream_consumer_times(const struct stream_consumer_row *row, struct slice key, struct slice group, struct slice name,
+                           struct stream_times_command *out)
+{
+    const struct slice words[STREAM_TIMES_WORDS] = {
+        SLICE_LITERAL("XCLAIM"), key, group, name, SLICE_LITERAL("0"), SLICE_LITERAL("0-0"),
+        SLICE_LITERAL("TIME"), slice_of(out->active, num_format_i64(out->active, row->active_ms)),
+        SLICE_LITERAL("TIME"), slice_of(out->seen, num_format_i64(out->seen, row->seen_ms))};
+
+    memcpy(out->words, words, sizeof words);
+}
+
+void stream_consumer_log(struct txn *t, struct obj *o, const struct stream_group *g, const struct stream_consumer *c)
+{
+    struct stream_times_command command;
+
+    stream_consumer_save(t, o, g, c);
+    stream_consumer_times(&c->row, obj_key(o), g->name, c->name, &command);
+    txn_effect(t, o, command.words, STREAM_TIMES_WORDS);
+}
+
 void stream_consumer_seen(struct txn *t, struct obj *o, const struct stream_group *g, struct stream_consumer *c)
 {
     struct stream_name row = stream_consumer_name(g->number, c->number);
+    bool logs = c->row.seen_ms / SEEN_LOGGED_MS != txn_now(t) / SEEN_LOGGED_MS;
     struct buf value = {0};
 
     c->row.seen_ms = txn_now(t);
+    if (logs) {
+        stream_consumer_log(t, o, g, c);
+        return;
+    }
     buf_append(&value, &c->row, sizeof c->row);
     buf_append_slice(&value, c->name);
     txn_ordered_note(o, stream_name_slice(&row), buf_slice(&value));

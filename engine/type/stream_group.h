@@ -7,6 +7,7 @@
 #ifndef CAIRN_ENGINE_TYPE_STREAM_GROUP_H
 #define CAIRN_ENGINE_TYPE_STREAM_GROUP_H
 
+#include "base/num.h"
 #include "engine/type/stream.h"
 
 struct stream_group {
@@ -22,6 +23,7 @@ struct stream_consumer {
 };
 
 enum { STREAM_READ_UNKNOWN = -1 };
+#define STREAM_LAG_UNKNOWN INT64_MIN
 
 /* ---- Groups ---- */
 
@@ -31,12 +33,11 @@ void stream_group_create(struct txn *t, struct obj *o, struct slice name, struct
 void stream_group_save(struct txn *t, struct obj *o, const struct stream_group *g);
 enum err stream_group_destroy(struct txn *t, struct obj *o, const struct stream_group *g) WARN_UNUSED;
 
-/* How many entries there have been up to an id that is in no gap; STREAM_READ_UNKNOWN. The second reads the first entry for it. */
+/* How many entries were added up to an id, in a stream of `count` entries that begins at `first`; STREAM_READ_UNKNOWN. */
 int64_t stream_position_of(const struct stream_head *head, uint64_t count, struct stream_id first, struct stream_id id);
-enum err stream_position(struct txn *t, struct obj *o, struct stream_id id, int64_t *out) WARN_UNUSED;
-/* Whether entries were deleted from `from` on, so that counting does not help. */
-enum err stream_has_holes(struct txn *t, struct obj *o, struct stream_id from, bool *out) WARN_UNUSED;
-/* Entries that the group has not got yet; STREAM_READ_UNKNOWN. */
+/* The group has read these entries, which follow its last id. Changes g's last id and entries-read; the caller saves g. */
+enum err stream_group_advance(struct txn *t, struct obj *o, struct stream_group *g, const struct stream_id *ids, size_t count) WARN_UNUSED;
+/* Entries that the group has not read yet, as Redis 8 counts them; STREAM_LAG_UNKNOWN. */
 enum err stream_group_lag(struct txn *t, struct obj *o, const struct stream_group *g, int64_t *out) WARN_UNUSED;
 
 /* ---- Consumers ---- */
@@ -48,8 +49,26 @@ enum err stream_consumer_at(struct txn *t, struct obj *o, const struct stream_gr
 /* There must be none of that name. Changes g, which the caller saves. */
 void stream_consumer_create(struct txn *t, struct obj *o, struct stream_group *g, struct slice name, struct stream_consumer *out);
 void stream_consumer_save(struct txn *t, struct obj *o, const struct stream_group *g, const struct stream_consumer *c);
-/* It was seen now; nothing of that is logged. */
+
+/*
+ * No command of Redis sets a consumer's seen-time and active-time. They are logged as
+ *
+ *     XCLAIM key group consumer 0 0-0 TIME active-time TIME seen-time
+ *
+ * No entry has the id 0-0, so any server accepts this and claims nothing. A replay or a replica of Cairn takes both times from it.
+ */
+enum { STREAM_TIMES_WORDS = 10 };
+struct stream_times_command {
+    struct slice words[STREAM_TIMES_WORDS];
+    char active[NUM_TEXT_MAX], seen[NUM_TEXT_MAX];
+};
+void stream_consumer_times(const struct stream_consumer_row *row, struct slice key, struct slice group, struct slice name,
+                           struct stream_times_command *out);
+/* Saves the consumer and logs its times. */
+void stream_consumer_log(struct txn *t, struct obj *o, const struct stream_group *g, const struct stream_consumer *c);
+/* The consumer asked for entries and got none. This is logged once a second at most, so that polling does not fill the log. */
 void stream_consumer_seen(struct txn *t, struct obj *o, const struct stream_group *g, struct stream_consumer *c);
+
 /* With what is pending of it. Changes g. */
 enum err stream_consumer_destroy(struct txn *t, struct obj *o, struct stream_group *g, const struct stream_consumer *c) WARN_UNUSED;
 

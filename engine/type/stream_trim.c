@@ -4,12 +4,13 @@
  * (1) Where little stays of much, the stream is built anew from that, and the old rows are the reaper's: the time of a trim follows
  *     what goes or what stays, whichever is less. Where very many go and many stay, the fewer are counted, and the rows go as one range.
  * (2) Where groups are asked, each entry costs a look-up for each of them.
- * (3) Redis lets go of whole nodes if it may (~). What is removed here is what it would remove.
+ * (3) Redis lets go of whole nodes if it may (~). stream_node.c finds where they would end.
  */
 #include "base/check.h"
 #include "engine/type/element_walk.h"
 #include "engine/type/packed.h"
 #include "engine/type/stream.h"
+#include "engine/type/stream_node.h"
 #include "engine/type/stream_priv.h"
 #include "engine/type/stream_refs.h"
 
@@ -23,43 +24,24 @@ enum {
 
 /* ---- How many ---- */
 
-/* How many entries a MAXLEN lets go, `more` being about to be added. Redis lets go of whole nodes if it may, which begin where the
- * number of all entries so far is a multiple of their size. */
-static uint64_t surplus(const struct obj *o, const struct stream_trim *trim, uint64_t more)
+/* Whether only whole nodes go. With DELREF and ACKED, Redis trims entry by entry even if it may be approximate. */
+static bool by_nodes(const struct stream_trim *trim)
 {
-    uint64_t count = obj_count(o) + more, gone = stream_head_get(o).added - obj_count(o), n;
-
-    if (trim->by == STREAM_TRIM_MINID)
-        return count;
-    if (trim->by == STREAM_TRIM_NONE || count <= trim->length_max)
-        return 0;
-    n = count - trim->length_max;
-    if (trim->approximate && n < count) {
-        uint64_t whole = (gone + n) / trim->node * trim->node;
-
-        n = whole > gone ? whole - gone : 0;
-    }
-    return n;
+    return trim->approximate && trim->refs == STREAM_REFS_KEEP;
 }
 
-/* The same limit and alignment for what a MINID lets go: `n` entries are below it, of `count`. */
-static uint64_t permitted(const struct obj *o, const struct stream_trim *trim, uint64_t n)
+/* The most entries that the trim may remove once `more` were added. */
+static uint64_t surplus(const struct obj *o, const struct stream_trim *trim, uint64_t more)
 {
-    uint64_t gone = stream_head_get(o).added - obj_count(o);
+    uint64_t count = obj_count(o) + more, n = count;
 
-    if (!trim->approximate)
-        return n;
-    if (n < obj_count(o)) {
-        uint64_t whole = (gone + n) / trim->node * trim->node;
-
-        n = whole > gone ? whole - gone : 0;
-    }
-    if (trim->limit > 0 && n > trim->limit) {
-        uint64_t whole = (gone + trim->limit) / trim->node * trim->node;
-
-        n = whole > gone ? whole - gone : 0;
-    }
-    return n;
+    if (trim->by == STREAM_TRIM_NONE || (trim->by == STREAM_TRIM_MAXLEN && count <= trim->length_max))
+        return 0;
+    if (trim->by == STREAM_TRIM_MAXLEN)
+        n -= trim->length_max;
+    if (trim->approximate && trim->limit > 0 && n > trim->limit)
+        n = trim->limit;
+    return !by_nodes(trim) || n == count || stream_nodes_within(o, &trim->node, n) ? n : 0;
 }
 
 enum err stream_trim_warm(struct txn *t, struct obj *o, const struct stream_trim *trim, uint64_t more)
@@ -285,8 +267,7 @@ static enum err oldest_read(struct txn *t, struct obj *o, struct stream_id from,
 
 static bool trimmed(const struct obj *o, const struct stream_trim *trim, uint64_t removed)
 {
-    return (trim->by == STREAM_TRIM_MAXLEN && obj_count(o) <= trim->length_max) ||
-           (trim->approximate && trim->limit > 0 && removed >= trim->limit);
+    return (trim->by == STREAM_TRIM_MAXLEN && obj_count(o) <= trim->length_max) || removed >= trim->limit;
 }
 
 static enum err remove_piece(struct txn *t, struct obj *o, const struct stream_trim *trim, struct stream_refs *refs,
@@ -340,23 +321,62 @@ end:
     return e;
 }
 
-enum err stream_trim(struct txn *t, struct obj *o, const struct stream_trim *trim, uint64_t *removed)
-{
-    uint64_t n = surplus(o, trim, 0);
-    enum err e;
+/* ---- The trim ---- */
 
-    *removed = 0;
-    if (trim->refs != STREAM_REFS_KEEP && trim->by != STREAM_TRIM_NONE && stream_head_get(o).groups > 0)
-        return trim_by_refs(t, o, trim, removed);
-    if (trim->by == STREAM_TRIM_MINID)
-        TRY(count_below(t, o, trim->id_min, trim->approximate && trim->limit > 0 && trim->limit < n ? trim->limit + 1 : n, &n));
-    n = permitted(o, trim, n);
-    if (n == 0)
-        return OK;
-    e = remove_first_anew(t, o, n);
+static enum err remove_oldest(struct txn *t, struct obj *o, uint64_t n)
+{
+    enum err e = n > 0 ? remove_first_anew(t, o, n) : OK;
+
     if (e == ERR_NOT_FOUND)
         e = n >= RANGE_LEAST ? remove_first_range(t, o, n) : remove_first(t, o, n);
-    TRY(e);
-    *removed = n;
+    if (e == OK && obj_count(o) == 0)
+        stream_nodes_note(o, 0);
+    return e;
+}
+
+/* The whole nodes among the first `most` entries go. */
+static enum err trim_nodes(struct txn *t, struct obj *o, const struct stream_trim *trim, uint64_t most, uint64_t *removed)
+{
+    uint64_t first;
+
+    if (!stream_nodes_within(o, &trim->node, most))
+        return OK;
+    TRY(stream_nodes_count(t, o, &trim->node, most, removed, &first));
+    TRY(remove_oldest(t, o, *removed));
+    if (*removed > 0 || first > 0)
+        stream_nodes_note(o, first);
     return OK;
+}
+
+/* Of a trim that goes entry by entry and wants to remove n: Redis enters a node only if all its entries fit into the limit. */
+static enum err limit_to_nodes(struct txn *t, struct obj *o, const struct stream_trim *trim, uint64_t n, uint64_t *limit)
+{
+    uint64_t first;
+
+    *limit = trim->approximate && trim->limit > 0 ? trim->limit : UINT64_MAX;
+    if (*limit == UINT64_MAX || (trim->node.entries != 0 && n + trim->node.entries <= *limit))
+        return OK;
+    return stream_nodes_count(t, o, &trim->node, trim->limit, limit, &first);
+}
+
+enum err stream_trim(struct txn *t, struct obj *o, const struct stream_trim *trim, uint64_t *removed)
+{
+    uint64_t n = surplus(o, trim, 0), limit;
+
+    *removed = 0;
+    if (n > 0 && trim->by == STREAM_TRIM_MINID)
+        TRY(count_below(t, o, trim->id_min, n, &n));
+    if (n == 0)
+        return OK;
+    if (by_nodes(trim))
+        return trim_nodes(t, o, trim, n, removed);
+    TRY(limit_to_nodes(t, o, trim, n, &limit));
+    if (trim->refs != STREAM_REFS_KEEP && stream_head_get(o).groups > 0) {
+        struct stream_trim limited = *trim;
+
+        limited.limit = limit;
+        return trim_by_refs(t, o, &limited, removed);
+    }
+    *removed = n < limit ? n : limit;
+    return remove_oldest(t, o, *removed);
 }

@@ -265,10 +265,16 @@ static void command_group(struct effect_run *run, const struct value_part *part)
 
 static void command_consumer(struct effect_run *run, const struct value_part *part)
 {
+    struct stream_times_command times;
+    struct stream_consumer_row row;
+
     buf_clear(&run->consumer);
     buf_append_slice(&run->consumer, part->name);
     effect_run_whole(run, (const struct slice[]){SLICE_LITERAL("XGROUP"), SLICE_LITERAL("CREATECONSUMER"), run->key,
                                                  buf_slice(&run->group), part->name}, 5);
+    memcpy(&row, part->value.data, sizeof row);
+    stream_consumer_times(&row, run->key, buf_slice(&run->group), part->name, &times);
+    effect_run_whole(run, times.words, STREAM_TIMES_WORDS);
 }
 
 static void command_pending(struct effect_run *run, const struct value_part *part)

@@ -5,8 +5,11 @@
  */
 #include "server/cmd/cmd_stream.h"
 
+#include <stdatomic.h>
+
 #include "engine/type/packed.h"
 #include "server/cmd/cmd_stream_priv.h"
+#include "server/conf/config.h"
 #include "server/node/node.h"
 
 enum {
@@ -125,20 +128,33 @@ static enum err read_id(struct call *c, size_t i, struct add *a)
     return arg_stream_id(c, i, 0, &a->id);
 }
 
+/* The directive's place is looked up once. */
+static struct stream_node_limits node_limits(const struct call *c)
+{
+    static atomic_size_t place = SIZE_MAX;
+    size_t option = atomic_load_explicit(&place, memory_order_relaxed);
+
+    if (option == SIZE_MAX) {
+        option = option_find(SLICE_LITERAL("stream-node-max-bytes"));
+        atomic_store_explicit(&place, option, memory_order_relaxed);
+    }
+    return (struct stream_node_limits){.entries = node_stream_node_entries(c->node),
+                                       .bytes = (uint64_t)config_int_at(node_config(c->node), option)};
+}
+
 static enum err settle_limit(struct call *c, struct add *a)
 {
-    uint64_t standard = a->trim.node * LIMIT_NODES;
+    uint64_t standard;
 
-    if (a->limited && a->trim.by == STREAM_TRIM_NONE)
-        return reply_error(c, "ERR syntax error, LIMIT cannot be used without specifying a trimming strategy");
+    if (a->trim.approximate && node_config(c->node) != NULL)
+        a->trim.node = node_limits(c);
+    standard = (a->trim.node.entries < LIMIT_MAX ? a->trim.node.entries : LIMIT_MAX) * LIMIT_NODES;
     if (a->limited && !a->trim.approximate && !txn_is_replay(c->txn))
         return reply_error(c, "ERR syntax error, LIMIT cannot be used without the special ~ option");
     if (!a->limited)
         a->trim.limit = standard == 0 ? LIMIT_STANDARD : standard < LIMIT_MAX ? standard : LIMIT_MAX;
     if (txn_is_replay(c->txn))
         a->trim.limit = 0;
-    if (a->trim.node == 0)
-        a->trim.node = 1;
     return OK;
 }
 
@@ -148,7 +164,7 @@ static enum err read_add(struct call *c, bool adds, struct add *a)
     int64_t number;
     size_t i = 2;
 
-    *a = (struct add){.trim.node = node_stream_node_entries(c->node)};
+    *a = (struct add){0};
     for (; i < c->argc && a->id_at == 0; i++) {
         bool more = i + 1 < c->argc;
 
@@ -170,6 +186,8 @@ static enum err read_add(struct call *c, bool adds, struct add *a)
             return reply_syntax(c);
         }
     }
+    if (a->trim.limit > 0 && a->trim.by == STREAM_TRIM_NONE)
+        return reply_error(c, "ERR syntax error, LIMIT cannot be used without specifying a trimming strategy");
     if (!adds && a->trim.by == STREAM_TRIM_NONE)
         return reply_error(c, "ERR syntax error, XTRIM must be called with a trimming strategy");
     return settle_limit(c, a);
@@ -321,15 +339,15 @@ static enum err xdel(struct call *c) /* XDEL key id [id ...] */
     uint64_t removed;
     struct obj *o;
 
+    TRY(find_to_change(c, &o));
+    if (o == NULL)
+        return OK;
     for (size_t i = 2; i < c->argc; i++) {
         struct stream_id id;
 
         TRY(arg_stream_id(c, i, 0, &id));
         buf_append(c->scratch, &id, sizeof id);
     }
-    TRY(find_to_change(c, &o));
-    if (o == NULL)
-        return OK;
     TRY(stream_delete(c->txn, o, (const struct stream_id *)(const void *)c->scratch->data, c->argc - 2, &removed));
     return reply_int(c, (int64_t)removed);
 }

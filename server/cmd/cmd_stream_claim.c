@@ -14,7 +14,9 @@ struct claim {
     struct obj *o;
     struct stream_group g;
     struct stream_consumer consumer;
-    bool created;         /* the consumer was, just now */
+    bool created, took;   /* the consumer is new; it has taken an entry */
+    unsigned times;       /* TIME options */
+    int64_t time_before;  /* the one before the last */
     int64_t idle_min_ms;
     int64_t delivered_ms; /* of what is taken */
     int64_t deliveries;   /* -1: one more, unless just_id */
@@ -40,16 +42,23 @@ static enum err find_consumer(struct call *c, struct claim *m)
 {
     enum err e = stream_consumer_find(c->txn, m->o, &m->g, c->argv[3], &m->consumer);
 
-    if (e == OK)
-        stream_consumer_seen(c->txn, m->o, &m->g, &m->consumer);
     if (e != ERR_NOT_FOUND)
         return e;
-    stream_consumer_create(c->txn, m->o, &m->g, c->argv[3], &m->consumer);
-    stream_group_save(c->txn, m->o, &m->g);
-    if (!txn_is_replay(c->txn))
-        TXN_EFFECT(c->txn, m->o, SLICE_LITERAL("XGROUP"), SLICE_LITERAL("CREATECONSUMER"), obj_key(m->o), m->g.name, m->consumer.name);
+    cmd_stream_consumer_create(c, m->o, &m->g, c->argv[3], &m->consumer);
     txn_event(c->txn, obj_key(m->o), EVENT_STREAM, "xgroup-createconsumer");
+    m->created = true;
     return OK;
+}
+
+/* The end of a claim: the consumer was seen. Its times are logged unless the effects of what it took say them already. */
+static void settle_times(struct call *c, struct claim *m)
+{
+    if (txn_is_replay(c->txn))
+        return;
+    if (m->took ? m->delivered_ms != txn_now(c->txn) : m->created)
+        stream_consumer_log(c->txn, m->o, &m->g, &m->consumer);
+    else if (!m->took)
+        stream_consumer_seen(c->txn, m->o, &m->g, &m->consumer);
 }
 
 static void log_claim(struct call *c, const struct claim *m, struct stream_id id, const struct stream_pending_row *row)
@@ -86,8 +95,10 @@ static enum err take(struct call *c, struct claim *m, struct stream_id id, const
     else if (!m->just_id)
         row.deliveries++;
     TRY(stream_pending_put(c->txn, m->o, &m->g, &m->consumer, id, old, row.delivered_ms, row.deliveries));
-    m->consumer.row.active_ms = txn_now(c->txn);
-    if (txn_is_replay(c->txn))
+    m->took = true;
+    if (!txn_is_replay(c->txn))
+        m->consumer.row.seen_ms = m->consumer.row.active_ms = txn_now(c->txn);
+    else if (!m->force_deleted) /* a copy of a stream has brought the consumer's own times */
         m->consumer.row.seen_ms = m->consumer.row.active_ms = m->delivered_ms;
     stream_consumer_save(c->txn, m->o, &m->g, &m->consumer);
     stream_group_save(c->txn, m->o, &m->g);
@@ -130,6 +141,8 @@ static enum err read_options(struct call *c, size_t i, struct claim *m)
             TRY(arg_at_least(c, ++i, INT64_MIN, "Invalid IDLE option argument for XCLAIM", &number));
             m->delivered_ms = now - number;
         } else if (slice_is(c->argv[i], "TIME") && more) {
+            m->time_before = m->delivered_ms;
+            m->times++;
             TRY(arg_at_least(c, ++i, INT64_MIN, "Invalid TIME option argument for XCLAIM", &m->delivered_ms));
         } else if (slice_is(c->argv[i], "RETRYCOUNT") && more) {
             TRY(arg_at_least(c, ++i, INT64_MIN, "Invalid RETRYCOUNT option argument for XCLAIM", &m->deliveries));
@@ -211,6 +224,12 @@ static enum err xclaim(struct call *c) /* XCLAIM key group consumer min-idle-tim
         if ((e = claim_one(c, &m, ((const struct stream_id *)(const void *)c->scratch->data)[i], &shown)) != OK)
             return reply_take_back(c, mark, e);
     reply_defer_array(c, array, shown);
+    if (txn_is_replay(c->txn) && m.times == 2) { /* stream_consumer_times */
+        m.consumer.row.active_ms = m.time_before;
+        m.consumer.row.seen_ms = m.delivered_ms;
+        stream_consumer_save(c->txn, m.o, &m.g, &m.consumer);
+    }
+    settle_times(c, &m);
     return OK;
 }
 
@@ -305,7 +324,10 @@ static enum err xautoclaim(struct call *c) /* XAUTOCLAIM key group consumer min-
     TRY(candidates(c, &m, from, count, &next));
     TRY(find_consumer(c, &m));
     e = reply_claimed(c, &m, next);
-    return e == OK ? OK : reply_take_back(c, mark, e);
+    if (e != OK)
+        return reply_take_back(c, mark, e);
+    settle_times(c, &m);
+    return OK;
 }
 
 static const struct command_binding rows[] = {

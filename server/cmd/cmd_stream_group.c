@@ -48,7 +48,7 @@ static enum err read_words(struct call *c, bool creates, struct group_words *w)
             if (w->read < 0 && w->read != STREAM_READ_UNKNOWN)
                 return reply_error(c, "ERR value for ENTRIESREAD must be positive or -1");
         } else {
-            return reply_syntax(c);
+            return reply_stream_usage(c, "XGROUP");
         }
     }
     w->last_id = slice_equal(c->argv[4], SLICE_LITERAL("$"));
@@ -64,6 +64,28 @@ static enum err read_id(struct call *c, const struct obj *o, struct group_words 
     if (o != NULL)
         w->id = stream_head_get(o).last;
     return OK;
+}
+
+/*
+ * A client cannot set entries-read above entries-added. Reading can take it there, so a replay takes the number as it is, and a number
+ * that was lowered is logged as it came out.
+ */
+static int64_t entries_read(const struct call *c, const struct obj *o, const struct group_words *w)
+{
+    uint64_t added = stream_head_get(o).added;
+
+    return w->read >= 0 && (uint64_t)w->read > added && !txn_is_replay(c->txn) ? (int64_t)added : w->read;
+}
+
+static void log_lowered(struct call *c, struct obj *o, const struct group_words *w)
+{
+    char id[STREAM_ID_TEXT], read[NUM_TEXT_MAX];
+    const struct slice words[] = {SLICE_LITERAL("XGROUP"), c->argv[1], c->argv[2], c->argv[3], stream_id_format(id, w->id),
+                                  SLICE_LITERAL("ENTRIESREAD"), slice_of(read, num_format_i64(read, entries_read(c, o, w))),
+                                  SLICE_LITERAL("MKSTREAM")};
+
+    if (entries_read(c, o, w) != w->read)
+        txn_effect(c->txn, o, words, w->makes_stream ? 8 : 7);
 }
 
 static enum err xgroup_create(struct call *c) /* XGROUP CREATE key group id|$ [MKSTREAM] [ENTRIESREAD n] */
@@ -87,7 +109,8 @@ static enum err xgroup_create(struct call *c) /* XGROUP CREATE key group id|$ [M
     } else {
         TRY(stream_create(c->txn, c->argv[2], &o));
     }
-    stream_group_create(c->txn, o, c->argv[3], w.id, w.read);
+    stream_group_create(c->txn, o, c->argv[3], w.id, entries_read(c, o, &w));
+    log_lowered(c, o, &w);
     return reply_ok(c);
 }
 
@@ -101,8 +124,9 @@ static enum err xgroup_setid(struct call *c) /* XGROUP SETID key group id|$ [ENT
     TRY(find_group(c, &o, &g));
     TRY(read_id(c, o, &w));
     g.row.last = w.id;
-    g.row.read = w.read;
+    g.row.read = entries_read(c, o, &w);
     stream_group_save(c->txn, o, &g);
+    log_lowered(c, o, &w);
     return reply_ok(c);
 }
 
@@ -121,6 +145,14 @@ static enum err xgroup_destroy(struct call *c) /* XGROUP DESTROY key group */
     return reply_int(c, 1);
 }
 
+void cmd_stream_consumer_create(struct call *c, struct obj *o, struct stream_group *g, struct slice name, struct stream_consumer *out)
+{
+    stream_consumer_create(c->txn, o, g, name, out);
+    stream_group_save(c->txn, o, g);
+    if (!txn_is_replay(c->txn))
+        TXN_EFFECT(c->txn, o, SLICE_LITERAL("XGROUP"), SLICE_LITERAL("CREATECONSUMER"), obj_key(o), g->name, name);
+}
+
 static enum err xgroup_createconsumer(struct call *c) /* XGROUP CREATECONSUMER key group consumer */
 {
     struct stream_consumer consumer;
@@ -134,8 +166,9 @@ static enum err xgroup_createconsumer(struct call *c) /* XGROUP CREATECONSUMER k
         return reply_int(c, 0);
     if (e != ERR_NOT_FOUND)
         return e;
-    stream_consumer_create(c->txn, o, &g, c->argv[4], &consumer);
-    stream_group_save(c->txn, o, &g);
+    cmd_stream_consumer_create(c, o, &g, c->argv[4], &consumer);
+    if (!txn_is_replay(c->txn))
+        stream_consumer_log(c->txn, o, &g, &consumer);
     return reply_int(c, 1);
 }
 

@@ -28,10 +28,10 @@ static void field_id(struct call *c, const char *name, struct stream_id id)
 }
 
 /* An unknown number is null. */
-static void field_known(struct call *c, const char *name, int64_t value)
+static void field_known(struct call *c, const char *name, int64_t value, int64_t unknown)
 {
     (void)reply_bulk_str(c, name);
-    if (value == STREAM_READ_UNKNOWN)
+    if (value == unknown)
         (void)reply_null(c);
     else
         (void)reply_int(c, value);
@@ -188,9 +188,9 @@ static enum err full_group(struct call *c, struct obj *o, uint32_t number, uint6
     (void)reply_bulk_str(c, "name");
     (void)reply_bulk(c, g.name);
     field_id(c, "last-delivered-id", g.row.last);
-    field_known(c, "entries-read", g.row.read);
+    field_known(c, "entries-read", g.row.read, STREAM_READ_UNKNOWN);
     TRY(stream_group_lag(c->txn, o, &g, &lag));
-    field_known(c, "lag", lag);
+    field_known(c, "lag", lag, STREAM_LAG_UNKNOWN);
     field_int(c, "pel-count", (int64_t)g.row.pending);
     (void)reply_bulk_str(c, "pending");
     TRY(pending_of_group(c, o, &g, count));
@@ -224,11 +224,11 @@ static enum err xinfo_stream(struct call *c) /* XINFO STREAM key [FULL [COUNT co
     struct obj *o;
     enum err e;
 
+    TRY(find(c, &o));
     if (c->argc > 3 && (!slice_is(c->argv[3], "FULL") || c->argc == 5 || c->argc > 6 || (c->argc == 6 && !slice_is(c->argv[4], "COUNT"))))
-        return reply_syntax(c);
+        return reply_stream_usage(c, "XINFO");
     if (c->argc == 6)
         TRY(arg_i64(c, 5, &count));
-    TRY(find(c, &o));
     e = c->argc == 3 ? short_info(c, o) : full_info(c, o, count < 0 ? FULL_COUNT : (uint64_t)count);
     return e == OK ? OK : reply_take_back(c, mark, e);
 }
@@ -249,9 +249,9 @@ static enum err list_groups(struct call *c, struct obj *o, const struct buf *lis
         field_int(c, "consumers", g.row.consumers);
         field_int(c, "pending", (int64_t)g.row.pending);
         field_id(c, "last-delivered-id", g.row.last);
-        field_known(c, "entries-read", g.row.read);
+        field_known(c, "entries-read", g.row.read, STREAM_READ_UNKNOWN);
         TRY(stream_group_lag(c->txn, o, &g, &lag));
-        field_known(c, "lag", lag);
+        field_known(c, "lag", lag, STREAM_LAG_UNKNOWN);
     }
     return OK;
 }

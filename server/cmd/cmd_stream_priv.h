@@ -16,11 +16,21 @@ static inline enum err arg_stream_id(struct call *c, size_t i, uint64_t missing_
     return reply_error(c, "ERR Invalid stream ID specified as stream command argument");
 }
 
+/* The error for wrong words after a subcommand of XGROUP or XINFO. */
+static inline enum err reply_stream_usage(struct call *c, const char *command)
+{
+    return reply_error(c, "ERR unknown subcommand or wrong number of arguments for '%.*s'. Try %s HELP.", (int)c->argv[1].size,
+                       (const char *)c->argv[1].data, command);
+}
+
 /* One end of a range: "-", "+", "(id". */
 enum err cmd_stream_bound(struct call *c, size_t i, bool start, struct stream_id *out);
 
 /* KEEPREF, DELREF, ACKED; false: another word. */
 bool cmd_stream_rule(struct slice word, enum stream_refs_rule *out);
+
+/* Creates a consumer, saves its group, and logs XGROUP CREATECONSUMER. The caller logs the consumer's times and reports the event. */
+void cmd_stream_consumer_create(struct call *c, struct obj *o, struct stream_group *g, struct slice name, struct stream_consumer *out);
 
 void reply_stream_id(struct call *c, struct stream_id id);
 

@@ -2,7 +2,8 @@
  * cmd_stream_read.c - XREAD and XREADGROUP. Waiting is server/run/waiting.c: a reader that found nothing is run again when one of its
  * streams was written, with the ids that "$" meant when it came.
  *
- * What a group's consumer gets is logged as XCLAIM and XGROUP SETID: they say who has which entry since when.
+ * What a group's consumer gets is logged as XCLAIM and XGROUP SETID: they say who has which entry since when. That holds for
+ * entries that it reads again, too.
  */
 #include "server/cmd/cmd_stream_read.h"
 
@@ -139,27 +140,43 @@ static enum err find_read(struct call *c, size_t i, struct obj **out)
     return e == ERR_WRONG_TYPE && call_was_blocked(c) ? ERR_NOT_FOUND : e;
 }
 
+/* The error for the i-th id, unless one of the streams up to it has another type: Redis checks stream by stream. */
+static enum err refuse_id(struct call *c, const struct read *r, size_t i)
+{
+    size_t at = r->streams_at + r->streams + i;
+    struct stream_id id;
+
+    for (size_t k = 0; k <= i; k++) {
+        struct obj *o;
+        enum err e = find_read(c, r->streams_at + k, &o);
+
+        if (e != OK && e != ERR_NOT_FOUND)
+            return e;
+    }
+    if (is_word(c->argv[at], '>'))
+        return reply_error(c, "ERR The > ID can be specified only when calling XREADGROUP using the GROUP <group> <consumer> option.");
+    return arg_stream_id(c, at, 0, &id);
+}
+
 static enum err read_ids(struct call *c, const struct read *r, struct stream_id *ids)
 {
     for (size_t i = 0; i < r->streams; i++) {
-        size_t at = r->streams_at + r->streams + i;
+        struct slice word = c->argv[r->streams_at + r->streams + i];
         struct obj *o;
 
-        if (is_word(c->argv[at], '>'))
-            return reply_error(c, "ERR The > ID can be specified only when calling XREADGROUP using the GROUP <group> <consumer> option.");
-        if (is_word(c->argv[at], '$') || is_word(c->argv[at], '+')) {
+        if (is_word(word, '$') || is_word(word, '+')) {
             enum err e = find_read(c, r->streams_at + i, &o);
 
             if (e != OK && e != ERR_NOT_FOUND)
                 return e;
             ids[i] = e == OK ? stream_head_get(o).last : (struct stream_id){0};
-            if (e == OK && obj_count(o) > 0 && is_word(c->argv[at], '+')) {
+            if (e == OK && obj_count(o) > 0 && is_word(word, '+')) {
                 TRY(stream_edge(c->txn, o, true, &ids[i]));
                 (void)stream_id_previous(&ids[i]);
             }
-            continue;
+        } else if (!stream_id_parse(word, 0, &ids[i])) {
+            return refuse_id(c, r, i);
         }
-        TRY(arg_stream_id(c, at, 0, &ids[i]));
     }
     return OK;
 }
@@ -249,75 +266,53 @@ static enum err check_groups(struct call *c, const struct read *r, struct group_
         size_t at = r->streams_at + r->streams + i;
         struct stream_id id;
 
+        TRY(find_group(c, r, i, &last->o, &last->g));
         if (is_word(c->argv[at], '$') || is_word(c->argv[at], '+'))
             return reply_error(c, "ERR The %c ID is meaningless in the context of XREADGROUP: you want to read the history of this "
                                   "consumer by specifying a proper ID, or use the > ID to get new messages. The %c ID would just "
                                   "return an empty result set.", c->argv[at].data[0], c->argv[at].data[0]);
-        TRY(find_group(c, r, i, &last->o, &last->g));
         if (!is_word(c->argv[at], '>'))
             TRY(arg_stream_id(c, at, 0, &id));
     }
     return OK;
 }
 
-static enum err get_consumer(struct call *c, struct obj *o, struct stream_group *g, struct slice name, struct stream_consumer *out)
-{
-    enum err e = stream_consumer_find(c->txn, o, g, name, out);
+/* The consumer of a read, which is created if it is new. */
+struct reader {
+    struct obj *o;
+    struct stream_group g;
+    struct stream_consumer consumer;
+    bool created;
+};
 
-    if (e == OK)
-        stream_consumer_seen(c->txn, o, g, out);
-    if (e != ERR_NOT_FOUND)
+static enum err find_consumer(struct call *c, struct slice name, struct reader *r)
+{
+    enum err e = stream_consumer_find(c->txn, r->o, &r->g, name, &r->consumer);
+
+    r->created = e == ERR_NOT_FOUND;
+    if (!r->created)
         return e;
-    stream_consumer_create(c->txn, o, g, name, out);
-    stream_group_save(c->txn, o, g);
-    TXN_EFFECT(c->txn, o, SLICE_LITERAL("XGROUP"), SLICE_LITERAL("CREATECONSUMER"), obj_key(o), g->name, name);
-    txn_event(c->txn, obj_key(o), EVENT_STREAM, "xgroup-createconsumer");
+    cmd_stream_consumer_create(c, r->o, &r->g, name, &r->consumer);
+    txn_event(c->txn, obj_key(r->o), EVENT_STREAM, "xgroup-createconsumer");
     return OK;
 }
 
-/* What is pending of the consumer behind an id. That it was read again is noted, and not logged: as in Redis. */
-static enum err reply_history(struct call *c, struct obj *o, const struct stream_group *g, const struct stream_consumer *consumer,
-                              struct stream_id id, uint64_t count)
+/* The end of a read that made the consumer no more active. changed: it has logged something, so the exact time costs little more. */
+static void was_seen(struct call *c, struct reader *r, bool changed)
 {
-    size_t array = reply_defer(c), shown = 0;
-    struct stream_pending_walk w;
-    enum err e = ERR_NOT_FOUND;
-
-    if (!stream_id_next(&id)) {
-        reply_defer_array(c, array, 0);
-        return OK;
+    if (changed || r->created) {
+        r->consumer.row.seen_ms = txn_now(c->txn);
+        stream_consumer_log(c->txn, r->o, &r->g, &r->consumer);
+    } else if (!call_was_blocked(c)) {
+        stream_consumer_seen(c->txn, r->o, &r->g, &r->consumer);
     }
-    TRY(stream_pending_begin(c->txn, o, g, consumer, id, false, &w));
-    while ((count == 0 || shown < count) && (e = stream_pending_next(&w)) == OK) {
-        struct stream_name name = stream_pending_name(g->number, w.id), own = stream_own_name(g->number, consumer->number, w.id);
-        struct slice run;
-
-        e = stream_get(c->txn, o, w.id, &run);
-        if (e != OK && e != ERR_NOT_FOUND)
-            break;
-        shown++;
-        if (e == ERR_NOT_FOUND) {
-            (void)reply_array(c, 2);
-            reply_stream_id(c, w.id);
-            (void)reply_null_array(c);
-            continue;
-        }
-        reply_stream_entry(c, w.id, run);
-        w.row.delivered_ms = txn_now(c->txn);
-        w.row.deliveries++;
-        txn_ordered_note(o, stream_name_slice(&name), slice_of(&w.row, sizeof w.row));
-        txn_ordered_note(o, stream_name_slice(&own), slice_of(&w.row, sizeof w.row));
-    }
-    stream_pending_end(&w);
-    reply_defer_array(c, array, shown);
-    return e == ERR_NOT_FOUND ? OK : e;
 }
 
-static void log_delivery(struct call *c, struct obj *o, const struct stream_group *g, const struct stream_consumer *consumer,
-                         const struct stream_id *ids, size_t count)
+/* The consumer has been given these entries now, each for the `deliveries`-th time. */
+static void log_delivery(struct call *c, const struct reader *r, const struct stream_id *ids, size_t count, uint64_t deliveries)
 {
-    char now[NUM_TEXT_MAX], texts[CLAIM_WORDS_MAX][STREAM_ID_TEXT];
-    const struct slice head[5] = {SLICE_LITERAL("XCLAIM"), obj_key(o), g->name, consumer->name, SLICE_LITERAL("0")};
+    char now[NUM_TEXT_MAX], number[NUM_TEXT_MAX], texts[CLAIM_WORDS_MAX][STREAM_ID_TEXT];
+    const struct slice head[5] = {SLICE_LITERAL("XCLAIM"), obj_key(r->o), r->g.name, r->consumer.name, SLICE_LITERAL("0")};
     struct slice words[CLAIM_WORDS_MAX + 12]; /* an initialiser would clear all 16 kB */
 
     memcpy(words, head, sizeof head);
@@ -329,79 +324,131 @@ static void log_delivery(struct call *c, struct obj *o, const struct stream_grou
         words[n++] = SLICE_LITERAL("TIME");
         words[n++] = slice_of(now, num_format_i64(now, txn_now(c->txn)));
         words[n++] = SLICE_LITERAL("RETRYCOUNT");
-        words[n++] = SLICE_LITERAL("1");
+        words[n++] = slice_of(number, num_format_u64(number, deliveries));
         words[n++] = SLICE_LITERAL("FORCE");
         words[n++] = SLICE_LITERAL("JUSTID");
-        txn_effect(c->txn, o, words, n);
+        txn_effect(c->txn, r->o, words, n);
     }
 }
 
-/* The group has got these entries. */
-static enum err advance(struct call *c, struct obj *o, struct stream_group *g, const struct stream_id *ids, size_t count)
+/* Replies with the consumer's pending entries after an id. Those that still exist go to c->scratch, and their rows to `rows`. */
+static enum err reply_history(struct call *c, const struct reader *r, struct stream_id id, uint64_t count, struct buf *rows)
 {
-    char id[STREAM_ID_TEXT], read[NUM_TEXT_MAX];
+    size_t array = reply_defer(c), shown = 0;
+    struct stream_pending_walk w;
+    enum err e = ERR_NOT_FOUND;
 
-    for (size_t i = 0; i < count; i++) {
-        bool holes = false;
-
-        TRY(stream_has_holes(c->txn, o, ids[i], &holes));
-        if (g->row.read != STREAM_READ_UNKNOWN && !holes) {
-            g->row.read += (int64_t)(count - i); /* nor are there any behind it */
-            break;
-        }
-        TRY(stream_position(c->txn, o, ids[i], &g->row.read));
+    if (!stream_id_next(&id)) {
+        reply_defer_array(c, array, 0);
+        return OK;
     }
-    g->row.last = ids[count - 1];
-    stream_group_save(c->txn, o, g);
-    TXN_EFFECT(c->txn, o, SLICE_LITERAL("XGROUP"), SLICE_LITERAL("SETID"), obj_key(o), g->name, stream_id_format(id, g->row.last),
-               SLICE_LITERAL("ENTRIESREAD"), slice_of(read, num_format_i64(read, g->row.read)));
+    TRY(stream_pending_begin(c->txn, r->o, &r->g, &r->consumer, id, false, &w));
+    while ((count == 0 || shown < count) && (e = stream_pending_next(&w)) == OK) {
+        struct slice run;
+
+        e = stream_get(c->txn, r->o, w.id, &run);
+        if (e != OK && e != ERR_NOT_FOUND)
+            break;
+        shown++;
+        if (e == ERR_NOT_FOUND) {
+            (void)reply_array(c, 2);
+            reply_stream_id(c, w.id);
+            (void)reply_null_array(c);
+            continue;
+        }
+        reply_stream_entry(c, w.id, run);
+        buf_append(c->scratch, &w.id, sizeof w.id);
+        buf_append(rows, &w.row, sizeof w.row);
+    }
+    stream_pending_end(&w);
+    reply_defer_array(c, array, shown);
+    return e == ERR_NOT_FOUND ? OK : e;
+}
+
+/* Each entry of the history counts as delivered once more. Neighbours with the same count share an effect. */
+static enum err deliver_again(struct call *c, struct reader *r, const struct buf *found)
+{
+    const struct stream_pending_row *rows = (const struct stream_pending_row *)(const void *)found->data;
+    const struct stream_id *ids = (const struct stream_id *)(const void *)c->scratch->data;
+    size_t count = found->size / sizeof *rows, from = 0;
+
+    for (size_t i = 0; rows != NULL && i < count; i++) {
+        uint64_t deliveries = rows[i].deliveries < INT64_MAX ? rows[i].deliveries + 1 : INT64_MAX;
+
+        TRY(stream_pending_put(c->txn, r->o, &r->g, &r->consumer, ids[i], &rows[i], txn_now(c->txn), deliveries));
+        if (i + 1 == count || rows[i + 1].deliveries != rows[i].deliveries) {
+            log_delivery(c, r, ids + from, i + 1 - from, deliveries);
+            from = i + 1;
+        }
+    }
+    was_seen(c, r, count > 0);
     return OK;
 }
 
-static enum err deliver(struct call *c, const struct read *r, struct obj *o, struct stream_group *g, struct stream_consumer *consumer)
+static enum err read_history(struct call *c, struct reader *r, struct stream_id id, uint64_t count)
+{
+    struct buf rows = {0};
+    enum err e = reply_history(c, r, id, count, &rows);
+
+    if (e == OK)
+        e = deliver_again(c, r, &rows);
+    buf_free(&rows);
+    return e;
+}
+
+/* The new entries in c->scratch go to the consumer. */
+static enum err deliver(struct call *c, struct reader *r, bool noack)
 {
     const struct stream_id *ids = (const struct stream_id *)(const void *)c->scratch->data;
     size_t count = c->scratch->size / sizeof *ids;
+    char last[STREAM_ID_TEXT], read[NUM_TEXT_MAX];
 
-    if (!r->noack) {
-        for (size_t i = 0; i < count; i++) {
-            struct stream_pending_row old;
-            enum err e = stream_pending_get(c->txn, o, g, ids[i], &old);
+    TRY(stream_group_advance(c->txn, r->o, &r->g, ids, count));
+    for (size_t i = 0; i < count && !noack; i++) {
+        struct stream_pending_row old;
+        enum err e = stream_pending_get(c->txn, r->o, &r->g, ids[i], &old);
 
-            if (e != OK && e != ERR_NOT_FOUND)
-                return e;
-            TRY(stream_pending_put(c->txn, o, g, consumer, ids[i], e == OK ? &old : NULL, txn_now(c->txn), 1));
-        }
-        consumer->row.active_ms = txn_now(c->txn);
-        stream_consumer_save(c->txn, o, g, consumer);
-        log_delivery(c, o, g, consumer, ids, count);
+        if (e != OK && e != ERR_NOT_FOUND)
+            return e;
+        TRY(stream_pending_put(c->txn, r->o, &r->g, &r->consumer, ids[i], e == OK ? &old : NULL, txn_now(c->txn), 1));
     }
-    return advance(c, o, g, ids, count);
+    if (!noack) {
+        r->consumer.row.seen_ms = r->consumer.row.active_ms = txn_now(c->txn);
+        stream_consumer_save(c->txn, r->o, &r->g, &r->consumer);
+        log_delivery(c, r, ids, count, 1);
+    }
+    stream_group_save(c->txn, r->o, &r->g);
+    TXN_EFFECT(c->txn, r->o, SLICE_LITERAL("XGROUP"), SLICE_LITERAL("SETID"), obj_key(r->o), r->g.name,
+               stream_id_format(last, r->g.row.last), SLICE_LITERAL("ENTRIESREAD"), slice_of(read, num_format_i64(read, r->g.row.read)));
+    if (noack)
+        was_seen(c, r, true);
+    return OK;
 }
 
 static enum err read_group(struct call *c, const struct read *r, size_t i, const struct group_of *last, struct streams *s)
 {
     struct slice word = c->argv[r->streams_at + r->streams + i];
-    struct stream_group g = last->g;
-    struct stream_consumer consumer;
-    struct obj *o = last->o;
+    struct reader reader = {.o = last->o, .g = last->g};
     struct stream_id id;
     enum err e;
 
     if (r->streams > 1) /* the one before may have changed it */
-        TRY(find_group(c, r, i, &o, &g));
+        TRY(find_group(c, r, i, &reader.o, &reader.g));
+    buf_clear(c->scratch);
     if (!is_word(word, '>')) {
         check(stream_id_parse(word, 0, &id));
-        TRY(get_consumer(c, o, &g, c->argv[r->group_at + 1], &consumer));
-        streams_key(c, s, obj_key(o));
-        return reply_history(c, o, &g, &consumer, id, r->count);
+        TRY(find_consumer(c, c->argv[r->group_at + 1], &reader));
+        streams_key(c, s, obj_key(reader.o));
+        return read_history(c, &reader, id, r->count);
     }
-    buf_clear(c->scratch);
-    e = reply_behind(c, s, obj_key(o), o, g.row.last, r->count, c->scratch);
+    e = reply_behind(c, s, obj_key(reader.o), reader.o, reader.g.row.last, r->count, c->scratch);
     if (e != OK && e != ERR_NOT_FOUND)
         return e;
-    TRY(get_consumer(c, o, &g, c->argv[r->group_at + 1], &consumer));
-    return e == OK ? deliver(c, r, o, &g, &consumer) : OK;
+    TRY(find_consumer(c, c->argv[r->group_at + 1], &reader));
+    if (e == OK)
+        return deliver(c, &reader, r->noack);
+    was_seen(c, &reader, false);
+    return OK;
 }
 
 static enum err xreadgroup(struct call *c) /* XREADGROUP GROUP group consumer [COUNT n] [BLOCK ms] [NOACK] STREAMS key ... id ... */

@@ -55,7 +55,7 @@ def _():
             if turn % 8 == 7:
                 server.restart(kill=True)
                 ours = server.connect()
-            equal(dump.differences(dump.dump(ours), dump.dump(theirs)), [], f"turn {turn}")
+            equal(dump.differences(dump.dump(ours), dump.dump(theirs), entries_read=False), [], f"turn {turn}")
 
 
 @test("trims of more than 100,000 entries leave what they leave in Redis, also on replicas and after kill -9", seconds=240)

@@ -7,12 +7,12 @@ FAR_MS = 4102444800000            # 2100: an expiry that no run reaches
 
 
 class Commands:
-    entries_read = True              # of consumer groups: whether they are compared
+    entries_read = False             # whether the entries-read and lag of groups are compared: Redis 7 counts them in another way than 8
 
     def __init__(self, rng, keys_per_type=6, restarts=False):
         self.rng = rng
         self.keys_per_type = keys_per_type
-        self.history = not restarts  # that a consumer read its entries again is not logged, nor does Redis
+        self.history = not restarts  # Redis neither logs nor replicates that a consumer has read its entries again
         self.stream_ms = 0
         self.follow = []             # commands that belong right behind the last one
         self.kinds = [(getattr(self, name), name[2:]) for name in sorted(dir(self))
@@ -252,7 +252,7 @@ class Commands:
             (0.5, lambda: (["XGROUP", "SETID", k, group, entry()], "")),
             (0.3, lambda: (["XGROUP", "DELCONSUMER", k, group, consumer], "")),
             (0.3, lambda: (["XGROUP", "DESTROY", k, group], "")),
-            (1, lambda: (["XINFO", "GROUPS", k], "")))
+            (1, lambda: (["XINFO", "GROUPS", k] if self.entries_read else ["XPENDING", k, group], "")))
 
     def a_key(self):
         kind = self.rng.choice(["string", "hash", "list", "set", "zset", "stream"])

@@ -6,10 +6,11 @@ WRONG_WORDS = ("-1", "0", "x", "", "LT", "FIELDS", "99999999999999999999")
 
 
 class NewerCommands(Commands):
-    entries_read = False             # after a trim Redis 8 counts them in another way than 7.2
+    entries_read = True
 
     def __init__(self, rng, restarts=False):
         super().__init__(rng, keys_per_type=3, restarts=restarts)
+        self.history = True          # only Cairn is restarted, which logs it
         self.without("place", "hyperloglog", "list", "set", "zset")
 
     def spoiled(self, words):
@@ -68,6 +69,6 @@ class NewerCommands(Commands):
             (1, lambda: (["XREAD", "STREAMS", k, "+"], "")))
 
     def next_command(self):
-        """Without DBSIZE, which may count a key that was set with a time in the past, and XINFO GROUPS, for its entries-read."""
+        """Without DBSIZE, which may count a key that was set with a time in the past."""
         words, mark = super().next_command()
-        return (words, mark) if words[0] not in ("DBSIZE", "XINFO") else self.next_command()
+        return (words, mark) if words[0] != "DBSIZE" else self.next_command()
