@@ -21,6 +21,7 @@ from typing import Callable, Protocol
 
 POLL_SECONDS = 0.02
 GRACE_SECONDS = 10.0            # between SIGTERM and SIGKILL
+KILL_SECONDS = 30.0             # how long to wait for killed processes: an idle one needs the processor even to die
 PR_SET_PDEATHSIG, PR_SET_CHILD_SUBREAPER = 1, 36
 STOP_SIGNALS = (signal.SIGINT, signal.SIGTERM, signal.SIGHUP)
 
@@ -198,7 +199,7 @@ class Scheduler:
             _signal_group(pid, signal.SIGTERM)
         kill_from = time.monotonic() + (GRACE_SECONDS if self.running else 0)
         with contextlib.suppress(ChildProcessError):
-            while time.monotonic() < kill_from + GRACE_SECONDS:         # a child of sudo cannot be killed
+            while time.monotonic() < kill_from + KILL_SECONDS:          # a child of sudo cannot be killed
                 if os.waitpid(-1, os.WNOHANG)[0]:
                     continue
                 for pid in _children() if time.monotonic() >= kill_from else []:

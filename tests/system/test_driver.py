@@ -46,8 +46,9 @@ class Checkout:
             return f.read().splitlines()
 
     def start(self, *words: str, **environment: str) -> subprocess.Popen:
+        """In a session of its own, where its idle jobs do not have to yield to the other system tests."""
         return subprocess.Popen([self.path("tests/run"), *words], env={"PATH": os.environ["PATH"], **environment},
-                                stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True)
+                                stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True, start_new_session=True)
 
     def run(self, *words: str, **environment: str) -> tuple[int, str]:
         """The exit status and the last line. The whole output stays in self.output."""
