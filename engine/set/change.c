@@ -50,7 +50,7 @@ static void count(struct txn *t, struct touched *entry, int keys, int expires)
     if (t->options.replay) /* there the log's own deltas count: set_replay_count */
         return;
     if (keys != 0 || expires != 0)
-        set_count(t->set, entry->space, entry->slot, keys, expires);
+        txn_count(t, entry->space, entry->slot, keys, expires);
 }
 
 void txn_changed(struct txn *t, struct obj *o)

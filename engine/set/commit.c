@@ -247,6 +247,8 @@ bool txn_frame(struct txn *t, struct slice *text)
 {
     struct slice own = t->effect_count > t->frame_effects ? text_finish(t) : (struct slice){0};
 
+    if (t->unshown.space != NULL)
+        txn_show_counts(t);
     *text = own;
     return t->options.follow && stream_finish(t, own, text);
 }

@@ -50,6 +50,37 @@ void set_count(struct set *s, struct space *space, slot_t number, int64_t keys, 
     }
 }
 
+/* DBSIZE locks nothing. It must not see the key that a RENAME has created before the other one is deleted. */
+void txn_count(struct txn *t, struct space *space, slot_t number, int keys, int expires)
+{
+    if (atomic_load_explicit(&t->set->hidden_count, memory_order_relaxed) > 0 && atomic_load(&t->set->hidden[number])) {
+        set_count(t->set, space, number, keys, expires);
+        return;
+    }
+    if (t->unshown.space != space)
+        txn_show_counts(t);
+    space->slots[number].keys += (uint64_t)(int64_t)keys;
+    space->slots[number].expires += (uint64_t)(int64_t)expires;
+    t->unshown.space = space;
+    t->unshown.keys += keys;
+    t->unshown.expires += expires;
+}
+
+void txn_show_counts(struct txn *t)
+{
+    if (t->unshown.keys != 0)
+        atomic_fetch_add_explicit(&t->unshown.space->keys, (uint64_t)t->unshown.keys, memory_order_relaxed);
+    if (t->unshown.expires != 0)
+        atomic_fetch_add_explicit(&t->unshown.space->expires, (uint64_t)t->unshown.expires, memory_order_relaxed);
+    t->unshown.space = NULL;
+    t->unshown.keys = t->unshown.expires = 0;
+}
+
+uint64_t txn_keys_shown(const struct txn *t)
+{
+    return set_keys_shown(t->set, t->db) + (t->unshown.space == t->space ? (uint64_t)t->unshown.keys : 0);
+}
+
 /* Two counters that change one after the other. */
 static uint64_t shown(uint64_t all, uint64_t hidden)
 {

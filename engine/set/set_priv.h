@@ -291,6 +291,10 @@ struct txn {
 
     struct replacement *replacements;
     size_t replacement_count, replacement_capacity;
+    struct {                  /* not yet in the totals of that space: txn_show_counts */
+        struct space *space;
+        int64_t keys, expires;
+    } unshown;
     size_t marks;             /* effects from txn_mark */
     unsigned listens;         /* 0: nobody does, and events holds only outputs */
     struct txn_events events;
@@ -608,6 +612,8 @@ void counts_row(struct buf *key, slot_t slot);
 void counts_encode(struct buf *out, const struct slot *slot, lsn_t at);
 /* With the slot locked: so many more keys and expiries, in all figures. */
 void set_count(struct set *s, struct space *space, slot_t number, int64_t keys, int64_t expires);
+/* The same, but the database's totals change later, in one step for the whole transaction. */
+void txn_count(struct txn *t, struct space *space, slot_t number, int keys, int expires);
 
 /* view.c: drains until little is dirty, while commands go on; the journal is then synced through what was there */
 enum err set_drain_most(struct set *s);

@@ -122,6 +122,8 @@ void txn_leave(struct txn *t)
 void txn_end(struct txn *t)
 {
     check(!t->gate_held && !t->lent && t->replacement_count == 0);
+    if (__builtin_expect(t->unshown.space != NULL, 0)) /* it did not commit */
+        txn_show_counts(t);
     open_here -= t->open;
     t->open = false;
     locks_release(t);

@@ -277,6 +277,13 @@ bool txn_meets_disk(const struct txn *t);
  */
 enum err txn_begin(struct txn *t, const slot_t *slots, size_t count, const struct txn_options *options) WARN_UNUSED;
 
+/*
+ * A transaction adds its changes to a database's totals (set_keys and its like) in one step when it commits. txn_keys_shown is DBSIZE as
+ * the transaction sees it. txn_show_counts does the step now, for a command inside the transaction that reads the totals themselves.
+ */
+uint64_t txn_keys_shown(const struct txn *t);
+void txn_show_counts(struct txn *t);
+
 /* Whether t is between txn_begin and txn_end; and whether any transaction of the calling thread is. */
 bool txn_is_open(const struct txn *t);
 bool txn_open_in_this_thread(void);

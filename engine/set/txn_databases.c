@@ -79,6 +79,7 @@ void txn_flush_db(struct txn *t, unsigned db, struct slice command)
 {
     struct space *space = set_space(t->set, db);
 
+    txn_show_counts(t);
     if (space == NULL || atomic_load(&space->keys) == 0)
         return;
     (void)replacement_add(t, (struct replacement){.kind = JOURNAL_FLUSH, .a = db, .command = command},

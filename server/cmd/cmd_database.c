@@ -21,9 +21,11 @@ enum { KEYS_PAGE = 32768 }; /* each page of a slot reads its whole table, and ho
 
 static enum err dbsize(struct call *c) /* DBSIZE */
 {
-    uint64_t keys = set_keys_shown(node_set(c->node), session_db(c->session));
+    uint64_t keys = 0;
 
-    if (!txn_is_open(c->executor->txn)) /* else it holds slots, and must not wait for a transaction that wants them */
+    if (txn_is_open(c->executor->txn))
+        keys = txn_keys_shown(c->executor->txn);
+    else
         TRY(set_keys_committed(node_set(c->node), session_db(c->session), c->executor->may_wait, &keys));
     return reply_int(c, (int64_t)keys);
 }
@@ -102,6 +104,7 @@ static enum err flush(struct call *c, unsigned first, unsigned count)
     uint64_t keys = 0;
     lsn_t end = 0;
 
+    txn_show_counts(c->executor->txn);
     for (unsigned db = first; db < first + count; db++)
         keys += set_keys(node_set(c->node), db);
     if (keys == 0)
