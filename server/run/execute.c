@@ -162,7 +162,7 @@ static enum executed run_locked(struct executor *x, struct session *s, const str
     }
     e = execute_inside(x, s, command, argv, argc, raw, out);
     if (__builtin_expect(e == ERR_COLD || e == ERR_BUSY, 0)) {
-        txn_end(x->txn);
+        execute_discard(x);
         return EXECUTE_AWAY;
     }
     if (__builtin_expect(e == ERR_AGAIN, 0)) {

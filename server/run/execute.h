@@ -31,6 +31,14 @@ struct plan {
     bool ahead;                    /* so they are, of its first key: it is fetched ahead */
 };
 
+/* A command that has run inside an EXEC or a script which may still restart. It is counted when that is settled. */
+struct tentative_call {
+    size_t command;
+    uint64_t spent_ns;
+    bool failed;
+};
+enum { TENTATIVE_CALLS_MAX = 64 }; /* more than that are counted at once */
+
 struct executor {
     struct node *node;
     struct txn *txn;
@@ -56,6 +64,8 @@ struct executor {
     struct prepared *interpreter; /* server/script's, kept from one script to the next; NULL: none ran yet */
     int64_t script_us;   /* TIME inside the running script; 0: not asked yet */
     struct recent_command recent[RECENT_COMMANDS];
+    struct tentative_call tentative[TENTATIVE_CALLS_MAX];
+    size_t tentative_count;
     bool stops_writer;   /* a script said ERR_BUSY because it needs txn_options.stops_writer */
     bool held;           /* a command without a transaction met what it may not write now, and said ERR_BUSY */
 };
@@ -134,6 +144,9 @@ enum executed execute_hold(struct executor *x, uint64_t generation);
  * differ; recovery from the log puts that right.
  */
 void execute_commit(struct executor *x, struct session *s);
+
+/* Ends a transaction that said ERR_COLD or ERR_BUSY and will be run again: nothing of it is released or counted. */
+void execute_discard(struct executor *x);
 
 /* Gives up a transaction whose command was refused: only what look-ups removed because of its time stays done. */
 void execute_abandon(struct executor *x);

@@ -62,6 +62,22 @@ static void account_keys(struct executor *x, const struct call *c, uint64_t spen
         hot_keys_add(x->node->hot_keys, (const struct slice *)x->scratch.data, x->places.count, by_metric);
 }
 
+static void count_tentative(struct executor *x)
+{
+    for (const struct tentative_call *c = x->tentative; c < x->tentative + x->tentative_count; c++)
+        stats_record(x->stats, c->command, c->spent_ns, c->failed ? STATS_FAILED : STATS_DONE);
+    x->tentative_count = 0;
+}
+
+static void count_call(struct executor *x, const struct session *s, struct tentative_call call)
+{
+    if (__builtin_expect(s->in_exec || s->in_script, 0) && x->tentative_count < TENTATIVE_CALLS_MAX && txn_is_open(x->txn) &&
+        txn_can_restart(x->txn))
+        x->tentative[x->tentative_count++] = call;
+    else
+        stats_record(x->stats, call.command, call.spent_ns, call.failed ? STATS_FAILED : STATS_DONE);
+}
+
 /* Statistics, logs of commands, MONITOR of a command that was run to its end. */
 static void account(struct executor *x, const struct call *call, uint64_t began_ns, size_t mark)
 {
@@ -76,7 +92,7 @@ static void account(struct executor *x, const struct call *call, uint64_t began_
     uint64_t bytes = cost.request_bytes > cost.reply_bytes ? cost.request_bytes : cost.reply_bytes;
 
     x->clock_ns = now;
-    stats_record(x->stats, command->index, spent, reply->error_at != SIZE_MAX ? STATS_FAILED : STATS_DONE);
+    count_call(x, s, (struct tentative_call){command->index, spent, reply->error_at != SIZE_MAX});
     if (__builtin_expect(reply->error_at != SIZE_MAX && !reply->counted, 0))
         stats_error(n->stats, errors_code(slice_of(reply->out->data + reply->error_at,
                                                    reply->out->size - reply->error_at)));
@@ -135,6 +151,10 @@ enum err execute_inside(struct executor *x, struct session *s, const struct comm
         c.txn = NULL;
     else
         txn_reports(x->txn, command->event);
+    if (__builtin_expect((command->how & COMMAND_SLOW) != 0, 0)) { /* INFO and its like report on the transaction around them too */
+        txn_show_counts(x->txn);
+        count_tentative(x);
+    }
     buf_clear(&x->scratch);
     e = command->run(&c);
     if (__builtin_expect(e != OK, 0)) {
@@ -181,10 +201,18 @@ void execute_commit(struct executor *x, struct session *s)
         abort();
     }
     txn_end(x->txn);
+    if (__builtin_expect(x->tentative_count > 0, 0))
+        count_tentative(x);
     if (end > x->end)
         x->end = end;
     if (s != NULL && end > s->last_write)
         s->last_write = end;
+}
+
+void execute_discard(struct executor *x)
+{
+    txn_end(x->txn);
+    x->tentative_count = 0;
 }
 
 void execute_abandon(struct executor *x)

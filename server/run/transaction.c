@@ -301,7 +301,7 @@ static enum err run_transaction(struct executor *x, struct call *c, struct exec 
     if ((e = run_inside(x, c, plan)) == OK)
         execute_commit(x, c->session);
     else
-        txn_end(x->txn);
+        execute_discard(x);
     return e;
 }
 

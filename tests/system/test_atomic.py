@@ -25,7 +25,7 @@ def transaction(c: Connection, *commands: Words) -> list:
     return plain(replies[-1])
 
 
-def while_reading(server: Server, read: Callable[[Connection], object], work: Callable[[], None]) -> set[object]:
+def while_reading(server: Server, read: Callable[[Connection], object], work: Callable[[], object]) -> set[object]:
     """The different results that `read` gives while `work` runs."""
     seen: set[object] = set()
     done = threading.Event()
@@ -67,6 +67,17 @@ def _() -> None:
         for server in (master, replica):
             equal(while_reading(server, lambda r: (r.must("GET", "rate"), r.must("EXISTS", "rate")), work), {(b"1", 1)})
         equal(while_reading(master, lambda r: r.must("DBSIZE"), lambda: [transaction(c, *reloads[0]) for _ in range(30)]), {1})
+
+
+@test("DBSIZE never counts the middle of another client's command or transaction, and counts its own")
+def _() -> None:
+    with Server() as server, server.connect() as c:
+        c.must("SET", "a", 1)
+        there_and_back: list[Words] = [["RENAME", "a", "b"], ["MULTI"], ["DEL", "b"], ["PING"], ["SET", "a", 1], ["EXEC"]]
+        equal(while_reading(server, lambda r: r.must("DBSIZE"), lambda: [c.pipeline(there_and_back * 500) for _ in range(10)]), {1})
+        replies = transaction(c, ["SET", "b", 1], ["DBSIZE"], ["MOVE", "b", 1], ["DBSIZE"], ["SET", "c", 1], ["INFO", "keyspace"])
+        equal(replies[:5], [b"OK", 2, 1, 1, b"OK"])
+        true(b"db0:keys=2," in replies[5] and b"db1:keys=1," in replies[5], str(replies[5]))
 
 
 def count_around(server: Server, inner: list[Words], in_scripts: list[Words]) -> None:

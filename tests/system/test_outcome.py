@@ -45,6 +45,7 @@ def _() -> None:
         c.pipeline([["EVAL", script, 1, f"cold{i}", i] for i in range(200)])
         c.pipeline([w for i in range(200, 400) for w in (["MULTI"], ["PUBLISH", "news", i], ["INCR", f"cold{i}"], ["EXEC"])])
         equal(heard_so_far(listener), [b"%d" % i for i in range(400)])
+        equal(server.info("commandstats")["cmdstat_publish"].split(",")[0], "calls=400")
 
         def contend(i: int) -> None:
             with server.connect() as own:
