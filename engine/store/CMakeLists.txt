@@ -1,5 +1,5 @@
 room(engine_store SOURCES store.c family.c cursor.c dense.c levels.c level0.c metadata.c sst.c table_file.c files.c files_rocksdb.cc
-    image.c
+    image.c checksums.c
     USES base engine_key LIBRARIES rocksdb)
 target_compile_features(cairn_engine_store PRIVATE ${ROCKSDB_CXX_STANDARD})
 # RocksDB's own objects are not instrumented, and the fuzzers are linked as C, without the C++ part of that runtime.

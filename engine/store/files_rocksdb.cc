@@ -8,6 +8,7 @@
 
 #include "engine/store/table_file.h"
 
+#include <rocksdb/convenience.h>
 #include <rocksdb/db.h>
 #include <rocksdb/env.h>
 #include <rocksdb/file_system.h>
@@ -99,6 +100,22 @@ extern "C" char *files_rocksdb_identity(rocksdb_t *db, files_rocksdb_name *each,
 
     each(context, identity.c_str());
     return text_of(status);
+}
+
+extern "C" char *files_rocksdb_check_sorted(const char *path)
+{
+    rocksdb::ReadOptions read;
+
+    read.readahead_size = 1 << 20;
+    read.fill_cache = false;
+    return text_of(rocksdb::VerifySstFileChecksum(rocksdb::Options(), rocksdb::EnvOptions(), read, path));
+}
+
+extern "C" char *files_rocksdb_check_manifest(const char *dir)
+{
+    std::vector<std::string> families;
+
+    return text_of(rocksdb::DB::ListColumnFamilies(rocksdb::DBOptions(), dir, &families));
 }
 
 extern "C" char *files_rocksdb_import(rocksdb_t *db, const rocksdb_options_t *options, const char *name, const char *dir,

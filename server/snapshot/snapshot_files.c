@@ -7,6 +7,7 @@
 #include "base/hash.h"
 #include "engine/set/image.h"
 #include "engine/set/set.h"
+#include "engine/store/checksums.h"
 #include "engine/store/image.h"
 #include "persistence/segment_dir.h"
 #include "persistence/wal.h"
@@ -305,11 +306,59 @@ enum err snapshot_files_list(struct node *n, struct snapshot_files *f)
     return e;
 }
 
+/* ---- Checking ---- */
+
+/* A segment must end where the next one begins, and the last one at the cut. */
+static enum err segment_check(const struct snapshot_files *f, const struct snapshot_file *file)
+{
+    uint64_t offset = SEGMENT_HEADER_BYTES;
+    char dir[VFS_PATH_MAX];
+    lsn_t at, end = f->cut;
+    uint32_t generation;
+    struct segment s;
+    enum err e = OK;
+
+    if (file + 1 < f->files + f->count)
+        (void)segment_name_parse(strchr(file[1].path, '/') + 1, &generation, &end);
+    vfs_path(dir, f->dir, "log");
+    TRY(segment_open(vfs_posix(), dir, strchr(file->path, '/') + 1, &s));
+    for (at = s.head.first; at < end;) {
+        struct frame frame;
+
+        if ((e = segment_frame(&s, offset, at, &frame)) != OK)
+            break;
+        offset += frame.bytes.size;
+        at = frame.end;
+    }
+    segment_close(&s);
+    return e == OK || e == ERR_IO ? e : err_set(ERR_CORRUPT, "no valid frame at position %" PRIu64, at);
+}
+
+static enum err file_check(const struct snapshot_files *f, const struct snapshot_file *file)
+{
+    char path[VFS_PATH_MAX];
+    enum err e = OK;
+
+    if (ends_with(file->path, ".log")) {
+        e = segment_check(f, file);
+    } else if (ends_with(file->path, ".sst")) {
+        vfs_path(path, f->dir, file->path);
+        e = store_check_sorted_file(path);
+    } else if (strstr(file->path, "/MANIFEST-") != NULL) {
+        vfs_path(path, f->dir, "store");
+        e = store_check_manifest(path);
+    }
+    if (e == OK || e == ERR_IO)
+        return e;
+    return err_context(ERR_CORRUPT, "the node's file %s is damaged: back up a replica instead, and replace this node", file->path);
+}
+
 /* ---- Reading ---- */
 
 enum err snapshot_files_read(const struct snapshot_files *f, struct slice path, uint64_t offset, size_t size, struct buf *out)
 {
     struct snapshot_file key = {.bytes = 0};
+    const struct snapshot_file *file;
     char full[VFS_PATH_MAX];
     ssize_t got;
     int fd;
@@ -318,8 +367,11 @@ enum err snapshot_files_read(const struct snapshot_files *f, struct slice path, 
     if (path.size >= sizeof key.path || f->files == NULL)
         return ERR_NOT_FOUND;
     memcpy(key.path, path.data, path.size);
-    if (strlen(key.path) != path.size || bsearch(&key, f->files, f->count, sizeof *f->files, by_path) == NULL)
+    file = bsearch(&key, f->files, f->count, sizeof *f->files, by_path);
+    if (strlen(key.path) != path.size || file == NULL)
         return ERR_NOT_FOUND;
+    if (offset == 0)
+        TRY(file_check(f, file));
     vfs_path(full, f->dir, key.path);
     fd = open(full, O_RDONLY | O_CLOEXEC);
     if (fd < 0)

@@ -42,7 +42,10 @@ enum err snapshot_files_take(struct node *n, struct snapshot_files *f) WARN_UNUS
 /* Writes the log through f->cut and lists all files; does nothing if they are listed. */
 enum err snapshot_files_list(struct node *n, struct snapshot_files *f) WARN_UNUSED;
 
-/* Up to `size` bytes from `offset` behind the end of *out; fewer at the file's end. ERR_NOT_FOUND: no such file is listed. */
+/*
+ * Up to `size` bytes from `offset` behind the end of *out; fewer at the file's end. ERR_NOT_FOUND: no such file is listed.
+ * A read from offset 0 first checks the checksums of all the file's blocks or frames; ERR_CORRUPT: the file is damaged.
+ */
 enum err snapshot_files_read(const struct snapshot_files *f, struct slice path, uint64_t offset, size_t size,
                              struct buf *out) WARN_UNUSED;
 
