@@ -2,7 +2,8 @@
  * archive.h - the log in a repository of backups, so that a restore may end at any moment between two of them.
  *
  *   log/<replid>-<first>.run    a run: what one master wrote of the history <replid>, from position <first> (20 digits) on, without a gap
- *   log/<replid>-<first>/       its segments, sealed (persistence/segment.h), and `history` (persistence/history.h)
+ *   log/<replid>-<first>/       its segments, sealed (persistence/segment.h), `history` (persistence/history.h)
+ *                               and `notes` (persistence/archive_notes.h)
  *
  * The text of a run is replaced as a whole when more has been archived:
  *

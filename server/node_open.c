@@ -51,6 +51,7 @@
 #include "server/script/library.h"
 #include "server/script/script.h"
 #include "server/snapshot/archiver.h"
+#include "server/snapshot/origin.h"
 #include "server/snapshot/snapshots.h"
 #include "server/space.h"
 #include "server/start_settings.h"
@@ -294,7 +295,7 @@ enum err node_prepare(const struct options *o, struct node **out)
     n->pubsub = pubsub_new(n);
     watch_gauge_add(n->watch, "migrate_cached_sockets", remotes_gauge, n->remotes);
     cluster_info_add(n->watch, n);
-    if ((e = repl_open(n, n->log_lossless, &n->repl)) != OK)
+    if ((e = repl_open(n, n->log_lossless, &n->repl)) != OK || (e = origin_check(n)) != OK)
         goto fail;
     n->snapshots = snapshots_new(n);
     if (n->config != NULL)

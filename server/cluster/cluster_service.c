@@ -37,6 +37,8 @@
 #include "server/pubsub/tracking.h"
 #include "server/replication/repl.h"
 #include "server/run/waiting.h"
+#include "server/snapshot/slot_record.h"
+#include "server/snapshot/snapshots.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -149,6 +151,21 @@ static void shard_channels_look(struct cluster_service *s)
     map_leave(s->board);
 }
 
+/* A restore needs to know which slots this node had at any moment. */
+static void record_slots(struct cluster_service *s, const struct cluster_map *map)
+{
+    uint64_t epoch = 0;
+    unsigned slot = 0;
+
+    if (node_snapshots(s->node) == NULL)
+        return;
+    while (slot < SLOTS && map->owner[slot] != map->myself)
+        slot++;
+    if (slot < SLOTS)
+        (void)cluster_slot_owner(s->core, (slot_t)slot, &epoch);
+    slot_record_map(snapshots_slot_record(node_snapshots(s->node)), map, epoch);
+}
+
 static void publish(struct cluster_service *s)
 {
     struct cluster_map *map = malloc(sizeof *map);
@@ -157,6 +174,7 @@ static void publish(struct cluster_service *s)
     cluster_map(s->core, map);
     if (s->repl != NULL)
         repl_set_data_lost(s->repl, cluster_data_lost(s->core));
+    record_slots(s, map);
     hide(s);
     map_publish(s->board, map);
     shard_channels_look(s);

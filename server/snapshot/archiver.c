@@ -10,7 +10,7 @@
 #include "base/clock.h"
 #include "base/log.h"
 #include "base/thread.h"
-#include "persistence/archive.h"
+#include "persistence/archive_notes.h"
 #include "persistence/atomic_file.h"
 #include "persistence/encrypted/encrypted_vfs.h"
 #include "persistence/s3/s3_vfs.h"
@@ -18,6 +18,9 @@
 #include "persistence/wal_reader.h"
 #include "server/conf/config.h"
 #include "server/node/node.h"
+#include "server/snapshot/origin.h"
+#include "server/snapshot/slot_record.h"
+#include "server/snapshot/snapshots.h"
 #include "server/stat/watch.h"
 
 #include <inttypes.h>
@@ -38,6 +41,8 @@ struct archiver {
     struct key key;
     struct archive_run run; /* replid "": none */
     uint32_t generation;    /* of the log that it continues */
+    struct archive_notes notes; /* of the run */
+    bool notes_saved;
     msec_t tried_ms;
     /* Under lock */
     pthread_mutex_t lock;
@@ -47,10 +52,16 @@ struct archiver {
     atomic_bool stopping; /* requests to object storage read it without the lock */
     int hold; /* of the log, at `position`; -1: none */
     lsn_t position;
+    msec_t began_ms;   /* unix time since which this master has had a repository; 0: it has nothing to archive */
     msec_t reached_ms; /* unix time; 0: nothing archived yet */
     uint64_t gaps;
     char error[ERROR_BYTES]; /* of the last try; "": it worked */
 };
+
+static struct slot_record *record_of(const struct archiver *a)
+{
+    return snapshots_slot_record(node_snapshots(a->node));
+}
 
 /* ---- The log is kept for the repository ---- */
 
@@ -63,7 +74,7 @@ static void rest(struct archiver *a)
     if (a->hold >= 0)
         wal_hold_drop(node_wal(a->node), a->hold);
     a->hold = -1;
-    a->reached_ms = 0;
+    a->began_ms = a->reached_ms = 0;
     a->error[0] = '\0';
     pthread_mutex_unlock(&a->lock);
 }
@@ -165,6 +176,32 @@ static void note_gap(struct archiver *a, lsn_t from, lsn_t to)
     pthread_mutex_unlock(&a->lock);
 }
 
+/* ---- The run's notes ---- */
+
+static enum err notes_open(struct archiver *a, const struct archive_run *run)
+{
+    enum err e;
+
+    archive_notes_free(&a->notes);
+    e = archive_notes_load(a->vfs, a->dir, run, &a->notes);
+    a->notes_saved = e == OK && !a->notes.stepped_down;
+    a->notes.stepped_down = false;
+    if (e == ERR_NOT_FOUND)
+        a->notes.started_ms = a->began_ms;
+    return e == ERR_NOT_FOUND ? OK : e;
+}
+
+static enum err notes_save(struct archiver *a, const struct archive_run *run)
+{
+    if (slot_record_add_to(record_of(a), &a->notes, run->reached_ms) || !a->notes_saved)
+        TRY(archive_notes_save(a->vfs, a->dir, run, &a->notes));
+    a->notes_saved = true;
+    slot_record_saved(record_of(a));
+    return OK;
+}
+
+/* ---- The run ---- */
+
 static enum err run_take(struct archiver *a, const struct history *h)
 {
     struct archive_run *runs, run = {.begun = 0}, last = {.begun = 0};
@@ -173,8 +210,13 @@ static enum err run_take(struct archiver *a, const struct history *h)
     enum err e;
 
     a->run.replid[0] = '\0';
+    TRY(origin_record(a->node));
     TRY(archive_runs(a->vfs, a->dir, &runs, &count));
     known = reached_of(runs, count, h->replid, &last);
+    if (known && last.reached > wal_tail(node_wal(a->node))) {
+        free(runs);
+        return err_set(ERR_INVALID, "the repository has more of history %.8s than this node: another server archives it", h->replid);
+    }
     goes_on = known && log_has(a, last.reached);
     if (goes_on)
         run = last;
@@ -194,6 +236,7 @@ static enum err run_take(struct archiver *a, const struct history *h)
         e = archive_begin(a->vfs, a->dir, &run, h);
     }
     TRY(e);
+    TRY(notes_open(a, &run));
     hold_at(a, run.reached);
     a->run = run;
     a->generation = h->generation;
@@ -335,12 +378,14 @@ static enum err round_run(struct archiver *a, const char *path)
 
     TRY(find_repository(a, path));
     wal_history(wal, &h);
-    if (!is_same_log(a))
-        TRY(run_take(a, &h));
+    if (!is_same_log(a)) /* the role changes before the history does, and a master's history is not its replica's to archive */
+        TRY(node_is_replica(a->node) ? ERR_AGAIN : run_take(a, &h));
     TRY(wal_sync_to(wal, tail)); /* what a power cut may take back is not archived */
     e = ship(a, tail);
     if (e == OK && !is_same_log(a))
         e = ERR_AGAIN;
+    if (e == OK)
+        e = notes_save(a, &a->run);
     if (e == OK) {
         a->run.reached_ms = now_ms;
         e = archive_save(a->vfs, a->dir, &a->run);
@@ -370,9 +415,22 @@ static void report(struct archiver *a, enum err e)
     pthread_mutex_unlock(&a->lock);
 }
 
+/* A master that has become a replica archives the end of its log if it still has it, and notes that its history is over. */
+static void step_down(struct archiver *a, const char *path)
+{
+    struct archive_run run = a->run;
+
+    a->notes.stepped_down = true;
+    a->notes_saved = false;
+    if ((!is_same_log(a) || round_run(a, path) != OK) && notes_save(a, &run) != OK)
+        log_event(LOG_WARNING, "archive_failed error=\"%s\"", err_text());
+}
+
+/* A change of slots is archived at once: until then no restore knows who owns them. */
 static bool is_due(const struct archiver *a)
 {
-    return clock_steady_ms() - a->tried_ms >= config_int(node_config(a->node), "archive-interval") * 1000 ||
+    return (a->error[0] == '\0' && slot_record_has_news(record_of(a))) ||
+           clock_steady_ms() - a->tried_ms >= config_int(node_config(a->node), "archive-interval") * 1000 ||
            (a->error[0] == '\0' && a->run.replid[0] != '\0' && wal_tail(node_wal(a->node)) - a->run.reached > PART_BYTES);
 }
 
@@ -383,8 +441,15 @@ static void look(struct archiver *a, bool at_once)
     enum err e;
 
     if (repository[0] == '\0' || node_is_replica(a->node) || node_loading(a->node, NULL)) {
+        if (repository[0] != '\0' && a->run.replid[0] != '\0')
+            step_down(a, repository);
         rest(a);
+        slot_record_forget(record_of(a));
     } else if (at_once || is_due(a)) {
+        pthread_mutex_lock(&a->lock);
+        if (a->began_ms == 0)
+            a->began_ms = clock_ms(CLOCK_REALTIME);
+        pthread_mutex_unlock(&a->lock);
         a->tried_ms = clock_steady_ms();
         err_clear();
         e = round_run(a, repository);
@@ -425,12 +490,14 @@ static void section(void *context, struct buf *out)
     struct archiver *a = context;
     struct buf path = {0};
     bool on = config_string(node_config(a->node), "archive-repository", &path)[0] != '\0';
+    msec_t since_ms;
 
     buf_free(&path);
     pthread_mutex_lock(&a->lock);
+    since_ms = a->reached_ms > 0 ? a->reached_ms : a->began_ms; /* an archive that has never worked is late too */
     buf_append_format(out, "archive_enabled:%d\r\narchive_lag_seconds:%lld\r\narchive_lag_bytes:%" PRIu64 "\r\n", on,
-                      on && a->reached_ms > 0 ? (long long)(clock_ms(CLOCK_REALTIME) - a->reached_ms) / 1000 : -1,
-                      on && a->reached_ms > 0 ? behind(a) : 0);
+                      on && since_ms > 0 ? (long long)(clock_ms(CLOCK_REALTIME) - since_ms) / 1000 : -1,
+                      on && since_ms > 0 ? behind(a) : 0);
     buf_append_format(out, "archive_gaps:%" PRIu64 "\r\narchive_last_error:%s\r\n", a->gaps, a->error);
     pthread_mutex_unlock(&a->lock);
 }
@@ -445,6 +512,8 @@ static void tick(void *context, msec_t now_ms)
     buf_free(&path);
     if (a->running)
         limit_hold(a, now_ms);
+    else
+        slot_record_forget(record_of(a));
 }
 
 struct archiver *archiver_new(struct node *n)
@@ -494,6 +563,7 @@ void archiver_free(struct archiver *a)
         pthread_join(a->thread, NULL);
     rest(a);
     medium_leave(a);
+    archive_notes_free(&a->notes);
     pthread_mutex_destroy(&a->lock);
     pthread_cond_destroy(&a->wake);
     free(a);

@@ -18,6 +18,7 @@
 #include "server/replication/full_sync_checkpoint.h"
 #include "server/run/call.h"
 #include "server/run/session.h"
+#include "server/snapshot/slot_record.h"
 #include "server/snapshot/snapshot_files.h"
 #include "server/stat/watch.h"
 
@@ -36,6 +37,7 @@ struct snapshot {
 
 struct snapshots {
     struct node *node;
+    struct slot_record *slot_record;
     char dir[VFS_PATH_MAX];
     atomic_uint count;
     atomic_uint number; /* of the next folder */
@@ -254,6 +256,7 @@ struct snapshots *snapshots_new(struct node *n)
 
     check(all != NULL);
     all->node = n;
+    all->slot_record = slot_record_new();
     vfs_path(all->dir, node_dir(n), "snapshots");
     folder_remove(all->dir);
     pthread_mutex_init(&all->lock, NULL);
@@ -261,6 +264,11 @@ struct snapshots *snapshots_new(struct node *n)
     node_add_session_end(n, on_session_end, all);
     watch_section_add(node_watch(n), "backup", section, all);
     return all;
+}
+
+struct slot_record *snapshots_slot_record(struct snapshots *all)
+{
+    return all->slot_record;
 }
 
 void snapshots_free(struct snapshots *all)
@@ -274,6 +282,7 @@ void snapshots_free(struct snapshots *all)
     if (all->running)
         pthread_join(all->remover, NULL);
     folder_remove(all->dir);
+    slot_record_free(all->slot_record);
     pthread_mutex_destroy(&all->lock);
     pthread_cond_destroy(&all->wake);
     free(all);

@@ -11,12 +11,14 @@
 
 struct node;
 struct call;
+struct slot_record;
 struct snapshots;
 
 enum { SNAPSHOTS_MAX = 16 };
 
 struct snapshots *snapshots_new(struct node *n); /* removes what an earlier life left */
 void snapshots_free(struct snapshots *all);      /* all sessions have ended; accepts NULL */
+struct slot_record *snapshots_slot_record(struct snapshots *all);
 
 /* The subcommands; each writes its reply. */
 enum err snapshot_begin(struct snapshots *all, struct call *c) WARN_UNUSED; /* may take as long as writing all that has changed */

@@ -9,7 +9,7 @@
 #include "tools/snapshot/parts.h"
 
 #include "base/check.h"
-#include "persistence/archive.h"
+#include "persistence/archive_notes.h"
 #include "persistence/atomic_file.h"
 #include "persistence/segment.h"
 #include "tools/snapshot/interrupt.h"
@@ -28,7 +28,7 @@ enum { NAME_BYTES = 160, RUN_BYTES_MAX = 1 << 16 };
 enum kind {
     KIND_FILE,     /* files/<2>/<id>.<sum> */
     KIND_SEGMENT,  /* log/<run>/<segment> */
-    KIND_HISTORY,  /* log/<run>/history */
+    KIND_HISTORY,  /* log/<run>/history and log/<run>/notes, which changes */
     KIND_RUN,      /* log/<run>.run, which changes */
     KIND_MANIFEST, /* snapshots/<name> */
     KIND_NONE,
@@ -72,7 +72,7 @@ static enum kind kind_of_log(const char *name)
         return strcmp(name + ARCHIVE_NAME_BYTES, ".run") == 0 ? KIND_RUN : KIND_NONE;
     if (run != ARCHIVE_NAME_BYTES)
         return KIND_NONE;
-    if (strcmp(inside + 1, HISTORY_FILE) == 0)
+    if (strcmp(inside + 1, HISTORY_FILE) == 0 || strcmp(inside + 1, ARCHIVE_NOTES_FILE) == 0)
         return KIND_HISTORY;
     return segment_name_parse(inside + 1, &generation, &first) ? KIND_SEGMENT : KIND_NONE;
 }

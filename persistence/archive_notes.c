@@ -1,0 +1,208 @@
+/*
+ * archive_notes.c - writes and reads the notes of a run. The checksum is checked first, and every line is validated nevertheless.
+ */
+#include "persistence/archive_notes.h"
+
+#include "base/check.h"
+#include "base/hash.h"
+#include "base/num.h"
+#include "persistence/atomic_file.h"
+
+#include <inttypes.h>
+#include <stdio.h>
+#include <stdlib.h>
+
+enum { FORMAT = 1, SUM_LINE_BYTES = 21, TEXT_BYTES_MAX = 32 << 20, WORDS_MAX = 7 };
+
+static const char *const state_names[ARCHIVE_SLOT_STATES] = {"none", "owned", "migrating", "importing"};
+
+void archive_notes_free(struct archive_notes *n)
+{
+    buf_free(&n->peers);
+    free(n->changes.all);
+    *n = (struct archive_notes){.started_ms = 0};
+}
+
+/* ---- Changes ---- */
+
+void archive_changes_add(struct archive_changes *c, const struct archive_change *change)
+{
+    if (c->count == c->room) {
+        c->room = c->room == 0 ? 16 : 2 * c->room;
+        c->all = realloc(c->all, c->room * sizeof *c->all);
+        check(c->all != NULL);
+    }
+    c->all[c->count++] = *change;
+}
+
+void archive_changes_diff(struct archive_changes *c, const uint8_t from[SLOTS], const uint8_t to[SLOTS], const struct archive_change *when)
+{
+    for (unsigned slot = 0; slot < SLOTS; slot++) {
+        struct archive_change change;
+
+        if (from[slot] == to[slot])
+            continue;
+        change = *when;
+        change.first = (slot_t)slot;
+        change.state = to[slot];
+        while (slot + 1 < SLOTS && to[slot + 1] == change.state && from[slot + 1] != change.state)
+            slot++;
+        change.last = (slot_t)slot;
+        archive_changes_add(c, &change);
+    }
+}
+
+void archive_change_apply(const struct archive_change *change, uint8_t states[SLOTS])
+{
+    memset(states + change->first, change->state, (size_t)change->last - change->first + 1);
+}
+
+/* ---- Writing ---- */
+
+void archive_notes_format(const struct archive_notes *n, struct buf *out)
+{
+    size_t from = out->size;
+
+    buf_append_format(out, "cairn-notes %d\nstarted %lld\nstepped-down %s\n", FORMAT, (long long)n->started_ms,
+                      n->stepped_down ? "yes" : "no");
+    if (n->node[0] != '\0')
+        buf_append_format(out, "node %s\n", n->node);
+    for (size_t at = 0; at < n->peers.size; at += ARCHIVE_NODE_ID_BYTES)
+        buf_append_format(out, "peer %.*s\n", ARCHIVE_NODE_ID_BYTES, (const char *)n->peers.data + at);
+    for (size_t i = 0; i < n->changes.count; i++) {
+        const struct archive_change *c = &n->changes.all[i];
+
+        buf_append_format(out, "slots %lld %lld %" PRIu64 " %s %u %u\n", (long long)c->from_ms, (long long)c->time_ms, c->epoch,
+                          state_names[c->state], c->first, c->last);
+    }
+    buf_append_format(out, "sum %016" PRIx64 "\n", hash_sum(slice_of(out->data + from, out->size - from)));
+}
+
+/* ---- Reading ---- */
+
+/* Takes the next line from *rest and returns the number of its words; 0 if it has too many or no end. */
+static size_t line_take(struct slice *rest, struct slice words[WORDS_MAX])
+{
+    const uint8_t *at = rest->data, *end = rest->size > 0 ? memchr(at, '\n', rest->size) : NULL;
+
+    if (end == NULL)
+        return 0;
+    *rest = slice_of(end + 1, rest->size - (size_t)(end + 1 - at));
+    for (size_t count = 0; count < WORDS_MAX; count++) {
+        const uint8_t *space = memchr(at, ' ', (size_t)(end - at));
+
+        words[count] = slice_of(at, (size_t)((space != NULL ? space : end) - at));
+        if (space == NULL)
+            return count + 1;
+        at = space + 1;
+    }
+    return 0;
+}
+
+static bool id_parse(struct slice word, char out[ARCHIVE_NODE_ID_BYTES + 1])
+{
+    if (word.size != ARCHIVE_NODE_ID_BYTES)
+        return false;
+    memcpy(out, word.data, word.size);
+    out[word.size] = '\0';
+    return history_id_valid(out);
+}
+
+static bool time_parse(struct slice word, msec_t *out)
+{
+    return num_parse_i64(word, out) && *out >= 0;
+}
+
+static bool change_parse(const struct slice *words, struct archive_changes *changes)
+{
+    struct archive_change c = {.state = 0};
+    uint64_t first, last;
+
+    while (c.state < ARCHIVE_SLOT_STATES && !slice_is(words[3], state_names[c.state]))
+        c.state++;
+    if (!time_parse(words[0], &c.from_ms) || !time_parse(words[1], &c.time_ms) || !num_parse_u64(words[2], &c.epoch) ||
+        c.state == ARCHIVE_SLOT_STATES || !num_parse_u64(words[4], &first) || !num_parse_u64(words[5], &last) || first > last ||
+        last >= SLOTS || c.from_ms > c.time_ms || changes->count == ARCHIVE_CHANGES_MAX)
+        return false;
+    c.first = (slot_t)first;
+    c.last = (slot_t)last;
+    archive_changes_add(changes, &c);
+    return true;
+}
+
+static bool line_parse(const struct slice *words, size_t count, struct archive_notes *n)
+{
+    char id[ARCHIVE_NODE_ID_BYTES + 1];
+
+    if (count == WORDS_MAX)
+        return slice_is(words[0], "slots") && change_parse(words + 1, &n->changes);
+    if (count != 2)
+        return false;
+    if (slice_is(words[0], "started"))
+        return time_parse(words[1], &n->started_ms);
+    if (slice_is(words[0], "node"))
+        return id_parse(words[1], n->node);
+    if (slice_is(words[0], "stepped-down")) {
+        n->stepped_down = slice_is(words[1], "yes");
+        return n->stepped_down || slice_is(words[1], "no");
+    }
+    if (!slice_is(words[0], "peer") || !id_parse(words[1], id) || n->peers.size == (size_t)ARCHIVE_PEERS_MAX * ARCHIVE_NODE_ID_BYTES)
+        return false;
+    buf_append(&n->peers, id, ARCHIVE_NODE_ID_BYTES);
+    return true;
+}
+
+enum err archive_notes_parse(struct slice text, struct archive_notes *out)
+{
+    struct archive_notes n = {.started_ms = 0};
+    struct slice rest, words[WORDS_MAX];
+    char sum[SUM_LINE_BYTES + 1];
+    uint64_t format;
+
+    if (text.size <= SUM_LINE_BYTES)
+        return err_set(ERR_CORRUPT, "the file was cut");
+    rest = slice_of(text.data, text.size - SUM_LINE_BYTES);
+    snprintf(sum, sizeof sum, "sum %016" PRIx64 "\n", hash_sum(rest));
+    if (memcmp(text.data + rest.size, sum, SUM_LINE_BYTES) != 0)
+        return err_set(ERR_CORRUPT, "the file was altered or cut: its checksum is wrong");
+    if (line_take(&rest, words) != 2 || !slice_is(words[0], "cairn-notes") || !num_parse_u64(words[1], &format) || format == 0)
+        return err_set(ERR_CORRUPT, "the file does not begin with its version");
+    if (format > FORMAT)
+        return err_later_format("the notes of the archived log", format, FORMAT);
+    for (unsigned line = 2; rest.size > 0; line++)
+        if (!line_parse(words, line_take(&rest, words), &n)) {
+            archive_notes_free(&n);
+            return err_set(ERR_CORRUPT, "line %u is malformed", line);
+        }
+    *out = n;
+    return OK;
+}
+
+/* ---- Files ---- */
+
+enum err archive_notes_load(struct vfs *vfs, const char *dir, const struct archive_run *r, struct archive_notes *out)
+{
+    char path[VFS_PATH_MAX];
+    struct buf text = {0};
+    enum err e;
+
+    archive_path(r, dir, path);
+    e = atomic_file_read(vfs, path, ARCHIVE_NOTES_FILE, TEXT_BYTES_MAX, &text);
+    if (e == OK)
+        e = archive_notes_parse(buf_slice(&text), out);
+    buf_free(&text);
+    return e == OK || e == ERR_NOT_FOUND ? e : err_context(e, "%s/" ARCHIVE_NOTES_FILE, path);
+}
+
+enum err archive_notes_save(struct vfs *vfs, const char *dir, const struct archive_run *r, const struct archive_notes *n)
+{
+    char path[VFS_PATH_MAX];
+    struct buf text = {0};
+    enum err e;
+
+    archive_path(r, dir, path);
+    archive_notes_format(n, &text);
+    e = atomic_file_write(vfs, path, ARCHIVE_NOTES_FILE, buf_slice(&text));
+    buf_free(&text);
+    return e;
+}

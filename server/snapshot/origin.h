@@ -1,0 +1,17 @@
+/*
+ * origin.h - gives a restored or copied data folder a history of its own, so that it never adds to the archive of the original.
+ */
+#ifndef CAIRN_SERVER_SNAPSHOT_ORIGIN_H
+#define CAIRN_SERVER_SNAPSHOT_ORIGIN_H
+
+#include "base/err.h"
+
+struct node;
+
+/* At the start, when the node's role is known and before anything is appended to the log. */
+enum err origin_check(struct node *n) WARN_UNUSED;
+
+/* Before the node archives: records where the log folder is, so that a later start notices a copy of it. */
+enum err origin_record(struct node *n) WARN_UNUSED;
+
+#endif

@@ -1,0 +1,192 @@
+/*
+ * slot_record.c - a base state and the changes since. Changes that are saved, or that nobody needs, move into the base.
+ *
+ * Times come from the clock of the log's frames, so a change and the frames around it are in the right order. If the notes differ from
+ * the base, as after a crash or in a new run, the difference is added as a change whose exact time is unknown.
+ */
+#include "server/snapshot/slot_record.h"
+
+#include "base/check.h"
+#include "cluster/routing.h"
+
+#include <pthread.h>
+#include <stdlib.h>
+
+enum { PENDING_MAX = ARCHIVE_CHANGES_MAX / 4 };
+
+struct slot_record {
+    pthread_mutex_t lock; /* guards everything */
+    char node[ARCHIVE_NODE_ID_BYTES + 1];
+    struct buf peers;
+    uint8_t base[SLOTS], now[SLOTS];
+    struct archive_change base_change; /* the last one that went into the base */
+    struct archive_changes pending;
+    size_t added; /* so many of them are in notes that are being saved */
+    bool news;
+};
+
+struct slot_record *slot_record_new(void)
+{
+    struct slot_record *r = calloc(1, sizeof *r);
+
+    check(r != NULL);
+    pthread_mutex_init(&r->lock, NULL);
+    return r;
+}
+
+void slot_record_free(struct slot_record *r)
+{
+    if (r == NULL)
+        return;
+    pthread_mutex_destroy(&r->lock);
+    buf_free(&r->peers);
+    free(r->pending.all);
+    free(r);
+}
+
+/* Removes the oldest changes from a list and applies them to the states. */
+static void fold(struct archive_changes *c, size_t count, uint8_t states[SLOTS], struct archive_change *last)
+{
+    if (count == 0)
+        return;
+    for (size_t i = 0; i < count; i++)
+        archive_change_apply(&c->all[i], states);
+    *last = c->all[count - 1];
+    c->count -= count;
+    memmove(c->all, c->all + count, c->count * sizeof *c->all);
+}
+
+static void fold_pending(struct slot_record *r, size_t count)
+{
+    fold(&r->pending, count, r->base, &r->base_change);
+    r->added = 0;
+}
+
+/* ---- From the cluster ---- */
+
+static uint8_t state_of(const struct cluster_map *map, unsigned slot)
+{
+    if (map->replica)
+        return ARCHIVE_SLOT_NONE;
+    if (map->owner[slot] == map->myself)
+        return map->migrating[slot] != ROUTING_NOBODY ? ARCHIVE_SLOT_MIGRATING : ARCHIVE_SLOT_OWNED;
+    return map->importing[slot] != ROUTING_NOBODY ? ARCHIVE_SLOT_IMPORTING : ARCHIVE_SLOT_NONE;
+}
+
+static void peers_take(struct slot_record *r, const struct cluster_map *map)
+{
+    buf_clear(&r->peers);
+    for (size_t i = 0; i < map->node_count && i < ARCHIVE_PEERS_MAX; i++)
+        if (i != map->myself && history_id_valid(map->nodes[i].id))
+            buf_append(&r->peers, map->nodes[i].id, ARCHIVE_NODE_ID_BYTES);
+}
+
+void slot_record_map(struct slot_record *r, const struct cluster_map *map, uint64_t epoch)
+{
+    struct archive_change when = {.epoch = epoch};
+    uint8_t states[SLOTS], any = 0;
+    size_t before;
+
+    for (unsigned slot = 0; slot < SLOTS; slot++)
+        any |= states[slot] = state_of(map, slot);
+    pthread_mutex_lock(&r->lock);
+    when.from_ms = when.time_ms = vfs_posix()->now_ms(vfs_posix()->context);
+    if (r->node[0] == '\0') { /* the first map is the result of changes that happened before this start */
+        memcpy(r->base, states, sizeof states);
+        memcpy(r->now, states, sizeof states);
+        r->base_change = when;
+    }
+    memcpy(r->node, map->nodes[map->myself].id, sizeof r->node);
+    if (any != 0) /* a node that is removed forgets its peers, but its log still belongs to their cluster */
+        peers_take(r, map);
+    if (r->pending.count > PENDING_MAX)
+        fold_pending(r, r->pending.count);
+    before = r->pending.count;
+    archive_changes_diff(&r->pending, r->now, states, &when);
+    r->news |= r->pending.count > before;
+    memcpy(r->now, states, sizeof states);
+    pthread_mutex_unlock(&r->lock);
+}
+
+/* ---- For the archiver ---- */
+
+bool slot_record_has_news(struct slot_record *r)
+{
+    bool news;
+
+    pthread_mutex_lock(&r->lock);
+    news = r->news;
+    pthread_mutex_unlock(&r->lock);
+    return news;
+}
+
+/* Replaces the older half of a long list by its result. Moments within that half can no longer be restored for the slots it concerns. */
+static void make_room(struct archive_changes *c)
+{
+    static const uint8_t none[SLOTS];
+    struct archive_changes shorter = {.count = 0};
+    struct archive_change when = {.epoch = 0};
+    uint8_t states[SLOTS] = {0};
+
+    if (c->count <= ARCHIVE_CHANGES_MAX / 2)
+        return;
+    fold(c, c->count / 2, states, &when);
+    when.from_ms = 0;
+    archive_changes_diff(&shorter, none, states, &when);
+    for (size_t i = 0; i < c->count; i++)
+        archive_changes_add(&shorter, &c->all[i]);
+    free(c->all);
+    *c = shorter;
+}
+
+static bool identity_add(const struct slot_record *r, struct archive_notes *notes)
+{
+    bool peers = r->peers.size > 0 && !slice_equal(buf_slice(&r->peers), buf_slice(&notes->peers));
+    bool node = strcmp(notes->node, r->node) != 0;
+
+    memcpy(notes->node, r->node, sizeof notes->node);
+    if (peers) {
+        buf_clear(&notes->peers);
+        buf_append_slice(&notes->peers, buf_slice(&r->peers));
+    }
+    return peers || node;
+}
+
+bool slot_record_add_to(struct slot_record *r, struct archive_notes *notes, msec_t known_ms)
+{
+    struct archive_changes *c = &notes->changes;
+    struct archive_change when;
+    uint8_t noted[SLOTS] = {0};
+    size_t before;
+    bool changed;
+
+    make_room(c);
+    before = c->count;
+    for (size_t i = 0; i < c->count; i++)
+        archive_change_apply(&c->all[i], noted);
+    pthread_mutex_lock(&r->lock);
+    when = r->base_change;
+    when.from_ms = known_ms < when.time_ms ? known_ms : when.time_ms;
+    archive_changes_diff(c, noted, r->base, &when);
+    for (r->added = 0; r->added < r->pending.count; r->added++)
+        archive_changes_add(c, &r->pending.all[r->added]);
+    changed = identity_add(r, notes);
+    r->news = false;
+    pthread_mutex_unlock(&r->lock);
+    return changed || c->count > before;
+}
+
+void slot_record_saved(struct slot_record *r)
+{
+    pthread_mutex_lock(&r->lock);
+    fold_pending(r, r->added);
+    pthread_mutex_unlock(&r->lock);
+}
+
+void slot_record_forget(struct slot_record *r)
+{
+    pthread_mutex_lock(&r->lock);
+    fold_pending(r, r->pending.count);
+    r->news = false;
+    pthread_mutex_unlock(&r->lock);
+}

@@ -1,0 +1,34 @@
+/*
+ * slot_record.h - records when this master gained, opened and lost slots, until the archiver has saved that in the run's notes
+ * (persistence/archive_notes.h). With them a restore takes each slot from the node that owned it at the wanted moment.
+ *
+ * Threads: the cluster service reports maps; the archiver does everything else.
+ */
+#ifndef CAIRN_SERVER_SNAPSHOT_SLOT_RECORD_H
+#define CAIRN_SERVER_SNAPSHOT_SLOT_RECORD_H
+
+#include "persistence/archive_notes.h"
+
+struct cluster_map;
+struct slot_record;
+
+struct slot_record *slot_record_new(void);
+void slot_record_free(struct slot_record *r); /* accepts NULL */
+
+/* The map has changed. epoch: the configuration epoch of this node. */
+void slot_record_map(struct slot_record *r, const struct cluster_map *map, uint64_t epoch);
+
+/* Whether something has changed since the last call of slot_record_add_to or slot_record_forget. */
+bool slot_record_has_news(struct slot_record *r);
+
+/*
+ * Brings the notes up to date; false if they already were. They are known to be complete until known_ms. If saving them fails, the caller
+ * reads them again, and the next call adds the same changes; after a successful save it calls slot_record_saved.
+ */
+bool slot_record_add_to(struct slot_record *r, struct archive_notes *notes, msec_t known_ms);
+void slot_record_saved(struct slot_record *r);
+
+/* Nothing is being archived: keeps only the present state. */
+void slot_record_forget(struct slot_record *r);
+
+#endif

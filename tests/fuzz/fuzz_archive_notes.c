@@ -1,0 +1,36 @@
+/*
+ * fuzz_archive_notes.c - any bytes as the notes of an archived run.
+ *
+ * The checksum is made to fit, or nothing would get past it. What is read can be applied, and prints to a text that is read the same.
+ */
+#include "base/check.h"
+#include "base/hash.h"
+#include "persistence/archive_notes.h"
+
+#include <inttypes.h>
+
+int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
+
+int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
+{
+    struct buf text = {0}, first = {0}, second = {0};
+    struct archive_notes notes, again;
+    uint8_t states[SLOTS];
+
+    buf_append(&text, data, size);
+    buf_append_format(&text, "sum %016" PRIx64 "\n", hash_sum(slice_of(data, size)));
+    if (archive_notes_parse(buf_slice(&text), &notes) == OK) {
+        for (size_t i = 0; i < notes.changes.count; i++)
+            archive_change_apply(&notes.changes.all[i], states);
+        archive_notes_format(&notes, &first);
+        check(archive_notes_parse(buf_slice(&first), &again) == OK);
+        archive_notes_format(&again, &second);
+        check(slice_equal(buf_slice(&first), buf_slice(&second)));
+        archive_notes_free(&again);
+        archive_notes_free(&notes);
+    }
+    buf_free(&text);
+    buf_free(&first);
+    buf_free(&second);
+    return 0;
+}
