@@ -5,7 +5,7 @@ import subprocess
 import time
 
 from harness.clock import Clock
-from harness.cluster import Cluster, cli
+from harness.cluster import Cluster
 from harness.disk import small_disk
 from harness.runner import equal, test, true
 from harness.seed import seed
@@ -152,36 +152,15 @@ def _() -> None:
                 wait_until(lambda: node.info("archive")["archive_gaps"] == "1", 60, "it goes on, with a gap")
                 archived(node)
                 true("gap" in repository.run("restore", "--until=latest", "latest", os.path.join(small, "x"), status=1), "it is noticed")
+                true("status:gap" in repository.run("verify", status=1), "by verify too")
                 repository.backup(node)
                 c.must("SET", "after", "the backup")
                 archived(node)
+                true("gap:" in repository.run("verify"), "a gap that a backup has ended is still named")
         with repository.restore("latest", "--until=latest") as restored, restored.connect() as c:
             equal((c.must("GET", "after"), c.must("DBSIZE")), (b"the backup", 6001))
     finally:
         subprocess.run(["umount", "-l", small], check=False)
-
-
-@test("keys of slots that moved after the backup are restored from their new master; its data folder alone is refused", seconds=240)
-def _() -> None:
-    need_tool()
-    repository, keys = Repository(), [f"key:{i}" for i in range(3000)]
-    with Cluster(3, **archiving(repository)) as cluster:
-        for node in cluster.nodes:
-            with node.connect() as c:
-                c.pipeline([("SET", key, key) for key in keys])       # each takes its own
-        repository.backup(cluster.nodes[0])
-        source, target = cluster.owner(0), cluster.owner(16383)
-        with source.connect() as c:
-            c.must("CLUSTER", "MIGRATESLOTS", "SLOTSRANGE", 0, 2000, "NODE", cluster.id_of(target))
-        wait_until(lambda: cluster.agree() and cluster.owner(0) is target, 60, "the slots have moved")
-        for node in cluster.nodes:
-            archived(node)
-    with Server() as one, one.connect() as c:
-        repository.run("restore", "--until=latest", "--keys=*", f"--port={one.port}", "latest")
-        equal(c.must("MGET", *keys), [key.encode() for key in keys])
-        number = next(line[5] for line in repository.run("show").splitlines() if target.address in line)
-        text = repository.run("restore", "--until=latest", f"--node={number}", "latest", os.path.join(one.folder, "other"), status=1)
-        true("moved to this node" in text, text)
 
 
 @test("the latest moment of a cluster has no write without those before it, though one master's archive ends early", seconds=240)
@@ -210,32 +189,3 @@ def _() -> None:
             text = repository.run("restore", f"--until={until}", "--keys=*", f"--port={one.port}", "latest")
             equal(c.must("MGET", *keys), wanted, text)
             equal(cluster.nodes[0].address in text, until == "latest", text)
-
-
-@test("a master that joined after the backup is rebuilt from its archived log, or named in a warning", seconds=240)
-def _() -> None:
-    need_tool()
-    repository, keys = Repository(), [f"key:{i}" for i in range(3000)]
-    with Cluster(3, **archiving(repository)) as cluster:
-        def write(some: list[str]) -> None:
-            for node in cluster.nodes:
-                with node.connect() as c:
-                    c.pipeline([("SET", key, key) for key in some])   # each takes its own
-
-        write(keys[:2000])
-        repository.backup(cluster.nodes[0])
-        added = cluster.add_server(**archiving(repository))
-        cli("--cluster", "add-node", added.address, cluster.nodes[0].address)
-        cluster.wait_ok()
-        with cluster.owner(0).connect() as c:
-            c.must("CLUSTER", "MIGRATESLOTS", "SLOTSRANGE", 0, 2000, "NODE", cluster.id_of(added))
-        wait_until(lambda: cluster.agree() and cluster.owner(0) is added, 60, "the slots have moved")
-        write(keys[2000:])
-        for node in cluster.nodes:
-            archived(node)
-    with Server() as one, one.connect() as c:
-        text = repository.run("restore", "--until=latest", "--added-masters", "--keys=*", f"--port={one.port}", "latest")
-        equal(c.must("MGET", *keys), [key.encode() for key in keys], text)
-        file = os.path.join(one.folder, "all.rdb")
-        true("3000 keys" in repository.run("export", "--until=all", "--added-masters", "latest", file), "all are exported")
-        true("the keys of 1 master(s) are left out" in repository.run("export", "--until=latest", "latest", file), "a warning")

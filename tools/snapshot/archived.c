@@ -3,90 +3,31 @@
  */
 #include "tools/snapshot/archived.h"
 
-#include "persistence/archive.h"
 #include "persistence/segment_dir.h"
-#include "persistence/wal_reader.h"
 #include "tools/snapshot/folder.h"
+#include "tools/snapshot/owners.h"
 
-#include <inttypes.h>
 #include <stdio.h>
-#include <stdlib.h>
 
 /* Clocks of nodes and of whoever takes backups may differ by so much. */
 enum { MARGIN_MS = 3600 * 1000 };
 
-struct runs {
-    struct vfs *vfs;
-    char dir[VFS_PATH_MAX];
-    struct archive_run *runs;
-    size_t count;
-};
-
-static enum err runs_read(const struct repository *r, struct runs *out)
-{
-    out->vfs = repository_vfs(r);
-    vfs_path(out->dir, repository_path(r), ARCHIVE_FOLDER);
-    return archive_runs(out->vfs, out->dir, &out->runs, &out->count);
-}
-
-enum err archived_print(const struct repository *r)
-{
-    struct runs all;
-
-    TRY(runs_read(r, &all));
-    if (all.count > 0)
-        printf("\n%-22s%-22s%s\n", "LOG FROM (UTC)", "TO", "HISTORY");
-    for (size_t i = 0; i < all.count; i++) {
-        const struct archive_run *run = &all.runs[i];
-        char from[PROGRESS_TEXT_MAX], to[PROGRESS_TEXT_MAX];
-
-        printf("%-22s%-22s%.8s\n", progress_time(run->begun_ms, from), progress_time(run->reached_ms, to), run->replid);
-    }
-    free(all.runs);
-    return OK;
-}
-
 /* ---- Verifying ---- */
 
-static enum err run_verify(const struct runs *all, const struct archive_run *run, struct progress *progress)
+static bool frame_count(void *progress, const struct frame *f)
 {
-    char path[VFS_PATH_MAX];
-    struct wal_reader *reader;
-    struct history h;
-    lsn_t at = 0;
-    enum err e;
-
-    archive_path(run, all->dir, path);
-    TRY(history_load(all->vfs, path, &h));
-    if (run->reached == run->begun)
-        return OK;
-    e = wal_reader_open_dir(all->vfs, path, 0, &reader);
-    if (e == ERR_NOT_FOUND)
-        return err_set(ERR_CORRUPT, "%s: the segments of the archived log are missing", path);
-    TRY(e);
-    while (at < run->reached) {
-        struct frame f;
-
-        e = wal_reader_next(reader, &f);
-        if (e != OK)
-            break;
-        at = f.end;
-        progress_add(progress, f.bytes.size);
-    }
-    wal_reader_close(reader);
-    return e == ERR_NOT_FOUND ? err_set(ERR_CORRUPT, "%s: segments of the archived log are missing behind position %" PRIu64, path, at) : e;
+    progress_add(progress, f->bytes.size);
+    return true;
 }
 
-enum err archived_verify(const struct repository *r, struct progress *progress, void (*found)(void *context), void *context)
+enum err archived_verify(const struct catalog *c, const struct catalog_run *run, struct progress *progress)
 {
-    struct runs all;
+    char path[VFS_PATH_MAX];
 
-    TRY(runs_read(r, &all));
-    for (size_t i = 0; i < all.count; i++)
-        if (run_verify(&all, &all.runs[i], progress) != OK)
-            found(context);
-    free(all.runs);
-    return OK;
+    archive_path(&run->run, c->log_dir, path);
+    if (run->first == run->run.reached && run->run.begun < run->run.reached) /* prune leaves the last one */
+        return err_set(ERR_CORRUPT, "%s: the segments of the archived log are missing", path);
+    return catalog_frames(c, run, run->first, frame_count, progress);
 }
 
 /* ---- Pruning ---- */
@@ -106,37 +47,97 @@ static enum err segment_prune(const struct segment_dir *d, size_t i, msec_t befo
     return !*old || io->dry_run ? OK : d->vfs->unlink(d->vfs->context, path);
 }
 
-static enum err run_prune(const struct runs *all, const struct archive_run *run, msec_t before_ms, struct archived_pruned *io)
+/* The run's text goes first, so that an interruption leaves files that nobody reads rather than a damaged run. */
+static enum err run_remove(const struct catalog *c, const char *path, struct archived_pruned *io)
 {
-    char path[VFS_PATH_MAX], text[VFS_PATH_MAX];
-    bool over = run->reached_ms < before_ms, old = true; /* over: nobody adds to it any more. Else the last segment stays: */
-    struct segment_dir d;                                /* it shows where the run goes on */
+    static const char *const rest[] = {HISTORY_FILE, ARCHIVE_NOTES_FILE};
+    char file[VFS_PATH_MAX];
+    struct segment_dir d;
     enum err e = OK;
+    bool old;
 
-    archive_path(run, all->dir, path);
-    TRY(segment_dir_read(all->vfs, path, ARCHIVE_GENERATION, false, &d));
-    for (size_t i = 0; i + !over < d.count && old && e == OK; i++)
-        e = segment_prune(&d, i, before_ms, io, &old);
+    snprintf(file, sizeof file, "%.4000s.run", path);
+    if (!io->dry_run)
+        TRY(c->vfs->unlink(c->vfs->context, file));
+    TRY(segment_dir_read(c->vfs, path, ARCHIVE_GENERATION, false, &d));
+    for (size_t i = 0; i < d.count && e == OK; i++)
+        e = segment_prune(&d, i, INT64_MAX, io, &old);
     segment_dir_free(&d);
-    if (e != OK || !over || io->dry_run)
+    if (e != OK || io->dry_run)
         return e;
-    snprintf(text, sizeof text, "%.4000s.run", path);
-    TRY(all->vfs->unlink(all->vfs->context, text));
-    vfs_path(text, path, HISTORY_FILE);
-    if (s3_is_url(path))
-        return all->vfs->unlink(all->vfs->context, text);
-    folder_remove(path);
-    return OK;
+    for (size_t i = 0; i < sizeof rest / sizeof *rest && s3_is_url(path) && (e == OK || e == ERR_NOT_FOUND); i++) {
+        vfs_path(file, path, rest[i]);
+        e = c->vfs->unlink(c->vfs->context, file);
+    }
+    if (!s3_is_url(path))
+        folder_remove(path);
+    return e == ERR_NOT_FOUND ? OK : e;
 }
 
-enum err archived_prune(const struct repository *r, msec_t oldest_ms, struct archived_pruned *io)
+/* The last segment stays: it shows where the run goes on. */
+static enum err run_shorten(const struct catalog *c, const char *path, msec_t before_ms, lsn_t needed, struct archived_pruned *io)
 {
-    struct runs all;
+    struct segment_dir d;
     enum err e = OK;
+    bool old = true;
 
-    TRY(runs_read(r, &all));
-    for (size_t i = 0; i < all.count && e == OK; i++)
-        e = run_prune(&all, &all.runs[i], oldest_ms - MARGIN_MS, io);
-    free(all.runs);
+    TRY(segment_dir_read(c->vfs, path, ARCHIVE_GENERATION, false, &d));
+    for (size_t i = 0; i + 1 < d.count && d.first[i + 1] <= needed && old && e == OK; i++)
+        e = segment_prune(&d, i, before_ms, io, &old);
+    segment_dir_free(&d);
     return e;
+}
+
+/* Of an owner without backups, the oldest backup of all counts: its data may go on from any of them. */
+static const struct catalog_backup *oldest_kept(const struct catalog *c, size_t owner, const bool *stays)
+{
+    for (size_t i = 0; i < c->backup_count; i++)
+        if (stays[i] && (c->backups[i].owner == owner || c->owners[owner].newest == NULL))
+            return &c->backups[i];
+    return NULL;
+}
+
+/*
+ * The first position of a history that a restore may need. It is 0 for a master that the oldest whole backup lacks, as one that had no
+ * slots yet: such a master is rebuilt from its whole log.
+ */
+static lsn_t first_needed(const struct catalog *c, size_t history, const bool *stays)
+{
+    size_t root = owners_root(c, history), owner = c->histories[history].owner;
+    lsn_t needed = UINT64_MAX;
+
+    for (size_t i = 0; i < c->backup_count; i++) {
+        const struct catalog_backup *b = &c->backups[i];
+        bool has = false;
+
+        if (!stays[i] || b->owner != owner)
+            continue;
+        for (size_t node = 0; node < b->manifest.count; node++)
+            if (owners_root(c, b->histories[node]) == root) {
+                has = true;
+                needed = b->manifest.nodes[node].position < needed ? b->manifest.nodes[node].position : needed;
+            }
+        if (!has && !b->partial && needed == UINT64_MAX)
+            return 0;
+    }
+    return needed != UINT64_MAX ? needed : 0;
+}
+
+enum err archived_prune(const struct catalog *c, struct archived_pruned *io)
+{
+    for (size_t i = 0; i < c->run_count; i++) {
+        const struct catalog_run *r = &c->runs[i];
+        size_t owner = c->histories[r->history].owner;
+        const struct catalog_backup *oldest = oldest_kept(c, owner, io->stays);
+        char path[VFS_PATH_MAX];
+
+        if (io->only != CATALOG_NONE && owner != io->only)
+            continue;
+        archive_path(&r->run, c->log_dir, path);
+        if (io->all || (oldest != NULL && r->run.reached_ms < oldest->manifest.time_ms - MARGIN_MS))
+            TRY(run_remove(c, path, io));
+        else if (oldest != NULL)
+            TRY(run_shorten(c, path, oldest->manifest.time_ms - MARGIN_MS, first_needed(c, r->history, io->stays), io));
+    }
+    return OK;
 }

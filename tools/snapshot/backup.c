@@ -6,6 +6,8 @@
  *   FILES, READ ...            node by node, into the repository
  *   the manifest               from here on there is a backup
  *
+ * With --from-replicas the masters are only paused, until their replicas have all their writes and are cut.
+ *
  * Slots that change their owner between the nodes' snapshots would be in two of them or in none: then the backup fails.
  */
 #include "tools/snapshot/parts.h"
@@ -14,6 +16,7 @@
 #include "base/clock.h"
 #include "tools/snapshot/fetch.h"
 #include "tools/snapshot/nodes.h"
+#include "tools/snapshot/replicas.h"
 #include "tools/snapshot/report.h"
 
 #include <inttypes.h>
@@ -21,12 +24,13 @@
 #include <sys/resource.h>
 #include <time.h>
 
-enum { KEEP_ALIVE_MS = 10000, PAUSE_MS_MAX = 5000, NICE = 10 };
+enum { KEEP_ALIVE_MS = 10000, PAUSE_MS_MAX = 5000, CATCH_UP_MS_MAX = 60000, PAUSED_CATCH_UP_MS_MAX = 2000, NICE = 10 };
 
 struct backup {
     struct fetch fetch;
     struct manifest manifest;
-    struct link **links; /* by node */
+    struct link **links;   /* by node: from where its files are copied */
+    struct link **masters; /* by node: the same links, or with --from-replicas those to their masters */
     size_t count;
     msec_t spoken_ms;
     int64_t paused_us;
@@ -34,7 +38,7 @@ struct backup {
 
 static struct link_options asked;
 static uint64_t rate_max = 50 << 20; /* what two cores do beside clients that want all of them */
-static bool one_node, no_pause;
+static bool one_node, no_pause, from_replicas;
 
 /* ---- Nodes ---- */
 
@@ -43,7 +47,9 @@ static enum err add_node(struct backup *b, struct link *take_l)
     struct manifest_node *n;
 
     b->links = realloc(b->links, (b->count + 1) * sizeof *b->links);
-    check(b->links != NULL);
+    b->masters = realloc(b->masters, (b->count + 1) * sizeof *b->masters);
+    check(b->links != NULL && b->masters != NULL);
+    b->masters[b->count] = take_l;
     b->links[b->count++] = take_l;
     n = manifest_add_node(&b->manifest);
     snprintf(n->address, sizeof n->address, "%s", link_address(take_l));
@@ -62,6 +68,8 @@ static enum err connect_masters(struct backup *b, struct link *seed)
         e = link_open_other(&asked, m.masters[i].host, m.masters[i].port, &l);
         if (e == OK)
             e = add_node(b, l);
+        if (e == OK && from_replicas)
+            e = replicas_choose(l, m.masters[i].id, &asked, &b->links[i]);
     }
     nodes_free(&m);
     return e;
@@ -79,6 +87,10 @@ static enum err connect_all(struct backup *b)
         link_close(seed);
         return e;
     }
+    if (e == OK && from_replicas)
+        e = err_set(ERR_INVALID, "--from-replicas is for a whole cluster: to back up one replica, connect to it without that option");
+    if (e == OK)
+        e = replicas_check(seed);
     if (e == OK)
         return add_node(b, seed);
     link_close(seed);
@@ -88,26 +100,27 @@ static enum err connect_all(struct backup *b)
 /* ---- The moment ---- */
 
 /* The same of every node, at the same time. */
-static enum err all_ask(struct backup *b, const char *const *words, size_t count)
+static enum err all_ask(struct backup *b, struct link **links, const char *const *words, size_t count)
 {
     struct buf request = {0};
     enum err e = OK;
 
     words_append_str(&request, words, count);
     for (size_t i = 0; i < b->count && e == OK; i++)
-        e = link_send(b->links[i], &request);
+        e = link_send(links[i], &request);
     buf_free(&request);
     for (size_t i = 0; i < b->count && e == OK; i++) {
         struct answer r;
 
-        e = link_read(b->links[i], &r);
+        e = link_read(links[i], &r);
         if (e == OK)
             answer_free(&r);
     }
     return e;
 }
 
-#define ALL(b, ...) all_ask((b), (const char *const[]){__VA_ARGS__}, sizeof((const char *const[]){__VA_ARGS__}) / sizeof(const char *))
+#define ALL(b, links, ...) \
+    all_ask((b), (b)->links, (const char *const[]){__VA_ARGS__}, sizeof((const char *const[]){__VA_ARGS__}) / sizeof(const char *))
 
 /* After an error: to whom it gets, without looking at the answers. The others go on after PAUSE_MS_MAX. */
 static void unpause(struct backup *b)
@@ -116,9 +129,18 @@ static void unpause(struct backup *b)
 
     WORDS_STR(&request, "CLIENT", "UNPAUSE");
     for (size_t i = 0; i < b->count; i++)
-        if (link_send(b->links[i], &request) != OK)
+        if (link_send(b->masters[i], &request) != OK)
             err_clear();
     buf_free(&request);
+}
+
+static enum err catch_up(struct backup *b, msec_t most_ms)
+{
+    msec_t deadline_ms = clock_steady_ms() + most_ms;
+
+    for (size_t i = 0; i < b->count && from_replicas; i++)
+        TRY(replicas_await(b->masters[i], b->links[i], deadline_ms));
+    return OK;
 }
 
 static enum err cut(struct backup *b)
@@ -127,19 +149,24 @@ static enum err cut(struct backup *b)
     int64_t began;
     enum err e;
 
+    TRY(catch_up(b, CATCH_UP_MS_MAX));
     if (b->count == 1 || no_pause)
-        return ALL(b, "SNAPSHOT", "CUT");
+        return ALL(b, links, "SNAPSHOT", "CUT");
     snprintf(most, sizeof most, "%d", PAUSE_MS_MAX); /* should this program end here */
     began = clock_us(CLOCK_MONOTONIC);
-    e = ALL(b, "CLIENT", "PAUSE", most, "WRITE");
+    e = ALL(b, masters, "CLIENT", "PAUSE", most, "WRITE");
     if (e == OK)
-        e = ALL(b, "SNAPSHOT", "CUT");
+        e = catch_up(b, PAUSED_CATCH_UP_MS_MAX);
+    if (e == OK)
+        e = ALL(b, links, "SNAPSHOT", "CUT");
+    if (e == OK && clock_us(CLOCK_MONOTONIC) - began >= PAUSE_MS_MAX * INT64_C(1000))
+        e = err_set(ERR_BUSY, "a node answered only after the pause had ended, so the backup would not be of one moment: run it again");
     if (e != OK) {
         snprintf(text, sizeof text, "%s", err_text());
         unpause(b);
         return err_set(e, "%s", text);
     }
-    e = ALL(b, "CLIENT", "UNPAUSE");
+    e = ALL(b, masters, "CLIENT", "UNPAUSE");
     b->paused_us = clock_us(CLOCK_MONOTONIC) - began;
     return e;
 }
@@ -150,9 +177,9 @@ static enum err slots_check(struct backup *b)
         const struct manifest_node *n = &b->manifest.nodes[i];
         char id[MANIFEST_NODE_ID_BYTES + 1];
         struct buf slots = {0};
-        enum err e = nodes_self(b->links[i], id, &slots);
+        enum err e = nodes_self(b->masters[i], id, &slots);
 
-        if (e == OK && !slice_equal(buf_slice(&slots), buf_slice(&n->slots)))
+        if (e == OK && (strcmp(id, n->id) != 0 || !slice_equal(buf_slice(&slots), buf_slice(&n->slots))))
             e = err_set(ERR_BUSY, "%s: slots have moved while the snapshot was taken: run the backup again", n->address);
         buf_free(&slots);
         TRY(e);
@@ -160,12 +187,32 @@ static enum err slots_check(struct backup *b)
     return OK;
 }
 
+/* A slot may have moved between the looks at its two nodes, or to a master that had none when the masters were listed. */
+static enum err coverage_check(struct backup *b)
+{
+    bool missing[SLOTS], seen[SLOTS] = {false}, owned[SLOTS], twice = false;
+
+    TRY(nodes_assigned(b->masters[0], missing));
+    for (size_t i = 0; i < b->count; i++) {
+        manifest_slots(&b->manifest.nodes[i], owned);
+        for (unsigned slot = 0; slot < SLOTS; slot++) {
+            twice |= owned[slot] && seen[slot];
+            seen[slot] |= owned[slot];
+            missing[slot] &= !owned[slot];
+        }
+    }
+    if (twice || memchr(missing, true, sizeof missing) != NULL)
+        return err_set(ERR_BUSY, "slots have moved while the snapshot was taken: run the backup again");
+    return OK;
+}
+
 static enum err take(struct backup *b)
 {
-    TRY(ALL(b, "SNAPSHOT", "BEGIN"));
+    TRY(ALL(b, links, "SNAPSHOT", "BEGIN"));
     TRY(cut(b));
     b->manifest.time_ms = clock_ms(CLOCK_REALTIME);
-    return slots_check(b);
+    TRY(slots_check(b));
+    return b->manifest.cluster && !one_node ? coverage_check(b) : OK;
 }
 
 /* ---- The files ---- */
@@ -184,6 +231,8 @@ static enum err keep_alive(void *context)
 
         TRY(link_ask(b->links[i], &r, "PING"));
         answer_free(&r);
+        if (b->masters[i] != b->links[i] && link_ask(b->masters[i], &r, "PING") == OK) /* only for the report at the end */
+            answer_free(&r);
     }
     return OK;
 }
@@ -266,10 +315,13 @@ static enum err run(const char **words, size_t count)
         report(&b, seconds);
     for (size_t i = 0; i < b.count; i++) {
         if (e == OK)
-            report_to(b.links[i], "SAVED", b.manifest.time_ms);
-        link_close(b.links[i]);
+            report_to(b.masters[i], "SAVED", b.manifest.time_ms);
+        if (b.links[i] != b.masters[i])
+            link_close(b.links[i]);
+        link_close(b.masters[i]);
     }
     free(b.links);
+    free(b.masters);
     manifest_free(&b.manifest);
     repository_close(b.fetch.repository);
     return e;
@@ -280,7 +332,8 @@ int part_backup(int argc, char **argv)
     static const struct option_row rows[] = {
         REPOSITORY_ROWS,
         {"--rate", NULL, OPTION_BYTES, &rate_max, "BYTES", "copy at most so much a second, as 20mb (50mb; 0: no limit)"},
-        {"--one-node", NULL, OPTION_FLAG, &one_node, NULL, "of a cluster only the node that is asked"},
+        {"--one-node", NULL, OPTION_FLAG, &one_node, NULL, "of a cluster only the node that is asked, a master or a replica"},
+        {"--from-replicas", NULL, OPTION_FLAG, &from_replicas, NULL, "of a cluster: copy a replica of each master instead of the master"},
         {"--no-pause", NULL, OPTION_FLAG, &no_pause, NULL, "of a cluster: the nodes' moments may differ by some milliseconds"},
     };
     static const struct command_words c = {

@@ -8,8 +8,7 @@
 #include "tools/snapshot/folder.h"
 #include "tools/snapshot/helper.h"
 #include "tools/snapshot/keys.h"
-#include "tools/snapshot/masters.h"
-#include "tools/snapshot/place.h"
+#include "tools/snapshot/plan.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -21,7 +20,7 @@
 
 #define DUMP_NAME "dump.rdb"
 
-static const char *server_program, *until_text;
+static const char *server_program, *until_text, *owner_name;
 static struct link_options asked;
 static bool key_replace, added_masters;
 
@@ -62,32 +61,40 @@ static enum err place_file(const char *from, const char *to)
     return e;
 }
 
-static enum err export_all(struct helper_data *d, const struct manifest *m, struct helper *h, const char *dir, const char *to)
+static enum err gather(const struct repository *r, const struct plan *plan, const struct helper *h)
 {
+    const struct keys_from from = {.repository = r, .program = server_program, .sources = plan->sources};
+    const struct link_options to = helper_options_link(h);
     struct progress progress = {.what = "gathering", .unit = "keys"};
-    struct keys_copy c = {.replace = true, .rows = true, .progress = &progress};
-    const struct link_options first = helper_options_link(h);
+    struct functions functions = {.count = 0};
+    struct keys_copy c = {.replace = true, .rows = true, .progress = &progress, .functions = &functions};
+    enum err e;
+
+    TRY(target_open(&to, &c.to));
+    progress_begin(&progress);
+    e = keys_copy_sources(&c, &from);
+    (void)progress_end(&progress);
+    target_close(c.to);
+    if (e == OK)
+        e = functions_load(&functions, &to, true);
+    functions_free(&functions);
+    return e;
+}
+
+static enum err export_all(const struct repository *r, const struct plan *plan, struct helper *h, const char *dir, const char *to)
+{
     char path[VFS_PATH_MAX];
     struct answer reply;
     uint64_t keys;
-    enum err e = OK;
 
-    if (m->cluster)
-        TRY(target_open(&first, &c.to));
-    progress_begin(&progress);
-    for (size_t i = 0; i < m->count && m->cluster && e == OK; i++) {
-        d->node = &m->nodes[i];
-        e = keys_copy_node(&c, d, true);
-    }
-    (void)progress_end(&progress);
-    target_close(c.to);
-    TRY(e);
+    if (plan->backup->cluster)
+        TRY(gather(r, plan, h));
     TRY(keys_count(helper_link(h), &keys));
     TRY(link_ask(helper_link(h), &reply, "SAVE"));
     answer_free(&reply);
     vfs_path(path, dir, DUMP_NAME);
     TRY(place_file(path, to));
-    printf("%s: %" PRIu64 " keys in %s\n", m->name, keys, to);
+    printf("%s: %" PRIu64 " keys in %s\n", plan->backup->name, keys, to);
     return OK;
 }
 
@@ -101,32 +108,30 @@ static enum err open_empty(char dir[VFS_PATH_MAX], struct helper **out)
 
 static enum err export(const char **words, size_t count)
 {
-    const struct until_options o = {.name = words[1], .text = until_text};
+    const struct plan_options o = {.name = words[1], .until = until_text, .owner = owner_name, .added_masters = added_masters};
     struct helper_data d = {.program = server_program};
     char dir[VFS_PATH_MAX];
     struct repository *r;
-    struct manifest m;
+    struct plan plan;
     struct helper *h;
     enum err e;
 
     (void)count;
     TRY(repository_open(words[0], REPOSITORY_READ, &r));
-    e = until_load(r, &o, &d.until, &m);
+    e = plan_make(r, &o, &plan);
     if (e != OK) {
         repository_close(r);
         return e;
     }
-    e = masters_settle(r, added_masters, &d.until, &m);
     d.repository = r;
-    d.node = &m.nodes[0];
-    if (e == OK)
-        e = m.cluster ? open_empty(dir, &h) : helper_open_node(&d, dir, &h);
+    d.source = plan.sources.all;
+    e = plan.backup->cluster ? open_empty(dir, &h) : helper_open_node(&d, dir, &h);
     if (e == OK) {
-        e = export_all(&d, &m, h, dir, words[2]);
+        e = export_all(r, &plan, h, dir, words[2]);
         helper_stop(h);
         folder_remove(dir);
     }
-    manifest_free(&m);
+    plan_free(&plan);
     repository_close(r);
     return e;
 }
@@ -136,7 +141,8 @@ int part_export(int argc, char **argv)
     static const struct option_row rows[] = {
         REPOSITORY_ROWS,
         {"--until", NULL, OPTION_TEXT, &until_text, "TIME", "go on from the backup with the archived log, as restore does"},
-        MASTERS_ROW(&added_masters),
+        OWNER_ROW(&owner_name),
+        PLAN_ADDED_ROW(&added_masters),
         {"--server", NULL, OPTION_TEXT, &server_program, "FILE", "the cairn-server that reads the backup (the one beside this program)"},
     };
     static const struct command_words c = {
@@ -173,7 +179,8 @@ static enum err offer(const char *path, const char *dir)
 static enum err import_all(struct helper *h)
 {
     struct progress progress = {.what = "importing", .unit = "keys"};
-    struct keys_copy c = {.from = helper_link(h), .replace = key_replace, .progress = &progress};
+    struct functions functions = {.count = 0};
+    struct keys_copy c = {.from = helper_link(h), .replace = key_replace, .progress = &progress, .functions = &functions};
     struct target_figures done;
     enum err e;
 
@@ -186,6 +193,9 @@ static enum err import_all(struct helper *h)
     target_figures(c.to, &done);
     printf("%" PRIu64 " keys imported in %.1f s, %" PRIu64 " were there and stay%s\n", done.restored, progress_end(&progress), done.kept,
            done.kept > 0 ? " (--replace overwrites them)" : "");
+    if (e == OK)
+        e = functions_load(&functions, &asked, key_replace);
+    functions_free(&functions);
     target_close(c.to);
     return e;
 }
@@ -214,13 +224,13 @@ static enum err import(const char **words, size_t count)
 int part_import(int argc, char **argv)
 {
     static const struct option_row rows[] = {
-        {"--replace", NULL, OPTION_FLAG, &key_replace, NULL, "overwrite keys that are there"},
+        {"--replace", NULL, OPTION_FLAG, &key_replace, NULL, "overwrite keys and function libraries that are there"},
         {"--server", NULL, OPTION_TEXT, &server_program, "FILE", "the cairn-server that reads the file (the one beside this program)"},
     };
     static const struct command_words c = {
         .usage = "import [OPTIONS] FILE",
-        .about = "Puts the keys of an RDB file, of an append-only file or of a folder appendonlydir into a running node or cluster.\n"
-                 "They are unpacked in TMPDIR first, which needs room for them.\n",
+        .about = "Puts the keys and function libraries of an RDB file, an append-only file or an appendonlydir into a running node or\n"
+                 "cluster. They are unpacked in TMPDIR first, which needs room for them.\n",
         .rows = rows, .count = sizeof rows / sizeof *rows, .link = &asked, .least = 1, .most = 1};
 
     return part_run(&c, argc, argv, import);

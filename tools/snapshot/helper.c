@@ -18,12 +18,13 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
-enum { LOOK_MS = 50, TIMEOUT_S = 600, LINE_MAX_BYTES = 400 };
+enum { LOOK_MS = 50, TIMEOUT_S = 600, READ_ALL_TIMEOUT_S = 7 * 24 * 3600, LINE_MAX_BYTES = 400 };
 
 #define LOG_NAME "cairn-snapshot.log"
 
 struct helper {
     pid_t process;
+    long timeout_s;
     char folder[VFS_PATH_MAX]; /* of the socket: its path must be short */
     char socket[VFS_PATH_MAX], log[VFS_PATH_MAX];
     struct link *link;
@@ -38,11 +39,16 @@ static enum err make_folder(const char *parent, const char *name, char dir[VFS_P
     return mkdtemp(dir) != NULL ? OK : repository_failed(dir);
 }
 
+enum err helper_folder_in(const char *parent, char dir[VFS_PATH_MAX])
+{
+    return make_folder(parent, "cairn-snapshot-XXXXXX", dir);
+}
+
 enum err helper_folder(const char *parent, char dir[VFS_PATH_MAX])
 {
     if (parent != NULL && make_folder(parent, "open-XXXXXX", dir) == OK)
         return OK;
-    return make_folder(folder_temporary(), "cairn-snapshot-XXXXXX", dir);
+    return helper_folder_in(folder_temporary(), dir);
 }
 
 /* ---- The program ---- */
@@ -84,7 +90,8 @@ static void become_server(const struct helper *h, const struct helper_options *o
         dup2(log, STDERR_FILENO);
     }
     execlp(program, program, "--port", "0", "--unixsocket", h->socket, "--unixsocketperm", "700", "--dir", o->dir, "--databases", databases,
-           "--appendonly", "yes", "--appendfsync", "no", "--daemonize", "no", "--disk-free-min", "0", (char *)NULL);
+           "--appendonly", "yes", "--appendfsync", "no", "--daemonize", "no", "--disk-free-min", "0",
+           "--enable-debug-command", o->reads_all ? "local" : "no", (char *)NULL);
     fprintf(stderr, "%s cannot be started: %s. --server names the program\n", program, strerror(errno));
     _exit(1);
 }
@@ -107,7 +114,7 @@ static enum err ended(const struct helper *h)
 
 struct link_options helper_options_link(const struct helper *h)
 {
-    return (struct link_options){.host = "", .port = "", .socket = h->socket, .no_login = true, .timeout_s = TIMEOUT_S};
+    return (struct link_options){.host = "", .port = "", .socket = h->socket, .no_login = true, .timeout_s = h->timeout_s};
 }
 
 static enum err await(struct helper *h)
@@ -142,6 +149,7 @@ enum err helper_start(const struct helper_options *o, struct helper **out)
 
     check(h != NULL);
     h->process = -1;
+    h->timeout_s = o->reads_all ? READ_ALL_TIMEOUT_S : TIMEOUT_S;
     program_find(o, program);
     e = helper_folder(NULL, h->folder);
     if (e == OK) {
@@ -184,9 +192,9 @@ void helper_stop(struct helper *h)
 
 enum err helper_open_node(const struct helper_data *d, char dir[VFS_PATH_MAX], struct helper **out)
 {
-    const struct helper_options o = {.program = d->program, .dir = dir, .databases = d->node->databases};
+    const struct helper_options o = {.program = d->program, .dir = dir, .databases = d->source->databases};
     struct progress progress = {.what = "opening"};
-    const struct place p = {.repository = d->repository, .node = d->node, .until = d->until, .link = true, .progress = &progress};
+    const struct place p = {.repository = d->repository, .source = d->source, .slots = d->slots, .link = true, .progress = &progress};
     char parent[VFS_PATH_MAX];
     enum err e;
 

@@ -6,9 +6,7 @@
 
 #include "persistence/vfs.h"
 #include "tools/snapshot/link.h"
-#include "tools/snapshot/manifest.h"
-#include "tools/snapshot/repository.h"
-#include "tools/snapshot/until.h"
+#include "tools/snapshot/sources.h"
 
 struct helper;
 
@@ -16,6 +14,7 @@ struct helper_options {
     const char *program; /* NULL: the cairn-server beside this program, or that of PATH */
     const char *dir;     /* its data folder */
     uint64_t databases;
+    bool reads_all; /* it allows DEBUG DIGEST, and its answers may take hours */
 };
 
 /* Returns when it has loaded its data. Its log's last line goes with an error. */
@@ -30,13 +29,15 @@ void helper_stop(struct helper *h); /* at once; accepts NULL. The folder stays *
  */
 struct helper_data {
     const struct repository *repository;
-    const struct manifest_node *node;
+    const struct source *source;
     const char *program;
-    struct until until;
+    bool *slots; /* as in way_write */
 };
 enum err helper_open_node(const struct helper_data *d, char dir[VFS_PATH_MAX], struct helper **out) WARN_UNUSED;
 
 /* An empty folder that nobody else uses: in `parent`, or in TMPDIR. */
 enum err helper_folder(const char *parent, char dir[VFS_PATH_MAX]) WARN_UNUSED;
+/* The same, in `parent` only. */
+enum err helper_folder_in(const char *parent, char dir[VFS_PATH_MAX]) WARN_UNUSED;
 
 #endif

@@ -145,27 +145,38 @@ static enum err copy_one(void *context, uint64_t db, uint64_t keys)
 
 enum err keys_copy(struct keys_copy *c)
 {
+    if (c->functions != NULL)
+        TRY(functions_collect(c->functions, c->from));
     return databases(c->from, copy_one, c);
 }
 
-enum err keys_copy_node(const struct keys_copy *c, const struct helper_data *d, bool cluster)
+static enum err source_copy(const struct keys_copy *c, const struct keys_from *from, const struct source *s)
 {
-    struct helper_data data = *d;
+    bool slots[SLOTS];
+    const struct helper_data data = {.repository = from->repository, .source = s, .program = from->program, .slots = slots};
     struct keys_copy copy = *c;
-    bool owned[SLOTS];
     char dir[VFS_PATH_MAX];
     struct helper *h;
     enum err e;
 
-    manifest_slots(d->node, owned);
-    copy.slots = data.until.slots = cluster ? owned : NULL;
-    data.until.takes_slots = true;
+    memcpy(slots, s->slots, sizeof slots);
+    copy.slots = s->cluster ? slots : NULL;
     TRY(helper_open_node(&data, dir, &h));
     copy.from = helper_link(h);
     e = keys_copy(&copy);
     helper_stop(h);
     folder_remove(dir);
     return e;
+}
+
+/* A key that was on both sides of a move counts as the old owner has it. So importers come last, or first if later keys replace them. */
+enum err keys_copy_sources(const struct keys_copy *c, const struct keys_from *from)
+{
+    for (int pass = 0; pass < 2; pass++)
+        for (size_t i = 0; i < from->sources.count; i++)
+            if ((from->sources.all[i].importing == c->replace) == (pass == 0))
+                TRY(source_copy(c, from, &from->sources.all[i]));
+    return OK;
 }
 
 static enum err count_one(void *context, uint64_t db, uint64_t keys)

@@ -4,7 +4,9 @@
 #ifndef CAIRN_TOOLS_SNAPSHOT_KEYS_H
 #define CAIRN_TOOLS_SNAPSHOT_KEYS_H
 
+#include "tools/snapshot/functions.h"
 #include "tools/snapshot/progress.h"
+#include "tools/snapshot/sources.h"
 #include "tools/snapshot/target.h"
 
 struct keys_copy {
@@ -15,13 +17,18 @@ struct keys_copy {
     bool replace;
     bool rows;                 /* the target was empty: whole slots may go as rows (slots.h) */
     struct progress *progress; /* of keys looked at */
+    struct functions *functions; /* collects the function libraries too; NULL: no */
 };
 
 enum err keys_copy(struct keys_copy *c) WARN_UNUSED;
 
-/* The same from a node of a backup, which is opened for it: `from` and `slots` are not read. */
-struct helper_data;
-enum err keys_copy_node(const struct keys_copy *c, const struct helper_data *d, bool cluster) WARN_UNUSED;
+/* The same from a backup, whose nodes are opened one after the other: `from` and `slots` are not read. */
+struct keys_from {
+    const struct repository *repository;
+    const char *program;    /* as in helper.h */
+    struct sources sources; /* borrowed */
+};
+enum err keys_copy_sources(const struct keys_copy *c, const struct keys_from *from) WARN_UNUSED;
 
 /* The keys of these names, of the database that both have selected. */
 struct answer;

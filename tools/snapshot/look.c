@@ -1,14 +1,14 @@
 /*
- * look.c - cairn-snapshot list, show, verify: what a repository holds, and whether it is whole.
+ * look.c - cairn-snapshot show and verify: what a backup holds, and whether a repository is whole.
  */
 #include "tools/snapshot/parts.h"
 
 #include "base/check.h"
 #include "base/hash.h"
 #include "tools/snapshot/archived.h"
-#include "tools/snapshot/progress.h"
+#include "tools/snapshot/drill.h"
+#include "tools/snapshot/ranges.h"
 #include "tools/snapshot/report.h"
-#include "tools/snapshot/repository.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -16,88 +16,58 @@
 #include <stdlib.h>
 #include <unistd.h>
 
-enum { BLOCK_BYTES = 1 << 20 };
+enum { BLOCK_BYTES = 1 << 20, NEW_OWNER_MS = 10000 };
 
-/* ---- list ---- */
-
-static enum err list(const char **words, size_t count)
-{
-    struct repository *r;
-    struct repository_names names;
-    enum err e;
-
-    (void)count;
-    TRY(repository_open(words[0], REPOSITORY_READ, &r));
-    e = repository_names(r, &names);
-    if (e == OK && names.count > 0)
-        printf("%-22s%-22s%6s%8s%12s\n", "NAME", "TIME (UTC)", "NODES", "FILES", "SIZE");
-    for (size_t i = 0; e == OK && i < names.count; i++) {
-        char time[PROGRESS_TEXT_MAX], size[PROGRESS_TEXT_MAX];
-        struct manifest m;
-
-        if (repository_load(r, names.names[i], &m) != OK) {
-            printf("%-22sdamaged: %s\n", names.names[i], err_text());
-            continue;
-        }
-        printf("%-22s%-22s%6zu%8zu%12s\n", m.name, progress_time(m.time_ms, time), m.count, manifest_files(&m),
-               progress_bytes(manifest_bytes(&m), size));
-        manifest_free(&m);
-    }
-    if (e == OK) {
-        repository_names_free(&names);
-        e = archived_print(r);
-    }
-    repository_close(r);
-    return e;
-}
-
-int part_list(int argc, char **argv)
-{
-    static const struct option_row rows[] = {REPOSITORY_ROWS};
-    static const struct command_words c = {
-        .usage = "list [OPTIONS] REPOSITORY",
-        .about = "Lists the backups of REPOSITORY, the oldest first, and the archived log. Backups share files: sizes are of each alone.\n",
-        .rows = rows, .count = sizeof rows / sizeof *rows, .least = 1, .most = 1};
-
-    return part_run(&c, argc, argv, list);
-}
+static const char *owner_name;
 
 /* ---- show ---- */
 
 static bool show_files;
 
-static enum err show(const char **words, size_t count)
+static void manifest_print(const struct manifest *m)
 {
     char time[PROGRESS_TEXT_MAX], size[PROGRESS_TEXT_MAX];
-    struct repository *r;
-    struct manifest m;
-    enum err e;
 
-    TRY(repository_open(words[0], REPOSITORY_READ, &r));
-    e = repository_load(r, count > 1 ? words[1] : "latest", &m);
-    repository_close(r);
-    TRY(e);
-    printf("name:%s\ntime:%s UTC\ncluster:%s\nnodes:%zu\nfiles:%zu\nbytes:%" PRIu64 "\n", m.name, progress_time(m.time_ms, time),
-           m.cluster ? "yes" : "no", m.count, manifest_files(&m), manifest_bytes(&m));
-    for (size_t i = 0; i < m.count; i++) {
-        const struct manifest_node *n = &m.nodes[i];
+    printf("name:%s\ntime:%s UTC\ncluster:%s\nnodes:%zu\nfiles:%zu\nbytes:%" PRIu64 "\n", m->name, progress_time(m->time_ms, time),
+           m->cluster ? "yes" : "no", m->count, manifest_files(m), manifest_bytes(m));
+    for (size_t i = 0; i < m->count; i++) {
+        const struct manifest_node *n = &m->nodes[i];
         uint64_t bytes = 0;
 
         for (size_t k = 0; k < n->count; k++)
             bytes += n->files[k].bytes;
         printf("node %zu:%s, %zu files, %s, position %" PRIu64 ", databases %" PRIu64 "%s%s\n", i + 1, n->address, n->count,
-               progress_bytes(bytes, size), n->position, n->databases, m.cluster ? ", slots " : "",
-               m.cluster ? (const char *)n->slots.data : "");
+               progress_bytes(bytes, size), n->position, n->databases, m->cluster ? ", slots " : "",
+               n->slots.size > 0 ? (const char *)n->slots.data : "");
         for (size_t k = 0; show_files && k < n->count; k++)
             printf("  %12" PRIu64 "  %s.%016" PRIx64 "  %s\n", n->files[k].bytes, n->files[k].id, n->files[k].sum, n->files[k].path);
     }
-    manifest_free(&m);
-    return OK;
+}
+
+static enum err show(const char **words, size_t count)
+{
+    const struct plan_options o = {.name = count > 1 ? words[1] : "latest", .owner = owner_name};
+    struct repository *r;
+    struct plan plan;
+    enum err e;
+
+    TRY(repository_open(words[0], REPOSITORY_READ, &r));
+    e = plan_make(r, &o, &plan);
+    if (e == OK) {
+        manifest_print(plan.backup);
+        plan_free(&plan);
+    }
+    repository_close(r);
+    return e;
 }
 
 int part_show(int argc, char **argv)
 {
-    static const struct option_row rows[] = {{"--files", NULL, OPTION_FLAG, &show_files, NULL, "name every file too"}, REPOSITORY_ROWS};
+    static const struct option_row rows[] = {
+        {"--files", NULL, OPTION_FLAG, &show_files, NULL, "name every file too"},
+        OWNER_ROW(&owner_name),
+        REPOSITORY_ROWS,
+    };
     static const struct command_words c = {
         .usage = "show [OPTIONS] REPOSITORY [NAME]", .about = "Describes one backup, by default the latest.\n",
         .rows = rows, .count = sizeof rows / sizeof *rows, .least = 1, .most = 2};
@@ -108,23 +78,22 @@ int part_show(int argc, char **argv)
 /* ---- verify ---- */
 
 static struct link_options asked;
-static bool report;
+static bool report, restore;
+static const char *until_text;
+static struct drill drill;
 
 struct verify {
     struct repository *repository;
+    struct catalog *catalog;
     struct progress progress;
     uint64_t findings;
+    uint64_t open_gaps; /* they last until now, and no backup has ended them */
 };
 
 static void found(struct verify *v, const char *what)
 {
     v->findings++;
     fprintf(stderr, "cairn-snapshot verify: %s\n", what);
-}
-
-static void found_in_log(void *context)
-{
-    found(context, err_text());
 }
 
 /* Whether a block, or with n 0 the end, is what somebody with the key has written. */
@@ -206,43 +175,110 @@ static void verify_manifest(struct verify *v, const struct manifest *m)
         }
 }
 
+static void verify_contents(struct verify *v)
+{
+    const struct catalog *c = v->catalog;
+
+    verify_files(v);
+    for (const struct catalog_backup *b = c->backups; b < c->backups + c->backup_count; b++) {
+        if (b->damage != NULL) {
+            (void)err_set(ERR_CORRUPT, "backup %s cannot be restored: %s", b->name, b->damage);
+            found(v, err_text());
+        } else {
+            verify_manifest(v, &b->manifest);
+        }
+    }
+    if (c->log_damage != NULL)
+        found(v, c->log_damage);
+    for (size_t i = 0; i < c->run_count; i++)
+        if (archived_verify(c, &c->runs[i], &v->progress) != OK)
+            found(v, err_text());
+}
+
+/* Masters archive at different times, so the last moments are always incomplete. A slot's new owner needs a moment to say so, too. */
+static void verify_gaps(struct verify *v, size_t owner)
+{
+    const struct catalog_owner *o = &v->catalog->owners[owner];
+    struct ranges ranges;
+
+    ranges_find(v->catalog, owner, &ranges);
+    for (size_t i = 0; i < ranges.count; i++) {
+        const struct range *r = &ranges.all[i];
+        bool last = i + 1 == ranges.count, open = r->to_ms > o->newest->manifest.time_ms;
+        char from[PROGRESS_TEXT_MAX], to[PROGRESS_TEXT_MAX];
+
+        if (r->gap == NULL || (last && (r->failure == SOURCES_NOT_YET || (r->failure == SOURCES_NO_OWNER &&
+                                                                           r->to_ms - r->from_ms < NEW_OWNER_MS))))
+            continue;
+        v->open_gaps += open && last;
+        printf("gap:owner %s, %s to %s UTC: %s\n", o->id, progress_moment(r->from_ms, from), progress_moment(r->to_ms, to), r->gap);
+    }
+    ranges_free(&ranges);
+}
+
+/* Without --until, the backup is restored as it is, and then as far as the archive reaches. */
+static void verify_restore(struct verify *v, const char *name, size_t owner)
+{
+    struct plan_options o = {.name = name, .until = until_text, .owner = owner_name};
+
+    if (owner != CATALOG_NONE)
+        o.owner = v->catalog->owners[owner].id;
+    if (drill_run(&drill, &o) != OK) {
+        found(v, err_text());
+    } else if (until_text == NULL && owner != CATALOG_NONE && v->open_gaps == 0 &&
+               v->catalog->owners[owner].seen_ms > v->catalog->owners[owner].newest->manifest.time_ms) {
+        o.until = "latest";
+        if (drill_run(&drill, &o) != OK)
+            found(v, err_text());
+    }
+}
+
+static enum err verify_all(struct verify *v, const char *name)
+{
+    const struct catalog *c = v->catalog;
+    char size[PROGRESS_TEXT_MAX];
+    size_t only = CATALOG_NONE;
+    double seconds;
+
+    if (owner_name != NULL)
+        TRY(owners_find(c, owner_name, &only));
+    progress_begin(&v->progress);
+    verify_contents(v);
+    seconds = progress_end(&v->progress);
+    for (size_t i = 0; i < c->owner_count; i++) {
+        if (c->owners[i].newest == NULL || (only != CATALOG_NONE && i != only))
+            continue;
+        if (c->log_damage == NULL && catalog_archives(c, i))
+            verify_gaps(v, i);
+        if (restore && strcmp(name, "latest") == 0)
+            verify_restore(v, name, i);
+    }
+    if (restore && (strcmp(name, "latest") != 0 || c->backup_count == 0 || (only != CATALOG_NONE && c->owners[only].newest == NULL)))
+        verify_restore(v, name, CATALOG_NONE);
+    printf("backups:%zu\nread:%s in %.1f s\nfindings:%" PRIu64 "\nstatus:%s\n", c->backup_count, progress_bytes(v->progress.done, size),
+           seconds, v->findings, v->findings > 0 ? "damaged" : v->open_gaps > 0 ? "gap" : "ok");
+    if (v->findings > 0)
+        return err_set(ERR_CORRUPT, "the repository is damaged: take a new backup into a new folder");
+    if (v->open_gaps > 0)
+        return err_set(ERR_NOT_FOUND, "the archive has a gap, so the latest writes cannot be restored: remove its cause and take a backup");
+    return report ? report_verified(v->repository, &asked) : OK;
+}
+
 static enum err verify(const char **words, size_t count)
 {
     struct verify v = {.progress.what = "reading"};
-    struct repository_names names;
-    double seconds;
-    char size[PROGRESS_TEXT_MAX];
     enum err e;
 
-    (void)count;
+    if (!restore && (count > 1 || until_text != NULL || drill.scratch != NULL))
+        return err_set(ERR_INVALID, "a backup's name, --until and --scratch need --restore");
     TRY(repository_open(words[0], REPOSITORY_READ, &v.repository));
-    e = repository_names(v.repository, &names);
-    if (e != OK) {
-        repository_close(v.repository);
-        return e;
-    }
-    progress_begin(&v.progress);
-    verify_files(&v);
-    for (size_t i = 0; i < names.count; i++) {
-        struct manifest m;
-
-        if (repository_load(v.repository, names.names[i], &m) != OK) {
-            found(&v, err_text());
-            continue;
-        }
-        verify_manifest(&v, &m);
-        manifest_free(&m);
-    }
-    if (archived_verify(v.repository, &v.progress, found_in_log, &v) != OK)
-        found(&v, err_text());
-    seconds = progress_end(&v.progress);
-    printf("backups:%zu\nread:%s in %.1f s\nfindings:%" PRIu64 "\nstatus:%s\n", names.count, progress_bytes(v.progress.done, size), seconds,
-           v.findings, v.findings == 0 ? "ok" : "damaged");
-    if (v.findings == 0 && report)
-        e = report_verified(v.repository, &asked);
-    repository_names_free(&names);
+    drill.repository = v.repository;
+    e = catalog_read(v.repository, &v.catalog);
+    if (e == OK)
+        e = verify_all(&v, count > 1 ? words[1] : "latest");
+    catalog_free(v.catalog);
     repository_close(v.repository);
-    return v.findings == 0 ? e : err_set(ERR_CORRUPT, "the repository is damaged: take a new backup into a new folder");
+    return e;
 }
 
 int part_verify(int argc, char **argv)
@@ -250,11 +286,17 @@ int part_verify(int argc, char **argv)
     static const struct option_row rows[] = {
         REPOSITORY_ROWS,
         {"--report", NULL, OPTION_FLAG, &report, NULL, "if all is well, tell the node below, or its cluster: for metrics and alerts"},
+        {"--restore", NULL, OPTION_FLAG, &restore, NULL, "a drill: also restore NAME, start a server on it and read all its data"},
+        {"--until", NULL, OPTION_TEXT, &until_text, "TIME", "with --restore: to this moment (the backup itself, and then latest)"},
+        {"--scratch", NULL, OPTION_TEXT, &drill.scratch, "DIR", "with --restore: where to restore, one node at a time (TMPDIR)"},
+        {"--server", NULL, OPTION_TEXT, &drill.program, "FILE", "with --restore: the cairn-server to start (the one beside)"},
+        OWNER_ROW(&owner_name),
     };
     static const struct command_words c = {
-        .usage = "verify [OPTIONS] REPOSITORY",
-        .about = "Reads every file of REPOSITORY and compares it with its sum, and every backup with the files that it needs.\n",
-        .rows = rows, .count = sizeof rows / sizeof *rows, .link = &asked, .least = 1, .most = 1};
+        .usage = "verify [OPTIONS] REPOSITORY, or verify --restore [OPTIONS] REPOSITORY [NAME]",
+        .about = "Reads every file of REPOSITORY and compares it with its sum, and every backup with the files that it needs.\n"
+                 "Reports gaps in the archived log. Without a NAME, --restore tries the latest backup of each server or cluster.\n",
+        .rows = rows, .count = sizeof rows / sizeof *rows, .link = &asked, .least = 1, .most = 2};
 
     return part_run(&c, argc, argv, verify);
 }

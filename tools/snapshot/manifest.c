@@ -44,19 +44,23 @@ void manifest_free(struct manifest *m)
     *m = (struct manifest){.count = 0};
 }
 
-void manifest_slots(const struct manifest_node *n, bool owned[SLOTS])
+void manifest_slots_add(const char *text, bool owned[SLOTS])
 {
-    const char *text = n->slots.size > 0 ? (const char *)n->slots.data : "";
     char *end;
 
-    memset(owned, 0, SLOTS * sizeof *owned);
     while (*text != '\0') {
         unsigned long first = strtoul(text, &end, 10), last = *end == '-' ? strtoul(end + 1, &end, 10) : first;
 
-        for (; first <= last && first < SLOTS; first++)
+        for (; end != text && first <= last && first < SLOTS; first++)
             owned[first] = true;
         text = end == text ? "" : end + (*end == ' ');
     }
+}
+
+void manifest_slots(const struct manifest_node *n, bool owned[SLOTS])
+{
+    memset(owned, 0, SLOTS * sizeof *owned);
+    manifest_slots_add(n->slots.size > 0 ? (const char *)n->slots.data : "", owned);
 }
 
 uint64_t manifest_bytes(const struct manifest *m)

@@ -44,7 +44,6 @@ struct manifest_node {
     uint64_t position, databases;
     struct manifest_file *files;
     size_t count;
-    char first_replid[MANIFEST_NODE_ID_BYTES + 1]; /* set only for a master added by masters_settle; not stored */
 };
 
 struct manifest {
@@ -62,6 +61,8 @@ void manifest_free(struct manifest *m);
 
 /* Which slots a node of a cluster had. */
 void manifest_slots(const struct manifest_node *n, bool owned[SLOTS]);
+/* Adds the slots of a text such as "0-5 7", up to the first word that is no range. */
+void manifest_slots_add(const char *text, bool owned[SLOTS]);
 
 uint64_t manifest_bytes(const struct manifest *m);
 size_t manifest_files(const struct manifest *m);

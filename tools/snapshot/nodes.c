@@ -58,16 +58,28 @@ static bool address_parse(const char *text, const struct link_options *asked, st
     return true;
 }
 
-static enum err master_take(const struct line *line, const struct link_options *asked, struct cluster_masters *m)
+/* Which nodes are wanted. */
+struct choice {
+    const struct link_options *asked;
+    const char *replicas_of; /* NULL: masters */
+    bool without_slots;
+};
+
+static enum err node_take(const struct line *line, const struct choice *c, struct cluster_masters *m)
 {
-    if (!has_flag(line->fields[2], "master") || line->slots[0] == '\0' || line->slots[0] == '[')
+    const char *flags = line->fields[2];
+    bool has_slots = line->slots[0] != '\0' && line->slots[0] != '[', failed = has_flag(flags, "fail") || has_flag(flags, "noaddr");
+
+    if (c->replicas_of != NULL ? strcmp(line->fields[3], c->replicas_of) != 0 || failed
+                               : !has_flag(flags, "master") || (!has_slots && (!c->without_slots || failed)))
         return OK;
-    if (has_flag(line->fields[2], "fail") || has_flag(line->fields[2], "noaddr"))
+    if (failed)
         return err_set(ERR_INVALID, "node %s has failed and owns the slots %.80s: a backup would miss them", line->fields[1], line->slots);
     m->masters = realloc(m->masters, (m->count + 1) * sizeof *m->masters);
     check(m->masters != NULL);
-    if (m->count == MANIFEST_NODES_MAX || !address_parse(line->fields[1], asked, &m->masters[m->count]))
+    if (m->count == MANIFEST_NODES_MAX || !address_parse(line->fields[1], c->asked, &m->masters[m->count]))
         return err_set(ERR_PROTOCOL, "CLUSTER NODES has an address that is none: %.100s", line->fields[1]);
+    snprintf(m->masters[m->count].id, sizeof m->masters->id, "%s", line->fields[0]);
     m->count++;
     return OK;
 }
@@ -82,7 +94,7 @@ enum err nodes_in_cluster(struct link *l, bool *out)
     return OK;
 }
 
-enum err nodes_masters(struct link *l, const struct link_options *asked, struct cluster_masters *out)
+static enum err nodes_choose(struct link *l, const struct choice *c, struct cluster_masters *out)
 {
     struct cluster_masters m = {.count = 0};
     struct line line;
@@ -93,8 +105,8 @@ enum err nodes_masters(struct link *l, const struct link_options *asked, struct 
     TRY(link_ask(l, &r, "CLUSTER", "NODES"));
     text = (char *)r.text.data;
     while (e == OK && text != NULL && line_next(&text, &line))
-        e = master_take(&line, asked, &m);
-    if (e == OK && m.count == 0)
+        e = node_take(&line, c, &m);
+    if (e == OK && m.count == 0 && c->replicas_of == NULL)
         e = err_set(ERR_INVALID, "%s: no node of the cluster has slots", link_address(l));
     answer_free(&r);
     if (e != OK)
@@ -104,31 +116,78 @@ enum err nodes_masters(struct link *l, const struct link_options *asked, struct 
     return e;
 }
 
+enum err nodes_masters(struct link *l, const struct link_options *asked, struct cluster_masters *out)
+{
+    return nodes_choose(l, &(struct choice){.asked = asked}, out);
+}
+
+enum err nodes_all_masters(struct link *l, const struct link_options *asked, struct cluster_masters *out)
+{
+    return nodes_choose(l, &(struct choice){.asked = asked, .without_slots = true}, out);
+}
+
+enum err nodes_replicas(struct link *l, const struct link_options *asked, const char *master, struct cluster_masters *out)
+{
+    return nodes_choose(l, &(struct choice){.asked = asked, .replicas_of = master}, out);
+}
+
 void nodes_free(struct cluster_masters *m)
 {
     free(m->masters);
     *m = (struct cluster_masters){.count = 0};
 }
 
+/* Finds the line of a node in a copy of the text, which the caller frees. id: NULL for the node that answered. */
+static char *line_find(const struct answer *r, const char *id, struct line *out, bool *found)
+{
+    char *copy = strdup(answer_text(r)), *text = copy;
+
+    check(copy != NULL);
+    *found = false;
+    while (!*found && text != NULL && line_next(&text, out))
+        *found = strlen(out->fields[0]) == MANIFEST_NODE_ID_BYTES &&
+                 (id != NULL ? strcmp(out->fields[0], id) == 0 : has_flag(out->fields[2], "myself"));
+    return copy;
+}
+
 enum err nodes_self(struct link *l, char id[MANIFEST_NODE_ID_BYTES + 1], struct buf *slots)
 {
-    enum err e = err_set(ERR_PROTOCOL, "%s: CLUSTER NODES does not name the node itself", link_address(l));
+    char *own, *of_master = NULL;
+    struct line line;
+    struct answer r;
+    enum err e = OK;
+    bool found;
+
+    TRY(link_ask(l, &r, "CLUSTER", "NODES"));
+    own = line_find(&r, NULL, &line, &found);
+    if (found && has_flag(line.fields[2], "slave"))
+        of_master = line_find(&r, line.fields[3], &line, &found);
+    if (!found) {
+        e = err_set(ERR_PROTOCOL, "%s: CLUSTER NODES does not name the node itself, or its master", link_address(l));
+    } else if (strchr(line.slots, '[') != NULL) {
+        e = err_set(ERR_BUSY, "%s: slots are being moved key by key: back up when that has ended (redis-cli --cluster check)",
+                    link_address(l));
+    } else {
+        memcpy(id, line.fields[0], MANIFEST_NODE_ID_BYTES + 1);
+        buf_append(slots, line.slots, strlen(line.slots) + 1);
+    }
+    free(own);
+    free(of_master);
+    answer_free(&r);
+    return e;
+}
+
+enum err nodes_assigned(struct link *l, bool assigned[SLOTS])
+{
     struct line line;
     struct answer r;
     char *text;
 
     TRY(link_ask(l, &r, "CLUSTER", "NODES"));
+    memset(assigned, 0, SLOTS * sizeof *assigned);
     text = (char *)r.text.data;
-    while (text != NULL && line_next(&text, &line)) {
-        if (!has_flag(line.fields[2], "myself") || strlen(line.fields[0]) != MANIFEST_NODE_ID_BYTES)
-            continue;
-        memcpy(id, line.fields[0], MANIFEST_NODE_ID_BYTES + 1);
-        buf_append(slots, line.slots, strlen(line.slots) + 1);
-        e = strchr(line.slots, '[') == NULL
-                ? OK
-                : err_set(ERR_BUSY, "%s: slots are being moved key by key: back up when that has ended (redis-cli --cluster check)",
-                          link_address(l));
-    }
+    while (text != NULL && line_next(&text, &line))
+        manifest_slots_add(line.slots, assigned);
     answer_free(&r);
-    return e;
+    return OK;
 }

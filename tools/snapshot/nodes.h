@@ -9,6 +9,7 @@
 
 struct cluster_master {
     char host[MANIFEST_ADDRESS_MAX], port[8];
+    char id[MANIFEST_NODE_ID_BYTES + 1];
 };
 
 struct cluster_masters {
@@ -21,10 +22,19 @@ enum err nodes_in_cluster(struct link *l, bool *out) WARN_UNUSED;
 
 /* ERR_INVALID: no cluster; or slots belong to a node that has failed. */
 enum err nodes_masters(struct link *l, const struct link_options *asked, struct cluster_masters *out) WARN_UNUSED;
+/* Also those without slots, unless they have failed. */
+enum err nodes_all_masters(struct link *l, const struct link_options *asked, struct cluster_masters *out) WARN_UNUSED;
+/* The replicas of a master that have not failed; there may be none. */
+enum err nodes_replicas(struct link *l, const struct link_options *asked, const char *master, struct cluster_masters *out) WARN_UNUSED;
 void nodes_free(struct cluster_masters *m);
 
-/* What the node says of itself: id, and its slots as CLUSTER NODES writes them, appended with a zero byte behind. ERR_BUSY: slots are open
- * for migration: their keys are on two nodes. */
+/*
+ * What the node says of itself, or a replica of its master: the id, and the slots as CLUSTER NODES writes them, appended with a zero byte.
+ * ERR_BUSY: slots are open for migration, so their keys are on two nodes.
+ */
 enum err nodes_self(struct link *l, char id[MANIFEST_NODE_ID_BYTES + 1], struct buf *slots) WARN_UNUSED;
+
+/* Which slots have an owner, as this node sees it. */
+enum err nodes_assigned(struct link *l, bool assigned[SLOTS]) WARN_UNUSED;
 
 #endif

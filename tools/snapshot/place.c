@@ -8,11 +8,16 @@
 
 #include "base/check.h"
 #include "base/hash.h"
+#include "persistence/atomic_file.h"
+#include "persistence/restored.h"
+#include "persistence/wal_reader.h"
 #include "tools/snapshot/file_writer.h"
 #include "tools/snapshot/folder.h"
+#include "tools/snapshot/way.h"
 
 #include <errno.h>
 #include <fcntl.h>
+#include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <sys/stat.h>
@@ -126,18 +131,31 @@ static enum err put_file(struct placing *g, const struct manifest_file *f)
     return copy_file(g, f, there, to);
 }
 
-/* A master that joined after the backup has no files: its log begins at position 0. */
-static enum err begin_log(const struct manifest_node *n, const char *dir)
+/* A server takes damage at the end of its log for a torn write and cuts it off, so it would start with a part of the backup. */
+static enum err log_check(const struct manifest_node *n, const char *dir)
 {
-    struct history h = {.generation = 1, .boot = "none"};
+    struct wal_reader *reader = NULL;
+    struct wal_reader_place place = {.position = 0};
+    struct frame f;
+    enum err e = wal_reader_open_dir(vfs_posix(), dir, 0, &reader);
 
-    memcpy(h.replid, n->first_replid, sizeof h.replid);
-    return history_save(vfs_posix(), dir, &h);
+    while (e == OK)
+        e = wal_reader_next(reader, &f);
+    if (reader != NULL)
+        wal_reader_place(reader, &place);
+    wal_reader_close(reader);
+    if (e == ERR_IO)
+        return e;
+    if (e == ERR_NOT_FOUND && place.position == n->position)
+        return OK;
+    return err_set(ERR_CORRUPT, "the log of %s in this backup is damaged: it ends at position %" PRIu64 " instead of %" PRIu64
+                                ". Restore another backup", n->address, place.position, n->position);
 }
 
 static enum err fill(struct placing *g)
 {
     static const char *const folders[] = {"log", "store"};
+    const struct source *s = g->p->source;
     char path[VFS_PATH_MAX];
 
     TRY(make_folder(g, g->inside));
@@ -145,14 +163,14 @@ static enum err fill(struct placing *g)
         vfs_path(path, g->inside, folders[i]);
         TRY(make_folder(g, path));
     }
-    for (size_t i = 0; i < g->p->node->count; i++)
-        TRY(put_file(g, &g->p->node->files[i]));
-    if (!g->p->until.wanted)
-        return OK;
+    for (size_t i = 0; s->node != NULL && i < s->node->count; i++)
+        TRY(put_file(g, &s->node->files[i]));
     vfs_path(path, g->inside, "log");
-    if (g->p->node->first_replid[0] != '\0')
-        TRY(begin_log(g->p->node, path));
-    TRY(until_continue(g->p->repository, &g->p->until, path, g->p->node->position));
+    if (s->node != NULL)
+        TRY(log_check(s->node, path));
+    if (s->until.wanted)
+        TRY(way_write(s, path, g->p->slots));
+    TRY(atomic_file_write(vfs_posix(), path, RESTORED_FILE, SLICE_LITERAL("The first start begins a new history.\n")));
     return geteuid() != 0 ? OK : folder_give(path, &g->owner);
 }
 

@@ -7,6 +7,7 @@
 
 #include <inttypes.h>
 #include <stdio.h>
+#include <string.h>
 #include <stdlib.h>
 #include <string.h>
 #include <time.h>
@@ -101,4 +102,12 @@ double progress_end(struct progress *p)
     if (p->shown)
         fprintf(stderr, "\r\033[K");
     return seconds > 0.001 ? seconds : 0.001;
+}
+
+const char *progress_moment(int64_t unix_ms, char out[PROGRESS_TEXT_MAX])
+{
+    size_t size = strlen(progress_time(unix_ms, out));
+
+    snprintf(out + size, PROGRESS_TEXT_MAX - size, ".%03d", (int)(unix_ms % 1000));
+    return out;
 }

@@ -2,14 +2,16 @@
  * prune.c - cairn-snapshot prune: which backups stay, and which files then have no use.
  *
  * Going back from the newest backup, a rule "N daily" keeps the newest one of each of the last N days that have any; so with the others.
- * A backup stays if a rule keeps it. Manifests go first, then files that none of the rest names.
+ * A backup stays if a rule keeps it. The rules apply to each server or cluster separately, and to the backups of each single shard.
+ *
+ * Nothing is deleted unless the whole repository could be read and the backups that stay have all their files. Manifests go first, then
+ * the files that none of the rest names, then the log.
  */
 #include "tools/snapshot/parts.h"
 
 #include "base/check.h"
 #include "tools/snapshot/archived.h"
-#include "tools/snapshot/progress.h"
-#include "tools/snapshot/repository.h"
+#include "tools/snapshot/owners.h"
 #include "tools/snapshot/uploads.h"
 
 #include <inttypes.h>
@@ -19,15 +21,17 @@
 enum { RULES = 6 };
 
 static long keep[RULES];
-static bool dry_run;
+static bool dry_run, delete_all;
+static const char *owner_name;
 
 /* What the backups of one period have in common: by strftime. The first rule keeps each. */
 static const char *const periods[RULES] = {"", "%Y-%m-%d %H", "%Y-%m-%d", "%G-%V", "%Y-%m", "%Y"};
 
 struct prune {
     struct repository *repository;
-    struct repository_names names;
-    bool *stays;     /* by name */
+    struct catalog *catalog;
+    size_t only; /* an owner; CATALOG_NONE: all */
+    bool *stays; /* by backup */
     char (*used)[MANIFEST_ID_BYTES + 1]; /* ids of files that are named by what stays; sorted */
     size_t used_count, used_room;
     uint64_t files, bytes;
@@ -50,35 +54,67 @@ static bool same_period(int rule, msec_t a_ms, msec_t b_ms)
     return strcmp(first, second) == 0;
 }
 
-static void choose(struct prune *p, const msec_t *times)
+static bool same_series(const struct catalog *c, const struct catalog_backup *a, const struct catalog_backup *b)
 {
+    return a->owner == b->owner && a->partial == b->partial &&
+           (!a->partial || owners_root(c, a->histories[0]) == owners_root(c, b->histories[0]));
+}
+
+static void choose_in_series(struct prune *p, size_t newest)
+{
+    const struct catalog_backup *backups = p->catalog->backups;
+
     for (int rule = 0; rule < RULES; rule++) {
         long left = keep[rule];
         msec_t last = -1;
 
-        for (size_t i = p->names.count; i-- > 0 && left > 0;) {
-            if (last >= 0 && same_period(rule, times[i], last))
+        for (size_t i = newest + 1; i-- > 0 && left > 0;) {
+            if (!same_series(p->catalog, &backups[i], &backups[newest]) ||
+                (last >= 0 && same_period(rule, backups[i].manifest.time_ms, last)))
                 continue;
             p->stays[i] = true;
-            last = times[i];
+            last = backups[i].manifest.time_ms;
             left--;
         }
     }
 }
 
+static void choose(struct prune *p)
+{
+    const struct catalog *c = p->catalog;
+
+    for (size_t i = 0; i < c->backup_count; i++) {
+        size_t later = i + 1;
+
+        while (later < c->backup_count && !same_series(c, &c->backups[i], &c->backups[later]))
+            later++;
+        if (p->only != CATALOG_NONE && c->backups[i].owner != p->only)
+            p->stays[i] = true;
+        else if (later == c->backup_count)
+            choose_in_series(p, i);
+    }
+}
+
 /* ---- Files ---- */
 
-static void use_files(struct prune *p, const struct manifest *m)
+/* An older backup may be the only whole one if a newer one lacks a file. */
+static enum err use_files(struct prune *p, const struct manifest *m)
 {
     for (size_t i = 0; i < m->count; i++)
         for (size_t k = 0; k < m->nodes[i].count; k++) {
+            const struct manifest_file *f = &m->nodes[i].files[k];
+            const struct repository_file *there = repository_find(p->repository, f->id);
+
+            if (there == NULL || there->bytes != repository_file_bytes(p->repository, f->bytes))
+                return err_set(ERR_CORRUPT, "backup %s lacks its file %s", m->name, f->path);
             if (p->used_count == p->used_room) {
                 p->used_room = p->used_room == 0 ? 1024 : p->used_room * 2;
                 p->used = realloc(p->used, p->used_room * sizeof *p->used);
                 check(p->used != NULL);
             }
-            memcpy(p->used[p->used_count++], m->nodes[i].files[k].id, sizeof *p->used);
+            memcpy(p->used[p->used_count++], f->id, sizeof *p->used);
         }
+    return OK;
 }
 
 static int by_text(const void *a, const void *b)
@@ -104,12 +140,11 @@ static enum err sweep(struct prune *p)
     return OK;
 }
 
-/* No restore begins before the oldest backup. */
-static enum err sweep_log(struct prune *p, msec_t oldest_ms)
+static enum err sweep_log(struct prune *p)
 {
-    struct archived_pruned log = {.dry_run = dry_run};
+    struct archived_pruned log = {.stays = p->stays, .only = p->only, .all = delete_all, .dry_run = dry_run};
 
-    TRY(archived_prune(p->repository, oldest_ms, &log));
+    TRY(archived_prune(p->catalog, &log));
     p->files += log.files;
     p->bytes += log.bytes;
     return OK;
@@ -117,74 +152,82 @@ static enum err sweep_log(struct prune *p, msec_t oldest_ms)
 
 /* ---- All of it ---- */
 
-/* Nothing is deleted before every manifest was read: which files a damaged one needs is not known. */
-static enum err read_times(struct prune *p, msec_t *times)
+/* A backup that the listing has missed would lose its files, so a second listing must agree with the first. */
+static enum err listing_confirm(const struct prune *p)
 {
-    for (size_t i = 0; i < p->names.count; i++) {
-        struct manifest m;
+    struct repository_names again;
+    bool same;
 
-        TRY(repository_load(p->repository, p->names.names[i], &m));
-        times[i] = m.time_ms;
-        manifest_free(&m);
-    }
+    TRY(repository_names(p->repository, &again));
+    same = again.count == p->catalog->backup_count;
+    for (size_t i = 0; i < again.count && same; i++)
+        same = strcmp(again.names[i], p->catalog->backups[i].name) == 0;
+    repository_names_free(&again);
+    return same ? OK : err_set(ERR_BUSY, "two listings of the backups differ");
+}
+
+static enum err decide(struct prune *p)
+{
+    const struct catalog *c = p->catalog;
+    size_t files;
+
+    TRY(catalog_check_whole(c));
+    TRY(listing_confirm(p));
+    (void)repository_files(p->repository, &files);
+    if (c->backup_count == 0 && files > 0)
+        return err_set(ERR_NOT_FOUND, "the repository has files but lists no backup: take a backup first");
+    choose(p);
+    for (size_t i = 0; i < c->backup_count; i++)
+        if (p->stays[i])
+            TRY(use_files(p, &c->backups[i].manifest));
     return OK;
 }
 
 static enum err prune_all(struct prune *p)
 {
-    msec_t *times = calloc(p->names.count + 1, sizeof *times);
-    msec_t oldest_ms = INT64_MAX;
+    const struct catalog *c = p->catalog;
     enum err e;
 
-    p->stays = calloc(p->names.count + 1, sizeof *p->stays);
-    check(times != NULL && p->stays != NULL);
-    e = read_times(p, times);
-    if (e == OK)
-        choose(p, times);
-    for (size_t i = 0; i < p->names.count; i++)
-        if (p->stays[i] && times[i] < oldest_ms)
-            oldest_ms = times[i];
-    free(times);
-    for (size_t i = 0; e == OK && i < p->names.count; i++) {
-        struct manifest m;
-
-        printf("%s %s\n", p->stays[i] ? "keep  " : dry_run ? "would delete" : "delete", p->names.names[i]);
-        if (!p->stays[i]) {
-            e = dry_run ? OK : repository_remove(p->repository, p->names.names[i]);
-            continue;
-        }
-        e = repository_load(p->repository, p->names.names[i], &m);
-        if (e == OK) {
-            use_files(p, &m);
-            manifest_free(&m);
-        }
+    if (owner_name != NULL)
+        TRY(owners_find(c, owner_name, &p->only));
+    p->stays = calloc(c->backup_count + 1, sizeof *p->stays);
+    check(p->stays != NULL);
+    e = decide(p);
+    if (e != OK)
+        return err_context(e, "nothing was deleted (cairn-snapshot verify tells more)");
+    for (size_t i = 0; i < c->backup_count; i++) {
+        printf("%s %s of %s\n", p->stays[i] ? "keep  " : dry_run ? "would delete" : "delete", c->backups[i].name,
+               c->owners[c->backups[i].owner].id);
+        if (!p->stays[i] && !dry_run)
+            TRY(repository_remove(p->repository, c->backups[i].name));
     }
-    if (e == OK)
-        e = sweep(p);
-    return e == OK && p->names.count > 0 ? sweep_log(p, oldest_ms) : e;
+    TRY(sweep(p));
+    return sweep_log(p);
 }
 
 static enum err prune(const char **words, size_t count)
 {
-    struct prune p = {.files = 0};
+    struct prune p = {.only = CATALOG_NONE};
     char size[PROGRESS_TEXT_MAX];
-    long rules = 0;
+    bool rules = false;
     enum err e;
 
     (void)count;
     for (int i = 0; i < RULES; i++)
-        rules += keep[i];
-    if (rules == 0)
+        rules |= keep[i] > 0;
+    if (delete_all && (rules || owner_name == NULL))
+        return err_set(ERR_INVALID, "--all deletes everything of one server or cluster: name it with --owner, and give no rule");
+    if (!rules && !delete_all)
         return err_set(ERR_INVALID, "say what to keep, as --keep-daily 7: without a rule everything would go");
     TRY(repository_open(words[0], REPOSITORY_DELETE, &p.repository));
-    e = repository_names(p.repository, &p.names);
+    e = catalog_read(p.repository, &p.catalog);
     if (e == OK)
         e = prune_all(&p);
     if (e == OK)
         printf("%s%" PRIu64 " files, %s\n", dry_run ? "would free " : "freed ", p.files, progress_bytes(p.bytes, size));
     if (e == OK)
         e = uploads_prune(p.repository, dry_run);
-    repository_names_free(&p.names);
+    catalog_free(p.catalog);
     free(p.stays);
     free(p.used);
     repository_close(p.repository);
@@ -201,12 +244,14 @@ int part_prune(int argc, char **argv)
         {"--keep-weekly", NULL, OPTION_NUMBER, &keep[3], "N", "by weeks, from Monday"},
         {"--keep-monthly", NULL, OPTION_NUMBER, &keep[4], "N", "by months"},
         {"--keep-yearly", NULL, OPTION_NUMBER, &keep[5], "N", "by years"},
+        OWNER_ROW(&owner_name),
+        {"--all", NULL, OPTION_FLAG, &delete_all, NULL, "with --owner: delete all its backups and its archived log"},
         {"--dry-run", NULL, OPTION_FLAG, &dry_run, NULL, "only say what would go"},
     };
     static const struct command_words c = {
         .usage = "prune --keep-... N [OPTIONS] REPOSITORY",
         .about = "Deletes the backups that no rule keeps, and the files and the archived log that no other backup needs.\n"
-                 "Days are those of UTC.\n",
+                 "The rules apply to each server or cluster separately. Days are those of UTC.\n",
         .rows = rows, .count = sizeof rows / sizeof *rows, .least = 1, .most = 1};
 
     return part_run(&c, argc, argv, prune);

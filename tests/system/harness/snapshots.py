@@ -105,11 +105,17 @@ def utc(seconds: float) -> str:
     return datetime.fromtimestamp(seconds, timezone.utc).strftime("%Y-%m-%d %H:%M:%S.%f")[:-3]
 
 
-def archived(node: Server) -> None:
-    """Waits until the repository has everything that was written by now."""
-    wait_until(lambda: (node.info("archive")["archive_lag_bytes"], node.info("archive")["archive_last_error"]) == ("0", ""), 60,
-               "everything is archived")
-    time.sleep(1.5)                 # and a round later the archive says so
+def archived(*nodes: Server) -> None:
+    """Waits until the repository says of each node that it has everything that was written by now."""
+    began = time.time()
+
+    def is_done(node: Server) -> bool:
+        asked, info = time.time(), node.info("archive")
+        lag = int(info["archive_lag_seconds"])                    # whole seconds since the last complete round began
+        return (info["archive_lag_bytes"], info["archive_last_error"]) == ("0", "") and lag >= 0 and asked - (lag + 1) >= began
+
+    for node in nodes:
+        wait_until(lambda: is_done(node), 60, "everything is archived")
 
 
 def archiving(repository: Repository) -> dict[str, object]:

@@ -1,0 +1,150 @@
+"""Whose backup it is: servers that share a repository, restored copies, and histories that ran side by side."""
+import glob
+import json
+import os
+import shutil
+from typing import Any
+
+from harness.runner import equal, test, true
+from harness.server import Server, temporary_folder, wait_until
+from harness.snapshots import Repository, archived, archiving, need_tool
+
+
+def put(node: Server, value: str) -> None:
+    with node.connect() as c:
+        c.must("SET", "who", value)
+
+
+def who(node: Server) -> object:
+    with node.connect() as c:
+        return c.must("GET", "who")
+
+
+def restored_who(repository: Repository, *options: str) -> object:
+    with repository.restore("latest", *options) as node:
+        return who(node)
+
+
+def refusal(repository: Repository, *options: str) -> str:
+    return repository.run("restore", *options, "latest", temporary_folder(), status=1)
+
+
+def owners(repository: Repository) -> dict[str, Any]:
+    """By origin."""
+    return {owner["origin"]: owner for owner in json.loads(repository.run("list", "--json"))["owners"]}
+
+
+@test("two servers share a repository: latest and retention apply to each, and where it is not clear which is meant, the tool asks")
+def _() -> None:
+    need_tool()
+    repository = Repository()
+    with Server() as orders, Server() as cache:
+        for node, name in ((orders, "orders"), (orders, "orders"), (cache, "cache")):
+            put(node, name)
+            repository.backup(node)
+        orders.restart(kill=True)
+        repository.backup(orders)
+        repository.backup(cache)
+        names = repository.names()
+        repository.run("prune", "--keep-last=1")
+        equal(repository.names(), names[3:])
+        put(orders, "wrong")
+        repository.run("restore", "--keys=who", "--replace", f"--port={orders.port}", "latest")
+        equal(who(orders), b"orders")
+    first, second = (backup["owner"] for backup in json.loads(repository.run("list", "--json"))["backups"])
+    text = refusal(repository)
+    true(f"--owner {first}" in text and f"--owner {second}" in text and orders.address in text, text)
+    equal((restored_who(repository, f"--owner={first}"), restored_who(repository, f"--owner={cache.address}")), (b"orders", b"cache"))
+    true("names no server" in refusal(repository, "--owner=nobody"), "an unknown owner")
+    true("--owner" in repository.run("prune", "--all", status=1), "--all needs an owner")
+    repository.run("prune", "--all", f"--owner={second}")
+    equal(restored_who(repository), b"orders")
+
+
+@test("a restored copy that runs with the original's settings takes over neither its archive nor its backups")
+def _() -> None:
+    need_tool()
+    repository = Repository()
+    with Server(**archiving(repository)) as production:
+        put(production, "production")
+        repository.backup(production)
+        with repository.restore("latest", **archiving(repository)) as drill:
+            put(drill, "drill")
+            archived(drill)
+            archived(production)
+            equal(restored_who(repository, "--until=latest"), b"production")
+            repository.backup(drill)
+    found = owners(repository)
+    equal(found["restored"]["from"], found["original"]["id"])
+    repository.run("prune", "--keep-last=1")
+    equal(len(repository.names()), 2)
+    equal(restored_who(repository, "--until=latest", f"--owner={found['original']['id']}"), b"production")
+
+
+@test("after a disaster the tool asks whether the lost server or its restored successor is meant, and restores either")
+def _() -> None:
+    need_tool()
+    repository = Repository()
+    with Server(**archiving(repository)) as lost:
+        repository.backup(lost)
+        put(lost, "lost")
+        archived(lost)
+    with repository.restore("latest", "--until=latest", **archiving(repository)) as successor:
+        put(successor, "successor")
+        archived(successor)
+    true("two histories" in refusal(repository, "--until=latest"), "it does not guess")
+    found = owners(repository)
+    equal([restored_who(repository, "--until=latest", f"--owner={found[origin]['id']}") for origin in ("original", "restored")],
+          [b"lost", b"successor"])
+
+
+@test("a promoted replica and a copied data folder that run beside the original are told apart from it")
+def _() -> None:
+    need_tool()
+    repository = Repository()
+    with Server(**archiving(repository)) as original:
+        put(original, "before")
+        repository.backup(original)
+        archived(original)
+        original.stop()
+        copy = Server(folder=os.path.join(temporary_folder(), "copy"), **archiving(repository))
+        shutil.copytree(original.folder, copy.folder)
+        original.start()
+        with copy, Server(**archiving(repository), replicaof=["127.0.0.1", str(original.port)]) as replica, replica.connect() as c:
+            wait_until(lambda: replica.info("replication")["master_link_status"] == "up", 60, "the replica follows")
+            c.must("REPLICAOF", "NO", "ONE")
+            for node, name in ((copy, "copy"), (replica, "replica"), (original, "original")):
+                put(node, name)
+            archived(replica, copy, original)
+    true("two histories" in refusal(repository, "--until=latest"), "it does not guess")
+    ids = [owner["id"] for owner in json.loads(repository.run("list", "--json"))["owners"]]
+    equal({restored_who(repository, "--until=latest", f"--owner={owner}") for owner in ids}, {b"original", b"copy", b"replica"})
+
+
+@test("prune deletes nothing if a part of the repository cannot be read, or if a backup that stays lacks a file")
+def _() -> None:
+    need_tool()
+    repository = Repository()
+    with Server(**archiving(repository)) as node:
+        for value in ("first", "second"):
+            put(node, value)
+            repository.backup(node)
+        archived(node)
+
+    def everything() -> list[str]:
+        return sorted(glob.glob(os.path.join(repository.path, "**"), recursive=True))
+
+    newest = repository.run("show", "--files")
+    needed = [path for path in repository.files() if os.path.basename(path) in newest]
+    aside = os.path.join(temporary_folder(), "aside")
+    for path in [*needed, *glob.glob(os.path.join(repository.path, "log", "*", "history"))]:
+        os.rename(path, aside)
+        before = everything()
+        true("nothing was deleted" in repository.run("prune", "--keep-last=1", status=1), path)
+        equal(everything(), before)
+        os.rename(aside, path)
+    for path in glob.glob(os.path.join(repository.path, "snapshots", "*")):
+        os.unlink(path)
+    before = everything()
+    true("lists no backup" in repository.run("prune", "--keep-last=1", status=1), "no manifest at all")
+    equal(everything(), before)

@@ -1,0 +1,339 @@
+/*
+ * catalog.c - reads the manifests, the runs and the history files, and joins the histories into one tree.
+ */
+#include "tools/snapshot/catalog.h"
+
+#include "base/check.h"
+#include "persistence/segment_dir.h"
+#include "persistence/wal_reader.h"
+#include "tools/snapshot/owners.h"
+
+#include <inttypes.h>
+#include <search.h>
+#include <stdlib.h>
+#include <unistd.h>
+
+/* ---- The tree of histories ---- */
+
+struct index_entry {
+    char replid[HISTORY_ID_BYTES + 1]; /* first: an entry is compared as a string */
+    size_t history;
+};
+
+static int by_replid(const void *a, const void *b)
+{
+    return strcmp(a, b);
+}
+
+size_t catalog_history_find(const struct catalog *c, const char *replid)
+{
+    struct index_entry **found = tfind(replid, &c->history_index, by_replid);
+
+    return found != NULL ? (*found)->history : CATALOG_NONE;
+}
+
+static size_t history_add(struct catalog *c, const char *replid)
+{
+    size_t i = catalog_history_find(c, replid);
+    struct index_entry *entry;
+
+    if (i != CATALOG_NONE)
+        return i;
+    i = c->history_count++;
+    if ((i & (i - 1)) == 0) /* room for a power of two */
+        c->histories = realloc(c->histories, (i == 0 ? 1 : 2 * i) * sizeof *c->histories);
+    entry = malloc(sizeof *entry);
+    check(c->histories != NULL && entry != NULL);
+    c->histories[i] = (struct catalog_history){.parent = CATALOG_NONE, .owner = CATALOG_NONE};
+    memcpy(c->histories[i].replid, replid, sizeof entry->replid);
+    memcpy(entry->replid, replid, sizeof entry->replid);
+    entry->history = i;
+    check(tsearch(entry, &c->history_index, by_replid) != NULL);
+    return i;
+}
+
+bool catalog_descends(const struct catalog *c, size_t history, size_t ancestor, lsn_t *end)
+{
+    *end = UINT64_MAX;
+    for (; history != ancestor && history != CATALOG_NONE; history = c->histories[history].parent)
+        if (c->histories[history].fork < *end)
+            *end = c->histories[history].fork;
+    return history != CATALOG_NONE;
+}
+
+bool catalog_continues(const struct catalog *c, size_t history, const struct catalog_backup *b, size_t node)
+{
+    lsn_t end;
+
+    return catalog_descends(c, history, b->histories[node], &end) && b->manifest.nodes[node].position <= end;
+}
+
+/*
+ * A replica notes a new history at the position where it heard of it, which may be before the real fork, and it may skip a history. So the
+ * latest position wins, and of equal ones the word of the history's own master.
+ */
+static size_t histories_add(struct catalog *c, const struct history *h, bool of_master)
+{
+    size_t own = history_add(c, h->replid), child = own;
+
+    for (uint32_t i = 0; i < h->ancestors_count; i++) {
+        size_t parent = history_add(c, h->ancestors[i].replid);
+        struct catalog_history *known = &c->histories[child];
+        lsn_t fork = h->ancestors[i].end, end;
+
+        if ((known->parent == CATALOG_NONE || fork > known->fork || (fork == known->fork && of_master && i == 0)) &&
+            !catalog_descends(c, parent, child, &end)) {
+            known->parent = parent;
+            known->fork = fork;
+        }
+        child = parent;
+    }
+    return own;
+}
+
+static void history_seen(struct catalog_history *h, msec_t first_ms, msec_t last_ms)
+{
+    if (h->started_ms == 0 || first_ms < h->started_ms)
+        h->started_ms = first_ms;
+    if (last_ms > h->seen_ms)
+        h->seen_ms = last_ms;
+}
+
+/* ---- Backups ---- */
+
+static enum err history_decode(const struct repository *r, const char *id, struct slice bytes, struct history *out)
+{
+    struct encrypted_run *run;
+    struct buf plain = {0};
+    enum err e;
+
+    if (repository_key(r) == NULL)
+        return history_parse(bytes, out);
+    run = encrypted_begin(repository_key(r), id, DECRYPT);
+    e = encrypted_add(run, bytes, &plain);
+    if (e == OK)
+        e = encrypted_end(run, &plain);
+    if (e == OK)
+        e = history_parse(buf_slice(&plain), out);
+    encrypted_free(run);
+    buf_free(&plain);
+    return e;
+}
+
+static enum err history_of_node(const struct repository *r, const struct manifest_node *n, struct history *out)
+{
+    const struct repository_file *f = NULL;
+    uint8_t bytes[HISTORY_FILE_BYTES_MAX];
+    ssize_t size;
+    int fd;
+    enum err e;
+
+    for (size_t i = 0; i < n->count; i++)
+        if (strcmp(n->files[i].path, "log/" HISTORY_FILE) == 0)
+            f = repository_find(r, n->files[i].id);
+    if (f == NULL)
+        return err_set(ERR_CORRUPT, "the repository lacks the file log/" HISTORY_FILE " of %s", n->address);
+    TRY(repository_file_open(r, f, &fd));
+    size = read(fd, bytes, sizeof bytes);
+    e = size < 0 ? repository_failed(f->id) : history_decode(r, f->id, slice_of(bytes, (size_t)size), out);
+    close(fd);
+    return e;
+}
+
+static bool is_partial(const struct manifest *m)
+{
+    bool owned[SLOTS];
+
+    if (!m->cluster || m->count > 1)
+        return false;
+    manifest_slots(&m->nodes[0], owned);
+    return memchr(owned, false, sizeof owned) != NULL;
+}
+
+static enum err backup_read(struct catalog *c, struct catalog_backup *b)
+{
+    const struct manifest *m = &b->manifest;
+
+    TRY(repository_load(c->repository, b->name, &b->manifest));
+    b->partial = is_partial(m);
+    b->histories = calloc(m->count, sizeof *b->histories);
+    check(b->histories != NULL);
+    for (size_t i = 0; i < m->count; i++) {
+        struct history h = {.ancestors_count = 0};
+
+        TRY(history_of_node(c->repository, &m->nodes[i], &h));
+        b->histories[i] = histories_add(c, &h, false);
+    }
+    for (size_t i = 0; i < m->count; i++) {
+        struct catalog_history *h = &c->histories[b->histories[i]];
+
+        history_seen(h, m->time_ms, m->time_ms);
+        if (m->nodes[i].position > h->backed_up)
+            h->backed_up = m->nodes[i].position;
+    }
+    return OK;
+}
+
+static char *error_copy(void)
+{
+    char *text = strdup(err_text());
+
+    check(text != NULL);
+    return text;
+}
+
+static enum err backups_read(struct catalog *c)
+{
+    struct repository_names names;
+
+    TRY(repository_names(c->repository, &names));
+    c->backups = calloc(names.count + 1, sizeof *c->backups);
+    check(c->backups != NULL);
+    for (; c->backup_count < names.count; c->backup_count++) {
+        struct catalog_backup *b = &c->backups[c->backup_count];
+
+        memcpy(b->name, names.names[c->backup_count], sizeof b->name);
+        b->owner = CATALOG_NONE;
+        if (backup_read(c, b) != OK)
+            b->damage = error_copy();
+    }
+    repository_names_free(&names);
+    return OK;
+}
+
+/* ---- Runs ---- */
+
+static enum err run_read(struct catalog *c, struct catalog_run *r)
+{
+    char path[VFS_PATH_MAX];
+    struct catalog_history *own;
+    struct segment_dir segments;
+    struct history h;
+    enum err e;
+
+    archive_path(&r->run, c->log_dir, path);
+    if (history_load(c->vfs, path, &h) != OK)
+        return err_set(ERR_CORRUPT, "%s/" HISTORY_FILE " is damaged, missing or cannot be read", path);
+    TRY(segment_dir_read(c->vfs, path, ARCHIVE_GENERATION, false, &segments));
+    r->first = segments.count > 0 && segments.first[0] < r->run.reached ? segments.first[0] : r->run.reached;
+    segment_dir_free(&segments);
+    e = archive_notes_load(c->vfs, c->log_dir, &r->run, &r->notes);
+    if (e != OK && e != ERR_NOT_FOUND)
+        return e;
+    r->noted = e == OK;
+    r->history = histories_add(c, &h, true);
+    own = &c->histories[r->history];
+    history_seen(own, r->noted ? r->notes.started_ms : r->run.reached_ms, r->run.reached_ms);
+    if (own->last_run == NULL || r->run.reached_ms >= own->last_run->run.reached_ms)
+        own->last_run = r;
+    return OK;
+}
+
+static void runs_read(struct catalog *c)
+{
+    struct archive_run *runs;
+    size_t count;
+
+    if (archive_runs(c->vfs, c->log_dir, &runs, &count) != OK) {
+        c->log_damage = error_copy();
+        return;
+    }
+    c->runs = calloc(count + 1, sizeof *c->runs);
+    check(c->runs != NULL);
+    for (size_t i = 0; i < count; i++) {
+        if (runs[i].reached == runs[i].begun && runs[i].reached_ms == runs[i].begun_ms) /* its first round has not ended */
+            continue;
+        c->runs[c->run_count].run = runs[i];
+        if (run_read(c, &c->runs[c->run_count]) == OK)
+            c->run_count++;
+        else if (c->log_damage == NULL)
+            c->log_damage = error_copy();
+    }
+    free(runs);
+}
+
+bool catalog_archives(const struct catalog *c, size_t owner)
+{
+    for (size_t i = 0; i < c->run_count; i++)
+        if (c->histories[c->runs[i].history].owner == owner)
+            return true;
+    return false;
+}
+
+enum err catalog_frames(const struct catalog *c, const struct catalog_run *r, lsn_t from,
+                        bool (*visit)(void *context, const struct frame *f), void *context)
+{
+    char path[VFS_PATH_MAX];
+    struct wal_reader *reader = NULL;
+    enum err e;
+
+    if (from < r->first)
+        from = r->first;
+    if (from >= r->run.reached)
+        return OK;
+    archive_path(&r->run, c->log_dir, path);
+    e = wal_reader_open_dir(c->vfs, path, from, &reader);
+    while (e == OK && from < r->run.reached) {
+        struct frame f;
+
+        e = wal_reader_next(reader, &f);
+        if (e != OK || !visit(context, &f))
+            break;
+        from = f.end;
+    }
+    wal_reader_close(reader);
+    if (e == ERR_NOT_FOUND)
+        return err_set(ERR_CORRUPT, "%s: segments of the archived log are missing after position %" PRIu64, path, from);
+    return e;
+}
+
+/* ---- Life ---- */
+
+enum err catalog_read(const struct repository *r, struct catalog **out)
+{
+    struct catalog *c = calloc(1, sizeof *c);
+    enum err e;
+
+    check(c != NULL);
+    c->repository = r;
+    c->vfs = repository_vfs(r);
+    vfs_path(c->log_dir, repository_path(r), ARCHIVE_FOLDER);
+    e = backups_read(c);
+    if (e != OK) {
+        catalog_free(c);
+        return e;
+    }
+    runs_read(c);
+    if (owners_assign(c) != OK && c->log_damage == NULL)
+        c->log_damage = error_copy();
+    *out = c;
+    return OK;
+}
+
+enum err catalog_check_whole(const struct catalog *c)
+{
+    for (size_t i = 0; i < c->backup_count; i++)
+        if (c->backups[i].damage != NULL)
+            return err_set(ERR_CORRUPT, "backup %s is damaged: %s", c->backups[i].name, c->backups[i].damage);
+    return c->log_damage == NULL ? OK : err_set(ERR_CORRUPT, "the archived log is damaged: %s", c->log_damage);
+}
+
+void catalog_free(struct catalog *c)
+{
+    if (c == NULL)
+        return;
+    for (size_t i = 0; i < c->backup_count; i++) {
+        manifest_free(&c->backups[i].manifest);
+        free(c->backups[i].histories);
+        free(c->backups[i].damage);
+    }
+    for (size_t i = 0; i < c->run_count; i++)
+        archive_notes_free(&c->runs[i].notes);
+    tdestroy(c->history_index, free);
+    free(c->backups);
+    free(c->runs);
+    free(c->histories);
+    free(c->owners);
+    free(c->log_damage);
+    free(c);
+}

@@ -1,0 +1,211 @@
+/*
+ * restore_folders.c - masters get their data and a nodes.conf. Replicas get only the nodes.conf, and copy their master when they start.
+ *
+ * The folders of a whole cluster are filled under a temporary name and renamed at the end, so an interrupted command can be run again.
+ */
+#include "tools/snapshot/restore_folders.h"
+
+#include "persistence/atomic_file.h"
+#include "tools/snapshot/folder.h"
+#include "tools/snapshot/layout.h"
+#include "tools/snapshot/place.h"
+
+#include <errno.h>
+#include <stdio.h>
+#include <unistd.h>
+
+#define UNFINISHED "restore.unfinished"
+
+struct restoring {
+    const struct restore_folders *f;
+    struct layout layout; /* zeroed: no cluster */
+    struct progress progress;
+};
+
+/* ---- One folder ---- */
+
+static enum err replica_place(const char *dir, struct slice nodes_conf)
+{
+    struct stat owner;
+
+    if (mkdir(dir, 0755) != 0 && errno != EEXIST)
+        return repository_failed(dir);
+    if (!folder_is_empty(dir))
+        return err_set(ERR_EXISTS, "%s is not empty: name a new folder, or move away what is there", dir);
+    if (stat(dir, &owner) != 0)
+        return repository_failed(dir);
+    TRY(atomic_file_write(vfs_posix(), dir, "nodes.conf", nodes_conf));
+    return geteuid() == 0 ? folder_give(dir, &owner) : OK;
+}
+
+static enum err node_place(struct restoring *r, size_t node, const char *dir)
+{
+    const struct sources *masters = &r->f->plan->sources;
+    struct place p = {.repository = r->f->repository, .progress = &r->progress};
+    struct buf conf = {0};
+    enum err e;
+
+    if (r->layout.count > 0)
+        layout_nodes_conf(&r->layout, node, &conf);
+    if (node < masters->count) {
+        p.source = &masters->all[node];
+        p.nodes_conf = buf_slice(&conf);
+        e = place_node(&p, dir);
+    } else {
+        e = replica_place(dir, buf_slice(&conf));
+    }
+    buf_free(&conf);
+    return e;
+}
+
+static void start_print(const struct restoring *r, size_t node, const char *dir)
+{
+    const struct sources *masters = &r->f->plan->sources;
+    uint64_t databases = masters->all[node % masters->count].databases;
+    struct buf line = {0};
+
+    buf_append_format(&line, "cairn-server --dir %s", dir);
+    if (r->layout.count > 0)
+        layout_server_options(&r->layout, node, &line);
+    if (databases != 16)
+        buf_append_format(&line, " --databases %llu", (unsigned long long)databases);
+    printf("%.*s\n", (int)line.size, (const char *)line.data);
+    buf_free(&line);
+}
+
+static void figures_print(struct restoring *r)
+{
+    char size[PROGRESS_TEXT_MAX], rate[PROGRESS_TEXT_MAX];
+    double seconds = progress_end(&r->progress);
+
+    printf("restored to %s: %s in %.1f s, %s/s\n", r->f->dir, progress_bytes(r->progress.done, size), seconds,
+           progress_bytes((uint64_t)((double)r->progress.done / seconds), rate));
+}
+
+static void total_add(struct restoring *r, const struct source *s)
+{
+    for (size_t i = 0; s->node != NULL && i < s->node->count; i++)
+        r->progress.total += s->node->files[i].bytes;
+}
+
+static enum err one_restore(struct restoring *r, size_t node)
+{
+    const struct plan *plan = r->f->plan;
+    const struct source *s = &plan->sources.all[node % plan->sources.count];
+
+    total_add(r, s);
+    TRY(node_place(r, node, r->f->dir));
+    (void)progress_end(&r->progress);
+    printf("%s: node %zu (%s) ", plan->backup->name, node + 1,
+           node >= plan->sources.count ? "a replica" : s->node != NULL ? s->node->address : "added after the backup");
+    figures_print(r);
+    printf("start it with: ");
+    start_print(r, node, r->f->dir);
+    if (r->layout.count > 1 && r->f->addresses == NULL)
+        printf("then let the restored nodes meet: redis-cli -p PORT CLUSTER MEET HOST PORT-OF-ANOTHER\n");
+    return OK;
+}
+
+/* ---- A whole cluster ---- */
+
+static void node_folder(const struct restoring *r, size_t node, const char *parent, char out[VFS_PATH_MAX])
+{
+    char name[INET6_ADDRSTRLEN + 16];
+
+    snprintf(name, sizeof name, "%s-%d", r->layout.nodes[node].ip, r->layout.nodes[node].port);
+    vfs_path(out, parent, name);
+}
+
+static enum err all_fill(struct restoring *r, const char *inside)
+{
+    char from[VFS_PATH_MAX], to[VFS_PATH_MAX];
+    struct stat owner;
+
+    if (stat(r->f->dir, &owner) != 0 || mkdir(inside, 0755) != 0)
+        return repository_failed(inside);
+    for (size_t i = 0; i < r->layout.count; i++) {
+        node_folder(r, i, inside, from);
+        if (mkdir(from, 0755) != 0 || (geteuid() == 0 && chown(from, owner.st_uid, owner.st_gid) != 0))
+            return repository_failed(from);
+        TRY(node_place(r, i, from));
+    }
+    for (size_t i = 0; i < r->layout.count; i++) {
+        node_folder(r, i, inside, from);
+        node_folder(r, i, r->f->dir, to);
+        if (rename(from, to) != 0)
+            return repository_failed(to);
+    }
+    return vfs_posix()->sync_dir(vfs_posix()->context, r->f->dir);
+}
+
+static enum err all_restore(struct restoring *r)
+{
+    const struct sources *masters = &r->f->plan->sources;
+    char inside[VFS_PATH_MAX], path[VFS_PATH_MAX];
+    enum err e;
+
+    if (strlen(r->f->dir) >= VFS_PATH_MAX - 512)
+        return err_set(ERR_INVALID, "the path is too long");
+    if (mkdir(r->f->dir, 0755) != 0 && errno != EEXIST)
+        return repository_failed(r->f->dir);
+    vfs_path(inside, r->f->dir, UNFINISHED);
+    folder_remove(inside);
+    if (!folder_is_empty(r->f->dir))
+        return err_set(ERR_EXISTS, "%s is not empty: name a new folder, or move away what is there", r->f->dir);
+    for (size_t i = 0; i < masters->count; i++)
+        total_add(r, &masters->all[i]);
+    e = all_fill(r, inside);
+    folder_remove(inside);
+    TRY(e);
+    (void)progress_end(&r->progress);
+    printf("%s: %zu masters and %zu replicas ", r->f->plan->backup->name, masters->count, r->layout.count - masters->count);
+    figures_print(r);
+    printf("start each on the machine that its folder is named after:\n");
+    for (size_t i = 0; i < r->layout.count; i++) {
+        node_folder(r, i, r->f->dir, path);
+        start_print(r, i, path);
+    }
+    return OK;
+}
+
+/* ---- Which ---- */
+
+/* Commands that restore the nodes one by one must arrive at the same ids. */
+static enum err cluster_lay_out(struct restoring *r)
+{
+    const struct restore_folders *f = r->f;
+    const struct layout_options o = {.addresses = f->addresses, .replicas = f->replicas,
+                                     .seed = f->node > 0 ? f->plan->backup->name : NULL};
+
+    for (size_t i = 0; i < f->plan->sources.count; i++)
+        if (f->plan->sources.all[i].importing)
+            return err_set(ERR_INVALID, "a slot was being moved key by key at that moment, so its keys were on two nodes: restore into a "
+                                        "running cluster with --into-empty, or name another moment");
+    return layout_make(&f->plan->sources, &o, &r->layout);
+}
+
+enum err restore_folders(const struct restore_folders *f)
+{
+    struct restoring r = {.f = f, .progress = {.what = "restoring", .rate_max = f->rate_max}};
+    size_t count = 1;
+    enum err e;
+
+    if (f->plan->backup->cluster) {
+        TRY(cluster_lay_out(&r));
+        count = r.layout.count;
+    } else if (f->replicas > 0) {
+        return err_set(ERR_INVALID, "--replicas is for a cluster, and backup %s is of a single server", f->plan->backup->name);
+    }
+    progress_begin(&r.progress);
+    if (f->node > count)
+        e = err_set(ERR_INVALID, "backup %s has %zu nodes", f->plan->backup->name, count);
+    else if (f->node > 0 || count == 1)
+        e = one_restore(&r, f->node > 0 ? f->node - 1 : 0);
+    else if (f->addresses != NULL)
+        e = all_restore(&r);
+    else
+        e = err_set(ERR_INVALID, "backup %s has %zu nodes: give their new addresses with --nodes to restore them all, or restore one "
+                                 "with --node", f->plan->backup->name, count);
+    layout_free(&r.layout);
+    return e;
+}
