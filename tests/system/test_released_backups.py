@@ -1,0 +1,53 @@
+"""Backup repositories that a released build wrote (tests/released/repositories) stay restorable."""
+import json
+import os
+import subprocess
+from typing import Any
+
+from harness import released
+from harness.runner import equal, test, true
+from harness.server import Server, temporary_folder
+from harness.snapshots import Repository, need_tool
+
+ARCHIVE = os.path.join(released.FOLDER, "repositories", "c948a89")
+
+
+def unpack(name: str) -> tuple[Repository, list[Any]]:
+    folder, repository = temporary_folder(), Repository()
+    subprocess.run(["tar", "-xJf", ARCHIVE + ".tar.xz", "-C", folder], check=True, timeout=60)
+    repository.path = os.path.join(folder, name)
+    with open(ARCHIVE + ".json") as f:
+        return repository, json.load(f)[name]
+
+
+def check(node: Server, moment: Any) -> None:
+    with node.connect() as c:
+        equal(released.keys_of(c), moment["keys"], str(moment["words"]))
+        equal(c.must("FCALL", "hello", 0), b"hi")
+
+
+@test("a released build's plain repository of a cluster is restored to its backup and to later moments")
+def _() -> None:
+    need_tool()
+    repository, moments = unpack("plain")
+    true("status:ok" in repository.run("verify"), "it is whole")
+    for moment in moments:
+        with Server() as node:
+            repository.run("restore", "--into-empty", f"--port={node.port}", *moment["words"])
+            check(node, moment)
+    text = repository.run("export", "--until=latest", "latest", os.path.join(temporary_folder(), "dump.rdb"), status=1)
+    true("--added-masters" in text, f"a master that the backup lacks is not left out silently: {text}")
+
+
+@test("a released build's encrypted repository is restored to its backups and through a failover, also after a prune")
+def _() -> None:
+    need_tool()
+    repository, moments = unpack("encrypted")
+    key = "--key-file=" + os.path.join(os.path.dirname(repository.path), "key")
+    true("status:ok" in repository.run("verify", "--restore", key), "it is whole")
+    for moment in moments:
+        with repository.restore(moment["words"][-1], key, *moment["words"][:-1]) as node:
+            check(node, moment)
+    repository.run("prune", "--keep-last=1", key)
+    with repository.restore("latest", key, "--until=latest") as node:
+        check(node, moments[-1])
