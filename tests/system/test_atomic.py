@@ -7,11 +7,12 @@ from collections.abc import Callable
 
 from harness import dump
 from harness.cluster import Cluster, take_all_slots
+from harness.library import shared_library
 from harness.replicas import follow, wait_caught_up, wait_linked
 from harness.resp import Connection, ConnectionLost, plain
 from harness.runner import equal, side_by_side, test, true
 from harness.seed import seed_of
-from harness.server import Server, redis, wait_until
+from harness.server import Server, redis, temporary_folder, wait_until
 from test_power import PoweredServer
 
 Words = list[object]
@@ -73,8 +74,9 @@ def _() -> None:
 def _() -> None:
     with Server() as server, server.connect() as c:
         c.must("SET", "a", 1)
-        there_and_back: list[Words] = [["RENAME", "a", "b"], ["MULTI"], ["DEL", "b"], ["PING"], ["SET", "a", 1], ["EXEC"]]
-        equal(while_reading(server, lambda r: r.must("DBSIZE"), lambda: [c.pipeline(there_and_back * 500) for _ in range(10)]), {1})
+        slow_rename = "redis.call('DEL', 'b') for i = 1, 1e5 do end redis.call('SET', 'a', 1)"
+        there_and_back: list[Words] = [["RENAME", "a", "b"], ["EVAL", slow_rename, 0]]
+        equal(while_reading(server, lambda r: r.must("DBSIZE"), lambda: [c.pipeline(there_and_back * 50) for _ in range(10)]), {1})
         replies = transaction(c, ["SET", "b", 1], ["DBSIZE"], ["MOVE", "b", 1], ["DBSIZE"], ["SET", "c", 1], ["INFO", "keyspace"])
         equal(replies[:5], [b"OK", 2, 1, 1, b"OK"])
         true(b"db0:keys=2," in replies[5] and b"db1:keys=1," in replies[5], str(replies[5]))
@@ -251,6 +253,7 @@ class History:
         while len(self.sent) < goal and writer.is_alive():
             time.sleep(0.001)
         true(len(self.sent) >= goal, f"the writer failed:\n{server.log_tail()}")
+        time.sleep(self.rng.uniform(0, 0.03))
         crash()
         writer.join()
 
@@ -275,13 +278,61 @@ def _() -> None:
     rng = random.Random(seed_of(25))
     with PoweredServer(appendfsync="always", **DEBUG) as server, redis(appendonly="no") as reference:
         history = History(rng, reference)
-        for round_number in range(8):
+        for round_number in range(4):
             history.write_until_crash(server, server.cut if round_number % 2 else server.kill, rng.randrange(3, 15))
             server.keep = rng.randrange(1, 1 << 32)
             server.start()
             last = history.check(server)
             true(last >= history.acknowledged, f"transaction {history.acknowledged} was acknowledged, and {last} is the last")
             del history.sent[last:]
+
+
+def two_swaps_and_a_flush(number: int) -> list[Words]:
+    def change(name: str) -> list[Words]:
+        return [["RPUSH", "list", f"{name}{number}"], ["HSET", "hash", *[w for i in range(200) for w in (i + number, name)]],
+                ["SET", f"{name}{number}", 1, "PXAT", 4_000_000_000_000], ["DEL", f"{name}{number - 1}"]]
+    return [["MULTI"], ["SELECT", 0], *change("a"), ["SWAPDB", 0, 1], *change("b"), ["SELECT", 2], *change("c"), ["SWAPDB", 2, 0],
+            *change("d"), ["SELECT", 1], ["FLUSHDB"], *change("e"), ["SELECT", MARKER_DB], ["SET", "last", number], ["EXEC"]]
+
+
+@test("a transaction with two swaps and a flush is kept whole or not at all, at whichever sync the process is killed", seconds=400)
+def _() -> None:
+    trigger = pathlib.Path(temporary_folder(), "kill")
+    env = {"LD_PRELOAD": shared_library("slow_sync"), "SLOW_SYNC_FILE": str(trigger)}
+    with Server(env=env) as server, redis(appendonly="no") as reference:
+        history = History(random.Random(0), reference)
+        for syncs in (0, *range(1, 100, 2)):                      # 0: without a kill, so that all databases exist
+            history.sent.append(two_swaps_and_a_flush(len(history.sent) + 1))
+            if syncs > 0:
+                trigger.write_bytes(b"." * syncs)
+            try:
+                with server.connect() as c:
+                    survived = c.pipeline(history.sent[-1])[-1][0] == "*"
+            except (ConnectionLost, OSError):
+                survived = False
+            trigger.unlink(missing_ok=True)
+            server.restart(kill=True)
+            last = history.check(server)
+            true(not survived or last == len(history.sent), "an acknowledged transaction is there")
+            del history.sent[last:]
+            if survived and syncs > 0:
+                break
+        true(5 <= syncs < 99, f"the transaction took about {syncs} syncs")
+
+
+@test("a crash leaves nothing of a script that has flushed and swapped databases and has not ended")
+def _() -> None:
+    script = "redis.call('SET', 'new', 1) redis.call('FLUSHDB') redis.call('SWAPDB', 0, 1) redis.log(redis.LOG_WARNING, 'halfway') " \
+             "while true do end"
+    with Server(**DEBUG) as server:
+        with server.connect() as c:
+            c.pipeline([["MSET", *[w for i in range(2000) for w in (i, 1)]], ["SELECT", 1], ["SET", "other", 1], ["DEBUG", "DRAIN"]])
+            before = contents(server)
+            c.must("SELECT", 0)
+            c.send("EVAL", script, 0)
+            wait_until(lambda: "halfway" in server.log_tail(), 30, "the script has flushed")
+            server.restart(kill=True)
+        equal(contents(server), before)
 
 
 def crash_the_replica(master: Server, rng: random.Random) -> None:

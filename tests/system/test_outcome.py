@@ -76,9 +76,11 @@ def _() -> None:
         true(together[0::3] == together[1::3] == together[2::3], "nothing stands inside a transaction")
 
 
-def check_data_comes_first(writer: Connection, listener: Connection, reader: Connection) -> None:
-    for n in range(1, 301):
-        writer.send("EVAL", "redis.call('PUBLISH', 'news', ARGV[1]) redis.call('SET', KEYS[1], ARGV[1])", 1, "price", n)
+def check_data_comes_first(writer: Connection, other: Connection, listener: Connection, reader: Connection) -> None:
+    script = "redis.call('PUBLISH', 'news', ARGV[1]) for i = 1, ARGV[1] % 2 * 1e6 do end redis.call('SET', KEYS[1], ARGV[1])"
+    for n in range(1, 101):
+        writer.send("EVAL", script, 1, "price", n)
+        other.must("PING")                                        # its reply makes the master write and send its log meanwhile
         equal(plain(listener.read())[2], b"%d" % n)
         equal(reader.must("GET", "price"), b"%d" % n, "what a subscriber reads on the replica")
         writer.read()
@@ -88,7 +90,7 @@ def check_data_comes_first(writer: Connection, listener: Connection, reader: Con
 def _() -> None:
     with Server() as master, Server() as replica:
         follow(replica, master)
-        check_data_comes_first(master.connect(), subscriber(replica, "news"), replica.connect())
+        check_data_comes_first(master.connect(), master.connect(), subscriber(replica, "news"), replica.connect())
 
 
 @test("in a cluster a replica's subscriber finds the data that was written with a message")
@@ -101,7 +103,7 @@ def _() -> None:
         c.wait_ok()
         wait_until(lambda: c.nodes[1].info("replication").get("master_link_status") == "up", 30, "the link")
         reader.must("READONLY")
-        check_data_comes_first(writer, subscriber(c.nodes[1], "news"), reader)
+        check_data_comes_first(writer, c.nodes[0].connect(), subscriber(c.nodes[1], "news"), reader)
 
 
 @test("a client that is blocked in XREAD on a replica is woken by its master's XADD")

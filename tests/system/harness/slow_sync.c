@@ -1,16 +1,28 @@
 /*
- * slow_sync.c - preloaded into a server: fdatasync and fsync wait as long as the file SLOW_SYNC_FILE exists.
+ * slow_sync.c - preloaded into a server: fdatasync and fsync wait as long as the file SLOW_SYNC_FILE exists and is empty. If it has N
+ * bytes instead, the N-th sync from then on kills the process.
  */
+#include <signal.h>
+#include <stdatomic.h>
 #include <stdlib.h>
+#include <sys/stat.h>
 #include <sys/syscall.h>
 #include <unistd.h>
 
 static void wait_for_permission(void)
 {
+    static atomic_long syncs;
     const char *path = getenv("SLOW_SYNC_FILE");
+    struct stat file;
 
-    while (path != NULL && access(path, F_OK) == 0)
+    while (path != NULL && stat(path, &file) == 0) {
+        if (file.st_size > 0) {
+            if (atomic_fetch_add(&syncs, 1) + 1 >= file.st_size)
+                kill(getpid(), SIGKILL);
+            return;
+        }
         usleep(1000);
+    }
 }
 
 int fdatasync(int fildes)
