@@ -87,7 +87,7 @@ def _():
     if subject_is_redis():
         return
     no_directives = re.compile(r"(redis|cairn)-[a-z-]+|(add|del|set|apt)-[a-z]+|"
-                               r"tot-(net-in|net-out|cmds)|active-time")                    # fields of CLIENT LIST and XINFO
+                               r"tot-(net-in|net-out|cmds)|(active|seen)-time|entries-read")   # fields of CLIENT LIST and XINFO
     named = {}
     for page in manual.pages():
         if not page.startswith("docs/internals/"):
