@@ -1,113 +1,74 @@
-"""The commands of all command scripts, mixed at random into transactions and scripts of several clients at once."""
-import glob
+"""The agreement test: random commands, transactions and scripts from several clients at once. agreement/README.md describes it."""
+import itertools
 import os
 import random
+import time
 
-from harness import dump, script
-from harness.cluster import Cluster, take_all_slots, wait_for_replicas
-from harness.resp import Connection, plain, to_bytes
-from harness.runner import equal, side_by_side, test
-from harness.seed import seed
-from harness.server import HERE, Server, wait_until
+from agreement import arguments, episode, steps, syntax, table, theme
+from agreement.theme import Mode
+from harness.cluster import take_all_slots
+from harness.runner import equal, test
+from harness.seed import seed, seed_of
+from harness.server import Server
 
 SEED = seed(43)
-ROUNDS = int(os.environ.get("CAIRN_ROUNDS", "1200"))
-CLIENTS = 4
-WHOLE_NODE = ["KEYS *", "SCAN 0", "RANDOMKEY", "DBSIZE", "INFO keyspace", "FLUSHDB", "FLUSHALL", "SWAPDB 0 1", "CONFIG SET timeout 0",
-              "PUBLISH channel x", "SPUBLISH {a} x", "CLUSTER COUNTKEYSINSLOT 15495", "CLUSTER GETKEYSINSLOT 15495 3", "CLUSTER INFO",
-              "TIME", "WAIT 0 0", "CLIENT LIST", "MEMORY STATS", "SCRIPT FLUSH", "FUNCTION FLUSH", "UNWATCH", "SLOWLOG GET"]
-# ARGV is commands, each behind the number of its words.
-CALL_ALL = "local at = 1 while ARGV[at] do redis.pcall(unpack(ARGV, at + 1, at + ARGV[at])) at = at + ARGV[at] + 1 end"
+ROUNDS = int(os.environ.get("CAIRN_ROUNDS", "1200"))              # The steps of each client in one episode.
+MINUTES = float(os.environ.get("CAIRN_MINUTES", "0"))             # Each test repeats episodes, with the next seeds, for so long.
+THEMES_MAX = 1000
 
 
-def commands_with_keys(c: Connection) -> list[tuple[list[bytes], set[bytes]]]:
-    """Of each its words, and those of them that are keys. Not those that make huge values or replies."""
-    paths = sorted(glob.glob(os.path.join(os.path.dirname(HERE), "commands", "*.txt")))
-    lines = [line.words for path in paths for _, lines in script.parse(path) for line in lines if isinstance(line, script.Line)]
-    unique = sorted({tuple(words) for words in lines if words and not words[0].upper().startswith((b"EVAL", b"WATCH", b"MIGRATE"))
-                     and not any(w.lstrip(b"-#").isdigit() and 6 <= len(w) <= 11 or len(w) > 10000 for w in words)})
-    found = c.pipeline([("COMMAND", "GETKEYS", *words) for words in unique])
-    by_name: dict[bytes, list[tuple[list[bytes], set[bytes]]]] = {}
-    for words, keys in zip(unique, found):
-        if keys[0] == "*" and keys[1]:
-            by_name.setdefault(words[0].upper(), []).append((list(words), set(plain(keys))))
-    return [each for same in by_name.values() for each in same[:12]]
+def agreement_test(name: str, mode: Mode) -> None:
+    @test(name, seconds=int(60 * MINUTES) + max(300, ROUNDS // 4))
+    def _() -> None:
+        end = time.monotonic() + 60 * MINUTES
+        for number in itertools.count(SEED):
+            print(f"      CAIRN_SEED={number} CAIRN_ROUNDS={ROUNDS} tests/system/run '{name}'")
+            counts = episode.run(mode, number, bursts=max(2, ROUNDS // episode.STEPS_PER_BURST))
+            print("      " + ", ".join(f"{count} {what}" for what, count in counts.items()))
+            if time.monotonic() >= end:
+                return
 
 
-class Mixer:
-    def __init__(self, commands: list[tuple[list[bytes], set[bytes]]], number: int, cluster: bool) -> None:
-        self.commands, self.rng, self.cluster, self.tag = commands, random.Random(SEED + number), cluster, "a"
-
-    def key(self, like: bytes) -> bytes:
-        """Keys of the command scripts that begin alike mostly have one type."""
-        tag = self.tag if self.cluster else self.rng.choice("abc")
-        return f"{{{tag}}}{like[:1].hex()}{self.rng.randrange(2)}".encode()
-
-    def command(self) -> list[bytes]:
-        if self.rng.random() < 0.15:
-            words = self.rng.choice(WHOLE_NODE)
-            return (self.rng.choice(WHOLE_NODE) if words.startswith("FLUSH") else words).encode().split()
-        if self.rng.random() < 0.05:
-            return [b"PEXPIRE", self.key(self.rng.choice((b"k", b"l", b"h", b"s", b"z"))), b"1"]
-        words, keys = self.rng.choice(self.commands)
-        return words[:1] + [self.key(w) if w in keys else w for w in words[1:]]
-
-    def script(self) -> list[bytes]:
-        called = [self.command() for _ in range(self.rng.randrange(1, 6))]
-        return [b"EVAL", CALL_ALL.encode(), b"1", self.key(b"k")] + [w for words in called for w in (to_bytes(len(words)), *words)]
-
-    def requests(self) -> list[list[bytes]]:
-        self.tag = self.rng.choice("abc")
-        if self.rng.random() < 0.01:
-            return [[b"DEBUG", b"DRAIN"], [b"DEBUG", b"EVICT"]]       # the keys are on disk only
-        if self.rng.random() < 0.4:
-            return [self.script()]
-        queued = [self.script() if self.rng.random() < 0.3 else self.command() for _ in range(self.rng.randrange(1, 6))]
-        return [[b"WATCH", self.key(b"k")]] * (self.rng.random() < 0.2) + [[b"MULTI"], *queued, [b"EXEC"]]
+agreement_test("with short TTLs, a single master agrees with its replica, its restart, its backup and its RDB file",
+               Mode(cluster=False, short_ttls=True))
+agreement_test("with short TTLs, a cluster master agrees with its replica, its restart, its backup, its RDB file and its moved slots",
+               Mode(cluster=True, short_ttls=True))
+agreement_test("a single master gives the replies and messages that Redis 8 gives in the order of the log",
+               Mode(cluster=False, short_ttls=False))
+agreement_test("a cluster master gives the replies and messages that Redis 8 gives in the order of the log",
+               Mode(cluster=True, short_ttls=False))
 
 
-def content(s: Server) -> dict:
-    with s.connect() as c:
-        if s.cluster:
-            c.must("READONLY")
-        return {key: entry for key, entry in dump.dump(c).items() if entry[2] == -1}   # the others may expire between two looks
-
-
-def mix(master: Server, replica: Server) -> None:
-    print(f"      seed {SEED}")
-    with master.connect() as c:
-        commands = commands_with_keys(c)
-        c.must("CONFIG", "SET", "notify-keyspace-events", "KEA")
-
-    def work(number: int) -> None:
-        mixer = Mixer(commands, number, master.cluster)
-        with master.connect(protocol=2 + number % 2) as c:
-            for _ in range(ROUNDS):
-                c.pipeline(mixer.requests())
-
-    side_by_side(CLIENTS, work)
-    wait_for_replicas([master, replica])
-    before = content(master)
-    equal(dump.differences(before, content(replica)), [], "master and replica")
-    replica.kill()
-    master.restart(kill=True)
-    with master.connect() as c:
-        wait_until(lambda: c.command("EXISTS", "k")[0] == ":", 30, "the master serves")
-    equal(dump.differences(before, content(master)), [], "before and after a kill")
-
-
-@test("any commands in transactions and scripts leave a node, its replica and its log with the same data", seconds=300)
+@test("every command has a generator or a stated reason for having none")
 def _() -> None:
-    with Server(enable_debug_command="yes") as master, Server(replicaof=f"127.0.0.1 {master.port}") as replica:
-        mix(master, replica)
+    equal(table.uncovered(), [], "commands that agreement/table.py does not cover")
+    named = {*table.FROM_SYNTAX, *table.FIXED, *table.STRUCTURAL, *" ".join(table.LEFT_OUT.values()).split()}
+    equal(named - {part for name in table.commands() for part in (name, name.partition("|")[0])}, set(), "names of no command")
+    for command in table.generated():
+        for token in syntax.tokens(command.syntax) if command.name not in table.FIXED else ():
+            if not (token.is_literal or token.is_key or token.name in arguments.COUNTED):
+                arguments.generator_of(command.name, token.name)
+    with Server() as server, server.connect() as c:
+        served = {name.decode().upper() for name in c.must("COMMAND", "LIST")}
+    equal(served - {name.partition("|")[0] for name in table.commands()} - set(table.commands()), set(), "commands outside the table")
 
 
-@test("any commands in transactions and scripts leave a master of a cluster, its replica and its log with the same data", seconds=300)
+@test("every generator makes requests that the server accepts")
 def _() -> None:
-    with Cluster(2, create=False, enable_debug_command="yes") as c:
-        master, replica = c.nodes
-        with master.connect() as first, replica.connect() as second:
-            take_all_slots(first)
-            second.must("CLUSTER", "MEET", "127.0.0.1", master.port)
-            wait_until(lambda: second.command("CLUSTER", "REPLICATE", c.id_of(master))[0] == "+", 30, "the replica knows its master")
-        mix(master, replica)
+    rng, accepted = random.Random(seed_of(SEED)), set()
+    for mode in (Mode(cluster=False, short_ttls=False), Mode(cluster=True, short_ttls=False)):
+        with Server(cluster=mode.cluster, enable_debug_command="yes") as server, server.connect() as c:
+            if mode.cluster:
+                take_all_slots(c)
+            payloads = steps.make_payloads(c)
+            for number in range(THEMES_MAX):
+                chosen = theme.choose(mode, number, True, rng)
+                author = steps.Author(0, chosen, payloads, itertools.count(), rng)
+                commands = [each for each in chosen.commands if each.name not in accepted] * 4
+                if not commands:
+                    break
+                c.pipeline([words for step in author.steps(20) for words in step.requests()])
+                rng.shuffle(commands)
+                replies = c.pipeline([author.draw.request(each) for each in commands])
+                accepted |= {each.name for each, reply in zip(commands, replies) if reply[0] != "-"}
+    equal([each.name for each in table.generated() if each.name not in accepted], [], "commands that always got an error")
