@@ -29,13 +29,27 @@ struct reader {
 
 /* ---- The format ---- */
 
+/* Also removes no-break spaces, which come along when a value is copied from a web page. */
 static struct slice trimmed(struct slice s)
 {
-    while (s.size > 0 && isspace(s.data[0]))
-        s = slice_of(s.data + 1, s.size - 1);
-    while (s.size > 0 && isspace(s.data[s.size - 1]))
-        s.size--;
-    return s;
+    for (;;)
+        if (s.size > 0 && isspace(s.data[0]))
+            s = slice_of(s.data + 1, s.size - 1);
+        else if (s.size > 1 && memcmp(s.data, "\xC2\xA0", 2) == 0)
+            s = slice_of(s.data + 2, s.size - 2);
+        else if (s.size > 0 && isspace(s.data[s.size - 1]))
+            s.size--;
+        else if (s.size > 1 && memcmp(s.data + s.size - 2, "\xC2\xA0", 2) == 0)
+            s.size -= 2;
+        else
+            return s;
+}
+
+static struct slice unquoted(struct slice s)
+{
+    bool quoted = s.size >= 2 && (s.data[0] == '"' || s.data[0] == '\'') && s.data[s.size - 1] == s.data[0];
+
+    return quoted ? slice_of(s.data + 1, s.size - 2) : s;
 }
 
 static struct slice without_comment(struct slice s)
@@ -60,9 +74,7 @@ static bool section_read(struct reader *r, struct slice line)
     r->wanted = kind_size == 0 || (name.size > kind_size && memcmp(name.data, r->kind, kind_size) == 0 && isspace(name.data[kind_size]));
     if (!r->wanted)
         return true;
-    name = trimmed(slice_of(name.data + kind_size, name.size - kind_size));
-    if (name.size >= 2 && name.data[0] == '"' && name.data[name.size - 1] == '"')
-        name = slice_of(name.data + 1, name.size - 2);
+    name = unquoted(trimmed(slice_of(name.data + kind_size, name.size - kind_size)));
     r->wanted = slice_equal(name, slice_str(r->name));
     r->out->found = r->out->found || r->wanted;
     return true;
@@ -81,7 +93,8 @@ static bool setting_read(struct reader *r, struct slice line, size_t indent)
         return nested; /* the continuation of a long value, which none of Cairn's settings has */
     name = trimmed(slice_of(line.data, at));
     value = slice_of(line.data + at + 1, line.size - at - 1);
-    value = trimmed(slice_is(name, "credential_process") ? value : without_comment(value)); /* the shell knows its own comments */
+    /* The shell has its own rules for quotes and comments. */
+    value = slice_is(name, "credential_process") ? trimmed(value) : unquoted(trimmed(without_comment(value)));
     nested = nested && !r->last_has_value;
     if (!nested) {
         r->last = name;

@@ -69,7 +69,7 @@ END_TEST
 START_TEST(profile__reads_its_own_section_with_comments_and_nested_settings)
 {
     const char *text = "\xEF\xBB\xBF# comment\r\n[profile other]\r\nregion = wrong\r\n[ profile\tmine ] ; comment\r\n"
-                       "Region=old\r\nregion = eu-west-1 # comment\r\ns3 =\r\n  addressing_style = virtual\r\n"
+                       "Region=old\r\nregion =\xC2\xA0\"eu-west-1\" # comment\r\ns3 =\r\n  addressing_style = virtual\r\n"
                        "token = a#b;c==\r\ncredential_process = echo 'a #b'\r\n[mine]\r\nregion = wrong";
     struct s3_section s = {.found = false};
 
