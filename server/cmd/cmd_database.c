@@ -4,11 +4,16 @@
  */
 #include "server/cmd/cmd_database.h"
 
+#include <inttypes.h>
+#include <stdio.h>
 #include <sys/random.h>
 
 #include "base/check.h"
 #include "base/glob.h"
+#include "base/log.h"
 #include "engine/set/set.h"
+#include "server/acl/acl.h"
+#include "server/client/clients.h"
 #include "server/cluster/cluster_service.h"
 #include "server/cmd/args.h"
 #include "server/migration/move.h"
@@ -99,7 +104,25 @@ static enum err flush_options(struct call *c)
     return fine ? OK : reply_syntax(c);
 }
 
-static enum err flush(struct call *c, unsigned first, unsigned count)
+/* Leaves a line that says who has emptied the databases. The replay of the log and a replica's stream have no client, and leave none. */
+static void flush_log(struct call *c, const char *command, const char *db, uint64_t keys)
+{
+    enum { NAME_BYTES_MAX = 128 };
+    struct client *client = c->session->client;
+    struct slice user = acl_name(c->session);
+    struct buf name = {0};
+
+    if (client == NULL)
+        return;
+    client_get_text(client, CLIENT_NAME, &name);
+    buf_append_byte(&name, '\0');
+    log_event(LOG_NOTICE, "flush command=%s db=%s keys=%" PRIu64 " client=%" PRIu64 " address=%s user=%.*s name=%.*s", command, db, keys,
+              client_id(client), client_address(client), (int)(user.size < NAME_BYTES_MAX ? user.size : NAME_BYTES_MAX), user.data,
+              NAME_BYTES_MAX, name.data);
+    buf_free(&name);
+}
+
+static enum err flush(struct call *c, unsigned first, unsigned count, uint64_t *out_keys)
 {
     uint64_t keys = 0;
     lsn_t end = 0;
@@ -107,6 +130,7 @@ static enum err flush(struct call *c, unsigned first, unsigned count)
     txn_show_counts(c->executor->txn);
     for (unsigned db = first; db < first + count; db++)
         keys += set_keys(node_set(c->node), db);
+    *out_keys = keys;
     if (keys == 0)
         return OK;
     if (node_cluster(c->node) != NULL)
@@ -122,16 +146,24 @@ static enum err flush(struct call *c, unsigned first, unsigned count)
 
 static enum err flushdb(struct call *c) /* FLUSHDB [ASYNC|SYNC] */
 {
+    char db[16];
+    uint64_t keys;
+
     TRY(flush_options(c));
-    TRY(flush(c, session_db(c->session), 1));
+    TRY(flush(c, session_db(c->session), 1, &keys));
+    snprintf(db, sizeof db, "%u", session_db(c->session));
+    flush_log(c, "FLUSHDB", db, keys);
     tracking_flushed_by(node_pubsub(c->node), c->executor->txn);
     return reply_ok(c);
 }
 
 static enum err flushall(struct call *c) /* FLUSHALL [ASYNC|SYNC] */
 {
+    uint64_t keys;
+
     TRY(flush_options(c));
-    TRY(flush(c, 0, node_databases(c->node)));
+    TRY(flush(c, 0, node_databases(c->node), &keys));
+    flush_log(c, "FLUSHALL", "all", keys);
     tracking_flushed_by(node_pubsub(c->node), c->executor->txn);
     return reply_ok(c);
 }
