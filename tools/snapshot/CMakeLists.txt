@@ -1,7 +1,7 @@
 # cairn-snapshot, beside the other programs.
 add_executable(cairn-snapshot cairn_snapshot.c options.c link.c link_url.c answer.c progress.c folder.c file_writer.c interrupt.c
     repository.c manifest.c medium_folder.c medium_bucket.c bucket_lock.c uploads.c remote.c
-    backup.c nodes.c replicas.c fetch.c report.c
+    backup.c nodes.c pause.c replicas.c fetch.c report.c
     catalog.c owners.c until.c plan.c sources.c claims.c way.c ranges.c
     list.c look.c drill.c prune.c archived.c
     restore.c restore_folders.c layout.c place.c convert.c helper.c keys.c slots.c functions.c target.c)

@@ -2,7 +2,7 @@
  * backup.c - cairn-snapshot backup: snapshots of all nodes, one moment for all, then their files, then the manifest.
  *
  *   BEGIN on every node        each links its files; clients go on
- *   PAUSE, CUT, UNPAUSE        a cluster only: for a round trip no master takes a write
+ *   PAUSE, CUT, PAUSE 0        a cluster only: for a round trip no master takes a write
  *   FILES, READ ...            node by node, into the repository
  *   the manifest               from here on there is a backup
  *
@@ -16,6 +16,7 @@
 #include "base/clock.h"
 #include "tools/snapshot/fetch.h"
 #include "tools/snapshot/nodes.h"
+#include "tools/snapshot/pause.h"
 #include "tools/snapshot/replicas.h"
 #include "tools/snapshot/report.h"
 
@@ -24,7 +25,7 @@
 #include <sys/resource.h>
 #include <time.h>
 
-enum { KEEP_ALIVE_MS = 10000, PAUSE_MS_MAX = 5000, CATCH_UP_MS_MAX = 60000, PAUSED_CATCH_UP_MS_MAX = 2000, NICE = 10 };
+enum { KEEP_ALIVE_MS = 10000, CATCH_UP_MS_MAX = 60000, PAUSED_CATCH_UP_MS_MAX = 2000, NICE = 10 };
 
 struct backup {
     struct fetch fetch;
@@ -122,18 +123,6 @@ static enum err all_ask(struct backup *b, struct link **links, const char *const
 #define ALL(b, links, ...) \
     all_ask((b), (b)->links, (const char *const[]){__VA_ARGS__}, sizeof((const char *const[]){__VA_ARGS__}) / sizeof(const char *))
 
-/* After an error: to whom it gets, without looking at the answers. The others go on after PAUSE_MS_MAX. */
-static void unpause(struct backup *b)
-{
-    struct buf request = {0};
-
-    WORDS_STR(&request, "CLIENT", "UNPAUSE");
-    for (size_t i = 0; i < b->count; i++)
-        if (link_send(b->masters[i], &request) != OK)
-            err_clear();
-    buf_free(&request);
-}
-
 static enum err catch_up(struct backup *b, msec_t most_ms)
 {
     msec_t deadline_ms = clock_steady_ms() + most_ms;
@@ -143,32 +132,20 @@ static enum err catch_up(struct backup *b, msec_t most_ms)
     return OK;
 }
 
+static enum err cut_paused(void *backup)
+{
+    struct backup *b = backup;
+
+    TRY(catch_up(b, PAUSED_CATCH_UP_MS_MAX));
+    return ALL(b, links, "SNAPSHOT", "CUT");
+}
+
 static enum err cut(struct backup *b)
 {
-    char text[512], most[16];
-    int64_t began;
-    enum err e;
-
     TRY(catch_up(b, CATCH_UP_MS_MAX));
     if (b->count == 1 || no_pause)
         return ALL(b, links, "SNAPSHOT", "CUT");
-    snprintf(most, sizeof most, "%d", PAUSE_MS_MAX); /* should this program end here */
-    began = clock_us(CLOCK_MONOTONIC);
-    e = ALL(b, masters, "CLIENT", "PAUSE", most, "WRITE");
-    if (e == OK)
-        e = catch_up(b, PAUSED_CATCH_UP_MS_MAX);
-    if (e == OK)
-        e = ALL(b, links, "SNAPSHOT", "CUT");
-    if (e == OK && clock_us(CLOCK_MONOTONIC) - began >= PAUSE_MS_MAX * INT64_C(1000))
-        e = err_set(ERR_BUSY, "a node answered only after the pause had ended, so the backup would not be of one moment: run it again");
-    if (e != OK) {
-        snprintf(text, sizeof text, "%s", err_text());
-        unpause(b);
-        return err_set(e, "%s", text);
-    }
-    e = ALL(b, masters, "CLIENT", "UNPAUSE");
-    b->paused_us = clock_us(CLOCK_MONOTONIC) - began;
-    return e;
+    return pause_during(b->masters, b->count, &b->paused_us, cut_paused, b);
 }
 
 static enum err slots_check(struct backup *b)
@@ -340,7 +317,7 @@ int part_backup(int argc, char **argv)
         .usage = "backup [OPTIONS] REPOSITORY",
         .about = "Copies a running node, or all masters of its cluster, into REPOSITORY: a folder or s3://BUCKET/FOLDER, made if need be.\n"
                  "Only files that the repository lacks are copied. Clients go on; the writes of a cluster are paused for a round trip.\n"
-                 "The user needs: +snapshot +info +ping, in a cluster also +cluster|nodes +client|pause +client|unpause.\n",
+                 "The user needs: +snapshot +info +ping, in a cluster also +cluster|nodes.\n",
         .rows = rows, .count = sizeof rows / sizeof *rows, .link = &asked, .least = 1, .most = 1,
     };
 
