@@ -65,6 +65,8 @@ void archive_notes_format(const struct archive_notes *n, struct buf *out)
 
     buf_append_format(out, "cairn-notes %d\nstarted %lld\nstepped-down %s\n", FORMAT, (long long)n->started_ms,
                       n->stepped_down ? "yes" : "no");
+    if (n->interval_s > 0)
+        buf_append_format(out, "interval %" PRIu32 "\n", n->interval_s);
     if (n->node[0] != '\0')
         buf_append_format(out, "node %s\n", n->node);
     for (size_t at = 0; at < n->peers.size; at += ARCHIVE_NODE_ID_BYTES)
@@ -133,6 +135,7 @@ static bool change_parse(const struct slice *words, struct archive_changes *chan
 static bool line_parse(const struct slice *words, size_t count, struct archive_notes *n)
 {
     char id[ARCHIVE_NODE_ID_BYTES + 1];
+    uint64_t seconds;
 
     if (count == WORDS_MAX)
         return slice_is(words[0], "slots") && change_parse(words + 1, &n->changes);
@@ -140,6 +143,10 @@ static bool line_parse(const struct slice *words, size_t count, struct archive_n
         return false;
     if (slice_is(words[0], "started"))
         return time_parse(words[1], &n->started_ms);
+    if (slice_is(words[0], "interval") && num_parse_u64(words[1], &seconds) && seconds <= UINT32_MAX) {
+        n->interval_s = (uint32_t)seconds;
+        return true;
+    }
     if (slice_is(words[0], "node"))
         return id_parse(words[1], n->node);
     if (slice_is(words[0], "stepped-down")) {

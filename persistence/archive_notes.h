@@ -6,6 +6,7 @@
  *   cairn-notes 1
  *   started <unix ms>             the server was the master of this history from this time on, at the latest
  *   stepped-down yes|no           it has become a replica since
+ *   interval <seconds>            how often it archives
  *   node <40 hex>                 in a cluster: its node id
  *   peer <40 hex>                 for each other node that it knew while it had slots
  *   slots <from ms> <time ms> <epoch> <state> <first> <last>      in the order in which they happened
@@ -42,6 +43,7 @@ struct archive_changes {
 struct archive_notes {
     msec_t started_ms;
     bool stepped_down;
+    uint32_t interval_s; /* 0: not known */
     char node[ARCHIVE_NODE_ID_BYTES + 1]; /* "": not in a cluster */
     struct buf peers;                     /* ids of ARCHIVE_NODE_ID_BYTES each, without separators */
     struct archive_changes changes;

@@ -193,6 +193,10 @@ static enum err notes_open(struct archiver *a, const struct archive_run *run)
 
 static enum err notes_save(struct archiver *a, const struct archive_run *run)
 {
+    uint32_t interval_s = (uint32_t)config_int(node_config(a->node), "archive-interval");
+
+    a->notes_saved = a->notes_saved && a->notes.interval_s == interval_s;
+    a->notes.interval_s = interval_s;
     if (slot_record_add_to(record_of(a), &a->notes, run->reached_ms) || !a->notes_saved)
         TRY(archive_notes_save(a->vfs, a->dir, run, &a->notes));
     a->notes_saved = true;

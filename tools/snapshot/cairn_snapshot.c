@@ -16,6 +16,7 @@ static const struct part {
     {"backup", part_backup, "copy a running node or cluster into a repository"},
     {"list", part_list, "list the backups of a repository"},
     {"show", part_show, "describe one backup"},
+    {"log", part_log, "search the archived log for the moment of a change"},
     {"verify", part_verify, "read a repository and check every byte"},
     {"prune", part_prune, "delete old backups"},
     {"restore", part_restore, "make a data folder of a backup, or put keys of it into a running node"},

@@ -20,7 +20,7 @@
 
 #define DUMP_NAME "dump.rdb"
 
-static const char *server_program, *until_text, *owner_name;
+static const char *server_program, *until_text, *before_text, *owner_name;
 static struct link_options asked;
 static bool key_replace, added_masters;
 
@@ -108,7 +108,7 @@ static enum err open_empty(char dir[VFS_PATH_MAX], struct helper **out)
 
 static enum err export(const char **words, size_t count)
 {
-    const struct plan_options o = {.name = words[1], .until = until_text, .owner = owner_name, .added_masters = added_masters};
+    struct plan_options o = {.name = words[1], .owner = owner_name, .added_masters = added_masters};
     struct helper_data d = {.program = server_program};
     char dir[VFS_PATH_MAX];
     struct repository *r;
@@ -117,6 +117,8 @@ static enum err export(const char **words, size_t count)
     enum err e;
 
     (void)count;
+    TRY(until_merge(&until_text, before_text));
+    o.until = until_text;
     TRY(repository_open(words[0], REPOSITORY_READ, &r));
     e = plan_make(r, &o, &plan);
     if (e != OK) {
@@ -141,6 +143,7 @@ int part_export(int argc, char **argv)
     static const struct option_row rows[] = {
         REPOSITORY_ROWS,
         {"--until", NULL, OPTION_TEXT, &until_text, "TIME", "go on from the backup with the archived log, as restore does"},
+        UNTIL_BEFORE_ROW(&before_text),
         OWNER_ROW(&owner_name),
         PLAN_ADDED_ROW(&added_masters),
         {"--server", NULL, OPTION_TEXT, &server_program, "FILE", "the cairn-server that reads the backup (the one beside this program)"},

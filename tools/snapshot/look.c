@@ -79,7 +79,7 @@ int part_show(int argc, char **argv)
 
 static struct link_options asked;
 static bool report, restore;
-static const char *until_text;
+static const char *until_text, *before_text;
 static struct drill drill;
 
 struct verify {
@@ -269,8 +269,9 @@ static enum err verify(const char **words, size_t count)
     struct verify v = {.progress.what = "reading"};
     enum err e;
 
+    TRY(until_merge(&until_text, before_text));
     if (!restore && (count > 1 || until_text != NULL || drill.scratch != NULL))
-        return err_set(ERR_INVALID, "a backup's name, --until and --scratch need --restore");
+        return err_set(ERR_INVALID, "a backup's name, --until, --before and --scratch need --restore");
     TRY(repository_open(words[0], REPOSITORY_READ, &v.repository));
     drill.repository = v.repository;
     e = catalog_read(v.repository, &v.catalog);
@@ -288,6 +289,7 @@ int part_verify(int argc, char **argv)
         {"--report", NULL, OPTION_FLAG, &report, NULL, "if all is well, tell the node below, or its cluster: for metrics and alerts"},
         {"--restore", NULL, OPTION_FLAG, &restore, NULL, "a drill: also restore NAME, start a server on it and read all its data"},
         {"--until", NULL, OPTION_TEXT, &until_text, "TIME", "with --restore: to this moment (the backup itself, and then latest)"},
+        UNTIL_BEFORE_ROW(&before_text),
         {"--scratch", NULL, OPTION_TEXT, &drill.scratch, "DIR", "with --restore: where to restore, one node at a time (TMPDIR)"},
         {"--server", NULL, OPTION_TEXT, &drill.program, "FILE", "with --restore: the cairn-server to start (the one beside)"},
         OWNER_ROW(&owner_name),

@@ -8,6 +8,7 @@
 
 int part_backup(int argc, char **argv);
 int part_list(int argc, char **argv);
+int part_log(int argc, char **argv);
 int part_show(int argc, char **argv);
 int part_verify(int argc, char **argv);
 int part_prune(int argc, char **argv);

@@ -4,20 +4,26 @@
 #include "tools/snapshot/plan.h"
 
 #include "base/check.h"
+#include "base/clock.h"
 #include "persistence/frame.h"
 #include "tools/snapshot/progress.h"
+#include "tools/snapshot/recent.h"
 #include "tools/snapshot/way.h"
 
 #include <stdio.h>
 #include <stdlib.h>
+
+enum { WAIT_MS_MAX = 5 * 60 * 1000, LOOK_MS = 500 }; /* for the archive to reach a recent moment */
 
 struct planning {
     const struct plan_options *o;
     struct plan *plan;
     const struct catalog *c;
     size_t owner;
+    size_t entry_owner; /* of the entry that --before names */
     const struct catalog_backup *backup;
     struct source_finder *finder;
+    bool too_early; /* the plan has failed because the archive ends before the moment */
 };
 
 /* ---- The owner ---- */
@@ -35,6 +41,10 @@ static enum err owner_choose(struct planning *p)
     const struct catalog *c = p->c;
     size_t with_backups = 0, with_data = 0, last_with_data = CATALOG_NONE;
 
+    if (p->plan->until.before_entry) {
+        p->owner = p->entry_owner;
+        return OK;
+    }
     for (size_t i = 0; i < c->owner_count; i++)
         if (c->owners[i].newest != NULL) {
             p->owner = i;
@@ -339,7 +349,7 @@ static enum err moment_find(struct planning *p)
         return one_node_find(p);
     if (plan->until.latest && plan->backup->cluster && !p->backup->partial)
         return latest_of_cluster(p);
-    if (plan->until.time_ms == plan->backup->time_ms && p->backup->owner == p->owner) {
+    if (plan->until.time_ms == plan->backup->time_ms && p->backup->owner == p->owner && !plan->until.before_entry) {
         as_it_is(plan);
         return OK;
     }
@@ -354,6 +364,17 @@ static enum err moment_find(struct planning *p)
 
 /* ---- All of it ---- */
 
+static enum err entry_check(const struct planning *p)
+{
+    if (!p->plan->until.before_entry)
+        return OK;
+    if (p->owner != p->entry_owner)
+        return err_set(ERR_INVALID, "that entry belongs to %s, not to %s", p->c->owners[p->entry_owner].id, p->c->owners[p->owner].id);
+    if (recent_entry_is_in(p->c, p->backup, p->plan->until.entry))
+        return err_set(ERR_INVALID, "backup %s contains that change already: name an earlier backup", p->backup->name);
+    return OK;
+}
+
 static enum err choose(struct planning *p)
 {
     char text[512];
@@ -367,9 +388,11 @@ static enum err choose(struct planning *p)
     }
     if (p->c->log_damage != NULL)
         return err_set(ERR_CORRUPT, "the archived log is damaged (%s): restore a backup without --until", p->c->log_damage);
+    TRY(entry_check(p));
     TRY(rivals_check(p));
     p->finder = source_finder_new(p->c, p->owner);
     e = moment_find(p);
+    p->too_early = e == ERR_NOT_FOUND && sources_failure(p->finder) == SOURCES_NOT_YET;
     source_finder_free(p->finder);
     if (e != ERR_NOT_FOUND)
         return e;
@@ -377,10 +400,40 @@ static enum err choose(struct planning *p)
     return err_set(e, "%s. \"cairn-snapshot list\" shows the times that can be restored", text);
 }
 
+static enum err read_and_choose(const struct repository *r, struct planning *p)
+{
+    TRY(catalog_read(r, &p->plan->catalog));
+    p->c = p->plan->catalog;
+    if (p->plan->until.before_entry)
+        TRY(recent_entry_find(p->c, &p->plan->until, &p->entry_owner));
+    return choose(p);
+}
+
+/* Running masters archive only every so often, so "now" is never there at once. */
+static enum err choose_patiently(const struct repository *r, const struct plan_options *o, struct plan *plan)
+{
+    msec_t last_ms = clock_ms(CLOCK_REALTIME) + WAIT_MS_MAX;
+
+    for (bool first = true;; first = false) {
+        struct planning p = {.o = o, .plan = plan};
+        enum err e = read_and_choose(r, &p);
+        msec_t next_ms, now_ms = clock_ms(CLOCK_REALTIME);
+
+        if (e != ERR_NOT_FOUND || !plan->until.may_wait || !p.too_early)
+            return e;
+        next_ms = recent_next_round(p.c, p.owner, plan->until.time_ms);
+        if (next_ms == 0 || next_ms > last_ms || now_ms > last_ms)
+            return err_context(e, "that moment is not archived (--until latest restores all that is)");
+        if (first)
+            fprintf(stderr, "waiting for the archive to reach that moment\n");
+        plan_free(plan);
+        *plan = (struct plan){.until = plan->until};
+        clock_nap_ms(next_ms > now_ms ? next_ms - now_ms + LOOK_MS : LOOK_MS);
+    }
+}
+
 static enum err make(const struct repository *r, const struct plan_options *o, struct plan *plan)
 {
-    struct planning p = {.o = o, .plan = plan};
-
     if (o->added_masters && o->until == NULL)
         return err_set(ERR_INVALID, "--added-masters needs the backup of a cluster, and --until with a time, latest or all");
     if (o->until == NULL && o->owner == NULL && strcmp(o->name, "latest") != 0) { /* this needs nothing else of the repository */
@@ -391,9 +444,7 @@ static enum err make(const struct repository *r, const struct plan_options *o, s
     }
     if (o->until != NULL)
         TRY(until_parse(o->until, &plan->until));
-    TRY(catalog_read(r, &plan->catalog));
-    p.c = plan->catalog;
-    return choose(&p);
+    return choose_patiently(r, o, plan);
 }
 
 enum err plan_make(const struct repository *r, const struct plan_options *o, struct plan *out)

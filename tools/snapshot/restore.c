@@ -7,7 +7,7 @@
 #include "tools/snapshot/restore_folders.h"
 
 static long node_number, replicas;
-static const char *node_addresses, *key_pattern, *server_program, *until_text, *owner_name;
+static const char *node_addresses, *key_pattern, *server_program, *until_text, *before_text, *owner_name;
 static bool key_replace, added_masters, into_empty;
 static uint64_t rate_max;
 static struct link_options asked;
@@ -65,13 +65,15 @@ static enum err words_check(size_t count)
 
 static enum err run(const char **words, size_t count)
 {
-    struct plan_options o = {.name = words[1], .until = until_text, .owner = owner_name, .node = (size_t)node_number,
+    struct plan_options o = {.name = words[1], .owner = owner_name, .node = (size_t)node_number,
                              .added_masters = added_masters};
     struct repository *r;
     struct plan plan;
     enum err e;
 
     TRY(words_check(count));
+    TRY(until_merge(&until_text, before_text));
+    o.until = until_text;
     o.target = key_pattern != NULL ? &asked : NULL;
     TRY(repository_open(words[0], REPOSITORY_READ, &r));
     e = plan_make(r, &o, &plan);
@@ -95,8 +97,10 @@ int part_restore(int argc, char **argv)
         {"--node", NULL, OPTION_NUMBER, &node_number, "N", "only this node of a cluster, as \"show\" numbers them"},
         OWNER_ROW(&owner_name),
         REPOSITORY_ROWS,
-        {"--until", NULL, OPTION_TEXT, &until_text, "TIME", "go on from the backup with the archived log: '2026-12-31 23:59:59' (UTC), a "
+        {"--until", NULL, OPTION_TEXT, &until_text, "TIME", "go on from the backup with the archived log: '2026-12-31 23:59:59' (UTC), "
+                                                           "'2026-12-31T23:59+02:00', '10 minutes ago', now, a "
                                                            "position, latest or all"},
+        UNTIL_BEFORE_ROW(&before_text),
         PLAN_ADDED_ROW(&added_masters),
         {"--rate", NULL, OPTION_BYTES, &rate_max, "BYTES", "write at most so much a second, as 20mb (no limit)"},
         {"--into-empty", NULL, OPTION_FLAG, &into_empty, NULL, "put everything into the node or cluster below, which must hold no keys"},

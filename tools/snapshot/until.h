@@ -5,9 +5,9 @@
 #define CAIRN_TOOLS_SNAPSHOT_UNTIL_H
 
 #include "base/err.h"
-#include "base/types.h"
+#include "tools/snapshot/moment.h"
 
-#include <stdbool.h>
+struct frame;
 
 /* Zeroed: the backup as it is. */
 struct until {
@@ -15,9 +15,22 @@ struct until {
     bool latest;       /* of a cluster, plan.h makes that a time */
     msec_t time_ms;    /* changes of later times are left out; INT64_MAX: everything that was archived */
     uint64_t position; /* and those that end after it; UINT64_MAX: any */
+    bool may_wait;     /* the moment may be so recent that the archive has yet to reach it */
+    /* --before ENTRY: the log that has the entry ends exactly before it, and all others at time_ms, which recent.h sets */
+    bool before_entry;
+    struct moment_entry entry;
 };
 
-/* "2026-12-31 23:59:59", with fractions or not, in UTC; a position; "latest" or "all". */
+#define UNTIL_BEFORE_ROW(text) \
+    {"--before", NULL, OPTION_TEXT, text, "ENTRY", "like --until, but stop just before this entry of \"log\", or before this time"}
+
+/* If --before was given, makes *until_text stand for it. Both together are an error. */
+enum err until_merge(const char **until_text, const char *before_text) WARN_UNUSED;
+
+/* A time (moment.h), a position, "latest" or "all". Prints how it has read a time. */
 enum err until_parse(const char *text, struct until *out) WARN_UNUSED;
+
+/* Whether the restore ends before this frame, of which it would take the part up to `end`. */
+bool until_excludes(const struct until *u, const struct frame *f, lsn_t end);
 
 #endif

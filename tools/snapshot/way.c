@@ -158,7 +158,7 @@ static bool take_frame(void *context, const struct frame *f)
     struct way *w = context;
     lsn_t end = f->end < w->limit ? f->end : w->limit;
 
-    w->over = f->head.time_ms > w->source->until.time_ms || end > w->source->until.position;
+    w->over = until_excludes(&w->source->until, f, end);
     if (w->over)
         return false;
     w->failure = note_slots(w, f);

@@ -1,0 +1,191 @@
+"""Finding the moment of a mistake with cairn-snapshot log, and restoring to just before it."""
+import glob
+import os
+import re
+import time
+from typing import NamedTuple
+
+from harness.clock import Clock
+from harness.cluster import Cluster, wait_for_replicas
+from harness.runner import equal, test, true
+from harness.s3_mock import Mock
+from harness.server import Server, temporary_folder, wait_until
+from harness.snapshots import Repository, archived, archiving, digest, fill, need_tool
+
+
+class Line(NamedTuple):
+    time: str
+    entry: str
+    owner: str
+    db: str
+    command: str
+
+
+def search(repository: Repository, *options: str) -> list[Line]:
+    process = repository.start("log", *options)
+    out, errors = process.communicate(timeout=120)
+    equal(process.returncode, 0, errors)
+    return [Line(*line.split(None, 4)) for line in out.splitlines()[1:]]
+
+
+def commands(repository: Repository, *options: str) -> list[str]:
+    return [line.command for line in search(repository, *options)]
+
+
+def value_at(repository: Repository, target: Server, option: str) -> tuple[object, str]:
+    """The value of `key` after a restore with this option, and what the tool printed."""
+    with target.connect() as c:
+        c.must("DEL", "key")
+        text = repository.run("restore", "--keys=key", f"--port={target.port}", option, "latest")
+        return c.must("GET", "key"), text
+
+
+@test("log finds changes by command, key, database and time in an encrypted bucket, and --before keeps every write before a FLUSHALL")
+def _() -> None:
+    key = os.path.join(temporary_folder(), "key")
+    with Mock() as mock:
+        repository, keyed = mock.repository(), f"--key-file={key}"
+        with Server(env=mock.environment, archive_key_file=key, **archiving(repository)) as node, node.connect() as c:
+            repository.backup(node, keyed)
+            for words in (("SET", "user:1", "a b\n"), ("XGROUP", "CREATE", "user:s", "g", "$", "MKSTREAM"), ("UNLINK", "user:1")):
+                c.must(*words)
+                archived(node)                                        # each in a segment of its own
+            # In one write, so that the last changes before and after the FLUSHALL have the same time as it.
+            replies = c.pipeline([("SELECT", 2), ("RPUSH", "list", "x" * 100, *range(20)), ("SELECT", 0), ("INCR", "counter"),
+                                  ("FLUSHALL",), ("SET", "later", 1)])
+            equal([reply for reply in replies if reply[0] == "-"], [])
+            archived(node)
+        equal(commands(repository, keyed, "--keys=user:1"), ['SET user:1 "a b\\x0a"', "DEL user:1", "FLUSHDB", "FLUSHDB"])
+        equal({text.split()[2] for text in commands(repository, keyed, "--keys=*:s", "--command=xgroup,SET")}, {"user:s"})
+        equal(commands(repository, keyed, "--db=2"), [f'RPUSH list "{"x" * 64}"...(100 bytes) 0 1 2 3 4 5 6 7 8 ...(11 more)', "FLUSHDB"])
+        true(commands(repository, keyed, "--db=2", "--full", "--limit=1")[-1].endswith(" 18 19"), "the whole command")
+        everything, (deleted,) = search(repository, keyed), search(repository, keyed, "--command=UNLINK")
+        for line in everything[:4]:
+            equal(search(repository, keyed, f"--since={line.time}"), [other for other in everything if other.time >= line.time])
+        equal(search(repository, keyed, f"--since={deleted.time}", f"--until={deleted.time}"), [deleted])
+        true("no entry matches" in repository.run("log", keyed, "--keys=nothing", "--command=SET"), "nothing")
+        flush = search(repository, keyed, "--command=flushall")[0]
+        for option, wanted in ((f"--before={flush.entry}", [b"counter", b"user:s"]), (f"--until={deleted.time}", [b"user:s"]),
+                               (f"--before={deleted.time}", [b"user:1", b"user:s"])):
+            with repository.restore("latest", keyed, option) as restored, restored.connect() as c:
+                equal(sorted(c.must("KEYS", "*")), wanted, option)
+        history, position = flush.entry.split(":")
+        for options, words in (([f"--before={history}:{int(position) + 1}"], "has no entry"), (["--before=latest"], "--before takes"),
+                               ([f"--before={flush.entry}", "--until=latest"], "only one of")):
+            true(words in repository.run("restore", keyed, *options, "latest", temporary_folder(), status=1), words)
+
+
+@test("log finds a command under the name that the client used, also if it is logged as another one")
+def _() -> None:
+    need_tool()
+    samples = """MSET a 1|SETNX n 1|SETEX a 999 1|GETSET a 1|INCRBYFLOAT a 1|BITOP NOT n a|EXPIRE a 999|GETEX a EX 999|GETDEL a|UNLINK a|
+        RENAME a n|MOVE a 1|HINCRBYFLOAT h f 1|HEXPIRE h 999 FIELDS 1 f|HGETDEL h FIELDS 1 f|HSETEX h FIELDS 1 f 2|BLPOP l 1|BRPOP l 1|
+        HGETEX h EX 999 FIELDS 1 f|LMPOP 1 l RIGHT|LMOVE l n LEFT LEFT|RPOPLPUSH l n|SORT l STORE n|SPOP s|SMOVE s n 1|SUNIONSTORE n s|
+        ZINCRBY z 1 m|BZPOPMIN z 1|BZPOPMAX z 1|ZMPOP 1 z MIN|ZUNIONSTORE n 1 z|ZRANGESTORE n z 0 -1|PFMERGE n p|XDELEX x IDS 1 1-1|
+        XREADGROUP GROUP g c STREAMS x >|FUNCTION FLUSH|SWAPDB 0 1|FLUSHALL"""
+    setup = """FLUSHALL|SET a 1|HMSET h f 1 g 1|LPUSH l 1 2|SADD s 1 2|ZADD z 1 m 2 n|PFADD p 1|XADD x 1-1 f 1|XGROUP CREATE x g 0"""
+    repository, spans = Repository(), []
+    with Server(**archiving(repository)) as node, node.connect() as c:
+        repository.backup(node)
+        c.must("FUNCTION", "LOAD", "#!lua name=l\nredis.register_function('f', function() end)")
+        for sample in samples.split("|"):
+            c.pipeline([tuple(words.split()) for words in setup.split("|")])
+            begin = int(node.info("replication")["master_repl_offset"])
+            c.must(*sample.split())
+            spans.append((sample.split()[0], range(begin, int(node.info("replication")["master_repl_offset"]))))
+        archived(node)
+    for name, span in spans:
+        true(any(int(line.entry.split(":")[1]) in span for line in search(repository, f"--command={name}")), name)
+
+
+@test("log shows each change once across a failover, and fails if a part of the archive cannot be read")
+def _() -> None:
+    need_tool()
+    repository = Repository()
+    with Server(**archiving(repository)) as master, Server(**archiving(repository)) as replica:
+        with master.connect() as m, replica.connect() as r:
+            r.must("REPLICAOF", "127.0.0.1", master.port)
+            wait_for_replicas([master, replica])
+            repository.backup(master)
+            m.must("SET", "key", 1)
+            archived(master)
+            m.must("SET", "key", 2)
+            m.must("FAILOVER")
+            wait_until(lambda: master.info("replication").get("master_link_status") == "up", 60, "the roles have changed")
+            r.pipeline([("SET", "key", 3), ("SET", "key", 4)])
+            archived(replica)
+    lines = search(repository)
+    equal([line.command for line in lines], [f"SET key {i}" for i in range(1, 5)])
+    with Server() as target:
+        equal([value_at(repository, target, f"--before={line.entry}")[0] for line in lines], [None, b"1", b"2", b"3"])
+    true("gap" not in repository.run("log"), "the new master goes on where the old one has ended")
+    newest = max((path for path in glob.glob(repository.path + "/log/*/*") if re.search(r"\d{10}", os.path.basename(path))),
+                 key=os.path.basename)
+    os.truncate(newest, os.path.getsize(newest) - 1)
+    text = repository.run("log", status=1)
+    true("SET key 1" in text and "entries may be missing" in text, text)
+
+
+@test("log warns of a gap in the time that it searches")
+def _() -> None:
+    need_tool()
+    repository = Repository()
+    short_log = {"wal-retention-bytes": "0", "repl-backlog-size": "1", "wal-segment-bytes": "64kb", "wal-floor-bytes-max": "64kb"}
+    with Server(**archiving(repository), **short_log) as node, node.connect() as c:
+        repository.backup(node)
+        c.must("SET", "key", 1)
+        archived(node)
+        c.must("CONFIG", "SET", "archive-repository", "")
+        fill(node, 4)
+        wait_until(lambda: int(node.info("cairn")["wal_bytes"]) < 2 << 20, 60, "the node drops log that was not archived")
+        c.must("CONFIG", "SET", "archive-repository", repository.path)
+        wait_until(lambda: node.info("archive")["archive_gaps"] == "1", 60, "the node notices the gap")
+        archived(node)
+    true("the archive has a gap" in repository.run("log", "--keys=key"), "in the searched time")
+    true("gap" not in repository.run("log", "--keys=key", "--since=now"), "before it")
+
+
+@test("--before the first FLUSHALL of a cluster brings back the keys of all masters", seconds=240)
+def _() -> None:
+    need_tool()
+    repository = Repository()
+    with Cluster(3, **archiving(repository)) as cluster:
+        repository.backup(cluster.nodes[0])
+        for node in cluster.nodes:
+            with node.connect() as c:
+                c.must("SET", f"{{{cluster.tags_of(node)[0]}}}", 1)
+        archived(cluster.nodes[0])
+        before = [digest(node) for node in cluster.nodes]
+        cluster.cli("--cluster", "call", cluster.nodes[0].address, "FLUSHALL")
+        wait_until(lambda: len(search(repository, "--command=FLUSHALL")) == 3, 60, "every master has archived its FLUSHALL")
+        first = search(repository, "--command=FLUSHALL")[0]
+        repository.run("restore", "--keys=*", f"--port={cluster.nodes[0].port}", f"--before={first.entry}", "latest")
+        equal([digest(node) for node in cluster.nodes], before)
+
+
+@test("--until takes times as people write them, says how it read them, and waits for the archive to reach now")
+def _() -> None:
+    need_tool()
+    repository = Repository()
+    with Server(**archiving(repository)) as node, Server() as target, node.connect() as c:
+        c.must("SET", "key", "in the backup")
+        name = repository.backup(node).split(":")[0]
+        archived(node)
+        c.must("SET", "key", "before")
+        moment = int(time.time()) + 1
+        wait_until(lambda: time.time() > moment + 0.1, 60, "the moment is over")
+        c.must("SET", "key", "after")
+        equal(value_at(repository, target, "--until=now")[0], b"after")
+        for form, hours in (("%Y-%m-%dT%H:%M:%S+02:00", 2), ("%Y-%m-%d %H:%M:%S+00", 0), ("%Y%m%d-%H%M%S", 0)):
+            value, text = value_at(repository, target, "--until=" + time.strftime(form, time.gmtime(moment + 3600 * hours)))
+            equal((value, time.strftime("is %Y-%m-%d %H:%M:%S.000 UTC", time.gmtime(moment)) in text), (b"before", True), text)
+        equal(value_at(repository, target, f"--until={name}")[0], b"in the backup")
+        for text, words in (("10 minutes ago", "no backup from before"), ("2020-01-01", "is 2020-01-01 00:00:00.000 UTC"),
+                            ("2026-02-30", "--until takes"), ("01/02/2026", "--until takes")):
+            true(words in repository.run("restore", f"--until={text}", "latest", temporary_folder(), status=1), text)
+        node.kill()
+    with Clock() as clock:
+        clock.set(60)
+        repository.environment = clock.env
+        text = repository.run("restore", "--until=now", "latest", temporary_folder(), status=1)
+        true("--until latest" in text and "waiting" not in text, text)

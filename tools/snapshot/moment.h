@@ -1,0 +1,42 @@
+/*
+ * moment.h - times and log entries as operators write them.
+ */
+#ifndef CAIRN_TOOLS_SNAPSHOT_MOMENT_H
+#define CAIRN_TOOLS_SNAPSHOT_MOMENT_H
+
+#include "base/types.h"
+
+#include <stdbool.h>
+
+#define MOMENT_EXAMPLES "'2026-12-31 23:59:59' (UTC), '2026-12-31T23:59:59+02:00', '2026-12-31', a backup's name, now, '10 minutes ago'"
+
+enum { MOMENT_TEXT_MAX = 48 };
+
+struct moment {
+    msec_t time_ms; /* Unix time */
+    bool relative;  /* it was given as "now" or "... ago" */
+};
+
+/*
+ * Accepts what base/timestamp.h does, a backup's name (20261231-235959 or 20261231-235959-123), @UNIX-SECONDS, "now", and one or more
+ * amounts followed by "ago" ("10 minutes ago", "1h 30m ago", "an hour ago"). A plain number is not a time.
+ */
+bool moment_parse(const char *text, msec_t now_ms, struct moment *out);
+/* "2026-12-31T23:59:59.123Z", which moment_parse reads back. */
+const char *moment_format(msec_t time_ms, char out[MOMENT_TEXT_MAX]);
+
+/* One atomic change in the archived log, written as "1a2b3c4d:12345". */
+struct moment_entry {
+    uint32_t history; /* the first eight digits of the replication ID under which it was written */
+    lsn_t position;   /* where its frame begins */
+};
+
+bool moment_entry_parse(const char *text, struct moment_entry *out);
+const char *moment_entry_format(struct moment_entry entry, char out[MOMENT_TEXT_MAX]);
+
+static inline struct moment_entry moment_entry_of(uint64_t history_number, lsn_t position)
+{
+    return (struct moment_entry){.history = (uint32_t)(history_number >> 32), .position = position};
+}
+
+#endif

@@ -1,0 +1,22 @@
+/*
+ * recent.h - what a restore to just before a mistake needs from the archive: the entry that --before names, and the last seconds of the
+ * log, which running masters may not have archived yet.
+ */
+#ifndef CAIRN_TOOLS_SNAPSHOT_RECENT_H
+#define CAIRN_TOOLS_SNAPSHOT_RECENT_H
+
+#include "tools/snapshot/catalog.h"
+#include "tools/snapshot/until.h"
+
+/* Finds u->entry in the archive and sets u->time_ms to the millisecond before it. *owner: whose log has it. */
+enum err recent_entry_find(const struct catalog *c, struct until *u, size_t *owner) WARN_UNUSED;
+/* Whether the backup has that change already. Its time does not prove otherwise, because it comes from another machine's clock. */
+bool recent_entry_is_in(const struct catalog *c, const struct catalog_backup *b, struct moment_entry entry);
+
+/*
+ * Returns the time at which the archive of this owner should get closer to `time_ms`; 0 if it is there already, or no master that lags
+ * behind it still seems to be archiving.
+ */
+msec_t recent_next_round(const struct catalog *c, size_t owner, msec_t time_ms);
+
+#endif

@@ -1,0 +1,347 @@
+/*
+ * search.c - cairn-snapshot log: reads all archived runs side by side, and prints the effects that match in the order of their times.
+ *
+ * A run is opened only when the search reaches its beginning, so about one segment for each master is in memory. A run that cannot be read
+ * does not end the search of the others, but makes the command fail.
+ */
+#include "tools/snapshot/parts.h"
+
+#include "base/check.h"
+#include "base/clock.h"
+#include "persistence/wal_reader.h"
+#include "tools/snapshot/entry.h"
+#include "tools/snapshot/moment.h"
+#include "tools/snapshot/owners.h"
+
+#include <errno.h>
+#include <inttypes.h>
+#include <stdlib.h>
+
+/* A run that is being read. */
+struct cursor {
+    const struct catalog_run *run;
+    struct wal_reader *reader;
+    struct frame frame; /* the next one to look at */
+};
+
+struct search {
+    const struct catalog *catalog;
+    size_t owner; /* CATALOG_NONE: all */
+    struct entry_filter filter;
+    msec_t since_ms, until_ms;
+    size_t next_run; /* the first one that was not opened yet */
+    struct cursor *open;
+    size_t open_count;
+    struct buf line;
+    uint64_t found, unreadable;
+};
+
+static const char *commands, *key_pattern, *since_text, *until_text, *owner_name;
+static long database = -1, limit;
+static bool whole;
+
+/* ---- Runs ---- */
+
+static void unreadable(struct search *s, const struct catalog_run *r, enum err e)
+{
+    char path[VFS_PATH_MAX];
+
+    archive_path(&r->run, s->catalog->log_dir, path);
+    fprintf(stderr, "cairn-snapshot log: %s: %s\n", path, e == ERR_NOT_FOUND ? "segments of the archived log are missing" : err_text());
+    s->unreadable++;
+}
+
+/* Finds the first segment that has a frame of since_ms or later, by bisection: every look at a segment in a bucket is a download. */
+static enum err start_find(const struct search *s, const struct catalog_run *r, const char *path, lsn_t *out)
+{
+    struct segment_dir dir;
+    size_t low = 0, high;
+    enum err e = OK;
+
+    *out = r->first;
+    if (s->since_ms <= r->run.begun_ms)
+        return OK;
+    TRY(segment_dir_read(s->catalog->vfs, path, ARCHIVE_GENERATION, false, &dir));
+    for (high = dir.count > 0 ? dir.count - 1 : 0; low < high && e == OK;) {
+        size_t middle = low + (high - low) / 2;
+        struct segment segment;
+
+        e = segment_dir_open(&dir, middle, &segment);
+        if (e != OK)
+            break;
+        if (segment.sealed && segment.sealed_time_ms < s->since_ms)
+            low = middle + 1;
+        else
+            high = middle;
+        segment_close(&segment);
+    }
+    if (e == OK && low > 0)
+        *out = dir.first[low];
+    segment_dir_free(&dir);
+    return e;
+}
+
+static bool is_wanted(const struct search *s, const struct catalog_run *r)
+{
+    return s->owner == CATALOG_NONE || s->catalog->histories[r->history].owner == s->owner;
+}
+
+static enum err run_open(struct search *s, const struct catalog_run *r)
+{
+    struct cursor c = {.run = r};
+    char path[VFS_PATH_MAX];
+    lsn_t start;
+    enum err e;
+
+    if (!is_wanted(s, r) || r->first >= r->run.reached || r->run.reached_ms < s->since_ms)
+        return OK;
+    archive_path(&r->run, s->catalog->log_dir, path);
+    TRY(start_find(s, r, path, &start));
+    if (start >= r->run.reached)
+        return OK;
+    TRY(wal_reader_open_dir(s->catalog->vfs, path, start, &c.reader));
+    e = wal_reader_next(c.reader, &c.frame);
+    if (e == OK)
+        s->open[s->open_count++] = c;
+    else
+        wal_reader_close(c.reader);
+    return e;
+}
+
+static void cursor_close(struct search *s, struct cursor *c)
+{
+    wal_reader_close(c->reader);
+    *c = s->open[--s->open_count];
+}
+
+static void cursor_advance(struct search *s, struct cursor *c)
+{
+    bool over = c->frame.end >= c->run->run.reached;
+    enum err e = over ? OK : wal_reader_next(c->reader, &c->frame);
+
+    if (e != OK)
+        unreadable(s, c->run, e);
+    if (over || e != OK)
+        cursor_close(s, c);
+}
+
+/* The cursor with the earliest frame, after opening every run that may have an earlier one; NULL at the end. */
+static struct cursor *earliest(struct search *s)
+{
+    for (;;) {
+        const struct catalog_run *next = s->next_run < s->catalog->run_count ? &s->catalog->runs[s->next_run] : NULL;
+        struct cursor *best = NULL;
+        enum err e;
+
+        for (struct cursor *c = s->open; c < s->open + s->open_count; c++)
+            if (best == NULL || c->frame.head.time_ms < best->frame.head.time_ms)
+                best = c;
+        if (next == NULL || next->run.begun_ms > s->until_ms || (best != NULL && next->run.begun_ms > best->frame.head.time_ms))
+            return best;
+        s->next_run++;
+        e = run_open(s, next);
+        if (e != OK)
+            unreadable(s, next, e);
+    }
+}
+
+/* ---- Frames ---- */
+
+/* After a failover or a restore, a run may begin with frames that the run of their own master has too. */
+static bool is_repeated(const struct search *s, const struct cursor *c)
+{
+    bool own = history_number(c->run->run.replid) == c->frame.head.history;
+
+    for (const struct catalog_run *r = s->catalog->runs; r < s->catalog->runs + s->catalog->run_count; r++)
+        if (r != c->run && (!own || r < c->run) && r->first <= c->frame.head.start && c->frame.end <= r->run.reached &&
+            history_number(r->run.replid) == c->frame.head.history && is_wanted(s, r))
+            return true;
+    return false;
+}
+
+static bool has_enough(const struct search *s)
+{
+    return limit > 0 && s->found >= (uint64_t)limit;
+}
+
+static void effect_print(struct search *s, const struct cursor *c, const struct journal_effect *effect, struct slice text)
+{
+    const struct catalog *catalog = s->catalog;
+    char time[MOMENT_TEXT_MAX], entry[MOMENT_TEXT_MAX];
+
+    if (s->found++ == 0)
+        printf("%-26s%-22s%-10s%-4s%s\n", "TIME", "ENTRY", "OWNER", "DB", "COMMAND");
+    buf_clear(&s->line);
+    entry_format(text, whole, &s->line);
+    printf("%-25s %-21s %-9s %-3u ", moment_format(c->frame.head.time_ms, time),
+           moment_entry_format(moment_entry_of(c->frame.head.history, c->frame.head.start), entry),
+           catalog->owners[catalog->histories[c->run->history].owner].id, effect->db);
+    buf_append_byte(&s->line, '\n');
+    (void)fwrite(s->line.data, 1, s->line.size, stdout);
+}
+
+static void frame_search(struct search *s, const struct cursor *c)
+{
+    struct frame_walk walk = frame_walk_begin(&c->frame);
+    struct journal_effect effect;
+    bool checked = false;
+
+    while (!has_enough(s) && frame_walk_next(&walk, &effect)) {
+        if (!entry_matches(&s->filter, &effect, walk.text))
+            continue;
+        if (!checked && is_repeated(s, c))
+            return;
+        checked = true;
+        effect_print(s, c, &effect, walk.text);
+    }
+}
+
+/* The run after which the archive lacks a part of the log that leads to `r`; NULL: there is no such gap. */
+static const struct catalog_run *before_gap(const struct catalog *c, const struct catalog_run *r)
+{
+    const struct catalog_run *last = NULL;
+
+    for (const struct catalog_run *earlier = c->runs; earlier < r; earlier++) {
+        lsn_t end;
+
+        if (c->histories[earlier->history].owner != c->histories[r->history].owner ||
+            !catalog_descends(c, r->history, earlier->history, &end))
+            continue;
+        if (earlier->run.reached >= r->run.begun && end >= r->run.begun)
+            return NULL;
+        last = earlier;
+    }
+    return last;
+}
+
+/* Says where in the searched time a change would not have been found. */
+static void coverage_print(const struct search *s)
+{
+    char from[MOMENT_TEXT_MAX], to[MOMENT_TEXT_MAX];
+    msec_t last_ms = 0;
+
+    for (const struct catalog_run *r = s->catalog->runs; r < s->catalog->runs + s->catalog->run_count; r++) {
+        const struct catalog_run *before = is_wanted(s, r) ? before_gap(s->catalog, r) : NULL;
+
+        if (before != NULL && before->run.reached_ms <= s->until_ms && r->run.begun_ms >= s->since_ms)
+            fprintf(stderr, "warning: the archive has a gap from %s to %s, so changes of that time may be missing\n",
+                    moment_format(before->run.reached_ms, from), moment_format(r->run.begun_ms, to));
+        if (is_wanted(s, r) && r->run.reached_ms > last_ms)
+            last_ms = r->run.reached_ms;
+    }
+    if (has_enough(s))
+        fprintf(stderr, "the search has stopped at --limit %ld\n", limit);
+    else if (last_ms > 0 && last_ms < s->until_ms)
+        fprintf(stderr, "the archive ends at %s\n", moment_format(last_ms, to));
+}
+
+static enum err search_all(struct search *s)
+{
+    for (struct cursor *c; !has_enough(s) && !ferror(stdout) && (c = earliest(s)) != NULL;) {
+        if (c->frame.head.time_ms > s->until_ms) {
+            cursor_close(s, c);
+            continue;
+        }
+        if (c->frame.head.time_ms >= s->since_ms)
+            frame_search(s, c);
+        cursor_advance(s, c);
+    }
+    if (fflush(stdout) != 0 || ferror(stdout))
+        return err_set(ERR_IO, "the output could not be written: %s", strerror(errno));
+    if (s->catalog->log_damage != NULL)
+        return err_set(ERR_CORRUPT, "entries may be missing, because the archived log is damaged (%s)", s->catalog->log_damage);
+    if (s->unreadable > 0)
+        return err_set(ERR_CORRUPT, "entries may be missing, because parts of the archived log could not be read");
+    if (s->found == 0)
+        fprintf(stderr, "no entry matches. \"cairn-snapshot list\" shows which times are archived\n");
+    coverage_print(s);
+    return OK;
+}
+
+/* ---- The command ---- */
+
+static enum err time_read(const char *option, const char *text, msec_t *out)
+{
+    char time[MOMENT_TEXT_MAX];
+    struct moment m;
+
+    if (text == NULL)
+        return OK;
+    if (!moment_parse(text, clock_ms(CLOCK_REALTIME), &m))
+        return err_set(ERR_INVALID, "%s takes a time, as " MOMENT_EXAMPLES "; not '%s'", option, text);
+    fprintf(stderr, "%s '%s' is %s\n", option, text, moment_format(m.time_ms, time));
+    *out = m.time_ms;
+    return OK;
+}
+
+static enum err search_catalog(struct search *s)
+{
+    struct buf effects = {0}, notes = {0};
+    enum err e;
+
+    if (s->catalog->run_count == 0 && s->catalog->log_damage == NULL)
+        return err_set(ERR_NOT_FOUND, "the repository holds no archived log: set archive-repository on the nodes");
+    if (owner_name != NULL)
+        TRY(owners_find(s->catalog, owner_name, &s->owner));
+    if (commands != NULL) {
+        entry_filter_expand(commands, &effects, &notes);
+        s->filter.commands = (const char *)effects.data;
+        if (notes.size > 0)
+            (void)fwrite(notes.data, 1, notes.size, stderr);
+    }
+    s->open = reallocarray(NULL, s->catalog->run_count + 1, sizeof *s->open);
+    check(s->open != NULL);
+    e = search_all(s);
+    while (s->open_count > 0)
+        cursor_close(s, s->open);
+    free(s->open);
+    buf_free(&s->line);
+    buf_free(&effects);
+    buf_free(&notes);
+    return e;
+}
+
+static enum err run(const char **words, size_t count)
+{
+    struct search s = {.owner = CATALOG_NONE, .filter = {.keys = key_pattern, .db = database}, .until_ms = INT64_MAX};
+    struct catalog *catalog = NULL;
+    struct repository *r;
+    enum err e;
+
+    (void)count;
+    TRY(time_read("--since", since_text, &s.since_ms));
+    TRY(time_read("--until", until_text, &s.until_ms));
+    if (s.since_ms > s.until_ms)
+        return err_set(ERR_INVALID, "--since is later than --until");
+    TRY(repository_open(words[0], REPOSITORY_READ, &r));
+    e = catalog_read(r, &catalog);
+    s.catalog = catalog;
+    if (e == OK)
+        e = search_catalog(&s);
+    catalog_free(catalog);
+    repository_close(r);
+    return e;
+}
+
+int part_log(int argc, char **argv)
+{
+    static const struct option_row rows[] = {
+        {"--command", NULL, OPTION_TEXT, &commands, "NAMES", "only these commands, as FLUSHALL or DEL,HDEL"},
+        {"--keys", "--key", OPTION_TEXT, &key_pattern, "PATTERN", "only keys that match (as in KEYS), and changes of whole databases"},
+        {"--db", NULL, OPTION_NUMBER, &database, "N", "only this database"},
+        {"--since", "--from", OPTION_TEXT, &since_text, "TIME", "only from this time on, as '2026-12-31 23:00' (UTC) or '1 hour ago'"},
+        {"--until", "--to", OPTION_TEXT, &until_text, "TIME", "only up to this time"},
+        OWNER_ROW(&owner_name),
+        {"--limit", NULL, OPTION_NUMBER, &limit, "N", "stop after N lines"},
+        {"--full", NULL, OPTION_FLAG, &whole, NULL, "do not shorten long commands"},
+        REPOSITORY_ROWS,
+    };
+    static const struct command_words c = {
+        .usage = "log [OPTIONS] REPOSITORY",
+        .about = "Searches the archived log, and prints the changes that match, the oldest first.\n"
+                 "Give an ENTRY to \"restore --before\" to restore to just before that change, or a TIME to \"restore --until\".\n"
+                 "The log holds the effects of commands: FLUSHALL appears as FLUSHDB, and UNLINK or an expiry as DEL.\n",
+        .rows = rows, .count = sizeof rows / sizeof *rows, .least = 1, .most = 1};
+
+    return part_run(&c, argc, argv, run);
+}
