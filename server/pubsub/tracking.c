@@ -1,80 +1,23 @@
 /*
- * tracking.c - client side caching: who keeps which keys, and telling them that a key has changed.
+ * tracking.c - client side caching: the clients that track, their options and prefixes, and sending them invalidations.
  *
- * (1) A key is remembered with its slot locked, before the reply leaves, and a command's changes are reported with their slots locked: none
- *     is missed. The message is sent when the transaction commits. It goes through the client's own worker and follows the
- *     reply that brought the key.
- * (2) A client is told of a key once; then the key is forgotten until it is read again.
- * (3) The table holds tracking-table-max-keys at most: beyond it keys are forgotten at random, and told as if they had changed.
- * (4) As in Redis a key is its name: the same name in another database counts as the same key.
- *
- * Locks: a shard's, or the list's; then a tracker's; then a queue's (delivery.c).
+ * A key is remembered with its slot locked, before the reply leaves, and a command's changes are reported with their slots locked, so none
+ * is missed. The message is sent when the transaction commits. It goes through the client's own worker and follows the reply that brought
+ * the key.
  */
-#include "server/pubsub/tracking.h"
+#include "server/pubsub/tracking_priv.h"
 
 #include <stdlib.h>
 
 #include "base/check.h"
-#include "base/hash.h"
 #include "base/words.h"
 #include "engine/set/events.h"
 #include "engine/set/set.h"
-#include "engine/set/txn.h"
 #include "server/conf/config.h"
 #include "server/client/clients.h"
 #include "server/node/node.h"
-#include "server/pubsub/pubsub_priv.h"
 #include "server/run/session.h"
 #include "server/stat/watch.h"
-
-enum { SHARDS = 64, CELLS_MIN = 16 };
-
-struct tracker {
-    atomic_uint references; /* the session's, and those of keys that it keeps */
-    atomic_bool on;
-    atomic_uint flags;
-    struct client *client;  /* a reference */
-    pthread_mutex_t lock;   /* guards what follows */
-    struct client *redirect; /* a reference, or NULL */
-
-    struct tracker *previous, *next; /* Under the list's lock, as all below */
-    struct prefix **prefixes; /* of BCAST, in order */
-    size_t prefix_count;
-};
-
-struct prefix {
-    struct prefix *next;
-    struct buf name;
-    struct tracker **who;
-    size_t count;
-};
-
-/* A key, and who keeps it: sorted by address. */
-struct kept {
-    struct kept *next;
-    uint32_t hash;
-    slot_t slot;
-    struct tracker **who;
-    uint32_t count, capacity;
-    size_t size;
-    uint8_t name[];
-};
-
-struct shard {
-    pthread_mutex_t lock;
-    struct kept **cells;
-    size_t capacity, count;
-};
-
-struct tracking {
-    struct shard shards[SHARDS];
-    atomic_size_t keys, items; /* in the table; pairs of key and client */
-    atomic_size_t keys_max;    /* 0: no limit */
-    pthread_rwlock_t lock;     /* guards the list */
-    struct tracker *first;
-    struct prefix *first_prefix;
-    atomic_size_t trackers, prefixes;
-};
 
 /* ---- Trackers ---- */
 
@@ -83,7 +26,7 @@ static struct tracker *tracker_of(const struct session *s)
     return s->tracking;
 }
 
-static void tracker_unref(struct tracker *who)
+void tracker_unref(struct tracker *who)
 {
     if (atomic_fetch_sub(&who->references, 1) != 1)
         return;
@@ -93,8 +36,7 @@ static void tracker_unref(struct tracker *who)
     free(who);
 }
 
-/* keys: an array on the wire; empty: a null. client: who changed them. */
-static void tell(struct pubsub *p, struct tracker *who, struct slice keys, const void *client)
+void tracker_tell(struct pubsub *p, struct tracker *who, struct slice keys, const void *client)
 {
     struct client *to;
     bool redirected; /* perhaps to itself */
@@ -119,163 +61,6 @@ static void tell(struct pubsub *p, struct tracker *who, struct slice keys, const
     client_unref(to);
 }
 
-static void tell_key(struct pubsub *p, struct tracker *who, struct slice key, const void *client)
-{
-    struct buf text = {0};
-
-    words_head(&text, 1);
-    words_add(&text, key);
-    tell(p, who, buf_slice(&text), client);
-    buf_free(&text);
-}
-
-/* ---- The table ---- */
-
-static struct shard *shard_of(struct tracking *t, uint32_t hash)
-{
-    return &t->shards[hash % SHARDS];
-}
-
-static struct kept **cell_of(struct shard *shard, uint32_t hash)
-{
-    return &shard->cells[hash / SHARDS & (shard->capacity - 1)];
-}
-
-static void shard_grow(struct shard *shard)
-{
-    struct shard old = *shard;
-
-    shard->capacity = old.capacity != 0 ? 2 * old.capacity : CELLS_MIN;
-    shard->cells = calloc(shard->capacity, sizeof *shard->cells);
-    check(shard->cells != NULL);
-    for (size_t i = 0; i < old.capacity; i++)
-        for (struct kept *k = old.cells[i], *next; k != NULL; k = next) {
-            struct kept **cell = cell_of(shard, k->hash);
-
-            next = k->next;
-            k->next = *cell;
-            *cell = k;
-        }
-    free(old.cells);
-}
-
-/* Where the key is or would be linked. */
-static struct kept **kept_find(struct shard *shard, uint32_t hash, struct slice key)
-{
-    struct kept **at = cell_of(shard, hash);
-
-    while (*at != NULL && ((*at)->hash != hash || !slice_equal(slice_of((*at)->name, (*at)->size), key)))
-        at = &(*at)->next;
-    return at;
-}
-
-static void kept_add(struct tracking *t, struct kept *k, struct tracker *who)
-{
-    uint32_t low = 0, high = k->count;
-
-    while (low < high) {
-        uint32_t middle = (low + high) / 2;
-
-        if (k->who[middle] == who)
-            return;
-        if (k->who[middle] < who)
-            low = middle + 1;
-        else
-            high = middle;
-    }
-    if (k->count == k->capacity) {
-        k->capacity = k->capacity != 0 ? 2 * k->capacity : 1;
-        k->who = realloc(k->who, k->capacity * sizeof(struct tracker *));
-        check(k->who != NULL);
-    }
-    memmove(&k->who[low + 1], &k->who[low], (k->count - low) * sizeof(struct tracker *));
-    k->who[low] = who;
-    k->count++;
-    atomic_fetch_add_explicit(&who->references, 1, memory_order_relaxed);
-    atomic_fetch_add_explicit(&t->items, 1, memory_order_relaxed);
-}
-
-/* Unlinks it; its owner tells and frees it when the shard is free again. */
-static struct kept *kept_take(struct tracking *t, struct shard *shard, struct kept **at)
-{
-    struct kept *k = *at;
-
-    *at = k->next;
-    shard->count--;
-    atomic_fetch_sub_explicit(&t->keys, 1, memory_order_relaxed);
-    atomic_fetch_sub_explicit(&t->items, k->count, memory_order_relaxed);
-    return k;
-}
-
-/* client: who changed the key. */
-static void kept_tell(struct pubsub *p, struct kept *k, const struct client *client)
-{
-    for (uint32_t i = 0; i < k->count; i++) {
-        struct tracker *who = k->who[i];
-        unsigned flags = atomic_load(&who->flags);
-
-        if ((flags & TRACKING_BCAST) == 0 && ((flags & TRACKING_NOLOOP) == 0 || who->client != client))
-            tell_key(p, who, slice_of(k->name, k->size), client);
-        tracker_unref(who);
-    }
-    free(k->who);
-    free(k);
-}
-
-/* One key that happens to be there. */
-static void forget_some(struct pubsub *p, uint32_t chance)
-{
-    struct tracking *t = p->tracking;
-
-    for (unsigned i = 0; i < SHARDS; i++) {
-        struct shard *shard = &t->shards[(chance + i) % SHARDS];
-        struct kept *k = NULL;
-
-        pthread_mutex_lock(&shard->lock);
-        for (size_t n = 0; shard->count > 0 && k == NULL; n++) {
-            struct kept **cell = &shard->cells[(chance / SHARDS + n) & (shard->capacity - 1)];
-
-            if (*cell != NULL)
-                k = kept_take(t, shard, cell);
-        }
-        pthread_mutex_unlock(&shard->lock);
-        if (k != NULL) {
-            kept_tell(p, k, NULL);
-            return;
-        }
-    }
-}
-
-static void remember(struct pubsub *p, struct tracker *who, struct slice key)
-{
-    struct tracking *t = p->tracking;
-    uint32_t hash = hash_name(key);
-    struct shard *shard = shard_of(t, hash);
-    size_t max = atomic_load_explicit(&t->keys_max, memory_order_relaxed);
-    struct kept **at;
-
-    pthread_mutex_lock(&shard->lock);
-    if (shard->count >= shard->capacity)
-        shard_grow(shard);
-    at = kept_find(shard, hash, key);
-    if (*at == NULL) {
-        struct kept *k = calloc(1, sizeof *k + key.size);
-
-        check(k != NULL);
-        k->hash = hash;
-        k->slot = hash_slot(key);
-        k->size = key.size;
-        memcpy(k->name, key.data, key.size);
-        *at = k;
-        shard->count++;
-        atomic_fetch_add_explicit(&t->keys, 1, memory_order_relaxed);
-    }
-    kept_add(t, *at, who);
-    pthread_mutex_unlock(&shard->lock);
-    for (int i = 0; i < 2 && max != 0 && atomic_load_explicit(&t->keys, memory_order_relaxed) > max; i++)
-        forget_some(p, hash * 2654435761u + (uint32_t)i);
-}
-
 /* ---- What the node reports ---- */
 
 /* A command that reads has run, and its slots are locked. */
@@ -287,7 +72,7 @@ static void on_read(void *context, struct session *s, struct slice key)
     if ((flags & TRACKING_BCAST) != 0 || ((flags & TRACKING_OPTIN) != 0 && !s->caching) ||
         ((flags & TRACKING_OPTOUT) != 0 && s->caching))
         return;
-    remember(context, who, key);
+    tracking_remember(context, who, key);
 }
 
 /* What a transaction has changed under a prefix, as an array; its size. */
@@ -321,82 +106,11 @@ static void tell_prefixes(struct pubsub *p, const struct set_changes *changes)
         for (size_t i = 0; i < prefix->count; i++)
             if ((atomic_load(&prefix->who[i]->flags) & TRACKING_NOLOOP) == 0 ||
                 prefix->who[i]->client != set_changes_client(changes))
-                tell(p, prefix->who[i], buf_slice(&text), set_changes_client(changes));
+                tracker_tell(p, prefix->who[i], buf_slice(&text), set_changes_client(changes));
     }
     pthread_rwlock_unlock(&t->lock);
     buf_free(&keys);
     buf_free(&text);
-}
-
-/* What a transaction has to tell when it commits. */
-struct invalidation {
-    struct txn_output output;
-    struct pubsub *pubsub;
-    const struct client *client; /* who changed the keys */
-    struct kept *first;          /* taken out of the table; NULL: databases were flushed */
-};
-
-static void invalidation_release(struct txn_output *output, bool logged)
-{
-    struct invalidation *v = (struct invalidation *)output;
-
-    (void)logged;
-    if (v->first == NULL)
-        tracking_flushed(v->pubsub);
-    for (struct kept *k = v->first, *next; k != NULL; k = next) {
-        next = k->next;
-        kept_tell(v->pubsub, k, v->client);
-    }
-    free(v);
-}
-
-/* The table has forgotten these keys, so their clients must forget them too. */
-static void invalidation_discard(struct txn_output *output)
-{
-    invalidation_release(output, false);
-}
-
-static struct txn_output *invalidation_new(struct pubsub *p, const struct client *client, struct kept *take_keys)
-{
-    struct invalidation *v = malloc(sizeof *v);
-
-    check(v != NULL);
-    *v = (struct invalidation){{invalidation_release, invalidation_discard}, p, client, take_keys};
-    return &v->output;
-}
-
-void tracking_flushed_by(struct pubsub *p, struct txn *t)
-{
-    if (txn_is_open(t))
-        txn_add_output(t, invalidation_new(p, NULL, NULL));
-    else
-        tracking_flushed(p);
-}
-
-/* The keys leave the table now, because a later command of the same transaction may read them again. */
-void tracking_changed(struct pubsub *p, const struct set_changes *changes)
-{
-    struct tracking *t = p->tracking;
-    struct kept *first = NULL, **last = &first;
-    struct slice key;
-
-    for (size_t at = 0; atomic_load_explicit(&t->keys, memory_order_relaxed) > 0 && set_changes_next(changes, &at, &key);) {
-        uint32_t hash = hash_name(key);
-        struct shard *shard = shard_of(t, hash);
-        struct kept *k = NULL, **cell;
-
-        pthread_mutex_lock(&shard->lock);
-        if (shard->count > 0 && *(cell = kept_find(shard, hash, key)) != NULL)
-            k = kept_take(t, shard, cell);
-        pthread_mutex_unlock(&shard->lock);
-        if (k != NULL) {
-            *last = k;
-            last = &k->next;
-        }
-    }
-    *last = NULL;
-    if (first != NULL)
-        set_changes_add_output(changes, invalidation_new(p, set_changes_client(changes), first));
 }
 
 void tracking_committed(struct pubsub *p, const struct set_changes *changes)
@@ -405,56 +119,15 @@ void tracking_committed(struct pubsub *p, const struct set_changes *changes)
         tell_prefixes(p, changes);
 }
 
-/* Takes all keys that are `gone` (NULL: all) out of the table; their clients are told of each if `telling`. */
-static void sweep(struct pubsub *p, pubsub_gone *gone, void *context, bool telling)
-{
-    struct tracking *t = p->tracking;
-
-    for (int i = 0; i < SHARDS; i++) {
-        struct shard *shard = &t->shards[i];
-        struct kept *taken = NULL, *next;
-
-        pthread_mutex_lock(&shard->lock);
-        for (size_t n = 0; n < shard->capacity; n++)
-            for (struct kept **at = &shard->cells[n]; *at != NULL;)
-                if (gone == NULL || gone(context, (*at)->slot)) {
-                    struct kept *k = kept_take(t, shard, at);
-
-                    k->next = taken;
-                    taken = k;
-                } else {
-                    at = &(*at)->next;
-                }
-        pthread_mutex_unlock(&shard->lock);
-        for (; taken != NULL; taken = next) {
-            next = taken->next;
-            if (!telling)
-                for (uint32_t k = 0; k < taken->count; k++) {
-                    tracker_unref(taken->who[k]);
-                    taken->who[k] = NULL;
-                }
-            if (!telling)
-                taken->count = 0;
-            kept_tell(p, taken, NULL);
-        }
-    }
-}
-
 void tracking_flushed(struct pubsub *p)
 {
     struct tracking *t = p->tracking;
 
-    sweep(p, NULL, NULL, false);
+    tracking_forget_all(p);
     pthread_rwlock_rdlock(&t->lock);
     for (struct tracker *who = t->first; who != NULL; who = who->next)
-        tell(p, who, (struct slice){0}, NULL);
+        tracker_tell(p, who, (struct slice){0}, NULL);
     pthread_rwlock_unlock(&t->lock);
-}
-
-void tracking_slots_gone(struct pubsub *p, pubsub_gone *gone, void *context)
-{
-    if (atomic_load(&p->tracking->keys) > 0)
-        sweep(p, gone, context, true);
 }
 
 void tracking_close_of(struct pubsub *p, size_t worker)
@@ -624,18 +297,6 @@ bool tracking_any(const struct pubsub *p)
     return atomic_load(&p->tracking->trackers) > 0;
 }
 
-bool tracking_has_keys(const struct pubsub *p)
-{
-    return atomic_load_explicit(&p->tracking->keys, memory_order_relaxed) > 0;
-}
-
-void tracking_keys_max(struct pubsub *p, size_t keys)
-{
-    atomic_store(&p->tracking->keys_max, keys);
-    for (uint32_t chance = 0; keys != 0 && atomic_load(&p->tracking->keys) > keys; chance += 2654435761u)
-        forget_some(p, chance);
-}
-
 /* ---- Life ---- */
 
 static void on_session_end(void *context, struct session *s)
@@ -680,7 +341,7 @@ void tracking_close(struct pubsub *p)
 {
     struct tracking *t = p->tracking;
 
-    sweep(p, NULL, NULL, false);
+    tracking_forget_all(p);
     check(t->first == NULL);
     for (int i = 0; i < SHARDS; i++) {
         pthread_mutex_destroy(&t->shards[i].lock);
