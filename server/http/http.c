@@ -238,6 +238,17 @@ static void on_end(void *context, struct MHD_Connection *c, void **state, enum M
 
 /* ---- Opening ---- */
 
+/* On a kernel that was booted without IPv6, "*" is every IPv4 address. */
+static const char *every_address(void)
+{
+    int probe = socket(AF_INET6, SOCK_STREAM | SOCK_CLOEXEC, 0);
+
+    if (probe < 0)
+        return errno == EAFNOSUPPORT || errno == EPROTONOSUPPORT ? "0.0.0.0" : "::";
+    close(probe);
+    return "::";
+}
+
 static enum err listen_on(const char *address, int port, int *out)
 {
     struct addrinfo hints = {.ai_flags = AI_PASSIVE | AI_NUMERICSERV, .ai_socktype = SOCK_STREAM}, *found = NULL;
@@ -245,7 +256,7 @@ static enum err listen_on(const char *address, int port, int *out)
     int on = 1, off = 0, error, fd;
 
     snprintf(service, sizeof service, "%d", port);
-    error = getaddrinfo(strcmp(address, "*") == 0 ? "::" : address, service, &hints, &found);
+    error = getaddrinfo(strcmp(address, "*") == 0 ? every_address() : address, service, &hints, &found);
     if (error != 0)
         return err_set(ERR_IO, "cannot resolve metrics-bind %s: %s", address, gai_strerror(error));
     fd = socket(found->ai_family, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0);

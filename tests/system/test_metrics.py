@@ -9,6 +9,7 @@ import time
 from harness import http
 from harness.certificates import certificate
 from harness.cluster import Cluster
+from harness.library import shared_library
 from harness.netns import Network
 from harness.runner import equal, skip, test, true
 from harness.server import Server, subject_is_redis, wait_until
@@ -184,6 +185,16 @@ def _():
             equal(http.get(server, "/metrics", host=server.host, tls={})[0], 403, "without one")
             equal(http.get(server, "/metrics", host=server.host, tls=certificate())[0], 403, "a stranger's")
             equal(http.get(server, "/health/ready", host=server.host, tls={})[0], 200)
+
+
+@test("metrics-bind * listens on IPv4 when the kernel has no IPv6")
+def _():
+    cairn_only()
+    with Network(1) as net:
+        server, = net.servers(metrics_bind="*", env={"LD_PRELOAD": shared_library("no_ipv6")}, **http.with_port())
+        server.start()
+        with server.namespace.inside():
+            equal(http.get(server, "/health/live", host=server.host)[0], 200)
 
 
 def wakeups(server):
