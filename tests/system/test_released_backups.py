@@ -17,7 +17,7 @@ def unpack(name: str) -> tuple[Repository, list[Any]]:
     subprocess.run(["tar", "-xJf", ARCHIVE + ".tar.xz", "-C", folder], check=True, timeout=60)
     repository.path = os.path.join(folder, name)
     with open(ARCHIVE + ".json") as f:
-        return repository, json.load(f)[name]
+        return repository, json.load(f).get(name, [])
 
 
 def check(node: Server, moment: Any) -> None:
@@ -51,3 +51,16 @@ def _() -> None:
     repository.run("prune", "--keep-last=1", key)
     with repository.restore("latest", key, "--until=latest") as node:
         check(node, moments[-1])
+
+
+@test("damage that a released build backed up unnoticed fails the restore of a log, and the drill of a sorted file")
+def _() -> None:
+    need_tool()
+    repository, folder = unpack("damaged-log")[0], temporary_folder()
+    true("in this backup is damaged" in repository.run("restore", "latest", folder, status=1), "the log does not reach its end")
+    equal(os.listdir(folder), [])
+    repository = unpack("damaged-store")[0]
+    true("could not be restored" in repository.run("verify", "--restore", status=1), "the drill reads every block")
+    with Server() as node:
+        for words in (["--into-empty"], ["--keys=*:*"]):
+            repository.run("restore", *words, f"--port={node.port}", "latest", status=1)
