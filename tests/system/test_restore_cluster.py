@@ -63,6 +63,11 @@ def _() -> None:
         of_one.backup(replicas[0], "--one-node")
         master = next(node for node in owners if str(node.port) == replicas[0].info("replication")["master_port"])
         equal(dump.differences(content([master]), restored_content(of_one)), [])
+        for node in replicas[:2]:
+            of_one.backup(node, "--one-node")
+        names = of_one.names()
+        of_one.run("prune", "--keep-last=1")
+        equal(of_one.names(), names[1:], "each shard keeps a backup")
         only_masters = Cluster(0, create=False)
         only_masters.nodes = owners
         chain = Chain(only_masters)
@@ -178,3 +183,20 @@ def _() -> None:
         text = repository.run("export", f"--until={until}", "latest", os.path.join(temporary_folder(), "dump.rdb"), status=1)
         true("slot 0 had moved to a master whose log" in text, text)
     true("slot 0 had moved" in repository.run("list"), "list")
+
+
+@test("a replica that is removed from its cluster, and goes on archiving its empty data, changes no restore", seconds=240)
+def _() -> None:
+    need_tool()
+    repository = Repository()
+    with Cluster(3, **archiving(repository)) as cluster:
+        replica = cluster.add_server(**archiving(repository))
+        cli("--cluster", "add-node", replica.address, cluster.nodes[0].address, "--cluster-slave")
+        wait_until(lambda: replica.info("replication").get("master_link_status") == "up", 60, "the replica follows")
+        repository.backup(cluster.nodes[0])
+        cli("--cluster", "del-node", cluster.nodes[0].address, cluster.id_of(replica))
+        everywhere(cluster.nodes[:3], [("SET", key, key) for key in KEYS])
+        wanted = content(cluster.nodes[:3])
+        archived(*cluster.nodes)
+    equal(repository.run("list").count("Owner "), 1)
+    equal(dump.differences(wanted, restored_content(repository, "--until=latest")), [])

@@ -23,6 +23,7 @@ struct catalog_history {
     size_t owner;  /* CATALOG_NONE: only its name is known */
     /* The first and the last time at which a backup or the archive saw it; 0: never. */
     msec_t started_ms, seen_ms;
+    bool wrote;                         /* it has writes that its parent lacks */
     lsn_t backed_up;                    /* the position of its latest backup */
     const struct catalog_run *last_run; /* NULL: none of it is archived */
 };
@@ -49,6 +50,7 @@ enum catalog_origin { CATALOG_ORIGINAL, CATALOG_RESTORED, CATALOG_SPLIT };
 struct catalog_owner {
     char id[CATALOG_OWNER_ID_BYTES + 1];
     bool cluster;
+    bool wrote; /* false: it has only data that it took over from another owner */
     enum catalog_origin origin;
     size_t from;                         /* the owner that it was restored or split from; CATALOG_NONE: not known */
     const struct catalog_backup *newest; /* NULL: it only archives */

@@ -131,6 +131,7 @@ static void starts_refine(struct grouping *g)
         struct catalog_history *h = &g->c->histories[i];
         msec_t written_ms = h->parent != CATALOG_NONE ? first_write(g, i, h->fork, 0) : 0;
 
+        h->wrote = h->parent == CATALOG_NONE || written_ms != 0 || h->backed_up > h->fork;
         if (written_ms != 0 && written_ms < h->started_ms)
             h->started_ms = written_ms;
     }
@@ -199,6 +200,12 @@ static int by_start(const void *a, const void *b, void *catalog)
     return (left > right) - (left < right);
 }
 
+/* A replica that is removed from its cluster is reset: it begins a history, but has neither data nor slots. */
+static bool has_left_cluster(const struct catalog_history *h)
+{
+    return h->backed_up == 0 && h->last_run != NULL && h->last_run->notes.node[0] != '\0' && h->last_run->notes.changes.count == 0;
+}
+
 static void join_successors(struct grouping *g, const size_t *order, size_t count)
 {
     for (size_t i = 0; i < count; i++) {
@@ -206,7 +213,7 @@ static void join_successors(struct grouping *g, const size_t *order, size_t coun
 
         if (before == CATALOG_NONE || group_of(g, before) == group_of(g, order[i]))
             continue;
-        if (ran_side_by_side(g, before, order[i]))
+        if (!has_left_cluster(&g->c->histories[order[i]]) && ran_side_by_side(g, before, order[i]))
             g->beside[order[i]] = before;
         else
             join(g, order[i], before);
@@ -256,6 +263,7 @@ static void owners_make(struct grouping *g, const size_t *order, size_t count)
         h->owner = c->histories[group_of(g, order[i])].owner;
         o = &c->owners[h->owner];
         o->cluster |= h->last_run != NULL && h->last_run->notes.node[0] != '\0';
+        o->wrote |= h->wrote;
         if (h->seen_ms > o->seen_ms)
             o->seen_ms = h->seen_ms;
     }
