@@ -15,6 +15,7 @@
 
 #include <errno.h>
 #include <inttypes.h>
+#include <signal.h>
 #include <stdlib.h>
 
 /* A run that is being read. */
@@ -34,6 +35,7 @@ struct search {
     size_t open_count;
     struct buf line;
     uint64_t found, unreadable;
+    int output_error; /* errno of a failed write; 0: none */
 };
 
 static const char *commands, *key_pattern, *since_text, *until_text, *owner_name;
@@ -177,7 +179,8 @@ static void effect_print(struct search *s, const struct cursor *c, const struct 
            moment_entry_format(moment_entry_of(c->frame.head.history, c->frame.head.start), entry),
            catalog->owners[catalog->histories[c->run->history].owner].id, effect->db);
     buf_append_byte(&s->line, '\n');
-    (void)fwrite(s->line.data, 1, s->line.size, stdout);
+    if (fwrite(s->line.data, 1, s->line.size, stdout) != s->line.size)
+        s->output_error = errno;
 }
 
 static void frame_search(struct search *s, const struct cursor *c)
@@ -237,7 +240,7 @@ static void coverage_print(const struct search *s)
 
 static enum err search_all(struct search *s)
 {
-    for (struct cursor *c; !has_enough(s) && !ferror(stdout) && (c = earliest(s)) != NULL;) {
+    for (struct cursor *c; !has_enough(s) && s->output_error == 0 && (c = earliest(s)) != NULL;) {
         if (c->frame.head.time_ms > s->until_ms) {
             cursor_close(s, c);
             continue;
@@ -246,8 +249,12 @@ static enum err search_all(struct search *s)
             frame_search(s, c);
         cursor_advance(s, c);
     }
-    if (fflush(stdout) != 0 || ferror(stdout))
-        return err_set(ERR_IO, "the output could not be written: %s", strerror(errno));
+    if (fflush(stdout) != 0)
+        s->output_error = errno;
+    if (s->output_error == EPIPE && signal(SIGPIPE, SIG_DFL) != SIG_ERR) /* as in "log | head": end silently, like other filters */
+        (void)raise(SIGPIPE);
+    if (s->output_error != 0)
+        return err_set(ERR_IO, "the output could not be written: %s", strerror(s->output_error));
     if (s->catalog->log_damage != NULL)
         return err_set(ERR_CORRUPT, "entries may be missing, because the archived log is damaged (%s)", s->catalog->log_damage);
     if (s->unreadable > 0)
