@@ -91,11 +91,12 @@ def _() -> None:
 @test("the manual's users move slots, back up, report, restore and feed the console in a cluster", seconds=240)
 def _() -> None:
     need_tool()
-    repository, cluster = Repository(), Cluster(create=False)
-    cluster.nodes = [Server(cluster=True, **with_port()) for _ in range(3)]
+    repository, cluster = Repository(), Cluster(create=False, replicas=1)
+    cluster.nodes = [Server(cluster=True, cluster_node_timeout=60000, **with_port()) for _ in range(6)]
     with cluster:
         cluster.create()
-        first, second, _ = cluster.nodes
+        masters = cluster.nodes[:3]
+        first, second, _ = masters
         for node in cluster.nodes:
             restrict(node, link=recipes("link")[-1], **{user: recipes(user)[0] for user in ("backup", "restore", "slots")})
         with first.connect() as c:
@@ -107,14 +108,21 @@ def _() -> None:
                                   env=os.environ | {"REDISCLI_AUTH": password("slots")}, capture_output=True, text=True, timeout=120)
             equal(done.returncode, 0, done.stdout + done.stderr)
         wait_until(cluster.agree, 60, "all nodes know the new owners")
+        for node in masters:
+            with node.connect() as c:
+                c.must("CLIENT", "KILL", "TYPE", "replica")                # they log in again, now as the manual's user
+        for node in masters:
+            wait_until(lambda: "state=online" in node.info("replication").get("slave0", ""), 60, "the replica is back")
+        wait_for_replicas(cluster.nodes)
+        run_as("backup", repository, "backup", first, "--from-replicas")
         run_as("backup", repository, "backup", first)
         run_as("backup", repository, "verify", first, "--report")
-        true(all(node.info("backup")["backup_verified_time"] != "0" for node in cluster.nodes), "every master has the report")
-        for pattern in ("*", "{*"):
-            for node in cluster.nodes:
+        true(all(node.info("backup")["backup_verified_time"] != "0" for node in masters), "every master has the report")
+        for option in ("--into-empty", "--keys={*"):
+            for node in masters:
                 with node.connect() as c:
-                    c.must("FLUSHALL")
-            run_as("restore", repository, "restore", first, f"--keys={pattern}", "latest")
+                    c.pipeline([("FLUSHALL",), ("FUNCTION", "FLUSH")])
+            run_as("restore", repository, "restore", first, option, "latest")
             with cluster.owner_of(key).connect() as c:
                 equal(c.must("EXISTS", key + "string", key + "hash", key + "stream"), 3)
         for target in ("", cluster.id_of(second)):
