@@ -444,6 +444,16 @@ enum err wal_sync_to(struct wal *wal, lsn_t lsn)
     return e;
 }
 
+enum err wal_sync_files(struct wal *wal)
+{
+    enum err e;
+
+    pthread_mutex_lock(&wal->sync_lock);
+    e = sync_once(wal);
+    pthread_mutex_unlock(&wal->sync_lock);
+    return e;
+}
+
 /* ---- Small change ---- */
 
 lsn_t wal_tail(const struct wal *wal)

@@ -140,6 +140,21 @@ void wal_hold_drop(struct wal *wal, int hold);
 /* One round of sealing and retention; the background thread does this by itself. */
 void wal_keep(struct wal *wal);
 
+/* ---- Damage in an open log ---- */
+
+/* Whether a reader, or the sealing, has met bytes that seemed damaged since the last call. */
+bool wal_take_suspicion(struct wal *wal);
+
+/*
+ * The frame after this position is damaged. Its segment and all before it will be deleted as soon as the floor has passed them, whatever
+ * the retention and the holds say: nobody can read through the damage. If it is the current segment, a new one is begun. *end: where the
+ * next segment begins.
+ */
+enum err wal_give_up(struct wal *wal, lsn_t position, lsn_t *end) WARN_UNUSED;
+
+/* The end of the damaged segments that are still there; 0: there are none. */
+lsn_t wal_damaged_end(struct wal *wal);
+
 /* ---- The history ---- */
 
 void wal_history(struct wal *wal, struct history *out);

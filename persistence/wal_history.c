@@ -120,6 +120,7 @@ static void positions_reset(struct wal *wal, const char *replid, lsn_t lsn, uint
     atomic_store(&wal->written, lsn);
     atomic_store(&wal->durable, lsn);
     atomic_store(&wal->floor, 0);
+    atomic_store(&wal->damaged_end, 0);
 }
 
 /* Under keep, sync and write lock. The new segment is durable before the history names its generation. */

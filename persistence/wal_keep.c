@@ -110,6 +110,8 @@ static bool seal_one(struct wal *wal)
         log_event(LOG_WARNING, "log_seal_failed file=%s/%s error=%s %s", wal->dir, name, err_name(e), err_text());
     if (e != OK && e != ERR_CORRUPT)
         return false; /* tried again in the next round */
+    if (e == ERR_CORRUPT)
+        atomic_store(&wal->suspect, true);
     seal_mark(wal, s.first, e == OK, bytes);
     return true;
 }
@@ -132,6 +134,8 @@ static bool drop_pick(struct wal *wal, struct wal_segment *out, lsn_t *next)
         bytes += wal->segments[i].bytes;
     drop = drop && (bytes > atomic_load(&wal->retain_bytes) || (age > 0 && now - out->time_ms > age) ||
                     wal_space_low(wal)); /* a replica's comfort is not worth refusing writes */
+    drop = drop || (wal->segments_count > 1 && out->synced && out->end < atomic_load(&wal->floor) &&
+                    out->first < atomic_load(&wal->damaged_end));
     if (drop)
         *next = wal->segments[1].first;
     pthread_mutex_unlock(&wal->files_lock);
@@ -222,6 +226,41 @@ void wal_hold_move(struct wal *wal, int hold, lsn_t lsn)
 void wal_hold_drop(struct wal *wal, int hold)
 {
     wal_hold_move(wal, hold, UINT64_MAX);
+}
+
+/* ---- Damage ---- */
+
+bool wal_take_suspicion(struct wal *wal)
+{
+    return atomic_exchange(&wal->suspect, false);
+}
+
+enum err wal_give_up(struct wal *wal, lsn_t position, lsn_t *end)
+{
+    struct wal_segment current;
+    enum err e = OK;
+
+    pthread_mutex_lock(&wal->write_lock);
+    current = wal_current_segment(wal);
+    if (position >= current.first && current.end > current.first &&
+        (e = wal_segment_begin(wal, current.end, wal->written_history, wal->written_db)) != OK)
+        e = wal_fail(wal, e);
+    pthread_mutex_lock(&wal->files_lock);
+    *end = wal->segments[wal->segments_count - 1].first;
+    for (size_t i = wal->segments_count; i-- > 0 && wal->segments[i].first > position;)
+        *end = wal->segments[i].first;
+    if (*end > atomic_load(&wal->damaged_end))
+        atomic_store(&wal->damaged_end, *end);
+    pthread_mutex_unlock(&wal->files_lock);
+    pthread_mutex_unlock(&wal->write_lock);
+    return e == OK ? wal_sync_files(wal) : e;
+}
+
+lsn_t wal_damaged_end(struct wal *wal)
+{
+    lsn_t end = atomic_load(&wal->damaged_end);
+
+    return end > 0 && end > wal_trimmed(wal) ? end : 0;
 }
 
 /* ---- Threads ---- */

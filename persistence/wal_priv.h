@@ -58,6 +58,8 @@ struct wal {
     _Alignas(64) _Atomic lsn_t written;
     _Alignas(64) _Atomic lsn_t durable;
     _Atomic lsn_t floor;
+    _Atomic lsn_t damaged_end;   /* segments that begin before it are deleted as soon as recovery does not need them */
+    _Atomic bool suspect;        /* a reader or the sealing has met bad bytes */
     _Atomic bool failed;
     _Atomic bool space_low;
     _Atomic uint64_t space_reserve;
@@ -99,6 +101,9 @@ enum err wal_fail(struct wal *wal, enum err e);
 
 /* wal.c: creates the segment that begins at `first` and makes it current. files_lock is taken inside. */
 enum err wal_segment_begin(struct wal *wal, lsn_t first, uint64_t history, uint16_t db) WARN_UNUSED;
+
+/* wal.c: one round of syncing, also if every frame is durable: a segment that was left counts as synced only after one. */
+enum err wal_sync_files(struct wal *wal) WARN_UNUSED;
 
 /* The last one. files_lock is taken inside. */
 struct wal_segment wal_current_segment(struct wal *wal);

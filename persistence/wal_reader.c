@@ -72,6 +72,8 @@ enum err wal_reader_open(struct wal *wal, lsn_t from, struct wal_reader **out)
     e = from < begin ? ERR_NOT_FOUND : enter(r, first);
     if (e == ERR_NOT_FOUND)
         e = err_set(ERR_RANGE, "position %" PRIu64 " is no longer in the log, which begins at %" PRIu64, from, begin);
+    if (e == ERR_CORRUPT)
+        atomic_store(&wal->suspect, true);
     if (e != OK)
         wal_reader_close(r);
     else
@@ -217,11 +219,15 @@ static enum err next_in_dir(struct wal_reader *r, struct frame *out)
 enum err wal_reader_next(struct wal_reader *r, struct frame *out)
 {
     struct frame f;
+    enum err e;
 
     do {
         if (r->wal != NULL && r->position >= wal_written(r->wal))
             return ERR_NOT_FOUND;
-        TRY(r->wal != NULL ? next_open(r, &f) : next_in_dir(r, &f));
+        e = r->wal != NULL ? next_open(r, &f) : next_in_dir(r, &f);
+        if (e == ERR_CORRUPT && r->wal != NULL)
+            atomic_store(&r->wal->suspect, true);
+        TRY(e);
         advance(r, &f);
     } while (f.end <= r->from);
     *out = f;

@@ -1,5 +1,5 @@
 # Each folder is a room of the server; main.c composes them. A folder's list holds only files that compile.
-foreach(part conf node client run net stat acl pubsub script replication snapshot cluster migration http cmd)
+foreach(part conf node client run net stat acl pubsub script integrity replication snapshot cluster migration http cmd)
     if(EXISTS ${CMAKE_CURRENT_SOURCE_DIR}/${part}/CMakeLists.txt)
         add_subdirectory(${part})
     endif()
@@ -39,7 +39,7 @@ file(CONFIGURE OUTPUT ${CMAKE_BINARY_DIR}/generated/server/tables.c CONTENT "${t
 
 # The rooms of the server call each other's hooks, so the linker looks through them until nothing is missing.
 set(rooms "")
-foreach(name server_cmd server_http server_migration server_cluster server_snapshot server_replication server_script server_pubsub server_acl server_stat server_net server_run server_client server_node server_conf cluster persistence persistence_rdb persistence_encrypted persistence_s3
+foreach(name server_cmd server_http server_migration server_cluster server_snapshot server_replication server_integrity server_script server_pubsub server_acl server_stat server_net server_run server_client server_node server_conf cluster persistence persistence_rdb persistence_encrypted persistence_s3
         engine_type
         engine_set engine_store engine_key base)
     if(TARGET cairn_${name})

@@ -30,6 +30,7 @@
 #include "server/cluster/cluster_service.h"
 #include "server/conf/config.h"
 #include "server/import.h"
+#include "server/integrity/integrity.h"
 #include "server/lifecycle.h"
 #include "server/live_settings.h"
 #include "server/memory_split.h"
@@ -297,6 +298,7 @@ enum err node_prepare(const struct options *o, struct node **out)
     cluster_info_add(n->watch, n);
     if ((e = repl_open(n, n->log_lossless, &n->repl)) != OK || (e = origin_check(n)) != OK)
         goto fail;
+    n->integrity = integrity_new(n);
     n->snapshots = snapshots_new(n);
     if (n->config != NULL)
         n->archiver = archiver_new(n);
@@ -316,6 +318,7 @@ void node_close(struct node *n, bool drain)
     moves_stop(n->moves);
     cluster_service_close(n->cluster_service);
     moves_free(n->moves);
+    integrity_free(n->integrity);
     archiver_free(n->archiver);
     snapshots_free(n->snapshots);
     repl_close(n->repl);

@@ -24,6 +24,7 @@ enum {
     EXPIRE_CELLS_MAX = 4096,
     CELLS_PER_REST_MS = 8192, /* a walk over them takes about a tenth of that */
     RETRY_MS = 1000, /* after an error */
+    DAMAGE_RETRY_MS = 60000,
     EXPIRE_FIELDS_MAX = 2000, /* of one hash, while its slot is locked */
     CLOCK_SLOTS = 16, /* visited between two looks at the clock */
 };
@@ -232,6 +233,10 @@ static bool expire_some(struct set *s, struct space *space, unsigned db, slot_t 
     }
     if (e != OK)
         log_event(LOG_WARNING, "keeper: expiry in slot %u: %s", number, err_text());
+    if (e == ERR_CORRUPT) { /* it stays so until somebody repairs the file */
+        atomic_store_explicit(&slot->cold_expire_ms, 0, memory_order_relaxed);
+        slot_expires(space, &slot->cold_expire_ms, now_ms + DAMAGE_RETRY_MS);
+    }
     txn_command_end(t, (struct slice){0}, NULL, 0);
     if (txn_commit(t, &end) != OK)
         log_event(LOG_WARNING, "keeper: expiry in slot %u cannot be committed", number);

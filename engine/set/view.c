@@ -98,6 +98,11 @@ enum err set_drain_most(struct set *s)
 
 enum err set_view_open(struct set *s, struct set_view **out)
 {
+    return set_view_open_marked(s, out, NULL, NULL);
+}
+
+enum err set_view_open_marked(struct set *s, struct set_view **out, set_view_stopped *stopped, void *context)
+{
     struct set_view *v = calloc(1, sizeof *v);
     int64_t began;
     enum err e;
@@ -113,6 +118,8 @@ enum err set_view_open(struct set *s, struct set_view **out)
         began = clock_us(CLOCK_MONOTONIC);
         set_lock_all(s);
         e = open_all(s, v);
+        if (e == OK && stopped != NULL)
+            stopped(context);
         set_unlock_all(s);
         v->pause_us = clock_us(CLOCK_MONOTONIC) - began;
         pthread_mutex_unlock(&s->pass);

@@ -30,6 +30,10 @@ struct set_view;
 
 enum err set_view_open(struct set *s, struct set_view **out) WARN_UNUSED;
 
+/* The same. `stopped` is called while all commands are stopped: what it appends to the log marks the view's place there. */
+typedef void set_view_stopped(void *context);
+enum err set_view_open_marked(struct set *s, struct set_view **out, set_view_stopped *stopped, void *context) WARN_UNUSED;
+
 /*
  * A view of one key, whose slot *slot tells, as database 0 of it: drains until the store has all of the key, then locks its slot for
  * as long as two cursors take. The caller sees to it that nobody changes the key until then. ERR_NOT_FOUND: there is no such key;

@@ -124,7 +124,7 @@ enum err cursor_error(const struct cursor *c)
     char *error = NULL;
 
     rocksdb_iter_get_error(c->iterator, &error);
-    return error != NULL ? store_error(error, "walk") : ERR_NOT_FOUND;
+    return error != NULL ? damage_read_error(c->store, error, "walk") : ERR_NOT_FOUND;
 }
 
 enum err cursor_end(const struct cursor *c)

@@ -1,11 +1,10 @@
 /*
- * files_rocksdb.cc - the files of a family and a family of files, by RocksDB's C++ interface. The only C++ of the engine.
- *
- * The C API's objects are structs around C++ ones; their members are repeated here as in RocksDB's db/c.cc (7.8 to 10.10). Of a handle
- * the size matters too: RocksDB frees it.
+ * files_rocksdb.cc - the files of a family and a family of files, by RocksDB's C++ interface.
  */
 #include "engine/store/files_rocksdb.h"
 
+#include "engine/store/holes.h"
+#include "engine/store/rocksdb_structs.h"
 #include "engine/store/table_file.h"
 
 #include <rocksdb/convenience.h>
@@ -27,34 +26,6 @@
 #include <string>
 #include <utility>
 #include <vector>
-
-struct rocksdb_t {
-    rocksdb::DB *rep;
-};
-
-struct rocksdb_options_t {
-    rocksdb::Options rep;
-};
-
-struct rocksdb_flushoptions_t {
-    rocksdb::FlushOptions rep;
-};
-
-struct rocksdb_ingestexternalfileoptions_t {
-    rocksdb::IngestExternalFileOptions rep;
-};
-
-struct rocksdb_column_family_handle_t {
-    rocksdb::ColumnFamilyHandle *rep;
-#if ROCKSDB_MAJOR > 9 || (ROCKSDB_MAJOR == 9 && ROCKSDB_MINOR >= 4)
-    bool immortal;
-#endif
-};
-
-static char *text_of(const rocksdb::Status &status)
-{
-    return status.ok() ? nullptr : strdup(status.ToString().c_str());
-}
 
 extern "C" char *files_rocksdb_list(rocksdb_t *db, rocksdb_column_family_handle_t *family, files_rocksdb_each *each,
                                     void *context, bool *ranges)
@@ -199,6 +170,7 @@ public:
             return not_near();
         if (got == TABLE_FILE_FAILED)
             return rocksdb::IOStatus::IOError("read " + name, strerror(errno));
+        holes_fill(name.c_str(), offset, (size_t)got, to);
         *out = rocksdb::Slice(to, (size_t)got);
         return rocksdb::IOStatus::OK();
     }

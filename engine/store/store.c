@@ -5,6 +5,7 @@
  * (2) RocksDB's log is off for every write.
  * Does not know the log, slots' meaning or objects.
  */
+#include "engine/store/damage_rocksdb.h"
 #include "engine/store/files_rocksdb.h"
 #include "engine/store/store_priv.h"
 #include "engine/store/table_file.h"
@@ -113,12 +114,14 @@ enum err store_open(const struct store_options *options, struct store **out)
     if (s == NULL)
         return ERR_NO_MEMORY;
     pthread_mutex_init(&s->lock, NULL);
+    damage_init(&s->damage);
     s->path = strdup(options->path);
     s->read_only = options->read_only;
     levels_init(&s->levels, options);
     metadata_init(s, options->block_cache_bytes);
     s->options = options_make(s, options, false);
     files_rocksdb_count(s->options);
+    damage_rocksdb_listen(s->options, damage_on_background_error, s);
     s->lean_options = options_make(s, options, false);
     rocksdb_options_set_arena_block_size(s->lean_options, LEAN_ARENA_BYTES);
     rocksdb_options_set_memtable_prefix_bloom_size_ratio(s->lean_options, 0);
@@ -141,7 +144,7 @@ enum err store_open(const struct store_options *options, struct store **out)
     rocksdb_ingestexternalfileoptions_set_move_files(s->ingest, 1);
     rocksdb_ingestexternalfileoptions_set_allow_blocking_flush(s->ingest, 0);
     files_rocksdb_leave_seqno(s->ingest);
-    if ((e = family_open_all(s)) != OK) {
+    if ((e = family_open_all(s)) != OK || (!s->read_only && (e = damage_load(s)) != OK)) {
         store_close(s);
         return e;
     }
@@ -177,6 +180,7 @@ void store_close(struct store *s)
     rocksdb_options_destroy(s->sst_options);
     rocksdb_cache_destroy(s->cache);
     dense_fini(s);
+    damage_fini(&s->damage);
     pthread_mutex_destroy(&s->lock);
     free(s->path);
     free(s);
@@ -233,7 +237,7 @@ static enum err get(struct store *s, rocksdb_column_family_handle_t *handle, enu
     if (near)
         table_file_set_near(false);
     if (error != NULL)
-        return store_error(error, "read");
+        return damage_read_error(s, error, "read");
     if (pin == NULL)
         return ERR_NOT_FOUND;
     *out = value_of(pin);
@@ -384,7 +388,8 @@ uint64_t store_property(struct store *s, const char *name)
 
     if (strcmp(name, "rocksdb.background-errors") == 0) { /* of the whole database; RocksDB counts them in its default family */
         (void)rocksdb_property_int(s->db, name, &sum);
-        return sum;
+        /* It also counts compactions that met a damaged file, after which it goes on. */
+        return atomic_load(&s->damage.compaction_failed) && !atomic_load(&s->damage.background_failed) ? 0 : sum;
     }
     /* Called from anywhere (INFO): a family is replaced under this lock before it is dropped. */
     pthread_mutex_lock(&s->lock);

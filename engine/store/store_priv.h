@@ -5,6 +5,7 @@
 #define CAIRN_ENGINE_STORE_STORE_PRIV_H
 
 #include "base/buf.h"
+#include "engine/store/damage_priv.h"
 #include "engine/store/store.h"
 
 #include <pthread.h>
@@ -58,6 +59,7 @@ struct store {
     size_t dense_count;
     atomic_uint format;
     uint64_t filters_in_vain; /* level0.c: when files were merged last; one thread's */
+    struct damage damage;
 };
 
 /* dense.c */

@@ -9,6 +9,7 @@
 
 #include "base/check.h"
 #include "base/num.h"
+#include "engine/set/repair.h"
 #include "engine/type/element_walk.h"
 
 enum { EMBSTR_MAX = 44, INTEGER_TEXT_MAX = 20 };
@@ -78,6 +79,8 @@ enum err string_store(struct txn *t, struct slice key, struct slice value, struc
 
     if (e == ERR_NOT_FOUND)
         o = string_create(t, key, value.size);
+    else if (e == ERR_CORRUPT)
+        o = txn_stand_in(t, key);
     else if (e != OK)
         return e;
     TRY(string_set(t, o, value, false));

@@ -32,6 +32,7 @@ room(server_cmd
         cmd_hotkeys.c
         cmd_hyperloglog.c
         cmd_info.c
+        cmd_integrity.c
         cmd_keys.c
         cmd_lcs.c
         cmd_list.c

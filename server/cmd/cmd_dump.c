@@ -10,6 +10,7 @@
 #include "server/cmd/cmd_dump.h"
 
 #include "base/check.h"
+#include "engine/set/repair.h"
 #include "engine/set/usage.h"
 #include "persistence/rdb/rdb_object.h"
 #include "server/cmd/args.h"
@@ -181,11 +182,13 @@ static enum err restore(struct call *c) /* RESTORE key ttl payload [REPLACE] [AB
     e = txn_write(c->txn, c->argv[1], OBJ_ANY, &o);
     if (e == OK && !options.replace)
         return reply_error(c, "BUSYKEY Target key name already exists.");
-    if (e != OK && e != ERR_NOT_FOUND)
+    if (e != OK && e != ERR_NOT_FOUND && (e != ERR_CORRUPT || !options.replace))
         return e;
     TRY(expiry_parse(c, options.absolute, &expire_ms));
     TRY(payload_check(c));
     TRY(rdb_payload_type(c->argv[3], &type));
+    if (e == ERR_CORRUPT)
+        o = txn_stand_in(c->txn, c->argv[1]);
     if (expire_ms != 0 && expire_ms <= txn_now(c->txn) && !txn_is_replay(c->txn)) {
         if (o != NULL)
             txn_delete(c->txn, o);

@@ -4,6 +4,7 @@
 #include "server/cmd/cmd_keys.h"
 
 #include "engine/set/maxdata.h"
+#include "engine/set/repair.h"
 #include "engine/type/keyspace.h"
 #include "server/cmd/args.h"
 #include "server/node/node.h"
@@ -19,14 +20,14 @@ static enum err del(struct call *c) /* DEL key [key ...] */
     for (size_t i = 1; i < c->argc && c->argc > 2; i++) { /* a disk that is needed is noticed before the first goes */
         enum err e = txn_peek(c->txn, c->argv[i], &o);
 
-        if (e != OK && e != ERR_NOT_FOUND)
+        if (e != OK && e != ERR_NOT_FOUND && e != ERR_CORRUPT)
             return e;
     }
     for (size_t i = 1; i < c->argc; i++) {
         enum err e = txn_write(c->txn, c->argv[i], OBJ_ANY, &o);
 
-        if (e == OK) {
-            txn_delete(c->txn, o);
+        if (e == OK || e == ERR_CORRUPT) {
+            txn_delete(c->txn, e == OK ? o : txn_stand_in(c->txn, c->argv[i]));
             deleted++;
         } else if (e != ERR_NOT_FOUND) {
             return e;

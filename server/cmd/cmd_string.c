@@ -6,6 +6,7 @@
  */
 #include "server/cmd/cmd_string.h"
 
+#include "engine/set/repair.h"
 #include "engine/type/string.h"
 #include "server/cmd/args.h"
 #include "server/cmd/string_options.h"
@@ -127,7 +128,9 @@ static enum err set_with_options(struct call *c)
     if ((options.flags & OPTIONS_EXPIRE) != 0)
         TRY(string_expire_parse(c, options.expire, options.flags, "set", &expire_ms));
     e = txn_write(c->txn, c->argv[1], OBJ_ANY, &o);
-    if (e != OK && e != ERR_NOT_FOUND)
+    if (e == ERR_CORRUPT && (options.flags & ~OPTIONS_EXPIRE) == 0) /* nothing depends on the old value */
+        o = txn_stand_in(c->txn, c->argv[1]);
+    else if (e != OK && e != ERR_NOT_FOUND)
         return e;
     holds = o != NULL ? (options.flags & OPTION_NX) == 0 : (options.flags & OPTION_XX) == 0;
     if ((options.flags & OPTIONS_IF) != 0)
@@ -161,7 +164,9 @@ static enum err set_with_time(struct call *c, unsigned flag, const char *name)
 
     TRY(string_expire_parse(c, c->argv[2], flag, name, &expire_ms));
     e = txn_write(c->txn, c->argv[1], OBJ_ANY, &o);
-    if (e != OK && e != ERR_NOT_FOUND)
+    if (e == ERR_CORRUPT)
+        o = txn_stand_in(c->txn, c->argv[1]);
+    else if (e != OK && e != ERR_NOT_FOUND)
         return e;
     TRY(assign(c, o, c->argv[3], false, expire_ms));
     return reply_ok(c);
@@ -251,14 +256,14 @@ static enum err getex(struct call *c) /* GETEX key [EX s|PX ms|EXAT s|PXAT ms|PE
 /* ---- Several keys ---- */
 
 /* Looks all keys of key-value pairs up, so that no look-up waits once something has been changed. */
-static enum err look_ahead(struct call *c, bool *any)
+static enum err look_ahead(struct call *c, bool overwrites, bool *any)
 {
     *any = false;
     for (size_t i = 1; i < c->argc; i += 2) {
         struct obj *o;
         enum err e = txn_read(c->txn, c->argv[i], OBJ_ANY, &o);
 
-        if (e != OK && e != ERR_NOT_FOUND)
+        if (e != OK && e != ERR_NOT_FOUND && (e != ERR_CORRUPT || !overwrites))
             return e;
         *any |= e == OK;
     }
@@ -283,7 +288,7 @@ static enum err mset(struct call *c) /* MSET key value [key value ...] */
     if (c->argc % 2 == 0)
         return reply_arity(c);
     if (c->argc > 3)
-        TRY(look_ahead(c, &any));
+        TRY(look_ahead(c, true, &any));
     TRY(store_pairs(c));
     return reply_ok(c);
 }
@@ -294,7 +299,7 @@ static enum err msetnx(struct call *c) /* MSETNX key value [key value ...] */
 
     if (c->argc % 2 == 0)
         return reply_arity(c);
-    TRY(look_ahead(c, &any));
+    TRY(look_ahead(c, false, &any));
     if (any)
         return reply_int(c, 0);
     TRY(store_pairs(c));

@@ -278,6 +278,8 @@ const struct option option_table[] = {
     I("wal-retention-seconds", "repl-log-retention-seconds", 0, "0", 0, ANY, "and its age; 0: any"),
     M("lost-writes-bytes-max", NULL, 0, "1gb", 0, ANY, "files of writes that a failover lost; 0: none"),
     M("set-dirty-bytes-max", NULL, IMM, "1gb", 65536, ANY, "changes in memory before they are drained to the store"),
+    I("scrub-interval", NULL, 0, "604800", 0, INT32_MAX, "seconds between two scrubs, which verify all files; 0: only on INTEGRITY SCRUB"),
+    M("scrub-rate", NULL, 0, "16mb", 0, ANY, "bytes that the scrub reads in a second; 0: no limit"),
     B("replica-follow-empty-master", NULL, 0, "no", "a replica gives up its data when its master comes back empty, as in Redis"),
     B("repl-copy-files", NULL, 0, "yes", "whole copies between nodes of this kind go by files, not as RDB"),
     I("repl-copies-max", NULL, 0, "2", 1, 64, "such copies that are sent at a time; other replicas wait their turn"),

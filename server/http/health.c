@@ -4,6 +4,7 @@
 #include "cluster/routing.h"
 #include "server/cluster/cluster_service.h"
 #include "server/http/answer.h"
+#include "server/integrity/integrity.h"
 #include "server/node/node.h"
 #include "server/replication/repl.h"
 
@@ -46,12 +47,12 @@ static bool cluster_is_up(struct node *n)
 void http_health(const struct http_request *r, struct http_answer *a)
 {
     const char *why = why_not_ready(r->node);
-    bool up = why != NULL || cluster_is_up(r->node);
+    bool up = why != NULL || cluster_is_up(r->node), damaged = integrity_is_damaged(r->node);
+    const char *status = why != NULL ? why : damaged ? "damaged" : up ? "ok" : "cluster down";
 
     a->type = HTTP_JSON;
-    a->status = why != NULL || !up ? UNAVAILABLE : a->status;
-    buf_append_format(&a->body, "{\"status\": \"%s\", \"role\": \"%s\"", why != NULL ? why : up ? "ok" : "cluster down",
-                      node_is_replica(r->node) ? "slave" : "master");
+    a->status = why != NULL || damaged || !up ? UNAVAILABLE : a->status;
+    buf_append_format(&a->body, "{\"status\": \"%s\", \"role\": \"%s\"", status, node_is_replica(r->node) ? "slave" : "master");
     if (node_is_cluster(r->node))
         buf_append_format(&a->body, ", \"cluster_state\": \"%s\"", why == NULL && up ? "ok" : "fail");
     buf_append_str(&a->body, "}\n");

@@ -98,6 +98,15 @@ const struct metric metrics_own[] = {
       "When the newest backup was taken, Unix time; 0: not heard since the start."),
     G("backup_verified_timestamp_seconds", "backup_verified_time", 1,
       "When the newest backup was taken that has been read again and is whole, Unix time; 0: not heard since the start."),
+    /* Damaged files, the scrub */
+    G("damaged", "damaged", 1, "1 while a file of the database or of the log is known to be damaged."),
+    G("damaged_store_files", "damaged_store_files", 1, "Files of the database that are damaged now."),
+    C("damaged_files_found", "damaged_files_found", 1, "Files of the database and the log that were found damaged since the start."),
+    C("damage_failed_reads", "damage_failed_reads", 1, "Reads and compactions that failed on the bytes of a file."),
+    G("scrub_running", "scrub_in_progress", 1, "1 while the scrub reads the files."),
+    G("scrub_done_bytes", "scrub_done_bytes", 1, "Bytes that the present or last scrub has read."),
+    G("scrub_bytes", "scrub_total_bytes", 1, "Bytes that it has to read."),
+    G("scrub_last_timestamp_seconds", "scrub_last_time", 1, "When a scrub last read everything, Unix time; 0: never."),
     /* Objects in memory */
     G("workers", "workers", 1, "Threads that execute commands."),
     G("readers", "reader_threads", 1, "Threads for commands that wait."),

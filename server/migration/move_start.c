@@ -46,6 +46,8 @@ static void may_depart(void *context, struct cluster *core)
     }
     if (k->problem == NULL && strcmp(first_owner, cluster_my_id(core)) != 0)
         k->problem = "ERR Slots are not served by this node.";
+    if (k->problem == NULL && cluster_data_lost(core))
+        k->problem = "ERR This master has lost data and waits for a replica to take over";
 }
 
 /* May it begin, by this node's map? */

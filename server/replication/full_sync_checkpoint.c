@@ -64,6 +64,7 @@ static void held_free(struct repl *r, struct held *h)
         wal_hold_drop(r->wal, h->hold);
     buf_free(&h->manifest);
     free(h->file_bytes);
+    free(h->file_names);
     free(h);
 }
 
@@ -74,10 +75,13 @@ static void describe(struct held *h, const struct set_checkpoint *c, int selecte
     h->bytes = set_checkpoint_bytes(c);
     h->files = 0;
     h->file_bytes = calloc(set_checkpoint_files(c) + 1, sizeof *h->file_bytes);
-    check(h->file_bytes != NULL);
+    h->file_names = calloc(set_checkpoint_files(c) + 1, sizeof *h->file_names);
+    check(h->file_bytes != NULL && h->file_names != NULL);
     for (size_t i = 0; i < c->count; i++)
-        for (size_t k = 0; k < c->dbs[i].list.count; k++)
+        for (size_t k = 0; k < c->dbs[i].list.count; k++) {
+            h->file_names[h->files] = strtoull(c->dbs[i].list.files[k].name, NULL, 10);
             h->file_bytes[h->files++] = c->dbs[i].list.files[k].bytes;
+        }
 }
 
 static enum err take_files(struct helds *all, struct held *h)
@@ -142,12 +146,13 @@ static enum err take(struct helds *all, struct held **out)
 
 /* ---- All ---- */
 
-static bool of_history(struct repl *r, const struct held *h)
+/* Whether it may still be given to a replica. */
+static bool is_usable(struct repl *r, const struct held *h)
 {
     struct history history;
 
     wal_history(r->wal, &history);
-    return strcmp(history.replid, h->replid) == 0;
+    return strcmp(history.replid, h->replid) == 0 && !atomic_load(&h->damaged);
 }
 
 static bool is_young(struct repl *r, const struct held *h)
@@ -161,9 +166,9 @@ static struct held *find(struct helds *all, const struct copy_place *known)
 
     pthread_mutex_lock(&all->lock);
     for (struct held *h = all->first; h != NULL && known->id[0] != '\0'; h = h->next)
-        if (strcmp(h->id, known->id) == 0 && of_history(all->repl, h))
+        if (strcmp(h->id, known->id) == 0 && is_usable(all->repl, h))
             found = h;
-    if (found == NULL && all->first != NULL && of_history(all->repl, all->first) && is_young(all->repl, all->first))
+    if (found == NULL && all->first != NULL && is_usable(all->repl, all->first) && is_young(all->repl, all->first))
         found = all->first;
     if (found != NULL)
         found->users++;
@@ -205,7 +210,7 @@ void helds_tick(struct helds *all, msec_t now_ms)
     for (struct held **at = &all->first; *at != NULL;) {
         struct held *h = *at;
 
-        if (h->users > 0 || (!low && now_ms - h->unused_ms < hold_ms && of_history(all->repl, h))) {
+        if (h->users > 0 || (!low && now_ms - h->unused_ms < hold_ms && is_usable(all->repl, h))) {
             at = &h->next;
             continue;
         }

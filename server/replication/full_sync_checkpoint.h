@@ -9,22 +9,26 @@
 #ifndef CAIRN_SERVER_REPLICATION_FULL_SYNC_CHECKPOINT_H
 #define CAIRN_SERVER_REPLICATION_FULL_SYNC_CHECKPOINT_H
 
+#include <stdatomic.h>
+
 #include "persistence/history.h"
 #include "persistence/vfs.h"
 #include "server/replication/full_sync_frame.h"
 
 struct repl;
 
-struct held { /* constant but for the last group */
+struct held { /* constant but for `damaged` and the last group */
     char id[COPY_ID_BYTES + 1];
     char replid[HISTORY_ID_BYTES + 1]; /* of the history that the position is on */
     char dir[VFS_PATH_MAX];
     lsn_t lsn;
     struct buf manifest;
     uint64_t *file_bytes; /* by number */
+    uint64_t *file_names; /* likewise: <name>.sst in the store */
     size_t files;
     uint64_t bytes;
     int hold;             /* the log behind the position stays readable */
+    atomic_bool damaged;  /* one of its files is: no replica gets it any more */
     /* Under the lock of all */
     struct held *next;
     unsigned users;

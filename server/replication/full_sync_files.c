@@ -7,6 +7,7 @@
  * (2) Nobody gets more than REPL_COPY_PENDING_MAX ahead of its socket; a copy that is not taken for repl-timeout ends.
  * (3) A copy counts against repl-copies-max until its last byte is on its way; what the replica does then costs nothing here.
  * (4) A disk that fills up ends the copies: what they hold is then in the way.
+ * (5) The checksums of each file are verified before it is sent, so that no replica inherits a damaged one.
  */
 #include "server/replication/full_sync_files.h"
 
@@ -22,6 +23,7 @@
 #include "base/clock.h"
 #include "base/log.h"
 #include "base/thread.h"
+#include "engine/store/damage.h"
 #include "server/client/clients.h"
 #include "server/replication/full_sync_checkpoint.h"
 #include "server/replication/repl_priv.h"
@@ -74,6 +76,22 @@ static enum err send_frame(struct job *j, struct buf *bytes, const struct copy_f
     return OK;
 }
 
+static bool is_wanted(void *job, uint64_t bytes)
+{
+    (void)bytes;
+    return fit_to_go_on(job) == OK;
+}
+
+static enum err verify_file(struct job *j, uint32_t number, const char *path)
+{
+    const struct store_check check = {.number = j->held->file_names[number], .link = path, .pace = is_wanted, .context = j};
+    enum err e = store_check_file(node_store(j->ship->repl->node), &check);
+
+    if (e == ERR_CORRUPT)
+        atomic_store(&j->held->damaged, true);
+    return e;
+}
+
 static enum err send_file(struct job *j, uint32_t number, uint64_t from, struct buf *bytes)
 {
     uint8_t *chunk = malloc(CHUNK_BYTES);
@@ -86,6 +104,8 @@ static enum err send_file(struct job *j, uint32_t number, uint64_t from, struct 
     file = open(path, O_RDONLY | O_CLOEXEC);
     if (file < 0)
         e = err_set(ERR_IO, "%s: %s", path, strerror(errno));
+    else
+        e = verify_file(j, number, path);
     while (e == OK && from < j->held->file_bytes[number]) {
         ssize_t n = pread(file, chunk, CHUNK_BYTES, (off_t)from);
 

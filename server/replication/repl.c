@@ -16,11 +16,14 @@
 #include "base/thread.h"
 #include "cluster/cluster.h"
 #include "engine/set/stage.h"
+#include "engine/store/damage.h"
 #include "server/conf/config.h"
 #include "server/replication/full_sync_files.h"
 #include "server/replication/full_sync_receive.h"
 #include "server/replication/repl_apply_threads.h"
+#include "server/replication/repl_damage.h"
 #include "server/replication/repl_priv.h"
+#include "server/replication/repl_verify.h"
 #include "server/run/facts.h"
 #include "server/run/gate.h"
 #include "server/run/registry.h"
@@ -168,6 +171,7 @@ void repl_report(struct repl *r, struct cluster_replication *out)
     *out = (struct cluster_replication){
         .offset = wal_tail(r->wal),
         .whole = atomic_load(&r->whole),
+        .damaged = store_is_damaged(node_store(r->node)) && !atomic_load(&r->keeps_data), /* a damaged copy is better than none */
         .link_up = repl_link_state(r) == REPL_LINK_CONNECTED,
     };
     out->master = r->primary_id[0] != '\0' ? r->primary_id : NULL;
@@ -201,6 +205,8 @@ static void tick(void *context, msec_t now_ms)
         return;
     repl_feed_tick(r, now_ms);
     repl_failover_tick(r, now_ms);
+    repl_damage_tick(r, now_ms);
+    repl_verify_tick(r, now_ms);
 }
 
 /*
@@ -256,6 +262,7 @@ enum err repl_open(struct node *n, bool lossless, struct repl **out)
     thread_cond_init(&r->copy_wanted);
     r->cores_lanes = repl_lanes_by_cores(machine_here().cores);
     settings_open(r);
+    repl_verify_open(r);
     r->ship = ship_open(r);
     r->receive = receive_open(r);
     e = history_open(r, lossless);
@@ -302,6 +309,7 @@ void repl_close(struct repl *r)
     if (r == NULL)
         return;
     repl_feed_close(r);
+    repl_verify_close(r);
     ship_close(r->ship);
     receive_close(r->receive);
     pthread_mutex_destroy(&r->role_lock);

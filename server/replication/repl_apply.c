@@ -14,6 +14,7 @@
 #include "engine/set/txn.h"
 #include "server/client/clients.h"
 #include "server/pubsub/tracking.h"
+#include "server/replication/repl_damage.h"
 #include "server/replication/repl_priv.h"
 #include "server/run/resp.h"
 #include "server/run/waiting.h"
@@ -80,6 +81,8 @@ static enum err run_raw(struct applier *a, const struct command *command, const 
     if (with_txn)
         txn_reports(a->x.txn, command->event);
     e = command->run(&c);
+    if (e != OK && repl_damage_skips(a->repl, e))
+        return e;
     if (e == ERR_IO || e == ERR_CORRUPT || e == ERR_NO_MEMORY || e == ERR_NO_SPACE) {
         log_event(LOG_WARNING, "stream_apply_failed command=%s error=\"%s\"", command->name, err_text());
         abort(); /* the log goes on from the last frame */

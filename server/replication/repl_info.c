@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "base/clock.h"
+#include "engine/store/damage.h"
 #include "server/client/clients.h"
 #include "server/conf/config.h"
 #include "server/replication/full_sync_files.h"
@@ -109,6 +110,7 @@ static void ship_lines(struct repl *r, struct buf *out)
     LINE(out, "copies_by_files:%llu", (unsigned long long)f.copies);
     LINE(out, "copies_resumed:%llu", (unsigned long long)f.resumed);
     LINE(out, "copies_refused:%llu", (unsigned long long)f.refused);
+    LINE(out, "copies_blocked_by_damage:%d", store_data_is_damaged(node_store(r->node)));
     LINE(out, "copy_checkpoints:%zu", f.checkpoints);
     LINE(out, "copy_checkpoint_bytes:%llu", (unsigned long long)f.checkpoint_bytes);
 }

@@ -30,6 +30,7 @@
 #include "server/net/tls.h"
 #include "server/net/tls_settings.h"
 #include "server/replication/full_sync_receive.h"
+#include "server/replication/repl_damage.h"
 #include "server/replication/repl_priv.h"
 
 enum { LINE_MAX_BYTES = 4096, READ_BYTES = 256 << 10, SLICE_MS = 100, RETRY_MS = 1000, RETRY_FIRST_MS = 50, BARREN_MAX = 6 };
@@ -250,7 +251,7 @@ static enum err introduce(struct repl_wire *w, struct buf *request)
     return ask(w, request, &line);
 }
 
-static enum err psync(struct repl_wire *w, bool to_cairn, struct buf *request, struct slice *line)
+static enum err psync(struct repl_wire *w, const struct repl_peer_history *primary, struct buf *request, struct slice *line)
 {
     struct repl *r = w->repl;
     struct history h;
@@ -259,7 +260,7 @@ static enum err psync(struct repl_wire *w, bool to_cairn, struct buf *request, s
     lsn_t end = wal_tail(r->wal);
     char offset[24], from[24], sum[24];
     struct repl_tail tail;
-    bool failover;
+    bool failover, fresh;
 
     wal_history(r->wal, &h);
     snprintf(offset, sizeof offset, "%llu", (unsigned long long)end + 1);
@@ -267,11 +268,12 @@ static enum err psync(struct repl_wire *w, bool to_cairn, struct buf *request, s
     failover = r->failover_psync;
     pthread_mutex_unlock(&r->link_lock);
     words[count++] = SLICE_LITERAL("PSYNC");
-    words[count++] = slice_str(h.replid);
-    words[count++] = slice_str(offset);
+    fresh = !failover && repl_damage_wants_copy(r, primary);
+    words[count++] = slice_str(fresh ? "?" : h.replid);
+    words[count++] = slice_str(fresh ? "-1" : offset);
     if (failover)
         words[count++] = SLICE_LITERAL("FAILOVER");
-    if (to_cairn && repl_tail_take(r->wal, end, &tail) == OK) { /* without it the primary goes by id and offset */
+    if (primary->is_cairn && !fresh && repl_tail_take(r->wal, end, &tail) == OK) { /* without it the primary goes by id and offset */
         snprintf(from, sizeof from, "%llu", (unsigned long long)tail.from);
         snprintf(sum, sizeof sum, "%llu", (unsigned long long)tail.sum);
         words[count++] = SLICE_LITERAL(REPL_TAIL);
@@ -314,6 +316,7 @@ static enum err copy_all(struct repl_wire *w, const char *replid, lsn_t offset, 
     e = repl_load_run(w, replid, offset);
     r->copies_unfit = e == OK ? 0 : r->copies_unfit + (e == ERR_INVALID);
     TRY(e);
+    TRY(repl_damage_replaced(r));
     if (primary->known && strcmp(primary->history.replid, replid) == 0) /* it may have changed since it was asked */
         TRY(wal_history_inherit(r->wal, &primary->history));
     return repl_stream_run(w);
@@ -344,7 +347,7 @@ static enum err talk(struct repl_wire *w)
     if (e == OK)
         e = repl_source_check(w, &primary);
     if (e == OK)
-        e = psync(w, primary.is_cairn, &request, &line);
+        e = psync(w, &primary, &request, &line);
     buf_free(&request);
     TRY(e);
     if (repl_text_continue(line, replid))

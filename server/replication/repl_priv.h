@@ -28,6 +28,7 @@ struct client;
 struct wal_reader;
 struct ack_wait;
 struct repl_wire;
+struct repl_verify;
 struct ship;
 struct receive;
 
@@ -84,6 +85,8 @@ struct repl {
     struct repl_settings settings;
     bool started;
     bool started_empty; /* this process began with an empty log, and as a master */
+    struct repl_verify *verify;
+    msec_t ask_copy_ms; /* the main thread's: repl_damage_tick */
     size_t cores_lanes; /* repl-apply-threads 0 */
 
     /* The role: who changes it, and who appends PING or GETACK, holds role_lock */
@@ -119,7 +122,7 @@ struct repl {
     /* Any thread */
     _Atomic int link_state;   /* enum repl_link_state */
     atomic_bool whole;        /* the data is a complete copy of the primary's history */
-    atomic_bool keeps_data;   /* the last try to connect found a master that came back empty */
+    atomic_bool keeps_data;   /* the master has come back without its data */
     atomic_bool data_lost;    /* repl_set_data_lost */
     _Atomic uint64_t copy_bytes;   /* received of the copy under way */
     _Atomic int64_t copy_total;    /* -1 unknown */

@@ -13,7 +13,9 @@
 #include "base/clock.h"
 #include "base/log.h"
 #include "base/num.h"
+#include "engine/store/damage.h"
 #include "server/client/clients.h"
+#include "server/replication/repl_damage.h"
 #include "server/replication/repl_priv.h"
 #include "server/run/call.h"
 #include "server/run/session.h"
@@ -239,6 +241,8 @@ static enum err full_copy(struct repl *r, struct call *c, struct replica *p)
 {
     char address[96];
 
+    if (store_data_is_damaged(node_store(r->node)))
+        return reply_error(c, REPL_DAMAGED);
     snprintf(address, sizeof address, "%s", client_address(p->client));
     log_event(LOG_NOTICE, "replica_copy_wanted address=%s", address);
     atomic_fetch_add(&r->sync_full, 1);

@@ -11,6 +11,7 @@
 #include "base/words.h"
 #include "server/client/clients.h"
 #include "server/replication/repl_priv.h"
+#include "server/replication/repl_verify.h"
 
 enum { LOOK_US = 200, MARK_BYTES_MAX = 1 << 20 };
 
@@ -69,6 +70,7 @@ bool repl_tell_mark(struct repl *r, enum repl_mark which, struct slice mark, boo
 
 void repl_note_ping(struct repl *r, struct slice message)
 {
+    repl_verify_note_ping(r, message);
     for (int i = 0; i < REPL_MARKS; i++) {
         const size_t size = strlen(prefixes[i]);
 

@@ -72,6 +72,7 @@ void repl_source_remove(struct repl *r)
     char path[VFS_PATH_MAX];
 
     clear(r);
+    atomic_store(&r->keeps_data, false);
     vfs_path(path, node_dir(r->node), ROLE_FILE);
     (void)unlink(path); /* absent is fine; left over only means one more history than needed */
 }
@@ -87,6 +88,7 @@ enum err repl_source_note(struct repl *r)
     char master[REPL_SOURCE_MAX];
     bool changed;
 
+    atomic_store(&r->keeps_data, false);
     pthread_mutex_lock(&r->link_lock);
     name_master(r, master);
     changed = r->host[0] != '\0' && strcmp(master, r->source) != 0; /* no host: the link is being halted */
@@ -113,8 +115,10 @@ static bool is_copy_of_master(struct repl *r)
 /* The master cannot confirm this copy, as it does after a start of the replica. It is the best that the shard has. */
 void repl_source_lost_data(struct repl *r)
 {
-    if (is_copy_of_master(r) && wal_tail(r->wal) > 0)
+    if (is_copy_of_master(r) && wal_tail(r->wal) > 0) {
         atomic_store(&r->whole, true);
+        atomic_store(&r->keeps_data, true);
+    }
 }
 
 static bool has_keys(struct repl *r)
@@ -154,8 +158,9 @@ enum err repl_source_check(struct repl_wire *w, const struct repl_peer_history *
     struct repl *r = w->repl;
     bool empty = false;
 
-    if (!node_is_cluster(r->node) && !config_bool(node_config(r->node), "replica-follow-empty-master") && is_copy_of_master(r) &&
-        is_unrelated(r, master) && has_keys(r))
+    if (node_is_cluster(r->node)) /* there the master notices it */
+        return OK;
+    if (!config_bool(node_config(r->node), "replica-follow-empty-master") && is_copy_of_master(r) && is_unrelated(r, master) && has_keys(r))
         TRY(came_back_empty(w, master, &empty));
     atomic_store(&r->keeps_data, empty);
     if (!empty)

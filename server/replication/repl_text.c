@@ -144,6 +144,7 @@ bool repl_text_history(struct slice info, struct repl_peer_history *out)
     }
     out->is_cairn = field(info, "repl_backlog_seconds", &text); /* no Redis says that */
     out->started_empty = field(info, "started_empty", &text) && slice_is(text, "1");
+    out->damaged = field(info, "copies_blocked_by_damage", &text) && slice_is(text, "1");
     out->known = true;
     return true;
 }

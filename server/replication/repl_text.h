@@ -23,6 +23,7 @@ bool repl_text_fullresync(struct slice line, char replid[HISTORY_ID_BYTES + 1], 
 struct repl_peer_history {
     bool known;
     bool is_cairn;
+    bool damaged;       /* it gives no full sync */
     bool started_empty; /* a Cairn master whose process began without data */
     lsn_t tail;
     struct history history;

@@ -10,6 +10,7 @@
 #include "base/num.h"
 #include "engine/set/set.h"
 #include "engine/set/txn.h"
+#include "engine/store/damage.h"
 #include "persistence/recovery.h"
 #include "persistence/wal.h"
 #include "server/node/node_priv.h"
@@ -216,6 +217,10 @@ static enum err redo(struct replay *r, const struct recovery_effect *effect, con
                 suspects_clear(r, effect->db, r->x.keys[0]);
             e = OK;
         }
+    }
+    if (e == ERR_CORRUPT && store_take_failed_read()) { /* the key is unreadable with or without this change; the others must be served */
+        log_event(LOG_WARNING, "damage_skips_change position=%llu error=\"%s\"", (unsigned long long)effect->lsn, err_text());
+        e = store_set_incomplete(r->node->store, true);
     }
     if (e != OK && e != ERR_EXISTS)
         return e;

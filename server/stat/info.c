@@ -123,6 +123,7 @@ static const struct {
     {"keyspace", "Keyspace", BY_DEFAULT, info_keyspace},
     {"archive", "Archive", BY_DEFAULT, NULL},
     {"backup", "Backup", BY_DEFAULT, NULL},
+    {"integrity", "Integrity", BY_DEFAULT, NULL},
     {"cairn", "Cairn", BY_DEFAULT, info_cairn},
 };
 

@@ -19,6 +19,7 @@ fuzzer(arriving SOURCES fuzz_arriving.c ../../server/cluster/slot_ranges.c USES 
 fuzzer(inherit SOURCES fuzz_inherit.c USES cluster)
 fuzzer(snapshot SOURCES fuzz_snapshot.c ../../tools/snapshot/manifest.c ../../tools/snapshot/answer.c USES base)
 fuzzer(encrypted SOURCES fuzz_encrypted.c USES persistence_encrypted)
+fuzzer(block_keys SOURCES fuzz_block_keys.c USES engine_store)
 fuzzer(rows SOURCES fuzz_rows.c USES server_migration)
 fuzzer(hyperloglog SOURCES fuzz_hyperloglog.c USES engine_type)
 fuzzer(users SOURCES fuzz_users.c USES server_whole)

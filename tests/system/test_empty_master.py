@@ -5,7 +5,8 @@ import re
 import shutil
 import subprocess
 
-from harness.cluster import Cluster, cli, take_all_slots
+from harness.cluster import Cluster, cli
+from harness.one_shard import make_shard
 from harness.replicas import wait_caught_up, wait_linked
 from harness.runner import equal, test, true
 from harness.server import SUBJECT, Server, redis, wait_until
@@ -33,23 +34,6 @@ def wipe(node: Server) -> None:
         shutil.rmtree(os.path.join(node.folder, name), ignore_errors=True)
 
 
-def make_shard(cluster: Cluster) -> None:
-    """The first node becomes the master of all slots, and the others its replicas."""
-    master = cluster.nodes[0]
-    with master.connect() as c:
-        take_all_slots(c)
-    fill(master)
-    for replica in cluster.nodes[1:]:
-        with replica.connect() as c:
-            c.must("CLUSTER", "MEET", "127.0.0.1", master.port)
-            wait_until(lambda: c.command("CLUSTER", "REPLICATE", cluster.id_of(master))[0] == "+", 30, "the replica knows its master")
-        wait_linked(replica)
-        wait_caught_up(replica, master)
-    with master.connect() as c:
-        wait_until(lambda: len(c.must("CLUSTER", "SLOTS")[0]) == 2 + len(cluster.nodes), 30, "the master lists its replicas")
-        c.must("CLUSTER", "SAVECONFIG")
-
-
 def wait_healed(new_master: Server, old_master: Server, keys: int = KEYS) -> None:
     wait_until(lambda: replication(new_master, "role") == "master", 30, "the replica takes over")
     wait_linked(old_master)
@@ -66,7 +50,7 @@ def shard(count: int = 2) -> Cluster:
 def _() -> None:
     with shard(3) as cluster:
         master, stale, newest = cluster.nodes
-        make_shard(cluster)
+        make_shard(cluster, fill)
         stale.kill()
         with master.connect() as c:
             c.must("SET", "late", "1")
@@ -83,7 +67,7 @@ def _() -> None:
 def _() -> None:
     with shard() as cluster:
         master, replica = cluster.nodes
-        make_shard(cluster)
+        make_shard(cluster, fill)
         replica.kill()
         master.stop()
         wipe(master)
@@ -110,7 +94,7 @@ def _() -> None:
 def _() -> None:
     with shard() as cluster:
         master, replica = cluster.nodes
-        make_shard(cluster)
+        make_shard(cluster, fill)
         with master.connect() as c:  # after the full sync's flush, so these are only in the log
             c.pipeline([("SET", f"late{i}", i) for i in range(10)])
         wait_caught_up(replica, master)
@@ -133,7 +117,7 @@ def _() -> None:
 def _() -> None:
     with shard() as cluster:
         master, replica = cluster.nodes
-        make_shard(cluster)
+        make_shard(cluster, fill)
         replica.kill()
         master.kill()
         wipe(master)
@@ -150,7 +134,7 @@ def _() -> None:
 def _() -> None:
     with shard() as cluster:
         first, second = cluster.nodes
-        make_shard(cluster)
+        make_shard(cluster, fill)
         cli("-p", second.port, "CLUSTER", "FAILOVER")
         wait_until(lambda: replication(second, "role") == "master", 30, "the replica takes over")
         first.stop()

@@ -53,6 +53,20 @@ groups:
           runbook: docs/monitoring.md#cairnstorefailed
 
       # Only where backups are verified at all. A node that starts knows of none: so Prometheus remembers.
+      - alert: CairnDamaged
+        expr: cairn_damaged > 0
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $labels.instance }} has a damaged file"
+          runbook: docs/monitoring.md#cairndamaged
+
+      - alert: CairnDamageFound
+        expr: increase(cairn_damaged_files_found_total[1h]) > 0
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} has found a damaged file within the last hour; its disk may be failing"
+          runbook: docs/monitoring.md#cairndamagefound
+
       - alert: CairnMasterLostData
         expr: cairn_data_loss_detected > 0
         for: 1m

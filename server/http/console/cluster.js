@@ -11,7 +11,8 @@ const ASKED_AT_ONCE = 8;
  * @property {string} id
  * @property {string} address
  * @property {string} role "master" or "replica"
- * @property {string} health "online", "loading" or "fail", as CLUSTER SHARDS has it; "silent": it does not answer this page
+ * @property {string} health "online", "loading" or "fail", as CLUSTER SHARDS has it; "silent": it does not answer this page;
+ *     "damaged": it reports damaged files
  * @property {number} shard its place in the list of shards
  * @property {number} slots how many its shard has
  * @property {number} offset
@@ -106,7 +107,8 @@ export class Cluster {
         const fields = infoFields(String(info));
         this.state = "";
         this.nodes = [{id: "", address: `port ${fields.get("tcp_port")}`, role: fields.get("role") === "slave" ? "replica" : "master",
-            health: fields.get("loading") === "1" ? "loading" : "online", shard: 0, slots: 0, offset: 0, info: fields}];
+            health: fields.get("loading") === "1" ? "loading" : fields.get("damaged") === "1" ? "damaged" : "online",
+            shard: 0, slots: 0, offset: 0, info: fields}];
     }
 
     /** @param {any[]} shards */
@@ -141,6 +143,8 @@ export class Cluster {
             const [info, jobs, stats] = await run(node.id, commands);
             if (typeof info === "string")
                 node.info = infoFields(info);
+            if (node.health !== "fail" && node.info.get("damaged") === "1")
+                node.health = "damaged";
             if (Array.isArray(jobs))
                 moves.push(...jobs.map(mapOf).filter((j) => j.get("operation") === "EXPORT").map(moveOf));
             if (Array.isArray(stats))

@@ -1,0 +1,34 @@
+/*
+ * integrity_priv.h - the state that integrity.c and scrub.c share.
+ */
+#ifndef CAIRN_SERVER_INTEGRITY_INTEGRITY_PRIV_H
+#define CAIRN_SERVER_INTEGRITY_INTEGRITY_PRIV_H
+
+#include <pthread.h>
+#include <stdatomic.h>
+
+#include "server/integrity/integrity.h"
+
+enum scrub_state { SCRUB_IDLE, SCRUB_RUNNING, SCRUB_CANCELLED };
+enum scrub_result { SCRUB_NONE, SCRUB_CLEAN, SCRUB_DAMAGED, SCRUB_FAILED };
+
+struct integrity {
+    struct node *node;
+    /* The main thread's */
+    pthread_t thread;
+    bool running;
+    /* The thread's */
+    int64_t paced_until_us; /* CLOCK_MONOTONIC */
+    /* Any thread */
+    atomic_bool stopping, thread_done, log_suspect, salvaging;
+    atomic_int scrub, result;             /* enum scrub_state; enum scrub_result of the last one */
+    _Atomic int64_t due_from_s;           /* unix time from which scrub-interval counts */
+    _Atomic int64_t finished_s;           /* unix time of the last scrub that read everything; 0: none */
+    _Atomic uint64_t done_bytes, total_bytes, scrubs, log_found;
+};
+
+/* scrub.c; on the thread */
+void scrub_suspects(struct integrity *i); /* of the store and of the log, at full speed */
+enum scrub_result scrub_all(struct integrity *i); /* SCRUB_NONE: it was cancelled */
+
+#endif

@@ -1,0 +1,177 @@
+/*
+ * scrub.c - reads every file of the store and every segment of the log, and verifies their checksums.
+ *
+ * The scrub keeps no file from being deleted: one that a compaction replaces meanwhile was verified by that compaction. A file on which a
+ * client's read has failed does not wait for the scrub's pace.
+ */
+#include <inttypes.h>
+#include <stdlib.h>
+
+#include "base/clock.h"
+#include "base/log.h"
+#include "engine/store/damage.h"
+#include "persistence/wal.h"
+#include "persistence/wal_reader.h"
+#include "server/conf/config.h"
+#include "server/integrity/integrity_priv.h"
+#include "server/node/node.h"
+
+enum { NAP_US = 20000, LOG_STEP_BYTES = 256 << 10 };
+
+static bool full_speed(void *context, uint64_t bytes)
+{
+    (void)bytes;
+    return !atomic_load(&((struct integrity *)context)->stopping);
+}
+
+static void check_store_suspects(struct integrity *i)
+{
+    struct store_check check = {.pace = full_speed, .context = i};
+
+    while (!atomic_load(&i->stopping) && store_take_suspect(node_store(i->node), &check.number))
+        if (store_check_file(node_store(i->node), &check) == ERR_IO)
+            log_event(LOG_WARNING, "scrub_failed error=\"%s\"", err_text());
+}
+
+static bool goes_on(const struct integrity *i)
+{
+    return !atomic_load(&i->stopping) && atomic_load(&i->scrub) == SCRUB_RUNNING;
+}
+
+static int64_t rate_of(const struct integrity *i)
+{
+    return config_int(node_config(i->node), "scrub-rate");
+}
+
+static bool limited_speed(void *context, uint64_t bytes)
+{
+    struct integrity *i = context;
+    int64_t rate = rate_of(i), now_us = clock_us(CLOCK_MONOTONIC);
+
+    atomic_fetch_add(&i->done_bytes, bytes);
+    if (i->paced_until_us < now_us - NAP_US || rate == 0)
+        i->paced_until_us = now_us;
+    i->paced_until_us += rate > 0 ? (int64_t)((double)bytes * 1e6 / (double)rate) : 0;
+    while (goes_on(i) && clock_us(CLOCK_MONOTONIC) < i->paced_until_us) {
+        clock_nap_us(NAP_US);
+        if (rate_of(i) != rate)
+            i->paced_until_us = 0;
+        check_store_suspects(i);
+    }
+    check_store_suspects(i);
+    return goes_on(i);
+}
+
+static enum scrub_result worse(enum scrub_result so_far, enum err e)
+{
+    if (e == ERR_CORRUPT || so_far == SCRUB_DAMAGED)
+        return SCRUB_DAMAGED;
+    if (e == OK || e == ERR_NOT_FOUND || e == ERR_CLOSED)
+        return so_far;
+    log_event(LOG_WARNING, "scrub_failed error=\"%s\"", err_text());
+    return SCRUB_FAILED;
+}
+
+/* ---- The log ---- */
+
+/* Reads from *at to `end`, and moves *at. ERR_CLOSED: cancelled. */
+static enum err read_log(struct integrity *i, lsn_t *at, lsn_t end, store_pace *pace)
+{
+    struct wal_reader *reader;
+    lsn_t paced = *at;
+    enum err e = OK;
+
+    TRY(wal_reader_open(node_wal(i->node), *at, &reader));
+    while (*at < end && e == OK) {
+        struct frame f;
+
+        if ((e = wal_reader_next(reader, &f)) != OK)
+            break;
+        *at = f.end;
+        if (*at - paced >= LOG_STEP_BYTES || *at >= end) {
+            e = pace(i, *at - paced) ? OK : ERR_CLOSED;
+            paced = *at;
+        }
+    }
+    wal_reader_close(reader);
+    return e;
+}
+
+static uint32_t generation_of(struct wal *wal)
+{
+    struct history h;
+
+    wal_history(wal, &h);
+    return h.generation;
+}
+
+/* ERR_CORRUPT: at least one segment is damaged. */
+static enum err check_log(struct integrity *i, store_pace *pace)
+{
+    struct wal *wal = node_wal(i->node);
+    uint32_t generation = generation_of(wal);
+    lsn_t at = wal_damaged_end(wal), end = wal_written(wal);
+    enum err result = at > 0 ? ERR_CORRUPT : OK;
+
+    while (at < end) {
+        struct wal_figures log;
+        enum err e;
+
+        wal_figures(wal, &log);
+        at = at > log.first ? at : log.first;
+        e = read_log(i, &at, end, pace);
+        if (generation_of(wal) != generation) /* a full sync has replaced the log */
+            return OK;
+        wal_figures(wal, &log);
+        if (e == OK || at < log.first) /* retention has deleted the segment */
+            continue;
+        if (e != ERR_CORRUPT && e != ERR_RANGE) /* ERR_RANGE: the file of a segment is missing */
+            return e;
+        log_event(LOG_WARNING, "log_damaged position=%" PRIu64 " error=\"%s\"", at, err_text());
+        TRY(wal_give_up(wal, at, &at));
+        atomic_fetch_add(&i->log_found, 1);
+        result = ERR_CORRUPT;
+    }
+    return result;
+}
+
+/* ---- Both ---- */
+
+void scrub_suspects(struct integrity *i)
+{
+    check_store_suspects(i);
+    if (atomic_exchange(&i->log_suspect, false))
+        (void)worse(SCRUB_CLEAN, check_log(i, full_speed));
+}
+
+enum scrub_result scrub_all(struct integrity *i)
+{
+    struct store *store = node_store(i->node);
+    struct store_live_file *files;
+    struct wal_figures log;
+    size_t count = store_live_files(store, &files);
+    enum scrub_result result = SCRUB_CLEAN;
+    uint64_t total, done = 0;
+
+    wal_figures(node_wal(i->node), &log);
+    total = log.written - log.first;
+    for (size_t k = 0; k < count; k++)
+        total += files[k].bytes;
+    atomic_store(&i->done_bytes, 0);
+    atomic_store(&i->total_bytes, total);
+    log_event(LOG_NOTICE, "scrub_begins files=%zu bytes=%" PRIu64, count, total);
+    for (size_t k = 0; k < count && goes_on(i); k++) {
+        const struct store_check check = {.number = files[k].number, .from_disk = true, .pace = limited_speed, .context = i};
+
+        result = worse(result, store_check_file(store, &check));
+        done += files[k].bytes;
+        atomic_store(&i->done_bytes, done);
+    }
+    free(files);
+    if (goes_on(i))
+        result = worse(result, check_log(i, limited_speed));
+    if (!goes_on(i))
+        return SCRUB_NONE;
+    atomic_store(&i->done_bytes, total);
+    return result;
+}

@@ -1,0 +1,36 @@
+/*
+ * repl_damage.h - replication on a node with damaged files.
+ *
+ * A damaged replica asks for a full sync, unless its master is damaged too. Until the copy is in place it follows the stream, and skips the
+ * changes that need an unreadable row. A damaged node gives no full sync, but replicas that have a copy go on following it.
+ */
+#ifndef CAIRN_SERVER_REPLICATION_REPL_DAMAGE_H
+#define CAIRN_SERVER_REPLICATION_REPL_DAMAGE_H
+
+#include <stdbool.h>
+#include <stddef.h>
+
+#include "base/err.h"
+#include "base/types.h"
+
+struct repl;
+struct repl_peer_history;
+
+#define REPL_DAMAGED "NOMASTERLINK This node has damaged files and gives no full sync until they are repaired"
+
+/* Ends the link of a damaged replica now and then, so that the next handshake can ask for a full sync. */
+void repl_damage_tick(struct repl *r, msec_t now_ms);
+
+/* In the handshake. */
+bool repl_damage_wants_copy(struct repl *r, const struct repl_peer_history *master);
+
+/* After a full sync has replaced the data. */
+enum err repl_damage_replaced(struct repl *r) WARN_UNUSED;
+
+/* A command of the stream has failed with e. True: a damaged file is the reason, and the data is durably marked as incomplete. */
+bool repl_damage_skips(struct repl *r, enum err e) WARN_UNUSED;
+
+/* Replicas that are connected now. */
+size_t repl_replica_count(struct repl *r);
+
+#endif
