@@ -21,7 +21,8 @@ static enum err scrub(struct call *c) /* INTEGRITY SCRUB [CANCEL] */
     struct integrity *i = node_integrity(c->node);
 
     if (c->argc == 2)
-        return integrity_scrub_start(i) ? reply_status(c, "Background scrub started") : reply_error(c, "ERR A scrub is already in progress");
+        return integrity_scrub_start(i) ? reply_status(c, "Background scrub started")
+                                        : reply_error(c, "ERR A scrub is already in progress");
     if (c->argc > 3 || !slice_is(c->argv[2], "cancel"))
         return reply_syntax(c);
     return integrity_scrub_cancel(i) ? reply_ok(c) : reply_error(c, "ERR No scrub is in progress");

@@ -155,7 +155,8 @@ const struct option option_table[] = {
     B("stop-writes-on-bgsave-error", NULL, ACC, "yes", "accepted"),
     E("sanitize-dump-payload", NULL, ACC, "no", sanitize_words, "payloads are always checked"),
     I("shutdown-timeout", NULL, 0, "10", 0, INT32_MAX, "seconds that a stopping master waits for its replicas, and again for the archive"),
-    Z("shutdown-on-sigint", OPTION_LIST, 0, "default", shape_shutdown, "options of SHUTDOWN for SIGINT: save, nosave, now, force, failover"),
+    Z("shutdown-on-sigint", OPTION_LIST, 0, "default", shape_shutdown,
+      "options of SHUTDOWN for SIGINT: save, nosave, now, force, failover"),
     Z("shutdown-on-sigterm", OPTION_LIST, 0, "default", shape_shutdown, "the same for SIGTERM"),
     /* Memory */
     M("maxmemory", NULL, 0, "0", 0, ANY, "budget of working set, caches and write buffers; 0: half of the machine"),
