@@ -9,7 +9,7 @@
 
 #include "base/slice.h"
 
-enum { BLOCK_KEYS_BYTES_MAX = 16 << 20 }; /* of a block, before and after decompression; larger ones give no keys */
+enum { BLOCK_KEYS_BYTES_MAX = 16 << 20 }; /* of a block, before and after decompression, and of all keys that it gives */
 
 /* block: without its trailer. A key may be given more than once. */
 typedef void block_keys_each(void *context, struct slice key);
