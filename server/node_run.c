@@ -125,6 +125,7 @@ static void serve_data(struct main_loop *m)
 {
     struct node *n = m->node;
 
+    repl_source_start(n->repl);
     atomic_store_explicit(&n->loading, false, memory_order_release);
     repl_start(n->repl);
     if (n->cluster_service != NULL)

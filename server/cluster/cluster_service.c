@@ -518,7 +518,7 @@ static enum err copy_id_open(struct cluster_service *s, struct cluster_options *
 
     check(getrandom(&random, sizeof random, 0) == sizeof random);
     vfs_path(log_dir, node_dir(s->node), "log");
-    core->no_history = wal_tail(node_wal(s->node)) == 0;
+    core->no_history = wal_tail(node_wal(s->node)) == 0 && set_keys(node_set(s->node), 0) == 0; /* an import is not logged */
     return copy_id_get(vfs_posix(), log_dir, random, &core->copy_id);
 }
 

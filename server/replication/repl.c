@@ -229,7 +229,6 @@ static enum err history_open(struct repl *r, bool lossless)
     }
     config_words_free(words, count);
     was_replica = repl_source_load(r);
-    r->started_empty = !has_primary && !was_replica && wal_tail(r->wal) == 0;
     if (has_primary || (was_replica && node_is_cluster(r->node)))
         return repl_role_follow(r);
     if (was_replica)

@@ -34,6 +34,9 @@ struct wal;
 struct store;
 enum err repl_load_resume(struct wal *wal, struct store *store) WARN_UNUSED;
 
+/* After recovery and import, before the first write: notes whether this node begins as an empty master. */
+void repl_source_start(struct repl *r);
+
 /* Workers run: the threads start; with `replicaof` in the configuration the link too. */
 void repl_start(struct repl *r);
 /* No more threads, no more links; NULL is fine. repl_close: workers are gone. */

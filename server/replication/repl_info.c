@@ -122,9 +122,7 @@ void repl_info(void *context, struct buf *out)
     struct history h;
     struct wal_figures w;
     bool replica = node_is_replica(r->node);
-    uint64_t imported, expired;
 
-    node_imported(r->node, &imported, &expired);
     wal_history(r->wal, &h);
     wal_figures(r->wal, &w);
     LINE(out, "role:%s", replica ? "slave" : "master");
@@ -133,7 +131,7 @@ void repl_info(void *context, struct buf *out)
     replicas_lines(r, now, out);
     ship_lines(r, out);
     LINE(out, "master_failover_state:%s", repl_failover_name(r));
-    LINE(out, "started_empty:%d", r->started_empty && imported == 0);
+    LINE(out, "started_empty:%d", atomic_load(&r->started_empty));
     LINE(out, "data_loss_detected:%d", repl_data_lost(r) || (replica && atomic_load(&r->keeps_data)));
     LINE(out, "master_replid:%.40s", h.replid);
     LINE(out, "master_replid2:%.40s",

@@ -84,7 +84,6 @@ struct repl {
     struct wal *wal;
     struct repl_settings settings;
     bool started;
-    bool started_empty; /* this process began with an empty log, and as a master */
     struct repl_verify *verify;
     msec_t ask_copy_ms; /* the main thread's: repl_damage_tick */
     size_t cores_lanes; /* repl-apply-threads 0 */
@@ -122,6 +121,7 @@ struct repl {
     /* Any thread */
     _Atomic int link_state;   /* enum repl_link_state */
     atomic_bool whole;        /* the data is a complete copy of the primary's history */
+    atomic_bool started_empty; /* this process began as a master without any data */
     atomic_bool keeps_data;   /* the master has come back without its data */
     atomic_bool data_lost;    /* repl_set_data_lost */
     _Atomic uint64_t copy_bytes;   /* received of the copy under way */

@@ -129,6 +129,11 @@ static bool has_keys(struct repl *r)
     return false;
 }
 
+void repl_source_start(struct repl *r)
+{
+    atomic_store(&r->started_empty, !node_is_replica(r->node) && wal_tail(r->wal) == 0 && !has_keys(r));
+}
+
 static bool is_unrelated(struct repl *r, const struct repl_peer_history *master)
 {
     struct history own;
@@ -138,18 +143,27 @@ static bool is_unrelated(struct repl *r, const struct repl_peer_history *master)
     return master->known && !history_branch(&own, wal_tail(r->wal), &master->history, master->tail, &branch);
 }
 
+static bool contains(struct slice text, const char *part)
+{
+    return text.size > 0 && memmem(text.data, text.size, part, strlen(part)) != NULL;
+}
+
 /* A master that came back empty does not become acceptable because clients have written to it since. */
 static enum err came_back_empty(struct repl_wire *w, const struct repl_peer_history *master, bool *empty)
 {
     const char *refused = w->repl->refused_replid;
-    struct slice keyspace;
+    struct slice info;
     enum err e;
 
     *empty = master->started_empty || (refused[0] != '\0' && history_holds(&master->history, refused, 0, master->tail));
     if (*empty)
         return OK;
-    e = repl_ask_info(w, "keyspace", &keyspace);
-    *empty = e == OK && (keyspace.size == 0 || memmem(keyspace.data, keyspace.size, ":keys=", 6) == NULL);
+    e = repl_ask_info(w, "persistence", &info);
+    if (e == OK && contains(info, "\nloading:1")) /* it has no keys yet */
+        return err_set(ERR_IO, "the master is loading its data");
+    if (e == OK)
+        e = repl_ask_info(w, "keyspace", &info);
+    *empty = e == OK && !contains(info, ":keys=");
     return e == ERR_NOT_FOUND ? OK : e;
 }
 

@@ -9,7 +9,7 @@ from harness.cluster import Cluster, cli
 from harness.one_shard import make_shard
 from harness.replicas import wait_caught_up, wait_linked
 from harness.runner import equal, test, true
-from harness.server import SUBJECT, Server, redis, wait_until
+from harness.server import REDIS, SUBJECT, Server, redis, wait_until
 
 KEYS = 500
 CHECK = os.path.join(os.path.dirname(SUBJECT), "tools", "cairn-check")
@@ -150,6 +150,34 @@ def _() -> None:
         for node in (second, new):
             cli("-p", node.port, "CLUSTER", "FORGET", dead)
             true(dead not in cluster.table(node), "the dead node is forgotten")
+
+
+@test("a master that takes over the folder of a Redis cluster node has not lost data")
+def _() -> None:
+    with Cluster(2, binaries=[REDIS, REDIS], create=False, appendonly="no", repl_diskless_sync_delay=0,
+                 repl_ping_replica_period=1) as cluster:
+        master = cluster.nodes[0]
+        make_shard(cluster, fill)
+        with master.connect() as c:
+            c.must("SAVE")
+        master.kill()
+        master.binary = SUBJECT
+        master.start()
+        equal((replication(master, "data_loss_detected"), keys_of(master)), ("0", KEYS))
+
+
+@test("a replica follows a master that comes back with another history and with its data, however long it loads")
+def _() -> None:
+    with redis(appendonly="no", requirepass="secret", repl_diskless_sync_delay=0) as master, \
+            Server(replicaof=["127.0.0.1", master.port], masterauth="secret") as replica:
+        fill(master)
+        wait_until(lambda: keys_of(replica) == KEYS, 30, "the first copy")
+        with master.connect() as c:
+            c.must("CONFIG", "SET", "appendonly", "yes")  # an append-only file does not keep the replication id
+        wait_until(lambda: master.info()["aof_rewrite_in_progress"] == master.info()["aof_rewrite_scheduled"] == "0", 30, "it is written")
+        master.restart(appendonly="yes", key_load_delay=3000, loading_process_events_interval_bytes=1024)
+        wait_until(lambda: replication(replica, "master_replid") == replication(master, "master_replid"), 30, "the replica follows")
+        equal(keys_of(replica), KEYS)
 
 
 def wait_refusal(replica: Server) -> None:
