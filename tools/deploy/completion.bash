@@ -35,7 +35,7 @@ _cairn_cluster() {
 _cairn_snapshot() {
     local word=${COMP_WORDS[COMP_CWORD]}
     if [ "$COMP_CWORD" -eq 1 ]; then
-        mapfile -t COMPREPLY < <(compgen -W "backup list show verify prune restore push pull export import" -- "$word")
+        mapfile -t COMPREPLY < <(compgen -W "backup list log show verify prune restore push pull export import" -- "$word")
     elif [[ $word == -* ]]; then
         mapfile -t COMPREPLY < <(compgen -W "$("${COMP_WORDS[0]}" "${COMP_WORDS[1]}" --help 2>/dev/null |
             grep -o -- '--[a-z-]*' | sort -u)" -- "$word")
