@@ -33,3 +33,5 @@ endif()
 foreach(name lua_json lua_msgpack lua_struct)
     fuzzer(${name} SOURCES fuzz_${name}.c USES fuzz_script)
 endforeach()
+fuzzer(operator_input SOURCES fuzz_operator_input.c ../../tools/snapshot/moment.c ../../tools/snapshot/link_url.c
+    ../../tools/snapshot/entry.c USES base)
