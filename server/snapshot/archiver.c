@@ -11,13 +11,11 @@
 #include "base/log.h"
 #include "base/thread.h"
 #include "persistence/archive_notes.h"
-#include "persistence/atomic_file.h"
-#include "persistence/encrypted/encrypted_vfs.h"
-#include "persistence/s3/s3_vfs.h"
 #include "persistence/wal.h"
 #include "persistence/wal_reader.h"
 #include "server/conf/config.h"
 #include "server/node/node.h"
+#include "server/snapshot/archive_place.h"
 #include "server/snapshot/origin.h"
 #include "server/snapshot/slot_record.h"
 #include "server/snapshot/snapshots.h"
@@ -35,10 +33,7 @@ struct archiver {
     struct node *node;
     pthread_t thread;
     /* The thread's own */
-    char dir[VFS_PATH_MAX]; /* the repository's log folder */
-    struct vfs *medium;     /* the system's, or object storage */
-    struct vfs *vfs;        /* the same, or one on it that encrypts */
-    struct key key;
+    struct archive_place place;
     struct archive_run run; /* replid "": none */
     uint32_t generation;    /* of the log that it continues */
     struct archive_notes notes; /* of the run */
@@ -183,7 +178,7 @@ static enum err notes_open(struct archiver *a, const struct archive_run *run)
     enum err e;
 
     archive_notes_free(&a->notes);
-    e = archive_notes_load(a->vfs, a->dir, run, &a->notes);
+    e = archive_notes_load(a->place.vfs, a->place.dir, run, &a->notes);
     a->notes_saved = e == OK && !a->notes.stepped_down;
     a->notes.stepped_down = false;
     if (e == ERR_NOT_FOUND)
@@ -198,7 +193,7 @@ static enum err notes_save(struct archiver *a, const struct archive_run *run)
     a->notes_saved = a->notes_saved && a->notes.interval_s == interval_s;
     a->notes.interval_s = interval_s;
     if (slot_record_add_to(record_of(a), &a->notes, run->reached_ms) || !a->notes_saved)
-        TRY(archive_notes_save(a->vfs, a->dir, run, &a->notes));
+        TRY(archive_notes_save(a->place.vfs, a->place.dir, run, &a->notes));
     a->notes_saved = true;
     slot_record_saved(record_of(a));
     return OK;
@@ -215,7 +210,7 @@ static enum err run_take(struct archiver *a, const struct history *h)
 
     a->run.replid[0] = '\0';
     TRY(origin_record(a->node));
-    TRY(archive_runs(a->vfs, a->dir, &runs, &count));
+    TRY(archive_runs(a->place.vfs, a->place.dir, &runs, &count));
     known = reached_of(runs, count, h->replid, &last);
     if (known && last.reached > wal_tail(node_wal(a->node))) {
         free(runs);
@@ -230,14 +225,14 @@ static enum err run_take(struct archiver *a, const struct history *h)
         begin(a, runs, count, h, &run);
     free(runs);
     if (goes_on) {
-        e = archive_resume(a->vfs, a->dir, &run);
+        e = archive_resume(a->place.vfs, a->place.dir, &run);
     } else {
         if (known)
             note_gap(a, last.reached, run.begun);
         memcpy(run.replid, h->replid, sizeof run.replid);
         run.reached = run.begun;
         run.reached_ms = run.begun_ms;
-        e = archive_begin(a->vfs, a->dir, &run, h);
+        e = archive_begin(a->place.vfs, a->place.dir, &run, h);
     }
     TRY(e);
     TRY(notes_open(a, &run));
@@ -292,7 +287,7 @@ static enum err ship(struct archiver *a, lsn_t to)
         if (e == OK && !is_same_log(a))
             e = ERR_AGAIN;
         if (e == OK)
-            e = archive_add(a->vfs, a->dir, &a->run, &part);
+            e = archive_add(a->place.vfs, a->place.dir, &a->run, &part);
         if (e == OK)
             hold_at(a, a->run.reached);
     }
@@ -303,72 +298,15 @@ static enum err ship(struct archiver *a, lsn_t to)
 
 /* ---- A round ---- */
 
-static void key_use(struct archiver *a, const struct key *key)
-{
-    if (strcmp(a->key.id, key != NULL ? key->id : "") == 0)
-        return;
-    if (a->vfs != a->medium)
-        encrypted_vfs_free(a->vfs);
-    a->key = key != NULL ? *key : (struct key){.id = ""};
-    a->vfs = key != NULL ? encrypted_vfs_new(a->medium, &a->key) : a->medium;
-    a->run.replid[0] = '\0';
-}
-
-/* Nothing goes in clear into a repository that is encrypted. */
-static enum err key_find(struct archiver *a, const char *path, struct slice mark)
-{
-    struct buf file = {0};
-    const char *name = config_string(node_config(a->node), "archive-key-file", &file);
-    bool named = name[0] != '\0';
-    struct key key;
-    enum err e = named ? key_load(name, &key) : OK;
-
-    buf_free(&file);
-    TRY(e);
-    e = mark_check(path, mark, named ? &key : NULL);
-    if (e == OK)
-        key_use(a, named ? &key : NULL);
-    return e == OK ? OK : err_context(e, "archive-key-file");
-}
-
-static void medium_leave(struct archiver *a)
-{
-    key_use(a, NULL);
-    if (a->medium != vfs_posix())
-        s3_vfs_close(a->medium);
-    a->vfs = a->medium = vfs_posix();
-    a->dir[0] = a->run.replid[0] = '\0';
-}
-
-static enum err medium_use(struct archiver *a, const char *path)
-{
-    char dir[VFS_PATH_MAX];
-
-    vfs_path(dir, path, ARCHIVE_FOLDER);
-    if (strcmp(dir, a->dir) == 0)
-        return OK;
-    medium_leave(a);
-    if (s3_is_url(path))
-        TRY(s3_vfs_open(&(struct s3_options){.url = path, .cancelled = &a->stopping}, &a->medium));
-    a->vfs = a->medium;
-    memcpy(a->dir, dir, sizeof a->dir);
-    return OK;
-}
-
 static enum err find_repository(struct archiver *a, const char *path)
 {
-    struct buf mark = {0};
-    enum err e;
+    struct buf key_file = {0};
+    enum err e = archive_place_find(&a->place, path, config_string(node_config(a->node), "archive-key-file", &key_file));
 
-    if (strlen(path) >= VFS_PATH_MAX - 256)
-        return err_set(ERR_INVALID, "archive-repository: the path is too long");
-    TRY(medium_use(a, path));
-    e = atomic_file_read(a->medium, path, REPOSITORY_MARK, REPOSITORY_MARK_BYTES_MAX, &mark);
-    if (e == ERR_NOT_FOUND) /* a disk that is not mounted must not become a folder on this one */
-        e = err_set(e, "%s is no repository: cairn-snapshot backup makes one", path);
-    if (e == OK)
-        e = key_find(a, path, buf_slice(&mark));
-    buf_free(&mark);
+    buf_free(&key_file);
+    if (a->place.changed)
+        a->run.replid[0] = '\0';
+    a->place.changed = false;
     return e;
 }
 
@@ -392,7 +330,7 @@ static enum err round_run(struct archiver *a, const char *path)
         e = notes_save(a, &a->run);
     if (e == OK) {
         a->run.reached_ms = now_ms;
-        e = archive_save(a->vfs, a->dir, &a->run);
+        e = archive_save(a->place.vfs, a->place.dir, &a->run);
     }
     if (e != OK) { /* the next round looks at what the repository has, and the log */
         a->run.replid[0] = '\0';
@@ -526,7 +464,7 @@ struct archiver *archiver_new(struct node *n)
 
     check(a != NULL);
     a->node = n;
-    a->vfs = a->medium = vfs_posix();
+    archive_place_init(&a->place, &a->stopping);
     a->hold = -1;
     pthread_mutex_init(&a->lock, NULL);
     thread_cond_init(&a->wake);
@@ -566,7 +504,7 @@ void archiver_free(struct archiver *a)
     if (a->running)
         pthread_join(a->thread, NULL);
     rest(a);
-    medium_leave(a);
+    archive_place_fini(&a->place);
     archive_notes_free(&a->notes);
     pthread_mutex_destroy(&a->lock);
     pthread_cond_destroy(&a->wake);
