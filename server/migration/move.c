@@ -25,8 +25,10 @@
 #include "server/run/call.h"
 #include "server/run/execute.h"
 #include "server/run/gate.h"
+#include "server/snapshot/slot_record.h"
+#include "server/snapshot/snapshots.h"
 
-enum { KEEPER_MS = 100, ASK_AGAIN_MS = 100 };
+enum { KEEPER_MS = 100, ASK_AGAIN_MS = 100, ARCHIVE_MS = 1000 };
 
 /* ---- A job ---- */
 
@@ -99,6 +101,13 @@ void move_free(struct move *v)
     free(v);
 }
 
+/* These may be the node's last slots. */
+static void archive_soon(struct moves *m)
+{
+    if (node_snapshots(m->node) != NULL)
+        slot_record_hurry(snapshots_slot_record(node_snapshots(m->node)));
+}
+
 enum err move_enter(struct move *v)
 {
     struct moves *m = v->moves;
@@ -119,6 +128,8 @@ enum err move_enter(struct move *v)
         m->list = v;
     }
     pthread_mutex_unlock(&m->lock);
+    if (e == OK && !v->import)
+        archive_soon(m);
     return e;
 }
 
@@ -289,6 +300,7 @@ static void tidy(struct moves *m)
 static void *keeper_run(void *context)
 {
     struct moves *m = context;
+    msec_t archived_ms = 0;
 
     pthread_mutex_lock(&m->lock);
     while (!m->stopping) {
@@ -302,6 +314,10 @@ static void *keeper_run(void *context)
         if (mark)
             (void)moves_tell_replicas(m, false);
         moves_tell_open(m);
+        if (atomic_load(&m->active) > atomic_load(&m->arriving) && now - archived_ms >= ARCHIVE_MS) {
+            archived_ms = now;
+            archive_soon(m);
+        }
         pthread_mutex_lock(&m->lock);
         tidy(m);
         if (m->stopping)

@@ -38,11 +38,14 @@ struct archiver {
     uint32_t generation;    /* of the log that it continues */
     struct archive_notes notes; /* of the run */
     bool notes_saved;
+    char start_replid[HISTORY_ID_BYTES + 1]; /* the history at the start, until this process has added to its archive */
+    lsn_t start_tail;
+    char foreign[HISTORY_ID_BYTES + 1]; /* a history whose archive is not this log's; "": none */
     msec_t tried_ms;
     /* Under lock */
     pthread_mutex_t lock;
     pthread_cond_t wake;
-    bool running;
+    bool running, hurried;
     bool finishing, finished; /* the last round is wanted; it is over */
     atomic_bool stopping; /* requests to object storage read it without the lock */
     int hold; /* of the log, at `position`; -1: none */
@@ -201,6 +204,16 @@ static enum err notes_save(struct archiver *a, const struct archive_run *run)
 
 /* ---- The run ---- */
 
+/* The log was cut, or the disk is a snapshot of another node's. Going on later, when this log is long enough, would mix two histories. */
+static enum err refuse_foreign(struct archiver *a, const struct history *h)
+{
+    if (strcmp(a->foreign, h->replid) != 0)
+        TRY(origin_disown(a->node, a->start_tail));
+    memcpy(a->foreign, h->replid, sizeof a->foreign);
+    return err_set(ERR_INVALID, "the repository has more of history %.8s than this node had: restart it, so that it begins a history of "
+                                "its own, and take a backup", h->replid);
+}
+
 static enum err run_take(struct archiver *a, const struct history *h)
 {
     struct archive_run *runs, run = {.begun = 0}, last = {.begun = 0};
@@ -209,12 +222,14 @@ static enum err run_take(struct archiver *a, const struct history *h)
     enum err e;
 
     a->run.replid[0] = '\0';
+    if (strcmp(a->foreign, h->replid) == 0)
+        return refuse_foreign(a, h);
     TRY(origin_record(a->node));
     TRY(archive_runs(a->place.vfs, a->place.dir, &runs, &count));
     known = reached_of(runs, count, h->replid, &last);
-    if (known && last.reached > wal_tail(node_wal(a->node))) {
+    if (known && strcmp(h->replid, a->start_replid) == 0 && last.reached > a->start_tail) {
         free(runs);
-        return err_set(ERR_INVALID, "the repository has more of history %.8s than this node: another server archives it", h->replid);
+        return refuse_foreign(a, h);
     }
     goes_on = known && log_has(a, last.reached);
     if (goes_on)
@@ -236,6 +251,7 @@ static enum err run_take(struct archiver *a, const struct history *h)
     }
     TRY(e);
     TRY(notes_open(a, &run));
+    a->start_replid[0] = '\0';
     hold_at(a, run.reached);
     a->run = run;
     a->generation = h->generation;
@@ -368,7 +384,7 @@ static void step_down(struct archiver *a, const char *path)
         log_event(LOG_WARNING, "archive_failed error=\"%s\"", err_text());
 }
 
-/* A change of slots is archived at once: until then no restore knows who owns them. */
+/* A change of slots is archived at the next look: until then no restore knows who owns them. */
 static bool is_due(const struct archiver *a)
 {
     return (a->error[0] == '\0' && slot_record_has_news(record_of(a))) ||
@@ -412,13 +428,14 @@ static void *run(void *context)
     while (!a->stopping && !a->finished) {
         bool last = a->finishing;
 
+        a->hurried = false;
         pthread_mutex_unlock(&a->lock);
         look(a, last);
         pthread_mutex_lock(&a->lock);
         a->finished = last;
         if (last)
             pthread_cond_broadcast(&a->wake);
-        else if (!a->stopping && !a->finishing)
+        else if (!a->stopping && !a->finishing && !a->hurried)
             (void)thread_wait_until(&a->wake, &a->lock, clock_steady_ms() + LOOK_MS);
     }
     pthread_mutex_unlock(&a->lock);
@@ -458,11 +475,25 @@ static void tick(void *context, msec_t now_ms)
         slot_record_forget(record_of(a));
 }
 
+static void hurry(void *context)
+{
+    struct archiver *a = context;
+
+    pthread_mutex_lock(&a->lock);
+    a->hurried = true;
+    pthread_cond_broadcast(&a->wake);
+    pthread_mutex_unlock(&a->lock);
+}
+
 struct archiver *archiver_new(struct node *n)
 {
     struct archiver *a = calloc(1, sizeof *a);
+    struct history h;
 
     check(a != NULL);
+    wal_history(node_wal(n), &h);
+    memcpy(a->start_replid, h.replid, sizeof a->start_replid);
+    a->start_tail = wal_tail(node_wal(n));
     a->node = n;
     archive_place_init(&a->place, &a->stopping);
     a->hold = -1;
@@ -470,6 +501,7 @@ struct archiver *archiver_new(struct node *n)
     thread_cond_init(&a->wake);
     watch_section_add(node_watch(n), "archive", section, a);
     node_add_tick(n, tick, a);
+    slot_record_on_hurry(record_of(a), hurry, a);
     return a;
 }
 

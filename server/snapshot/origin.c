@@ -1,6 +1,6 @@
 /*
  * origin.c - two small files in the log folder. `restored` is left by cairn-snapshot (persistence/restored.h). `home` holds the host's
- * name and the identity of the folder, which differ in a copy.
+ * name and the identity of the folder, which differ in a copy; or the position that origin_disown was given.
  *
  * A folder that was merely moved looks like a copy. That is harmless: replicas continue without a full sync, and the repository treats the
  * new history as a successor unless the old one goes on beside it. A replica takes its master's history, so it needs none of its own.
@@ -8,6 +8,7 @@
 #include "server/snapshot/origin.h"
 
 #include "base/check.h"
+#include "base/num.h"
 #include "base/rng.h"
 #include "persistence/atomic_file.h"
 #include "persistence/restored.h"
@@ -16,12 +17,15 @@
 
 #include <errno.h>
 #include <fcntl.h>
+#include <inttypes.h>
 #include <limits.h>
+#include <stdio.h>
 #include <sys/random.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
 #define HOME_FILE "home"
+#define DISOWNED "disowned at "
 
 enum { HOME_BYTES_MAX = 1024 };
 
@@ -66,6 +70,35 @@ enum err origin_record(struct node *n)
     return e;
 }
 
+enum err origin_disown(struct node *n, lsn_t common)
+{
+    char dir[VFS_PATH_MAX], text[64];
+
+    vfs_path(dir, node_dir(n), "log");
+    snprintf(text, sizeof text, DISOWNED "%" PRIu64, common);
+    return atomic_file_write(vfs_posix(), dir, HOME_FILE, slice_str(text));
+}
+
+/* What this node wrote after that position is no part of the old history, although it bore its id. */
+static enum err ancestors_end(struct node *n, const char *dir)
+{
+    const size_t prefix = strlen(DISOWNED);
+    struct buf text = {0};
+    struct history h;
+    lsn_t common;
+    bool disowned = atomic_file_read(vfs_posix(), dir, HOME_FILE, HOME_BYTES_MAX, &text) == OK && text.size > prefix &&
+                    memcmp(text.data, DISOWNED, prefix) == 0 && num_parse_u64(slice_of(text.data + prefix, text.size - prefix), &common);
+
+    buf_free(&text);
+    if (!disowned || node_is_replica(n))
+        return OK;
+    wal_history(node_wal(n), &h);
+    for (uint32_t i = 0; i < h.ancestors_count; i++)
+        if (h.ancestors[i].end > common)
+            h.ancestors[i].end = common;
+    return wal_history_inherit(node_wal(n), &h);
+}
+
 static enum err history_begin(struct node *n, bool restored)
 {
     char replid[HISTORY_ID_BYTES + 1] = "";
@@ -102,5 +135,6 @@ enum err origin_check(struct node *n)
     if (e != OK || same)
         return e == ERR_NOT_FOUND ? OK : e;
     TRY(history_begin(n, false));
+    TRY(ancestors_end(n, dir));
     return origin_record(n);
 }

@@ -5,6 +5,7 @@
 #define CAIRN_SERVER_SNAPSHOT_ORIGIN_H
 
 #include "base/err.h"
+#include "base/types.h"
 
 struct node;
 
@@ -13,5 +14,8 @@ enum err origin_check(struct node *n) WARN_UNUSED;
 
 /* Before the node archives: records where the log folder is, so that a later start notices a copy of it. */
 enum err origin_record(struct node *n) WARN_UNUSED;
+
+/* Makes the next start treat the folder as a copy, which has only the log up to `common` in common with the original. */
+enum err origin_disown(struct node *n, lsn_t common) WARN_UNUSED;
 
 #endif

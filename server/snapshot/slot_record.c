@@ -15,14 +15,16 @@
 enum { PENDING_MAX = ARCHIVE_CHANGES_MAX / 4 };
 
 struct slot_record {
-    pthread_mutex_t lock; /* guards everything */
+    void (*wake)(void *context); /* set once; NULL: there is no archiver */
+    void *wake_context;
+    pthread_mutex_t lock; /* guards the rest */
     char node[ARCHIVE_NODE_ID_BYTES + 1];
     struct buf peers;
     uint8_t base[SLOTS], now[SLOTS];
     struct archive_change base_change; /* the last one that went into the base */
     struct archive_changes pending;
     size_t added; /* so many of them are in notes that are being saved */
-    bool news;
+    bool news, has_slots;
 };
 
 struct slot_record *slot_record_new(void)
@@ -86,6 +88,7 @@ void slot_record_map(struct slot_record *r, const struct cluster_map *map, uint6
     struct archive_change when = {.epoch = epoch};
     uint8_t states[SLOTS], any = 0;
     size_t before;
+    bool emptied;
 
     for (unsigned slot = 0; slot < SLOTS; slot++)
         any |= states[slot] = state_of(map, slot);
@@ -105,7 +108,26 @@ void slot_record_map(struct slot_record *r, const struct cluster_map *map, uint6
     archive_changes_diff(&r->pending, r->now, states, &when);
     r->news |= r->pending.count > before;
     memcpy(r->now, states, sizeof states);
+    emptied = r->has_slots && any == 0;
+    r->has_slots = any != 0;
     pthread_mutex_unlock(&r->lock);
+    if (emptied)
+        slot_record_hurry(r);
+}
+
+void slot_record_hurry(struct slot_record *r)
+{
+    pthread_mutex_lock(&r->lock);
+    r->news = true;
+    pthread_mutex_unlock(&r->lock);
+    if (r->wake != NULL)
+        r->wake(r->wake_context);
+}
+
+void slot_record_on_hurry(struct slot_record *r, void (*wake)(void *context), void *context)
+{
+    r->wake = wake;
+    r->wake_context = context;
 }
 
 /* ---- For the archiver ---- */

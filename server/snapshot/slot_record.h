@@ -18,6 +18,13 @@ void slot_record_free(struct slot_record *r); /* accepts NULL */
 /* The map has changed. epoch: the configuration epoch of this node. */
 void slot_record_map(struct slot_record *r, const struct cluster_map *map, uint64_t epoch);
 
+/*
+ * Asks for a round of the archiver now. A master that gives away its last slot becomes a replica and throws its log away, so whatever it
+ * has not archived by then is lost to point-in-time recovery. Any thread, without locks of the log.
+ */
+void slot_record_hurry(struct slot_record *r);
+void slot_record_on_hurry(struct slot_record *r, void (*wake)(void *context), void *context); /* before the cluster starts */
+
 /* Whether something has changed since the last call of slot_record_add_to or slot_record_forget. */
 bool slot_record_has_news(struct slot_record *r);
 

@@ -1,4 +1,5 @@
 """Backups of clusters: from replicas, through reshards, with function libraries, and restored with one command."""
+import glob
 import os
 import shlex
 import time
@@ -200,3 +201,20 @@ def _() -> None:
         archived(*cluster.nodes)
     equal(repository.run("list").count("Owner "), 1)
     equal(dump.differences(wanted, restored_content(repository, "--until=latest")), [])
+
+
+@test("a master archives when its slots begin to move, however long its interval is", seconds=240)
+def _() -> None:
+    need_tool()
+    repository = Repository()
+    with Cluster(3) as cluster:
+        repository.backup(cluster.nodes[0])
+        everywhere(cluster.nodes, [("CONFIG", "SET", "archive-interval", "3600", "archive-repository", repository.path)])
+        source, target = cluster.owner(0), cluster.owner(16383)
+        wait_until(lambda: len(glob.glob(os.path.join(repository.path, "log", "*", "notes"))) == 3, 60, "the first round is over")
+        everywhere([source], [("SET", key, key) for key in KEYS])
+        with source.connect() as c, target.connect() as other:
+            other.must("CLIENT", "PAUSE", 60000, "WRITE")         # so the move does not end, and no slot changes its owner
+            c.must("CLUSTER", "MIGRATESLOTS", "SLOTSRANGE", 0, 5460, "NODE", cluster.id_of(target))
+        wait_until(lambda: source.info("archive")["archive_lag_bytes"] == "0", 60, "the writes are archived")
+        true(cluster.owner(0) is source, "the slots have not moved")
