@@ -113,12 +113,40 @@ def _() -> None:
         with copy, Server(**archiving(repository), replicaof=["127.0.0.1", str(original.port)]) as replica, replica.connect() as c:
             wait_until(lambda: replica.info("replication")["master_link_status"] == "up", 60, "the replica follows")
             c.must("REPLICAOF", "NO", "ONE")
+            put(original, "alone")
+            archived(replica, copy, original)
+            equal(restored_who(repository, "--until=latest"), b"alone", "while nobody writes to the others")
             for node, name in ((copy, "copy"), (replica, "replica"), (original, "original")):
                 put(node, name)
             archived(replica, copy, original)
     true("two histories" in refusal(repository, "--until=latest"), "it does not guess")
     ids = [owner["id"] for owner in json.loads(repository.run("list", "--json"))["owners"]]
     equal({restored_who(repository, "--until=latest", f"--owner={owner}") for owner in ids}, {b"original", b"copy", b"replica"})
+
+
+@test("a node whose log has gone back behind its archive adds nothing to it, until a restart gives it a history of its own")
+def _() -> None:
+    need_tool()
+    repository, earlier = Repository(), os.path.join(temporary_folder(), "earlier")
+    with Server(**archiving(repository)) as node:
+        put(node, "first")
+        repository.backup(node)
+        node.stop()
+        shutil.copytree(node.folder, earlier)
+        put(node.start(), "second")
+        node.stop()
+        for name in ("log", "store"):                             # as a disk snapshot would: the folders stay the same ones
+            for path in glob.glob(os.path.join(node.folder, name, "*")):
+                os.unlink(path)
+            shutil.copytree(os.path.join(earlier, name), os.path.join(node.folder, name), dirs_exist_ok=True)
+        node.start()
+        wait_until(lambda: "restart it" in node.info("archive")["archive_last_error"], 60, "it refuses")
+        for _ in range(5):
+            put(node, "rolled back")
+        node.stop()
+        equal(restored_who(repository, "--until=latest"), b"second")
+        archived(node.start())
+    equal(restored_who(repository, "--until=latest"), b"rolled back")
 
 
 @test("prune deletes nothing if a part of the repository cannot be read, or if a backup that stays lacks a file")

@@ -16,7 +16,7 @@
 #include <stdlib.h>
 #include <unistd.h>
 
-enum { BLOCK_BYTES = 1 << 20, NEW_OWNER_MS = 10000 };
+enum { BLOCK_BYTES = 1 << 20, NEW_OWNER_MS = 10000, LATE_MS = 15 * 60 * 1000 };
 
 static const char *owner_name;
 
@@ -87,6 +87,7 @@ struct verify {
     struct catalog *catalog;
     struct progress progress;
     uint64_t findings;
+    uint64_t failed_drills;
     uint64_t open_gaps; /* they last until now, and no backup has ended them */
 };
 
@@ -196,6 +197,18 @@ static void verify_contents(struct verify *v)
 }
 
 /* Masters archive at different times, so the last moments are always incomplete. A slot's new owner needs a moment to say so, too. */
+static bool is_usual_end(const struct catalog *c, size_t owner, const struct range *r)
+{
+    msec_t interval_ms = 0;
+
+    for (size_t i = 0; i < c->run_count; i++)
+        if (c->histories[c->runs[i].history].owner == owner && c->runs[i].notes.interval_s * INT64_C(1000) > interval_ms)
+            interval_ms = c->runs[i].notes.interval_s * INT64_C(1000);
+    if (r->failure == SOURCES_NOT_YET)
+        return r->to_ms - r->from_ms < interval_ms + LATE_MS;
+    return r->failure == SOURCES_NO_OWNER && r->to_ms - r->from_ms < NEW_OWNER_MS;
+}
+
 static void verify_gaps(struct verify *v, size_t owner)
 {
     const struct catalog_owner *o = &v->catalog->owners[owner];
@@ -207,8 +220,7 @@ static void verify_gaps(struct verify *v, size_t owner)
         bool last = i + 1 == ranges.count, open = r->to_ms > o->newest->manifest.time_ms;
         char from[PROGRESS_TEXT_MAX], to[PROGRESS_TEXT_MAX];
 
-        if (r->gap == NULL || (last && (r->failure == SOURCES_NOT_YET || (r->failure == SOURCES_NO_OWNER &&
-                                                                           r->to_ms - r->from_ms < NEW_OWNER_MS))))
+        if (r->gap == NULL || (last && is_usual_end(v->catalog, owner, r)))
             continue;
         v->open_gaps += open && last;
         printf("gap:owner %s, %s to %s UTC: %s\n", o->id, progress_moment(r->from_ms, from), progress_moment(r->to_ms, to), r->gap);
@@ -216,20 +228,26 @@ static void verify_gaps(struct verify *v, size_t owner)
     ranges_free(&ranges);
 }
 
+static bool drill_passes(struct verify *v, const struct plan_options *o)
+{
+    if (drill_run(&drill, o) == OK)
+        return true;
+    v->failed_drills++;
+    fprintf(stderr, "cairn-snapshot verify: %s\n", err_text());
+    return false;
+}
+
 /* Without --until, the backup is restored as it is, and then as far as the archive reaches. */
 static void verify_restore(struct verify *v, const char *name, size_t owner)
 {
-    struct plan_options o = {.name = name, .until = until_text, .owner = owner_name};
+    const struct catalog_owner *of = owner != CATALOG_NONE ? &v->catalog->owners[owner] : NULL;
+    struct plan_options o = {.name = name, .until = until_text, .owner = of != NULL ? of->id : owner_name};
 
-    if (owner != CATALOG_NONE)
-        o.owner = v->catalog->owners[owner].id;
-    if (drill_run(&drill, &o) != OK) {
-        found(v, err_text());
-    } else if (until_text == NULL && owner != CATALOG_NONE && v->open_gaps == 0 &&
-               v->catalog->owners[owner].seen_ms > v->catalog->owners[owner].newest->manifest.time_ms) {
+    if (of != NULL && of->newest->partial && until_text == NULL)
+        o.name = of->newest->name;
+    if (drill_passes(v, &o) && until_text == NULL && of != NULL && v->open_gaps == 0 && of->seen_ms > of->newest->manifest.time_ms) {
         o.until = "latest";
-        if (drill_run(&drill, &o) != OK)
-            found(v, err_text());
+        (void)drill_passes(v, &o);
     }
 }
 
@@ -256,9 +274,11 @@ static enum err verify_all(struct verify *v, const char *name)
     if (restore && (strcmp(name, "latest") != 0 || c->backup_count == 0 || (only != CATALOG_NONE && c->owners[only].newest == NULL)))
         verify_restore(v, name, CATALOG_NONE);
     printf("backups:%zu\nread:%s in %.1f s\nfindings:%" PRIu64 "\nstatus:%s\n", c->backup_count, progress_bytes(v->progress.done, size),
-           seconds, v->findings, v->findings > 0 ? "damaged" : v->open_gaps > 0 ? "gap" : "ok");
+           seconds, v->findings, v->findings > 0 ? "damaged" : v->failed_drills > 0 ? "not-restored" : v->open_gaps > 0 ? "gap" : "ok");
     if (v->findings > 0)
         return err_set(ERR_CORRUPT, "the repository is damaged: take a new backup into a new folder");
+    if (v->failed_drills > 0)
+        return err_set(ERR_CORRUPT, "the drill has failed for the reason above");
     if (v->open_gaps > 0)
         return err_set(ERR_NOT_FOUND, "the archive has a gap, so the latest writes cannot be restored: remove its cause and take a backup");
     return report ? report_verified(v->repository, &asked) : OK;

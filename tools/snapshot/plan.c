@@ -83,7 +83,8 @@ static bool is_continued_by(const struct catalog *c, const struct catalog_backup
 
 /*
  * Another server may have gone on from the same data. A restored copy is known to be a mere copy if the original was seen after its start;
- * otherwise it may have replaced the original. Of two that ran side by side after a promotion, either may be the real one.
+ * otherwise it may have replaced the original. Of two that ran side by side after a promotion, either may be the real one,
+ * unless the promoted one has never been written to.
  */
 static enum err rivals_check(const struct planning *p)
 {
@@ -93,7 +94,7 @@ static enum err rivals_check(const struct planning *p)
         const struct catalog_owner *other = &p->c->owners[i];
 
         if (i == p->owner || other->origin == CATALOG_ORIGINAL || other->from != p->owner || other->started_ms > p->plan->until.time_ms ||
-            (other->origin == CATALOG_RESTORED && own->seen_ms > other->started_ms))
+            (other->origin == CATALOG_RESTORED ? own->seen_ms > other->started_ms : !other->wrote))
             continue;
         if (p->plan->until.position != UINT64_MAX && other->origin == CATALOG_RESTORED)
             continue;
@@ -140,10 +141,14 @@ static enum err latest_check(const struct planning *p)
         if (b->damage != NULL && b > p->backup && !p->plan->until.wanted)
             return err_set(ERR_CORRUPT, "the newer backup %s is damaged (%s): name %s to restore that one", b->name, b->damage,
                            p->backup->name);
+        if (b->damage != NULL)
+            fprintf(stderr, "warning: backup %s is damaged and is not considered\n", b->name);
         if (p->backup->partial && b->owner == p->owner && b->partial &&
             owners_root(c, b->histories[0]) != owners_root(c, p->backup->histories[0]))
             return err_set(ERR_INVALID, "this cluster has only backups of single shards: name the backup that is meant");
     }
+    if (p->backup->partial)
+        fprintf(stderr, "warning: backup %s is of one shard, and lacks the other slots of its cluster\n", p->backup->name);
     return OK;
 }
 
@@ -222,6 +227,24 @@ static enum err stranger_find(const struct planning *p, size_t owner, size_t *ou
     return OK;
 }
 
+/* During an upgrade, only some masters of a cluster keep notes. Such a master is known to belong to it, but not which slots it had. */
+static enum err newcomers_check(const struct planning *p, const struct until *u, const struct sources *sources)
+{
+    for (const struct catalog_run *r = p->c->runs; r < p->c->runs + p->c->run_count; r++) {
+        bool known = p->c->histories[r->history].owner != p->owner || r->notes.changes.count == 0 ||
+                     r->notes.changes.all[0].from_ms > u->time_ms || r->run.reached_ms < p->backup->manifest.time_ms;
+        lsn_t end;
+
+        for (size_t i = 0; i < sources->count && !known; i++)
+            known = catalog_descends(p->c, sources->all[i].history, r->history, &end) ||
+                    catalog_descends(p->c, r->history, sources->all[i].history, &end);
+        if (!known)
+            return err_set(ERR_INVALID, "a master joined the cluster while an older version was still archiving, so the owners of its "
+                                        "slots are not known: name an earlier moment, or restore from a later backup");
+    }
+    return OK;
+}
+
 /* Only the operator knows whether such a log is of this cluster. */
 static enum err strangers_add(struct planning *p, const struct until *u, struct sources *sources)
 {
@@ -254,7 +277,9 @@ static enum err find_all(struct planning *p, const struct until *u, struct sourc
     TRY(sources_find(p->finder, p->backup, u, out));
     if (!p->backup->manifest.cluster || p->backup->partial || sources_know_slots(p->finder, p->backup))
         return OK;
-    e = strangers_add(p, u, out);
+    e = newcomers_check(p, u, out);
+    if (e == OK)
+        e = strangers_add(p, u, out);
     if (e != OK)
         sources_free(out);
     return e;
