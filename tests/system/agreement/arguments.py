@@ -148,8 +148,8 @@ class Draw:
             return self.rng.randrange(CROWD_NAMES if self.crowd else self.theme.names)
         if kind < 0.9:
             return "v" * self.rng.randrange(20)
-        if kind < 0.98:
-            return self.one_of(b"\0", b"\xff") + self.rng.randbytes(self.rng.randrange(80))
+        if kind < 0.98:           # These differ before their first zero byte, because Redis' SORT ALPHA compares no further.
+            return b"\xff%x" % self.rng.getrandbits(48) + self.rng.randbytes(self.rng.randrange(70))
         return "L" * self.rng.randrange(700, 2500)
 
     def index(self) -> int:

@@ -22,8 +22,9 @@ from harness.cluster import take_all_slots
 class Reference:
     def __init__(self, mode: Mode, counts: Counter[str], stack: contextlib.ExitStack) -> None:
         self.mode, self.counts, self.began_ms = mode, counts, int(time.time() * 1000)
-        # Redis ends the wait of a blocking command `hz` times a second.
-        self.redis = peers.redis8(cluster=mode.cluster, appendonly="no", hz=500, notify_keyspace_events=messages.EVENTS)
+        # Redis ends the wait of a blocking command `hz` times a second. Its SORT would use the locale of the environment.
+        self.redis = peers.redis8(cluster=mode.cluster, appendonly="no", hz=500, locale_collate="C",
+                                  notify_keyspace_events=messages.EVENTS)
         stack.enter_context(self.redis)
         if mode.cluster:
             with self.redis.connect() as c:
