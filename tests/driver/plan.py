@@ -42,6 +42,8 @@ SIMULATIONS = [
     ("the simulated cluster of a hundred nodes keeps its promises", "--seed 1 --nodes 100 --seconds 15"),
     ("simulated failovers among a hundred nodes keep their promises", "--failover --seed 1 --nodes 100 --seconds 15"),
     ("a simulated failover takes at most 1.3 node timeouts", "--measure --seeds 1..400 --timeout 2000 --limit 1.3"),
+    *[(f"failovers take at most 1.3 node timeouts when a {outage} is lost", f"--lose {outage} --seeds 1..100 --limit 1.3")
+      for outage in ("minority", "machine", "zone")],
     ("a second planned failover during the first keeps the promises", "--failover --seed 7004238"),
     ("a master that dies after its last message keeps the promises", "--failover --seed 7037235"),
     *[(f"the simulator finds planted bug {bug}", f"--seeds 1..400 --plant {bug}") for bug in (1, 2, 4, 8)],
