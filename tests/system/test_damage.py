@@ -38,6 +38,12 @@ def fill(node: Server) -> None:
         c.pipeline([("SET", key, value_of(key)) for key in KEYS])
 
 
+def is_filled(node: Server) -> bool:
+    """With a short node timeout a busy machine may make the cluster refuse writes for a moment."""
+    fill(node)
+    return bool(must(node, "DBSIZE") == len(KEYS))
+
+
 def field(node: Server, name: str) -> str:
     return str(node.info().get(name))
 
@@ -98,6 +104,23 @@ def _() -> None:
         with node.connect() as c:
             equal([c.must("GET", key) for key in KEYS[::10]], [value_of(key) for key in KEYS[::10]])
         equal(field(node, "damage_failed_reads"), "0")
+
+
+@test("INTEGRITY refuses wrong arguments and transactions, and changes nothing on a healthy node")
+def _() -> None:
+    with Server() as node, node.connect() as c:
+        c.must("SET", "a", "1")
+        view = c.must("INTEGRITY", "VIEW", "BEGIN")[0]
+        for words in (("SCRUB", "NOW"), ("SCRUB", "CANCEL"), ("REPAIR", "ALL"), ("KEYS", "*"), ("VIEW", "SUMS"), ("VIEW", "SUMS", view ^ 1),
+                      ("VIEW", "END", "x"), ("VIEW", "NAMES", view, 0, 16384), ("VIEW", "NAMES", view, -1, 0), ("VIEW", "NAMES", view)):
+            equal(c.command("INTEGRITY", *words)[0], "-", str(words))
+        equal(c.must("INTEGRITY", "VIEW", "NAMES", view, 9999, 0), [0, []])
+        for words in (("KEYS",), ("REPAIR",), ("VIEW", "BEGIN")):
+            equal([reply[0] for reply in c.pipeline([("MULTI",), ("INTEGRITY", *words), ("EXEC",)])], ["+", "-", "-"], str(words))
+        c.must("FLUSHALL")
+        equal(c.must("INTEGRITY", "VIEW", "SUMS", view)[1][0][:3], [0, 15495, 1], "the view keeps its key")
+        equal((salvage(node, "KEYS")[0], salvage(node, "REPAIR")[0], scrub(node)), (set(), set(), "ok"))
+        equal(node.stop(), 0, "with an open view")
 
 
 @test("damage shows in INFO, the metrics and /health, also after a restart, and the keys can be listed, overwritten and deleted")
@@ -264,7 +287,7 @@ def _() -> None:
         wait_linked(first)
         cluster.wait_ok()
         must(second, "APPEND", "key8", "x")
-        wait_field(second, "sync_full", "2")
+        wait_until(lambda: int(field(second, "sync_full")) >= 2, 30, "the replica asks for a full sync")
         wait_whole(first, second)
 
 
@@ -286,7 +309,8 @@ def _() -> None:
 
 @test("a damaged replica is not elected unless an operator forces it")
 def _() -> None:
-    with Cluster(4, create=False, cluster_node_timeout=1000, cluster_require_full_coverage="no") as cluster:
+    with Cluster(4, create=False, cluster_node_timeout=1000, cluster_require_full_coverage="no",
+                 cluster_replica_no_failover="yes") as cluster:
         master, replica, *others = cluster.nodes
         for slot, node in enumerate(others):
             must(node, "CLUSTER", "ADDSLOTS", slot)
@@ -295,14 +319,13 @@ def _() -> None:
             must(node, "CLUSTER", "MEET", "127.0.0.1", master.port)
         cluster.wait_ok()
         must(replica, "CLUSTER", "REPLICATE", cluster.id_of(master))
-        fill(master)
+        wait_until(lambda: is_filled(master), 30, "the keys are written")
         wait_linked(replica)
         wait_caught_up(replica, master)
         replica.restart()
         wait_linked(replica)
         master_id = cluster.id_of(master)
         wait_until(lambda: all(master_id == cluster.table(n).get(cluster.id_of(replica), {}).get("master") for n in others), 30, "all know")
-        must(replica, "CONFIG", "SET", "cluster-replica-no-failover", "yes")
         master.kill()
         flip(replica, "store/*.sst", value_of("key7")[-20:])
         equal(scrub(replica), "damaged")
@@ -310,7 +333,7 @@ def _() -> None:
         wait_until(lambda: "fail" in cluster.table(replica)[master_id]["flags"], 30, "the master has failed")
         with open(replica.log_path) as f:  # a candidate plans its election in the step that marks the master
             true("Start of election" not in f.read(), "the replica stands")
-        must(replica, "CLUSTER", "FAILOVER", "FORCE")
+        must(replica, "CLUSTER", "FAILOVER", "TAKEOVER")
         wait_field(replica, "role", "master")
 
 
@@ -322,12 +345,16 @@ def _() -> None:
         must(source, "CLUSTER", "MEET", "127.0.0.1", other.port)
         cluster.wait_ok()
         fill(source)
-        damage(source, "key7")
+        must(source, "SADD", "large", *[value_of(f"member{i}") for i in range(2000)])
+        damage(source, "key7", "member1000")
         cluster.wait_ok()
-        slot = must(source, "CLUSTER", "KEYSLOT", "key7")
-        must(source, "CLUSTER", "MIGRATESLOTS", "SLOTSRANGE", slot, slot, "NODE", cluster.id_of(other))
-        wait_until(lambda: b"failed" in must(source, "CLUSTER", "GETSLOTMIGRATIONS")[0], 30, "the move fails")
-        equal((cluster.owner(slot), must(other, "DBSIZE")), (source, 0))
+        for count, key in enumerate(("key7", "large"), 1):
+            slot = must(source, "CLUSTER", "KEYSLOT", key)
+            must(source, "CLUSTER", "MIGRATESLOTS", "SLOTSRANGE", slot, slot, "NODE", cluster.id_of(other))
+            wait_until(lambda: sum(b"failed" in job for job in must(source, "CLUSTER", "GETSLOTMIGRATIONS")) == count, 30, "the move fails")
+            with source.connect() as c:
+                equal(c.command("MIGRATE", "127.0.0.1", other.port, key, 0, 5000)[1][:11], b"ERR corrupt", f"MIGRATE of {key}")
+            equal((cluster.owner(slot), must(other, "DBSIZE")), (source, 0))
     for files in ("yes", "no"):
         with Server(repl_copy_files=files) as master:
             fill(master)

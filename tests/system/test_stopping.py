@@ -92,6 +92,7 @@ def _() -> None:
                 replica.pause()
                 c.must("SET", "a", "1")
                 stopper.send("SHUTDOWN")
+                wait_until(lambda: master.info("clients")["blocked_clients"] == "1", 30, "the client waits for the stop")
                 wait_until(lambda: writes_are_paused(master), 30, "writes are paused")
                 writer.send("INCR", "a")
                 c.must("CLIENT", "UNPAUSE")
