@@ -4,6 +4,7 @@
 #include "engine/type/stream_group.h"
 
 #include "base/check.h"
+#include "engine/type/stream_priv.h"
 
 #include <stdlib.h>
 
@@ -112,6 +113,12 @@ enum err stream_group_find(struct txn *t, struct obj *o, struct slice name, stru
     return get_named(t, o, stream_group_name(out->number, STREAM_GROUP_ITSELF), &out->row, sizeof out->row, &kept);
 }
 
+enum err stream_group_at(struct txn *t, struct obj *o, uint32_t number, struct stream_group *out)
+{
+    out->number = number;
+    return get_named(t, o, stream_group_name(number, STREAM_GROUP_ITSELF), &out->row, sizeof out->row, &out->name);
+}
+
 void stream_group_save(struct txn *t, struct obj *o, const struct stream_group *g)
 {
     put_named(t, o, stream_group_name(g->number, STREAM_GROUP_ITSELF), &g->row, sizeof g->row, g->name);
@@ -128,8 +135,7 @@ void stream_group_create(struct txn *t, struct obj *o, struct slice name, struct
     stream_head_set(t, o, &head);
 }
 
-/* All rows whose names begin like that. */
-static enum err remove_rows(struct txn *t, struct obj *o, struct stream_name prefix)
+enum err stream_rows_remove(struct txn *t, struct obj *o, struct stream_name prefix)
 {
     struct buf names = {0};
     uint32_t sizes[REMOVE_PIECE];
@@ -165,7 +171,7 @@ enum err stream_group_destroy(struct txn *t, struct obj *o, const struct stream_
     all.size--;
     head.groups--;
     number_put(t, o, group_names(), g->name, NULL);
-    TRY(remove_rows(t, o, all));
+    TRY(stream_rows_remove(t, o, all));
     stream_head_set(t, o, &head);
     return OK;
 }
@@ -328,7 +334,7 @@ enum err stream_consumer_destroy(struct txn *t, struct obj *o, struct stream_gro
     g->row.consumers--;
     number_put(t, o, consumer_names(g), c->name, NULL);
     rows.size--;
-    return remove_rows(t, o, rows);
+    return stream_rows_remove(t, o, rows);
 }
 
 /* ---- By name ---- */

@@ -28,6 +28,7 @@ enum { STREAM_READ_UNKNOWN = -1 };
 /* ---- Groups ---- */
 
 enum err stream_group_find(struct txn *t, struct obj *o, struct slice name, struct stream_group *out) WARN_UNUSED;
+enum err stream_group_at(struct txn *t, struct obj *o, uint32_t number, struct stream_group *out) WARN_UNUSED;
 /* There must be none of that name. */
 void stream_group_create(struct txn *t, struct obj *o, struct slice name, struct stream_id last, int64_t read);
 void stream_group_save(struct txn *t, struct obj *o, const struct stream_group *g);
@@ -96,6 +97,19 @@ enum err stream_pending_put(struct txn *t, struct obj *o, struct stream_group *g
 /* Changes g, which the caller saves, and the consumer's row. */
 enum err stream_pending_remove(struct txn *t, struct obj *o, struct stream_group *g, struct stream_id id,
                                const struct stream_pending_row *old) WARN_UNUSED;
+
+/*
+ * An entry that was released (XNACK) is pending since time 0 for a consumer that stands for nobody: it has the empty name and was never
+ * seen. Replies leave it out. For servers and file formats that know no released entries it is an ordinary consumer.
+ */
+static inline bool stream_consumer_is_nobody(const struct stream_consumer *c)
+{
+    return c->name.size == 0 && c->row.seen_ms == 0;
+}
+
+/* old: as for stream_pending_put. Saves g and that consumer. */
+enum err stream_pending_release(struct txn *t, struct obj *o, struct stream_group *g, struct stream_id id,
+                                const struct stream_pending_row *old, uint64_t deliveries, struct stream_consumer *nobody) WARN_UNUSED;
 
 /* What is pending of a group, or (consumer not NULL) of one consumer, from an id on. */
 struct stream_pending_walk {

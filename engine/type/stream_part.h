@@ -8,6 +8,9 @@
  *   STREAM_PART_GROUP_PENDING     its id at the end         struct stream_pending_row: for those who want them by group. Making needs none
  *   STREAM_PART_CONSUMER          its name                  struct stream_consumer_row; of the last group
  *   STREAM_PART_PENDING           its id at the end         struct stream_pending_row; of the last consumer
+ *   STREAM_PART_RELEASED          its id at the end         struct stream_pending_row; of the last group. Only RDB files give these
+ *   STREAM_PART_IDMP              (empty)                   struct stream_idmp_row; before the records, and perhaps again after them
+ *   STREAM_PART_IDMP_RECORD       stream_idmp_name          (empty)
  *
  * The numbers that rows refer to each other by are left out of what builds a stream: it gives its own.
  */
@@ -23,6 +26,9 @@ enum {
     STREAM_PART_GROUP_PENDING,
     STREAM_PART_CONSUMER,
     STREAM_PART_PENDING,
+    STREAM_PART_RELEASED,
+    STREAM_PART_IDMP,
+    STREAM_PART_IDMP_RECORD,
 };
 
 struct stream_part_head {

@@ -63,6 +63,23 @@ enum err stream_pending_remove(struct txn *t, struct obj *o, struct stream_group
     return OK;
 }
 
+enum err stream_pending_release(struct txn *t, struct obj *o, struct stream_group *g, struct stream_id id,
+                                const struct stream_pending_row *old, uint64_t deliveries, struct stream_consumer *nobody)
+{
+    enum err e = stream_consumer_find(t, o, g, SLICE_LITERAL(""), nobody);
+
+    if (e == ERR_NOT_FOUND) {
+        stream_consumer_create(t, o, g, SLICE_LITERAL(""), nobody);
+        nobody->row.seen_ms = 0;
+    } else {
+        TRY(e);
+    }
+    TRY(stream_pending_put(t, o, g, nobody, id, old, 0, deliveries));
+    stream_consumer_save(t, o, g, nobody);
+    stream_group_save(t, o, g);
+    return OK;
+}
+
 enum err stream_pending_begin(struct txn *t, struct obj *o, const struct stream_group *g, const struct stream_consumer *consumer,
                               struct stream_id from, bool reverse, struct stream_pending_walk *w)
 {

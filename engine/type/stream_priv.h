@@ -9,6 +9,9 @@
 /* Bytes of entries come and go: obj_big.spare has those of all. */
 void stream_weigh(struct obj *o, uint64_t come, uint64_t gone);
 
+/* Removes all rows whose names begin with the prefix. */
+enum err stream_rows_remove(struct txn *t, struct obj *o, struct stream_name prefix) WARN_UNUSED;
+
 /* An entry that there is; the caller saves the head. */
 void stream_entry_remove(struct txn *t, struct obj *o, struct stream_id id, struct stream_head *head);
 

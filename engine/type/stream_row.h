@@ -9,9 +9,15 @@
  *   01 | group u32 | 02 | consumer u32 | 01 | id    pending entry of the consumer: struct stream_pending_row
  *   01 | group u32 | 03 | name                      number of the consumer of that name: u32
  *   02 | 000000 | name                              number of the group of that name: u32
+ *   03 | 000000                                     settings and counters of idempotent producers: struct stream_idmp_row
+ *   03 | 01 | size u32 | producer | 00              number of the producer's records: u64
+ *   03 | 01 | size u32 | producer | 01 | message    the entry that the message became: struct stream_id
+ *   03 | 01 | size u32 | producer | 02 | id | message    (empty) the producer's records by time
+ *   03 | 02 | id | size u32 | producer | message    (empty) all records by time
  *
  * An id is its milliseconds and its sequence number, 8 bytes each. Numbers in names are big endian, those in values little endian.
  * So entries come first, in order; then group by group its row, what is pending, its consumers with what is pending of each.
+ * Builds that do not know the rows of 03 pass over them.
  * On disk: never change. The record of the key has struct stream_head behind struct obj_big.
  */
 #ifndef CAIRN_ENGINE_TYPE_STREAM_ROW_H
@@ -25,6 +31,7 @@ enum { /* first byte of a name */
     STREAM_ROW_ENTRY = 0,
     STREAM_ROW_GROUP = 1,
     STREAM_ROW_GROUP_NAME = 2,
+    STREAM_ROW_IDMP = 3,
 };
 
 enum { /* what a group's row is: its sixth byte */
@@ -34,6 +41,7 @@ enum { /* what a group's row is: its sixth byte */
     STREAM_GROUP_CONSUMER_NAME = 3,
 };
 
+enum { STREAM_IDMP_SETTINGS_NAME = 4 }; /* no name may be shorter (engine/key/row.c) */
 enum { STREAM_ENTRY_NAME = 17, STREAM_ROW_NAME_MAX = 27 /* of those without a text */ };
 
 struct stream_head {
@@ -61,6 +69,11 @@ struct stream_pending_row {
     uint64_t deliveries;
     uint32_t consumer;
     uint32_t spare; /* zero */
+};
+
+struct stream_idmp_row {
+    uint32_t duration_s, size_max;
+    uint64_t added, duplicates; /* messages in all its life */
 };
 
 struct stream_name { /* a row's name without a text */

@@ -4,6 +4,7 @@
 #include "base/num.h"
 #include "engine/type/packed.h"
 #include "engine/type/stream_group.h"
+#include "engine/type/stream_idmp.h"
 #include "engine/type/stream_part.h"
 #include "engine/type/type.h"
 #include "engine/type/value_copy.h"
@@ -30,8 +31,22 @@ static enum err give_head(struct value_walk *w, struct value_part *part)
     return OK;
 }
 
+/* Without the counters: no command can set them, so a copy counts anew, on the master as on its replicas. */
+static enum err give_idmp(struct value_walk *w, struct value_part *part)
+{
+    struct stream_idmp_row row;
+
+    if (w->row.value.size != sizeof row)
+        return value_damaged(w);
+    memcpy(&row, w->row.value.data, sizeof row);
+    row.added = row.duplicates = 0;
+    memcpy(w->own, &row, sizeof row);
+    *part = (struct value_part){.kind = STREAM_PART_IDMP, .value = slice_of(w->own, sizeof row)};
+    return OK;
+}
+
 /* A row as a part; ERR_NOT_FOUND: it is none. */
-static enum err give_row(const struct value_walk *w, struct value_part *part)
+static enum err give_row(struct value_walk *w, struct value_part *part)
 {
     struct slice name = w->row.name, value = w->row.value;
     unsigned kind;
@@ -39,6 +54,12 @@ static enum err give_row(const struct value_walk *w, struct value_part *part)
 
     if (name.size == STREAM_ENTRY_NAME && name.data[0] == STREAM_ROW_ENTRY) {
         *part = (struct value_part){.name = name, .value = value};
+        return OK;
+    }
+    if (name.size == STREAM_IDMP_SETTINGS_NAME && name.data[0] == STREAM_ROW_IDMP)
+        return give_idmp(w, part);
+    if (stream_idmp_parse(name, &(struct stream_idmp_record){0})) {
+        *part = (struct value_part){.kind = STREAM_PART_IDMP_RECORD, .name = name};
         return OK;
     }
     if (name.size < 6 || name.data[0] != STREAM_ROW_GROUP || name.data[5] == STREAM_GROUP_CONSUMER_NAME)
@@ -173,6 +194,42 @@ static void build_pending(struct value_build *b, const struct value_part *part)
     txn_element_put(b->txn, b->o, stream_name_slice(&own), slice_of(&row, sizeof row));
 }
 
+static enum err build_released(struct value_build *b, const struct value_part *part)
+{
+    struct stream_consumer nobody;
+    struct stream_pending_row row;
+    struct stream_group g;
+    struct buf name = {0};
+    enum err e;
+
+    TRY(stream_group_at(b->txn, b->o, place_get(b).group, &g));
+    buf_append_slice(&name, g.name);
+    g.name = buf_slice(&name);
+    g.row.pending--; /* its part has counted the entry already */
+    memcpy(&row, part->value.data, sizeof row);
+    e = stream_pending_release(b->txn, b->o, &g, stream_id_of_name(part->name), NULL, row.deliveries, &nobody);
+    buf_free(&name);
+    return e;
+}
+
+static enum err build_idmp(struct value_build *b, const struct value_part *part)
+{
+    struct stream_idmp_record record;
+    struct stream_idmp_row settings;
+
+    if (part->kind == STREAM_PART_IDMP) {
+        memcpy(&settings, part->value.data, sizeof settings);
+        stream_idmp_save(b->txn, b->o, &settings);
+        return OK;
+    }
+    if (!stream_idmp_parse(part->name, &record))
+        return err_set(ERR_CORRUPT, "a stream's record of an idempotent producer is damaged");
+    TRY(stream_idmp_get(b->txn, b->o, &settings));
+    settings.added++; /* as its XIDMPRECORD does */
+    stream_idmp_save(b->txn, b->o, &settings);
+    return stream_idmp_put(b->txn, b->o, &settings, &record);
+}
+
 static enum err build(struct value_build *b, const struct value_part *part)
 {
     TRY(prepare(b));
@@ -182,6 +239,9 @@ static enum err build(struct value_build *b, const struct value_part *part)
     case STREAM_PART_GROUP: build_group(b, part); break;
     case STREAM_PART_CONSUMER: build_consumer(b, part); break;
     case STREAM_PART_PENDING: build_pending(b, part); break;
+    case STREAM_PART_RELEASED: return build_released(b, part);
+    case STREAM_PART_IDMP:
+    case STREAM_PART_IDMP_RECORD: return build_idmp(b, part);
     default: break;
     }
     return OK;
@@ -299,6 +359,36 @@ static void command_pending(struct effect_run *run, const struct value_part *par
     effect_run_whole(run, w.list, w.count);
 }
 
+static void command_released(struct effect_run *run, const struct value_part *part)
+{
+    const struct stream_consumer_row nobody = {.active_ms = -1};
+
+    command_consumer(run, &(struct value_part){.name = SLICE_LITERAL(""), .value = slice_of(&nobody, sizeof nobody)});
+    command_pending(run, part);
+}
+
+static void command_idmp(struct effect_run *run, const struct value_part *part)
+{
+    struct stream_idmp_record record;
+    struct stream_idmp_row settings;
+    struct words w = {0};
+
+    word(&w, part->kind == STREAM_PART_IDMP ? SLICE_LITERAL("XCFGSET") : SLICE_LITERAL("XIDMPRECORD"));
+    word(&w, run->key);
+    if (part->kind == STREAM_PART_IDMP) {
+        memcpy(&settings, part->value.data, sizeof settings);
+        word(&w, SLICE_LITERAL("IDMP-DURATION"));
+        word_number(&w, settings.duration_s);
+        word(&w, SLICE_LITERAL("IDMP-MAXSIZE"));
+        word_number(&w, settings.size_max);
+    } else if (stream_idmp_parse(part->name, &record)) {
+        word(&w, record.producer);
+        word(&w, record.message);
+        word_id(&w, record.id);
+    }
+    effect_run_whole(run, w.list, w.count);
+}
+
 static void command(struct effect_run *run, const struct value_part *part)
 {
     switch (part->kind) {
@@ -307,6 +397,9 @@ static void command(struct effect_run *run, const struct value_part *part)
     case STREAM_PART_GROUP: command_group(run, part); break;
     case STREAM_PART_CONSUMER: command_consumer(run, part); break;
     case STREAM_PART_PENDING: command_pending(run, part); break;
+    case STREAM_PART_RELEASED: command_released(run, part); break;
+    case STREAM_PART_IDMP:
+    case STREAM_PART_IDMP_RECORD: command_idmp(run, part); break;
     default: break;
     }
 }

@@ -80,9 +80,15 @@ static double number_or_zero(double x)
     return isnan(x) ? 0 : x; /* 0 times infinity; infinity less infinity */
 }
 
+static double weighted(double score, const struct zset_operand *operand, enum zset_aggregate aggregate)
+{
+    return aggregate == ZSET_COUNT ? operand->weight : score * operand->weight;
+}
+
 static double combine(double a, double b, enum zset_aggregate aggregate)
 {
     switch (aggregate) {
+    case ZSET_COUNT:
     case ZSET_SUM: return number_or_zero(a + b);
     case ZSET_MIN: return b < a ? b : a;
     default: return b > a ? b : a;
@@ -95,14 +101,14 @@ static double combine(double a, double b, enum zset_aggregate aggregate)
 static enum err score_in_all(struct txn *t, const struct zset_operand *operands, size_t count,
                              const struct element_walk *w, enum zset_aggregate aggregate, double *score)
 {
-    double first = score_at(w), sum = number_or_zero(first * operands[0].weight);
+    double first = score_at(w), sum = number_or_zero(weighted(first, &operands[0], aggregate));
 
     for (size_t i = 1; i < count; i++) {
         double other = first;
 
         if (operands[i].o != operands[0].o)
             TRY(score_in(t, operands[i].o, w->name, &other));
-        sum = combine(sum, other * operands[i].weight, aggregate); /* NaN: a sum becomes 0, the others stay */
+        sum = combine(sum, weighted(other, &operands[i], aggregate), aggregate); /* NaN: a sum becomes 0, the others stay */
     }
     *score = sum;
     return OK;
@@ -190,7 +196,7 @@ static enum err accumulate_all(struct txn *t, const struct zset_operand *s, enum
         return OK;
     TRY(element_walk_begin(t, s->o, &w));
     while ((e = element_walk_next(&w)) == OK)
-        accumulate(a, w.name, number_or_zero(score_at(&w) * s->weight), aggregate);
+        accumulate(a, w.name, number_or_zero(weighted(score_at(&w), s, aggregate)), aggregate);
     element_walk_end(&w);
     return e == ERR_NOT_FOUND ? OK : e;
 }

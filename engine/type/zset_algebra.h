@@ -14,7 +14,7 @@
 #include "engine/set/txn.h"
 #include "engine/type/element_sample.h"
 
-enum zset_aggregate { ZSET_SUM, ZSET_MIN, ZSET_MAX };
+enum zset_aggregate { ZSET_SUM, ZSET_MIN, ZSET_MAX, ZSET_COUNT /* a sum in which every score counts as 1 */ };
 
 /* One of the sets. */
 struct zset_operand {

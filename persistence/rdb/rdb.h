@@ -51,9 +51,11 @@ enum rdb_type {
     RDB_STREAM_LISTPACKS_2 = 19,
     RDB_SET_LISTPACK = 20,
     RDB_STREAM_LISTPACKS_3 = 21,
-    RDB_HASH_TIMED = 24,          /* fields may expire: Redis 7.4, */
+    RDB_HASH_TIMED = 24,          /* fields may expire: Redis 7.4 */
     RDB_HASH_TIMED_LISTPACK = 25,
-    RDB_HASH_VALKEY = 278,        /* and Valkey 9 (rdb_type_number) */
+    RDB_STREAM_LISTPACKS_4 = 26,  /* Redis 8.6: idempotent producers */
+    RDB_STREAM_LISTPACKS_5 = 27,  /* Redis 8.8: released entries */
+    RDB_HASH_VALKEY = 278,        /* fields may expire: Valkey 9 (rdb_type_number) */
     RDB_OPCODES = 240, /* from here on no types */
 };
 

@@ -1,5 +1,5 @@
 /*
- * rdb_stream.c - streams: nodes of entries, then what is known of the whole, then groups. (2), (3): from that version on.
+ * rdb_stream.c - streams: nodes of entries, then what is known of the whole, then groups. (2) to (5): from that version on.
  *
  *   nodes, each: id of its master entry (16 bytes, most significant first), listpack:
  *       live, deleted, count of the master's fields, their names, 0
@@ -7,16 +7,19 @@
  *   length, last id, (2) first id, highest deleted id, entries added
  *   groups, each: name, last id, (2) entries read, pending: id, delivered ms, deliveries
  *       consumers, each: name, seen ms, (3) active ms, pending: id
+ *       (5) released entries: id
+ *   (4) idempotent producers: duration, most records; producers, each: name, records, each: idempotent id, id; messages added, duplicates
  *
  * (1) Entries are given one by one as a node is read: no more than a node is in memory.
  * (2) What is pending comes twice, by group with times, by consumer without: the first is kept while the group is read.
  * (3) Whatever stream_type.c relies on is checked here: ids ascend, names of groups and consumers are distinct, each pending entry has
- *     one consumer, counts are true.
+ *     one consumer or is released, counts are true.
  */
 #include <stdlib.h>
 
 #include "engine/type/packed.h"
 #include "engine/type/stream_group.h"
+#include "engine/type/stream_idmp.h"
 #include "engine/type/stream_part.h"
 #include "persistence/rdb/rdb_format.h"
 #include "persistence/rdb/rdb_object.h"
@@ -147,7 +150,12 @@ static enum err read_node(struct rdb_decoding *d, struct node *n)
 
 static unsigned version_of(const struct rdb_format *f)
 {
-    return f == rdb_format(RDB_STREAM_LISTPACKS) ? 1 : f == rdb_format(RDB_STREAM_LISTPACKS_2) ? 2 : 3;
+    static const uint8_t numbers[] = {RDB_STREAM_LISTPACKS, RDB_STREAM_LISTPACKS_2, RDB_STREAM_LISTPACKS_3, RDB_STREAM_LISTPACKS_4};
+    unsigned version = 1;
+
+    while (version <= sizeof numbers && f != rdb_format(numbers[version - 1]))
+        version++;
+    return version;
 }
 
 static enum err get_id(struct rdb_input *in, struct stream_id *out)
@@ -217,7 +225,7 @@ static int by_id(const void *a, const void *b)
     return stream_id_compare(((const struct pending *)a)->id, ((const struct pending *)b)->id);
 }
 
-static enum err give_pending(struct rdb_decoding *d, uint64_t count, const struct buf *pending)
+static enum err give_pending(struct rdb_decoding *d, unsigned kind, uint64_t count, const struct buf *pending)
 {
     for (uint64_t i = 0; i < count; i++) {
         struct stream_name name = {.size = 0};
@@ -229,8 +237,7 @@ static enum err give_pending(struct rdb_decoding *d, uint64_t count, const struc
             return rdb_bad(d->in, "a pending entry of a consumer that its group does not have");
         p->taken = 1;
         stream_name_id(&name, p->id);
-        TRY(rdb_part(d, &(struct value_part){.kind = STREAM_PART_PENDING, .name = stream_name_slice(&name),
-                                             .value = slice_of(&p->row, sizeof p->row)}));
+        TRY(rdb_part(d, &(struct value_part){.kind = kind, .name = stream_name_slice(&name), .value = slice_of(&p->row, sizeof p->row)}));
     }
     return OK;
 }
@@ -262,7 +269,7 @@ static enum err read_consumer(struct rdb_decoding *d, const struct rdb_format *f
         return rdb_bad(d->in, "a consumer has more pending entries than its group");
     *left -= row.pending;
     TRY(rdb_part(d, &(struct value_part){.kind = STREAM_PART_CONSUMER, .name = name, .value = slice_of(&row, sizeof row)}));
-    return give_pending(d, row.pending, pending);
+    return give_pending(d, STREAM_PART_PENDING, row.pending, pending);
 }
 
 struct group_reader {
@@ -297,7 +304,65 @@ static enum err read_group(struct rdb_decoding *d, struct group_reader *r)
     left = row.pending;
     for (uint64_t i = 0; i < count; i++)
         TRY(read_consumer(d, r->format, &r->consumers, &r->pending, &left));
-    return left == 0 ? OK : rdb_bad(d->in, "a pending entry without a consumer");
+    count = 0;
+    if (version_of(r->format) > 4)
+        TRY(rdb_get_length(d->in, &count));
+    if (count != left)
+        return rdb_bad(d->in, "a pending entry without a consumer");
+    return give_pending(d, STREAM_PART_RELEASED, count, &r->pending);
+}
+
+/* ---- Reading idempotent producers ---- */
+
+static enum err give_settings(struct rdb_decoding *d, const struct stream_idmp_row *row)
+{
+    return rdb_part(d, &(struct value_part){.kind = STREAM_PART_IDMP, .value = slice_of(row, sizeof *row)});
+}
+
+static enum err read_producer(struct rdb_decoding *d, struct group_reader *r)
+{
+    struct stream_idmp_record record;
+    uint64_t count;
+
+    TRY(read_name(d, &r->names, &record.producer));
+    TRY(rdb_get_length(d->in, &count));
+    for (uint64_t i = 0; i < count; i++) {
+        TRY(rdb_get_string(d->in, &d->name, &record.message));
+        buf_clear(&r->pending);
+        buf_append_slice(&r->pending, record.message); /* it must outlive the reading of the id */
+        record.message = buf_slice(&r->pending);
+        TRY(get_id(d->in, &record.id));
+        if (record.producer.size == 0 || record.message.size == 0)
+            return rdb_bad(d->in, "a stream's producer or message without a name");
+        stream_idmp_name(&record, &d->name);
+        TRY(rdb_part(d, &(struct value_part){.kind = STREAM_PART_IDMP_RECORD, .name = buf_slice(&d->name)}));
+    }
+    return OK;
+}
+
+/* A stream that has only Redis' defaults gets nothing, and so stays one that any replica can take. */
+static enum err read_idmp(struct rdb_decoding *d, struct group_reader *r)
+{
+    struct stream_idmp_row row = {0};
+    uint64_t duration_s, size_max, producers;
+
+    TRY(rdb_get_length(d->in, &duration_s));
+    TRY(rdb_get_length(d->in, &size_max));
+    TRY(rdb_get_length(d->in, &producers));
+    if (duration_s < 1 || duration_s > STREAM_IDMP_DURATION_MAX_S || size_max < 1 || size_max > STREAM_IDMP_SIZE_MAX)
+        return rdb_bad(d->in, "a stream's IDMP-DURATION or IDMP-MAXSIZE is out of range");
+    row.duration_s = (uint32_t)duration_s;
+    row.size_max = (uint32_t)size_max;
+    if (producers > 0)
+        TRY(give_settings(d, &row));
+    rdb_names_clear(&r->names);
+    for (uint64_t i = 0; i < producers; i++)
+        TRY(read_producer(d, r));
+    TRY(rdb_get_length(d->in, &row.added));
+    TRY(rdb_get_length(d->in, &row.duplicates));
+    if (producers == 0 && row.added == 0 && duration_s == STREAM_IDMP_DURATION_S && size_max == STREAM_IDMP_SIZE)
+        return OK;
+    return give_settings(d, &row);
 }
 
 static enum err read_all(struct rdb_decoding *d, const struct rdb_format *f, struct node *n)
@@ -317,6 +382,8 @@ static enum err read_all(struct rdb_decoding *d, const struct rdb_format *f, str
     TRY(read_head(d, f, n, &r.head, &groups));
     for (uint64_t i = 0; i < groups && e == OK; i++)
         e = read_group(d, &r);
+    if (e == OK && version_of(f) > 3)
+        e = read_idmp(d, &r);
     rdb_names_free(&r.names);
     rdb_names_free(&r.consumers);
     buf_free(&r.pending);
@@ -509,9 +576,10 @@ static enum err write_part(struct writer *w, uint64_t *pending, uint32_t *consum
         rdb_put_u64(w->out, (uint64_t)consumer.seen_ms);
         rdb_put_length(w->out, consumer.pending);
         return OK;
-    default:
+    case STREAM_PART_PENDING:
         put_raw_id(w->out, w->part.name);
         return rdb_output_flush_some(w->out);
+    default: return OK; /* the form of Redis 7.0 has no idempotent producers */
     }
 }
 

@@ -52,7 +52,9 @@ room(server_cmd
         cmd_stream_claim.c
         cmd_stream_delete.c
         cmd_stream_group.c
+        cmd_stream_idmp.c
         cmd_stream_info.c
+        cmd_stream_release.c
         cmd_stream_read.c
         cmd_string.c
         cmd_string_if.c string_options.c

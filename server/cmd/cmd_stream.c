@@ -80,6 +80,7 @@ struct add { /* XADD and XTRIM */
     enum { ID_NEXT, ID_NEXT_SEQ, ID_GIVEN } how;
     struct stream_id id;
     size_t id_at; /* its word */
+    struct idempotent message;
 };
 
 bool cmd_stream_rule(struct slice word, enum stream_refs_rule *out)
@@ -180,12 +181,16 @@ static enum err read_add(struct call *c, bool adds, struct add *a)
             a->ruled = true;
         } else if (adds && slice_is(c->argv[i], "NOMKSTREAM")) {
             a->makes_no_stream = true;
+        } else if (adds && ((more && slice_is(c->argv[i], "IDMPAUTO")) || (i + 2 < c->argc && slice_is(c->argv[i], "IDMP")))) {
+            TRY(cmd_stream_idmp_parse(c, &i, &a->message));
         } else if (adds) {
             TRY(read_id(c, i, a));
         } else {
             return reply_syntax(c);
         }
     }
+    if (a->message.given && a->how != ID_NEXT && !cmd_stream_from_log(c))
+        return reply_error(c, "ERR syntax error, IDMP/IDMPAUTO can be used only with auto-generated IDs");
     if (a->trim.limit > 0 && a->trim.by == STREAM_TRIM_NONE)
         return reply_error(c, "ERR syntax error, LIMIT cannot be used without specifying a trimming strategy");
     if (!adds && a->trim.by == STREAM_TRIM_NONE)
@@ -259,6 +264,24 @@ static enum err find_or_create(struct call *c, const struct add *a, struct obj *
     return e == ERR_NOT_FOUND && !a->makes_no_stream ? txn_format(c->txn, OBJ_STREAM) : e;
 }
 
+/*
+ * Whether the message was added before. In the log of a Redis master the master has decided: a new message comes with its new id, and a
+ * duplicate with `*` or its old id.
+ */
+static enum err is_duplicate(struct call *c, struct obj *o, struct add *a, bool *out)
+{
+    enum err e = cmd_stream_idmp_find(c, o, a->id_at + 1, &a->message);
+
+    if (e != OK && e != ERR_NOT_FOUND)
+        return e;
+    *out = e == OK;
+    if (cmd_stream_from_log(c) && o != NULL)
+        *out = a->how == ID_NEXT || stream_id_compare(a->id, stream_head_get(o).last) <= 0;
+    if (*out && e == OK)
+        cmd_stream_idmp_duplicate(c, o, &a->message);
+    return OK;
+}
+
 static enum err xadd(struct call *c) /* XADD key [NOMKSTREAM] [MAXLEN|MINID [=|~] threshold [LIMIT n]] *|id field value ... */
 {
     char digits[STREAM_ID_TEXT];
@@ -266,6 +289,7 @@ static enum err xadd(struct call *c) /* XADD key [NOMKSTREAM] [MAXLEN|MINID [=|~
     struct slice text;
     uint64_t removed = 0;
     struct obj *o = NULL;
+    bool duplicate = false;
     struct add a;
     enum err e;
 
@@ -278,6 +302,10 @@ static enum err xadd(struct call *c) /* XADD key [NOMKSTREAM] [MAXLEN|MINID [=|~
     if (e == ERR_NOT_FOUND)
         return reply_null(c);
     TRY(e);
+    if (a.message.given)
+        TRY(is_duplicate(c, o, &a, &duplicate));
+    if (duplicate)
+        return reply_bulk(c, stream_id_format(digits, a.message.record.id));
     if (o != NULL) {
         last = stream_head_get(o).last;
         TRY(stream_trim_warm(c->txn, o, &a.trim, 1));
@@ -293,8 +321,10 @@ static enum err xadd(struct call *c) /* XADD key [NOMKSTREAM] [MAXLEN|MINID [=|~
     stream_append(c->txn, o, id, buf_slice(c->scratch));
     TRY(stream_trim(c->txn, o, &a.trim, &removed));
     text = stream_id_format(digits, id);
-    if (a.how != ID_GIVEN || a.trim.approximate || a.ruled)
+    if (a.how != ID_GIVEN || a.trim.approximate || a.ruled || a.message.given)
         log_add(c, o, &a, text, removed > 0);
+    if (a.message.given)
+        TRY(cmd_stream_idmp_add(c, o, id, &a.message));
     if (removed > 0) {
         txn_event(c->txn, c->argv[1], EVENT_STREAM, "xadd");
         txn_event(c->txn, c->argv[1], EVENT_STREAM, "xtrim");

@@ -25,6 +25,12 @@ struct claim {
     struct stream_id last;
 };
 
+/* A released entry (XNACK) has the time 0, and is idle for as long as anybody may ask. */
+static bool is_idle(const struct call *c, const struct claim *m, const struct stream_pending_row *row)
+{
+    return m->idle_min_ms <= 0 || row->delivered_ms == 0 || txn_now(c->txn) - row->delivered_ms >= m->idle_min_ms;
+}
+
 static enum err find(struct call *c, struct claim *m)
 {
     struct slice key = c->argv[1], name = c->argv[2];
@@ -92,11 +98,11 @@ static enum err take(struct call *c, struct claim *m, struct stream_id id, const
 
     if (m->deliveries >= 0)
         row.deliveries = (uint64_t)m->deliveries;
-    else if (!m->just_id)
+    else if (!m->just_id && row.deliveries < INT64_MAX)
         row.deliveries++;
     TRY(stream_pending_put(c->txn, m->o, &m->g, &m->consumer, id, old, row.delivered_ms, row.deliveries));
     m->took = true;
-    if (!txn_is_replay(c->txn))
+    if (!cmd_stream_from_log(c))
         m->consumer.row.seen_ms = m->consumer.row.active_ms = txn_now(c->txn);
     else if (!m->force_deleted) /* a copy of a stream has brought the consumer's own times */
         m->consumer.row.seen_ms = m->consumer.row.active_ms = m->delivered_ms;
@@ -153,7 +159,7 @@ static enum err read_options(struct call *c, size_t i, struct claim *m)
             return reply_error(c, "ERR Unrecognized XCLAIM option '%.*s'", (int)c->argv[i].size, (const char *)c->argv[i].data);
         }
     }
-    if (!txn_is_replay(c->txn) && (m->delivered_ms < 0 || m->delivered_ms > now))
+    if (!cmd_stream_from_log(c) && (m->delivered_ms < 0 || m->delivered_ms > now))
         m->delivered_ms = now;
     return OK;
 }
@@ -184,7 +190,7 @@ static enum err claim_one(struct call *c, struct claim *m, struct stream_id id, 
         return pending ? drop(c, m, id, &old) : OK;
     if (!pending && !m->force)
         return OK;
-    if (pending && m->idle_min_ms > 0 && txn_now(c->txn) - old.delivered_ms < m->idle_min_ms)
+    if (pending && !is_idle(c, m, &old))
         return OK;
     TRY(take(c, m, id, pending ? &old : NULL));
     ++*shown;
@@ -260,7 +266,7 @@ static enum err candidates(struct call *c, struct claim *m, struct stream_id fro
         e = stream_get(c->txn, m->o, w.id, &run);
         if (e != OK && e != ERR_NOT_FOUND)
             break;
-        if (e == OK && m->idle_min_ms > 0 && txn_now(c->txn) - w.row.delivered_ms < m->idle_min_ms)
+        if (e == OK && !is_idle(c, m, &w.row))
             continue;
         found++;
         buf_append(c->scratch, &x, sizeof x);

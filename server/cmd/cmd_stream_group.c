@@ -289,7 +289,7 @@ static enum err summary(struct call *c, struct obj *o, const struct stream_group
 
         if ((e = stream_consumer_at(c->txn, o, g, w.number, &consumer)) != OK)
             break;
-        if (consumer.row.pending == 0)
+        if (consumer.row.pending == 0 || stream_consumer_is_nobody(&consumer))
             continue;
         shown++;
         (void)reply_array(c, 2);
@@ -349,7 +349,7 @@ static enum err list(struct call *c, struct obj *o, const struct stream_group *g
     while (shown < words->count && (e = stream_pending_next(&w)) == OK && stream_id_compare(w.id, words->to) <= 0) {
         int64_t idle = txn_now(c->txn) - w.row.delivered_ms;
 
-        if (words->idle_ms > 0 && idle < words->idle_ms)
+        if (words->idle_ms > 0 && idle < words->idle_ms && w.row.delivered_ms != 0)
             continue;
         if ((e = stream_consumer_at(c->txn, o, g, w.row.consumer, &consumer)) != OK)
             break;
@@ -357,7 +357,7 @@ static enum err list(struct call *c, struct obj *o, const struct stream_group *g
         (void)reply_array(c, 4);
         reply_stream_id(c, w.id);
         (void)reply_bulk(c, consumer.name);
-        (void)reply_int(c, idle < 0 ? 0 : idle);
+        (void)reply_int(c, stream_consumer_is_nobody(&consumer) ? -1 : idle < 0 ? 0 : idle);
         (void)reply_int(c, (int64_t)w.row.deliveries);
     }
     stream_pending_end(&w);

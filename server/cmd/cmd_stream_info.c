@@ -47,21 +47,42 @@ static enum err numbers(struct stream_names *w, enum err e, struct buf *out)
     return e == ERR_NOT_FOUND ? OK : e;
 }
 
-static enum err group_at(struct call *c, struct obj *o, uint32_t number, struct stream_group *g)
+/* The numbers of a group's consumers, without the one that stands for nobody. */
+static enum err consumer_numbers(struct call *c, struct obj *o, const struct stream_group *g, struct buf *out)
 {
-    struct stream_name name = stream_group_name(number, STREAM_GROUP_ITSELF);
-    struct slice value;
+    struct stream_consumer first;
+    struct stream_names w;
 
-    TRY(txn_element_get(c->txn, o, stream_name_slice(&name), &value));
-    g->number = number;
-    memcpy(&g->row, value.data, sizeof g->row);
-    g->name = slice_of(value.data + sizeof g->row, value.size - sizeof g->row);
+    TRY(numbers(&w, stream_consumers_begin(c->txn, o, g, &w), out));
+    if (out->size == 0)
+        return OK;
+    TRY(stream_consumer_at(c->txn, o, g, *(const uint32_t *)(const void *)out->data, &first)); /* the empty name comes first */
+    if (stream_consumer_is_nobody(&first)) {
+        out->size -= sizeof first.number;
+        memmove(out->data, out->data + sizeof first.number, out->size);
+    }
     return OK;
 }
 
-/* What XINFO STREAM says with and without FULL. */
-static enum err stream_fields(struct call *c, struct obj *o)
+/* The fields of Redis 8.6 are shown for streams that have idempotent producers or settings for them. */
+static enum err idmp_fields(struct call *c, struct obj *o, const struct stream_idmp_row *row)
 {
+    uint64_t producers, records;
+
+    TRY(stream_idmp_count(c->txn, o, row, &producers, &records));
+    field_int(c, "idmp-duration", row->duration_s);
+    field_int(c, "idmp-maxsize", row->size_max);
+    field_int(c, "pids-tracked", (int64_t)producers);
+    field_int(c, "iids-tracked", (int64_t)records);
+    field_int(c, "iids-added", (int64_t)row->added);
+    field_int(c, "iids-duplicates", (int64_t)row->duplicates);
+    return OK;
+}
+
+/* Begins the map of XINFO STREAM, which has `more` fields after those that it has with and without FULL. */
+static enum err stream_fields(struct call *c, struct obj *o, size_t more)
+{
+    struct stream_idmp_row idmp;
     struct stream_head head = stream_head_get(o);
     struct stream_id first = {0};
     enum err e = stream_edge(c->txn, o, false, &first);
@@ -69,6 +90,10 @@ static enum err stream_fields(struct call *c, struct obj *o)
 
     if (e != OK && e != ERR_NOT_FOUND)
         return e;
+    e = stream_idmp_get(c->txn, o, &idmp);
+    if (e != OK && e != ERR_NOT_FOUND)
+        return e;
+    (void)reply_map(c, (e == OK ? 13 : 7) + more);
     field_int(c, "length", (int64_t)obj_count(o));
     field_int(c, "radix-tree-keys", nodes);
     field_int(c, "radix-tree-nodes", nodes + 1);
@@ -76,7 +101,7 @@ static enum err stream_fields(struct call *c, struct obj *o)
     field_id(c, "max-deleted-entry-id", head.deleted);
     field_int(c, "entries-added", (int64_t)head.added);
     field_id(c, "recorded-first-entry-id", first);
-    return OK;
+    return e == OK ? idmp_fields(c, o, &idmp) : OK;
 }
 
 /* ---- XINFO STREAM ---- */
@@ -98,8 +123,7 @@ static enum err reply_edge(struct call *c, struct obj *o, bool last)
 
 static enum err short_info(struct call *c, struct obj *o)
 {
-    (void)reply_map(c, 10);
-    TRY(stream_fields(c, o));
+    TRY(stream_fields(c, o, 3));
     field_int(c, "groups", stream_head_get(o).groups);
     (void)reply_bulk_str(c, "first-entry");
     TRY(reply_edge(c, o, false));
@@ -156,8 +180,7 @@ static enum err pending_of_consumer(struct call *c, struct obj *o, const struct 
 static enum err full_consumers(struct call *c, struct obj *o, const struct stream_group *g, uint64_t count)
 {
     struct buf list = {0};
-    struct stream_names w;
-    enum err e = numbers(&w, stream_consumers_begin(c->txn, o, g, &w), &list);
+    enum err e = consumer_numbers(c, o, g, &list);
 
     (void)reply_array(c, list.size / sizeof(uint32_t));
     for (size_t i = 0; i < list.size / sizeof(uint32_t) && e == OK; i++) {
@@ -183,7 +206,7 @@ static enum err full_group(struct call *c, struct obj *o, uint32_t number, uint6
     struct stream_group g;
     int64_t lag;
 
-    TRY(group_at(c, o, number, &g));
+    TRY(stream_group_at(c->txn, o, number, &g));
     (void)reply_map(c, 7);
     (void)reply_bulk_str(c, "name");
     (void)reply_bulk(c, g.name);
@@ -204,8 +227,7 @@ static enum err full_info(struct call *c, struct obj *o, uint64_t count)
     struct stream_names w;
     enum err e;
 
-    (void)reply_map(c, 9);
-    TRY(stream_fields(c, o));
+    TRY(stream_fields(c, o, 2));
     (void)reply_bulk_str(c, "entries");
     TRY(reply_stream_range(c, o, (struct stream_id){0}, STREAM_ID_MAX, false, count, NULL));
     (void)reply_bulk_str(c, "groups");
@@ -239,14 +261,19 @@ static enum err list_groups(struct call *c, struct obj *o, const struct buf *lis
 {
     (void)reply_array(c, list->size / sizeof(uint32_t));
     for (size_t i = 0; i < list->size / sizeof(uint32_t); i++) {
+        struct stream_consumer unnamed;
         struct stream_group g;
         int64_t lag;
+        enum err e;
 
-        TRY(group_at(c, o, ((const uint32_t *)(const void *)list->data)[i], &g));
+        TRY(stream_group_at(c->txn, o, ((const uint32_t *)(const void *)list->data)[i], &g));
         (void)reply_map(c, 6);
         (void)reply_bulk_str(c, "name");
         (void)reply_bulk(c, g.name);
-        field_int(c, "consumers", g.row.consumers);
+        e = stream_consumer_find(c->txn, o, &g, SLICE_LITERAL(""), &unnamed);
+        if (e != OK && e != ERR_NOT_FOUND)
+            return e;
+        field_int(c, "consumers", g.row.consumers - (e == OK && stream_consumer_is_nobody(&unnamed)));
         field_int(c, "pending", (int64_t)g.row.pending);
         field_id(c, "last-delivered-id", g.row.last);
         field_known(c, "entries-read", g.row.read, STREAM_READ_UNKNOWN);
@@ -298,7 +325,6 @@ static enum err xinfo_consumers(struct call *c) /* XINFO CONSUMERS key group */
 {
     size_t mark = reply_mark(c);
     struct stream_group g;
-    struct stream_names w;
     struct obj *o;
     enum err e;
 
@@ -308,7 +334,7 @@ static enum err xinfo_consumers(struct call *c) /* XINFO CONSUMERS key group */
         return reply_error(c, "NOGROUP No such consumer group '%.*s' for key name '%.*s'", (int)c->argv[3].size,
                            (const char *)c->argv[3].data, (int)c->argv[2].size, (const char *)c->argv[2].data);
     if (e == OK)
-        e = numbers(&w, stream_consumers_begin(c->txn, o, &g, &w), c->scratch);
+        e = consumer_numbers(c, o, &g, c->scratch);
     if (e == OK)
         e = list_consumers(c, o, &g, c->scratch);
     return e == OK ? OK : reply_take_back(c, mark, e);

@@ -6,7 +6,15 @@
 
 #include "engine/type/stream.h"
 #include "engine/type/stream_group.h"
+#include "engine/type/stream_idmp.h"
 #include "server/cmd/args.h"
+#include "server/run/session.h"
+
+/* Whether the command comes from a log: this node's own, a master's stream, or an append-only file that is being imported. */
+static inline bool cmd_stream_from_log(const struct call *c)
+{
+    return txn_is_replay(c->txn) || c->session->is_primary;
+}
 
 /* An id as text; missing_seq for "ms" alone. Else an error reply. */
 static inline enum err arg_stream_id(struct call *c, size_t i, uint64_t missing_seq, struct stream_id *out)
@@ -31,6 +39,22 @@ bool cmd_stream_rule(struct slice word, enum stream_refs_rule *out);
 
 /* Creates a consumer, saves its group, and logs XGROUP CREATECONSUMER. The caller logs the consumer's times and reports the event. */
 void cmd_stream_consumer_create(struct call *c, struct obj *o, struct stream_group *g, struct slice name, struct stream_consumer *out);
+
+/* The option IDMP or IDMPAUTO of an XADD. Zeroed: it has none. */
+struct idempotent {
+    bool given, stored; /* stored: the stream has settings of its own */
+    struct stream_idmp_record record;
+    struct stream_idmp_row settings;
+    uint8_t derived[STREAM_IDMP_AUTO_BYTES];
+};
+
+/* Reads the option at word *i, whose arguments are there, and moves *i to the last of them. */
+enum err cmd_stream_idmp_parse(struct call *c, size_t *i, struct idempotent *m);
+/* OK: the message is a duplicate of m->record.id. ERR_NOT_FOUND: it is new. o may be NULL; the fields begin at word fields_at. */
+enum err cmd_stream_idmp_find(struct call *c, struct obj *o, size_t fields_at, struct idempotent *m);
+/* After that: counts the duplicate, or records the entry that the message became. Both log what they do. */
+void cmd_stream_idmp_duplicate(struct call *c, struct obj *o, struct idempotent *m);
+enum err cmd_stream_idmp_add(struct call *c, struct obj *o, struct stream_id id, struct idempotent *m);
 
 void reply_stream_id(struct call *c, struct stream_id id);
 

@@ -56,6 +56,8 @@ static bool aggregate_parse(struct slice word, enum zset_aggregate *out)
         *out = ZSET_MIN;
     else if (slice_is(word, "MAX"))
         *out = ZSET_MAX;
+    else if (slice_is(word, "COUNT"))
+        *out = ZSET_COUNT;
     else
         return false;
     return true;

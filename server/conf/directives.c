@@ -197,7 +197,11 @@ const struct option option_table[] = {
     I("zset-max-listpack-entries", "zset-max-ziplist-entries", ACC, "128", 0, ANY, "accepted"),
     I("zset-max-listpack-value", "zset-max-ziplist-value", ACC, "64", 0, ANY, "accepted"),
     M("hll-sparse-max-bytes", NULL, 0, "3000", 0, ANY, "up to which a HyperLogLog is kept in its short form"),
-    M("stream-node-max-bytes", NULL, ACC, "4096", 0, ANY, "accepted"),
+    I("stream-idmp-duration", NULL, 0, "100", 1, 86400,
+      "seconds for which `XADD ... IDMP` recognises a message; a stream keeps the value of its first such message"),
+    I("stream-idmp-maxsize", NULL, 0, "100", 1, 10000, "how many messages of each producer it recognises; a stream keeps this value too"),
+    M("stream-node-max-bytes", NULL, 0, "4096", 0, ANY,
+      "`MAXLEN ~` and `MINID ~` remove at most about so many bytes of entries as one node; 0: no limit"),
     I("stream-node-max-entries", NULL, 0, "100", 0, ANY,
       "`MAXLEN ~` and `MINID ~` remove so many entries at a time, and 100 times as many at most"),
     /* Watching */
