@@ -1,7 +1,8 @@
 /*
  * acl_file.c - users as lines: "user NAME RULE ...", in aclfile and in the settings.
  *
- * In the file, words are what stands between blanks; quotes mean nothing. The settings are split like every line there.
+ * In the file, words are what stands between blanks; quotes mean nothing. A line that begins with # is a comment.
+ * The settings are split like every line there.
  */
 #include <ctype.h>
 #include <stdlib.h>
@@ -100,7 +101,7 @@ static bool line_read(struct users *t, const struct place *p, bool all_channels,
     struct buf wrong = {0};
     enum err e;
 
-    if (p->count == 0)
+    if (p->count == 0 || p->words[0].data[0] == '#')
         return true;
     if (p->count < 2 || !slice_equal(p->words[0], SLICE_LITERAL("user"))) {
         buf_append_format(why, "%s:%zu should start with user keyword followed by the username", p->file, p->number);

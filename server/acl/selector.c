@@ -336,6 +336,10 @@ enum err selector_change(struct selector *s, struct slice word)
         all_set(s, is_all);
         return OK;
     }
+    if (slice_is(word, "alldbs")) /* Valkey 9.1 writes it into every user; here every user has all databases */
+        return OK;
+    if (slice_is(word, "resetdbs") || (word.size >= 3 && slice_is(slice_of(word.data, 3), "db=")))
+        return err_set(ERR_INVALID, "Users cannot be restricted to some databases; only 'alldbs' is supported");
     if (word.size == 0)
         return syntax();
     switch (word.data[0]) {
