@@ -33,6 +33,9 @@
 #include "server/replication/repl_damage.h"
 #include "server/replication/repl_priv.h"
 
+/* The newest Valkey whose RDB format is read here. To a replica that names none, Valkey 9 cannot send hashes with expiring fields. */
+#define VALKEY_VERSION "9.0.0"
+
 enum { LINE_MAX_BYTES = 4096, READ_BYTES = 256 << 10, SLICE_MS = 100, RETRY_MS = 1000, RETRY_FIRST_MS = 50, BARREN_MAX = 6 };
 
 /* ---- The wire ---- */
@@ -238,6 +241,8 @@ static enum err introduce(struct repl_wire *w, struct buf *request)
     }
     buf_free(&ip);
     TRY(e);
+    WORDS_STR(request, "REPLCONF", "version", VALKEY_VERSION); /* Redis refuses it, which does no harm */
+    TRY(ask(w, request, &line));
     if (!takes_files(w->repl)) {
         WORDS_STR(request, "REPLCONF", "capa", "eof", "capa", "psync2");
         return ask(w, request, &line);

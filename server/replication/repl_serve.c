@@ -155,7 +155,7 @@ static enum err option_take(struct replica *p, struct slice name, struct slice v
         if (value.size > 0 && !slice_is(value, "functions"))
             return ERR_INVALID;
         p->no_keys = true;
-    } else {
+    } else if (!slice_is(name, "version")) { /* Valkey's and Cairn's replicas name one; all get the same format */
         return ERR_NOT_FOUND;
     }
     return OK;
