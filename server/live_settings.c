@@ -87,12 +87,23 @@ static enum err memory(void *context, struct config *c)
     return OK;
 }
 
+/* The two policies of Redis 8.6 that follow noeviction in the directive's words go by the last write, which keys do not record here. */
+static enum set_policy policy_of(struct config *c)
+{
+    int64_t word = config_int(c, "maxmemory-policy");
+
+    if (word <= SET_NOEVICTION)
+        return (enum set_policy)word;
+    log_event(LOG_WARNING, "maxmemory-policy: volatile-lrm and allkeys-lrm evict as volatile-lru and allkeys-lru do: a read counts as a use");
+    return word == SET_NOEVICTION + 1 ? SET_VOLATILE_LRU : SET_ALLKEYS_LRU;
+}
+
 static enum err data(void *context, struct config *c)
 {
     const int64_t samples_max = 64;
     int64_t samples = config_int(c, "maxmemory-samples"), bytes = config_int(c, "maxdata");
     const struct set_maxdata bound = {.bytes = (uint64_t)bytes,
-                                      .policy = (enum set_policy)config_int(c, "maxmemory-policy"),
+                                      .policy = policy_of(c),
                                       .samples = (unsigned)(samples < samples_max ? samples : samples_max),
                                       .pace.log_factor = (unsigned)config_int(c, "lfu-log-factor"),
                                       .pace.decay_minutes = (unsigned)config_int(c, "lfu-decay-time")};

@@ -12,10 +12,11 @@ static const char *const yes_no[] = {"no", "yes", NULL};
 static const char *const fsync_words[] = {"everysec", "always", "no", NULL};
 static const char *const level_words[] = {"debug", "verbose", "notice", "warning", "nothing", NULL};
 static const char *const policy_words[] = {"volatile-lru", "volatile-lfu", "volatile-random", "volatile-ttl",
-                                           "allkeys-lru", "allkeys-lfu", "allkeys-random", "noeviction", NULL};
+                                           "allkeys-lru", "allkeys-lfu", "allkeys-random", "noeviction",
+                                           "volatile-lrm", "allkeys-lrm", NULL};
 static const char *const endpoint_words[] = {"ip", "hostname", "unknown-endpoint", NULL};
 static const char *const supervised_words[] = {"upstart", "systemd", "auto", "no", NULL};
-static const char *const diskless_words[] = {"disabled", "on-empty-db", "swapdb", NULL};
+static const char *const diskless_words[] = {"disabled", "on-empty-db", "swapdb", "flushdb", "flush-before-load", NULL};
 static const char *const tls_client_words[] = {"no", "yes", "optional", NULL};
 static const char *const local_words[] = {"no", "yes", "local", NULL};
 static const char *const sanitize_words[] = {"no", "yes", "clients", NULL};
@@ -302,7 +303,7 @@ const struct option option_table[] = {
     Z("metrics-allowed-hosts", OPTION_LIST, 0, "", shape_hostnames,
       "more host names under which the console takes commands without a password; *: any"),
     B("metrics-tls", NULL, IMM, "no", "that port speaks TLS, with tls-cert-file and tls-key-file"),
-    /* Redis 7.4 to 8.4, Valkey 8 and 9: their files start here */
+    /* Redis 7.4 to 8.8, Valkey 8 and 9: their files start here */
     B("hide-user-data-from-log", NULL, OTHER, "yes", "accepted: the log holds no values"),
     I("max-new-connections-per-cycle", NULL, OTHER, "10", 1, 1000, "accepted"),
     I("max-new-tls-connections-per-cycle", NULL, OTHER, "1", 1, 1000, "accepted"),
@@ -348,6 +349,24 @@ const struct option option_table[] = {
     I("watchdog-period", NULL, OTHER, "0", 0, INT32_MAX, "accepted"),
     B("use-exit-on-panic", NULL, OTHER, "no", "accepted"),
     M("loading-process-events-interval-bytes", NULL, OTHER, "2mb", 1024, INT32_MAX, "accepted"),
+    I("active-defrag-cycle-us", NULL, OTHER, "500", 0, INT32_MAX, "accepted"),
+    M("aof-load-corrupt-tail-max-size", NULL, OTHER_IDLE, "0", 0, ANY, "an append-only file with a corrupt end is not imported"),
+    I("array-slice-size", NULL, OTHER, "4096", 0, ANY, "accepted"),
+    I("array-sparse-kmax", NULL, OTHER, "10", 0, ANY, "accepted"),
+    I("array-sparse-kmin", NULL, OTHER, "5", 0, ANY, "accepted"),
+    M("cluster-slot-migration-handoff-max-lag-bytes", NULL, OTHER_IDLE, "1048576", 0, ANY, "it belongs to Redis' CLUSTER MIGRATION"),
+    I("cluster-slot-migration-write-pause-timeout", NULL, OTHER_IDLE, "10000", 0, ANY, "it belongs to Redis' CLUSTER MIGRATION"),
+    I("cluster-slot-migration-sync-buffer-drain-timeout", NULL, OTHER_IDLE, "60000", 0, ANY, "it belongs to Redis' CLUSTER MIGRATION"),
+    I("cluster-slot-migration-max-archived-tasks", NULL, OTHER, "32", 0, ANY, "accepted"),
+    B("key-memory-histograms", NULL, OTHER_IDLE, "no", "INFO has no histograms of key sizes"),
+    I("lookahead", NULL, OTHER, "16", 0, INT32_MAX, "accepted"),
+    L("rdma-bind", NULL, OTHER_IDLE, "", "RDMA is not supported"),
+    I("rdma-completion-vector", NULL, OTHER_IDLE, "-1", -1, 1024, "RDMA is not supported"),
+    I("rdma-port", NULL, OTHER_IDLE, "0", 0, 65535, "RDMA is not supported"),
+    M("rdma-rx-size", NULL, OTHER_IDLE, "1048576", 0, ANY, "RDMA is not supported"),
+    I("slowlog-entry-max-argc", NULL, OTHER_IDLE, "32", 0, ANY, "an entry of the slow log has 32 arguments at most"),
+    M("slowlog-entry-max-string-len", NULL, OTHER_IDLE, "128", 0, ANY, "the slow log cuts arguments after 128 bytes"),
+    B("vset-force-single-threaded-execution", NULL, OTHER, "no", "accepted"),
     /* Redis up to 6: no longer known to Redis 7 either, or passed over by it */
     S("list-max-ziplist-entries", NULL, GONE, "", "passed over"),
     S("list-max-ziplist-value", NULL, GONE, "", "passed over"),

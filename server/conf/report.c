@@ -5,6 +5,7 @@
 
 #include <stdarg.h>
 #include <stdio.h>
+#include <string.h>
 
 #include "base/check.h"
 #include "base/log.h"
@@ -35,11 +36,24 @@ bool config_is_default(struct config *c, size_t option)
     return same;
 }
 
+/* Words of Redis 8 and Valkey 9 that a directive accepts without doing what they ask. */
+static void report_idle_words(struct config *c, const struct option *o)
+{
+    struct buf text = {0};
+
+    if (strcmp(o->name, "notify-keyspace-events") == 0 && strpbrk(config_string(c, o->name, &text), "ocaSTIV") != NULL)
+        log_event(LOG_WARNING, "%s: the classes o, c, a, S, T, I and V have no effect: such events are not sent", o->name);
+    else if (strncmp(o->name, "shutdown-on-", strlen("shutdown-on-")) == 0 && strstr(config_string(c, o->name, &text), "safe") != NULL)
+        log_event(LOG_WARNING, "%s: safe has no effect: the signal stops a node also while it is a master with slots", o->name);
+    buf_free(&text);
+}
+
 void config_report_idle(struct config *c, size_t option)
 {
     const struct option *o = &option_table[option];
     struct buf text = {0};
 
+    report_idle_words(c, o);
     if ((o->flags & OPTION_IDLE) == 0 || config_is_default(c, option))
         return;
     config_text(c, option, &text);

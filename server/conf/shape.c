@@ -261,6 +261,7 @@ enum err shape_shutdown(struct slice old, char *const *words, size_t count, stru
     static const char *const known[] = {"default", "save", "nosave", "now", "force", "failover"};
     static const int64_t bits[] = {0, 2, 1, 4, 8, 16}; /* enum shutdown_how */
     const size_t known_count = sizeof known / sizeof *known;
+    bool safe = false;
 
     (void)old;
     *number = 0;
@@ -269,6 +270,10 @@ enum err shape_shutdown(struct slice old, char *const *words, size_t count, stru
 
         while (k < known_count && strcasecmp(words[i], known[k]) != 0)
             k++;
+        if (k == known_count && strcasecmp(words[i], "safe") == 0) { /* Valkey's; config_report_idle warns of it */
+            safe = true;
+            continue;
+        }
         if (k == known_count)
             return invalid("argument(s) must be one of the following: default, save, nosave, now, force, failover");
         *number |= bits[k];
@@ -280,7 +285,9 @@ enum err shape_shutdown(struct slice old, char *const *words, size_t count, stru
     for (size_t k = 1; k < known_count; k++)
         if ((*number & bits[k]) != 0)
             shape_word(text, known[k]);
-    if (*number == 0)
+    if (safe)
+        shape_word(text, "safe");
+    else if (*number == 0)
         buf_append_str(text, "default");
     return OK;
 }
@@ -288,7 +295,7 @@ enum err shape_shutdown(struct slice old, char *const *words, size_t count, stru
 /* The canonical order is that of Redis: A or its classes, K, E, then what A does not hold. */
 enum err shape_notify(struct slice old, char *const *words, size_t count, struct buf *text, int64_t *number)
 {
-    static const char letters[] = "g$lshzxetdmnKE";
+    static const char letters[] = "g$lshzxetdmnKE", unsent[] = "ocaSTIV"; /* the second: classes of Redis 8.2 to 8.8 */
     int64_t mask = 0;
     bool all;
 
@@ -301,7 +308,7 @@ enum err shape_notify(struct slice old, char *const *words, size_t count, struct
             mask |= NOTIFY_ALL;
         else if (at != NULL)
             mask |= INT64_C(1) << (at - letters);
-        else
+        else if (strchr(unsent, *p) == NULL)
             return invalid("Invalid event class character. Use 'Ag$lshzxeKEtmdn'.");
     }
     *number = mask;
@@ -313,6 +320,9 @@ enum err shape_notify(struct slice old, char *const *words, size_t count, struct
             buf_append_byte(text, (uint8_t)letters[i]);
     if ((mask & NOTIFY_MISS) != 0)
         buf_append_byte(text, 'm');
+    for (const char *p = unsent; *p != '\0'; p++)
+        if (strchr(words[0], *p) != NULL)
+            buf_append_byte(text, (uint8_t)*p);
     return OK;
 }
 

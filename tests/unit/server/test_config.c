@@ -124,7 +124,7 @@ START_TEST(set__refuses_with_the_words_of_redis)
     refuses("appendfsync", "foo", "argument(s) must be one of the following: everysec, always, no");
     refuses("maxmemory-policy", "bla",
             "argument(s) must be one of the following: volatile-lru, volatile-lfu, volatile-random, volatile-ttl, "
-            "allkeys-lru, allkeys-lfu, allkeys-random, noeviction");
+            "allkeys-lru, allkeys-lfu, allkeys-random, noeviction, volatile-lrm, allkeys-lrm");
     refuses("appendonly", "maybe", "argument must be 'yes' or 'no'");
     refuses("hz", "abc", "argument couldn't be parsed into an integer");
     refuses("proto-max-bulk-len", "1", "argument must be between 1048576 and 9223372036854775807 inclusive");
