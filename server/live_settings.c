@@ -94,7 +94,7 @@ static enum set_policy policy_of(struct config *c)
 
     if (word <= SET_NOEVICTION)
         return (enum set_policy)word;
-    log_event(LOG_WARNING, "maxmemory-policy: volatile-lrm and allkeys-lrm evict as volatile-lru and allkeys-lru do: a read counts as a use");
+    log_event(LOG_WARNING, "maxmemory-policy: volatile-lrm and allkeys-lrm evict as volatile-lru and allkeys-lru do: reads count too");
     return word == SET_NOEVICTION + 1 ? SET_VOLATILE_LRU : SET_ALLKEYS_LRU;
 }
 

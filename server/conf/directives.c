@@ -119,7 +119,7 @@ const struct option option_table[] = {
     Z("loadmodule", OPTION_LIST, MANY, "", shape_refused, "refused: there are no modules"),
     S("ignore-warnings", NULL, ACC, "", "accepted"),
     E("propagation-error-behavior", NULL, IDLE, "ignore", propagation_words,
-      "INFO counts what a replica cannot execute: slave_commands_not_applied"),
+      "replica-skip-unapplied decides what a replica does with a write that it cannot apply"),
     /* Security */
     S("requirepass", NULL, OPTION_BYTES, "", "password of the default user"),
     S("aclfile", NULL, IMM, "", "file of users: ACL LOAD reads it, ACL SAVE writes it"),
@@ -220,6 +220,8 @@ const struct option option_table[] = {
     S("masterauth", "primaryauth", OPTION_BYTES, "", "password for the master"),
     S("masteruser", "primaryuser", 0, "", "user for the master"),
     B("replica-serve-stale-data", "slave-serve-stale-data", 0, "yes", "answer while the master is away"),
+    B("replica-skip-unapplied", NULL, 0, "no",
+      "yes: a replica skips a write of its master that it cannot apply, and acknowledges it; no: it stops replicating"),
     B("replica-read-only", "slave-read-only", 0, "yes", "no: only in a cluster, whose replicas redirect writers"),
     I("replica-priority", "slave-priority", 0, "100", 0, INT32_MAX, "priority in a failover"),
     B("replica-announced", "slave-announced", 0, "yes", "shown to Sentinel"),

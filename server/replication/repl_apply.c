@@ -16,6 +16,7 @@
 #include "server/pubsub/tracking.h"
 #include "server/replication/repl_damage.h"
 #include "server/replication/repl_priv.h"
+#include "server/replication/repl_unapplied.h"
 #include "server/run/resp.h"
 #include "server/run/waiting.h"
 
@@ -34,11 +35,12 @@ void applier_fini(struct applier *a)
     buf_free(&a->out);
 }
 
-/* What this node cannot do makes it unlike its primary, which goes on. Told each time that the number has doubled. */
+/* What this node cannot do makes it unlike its primary (repl_unapplied.h). It is logged each time that the number has doubled. */
 static void not_applied(struct applier *a, struct slice name, struct slice reply)
 {
     uint64_t count = atomic_fetch_add(&a->repl->not_applied, 1) + 1;
 
+    repl_unapplied_note(a->repl, name, reply);
     if ((count & (count - 1)) == 0)
         log_event(LOG_WARNING, "stream_command_not_applied name=\"%.*s\" position=%llu count=%llu reply=\"%.*s\"",
                   (int)(name.size < 64 ? name.size : 64), (const char *)name.data,
@@ -117,6 +119,7 @@ static bool select_db(struct applier *a, const struct slice *argv, size_t argc)
 
     if (argc != 2 || !num_parse_i64(argv[1], &db) || db < 0 || db >= node_databases(a->repl->node)) {
         log_event(LOG_WARNING, "stream_select_refused position=%llu", (unsigned long long)wal_tail(a->repl->wal));
+        not_applied(a, SLICE_LITERAL("SELECT"), SLICE_LITERAL("this node has no such database"));
         return false;
     }
     a->db = (unsigned)db;

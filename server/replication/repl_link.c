@@ -32,6 +32,7 @@
 #include "server/replication/full_sync_receive.h"
 #include "server/replication/repl_damage.h"
 #include "server/replication/repl_priv.h"
+#include "server/replication/repl_unapplied.h"
 
 /* The newest Valkey whose RDB format is read here. To a replica that names none, Valkey 9 cannot send hashes with expiring fields. */
 #define VALKEY_VERSION "9.0.0"
@@ -460,7 +461,9 @@ static void one_link(struct repl *r, const char *host, int port, unsigned genera
     enum err e;
 
     atomic_store(&r->link_state, REPL_LINK_CONNECTING);
-    e = dial(&w, host, port);
+    e = repl_unapplied_check(r);
+    if (e == OK)
+        e = dial(&w, host, port);
     if (e == OK)
         e = secure(&w);
     if (e == OK)

@@ -4,7 +4,7 @@
  * (1) A command, or MULTI .. EXEC as a whole, becomes one frame: the primary's bytes, and what they did here. If that is
  *     not the same (several keys, another server's way of saying it), the effects are local: engine/set/txn.h, txn_follow.
  * (2) The position moves by whole frames, so a link that breaks inside MULTI asks for all of it again.
- * (3) What cannot be understood is still counted: a MARK of its bytes.
+ * (3) What cannot be applied is still counted, as a MARK of its bytes, but the link ends before the next ACK (repl_unapplied.h).
  * (4) An ACK tells what is applied and in the log's file; FACK what is on stable storage.
  */
 #include <stdio.h>
@@ -19,6 +19,7 @@
 #include "server/replication/repl_apply.h"
 #include "server/replication/repl_apply_threads.h"
 #include "server/replication/repl_priv.h"
+#include "server/replication/repl_unapplied.h"
 #include "server/run/execute.h"
 #include "server/run/resp.h"
 
@@ -291,9 +292,12 @@ static enum err follow(struct stream *st)
 
     TRY(acknowledge(st));
     for (;;) {
+        uint64_t not_applied = atomic_load_explicit(&st->repl->not_applied, memory_order_relaxed);
         enum err e = step(st);
         size_t had;
 
+        if (atomic_load_explicit(&st->repl->not_applied, memory_order_relaxed) != not_applied)
+            TRY(repl_unapplied_check(st->repl));
         if (node_pubsub(st->repl->node) != NULL)
             pubsub_catch_up(node_pubsub(st->repl->node));
         if (e == OK)

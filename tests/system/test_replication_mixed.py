@@ -109,6 +109,7 @@ def _():
             wait_linked(replica)
             same_data(replica, primary)
             equal(replica.info("replication")["slave_commands_not_applied"], "0")
+            r.must("CONFIG", "SET", "replica-skip-unapplied", "yes")
             p.must("UNKNOWN.SET", "the value")
             wait_until(lambda: replica.info("replication")["slave_commands_not_applied"] == "1", 30, "the command that it does not know")
             p.must("DEL", "the value")

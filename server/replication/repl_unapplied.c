@@ -1,0 +1,74 @@
+/*
+ * repl_unapplied.c - the file `unapplied` in the data directory: the replication id whose stream lacks a write here, a blank, the reason.
+ *
+ * The file counts only while the log has that id. A promotion gives the node a new one, so that its next master sends a full sync.
+ */
+#include "server/replication/repl_unapplied.h"
+
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <unistd.h>
+
+#include "base/log.h"
+#include "persistence/atomic_file.h"
+#include "persistence/vfs.h"
+#include "server/conf/config.h"
+#include "server/replication/repl_priv.h"
+
+#define UNAPPLIED_FILE "unapplied"
+
+enum { NAME_BYTES_MAX = 24, REASON_BYTES_MAX = 60, FILE_BYTES_MAX = 256 };
+
+static bool skips(const struct repl *r)
+{
+    return config_bool(node_config(r->node), "replica-skip-unapplied");
+}
+
+static enum err read_file(const struct repl *r, struct buf *text)
+{
+    return atomic_file_read(vfs_posix(), node_dir(r->node), UNAPPLIED_FILE, FILE_BYTES_MAX, text);
+}
+
+void repl_unapplied_note(struct repl *r, struct slice name, struct slice reason)
+{
+    int name_size = (int)(name.size < NAME_BYTES_MAX ? name.size : NAME_BYTES_MAX);
+    char text[FILE_BYTES_MAX];
+    struct buf first = {0};
+    struct history h;
+    enum err e;
+
+    if (skips(r))
+        return;
+    wal_history(r->wal, &h);
+    snprintf(text, sizeof text, "%s %.*s (%.*s)", h.replid, name_size, (const char *)name.data,
+             (int)(reason.size < REASON_BYTES_MAX ? reason.size : REASON_BYTES_MAX), (const char *)reason.data);
+    pthread_mutex_lock(&r->source_lock);
+    e = read_file(r, &first) == OK ? OK : atomic_file_write(vfs_posix(), node_dir(r->node), UNAPPLIED_FILE, slice_str(text));
+    pthread_mutex_unlock(&r->source_lock);
+    buf_free(&first);
+    if (e != OK) {
+        log_event(LOG_WARNING, "stream_apply_failed command=%.*s error=\"%s\"", name_size, (const char *)name.data, err_text());
+        abort(); /* the log ends before the command, which comes again */
+    }
+}
+
+enum err repl_unapplied_check(struct repl *r)
+{
+    char path[VFS_PATH_MAX];
+    struct buf text = {0};
+    struct history h;
+    enum err e = read_file(r, &text);
+
+    wal_history(r->wal, &h);
+    if (e == OK && !skips(r) && text.size > HISTORY_ID_BYTES && memcmp(text.data, h.replid, HISTORY_ID_BYTES) == 0) {
+        e = err_set(ERR_INVALID, "stopped, because a write of the master could not be applied:%.*s; see replica-skip-unapplied",
+                    (int)(text.size - HISTORY_ID_BYTES), (const char *)text.data + HISTORY_ID_BYTES);
+    } else if (e == OK) {
+        vfs_path(path, node_dir(r->node), UNAPPLIED_FILE);
+        if (unlink(path) != 0)
+            e = err_set(ERR_IO, "cannot remove %s", path);
+    }
+    buf_free(&text);
+    return e == ERR_NOT_FOUND ? OK : e;
+}
