@@ -11,7 +11,8 @@ from harness.server import ROOT, SUBJECT, Server, redis, subject_is_redis
 
 # Where Cairn follows Redis 7.2 or later (SET has the conditions of 8.4, XADD and XTRIM the rules of 8.2), or is more exact than 7.0's own tables.
 OURS = {"shutdown", "bitop", "client|kill", "client|list", "command|getkeys", "command|getkeysandflags", "debug", "zrank", "zrevrank", "migrate",
-        "geohash", "geopos", "georadius", "georadiusbymember", "pfmerge", "set", "xadd", "xtrim"}
+        "geohash", "geopos", "georadius", "georadiusbymember", "pfmerge", "set", "xadd", "xtrim",
+        "zinter", "zinterstore", "zunion", "zunionstore"}
 
 
 def pairs(words):
@@ -87,7 +88,8 @@ def _():
     if subject_is_redis():
         return
     no_directives = re.compile(r"(redis|cairn)-[a-z-]+|(add|del|set|apt)-[a-z]+|"
-                               r"tot-(net-in|net-out|cmds)|(active|seen)-time|entries-read")   # fields of CLIENT LIST and XINFO
+                               r"tot-(net-in|net-out|cmds)|(active|seen)-time|entries-read|"          # fields of CLIENT LIST and XINFO
+                               r"iids-(added|duplicates)|nacked-count")
     named = {}
     for page in manual.pages():
         if not page.startswith("docs/internals/"):
