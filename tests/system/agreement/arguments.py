@@ -82,6 +82,8 @@ class Draw:
         if command.name in table.FIXED:
             return self.rng.choice(table.FIXED[command.name]).encode().split()
         sentence = syntax.draw(command.syntax, self.rng, self.repetitions)
+        while not self.theme.clock_ids and any(token.name in ("IDMP", "IDMPAUTO") for token in sentence):     # They need the ID `*`.
+            sentence = syntax.draw(command.syntax, self.rng, self.repetitions)
         self.literals = {token.name for token in sentence if token.is_literal}
         self.family = self.choose_family(command)
         return [to_bytes(word) for word in itertools.chain(command.name.split("|"), (self.word(token, sentence) for token in sentence))]
@@ -256,6 +258,10 @@ VALUES: dict[str, Generator] = {
     "min-idle-time": Draw.idle_ms,
     "group": _any_of("g0", "g0", "g1"),
     "consumer": _any_of("c0", "c1", "c2"),
+    "producer-id": _any_of("p0", "p1"),
+    "idempotent-id": _any_of("i0", "i1", "i2", "i3"),
+    "idmp-duration": _any_of(1000, 2000),
+    "idmp-maxsize": _any_of(2, 100),
     # Keys of any type
     "cursor": _any_of(0),
     "pattern": _any_of("*", "*1", "m?", "*[0-2]*"),

@@ -38,6 +38,8 @@ def not_replayable(name: str, words: list[bytes], place: Place, mode: Mode) -> s
         return "If all writes fail, Redis still extends the string, but tells neither replicas nor subscribers. Cairn does (difference 15)."
     if name in ("XADD", "XTRIM") and b"~" in words:
         return "After XDEL or an exact trim, an approximate trim can stop at another entry than in Redis (difference 20)."
+    if name == "XIDMPRECORD" or (name == "XADD" and {b"IDMP", b"IDMPAUTO"} & set(words)):
+        return "Idempotent IDs need entry IDs from the clock, which Redis cannot be given. test_redis8_streams.py compares them."
     if name in ("SORT", "SORT_RO") and (b"BY" in words or b"GET" in words):
         if mode.cluster:
             return "Cairn refuses patterns in a cluster, as Redis 7.2 does (difference 14)."
@@ -51,7 +53,7 @@ def is_no_change_on_redis(effect: Effect, db: int, keys: list[bytes]) -> bool:
     Whether the effect changes the groups or last ID of one of these streams, or the encoding of one of these HyperLogLogs. On Cairn that
     aborts a transaction that watches the key. On Redis it does not (difference 16).
     """
-    at = {b"XACK": 1, b"XCLAIM": 1, b"XSETID": 1, b"XGROUP": 2, b"PFDEBUG": 2}.get(effect.words[0])
+    at = {b"XACK": 1, b"XCLAIM": 1, b"XSETID": 1, b"XCFGSET": 1, b"XGROUP": 2, b"PFDEBUG": 2}.get(effect.words[0])
     return at is not None and effect.db == db and effect.words[at] in keys
 
 

@@ -30,6 +30,7 @@ def stream(value):
     def group(value):
         value = named(value)
         consumers = [named(c) for c in value[b"consumers"]]
+        consumers = [c for c in consumers if c[b"name"] or c[b"seen-time"]]      # In Cairn's RDB files that one has the released entries.
         return ([value[k] for k in (b"name", b"last-delivered-id", b"entries-read", b"pel-count")],
                 [(i, who, count) for i, who, _, count in value[b"pending"]],
                 [(c[b"name"], [i for i, _, _ in c[b"pending"]]) for c in consumers])
