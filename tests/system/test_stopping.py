@@ -175,7 +175,8 @@ def role_of(node: Server) -> str:
 def _() -> None:
     with Cluster(6, replicas=1, shutdown_on_sigterm="failover", shutdown_timeout=60, cluster_node_timeout=60000) as cluster:
         wait_for_replicas(cluster.nodes)
-        loads = [ShardLoad(cluster.nodes, cluster.tags_of(n)[0]) for n in cluster.nodes if role_of(n) == "master"]
+        loads = [ShardLoad(cluster.nodes, key) for key in "bca"]
+        equal([cluster.owner_of(load.key) for load in loads], cluster.nodes[:3], "one key for each master")
         for load in loads:
             load.start()
         for node in cluster.nodes:  # the masters come first, so every shard fails over twice
