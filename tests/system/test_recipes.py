@@ -42,6 +42,12 @@ def run_as(user: str, repository: Repository, command: str, node: Server, *words
     return repository.run(command, f"--port={node.port}", f"--user={user}", *words, password=password(user))
 
 
+def cluster_tool_as(user: str, command: str, node: Server, *options: str) -> None:
+    done = subprocess.run([os.path.join(ROOT, "tools", "cairn-cluster"), command, node.address, *options, "--user", user],
+                          env=os.environ | {"REDISCLI_AUTH": password(user)}, capture_output=True, text=True, timeout=120)
+    equal(done.returncode, 0, done.stdout + done.stderr)
+
+
 def console(node: Server, target: str, *words: str) -> str:
     """The reply that a visitor gets who has not signed in."""
     c = http.client.HTTPConnection("127.0.0.1", node.options["metrics_port"], timeout=60)
@@ -92,21 +98,19 @@ def _() -> None:
 def _() -> None:
     need_tool()
     repository, cluster = Repository(), Cluster(create=False, replicas=1)
-    cluster.nodes = [Server(cluster=True, cluster_node_timeout=60000, **with_port()) for _ in range(6)]
+    cluster.nodes = [Server(cluster=True, cluster_node_timeout=15000, **with_port()) for _ in range(6)]
     with cluster:
         cluster.create()
         masters = cluster.nodes[:3]
         first, second, _ = masters
         for node in cluster.nodes:
-            restrict(node, link=recipes("link")[-1], **{user: recipes(user)[0] for user in ("backup", "restore", "slots")})
+            restrict(node, link=recipes("link")[-1], **{user: recipes(user)[0] for user in ("backup", "restore", "slots", "verify")})
         with first.connect() as c:
             key = f"{{{cluster.tags_of(first)[0]}}}"
             c.pipeline([("SET", key + "string", 1), ("HSET", key + "hash", "a", 1), ("XADD", key + "stream", "*", "a", 1),
                         ("XGROUP", "CREATE", key + "stream", "g", 0), ("FUNCTION", "LOAD", LIBRARY)])
-        for words in (["rebalance", "--weight", f"{first.address}=0.0001"], ["cancel"], ["status"]):
-            done = subprocess.run([os.path.join(ROOT, "tools", "cairn-cluster"), words[0], first.address, *words[1:], "--user", "slots"],
-                                  env=os.environ | {"REDISCLI_AUTH": password("slots")}, capture_output=True, text=True, timeout=120)
-            equal(done.returncode, 0, done.stdout + done.stderr)
+        for command, *options in (["rebalance", "--weight", f"{first.address}=0.0001"], ["cancel"], ["status"]):
+            cluster_tool_as("slots", command, first, *options)
         wait_until(cluster.agree, 60, "all nodes know the new owners")
         for node in masters:
             with node.connect() as c:
@@ -114,6 +118,7 @@ def _() -> None:
         for node in masters:
             wait_until(lambda: "state=online" in node.info("replication").get("slave0", ""), 60, "the replica is back")
         wait_for_replicas(cluster.nodes)
+        cluster_tool_as("verify", "verify", first)
         run_as("backup", repository, "backup", first, "--from-replicas")
         run_as("backup", repository, "backup", first)
         run_as("backup", repository, "verify", first, "--report")
