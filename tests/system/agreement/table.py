@@ -49,6 +49,8 @@ LEFT_OUT = {
         "SCRIPT|EXISTS SLOWLOG",
     "It writes files in the background. The test uses SAVE and cairn-snapshot for that.":
         "BGREWRITEAOF BGSAVE SNAPSHOT",
+    "It verifies or repairs the store's files, and this test damages none.":
+        "INTEGRITY",
     "It needs a script that runs for seconds (test_scripts.py).":
         "FUNCTION|KILL SCRIPT|KILL",
     "It needs a second server that takes keys during the traffic (test_migration*.py).":
