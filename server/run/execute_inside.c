@@ -197,6 +197,8 @@ void execute_commit(struct executor *x, struct session *s)
     enum err e = txn_commit(x->txn, &end);
 
     if (__builtin_expect(e != OK, 0)) {
+        if (s != NULL && s->in_exec)
+            log_event(LOG_WARNING, "exec failed: error=\"%s\"", err_text());
         log_event(LOG_WARNING, "commit failed: error=%s text=\"%s\"", err_name(e), err_text());
         abort();
     }
