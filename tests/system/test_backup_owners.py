@@ -75,6 +75,8 @@ def _() -> None:
             equal(restored_who(repository, "--until=latest"), b"production")
             repository.backup(drill)
     found = owners(repository)
+    for path in glob.glob(os.path.join(repository.path, "log", found["restored"]["id"] + "*", "*.log")):
+        os.truncate(path, 70)                                     # damage in the copy's log does not concern the original
     equal(found["restored"]["from"], found["original"]["id"])
     repository.run("prune", "--keep-last=1")
     equal(len(repository.names()), 2)

@@ -55,7 +55,7 @@ def has_cause(gap: Any, periods: list[Period]) -> bool:
 def _() -> None:
     need_tool()
     rng, repository = random.Random(seed_of(27)), Repository()
-    with Cluster(6, replicas=1, cluster_node_timeout="2000", **archiving(repository)) as cluster:
+    with Cluster(6, replicas=1, **archiving(repository)) as cluster:
         life = Life(cluster, repository, rng)
         try:
             for event in ["backup", "reshard", "backup"]:

@@ -110,16 +110,25 @@ static bool until_write(void *context, const struct frame *f)
     return s->found_ms == 0;
 }
 
-/* The time of a history's first archived write after a position and a time; 0 if there is none. */
+/*
+ * The time of a history's first archived write after a position and a time; 0 if there is none. A damaged segment counts as a write at the
+ * end of its run, so that it spoils only the restores that need it. A run without notes cannot even be placed in time then.
+ */
 static msec_t first_write(struct grouping *g, size_t history, lsn_t from, msec_t after_ms)
 {
     struct write_search s = {.after_ms = after_ms};
 
     for (size_t i = 0; i < g->c->run_count && s.found_ms == 0; i++) {
         const struct catalog_run *r = &g->c->runs[i];
+        enum err e;
 
-        if (r->history == history && r->run.reached_ms > after_ms && g->failure == OK)
-            g->failure = catalog_frames(g->c, r, from, until_write, &s);
+        if (r->history != history || r->run.reached_ms <= after_ms || g->failure != OK)
+            continue;
+        e = catalog_frames(g->c, r, from, until_write, &s);
+        if (e != OK)
+            s.found_ms = r->run.reached_ms;
+        if (e == ERR_IO || !r->noted)
+            g->failure = e;
     }
     return s.found_ms;
 }

@@ -146,7 +146,7 @@ class Life:
 
     def add_master(self) -> None:
         source = self.rng.choice(self.masters())
-        added = self.cluster.add_server(**archiving(self.repository), cluster_node_timeout=source.options["cluster_node_timeout"])
+        added = self.cluster.add_server(**archiving(self.repository))
         cli("--cluster", "add-node", added.address, source.address)
         wait_until(lambda: all(len(self.cluster.table(node)) == len(self.cluster.nodes) for node in self.cluster.nodes), 60, "all know it")
         self.settle()
