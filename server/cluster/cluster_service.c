@@ -251,6 +251,24 @@ static void obey(struct cluster_service *s, const struct cluster_action *a)
     }
 }
 
+/* Before any action: once a message has left or a slot is being dropped, keys of the old owner may disappear. */
+static void record_step(struct cluster_service *s, const struct cluster_actions *todo)
+{
+    struct cluster_map *map;
+    size_t i = 0;
+
+    while (i < todo->count && todo->list[i].type != CLUSTER_MAP)
+        i++;
+    if (i == todo->count)
+        return;
+    map = malloc(sizeof *map);
+    check(map != NULL);
+    cluster_map(s->core, map);
+    record_slots(s, map);
+    cluster_map_free(map);
+    free(map);
+}
+
 static struct cluster_actions step_core(struct cluster_service *s, const struct cluster_event *event)
 {
     struct cluster_actions todo;
@@ -260,6 +278,7 @@ static struct cluster_actions step_core(struct cluster_service *s, const struct 
     todo = cluster_step(s->core, event, now_of(s));
     s->stepping = false;
     pthread_mutex_unlock(&s->core_lock);
+    record_step(s, &todo);
     for (size_t i = 0; i < todo.count; i++)
         obey(s, &todo.list[i]);
     return todo;

@@ -38,6 +38,7 @@ struct archiver {
     uint32_t generation;    /* of the log that it continues */
     struct archive_notes notes; /* of the run */
     bool notes_saved;
+    char began_replid[HISTORY_ID_BYTES + 1]; /* the history that began_ms is about */
     char start_replid[HISTORY_ID_BYTES + 1]; /* the history at the start, until this process has added to its archive */
     lsn_t start_tail;
     char foreign[HISTORY_ID_BYTES + 1]; /* a history whose archive is not this log's; "": none */
@@ -176,6 +177,24 @@ static void note_gap(struct archiver *a, lsn_t from, lsn_t to)
 
 /* ---- The run's notes ---- */
 
+/*
+ * The node may have been a replica and become a master again while this thread was not looking. The slots that it had before must not get
+ * into the notes of its new history, which may continue another master's data.
+ */
+static void history_notice(struct archiver *a, const struct history *h)
+{
+    bool other = strcmp(a->began_replid, h->replid) != 0, missed;
+
+    memcpy(a->began_replid, h->replid, sizeof a->began_replid);
+    pthread_mutex_lock(&a->lock);
+    missed = other && a->began_ms != 0;
+    if (other || a->began_ms == 0)
+        a->began_ms = clock_ms(CLOCK_REALTIME);
+    pthread_mutex_unlock(&a->lock);
+    if (missed)
+        slot_record_forget(record_of(a));
+}
+
 static enum err notes_open(struct archiver *a, const struct archive_run *run)
 {
     enum err e;
@@ -224,6 +243,7 @@ static enum err run_take(struct archiver *a, const struct history *h)
     a->run.replid[0] = '\0';
     if (strcmp(a->foreign, h->replid) == 0)
         return refuse_foreign(a, h);
+    history_notice(a, h);
     TRY(origin_record(a->node));
     TRY(archive_runs(a->place.vfs, a->place.dir, &runs, &count));
     known = reached_of(runs, count, h->replid, &last);
@@ -404,10 +424,10 @@ static void look(struct archiver *a, bool at_once)
         rest(a);
         slot_record_forget(record_of(a));
     } else if (at_once || is_due(a)) {
-        pthread_mutex_lock(&a->lock);
-        if (a->began_ms == 0)
-            a->began_ms = clock_ms(CLOCK_REALTIME);
-        pthread_mutex_unlock(&a->lock);
+        struct history h;
+
+        wal_history(node_wal(a->node), &h);
+        history_notice(a, &h);
         a->tried_ms = clock_steady_ms();
         err_clear();
         e = round_run(a, repository);

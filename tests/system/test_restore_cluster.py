@@ -218,3 +218,26 @@ def _() -> None:
             c.must("CLUSTER", "MIGRATESLOTS", "SLOTSRANGE", 0, 5460, "NODE", cluster.id_of(target))
         wait_until(lambda: source.info("archive")["archive_lag_bytes"] == "0", 60, "the writes are archived")
         true(cluster.owner(0) is source, "the slots have not moved")
+
+
+@test("a master that is emptied and reset while its archiver is stuck does not claim its old slots for its new history", seconds=240)
+def _() -> None:
+    need_tool()
+    repository, pipe = Repository(), os.path.join(temporary_folder(), "key")
+    with Cluster(3, **archiving(repository)) as cluster:
+        everywhere(cluster.nodes, [("SET", key, key) for key in KEYS])
+        repository.backup(cluster.nodes[0])
+        moment, wanted = now(), content(cluster.nodes)
+        archived(*cluster.nodes)
+        leaving, target = cluster.owner(0), cluster.owner(16383)
+        os.mkfifo(pipe)
+        with leaving.connect() as c:
+            c.must("CONFIG", "SET", "archive-key-file", pipe)
+            with open(pipe, "w"):                                 # the archiver waits for the key until this is closed
+                c.must("CONFIG", "SET", "archive-key-file", "")
+                c.must("CLUSTER", "MIGRATESLOTS", "SLOTSRANGE", 0, 5460, "NODE", cluster.id_of(target))
+                wait_until(lambda: leaving.info("replication").get("master_link_status") == "up", 60, "it follows the new owner")
+                c.must("CLUSTER", "RESET")
+        wait_until(lambda: len(glob.glob(os.path.join(repository.path, "log", "*", "notes"))) == 4, 60, "it archives its new history")
+        archived(leaving)
+    equal(dump.differences(wanted, restored_content(repository, f"--until={moment}")), [])
