@@ -91,7 +91,7 @@ const struct metric metrics_own[] = {
     C("slots_dropped", "slots_dropped", 1, "Slots whose keys were deleted after they moved away."),
     C("slots_dropped_keys", "slots_dropped_keys", 1, "Keys deleted with them."),
     /* Backups */
-    G("archive_lag_seconds", "archive_lag_seconds", 1, "Age of the newest write that the archived log lacks; -1: nothing is archived."),
+    G("archive_lag_seconds", "archive_lag_seconds", 1, "Age of the newest write that the archived log lacks; -1: no archive here."),
     G("archive_lag_bytes", "archive_lag_bytes", 1, "Log that is not archived yet."),
     C("archive_gaps", "archive_gaps", 1, "How often the log went on without the repository."),
     G("backup_saved_timestamp_seconds", "backup_saved_time", 1,
