@@ -116,7 +116,8 @@ def _() -> None:
             wait_until(lambda: replica.info("replication")["master_link_status"] == "up", 60, "the replica follows")
             c.must("REPLICAOF", "NO", "ONE")
             put(original, "alone")
-            archived(replica, copy, original)
+            archived(replica, copy)
+            archived(original)                                    # it is seen after the others have started
             equal(restored_who(repository, "--until=latest"), b"alone", "while nobody writes to the others")
             for node, name in ((copy, "copy"), (replica, "replica"), (original, "original")):
                 put(node, name)

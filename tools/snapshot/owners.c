@@ -159,7 +159,8 @@ static lsn_t branch_of(const struct catalog *c, size_t a, size_t b)
 
 /*
  * In a failover the old master may live a little longer, but it takes no more writes and soon ends or steps down. It runs side by side with
- * the new one if it has data that the new one lacks in a backup, if it goes on writing, or if it stays for most of the new one's life.
+ * the new one if it has data that the new one lacks in a backup, or if it goes on writing. Unless it has stepped down, it is enough
+ * that it has any writes that the new one lacks, or that it stays for most of the new one's life.
  */
 static bool ran_side_by_side(struct grouping *g, size_t earlier, size_t later)
 {
@@ -174,7 +175,7 @@ static bool ran_side_by_side(struct grouping *g, size_t earlier, size_t later)
         return true;
     if (old->last_run != NULL && old->last_run->notes.stepped_down)
         return false;
-    return old->seen_ms - young->started_ms > young->seen_ms - old->seen_ms;
+    return first_write(g, earlier, branch, 0) != 0 || old->seen_ms - young->started_ms > young->seen_ms - old->seen_ms;
 }
 
 /* The history that order[at] would succeed: of the server that it has most in common with, the one that started last before it. */
