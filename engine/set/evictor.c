@@ -13,6 +13,7 @@
 #include "base/clock.h"
 #include "base/log.h"
 #include "engine/key/row.h"
+#include "engine/set/quiet.h"
 
 #include <stdlib.h>
 #include <string.h>
@@ -240,6 +241,7 @@ void *evictor_run(void *set)
 {
     struct set *s = set;
     struct evictor v = {.set = s, .txn = s->evictor_txn};
+    struct quiet quiet = {0};
 
     while (!s->stopping) {
         int64_t until_us = clock_us(CLOCK_MONOTONIC) + WEIGH_US;
@@ -248,7 +250,7 @@ void *evictor_run(void *set)
         if (atomic_load(&s->maxdata.bytes) == 0) {
             atomic_store(&s->weighs, false);
             v.weighing = (struct weighing){0};
-            clock_nap_ms(IDLE_MS);
+            clock_nap_ms(quiet_look(&quiet, s) ? QUIET_NAP_MS : IDLE_MS);
             continue;
         }
         weigh_some(s, &v.weighing, until_us);

@@ -8,9 +8,11 @@
 #include "engine/set/set_priv.h"
 
 #include "base/clock.h"
+#include "engine/set/quiet.h"
 
 enum {
     CYCLE_MS = 20,
+    IDLE_CYCLE_US = 1000, /* a shorter cycle had no work left over */
     EXPIRE_US = 5000,
     EXPIRE_BEHIND_US = 60000,
     REAP_US = 5000,
@@ -69,14 +71,18 @@ void *keeper_run(void *set)
     struct set *s = set;
     struct reaper reaper = {0};
     struct expiry expiry = {0};
+    struct quiet quiet = {0};
     int64_t expire_us = EXPIRE_US;
+    bool idle = false;
 
     reaper_find(s);
     for (unsigned cycle = 0; !s->stopping; cycle++) {
+        int64_t began_us = clock_us(CLOCK_MONOTONIC);
+
         if (atomic_load(&s->expire_enabled) && !atomic_load(&s->following) &&
             atomic_load(&s->expire_hold_ms) <= clock_steady_ms())
             expire_us = expiry_cycle(s, &expiry, clock_us(CLOCK_MONOTONIC) + expire_us) ? EXPIRE_US : EXPIRE_BEHIND_US;
-        if (cycle % TTL_CYCLES == 0) {
+        if (idle || cycle % TTL_CYCLES == 0) {
             pressure_measure(s);
             ttl_cycle(s);
         }
@@ -84,7 +90,8 @@ void *keeper_run(void *set)
             reaper_find(s);
         reaper_cycle(s, &reaper, clock_us(CLOCK_MONOTONIC) + REAP_US);
         sweep_cycle(s, clock_us(CLOCK_MONOTONIC) + SWEEP_US);
-        clock_nap_ms(CYCLE_MS);
+        idle = quiet_look(&quiet, s) && atomic_load(&s->sweep_cycles) == 0 && clock_us(CLOCK_MONOTONIC) - began_us < IDLE_CYCLE_US;
+        clock_nap_ms(idle ? QUIET_NAP_MS : CYCLE_MS);
     }
     buf_free(&reaper.behind);
     return NULL;

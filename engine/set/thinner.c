@@ -8,6 +8,7 @@
 
 #include "base/clock.h"
 #include "base/log.h"
+#include "engine/set/quiet.h"
 #include "engine/set/range.h"
 
 enum { LOOK_MS = 50, REST_PART = 3, REST_MS_MAX = 60000, COMPACT_SLOTS = 256 };
@@ -53,6 +54,7 @@ static void compact_flushed(struct set *s)
 void *thinner_run(void *set)
 {
     struct set *s = set;
+    struct quiet quiet = {0};
     int64_t rest_until = 0;
 
     while (!s->stopping) {
@@ -70,7 +72,7 @@ void *thinner_run(void *set)
             rest = (clock_ms(CLOCK_MONOTONIC) - now) * REST_PART;
             rest_until = clock_ms(CLOCK_MONOTONIC) + (rest < REST_MS_MAX ? rest : REST_MS_MAX);
         }
-        clock_nap_ms(LOOK_MS);
+        clock_nap_ms(quiet_look(&quiet, s) ? QUIET_NAP_MS : LOOK_MS);
     }
     return NULL;
 }

@@ -23,6 +23,7 @@
 #include "engine/key/record.h"
 #include "engine/key/row.h"
 #include "engine/set/hints.h"
+#include "engine/set/quiet.h"
 
 #include <stdio.h>
 #include <stdlib.h>
@@ -462,6 +463,7 @@ static void rest(struct set *s)
 void *writer_run(void *set)
 {
     struct set *s = set;
+    struct quiet quiet = {0};
     uint64_t idle_ms = 0;
 
     pthread_mutex_lock(&s->wake_lock);
@@ -470,8 +472,10 @@ void *writer_run(void *set)
         enum err e;
 
         if (!pass_due(s, idle_ms)) {
-            (void)thread_wait_until(&s->wake, &s->wake_lock, clock_steady_ms() + LOOK_MS);
-            idle_ms += LOOK_MS;
+            msec_t look_ms = quiet_look(&quiet, s) && idle_ms >= REST_MS ? QUIET_NAP_MS : LOOK_MS;
+
+            (void)thread_wait_until(&s->wake, &s->wake_lock, clock_steady_ms() + look_ms);
+            idle_ms += (uint64_t)look_ms;
             if (idle_ms == REST_MS)
                 rest(s);
             continue;
