@@ -1,7 +1,8 @@
 /*
  * bus.c - the bus: its thread and loop, its listening sockets, the requests of other threads. Links: bus_link.c.
  *
- * Requests wait in one queue under `lock`; the loop carries them out in order.
+ * Requests wait in one queue under `lock`; the loop carries them out in order. Other threads wake it for that. The bus thread's own
+ * requests, which are nearly all, need no wake-up: the queue is also emptied before the loop sleeps.
  */
 #include "server/cluster/bus.h"
 
@@ -178,10 +179,10 @@ static enum err listen_on(struct bus *b, const char *address, uint16_t port)
 
 /* ---- The loop ---- */
 
-static void on_wake(uv_async_t *async)
-{
-    struct bus *b = async->data;
+static _Thread_local const struct bus *running_here; /* the bus whose thread this is */
 
+static void carry_out(struct bus *b)
+{
     for (;;) {
         struct request *r;
         struct link *l;
@@ -214,6 +215,16 @@ static void on_wake(uv_async_t *async)
     }
 }
 
+static void on_wake(uv_async_t *async)
+{
+    carry_out(async->data);
+}
+
+static void on_before_sleep(uv_prepare_t *prepare)
+{
+    carry_out(prepare->data);
+}
+
 static void on_timer(uv_timer_t *timer)
 {
     struct bus *b = timer->data;
@@ -229,6 +240,7 @@ static void *run(void *context)
 {
     struct bus *b = context;
 
+    running_here = b;
     uv_run(&b->loop, UV_RUN_DEFAULT);
     return NULL;
 }
@@ -252,6 +264,8 @@ enum err bus_open(const struct bus_options *options, struct bus **out)
     b->wake.data = b;
     check(uv_timer_init(&b->loop, &b->timer) == 0);
     b->timer.data = b;
+    check(uv_prepare_init(&b->loop, &b->before_sleep) == 0);
+    b->before_sleep.data = b;
     for (size_t i = 0; i < options->address_count && e == OK; i++)
         e = listen_on(b, options->addresses[i], options->port);
     if (e != OK) {
@@ -265,6 +279,7 @@ enum err bus_open(const struct bus_options *options, struct bus **out)
 void bus_start(struct bus *b)
 {
     uv_timer_start(&b->timer, on_timer, CLUSTER_TICK_MS, CLUSTER_TICK_MS);
+    uv_prepare_start(&b->before_sleep, on_before_sleep);
     check(thread_start(&b->thread, "bus", run, b) == OK);
     b->started = true;
 }
@@ -319,7 +334,8 @@ void bus_obey(struct bus *b, const struct cluster_action *action)
     *b->last = r;
     b->last = &r->next;
     pthread_mutex_unlock(&b->lock);
-    uv_async_send(&b->wake);
+    if (running_here != b)
+        uv_async_send(&b->wake);
 }
 
 bool bus_publish(struct bus *b, struct slice channel, struct slice text, bool sharded)

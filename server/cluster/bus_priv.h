@@ -44,6 +44,7 @@ struct bus {
     /* Bus thread */
     uv_loop_t loop;
     uv_timer_t timer;
+    uv_prepare_t before_sleep;
     link_t next_inbound;
     struct resolver *resolver;
     bool any_resolving;
