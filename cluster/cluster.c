@@ -23,6 +23,7 @@
 #include "cluster/message.h"
 #include "cluster/node.h"
 #include "cluster/nodes_conf.h"
+#include "cluster/pace.h"
 #include "cluster/receive.h"
 #include "cluster/slots.h"
 #include "cluster/state.h"
@@ -41,6 +42,14 @@ void cluster_changed_durable(struct cluster *c)
 void cluster_changed(struct cluster *c)
 {
     c->persist_lazy = true;
+}
+
+void cluster_changed_heard(struct cluster *c)
+{
+    if (pace_is_large(c))
+        c->persist_lazy = c->persist_owed = true;
+    else
+        cluster_changed_durable(c);
 }
 
 void cluster_changed_claim(struct cluster *c)
@@ -154,10 +163,8 @@ void cluster_free(struct cluster *c)
     if (c == NULL)
         return;
     link_free_all(c);
-    for (size_t i = 0; i < c->node_count; i++) {
-        free(c->nodes[i]->reports);
-        free(c->nodes[i]);
-    }
+    for (size_t i = 0; i < c->node_count; i++)
+        node_free(c->nodes[i]);
     free(c->nodes);
     free(c->blacklist);
     action_free(c);

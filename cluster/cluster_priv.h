@@ -16,7 +16,7 @@
 
 enum {
     NODE_BUCKETS = 1024, /* power of two */
-    LINK_BUCKETS = 256,
+    LINK_BUCKETS = 2048,
     SLOT_BYTES = SLOTS / 8,
     BLACKLIST_TTL_MS = 60000,
     BLACKLIST_MAX = 1024,
@@ -58,28 +58,33 @@ struct failure_report {
 };
 
 struct node {
+    /* What every tick and every look-up reads of all nodes comes first, to touch few cache lines. */
+    struct node *next; /* in its bucket */
     char id[CLUSTER_ID_SIZE + 1];
-    char shard_id[CLUSTER_ID_SIZE + 1];
     uint16_t flags;
-    uint64_t config_epoch;
-    struct node *master; /* of a replica; NULL if unknown or a master */
-    uint8_t slots[SLOT_BYTES];
     unsigned slot_count;
+    struct node *master; /* of a replica; NULL if unknown or a master */
+    struct link *out, *in;
+    msec_t ping_sent, pong_received, data_received;
+    msec_t answered; /* the last PONG on our own link; pong_received may also come from gossip */
+    msec_t heard_us; /* it is known to have heard this node at that time: the lease of state.c */
+
+    char shard_id[CLUSTER_ID_SIZE + 1];
+    uint64_t config_epoch;
+    const uint8_t *slots; /* SLOT_BYTES: own_slots, or zeros that all nodes share until they get a slot */
+    uint8_t *own_slots;
     unsigned unclaimed_count; /* of its slots, those marked "owner stopped claiming" */
     unsigned replica_count;   /* nodes whose master is this one */
+    unsigned live_replicas, ok_replicas; /* of these, as migration.c has last counted them */
 
     char ip[CLUSTER_IP_SIZE];
     uint16_t port;     /* plain text */
     uint16_t tls_port;
     uint16_t bus_port;
-    char hostname[CLUSTER_NAME_SIZE];
-    char nodename[CLUSTER_NAME_SIZE];
 
-    msec_t created, ping_sent, pong_received, data_received, fail_time, voted_time;
+    msec_t created, fail_time, voted_time;
     msec_t master_since;   /* known to be one */
     msec_t joined;         /* 0: it was known at the start */
-    msec_t answered;       /* the last PONG on our own link; pong_received may also come from gossip */
-    msec_t heard_us;       /* it is known to have heard this node at that time: the lease of state.c */
     msec_t orphaned_since; /* a master whose replicas are all gone; 0: it is not orphaned */
     uint64_t repl_offset;
     uint64_t vote_epoch;   /* of my election for which it voted */
@@ -95,7 +100,6 @@ struct node {
     uint64_t seen_epoch;    /* the greatest current epoch that it has spoken of */
     uint64_t agreed;        /* to which open claim of this node: claim_number */
     bool master_failed;    /* a replica that says it holds its master as FAIL */
-    struct link *out, *in;
     msec_t name_at;    /* its host name is not tried again before: dial.c */
     bool dialled_name; /* the last outbound link went to its host name instead of its address */
     bool extensions; /* the peer showed that it understands ping extensions */
@@ -106,7 +110,9 @@ struct node {
     size_t report_count, report_capacity;
 
     size_t index; /* in cluster.nodes */
-    struct node *next; /* in its bucket */
+
+    char hostname[CLUSTER_NAME_SIZE];
+    char nodename[CLUSTER_NAME_SIZE];
 };
 
 struct link {
@@ -207,6 +213,7 @@ struct cluster {
     struct node **nodes;
     size_t node_count, node_capacity;
     struct node *node_buckets[NODE_BUCKETS];
+    unsigned pfail_count; /* nodes with that flag */
     msec_t last_joined; /* the greatest node.joined */
     struct link *link_buckets[LINK_BUCKETS];
     link_t next_link;
@@ -217,6 +224,7 @@ struct cluster {
     struct node *importing[SLOTS]; /* from */
     struct node *imported[SLOTS];  /* taken from it by SETSLOT or CLAIM, and it has not been heard without the slot since */
     uint8_t handed[SLOT_BYTES];    /* of imported: by an atomic migration */
+    unsigned voter_count;          /* nodes that own a slot */
     unsigned assigned_count, migrating_count, importing_count, imported_count;
     uint8_t unclaimed[SLOT_BYTES]; /* the owner stopped claiming it: any claimer may take it */
     uint8_t free[SLOT_BYTES];      /* DELSLOTS was refused, for nobody owns it: no claim takes it before free_until (update.c, rule 6) */
@@ -260,7 +268,7 @@ struct cluster {
     uint64_t ticks;
     msec_t tick_time;
     bool stood_still; /* at this tick: there was none for half a node timeout */
-    unsigned voters; /* as of the last tick */
+    msec_t suspected_ping; /* the master's ping_sent for which SUSPECT was last sent */
     bool tell_masters; /* a PFAIL is new: PING all masters at the end of this step */
     bool tell_siblings; /* my master is FAIL, or an election is planned: PONG to the shard's other replicas */
     bool unpause_due;   /* PAUSE 0, behind everything else */
@@ -286,7 +294,7 @@ struct cluster {
     struct cluster_reply reply;
     bool persist_sync; /* something durable changed since the last PERSIST */
     bool persist_lazy; /* something changed that may be lost in a crash; written at the next tick */
-    bool persist_owed; /* a claim of this node is not durable yet: it must be before the next SEND */
+    bool persist_owed; /* a claim of this node, or an epoch that it has heard, must be durable before the next SEND */
     bool map_due;
     bool replicate_due; /* REPLICATE of myself->master, at the end of the step */
     bool promote_due;
@@ -296,6 +304,7 @@ struct cluster {
 /* ---- cluster.c: marks that the end of the step (or the next send) acts on ---- */
 void cluster_changed_durable(struct cluster *c); /* epoch, vote, claim: PERSIST before the next SEND */
 void cluster_changed(struct cluster *c);         /* the table: PERSIST at the next tick */
+void cluster_changed_heard(struct cluster *c);   /* a peer's epoch: as durable, but a large cluster may wait for a SEND or a tick */
 void cluster_changed_claim(struct cluster *c);   /* lazy_setslot: noted now, durable before the next SEND */
 void cluster_tell_all(struct cluster *c, unsigned ticks); /* a PONG to all at the end of each of the next ticks, for all news until then */
 void cluster_map_changed(struct cluster *c);     /* owners, addresses, roles */

@@ -123,7 +123,7 @@ static bool is_alnum(char c)
 bool codec_id_valid(const char *id)
 {
     for (size_t i = 0; i < CLUSTER_ID_SIZE; i++)
-        if (!((id[i] >= '0' && id[i] <= '9') || (id[i] >= 'a' && id[i] <= 'z')))
+        if (((unsigned)(id[i] - '0') < 10) + ((unsigned)(id[i] - 'a') < 26) == 0) /* no branch on digit or letter, which is a toss-up */
             return false;
     return id[CLUSTER_ID_SIZE] == '\0';
 }
@@ -227,6 +227,7 @@ enum err codec_check(struct slice m)
     case CODEC_MEET:
         return check_ping(m);
     case CODEC_FAIL:
+    case CODEC_SUSPECT:
         return check_body(m, CLUSTER_ID_SIZE, NULL, 0);
     case CODEC_PUBLISH:
     case CODEC_PUBLISH_SHARD:
@@ -535,7 +536,7 @@ const char *codec_type_name(unsigned type)
 {
     static const char *const names[] = {"ping",     "pong",   "meet",    "fail",   "publish",     "auth-req",
                                         "auth-ack", "update", "mfstart", "module", "publishshard",
-                                        [CODEC_AUTH_DENIED] = "auth-denied"};
+                                        [CODEC_AUTH_DENIED] = "auth-denied", [CODEC_SUSPECT] = "suspect"};
 
     _Static_assert(sizeof names / sizeof names[0] == CODEC_TYPES, "a name for each type");
     return type < CODEC_TYPES && names[type] != NULL ? names[type] : "unknown";

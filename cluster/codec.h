@@ -23,6 +23,7 @@ enum codec_type {
     CODEC_MODULE = 9,
     CODEC_PUBLISH_SHARD = 10,
     CODEC_AUTH_DENIED = 0x60, /* Cairn's own, for nodes with CODEC_FEATURE_TURNS: no vote in this epoch, but in a new one */
+    CODEC_SUSPECT = 0x61,     /* Cairn's own, for nodes with CODEC_FEATURE_SUSPECT: ping this node now. The body is FAIL's */
     CODEC_TYPES, /* one more than the last */
 };
 
@@ -49,7 +50,8 @@ enum {
 /* What the sender of a message can do beyond Redis 7; the last byte of the message flags, which Redis leaves zero. Never renumber. */
 enum codec_feature {
     CODEC_FEATURE_TURNS = 1, /* it stands for election in turn, knows AUTH_DENIED, and votes again for a candidate that lost */
-    CODEC_FEATURES = CODEC_FEATURE_TURNS,
+    CODEC_FEATURE_SUSPECT = 2, /* it knows SUSPECT */
+    CODEC_FEATURES = CODEC_FEATURE_TURNS | CODEC_FEATURE_SUSPECT,
 };
 
 struct codec_header {

@@ -14,9 +14,10 @@
 #include "cluster/message.h"
 #include "cluster/migration.h"
 #include "cluster/node.h"
+#include "cluster/pace.h"
 #include "cluster/update.h"
 
-enum { TICKS_PER_RANDOM_PING = 10, RANDOM_PING_DRAWS = 5, VOTER_PING_PART = 10, PING_MS = 10 };
+enum { TICKS_PER_RANDOM_PING = 10, RANDOM_PING_DRAWS = 5 };
 
 /* Once a second one more ping, to the quietest of a few random nodes: it spreads gossip in a calm cluster. */
 static void ping_random_node(struct cluster *c)
@@ -50,39 +51,13 @@ static bool link_is_stale(const struct cluster *c, const struct node *n)
     return ping_age > timeout && c->now - n->out->data_received > timeout;
 }
 
-/*
- * Masters with slots ask each other more often than Redis does: the clock of a failure starts with an unanswered PING,
- * and the right to accept writes is that a majority was heard of lately (state.c). The others may become masters; for
- * them the pace is Redis', but what gossip tells of them does not count. Bounded by a number of PINGs per second.
- */
-static bool is_due(const struct cluster *c, const struct node *n)
-{
-    msec_t timeout = c->config.node_timeout_ms, interval, least;
-
-    if (!node_is_voter(c->myself) || (c->planted_bugs & CLUSTER_REDIS_SCHEDULE) != 0)
-        return false;
-    interval = node_is_voter(n) ? timeout / VOTER_PING_PART : timeout / 2;
-    least = (msec_t)(node_is_voter(n) ? c->voters : c->node_count) * PING_MS;
-    return c->now - n->answered > (interval > least ? interval : least);
-}
-
-/* A candidate waits for the other replicas of its shard unless it holds them as failing, and they may have died with the master. */
-static bool sibling_is_due(const struct cluster *c, const struct node *n)
-{
-    return n->master != NULL && n->master == c->myself->master && cluster_features(c) != 0 &&
-           c->now - n->answered > c->config.node_timeout_ms / VOTER_PING_PART;
-}
-
 static void tend_link(struct cluster *c, struct node *n)
 {
-    msec_t timeout = c->config.node_timeout_ms;
-
     if (n->out != NULL && link_is_stale(c, n))
         link_close(c, n->out);
     if (n->out == NULL || !n->out->connected)
         return;
-    if ((n->ping_sent == 0 && (c->now - n->pong_received > timeout / 2 || is_due(c, n) || sibling_is_due(c, n))) ||
-        (manual_is_paused(c) && c->manual.replica == n))
+    if ((n->ping_sent == 0 && pace_is_due(c, n)) || (manual_is_paused(c) && c->manual.replica == n))
         message_send_ping(c, n->out, CODEC_PING);
 }
 
@@ -111,7 +86,7 @@ void cron_tick(struct cluster *c)
 {
     c->ticks++;
     notice_standstill(c);
-    c->voters = node_voters(c);
+    c->persist_sync |= c->persist_owed;
     c->pong_all |= c->pong_ticks > 0;
     c->pong_ticks -= c->pong_ticks > 0;
     for (size_t i = c->node_count; i-- > 1;) /* backwards: a removal moves the last node into the gap */
@@ -121,6 +96,7 @@ void cron_tick(struct cluster *c)
     c->strangers -= c->strangers > 0;
     for (size_t i = 1; i < c->node_count; i++)
         tend_node(c, c->nodes[i]);
+    pace_watch_master(c);
     handshake_follow_address(c);
     claim_tick(c);
     manual_tick(c);

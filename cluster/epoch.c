@@ -16,6 +16,14 @@ void epoch_see(struct cluster *c, uint64_t epoch)
     cluster_changed_durable(c);
 }
 
+void epoch_hear(struct cluster *c, uint64_t epoch)
+{
+    if (epoch <= c->current_epoch)
+        return;
+    c->current_epoch = epoch;
+    cluster_changed_heard(c);
+}
+
 uint64_t epoch_max(const struct cluster *c)
 {
     uint64_t max = c->current_epoch;
@@ -41,11 +49,11 @@ void epoch_resolve_collision(struct cluster *c, const struct node *other)
 {
     struct node *me = c->myself;
 
-    /* Who may have been replaced in the meantime must not go beyond the epoch of that election: it is to hear of it first. */
-    if (node_is_voter(me) && !state_is_heard(c))
-        return;
     if (!node_is_master(other) || !node_is_master(me) || other->config_epoch != me->config_epoch ||
         memcmp(me->id, other->id, CLUSTER_ID_SIZE) >= 0 || (c->planted_bugs & CLUSTER_BUG_NO_COLLISION_RULE))
+        return;
+    /* Who may have been replaced in the meantime must not go beyond the epoch of that election: it is to hear of it first. */
+    if (node_is_voter(me) && !state_is_heard(c))
         return;
     take_new(c);
     action_log(c, LOG_WARNING, "configEpoch collision with node %.40s. Updating my configEpoch to %llu", other->id,

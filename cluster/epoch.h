@@ -9,6 +9,9 @@
 /* Raises the current epoch; never lowers it. */
 void epoch_see(struct cluster *c, uint64_t epoch);
 
+/* The same for an epoch from a message. In a large cluster it is saved only before the next SEND or tick: one write for a burst. */
+void epoch_hear(struct cluster *c, uint64_t epoch);
+
 /* The greatest epoch known here: the current one and every node's config epoch. */
 uint64_t epoch_max(const struct cluster *c);
 

@@ -12,6 +12,7 @@
 #include "cluster/action.h"
 #include "cluster/message.h"
 #include "cluster/node.h"
+#include "cluster/pace.h"
 
 #include <stdlib.h>
 
@@ -29,7 +30,7 @@ static void fail_by_quorum(struct cluster *c, struct node *n)
 {
     size_t votes;
 
-    if (!node_is(n, NODE_PFAIL) || node_is(n, NODE_FAIL))
+    if (!node_is(n, NODE_PFAIL) || node_is(n, NODE_FAIL) || n->report_count + 1 < node_quorum(c))
         return;
     votes = failure_report_count(c, n) + (node_is_master(c->myself) ? 1 : 0);
     if (votes < node_quorum(c))
@@ -91,7 +92,8 @@ void failure_check(struct cluster *c, struct node *n)
     node_set_flags(c, n, NODE_PFAIL, 0);
     if ((c->planted_bugs & CLUSTER_REDIS_SCHEDULE) != 0)
         return;
-    c->tell_masters = true;
+    /* In a large cluster only a failure that leaves slots unserved is worth a message from every voter to every other. */
+    c->tell_masters |= node_is_voter(n) || !pace_is_large(c);
     fail_by_quorum(c, n);
 }
 

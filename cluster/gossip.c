@@ -1,8 +1,10 @@
 /*
  * gossip.c - nodes tell each other about nodes.
  *
- * (1) Every message carries all PFAIL nodes: a quorum of reports must not wait for luck.
- * (2) It carries the nodes that have joined in the last two seconds, and a tenth of the others, drawn anew each time.
+ * (1) Every message carries all PFAIL nodes: a quorum of reports must not wait for luck. The exception is a node in the minority
+ *     of a large cluster, which would name most of the cluster in every message although it cannot bring about a quorum.
+ * (2) It carries the nodes that have joined in the last two seconds, and a tenth of the others, drawn anew each time. A tenth would make
+ *     a node's traffic grow with the square of the cluster's size, so a large cluster draws three, or up to 32 while nodes are joining.
  * (3) Only a known sender adds nodes, and never one that was forgotten here within the last minute.
  */
 #include "cluster/gossip.h"
@@ -12,6 +14,7 @@
 #include "cluster/handshake.h"
 #include "cluster/link.h"
 #include "cluster/node.h"
+#include "cluster/pace.h"
 
 enum { GOSSIP_MIN = 3, GOSSIP_PART = 10, DRAWS_PER_ENTRY = 3, GOSSIP_MAX = 0xFFFF, NEWS_MS = 2000, NEWS_MAX = 32 };
 
@@ -32,19 +35,47 @@ static void write_entry(struct cluster *c, struct buf *b, struct node *n)
     n->stamp = c->gossip_stamp;
 }
 
+static bool has_news(const struct cluster *c)
+{
+    return c->last_joined != 0 && c->now - c->last_joined <= NEWS_MS;
+}
+
 /* Who has just joined, so that a new cluster comes together at once. If there are many, each message has others. */
 static unsigned write_news(struct cluster *c, struct buf *b)
 {
     unsigned count = 0;
     size_t first;
 
-    if (c->last_joined == 0 || c->now - c->last_joined > NEWS_MS)
+    if (!has_news(c))
         return 0;
     first = (size_t)rng_below(&c->rng, c->node_count);
     for (size_t i = 0; i < c->node_count && count < NEWS_MAX; i++) {
         struct node *n = c->nodes[(first + i) % c->node_count];
 
         if (n->joined == 0 || c->now - n->joined > NEWS_MS || node_is(n, NODE_PFAIL | NODE_HANDSHAKE | NODE_NOADDR))
+            continue;
+        write_entry(c, b, n);
+        count++;
+    }
+    return count;
+}
+
+/* Rule 1. */
+static unsigned write_failing(struct cluster *c, struct buf *b, unsigned room)
+{
+    unsigned count = 0;
+    size_t first = 0;
+
+    if (c->pfail_count == 0)
+        return 0;
+    if (pace_is_large(c) && c->minority_time != 0 && c->now - c->minority_time < c->config.node_timeout_ms / 2) {
+        room = GOSSIP_MIN;
+        first = (size_t)rng_below(&c->rng, c->node_count);
+    }
+    for (size_t i = 0; i < c->node_count && count < room; i++) {
+        struct node *n = c->nodes[(first + i) % c->node_count];
+
+        if (!node_is(n, NODE_PFAIL) || node_is(n, NODE_HANDSHAKE | NODE_NOADDR))
             continue;
         write_entry(c, b, n);
         count++;
@@ -62,6 +93,10 @@ unsigned gossip_write(struct cluster *c, struct buf *b)
         wanted = 0;
     else if (wanted > known - 2)
         wanted = known - 2;
+    else if (pace_is_large(c) && !has_news(c))
+        wanted = GOSSIP_MIN;
+    else if (pace_is_large(c) && wanted > NEWS_MAX)
+        wanted = NEWS_MAX;
     c->gossip_stamp++;
     count = write_news(c, b);
     for (size_t draws = wanted * DRAWS_PER_ENTRY; draws > 0 && count < wanted; draws--) {
@@ -73,15 +108,7 @@ unsigned gossip_write(struct cluster *c, struct buf *b)
         write_entry(c, b, n);
         count++;
     }
-    for (size_t i = 0; i < known && count < GOSSIP_MAX; i++) {
-        struct node *n = c->nodes[i];
-
-        if (!node_is(n, NODE_PFAIL) || node_is(n, NODE_HANDSHAKE | NODE_NOADDR))
-            continue;
-        write_entry(c, b, n);
-        count++;
-    }
-    return count;
+    return count + write_failing(c, b, GOSSIP_MAX - count);
 }
 
 /* The sender sees a node well at another address than the one at which we fail to reach it. */

@@ -12,6 +12,7 @@
 #include "cluster/handshake.h"
 #include "cluster/manual.h"
 #include "cluster/node.h"
+#include "cluster/pace.h"
 #include "cluster/slots.h"
 
 #include <stdio.h>
@@ -148,7 +149,7 @@ void message_broadcast_pong(struct cluster *c)
 void message_ping_masters(struct cluster *c)
 {
     for (size_t i = 0; i < c->node_count; i++)
-        if (node_reachable(c->nodes[i]) && node_is_voter(c->nodes[i]))
+        if (node_reachable(c->nodes[i]) && node_is_voter(c->nodes[i]) && !(pace_is_large(c) && node_is_silent(c, c->nodes[i])))
             message_send_ping(c, c->nodes[i]->out, CODEC_PING);
 }
 
@@ -166,6 +167,22 @@ void message_broadcast_fail(struct cluster *c, const struct node *failing)
     begin(c, &b, CODEC_FAIL, 0, NULL);
     codec_write_fail(&b, failing->id);
     broadcast(c, CODEC_FAIL, end(c, &b, 0, 0));
+}
+
+void message_broadcast_suspect(struct cluster *c, const struct node *late)
+{
+    struct buf b = {0};
+    struct slice bytes;
+
+    begin(c, &b, CODEC_SUSPECT, 0, NULL);
+    codec_write_fail(&b, late->id);
+    bytes = end(c, &b, 0, 0);
+    for (size_t i = 1; i < c->node_count; i++) {
+        const struct node *n = c->nodes[i];
+
+        if (n != late && node_reachable(n) && node_is_voter(n) && node_share(c, n, CODEC_FEATURE_SUSPECT))
+            send_on(c, n->out, CODEC_SUSPECT, bytes);
+    }
 }
 
 void message_publish(struct cluster *c, struct slice channel, struct slice bytes, bool sharded)

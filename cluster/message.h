@@ -20,6 +20,7 @@ void message_broadcast_pong(struct cluster *c);
 void message_ping_masters(struct cluster *c);
 void message_pong_siblings(struct cluster *c); /* the other replicas of my master */
 void message_broadcast_fail(struct cluster *c, const struct node *failing);
+void message_broadcast_suspect(struct cluster *c, const struct node *late); /* to the voters that know the message */
 
 /* A link that is still connecting keeps the messages that fit into MESSAGE_KEPT_BYTES_MAX, for message_send_published. */
 enum { MESSAGE_KEPT_BYTES_MAX = 4 << 20 };

@@ -24,26 +24,23 @@ static bool is_ok(const struct cluster *c, const struct node *replica)
     return !node_is(replica, NODE_PFAIL | NODE_FAIL) && (offset_of(c, replica) > 0 || offset_of(c, replica->master) == 0);
 }
 
-static unsigned ok_replicas(const struct cluster *c, const struct node *master)
+static void count_replicas(struct cluster *c)
 {
-    unsigned count = 0;
+    for (size_t i = 0; i < c->node_count; i++)
+        c->nodes[i]->live_replicas = c->nodes[i]->ok_replicas = 0;
+    for (size_t i = 0; i < c->node_count; i++) {
+        const struct node *n = c->nodes[i];
 
-    for (size_t i = 0; i < c->node_count && master->replica_count > 0; i++)
-        count += c->nodes[i]->master == master && is_ok(c, c->nodes[i]);
-    return count;
+        if (n->master == NULL)
+            continue;
+        n->master->live_replicas += !node_is(n, NODE_FAIL);
+        n->master->ok_replicas += is_ok(c, n);
+    }
 }
 
-static bool has_live_replica(const struct cluster *c, const struct node *master)
+static bool is_orphaned(const struct node *n)
 {
-    for (size_t i = 0; i < c->node_count && master->replica_count > 0; i++)
-        if (c->nodes[i]->master == master && !node_is(c->nodes[i], NODE_FAIL))
-            return true;
-    return false;
-}
-
-static bool is_orphaned(const struct cluster *c, const struct node *n)
-{
-    return node_is_voter(n) && node_is(n, NODE_MIGRATE_TO) && !node_is(n, NODE_FAIL) && !has_live_replica(c, n);
+    return node_is_voter(n) && node_is(n, NODE_MIGRATE_TO) && !node_is(n, NODE_FAIL) && n->live_replicas == 0;
 }
 
 /* Which master has waited long enough; NULL: none. Keeps the clocks. */
@@ -54,7 +51,7 @@ static struct node *orphan(struct cluster *c)
     for (size_t i = 0; i < c->node_count; i++) {
         struct node *n = c->nodes[i];
 
-        if (!is_orphaned(c, n)) {
+        if (!is_orphaned(n)) {
             n->orphaned_since = 0;
             continue;
         }
@@ -74,16 +71,16 @@ static bool chosen(const struct cluster *c)
     unsigned most = 0;
 
     for (size_t i = 0; i < c->node_count; i++) {
-        unsigned count = node_is_master(c->nodes[i]) ? ok_replicas(c, c->nodes[i]) : 0;
+        unsigned count = node_is_master(c->nodes[i]) ? c->nodes[i]->ok_replicas : 0;
 
         most = count > most ? count : most;
     }
-    if (most < MAX_OK_MIN || ok_replicas(c, me->master) != most || most <= (unsigned)c->config.migration_barrier)
+    if (most < MAX_OK_MIN || me->master->ok_replicas != most || most <= (unsigned)c->config.migration_barrier)
         return false;
     for (size_t i = 0; i < c->node_count; i++) {
         const struct node *n = c->nodes[i];
 
-        if (n->master != NULL && is_ok(c, n) && ok_replicas(c, n->master) == most &&
+        if (n->master != NULL && is_ok(c, n) && n->master->ok_replicas == most &&
             (smallest == NULL || memcmp(n->id, smallest->id, CLUSTER_ID_SIZE) < 0))
             smallest = n;
     }
@@ -97,6 +94,7 @@ void migration_tick(struct cluster *c)
 
     if (!c->replication || me->master == NULL || !c->config.allow_replica_migration || c->manual.end != 0)
         return;
+    count_replicas(c);
     target = orphan(c);
     if (target == NULL || target == me->master || !c->ok || !chosen(c))
         return;

@@ -12,6 +12,7 @@
 #include "cluster/failure.h"
 #include "cluster/link.h"
 #include "cluster/manual.h"
+#include "cluster/pace.h"
 #include "cluster/slots.h"
 
 #include <stdio.h>
@@ -55,9 +56,11 @@ struct node *node_find_slice(const struct cluster *c, struct slice id)
 
 struct node *node_add(struct cluster *c, const char *id, unsigned flags)
 {
+    static const uint8_t no_slots[SLOT_BYTES];
     struct node *n = calloc(1, sizeof *n);
 
     check(n != NULL);
+    n->slots = no_slots;
     if (id != NULL)
         memcpy(n->id, id, CLUSTER_ID_SIZE);
     else
@@ -93,6 +96,13 @@ static void set_master(struct cluster *c, struct node *n, struct node *master)
     cluster_map_changed(c);
 }
 
+void node_free(struct node *n)
+{
+    free(n->own_slots);
+    free(n->reports);
+    free(n);
+}
+
 void node_remove(struct cluster *c, struct node *n)
 {
     check(n != c->myself);
@@ -110,11 +120,11 @@ void node_remove(struct cluster *c, struct node *n)
         link_close(c, n->out);
     if (n->in != NULL)
         link_close(c, n->in);
+    c->pfail_count -= node_is(n, NODE_PFAIL);
     bucket_remove(c, n);
     c->nodes[n->index] = c->nodes[--c->node_count];
     c->nodes[n->index]->index = n->index;
-    free(n->reports);
-    free(n);
+    node_free(n);
     c->state_due = true;
     cluster_changed(c);
     cluster_map_changed(c);
@@ -135,6 +145,7 @@ void node_set_flags(struct cluster *c, struct node *n, unsigned set, unsigned cl
 
     if (flags == n->flags)
         return;
+    c->pfail_count = c->pfail_count - node_is(n, NODE_PFAIL) + ((flags & NODE_PFAIL) != 0);
     n->flags = flags;
     c->state_due = true;
     cluster_changed(c);
@@ -232,15 +243,11 @@ void node_set_config_epoch(struct cluster *c, struct node *n, uint64_t epoch)
 {
     if (n->config_epoch == epoch)
         return;
+    if (n == c->myself)
+        cluster_changed_durable(c);
+    else if (pace_is_large(c) && n->config_epoch == 0 && n->master == NULL && n->slot_count == 0)
+        cluster_changed(c); /* the first news of a node: joining a large cluster must not cost a write for each peer */
+    else
+        cluster_changed_heard(c);
     n->config_epoch = epoch;
-    cluster_changed_durable(c);
-}
-
-unsigned node_voters(const struct cluster *c)
-{
-    unsigned voters = 0;
-
-    for (size_t i = 0; i < c->node_count; i++)
-        voters += node_is_voter(c->nodes[i]);
-    return voters;
 }

@@ -14,6 +14,9 @@ struct node *node_add(struct cluster *c, const char *id, unsigned flags);
 /* Removes it with its slots, links, reports and whatever points at it. Never myself. */
 void node_remove(struct cluster *c, struct node *n);
 
+/* Only its memory: for the end of the core. */
+void node_free(struct node *n);
+
 /* NULL if there is none. id has 40 characters; more are not read. */
 struct node *node_find(const struct cluster *c, const char *id);
 struct node *node_find_slice(const struct cluster *c, struct slice id);
@@ -47,6 +50,12 @@ static inline bool node_is_voter(const struct node *n)
     return node_is_master(n) && n->slot_count > 0;
 }
 
+/* A PING has been unanswered for half of the time that makes the node PFAIL. */
+static inline bool node_is_silent(const struct cluster *c, const struct node *n)
+{
+    return n->ping_sent != 0 && c->now - n->ping_sent > c->config.node_timeout_ms / 2;
+}
+
 /* A master and its replicas have one shard id, also when one of them takes over from another. */
 static inline bool node_same_shard(const struct node *a, const struct node *b)
 {
@@ -76,7 +85,11 @@ uint64_t node_effective_epoch(const struct node *n);
 void node_set_config_epoch(struct cluster *c, struct node *n, uint64_t epoch);
 
 /* Masters with slots, failing ones included (docs/internals/cluster.md: voters). */
-unsigned node_voters(const struct cluster *c);
+static inline unsigned node_voters(const struct cluster *c)
+{
+    return c->voter_count;
+}
+
 static inline unsigned node_quorum(const struct cluster *c)
 {
     return node_voters(c) / 2 + 1;

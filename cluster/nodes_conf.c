@@ -26,7 +26,7 @@
 
 #include <stdio.h>
 
-enum { FIELDS_MIN = 8, LINE_TOKENS_MAX = FIELDS_MIN + SLOTS * 2, LOADED = 1u << 15 };
+enum { LINE_BYTES_USUAL = 224, FIELDS_MIN = 8, LINE_TOKENS_MAX = FIELDS_MIN + SLOTS * 2, LOADED = 1u << 15 };
 
 static const struct {
     unsigned flag;
@@ -38,13 +38,28 @@ static const struct {
 
 /* ---- Print ---- */
 
+/* Without printf: every vote prints the whole file, which has up to 1000 lines. */
+static void print_text(const char *before, const char *text, struct buf *out)
+{
+    buf_append_str(out, before);
+    buf_append_str(out, text);
+}
+
+static void print_number(const char *before, uint64_t number, struct buf *out)
+{
+    char digits[NUM_TEXT_MAX];
+
+    buf_append_str(out, before);
+    buf_append(out, digits, num_format_u64(digits, number));
+}
+
 static void print_flags(const struct node *n, struct buf *out)
 {
     size_t start = out->size;
 
     for (size_t i = 0; i < sizeof flag_names / sizeof flag_names[0]; i++)
         if (n->flags & flag_names[i].flag)
-            buf_append_format(out, "%s%s", out->size > start ? "," : "", flag_names[i].name);
+            print_text(out->size > start ? "," : "", flag_names[i].name, out);
     if (out->size == start)
         buf_append_str(out, "noflags");
 }
@@ -54,9 +69,11 @@ static void print_slots(const struct cluster *c, const struct node *n, struct bu
     unsigned next = 0;
     slot_t first, last;
 
-    if (n->slot_count > 0)
-        while (slots_next_range(n->slots, &next, &first, &last))
-            buf_append_format(out, first == last ? " %u" : " %u-%u", first, last);
+    for (unsigned left = n->slot_count; left > 0 && slots_next_range(n->slots, &next, &first, &last); left -= last - first + 1u) {
+        print_number(" ", first, out);
+        if (last != first)
+            print_number("-", last, out);
+    }
     if (n != c->myself || c->migrating_count + c->importing_count == 0)
         return;
     for (unsigned s = 0; s < SLOTS; s++) {
@@ -72,20 +89,25 @@ void nodes_conf_print_node(const struct cluster *c, const struct node *n, bool a
     uint16_t port = aux ? node_base_port(c, n) : cluster_client_port(tls, n->port, n->tls_port);
     bool connected = n == c->myself || (n->out != NULL && n->out->connected);
 
-    buf_append_format(out, "%.40s %s:%u@%u", n->id, n->ip, port, n->bus_port);
+    buf_append_str(out, n->id);
+    print_text(" ", n->ip, out);
+    print_number(":", port, out);
+    print_number("@", n->bus_port, out);
     if (n->hostname[0] != '\0' || aux)
-        buf_append_format(out, ",%s", n->hostname);
+        print_text(",", n->hostname, out);
     if (aux) {
-        buf_append_format(out, ",%s=%u", c->config.tls_cluster ? "tcp-port" : "tls-port", node_second_port(c, n));
+        print_number(c->config.tls_cluster ? ",tcp-port=" : ",tls-port=", node_second_port(c, n), out);
         if (n->nodename[0] != '\0')
-            buf_append_format(out, ",nodename=%s", n->nodename);
-        buf_append_format(out, ",shard-id=%.40s", n->shard_id);
+            print_text(",nodename=", n->nodename, out);
+        print_text(",shard-id=", n->shard_id, out);
     }
     buf_append_byte(out, ' ');
     print_flags(n, out);
-    buf_append_format(out, " %s %lld %lld %llu %s", n->master != NULL ? n->master->id : "-", (long long)n->ping_sent,
-                      (long long)n->pong_received, (unsigned long long)node_effective_epoch(n),
-                      connected ? "connected" : "disconnected");
+    print_text(" ", n->master != NULL ? n->master->id : "-", out);
+    print_number(" ", (uint64_t)n->ping_sent, out);
+    print_number(" ", (uint64_t)n->pong_received, out);
+    print_number(" ", node_effective_epoch(n), out);
+    buf_append_str(out, connected ? " connected" : " disconnected");
     print_slots(c, n, out);
 }
 
@@ -99,6 +121,7 @@ void nodes_conf_print(const struct cluster *c, struct buf *out)
 {
     uint8_t open[SLOT_BYTES], sure[SLOT_BYTES];
 
+    (void)buf_reserve(out, c->node_count * LINE_BYTES_USUAL);
     for (size_t i = 0; i < c->node_count; i++) {
         if (node_is(c->nodes[i], NODE_HANDSHAKE))
             continue;
@@ -251,7 +274,7 @@ static bool parse_address(struct node *n, struct slice text)
     return true;
 }
 
-static bool parse_flags(struct node *n, struct slice text)
+static bool parse_flags(struct cluster *c, struct node *n, struct slice text)
 {
     struct slice word;
 
@@ -263,7 +286,7 @@ static bool parse_flags(struct node *n, struct slice text)
                 flag = flag_names[i].flag;
         if (flag == 0 && !slice_equal(word, SLICE_LITERAL("noflags")))
             return false;
-        n->flags |= (uint16_t)flag;
+        node_set_flags(c, n, flag, 0);
     }
     return !(node_is(n, NODE_MASTER) && node_is(n, NODE_REPLICA)) && !node_is(n, NODE_HANDSHAKE);
 }
@@ -379,7 +402,7 @@ static enum err load_node(struct cluster *c, struct slice line)
     n->flags |= LOADED;
     if (!parse_address(n, field[1]))
         return corrupt("bad address", field[1]);
-    if (!parse_flags(n, field[2]))
+    if (!parse_flags(c, n, field[2]))
         return corrupt("bad flags", field[2]);
     if (node_is(n, NODE_MYSELF)) {
         if (c->myself != NULL)

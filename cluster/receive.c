@@ -20,6 +20,7 @@
 #include "cluster/manual.h"
 #include "cluster/message.h"
 #include "cluster/node.h"
+#include "cluster/pace.h"
 #include "cluster/stepdown.h"
 #include "cluster/update.h"
 #include "cluster/vote.h"
@@ -46,11 +47,11 @@ static void apply_header(struct cluster *c, struct incoming *in)
     manual_on_hint(c, n, &in->h);
     if (in->h.current_epoch > n->seen_epoch)
         n->seen_epoch = in->h.current_epoch;
-    epoch_see(c, in->h.current_epoch);
+    epoch_hear(c, in->h.current_epoch);
     /* A replica's header carries its master's epoch, which the master tells by itself. */
     if (in->h.master[0] == '\0' && in->h.config_epoch > n->config_epoch) {
         node_set_config_epoch(c, n, in->h.config_epoch);
-        epoch_see(c, in->h.config_epoch);
+        epoch_hear(c, in->h.config_epoch);
     }
 }
 
@@ -174,9 +175,13 @@ static void receive_ping(struct cluster *c, struct incoming *in)
         handshake_update_address(c, in->sender, l, &in->h);
     ballot_on_role(c, in->sender, &in->h);
     if (!is_late(c, in)) {
+        bool was_voter = node_is_voter(in->sender);
+
         apply_role(c, in);
         apply_shard(c, in);
         apply_slots(c, in);
+        if (!was_voter && node_is_voter(in->sender))
+            pace_on_new_voter(c, in->sender);
     }
     epoch_resolve_collision(c, in->sender);
     gossip_read(c, in->sender, &in->h, in->bytes);
@@ -193,7 +198,11 @@ static void receive_fail(struct cluster *c, struct incoming *in)
     char id[CLUSTER_ID_SIZE + 1];
     struct node *n;
 
-    if (codec_read_fail(in->bytes, id) && (n = node_find(c, id)) != NULL)
+    if (!codec_read_fail(in->bytes, id) || (n = node_find(c, id)) == NULL)
+        return;
+    if (in->h.type == CODEC_SUSPECT)
+        pace_on_suspect(c, n);
+    else
         failure_on_fail(c, n, in->sender);
 }
 
@@ -207,7 +216,7 @@ static void receive_update(struct cluster *c, struct incoming *in)
         return;
     node_make_master(c, n);
     node_set_config_epoch(c, n, u.config_epoch);
-    epoch_see(c, u.config_epoch);
+    epoch_hear(c, u.config_epoch);
     update_claim(c, n, u.config_epoch, NULL, u.slots);
 }
 
@@ -239,6 +248,7 @@ static void dispatch(struct cluster *c, struct incoming *in)
         return;
     switch (in->h.type) {
     case CODEC_FAIL:
+    case CODEC_SUSPECT:
         receive_fail(c, in);
         break;
     case CODEC_PUBLISH:

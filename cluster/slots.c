@@ -11,6 +11,7 @@
 #include "cluster/node.h"
 
 #include <endian.h>
+#include <stdlib.h>
 
 static bool any_master_has_replicas(const struct cluster *c)
 {
@@ -36,8 +37,8 @@ void slots_unassign(struct cluster *c, slot_t slot)
     slots_set_unclaimed(c, slot, false);
     slots_set_imported(c, slot, NULL);
     claim_forget(c, slot);
-    bit_clear(n->slots, slot);
-    n->slot_count--;
+    bit_clear(n->own_slots, slot);
+    c->voter_count -= --n->slot_count == 0;
     c->owner[slot] = NULL;
     c->assigned_count--;
     changed(c);
@@ -54,8 +55,12 @@ void slots_assign(struct cluster *c, slot_t slot, struct node *n)
     /* Its first slot, in a cluster that keeps replicas: replicas may migrate to it. */
     if (n->slot_count == 0 && any_master_has_replicas(c))
         n->flags |= NODE_MIGRATE_TO;
-    bit_set(n->slots, slot);
-    n->slot_count++;
+    if (n->own_slots == NULL) {
+        n->slots = n->own_slots = calloc(1, SLOT_BYTES);
+        check(n->own_slots != NULL);
+    }
+    bit_set(n->own_slots, slot);
+    c->voter_count += n->slot_count++ == 0;
     c->owner[slot] = n;
     c->assigned_count++;
     changed(c);

@@ -14,6 +14,7 @@
 #include "cluster/ballot.h"
 #include "cluster/message.h"
 #include "cluster/node.h"
+#include "cluster/pace.h"
 #include "cluster/slots.h"
 
 /* Rule 2. */
@@ -47,11 +48,6 @@ static bool may_be_replaced(const struct node *master, const struct codec_header
     return node_is(master, NODE_FAIL) || (h->mflags & CODEC_MFLAG_FORCE_ACK) != 0;
 }
 
-static bool is_silent(const struct cluster *c, const struct node *n)
-{
-    return n->ping_sent != 0 && c->now - n->ping_sent > c->config.node_timeout_ms / 2;
-}
-
 /* Why the candidate gets no vote in any epoch; NULL: there is no such reason. */
 static const char *refusal(const struct cluster *c, const struct node *candidate, const struct codec_header *h)
 {
@@ -61,7 +57,7 @@ static const char *refusal(const struct cluster *c, const struct node *candidate
         return "this node has no vote";
     if (node_is_master(candidate) || master == NULL)
         return "it is a master, or its master is not known";
-    if (!may_be_replaced(master, h) && !is_silent(c, master))
+    if (!may_be_replaced(master, h) && !node_is_silent(c, master))
         return "its master is up";
     if (voted_lately(c, candidate) && (c->planted_bugs & CLUSTER_BUG_VOTE_TWICE) == 0)
         return "a vote to replace this master was given a short time ago";
@@ -94,6 +90,7 @@ static void grant(struct cluster *c, struct node *candidate)
     known = ballot_write(c, ballots);
     ballot_cast(c, candidate->master, candidate);
     cluster_changed_durable(c);
+    pace_on_new_voter(c, candidate);
     message_send_vote(c, candidate, known ? ballots : NULL);
     action_log(c, LOG_NOTICE, "Failover auth granted to %.40s for epoch %llu", candidate->id, (unsigned long long)c->current_epoch);
 }

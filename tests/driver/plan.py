@@ -42,6 +42,8 @@ SIMULATIONS = [
     ("the simulated cluster of a hundred nodes keeps its promises", "--seed 1 --nodes 100 --seconds 15"),
     ("simulated failovers among a hundred nodes keep their promises", "--failover --seed 1 --nodes 100 --seconds 15"),
     ("a simulated failover takes at most 1.3 node timeouts", "--measure --seeds 1..400 --timeout 2000 --limit 1.3"),
+    ("a simulated cluster of 120 nodes settles in time after each fault, and is quiet at rest", "--large --nodes 120"),
+    ("simulated failovers under the rules for large clusters keep their promises", "--failover --seeds 1..15 --nodes 36"),
     *[(f"failovers take at most 1.3 node timeouts when a {outage} is lost", f"--lose {outage} --seeds 1..100 --limit 1.3")
       for outage in ("minority", "machine", "zone")],
     ("a second planned failover during the first keeps the promises", "--failover --seed 7004238"),

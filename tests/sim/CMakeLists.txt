@@ -1,5 +1,5 @@
 # The simulator: many cluster cores, one seed.
-add_executable(sim main.c run.c creating.c operator.c failover.c fleet.c outage.c data.c moving.c layout.c jobs.c jobs_fault.c stock.c checker.c world.c world_heap.c world_links.c network.c)
+add_executable(sim main.c run.c creating.c operator.c failover.c fleet.c large.c outage.c data.c moving.c layout.c jobs.c jobs_fault.c stock.c checker.c world.c world_heap.c world_links.c network.c)
 target_link_libraries(sim PRIVATE cairn_cluster cairn_flags allocator)
 set_target_properties(sim PROPERTIES RUNTIME_OUTPUT_DIRECTORY ${CMAKE_BINARY_DIR}/sim)
 add_test(NAME sim COMMAND sim --seeds 1..300)
@@ -12,6 +12,7 @@ add_test(NAME sim_failover_time COMMAND sim --measure --seeds 1..200 --timeout 2
 foreach(outage minority machine zone)
     add_test(NAME sim_outage_${outage} COMMAND sim --lose ${outage} --seeds 1..100 --limit 1.3)
 endforeach()
+add_test(NAME sim_large COMMAND sim --large --nodes 120)
 add_test(NAME sim_moving COMMAND sim --moving --seeds 1..1500 --all-cells)
 # Rare faults of the core, by their seeds, and slots that are left to an operator (docs/internals/cluster.md, known limits).
 foreach(seed 21024 22837 23666 25933 26639 31890 50403)

@@ -154,14 +154,19 @@ void checker_promoted(struct checker *c, const struct sim_node *node, bool by_ha
 
 static void check_core(struct checker *c, unsigned i, const struct cluster *core)
 {
-    unsigned assigned = 0, migrating = 0, importing = 0;
+    unsigned assigned = 0, migrating = 0, importing = 0, voters = 0, pfail = 0;
 
     for (size_t k = 0; k < core->node_count; k++) {
         const struct node *n = core->nodes[k];
         unsigned count = 0;
+        uint64_t word;
 
-        for (size_t b = 0; b < SLOT_BYTES; b++)
-            count += (unsigned)__builtin_popcount(n->slots[b]);
+        for (size_t b = 0; b < SLOT_BYTES; b += sizeof word) {
+            memcpy(&word, n->slots + b, sizeof word);
+            count += word != 0 ? (unsigned)__builtin_popcountll(word) : 0;
+        }
+        voters += node_is_voter(n);
+        pfail += node_is(n, NODE_PFAIL);
         if (count != n->slot_count || n->index != k || (count > 0 && !node_is_master(n)) ||
             (node_is_master(n) && n->master != NULL))
             checker_fail(c, "node %u: entry %.40s contradicts itself", i, n->id);
@@ -176,7 +181,8 @@ static void check_core(struct checker *c, unsigned i, const struct cluster *core
             checker_fail(c, "node %u: slot %u: owner and bitmap disagree", i, s);
     }
     if (assigned != core->assigned_count || migrating != core->migrating_count || importing != core->importing_count ||
-        core->myself != core->nodes[0] || core->myself->config_epoch > core->current_epoch)
+        voters != node_voters(core) || pfail != core->pfail_count || core->myself != core->nodes[0] ||
+        core->myself->config_epoch > core->current_epoch)
         checker_fail(c, "node %u: counts disagree", i);
 }
 

@@ -45,8 +45,10 @@ static void on_obeyed(void *context, struct sim_node *node, const struct cluster
 {
     struct fleet *f = context;
 
-    if (a->type == CLUSTER_PROMOTE && node->core->failovers > 0)
-        checker_promoted(&f->checker, node, false);
+    if (a->type != CLUSTER_PROMOTE || node->core->failovers == 0) /* a master that starts */
+        return;
+    f->promotions++;
+    checker_promoted(&f->checker, node, false);
 }
 
 static void on_ticking(void *context, struct sim_node *node)
@@ -89,6 +91,21 @@ void fleet_free(struct fleet *f)
     world_free(f->world);
     checker_fini(&f->checker);
     free(f);
+}
+
+struct failover_result fleet_result(const struct fleet *f)
+{
+    struct failover_result result = {.ok = !f->checker.failed,
+                                     .nodes = f->layout.nodes,
+                                     .votes = f->checker.votes,
+                                     .promotions = f->promotions,
+                                     .simulated_ms = world_now(f->world),
+                                     .node_timeout_ms = f->node_timeout_ms,
+                                     .failover_ms = -1,
+                                     .steps = world_steps(f->world)};
+
+    memcpy(result.text, f->checker.text, sizeof result.text);
+    return result;
 }
 
 void fleet_run(struct fleet *f, msec_t duration_ms)

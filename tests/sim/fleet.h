@@ -7,6 +7,7 @@
 #define CAIRN_TESTS_SIM_FLEET_H
 
 #include "checker.h"
+#include "failover.h"
 #include "layout.h"
 
 struct fleet_options {
@@ -25,11 +26,15 @@ struct fleet {
     struct rng rng;
     msec_t node_timeout_ms;
     bool away[WORLD_NODES_MAX]; /* lost, or on the small side of a partition */
+    unsigned promotions;
     uint64_t messages, bytes;   /* sent by all nodes */
 };
 
 struct fleet *fleet_new(const struct fleet_options *options);
 void fleet_free(struct fleet *f);
+
+/* The verdict and the counts so far; failover_ms is left at -1. */
+struct failover_result fleet_result(const struct fleet *f);
 
 void fleet_run(struct fleet *f, msec_t duration_ms);
 

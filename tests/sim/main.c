@@ -12,10 +12,12 @@
  *                                   how long the slots of a crashed master stay unserved
  *     sim --lose minority|machine|zone --seeds 1..99 [--nodes N] [--timeout MS] [--replicas N] [--redis PERCENT] [--limit TIMEOUTS]
  *                                   the same when several masters die together
+ *     sim --large [--nodes N] [--timeout MS]  1000 nodes: creation, traffic at rest, the loss of 100 masters, a partition
  */
 #include "creating.h"
 #include "failover.h"
 #include "jobs_fault.h"
+#include "large.h"
 #include "moving.h"
 #include "outage.h"
 #include "run.h"
@@ -29,7 +31,7 @@ struct arguments {
     char **words; /* the command line */
     struct failover_options options; /* those of run_options are among them */
     unsigned long long first, last;
-    bool failover, moving, creating, all_cells;
+    bool failover, moving, creating, large, all_cells;
     enum outage outage;
     int watch; /* a slot of --moving; -1: none */
     double limit; /* of measuring: 99 of 100 failovers take at most that many node timeouts; 0: none */
@@ -49,7 +51,7 @@ struct totals {
 
 static int usage(void)
 {
-    fprintf(stderr, "usage: sim [--failover | --moving [--all-cells] | --creating | --measure | --lose minority|machine|zone]\n"
+    fprintf(stderr, "usage: sim [--failover | --moving [--all-cells] | --creating | --measure | --large | --lose minority|machine|zone]\n"
                     "           [--seed N | --seeds N..M] [--nodes N] [--seconds N] [--plant BITS]\n"
                     "           [--timeout MS] [--replicas N] [--redis PERCENT] [--crashes N] [--limit TIMEOUTS] [--verbose] [--watch SLOT]\n");
     return 2;
@@ -95,6 +97,8 @@ static bool parse(struct arguments *a, int argc, char **argv)
             a->moving = true;
         else if (strcmp(argv[i], "--creating") == 0)
             a->creating = true;
+        else if (strcmp(argv[i], "--large") == 0)
+            a->failover = a->large = true;
         else if (strcmp(argv[i], "--all-cells") == 0)
             a->all_cells = true;
         else if (strcmp(argv[i], "--measure") == 0)
@@ -107,8 +111,8 @@ static bool parse(struct arguments *a, int argc, char **argv)
             i++;
     }
     a->failover |= a->outage != OUTAGE_NONE;
-    return a->options.nodes != 1 && a->options.nodes <= (a->outage != OUTAGE_NONE ? WORLD_NODES_MAX : SIM_NODES_MAX) &&
-           a->last >= a->first;
+    return a->options.nodes != 1 && a->last >= a->first &&
+           a->options.nodes <= (a->large || a->outage != OUTAGE_NONE ? WORLD_NODES_MAX : SIM_NODES_MAX);
 }
 
 static void print_replay(const struct arguments *a, unsigned long long seed)
@@ -189,7 +193,7 @@ static bool history(const struct arguments *a, unsigned long long seed, struct t
     } else if (a->creating) {
         text = creating(a, seed, t, &nodes);
     } else if (a->failover) {
-        f = a->outage != OUTAGE_NONE ? outage_history(&fo, a->outage) : failover_history(&fo);
+        f = a->large ? large_history(&fo) : a->outage != OUTAGE_NONE ? outage_history(&fo, a->outage) : failover_history(&fo);
         t->votes += f.votes;
         t->steps += f.steps;
         t->promotions += f.promotions;
@@ -250,6 +254,8 @@ static bool print_totals(const struct arguments *a, struct totals *t, double sec
     }
     printf("%llu votes, %llu promotions (%llu planned), %llu partial and %llu full synchronisations, in %.1f s\n", t->votes,
            t->promotions, t->planned, t->partial, t->full, seconds);
+    if (a->large)
+        return true;
     if (n == 0) {
         printf("agreement at most %.1f s after healing\n", (double)t->settled_max_ms / 1000);
         return true;

@@ -59,7 +59,8 @@ static struct fleet *set_up(const struct failover_options *o)
 struct failover_result outage_history(const struct failover_options *o, enum outage outage)
 {
     struct fleet *f = set_up(o);
-    struct failover_result result = {.nodes = f->layout.nodes, .node_timeout_ms = f->node_timeout_ms};
+    struct failover_result result;
+    double timeouts;
     enum world_loss how = rng_below(&f->rng, 2) != 0 ? WORLD_KILLED : WORLD_POWERLESS;
 
     fleet_run(f, WARM_UP_MS + (msec_t)rng_below(&f->rng, (uint64_t)f->node_timeout_ms));
@@ -67,14 +68,10 @@ struct failover_result outage_history(const struct failover_options *o, enum out
         f->away[i] = is_lost(&f->layout, i, outage);
         if (f->away[i])
             world_lose(f->world, i, how);
-        result.promotions += f->away[i] && i < f->layout.masters;
     }
-    result.failover_ms = (int64_t)(fleet_wait(f, outages[outage].name, fleet_serves) * (double)f->node_timeout_ms);
-    result.ok = !f->checker.failed;
-    memcpy(result.text, f->checker.text, sizeof result.text);
-    result.votes = f->checker.votes;
-    result.simulated_ms = world_now(f->world);
-    result.steps = world_steps(f->world);
+    timeouts = fleet_wait(f, outages[outage].name, fleet_serves);
+    result = fleet_result(f);
+    result.failover_ms = (int64_t)(timeouts * (double)f->node_timeout_ms);
     fleet_free(f);
     return result;
 }

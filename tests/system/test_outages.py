@@ -62,3 +62,23 @@ def _() -> None:
         read_back(c.nodes[5].port, 200)
         for node in (c.nodes[4], c.nodes[6]):
             true(not complaints(node), f"Redis complains: {complaints(node)}")
+
+
+@test("among many masters, the replica of one that falls silent alerts the others and is elected", seconds=240)
+def _() -> None:
+    if subject_is_redis():
+        skip("Redis has no such message")
+    with Cluster(9, cluster_node_timeout=str(TIMEOUT_MS), workers="1") as c:
+        master, voters = c.nodes[0], c.nodes[1:]
+        replica = c.add_server(cluster_node_timeout=str(TIMEOUT_MS), workers="1")
+        c.cli("--cluster", "add-node", replica.address, master.address, "--cluster-slave", "--cluster-master-id", c.id_of(master))
+        wait_until(lambda: all("slave" in c.table(n).get(c.id_of(replica), {}).get("flags", ()) for n in voters), 60, "all know it")
+        fill(c, 200)
+        sync(master, replica)
+        wait_until(lambda: all(row["link"] == "connected" for row in c.table(replica).values()), 60, "it reaches all")
+        master.pause()
+        wait_until(lambda: role(replica) == "master", 90, "the replica leads")
+        true(all("cluster_stats_messages_suspect_received" in c.info(n) for n in voters), "every voter was alerted")
+        master.kill()
+        c.wait_ok(60)
+        read_back(replica.port, 200)
