@@ -1,7 +1,7 @@
 """differences.py - where the replay on Redis cannot expect equal results, each with its reason.
 
-Nothing belongs here that is a fault of Cairn. An entry is either behaviour that Redis leaves undefined or to chance, or a difference
-that docs/compatibility.md lists. The mode with short TTLs sends all of these requests.
+Nothing belongs here that is a fault of Cairn. An entry is behaviour that Redis leaves undefined, an order that the log does not show, or
+a difference that docs/compatibility.md lists. The mode with short TTLs sends all of these requests.
 """
 from __future__ import annotations
 
@@ -24,6 +24,8 @@ def _has_passed(words: list[bytes]) -> bool:
 
 def not_replayable(name: str, words: list[bytes], place: Place, mode: Mode) -> str | None:
     """The reason why this request is not sent if the traffic is to be replayed."""
+    if name in ("FUNCTION|FLUSH", "FUNCTION|RESTORE") or (name in ("FUNCTION|LOAD", "FUNCTION|DELETE") and place is Place.ALONE):
+        return "A call that overlaps a change of the libraries can use the old ones and still follow the change in the log."
     if name == "SCRIPT|FLUSH":
         return "The script cache is not logged, so the log does not say which EVALSHA came first."
     if name in ("CLUSTERSCAN", "DELIFEQ"):
