@@ -50,11 +50,13 @@ def not_replayable(name: str, words: list[bytes], place: Place, mode: Mode) -> s
     return None
 
 
-def is_no_change_on_redis(effect: Effect, db: int, keys: list[bytes]) -> bool:
+def is_no_change_on_redis(effect: Effect, db: int, keys: list[bytes], cluster: bool) -> bool:
     """
     Whether the effect changes the groups or last ID of one of these streams, or the encoding of one of these HyperLogLogs. On Cairn that
     aborts a transaction that watches the key. On Redis it does not (difference 16).
     """
+    if cluster and effect.words[0] in (b"FLUSHDB", b"FLUSHALL"):
+        return True               # A fault of Redis 8.8: a flush inside a transaction misses watched keys in other slots.
     at = {b"XACK": 1, b"XCLAIM": 1, b"XSETID": 1, b"XCFGSET": 1, b"XGROUP": 2, b"PFDEBUG": 2}.get(effect.words[0])
     return at is not None and effect.db == db and effect.words[at] in keys
 

@@ -98,7 +98,7 @@ class Replay:
         """Whether Cairn had a reason to abort the transaction that Redis does not have."""
         watch = next(step for step in self.steps.values() if self.following.get(step.label) is aborted)
         start = next(at for at, entry in enumerate(self.order.entries) if isinstance(entry, Boundary) and entry.opens is watch)
-        return any(differences.is_no_change_on_redis(effect, watch.db, watch.calls[0].keys)
+        return any(differences.is_no_change_on_redis(effect, watch.db, watch.calls[0].keys, self.redis.cluster)
                    for entry in self.order.entries[start:end] if isinstance(entry, Step) for effect in self.order.logged[entry.label])
 
     def cross(self, boundary: Boundary, at: int) -> None:
