@@ -102,7 +102,10 @@ def scan_page(words: Words, got: Reply) -> Check:
     def agrees(wanted: list[Reply]) -> bool:
         if wanted[0][0] != "*":
             return False
-        mine, everything = Counter(_items(page, pairs)), Counter(_items(plain(wanted[0])[1], pairs))
+        sides = [_items(page, pairs), _items(plain(wanted[0])[1], pairs)]
+        if words[0] == b"ZSCAN":  # Redis prints the same score with more or fewer digits, depending on the set's encoding.
+            sides = [[(member, float(score)) for member, score in side] for side in sides]
+        mine, everything = map(Counter, sides)
         return mine == everything if cursor == b"0" else mine <= everything
 
     return Check([[*words, b"COUNT", b"1000000"]], agrees)
