@@ -68,7 +68,9 @@ public:
         memcpy(to, pages.get() + skip, size);
         *out = rocksdb::Slice(to, size);
         check->cancelled |= check->pace != nullptr && !check->pace(check->context, size);
-        return check->cancelled ? rocksdb::IOStatus::IOError("cancelled") : rocksdb::IOStatus::OK();
+        if (check->cancelled)
+            return rocksdb::IOStatus::IOError("cancelled");
+        return rocksdb::IOStatus::OK();
     }
 
 private:
