@@ -12,6 +12,7 @@
 
 #include "base/check.h"
 #include "base/clock.h"
+#include "base/spin.h"
 
 #include <stdlib.h>
 #include <string.h>
@@ -26,7 +27,7 @@ bool lock_try(pthread_mutex_t *lock, int spins)
     for (int i = 0; i < spins; i++) {
         if (pthread_mutex_trylock(lock) == 0)
             return true;
-        __builtin_ia32_pause();
+        spin_pause();
     }
     return false;
 }

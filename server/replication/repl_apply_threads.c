@@ -22,6 +22,7 @@
 
 #include "base/check.h"
 #include "base/machine.h"
+#include "base/spin.h"
 #include "base/thread.h"
 #include "engine/set/set.h"
 #include "engine/set/txn.h"
@@ -67,7 +68,7 @@ static void progress_await(struct progress *p, uint64_t least, int looks)
     for (int i = 0; i < looks; i++) {
         if (atomic_load_explicit(&p->value, memory_order_acquire) >= least)
             return;
-        __builtin_ia32_pause();
+        spin_pause();
     }
     pthread_mutex_lock(&p->lock);
     atomic_fetch_add(&p->sleepers, 1);
