@@ -2,6 +2,7 @@
 option(CAIRN_TESTS "Build the unit tests and the simulator" ON)
 option(CAIRN_BENCH "Build the micro benchmarks" OFF)
 option(CAIRN_FUZZ "Build the fuzzers (clang only)" OFF)
+option(CAIRN_WERROR "Treat compiler warnings as errors" ON)
 option(CAIRN_CHECK_SLOW "Whole-structure invariants" OFF)
 set(CAIRN_SANITIZE "" CACHE STRING "Sanitizers, as for -fsanitize=: address,undefined or thread")
 set(ROCKSDB_ROOT "" CACHE PATH "A RocksDB of your own: its include/ and lib/ are used in place of the system's")
@@ -22,7 +23,7 @@ endif()
 
 add_library(cairn_flags INTERFACE)
 target_compile_options(cairn_flags INTERFACE
-    $<$<COMPILE_LANGUAGE:C>:-Wall -Wextra -Werror -Wshadow -Wstrict-prototypes -Wmissing-prototypes -Wvla>
+    $<$<COMPILE_LANGUAGE:C>:-Wall -Wextra $<$<BOOL:${CAIRN_WERROR}>:-Werror> -Wshadow -Wstrict-prototypes -Wmissing-prototypes -Wvla>
     -fno-omit-frame-pointer)
 target_include_directories(cairn_flags INTERFACE ${CMAKE_SOURCE_DIR} ${CMAKE_BINARY_DIR}/generated)
 target_compile_definitions(cairn_flags INTERFACE _GNU_SOURCE CAIRN_VERSION="${PROJECT_VERSION}")
