@@ -17,36 +17,40 @@ static void bounds(struct buf *out, const struct option *o)
 
         buf_append_format(out,
                           octal                  ? "%llo to %llo"
-                          : o->most == INT64_MAX ? "from %lld"
+                          : o->most == INT64_MAX ? "at least %lld"
                                                  : "%lld to %lld",
                           (long long)o->least, (long long)o->most);
         if (o->type == OPTION_MEMORY)
             buf_append_str(out, " bytes");
     } else {
-        buf_append_str(out, o->type == OPTION_LIST ? "words" : "text");
+        buf_append_str(out, o->type == OPTION_LIST ? "list" : "text");
     }
 }
 
 /* The subjects of the table, each with its first option. */
 static const struct {
     const char *first, *title;
-} subjects[] = {{"port", "Network"},
-                {"tls-port", "TLS"},
-                {"daemonize", "General"},
-                {"requirepass", "Security"},
-                {"appendonly", "Durability"},
-                {"maxmemory", "Memory"},
-                {"hash-max-listpack-entries", "Encodings"},
-                {"slowlog-log-slower-than", "Monitoring"},
-                {"lua-time-limit", "Scripts"},
-                {"replicaof", "Replication"},
-                {"cluster-enabled", "Cluster"},
-                {"io-threads", "Threads"},
-                {"workers", "Cairn's own"}};
+} subjects[] = {
+    {"port", "Network"},
+    {"maxclients", "Clients"},
+    {"tls-port", "TLS"},
+    {"requirepass", "Security"},
+    {"daemonize", "Process and server log"},
+    {"dir", "Durability and disk"},
+    {"maxmemory", "Memory"},
+    {"maxdata", "Eviction"},
+    {"workers", "Threads"},
+    {"databases", "Data types and scripts"},
+    {"replicaof", "Replication"},
+    {"cluster-enabled", "Cluster"},
+    {"archive-repository", "Log archive"},
+    {"dbfilename", "RDB files and import"},
+    {"metrics-enabled", "Monitoring"},
+};
 
 static void title(struct buf *out, const char *text)
 {
-    buf_append_format(out, "\n## %s\n\n| directive | default | values | CONFIG SET | meaning |\n|---|---|---|---|---|\n", text);
+    buf_append_format(out, "\n## %s\n\n| Directive | Default | Values | CONFIG SET | Description |\n|---|---|---|---|---|\n", text);
 }
 
 static void row(struct buf *out, const struct option *o)
@@ -82,6 +86,6 @@ void config_help(struct buf *out)
         subject = NULL;
         row(out, &option_table[i]);
     }
-    rows(out, OPTION_IDLE, "Without effect: the log says so when they are set");
-    rows(out, OPTION_ACCEPTED, "Accepted: what they ask for holds anyway, or concerns the layout of memory only");
+    rows(out, OPTION_IDLE, "Ignored with a warning");
+    rows(out, OPTION_ACCEPTED, "Ignored silently");
 }
