@@ -33,27 +33,27 @@ def not_replayable(name: str, words: list[bytes], place: Place, mode: Mode) -> s
     if b"BLOCK" in words and place is Place.ALONE and (name == "XREADGROUP" or {b"$", b"+"} & set(words)):
         return "It acts twice, when it starts to wait and when it is served, so it has no single place in the order."
     if b"BLOCK" in words and place is Place.SCRIPT:
-        return "Cairn refuses it, as Redis 7.2 does. Redis 8 ignores BLOCK (difference 22)."
+        return "Cairn refuses it, as Redis 7.2 does. Redis 8 ignores BLOCK (difference 'Redis 7.2 behaviour')."
     if name in ("SET", "MSETEX", "HSETEX") and _has_passed(words):
-        return "The keyspace events differ (difference 15), and the key expires like one with a short TTL."
+        return "The keyspace events differ (difference 'Keyspace events'), and the key expires like one with a short TTL."
     if name == "BITFIELD" and b"FAIL" in words and not {b"SET", b"INCRBY"} & set(words[:words.index(b"FAIL")]):
-        return "If all writes fail, Redis still extends the string, but tells neither replicas nor subscribers. Cairn does (difference 15)."
+        return "If all writes fail, only Cairn replicates and reports the longer string (difference 'Failed BITFIELD writes')."
     if name in ("XADD", "XTRIM") and b"~" in words:
-        return "After XDEL or an exact trim, an approximate trim can stop at another entry than in Redis (difference 20)."
+        return "After XDEL or an exact trim, a trim can stop at another entry than in Redis (difference 'Approximate trimming')."
     if name == "XIDMPRECORD" or (name == "XADD" and {b"IDMP", b"IDMPAUTO"} & set(words)):
         return "Idempotent IDs need entry IDs from the clock, which Redis cannot be given. test_redis8_streams.py compares them."
     if name in ("SORT", "SORT_RO") and (b"BY" in words or b"GET" in words):
         if mode.cluster:
-            return "Cairn refuses patterns in a cluster, as Redis 7.2 does (difference 14)."
+            return "Cairn refuses patterns in a cluster, as Redis 7.2 does (difference 'SORT patterns')."
         if b"BY" in words and (b"ALPHA" in words or b"weight" not in words[words.index(b"BY") + 1]):
-            return "The order is not defined for equal strings or without weights, and Redis 7.2 and 8 accept different numbers (22)."
+            return "The order is not defined for equal strings or without weights, and Redis 7.2 and 8 accept different numbers."
     return None
 
 
 def is_no_change_on_redis(effect: Effect, db: int, keys: list[bytes], cluster: bool) -> bool:
     """
     Whether the effect changes the groups or last ID of one of these streams, or the encoding of one of these HyperLogLogs. On Cairn that
-    aborts a transaction that watches the key. On Redis it does not (difference 16).
+    aborts a transaction that watches the key. On Redis it does not (difference "WATCH").
     """
     if cluster and effect.words[0] in (b"FLUSHDB", b"FLUSHALL"):
         return True               # A fault of Redis 8.8: a flush inside a transaction misses watched keys in other slots.
@@ -64,7 +64,7 @@ def is_no_change_on_redis(effect: Effect, db: int, keys: list[bytes], cluster: b
 def without_other_types(call: Call, got: Reply, wanted: Reply) -> Call | None:
     """
     A client that waits for several keys is served by Cairn even if one of the others has got a wrong type meanwhile. Redis replies with
-    an error (difference 13). In that case this returns the call with missing keys in place of those that Cairn did not serve.
+    an error (difference "Blocking commands"). This then returns the call with missing keys in place of those that Cairn did not serve.
     """
     if "blocking" not in call.command.flags or got[0] not in "*%" or not got[1] or wanted[0] != "-" or b"WRONGTYPE" not in wanted[1]:
         return None

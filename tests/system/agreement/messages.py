@@ -84,6 +84,6 @@ def check(steps: list[Step], first: list[Message], second: list[Message], on_rep
     _check_once(first, steps, "A subscriber of the master")
     _check_once(on_replica, steps, "A subscriber of the replica")
     _check_same_order(first, second, "Two subscribers of the master")
-    if not mode.cluster:          # A replica has events of its own (difference 15), and in a cluster it gets messages from the bus.
+    if not mode.cluster:          # A replica has events of its own ("Keyspace events"); in a cluster it gets messages from the bus.
         _check_same_order([m for m in first if not m.is_event], [m for m in on_replica if not m.is_event],
                           "The subscribers of the master and of the replica")

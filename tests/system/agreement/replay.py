@@ -27,7 +27,7 @@ def _is_walk(step: Step) -> bool:
 
 
 def _judge_walk(step: Step, listings: list[set[bytes]]) -> str | None:
-    """Outside a transaction, KEYS and SCAN let other commands run while they walk over the slots (difference 17)."""
+    """Outside a transaction, KEYS and SCAN let other commands run while they walk over the slots (difference "KEYS and SCAN")."""
     cursor, keys = plain(step.reply) if step.calls[0].command.name == "SCAN" else (b"0", plain(step.reply))
     missing = set.intersection(*listings) - set(keys) if cursor == b"0" else set()
     invented = set(keys).difference(*listings)
@@ -158,7 +158,7 @@ class Replay:
         self.counts["messages compared"] += at
 
     def has_msetex(self, label: str) -> bool:
-        """Redis reports the TTL of MSETEX before the value, and Cairn after it (difference 15)."""
+        """Redis reports the TTL of MSETEX before the value, and Cairn after it (difference "Keyspace events")."""
         return label in self.steps and any(call.command.name == "MSETEX" for call in self.steps[label].leaves())
 
     def has_place(self, message: Message) -> bool:

@@ -177,7 +177,7 @@ RULES: dict[str, Rule] = {
     "SPOP": popped_members,
     "CLUSTER|GETKEYSINSLOT": keys_in_slot,
     "HGETALL": unordered_pairs,
-    # Cairn prints coordinates with 17 decimals, as Redis 7.2 does. Redis 8 prints the same numbers with fewer (difference 22).
+    # Cairn prints coordinates with 17 decimals, as Redis 7.2 does. Redis 8 prints fewer (difference "Redis 7.2 behaviour").
     **_for("GEOPOS GEOSEARCH GEORADIUS GEORADIUS_RO GEORADIUSBYMEMBER GEORADIUSBYMEMBER_RO", _viewed(script.neutral)),
     **_for("PUBSUB|CHANNELS PUBSUB|SHARDCHANNELS", unordered),
     "FUNCTION|LIST": _viewed(_libraries),
@@ -197,7 +197,7 @@ RULES: dict[str, Rule] = {
 
 
 def _unsigned_zeros(reply: Reply) -> Reply:
-    """Cairn stores the score -0 as 0. Redis does so only in small sorted sets (difference 1)."""
+    """Cairn stores the score -0 as 0. Redis does so only in small sorted sets (difference "Negative zero")."""
     kind, value = reply
     return kind, list(map(_unsigned_zeros, value)) if isinstance(value, list) else b"0" if value == b"-0" else value
 
