@@ -89,7 +89,7 @@ def _():
         return
     no_directives = re.compile(r"(redis|cairn)-[a-z-]+|(add|del|set|apt)-[a-z]+|"
                                r"tot-(net-in|net-out|cmds)|(active|seen)-time|entries-read|"          # fields of CLIENT LIST and XINFO
-                               r"iids-(added|duplicates)|nacked-count")
+                               r"iids-(added|duplicates)|nacked-count|tot-mem|[a-z]+-(password|secret)")
     named = {}
     for page in manual.pages():
         if not page.startswith("docs/internals/"):

@@ -81,7 +81,7 @@ class Terminal:
             pass
         os.close(ours)
         process.wait()
-        return printed.decode(errors="replace").replace("\r\n", "\n").strip("\n")
+        return re.sub("\r+\n", "\n", printed.decode(errors="replace")).strip("\n")        # INFO has a CR of its own
 
     def check(self, command: str, printed: str) -> None:
         """Raises unless the command prints that, sooner or later."""
