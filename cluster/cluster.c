@@ -466,13 +466,15 @@ static void finish(struct cluster *c, bool lazy)
     action_persist(c, lazy);
     if (c->map_due)
         action_add(c, CLUSTER_MAP);
+    if (c->left_due)
+        action_add(c, CLUSTER_LEFT);
     say_master(c);
     if (state_changed)
         action_add(c, CLUSTER_STATE)->ok = c->ok;
     say_lost(c);
     if (c->unpause_due)
         action_add(c, CLUSTER_PAUSE)->until_ms = 0;
-    c->map_due = c->unpause_due = false;
+    c->map_due = c->unpause_due = c->left_due = false;
 }
 
 struct cluster_actions cluster_step(struct cluster *c, const struct cluster_event *event, msec_t now)

@@ -100,6 +100,8 @@ struct node {
     uint64_t seen_epoch;    /* the greatest current epoch that it has spoken of */
     uint64_t agreed;        /* to which open claim of this node: claim_number */
     bool master_failed;    /* a replica that says it holds its master as FAIL */
+    msec_t dial_at;    /* of a silent node in a large cluster: it is not dialled again before, unless it is heard */
+    msec_t tell_fail_at; /* its FAIL is broadcast then, unless another node does that first; 0: nothing is due */
     msec_t name_at;    /* its host name is not tried again before: dial.c */
     bool dialled_name; /* the last outbound link went to its host name instead of its address */
     bool extensions; /* the peer showed that it understands ping extensions */
@@ -298,7 +300,7 @@ struct cluster {
     bool map_due;
     bool replicate_due; /* REPLICATE of myself->master, at the end of the step */
     bool promote_due;
-    bool flush_due;
+    bool flush_due, left_due;
 };
 
 /* ---- cluster.c: marks that the end of the step (or the next send) acts on ---- */

@@ -441,6 +441,7 @@ static void reset(struct cluster *c, struct words w)
         node_set_shard_id(c, me, id);
         action_log(c, LOG_NOTICE, "Node hard reset, now I'm %.40s", me->id);
     }
+    c->left_due = true;
     done(c);
 }
 

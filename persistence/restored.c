@@ -1,5 +1,5 @@
 /*
- * restored.c - the mark in a replication id. One random id in 2^40 has it by chance.
+ * restored.c - the marks in a replication id. One random id in 2^40 has each by chance.
  */
 #include "persistence/restored.h"
 
@@ -10,19 +10,40 @@
 
 enum { MARK_DIGITS = 10, RANDOM_DIGITS = HISTORY_ID_BYTES - MARK_DIGITS };
 
-void restored_mark(char replid[HISTORY_ID_BYTES + 1])
+static void mark(char replid[HISTORY_ID_BYTES + 1], bool reset)
 {
-    char sum[17];
+    uint64_t sum = hash_sum(slice_of(replid, RANDOM_DIGITS));
+    char digits[17];
 
-    snprintf(sum, sizeof sum, "%016" PRIx64, hash_sum(slice_of(replid, RANDOM_DIGITS)));
-    memcpy(replid + RANDOM_DIGITS, sum, MARK_DIGITS);
+    snprintf(digits, sizeof digits, "%016" PRIx64, reset ? ~sum : sum);
+    memcpy(replid + RANDOM_DIGITS, digits, MARK_DIGITS);
 }
 
-bool restored_is_marked(const char replid[HISTORY_ID_BYTES + 1])
+static bool is_marked(const char replid[HISTORY_ID_BYTES + 1], bool reset)
 {
     char marked[HISTORY_ID_BYTES + 1];
 
     memcpy(marked, replid, sizeof marked);
-    restored_mark(marked);
+    mark(marked, reset);
     return memcmp(marked, replid, HISTORY_ID_BYTES) == 0;
+}
+
+void restored_mark(char replid[HISTORY_ID_BYTES + 1])
+{
+    mark(replid, false);
+}
+
+bool restored_is_marked(const char replid[HISTORY_ID_BYTES + 1])
+{
+    return is_marked(replid, false);
+}
+
+void restored_mark_reset(char replid[HISTORY_ID_BYTES + 1])
+{
+    mark(replid, true);
+}
+
+bool restored_is_marked_reset(const char replid[HISTORY_ID_BYTES + 1])
+{
+    return is_marked(replid, true);
 }

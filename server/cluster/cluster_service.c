@@ -37,6 +37,7 @@
 #include "server/pubsub/tracking.h"
 #include "server/replication/repl.h"
 #include "server/run/waiting.h"
+#include "server/snapshot/origin.h"
 #include "server/snapshot/slot_record.h"
 #include "server/snapshot/snapshots.h"
 
@@ -190,6 +191,18 @@ static void flush_data(struct cluster_service *s)
     tracking_flushed(node_pubsub(s->node));
 }
 
+/* The old history must not go on in another cluster: a backup repository would take the two clusters for one. */
+static void history_end(struct cluster_service *s)
+{
+    if (s->repl == NULL)
+        return;
+    if (origin_reset(s->node) != OK) {
+        log_event(LOG_WARNING, "cluster: cannot begin a new history after CLUSTER RESET: %s. Stopping.", err_text());
+        abort();
+    }
+    repl_drop_replicas(s->repl);
+}
+
 /* A message of this replica's master waits for the data that was written before it, as long as the stream flows. */
 static void deliver(struct cluster_service *s, const struct cluster_action *a)
 {
@@ -225,6 +238,9 @@ static void obey(struct cluster_service *s, const struct cluster_action *a)
         break;
     case CLUSTER_FLUSH_DATA:
         flush_data(s);
+        break;
+    case CLUSTER_LEFT:
+        history_end(s);
         break;
     case CLUSTER_PAUSE:
         s->held = false;

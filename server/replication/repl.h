@@ -53,6 +53,8 @@ enum err repl_become_primary(struct repl *r) WARN_UNUSED;
 /* The same for the cluster core: quick, and done when it returns. node_id: 40 hex digits of the primary. */
 void repl_follow(struct repl *r, const char *node_id, const char *ip, uint16_t port);
 void repl_promote(struct repl *r);
+/* Closes the connections of all replicas, so that they come again and hear of the present history. */
+void repl_drop_replicas(struct repl *r);
 /* Whose data this is, how far, and whether it is whole. Takes one short lock. */
 void repl_report(struct repl *r, struct cluster_replication *out);
 /* This master has lost data (cluster/stepdown.h). It refuses its replicas meanwhile, so that they keep theirs. Cheap; NULL is fine. */

@@ -176,8 +176,6 @@ void repl_feed_tick(struct repl *r, msec_t now_ms);
 
 /* ---- repl_serve.c ---- */
 void repl_session_end(void *repl, struct session *s);
-/* Closes the connections of all replicas, so that they come again and hear of the present history. */
-void repl_drop_replicas(struct repl *r);
 /* Ip and port under which clients reach a replica. Under list_lock. */
 void replica_address(const struct replica *p, char ip[REPL_IP_MAX], int *port);
 

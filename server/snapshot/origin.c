@@ -99,7 +99,8 @@ static enum err ancestors_end(struct node *n, const char *dir)
     return wal_history_inherit(node_wal(n), &h);
 }
 
-static enum err history_begin(struct node *n, bool restored)
+/* mark: a function of persistence/restored.h, or NULL. */
+static enum err history_begin(struct node *n, void (*mark)(char *replid))
 {
     char replid[HISTORY_ID_BYTES + 1] = "";
     struct rng rng;
@@ -110,9 +111,14 @@ static enum err history_begin(struct node *n, bool restored)
     check(getrandom(&seed, sizeof seed, 0) == sizeof seed);
     rng_seed(&rng, seed);
     rng_hex(&rng, replid, HISTORY_ID_BYTES);
-    if (restored)
-        restored_mark(replid);
+    if (mark != NULL)
+        mark(replid);
     return wal_history_adopt(node_wal(n), replid);
+}
+
+enum err origin_reset(struct node *n)
+{
+    return history_begin(n, restored_mark_reset);
 }
 
 enum err origin_check(struct node *n)
@@ -126,7 +132,7 @@ enum err origin_check(struct node *n)
     vfs_path(dir, node_dir(n), "log");
     vfs_path(mark, dir, RESTORED_FILE);
     if (access(mark, F_OK) == 0) {
-        TRY(history_begin(n, true));
+        TRY(history_begin(n, restored_mark));
         TRY(vfs->unlink(vfs->context, mark));
         return vfs->sync_dir(vfs->context, dir);
     }
@@ -134,7 +140,7 @@ enum err origin_check(struct node *n)
     buf_free(&now);
     if (e != OK || same)
         return e == ERR_NOT_FOUND ? OK : e;
-    TRY(history_begin(n, false));
+    TRY(history_begin(n, NULL));
     TRY(ancestors_end(n, dir));
     return origin_record(n);
 }

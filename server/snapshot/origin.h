@@ -12,6 +12,9 @@ struct node;
 /* At the start, when the node's role is known and before anything is appended to the log. */
 enum err origin_check(struct node *n) WARN_UNUSED;
 
+/* After CLUSTER RESET: what the node writes from now on no longer belongs to the cluster that it has left. */
+enum err origin_reset(struct node *n) WARN_UNUSED;
+
 /* Before the node archives: records where the log folder is, so that a later start notices a copy of it. */
 enum err origin_record(struct node *n) WARN_UNUSED;
 

@@ -24,7 +24,7 @@ struct slot_record {
     struct archive_change base_change; /* the last one that went into the base */
     struct archive_changes pending;
     size_t added; /* so many of them are in notes that are being saved */
-    bool news, has_slots;
+    bool news, has_slots, has_peers; /* has_peers: `peers` has been filled in, if only with nobody */
 };
 
 struct slot_record *slot_record_new(void)
@@ -78,6 +78,7 @@ static uint8_t state_of(const struct cluster_map *map, unsigned slot)
 static void peers_take(struct slot_record *r, const struct cluster_map *map)
 {
     buf_clear(&r->peers);
+    r->has_peers = true;
     for (size_t i = 0; i < map->node_count && i < ARCHIVE_PEERS_MAX; i++)
         if (i != map->myself && history_id_valid(map->nodes[i].id))
             buf_append(&r->peers, map->nodes[i].id, ARCHIVE_NODE_ID_BYTES);
@@ -105,7 +106,8 @@ void slot_record_map(struct slot_record *r, const struct cluster_map *map, uint6
     if (r->pending.count > PENDING_MAX)
         fold_pending(r, r->pending.count);
     before = r->pending.count;
-    archive_changes_diff(&r->pending, r->now, states, &when);
+    if (memcmp(r->now, states, sizeof states) != 0)
+        archive_changes_diff(&r->pending, r->now, states, &when);
     r->news |= r->pending.count > before;
     memcpy(r->now, states, sizeof states);
     emptied = r->has_slots && any == 0;
@@ -163,7 +165,7 @@ static void make_room(struct archive_changes *c)
 
 static bool identity_add(const struct slot_record *r, struct archive_notes *notes)
 {
-    bool peers = r->peers.size > 0 && !slice_equal(buf_slice(&r->peers), buf_slice(&notes->peers));
+    bool peers = r->has_peers && !slice_equal(buf_slice(&r->peers), buf_slice(&notes->peers));
     bool node = strcmp(notes->node, r->node) != 0;
 
     memcpy(notes->node, r->node, sizeof notes->node);

@@ -119,6 +119,7 @@ static bool obey(struct world *w, struct sim_node *n, const struct cluster_actio
         break;
     case CLUSTER_STATE:
     case CLUSTER_MAP:
+    case CLUSTER_LEFT:
     case CLUSTER_DELIVER:
     case CLUSTER_PROMOTE:
     case CLUSTER_OFFSET_WANTED:

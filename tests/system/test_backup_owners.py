@@ -3,8 +3,10 @@ import glob
 import json
 import os
 import shutil
+from contextlib import ExitStack
 from typing import Any
 
+from harness.cluster import Cluster, cli, take_all_slots
 from harness.runner import equal, test, true
 from harness.server import Server, temporary_folder, wait_until
 from harness.snapshots import Repository, archived, archiving, need_tool
@@ -125,6 +127,53 @@ def _() -> None:
     true("two histories" in refusal(repository, "--until=latest"), "it does not guess")
     ids = [owner["id"] for owner in json.loads(repository.run("list", "--json"))["owners"]]
     equal({restored_who(repository, "--until=latest", f"--owner={owner}") for owner in ids}, {b"original", b"copy", b"replica"})
+
+
+def hand_over(cluster: Cluster, source: Server, target: Server) -> None:
+    """Moves all slots, and removes the source from the cluster as operators do."""
+    archived(source, target)
+    with source.connect() as c:
+        c.must("CLUSTER", "MIGRATESLOTS", "SLOTSRANGE", 0, 16383, "NODE", cluster.id_of(target))
+    wait_until(lambda: source.info("replication").get("master_link_status") == "up", 60, "the source follows the new owner")
+    cli("--cluster", "del-node", target.address, cluster.id_of(source))
+
+
+def join(cluster: Cluster, node: Server, member: Server) -> None:
+    cli("--cluster", "add-node", node.address, member.address)
+    wait_until(lambda: cluster.id_of(node) in cluster.table(member) and cluster.id_of(member) in cluster.table(node) and
+               cluster.info(node)["cluster_state"] == "ok", 60, "the two know each other")
+
+
+@test("a node that moves to another cluster with its id does not connect the two, so prune keeps the backups of each", seconds=240)
+def _() -> None:
+    need_tool()
+    repository = Repository()
+    with Cluster(3, create=False, **archiving(repository)) as cluster, ExitStack() as stack:
+        mover, heir, other = cluster.nodes
+        node_id = cluster.id_of(mover)
+        for node, name in ((mover, "first"), (other, "second")):
+            take_all_slots(stack.enter_context(node.connect()))
+            put(node, name)
+            repository.backup(node)
+        join(cluster, heir, mover)
+        hand_over(cluster, mover, heir)
+        put(heir, "first, later")
+        join(cluster, mover, other)
+        hand_over(cluster, other, mover)
+        put(mover, "second, later")
+        equal(cluster.id_of(mover), node_id)
+        archived(heir, mover, other)
+        first, second = (backup["owner"] for backup in json.loads(repository.run("list", "--json"))["backups"])
+        for owner, wanted in ((first, b"first, later"), (second, b"second, later")):
+            with Server() as empty:
+                repository.run("restore", "--into-empty", f"--port={empty.port}", "--until=latest", f"--owner={owner}", "latest")
+                equal(who(empty), wanted)
+        repository.backup(heir)
+        repository.backup(mover)
+    names = repository.names()
+    repository.run("prune", "--keep-last=1")
+    equal(repository.names(), names[2:])
+    equal(len(json.loads(repository.run("list", "--json"))["owners"]), 2)
 
 
 @test("a node whose log has gone back behind its archive adds nothing to it, until a restart gives it a history of its own")

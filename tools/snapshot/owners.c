@@ -1,18 +1,20 @@
 /*
  * owners.c - groups histories into owners. Nothing has to be configured for it, and it works on repositories of every version.
  *
- * (1) Histories belong together if a backup holds both, or if their nodes know each other in a cluster.
- * (2) A history that continues another one belongs to the same owner, unless it began with a restore (persistence/restored.h) or the two
- *     ran side by side. In doubt they are kept apart: that costs the operator an --owner, whereas a wrong guess would cost data.
+ * (1) Histories belong together if a backup holds both, or if their nodes knew each other in a cluster (peers.h).
+ * (2) A history that continues another one belongs to the same owner, unless it began with a restore or with CLUSTER RESET
+ *     (persistence/restored.h), or the two ran side by side. In doubt they are kept apart: that costs the operator an --owner, whereas a
+ *     wrong guess would cost data.
+ * (3) A node without slots has no data that a restore needs. It is added to a cluster last, so that it never connects two of them.
  */
 #include "tools/snapshot/owners.h"
 
 #include "base/check.h"
 #include "persistence/frame.h"
 #include "persistence/restored.h"
+#include "tools/snapshot/peers.h"
 #include "tools/snapshot/progress.h"
 
-#include <search.h>
 #include <stdio.h>
 #include <stdlib.h>
 
@@ -20,7 +22,6 @@ struct grouping {
     struct catalog *c;
     size_t *group; /* by history: another one of its group, or itself */
     size_t *beside; /* by history: the one that it ran side by side with; CATALOG_NONE */
-    void *nodes;   /* node ids, each with a history of its cluster */
     enum err failure;
 };
 
@@ -45,31 +46,21 @@ size_t owners_root(const struct catalog *c, size_t history)
     return history;
 }
 
-/* ---- Clusters ---- */
-
-struct known_node {
-    char id[ARCHIVE_NODE_ID_BYTES]; /* first: an entry is compared as an id */
-    size_t history;
-};
-
-static int by_node_id(const void *a, const void *b)
+/* Like owners_root, but it does not go back beyond a CLUSTER RESET. */
+static size_t root_since_reset(const struct catalog *c, size_t history)
 {
-    return memcmp(a, b, ARCHIVE_NODE_ID_BYTES);
+    size_t root = owners_root(c, history);
+
+    while (history != root && !restored_is_marked_reset(c->histories[history].replid))
+        history = c->histories[history].parent;
+    return history;
 }
 
-static void join_node(struct grouping *g, const void *id, size_t history)
-{
-    struct known_node **found = tfind(id, &g->nodes, by_node_id), *n;
+/* ---- Clusters ---- */
 
-    if (found != NULL) {
-        join(g, (*found)->history, history);
-        return;
-    }
-    n = malloc(sizeof *n);
-    check(n != NULL);
-    memcpy(n->id, id, sizeof n->id);
-    n->history = history;
-    check(tsearch(n, &g->nodes, by_node_id) != NULL);
+static void join_peers(void *grouping, size_t history, size_t other)
+{
+    join(grouping, history, other);
 }
 
 static void join_clusters(struct grouping *g)
@@ -77,18 +68,36 @@ static void join_clusters(struct grouping *g)
     const struct catalog *c = g->c;
 
     for (const struct catalog_backup *b = c->backups; b < c->backups + c->backup_count; b++)
-        for (size_t i = 0; b->damage == NULL && b->manifest.cluster && i < b->manifest.count; i++) {
+        for (size_t i = 0; b->damage == NULL && b->manifest.cluster && i < b->manifest.count; i++)
             join(g, b->histories[i], b->histories[0]);
-            join_node(g, b->manifest.nodes[i].id, b->histories[i]);
-        }
-    for (size_t i = 0; i < c->run_count; i++) {
-        const struct catalog_run *r = &c->runs[i];
+    peers_pair(c, join_peers, g);
+}
 
-        if (r->notes.node[0] != '\0')
-            join_node(g, r->notes.node, r->history);
-        for (size_t at = 0; at < r->notes.peers.size; at += ARCHIVE_NODE_ID_BYTES)
-            join_node(g, r->notes.peers.data + at, r->history);
+static void join_nodes_without_slots(struct grouping *g)
+{
+    const struct catalog *c = g->c;
+    bool *settled = calloc(c->history_count + 1, sizeof *settled); /* by group: it has a backup, or slots, or is no cluster */
+
+    check(settled != NULL);
+    for (const struct catalog_backup *b = c->backups; b < c->backups + c->backup_count; b++)
+        if (b->damage == NULL)
+            settled[group_of(g, b->histories[0])] = true;
+    for (const struct catalog_run *r = c->runs; r < c->runs + c->run_count; r++)
+        settled[group_of(g, r->history)] |= r->notes.changes.count > 0 || r->notes.node[0] == '\0';
+    for (const struct catalog_run *r = c->runs; r < c->runs + c->run_count; r++) {
+        size_t host;
+
+        if (settled[group_of(g, r->history)])
+            continue;
+        host = peers_host_of(c, r);
+        if (host == CATALOG_NONE)
+            host = c->histories[r->history].parent;
+        while (host != CATALOG_NONE && !settled[group_of(g, host)])
+            host = c->histories[host].parent;
+        if (host != CATALOG_NONE)
+            join(g, r->history, host);
     }
+    free(settled);
 }
 
 /* ---- Successors ---- */
@@ -182,13 +191,13 @@ static bool ran_side_by_side(struct grouping *g, size_t earlier, size_t later)
 static size_t predecessor_of(struct grouping *g, const size_t *order, size_t at)
 {
     const struct catalog *c = g->c;
-    size_t own = order[at], root = owners_root(c, own), nearest = CATALOG_NONE, last = CATALOG_NONE;
+    size_t own = order[at], root = root_since_reset(c, own), nearest = CATALOG_NONE, last = CATALOG_NONE;
     lsn_t most = 0, end;
 
     for (size_t i = 0; i < at; i++) {
         lsn_t common;
 
-        if (owners_root(c, order[i]) != root)
+        if (root_since_reset(c, order[i]) != root)
             continue;
         common = branch_of(c, order[i], own);
         if (nearest == CATALOG_NONE || common > most || (common == most && catalog_descends(c, own, order[i], &end))) {
@@ -197,7 +206,7 @@ static size_t predecessor_of(struct grouping *g, const size_t *order, size_t at)
         }
     }
     for (size_t i = 0; i < at && nearest != CATALOG_NONE; i++)
-        if (owners_root(c, order[i]) == root && group_of(g, order[i]) == group_of(g, nearest))
+        if (root_since_reset(c, order[i]) == root && group_of(g, order[i]) == group_of(g, nearest))
             last = order[i];
     return last;
 }
@@ -216,14 +225,21 @@ static bool has_left_cluster(const struct catalog_history *h)
     return h->backed_up == 0 && h->last_run != NULL && h->last_run->notes.node[0] != '\0' && h->last_run->notes.changes.count == 0;
 }
 
+/* A cluster decides by itself which master goes on, even if the one that it replaced had writes that are lost. */
+static bool is_cluster_failover(const struct catalog_history *old, const struct catalog_history *young)
+{
+    return old->last_run != NULL && young->last_run != NULL && peers_knew(old->last_run, young->last_run->notes.node);
+}
+
 static void join_successors(struct grouping *g, const size_t *order, size_t count)
 {
     for (size_t i = 0; i < count; i++) {
+        const struct catalog_history *young = &g->c->histories[order[i]];
         size_t before = predecessor_of(g, order, i);
 
         if (before == CATALOG_NONE || group_of(g, before) == group_of(g, order[i]))
             continue;
-        if (!has_left_cluster(&g->c->histories[order[i]]) && ran_side_by_side(g, before, order[i]))
+        if (!has_left_cluster(young) && !is_cluster_failover(&g->c->histories[before], young) && ran_side_by_side(g, before, order[i]))
             g->beside[order[i]] = before;
         else
             join(g, order[i], before);
@@ -244,7 +260,7 @@ static void owner_add(struct grouping *g, size_t first)
 {
     struct catalog *c = g->c;
     struct catalog_owner *o = &c->owners[c->owner_count];
-    size_t root = g->beside[first] != CATALOG_NONE ? first : owners_root(c, first);
+    size_t root = g->beside[first] != CATALOG_NONE ? first : root_since_reset(c, first);
 
     *o = (struct catalog_owner){.from = CATALOG_NONE, .started_ms = c->histories[first].started_ms};
     memcpy(o->id, c->histories[root].replid, CATALOG_OWNER_ID_BYTES);
@@ -303,8 +319,8 @@ enum err owners_assign(struct catalog *c)
     qsort_r(order, count, sizeof *order, by_start, c);
     join_clusters(&g);
     join_successors(&g, order, count);
+    join_nodes_without_slots(&g);
     owners_make(&g, order, count);
-    tdestroy(g.nodes, free);
     free(g.group);
     free(g.beside);
     free(order);
@@ -341,7 +357,7 @@ static bool has_name(const struct catalog *c, size_t owner, const char *name)
 
     for (size_t i = 0; i < c->history_count && size >= CATALOG_OWNER_ID_BYTES; i++)
         if (c->histories[i].owner == owner &&
-            (strncmp(c->histories[i].replid, name, size) == 0 || strncmp(c->histories[owners_root(c, i)].replid, name, size) == 0))
+            (strncmp(c->histories[i].replid, name, size) == 0 || strncmp(c->histories[root_since_reset(c, i)].replid, name, size) == 0))
             return true;
     for (const struct catalog_backup *b = c->backups; b < c->backups + c->backup_count; b++)
         for (size_t i = 0; b->owner == owner && i < b->manifest.count; i++)
@@ -369,7 +385,7 @@ enum err owners_find(const struct catalog *c, const char *name, size_t *out)
                    found == 0 ? "no server or cluster of this repository" : "more than one server or cluster");
 }
 
-/* Takes the replication id at `text`. False: the search is over, because the id is known or begins with a restore. */
+/* Takes the replication id at `text`. False: the search is over, because the id is known or begins with a restore or a reset. */
 static bool is_unknown(const struct catalog *c, const char *text, size_t *owner)
 {
     char replid[HISTORY_ID_BYTES + 1];
@@ -380,7 +396,7 @@ static bool is_unknown(const struct catalog *c, const char *text, size_t *owner)
         return false;
     history = catalog_history_find(c, replid);
     *owner = history != CATALOG_NONE ? c->histories[history].owner : CATALOG_NONE;
-    return *owner == CATALOG_NONE && !restored_is_marked(replid);
+    return *owner == CATALOG_NONE && !restored_is_marked(replid) && !restored_is_marked_reset(replid);
 }
 
 enum err owners_of_node(const struct catalog *c, const struct link_options *node, size_t *out)
