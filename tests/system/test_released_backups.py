@@ -53,13 +53,17 @@ def _() -> None:
         check(node, moments[-1])
 
 
-@test("damage that a released build backed up unnoticed fails the restore of a log, and the drill of a sorted file")
+@test("damage that a released build backed up unnoticed in a log or a sorted file fails verify and every kind of restore")
 def _() -> None:
     need_tool()
     repository, folder = unpack("damaged-log")[0], temporary_folder()
     true("in this backup is damaged" in repository.run("restore", "latest", folder, status=1), "the log does not reach its end")
     equal(os.listdir(folder), [])
+    true(".log was already damaged" in repository.run("verify", status=1), "verify reads every frame")
     repository = unpack("damaged-store")[0]
+    true(".sst was already damaged" in repository.run("verify", status=1), "verify reads every block")
+    true(".sst was already damaged" in repository.run("restore", "latest", folder, status=1), "a folder is not made of it")
+    equal(os.listdir(folder), [])
     true("could not be restored" in repository.run("verify", "--restore", status=1), "the drill reads every block")
     with Server() as node:
         for words in (["--into-empty"], ["--keys=*:*"]):

@@ -3,7 +3,8 @@ add_executable(cairn-snapshot cairn_snapshot.c options.c link.c link_url.c answe
     repository.c manifest.c medium_folder.c medium_bucket.c bucket_lock.c uploads.c remote.c
     backup.c nodes.c pause.c replicas.c fetch.c report.c
     catalog.c owners.c peers.c moment.c until.c recent.c plan.c sources.c claims.c way.c ranges.c
-    list.c search.c entry.c look.c drill.c prune.c archived.c
+    list.c search.c entry.c look.c inner_sums.c drill.c prune.c archived.c
     restore.c restore_folders.c layout.c place.c convert.c helper.c keys.c slots.c functions.c target.c)
-target_link_libraries(cairn-snapshot PRIVATE cairn_persistence cairn_persistence_encrypted cairn_persistence_s3 cairn_flags PkgConfig::OPENSSL)
+target_link_libraries(cairn-snapshot PRIVATE cairn_persistence cairn_persistence_encrypted cairn_persistence_s3 cairn_engine_store
+    cairn_flags PkgConfig::OPENSSL)
 set_target_properties(cairn-snapshot PROPERTIES RUNTIME_OUTPUT_DIRECTORY ${CMAKE_BINARY_DIR}/tools)

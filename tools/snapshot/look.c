@@ -7,6 +7,7 @@
 #include "base/hash.h"
 #include "tools/snapshot/archived.h"
 #include "tools/snapshot/drill.h"
+#include "tools/snapshot/inner_sums.h"
 #include "tools/snapshot/ranges.h"
 #include "tools/snapshot/report.h"
 
@@ -14,6 +15,7 @@
 #include <fcntl.h>
 #include <inttypes.h>
 #include <stdlib.h>
+#include <sys/mman.h>
 #include <unistd.h>
 
 enum { BLOCK_BYTES = 1 << 20, NEW_OWNER_MS = 10000, LATE_MS = 15 * 60 * 1000 };
@@ -106,38 +108,75 @@ static enum err open_block(struct encrypted_run *run, struct slice bytes, struct
     return bytes.size > 0 ? encrypted_add(run, bytes, plain) : encrypted_end(run, plain);
 }
 
-static enum err sum_file(struct verify *v, const char *path, const struct repository_file *f, struct hash_run *run, uint64_t *sum)
+/* plain_fd gets the decrypted bytes, unless it is -1. */
+static enum err read_file(struct verify *v, const struct repository_file *f, int fd, int plain_fd, const char *path)
 {
     const struct key *key = repository_key(v->repository);
     struct encrypted_run *encrypted = key != NULL ? encrypted_begin(key, f->id, DECRYPT) : NULL;
+    struct hash_run *run = hash_run_new();
     uint8_t *block = malloc(BLOCK_BYTES);
     struct buf plain = {0};
-    int fd = -1;
-    enum err e = repository_file_open(v->repository, f, &fd);
-    ssize_t n = -1;
+    enum err e = OK;
+    ssize_t n;
 
     check(block != NULL);
-    if (fd >= 0) {
-        (void)posix_fadvise(fd, 0, 0, POSIX_FADV_SEQUENTIAL);
-        while ((n = read(fd, block, BLOCK_BYTES)) > 0) {
-            hash_run_add(run, slice_of(block, (size_t)n));
-            if (e == OK)
-                e = open_block(encrypted, slice_of(block, (size_t)n), &plain);
-            progress_add(&v->progress, (uint64_t)n);
+    (void)posix_fadvise(fd, 0, 0, POSIX_FADV_SEQUENTIAL);
+    do {
+        n = read(fd, block, BLOCK_BYTES);
+        if (n < 0) {
+            e = repository_failed(path);
+            break;
         }
-        (void)posix_fadvise(fd, 0, 0, POSIX_FADV_DONTNEED); /* it was read for this only */
-    }
-    if (e == OK && n == 0)
-        e = open_block(encrypted, (struct slice){0}, &plain);
-    *sum = hash_run_end(run);
-    if (n < 0 && fd >= 0)
-        e = repository_failed(path);
-    if (fd >= 0)
-        close(fd);
+        hash_run_add(run, slice_of(block, (size_t)n));
+        if (e == OK)
+            e = open_block(encrypted, slice_of(block, (size_t)n), &plain);
+        if (e == OK && plain_fd >= 0 && write(plain_fd, plain.data, plain.size) != (ssize_t)plain.size)
+            e = repository_failed("the memory for a decrypted file");
+        progress_add(&v->progress, (uint64_t)n);
+    } while (n > 0);
+    if (e != OK)
+        e = err_context(e, "%s", path);
+    else if (hash_run_end(run) != f->sum)
+        e = err_set(ERR_CORRUPT, "%s is damaged: its bytes are not those that were written", path);
+    hash_run_free(run);
     encrypted_free(encrypted);
     buf_free(&plain);
     free(block);
-    return e == OK ? OK : err_context(e, "%s", path);
+    return e;
+}
+
+/* inner_path: the file's path in a data folder, if it has checksums of its own. Decrypted bytes stay in memory. */
+static enum err verify_file(struct verify *v, const struct repository_file *f, const char *inner_path)
+{
+    char path[VFS_PATH_MAX];
+    int fd = -1, plain_fd = -1;
+    enum err e = repository_file_open(v->repository, f, &fd);
+
+    repository_file_path(v->repository, f, path);
+    if (e != OK)
+        return err_context(e, "%s", path);
+    if (inner_path != NULL && repository_key(v->repository) != NULL && (plain_fd = memfd_create("decrypted", MFD_CLOEXEC)) < 0)
+        e = repository_failed("the memory for a decrypted file");
+    if (e == OK)
+        e = read_file(v, f, fd, plain_fd, path);
+    if (e == OK && inner_path != NULL && (e = inner_sums_check(inner_path, plain_fd >= 0 ? plain_fd : fd)) != OK)
+        e = err_context(e, "%s", path);
+    (void)posix_fadvise(fd, 0, 0, POSIX_FADV_DONTNEED); /* it was read for this only */
+    close(fd);
+    if (plain_fd >= 0)
+        close(plain_fd);
+    return e;
+}
+
+static void inner_paths_note(const struct verify *v, const struct manifest *m, const struct repository_file *files, const char **paths)
+{
+    for (const struct manifest_node *n = m->nodes; n < m->nodes + m->count; n++)
+        for (const struct manifest_file *f = n->files; f < n->files + n->count; f++) {
+            const struct repository_file *there = repository_find(v->repository, f->id);
+
+            if (there != NULL && inner_sums_exist(f->path))
+                paths[there - files] = f->path;
+        }
 }
 
 /* Every file that is there, whether a backup names it or not. */
@@ -145,21 +184,16 @@ static void verify_files(struct verify *v)
 {
     size_t count;
     const struct repository_file *files = repository_files(v->repository, &count);
-    struct hash_run *run = hash_run_new();
+    const char **inner_paths = calloc(count + 1, sizeof *inner_paths);
 
-    for (size_t i = 0; i < count; i++) {
-        char path[VFS_PATH_MAX];
-        uint64_t sum;
-
-        repository_file_path(v->repository, &files[i], path);
-        if (sum_file(v, path, &files[i], run, &sum) != OK) {
+    check(inner_paths != NULL);
+    for (size_t i = 0; i < v->catalog->backup_count; i++)
+        if (v->catalog->backups[i].damage == NULL)
+            inner_paths_note(v, &v->catalog->backups[i].manifest, files, inner_paths);
+    for (size_t i = 0; i < count; i++)
+        if (verify_file(v, &files[i], inner_paths[i]) != OK)
             found(v, err_text());
-        } else if (sum != files[i].sum) {
-            (void)err_set(ERR_CORRUPT, "%s is damaged: its bytes are not those that were written", path);
-            found(v, err_text());
-        }
-    }
-    hash_run_free(run);
+    free(inner_paths);
 }
 
 static void verify_manifest(struct verify *v, const struct manifest *m)

@@ -8,6 +8,7 @@
 
 #include "base/check.h"
 #include "base/hash.h"
+#include "engine/store/checksums.h"
 #include "persistence/atomic_file.h"
 #include "persistence/restored.h"
 #include "persistence/wal_reader.h"
@@ -118,17 +119,23 @@ static enum err put_file(struct placing *g, const struct manifest_file *f)
     const struct repository_file *there = repository_find(g->p->repository, f->id);
     char from[VFS_PATH_MAX], to[VFS_PATH_MAX];
     size_t size = strlen(f->path);
+    bool sorted = size > 4 && strcmp(f->path + size - 4, ".sst") == 0;
+    enum err e;
 
     if (there == NULL)
         return err_set(ERR_CORRUPT, "the repository lacks the file %s (%s)", f->path, f->id);
     repository_file_path(g->p->repository, there, from);
     vfs_path(to, g->inside, f->path);
-    if (g->p->link && repository_is_plain_folder(g->p->repository) && size > 4 &&
-        strcmp(f->path + size - 4, ".sst") == 0 && link(from, to) == 0) {
+    if (g->p->link && repository_is_plain_folder(g->p->repository) && sorted && link(from, to) == 0) {
         progress_add(g->p->progress, f->bytes);
         return OK;
     }
-    return copy_file(g, f, there, to);
+    TRY(copy_file(g, f, there, to));
+    /* Early versions backed up damaged files. A server that this tool starts for itself notices the damage when it reads the keys. */
+    e = sorted && !g->p->link ? store_check_sorted_file(to) : OK;
+    if (e != ERR_CORRUPT)
+        return e;
+    return err_context(e, "%s was already damaged when it was backed up. Restore another backup, or single keys with --keys", f->path);
 }
 
 /* A server takes damage at the end of its log for a torn write and cuts it off, so it would start with a part of the backup. */
