@@ -19,6 +19,7 @@
 #include "base/num.h"
 #include "base/words.h"
 #include "engine/set/view.h"
+#include "engine/type/stream_part.h"
 #include "engine/type/type.h"
 #include "engine/type/value_walk.h"
 #include "server/client/clients.h"
@@ -61,6 +62,27 @@ static void sum_add_pair(void *sum, struct slice left, struct slice right)
     *(uint64_t *)sum += pair;
 }
 
+/* Times are left out: a consumer that only looks for new entries is seen by the master alone. */
+static void sum_group_part(uint64_t *sum, const struct value_part *part)
+{
+    struct stream_group_row group;
+    struct stream_pending_row pending;
+
+    if (part->kind == STREAM_PART_GROUP && part->value.size == sizeof group) {
+        memcpy(&group, part->value.data, sizeof group);
+        sum_mix(sum, part->name);
+        sum_mix(sum, slice_of(&group.last, sizeof group.last));
+    } else if (part->kind == STREAM_PART_CONSUMER) {
+        sum_mix(sum, part->name);
+    } else if ((part->kind == STREAM_PART_GROUP_PENDING || part->kind == STREAM_PART_PENDING) && part->value.size == sizeof pending) {
+        struct stream_id id = stream_id_of_name(part->name);
+
+        memcpy(&pending, part->value.data, sizeof pending);
+        sum_mix(sum, slice_of(&id, sizeof id));
+        sum_mix(sum, slice_of(&pending.deliveries, sizeof pending.deliveries));
+    }
+}
+
 static enum err key_sum(struct repl_verify *v, const struct set_view_key *key, uint64_t *out)
 {
     uint64_t words[3] = {0, key->type == OBJ_HASH_TIMED ? OBJ_HASH : key->type, (uint64_t)key->expire_ms};
@@ -76,6 +98,8 @@ static enum err key_sum(struct repl_verify *v, const struct set_view_key *key, u
             hash_run_add(v->pieces, part.name);
         else
             w.type->digest(&sink, &part);
+        if (key->type == OBJ_STREAM)
+            sum_group_part(&words[2], &part);
         if (key->type == OBJ_HASH_TIMED && !isinf(part.score))
             sum_add_pair(&words[2], part.name, slice_of(&part.score, sizeof part.score));
     }

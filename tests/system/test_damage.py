@@ -421,14 +421,19 @@ def _() -> None:
             must(master, "CONFIG", "SET", "cluster-announce-port", proxy.port)
             wait_until(lambda: field(replica, "master_port") == str(proxy.port), 30, "the replica follows through the proxy")
             wait_linked(replica)
-            for words in (("SET", "key1", "garble"), ("SET", b"{a}garble\xff\n", "x"), ("HSET", "hash", "field", "garble")):
+            for stream in ("same", "other"):
+                must(master, "XADD", stream, "1-1", "f", "v")
+                must(master, "XGROUP", "CREATE", stream, "group", 0)
+            for words in (("SET", "key1", "garble"), ("SET", b"{a}garble\xff\n", "x"), ("HSET", "hash", "field", "garble"),
+                          ("XREADGROUP", "GROUP", "group", "reader", "STREAMS", "same", ">"),
+                          ("XREADGROUP", "GROUP", "group", "garble", "STREAMS", "other", ">")):
                 must(master, *words)
                 wait_caught_up(replica, master)
             proxy.garbles = False
             status, text = verify(replica)
             must(master, "CONFIG", "SET", "cluster-announce-port", 0)
         equal((status, sorted(line.split(None, 2)[2] for line in text.splitlines() if line.startswith("    slot"))),
-              (1, ['"hash" differs', '"key1" differs', '"{a}GARBLE\\xff\\x0a" is only on the replica',
+              (1, ['"hash" differs', '"key1" differs', '"other" differs', '"{a}GARBLE\\xff\\x0a" is only on the replica',
                    '"{a}garble\\xff\\x0a" is missing on the replica']), text)
 
         replica.kill()
