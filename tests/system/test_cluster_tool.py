@@ -7,10 +7,10 @@ from harness.runner import equal, skip, test, true
 from harness.server import ROOT, Server, free_port, subject_is_redis, temporary_folder, wait_until
 
 
-def tool(*words: object, status: int = 0, **variables: str) -> str:
+def tool(*words: object, status: int = 0, stdin: str = "", **variables: str) -> str:
     environment = {k: v for k, v in os.environ.items() if k not in ("REDISCLI_AUTH", "CAIRN_USER", "CAIRN_PASSWORD")} | variables
     done = subprocess.run([os.path.join(ROOT, "tools", "cairn-cluster"), *map(str, words)], capture_output=True, text=True, timeout=120,
-                          env=environment)
+                          env=environment, input=stdin)
     equal((done.returncode, "Traceback" in done.stderr), (status, False), done.stdout + done.stderr)
     return done.stdout + done.stderr
 
@@ -38,6 +38,9 @@ def _() -> None:
                 f.write("p@ss\r\n")
             tool("status", first, *tls, "--user", "default", "--password-file", password_file)
         tool("status", f"rediss://default:p%40ss@{first}", *tls[1:])
+        tool("status", first, *tls, "--tls-ciphersuites", "TLS_AES_128_GCM_SHA256:TLS_AES_256_GCM_SHA384", **login)
+        true("does not list" in tool("status", first, *tls, "--tls-ciphersuites", "NONE", status=1, **login), "another suite is refused")
+        tool("status", first, *tls, "--askpass", stdin="p@ss\n", REDISCLI_AUTH="wrong")
         tool("status", first, "--tls", "--insecure", *tls[3:], CAIRN_PASSWORD="p@ss", REDISCLI_AUTH="wrong")
         for words, advice in (([], "require --tls"), (["--tls", *tls[3:]], "--cacert names"), (tls[:3], "require --cert and --key"),
                               (tls[1:], "only used with --tls"), (["--tls", "--cacert", "/no/file"], "/no/file")):
