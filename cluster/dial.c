@@ -7,18 +7,21 @@
  * (1) The known address is tried first, and again between two attempts by name. A cluster whose addresses stay needs no name service.
  * (2) A name is not tried while it is known to lead to another node: that node would give up a healthy link for the new one.
  * (3) A node with a name keeps its ports when another node turns up at its address, so that it can still be found.
+ * (4) In a large cluster a node that refuses connections is not dialled at every tick. When it is back it dials its peers itself.
  */
 #include "cluster/dial.h"
 
 #include "cluster/action.h"
 #include "cluster/link.h"
 #include "cluster/node.h"
+#include "cluster/pace.h"
 
 enum {
     NAME_AFTER_MS = 300,  /* without an answer at the address */
     NAME_PAUSE_MS = 1000, /* between two attempts by name */
     CONNECT_PART = 4,     /* of the node timeout: an attempt that takes longer makes way for the next */
     CONNECT_MIN_MS = 1000,
+    REDIAL_PART = 5, /* of the node timeout */
 };
 
 static bool is_name(const char *text)
@@ -59,14 +62,22 @@ static bool hangs(const struct cluster *c, const struct link *l)
     return !l->connected && age > CONNECT_MIN_MS && age > c->config.node_timeout_ms / CONNECT_PART && !c->stood_still;
 }
 
+/* Rule 4. */
+static bool is_paused(const struct cluster *c, const struct node *n)
+{
+    return pace_is_large(c) && c->now < n->dial_at && n->ping_sent != 0 && c->now - n->ping_sent > NAME_AFTER_MS &&
+           n->data_received <= n->dial_at - c->config.node_timeout_ms / REDIAL_PART;
+}
+
 void dial_tick(struct cluster *c, struct node *n)
 {
     bool has_address;
 
     if (n->out != NULL && hangs(c, n->out) && name_of(n) != NULL)
         link_close(c, n->out);
-    if (n->out != NULL || n->bus_port == 0)
+    if (n->out != NULL || n->bus_port == 0 || is_paused(c, n))
         return;
+    n->dial_at = c->now + c->config.node_timeout_ms / REDIAL_PART;
     has_address = !node_is(n, NODE_NOADDR) && n->ip[0] != '\0';
     n->dialled_name = name_is_due(c, n, has_address);
     if (n->dialled_name) {

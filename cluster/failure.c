@@ -15,6 +15,9 @@
 #include "cluster/pace.h"
 
 #include <stdlib.h>
+#include <string.h>
+
+enum { FIRST_SPEAKERS = 2, LATE_SPEAKER_PART = 10 /* of the node timeout */ };
 
 static void set_fail(struct cluster *c, struct node *n)
 {
@@ -23,6 +26,27 @@ static void set_fail(struct cluster *c, struct node *n)
     n->turn_end = 0;
     if (n == c->myself->master)
         c->tell_siblings = true; /* who knows that all know need not wait (election.c) */
+}
+
+/*
+ * In a large cluster most nodes reach the quorum at the same moment, and a broadcast from each would delay the election. The failed
+ * node's replicas, and the first few voters after it in the order of ids, speak for all.
+ */
+static bool speaks_first(const struct cluster *c, const struct node *failed)
+{
+    bool wrapped = memcmp(c->myself->id, failed->id, CLUSTER_ID_SIZE) < 0;
+    unsigned ahead = 0;
+
+    if (!pace_is_large(c) || c->myself->master == failed)
+        return true;
+    for (size_t i = 0; i < c->node_count && node_is_voter(c->myself); i++) {
+        const struct node *n = c->nodes[i];
+        bool after_failed = memcmp(n->id, failed->id, CLUSTER_ID_SIZE) > 0, before_me = memcmp(n->id, c->myself->id, CLUSTER_ID_SIZE) < 0;
+
+        if (node_is_voter(n) && !node_is(n, NODE_PFAIL | NODE_FAIL) && (wrapped ? after_failed || before_me : after_failed && before_me))
+            ahead++;
+    }
+    return node_is_voter(c->myself) && ahead < FIRST_SPEAKERS;
 }
 
 /* Redis Cluster spec, failure detection: the majority of the masters with slots hold it as failing. */
@@ -37,7 +61,10 @@ static void fail_by_quorum(struct cluster *c, struct node *n)
         return;
     action_log(c, LOG_NOTICE, "Marking node %.40s as failing (quorum reached)", n->id);
     set_fail(c, n);
-    message_broadcast_fail(c, n);
+    if (speaks_first(c, n))
+        message_broadcast_fail(c, n);
+    else
+        n->tell_fail_at = c->now + c->config.node_timeout_ms / LATE_SPEAKER_PART;
 }
 
 void failure_report_add(struct cluster *c, struct node *n, struct node *reporter)
@@ -84,6 +111,11 @@ void failure_check(struct cluster *c, struct node *n)
 {
     msec_t ping_age = c->now - n->ping_sent, data_age = c->now - n->data_received;
 
+    if (n->tell_fail_at != 0 && c->now >= n->tell_fail_at) {
+        n->tell_fail_at = 0;
+        if (node_is(n, NODE_FAIL))
+            message_broadcast_fail(c, n);
+    }
     if (n->ping_sent == 0 || node_is(n, NODE_PFAIL | NODE_FAIL))
         return;
     if ((ping_age < data_age ? ping_age : data_age) <= c->config.node_timeout_ms)
@@ -113,6 +145,7 @@ void failure_on_pong(struct cluster *c, struct node *n)
 
 void failure_on_fail(struct cluster *c, struct node *n, const struct node *sender)
 {
+    n->tell_fail_at = 0;
     if (n == c->myself || node_is(n, NODE_FAIL))
         return;
     action_log(c, LOG_NOTICE, "FAIL message received from %.40s about %.40s", sender->id, n->id);
