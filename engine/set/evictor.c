@@ -250,7 +250,10 @@ void *evictor_run(void *set)
         if (atomic_load(&s->maxdata.bytes) == 0) {
             atomic_store(&s->weighs, false);
             v.weighing = (struct weighing){0};
-            clock_nap_ms(quiet_look(&quiet, s) ? QUIET_NAP_MS : IDLE_MS);
+            if (quiet_look(&quiet, s))
+                quiet_rest(s);
+            else
+                clock_nap_ms(IDLE_MS);
             continue;
         }
         weigh_some(s, &v.weighing, until_us);

@@ -82,7 +82,7 @@ void *keeper_run(void *set)
         if (atomic_load(&s->expire_enabled) && !atomic_load(&s->following) &&
             atomic_load(&s->expire_hold_ms) <= clock_steady_ms())
             expire_us = expiry_cycle(s, &expiry, clock_us(CLOCK_MONOTONIC) + expire_us) ? EXPIRE_US : EXPIRE_BEHIND_US;
-        if (idle || cycle % TTL_CYCLES == 0) {
+        if (cycle % TTL_CYCLES == 0 || (idle && atomic_load(&s->delay_us) != 0)) {
             pressure_measure(s);
             ttl_cycle(s);
         }

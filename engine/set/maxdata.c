@@ -34,6 +34,7 @@ void set_maxdata(struct set *s, const struct set_maxdata *options)
     atomic_store(&s->maxdata.barren, false);
     atomic_store(&s->maxdata.bytes, options->bytes);
     atomic_store(&s->maxdata.overfull, true); /* whoever asks finds out */
+    pthread_cond_broadcast(&s->rested);
 }
 
 bool set_overfull(struct set *s)

@@ -5,9 +5,10 @@
 #define CAIRN_ENGINE_SET_QUIET_H
 
 #include "base/clock.h"
+#include "base/thread.h"
 #include "engine/set/set_priv.h"
 
-enum { QUIET_AFTER_MS = 1000, QUIET_NAP_MS = 100 };
+enum { QUIET_AFTER_MS = 1000, QUIET_NAP_MS = 100, QUIET_REST_MS = 1000, QUIET_LOOKS = QUIET_REST_MS / QUIET_NAP_MS };
 
 /* What one thread saw last. */
 struct quiet {
@@ -24,6 +25,15 @@ static inline bool quiet_look(struct quiet *q, struct set *s)
     if (now.tail != q->tail || now.dirty_bytes != q->dirty_bytes || q->since_ms == 0 || atomic_load(&s->replaying) != 0)
         *q = now;
     return now.since_ms - q->since_ms >= QUIET_AFTER_MS;
+}
+
+/* For threads whose work can wait for a second. A stop or a new maxdata ends the rest. */
+static inline void quiet_rest(struct set *s)
+{
+    pthread_mutex_lock(&s->wake_lock);
+    if (!s->stopping)
+        (void)thread_wait_until(&s->rested, &s->wake_lock, clock_steady_ms() + QUIET_REST_MS);
+    pthread_mutex_unlock(&s->wake_lock);
 }
 
 #endif

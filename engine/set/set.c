@@ -114,6 +114,7 @@ enum err set_open(const struct set_options *options, struct set **out)
     pthread_mutex_init(&s->wake_lock, NULL);
     pthread_mutex_init(&s->garbage_lock, NULL);
     thread_cond_init(&s->wake);
+    thread_cond_init(&s->rested);
     pthread_cond_init(&s->landed, NULL);
     s->flight = flight_new();
     check(s->spaces != NULL && s->made != NULL && s->listed != NULL && s->uids != NULL && s->replay_floors != NULL);
@@ -149,6 +150,7 @@ void set_close(struct set *s)
     pthread_mutex_lock(&s->wake_lock);
     s->stopping = true;
     pthread_cond_broadcast(&s->wake);
+    pthread_cond_broadcast(&s->rested);
     pthread_mutex_unlock(&s->wake_lock);
     if (s->writing)
         pthread_join(s->writer, NULL);

@@ -198,7 +198,7 @@ struct set {
     uint64_t next_id, id_limit; /* Under ids_lock */
 
     pthread_mutex_t wake_lock; /* guards the rest */
-    pthread_cond_t wake, landed;
+    pthread_cond_t wake, landed, rested;
     uint64_t passes_wanted, passes_done;
     bool in_air;               /* records are picked that are not in the store yet */
     _Atomic bool stopping;

@@ -72,7 +72,10 @@ void *thinner_run(void *set)
             rest = (clock_ms(CLOCK_MONOTONIC) - now) * REST_PART;
             rest_until = clock_ms(CLOCK_MONOTONIC) + (rest < REST_MS_MAX ? rest : REST_MS_MAX);
         }
-        clock_nap_ms(quiet_look(&quiet, s) ? QUIET_NAP_MS : LOOK_MS);
+        if (work == NULL && quiet_look(&quiet, s))
+            quiet_rest(s);
+        else
+            clock_nap_ms(LOOK_MS);
     }
     return NULL;
 }

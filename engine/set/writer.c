@@ -431,7 +431,8 @@ enum err writer_pass(struct set *s, bool flush_always)
 
 /* ---- The thread ---- */
 
-static bool pass_due(struct set *s, uint64_t idle_ms)
+/* quiet: nothing is being written, so the store need not be asked each time. */
+static bool pass_due(struct set *s, uint64_t idle_ms, bool quiet)
 {
     lsn_t floor = atomic_load(&s->floor);
     lsn_t tail = s->journal->tail(s->journal->context);
@@ -444,7 +445,7 @@ static bool pass_due(struct set *s, uint64_t idle_ms)
     if (atomic_load(&s->replaying) == 0 && tail > floor && tail - floor > atomic_load(&s->log_bytes_max))
         return true;
     /* Rows of big collections are not dirty objects. Left alone, RocksDB would flush them itself, ahead of the log. */
-    if (store_memtable_bytes(s->store) > memtable_limit(s))
+    if (!quiet && store_memtable_bytes(s->store) > memtable_limit(s))
         return true;
     return idle_ms >= IDLE_DRAIN_MS && atomic_load(&s->dirty_bytes) > 0 &&
            atomic_load(&s->bytes) > (int64_t)atomic_load(&s->budget_bytes);
@@ -465,14 +466,16 @@ void *writer_run(void *set)
     struct set *s = set;
     struct quiet quiet = {0};
     uint64_t idle_ms = 0;
+    unsigned looks = 0;
 
     pthread_mutex_lock(&s->wake_lock);
     while (!s->stopping) {
+        bool resting = quiet_look(&quiet, s) && idle_ms >= REST_MS;
         uint64_t wanted;
         enum err e;
 
-        if (!pass_due(s, idle_ms)) {
-            msec_t look_ms = quiet_look(&quiet, s) && idle_ms >= REST_MS ? QUIET_NAP_MS : LOOK_MS;
+        if (!pass_due(s, idle_ms, resting && ++looks % QUIET_LOOKS != 0)) {
+            msec_t look_ms = resting ? QUIET_NAP_MS : LOOK_MS;
 
             (void)thread_wait_until(&s->wake, &s->wake_lock, clock_steady_ms() + look_ms);
             idle_ms += (uint64_t)look_ms;

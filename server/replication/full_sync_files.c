@@ -304,7 +304,9 @@ static void *ship_run(void *context)
         pthread_mutex_lock(&r->list_lock);
         p = next_in_line(s);
         if (p == NULL) {
-            (void)thread_wait_until(&r->copy_wanted, &r->list_lock, clock_steady_ms() + TURN_MS);
+            msec_t wait_ms = s->jobs != NULL || repl_replica_waits(r) ? TURN_MS : REPL_REST_MS;
+
+            (void)thread_wait_until(&r->copy_wanted, &r->list_lock, clock_steady_ms() + wait_ms);
         } else {
             p->in_copy = true;
             s->running++;

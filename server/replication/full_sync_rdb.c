@@ -301,7 +301,7 @@ static void *copy_thread(void *context)
         pthread_mutex_lock(&r->list_lock);
         gather(&c);
         if (c.count == 0)
-            (void)thread_wait_until(&r->copy_wanted, &r->list_lock, clock_steady_ms() + GATHER_MS);
+            (void)thread_wait_until(&r->copy_wanted, &r->list_lock, clock_steady_ms() + (repl_replica_waits(r) ? GATHER_MS : REPL_REST_MS));
         pthread_mutex_unlock(&r->list_lock);
         if (c.count > 0)
             copy(&c);

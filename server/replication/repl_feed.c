@@ -151,7 +151,7 @@ static void rest(struct repl *r, lsn_t seen, bool pressed)
 
     atomic_store(&r->feed_sleeps, true);
     if (wal_written(r->wal) == seen && !atomic_load(&r->getack_wanted))
-        (void)poll(&p, 1, pressed ? PRESSED_MS : IDLE_MS);
+        (void)poll(&p, 1, pressed ? PRESSED_MS : atomic_load(&r->listed) > 0 ? IDLE_MS : REPL_REST_MS);
     atomic_store(&r->feed_sleeps, false);
     if (read(r->feed_wake, &count, sizeof count) < 0)
         check(errno == EAGAIN || errno == EINTR);

@@ -176,6 +176,9 @@ void repl_feed_tick(struct repl *r, msec_t now_ms);
 
 /* ---- repl_serve.c ---- */
 void repl_session_end(void *repl, struct session *s);
+/* Whether a replica waits for a full sync. Under list_lock. If none does, the threads that copy rest for REPL_REST_MS. */
+bool repl_replica_waits(const struct repl *r);
+enum { REPL_REST_MS = 1000 };
 /* Ip and port under which clients reach a replica. Under list_lock. */
 void replica_address(const struct replica *p, char ip[REPL_IP_MAX], int *port);
 

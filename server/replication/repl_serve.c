@@ -69,6 +69,14 @@ void repl_session_end(void *context, struct session *s)
     repl_feed_wake(r);
 }
 
+bool repl_replica_waits(const struct repl *r)
+{
+    for (const struct replica *p = r->replicas; p != NULL; p = p->next)
+        if (p->state == REPLICA_WAITS)
+            return true;
+    return false;
+}
+
 void repl_drop_replicas(struct repl *r)
 {
     pthread_mutex_lock(&r->list_lock);

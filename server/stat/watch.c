@@ -59,6 +59,7 @@ struct watch {
     pthread_mutex_t lock; /* guards the rest; a leaf */
     struct rate commands, input, output, turns, turns_ns;
     msec_t sampled_ms;
+    uint64_t calls, counted_input; /* of the main thread: the commands so far, and the input when they were added up */
     struct set_figures zero;
 
     /* Main thread only */
@@ -113,11 +114,15 @@ static void tick(void *context, msec_t now_ms)
 {
     struct watch *w = context;
     struct clients_figures f;
-    uint64_t calls = stats_calls(node_stats(w->node));
+    uint64_t input;
 
     clients_figures(node_clients(w->node), &f);
+    input = f.received + wal_tail(node_wal(w->node)); /* adding up all counters is most of what an idle tick costs */
+    if (input != w->counted_input || w->ticks % MEMORY_EVERY_TICKS == 0)
+        w->calls = stats_calls(node_stats(w->node));
+    w->counted_input = input;
     pthread_mutex_lock(&w->lock);
-    rate_sample(&w->commands, calls, now_ms - w->sampled_ms);
+    rate_sample(&w->commands, w->calls, now_ms - w->sampled_ms);
     rate_sample(&w->turns, f.turns, now_ms - w->sampled_ms);
     rate_sample(&w->turns_ns, f.turns_ns, now_ms - w->sampled_ms);
     rate_sample(&w->input, f.received, now_ms - w->sampled_ms);
