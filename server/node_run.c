@@ -198,7 +198,7 @@ enum err node_run(struct node *n, const struct options *o, node_ready *listening
         uv_run(&m.loop, UV_RUN_DEFAULT);
         (void)err_set(e, "%s", text);
     }
-    http_close(http);
+    http_stop(http);
     n->wake = NULL;
     scripts_stop(n, (atomic_load(&n->shutdown) & SHUTDOWN_NOSAVE) != 0);
     moves_stop(node_moves(n));
@@ -209,6 +209,7 @@ enum err node_run(struct node *n, const struct options *o, node_ready *listening
     if (n->archiver != NULL && e == OK && (atomic_load(&n->shutdown) & SHUTDOWN_NOW) == 0)
         archiver_finish(n->archiver, config_int(n->config, "shutdown-timeout") * 1000);
     ports_free(m.ports);
+    http_free(http);
     check(uv_loop_close(&m.loop) == 0);
     return e;
 }

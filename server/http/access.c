@@ -29,6 +29,7 @@ static bool has_token(struct MHD_Connection *c, struct slice token)
            CRYPTO_memcmp(header + sizeof scheme - 1, token.data, token.size) == 0;
 }
 
+/* False if the port did not ask for one, which it does only while it has an authority to check it with. */
 static bool has_certificate(struct MHD_Connection *c)
 {
     const union MHD_ConnectionInfo *tls = MHD_get_connection_info(c, MHD_CONNECTION_INFO_GNUTLS_SESSION);
@@ -45,7 +46,7 @@ int http_socket(const struct http_request *r)
     return socket != NULL ? (int)socket->connect_fd : -1;
 }
 
-unsigned access_refusal(const struct http_request *r, bool verifies)
+unsigned access_refusal(const struct http_request *r)
 {
     struct MHD_Connection *c = r->connection;
     struct buf token = {0};
@@ -55,8 +56,7 @@ unsigned access_refusal(const struct http_request *r, bool verifies)
     if (token.size > 0) {
         if (!has_token(c, slice_str((char *)token.data)))
             status = MHD_HTTP_UNAUTHORIZED;
-    } else if (!peer_is_local(http_socket(r)) && config_bool(node_config(r->node), "protected-mode") &&
-               !(verifies && has_certificate(c))) {
+    } else if (!peer_is_local(http_socket(r)) && config_bool(node_config(r->node), "protected-mode") && !has_certificate(c)) {
         status = MHD_HTTP_FORBIDDEN;
     }
     buf_free(&token);
@@ -86,7 +86,7 @@ static bool needs_password(const struct http_request *r)
     return acl != NULL && needs;
 }
 
-bool access_is_foreign(const struct http_request *r, bool verifies)
+bool access_is_foreign(const struct http_request *r)
 {
     struct MHD_Connection *c = r->connection;
     struct buf token = {0};
@@ -96,7 +96,7 @@ bool access_is_foreign(const struct http_request *r, bool verifies)
         return false;
     sent_token = config_string(node_config(r->node), "metrics-token", &token)[0] != '\0' && has_token(c, slice_str((char *)token.data));
     buf_free(&token);
-    return !sent_token && !(verifies && has_certificate(c)) && !needs_password(r);
+    return !sent_token && !has_certificate(c) && !needs_password(r);
 }
 
 const char access_foreign_text[] = "Without a valid password, commands are accepted only under an IP address, localhost or a name that the "

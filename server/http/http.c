@@ -7,7 +7,7 @@
 #include "server/http/http.h"
 
 #include <errno.h>
-#include <gnutls/gnutls.h>
+#include <gnutls/abstract.h>
 #include <microhttpd.h>
 #include <netdb.h>
 #include <stdarg.h>
@@ -23,6 +23,7 @@
 #include "server/conf/config.h"
 #include "server/http/access.h"
 #include "server/http/answer.h"
+#include "server/http/certificates.h"
 #include "server/http/slots.h"
 #include "server/net/listener.h"
 #include "server/node/node.h"
@@ -31,7 +32,6 @@ enum {
     CONNECTIONS_MAX = 32,
     IDLE_SECONDS = 75, /* between two scrapes a connection stays open */
     BACKLOG = 64,
-    PEM_BYTES_MAX = 1 << 20,
     BODY_BYTES_MAX = 1 << 20,
 };
 
@@ -44,7 +44,7 @@ struct http {
     struct workers *workers;
     struct MHD_Daemon *daemon;
     struct slot_sizes *sizes;
-    bool verifies; /* client certificates count */
+    struct certificates *certificates; /* NULL without metrics-tls */
 };
 
 static http_page index_page;
@@ -131,14 +131,14 @@ static bool is_resp(struct MHD_Connection *c)
 static void take_commands(const struct http *h, struct http_request *r, const struct incoming *in, struct http_answer *a)
 {
     char *password = NULL, *user = MHD_basic_auth_get_username_password(r->connection, &password);
-    unsigned refused = user == NULL ? access_refusal(r, h->verifies)
+    unsigned refused = user == NULL ? access_refusal(r)
                        : listener_keeps_out(h->node, http_socket(r)) ? MHD_HTTP_FORBIDDEN : 0;
 
     r->user = user;
     r->password = password != NULL ? password : "";
     if (refused != 0)
         http_refuse(a, refused, access_refusal_text(refused));
-    else if (access_is_foreign(r, h->verifies))
+    else if (access_is_foreign(r))
         http_refuse(a, MHD_HTTP_FORBIDDEN, access_foreign_text);
     else if (!is_resp(r->connection))
         http_refuse(a, MHD_HTTP_UNSUPPORTED_MEDIA_TYPE, "Commands are sent as application/x-resp.");
@@ -167,7 +167,7 @@ static void fill_in(const struct http *h, struct MHD_Connection *c, const char *
         http_refuse(a, MHD_HTTP_METHOD_NOT_ALLOWED, posts ? "Pages are read with GET." : "This page takes another method.");
     else if (takes)
         take_commands(h, &r, in, a);
-    else if (route->access == GUARDED && (refused = access_refusal(&r, h->verifies)) != 0)
+    else if (route->access == GUARDED && (refused = access_refusal(&r)) != 0)
         http_refuse(a, refused, access_refusal_text(refused));
     else
         route->page(&r, a);
@@ -287,79 +287,51 @@ static void on_event(void *context, const char *format, va_list arguments)
     log_event(LOG_DEBUG_, "http: %s", text);
 }
 
-/* The file that a setting names, with a terminator; empty if it names none. */
-static enum err read_pem(struct config *c, const char *setting, struct buf *out)
+/* Runs before the connection's handshake, and when the connection has ended. */
+static void on_tls_connection(void *context, struct MHD_Connection *c, void **credentials, enum MHD_ConnectionNotificationCode code)
 {
-    struct buf path = {0};
-    FILE *f;
-    enum err e = OK;
+    const struct http *h = context;
 
-    if (config_string(c, setting, &path)[0] != '\0') {
-        f = fopen((char *)path.data, "re");
-        if (f != NULL) {
-            out->size = fread(buf_reserve(out, PEM_BYTES_MAX + 1), 1, PEM_BYTES_MAX, f);
-            buf_append_byte(out, 0);
-            fclose(f);
-        } else {
-            e = err_set(ERR_IO, "metrics-tls: cannot read %s %s: %s", setting, (char *)path.data, strerror(errno));
-        }
+    if (code == MHD_CONNECTION_NOTIFY_STARTED) {
+        const union MHD_ConnectionInfo *tls = MHD_get_connection_info(c, MHD_CONNECTION_INFO_GNUTLS_SESSION);
+
+        *credentials = tls != NULL ? certificates_apply(h->certificates, tls->tls_session) : NULL;
+    } else {
+        credentials_unref(*credentials);
+        *credentials = NULL;
     }
-    buf_free(&path);
-    return e;
 }
 
-struct pem {
-    struct buf certificate, key, password, authority;
-};
-
-static enum err read_pems(struct config *c, struct pem *p)
+/* libmicrohttpd does not start without a source of certificates. This one has none: each session gets its own from on_tls_connection. */
+static int no_certificate(gnutls_session_t session, const gnutls_datum_t *authorities, int authority_count,
+                          const gnutls_pk_algorithm_t *algorithms, int algorithm_count, gnutls_pcert_st **chain, unsigned *chain_length,
+                          gnutls_privkey_t *key)
 {
-    TRY(read_pem(c, "tls-cert-file", &p->certificate));
-    TRY(read_pem(c, "tls-key-file", &p->key));
-    if (config_int(c, "tls-auth-clients") != 0)
-        TRY(read_pem(c, "tls-ca-cert-file", &p->authority));
-    (void)config_string(c, "tls-key-file-pass", &p->password);
-    return p->certificate.size > 0 && p->key.size > 0 ? OK : err_set(ERR_INVALID, "metrics-tls needs tls-cert-file and tls-key-file");
-}
-
-static void free_pems(struct pem *p)
-{
-    buf_free(&p->certificate);
-    buf_free(&p->key);
-    buf_free(&p->password);
-    buf_free(&p->authority);
+    (void)session, (void)authorities, (void)authority_count, (void)algorithms, (void)algorithm_count;
+    *chain = NULL;
+    *chain_length = 0;
+    *key = NULL;
+    return -1;
 }
 
 static enum err start(struct http *h, int fd)
 {
     struct config *c = node_config(h->node);
     unsigned flags = MHD_USE_INTERNAL_POLLING_THREAD | MHD_USE_THREAD_PER_CONNECTION | MHD_USE_POLL | MHD_USE_ITC | MHD_USE_ERROR_LOG;
-    struct MHD_OptionItem tls[5] = {{MHD_OPTION_END, 0, NULL}};
-    struct pem pem = {0};
-    size_t count = 0;
-    enum err e = OK;
+    struct MHD_OptionItem plain[] = {{MHD_OPTION_END, 0, NULL}};
+    struct MHD_OptionItem tls[] = {{MHD_OPTION_HTTPS_CERT_CALLBACK, 0, (void *)no_certificate},
+                                   {MHD_OPTION_NOTIFY_CONNECTION, (intptr_t)on_tls_connection, h},
+                                   {MHD_OPTION_END, 0, NULL}};
 
-    if (config_bool(c, "metrics-tls") && (e = read_pems(c, &pem)) == OK) {
+    if (config_bool(c, "metrics-tls")) {
+        TRY(certificates_new(c, &h->certificates));
         flags |= MHD_USE_TLS;
-        tls[count++] = (struct MHD_OptionItem){MHD_OPTION_HTTPS_MEM_CERT, 0, pem.certificate.data};
-        tls[count++] = (struct MHD_OptionItem){MHD_OPTION_HTTPS_MEM_KEY, 0, pem.key.data};
-        if (pem.password.size > 0)
-            tls[count++] = (struct MHD_OptionItem){MHD_OPTION_HTTPS_KEY_PASSWORD, 0, pem.password.data};
-        if (pem.authority.size > 0)
-            tls[count++] = (struct MHD_OptionItem){MHD_OPTION_HTTPS_MEM_TRUST, 0, pem.authority.data};
-        h->verifies = pem.authority.size > 0;
-        tls[count] = (struct MHD_OptionItem){MHD_OPTION_END, 0, NULL};
     }
-    if (e == OK)
-        h->daemon = MHD_start_daemon(flags, 0, NULL, NULL, on_request, h, MHD_OPTION_EXTERNAL_LOGGER, on_event, NULL,
-                                     MHD_OPTION_NOTIFY_COMPLETED, on_end, NULL,
-                                     MHD_OPTION_LISTEN_SOCKET, fd, MHD_OPTION_CONNECTION_LIMIT, (unsigned)CONNECTIONS_MAX,
-                                     MHD_OPTION_CONNECTION_TIMEOUT, (unsigned)IDLE_SECONDS, MHD_OPTION_ARRAY, tls,
-                                     MHD_OPTION_END);
-    free_pems(&pem);
-    if (e == OK && h->daemon == NULL)
-        e = err_set(ERR_INVALID, "the metrics port does not start%s", count > 0 ? ": are tls-cert-file and tls-key-file a pair?" : "");
-    return e;
+    h->daemon = MHD_start_daemon(flags, 0, NULL, NULL, on_request, h, MHD_OPTION_EXTERNAL_LOGGER, on_event, NULL,
+                                 MHD_OPTION_NOTIFY_COMPLETED, on_end, NULL, MHD_OPTION_LISTEN_SOCKET, fd, MHD_OPTION_CONNECTION_LIMIT,
+                                 (unsigned)CONNECTIONS_MAX, MHD_OPTION_CONNECTION_TIMEOUT, (unsigned)IDLE_SECONDS, MHD_OPTION_ARRAY,
+                                 h->certificates != NULL ? tls : plain, MHD_OPTION_END);
+    return h->daemon != NULL ? OK : err_set(ERR_INVALID, "the metrics port does not start");
 }
 
 /* metrics-port alone is enough to ask for it. */
@@ -391,19 +363,24 @@ enum err http_open(struct node *n, struct workers *workers, struct http **out)
     h->workers = workers;
     if ((e = start(h, fd)) != OK) {
         close(fd);
-        slot_sizes_free(h->sizes);
-        free(h);
+        http_free(h);
         return e;
     }
     *out = h;
     return OK;
 }
 
-void http_close(struct http *h)
+void http_stop(struct http *h)
+{
+    if (h != NULL)
+        MHD_stop_daemon(h->daemon);
+}
+
+void http_free(struct http *h)
 {
     if (h == NULL)
         return;
-    MHD_stop_daemon(h->daemon);
+    certificates_free(h->certificates);
     slot_sizes_free(h->sizes);
     free(h);
 }

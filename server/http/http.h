@@ -15,6 +15,8 @@ struct workers;
 /* Listens as the metrics- settings say; *out is NULL if they ask for no port. ERR_IO, ERR_INVALID with a text. */
 enum err http_open(struct node *n, struct workers *workers, struct http **out) WARN_UNUSED;
 /* Waits for answers under way. Before anything that they read is taken apart; accepts NULL. */
-void http_close(struct http *h);
+void http_stop(struct http *h);
+/* After http_stop, when no CONFIG SET can run any more; accepts NULL. */
+void http_free(struct http *h);
 
 #endif
