@@ -16,6 +16,7 @@
 #include <time.h>
 #include <unistd.h>
 
+#include "base/log_listener.h"
 #include "base/syslog.h"
 
 static pthread_mutex_t lock = PTHREAD_MUTEX_INITIALIZER;
@@ -23,6 +24,8 @@ static FILE *file; /* Under lock; NULL is stdout */
 static char *file_path;      /* Under lock; of file */
 static struct stat file_was; /* Under lock; when it was opened */
 static _Atomic enum log_level threshold = LOG_NOTICE;
+static log_listener *listening; /* Under lock */
+static void *listening_context; /* Under lock */
 
 void log_level_set(enum log_level level)
 {
@@ -68,18 +71,47 @@ static void file_follow(void)
         file_take(opened);
 }
 
+void log_listener_set(void *context, log_listener *listener)
+{
+    pthread_mutex_lock(&lock);
+    listening = listener;
+    listening_context = context;
+    pthread_mutex_unlock(&lock);
+}
+
+void log_listener_remove(const void *context)
+{
+    pthread_mutex_lock(&lock);
+    if (listening_context == context)
+        listening = NULL;
+    pthread_mutex_unlock(&lock);
+}
+
+static void listener_call(const char *text)
+{
+    pthread_mutex_lock(&lock);
+    if (listening != NULL)
+        listening(listening_context, text);
+    pthread_mutex_unlock(&lock);
+}
+
 void log_event(enum log_level level, const char *format, ...)
 {
     char text[1024], stamp[64];
     struct timeval now;
     struct tm parts;
     va_list args;
+    bool written = level >= atomic_load(&threshold);
 
-    if (level < atomic_load(&threshold))
+    if (!written && level < LOG_NOTICE)
         return;
     va_start(args, format);
     vsnprintf(text, sizeof text, format, args);
     va_end(args);
+    if (level >= LOG_NOTICE)
+        listener_call(text);
+    if (!written)
+        return;
     gettimeofday(&now, NULL);
     localtime_r(&now.tv_sec, &parts);
     strftime(stamp, sizeof stamp, "%d %b %Y %H:%M:%S", &parts);

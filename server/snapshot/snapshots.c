@@ -237,6 +237,7 @@ enum err snapshot_report(struct snapshots *all, struct call *c)
     if (!num_parse_i64(c->argv[3], &ms) || ms < 0)
         return ERR_NOT_INTEGER;
     atomic_store(verified ? &all->verified_ms : &all->saved_ms, ms);
+    log_event(LOG_NOTICE, "%s taken_ms=%" PRId64, verified ? "backup_verified" : "backup_saved", ms);
     return reply_ok(c);
 }
 

@@ -101,7 +101,7 @@ static void latencystats(struct node *n, struct buf *out)
     config_words_free(p.words, p.count);
 }
 
-enum when { BY_DEFAULT, WITH_ALL };
+enum when { BY_DEFAULT, WITH_ALL, BY_NAME };
 
 static const struct {
     const char *name, *title;
@@ -125,17 +125,19 @@ static const struct {
     {"backup", "Backup", BY_DEFAULT, NULL},
     {"integrity", "Integrity", BY_DEFAULT, NULL},
     {"cairn", "Cairn", BY_DEFAULT, info_cairn},
+    {"events", "Events", BY_NAME, NULL},
+    {"history", "History", BY_NAME, NULL},
 };
 
 static bool is_wanted(size_t section, const struct slice *wanted, size_t count)
 {
-    bool by_default = sections[section].when == BY_DEFAULT;
+    bool by_default = sections[section].when == BY_DEFAULT, with_all = sections[section].when != BY_NAME;
 
     if (count == 0)
         return by_default;
     for (size_t k = 0; k < count; k++)
-        if (slice_is(wanted[k], sections[section].name) || slice_is(wanted[k], "all") ||
-            slice_is(wanted[k], "everything") || (slice_is(wanted[k], "default") && by_default))
+        if (slice_is(wanted[k], sections[section].name) || (slice_is(wanted[k], "default") && by_default) ||
+            ((slice_is(wanted[k], "all") || slice_is(wanted[k], "everything")) && with_all))
             return true;
     return false;
 }

@@ -18,8 +18,10 @@
 #include "server/run/stats.h"
 #include "server/stat/latency.h"
 #include "server/stat/memory.h"
+#include "server/stat/recent.h"
 #include "server/stat/save.h"
 #include "server/stat/slowlog.h"
+#include "server/stat/trend.h"
 
 enum { RATE_SAMPLES = 16, MEMORY_EVERY_TICKS = 10, GAUGES_MAX = 64, SECTIONS_MAX = 16 };
 
@@ -48,6 +50,8 @@ struct watch {
     struct slowlog *logs[SLOWLOG_TYPES];
     struct latency *latency;
     struct save *save;
+    struct recent *recent;
+    struct trend *trend;
     struct gauge gauges[GAUGES_MAX];
     struct section sections[SECTIONS_MAX];
     size_t gauge_count, section_count;
@@ -97,17 +101,14 @@ static void memory_sample(struct watch *w)
 }
 
 /* The log counts syncs and their time: what one took on average since the last look. */
-static void sync_sample(struct watch *w, msec_t now_ms)
+static void sync_sample(struct watch *w, const struct wal_figures *f, msec_t now_ms)
 {
-    struct wal_figures f;
-
-    wal_figures(node_wal(w->node), &f);
-    if (f.syncs > w->syncs)
+    if (f->syncs > w->syncs)
         latency_add(w->latency,
                     wal_fsync_policy(node_wal(w->node)) == WAL_FSYNC_ALWAYS ? "aof-fsync-always" : "aof-fsync",
-                    now_ms / 1000, (f.sync_us - w->sync_us) / (f.syncs - w->syncs) / 1000);
-    w->syncs = f.syncs;
-    w->sync_us = f.sync_us;
+                    now_ms / 1000, (f->sync_us - w->sync_us) / (f->syncs - w->syncs) / 1000);
+    w->syncs = f->syncs;
+    w->sync_us = f->sync_us;
 }
 
 static void tick(void *context, msec_t now_ms)
@@ -115,6 +116,7 @@ static void tick(void *context, msec_t now_ms)
     struct watch *w = context;
     struct clients_figures f;
     uint64_t input;
+    struct wal_figures wal;
 
     clients_figures(node_clients(w->node), &f);
     input = f.received + wal_tail(node_wal(w->node)); /* adding up all counters is most of what an idle tick costs */
@@ -129,7 +131,11 @@ static void tick(void *context, msec_t now_ms)
     rate_sample(&w->output, f.sent, now_ms - w->sampled_ms);
     w->sampled_ms = now_ms;
     pthread_mutex_unlock(&w->lock);
-    sync_sample(w, now_ms);
+    wal_figures(node_wal(w->node), &wal);
+    sync_sample(w, &wal, now_ms);
+    trend_sample(w->trend, now_ms,
+                 (const uint64_t[TREND_COUNTERS]){[TREND_COMMANDS] = w->calls, [TREND_INPUT_BYTES] = f.received,
+                                                  [TREND_OUTPUT_BYTES] = f.sent, [TREND_LOG_BYTES] = wal.write_bytes});
     if (w->ticks++ % MEMORY_EVERY_TICKS == 0)
         memory_sample(w);
 }
@@ -204,6 +210,10 @@ struct watch *watch_new(struct node *n)
     }
     w->latency = latency_new();
     w->save = save_new(n);
+    w->recent = recent_new();
+    w->trend = trend_new();
+    watch_section_add(w, "events", recent_write, w->recent);
+    watch_section_add(w, "history", trend_write, w->trend);
     pthread_mutex_init(&w->lock, NULL);
     memory_figures(n, &m);
     w->memory_at_start = m.allocated;
@@ -229,6 +239,8 @@ void watch_free(struct watch *w)
         slowlog_free(w->logs[i]);
     latency_free(w->latency);
     save_free(w->save);
+    recent_free(w->recent);
+    trend_free(w->trend);
     pthread_mutex_destroy(&w->lock);
     free(w);
 }
