@@ -11,6 +11,7 @@
 #include <string.h>
 
 #include "base/embedded.h"
+#include "base/num.h"
 #include "server/http/answer.h"
 #include "server/http/relay.h"
 #include "server/run/resp.h"
@@ -47,7 +48,7 @@ void http_console(const struct http_request *r, struct http_answer *a)
 /* What everybody may send who may see the metrics. */
 static bool shows_the_cluster(const struct slice *words, size_t count)
 {
-    static const char *const of_cluster[] = {"SHARDS", "INFO", "KEYSLOT", "SLOT-STATS", "GETSLOTMIGRATIONS"};
+    static const char *const of_cluster[] = {"SHARDS", "SLOTS", "INFO", "KEYSLOT", "SLOT-STATS", "GETSLOTMIGRATIONS"};
 
     if (count > 0 && slice_is(words[0], "INFO"))
         return true;
@@ -95,6 +96,8 @@ static unsigned status_of(enum err e)
         return 404;
     case ERR_INVALID:
         return 403;
+    case ERR_TOO_BIG:
+        return 413;
     case ERR_AGAIN:
         return 504;
     default:
@@ -102,12 +105,33 @@ static unsigned status_of(enum err e)
     }
 }
 
+/* A request may lower a limit with ?name=NUMBER. False if the number is not between 1 and the limit. */
+static bool lower_limit(const struct http_request *r, const char *name, uint64_t *limit)
+{
+    struct slice text;
+    uint64_t wanted;
+
+    if (!http_argument(r, name, &text))
+        return true;
+    if (!num_parse_u64(text, &wanted) || wanted == 0 || wanted > *limit)
+        return false;
+    *limit = wanted;
+    return true;
+}
+
 void http_commands(const struct http_request *r, struct http_answer *a)
 {
-    struct relay relay = {.node = r->node, .workers = r->workers, .signed_in = r->user != NULL, .timeout_ms = STEP_MS};
+    struct relay relay = {.node = r->node, .workers = r->workers, .signed_in = r->user != NULL};
+    uint64_t timeout_ms = STEP_MS, bytes_max = RELAY_BYTES_MAX;
     const char *wrong;
     enum err e;
 
+    if (!lower_limit(r, "timeout_ms", &timeout_ms) || !lower_limit(r, "max_bytes", &bytes_max)) {
+        http_refuse(a, 400, "timeout_ms must be between 1 and 8000, and max_bytes between 1 and 67108864.");
+        return;
+    }
+    relay.timeout_ms = (msec_t)timeout_ms;
+    relay.reply_bytes_max = (size_t)bytes_max;
     if (relay.signed_in) {
         relay.user = slice_str(r->user);
         relay.password = slice_str(r->password);

@@ -234,7 +234,7 @@ static bool find_node(const struct http_request *r, const struct cluster_map *ma
 static enum err fetch(const struct http_request *r, const char *id, struct fields *f)
 {
     struct relay relay = {.node = r->node, .workers = r->workers, .to = slice_str(id), .commands = SLICE_LITERAL("*1\r\n$4\r\nINFO\r\n"),
-                          .count = 1, .timeout_ms = STEP_MS};
+                          .count = 1, .reply_bytes_max = RELAY_BYTES_MAX, .timeout_ms = STEP_MS};
     struct buf reply = {0};
     enum err e = relay_run(&relay, &reply);
     size_t head = reply.size > 0 && reply.data[0] == '=' ? strlen("txt:") : 0;

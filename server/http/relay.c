@@ -56,8 +56,13 @@ static enum err find(const struct relay *r, struct place *out)
 
 /* ---- Requests and replies ---- */
 
+static enum err check_size(size_t bytes, size_t bytes_max)
+{
+    return bytes > bytes_max ? err_set(ERR_TOO_BIG, "the reply is larger than %zu bytes", bytes_max) : OK;
+}
+
 /* The next `count` replies, still in c->in. */
-static enum err read_replies(struct remote *c, msec_t timeout_ms, size_t count, struct slice *out)
+static enum err read_replies(struct remote *c, msec_t timeout_ms, size_t count, size_t bytes_max, struct slice *out)
 {
     struct resp_scan scan = {0};
 
@@ -65,10 +70,10 @@ static enum err read_replies(struct remote *c, msec_t timeout_ms, size_t count, 
         TRY(resp_scan(&scan, slice_of(c->in.data + c->in_at, c->in.size - c->in_at), count));
         if (scan.replies == count)
             break;
-        if (c->in.size > RELAY_BYTES_MAX)
-            return err_set(ERR_PROTOCOL, "the reply is larger than %d MB", RELAY_BYTES_MAX >> 20);
+        TRY(check_size(c->in.size - c->in_at, bytes_max));
         TRY(remote_more(c, timeout_ms));
     }
+    TRY(check_size(scan.at, bytes_max));
     *out = slice_of(c->in.data + c->in_at, scan.at);
     c->in_at += scan.at;
     return OK;
@@ -79,7 +84,7 @@ static enum err ask(struct remote *c, msec_t timeout_ms, const struct buf *reque
     struct slice reply;
 
     TRY(remote_write(c, buf_slice(request), timeout_ms));
-    TRY(read_replies(c, timeout_ms, 1, &reply));
+    TRY(read_replies(c, timeout_ms, 1, RELAY_BYTES_MAX, &reply));
     if (reply.data[0] == '-')
         return err_set(ERR_INVALID, "%.*s", (int)reply.size - 3, (const char *)reply.data + 1);
     return OK;
@@ -110,7 +115,7 @@ static enum err run(const struct relay *r, struct remote *c, struct buf *replies
 
     TRY(log_in(r, c));
     TRY(remote_write(c, r->commands, r->timeout_ms));
-    TRY(read_replies(c, r->timeout_ms, r->count, &all));
+    TRY(read_replies(c, r->timeout_ms, r->count, r->reply_bytes_max, &all));
     buf_append_slice(replies, all);
     return OK;
 }
@@ -148,8 +153,8 @@ static enum err run_directly(const struct relay *r, struct buf *replies)
             e = err_set(ERR_PROTOCOL, "a command is not an array of strings");
         else if (execute(&x, &session, words.words + request.first, request.argc, request.raw, NULL, replies) != EXECUTE_DONE)
             e = err_set(ERR_AGAIN, "the node's clients are paused");
-        else if (replies->size > RELAY_BYTES_MAX)
-            e = err_set(ERR_PROTOCOL, "the reply is larger than %d MB", RELAY_BYTES_MAX >> 20);
+        else
+            e = check_size(replies->size, r->reply_bytes_max);
     }
     session_fini(&session);
     executor_fini(&x);

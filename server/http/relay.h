@@ -23,11 +23,12 @@ struct relay {
     struct slice commands;       /* whole requests; without a user, the caller allows only those that show the cluster */
     size_t count;                /* how many */
     msec_t timeout_ms;           /* for each step: the connection, a write, a read */
+    size_t reply_bytes_max;      /* of all replies together; at most RELAY_BYTES_MAX */
 };
 
 /*
  * Replies in RESP3, one for each command. ERR_NOT_FOUND: no such node; ERR_INVALID: the login was refused; ERR_AGAIN: no answer within
- * the time; ERR_IO, ERR_PROTOCOL: no connection, or no sense. All with a text.
+ * the time; ERR_TOO_BIG: the replies exceed their limit; ERR_IO, ERR_PROTOCOL: no connection, or no sense. All with a text.
  */
 enum err relay_run(const struct relay *r, struct buf *replies) WARN_UNUSED;
 

@@ -1,28 +1,20 @@
 """The console: the page that a node serves, in a browser."""
 import os
-import shutil
 import subprocess
 import time
 
 from harness import http
+from harness.browser import MODULES, needs_browser
 from harness.cluster import Cluster
-from harness.runner import equal, skip, test
-from harness.server import HERE, ROOT, Server, subject_is_redis, wait_until
+from harness.runner import equal, test
+from harness.server import HERE, ROOT, Server, wait_until
 
-MODULES = os.path.join(ROOT, "build", "node", "node_modules")
 PASSWORD = "a:b%\u00e9"
-
-
-def can_run():
-    if subject_is_redis():
-        skip("Redis has no console")
-    if shutil.which("chromium") is None or not os.path.isdir(os.path.join(MODULES, "playwright-core")):
-        skip("chromium or playwright-core is not installed")
 
 
 @test("the console shows the cluster to everybody, and a signed-in user moves slots, fails over and saves there")
 def _():
-    can_run()
+    needs_browser()
     cluster = Cluster(create=False)
     settings = {"requirepass": PASSWORD, "masterauth": PASSWORD, "maxmemory_policy": "allkeys-lfu"}
     cluster.nodes = [Server(cluster=True, **http.with_port(**settings)) for _ in range(4)]
@@ -55,7 +47,7 @@ def _():
 
 @test("the console's scripts have no type errors")
 def _():
-    can_run()
+    needs_browser()
     done = subprocess.run([os.path.join(MODULES, ".bin", "tsc"), "--noEmit", "--allowJs", "--checkJs", "--strict", "--target", "es2022",
                            "--module", "es2022", "--lib", "es2023,dom,dom.iterable",
                            os.path.join(ROOT, "server", "http", "console", "main.js")],

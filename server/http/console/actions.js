@@ -43,7 +43,11 @@ export function failover(replica) {
 
 /** @param {Cluster} cluster */
 export function rebalance(cluster) {
-    const masters = cluster.masters().filter((n) => n.health === "online");
+    const masters = cluster.masters();
+    if (masters.some((n) => n.state !== "online")) {
+        say("Slots can be rebalanced only while every master is online.");
+        return;
+    }
     const steps = balance(masters, cluster.owner);
     const name = (/** @type {string} */ id) => cluster.node(id)?.address ?? id;
     if (steps.length === 0) {
@@ -72,8 +76,12 @@ export function cancelMoves(cluster) {
 
 /** @param {Cluster} cluster */
 export function save(cluster) {
-    const masters = cluster.masters();
-    confirmed("Write an RDB file on each master?", masters.map((n) => n.address), async () => {
+    const masters = cluster.masters().filter((n) => cluster.service(n.shard) === "served");
+    if (masters.length === 0) {
+        say("No master is known to be working.");
+        return;
+    }
+    confirmed("Write an RDB file on each of these masters?", masters.map((n) => n.address), async () => {
         for (const n of masters)
             await call(n.id, "BGSAVE");
         return "The files are being written; the table of nodes shows when each was finished.";

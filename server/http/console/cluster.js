@@ -1,22 +1,30 @@
 // @ts-check
-// cluster.js - what is known of the cluster: nodes, slots, their figures, moves. Asked again and again; the last answers stay.
-import {run} from "./connection.js";
+// cluster.js - what is known of the cluster: nodes, slots, their figures, moves.
+//
+// Each refresh replaces all of it. A figure that a node did not report this time is NaN, never 0 and never its last value.
+import {HttpError, run} from "./connection.js";
 import {mapOf, ReplyError} from "./resp.js";
 
 export const SLOTS = 16384;
 const ASKED_AT_ONCE = 8;
+const FAILED_NODE_MS = 500; // how long to wait for a node that the cluster has marked as failed
 
 /**
+ * "down": the cluster has marked the node as failed. "unreachable": it has not, but the node does not answer this page.
+ * "no permission": the node answers, but refuses INFO. "unknown": the page cannot ask the cluster.
+ * @typedef {"online" | "loading" | "syncing" | "no link to master" | "damaged" | "lost its data" | "down" | "unreachable"
+ *     | "no permission" | "unknown"} State
+ *
  * @typedef {object} Node
  * @property {string} id
  * @property {string} address
  * @property {string} role "master" or "replica"
- * @property {string} health "online", "loading" or "fail", as CLUSTER SHARDS has it; "silent": it does not answer this page;
- *     "damaged": it reports damaged files
+ * @property {State} state
+ * @property {string} reason why the node reported no figures; "" if it did
  * @property {number} shard its place in the list of shards
- * @property {number} slots how many its shard has
+ * @property {number} slots how many it owns; 0 for a replica, and for a master that has been replaced
  * @property {number} offset
- * @property {Map<string, string>} info the fields of INFO
+ * @property {Map<string, string>} info the fields of INFO; empty if the node did not report them
  *
  * @typedef {object} Move
  * @property {string} name
@@ -39,39 +47,65 @@ export function infoFields(text) {
     return new Map(fields);
 }
 
-/** @param {Node} node @param {string} field */
+/** @param {Node} node */
+export function hasReported(node) {
+    return node.info.size > 0;
+}
+
+/** NaN if the node did not report it. @param {Node} node @param {string} field */
 export function figure(node, field) {
-    return Number(node.info.get(field) ?? 0);
+    return Number(node.info.get(field));
 }
 
 /** Keys in all databases. @param {Node} node */
 export function keysOf(node) {
-    let keys = 0;
+    let keys = hasReported(node) && node.state !== "loading" ? 0 : NaN;
     for (const [name, text] of node.info)
         if (/^db\d+$/.test(name))
             keys += Number(/keys=(\d+)/.exec(text)?.[1] ?? 0);
     return keys;
 }
 
+/** What a node's own INFO says of it. @param {Map<string, string>} info @returns {State} */
+function stateOf(info) {
+    if (info.get("loading") === "1")
+        return "loading";
+    if (info.get("damaged") === "1")
+        return "damaged";
+    if (info.get("role") === "master")
+        return info.get("data_loss_detected") === "1" ? "lost its data" : "online";
+    if (info.get("master_sync_in_progress") === "1")
+        return "syncing";
+    return info.get("master_link_status") === "down" ? "no link to master" : "online";
+}
+
+const INFO = ["INFO", "default", "events", "history"];
+
 export class Cluster {
+    /** @type {"cluster" | "standalone" | "unknown"} */
+    mode = "unknown";
+    /** Why the mode is unknown. */
+    problem = "";
+    /** cluster_state, as the node that served this page sees it. */
     state = "";
-    /** @type {Map<string, string>} */
-    info = new Map();
     /** @type {Node[]} */
     nodes = [];
     /** The shard that has the slot; -1: none. */
     owner = new Int16Array(SLOTS).fill(-1);
-    keys = new Float64Array(SLOTS);
-    commands = new Float64Array(SLOTS);
+    keys = new Float64Array(SLOTS).fill(NaN);
+    commands = new Float64Array(SLOTS).fill(NaN);
     /** 1: a move has the slot. */
     moving = new Uint8Array(SLOTS);
     /** @type {Move[]} */
     moves = [];
+    /** Whether every master has listed its moves. */
+    movesKnown = false;
+    /** @type {(Node | undefined)[]} by shard */
+    #masters = [];
 
     /** The master that a shard has now, or undefined. @param {number} shard */
     master(shard) {
-        return this.nodes.find((n) => n.shard === shard && n.role === "master" && n.health !== "fail")
-            ?? this.nodes.find((n) => n.shard === shard && n.role === "master");
+        return this.#masters[shard];
     }
 
     /** @param {string} id */
@@ -79,96 +113,181 @@ export class Cluster {
         return this.nodes.find((n) => n.id === id);
     }
 
+    /** One for each shard, without failed masters that have been replaced. */
     masters() {
-        return this.nodes.filter((n) => n.role === "master");
+        return this.nodes.filter((n) => this.#masters[n.shard] === n);
     }
 
-    /** @param {boolean} slots also the figures of each slot */
+    /** Whether a shard's slots have a working master. @param {number} shard @returns {"served" | "down" | "unknown"} */
+    service(shard) {
+        const state = this.#masters[shard]?.state ?? "down";
+        if (state === "unreachable" || state === "unknown")
+            return "unknown";
+        return state === "down" || state === "loading" || state === "lost its data" ? "down" : "served";
+    }
+
+    /** How many slots are in each condition. */
+    slotCounts() {
+        const counts = {served: 0, down: 0, unknown: 0, unassigned: 0};
+        for (const shard of this.owner)
+            counts[shard < 0 ? "unassigned" : this.service(shard)]++;
+        return counts;
+    }
+
+    /** Does not throw: what cannot be found out becomes unknown. @param {boolean} slots also the figures of each slot */
     async refresh(slots) {
-        const [shards, info] = await run("", [["CLUSTER", "SHARDS"], ["CLUSTER", "INFO"]]);
-        if (shards instanceof ReplyError)
-            return this.#alone();
-        this.info = infoFields(String(info));
-        this.state = this.info.get("cluster_state") ?? "";
-        this.#takeShards(/** @type {any[]} */ (shards));
-        const waiting = [...this.nodes];
-        /** @type {Move[]} */
-        const moves = [];
+        let replies;
+        try {
+            replies = await run("", [["CLUSTER", "SHARDS"], ["CLUSTER", "INFO"], ["INFO", "cluster"]]);
+        } catch (e) {
+            return this.#forget(e instanceof HttpError ? e.message : "The node that served this page does not answer.");
+        }
+        const [shards, state, info] = replies;
+        const refusal = [shards, state].find((reply) => reply instanceof ReplyError);
+        if (refusal?.text.includes("cluster support disabled") || infoFields(String(info)).get("cluster_enabled") === "0")
+            return this.#refreshStandalone();
+        if (refusal !== undefined)
+            return this.#forget(refusal.text);
+        const {nodes, owner} = readShards(/** @type {any[]} */ (shards));
+        await findSlotOwners(nodes);
+        const waiting = [...nodes];
+        /** @type {Map<Node, import("./resp.js").Reply[]>} */
+        const answers = new Map();
         await Promise.all(Array.from({length: ASKED_AT_ONCE}, async () => {
             for (let n = waiting.shift(); n !== undefined; n = waiting.shift())
-                await this.#ask(n, slots, moves);
+                answers.set(n, await ask(n, n.role !== "master" ? [] : [["CLUSTER", "GETSLOTMIGRATIONS"],
+                    ...(slots ? [["CLUSTER", "SLOT-STATS", "SLOTSRANGE", 0, SLOTS - 1]] : [])]));
         }));
-        this.#takeMoves(moves);
+        this.mode = "cluster";
+        this.state = infoFields(String(state)).get("cluster_state") ?? "";
+        this.owner = owner;
+        this.#takeNodes(nodes);
+        this.#takeMoves(this.masters().map((n) => answers.get(n)?.[0]));
+        this.#takeSlotFigures(slots, this.masters().map((n) => answers.get(n)?.[1]));
     }
 
-    /** A node that is no member of a cluster. */
-    async #alone() {
-        const [info] = await run("", [["INFO", "everything"]]);
-        const fields = infoFields(String(info));
+    /** The nodes stay in the list, but nothing is known of them any more. @param {string} problem */
+    #forget(problem) {
+        this.mode = "unknown";
+        this.problem = problem;
         this.state = "";
-        this.nodes = [{id: "", address: `port ${fields.get("tcp_port")}`, role: fields.get("role") === "slave" ? "replica" : "master",
-            health: fields.get("loading") === "1" ? "loading" : fields.get("damaged") === "1" ? "damaged" : "online",
-            shard: 0, slots: 0, offset: 0, info: fields}];
+        this.#takeNodes(this.nodes.map((n) => ({...n, state: "unknown", reason: "", offset: NaN, info: new Map()})));
+        this.#takeMoves([undefined]);
+        this.#takeSlotFigures(true, []);
     }
 
-    /** @param {any[]} shards */
-    #takeShards(shards) {
-        const before = this.nodes;
-        this.nodes = [];
-        this.owner.fill(-1);
-        shards.map(mapOf).forEach((shard, number) => {
-            const ranges = shard.get("slots");
-            let count = 0;
-            for (let i = 0; i + 1 < ranges.length; i += 2) {
-                this.owner.fill(number, ranges[i], ranges[i + 1] + 1);
-                count += ranges[i + 1] - ranges[i] + 1;
-            }
-            for (const fields of shard.get("nodes").map(mapOf)) {
-                const id = fields.get("id"), host = fields.get("endpoint") || fields.get("ip");
-                this.nodes.push({id, address: `${host.includes(":") ? `[${host}]` : host}:${fields.get("port") ?? fields.get("tls-port")}`,
-                    role: fields.get("role"), health: fields.get("health"), shard: number, slots: count,
-                    offset: fields.get("replication-offset"), info: before.find((n) => n.id === id)?.info ?? new Map()});
-            }
-        });
+    async #refreshStandalone() {
+        /** @type {Node} */
+        const node = {id: "", address: "this node", role: "master", state: "online", reason: "", shard: 0, slots: 0, offset: NaN,
+            info: new Map()};
+        await ask(node, []);
+        if (!hasReported(node))
+            return this.#forget(node.reason);
+        node.address = `port ${node.info.get("tcp_port")}`;
+        node.role = node.info.get("role") === "slave" ? "replica" : "master";
+        this.mode = "standalone";
+        this.nodes = this.#masters = [node];
     }
 
-    /** @param {Node} node @param {boolean} slots @param {Move[]} moves */
-    async #ask(node, slots, moves) {
-        const commands = [["INFO", "everything"]];
-        if (node.role === "master")
-            commands.push(["CLUSTER", "GETSLOTMIGRATIONS"]);
-        if (node.role === "master" && slots)
-            commands.push(["CLUSTER", "SLOT-STATS", "SLOTSRANGE", "0", String(SLOTS - 1)]);
-        try {
-            const [info, jobs, stats] = await run(node.id, commands);
-            if (typeof info === "string")
-                node.info = infoFields(info);
-            if (node.health !== "fail" && node.info.get("damaged") === "1")
-                node.health = "damaged";
-            if (Array.isArray(jobs))
-                moves.push(...jobs.map(mapOf).filter((j) => j.get("operation") === "EXPORT").map(moveOf));
-            if (Array.isArray(stats))
-                for (const row of /** @type {any[]} */ (stats)) {
-                    const figures = mapOf(row[1]);
-                    this.keys[row[0]] = figures.get("key-count") ?? 0;
-                    this.commands[row[0]] = figures.get("cpu-usec") ?? 0;
-                }
-        } catch {
-            if (node.health === "online")
-                node.health = "silent";
-        }
+    /** @param {Node[]} nodes */
+    #takeNodes(nodes) {
+        this.nodes = nodes;
+        this.#masters = [];
+        for (const n of nodes)
+            if (n.role === "master" && (n.slots > 0 || (n.state !== "down" && this.#masters[n.shard] === undefined)))
+                this.#masters[n.shard] = n;
     }
 
-    /** @param {Move[]} moves */
-    #takeMoves(moves) {
-        this.moves = moves;
+    /** @param {unknown[]} replies of the masters, to CLUSTER GETSLOTMIGRATIONS */
+    #takeMoves(replies) {
+        this.movesKnown = replies.every(Array.isArray);
+        this.moves = replies.filter(Array.isArray).flat().map(mapOf).filter((j) => j.get("operation") === "EXPORT").map(moveOf);
         this.moving.fill(0);
-        for (const move of moves.filter(isRunning))
+        for (const move of this.moves.filter(isRunning))
             for (const range of move.ranges.split(" ")) {
                 const [first, last] = range.split("-").map(Number);
                 this.moving.fill(1, first, (last ?? first) + 1);
             }
     }
+
+    /** @param {boolean} asked @param {unknown[]} replies of the masters, to CLUSTER SLOT-STATS */
+    #takeSlotFigures(asked, replies) {
+        this.owner.forEach((shard, slot) => {
+            if (asked || this.service(shard) !== "served")
+                this.keys[slot] = this.commands[slot] = NaN;
+        });
+        for (const [slot, row] of replies.filter(Array.isArray).flat()) {
+            const figures = mapOf(row);
+            this.keys[slot] = figures.get("key-count") ?? NaN;
+            this.commands[slot] = figures.get("cpu-usec") ?? NaN;
+        }
+    }
+}
+
+/** Shards are numbered by their first slot, so that a failover changes neither their order nor their colour. @param {any[]} reply */
+function readShards(reply) {
+    const firstSlot = (/** @type {Map<string, any>} */ shard) => shard.get("slots")[0] ?? SLOTS;
+    const owner = new Int16Array(SLOTS).fill(-1);
+    /** @type {Node[]} */
+    const nodes = [];
+    reply.map(mapOf).sort((a, b) => firstSlot(a) - firstSlot(b)).forEach((shard, number) => {
+        const ranges = shard.get("slots");
+        let slots = 0;
+        for (let i = 0; i + 1 < ranges.length; i += 2) {
+            owner.fill(number, ranges[i], ranges[i + 1] + 1);
+            slots += ranges[i + 1] - ranges[i] + 1;
+        }
+        for (const fields of shard.get("nodes").map(mapOf)) {
+            const host = fields.get("endpoint") || fields.get("ip"), port = fields.get("port") ?? fields.get("tls-port");
+            nodes.push({id: fields.get("id"), address: `${host.includes(":") ? `[${host}]` : host}:${port}`, role: fields.get("role"),
+                state: fields.get("health").startsWith("fail") ? "down" : "online", reason: "", shard: number,
+                slots: fields.get("role") === "master" ? slots : 0, offset: fields.get("replication-offset"), info: new Map()});
+        }
+    });
+    return {nodes, owner};
+}
+
+/**
+ * After a failover CLUSTER SHARDS lists the failed master beside its successor. CLUSTER SLOTS says which of them owns the slots;
+ * if that is refused, it is the one that is not down.
+ * @param {Node[]} nodes
+ */
+async function findSlotOwners(nodes) {
+    const masters = nodes.filter((n) => n.slots > 0);
+    if (new Set(masters.map((n) => n.shard)).size === masters.length)
+        return;
+    const [ranges] = await run("", [["CLUSTER", "SLOTS"]]).catch(() => []);
+    const owners = new Set(Array.isArray(ranges) ? ranges.map((range) => range[2][2]) : []);
+    for (const n of masters) {
+        const rivals = masters.filter((m) => m.shard === n.shard);
+        if (n !== (rivals.find((m) => owners.has(m.id)) ?? rivals.find((m) => m.state !== "down") ?? rivals[0]))
+            n.slots = 0;
+    }
+}
+
+/**
+ * Fills in the node's figures and state, and returns its replies to the other commands: none if it does not answer.
+ * @param {Node} node @param {import("./resp.js").Command[]} commands
+ */
+async function ask(node, commands) {
+    const down = node.state === "down";
+    /** @type {import("./resp.js").Reply[]} */
+    let replies = [];
+    /** @type {State} */
+    let state;
+    try {
+        replies = await run(node.id, [INFO, ...commands], {limits: down ? {timeout_ms: FAILED_NODE_MS} : {}});
+        if (replies[0] instanceof ReplyError)
+            throw new Error(replies[0].text);
+        node.info = infoFields(String(replies[0]));
+        state = stateOf(node.info);
+    } catch (e) {
+        node.reason = /** @type {Error} */ (e).message;
+        state = /^(NOPERM|NOAUTH|WRONGPASS|DENIED)\b/.test(node.reason) ? "no permission" : "unreachable";
+    }
+    if (!down)
+        node.state = state;
+    return replies.slice(1);
 }
 
 /** @param {Move} move */

@@ -1,11 +1,21 @@
 // @ts-check
 // connection.js - commands to any node of the cluster, through the node that served this page.
 //
-// Without an ACL user the server runs only what shows no keys and changes nothing (server/console/README.md). Name and password are
+// Without an ACL user the server runs only what shows no keys and changes nothing (../console.c). Name and password are
 // kept in this page's memory and go with each request; nothing is stored.
 import {decode, encode, ReplyError} from "./resp.js";
 
 /** @typedef {import("./resp.js").Reply} Reply */
+/** @typedef {import("./resp.js").Command} Command */
+
+/** The server answered the request with an error status. */
+export class HttpError extends Error {
+    /** @param {number} status @param {string} text */
+    constructor(status, text) {
+        super(text || `HTTP ${status}`);
+        this.status = status;
+    }
+}
 
 let authorization = "";
 
@@ -17,20 +27,22 @@ function basic(name, password) {
 
 /**
  * Runs the commands in their order; one reply for each. node: its id; "" is the node that served the page.
- * @param {string} node @param {(string | number)[][]} commands @returns {Promise<Reply[]>}
+ * @param {string} node @param {Command[]} commands
+ * @param {{binary?: boolean, limits?: {timeout_ms?: number, max_bytes?: number}}} options @returns {Promise<Reply[]>}
  */
-export async function run(node, commands) {
+export async function run(node, commands, {binary = false, limits = {}} = {}) {
     if (commands.length === 0)
         return [];
     /** @type {Record<string, string>} */
     const headers = {"Content-Type": "application/x-resp"};
     if (authorization !== "")
         headers.Authorization = authorization;
-    const answer = await fetch(`/console/commands?node=${encodeURIComponent(node)}`,
+    const query = new URLSearchParams([["node", node], ...Object.entries(limits).map(([name, value]) => [name, String(value)])]);
+    const answer = await fetch(`/console/commands?${query}`,
         {method: "POST", headers, body: encode(commands), signal: AbortSignal.timeout(10000)});
     if (!answer.ok)
-        throw new Error((await answer.text()).trim() || `HTTP ${answer.status}`);
-    return decode(new Uint8Array(await answer.arrayBuffer()));
+        throw new HttpError(answer.status, (await answer.text()).trim());
+    return decode(new Uint8Array(await answer.arrayBuffer()), binary);
 }
 
 /** One command; its error is thrown. @param {string} node @param {(string | number)[]} words @returns {Promise<Reply>} */
@@ -48,6 +60,8 @@ export async function signIn(name, password) {
     try {
         return String(await call("", "ACL", "WHOAMI"));
     } catch (e) {
+        if (/^NOPERM/.test(/** @type {Error} */ (e).message)) // the password was right, but the user may not run ACL WHOAMI
+            return name || "default";
         authorization = before;
         throw e;
     }

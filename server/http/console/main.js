@@ -1,12 +1,15 @@
 // @ts-check
-// main.js - draws the page again every two seconds: summary, slots, nodes, rates, moves; and what signing in adds.
+// main.js - draws the page again every two seconds: summary, slots, nodes, rates, events, moves; and what signing in adds.
 import {cancelMoves, failover, rebalance, save, say} from "./actions.js";
-import {Cluster, figure, isRunning, keysOf, SLOTS} from "./cluster.js";
+import {KeyBrowser} from "./browse.js";
+import {Cluster, figure, hasReported, isRunning, keysOf} from "./cluster.js";
 import {call, isSignedIn, signIn, signOut} from "./connection.js";
-import {showHottest, showLargest, showSlow} from "./keys.js";
+import {Events} from "./events.js";
+import {clearKeys, showHottest, showLargest, showSlow} from "./keys.js";
 import {Rates} from "./rates.js";
-import {ownerColour, SlotMap} from "./slot_map.js";
-import {button, byId, bytes, count, duration, element, fill, several} from "./text.js";
+import {ownerColour, SlotMap, STRIPES} from "./slot_map.js";
+import {drawSummary, severityOf} from "./summary.js";
+import {button, byId, bytes, count, duration, element, fill, measured, several, unknown} from "./text.js";
 
 /** @typedef {import("./cluster.js").Node} Node */
 
@@ -14,16 +17,19 @@ const EVERY_MS = 2000, SLOTS_EVERY = 5; // the figures of single slots are asked
 
 const cluster = new Cluster();
 const rates = new Rates();
+const events = new Events();
+const browser = new KeyBrowser(cluster);
 const map = new SlotMap(byId("map"), showSlot);
 
 /** @param {number} shard */
 function nameOf(shard) {
-    return cluster.master(shard)?.address ?? "nobody";
+    const master = cluster.master(shard);
+    return master === undefined ? "no master" : cluster.service(shard) === "served" ? master.address : `${master.address} (${master.state})`;
 }
 
 function showSlot(/** @type {number} */ slot) {
-    const owner = cluster.owner[slot];
-    const text = `Slot ${slot}: ${owner < 0 ? "nobody serves it" : `${nameOf(owner)}, ${several(cluster.keys[slot], "key")}`}`
+    const owner = cluster.owner[slot], keys = cluster.keys[slot];
+    const text = `Slot ${slot}: ${owner < 0 ? "no owner" : nameOf(owner)}${Number.isNaN(keys) ? "" : `, ${several(keys, "key")}`}`
         + (cluster.moving[slot] ? ", being moved" : "");
     byId("slot").textContent = text;
     byId("map").setAttribute("aria-valuenow", String(slot));
@@ -31,51 +37,49 @@ function showSlot(/** @type {number} */ slot) {
 }
 
 function drawLegend() {
-    const shards = [...new Set(cluster.masters().map((n) => n.shard))].filter((s) => cluster.owner.includes(s));
+    const shards = [...new Set(cluster.owner)].filter((s) => s >= 0), served = shards.filter((s) => cluster.service(s) === "served");
     const mark = (/** @type {string} */ colour, /** @type {string} */ text) => {
         const square = element("i", {});
         square.style.background = colour;
         return element("li", {}, square, text);
     };
+    const striped = (/** @type {string[]} */ [light, dark]) => `repeating-linear-gradient(135deg, ${light} 0 3px, ${dark} 3px 6px)`;
     const byFigure = {keys: "keys", commands: "processor time"}[/** @type {"keys" | "commands"} */ (map.by)];
-    const marks = byFigure !== undefined ? [mark("rgb(222 232 245)", `no ${byFigure}`), mark("rgb(32 82 170)", `most ${byFigure}`)]
-        : shards.map((s) => mark(ownerColour(s) + (map.by === "moves" ? "46" : ""), nameOf(s)));
+    const marks = byFigure !== undefined ? [mark("rgb(222 232 245)", `no ${byFigure}`), mark("rgb(32 82 170)", `most ${byFigure}`),
+        mark(striped(STRIPES.unknown), "unknown")] : served.map((s) => mark(ownerColour(s) + (map.by === "moves" ? "46" : ""), nameOf(s)));
     if (map.by === "moves")
         marks.push(mark("rgb(176 24 122)", "being moved"));
+    for (const s of shards.filter((s) => !served.includes(s)))
+        marks.push(mark(striped(cluster.service(s) === "down" ? STRIPES.down : STRIPES.unknown), nameOf(s)));
+    if (cluster.owner.includes(-1))
+        marks.push(mark("rgb(128 128 128 / 24%)", "no owner"));
     byId("legend").replaceChildren(...marks);
-}
-
-function drawSummary() {
-    const served = cluster.owner.reduce((sum, o) => sum + (o >= 0 ? 1 : 0), 0), masters = cluster.masters();
-    const state = byId("state");
-    const alone = cluster.state === "";
-    state.textContent = alone ? "One node, without a cluster"
-        : cluster.state === "ok" ? "The cluster is ok" : `The cluster's state is ${cluster.state}`;
-    state.className = alone || cluster.state === "ok" ? "good" : "bad";
-    const rows = [["Nodes", `${several(masters.length, "master")}, ${several(cluster.nodes.length - masters.length, "replica")}`],
-        ["Slots served", `${count(served)} of ${count(SLOTS)}`],
-        ["Keys", count(masters.reduce((sum, n) => sum + keysOf(n), 0))],
-        ["Memory", bytes(cluster.nodes.reduce((sum, n) => sum + figure(n, "used_memory"), 0))],
-        ["On disk", bytes(cluster.nodes.reduce((sum, n) => sum + figure(n, "store_sst_bytes") + figure(n, "wal_bytes"), 0))]];
-    byId("figures").replaceChildren(...rows.filter((r) => !alone || r[0] !== "Slots served")
-        .map(([name, value]) => element("div", {}, element("span", {}, name), element("strong", {}, value))));
-    byId("slots-section").hidden = byId("moves-section").hidden = alone;
 }
 
 /** @param {Node} n */
 function behind(n) {
     const master = cluster.master(n.shard);
-    return n.role === "master" || master === undefined ? "" : bytes(Math.max(0, master.offset - n.offset));
+    if (n.role === "master" || master === undefined || master === n)
+        return "";
+    return measured(hasReported(n) && hasReported(master) ? Math.max(0, master.offset - n.offset) : NaN, bytes);
+}
+
+/** @param {Node} n */
+function stateCell(n) {
+    const detail = n.state === "down" ? "" : n.reason || (n.state === "damaged" ? n.info.get("damage_last_error") : "");
+    return element("div", {}, element("span", {className: severityOf(n)}, n.state), detail ? element("small", {}, detail) : "");
 }
 
 function drawNodes() {
-    fill("nodes", cluster.nodes.map((n) => [
-        n.address, n.role, element("span", {className: n.health === "online" ? "good" : "bad"}, n.health),
-        n.role === "master" ? count(n.slots) : "", count(keysOf(n)), count(figure(n, "instantaneous_ops_per_sec")),
-        bytes(figure(n, "used_memory")), count(figure(n, "connected_clients")), behind(n),
-        figure(n, "rdb_saves") > 0 ? `${duration(Date.now() / 1000 - figure(n, "rdb_last_save_time"))} ago` : "",
-        isSignedIn() && n.role === "replica" && n.id !== "" ? button(n.id, "Fail over …", () => failover(n)) : "",
-    ]), "");
+    fill("nodes", cluster.nodes.map((n) => {
+        const replaced = n.role === "master" && cluster.master(n.shard) !== n;
+        return [n.address, replaced ? "former master" : n.role, stateCell(n),
+            n.role === "master" && !replaced && cluster.mode === "cluster" ? count(n.slots) : "", measured(keysOf(n), count),
+            measured(figure(n, "instantaneous_ops_per_sec"), count), measured(figure(n, "used_memory"), bytes),
+            measured(figure(n, "connected_clients"), count), behind(n),
+            measured(figure(n, "rdb_saves"), (saves) => saves > 0 ? since(n, "rdb_last_save_time") : ""),
+            isSignedIn() && n.role === "replica" && n.id !== "" && hasReported(n) ? button(n.id, "Fail over …", () => failover(n)) : ""];
+    }), "The list of nodes is unknown.");
 }
 
 function drawMoves() {
@@ -85,7 +89,7 @@ function drawMoves() {
         return [name(m.source), name(m.target), m.ranges.replaceAll(" ", ", "), m.message ? `${m.state}: ${m.message}` : m.state,
             element("progress", {value: isRunning(m) ? part : 1, ariaLabel: `${Math.round(100 * part)} %`}), `${bytes(m.rate)}/s`,
             isRunning(m) && m.left >= 0 ? duration(m.left / 1000) : ""];
-    }), "No slots were moved.");
+    }), cluster.movesKnown ? "No slots were moved." : "Unknown: not every master has reported its moves.");
 }
 
 /** @param {Node} n @param {string} field */
@@ -94,13 +98,16 @@ function since(n, field) {
 }
 
 function drawBackups() {
-    fill("backups", cluster.masters().filter((n) => figure(n, "backup_saved_time") + figure(n, "backup_verified_time") > 0
+    const rows = cluster.masters().filter((n) => !hasReported(n) || figure(n, "backup_saved_time") + figure(n, "backup_verified_time") > 0
         || figure(n, "backups_running") > 0 || n.info.get("archive_enabled") === "1").map((n) => {
         const error = n.info.get("archive_last_error") ?? "", lag = figure(n, "archive_lag_seconds");
+        if (!hasReported(n))
+            return [n.address, unknown(), unknown(), unknown()];
         return [n.address, figure(n, "backups_running") > 0 ? "running" : since(n, "backup_saved_time"), since(n, "backup_verified_time"),
             n.info.get("archive_enabled") !== "1" ? "off" : error !== "" ? element("span", {className: "bad"}, error)
                 : lag < 0 ? "not yet" : `${duration(lag)} behind`];
-    }), "The nodes have heard of no backup since they started.");
+    });
+    fill("backups", rows, cluster.mode === "unknown" ? "Unknown." : "No backup has been reported to the nodes since they started.");
 }
 
 function drawUser() {
@@ -111,28 +118,39 @@ function drawUser() {
 }
 
 function draw() {
-    drawSummary();
+    drawSummary(cluster);
+    byId("slots-section").hidden = byId("moves-section").hidden = !cluster.nodes.some((n) => n.id !== "");
     map.draw(cluster);
     drawLegend();
     showSlot(map.slot);
     drawNodes();
-    rates.draw(byId("rates"));
+    rates.draw(byId("rates"), cluster.nodes);
+    events.draw(cluster);
     drawMoves();
     drawBackups();
 }
 
-async function refresh(/** @type {number} */ turn) {
-    try {
-        if (!document.hidden) {
-            await cluster.refresh(turn % SLOTS_EVERY === 0 || map.by === "keys" || map.by === "commands");
-            rates.add(cluster.nodes);
-            draw();
-            if (isSignedIn() && turn % SLOTS_EVERY === 0)
-                await showSlow(cluster);
-        }
-    } catch (e) {
-        byId("state").textContent = `No answer: ${/** @type {Error} */ (e).message}`;
+let updating = Promise.resolve();
+
+/** One update runs at a time, so that an old answer never replaces a newer one. @param {boolean} slots */
+function update(slots) {
+    updating = updating.then(async () => {
+        await cluster.refresh(slots);
+        rates.add(cluster.nodes);
+        events.add(cluster.nodes);
+        draw();
+    }).catch((e) => {
+        byId("state").textContent = `This page is out of date: ${e.message}`;
         byId("state").className = "bad";
+    });
+    return updating;
+}
+
+async function refresh(/** @type {number} */ turn) {
+    if (!document.hidden) {
+        await update(turn % SLOTS_EVERY === 0 || map.by === "keys" || map.by === "commands");
+        if (isSignedIn() && turn % SLOTS_EVERY === 0)
+            showSlow(cluster);
     }
     setTimeout(refresh, EVERY_MS, turn + 1);
 }
@@ -147,28 +165,35 @@ byId("user").onsubmit = async (/** @type {Event} */ e) => {
         return;
     }
     drawUser();
-    drawNodes();
+    await update(true);
     await Promise.all([showSlow(cluster), showLargest(cluster), showHottest(cluster)]);
 };
 byId("sign-out").onclick = () => {
     signOut();
     say("");
+    clearKeys();
+    browser.clear();
     drawUser();
-    drawNodes();
+    update(true);
 };
-byId("by").onchange = async () => {
+byId("by").onchange = () => {
     map.by = byId("by").value;
-    await cluster.refresh(true).catch(() => undefined);
-    draw();
+    update(true);
 };
 byId("key").onchange = async () => {
     if (byId("key").value !== "")
-        map.choose(Number(await call("", "CLUSTER", "KEYSLOT", byId("key").value)));
+        await call("", "CLUSTER", "KEYSLOT", byId("key").value).then((slot) => map.choose(Number(slot)), (e) => say(e.message));
 };
+byId("search").onsubmit = (/** @type {Event} */ e) => {
+    e.preventDefault();
+    browser.search(byId("pattern").value || "*", byId("database").valueAsNumber);
+};
+byId("next").onclick = () => browser.nextPage();
 byId("rebalance").onclick = () => rebalance(cluster);
 byId("cancel").onclick = () => cancelMoves(cluster);
 byId("save").onclick = () => save(cluster);
 byId("sample").onclick = () => showLargest(cluster);
 byId("sample-hottest").onclick = () => showHottest(cluster);
+browser.clear();
 drawUser();
 refresh(0);

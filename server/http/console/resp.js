@@ -1,7 +1,8 @@
 // @ts-check
 // resp.js - RESP as the server reads and writes it: requests out of words, replies into values.
 
-/** @typedef {string | number | boolean | null | ReplyError | any[] | Map<any, any>} Reply */
+/** @typedef {string | Uint8Array | number | boolean | null | ReplyError | any[] | Map<any, any>} Reply */
+/** @typedef {(string | number | Uint8Array)[]} Command */
 
 /** An error reply. It is returned, not thrown: one command of many may fail. */
 export class ReplyError {
@@ -11,30 +12,34 @@ export class ReplyError {
     }
 }
 
-/** @param {(string | number)[][]} commands @returns {Uint8Array<ArrayBuffer>} */
+/** @param {Command[]} commands @returns {Blob} */
 export function encode(commands) {
     const utf8 = new TextEncoder();
-    let text = "";
-    for (const words of commands) {
-        text += `*${words.length}\r\n`;
-        for (const word of words)
-            text += `$${utf8.encode(String(word)).length}\r\n${word}\r\n`;
-    }
-    return utf8.encode(text);
+    return new Blob(commands.flatMap((words) => [`*${words.length}\r\n`, ...words.flatMap((word) => {
+        const bytes = word instanceof Uint8Array ? word.slice() : utf8.encode(String(word));
+        return [`$${bytes.length}\r\n`, bytes, "\r\n"];
+    })]));
 }
 
-/** All replies in the bytes. Throws where they end too early. @param {Uint8Array} bytes @returns {Reply[]} */
-export function decode(bytes) {
+/**
+ * All replies in the bytes. Throws where they end too early.
+ * @param {Uint8Array} bytes @param {boolean} binary bulk strings stay bytes, as keys and values must @returns {Reply[]}
+ */
+export function decode(bytes, binary = false) {
     const utf8 = new TextDecoder();
     let at = 0;
 
     /** @param {number} size */
-    function take(size) {
+    function takeBytes(size) {
         if (at + size + 2 > bytes.length)
             throw new Error("the answer is cut short");
-        const text = utf8.decode(bytes.subarray(at, at + size));
         at += size + 2;
-        return text;
+        return bytes.subarray(at - size - 2, at - 2);
+    }
+
+    /** @param {number} size */
+    function take(size) {
+        return utf8.decode(takeBytes(size));
     }
 
     function line() {
@@ -66,13 +71,13 @@ export function decode(bytes) {
             return new ReplyError(take(Number(rest)));
         case ":":
         case ",":
-            return Number(rest);
+            return Number(rest.replace("inf", "Infinity"));
         case "#":
             return rest === "t";
         case "_":
             return null;
         case "$":
-            return rest === "-1" ? null : take(Number(rest));
+            return rest === "-1" ? null : binary ? takeBytes(Number(rest)) : take(Number(rest));
         case "=":
             return take(Number(rest)).slice(4);
         case "*":

@@ -4,10 +4,12 @@ import {SLOTS} from "./cluster.js";
 
 /** @typedef {import("./cluster.js").Cluster} Cluster */
 
-/** Colours that differ in lightness too, so that they are told apart without seeing colour. */
-const OWNERS = ["#3b7dd8", "#e8a33d", "#2a9d74", "#c0504d", "#8e6bbf", "#5bb8d4", "#a8883a", "#d678a8", "#6b7f3a", "#4a5a8c",
+/** Colours that differ in lightness too, so that they are told apart without seeing colour. None is red or grey. */
+const OWNERS = ["#3b7dd8", "#e8a33d", "#2a9d74", "#8e6bbf", "#5bb8d4", "#a8883a", "#d678a8", "#6b7f3a", "#4a5a8c",
     "#b8d060", "#8a4a2a"];
 const NOBODY = [128, 128, 128, 60];
+/** Slots without a working master are striped, so that no shard's colour can be taken for them. */
+export const STRIPES = {down: ["#d92b20", "#3a0a08"], unknown: ["#b4b8be", "#6b7078"]};
 
 /** @param {number} shard */
 export function ownerColour(shard) {
@@ -78,7 +80,7 @@ export class SlotMap {
             return;
         const image = context.createImageData(width, SLOTS / width);
         const figures = this.by === "keys" ? cluster.keys : cluster.commands;
-        const most = figures.reduce((a, b) => Math.max(a, b), 0);
+        const most = figures.reduce((a, b) => b > a ? b : a, 0);
         for (let slot = 0; slot < SLOTS; slot++)
             image.data.set(this.#colour(cluster, slot, figures, most), 4 * slot);
         context.putImageData(image, 0, 0);
@@ -89,6 +91,11 @@ export class SlotMap {
         const owner = cluster.owner[slot];
         if (owner < 0)
             return NOBODY;
+        const service = cluster.service(owner), byFigure = this.by === "keys" || this.by === "commands";
+        if (service !== "served" || (byFigure && Number.isNaN(figures[slot]))) {
+            const diagonal = slot % this.canvas.width + Math.floor(slot / this.canvas.width);
+            return [...rgb(STRIPES[service === "down" ? "down" : "unknown"][(diagonal >> 1) % 2]), 255];
+        }
         if (this.by === "owner")
             return [...rgb(ownerColour(owner)), 255];
         if (this.by === "moves")

@@ -43,6 +43,45 @@ export function element(tag, properties, ...content) {
     return e;
 }
 
+/** The word that stands where a figure is not known. */
+export function unknown() {
+    return element("span", {className: "unknown"}, "unknown");
+}
+
+/** A figure, which is NaN if it is not known. @param {number} n @param {(n: number) => string} show */
+export function measured(n, show) {
+    return Number.isNaN(n) ? unknown() : show(n);
+}
+
+/** Characters that are invisible or that reorder the text around them. */
+const ESCAPED = /[\p{C}\p{Zl}\p{Zp}]/u;
+
+/** @param {Uint8Array} data */
+function hex(data) {
+    return Array.from(data, (b) => `\\x${b.toString(16).padStart(2, "0")}`).join("");
+}
+
+/**
+ * A key or value as text: UTF-8 where it is that, and \xNN for other bytes, as redis-cli writes them. What is cut off becomes "…".
+ * @param {Uint8Array} data @param {number} most bytes to show
+ */
+export function printable(data, most) {
+    const utf8 = new TextDecoder("utf-8", {fatal: true, ignoreBOM: true});
+    let text = "", at = 0;
+    while (at < Math.min(data.length, most)) {
+        const piece = data.subarray(at, at + (data[at] < 0xc0 ? 1 : data[at] < 0xe0 ? 2 : data[at] < 0xf0 ? 3 : 4));
+        try {
+            const character = utf8.decode(piece);
+            text += character === "\\" ? "\\\\" : ESCAPED.test(character) ? hex(piece) : character;
+            at += piece.length;
+        } catch {
+            text += hex(piece.subarray(0, 1));
+            at++;
+        }
+    }
+    return at < data.length ? `${text}…` : text;
+}
+
 /** The element of the page with this id. @param {string} id @returns {any} */
 export function byId(id) {
     const e = document.getElementById(id);

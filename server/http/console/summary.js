@@ -1,0 +1,95 @@
+// @ts-check
+// summary.js - the line at the top of the page and the totals below it. It is green only if every node was seen to be well.
+import {figure, keysOf, SLOTS} from "./cluster.js";
+import {byId, bytes, count, element, several, unknown} from "./text.js";
+
+/** @typedef {import("./cluster.js").Cluster} Cluster */
+/** @typedef {import("./cluster.js").Node} Node */
+
+/** The CSS class of a node's state. @param {Node} node */
+export function severityOf(node) {
+    if (node.state === "online")
+        return "good";
+    if (node.state === "unknown")
+        return "unknown";
+    return ["down", "unreachable", "damaged", "lost its data"].includes(node.state) ? "bad" : "warning";
+}
+
+/** "1 node down, 2 nodes syncing", or "" if all are online. @param {Node[]} nodes */
+function troubles(nodes) {
+    const states = [...new Set(nodes.map((n) => n.state))].filter((state) => state !== "online");
+    return states.map((state) => `${several(nodes.filter((n) => n.state === state).length, "node")} `
+        + (state.startsWith("no ") ? `with ${state}` : state)).join(", ");
+}
+
+/** The text of the line, and its CSS class. @param {Cluster} cluster @returns {[string, string]} */
+function verdict(cluster) {
+    if (cluster.mode === "unknown") {
+        const hint = /^(NOPERM|NOAUTH|WRONGPASS)/.test(cluster.problem) ? " Sign in as a user who may run INFO and CLUSTER." : "";
+        return [`The state is unknown. ${cluster.problem.replace(/\.?$/, ".")}${hint}`, "warning"];
+    }
+    if (cluster.mode === "standalone") {
+        const [node] = cluster.nodes;
+        return [`One node, without a cluster${node.state === "online" ? "" : `: ${node.state}`}`, severityOf(node)];
+    }
+    const slots = cluster.slotCounts(), unserved = slots.down + slots.unassigned, trouble = troubles(cluster.nodes);
+    const without = `${several(unserved, "slot")} without a working master`;
+    if (cluster.state !== "ok")
+        return [`The cluster is down${unserved > 0 ? `, with ${without}` : ""}. Clients get CLUSTERDOWN.`, "bad"];
+    if (unserved > 0)
+        return [`Part of the cluster is down: ${without}.`, "bad"];
+    if (slots.unknown > 0)
+        return [`The masters of ${several(slots.unknown, "slot")} do not answer (${trouble}).`, "bad"];
+    if (trouble !== "")
+        return [`The cluster serves all slots (${trouble}).`, cluster.nodes.some((n) => severityOf(n) === "bad") ? "bad" : "warning"];
+    return ["The cluster is ok", "good"];
+}
+
+/** @param {string} name @param {string | HTMLElement} value @param {string} note @param {string} severity */
+function tile(name, value, note = "", severity = "") {
+    return element("div", {}, element("span", {}, name), element("strong", {className: severity}, value), element("small", {}, note));
+}
+
+/**
+ * A sum to which some nodes contribute nothing is only a lower bound.
+ * @param {string} name @param {Node[]} nodes @param {(node: Node) => number} read @param {(n: number) => string} show
+ */
+function total(name, nodes, read, show) {
+    const known = nodes.map(read).filter((n) => !Number.isNaN(n)), sum = known.reduce((a, b) => a + b, 0);
+    if (known.length === 0)
+        return tile(name, unknown());
+    return known.length === nodes.length ? tile(name, show(sum))
+        : tile(name, `at least ${show(sum)}`, `${several(nodes.length - known.length, "node")} not counted`);
+}
+
+/** @param {Cluster} cluster */
+function nodesTile(cluster) {
+    if (cluster.mode === "unknown")
+        return tile("Nodes", unknown());
+    const up = cluster.nodes.filter((n) => n.state !== "down" && n.state !== "unreachable");
+    const masters = up.filter((n) => n.role === "master").length, absent = cluster.nodes.filter((n) => !up.includes(n));
+    return tile("Nodes", `${several(masters, "master")}, ${several(up.length - masters, "replica")}`, troubles(absent),
+        absent.length > 0 ? "bad" : "");
+}
+
+/** @param {Cluster} cluster */
+function slotsTile(cluster) {
+    if (cluster.mode === "unknown")
+        return tile("Slots served", unknown());
+    const {served, ...others} = cluster.slotCounts();
+    const notes = Object.entries(others).filter(([, slots]) => slots > 0).map(([condition, slots]) => `${count(slots)} ${condition}`);
+    // While the cluster is down, even a working master refuses commands.
+    return tile(cluster.state === "ok" ? "Slots served" : "Slots with a working master", `${count(served)} of ${count(SLOTS)}`,
+        notes.join(", "), served < SLOTS || cluster.state !== "ok" ? "bad" : "");
+}
+
+/** @param {Cluster} cluster */
+export function drawSummary(cluster) {
+    const [text, severity] = verdict(cluster), line = byId("state");
+    if (line.textContent !== text) // a screen reader announces every change
+        line.textContent = text;
+    line.className = severity;
+    byId("figures").replaceChildren(nodesTile(cluster), ...(cluster.mode === "standalone" ? [] : [slotsTile(cluster)]),
+        total("Keys", cluster.masters(), keysOf, count), total("Memory", cluster.nodes, (n) => figure(n, "used_memory"), bytes),
+        total("On disk", cluster.nodes, (n) => figure(n, "store_sst_bytes") + figure(n, "wal_bytes"), bytes));
+}
