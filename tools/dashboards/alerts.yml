@@ -52,7 +52,6 @@ groups:
           summary: "{{ $labels.instance }} cannot write its database"
           runbook: docs/monitoring.md#cairnstorefailed
 
-      # Only where backups are verified at all. A node that starts knows of none: so Prometheus remembers.
       - alert: CairnDamaged
         expr: cairn_damaged > 0
         labels: {severity: critical}
@@ -61,7 +60,10 @@ groups:
           runbook: docs/monitoring.md#cairndamaged
 
       - alert: CairnDamageFound
-        expr: increase(cairn_damaged_files_found_total[1h]) > 0
+        # A node that finds damage while it starts has counted it before the first scrape, so the counter never increases.
+        expr: >
+          increase(cairn_damaged_files_found_total[1h]) > 0
+          or (cairn_damaged_files_found_total > 0 and cairn_uptime_seconds < 3600)
         labels: {severity: warning}
         annotations:
           summary: "{{ $labels.instance }} has found a damaged file within the last hour; its disk may be failing"
@@ -75,6 +77,7 @@ groups:
           summary: "A master came back without its data; {{ $labels.instance }} waits for a decision"
           runbook: docs/monitoring.md#cairnmasterlostdata
 
+      # Fires only if a backup has ever been verified. A node forgets that when it restarts, so the rule looks back 14 days.
       - alert: CairnBackupOld
         expr: time() - max by (cluster) (max_over_time(cairn_backup_verified_timestamp_seconds[14d]) > 0) > 2 * 86400
         for: 5m
