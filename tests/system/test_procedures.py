@@ -1,0 +1,91 @@
+"""The manual's procedures work as they are written. Each test builds the cluster of docs/production.md and follows pages on it."""
+from harness import manual
+from harness.procedures import Site, blocks, section
+from harness.runner import equal, skip, test
+from harness.server import subject_is_redis
+
+KEYS = 300
+
+# Every section whose steps have commands, by the name under which the tests below follow it.
+PROCEDURES = {
+    "prepare": ("production.md", "Prepare a node"),
+    "create": ("production.md", "Create the cluster"),
+    "go live": ("production.md", "Before you go live"),
+    "monitor": ("monitoring.md", "Set up monitoring"),
+    "fail over": ("cluster.md", "Planned failover"),
+    "add replica": ("nodes.md", "Add a replica"),
+    "remove replica": ("nodes.md", "Remove a replica"),
+    "add shard": ("nodes.md", "Add a shard"),
+    "remove shard": ("nodes.md", "Remove a shard"),
+    "replace": ("nodes.md", "Replace a failed node"),
+    "upgrade": ("upgrade.md", "Upgrade a cluster"),
+    "passwords": ("users.md", "Change a password"),
+    "tls": ("tls.md", "Turn on TLS"),
+    "certificate": ("tls.md", "Replace a certificate"),
+}
+
+
+def new_site() -> Site:
+    if subject_is_redis():
+        skip("the manual is about Cairn")
+    return Site()
+
+
+def wait_for_gossip(site: Site, nodes: int) -> None:
+    """An operator is slower than the cluster bus, but a test is not."""
+    site.run("redis-cli --cluster call 10.0.0.1:6379 CLUSTER NODES | grep -v handshake | grep -c ' connected'", str(nodes * nodes))
+
+
+def set_up(site: Site) -> None:
+    site.follow(*PROCEDURES["prepare"])
+    site.follow(*PROCEDURES["create"])
+    wait_for_gossip(site, 6)
+    site.run(f"seq {KEYS} | sed 's/.*/SET key& value/' | redis-cli -c -h 10.0.0.1 | grep -cx OK", str(KEYS))
+
+
+def check_keys(site: Site) -> None:
+    site.run("redis-cli $TLS --cluster-only-masters --cluster call 10.0.0.1:6379 KEYS 'key*' | grep -o 'key[0-9][0-9]*' | wc -l", str(KEYS))
+
+
+def set_node_timeout(site: Site, milliseconds: int) -> None:
+    site.run(f"redis-cli --cluster call 10.0.0.1:6379 CONFIG SET cluster-node-timeout {milliseconds}", "...")
+
+
+@test("an operator who follows the manual sets up a cluster, adds and removes nodes, and replaces a failed one", seconds=400)
+def _() -> None:
+    with new_site() as site:
+        set_up(site)
+        site.follow(*PROCEDURES["prepare"], each=[7])
+        site.follow(*PROCEDURES["add replica"])
+        wait_for_gossip(site, 7)
+        site.follow(*PROCEDURES["remove replica"])
+        site.follow(*PROCEDURES["prepare"], each=[7, 8])
+        site.follow(*PROCEDURES["add shard"])
+        wait_for_gossip(site, 8)
+        check_keys(site)
+        site.follow(*PROCEDURES["remove shard"], each=[7, 8])
+        check_keys(site)
+        site.run("cairn-cluster verify 10.0.0.1:6379", "...")           # the replicas have caught up
+        set_node_timeout(site, 5000)
+        site.machines[3].fail()
+        site.run("redis-cli -h 10.0.0.6 INFO replication | grep ^role", "role:master")
+        set_node_timeout(site, 15000)
+        site.follow(*PROCEDURES["prepare"], each=[9])
+        site.follow(*PROCEDURES["replace"])
+        site.follow(*PROCEDURES["fail over"])
+        check_keys(site)
+
+
+@test("an operator who follows the manual backs up, upgrades, changes passwords, turns on TLS and replaces the certificate", seconds=400)
+def _() -> None:
+    with new_site() as site:
+        set_up(site)
+        for name in ("monitor", "go live", "upgrade", "passwords", "tls", "certificate"):
+            site.follow(*PROCEDURES[name])
+        check_keys(site)
+
+
+@test("every procedure of the manual that shows commands with their output is followed by a test")
+def _() -> None:
+    followed = [block for procedure in PROCEDURES.values() for block in blocks(section(*procedure))]
+    equal([(page, text) for page in manual.pages() for kind, text in blocks(manual.text_of(page)) if (kind, text) not in followed], [])
