@@ -107,6 +107,12 @@ static inline bool stream_consumer_is_nobody(const struct stream_consumer *c)
     return c->name.size == 0 && c->row.seen_ms == 0;
 }
 
+/* A released entry has the time 0, and is idle for as long as anybody may ask. */
+static inline bool stream_pending_is_idle(const struct stream_pending_row *row, msec_t now_ms, int64_t idle_min_ms)
+{
+    return idle_min_ms <= 0 || row->delivered_ms == 0 || now_ms - row->delivered_ms >= idle_min_ms;
+}
+
 /* old: as for stream_pending_put. Saves g and that consumer. */
 enum err stream_pending_release(struct txn *t, struct obj *o, struct stream_group *g, struct stream_id id,
                                 const struct stream_pending_row *old, uint64_t deliveries, struct stream_consumer *nobody) WARN_UNUSED;

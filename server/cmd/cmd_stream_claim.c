@@ -25,25 +25,6 @@ struct claim {
     struct stream_id last;
 };
 
-/* A released entry (XNACK) has the time 0, and is idle for as long as anybody may ask. */
-static bool is_idle(const struct call *c, const struct claim *m, const struct stream_pending_row *row)
-{
-    return m->idle_min_ms <= 0 || row->delivered_ms == 0 || txn_now(c->txn) - row->delivered_ms >= m->idle_min_ms;
-}
-
-static enum err find(struct call *c, struct claim *m)
-{
-    struct slice key = c->argv[1], name = c->argv[2];
-    enum err e = txn_write(c->txn, key, OBJ_STREAM, &m->o);
-
-    if (e == OK)
-        e = stream_group_find(c->txn, m->o, name, &m->g);
-    if (e == ERR_NOT_FOUND)
-        return reply_error(c, "NOGROUP No such key '%.*s' or consumer group '%.*s'", (int)key.size, (const char *)key.data, (int)name.size,
-                           (const char *)name.data);
-    return e;
-}
-
 static enum err find_consumer(struct call *c, struct claim *m)
 {
     enum err e = stream_consumer_find(c->txn, m->o, &m->g, c->argv[3], &m->consumer);
@@ -190,7 +171,7 @@ static enum err claim_one(struct call *c, struct claim *m, struct stream_id id, 
         return pending ? drop(c, m, id, &old) : OK;
     if (!pending && !m->force)
         return OK;
-    if (pending && !is_idle(c, m, &old))
+    if (pending && !stream_pending_is_idle(&old, txn_now(c->txn), m->idle_min_ms))
         return OK;
     TRY(take(c, m, id, pending ? &old : NULL));
     ++*shown;
@@ -204,7 +185,7 @@ static enum err xclaim(struct call *c) /* XCLAIM key group consumer min-idle-tim
     struct stream_id id;
     enum err e;
 
-    TRY(find(c, &m));
+    TRY(cmd_stream_find_group(c, true, &m.o, &m.g));
     TRY(arg_at_least(c, 4, INT64_MIN, "Invalid min-idle-time argument for XCLAIM", &m.idle_min_ms));
     for (; ids < c->argc && stream_id_parse(c->argv[ids], 0, &id); ids++)
         buf_append(c->scratch, &id, sizeof id);
@@ -266,7 +247,7 @@ static enum err candidates(struct call *c, struct claim *m, struct stream_id fro
         e = stream_get(c->txn, m->o, w.id, &run);
         if (e != OK && e != ERR_NOT_FOUND)
             break;
-        if (e == OK && !is_idle(c, m, &w.row))
+        if (e == OK && !stream_pending_is_idle(&w.row, txn_now(c->txn), m->idle_min_ms))
             continue;
         found++;
         buf_append(c->scratch, &x, sizeof x);
@@ -326,7 +307,7 @@ static enum err xautoclaim(struct call *c) /* XAUTOCLAIM key group consumer min-
             return reply_syntax(c);
         }
     }
-    TRY(find(c, &m));
+    TRY(cmd_stream_find_group(c, true, &m.o, &m.g));
     TRY(candidates(c, &m, from, count, &next));
     TRY(find_consumer(c, &m));
     e = reply_claimed(c, &m, next);

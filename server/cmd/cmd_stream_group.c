@@ -6,6 +6,19 @@
 #include "server/cmd/cmd_stream_priv.h"
 #include "server/cmd/help.h"
 
+enum err cmd_stream_find_group(struct call *c, bool writes, struct obj **o, struct stream_group *g)
+{
+    struct slice key = c->argv[1], name = c->argv[2];
+    enum err e = writes ? txn_write(c->txn, key, OBJ_STREAM, o) : txn_read(c->txn, key, OBJ_STREAM, o);
+
+    if (e == OK)
+        e = stream_group_find(c->txn, *o, name, g);
+    if (e == ERR_NOT_FOUND)
+        return reply_error(c, "NOGROUP No such key '%.*s' or consumer group '%.*s'", (int)key.size, (const char *)key.data, (int)name.size,
+                           (const char *)name.data);
+    return e;
+}
+
 /* ---- XGROUP ---- */
 
 /* The stream that a subcommand names; an error reply without one. */
@@ -349,7 +362,7 @@ static enum err list(struct call *c, struct obj *o, const struct stream_group *g
     while (shown < words->count && (e = stream_pending_next(&w)) == OK && stream_id_compare(w.id, words->to) <= 0) {
         int64_t idle = txn_now(c->txn) - w.row.delivered_ms;
 
-        if (words->idle_ms > 0 && idle < words->idle_ms && w.row.delivered_ms != 0)
+        if (!stream_pending_is_idle(&w.row, txn_now(c->txn), words->idle_ms))
             continue;
         if ((e = stream_consumer_at(c->txn, o, g, w.row.consumer, &consumer)) != OK)
             break;
@@ -369,21 +382,13 @@ static enum err list(struct call *c, struct obj *o, const struct stream_group *g
 
 static enum err xpending(struct call *c) /* XPENDING key group [[IDLE ms] start end count [consumer]] */
 {
-    struct slice key = c->argv[1], name = c->argv[2];
     struct pending_words words = {0};
     struct stream_group g;
     struct obj *o;
-    enum err e;
 
     if (c->argc > 3)
         TRY(read_pending(c, &words));
-    e = txn_read(c->txn, key, OBJ_STREAM, &o);
-    if (e == OK)
-        e = stream_group_find(c->txn, o, name, &g);
-    if (e == ERR_NOT_FOUND)
-        return reply_error(c, "NOGROUP No such key '%.*s' or consumer group '%.*s'", (int)key.size, (const char *)key.data, (int)name.size,
-                           (const char *)name.data);
-    TRY(e);
+    TRY(cmd_stream_find_group(c, false, &o, &g));
     return c->argc == 3 ? summary(c, o, &g) : list(c, o, &g, &words);
 }
 

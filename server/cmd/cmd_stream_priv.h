@@ -37,6 +37,9 @@ enum err cmd_stream_bound(struct call *c, size_t i, bool start, struct stream_id
 /* KEEPREF, DELREF, ACKED; false: another word. */
 bool cmd_stream_rule(struct slice word, enum stream_refs_rule *out);
 
+/* Finds the stream of argument 1, to read or to change it, and the group of argument 2. Replies with NOGROUP if either is missing. */
+enum err cmd_stream_find_group(struct call *c, bool writes, struct obj **o, struct stream_group *g);
+
 /* Creates a consumer, saves its group, and logs XGROUP CREATECONSUMER. The caller logs the consumer's times and reports the event. */
 void cmd_stream_consumer_create(struct call *c, struct obj *o, struct stream_group *g, struct slice name, struct stream_consumer *out);
 

@@ -83,19 +83,13 @@ static enum err release_one(struct call *c, struct obj *o, struct stream_group *
 
 static enum err xnack(struct call *c) /* XNACK key group SILENT|FAIL|FATAL IDS numids id [id ...] [RETRYCOUNT count] [FORCE] */
 {
-    struct slice key = c->argv[1], name = c->argv[2];
     struct stream_group g;
     int64_t released = 0;
     struct release r;
     struct obj *o;
-    enum err e = txn_write(c->txn, key, OBJ_STREAM, &o);
+    enum err e;
 
-    if (e == OK)
-        e = stream_group_find(c->txn, o, name, &g);
-    if (e == ERR_NOT_FOUND)
-        return reply_error(c, "NOGROUP No such key '%.*s' or consumer group '%.*s'", (int)key.size, (const char *)key.data, (int)name.size,
-                           (const char *)name.data);
-    TRY(e);
+    TRY(cmd_stream_find_group(c, true, &o, &g));
     TRY(read_words(c, &r));
     for (size_t i = 0; i < r.count; i++) { /* all are checked, and looked up, before any changes */
         struct stream_pending_row old;
