@@ -57,6 +57,7 @@ room(server_cmd
         cmd_stream_release.c
         cmd_stream_read.c
         cmd_string.c
+        cmd_string_bounded.c
         cmd_string_if.c string_options.c
         cmd_tracking.c
         cmd_transaction.c

@@ -218,6 +218,7 @@ VALUES: dict[str, Generator] = {
     **_for("value element pivot ifeq-value ifne-value", Draw.value),
     **_for("field member member1 member2", Draw.name),
     **_for("index start stop end increment decrement rank LREM:count SRANDMEMBER:count HRANDFIELD:count ZRANDMEMBER:count", Draw.index),
+    **_for("integer lowerbound upperbound", Draw.index),
     **_for("count limit len num-matches min-match-len offset frequency entriesread RESTORE:seconds XCLAIM:ms", Draw.count),
     **_for("ifdeq-digest ifdne-digest", _any_of(EMPTY_DIGEST)),
     **_for("db destination-db SELECT:index index1 index2", lambda d: d.rng.choice(d.theme.mode.databases)),
@@ -234,7 +235,7 @@ VALUES: dict[str, Generator] = {
     **_for("bit SETBIT:value", _any_of(0, 1)),
     "BITFIELD:value": Draw.index,
     "encoding": _any_of("u1", "u7", "i5", "i16", "u63", "i64"),
-    **_for("INCRBYFLOAT:increment HINCRBYFLOAT:increment", _any_of(1, -1, 0.5, 0.1, "1e3")),
+    **_for("INCRBYFLOAT:increment HINCRBYFLOAT:increment float", _any_of(1, -1, 0.5, 0.1, "1e3")),
     "PFADD:element": lambda d: d.rng.randrange(100000),
     "subcommand": _any_of("ENCODING", "TODENSE"),
     # Sorted sets and places
