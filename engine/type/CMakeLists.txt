@@ -27,6 +27,7 @@ room(engine_type
         stream.c
         stream_group.c
         stream_id.c
+        stream_idle.c
         stream_idmp.c
         stream_node.c
         stream_pending.c

@@ -55,7 +55,7 @@ room(server_cmd
         cmd_stream_idmp.c
         cmd_stream_info.c
         cmd_stream_release.c
-        cmd_stream_read.c
+        cmd_stream_read.c stream_read_options.c
         cmd_string.c
         cmd_string_bounded.c
         cmd_string_if.c string_options.c

@@ -27,19 +27,24 @@ void reply_stream_id(struct call *c, struct stream_id id)
     (void)reply_bulk(c, stream_id_format(text, id));
 }
 
-void reply_stream_entry(struct call *c, struct stream_id id, struct slice run)
+void reply_stream_fields(struct call *c, struct slice run)
 {
     struct packed p = packed_begin(run);
     size_t count = 0;
 
     while (packed_next(&p))
         count++;
-    (void)reply_array(c, 2);
-    reply_stream_id(c, id);
     (void)reply_array(c, count);
     p = packed_begin(run);
     while (packed_next(&p))
         (void)reply_bulk(c, p.entry);
+}
+
+void reply_stream_entry(struct call *c, struct stream_id id, struct slice run)
+{
+    (void)reply_array(c, 2);
+    reply_stream_id(c, id);
+    reply_stream_fields(c, run);
 }
 
 enum err reply_stream_walk(struct call *c, struct stream_walk *w, uint64_t count, struct buf *ids)

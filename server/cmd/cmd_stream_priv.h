@@ -61,6 +61,9 @@ enum err cmd_stream_idmp_add(struct call *c, struct obj *o, struct stream_id id,
 
 void reply_stream_id(struct call *c, struct stream_id id);
 
+/* [field, value ...] */
+void reply_stream_fields(struct call *c, struct slice run);
+
 /* [id, [field, value ...]] */
 void reply_stream_entry(struct call *c, struct stream_id id, struct slice run);
 

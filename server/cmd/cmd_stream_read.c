@@ -3,80 +3,16 @@
  * streams was written, with the ids that "$" meant when it came.
  *
  * What a group's consumer gets is logged as XCLAIM and XGROUP SETID: they say who has which entry since when. That holds for
- * entries that it reads again, too.
+ * entries that it reads again or takes with CLAIM, too.
  */
 #include "server/cmd/cmd_stream_read.h"
 
 #include "base/check.h"
+#include "engine/type/stream_idle.h"
 #include "server/cmd/cmd_stream_priv.h"
-#include "server/run/registry.h"
-#include "server/run/session.h"
+#include "server/cmd/stream_read_options.h"
 
 enum { CLAIM_WORDS_MAX = 1000 };
-
-struct read {
-    bool grouped, noack, blocks;
-    msec_t block_ms;
-    uint64_t count; /* 0: all */
-    size_t group_at, streams_at, streams;
-};
-
-/* ---- Words ---- */
-
-static enum err read_streams(struct call *c, size_t at, struct read *r)
-{
-    size_t words = c->argc - at - 1;
-
-    r->streams_at = at + 1;
-    r->streams = words / 2;
-    if (words % 2 != 0)
-        return reply_error(c, "ERR Unbalanced '%s' list of streams: for each stream key an ID or '%s' must be specified.", c->command->name,
-                           r->grouped ? ">" : "$");
-    return OK;
-}
-
-static enum err read_words(struct call *c, bool grouped, struct read *r)
-{
-    size_t i = 1;
-
-    *r = (struct read){.grouped = grouped};
-    for (; i < c->argc && r->streams_at == 0; i++) {
-        size_t more = c->argc - i - 1;
-        int64_t number;
-
-        if (slice_is(c->argv[i], "BLOCK") && more > 0) {
-            if (c->session->in_script)
-                return reply_error(c, "ERR %.*s command is not allowed with BLOCK option from scripts", (int)c->argv[0].size,
-                                   (const char *)c->argv[0].data);
-            TRY(arg_at_least(c, ++i, INT64_MIN, "timeout is not an integer or out of range", &number));
-            if (number < 0)
-                return reply_error(c, "ERR timeout is negative");
-            r->blocks = true;
-            r->block_ms = number;
-        } else if (slice_is(c->argv[i], "COUNT") && more > 0) {
-            TRY(arg_i64(c, ++i, &number));
-            r->count = number > 0 ? (uint64_t)number : 0;
-        } else if (slice_is(c->argv[i], "STREAMS") && more > 0) {
-            TRY(read_streams(c, i, r));
-        } else if (slice_is(c->argv[i], "GROUP") && more > 1) {
-            if (!grouped)
-                return reply_error(c, "ERR The GROUP option is only supported by XREADGROUP. You called XREAD instead.");
-            r->group_at = i + 1;
-            i += 2;
-        } else if (slice_is(c->argv[i], "NOACK")) {
-            if (!grouped)
-                return reply_error(c, "ERR The NOACK option is only supported by XREADGROUP. You called XREAD instead.");
-            r->noack = true;
-        } else {
-            return reply_syntax(c);
-        }
-    }
-    if (r->streams_at == 0)
-        return reply_syntax(c);
-    if (grouped && r->group_at == 0)
-        return reply_error(c, "ERR Missing GROUP option for XREADGROUP");
-    return OK;
-}
 
 static bool is_word(struct slice word, char sign)
 {
@@ -113,7 +49,7 @@ static void streams_end(struct call *c, const struct streams *s)
 /* ---- XREAD ---- */
 
 /* The words once more, with what "$" and "+" mean now. */
-static void remember_ids(struct call *c, const struct read *r, const struct stream_id *ids)
+static void remember_ids(struct call *c, const struct stream_read_options *r, const struct stream_id *ids)
 {
     size_t bytes = c->argc * sizeof *c->argv, at = bytes;
     struct slice *words;
@@ -141,7 +77,7 @@ static enum err find_read(struct call *c, size_t i, struct obj **out)
 }
 
 /* The error for the i-th id, unless one of the streams up to it has another type: Redis checks stream by stream. */
-static enum err refuse_id(struct call *c, const struct read *r, size_t i)
+static enum err refuse_id(struct call *c, const struct stream_read_options *r, size_t i)
 {
     size_t at = r->streams_at + r->streams + i;
     struct stream_id id;
@@ -158,7 +94,7 @@ static enum err refuse_id(struct call *c, const struct read *r, size_t i)
     return arg_stream_id(c, at, 0, &id);
 }
 
-static enum err read_ids(struct call *c, const struct read *r, struct stream_id *ids)
+static enum err read_ids(struct call *c, const struct stream_read_options *r, struct stream_id *ids)
 {
     for (size_t i = 0; i < r->streams; i++) {
         struct slice word = c->argv[r->streams_at + r->streams + i];
@@ -205,9 +141,9 @@ static enum err xread(struct call *c) /* XREAD [COUNT count] [BLOCK ms] STREAMS 
 {
     struct stream_id *ids;
     struct streams s;
-    struct read r;
+    struct stream_read_options r;
 
-    TRY(read_words(c, false, &r));
+    TRY(stream_read_options_parse(c, false, &r));
     (void)buf_reserve(c->scratch, r.streams * sizeof *ids);
     ids = (struct stream_id *)(void *)c->scratch->data;
     TRY(read_ids(c, &r, ids));
@@ -241,7 +177,7 @@ static enum err xread(struct call *c) /* XREAD [COUNT count] [BLOCK ms] STREAMS 
 
 /* ---- XREADGROUP ---- */
 
-static enum err find_group(struct call *c, const struct read *r, size_t i, struct obj **o, struct stream_group *g)
+static enum err find_group(struct call *c, const struct stream_read_options *r, size_t i, struct obj **o, struct stream_group *g)
 {
     struct slice key = c->argv[r->streams_at + i], name = c->argv[r->group_at];
     enum err e = txn_write(c->txn, key, OBJ_STREAM, o);
@@ -260,7 +196,7 @@ struct group_of {
 };
 
 /* Everything that can be refused, before anything changes or is replied. last: what was found for the last stream. */
-static enum err check_groups(struct call *c, const struct read *r, struct group_of *last)
+static enum err check_groups(struct call *c, const struct stream_read_options *r, struct group_of *last)
 {
     for (size_t i = 0; i < r->streams; i++) {
         size_t at = r->streams_at + r->streams + i;
@@ -365,11 +301,11 @@ static enum err reply_history(struct call *c, const struct reader *r, struct str
     return e == ERR_NOT_FOUND ? OK : e;
 }
 
-/* Each entry of the history counts as delivered once more. Neighbours with the same count share an effect. */
-static enum err deliver_again(struct call *c, struct reader *r, const struct buf *found)
+/* These pending entries are delivered to the consumer once more. Neighbours with the same count share an effect. */
+static enum err deliver_again(struct call *c, struct reader *r, const struct buf *found_ids, const struct buf *found)
 {
     const struct stream_pending_row *rows = (const struct stream_pending_row *)(const void *)found->data;
-    const struct stream_id *ids = (const struct stream_id *)(const void *)c->scratch->data;
+    const struct stream_id *ids = (const struct stream_id *)(const void *)found_ids->data;
     size_t count = found->size / sizeof *rows, from = 0;
 
     for (size_t i = 0; rows != NULL && i < count; i++) {
@@ -381,7 +317,6 @@ static enum err deliver_again(struct call *c, struct reader *r, const struct buf
             from = i + 1;
         }
     }
-    was_seen(c, r, count > 0);
     return OK;
 }
 
@@ -391,7 +326,9 @@ static enum err read_history(struct call *c, struct reader *r, struct stream_id 
     enum err e = reply_history(c, r, id, count, &rows);
 
     if (e == OK)
-        e = deliver_again(c, r, &rows);
+        e = deliver_again(c, r, c->scratch, &rows);
+    if (e == OK)
+        was_seen(c, r, rows.size > 0);
     buf_free(&rows);
     return e;
 }
@@ -425,7 +362,87 @@ static enum err deliver(struct call *c, struct reader *r, bool noack)
     return OK;
 }
 
-static enum err read_group(struct call *c, const struct read *r, size_t i, const struct group_of *last, struct streams *s)
+/* With CLAIM each entry has two more elements: how long it has been idle, and how often it was delivered before. */
+static void reply_claimed(struct call *c, struct stream_id id, struct slice run, const struct stream_pending_row *row)
+{
+    msec_t idle_ms = row != NULL ? txn_now(c->txn) - row->delivered_ms : 0;
+
+    (void)reply_array(c, 4);
+    reply_stream_id(c, id);
+    reply_stream_fields(c, run);
+    (void)reply_int(c, idle_ms > 0 ? idle_ms : 0);
+    (void)reply_int(c, row != NULL ? (int64_t)row->deliveries : 0);
+}
+
+/* Replies with the idle entries and then with new ones, whose IDs go to c->scratch. ERR_NOT_FOUND: there are none of either kind. */
+static enum err reply_idle_and_new(struct call *c, const struct reader *r, const struct stream_idle_search *idle, struct streams *s)
+{
+    size_t mark = reply_mark(c), array, shown = 0;
+    struct stream_id next = r->g.row.last;
+    struct streams before = *s;
+    struct stream_walk w;
+    enum err e = OK;
+
+    streams_key(c, s, obj_key(r->o));
+    array = reply_defer(c);
+    for (; shown < idle->ids->size / sizeof next; shown++) {
+        struct stream_id id = ((const struct stream_id *)(const void *)idle->ids->data)[shown];
+        struct slice run;
+
+        TRY(stream_get(c->txn, r->o, id, &run));
+        reply_claimed(c, id, run, (const struct stream_pending_row *)(const void *)idle->rows->data + shown);
+    }
+    if (obj_count(r->o) > 0 && stream_id_compare(next, stream_head_get(r->o).last) < 0 && stream_id_next(&next)) {
+        TRY(stream_walk_begin(c->txn, r->o, next, STREAM_ID_MAX, false, &w));
+        for (; (idle->count == 0 || shown < idle->count) && (e = stream_walk_next(&w)) == OK; shown++) {
+            reply_claimed(c, w.id, w.run, NULL);
+            buf_append(c->scratch, &w.id, sizeof w.id);
+        }
+        stream_walk_end(&w);
+    }
+    if (e != OK && e != ERR_NOT_FOUND)
+        return e;
+    if (shown == 0) {
+        *s = before;
+        return reply_take_back(c, mark, ERR_NOT_FOUND);
+    }
+    reply_defer_array(c, array, shown);
+    return OK;
+}
+
+static enum err deliver_idle_and_new(struct call *c, struct reader *r, const struct stream_idle_search *idle, bool noack)
+{
+    if (idle->ids->size > 0) {
+        TRY(deliver_again(c, r, idle->ids, idle->rows));
+        r->consumer.row.seen_ms = r->consumer.row.active_ms = txn_now(c->txn);
+        stream_consumer_log(c->txn, r->o, &r->g, &r->consumer);
+    } else if (c->scratch->size == 0) {
+        was_seen(c, r, false);
+    }
+    return c->scratch->size > 0 ? deliver(c, r, noack) : OK;
+}
+
+/* XREADGROUP with CLAIM. If the client blocks, it is to run again when the first pending entry becomes idle. */
+static enum err read_claiming(struct call *c, const struct stream_read_options *options, struct reader *r, struct streams *s)
+{
+    struct buf ids = {0}, rows = {0};
+    struct stream_idle_search idle = {.idle_min_ms = options->claim_idle_ms, .count = options->count, .ids = &ids, .rows = &rows};
+    enum err e = stream_idle_find(c->txn, r->o, &r->g, &idle);
+
+    if (e == OK)
+        e = reply_idle_and_new(c, r, &idle, s);
+    if (e == OK || e == ERR_NOT_FOUND)
+        e = find_consumer(c, c->argv[options->group_at + 1], r);
+    if (e == OK)
+        e = deliver_idle_and_new(c, r, &idle, options->noack);
+    if (idle.next_ms != 0 && (c->wait.retry_ms == 0 || idle.next_ms < c->wait.retry_ms))
+        c->wait.retry_ms = idle.next_ms;
+    buf_free(&ids);
+    buf_free(&rows);
+    return e;
+}
+
+static enum err read_group(struct call *c, const struct stream_read_options *r, size_t i, const struct group_of *last, struct streams *s)
 {
     struct slice word = c->argv[r->streams_at + r->streams + i];
     struct reader reader = {.o = last->o, .g = last->g};
@@ -441,6 +458,8 @@ static enum err read_group(struct call *c, const struct read *r, size_t i, const
         streams_key(c, s, obj_key(reader.o));
         return read_history(c, &reader, id, r->count);
     }
+    if (r->claims)
+        return read_claiming(c, r, &reader, s);
     e = reply_behind(c, s, obj_key(reader.o), reader.o, reader.g.row.last, r->count, c->scratch);
     if (e != OK && e != ERR_NOT_FOUND)
         return e;
@@ -451,14 +470,15 @@ static enum err read_group(struct call *c, const struct read *r, size_t i, const
     return OK;
 }
 
-static enum err xreadgroup(struct call *c) /* XREADGROUP GROUP group consumer [COUNT n] [BLOCK ms] [NOACK] STREAMS key ... id ... */
+/* XREADGROUP GROUP group consumer [COUNT count] [BLOCK ms] [CLAIM min-idle-time] [NOACK] STREAMS key [key ...] id [id ...] */
+static enum err xreadgroup(struct call *c)
 {
     struct group_of last;
     struct streams s;
-    struct read r;
+    struct stream_read_options r;
     enum err e;
 
-    TRY(read_words(c, true, &r));
+    TRY(stream_read_options_parse(c, true, &r));
     TRY(check_groups(c, &r, &last));
     s = streams_begin(c);
     for (size_t i = 0; i < r.streams; i++)
@@ -472,6 +492,7 @@ static enum err xreadgroup(struct call *c) /* XREADGROUP GROUP group consumer [C
     if (!r.blocks)
         return reply_null_array(c);
     c->wait.group = c->argv[r.group_at];
+    c->wait.alone = r.claims;
     return call_block(c, r.block_ms);
 }
 

@@ -50,6 +50,7 @@ struct waiter { /* Under the lock, except for what is set once */
     size_t argc;
     struct slice group; /* call.h: struct wait_request */
     bool alone;
+    msec_t retry_ms;
     bool served;
     bool missed; /* a key became ready while it was served for another one */
     enum waiting_end cancelled;
@@ -63,6 +64,7 @@ struct waiting {
     waiting_deliver *deliver;
     pthread_mutex_t lock;
     size_t grouped; /* waiters with a group; the set reports keys that expire meanwhile */
+    msec_t retry_ms; /* no waiter has an earlier one; 0: none has any */
     struct queue *buckets[BUCKETS];
 };
 
@@ -73,6 +75,8 @@ struct serve_job { /* a key to be served by a thread that may wait */
     uint8_t key[];
 };
 
+static void tick(void *waiting, msec_t steady_ms);
+
 struct waiting *waiting_new(struct node *n, waiting_deliver *deliver)
 {
     struct waiting *w = calloc(1, sizeof *w);
@@ -81,6 +85,7 @@ struct waiting *waiting_new(struct node *n, waiting_deliver *deliver)
     w->node = n;
     w->deliver = deliver;
     pthread_mutex_init(&w->lock, NULL);
+    node_add_tick(n, tick, w);
     return w;
 }
 
@@ -167,14 +172,26 @@ static void waiter_free(struct waiter *waiter)
 
 /* ---- Beginning and end of a wait ---- */
 
+/* Under the lock. */
+static void retry_at(struct waiting *w, struct waiter *waiter, msec_t retry_ms)
+{
+    waiter->retry_ms = retry_ms;
+    if (retry_ms != 0 && (w->retry_ms == 0 || retry_ms < w->retry_ms))
+        w->retry_ms = retry_ms;
+}
+
 void waiting_add(struct waiting *w, struct session *s, const struct slice *argv, size_t argc, const struct wait_request *how,
                  const struct slice *keys, size_t key_count)
 {
     struct waiter *waiter = s->waiter;
     size_t at = 0;
 
-    if (waiter != NULL) /* it was served in vain: it kept its places */
+    if (waiter != NULL) { /* it was served in vain: it kept its places */
+        pthread_mutex_lock(&w->lock);
+        retry_at(w, waiter, how->retry_ms);
+        pthread_mutex_unlock(&w->lock);
         return;
+    }
     waiter = calloc(1, sizeof *waiter + key_count * sizeof waiter->entries[0]);
     check(waiter != NULL);
     waiter->session = s;
@@ -198,6 +215,7 @@ void waiting_add(struct waiting *w, struct session *s, const struct slice *argv,
         q->last = e;
     }
     s->waiter = waiter;
+    retry_at(w, waiter, how->retry_ms);
     count_grouped(w, waiter, 1);
     atomic_fetch_add(&w->count, 1);
     pthread_mutex_unlock(&w->lock);
@@ -330,7 +348,8 @@ static void tried_set(struct tried *t, const struct waiter *waiter)
 
 static bool is_like(const struct tried *t, const struct waiter *waiter)
 {
-    return waiter->session->db == t->db && slice_is(waiter->argv[0], t->command) && slice_equal(waiter->group, buf_slice(&t->group));
+    return !waiter->alone && waiter->session->db == t->db && slice_is(waiter->argv[0], t->command) &&
+           slice_equal(waiter->group, buf_slice(&t->group));
 }
 
 /*
@@ -443,6 +462,40 @@ void waiting_reroute(struct waiting *w, waiting_gone *gone, void *context)
         for (const struct queue *q = w->buckets[i]; q != NULL; q = q->next)
             if (gone(context, hash_slot(slice_of(q->key, q->key_size))))
                 serve_later(w, slice_of(q->key, q->key_size));
+    pthread_mutex_unlock(&w->lock);
+}
+
+/* Under the lock: serves the queue if the time of one of its waiters has come. Each waiter states its time anew when it blocks again. */
+static void retry_due(struct waiting *w, const struct queue *q, msec_t now_ms)
+{
+    bool due = false;
+
+    for (const struct entry *e = q->first; e != NULL; e = e->next) {
+        msec_t retry_ms = e->waiter->retry_ms;
+
+        due |= retry_ms != 0 && retry_ms <= now_ms;
+        retry_at(w, e->waiter, retry_ms > now_ms ? retry_ms : 0);
+    }
+    if (due)
+        serve_later(w, slice_of(q->key, q->key_size));
+}
+
+/* Runs the requests again whose wait_request.retry_ms has come, on pool threads. */
+static void tick(void *waiting, msec_t steady_ms)
+{
+    struct waiting *w = waiting;
+    msec_t now_ms = node_now(w->node);
+
+    (void)steady_ms;
+    if (!waiting_any(w))
+        return;
+    pthread_mutex_lock(&w->lock);
+    if (w->retry_ms != 0 && w->retry_ms <= now_ms) {
+        w->retry_ms = 0;
+        for (size_t i = 0; i < BUCKETS; i++)
+            for (const struct queue *q = w->buckets[i]; q != NULL; q = q->next)
+                retry_due(w, q, now_ms);
+    }
     pthread_mutex_unlock(&w->lock);
 }
 

@@ -28,8 +28,10 @@ def not_replayable(name: str, words: list[bytes], place: Place, mode: Mode) -> s
         return "A call that overlaps a change of the libraries can use the old ones and still follow the change in the log."
     if name == "SCRIPT|FLUSH":
         return "The script cache is not logged, so the log does not say which EVALSHA came first."
-    if name in ("CLUSTERSCAN", "DELIFEQ"):
-        return "It is a command of Valkey."
+    if name in ("CLUSTERSCAN", "DELIFEQ", "CLUSTER|FLUSHSLOT") or b"BYPOLYGON" in words:
+        return "It is a command or an option of Valkey."
+    if name == "XREADGROUP" and b"CLAIM" in words:
+        return "Idle times, and the order of entries delivered in the same millisecond, depend on the clock (test_stream_claim.py)."
     if b"BLOCK" in words and place is Place.ALONE and (name == "XREADGROUP" or {b"$", b"+"} & set(words)):
         return "It acts twice, when it starts to wait and when it is served, so it has no single place in the order."
     if b"BLOCK" in words and place is Place.SCRIPT:
