@@ -28,10 +28,37 @@ static double degrees(double radians)
     return radians / (M_PI / 180.0);
 }
 
-/* About the smallest box that has the area. Its sides are where a degree of longitude is shortest. */
+struct geo_area geo_polygon(const struct geo_point *vertices, size_t count)
+{
+    double x = 0, y = 0, z = 0;
+
+    for (size_t i = 0; i < count; i++) {
+        double longitude = vertices[i].longitude * (M_PI / 180.0), latitude = vertices[i].latitude * (M_PI / 180.0);
+
+        x += cos(latitude) * cos(longitude);
+        y += cos(latitude) * sin(longitude);
+        z += sin(latitude);
+    }
+    return (struct geo_area){.centre = {degrees(atan2(y, x)), degrees(atan2(z, sqrt(x * x + y * y)))}, .shape = GEO_POLYGON, .unit = 1,
+                             .vertices = vertices, .vertex_count = count};
+}
+
+static struct bounds polygon_bounds(const struct geo_area *a)
+{
+    struct bounds b = {a->vertices[0], a->vertices[0]};
+
+    for (const struct geo_point *v = a->vertices; v < a->vertices + a->vertex_count; v++) {
+        b.low = (struct geo_point){fmin(b.low.longitude, v->longitude), fmin(b.low.latitude, v->latitude)};
+        b.high = (struct geo_point){fmax(b.high.longitude, v->longitude), fmax(b.high.latitude, v->latitude)};
+    }
+    return b;
+}
+
+/* About the smallest box that has a circle or a box. Its sides are where a degree of longitude is shortest. */
 static struct bounds bounds_of(const struct geo_area *a)
 {
-    double height = a->unit * (a->box ? a->height / 2 : a->radius), width = a->unit * (a->box ? a->width / 2 : a->radius);
+    bool box = a->shape == GEO_BOX;
+    double height = a->unit * (box ? a->height / 2 : a->radius), width = a->unit * (box ? a->width / 2 : a->radius);
     double north = degrees(height / GEO_EARTH_RADIUS), nearer_pole = a->centre.latitude < 0 ? a->centre.latitude - north
                                                                                             : a->centre.latitude + north;
     double east = degrees(width / GEO_EARTH_RADIUS / cos(nearer_pole * (M_PI / 180.0)));
@@ -40,12 +67,23 @@ static struct bounds bounds_of(const struct geo_area *a)
                            {a->centre.longitude + east, a->centre.latitude + north}};
 }
 
+/* Metres from the centre to the farthest corner, or to the circle. */
+static double reach_of(const struct geo_area *a, const struct bounds *b)
+{
+    const struct geo_point north_west = {b->low.longitude, b->high.latitude}, south_east = {b->high.longitude, b->low.latitude};
+    double x = a->width / 2, y = a->height / 2;
+
+    if (a->shape != GEO_POLYGON)
+        return (a->shape == GEO_BOX ? sqrt(x * x + y * y) : a->radius) * a->unit;
+    return fmax(fmax(geo_distance(a->centre, b->low), geo_distance(a->centre, b->high)),
+                fmax(geo_distance(a->centre, north_west), geo_distance(a->centre, south_east)));
+}
+
 /* How often the earth is halved, so that a square is still about as large as the area. */
-static unsigned steps_for(const struct geo_area *a)
+static unsigned steps_for(const struct geo_area *a, const struct bounds *b)
 {
     const double half_equator = 20037726.37;
-    double x = a->width / 2, y = a->height / 2, metres = (a->box ? sqrt(x * x + y * y) : a->radius) * a->unit;
-    double latitude = fabs(a->centre.latitude);
+    double metres = reach_of(a, b), latitude = fabs(a->centre.latitude);
     int steps = 1;
 
     if (metres == 0)
@@ -88,16 +126,36 @@ static bool covers(struct geo_square s, const struct bounds *b)
     return low.longitude <= b->low.longitude;
 }
 
+/* The centre of a wide polygon can lie on the edge of the grid, or nearer to a pole than the grid reaches. */
+static struct geo_point inside_grid(struct geo_point p)
+{
+    const double margin = 1e-9;
+
+    return (struct geo_point){fmin(p.longitude, GEO_LONGITUDE_MAX - margin),
+                              fmax(-GEO_LATITUDE_MAX, fmin(p.latitude, GEO_LATITUDE_MAX - margin))};
+}
+
+/* Whether the point lies in the square or in one of its neighbours. */
+static bool adjoins(struct geo_square s, struct geo_point p)
+{
+    struct geo_square of_point = geo_square_at(inside_grid(p), s.steps);
+
+    return llabs((int64_t)of_point.longitude - s.longitude) <= 1 && llabs((int64_t)of_point.latitude - s.latitude) <= 1;
+}
+
 static size_t squares_of(const struct geo_area *a, struct geo_square out[SQUARES])
 {
-    struct bounds b = bounds_of(a);
-    unsigned steps = steps_for(a);
-    struct geo_square middle = geo_square_at(a->centre, steps);
+    struct bounds b = a->shape == GEO_POLYGON ? polygon_bounds(a) : bounds_of(a);
+    struct geo_point centre = a->shape == GEO_POLYGON ? inside_grid(a->centre) : a->centre;
+    unsigned steps = steps_for(a, &b);
+    struct geo_square middle = geo_square_at(centre, steps);
     struct geo_point low, high;
     size_t count = 0;
 
     if (steps > 1 && !covers(middle, &b))
-        middle = geo_square_at(a->centre, --steps);
+        middle = geo_square_at(centre, --steps);
+    while (a->shape == GEO_POLYGON && steps > 1 && !(adjoins(middle, b.low) && adjoins(middle, b.high))) /* a very wide polygon */
+        middle = geo_square_at(centre, --steps);
     geo_square_corners(middle, &low, &high);
     for (size_t i = 0; i < SQUARES; i++) {
         struct direction d = directions[i];
@@ -137,9 +195,28 @@ static void add(struct geo_result *r, struct slice name, struct geo_found found)
     r->found[r->count++] = found;
 }
 
+/* The even-odd rule: a line from the point to the east crosses an odd number of edges. */
+static bool polygon_has(const struct geo_area *a, struct geo_point p)
+{
+    struct geo_point from = a->vertices[a->vertex_count - 1];
+    bool inside = false;
+
+    for (size_t i = 0; i < a->vertex_count; from = a->vertices[i++]) {
+        struct geo_point to = a->vertices[i];
+
+        if ((to.latitude > p.latitude) != (from.latitude > p.latitude))
+            inside ^= p.longitude <
+                      (from.longitude - to.longitude) * (p.latitude - to.latitude) / (from.latitude - to.latitude) + to.longitude;
+    }
+    return inside;
+}
+
 static bool lies_in(const struct geo_area *a, struct geo_point p, double *distance)
 {
-    if (a->box) {
+    if (a->shape == GEO_POLYGON) {
+        if (!polygon_has(a, p))
+            return false;
+    } else if (a->shape == GEO_BOX) {
         const struct geo_point east = {a->centre.longitude, p.latitude};
 
         if (geo_distance_north(p.latitude, a->centre.latitude) > a->height * a->unit / 2 ||
@@ -149,7 +226,7 @@ static bool lies_in(const struct geo_area *a, struct geo_point p, double *distan
         return false; /* without trigonometry; the metre is for its rounding */
     }
     *distance = geo_distance(a->centre, p);
-    return a->box || *distance <= a->radius * a->unit;
+    return a->shape != GEO_CIRCLE || *distance <= a->radius * a->unit;
 }
 
 static enum err search_square(struct txn *t, struct obj *o, struct geo_square s, const struct geo_area *a, uint64_t enough,
@@ -176,13 +253,23 @@ static enum err search_square(struct txn *t, struct obj *o, struct geo_square s,
     return e == ERR_NOT_FOUND ? OK : e;
 }
 
+/* With squares of a quarter of the earth, neighbours on opposite sides are the same square. */
+static bool is_repeated(const struct geo_square *squares, size_t at)
+{
+    for (size_t i = 0; i < at; i++)
+        if (squares[i].longitude == squares[at].longitude && squares[i].latitude == squares[at].latitude)
+            return true;
+    return false;
+}
+
 enum err geo_search(struct txn *t, struct obj *o, const struct geo_area *area, uint64_t enough, struct geo_result *r)
 {
     struct geo_square squares[SQUARES];
     size_t count = squares_of(area, squares);
 
     for (size_t i = 0; i < count && (enough == 0 || r->count < enough); i++)
-        TRY(search_square(t, o, squares[i], area, enough, r));
+        if (area->shape != GEO_POLYGON || !is_repeated(squares, i))
+            TRY(search_square(t, o, squares[i], area, enough, r));
     return OK;
 }
 

@@ -1,5 +1,5 @@
 /*
- * geo_search.h - the members of a sorted set of places that lie in a circle or a box.
+ * geo_search.h - the members of a sorted set of places that lie in a circle, a box or a polygon.
  *
  * The area is covered by a square of the grid and those of its eight neighbours that reach into it, each one range of
  * scores. They are looked at in the order in which Redis does it, so that unsorted results, and those of a search that
@@ -14,13 +14,24 @@
 #include "engine/set/txn.h"
 #include "engine/type/geo.h"
 
+enum geo_shape { GEO_CIRCLE, GEO_BOX, GEO_POLYGON };
+enum { GEO_VERTICES_MAX = 65536 }; /* each member near the polygon is tested against every edge */
+
 struct geo_area {
     struct geo_point centre;
-    bool box;
+    enum geo_shape shape;
     double radius;        /* of a circle */
     double width, height; /* of a box */
     double unit;          /* in which these are given: metres */
+    const struct geo_point *vertices; /* of a polygon; borrowed */
+    size_t vertex_count;
 };
+
+/*
+ * The area inside a polygon of at least 3 vertices. As in Valkey, its edges are straight in longitude and latitude and do not cross the
+ * 180th meridian. Distances are in metres from the mean of the vertices on the sphere.
+ */
+struct geo_area geo_polygon(const struct geo_point *vertices, size_t count);
 
 struct geo_found {
     struct geo_point point;

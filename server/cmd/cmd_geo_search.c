@@ -1,5 +1,5 @@
 /*
- * cmd_geo_search.c - places in a circle or a box. What is stored is logged as DEL, ZADD.
+ * cmd_geo_search.c - places in a circle, a box or a polygon. What is stored is logged as DEL, ZADD.
  *
  * Words are read in Redis' order: the key's type first, a member that is the centre when its word comes.
  */
@@ -52,7 +52,7 @@ static enum err radius_parse(struct call *c, size_t at, struct geo_area *out)
         return reply_error(c, "ERR need numeric radius");
     if (out->radius < 0)
         return reply_error(c, "ERR radius cannot be negative");
-    out->box = false;
+    out->shape = GEO_CIRCLE;
     return cmd_geo_unit(c, at + 1, &out->unit);
 }
 
@@ -64,8 +64,30 @@ static enum err box_parse(struct call *c, size_t at, struct geo_area *out)
         return reply_error(c, "ERR need numeric height");
     if (out->width < 0 || out->height < 0)
         return reply_error(c, "ERR height or width cannot be negative");
-    out->box = true;
+    out->shape = GEO_BOX;
     return cmd_geo_unit(c, at + 2, &out->unit);
+}
+
+/* num-vertices longitude latitude ...; the vertices are kept in c->scratch. */
+static enum err polygon_parse(struct call *c, size_t at, struct geo_area *out)
+{
+    int64_t count;
+
+    if (!num_parse_i64(c->argv[at], &count) || count < INT32_MIN || count > INT32_MAX)
+        return reply_error(c, "ERR invalid number of vertices");
+    if (count < 3 || (size_t)count > (c->argc - at - 1) / 2)
+        return reply_error(c, "ERR GEOSEARCH BYPOLYGON must have at least 3 vertices");
+    if (count > GEO_VERTICES_MAX)
+        return reply_error(c, "ERR GEOSEARCH BYPOLYGON must have at most %d vertices", GEO_VERTICES_MAX);
+    buf_clear(c->scratch);
+    for (size_t i = 0; i < (size_t)count; i++) {
+        struct geo_point vertex;
+
+        TRY(cmd_geo_point(c, at + 1 + 2 * i, &vertex));
+        buf_append(c->scratch, &vertex, sizeof vertex);
+    }
+    *out = geo_polygon((const struct geo_point *)(const void *)c->scratch->data, (size_t)count);
+    return OK;
 }
 
 /* The words that only GEOSEARCH and GEOSEARCHSTORE have; *at moves to the last one that was read. */
@@ -74,6 +96,14 @@ static enum err area_parse(struct call *c, struct obj *o, size_t *at, struct que
     struct slice word = c->argv[*at];
     size_t more = c->argc - *at - 1, i = *at + 1;
 
+    if (slice_is(word, "BYPOLYGON") && more >= 2 && !q->has_centre && (!q->has_shape || q->area.shape == GEO_POLYGON)) {
+        q->has_shape = true;
+        TRY(polygon_parse(c, i, &q->area));
+        *at += 1 + 2 * q->area.vertex_count;
+        return OK;
+    }
+    if (q->area.shape == GEO_POLYGON)
+        return reply_syntax(c);
     if (slice_is(word, "FROMMEMBER") && more >= 1 && (!q->has_centre || q->from_member)) {
         q->has_centre = q->from_member = true;
         *at += 1;
@@ -84,12 +114,12 @@ static enum err area_parse(struct call *c, struct obj *o, size_t *at, struct que
         *at += 2;
         return cmd_geo_point(c, i, &q->area.centre);
     }
-    if (slice_is(word, "BYRADIUS") && more >= 2 && (!q->has_shape || !q->area.box)) {
+    if (slice_is(word, "BYRADIUS") && more >= 2 && (!q->has_shape || q->area.shape == GEO_CIRCLE)) {
         q->has_shape = true;
         *at += 2;
         return radius_parse(c, i, &q->area);
     }
-    if (slice_is(word, "BYBOX") && more >= 3 && (!q->has_shape || q->area.box)) {
+    if (slice_is(word, "BYBOX") && more >= 3 && (!q->has_shape || q->area.shape == GEO_BOX)) {
         q->has_shape = true;
         *at += 3;
         return box_parse(c, i, &q->area);
@@ -149,7 +179,7 @@ static enum err query_check(struct call *c, const struct form *form, const struc
     if (q->store != 0 && q->with != 0)
         return reply_error(c, "ERR %s is not compatible with WITHDIST, WITHHASH and WITHCOORD options",
                            form->stores ? "GEOSEARCHSTORE" : "STORE option in GEORADIUS");
-    if (!form->older && !q->has_centre)
+    if (!form->older && !q->has_centre && q->area.shape != GEO_POLYGON)
         return reply_error(c, "ERR exactly one of FROMMEMBER or FROMLONLAT can be specified for %.*s", size, (const char *)name.data);
     if (!form->older && !q->has_shape)
         return reply_error(c, "ERR exactly one of BYRADIUS and BYBOX can be specified for %.*s", size, (const char *)name.data);
@@ -231,7 +261,8 @@ static enum err search(struct call *c, const struct form *form)
 }
 
 /* GEOSEARCH key FROMMEMBER member|FROMLONLAT longitude latitude BYRADIUS radius unit|BYBOX width height unit
- * [ASC|DESC] [COUNT count [ANY]] [WITHCOORD] [WITHDIST] [WITHHASH] */
+ * [ASC|DESC] [COUNT count [ANY]] [WITHCOORD] [WITHDIST] [WITHHASH]
+ * GEOSEARCH key BYPOLYGON num-vertices longitude latitude [longitude latitude ...] [options] */
 static enum err geosearch(struct call *c)
 {
     return search(c, &(struct form){.key = 1, .options = 2});

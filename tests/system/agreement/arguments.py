@@ -30,7 +30,7 @@ EMPTY_DIGEST = "2d06800538d394c2"
 
 WRONG_WORDS = ("-1", "0", "x", "", "99999999999999999999")
 SORT_PATTERNS = ("weight*", "string*", "hash*->m0")
-COUNTED = {"numkeys": "key", "numfields": "field", "numids": "id"}
+COUNTED = {"numkeys": "key", "numfields": "field", "numids": "id", "num-vertices": "longitude"}
 FAMILIES = {"sorted_set": "zset", "hyperloglog": "hll"}
 # Families of keys with restricted content, and the ordinary families of their types. Ranges by name are defined only if all scores are
 # equal ("lex"), and the order by distance only if all differ ("geo"). A numeric SORT needs numbers, because Redis 7.2 and 8 disagree on
@@ -82,16 +82,23 @@ class Draw:
         if command.name in table.FIXED:
             return self.rng.choice(table.FIXED[command.name]).encode().split()
         sentence = syntax.draw(command.syntax, self.rng, self.repetitions)
-        while not self.theme.clock_ids and any(token.name in ("IDMP", "IDMPAUTO") for token in sentence):     # They need the ID `*`.
+        while not self.is_useful(command, {token.name for token in sentence}):
             sentence = syntax.draw(command.syntax, self.rng, self.repetitions)
         self.literals = {token.name for token in sentence if token.is_literal}
         self.family = self.choose_family(command)
         return [to_bytes(word) for word in itertools.chain(command.name.split("|"), (self.word(token, sentence) for token in sentence))]
 
+    def is_useful(self, command: table.Command, names: set[str]) -> bool:
+        if command.name.startswith("GEOSEARCH"):          # A polygon has no centre, and the other shapes need one.
+            return ("BYPOLYGON" in names) != bool(names & {"FROMMEMBER", "FROMLONLAT"})
+        return self.theme.clock_ids or not names & {"IDMP", "IDMPAUTO"}          # They need the ID `*`.
+
     def repetitions(self, group: syntax.Group, before: list[syntax.Token]) -> int:
         names = {token.name for token in syntax.tokens(group)}
         if names == {"weight"} or (names == {"id"} and self.command in ("XREAD", "XREADGROUP")):
             return sum(token.name == "key" for token in before) - 1
+        if names == {"longitude", "latitude"}:
+            return self.one_of(1, 2, 2, 3, 5)
         if names & {"field", "member", "element", "id"} and self.command != "XADD" and self.chance(self.theme.crowd_chance):
             self.crowd = True
             return self.rng.randrange(40, 300)
