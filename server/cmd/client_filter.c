@@ -93,6 +93,17 @@ static enum err read_db(struct call *c, struct client_condition *w)
     return OK;
 }
 
+static enum err read_capa(struct call *c, struct client_condition *w)
+{
+    struct slice letters = c->argv[w->first];
+
+    for (size_t i = 0; i < letters.size; i++)
+        if (letters.data[i] != 'r')
+            return reply_error(c, "ERR Unknown capa found in the %s filter: %c",
+                               slice_is(c->argv[w->first - 1], "CAPA") ? "provided" : "NOT-CAPA", letters.data[i]);
+    return OK;
+}
+
 /* ---- Whether one fits ---- */
 
 #define FITS(name)                                                                                                     \
@@ -169,6 +180,12 @@ FITS(flags_fit)
     return all;
 }
 
+FITS(capa_fits)
+{
+    (void)w;
+    return value.size == 0 || (s->flags & CLIENT_FLAG_CAPA_REDIRECT) != 0;
+}
+
 /* ---- The table ---- */
 
 static const struct filter_row {
@@ -190,6 +207,7 @@ static const struct filter_row {
     {"DB", read_db, db_fits, false},
     {"IP", NULL, ip_fits, false},
     {"FLAGS", NULL, flags_fit, false},
+    {"CAPA", read_capa, capa_fits, false},
 };
 _Static_assert(sizeof rows / sizeof rows[0] <= CLIENT_FILTERS, "a condition for each row");
 enum { ROWS = sizeof rows / sizeof rows[0] };

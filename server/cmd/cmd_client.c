@@ -40,13 +40,14 @@ void client_line(const struct client_snapshot *s, size_t request_bytes, size_t w
         out,
         " db=%u sub=%u psub=%u ssub=%u multi=%d qbuf=%llu qbuf-free=%llu argv-mem=%zu multi-mem=%llu rbs=0 rbp=0"
         " obl=0 oll=0 omem=%llu tot-mem=%llu events=r cmd=%s user=%s redir=%lld resp=%d lib-name=%s lib-ver=%s"
-        " watch=%u tot-net-in=%llu tot-net-out=%llu tot-cmds=%llu",
+        " watch=%u tot-net-in=%llu tot-net-out=%llu tot-cmds=%llu capa=%s",
         s->db, s->subscriptions, s->patterns, s->shard_subscriptions, s->multi,
         (unsigned long long)s->query_bytes + request_bytes, (unsigned long long)s->query_free, words,
         (unsigned long long)(s->multi >= 0 ? s->multi_bytes : 0), (unsigned long long)s->output_bytes,
         (unsigned long long)s->memory, s->command != NULL ? s->command->name : "NULL", s->user,
         (long long)s->redirect, s->protocol, s->library_name, s->library_version,
-        s->watched, (unsigned long long)s->received, (unsigned long long)s->sent, (unsigned long long)s->commands);
+        s->watched, (unsigned long long)s->received, (unsigned long long)s->sent, (unsigned long long)s->commands,
+        (s->flags & CLIENT_FLAG_CAPA_REDIRECT) != 0 ? "r" : "");
 }
 
 /* The request that asks is in memory too: Redis tells it as part of the caller's query buffer and arguments. */
@@ -301,9 +302,20 @@ static enum err no_touch(struct call *c) /* CLIENT NO-TOUCH ON|OFF */
     return flag_switch(c, &c->session->no_touch, CLIENT_FLAG_NO_TOUCH);
 }
 
+static enum err capa(struct call *c) /* CLIENT CAPA capability [capability ...] */
+{
+    TRY(need_client(c));
+    for (size_t i = 2; i < c->argc; i++) /* unknown ones are ignored, so that a client can name those of later servers */
+        c->session->follows_redirects |= slice_is(c->argv[i], "redirect");
+    client_set_flag(c->session->client, CLIENT_FLAG_CAPA_REDIRECT, c->session->follows_redirects);
+    return reply_ok(c);
+}
+
 static enum err help(struct call *c) /* CLIENT HELP */
 {
     static const char *const lines[] = {
+        "CAPA <capability> [<capability> [...]]",
+        "    Declare what this client can handle. With REDIRECT, a standalone replica sends the client to its master.",
         "GETREDIR",
         "    Return the client ID we are redirecting to when tracking is enabled.",
         "GETNAME",
@@ -330,7 +342,7 @@ static enum err help(struct call *c) /* CLIENT HELP */
         "      Kill connections by client id.",
         "    * MAXAGE <maxage>",
         "      Kill connections older than the specified age.",
-        "    * IDLE <seconds>, NAME <name>, LIB-NAME <name>, LIB-VER <version>, DB <db>, IP <ip>, FLAGS <letters>",
+        "    * IDLE <seconds>, NAME <name>, LIB-NAME <name>, LIB-VER <version>, DB <db>, IP <ip>, FLAGS <letters>, CAPA <letters>",
         "      Kill connections that have this in CLIENT LIST.",
         "    * NOT-ID, NOT-TYPE, NOT-USER and so on",
         "      Kill connections that do not.",
@@ -365,6 +377,7 @@ static enum err help(struct call *c) /* CLIENT HELP */
 enum { HERE = COMMAND_NO_TXN | COMMAND_ALONE };
 
 static const struct command_binding rows[] = {
+    {"client|capa", capa, HERE},
     {"client|id", id, HERE},
     {"client|info", info, HERE},
     {"client|list", list, HERE},

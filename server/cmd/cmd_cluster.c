@@ -408,7 +408,8 @@ static enum err asking(struct call *c)
 
 static enum err set_readonly(struct call *c, bool on)
 {
-    NEEDS_CLUSTER(c);
+    if (!c->session->follows_redirects) /* with CLIENT CAPA redirect it also lets a standalone replica serve reads */
+        NEEDS_CLUSTER(c);
     c->session->readonly = on;
     if (c->session->client != NULL)
         client_set_flag(c->session->client, CLIENT_FLAG_READONLY, on);

@@ -101,6 +101,26 @@ size_t repl_apply_threads(struct repl *r)
 
 /* ---- Gates ---- */
 
+/*
+ * CLIENT CAPA redirect: a standalone replica names its master for writes, and for reads unless the client has sent READONLY. During
+ * FAILOVER the new master may still be a replica, and would send the client back.
+ */
+static enum err redirect(struct repl *r, const struct gate *g)
+{
+    const struct session *s = g->session;
+    char host[REPL_HOST_MAX];
+    int port;
+
+    if (s->in_script || node_is_cluster(r->node) || (g->command->flags & (s->readonly ? FACT_WRITE : FACT_WRITE | FACT_READONLY)) == 0 ||
+        atomic_load(&r->failover_state) != FAILOVER_NONE)
+        return OK;
+    pthread_mutex_lock(&r->link_lock);
+    memcpy(host, r->host, sizeof host);
+    port = r->port;
+    pthread_mutex_unlock(&r->link_lock);
+    return host[0] != '\0' ? gate_refuse(g, "REDIRECT %s:%d", host, port) : OK;
+}
+
 static enum err gate(void *context, const struct gate *g)
 {
     struct repl *r = context;
@@ -114,6 +134,8 @@ static enum err gate(void *context, const struct gate *g)
             return gate_refuse(g, "NOREPLICAS Not enough good replicas to write.");
         return OK;
     }
+    if (__builtin_expect(g->session->follows_redirects, 0))
+        TRY(redirect(r, g));
     if (write)
         return gate_refuse(g, "READONLY You can't write against a read only replica.");
     if ((g->command->flags & FACT_STALE) == 0 && !atomic_load_explicit(&r->settings.serve_stale, memory_order_relaxed) &&

@@ -35,6 +35,8 @@ struct session {
     bool close_after_reply;
     bool no_touch, no_evict; /* CLIENT NO-TOUCH, NO-EVICT */
     bool tls;                /* the client speaks TLS: it is told of TLS ports */
+    bool ipv6;               /* it has connected over IPv6 */
+    bool follows_redirects;  /* CLIENT CAPA redirect: a standalone replica sends it to the master */
     bool is_monitor;
     bool is_replica;         /* PSYNC took the connection */
     bool is_primary;         /* the stream of our primary: nothing expires, no gates */

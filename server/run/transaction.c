@@ -146,6 +146,9 @@ static enum err gates(struct executor *x, struct call *c, struct multi *m)
     for (size_t i = 0; i < m->count; i++) {
         enum err e = execute_admit(x, s, m->commands[i].command, words_of(x, m, i), m->commands[i].argc, c->reply);
 
+        if (e == ERR_REPLIED && slice_equal(errors_code(slice_of(c->reply->out->data + mark, c->reply->out->size - mark)),
+                                            SLICE_LITERAL("REDIRECT")))
+            return e; /* like MOVED, it is the reply of EXEC itself */
         if (e != OK)
             return e == ERR_REPLIED ? transaction_abort(c, mark) : e;
     }
