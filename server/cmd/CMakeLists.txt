@@ -16,6 +16,7 @@ room(server_cmd
         cmd_bitmap.c
         cmd_client.c client_filter.c
         cmd_cluster.c
+        cmd_cluster_flush.c
         cmd_cluster_slots.c
         cmd_clusterscan.c cluster_cursor.c
         cmd_command.c

@@ -366,6 +366,7 @@ static enum err cluster_help(struct call *c)
         "DELSLOTS <slot> [<slot> ...]", "    Take slots away from their owners, as this node sees them.",
         "DELSLOTSRANGE <start slot> <end slot> [<start slot> <end slot> ...]", "    The same for ranges.",
         "FAILOVER [FORCE|TAKEOVER]", "    This replica takes its master's place.",
+        "FLUSHSLOT <slot> [ASYNC|SYNC]", "    Delete all keys of a slot on this node.",
         "FLUSHSLOTS", "    Release all slots of this node; the database must be empty.",
         "FORGET <node-id>", "    Remove a node from this node's table, for at least a minute.",
         "GETKEYSINSLOT <slot> <count>", "    Some keys of a slot.",

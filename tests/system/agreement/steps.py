@@ -121,7 +121,7 @@ class Author:
     # ---- Commands ----
 
     def try_command(self, command: table.Command, place: Place) -> Call | None:
-        if not self.free and command.writes and command.group in ("server", "scripting"):
+        if not self.free and command.writes and command.group in ("server", "scripting", "cluster"):
             return None
         words = self.draw.request(command)
         if self.replayed and differences.not_replayable(command.name, words, place, self.theme.mode):
