@@ -17,7 +17,8 @@ READ = ("XREADGROUP", "GROUP", "g")
 def entries(reply: Any) -> list[Any]:
     """The entries of all streams in a reply, with idle times in whole hours."""
     streams = reply.items() if isinstance(reply, dict) else reply or []
-    return [[key, *entry[:2], entry[2] // HOUR_MS, entry[3]] if len(entry) == 4 else [key, *entry] for key, some in streams for entry in some]
+    return [[key, *entry[:2], entry[2] // HOUR_MS, entry[3]] if len(entry) == 4 else [key, *entry]
+            for key, some in streams for entry in some]
 
 
 def pending(c: Connection, key: str) -> list[Any]:
