@@ -29,7 +29,7 @@
 #include "server/cluster/cluster_info.h"
 #include "server/cluster/cluster_service.h"
 #include "server/conf/config.h"
-#include "server/import.h"
+#include "server/import/import.h"
 #include "server/integrity/integrity.h"
 #include "server/lifecycle.h"
 #include "server/live_settings.h"

@@ -11,7 +11,7 @@
 #include "base/log.h"
 #include "persistence/wal.h"
 #include "server/conf/config.h"
-#include "server/import_priv.h"
+#include "server/import/import_priv.h"
 #include "server/node/node_priv.h"
 #include "server/run/execute.h"
 #include "server/run/registry.h"

@@ -1,7 +1,7 @@
 /*
  * import.c - the order of an import's parts. Its files: import_find, import_folder. The parts themselves: rdb_load, import_aof.
  */
-#include "server/import.h"
+#include "server/import/import.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -20,7 +20,7 @@
 #include "persistence/vfs.h"
 #include "persistence/wal.h"
 #include "server/conf/config.h"
-#include "server/import_priv.h"
+#include "server/import/import_priv.h"
 #include "server/node/node_priv.h"
 #include "server/script/library.h"
 

@@ -22,8 +22,8 @@
 #include "persistence/segment.h"
 #include "persistence/vfs.h"
 #include "server/conf/config.h"
-#include "server/import.h"
-#include "server/import_priv.h"
+#include "server/import/import.h"
+#include "server/import/import_priv.h"
 #include "server/node/node_priv.h"
 
 enum { FILES_OPEN = 16, ENTRIES_MAX = 10000, REPORTS_MAX = 8 };

@@ -16,7 +16,7 @@
 #include "persistence/atomic_file.h"
 #include "persistence/vfs.h"
 #include "server/conf/config.h"
-#include "server/import_priv.h"
+#include "server/import/import_priv.h"
 #include "server/node/node_priv.h"
 
 enum { MANIFEST_BYTES_MAX = 1 << 20 };

@@ -34,10 +34,10 @@ struct import {
     msec_t began_ms, logged_ms;
 };
 
-/* server/import_find.c: fills i->files. ERR_NOT_FOUND: there is nothing; others: named on purpose and not there, a damaged manifest. */
+/* server/import/import_find.c: fills i->files. ERR_NOT_FOUND: there is nothing; others: named on purpose and not there, a damaged manifest. */
 enum err import_find(struct import *i, struct node *n) WARN_UNUSED;
 
-/* ---- server/import_folder.c ---- */
+/* ---- server/import/import_folder.c ---- */
 
 /* Whether the folder holds data of Cairn. */
 bool import_folder_has_data(const char *dir);
@@ -51,7 +51,7 @@ void import_note(struct node *n, const struct import *i);
 /* The folder has data: logs the dumps that somebody put there since. ERR_INVALID: --import names one that is not in these data. */
 enum err import_not_needed(struct node *n) WARN_UNUSED;
 
-/* ---- server/import_unknown.c ---- */
+/* ---- server/import/import_unknown.c ---- */
 
 /* Lists something that is left out. what: "module", "command PFADD". offset: in the current file; 0: not known. */
 void import_unknown(struct import *i, unsigned db, struct slice key, const char *what, uint64_t offset);
@@ -65,7 +65,7 @@ enum err import_pull(void *context, uint8_t *out, size_t room, size_t *got) WARN
 enum err import_progress(struct import *i, uint64_t keys, uint64_t bytes) WARN_UNUSED;
 
 /*
- * server/import_aof.c: runs the commands of the current file, which is open; i->rest comes first. last: of all files, whose torn
+ * server/import/import_aof.c: runs the commands of the current file, which is open; i->rest comes first. last: of all files, whose torn
  * end is cut (aof-load-truncated). ERR_CORRUPT with the offset; ERR_CLOSED.
  */
 enum err import_aof(struct import *i, struct node *n, const struct import_file *f, bool last) WARN_UNUSED;

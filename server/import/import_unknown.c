@@ -12,7 +12,7 @@
 
 #include "base/log.h"
 #include "persistence/vfs.h"
-#include "server/import_priv.h"
+#include "server/import/import_priv.h"
 #include "server/node/node_priv.h"
 
 #define LIST_FILE "import-unknown.txt"
