@@ -84,13 +84,21 @@ static enum err find_target(struct moves *m, struct call *c, struct slice id, st
     return e;
 }
 
+/* valkey-cli 9.1 sends this word with the zero byte that ends it in C. */
+static bool is_slotsrange(struct slice word)
+{
+    if (word.size > 0 && word.data[word.size - 1] == '\0')
+        word.size--;
+    return slice_is(word, "slotsrange");
+}
+
 /* One "SLOTSRANGE a b [a b ...] NODE id" from word *at on. */
 static enum err parse_one(struct moves *m, struct call *c, size_t *at, struct move **out)
 {
     size_t first, end;
     enum err e;
 
-    if (!slice_is(c->argv[*at], "slotsrange"))
+    if (!is_slotsrange(c->argv[*at]))
         return reply_syntax(c);
     first = end = *at + 1;
     while (end < c->argc && !slice_is(c->argv[end], "node"))
