@@ -17,6 +17,7 @@
 #ifndef CAIRN_ENGINE_TYPE_STREAM_PART_H
 #define CAIRN_ENGINE_TYPE_STREAM_PART_H
 
+#include "base/err.h"
 #include "engine/type/stream_row.h"
 
 enum {
@@ -35,5 +36,15 @@ struct stream_part_head {
     struct stream_head head;
     uint64_t count; /* of entries */
 };
+
+struct obj;
+struct txn;
+
+/*
+ * Logs the commands that complete the stream o after a RESTORE of its payload in the form of Redis 7.0, which lacks the times at which
+ * consumers were last active. *has_producers: the stream also has idempotent producers, which no commands restore exactly.
+ * The errors are those of value_next.
+ */
+enum err stream_log_beyond_payload(struct txn *t, struct obj *o, bool *has_producers) WARN_UNUSED;
 
 #endif

@@ -404,6 +404,31 @@ static void command(struct effect_run *run, const struct value_part *part)
     }
 }
 
+enum err stream_log_beyond_payload(struct txn *t, struct obj *o, bool *has_producers)
+{
+    struct value_part part = {0};
+    struct effect_run run;
+    struct value_walk w;
+    enum err e;
+
+    TRY(value_walk_object(t, o, &w));
+    *has_producers = false;
+    effect_run_begin(&run, t, o, NULL);
+    while ((e = value_next(&w, &part)) == OK) {
+        if (part.kind == STREAM_PART_GROUP) {
+            buf_clear(&run.group);
+            buf_append_slice(&run.group, part.name);
+        } else if (part.kind == STREAM_PART_CONSUMER) {
+            command_consumer(&run, &part);
+        } else if (part.kind == STREAM_PART_IDMP) {
+            *has_producers = true;
+        }
+    }
+    effect_run_end(&run);
+    value_walk_end(&w);
+    return e == ERR_NOT_FOUND ? OK : e;
+}
+
 /* As Redis: of entries alone. */
 static void digest(const struct value_digest *d, const struct value_part *part)
 {

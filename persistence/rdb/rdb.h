@@ -14,6 +14,12 @@ enum {
     RDB_MAGIC_BYTES = 9,  /* "REDIS" and four digits */
 };
 
+/*
+ * Redis 7.4 and Valkey 9 each have their own type for a hash with expiring fields, and neither reads the other's. All other values are
+ * written alike for both. The numbers are the indexes of the words of the directive rdb-format.
+ */
+enum rdb_dialect { RDB_FOR_REDIS, RDB_FOR_VALKEY };
+
 enum rdb_opcode {
     RDB_SLOT_INFO = 244,
     RDB_FUNCTION2 = 245,

@@ -3,6 +3,7 @@
  */
 #include "persistence/rdb/rdb_encode.h"
 
+#include <math.h>
 #include <stdlib.h>
 
 #include "base/check.h"
@@ -19,14 +20,38 @@ static enum err next_part(void *context, struct value_part *part)
     return w->type->next(w, part);
 }
 
-void rdb_value_of(struct value_walk *w, struct rdb_value *out)
+/* OK: a field of the hash expires. ERR_NOT_FOUND: none does. */
+static enum err find_expiring_field(const struct value_walk *hash)
 {
-    *out = (struct rdb_value){.type = w->type->id, .marks = w->marks, .count = w->count, .context = w, .next = next_part};
+    struct value_walk w = *hash;
+    struct value_part field = {0};
+    enum err e;
+
+    while ((e = value_next(&w, &field)) == OK && isinf(field.score))
+        continue;
+    value_walk_end(&w);
+    return e;
+}
+
+enum err rdb_value_of(struct value_walk *w, enum rdb_dialect dialect, struct rdb_value *out)
+{
+    enum err e = w->type->id == OBJ_HASH_TIMED ? find_expiring_field(w) : OK;
+
+    if (e != OK && e != ERR_NOT_FOUND)
+        return e;
+    *out = (struct rdb_value){.type = e == OK ? w->type->id : OBJ_HASH, .dialect = dialect, .marks = w->marks, .count = w->count,
+                              .context = w, .next = next_part};
+    return OK;
 }
 
 unsigned rdb_encode_type(const struct rdb_value *v)
 {
-    return rdb_format_for(v->type, v->marks);
+    return v->type == OBJ_HASH_TIMED && v->dialect == RDB_FOR_VALKEY ? RDB_HASH_VALKEY : rdb_format_for(v->type, v->marks);
+}
+
+unsigned rdb_encode_version(const struct rdb_value *v)
+{
+    return rdb_encode_type(v) == RDB_HASH_VALKEY ? RDB_VERSION_VALKEY : RDB_VERSION;
 }
 
 enum err rdb_encode_ended(const struct rdb_value *v, enum err e, uint64_t seen)

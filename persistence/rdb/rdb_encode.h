@@ -8,11 +8,13 @@
 #include "base/err.h"
 #include "base/slice.h"
 #include "engine/type/value_walk.h"
+#include "persistence/rdb/rdb.h"
 #include "persistence/rdb/rdb_output.h"
 
 /* A value to be written. */
 struct rdb_value {
     enum obj_type type;
+    enum rdb_dialect dialect;
     uint8_t marks;  /* enum obj_mark: of collections, whether the compact form fits */
     uint64_t count; /* parts that will come; of a string its bytes */
     void *context;
@@ -20,11 +22,17 @@ struct rdb_value {
     enum err (*next)(void *context, struct value_part *part);
 };
 
-/* What is left of a walk: all of it. The walk must stay where it is until it is written. */
-void rdb_value_of(struct value_walk *w, struct rdb_value *out);
+/*
+ * The value of a walk that has not begun. The walk must stay where it is until the value is written. A hash in which no field expires any
+ * more becomes a plain hash. Finding that out reads its fields, so the errors are those of value_next.
+ */
+enum err rdb_value_of(struct value_walk *w, enum rdb_dialect dialect, struct rdb_value *out) WARN_UNUSED;
 
-/* The RDB type that rdb_encode will use. */
+/* The RDB type that rdb_encode will use, as rdb_type_number gives it: the low byte is what is written. */
 unsigned rdb_encode_type(const struct rdb_value *v);
+
+/* The RDB version that belongs into the footer of a DUMP payload with this value. */
+unsigned rdb_encode_version(const struct rdb_value *v);
 
 /* Writes the value, without its type. ERR_CORRUPT: not as many parts came as v->count said. */
 enum err rdb_encode(const struct rdb_value *v, struct rdb_output *out) WARN_UNUSED;

@@ -65,6 +65,7 @@ enum err rdb_encode_string(const struct rdb_value *v, const struct rdb_format *f
 enum err rdb_encode_elements(const struct rdb_value *v, const struct rdb_format *f, struct rdb_output *out) WARN_UNUSED;
 enum err rdb_encode_listpack(const struct rdb_value *v, const struct rdb_format *f, struct rdb_output *out) WARN_UNUSED;
 enum err rdb_encode_hash_timed(const struct rdb_value *v, const struct rdb_format *f, struct rdb_output *out) WARN_UNUSED;
+enum err rdb_encode_hash_valkey(const struct rdb_value *v, const struct rdb_format *f, struct rdb_output *out) WARN_UNUSED;
 enum err rdb_encode_quicklist(const struct rdb_value *v, const struct rdb_format *f, struct rdb_output *out) WARN_UNUSED; /* one listpack */
 enum err rdb_encode_intset(const struct rdb_value *v, const struct rdb_format *f, struct rdb_output *out) WARN_UNUSED;
 enum err rdb_encode_stream(const struct rdb_value *v, const struct rdb_format *f, struct rdb_output *out) WARN_UNUSED;

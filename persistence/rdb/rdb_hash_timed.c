@@ -1,5 +1,5 @@
 /*
- * rdb_hash_timed.c - hashes whose fields expire: Redis 7.4 has two forms, Valkey 9 another. Written in the first of Redis.
+ * rdb_hash_timed.c - hashes whose fields expire: Redis 7.4 has two forms, Valkey 9 another. Types 24 and 22 are written.
  *
  *   Redis, 24    least time u64, count, then each: time, field, value. time 0: never; else the time less the least one, plus 1
  *   Redis, 25    least time u64, one listpack: field, value, time ... 0: never
@@ -134,6 +134,24 @@ enum err rdb_encode_hash_timed(const struct rdb_value *v, const struct rdb_forma
         rdb_put_length(out, isinf(x.score) ? 0 : (uint64_t)x.score - TIMED_LEAST + 1);
         rdb_put_string(out, x.name);
         rdb_put_string(out, x.value);
+        TRY(rdb_output_flush_some(out));
+    }
+    return rdb_encode_ended(v, e, seen);
+}
+
+enum err rdb_encode_hash_valkey(const struct rdb_value *v, const struct rdb_format *f, struct rdb_output *out)
+{
+    struct value_part x = {0};
+    uint64_t seen = 0;
+    enum err e;
+
+    (void)f;
+    rdb_put_length(out, v->count);
+    while ((e = v->next(v->context, &x)) == OK) {
+        seen++;
+        rdb_put_string(out, x.name);
+        rdb_put_string(out, x.value);
+        rdb_put_u64(out, isinf(x.score) ? UINT64_MAX : (uint64_t)x.score);
         TRY(rdb_output_flush_some(out));
     }
     return rdb_encode_ended(v, e, seen);

@@ -15,7 +15,16 @@
 
 /* ---- Dump ---- */
 
-enum err rdb_object_dump(struct txn *t, struct obj *o, bool compress, struct buf *out)
+static void put_footer(struct buf *out, size_t from, uint16_t version)
+{
+    uint64_t crc;
+
+    buf_append(out, &version, sizeof version);
+    crc = hash_crc64(0, slice_of(out->data + from, out->size - from));
+    buf_append(out, &crc, sizeof crc);
+}
+
+enum err rdb_object_dump(struct txn *t, struct obj *o, enum rdb_dialect dialect, struct buf *out)
 {
     struct rdb_output bytes;
     struct value_walk w;
@@ -23,13 +32,13 @@ enum err rdb_object_dump(struct txn *t, struct obj *o, bool compress, struct buf
     enum err e;
 
     TRY(value_walk_object(t, o, &w));
-    rdb_value_of(&w, &v);
-    rdb_output_init(&bytes, NULL, NULL, compress);
+    TRY(rdb_value_of(&w, dialect, &v));
+    rdb_output_init(&bytes, NULL, NULL, true);
     rdb_put_byte(&bytes, (uint8_t)rdb_encode_type(&v));
     e = rdb_encode(&v, &bytes);
     value_walk_end(&w);
     if (e == OK) {
-        rdb_payload_finish(&bytes.buf, 0);
+        put_footer(&bytes.buf, 0, (uint16_t)rdb_encode_version(&v));
         buf_append_slice(out, buf_slice(&bytes.buf));
     }
     rdb_output_fini(&bytes);
@@ -38,12 +47,7 @@ enum err rdb_object_dump(struct txn *t, struct obj *o, bool compress, struct buf
 
 void rdb_payload_finish(struct buf *out, size_t from)
 {
-    uint16_t version = RDB_VERSION;
-    uint64_t crc;
-
-    buf_append(out, &version, sizeof version);
-    crc = hash_crc64(0, slice_of(out->data + from, out->size - from));
-    buf_append(out, &crc, sizeof crc);
+    put_footer(out, from, RDB_VERSION);
 }
 
 /* ---- Names ---- */
@@ -163,12 +167,24 @@ static struct slice payload_body(struct slice payload)
     return slice_of(payload.data, payload.size - RDB_FOOTER_BYTES);
 }
 
-/* Newer versions than RDB_VERSION are read as far as their types are known. */
-static unsigned payload_type(struct slice payload)
+static unsigned payload_version(struct slice payload)
 {
     const uint8_t *footer = payload.data + payload.size - RDB_FOOTER_BYTES;
 
-    return rdb_type_number(payload.data[0], (unsigned)(footer[0] | footer[1] << 8));
+    return (unsigned)(footer[0] | footer[1] << 8);
+}
+
+/* Newer versions than RDB_VERSION are read as far as their types are known. */
+static unsigned payload_type(struct slice payload)
+{
+    return rdb_type_number(payload.data[0], payload_version(payload));
+}
+
+enum rdb_portability rdb_payload_portability(struct slice payload)
+{
+    if (payload_type(payload) > RDB_STREAM_LISTPACKS_2) /* the last type of Redis 7.0 */
+        return RDB_NEWER_TYPE;
+    return payload_version(payload) > RDB_VERSION ? RDB_NEWER_FOOTER : RDB_PORTABLE;
 }
 
 enum err rdb_payload_check(struct slice payload, uint64_t *count)

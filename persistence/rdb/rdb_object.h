@@ -11,13 +11,14 @@
 #include "base/slice.h"
 #include "engine/set/txn.h"
 #include "engine/type/type.h"
+#include "persistence/rdb/rdb.h"
 #include "persistence/rdb/rdb_decode.h"
 
 enum { RDB_FOOTER_BYTES = 10 };
 
 /* Appends the payload of o, which txn_read or txn_peek found. ERR_COLD as walks of its type do, ERR_INVALID: a
  * type that is not known here; out is then as it was. */
-enum err rdb_object_dump(struct txn *t, struct obj *o, bool compress, struct buf *out) WARN_UNUSED;
+enum err rdb_object_dump(struct txn *t, struct obj *o, enum rdb_dialect dialect, struct buf *out) WARN_UNUSED;
 
 /* Puts the footer behind what `out` holds from byte `from` on. */
 void rdb_payload_finish(struct buf *out, size_t from);
@@ -37,6 +38,14 @@ enum err rdb_payload_check(struct slice payload, uint64_t *count) WARN_UNUSED;
  */
 enum err rdb_payload_apply(struct txn *t, struct obj *o, struct slice payload) WARN_UNUSED;
 enum err rdb_payload_type(struct slice payload, enum obj_type *out) WARN_UNUSED;
+
+/* What a checked payload needs before every Redis from 7.0 on and every Valkey can read it. */
+enum rdb_portability {
+    RDB_PORTABLE,
+    RDB_NEWER_FOOTER, /* only its version is too new */
+    RDB_NEWER_TYPE,   /* some of them do not know its encoding */
+};
+enum rdb_portability rdb_payload_portability(struct slice payload);
 
 /* ---- A sink that builds an object ---- */
 

@@ -52,7 +52,7 @@ static enum err write_db(struct rdb_writer *w, struct set_view *view, unsigned d
         struct rdb_value value;
 
         TRY(value_walk_key(view, &key, &walk));
-        rdb_value_of(&walk, &value);
+        TRY(rdb_value_of(&walk, o->dialect, &value));
         TRY(rdb_writer_key(w, key.name, key.expire_ms, &value));
         if (++*done % PROGRESS_KEYS == 0 && o->progress != NULL && o->progress(o->progress_context, *done))
             return err_set(ERR_CLOSED, "stopped");
@@ -63,7 +63,7 @@ static enum err write_db(struct rdb_writer *w, struct set_view *view, unsigned d
 enum err rdb_save(struct set_view *view, const struct rdb_save_options *o, struct rdb_save_figures *figures)
 {
     const struct rdb_writer_options options = {.push = o->push, .context = o->context, .compress = o->compress,
-                                               .no_checksum = o->no_checksum};
+                                               .dialect = o->dialect, .no_checksum = o->no_checksum};
     struct rdb_writer *w = NULL;
     uint64_t keys = 0;
     enum err e = rdb_writer_open(&options, &w);

@@ -14,6 +14,7 @@ struct set_view;
 struct rdb_save_options {
     rdb_push *push; /* takes the file's bytes, in runs of about 64 kB; may wait */
     void *context;
+    enum rdb_dialect dialect;
     bool compress, no_checksum;
     bool no_keys;   /* the file has no database: somebody wants the rest only */
 

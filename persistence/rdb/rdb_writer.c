@@ -24,7 +24,10 @@ enum err rdb_writer_open(const struct rdb_writer_options *options, struct rdb_wr
         return ERR_NO_MEMORY;
     rdb_output_init(&w->out, options->push, options->context, options->compress);
     w->no_checksum = options->no_checksum;
-    snprintf(magic, sizeof magic, "REDIS%04d", RDB_VERSION);
+    if (options->dialect == RDB_FOR_VALKEY)
+        snprintf(magic, sizeof magic, "VALKEY%03d", RDB_VERSION_VALKEY);
+    else
+        snprintf(magic, sizeof magic, "REDIS%04d", RDB_VERSION);
     buf_append(&w->out.buf, magic, RDB_MAGIC_BYTES);
     *out = w;
     return OK;

@@ -1,5 +1,5 @@
 /*
- * rdb_writer.h - an RDB file (version RDB_VERSION), written piece by piece to whatever takes the bytes.
+ * rdb_writer.h - an RDB file of version RDB_VERSION, or of RDB_VERSION_VALKEY for Valkey, written piece by piece to whatever takes the bytes.
  *
  *     rdb_writer_open(&options, &w)                     the header
  *     rdb_writer_aux(w, name, value) ...                as many as wanted, rdb_writer_function
@@ -24,6 +24,7 @@ struct rdb_writer;
 struct rdb_writer_options {
     rdb_push *push; /* may wait */
     void *context;
+    enum rdb_dialect dialect; /* the values must have the same one */
     bool compress;    /* rdbcompression */
     bool no_checksum; /* rdbchecksum no: eight zero bytes */
 };

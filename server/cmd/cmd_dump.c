@@ -5,15 +5,20 @@
  * A large payload is checked and, but for strings, built before its slot is locked (COMMAND_PREPARES): the slot's other keys wait
  * only for as long as it takes to put it into its place and into the log.
  *
- * Logged as RESTORE key time payload REPLACE ABSTTL, which gives the key its whole state whatever it was before.
+ * Logged as RESTORE key time payload REPLACE ABSTTL, which gives the key its whole state whatever it was before. A replica may be
+ * any Redis from 7.0 on or Valkey, so a payload in a newer encoding is converted first, or logged as commands.
  */
 #include "server/cmd/cmd_dump.h"
 
 #include "base/check.h"
 #include "engine/set/repair.h"
 #include "engine/set/usage.h"
+#include "engine/type/stream_part.h"
+#include "engine/type/value_copy.h"
 #include "persistence/rdb/rdb_object.h"
 #include "server/cmd/args.h"
+#include "server/conf/config.h"
+#include "server/node/node.h"
 #include "server/run/execute.h"
 
 #include <stdlib.h>
@@ -25,13 +30,16 @@ enum {
 
 static enum err dump(struct call *c) /* DUMP key */
 {
+    enum rdb_dialect dialect = RDB_FOR_REDIS;
     struct obj *o;
     enum err e = txn_read(c->txn, c->argv[1], OBJ_ANY, &o);
 
     if (e == ERR_NOT_FOUND)
         return reply_null(c);
     TRY(e);
-    TRY(rdb_object_dump(c->txn, o, true, c->scratch));
+    if (o->type == OBJ_HASH_TIMED) /* no other payload depends on it */
+        dialect = (enum rdb_dialect)config_int(node_config(c->node), "rdb-format");
+    TRY(rdb_object_dump(c->txn, o, dialect, c->scratch));
     return reply_bulk(c, buf_slice(c->scratch));
 }
 
@@ -159,12 +167,54 @@ static enum err payload_check(struct call *c)
     return e == OK ? OK : reply_error(c, "ERR Bad data format");
 }
 
-static void log_restore(struct call *c, struct obj *o, msec_t expire_ms)
+static void log_payload(struct call *c, struct obj *o, struct slice payload)
 {
     char text[NUM_TEXT_MAX];
 
-    TXN_EFFECT(c->txn, o, SLICE_LITERAL("RESTORE"), obj_key(o), slice_of(text, num_format_i64(text, expire_ms)),
-               c->argv[3], SLICE_LITERAL("REPLACE"), SLICE_LITERAL("ABSTTL"));
+    TXN_EFFECT(c->txn, o, SLICE_LITERAL("RESTORE"), obj_key(o), slice_of(text, num_format_i64(text, o->expire_ms)), payload,
+               SLICE_LITERAL("REPLACE"), SLICE_LITERAL("ABSTTL"));
+}
+
+static enum err log_commands(struct call *c, struct obj *o)
+{
+    char text[NUM_TEXT_MAX];
+
+    TXN_EFFECT(c->txn, o, SLICE_LITERAL("DEL"), obj_key(o));
+    TRY(value_copy_effects(c->txn, o, o));
+    if (o->expire_ms != 0)
+        TXN_EFFECT(c->txn, o, SLICE_LITERAL("PEXPIREAT"), obj_key(o), slice_of(text, num_format_i64(text, o->expire_ms)));
+    return OK;
+}
+
+/* Commands cannot give Redis a pending entry that was deleted, so a stream is logged as a payload in the form of Redis 7.0. */
+static enum err log_stream(struct call *c, struct obj *o)
+{
+    bool has_producers = false;
+
+    buf_clear(c->scratch);
+    TRY(rdb_object_dump(c->txn, o, RDB_FOR_REDIS, c->scratch));
+    log_payload(c, o, buf_slice(c->scratch));
+    TRY(stream_log_beyond_payload(c->txn, o, &has_producers));
+    if (has_producers) /* a replica that cannot read this one keeps the stream without them */
+        log_payload(c, o, c->argv[3]);
+    return OK;
+}
+
+static enum err log_restore(struct call *c, struct obj *o)
+{
+    struct slice payload = c->argv[3];
+    enum rdb_portability portability = txn_is_replay(c->txn) ? RDB_PORTABLE : rdb_payload_portability(payload);
+
+    if (portability == RDB_NEWER_TYPE)
+        return o->type == OBJ_STREAM ? log_stream(c, o) : log_commands(c, o);
+    if (portability == RDB_NEWER_FOOTER) {
+        buf_clear(c->scratch);
+        buf_append(c->scratch, payload.data, payload.size - RDB_FOOTER_BYTES);
+        rdb_payload_finish(c->scratch, 0);
+        payload = buf_slice(c->scratch);
+    }
+    log_payload(c, o, payload);
+    return OK;
 }
 
 static enum err restore(struct call *c) /* RESTORE key ttl payload [REPLACE] [ABSTTL] [IDLETIME seconds] [FREQ n] */
@@ -208,7 +258,7 @@ static enum err restore(struct call *c) /* RESTORE key ttl payload [REPLACE] [AB
     if (expire_ms != 0)
         txn_expire(c->txn, o, expire_ms);
     o->usage = usage_given((uint32_t)(txn_now(c->txn) / 1000), options.idle_s, options.freq);
-    log_restore(c, o, expire_ms);
+    TRY(log_restore(c, o));
     return reply_ok(c);
 }
 

@@ -9,6 +9,8 @@
  *     locked for a moment (migrate_stream.h).
  * (3) Whatever happens, the marks go.
  * (4) Inside EXEC or a script the slots stay locked, the deletions belong to that transaction, and large values are sent from memory.
+ * (5) Redis and Valkey read different forms of a hash with expiring fields. Such hashes go in the form of rdb-format first. Those that the
+ *     target cannot read go again in the other form, after all other keys. So MIGRATE needs no permission on the target but RESTORE.
  */
 #include "server/cmd/cmd_migrate.h"
 
@@ -40,6 +42,7 @@ enum {
 
 struct item {
     struct slice key;
+    bool has_dialect; /* its payload depends on the dialect */
     bool acknowledged;
 };
 
@@ -54,6 +57,9 @@ struct migrate {
     struct slice user, password; /* user.data NULL: AUTH password */
     const struct slice *keys;
     size_t key_count, next;      /* next: the first key that no batch has had */
+    enum rdb_dialect dialect;
+    bool second_dialect;         /* keys is the list below */
+    struct buf unread;           /* of struct slice: the keys that the target could not read in the first dialect */
 
     struct item items[BATCH_KEYS];
     struct slice marked[BATCH_KEYS];
@@ -168,7 +174,7 @@ static msec_t ttl_of(const struct migrate *m, const struct obj *o)
 static enum err put_restore(struct migrate *m, struct obj *o, struct slice key)
 {
     buf_clear(&m->payload);
-    TRY(rdb_object_dump(m->x->txn, o, true, &m->payload));
+    TRY(rdb_object_dump(m->x->txn, o, m->dialect, &m->payload));
     words_head(&m->out, m->replace ? 5 : 4);
     words_add(&m->out, slice_str(command_of(m)));
     words_add(&m->out, key);
@@ -176,7 +182,7 @@ static enum err put_restore(struct migrate *m, struct obj *o, struct slice key)
     words_add(&m->out, buf_slice(&m->payload));
     if (m->replace)
         words_add(&m->out, SLICE_LITERAL("REPLACE"));
-    m->items[m->item_count++] = (struct item){key, false};
+    m->items[m->item_count++] = (struct item){.key = key, .has_dialect = o->type == OBJ_HASH_TIMED};
     return OK;
 }
 
@@ -226,7 +232,7 @@ static enum err gather(struct migrate *m)
         if (txn_is_large(o) && !m->inside) {
             m->is_large = true;
             m->ttl = ttl_of(m, o);
-            m->items[m->item_count++] = (struct item){.key = key};
+            m->items[m->item_count++] = (struct item){.key = key, .has_dialect = o->type == OBJ_HASH_TIMED};
         } else if ((e = put_restore(m, o, key)) != OK) {
             break;
         }
@@ -255,7 +261,7 @@ static enum err put_whole(struct migrate *m)
 
 static enum err open_large(struct migrate *m)
 {
-    enum err e = migrate_stream_open(node_set(m->c->node), m->c->session->db, m->items[0].key, &m->large);
+    enum err e = migrate_stream_open(node_set(m->c->node), m->c->session->db, m->items[0].key, m->dialect, &m->large);
 
     if (e == ERR_BUSY)
         return put_whole(m);
@@ -323,6 +329,22 @@ static bool is_error(struct migrate *m, struct slice line)
     return true;
 }
 
+static bool begins_with(struct slice line, const char *text)
+{
+    return line.size >= strlen(text) && memcmp(line.data, text, strlen(text)) == 0;
+}
+
+/* Whether the reply says that the target cannot read the payload. The key is then noted for the other dialect, or has failed in both. */
+static bool is_unread(struct migrate *m, const struct item *item, struct slice line)
+{
+    if (!item->has_dialect || !(begins_with(line, "-ERR Bad data format") || begins_with(line, "-ERR DUMP payload version")))
+        return false;
+    if (m->second_dialect)
+        return is_error(m, SLICE_LITERAL("-ERR Bad data format (a hash with expiring fields needs Redis 7.4 or Valkey 9)"));
+    buf_append(&m->unread, &item->key, sizeof item->key);
+    return true;
+}
+
 static enum err read_replies(struct migrate *m, struct remote *to, size_t greeting_lines)
 {
     bool refused = false;
@@ -335,7 +357,7 @@ static enum err read_replies(struct migrate *m, struct remote *to, size_t greeti
     to->db = refused ? -1 : m->db;
     for (size_t i = 0; i < m->item_count; i++) {
         TRY(remote_line(to, m->timeout_ms, &line));
-        m->items[i].acknowledged = !is_error(m, line) && !refused;
+        m->items[i].acknowledged = !is_unread(m, &m->items[i], line) && !is_error(m, line) && !refused;
     }
     return OK;
 }
@@ -400,11 +422,8 @@ static enum err forget_acknowledged(struct migrate *m)
     return OK;
 }
 
-static enum err run(struct migrate *m)
+static enum err send_keys(struct migrate *m)
 {
-    struct call *c = m->c;
-
-    TRY(parse(m));
     while (m->trouble == NULL) {
         enum err e = gather_patiently(m);
 
@@ -425,6 +444,24 @@ static enum err run(struct migrate *m)
         e = forget_acknowledged(m);
         release(m);
         TRY(e);
+    }
+    return OK;
+}
+
+static enum err run(struct migrate *m)
+{
+    struct call *c = m->c;
+
+    TRY(parse(m));
+    m->dialect = (enum rdb_dialect)config_int(node_config(c->node), "rdb-format");
+    TRY(send_keys(m));
+    if (m->unread.size > 0) {
+        m->dialect = m->dialect == RDB_FOR_REDIS ? RDB_FOR_VALKEY : RDB_FOR_REDIS;
+        m->second_dialect = true;
+        m->keys = (const struct slice *)(const void *)m->unread.data;
+        m->key_count = m->unread.size / sizeof *m->keys;
+        m->next = 0;
+        TRY(send_keys(m));
     }
     if (!m->any)
         return reply_status(c, "NOKEY");
@@ -450,6 +487,7 @@ static enum err migrate(struct call *c)
     buf_free(&m->out);
     buf_free(&m->head);
     buf_free(&m->payload);
+    buf_free(&m->unread);
     free(m);
     return e;
 }

@@ -11,13 +11,13 @@
 #include "base/check.h"
 #include "base/words.h"
 #include "engine/set/view.h"
-#include "persistence/rdb/rdb.h"
 #include "persistence/rdb/rdb_encode.h"
 
 struct migrate_stream {
     struct set_view *view;
     struct slice key; /* borrowed from the command */
     slot_t slot;
+    enum rdb_dialect dialect;
     uint64_t bytes;   /* of the payload */
 };
 
@@ -46,13 +46,13 @@ static enum err walk(struct migrate_stream *s, struct sink *sink, uint64_t *byte
     set_view_seek(s->view, 0, s->slot, s->slot);
     TRY(set_view_next(s->view, &key));
     TRY(value_walk_key(s->view, &key, &rows));
-    rdb_value_of(&rows, &value);
+    TRY(rdb_value_of(&rows, s->dialect, &value));
     rdb_output_init(&out, push, sink, true);
     rdb_put_byte(&out, (uint8_t)rdb_encode_type(&value));
     e = rdb_encode(&value, &out);
     if (e == OK) {
-        rdb_put_byte(&out, RDB_VERSION & 0xff);
-        rdb_put_byte(&out, RDB_VERSION >> 8);
+        rdb_put_byte(&out, (uint8_t)rdb_encode_version(&value));
+        rdb_put_byte(&out, (uint8_t)(rdb_encode_version(&value) >> 8));
         e = rdb_output_crc(&out, &crc);
     }
     if (e == OK) {
@@ -64,7 +64,7 @@ static enum err walk(struct migrate_stream *s, struct sink *sink, uint64_t *byte
     return e;
 }
 
-enum err migrate_stream_open(struct set *set, unsigned db, struct slice key, struct migrate_stream **out)
+enum err migrate_stream_open(struct set *set, unsigned db, struct slice key, enum rdb_dialect dialect, struct migrate_stream **out)
 {
     struct migrate_stream *s = calloc(1, sizeof *s);
     struct sink nowhere = {0};
@@ -72,6 +72,7 @@ enum err migrate_stream_open(struct set *set, unsigned db, struct slice key, str
 
     check(s != NULL);
     s->key = key;
+    s->dialect = dialect;
     e = set_view_open_key(set, db, key, &s->slot, &s->view);
     if (e == OK)
         e = walk(s, &nowhere, &s->bytes);

@@ -8,6 +8,7 @@
 #include "base/err.h"
 #include "base/slice.h"
 #include "engine/set/set.h"
+#include "persistence/rdb/rdb.h"
 #include "server/net/remote.h"
 
 struct migrate_stream;
@@ -16,7 +17,8 @@ struct migrate_stream;
  * The value of `key` as it is now. ERR_NOT_FOUND: it is not there; ERR_BUSY: it is being changed all the time (nobody changes a busy
  * key); errors of the disk. May take as long as reading the value does.
  */
-enum err migrate_stream_open(struct set *set, unsigned db, struct slice key, struct migrate_stream **out) WARN_UNUSED;
+enum err migrate_stream_open(struct set *set, unsigned db, struct slice key, enum rdb_dialect dialect,
+                             struct migrate_stream **out) WARN_UNUSED;
 void migrate_stream_close(struct migrate_stream *s); /* NULL is fine */
 
 /* Sends `command` (RESTORE or RESTORE-ASKING), key, ttl, payload and perhaps REPLACE. Can be repeated on another connection. */

@@ -2,7 +2,7 @@
  * full_sync_rdb.c - a whole copy to replicas that cannot continue, and take no files (full_sync_files.c): an RDB file of a view, sent while
  * writes go on.
  *
- * (1) One copy at a time; replicas that wait when it begins share it, as far as they take the same framing: "$EOF:mark"
+ * (1) One copy at a time; replicas that wait when it begins share it, as far as they take the same dialect and framing: "$EOF:mark"
  *     for those that said so, a file with its length first for the others.
  * (2) The log is held from the view's position until the last of them is online, so the stream goes on where the file ends.
  * (3) Behind the mark nothing is sent until the replica's first ACK: a real replica does not find the mark otherwise.
@@ -27,6 +27,7 @@
 #include "persistence/vfs.h"
 #include "persistence/wal_reader.h"
 #include "server/client/clients.h"
+#include "server/conf/config.h"
 #include "server/replication/full_sync_files.h"
 #include "server/replication/repl_priv.h"
 #include "server/script/library.h"
@@ -38,6 +39,7 @@ struct copy {
     struct replica *group[REPL_COPY_GROUP_MAX];
     size_t count;
     bool by_eof, no_keys;
+    enum rdb_dialect dialect;
     int file;      /* the spool of a copy with its length; -1 */
     char path[VFS_PATH_MAX];
     char mark[MARK_BYTES + 1];
@@ -158,7 +160,7 @@ int repl_selected_at(struct repl *r, lsn_t lsn)
 static enum err save(struct copy *c, struct set_view *view, const struct history *h, lsn_t lsn)
 {
     struct rdb_save_options options = {
-        .push = push_bytes, .context = c, .compress = true, .no_keys = c->no_keys,
+        .push = push_bytes, .context = c, .dialect = c->dialect, .compress = true, .no_keys = c->no_keys,
         .redis_version = "7.2.4", .now_ms = node_now(c->repl->node),
         .repl_id = slice_str(h->replid), .repl_offset = lsn, .repl_db = repl_selected_at(c->repl, lsn)};
     struct library_set *libraries = libraries_ref(c->repl->node);
@@ -277,15 +279,24 @@ static void copy(struct copy *c)
 
 /* ---- The thread ---- */
 
+/* A replica gets what it can read. For redis-cli --rdb, which does not say who will read the file, rdb-format decides. */
+static enum rdb_dialect dialect_for(struct repl *r, const struct replica *p)
+{
+    if (p->reads_valkey)
+        return RDB_FOR_VALKEY;
+    return p->rdb_only ? (enum rdb_dialect)config_int(node_config(r->node), "rdb-format") : RDB_FOR_REDIS;
+}
+
 /* Under list_lock: those that wait and take what the first of them takes. */
 static void gather(struct copy *c)
 {
     for (struct replica *p = c->repl->replicas; p != NULL && c->count < REPL_COPY_GROUP_MAX; p = p->next) {
         if (p->gone || p->in_copy || p->state != REPLICA_WAITS || ship_takes(c->repl, p) ||
-            (c->count > 0 && (p->capa_eof != c->by_eof || p->no_keys != c->no_keys)))
+            (c->count > 0 && (p->capa_eof != c->by_eof || p->no_keys != c->no_keys || dialect_for(c->repl, p) != c->dialect)))
             continue;
         c->by_eof = p->capa_eof;
         c->no_keys = p->no_keys;
+        c->dialect = dialect_for(c->repl, p);
         p->in_copy = true;
         c->group[c->count++] = p;
     }

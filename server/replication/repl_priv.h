@@ -57,6 +57,7 @@ struct replica {
     char ip[REPL_IP_MAX];  /* REPLCONF ip-address; "" */
     bool capa_eof, capa_psync2, rdb_only, no_acks;
     bool no_keys;          /* REPLCONF rdb-filter-only: of a copy it wants functions at most, and there are none */
+    bool reads_valkey;     /* REPLCONF version: it is Valkey 9 or later, or Cairn */
     bool listed;           /* PSYNC was accepted */
     bool gone;             /* the connection has ended: the feed thread frees it */
     bool in_copy;          /* full_sync_rdb.c or full_sync_files.c works for it */

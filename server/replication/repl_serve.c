@@ -163,7 +163,11 @@ static enum err option_take(struct replica *p, struct slice name, struct slice v
         if (value.size > 0 && !slice_is(value, "functions"))
             return ERR_INVALID;
         p->no_keys = true;
-    } else if (!slice_is(name, "version")) { /* Valkey's and Cairn's replicas name one; all get the same format */
+    } else if (slice_is(name, "version")) { /* Redis does not send it */
+        const uint8_t *dot = memchr(value.data, '.', value.size);
+
+        p->reads_valkey = dot != NULL && num_parse_i64(slice_of(value.data, (size_t)(dot - value.data)), &number) && number >= 9;
+    } else {
         return ERR_NOT_FOUND;
     }
     return OK;

@@ -134,7 +134,7 @@ static enum err write_view(struct save *s, struct set_view *view, int fd, struct
     const struct rdb_save_options options = {
         .push = file_push, .context = &file, .compress = config_bool(config, "rdbcompression"),
         .no_checksum = !config_bool(config, "rdbchecksum"), .redis_version = REDIS_VERSION, .now_ms = node_now(s->node),
-        .progress = on_progress, .progress_context = s};
+        .dialect = (enum rdb_dialect)config_int(config, "rdb-format"), .progress = on_progress, .progress_context = s};
     const struct node_functions *functions = node_functions(s->node);
     struct rdb_save_options o = options;
     enum err e;

@@ -90,9 +90,9 @@ static enum err decode(struct slice bytes, unsigned type, struct collected *c)
     return e;
 }
 
-static void round_trip(struct collected *first, uint8_t marks)
+static void round_trip(struct collected *first, uint8_t marks, enum rdb_dialect dialect)
 {
-    struct rdb_value v = {.type = first->type, .marks = marks, .context = first, .next = give,
+    struct rdb_value v = {.type = first->type, .dialect = dialect, .marks = marks, .context = first, .next = give,
                           .count = first->type == OBJ_STRING ? first->string_bytes : first->count - (first->type == OBJ_STREAM)};
     struct collected second = {0};
     struct rdb_output out;
@@ -115,7 +115,7 @@ static void value(const uint8_t *data, size_t size)
 
     /* What is pending in groups is written in another order than it is read: streams without groups. */
     if (decode(slice_of(data + 1, size - 1), data[0], &c) == OK && (c.type != OBJ_STREAM || c.last_kind == STREAM_PART_HEAD))
-        round_trip(&c, OBJ_MARK_MIXED | (data[0] & OBJ_MARK_LARGE));
+        round_trip(&c, OBJ_MARK_MIXED | (data[0] & OBJ_MARK_LARGE), size % 2 == 0 ? RDB_FOR_REDIS : RDB_FOR_VALKEY);
     buf_append(&payload, data, size);
     rdb_payload_finish(&payload, 0);
     check(rdb_payload_verify(buf_slice(&payload)) == OK);
