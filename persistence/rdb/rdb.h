@@ -21,6 +21,8 @@ enum {
 enum rdb_dialect { RDB_FOR_REDIS, RDB_FOR_VALKEY };
 
 enum rdb_opcode {
+    RDB_KEY_META = 243,    /* Redis 8.6: data that modules have attached to the next key */
+    RDB_SLOT_IMPORT = 243, /* Valkey 9: an atomic slot migration into the node that wrote the file */
     RDB_SLOT_INFO = 244,
     RDB_FUNCTION2 = 245,
     RDB_FUNCTION = 246,
@@ -61,6 +63,7 @@ enum rdb_type {
     RDB_HASH_TIMED_LISTPACK = 25,
     RDB_STREAM_LISTPACKS_4 = 26,  /* Redis 8.6: idempotent producers */
     RDB_STREAM_LISTPACKS_5 = 27,  /* Redis 8.8: released entries */
+    RDB_ARRAY = 28,               /* Redis 8.8 */
     RDB_HASH_VALKEY = 278,        /* fields may expire: Valkey 9 (rdb_type_number) */
     RDB_OPCODES = 240, /* from here on no types */
 };

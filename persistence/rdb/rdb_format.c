@@ -33,6 +33,7 @@ static const struct rdb_format formats[] = {
     [RDB_HASH_TIMED_LISTPACK] = {"hash with field expiry", OBJ_HASH_TIMED, rdb_decode_hash_timed_pack, NULL, RDB_ALONE, 0},
     [RDB_STREAM_LISTPACKS_4] = {"stream (version 4)", OBJ_STREAM, rdb_decode_stream, NULL, 0, 0},
     [RDB_STREAM_LISTPACKS_5] = {"stream (version 5)", OBJ_STREAM, rdb_decode_stream, NULL, 0, 0},
+    [RDB_ARRAY] = {.name = "array"},
     [RDB_HASH_VALKEY] = {"hash with field expiry", OBJ_HASH_TIMED, rdb_decode_hash_valkey, rdb_encode_hash_valkey, RDB_ALONE, 0},
 };
 

@@ -160,9 +160,11 @@ static void count_key(struct load *l)
 
 static enum err leave_out(struct load *l, struct rdb_reader *r, const struct rdb_item *item)
 {
-    TRY(l->options->unknown(l->options->hooks, item->db, item->name, rdb_type_name(item->type)));
+    bool known_type = rdb_type_of(item->type, &l->type);
+
+    TRY(l->options->unknown(l->options->hooks, item->db, item->name, known_type ? "key outside database 0" : rdb_type_name(item->type)));
     l->figures->unknown++;
-    return rdb_reader_skip(r);
+    return known_type ? rdb_reader_value(r, NULL) : rdb_reader_skip(r);
 }
 
 static enum err load_key(struct load *l, struct rdb_reader *r, const struct rdb_item *item)
@@ -170,6 +172,8 @@ static enum err load_key(struct load *l, struct rdb_reader *r, const struct rdb_
     const struct rdb_sink sink = {.context = l, .begin = begin, .part = part};
     enum err e;
 
+    if (l->options->unknown != NULL && l->options->only_db_0 && item->db > 0)
+        return leave_out(l, r, item);
     if (item->db >= l->options->databases)
         return err_set(ERR_INVALID, "offset %llu: database %u, and there are %u here (option \"databases\")",
                        (unsigned long long)rdb_reader_offset(r), item->db, l->options->databases);
@@ -207,6 +211,8 @@ static enum err take(struct load *l, struct rdb_reader *r, const struct rdb_item
         return o->aux != NULL ? o->aux(o->hooks, item->name, item->value) : OK;
     case RDB_ITEM_RESIZE:
         return OK;
+    case RDB_ITEM_SLOT_IMPORT:
+        return o->slot_import != NULL ? o->slot_import(o->hooks, item->name, item->value) : OK;
     case RDB_ITEM_FUNCTION:
         return o->function != NULL ? o->function(o->hooks, item->value)
                                    : err_set(ERR_INVALID, "offset %llu: a function library is not taken",

@@ -20,6 +20,7 @@ struct set;
 struct rdb_load_options {
     struct set *set;
     unsigned databases; /* that the file may name */
+    bool only_db_0;     /* a cluster node: keys of other databases go to `unknown` */
     unsigned first;     /* database 0 of the file is this one: the stage of engine/set/stage.h; 0: as they are named */
     lsn_t lsn;         /* > 0: the position that all keys get */
     msec_t now_ms;
@@ -31,8 +32,9 @@ struct rdb_load_options {
     /* What is no key; each may be NULL. An error ends the load. */
     enum err (*aux)(void *context, struct slice name, struct slice value);
     enum err (*function)(void *context, struct slice source); /* a library; NULL: a file that has one is refused */
-    /* A key of a type that rdb_type_of does not know: OK leaves it out. NULL: the file is refused. */
-    enum err (*unknown)(void *context, unsigned db, struct slice name, const char *type);
+    enum err (*slot_import)(void *context, struct slice job, struct slice slots); /* RDB_ITEM_SLOT_IMPORT */
+    /* A key that this node cannot hold; what: the name of its type, or its place. OK leaves it out. NULL: the file is refused. */
+    enum err (*unknown)(void *context, unsigned db, struct slice name, const char *what);
     /* Every few thousand keys and at the end. An error ends the load. */
     enum err (*progress)(void *context, uint64_t keys, uint64_t bytes);
     void *hooks;

@@ -113,6 +113,43 @@ static enum err skip_module_aux(struct rdb_reader *r)
     return rdb_skip_module(&r->in);
 }
 
+static enum err skip_key_meta(struct rdb_reader *r)
+{
+    uint64_t count;
+    uint32_t class;
+
+    TRY(rdb_get_length(&r->in, &count));
+    while (count-- > 0) {
+        TRY(rdb_get_u32(&r->in, &class));
+        TRY(rdb_skip_module(&r->in));
+    }
+    return OK;
+}
+
+static enum err read_slot_import(struct rdb_reader *r, struct rdb_item *item)
+{
+    uint8_t slots[SLOTS / 8] = {0};
+    uint64_t ranges, first, last;
+
+    item->kind = RDB_ITEM_SLOT_IMPORT;
+    TRY(get_kept(r, &r->name, &item->name));
+    TRY(rdb_get_length(&r->in, &ranges));
+    if (ranges > SLOTS)
+        return rdb_bad(&r->in, "a slot import of %llu ranges", (unsigned long long)ranges);
+    while (ranges-- > 0) {
+        TRY(rdb_get_length(&r->in, &first));
+        TRY(rdb_get_length(&r->in, &last));
+        if (first > last || last >= SLOTS)
+            return rdb_bad(&r->in, "a slot import with an invalid range");
+        for (uint64_t slot = first; slot <= last; slot++)
+            slots[slot / 8] |= (uint8_t)(1U << slot % 8);
+    }
+    buf_clear(&r->value);
+    buf_append(&r->value, slots, sizeof slots);
+    item->value = buf_slice(&r->value);
+    return OK;
+}
+
 static enum err read_select(struct rdb_reader *r)
 {
     uint64_t db;
@@ -150,6 +187,8 @@ static enum err read_attribute(struct rdb_reader *r, uint8_t opcode, struct rdb_
         return OK;
     case RDB_MODULE_AUX:
         return skip_module_aux(r);
+    case RDB_KEY_META:
+        return r->version < RDB_VERSION_VALKEY ? skip_key_meta(r) : ERR_NOT_FOUND;
     case RDB_SELECTDB:
         return read_select(r);
     case RDB_SLOT_INFO:
@@ -175,6 +214,8 @@ static enum err read_item(struct rdb_reader *r, uint8_t opcode, struct rdb_item 
         item->kind = RDB_ITEM_RESIZE;
         TRY(rdb_get_length(&r->in, &item->keys));
         return rdb_get_length(&r->in, &item->expires);
+    case RDB_SLOT_IMPORT:
+        return read_slot_import(r, item);
     case RDB_FUNCTION2:
         item->kind = RDB_ITEM_FUNCTION;
         return get_kept(r, &r->value, &item->value);

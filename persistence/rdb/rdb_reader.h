@@ -32,6 +32,7 @@ enum rdb_item_kind {
     RDB_ITEM_AUX,      /* name, value: "repl-id", "redis-ver" ... */
     RDB_ITEM_RESIZE,   /* db, keys, expires: a hint */
     RDB_ITEM_FUNCTION, /* value: the source of a function library */
+    RDB_ITEM_SLOT_IMPORT, /* name: of a migration into the Valkey that wrote the file; value: one bit for each slot, set for its own */
     RDB_ITEM_KEY,      /* db, name, type, expire_ms, idle_s, freq; its value is next */
 };
 

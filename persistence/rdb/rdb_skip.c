@@ -10,6 +10,7 @@
 #include "persistence/rdb/rdb_input.h"
 
 enum module_kind { MODULE_END, MODULE_SIGNED, MODULE_UNSIGNED, MODULE_FLOAT, MODULE_DOUBLE, MODULE_STRING }; /* never renumber */
+enum array_kind { ARRAY_STRING, ARRAY_INTEGER, ARRAY_DOUBLE, ARRAY_SHORT_STRING };                            /* never renumber */
 
 /* l: a length or number. s: a string. 8: 8 bytes. (...): a number, and so many times what stands inside. */
 static const struct {
@@ -54,6 +55,35 @@ enum err rdb_skip_module(struct rdb_input *in)
     }
 }
 
+static enum err skip_array_element(struct rdb_input *in)
+{
+    uint64_t number, kind;
+
+    TRY(rdb_get_length(in, &number)); /* its index */
+    TRY(rdb_get_length(in, &kind));
+    switch (kind) {
+    case ARRAY_STRING:
+    case ARRAY_SHORT_STRING: return skip_string(in);
+    case ARRAY_INTEGER:
+    case ARRAY_DOUBLE: return rdb_get_u64(in, &number);
+    default: return rdb_bad(in, "an array's element of unknown kind %llu", (unsigned long long)kind);
+    }
+}
+
+/* count, 1 if the index of the last insertion follows or else 0, [that index], elements */
+static enum err skip_array(struct rdb_input *in)
+{
+    uint64_t count, has_index, index;
+
+    TRY(rdb_get_length(in, &count));
+    TRY(rdb_get_length(in, &has_index));
+    if (has_index != 0)
+        TRY(rdb_get_length(in, &index));
+    while (count-- > 0)
+        TRY(skip_array_element(in));
+    return OK;
+}
+
 /* Behind the bracket that closes the one before `parts`. */
 static const char *behind(const char *parts)
 {
@@ -89,6 +119,8 @@ enum err rdb_skip(struct rdb_input *in, unsigned type)
 {
     uint64_t id;
 
+    if (type == RDB_ARRAY)
+        return skip_array(in);
     if (type == RDB_MODULE_2) {
         TRY(rdb_get_length(in, &id));
         return rdb_skip_module(in);

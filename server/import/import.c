@@ -73,6 +73,7 @@ enum err import_prepare(struct node *n, struct import **out)
     check(i != NULL);
     i->fd = -1;
     i->node = n;
+    i->unknown = (struct rdb_left_out){.dir = n->dir, .name = "import-unknown.txt"};
     i->skip_unknown = config_bool(n->config, "import-skip-unknown");
     e = import_find(i, n);
     if (e == OK || e == ERR_NOT_FOUND)
@@ -93,8 +94,8 @@ void import_free(struct import *i)
     if (i == NULL)
         return;
     import_shut(i);
-    if (i->unknown_list != NULL)
-        fclose(i->unknown_list);
+    rdb_left_out_close(&i->unknown);
+    slot_imports_fini(&i->slot_imports);
     for (size_t f = 0; f < i->count; f++)
         free(i->files[f].path);
     free(i->files);
@@ -168,6 +169,27 @@ static enum err on_unknown(void *context, unsigned db, struct slice name, const 
     return OK;
 }
 
+/* Redis does not write the end of a migration into its append-only files, so its start counts only in an RDB file that stands alone. */
+static enum err on_aux(void *context, struct slice name, struct slice value)
+{
+    struct import *i = context;
+    struct slot_command c;
+
+    if (i->count > 1)
+        return OK;
+    slot_command_of_aux(name, value, &c);
+    return slot_imports_apply(&i->slot_imports, &c);
+}
+
+static enum err on_slot_import(void *context, struct slice job, struct slice slots)
+{
+    struct import *i = context;
+    struct slot_command c;
+
+    slot_command_of_item(job, slots, &c);
+    return slot_imports_apply(&i->slot_imports, &c);
+}
+
 static enum err take_library(void *context, struct slice source)
 {
     struct import *i = context;
@@ -180,6 +202,7 @@ static enum err load_base(struct import *i, struct node *n, const struct import_
 {
     struct rdb_load_options options = {.set = n->set, .databases = n->databases, .now_ms = node_now(n),
                                        .drop_expired = i->count == 1 && f->base, .pull = import_pull, .context = i,
+                                       .only_db_0 = node_is_cluster(n), .aux = on_aux, .slot_import = on_slot_import,
                                        .progress = on_progress, .function = take_library, .unknown = on_unknown, .hooks = i};
     struct rdb_load_figures figures;
     enum err e;
@@ -250,7 +273,7 @@ enum err import_rest(struct import *i, struct node *n)
         else if (e == OK && !done && i->current > 0)
             e = import_open(i, f);
         if (e == OK && !done)
-            e = import_aof(i, n, f, i->current + 1 == i->count);
+            e = import_aof(i, n, i->current + 1 == i->count);
         import_shut(i);
         if (e != OK)
             return e == ERR_CLOSED ? e : err_context(e, "import of %s", f->path);
@@ -260,6 +283,7 @@ enum err import_rest(struct import *i, struct node *n)
     }
     i->current = 0;
     TRY(import_unknown_end(i));
+    TRY(import_drop_unfinished_slots(i, n));
     TRY(set_drain(n->set));
     import_note(n, i);
     TRY(import_mark_remove(n));

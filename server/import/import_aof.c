@@ -9,10 +9,12 @@
 
 #include "base/check.h"
 #include "base/log.h"
+#include "engine/set/set.h"
 #include "persistence/wal.h"
 #include "server/conf/config.h"
 #include "server/import/import_priv.h"
 #include "server/node/node_priv.h"
+#include "server/replication/slot_keys.h"
 #include "server/run/execute.h"
 #include "server/run/registry.h"
 #include "server/run/resp.h"
@@ -35,6 +37,7 @@ struct player {
     uint64_t offset; /* of text.data[0] in the file */
     uint64_t multi_offset;
     bool torn;
+    bool multi_split; /* a part of the open transaction has been applied */
 };
 
 static enum err bad(const struct player *p, size_t at, const char *what, struct slice detail)
@@ -60,6 +63,54 @@ static bool is_unknown(struct player *p, size_t at, const struct slice *argv, si
     return true;
 }
 
+/* ---- Commands about whole slots (server/replication/slot_command.h) ---- */
+
+/* Runs a command that is not in the file. */
+static enum err run_own(struct player *p, const struct slice *argv, size_t argc)
+{
+    buf_clear(&p->out);
+    p->x.now_ms = CLOCK_MS;
+    if (execute(&p->x, &p->session, argv, argc, (struct slice){0}, NULL, &p->out) != EXECUTE_DONE || p->out.data[0] == '-')
+        return err_set(ERR_IO, "cannot delete the keys of a slot: %.*s", (int)p->out.size, (const char *)p->out.data);
+    return wal_pending_bytes(p->node->wal) > PENDING_BYTES_MAX ? wal_write(p->node->wal) : OK;
+}
+
+static enum err delete_key(void *context, struct slice key)
+{
+    return run_own(context, (const struct slice[]){SLICE_LITERAL("DEL"), key}, 2);
+}
+
+static enum err delete_slots(struct player *p, const uint8_t slots[SLOTS / 8])
+{
+    unsigned selected = p->session.db;
+    enum err e = OK;
+
+    for (p->session.db = 0; p->session.db < p->node->databases && e == OK; p->session.db++)
+        if (set_keys(p->node->set, p->session.db) > 0)
+            e = slot_keys_each(p->node->set, p->session.db, slots, delete_key, p);
+    p->session.db = selected;
+    return e;
+}
+
+static enum err run_slot_command(struct player *p, size_t at, const struct slice *argv, size_t argc)
+{
+    struct slot_command c;
+
+    slot_command_parse(argv, argc, &c);
+    if (slot_imports_apply(&p->import->slot_imports, &c) != OK)
+        return err_context(ERR_CORRUPT, "offset %llu", (unsigned long long)(p->offset + at));
+    if (c.action != SLOT_DELETE_KEYS)
+        return OK;
+    if (!p->session.multi.open)
+        return delete_slots(p, c.slots);
+    p->multi_split = true; /* the commands that are queued come first */
+    TRY(run_own(p, &SLICE_LITERAL("EXEC"), 1));
+    TRY(delete_slots(p, c.slots));
+    return run_own(p, &SLICE_LITERAL("MULTI"), 1);
+}
+
+/* ---- The file ---- */
+
 static enum err run(struct player *p, size_t at, const struct resp_request *request)
 {
     const struct slice *argv = p->words.words + request->first;
@@ -67,18 +118,22 @@ static enum err run(struct player *p, size_t at, const struct resp_request *requ
 
     if (request->argc == 0)
         return bad(p, at, "an empty command", SLICE_LITERAL(""));
+    if (slot_command_is(argv, request->argc))
+        return run_slot_command(p, at, argv, request->argc);
     if (is_unknown(p, at, argv, request->argc))
         return OK;
-    if (p->import->unknown > 0 && !p->import->skip_unknown && !slice_is(argv[0], "SELECT"))
+    if (p->import->unknown.count > 0 && !p->import->skip_unknown && !slice_is(argv[0], "SELECT"))
         return OK; /* the data are refused anyway: only the list is wanted */
-    if (slice_is(argv[0], "MULTI"))
+    if (slice_is(argv[0], "MULTI")) {
         p->multi_offset = p->offset + at;
+        p->multi_split = false;
+    }
     buf_clear(&p->out);
     p->x.now_ms = CLOCK_MS;
     if (execute(&p->x, &p->session, argv, request->argc, (struct slice){0}, NULL, &p->out) != EXECUTE_DONE)
         return bad(p, at, "a command that waits: ", argv[0]);
     reply = buf_slice(&p->out);
-    if (reply.size > 2 && reply.data[0] == '-' && p->import->unknown > 0) { /* it needs what was left out */
+    if (reply.size > 2 && reply.data[0] == '-' && p->import->unknown.count > 0) { /* it needs what was left out */
         import_unknown(p->import, p->session.db, request->argc > 1 ? argv[1] : (struct slice){0},
                        "command without its key", p->offset + at);
     } else if (reply.size > 2 && reply.data[0] == '-') {
@@ -172,9 +227,9 @@ static enum err settle_end(struct player *p, bool last)
 {
     uint64_t end = p->session.multi.open ? p->multi_offset : p->offset;
 
-    if ((!p->torn && !p->session.multi.open) || (p->import->unknown > 0 && !p->import->skip_unknown))
+    if ((!p->torn && !p->session.multi.open) || (p->import->unknown.count > 0 && !p->import->skip_unknown))
         return OK;
-    if (!last || !config_bool(p->node->config, "aof-load-truncated"))
+    if (!last || (p->session.multi.open && p->multi_split) || !config_bool(p->node->config, "aof-load-truncated"))
         return err_set(ERR_CORRUPT, "offset %llu: the file ends within a %s", (unsigned long long)end,
                        p->session.multi.open ? "transaction" : "command");
     log_event(LOG_WARNING, "import: torn end left out: position=%llu of file=%s", (unsigned long long)end,
@@ -182,30 +237,53 @@ static enum err settle_end(struct player *p, bool last)
     return OK;
 }
 
-enum err import_aof(struct import *i, struct node *n, const struct import_file *f, bool last)
+static void player_init(struct player *p, struct import *i, struct node *n)
 {
-    struct player p = {.import = i, .node = n, .offset = i->taken};
     uint64_t seed;
+
+    *p = (struct player){.import = i, .node = n, .offset = i->taken};
+    check(getrandom(&seed, sizeof seed, 0) == sizeof seed);
+    executor_init(&p->x, n, seed, true);
+    session_init(&p->session, n, NULL);
+    p->session.is_primary = p->session.is_loader = p->session.authenticated = true;
+    resp_init(&p->parser, UINT32_MAX);
+    p->parser.authenticated = true;
+}
+
+/* Makes what was run durable, unless e is an error. Returns the outcome. */
+static enum err player_fini(struct player *p, enum err e)
+{
+    if (e == OK)
+        e = wal_sync_to(p->node->wal, wal_tail(p->node->wal));
+    session_fini(&p->session);
+    executor_fini(&p->x);
+    resp_fini(&p->parser);
+    resp_words_free(&p->words);
+    buf_free(&p->text);
+    buf_free(&p->out);
+    return e;
+}
+
+enum err import_aof(struct import *i, struct node *n, bool last)
+{
+    struct player p;
     enum err e;
 
-    (void)f;
-    check(getrandom(&seed, sizeof seed, 0) == sizeof seed);
-    executor_init(&p.x, n, seed, true);
-    session_init(&p.session, n, NULL);
-    p.session.is_primary = p.session.is_loader = p.session.authenticated = true;
-    resp_init(&p.parser, UINT32_MAX);
-    p.parser.authenticated = true;
+    player_init(&p, i, n);
     buf_append_slice(&p.text, buf_slice(&i->rest));
     e = read_all(&p);
-    if (e == OK)
-        e = settle_end(&p, last);
-    if (e == OK)
-        e = wal_sync_to(n->wal, wal_tail(n->wal));
-    session_fini(&p.session);
-    executor_fini(&p.x);
-    resp_fini(&p.parser);
-    resp_words_free(&p.words);
-    buf_free(&p.text);
-    buf_free(&p.out);
-    return e;
+    return player_fini(&p, e == OK ? settle_end(&p, last) : e);
+}
+
+enum err import_drop_unfinished_slots(struct import *i, struct node *n)
+{
+    uint8_t slots[SLOTS / 8];
+    struct player p;
+
+    if (i->slot_imports.jobs.size == 0)
+        return OK;
+    log_event(LOG_WARNING, "import: leaving out the keys of slots that the node had not finished importing; their source has them");
+    slot_imports_slots(&i->slot_imports, slots);
+    player_init(&p, i, n);
+    return player_fini(&p, delete_slots(&p, slots));
 }

@@ -4,11 +4,11 @@
 #ifndef CAIRN_SERVER_IMPORT_PRIV_H
 #define CAIRN_SERVER_IMPORT_PRIV_H
 
-#include <stdio.h>
-
 #include "base/buf.h"
 #include "base/err.h"
 #include "base/types.h"
+#include "persistence/rdb/rdb_left_out.h"
+#include "server/replication/slot_imports.h"
 
 struct node;
 
@@ -28,8 +28,8 @@ struct import {
     uint64_t taken;            /* bytes of its RDB part */
     struct buf libraries;      /* of functions in it */
     uint64_t keys, expired, commands;
-    uint64_t unknown;          /* keys and commands that this version cannot take */
-    FILE *unknown_list;
+    struct rdb_left_out unknown;      /* keys and commands that this version cannot take */
+    struct slot_imports slot_imports; /* atomic migrations into the node that wrote the files */
     bool skip_unknown;         /* import-skip-unknown */
     msec_t began_ms, logged_ms;
 };
@@ -68,6 +68,8 @@ enum err import_progress(struct import *i, uint64_t keys, uint64_t bytes) WARN_U
  * server/import/import_aof.c: runs the commands of the current file, which is open; i->rest comes first. last: of all files, whose torn
  * end is cut (aof-load-truncated). ERR_CORRUPT with the offset; ERR_CLOSED.
  */
-enum err import_aof(struct import *i, struct node *n, const struct import_file *f, bool last) WARN_UNUSED;
+enum err import_aof(struct import *i, struct node *n, bool last) WARN_UNUSED;
+/* After the last file: deletes the keys of slot migrations that had not finished. Their source still has them. */
+enum err import_drop_unfinished_slots(struct import *i, struct node *n) WARN_UNUSED;
 
 #endif

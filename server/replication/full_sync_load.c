@@ -8,6 +8,7 @@
  *     log change in one step (engine/set/stage.h).
  * (2) Behind the mark nothing comes before the first ACK; behind a length the stream follows at once.
  * (3) The primary hears a newline every second, so that it does not take the loading for silence.
+ * (4) A key that this node cannot hold fails the full sync, unless replica-skip-unapplied allows leaving it out.
  */
 #include <stdio.h>
 #include <string.h>
@@ -17,10 +18,13 @@
 #include "base/num.h"
 #include "engine/set/set.h"
 #include "engine/set/stage.h"
+#include "persistence/rdb/rdb_left_out.h"
 #include "persistence/rdb/rdb_load.h"
+#include "server/conf/config.h"
 #include "server/pubsub/tracking.h"
 #include "server/replication/full_sync_receive.h"
 #include "server/replication/repl_priv.h"
+#include "server/replication/repl_unapplied.h"
 #include "server/script/library.h"
 
 enum { MARK_BYTES = 40, KEEPALIVE_MS = 1000 };
@@ -36,6 +40,8 @@ struct load {
     int selected;          /* in the stream at lsn; -1: none */
     msec_t told_ms;
     struct buf libraries; /* of functions, in an RDB file; those of a copy by files follow in the stream */
+    struct rdb_left_out left_out;
+    struct slot_imports imports; /* that a Redis or Valkey master is running */
 };
 
 static enum err pull(void *context, uint8_t *out, size_t room, size_t *got)
@@ -65,12 +71,40 @@ static enum err pull(void *context, uint8_t *out, size_t room, size_t *got)
 static enum err aux(void *context, struct slice name, struct slice value)
 {
     struct load *l = context;
+    struct slot_command c;
     int64_t db;
 
-    if (slice_is(name, "repl-stream-db") && num_parse_i64(value, &db) && db >= 0 &&
-        db < node_databases(l->wire->repl->node))
-        l->selected = (int)db;
-    return OK;
+    if (slice_is(name, "repl-stream-db") && num_parse_i64(value, &db) && db >= 0)
+        l->selected = db < SET_DATABASES_MAX ? (int)db : SET_DATABASES_MAX - 1; /* also one that this node does not have */
+    slot_command_of_aux(name, value, &c);
+    return slot_imports_apply(&l->imports, &c);
+}
+
+static enum err slot_import(void *context, struct slice job, struct slice slots)
+{
+    struct load *l = context;
+    struct slot_command c;
+
+    slot_command_of_item(job, slots, &c);
+    return slot_imports_apply(&l->imports, &c);
+}
+
+static enum err unknown(void *context, unsigned db, struct slice name, const char *what)
+{
+    enum { NAME_SHOWN_MAX = 60 };
+    struct load *l = context;
+    struct node *n = l->wire->repl->node;
+    int shown = (int)(name.size < NAME_SHOWN_MAX ? name.size : NAME_SHOWN_MAX);
+
+    if (config_bool(node_config(n), "replica-skip-unapplied")) {
+        rdb_left_out_add(&l->left_out, db, name, what);
+        return OK;
+    }
+    if (db > 0 && node_is_cluster(n))
+        return err_set(ERR_INVALID, "key \"%.*s\" is in database %u, and a cluster has only database 0; see replica-skip-unapplied", shown,
+                       (const char *)name.data, db);
+    return err_set(ERR_INVALID, "key \"%.*s\": a value of type %s is not taken; see replica-skip-unapplied", shown,
+                   (const char *)name.data, what);
 }
 
 static enum err function(void *context, struct slice source)
@@ -157,7 +191,7 @@ static enum err receive_rdb(struct load *l)
     const struct rdb_load_options options = {
         .set = set, .databases = node_databases(r->node), .first = set_stage_first(set), .lsn = 1,
         .now_ms = node_now(r->node), .pull = pull, .context = l, .aux = aux, .function = function, .progress = progress,
-        .hooks = l};
+        .only_db_0 = node_is_cluster(r->node), .unknown = unknown, .slot_import = slot_import, .hooks = l};
     struct rdb_load_figures figures;
     struct buf rest = {0};
     enum err e;
@@ -166,6 +200,10 @@ static enum err receive_rdb(struct load *l)
     if (e == OK)
         e = ending(l, &rest);
     buf_free(&rest);
+    rdb_left_out_close(&l->left_out);
+    if (e == OK && l->left_out.count > 0)
+        log_event(LOG_WARNING, "full_sync_left_out keys=%llu list=%s/%s", (unsigned long long)l->left_out.count, l->left_out.dir,
+                  l->left_out.name);
     if (e == OK)
         log_event(LOG_NOTICE, "primary_copy_received keys=%llu bytes=%llu", (unsigned long long)figures.keys,
                   (unsigned long long)figures.bytes);
@@ -179,9 +217,26 @@ static enum err reset_log(void *context)
     return wal_reset(l->wire->repl->wal, l->replid, l->lsn, l->selected);
 }
 
+/* The keys are in place: the function libraries and the master's slot imports follow. */
+static void take_the_rest(struct load *l)
+{
+    struct repl *r = l->wire->repl;
+    struct slot_imports before = r->imports;
+
+    r->imports = l->imports;
+    l->imports = before;
+    if (before.jobs.size > 0 || r->imports.jobs.size > 0)
+        repl_imports_changed(r);
+    if (libraries_replace(r->node, &l->libraries) == OK)
+        return;
+    log_event(LOG_WARNING, "primary_copy_functions_refused error=\"%s\"", err_text());
+    repl_unapplied_note(r, SLICE_LITERAL("FUNCTION"), SLICE_LITERAL("a library of the master does not load here"));
+}
+
 enum err repl_load_run(struct repl_wire *w, const char *replid, lsn_t lsn)
 {
-    struct load l = {.wire = w, .replid = replid, .lsn = lsn, .selected = -1, .told_ms = clock_steady_ms()};
+    struct load l = {.wire = w, .replid = replid, .lsn = lsn, .selected = -1, .told_ms = clock_steady_ms(),
+                     .left_out = {.dir = node_dir(w->repl->node), .name = "full-sync-unknown.txt"}};
     struct set *set = node_set(w->repl->node);
     msec_t began = l.told_ms;
     char text[512];
@@ -195,9 +250,10 @@ enum err repl_load_run(struct repl_wire *w, const char *replid, lsn_t lsn)
         e = l.by_files ? receive_run(w->repl->receive, w, l.id, lsn, &l.selected) : receive_rdb(&l);
     if (e == OK)
         e = set_stage_commit(set, replid, lsn, reset_log, &l);
-    if (e == OK && libraries_replace(w->repl->node, &l.libraries) != OK)
-        log_event(LOG_WARNING, "primary_copy_functions_refused error=\"%s\"", err_text());
+    if (e == OK)
+        take_the_rest(&l);
     buf_free(&l.libraries);
+    slot_imports_fini(&l.imports);
     if (e != OK) {
         snprintf(text, sizeof text, "%s", err_text());
         if (set_stage_clear(set) != OK)

@@ -16,6 +16,7 @@ struct applier {
     struct repl *repl;
     struct executor x;
     struct session session;
+    unsigned databases; /* that the master may write to: one in a cluster */
     struct buf out; /* the reply, which nobody gets */
 
     /* Of the link thread's */
@@ -23,6 +24,12 @@ struct applier {
     unsigned db;           /* selected in the stream */
     bool ack_now;          /* the primary asked for an ACK */
 };
+
+/* Whether this node has the database that is selected in the stream. */
+static inline bool applier_has_database(const struct applier *a)
+{
+    return a->db < a->databases;
+}
 
 /* seed: of the executor's generator. The thread that uses it may wait. */
 void applier_init(struct applier *a, struct repl *repl, uint64_t seed);
@@ -38,7 +45,7 @@ enum err applier_run(struct applier *a, const struct command *command, const str
 /* For the link thread: locks the slots, runs, puts the frame with the primary's bytes (raw) into the log. plan: of these words. */
 void applier_one(struct applier *a, const struct slice *argv, size_t argc, struct slice raw, const struct plan *plan);
 
-/* MULTI .. EXEC, both included: one frame, if that can be. raw: the bytes of all. */
+/* MULTI .. EXEC, both included, as one frame. raw: the bytes of all. Either function may apply nothing and set needs_full_sync. */
 struct stream_transaction {
     const struct slice *words;
     const struct resp_request *requests;

@@ -274,7 +274,7 @@ static enum err psync(struct repl_wire *w, const struct repl_peer_history *prima
     failover = r->failover_psync;
     pthread_mutex_unlock(&r->link_lock);
     words[count++] = SLICE_LITERAL("PSYNC");
-    fresh = !failover && repl_damage_wants_copy(r, primary);
+    fresh = !failover && (r->needs_full_sync || repl_damage_wants_copy(r, primary));
     words[count++] = slice_str(fresh ? "?" : h.replid);
     words[count++] = slice_str(fresh ? "-1" : offset);
     if (failover)
@@ -352,6 +352,8 @@ static enum err talk(struct repl_wire *w)
         e = repl_lost_ask(w, &primary);
     if (e == OK)
         e = repl_source_check(w, &primary);
+    if (e == OK)
+        e = repl_imports_recall(r, primary.is_cairn);
     if (e == OK)
         e = psync(w, &primary, &request, &line);
     buf_free(&request);
@@ -481,6 +483,7 @@ static void one_link(struct repl *r, const char *host, int port, unsigned genera
     if (w.fd >= 0)
         close(w.fd);
     buf_free(&w.in);
+    slot_imports_fini(&r->imports);
 }
 
 static void pause_ms(struct repl *r, unsigned generation, msec_t ms)

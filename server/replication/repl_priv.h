@@ -23,6 +23,7 @@
 #include "server/replication/full_sync_frame.h"
 #include "server/replication/repl.h"
 #include "server/replication/repl_text.h"
+#include "server/replication/slot_imports.h"
 
 struct client;
 struct wal_reader;
@@ -110,6 +111,8 @@ struct repl {
     bool failover_psync;      /* the next PSYNC says FAILOVER */
     char link_error[REPL_ERROR_MAX]; /* why the last link ended; one line */
     unsigned copies_unfit;    /* the link thread's: copies in a row that hold what is not taken here */
+    bool needs_full_sync;     /* the link thread's: the next command of the stream is too large to apply */
+    struct slot_imports imports; /* the link thread's, while a link lasts: what a Redis or Valkey master is importing */
     struct lost_writes_sum lost;
     pthread_t link_thread;
     bool link_running;
@@ -244,6 +247,14 @@ size_t repl_apply_threads(struct repl *r);
 /* ---- full_sync_load.c ---- */
 /* Receives a whole copy that is replid's at lsn and puts it into the place of the data. *db: selected in the stream. */
 enum err repl_load_run(struct repl_wire *w, const char *replid, lsn_t lsn) WARN_UNUSED;
+
+/* ---- repl_slot_marks.c; for the link thread ---- */
+/* Before PSYNC: reads r->imports from its file. */
+enum err repl_imports_recall(struct repl *r, bool master_is_cairn) WARN_UNUSED;
+/* Saves r->imports and reports its slots to the cluster service. Ends the process if the disk fails. */
+void repl_imports_changed(struct repl *r);
+/* Forgets failed imports whose keys the master has deleted. */
+void repl_imports_tidy(struct repl *r);
 
 /* ---- repl_source.c ---- */
 /* At the start: reads the file. Returns whether the log was following another node when the process ended. */

@@ -12,6 +12,7 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "base/log.h"
 #include "engine/set/set.h"
 #include "persistence/atomic_file.h"
 #include "persistence/vfs.h"
@@ -75,6 +76,8 @@ void repl_source_remove(struct repl *r)
     atomic_store(&r->keeps_data, false);
     vfs_path(path, node_dir(r->node), ROLE_FILE);
     (void)unlink(path); /* absent is fine; left over only means one more history than needed */
+    if (slot_imports_save(&(struct slot_imports){0}, node_dir(r->node)) != OK) /* the imports of the former master have ended */
+        log_event(LOG_WARNING, "slot_imports_left_behind error=\"%s\"", err_text());
 }
 
 enum err repl_source_forget(struct repl *r)

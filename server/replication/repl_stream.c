@@ -119,7 +119,7 @@ static bool is_word(const struct ahead *a, const struct resp_request *q, const c
 /* The memory of the next `count` commands is fetched, all misses at once. */
 static void fetch(struct stream *st, size_t count)
 {
-    if (count > 1)
+    if (count > 1 && applier_has_database(&st->a))
         execute_prefetch(&st->a.x, st->a.db, st->ahead->plans + st->ahead->next, count, false);
 }
 
@@ -197,7 +197,7 @@ static bool apply_ahead(struct stream *st)
     size_t bytes;
     struct wave wave = wave_at_front(st, &bytes);
 
-    if (repl_lanes_want(st->lanes, &wave)) {
+    if (applier_has_database(&st->a) && repl_lanes_want(st->lanes, &wave)) {
         apply_wave(st, &wave, bytes);
         return true;
     }
@@ -260,7 +260,7 @@ static enum err step(struct stream *st)
         applier_one(&st->a, a->words.words + q->first, q->argc, q->raw, plan);
     }
     w->in_at = end;
-    return OK;
+    return st->repl->needs_full_sync ? err_set(ERR_RANGE, "the master has deleted too many keys at once; a full sync follows") : OK;
 }
 
 /* ---- Acknowledging ---- */
@@ -323,6 +323,8 @@ enum err repl_stream_run(struct repl_wire *w)
     enum err e;
 
     TRY(repl_source_note(r));
+    TRY(repl_unapplied_check(r)); /* a full sync may have left something out */
+    r->needs_full_sync = false;
     applier_init(&st.a, r, 2);
     st.ahead = &st.aheads[0];
     st.coming = &st.aheads[1];

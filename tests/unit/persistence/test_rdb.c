@@ -322,6 +322,9 @@ static enum err show_file(struct slice bytes, size_t piece, struct buf *out)
     rdb_reader_open(&options, &r);
     while ((e = rdb_reader_next(r, &item)) == OK) {
         switch (item.kind) {
+        case RDB_ITEM_SLOT_IMPORT:
+            ck_abort_msg("no file of these tests has a slot import");
+            break;
         case RDB_ITEM_AUX:
             break;
         case RDB_ITEM_RESIZE:

@@ -1,0 +1,52 @@
+/*
+ * rdb_left_out.c - writes the list. Key names are quoted as redis-cli quotes them, so each entry stays on one line.
+ */
+#include "persistence/rdb/rdb_left_out.h"
+
+#include <errno.h>
+#include <limits.h>
+#include <string.h>
+
+#include "base/log.h"
+
+enum { KEY_SHOWN_MAX = 1024 };
+
+static void quote(struct slice key, struct buf *out)
+{
+    buf_clear(out);
+    buf_append_byte(out, '"');
+    for (size_t i = 0; i < key.size && i < KEY_SHOWN_MAX; i++) {
+        if (key.data[i] == '"' || key.data[i] == '\\')
+            buf_append_format(out, "\\%c", key.data[i]);
+        else if (key.data[i] >= ' ' && key.data[i] < 127)
+            buf_append_byte(out, key.data[i]);
+        else
+            buf_append_format(out, "\\x%02x", key.data[i]);
+    }
+    buf_append_str(out, key.size > KEY_SHOWN_MAX ? "\"..." : "\"");
+    buf_append_byte(out, 0);
+}
+
+void rdb_left_out_add(struct rdb_left_out *list, unsigned db, struct slice key, const char *what)
+{
+    quote(key, &list->key);
+    if (list->count == 0) {
+        char path[PATH_MAX];
+
+        snprintf(path, sizeof path, "%s/%s", list->dir, list->name);
+        list->file = fopen(path, "we");
+        if (list->file == NULL)
+            log_event(LOG_WARNING, "import: cannot write %s: %s", path, strerror(errno));
+    }
+    if (list->file != NULL && list->count < RDB_LEFT_OUT_LINES_MAX)
+        fprintf(list->file, "db %u %s %s\n", db, what, (const char *)list->key.data);
+    list->count++;
+}
+
+void rdb_left_out_close(struct rdb_left_out *list)
+{
+    if (list->file != NULL && fclose(list->file) != 0)
+        log_event(LOG_WARNING, "import: %s/%s is not complete: %s", list->dir, list->name, strerror(errno));
+    list->file = NULL;
+    buf_free(&list->key);
+}
