@@ -26,6 +26,7 @@ static void usage(void)
 {
     puts("Usage: cairn-server [/path/to/node.conf | -] [--directive value ...]\n"
          "       cairn-server --config /path/to/node.toml [--directive value ...]\n"
+         "       cairn-server --check-config /path/to/node.conf [--directive value ...]\n"
          "       cairn-server -v | --version\n"
          "       cairn-server -h | --help\n"
          "       cairn-server --help-options\n"
@@ -196,6 +197,7 @@ int main(int argc, char **argv)
 {
     struct config *config;
     struct options o;
+    bool only_check = argc > 1 && strcmp(argv[1], "--check-config") == 0;
     int code;
 
     allocator_begin();
@@ -214,10 +216,15 @@ int main(int argc, char **argv)
         return 0;
     }
     config = config_new();
-    if (config_load(config, argc, argv) != OK) {
+    if (config_load(config, argc - only_check, argv + only_check) != OK) {
         fprintf(stderr, "%s\n", err_text());
         config_free(config);
         return 1;
+    }
+    if (only_check) {
+        config_report(config);
+        config_free(config);
+        return 0;
     }
     options_from(&o, config);
     log_level_set((enum log_level)config_int(config, "loglevel"));

@@ -1,12 +1,13 @@
 """The configuration files, users and replication streams of Redis 8 and Valkey 9, as the real servers write them."""
 import os
+import subprocess
 from collections.abc import Callable
 
 from harness import dump
 from harness.peers import redis8, valkey9
 from harness.replicas import follow, syncs, wait_caught_up
 from harness.runner import equal, test, true
-from harness.server import Server, temporary_folder
+from harness.server import SUBJECT, Server, redis, temporary_folder
 
 NEWER_VALUES = {"maxmemory-policy": "allkeys-lrm", "notify-keyspace-events": "KEoc", "repl-diskless-load": "flush-before-load",
                 "shutdown-on-sigterm": "safe", "rdma-port": "6380"}
@@ -35,6 +36,16 @@ def _() -> None:
             equal(c.must("CONFIG", "GET", name)[1].decode(), value)
         for words in ("allkeys-lrm evict as", "such events are not sent", "safe has no effect", "rdma-port 6380 has no effect"):
             true(words in server.log_tail(1000), f"the log says: {words}")
+
+
+@test("every directive in CONFIG GET * of Redis 7.0, Redis 8 and Valkey 9 is accepted with the value that it has there")
+def _() -> None:
+    for peer in (redis, redis8, valkey9):
+        theirs = settings_of(peer)
+        true(len(theirs) > 150, "the peer lists its directives")
+        path = written("".join(f'{name} "{value}"\n' for name, value in {**theirs, "dir": temporary_folder()}.items() if value != ""))
+        done = subprocess.run([SUBJECT, "--check-config", path], capture_output=True, text=True, timeout=60)
+        equal(done.returncode, 0, done.stderr)
 
 
 @test("users that Valkey 9 has saved keep their rights, comments are skipped, and a limit to some databases is refused")

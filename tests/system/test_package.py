@@ -171,7 +171,7 @@ def _() -> None:
         return set(subprocess.run(["bash", "-c", complete, *words], capture_output=True, text=True, check=True).stdout.split())
 
     commands = completed("", "", "1")
-    equal(len(commands), 11)
+    equal(len(commands), 12)
     for command in commands:
         true(command in page, f"cairn-snapshot.1 lacks {command}")
         printed = subprocess.run([program, command, "--help"], capture_output=True, text=True, check=True).stdout

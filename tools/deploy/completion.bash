@@ -5,7 +5,7 @@ _cairn_server() {
     case $word in
     -*) # a row of the list is: | `name` | ...
         # shellcheck disable=SC2016
-        mapfile -t COMPREPLY < <(compgen -W "--help --version --help-options --config $(
+        mapfile -t COMPREPLY < <(compgen -W "--help --version --help-options --check-config --config $(
             "${COMP_WORDS[0]}" --help-options 2>/dev/null | sed -n 's/^| `\([a-z0-9-]*\)`.*/--\1/p')" -- "$word") ;;
     *)
         case $before in
@@ -35,7 +35,7 @@ _cairn_cluster() {
 _cairn_snapshot() {
     local word=${COMP_WORDS[COMP_CWORD]}
     if [ "$COMP_CWORD" -eq 1 ]; then
-        mapfile -t COMPREPLY < <(compgen -W "backup list log show verify prune restore push pull export import" -- "$word")
+        mapfile -t COMPREPLY < <(compgen -W "backup list log show verify prune restore push pull export import inspect" -- "$word")
     elif [[ $word == -* ]]; then
         mapfile -t COMPREPLY < <(compgen -W "$("${COMP_WORDS[0]}" "${COMP_WORDS[1]}" --help 2>/dev/null |
             grep -o -- '--[a-z-]*' | sort -u)" -- "$word")

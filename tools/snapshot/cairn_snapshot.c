@@ -24,6 +24,7 @@ static const struct part {
     {"pull", part_pull, "copy it back"},
     {"export", part_export, "write a backup as an RDB file"},
     {"import", part_import, "put the keys of an RDB or append-only file into a running node"},
+    {"inspect", part_inspect, "report what Cairn does not support in a running Redis or Valkey, or in a dump"},
 };
 
 enum { PARTS = sizeof parts / sizeof *parts };

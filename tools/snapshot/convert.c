@@ -5,6 +5,7 @@
  */
 #include "tools/snapshot/parts.h"
 
+#include "tools/snapshot/dump_file.h"
 #include "tools/snapshot/folder.h"
 #include "tools/snapshot/helper.h"
 #include "tools/snapshot/keys.h"
@@ -15,14 +16,13 @@
 #include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
-#include <sys/stat.h>
 #include <unistd.h>
 
 #define DUMP_NAME "dump.rdb"
 
-static const char *server_program, *until_text, *before_text, *owner_name;
+static const char *server_program, *until_text, *before_text, *owner_name, *format = "redis";
 static struct link_options asked;
-static bool key_replace, added_masters;
+static bool key_replace, added_masters, skip_unknown;
 
 /* ---- export ---- */
 
@@ -90,6 +90,8 @@ static enum err export_all(const struct repository *r, const struct plan *plan, 
     if (plan->backup->cluster)
         TRY(gather(r, plan, h));
     TRY(keys_count(helper_link(h), &keys));
+    TRY(link_ask(helper_link(h), &reply, "CONFIG", "SET", "rdb-format", format));
+    answer_free(&reply);
     TRY(link_ask(helper_link(h), &reply, "SAVE"));
     answer_free(&reply);
     vfs_path(path, dir, DUMP_NAME);
@@ -117,6 +119,8 @@ static enum err export(const char **words, size_t count)
     enum err e;
 
     (void)count;
+    if (strcmp(format, "redis") != 0 && strcmp(format, "valkey") != 0)
+        return err_set(ERR_INVALID, "--format %s: the format must be redis or valkey", format);
     TRY(until_merge(&until_text, before_text));
     o.until = until_text;
     TRY(repository_open(words[0], REPOSITORY_READ, &r));
@@ -146,6 +150,7 @@ int part_export(int argc, char **argv)
         UNTIL_BEFORE_ROW(&before_text),
         OWNER_ROW(&owner_name),
         PLAN_ADDED_ROW(&added_masters),
+        {"--format", NULL, OPTION_TEXT, &format, "WORD", "redis (the default), or valkey if Valkey 9 is to read hashes with expiring fields"},
         {"--server", NULL, OPTION_TEXT, &server_program, "FILE", "the cairn-server that reads the backup (the one beside this program)"},
     };
     static const struct command_words c = {
@@ -157,27 +162,6 @@ int part_export(int argc, char **argv)
 }
 
 /* ---- import ---- */
-
-/* What a server looks for at its first start: an RDB file, the folder of an append-only file, or the single file of Redis 6. */
-static enum err offer(const char *path, const char *dir)
-{
-    char real[VFS_PATH_MAX], to[VFS_PATH_MAX], magic[5] = "";
-    struct stat s;
-    FILE *f;
-
-    if (realpath(path, real) == NULL || stat(real, &s) != 0)
-        return repository_failed(path);
-    if (!S_ISDIR(s.st_mode)) {
-        f = fopen(real, "re");
-        if (f == NULL)
-            return repository_failed(path);
-        if (fread(magic, sizeof magic, 1, f) != 1)
-            magic[0] = '\0';
-        fclose(f);
-    }
-    vfs_path(to, dir, S_ISDIR(s.st_mode) ? "appendonlydir" : memcmp(magic, "REDIS", 5) == 0 ? DUMP_NAME : "appendonly.aof");
-    return symlink(real, to) == 0 ? OK : repository_failed(to);
-}
 
 static enum err import_all(struct helper *h)
 {
@@ -205,22 +189,19 @@ static enum err import_all(struct helper *h)
 
 static enum err import(const char **words, size_t count)
 {
-    enum { DATABASES = 16384 };
-    char dir[VFS_PATH_MAX];
-    const struct helper_options o = {.program = server_program, .dir = dir, .databases = DATABASES};
-    struct helper *h;
+    struct findings unknown = {.keys_shown_max = FINDINGS_KEYS_SHOWN};
+    struct dump_file dump;
     enum err e;
 
     (void)count;
-    TRY(helper_folder(NULL, dir));
-    e = offer(words[0], dir);
-    if (e == OK)
-        e = helper_start(&o, &h);
-    if (e == OK) {
-        e = import_all(h);
-        helper_stop(h);
-    }
-    folder_remove(dir);
+    TRY(dump_file_open(&dump, words[0], server_program, &unknown));
+    findings_end(&unknown);
+    if (unknown.counts[FINDING_KEY] > 0 && !skip_unknown)
+        e = err_set(ERR_INVALID, "%" PRIu64 " keys or commands are not supported, so nothing was imported. --skip-unknown leaves them out",
+                    unknown.counts[FINDING_KEY]);
+    else
+        e = import_all(dump.server);
+    dump_file_close(&dump);
     return e;
 }
 
@@ -228,6 +209,7 @@ int part_import(int argc, char **argv)
 {
     static const struct option_row rows[] = {
         {"--replace", NULL, OPTION_FLAG, &key_replace, NULL, "overwrite keys and function libraries that are there"},
+        {"--skip-unknown", NULL, OPTION_FLAG, &skip_unknown, NULL, "leave out keys and commands that Cairn does not support"},
         {"--server", NULL, OPTION_TEXT, &server_program, "FILE", "the cairn-server that reads the file (the one beside this program)"},
     };
     static const struct command_words c = {

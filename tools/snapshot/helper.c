@@ -69,10 +69,10 @@ static bool beside(const char *of, const char *name, char out[VFS_PATH_MAX])
     return snprintf(out, VFS_PATH_MAX, "%s/%s%s", real, of, name) < VFS_PATH_MAX && access(out, X_OK) == 0;
 }
 
-static void program_find(const struct helper_options *o, char out[VFS_PATH_MAX])
+void helper_program(const char *named, char out[VFS_PATH_MAX])
 {
-    if (o->program != NULL)
-        snprintf(out, VFS_PATH_MAX, "%s", o->program);
+    if (named != NULL)
+        snprintf(out, VFS_PATH_MAX, "%s", named);
     else if (!beside("", "cairn-server", out) && !beside("../", "cairn-server", out))
         snprintf(out, VFS_PATH_MAX, "cairn-server");
 }
@@ -91,7 +91,8 @@ static void become_server(const struct helper *h, const struct helper_options *o
     }
     execlp(program, program, "--port", "0", "--unixsocket", h->socket, "--unixsocketperm", "700", "--dir", o->dir, "--databases", databases,
            "--appendonly", "yes", "--appendfsync", "no", "--daemonize", "no", "--disk-free-min", "0",
-           "--enable-debug-command", o->reads_all ? "local" : "no", (char *)NULL);
+           "--enable-debug-command", o->reads_all ? "local" : "no", "--import-skip-unknown", o->skips_unknown ? "yes" : "no",
+           (char *)NULL);
     fprintf(stderr, "%s cannot be started: %s. --server names the program\n", program, strerror(errno));
     _exit(1);
 }
@@ -150,7 +151,7 @@ enum err helper_start(const struct helper_options *o, struct helper **out)
     check(h != NULL);
     h->process = -1;
     h->timeout_s = o->reads_all ? READ_ALL_TIMEOUT_S : TIMEOUT_S;
-    program_find(o, program);
+    helper_program(o->program, program);
     e = helper_folder(NULL, h->folder);
     if (e == OK) {
         vfs_path(h->socket, h->folder, "socket");

@@ -15,7 +15,11 @@ struct helper_options {
     const char *dir;     /* its data folder */
     uint64_t databases;
     bool reads_all; /* it allows DEBUG DIGEST, and its answers may take hours */
+    bool skips_unknown; /* import-skip-unknown */
 };
+
+/* The path of the server that is run. named: as `program` above. */
+void helper_program(const char *named, char out[VFS_PATH_MAX]);
 
 /* Returns when it has loaded its data. Its log's last line goes with an error. */
 enum err helper_start(const struct helper_options *o, struct helper **out) WARN_UNUSED;

@@ -15,6 +15,7 @@ int part_prune(int argc, char **argv);
 int part_restore(int argc, char **argv);
 int part_export(int argc, char **argv);
 int part_import(int argc, char **argv);
+int part_inspect(int argc, char **argv);
 int part_push(int argc, char **argv);
 int part_pull(int argc, char **argv);
 
