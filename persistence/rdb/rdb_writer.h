@@ -1,5 +1,5 @@
 /*
- * rdb_writer.h - an RDB file of version RDB_VERSION, or of RDB_VERSION_VALKEY for Valkey, written piece by piece to whatever takes the bytes.
+ * rdb_writer.h - an RDB file (version RDB_VERSION or RDB_VERSION_VALKEY), written piece by piece to whatever takes the bytes.
  *
  *     rdb_writer_open(&options, &w)                     the header
  *     rdb_writer_aux(w, name, value) ...                as many as wanted, rdb_writer_function

@@ -70,7 +70,8 @@ const struct option option_table[] = {
     I("timeout", NULL, 0, "0", 0, INT32_MAX, "Close a client after it has been idle for this many seconds. 0 disables the timeout."),
     M("proto-max-bulk-len", NULL, 0, "512mb", MB, ANY, "The maximum size of a string value or of one argument."),
     M("client-query-buffer-limit", NULL, 0, "1gb", MB, ANY, "The maximum size of a client's unprocessed input."),
-    Z("client-output-buffer-limit", OPTION_LIST, 0, "normal 0 0 0 slave 268435456 67108864 60 pubsub 33554432 8388608 60", shape_output_limits,
+    Z("client-output-buffer-limit", OPTION_LIST, 0, "normal 0 0 0 slave 268435456 67108864 60 pubsub 33554432 8388608 60",
+      shape_output_limits,
       "Limits on unsent replies, in groups of four: client class, hard limit, soft limit, and seconds above the soft limit."),
     Z("maxmemory-clients", OPTION_STRING, 0, "0", shape_memory_or_percent,
       "The memory that all clients together may use, in bytes or as a percentage of `maxmemory`. Above it, the largest clients are "
@@ -395,7 +396,7 @@ const struct option option_table[] = {
     S("log-format", NULL, OTHER_IDLE, "legacy", "The server log always has the format of Redis."),
     S("log-timestamp-format", NULL, OTHER_IDLE, "legacy", "The server log always has the format of Redis."),
     S("rdb-version-check", NULL, OTHER, "strict", "Newer files are read if Cairn knows all their value types."),
-    S("tls-auth-clients-user", NULL, OTHER_IDLE, "", "A client certificate does not log a user in."),
+    S("tls-auth-clients-user", NULL, OTHER_IDLE, "off", "A client certificate does not log a user in."),
     I("tls-auto-reload-interval", NULL, OTHER_IDLE, "0", 0, ANY, "Use `CONFIG SET tls-cert-file` to reload the certificates."),
     B("lua-enable-insecure-api", "lua-enable-deprecated-api", OTHER_IDLE, "no", "The deprecated Lua functions are never available."),
     S("hash-seed", NULL, OTHER, "", "It does not apply to Cairn."),

@@ -268,9 +268,7 @@ enum err import_rest(struct import *i, struct node *n)
         if (f->base && i->count == 1)
             e = commands_follow(i, &more);
         done = !more;
-        if (e == OK && !done && i->current == 0 && i->taken == 0)
-            e = import_open(i, f);
-        else if (e == OK && !done && i->current > 0)
+        if (e == OK && !done && (i->current > 0 || i->taken == 0))
             e = import_open(i, f);
         if (e == OK && !done)
             e = import_aof(i, n, i->current + 1 == i->count);

@@ -34,7 +34,7 @@ struct import {
     msec_t began_ms, logged_ms;
 };
 
-/* server/import/import_find.c: fills i->files. ERR_NOT_FOUND: there is nothing; others: named on purpose and not there, a damaged manifest. */
+/* import_find.c: fills i->files. ERR_NOT_FOUND: there is nothing; others: named on purpose and not there, a damaged manifest. */
 enum err import_find(struct import *i, struct node *n) WARN_UNUSED;
 
 /* ---- server/import/import_folder.c ---- */

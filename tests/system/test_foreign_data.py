@@ -5,7 +5,7 @@ import shutil
 from harness import dump
 from harness.cluster import take_all_slots
 from harness.peers import redis8, valkey9
-from harness.replicas import follow, syncs, wait_caught_up, wait_linked
+from harness.replicas import syncs, wait_caught_up, wait_linked
 from harness.resp import Connection
 from harness.runner import equal, test, true
 from harness.server import DidNotStart, Server, wait_until
@@ -127,7 +127,8 @@ def _() -> None:
             middle = [("FUNCTION", "LOAD", "REPLACE", library(version))] if version % 2 else [("SWAPDB", 1, 3), ("FLUSHALL",)]
             others = [words for db in (1, 2, 3) for words in (("SELECT", db), ("SADD", f"set {version}", *range(200)),
                                                               *[("SET", f"{version} {i}", i) for i in range(version * db % 7)])]
-            m.pipeline([("MULTI",), ("SET", "a", version), *middle, *others, ("SELECT", 0), ("MSET", "a", version, "b", version), ("EXEC",)])
+            m.pipeline([("MULTI",), ("SET", "a", version), *middle, *others, ("SELECT", 0),
+                        ("MSET", "a", version, "b", version), ("EXEC",)])
 
             def arrived(wanted: bytes = b"%d" % version) -> bool:
                 a, b = r.must("MGET", "a", "b")

@@ -150,7 +150,8 @@ int part_export(int argc, char **argv)
         UNTIL_BEFORE_ROW(&before_text),
         OWNER_ROW(&owner_name),
         PLAN_ADDED_ROW(&added_masters),
-        {"--format", NULL, OPTION_TEXT, &format, "WORD", "redis (the default), or valkey if Valkey 9 is to read hashes with expiring fields"},
+        {"--format", NULL, OPTION_TEXT, &format, "WORD",
+         "redis (the default), or valkey if Valkey 9 is to read hashes with expiring fields"},
         {"--server", NULL, OPTION_TEXT, &server_program, "FILE", "the cairn-server that reads the backup (the one beside this program)"},
     };
     static const struct command_words c = {

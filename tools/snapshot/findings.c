@@ -33,7 +33,8 @@ void findings_add(struct findings *f, enum finding kind, const char *format, ...
 void findings_end(const struct findings *f)
 {
     if (f->counts[FINDING_KEY] > f->keys_shown_max)
-        printf("%" PRIu64 " more keys are not shown; \"cairn-snapshot inspect --limit N\" shows N\n", f->counts[FINDING_KEY] - f->keys_shown_max);
+        printf("%" PRIu64 " more keys are not shown; \"cairn-snapshot inspect --limit N\" shows N\n",
+               f->counts[FINDING_KEY] - f->keys_shown_max);
     fflush(stdout);
 }
 

@@ -215,7 +215,9 @@ static enum err inspect_node(struct inspection *i)
     static const struct {
         const char *name;
         enum err (*run)(struct inspection *i);
-    } parts[] = {{"commands", inspect_commands}, {"directives", inspect_directives}, {"functions", inspect_functions}, {"keys", inspect_keys}};
+    } parts[] = {
+        {"commands", inspect_commands}, {"directives", inspect_directives}, {"functions", inspect_functions}, {"keys", inspect_keys},
+    };
 
     printf("Inspecting %s\n", link_address(i->source));
     for (size_t k = 0; k < sizeof parts / sizeof *parts; k++) {
@@ -291,7 +293,8 @@ static enum err inspect(const char **words, size_t count)
     findings_end(&f);
     TRY(e);
     if (n[FINDING_KEY] + n[FINDING_COMMAND] + n[FINDING_DIRECTIVE] + n[FINDING_FUNCTION] > 0)
-        return err_set(ERR_INVALID, "not supported by Cairn: keys=%" PRIu64 " commands=%" PRIu64 " directives=%" PRIu64 " functions=%" PRIu64,
+        return err_set(ERR_INVALID,
+                       "not supported by Cairn: keys=%" PRIu64 " commands=%" PRIu64 " directives=%" PRIu64 " functions=%" PRIu64,
                        n[FINDING_KEY], n[FINDING_COMMAND], n[FINDING_DIRECTIVE], n[FINDING_FUNCTION]);
     if (n[FINDING_NOT_INSPECTED] > 0)
         return err_set(ERR_INVALID, "the inspection is incomplete, because the server refused commands");
@@ -307,9 +310,9 @@ int part_inspect(int argc, char **argv)
     };
     static const struct command_words c = {
         .usage = "inspect [OPTIONS] [FILE]",
-        .about = "Reports what Cairn does not support in a running Redis or Valkey: keys, the commands in INFO commandstats, directives and\n"
-                 "function libraries. In a cluster it visits every master. With FILE, it inspects an RDB file, an append-only file or an\n"
-                 "append-only directory instead, which it unpacks in TMPDIR. The exit status is 1 if anything is unsupported.\n",
+        .about = "Reports what Cairn does not support in a running Redis or Valkey: keys, the commands in INFO commandstats, directives\n"
+                 "and function libraries. In a cluster it visits every master. With FILE, it inspects an RDB file, an append-only file\n"
+                 "or an append-only directory instead, which it unpacks in TMPDIR. The exit status is 1 if anything is unsupported.\n",
         .rows = rows, .count = sizeof rows / sizeof *rows, .link = &asked, .least = 0, .most = 1};
 
     return part_run(&c, argc, argv, inspect);

@@ -4,6 +4,7 @@
  */
 #include "tools/snapshot/inspect_settings.h"
 
+#include "base/check.h"
 #include "persistence/atomic_file.h"
 #include "tools/snapshot/helper.h"
 
@@ -51,7 +52,14 @@ static enum err write_settings(const struct answer *settings, const bool *refuse
     return e;
 }
 
-/* *output: what the server printed, with a zero byte after it. */
+static const char *text_of(struct buf *b)
+{
+    buf_append_byte(b, '\0');
+    check(b->data != NULL);
+    return (const char *)b->data;
+}
+
+/* *output: what the server printed. */
 static enum err run_check(const char *program, const char *dir, bool *accepted, struct buf *output)
 {
     char found[VFS_PATH_MAX], settings[VFS_PATH_MAX], printed[VFS_PATH_MAX];
@@ -73,9 +81,7 @@ static enum err run_check(const char *program, const char *dir, bool *accepted, 
         return repository_failed(found);
     *accepted = WIFEXITED(status) && WEXITSTATUS(status) == 0;
     buf_clear(output);
-    TRY(atomic_file_read(vfs_posix(), dir, OUTPUT_FILE, OUTPUT_BYTES_MAX, output));
-    buf_append_byte(output, '\0');
-    return OK;
+    return atomic_file_read(vfs_posix(), dir, OUTPUT_FILE, OUTPUT_BYTES_MAX, output);
 }
 
 /* The refusal reads "... at line N\n>>> 'the line'\nthe reason\n". Returns N, or 0 if it is about no single line. */
@@ -115,14 +121,14 @@ enum err inspect_settings(const struct answer *settings, const char *program, co
     if (count == 0 || count > SETTINGS_MAX)
         return err_set(ERR_PROTOCOL, "CONFIG GET * returned %zu settings; 1 to %d are expected", count, SETTINGS_MAX);
     while ((e = write_settings(settings, refused, dir)) == OK && (e = run_check(program, dir, &accepted, &output)) == OK && !accepted) {
-        size_t line = report_refusal((const char *)output.data, f);
+        size_t line = report_refusal(text_of(&output), f);
 
         if (line == 0 || line > count || refused[line - 1])
             break;
         refused[line - 1] = true;
     }
     if (e == OK && accepted)
-        report_warnings((const char *)output.data, f);
+        report_warnings(text_of(&output), f);
     buf_free(&output);
     return e;
 }
