@@ -5,6 +5,9 @@
 
 #include "engine/store/rocksdb_structs.h"
 
+#if __has_include(<rocksdb/advanced_cache.h>) // RocksDB 8 has moved the class Cache there
+#include <rocksdb/advanced_cache.h>
+#endif
 #include <rocksdb/cache.h>
 #include <rocksdb/env.h>
 #include <rocksdb/file_system.h>

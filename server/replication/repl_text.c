@@ -104,10 +104,11 @@ static bool field(struct slice info, const char *name, struct slice *out)
 
 static void ancestor_add(struct history *h, struct slice id, struct slice end)
 {
-    struct history_ancestor *a = &h->ancestors[h->ancestors_count];
+    struct history_ancestor *a;
 
-    if (h->ancestors_count == HISTORY_ANCESTORS_MAX)
+    if (h->ancestors_count >= HISTORY_ANCESTORS_MAX)
         return;
+    a = &h->ancestors[h->ancestors_count];
     if (id_take(id, a->replid) && offset_take(end, &a->end))
         h->ancestors_count++;
 }
