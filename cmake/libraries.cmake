@@ -38,12 +38,13 @@ add_library(rocksdb INTERFACE)
 target_include_directories(rocksdb SYSTEM INTERFACE ${ROCKSDB_INCLUDE})
 target_link_libraries(rocksdb INTERFACE ${ROCKSDB_LIBRARY} snappy lz4 zstd bz2 z stdc++ m dl Threads::Threads)
 
-# Scripts run in LuaJIT's interpreter (server/script/interpreter.c says why).
-pkg_check_modules(LUAJIT REQUIRED luajit)
-find_library(LUAJIT_LIBRARY libluajit-5.1.a REQUIRED)
-add_library(luajit INTERFACE)
-target_include_directories(luajit SYSTEM INTERFACE ${LUAJIT_INCLUDE_DIRS})
-target_link_libraries(luajit INTERFACE ${LUAJIT_LIBRARY} m dl)
+# Lua 5.1 is linked statically, so that the linker can replace some of its functions with those of server/script/vm.c.
+pkg_check_modules(LUA REQUIRED lua5.1)
+find_library(LUA_LIBRARY liblua5.1.a REQUIRED)
+add_library(lua INTERFACE)
+target_include_directories(lua SYSTEM INTERFACE ${LUA_INCLUDE_DIRS})
+target_link_libraries(lua INTERFACE ${LUA_LIBRARY} m)
+target_link_options(lua INTERFACE LINKER:--wrap=luaH_set,--wrap=luaH_setnum,--wrap=luaS_newlstr,--wrap=lua_setmetatable)
 
 # jemalloc, except under sanitizers, which bring their own allocator.
 add_library(allocator INTERFACE)

@@ -293,6 +293,7 @@ static enum err begin(struct executor *x, struct call *c, const struct exec *pla
 /* OK: it is committed, or a watched key has changed. */
 static enum err run_transaction(struct executor *x, struct call *c, struct exec *plan, bool *touched)
 {
+    uint64_t random_scripts = c->session->random_scripts;
     enum err e;
 
     TRY(begin(x, c, plan, touched));
@@ -305,6 +306,8 @@ static enum err run_transaction(struct executor *x, struct call *c, struct exec 
         execute_commit(x, c->session);
     else
         execute_discard(x);
+    if (e == ERR_COLD || e == ERR_BUSY) /* its scripts will draw the same numbers again */
+        c->session->random_scripts = random_scripts;
     return e;
 }
 

@@ -77,7 +77,7 @@ static size_t push_array(lua_State *lua, struct slice reply, size_t at, int64_t 
 static size_t push_keyed(lua_State *lua, struct slice reply, size_t at, int64_t count, bool map)
 {
     lua_createtable(lua, 0, 1);
-    lua_createtable(lua, 0, count < INT32_MAX ? (int)count : 0);
+    lua_newtable(lua); /* as in Redis: a size given in advance would change the order of pairs() */
     for (int64_t i = 0; i < count; i++) {
         at += reply_to_lua(lua, slice_of(reply.data + at, reply.size - at));
         if (map)
@@ -198,16 +198,19 @@ static void write_line(struct call *c, char type, struct slice text)
     append_line(c->reply->out, text);
 }
 
-/* {err = text}; the text is on top. */
-static void write_error(struct call *c, lua_State *lua)
+void script_reply_error(struct call *c, struct slice text)
 {
-    struct slice text = text_at(lua, -1);
-
     while (text.size > 0 && (text.data[text.size - 1] == '\n' || text.data[text.size - 1] == '\r'))
         text.size--;
     if (c->reply->error_at == SIZE_MAX)
         c->reply->error_at = c->reply->out->size;
     write_line(c, '-', text);
+}
+
+/* {err = text}; the text is on top. */
+static void write_error(struct call *c, lua_State *lua)
+{
+    script_reply_error(c, text_at(lua, -1));
     push_field(lua, -2, ERROR_COUNTED);
     c->reply->counted = lua_toboolean(lua, -1);
     lua_pop(lua, 1);

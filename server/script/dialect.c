@@ -1,213 +1,322 @@
 /*
- * dialect.c - changes to the text of a script, so that LuaJIT takes it as Lua 5.1 does. Lines do not move.
+ * dialect.c - translates LuaJIT's additions to the syntax into Lua 5.1. No line changes its number.
  *
- * Frames: LuaJIT leaves the caller's frame for "return f(x)": the error of `return redis.call(...)` would have no place in the script. Of
- * what a script returns only the first value counts, so its own returns of a call are read as "return (f(x))", which is no tail call.
- * Those of functions inside the script stay as they are.
+ *   goto name, ::name::        an assignment that bytecode.c replaces with a jump
+ *   0b101, 0x1.8p3             the same number in decimal
+ *   names with bytes >= 0x80   an ASCII name that bytecode.c changes back
+ *   [[ a [[ b ]]               brackets of a higher level
+ *   a byte order mark, a first line that begins with #      nothing
  *
- * Escapes: to Lua 5.1 a backslash before any other character means that character: "%d\.%d", "\/". LuaJIT refuses some of them, and
- * knows \x, \z and \u.
+ * The rules for goto are those of Lua 5.2, and the interpreter's safety depends on them: a jump stays in its function, never enters
+ * a block, and never enters the scope of a local variable.
  */
-#include "server/script/script_priv.h"
+#include "server/script/dialect.h"
 
 #include <ctype.h>
+#include <inttypes.h>
+#include <stdio.h>
+#include <stdlib.h>
 
-enum token { TOKEN_END, TOKEN_NAME, TOKEN_STRING, TOKEN_SIGN };
+#include "base/check.h"
+#include "base/hash.h"
+#include "server/script/lexer.h"
 
-struct lexer {
-    const char *at, *end;
-    const char *token; /* where the last one begins; it ends at `at` */
+enum { BLOCKS_MAX = 200, NUMBER_BYTES_MAX = 100 }; /* Lua's parser nests no deeper */
+
+static const char keywords[] =
+    " and break do else elseif end false for function if in local nil not or repeat return then true until while ";
+
+struct block {
+    size_t start;      /* in the translated text */
+    size_t first_mark; /* those from here on are in this block, or in one inside it */
+    size_t locals;     /* how many `local` statements it has had so far */
+    bool is_function, is_enclosed;
 };
 
-static char peek(const struct lexer *l, size_t ahead)
+struct mark {
+    struct slice name;
+    size_t locals; /* of its block at this point; for a goto, of the block in which its label is looked for next */
+    bool is_label;
+    bool is_open; /* a label that is visible, or a goto that has not found its label */
+};
+
+struct translator {
+    struct lexer lexer;
+    struct dialect *out;
+    const uint8_t *copied; /* the original text up to here has been dealt with */
+    bool in_parameters;    /* the next ")" begins the body of a function */
+    size_t depth;
+    struct block blocks[BLOCKS_MAX];
+    struct mark marks[DIALECT_MARKS_MAX];
+};
+
+/* ---- The translated text ---- */
+
+static void copy_until(struct translator *t, const uint8_t *end)
 {
-    return (size_t)(l->end - l->at) > ahead ? l->at[ahead] : '\0';
+    buf_append(&t->out->text, t->copied, (size_t)(end - t->copied));
+    t->copied = end;
 }
 
-/* "[[" or "[==[": skips the long text and returns true; else stays. */
-static bool skip_long(struct lexer *l)
+/* Leaves out the original text from `begin` to the end of the last token, but for its line breaks. The caller appends what replaces it. */
+static struct buf *replace(struct translator *t, const uint8_t *begin)
 {
-    size_t level = 0, closing;
-    const char *at = l->at + 1;
+    copy_until(t, begin);
+    for (; t->copied < t->lexer.at; t->copied++)
+        if (*t->copied == '\n')
+            buf_append_byte(&t->out->text, '\n');
+    return &t->out->text;
+}
 
-    while (at < l->end && *at == '=') {
-        level++;
-        at++;
-    }
-    if (at >= l->end || *at != '[')
+static void insert(struct buf *text, size_t at, const char *word)
+{
+    size_t size = strlen(word);
+
+    (void)buf_reserve(text, size);
+    memmove(text->data + at + size, text->data + at, text->size - at);
+    memcpy(text->data + at, word, size);
+    text->size += size;
+}
+
+/* ---- Blocks, goto statements and labels ---- */
+
+static bool open_block(struct translator *t, bool is_function)
+{
+    if (t->depth == BLOCKS_MAX)
         return false;
-    for (at++; at < l->end; at++) {
-        if (*at != ']')
-            continue;
-        for (closing = 0; at + 1 + closing < l->end && at[1 + closing] == '=';)
-            closing++;
-        if (closing == level && at + 1 + closing < l->end && at[1 + closing] == ']') {
-            l->at = at + 2 + closing;
-            return true;
-        }
-    }
-    l->at = l->end;
+    copy_until(t, t->lexer.at);
+    t->blocks[t->depth++] = (struct block){.start = t->out->text.size, .first_mark = t->out->mark_count, .is_function = is_function};
     return true;
 }
 
-static void skip_blank(struct lexer *l)
+static struct mark *find_label(struct translator *t, struct slice name)
 {
-    while (l->at < l->end) {
-        if (isspace((unsigned char)*l->at)) {
-            l->at++;
-        } else if (peek(l, 0) == '-' && peek(l, 1) == '-') {
-            l->at += 2;
-            if (peek(l, 0) == '[' && skip_long(l))
-                continue;
-            while (l->at < l->end && *l->at != '\n')
-                l->at++;
-        } else {
-            return;
-        }
-    }
+    for (size_t i = t->blocks[t->depth - 1].first_mark; i < t->out->mark_count; i++)
+        if (t->marks[i].is_label && t->marks[i].is_open && slice_equal(t->marks[i].name, name))
+            return &t->marks[i];
+    return NULL;
 }
 
-static enum token next_token(struct lexer *l)
+/* Each goto of the block finds its label there, or goes on to the enclosing block. */
+static bool close_block(struct translator *t)
 {
-    char c;
+    const struct block *block = &t->blocks[t->depth - 1];
 
-    skip_blank(l);
-    l->token = l->at;
-    if (l->at == l->end)
-        return TOKEN_END;
-    c = *l->at;
-    if (isalnum((unsigned char)c) || c == '_') {
-        while (l->at < l->end && (isalnum((unsigned char)*l->at) || *l->at == '_'))
-            l->at++;
-        return TOKEN_NAME;
-    }
-    if (c == '"' || c == '\'') {
-        for (l->at++; l->at < l->end && *l->at != c; l->at++)
-            if (*l->at == '\\')
-                l->at++;
-        l->at = l->at < l->end ? l->at + 1 : l->end;
-        return TOKEN_STRING;
-    }
-    if (c == '[' && skip_long(l))
-        return TOKEN_STRING;
-    l->at++;
-    return TOKEN_SIGN;
-}
+    for (size_t i = block->first_mark; i < t->out->mark_count; i++) {
+        struct mark *jump = &t->marks[i];
+        const struct mark *label;
 
-static bool is(const struct lexer *l, const char *word)
-{
-    return slice_equal(slice_of(l->token, (size_t)(l->at - l->token)), slice_str(word));
-}
-
-/* How many blocks a word opens or closes. */
-static int blocks(const struct lexer *l)
-{
-    if (is(l, "function") || is(l, "do") || is(l, "if") || is(l, "repeat"))
-        return 1;
-    return is(l, "end") || is(l, "until") ? -1 : 0;
-}
-
-/* Behind a function's "function": skips its body. */
-static void skip_function(struct lexer *l)
-{
-    enum token t;
-
-    for (int open = 1; open > 0 && (t = next_token(l)) != TOKEN_END;)
-        if (t == TOKEN_NAME)
-            open += blocks(l);
-}
-
-static bool ends_return(const struct lexer *l, enum token t)
-{
-    return t == TOKEN_END || (t == TOKEN_SIGN && is(l, ";")) ||
-           (t == TOKEN_NAME && (is(l, "end") || is(l, "else") || is(l, "elseif") || is(l, "until")));
-}
-
-/* Behind "return": whether one expression follows that may be a call; *end is behind its last token. l stands at what ends it. */
-static bool returns_call(struct lexer *l, const char **end)
-{
-    int open = 0;
-    bool call = false, several = false;
-
-    for (;;) {
-        enum token t = next_token(l);
-
-        if (ends_return(l, t) && open <= 0) {
-            l->at = l->token;
-            return call && !several;
-        }
-        if (t == TOKEN_END)
+        if (jump->is_label || !jump->is_open)
+            continue;
+        label = find_label(t, jump->name);
+        if (label != NULL ? label->locals > jump->locals : block->is_function)
             return false;
-        if (t == TOKEN_NAME && is(l, "function"))
-            skip_function(l);
-        if (t == TOKEN_SIGN && strchr("({[", *l->token) != NULL)
-            open++;
-        if (t == TOKEN_SIGN && strchr(")}]", *l->token) != NULL)
-            open--;
-        several = several || (open == 0 && t == TOKEN_SIGN && *l->token == ',');
-        call = t == TOKEN_STRING || (t == TOKEN_SIGN && (*l->token == ')' || *l->token == '}'));
-        *end = l->at;
+        if (label != NULL)
+            t->out->labels[i] = (uint16_t)(label - t->marks);
+        else
+            jump->locals = block[-1].locals;
+        jump->is_open = label == NULL;
     }
-}
-
-bool dialect_frames(struct slice text, struct buf *out)
-{
-    struct lexer l = {.at = (const char *)text.data, .end = (const char *)text.data + text.size};
-    const char *copied = l.at, *end = NULL, *begin;
-    enum token t;
-
-    while ((t = next_token(&l)) != TOKEN_END) {
-        if (t != TOKEN_NAME)
-            continue;
-        if (is(&l, "function")) {
-            skip_function(&l);
-        } else if (is(&l, "return")) {
-            begin = l.at;
-            if (!returns_call(&l, &end))
-                continue;
-            buf_append(out, copied, (size_t)(begin - copied));
-            buf_append_byte(out, '(');
-            buf_append(out, begin, (size_t)(end - begin));
-            buf_append_byte(out, ')');
-            copied = end;
-        }
-    }
-    if (copied == (const char *)text.data)
-        return false;
-    buf_append(out, copied, (size_t)(l.end - copied));
+    for (size_t i = block->first_mark; i < t->out->mark_count; i++)
+        t->marks[i].is_open &= !t->marks[i].is_label;
+    t->depth--;
     return true;
 }
 
-/* A short string: its escapes that Lua 5.1 does not have lose their backslash. */
-static void append_string(struct buf *out, const char *at, const char *end)
+static bool add_mark(struct translator *t, const uint8_t *begin, struct slice name, bool is_label)
 {
-    while (at < end) {
-        if (*at != '\\' || at + 1 == end) {
-            buf_append_byte(out, (uint8_t)*at++);
-            continue;
-        }
-        if (isdigit((unsigned char)at[1]) || (at[1] != '\0' && strchr("abfnrtv\\\"'\n\r", at[1]) != NULL))
-            buf_append_byte(out, '\\');
-        buf_append_byte(out, (uint8_t)at[1]);
-        at += 2;
-    }
+    size_t number = t->out->mark_count;
+
+    if (number == DIALECT_MARKS_MAX)
+        return false;
+    t->marks[number] = (struct mark){.name = name, .locals = t->blocks[t->depth - 1].locals, .is_label = is_label, .is_open = true};
+    t->out->labels[number] = (uint16_t)number;
+    t->out->mark_count++;
+    /* Unlike "do", "repeat" can only begin a statement, so a mark in a wrong place is a syntax error. */
+    buf_append_format(replace(t, begin), " repeat %s%c%zu = true until true ", t->out->prefix, DIALECT_MARK, number);
+    return true;
 }
 
-bool dialect_escapes(struct slice text, struct buf *out)
+static bool read_name(struct lexer *l)
 {
-    struct lexer l = {.at = (const char *)text.data, .end = (const char *)text.data + text.size};
-    const char *copied = l.at;
-    enum token t;
+    return lexer_next_code(l) == TOKEN_NAME && !lexer_is_any(l, keywords);
+}
 
-    if (text.size == 0 || memchr(text.data, '\\', text.size) == NULL)
-        return false;
-    while ((t = next_token(&l)) != TOKEN_END) {
-        if (t != TOKEN_STRING || *l.token == '[')
-            continue;
-        buf_append(out, copied, (size_t)(l.token - copied));
-        append_string(out, l.token, l.at);
-        copied = l.at;
+/* Whether only labels and semicolons follow in this block. The condition after "until" still sees the block's variables. */
+static bool is_at_block_end(struct lexer l)
+{
+    for (int i = 0; i < DIALECT_MARKS_MAX; i++) {
+        if (lexer_next_code(&l) == TOKEN_END || lexer_is_any(&l, " end else elseif "))
+            return true;
+        if (!lexer_is(&l, ";") && !(lexer_is(&l, "::") && read_name(&l) && lexer_next_code(&l) == TOKEN_SIGN && lexer_is(&l, "::")))
+            return false;
     }
-    buf_append(out, copied, (size_t)(l.end - copied));
+    return false;
+}
+
+static bool translate_label(struct translator *t)
+{
+    struct block *block = &t->blocks[t->depth - 1];
+    const uint8_t *begin = t->lexer.token.data;
+    struct slice name;
+
+    if (!read_name(&t->lexer))
+        return false;
+    name = t->lexer.token;
+    if (lexer_next_code(&t->lexer) != TOKEN_SIGN || !lexer_is(&t->lexer, "::") || find_label(t, name) != NULL)
+        return false;
+    if (!block->is_enclosed && is_at_block_end(t->lexer)) { /* the scope of the block's variables ends before such a label */
+        copy_until(t, begin);
+        insert(&t->out->text, block->start, " do ");
+        buf_append_str(&t->out->text, " end ");
+        block->is_enclosed = true;
+        block->locals = 0;
+    }
+    return add_mark(t, begin, name, true);
+}
+
+/* "goto" is an ordinary name unless another name follows it. */
+static bool translate_goto(struct translator *t)
+{
+    const uint8_t *begin = t->lexer.token.data;
+    struct lexer ahead = t->lexer;
+
+    if (!read_name(&ahead))
+        return true;
+    t->lexer = ahead;
+    return add_mark(t, begin, ahead.token, false);
+}
+
+/* ---- Other tokens ---- */
+
+static bool is_ascii(struct slice text)
+{
+    for (size_t i = 0; i < text.size; i++)
+        if (text.data[i] >= 0x80)
+            return false;
     return true;
+}
+
+static bool translate_name(struct translator *t)
+{
+    const struct lexer *l = &t->lexer;
+
+    if (lexer_is(l, "goto"))
+        return translate_goto(t);
+    if (!is_ascii(l->token)) {
+        buf_append_format(replace(t, l->token.data), "%s%c", t->out->prefix, DIALECT_NAME);
+        for (size_t i = 0; i < l->token.size; i++)
+            buf_append_format(&t->out->text, "%02x", l->token.data[i]);
+        return true;
+    }
+    t->in_parameters |= lexer_is(l, "function");
+    t->blocks[t->depth - 1].locals += lexer_is(l, "local");
+    if (lexer_is_any(l, " end until else elseif ") && (t->depth == 1 || !close_block(t)))
+        return false;
+    return !lexer_is_any(l, " do then else repeat ") || open_block(t, false);
+}
+
+/* A malformed number ends the translation, because Lua 5.1 might read it as several tokens. */
+static bool translate_number(struct translator *t)
+{
+    struct slice token = t->lexer.token;
+    char text[NUMBER_BYTES_MAX + 1] = "", *end;
+    bool is_binary;
+    double value;
+
+    if (token.size > NUMBER_BYTES_MAX)
+        return false;
+    memcpy(text, token.data, token.size);
+    is_binary = text[0] == '0' && tolower(text[1]) == 'b' && isdigit((unsigned char)text[2]);
+    value = is_binary ? (double)strtoull(text + 2, &end, 2) : strtod(text, &end);
+    if (*end != '\0')
+        return false;
+    if (is_binary || (tolower(text[1]) == 'x' && strpbrk(text, ".pP") != NULL))
+        buf_append_format(replace(t, token.data), value > 0x1.fffffffffffffp1023 ? " 1e999 " : " %.17g ", value);
+    return true;
+}
+
+static void append_bracket(struct buf *out, uint8_t bracket, size_t level)
+{
+    buf_append_byte(out, bracket);
+    for (size_t i = 0; i < level; i++)
+        buf_append_byte(out, '=');
+    buf_append_byte(out, bracket);
+}
+
+/* A string or comment whose brackets begin at `skip`. Lua 5.1 refuses "[[" between brackets of level 0. */
+static void translate_long(struct translator *t, size_t skip)
+{
+    struct slice token = t->lexer.token, inner;
+    size_t level = 1;
+
+    if (token.size < skip + 4 || memcmp(token.data + skip, "[[", 2) != 0 || memcmp(token.data + token.size - 2, "]]", 2) != 0)
+        return;
+    inner = slice_of(token.data + skip + 2, token.size - skip - 4);
+    if (memmem(inner.data, inner.size, "[[", 2) == NULL)
+        return;
+    for (size_t i = 0; i < inner.size; i++)
+        level += inner.data[i] == '=';
+    copy_until(t, token.data + skip);
+    append_bracket(&t->out->text, '[', level);
+    buf_append_slice(&t->out->text, inner);
+    append_bracket(&t->out->text, ']', level);
+    t->copied = t->lexer.at;
+}
+
+static bool translate_token(struct translator *t)
+{
+    switch (t->lexer.kind) {
+    case TOKEN_NAME:
+        return translate_name(t);
+    case TOKEN_NUMBER:
+        return translate_number(t);
+    case TOKEN_LONG_STRING:
+        translate_long(t, 0);
+        return true;
+    case TOKEN_COMMENT:
+        translate_long(t, 2);
+        return true;
+    default:
+        break;
+    }
+    if (t->in_parameters && lexer_is(&t->lexer, ")")) {
+        t->in_parameters = false;
+        return open_block(t, true);
+    }
+    return !lexer_is(&t->lexer, "::") || translate_label(t);
+}
+
+static void skip_preamble(struct lexer *l)
+{
+    if (l->end - l->at >= 3 && memcmp(l->at, "\xef\xbb\xbf", 3) == 0)
+        l->at += 3;
+    if (l->at < l->end && *l->at == '#')
+        while (l->at < l->end && *l->at != '\n')
+            l->at++;
+}
+
+bool dialect_translate(struct slice text, struct dialect *out)
+{
+    struct translator *t;
+    bool valid;
+
+    if (text.size == 0 || text.size > DIALECT_BYTES_MAX)
+        return false;
+    snprintf(out->prefix, sizeof out->prefix, "_%016" PRIx64, (uint64_t)hash_sum(text));
+    if (memmem(text.data, text.size, out->prefix, DIALECT_PREFIX_BYTES) != NULL)
+        return false;
+    t = calloc(1, sizeof *t);
+    check(t != NULL);
+    t->lexer = lexer_of(text);
+    t->out = out;
+    skip_preamble(&t->lexer);
+    t->copied = t->lexer.at;
+    valid = open_block(t, true);
+    while (valid && lexer_next(&t->lexer) != TOKEN_END)
+        valid = translate_token(t);
+    valid = valid && t->depth == 1 && close_block(t);
+    copy_until(t, t->lexer.end);
+    free(t);
+    return valid && !slice_equal(buf_slice(&out->text), text);
 }

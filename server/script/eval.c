@@ -147,12 +147,7 @@ enum err script_eval(struct call *c, bool by_sha, bool read_only)
     memcpy(name, compiled->script->sha, sizeof name);
     run.name = name;
     run.read_only = read_only || (compiled->flags & SCRIPT_NO_WRITES) != 0;
-    lua_rawgeti(it->lua, LUA_REGISTRYINDEX, it->globals);
-    push_words(it->lua, c->argv + 3, keys);
-    lua_setfield(it->lua, -2, "KEYS");
-    push_words(it->lua, c->argv + 3 + keys, c->argc - 3 - keys);
-    lua_setfield(it->lua, -2, "ARGV");
-    lua_pop(it->lua, 1);
+    sandbox_set_arguments(it, c->argv + 3, c->argc - 3, keys);
     lua_rawgeti(it->lua, LUA_REGISTRYINDEX, compiled->function);
     script = compiled->script;
     atomic_fetch_add_explicit(&script->references, 1, memory_order_relaxed);

@@ -149,7 +149,6 @@ enum err function_call(struct call *c, bool read_only)
     run.flags = f->flags;
     TRY(run_prepare(&run, keys));
     run.name = f->name;
-    run.callback = callback;
     run.read_only = read_only || (f->flags & SCRIPT_NO_WRITES) != 0;
     lua_rawgeti(it->lua, LUA_REGISTRYINDEX, callback);
     push_words(it->lua, c->argv + 3, keys);

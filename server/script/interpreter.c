@@ -1,27 +1,24 @@
 /*
- * interpreter.c - one LuaJIT state, with its compiler off: made, bounded in memory, and what it has compiled.
+ * interpreter.c - one Lua 5.1 state: how it is made, its memory limit, and the scripts that it has compiled.
  *
- * LuaJIT's interpreter takes 0.54 of the processor time of Lua 5.1 for BullMQ's scripts (1.5 us against 2.8 us a script, commands not
- * counted) and 0.6 for a rate limiter's (0.24 us against 0.40 us): bench/micro/micro_lua.c.
- * Machine code is never made: it could not be interrupted.
+ * Lua cannot collect garbage inside its allocator. So when a script passes scripts->memory_max, the allocator asks for a full collection
+ * before the script's next instruction (watch.c), and refuses memory only at twice that limit.
  */
 #include "server/script/library_priv.h"
 
-#include <luajit.h>
-#include <lualib.h>
 #include <stdlib.h>
 
 #include "base/check.h"
-#include "base/clock.h"
-#include "base/embedded.h"
 #include "base/hash.h"
 #include "base/log.h"
-#include "base/rng.h"
 #include "server/node/node.h"
+#include "server/script/lexer.h"
+#include "server/script/vm.h"
 
-extern const struct embedded sandbox[]; /* sandbox.lua */
-
-enum { COMPILED_MAX = 4096 }; /* of one interpreter: then it begins anew */
+enum {
+    COMPILED_MAX = 4096,         /* of one interpreter: then it begins anew */
+    BUFFER_BYTES_KEEP = 1 << 20, /* a larger buffer is freed after the script */
+};
 
 /* ---- Memory ---- */
 
@@ -37,6 +34,44 @@ void interpreter_reserve(struct interpreter *it, lua_State *lua, size_t more)
     (void)buf_reserve(&it->text, more);
 }
 
+static bool needs_collection(const struct interpreter *it, size_t bytes)
+{
+    return bytes > memory_max(it) && bytes > it->collect_at;
+}
+
+void interpreter_collect(struct interpreter *it, lua_State *lua)
+{
+    bool bounded = it->bounded;
+
+    if (!needs_collection(it, it->bytes))
+        return;
+    it->bounded = false;
+    lua_gc(lua, LUA_GCCOLLECT, 0);
+    it->bounded = bounded;
+    it->collect_at = it->bytes + memory_max(it) / 8; /* a script that stays near the limit must not collect after every allocation */
+}
+
+static void release_if_large(struct buf *b)
+{
+    if (b->capacity > BUFFER_BYTES_KEEP)
+        buf_free(b);
+}
+
+void interpreter_tidy(struct interpreter *it)
+{
+    if (it->bytes > SCRIPT_MEMORY_KEEP) {
+        sandbox_set_arguments(it, NULL, 0, 0);
+        for (size_t before = SIZE_MAX; it->bytes + BUFFER_BYTES_KEEP < before;) { /* each collection only halves Lua's own buffers */
+            before = it->bytes;
+            lua_gc(it->lua, LUA_GCCOLLECT, 0);
+        }
+    }
+    it->collect_at = 0;
+    release_if_large(&it->text);
+    release_if_large(&it->reply);
+    atomic_store_explicit(&it->bytes_shown, it->bytes, memory_order_relaxed);
+}
+
 static void *allocate(void *context, void *old, size_t old_size, size_t size)
 {
     struct interpreter *it = context;
@@ -47,8 +82,12 @@ static void *allocate(void *context, void *old, size_t old_size, size_t size)
         it->bytes -= old_size;
         return NULL;
     }
-    if (size > old_size && it->bounded && it->bytes + size - old_size > memory_max(it))
-        return NULL; /* an error in the script: not enough memory */
+    if (size > old_size && it->bounded) {
+        if (size - old_size > 2 * memory_max(it) || it->bytes + size - old_size > 2 * memory_max(it))
+            return NULL; /* an error in the script: not enough memory */
+        if (needs_collection(it, it->bytes + size - old_size))
+            watch_interrupt();
+    }
     p = realloc(old, size);
     check(p != NULL);
     it->bytes += size - old_size;
@@ -57,102 +96,16 @@ static void *allocate(void *context, void *old, size_t old_size, size_t size)
 
 /* ---- Making one ---- */
 
-static int native_load(lua_State *lua) /* text, name */
-{
-    struct buf *changed = &interpreter_from(lua)->text;
-    const char *name = luaL_checkstring(lua, 2);
-    size_t size;
-    const char *text = luaL_checklstring(lua, 1, &size);
-
-    buf_clear(changed);
-    if (dialect_escapes(slice_of(text, size), changed)) {
-        text = (const char *)changed->data;
-        size = changed->size;
-    }
-    if (luaL_loadbufferx(lua, text, size, name, "t") != 0) {
-        lua_pushnil(lua);
-        lua_insert(lua, -2);
-        return 2;
-    }
-    return 1;
-}
-
-static int native_go_on(lua_State *lua)
-{
-    run_go_on(lua);
-    return 0;
-}
-
-static void open_library(lua_State *lua, const char *name, lua_CFunction open)
-{
-    lua_pushcfunction(lua, open);
-    lua_pushstring(lua, name);
-    lua_call(lua, 1, 0);
-}
-
-static void push_natives(lua_State *lua)
-{
-    static const struct {
-        const char *name;
-        lua_CFunction open;
-    } libraries[] = {{"redis", api_open}, {"cjson", json_open}, {"cmsgpack", msgpack_open}, {"struct", pack_open}};
-
-    lua_newtable(lua);
-    lua_pushcfunction(lua, native_load);
-    lua_setfield(lua, -2, "load");
-    lua_pushcfunction(lua, native_go_on);
-    lua_setfield(lua, -2, "go_on");
-    lua_pushcfunction(lua, depth_check);
-    lua_setfield(lua, -2, "check_depth");
-    lua_pushcfunction(lua, depth_guard);
-    lua_setfield(lua, -2, "guard");
-    lua_newtable(lua);
-    for (size_t i = 0; i < sizeof libraries / sizeof *libraries; i++) {
-        lua_pushcfunction(lua, libraries[i].open);
-        lua_call(lua, 0, 1);
-        lua_setfield(lua, -2, libraries[i].name);
-    }
-    lua_setfield(lua, -2, "libraries");
-}
-
-/* Runs sandbox.lua, which gives the environment of all scripts and the function that compiles them. */
 static int open_all(lua_State *lua)
 {
     struct interpreter *it = interpreter_from(lua);
 
-    open_library(lua, "", luaopen_base);
-    open_library(lua, LUA_TABLIBNAME, luaopen_table);
-    open_library(lua, LUA_STRLIBNAME, luaopen_string);
-    open_library(lua, LUA_MATHLIBNAME, luaopen_math);
-    open_library(lua, LUA_BITLIBNAME, luaopen_bit);
-    open_library(lua, LUA_JITLIBNAME, luaopen_jit);
-    check(luaJIT_setmode(lua, 0, LUAJIT_MODE_ENGINE | LUAJIT_MODE_OFF) == 1);
-    if (luaL_loadbufferx(lua, (const char *)sandbox[0].data, sandbox[0].size, "=sandbox", "t") != 0)
-        return lua_error(lua);
-    push_natives(lua);
-    lua_getfield(lua, LUA_REGISTRYINDEX, "_PRELOAD");
-    lua_getfield(lua, -1, "jit.util");
-    lua_remove(lua, -2);
-    lua_call(lua, 0, 1);
-    lua_getglobal(lua, "bit");
-    lua_call(lua, 3, 3);
-    it->load_mode = luaL_ref(lua, LUA_REGISTRYINDEX);
-    it->compile = luaL_ref(lua, LUA_REGISTRYINDEX);
-    it->globals = luaL_ref(lua, LUA_REGISTRYINDEX);
+    if (!vm_is_patched(lua))
+        return luaL_error(lua, "the program was not linked with the static library of Lua 5.1.5");
+    sandbox_open(it);
     lua_pushcfunction(lua, run_on_error);
     it->on_error = luaL_ref(lua, LUA_REGISTRYINDEX);
     return 0;
-}
-
-static void seed(struct interpreter *it, struct rng *rng)
-{
-    lua_State *lua = it->lua;
-
-    lua_getglobal(lua, "math");
-    lua_getfield(lua, -1, "randomseed");
-    lua_pushnumber(lua, (lua_Number)(rng_next(rng) >> 11));
-    lua_call(lua, 1, 0);
-    lua_pop(lua, 1);
 }
 
 static void list_clear(struct interpreter *it);
@@ -196,7 +149,7 @@ static int on_panic(lua_State *lua)
     abort();
 }
 
-static struct interpreter *open_interpreter(struct scripts *s, struct rng *rng)
+struct interpreter *interpreter_new(struct scripts *s)
 {
     struct interpreter *it = calloc(1, sizeof *it);
 
@@ -210,8 +163,6 @@ static struct interpreter *open_interpreter(struct scripts *s, struct rng *rng)
         log_event(LOG_WARNING, "scripts: the interpreter does not start: error=\"%s\"", lua_tostring(it->lua, -1));
         abort();
     }
-    seed(it, rng);
-    lua_gc(it->lua, LUA_GCCOLLECT, 0); /* what compiling the sandbox left */
     pthread_mutex_lock(&s->lock);
     it->next = s->interpreters;
     s->interpreters = it;
@@ -219,43 +170,49 @@ static struct interpreter *open_interpreter(struct scripts *s, struct rng *rng)
     return it;
 }
 
-struct interpreter *interpreter_new(struct scripts *s)
-{
-    struct rng rng;
-
-    rng_seed(&rng, (uint64_t)clock_us(CLOCK_MONOTONIC));
-    return open_interpreter(s, &rng);
-}
-
 struct interpreter *interpreter_of(struct executor *x)
 {
     if (x->interpreter == NULL)
-        x->interpreter = &open_interpreter(node_scripts(x->node), txn_rng(x->txn))->base;
+        x->interpreter = &interpreter_new(node_scripts(x->node))->base;
     return (struct interpreter *)x->interpreter;
 }
 
 /* ---- Compiling ---- */
 
-bool interpreter_compile(struct interpreter *it, struct slice text, const char *name)
-{
-    lua_State *lua = it->lua;
-    int failed;
+struct compilation {
+    struct slice text;
+    bool is_library;
+    int function; /* in the registry */
+};
 
-    lua_rawgeti(lua, LUA_REGISTRYINDEX, it->compile);
-    lua_pushlstring(lua, (const char *)text.data, text.size);
-    lua_pushstring(lua, name);
+static int compile(lua_State *lua)
+{
+    struct interpreter *it = interpreter_from(lua);
+    struct compilation *c = lua_touserdata(lua, 1);
+
     it->bounded = true;
-    failed = lua_pcall(lua, 2, 3, 0);
+    if (!compile_text(lua, c->text, c->is_library ? "@user_function" : "@user_script"))
+        return lua_error(lua);
     it->bounded = false;
-    if (failed != 0)
-        return false;
-    it->loops = lua_toboolean(lua, -1);
-    lua_pop(lua, 1);
-    if (lua_isnil(lua, -2)) {
-        lua_remove(lua, -2);
+    lua_rawgeti(lua, LUA_REGISTRYINDEX, c->is_library ? it->library_environment : it->globals);
+    lua_setfenv(lua, -2);
+    c->function = luaL_ref(lua, LUA_REGISTRYINDEX);
+    return 0;
+}
+
+bool interpreter_compile(struct interpreter *it, struct slice text, bool is_library)
+{
+    struct compilation c = {.text = text, .is_library = is_library};
+    int failed = lua_cpcall(it->lua, compile, &c);
+
+    it->bounded = false;
+    if (failed != 0) {
+        interpreter_tidy(it);
         return false;
     }
-    lua_pop(lua, 1);
+    lua_rawgeti(it->lua, LUA_REGISTRYINDEX, c.function);
+    luaL_unref(it->lua, LUA_REGISTRYINDEX, c.function);
+    it->loops = lexer_finds_loop(text);
     return true;
 }
 
@@ -358,21 +315,6 @@ const struct compiled *compiled_by_body(struct interpreter *it, struct slice bod
     return NULL;
 }
 
-static bool compile_script(struct interpreter *it, struct slice text)
-{
-    struct buf kept = {0};
-    bool compiled = interpreter_compile(it, text, "@user_script");
-
-    if (compiled && dialect_frames(text, &kept)) {
-        if (interpreter_compile(it, buf_slice(&kept), "@user_script"))
-            lua_remove(it->lua, -2);
-        else
-            lua_pop(it->lua, 1);
-    }
-    buf_free(&kept);
-    return compiled;
-}
-
 enum err compiled_add(struct interpreter *it, struct script *take_script, const struct compiled **out)
 {
     struct compiled_list *l = current_list(it);
@@ -380,7 +322,7 @@ enum err compiled_add(struct interpreter *it, struct script *take_script, const 
     struct header header;
     enum err e = header_parse(body, false, &header);
 
-    if (e == OK && !compile_script(it, slice_of(body.data + header.size, body.size - header.size))) {
+    if (e == OK && !interpreter_compile(it, slice_of(body.data + header.size, body.size - header.size), false)) {
         e = err_set(ERR_INVALID, "ERR Error compiling script (new function): %s", lua_tostring(it->lua, -1));
         lua_pop(it->lua, 1);
     }

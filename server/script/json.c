@@ -1,23 +1,13 @@
 /*
  * json.c - the library cjson: JSON text and Lua values, with the answers and error texts that Redis' scripts know.
  *
- * Nesting, precision and so on are settings of the running script: the next one finds the defaults. Recursion is bounded by them, and
- * they by SCRIPT_DEPTH_MAX.
+ * Recursion is bounded by the settings (json_settings.c), and they by SCRIPT_DEPTH_MAX.
  */
 #include "server/script/script_priv.h"
-#include "server/script/walk.h"
 
 #include <math.h>
 #include <stdio.h>
 #include <stdlib.h>
-
-enum { PRECISION_MAX = 14, SPARSE_RATIO = 2, SPARSE_SAFE = 10 };
-
-void json_defaults(struct json_settings *s)
-{
-    *s = (struct json_settings){.encode_depth = SCRIPT_DEPTH_MAX, .decode_depth = SCRIPT_DEPTH_MAX, .precision = PRECISION_MAX,
-                                .sparse_ratio = SPARSE_RATIO, .sparse_safe = SPARSE_SAFE, .decode_invalid = true, .keep_buffer = true};
-}
 
 /* ---- Encoding ---- */
 
@@ -29,35 +19,42 @@ struct encoder {
 
 static void encode_value(struct encoder *e, int depth);
 
+static bool needs_escape(uint8_t c)
+{
+    return c < ' ' || c == '"' || c == '/' || c == '\\' || c == 127;
+}
+
 static void encode_string(struct encoder *e, int index)
 {
     static const char digits[] = "0123456789abcdef";
-    size_t size;
+    static const char short_form[128] = {['\b'] = 'b', ['\t'] = 't', ['\n'] = 'n', ['\f'] = 'f', ['\r'] = 'r',
+                                         ['"'] = '"', ['/'] = '/', ['\\'] = '\\'};
+    size_t size, encoded = 2;
     const uint8_t *text = (const uint8_t *)lua_tolstring(e->lua, index, &size);
-    uint8_t *to, *begin;
+    uint8_t *to;
 
-    interpreter_reserve(interpreter_from(e->lua), e->lua, 6 * size + 2);
-    to = begin = buf_reserve(e->out, 6 * size + 2);
+    for (size_t i = 0; i < size; i++)
+        encoded += !needs_escape(text[i]) ? 1 : short_form[text[i]] != 0 ? 2 : 6;
+    interpreter_reserve(interpreter_from(e->lua), e->lua, encoded);
+    to = buf_reserve(e->out, encoded);
     *to++ = '"';
     for (size_t i = 0; i < size; i++) {
         uint8_t c = text[i];
-        static const char short_form[] = {['\b'] = 'b', ['\t'] = 't', ['\n'] = 'n', ['\f'] = 'f', ['\r'] = 'r',
-                                          ['"'] = '"', ['/'] = '/', ['\\'] = '\\'};
 
-        if (c < sizeof short_form && short_form[c] != 0) {
+        if (!needs_escape(c)) {
+            *to++ = c;
+        } else if (short_form[c] != 0) {
             *to++ = '\\';
             *to++ = (uint8_t)short_form[c];
-        } else if (c < ' ' || c == 127) {
+        } else {
             memcpy(to, "\\u00", 4);
             to[4] = (uint8_t)digits[c >> 4];
             to[5] = (uint8_t)digits[c & 15];
             to += 6;
-        } else {
-            *to++ = c;
         }
     }
-    *to++ = '"';
-    e->out->size += (size_t)(to - begin);
+    *to = '"';
+    e->out->size += encoded;
 }
 
 static void encode_number(struct encoder *e, double value)
@@ -65,12 +62,14 @@ static void encode_number(struct encoder *e, double value)
     bool whole = fabs(value) < 1e14 && value == (double)(int64_t)value && (value != 0 || !signbit(value));
     char text[NUM_TEXT_MAX];
 
-    if (whole && e->settings->precision == PRECISION_MAX) {
+    if (whole && e->settings->precision == JSON_PRECISION_MAX) {
         buf_append(e->out, text, num_format_i64(text, (int64_t)value));
         return;
     }
-    if (!isfinite(value) && !e->settings->encode_invalid) {
+    if (!isfinite(value) && e->settings->encode_invalid == JSON_OFF)
         luaL_error(e->lua, "Cannot serialise number: must not be NaN or Inf");
+    if (isnan(value) || (isinf(value) && e->settings->encode_invalid == JSON_NULL)) {
+        buf_append_str(e->out, e->settings->encode_invalid == JSON_NULL ? "null" : "nan");
         return;
     }
     buf_append(e->out, text, (size_t)snprintf(text, sizeof text, "%.*g", e->settings->precision, value));
@@ -82,6 +81,13 @@ static int64_t array_length(struct encoder *e)
     const struct json_settings *s = e->settings;
     int64_t highest = 0, count = 0;
 
+    if (luaL_getmetafield(e->lua, -1, JSON_ARRAY_MARK) != 0) {
+        bool marked = lua_toboolean(e->lua, -1);
+
+        lua_pop(e->lua, 1);
+        if (marked)
+            return (int64_t)lua_objlen(e->lua, -1);
+    }
     lua_pushnil(e->lua);
     while (lua_next(e->lua, -2) != 0) {
         lua_Number key = lua_type(e->lua, -2) == LUA_TNUMBER ? lua_tonumber(e->lua, -2) : 0;
@@ -105,11 +111,10 @@ static int64_t array_length(struct encoder *e)
 static void encode_object(struct encoder *e, int depth)
 {
     const char *between = "";
-    struct walk w;
 
     buf_append_byte(e->out, '{');
-    walk_begin(&w, e->lua);
-    while (walk_next(&w)) {
+    lua_pushnil(e->lua);
+    while (lua_next(e->lua, -2) != 0) {
         buf_append_str(e->out, between);
         if (lua_type(e->lua, -2) == LUA_TNUMBER) {
             buf_append_byte(e->out, '"');
@@ -122,7 +127,7 @@ static void encode_object(struct encoder *e, int depth)
         }
         buf_append_byte(e->out, ':');
         encode_value(e, depth);
-        lua_pop(e->lua, 2);
+        lua_pop(e->lua, 1);
         between = ",";
     }
     buf_append_byte(e->out, '}');
@@ -181,10 +186,10 @@ static void encode_value(struct encoder *e, int depth)
     luaL_error(e->lua, "Cannot serialise %s: type not supported", luaL_typename(e->lua, -1));
 }
 
-static int json_encode(lua_State *lua)
+int json_encode(lua_State *lua)
 {
     struct interpreter *it = interpreter_from(lua);
-    struct encoder e = {lua, &it->text, &it->json};
+    struct encoder e = {lua, &it->text, json_settings_of(lua)};
 
     luaL_argcheck(lua, lua_gettop(lua) == 1, 1, "expected 1 argument");
     buf_clear(&it->text);
@@ -211,16 +216,23 @@ static void skip_space(struct decoder *d)
 
 static bool is_word(const struct decoder *d, const char *word)
 {
-    size_t size = strlen(word);
+    return strncmp(d->at, word, strlen(word)) == 0; /* a Lua string ends with a zero */
+}
 
-    return (size_t)(d->end - d->at) >= size && strncasecmp(d->at, word, size) == 0;
+/* Whether a number that strtod reads and JSON does not allow begins here. */
+static bool is_invalid_number(const char *at)
+{
+    if (*at == '+')
+        return true;
+    at += *at == '-';
+    if (*at == '0')
+        return at[1] == 'x' || at[1] == 'X' || (at[1] >= '0' && at[1] <= '9');
+    return strncasecmp(at, "inf", 3) == 0 || strncasecmp(at, "nan", 3) == 0;
 }
 
 static bool begins_number(const struct decoder *d)
 {
-    char c = d->at < d->end ? *d->at : '\0';
-
-    return (c >= '0' && c <= '9') || c == '-' || c == '+' || (d->settings->decode_invalid && (is_word(d, "nan") || is_word(d, "inf")));
+    return (*d->at >= '0' && *d->at <= '9') || *d->at == '-' || (d->settings->decode_invalid && is_invalid_number(d->at));
 }
 
 /* The name of what stands there, for errors. */
@@ -349,6 +361,8 @@ static void decode_number(struct decoder *d)
     char *end;
     double value;
 
+    if (!d->settings->decode_invalid && is_invalid_number(at))
+        unexpected(d, "value", "invalid number", at);
     while (at < d->end && at - d->at < 15 && *at >= '0' && *at <= '9')
         whole = whole * 10 + (*at++ - '0');
     if (at > d->at && (at == d->end || strchr(",]} \t\r\n", *at) != NULL) && *at != '\0') { /* the usual case */
@@ -357,7 +371,7 @@ static void decode_number(struct decoder *d)
         return;
     }
     value = strtod(d->at, &end); /* a Lua string ends with a zero */
-    if (end == d->at || (!d->settings->decode_invalid && (!isfinite(value) || memchr(d->at, 'x', (size_t)(end - d->at)) != NULL)))
+    if (end == d->at)
         unexpected(d, "value", "invalid number", d->at);
     lua_pushnumber(d->lua, value);
     d->at = end;
@@ -393,6 +407,10 @@ static void decode_array(struct decoder *d)
 
     enter(d);
     lua_newtable(d->lua);
+    if (d->settings->mark_arrays) {
+        lua_pushvalue(d->lua, lua_upvalueindex(2));
+        lua_setmetatable(d->lua, -2);
+    }
     if (d->at == d->end || *d->at != ']') {
         do {
             decode_value(d);
@@ -451,131 +469,21 @@ static void decode_value(struct decoder *d)
     }
 }
 
-static int json_decode(lua_State *lua)
+int json_decode(lua_State *lua)
 {
     struct interpreter *it = interpreter_from(lua);
-    struct decoder d = {.lua = lua, .unescaped = &it->text, .settings = &it->json};
+    struct decoder d = {.lua = lua, .unescaped = &it->text, .settings = json_settings_of(lua)};
     size_t size;
 
     luaL_argcheck(lua, lua_gettop(lua) == 1, 1, "expected 1 argument");
     d.begin = d.at = luaL_checklstring(lua, 1, &size);
-    d.end = d.begin + size;
+    if (size >= 2 && (d.begin[0] == '\0' || d.begin[1] == '\0'))
+        return luaL_error(lua, "JSON parser does not support UTF-16 or UTF-32");
+    d.end = d.begin + strlen(d.begin); /* as in Redis, a zero byte ends the text */
     skip_space(&d);
     decode_value(&d);
     skip_space(&d);
     if (d.at != d.end)
         unexpected(&d, "the end", NULL, d.at);
-    return 1;
-}
-
-/* ---- Settings ---- */
-
-static void set_integer(lua_State *lua, int index, int *setting, int least, int most)
-{
-    lua_Number value;
-    char text[64];
-
-    if (lua_isnoneornil(lua, index))
-        return;
-    value = luaL_checknumber(lua, index);
-    snprintf(text, sizeof text, "expected integer between %d and %d", least, most);
-    luaL_argcheck(lua, value >= least && value <= most, index, text);
-    *setting = (int)value;
-}
-
-static int json_encode_max_depth(lua_State *lua)
-{
-    struct json_settings *s = &interpreter_from(lua)->json;
-    int depth = s->encode_depth;
-
-    set_integer(lua, 1, &depth, 1, INT32_MAX);
-    s->encode_depth = depth < SCRIPT_DEPTH_MAX ? depth : SCRIPT_DEPTH_MAX;
-    lua_pushinteger(lua, s->encode_depth);
-    return 1;
-}
-
-static int json_decode_max_depth(lua_State *lua)
-{
-    struct json_settings *s = &interpreter_from(lua)->json;
-    int depth = s->decode_depth;
-
-    set_integer(lua, 1, &depth, 1, INT32_MAX);
-    s->decode_depth = depth < SCRIPT_DEPTH_MAX ? depth : SCRIPT_DEPTH_MAX;
-    lua_pushinteger(lua, s->decode_depth);
-    return 1;
-}
-
-static int json_encode_number_precision(lua_State *lua)
-{
-    struct json_settings *s = &interpreter_from(lua)->json;
-
-    set_integer(lua, 1, &s->precision, 1, PRECISION_MAX);
-    lua_pushinteger(lua, s->precision);
-    return 1;
-}
-
-static int json_encode_sparse_array(lua_State *lua)
-{
-    struct json_settings *s = &interpreter_from(lua)->json;
-
-    if (!lua_isnoneornil(lua, 1))
-        s->sparse_convert = lua_toboolean(lua, 1);
-    set_integer(lua, 2, &s->sparse_ratio, 0, INT32_MAX);
-    set_integer(lua, 3, &s->sparse_safe, 0, INT32_MAX);
-    lua_pushboolean(lua, s->sparse_convert);
-    lua_pushinteger(lua, s->sparse_ratio);
-    lua_pushinteger(lua, s->sparse_safe);
-    return 3;
-}
-
-static int set_boolean(lua_State *lua, bool *setting)
-{
-    if (!lua_isnoneornil(lua, 1))
-        *setting = lua_toboolean(lua, 1);
-    lua_pushboolean(lua, *setting);
-    return 1;
-}
-
-static int json_encode_invalid_numbers(lua_State *lua)
-{
-    return set_boolean(lua, &interpreter_from(lua)->json.encode_invalid);
-}
-
-static int json_decode_invalid_numbers(lua_State *lua)
-{
-    return set_boolean(lua, &interpreter_from(lua)->json.decode_invalid);
-}
-
-static int json_encode_keep_buffer(lua_State *lua)
-{
-    return set_boolean(lua, &interpreter_from(lua)->json.keep_buffer); /* the buffer is kept anyway */
-}
-
-int json_open(lua_State *lua)
-{
-    static const luaL_Reg functions[] = {
-        {"encode", json_encode},
-        {"decode", json_decode},
-        {"encode_max_depth", json_encode_max_depth},
-        {"decode_max_depth", json_decode_max_depth},
-        {"encode_number_precision", json_encode_number_precision},
-        {"encode_sparse_array", json_encode_sparse_array},
-        {"encode_invalid_numbers", json_encode_invalid_numbers},
-        {"decode_invalid_numbers", json_decode_invalid_numbers},
-        {"encode_keep_buffer", json_encode_keep_buffer},
-        {"new", json_open},
-    };
-
-    lua_newtable(lua);
-    for (size_t i = 0; i < sizeof functions / sizeof *functions; i++) {
-        lua_pushcfunction(lua, functions[i].func);
-        lua_setfield(lua, -2, functions[i].name);
-    }
-    lua_pushlightuserdata(lua, NULL);
-    lua_setfield(lua, -2, "null");
-    lua_pushliteral(lua, "cjson");
-    lua_setfield(lua, -2, "_NAME");
-    lua_pushliteral(lua, "2.1.0");
-    lua_setfield(lua, -2, "_VERSION");
     return 1;
 }

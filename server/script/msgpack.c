@@ -5,7 +5,6 @@
  * it. Bytes to be unpacked are any client's: lengths are checked against what is there before anything is made of them.
  */
 #include "server/script/script_priv.h"
-#include "server/script/walk.h"
 
 #include <math.h>
 
@@ -123,7 +122,6 @@ static void pack_table(struct buf *out, lua_State *lua, int depth)
 {
     bool is_array;
     size_t count;
-    struct walk w;
 
     luaL_checkstack(lua, 8, "in function mp_encode_lua_table");
     count = count_entries(lua, &is_array);
@@ -136,9 +134,9 @@ static void pack_table(struct buf *out, lua_State *lua, int depth)
         return;
     }
     put_count(out, count, count == 0 ? 0x90 : 0x80, 0xde, 0xdf);
-    walk_begin(&w, lua);
-    while (walk_next(&w)) {
-        lua_insert(lua, -2);
+    lua_pushnil(lua);
+    while (lua_next(lua, -2) != 0) {
+        lua_pushvalue(lua, -2);
         pack_value(out, lua, depth + 1); /* the key, then the value */
         pack_value(out, lua, depth + 1);
     }

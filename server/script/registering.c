@@ -171,14 +171,6 @@ int library_register(lua_State *lua)
 
 /* ---- A library's text ---- */
 
-/* What the text of a library sees while it runs, and later its functions: sandbox.lua. */
-static void load_mode(struct interpreter *it, bool on)
-{
-    lua_rawgeti(it->lua, LUA_REGISTRYINDEX, it->load_mode);
-    lua_pushboolean(it->lua, on);
-    check(lua_pcall(it->lua, 1, 0, 0) == 0);
-}
-
 /* The function is on the stack. */
 static enum err run_text(struct interpreter *it, struct library *l)
 {
@@ -189,7 +181,7 @@ static enum err run_text(struct interpreter *it, struct library *l)
     lua_rawgeti(lua, LUA_REGISTRYINDEX, it->on_error);
     lua_insert(lua, -2);
     it->registering = l;
-    load_mode(it, true);
+    sandbox_set_loading(it, true);
     watch_begin(it);
     it->bounded = true;
     if (lua_pcall(lua, 0, 0, -2) != 0) {
@@ -200,9 +192,10 @@ static enum err run_text(struct interpreter *it, struct library *l)
     }
     it->bounded = false;
     (void)watch_end(it);
-    load_mode(it, false);
+    sandbox_set_loading(it, false);
     it->registering = NULL;
     lua_settop(lua, 0);
+    interpreter_tidy(it);
     if (e == OK && l->count == 0)
         e = err_set(ERR_INVALID, "ERR No functions registered");
     return e;
@@ -221,7 +214,7 @@ enum err library_read(struct interpreter *it, struct slice code, struct library 
         free(header.name);
         return err_set(ERR_INVALID, "ERR %s", names_text);
     }
-    if (!interpreter_compile(it, slice_of(code.data + header.size, code.size - header.size), "@user_function")) {
+    if (!interpreter_compile(it, slice_of(code.data + header.size, code.size - header.size), true)) {
         free(header.name);
         e = err_set(ERR_INVALID, "ERR Error compiling function: %s", lua_tostring(it->lua, -1));
         lua_settop(it->lua, 0);

@@ -13,6 +13,7 @@
 #include "base/check.h"
 #include "server/node/node.h"
 #include "server/run/errors.h"
+#include "server/script/vm.h"
 
 /* ---- Stopping ---- */
 
@@ -21,6 +22,13 @@ int run_stop(lua_State *lua, struct run *run, enum err why)
     run->stop = why;
     lua_pushliteral(lua, "the script goes on elsewhere");
     return lua_error(lua);
+}
+
+bool run_must_end(lua_State *lua)
+{
+    const struct run *run = interpreter_from(lua)->run;
+
+    return run != NULL && (run->stop != OK || run->killed);
 }
 
 void run_go_on(lua_State *lua)
@@ -39,20 +47,24 @@ void run_go_on(lua_State *lua)
 
 /* ---- The script's frame ---- */
 
-static void note_place(lua_State *lua, const lua_Debug *where, int line)
+static void note_place(lua_State *lua, const lua_Debug *where)
 {
     lua_pushliteral(lua, "source");
     lua_pushstring(lua, where->source);
     lua_rawset(lua, 1);
     lua_pushliteral(lua, "line");
-    lua_pushinteger(lua, line);
+    lua_pushinteger(lua, where->currentline);
     lua_rawset(lua, 1);
 }
 
-/* An error gets the place in the script where it happened: {err, source, line}. */
+static bool find_frame(lua_State *lua, int level, lua_Debug *where)
+{
+    return lua_getstack(lua, level, where) != 0 && lua_getinfo(lua, "Sl", where) != 0;
+}
+
+/* An error gets the place where it happened, or where the C function that raised it was called: {err, source, line}. */
 int run_on_error(lua_State *lua)
 {
-    const struct run *run = interpreter_from(lua)->run;
     lua_Debug where;
 
     if (lua_type(lua, 1) != LUA_TTABLE) {
@@ -64,17 +76,8 @@ int run_on_error(lua_State *lua)
         lua_replace(lua, 1);
     }
     lua_settop(lua, 1);
-    for (int level = 1; lua_getstack(lua, level, &where); level++) {
-        if (lua_getinfo(lua, "Sl", &where) != 0 && strncmp(where.source, "@user_", 6) == 0) {
-            note_place(lua, &where, where.currentline);
-            return 1;
-        }
-    }
-    if (run != NULL && run->is_function) { /* its frame went with a last call: the line where it begins */
-        lua_rawgeti(lua, LUA_REGISTRYINDEX, run->callback);
-        if (lua_getinfo(lua, ">S", &where) != 0 && strncmp(where.source, "@user_", 6) == 0)
-            note_place(lua, &where, where.linedefined);
-    }
+    if (!vm_is_readonly(lua, 1) && find_frame(lua, 1, &where) && (strcmp(where.what, "C") != 0 || find_frame(lua, 2, &where)))
+        note_place(lua, &where);
     return 1;
 }
 
@@ -102,9 +105,10 @@ static void write_failure(struct call *c, lua_State *lua, const char *name)
     if (text == NULL)
         text = "ERR unknown error";
     if (source != NULL)
-        (void)reply_error(c, "%s script: %s, on %s:%d.", text, name, source, line);
+        text = lua_pushfstring(lua, "%s script: %s, on %s:%d.", text, name, source, line);
     else
-        (void)reply_error(c, "%s script: %s", text, name);
+        text = lua_pushfstring(lua, "%s script: %s", text, name);
+    script_reply_error(c, slice_str(text));
 }
 
 static void write_result(struct call *c, lua_State *lua, struct run *run)
@@ -209,8 +213,7 @@ enum err run_function(struct interpreter *it, struct run *run, int arguments)
     give_back(it, run, &lent);
     run->took_ms = age_ms;
     lua_settop(lua, base - 1);
-    if (it->bytes > SCRIPT_MEMORY_KEEP)
-        lua_gc(lua, LUA_GCCOLLECT, 0);
-    atomic_store_explicit(&it->bytes_shown, it->bytes, memory_order_relaxed);
+    interpreter_tidy(it);
+    c->session->random_scripts += run->has_random && run->stop == OK;
     return run->stop != OK ? run->stop : failed != 0 ? ERR_REPLIED : OK;
 }

@@ -28,6 +28,8 @@ enum err script_eval(struct call *c, bool by_sha, bool read_only);
 
 /* SCRIPT LOAD: the SHA1, or the error that EVAL would give. */
 enum err script_load(struct call *c, struct slice body);
+/* SCRIPT SHOW: the text, or NOSCRIPT. */
+enum err script_show(struct call *c, struct slice sha);
 bool script_exists(struct scripts *s, struct slice sha);
 void script_flush(struct scripts *s);
 

@@ -19,6 +19,7 @@ enum {
     SCRIPT_MEMORY_LEAST = 64 << 20, SCRIPT_MEMORY_MOST = 1 << 30, /* of one interpreter, bytes: scripts->memory_max lies between them */
     SCRIPT_MEMORY_KEEP = 32 << 20, /* beyond it an interpreter is tidied up after a script */
     SCRIPT_DEPTH_MAX = 1000, /* of nested values, in replies and in the libraries' formats */
+    JSON_PRECISION_MAX = 14,
 };
 
 enum script_flag { /* of a header: #!lua flags=... */
@@ -79,6 +80,7 @@ struct scripts {
     struct interpreter *interpreters; /* Under the lock: all of them */
     atomic_int_fast64_t threshold_ms; /* busy-reply-threshold */
     uint64_t machine_bytes;
+    uint64_t random_secret; /* random.c */
     atomic_size_t memory_max; /* a quarter of maxmemory: for an interpreter, for a text that one of its libraries makes, for a reply */
     atomic_uint busy_scripts, busy_functions; /* of those without declared keys */
     atomic_bool allow_all; /* scripts may call what they must not, for tests */
@@ -101,9 +103,11 @@ struct compiled_list {
     size_t count, capacity;
 };
 
+enum json_switch { JSON_OFF, JSON_ON, JSON_NULL }; /* JSON_NULL: only for encode_invalid */
+
 struct json_settings {
     int encode_depth, decode_depth, precision, sparse_ratio, sparse_safe;
-    bool sparse_convert, encode_invalid, decode_invalid, keep_buffer;
+    int sparse_convert, encode_invalid, decode_invalid, keep_buffer, mark_arrays; /* enum json_switch */
 };
 
 struct run;
@@ -117,10 +121,14 @@ struct interpreter {
     lua_State *lua;
     size_t bytes;
     atomic_size_t bytes_shown; /* after its last script: for INFO */
-    bool bounded;         /* in a script: what it asks for beyond scripts->memory_max is an error there */
+    size_t collect_at;    /* bytes at which the running script needs its next full collection, if that is beyond scripts->memory_max */
+    bool bounded;         /* a script runs, so the memory limit holds */
     uint64_t generation;  /* of the cache that `compiled` stems from */
     struct compiled_list compiled;
-    int globals, compile, on_error, load_mode; /* in the registry */
+    int on_error;                   /* in the registry, as the next four are */
+    int globals;                    /* the environment of scripts */
+    int library_environment;        /* of libraries: an empty table that takes its fields from one of the next two */
+    int loading_globals, library_globals;
     bool loops;                     /* what was compiled last has a loop */
     struct library_set *libraries;  /* whose functions it has; NULL: none yet */
     int *callbacks;                 /* of its functions, in the registry */
@@ -168,6 +176,11 @@ static inline struct interpreter *interpreter_from(lua_State *lua)
 /* Room for `more` bytes in it->text; beyond memory_max an error in the script. */
 void interpreter_reserve(struct interpreter *it, lua_State *lua, size_t more);
 
+/* Collects all garbage if the running script has passed the memory limit. */
+void interpreter_collect(struct interpreter *it, lua_State *lua);
+/* After a script: releases the memory of a large one. */
+void interpreter_tidy(struct interpreter *it);
+
 /* A field of the table at a negative index, without metamethods: what runs outside of lua_pcall must not raise an error. */
 static inline void push_field(lua_State *lua, int index, const char *name)
 {
@@ -176,7 +189,7 @@ static inline void push_field(lua_State *lua, int index, const char *name)
 }
 
 /* Compiles text into a function on the stack; or pushes the error and returns false. */
-bool interpreter_compile(struct interpreter *it, struct slice text, const char *name);
+bool interpreter_compile(struct interpreter *it, struct slice text, bool is_library);
 
 /* NULL: not compiled here. Valid until the next compiled_add. */
 const struct compiled *compiled_by_sha(struct interpreter *it, struct slice sha);
@@ -184,17 +197,23 @@ const struct compiled *compiled_by_body(struct interpreter *it, struct slice bod
 /* Compiles it. ERR_INVALID with the text for the client. */
 enum err compiled_add(struct interpreter *it, struct script *take_script, const struct compiled **out) WARN_UNUSED;
 
-/* ---- depth.c: for sandbox.lua ---- */
+/* ---- compile.c ---- */
 
-int depth_check(lua_State *lua); /* an error if functions of C are too deep in each other */
-int depth_guard(lua_State *lua); /* a function of C that calls Lua: the same one, which looks first */
+/* Pushes the function, whose environment the caller must set; or pushes the error message and returns false. */
+bool compile_text(lua_State *lua, struct slice text, const char *name);
 
-/* ---- dialect.c ---- */
+/* ---- sandbox.c, and the functions that it puts in place of Lua's own ---- */
 
-/* The text with its own returns of calls changed; false: there are none. */
-bool dialect_frames(struct slice text, struct buf *out);
-/* The text with the escapes of Lua 5.1 in its strings; false: it has none. */
-bool dialect_escapes(struct slice text, struct buf *out);
+void sandbox_open(struct interpreter *it);
+void sandbox_set_loading(struct interpreter *it, bool loading); /* whether libraries see only what they may use while they are loaded */
+void sandbox_set_arguments(struct interpreter *it, const struct slice *words, size_t count, size_t key_count); /* KEYS and ARGV */
+
+/* Each changes the table on top of the stack: the global variables, `math` and `string`. */
+void builtins_replace(lua_State *lua);
+void random_replace(lua_State *lua);
+void strings_replace(lua_State *lua);
+
+void strings_check_stack(lua_State *lua); /* raises an error if the script has used too much of the thread's stack */
 
 /* ---- run.c ---- */
 
@@ -210,7 +229,8 @@ struct run {
     unsigned own_slot;     /* in a cluster, the only slot that its flags allow it; SLOTS: none yet */
     int protocol;          /* redis.setresp */
     bool wrote, killed; /* what its thread knows of its fate */
-    int callback;          /* of a function */
+    bool has_random;       /* it has drawn a random number, or set the seed */
+    uint64_t random;       /* the state of its generator */
     int64_t took_ms;
     const slot_t *slots;   /* of the declared keys */
     size_t slot_count;
@@ -242,10 +262,13 @@ enum err run_function(struct interpreter *it, struct run *run, int arguments) WA
 int run_stop(lua_State *lua, struct run *run, enum err why);
 /* Ends the script, through every pcall, if it must end. */
 void run_go_on(lua_State *lua);
+bool run_must_end(lua_State *lua);
 
 /* ---- watch.c ---- */
 
 void watch_open(void);
+void watch_interrupt(void);      /* this thread's script calls the hook before its next instruction */
+void watch_look(lua_State *lua); /* for a loop in C: does the hook's work if it is due */
 void watch_begin(struct interpreter *it);
 int64_t watch_end(struct interpreter *it); /* how long the script ran, ms */
 
@@ -283,10 +306,22 @@ void push_words(lua_State *lua, const struct slice *words, size_t count); /* as 
 /* ---- api.c, convert.c, and the libraries ---- */
 
 int api_open(lua_State *lua); /* pushes the table `redis` */
+int bit_open(lua_State *lua);
+int os_open(lua_State *lua);
 int json_open(lua_State *lua);
-void json_defaults(struct json_settings *s);
 int msgpack_open(lua_State *lua);
 int pack_open(lua_State *lua); /* struct */
+
+/* ---- json_settings.c ---- */
+
+void json_defaults(struct json_settings *s);
+/* In a function of cjson: the settings of its instance. */
+struct json_settings *json_settings_of(lua_State *lua);
+int json_encode(lua_State *lua);
+int json_decode(lua_State *lua);
+
+/* The field of the metatable that makes a table an array for cjson. That metatable is the second upvalue of cjson's functions. */
+#define JSON_ARRAY_MARK "__is_cjson_array"
 
 /* The field of {err = ...}, as Redis names it, when the error is one of a command and was counted there. */
 #define ERROR_COUNTED "ignore_error_stats_update"
@@ -296,6 +331,8 @@ void push_error(lua_State *lua, const char *text, bool code);
 
 /* Pushes the reply as a value; consumed bytes. It is our own: always whole. */
 size_t reply_to_lua(lua_State *lua, struct slice reply);
+/* Unlike reply_error, it does not shorten a long text. */
+void script_reply_error(struct call *c, struct slice text);
 /* Writes the value on top of the stack as the script's reply, and pops it. */
 void lua_to_reply(struct call *c, lua_State *lua, int protocol);
 

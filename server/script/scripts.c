@@ -4,6 +4,7 @@
 #include "server/script/library_priv.h"
 
 #include <stdlib.h>
+#include <sys/random.h>
 
 #include "base/check.h"
 #include "base/machine.h"
@@ -27,6 +28,7 @@ struct scripts *scripts_new(struct node *n)
     s->node = n;
     s->machine_bytes = machine_here().memory_bytes;
     scripts_note_memory(s, 0);
+    check(getrandom(&s->random_secret, sizeof s->random_secret, 0) == sizeof s->random_secret);
     s->cache = cache_new();
     s->libraries = libraries_new();
     pthread_mutex_init(&s->lock, NULL);
@@ -56,6 +58,15 @@ bool script_exists(struct scripts *s, struct slice sha)
 
     script_unref(found);
     return found != NULL;
+}
+
+enum err script_show(struct call *c, struct slice sha)
+{
+    struct script *found = cache_find(node_scripts(c->node)->cache, sha);
+    enum err e = found != NULL ? reply_bulk(c, slice_of(found->body, found->size)) : reply_error(c, "NOSCRIPT No matching script.");
+
+    script_unref(found);
+    return e;
 }
 
 void script_flush(struct scripts *s)

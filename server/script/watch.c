@@ -1,7 +1,7 @@
 /*
  * watch.c - scripts that run for long: what others are told of them, SCRIPT KILL, FUNCTION KILL, the end of the server.
  *
- * LuaJIT's interpreter has no room for a check in each instruction. So a tick sends a signal to the thread of a script that has run for
+ * A hook that is always set would slow down every instruction. So a tick sends a signal to the thread of a script that has run for
  * LOOK_MS; its handler arms a hook, which the interpreter calls before its next instruction, on the script's own thread. There the script
  * leaves a worker (nothing changed yet), says that it occupies its slots, or ends.
  */
@@ -28,18 +28,41 @@ enum {
     LOOK_SIGNAL = SIGURG,   /* ignored by default */
 };
 
-static _Thread_local struct interpreter *running;
+static _Thread_local lua_State *volatile running;    /* the script, or the coroutine that it has resumed: each has its own hook */
 static _Thread_local volatile sig_atomic_t hooking; /* the hook is being changed: the next tick comes soon */
 
 /* ---- On the script's thread ---- */
 
 static void look(lua_State *lua, lua_Debug *where);
 
+void watch_interrupt(void)
+{
+    if (running != NULL && !hooking)
+        lua_sethook(running, look, LUA_MASKCOUNT, 1);
+}
+
 static void on_signal(int number)
 {
     (void)number;
-    if (running != NULL && !hooking)
-        lua_sethook(running->lua, look, LUA_MASKCOUNT, 1);
+    watch_interrupt();
+}
+
+/* The linker puts this in place of lua_resume for the coroutine library. What ends a coroutine's script also ends its caller. */
+int __real_lua_resume(lua_State *coroutine, int arguments);
+int __wrap_lua_resume(lua_State *coroutine, int arguments);
+
+int __wrap_lua_resume(lua_State *coroutine, int arguments)
+{
+    lua_State *caller = running;
+    int status;
+
+    running = coroutine;
+    status = __real_lua_resume(coroutine, arguments);
+    running = caller;
+    if (lua_gethookmask(coroutine) != 0) /* it ended or yielded before the hook was called */
+        watch_interrupt();
+    run_go_on(caller);
+    return status;
 }
 
 static void unhook(lua_State *lua)
@@ -93,6 +116,7 @@ static void look(lua_State *lua, lua_Debug *where)
 
     (void)where;
     unhook(lua);
+    interpreter_collect(it, lua);
     if (run == NULL) {
         if (it->registering != NULL && age_ms(it) > LOAD_MS_MAX)
             luaL_error(lua, "FUNCTION LOAD timeout");
@@ -101,6 +125,8 @@ static void look(lua_State *lua, lua_Debug *where)
     run_go_on(lua);
     run->killed = atomic_load(&it->fate) == FATE_KILLED;
     run_go_on(lua);
+    if (age_ms(it) < LOOK_MS)
+        return;
     txn = run->call->executor->txn;
     if (!txn_may_wait(txn))
         run_stop(lua, run, ERR_BUSY); /* a worker has other clients, too */
@@ -112,12 +138,18 @@ static void look(lua_State *lua, lua_Debug *where)
     txn_occupy(txn, !busy ? SCRIPT_OCCUPIES : run->is_function ? FUNCTION_BUSY : SCRIPT_BUSY);
 }
 
+void watch_look(lua_State *lua)
+{
+    if (lua_gethookmask(lua) != 0)
+        look(lua, NULL);
+}
+
 void watch_begin(struct interpreter *it)
 {
     it->thread = pthread_self();
     it->stack = __builtin_frame_address(0);
     atomic_store_explicit(&it->fate, FATE_OPEN, memory_order_relaxed);
-    running = it;
+    running = it->lua;
     atomic_store_explicit(&it->since_us, clock_us(CLOCK_MONOTONIC), memory_order_release);
 }
 

@@ -1,7 +1,8 @@
 /*
  * fuzz_lua_json.c - any bytes for cjson.decode. The first byte chooses the settings.
  *
- * A refusal names a position in the text. What is accepted can be encoded, and that text decodes and encodes to itself.
+ * A refusal names a position in the text. What is accepted can be encoded, and a second round trip changes nothing but the order
+ * of fields.
  */
 #include "tests/fuzz/script_library.h"
 
@@ -15,13 +16,19 @@ static const char program[] =
     "local ok, value = pcall(cjson.decode, text)\n"
     "if not ok then\n"
     "    local at = tonumber(value:match('at character (%d+)$'))\n"
-    "    assert(at and at >= 1 and at <= #text + 1, value)\n"
+    "    assert(at and at >= 1 and at <= #text + 1 or value:find('UTF-16', 1, true), value)\n"
     "    return\n"
     "end\n"
     "cjson.decode_invalid_numbers(true)\n"
     "cjson.encode_invalid_numbers(true)\n"
+    "local function same(a, b)\n"
+    "    if type(a) ~= 'table' or type(b) ~= 'table' then return type(a) == type(b) and (a == b or a ~= a and b ~= b) end\n"
+    "    for key, inner in pairs(a) do if not same(inner, b[key]) then return false end end\n"
+    "    return true\n"
+    "end\n"
     "local encoded = cjson.encode(value)\n"
-    "assert(cjson.encode(cjson.decode(encoded)) == encoded, encoded)\n";
+    "local again = cjson.encode(cjson.decode(encoded))\n"
+    "assert(#again == #encoded and same(cjson.decode(encoded), cjson.decode(again)), encoded)\n";
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {

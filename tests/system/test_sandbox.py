@@ -12,14 +12,29 @@ for _, t in ipairs({'_G', 'string', 'table', 'math', 'redis', 'cjson', 'cmsgpack
     for k, v in pairs(_G[t] or _G) do names[#names + 1] = t .. '.' .. tostring(k) .. type(v) end
 end
 table.sort(names)
-return {redis.sha1hex(table.concat(names, ' ')), ('a'):upper(), cjson.encode({1}), tostring(getmetatable('').__index)}"""
+return {redis.sha1hex(table.concat(names, ' ')), ('a'):upper(), cjson.encode({1}), getmetatable('').__index == string}"""
+
+
+# The names of all tables that a script can reach and change.
+WRITABLE = """
+local seen, found = {}, {}
+local function visit(name, t)
+    if type(t) ~= 'table' or seen[t] then return end
+    seen[t] = true
+    for k, v in pairs(t) do visit(k, v) end
+    visit('a metatable', getmetatable(t))
+    if pcall(rawset, t, 'x', 1) then found[#found + 1] = name end
+end
+visit('_G', _G) visit('the metatable of strings', getmetatable(''))
+table.sort(found)
+return table.concat(found, ' ')"""
 
 
 def check(c: Connection, cases: list[tuple[str, str]]) -> None:
     """Each script's reply matches; the server and the next script are as before."""
     world = c.must("EVAL", WORLD, 0)
     for script, wanted in cases:
-        found = show(c.command("EVAL", script, 0))
+        found = show(c.command("EVAL", script, 0), limit=10000)
         true(re.search(wanted, found) is not None, f"{script}\n      gives {found[:300]}\n      and not {wanted}")
         equal(c.must("EVAL", WORLD, 0), world, f"what the next script sees after {script}")
 
@@ -75,6 +90,14 @@ def _() -> None:
         ("return tostring(getmetatable(1)) .. tostring(getmetatable(nil)) .. tostring(getmetatable(print_ or true))",
          "nonexistent|nilnilnil"),
         ("KEYS.x = 1 ARGV = nil", "readonly"),
+        ("getmetatable('').__index.rep = nil", "readonly"),
+        ("table.insert(_G, 1, 1)", "readonly"),
+        ("server.call = nil", "readonly"),
+        ("os.clock = nil", "readonly"),
+        ("cjson.decode_array_with_array_mt(true) getmetatable(cjson.decode('[]')).__index = _G", "readonly"),
+        ("error(_G)", "unknown error"),
+        ("for _ = 1, 5 do collectgarbage() end string.x = 1", "readonly"),
+        (WRITABLE, '^"ARGV KEYS"$'),
     ])
 
 
@@ -171,6 +194,16 @@ def _() -> None:
         # Texts that the parser holds while everything else is collected.
         ("for i = 1, 300 do local f = loadstring('return [[' .. string.rep('x', 10000) .. i .. ']]', string.rep('n', 100) .. i) "
          "collectgarbage() if #f() < 10000 then return 'lost' end end return 'whole'", "whole"),
+        # The name of a chunk that nothing else refers to, while the parser makes the collector run.
+        ("local text = string.rep('local function f() return \"x\" end do end ', 150) .. 'error(\"x\")' for i = 1, 200 do "
+         "local done local f = load(function() collectgarbage() if not done then done = true return text end end) "
+         "if select(2, pcall(f)) ~= '(load):1: x' then return 'lost' end end return 'whole'", "whole"),
+        ("local names = {} for i = 1, 190 do names[i] = 'p' .. i end "
+         "local f = loadstring('return function(' .. table.concat(names, ',') .. ', ...) return p190 end')() "
+         "for _ = 1, 200 do coroutine.wrap(function() f() end)() end return 'whole'", "whole"),
+        # Long strings that die and are made again while the collector is sweeping.
+        ("local t = {} for i = 1, 3e5 do t[i % 97] = string.rep('x', 40) .. i % 1000 "
+         "if t[i % 97]:sub(41) ~= tostring(i % 1000) then return 'lost' end end return 'whole'", "whole"),
         ("return loadstring('return [' .. string.rep('=', 100000) .. '[x')", "nil|None"),
         ("return {loadstring('return ' .. string.rep('(', 100000) .. '1')}", "."),
     ])
@@ -197,6 +230,10 @@ def _() -> None:
         ("local function f() return 1 + f() end return f()", "stack overflow"),
         ("local function f() return (pcall(f)) end return f()", "1|nil|stack overflow"),
         ("local function f(s) return (s:gsub('.', f)) end return f('x')", "stack overflow"),
+        ("local function f() return string.format('%s', setmetatable({}, {__tostring = f})) end return f()", "stack overflow"),
+        ("local function f() return error(select(2, load(f)), 0) end return f()", "stack overflow"),
+        ("local function f(n) if n == 0 then return ('a'):rep(4999):find(('a?'):rep(4999)) end "
+         "return (('x'):gsub('.', function() return f(n - 1) end)) end return f(80)", "1"),
         ("local function f() return coroutine.wrap(f)() end return f()", "stack overflow|memory"),
         ("local t = setmetatable({}, {}) getmetatable(t).__index = function(t, k) return t[k] end return t.x", "stack overflow"),
         ("return xpcall(function() error('x') end, function() error('y') end)", "."),

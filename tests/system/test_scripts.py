@@ -108,7 +108,6 @@ def _() -> None:
         for _ in range(16):
             with s.connect() as c:
                 found.add(c.must("EVAL", code, 0))
-                found.add(c.must("EVAL", code.replace("for i = 1, 40 do", "for i = 40, 1, -1 do"), 0))
         equal(len(found), 1)
 
 

@@ -1,0 +1,17 @@
+/*
+ * vm.h - the changes that Redis makes to Lua 5.1, applied to the system's unchanged library when the program is linked.
+ */
+#ifndef CAIRN_SERVER_SCRIPT_VM_H
+#define CAIRN_SERVER_SCRIPT_VM_H
+
+#include <lua.h>
+#include <stdbool.h>
+
+/* Any change to a read-only table, also of its metatable, raises an error. The value at the index must be a table. */
+void vm_set_readonly(lua_State *lua, int index, bool readonly);
+bool vm_is_readonly(lua_State *lua, int index);
+
+/* Whether the library has the layout that vm.c expects, and its functions have been replaced. Call it on a new state. */
+bool vm_is_patched(lua_State *lua);
+
+#endif
