@@ -337,6 +337,24 @@ enum err store_check_file(struct store *s, const struct store_check *check)
     return e;
 }
 
+static enum err outcome(char *take_error)
+{
+    enum err e = take_error == NULL ? OK : err_set(strncmp(take_error, "IO error", 8) == 0 ? ERR_IO : ERR_CORRUPT, "%s", take_error);
+
+    free(take_error);
+    return e;
+}
+
+enum err store_check_sorted_file(const char *path)
+{
+    return outcome(damage_rocksdb_verify(path, &(struct damage_rocksdb_check){0}));
+}
+
+enum err store_check_manifest(const char *dir)
+{
+    return outcome(damage_rocksdb_verify_manifest(dir));
+}
+
 /* ---- Figures ---- */
 
 bool store_is_damaged(const struct store *s)

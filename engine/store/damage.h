@@ -66,6 +66,13 @@ struct store_check {
  */
 enum err store_check_file(struct store *s, const struct store_check *check) WARN_UNUSED;
 
+/*
+ * Verify a sorted file, or the manifest in a folder, that need not belong to an open store, such as the links that a backup sends. They
+ * record nothing. ERR_IO: the disk reported an error. ERR_CORRUPT: RocksDB cannot read the file for any other reason.
+ */
+enum err store_check_sorted_file(const char *path) WARN_UNUSED;
+enum err store_check_manifest(const char *dir) WARN_UNUSED;
+
 /* Forgets the damaged files that have left the store. */
 enum err store_damage_refresh(struct store *s) WARN_UNUSED;
 

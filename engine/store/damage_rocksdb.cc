@@ -22,6 +22,7 @@
 #include <memory>
 #include <string>
 #include <unistd.h>
+#include <vector>
 
 namespace {
 
@@ -162,6 +163,13 @@ extern "C" char *damage_rocksdb_verify(const char *path, struct damage_rocksdb_c
     else
         check->unreadable |= access(path, F_OK) != 0 && errno == ENOENT;
     return text_of(status);
+}
+
+extern "C" char *damage_rocksdb_verify_manifest(const char *dir)
+{
+    std::vector<std::string> families;
+
+    return text_of(rocksdb::DB::ListColumnFamilies(rocksdb::DBOptions(), dir, &families));
 }
 
 extern "C" char *damage_rocksdb_walk(const rocksdb_options_t *options, const char *path, const char *from, size_t from_size,

@@ -28,6 +28,8 @@ struct damage_rocksdb_check {
 };
 /* Reads the whole sorted file and verifies its checksums. */
 char *damage_rocksdb_verify(const char *path, struct damage_rocksdb_check *check);
+/* The same for the records of the manifest in a folder, without opening the database. */
+char *damage_rocksdb_verify_manifest(const char *dir);
 
 /* Calls `each` for the rows of one sorted file from `from` on, without deleted ones. *data_bytes: where its data blocks end. */
 typedef void damage_rocksdb_row(void *context, const char *key, size_t size);

@@ -73,22 +73,6 @@ extern "C" char *files_rocksdb_identity(rocksdb_t *db, files_rocksdb_name *each,
     return text_of(status);
 }
 
-extern "C" char *files_rocksdb_check_sorted(const char *path)
-{
-    rocksdb::ReadOptions read;
-
-    read.readahead_size = 1 << 20;
-    read.fill_cache = false;
-    return text_of(rocksdb::VerifySstFileChecksum(rocksdb::Options(), rocksdb::EnvOptions(), read, path));
-}
-
-extern "C" char *files_rocksdb_check_manifest(const char *dir)
-{
-    std::vector<std::string> families;
-
-    return text_of(rocksdb::DB::ListColumnFamilies(rocksdb::DBOptions(), dir, &families));
-}
-
 extern "C" char *files_rocksdb_import(rocksdb_t *db, const rocksdb_options_t *options, const char *name, const char *dir,
                                       const struct files_rocksdb *files, size_t count,
                                       rocksdb_column_family_handle_t **out)

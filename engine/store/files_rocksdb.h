@@ -33,10 +33,6 @@ char *files_rocksdb_live(rocksdb_t *db, files_rocksdb_name *each, void *context,
 /* The database's identity, appended by each. */
 char *files_rocksdb_identity(rocksdb_t *db, files_rocksdb_name *each, void *context);
 
-/* Read every block of a sorted file, and every record of the manifest in a folder, without opening a database. */
-char *files_rocksdb_check_sorted(const char *path);
-char *files_rocksdb_check_manifest(const char *dir);
-
 /* A new family that consists of these files in the folder; they are moved. */
 char *files_rocksdb_import(rocksdb_t *db, const rocksdb_options_t *options, const char *name, const char *dir,
                            const struct files_rocksdb *files, size_t count, rocksdb_column_family_handle_t **out);

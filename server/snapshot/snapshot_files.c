@@ -7,7 +7,7 @@
 #include "base/hash.h"
 #include "engine/set/image.h"
 #include "engine/set/set.h"
-#include "engine/store/checksums.h"
+#include "engine/store/damage.h"
 #include "engine/store/image.h"
 #include "persistence/segment_dir.h"
 #include "persistence/wal.h"

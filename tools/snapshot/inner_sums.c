@@ -3,7 +3,7 @@
  */
 #include "tools/snapshot/inner_sums.h"
 
-#include "engine/store/checksums.h"
+#include "engine/store/damage.h"
 #include "persistence/segment.h"
 #include "persistence/vfs.h"
 

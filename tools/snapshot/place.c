@@ -8,7 +8,7 @@
 
 #include "base/check.h"
 #include "base/hash.h"
-#include "engine/store/checksums.h"
+#include "engine/store/damage.h"
 #include "persistence/atomic_file.h"
 #include "persistence/restored.h"
 #include "persistence/wal_reader.h"
