@@ -91,7 +91,7 @@ struct obj *txn_create(struct txn *t, struct slice key, enum obj_type type)
         o->slot = number;
         o->db = (uint16_t)t->db;
         o->state = t->options.replay ? 0 : STATE_SURE; /* find() has just asked the store */
-        slot_add(t->space, number, o);
+        slot_add(t->set, t->space, number, o);
     }
     t->size_hint = 0;
     slot->live++;
@@ -239,7 +239,7 @@ enum err set_replay_overwrite(struct txn *t, struct slice key, lsn_t lsn, bool *
         o->slot = number;
         o->db = (uint16_t)t->db;
         o->state = STATE_TOMB | STATE_BLIND;
-        slot_add(t->space, number, o);
+        slot_add(t->set, t->space, number, o);
         (void)touch(t, o); /* also if the effect is DEL and finds nothing to do: the store's row must go */
     }
     *needed = o->last_change < lsn;

@@ -326,8 +326,6 @@ void txn_settle(struct txn *t)
 /* Tombstones that the store never needs to hear of, and sizes. */
 void txn_account(struct txn *t)
 {
-    bool weighs = atomic_load_explicit(&t->set->weighs, memory_order_relaxed);
-
     for (size_t i = 0; i < t->touched_count; i++) {
         struct touched *entry = &t->touched[i];
         struct obj *o = entry->o;
@@ -335,7 +333,7 @@ void txn_account(struct txn *t)
         for (size_t k = i + 1; o != NULL && k < t->touched_count && t->touched_count <= 64; k++)
             if (t->touched[k].o == o)
                 o = NULL; /* its last entry does it */
-        if (o != NULL && __builtin_expect(weighs, 0))
+        if (o != NULL)
             weigh_change(t, entry);
         if (o == NULL || (t->touched_count > 64 && o->state & STATE_TOMB))
             continue;

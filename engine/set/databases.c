@@ -16,6 +16,7 @@
 
 #include "base/log.h"
 #include "engine/key/row.h"
+#include "engine/set/key_index.h"
 
 #include <stdlib.h>
 #include <sys/mman.h>
@@ -45,7 +46,11 @@ void space_empty(struct space *space)
     for (unsigned i = 0; i < SLOTS / 64; i++) {
         atomic_store(&space->changed.words[i], 0);
         atomic_store(&space->loaded.words[i], 0);
+        atomic_store(&space->indexed.words[i], 0);
     }
+    for (unsigned i = 0; i < COMPACTION_RANGES; i++)
+        atomic_store(&space->shrunk[i], 0);
+    atomic_store(&space->replayed_deletions, 0);
     atomic_store(&space->keys, 0);
     atomic_store(&space->expires, 0);
     atomic_store(&space->hidden_keys, 0);
@@ -66,6 +71,8 @@ void space_free(struct space *space)
         table_free(&slot->table);
         free(slot->hints);
     }
+    for (unsigned i = 0; (i = slot_bits_next(&space->indexed, i)) < SLOTS; i++)
+        key_index_free(space->slots[i].index);
     munmap(space->slots, SLOTS_BYTES);
     free(space);
 }

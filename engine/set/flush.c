@@ -17,6 +17,7 @@
 #include "base/words.h"
 #include "engine/key/row.h"
 #include "engine/set/hints.h"
+#include "engine/set/key_index.h"
 
 #include <stdlib.h>
 
@@ -100,6 +101,7 @@ void set_forget_slot(struct set *s, struct slot *slot)
     table_free(&slot->table);
     slot->live = 0;
     slot->next_expire_ms = slot->cold_expire_ms = 0;
+    key_index_drop(s, slot);
     slot->cold_s = 0;
     hints_forget(s, slot);
     weight_forget(s, slot);
@@ -109,6 +111,8 @@ void set_forget_all(struct set *s, struct space *space, lsn_t at)
 {
     for (unsigned i = 0; (i = slot_bits_next(&space->loaded, i)) < SLOTS; i++)
         set_forget_slot(s, &space->slots[i]);
+    for (unsigned i = 0; (i = slot_bits_next(&space->indexed, i)) < SLOTS; i++)
+        key_index_drop(s, &space->slots[i]);
     for (unsigned i = 0; i < SLOTS && atomic_load(&s->data_bytes) != 0; i++)
         weight_forget(s, &space->slots[i]);
     space_empty(space);

@@ -50,7 +50,7 @@ void load_admit(struct txn *t, struct obj *o)
     o->db = (uint16_t)t->db;
     o->usage = cold_usage(t->set, slot);
     obj_weight_set(o, weight_of(o));
-    slot_add(t->space, o->slot, o);
+    slot_add(t->set, t->space, o->slot, o);
     slot->live++;
     if (obj_due_ms(o) != 0)
         slot_expires(t->space, &slot->next_expire_ms, obj_due_ms(o));
@@ -136,6 +136,8 @@ void obj_forget(struct set *s, struct slot *slot, struct obj *o)
     check(!(o->state & (STATE_DIRTY | STATE_HELD)));
     if (!(o->state & STATE_TOMB))
         slot->live--;
+    else if (slot->index != NULL)
+        key_index_deleted(slot);
     table_remove(&slot->table, o);
     obj_drop_elements(s, o);
     if (obj_charged(o) != 0) {

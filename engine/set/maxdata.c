@@ -5,6 +5,7 @@
 #include "engine/set/set_priv.h"
 
 #include "base/clock.h"
+#include "base/thread.h"
 
 enum { WAIT_MS_MAX = 1000, STEP_BITS = 16, STEP_MAX = 64 << 10 };
 
@@ -35,6 +36,7 @@ void set_maxdata(struct set *s, const struct set_maxdata *options)
     atomic_store(&s->maxdata.bytes, options->bytes);
     atomic_store(&s->maxdata.overfull, true); /* whoever asks finds out */
     pthread_cond_broadcast(&s->rested);
+    maxdata_wake_writers(s);
 }
 
 bool set_overfull(struct set *s)
@@ -54,8 +56,32 @@ bool set_can_evict(struct set *s)
 
 void set_await_eviction(struct set *s)
 {
-    for (int i = 0; i < WAIT_MS_MAX && set_overfull(s) && set_can_evict(s); i++)
-        clock_nap_ms(1);
+    msec_t until_ms = clock_steady_ms() + WAIT_MS_MAX;
+
+    pthread_mutex_lock(&s->maxdata.lock);
+    if (atomic_fetch_add(&s->maxdata.waiting, 1) == 0)
+        pthread_cond_signal(&s->maxdata.wanted);
+    while (set_overfull(s) && set_can_evict(s) && thread_wait_until(&s->maxdata.room, &s->maxdata.lock, until_ms))
+        continue;
+    atomic_fetch_sub(&s->maxdata.waiting, 1);
+    pthread_mutex_unlock(&s->maxdata.lock);
+}
+
+void maxdata_wake_writers(struct set *s)
+{
+    if (atomic_load(&s->maxdata.waiting) == 0)
+        return;
+    pthread_mutex_lock(&s->maxdata.lock);
+    pthread_cond_broadcast(&s->maxdata.room);
+    pthread_mutex_unlock(&s->maxdata.lock);
+}
+
+void maxdata_pause(struct set *s, msec_t ms)
+{
+    pthread_mutex_lock(&s->maxdata.lock);
+    if (!set_overfull(s) || !set_can_evict(s))
+        (void)thread_wait_until(&s->maxdata.wanted, &s->maxdata.lock, clock_steady_ms() + ms);
+    pthread_mutex_unlock(&s->maxdata.lock);
 }
 
 void set_data(struct set *s, struct set_data *out)

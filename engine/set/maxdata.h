@@ -2,7 +2,7 @@
  * maxdata.h - a bound on the data set: how much there is, and what goes when it is too much.
  *
  * The data set is what clients have stored, in memory or not. It is weighed as it changes (weight.c); a thread evicts keys before the
- * bound is reached (evictor.c). Without a bound nothing is weighed.
+ * bound is reached (evictor.c). Without a bound no total is kept.
  */
 #ifndef CAIRN_ENGINE_SET_MAXDATA_H
 #define CAIRN_ENGINE_SET_MAXDATA_H

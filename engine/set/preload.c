@@ -10,6 +10,7 @@
 
 #include "base/hash.h"
 #include "engine/key/row.h"
+#include "engine/set/key_index.h"
 
 /* Rows for one call of the store. Their keys lie one after the other in t->row2. */
 struct rows {
@@ -57,7 +58,7 @@ enum err preload_key(struct txn *t, slot_t number, struct slice key, enum store_
     struct obj *o = table_find(&slot->table, hash, key);
 
     if (o == NULL) {
-        if (slot->live == slot->keys)
+        if (key_index_excludes(t->set, slot, key))
             return ERR_NOT_FOUND;
         TRY(load_record(t->set, t->space, number, hash, key, tier, &t->row, &o));
         admit(t, o, done);
@@ -88,7 +89,7 @@ static bool is_missing(const struct txn *t, const struct wanted *w, size_t i)
     const struct slot *slot = &t->space->slots[w[i].slot];
 
     if (!w[i].ours || slot->live == slot->keys || atomic_load(&t->set->hidden[w[i].slot]) ||
-        table_find(&slot->table, w[i].hash, w[i].key) != NULL)
+        table_find(&slot->table, w[i].hash, w[i].key) != NULL || key_index_excludes(t->set, slot, w[i].key))
         return false;
     for (size_t k = 0; k < i; k++)
         if (w[k].ours && w[k].hash == w[i].hash && slice_equal(w[k].key, w[i].key))

@@ -27,7 +27,7 @@ static inline bool quiet_look(struct quiet *q, struct set *s)
     return now.since_ms - q->since_ms >= QUIET_AFTER_MS;
 }
 
-/* For threads whose work can wait for a second. A stop or a new maxdata ends the rest. */
+/* For threads whose work can wait for a second. A stop, a new maxdata or COMPACT ends the rest. */
 static inline void quiet_rest(struct set *s)
 {
     pthread_mutex_lock(&s->wake_lock);

@@ -30,6 +30,16 @@ void set_garbage_add(struct set *s, const struct garbage *g)
     pthread_mutex_unlock(&s->garbage_lock);
 }
 
+bool reaper_is_busy(struct set *s)
+{
+    bool busy;
+
+    pthread_mutex_lock(&s->garbage_lock);
+    busy = s->garbage_count > 0;
+    pthread_mutex_unlock(&s->garbage_lock);
+    return busy;
+}
+
 void set_garbage_forget(struct set *s, unsigned uid)
 {
     size_t kept = 0;
@@ -61,6 +71,7 @@ static enum err reap_kind(struct set *s, struct family *f, struct reaper *r, enu
         cursor_first(c);
     for (; cursor_valid(c) && batch_count(b) < REAP_ROWS_MAX; cursor_next(c)) {
         batch_delete(b, f, cursor_key(c));
+        r->bytes += cursor_key(c).size + cursor_value(c).size;
         buf_clear(&r->behind);
         buf_append_slice(&r->behind, cursor_key(c));
     }
@@ -123,6 +134,12 @@ static bool reap_pick(struct set *s, struct reaper *r)
 
 static void reap_done(struct set *s, struct reaper *r)
 {
+    struct space *space;
+
+    for (unsigned turn = 0, db; (space = set_space_next(s, &turn, &db)) != NULL;)
+        if (atomic_load(&space->uid) == r->of.uid)
+            reclaim_note(space, r->of.slot, -(int64_t)r->bytes);
+    r->bytes = 0;
     pthread_mutex_lock(&s->garbage_lock);
     for (size_t i = 0; i < s->garbage_count; i++)
         if (is_same(&s->garbage[i], &r->of)) {

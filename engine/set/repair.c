@@ -14,6 +14,7 @@
 #include "base/clock.h"
 #include "engine/key/record.h"
 #include "engine/set/hints.h"
+#include "engine/set/key_index.h"
 #include "engine/set/set_priv.h"
 #include "engine/store/damage.h"
 #include "engine/store/salvage.h"
@@ -38,6 +39,7 @@ struct obj *txn_stand_in(struct txn *t, struct slice key)
     o->type = OBJ_STRING;
     o->form = OBJ_PLAIN;
     o->slot = txn_slot(t, key);
+    key_index_drop(t->set, &t->space->slots[o->slot]); /* the key may not have existed: then the slot's count is too low from now on */
     load_admit(t, o);
     return o;
 }
@@ -181,6 +183,7 @@ static void keep_objects(struct repair *r, slot_t number)
     pthread_mutex_lock(&r->set->locks[number]);
     space = set_space(r->set, r->db);
     slot = &space->slots[number];
+    key_index_drop(r->set, slot); /* every look-up must reach the store, to find out whether it fails */
     for (uint32_t at = 0; at < slot->table.capacity; at++) {
         struct obj *o = table_at(&slot->table, at);
 
@@ -228,6 +231,7 @@ static enum err recount_slot(struct repair *r, struct space *space, slot_t numbe
     struct cursor *c;
     enum err e = OK;
 
+    key_index_drop(r->set, slot);
     TRY(slot_rows_open(r->set, space, number, ROW_KEY, STORE_DISK_ONCE, &c));
     for (cursor_first(c); e == OK && cursor_valid(c); cursor_next(c)) {
         struct record record;

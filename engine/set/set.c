@@ -10,6 +10,7 @@
 #include "engine/key/row.h"
 
 #include <stdlib.h>
+#include <sys/random.h>
 
 enum { IDS_STEP = 1 << 20 };
 
@@ -87,6 +88,8 @@ enum err set_open(const struct set_options *options, struct set **out)
     s->log_first = options->log_first;
     s->opened_s = (uint32_t)(clock_ms(CLOCK_REALTIME) / 1000);
     atomic_init(&s->budget_bytes, options->budget_bytes);
+    atomic_init(&s->share_bytes, options->budget_bytes);
+    check(getrandom(&s->key_index.secret, sizeof s->key_index.secret, 0) == sizeof s->key_index.secret);
     atomic_init(&s->dirty_bytes_max, options->dirty_bytes_max);
     atomic_init(&s->log_bytes_max, options->log_bytes_max);
     atomic_init(&s->expire_enabled, true);
@@ -113,6 +116,10 @@ enum err set_open(const struct set_options *options, struct set **out)
     pthread_mutex_init(&s->ids_lock, NULL);
     pthread_mutex_init(&s->wake_lock, NULL);
     pthread_mutex_init(&s->garbage_lock, NULL);
+    pthread_mutex_init(&s->compact.lock, NULL);
+    pthread_mutex_init(&s->maxdata.lock, NULL);
+    thread_cond_init(&s->maxdata.wanted);
+    thread_cond_init(&s->maxdata.room);
     thread_cond_init(&s->wake);
     thread_cond_init(&s->rested);
     pthread_cond_init(&s->landed, NULL);
@@ -151,6 +158,7 @@ void set_close(struct set *s)
     s->stopping = true;
     pthread_cond_broadcast(&s->wake);
     pthread_cond_broadcast(&s->rested);
+    pthread_cond_broadcast(&s->landed); /* the thinner may be in set_drain */
     pthread_mutex_unlock(&s->wake_lock);
     if (s->writing)
         pthread_join(s->writer, NULL);
@@ -275,6 +283,10 @@ void set_figures(struct set *s, struct set_figures *out)
         .drained_objects = atomic_load(&s->drained),
         .drain_ingests = atomic_load(&s->drain_ingests),
         .drain_batches = atomic_load(&s->drain_batches),
+        .index_bytes = positive(atomic_load(&s->key_index.bytes)),
+        .index_hits = atomic_load(&s->key_index.hits),
+        .index_misses = atomic_load(&s->key_index.misses),
+        .index_building = atomic_load(&s->key_index.building),
         .stalls = atomic_load(&s->stalls),
         .delay_us = atomic_load(&s->delay_us),
         .delayed = atomic_load(&s->delayed),

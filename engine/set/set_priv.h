@@ -12,16 +12,19 @@
 #include "base/check.h"
 #include "base/hash.h"
 #include "base/prefetch.h"
+#include "base/siphash.h"
 #include "engine/key/row.h"
 #include "engine/set/elements.h"
 #include "engine/set/events.h"
 #include "engine/set/journal.h"
 #include "engine/set/maxdata.h"
 #include "engine/set/obj_priv.h"
+#include "engine/set/reclaim.h"
 #include "engine/set/set.h"
 #include "engine/set/table.h"
 #include "engine/set/txn.h"
 #include "engine/set/watches.h"
+#include "engine/store/compaction.h"
 #include "engine/store/store.h"
 
 #include <pthread.h>
@@ -48,9 +51,10 @@ enum { WATCH_BUCKETS = 1 << 14, WATCH_LOCKS = 64 };
 struct slot {
     struct table table;
     uint64_t keys, expires;  /* of all keys, in memory or not */
+    struct key_index *index; /* of its cold keys (key_index.h); NULL: none */
     uint32_t live;           /* objects in memory that are no tombstones; == keys: the slot is complete */
     uint32_t commands;       /* that clients sent for it; begins anew at 2^32 */
-    uint32_t cold_s;         /* no object that left memory was used after it (usage.h); 0: none has left */
+    uint32_t cold_s;         /* no cold key was used after it, unless the index says so (usage.h); 0: none has left memory */
     uint32_t hand;           /* the line of the table where eviction goes on (sweep.c) */
     uint64_t weight;         /* bytes of the keys that are weighed, */
     uint64_t unweighed;      /* but for those with that many last hashes (weight.c) */
@@ -104,7 +108,10 @@ struct space { /* One logical database */
     _Atomic msec_t expire_ms; /* nothing of any slot expires before; 0: nothing expires */
     struct slot_bits changed; /* slots with something that is not in the store: dirty objects, unsaved counts */
     struct slot_bits loaded;  /* slots with objects or hints in memory */
+    struct slot_bits indexed; /* slots that have had an index of cold keys */
     atomic_bool compact_wanted; /* all its rows were deleted as one range: the thinner gives their space back */
+    atomic_uint_fast64_t shrunk[COMPACTION_RANGES]; /* bytes by which ranges of slots have shrunk: reclaim_due.c */
+    atomic_uint_fast64_t replayed_deletions;        /* of keys whose size replay did not know */
     _Atomic msec_t average_ttl_ms; /* of keys with an expiry; what the keeper saw; 0: nothing yet */
 };
 
@@ -117,6 +124,7 @@ struct garbage { /* Elements that the reaper has to remove */
 struct reaper { /* what the keeper is at */
     struct garbage of;
     lsn_t born;        /* of the family */
+    uint64_t bytes;    /* of the rows that it has removed of this one */
     struct buf behind; /* the last row that it has removed of this one */
 };
 
@@ -149,6 +157,14 @@ struct set {
     atomic_int_fast64_t dirty_grace; /* what replay left dirty: nobody waits for that to drain; 0: it has */
     atomic_uint_fast64_t hits, misses, loads, evictions, expired, drains, drained, drain_ingests, drain_batches, stalls, delayed;
     atomic_uint_fast64_t freed_later;
+    atomic_uint_fast64_t share_bytes; /* what set_budget gave: budget_bytes, and the indexes of cold keys */
+    struct {
+        struct siphash secret; /* set once */
+        atomic_int_fast64_t bytes;
+        atomic_uint_fast64_t hits, misses; /* of overwrites */
+        atomic_uint_fast64_t misses_seen;  /* when the indexes were last built */
+        atomic_bool building;
+    } key_index;
     atomic_bool weighs;          /* changes count in data_bytes */
     atomic_bool counts_uses;     /* an LFU policy is selected */
     atomic_int_fast64_t data_bytes;
@@ -159,6 +175,9 @@ struct set {
         atomic_bool overfull;     /* perhaps: set_overfull */
         atomic_bool barren;       /* nothing is left that may go */
         atomic_bool unweighed, again; /* some keys are to be weighed; some that the weighing has passed */
+        pthread_mutex_t lock;         /* for the two conditions; a leaf */
+        pthread_cond_t wanted, room;  /* the evictor waits for the first, and writers for the second */
+        atomic_uint waiting;          /* writers */
     } maxdata;
     atomic_uint_fast64_t floor; /* persisted */
     _Atomic(struct key_watch *) watches[WATCH_BUCKETS]; /* by the key's hash; each list is under one of watch_locks */
@@ -205,6 +224,12 @@ struct set {
     bool writing, started;
     enum err drain_error;
     pthread_t writer, keeper, thinner, evictor;
+
+    struct {
+        pthread_mutex_t lock; /* guards the rest; a leaf */
+        bool start, cancel;   /* an operator's wish that the thinner has not fulfilled yet */
+        struct compact_figures figures;
+    } compact;
 
     pthread_mutex_t garbage_lock;
     struct garbage *garbage; /* Under garbage_lock */
@@ -409,8 +434,14 @@ static inline void slot_changed(struct space *space, slot_t number)
     slot_bits_set(&space->changed, number);
 }
 
-static inline void slot_add(struct space *space, slot_t number, struct obj *o)
+/* key_index.c, for a slot that has an index: o enters the table and gets its time of use; a tombstone leaves the table. */
+void key_index_admit(struct set *s, struct slot *slot, struct obj *o);
+void key_index_deleted(struct slot *slot);
+
+static inline void slot_add(struct set *s, struct space *space, slot_t number, struct obj *o)
 {
+    if (space->slots[number].index != NULL)
+        key_index_admit(s, &space->slots[number], o);
     table_add(&space->slots[number].table, o);
     slot_bits_set(&space->loaded, number);
 }
@@ -549,6 +580,8 @@ void delta_pass_on(struct txn *t, bool now); /* what t has charged, to the set; 
 
 /* sweep.c */
 void evict_some(struct txn *t);
+void budget_refresh(struct set *s); /* after share_bytes or the size of the indexes has changed */
+void sweep_wake(struct set *s);     /* the budget has fallen, and there may be no commands that evict */
 void sweep_cycle(struct set *s, int64_t until_us); /* on the background thread; CLOCK_MONOTONIC */
 
 /* How an object was used that comes from the store: not after any other of its slot has left memory. */
@@ -556,11 +589,11 @@ static inline uint32_t cold_usage(const struct set *s, const struct slot *slot)
 {
     return usage_of(slot->cold_s != 0 ? slot->cold_s : s->opened_s, USAGE_NEW);
 }
-static inline void cold_note(struct slot *slot, const struct obj *o) /* it leaves memory */
+static inline void cold_note(struct slot *slot, uint32_t usage) /* of a key whose own time is not kept */
 {
-    uint32_t used_s = o->usage >> 8;
+    uint32_t used_s = usage >> 8;
 
-    if (slot->cold_s == 0 || ((used_s - slot->cold_s) & USAGE_SECONDS) < USAGE_SECONDS / 2)
+    if (slot->cold_s == 0 || usage_is_before(usage_of(slot->cold_s, 0), usage))
         slot->cold_s = used_s != 0 ? used_s : 1;
 }
 
@@ -569,6 +602,7 @@ struct weighing { /* where it is */
     unsigned slot, turn;
 };
 uint32_t weight_of(const struct obj *o); /* as obj_weight has it */
+uint32_t weight_of_string(size_t key_size, size_t value_size); /* of a PLAIN one */
 void weigh_change(struct txn *t, const struct touched *entry);
 void weight_pass_on(struct txn *t);
 void weight_forget(struct set *s, struct slot *slot);  /* the slot is emptied: it is locked */
@@ -578,6 +612,8 @@ void weigh_some(struct set *s, struct weighing *w, int64_t until_us);
 /* maxdata.c */
 uint64_t data_bytes(struct set *s);
 struct usage_pace usage_pace_of(struct set *s);
+void maxdata_wake_writers(struct set *s);
+void maxdata_pause(struct set *s, msec_t ms); /* of the evictor; a writer that begins to wait ends it */
 
 /* evictor.c */
 void *evictor_run(void *set);
@@ -629,11 +665,15 @@ void preload_start_reads(struct txn *t, slot_t number, const struct slice *keys,
 /* keeper.c */
 void *keeper_run(void *set);
 
+/* reclaim_due.c: the data of a slot has grown by so many bytes, or has shrunk. Needs no lock. */
+void reclaim_note(struct space *space, slot_t number, int64_t growth);
+
 /* thinner.c */
 void *thinner_run(void *set);
 
 /* reaper.c */
 void reaper_find(struct set *s); /* what an earlier life left */
+bool reaper_is_busy(struct set *s);
 void reaper_cycle(struct set *s, struct reaper *r, int64_t until_us);
 
 /* expiry.c: removes keys whose time has come; false: there was no time for all of them */

@@ -12,6 +12,7 @@
 #include "engine/set/set_priv.h"
 
 #include "base/clock.h"
+#include "engine/set/key_index.h"
 
 enum {
     CLEAN_LEAST_PART = 16,
@@ -76,7 +77,8 @@ static void evict(struct set *s, struct space *space, struct slot *slot, struct 
 {
     if (obj_due_ms(o) != 0)
         slot_expires(space, &slot->cold_expire_ms, obj_due_ms(o));
-    cold_note(slot, o);
+    if ((o->state & STATE_TOMB) == 0)
+        key_index_remember(s, space, o);
     obj_forget(s, slot, o);
 }
 
@@ -180,10 +182,36 @@ void evict_some(struct txn *t)
 
 /* ---- A smaller budget ---- */
 
+/* Indexes that take more than half of the share are about to be freed (key_index_fill.c). */
+static uint64_t budget_now(struct set *s)
+{
+    uint64_t share = atomic_load(&s->share_bytes), indexes = (uint64_t)atomic_load(&s->key_index.bytes);
+
+    return share - (indexes < share / 2 ? indexes : share / 2);
+}
+
+void budget_refresh(struct set *s)
+{
+    uint64_t budget;
+
+    do {
+        budget = budget_now(s);
+        atomic_store(&s->budget_bytes, budget);
+    } while (budget != budget_now(s)); /* another thread's newer figure may just have been overwritten */
+}
+
 void set_budget(struct set *s, uint64_t budget_bytes)
 {
-    if (atomic_exchange(&s->budget_bytes, budget_bytes) > budget_bytes)
-        atomic_store(&s->sweep_cycles, VAIN_CYCLES_MAX);
+    bool fell = atomic_exchange(&s->share_bytes, budget_bytes) > budget_bytes;
+
+    budget_refresh(s);
+    if (fell)
+        sweep_wake(s);
+}
+
+void sweep_wake(struct set *s)
+{
+    atomic_store(&s->sweep_cycles, VAIN_CYCLES_MAX);
 }
 
 void sweep_cycle(struct set *s, int64_t until_us)

@@ -2,7 +2,8 @@
  * thinner.c - the thread that has files rewritten where reads pass over many deleted rows (engine/store/dense.c): of a collection that
  * has shrunk, of a slot whose keys came and went; and has them merged where reads ask many (engine/store/level0.c).
  *
- * It takes a quarter of its time at most, however many such places there are.
+ * It also gives the space of deleted data back (reclaim.c). It works for a quarter of its time at most, however many such places there are,
+ * but a compaction runs without pauses on an idle node and when an operator has asked for it.
  */
 #include "engine/set/set_priv.h"
 
@@ -10,6 +11,7 @@
 #include "base/log.h"
 #include "engine/set/quiet.h"
 #include "engine/set/range.h"
+#include "engine/set/reclaim_priv.h"
 
 enum { LOOK_MS = 50, REST_PART = 3, REST_MS_MAX = 60000, COMPACT_SLOTS = 256 };
 
@@ -51,31 +53,46 @@ static void compact_flushed(struct set *s)
     }
 }
 
+/* Does one piece of work. False: there was none. */
+static bool work(struct set *s, struct reclaim *reclaim)
+{
+    if (atomic_exchange(&s->compact_wanted, false))
+        compact_flushed(s);
+    else if (store_is_dense(s->store))
+        thin_out(s);
+    else if (reclaim_has_work(s, reclaim))
+        reclaim_step(s, reclaim);
+    else if (store_merge_pays(s->store))
+        merge(s);
+    else
+        return false;
+    return true;
+}
+
 void *thinner_run(void *set)
 {
     struct set *s = set;
+    struct reclaim reclaim = {0};
     struct quiet quiet = {0};
     int64_t rest_until = 0;
 
     while (!s->stopping) {
         int64_t now = clock_ms(CLOCK_MONOTONIC);
-        void (*work)(struct set * s) = NULL;
+        bool idle = quiet_look(&quiet, s);
 
-        if (now >= rest_until && atomic_exchange(&s->compact_wanted, false))
-            work = compact_flushed;
-        else if (now >= rest_until)
-            work = store_is_dense(s->store) ? thin_out : store_merge_pays(s->store) ? merge : NULL;
-        if (work != NULL) {
-            int64_t rest;
+        if (reclaim_is_urgent(s) || (idle && reclaim_has_work(s, &reclaim))) {
+            reclaim_step(s, &reclaim);
+        } else if (now >= rest_until && work(s, &reclaim)) {
+            int64_t rest = (clock_ms(CLOCK_MONOTONIC) - now) * REST_PART;
 
-            work(s);
-            rest = (clock_ms(CLOCK_MONOTONIC) - now) * REST_PART;
             rest_until = clock_ms(CLOCK_MONOTONIC) + (rest < REST_MS_MAX ? rest : REST_MS_MAX);
-        }
-        if (work == NULL && quiet_look(&quiet, s))
-            quiet_rest(s);
-        else
             clock_nap_ms(LOOK_MS);
+        } else if (idle) {
+            quiet_rest(s);
+        } else {
+            clock_nap_ms(LOOK_MS);
+        }
     }
+    reclaim_fini(&reclaim);
     return NULL;
 }

@@ -8,6 +8,8 @@
 #include "base/check.h"
 #include "base/clock.h"
 #include "base/hash.h"
+#include "engine/set/key_index.h"
+#include "engine/set/overwrite.h"
 
 #include <stdlib.h>
 
@@ -253,7 +255,7 @@ static enum err find(struct txn *t, slot_t number, uint32_t hash, struct slice k
     slot = &t->space->slots[number];
     o = table_find(&slot->table, hash, key);
     if (o == NULL) {
-        if (!t->options.replay && slot->live == slot->keys)
+        if (!t->options.replay && key_index_excludes(s, slot, key))
             return ERR_NOT_FOUND;
         TRY(lookup_tier(t, true, &tier));
         TRY(lookup_ended(t, tier, load_record(s, t->space, number, hash, key, tier, &t->row, &o)));
@@ -378,6 +380,18 @@ enum err txn_write(struct txn *t, struct slice key, enum obj_type type, struct o
     use(t, o);
     *out = o;
     return OK;
+}
+
+enum err txn_overwrite(struct txn *t, struct slice key, size_t value_size, struct obj **out)
+{
+    slot_t number = txn_slot(t, key);
+    const struct slot *slot = t->space != NULL ? &t->space->slots[number] : NULL;
+
+    /* A longer string is stored in chunks, and making these may fail. */
+    if (slot != NULL && slot->live != slot->keys && !t->options.replay && value_size <= OBJ_STRING_PLAIN_MAX &&
+        table_find(&slot->table, txn_hash(t, key), key) == NULL)
+        key_index_stand_in(t, number, key, value_size);
+    return txn_write(t, key, OBJ_ANY, out);
 }
 
 enum err txn_write_or_create(struct txn *t, struct slice key, enum obj_type type, struct obj **out, bool *created)

@@ -34,6 +34,12 @@ static inline uint32_t usage_given(uint32_t now_s, int64_t idle_s, int64_t count
     return usage_of(now_s - (uint32_t)(idle_s < 0 ? 0 : idle_s < most ? idle_s : most), count < 0 ? USAGE_NEW : (uint32_t)count & 0xff);
 }
 
+/* Whether a was last used in an earlier second than b. */
+static inline bool usage_is_before(uint32_t a, uint32_t b)
+{
+    return (((a >> 8) - (b >> 8)) & USAGE_SECONDS) > USAGE_SECONDS / 2;
+}
+
 /* Seconds since the last use. */
 static inline uint32_t usage_idle_s(uint32_t usage, uint32_t now_s)
 {

@@ -68,6 +68,11 @@ uint32_t weight_of(const struct obj *o)
     return o->state & STATE_TOMB ? 0 : pack(weight(&r, o->key_size));
 }
 
+uint32_t weight_of_string(size_t key_size, size_t value_size)
+{
+    return pack(KEY_BYTES + key_size + value_size);
+}
+
 /* ---- Changes ---- */
 
 static void pass_on(struct set *s, int64_t delta)
@@ -92,13 +97,18 @@ void weigh_change(struct txn *t, const struct touched *entry)
 {
     struct slot *slot = &entry->space->slots[entry->slot];
     struct obj *o = entry->o;
-    uint32_t before = obj_weight(o);
-    int64_t delta, step = atomic_load_explicit(&t->set->maxdata.step, memory_order_relaxed);
+    uint32_t before = obj_weight(o), after = weight_of(o);
+    int64_t delta = (int64_t)(unpack(after) - unpack(before)), step;
 
-    if (entry->db >= SET_DATABASES_MAX || o->hash >= HASHES - slot->unweighed)
+    if (before == 0 && after == 0 && (o->state & STATE_BLIND) != 0)
+        atomic_fetch_add_explicit(&entry->space->replayed_deletions, 1, memory_order_relaxed);
+    if (delta == 0)
         return;
-    obj_weight_set(o, weight_of(o));
-    delta = (int64_t)(unpack(obj_weight(o)) - unpack(before));
+    obj_weight_set(o, after);
+    reclaim_note(entry->space, entry->slot, delta);
+    if (!atomic_load_explicit(&t->set->weighs, memory_order_relaxed) || entry->db >= SET_DATABASES_MAX || o->hash >= HASHES - slot->unweighed)
+        return;
+    step = atomic_load_explicit(&t->set->maxdata.step, memory_order_relaxed);
     slot->weight += (uint64_t)delta;
     delta += atomic_load_explicit(&t->weight_delta, memory_order_relaxed);
     atomic_store_explicit(&t->weight_delta, delta, memory_order_relaxed);

@@ -81,7 +81,7 @@ static unsigned trigger_of(const struct store *s, const struct family *f)
     return trigger != 0 ? trigger : files_for(s->levels.least);
 }
 
-static uint64_t number_after(const char *text, const char *name)
+uint64_t store_number_after(const char *text, const char *name)
 {
     const char *at = text != NULL ? strstr(text, name) : NULL;
 
@@ -92,7 +92,7 @@ static uint64_t number_after(const char *text, const char *name)
 static uint64_t level1_bytes(struct store *s, const struct family *f)
 {
     char *text = rocksdb_property_value_cf(s->db, f->handle, "rocksdb.aggregated-table-properties-at-level1");
-    uint64_t bytes = number_after(text, "raw key size=") + number_after(text, "raw value size=");
+    uint64_t bytes = store_number_after(text, "raw key size=") + store_number_after(text, "raw value size=");
 
     rocksdb_free(text);
     return bytes;

@@ -5,6 +5,7 @@
  * (2) RocksDB's log is off for every write.
  * Does not know the log, slots' meaning or objects.
  */
+#include "engine/store/compaction_rocksdb.h"
 #include "engine/store/damage_rocksdb.h"
 #include "engine/store/files_rocksdb.h"
 #include "engine/store/store_priv.h"
@@ -79,6 +80,7 @@ static rocksdb_options_t *options_make(struct store *s, const struct store_optio
 
     rocksdb_options_set_create_if_missing(options, !o->read_only);
     files_rocksdb_own(options);
+    compaction_rocksdb_prepare(options);
     rocksdb_options_set_write_buffer_size(options, o->write_buffer_bytes * BUFFER_HEADROOM);
     rocksdb_options_set_max_write_buffer_number(options, BUFFERS_MAX);
     rocksdb_options_set_arena_block_size(options, 256 << 10);

@@ -9,6 +9,7 @@
 
 #include "base/check.h"
 #include "base/num.h"
+#include "engine/set/overwrite.h"
 #include "engine/set/repair.h"
 #include "engine/type/element_walk.h"
 
@@ -75,7 +76,7 @@ struct obj *string_create(struct txn *t, struct slice key, size_t size)
 enum err string_store(struct txn *t, struct slice key, struct slice value, struct obj **out)
 {
     struct obj *o;
-    enum err e = txn_write(t, key, OBJ_ANY, &o);
+    enum err e = txn_overwrite(t, key, value.size, &o);
 
     if (e == ERR_NOT_FOUND)
         o = string_create(t, key, value.size);

@@ -20,6 +20,7 @@ room(server_cmd
         cmd_cluster_slots.c
         cmd_clusterscan.c cluster_cursor.c
         cmd_command.c
+        cmd_compact.c
         cmd_config.c
         cmd_connection.c
         cmd_database.c

@@ -4,6 +4,7 @@
 #include "server/cmd/cmd_keys.h"
 
 #include "engine/set/maxdata.h"
+#include "engine/set/overwrite.h"
 #include "engine/set/repair.h"
 #include "engine/type/keyspace.h"
 #include "server/cmd/args.h"
@@ -18,13 +19,13 @@ static enum err del(struct call *c) /* DEL key [key ...] */
     struct obj *o;
 
     for (size_t i = 1; i < c->argc && c->argc > 2; i++) { /* a disk that is needed is noticed before the first goes */
-        enum err e = txn_peek(c->txn, c->argv[i], &o);
+        enum err e = txn_overwrite_reads(c->txn, c->argv[i]) ? txn_peek(c->txn, c->argv[i], &o) : OK;
 
         if (e != OK && e != ERR_NOT_FOUND && e != ERR_CORRUPT)
             return e;
     }
     for (size_t i = 1; i < c->argc; i++) {
-        enum err e = txn_write(c->txn, c->argv[i], OBJ_ANY, &o);
+        enum err e = txn_overwrite(c->txn, c->argv[i], 0, &o);
 
         if (e == OK || e == ERR_CORRUPT) {
             txn_delete(c->txn, e == OK ? o : txn_stand_in(c->txn, c->argv[i]));

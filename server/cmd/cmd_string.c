@@ -6,6 +6,7 @@
  */
 #include "server/cmd/cmd_string.h"
 
+#include "engine/set/overwrite.h"
 #include "engine/set/repair.h"
 #include "engine/type/string.h"
 #include "server/cmd/args.h"
@@ -121,14 +122,15 @@ static enum err set_with_options(struct call *c)
     msec_t expire_ms = 0;
     struct obj *o = NULL;
     size_t mark = reply_mark(c);
-    bool gets, holds;
+    bool gets, holds, plain;
     enum err e;
 
     TRY(string_options_parse(c, 3, OPTIONS_SET, &options));
     if ((options.flags & OPTIONS_EXPIRE) != 0)
         TRY(string_expire_parse(c, options.expire, options.flags, "set", &expire_ms));
-    e = txn_write(c->txn, c->argv[1], OBJ_ANY, &o);
-    if (e == ERR_CORRUPT && (options.flags & ~OPTIONS_EXPIRE) == 0) /* nothing depends on the old value */
+    plain = (options.flags & ~OPTIONS_EXPIRE) == 0; /* nothing depends on the old value */
+    e = plain ? txn_overwrite(c->txn, c->argv[1], c->argv[2].size, &o) : txn_write(c->txn, c->argv[1], OBJ_ANY, &o);
+    if (e == ERR_CORRUPT && plain)
         o = txn_stand_in(c->txn, c->argv[1]);
     else if (e != OK && e != ERR_NOT_FOUND)
         return e;
@@ -163,7 +165,7 @@ static enum err set_with_time(struct call *c, unsigned flag, const char *name)
     enum err e;
 
     TRY(string_expire_parse(c, c->argv[2], flag, name, &expire_ms));
-    e = txn_write(c->txn, c->argv[1], OBJ_ANY, &o);
+    e = txn_overwrite(c->txn, c->argv[1], c->argv[3].size, &o);
     if (e == ERR_CORRUPT)
         o = txn_stand_in(c->txn, c->argv[1]);
     else if (e != OK && e != ERR_NOT_FOUND)
@@ -261,8 +263,11 @@ static enum err look_ahead(struct call *c, bool overwrites, bool *any)
     *any = false;
     for (size_t i = 1; i < c->argc; i += 2) {
         struct obj *o;
-        enum err e = txn_read(c->txn, c->argv[i], OBJ_ANY, &o);
+        enum err e;
 
+        if (overwrites && c->argv[i + 1].size <= OBJ_STRING_PLAIN_MAX && !txn_overwrite_reads(c->txn, c->argv[i]))
+            continue;
+        e = txn_read(c->txn, c->argv[i], OBJ_ANY, &o);
         if (e != OK && e != ERR_NOT_FOUND && (e != ERR_CORRUPT || !overwrites))
             return e;
         *any |= e == OK;

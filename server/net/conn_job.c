@@ -81,10 +81,11 @@ static void followers_read_ahead(struct conn *c, struct executor *x, const struc
     struct plan first;
 
     execute_plan(x, c->argv, c->argc, &first);
-    if (first.single)
+    if (first.single && read_ahead_is_useful(x, &c->session, first.command, c->argv, c->argc))
         keys[count++] = c->argv[first.command->single_key];
     for (size_t i = 0; i < f->count; i++)
-        if (f->plans[i].single)
+        if (f->plans[i].single &&
+            read_ahead_is_useful(x, &c->session, f->plans[i].command, f->words.words + f->requests[i].first, f->requests[i].argc))
             keys[count++] = f->words.words[f->requests[i].first + f->plans[i].command->single_key];
     read_ahead_keys(x, &c->session, keys, count);
     if (first.single)

@@ -137,7 +137,8 @@ static enum executed run_locked(struct executor *x, struct session *s, const str
         execute_keys_begin(x);
         execute_keys_add(x, command, argv, argc);
         execute_keys_end(x);
-        read_ahead_keys(x, s, x->keys, x->key_count);
+        if (x->may_wait && read_ahead_is_useful(x, s, command, argv, argc))
+            read_ahead_keys(x, s, x->keys, x->key_count);
     }
     e = txn_begin(x->txn, x->slots, x->slot_count, &options);
     if (__builtin_expect(e != OK, 0)) {

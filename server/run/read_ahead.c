@@ -3,7 +3,10 @@
  */
 #include "server/run/read_ahead.h"
 
+#include "engine/set/overwrite.h"
 #include "engine/store/store.h"
+
+#include <string.h>
 
 enum {
     NAMED_MAX = 16384,    /* their blocks take 64 MB of the page cache, or more */
@@ -58,6 +61,35 @@ void read_ahead_keys(struct executor *x, const struct session *s, const struct s
         return;
     cold = x->met_disk && count <= GATHER_KEYS_MAX ? gather(x, s->db, keys, count) : preload(x, s->db, keys, count);
     x->met_disk = cold > count / 2;
+}
+
+/* The distance between the keys of a request that overwrites them whatever they held; 0 for any other request. */
+static size_t overwrite_step(const struct command *command, const struct slice *argv, size_t argc)
+{
+    const char *name = command->name;
+
+    if (strcmp(name, "set") == 0)
+        return argc == 3 || (argc == 5 && (slice_is(argv[3], "ex") || slice_is(argv[3], "px") || slice_is(argv[3], "exat") ||
+                                           slice_is(argv[3], "pxat")))
+                   ? argc
+                   : 0;
+    if (strcmp(name, "setex") == 0 || strcmp(name, "psetex") == 0)
+        return argc;
+    if (strcmp(name, "mset") == 0)
+        return 2;
+    return strcmp(name, "del") == 0 || strcmp(name, "unlink") == 0;
+}
+
+bool read_ahead_is_useful(struct executor *x, const struct session *s, const struct command *command, const struct slice *argv,
+                          size_t argc)
+{
+    size_t step = is_allowed(x, s) ? overwrite_step(command, argv, argc) : 0;
+    const struct txn_options options = {.now_ms = x->now_ms, .db = s->db};
+
+    for (size_t i = 1; step > 0 && i < argc; i += step)
+        if (txn_overwrite_would_read(x->txn, &options, argv[i]))
+            return true;
+    return step == 0;
 }
 
 static size_t step_of(const struct command *command)

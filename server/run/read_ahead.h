@@ -12,6 +12,10 @@
 /* Does nothing for a single key. */
 void read_ahead_keys(struct executor *x, const struct session *s, const struct slice *keys, size_t count);
 
+/* False for a SET, MSET or DEL that can do without the old values of all its keys: reading them ahead would be wasted. */
+bool read_ahead_is_useful(struct executor *x, const struct session *s, const struct command *command, const struct slice *argv,
+                          size_t argc);
+
 /* How many fields or members a request names; 0 if its command does not say where (COMMAND_NAMES). */
 size_t read_ahead_name_count(const struct command *command, size_t argc);
 

@@ -255,8 +255,12 @@ static void read_ahead(struct executor *x, struct session *s)
 {
     struct multi *m = &s->multi;
     struct txn_preloaded done = {0};
+    bool useful = m->count == 0 || m->watch_count > 0;
 
-    read_ahead_keys(x, s, x->keys, x->key_count);
+    for (size_t i = 0; i < m->count && x->may_wait && !useful; i++)
+        useful = read_ahead_is_useful(x, s, m->commands[i].command, words_of(x, m, i), m->commands[i].argc);
+    if (useful)
+        read_ahead_keys(x, s, x->keys, x->key_count);
     for (size_t i = 0; i < m->count && x->may_wait; i++)
         if (read_ahead_name_count(m->commands[i].command, m->commands[i].argc) > 0)
             read_ahead_elements(x, s, m->commands[i].command, words_of(x, m, i), m->commands[i].argc, &done);

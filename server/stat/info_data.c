@@ -3,6 +3,7 @@
  */
 #include "base/clock.h"
 #include "engine/set/maxdata.h"
+#include "engine/set/reclaim.h"
 #include "engine/set/set.h"
 #include "engine/store/store.h"
 #include "persistence/wal.h"
@@ -51,6 +52,21 @@ static void loading(struct node *n, struct buf *out)
     LINE(out, "loading_eta_seconds:%lld", l.done == 0 ? 1 : (long long)(seconds * (double)(l.total - l.done) / (double)l.done));
 }
 
+static void compactions(struct node *n, struct buf *out)
+{
+    static const char *const results[] = {
+        [COMPACT_NONE] = "none", [COMPACT_OK] = "ok", [COMPACT_CANCELLED] = "cancelled", [COMPACT_FAILED] = "failed"};
+    struct compact_figures f;
+
+    set_compact_figures(node_set(n), &f);
+    info_number(out, "compaction_in_progress", f.running);
+    info_number(out, "compaction_requested", f.requested);
+    info_number(out, "compaction_percent", f.percent);
+    info_number(out, "compaction_freed_bytes", f.freed_bytes);
+    info_number(out, "compactions", f.count);
+    LINE(out, "compaction_last_status:%s", results[f.last]);
+}
+
 void info_persistence(struct node *n, struct buf *out)
 {
     struct save_figures s;
@@ -85,6 +101,7 @@ void info_persistence(struct node *n, struct buf *out)
     info_number(out, "aof_buffer_length", w.tail - w.written);
     info_number(out, "aof_pending_bio_fsync", w.written > w.durable);
     info_number(out, "aof_delayed_fsync", 0);
+    compactions(n, out);
 }
 
 /* ---- Stats ---- */
@@ -176,6 +193,10 @@ static void working_set(const struct set_figures *s, const struct set_data *d, s
     info_number(out, "set_objects", s->objects);
     info_number(out, "set_loads", s->loads);
     info_number(out, "set_evictions", s->evictions);
+    info_number(out, "set_key_index_bytes", s->index_bytes);
+    info_number(out, "set_key_index_hits", s->index_hits);
+    info_number(out, "set_key_index_misses", s->index_misses);
+    info_number(out, "set_key_index_building", s->index_building);
     info_number(out, "set_drains", s->drains);
     info_number(out, "set_drained_objects", s->drained_objects);
     info_number(out, "set_drain_ingests", s->drain_ingests);

@@ -50,6 +50,8 @@ LEFT_OUT = {
         "SCRIPT|EXISTS SLOWLOG",
     "It writes files in the background. The test uses SAVE and cairn-snapshot for that.":
         "BGREWRITEAOF BGSAVE SNAPSHOT",
+    "It rewrites the store's files and changes no data (test_compaction.py).":
+        "COMPACT",
     "It verifies or repairs the store's files, and this test damages none.":
         "INTEGRITY",
     "It needs a script that runs for seconds (test_scripts.py).":

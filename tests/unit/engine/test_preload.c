@@ -5,6 +5,7 @@
 #include "tests/unit/suite.h"
 
 #include "base/hash.h"
+#include "engine/set/key_index.h"
 
 enum { KEYS = 5 };
 
@@ -52,10 +53,22 @@ static uint64_t preload(struct txn_preloaded *done)
     return after.loads - before.loads;
 }
 
+START_TEST(preload__does_not_ask_for_a_key_that_the_index_excludes)
+{
+    struct txn_preloaded done = {0};
+
+    ck_assert_uint_eq(preload(&done), 3);
+    ck_assert_uint_eq(done.absent, 0);
+}
+END_TEST
+
 START_TEST(preload__loads_each_key_once_and_counts_the_absent)
 {
     struct txn_preloaded done = {0};
 
+    set_stop_world(h->set);
+    key_index_drop(h->set, &set_space(h->set, 0)->slots[hash_slot(SLICE_LITERAL("a"))]);
+    set_go_on(h->set);
     ck_assert_uint_eq(preload(&done), 3);
     ck_assert_uint_eq(done.absent, 1);
     ck_assert_uint_eq(preload(&done), 0);
@@ -86,6 +99,7 @@ int main(void)
     TCase *tests = tcase_create("all");
 
     tcase_add_checked_fixture(tests, open_cold, close_harness);
+    tcase_add_test(tests, preload__does_not_ask_for_a_key_that_the_index_excludes);
     tcase_add_test(tests, preload__loads_each_key_once_and_counts_the_absent);
     tcase_add_test(tests, preload__does_not_replace_what_memory_knows_better);
     tcase_add_test(tests, preload__leaves_a_hidden_slot_alone);

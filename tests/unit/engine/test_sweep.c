@@ -10,8 +10,11 @@
 
 #include <stdio.h>
 
-/* The budget fills two thirds of a table: an order of eviction that is uneven by half overflows a part of it. */
-enum { BUDGET = 1700 << 10, KEYS = 100000, HOT = 500, DRAIN_EVERY = 2000, RUN_MAX = 400 };
+/*
+ * The objects' part of the budget fills two thirds of a table: an order of eviction that is uneven by half overflows a part of it. The
+ * index of cold keys takes the rest.
+ */
+enum { BUDGET = (1700 + 1070) << 10, KEYS = 100000, HOT = 500, DRAIN_EVERY = 2000, RUN_MAX = 400 };
 
 static struct harness *h;
 
@@ -121,11 +124,11 @@ START_TEST(sweep__follows_a_smaller_budget_without_commands)
 {
     for (unsigned i = 0; i < KEYS / 5; i++)
         (void)get("{a}%u", i);
-    ck_assert_int_gt(atomic_load(&h->set->bytes), BUDGET / 2);
+    ck_assert_int_gt(atomic_load(&h->set->bytes), BUDGET / 3);
     set_budget(h->set, BUDGET / 10);
     while (atomic_load(&h->set->bytes) > BUDGET / 10)
         clock_nap_ms(1);
-    ck_assert_int_gt(atomic_load(&h->set->bytes), BUDGET / 20);
+    ck_assert_int_gt(atomic_load(&h->set->bytes), BUDGET / 40); /* the index may take half of what is left */
 }
 END_TEST
 

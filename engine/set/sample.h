@@ -1,0 +1,60 @@
+/*
+ * sample.h - a sample of the keys, in memory and in the store, ranked by how well they suit the eviction policy. For one thread.
+ */
+#ifndef CAIRN_ENGINE_SET_SAMPLE_H
+#define CAIRN_ENGINE_SET_SAMPLE_H
+
+#include "engine/set/set_priv.h"
+
+struct candidate {
+    uint64_t rank;  /* the highest is evicted first */
+    msec_t hint_ms; /* the time of the expiry hint that named it, which may be out of date; 0: it was found otherwise */
+    size_t key_at, key_size;
+    unsigned db;
+    slot_t slot;
+};
+
+enum { SAMPLE_CURSORS = 16 };
+
+struct sample_cursor {
+    struct cursor *cursor; /* NULL: none is open */
+    const struct space *space;
+    unsigned slot;         /* that it read last */
+};
+
+struct sample { /* All zero but for set and rng at first. */
+    struct set *set;
+    struct rng *rng;
+    struct candidate *list; /* by rank, the highest first */
+    size_t count;
+
+    /* Private */
+    size_t capacity;
+    struct buf keys, row;
+    enum set_policy policy;
+    struct usage_pace pace;
+    msec_t now_ms;
+    bool partial;                                 /* a slot has offered only a few of its keys */
+    unsigned slot;                                /* where the next sample begins */
+    struct sample_cursor cursors[SAMPLE_CURSORS]; /* by database */
+    bool empty[SLOTS]; /* had no candidate since sample_rest: with few hash tags, locking all slots would take most of the time */
+};
+
+static inline bool policy_is_volatile(enum set_policy policy)
+{
+    return policy <= SET_VOLATILE_TTL;
+}
+
+/* Replaces the list with about `enough` candidates. It is empty only if no slot has a key that the policy may evict. */
+void sample_take(struct sample *v, enum set_policy policy, size_t enough);
+
+static inline struct slice sample_key(const struct sample *v, const struct candidate *c)
+{
+    return slice_of(v->keys.data + c->key_at, c->key_size);
+}
+
+/* Call it after a series of samples: open cursors keep deleted files on the disk. */
+void sample_rest(struct sample *v);
+void sample_fini(struct sample *v);
+
+#endif
