@@ -7,7 +7,12 @@
  *
  * Each __rand_int__ becomes a random number below KEYS in twelve digits, as in redis-benchmark; __next_int__ counts the
  * requests, modulo KEYS. Each connection sends PIPELINE requests, reads all their replies and sends the next ones.
- * A request may be several commands, with the word ";" between them.
+ * A request may be several commands, with the word ";" between them. The word __value__ becomes VALUE_BYTES bytes, of which the first half
+ * is random in each request, so that it compresses to about half. Further options:
+ *
+ *   -z            __rand_int__ follows Zipf's law with the exponent 0.99, as in YCSB
+ *   -m PERCENT    there are two requests with the word "|" between them, and the second is sent PERCENT times in a hundred
+ *
  * Prints one line, latencies from the write to the whole of the replies:
  *
  *   rate=98765.4 requests=1000000 seconds=10.125 p50_us=480 p90_us=610 p99_us=900 p999_us=1500 max_us=4000
@@ -22,6 +27,7 @@
 #include <arpa/inet.h>
 #include <errno.h>
 #include <fcntl.h>
+#include <math.h>
 #include <netinet/in.h>
 #include <netinet/tcp.h>
 #include <stdbool.h>
@@ -39,7 +45,7 @@ enum {
     VALUE_BYTES_MAX = 1 << 20,
     KEY_DIGITS = 12,
     WORDS_MAX = 256,
-    NUMBERS_MAX = 256, /* in one request */
+    PLACES_MAX = 256, /* in one request */
     INPUT_BYTES = 256 << 10,
     SLOT_BYTES = (4 << 10) + 192, /* not a power of two: they would share a set of the processor's cache */
     STEPS = 32,                   /* of a doubling of the latency: each bucket is 3 % wide */
@@ -50,7 +56,8 @@ struct client {
     int fd;
     unsigned awaited;         /* replies, and elements of the arrays that have begun */
     char *requests;           /* PIPELINE of them */
-    size_t to_write, to_skip; /* bytes of the requests, and of a value that is being read */
+    size_t size, to_write;    /* bytes of the requests: all, and those not yet written */
+    size_t to_skip;           /* bytes of a value that is being read */
     char line[64];            /* the beginning of a reply that came in two reads */
     size_t line_size;
     uint64_t sent_ns;
@@ -58,18 +65,25 @@ struct client {
 
 static struct {
     const char *address;
-    unsigned port, clients, pipeline;
+    unsigned port, clients, pipeline, second_percent;
+    bool zipf;
     uint64_t keys, value_bytes, requests, seconds, seed;
 } options = {.address = "127.0.0.1", .clients = 50, .pipeline = 1, .keys = 1000000, .value_bytes = 128, .seconds = 5, .seed = 1};
 
+enum place_kind { PLACE_RANDOM, PLACE_NEXT, PLACE_VALUE };
+
+struct pattern { /* Each request is a copy of a pattern, with its places filled in. */
+    struct buf text;
+    struct {
+        size_t at;
+        enum place_kind kind;
+    } places[PLACES_MAX];
+    size_t place_count;
+    unsigned commands;
+};
+
 static struct rng rng;
-static struct buf request; /* each is a copy of this one with other digits */
-static struct {
-    size_t at;
-    bool random;
-} numbers[NUMBERS_MAX];
-static size_t number_count;
-static unsigned commands; /* of a request */
+static struct pattern patterns[2];
 static uint64_t latencies[BUCKETS], sent, done, longest_ns;
 static int poller;
 
@@ -112,10 +126,8 @@ static double latency_at(double part)
 /* What the turn's one system call has not taken, or everything where there is none. */
 static void write_rest(struct client *c)
 {
-    size_t size = request.size * options.pipeline;
-
     while (c->to_write > 0) {
-        ssize_t written = write(c->fd, c->requests + size - c->to_write, c->to_write);
+        ssize_t written = write(c->fd, c->requests + c->size - c->to_write, c->to_write);
 
         if (written < 0 && errno == EAGAIN)
             return; /* an event will say when there is room */
@@ -125,21 +137,54 @@ static void write_rest(struct client *c)
     }
 }
 
+/* Inverts the continuous form of the distribution, in which key k has the mass between k + 0.5 and k + 1.5. */
+static uint64_t zipf_key(void)
+{
+    const double power = 1 - 0.99, low = pow(0.5, power);
+    static double high;
+    uint64_t rank;
+
+    if (high == 0)
+        high = pow((double)options.keys + 0.5, power);
+    rank = (uint64_t)(pow(low + (high - low) * (double)(rng_next(&rng) >> 11) * 0x1p-53, 1 / power) + 0.5);
+    return rank < 1 ? 0 : (rank - 1) % options.keys;
+}
+
+static void fill_place(char *to, enum place_kind kind)
+{
+    uint64_t key;
+
+    if (kind == PLACE_VALUE) {
+        for (size_t at = 0, end = options.value_bytes / 2; at < end; at += sizeof key) {
+            key = rng_next(&rng);
+            memcpy(to + at, &key, end - at < sizeof key ? end - at : sizeof key);
+        }
+        return;
+    }
+    key = kind == PLACE_NEXT ? sent % options.keys : options.zipf ? zipf_key() : rng_below(&rng, options.keys);
+    for (int d = KEY_DIGITS - 1; d >= 0; d--, key /= 10)
+        to[d] = (char)('0' + key % 10);
+}
+
 static void next_requests(struct client *c, uint64_t now)
 {
+    bool copies = c->size == 0 || options.second_percent > 0; /* else the same pattern is there already */
+
     check(c->requests != NULL);
     if (options.requests > 0 && sent >= options.requests)
         return;
-    for (unsigned i = 0; i < options.pipeline; i++, sent++)
-        for (size_t k = 0; k < number_count; k++) {
-            uint64_t key = numbers[k].random ? rng_below(&rng, options.keys) : sent % options.keys;
-            char *digits = c->requests + i * request.size + numbers[k].at;
+    c->size = c->awaited = 0;
+    for (unsigned i = 0; i < options.pipeline; i++, sent++) {
+        const struct pattern *p = &patterns[options.second_percent > 0 && rng_below(&rng, 100) < options.second_percent];
 
-            for (int d = KEY_DIGITS - 1; d >= 0; d--, key /= 10)
-                digits[d] = (char)('0' + key % 10);
-        }
-    c->awaited = options.pipeline * commands;
-    c->to_write = request.size * options.pipeline;
+        if (copies)
+            memcpy(c->requests + c->size, p->text.data, p->text.size);
+        for (size_t k = 0; k < p->place_count; k++)
+            fill_place(c->requests + c->size + p->places[k].at, p->places[k].kind);
+        c->size += p->text.size;
+        c->awaited += p->commands;
+    }
+    c->to_write = c->size;
     c->sent_ns = now;
 }
 
@@ -268,32 +313,62 @@ static uint64_t turn(struct ring *ring, const struct epoll_event *events, size_t
 
 /* ---- Beginning and end ---- */
 
-static void make_request(char **argv, size_t argc)
+static void add_place(struct pattern *p, size_t at, enum place_kind kind)
 {
-    static char value[VALUE_BYTES_MAX];
-    struct slice words[WORDS_MAX] = {[1] = SLICE_LITERAL("key:__rand_int__"), [2] = slice_of(value, options.value_bytes)};
+    if (p->place_count == PLACES_MAX)
+        fail("usage", "more than 256 numbers and values in a request");
+    p->places[p->place_count].at = at;
+    p->places[p->place_count++].kind = kind;
+}
 
-    memset(value, '0', options.value_bytes);
+static void add_word(struct pattern *p, struct slice word, struct slice value)
+{
+    bool is_value = slice_is(word, "__value__");
+    size_t at;
+
+    words_add(&p->text, is_value ? value : word);
+    at = p->text.size - 2 - (is_value ? value : word).size;
+    if (is_value)
+        add_place(p, at, PLACE_VALUE);
+    for (size_t i = 0; i + KEY_DIGITS <= word.size; i++)
+        if (memcmp(word.data + i, "__rand_int__", KEY_DIGITS) == 0)
+            add_place(p, at + i, PLACE_RANDOM);
+        else if (memcmp(word.data + i, "__next_int__", KEY_DIGITS) == 0)
+            add_place(p, at + i, PLACE_NEXT);
+}
+
+static void make_pattern(struct pattern *p, char **argv, size_t argc)
+{
+    static char bytes[VALUE_BYTES_MAX];
+    const struct slice value = slice_of(bytes, options.value_bytes);
+    struct slice words[WORDS_MAX] = {[1] = SLICE_LITERAL("key:__rand_int__"), [2] = value};
+
+    if (argc == 0)
+        fail("usage", "a request is empty");
+    memset(bytes, '0', options.value_bytes);
     for (size_t i = 0; i < argc; i++)
         words[i] = slice_of(argv[i], strlen(argv[i]));
     if (argc == 1)
         argc = slice_is(words[0], "get") ? 2 : slice_is(words[0], "set") ? 3 : 1;
     for (size_t first = 0, end = 1; end <= argc; end++)
         if (end > first && (end == argc || slice_is(words[end], ";"))) {
-            (void)words_append(&request, words + first, end - first);
-            commands++;
+            words_head(&p->text, end - first);
+            for (; first < end; first++)
+                add_word(p, words[first], value);
+            p->commands++;
             first = end + 1;
         }
-    for (size_t at = 0; at + KEY_DIGITS <= request.size; at++) {
-        bool random = memcmp(request.data + at, "__rand_int__", KEY_DIGITS) == 0;
+}
 
-        if (!random && memcmp(request.data + at, "__next_int__", KEY_DIGITS) != 0)
-            continue;
-        if (number_count == NUMBERS_MAX)
-            fail("usage", "more than 256 numbers in a request");
-        numbers[number_count].at = at;
-        numbers[number_count++].random = random;
-    }
+static void make_patterns(char **argv, size_t argc)
+{
+    size_t bar = 0;
+
+    while (bar < argc && (options.second_percent == 0 || strcmp(argv[bar], "|") != 0))
+        bar++;
+    make_pattern(&patterns[0], argv, bar);
+    if (options.second_percent > 0)
+        make_pattern(&patterns[1], argv + bar + 1, bar < argc ? argc - bar - 1 : 0);
 }
 
 static void connect_client(struct client *c)
@@ -309,10 +384,8 @@ static void connect_client(struct client *c)
         fail("connect", strerror(errno));
     setsockopt(c->fd, IPPROTO_TCP, TCP_NODELAY, &on, sizeof on);
     check(fcntl(c->fd, F_SETFL, O_NONBLOCK) == 0 && epoll_ctl(poller, EPOLL_CTL_ADD, c->fd, &event) == 0);
-    c->requests = malloc(request.size * options.pipeline);
+    c->requests = malloc((patterns[0].text.size + patterns[1].text.size) * options.pipeline);
     check(c->requests != NULL);
-    for (unsigned i = 0; i < options.pipeline; i++)
-        memcpy(c->requests + i * request.size, request.data, request.size);
 }
 
 static uint64_t number(const char *text, uint64_t most)
@@ -329,7 +402,7 @@ static void read_options(int argc, char **argv)
 {
     int letter;
 
-    while ((letter = getopt(argc, argv, "+h:p:c:P:r:d:s:n:S:")) != -1)
+    while ((letter = getopt(argc, argv, "+h:p:c:P:r:d:s:n:S:m:z")) != -1)
         switch (letter) {
         case 'h': options.address = optarg; break;
         case 'p': options.port = (unsigned)number(optarg, 65535); break;
@@ -340,6 +413,8 @@ static void read_options(int argc, char **argv)
         case 's': options.seconds = number(optarg, 86400); break;
         case 'n': options.requests = number(optarg, UINT64_MAX); break;
         case 'S': options.seed = number(optarg, UINT64_MAX); break;
+        case 'm': options.second_percent = (unsigned)number(optarg, 100); break;
+        case 'z': options.zipf = true; break;
         default: exit(2);
         }
     if (options.port == 0 || optind == argc || argc - optind > WORDS_MAX)
@@ -356,7 +431,7 @@ int main(int argc, char **argv)
 
     read_options(argc, argv);
     rng_seed(&rng, options.seed);
-    make_request(argv + optind, (size_t)(argc - optind));
+    make_patterns(argv + optind, (size_t)(argc - optind));
     poller = epoll_create1(0);
     clients = calloc(options.clients, sizeof *clients);
     check(poller >= 0 && clients != NULL);
