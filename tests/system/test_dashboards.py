@@ -52,12 +52,17 @@ def _():
         skip("Redis has no HTTP port")
     needs_prometheus()
     cluster = Cluster(create=False, replicas=1)
+    need_tool()
+    repository = Repository()
     cluster.nodes = [Server(cluster=True, enable_debug_command="yes", **http.with_port()) for _ in range(6)]
     with cluster, Prometheus(cluster.nodes) as prometheus:
         cluster.create()
         for node in cluster.nodes:
             with node.connect() as c:
                 c.must("SAVE")
+        repository.backup(cluster.nodes[0])
+        with cluster.nodes[1].connect() as c:
+            c.must("CONFIG", "SET", "archive-repository", repository.path)
 
         def empty():
             load(cluster.nodes[0])

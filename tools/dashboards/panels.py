@@ -1,7 +1,9 @@
 """panels.py - what the three dashboards show: a panel is a row.
 
-A title ends with what the panel says when it is healthy or what to do, if that is not plain. Queries select by the dashboard's
-variables: {C} is the chosen cluster, {N} the chosen nodes of it, {R} the time over which rates are taken.
+Queries select by the dashboard's variables: {C} is the chosen cluster, {N} the chosen nodes of it, {R} the time over which rates are taken.
+
+A stat panel shows the present value, and turns red if there is none. So its query must return nothing when no node answers: use
+or_zero() instead of `or vector(0)`, and or_down() where each node has its own value.
 """
 from __future__ import annotations
 
@@ -10,6 +12,8 @@ from typing import NamedTuple
 C = 'cluster=~"$cluster"'
 N = 'cluster=~"$cluster", instance=~"$node"'
 R = "$__rate_interval"
+UP = 'job="cairn"'
+DAY = 86400
 
 
 class Panel(NamedTuple):
@@ -17,9 +21,10 @@ class Panel(NamedTuple):
     unit: str                                  # of Grafana: short, bytes, s, ops, Bps, percentunit ...
     queries: dict[str, str]                    # legend: query
     help: str = ""
-    kind: str = "timeseries"                   # or stat, table
+    kind: str = "timeseries"                   # or stat
     words: dict[int, tuple[str, str]] = {}     # of a stat: value: (text, colour)
     width: int = 8
+    colours: tuple[str, dict[int, str]] = ("blue", {})     # of a stat: the base colour, and the colour from each value on
 
 
 class Row(NamedTuple):
@@ -33,18 +38,44 @@ def quantiles(selector: str, by: str = "") -> dict[str, str]:
     return {f"{name}": f"histogram_quantile({q}, {rate})" for name, q in (("median", 0.5), ("99 %", 0.99), ("99.9 %", 0.999))}
 
 
+def or_zero(query: str) -> str:
+    """A count that is 0 if nothing matches, but missing if no node answers."""
+    return f"{query} or 0 * count(cairn_node_info{{{C}}})"
+
+
+def or_down(query: str) -> str:
+    """A value for each node; a node that does not answer has DOWN instead of vanishing from among the others."""
+    return f"{query} or on (instance) (up{{{N}, {UP}}} == 0) - 1"
+
+
+def age(metric: str) -> str:
+    """Seconds since the newest time that any node of a cluster had, or NEVER. Prometheus remembers it across restarts of the nodes."""
+    return (f"time() - max by (cluster) (max_over_time({metric}{{{C}}}[14d]) > 0) "
+            f"or 0 * max by (cluster) ({metric}{{{C}}}) - 2")
+
+
 UP_DOWN = {0: ("fail", "red"), 1: ("ok", "green")}
+DOWN = {-1: ("down", "red")}
+NEVER = {-2: ("never", "orange")}
+ZERO_IS_GOOD = ("green", {1: "red"})
 
 CLUSTER = [
     Row("Now", [
-        Panel("Cluster", "short", {"": f"min(cairn_cluster_state{{{C}}})"}, "What the most pessimistic node says.", "stat", UP_DOWN, 4),
-        Panel("Slots served", "short", {"": f"min(cairn_cluster_slots_ok{{{C}}})"}, "All is 16384.", "stat", width=4),
-        Panel("Masters", "short", {"": f'count(cairn_node_info{{{C}, role="master"}})'}, "", "stat", width=4),
-        Panel("Replicas", "short", {"": f'count(cairn_node_info{{{C}, role="slave"}}) or vector(0)'}, "", "stat", width=4),
-        Panel("Failed nodes", "short", {"": f"count(max by (node) (1 - cairn_cluster_node_up{{{C}}}) > 0) or vector(0)"},
-              "Nodes that the others hold for failed.", "stat", width=4),
-        Panel("Keys", "short", {"": f'sum(cairn_keys{{{C}}} * on (instance) group_left () cairn_node_info{{{C}, role="master"}})'},
-              "Of the masters.", "stat", width=4),
+        Panel("Cluster", "short", {"": f"min(cairn_cluster_state{{{C}}})"}, "The worst state that any answering node reports.", "stat",
+              UP_DOWN, 3),
+        Panel("Slots served", "none", {"": f"min(cairn_cluster_slots_ok{{{C}}})"}, "There are 16384 slots.", "stat", width=3,
+              colours=("red", {16384: "green"})),
+        Panel("Masters", "short", {"": or_zero(f'count(cairn_node_info{{{C}, role="master"}})')}, "Those that answer.", "stat", width=3),
+        Panel("Replicas", "short", {"": or_zero(f'count(cairn_node_info{{{C}, role="slave"}})')}, "Those that answer.", "stat", width=3),
+        Panel("Nodes not answering", "short", {"": f"sum(1 - up{{{C}, {UP}}})"}, "Nodes that Prometheus cannot scrape.", "stat", width=3,
+              colours=ZERO_IS_GOOD),
+        Panel("Failed nodes", "short", {"": or_zero(f"count(max by (node) (1 - cairn_cluster_node_up{{{C}}}) > 0)")},
+              "Nodes that other nodes have marked as failed.", "stat", width=3, colours=ZERO_IS_GOOD),
+        Panel("Damaged nodes", "short", {"": f"sum(cairn_damaged{{{C}}})"}, "Nodes that have a damaged file.", "stat", width=3,
+              colours=ZERO_IS_GOOD),
+        Panel("Keys", "short",
+              {"": or_zero(f'sum(cairn_keys{{{C}}} * on (instance) group_left () cairn_node_info{{{C}, role="master"}})')},
+              "On the masters that answer.", "stat", width=3),
     ]),
     Row("Load", [
         Panel("Commands", "ops", {"{{instance}}": f"sum by (instance) (rate(cairn_commands_total{{{C}}}[{R}]))"}),
@@ -77,6 +108,22 @@ CLUSTER = [
               "They confirm once a second."),
         Panel("Full syncs under way", "short", {"{{instance}}": f"cairn_full_syncs_running{{{C}}} + cairn_full_syncs_waiting{{{C}}}"}),
     ]),
+    Row("Backups and the archived log", [
+        Panel("Age of the last backup", "s", {"{{cluster}}": age("cairn_backup_saved_timestamp_seconds")},
+              "cairn-snapshot reports each backup to the nodes.", "stat", NEVER, 6, ("green", {2 * DAY: "red"})),
+        Panel("Age of the last verified backup", "s", {"{{cluster}}": age("cairn_backup_verified_timestamp_seconds")},
+              "The newest backup that cairn-snapshot verify --report has found complete.", "stat", NEVER, 6, ("green", {2 * DAY: "red"})),
+        Panel("Archive lag", "s", {"": f"max(cairn_archive_lag_seconds{{{C}}})"},
+              "Point-in-time recovery cannot restore writes that are newer than this.", "stat", {-1: ("no archive", "orange")}, 6,
+              ("green", {900: "red"})),
+        Panel("Gaps in the archive, last day", "short", {"": f"ceil(sum(increase(cairn_archive_gaps_total{{{C}}}[1d]) and "
+                                                             f"cairn_archive_gaps_total{{{C}}}))"},
+              "After a gap, point-in-time recovery needs a new backup.", "stat", width=6, colours=ZERO_IS_GOOD),
+        Panel("Archive lag by master", "s", {"{{instance}}": f"cairn_archive_lag_seconds{{{C}}} >= 0"},
+              "Normally below archive-interval. Empty without archive-repository.", width=12),
+        Panel("Log not archived yet", "bytes", {"{{instance}}": f"cairn_archive_lag_bytes{{{C}}}"},
+              "At archive-lag-max the node gives up this part of the log, and the archive has a gap.", width=12),
+    ]),
     Row("Changes", [
         Panel("Failovers", "short", {"{{instance}}": f"increase(cairn_cluster_failovers_total{{{C}}}[5m])"},
               "Replicas that took their master's place, in five minutes."),
@@ -90,13 +137,16 @@ CLUSTER = [
 
 NODE = [
     Row("Now", [
-        Panel("Serves", "short", {"{{instance}}": f"redis_up{{{N}}}"}, "0: it loads its data.", "stat",
-              {0: ("loading", "orange"), 1: ("yes", "green")}, 4),
-        Panel("Role", "short", {"{{role}}": f"cairn_node_info{{{N}}}"}, "", "stat", width=4),
-        Panel("Running for", "s", {"{{instance}}": f"cairn_uptime_seconds{{{N}}}"}, "", "stat", width=4),
-        Panel("Keys", "short", {"{{instance}}": f"sum by (instance) (cairn_keys{{{N}}})"}, "", "stat", width=4),
-        Panel("Memory", "bytes", {"{{instance}}": f"cairn_memory_used_bytes{{{N}}}"}, "", "stat", width=4),
-        Panel("Clients", "short", {"{{instance}}": f"cairn_clients_connected{{{N}}}"}, "", "stat", width=4),
+        Panel("Serves", "short", {"{{instance}}": or_down(f"redis_up{{{N}}}")}, "Whether the node has loaded its data.", "stat",
+              {**DOWN, 0: ("loading", "orange"), 1: ("yes", "green")}, 4),
+        Panel("Role", "short", {"{{instance}}": or_down(f'(cairn_node_info{{{N}, role="master"}} or 0 * cairn_node_info{{{N}}})')}, "",
+              "stat", {**DOWN, 0: ("replica", "blue"), 1: ("master", "blue")}, 4),
+        Panel("Uptime", "s", {"{{instance}}": or_down(f"cairn_uptime_seconds{{{N}}}")}, "", "stat", DOWN, 4),
+        Panel("Keys", "short",
+              {"{{instance}}": or_down(f"(sum by (instance) (cairn_keys{{{N}}}) or on (instance) 0 * (redis_up{{{N}}} == 1))")}, "",
+              "stat", DOWN, 4),
+        Panel("Memory", "bytes", {"{{instance}}": or_down(f"cairn_memory_used_bytes{{{N}}}")}, "", "stat", DOWN, 4),
+        Panel("Clients", "short", {"{{instance}}": or_down(f"cairn_clients_connected{{{N}}}")}, "", "stat", DOWN, 4),
     ]),
     Row("Commands", [
         Panel("Calls", "ops", {"{{command}}": f"sum by (command) (rate(cairn_command_duration_seconds_count{{{N}}}[{R}])) > 0"}),
@@ -138,6 +188,22 @@ NODE = [
 ]
 
 STORAGE = [
+    Row("Damage and the scrub", [
+        Panel("Files", "short", {"{{instance}}": or_down(f"cairn_damaged{{{N}}}")}, "Whether a file is known to be damaged.", "stat",
+              {**DOWN, 0: ("no damage found", "green"), 1: ("damaged", "red")}, 12),
+        Panel("Time since the last complete scrub", "s",
+              {"{{instance}}": or_down(f"(time() - (cairn_scrub_last_timestamp_seconds{{{N}}} > 0) "
+                                       f"or cairn_scrub_last_timestamp_seconds{{{N}}} - 2)")},
+              "The scrub verifies every file once in each scrub-interval, which is a week by default.", "stat", {**DOWN, **NEVER}, 12,
+              ("green", {14 * DAY: "orange"})),
+        Panel("Progress of the scrub", "percentunit",
+              {"{{instance}}": f"cairn_scrub_running{{{N}}} * cairn_scrub_done_bytes{{{N}}} / clamp_min(cairn_scrub_bytes{{{N}}}, 1)"},
+              "0 while no scrub is running. scrub-rate limits its speed."),
+        Panel("Damaged files found", "short", {"{{instance}}": f"cairn_damaged_files_found_total{{{N}}}"},
+              "Since the node started. Repeated damage means that the disk is failing."),
+        Panel("Reads that failed on damage", "ops", {"{{instance}}": f"rate(cairn_damage_failed_reads_total{{{N}}}[{R}])"},
+              "Clients get an error for keys in a damaged block."),
+    ]),
     Row("The log", [
         Panel("Duration of a sync", "s",
               {"{{instance}}": f"rate(cairn_log_sync_duration_seconds_sum{{{N}}}[{R}]) / "
