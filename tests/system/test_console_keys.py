@@ -88,6 +88,8 @@ def _() -> None:
             true(note.endswith("shown.") and 1 <= len(lines) <= 20 and len("".join(lines)) < 10000, f"{r}: {note}, {lines}")
 
         equal(len(search(browser, "odd *")["found"]), 6)
+        page = browser.wait("the sample of large keys", lambda page: any("Size" in r for r in page["largest"]))
+        true("n" * 300 not in page["everything"], "a long name is cut off everywhere")
         browser.photograph("keys")
         equal(preview(browser, "odd " + MARKUP, "preview")[1], ["<b>field</b>: </li><script>alert(1)</script>"])
         equal(preview(browser, r"odd \xff\x00\x0d\x0a\\ \xe2\x80\xae " + "\u00e9")[1], [r"\xfe\x01 caf" + "\u00e9"])

@@ -2,7 +2,7 @@
 // browse.js - the key browser: it searches the masters with SCAN, one page at a time, and shows each key's type, size, TTL and owner.
 //
 // Keys are bytes, and stay bytes until they are shown. A page costs a bounded number of commands, however many keys there are.
-import {missing} from "./keys.js";
+import {missing, NAME_MAX, NAME_SHOWN} from "./keys.js";
 import {closePreview, inDatabase, showPreview, TYPES} from "./preview.js";
 import {ReplyError} from "./resp.js";
 import {button, byId, bytes, count, duration, element, fill, printable, several} from "./text.js";
@@ -12,7 +12,6 @@ import {button, byId, bytes, count, duration, element, fill, printable, several}
 /** @typedef {import("./resp.js").Reply} Reply */
 
 const PAGE = 50, SCAN_COUNT = 500, SCANS_PER_PAGE = 40;
-const NAME_SHOWN = 200, NAME_MAX = 4096; // bytes; the commands about a page of keys must fit into one request
 
 /**
  * @typedef {object} Search
