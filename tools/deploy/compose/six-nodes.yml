@@ -5,15 +5,17 @@
 #
 # The nodes have no password, so only this machine reaches them. Clients are told 127.0.0.1:7000 and so on; nodes reach each other by their
 # addresses below. `create` makes the cluster once.
+# Only node0 builds the image, if it is not there yet; the other services use it, and none looks for it in a registry.
 x-node: &node
-  image: cairn
-  build: ../../..
+  image: &image cairn:0.5.0
+  pull_policy: never
   restart: unless-stopped
   stop_grace_period: 60s
 
 services:
   node0:
     <<: *node
+    build: ../../..
     command: [/etc/cairn/cluster.conf, --port, "7000"]
     environment: {CAIRN_PORT: "7000"}
     ports: ["127.0.0.1:7000:7000"]
@@ -61,7 +63,8 @@ services:
     networks: {cairn: {ipv4_address: 172.28.7.15}}
 
   create:
-    image: cairn
+    image: *image
+    pull_policy: never
     restart: on-failure
     command: [create-cluster, "1", "172.28.7.10:7000", "172.28.7.11:7001", "172.28.7.12:7002", "172.28.7.13:7003", "172.28.7.14:7004", "172.28.7.15:7005"]
     networks: [cairn]

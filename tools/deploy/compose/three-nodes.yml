@@ -3,9 +3,10 @@
 #     docker compose -f tools/deploy/compose/three-nodes.yml up -d
 #
 # The folder ./tls holds ca.crt, node.crt and node.key, readable by user 999. `create` makes the cluster once.
+# Only node0 builds the image, if it is not there yet; the other services use it, and none looks for it in a registry.
 x-node: &node
-  image: cairn
-  build: ../../..
+  image: &image cairn:0.5.0
+  pull_policy: never
   restart: unless-stopped
   stop_grace_period: 60s
   command: [/etc/cairn/tls.conf]
@@ -13,6 +14,7 @@ x-node: &node
 services:
   node0:
     <<: *node
+    build: ../../..
     volumes: ["./tls.conf:/etc/cairn/tls.conf:ro", "./tls:/etc/cairn/tls:ro", "node0:/data"]
     networks: {cairn: {ipv4_address: 172.28.8.10}}
 
@@ -27,7 +29,8 @@ services:
     networks: {cairn: {ipv4_address: 172.28.8.12}}
 
   create:
-    image: cairn
+    image: *image
+    pull_policy: never
     restart: on-failure
     command: [create-cluster, "0", "172.28.8.10:6379", "172.28.8.11:6379", "172.28.8.12:6379"]
     networks: [cairn]
