@@ -5,7 +5,7 @@ import re
 import subprocess
 
 import yaml
-from harness import peers
+from harness import manual, peers
 from harness.cluster import cli, fields
 from harness.runner import equal, skip, test, true
 from harness.server import ROOT, SUBJECT, Server, free_port, subject_is_redis, temporary_folder, wait_until
@@ -139,6 +139,44 @@ def _() -> None:
         read = subprocess.run([compose, "-f", f"{DEPLOY}/compose/{name}.yml", "config"], capture_output=True, text=True)
         equal((read.returncode, read.stderr), (0, ""), name)
         equal(len(yaml.safe_load(read.stdout)["services"]), nodes + 1, f"{name}: the nodes, and what makes a cluster of them")
+
+
+def version() -> str:
+    printed = subprocess.run([SUBJECT, "--version"], capture_output=True, text=True, check=True).stdout
+    return printed.split("v=")[1].split()[0]
+
+
+@test("the compose and Kubernetes files name the image of this version, which one service builds and nobody pulls needlessly")
+def _() -> None:
+    if subject_is_redis():
+        skip("about Cairn's version")
+    image = f"cairn:{version()}"
+    for path in glob.glob(DEPLOY + "/compose/*.yml"):
+        with open(path) as f:
+            services = yaml.safe_load(f)["services"].values()
+        equal({(service["image"], service["pull_policy"]) for service in services}, {(image, "never")}, path)
+        equal([service["build"] for service in services if "build" in service], ["../../.."], path)
+    with open(DEPLOY + "/kubernetes/cairn.yml") as f:
+        pods = [each["spec"]["template"]["spec"] for each in yaml.safe_load_all(f) if "template" in each.get("spec", {})]
+    equal([(c["image"], c["imagePullPolicy"]) for pod in pods for c in pod["containers"]], [(image, "IfNotPresent")] * 2)
+    for page in ("docs/install.md", "Dockerfile", "tools/deploy/kubernetes/cairn.yml"):
+        equal(set(re.findall(r"\bcairn:\d[\d.]*\d", manual.text_of(page))), {image}, page)
+
+
+@test("the changelog begins with this version")
+def _() -> None:
+    if subject_is_redis():
+        skip("about Cairn's version")
+    equal(re.findall(r"^## ([\d.]+)$", manual.text_of("CHANGELOG.md"), re.M)[0], version())
+
+
+@test("actionlint accepts the GitHub workflow, which calls .ci/run")
+def _() -> None:
+    path = ".github/workflows/tests.yml"
+    done = subprocess.run([peers.program("actionlint", "actionlint"), path], cwd=ROOT, capture_output=True, text=True)
+    equal((done.returncode, done.stdout + done.stderr), (0, ""))
+    steps = yaml.safe_load(manual.text_of(path))["jobs"]["tests"]["steps"]
+    true(any("bash .ci/run" in step.get("run", "") for step in steps), "no step calls .ci/run")
 
 
 @test("man pages and completion name every option that a program's help has")
