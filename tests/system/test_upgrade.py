@@ -1,0 +1,168 @@
+"""A rolling upgrade of a live cluster from a released build to this one, by the procedure of docs/upgrade.md.
+
+CAIRN_RELEASED_SERVER=PROGRAM starts from that program instead of building the commit below.
+"""
+import os
+import subprocess
+from typing import Any, Iterator
+
+from harness import dump
+from harness.cluster import Cluster, wait_for_replicas
+from harness.moving import move, whole
+from harness.moving_load import Writers
+from harness.runner import equal, skip, test, true
+from harness.server import ROOT, SUBJECT, Server, subject_is_redis, wait_until
+
+RELEASED = "c948a89"
+LARGE = 3000                    # elements: such a key has rows of its own in the store
+FAR_MS = 4102444800000
+LIBRARY = "#!lua name=upgrade\nredis.register_function('count', function(keys) return redis.call('INCR', keys[1]) end)"
+
+
+def released_server() -> str:
+    if program := os.environ.get("CAIRN_RELEASED_SERVER"):
+        return program
+    done = subprocess.run([os.path.join(ROOT, "tests", "released", "build"), RELEASED], capture_output=True, text=True)
+    if done.returncode == 77:
+        skip(f"the git history does not have the commit {RELEASED}")
+    equal(done.returncode, 0, done.stderr[-1500:])
+    return done.stdout.strip()
+
+
+def must(node: Server, *words: object) -> Any:
+    with node.connect(timeout=120) as c:
+        return c.must(*words)
+
+
+def large_keys(prefix: str) -> Iterator[list[object]]:
+    yield ["SET", prefix + "string", "0123456789" * 30000, "PXAT", FAR_MS]
+    for first in range(0, LARGE, 500):
+        numbers = range(first, first + 500)
+        yield ["RPUSH", prefix + "list", *(f"element {i}" for i in numbers)]
+        yield ["SADD", prefix + "set", *(f"member {i}" for i in numbers)]
+        yield ["HSET", prefix + "hash", *(word for i in numbers for word in (f"field {i}", i))]
+        yield ["ZADD", prefix + "zset", *(word for i in numbers for word in (i * 7 % 1000, f"member {i}"))]
+    for i in range(1, 300):
+        yield ["XADD", prefix + "stream", f"{i}-1", "number", i]
+
+
+def changes(prefix: str, turn: int) -> Iterator[list[object]]:
+    """Changes to keys that the released build wrote, and new keys. Each turn does other ones."""
+    new = f"{prefix}{turn}:"
+    yield from large_keys(new)
+    for old in (prefix, new):
+        yield ["SETRANGE", old + "string", 70000 * turn, f"turn {turn}"]
+        yield ["LTRIM", old + "list", 100, -100]
+        yield ["LINSERT", old + "list", "BEFORE", "element 1500", turn]
+        yield ["SREM", old + "set", f"member {turn}"]
+        yield ["HPEXPIREAT", old + "hash", FAR_MS + turn, "FIELDS", 1, f"field {turn}"]
+        yield ["ZINCRBY", old + "zset", 500.5, f"member {turn}"]
+        yield ["ZREMRANGEBYRANK", old + "zset", 1000, 1200]
+        yield ["XTRIM", old + "stream", "MAXLEN", 280 - 40 * turn]
+    for kind in ("string", "list", "set", "hash", "zset", "stream"):
+        yield ["RENAME", prefix + kind, new + "renamed"]
+        yield ["COPY", new + "renamed", f"{new}copied {kind}"]
+        yield ["RENAME", new + "renamed", prefix + kind]
+    yield ["SUNIONSTORE", new + "union", prefix + "set", new + "set"]
+    yield ["ZUNIONSTORE", new + "sum", 2, prefix + "zset", new + "zset"]
+    yield ["ZRANGESTORE", new + "range", prefix + "zset", 100, 2000]
+    yield ["SORT", prefix + "set", "ALPHA", "STORE", new + "sorted"]
+    yield ["UNLINK", new + "list"]
+    yield ["EVAL", "return redis.call('INCRBY', KEYS[1], ARGV[1])", 1, prefix + "counter", turn]
+    yield ["FCALL", "count", 1, prefix + "counter"]
+
+
+class Shard:
+    """A master and its replica. The witness is a released server that gets the same commands and is never upgraded."""
+
+    def __init__(self, cluster: Cluster, master: Server, witness: Server) -> None:
+        self.cluster, self.master, self.witness, self.turn = cluster, master, witness, 0
+        self.replica = next(n for n in cluster.nodes if n.info("replication").get("master_port") == str(master.port))
+        self.prefix = f"{{{cluster.tags_of(master)[0]}}}"
+        self.run(large_keys(self.prefix))
+
+    def run(self, commands: Iterator[list[object]]) -> None:
+        with self.master.connect(timeout=120) as c, self.witness.connect(timeout=120) as witness:
+            for words in commands:
+                equal(c.must(*words), witness.must(*words), str(words[:3]))
+
+    def keys_on(self, node: Server) -> Any:
+        with node.connect(timeout=120) as c:
+            c.command("READONLY")
+            return dump.dump(c, sorted(set(dump.scan_all(c, "MATCH", self.prefix + "*"))))
+
+    def compare(self, what: str) -> None:
+        wait_for_replicas([self.master, self.replica])
+        wanted = self.keys_on(self.witness)
+        true(len(wanted) >= 6, "the witness has the keys")
+        for node in (self.master, self.replica):
+            equal(dump.differences(self.keys_on(node), wanted), [], f"{what}: {node.address}")
+
+    def change_and_compare(self, what: str) -> None:
+        self.turn += 1
+        self.run(changes(self.prefix, self.turn))
+        self.compare(what)
+
+    def upgrade_replica(self) -> None:
+        full_syncs = self.master.info("stats")["sync_full"]
+        equal(self.replica.stop(), 0)
+        self.replica.binary = SUBJECT
+        self.replica.start()
+        wait_for_replicas([self.master, self.replica])
+        self.cluster.wait_ok()
+        equal(self.master.info("stats")["sync_full"], full_syncs, "the upgraded node continues from its own data")
+
+    def fail_over(self) -> None:
+        def has_taken_over() -> bool:
+            if self.replica.info("replication")["role"] == "master":
+                return True
+            with self.replica.connect() as c:           # a manual failover gives up after five seconds, which a busy machine may need
+                c.command("CLUSTER", "FAILOVER")
+            return False
+        wait_until(has_taken_over, 120, "the replica takes over", step=1)
+        self.master, self.replica = self.replica, self.master
+        wait_until(lambda: self.replica.info("replication").get("master_link_status") == "up", 60, "the former master follows")
+        self.cluster.wait_ok()
+
+
+@test(f"a rolling upgrade of three masters and their replicas from {RELEASED} loses no write of clients that never stop", seconds=1200)
+def _() -> None:
+    if subject_is_redis():
+        skip("about Cairn's releases")
+    old = released_server()
+    with Cluster(6, binaries=[old] * 6, replicas=1, cluster_node_timeout=60000) as cluster, Server(binary=old) as witness:
+        wait_for_replicas(cluster.nodes)
+        for node in (*cluster.nodes[:3], witness):
+            must(node, "FUNCTION", "LOAD", LIBRARY)
+        shards = [Shard(cluster, master, witness) for master in cluster.nodes[:3]]
+        with Writers(cluster, count=2) as writers:
+            for shard in shards:
+                shard.upgrade_replica()
+                writers.more()
+                if shard is shards[0]:
+                    shard.change_and_compare("a released master and a new replica")
+                shard.fail_over()
+                shard.change_and_compare("a new master and a released replica")
+                writers.more()
+                shard.upgrade_replica()
+                shard.fail_over()
+                writers.more()
+            equal({node.binary for node in cluster.nodes}, {SUBJECT})
+            shards[1].change_and_compare("both upgraded")
+            move(cluster, shards[2].master, shards[0].master, (16000, 16383))
+            writers.more()
+            for writer in writers.list:
+                writer.stop()
+        wait_for_replicas(cluster.nodes)
+        for shard in shards:
+            shard.replica.restart(kill=True)
+            shard.compare("after kill -9")
+            with shard.master.connect() as master, shard.replica.connect() as replica:
+                replica.must("READONLY")
+                wait_until(lambda: master.must("DBSIZE") == replica.must("DBSIZE"), 60, "the moved keys are dropped")
+        everything = whole(cluster)
+        for writer in writers.list:
+            writer.check(everything)
+        for node in cluster.nodes:
+            equal([node.info()[field] for field in ("lost_writes", "damaged")], ["0", "0"], node.address)
+        print(f"      {sum(writer.acknowledged for writer in writers.list)} acknowledged writes")
