@@ -2,7 +2,7 @@
  * check_rows.c - one walk over a family: slots in order, inside a slot elements, garbage, keys, scores, hints.
  *
  * (1) The elements of a slot come before its keys and the scores behind them, so that what belongs together is known
- *     when the slot ends.
+ *     when the slot ends. The exception is a key that was renamed from another slot: what is left open is matched at the end.
  * (2) Only reads.
  */
 #include "tools/check_rows.h"
@@ -20,6 +20,7 @@
 
 struct id_rows { /* one id of the slot */
     uint64_t id, elements, scores, count;
+    unsigned slot;
     uint8_t type;
     bool named, garbage; /* by a record, by a garbage row */
 };
@@ -31,6 +32,7 @@ struct walk {
     unsigned slot;
     struct id_rows *ids; /* of the slot, ascending */
     size_t count, capacity;
+    struct buf open;     /* struct id_rows: rows without a key in their slot, and keys whose rows lie in another slot */
 };
 
 static int by_id(const void *a, const void *b)
@@ -43,7 +45,7 @@ static int by_id(const void *a, const void *b)
 /* Elements bring their ids in ascending order; the others look theirs up. */
 static struct id_rows *id_get(struct walk *w, uint64_t id)
 {
-    struct id_rows wanted = {.id = id};
+    struct id_rows wanted = {.id = id, .slot = w->slot};
     struct id_rows *at = w->count > 0 ? bsearch(&wanted, w->ids, w->count, sizeof *w->ids, by_id) : NULL;
 
     if (at != NULL)
@@ -57,11 +59,6 @@ static struct id_rows *id_get(struct walk *w, uint64_t id)
     if (w->count > 1 && w->ids[w->count - 2].id > id)
         qsort(w->ids, w->count, sizeof *w->ids, by_id);
     return bsearch(&wanted, w->ids, w->count, sizeof *w->ids, by_id);
-}
-
-static void tell(struct walk *w, const char *text)
-{
-    w->found(w->context, (slot_t)w->slot, text);
 }
 
 /* Whether a BIG value of this type, whose record counts so many, may have these rows. */
@@ -86,20 +83,46 @@ static void id_end(struct walk *w, const struct id_rows *i)
     if (!i->named && !i->garbage) {
         snprintf(text, sizeof text, "id %" PRIu64 " has %" PRIu64 " elements but no key", i->id, i->elements + i->scores);
         w->out->adrift++;
-        tell(w, text);
+        w->found(w->context, (slot_t)i->slot, text);
     } else if (i->named && !i->garbage && !is_counted(i)) {
         snprintf(text, sizeof text, "id %" PRIu64 ": the record counts %" PRIu64 ", there are %" PRIu64 " elements and %" PRIu64
                  " scores", i->id, i->count, i->elements, i->scores);
         w->out->miscounted++;
-        tell(w, text);
+        w->found(w->context, (slot_t)i->slot, text);
     }
 }
 
 static void slot_end(struct walk *w)
 {
-    for (size_t i = 0; i < w->count; i++)
-        id_end(w, &w->ids[i]);
+    for (size_t i = 0; i < w->count; i++) {
+        if (w->ids[i].named || w->ids[i].garbage)
+            id_end(w, &w->ids[i]);
+        else
+            buf_append(&w->open, &w->ids[i], sizeof *w->ids);
+    }
     w->count = 0;
+}
+
+static void open_end(struct walk *w)
+{
+    struct id_rows *all = (struct id_rows *)w->open.data;
+    size_t count = w->open.size / sizeof *all;
+
+    if (count > 1)
+        qsort(all, count, sizeof *all, by_id);
+    for (size_t i = 0; i < count; i++) {
+        struct id_rows one = all[i];
+
+        if (i + 1 < count && all[i + 1].id == one.id && all[i + 1].slot == one.slot && all[i + 1].named != one.named) {
+            const struct id_rows *rows = one.named ? &all[i + 1] : &all[i];
+
+            one = one.named ? one : all[i + 1];
+            one.elements = rows->elements;
+            one.scores = rows->scores;
+            i++;
+        }
+        id_end(w, &one);
+    }
 }
 
 static enum err key_take(struct walk *w, const struct row *row, struct slice value)
@@ -116,16 +139,22 @@ static enum err key_take(struct walk *w, const struct row *row, struct slice val
     if (r.last_change > w->out->last_change)
         w->out->last_change = r.last_change;
     if (r.form == OBJ_BIG) {
-        struct id_rows *i;
+        struct id_rows moved = {0}, *i;
+        slot_t home = row->slot;
         uint64_t id;
 
         if (r.value.size < sizeof(struct obj_big))
             return err_set(ERR_CORRUPT, "slot %u: a record of %zu bytes that names no id", w->slot, r.value.size);
         memcpy(&id, r.value.data, sizeof id);
-        i = id_get(w, id);
+        row_id_resolve(&home, &id);
+        moved.id = id;
+        moved.slot = home;
+        i = home == row->slot ? id_get(w, id) : &moved;
         i->named = true;
         i->count = r.count;
         i->type = r.type;
+        if (i == &moved)
+            buf_append(&w->open, &moved, sizeof moved);
         w->out->big++;
     }
     return OK;
@@ -182,6 +211,9 @@ static enum err row_take(struct walk *w, struct slice key, struct slice value)
         w->out->scores++;
         id_get(w, row.id)->scores++;
         return OK;
+    case ROW_RANKS:
+        (void)id_get(w, row.id);
+        return OK;
     case ROW_GARBAGE:
         w->out->garbage++;
         id_get(w, row.id)->garbage = true;
@@ -207,9 +239,12 @@ enum err check_rows(struct store *s, struct family *f, struct check_rows *out, c
         e = row_take(&w, cursor_key(c), cursor_value(c));
     if (e == OK && (e = cursor_error(c)) == ERR_NOT_FOUND)
         e = OK;
-    if (e == OK)
+    if (e == OK) {
         slot_end(&w);
+        open_end(&w);
+    }
     cursor_close(c);
     free(w.ids);
+    buf_free(&w.open);
     return e;
 }

@@ -82,6 +82,12 @@ void row_score(struct buf *out, slot_t slot, uint64_t id, double score, struct s
     buf_append_slice(out, member);
 }
 
+void row_ranks(struct buf *out, slot_t slot, uint64_t id, uint64_t node)
+{
+    row_id_start(out, slot, ROW_RANKS, id);
+    put_u64(out, node);
+}
+
 void row_expiry(struct buf *out, slot_t slot, msec_t expire_ms, struct slice key)
 {
     head(out, slot, ROW_EXPIRY);
@@ -114,8 +120,23 @@ void row_kind_start(struct buf *out, slot_t slot, enum row_kind kind)
     head(out, slot, kind);
 }
 
+void row_id_resolve(slot_t *slot, uint64_t *id)
+{
+    if (!row_id_is_moved(*id))
+        return;
+    *slot = (slot_t)((*id >> ROW_ID_BITS) - 1);
+    *id &= (UINT64_C(1) << ROW_ID_BITS) - 1;
+}
+
+uint64_t row_id_moved(uint64_t id, slot_t from, slot_t to)
+{
+    row_id_resolve(&from, &id);
+    return from == to ? id : id | (uint64_t)(from + 1) << ROW_ID_BITS;
+}
+
 void row_id_start(struct buf *out, slot_t slot, enum row_kind kind, uint64_t id)
 {
+    row_id_resolve(&slot, &id);
     head(out, slot, kind);
     put_u64(out, id);
 }
@@ -159,6 +180,12 @@ enum err row_parse(struct slice bytes, struct row *out)
         row.id = get_u64(p);
         row.score = row_unsortable(get_u64(p + 8));
         row.name = slice_of(p + 16, bytes.size - 16);
+        break;
+    case ROW_RANKS:
+        if (bytes.size != 16)
+            goto damaged;
+        row.id = get_u64(p);
+        row.index = get_u64(p + 8);
         break;
     case ROW_EXPIRY:
         if (bytes.size < 8)

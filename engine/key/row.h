@@ -7,6 +7,7 @@
  *   E  element         id u64 BE, index u64 BE                   list element, string chunk
  *   E  element         id u64 BE, name (4 bytes or more)         stream: entries and groups in the order of their names
  *   S  score           id u64 BE, sortable double u64 BE, member
+ *   T  rank counts     id u64 BE, node u64 BE                    value: engine/key/rank_node.h
  *   X  expiry hint     expire_ms u64 BE, user key
  *   G  garbage         id u64 BE                                 elements of this id wait for the reaper
  *   slot 0xFFFF: rows of the node itself: N, name (floor, counts of a slot, ...)
@@ -25,6 +26,7 @@ enum row_kind { /* On disk: never renumber. */
     ROW_KEY = 'K',
     ROW_ELEMENT = 'E',
     ROW_SCORE = 'S',
+    ROW_RANKS = 'T',
     ROW_EXPIRY = 'X',
     ROW_GARBAGE = 'G',
     ROW_NODE = 'N',
@@ -35,6 +37,7 @@ void row_element(struct buf *out, slot_t slot, uint64_t id, uint32_t hash, struc
 void row_index(struct buf *out, slot_t slot, uint64_t id, uint64_t index);
 void row_ordered(struct buf *out, slot_t slot, uint64_t id, struct slice name);
 void row_score(struct buf *out, slot_t slot, uint64_t id, double score, struct slice member);
+void row_ranks(struct buf *out, slot_t slot, uint64_t id, uint64_t node);
 void row_expiry(struct buf *out, slot_t slot, msec_t expire_ms, struct slice key);
 void row_garbage(struct buf *out, slot_t slot, uint64_t id);
 void row_node(struct buf *out, const char *name, uint32_t number);
@@ -44,6 +47,18 @@ void row_slot(struct buf *out, uint32_t slot); /* slot may be SLOT_NODE + 1 - 1 
 void row_kind_start(struct buf *out, slot_t slot, enum row_kind kind);
 void row_id_start(struct buf *out, slot_t slot, enum row_kind kind, uint64_t id);
 
+/*
+ * The rows of an id stay in their slot when their key is renamed to another one. The id in the key's record then has that slot plus 1 in
+ * its upper 16 bits. All functions above take such an id, and ignore their argument `slot` for it.
+ */
+enum { ROW_ID_BITS = 48 };
+static inline bool row_id_is_moved(uint64_t id)
+{
+    return id >> ROW_ID_BITS != 0;
+}
+uint64_t row_id_moved(uint64_t id, slot_t from, slot_t to); /* the id after its key has moved between these slots */
+void row_id_resolve(slot_t *slot, uint64_t *id);            /* from a key's slot and id to those in the keys of its rows */
+
 /* Turns a lower bound into the smallest key behind every key that has it as a prefix. */
 void row_successor(struct buf *bound);
 
@@ -52,8 +67,8 @@ struct row {
     slot_t slot;
     enum row_kind kind;
     uint32_t hash;      /* K, and E of named elements */
-    uint64_t id;        /* E, S, G */
-    uint64_t index;     /* E of indexed elements */
+    uint64_t id;        /* E, S, T, G */
+    uint64_t index;     /* E of indexed elements; T: the node */
     double score;       /* S */
     msec_t expire_ms;   /* X */
     struct slice name;  /* K, X: user key; E, S: name or member */

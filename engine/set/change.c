@@ -8,6 +8,7 @@
 #include "base/check.h"
 #include "base/hash.h"
 #include "engine/key/row.h"
+#include "engine/set/rename_priv.h"
 
 #include <stdlib.h>
 
@@ -120,9 +121,20 @@ static void drop_later(struct txn *t, struct elements *e)
     t->dropped[t->dropped_count++] = e;
 }
 
+void txn_garbage_add(struct txn *t, const struct garbage *g)
+{
+    if (t->garbage_count == t->garbage_capacity) {
+        t->garbage_capacity = t->garbage_capacity != 0 ? t->garbage_capacity * 2 : 4;
+        t->garbage = realloc(t->garbage, t->garbage_capacity * sizeof *t->garbage);
+        check(t->garbage != NULL);
+    }
+    t->garbage[t->garbage_count++] = *g;
+}
+
 static void drop_elements(struct txn *t, struct touched *entry)
 {
     struct obj *o = entry->o;
+    struct garbage garbage;
 
     if (o->form != OBJ_BIG)
         return;
@@ -131,15 +143,15 @@ static void drop_elements(struct txn *t, struct touched *entry)
     drop_later(t, obj_take_elements(t->set, o));
     if (o->state & STATE_SURE)
         return; /* nothing of it has ever left */
-    entry->through = true;
-    row_garbage(&t->row, o->slot, obj_big_get(o).id);
-    batch_put(t->batch, set_family(t->set, entry->space), buf_slice(&t->row), (struct slice){0});
-    if (t->garbage_count == t->garbage_capacity) {
-        t->garbage_capacity = t->garbage_capacity != 0 ? t->garbage_capacity * 2 : 4;
-        t->garbage = realloc(t->garbage, t->garbage_capacity * sizeof *t->garbage);
-        check(t->garbage != NULL);
+    garbage = (struct garbage){entry->space->uid, o->slot, obj_big_get(o).id};
+    if (entry->renamed) {
+        buf_append(&t->replaced, &garbage, sizeof garbage);
+        return;
     }
-    t->garbage[t->garbage_count++] = (struct garbage){entry->space->uid, o->slot, obj_big_get(o).id};
+    entry->through = true;
+    row_garbage(&t->row, garbage.slot, garbage.id);
+    batch_put(t->batch, set_family(t->set, entry->space), buf_slice(&t->row), (struct slice){0});
+    txn_garbage_add(t, &garbage);
 }
 
 void txn_delete(struct txn *t, struct obj *o)
@@ -233,6 +245,8 @@ enum err set_replay_overwrite(struct txn *t, struct slice key, lsn_t lsn, bool *
     check(t->options.replay);
     if (t->space == NULL)
         t->space = set_space_make(t->set, t->db);
+    if (rename_follows(t->set, t->space, number, lsn)) /* the log may not be able to rebuild what the store has */
+        return set_replay_needed(t, key, lsn, needed);
     o = table_find(&t->space->slots[number].table, hash, key);
     if (o == NULL) {
         o = obj_new(hash, key, 0);

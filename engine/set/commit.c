@@ -10,6 +10,7 @@
 
 #include "base/check.h"
 #include "base/words.h"
+#include "engine/set/rename_priv.h"
 
 #include <stdio.h>
 #include <stdlib.h>
@@ -284,6 +285,11 @@ void txn_stamp(struct txn *t, const struct stamp *where)
 
 bool txn_lands_rows(const struct txn *t)
 {
+    return t->renames || txn_lands_own_rows(t);
+}
+
+bool txn_lands_own_rows(const struct txn *t)
+{
     bool rows = batch_count(t->batch) > 0;
 
     for (size_t i = 0; i < t->touched_count && !rows; i++)
@@ -296,6 +302,8 @@ void txn_settle(struct txn *t)
 {
     bool through = false;
 
+    if (t->renames)
+        rename_commit(t);
     for (size_t i = 0; i < t->touched_count; i++)
         through |= t->touched[i].through;
     if (through) {

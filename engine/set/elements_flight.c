@@ -114,7 +114,7 @@ void elements_settle(struct elements_flight *f)
     }
     free(f->list);
     free(f->tombs);
-    *f = (struct elements_flight){0};
+    f->elements = NULL; /* its slot stays: others read that without this slot's lock */
 }
 
 void elements_landed(struct elements *e)

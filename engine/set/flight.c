@@ -51,7 +51,7 @@ void flight_rest(struct flight *f)
     free(f->objects);
     free(f->elements);
     free(f->sort);
-    *f = (struct flight){.batch = f->batch, .file_number = f->file_number};
+    *f = (struct flight){.batch = f->batch};
 }
 
 void flight_free(struct flight *f)
@@ -69,6 +69,7 @@ void flight_clear(struct flight *f)
     f->arena.size = 0;
     f->bytes = 0;
     f->last = 0;
+    f->unordered = false;
     if (f->sort_capacity > SORT_KEPT_MAX) {
         free(f->sort);
         f->sort = NULL;
@@ -78,17 +79,38 @@ void flight_clear(struct flight *f)
 
 /* ---- Slot locked ---- */
 
-void flight_add_row(struct flight *f, bool tomb)
+void flight_add_copy(struct flight *f, struct slice key, struct slice value, bool tomb)
 {
     uint32_t order;
 
-    memcpy(&order, f->key.data + sizeof(slot_t), sizeof order);
+    memcpy(&order, key.data + sizeof(slot_t), sizeof order);
     GROW(f->rows, f->row_count, f->row_capacity);
-    f->rows[f->row_count++] = (struct flight_row){.key_at = f->arena.size, .key_size = (uint32_t)f->key.size,
-                                                  .value_size = (uint32_t)f->record.size, .order = __builtin_bswap32(order), .tomb = tomb};
-    buf_append_slice(&f->arena, buf_slice(&f->key));
-    buf_append_slice(&f->arena, buf_slice(&f->record));
-    f->bytes += f->key.size + f->record.size;
+    f->rows[f->row_count++] = (struct flight_row){.key_at = f->arena.size, .key_size = (uint32_t)key.size,
+                                                  .value_size = (uint32_t)value.size, .order = __builtin_bswap32(order), .tomb = tomb};
+    buf_append_slice(&f->arena, key);
+    buf_append_slice(&f->arena, value);
+    f->bytes += key.size + value.size;
+}
+
+void flight_add_row(struct flight *f, bool tomb)
+{
+    flight_add_copy(f, buf_slice(&f->key), buf_slice(&f->record), tomb);
+}
+
+void flight_add_record(struct flight *f, const struct obj *o)
+{
+    bool tomb = (o->state & STATE_TOMB) != 0;
+
+    row_key(&f->key, o->slot, o->hash, obj_key(o));
+    buf_clear(&f->record);
+    if (!tomb)
+        record_of(o, &f->record);
+    flight_add_row(f, tomb);
+    if (!tomb && obj_due_ms(o) != 0) {
+        row_expiry(&f->key, o->slot, obj_due_ms(o), obj_key(o));
+        buf_clear(&f->record);
+        flight_add_row(f, false);
+    }
 }
 
 void flight_add_object(struct flight *f, struct obj *o, slot_t slot)
@@ -103,6 +125,7 @@ void flight_add_object(struct flight *f, struct obj *o, slot_t slot)
     GROW(f->elements, f->elements_count, f->elements_capacity);
     flight = &f->elements[f->elements_count++];
     *flight = (struct elements_flight){.slot = slot, .type = o->type, .id = obj_big_get(o).id};
+    f->unordered |= row_id_is_moved(flight->id);
     f->bytes += e->change_bytes;
     elements_take(e, flight);
 }
@@ -251,8 +274,9 @@ static void add_scores(struct flight *f, size_t elements)
     add_sorted(f, elements, count, true);
 }
 
-void flight_finish(struct flight *f, size_t first)
+void flight_finish(struct set *s, struct flight *f, size_t first)
 {
+    (void)s;
     size_t small = f->row_count - first, from = f->elements_rowed, before = 0;
     struct flight_row *copies;
 

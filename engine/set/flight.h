@@ -26,6 +26,8 @@ struct flight_row {
     bool of_element, tomb;
 };
 
+enum { FLIGHT_INGEST_BYTES_MIN = 8 << 20 }; /* a smaller flight lands as a batch */
+
 struct flown {
     struct obj *o;
     msec_t hint_ms; /* of its expiry hint; 0: none */
@@ -46,7 +48,7 @@ struct flight {
     size_t sort_capacity;
     lsn_t last;          /* the journal must be synced through it first */
     struct batch *batch; /* count rows and the floor */
-    unsigned file_number;
+    bool unordered;      /* some rows lie outside the slot that they were picked with (row_id_moved) */
 };
 
 struct flight *flight_new(void);
@@ -54,14 +56,25 @@ void flight_free(struct flight *f);
 void flight_clear(struct flight *f); /* all but the batch */
 void flight_rest(struct flight *f);  /* an empty one gives its memory back */
 
-/* Slot locked: adds f->key and f->record as a row; an object; what its elements changed, if anything. */
+/* Add a row: f->key and f->record, or a copy of others. */
 void flight_add_row(struct flight *f, bool tomb);
+void flight_add_copy(struct flight *f, struct slice key, struct slice value, bool tomb);
+
+/* Slot locked: adds the record of an object with its expiry hint; the object itself and what its elements changed, if anything. */
+void flight_add_record(struct flight *f, const struct obj *o);
 void flight_add_object(struct flight *f, struct obj *o, slot_t slot);
 
 /* After a slot, no lock: rows of its elements; brings the slot's rows, those from `first` on, into order. */
-void flight_finish(struct flight *f, size_t first);
+void flight_finish(struct set *s, struct flight *f, size_t first);
 
 /* A row for the store; both borrow until the next call. */
 void flight_row_get(struct flight *f, size_t i, struct slice *key, struct slice *value, bool *tomb);
+
+/* flight_land.c, no lock: syncs the journal through f->last, then writes all rows as one sorted file or as one batch. */
+enum err flight_land(struct set *s, struct flight *f) WARN_UNUSED;
+
+/* After that, with their slot locked: the changes of one object, or of all objects of a slot, are clean. Once is enough, twice no harm. */
+void flight_settle_one(struct set *s, struct elements_flight *flight);
+void flight_settle_elements(struct set *s, struct flight *f, slot_t slot);
 
 #endif

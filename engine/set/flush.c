@@ -18,6 +18,7 @@
 #include "engine/key/row.h"
 #include "engine/set/hints.h"
 #include "engine/set/key_index.h"
+#include "engine/set/rename_priv.h"
 
 #include <stdlib.h>
 
@@ -34,6 +35,7 @@ void set_lock_all(struct set *s)
             pthread_mutex_unlock(&s->locks[--i]);
         slot_lock_yield(s);
     }
+    parcels_deliver_locked(s);
 }
 
 void set_unlock_all(struct set *s)

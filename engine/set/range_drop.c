@@ -8,6 +8,8 @@
  * (2) Nothing of the slots is in the air (pass), and tombstones in memory are forgotten too: no older or later row of theirs lands
  *     after the deletion but by a command that came after it.
  * (3) A crash finds either the deletion or frames that replay redoes key by key. A floor that is beyond them was written after it.
+ * (4) If keys were ever renamed across slots, which happens only outside a cluster, a slot's range may hold elements of other slots' keys.
+ *     Then only records and hints are deleted as ranges, and the elements are left to the reaper.
  */
 #include "engine/set/range.h"
 
@@ -15,6 +17,7 @@
 #include "base/words.h"
 #include "engine/key/record.h"
 #include "engine/key/row.h"
+#include "engine/set/rename_priv.h"
 #include "engine/set/script.h"
 #include "engine/set/set_priv.h"
 
@@ -31,6 +34,8 @@ struct drop {
     struct buf places;  /* struct place of each name */
     slot_t first, last; /* locked */
     uint64_t keys;
+    bool crossed;       /* rule (4) applies */
+    struct buf garbage; /* then: struct garbage of each BIG key */
 };
 
 /* ---- Names ---- */
@@ -42,6 +47,16 @@ static void add_name(struct drop *d, slot_t slot, struct slice name, bool expire
     WORDS(&d->script.text, SLICE_LITERAL("DEL"), name);
     buf_append(&d->places, &(struct place){d->script.text.size - 2 - name.size, name.size}, sizeof(struct place));
     (void)script_effect(&d->script, at, -1, expires ? -1 : 0);
+}
+
+static void add_rows(struct drop *d, slot_t slot, unsigned form, struct slice value)
+{
+    struct garbage g = {.uid = atomic_load(&d->space->uid), .slot = slot};
+
+    if (!d->crossed || form != OBJ_BIG || value.size < sizeof(struct obj_big))
+        return;
+    memcpy(&g.id, value.data, sizeof g.id);
+    buf_append(&d->garbage, &g, sizeof g);
 }
 
 /* Clients that cache these keys would hear of no further change from this node. */
@@ -68,8 +83,10 @@ static void names_in_memory(struct drop *d, slot_t number)
     for (uint32_t i = 0; i < table->capacity; i++) {
         const struct obj *o = table_at(table, i);
 
-        if (o != NULL && (o->state & STATE_TOMB) == 0)
-            add_name(d, number, obj_key(o), o->expire_ms != 0);
+        if (o == NULL || o->state & STATE_TOMB)
+            continue;
+        add_name(d, number, obj_key(o), o->expire_ms != 0);
+        add_rows(d, number, o->form, obj_value(o));
     }
 }
 
@@ -84,8 +101,10 @@ static enum err names_in_store(struct drop *d, slot_t number)
     for (cursor_first(c); cursor_valid(c); cursor_next(c)) {
         if ((e = row_parse(cursor_key(c), &row)) != OK || (e = record_decode(cursor_value(c), &record)) != OK)
             goto done;
-        if (table_find(&d->space->slots[number].table, row.hash, row.name) == NULL)
-            add_name(d, number, row.name, record.expire_ms != 0);
+        if (table_find(&d->space->slots[number].table, row.hash, row.name) != NULL)
+            continue;
+        add_name(d, number, row.name, record.expire_ms != 0);
+        add_rows(d, number, record.form, record.value);
     }
     e = cursor_end(c);
 done:
@@ -95,6 +114,9 @@ done:
 
 static enum err find_names(struct drop *d)
 {
+    for (unsigned i = d->first; i <= d->last; i++)
+        parcels_deliver(d->set, (slot_t)i);
+    d->crossed = rename_crossed_slots(d->set, d->space);
     for (unsigned i = d->first; i <= d->last; i++) {
         const struct slot *slot = &d->space->slots[i];
 
@@ -119,17 +141,42 @@ static void count_frame(struct drop *d, const struct script_frame *f, lsn_t end)
     d->keys += (uint64_t)-f->keys;
 }
 
+static void delete_kind(struct drop *d, struct batch *b, slot_t slot, enum row_kind kind)
+{
+    struct buf lower = {0}, upper = {0};
+
+    row_kind_start(&lower, slot, kind);
+    row_kind_start(&upper, slot, kind);
+    row_successor(&upper);
+    batch_delete_range(b, set_family(d->set, d->space), buf_slice(&lower), buf_slice(&upper));
+    buf_free(&lower);
+    buf_free(&upper);
+}
+
 /* The rows go in the memtable, whose flush waits for the gate and syncs the log. */
 static enum err delete_rows(struct drop *d)
 {
+    const struct garbage *garbage = (const struct garbage *)d->garbage.data;
+    size_t garbage_count = d->garbage.size / sizeof *garbage;
     struct batch *b = batch_new();
     struct buf lower = {0}, upper = {0};
     enum err e;
 
     row_slot(&lower, d->first);
     row_slot(&upper, d->last + 1u);
-    batch_delete_range(b, set_family(d->set, d->space), buf_slice(&lower), buf_slice(&upper));
+    if (!d->crossed)
+        batch_delete_range(b, set_family(d->set, d->space), buf_slice(&lower), buf_slice(&upper));
+    for (unsigned i = d->first; i <= d->last && d->crossed; i++) {
+        delete_kind(d, b, (slot_t)i, ROW_KEY);
+        delete_kind(d, b, (slot_t)i, ROW_EXPIRY);
+    }
+    for (size_t i = 0; i < garbage_count; i++) {
+        row_garbage(&lower, garbage[i].slot, garbage[i].id);
+        batch_put(b, set_family(d->set, d->space), buf_slice(&lower), (struct slice){0});
+    }
     e = store_write(d->set->store, b);
+    for (size_t i = 0; i < garbage_count && e == OK; i++)
+        set_garbage_add(d->set, &garbage[i]);
     batch_free(b);
     buf_free(&lower);
     buf_free(&upper);
@@ -209,6 +256,7 @@ enum err range_drop(struct set *s, unsigned db, slot_t first, slot_t last, unsig
     pthread_mutex_unlock(&s->pass);
     script_free(&d.script);
     buf_free(&d.places);
+    buf_free(&d.garbage);
     if (e == OK) {
         *keys = d.keys;
         *next = d.last + 1u;

@@ -100,6 +100,8 @@ static enum err reap_some(struct set *s, struct reaper *r, bool *done)
         e = reap_kind(s, f, r, ROW_ELEMENT, b, done);
     if (f != NULL && e == OK && *done)
         e = reap_kind(s, f, r, ROW_SCORE, b, done);
+    if (f != NULL && e == OK && *done)
+        e = reap_kind(s, f, r, ROW_RANKS, b, done);
     if (f != NULL && e == OK && *done) {
         row_garbage(&row, g->slot, g->id);
         batch_delete(b, f, buf_slice(&row));

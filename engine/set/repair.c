@@ -15,6 +15,7 @@
 #include "engine/key/record.h"
 #include "engine/set/hints.h"
 #include "engine/set/key_index.h"
+#include "engine/set/rename_priv.h"
 #include "engine/set/set_priv.h"
 #include "engine/store/damage.h"
 #include "engine/store/salvage.h"
@@ -208,6 +209,10 @@ static enum err look_at_all(struct repair *r, const struct salvage *v)
         if (!enter_gap(r, gap))
             continue;
         TRY(look_at_salvaged(r));
+        if (rename_crossed_slots(r->set, set_space(r->set, r->db))) { /* a key of any slot may have rows in the gap */
+            r->first_slot = 0;
+            r->slots_end = SLOTS;
+        }
         for (unsigned slot = r->first_slot; slot < r->slots_end; slot++)
             TRY(look_at_stored(r, (slot_t)slot));
     }

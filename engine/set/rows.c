@@ -17,6 +17,7 @@
 #include "base/rng.h"
 #include "engine/key/row.h"
 #include "engine/set/hints.h"
+#include "engine/set/rename_priv.h"
 
 #include <math.h>
 
@@ -194,6 +195,7 @@ void write_through(struct txn *t, struct space *space, struct obj *o)
     struct slot *slot = &space->slots[o->slot];
     struct family *f = set_family(s, space);
 
+    parcels_deliver(s, o->slot);
     if (o->state & STATE_FLYING) {
         wait_landed(s);
         o->state &= ~(STATE_FLYING | STATE_AGAIN);
@@ -233,13 +235,16 @@ void write_through(struct txn *t, struct space *space, struct obj *o)
 
 /* ---- Becoming BIG ---- */
 
-enum err txn_format(struct txn *t, enum obj_type type)
+enum err txn_raise_format(struct txn *t, unsigned format)
 {
-    unsigned format = obj_rows(type) == OBJ_ROWS_ORDERED ? STORE_FORMAT_ORDERED : type == OBJ_HASH_TIMED ? STORE_FORMAT_TIMED : 1;
-
     if (store_format(t->set->store) >= format)
         return OK;
     return txn_may_wait(t) ? store_format_raise(t->set->store, format) : ERR_COLD;
+}
+
+enum err txn_format(struct txn *t, enum obj_type type)
+{
+    return txn_raise_format(t, obj_rows(type) == OBJ_ROWS_ORDERED ? STORE_FORMAT_ORDERED : type == OBJ_HASH_TIMED ? STORE_FORMAT_TIMED : 1);
 }
 
 enum err txn_make_big(struct txn *t, struct obj *o)
@@ -292,6 +297,7 @@ void txn_ordered_drop(struct txn *t, struct obj *o, struct slice from, struct sl
     ordered_drop(elements_of(o), from, to);
     if (o->state & STATE_SURE) /* the store has no row of it */
         return;
+    parcels_deliver(t->set, o->slot);
     if (obj_elements(o)->flying) /* rule (2): the deletion must not be there before an older record */
         wait_landed(t->set);
     entry->through = true;
@@ -394,6 +400,7 @@ enum err rows_down(struct txn *t, struct obj *o)
         return OK;
     if (!txn_may_wait(t) && (e->flying || e->change_bytes > DOWN_BYTES_MAX))
         return ERR_COLD;
+    parcels_deliver(t->set, o->slot);
     if (e->flying)
         wait_landed(t->set);
     if (e->change_count == 0)

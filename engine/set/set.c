@@ -8,6 +8,7 @@
 #include "base/log.h"
 #include "base/thread.h"
 #include "engine/key/row.h"
+#include "engine/set/rename_priv.h"
 
 #include <stdlib.h>
 #include <sys/random.h>
@@ -111,6 +112,8 @@ enum err set_open(const struct set_options *options, struct set **out)
     pthread_rwlock_init(&s->gate, &attr);
     pthread_rwlockattr_destroy(&attr);
     pthread_mutex_init(&s->pass, NULL);
+    pthread_mutex_init(&s->parcels.landing, NULL);
+    pthread_mutex_init(&s->parcels.lock, NULL);
     pthread_mutex_init(&s->threads_lock, NULL);
     pthread_mutex_init(&s->spaces_lock, NULL);
     pthread_mutex_init(&s->ids_lock, NULL);
@@ -167,6 +170,7 @@ void set_close(struct set *s)
         pthread_join(s->thinner, NULL);
         pthread_join(s->evictor, NULL);
     }
+    parcels_discard(s);
     txn_free(s->keeper_txn);
     txn_free(s->evictor_txn);
     flight_free(s->flight);

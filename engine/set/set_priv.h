@@ -64,6 +64,7 @@ struct slot {
     _Atomic msec_t cold_expire_ms; /* the same for what is only in the store */
     msec_t hint_ms;                /* the store has no expiry hint before it */
     struct hints *hints;           /* read ahead (hints.h); NULL: none */
+    lsn_t renamed_before;          /* in replay: every rename into it that the store has lies before; 0: not read yet (rename.c) */
     uint8_t crowding;              /* of its keys in the store, for RANDOMKEY (draw.h) */
 };
 
@@ -210,6 +211,15 @@ struct set {
     pthread_mutex_t pass; /* one drain at a time */
     struct flight *flight; /* Under pass */
 
+    struct { /* parcel.c */
+        pthread_mutex_t landing; /* one parcel lands at a time */
+        pthread_mutex_t lock;    /* guards the rest */
+        struct parcel *first;
+        uint64_t posted;
+        atomic_uint count;       /* read without the lock too */
+    } parcels;
+    struct rank_queue *rank_queue; /* sorted sets that wait for their rank counts (rank_build.c) */
+
     pthread_mutex_t threads_lock; /* guards the list of transactions */
     struct txn *threads;
 
@@ -248,6 +258,7 @@ struct touched {
     bool fresh;      /* the key is new, and that is not reported yet */
     bool told;       /* its event was reported */
     bool through;    /* rows of it have landed, or wait in the batch: so must its record with this commit */
+    bool renamed;    /* it is the source or the target of txn_rename */
 };
 enum { EFFECT_NONE = UINT32_MAX };
 
@@ -329,6 +340,8 @@ struct txn {
     size_t effect_count, effect_capacity, command_effects;
     struct garbage *garbage;  /* ids dropped by this transaction */
     size_t garbage_count, garbage_capacity;
+    bool renames;             /* some entry of touched is renamed */
+    struct buf replaced;      /* struct garbage: ids of the values that its renames have replaced */
     struct elements **dropped; /* nobody's any more; freed when no slot is locked */
     size_t dropped_count, dropped_capacity;
     struct buf text;          /* of the effects, behind room for MULTI */
@@ -511,6 +524,7 @@ struct stamp {
 };
 void txn_stamp(struct txn *t, const struct stamp *where);
 bool txn_lands_rows(const struct txn *t);
+bool txn_lands_own_rows(const struct txn *t); /* apart from what rename_commit adds */
 void txn_settle(struct txn *t);
 void txn_account(struct txn *t);
 /* commit.c: adds an effect about a whole database, or a mark; the text is a RESP array */
@@ -519,6 +533,7 @@ void txn_node_effect(struct txn *t, enum journal_kind kind, unsigned db, struct 
 /* change.c: the entry that collects what the running effect does to o; touch_record: to its record only */
 struct touched *touch(struct txn *t, struct obj *o);
 struct touched *touch_record(struct txn *t, struct obj *o);
+void txn_garbage_add(struct txn *t, const struct garbage *g); /* its garbage row is in the batch: the reaper gets it at the commit */
 
 /* A key's slot: known without hashing while the transaction has one slot. */
 static inline slot_t txn_slot(const struct txn *t, struct slice key)
@@ -548,6 +563,7 @@ void ordered_walk_close(struct txn_cursor *c);
 /* rows.c: record and changed rows of an object into the transaction's batch; it is clean when that has landed */
 void write_through(struct txn *t, struct space *space, struct obj *o);
 void wait_landed(struct set *s);
+enum err txn_raise_format(struct txn *t, unsigned format) WARN_UNUSED; /* ERR_COLD as look-ups say it */
 
 enum err rows_down(struct txn *t, struct obj *o); /* before a walk over the store: what memory has beyond it lands */
 struct family *family_of(struct txn *t, const struct obj *o);

@@ -116,6 +116,9 @@ void txn_leave(struct txn *t)
     if (batch_count(t->batch) > 0) /* an aborted command */
         batch_clear(t->batch);
     t->garbage_count = t->effect_count = 0;
+    if (__builtin_expect(t->renames, 0)) /* it did not commit */
+        buf_free(&t->replaced);
+    t->renames = false;
     if (__builtin_expect(t->events.count > 0, 0))
         events_clear(t);
     evict_some(t);

@@ -13,12 +13,14 @@
 #include "engine/set/set_priv.h"
 
 #include "base/clock.h"
+#include "engine/set/rename_priv.h"
 
 #include <stdlib.h>
 
 static struct replacement *replacement_add(struct txn *t, struct replacement r, struct slice text)
 {
     check(t->stops_writer && t->slot_count == SLOTS && !t->options.replay && t->unbound == t->touched_count);
+    parcels_deliver_locked(t->set);
     if (t->replacement_count == t->replacement_capacity) {
         t->replacement_capacity = t->replacement_capacity != 0 ? 2 * t->replacement_capacity : 4;
         t->replacements = realloc(t->replacements, t->replacement_capacity * sizeof *t->replacements);

@@ -24,17 +24,15 @@
 #include "engine/key/row.h"
 #include "engine/set/hints.h"
 #include "engine/set/quiet.h"
+#include "engine/set/rename_priv.h"
 
-#include <stdio.h>
 #include <stdlib.h>
 #include <time.h>
-#include <unistd.h>
 
 enum {
     PIECE_BYTES_MIN = 32 << 20,
     PIECE_BYTES_MAX = 64 << 20,
     PIECES = 16, /* of what may be dirty, between these bounds */
-    INGEST_BYTES_MIN = 8 << 20,
     MEMTABLE_BYTES_MIN = 4 << 20, /* RocksDB itself switches at 32 MB or more */
     LOCK_TRIES = 5, /* a millisecond each: a worker may have been preempted with the slot locked */
     AHEAD = 16,     /* objects that are prefetched */
@@ -83,25 +81,16 @@ void record_of(const struct obj *o, struct buf *out)
 
 static void pick_object(struct set *s, struct flight *f, slot_t number, struct obj *o)
 {
-    bool tomb = (o->state & STATE_TOMB) != 0;
     uint64_t stale = o->state & STATE_BLIND ? blind_resolve(s, f->space, o, &f->key) : 0;
 
     if (stale != 0) {
+        f->unordered |= row_id_is_moved(stale);
         row_garbage(&f->key, number, stale);
         buf_clear(&f->record);
         flight_add_row(f, false);
         set_garbage_add(s, &(struct garbage){f->space->uid, number, stale});
     }
-    row_key(&f->key, number, o->hash, obj_key(o));
-    buf_clear(&f->record);
-    if (!tomb)
-        record_of(o, &f->record);
-    flight_add_row(f, tomb);
-    if (!tomb && obj_due_ms(o) != 0) {
-        row_expiry(&f->key, number, obj_due_ms(o), obj_key(o));
-        buf_clear(&f->record);
-        flight_add_row(f, false);
-    }
+    flight_add_record(f, o);
     o->state = (uint8_t)((o->state | STATE_FLYING | STATE_HELD) & ~(STATE_SURE | STATE_AGAIN));
     if (o->last_change > f->last)
         f->last = o->last_change;
@@ -137,6 +126,7 @@ static void pick_slot(struct set *s, struct flight *f, slot_t number)
 {
     struct slot *slot = &f->space->slots[number];
 
+    parcels_deliver(s, number);
     pick_objects(s, f, number);
     if (slot->counts_since != 0) {
         /* Through which position these counts are right: in replay, through the last delta; else, the slot being
@@ -152,56 +142,6 @@ static void pick_slot(struct set *s, struct flight *f, slot_t number)
 }
 
 /* ---- Land, settle ---- */
-
-static enum err land_by_ingest(struct set *s, struct flight *f)
-{
-    char path[4096];
-    struct sst *w = NULL;
-    uint64_t bytes = 0;
-    enum err e;
-
-    snprintf(path, sizeof path, "%s/drain-%u.sst", store_path(s->store), f->file_number++);
-    unlink(path);
-    TRY(sst_open(s->store, path, &w));
-    e = OK;
-    for (size_t i = 0; i < f->row_count && e == OK; i++) {
-        struct slice key, value;
-        bool tomb;
-
-        flight_row_get(f, i, &key, &value, &tomb);
-        e = tomb ? sst_delete(w, key) : sst_put(w, key, value);
-    }
-    if (e == OK)
-        e = sst_finish(w, &bytes);
-    sst_free(w);
-    if (e == OK && (e = store_ingest(s->store, set_family(s, f->space), path)) != OK)
-        unlink(path);
-    if (e == OK)
-        atomic_fetch_add(&s->drain_ingests, 1);
-    return e;
-}
-
-static enum err land_by_batch(struct set *s, struct flight *f)
-{
-    struct family *family = set_family(s, f->space);
-    struct batch *b = batch_new();
-    enum err e;
-
-    for (size_t i = 0; i < f->row_count; i++) {
-        struct slice key, value;
-        bool tomb;
-
-        flight_row_get(f, i, &key, &value, &tomb);
-        if (tomb)
-            batch_delete(b, family, key);
-        else
-            batch_put(b, family, key, value);
-    }
-    e = store_write(s->store, b);
-    batch_free(b);
-    atomic_fetch_add(&s->drain_batches, 1);
-    return e;
-}
 
 static void in_air_set(struct set *s, bool in_air)
 {
@@ -227,34 +167,12 @@ static void settle_object(struct set *s, struct slot *slot, struct obj *o)
         obj_forget(s, slot, o);
 }
 
-static void settle_elements(struct set *s, struct elements_flight *flight)
-{
-    struct elements *e = flight->elements;
-    bool orphan = e->orphan;
-
-    atomic_fetch_sub_explicit(&s->dirty_bytes, (int64_t)flight->dirty, memory_order_relaxed);
-    elements_settle(flight);
-    if (orphan)
-        return;
-    atomic_fetch_add_explicit(&s->bytes, (int64_t)(e->bytes - e->charged), memory_order_relaxed);
-    e->charged = e->bytes;
-}
-
 /* Puts the piece into the store and settles its objects. */
 static enum err land_piece(struct set *s, struct flight *f, bool locked)
 {
-    enum err e = OK;
-
     if (f->object_count == 0)
         return OK;
-    e = s->journal->sync(s->journal->context, f->last);
-    if (e == OK) {
-        e = f->bytes >= INGEST_BYTES_MIN ? land_by_ingest(s, f) : ERR_AGAIN;
-        if (e == ERR_AGAIN)
-            e = land_by_batch(s, f);
-    }
-    if (e != OK)
-        return e;
+    TRY(flight_land(s, f));
     in_air_set(s, false);
     for (size_t i = 0, k = 0; i < f->object_count;) {
         slot_t number = f->objects[i].slot;
@@ -264,7 +182,7 @@ static enum err land_piece(struct set *s, struct flight *f, bool locked)
         if (!locked)
             pthread_mutex_lock(&s->locks[number]);
         for (; k < f->elements_count && f->elements[k].slot == number; k++)
-            settle_elements(s, &f->elements[k]);
+            flight_settle_one(s, &f->elements[k]);
         for (; i < f->object_count && f->objects[i].slot == number; i++) {
             if (f->objects[i].hint_ms != 0)
                 hints_added(&f->space->slots[number], f->objects[i].hint_ms);
@@ -341,7 +259,7 @@ enum err drain_space(struct set *s, struct space *space, lsn_t floor, bool locke
         }
         if (!locked)
             pthread_mutex_unlock(&s->locks[number]);
-        flight_finish(f, first);
+        flight_finish(s, f, first);
         if (e == OK && f->bytes >= most)
             e = land_piece(s, f, locked);
     }
@@ -408,12 +326,14 @@ enum err writer_pass(struct set *s, bool flush_always)
     struct space *space;
     lsn_t floor;
     enum err e = OK;
-    bool large = atomic_load(&s->dirty_bytes) > INGEST_BYTES_MIN;
+    bool large = atomic_load(&s->dirty_bytes) > FLIGHT_INGEST_BYTES_MIN;
 
     pthread_mutex_lock(&s->pass);
     /* Rows of big collections in the memtable would overlap the sorted files: let them go first. */
     if (large && store_memtable_bytes(s->store) > (1 << 20))
         e = writer_flush(s);
+    if (e == OK)
+        e = parcels_deliver_all(s);
     floor = floor_now(s);
     if (floor < atomic_load(&s->floor))
         floor = atomic_load(&s->floor);
@@ -461,6 +381,19 @@ static void rest(struct set *s)
     pthread_mutex_lock(&s->wake_lock);
 }
 
+/* Parcels are written at once, without a pass over everything else. An error is met again by the next pass. */
+static bool deliver(struct set *s)
+{
+    enum err e;
+
+    pthread_mutex_unlock(&s->wake_lock);
+    pthread_mutex_lock(&s->pass);
+    e = parcels_deliver_all(s);
+    pthread_mutex_unlock(&s->pass);
+    pthread_mutex_lock(&s->wake_lock);
+    return e == OK;
+}
+
 void *writer_run(void *set)
 {
     struct set *s = set;
@@ -471,10 +404,14 @@ void *writer_run(void *set)
     pthread_mutex_lock(&s->wake_lock);
     while (!s->stopping) {
         bool resting = quiet_look(&quiet, s) && idle_ms >= REST_MS;
+        bool due = pass_due(s, idle_ms, resting && ++looks % QUIET_LOOKS != 0);
         uint64_t wanted;
         enum err e;
 
-        if (!pass_due(s, idle_ms, resting && ++looks % QUIET_LOOKS != 0)) {
+        if (!due && atomic_load(&s->parcels.count) > 0) {
+            if (deliver(s))
+                continue;
+        } else if (!due) {
             msec_t look_ms = resting ? QUIET_NAP_MS : LOOK_MS;
 
             (void)thread_wait_until(&s->wake, &s->wake_lock, clock_steady_ms() + look_ms);

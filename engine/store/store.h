@@ -64,7 +64,8 @@ enum {
     STORE_FORMAT_LIBRARIES = 2, /* function libraries: the small row "functions" */
     STORE_FORMAT_ORDERED = 3,   /* streams: rows in the order of their names */
     STORE_FORMAT_TIMED = 4,     /* hashes whose fields expire */
-    STORE_FORMAT = 4,           /* the latest that is read */
+    STORE_FORMAT_COUNTED = 5,   /* keys renamed in place, counts for ranks, hashes with fields from before their first expiry */
+    STORE_FORMAT = 5,           /* the latest that is read */
 };
 
 unsigned store_format(const struct store *s);

@@ -5,6 +5,7 @@
 
 #include "base/check.h"
 #include "base/num.h"
+#include "engine/set/rename.h"
 #include "engine/type/type.h"
 #include "engine/type/value_copy.h"
 
@@ -147,9 +148,12 @@ enum err keyspace_rename(struct txn *t, struct slice from, struct slice to, bool
     *done = old == NULL || !only_new;
     if (!*done)
         return OK;
-    TRY(value_warm(t, source));
-    TRY(target_build(t, source, txn_db(t), to, old));
-    txn_delete(t, source);
+    if (txn_renames_in_place(t, source)) {
+        TRY(txn_rename(t, source, to, old));
+    } else {
+        TRY(target_build(t, source, txn_db(t), to, old));
+        txn_delete(t, source);
+    }
     txn_event_moved(t, txn_db(t), from, EVENT_GENERIC, "rename_from");
     txn_event_moved(t, txn_db(t), to, EVENT_GENERIC, "rename_to");
     return OK;

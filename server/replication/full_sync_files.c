@@ -24,6 +24,7 @@
 #include "base/log.h"
 #include "base/thread.h"
 #include "engine/store/damage.h"
+#include "engine/store/store.h"
 #include "server/client/clients.h"
 #include "server/replication/full_sync_checkpoint.h"
 #include "server/replication/repl_priv.h"
@@ -258,7 +259,9 @@ static void *job_run(void *context)
 
 bool ship_takes(const struct repl *r, const struct replica *p)
 {
-    return p->capa_files && !p->no_files && !p->rdb_only && !p->no_keys &&
+    bool readable = p->capa_format || store_format(node_store(r->node)) < STORE_FORMAT_COUNTED;
+
+    return p->capa_files && readable && !p->no_files && !p->rdb_only && !p->no_keys &&
            atomic_load_explicit(&r->settings.copy_files, memory_order_relaxed);
 }
 

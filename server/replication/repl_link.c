@@ -248,7 +248,7 @@ static enum err introduce(struct repl_wire *w, struct buf *request)
         WORDS_STR(request, "REPLCONF", "capa", "eof", "capa", "psync2");
         return ask(w, request, &line);
     }
-    WORDS_STR(request, "REPLCONF", "capa", "eof", "capa", "psync2", "capa", COPY_CAPA); /* Redis knows it not, and says OK */
+    WORDS_STR(request, "REPLCONF", "capa", "eof", "capa", "psync2", "capa", COPY_CAPA, "capa", COPY_FORMAT_CAPA); /* Redis ignores ours */
     TRY(ask(w, request, &line));
     if (!receive_place(w->repl->receive, &place))
         return OK;

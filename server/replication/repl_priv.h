@@ -63,6 +63,7 @@ struct replica {
     bool gone;             /* the connection has ended: the feed thread frees it */
     bool in_copy;          /* full_sync_rdb.c or full_sync_files.c works for it */
     bool capa_files;       /* it takes files: full_sync_frame.h */
+    bool capa_format;      /* of the latest format, too */
     bool no_files;         /* but cannot have them now */
     struct copy_place place; /* of an unfinished copy that it has */
     bool wants_ack;        /* a copy was sent, the stream begins with its first ACK */

@@ -6,6 +6,7 @@
 #include <stdlib.h>
 
 #include "base/check.h"
+#include "base/hash.h"
 #include "base/log.h"
 #include "base/num.h"
 #include "engine/set/set.h"
@@ -129,7 +130,7 @@ static bool replaces(const struct command *c)
     return strcmp(c->name, "del") == 0 || strcmp(c->name, "set") == 0 || strcmp(c->name, "restore") == 0;
 }
 
-/* Rule 2: of the two names of a rename one is already there; the other one is older and must go. */
+/* Rule 13: of the two names of a rename one is already there; the other one is older and must go. */
 static enum err drop_key(struct txn *t, struct slice key)
 {
     struct obj *o = NULL;
@@ -212,7 +213,7 @@ static enum err redo(struct replay *r, const struct recovery_effect *effect, con
         e = run(r, w->command, w->argv, w->argc);
         if (!is_trouble(e)) {
             if (e != OK)
-                suspect_add(r, effect->db, r->x.keys[0], effect->lsn);
+                suspect_add(r, effect->db, r->x.keys[r->x.key_count - 1], effect->lsn); /* of a rename: its target */
             else if (replaces(w->command) && r->suspects != NULL)
                 suspects_clear(r, effect->db, r->x.keys[0]);
             e = OK;
@@ -279,6 +280,39 @@ enum err replay_apply_local(struct replay *r, const struct recovery_effect *effe
         e = redo(r, &effects[i], &w);
     }
     return finish(r, e);
+}
+
+bool replay_is_rename(const struct recovery_effect *effect)
+{
+    const struct slice head = SLICE_LITERAL("*3\r\n$6\r\nRENAME\r\n");
+
+    return effect->text.size > head.size && memcmp(effect->text.data, head.data, head.size) == 0;
+}
+
+/* Gives each suspect to the one of the first `owners` that redoes its slot. */
+static void suspects_share(struct replay *const *all, size_t count, size_t owners)
+{
+    for (size_t i = 0; i < count; i++) {
+        struct suspect *s = all[i]->suspects, *next;
+
+        for (all[i]->suspects = NULL; s != NULL; s = next) {
+            struct replay *owner = all[hash_slot(slice_of(s->key, s->key_size)) % owners];
+
+            next = s->next;
+            s->next = owner->suspects;
+            owner->suspects = s;
+        }
+    }
+}
+
+enum err replay_apply_together(struct replay *const *all, size_t count, const struct recovery_effect *effects, size_t effect_count)
+{
+    enum err e;
+
+    suspects_share(all, count, 1);
+    e = replay_apply_local(all[0], effects, effect_count);
+    suspects_share(all, count, count);
+    return e;
 }
 
 enum err replay_end(struct replay *r)

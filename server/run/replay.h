@@ -7,6 +7,7 @@
 #ifndef CAIRN_SERVER_RUN_REPLAY_H
 #define CAIRN_SERVER_RUN_REPLAY_H
 
+#include <stdbool.h>
 #include <stddef.h>
 
 #include "base/err.h"
@@ -28,6 +29,11 @@ enum err replay_apply_key(struct replay *r, const struct recovery_effect *effect
  * copy a key between two of them: after another crash the rest would count as done.
  */
 enum err replay_apply_local(struct replay *r, const struct recovery_effect *effects, size_t count) WARN_UNUSED;
+/* Whether an effect is a RENAME, whose two keys may belong to different threads. */
+bool replay_is_rename(const struct recovery_effect *effect);
+/* As replay_apply_local, for effects about any slots, while none of `all` is at work. all[slot % count] redoes a slot otherwise. */
+enum err replay_apply_together(struct replay *const *all, size_t count, const struct recovery_effect *effects,
+                               size_t effect_count) WARN_UNUSED;
 /* An effect about whole databases, while none of `all` is at work. */
 enum err replay_apply_range(struct replay *const *all, size_t count, const struct recovery_effect *effect) WARN_UNUSED;
 enum err replay_end(struct replay *r) WARN_UNUSED; /* ERR_CORRUPT: a key is suspect. Frees r in any case. */

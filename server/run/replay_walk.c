@@ -5,6 +5,7 @@
  * (2) Effects about whole databases wait until every lane has nothing left, and are redone by the reading thread.
  * (3) All local effects of a frame about one lane's slots are redone in one transaction (replay.h): a batch ends between frames.
  * (4) The set's replay position is the least of what is not redone yet: the writer's floor never passes it.
+ * (5) A RENAME may concern two lanes, so it is redone as in (2), together with all other effects at its position.
  */
 #include "server/run/replay.h"
 
@@ -56,6 +57,8 @@ struct walk {
     struct node *node;
     struct lane lanes[LANES_MAX];
     struct replay *all[LANES_MAX];
+    struct lane held; /* without a thread: the effects at the last position, until it is known whether a RENAME is among them */
+    bool held_rename;
     size_t count; /* of lanes; 1: redone by the reading thread itself */
 };
 
@@ -97,7 +100,7 @@ static enum err group_redo(struct walk *w, struct lane *l, const struct batch_of
         if (*at < b->bytes.size)
             effect = effect_at(b, *at);
     } while (*at < b->bytes.size && effect.lsn == lsn);
-    return replay_apply_local(l->replay, l->group, count);
+    return l == &w->held ? replay_apply_together(w->all, w->count, l->group, count) : replay_apply_local(l->replay, l->group, count);
 }
 
 static enum err batch_redo(struct walk *w, struct lane *l, const struct batch_of_effects *b)
@@ -256,6 +259,43 @@ static enum err hand_out(struct walk *w, const struct recovery_effect *effect)
     return e;
 }
 
+static enum err held_release(struct walk *w)
+{
+    struct batch_of_effects *b = w->held.filling;
+    size_t at = 0;
+    enum err e = OK;
+
+    if (b == NULL || b->bytes.size == 0)
+        return OK;
+    if (w->held_rename && (e = settle(w)) == OK) {
+        set_replay_position(w->node->set, b->last);
+        if ((e = group_redo(w, &w->held, b, &at)) != OK)
+            e = err_context(e, "redoing the effect at log position %llu", (unsigned long long)b->last);
+    }
+    while (e == OK && at < b->bytes.size) {
+        struct recovery_effect effect = effect_at(b, at);
+
+        e = hand_out(w, &effect);
+        at += sizeof effect + effect.text.size;
+    }
+    buf_clear(&b->bytes);
+    w->held_rename = false;
+    return e;
+}
+
+static enum err hold_or_hand_out(struct walk *w, const struct recovery_effect *effect)
+{
+    bool rename = replay_is_rename(effect);
+
+    if (w->held.filling != NULL && w->held.filling->last != effect->lsn)
+        TRY(held_release(w));
+    if (!effect->local && !rename)
+        return hand_out(w, effect);
+    keep(&w->held, effect);
+    w->held_rename |= rename;
+    return OK;
+}
+
 /* With one lane the reading thread keeps local effects only, until it has all of their frame. */
 static enum err kept_redo(struct walk *w)
 {
@@ -293,7 +333,8 @@ static enum err apply(void *context, const struct recovery_effect *effect)
     if (effect->kind == JOURNAL_KEY && w->count == 1)
         return one_by_one(w, effect);
     if (effect->kind == JOURNAL_KEY && effect->slot < SLOTS)
-        return hand_out(w, effect);
+        return hold_or_hand_out(w, effect);
+    TRY(held_release(w));
     TRY(w->count > 1 ? settle(w) : kept_redo(w));
     set_replay_position(w->node->set, effect->lsn);
     if (effect->kind == JOURNAL_KEY)
@@ -392,6 +433,12 @@ enum err replay_run(struct node *n, struct recovery_figures *figures)
     lanes_start(&w);
     e = recovery_run(n->wal, &options, figures);
     if (e == OK)
+        e = held_release(&w);
+    if (e == OK)
         e = w.count > 1 ? settle(&w) : kept_redo(&w);
+    if (w.held.filling != NULL)
+        buf_free(&w.held.filling->bytes);
+    free(w.held.filling);
+    free(w.held.group);
     return lanes_end(&w, e);
 }

@@ -326,18 +326,15 @@ START_TEST(keyspace__rename_logs_one_key_commands)
 }
 END_TEST
 
-START_TEST(keyspace__rename_of_a_big_value_logs_pieces)
+START_TEST(keyspace__rename_of_a_big_value_logs_no_element)
 {
-    const char *p;
-    size_t n = 0;
     bool done;
 
     make("a", OBJ_SET, 2500);
+    make("b", OBJ_SET, 2500);
     harness_text_clear(h);
     ck_assert_int_eq(rename_key("a", "b", false, &done), OK);
-    for (p = harness_text(h); (p = strstr(p, "SADD b ")) != NULL; p++)
-        n++;
-    ck_assert_uint_eq(n, 3);
+    ck_assert_str_eq(harness_text(h), "MULTI|DEL b|RENAME a b|DEL a|EXEC|");
 }
 END_TEST
 
@@ -515,7 +512,7 @@ int main(void)
     tcase_add_test(c, keyspace__persist_takes_the_expiry_away);
     tcase_add_loop_test(c, keyspace__rename_moves_every_type_and_form_across_slots, 0, VALUES);
     tcase_add_test(c, keyspace__rename_logs_one_key_commands);
-    tcase_add_test(c, keyspace__rename_of_a_big_value_logs_pieces);
+    tcase_add_test(c, keyspace__rename_of_a_big_value_logs_no_element);
     tcase_add_test(c, keyspace__rename_needs_a_source_and_renamenx_a_free_target);
     tcase_add_loop_test(c, keyspace__a_copy_in_another_database_is_the_same_and_its_own, 0, VALUES);
     tcase_add_loop_test(c, keyspace__move_takes_the_key_to_a_free_place, 0, VALUES);

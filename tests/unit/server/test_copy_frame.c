@@ -62,9 +62,9 @@ START_TEST(manifest__is_refused_in_a_version_that_nobody_writes)
     ck_assert_int_eq(copy_manifest_parse(buf_slice(&bytes), &back, &selected), OK);
     ck_assert_uint_eq(back.format, 1);
     set_checkpoint_free(&back);
-    for (uint8_t version = 0; version <= STORE_FORMAT + 1; version++) {
-        bytes.data[0] = version;
-        ck_assert_int_eq(copy_manifest_parse(buf_slice(&bytes), &back, &selected) == OK, version == 1 || version == 3 || version == 4);
+    for (int version = 0; version <= STORE_FORMAT + 1; version++) {
+        bytes.data[0] = (uint8_t)version;
+        ck_assert_int_eq(copy_manifest_parse(buf_slice(&bytes), &back, &selected) == OK, version == 1 || (version >= 3 && version <= 5));
         set_checkpoint_free(&back);
     }
     set_checkpoint_free(&c);

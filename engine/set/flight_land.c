@@ -1,0 +1,147 @@
+/*
+ * flight_land.c - a flight's rows go into the store in one atomic step, and its elements become clean.
+ */
+#include "engine/set/flight.h"
+
+#include <stdio.h>
+#include <stdlib.h>
+#include <unistd.h>
+
+/* ---- Rows from several slots' ranges ---- */
+
+/* Rows that are in order among themselves and that no other row lies between: those of one id and kind, or a single small one. */
+struct stretch {
+    size_t first, count;
+    size_t key_at, key_size; /* of its first row */
+};
+
+static int by_first_key(const void *a, const void *b, void *keys)
+{
+    const struct stretch *x = a, *y = b;
+    const uint8_t *bytes = keys;
+
+    return slice_compare(slice_of(bytes + x->key_at, x->key_size), slice_of(bytes + y->key_at, y->key_size));
+}
+
+static bool continues(const struct flight_row *a, const struct flight_row *b)
+{
+    return a->of_element && b->of_element && a->elements == b->elements && (a->which == ELEMENT_ITSELF) == (b->which == ELEMENT_ITSELF);
+}
+
+static void order_rows(struct flight *f)
+{
+    struct flight_row *rows = malloc(f->row_capacity * sizeof *rows);
+    struct buf list = {0}, keys = {0};
+    struct stretch *all;
+    size_t count;
+
+    check(rows != NULL);
+    for (size_t i = 0, end; i < f->row_count; i = end) {
+        struct slice key, value;
+        bool tomb;
+
+        for (end = i + 1; end < f->row_count && continues(&f->rows[i], &f->rows[end]); end++)
+            continue;
+        flight_row_get(f, i, &key, &value, &tomb);
+        buf_append(&list, &(struct stretch){i, end - i, keys.size, key.size}, sizeof(struct stretch));
+        buf_append_slice(&keys, key);
+    }
+    all = (struct stretch *)list.data;
+    count = list.size / sizeof *all;
+    if (count > 1)
+        qsort_r(all, count, sizeof *all, by_first_key, keys.data);
+    for (size_t i = 0, at = 0; i < count; at += all[i++].count)
+        memcpy(rows + at, f->rows + all[i].first, all[i].count * sizeof *rows);
+    free(f->rows);
+    f->rows = rows;
+    buf_free(&list);
+    buf_free(&keys);
+}
+
+/* ---- Landing ---- */
+
+static enum err land_by_ingest(struct set *s, struct flight *f)
+{
+    static atomic_uint files;
+    char path[4096];
+    struct sst *w = NULL;
+    uint64_t bytes = 0;
+    enum err e = OK;
+
+    if (f->unordered)
+        order_rows(f);
+    (void)snprintf(path, sizeof path, "%s/drain-%u.sst", store_path(s->store), atomic_fetch_add(&files, 1));
+    unlink(path);
+    TRY(sst_open(s->store, path, &w));
+    for (size_t i = 0; i < f->row_count && e == OK; i++) {
+        struct slice key, value;
+        bool tomb;
+
+        flight_row_get(f, i, &key, &value, &tomb);
+        e = tomb ? sst_delete(w, key) : sst_put(w, key, value);
+    }
+    if (e == OK)
+        e = sst_finish(w, &bytes);
+    sst_free(w);
+    if (e == OK && (e = store_ingest(s->store, set_family(s, f->space), path)) != OK)
+        unlink(path);
+    if (e == OK)
+        atomic_fetch_add(&s->drain_ingests, 1);
+    return e;
+}
+
+static enum err land_by_batch(struct set *s, struct flight *f)
+{
+    struct family *family = set_family(s, f->space);
+    struct batch *b = batch_new();
+    enum err e;
+
+    for (size_t i = 0; i < f->row_count; i++) {
+        struct slice key, value;
+        bool tomb;
+
+        flight_row_get(f, i, &key, &value, &tomb);
+        if (tomb)
+            batch_delete(b, family, key);
+        else
+            batch_put(b, family, key, value);
+    }
+    e = store_write(s->store, b);
+    batch_free(b);
+    atomic_fetch_add(&s->drain_batches, 1);
+    return e;
+}
+
+enum err flight_land(struct set *s, struct flight *f)
+{
+    enum err e;
+
+    TRY(s->journal->sync(s->journal->context, f->last));
+    e = f->bytes >= FLIGHT_INGEST_BYTES_MIN ? land_by_ingest(s, f) : ERR_AGAIN;
+    return e == ERR_AGAIN ? land_by_batch(s, f) : e;
+}
+
+/* ---- Settling ---- */
+
+void flight_settle_one(struct set *s, struct elements_flight *flight)
+{
+    struct elements *e = flight->elements;
+    bool orphan;
+
+    if (e == NULL)
+        return;
+    orphan = e->orphan;
+    atomic_fetch_sub_explicit(&s->dirty_bytes, (int64_t)flight->dirty, memory_order_relaxed);
+    elements_settle(flight);
+    if (orphan)
+        return;
+    atomic_fetch_add_explicit(&s->bytes, (int64_t)(e->bytes - e->charged), memory_order_relaxed);
+    e->charged = e->bytes;
+}
+
+void flight_settle_elements(struct set *s, struct flight *f, slot_t slot)
+{
+    for (size_t i = 0; i < f->elements_count; i++)
+        if (f->elements[i].slot == slot)
+            flight_settle_one(s, &f->elements[i]);
+}
