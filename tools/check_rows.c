@@ -9,6 +9,7 @@
 
 #include "base/check.h"
 #include "base/hash.h"
+#include "engine/key/rank_node.h"
 #include "engine/key/record.h"
 #include "engine/key/row.h"
 #include "engine/set/obj.h"
@@ -20,6 +21,7 @@
 
 struct id_rows { /* one id of the slot */
     uint64_t id, elements, scores, count;
+    uint64_t ranked;     /* members that the root of its rank counts has; 0: there is none */
     unsigned slot;
     uint8_t type;
     bool named, garbage; /* by a record, by a garbage row */
@@ -80,6 +82,7 @@ static void id_end(struct walk *w, const struct id_rows *i)
 
     if (i->id > w->out->id_max)
         w->out->id_max = i->id;
+    w->out->ranked += i->named && i->ranked != 0;
     if (!i->named && !i->garbage) {
         snprintf(text, sizeof text, "id %" PRIu64 " has %" PRIu64 " elements but no key", i->id, i->elements + i->scores);
         w->out->adrift++;
@@ -87,6 +90,10 @@ static void id_end(struct walk *w, const struct id_rows *i)
     } else if (i->named && !i->garbage && !is_counted(i)) {
         snprintf(text, sizeof text, "id %" PRIu64 ": the record counts %" PRIu64 ", there are %" PRIu64 " elements and %" PRIu64
                  " scores", i->id, i->count, i->elements, i->scores);
+        w->out->miscounted++;
+        w->found(w->context, (slot_t)i->slot, text);
+    } else if (i->named && !i->garbage && i->ranked != 0 && i->ranked != i->count) {
+        (void)snprintf(text, sizeof text, "id %" PRIu64 ": the record counts %" PRIu64 ", the rank counts %" PRIu64, i->id, i->count, i->ranked);
         w->out->miscounted++;
         w->found(w->context, (slot_t)i->slot, text);
     }
@@ -119,6 +126,7 @@ static void open_end(struct walk *w)
             one = one.named ? one : all[i + 1];
             one.elements = rows->elements;
             one.scores = rows->scores;
+            one.ranked = rows->ranked;
             i++;
         }
         id_end(w, &one);
@@ -157,6 +165,17 @@ static enum err key_take(struct walk *w, const struct row *row, struct slice val
             buf_append(&w->open, &moved, sizeof moved);
         w->out->big++;
     }
+    return OK;
+}
+
+static enum err ranks_take(struct walk *w, const struct row *row, struct slice value)
+{
+    struct id_rows *i = id_get(w, row->id);
+    struct rank_node node;
+
+    TRY(rank_node_decode(value, &node));
+    if (row->index == 0)
+        i->ranked = rank_node_members(&node);
     return OK;
 }
 
@@ -211,9 +230,7 @@ static enum err row_take(struct walk *w, struct slice key, struct slice value)
         w->out->scores++;
         id_get(w, row.id)->scores++;
         return OK;
-    case ROW_RANKS:
-        (void)id_get(w, row.id);
-        return OK;
+    case ROW_RANKS: return ranks_take(w, &row, value);
     case ROW_GARBAGE:
         w->out->garbage++;
         id_get(w, row.id)->garbage = true;

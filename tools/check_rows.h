@@ -24,6 +24,7 @@ struct check_slot {
 
 struct check_rows {
     uint64_t rows, keys, elements, scores, hints, garbage, big, bytes;
+    uint64_t ranked;     /* sorted sets that have rank counts */
     uint64_t adrift;     /* ids of elements that no record and no garbage row names */
     uint64_t miscounted; /* big collections whose record and elements disagree */
     lsn_t last_change;   /* the newest of all records */

@@ -236,9 +236,10 @@ static void slots_compare(struct checked *c, unsigned db)
            ",slots_with_later_effects=%" PRIu64 "\n", db, d->uid, store_family_born(d->family), d->rows->floor, keys, expires,
            rows, later);
     printf("database_%u_rows:all=%" PRIu64 ",bytes=%" PRIu64 ",keys=%" PRIu64 ",big=%" PRIu64 ",elements=%" PRIu64
-           ",scores=%" PRIu64 ",hints=%" PRIu64 ",garbage=%" PRIu64 ",last_change=%" PRIu64 ",id_max=%" PRIu64 "\n", db,
+           ",scores=%" PRIu64 ",hints=%" PRIu64 ",garbage=%" PRIu64 ",last_change=%" PRIu64 ",id_max=%" PRIu64
+           ",ranked=%" PRIu64 "\n", db,
            d->rows->rows, d->rows->bytes, d->rows->keys, d->rows->big, d->rows->elements, d->rows->scores, d->rows->hints,
-           d->rows->garbage, d->rows->last_change, d->rows->id_max);
+           d->rows->garbage, d->rows->last_change, d->rows->id_max, d->rows->ranked);
 }
 
 static void compare(struct checked *c)

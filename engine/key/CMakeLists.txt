@@ -1,1 +1,1 @@
-room(engine_key SOURCES row.c record.c USES base)
+room(engine_key SOURCES row.c record.c rank_node.c USES base)

@@ -60,9 +60,11 @@ struct elements {
     bool scored;              /* a sorted set: elements carry a stored score */
     bool ordered;             /* a stream: order is always there */
     bool end_joined;          /* ordered: no row lies behind the last one in memory */
+    bool too_long;            /* fetching all elements was given up, because they take too much memory */
     bool orphan;              /* the object is gone; whoever settles frees this */
     bool flying;              /* changes are with the writer, not settled */
     uint8_t crowding;         /* of the rows in the store, for random draws (draw.h) */
+    uint64_t rank_cost;       /* of the ranks that the store was asked for, in rows read */
     uint64_t draw_cost;       /* of those draws, in rows read */
     uint32_t generation, landed;
     struct element **changes;
@@ -87,6 +89,7 @@ struct elements_flight {
     size_t tomb_count, tomb_capacity;
     size_t dirty;           /* what the set's figures have of it */
     uint64_t id;
+    uint64_t members;       /* the object's count when they were taken */
     slot_t slot;
     uint8_t type;
     uint32_t generation;

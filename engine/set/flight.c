@@ -10,13 +10,9 @@
 #include "base/check.h"
 #include "base/prefetch.h"
 #include "engine/key/row.h"
+#include "engine/set/rank_tree.h"
 
 #include <stdlib.h>
-
-struct flight_sort {
-    uint64_t number;
-    uintptr_t element; /* lowest bit: the row of the old score */
-};
 
 enum {
     SORT_KEPT_MAX = 1 << 18,
@@ -124,7 +120,7 @@ void flight_add_object(struct flight *f, struct obj *o, slot_t slot)
         return;
     GROW(f->elements, f->elements_count, f->elements_capacity);
     flight = &f->elements[f->elements_count++];
-    *flight = (struct elements_flight){.slot = slot, .type = o->type, .id = obj_big_get(o).id};
+    *flight = (struct elements_flight){.slot = slot, .type = o->type, .id = obj_big_get(o).id, .members = obj_count(o)};
     f->unordered |= row_id_is_moved(flight->id);
     f->bytes += e->change_bytes;
     elements_take(e, flight);
@@ -152,26 +148,25 @@ static int by_key(const void *a, const void *b, void *flight)
 
 static int by_name(const void *a, const void *b)
 {
-    const struct flight_sort *x = a, *y = b;
+    const struct rank_change *x = a, *y = b;
 
-    return slice_compare(element_name((const struct element *)(x->element & ~(uintptr_t)1)),
-                         element_name((const struct element *)(y->element & ~(uintptr_t)1)));
+    return slice_compare(element_name(rank_change_element(x)), element_name(rank_change_element(y)));
 }
 
-/* By number, least significant byte first; what has equal numbers by name. `spare` has room for as many. */
-static void sort(struct flight_sort *items, struct flight_sort *spare, size_t count)
+/* By `score`, which for rows E is number_of, least significant byte first; what has equal numbers by name. `spare` has room for as many. */
+static void sort(struct rank_change *items, struct rank_change *spare, size_t count)
 {
-    struct flight_sort *from = items, *to = spare;
+    struct rank_change *from = items, *to = spare;
     size_t (*counts)[256] = calloc(8, sizeof *counts);
 
     check(counts != NULL);
     for (size_t i = 0; i < count; i++)
         for (int digit = 0; digit < 8; digit++)
-            counts[digit][items[i].number >> 8 * digit & 255]++;
+            counts[digit][items[i].score >> 8 * digit & 255]++;
     for (int digit = 0; digit < 8; digit++) {
         size_t *places = counts[digit], sum = 0;
 
-        if (places[items[0].number >> 8 * digit & 255] == count)
+        if (places[items[0].score >> 8 * digit & 255] == count)
             continue; /* all alike */
         for (int i = 0; i < 256; i++) {
             size_t n = places[i];
@@ -180,7 +175,7 @@ static void sort(struct flight_sort *items, struct flight_sort *spare, size_t co
             sum += n;
         }
         for (size_t i = 0; i < count; i++)
-            to[places[from[i].number >> 8 * digit & 255]++] = from[i];
+            to[places[from[i].score >> 8 * digit & 255]++] = from[i];
         from = to;
         to = from == items ? spare : items;
     }
@@ -188,7 +183,7 @@ static void sort(struct flight_sort *items, struct flight_sort *spare, size_t co
         memcpy(items, from, count * sizeof *items);
     free(counts);
     for (size_t i = 0, end; i < count; i = end) {
-        for (end = i + 1; end < count && items[end].number == items[i].number; end++)
+        for (end = i + 1; end < count && items[end].score == items[i].score; end++)
             continue;
         if (end > i + 1)
             qsort(items + i, end - i, sizeof *items, by_name);
@@ -227,11 +222,11 @@ static void add_sorted(struct flight *f, size_t elements, size_t count, bool sco
         return;
     sort(f->sort, f->sort + count, count);
     for (size_t i = 0; i < count; i++) {
-        bool old = f->sort[i].element & 1;
+        bool old = rank_change_goes(&f->sort[i]);
 
         GROW(f->rows, f->row_count, f->row_capacity);
         f->rows[f->row_count++] =
-            (struct flight_row){.element = (const struct element *)(f->sort[i].element & ~(uintptr_t)1),
+            (struct flight_row){.element = rank_change_element(&f->sort[i]),
                                 .elements = (uint32_t)elements, .of_element = true,
                                 .which = scores ? old ? ELEMENT_OLD_SCORE : ELEMENT_SCORE : ELEMENT_ITSELF};
     }
@@ -245,7 +240,7 @@ static void add_elements(struct flight *f, size_t elements)
     for (size_t i = 0; i < flight->count; i++) {
         struct element *el = flight->list[i];
 
-        f->sort[i] = (struct flight_sort){number_of(flight, el), (uintptr_t)el};
+        f->sort[i] = rank_change_of(number_of(flight, el), el, false);
         if (el->tomb) {
             GROW(flight->tombs, flight->tomb_count, flight->tomb_capacity);
             flight->tombs[flight->tomb_count++] = el;
@@ -254,9 +249,11 @@ static void add_elements(struct flight *f, size_t elements)
     add_sorted(f, elements, flight->count, false);
 }
 
-static void add_scores(struct flight *f, size_t elements)
+/* Adds the rows S of one object, and appends its rows T to `ranks`. */
+static void add_scores(struct set *s, struct flight *f, size_t elements, struct buf *ranks)
 {
     struct elements_flight *flight = &f->elements[elements];
+    const struct rank_tree tree = {s->store, set_family(s, f->space), flight->slot, flight->id, STORE_DISK};
     size_t count = 0;
 
     if (obj_rows(flight->type) != OBJ_ROWS_SCORED)
@@ -267,16 +264,28 @@ static void add_scores(struct flight *f, size_t elements)
         double score;
 
         if (element_score(el, ELEMENT_OLD_SCORE, &score))
-            f->sort[count++] = (struct flight_sort){row_sortable(score), (uintptr_t)el | 1};
+            f->sort[count++] = rank_change_of(row_sortable(score), el, true);
         if (element_score(el, ELEMENT_SCORE, &score))
-            f->sort[count++] = (struct flight_sort){row_sortable(score), (uintptr_t)el};
+            f->sort[count++] = rank_change_of(row_sortable(score), el, false);
     }
     add_sorted(f, elements, count, true);
+    if (flight->type == OBJ_ZSET)
+        rank_tree_change(&tree, f->sort, count, flight->members, ranks);
+}
+
+static void add_all_scores(struct set *s, struct flight *f, size_t first)
+{
+    struct buf ranks = {0};
+
+    for (size_t i = first; i < f->elements_count; i++)
+        add_scores(s, f, i, &ranks);
+    for (struct slice rows = buf_slice(&ranks), key, value; rank_rows_next(&rows, &key, &value);)
+        flight_add_copy(f, key, value, value.size == 0);
+    buf_free(&ranks);
 }
 
 void flight_finish(struct set *s, struct flight *f, size_t first)
 {
-    (void)s;
     size_t small = f->row_count - first, from = f->elements_rowed, before = 0;
     struct flight_row *copies;
 
@@ -284,8 +293,9 @@ void flight_finish(struct set *s, struct flight *f, size_t first)
         qsort_r(f->rows + first, small, sizeof *f->rows, by_key, f);
     if (from == f->elements_count)
         return;
-    /* In a slot: rows E of elements, G and K of the small ones, S by score, X of the small ones. */
-    _Static_assert(ROW_ELEMENT < ROW_GARBAGE && ROW_GARBAGE < ROW_KEY && ROW_KEY < ROW_SCORE && ROW_SCORE < ROW_EXPIRY, "");
+    /* In a slot: rows E of elements, G and K of the small ones, S by score, T of rank counts, X of the small ones. */
+    _Static_assert(ROW_ELEMENT < ROW_GARBAGE && ROW_GARBAGE < ROW_KEY && ROW_KEY < ROW_SCORE && ROW_SCORE < ROW_RANKS &&
+                   ROW_RANKS < ROW_EXPIRY, "");
     copies = malloc(small * sizeof *copies);
     check(copies != NULL);
     memcpy(copies, f->rows + first, small * sizeof *copies);
@@ -297,13 +307,12 @@ void flight_finish(struct set *s, struct flight *f, size_t first)
         add_elements(f, i);
     for (size_t i = 0; i < small; i++) {
         if (i == before)
-            for (size_t k = from; k < f->elements_count; k++)
-                add_scores(f, k);
+            add_all_scores(s, f, from);
         GROW(f->rows, f->row_count, f->row_capacity);
         f->rows[f->row_count++] = copies[i];
     }
-    for (size_t k = from; before == small && k < f->elements_count; k++)
-        add_scores(f, k);
+    if (before == small)
+        add_all_scores(s, f, from);
     free(copies);
     f->elements_rowed = f->elements_count;
 }

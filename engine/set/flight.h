@@ -44,7 +44,7 @@ struct flight {
     size_t object_count, object_capacity;
     struct elements_flight *elements;
     size_t elements_count, elements_capacity, elements_rowed;
-    struct flight_sort *sort; /* scratch */
+    struct rank_change *sort; /* scratch */
     size_t sort_capacity;
     lsn_t last;          /* the journal must be synced through it first */
     struct batch *batch; /* count rows and the floor */

@@ -1,6 +1,6 @@
 /*
  * keeper.c - the background thread: keys whose time has come (expiry.c), the average time to live, the reaper (reaper.c),
- * eviction after the budget fell (sweep.c).
+ * rank counts of older sorted sets (rank_build.c), eviction after the budget fell (sweep.c).
  *
  * A cycle uses a fifth of the thread's time. While more expires than that is enough for, expiry takes three quarters: keys that come
  * faster than they go would fill the disk. Eviction adds up to SWEEP_US to a cycle.
@@ -9,6 +9,7 @@
 
 #include "base/clock.h"
 #include "engine/set/quiet.h"
+#include "engine/set/rank_tree.h"
 
 enum {
     CYCLE_MS = 20,
@@ -17,6 +18,7 @@ enum {
     EXPIRE_BEHIND_US = 60000,
     REAP_US = 5000,
     SWEEP_US = 10000,
+    RANK_BUILD_US = 10000,
     TTL_CYCLES = 5,        /* so often are the time to live and the store looked at */
     TTL_SLOTS = 32,        /* looked at in a cycle */
     TTL_CELLS_MAX = 256,
@@ -89,6 +91,7 @@ void *keeper_run(void *set)
         if (atomic_exchange(&s->garbage_wanted, false))
             reaper_find(s);
         reaper_cycle(s, &reaper, clock_us(CLOCK_MONOTONIC) + REAP_US);
+        rank_build_cycle(s, clock_us(CLOCK_MONOTONIC) + RANK_BUILD_US);
         sweep_cycle(s, clock_us(CLOCK_MONOTONIC) + SWEEP_US);
         idle = quiet_look(&quiet, s) && atomic_load(&s->sweep_cycles) == 0 && clock_us(CLOCK_MONOTONIC) - began_us < IDLE_CYCLE_US;
         clock_nap_ms(idle ? QUIET_NAP_MS : CYCLE_MS);

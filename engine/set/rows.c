@@ -17,6 +17,7 @@
 #include "base/rng.h"
 #include "engine/key/row.h"
 #include "engine/set/hints.h"
+#include "engine/set/rank_tree.h"
 #include "engine/set/rename_priv.h"
 
 #include <math.h>
@@ -170,12 +171,24 @@ static void element_batch(struct txn *t, struct family *f, const struct obj *o, 
         batch_put(t->batch, f, buf_slice(&t->row), value);
 }
 
+static void ranks_batch(struct txn *t, struct family *f, const struct obj *o)
+{
+    const struct rank_tree tree = {t->set->store, f, o->slot, obj_big_get(o).id, STORE_DISK};
+    struct buf rows = {0};
+
+    rank_tree_follow(&tree, obj_elements(o), obj_count(o), &rows);
+    rank_rows_batch(buf_slice(&rows), f, t->batch);
+    buf_free(&rows);
+}
+
 /* The changed rows of o go to the batch: nothing of it is changed any more when that has landed. */
 static void elements_batch(struct txn *t, struct family *f, struct obj *o)
 {
     struct elements *e = obj_elements(o);
     uint64_t id = obj_big_get(o).id;
 
+    if (o->type == OBJ_ZSET)
+        ranks_batch(t, f, o);
     for (size_t i = 0; i < e->change_count; i++) {
         const struct element *el = e->changes[i];
         double score;

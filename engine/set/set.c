@@ -8,6 +8,7 @@
 #include "base/log.h"
 #include "base/thread.h"
 #include "engine/key/row.h"
+#include "engine/set/rank_tree.h"
 #include "engine/set/rename_priv.h"
 
 #include <stdlib.h>
@@ -114,6 +115,7 @@ enum err set_open(const struct set_options *options, struct set **out)
     pthread_mutex_init(&s->pass, NULL);
     pthread_mutex_init(&s->parcels.landing, NULL);
     pthread_mutex_init(&s->parcels.lock, NULL);
+    s->rank_queue = rank_queue_new();
     pthread_mutex_init(&s->threads_lock, NULL);
     pthread_mutex_init(&s->spaces_lock, NULL);
     pthread_mutex_init(&s->ids_lock, NULL);
@@ -171,6 +173,7 @@ void set_close(struct set *s)
         pthread_join(s->evictor, NULL);
     }
     parcels_discard(s);
+    rank_queue_free(s->rank_queue);
     txn_free(s->keeper_txn);
     txn_free(s->evictor_txn);
     flight_free(s->flight);

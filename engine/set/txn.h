@@ -181,7 +181,7 @@ enum err txn_scores(struct txn *t, struct obj *o, double score, struct slice mem
 #define TXN_MEMBER_LAST ((struct slice){NULL, SIZE_MAX}) /* behind every member of that score */
 
 /* From the member of a rank (0: the lowest) on; and how many members lie in front of (score, member). Both know it from
- * memory, and may fill that for it; ERR_NOT_FOUND: this set is too large, it must be walked. */
+ * memory, which they may fill for it, or from counts on disk. ERR_NOT_FOUND: the set must be walked. */
 enum err txn_scores_at(struct txn *t, struct obj *o, uint64_t rank, bool reverse, struct txn_cursor *c) WARN_UNUSED;
 enum err txn_score_rank(struct txn *t, struct obj *o, double score, struct slice member, uint64_t *below) WARN_UNUSED;
 

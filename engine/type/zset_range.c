@@ -9,7 +9,10 @@
 #include "engine/type/zset.h"
 #include "engine/type/zset_ends.h"
 
-enum { SCORE_WORD_MAX = 400 };
+enum {
+    SCORE_WORD_MAX = 400,
+    OFFSET_WALKED_MAX = 256, /* a larger LIMIT offset is passed by rank */
+};
 
 /* ---- Words ---- */
 
@@ -127,6 +130,30 @@ static enum err begin_by_rank(struct txn *t, struct obj *o, struct zset_range_wa
     return OK;
 }
 
+/* Begins at (score, member), as zset_walk_from does, or right after the offset. Leaves the walk closed if nothing is left there. */
+static enum err begin_at(struct txn *t, struct obj *o, double score, struct slice member, struct zset_range_walk *w)
+{
+    bool reverse = w->range->reverse;
+    uint64_t rank = 0;
+    enum err e = o->form == OBJ_BIG && w->skip > OFFSET_WALKED_MAX ? txn_score_rank(t, o, score, member, &rank) : ERR_NOT_FOUND;
+
+    if (e == ERR_NOT_FOUND) {
+        TRY(zset_walk_from(t, o, score, member, reverse, &w->walk));
+        w->open = true;
+        return OK;
+    }
+    TRY(e);
+    rank = (reverse ? obj_count(o) - rank : rank) + w->skip;
+    w->skip = 0;
+    if (rank >= obj_count(o)) {
+        w->left = 0;
+        return OK;
+    }
+    TRY(zset_walk_rank(t, o, rank, reverse, &w->walk));
+    w->open = true;
+    return OK;
+}
+
 static enum err begin_by_score(struct txn *t, struct obj *o, struct zset_range_walk *w)
 {
     const struct zset_range *r = w->range;
@@ -139,9 +166,7 @@ static enum err begin_by_score(struct txn *t, struct obj *o, struct zset_range_w
     /* The far side of an end's score: in front of its members, or behind them. */
     if (r->reverse ? !r->max_exclusive : r->min_exclusive)
         member = TXN_MEMBER_LAST;
-    TRY(zset_walk_from(t, o, r->reverse ? r->max : r->min, member, r->reverse, &w->walk));
-    w->open = true;
-    return OK;
+    return begin_at(t, o, r->reverse ? r->max : r->min, member, w);
 }
 
 /*
@@ -258,6 +283,39 @@ static enum err count_by_score(struct txn *t, struct obj *o, const struct zset_r
     return OK;
 }
 
+/* How many members lie before a bound of a range by name, in a set whose members all have this score. after: the bound itself too. */
+static enum err lex_rank(struct txn *t, struct obj *o, double score, struct slice bound, bool after, uint64_t *below)
+{
+    struct buf name = {0};
+    enum err e;
+
+    if (bound.data == NULL) {
+        *below = bound.size == 0 ? 0 : obj_count(o);
+        return OK;
+    }
+    buf_append_slice(&name, bound);
+    buf_append_byte(&name, 0); /* the next name that there can be */
+    e = txn_score_rank(t, o, score, slice_of(name.data, bound.size + after), below);
+    buf_free(&name);
+    return e;
+}
+
+static enum err count_by_lex(struct txn *t, struct obj *o, const struct zset_range *r, uint64_t *count)
+{
+    bool equal = false, nothing = nothing_by_lex(r);
+    uint64_t low = 0, high = 0;
+    double score = 0;
+
+    if (!nothing)
+        TRY(look_at_ends(t, o, r, &score, &equal, &nothing));
+    if (nothing || !equal)
+        return ERR_NOT_FOUND;
+    TRY(lex_rank(t, o, score, r->from.member, r->from.exclusive, &low));
+    TRY(lex_rank(t, o, score, r->to.member, !r->to.exclusive, &high));
+    *count = high - low;
+    return OK;
+}
+
 enum err zset_range_count(struct txn *t, struct obj *o, const struct zset_range *range, uint64_t *count)
 {
     struct zset_range_walk w;
@@ -269,8 +327,8 @@ enum err zset_range_count(struct txn *t, struct obj *o, const struct zset_range 
         *count = obj_count(o);
         return OK;
     }
-    if (o->form == OBJ_BIG && range->by == ZSET_BY_SCORE && range->limit < 0 && range->offset == 0) {
-        e = count_by_score(t, o, range, count);
+    if (o->form == OBJ_BIG && range->by != ZSET_BY_RANK && range->limit < 0 && range->offset == 0) {
+        e = (range->by == ZSET_BY_SCORE ? count_by_score : count_by_lex)(t, o, range, count);
         if (e != ERR_NOT_FOUND)
             return e;
     }

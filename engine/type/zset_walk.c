@@ -1,5 +1,5 @@
 /*
- * zset_walk.c - one ordered walk over both forms, and ranks, which rows do not know.
+ * zset_walk.c - one ordered walk over both forms, and ranks, by a walk where they are not counted.
  */
 #include "engine/type/zset_walk.h"
 

@@ -10,8 +10,8 @@
  * A PACKED object must not change while it is walked; a BIG one may: the walk sees it as it was at the beginning.
  * A walk that gets long (ELEMENTS_QUICK) where waiting is not allowed answers ERR_COLD, at its beginning when that is
  * known then, else at a later step.
- * Cost of a beginning: PACKED O(bytes of the run); BIG one seek, except zset_walk_rank, which walks there from the
- * nearer end.
+ * Cost of a beginning: PACKED O(bytes of the run); BIG one seek, and for zset_walk_rank O(log n). Only a set whose
+ * rank counts are not built yet is walked from the nearer end.
  */
 #ifndef CAIRN_ENGINE_TYPE_ZSET_WALK_H
 #define CAIRN_ENGINE_TYPE_ZSET_WALK_H
@@ -51,7 +51,7 @@ enum err zset_walk_rank(struct txn *t, struct obj *o, uint64_t rank, bool revers
 enum err zset_walk_next(struct zset_walk *w) WARN_UNUSED;
 void zset_walk_end(struct zset_walk *w);
 
-/* The rank of a pair that is in the set. BIG: O(distance to the nearer end), about 1 us a pair. */
+/* The rank of a pair that is in the set. It costs as much as zset_walk_rank. */
 enum err zset_walk_rank_of(struct txn *t, struct obj *o, double score, struct slice member, bool reverse,
                            uint64_t *rank) WARN_UNUSED;
 

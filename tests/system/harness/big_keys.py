@@ -5,10 +5,11 @@ from typing import Any, Iterable, Iterator, Sequence
 
 from .resp import Connection
 from .runner import equal
-from .server import SUBJECT, Server
+from .server import ROOT, SUBJECT, Server, temporary_folder
 
 CHECK = os.path.join(os.path.dirname(SUBJECT), "tools", "cairn-check")
 Command = Sequence[Any]
+RELEASED_KEYS = {"zset": 20000, "hash": 1500, "stream": 300}  # each key is named after its type
 
 
 def fill_commands(kind: str, key: str, first: int, count: int) -> Iterator[Command]:
@@ -33,6 +34,20 @@ def fill_commands(kind: str, key: str, first: int, count: int) -> Iterator[Comma
 def pour(c: Connection, commands: Iterable[Command]) -> None:
     for command in commands:
         c.must(*command)
+
+
+def fill_released(c: Connection) -> None:
+    """What tests/released/make-large has written."""
+    for kind, count in RELEASED_KEYS.items():
+        pour(c, fill_commands(kind, kind, 0, count))
+    pour(c, (*fill_commands("hash", "timed", 0, 600), ("HPEXPIREAT", "timed", 4102444800000, "FIELDS", 2, "f1", "f2")))
+
+
+def released_folder() -> str:
+    """A new copy of the folder of store format 4 that a released server made with fill_released."""
+    folder: str = temporary_folder("cairn-released")
+    subprocess.run(["tar", "-xJf", os.path.join(ROOT, "tests", "released", "large", "da27521.tar.xz"), "-C", folder], check=True, timeout=60)
+    return folder
 
 
 def restart(server: Server) -> None:
