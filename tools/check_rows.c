@@ -24,6 +24,7 @@ struct id_rows { /* one id of the slot */
     uint64_t ranked;     /* members that the root of its rank counts has; 0: there is none */
     unsigned slot;
     uint8_t type;
+    bool sparse;         /* a hash in which only fields that expire have a row by time */
     bool named, garbage; /* by a record, by a garbage row */
 };
 
@@ -71,7 +72,7 @@ static bool is_counted(const struct id_rows *i)
     case OBJ_ROWS_INDEXED: return i->elements <= i->count; /* the ends are in the record */
     case OBJ_ROWS_NAMED: return i->elements == i->count;
     case OBJ_ROWS_ORDERED: return i->elements >= i->count; /* groups have rows, too */
-    case OBJ_ROWS_SCORED: return i->elements == i->count && i->scores == i->count;
+    case OBJ_ROWS_SCORED: return i->elements == i->count && (i->sparse ? i->scores <= i->count : i->scores == i->count);
     }
     return true;
 }
@@ -161,6 +162,7 @@ static enum err key_take(struct walk *w, const struct row *row, struct slice val
         i->named = true;
         i->count = r.count;
         i->type = r.type;
+        i->sparse = r.type == OBJ_HASH_TIMED && obj_timed_tag(r.value).size > 0;
         if (i == &moved)
             buf_append(&w->open, &moved, sizeof moved);
         w->out->big++;

@@ -11,6 +11,7 @@
 
 #include "base/check.h"
 
+#include <math.h>
 #include <stdlib.h>
 
 enum {
@@ -246,9 +247,9 @@ void elements_drop(struct elements *e)
 
 /* ---- Changes ---- */
 
-static size_t weight(const struct elements *e, const struct element *el)
+static size_t weight(const struct element *el)
 {
-    return sizeof *el + el->name_size + el->value_size + (e->scored ? SCORE_BYTES : 0);
+    return sizeof *el + el->name_size + el->value_size + (el->has_room ? SCORE_BYTES : 0);
 }
 
 static struct element *element_new(struct elements *e, uint32_t hash, struct slice name, struct slice value)
@@ -257,18 +258,18 @@ static struct element *element_new(struct elements *e, uint32_t hash, struct sli
 
     check(el != NULL);
     *el = (struct element){.hash = hash, .name_size = (uint32_t)name.size, .value_size = (uint32_t)value.size,
-                           .referenced = 1};
+                           .referenced = 1, .has_room = e->scored};
     if (name.size > 0)
         memcpy(el->bytes, name.data, name.size);
     if (value.size > 0)
         memcpy(el->bytes + name.size, value.data, value.size);
-    e->bytes += weight(e, el);
+    e->bytes += weight(el);
     return el;
 }
 
 void element_free(struct elements *e, struct element *el)
 {
-    e->bytes -= weight(e, el);
+    e->bytes -= weight(el);
     free(el);
 }
 
@@ -304,7 +305,7 @@ static void change_add(struct elements *e, struct element *el)
     el->at = (uint32_t)e->change_count;
     check(e->change_count < UINT32_MAX);
     push(&e->changes, &e->change_count, &e->change_capacity, el);
-    e->change_bytes += weight(e, el);
+    e->change_bytes += weight(el);
 }
 
 static void change_remove(struct elements *e, struct element *el)
@@ -313,7 +314,7 @@ static void change_remove(struct elements *e, struct element *el)
 
     e->changes[el->at] = last;
     last->at = el->at;
-    e->change_bytes -= weight(e, el);
+    e->change_bytes -= weight(el);
 }
 
 static double stored_get(const struct element *el)
@@ -337,7 +338,7 @@ static void inherit(const struct elements *e, struct element *el, const struct e
 
     if (!e->scored)
         return;
-    if (before == NULL) {
+    if (before == NULL || (e->sparse && !active(e, before))) {
         if (old != NULL)
             stored_set(el, *old);
     } else if (active(e, before)) {
@@ -421,6 +422,7 @@ void elements_order_drop(struct elements *e)
 static void change(struct elements *e, struct element *before, struct element *el, const double *old)
 {
     e->changed++;
+    el->has_score = e->scored && !el->tomb && !(e->sparse && isinf(score_of(el)));
     order_leave(e, before);
     inherit(e, el, before, old);
     el->sure = before == NULL ? e->complete : active(e, before) && before->sure;
@@ -437,8 +439,8 @@ static void change(struct elements *e, struct element *before, struct element *e
         el->generation = e->generation;
         el->at = before->at;
         e->changes[el->at] = el;
-        e->change_bytes += weight(e, el);
-        e->change_bytes -= weight(e, before);
+        e->change_bytes += weight(el);
+        e->change_bytes -= weight(before);
         element_free(e, before);
         return;
     }
@@ -455,7 +457,7 @@ void elements_put(struct elements *e, uint32_t hash, struct slice name, struct s
 {
     struct element *before = elements_find(e, hash, name);
 
-    if (before != NULL && active(e, before) && !before->tomb && before->value_size == value.size) {
+    if (before != NULL && active(e, before) && !before->tomb && before->value_size == value.size && !e->sparse) {
         order_leave(e, before);
         if (value.size > 0)
             memmove(before->bytes + before->name_size, value.data, value.size);

@@ -40,6 +40,8 @@ struct element {
     uint8_t sure;        /* active: the store surely has no row of it */
     uint8_t replaced;    /* flying: no longer in the table, freed when settled */
     uint8_t referenced;  /* used since the eviction hand last passed */
+    uint8_t has_room;    /* for a stored score: it was made while its table was scored */
+    uint8_t has_score;   /* changed, and no tomb: it has a row by score */
     uint8_t bytes[];     /* name, value, then in sorted sets the stored score */
 };
 
@@ -58,6 +60,7 @@ struct elements {
     uint64_t changed;         /* counts changes, for walks */
     bool complete;            /* all elements of the object are here */
     bool scored;              /* a sorted set: elements carry a stored score */
+    bool sparse;              /* scored, but only elements with a finite score have a row by it (obj_is_sparse); never has an order */
     bool ordered;             /* a stream: order is always there */
     bool end_joined;          /* ordered: no row lies behind the last one in memory */
     bool too_long;            /* fetching all elements was given up, because they take too much memory */

@@ -46,12 +46,12 @@ static double score_at(const uint8_t *bytes)
 bool element_score(const struct element *el, enum element_row which, double *score)
 {
     const uint8_t *value = el->bytes + el->name_size;
-    double stored = el->was ? score_at(value + el->value_size) : 0, is = el->tomb ? 0 : score_at(value);
+    double stored = el->was ? score_at(value + el->value_size) : 0, is = el->has_score ? score_at(value) : 0;
 
-    if (el->was && !el->tomb && row_sortable(stored) == row_sortable(is))
+    if (el->was && el->has_score && row_sortable(stored) == row_sortable(is))
         return false; /* the row stays */
     *score = which == ELEMENT_OLD_SCORE ? stored : is;
-    return which == ELEMENT_OLD_SCORE ? el->was : !el->tomb;
+    return which == ELEMENT_OLD_SCORE ? el->was : el->has_score;
 }
 
 void element_row(const struct element *el, enum element_row which, enum obj_type type, slot_t slot, uint64_t id,

@@ -166,6 +166,21 @@ void obj_value_splice(struct obj *o, size_t at, size_t remove, struct slice inse
 struct obj_big obj_big_get(const struct obj *o);
 void obj_big_set(struct obj *o, const struct obj_big *big);
 
+/*
+ * A large hash that got its first expiring field late keeps its rows as they were (format 5). Its value then has a tag after struct obj_big,
+ * and only fields that expire have a row by time (engine/type/hash_timed.h). Returns the tag; it is empty for other timed hashes.
+ */
+static inline struct slice obj_timed_tag(struct slice value)
+{
+    return value.size > sizeof(struct obj_big) ? slice_of(value.data + sizeof(struct obj_big), value.size - sizeof(struct obj_big))
+                                               : (struct slice){0};
+}
+
+static inline bool obj_is_sparse(const struct obj *o)
+{
+    return o->type == OBJ_HASH_TIMED && obj_timed_tag(obj_value(o)).size > 0;
+}
+
 /* When something of it expires, the key or a field, at the earliest; 0: nothing does. */
 static inline msec_t obj_due_ms(const struct obj *o)
 {

@@ -80,7 +80,7 @@ static enum err order_of(struct txn *t, struct obj *o, bool may_fetch, struct or
 {
     struct elements *e = obj_elements(o);
 
-    if (obj_rows(o->type) != OBJ_ROWS_SCORED || (e == NULL && !may_fetch))
+    if (obj_rows(o->type) != OBJ_ROWS_SCORED || obj_is_sparse(o) || (e == NULL && !may_fetch))
         return ERR_NOT_FOUND;
     if (e == NULL)
         obj_elements_set(o, e = elements_new(o->type, false));

@@ -335,10 +335,48 @@ void txn_member_delete(struct txn *t, struct obj *o, struct slice member, double
     elements_remove(elements_of(o), hash_name(member), member, &old);
 }
 
+/* ---- Fields that expire ---- */
+
+enum err txn_make_timed(struct txn *t, struct obj *o, struct slice tag)
+{
+    struct obj_big big = obj_big_get(o);
+
+    check(o->type == OBJ_HASH && tag.size > 0);
+    TRY(txn_raise_format(t, STORE_FORMAT_COUNTED));
+    big.spare = 0;
+    obj_big_set(o, &big);
+    obj_value_splice(o, sizeof big, o->value_size - sizeof big, tag);
+    o->type = OBJ_HASH_TIMED;
+    elements_of(o)->scored = true;
+    (void)touch(t, o);
+    return OK;
+}
+
+/* *old becomes NULL if the field had no row by time. */
+static struct elements *fields_of(struct txn *t, struct obj *o, const double **old)
+{
+    struct elements *e = elements_of(o);
+
+    (void)touch(t, o);
+    e->sparse = obj_is_sparse(o);
+    if (e->sparse && *old != NULL && isinf(**old))
+        *old = NULL;
+    return e;
+}
+
 void txn_field_put(struct txn *t, struct obj *o, struct slice field, struct slice value, const double *old)
 {
-    (void)touch(t, o);
-    elements_put(elements_of(o), hash_name(field), field, value, old);
+    struct elements *e = fields_of(t, o, &old);
+
+    elements_put(e, hash_name(field), field, value, old);
+}
+
+void txn_field_delete(struct txn *t, struct obj *o, struct slice field, double time)
+{
+    const double *old = &time;
+    struct elements *e = fields_of(t, o, &old);
+
+    elements_remove(e, hash_name(field), field, old);
 }
 
 /* ---- Indexed elements ---- */

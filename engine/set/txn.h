@@ -120,6 +120,9 @@ void txn_member_put(struct txn *t, struct obj *o, struct slice member, double sc
 void txn_member_delete(struct txn *t, struct obj *o, struct slice member, double old);
 /* The same for OBJ_HASH_TIMED: value begins with the time (8 bytes, a double in ms), by which the fields have their order. */
 void txn_field_put(struct txn *t, struct obj *o, struct slice field, struct slice value, const double *old);
+void txn_field_delete(struct txn *t, struct obj *o, struct slice field, double time);
+/* A BIG hash becomes OBJ_HASH_TIMED with this tag (obj_timed_tag), in constant time: its rows stay as they are. ERR_COLD. */
+enum err txn_make_timed(struct txn *t, struct obj *o, struct slice tag) WARN_UNUSED;
 
 /* A field of OBJ_HASH_TIMED expires then: the background thread looks at o not later. */
 void txn_field_expires(struct txn *t, struct obj *o, msec_t ms);

@@ -91,7 +91,7 @@ enum err element_random(struct txn *t, struct obj *o, struct slice *name, struct
     if (o->form != OBJ_BIG)
         return random_packed(t, o, name, value);
     TRY(txn_element_random(t, o, name, value));
-    return !hash_is_timed(o) || element_shown(t, value) ? OK : ERR_NOT_FOUND;
+    return !hash_is_timed(o) || element_shown(t, o, value) ? OK : ERR_NOT_FOUND;
 }
 
 /* ---- Many ---- */

@@ -37,7 +37,7 @@ enum err element_scan(struct txn *t, struct obj *o, uint64_t cursor, uint64_t co
             go_on = c.hash; /* beyond the hash of a name before it, so not 0 */
             break;
         }
-        if (!hash_is_timed(o) || element_shown(t, &c.value))
+        if (!hash_is_timed(o) || element_shown(t, o, &c.value))
             each(context, c.name, c.value);
         last = c.hash;
         given++;

@@ -6,11 +6,11 @@
 #include "base/buf.h"
 #include "engine/type/hash_timed.h"
 
-bool element_shown(const struct txn *t, struct slice *value)
+bool element_shown(const struct txn *t, const struct obj *o, struct slice *value)
 {
     struct hash_field f;
 
-    if (!hash_field_split(*value, &f) || hash_field_gone(t, &f))
+    if (!hash_field_split(obj_value(o), *value, &f) || hash_field_gone(t, &f))
         return false;
     *value = f.value;
     return true;
@@ -20,7 +20,7 @@ enum err element_walk_begin(struct txn *t, struct obj *o, struct element_walk *w
 {
     w->pairs = element_has_value(o);
     w->big = o->form == OBJ_BIG;
-    w->timed = hash_is_timed(o);
+    w->timed = hash_is_timed(o) ? o : NULL;
     w->value = (struct slice){0};
     if (w->big)
         return elements_too_many(t, obj_count(o)) ? ERR_COLD : txn_elements_all(t, o, &w->cursor);
@@ -35,7 +35,7 @@ enum err element_walk_next(struct element_walk *w)
             TRY(txn_cursor_next(&w->cursor));
             w->name = w->cursor.name;
             w->value = w->cursor.value;
-        } while (w->timed && !element_shown(w->cursor.txn, &w->value));
+        } while (w->timed != NULL && !element_shown(w->cursor.txn, w->timed, &w->value));
         return OK;
     }
     if (!packed_next(&w->packed))

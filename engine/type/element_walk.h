@@ -25,7 +25,8 @@ enum { ELEMENTS_QUICK = 5000 }; /* about 2 ms */
 
 struct element_walk {
     struct slice name, value;
-    bool pairs, big, timed; /* the rest is private */
+    bool pairs, big;         /* the rest is private */
+    const struct obj *timed; /* the object, if it is a hash whose fields expire */
     struct packed packed;
     struct txn_cursor cursor;
 };
@@ -35,7 +36,7 @@ enum err element_walk_next(struct element_walk *w) WARN_UNUSED;
 void element_walk_end(struct element_walk *w);
 
 /* Of a hash whose fields expire: takes the time off a row's value; false: the field's time has come. */
-bool element_shown(const struct txn *t, struct slice *value);
+bool element_shown(const struct txn *t, const struct obj *o, struct slice *value);
 
 /* Whether each name has a value: hashes and sorted sets. */
 static inline bool element_has_value(const struct obj *o)

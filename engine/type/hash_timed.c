@@ -5,6 +5,7 @@
 
 #include <math.h>
 #include <string.h>
+#include <sys/random.h>
 
 #include "base/check.h"
 #include "engine/type/effect_run.h"
@@ -12,19 +13,27 @@
 #include "engine/type/hash.h"
 #include "engine/type/packed.h"
 
+enum { REWRITTEN_MAX = 512 }; /* fields of a hash that is rewritten when the first one gets a time */
+
 static double time_of(msec_t expire_ms)
 {
     return expire_ms != 0 ? (double)expire_ms : INFINITY;
 }
 
-bool hash_field_split(struct slice row, struct hash_field *out)
+bool hash_field_split(struct slice record, struct slice row, struct hash_field *out)
 {
+    struct slice tag = obj_timed_tag(record);
     double time;
+    size_t head = sizeof time + tag.size;
 
-    if (row.size < sizeof time)
+    if (tag.size > 0 && (row.size < head || memcmp(row.data + sizeof time, tag.data, tag.size) != 0)) {
+        *out = (struct hash_field){.value = row};
+        return true;
+    }
+    if (row.size < head)
         return false;
     memcpy(&time, row.data, sizeof time);
-    *out = (struct hash_field){slice_of(row.data + sizeof time, row.size - sizeof time), isinf(time) ? 0 : (msec_t)time};
+    *out = (struct hash_field){slice_of(row.data + head, row.size - head), isinf(time) ? 0 : (msec_t)time};
     return true;
 }
 
@@ -39,7 +48,7 @@ static enum err look_up(struct txn *t, struct obj *o, struct slice field, struct
     struct slice row;
 
     TRY(txn_element_get(t, o, field, &row));
-    return hash_field_split(row, out) ? OK : err_set(ERR_CORRUPT, "a field has no time");
+    return hash_field_split(obj_value(o), row, out) ? OK : err_set(ERR_CORRUPT, "a field has no time");
 }
 
 enum err hash_field_get(struct txn *t, struct obj *o, struct slice field, struct hash_field *out)
@@ -55,7 +64,7 @@ enum err hash_field_get(struct txn *t, struct obj *o, struct slice field, struct
 static void remove(struct txn *t, struct obj *o, struct slice field, const struct hash_field *f)
 {
     element_weigh(o, 0, field.size + f->value.size);
-    txn_member_delete(t, o, field, time_of(f->expire_ms));
+    txn_field_delete(t, o, field, time_of(f->expire_ms));
     obj_count_subtract(o, 1);
     txn_changed(t, o);
 }
@@ -66,6 +75,7 @@ static void put(struct txn *t, struct obj *o, struct slice field, const struct h
     struct buf row = {0};
 
     buf_append(&row, &time, sizeof time);
+    buf_append_slice(&row, obj_timed_tag(obj_value(o)));
     buf_append_slice(&row, new->value);
     txn_field_put(t, o, field, buf_slice(&row), old);
     buf_free(&row);
@@ -109,11 +119,11 @@ enum err hash_field_delete(struct txn *t, struct obj *o, struct slice field, boo
 enum err hash_may_expire(struct txn *t, const struct obj *o)
 {
     TRY(txn_format(t, OBJ_HASH_TIMED));
-    return !hash_is_timed(o) && elements_too_many(t, obj_count(o)) ? ERR_COLD : OK;
+    return !hash_is_timed(o) && o->form == OBJ_BIG && !txn_may_wait(t) ? ERR_COLD : OK;
 }
 
-/* Once in the life of a hash: all its fields become rows with times. */
-static enum err make_timed(struct txn *t, struct obj *o)
+/* All fields become rows with times. */
+static enum err rewrite(struct txn *t, struct obj *o)
 {
     msec_t expire_ms = o->expire_ms;
     uint64_t count = obj_count(o);
@@ -148,6 +158,17 @@ static enum err make_timed(struct txn *t, struct obj *o)
     if (expire_ms != 0)
         txn_expire(t, o, expire_ms);
     return OK;
+}
+
+/* Once in the life of a hash. */
+static enum err make_timed(struct txn *t, struct obj *o)
+{
+    uint64_t tag;
+
+    if (o->form != OBJ_BIG || obj_count(o) <= REWRITTEN_MAX)
+        return rewrite(t, o);
+    check(getrandom(&tag, sizeof tag, 0) == sizeof tag); /* the transaction's generator is predictable in replay */
+    return txn_make_timed(t, o, slice_of(&tag, sizeof tag));
 }
 
 enum err hash_field_expire(struct txn *t, struct obj *o, struct slice field, msec_t expire_ms)

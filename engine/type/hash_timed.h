@@ -6,6 +6,10 @@
  * whose time has come is not there for anybody who looks, and is removed, with an HDEL of its own, by the background thread or by
  * hash_write, before the first change of a command that names it.
  *
+ * A large hash is not rewritten for that. It gets a random tag in its record (obj_timed_tag), and rows that are written from then on have
+ * the tag between time and value. A row without it is an older one: all of it is the value, which does not expire. The older values were
+ * chosen before the tag was, so one of them has it at that place with a chance of 2^-64. Only fields that expire have a row by time.
+ *
  * o: as in hash.h, always OBJ_HASH_TIMED but for hash_field_expire.
  */
 #ifndef CAIRN_ENGINE_TYPE_HASH_TIMED_H
@@ -15,8 +19,6 @@
 #include "engine/set/obj.h"
 #include "engine/set/txn.h"
 #include "engine/type/hash.h"
-
-enum { HASH_TIME_BYTES = sizeof(double) }; /* in front of each value: ms, +infinity if it does not expire */
 
 static inline bool hash_is_timed(const struct obj *o)
 {
@@ -28,8 +30,8 @@ struct hash_field {
     msec_t expire_ms;   /* 0: never */
 };
 
-/* A row's value taken apart; false: it is damaged. */
-bool hash_field_split(struct slice row, struct hash_field *out);
+/* A row's value taken apart; false: it is damaged. record: the value of the hash's record (obj_value). */
+bool hash_field_split(struct slice record, struct slice row, struct hash_field *out);
 
 /* Whether its time has come, for this transaction. */
 bool hash_field_gone(const struct txn *t, const struct hash_field *f);

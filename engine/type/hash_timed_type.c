@@ -23,7 +23,7 @@ static enum err next(struct value_walk *w, struct value_part *part)
         TRY(value_rows_named(w));
     w->started = true;
     TRY(value_row(w));
-    if (!hash_field_split(w->row.value, &f))
+    if (!hash_field_split(w->value, w->row.value, &f))
         return value_damaged(w);
     part->name = w->row.name;
     part->value = f.value;

@@ -92,7 +92,7 @@ def _() -> None:
 
 
 class History:
-    """Random commands that build, rename, replace and delete a few large keys. They name no random value, so any server gives one result."""
+    """Random commands that build, rename, replace and delete a few large keys. Every server gives them the same result."""
 
     def __init__(self, seed_: int) -> None:
         self.rng = random.Random(seed_)

@@ -46,7 +46,8 @@ def fill_released(c: Connection) -> None:
 def released_folder() -> str:
     """A new copy of the folder of store format 4 that a released server made with fill_released."""
     folder: str = temporary_folder("cairn-released")
-    subprocess.run(["tar", "-xJf", os.path.join(ROOT, "tests", "released", "large", "da27521.tar.xz"), "-C", folder], check=True, timeout=60)
+    archive = os.path.join(ROOT, "tests", "released", "large", "da27521.tar.xz")
+    subprocess.run(["tar", "-xJf", archive, "-C", folder], check=True, timeout=60)
     return folder
 
 
