@@ -45,6 +45,10 @@ add_library(lua INTERFACE)
 target_include_directories(lua SYSTEM INTERFACE ${LUA_INCLUDE_DIRS})
 target_link_libraries(lua INTERFACE ${LUA_LIBRARY} m)
 target_link_options(lua INTERFACE LINKER:--wrap=luaH_set,--wrap=luaH_setnum,--wrap=luaS_newlstr,--wrap=lua_setmetatable)
+if(CAIRN_SANITIZE MATCHES thread)
+    target_compile_definitions(lua INTERFACE CAIRN_WRAP_LONGJMP)
+    target_link_options(lua INTERFACE LINKER:--wrap=__longjmp_chk)
+endif()
 
 # jemalloc, except under sanitizers, which bring their own allocator.
 add_library(allocator INTERFACE)

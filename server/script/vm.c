@@ -155,6 +155,17 @@ struct string *__wrap_luaS_newlstr(lua_State *lua, const char *bytes, size_t siz
     return s;
 }
 
+#ifdef CAIRN_WRAP_LONGJMP
+/* Lua raises errors with __longjmp_chk. The thread sanitizer of gcc 12 does not see that one, and its record of the stack overflows. */
+_Noreturn void plain_longjmp(void *place, int value) __asm__("longjmp");
+_Noreturn void __wrap___longjmp_chk(void *place, int value);
+
+void __wrap___longjmp_chk(void *place, int value)
+{
+    plain_longjmp(place, value);
+}
+#endif
+
 /* ---- The check at the start ---- */
 
 static bool has_full_hash(lua_State *lua, const char *text)
