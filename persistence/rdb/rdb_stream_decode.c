@@ -34,6 +34,7 @@ static enum err blob_step(struct rdb_blob *b)
 
 static enum err blob_number(struct rdb_blob *b, int64_t *out)
 {
+    *out = 0; /* the compiler cannot see that err_set never returns OK */
     TRY(blob_step(b));
     if (!b->is_number)
         return err_set(ERR_CORRUPT, "a stream's node has text where a number belongs");

@@ -104,13 +104,10 @@ static bool field(struct slice info, const char *name, struct slice *out)
 
 static void ancestor_add(struct history *h, struct slice id, struct slice end)
 {
-    struct history_ancestor *a;
+    struct history_ancestor a = {0};
 
-    if (h->ancestors_count >= HISTORY_ANCESTORS_MAX)
-        return;
-    a = &h->ancestors[h->ancestors_count];
-    if (id_take(id, a->replid) && offset_take(end, &a->end))
-        h->ancestors_count++;
+    if (h->ancestors_count < HISTORY_ANCESTORS_MAX && id_take(id, a.replid) && offset_take(end, &a.end))
+        h->ancestors[h->ancestors_count++] = a;
 }
 
 /* "<id>=<end>,<id>=<end> ..." */
