@@ -266,8 +266,8 @@ static bool expire_slot(struct set *s, struct space *space, unsigned db, slot_t 
             break;
         clock_nap_ms(1); /* who waits for the slot gets it */
     }
-    bound_lower(&space->expire_ms, atomic_load_explicit(&slot->next_expire_ms, memory_order_relaxed));
-    bound_lower(&space->expire_ms, atomic_load_explicit(&slot->cold_expire_ms, memory_order_relaxed));
+    bound_lower(&space->expire_ms, atomic_load(&slot->next_expire_ms));
+    bound_lower(&space->expire_ms, atomic_load(&slot->cold_expire_ms));
     return c.hints;
 }
 

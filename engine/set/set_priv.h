@@ -466,7 +466,7 @@ static inline void slot_expires(struct space *space, _Atomic msec_t *bound, msec
 
     if (before != 0 && before <= ms)
         return;
-    atomic_store_explicit(bound, ms, memory_order_relaxed);
+    atomic_store(bound, ms); /* expiry.c clears expire_ms and then reads the bounds: one of the two sides must see the other */
     all = atomic_load(&space->expire_ms);
     while ((all == 0 || ms < all) && !atomic_compare_exchange_weak(&space->expire_ms, &all, ms))
         continue;
