@@ -2,7 +2,7 @@
 option(CAIRN_TESTS "Build the unit tests and the simulator" ON)
 option(CAIRN_BENCH "Build the micro benchmarks" OFF)
 option(CAIRN_FUZZ "Build the fuzzers (clang only)" OFF)
-option(CAIRN_WERROR "Treat compiler warnings as errors" ON)
+option(CAIRN_WERROR "Treat compiler warnings as errors, as tests/run and the development presets do" OFF)
 option(CAIRN_CHECK_SLOW "Whole-structure invariants" OFF)
 set(CAIRN_SANITIZE "" CACHE STRING "Sanitizers, as for -fsanitize=: address,undefined or thread")
 set(ROCKSDB_ROOT "" CACHE PATH "A RocksDB of your own: its include/ and lib/ are used in place of the system's")
@@ -17,7 +17,7 @@ set(CMAKE_CXX_FLAGS_RELEASE "${CAIRN_OPTIMIZE}")
 
 # RocksDB is linked statically into every program, which takes GNU ld three to ten seconds of processor time each.
 find_program(MOLD mold)
-if(MOLD)
+if(MOLD AND NOT CMAKE_CROSSCOMPILING)
     add_link_options(-fuse-ld=mold)
 endif()
 
