@@ -6,7 +6,8 @@
  *     row (0, new) -> command into the log, for replicas -> row (1, new) -> reply
  *
  * After a crash in between the next start finds the 0 and tells replicas again: what it says is the whole state, so that may happen twice.
- * A replica keeps the row alone; the command comes with its primary's stream.
+ * A replica keeps the row alone; the command comes with its primary's stream. The row is durable before the command is in the log, so
+ * after a crash the command comes again. That must not be an error, which would stop the replica.
  */
 #include "server/script/library_priv.h"
 
@@ -364,7 +365,7 @@ enum err function_delete(struct call *c, struct slice name)
     at = place_of(l->set->libraries, count, name);
     if (at == count) {
         pthread_mutex_unlock(&l->lock);
-        return reply_error(c, "ERR Library not found");
+        return c->session->is_primary ? reply_ok(c) : reply_error(c, "ERR Library not found");
     }
     list = list_copy(l->set, 0);
     library_unref(list[at]);
@@ -438,6 +439,8 @@ enum err function_restore(struct call *c, struct slice payload, enum restore_pol
     size_t count = 0;
     enum err e;
 
+    if (c->session->is_primary && policy == RESTORE_APPEND)
+        policy = RESTORE_REPLACE;
     if (rdb_payload_verify(payload) != OK)
         return reply_error(c, "ERR DUMP payload version or checksum are wrong");
     if ((e = undump(node_scripts(c->node), payload, &added, &count)) != OK)

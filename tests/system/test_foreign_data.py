@@ -142,3 +142,17 @@ def _() -> None:
             equal(content(node), content(master))
             equal(content(node.restart(kill=True)), content(master))
         equal(syncs(master)[0], 1)
+
+
+@test("a replica continues when a change of its libraries comes again, as it does after a crash between the change and its log entry")
+def _() -> None:
+    with redis8(appendonly="no", repl_diskless_sync_delay=0, enable_debug_command="yes") as master, master.connect() as m, \
+            Server(replicaof=["127.0.0.1", master.port]) as replica, replica.connect() as r:
+        wait_linked(replica)
+        m.must("FUNCTION", "LOAD", library(1))
+        payload = m.must("FUNCTION", "DUMP")
+        for words in (("DELETE", "lib"), ("RESTORE", payload), ("FLUSH",), ("LOAD", library(2))):
+            m.must("FUNCTION", *words)
+            m.must("DEBUG", "REPLICATE", "FUNCTION", *words)
+        m.must("SET", "after", 1)
+        equal([m.must("WAIT", 1, 60000), r.must("FCALL_RO", "f", 0)], [1, 2])
