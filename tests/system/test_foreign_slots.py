@@ -135,6 +135,22 @@ register("redis-server")
 register("valkey-server")
 
 
+@test("a replica that takes over before Redis has trimmed a slot that it gave away drops the keys itself")
+def _() -> None:
+    with mixed("redis-server") as m:
+        replica = m.add_replica(m.source)
+        with m.source.connect() as s, replica.connect() as r:
+            s.must("DEBUG", "ASM-TRIM-METHOD", "none")
+            m.cluster.wait_ok()
+            m.start(m.source, m.target)
+            m.wait_owner(m.target)
+            equal(count(replica), len(KEYS))
+            m.source.kill()
+            r.must("CLUSTER", "FAILOVER", "TAKEOVER")
+        wait_until(lambda: count(replica) == 0, 60, "the keys are dropped")
+        equal(count(m.target), len(KEYS))
+
+
 @test("a replica applies Valkey's FLUSHSLOT in all databases and inside MULTI, and so does an import")
 def _() -> None:
     with valkey9(cluster=True, cluster_databases=4, repl_diskless_sync_delay=0, appendfsync="always") as master, Server() as replica, \
