@@ -4,6 +4,7 @@
 #include "base/buf.h"
 
 #include "base/check.h"
+#include "base/spool.h"
 
 #include <stdarg.h>
 #include <stdio.h>
@@ -13,27 +14,53 @@ enum { CAPACITY_MIN = 64, LARGE_BYTES = 16 << 20, PAGE_BYTES = 4096 };
 
 void buf_free(struct buf *b)
 {
-    free(b->data);
+    if (b->place == BUF_PLAIN)
+        free(b->data);
+    else
+        spool_release(b);
     *b = (struct buf){0};
+}
+
+/* It grows by a share, so that growing costs no more than filling. */
+static size_t capacity_for(const struct buf *b, size_t more)
+{
+    size_t need = b->size + more, capacity = need + (need < LARGE_BYTES ? need / 2 : need / 4);
+
+    check(need >= more);
+    return capacity < CAPACITY_MIN ? CAPACITY_MIN : capacity;
+}
+
+static void reallocate(struct buf *b, size_t capacity)
+{
+    check(b->place == BUF_PLAIN);
+    b->data = realloc(b->data, capacity);
+    check(b->data != NULL);
+    b->capacity = capacity;
 }
 
 void buf_grow(struct buf *b, size_t more)
 {
-    size_t need = b->size + more;
-    size_t capacity = need + (need < LARGE_BYTES ? need / 2 : need / 4); /* by a share: growing costs no more than filling */
+    size_t capacity = capacity_for(b, more);
 
-    check(need >= more);
-    if (capacity < CAPACITY_MIN)
-        capacity = CAPACITY_MIN;
-    b->data = realloc(b->data, capacity);
-    check(b->data != NULL);
-    b->capacity = capacity;
+    if (b->size + more < SPOOL_LARGE_BYTES && b->place == BUF_PLAIN)
+        reallocate(b, capacity);
+    else
+        spool_grow(b, b->size + more, capacity);
+}
+
+uint8_t *buf_reserve_resident(struct buf *b, size_t more)
+{
+    if (b->capacity - b->size < more)
+        reallocate(b, capacity_for(b, more));
+    return b->data + b->size;
 }
 
 uint8_t *buf_reserve_pages(struct buf *b, size_t more)
 {
     volatile uint8_t *at = buf_reserve(b, more);
 
+    if (buf_is_spooled(b))
+        return b->data + b->size;
     for (size_t i = 0; i < more; i += PAGE_BYTES)
         at[i] = 0;
     if (more > 0)
@@ -64,6 +91,14 @@ void buf_append_format(struct buf *b, const char *format, ...)
 void buf_consume(struct buf *b, size_t count)
 {
     check(count <= b->size);
+    if (buf_is_spooled(b)) { /* the rest may fit into memory again */
+        struct buf rest = {0};
+
+        buf_append(&rest, b->data + count, b->size - count);
+        buf_free(b);
+        *b = rest;
+        return;
+    }
     if (count < b->size)
         memmove(b->data, b->data + count, b->size - count);
     b->size -= count;

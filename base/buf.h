@@ -2,16 +2,25 @@
  * buf.h - an owned, growing run of bytes.
  *
  * A zeroed buf is empty and valid. Memory exhaustion aborts (as in Redis): no append fails.
+ * A large buf may move to a file (spool.h), so release it with buf_free only, and go through a large one in order.
  */
 #ifndef CAIRN_BASE_BUF_H
 #define CAIRN_BASE_BUF_H
 
 #include "base/slice.h"
 
+enum buf_place {
+    BUF_PLAIN,   /* in memory */
+    BUF_COUNTED, /* in memory, and part of the spool's budget */
+    BUF_SPOOLED, /* a mapping of a file */
+};
+
 struct buf {
     uint8_t *data;
     size_t size;     /* bytes in use */
     size_t capacity; /* bytes allocated */
+    uint8_t place;   /* enum buf_place */
+    bool starved;    /* it fits neither the memory nor the disk: its owner should give it up if it can */
 };
 
 void buf_free(struct buf *b); /* leaves an empty, valid buf */
@@ -29,8 +38,24 @@ static inline uint8_t *buf_reserve(struct buf *b, size_t more)
 /* The same, and the system has given the memory: filling it waits for no page. For large texts that are filled under a lock. */
 uint8_t *buf_reserve_pages(struct buf *b, size_t more);
 
+/* The same for a buffer whose owner bounds it, and which must stay in memory. Use it for all growth of that buffer. */
+uint8_t *buf_reserve_resident(struct buf *b, size_t more);
+
+static inline bool buf_is_spooled(const struct buf *b)
+{
+    return b->place == BUF_SPOOLED;
+}
+
 static inline void buf_clear(struct buf *b)
 {
+    b->size = 0;
+}
+
+/* Empties a buffer that is kept for reuse. A large one gives its memory or its file back. */
+static inline void buf_reset(struct buf *b)
+{
+    if (__builtin_expect(b->place != BUF_PLAIN, 0))
+        buf_free(b);
     b->size = 0;
 }
 
@@ -60,7 +85,7 @@ static inline void buf_append_byte(struct buf *b, uint8_t byte)
 void buf_append_str(struct buf *b, const char *text);
 void buf_append_format(struct buf *b, const char *format, ...) __attribute__((format(printf, 2, 3)));
 
-/* Removes the first `count` bytes; the rest moves to the front. */
+/* Removes the first `count` bytes; the rest moves to the front, or to another place. */
 void buf_consume(struct buf *b, size_t count);
 
 #endif

@@ -252,7 +252,7 @@ static enum err window_load(struct segment *s, uint64_t offset, uint64_t size)
     uint64_t file, want = size > SEGMENT_WINDOW_BYTES ? size : SEGMENT_WINDOW_BYTES;
     size_t got;
 
-    s->window.size = 0;
+    buf_reset(&s->window);
     s->window_offset = offset;
     TRY(s->vfs->size(s->vfs->context, s->handle, &file));
     if (file <= offset)

@@ -9,7 +9,7 @@
 
 uint8_t *wal_queue_add(struct wal_queue *q, size_t size)
 {
-    uint8_t *at = buf_reserve(&q->bytes, size);
+    uint8_t *at = buf_reserve_resident(&q->bytes, size);
 
     q->bytes.size += size;
     q->size += size;

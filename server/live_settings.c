@@ -7,6 +7,7 @@
 
 
 #include "base/log.h"
+#include "base/spool.h"
 #include "engine/set/maxdata.h"
 #include "engine/set/set.h"
 #include "engine/store/store.h"
@@ -19,11 +20,12 @@
 #include "server/memory_split.h"
 #include "server/net/tls.h"
 #include "server/net/tls_settings.h"
-#include "server/node/node.h"
+#include "server/node/node_priv.h"
 #include "server/pubsub/pubsub.h"
 #include "server/pubsub/tracking.h"
 #include "server/run/slot_usage.h"
 #include "server/start_settings.h"
+#include "server/stat/memory.h"
 
 enum { MEMORY_LEAST = 1 << 20 }; /* bytes that the server takes without any data, at the very least */
 
@@ -58,6 +60,7 @@ static enum err retention(void *context, struct config *c)
 static enum err free_space(void *context, struct config *c)
 {
     wal_space_reserve_set(node_wal(context), (uint64_t)config_int(c, "disk-free-min"));
+    spool_set_reserve((uint64_t)config_int(c, "disk-free-min"));
     return OK;
 }
 
@@ -68,11 +71,36 @@ static void note_memory(struct node *n, struct config *c)
     node_set_memory_short(n, most > 0 && most < MEMORY_LEAST);
 }
 
+/*
+ * By how much the allocator's pages exceed their ceiling; negative: so much is left. It also returns free pages to the system when they
+ * would take the process beyond the ceiling. A node with few objects is not measured, because evicting them would gain nothing.
+ */
+static int64_t memory_excess(struct node *n, uint64_t objects)
+{
+    uint64_t ceiling = memory_split_ceiling(atomic_load(&n->memory_total));
+    struct memory_figures f;
+
+    if (objects < node_objects_share(n) / 4 && spool_figures().file_bytes == 0)
+        return INT64_MIN;
+    memory_figures(n, &f);
+    if (!f.exact)
+        return INT64_MIN;
+    if (f.resident_allocator > ceiling)
+        (void)memory_release();
+    return (int64_t)(f.active < f.resident ? f.active : f.resident) - (int64_t)ceiling; /* pages that were never written take no memory */
+}
+
 /* Objects make way for the other users of memory: an evicted object can be read from the store again. */
 static void budget_objects(struct node *n)
 {
-    const struct memory_use use = {.cache_unused = store_cache_unused(node_store(n)), .unread = clients_unread_bytes(node_clients(n))};
+    struct memory_use use = {.cache_unused = store_cache_unused(node_store(n)), .unread = clients_unread_bytes(node_clients(n))};
+    struct set_figures set;
+    int64_t excess;
 
+    set_figures(node_set(n), &set);
+    excess = memory_excess(n, set.bytes);
+    if (excess != INT64_MIN)
+        use.objects_max = (int64_t)set.bytes > excess ? (uint64_t)((int64_t)set.bytes - excess) : 1;
     set_budget(node_set(n), memory_split_objects(node_objects_share(n), &use));
 }
 
@@ -81,6 +109,8 @@ static enum err memory(void *context, struct config *c)
     struct memory_split m = memory_split_here((uint64_t)config_int(c, "maxmemory"));
 
     store_cache_resize(node_store(context), m.cache);
+    spool_set_budget(m.clients);
+    atomic_store(&((struct node *)context)->memory_total, m.total);
     node_set_objects_share(context, m.set);
     budget_objects(context);
     note_memory(context, c);

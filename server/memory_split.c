@@ -5,11 +5,14 @@
  *   cache   1/4      RocksDB's block cache: compressed blocks serve the misses
  *   buffers 1/32     per memtable, 4 .. 64 MB; two may exist at a time
  *   dirty   1/4      1 MB .. 1 GB: a small part drains too often, and rows of few changes cost compaction
- *   clients 1/16     query and output buffers
+ *   clients 1/16     large buffers, at least 8 MB: requests, replies, results (base/spool.h)
  *   set              what is left: the objects, dirty ones included
  *
  * Only walks, ranges and partitioned indexes fill the block cache, so many nodes leave it empty. Objects borrow most of what it does not
  * use; the remainder covers its growth until they have been evicted.
+ *
+ * The shares leave out what cannot be planned: fragmentation, the writer's copies, compactions, scripts. So the allocator is measured too,
+ * and objects give up what it holds beyond a ceiling. The ceiling leaves room for the program's code within 1.25 * total + 40 MB.
  */
 #include "server/memory_split.h"
 
@@ -25,6 +28,7 @@ struct memory_split memory_split_of(uint64_t maxmemory, uint64_t machine_bytes)
     m.cache = m.total / 4;
     m.buffers = m.total / 32 < 4 * mb ? 4 * mb : m.total / 32 > 64 * mb ? 64 * mb : m.total / 32;
     m.dirty = m.total / 4 > 1024 * mb ? 1024 * mb : m.total / 4;
+    m.clients = m.total / 16 < 8 * mb ? 8 * mb : m.total / 16;
     m.set = m.total - m.cache - m.total / 16;
     m.set = m.set > 2 * m.buffers + m.dirty ? m.set - 2 * m.buffers : 2 * m.dirty;
     return m;
@@ -35,9 +39,17 @@ struct memory_split memory_split_here(uint64_t maxmemory)
     return memory_split_of(maxmemory, machine_here().memory_bytes);
 }
 
+uint64_t memory_split_ceiling(uint64_t total)
+{
+    return total + total / 8 + (24 << 20);
+}
+
 uint64_t memory_split_objects(uint64_t set, const struct memory_use *use)
 {
     uint64_t bytes = set + use->cache_unused / 4 * 3;
 
-    return use->unread < bytes - set / 2 ? bytes - use->unread : set / 2;
+    bytes = use->unread < bytes ? bytes - use->unread : 0;
+    if (use->objects_max != 0 && use->objects_max < bytes)
+        bytes = use->objects_max;
+    return bytes > set / 2 ? bytes : set / 2;
 }

@@ -12,6 +12,7 @@ struct memory_split {
     uint64_t dirty;   /* of which changed and not yet in the store */
     uint64_t cache;   /* RocksDB's block cache */
     uint64_t buffers; /* RocksDB's memtables */
+    uint64_t clients; /* large buffers, which are spooled to disk beyond it */
 };
 
 /* maxmemory 0: half of machine_bytes. */
@@ -21,7 +22,11 @@ struct memory_split memory_split_here(uint64_t maxmemory); /* on this machine, i
 struct memory_use {
     uint64_t cache_unused; /* of the block cache's share */
     uint64_t unread;       /* held for clients that do not read their replies */
+    uint64_t objects_max;  /* with more objects the process would exceed its ceiling; 0: not known */
 };
+
+/* The most that the allocator should hold, given the `total` of a split. */
+uint64_t memory_split_ceiling(uint64_t total);
 
 /* What objects may take now, given their own share `set`. At least half of that. */
 uint64_t memory_split_objects(uint64_t set, const struct memory_use *use);

@@ -19,6 +19,7 @@
 #include "base/log.h"
 #include "base/machine.h"
 #include "base/rng.h"
+#include "base/spool.h"
 #include "engine/set/set.h"
 #include "engine/store/store.h"
 #include "engine/type/hash_timed.h"
@@ -98,6 +99,10 @@ static enum err open_data(struct node *n, const struct options *o)
     vfs_path(log_dir, n->dir, "log");
     vfs_path(store_dir, n->dir, "store");
     TRY(vfs_posix()->make_dir(vfs_posix()->context, log_dir));
+    TRY(spool_open(n->dir));
+    n->spools = true;
+    spool_set_budget(memory.clients);
+    spool_set_reserve(o->disk_free_min);
     wal.fsync = o->fsync;
     wal.segment_bytes = o->segment_bytes;
     wal.retain_bytes = o->retain_bytes;
@@ -122,6 +127,7 @@ static enum err open_data(struct node *n, const struct options *o)
     set.store = n->store;
     set.budget_bytes = memory.set;
     node_set_objects_share(n, memory.set);
+    atomic_store(&n->memory_total, memory.total);
     return set_open(&set, &n->set);
 }
 
@@ -343,6 +349,8 @@ void node_close(struct node *n, bool drain)
     slot_usage_free(n->slot_usage);
     hot_keys_free(n->hot_keys);
     registry_free(n->registry);
+    if (n->spools)
+        spool_close();
     if (n->lock_fd >= 0)
         close(n->lock_fd);
     free(n->dir);

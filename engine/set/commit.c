@@ -224,10 +224,8 @@ static bool stream_finish(struct txn *t, struct slice own, struct slice *text)
 {
     size_t from = t->translated.size, at = t->frame_effects, done = 0;
 
-    if (slice_equal(own, t->stream)) {
-        *text = t->stream;
+    if (slice_equal(own, t->stream))
         return false;
-    }
     buf_append_slice(&t->translated, t->stream);
     keep_local(t, own);
     for (size_t i = 0; i < t->replacement_count; i++) {
@@ -372,7 +370,7 @@ static lsn_t append_and_release(struct txn *t, bool rows, struct stamp *where)
         gate_read(t);
     if (releases)
         events_lock(s);
-    where->base = s->journal->append(s->journal->context, t->effects, t->effect_count, text, t->options.follow ? NULL : &t->text);
+    where->base = s->journal->append(s->journal->context, t->effects, t->effect_count, text, local ? &t->translated : &t->text);
     if (releases)
         events_release(t, &all, true);
     end = where->base + (t->options.follow ? t->stream.size : text.size);

@@ -83,6 +83,7 @@ void flight_add_copy(struct flight *f, struct slice key, struct slice value, boo
     GROW(f->rows, f->row_count, f->row_capacity);
     f->rows[f->row_count++] = (struct flight_row){.key_at = f->arena.size, .key_size = (uint32_t)key.size,
                                                   .value_size = (uint32_t)value.size, .order = __builtin_bswap32(order), .tomb = tomb};
+    (void)buf_reserve_resident(&f->arena, key.size + value.size);
     buf_append_slice(&f->arena, key);
     buf_append_slice(&f->arena, value);
     f->bytes += key.size + value.size;

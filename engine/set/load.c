@@ -79,6 +79,7 @@ void delta_pass_on(struct txn *t, bool now)
     if (now || t->bytes_delta > DELTA_BYTES_MAX || t->bytes_delta < -DELTA_BYTES_MAX) {
         atomic_fetch_add_explicit(&t->set->bytes, t->bytes_delta, memory_order_relaxed);
         atomic_fetch_add_explicit(&t->set->objects, t->objects_delta, memory_order_relaxed);
+        t->grown_bytes += t->bytes_delta > 0 ? (size_t)t->bytes_delta : 0;
         t->bytes_delta = t->objects_delta = 0;
     }
 }

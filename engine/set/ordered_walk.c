@@ -108,7 +108,7 @@ static enum err give_row(struct txn_cursor *c, struct slice name)
 
     c->placed = ON;
     c->touching = false;
-    if (c->kept == KEEP_MAX)
+    if (c->kept == KEEP_MAX || !bounds_may_keep(c->txn, sizeof *el + name.size + value.size))
         return give(c, name, value);
     c->kept++;
     at = behind = ordered_remember(e, name, value);

@@ -148,6 +148,8 @@ static enum err element_find(struct txn *t, struct obj *o, uint32_t hash, struct
     else
         row_element(&t->row, o->slot, obj_big_get(o).id, hash, name);
     TRY(get(t, o, value));
+    if (!bounds_may_keep(t, sizeof(struct element) + name.size + value->size))
+        return OK;
     if (e->ordered) {
         (void)ordered_remember(e, name, *value);
         obj_charge(t, o);

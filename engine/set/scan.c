@@ -22,6 +22,7 @@ enum {
     CURSOR_HASH_BITS = 17,
     CURSOR_REST = (1 << (32 - CURSOR_HASH_BITS)) - 1,
     PAGES_MAX = 512,
+    PAGE_BYTES_MAX = 4 << 20, /* of the copies that a page makes of keys in the store */
 };
 
 struct page {
@@ -70,6 +71,7 @@ static enum err page_store(struct set *s, struct space *space, slot_t number, ui
 {
     struct buf first = {0};
     struct cursor *c = NULL;
+    size_t bytes = 0;
     enum err e;
 
     TRY(slot_rows_open(s, space, number, ROW_KEY, STORE_DISK, &c));
@@ -92,7 +94,8 @@ static enum err page_store(struct set *s, struct space *space, slot_t number, ui
         obj_count_set(o, r.count);
         o->expire_ms = r.expire_ms;
         page_add(p, o, true);
-        if (p->count == count)
+        bytes += obj_memory(o);
+        if (p->count == count || bytes >= PAGE_BYTES_MAX)
             p->last_hash = row.hash | CURSOR_REST;
     }
     e = cursor_end(c);

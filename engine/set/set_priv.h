@@ -349,9 +349,13 @@ struct txn {
     struct buf row, row2;     /* scratch for keys of rows */
     struct buf record;        /* scratch for records */
     struct store_value value; /* what the last row look-up pinned */
+    size_t loaded_bytes;      /* read from the store since txn_begin: bounds.c */
+    struct buf passing;       /* struct obj *: loaded beyond the bound, and in memory only while they are in use */
+    size_t passing_touched;   /* touched_count when the first of them was loaded */
     size_t size_hint;
     int64_t bytes_delta;      /* not yet in set->bytes */
     int64_t objects_delta;
+    size_t grown_bytes;       /* added to set->bytes since this thread last evicted */
     atomic_int_fast64_t weight_delta; /* not yet in set->data_bytes; written by the owner only */
 };
 
@@ -594,7 +598,12 @@ struct elements *obj_take_elements(struct set *s, struct obj *o); /* the same, b
 void obj_forget(struct set *s, struct slot *slot, struct obj *o); /* out of table and memory; accounts */
 void delta_pass_on(struct txn *t, bool now); /* what t has charged, to the set; unless `now`, only if that is much */
 
+/* bounds.c */
+bool bounds_may_keep(struct txn *t, size_t bytes); /* counts what was read from the store; false: do not cache it */
+void bounds_loaded(struct txn *t, struct obj *o);  /* a look-up has loaded it */
+
 /* sweep.c */
+void sweep_object(struct set *s, struct obj *o); /* evicts it if it is clean; its slot is locked */
 void evict_some(struct txn *t);
 void budget_refresh(struct set *s); /* after share_bytes or the size of the indexes has changed */
 void sweep_wake(struct set *s);     /* the budget has fallen, and there may be no commands that evict */

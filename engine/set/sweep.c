@@ -16,7 +16,8 @@
 
 enum {
     CLEAN_LEAST_PART = 16,
-    VISITS_MAX = 128, /* of slots, after one command */
+    VISITS_MAX = 128, /* of slots, after one command, and one more for each VISIT_BYTES that it has added */
+    VISIT_BYTES = 64,
     TURNS_MAX = 256,  /* databases looked at for the next slot */
     LINE_CELLS = 8,   /* a line of the processor's cache */
     QUARTERS = 4,
@@ -80,6 +81,14 @@ static void evict(struct set *s, struct space *space, struct slot *slot, struct 
     if ((o->state & STATE_TOMB) == 0)
         key_index_remember(s, space, o);
     obj_forget(s, slot, o);
+}
+
+void sweep_object(struct set *s, struct obj *o)
+{
+    struct space *space = set_space(s, o->db);
+
+    if ((o->state & (STATE_DIRTY | STATE_FLYING)) == 0)
+        evict(s, space, &space->slots[o->slot], o);
 }
 
 /* Returns the bytes freed. */
@@ -150,22 +159,26 @@ void evict_some(struct txn *t)
 {
     struct set *s = t->set;
     int64_t budget = (int64_t)atomic_load_explicit(&s->budget_bytes, memory_order_relaxed);
-    size_t freed = 0;
+    size_t freed = 0, grown;
 
-    if (atomic_load_explicit(&s->bytes, memory_order_relaxed) + t->bytes_delta <= budget)
+    if (atomic_load_explicit(&s->bytes, memory_order_relaxed) + t->bytes_delta <= budget) {
+        t->grown_bytes = 0;
         return;
+    }
     delta_pass_on(t, true);
+    grown = t->grown_bytes;
+    t->grown_bytes = 0;
     if (!has_enough_clean(s, budget)) {
         set_wake_writer(s);
         return;
     }
-    for (int visits = 0; visits < VISITS_MAX; visits++) {
+    for (size_t visits = 0; visits < VISITS_MAX + grown / VISIT_BYTES; visits++) {
         unsigned place = 0;
         struct space *space = next_slot(s, &place);
         slot_t number = (slot_t)(place % SLOTS);
         bool more;
 
-        if (space == NULL)
+        if (space == NULL || (visits >= VISITS_MAX && !has_enough_clean(s, budget)))
             return;
         if (pthread_mutex_trylock(&s->locks[number]) != 0)
             continue;
@@ -173,7 +186,7 @@ void evict_some(struct txn *t)
         pthread_mutex_unlock(&s->locks[number]);
         if (more)
             stay_at(s, place);
-        if (freed > FREED_ENOUGH || (freed > FREED_LEAST && atomic_load_explicit(&s->bytes, memory_order_relaxed) <= budget))
+        if (freed > FREED_ENOUGH + 2 * grown || (freed > FREED_LEAST && atomic_load_explicit(&s->bytes, memory_order_relaxed) <= budget))
             return;
     }
     if (freed == 0)

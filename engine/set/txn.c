@@ -51,6 +51,7 @@ void txn_free(struct txn *t)
     batch_free(t->batch);
     buf_free(&t->text);
     buf_free(&t->translated);
+    buf_free(&t->passing);
     buf_free(&t->row);
     buf_free(&t->row2);
     buf_free(&t->record);
@@ -79,6 +80,7 @@ void txn_start(struct txn *t, const struct txn_options *options)
     t->text.size = t->translated.size = 0;
     t->replay_lsn = 0;
     t->size_hint = t->marks = 0;
+    t->loaded_bytes = t->passing.size = 0;
     t->listens = 0;
     t->events.rule = NULL;
     txn_select(t, options->db);
@@ -119,6 +121,8 @@ void txn_leave(struct txn *t)
     if (__builtin_expect(t->renames, 0)) /* it did not commit */
         buf_free(&t->replaced);
     t->renames = false;
+    buf_reset(&t->text);
+    buf_reset(&t->translated);
     if (__builtin_expect(t->events.count > 0, 0))
         events_clear(t);
     evict_some(t);
@@ -263,6 +267,7 @@ static enum err find(struct txn *t, slot_t number, uint32_t hash, struct slice k
         TRY(lookup_tier(t, true, &tier));
         TRY(lookup_ended(t, tier, load_record(s, t->space, number, hash, key, tier, &t->row, &o)));
         load_admit(t, o);
+        bounds_loaded(t, o);
     }
     *out = o;
     return OK;

@@ -45,6 +45,7 @@ static void forget_touched(struct txn *t, const struct space *space)
         if (t->touched[i].space != space)
             t->touched[kept++] = t->touched[i];
     t->touched_count = t->unbound = t->events.touched = kept;
+    buf_clear(&t->passing); /* some of them are freed with their database */
 }
 
 /* Like a row that lands early, a deletion that the store refuses ends the process: the frame is not in the log yet. */

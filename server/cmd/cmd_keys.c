@@ -3,6 +3,7 @@
  */
 #include "server/cmd/cmd_keys.h"
 
+#include "engine/set/bounds.h"
 #include "engine/set/maxdata.h"
 #include "engine/set/overwrite.h"
 #include "engine/set/repair.h"
@@ -48,6 +49,7 @@ static enum err exists(struct call *c) /* EXISTS key [key ...] */
         if (e != OK && e != ERR_NOT_FOUND)
             return e;
         found += e == OK;
+        txn_release_loaded(c->txn);
     }
     return reply_int(c, found);
 }
@@ -63,6 +65,7 @@ static enum err touch(struct call *c) /* TOUCH key [key ...] */
         if (e != OK && e != ERR_NOT_FOUND)
             return e;
         found += e == OK;
+        txn_release_loaded(c->txn);
     }
     return reply_int(c, found);
 }

@@ -6,6 +6,7 @@
  */
 #include "server/cmd/cmd_string.h"
 
+#include "engine/set/bounds.h"
 #include "engine/set/overwrite.h"
 #include "engine/set/repair.h"
 #include "engine/type/string.h"
@@ -53,6 +54,7 @@ static enum err mget(struct call *c) /* MGET key [key ...] */
             e = reply_null(c);
         if (e != OK)
             return reply_take_back(c, mark, e);
+        txn_release_loaded(c->txn);
     }
     return OK;
 }

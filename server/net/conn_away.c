@@ -90,7 +90,7 @@ static void request_over(struct conn *c)
     c->tried = false;
     c->raw = (struct slice){0};
     if (c->query_at == c->query.size) {
-        buf_clear(&c->query);
+        buf_reset(&c->query);
         c->query_at = 0;
     }
 }

@@ -3,6 +3,7 @@
  *
  * (1) Replies go to the output buffer; the worker writes it at the end of the turn, as far as the log is safe (conn_held.c).
  * (2) An empty output buffer goes back to its worker: an idle connection owns none.
+ * (3) A large output is spooled to a file (base/spool.h). It is sent in pieces, between which the worker serves its other connections.
  */
 #include "server/net/conn_priv.h"
 
@@ -10,7 +11,15 @@
 #include <sys/socket.h>
 
 #include "base/log.h"
+#include "base/spool.h"
 #include "server/net/tls.h"
+
+enum {
+    PIECE_BYTES = 1 << 20,         /* of spooled output, in one flush */
+    PREFETCH_BYTES = 4 << 20,      /* of it are read ahead, so that the worker does not wait for the disk */
+    SPOOLED_REST_BYTES = 16 << 20, /* what is left of it is moved only if that is quick, or if the file is nearly all sent */
+    SPOOLED_SENT_FACTOR = 64,
+};
 
 static const struct client_output_limit *limit_of(const struct conn *c)
 {
@@ -53,7 +62,7 @@ void conn_output_give_back(struct conn *c)
     c->out_at = 0;
     if (c->out.data == NULL)
         return;
-    if (c->out.capacity <= SPARE_BYTES_MAX - w->spare_bytes && w->spares < SPARE_BUFFERS) {
+    if (!buf_is_spooled(&c->out) && c->out.capacity <= SPARE_BYTES_MAX - w->spare_bytes && w->spares < SPARE_BUFFERS) {
         w->spare_bytes += c->out.capacity;
         w->spare[w->spares++] = c->out;
         c->out = (struct buf){0};
@@ -74,10 +83,27 @@ void conn_output_take(struct conn *c)
 
 static ssize_t write_some(struct conn *c)
 {
+    size_t size = buf_is_spooled(&c->out) && c->sendable > PIECE_BYTES ? PIECE_BYTES : c->sendable;
+
     c->tls_wants_read = c->tls_wants_write = false;
     if (c->tls != NULL)
-        return tls_write(c->tls, c->out.data + c->out_at, c->sendable, &c->tls_wants_read, &c->tls_wants_write);
-    return send(c->fd, c->out.data + c->out_at, c->sendable, MSG_NOSIGNAL);
+        return tls_write(c->tls, c->out.data + c->out_at, size, &c->tls_wants_read, &c->tls_wants_write);
+    return send(c->fd, c->out.data + c->out_at, size, MSG_NOSIGNAL);
+}
+
+static bool flush_is_long(const struct conn *c, size_t pending_before)
+{
+    return buf_is_spooled(&c->out) && pending_before - conn_output_pending(c) >= PIECE_BYTES;
+}
+
+/* Whether it is worth while to remove what was sent from the buffer. */
+static bool is_mostly_sent(const struct conn *c)
+{
+    size_t pending = conn_output_pending(c);
+
+    if (c->out_at <= OUTPUT_PAUSE_BYTES || c->out_at <= pending)
+        return false;
+    return !buf_is_spooled(&c->out) || pending <= SPOOLED_REST_BYTES || pending <= c->out_at / SPOOLED_SENT_FACTOR;
 }
 
 void conn_sent(struct conn *c, size_t bytes)
@@ -95,7 +121,7 @@ void conn_flush(struct conn *c)
     if (c->dead || (c->overrun && conn_enforce_limit(c)))
         return;
     before = conn_output_pending(c);
-    while (c->sendable > 0) {
+    while (c->sendable > 0 && !flush_is_long(c, before)) {
         ssize_t written = write_some(c);
 
         if (written < 0) {
@@ -120,9 +146,11 @@ void conn_flush(struct conn *c)
         }
     } else if (conn_enforce_limit(c)) {
         return;
-    } else if (c->out_at > OUTPUT_PAUSE_BYTES && c->out_at > c->out.size / 2) {
+    } else if (is_mostly_sent(c)) {
         buf_consume(&c->out, c->out_at);
         c->out_at = 0;
+    } else if (conn_output_pending(c) < before) {
+        spool_prefetch(&c->out, c->out_at, PREFETCH_BYTES);
     }
     if (__builtin_expect(conn_is_unknown(c), 0) && conn_unknown_close(c, c->sendable))
         return;

@@ -27,6 +27,8 @@ static size_t held_bytes(const struct conn *c)
 
     if (conn_kind(c) == CLIENT_REPLICA)
         return 0;
+    if (buf_is_spooled(&c->out) && pending > AHEAD_BYTES) /* one large reply on disk must not use up the budget of all clients */
+        pending = AHEAD_BYTES;
     return (pending > OUTPUT_PAUSE_BYTES ? pending - OUTPUT_PAUSE_BYTES : 0) + (c->choked ? c->query.capacity : 0);
 }
 

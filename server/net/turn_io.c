@@ -163,7 +163,7 @@ void turn_io_send(struct worker *w, struct conn *all)
     struct side *out = &w->io->out;
 
     for (struct conn *c = all; c != NULL; c = c->next_flush) {
-        if (c->dead || c->tls != NULL || c->overrun || c->choked || c->unread != 0 || c->sendable == 0)
+        if (c->dead || c->tls != NULL || c->overrun || c->choked || c->unread != 0 || c->sendable == 0 || buf_is_spooled(&c->out))
             continue;
         out->conns[out->count] = c;
         out->parts[out->count] = (struct ring_part){c->fd, c->out.data + c->out_at, c->sendable, -1};

@@ -58,6 +58,7 @@ struct node {
     bool log_lossless; /* as the log was found */
     struct import *import; /* what is taken over from Redis at the first start; NULL: nothing */
     int lock_fd; /* of the data directory */
+    bool spools; /* it has opened the spool (base/spool.h) */
     unsigned databases;
     bool cluster;
     atomic_int port; /* CONFIG SET may change it */
@@ -73,6 +74,7 @@ struct node {
     const struct node_functions *functions;
     atomic_bool memory_short, ticks_paused;
     atomic_uint_fast64_t objects_share, stream_node_entries;
+    atomic_uint_fast64_t memory_total; /* what maxmemory stands for, bytes; 0: not known yet */
     node_exec_guard *exec_guard;
     void *exec_guard_context;
     struct node_admit_hook admit[NODE_HOOKS_MAX];

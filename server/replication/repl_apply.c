@@ -91,6 +91,8 @@ enum err applier_run_raw(struct applier *a, const struct command *command, const
     }
     if (e != OK)
         applier_refuse(a, slice_str(command->name), slice_of(a->out.data, a->out.size > 2 ? a->out.size - 2 : 0));
+    buf_reset(&a->out);
+    buf_reset(&a->x.scratch);
     wake_readers(a, command, argv, argc);
     return e;
 }

@@ -49,11 +49,35 @@ static bool reader_ready(struct repl *r, struct replica *p)
     if (p->reader != NULL)
         return true;
     p->sent = p->from;
+    p->unsent = (struct slice){0};
     if (wal_reader_open(r->wal, p->from, &p->reader) == OK)
         return true;
     log_event(LOG_WARNING, "replica_behind address=%s offset=%llu error=\"%s\"", client_address(p->client),
               (unsigned long long)p->from, err_text());
     return false;
+}
+
+/* Fills the chunk from the log. A frame may be far larger than a chunk. */
+static enum err chunk_fill(struct replica *p, struct buf *chunk)
+{
+    buf_clear(chunk);
+    while (chunk->size < REPL_FEED_CHUNK) {
+        size_t size;
+
+        if (p->unsent.size == 0) {
+            struct frame f;
+            size_t skip;
+
+            TRY(wal_reader_next(p->reader, &f));
+            skip = (size_t)(p->sent > f.head.start ? p->sent - f.head.start : 0);
+            p->unsent = slice_of(f.text.data + skip, f.text.size - skip);
+            p->sent = f.end;
+        }
+        size = p->unsent.size < REPL_FEED_CHUNK ? p->unsent.size : REPL_FEED_CHUNK;
+        buf_append(chunk, p->unsent.data, size);
+        p->unsent = slice_of(p->unsent.data + size, p->unsent.size - size);
+    }
+    return OK;
 }
 
 /* Sends what there is, as far as the replica takes it. True: it stopped because of that. */
@@ -62,23 +86,11 @@ static bool feed(struct repl *r, struct replica *p, struct buf *chunk)
     enum err e = OK;
 
     while (client_output_bytes(p->client) < REPL_FEED_PENDING_MAX && e == OK) {
-        buf_clear(chunk);
-        while (chunk->size < REPL_FEED_CHUNK) {
-            struct frame f;
-            size_t skip;
-
-            if ((e = wal_reader_next(p->reader, &f)) != OK)
-                break;
-            skip = (size_t)(p->sent > f.head.start ? p->sent - f.head.start : 0);
-            buf_append(chunk, f.text.data + skip, f.text.size - skip);
-            p->sent = f.end;
-        }
+        e = chunk_fill(p, chunk);
         if (chunk->size > 0) {
             client_push(p->client, buf_slice(chunk));
             atomic_fetch_add_explicit(&r->output_bytes, chunk->size, memory_order_relaxed);
         }
-        if (chunk->capacity > 4 * REPL_FEED_CHUNK)
-            buf_free(chunk);
     }
     if (e == OK)
         return true;

@@ -108,11 +108,10 @@ enum err repl_wire_fill_until(struct repl_wire *w, msec_t until_ms)
     ssize_t n;
 
     if (w->in_at > 0 && w->in_at == w->in.size) {
-        buf_clear(&w->in);
+        buf_reset(&w->in);
         w->in_at = 0;
     } else if (w->in_at > READ_BYTES) {
-        memmove(w->in.data, w->in.data + w->in_at, w->in.size - w->in_at);
-        w->in.size -= w->in_at;
+        buf_consume(&w->in, w->in_at);
         w->in_at = 0;
     }
     for (;;) {

@@ -74,6 +74,7 @@ struct replica {
     lsn_t from;            /* set before it becomes ONLINE: what it has */
     struct wal_reader *reader;
     lsn_t sent;
+    struct slice unsent;   /* the rest of the frame that ends at `sent`; borrowed from the reader */
 };
 
 /* The settings, read again when they change. */

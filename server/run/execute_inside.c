@@ -10,6 +10,7 @@
 #include "base/check.h"
 #include "base/hash.h"
 #include "base/log.h"
+#include "engine/set/bounds.h"
 #include "engine/set/txn.h"
 #include "server/client/clients.h"
 #include "server/client/monitor.h"
@@ -137,6 +138,16 @@ static void log_command(struct executor *x, const struct call *c)
     free(words);
 }
 
+/* The reply fitted neither the memory nor the disk, so parts of it were left out (reply_bulk). What the command changed stays changed. */
+static enum err replace_starved_reply(struct call *c, size_t mark, enum err e)
+{
+    c->reply->out->starved = false;
+    if (e != OK)
+        return e;
+    c->reply->out->size = mark;
+    return reply_error(c, "ERR the reply is too large for the memory, and it cannot be spooled to disk; the command was executed");
+}
+
 enum err execute_inside(struct executor *x, struct session *s, const struct command *command, const struct slice *argv,
                         size_t argc, struct slice raw, struct buf *out)
 {
@@ -156,10 +167,14 @@ enum err execute_inside(struct executor *x, struct session *s, const struct comm
         count_tentative(x);
     }
     buf_clear(&x->scratch);
+    out->starved = false;
     e = command->run(&c);
+    if (__builtin_expect(out->starved, 0))
+        e = replace_starved_reply(&c, mark, e);
     if (__builtin_expect(e != OK, 0)) {
         if (e == ERR_COLD || e == ERR_BUSY) {
             out->size = mark;
+            buf_reset(&x->scratch);
             return e;
         }
         if (e == ERR_AGAIN) { /* a blocking command where nothing may block */
@@ -181,6 +196,8 @@ enum err execute_inside(struct executor *x, struct session *s, const struct comm
     }
     if (c.txn != NULL)
         log_command(x, &c);
+    if (c.txn != NULL && (s->in_exec || s->in_script))
+        txn_release_loaded(c.txn);
     if (__builtin_expect(s->tracking != NULL, 0) && c.txn != NULL)
         report_read(x, s, command, argv, argc);
     if (c.wait_for > x->end)
@@ -188,6 +205,7 @@ enum err execute_inside(struct executor *x, struct session *s, const struct comm
     if (c.wait_for > s->last_write)
         s->last_write = c.wait_for;
     account(x, &c, began, mark);
+    buf_reset(&x->scratch);
     return e == OK ? OK : ERR_REPLIED;
 }
 

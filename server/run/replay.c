@@ -83,7 +83,7 @@ static enum err parse(struct replay *r, const struct recovery_effect *effect, st
 {
     const char *error = NULL;
 
-    buf_clear(&r->text);
+    buf_reset(&r->text);
     buf_append_slice(&r->text, effect->text);
     r->words.count = 0;
     if (resp_parse(&r->parser, r->text.data, r->text.size, &r->words, request, &error) != RESP_REQUEST ||

@@ -61,7 +61,8 @@ enum err reply_int(struct call *c, int64_t value)
 
 enum err reply_bulk(struct call *c, struct slice value)
 {
-    words_add(c->reply->out, value);
+    if (__builtin_expect(!c->reply->out->starved, 1)) /* execute_inside replaces a starved reply with an error */
+        words_add(c->reply->out, value);
     return OK;
 }
 

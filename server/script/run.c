@@ -183,6 +183,7 @@ static void give_back(struct interpreter *it, struct run *run, const struct lent
     s->protocol = l->protocol;
     s->in_script = l->in_script;
     txn_select(x->txn, s->db);
+    buf_reset(&it->reply);
     it->run = NULL;
 }
 

@@ -337,6 +337,21 @@ enum err run_prepare(struct run *run, size_t keys)
     return txn_stop_writer(c->txn);
 }
 
+/* A script holds a reply in memory, as Lua values. */
+static void refuse_large_reply(struct run *run, struct interpreter *it)
+{
+    uint64_t most = atomic_load_explicit(&run->scripts->memory_max, memory_order_relaxed);
+    struct reply reply = {.out = &it->reply, .protocol = run->protocol, .error_at = SIZE_MAX};
+    struct call c = {.reply = &reply};
+    size_t size = it->reply.size;
+
+    if (size <= most)
+        return;
+    buf_reset(&it->reply);
+    (void)reply_error(&c, "ERR the reply of %zu bytes does not fit into the %llu bytes of memory that a script may use. Read the key in parts, "
+                          "for example with HSCAN or LRANGE", size, (unsigned long long)most);
+}
+
 int run_command(lua_State *lua, bool raise)
 {
     struct interpreter *it = interpreter_from(lua);
@@ -353,7 +368,7 @@ int run_command(lua_State *lua, bool raise)
         push_error(lua, wrong, true);
         return raise ? lua_error(lua) : 1;
     }
-    buf_clear(&it->reply);
+    buf_reset(&it->reply);
     run->call->session->protocol = run->protocol;
     command = registry_resolve(node_registry(run->call->node), it->words, count, NULL);
     e = run_inside(run, it, command, it->words, count);
@@ -362,6 +377,7 @@ int run_command(lua_State *lua, bool raise)
         return run_stop(lua, run, e);
     }
     lua_settop(lua, 0); /* thousands of words would leave no place for the reply */
+    refuse_large_reply(run, it);
     if (it->reply.size == 0) /* CLIENT REPLY has no say here: every command answers */
         lua_pushnil(lua);
     else

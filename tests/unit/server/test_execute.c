@@ -412,6 +412,9 @@ START_TEST(memory__objects_borrow_unused_cache_and_make_way_for_unread_replies)
     ck_assert_uint_eq(memory_split_objects(1000, &(struct memory_use){.cache_unused = 400}), 1300);
     ck_assert_uint_eq(memory_split_objects(1000, &(struct memory_use){.cache_unused = 400, .unread = 700}), 600);
     ck_assert_uint_eq(memory_split_objects(1000, &(struct memory_use){.cache_unused = 400, .unread = 5000}), 500);
+    ck_assert_uint_eq(memory_split_objects(1000, &(struct memory_use){.cache_unused = 400, .objects_max = 2000}), 1300);
+    ck_assert_uint_eq(memory_split_objects(1000, &(struct memory_use){.cache_unused = 400, .objects_max = 800}), 800);
+    ck_assert_uint_eq(memory_split_objects(1000, &(struct memory_use){.objects_max = 1}), 500);
 }
 END_TEST
 

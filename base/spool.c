@@ -1,0 +1,425 @@
+/*
+ * spool.c - large buffers as mappings of unlinked files.
+ *
+ * (1) Disk space is allocated before it is mapped, so a full disk never causes SIGBUS.
+ * (2) No append fails. A buffer that gets no file stays in memory, and is marked as starved if it alone exceeds the budget.
+ * (3) Mapped pages are page cache, which the kernel reclaims when it must. They still count as resident, so the thread "spool-trim" unmaps
+ *     them as they accumulate. That loses nothing: the next access finds the page in the cache or reads it again.
+ * (4) Closing a file of gigabytes takes long. The thread "spool-close" does it, so that releasing a buffer never waits for the disk.
+ * Both threads start with the first file.
+ */
+#include "base/spool.h"
+
+#include "base/check.h"
+#include "base/clock.h"
+#include "base/log.h"
+#include "base/thread.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <stdatomic.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <sys/mman.h>
+#include <sys/statvfs.h>
+#include <unistd.h>
+
+enum {
+    STEP_BYTES_MAX = 8 << 20, /* a file grows by a quarter, but by no more than this */
+    TRIM_MS = 2,
+    TRIM_BYTES = 4 << 20, /* so many more bytes of files may be mapped than after the last trim */
+    WARN_MS = 60000,
+};
+
+struct file {
+    struct file *next;
+    int fd;
+    uint8_t *map;
+    size_t bytes;
+};
+
+static struct {
+    atomic_uint_fast64_t budget, reserve;
+    atomic_uint_fast64_t memory_bytes, file_bytes, spooled;
+    _Atomic msec_t warned_ms;
+
+    pthread_mutex_t lock; /* guards the rest, and the `map` and `bytes` of listed files; a leaf */
+    pthread_cond_t changed;
+    unsigned users;
+    int dir; /* valid while there are users */
+    struct file *live, *released;
+    bool running, stopping;
+    pthread_t trimmer, closer;
+} spool = {.budget = UINT64_MAX, .lock = PTHREAD_MUTEX_INITIALIZER, .changed = PTHREAD_COND_INITIALIZER};
+
+/* ---- The threads ---- */
+
+/* The resident bytes of all files that the process has mapped; UINT64_MAX if the system does not say. */
+static uint64_t mapped_bytes(int statm)
+{
+    char text[128], *at = text;
+    ssize_t size = statm >= 0 ? pread(statm, text, sizeof text - 1, 0) : -1;
+    uint64_t pages = 0;
+
+    if (size <= 0)
+        return UINT64_MAX;
+    text[size] = '\0';
+    for (int field = 0; field < 3; field++) /* size, resident, shared */
+        pages = strtoull(at, &at, 10);
+    return pages * (uint64_t)sysconf(_SC_PAGESIZE);
+}
+
+static void *trim_run(void *unused)
+{
+    int statm = open("/proc/self/statm", O_RDONLY | O_CLOEXEC);
+    uint64_t least = 0;
+
+    pthread_mutex_lock(&spool.lock);
+    while (!spool.stopping) {
+        uint64_t mapped;
+
+        if (spool.live == NULL) {
+            pthread_cond_wait(&spool.changed, &spool.lock);
+            continue;
+        }
+        pthread_mutex_unlock(&spool.lock);
+        clock_nap_ms(TRIM_MS);
+        mapped = mapped_bytes(statm);
+        pthread_mutex_lock(&spool.lock);
+        if (mapped != UINT64_MAX && mapped < least + TRIM_BYTES) {
+            least = mapped < least ? mapped : least;
+            continue;
+        }
+        for (struct file *f = spool.live; f != NULL; f = f->next)
+            (void)madvise(f->map, f->bytes, MADV_DONTNEED);
+        least = mapped != UINT64_MAX ? mapped_bytes(statm) : 0;
+    }
+    pthread_mutex_unlock(&spool.lock);
+    if (statm >= 0)
+        close(statm);
+    return unused;
+}
+
+static void file_free(struct file *f)
+{
+    close(f->fd);
+    atomic_fetch_sub(&spool.file_bytes, f->bytes);
+    free(f);
+}
+
+static void *close_run(void *unused)
+{
+    pthread_mutex_lock(&spool.lock);
+    while (!spool.stopping || spool.released != NULL) {
+        struct file *f = spool.released;
+
+        if (f == NULL) {
+            pthread_cond_wait(&spool.changed, &spool.lock);
+            continue;
+        }
+        spool.released = f->next;
+        pthread_mutex_unlock(&spool.lock);
+        file_free(f);
+        pthread_mutex_lock(&spool.lock);
+    }
+    pthread_mutex_unlock(&spool.lock);
+    return unused;
+}
+
+/* Under the lock. */
+static void threads_wake(void)
+{
+    if (!spool.running && spool.users > 0) {
+        check(thread_start(&spool.trimmer, "spool-trim", trim_run, NULL) == OK);
+        check(thread_start(&spool.closer, "spool-close", close_run, NULL) == OK);
+        spool.running = true;
+    }
+    pthread_cond_broadcast(&spool.changed);
+}
+
+/* ---- Settings ---- */
+
+enum err spool_open(const char *dir)
+{
+    int fd = open(dir, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+
+    if (fd < 0)
+        return err_set(ERR_IO, "cannot open the directory %s: %s", dir, strerror(errno));
+    pthread_mutex_lock(&spool.lock);
+    if (spool.users++ > 0)
+        close(spool.dir);
+    spool.dir = fd;
+    pthread_mutex_unlock(&spool.lock);
+    return OK;
+}
+
+void spool_close(void)
+{
+    bool joins;
+
+    pthread_mutex_lock(&spool.lock);
+    check(spool.users > 0);
+    if (--spool.users == 0)
+        close(spool.dir);
+    joins = spool.stopping = spool.users == 0 && spool.running;
+    pthread_cond_broadcast(&spool.changed);
+    pthread_mutex_unlock(&spool.lock);
+    if (!joins)
+        return;
+    pthread_join(spool.trimmer, NULL);
+    pthread_join(spool.closer, NULL);
+    pthread_mutex_lock(&spool.lock);
+    spool.running = spool.stopping = false;
+    pthread_mutex_unlock(&spool.lock);
+}
+
+void spool_set_budget(uint64_t bytes)
+{
+    atomic_store(&spool.budget, bytes);
+}
+
+void spool_set_reserve(uint64_t bytes)
+{
+    atomic_store(&spool.reserve, bytes);
+}
+
+struct spool_figures spool_figures(void)
+{
+    return (struct spool_figures){atomic_load(&spool.memory_bytes), atomic_load(&spool.file_bytes), atomic_load(&spool.spooled)};
+}
+
+/* ---- Files ---- */
+
+/* UINT64_MAX if the spool is not open, or the system does not say. */
+static uint64_t disk_free(void)
+{
+    struct statvfs disk;
+    bool known;
+
+    pthread_mutex_lock(&spool.lock);
+    known = spool.users > 0 && fstatvfs(spool.dir, &disk) == 0;
+    pthread_mutex_unlock(&spool.lock);
+    return known ? (uint64_t)disk.f_bavail * disk.f_frsize : UINT64_MAX;
+}
+
+static bool leaves(uint64_t free_bytes, uint64_t bytes, uint64_t reserve)
+{
+    return free_bytes >= bytes && free_bytes - bytes >= reserve;
+}
+
+bool spool_disk_has(uint64_t bytes)
+{
+    return leaves(disk_free(), bytes, atomic_load(&spool.reserve));
+}
+
+static void warn(const char *reason)
+{
+    msec_t now_ms = clock_steady_ms(), last_ms = atomic_load(&spool.warned_ms);
+
+    if ((last_ms == 0 || now_ms - last_ms >= WARN_MS) && atomic_compare_exchange_strong(&spool.warned_ms, &last_ms, now_ms))
+        log_event(LOG_WARNING, "spool_failed error=\"%s\"", reason);
+}
+
+/* An unlinked file, or -1. */
+static int file_create(int dir)
+{
+    static atomic_uint serial;
+    int fd = openat(dir, ".", O_TMPFILE | O_RDWR | O_EXCL | O_CLOEXEC, 0600);
+    char name[64];
+
+    if (fd >= 0)
+        return fd;
+    snprintf(name, sizeof name, "spool-%ld-%u.tmp", (long)getpid(), atomic_fetch_add(&serial, 1)); /* not every file system has O_TMPFILE */
+    fd = openat(dir, name, O_CREAT | O_TRUNC | O_NOFOLLOW | O_RDWR | O_CLOEXEC, 0600);
+    if (fd >= 0)
+        (void)unlinkat(dir, name, 0);
+    return fd;
+}
+
+/* An empty file that is not listed yet; NULL with errno set. */
+static struct file *file_new(void)
+{
+    struct file *f;
+    int dir, fd, error;
+
+    pthread_mutex_lock(&spool.lock);
+    dir = spool.users > 0 ? fcntl(spool.dir, F_DUPFD_CLOEXEC, 0) : -1;
+    pthread_mutex_unlock(&spool.lock);
+    if (dir < 0)
+        return NULL;
+    fd = file_create(dir);
+    error = errno;
+    close(dir);
+    errno = error;
+    if (fd < 0)
+        return NULL;
+    f = calloc(1, sizeof *f);
+    check(f != NULL);
+    f->fd = fd;
+    return f;
+}
+
+/* Makes the file larger and maps it anew. On failure it sets errno and leaves the old mapping. */
+static bool file_extend(struct file *f, size_t bytes)
+{
+    uint8_t *old = f->map, *map;
+    size_t old_bytes = f->bytes;
+
+    do
+        errno = posix_fallocate(f->fd, (off_t)old_bytes, (off_t)(bytes - old_bytes));
+    while (errno == EINTR);
+    if (errno != 0 || (map = mmap(NULL, bytes, PROT_READ | PROT_WRITE, MAP_SHARED, f->fd, 0)) == MAP_FAILED)
+        return false;
+    (void)madvise(map, bytes, MADV_DONTDUMP);
+    pthread_mutex_lock(&spool.lock);
+    f->map = map;
+    f->bytes = bytes;
+    if (old == NULL) {
+        f->next = spool.live;
+        spool.live = f;
+        threads_wake();
+    }
+    pthread_mutex_unlock(&spool.lock);
+    if (old != NULL)
+        munmap(old, old_bytes);
+    atomic_fetch_add(&spool.file_bytes, bytes - old_bytes);
+    return true;
+}
+
+/* Under the lock: the link that points to the file of a spooled buffer. */
+static struct file **link_of(const struct buf *b)
+{
+    struct file **link = &spool.live;
+
+    while (*link != NULL && (*link)->map != b->data)
+        link = &(*link)->next;
+    check(*link != NULL);
+    return link;
+}
+
+static struct file *file_of(const struct buf *b)
+{
+    struct file *f;
+
+    pthread_mutex_lock(&spool.lock);
+    f = *link_of(b);
+    pthread_mutex_unlock(&spool.lock);
+    return f;
+}
+
+static void file_release(const struct buf *b)
+{
+    struct file **link, *f;
+
+    pthread_mutex_lock(&spool.lock);
+    link = link_of(b);
+    f = *link;
+    *link = f->next;
+    pthread_mutex_unlock(&spool.lock);
+    munmap(f->map, f->bytes);
+    pthread_mutex_lock(&spool.lock);
+    if (spool.running && !spool.stopping) {
+        f->next = spool.released;
+        spool.released = f;
+        f = NULL;
+        pthread_cond_broadcast(&spool.changed);
+    }
+    pthread_mutex_unlock(&spool.lock);
+    if (f != NULL)
+        file_free(f);
+}
+
+/* ---- Buffers ---- */
+
+void spool_release(struct buf *b)
+{
+    if (b->place == BUF_SPOOLED) {
+        file_release(b);
+        return;
+    }
+    if (b->place == BUF_COUNTED)
+        atomic_fetch_sub(&spool.memory_bytes, b->capacity);
+    free(b->data);
+}
+
+static size_t counted_bytes(const struct buf *b)
+{
+    return b->place == BUF_COUNTED ? b->capacity : 0;
+}
+
+static void grow_in_memory(struct buf *b, size_t capacity)
+{
+    uint8_t *data = b->place == BUF_SPOOLED ? malloc(capacity) : realloc(b->data, capacity);
+
+    check(data != NULL);
+    atomic_fetch_add(&spool.memory_bytes, capacity - counted_bytes(b));
+    if (b->place == BUF_SPOOLED) {
+        memcpy(data, b->data, b->capacity);
+        file_release(b);
+    }
+    b->data = data;
+    b->capacity = capacity;
+    b->place = BUF_COUNTED;
+}
+
+static bool grow_in_file(struct buf *b, size_t capacity)
+{
+    struct file *f = b->place == BUF_SPOOLED ? file_of(b) : file_new();
+
+    if (f == NULL || !file_extend(f, capacity)) {
+        warn(strerror(errno));
+        if (f != NULL && b->place != BUF_SPOOLED)
+            file_free(f);
+        return false;
+    }
+    if (b->place != BUF_SPOOLED) {
+        if (b->size > 0)
+            memcpy(f->map, b->data, b->size);
+        spool_release(b);
+        atomic_fetch_add(&spool.spooled, 1);
+    }
+    b->data = f->map;
+    b->capacity = capacity;
+    b->place = BUF_SPOOLED;
+    return true;
+}
+
+static bool is_open(void)
+{
+    bool open;
+
+    pthread_mutex_lock(&spool.lock);
+    open = spool.users > 0;
+    pthread_mutex_unlock(&spool.lock);
+    return open;
+}
+
+/* Half of the reserve may be used: by then a starved buffer has been given up, unless it is one that the log needs. */
+void spool_grow(struct buf *b, size_t need, size_t wanted)
+{
+    uint64_t budget = atomic_load(&spool.budget), reserve = atomic_load(&spool.reserve), free_bytes;
+    size_t capacity = need + (need / 4 < STEP_BYTES_MAX ? need / 4 : STEP_BYTES_MAX);
+    size_t more = capacity - (b->place == BUF_SPOOLED ? b->capacity : 0);
+    bool in_file;
+
+    if (b->place != BUF_SPOOLED && (atomic_load(&spool.memory_bytes) + wanted - counted_bytes(b) <= budget || !is_open())) {
+        grow_in_memory(b, wanted);
+        return;
+    }
+    free_bytes = disk_free();
+    if (!leaves(free_bytes, more, reserve))
+        warn("the free disk space is below disk-free-min");
+    in_file = leaves(free_bytes, more, reserve / 2) && grow_in_file(b, capacity);
+    if (need > budget && (!in_file || !leaves(free_bytes, more, reserve)))
+        b->starved = true;
+    if (!in_file)
+        grow_in_memory(b, wanted);
+}
+
+void spool_prefetch(const struct buf *b, size_t at, size_t size)
+{
+    size_t from = at - at % (size_t)sysconf(_SC_PAGESIZE);
+
+    if (b->place == BUF_SPOOLED && at < b->size)
+        (void)madvise(b->data + from, at - from + (size < b->size - at ? size : b->size - at), MADV_WILLNEED);
+}

@@ -1,0 +1,45 @@
+/*
+ * spool.h - large buffers move from memory to unlinked files.
+ *
+ * All buffers (buf.h) of SPOOL_LARGE_BYTES or more share one budget of memory. A buffer that would exceed it is spooled: its bytes are
+ * then a shared mapping of an unlinked file, which the kernel can write to disk and evict. The buffer's users notice nothing, so every
+ * reply, request, frame of the log and intermediate result is bounded by this one mechanism. See docs/internals/memory.md.
+ *
+ * Like the allocator, the spool belongs to the process. Until spool_open, all buffers stay in memory. Any thread may call anything.
+ */
+#ifndef CAIRN_BASE_SPOOL_H
+#define CAIRN_BASE_SPOOL_H
+
+#include "base/buf.h"
+#include "base/err.h"
+
+enum { SPOOL_LARGE_BYTES = 1 << 20 };
+
+/* Files are created in `dir` from now on. Calls may nest; the last spool_close ends the spool's threads. ERR_IO: no such directory. */
+enum err spool_open(const char *dir) WARN_UNUSED;
+void spool_close(void);
+
+/* The memory that all large buffers may take together. */
+void spool_set_budget(uint64_t bytes);
+
+/* The disk space to leave free. A buffer that needs part of it is marked as starved (buf.h). */
+void spool_set_reserve(uint64_t bytes);
+
+/* Whether so many more bytes fit on the disk beside the reserve. True if the spool is not open. */
+bool spool_disk_has(uint64_t bytes);
+
+/* Starts reading a part of a spooled buffer from disk, without waiting for it. */
+void spool_prefetch(const struct buf *b, size_t at, size_t size);
+
+struct spool_figures {
+    uint64_t memory_bytes; /* of large buffers that are in memory */
+    uint64_t file_bytes;   /* of those that are spooled */
+    uint64_t spooled;      /* buffers that were moved to a file since the start */
+};
+struct spool_figures spool_figures(void);
+
+/* For buf.c: gives a large buffer a capacity of at least `need`, or `wanted` if it stays in memory; releases one. */
+void spool_grow(struct buf *b, size_t need, size_t wanted);
+void spool_release(struct buf *b);
+
+#endif

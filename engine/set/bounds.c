@@ -1,0 +1,75 @@
+/*
+ * bounds.c - limits on what one transaction reads into memory, and on what it writes into one frame.
+ *
+ * Eviction runs between transactions, so it cannot help a transaction that reads more than the memory holds. Such a transaction stops
+ * adding to the cache once it has loaded txn_work_bytes: elements are no longer kept, and objects are kept only while a command uses them.
+ */
+#include "engine/set/bounds.h"
+
+#include "base/spool.h"
+#include "engine/set/set_priv.h"
+
+#include <inttypes.h>
+
+enum {
+    WORK_PART = 8, /* of the memory for objects */
+    WORK_BYTES_MIN = 2 << 20,
+    ELEMENT_TEXT_BYTES = 64,      /* the most that an effect needs for an element, beside its name and value */
+    DISK_CHECK_BYTES = 16 << 20,  /* a smaller result fits into the disk's reserve */
+    DISK_COPIES = 3,              /* of a result: spooled effects, the log, the rows */
+};
+
+/* A frame holds less than 4 GiB. The margin is for the other effects of the command. */
+#define FRAME_BYTES_MAX (UINT64_C(4000) << 20)
+
+size_t txn_work_bytes(const struct txn *t)
+{
+    uint64_t part = atomic_load_explicit(&t->set->budget_bytes, memory_order_relaxed) / WORK_PART;
+
+    return part > WORK_BYTES_MIN ? part : WORK_BYTES_MIN;
+}
+
+/* ---- Reading ---- */
+
+bool bounds_may_keep(struct txn *t, size_t bytes)
+{
+    t->loaded_bytes += bytes;
+    return t->loaded_bytes <= WORK_BYTES_MIN || t->loaded_bytes <= txn_work_bytes(t);
+}
+
+void bounds_loaded(struct txn *t, struct obj *o)
+{
+    if (bounds_may_keep(t, obj_memory(o)))
+        return;
+    if (t->passing.size == 0)
+        t->passing_touched = t->touched_count;
+    buf_append(&t->passing, (const void *)&o, sizeof(struct obj *));
+}
+
+/* Telling which of the objects were changed could take quadratic time, so after any change all of them stay. */
+void txn_release_loaded(struct txn *t)
+{
+    struct obj *const *passing = (struct obj *const *)(const void *)t->passing.data;
+    size_t count = t->passing.size / sizeof(struct obj *);
+
+    for (size_t i = 0; i < count && t->touched_count == t->passing_touched; i++)
+        sweep_object(t->set, passing[i]);
+    buf_reset(&t->passing);
+}
+
+/* ---- Writing ---- */
+
+enum err txn_result_check(const struct txn *t, uint64_t count, uint64_t bytes)
+{
+    uint64_t text = bytes + count * ELEMENT_TEXT_BYTES;
+
+    if (txn_is_replay(t))
+        return OK;
+    if (t->text.size + text > FRAME_BYTES_MAX)
+        return err_set(ERR_INVALID, "the result would take about %" PRIu64 " MB in the log, and one transaction may write %" PRIu64 " MB",
+                       (t->text.size + text) >> 20, FRAME_BYTES_MAX >> 20);
+    if (text > DISK_CHECK_BYTES && !spool_disk_has(DISK_COPIES * text))
+        return err_set(ERR_INVALID, "storing the result needs about %" PRIu64 " MB of free disk space beside disk-free-min",
+                       DISK_COPIES * text >> 20);
+    return OK;
+}
