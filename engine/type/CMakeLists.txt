@@ -2,6 +2,7 @@ room(engine_type
     SOURCES
         bitmap.c
         effect_run.c
+        element_list.c
         element_sample.c
         element_scan.c
         element_walk.c
@@ -37,6 +38,7 @@ room(engine_type
         string.c
         string_big.c
         string_type.c
+        tally.c
         type.c
         value_copy.c
         value_walk.c

@@ -3,7 +3,7 @@
  */
 #include "engine/type/element_sample.h"
 
-#include <stdlib.h>
+#include <math.h>
 
 #include "base/check.h"
 #include "engine/type/element_walk.h"
@@ -15,37 +15,6 @@ enum {
     WALK_SHARE_STORE = 80, /* or of 1/80 if they are not: a draw from the store costs about as much as 80 rows of a walk */
     TRIES_PER_PICK = 50,   /* draws may fail: they repeat an element, or meet an expired field */
 };
-
-void element_list_free(struct element_list *l)
-{
-    free(l->places);
-    buf_free(&l->bytes);
-    *l = (struct element_list){0};
-}
-
-static struct element_place *place_add(struct element_list *l)
-{
-    if (l->count == l->capacity) {
-        l->capacity = l->capacity != 0 ? l->capacity * 2 : 32;
-        l->places = realloc(l->places, l->capacity * sizeof *l->places);
-        check(l->places != NULL);
-    }
-    return &l->places[l->count++];
-}
-
-void element_list_add(struct element_list *l, struct slice name, struct slice value)
-{
-    *place_add(l) = (struct element_place){l->bytes.size, (uint32_t)name.size, (uint32_t)value.size};
-    buf_append_slice(&l->bytes, name);
-    buf_append_slice(&l->bytes, value);
-}
-
-void element_list_again(struct element_list *l, size_t i)
-{
-    struct element_place *place = place_add(l);
-
-    *place = l->places[i];
-}
 
 /* ---- One ---- */
 
@@ -96,15 +65,50 @@ enum err element_random(struct txn *t, struct obj *o, struct slice *name, struct
 
 /* ---- Many ---- */
 
-static void shuffle(struct txn *t, struct element_list *l, size_t from)
+static int by_lot(const struct element_pair *a, const struct element_pair *b, const void *context)
 {
-    for (size_t i = l->count; i > from + 1; i--) {
-        size_t other = from + rng_below(txn_rng(t), i - from);
-        struct element_place place = l->places[other];
+    (void)context;
+    return memcmp(a->value.data, b->value.data, sizeof(uint64_t));
+}
 
-        l->places[other] = l->places[i - 1];
-        l->places[i - 1] = place;
+/* Swapping would make its reader jump about in the file. So each element gets a random number before its value, and is sorted by that. */
+static enum err shuffle_spooled(struct txn *t, struct element_list *l, size_t from)
+{
+    struct element_list lots = {0};
+    struct buf value = {0};
+    enum err e = OK;
+
+    for (size_t i = from; i < l->count && e == OK; i++) {
+        uint64_t lot = rng_next(txn_rng(t));
+
+        buf_clear(&value);
+        buf_append(&value, &lot, sizeof lot);
+        buf_append_slice(&value, element_list_value(l, i));
+        element_list_add(&lots, element_list_name(l, i), buf_slice(&value));
+        e = element_list_check(&lots);
     }
+    buf_free(&value);
+    l->count = from;
+    if (from == 0)
+        element_list_free(l);
+    if (e == OK)
+        element_list_sort(&lots, by_lot, NULL);
+    for (size_t i = 0; i < lots.count && e == OK; i++) {
+        struct slice with_lot = element_list_value(&lots, i);
+
+        element_list_add(l, element_list_name(&lots, i), slice_of(with_lot.data + sizeof(uint64_t), with_lot.size - sizeof(uint64_t)));
+    }
+    element_list_free(&lots);
+    return e;
+}
+
+static enum err shuffle(struct txn *t, struct element_list *l, size_t from)
+{
+    if (element_list_is_spooled(l))
+        return shuffle_spooled(t, l, from);
+    for (size_t i = l->count; i > from + 1; i--)
+        element_list_swap(l, i - 1, from + rng_below(txn_rng(t), i - from));
+    return OK;
 }
 
 /* Selection sampling: each element is taken with the chance (still wanted) / (still to come). */
@@ -120,43 +124,51 @@ static enum err walk_distinct(struct txn *t, struct obj *o, uint64_t count, uint
             count--;
         }
         left--;
+        if ((e = element_list_check(l)) != OK)
+            break;
     }
     element_walk_end(&w);
     return e == ERR_NOT_FOUND ? OK : e;
 }
 
-static int position_order(const void *a, const void *b)
-{
-    uint64_t x = *(const uint64_t *)a, y = *(const uint64_t *)b;
+/* Independent uniform positions below `end`, in ascending order: each is the least of those that are left. */
+struct positions {
+    uint64_t left, end;
+    double above; /* the part of all positions that lies above the last one */
+};
 
-    return (x > y) - (x < y);
+static uint64_t position_next(struct txn *t, struct positions *p)
+{
+    double uniform = (double)((rng_next(txn_rng(t)) >> 11) + 1) * 0x1p-53;
+    uint64_t position;
+
+    p->above *= pow(uniform, 1 / (double)p->left--);
+    position = (uint64_t)((1 - p->above) * (double)p->end);
+    return position < p->end ? position : p->end - 1;
 }
 
-/* Random positions, sorted, are met in one walk. */
+/* The positions are met in one walk. */
 static enum err walk_repeats(struct txn *t, struct obj *o, uint64_t count, uint64_t shown, struct element_list *l)
 {
-    uint64_t *positions = malloc(count * sizeof *positions), position = 0;
+    struct positions positions = {.left = count, .end = shown, .above = 1};
     struct element_walk w;
-    enum err e;
+    uint64_t walked = 0;
+    enum err e = OK;
 
-    check(positions != NULL);
-    for (uint64_t i = 0; i < count; i++)
-        positions[i] = rng_below(txn_rng(t), shown);
-    qsort(positions, count, sizeof *positions, position_order);
-    if ((e = element_walk_begin(t, o, &w)) != OK)
-        goto out;
-    for (uint64_t i = 0; i < count; position++) {
-        if ((e = element_walk_next(&w)) != OK)
-            break;
-        if (positions[i] != position)
-            continue;
-        element_list_add(l, w.name, w.value);
-        while (++i < count && positions[i] == position)
+    TRY(element_walk_begin(t, o, &w));
+    while (positions.left > 0 && e == OK && (e = element_list_check(l)) == OK) {
+        uint64_t position = position_next(t, &positions);
+
+        if (position < walked) {
             element_list_again(l, l->count - 1);
+            continue;
+        }
+        for (; walked <= position && e == OK; walked++)
+            e = element_walk_next(&w);
+        if (e == OK)
+            element_list_add(l, w.name, w.value);
     }
     element_walk_end(&w);
-out:
-    free(positions);
     return e == ERR_NOT_FOUND ? OK : e;
 }
 
@@ -206,7 +218,5 @@ enum err element_sample(struct txn *t, struct obj *o, uint64_t count, bool repea
     if (shown == 0)
         return OK;
     TRY(repeats ? walk_repeats(t, o, count, shown, l) : walk_distinct(t, o, count, shown, l));
-    if (repeats || count < shown) /* all elements come as they are */
-        shuffle(t, l, from);
-    return OK;
+    return repeats || count < shown ? shuffle(t, l, from) : OK; /* all elements come as they are */
 }

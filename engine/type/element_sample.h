@@ -11,36 +11,10 @@
 #include "base/err.h"
 #include "base/slice.h"
 #include "engine/set/txn.h"
+#include "engine/type/element_list.h"
 
 /* Redis would answer until the memory is gone; commands refuse more repeats than this. */
 enum { ELEMENT_REPEATS_MAX = 1 << 26 };
-
-/* Elements in memory, owned. Zeroed is empty. */
-struct element_place {
-    size_t at; /* the name; the value follows it */
-    uint32_t name_size, value_size;
-};
-
-struct element_list {
-    size_t count, capacity;
-    struct element_place *places;
-    struct buf bytes;
-};
-
-void element_list_free(struct element_list *l); /* leaves an empty one */
-void element_list_add(struct element_list *l, struct slice name, struct slice value);
-void element_list_again(struct element_list *l, size_t i); /* the element at i once more, without a copy */
-
-/* Borrowed until the next add. */
-static inline struct slice element_list_name(const struct element_list *l, size_t i)
-{
-    return slice_of(l->bytes.data + l->places[i].at, l->places[i].name_size);
-}
-
-static inline struct slice element_list_value(const struct element_list *l, size_t i)
-{
-    return slice_of(l->bytes.data + l->places[i].at + l->places[i].name_size, l->places[i].value_size);
-}
 
 /* One element, which borrows until the object changes or the next row function. ERR_NOT_FOUND: it drew an expired field. */
 enum err element_random(struct txn *t, struct obj *o, struct slice *name, struct slice *value) WARN_UNUSED;

@@ -59,13 +59,17 @@ enum err lcs_find(struct slice a, struct slice b, struct buf *text, struct buf *
     size_t width = b.size + 1, i = a.size, j = b.size, left;
     struct lcs_range range = {0};
     bool open = false;
+    struct buf cells = {0};
     uint32_t *table;
 
     if (too_big(a, b))
         return ERR_TOO_BIG;
-    table = calloc((a.size + 1) * width, sizeof *table);
-    if (table == NULL)
+    table = (uint32_t *)(void *)buf_reserve(&cells, (a.size + 1) * width * sizeof *table); /* a large one is spooled */
+    if (cells.starved) {
+        buf_free(&cells);
         return ERR_NO_MEMORY;
+    }
+    memset(table, 0, (a.size + 1) * width * sizeof *table);
     fill(a, b, table);
     left = table[a.size * width + b.size];
     buf_clear(text);
@@ -95,6 +99,6 @@ enum err lcs_find(struct slice a, struct slice b, struct buf *text, struct buf *
     }
     if (open && ranges != NULL)
         buf_append(ranges, &range, sizeof range);
-    free(table);
+    buf_free(&cells);
     return OK;
 }

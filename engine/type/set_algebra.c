@@ -1,5 +1,5 @@
 /*
- * set_algebra.c - the smallest set is walked and the others are probed, or all are walked into memory.
+ * set_algebra.c - the smallest set is walked and the others are probed, or all are walked into a tally.
  */
 #include "engine/type/set_algebra.h"
 
@@ -8,6 +8,7 @@
 #include "base/check.h"
 #include "engine/type/element_walk.h"
 #include "engine/type/sets.h"
+#include "engine/type/tally.h"
 
 enum { OPERANDS_INLINE = 16 };
 
@@ -65,8 +66,14 @@ static int by_count(const void *a, const void *b)
     return (obj_count(x) > obj_count(y)) - (obj_count(x) < obj_count(y));
 }
 
+static enum err member_add(struct element_list *out, struct slice member)
+{
+    element_list_add(out, member, (struct slice){0});
+    return element_list_check(out);
+}
+
 /* out NULL: only counts. */
-static enum err intersect(struct txn *t, struct operands *s, uint64_t limit, struct name_set *out, uint64_t *result)
+static enum err intersect(struct txn *t, struct operands *s, uint64_t limit, struct element_list *out, uint64_t *result)
 {
     struct element_walk w;
     uint64_t n = 0;
@@ -89,8 +96,8 @@ static enum err intersect(struct txn *t, struct operands *s, uint64_t limit, str
         if (!has)
             continue;
         n++;
-        if (out != NULL)
-            name_set_add(out, w.name);
+        if (out != NULL && (e = member_add(out, w.name)) != OK)
+            goto out;
     }
     *result = n;
 out:
@@ -98,33 +105,37 @@ out:
     return e == ERR_NOT_FOUND ? OK : e;
 }
 
-/* Adds the members of o to out, or takes them out of it. */
-static enum err merge(struct txn *t, struct obj *o, bool add, struct name_set *out)
+/* Adds the members of o to the tally, or removes them from it. */
+static enum err tally_set(struct txn *t, struct obj *o, bool add, struct tally *y)
 {
     struct element_walk w;
     enum err e;
 
     TRY(element_walk_begin(t, o, &w));
-    while ((e = element_walk_next(&w)) == OK) {
-        if (add)
-            name_set_add(out, w.name);
-        else
-            name_set_remove(out, w.name);
-    }
+    while ((e = element_walk_next(&w)) == OK && (e = add ? tally_add(y, w.name, 0) : tally_remove(y, w.name)) == OK)
+        continue;
     element_walk_end(&w);
     return e == ERR_NOT_FOUND ? OK : e;
 }
 
-static enum err unite(struct txn *t, struct operands *s, struct name_set *out)
+/* The first set, with the others added to it or removed from it. */
+static enum err merge(struct txn *t, struct operands *s, bool add, struct element_list *out)
 {
-    for (size_t i = 0; i < s->count; i++)
+    struct tally y;
+    enum err e = OK;
+
+    tally_init(&y, t, NULL, NULL);
+    for (size_t i = 0; i < s->count && e == OK; i++)
         if (s->sets[i] != NULL)
-            TRY(merge(t, s->sets[i], true, out));
-    return OK;
+            e = tally_set(t, s->sets[i], add || i == 0, &y);
+    if (e == OK)
+        e = tally_finish(&y, false, out);
+    tally_fini(&y);
+    return e;
 }
 
 /* Few members against large sets: each is looked up in them. */
-static enum err subtract_by_probing(struct txn *t, struct operands *s, struct name_set *out)
+static enum err subtract_by_probing(struct txn *t, struct operands *s, struct element_list *out)
 {
     struct element_walk w;
     enum err e;
@@ -136,15 +147,15 @@ static enum err subtract_by_probing(struct txn *t, struct operands *s, struct na
         for (size_t i = 1; i < s->count && !has; i++)
             if (s->sets[i] != NULL && (e = sets_has(t, s->sets[i], w.name, &has)) != OK)
                 goto out;
-        if (!has)
-            name_set_add(out, w.name);
+        if (!has && (e = member_add(out, w.name)) != OK)
+            goto out;
     }
 out:
     element_walk_end(&w);
     return e == ERR_NOT_FOUND ? OK : e;
 }
 
-static enum err subtract(struct txn *t, struct operands *s, struct name_set *out)
+static enum err subtract(struct txn *t, struct operands *s, struct element_list *out)
 {
     uint64_t others = 0, present = 0;
 
@@ -160,15 +171,11 @@ static enum err subtract(struct txn *t, struct operands *s, struct name_set *out
     }
     if (obj_count(s->sets[0]) * present < others) /* a probe costs a few times what a step of a walk does */
         return subtract_by_probing(t, s, out);
-    TRY(merge(t, s->sets[0], true, out));
-    for (size_t i = 1; i < s->count && out->count > 0; i++)
-        if (s->sets[i] != NULL)
-            TRY(merge(t, s->sets[i], false, out));
-    return OK;
+    return merge(t, s, false, out);
 }
 
 enum err set_algebra(struct txn *t, enum set_operation operation, const struct slice *keys, size_t count,
-                     uint64_t limit, struct name_set *out)
+                     uint64_t limit, struct element_list *out)
 {
     struct operands s;
     uint64_t n;
@@ -180,7 +187,7 @@ enum err set_algebra(struct txn *t, enum set_operation operation, const struct s
     else if (elements_too_many(t, elements_of(&s)))
         e = ERR_COLD;
     else if (operation == SET_UNITE)
-        e = unite(t, &s, out);
+        e = merge(t, &s, true, out);
     else
         e = subtract(t, &s, out);
     operands_fini(&s);

@@ -10,13 +10,13 @@
 #include "base/err.h"
 #include "base/slice.h"
 #include "engine/set/txn.h"
-#include "engine/type/name_set.h"
+#include "engine/type/element_list.h"
 
 enum set_operation { SET_INTERSECT, SET_UNITE, SET_SUBTRACT };
 
 /* The result in out, which must be empty; the caller frees it. `limit`: an intersection stops at so many (0: none). */
 enum err set_algebra(struct txn *t, enum set_operation operation, const struct slice *keys, size_t count,
-                     uint64_t limit, struct name_set *out) WARN_UNUSED;
+                     uint64_t limit, struct element_list *out) WARN_UNUSED;
 
 /* How many the intersection has, at most `limit` (0: no limit), without collecting them. */
 enum err set_algebra_count(struct txn *t, const struct slice *keys, size_t count, uint64_t limit,

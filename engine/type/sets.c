@@ -8,9 +8,9 @@
 #include "engine/type/sets.h"
 
 #include "base/num.h"
+#include "engine/set/bounds.h"
 #include "engine/type/effect_run.h"
 #include "engine/type/element_walk.h"
-#include "engine/type/name_set.h"
 #include "engine/type/packed.h"
 
 const char *sets_encoding(const struct obj *o)
@@ -163,6 +163,7 @@ enum err sets_pop_many(struct txn *t, struct obj *o, uint64_t count, struct elem
         txn_delete(t, o);
         return OK;
     }
+    TRY(txn_result_check(t, l->count, l->bytes.size));
     effect_run_begin(&run, t, o, "SREM");
     for (size_t i = from; i < l->count && e == OK; i++) {
         bool removed;
@@ -228,15 +229,13 @@ enum err sets_move(struct txn *t, struct slice source, struct slice destination,
 }
 
 /* An empty set becomes these members; they are distinct, so nothing needs to be looked up. */
-static enum err fill(struct txn *t, struct obj *o, const struct name_set *members)
+static enum err fill(struct txn *t, struct obj *o, const struct element_list *members)
 {
-    struct slice member;
-
     if (members->count > OBJ_PACKED_ENTRIES_MAX || members->bytes.size > OBJ_PACKED_BYTES_MAX)
         TRY(txn_make_big(t, o));
-    for (size_t i = 0; i < members->length; i++) {
-        if (!name_set_at(members, i, &member))
-            continue;
+    for (size_t i = 0; i < members->count; i++) {
+        struct slice member = element_list_name(members, i);
+
         obj_count_add(o, 1);
         mark(o, member);
         if (o->form == OBJ_BIG) {
@@ -250,13 +249,14 @@ static enum err fill(struct txn *t, struct obj *o, const struct name_set *member
     return o->form != OBJ_BIG && element_outgrown(o) ? element_make_big(t, o) : OK;
 }
 
-enum err sets_store(struct txn *t, struct slice key, const struct name_set *members)
+enum err sets_store(struct txn *t, struct slice key, const struct element_list *members)
 {
     struct effect_run run;
-    struct slice member;
     struct obj *o;
-    enum err e = txn_write(t, key, OBJ_ANY, &o);
+    enum err e;
 
+    TRY(txn_result_check(t, members->count, members->bytes.size));
+    e = txn_write(t, key, OBJ_ANY, &o);
     if (e == OK)
         txn_delete(t, o);
     else if (e != ERR_NOT_FOUND)
@@ -266,9 +266,8 @@ enum err sets_store(struct txn *t, struct slice key, const struct name_set *memb
     o = txn_create(t, key, OBJ_SET);
     TRY(fill(t, o, members));
     effect_run_begin(&run, t, o, "SADD");
-    for (size_t i = 0; i < members->length; i++)
-        if (name_set_at(members, i, &member))
-            effect_run_add(&run, member);
+    for (size_t i = 0; i < members->count; i++)
+        effect_run_add(&run, element_list_name(members, i));
     effect_run_end(&run);
     return OK;
 }

@@ -45,6 +45,6 @@ enum err sets_move(struct txn *t, struct slice source, struct slice destination,
 struct name_set;
 
 /* Makes the key a set of these members, whatever it was before; none: the key is deleted. Emits its effects. */
-enum err sets_store(struct txn *t, struct slice key, const struct name_set *members) WARN_UNUSED;
+enum err sets_store(struct txn *t, struct slice key, const struct element_list *members) WARN_UNUSED;
 
 #endif

@@ -2,6 +2,7 @@
  * sort.c - load the elements, find what each is compared by, sort, cut, look up what is wanted.
  *
  * Equal scores are ordered by the elements' bytes, as in Redis; equal BY strings keep the order they were loaded in.
+ * The elements are an element_list, so there may be more of them than fit into memory.
  */
 #include "engine/type/sort.h"
 
@@ -9,37 +10,35 @@
 #include <math.h>
 #include <stdlib.h>
 
-#include "base/check.h"
+#include "engine/set/bounds.h"
+#include "engine/type/element_list.h"
 #include "engine/type/element_walk.h"
 #include "engine/type/hash.h"
 #include "engine/type/list.h"
 #include "engine/type/string.h"
 
-enum { NUMBER_TEXT_MAX = 512 };
-
-struct item {
-    size_t at, size;       /* the element in job.bytes */
-    size_t by_at, by_size; /* alpha: what it is compared by */
-    double score;
-    bool by_missing;
-    size_t order;          /* as loaded */
+enum {
+    NUMBER_TEXT_MAX = 512,
+    PRUNE_BYTES = 256 << 10, /* from here on, elements that LIMIT can no longer let through are dropped */
 };
 
+/*
+ * An item is an element with its weight as the value. The weight is a double, or with ALPHA and BY a byte 1 and the string. It is empty if
+ * that string is missing, and if the element itself is compared as a string.
+ */
 struct job {
     struct txn *txn;
     const struct sort_options *options;
-    struct item *items;
-    size_t count, capacity;
-    struct buf bytes;
-    struct buf key, scratch; /* of look-ups */
+    struct element_list items;
+    struct buf key, scratch, weight; /* of look-ups */
     bool sorted, by_bytes, by_pattern;
     uint64_t skip, want; /* LIMIT */
-    size_t begin;        /* the first item wanted; the last one is items[count - 1] */
+    size_t begin;        /* the first item wanted; the last one is that of the list */
 };
 
 void sort_result_free(struct sort_result *r)
 {
-    free(r->words);
+    buf_free(&r->word_bytes);
     buf_free(&r->bytes);
     *r = (struct sort_result){0};
 }
@@ -47,129 +46,6 @@ void sort_result_free(struct sort_result *r)
 bool sort_pattern_varies(struct slice pattern)
 {
     return pattern.size > 0 && memchr(pattern.data, '*', pattern.size) != NULL;
-}
-
-/* ---- Loading ---- */
-
-static void item_add(struct job *j, struct slice element)
-{
-    if (j->count == j->capacity) {
-        j->capacity = j->capacity != 0 ? j->capacity * 2 : 64;
-        j->items = realloc(j->items, j->capacity * sizeof *j->items);
-        check(j->items != NULL);
-    }
-    j->items[j->count] = (struct item){.at = j->bytes.size, .size = element.size, .order = j->count};
-    j->count++;
-    buf_append_slice(&j->bytes, element);
-}
-
-static struct slice element_of(const struct job *j, const struct item *i)
-{
-    return slice_of(j->bytes.data + i->at, i->size);
-}
-
-/* Nothing is sorted: only what LIMIT lets through is loaded, in the natural order or against it. */
-static enum err load_list_part(struct job *j, struct obj *o)
-{
-    bool down = j->options->descending;
-    struct list_walk w;
-    enum err e = ERR_NOT_FOUND;
-
-    if (j->skip >= obj_count(o) || j->want == 0)
-        return OK;
-    TRY(list_walk_begin(j->txn, o, down ? obj_count(o) - 1 - j->skip : j->skip, down, &w));
-    while (j->count < j->want && (e = list_walk_next(&w)) == OK)
-        item_add(j, w.element);
-    list_walk_end(&w);
-    return e == ERR_NOT_FOUND ? OK : e;
-}
-
-/* By score; a PACKED sorted set has that order itself. */
-static enum err load_scores_part(struct job *j, struct obj *o)
-{
-    bool down = j->options->descending;
-    struct txn_cursor c;
-    enum err e = OK;
-
-    TRY(txn_scores(j->txn, o, down ? INFINITY : -INFINITY, down ? TXN_MEMBER_LAST : (struct slice){0}, down, &c));
-    for (uint64_t i = 0; j->count < j->want && (e = txn_cursor_next(&c)) == OK; i++)
-        if (i >= j->skip)
-            item_add(j, c.name);
-    txn_cursor_close(&c);
-    return e == ERR_NOT_FOUND ? OK : e;
-}
-
-static enum err load_list(struct job *j, struct obj *o)
-{
-    struct list_walk w;
-    enum err e;
-
-    TRY(list_walk_begin(j->txn, o, 0, false, &w));
-    while ((e = list_walk_next(&w)) == OK)
-        item_add(j, w.element);
-    list_walk_end(&w);
-    return e == ERR_NOT_FOUND ? OK : e;
-}
-
-static enum err load_elements(struct job *j, struct obj *o)
-{
-    struct element_walk w;
-    enum err e;
-
-    TRY(element_walk_begin(j->txn, o, &w));
-    while ((e = element_walk_next(&w)) == OK)
-        item_add(j, w.name);
-    element_walk_end(&w);
-    return e == ERR_NOT_FOUND ? OK : e;
-}
-
-static void reverse(struct job *j)
-{
-    for (size_t a = 0, b = j->count; a + 1 < b; a++) {
-        struct item item = j->items[a];
-
-        j->items[a] = j->items[--b];
-        j->items[b] = item;
-    }
-}
-
-static void cut(struct job *j)
-{
-    uint64_t skip = j->skip < j->count ? j->skip : j->count;
-
-    j->begin = skip;
-    if (j->count - skip > j->want)
-        j->count = skip + j->want;
-}
-
-static enum err load(struct job *j, struct slice key)
-{
-    const struct sort_options *options = j->options;
-    struct obj *o;
-    enum err e = txn_read(j->txn, key, OBJ_ANY, &o);
-
-    if (e != OK)
-        return e == ERR_NOT_FOUND ? OK : e;
-    if (o->type != OBJ_LIST && o->type != OBJ_SET && o->type != OBJ_ZSET)
-        return ERR_WRONG_TYPE;
-    if (elements_too_many(j->txn, obj_count(o)))
-        return ERR_COLD;
-    j->sorted = !options->has_by || sort_pattern_varies(options->by);
-    j->by_pattern = options->has_by && j->sorted;
-    j->by_bytes = options->alpha;
-    if (!j->sorted && o->type == OBJ_SET && options->deterministic)
-        j->sorted = j->by_bytes = true;
-    if (!j->sorted && o->type == OBJ_LIST)
-        return load_list_part(j, o);
-    if (!j->sorted && o->type == OBJ_ZSET && o->form == OBJ_BIG)
-        return load_scores_part(j, o);
-    TRY(o->type == OBJ_LIST ? load_list(j, o) : load_elements(j, o));
-    if (j->sorted)
-        return OK;
-    if (options->descending && o->type == OBJ_ZSET) /* a set has no order that could be turned round */
-        reverse(j);
-    cut(j);
-    return OK;
 }
 
 /* ---- Other keys ---- */
@@ -220,67 +96,206 @@ static bool number_of(struct slice text, double *out)
     return *end == '\0' && errno != ERANGE && !isnan(*out);
 }
 
-static enum err weigh(struct job *j, struct item *item)
+/* *weight is borrowed until the next call. */
+static enum err weigh(struct job *j, struct slice element, struct slice *weight)
 {
-    struct slice by = element_of(j, item);
+    struct slice by = element;
+    enum err e = j->by_pattern ? look_up(j, j->options->by, element, &by) : OK;
+    double score = 0;
 
-    if (j->by_pattern) {
-        enum err e = look_up(j, j->options->by, by, &by);
-
-        if (e == ERR_NOT_FOUND) {
-            item->by_missing = true; /* score 0; in front of all strings */
-            return OK;
-        }
-        TRY(e);
+    if (e != OK && e != ERR_NOT_FOUND)
+        return e;
+    buf_clear(&j->weight);
+    if (!j->by_bytes) {
+        if (e == OK && !number_of(by, &score))
+            return ERR_NOT_FLOAT;
+        buf_append(&j->weight, &score, sizeof score);
+    } else if (j->by_pattern && e == OK) {
+        buf_append_byte(&j->weight, 1);
+        buf_append_slice(&j->weight, by);
     }
-    if (!j->by_bytes)
-        return number_of(by, &item->score) ? OK : ERR_NOT_FLOAT;
-    if (j->by_pattern) {
-        item->by_at = j->bytes.size;
-        item->by_size = by.size;
-        buf_append_slice(&j->bytes, by);
-    } else {
-        item->by_at = item->at;
-        item->by_size = item->size;
-    }
+    *weight = buf_slice(&j->weight);
     return OK;
 }
 
 /* ---- Sorting ---- */
 
-static int compare(const struct job *j, const struct item *a, const struct item *b)
+static int compare(const struct job *j, const struct element_pair *a, const struct element_pair *b)
 {
-    if (!j->by_bytes) {
-        if (a->score != b->score)
-            return a->score < b->score ? -1 : 1;
-        return slice_compare(element_of(j, a), element_of(j, b));
-    }
-    if (a->by_missing || b->by_missing)
-        return (int)b->by_missing - (int)a->by_missing;
-    return slice_compare(slice_of(j->bytes.data + a->by_at, a->by_size),
-                         slice_of(j->bytes.data + b->by_at, b->by_size));
+    double score_a, score_b;
+
+    if (j->by_bytes)
+        return j->by_pattern ? slice_compare(a->value, b->value) : slice_compare(a->name, b->name);
+    memcpy(&score_a, a->value.data, sizeof score_a);
+    memcpy(&score_b, b->value.data, sizeof score_b);
+    if (score_a != score_b)
+        return score_a < score_b ? -1 : 1;
+    return slice_compare(a->name, b->name);
 }
 
-static int compare_items(const void *x, const void *y, void *job)
+static int compare_items(const struct element_pair *a, const struct element_pair *b, const void *job)
 {
     const struct job *j = job;
-    const struct item *a = x, *b = y;
-    int order = compare(j, a, b);
 
-    if (order != 0)
-        return j->options->descending ? -order : order;
-    return (a->order > b->order) - (a->order < b->order);
+    return j->options->descending ? compare(j, b, a) : compare(j, a, b);
+}
+
+/* Keeps the first `count` items of the order. */
+static void prune(struct job *j, size_t count)
+{
+    struct element_list kept = {0};
+
+    element_list_sort(&j->items, compare_items, j);
+    for (size_t i = 0; i < count; i++)
+        element_list_add(&kept, element_list_name(&j->items, i), element_list_value(&j->items, i));
+    element_list_free(&j->items);
+    j->items = kept;
+}
+
+static enum err add_weighed(struct job *j, struct slice element)
+{
+    uint64_t needed = j->want < UINT64_MAX - j->skip ? j->skip + j->want : UINT64_MAX;
+    struct slice weight;
+
+    TRY(weigh(j, element, &weight));
+    element_list_add(&j->items, element, weight);
+    if (j->items.bytes.size >= PRUNE_BYTES && j->items.count / 2 > needed)
+        prune(j, needed);
+    return element_list_check(&j->items);
+}
+
+/* Other keys are looked up only when the walk over the source is over. */
+static enum err weigh_by_pattern(struct job *j)
+{
+    struct element_list loaded = j->items;
+    enum err e = OK;
+
+    j->items = (struct element_list){0};
+    for (size_t i = 0; i < loaded.count && e == OK; i++) {
+        e = add_weighed(j, element_list_name(&loaded, i));
+        txn_release_loaded(j->txn);
+    }
+    element_list_free(&loaded);
+    return e;
+}
+
+/* ---- Loading ---- */
+
+static enum err item_add(struct job *j, struct slice element)
+{
+    if (j->sorted && !j->by_pattern)
+        return add_weighed(j, element);
+    element_list_add(&j->items, element, (struct slice){0});
+    return element_list_check(&j->items);
+}
+
+/* Nothing is sorted: only what LIMIT lets through is loaded, in the natural order or against it. */
+static enum err load_list_part(struct job *j, struct obj *o)
+{
+    bool down = j->options->descending;
+    struct list_walk w;
+    enum err e = ERR_NOT_FOUND;
+
+    if (j->skip >= obj_count(o) || j->want == 0)
+        return OK;
+    TRY(list_walk_begin(j->txn, o, down ? obj_count(o) - 1 - j->skip : j->skip, down, &w));
+    while (j->items.count < j->want && (e = list_walk_next(&w)) == OK && (e = item_add(j, w.element)) == OK)
+        continue;
+    list_walk_end(&w);
+    return e == ERR_NOT_FOUND ? OK : e;
+}
+
+/* By score; a PACKED sorted set has that order itself. */
+static enum err load_scores_part(struct job *j, struct obj *o)
+{
+    bool down = j->options->descending;
+    struct txn_cursor c;
+    enum err e = OK;
+
+    TRY(txn_scores(j->txn, o, down ? INFINITY : -INFINITY, down ? TXN_MEMBER_LAST : (struct slice){0}, down, &c));
+    for (uint64_t i = 0; j->items.count < j->want && (e = txn_cursor_next(&c)) == OK; i++)
+        if (i >= j->skip && (e = item_add(j, c.name)) != OK)
+            break;
+    txn_cursor_close(&c);
+    return e == ERR_NOT_FOUND ? OK : e;
+}
+
+static enum err load_list(struct job *j, struct obj *o)
+{
+    struct list_walk w;
+    enum err e;
+
+    TRY(list_walk_begin(j->txn, o, 0, false, &w));
+    while ((e = list_walk_next(&w)) == OK && (e = item_add(j, w.element)) == OK)
+        continue;
+    list_walk_end(&w);
+    return e == ERR_NOT_FOUND ? OK : e;
+}
+
+static enum err load_elements(struct job *j, struct obj *o)
+{
+    struct element_walk w;
+    enum err e;
+
+    TRY(element_walk_begin(j->txn, o, &w));
+    while ((e = element_walk_next(&w)) == OK && (e = item_add(j, w.name)) == OK)
+        continue;
+    element_walk_end(&w);
+    return e == ERR_NOT_FOUND ? OK : e;
+}
+
+static void reverse(struct job *j)
+{
+    for (size_t a = 0, b = j->items.count; a + 1 < b; a++)
+        element_list_swap(&j->items, a, --b);
+}
+
+static void cut(struct job *j)
+{
+    uint64_t skip = j->skip < j->items.count ? j->skip : j->items.count;
+
+    j->begin = skip;
+    if (j->items.count - skip > j->want)
+        j->items.count = skip + j->want;
+}
+
+static enum err load(struct job *j, struct slice key)
+{
+    const struct sort_options *options = j->options;
+    struct obj *o;
+    enum err e = txn_read(j->txn, key, OBJ_ANY, &o);
+
+    if (e != OK)
+        return e == ERR_NOT_FOUND ? OK : e;
+    if (o->type != OBJ_LIST && o->type != OBJ_SET && o->type != OBJ_ZSET)
+        return ERR_WRONG_TYPE;
+    if (elements_too_many(j->txn, obj_count(o)))
+        return ERR_COLD;
+    j->sorted = !options->has_by || sort_pattern_varies(options->by);
+    j->by_pattern = options->has_by && j->sorted;
+    j->by_bytes = options->alpha;
+    if (!j->sorted && o->type == OBJ_SET && options->deterministic)
+        j->sorted = j->by_bytes = true;
+    if (!j->sorted && o->type == OBJ_LIST)
+        return load_list_part(j, o);
+    if (!j->sorted && o->type == OBJ_ZSET && o->form == OBJ_BIG)
+        return load_scores_part(j, o);
+    TRY(o->type == OBJ_LIST ? load_list(j, o) : load_elements(j, o));
+    if (j->sorted)
+        return OK;
+    if (options->descending && o->type == OBJ_ZSET) /* a set has no order that could be turned round */
+        reverse(j);
+    cut(j);
+    return OK;
 }
 
 /* ---- What is wanted ---- */
 
 static struct sort_word *word_add(struct sort_result *r)
 {
-    if (r->count == r->capacity) {
-        r->capacity = r->capacity != 0 ? r->capacity * 2 : 64;
-        r->words = realloc(r->words, r->capacity * sizeof *r->words);
-        check(r->words != NULL);
-    }
+    (void)buf_reserve(&r->word_bytes, sizeof *r->words);
+    r->word_bytes.size += sizeof *r->words;
+    r->words = (struct sort_word *)(void *)r->word_bytes.data;
     return &r->words[r->count++];
 }
 
@@ -290,9 +305,9 @@ static void word_found(struct sort_result *r, struct slice value)
     buf_append_slice(&r->bytes, value);
 }
 
-static enum err answer(struct job *j, const struct item *item, struct sort_result *out)
+static enum err answer(struct job *j, struct slice element, struct sort_result *out)
 {
-    struct slice element = element_of(j, item), value;
+    struct slice value;
 
     if (j->options->get_count == 0)
         word_found(out, element);
@@ -312,7 +327,8 @@ static enum err answer(struct job *j, const struct item *item, struct sort_resul
         else
             return e;
     }
-    return OK;
+    txn_release_loaded(j->txn);
+    return element_list_check(&(struct element_list){.places = out->word_bytes, .bytes = out->bytes});
 }
 
 static enum err run(struct job *j, struct slice key, struct sort_result *out)
@@ -322,15 +338,14 @@ static enum err run(struct job *j, struct slice key, struct sort_result *out)
     j->skip = options->offset > 0 ? (uint64_t)options->offset : 0;
     j->want = options->limit >= 0 ? (uint64_t)options->limit : UINT64_MAX;
     TRY(load(j, key));
+    if (j->by_pattern)
+        TRY(weigh_by_pattern(j));
     if (j->sorted) {
-        for (size_t i = 0; i < j->count; i++)
-            TRY(weigh(j, &j->items[i]));
-        if (j->count > 1)
-            qsort_r(j->items, j->count, sizeof *j->items, compare_items, j);
+        element_list_sort(&j->items, compare_items, j);
         cut(j);
     }
-    for (size_t i = j->begin; i < j->count; i++)
-        TRY(answer(j, &j->items[i], out));
+    for (size_t i = j->begin; i < j->items.count; i++)
+        TRY(answer(j, element_list_name(&j->items, i), out));
     return OK;
 }
 
@@ -339,8 +354,8 @@ enum err sort_run(struct txn *t, struct slice key, const struct sort_options *op
     struct job j = {.txn = t, .options = options};
     enum err e = run(&j, key, out);
 
-    free(j.items);
-    buf_free(&j.bytes);
+    element_list_free(&j.items);
+    buf_free(&j.weight);
     buf_free(&j.key);
     buf_free(&j.scratch);
     return e;
@@ -348,13 +363,15 @@ enum err sort_run(struct txn *t, struct slice key, const struct sort_options *op
 
 enum err sort_store(struct txn *t, struct slice key, const struct sort_result *result)
 {
-    struct slice *elements = malloc((result->count + 1) * sizeof *elements);
+    struct buf list = {0};
+    struct slice *elements;
     enum err e;
 
-    check(elements != NULL);
+    TRY(txn_result_check(t, result->count, result->bytes.size));
+    elements = (struct slice *)(void *)buf_reserve(&list, (result->count + 1) * sizeof *elements);
     for (size_t i = 0; i < result->count; i++)
         elements[i] = sort_result_at(result, i);
     e = list_store_all(t, key, elements, result->count);
-    free(elements);
+    buf_free(&list);
     return e;
 }

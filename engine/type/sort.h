@@ -28,8 +28,9 @@ struct sort_word {
 };
 
 struct sort_result {
-    size_t count, capacity;
-    struct sort_word *words;
+    size_t count;
+    struct sort_word *words; /* they lie in word_bytes */
+    struct buf word_bytes;
     struct buf bytes;
 };
 

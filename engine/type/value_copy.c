@@ -4,6 +4,7 @@
 #include "engine/type/value_copy.h"
 
 #include "base/check.h"
+#include "engine/set/bounds.h"
 #include "engine/set/txn.h"
 #include "engine/type/type.h"
 
@@ -11,16 +12,17 @@ enum err value_warm(struct txn *t, struct obj *o)
 {
     struct value_part part = {0};
     struct value_walk w;
+    uint64_t count = 0, bytes = 0;
     enum err e;
 
-    if (o->form != OBJ_BIG || txn_has_changes(t))
+    if (o->form != OBJ_BIG)
         return OK;
     TRY(value_walk_object(t, o, &w));
     w.any_order = true;
-    while ((e = value_next(&w, &part)) == OK)
-        continue;
+    for (; (e = value_next(&w, &part)) == OK; count++)
+        bytes += part.name.size + part.value.size;
     value_walk_end(&w);
-    return e == ERR_NOT_FOUND ? OK : e;
+    return e == ERR_NOT_FOUND ? txn_result_check(t, count, bytes) : e;
 }
 
 enum err value_copy(struct txn *t, struct obj *from, struct obj *to)

@@ -17,6 +17,7 @@
 
 #include "base/check.h"
 #include "base/num.h"
+#include "engine/set/bounds.h"
 #include "engine/type/effect_run.h"
 #include "engine/type/element_walk.h"
 #include "engine/type/zset_ends.h"
@@ -257,22 +258,19 @@ double zset_list_score(const struct element_list *l, size_t i)
     return score;
 }
 
-/* a and b may lie outside the list while it is sorted. */
-static int by_score(const void *a, const void *b, void *bytes)
+static int by_score(const struct element_pair *a, const struct element_pair *b, const void *context)
 {
-    const struct element_place *x = a, *y = b;
-    const uint8_t *base = bytes;
-    double score_x, score_y;
+    double score_a, score_b;
 
-    memcpy(&score_x, base + x->at + x->name_size, sizeof score_x);
-    memcpy(&score_y, base + y->at + y->name_size, sizeof score_y);
-    return zset_order(score_x, slice_of(base + x->at, x->name_size), score_y, slice_of(base + y->at, y->name_size));
+    (void)context;
+    memcpy(&score_a, a->value.data, sizeof score_a);
+    memcpy(&score_b, b->value.data, sizeof score_b);
+    return zset_order(score_a, a->name, score_b, b->name);
 }
 
 void zset_list_sort(struct element_list *l)
 {
-    if (l->count > 1)
-        qsort_r(l->places, l->count, sizeof *l->places, by_score, l->bytes.data);
+    element_list_sort(l, by_score, NULL);
 }
 
 /* An empty sorted set becomes these pairs; they are distinct and sorted, so nothing needs to be looked up. */
@@ -339,8 +337,10 @@ enum err zset_store(struct txn *t, struct slice key, const struct element_list *
     struct effect_run run;
     char text[NUM_TEXT_MAX];
     struct obj *o;
-    enum err e = txn_write(t, key, OBJ_ANY, &o);
+    enum err e;
 
+    TRY(txn_result_check(t, pairs->count, pairs->bytes.size));
+    e = txn_write(t, key, OBJ_ANY, &o);
     if (e == OK)
         txn_delete(t, o);
     else if (e != ERR_NOT_FOUND)

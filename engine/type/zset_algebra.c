@@ -1,15 +1,14 @@
 /*
- * zset_algebra.c - the smallest set is walked and the others are probed, or all are walked into memory.
+ * zset_algebra.c - the smallest set is walked and the others are probed, or all are walked into a tally.
  */
 #include "engine/type/zset_algebra.h"
 
 #include <math.h>
 #include <stdlib.h>
 
-#include "base/check.h"
 #include "engine/type/element_walk.h"
-#include "engine/type/name_set.h"
 #include "engine/type/sets.h"
+#include "engine/type/tally.h"
 #include "engine/type/zset.h"
 
 enum err zset_operands_find(struct txn *t, const struct slice *keys, size_t count, struct zset_operand *operands)
@@ -85,6 +84,12 @@ static double weighted(double score, const struct zset_operand *operand, enum zs
     return aggregate == ZSET_COUNT ? operand->weight : score * operand->weight;
 }
 
+static enum err pair_add(struct element_list *out, struct slice member, double score)
+{
+    zset_list_add(out, member, score);
+    return element_list_check(out);
+}
+
 static double combine(double a, double b, enum zset_aggregate aggregate)
 {
     switch (aggregate) {
@@ -138,8 +143,8 @@ static enum err intersect(struct txn *t, struct zset_operand *operands, size_t c
         if (e != OK)
             goto out;
         n++;
-        if (out != NULL)
-            zset_list_add(out, w.name, score);
+        if (out != NULL && (e = pair_add(out, w.name, score)) != OK)
+            goto out;
     }
     *result = n;
     e = e == ERR_NOT_FOUND ? OK : e;
@@ -166,28 +171,13 @@ enum err zset_intersect_count(struct txn *t, struct zset_operand *operands, size
 
 /* ---- Union ---- */
 
-/* Members met so far, each with its score at the same place. */
-struct accumulated {
-    struct name_set names;
-    double *scores;
-    size_t capacity;
-};
-
-static void accumulate(struct accumulated *a, struct slice member, double score, enum zset_aggregate aggregate)
+static double combine_in_tally(double so_far, double score, const void *aggregate)
 {
-    bool added;
-    size_t at = name_set_put(&a->names, member, &added);
-
-    if (at >= a->capacity) {
-        a->capacity = a->capacity != 0 ? a->capacity * 2 : 64;
-        a->scores = realloc(a->scores, a->capacity * sizeof *a->scores);
-        check(a->scores != NULL);
-    }
-    a->scores[at] = added ? score : combine(a->scores[at], score, aggregate);
+    return combine(so_far, score, *(const enum zset_aggregate *)aggregate);
 }
 
-static enum err accumulate_all(struct txn *t, const struct zset_operand *s, enum zset_aggregate aggregate,
-                               struct accumulated *a)
+/* Adds the operand's members to the tally with their weighted scores, or removes them from it. */
+static enum err tally_operand(struct txn *t, const struct zset_operand *s, enum zset_aggregate aggregate, bool add, struct tally *y)
 {
     struct element_walk w;
     enum err e;
@@ -195,44 +185,48 @@ static enum err accumulate_all(struct txn *t, const struct zset_operand *s, enum
     if (s->o == NULL)
         return OK;
     TRY(element_walk_begin(t, s->o, &w));
-    while ((e = element_walk_next(&w)) == OK)
-        accumulate(a, w.name, number_or_zero(weighted(score_at(&w), s, aggregate)), aggregate);
+    while ((e = element_walk_next(&w)) == OK) {
+        e = add ? tally_add(y, w.name, number_or_zero(weighted(score_at(&w), s, aggregate))) : tally_remove(y, w.name);
+        if (e != OK)
+            break;
+    }
     element_walk_end(&w);
     return e == ERR_NOT_FOUND ? OK : e;
+}
+
+/* The first operand, with the others added to it or removed from it. */
+static enum err merge(struct txn *t, const struct zset_operand *operands, size_t count, enum zset_aggregate aggregate, bool add,
+                      struct element_list *out)
+{
+    struct tally y;
+    enum err e = OK;
+
+    tally_init(&y, t, combine_in_tally, &aggregate);
+    for (size_t i = 0; i < count && e == OK; i++)
+        e = tally_operand(t, &operands[i], aggregate, add || i == 0, &y);
+    if (e == OK)
+        e = tally_finish(&y, true, out);
+    tally_fini(&y);
+    return e;
 }
 
 enum err zset_unite(struct txn *t, struct zset_operand *operands, size_t count, enum zset_aggregate aggregate,
                     struct element_list *out)
 {
-    struct accumulated a = {0};
-    enum err e = OK;
-
     if (elements_too_many(t, elements_of(operands, count)))
         return ERR_COLD;
     order_by_size(operands, count);
-    for (size_t i = 0; i < count && e == OK; i++)
-        e = accumulate_all(t, &operands[i], aggregate, &a);
-    for (size_t i = 0; i < a.names.length && e == OK; i++) {
-        struct slice member;
-
-        if (name_set_at(&a.names, i, &member))
-            zset_list_add(out, member, a.scores[i]);
-    }
-    name_set_free(&a.names);
-    free(a.scores);
-    if (e == OK)
-        zset_list_sort(out);
-    return e;
+    TRY(merge(t, operands, count, aggregate, true, out));
+    zset_list_sort(out);
+    return OK;
 }
 
 /* ---- Difference ---- */
 
-/* Whether any of the others has the member: looked up in each, or (taken not NULL) in what was collected from them. */
-static enum err in_others(struct txn *t, const struct zset_operand *others, size_t count, const struct name_set *taken,
-                          struct slice member, bool *in)
+static enum err in_others(struct txn *t, const struct zset_operand *others, size_t count, struct slice member, bool *in)
 {
-    *in = taken != NULL && name_set_has(taken, member);
-    for (size_t i = 0; i < count && taken == NULL && !*in; i++) {
+    *in = false;
+    for (size_t i = 0; i < count && !*in; i++) {
         double score;
         enum err e = others[i].o != NULL ? score_in(t, others[i].o, member, &score) : ERR_NOT_FOUND;
 
@@ -243,26 +237,7 @@ static enum err in_others(struct txn *t, const struct zset_operand *others, size
     return OK;
 }
 
-static enum err collect_names(struct txn *t, const struct zset_operand *others, size_t count, struct name_set *names)
-{
-    for (size_t i = 0; i < count; i++) {
-        struct element_walk w;
-        enum err e;
-
-        if (others[i].o == NULL)
-            continue;
-        TRY(element_walk_begin(t, others[i].o, &w));
-        while ((e = element_walk_next(&w)) == OK)
-            name_set_add(names, w.name);
-        element_walk_end(&w);
-        if (e != ERR_NOT_FOUND)
-            return e;
-    }
-    return OK;
-}
-
-static enum err keep_rest(struct txn *t, struct zset_operand *operands, size_t count, const struct name_set *taken,
-                          struct element_list *out)
+static enum err subtract_by_probing(struct txn *t, struct zset_operand *operands, size_t count, struct element_list *out)
 {
     struct element_walk w;
     enum err e;
@@ -271,10 +246,10 @@ static enum err keep_rest(struct txn *t, struct zset_operand *operands, size_t c
     while ((e = element_walk_next(&w)) == OK) {
         bool in;
 
-        if ((e = in_others(t, operands + 1, count - 1, taken, w.name, &in)) != OK)
+        if ((e = in_others(t, operands + 1, count - 1, w.name, &in)) != OK)
             break;
-        if (!in)
-            zset_list_add(out, w.name, score_at(&w));
+        if (!in && (e = pair_add(out, w.name, score_at(&w))) != OK)
+            break;
     }
     element_walk_end(&w);
     return e == ERR_NOT_FOUND ? OK : e;
@@ -283,9 +258,6 @@ static enum err keep_rest(struct txn *t, struct zset_operand *operands, size_t c
 enum err zset_subtract(struct txn *t, struct zset_operand *operands, size_t count, struct element_list *out)
 {
     uint64_t others = elements_of(operands + 1, count - 1), present = 0;
-    struct name_set taken = {0};
-    bool probe;
-    enum err e = OK;
 
     if (operands[0].o == NULL)
         return OK;
@@ -296,13 +268,10 @@ enum err zset_subtract(struct txn *t, struct zset_operand *operands, size_t coun
     }
     if (elements_too_many(t, size_of(&operands[0]) + others))
         return ERR_COLD;
-    probe = size_of(&operands[0]) * present <= others; /* else it is cheaper to read the others once */
-    if (!probe)
-        e = collect_names(t, operands + 1, count - 1, &taken);
-    if (e == OK)
-        e = keep_rest(t, operands, count, probe ? NULL : &taken, out);
-    name_set_free(&taken);
-    if (e == OK)
-        zset_list_sort(out);
-    return e;
+    if (size_of(&operands[0]) * present <= others) /* else it is cheaper to read the others once */
+        TRY(subtract_by_probing(t, operands, count, out));
+    else
+        TRY(merge(t, operands, count, ZSET_SUM, false, out));
+    zset_list_sort(out);
+    return OK;
 }

@@ -165,30 +165,27 @@ static enum err spop(struct call *c) /* SPOP key [count] */
 
 static enum err algebra(struct call *c, enum set_operation operation)
 {
-    struct name_set result = {0};
-    struct slice member;
+    struct element_list result = {0};
     enum err e = set_algebra(c->txn, operation, c->argv + 1, c->argc - 1, 0, &result);
 
     if (e == OK) {
         (void)reply_set(c, result.count);
-        for (size_t i = 0; i < result.length; i++)
-            if (name_set_at(&result, i, &member))
-                (void)reply_bulk(c, member);
+        reply_names(c, &result);
     }
-    name_set_free(&result);
+    element_list_free(&result);
     return e;
 }
 
 static enum err algebra_store(struct call *c, enum set_operation operation)
 {
-    struct name_set result = {0};
+    struct element_list result = {0};
     enum err e = set_algebra(c->txn, operation, c->argv + 2, c->argc - 2, 0, &result);
 
     if (e == OK)
         e = sets_store(c->txn, c->argv[1], &result);
     if (e == OK)
         (void)reply_int(c, (int64_t)result.count);
-    name_set_free(&result);
+    element_list_free(&result);
     return e;
 }
 

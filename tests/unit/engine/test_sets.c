@@ -158,13 +158,21 @@ static bool expected(const struct model *m, enum set_operation operation, const 
     return in;
 }
 
+static bool is_listed(const struct element_list *l, struct slice name)
+{
+    for (size_t i = 0; i < l->count; i++)
+        if (slice_equal(element_list_name(l, i), name))
+            return true;
+    return false;
+}
+
 static void check_algebra(const struct model *m, struct rng *rng)
 {
     for (int operation = SET_INTERSECT; operation <= SET_SUBTRACT; operation++) {
         size_t count = 1 + rng_below(rng, 4), want = 0;
         struct slice names[4];
         int operands[4];
-        struct name_set out = {0};
+        struct element_list out = {0};
         struct txn *t;
         uint64_t n;
 
@@ -179,7 +187,7 @@ static void check_algebra(const struct model *m, struct rng *rng)
             bool in = expected(m, (enum set_operation)operation, operands, count, i);
 
             snprintf(member, sizeof member, "m%zu", i);
-            ck_assert_int_eq(name_set_has(&out, S(member)), in);
+            ck_assert_int_eq(is_listed(&out, S(member)), in);
             want += in;
         }
         ck_assert_uint_eq(out.count, want);
@@ -189,7 +197,7 @@ static void check_algebra(const struct model *m, struct rng *rng)
             ck_assert_int_eq(set_algebra_count(t, names, count, 3, &n), OK);
             ck_assert_uint_eq(n, want < 3 ? want : 3);
         }
-        name_set_free(&out);
+        element_list_free(&out);
         harness_end(h);
     }
 }
@@ -379,14 +387,14 @@ static uint64_t store(const char *key, enum set_operation operation, const char 
 {
     struct slice names[2] = {S(a), S(b)};
     struct txn *t = harness_begin(h, key, a, b, NULL);
-    struct name_set out = {0};
+    struct element_list out = {0};
     uint64_t n;
 
     ck_assert_int_eq(set_algebra(t, operation, names, 2, 0, &out), OK);
     ck_assert_int_eq(sets_store(t, S(key), &out), OK);
     harness_end(h);
     n = out.count;
-    name_set_free(&out);
+    element_list_free(&out);
     return n;
 }
 
@@ -491,7 +499,7 @@ END_TEST
 START_TEST(sets__a_long_walk_is_left_to_a_thread_that_may_wait)
 {
     struct slice names[2] = {S("a"), S("b")};
-    struct name_set out = {0};
+    struct element_list out = {0};
     struct element_walk w;
     struct txn *t;
     struct obj *o;
@@ -510,7 +518,7 @@ START_TEST(sets__a_long_walk_is_left_to_a_thread_that_may_wait)
     ck_assert_int_eq(set_algebra(t, SET_UNITE, names, 2, 0, &out), OK);
     ck_assert_uint_eq(out.count, ELEMENTS_QUICK + 1);
     harness_end(h);
-    name_set_free(&out);
+    element_list_free(&out);
 }
 END_TEST
 
@@ -518,7 +526,7 @@ START_TEST(sets__algebra_refuses_other_types_even_when_a_set_is_absent)
 {
     struct slice names[2] = {S("none"), S("s")};
     struct txn *t = harness_begin(h, "s", NULL);
-    struct name_set out = {0};
+    struct element_list out = {0};
     struct obj *o = txn_write(t, S("s"), OBJ_ANY, &o) == ERR_NOT_FOUND ? txn_create(t, S("s"), OBJ_STRING) : NULL;
 
     obj_value_set(o, S("x"));
@@ -528,7 +536,7 @@ START_TEST(sets__algebra_refuses_other_types_even_when_a_set_is_absent)
     ck_assert_int_eq(set_algebra(t, SET_INTERSECT, names, 2, 0, &out), ERR_WRONG_TYPE);
     ck_assert_int_eq(set_algebra(t, SET_UNITE, names, 2, 0, &out), ERR_WRONG_TYPE);
     harness_end(h);
-    name_set_free(&out);
+    element_list_free(&out);
 }
 END_TEST
 
