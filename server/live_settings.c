@@ -95,12 +95,14 @@ static void budget_objects(struct node *n)
 {
     struct memory_use use = {.cache_unused = store_cache_unused(node_store(n)), .unread = clients_unread_bytes(node_clients(n))};
     struct set_figures set;
+    uint64_t held;
     int64_t excess;
 
     set_figures(node_set(n), &set);
-    excess = memory_excess(n, set.bytes);
+    held = set.bytes + set.index_bytes;
+    excess = memory_excess(n, held);
     if (excess != INT64_MIN)
-        use.objects_max = (int64_t)set.bytes > excess ? (uint64_t)((int64_t)set.bytes - excess) : 1;
+        use.objects_max = (int64_t)held > excess ? (uint64_t)((int64_t)held - excess) : 1;
     set_budget(node_set(n), memory_split_objects(node_objects_share(n), &use));
 }
 

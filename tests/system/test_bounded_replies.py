@@ -123,10 +123,11 @@ def _() -> None:
 @test("a script that reads more than its memory holds gets an error that says so", seconds=SECONDS)
 def _() -> None:
     with Watched() as server, server.client() as c:
-        fill(c, "list", "k")
+        count = max(COUNT, 18000)                             # a script may use at least 64 MB
+        fill(c, "list", "k", range(count))
         kind, text = c.command("EVAL", "local all = redis.call('LRANGE', KEYS[1], 0, -1) return redis.call('DEL', KEYS[1])", 1, "k")
         true(kind == "-" and b"does not fit into" in text, f"{kind} {text!r}")
-        equal(c.must("LLEN", "k"), COUNT)
+        equal(c.must("LLEN", "k"), count)
         server.check_peak("the script")
         c.send("EVAL", "return redis.call('LRANGE', KEYS[1], 0, 9)", 1, "k")
         equal(list(elements_in(c)), [element(i) for i in range(10)])

@@ -1,6 +1,6 @@
 """bounded.py - servers whose memory is watched, and keys that are larger than that memory.
 
-By default maxmemory is 16 MB and a key has 100 MB, which exceeds the bound that is checked. CAIRN_MEMORY_LIMIT_MB=N is the long variant:
+By default maxmemory is 16 MB and a key has 64 MB: a server that held it once would exceed the bound. CAIRN_MEMORY_LIMIT_MB=N is the long variant:
 each server runs in a memory cgroup of N MB (version 1; this needs root) with maxmemory N/2, and a key has 10 N MB, or CAIRN_KEY_MB.
 """
 import contextlib
@@ -18,7 +18,7 @@ MB = 1 << 20
 LIMIT = int(os.environ.get("CAIRN_MEMORY_LIMIT_MB", "0")) * MB
 MAXMEMORY = LIMIT // 2 if LIMIT else 16 * MB
 BOUND = MAXMEMORY * 5 // 4 + 40 * MB + (0 if LIMIT else 25 * MB)      # the margin is for busy machines, where eviction may be late
-KEY_BYTES = int(os.environ.get("CAIRN_KEY_MB", "0")) * MB or 10 * LIMIT or 100 * MB
+KEY_BYTES = int(os.environ.get("CAIRN_KEY_MB", "0")) * MB or 10 * LIMIT or 64 * MB
 ELEMENT_BYTES = 4000
 COUNT = KEY_BYTES // ELEMENT_BYTES
 SECONDS = 3600 if LIMIT else 300

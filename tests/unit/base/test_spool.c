@@ -1,0 +1,124 @@
+/*
+ * test_spool.c - buffers beyond the budget move to files, and keep their bytes.
+ */
+#include "base/spool.h"
+#include "tests/unit/suite.h"
+
+#include <stdio.h>
+#include <stdlib.h>
+#include <unistd.h>
+
+enum { MB = 1 << 20, BUDGET = 4 * MB };
+
+static char dir[64];
+
+static void setup(void)
+{
+    (void)snprintf(dir, sizeof dir, "/tmp/cairn-spool-XXXXXX");
+    ck_assert_ptr_nonnull(mkdtemp(dir));
+    ck_assert_int_eq(spool_open(dir), OK);
+    spool_set_budget(BUDGET);
+    spool_set_reserve(0);
+}
+
+/* The directory must be empty: the files have no names. */
+static void teardown(void)
+{
+    spool_close();
+    ck_assert_uint_eq(spool_figures().memory_bytes, 0);
+    ck_assert_uint_eq(spool_figures().file_bytes, 0);
+    ck_assert_int_eq(rmdir(dir), 0);
+}
+
+/* Each eight bytes hold their own offset. */
+static void fill_to(struct buf *b, size_t size)
+{
+    for (uint64_t at = b->size; at < size; at += sizeof at)
+        buf_append(b, &at, sizeof at);
+}
+
+static bool holds_from(const struct buf *b, uint64_t first)
+{
+    for (uint64_t at = 0; at < b->size; at += sizeof at)
+        if (memcmp(b->data + at, &(uint64_t){first + at}, sizeof at) != 0)
+            return false;
+    return true;
+}
+
+START_TEST(spool__a_buffer_beyond_the_budget_moves_to_a_file_with_its_bytes)
+{
+    struct buf b = {0};
+
+    fill_to(&b, (size_t)2 * MB);
+    ck_assert(!buf_is_spooled(&b));
+    fill_to(&b, (size_t)20 * MB);
+    ck_assert(buf_is_spooled(&b) && !b.starved && holds_from(&b, 0));
+    ck_assert_uint_eq(spool_figures().memory_bytes, 0);
+    ck_assert_uint_ge(spool_figures().file_bytes, b.size);
+    buf_free(&b);
+}
+END_TEST
+
+START_TEST(spool__buffers_share_the_budget)
+{
+    struct buf all[8] = {{0}};
+
+    for (size_t i = 0; i < 8; i++)
+        fill_to(&all[i], (size_t)2 * MB);
+    ck_assert(!buf_is_spooled(&all[0]) && buf_is_spooled(&all[7]));
+    ck_assert_uint_le(spool_figures().memory_bytes, BUDGET);
+    for (size_t i = 0; i < 8; i++) {
+        ck_assert(holds_from(&all[i], 0));
+        buf_reset(&all[i]);
+    }
+}
+END_TEST
+
+START_TEST(spool__a_small_rest_returns_to_memory)
+{
+    struct buf b = {0};
+
+    fill_to(&b, (size_t)8 * MB);
+    buf_consume(&b, (size_t)8 * MB - 800);
+    ck_assert(!buf_is_spooled(&b) && b.size == 800 && holds_from(&b, (uint64_t)8 * MB - 800));
+    buf_free(&b);
+}
+END_TEST
+
+START_TEST(spool__without_disk_space_a_buffer_is_starved_but_loses_nothing)
+{
+    struct buf b = {0};
+
+    fill_to(&b, (size_t)8 * MB);
+    spool_set_reserve(UINT64_MAX);
+    ck_assert(!spool_disk_has(1));
+    fill_to(&b, (size_t)16 * MB);
+    ck_assert(b.starved && !buf_is_spooled(&b) && holds_from(&b, 0));
+    buf_free(&b);
+}
+END_TEST
+
+START_TEST(spool__a_resident_buffer_stays_in_memory)
+{
+    struct buf b = {0};
+
+    (void)buf_reserve_resident(&b, (size_t)8 * MB);
+    fill_to(&b, (size_t)8 * MB);
+    ck_assert(!buf_is_spooled(&b));
+    buf_free(&b);
+}
+END_TEST
+
+int main(void)
+{
+    TCase *tests = tcase_create("spool");
+
+    tcase_set_timeout(tests, 120);
+    tcase_add_checked_fixture(tests, setup, teardown);
+    tcase_add_test(tests, spool__a_buffer_beyond_the_budget_moves_to_a_file_with_its_bytes);
+    tcase_add_test(tests, spool__buffers_share_the_budget);
+    tcase_add_test(tests, spool__a_small_rest_returns_to_memory);
+    tcase_add_test(tests, spool__without_disk_space_a_buffer_is_starved_but_loses_nothing);
+    tcase_add_test(tests, spool__a_resident_buffer_stays_in_memory);
+    return suite_run("spool", tests);
+}
