@@ -32,7 +32,6 @@ static size_t capacity_for(const struct buf *b, size_t more)
 
 static void reallocate(struct buf *b, size_t capacity)
 {
-    check(b->place == BUF_PLAIN);
     b->data = realloc(b->data, capacity);
     check(b->data != NULL);
     b->capacity = capacity;
@@ -50,9 +49,9 @@ void buf_grow(struct buf *b, size_t more)
 
 uint8_t *buf_reserve_resident(struct buf *b, size_t more)
 {
-    if (b->capacity - b->size < more)
+    if (b->capacity - b->size < more && b->place == BUF_PLAIN)
         reallocate(b, capacity_for(b, more));
-    return b->data + b->size;
+    return buf_reserve(b, more);
 }
 
 uint8_t *buf_reserve_pages(struct buf *b, size_t more)

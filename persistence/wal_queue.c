@@ -7,9 +7,12 @@
 
 #include <stdlib.h>
 
+enum { RESIDENT_BYTES_MAX = 4 << 20 };
+
 uint8_t *wal_queue_add(struct wal_queue *q, size_t size)
 {
-    uint8_t *at = buf_reserve_resident(&q->bytes, size);
+    /* Writes keep the queue short, but the table of effects of a single frame may have any size. */
+    uint8_t *at = size < RESIDENT_BYTES_MAX ? buf_reserve_resident(&q->bytes, size) : buf_reserve(&q->bytes, size);
 
     q->bytes.size += size;
     q->size += size;
@@ -56,7 +59,7 @@ void wal_queue_clear(struct wal_queue *q, size_t keep)
     q->large_count = 0;
     if (q->bytes.capacity > keep)
         buf_free(&q->bytes);
-    buf_clear(&q->bytes);
+    buf_reset(&q->bytes);
     q->size = 0;
 }
 

@@ -82,12 +82,16 @@ static int64_t memory_excess(struct node *n, uint64_t objects)
 
     if (objects < node_objects_share(n) / 4 && spool_figures().file_bytes == 0)
         return INT64_MIN;
-    memory_figures(n, &f);
-    if (!f.exact)
+    if (!memory_allocator_figures(&f))
         return INT64_MIN;
     if (f.resident_allocator > ceiling)
         (void)memory_release();
     return (int64_t)(f.active < f.resident ? f.active : f.resident) - (int64_t)ceiling; /* pages that were never written take no memory */
+}
+
+void settings_loading_tick(struct node *n)
+{
+    (void)memory_excess(n, node_objects_share(n));
 }
 
 /* Objects make way for the other users of memory: an evicted object can be read from the store again. */

@@ -14,6 +14,7 @@
 #include "server/conf/config.h"
 #include "server/http/http.h"
 #include "server/lifecycle.h"
+#include "server/live_settings.h"
 #include "server/migration/move.h"
 #include "server/net/loop.h"
 #include "server/node/node_priv.h"
@@ -92,8 +93,10 @@ static void on_tick(uv_timer_t *timer)
     struct node *n = m->node;
     msec_t now_ms = clock_steady_ms();
 
-    if (node_loading(n, NULL)) /* the rooms that tick may use the log */
+    if (node_loading(n, NULL)) { /* the rooms that tick may use the log */
+        settings_loading_tick(n);
         return;
+    }
     ports_tick(m->ports);
     for (size_t i = 0; i < n->ticks && !atomic_load(&n->ticks_paused); i++)
         n->tick[i].tick(n->tick[i].context, now_ms);

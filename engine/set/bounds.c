@@ -12,11 +12,10 @@
 #include <inttypes.h>
 
 enum {
-    WORK_PART = 8, /* of the memory for objects */
-    WORK_BYTES_MIN = 2 << 20,
-    ELEMENT_TEXT_BYTES = 64,      /* the most that an effect needs for an element, beside its name and value */
-    DISK_CHECK_BYTES = 16 << 20,  /* a smaller result fits into the disk's reserve */
-    DISK_COPIES = 3,              /* of a result: spooled effects, the log, the rows */
+    WORK_PART = 8,               /* of the memory for objects */
+    ELEMENT_TEXT_BYTES = 64,     /* the most that an effect needs for an element, beside its name and value */
+    DISK_CHECK_BYTES = 16 << 20, /* a smaller result fits into the disk's reserve */
+    DISK_COPIES = 3,             /* of a result: spooled effects, the log, the rows */
 };
 
 /* A frame holds less than 4 GiB. The margin is for the other effects of the command. */
@@ -26,7 +25,7 @@ size_t txn_work_bytes(const struct txn *t)
 {
     uint64_t part = atomic_load_explicit(&t->set->budget_bytes, memory_order_relaxed) / WORK_PART;
 
-    return part > WORK_BYTES_MIN ? part : WORK_BYTES_MIN;
+    return part > TXN_WORK_BYTES_MIN ? part : TXN_WORK_BYTES_MIN;
 }
 
 /* ---- Reading ---- */
@@ -34,7 +33,7 @@ size_t txn_work_bytes(const struct txn *t)
 bool bounds_may_keep(struct txn *t, size_t bytes)
 {
     t->loaded_bytes += bytes;
-    return t->loaded_bytes <= WORK_BYTES_MIN || t->loaded_bytes <= txn_work_bytes(t);
+    return t->loaded_bytes <= TXN_WORK_BYTES_MIN || t->loaded_bytes <= txn_work_bytes(t);
 }
 
 void bounds_loaded(struct txn *t, struct obj *o)
@@ -72,4 +71,14 @@ enum err txn_result_check(const struct txn *t, uint64_t count, uint64_t bytes)
         return err_set(ERR_INVALID, "storing the result needs about %" PRIu64 " MB of free disk space beside disk-free-min",
                        DISK_COPIES * text >> 20);
     return OK;
+}
+
+bool txn_loose_is_full(const struct txn *t)
+{
+    return t->slot_count == 0 && t->changed_bytes > txn_work_bytes(t);
+}
+
+uint64_t set_early_writes(struct set *s)
+{
+    return atomic_load(&s->early_writes);
 }

@@ -6,6 +6,8 @@
 
 #include "engine/set/txn.h"
 
+enum { TXN_WORK_BYTES_MIN = 2 << 20 };
+
 /* How much memory a command may use for one purpose, such as a hash table of its result. */
 size_t txn_work_bytes(const struct txn *t);
 
@@ -20,5 +22,24 @@ void txn_release_loaded(struct txn *t);
  * its effects would not fit into one frame of the log, or the disk has no room for it. Replay and replicas refuse nothing.
  */
 enum err txn_result_check(const struct txn *t, uint64_t count, uint64_t bytes) WARN_UNUSED;
+
+/*
+ * Lets the changed elements of o go to the store if the transaction has changed too many for the memory. No walk over o may be open, and
+ * nothing borrowed from its elements may be used afterwards. Only streams need this call: for other types every change includes it.
+ */
+void txn_write_early(struct txn *t, struct obj *o);
+
+/*
+ * A string that is large by the first function should not pass through the memtable. The second writes all chunks of such a string, which
+ * txn_make_big has just given an id. False: that failed, and the caller writes them as those of a shorter string.
+ */
+bool txn_string_is_large(const struct txn *t, uint64_t bytes);
+bool txn_string_write_early(struct txn *t, struct obj *o, struct slice value);
+
+/* Whether the loose object that t builds (txn_loose) has outgrown the memory. Such a value must be built in its key's place instead. */
+bool txn_loose_is_full(const struct txn *t);
+
+/* How often elements were written to the store before their commit (early.c). */
+uint64_t set_early_writes(struct set *s);
 
 #endif

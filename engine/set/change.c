@@ -23,11 +23,9 @@ struct touched *touch_record(struct txn *t, struct obj *o)
             entry = &t->touched[i];
             goto found;
         }
-    if (t->touched_count == t->touched_capacity) {
-        t->touched_capacity = t->touched_capacity != 0 ? t->touched_capacity * 2 : 16;
-        t->touched = realloc(t->touched, t->touched_capacity * sizeof *t->touched);
-        check(t->touched != NULL);
-    }
+    t->touched_bytes.size = t->touched_count * sizeof *t->touched;
+    (void)buf_reserve(&t->touched_bytes, sizeof *t->touched);
+    t->touched = (struct touched *)(void *)t->touched_bytes.data;
     entry = &t->touched[t->touched_count++];
     *entry = (struct touched){.o = o, .space = set_space(t->set, o->db), .effect = EFFECT_NONE, .slot = o->slot, .db = o->db};
 found:

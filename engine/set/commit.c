@@ -10,6 +10,7 @@
 
 #include "base/check.h"
 #include "base/words.h"
+#include "engine/set/bounds.h"
 #include "engine/set/rename_priv.h"
 
 #include <stdio.h>
@@ -23,11 +24,9 @@ static struct journal_effect *effect_add(struct txn *t, size_t bytes)
 {
     struct journal_effect *e;
 
-    if (t->effect_count == t->effect_capacity) {
-        t->effect_capacity = t->effect_capacity != 0 ? t->effect_capacity * 2 : 16;
-        t->effects = realloc(t->effects, t->effect_capacity * sizeof *t->effects);
-        check(t->effects != NULL);
-    }
+    t->effect_bytes.size = t->effect_count * sizeof *t->effects;
+    (void)buf_reserve(&t->effect_bytes, sizeof *t->effects);
+    t->effects = (struct journal_effect *)(void *)t->effect_bytes.data;
     e = &t->effects[t->effect_count++];
     *e = (struct journal_effect){.bytes = (uint32_t)bytes, .slot = SLOT_NODE, .kind = JOURNAL_MARK};
     return e;
@@ -121,6 +120,8 @@ void txn_command_end(struct txn *t, struct slice raw, const struct slice *words,
         events_command(t);
     if (t->slot_count == 1 && t->space != NULL && !t->options.follow)
         t->space->slots[t->slots[0]].commands++;
+    if (__builtin_expect(t->changed_bytes >= t->early_at_bytes, 0) && t->touched_count > 0)
+        txn_write_early(t, t->touched[t->touched_count - 1].o);
     t->command_changed = false;
     t->command_effects = 0;
 }
@@ -273,6 +274,8 @@ void txn_stamp(struct txn *t, const struct stamp *where)
             at = lsn;
         }
         entry->o->last_change = at;
+        if (obj_elements(entry->o) != NULL)
+            obj_elements(entry->o)->rows = ROWS_NAMED;
         if (entry->keys != 0 || entry->expires != 0)
             if (slot->counts_since == 0 && !t->options.replay)
                 slot->counts_since = at;

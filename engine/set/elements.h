@@ -52,6 +52,13 @@ struct segment {
     uint32_t capacity, used;
 };
 
+/* What the store has under the object's id (early.c). */
+enum elements_rows {
+    ROWS_NAMED, /* rows that a record may refer to. Between transactions this is the state of every object */
+    ROWS_NONE,  /* nothing: the id was given out in the running transaction */
+    ROWS_EARLY, /* rows that the running transaction has written early, and a garbage row */
+};
+
 struct elements {
     struct segment *segments; /* linear hashing: the table grows by one segment at a time */
     uint32_t segment_count, segment_capacity, segment_mask, hand;
@@ -66,6 +73,7 @@ struct elements {
     bool too_long;            /* fetching all elements was given up, because they take too much memory */
     bool orphan;              /* the object is gone; whoever settles frees this */
     bool flying;              /* changes are with the writer, not settled */
+    uint8_t rows;             /* enum elements_rows */
     uint8_t crowding;         /* of the rows in the store, for random draws (draw.h) */
     uint64_t rank_cost;       /* of the ranks that the store was asked for, in rows read */
     uint64_t draw_cost;       /* of those draws, in rows read */

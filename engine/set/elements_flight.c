@@ -128,6 +128,7 @@ void elements_landed(struct elements *e)
     }
     e->change_count = 0;
     e->change_bytes = 0;
+    e->rows = ROWS_NAMED;
 }
 
 /* ---- Forgetting ---- */

@@ -166,6 +166,18 @@ void reaper_cycle(struct set *s, struct reaper *r, int64_t until_us)
     }
 }
 
+/* A transaction that writes rows early has a garbage row while it holds the slot, and removes it when it commits (early.c). */
+static void garbage_found(struct set *s, struct space *space, struct slice key, const struct row *row)
+{
+    struct store_value value = {0};
+
+    pthread_mutex_lock(&s->locks[row->slot]);
+    if (store_get(s->store, set_family(s, space), STORE_DISK_ONCE, key, &value) == OK)
+        set_garbage_add(s, &(struct garbage){space->uid, row->slot, row->id});
+    store_value_free(&value);
+    pthread_mutex_unlock(&s->locks[row->slot]);
+}
+
 /* One walk over the store that looks at the garbage rows of each slot, and passes over slots that have nothing. */
 static enum err garbage_of_space(struct set *s, struct space *space, struct cursor *c)
 {
@@ -176,7 +188,7 @@ static enum err garbage_of_space(struct set *s, struct space *space, struct curs
     cursor_first(c);
     while (e == OK && !s->stopping && cursor_valid(c) && (e = row_parse(cursor_key(c), &row)) == OK) {
         if (row.kind == ROW_GARBAGE) {
-            set_garbage_add(s, &(struct garbage){space->uid, row.slot, row.id});
+            garbage_found(s, space, cursor_key(c), &row);
             cursor_next(c);
             continue;
         }

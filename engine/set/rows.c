@@ -128,6 +128,17 @@ struct elements *elements_of(struct obj *o)
     return obj_elements(o);
 }
 
+/*
+ * After this the elements of o may have left the memory, and o may have another id. The walks of a stream go on across its changes and could
+ * not follow that, so streams say themselves when it may happen (txn_write_early).
+ */
+static void element_changed(struct txn *t, struct obj *o, size_t bytes)
+{
+    t->changed_bytes += sizeof(struct element) + bytes;
+    if (__builtin_expect(t->changed_bytes >= t->early_at_bytes, 0) && !obj_elements(o)->ordered)
+        early_look(t, o);
+}
+
 /* Memory tells, or the store, of which memory then knows; t->row is the element's row, once `row` has made it. */
 static enum err element_find(struct txn *t, struct obj *o, uint32_t hash, struct slice name, struct slice *value)
 {
@@ -272,8 +283,10 @@ enum err txn_make_big(struct txn *t, struct obj *o)
     o->form = OBJ_BIG;
     o->value_size = 0;
     obj_big_set(o, &big);
-    if (obj_rows(o->type) != OBJ_ROWS_CHUNKS)
+    if (obj_rows(o->type) != OBJ_ROWS_CHUNKS) {
         obj_elements_set(o, elements_new(o->type, true));
+        obj_elements(o)->rows = ROWS_NONE;
+    }
     if (o->type == OBJ_HASH_TIMED) /* it will be asked what is due: sorting a million fields then would keep its clients waiting */
         (void)elements_order(obj_elements(o));
     (void)touch(t, o);
@@ -296,12 +309,14 @@ void txn_element_put(struct txn *t, struct obj *o, struct slice name, struct sli
 {
     (void)touch(t, o);
     elements_put(elements_of(o), hash_of(o, name), name, value, NULL);
+    element_changed(t, o, name.size + value.size);
 }
 
 void txn_element_delete(struct txn *t, struct obj *o, struct slice name)
 {
     (void)touch(t, o);
     elements_remove(elements_of(o), hash_of(o, name), name, NULL);
+    element_changed(t, o, name.size);
 }
 
 void txn_ordered_drop(struct txn *t, struct obj *o, struct slice from, struct slice to)
@@ -329,12 +344,14 @@ void txn_member_put(struct txn *t, struct obj *o, struct slice member, double sc
 {
     (void)touch(t, o);
     elements_put(elements_of(o), hash_name(member), member, slice_of(&score, sizeof score), old);
+    element_changed(t, o, member.size);
 }
 
 void txn_member_delete(struct txn *t, struct obj *o, struct slice member, double old)
 {
     (void)touch(t, o);
     elements_remove(elements_of(o), hash_name(member), member, &old);
+    element_changed(t, o, member.size);
 }
 
 /* ---- Fields that expire ---- */
@@ -371,6 +388,7 @@ void txn_field_put(struct txn *t, struct obj *o, struct slice field, struct slic
     struct elements *e = fields_of(t, o, &old);
 
     elements_put(e, hash_name(field), field, value, old);
+    element_changed(t, o, field.size + value.size);
 }
 
 void txn_field_delete(struct txn *t, struct obj *o, struct slice field, double time)
@@ -379,6 +397,7 @@ void txn_field_delete(struct txn *t, struct obj *o, struct slice field, double t
     struct elements *e = fields_of(t, o, &old);
 
     elements_remove(e, hash_name(field), field, old);
+    element_changed(t, o, field.size);
 }
 
 /* ---- Indexed elements ---- */
@@ -406,6 +425,7 @@ void txn_index_put(struct txn *t, struct obj *o, uint64_t index, struct slice va
         (void)touch(t, o);
         hash = elements_index(index, name);
         elements_put(elements_of(o), hash, slice_of(name, sizeof name), value, NULL);
+        element_changed(t, o, sizeof name + value.size);
         return;
     }
     row_index(&t->row, o->slot, obj_big_get(o).id, index);
@@ -421,6 +441,7 @@ void txn_index_delete(struct txn *t, struct obj *o, uint64_t index)
         (void)touch(t, o);
         hash = elements_index(index, name);
         elements_remove(elements_of(o), hash, slice_of(name, sizeof name), NULL);
+        element_changed(t, o, sizeof name);
         return;
     }
     row_index(&t->row, o->slot, obj_big_get(o).id, index);
@@ -429,8 +450,7 @@ void txn_index_delete(struct txn *t, struct obj *o, uint64_t index)
 
 /* ---- Down to the store ---- */
 
-/* The newest of this transaction's changes of o that are not committed; NULL: all of o is committed. */
-static struct touched *uncommitted(struct txn *t, const struct obj *o)
+struct touched *touched_last(struct txn *t, const struct obj *o)
 {
     for (size_t i = t->touched_count; i-- > 0;)
         if (t->touched[i].o == o)
@@ -458,7 +478,7 @@ enum err rows_down(struct txn *t, struct obj *o)
         wait_landed(t->set);
     if (e->change_count == 0)
         return OK;
-    entry = uncommitted(t, o);
+    entry = touched_last(t, o);
     if (entry != NULL) {
         o->state &= ~STATE_SURE;
         entry->through = true;

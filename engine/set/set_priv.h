@@ -157,7 +157,7 @@ struct set {
     atomic_int_fast64_t bytes, dirty_bytes, objects;
     atomic_int_fast64_t dirty_grace; /* what replay left dirty: nobody waits for that to drain; 0: it has */
     atomic_uint_fast64_t hits, misses, loads, evictions, expired, drains, drained, drain_ingests, drain_batches, stalls, delayed;
-    atomic_uint_fast64_t freed_later;
+    atomic_uint_fast64_t freed_later, early_writes;
     atomic_uint_fast64_t share_bytes; /* what set_budget gave: budget_bytes, and the indexes of cold keys */
     struct {
         struct siphash secret; /* set once */
@@ -334,10 +334,11 @@ struct txn {
     size_t marks;             /* effects from txn_mark */
     unsigned listens;         /* 0: nobody does, and events holds only outputs */
     struct txn_events events;
+    struct buf touched_bytes, effect_bytes; /* hold the next two arrays, which have an entry for each effect */
     struct touched *touched;
-    size_t touched_count, touched_capacity, unbound;
+    size_t touched_count, unbound;
     struct journal_effect *effects;
-    size_t effect_count, effect_capacity, command_effects;
+    size_t effect_count, command_effects;
     struct garbage *garbage;  /* ids dropped by this transaction */
     size_t garbage_count, garbage_capacity;
     bool renames;             /* some entry of touched is renamed */
@@ -352,6 +353,8 @@ struct txn {
     size_t loaded_bytes;      /* read from the store since txn_begin: bounds.c */
     struct buf passing;       /* struct obj *: loaded beyond the bound, and in memory only while they are in use */
     size_t passing_touched;   /* touched_count when the first of them was loaded */
+    size_t changed_bytes;     /* of elements since txn_begin */
+    size_t early_at_bytes;    /* early_look is due when they reach this */
     size_t size_hint;
     int64_t bytes_delta;      /* not yet in set->bytes */
     int64_t objects_delta;
@@ -569,6 +572,7 @@ void write_through(struct txn *t, struct space *space, struct obj *o);
 void wait_landed(struct set *s);
 enum err txn_raise_format(struct txn *t, unsigned format) WARN_UNUSED; /* ERR_COLD as look-ups say it */
 
+struct touched *touched_last(struct txn *t, const struct obj *o); /* the newest uncommitted change of o; NULL: there is none */
 enum err rows_down(struct txn *t, struct obj *o); /* before a walk over the store: what memory has beyond it lands */
 struct family *family_of(struct txn *t, const struct obj *o);
 struct elements *elements_of(struct obj *o); /* of a BIG collection; made if it has none in memory */
@@ -601,6 +605,9 @@ void delta_pass_on(struct txn *t, bool now); /* what t has charged, to the set; 
 /* bounds.c */
 bool bounds_may_keep(struct txn *t, size_t bytes); /* counts what was read from the store; false: do not cache it */
 void bounds_loaded(struct txn *t, struct obj *o);  /* a look-up has loaded it */
+
+/* early.c: an element of o was changed. Writes its changed elements to the store if they are too many. */
+void early_look(struct txn *t, struct obj *o);
 
 /* sweep.c */
 void sweep_object(struct set *s, struct obj *o); /* evicts it if it is clean; its slot is locked */

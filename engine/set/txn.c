@@ -8,6 +8,7 @@
 #include "base/check.h"
 #include "base/clock.h"
 #include "base/hash.h"
+#include "engine/set/bounds.h"
 #include "engine/set/key_index.h"
 #include "engine/set/overwrite.h"
 
@@ -56,9 +57,9 @@ void txn_free(struct txn *t)
     buf_free(&t->row2);
     buf_free(&t->record);
     free(t->slots);
-    free(t->touched);
+    buf_free(&t->touched_bytes);
     events_free(t);
-    free(t->effects);
+    buf_free(&t->effect_bytes);
     free(t->garbage);
     free(t->dropped);
     free(t->frames);
@@ -80,7 +81,8 @@ void txn_start(struct txn *t, const struct txn_options *options)
     t->text.size = t->translated.size = 0;
     t->replay_lsn = 0;
     t->size_hint = t->marks = 0;
-    t->loaded_bytes = t->passing.size = 0;
+    t->loaded_bytes = t->passing.size = t->changed_bytes = 0;
+    t->early_at_bytes = TXN_WORK_BYTES_MIN;
     t->listens = 0;
     t->events.rule = NULL;
     txn_select(t, options->db);
@@ -121,6 +123,9 @@ void txn_leave(struct txn *t)
     if (__builtin_expect(t->renames, 0)) /* it did not commit */
         buf_free(&t->replaced);
     t->renames = false;
+    t->touched_count = t->unbound = 0;
+    buf_reset(&t->touched_bytes);
+    buf_reset(&t->effect_bytes);
     buf_reset(&t->text);
     buf_reset(&t->translated);
     if (__builtin_expect(t->events.count > 0, 0))

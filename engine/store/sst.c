@@ -7,7 +7,10 @@
 #include "engine/store/store_priv.h"
 
 #include "base/check.h"
+#include "engine/store/files_rocksdb.h"
 
+#include <dirent.h>
+#include <fnmatch.h>
 #include <stdlib.h>
 #include <string.h>
 #include <unistd.h>
@@ -87,10 +90,14 @@ void sst_free(struct sst *w)
 
 enum err store_ingest(struct store *s, struct family *f, const char *path)
 {
-    char *error = NULL;
-    const char *files[] = {path};
+    return store_ingest_all(s, f, &path, 1);
+}
 
-    rocksdb_ingest_external_file_cf(s->db, f->handle, files, 1, s->ingest, &error);
+enum err store_ingest_all(struct store *s, struct family *f, const char *const *paths, size_t count)
+{
+    char *error = NULL;
+
+    rocksdb_ingest_external_file_cf(s->db, f->handle, paths, count, s->ingest, &error);
     if (error == NULL)
         return OK;
     if (strstr(error, "flush") != NULL || strstr(error, "memtable") != NULL) {
@@ -98,4 +105,27 @@ enum err store_ingest(struct store *s, struct family *f, const char *path)
         return ERR_AGAIN;
     }
     return store_error(error, "ingest");
+}
+
+enum err store_flush_family(struct store *s, struct family *f)
+{
+    rocksdb_flushoptions_t *options = rocksdb_flushoptions_create();
+    char *error = NULL;
+
+    files_rocksdb_flush_at_once(options);
+    rocksdb_flush_cf(s->db, options, f->handle, &error);
+    rocksdb_flushoptions_destroy(options);
+    return store_error(error, "flush");
+}
+
+void sst_remove_unused(const char *folder)
+{
+    DIR *dir = opendir(folder);
+
+    if (dir == NULL)
+        return;
+    for (struct dirent *entry = readdir(dir); entry != NULL; entry = readdir(dir))
+        if (fnmatch("drain-*.sst", entry->d_name, 0) == 0)
+            (void)unlinkat(dirfd(dir), entry->d_name, 0);
+    closedir(dir);
 }

@@ -150,6 +150,8 @@ enum err store_open(const struct store_options *options, struct store **out)
         store_close(s);
         return e;
     }
+    if (!s->read_only)
+        sst_remove_unused(s->path);
     metadata_balance(s);
     *out = s;
     return OK;

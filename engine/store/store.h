@@ -179,6 +179,12 @@ void sst_free(struct sst *w);
 
 /* Moves the file in; durable when it returns. ERR_AGAIN if it overlaps a memtable (flush first). */
 enum err store_ingest(struct store *s, struct family *f, const char *path) WARN_UNUSED;
+/* The same for several files that do not overlap each other: all of them, or none. */
+enum err store_ingest_all(struct store *s, struct family *f, const char *const *paths, size_t count) WARN_UNUSED;
+/* Flushes one family's memtable and waits for the file. The caller's log must be synced through everything in it. */
+enum err store_flush_family(struct store *s, struct family *f) WARN_UNUSED;
+/* Removes the files named drain-*.sst that a crash has left before their ingest. */
+void sst_remove_unused(const char *folder);
 const char *store_path(const struct store *s);
 
 /* ---- Durability ---- */

@@ -6,7 +6,7 @@
 #include <math.h>
 #include <stdlib.h>
 
-#include "base/check.h"
+#include "engine/type/element_list.h"
 #include "engine/type/zset.h"
 #include "engine/type/zset_range.h"
 
@@ -176,23 +176,20 @@ static size_t squares_of(const struct geo_area *a, struct geo_square out[SQUARES
 
 void geo_result_free(struct geo_result *r)
 {
-    free(r->found);
+    buf_free(&r->found_bytes);
     buf_free(&r->names);
     *r = (struct geo_result){0};
 }
 
 static void add(struct geo_result *r, struct slice name, struct geo_found found)
 {
-    if (r->count == r->capacity) {
-        r->capacity = r->capacity == 0 ? 16 : 2 * r->capacity;
-        r->found = realloc(r->found, r->capacity * sizeof *r->found);
-        check(r->found != NULL);
-    }
     found.name_at = r->names.size;
     found.name_size = name.size;
     found.number = r->count;
     buf_append_slice(&r->names, name);
-    r->found[r->count++] = found;
+    buf_append(&r->found_bytes, &found, sizeof found);
+    r->found = (struct geo_found *)(void *)r->found_bytes.data;
+    r->count++;
 }
 
 /* The even-odd rule: a line from the point to the east crosses an odd number of edges. */
@@ -275,6 +272,8 @@ enum err geo_search(struct txn *t, struct obj *o, const struct geo_area *area, u
 
 /* ---- Order ---- */
 
+enum { HEAP_MAX = 10000 }; /* so many are selected in place, also from a result on disk */
+
 /* Of equal distance comes first what was found first. */
 static int nearer(const void *left, const void *right)
 {
@@ -309,6 +308,33 @@ static void sift(struct geo_found *found, size_t count, size_t at, int (*order)(
     found[at] = moved;
 }
 
+static int by_distance(const struct element_pair *a, const struct element_pair *b, const void *farthest)
+{
+    struct geo_found x, y;
+
+    memcpy(&x, a->value.data, sizeof x);
+    memcpy(&y, b->value.data, sizeof y);
+    return *(const bool *)farthest ? farther(&x, &y) : nearer(&x, &y);
+}
+
+/* A result on disk is rewritten in order by the external sort of element lists. */
+static void sort_spooled(struct geo_result *r, bool farthest)
+{
+    struct element_list list = {0};
+
+    for (size_t i = 0; i < r->count; i++)
+        element_list_add(&list, geo_result_name(r, i), slice_of(&r->found[i], sizeof *r->found));
+    geo_result_free(r);
+    element_list_sort(&list, by_distance, &farthest);
+    for (size_t i = 0; i < list.count; i++) {
+        struct geo_found found;
+
+        memcpy(&found, element_list_value(&list, i).data, sizeof found);
+        add(r, element_list_name(&list, i), found);
+    }
+    element_list_free(&list);
+}
+
 void geo_result_sort(struct geo_result *r, bool farthest, size_t first)
 {
     int (*order)(const void *, const void *) = farthest ? farther : nearer;
@@ -317,6 +343,10 @@ void geo_result_sort(struct geo_result *r, bool farthest, size_t first)
         first = r->count;
     if (first == 0)
         return;
+    if (first > HEAP_MAX && (buf_is_spooled(&r->found_bytes) || buf_is_spooled(&r->names))) {
+        sort_spooled(r, farthest);
+        return;
+    }
     if (first < r->count) { /* a few of many: the best so far are a heap */
         for (size_t i = first / 2; i-- > 0;)
             sift(r->found, first, i, order);

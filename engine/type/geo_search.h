@@ -42,9 +42,9 @@ struct geo_found {
 
 /* Zeroed is empty. */
 struct geo_result {
-    struct geo_found *found;
-    size_t count, capacity;
-    struct buf names;
+    struct geo_found *found; /* they lie in found_bytes */
+    size_t count;
+    struct buf found_bytes, names;
 };
 void geo_result_free(struct geo_result *r);
 

@@ -22,11 +22,14 @@ _Static_assert(sizeof(struct list_big) == 40, "on disk");
 /* Stores the head of the value, after a change of runs or rows (those have told the transaction themselves). */
 static inline void save(struct txn *t, struct obj *o, const struct list_big *b)
 {
+    struct list_big now = *b;
+
     if (list_big_is_large(b->big.spare))
         o->marks |= OBJ_MARK_LARGE;
     else if (b->big.spare + LISTPACK_HEAD_BYTES <= LISTPACK_BYTES_MAX / 2)
         o->marks &= (uint8_t)~OBJ_MARK_LARGE;
-    memcpy(obj_bytes(o), b, sizeof *b);
+    now.big.id = obj_big_get(o).id; /* a change of many rows gives the list another id (engine/set/early.c) */
+    memcpy(obj_bytes(o), &now, sizeof now);
     txn_changed_record(t, o);
 }
 

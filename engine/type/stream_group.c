@@ -4,6 +4,7 @@
 #include "engine/type/stream_group.h"
 
 #include "base/check.h"
+#include "engine/set/bounds.h"
 #include "engine/type/stream_priv.h"
 
 #include <stdlib.h>
@@ -158,6 +159,7 @@ enum err stream_rows_remove(struct txn *t, struct obj *o, struct stream_name pre
         txn_cursor_close(&c);
         for (size_t i = 0; i < n; at += sizes[i++])
             txn_element_delete(t, o, slice_of(names.data + at, sizes[i]));
+        txn_write_early(t, o);
     } while (n == REMOVE_PIECE);
     buf_free(&names);
     return e == ERR_NOT_FOUND ? OK : e;

@@ -6,6 +6,7 @@
 #include "engine/type/string_big.h"
 
 #include "base/check.h"
+#include "engine/set/bounds.h"
 #include "engine/set/obj.h"
 #include "engine/set/txn.h"
 #include "engine/type/string.h"
@@ -29,8 +30,11 @@ static enum err chunk_get(struct txn *t, struct obj *o, uint64_t index, struct s
 
 enum err string_big_make(struct txn *t, struct obj *o, struct slice value)
 {
+    bool written;
+
     TRY(txn_make_big(t, o));
-    for (size_t at = 0; at < value.size; at += OBJ_CHUNK_BYTES) {
+    written = txn_string_is_large(t, value.size) && txn_string_write_early(t, o, value);
+    for (size_t at = 0; !written && at < value.size; at += OBJ_CHUNK_BYTES) {
         size_t size = value.size - at < OBJ_CHUNK_BYTES ? value.size - at : OBJ_CHUNK_BYTES;
 
         txn_index_put(t, o, at / OBJ_CHUNK_BYTES, slice_of(value.data + at, size));

@@ -2,6 +2,8 @@
  * string_type.c - the row of strings. The parts are pieces of the value: all of a PLAIN one, the chunks of a BIG one.
  */
 #include "engine/type/string.h"
+#include "engine/set/bounds.h"
+#include "engine/type/string_big.h"
 #include "engine/type/type.h"
 
 static const uint8_t zeros[OBJ_CHUNK_BYTES];
@@ -98,15 +100,18 @@ static enum err copy(struct txn *t, struct obj *from, struct obj *to)
 {
     struct buf whole = {0};
     struct slice value;
+    bool large = from->form == OBJ_BIG && txn_string_is_large(t, obj_count(from));
     enum err e;
 
-    if (from->form == OBJ_BIG)
-        TRY(copy_chunks(t, from, to));
-    else
+    if (from->form != OBJ_BIG)
         obj_value_set(to, obj_value(from));
+    else if (!large)
+        TRY(copy_chunks(t, from, to));
     to->marks = from->marks;
     txn_changed(t, to);
     e = string_get(t, from, &whole, &value);
+    if (e == OK && large)
+        e = string_big_make(t, to, value);
     if (e == OK)
         TXN_EFFECT(t, to, SLICE_LITERAL("SET"), obj_key(to), value);
     buf_free(&whole);

@@ -45,6 +45,8 @@ static enum err walk(struct txn *t, struct obj *from, struct value_build *build,
     while ((e = value_next(&w, &part)) == OK) {
         if (build != NULL && (e = w.type->build(build, &part)) != OK)
             break;
+        if (build != NULL)
+            txn_write_early(t, build->o);
         w.type->command(run, &part);
     }
     value_walk_end(&w);

@@ -7,6 +7,7 @@
 
 #include "base/check.h"
 #include "base/hash.h"
+#include "engine/set/bounds.h"
 #include "engine/type/type.h"
 #include "persistence/rdb/rdb.h"
 #include "persistence/rdb/rdb_encode.h"
@@ -54,7 +55,7 @@ void rdb_payload_finish(struct buf *out, size_t from)
 
 void rdb_names_free(struct rdb_names *n)
 {
-    free(n->cells);
+    buf_free(&n->cells);
     *n = (struct rdb_names){0};
 }
 
@@ -63,14 +64,15 @@ void rdb_names_clear(struct rdb_names *n)
     if (n->capacity > 4096)
         rdb_names_free(n);
     else if (n->count > 0)
-        memset(n->cells, 0, n->capacity * sizeof *n->cells);
+        memset(n->cells.data, 0, n->cells.size);
     n->count = 0;
     n->has_zero = false;
 }
 
 /* False: it is there already. */
-static bool cells_add(uint64_t *cells, size_t capacity, uint64_t sum)
+static bool cells_add(const struct buf *table, size_t capacity, uint64_t sum)
 {
+    uint64_t *cells = (uint64_t *)(void *)table->data;
     size_t i = sum & (capacity - 1);
 
     for (; cells[i] != 0; i = (i + 1) & (capacity - 1))
@@ -86,13 +88,15 @@ bool rdb_names_add(struct rdb_names *n, struct slice name)
 
     if (n->count * 4 >= n->capacity * 3) {
         size_t capacity = n->capacity != 0 ? n->capacity * 2 : 64;
-        uint64_t *cells = calloc(capacity, sizeof *cells);
+        const uint64_t *old = (const uint64_t *)(const void *)n->cells.data;
+        struct buf cells = {0};
 
-        check(cells != NULL);
+        memset(buf_reserve(&cells, capacity * sizeof *old), 0, capacity * sizeof *old);
+        cells.size = capacity * sizeof *old;
         for (size_t i = 0; i < n->capacity; i++)
-            if (n->cells[i] != 0)
-                (void)cells_add(cells, capacity, n->cells[i]);
-        free(n->cells);
+            if (old[i] != 0)
+                (void)cells_add(&cells, capacity, old[i]);
+        buf_free(&n->cells);
         n->cells = cells;
         n->capacity = capacity;
     }
@@ -102,7 +106,7 @@ bool rdb_names_add(struct rdb_names *n, struct slice name)
         n->has_zero = true;
         return first;
     }
-    if (!cells_add(n->cells, n->capacity, sum))
+    if (!cells_add(&n->cells, n->capacity, sum))
         return false;
     n->count++;
     return true;
@@ -116,7 +120,8 @@ enum err rdb_build_part(struct value_build *b, struct rdb_names *names, const st
 
     if (names != NULL && type->distinct && !rdb_names_add(names, part->name))
         return err_set(ERR_CORRUPT, "a name comes twice");
-    return type->build(b, part);
+    txn_write_early(b->txn, b->o);
+    return txn_loose_is_full(b->txn) ? ERR_NO_MEMORY : type->build(b, part);
 }
 
 /* ---- Payloads ---- */

@@ -51,7 +51,7 @@ enum rdb_portability rdb_payload_portability(struct slice payload);
 
 /* Distinct names by their 64-bit hashes: about 16 bytes a name. Zeroed is empty. */
 struct rdb_names {
-    uint64_t *cells;
+    struct buf cells; /* uint64_t; spooled if they do not fit into memory */
     size_t capacity, count;
     bool has_zero;
 };

@@ -8,6 +8,7 @@
 #include "server/cmd/cmd_stream_read.h"
 
 #include "base/check.h"
+#include "engine/set/bounds.h"
 #include "engine/type/stream_idle.h"
 #include "server/cmd/cmd_stream_priv.h"
 #include "server/cmd/stream_read_options.h"
@@ -348,6 +349,7 @@ static enum err deliver(struct call *c, struct reader *r, bool noack)
         if (e != OK && e != ERR_NOT_FOUND)
             return e;
         TRY(stream_pending_put(c->txn, r->o, &r->g, &r->consumer, ids[i], e == OK ? &old : NULL, txn_now(c->txn), 1));
+        txn_write_early(c->txn, r->o);
     }
     if (!noack) {
         r->consumer.row.seen_ms = r->consumer.row.active_ms = txn_now(c->txn);

@@ -3,6 +3,7 @@
  */
 #include "base/clock.h"
 #include "base/spool.h"
+#include "engine/set/bounds.h"
 #include "engine/set/maxdata.h"
 #include "engine/set/reclaim.h"
 #include "engine/set/set.h"
@@ -262,13 +263,14 @@ static void the_store(struct node *n, struct buf *out)
         info_number(out, figures[i].name, store_property(node_store(n), figures[i].property));
 }
 
-static void the_spool(struct buf *out)
+static void large_data(struct node *n, struct buf *out)
 {
     struct spool_figures f = spool_figures();
 
     info_number(out, "spool_memory_bytes", f.memory_bytes);
     info_number(out, "spool_file_bytes", f.file_bytes);
     info_number(out, "spooled_buffers", f.spooled);
+    info_number(out, "set_early_writes", set_early_writes(node_set(n)));
 }
 
 void info_cairn(struct node *n, struct buf *out)
@@ -288,5 +290,5 @@ void info_cairn(struct node *n, struct buf *out)
     working_set(&s, &data, out);
     the_log(n, out);
     the_store(n, out);
-    the_spool(out);
+    large_data(n, out);
 }

@@ -53,7 +53,7 @@ static uint64_t known_bytes(struct node *n)
            clients.memory_replicas;
 }
 
-void memory_figures(struct node *n, struct memory_figures *out)
+bool memory_allocator_figures(struct memory_figures *out)
 {
     uint64_t epoch = 1;
     size_t size = sizeof epoch;
@@ -65,7 +65,12 @@ void memory_figures(struct node *n, struct memory_figures *out)
         out->resident_allocator = allocator_figure("stats.resident");
     }
     out->exact = out->allocated > 0;
-    if (!out->exact)
+    return out->exact;
+}
+
+void memory_figures(struct node *n, struct memory_figures *out)
+{
+    if (!memory_allocator_figures(out))
         out->allocated = out->active = out->resident_allocator = known_bytes(n);
 }
 

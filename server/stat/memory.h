@@ -17,6 +17,7 @@ struct memory_figures {
     bool exact;                          /* the program runs on jemalloc */
 };
 void memory_figures(struct node *n, struct memory_figures *out);
+bool memory_allocator_figures(struct memory_figures *out); /* the same without asking a node; false: they are not exact */
 
 /* The node's parts, bytes. */
 struct memory_parts {

@@ -1,7 +1,9 @@
 """bounded.py - servers whose memory is watched, and keys that are larger than that memory.
 
-By default maxmemory is 16 MB and a key has 64 MB: a server that held it once would exceed the bound. CAIRN_MEMORY_LIMIT_MB=N is the long variant:
-each server runs in a memory cgroup of N MB (version 1; this needs root) with maxmemory N/2, and a key has 10 N MB, or CAIRN_KEY_MB.
+By default maxmemory is 16 MB and a key has 64 MB: a server that held it once would exceed the bound.
+
+CAIRN_MEMORY_LIMIT_MB=N is the long variant. Each server then runs in a memory cgroup of N MB (version 1; this needs root) with maxmemory
+N/2, and a key has 10 N MB, or CAIRN_KEY_MB. CAIRN_SHOW_PEAKS=1 prints the memory that each step has used.
 """
 import contextlib
 import os
