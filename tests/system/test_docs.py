@@ -87,7 +87,7 @@ def _():
 def _():
     if subject_is_redis():
         return
-    no_directives = re.compile(r"(redis|cairn)-[a-z-]+|(add|del|set|apt)-[a-z]+|"
+    no_directives = re.compile(r"(redis|cairn)-[a-z-]+|(add|del|set|apt)-[a-z]+|clang-format-14|"
                                r"tot-(net-in|net-out|cmds)|(active|seen)-time|entries-read|"          # fields of CLIENT LIST and XINFO
                                r"iids-(added|duplicates)|nacked-count|tot-mem|[a-z]+-(password|secret)")
     named = {}
