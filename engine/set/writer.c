@@ -13,6 +13,8 @@
  *     visit, lowered to the oldest frame in the making at that time. It goes into a batch after the last piece and never falls.
  * (3) A transaction that waits for a flight to land may hold slot locks: the writer therefore waits for a slot only
  *     some milliseconds while something is in the air.
+ * (4) A large slot is picked and settled in steps, so that its clients do not wait for all of it. A step ends at an empty cell of the
+ *     table: objects never move to before their home cell, so those that are still to be picked stay ahead.
  */
 #include "engine/set/flight.h"
 
@@ -30,12 +32,17 @@
 #include <time.h>
 
 enum {
-    PIECE_BYTES_MIN = 32 << 20,
-    PIECE_BYTES_MAX = 64 << 20,
+    PIECE_BYTES_SMALL = 15 << 20, /* each a little less than a power of two, beyond which the buffer of the rows would double */
+    PIECE_BYTES_MIN = 31 << 20,
+    PIECE_BYTES_MAX = 62 << 20,
     PIECES = 16, /* of what may be dirty, between these bounds */
     MEMTABLE_BYTES_MIN = 4 << 20, /* RocksDB itself switches at 32 MB or more */
     LOCK_TRIES = 5, /* a millisecond each: a worker may have been preempted with the slot locked */
     AHEAD = 16,     /* objects that are prefetched */
+    STEP_OBJECTS = 4096, /* about so many are picked or settled under one hold of a slot's lock */
+    STEP_CELLS = 1024,
+    STEP_PAUSE_US = 50,  /* a mutex that is taken again at once would never get to those who wait for it */
+    RESTARTS_MAX = 8,    /* of a slot whose table is resized between two steps; then the rest is one step */
     IDLE_DRAIN_MS = 2000,
     REST_MS = 1000, /* without a pass */
     LOOK_MS = 20, /* between two looks whether a pass is due */
@@ -97,24 +104,62 @@ static void pick_object(struct set *s, struct flight *f, slot_t number, struct o
     flight_add_object(f, o, number);
 }
 
-/* Some objects at a time, in steps, so that their cache misses overlap. */
-static void pick_objects(struct set *s, struct flight *f, slot_t number)
+/* The dirty objects in the cells from..end that this flight lacks; some at a time, so that their cache misses overlap. */
+static void pick_cells(struct set *s, struct flight *f, slot_t number, uint32_t from, uint32_t end)
 {
     const struct table *table = &f->space->slots[number].table;
 
-    for (uint32_t at = table_next_marked(table, 0); at < table->capacity;) {
+    for (uint32_t at = table_next_marked(table, from); at < end;) {
         struct obj *some[AHEAD];
         size_t count = 0;
 
-        for (; count < AHEAD && at < table->capacity; at = table_next_marked(table, at + 1)) {
+        for (; count < AHEAD && at < end; at = table_next_marked(table, at + 1)) {
             some[count] = table_at(table, at);
             obj_prefetch(some[count++]);
         }
         for (size_t i = 0; i < count; i++)
             obj_prefetch_value(some[i]);
         for (size_t i = 0; i < count; i++)
-            pick_object(s, f, number, some[i]);
+            if ((some[i]->state & STATE_HELD) == 0)
+                pick_object(s, f, number, some[i]);
     }
+}
+
+/* The first empty cell from `at` on, or the end of the table. */
+static uint32_t gap_from(const struct table *table, uint32_t at)
+{
+    while (at < table->capacity && table_at(table, at) != NULL)
+        at++;
+    return at < table->capacity ? at : table->capacity;
+}
+
+struct picking { /* of one slot */
+    uint32_t at, capacity;
+    unsigned restarts;
+    uint64_t piece_bytes;
+};
+
+/* One step. Returns whether more follow. */
+static bool pick_objects(struct set *s, struct flight *f, slot_t number, struct picking *p)
+{
+    const struct table *table = &f->space->slots[number].table;
+    size_t enough = f->object_count + STEP_OBJECTS;
+    bool resumed = p->at > 0;
+
+    if (resumed && p->capacity != table->capacity) {
+        p->at = 0;
+        p->restarts++;
+    }
+    p->capacity = table->capacity;
+    do {
+        uint32_t from = table_next_marked(table, p->at);
+
+        p->at = gap_from(table, p->restarts < RESTARTS_MAX ? from + STEP_CELLS : table->capacity);
+        pick_cells(s, f, number, from, p->at);
+    } while (p->at < table->capacity && f->object_count < enough && f->bytes < p->piece_bytes);
+    if (resumed && p->at == table->capacity) /* a table that grew and shrank again may have wrapped others around its end */
+        pick_cells(s, f, number, 0, gap_from(table, 0));
+    return p->at < table->capacity;
 }
 
 static bool has_unsaved(const struct slot *slot)
@@ -122,12 +167,14 @@ static bool has_unsaved(const struct slot *slot)
     return slot->counts_since != 0 || table_next_marked(&slot->table, 0) < slot->table.capacity;
 }
 
-static void pick_slot(struct set *s, struct flight *f, slot_t number)
+/* Returns whether more steps follow. */
+static bool pick_slot(struct set *s, struct flight *f, slot_t number, struct picking *p)
 {
     struct slot *slot = &f->space->slots[number];
 
     parcels_deliver(s, number);
-    pick_objects(s, f, number);
+    if (pick_objects(s, f, number, p))
+        return true;
     if (slot->counts_since != 0) {
         /* Through which position these counts are right: in replay, through the last delta; else, the slot being
          * locked, through everything appended. */
@@ -139,6 +186,7 @@ static void pick_slot(struct set *s, struct flight *f, slot_t number)
         slot->counts_since = 0;
         slot->counts_at = at;
     }
+    return false;
 }
 
 /* ---- Land, settle ---- */
@@ -176,14 +224,17 @@ static enum err land_piece(struct set *s, struct flight *f, bool locked)
     in_air_set(s, false);
     for (size_t i = 0, k = 0; i < f->object_count;) {
         slot_t number = f->objects[i].slot;
+        size_t end = i;
 
-        for (size_t j = i; j < f->object_count && f->objects[j].slot == number; j++)
-            obj_prefetch(f->objects[j].o);
+        if (!locked && i > 0 && f->objects[i - 1].slot == number)
+            clock_nap_us(STEP_PAUSE_US);
+        for (; end < f->object_count && f->objects[end].slot == number && end - i < STEP_OBJECTS; end++)
+            obj_prefetch(f->objects[end].o);
         if (!locked)
             pthread_mutex_lock(&s->locks[number]);
         for (; k < f->elements_count && f->elements[k].slot == number; k++)
             flight_settle_one(s, &f->elements[k]);
-        for (; i < f->object_count && f->objects[i].slot == number; i++) {
+        for (; i < end; i++) {
             if (f->objects[i].hint_ms != 0)
                 hints_added(&f->space->slots[number], f->objects[i].hint_ms);
             settle_object(s, &f->space->slots[number], f->objects[i].o);
@@ -196,16 +247,54 @@ static enum err land_piece(struct set *s, struct flight *f, bool locked)
     return OK;
 }
 
-static enum err lock_slot(struct set *s, struct flight *f, slot_t number)
+static bool lock_slot_soon(struct set *s, slot_t number)
 {
-    enum err e = OK;
-
     for (int i = 0; i < LOCK_TRIES; i++)
         if (slot_lock_soon(s, number))
-            return OK;
-    e = land_piece(s, f, false); /* rule (3) */
-    pthread_mutex_lock(&s->locks[number]);
-    return e;
+            return true;
+    return false;
+}
+
+static uint64_t piece_bytes(struct set *s)
+{
+    uint64_t dirty = atomic_load(&s->dirty_bytes_max), part = dirty / PIECES;
+
+    if (dirty < 2 * PIECE_BYTES_MIN)
+        return PIECE_BYTES_SMALL;
+    return part < PIECE_BYTES_MIN ? PIECE_BYTES_MIN : part > PIECE_BYTES_MAX ? PIECE_BYTES_MAX : part;
+}
+
+/* Adds the slot's dirty objects to the flight, and lands each piece that gets full. */
+static enum err drain_slot(struct set *s, struct flight *f, slot_t number, bool locked)
+{
+    struct picking p = {.piece_bytes = piece_bytes(s)};
+    size_t first = f->row_count;
+
+    for (bool more = true; more;) {
+        if (!locked && !lock_slot_soon(s, number)) { /* rule (3) */
+            flight_finish(s, f, first);
+            TRY(land_piece(s, f, false));
+            first = f->row_count;
+            pthread_mutex_lock(&s->locks[number]);
+        }
+        if (p.at == 0)
+            slot_bits_clear(&f->space->changed, number);
+        more = has_unsaved(&f->space->slots[number]);
+        if (more && f->object_count == 0)
+            in_air_set(s, true);
+        more = more && pick_slot(s, f, number, &p);
+        if (!locked)
+            pthread_mutex_unlock(&s->locks[number]);
+        if (!more || f->bytes >= p.piece_bytes)
+            flight_finish(s, f, first);
+        if (f->bytes >= p.piece_bytes) {
+            TRY(land_piece(s, f, locked));
+            first = f->row_count;
+        } else if (more && !locked) {
+            clock_nap_us(STEP_PAUSE_US);
+        }
+    }
+    return OK;
 }
 
 /* ---- Floor, flush ---- */
@@ -228,41 +317,16 @@ static lsn_t floor_now(struct set *s)
     return floor;
 }
 
-static uint64_t piece_bytes(struct set *s)
-{
-    uint64_t part = atomic_load(&s->dirty_bytes_max) / PIECES;
-
-    return part < PIECE_BYTES_MIN ? PIECE_BYTES_MIN : part > PIECE_BYTES_MAX ? PIECE_BYTES_MAX : part;
-}
-
 enum err drain_space(struct set *s, struct space *space, lsn_t floor, bool locked)
 {
     struct flight *f = s->flight;
     struct family *family = set_family(s, space);
-    uint64_t most = piece_bytes(s);
     enum err e = OK;
 
     f->space = space;
     batch_clear(f->batch);
-    for (unsigned number = 0; e == OK && (number = slot_bits_next(&space->changed, number)) < SLOTS; number++) {
-        struct slot *slot = &space->slots[number];
-        size_t first;
-
-        if (!locked)
-            e = lock_slot(s, f, (slot_t)number);
-        slot_bits_clear(&space->changed, (slot_t)number);
-        first = f->row_count;
-        if (e == OK && has_unsaved(slot)) {
-            if (f->object_count == 0)
-                in_air_set(s, true);
-            pick_slot(s, f, (slot_t)number);
-        }
-        if (!locked)
-            pthread_mutex_unlock(&s->locks[number]);
-        flight_finish(s, f, first);
-        if (e == OK && f->bytes >= most)
-            e = land_piece(s, f, locked);
-    }
+    for (unsigned number = 0; e == OK && (number = slot_bits_next(&space->changed, number)) < SLOTS; number++)
+        e = drain_slot(s, f, (slot_t)number, locked);
     if (e == OK)
         e = land_piece(s, f, locked);
     if (e == OK) {
