@@ -17,7 +17,7 @@
 enum {
     SLOT_KEYS = 32,      /* that one slot offers */
     CELLS_MAX = 512,     /* of a table that are looked at */
-    WINDOW_SLOTS = 256,  /* that one cursor covers */
+    WINDOW_SLOTS = 32,   /* that one cursor covers; with many more, the usual share of deleted rows would count as dense (dense.c) */
     STEPS_MAX = 8,       /* rows that are stepped over, before a seek is cheaper */
     EXPIRING_PART = 4,   /* where a smaller part of the keys expires, their hints are read in place of the records */
 };

@@ -93,6 +93,14 @@ void weight_pass_on(struct txn *t)
         pass_on(t->set, delta);
 }
 
+/* New keys replace those that are evicted at the bound, but not in the same slots at the same time. That must not start compactions. */
+static bool makes_room(const struct txn *t)
+{
+    uint64_t bound = atomic_load_explicit(&t->set->maxdata.bytes, memory_order_relaxed);
+
+    return t == t->set->evictor_txn && data_bytes(t->set) < bound + bound / 16;
+}
+
 void weigh_change(struct txn *t, const struct touched *entry)
 {
     struct slot *slot = &entry->space->slots[entry->slot];
@@ -105,7 +113,8 @@ void weigh_change(struct txn *t, const struct touched *entry)
     if (delta == 0)
         return;
     obj_weight_set(o, after);
-    reclaim_note(entry->space, entry->slot, delta);
+    if (delta > 0 || !makes_room(t))
+        reclaim_note(entry->space, entry->slot, delta);
     if (!atomic_load_explicit(&t->set->weighs, memory_order_relaxed) || entry->db >= SET_DATABASES_MAX || o->hash >= HASHES - slot->unweighed)
         return;
     step = atomic_load_explicit(&t->set->maxdata.step, memory_order_relaxed);
