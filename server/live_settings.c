@@ -8,6 +8,7 @@
 
 #include "base/log.h"
 #include "base/spool.h"
+#include "engine/set/index_limit.h"
 #include "engine/set/maxdata.h"
 #include "engine/set/set.h"
 #include "engine/store/store.h"
@@ -107,6 +108,7 @@ static void budget_objects(struct node *n)
     excess = memory_excess(n, held);
     if (excess != INT64_MIN)
         use.objects_max = (int64_t)held > excess ? (uint64_t)((int64_t)held - excess) : 1;
+    set_index_limit(node_set(n), node_objects_share(n) / 2);
     set_budget(node_set(n), memory_split_objects(node_objects_share(n), &use));
 }
 

@@ -1,12 +1,13 @@
 /*
  * key_index.c - keeps the indexes of cold keys in step with the slots' tables, and answers from them.
  *
- * The indexes take their memory from the objects' budget, and at most two fifths of it. When that is used up, a new entry replaces an old
- * one, so the keys without an entry are those that were not used for longest.
+ * The indexes take their memory from the objects' budget, up to a limit (set_index_limit). When that is reached, a new entry replaces an
+ * old one, so the keys without an entry are those that were not used for longest.
  */
 #include "engine/set/key_index.h"
 
 #include "engine/key/record.h"
+#include "engine/set/index_limit.h"
 #include "engine/set/overwrite.h"
 
 #include <stdlib.h>
@@ -54,7 +55,12 @@ struct fingerprint key_index_entry(struct set *s, struct slice key, const struct
 
 int64_t key_index_bytes_max(struct set *s)
 {
-    return (int64_t)(atomic_load_explicit(&s->share_bytes, memory_order_relaxed) / 5 * 2);
+    return atomic_load_explicit(&s->key_index.bytes_max, memory_order_relaxed);
+}
+
+void set_index_limit(struct set *s, uint64_t bytes)
+{
+    atomic_store(&s->key_index.bytes_max, (int64_t)bytes);
 }
 
 static void charge(struct set *s, int64_t bytes)

@@ -215,7 +215,7 @@ static void round_step(struct set *s, struct key_index_fill *fill)
         round_end(s, fill);
 }
 
-/* The budget has fallen. */
+/* The limit has fallen. */
 static void shrink(struct set *s)
 {
     struct space *space;

@@ -91,6 +91,7 @@ enum err set_open(const struct set_options *options, struct set **out)
     s->opened_s = (uint32_t)(clock_ms(CLOCK_REALTIME) / 1000);
     atomic_init(&s->budget_bytes, options->budget_bytes);
     atomic_init(&s->share_bytes, options->budget_bytes);
+    atomic_init(&s->key_index.bytes_max, (int64_t)(options->budget_bytes / 5 * 2));
     check(getrandom(&s->key_index.secret, sizeof s->key_index.secret, 0) == sizeof s->key_index.secret);
     atomic_init(&s->dirty_bytes_max, options->dirty_bytes_max);
     atomic_init(&s->log_bytes_max, options->log_bytes_max);

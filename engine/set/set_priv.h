@@ -161,7 +161,7 @@ struct set {
     atomic_uint_fast64_t share_bytes; /* what set_budget gave: budget_bytes, and the indexes of cold keys */
     struct {
         struct siphash secret; /* set once */
-        atomic_int_fast64_t bytes;
+        atomic_int_fast64_t bytes, bytes_max;
         atomic_uint_fast64_t hits, misses; /* of overwrites */
         atomic_uint_fast64_t misses_seen;  /* when the indexes were last built */
         atomic_bool building;

@@ -195,7 +195,7 @@ void evict_some(struct txn *t)
 
 /* ---- A smaller budget ---- */
 
-/* Indexes that take more than half of the share are about to be freed (key_index_fill.c). */
+/* Objects keep half of a share that has fallen, whatever the indexes take. */
 static uint64_t budget_now(struct set *s)
 {
     uint64_t share = atomic_load(&s->share_bytes), indexes = (uint64_t)atomic_load(&s->key_index.bytes);

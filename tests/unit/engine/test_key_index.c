@@ -5,6 +5,7 @@
 #include "tests/unit/suite.h"
 
 #include "base/clock.h"
+#include "engine/set/index_limit.h"
 #include "engine/set/key_index.h"
 #include "engine/set/overwrite.h"
 #include "engine/type/string.h"
@@ -168,9 +169,9 @@ START_TEST(key_index__is_built_from_the_store_after_overwrites_have_missed_it)
 }
 END_TEST
 
-START_TEST(key_index__gives_its_memory_back_when_the_budget_falls)
+START_TEST(key_index__gives_its_memory_back_when_the_limit_falls)
 {
-    set_budget(h->set, 100 << 10);
+    set_index_limit(h->set, 40 << 10);
     while (figures().index_bytes > 50 << 10)
         clock_nap_ms(5);
     for (unsigned i = 0; i < KEYS; i += 7)
@@ -187,7 +188,7 @@ START_TEST(key_index__keeps_counts_and_weight_exact_under_random_changes)
     struct rng rng;
 
     rng_seed(&rng, suite_seed(1));
-    set_budget(h->set, _i == 0 ? BUDGET : 1 << 20);
+    set_index_limit(h->set, _i == 0 ? BUDGET / 2 : 400 << 10);
     set_maxdata(h->set, &(struct set_maxdata){.bytes = 1 << 30, .policy = SET_NOEVICTION, .samples = 5});
     for (unsigned i = 0; i < KEYS; i++) {
         sizes[i] = 10;
@@ -231,7 +232,7 @@ int main(void)
     tcase_add_test(tests, key_index__does_not_hide_that_the_old_value_had_expired);
     tcase_add_test(tests, key_index__forgets_a_flushed_database);
     tcase_add_test(tests, key_index__is_built_from_the_store_after_overwrites_have_missed_it);
-    tcase_add_test(tests, key_index__gives_its_memory_back_when_the_budget_falls);
+    tcase_add_test(tests, key_index__gives_its_memory_back_when_the_limit_falls);
     tcase_add_loop_test(tests, key_index__keeps_counts_and_weight_exact_under_random_changes, 0, 2);
     return suite_run("key_index", tests);
 }
