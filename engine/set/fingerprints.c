@@ -97,7 +97,8 @@ void fingerprints_resize(struct fingerprints *t, size_t count)
     size_t capacity = fingerprints_bytes_for(t, count) / stride(t);
 
     check(count >= t->count && count <= FINGERPRINTS_MAX);
-    *t = (struct fingerprints){.cells = count > 0 ? calloc(capacity, stride(t)) : NULL, .capacity = (uint32_t)capacity, .details = old.details};
+    *t = (struct fingerprints){
+        .cells = count > 0 ? calloc(capacity, stride(t)) : NULL, .capacity = (uint32_t)capacity, .details = old.details};
     check(t->cells != NULL || count == 0);
     for (uint32_t at = 0; at < old.capacity && t->cells != NULL; at++) {
         struct fingerprint f = entry_at(&old, at);

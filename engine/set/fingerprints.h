@@ -11,7 +11,7 @@
 #include <stdint.h>
 
 struct fingerprint {
-    uint64_t id;   /* id and more are the 72 random bits that identify the key; id is never 0 */
+    uint64_t id; /* id and more are the 72 random bits that identify the key; id is never 0 */
     uint8_t more;
     uint8_t facts;
     uint32_t usage, weight; /* the details; a table without details returns 0 */

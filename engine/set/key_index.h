@@ -73,7 +73,7 @@ struct key_index_fill { /* where it is; all zero at first */
     msec_t rest_until_ms;
 };
 
-/* Reads the keys of the store into the indexes if overwrites have missed them, and frees indexes if the memory has shrunk. True: more to do. */
+/* Builds the indexes from the store if overwrites have missed them, and frees indexes if their limit has fallen. True: more to do. */
 bool key_index_maintain(struct set *s, struct key_index_fill *fill, int64_t until_us);
 
 #endif

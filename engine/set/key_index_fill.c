@@ -14,11 +14,11 @@
 #include "engine/store/damage.h"
 
 enum {
-    MISSES_MIN = 64,       /* of overwrites, before the store is read */
-    RUN_SLOTS_MAX = 1024,  /* that share a cursor */
+    MISSES_MIN = 64,      /* of overwrites, before the store is read */
+    RUN_SLOTS_MAX = 1024, /* that share a cursor */
     RUN_KEYS_MAX = 32768,
-    PART_ROWS_MAX = 4096,  /* that are added under one hold of a slot's lock */
-    REST_MS = 2000,        /* between two rounds over the store */
+    PART_ROWS_MAX = 4096, /* that are added under one hold of a slot's lock */
+    REST_MS = 2000,       /* between two rounds over the store */
 };
 
 struct row_copy { /* followed by the key */
@@ -31,9 +31,9 @@ struct run {
     struct space *space;
     unsigned db, first, end; /* slots */
     struct cursor *cursor;
-    struct buf from, to;     /* bounds of the part that is read */
-    struct buf rows, next;   /* its rows; and the row after them, or nothing at the slot's end */
-    bool full;               /* the memory for indexes is used up */
+    struct buf from, to;   /* bounds of the part that is read */
+    struct buf rows, next; /* its rows; and the row after them, or nothing at the slot's end */
+    bool full;             /* the memory for indexes is used up */
 };
 
 /* ---- One part of a slot ---- */

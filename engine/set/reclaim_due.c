@@ -57,12 +57,13 @@ static void inherit(struct set *s, struct space *space)
 {
     struct compaction_rows files = compaction_count_rows(s->store, atomic_load(&space->uid));
     uint64_t deletions = files.deletions + atomic_load(&space->replayed_deletions), bytes[COMPACTION_RANGES];
+    double part = deletions < files.rows ? (double)deletions / (double)files.rows : 1;
 
     if (deletions == 0 || files.rows == 0)
         return;
     measure_files(s, atomic_load(&space->uid), bytes);
     for (unsigned i = 0; i < COMPACTION_RANGES; i++)
-        atomic_fetch_add(&space->shrunk[i], deletions < files.rows ? (uint64_t)((double)bytes[i] * (double)deletions / (double)files.rows) : bytes[i]);
+        atomic_fetch_add(&space->shrunk[i], (uint64_t)((double)bytes[i] * part));
 }
 
 static uint64_t shrunk_bytes(struct space *space)

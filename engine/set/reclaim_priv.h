@@ -6,7 +6,7 @@
 
 #include "engine/set/set_priv.h"
 
-struct reclaim_watch { /* All zero at first. */
+struct reclaim_watch {              /* All zero at first. */
     msec_t look_ms, waits_since_ms; /* of the next look; 0: it is not waiting for deletions to end */
     lsn_t tail;                     /* at the last look */
     uint64_t seen, judged;          /* deleted bytes at the last look, and when they were last compared with the files */

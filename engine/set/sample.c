@@ -15,11 +15,11 @@
 #include <stdlib.h>
 
 enum {
-    SLOT_KEYS = 32,      /* that one slot offers */
-    CELLS_MAX = 512,     /* of a table that are looked at */
-    WINDOW_SLOTS = 32,   /* that one cursor covers; with many more, the usual share of deleted rows would count as dense (dense.c) */
-    STEPS_MAX = 8,       /* rows that are stepped over, before a seek is cheaper */
-    EXPIRING_PART = 4,   /* where a smaller part of the keys expires, their hints are read in place of the records */
+    SLOT_KEYS = 32,    /* that one slot offers */
+    CELLS_MAX = 512,   /* of a table that are looked at */
+    WINDOW_SLOTS = 32, /* that one cursor covers; with many more, the usual share of deleted rows would count as dense (dense.c) */
+    STEPS_MAX = 8,     /* rows that are stepped over, before a seek is cheaper */
+    EXPIRING_PART = 4, /* where a smaller part of the keys expires, their hints are read in place of the records */
 };
 
 /* What to read of one slot. */
@@ -30,8 +30,8 @@ struct visit {
     struct cursor *cursor; /* NULL: nothing */
     bool reused;           /* it is at or before the slot's first row, or has passed no row of the slot */
     enum row_kind kind;
-    bool whole;            /* else from a random hash on */
-    msec_t hint_ms;        /* hints are read from this time on */
+    bool whole;     /* else from a random hash on */
+    msec_t hint_ms; /* hints are read from this time on */
 };
 
 static uint64_t rank_of(struct sample *v, uint32_t usage, msec_t expire_ms)
@@ -40,11 +40,15 @@ static uint64_t rank_of(struct sample *v, uint32_t usage, msec_t expire_ms)
 
     switch (v->policy) {
     case SET_VOLATILE_LFU:
-    case SET_ALLKEYS_LFU: return (uint64_t)(255 - usage_count(usage, now_s, &v->pace)) << 32 | idle_s;
+    case SET_ALLKEYS_LFU:
+        return (uint64_t)(255 - usage_count(usage, now_s, &v->pace)) << 32 | idle_s;
     case SET_VOLATILE_RANDOM:
-    case SET_ALLKEYS_RANDOM: return rng_next(v->rng);
-    case SET_VOLATILE_TTL: return UINT64_MAX - (uint64_t)expire_ms;
-    default: return (uint64_t)idle_s << 32 | (uint32_t)rng_next(v->rng); /* within one second all are equal */
+    case SET_ALLKEYS_RANDOM:
+        return rng_next(v->rng);
+    case SET_VOLATILE_TTL:
+        return UINT64_MAX - (uint64_t)expire_ms;
+    default:
+        return (uint64_t)idle_s << 32 | (uint32_t)rng_next(v->rng); /* within one second all are equal */
     }
 }
 
@@ -100,7 +104,7 @@ static enum err plan_rows(struct sample *v, struct visit *at)
     c->slot = at->number;
     at->cursor = c->cursor;
     at->kind = v->policy == SET_VOLATILE_TTL || (policy_is_volatile(v->policy) && slot->expires < slot->keys / EXPIRING_PART) ? ROW_EXPIRY
-                                                                                                                            : ROW_KEY;
+                                                                                                                              : ROW_KEY;
     at->whole = slot->keys <= SLOT_KEYS;
     at->hint_ms = slot->hint_ms != NEVER_MS ? slot->hint_ms : 0;
     return e;

@@ -19,7 +19,7 @@ enum { SAMPLE_CURSORS = 16 };
 struct sample_cursor {
     struct cursor *cursor; /* NULL: none is open */
     const struct space *space;
-    unsigned slot;         /* that it read last */
+    unsigned slot; /* that it read last */
 };
 
 struct sample { /* All zero but for set and rng at first. */

@@ -115,7 +115,8 @@ void weigh_change(struct txn *t, const struct touched *entry)
     obj_weight_set(o, after);
     if (delta > 0 || !makes_room(t))
         reclaim_note(entry->space, entry->slot, delta);
-    if (!atomic_load_explicit(&t->set->weighs, memory_order_relaxed) || entry->db >= SET_DATABASES_MAX || o->hash >= HASHES - slot->unweighed)
+    if (!atomic_load_explicit(&t->set->weighs, memory_order_relaxed) || entry->db >= SET_DATABASES_MAX ||
+        o->hash >= HASHES - slot->unweighed)
         return;
     step = atomic_load_explicit(&t->set->maxdata.step, memory_order_relaxed);
     slot->weight += (uint64_t)delta;

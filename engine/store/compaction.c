@@ -146,7 +146,8 @@ static void find_cuts(const struct compaction *c, const struct files *all, struc
 
 static bool is_next(const struct compaction *c, const struct files *all, size_t i)
 {
-    return i < all->count && all->list[i].level == c->level && (c->level == 0 || (is_ahead(c, &all->list[i]) && is_wanted(c, &all->list[i])));
+    return i < all->count && all->list[i].level == c->level &&
+           (c->level == 0 || (is_ahead(c, &all->list[i]) && is_wanted(c, &all->list[i])));
 }
 
 /* first == end: the level is done. */
@@ -164,8 +165,9 @@ static struct step choose(const struct compaction *c, const struct files *all)
         find_cuts(c, all, &step);
     if (step.cuts.size > 0)
         step.level = c->level;
-    while (step.cuts.size == 0 && is_next(c, all, step.end) &&
-           (c->level == 0 || input_bytes(all, &(struct step){.first = step.first, .end = step.end + 1, .level = step.level}) <= step_bytes(c)))
+    while (
+        step.cuts.size == 0 && is_next(c, all, step.end) &&
+        (c->level == 0 || input_bytes(all, &(struct step){.first = step.first, .end = step.end + 1, .level = step.level}) <= step_bytes(c)))
         step.end++;
     return step;
 }

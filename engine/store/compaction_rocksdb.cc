@@ -14,13 +14,15 @@
 #include <string>
 #include <vector>
 
-namespace {
+namespace
+{
 
 /* CompactFiles works on the thread that calls it. RocksDB's own threads have no job, and their files are not cut. */
 thread_local const compaction_rocksdb_job *running;
 
-class Cutter : public rocksdb::SstPartitioner {
-public:
+class Cutter : public rocksdb::SstPartitioner
+{
+  public:
     explicit Cutter(const compaction_rocksdb_job *job) : next(job->cuts), end(job->cuts + job->cut_count)
     {
     }
@@ -42,12 +44,13 @@ public:
         return false;
     }
 
-private:
+  private:
     const compaction_rocksdb_row *next, *const end;
 };
 
-class Cutters : public rocksdb::SstPartitionerFactory {
-public:
+class Cutters : public rocksdb::SstPartitionerFactory
+{
+  public:
     const char *Name() const override
     {
         return "Cutters";
@@ -100,8 +103,7 @@ extern "C" char *compaction_rocksdb_deletions(rocksdb_t *db, rocksdb_column_fami
     return text_of(status);
 }
 
-extern "C" void compaction_rocksdb_list(rocksdb_t *db, rocksdb_column_family_handle_t *family, compaction_rocksdb_each *each,
-                                        void *context)
+extern "C" void compaction_rocksdb_list(rocksdb_t *db, rocksdb_column_family_handle_t *family, compaction_rocksdb_each *each, void *context)
 {
     rocksdb::ColumnFamilyMetaData metadata;
 

@@ -25,7 +25,7 @@ struct compaction_rocksdb_row {
 struct compaction_rocksdb_job {
     const char *const *names; /* of the files */
     size_t count;
-    int level;                /* that they go to */
+    int level;                                 /* that they go to */
     const struct compaction_rocksdb_row *cuts; /* ascending; no new file has rows on both sides of one */
     size_t cut_count;
 };

@@ -91,7 +91,8 @@ static int64_t compact(unsigned ranges)
     for (unsigned row = 0; row < ROWS; row++) {
         struct store_value value = {0};
 
-        ck_assert_int_eq(store_get(store, store_family(store, UID), STORE_DISK, key_of(row), &value), row % KEPT_EVERY == 0 ? OK : ERR_NOT_FOUND);
+        ck_assert_int_eq(store_get(store, store_family(store, UID), STORE_DISK, key_of(row), &value),
+                         row % KEPT_EVERY == 0 ? OK : ERR_NOT_FOUND);
         store_value_free(&value);
     }
     return most;

@@ -49,7 +49,7 @@ static void set(unsigned i, size_t size, msec_t expire_ms)
     harness_text_clear(h);
 }
 
-static bool delete(unsigned i)
+static bool delete (unsigned i)
 {
     struct txn *t = harness_begin(h, name_of(i), NULL);
     struct obj *o = NULL;
@@ -175,7 +175,7 @@ START_TEST(key_index__gives_its_memory_back_when_the_limit_falls)
     while (figures().index_bytes > 50 << 10)
         clock_nap_ms(5);
     for (unsigned i = 0; i < KEYS; i += 7)
-        ck_assert(delete(i) && !delete(i));
+        ck_assert(delete (i) && !delete (i));
 }
 END_TEST
 
@@ -198,7 +198,7 @@ START_TEST(key_index__keeps_counts_and_weight_exact_under_random_changes)
         unsigned i = (unsigned)rng_below(&rng, KEYS);
 
         if (rng_below(&rng, 3) == 0) {
-            if (delete(i) != (sizes[i] >= 0))
+            if (delete (i) != (sizes[i] >= 0))
                 ck_abort_msg("step %u: DEL is wrong about key %u", step, i);
             sizes[i] = -1;
         } else {
