@@ -332,6 +332,7 @@ static void replication(struct cluster *c, const struct cluster_replication *r)
         cluster_tell_all(c, NEWS_TICKS); /* from now on its offset counts, and clients may read there */
     c->repl_offset = r->offset;
     c->repl_whole = r->whole;
+    c->repl_restarted = r->restarted;
     c->repl_link_up = r->link_up;
     c->repl_heard = c->now - r->age_ms;
     manual_on_replication(c, r);

@@ -286,7 +286,7 @@ struct cluster {
 
     /* This node's data, as the driver last said it (CLUSTER_EVENT_REPLICATION). */
     uint64_t repl_offset;
-    bool repl_whole, repl_link_up;
+    bool repl_whole, repl_restarted, repl_link_up;
     msec_t repl_heard; /* when the master was last heard, or when the link to it went down */
 
     /* This step's result. */

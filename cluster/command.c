@@ -537,7 +537,7 @@ static void failover(struct cluster *c, struct words w)
         reply_error(c, "I'm a replica but my master is unknown to me");
     else if (!force && !takeover && (node_is(me->master, NODE_FAIL) || me->master->out == NULL))
         reply_error(c, "Master is down or failed, please use CLUSTER FAILOVER FORCE");
-    else if (!c->repl_whole)
+    else if (!c->repl_whole && !(c->repl_restarted && (force || takeover)))
         reply_error(c, "The data of this replica is not complete, it cannot become a master");
     else if (c->stepdown.damaged && !force && !takeover)
         reply_error(c, "The data of this replica is damaged. If it is the last copy, use CLUSTER FAILOVER FORCE");

@@ -96,7 +96,7 @@ static bool may_stand(const struct cluster *c)
 
     if (!c->replication || node_is_master(me) || master == NULL || master->slot_count == 0)
         return false;
-    if (!c->repl_whole && (c->planted_bugs & CLUSTER_BUG_HALF_FULL_ELECTED) == 0)
+    if (!c->repl_whole && !(c->repl_restarted && c->manual.may_start) && (c->planted_bugs & CLUSTER_BUG_HALF_FULL_ELECTED) == 0)
         return false;
     if (c->manual.may_start)
         return true;
@@ -291,7 +291,7 @@ void election_take_over(struct cluster *c)
     uint64_t basis;
     bool goes_on; /* with an open claim of the master's */
 
-    check(old != NULL && (c->repl_whole || (c->planted_bugs & CLUSTER_BUG_HALF_FULL_ELECTED) != 0));
+    check(old != NULL && (c->repl_whole || c->repl_restarted || (c->planted_bugs & CLUSTER_BUG_HALF_FULL_ELECTED) != 0));
     c->failovers++;
     manual_reset(c);
     arrival_found(c);

@@ -26,7 +26,7 @@ void role_follow(struct cluster *c, struct node *master)
     memset(c->arriving, 0, sizeof c->arriving);
     c->dropping_count = c->arriving_count = 0;
     inherit_forget(c);
-    c->repl_whole = c->repl_link_up = false;
+    c->repl_whole = c->repl_restarted = c->repl_link_up = false;
     c->repl_heard = c->now;
     c->replicate_due = true;
     c->promote_due = false;

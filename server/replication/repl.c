@@ -193,6 +193,7 @@ void repl_report(struct repl *r, struct cluster_replication *out)
     *out = (struct cluster_replication){
         .offset = wal_tail(r->wal),
         .whole = atomic_load(&r->whole),
+        .restarted = atomic_load(&r->restarted) && r->source[0] != '\0' && strcmp(r->source, r->primary_id) == 0,
         .damaged = store_is_damaged(node_store(r->node)) && !atomic_load(&r->keeps_data), /* a damaged copy is better than none */
         .link_up = repl_link_state(r) == REPL_LINK_CONNECTED,
     };
@@ -251,6 +252,7 @@ static enum err history_open(struct repl *r, bool lossless)
     }
     config_words_free(words, count);
     was_replica = repl_source_load(r);
+    atomic_store(&r->restarted, was_replica && wal_tail(r->wal) > 0);
     if (has_primary || (was_replica && node_is_cluster(r->node)))
         return repl_role_follow(r);
     if (was_replica)

@@ -315,6 +315,7 @@ static enum err copy_all(struct repl_wire *w, const char *replid, lsn_t offset, 
 
     log_event(LOG_NOTICE, "primary_copy_begins replid=%s offset=%llu", replid, (unsigned long long)offset);
     atomic_store(&r->link_state, REPL_LINK_SYNC);
+    atomic_store(&r->restarted, false);
     atomic_store(&r->whole, false);
     repl_drop_replicas(r);
     TRY(repl_lost_save(r, primary));

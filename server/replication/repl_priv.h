@@ -128,6 +128,7 @@ struct repl {
     _Atomic int link_state;   /* enum repl_link_state */
     atomic_bool whole;        /* the data is a complete copy of the primary's history */
     atomic_bool started_empty; /* this process began as a master without any data */
+    atomic_bool restarted;    /* it started as a replica with data, and neither a stream nor a full sync has begun since */
     atomic_bool keeps_data;   /* the master has come back without its data */
     atomic_bool data_lost;    /* repl_set_data_lost */
     _Atomic uint64_t copy_bytes;   /* received of the copy under way */

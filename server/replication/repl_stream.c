@@ -335,6 +335,7 @@ enum err repl_stream_run(struct repl_wire *w)
     if (!wal_selected(r->wal, &st.a.db))
         st.a.db = 0;
     atomic_store(&r->whole, true);
+    atomic_store(&r->restarted, false);
     atomic_store(&r->link_state, REPL_LINK_CONNECTED);
     e = follow(&st);
     client_link_end(st.a.listed);

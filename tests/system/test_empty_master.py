@@ -130,6 +130,26 @@ def _() -> None:
         equal(replication(master, "data_loss_detected"), "0")
 
 
+@test("a replica that restarts while its master is gone for good takes over with its data when an operator says so")
+def _() -> None:
+    for how in ("FORCE", "TAKEOVER"):
+        with Cluster(6, replicas=1, cluster_node_timeout=2000) as cluster:
+            master = cluster.owner_of("key")
+            with master.connect() as c:
+                c.must("SET", "key", "kept")
+                equal(c.must("WAIT", 1, 25000), 1)
+            replica = next(node for node in cluster.nodes if replication(node, "master_port") == str(master.port))
+            master_id = cluster.id_of(master)
+            replica.kill()
+            master.kill()
+            replica.start()
+            with replica.connect() as c:
+                true(c.command("CLUSTER", "FAILOVER")[0] == "-", "a planned failover needs the master")
+                wait_until(lambda: "fail" in cluster.table(replica)[master_id]["flags"], 60, "the master is known to have failed")
+                c.must("CLUSTER", "FAILOVER", how)
+                wait_until(lambda: c.command("GET", "key") == ("$", b"kept"), 60, "it serves the key")
+
+
 @test("the manual's procedures replace a disk and then a dead node")
 def _() -> None:
     with shard() as cluster:
