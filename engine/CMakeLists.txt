@@ -1,4 +1,5 @@
 add_subdirectory(key)
 add_subdirectory(store)
 add_subdirectory(set)
+add_subdirectory(json)
 add_subdirectory(type)

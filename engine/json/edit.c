@@ -1,0 +1,156 @@
+/*
+ * edit.c - applies changes in place: first the sizes and counts of the arrays and objects around them, then the bytes.
+ */
+#include "engine/json/edit.h"
+
+#include "engine/json/parse.h"
+
+#include <stdlib.h>
+
+struct edit {
+    size_t at, remove;
+    struct json_run with;
+    size_t anchor; /* the arrays and objects around this offset change their size: a replaced value, or the head of a spliced container */
+    int64_t more;  /* children of that container */
+};
+
+static struct edit *all_of(const struct json_edits *e)
+{
+    return (struct edit *)(void *)e->list.data;
+}
+
+static int64_t growth_of(const struct edit *edit)
+{
+    return (int64_t)edit->with.size - (int64_t)edit->remove;
+}
+
+static void add(struct json_edits *e, struct edit edit)
+{
+    buf_append(&e->list, &edit, sizeof edit);
+    e->count++;
+}
+
+void json_edits_free(struct json_edits *e)
+{
+    buf_free(&e->bytes);
+    buf_free(&e->list);
+    e->count = 0;
+}
+
+void json_edit_replace(struct json_edits *e, const uint8_t *document, const uint8_t *value, struct json_run with)
+{
+    add(e, (struct edit){(size_t)(value - document), json_size(value), with, (size_t)(value - document), 0});
+}
+
+void json_edit_splice(struct json_edits *e, const uint8_t *document, const uint8_t *container, const uint8_t *from, const uint8_t *to,
+                      struct json_run with, int64_t more)
+{
+    if (from < to || with.size > 0)
+        add(e, (struct edit){(size_t)(from - document), (size_t)(to - from), with, (size_t)(container - document) + 1, more});
+}
+
+static int order_of(size_t a, size_t b)
+{
+    return (a > b) - (a < b);
+}
+
+/* Where an inner array ends, its own new elements come before those of the outer one. The rest only makes the order total. */
+static int by_place(const void *left, const void *right)
+{
+    const struct edit *a = left, *b = right;
+
+    if (a->at != b->at)
+        return order_of(a->at, b->at);
+    return a->anchor != b->anchor ? order_of(b->anchor, a->anchor) : order_of(a->with.at, b->with.at);
+}
+
+static int by_anchor(const void *left, const void *right)
+{
+    return order_of(((const struct edit *)left)->anchor, ((const struct edit *)right)->anchor);
+}
+
+enum err json_edits_settle(struct json_edits *e, const uint8_t *document)
+{
+    struct edit *all = all_of(e);
+    size_t kept = 0, gone_from = 0, gone_to = 0;
+    int64_t size = (int64_t)json_size(document);
+
+    if (e->count > 1)
+        qsort(all, e->count, sizeof *all, by_place);
+    for (size_t i = 0; i < e->count; i++) {
+        if (all[i].at < gone_to || (all[i].anchor >= gone_from && all[i].anchor < gone_to))
+            continue;
+        gone_from = all[i].at;
+        gone_to = all[i].at + all[i].remove;
+        size += growth_of(&all[i]);
+        all[kept++] = all[i];
+    }
+    e->count = kept;
+    e->list.size = kept * sizeof *all;
+    e->size = (size_t)size;
+    return size <= JSON_BYTES_MAX ? OK : err_set(ERR_INVALID, "ERR " JSON_TOO_LARGE);
+}
+
+/* Takes the edits, sorted by anchor, that lie inside a container, and returns how much it grows. JSON_DEPTH_MAX bounds the recursion. */
+/* NOLINTNEXTLINE(misc-no-recursion) */
+static int64_t resize(uint8_t *document, size_t container, const struct edit **next, const struct edit *last)
+{
+    uint8_t *v = document + container;
+    size_t end = container + json_size(v), child = container + JSON_HEAD_BYTES;
+    int64_t growth = 0, more = 0;
+    uint32_t head[2];
+
+    while (*next < last && (*next)->anchor < end) {
+        size_t anchor = (*next)->anchor, size;
+
+        if (anchor <= child) {
+            growth += growth_of(*next);
+            more += (*next)++->more;
+            continue;
+        }
+        size = json_size(document + child);
+        if (anchor < child + size)
+            growth += resize(document, child, next, last);
+        child += size;
+    }
+    head[0] = (uint32_t)((int64_t)json_size(v) + growth);
+    head[1] = (uint32_t)(json_count(v) + more);
+    memcpy(v + 1, head, sizeof head);
+    return growth;
+}
+
+/* The bytes behind an edit, up to the next one, move by the growth of all edits so far. */
+static void move_gap(const struct json_edits *e, uint8_t *document, size_t old_size, size_t i, int64_t shift)
+{
+    const struct edit *all = all_of(e);
+    size_t from = all[i].at + all[i].remove, to = i + 1 < e->count ? all[i + 1].at : old_size;
+
+    memmove(document + from + shift, document + from, to - from);
+}
+
+void json_edits_apply(struct json_edits *e, uint8_t *document)
+{
+    struct edit *all = all_of(e);
+    const struct edit *next = all;
+    size_t old_size = json_size(document);
+    bool resizes = false;
+    int64_t shift = 0;
+
+    for (size_t i = 0; i < e->count; i++)
+        resizes |= all[i].anchor > 0 && (growth_of(&all[i]) != 0 || all[i].more != 0);
+    if (resizes) {
+        qsort(all, e->count, sizeof *all, by_anchor);
+        (void)resize(document, 0, &next, all + e->count);
+        qsort(all, e->count, sizeof *all, by_place);
+    }
+    /* What moves left goes first, from the front. What moves right follows, from the back. Then nothing is overwritten too early. */
+    for (size_t i = 0; i < e->count; i++)
+        if ((shift += growth_of(&all[i])) < 0)
+            move_gap(e, document, old_size, i, shift);
+    for (size_t i = e->count; i-- > 0; shift -= growth_of(&all[i]))
+        if (shift > 0)
+            move_gap(e, document, old_size, i, shift);
+    for (size_t i = 0; i < e->count; shift += growth_of(&all[i++]))
+        if (all[i].with.size > 0)
+            memcpy(document + all[i].at + shift, e->bytes.data + all[i].with.at, all[i].with.size);
+}

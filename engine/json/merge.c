@@ -1,0 +1,106 @@
+/*
+ * merge.c - RFC 7396. The result is no deeper than the deeper of the two, which bounds the recursion.
+ */
+#include "engine/json/edit.h"
+#include "engine/json/members.h"
+#include "engine/json/parse.h"
+
+#include <stdlib.h>
+
+/* Returns how many members it has written: 0 or 1. */
+/* NOLINTNEXTLINE(misc-no-recursion) */
+static size_t member_merge(const uint8_t *name, const uint8_t *target, const uint8_t *patch, struct buf *out)
+{
+    if (patch != NULL && *patch == JSON_NULL)
+        return 0;
+    buf_append_slice(out, json_bytes(name));
+    if (patch != NULL)
+        json_merge(target, patch, out);
+    else if (target != NULL)
+        buf_append_slice(out, json_bytes(target));
+    return 1;
+}
+
+void json_merge(const uint8_t *target, const uint8_t *patch, struct buf *out) /* NOLINT(misc-no-recursion) */
+{
+    bool keeps = target != NULL && *target == JSON_OBJECT; /* the members that the patch does not name */
+    struct json_members members;
+    size_t opened, count = 0;
+
+    if (*patch != JSON_OBJECT) {
+        buf_append_slice(out, json_bytes(patch));
+        return;
+    }
+    opened = json_put_open(out, JSON_OBJECT);
+    if (keeps) {
+        json_members_index(&members, patch);
+        for (const uint8_t *name = json_first(target); name < json_end(target); name = json_end(json_end(name)))
+            count += member_merge(name, json_end(name), json_members_find(&members, json_string(name)), out);
+        json_members_free(&members);
+        json_members_index(&members, target);
+    }
+    for (const uint8_t *name = json_first(patch); name < json_end(patch); name = json_end(json_end(name)))
+        if (!keeps || json_members_find(&members, json_string(name)) == NULL)
+            count += member_merge(name, NULL, json_end(name), out);
+    if (keeps)
+        json_members_free(&members);
+    json_put_close(out, opened, count);
+}
+
+/* ---- At the matches of a path ---- */
+
+struct merging {
+    const uint8_t *document, *patch;
+    const struct json_match *next, *last; /* in the order of the document */
+    size_t made_bytes;                    /* at all levels together, which bounds the work */
+};
+
+/* Takes the matches inside `within`, and adds to e an edit of that value for each outermost one. */
+static enum err merge_matches(struct merging *m, const uint8_t *within, struct json_edits *e) /* NOLINT(misc-no-recursion) */
+{
+    struct buf target = {0};
+    enum err result = OK;
+
+    while (result == OK && m->next < m->last && m->document + m->next->value < json_end(within)) {
+        const uint8_t *v = m->document + m->next->value;
+        struct json_edits inner = {0};
+        size_t before = e->bytes.size;
+
+        while (m->next < m->last && m->document + m->next->value == v)
+            m->next++;
+        result = merge_matches(m, v, &inner);
+        if (result == OK && inner.count > 0 && (result = json_edits_settle(&inner, v)) == OK) {
+            buf_clear(&target);
+            buf_append_slice(&target, json_bytes(v));
+            (void)buf_reserve(&target, inner.size > target.size ? inner.size - target.size : 0);
+            json_edits_apply(&inner, target.data);
+        }
+        if (result == OK) {
+            json_merge(inner.count > 0 ? target.data : v, m->patch, &e->bytes);
+            json_edit_replace(e, within, v, json_edits_since(e, before));
+            m->made_bytes += e->bytes.size - before + json_size(m->patch);
+        }
+        if (m->made_bytes > 4 * (size_t)JSON_BYTES_MAX)
+            result = err_set(ERR_INVALID, "ERR " JSON_TOO_LARGE);
+        json_edits_free(&inner);
+    }
+    buf_free(&target);
+    return result;
+}
+
+static int by_value(const void *left, const void *right)
+{
+    const struct json_match *a = left, *b = right;
+
+    return (a->value > b->value) - (a->value < b->value);
+}
+
+enum err json_edit_merge(struct json_edits *e, const uint8_t *document, struct buf *matches, const uint8_t *patch)
+{
+    size_t count = json_matches_count(matches);
+
+    if (count == 0)
+        return OK;
+    qsort(matches->data, count, sizeof(struct json_match), by_value);
+    return merge_matches(&(struct merging){document, patch, json_matches_at(matches, 0), json_matches_at(matches, count), 0}, document, e);
+}

@@ -1,0 +1,272 @@
+/*
+ * path_find.c - evaluates a path, depth first. Each step goes one level down, so recursion is bounded by the limits of depth and nesting.
+ *
+ * A short path can ask for an enormous amount of work, as `$..*..*..*` does. Work is therefore counted, in units of about one value that
+ * is passed. The count depends only on the path and the document, so a replica comes to the same result.
+ */
+#include "engine/json/path_priv.h"
+
+#include "base/check.h"
+
+#define PCRE2_CODE_UNIT_WIDTH 8
+#include <pcre2.h>
+
+enum {
+    WORK_BASE = 10000000,
+    WORK_PER_BYTE = 4,     /* of the document */
+    BYTES_PER_WORK = 16,   /* of what is compared */
+    PATTERN_WORK = 200,    /* of compiling a regular expression, beside its bytes */
+    MATCH_HEAP_KB = 16 << 10,
+};
+
+struct search {
+    const struct json_path *path;
+    const uint8_t *root;
+    int64_t work; /* that is left; negative: the search is given up */
+    /* The regular expression that was used last. */
+    const uint8_t *pattern;
+    pcre2_code *compiled; /* NULL: it is not valid, and matches nothing */
+    pcre2_match_data *match;
+    pcre2_match_context *limits;
+};
+
+/* Where matches go. */
+struct results {
+    struct buf *matches;
+    bool one_is_enough;
+};
+
+static bool is_over(const struct search *s, const struct results *r)
+{
+    return s->work < 0 || (r->one_is_enough && r->matches->size > 0);
+}
+
+static void follow(struct search *s, uint32_t step, const struct json_match *at, const struct results *r);
+
+/* ---- Conditions ---- */
+
+static void pattern_compile(struct search *s, const uint8_t *pattern)
+{
+    struct slice text = json_string(pattern);
+    PCRE2_SIZE offset;
+    int error;
+
+    if (s->match == NULL) {
+        s->match = pcre2_match_data_create(1, NULL);
+        s->limits = pcre2_match_context_create(NULL);
+        check(s->match != NULL && s->limits != NULL);
+        (void)pcre2_set_heap_limit(s->limits, MATCH_HEAP_KB);
+    }
+    pcre2_code_free(s->compiled);
+    s->compiled = pcre2_compile(text.data, text.size, PCRE2_UTF | PCRE2_UCP | PCRE2_DOLLAR_ENDONLY | PCRE2_NEVER_BACKSLASH_C |
+                                                          PCRE2_AUTO_CALLOUT, &error, &offset, NULL);
+    s->pattern = pattern;
+    s->work -= PATTERN_WORK + (int64_t)text.size;
+}
+
+/* PCRE2 calls this for each item of the pattern that it tries. A negative result ends the match. */
+static int pattern_step(pcre2_callout_block *block, void *search)
+{
+    struct search *s = search;
+
+    (void)block;
+    return --s->work < 0 ? PCRE2_ERROR_CALLOUT : 0;
+}
+
+static bool matches_pattern(struct search *s, const uint8_t *subject, const uint8_t *pattern)
+{
+    struct slice text;
+    int result;
+
+    if (json_kind(subject) != JSON_STRING || json_kind(pattern) != JSON_STRING)
+        return false;
+    if (s->pattern != pattern)
+        pattern_compile(s, pattern);
+    if (s->compiled == NULL)
+        return false;
+    text = json_string(subject);
+    (void)pcre2_set_callout(s->limits, pattern_step, s);
+    result = pcre2_match(s->compiled, text.data, text.size, 0, 0, s->match, s->limits);
+    if (result < 0 && result != PCRE2_ERROR_NOMATCH)
+        s->work = -1;
+    return result >= 0;
+}
+
+static bool compare(struct search *s, enum path_kind kind, const uint8_t *a, const uint8_t *b)
+{
+    int order;
+
+    s->work -= 1 + (int64_t)(json_size(a) + json_size(b)) / BYTES_PER_WORK;
+    if (kind == PATH_EQUAL)
+        return json_is_same(a, b);
+    if (kind == PATH_MATCHES)
+        return matches_pattern(s, a, b);
+    if (!json_order(a, b, &order))
+        return false;
+    return order == 0 ? kind == PATH_LESS_EQUAL || kind == PATH_GREATER_EQUAL : (order < 0) == (kind <= PATH_LESS_EQUAL);
+}
+
+/* The values of a term. */
+struct operand {
+    const uint8_t *literal;
+    struct buf matches;
+    size_t count;
+};
+
+/* NOLINTNEXTLINE(misc-no-recursion) */
+static void operand_find(struct search *s, uint32_t term, const struct json_match *at, bool one_is_enough, struct operand *out)
+{
+    const struct path_node *n = path_node(s->path, term);
+
+    *out = (struct operand){.count = 1};
+    if (n->kind == PATH_LITERAL) {
+        out->literal = s->path->literals.data + n->literal;
+        return;
+    }
+    follow(s, n->left, n->kind == PATH_CURRENT ? at : &(struct json_match){0}, &(struct results){&out->matches, one_is_enough});
+    out->count = json_matches_count(&out->matches);
+}
+
+static const uint8_t *operand_at(const struct search *s, const struct operand *o, size_t i)
+{
+    return o->literal != NULL ? o->literal : s->root + json_matches_at(&o->matches, i)->value;
+}
+
+/* As in RedisJSON, a comparison holds if it holds for any pair of values. */
+static bool comparison_holds(struct search *s, const struct path_node *n, const struct json_match *at) /* NOLINT(misc-no-recursion) */
+{
+    struct operand left, right = {0};
+    bool holds;
+
+    operand_find(s, n->left, at, n->kind == PATH_EXISTS, &left);
+    holds = n->kind == PATH_EXISTS && left.count > 0;
+    if (n->kind != PATH_EXISTS && left.count > 0)
+        operand_find(s, n->right, at, false, &right);
+    for (size_t i = 0; i < left.count && !holds && s->work >= 0; i++)
+        for (size_t k = 0; k < right.count && !holds && s->work >= 0; k++)
+            holds = compare(s, n->kind, operand_at(s, &left, i), operand_at(s, &right, k));
+    buf_free(&left.matches);
+    buf_free(&right.matches);
+    return holds;
+}
+
+static bool holds(struct search *s, uint32_t condition, const struct json_match *at) /* NOLINT(misc-no-recursion) */
+{
+    const struct path_node *n = path_node(s->path, condition);
+
+    s->work--;
+    if (n->kind == PATH_NOT)
+        return !holds(s, n->left, at);
+    if (n->kind != PATH_OR && n->kind != PATH_AND)
+        return comparison_holds(s, n, at);
+    for (uint32_t part = n->left; part != 0; part = path_node(s->path, part)->next)
+        if (holds(s, part, at) == (n->kind == PATH_OR))
+            return n->kind == PATH_OR;
+    return n->kind == PATH_AND;
+}
+
+/* ---- Steps ---- */
+
+/* start: an element, or a member's name. */
+static struct json_match child_of(const struct search *s, const struct json_match *parent, const uint8_t *start)
+{
+    const uint8_t *value = s->root[parent->value] == JSON_OBJECT ? json_end(start) : start;
+
+    return (struct json_match){(uint32_t)(value - s->root), (uint32_t)(start - s->root), parent->value, parent->depth + 1};
+}
+
+/* As in RedisJSON, an index before the beginning means the beginning. */
+static int64_t index_within(int64_t index, int64_t count, int64_t least)
+{
+    if (index < 0)
+        return index + count > least ? index + count : least;
+    return index < count + least ? index : count + least;
+}
+
+/* NOLINTNEXTLINE(misc-no-recursion) */
+static void select_range(struct search *s, const struct path_node *n, uint32_t next, const struct json_match *at, const struct results *r)
+{
+    const uint8_t *array = s->root + at->value, *element = json_first(array);
+    int64_t count = json_count(array), least = n->step < 0 ? -1 : 0, stride = n->step < 0 ? -n->step : n->step;
+    int64_t from = n->has_from ? index_within(n->from, count, least) : n->step < 0 ? count - 1 : 0;
+    int64_t to = n->kind == PATH_INDEX ? from + 1 : n->has_to ? index_within(n->to, count, least) : n->step < 0 ? -1 : count;
+    int64_t low = n->step < 0 ? to + 1 : from, high = n->step < 0 ? from + 1 : to;
+    struct buf backwards = {0};
+
+    for (int64_t i = 0; i < high && i < count && stride != 0 && !is_over(s, r); i++, element = json_end(element), s->work--) {
+        struct json_match child;
+
+        if (i < low || (i - from) % stride != 0)
+            continue;
+        child = child_of(s, at, element);
+        if (n->step < 0)
+            buf_append(&backwards, &child, sizeof child);
+        else
+            follow(s, next, &child, r);
+    }
+    for (size_t i = json_matches_count(&backwards); i-- > 0 && !is_over(s, r);)
+        follow(s, next, json_matches_at(&backwards, i), r);
+    buf_free(&backwards);
+}
+
+/* NOLINTNEXTLINE(misc-no-recursion) */
+static void select_children(struct search *s, const struct path_node *n, uint32_t next, const struct json_match *at,
+                            const struct results *r)
+{
+    const uint8_t *v = s->root + at->value, *name;
+    struct json_match child;
+
+    if (n->kind == PATH_NAME) {
+        s->work -= *v == JSON_OBJECT ? json_count(v) : 0;
+        if (*v == JSON_OBJECT && (name = json_member(v, json_string(s->path->literals.data + n->literal))) != NULL) {
+            child = child_of(s, at, name);
+            follow(s, next, &child, r);
+        }
+    } else if (n->kind == PATH_INDEX || n->kind == PATH_SLICE) {
+        if (*v == JSON_ARRAY)
+            select_range(s, n, next, at, r);
+    } else {
+        for (const uint8_t *start = json_first(v); start < json_end(v) && !is_over(s, r); start = json_end(s->root + child.value)) {
+            child = child_of(s, at, start);
+            if (n->kind == PATH_ALL || holds(s, n->left, &child))
+                follow(s, next, &child, r);
+        }
+    }
+}
+
+static void follow(struct search *s, uint32_t step, const struct json_match *at, const struct results *r) /* NOLINT(misc-no-recursion) */
+{
+    const uint8_t *v = s->root + at->value;
+    const struct path_node *n;
+    struct json_match child;
+
+    s->work--;
+    if (step == 0 && json_matches_count(r->matches) == JSON_PATH_MATCHES_MAX)
+        s->work = -1;
+    else if (step == 0)
+        buf_append(r->matches, at, sizeof *at);
+    if (step == 0 || !json_is_container(v))
+        return;
+    n = path_node(s->path, step);
+    for (uint32_t selector = n->left; selector != 0 && !is_over(s, r); selector = path_node(s->path, selector)->next, s->work--)
+        select_children(s, path_node(s->path, selector), n->next, at, r);
+    if (n->kind != PATH_DESCENT)
+        return;
+    for (const uint8_t *start = json_first(v); start < json_end(v) && !is_over(s, r); start = json_end(s->root + child.value)) {
+        child = child_of(s, at, start);
+        follow(s, step, &child, r);
+    }
+}
+
+enum err json_path_find(const struct json_path *p, const uint8_t *document, struct buf *out)
+{
+    struct search s = {.path = p, .root = document, .work = WORK_BASE + WORK_PER_BYTE * (int64_t)json_size(document)};
+
+    follow(&s, p->first, &(struct json_match){0}, &(struct results){.matches = out});
+    if (s.match != NULL) {
+        pcre2_code_free(s.compiled);
+        pcre2_match_data_free(s.match);
+        pcre2_match_context_free(s.limits);
+    }
+    return s.work >= 0 ? OK : err_set(ERR_INVALID, "JSON Path error: the path takes too much work, or selects more than 4000000 values");
+}
