@@ -6,7 +6,7 @@ FLAGS = """write readonly denyoom admin pubsub noscript blocking loading stale s
 no_auth may_replicate sentinel only_sentinel no_mandatory_keys protected no_async_loading no_multi allow_busy
 touches_arbitrary_keys movablekeys""".split()
 CATEGORIES = """keyspace read write set sortedset list hash string bitmap hyperloglog geo stream pubsub admin fast
-slow blocking dangerous connection transaction scripting""".split()
+slow blocking dangerous connection transaction scripting json bloom cuckoo""".split()
 KEYS = "RW RO OW RM access insert update delete not_key incomplete variable_flags".split()
 KEY_INDEX = {word.upper(): bit for bit, word in enumerate(KEYS)}
 

@@ -41,6 +41,7 @@ file(CONFIGURE OUTPUT ${CMAKE_BINARY_DIR}/generated/server/tables.c CONTENT "${t
 set(rooms "")
 foreach(name server_import server_cmd server_http server_migration server_cluster server_snapshot server_replication server_integrity server_script server_pubsub server_acl server_stat server_net server_run server_client server_node server_conf cluster persistence persistence_rdb persistence_encrypted persistence_s3
         engine_type
+        engine_json
         engine_set engine_store engine_key base)
     if(TARGET cairn_${name})
         list(APPEND rooms cairn_${name})

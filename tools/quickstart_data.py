@@ -9,6 +9,7 @@
     language:{deu}           hash    alpha_3, name, type, scope
     country:{DE}             hash    alpha_2, alpha_3, name, official_name, numeric, flag
     country:{DE}:subdivisions  set   names of the regions; country:{DE}:kinds a zset of their kinds by how many there are
+    country:{DE}:document    JSON    the country with its regions
     currency:{EUR}, script:{Latn}  hash
     languages, countries     zset    all codes, by 0 (ordered by name)
 
@@ -136,6 +137,9 @@ def countries(loader):
         loader.put("SADD", f"country:{{{tag}}}:subdivisions", row["name"])
         loader.put("ZINCRBY", f"country:{{{tag}}}:kinds", 1, row["type"])
         loader.put("HSET", f"region:{{{row['code']}}}", *flat(row))
+    for row in rows:
+        own = [region for region in regions if region["code"].startswith(row["alpha_2"] + "-")]
+        loader.put("JSON.SET", f"country:{{{row['alpha_2']}}}:document", "$", json.dumps({**row, "regions": own}))
     return len(rows) + len(regions), "countries and their regions"
 
 

@@ -164,7 +164,7 @@ static enum err element_find(struct txn *t, struct obj *o, uint32_t hash, struct
     if (e->ordered) {
         (void)ordered_remember(e, name, *value);
         obj_charge(t, o);
-    } else if (obj_rows(o->type) != OBJ_ROWS_INDEXED) {
+    } else if (o->type != OBJ_LIST) {
         (void)elements_remember(e, hash, name, *value);
         obj_charge(t, o);
     }
@@ -270,6 +270,8 @@ enum err txn_raise_format(struct txn *t, unsigned format)
 
 enum err txn_format(struct txn *t, enum obj_type type)
 {
+    if (type == OBJ_JSON || type == OBJ_BLOOM || type == OBJ_CUCKOO)
+        return txn_raise_format(t, STORE_FORMAT_MODULES);
     return txn_raise_format(t, obj_rows(type) == OBJ_ROWS_ORDERED ? STORE_FORMAT_ORDERED : type == OBJ_HASH_TIMED ? STORE_FORMAT_TIMED : 1);
 }
 

@@ -65,6 +65,7 @@ enum {
     STORE_FORMAT_ORDERED = 3,   /* streams: rows in the order of their names */
     STORE_FORMAT_TIMED = 4,     /* hashes whose fields expire */
     STORE_FORMAT_COUNTED = 5,   /* keys renamed in place, counts for ranks, hashes with fields from before their first expiry */
+    STORE_FORMAT_MODULES = 5,   /* JSON documents, and Bloom and cuckoo filters */
     STORE_FORMAT = 5,           /* the latest that is read */
 };
 

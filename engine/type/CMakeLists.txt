@@ -1,17 +1,22 @@
 room(engine_type
     SOURCES
         bitmap.c
+        bloom.c
+        cuckoo.c
         effect_run.c
         element_list.c
         element_sample.c
         element_scan.c
         element_walk.c
+        filter.c
+        filter_type.c
         geo.c
         geo_search.c
         hash.c
         hash_type.c hash_timed.c hash_timed_type.c
         hyperloglog.c
         hyperloglog_sparse.c
+        json_type.c
         keyspace.c
         lcs.c
         list.c
@@ -49,4 +54,4 @@ room(engine_type
         zset_range.c
         zset_type.c
         zset_walk.c
-    USES base engine_key engine_set)
+    USES base engine_key engine_set engine_json)

@@ -9,6 +9,7 @@
 #include <math.h>
 
 #include "base/buf.h"
+#include "base/murmur.h"
 #include "engine/type/hyperloglog_sparse.h"
 #include "engine/type/string.h"
 
@@ -82,32 +83,9 @@ static void forget_count(struct obj *o)
 
 /* ---- Elements ---- */
 
-static uint64_t murmur(struct slice s)
-{
-    const uint64_t m = 0xc6a4a7935bd1e995, seed = 0xadc83b19;
-    uint64_t h = seed ^ s.size * m, last = 0;
-    size_t whole = s.size / 8 * 8;
-
-    for (size_t i = 0; i < whole; i += 8) {
-        uint64_t k;
-
-        memcpy(&k, s.data + i, sizeof k);
-        k *= m;
-        k ^= k >> 47;
-        h = (h ^ k * m) * m;
-    }
-    if (whole < s.size) {
-        for (size_t i = s.size; i-- > whole;)
-            last = last << 8 | s.data[i];
-        h = (h ^ last) * m;
-    }
-    h = (h ^ h >> 47) * m;
-    return h ^ h >> 47;
-}
-
 static unsigned element_register(struct slice element, unsigned *index)
 {
-    uint64_t hash = murmur(element);
+    uint64_t hash = murmur64(element, 0xadc83b19);
 
     *index = (unsigned)(hash % HYPERLOGLOG_REGISTERS);
     return (unsigned)__builtin_ctzll(hash >> INDEX_BITS | (uint64_t)1 << ZEROS_MAX) + 1;

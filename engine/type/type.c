@@ -13,6 +13,9 @@ static const struct type *const types[] = {
     [OBJ_HASH] = &hash_type,
     [OBJ_STREAM] = &stream_type,
     [OBJ_HASH_TIMED] = &hash_timed_type,
+    [OBJ_JSON] = &json_type,
+    [OBJ_BLOOM] = &bloom_type,
+    [OBJ_CUCKOO] = &cuckoo_type,
 };
 
 const struct type *type_of(unsigned type)

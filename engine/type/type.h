@@ -70,6 +70,7 @@ enum err value_rows_memory(struct txn *t, struct obj *o, uint64_t samples, uint6
 
 /* ---- The rows, for type.c alone ---- */
 extern const struct type string_type, list_type, set_type, zset_type, hash_type, hash_timed_type, stream_type;
+extern const struct type json_type, bloom_type, cuckoo_type;
 
 /* Packed runs of names, or of names with a value each. */
 bool packed_names_sound(struct slice run, uint64_t count);

@@ -65,6 +65,10 @@ enum rdb_type {
     RDB_STREAM_LISTPACKS_5 = 27,  /* Redis 8.8: released entries */
     RDB_ARRAY = 28,               /* Redis 8.8 */
     RDB_HASH_VALKEY = 278,        /* fields may expire: Valkey 9 (rdb_type_number) */
+    RDB_JSON = 0x107,             /* these four are RDB_MODULE_2 with a known id (rdb_module_type) */
+    RDB_JSON_CBOR = 0x207,
+    RDB_BLOOM = 0x307,
+    RDB_CUCKOO = 0x407,
     RDB_OPCODES = 240, /* from here on no types */
 };
 

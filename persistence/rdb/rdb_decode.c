@@ -29,6 +29,8 @@ enum err rdb_decode_string(struct rdb_decoding *d, const struct rdb_format *f)
         TRY(rdb_begin(d, f->type, part.name.size));
         return rdb_part(d, &part);
     }
+    if (rest > RDB_STRING_BYTES_MAX)
+        return rdb_bad(d->in, "a string of %llu bytes", (unsigned long long)rest);
     TRY(rdb_begin(d, f->type, rest));
     while (rest > 0) {
         TRY(rdb_get_run(d->in, rest < RUN_BYTES ? rest : RUN_BYTES, &part.name));

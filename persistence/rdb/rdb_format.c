@@ -4,6 +4,7 @@
 #include "persistence/rdb/rdb_format.h"
 
 #include "base/check.h"
+#include "persistence/rdb/rdb_module.h"
 
 static const struct rdb_format formats[] = {
     [RDB_STRING] = {"string", OBJ_STRING, rdb_decode_string, rdb_encode_string, RDB_ALONE, 0},
@@ -37,9 +38,17 @@ static const struct rdb_format formats[] = {
     [RDB_HASH_VALKEY] = {"hash with field expiry", OBJ_HASH_TIMED, rdb_decode_hash_valkey, rdb_encode_hash_valkey, RDB_ALONE, 0},
 };
 
+/* By the high bits of their numbers. */
+static const struct rdb_format modules[] = {
+    [RDB_JSON >> 8] = {"JSON document", OBJ_JSON, rdb_decode_json, rdb_encode_json, RDB_ALONE, 0},
+    [RDB_JSON_CBOR >> 8] = {"JSON document", OBJ_JSON, rdb_decode_json, NULL, RDB_ALONE, 0},
+    [RDB_BLOOM >> 8] = {"Bloom filter", OBJ_BLOOM, rdb_decode_bloom, rdb_encode_filter, RDB_ALONE, 0},
+    [RDB_CUCKOO >> 8] = {"cuckoo filter", OBJ_CUCKOO, rdb_decode_cuckoo, rdb_encode_filter, RDB_ALONE, 0},
+};
+
 /* What Redis 7.0 would write, by the value's marks. */
 static const struct {
-    uint8_t compact, mixed, large;
+    uint16_t compact, mixed, large;
 } written[] = {
     [OBJ_STRING] = {RDB_STRING, RDB_STRING, RDB_STRING},
     [OBJ_LIST] = {RDB_LIST_QUICKLIST_2, RDB_LIST_QUICKLIST_2, RDB_LIST},
@@ -48,10 +57,15 @@ static const struct {
     [OBJ_HASH] = {RDB_HASH_LISTPACK, RDB_HASH_LISTPACK, RDB_HASH},
     [OBJ_STREAM] = {RDB_STREAM_LISTPACKS_2, RDB_STREAM_LISTPACKS_2, RDB_STREAM_LISTPACKS_2},
     [OBJ_HASH_TIMED] = {RDB_HASH_TIMED, RDB_HASH_TIMED, RDB_HASH_TIMED},
+    [OBJ_JSON] = {RDB_JSON, RDB_JSON, RDB_JSON},
+    [OBJ_BLOOM] = {RDB_BLOOM, RDB_BLOOM, RDB_BLOOM},
+    [OBJ_CUCKOO] = {RDB_CUCKOO, RDB_CUCKOO, RDB_CUCKOO},
 };
 
 const struct rdb_format *rdb_format(unsigned number)
 {
+    if (number > RDB_MODULE_2 && (uint8_t)number == RDB_MODULE_2)
+        return number >> 8 < sizeof modules / sizeof *modules ? &modules[number >> 8] : NULL;
     return number < sizeof formats / sizeof *formats && formats[number].name != NULL ? &formats[number] : NULL;
 }
 

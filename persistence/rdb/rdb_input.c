@@ -91,6 +91,13 @@ static enum err fill(struct rdb_input *in, size_t want)
     return OK;
 }
 
+enum err rdb_peek(struct rdb_input *in, size_t size, struct slice *out)
+{
+    TRY(fill(in, size));
+    *out = slice_of(in->data + in->at, size);
+    return OK;
+}
+
 enum err rdb_get_bytes(struct rdb_input *in, void *out, size_t size)
 {
     TRY(fill(in, size));
@@ -264,8 +271,6 @@ enum err rdb_get_string_head(struct rdb_input *in, size_t whole_max, struct buf 
     TRY(get_head(in, &length, &form));
     *rest = 0;
     if (form < 0 && length > whole_max) {
-        if (length > RDB_STRING_BYTES_MAX)
-            return rdb_bad(in, "a string of %llu bytes", (unsigned long long)length);
         *rest = length;
         *out = (struct slice){0};
         return OK;

@@ -47,6 +47,9 @@ uint64_t rdb_input_crc(struct rdb_input *in);
 /* ERR_CORRUPT with the offset in front of the text. */
 enum err rdb_bad(const struct rdb_input *in, const char *format, ...) __attribute__((format(printf, 2, 3)));
 
+/* The next bytes without taking them; borrowed until the next call. */
+enum err rdb_peek(struct rdb_input *in, size_t size, struct slice *out) WARN_UNUSED;
+
 enum err rdb_get_bytes(struct rdb_input *in, void *out, size_t size) WARN_UNUSED;
 enum err rdb_get_byte(struct rdb_input *in, uint8_t *out) WARN_UNUSED;
 enum err rdb_get_u32(struct rdb_input *in, uint32_t *out) WARN_UNUSED; /* little endian */

@@ -12,6 +12,7 @@
 #include "persistence/rdb/rdb.h"
 #include "persistence/rdb/rdb_encode.h"
 #include "persistence/rdb/rdb_input.h"
+#include "persistence/rdb/rdb_module.h"
 #include "persistence/rdb/rdb_output.h"
 
 /* ---- Dump ---- */
@@ -182,7 +183,11 @@ static unsigned payload_version(struct slice payload)
 /* Newer versions than RDB_VERSION are read as far as their types are known. */
 static unsigned payload_type(struct slice payload)
 {
-    return rdb_type_number(payload.data[0], payload_version(payload));
+    unsigned type = rdb_type_number(payload.data[0], payload_version(payload));
+    struct rdb_input in;
+
+    rdb_input_memory(&in, slice_of(payload.data + 1, payload.size - 1));
+    return rdb_module_type(&in, &type) == OK ? type : RDB_MODULE_2;
 }
 
 enum rdb_portability rdb_payload_portability(struct slice payload)

@@ -8,6 +8,7 @@
 #include "base/check.h"
 #include "base/num.h"
 #include "persistence/rdb/rdb.h"
+#include "persistence/rdb/rdb_module.h"
 #include "persistence/rdb/rdb_skip.h"
 
 enum { VERSION_WITH_SUM = 5, VERSION_WITH_LE_EXPIRY = 9, DATABASES_MAX = 1 << 20 };
@@ -226,9 +227,12 @@ static enum err read_item(struct rdb_reader *r, uint8_t opcode, struct rdb_item 
         return err_set(ERR_INVALID, "offset %llu: opcode %u of RDB version %u is not known",
                        (unsigned long long)rdb_reader_offset(r), opcode, r->version);
     item->kind = RDB_ITEM_KEY;
-    item->type = r->type = rdb_type_number(opcode, r->version);
+    r->type = rdb_type_number(opcode, r->version);
     r->value_due = true;
-    return get_kept(r, &r->name, &item->name);
+    TRY(get_kept(r, &r->name, &item->name));
+    TRY(rdb_module_type(&r->in, &r->type));
+    item->type = r->type;
+    return OK;
 }
 
 enum err rdb_reader_next(struct rdb_reader *r, struct rdb_item *item)

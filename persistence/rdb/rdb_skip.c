@@ -7,10 +7,9 @@
 
 #include "base/check.h"
 #include "persistence/rdb/rdb.h"
-#include "persistence/rdb/rdb_input.h"
+#include "persistence/rdb/rdb_module.h"
 
-enum module_kind { MODULE_END, MODULE_SIGNED, MODULE_UNSIGNED, MODULE_FLOAT, MODULE_DOUBLE, MODULE_STRING }; /* never renumber */
-enum array_kind { ARRAY_STRING, ARRAY_INTEGER, ARRAY_DOUBLE, ARRAY_SHORT_STRING };                            /* never renumber */
+enum array_kind { ARRAY_STRING, ARRAY_INTEGER, ARRAY_DOUBLE, ARRAY_SHORT_STRING }; /* never renumber */
 
 /* l: a length or number. s: a string. 8: 8 bytes. (...): a number, and so many times what stands inside. */
 static const struct {
@@ -44,12 +43,12 @@ enum err rdb_skip_module(struct rdb_input *in)
     for (;;) {
         TRY(rdb_get_length(in, &kind));
         switch (kind) {
-        case MODULE_END: return OK;
-        case MODULE_SIGNED:
-        case MODULE_UNSIGNED: TRY(rdb_get_length(in, &value)); break;
-        case MODULE_FLOAT: TRY(rdb_get_bytes(in, bytes, 4)); break;
-        case MODULE_DOUBLE: TRY(rdb_get_bytes(in, bytes, 8)); break;
-        case MODULE_STRING: TRY(skip_string(in)); break;
+        case RDB_MODULE_END: return OK;
+        case RDB_MODULE_SIGNED:
+        case RDB_MODULE_UNSIGNED: TRY(rdb_get_length(in, &value)); break;
+        case RDB_MODULE_FLOAT: TRY(rdb_get_bytes(in, bytes, 4)); break;
+        case RDB_MODULE_DOUBLE: TRY(rdb_get_bytes(in, bytes, 8)); break;
+        case RDB_MODULE_STRING: TRY(skip_string(in)); break;
         default: return rdb_bad(in, "a module's data of unknown kind %llu", (unsigned long long)kind);
         }
     }
@@ -121,7 +120,7 @@ enum err rdb_skip(struct rdb_input *in, unsigned type)
 
     if (type == RDB_ARRAY)
         return skip_array(in);
-    if (type == RDB_MODULE_2) {
+    if ((uint8_t)type == RDB_MODULE_2) {
         TRY(rdb_get_length(in, &id));
         return rdb_skip_module(in);
     }

@@ -13,6 +13,7 @@
 #include "server/node/node.h"
 #include "server/run/execute.h"
 #include "server/run/session.h"
+#include "server/stat/modules.h"
 #include "server/stat/save.h"
 #include "server/stat/watch.h"
 
@@ -123,11 +124,6 @@ static enum err lolwut(struct call *c) /* LOLWUT [VERSION version] [...] */
 
 /* ---- Modules: there are none, and tools that ask before they begin hear so ---- */
 
-static enum err module_list(struct call *c) /* MODULE LIST */
-{
-    return reply_array(c, 0);
-}
-
 static enum err module_help(struct call *c) /* MODULE HELP */
 {
     static const char *const lines[] = {
@@ -142,7 +138,7 @@ static enum err module_help(struct call *c) /* MODULE HELP */
 enum { QUICK = COMMAND_NO_TXN | COMMAND_ALONE };
 
 static const struct command_binding rows[] = {
-    {"module|list", module_list, QUICK},
+    {"module|list", modules_reply, QUICK},
     {"module|help", module_help, QUICK},
     {"save", save, COMMAND_NO_TXN | COMMAND_SLOW},
     {"bgsave", bgsave, QUICK},

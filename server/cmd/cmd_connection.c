@@ -12,6 +12,7 @@
 #include "server/run/execute.h"
 #include "server/run/session.h"
 #include "server/script/script.h"
+#include "server/stat/modules.h"
 
 static enum err ping(struct call *c)
 {
@@ -115,7 +116,7 @@ static enum err hello_reply(struct call *c)
     (void)reply_bulk_str(c, "role");
     (void)reply_bulk_str(c, node_is_replica(c->node) ? "replica" : "master");
     (void)reply_bulk_str(c, "modules");
-    return reply_array(c, 0);
+    return modules_reply(c);
 }
 
 static enum err hello(struct call *c) /* HELLO [protover [AUTH username password] [SETNAME clientname]] */

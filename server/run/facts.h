@@ -57,8 +57,11 @@ enum fact_category {
     CATEGORY_CONNECTION = 1 << 18,
     CATEGORY_TRANSACTION = 1 << 19,
     CATEGORY_SCRIPTING = 1 << 20,
+    CATEGORY_JSON = 1 << 21,
+    CATEGORY_BLOOM = 1 << 22,
+    CATEGORY_CUCKOO = 1 << 23,
 };
-enum { FACT_FLAGS = 24, FACT_CATEGORIES = 21 };
+enum { FACT_FLAGS = 24, FACT_CATEGORIES = 24 };
 
 enum key_flag {
     KEY_RW = 1 << 0,

@@ -13,6 +13,7 @@
 #include "server/run/stats.h"
 #include "server/stat/info_priv.h"
 #include "server/stat/memory.h"
+#include "server/stat/modules.h"
 #include "server/stat/watch.h"
 
 void info_number(struct buf *out, const char *name, uint64_t value)
@@ -31,12 +32,6 @@ void info_size(struct buf *out, const char *name, uint64_t bytes)
 int64_t info_setting(struct node *n, const char *name)
 {
     return node_config(n) != NULL ? config_int(node_config(n), name) : 0;
-}
-
-static void modules(struct node *n, struct buf *out)
-{
-    (void)n;
-    (void)out; /* there are none */
 }
 
 static void commandstats(struct node *n, struct buf *out)
@@ -115,7 +110,7 @@ static const struct {
     {"stats", "Stats", BY_DEFAULT, info_stats},
     {"replication", "Replication", BY_DEFAULT, NULL},
     {"cpu", "CPU", BY_DEFAULT, info_cpu},
-    {"modules", "Modules", BY_DEFAULT, modules},
+    {"modules", "Modules", BY_DEFAULT, modules_info},
     {"commandstats", "Commandstats", WITH_ALL, commandstats},
     {"errorstats", "Errorstats", BY_DEFAULT, errorstats},
     {"latencystats", "Latencystats", WITH_ALL, latencystats},

@@ -56,7 +56,7 @@ def _() -> None:
 @test("every generator makes requests that the server accepts")
 def _() -> None:
     rng, accepted = random.Random(seed_of(SEED)), set()
-    for mode in (Mode(cluster=False, short_ttls=False), Mode(cluster=True, short_ttls=False)):
+    for mode in (Mode(cluster=False, short_ttls=False), Mode(cluster=True, short_ttls=False), Mode(cluster=False, short_ttls=True)):
         with Server(cluster=mode.cluster, enable_debug_command="yes") as server, server.connect() as c:
             if mode.cluster:
                 take_all_slots(c)

@@ -29,9 +29,9 @@ def digests(c, keys):
 @test("every data type of the engine has a packed and a large sample, which are what they are called")
 def _():
     only_cairn()
-    equal(sorted(samples.SAMPLES), samples.types(), "types with samples (harness/samples.py)")
+    equal(sorted(samples.SAMPLES | samples.MODULE_SAMPLES), samples.types(), "types with samples (harness/samples.py)")
     with Server(**DEBUG) as server, server.connect() as c:
-        for key in samples.fill(c):
+        for key in samples.fill(c, modules=True):
             kind, sample = key.split(": ", 1)
             equal(c.must("TYPE", key).decode(), kind, f"TYPE of {key}")
             form = c.must("DEBUG", "OBJECT", key).decode().split("form:")[1].split()[0]
@@ -108,7 +108,7 @@ def _():
         for when in ("in memory", "from the disk"):
             with server.connect() as c:
                 c.must("FLUSHALL")
-                keys = samples.fill(c)
+                keys = samples.fill(c, modules=not subject_is_redis())
                 wanted = dump.dump(c)
                 if when == "from the disk":
                     c.must("DEBUG", "RELOAD")
@@ -116,6 +116,26 @@ def _():
             check_copies(server, wanted, f"copied {when}")
             server.restart(kill=True)
             check_copies(server, wanted, f"copied {when}, after kill -9")
+
+
+@test("every type: DUMP, an RDB file and a replica carry it from one Cairn to another, with the types of modules", seconds=180)
+def _():
+    only_cairn()
+    with Server(**DEBUG) as server, Server(**DEBUG) as replica, server.connect() as c:
+        keys = samples.fill(c, modules=True)
+        follow(replica, server)
+        wait_linked(replica)
+        for key in keys:
+            c.must("RESTORE", f"{key}, restored", max(c.must("PEXPIRETIME", key), 0), c.must("DUMP", key), "ABSTTL")
+        equal(list(digests(c, [f"{key}, restored" for key in keys]).values()), list(digests(c, keys).values()), "DEBUG DIGEST-VALUE")
+        c.must("SAVE")
+        folder = temporary_folder()
+        shutil.copy(os.path.join(server.folder, "dump.rdb"), folder)
+        wait_caught_up(replica, server)
+        with Server(folder=folder, **DEBUG) as imported:
+            for node in (imported, replica):
+                with node.connect() as other:
+                    same(dump.dump(other), dump.dump(c), "the RDB file" if node is imported else "the replica")
 
 
 @test("every type: MEMORY USAGE grows with the value, and is about the same whether all elements are looked at or a few")
@@ -161,7 +181,7 @@ def _():
     with Cluster(3) as c:
         source, target = c.owner(SLOT), next(n for n in c.nodes if n is not c.owner(SLOT))
         with source.connect() as x:
-            samples.fill(x, "{foo}")
+            samples.fill(x, "{foo}", modules=True)
         before = whole(c)
         for a, b in ((source, target), (target, source)):
             move(c, a, b, (SLOT, SLOT))

@@ -99,7 +99,7 @@ class Draw:
             return sum(token.name == "key" for token in before) - 1
         if names == {"longitude", "latitude"}:
             return self.one_of(1, 2, 2, 3, 5)
-        if names & {"field", "member", "element", "id"} and self.command != "XADD" and self.chance(self.theme.crowd_chance):
+        if names & {"field", "member", "element", "id", "item"} and self.command != "XADD" and self.chance(self.theme.crowd_chance):
             self.crowd = True
             return self.rng.randrange(40, 300)
         return self.one_of(0, 0, 1, 1, 2, 3)
@@ -128,7 +128,8 @@ class Draw:
             return NUMERIC[command.name]
         if command.group == "string" and command.name != "LCS" and self.chance(0.2):
             return "bitmap"                       # Only these strings become big; LCS would take too long on them.
-        return family_of(command.group if command.group in table.TYPE_GROUPS else self.rng.choice(self.theme.groups))
+        has_type = command.group in (*table.TYPE_GROUPS, *table.MODULE_GROUPS)
+        return family_of(command.group if has_type else self.rng.choice(self.theme.groups))
 
     def key(self) -> bytes:
         family = self.family
@@ -270,6 +271,18 @@ VALUES: dict[str, Generator] = {
     "idempotent-id": _any_of("i0", "i1", "i2", "i3"),
     "idmp-duration": _any_of(1000, 2000),
     "idmp-maxsize": _any_of(2, 100),
+    # JSON documents and filters
+    "path": _any_of("$", "$", "$", ".", "$.a", ".a", "$..a", "$.list", "list", "$.list[0]", "$.list[-1:]", "$.*", "$..*", "$.new", "$.a.a",
+                    "$.list[?(@ > 1)]", "$..[0]"),
+    "json": _any_of('{"a":{"a":1,"b":true},"list":[1,2.5,"x",[3],{"a":"y"}]}', '{"a":null,"list":[]}', "[1,[2]]", '"text"', "7", "true"),
+    "number": _any_of(1, -2, 0.5, 3),
+    **_for("indent newline space", _any_of("", " ")),
+    "item": Draw.name,
+    "capacity": _any_of(4, 8, 100, 3000),
+    **_for("error error_rate", _any_of(0.1, 0.001)),
+    **_for("expansion bucketsize maxiterations", _any_of(1, 2, 4)),
+    "iterator": _any_of(0, 1, 3, 5),
+    "data": _any_of(b"\x00\x00", b"\x07\xff"),
     # Keys of any type
     "cursor": _any_of(0),
     "pattern": _any_of("*", "*1", "m?", "*[0-2]*"),

@@ -7,8 +7,8 @@ import shutil
 from agreement import state
 from agreement.stage import Stage
 from agreement.state import State
-from harness import moving, peers, snapshots
-from harness.server import forget_folder, temporary_folder, wait_until
+from harness import dump, moving, peers, snapshots
+from harness.server import Server, forget_folder, temporary_folder, wait_until
 
 SLOTS_MOVED = (1, 16383)          # A master that loses every slot becomes a replica. No key is in slot 0.
 
@@ -37,13 +37,26 @@ def restored_backup(stage: Stage, wanted: State) -> None:
     state.check_equal(state.without(wanted, "slot count"), got, "The master and its restored backup")
 
 
-def rdb_file_in_redis(stage: Stage, wanted: State) -> None:
-    with stage.master.connect(timeout=120) as c:
+def _saved(server: Server) -> str:
+    """A new folder with the server's RDB file."""
+    with server.connect(timeout=120) as c:
         c.must("SAVE")
     folder = temporary_folder()
-    shutil.move(os.path.join(stage.master.folder, "dump.rdb"), folder)
+    shutil.move(os.path.join(server.folder, "dump.rdb"), folder)
+    return folder
+
+
+def rdb_file_in_redis(stage: Stage, wanted: State) -> None:
+    """That Redis has no modules. If there are keys of their types, a Cairn loads the file first, and writes it again without them."""
+    folder, wanted = _saved(stage.master), state.without(wanted, "slot count")
+    of_modules = [(db, key) for (aspect, db, key), value in wanted.items() if aspect == "key" and value[0] in dump.MODULE_TYPES]
+    if of_modules:
+        with Server(folder=folder) as cairn, cairn.connect() as c:
+            state.check_equal(wanted, state.read(cairn, stage.mode), "The master and its RDB file in Cairn")
+            c.pipeline([words for db, key in of_modules for words in (("SELECT", db), ("DEL", key))])
+            folder, wanted = _saved(cairn), state.read(cairn, stage.mode)
     with peers.redis8(folder=folder, appendonly="no") as redis:
-        state.check_equal(state.without(wanted, "slot count"), state.read(redis, stage.mode), "The master and its RDB file in Redis")
+        state.check_equal(wanted, state.read(redis, stage.mode), "The master and its RDB file in Redis")
 
 
 def moved_slots(stage: Stage, wanted: State) -> None:

@@ -13,7 +13,8 @@ from harness.server import Server
 # The index is (aspect, database, name), for example ("key", 0, b"{t1}hash0"), ("count", 1, b"expires") or ("library", 0, b"first").
 State = dict[tuple[str, int, bytes], Any]
 
-LENGTH = {b"string": "STRLEN", b"list": "LLEN", b"set": "SCARD", b"hash": "HLEN", b"zset": "ZCARD", b"stream": "XLEN"}
+LENGTH = {b"string": "STRLEN", b"list": "LLEN", b"set": "SCARD", b"hash": "HLEN", b"zset": "ZCARD", b"stream": "XLEN",
+          b"ReJSON-RL": "JSON.TYPE", b"MBbloom--": "BF.CARD", b"MBbloomCF": "CF.DEBUG"}
 DIFFERENCES_SHOWN = 4
 
 

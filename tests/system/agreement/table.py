@@ -14,6 +14,7 @@ from agreement import syntax
 from harness.server import ROOT
 
 TYPE_GROUPS = ("string", "bitmap", "hyperloglog", "list", "set", "sorted_set", "geo", "hash", "stream")
+MODULE_GROUPS = ("json", "bf", "cf")      # The Redis that the tests run lacks these, so they are not part of a replay.
 
 # Commands outside the type groups and "generic" that are generated from their syntax lines too.
 FROM_SYNTAX = """DBSIZE FLUSHALL FLUSHDB SWAPDB SELECT MEMORY|USAGE PING ECHO TIME LASTSAVE ROLE UNWATCH PUBLISH SPUBLISH PUBSUB|NUMPAT
@@ -103,7 +104,7 @@ def reason_to_leave_out(name: str) -> str | None:
 def generated() -> list[Command]:
     """The commands for which random requests are drawn."""
     return [c for c in commands().values() if reason_to_leave_out(c.name) is None
-            and (c.group in (*TYPE_GROUPS, "generic") or c.name in FROM_SYNTAX or c.name in FIXED)]
+            and (c.group in (*TYPE_GROUPS, *MODULE_GROUPS, "generic") or c.name in FROM_SYNTAX or c.name in FIXED)]
 
 
 def uncovered() -> list[str]:

@@ -15,10 +15,12 @@ WIPING = ("FLUSHALL", "FLUSHDB", "CLUSTER|FLUSHSLOT", "FUNCTION|FLUSH", "FUNCTIO
 CLUSTER_ONLY = ("CLUSTERSCAN", "CLUSTER|COUNTKEYSINSLOT", "CLUSTER|GETKEYSINSLOT", "CLUSTER|FLUSHSLOT", "CLUSTER|INFO")
 STANDALONE_ONLY = ("SELECT", "SWAPDB", "MOVE")
 ROTATION = ("hash", "stream", *table.TYPE_GROUPS, "hash")       # Hashes and streams have the most state.
+MODULE_ROTATION = (*ROTATION[:3], "json", *ROTATION[3:6], "bf", *ROTATION[6:9], "cf", *ROTATION[9:])
 
 # The commands that give a burst something to work on, by group. Each burst begins with them and goes on using them.
 OPENERS = {"stream": ("XADD", "XGROUP|CREATE", "XREADGROUP"), "hash": ("HSET",), "list": ("RPUSH",), "set": ("SADD",),
-           "sorted_set": ("ZADD",), "geo": ("GEOADD",), "string": ("SET",), "bitmap": ("SETBIT",), "hyperloglog": ("PFADD",)}
+           "sorted_set": ("ZADD",), "geo": ("GEOADD",), "string": ("SET",), "bitmap": ("SETBIT",), "hyperloglog": ("PFADD",),
+           "json": ("JSON.SET",), "bf": ("BF.INSERT",), "cf": ("CF.INSERT",)}
 
 
 @dataclass(frozen=True)
@@ -31,6 +33,8 @@ class Mode:
         return (0,) if self.cluster else (0, 1)
 
     def allows(self, command: table.Command) -> bool:
+        if command.group in table.MODULE_GROUPS:
+            return self.short_ttls
         return command.name not in (STANDALONE_ONLY if self.cluster else CLUSTER_ONLY)
 
 
@@ -61,7 +65,7 @@ def _weight(command: table.Command, mode: Mode, groups: list[str], share: float,
         return 6
     if command.group in groups:
         return (3 if command.writes else 1) * rng.choice((1, 1, 3)) * (rng.random() < share)
-    if command.group in table.TYPE_GROUPS:
+    if command.group in (*table.TYPE_GROUPS, *table.MODULE_GROUPS):
         return 0.005
     if command.name in ("PUBLISH", "SPUBLISH"):
         return rng.choice((0.5, 6 * share))
@@ -70,7 +74,8 @@ def _weight(command: table.Command, mode: Mode, groups: list[str], share: float,
 
 def choose(mode: Mode, number: int, may_wipe: bool, rng: random.Random) -> Theme:
     """The theme of burst `number`. Consecutive bursts go through all data types."""
-    groups = [ROTATION[number % len(ROTATION)], *rng.sample(ROTATION, rng.choice((0, 0, 1)))]
+    rotation = MODULE_ROTATION if mode.short_ttls else ROTATION
+    groups = [rotation[number % len(rotation)], *rng.sample(rotation, rng.choice((0, 0, 1)))]
     commands = [c for c in table.generated() if mode.allows(c) and (may_wipe or c.name not in WIPING)]
     share = rng.choice((0.3, 0.6, 1))
     private = mode.short_ttls and rng.random() < 0.3

@@ -8,7 +8,11 @@ READ = {
     b"hash": lambda k: ("HGETALL", k),
     b"zset": lambda k: ("ZRANGE", k, "0", "-1", "WITHSCORES"),
     b"stream": lambda k: ("XINFO", "STREAM", k, "FULL", "COUNT", "0"),
+    b"ReJSON-RL": lambda k: ("JSON.GET", k),
+    b"MBbloom--": lambda k: ("DUMP", k),
+    b"MBbloomCF": lambda k: ("DUMP", k),
 }
+MODULE_TYPES = (b"ReJSON-RL", b"MBbloom--", b"MBbloomCF")
 
 
 def scan_all(connection, *options):

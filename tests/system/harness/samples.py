@@ -92,6 +92,23 @@ SAMPLES = {
     },
 }
 
+# Only Cairn gets these, because the Redis and Valkey servers of the tests have no modules.
+MODULE_SAMPLES = {
+    "ReJSON-RL": {
+        "packed": lambda k: [("JSON.SET", k, "$", '{"z":1,"a":[1.0,-0.0,1e-7,18446744073709551615,null,true],"\\u0000":"\\ud83d\\ude00"}')],
+        "a scalar": lambda k: [("JSON.SET", k, "$", "0")],
+        "half a megabyte": lambda k: [("JSON.SET", k, "$", "[" + ",".join(f'{{"n":{i},"s":"{"x" * 200}"}}' for i in range(2500)) + "]")],
+    },
+    "MBbloom--": {
+        "empty": lambda k: [("BF.RESERVE", k, 0.01, 100, "NONSCALING")],
+        "large": lambda k: [("BF.RESERVE", k, 0.001, 300), *many("BF.MADD", k, range(6000))],
+        "sparse": lambda k: [("BF.RESERVE", k, 0.01, 1000000), ("BF.MADD", k, "a", "b")],
+    },
+    "MBbloomCF": {
+        "empty": lambda k: [("CF.RESERVE", k, 100)],
+        "large": lambda k: [("CF.RESERVE", k, 1000, "EXPANSION", 2), ("CF.INSERT", k, "ITEMS", *range(5000)), ("CF.DEL", k, 7)],
+    },
+}
 
 NEWER = ("fields that expire", "many fields that expire")                 # a Redis before 7.4 has no such value
 
@@ -101,14 +118,14 @@ def types():
     names = set()
     for path in glob.glob(os.path.join(ROOT, "engine", "type", "*_type.c")):
         with open(path) as f:
-            names.update(re.findall(r'^    \.name = "(\w+)"', f.read(), re.M))
+            names.update(re.findall(r'^    \.name = "([^"]+)"', f.read(), re.M))
     return sorted(names)
 
 
-def fill(connection, prefix="", newer=True):
+def fill(connection, prefix="", newer=True, modules=False):
     """Makes a key of each sample, and packed and large ones once more with an expiry. Returns their names. newer: also NEWER."""
     keys = []
-    for kind, samples in SAMPLES.items():
+    for kind, samples in (SAMPLES | MODULE_SAMPLES if modules else SAMPLES).items():
         for sample, commands in samples.items():
             if sample in NEWER and not newer:
                 continue

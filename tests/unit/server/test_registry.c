@@ -165,7 +165,7 @@ START_TEST(facts__flags_and_categories_are_those_of_the_table)
     ck_assert_int_eq(set->single_key, 1);
     ck_assert_int_eq(eval->single_key, 0);
     ck_assert_str_eq(fact_flag_names[0], "write");
-    ck_assert_str_eq(fact_category_names[FACT_CATEGORIES - 1], "scripting");
+    ck_assert_str_eq(fact_category_names[FACT_CATEGORIES - 1], "cuckoo");
 }
 END_TEST
 
