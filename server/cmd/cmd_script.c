@@ -41,6 +41,11 @@ static enum err exists(struct call *c) /* SCRIPT EXISTS sha1 [sha1 ...] */
     return OK;
 }
 
+static enum err show(struct call *c) /* SCRIPT SHOW sha1 */
+{
+    return script_show(c, c->argv[2]);
+}
+
 static enum err flush(struct call *c) /* SCRIPT FLUSH [ASYNC|SYNC] */
 {
     if (c->argc > 3 || (c->argc == 3 && !slice_is(c->argv[2], "ASYNC") && !slice_is(c->argv[2], "SYNC")))
@@ -76,6 +81,8 @@ static enum err help(struct call *c) /* SCRIPT HELP */
         "    Ends a script that has run for too long and has written nothing.",
         "LOAD <script>",
         "    Caches a script without running it; answers its SHA1.",
+        "SHOW <sha1>",
+        "    Returns the text of a cached script.",
         NULL,
     };
 
@@ -91,6 +98,7 @@ static const struct command_binding rows[] = {
     {"evalsha_ro", evalsha_ro, COMMAND_ROAMS},
     {"script|load", load, QUICK},
     {"script|exists", exists, QUICK},
+    {"script|show", show, QUICK},
     {"script|flush", flush, QUICK},
     {"script|kill", kill_script, QUICK},
     {"script|debug", debug, QUICK},

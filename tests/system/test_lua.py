@@ -76,6 +76,19 @@ def _() -> None:
     true(len(scripts) > 400 and not wrong, f"{len(wrong)} of {len(scripts)} differ:\n      " + "\n      ".join(wrong))
 
 
+@test("Valkey's name `server` and SCRIPT SHOW work as in Valkey 9")
+def _() -> None:
+    library = "#!lua name=l\nserver.register_function('f', function(keys) return server.call('INCR', keys[1]) end)"
+    text = "#!lua flags=no-writes\nreturn '\0'"
+    with Server() as cairn, peers.valkey9() as valkey, cairn.connect() as ours, valkey.connect() as theirs:
+        sha = ours.must("SCRIPT", "LOAD", text)
+        for words in (("EVAL", "return {server.call('SET', KEYS[1], 1), server.pcall('GET', KEYS[1]), server == redis}", 1, "k"),
+                      ("FUNCTION", "LOAD", library), ("FCALL", "f", 1, "k"), ("SCRIPT", "LOAD", text), ("SCRIPT", "SHOW", sha),
+                      ("SCRIPT", "SHOW", sha.upper()), ("SCRIPT", "SHOW", "f" * 40), ("SCRIPT", "SHOW", "short"), ("SCRIPT", "SHOW"),
+                      ("SCRIPT", "FLUSH"), ("SCRIPT", "SHOW", sha)):
+            equal(ours.command(*words), theirs.command(*words), str(words))
+
+
 @test("goto and the other additions of LuaJIT still work, also in a stored library")
 def _() -> None:
     library = "#!lua name=l\nredis.register_function('f', function() " + OF_LUAJIT[0][0] + " end)"

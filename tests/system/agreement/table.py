@@ -48,7 +48,7 @@ LEFT_OUT = {
         "CLUSTER FAILOVER PSYNC REPLCONF REPLICAOF SLAVEOF SHUTDOWN",
     "It reports on the server or administers it, and neither reads nor writes keys.":
         "ACL COMMAND COMMANDLOG CONFIG|REWRITE HOTKEYS LATENCY LOLWUT MEMORY|DOCTOR MEMORY|MALLOC-STATS MEMORY|PURGE MODULE PFSELFTEST "
-        "SCRIPT|EXISTS SLOWLOG",
+        "SCRIPT|EXISTS SCRIPT|SHOW SLOWLOG",
     "It writes files in the background. The test uses SAVE and cairn-snapshot for that.":
         "BGREWRITEAOF BGSAVE SNAPSHOT",
     "It rewrites the store's files and changes no data (test_compaction.py).":
