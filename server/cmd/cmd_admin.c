@@ -34,8 +34,11 @@ static enum err save(struct call *c) /* SAVE */
     return reply_ok(c);
 }
 
-static enum err bgsave(struct call *c) /* BGSAVE [SCHEDULE] */
+static enum err bgsave(struct call *c) /* BGSAVE [SCHEDULE|CANCEL] */
 {
+    if (c->argc == 2 && slice_is(c->argv[1], "CANCEL"))
+        return save_cancel(save_of(c)) == OK ? reply_status(c, "Background saving cancelled")
+                                             : reply_error(c, "ERR Background saving is currently not in progress or scheduled");
     if (c->argc > 2 || (c->argc == 2 && !slice_is(c->argv[1], "SCHEDULE")))
         return reply_syntax(c);
     if (save_in_background(save_of(c)) != OK)

@@ -36,10 +36,12 @@ struct save {
     struct node *node; /* Set once */
     struct pool_job job;
     atomic_bool stop;
+    atomic_bool cancelled; /* changed under the lock */
     atomic_uint_fast64_t keys, keys_total;
 
     pthread_mutex_t lock; /* guards the rest; a leaf */
     bool running, background, checkpoint, ok;
+    bool replacing;   /* the new file is taking the place of the old one: too late to cancel */
     bool thread_made; /* to be joined */
     pthread_t thread;
     msec_t began_ms, last_ms, duration_ms; /* duration -1: none yet */
@@ -82,6 +84,7 @@ static uint64_t frames_now(struct node *n)
 /* ---- The file ---- */
 
 struct file {
+    const struct save *save;
     int fd;
     uint64_t bytes, synced;
 };
@@ -90,6 +93,8 @@ static enum err file_push(void *context, struct slice bytes)
 {
     struct file *f = context;
 
+    if (atomic_load_explicit(&f->save->cancelled, memory_order_relaxed))
+        return ERR_CLOSED;
     while (bytes.size > 0) {
         ssize_t n = write(f->fd, bytes.data, bytes.size);
 
@@ -129,7 +134,7 @@ static bool on_progress(void *context, uint64_t keys)
 static enum err write_view(struct save *s, struct set_view *view, int fd, struct rdb_save_figures *figures)
 {
     struct config *config = node_config(s->node);
-    struct file file = {.fd = fd};
+    struct file file = {.save = s, .fd = fd};
     struct memory_figures memory;
     const struct rdb_save_options options = {
         .push = file_push, .context = &file, .compress = config_bool(config, "rdbcompression"),
@@ -163,6 +168,17 @@ static enum err keep_old(const char *dir, const char *file)
     return e == ERR_NOT_FOUND ? OK : e;
 }
 
+static enum err begin_replacing(struct save *s)
+{
+    bool cancelled;
+
+    pthread_mutex_lock(&s->lock);
+    cancelled = atomic_load(&s->cancelled);
+    s->replacing = !cancelled;
+    pthread_mutex_unlock(&s->lock);
+    return cancelled ? ERR_CLOSED : OK;
+}
+
 static enum err write_file(struct save *s, struct set_view *view, struct rdb_save_figures *figures)
 {
     struct buf text = {0};
@@ -185,6 +201,8 @@ static enum err write_file(struct save *s, struct set_view *view, struct rdb_sav
     e = write_view(s, view, fd, figures);
     if (close(fd) != 0 && e == OK)
         e = err_set(ERR_IO, "cannot close %s: %s", temporary, strerror(errno));
+    if (e == OK)
+        e = begin_replacing(s);
     if (e == OK)
         e = keep_old(node_dir(s->node), file);
     if (e == OK && rename(temporary, path) != 0)
@@ -221,6 +239,7 @@ static enum err work(struct save *s)
     struct set_view *view = NULL;
     uint64_t frames, pause_us = 0;
     enum err e = make_checkpoint(s);
+    bool cancelled;
 
     frames = frames_now(s->node);
     if (e == OK)
@@ -231,13 +250,16 @@ static enum err work(struct save *s)
         e = write_file(s, view, &figures);
     }
     set_view_close(view);
-    if (e != OK)
+    cancelled = e != OK && atomic_load(&s->cancelled);
+    if (cancelled)
+        log_event(LOG_NOTICE, "Background saving was cancelled by BGSAVE CANCEL");
+    else if (e != OK)
         log_event(LOG_WARNING, "save failed: error=%s text=\"%s\"", err_name(e), err_text());
     else
         log_event(LOG_NOTICE, "DB saved on disk: keys=%llu bytes=%llu pause_us=%llu", (unsigned long long)figures.keys,
                   (unsigned long long)figures.bytes, (unsigned long long)pause_us);
     pthread_mutex_lock(&s->lock);
-    s->ok = e == OK;
+    s->ok = cancelled ? s->ok : e == OK;
     s->duration_ms = clock_steady_ms() - s->began_ms;
     s->pause_us = pause_us;
     if (e == OK) {
@@ -264,7 +286,8 @@ static bool begin(struct save *s, bool background, pthread_t *old, bool *join)
     if (free_now) {
         s->running = true;
         s->background = background;
-        s->thread_made = false;
+        s->thread_made = s->replacing = false;
+        atomic_store(&s->cancelled, false);
         s->began_ms = clock_steady_ms();
         atomic_store(&s->keys, 0);
         atomic_store(&s->keys_total, 0);
@@ -306,6 +329,18 @@ enum err save_in_background(struct save *s)
     s->thread_made = true;
     pthread_mutex_unlock(&s->lock);
     return OK;
+}
+
+enum err save_cancel(struct save *s)
+{
+    bool possible;
+
+    pthread_mutex_lock(&s->lock);
+    possible = s->background && !s->replacing;
+    if (possible)
+        atomic_store(&s->cancelled, true);
+    pthread_mutex_unlock(&s->lock);
+    return possible ? OK : ERR_NOT_FOUND;
 }
 
 static void run_checkpoint(struct pool_job *job, struct executor *x)

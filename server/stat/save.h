@@ -27,6 +27,12 @@ enum err save_now(struct save *s) WARN_UNUSED;
 /* Returns at once; a thread of its own does it. ERR_AGAIN as above. */
 enum err save_in_background(struct save *s) WARN_UNUSED;
 
+/*
+ * Tells the background save to stop, and returns at once. It leaves the old file as it is and does not count as a failure.
+ * ERR_NOT_FOUND: none is running, or it has begun to replace the file.
+ */
+enum err save_cancel(struct save *s) WARN_UNUSED;
+
 /* Returns at once; a pool thread makes a checkpoint. ERR_AGAIN: one is being made. */
 enum err save_checkpoint(struct save *s) WARN_UNUSED;
 

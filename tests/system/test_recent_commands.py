@@ -1,5 +1,6 @@
 """INCREX of Redis 8.8, and GEOSEARCH BYPOLYGON, CLIENT CAPA, CLUSTER FLUSHSLOT and BGSAVE CANCEL of Valkey, compared with these servers."""
 import math
+import os
 import random
 from typing import Any
 
@@ -181,3 +182,24 @@ def _() -> None:
         server.restart(kill=True)
         with server.connect() as c:
             equal((c.must("KEYS", "*"), c.must("DBSIZE")), ([b"b"], 1))
+
+
+@test("BGSAVE CANCEL stops the save, keeps the old file and is no failure")
+def _() -> None:
+    def finished() -> bool:
+        return bool(server.info("persistence")["rdb_bgsave_in_progress"] == "0")
+
+    idle = ("BGSAVE CANCEL", "-ERR Background saving is currently not in progress or scheduled")
+    with Server() as server, server.connect() as c:
+        expect(c, [idle, ("SAVE", "+OK"), ("SET k v", "+OK"), ("BGSAVE CANCEL now", "-ERR syntax error")])
+        path = os.path.join(server.folder, "dump.rdb")
+        before = os.stat(path).st_ino
+        # KEYS makes the transaction hold all slots, so the save cannot finish before it is cancelled.
+        replies = c.pipeline([["MULTI"], ["KEYS", "*"], ["BGSAVE"], ["BGSAVE", "CANCEL"], ["EXEC"]])
+        equal(plain(replies[-1])[1:], [b"Background saving started", b"Background saving cancelled"])
+        wait_until(finished, 30, "the save ends")
+        equal((os.stat(path).st_ino, [name for name in os.listdir(server.folder) if name.startswith("temp-")]), (before, []))
+        equal([server.info("persistence")[name] for name in ("rdb_last_bgsave_status", "rdb_saves")], ["ok", "1"])
+        expect(c, [idle, ("BGSAVE", "+Background saving started")])
+        wait_until(finished, 30, "the next save ends")
+        equal(server.info("persistence")["rdb_saves"], "2")
