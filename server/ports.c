@@ -19,6 +19,7 @@
 #include "server/net/tls_settings.h"
 #include "server/node/node_priv.h"
 #include "server/start_settings.h"
+#include "server/stat/watch.h"
 
 struct ports {
     /* The main thread's */
@@ -34,6 +35,8 @@ struct ports {
     uv_async_t ask;
     bool asked, closed;
     const char *refusal; /* NULL: the change was made */
+    /* Any thread */
+    const struct tls_context *_Atomic tls_in_use; /* the last of `tls`; NULL: none */
 };
 
 static void keep_tls(struct ports *p, struct tls_context *tls)
@@ -41,6 +44,23 @@ static void keep_tls(struct ports *p, struct tls_context *tls)
     p->tls = realloc(p->tls, (p->tls_count + 1) * sizeof *p->tls);
     check(p->tls != NULL);
     p->tls[p->tls_count++] = tls;
+    atomic_store(&p->tls_in_use, tls);
+}
+
+/* INFO tls, with the fields of Valkey 9.1. A certificate that has expired shows 0 seconds. */
+static void info_tls(void *ports, struct buf *out)
+{
+    static const char *const roles[TLS_ROLES] = {"server", "client", "ca"};
+    struct ports *p = ports;
+    const struct tls_context *tls = atomic_load(&p->tls_in_use);
+
+    for (enum tls_role role = TLS_SERVER; role < TLS_ROLES; role++) {
+        const struct tls_certificate certificate = tls != NULL ? *tls_context_certificate(tls, role) : (struct tls_certificate){0};
+        int64_t left_s = certificate.expires_s - node_now(p->node) / 1000;
+
+        buf_append_format(out, "tls_%s_cert_serial:%s\r\n", roles[role], certificate.serial[0] != '\0' ? certificate.serial : "none");
+        buf_append_format(out, "tls_%s_cert_expires_in_seconds:%lld\r\n", roles[role], (long long)(left_s > 0 ? left_s : 0));
+    }
 }
 
 static enum err listen_as_set(struct ports *p)
@@ -143,6 +163,7 @@ struct ports *ports_new(struct node *n, struct uv_loop_s *loop)
     p->node = n;
     pthread_mutex_init(&p->lock, NULL);
     pthread_cond_init(&p->answered, NULL);
+    watch_section_add(n->watch, "tls", info_tls, p);
     config_on_change(n->config, "port", setting_changed, p);
     config_on_change(n->config, "bind", setting_changed, p);
     return p;

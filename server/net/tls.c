@@ -11,9 +11,11 @@
 #include <string.h>
 
 #include "base/check.h"
+#include "server/net/tls_certificate.h"
 
 struct tls_context {
     SSL_CTX *server, *client;
+    struct tls_certificate certificates[TLS_ROLES];
 };
 
 static enum err failed(const char *what, const char *which)
@@ -83,6 +85,21 @@ static enum err context_fill(SSL_CTX *c, const struct tls_options *o, bool clien
     return OK;
 }
 
+static void note_certificates(struct tls_context *c, const struct tls_options *o)
+{
+    tls_certificate_note(SSL_CTX_get0_certificate(c->server), &c->certificates[TLS_SERVER]);
+    if (given(o->client_cert_file))
+        tls_certificate_note(SSL_CTX_get0_certificate(c->client), &c->certificates[TLS_CLIENT]);
+    tls_certificate_note_store(SSL_CTX_get_cert_store(c->server), &c->certificates[TLS_CA]);
+    if (given(o->ca_dir))
+        tls_certificate_note_folder(o->ca_dir, &c->certificates[TLS_CA]);
+}
+
+const struct tls_certificate *tls_context_certificate(const struct tls_context *c, enum tls_role role)
+{
+    return &c->certificates[role];
+}
+
 enum err tls_context_new(const struct tls_options *o, struct tls_context **out)
 {
     struct tls_context *c = calloc(1, sizeof *c);
@@ -115,6 +132,7 @@ enum err tls_context_new(const struct tls_options *o, struct tls_context **out)
                                              : SSL_VERIFY_NONE,
                        NULL);
     SSL_CTX_set_verify(c->client, given(o->ca_file) || given(o->ca_dir) ? SSL_VERIFY_PEER : SSL_VERIFY_NONE, NULL);
+    note_certificates(c, o);
     *out = c;
     return OK;
 }

@@ -5,6 +5,7 @@
 #define CAIRN_SERVER_NET_TLS_H
 
 #include <stdbool.h>
+#include <stdint.h>
 #include <sys/types.h>
 
 #include "base/err.h"
@@ -22,6 +23,16 @@ struct tls_context; /* shared by all connections; replaced as a whole on reload 
 /* ERR_INVALID with a text: a file cannot be used. */
 enum err tls_context_new(const struct tls_options *options, struct tls_context **out) WARN_UNUSED;
 void tls_context_free(struct tls_context *c);
+
+enum tls_role { TLS_SERVER, TLS_CLIENT, TLS_CA, TLS_ROLES };
+
+struct tls_certificate {
+    char serial[64];   /* hexadecimal; "": there is no certificate for this role */
+    int64_t expires_s; /* Unix time */
+};
+
+/* The certificates as they were loaded. Of several authorities it is the one that expires first. Constant, so any thread may ask. */
+const struct tls_certificate *tls_context_certificate(const struct tls_context *c, enum tls_role role);
 
 /* A connection's state; the socket stays the caller's. NULL: out of memory. */
 void *tls_accept(struct tls_context *c, int fd);

@@ -104,6 +104,7 @@ static const struct {
     void (*write)(struct node *n, struct buf *out); /* NULL: it is always brought by watch_section_add */
 } sections[] = {
     {"server", "Server", BY_DEFAULT, info_server},
+    {"tls", "TLS", WITH_ALL, NULL},
     {"clients", "Clients", BY_DEFAULT, info_clients},
     {"memory", "Memory", BY_DEFAULT, info_memory},
     {"persistence", "Persistence", BY_DEFAULT, info_persistence},

@@ -161,7 +161,7 @@ def _():
     with Server(cluster=True) as server, redis(cluster=True) as peer:
         ours, theirs = set(server.info()), set(peer.info())
     since_redis_7_0 = re.compile(r"(cmdstat|latency_percentiles_usec|errorstat|acl_access_denied|eventloop|instantaneous_eventloop|aof)_.*|"
-                                 r"listener\d+|pubsub_clients|total_blocking_keys(_on_nokey)?|"
+                                 r"listener\d+|availability_zone|tls_\w+_cert_\w+|pubsub_clients|total_blocking_keys(_on_nokey)?|"
                                  r"client_(query|output)_buffer_limit_disconnections")
     page = manual.text_of("docs/monitoring.md")
     equal([f for f in sorted(ours - theirs) if not since_redis_7_0.fullmatch(f) and f"`{f}`" not in page], [])
