@@ -10,14 +10,13 @@
 #include "base/rng.h"
 #include "server/cmd/args.h"
 #include "server/cmd/help.h"
+#include "server/conf/config.h"
 #include "server/node/node.h"
 #include "server/run/execute.h"
 #include "server/run/session.h"
 #include "server/stat/modules.h"
 #include "server/stat/save.h"
 #include "server/stat/watch.h"
-
-#define REDIS_VERSION "7.2.4"
 
 static struct save *save_of(const struct call *c)
 {
@@ -121,7 +120,7 @@ static enum err lolwut(struct call *c) /* LOLWUT [VERSION version] [...] */
         TRY(arg_i64(c, 2, &version));
     if (version == 5 || version == 6)
         cairn(c->scratch, (uint64_t)node_now(c->node));
-    buf_append_str(c->scratch, "Redis ver. " REDIS_VERSION "\n");
+    buf_append_format(c->scratch, "Redis ver. %s\n", config_redis_version(node_config(c->node)));
     return reply_verbatim(c, buf_slice(c->scratch));
 }
 

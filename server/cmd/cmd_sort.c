@@ -7,6 +7,7 @@
 #include <stdlib.h>
 
 #include "base/check.h"
+#include "base/hash.h"
 #include "engine/type/sort.h"
 #include "server/acl/acl.h"
 #include "server/cmd/args.h"
@@ -25,12 +26,27 @@ static bool may_follow_patterns(const struct call *c)
     return acl_reads_all_keys(node_acl(c->node), c->session, c->command, c->argv, c->argc);
 }
 
+/* In a cluster a pattern must name keys of the sorted key's slot, which is locked: its hash tag must be complete before the "*". */
+static enum err check_slot(struct call *c, const char *option, struct slice pattern)
+{
+    const uint8_t *star = pattern.size > 0 ? memchr(pattern.data, '*', pattern.size) : NULL;
+    struct slice fixed = star != NULL ? slice_of(pattern.data, (size_t)(star - pattern.data)) : pattern;
+    const uint8_t *open = fixed.size > 0 ? memchr(fixed.data, '{', fixed.size) : NULL;
+    const uint8_t *close = open != NULL ? memchr(open, '}', fixed.size - (size_t)(open - fixed.data)) : NULL;
+    bool has_tag = close != NULL && close > open + 1;
+
+    if (!node_is_cluster(c->node) || ((star == NULL || has_tag) && hash_slot(fixed) == hash_slot(c->argv[1])))
+        return OK;
+    return reply_error(c, "ERR %s option of SORT denied in Cluster mode when keys formed by the pattern may be in different slots.",
+                       option);
+}
+
 static enum err parse_by(struct call *c, size_t i, struct request *r)
 {
     r->options.has_by = true;
     r->options.by = c->argv[i];
-    if (sort_pattern_varies(c->argv[i]) && node_is_cluster(c->node))
-        return reply_error(c, "ERR BY option of SORT denied in Cluster mode.");
+    if (sort_pattern_varies(c->argv[i]))
+        TRY(check_slot(c, "BY", c->argv[i]));
     if (sort_pattern_varies(c->argv[i]) && !may_follow_patterns(c))
         return reply_error(c, "ERR BY option of SORT denied due to insufficient ACL permissions.");
     return OK;
@@ -38,8 +54,8 @@ static enum err parse_by(struct call *c, size_t i, struct request *r)
 
 static enum err parse_get(struct call *c, size_t i, struct request *r)
 {
-    if (node_is_cluster(c->node) && !slice_equal(c->argv[i], SLICE_LITERAL("#")))
-        return reply_error(c, "ERR GET option of SORT denied in Cluster mode.");
+    if (!slice_equal(c->argv[i], SLICE_LITERAL("#")))
+        TRY(check_slot(c, "GET", c->argv[i]));
     if (!may_follow_patterns(c))
         return reply_error(c, "ERR GET option of SORT denied due to insufficient ACL permissions.");
     if (r->gets == NULL) {

@@ -5,7 +5,6 @@
 
 #include "server/cmd/args.h"
 #include "server/run/registry.h"
-#include "server/run/session.h"
 
 static enum err read_streams(struct call *c, size_t at, struct stream_read_options *r)
 {
@@ -29,9 +28,6 @@ enum err stream_read_options_parse(struct call *c, bool grouped, struct stream_r
         int64_t number;
 
         if (slice_is(c->argv[i], "BLOCK") && more > 0) {
-            if (c->session->in_script)
-                return reply_error(c, "ERR %.*s command is not allowed with BLOCK option from scripts", (int)c->argv[0].size,
-                                   (const char *)c->argv[0].data);
             TRY(arg_at_least(c, ++i, INT64_MIN, "timeout is not an integer or out of range", &number));
             if (number < 0)
                 return reply_error(c, "ERR timeout is negative");

@@ -79,7 +79,8 @@ const struct option option_table[] = {
     I("tracking-table-max-keys", NULL, 0, "1000000", 0, ANY, "The maximum number of keys that are tracked for client-side caching."),
     Z("notify-keyspace-events", OPTION_STRING, 0, "", shape_notify,
       "The classes of keyspace notifications to publish, as letters. Empty disables them."),
-    E("announce-redis-version", NULL, 0, "7.2.4", version_words, "The Redis version that `INFO` and `HELLO` report."),
+    S("availability-zone", NULL, 0, "", "The zone of this node. `INFO`, `HELLO`, `CLUSTER SLOTS` and `CLUSTER SHARDS` report it."),
+    E("announce-redis-version", NULL, 0, "7.4.0", version_words, "The Redis version that `INFO` and `HELLO` report."),
     /* TLS */
     I("tls-port", NULL, IMM, "0", 0, 65535, "The TCP port for clients with TLS. 0 closes it."),
     S("tls-cert-file", NULL, 0, "", "The server's certificate, in PEM format."),
@@ -456,5 +457,5 @@ size_t option_find(struct slice name)
 
 const char *config_redis_version(const struct config *c)
 {
-    return version_words[c != NULL ? config_int(c, "announce-redis-version") : 0];
+    return version_words[c != NULL ? config_int(c, "announce-redis-version") : 1];
 }

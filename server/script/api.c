@@ -8,7 +8,7 @@
 #include "base/log.h"
 #include "server/node/node.h"
 
-enum { VERSION_NUMBER = 0x070204 };
+enum { VERSION_NUMBER = 0x070400 };
 
 void push_error(lua_State *lua, const char *text, bool code)
 {
@@ -187,7 +187,7 @@ int api_open(lua_State *lua)
         lua_pushinteger(lua, numbers[i].value);
         lua_setfield(lua, -2, numbers[i].name);
     }
-    lua_pushstring(lua, "7.2.4");
+    lua_pushstring(lua, "7.4.0");
     lua_setfield(lua, -2, "REDIS_VERSION");
     return 1;
 }

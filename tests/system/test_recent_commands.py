@@ -203,3 +203,37 @@ def _() -> None:
         expect(c, [idle, ("BGSAVE", "+Background saving started")])
         wait_until(finished, 30, "the next save ends")
         equal(server.info("persistence")["rdb_saves"], "2")
+
+
+@test("Cairn reports version 7.4, and has every command and option of that version but those that load modules")
+def _() -> None:
+    def names(docs: dict[bytes, Any]) -> set[bytes]:
+        """Commands, and their options as "command option", without those of later versions."""
+        found = set()
+        for name, entry in docs.items():
+            if entry.get(b"since", b"0") < b"8":
+                found |= {name, *(name + b" " + token for token in tokens(entry.get(b"arguments", [])))}
+                found |= names(entry.get(b"subcommands", {}))
+        return found
+
+    def tokens(arguments: list[Any]) -> list[bytes]:
+        return [token for each in arguments if each.get(b"since", b"0") < b"8"
+                for token in [*([each[b"token"].upper()] if each.get(b"token") else []), *tokens(each.get(b"arguments", []))]]
+
+    with Server() as server, server.connect(3) as c, redis8(appendonly="no") as reference, reference.connect(3) as r:
+        equal([server.info("server")["redis_version"], c.must("HELLO")[b"version"], c.must("EVAL", "return redis.REDIS_VERSION", 0)],
+              ["7.4.0", b"7.4.0", b"7.4.0"])
+        missing = names(r.must("COMMAND", "DOCS")) - names(c.must("COMMAND", "DOCS"))
+        equal(sorted(name for name in missing if not name.startswith(b"module|")), [])
+        c.must("CONFIG", "SET", "announce-redis-version", "7.2.4")
+        equal(server.info("server")["redis_version"], "7.2.4")
+
+
+@test("in a cluster SORT follows patterns whose hash tag is that of the key, as Redis does since 7.4")
+def _() -> None:
+    patterns = ["{a}w*", "{a}h*->f", "x{a}*", "#", "{b}w*", "w*", "*{a}", "{a*}", "{}{a}*", "{a}", "nosort"]
+    commands = [["RPUSH", "{a}", 1, 2, 3], ["MSET", "{a}w1", 3, "{a}w2", 1, "{a}w3", 2], ["HSET", "{a}h2", "f", 9],
+                *(["SORT", "{a}", option, pattern] for option in ("BY", "GET") for pattern in patterns)]
+    with Server(cluster=True) as server, redis8(cluster=True) as reference, whole_cluster(server) as c, whole_cluster(reference) as r:
+        for words in commands:
+            equal(c.command(*words), r.command(*words), short(words))

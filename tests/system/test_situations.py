@@ -317,10 +317,9 @@ FLUSHDB
 """
 
 # What Redis 7.0 answers in another way than 7.2: for most commands, for XREAD, for XREADGROUP. {n}: a connection.
-REFUSED = "=> -ERR XREAD<*> command is not allowed with BLOCK option from scripts<*>"
 EXPECTED = {
-    "nothing": ("=> nil ; 7.2 runs it without waiting", REFUSED, REFUSED),
-    "one": ("=> <*>1<*> ; likewise", REFUSED, REFUSED),
+    "nothing": ("=> nil ; 7.4 runs it without waiting",) * 3,
+    "one": ("=> <*>1<*> ; likewise", "=> nil ; $ is the entry that is there", "=> <*>1<*> ; likewise"),
     "gone": ("{n}<", "{n}<",
              "{n}<!\n=> -NOGROUP No such key 'k' or consumer group 'g' in XREADGROUP with GROUP option ; as if it came now"),
     "other": ("{n}<", "{n}<", "{n}<!\n=> -WRONGTYPE Operation against a key holding the wrong kind of value ; as if it came now"),

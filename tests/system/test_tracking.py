@@ -241,10 +241,10 @@ def _():
         true(done.returncode == 0 and text.rstrip().endswith("done"), text[-1500:])
 
 
-@test("the cache of redis-py works on a node and on a cluster that announce version 7.4")
+@test("the cache of redis-py works on a node and on a cluster with the default configuration")
 def _():
     program = [peers.program("redis-py", "python"), os.path.join(os.path.dirname(__file__), "python", "cache.py")]
-    with Server(announce_redis_version="7.4.0") as s, Cluster(3, announce_redis_version="7.4.0") as cluster:
+    with Server() as s, Cluster(3) as cluster:
         for port, kind in ((s.port, "Redis"), (cluster.nodes[0].port, "RedisCluster")):
             done = subprocess.run([*program, str(port), kind], capture_output=True, text=True, timeout=200)
             equal(done.returncode, 0, done.stderr[-1500:])

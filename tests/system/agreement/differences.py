@@ -34,8 +34,6 @@ def not_replayable(name: str, words: list[bytes], place: Place, mode: Mode) -> s
         return "Idle times, and the order of entries delivered in the same millisecond, depend on the clock (test_stream_claim.py)."
     if b"BLOCK" in words and place is Place.ALONE and (name == "XREADGROUP" or {b"$", b"+"} & set(words)):
         return "It acts twice, when it starts to wait and when it is served, so it has no single place in the order."
-    if b"BLOCK" in words and place is Place.SCRIPT:
-        return "Cairn refuses it, as Redis 7.2 does. Redis 8 ignores BLOCK (difference 'Redis 7.2 behaviour')."
     if name in ("SET", "MSETEX", "HSETEX") and _has_passed(words):
         return "The keyspace events differ (difference 'Keyspace events'), and the key expires like one with a short TTL."
     if name == "BITFIELD" and b"FAIL" in words and not {b"SET", b"INCRBY"} & set(words[:words.index(b"FAIL")]):
@@ -45,8 +43,6 @@ def not_replayable(name: str, words: list[bytes], place: Place, mode: Mode) -> s
     if name == "XIDMPRECORD" or (name == "XADD" and {b"IDMP", b"IDMPAUTO"} & set(words)):
         return "Idempotent IDs need entry IDs from the clock, which Redis cannot be given. test_redis8_streams.py compares them."
     if name in ("SORT", "SORT_RO") and (b"BY" in words or b"GET" in words):
-        if mode.cluster:
-            return "Cairn refuses patterns in a cluster, as Redis 7.2 does (difference 'SORT patterns')."
         if b"BY" in words and (b"ALPHA" in words or b"weight" not in words[words.index(b"BY") + 1]):
             return "The order is not defined for equal strings or without weights, and Redis 7.2 and 8 accept different numbers."
     return None

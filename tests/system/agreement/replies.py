@@ -64,7 +64,7 @@ same_type = _viewed(lambda reply: reply[1] is None)
 
 def _everything(words: Words) -> tuple[Words, bool]:
     """The request for all elements of the collection that `words` samples or scans, and whether they are pairs."""
-    pairs = words[0] in (b"HSCAN", b"ZSCAN") or words[-1] in (b"WITHVALUES", b"WITHSCORES")
+    pairs = words[0] in (b"HSCAN", b"ZSCAN") and b"NOVALUES" not in words or words[-1] in (b"WITHVALUES", b"WITHSCORES")
     if words[0].startswith(b"Z"):
         return [b"ZRANGE", words[1], b"0", b"-1", *[b"WITHSCORES"] * pairs], pairs
     return [b"SMEMBERS" if words[0].startswith(b"S") else b"HGETALL" if pairs else b"HKEYS", words[1]], pairs
@@ -96,7 +96,7 @@ def popped_members(words: Words, got: Reply) -> Check:
 
 def scan_page(words: Words, got: Reply) -> Check:
     """The first page must be a part of Redis' whole scan, and all of it if the cursor says so."""
-    pairs = words[0] in (b"HSCAN", b"ZSCAN")
+    pairs = words[0] in (b"HSCAN", b"ZSCAN") and b"NOVALUES" not in words
     cursor, page = plain(got)
 
     def agrees(wanted: list[Reply]) -> bool:

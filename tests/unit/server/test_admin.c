@@ -276,7 +276,7 @@ START_TEST(info__parses_and_has_what_exporters_read)
     ck_assert_int_eq(text[0], '$');
     for (size_t i = 0; i < sizeof fields / sizeof fields[0]; i++)
         ck_assert_msg(info_field(text, fields[i]) != NULL, "%s", fields[i]);
-    ck_assert_str_eq(info_field(text, "redis_version"), "7.2.4");
+    ck_assert_str_eq(info_field(text, "redis_version"), "7.4.0");
     ck_assert_str_eq(info_field(text, "maxmemory"), "67108864");
     for (line = strtok_r(strchr(text, '\n') + 1, "\r\n", &rest); line != NULL; line = strtok_r(NULL, "\r\n", &rest)) {
         sections += line[0] == '#';
