@@ -1,5 +1,5 @@
 /*
- * log.c - the log sink: "pid:C dd Mon yyyy hh:mm:ss.mmm # text".
+ * log.c - writes the server log to a file or to standard output. log_line.c formats the lines.
  *
  * A file that was renamed or removed (logrotate) is noticed at the next event, which begins a new one under the old name.
  */
@@ -12,10 +12,8 @@
 #include <stdlib.h>
 #include <string.h>
 #include <sys/stat.h>
-#include <sys/time.h>
-#include <time.h>
-#include <unistd.h>
 
+#include "base/log_line.h"
 #include "base/log_listener.h"
 #include "base/syslog.h"
 
@@ -97,9 +95,7 @@ static void listener_call(const char *text)
 
 void log_event(enum log_level level, const char *format, ...)
 {
-    char text[1024], stamp[64];
-    struct timeval now;
-    struct tm parts;
+    char text[1024];
     va_list args;
     bool written = level >= atomic_load(&threshold);
 
@@ -112,16 +108,13 @@ void log_event(enum log_level level, const char *format, ...)
         listener_call(text);
     if (!written)
         return;
-    gettimeofday(&now, NULL);
-    localtime_r(&now.tv_sec, &parts);
-    strftime(stamp, sizeof stamp, "%d %b %Y %H:%M:%S", &parts);
     syslog_put((int)level, text);
     pthread_mutex_lock(&lock);
     file_follow();
     {
         FILE *out = file != NULL ? file : stdout;
 
-        fprintf(out, "%d:M %s.%03d %c %s\n", (int)getpid(), stamp, (int)(now.tv_usec / 1000), ".-*#"[level], text);
+        log_line_write(out, level, text);
         fflush(out);
     }
     pthread_mutex_unlock(&lock);

@@ -10,6 +10,7 @@
 #include "cluster/cluster.h"
 
 #include "cluster/action.h"
+#include "cluster/announce.h"
 #include "cluster/arrival.h"
 #include "cluster/ballot.h"
 #include "cluster/claim.h"
@@ -124,6 +125,7 @@ static void apply_config(struct cluster *c, const struct cluster_config *config)
                      config->tls_cluster ? tls_port : port, config->tls_cluster ? port : tls_port,
                      announced(config->announce_bus_port, cluster_bus_port(config)));
     node_set_names(c, me, config->announce_hostname, config->announce_human_nodename);
+    announce_set(c, me, &config->announce_client);
     node_set_flags(c, me, config->replica_no_failover ? NODE_NOFAILOVER : 0,
                    config->replica_no_failover ? 0 : NODE_NOFAILOVER);
     c->state_due = true;

@@ -44,6 +44,17 @@ struct cluster; /* opaque; one per process, hundreds in the simulator */
 
 enum cluster_endpoint { CLUSTER_ENDPOINT_IP, CLUSTER_ENDPOINT_HOSTNAME, CLUSTER_ENDPOINT_UNKNOWN };
 
+/* cluster-announce-client-*: where clients reach a node, if that is not where its peers do. Empty or 0: the same. */
+struct cluster_client_address {
+    char ipv4[sizeof "255.255.255.255"], ipv6[CLUSTER_IP_SIZE];
+    uint16_t port, tls_port;
+};
+
+struct cluster_announce { /* announce.h */
+    struct cluster_client_address address;
+    char zone[CLUSTER_NAME_SIZE];
+};
+
 /* The cluster-* directives, named as in redis.conf. cluster_config_default fills in Redis' defaults. */
 struct cluster_config {
     uint16_t port;     /* what clients connect to in plain text; 0: none */
@@ -55,6 +66,7 @@ struct cluster_config {
     uint16_t announce_port, announce_tls_port, announce_bus_port; /* 0: the listening one */
     char announce_hostname[CLUSTER_NAME_SIZE];
     char announce_human_nodename[CLUSTER_NAME_SIZE];
+    struct cluster_announce announce_client;
     enum cluster_endpoint preferred_endpoint;
     msec_t node_timeout_ms;       /* 15000 */
     int replica_validity_factor;  /* 10 */

@@ -105,6 +105,7 @@ struct node {
     msec_t name_at;    /* its host name is not tried again before: dial.c */
     bool dialled_name; /* the last outbound link went to its host name instead of its address */
     bool extensions; /* the peer showed that it understands ping extensions */
+    bool takes_ipv4; /* it reads CODEC_EXT_CLIENT_IPV4 as an address */
     uint8_t features; /* enum codec_feature, as of its last message */
     uint64_t stamp;  /* of the last message whose gossip names it: no entry twice */
 
@@ -115,13 +116,14 @@ struct node {
 
     char hostname[CLUSTER_NAME_SIZE];
     char nodename[CLUSTER_NAME_SIZE];
+    struct cluster_announce *announce; /* owned; NULL: nothing */
 };
 
 struct link {
     link_t id;
     struct node *node; /* outbound: always; inbound: once the sender is known */
     bool connected;
-    bool extensions;
+    bool extensions, takes_ipv4; /* as in struct node */
     msec_t created, data_received; /* on this link */
     uint64_t pings, pongs; /* outbound: PINGs and MEETs sent, PONGs that came */
     uint64_t claim_mark;   /* of them, PINGs from before this node's open claim: claim.h */

@@ -20,6 +20,7 @@
 #include "cluster/codec.h"
 
 #include "base/check.h"
+#include "cluster/announce.h"
 
 #include <string.h>
 
@@ -356,7 +357,9 @@ void codec_read_extensions(struct slice m, struct codec_extensions *out)
             out->claim_basis = get64(e.body.data);
             out->claimed = e.body.data + 8;
             break;
-        default: /* from a later version; skipped */
+        default: /* types of later versions are skipped */
+            announce_read(e.type, e.body, &out->announce);
+            out->has_secret |= e.type == CODEC_EXT_CLIENT_IPV4 && out->announce.address.ipv4[0] == '\0';
             break;
         }
     }
@@ -471,6 +474,11 @@ void codec_write_extension_text(struct buf *b, uint16_t type, const char *text)
     size_t size = strlen(text) + 1;
 
     memcpy(append_extension(b, type, size), text, size);
+}
+
+void codec_write_extension_port(struct buf *b, uint16_t type, uint16_t port)
+{
+    put16(append_extension(b, type, 2), port);
 }
 
 void codec_write_extension_shard_id(struct buf *b, const char *id)

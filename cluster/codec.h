@@ -44,6 +44,11 @@ enum {
     CODEC_EXT_NODENAME = 1,
     CODEC_EXT_FORGOTTEN = 2,
     CODEC_EXT_SHARD_ID = 3,
+    CODEC_EXT_CLIENT_IPV4 = 4, /* 4 to 8 are Valkey's (announce.h). Redis 8 uses type 4 for its internal secret */
+    CODEC_EXT_CLIENT_IPV6 = 5,
+    CODEC_EXT_CLIENT_PORT = 6,
+    CODEC_EXT_CLIENT_TLS_PORT = 7,
+    CODEC_EXT_ZONE = 8,
     CODEC_EXT_CLAIM = 0x6361, /* Cairn's own: an open claim (claim.h). Redis skips what it does not know */
 };
 
@@ -97,6 +102,8 @@ struct codec_extensions {
     char shard_id[CLUSTER_ID_SIZE + 1];
     char hostname[CLUSTER_NAME_SIZE];
     char nodename[CLUSTER_NAME_SIZE];
+    struct cluster_announce announce;
+    bool has_secret;    /* an extension of type 4 holds no address, so the sender is Redis 8 */
     unsigned forgotten; /* how many nodes it says are to be forgotten */
 };
 
@@ -135,6 +142,7 @@ void codec_read_publish(struct slice message, struct codec_publish *out);
 void codec_write_header(struct buf *b, const struct codec_header *h);
 void codec_write_gossip(struct buf *b, const struct codec_gossip *g);
 void codec_write_extension_text(struct buf *b, uint16_t type, const char *text);
+void codec_write_extension_port(struct buf *b, uint16_t type, uint16_t port);
 void codec_write_extension_shard_id(struct buf *b, const char *id);
 void codec_write_extension_claim(struct buf *b, uint64_t basis, const uint8_t *slots);
 void codec_write_extension_forgotten(struct buf *b, const struct codec_forgotten *f);

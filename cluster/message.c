@@ -7,6 +7,7 @@
 #include "cluster/message.h"
 
 #include "cluster/action.h"
+#include "cluster/announce.h"
 #include "cluster/claim.h"
 #include "cluster/gossip.h"
 #include "cluster/handshake.h"
@@ -76,7 +77,7 @@ static void broadcast(struct cluster *c, enum codec_type type, struct slice byte
             send_on(c, c->nodes[i]->out, type, bytes);
 }
 
-static unsigned write_extensions(struct cluster *c, struct buf *b, const uint8_t *open)
+static unsigned write_extensions(struct cluster *c, const struct link *l, struct buf *b, const uint8_t *open)
 {
     const struct node *me = c->myself;
     unsigned count = 1;
@@ -93,6 +94,7 @@ static unsigned write_extensions(struct cluster *c, struct buf *b, const uint8_t
         codec_write_extension_claim(b, me->claim_basis, open);
         count++;
     }
+    count += announce_write(announce_of(me), l->takes_ipv4 || (l->node != NULL && l->node->takes_ipv4), b);
     count += handshake_write_forgotten(c, b);
     codec_write_extension_shard_id(b, me->shard_id);
     return count;
@@ -113,7 +115,7 @@ static void send_ping(struct cluster *c, struct link *l, enum codec_type type, u
     begin(c, &b, type, CODEC_MFLAG_EXTENSIONS | mflags, unsaid ? sure : NULL);
     gossip_count = gossip_write(c, &b);
     if (extends)
-        extension_count = write_extensions(c, &b, claims ? open : NULL);
+        extension_count = write_extensions(c, l, &b, claims ? open : NULL);
     if (type != CODEC_PONG && !link_is_inbound(l)) {
         l->unanswered++;
         l->pings++;

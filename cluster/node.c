@@ -100,6 +100,7 @@ void node_free(struct node *n)
 {
     free(n->own_slots);
     free(n->reports);
+    free(n->announce);
     free(n);
 }
 

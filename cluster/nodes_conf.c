@@ -15,6 +15,7 @@
 #include "cluster/nodes_conf.h"
 
 #include "base/num.h"
+#include "cluster/announce.h"
 #include "cluster/arrival.h"
 #include "cluster/ballot.h"
 #include "cluster/claim.h"
@@ -84,13 +85,14 @@ static void print_slots(const struct cluster *c, const struct node *n, struct bu
     }
 }
 
-void nodes_conf_print_node(const struct cluster *c, const struct node *n, bool aux, bool tls, struct buf *out)
+void nodes_conf_print_node(const struct cluster *c, const struct node *n, bool aux, unsigned client, struct buf *out)
 {
-    uint16_t port = aux ? node_base_port(c, n) : cluster_client_port(tls, n->port, n->tls_port);
+    const struct cluster_announce *announce = announce_of(n);
+    uint16_t port = aux ? node_base_port(c, n) : announce_port(&announce->address, client, n->port, n->tls_port);
     bool connected = n == c->myself || (n->out != NULL && n->out->connected);
 
     buf_append_str(out, n->id);
-    print_text(" ", n->ip, out);
+    print_text(" ", aux ? n->ip : announce_ip(&announce->address, client, n->ip), out);
     print_number(":", port, out);
     print_number("@", n->bus_port, out);
     if (n->hostname[0] != '\0' || aux)
@@ -99,6 +101,7 @@ void nodes_conf_print_node(const struct cluster *c, const struct node *n, bool a
         print_number(c->config.tls_cluster ? ",tcp-port=" : ",tls-port=", node_second_port(c, n), out);
         if (n->nodename[0] != '\0')
             print_text(",nodename=", n->nodename, out);
+        announce_print(announce, out);
         print_text(",shard-id=", n->shard_id, out);
     }
     buf_append_byte(out, ' ');
@@ -125,7 +128,7 @@ void nodes_conf_print(const struct cluster *c, struct buf *out)
     for (size_t i = 0; i < c->node_count; i++) {
         if (node_is(c->nodes[i], NODE_HANDSHAKE))
             continue;
-        nodes_conf_print_node(c, c->nodes[i], true, false, out);
+        nodes_conf_print_node(c, c->nodes[i], true, 0, out);
         buf_append_byte(out, '\n');
     }
     buf_append_format(out, "vars currentEpoch %llu lastVoteEpoch %llu", (unsigned long long)c->current_epoch,
@@ -244,9 +247,7 @@ static bool parse_aux(struct node *n, struct slice pair, bool *main_is_tls)
         n->tls_port = n->port;
         return parse_u16(value, UINT16_MAX, &n->port);
     }
-    /* Valkey's: nothing here uses them, but a node may come over with its file. */
-    return slice_equal(name, SLICE_LITERAL("client-ipv4")) || slice_equal(name, SLICE_LITERAL("client-ipv6")) ||
-           slice_equal(name, SLICE_LITERAL("availability-zone"));
+    return announce_parse(n, name, value);
 }
 
 static bool parse_address(struct node *n, struct slice text)

@@ -16,7 +16,7 @@ void nodes_conf_print(const struct cluster *c, struct buf *out);
  */
 enum err nodes_conf_load(struct cluster *c, struct slice text) WARN_UNUSED;
 
-/* One line without its end. aux: with the auxiliary fields of nodes.conf; tls: show the TLS port (not with aux). */
-void nodes_conf_print_node(const struct cluster *c, const struct node *n, bool aux, bool tls, struct buf *out);
+/* One line without its end. aux: with the auxiliary fields of nodes.conf; client: enum announce_client (not with aux). */
+void nodes_conf_print_node(const struct cluster *c, const struct node *n, bool aux, unsigned client, struct buf *out);
 
 #endif

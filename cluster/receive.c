@@ -8,6 +8,7 @@
 #include "cluster/receive.h"
 
 #include "cluster/action.h"
+#include "cluster/announce.h"
 #include "cluster/ballot.h"
 #include "cluster/claim.h"
 #include "cluster/codec.h"
@@ -186,8 +187,10 @@ static void receive_ping(struct cluster *c, struct incoming *in)
     epoch_resolve_collision(c, in->sender);
     gossip_read(c, in->sender, &in->h, in->bytes);
     /* After a restart Cairn sends no extensions until it has heard this node. Its name must outlive that: it may be needed to find it. */
-    if (in->h.extensions > 0 || in->h.features == 0)
+    if (in->h.extensions > 0 || in->h.features == 0) {
         node_set_names(c, in->sender, in->ext.hostname, in->ext.nodename);
+        announce_set(c, in->sender, &in->ext.announce);
+    }
     apply_forgotten(c, in);
 }
 
@@ -329,6 +332,12 @@ void receive(struct cluster *c, link_t link, struct slice bytes)
         l->extensions = true;
         if (in.sender != NULL)
             in.sender->extensions = true;
+    }
+    /* Redis 8 would adopt an announced IPv4 address as its internal secret. It sends its own secret whenever it sends extensions. */
+    if (in.h.features != 0 || (is_ping_like(in.h.type) && in.h.extensions > 0)) {
+        l->takes_ipv4 = !in.ext.has_secret;
+        if (in.sender != NULL)
+            in.sender->takes_ipv4 = l->takes_ipv4;
     }
     if (link_is_inbound(l)) {
         if (in.sender != NULL)

@@ -3,6 +3,7 @@
  */
 #include "cluster/report.h"
 
+#include "cluster/announce.h"
 #include "cluster/cluster_priv.h"
 #include "cluster/codec.h"
 #include "cluster/node.h"
@@ -23,15 +24,15 @@
 
 /* ---- Text ---- */
 
-void report_nodes(const struct cluster *c, bool tls, struct buf *out)
+void report_nodes(const struct cluster *c, unsigned client, struct buf *out)
 {
     for (size_t i = 0; i < c->node_count; i++) {
-        nodes_conf_print_node(c, c->nodes[i], false, tls, out);
+        nodes_conf_print_node(c, c->nodes[i], false, client, out);
         buf_append_byte(out, '\n');
     }
 }
 
-enum err report_replicas(const struct cluster *c, struct slice id, bool tls, struct buf *out)
+enum err report_replicas(const struct cluster *c, struct slice id, unsigned client, struct buf *out)
 {
     const struct node *master = node_find_slice(c, id);
 
@@ -43,7 +44,7 @@ enum err report_replicas(const struct cluster *c, struct slice id, bool tls, str
     for (size_t i = 0; i < c->node_count; i++) {
         if (c->nodes[i]->master != master)
             continue;
-        nodes_conf_print_node(c, c->nodes[i], false, tls, out);
+        nodes_conf_print_node(c, c->nodes[i], false, client, out);
         buf_append_byte(out, '\n');
     }
     return OK;
@@ -121,11 +122,23 @@ static struct report_node describe(const struct cluster *c, const struct node *n
         .hostname = n->hostname,
         .port = n->port,
         .tls_port = n->tls_port,
+        .announce = announce_of(n),
         .myself = n == c->myself,
         .replica = !node_is_master(n),
         .failed = node_is(n, NODE_FAIL),
         .offset = n == c->myself ? cluster_my_offset(c) : n->repl_offset,
     };
+}
+
+struct report_node report_node_for(const struct report_node *node, unsigned client)
+{
+    const struct cluster_client_address *address = &node->announce->address;
+    struct report_node shown = *node;
+
+    shown.ip = announce_ip(address, client, node->ip);
+    shown.port = announce_instead(node->port, address->port);
+    shown.tls_port = announce_instead(node->tls_port, address->tls_port);
+    return shown;
 }
 
 /* The owner and its usable replicas, appended to r->nodes; returns where they begin. */

@@ -10,8 +10,8 @@
 #include "base/buf.h"
 #include "cluster/cluster.h"
 
-/* CLUSTER NODES: one line a node, each ended by "\n". tls: the client speaks TLS, so TLS ports are shown. */
-void report_nodes(const struct cluster *c, bool tls, struct buf *out);
+/* CLUSTER NODES: one line a node, each ended by "\n". client: bits of enum announce_client. */
+void report_nodes(const struct cluster *c, unsigned client, struct buf *out);
 
 /* CLUSTER INFO: "\r\n" lines in Redis' order. */
 void report_info(const struct cluster *c, struct buf *out);
@@ -34,11 +34,15 @@ struct report_node {
     const char *hostname; /* "" if none */
     uint16_t port;        /* plain text, 0: none */
     uint16_t tls_port;    /* 0: none */
+    const struct cluster_announce *announce;
     bool myself;
     bool replica;
     bool failed;     /* FAIL flag */
     uint64_t offset; /* replication offset; for myself the last CLUSTER_EVENT_REPLICATION */
 };
+
+/* The node with the address and ports that are announced for a client. */
+struct report_node report_node_for(const struct report_node *node, unsigned client);
 
 struct report_range {
     slot_t first, last;             /* inclusive */
@@ -92,7 +96,7 @@ const char *report_my_shard_id(const struct cluster *c);
  * CLUSTER REPLICAS id: one CLUSTER NODES line a replica, each ended by "\n".
  * ERR_INVALID with the reply's text in err_text ("ERR Unknown node ...") otherwise.
  */
-enum err report_replicas(const struct cluster *c, struct slice id, bool tls, struct buf *out) WARN_UNUSED;
+enum err report_replicas(const struct cluster *c, struct slice id, unsigned client, struct buf *out) WARN_UNUSED;
 
 /* Slots owned by this node or, on a replica, by its master: true and the owner's count for CLUSTER SLOT-STATS. */
 bool report_slot_is_mine(const struct cluster *c, slot_t slot);

@@ -3,6 +3,7 @@
  */
 #include "cluster/routing.h"
 
+#include "cluster/announce.h"
 #include "cluster/cluster_priv.h"
 #include "cluster/node.h"
 
@@ -21,6 +22,7 @@ static void copy_node(const struct node *n, struct routing_node *out)
     memcpy(out->hostname, n->hostname, sizeof out->hostname);
     out->port = n->port;
     out->tls_port = n->tls_port;
+    out->for_clients = announce_of(n)->address;
     out->replica = !node_is_master(n);
     out->failed = node_is(n, NODE_FAIL);
 }
@@ -139,7 +141,7 @@ enum routing_verdict routing_decide(const struct cluster_map *map, const struct 
     return ROUTING_MOVED;
 }
 
-static const char *endpoint(const struct cluster_map *map, const struct routing_node *n)
+static const char *endpoint(const struct cluster_map *map, const struct routing_node *n, unsigned client)
 {
     switch (map->preferred_endpoint) {
     case CLUSTER_ENDPOINT_HOSTNAME:
@@ -149,10 +151,10 @@ static const char *endpoint(const struct cluster_map *map, const struct routing_
     case CLUSTER_ENDPOINT_IP:
         break;
     }
-    return n->ip;
+    return announce_ip(&n->for_clients, client, n->ip);
 }
 
-size_t routing_error(const struct cluster_map *map, enum routing_verdict verdict, slot_t slot, uint16_t node, bool tls,
+size_t routing_error(const struct cluster_map *map, enum routing_verdict verdict, slot_t slot, uint16_t node, unsigned client,
                      char out[ROUTING_TEXT_MAX])
 {
     const char *text = "";
@@ -180,7 +182,7 @@ size_t routing_error(const struct cluster_map *map, enum routing_verdict verdict
         check(node < map->node_count);
         n = &map->nodes[node];
         return (size_t)snprintf(out, ROUTING_TEXT_MAX, "%s %u %s:%u", verdict == ROUTING_ASK ? "ASK" : "MOVED", slot,
-                                endpoint(map, n), cluster_client_port(tls, n->port, n->tls_port));
+                                endpoint(map, n, client), announce_port(&n->for_clients, client, n->port, n->tls_port));
     case ROUTING_SERVE:
     case ROUTING_LOOK_UP:
         check(!"an error");

@@ -17,6 +17,7 @@ struct routing_node {
     char hostname[CLUSTER_NAME_SIZE];
     uint16_t port;     /* plain text, 0: none */
     uint16_t tls_port; /* 0: none */
+    struct cluster_client_address for_clients;
     bool replica;
     bool failed;
 };
@@ -83,10 +84,10 @@ enum routing_verdict routing_decide(const struct cluster_map *map, const struct 
 
 /*
  * The error's text with its code and without "-" ("MOVED 12182 127.0.0.1:7001"); returns its length.
- * tls: the client speaks TLS, so it is told TLS ports. For any verdict but SERVE and LOOK_UP.
+ * client: bits of enum announce_client. For any verdict but SERVE and LOOK_UP.
  */
 enum { ROUTING_TEXT_MAX = 384 };
-size_t routing_error(const struct cluster_map *map, enum routing_verdict verdict, slot_t slot, uint16_t node, bool tls,
+size_t routing_error(const struct cluster_map *map, enum routing_verdict verdict, slot_t slot, uint16_t node, unsigned client,
                      char out[ROUTING_TEXT_MAX]);
 
 #endif

@@ -30,10 +30,10 @@
 
 enum { MEMORY_LEAST = 1 << 20 }; /* bytes that the server takes without any data, at the very least */
 
-static enum err level(void *context, struct config *c)
+static enum err logging(void *context, struct config *c)
 {
     (void)context;
-    log_level_set((enum log_level)config_int(c, "loglevel"));
+    options_log(c);
     return OK;
 }
 
@@ -258,7 +258,9 @@ void settings_watch(struct node *n, struct config *c)
         const char *name;
         config_changed *fn;
     } table[] = {
-        {"loglevel", level},
+        {"loglevel", logging},
+        {"log-format", logging},
+        {"log-timestamp-format", logging},
         {"notify-keyspace-events", notifications},
         {"tracking-table-max-keys", tracking_keys},
         {"maxclients", limits},
@@ -310,6 +312,11 @@ void settings_watch(struct node *n, struct config *c)
         {"cluster-announce-bus-port", cluster},
         {"cluster-announce-hostname", cluster},
         {"cluster-announce-human-nodename", cluster},
+        {"cluster-announce-client-ipv4", cluster},
+        {"cluster-announce-client-ipv6", cluster},
+        {"cluster-announce-client-port", cluster},
+        {"cluster-announce-client-tls-port", cluster},
+        {"availability-zone", cluster},
         {"cluster-preferred-endpoint-type", cluster},
         {"cluster-replica-validity-factor", cluster},
         {"cluster-migration-barrier", cluster},

@@ -226,8 +226,8 @@ int main(int argc, char **argv)
         config_free(config);
         return 0;
     }
+    options_log(config);
     options_from(&o, config);
-    log_level_set((enum log_level)config_int(config, "loglevel"));
     o.daemonize = o.daemonize && !is_supervised(&o); /* the supervisor watches this process, not a child of it */
     if (!enter_folder(o.dir))
         return 1;

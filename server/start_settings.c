@@ -9,6 +9,8 @@
 
 #include "base/check.h"
 #include "base/log.h"
+#include "base/log_line.h"
+#include "cluster/announce.h"
 #include "server/conf/config.h"
 #include "server/memory_split.h"
 
@@ -100,6 +102,28 @@ static void announce_names(struct config *c, struct cluster_config *out)
         memcpy(out->announce_hostname, address, size);
 }
 
+static void announce_for_clients(struct config *c, struct cluster_announce *out)
+{
+    struct buf zone = {0};
+
+    copy_text(c, "cluster-announce-client-ipv4", out->address.ipv4, sizeof out->address.ipv4);
+    copy_text(c, "cluster-announce-client-ipv6", out->address.ipv6, sizeof out->address.ipv6);
+    out->address.port = (uint16_t)config_int(c, "cluster-announce-client-port");
+    out->address.tls_port = (uint16_t)config_int(c, "cluster-announce-client-tls-port");
+    if (announce_zone_valid(config_string(c, "availability-zone", &zone)))
+        copy_text(c, "availability-zone", out->zone, sizeof out->zone);
+    else
+        log_event(LOG_WARNING, "availability-zone is not announced in the cluster. Use at most %d printable ASCII characters, without "
+                               "spaces, commas, quotes, backslashes or equals signs.", CLUSTER_NAME_SIZE - 1);
+    buf_free(&zone);
+}
+
+void options_log(struct config *c)
+{
+    log_level_set((enum log_level)config_int(c, "loglevel"));
+    log_format_set((enum log_format)config_int(c, "log-format"), (enum log_timestamp)config_int(c, "log-timestamp-format"));
+}
+
 void options_cluster(struct config *c, struct cluster_config *out)
 {
     cluster_config_default(out);
@@ -112,6 +136,7 @@ void options_cluster(struct config *c, struct cluster_config *out)
     out->announce_tls_port = (uint16_t)config_int(c, "cluster-announce-tls-port");
     out->announce_bus_port = (uint16_t)config_int(c, "cluster-announce-bus-port");
     announce_names(c, out);
+    announce_for_clients(c, &out->announce_client);
     copy_text(c, "cluster-announce-human-nodename", out->announce_human_nodename, sizeof out->announce_human_nodename);
     out->preferred_endpoint = (enum cluster_endpoint)config_int(c, "cluster-preferred-endpoint-type");
     out->node_timeout_ms = config_int(c, "cluster-node-timeout");

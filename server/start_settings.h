@@ -56,4 +56,7 @@ enum wal_fsync options_fsync(struct config *c);
 /* Bytes of log that are kept for replicas: Cairn's own setting, or a repl-backlog-size that somebody has made larger. */
 uint64_t options_retention(struct config *c);
 
+/* Applies loglevel, log-format and log-timestamp-format. */
+void options_log(struct config *c);
+
 #endif

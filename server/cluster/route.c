@@ -4,6 +4,7 @@
 #include "server/cluster/route.h"
 
 #include "base/hash.h"
+#include "cluster/announce.h"
 #include "cluster/routing.h"
 #include "engine/set/txn.h"
 #include "server/client/clients.h"
@@ -54,6 +55,11 @@ static enum err look_up(const struct gate *g, struct routing_request *request)
     return OK;
 }
 
+unsigned route_client(const struct session *s)
+{
+    return (s->tls ? ANNOUNCE_TLS : 0u) | (s->ipv6 ? ANNOUNCE_IPV6 : 0u);
+}
+
 enum err route_gate(void *context, const struct gate *g)
 {
     struct cluster_service *service = context;
@@ -97,7 +103,7 @@ enum err route_gate(void *context, const struct gate *g)
     if (verdict == ROUTING_CLAIMED && migration->holds_writes(migration->context, request.slot))
         verdict = ROUTING_SERVE; /* it waits at the mark */
     if (e == OK && verdict != ROUTING_SERVE) {
-        (void)routing_error(map, verdict, request.slot, node, g->session->tls, text);
+        (void)routing_error(map, verdict, request.slot, node, route_client(g->session), text);
         cluster_service_map_done(service);
         return gate_refuse(g, "%s", text);
     }

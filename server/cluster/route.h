@@ -10,4 +10,7 @@
 /* A node_gate; context is the struct cluster_service. */
 enum err route_gate(void *context, const struct gate *g);
 
+/* How the session is connected: bits of enum announce_client. */
+unsigned route_client(const struct session *s);
+
 #endif

@@ -9,6 +9,7 @@
 #include "cluster/report.h"
 #include "server/client/clients.h"
 #include "server/cluster/cluster_service.h"
+#include "server/cluster/route.h"
 #include "server/cmd/cmd_cluster_priv.h"
 #include "server/migration/move.h"
 #include "server/run/session.h"
@@ -83,7 +84,7 @@ CHANGE(cluster_failover, CLUSTER_CMD_FAILOVER)
 struct text {
     struct buf *out;
     struct slice id;
-    bool tls;
+    unsigned client;
     enum err outcome;
 };
 
@@ -91,7 +92,7 @@ static void read_nodes(void *context, struct cluster *core)
 {
     struct text *text = context;
 
-    report_nodes(core, text->tls, text->out);
+    report_nodes(core, text->client, text->out);
 }
 
 static void read_info(void *context, struct cluster *core)
@@ -108,12 +109,12 @@ static void read_replicas(void *context, struct cluster *core)
 {
     struct text *text = context;
 
-    text->outcome = report_replicas(core, text->id, text->tls, text->out);
+    text->outcome = report_replicas(core, text->id, text->client, text->out);
 }
 
 static struct text read_text(struct call *c, cluster_service_reader *read)
 {
-    struct text text = {.out = c->scratch, .tls = c->session->tls, .outcome = OK};
+    struct text text = {.out = c->scratch, .client = route_client(c->session), .outcome = OK};
 
     if (c->argc > 2)
         text.id = c->argv[2];
@@ -189,6 +190,14 @@ static void endpoint_reply(struct call *c, const struct cluster *core, const str
         (void)reply_null(c);
 }
 
+static void zone_reply(struct call *c, const struct report_node *node)
+{
+    if (node->announce->zone[0] == '\0')
+        return;
+    (void)reply_bulk_str(c, "availability-zone");
+    (void)reply_bulk_str(c, node->announce->zone);
+}
+
 /* What a client needs beside the endpoint: the address if that is not it, the host name if that is not it. */
 static void slots_metadata(struct call *c, const struct cluster *core, const struct report_node *node)
 {
@@ -196,7 +205,7 @@ static void slots_metadata(struct call *c, const struct cluster *core, const str
     bool ip = endpoint == NULL || strcmp(endpoint, node->ip) != 0;
     bool name = node->hostname[0] != '\0' && (endpoint == NULL || strcmp(endpoint, node->hostname) != 0);
 
-    (void)reply_map(c, (size_t)ip + name);
+    (void)reply_map(c, (size_t)ip + name + (node->announce->zone[0] != '\0'));
     if (ip) {
         (void)reply_bulk_str(c, "ip");
         (void)reply_bulk_str(c, node->ip);
@@ -205,6 +214,7 @@ static void slots_metadata(struct call *c, const struct cluster *core, const str
         (void)reply_bulk_str(c, "hostname");
         (void)reply_bulk_str(c, node->hostname);
     }
+    zone_reply(c, node);
 }
 
 static void read_slots(void *context, struct cluster *core)
@@ -219,13 +229,13 @@ static void read_slots(void *context, struct cluster *core)
         (void)reply_int(c, r.ranges[i].first);
         (void)reply_int(c, r.ranges[i].last);
         for (size_t k = 0; k < r.ranges[i].node_count; k++) {
-            const struct report_node *node = &r.nodes[r.ranges[i].node_first + k];
+            const struct report_node node = report_node_for(&r.nodes[r.ranges[i].node_first + k], route_client(c->session));
 
             (void)reply_array(c, 4);
-            endpoint_reply(c, core, node);
-            (void)reply_int(c, cluster_client_port(c->session->tls, node->port, node->tls_port));
-            (void)reply_bulk_str(c, node->id);
-            slots_metadata(c, core, node);
+            endpoint_reply(c, core, &node);
+            (void)reply_int(c, cluster_client_port(c->session->tls, node.port, node.tls_port));
+            (void)reply_bulk_str(c, node.id);
+            slots_metadata(c, core, &node);
         }
     }
     report_slots_free(&r);
@@ -243,7 +253,7 @@ static void shard_node(struct call *c, const struct cluster *core, const struct 
     bool name = node->hostname[0] != '\0';
     bool loading = node->replica && node->offset == 0;
 
-    (void)reply_map(c, 6u + (node->port != 0) + (node->tls_port != 0) + name);
+    (void)reply_map(c, 6u + (node->port != 0) + (node->tls_port != 0) + name + (node->announce->zone[0] != '\0'));
     (void)reply_bulk_str(c, "id");
     (void)reply_bulk_str(c, node->id);
     if (node->port != 0) {
@@ -268,6 +278,7 @@ static void shard_node(struct call *c, const struct cluster *core, const struct 
     (void)reply_int(c, (int64_t)node->offset);
     (void)reply_bulk_str(c, "health");
     (void)reply_bulk_str(c, node->failed ? "fail" : loading ? "loading" : "online");
+    zone_reply(c, node);
 }
 
 static void read_shards(void *context, struct cluster *core)
@@ -289,8 +300,11 @@ static void read_shards(void *context, struct cluster *core)
         }
         (void)reply_bulk_str(c, "nodes");
         (void)reply_array(c, shard->node_count);
-        for (size_t k = 0; k < shard->node_count; k++)
-            shard_node(c, core, &r.nodes[shard->node_first + k]);
+        for (size_t k = 0; k < shard->node_count; k++) {
+            const struct report_node node = report_node_for(&r.nodes[shard->node_first + k], route_client(c->session));
+
+            shard_node(c, core, &node);
+        }
     }
     report_shards_free(&r);
 }

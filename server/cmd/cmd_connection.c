@@ -101,8 +101,9 @@ static bool name_is_valid(struct slice name)
 static enum err hello_reply(struct call *c)
 {
     const struct session *s = c->session;
+    const char *zone = node_config(c->node) != NULL ? config_string(node_config(c->node), "availability-zone", c->scratch) : "";
 
-    (void)reply_map(c, 7);
+    (void)reply_map(c, zone[0] != '\0' ? 8 : 7);
     (void)reply_bulk_str(c, "server");
     (void)reply_bulk_str(c, "redis");
     (void)reply_bulk_str(c, "version");
@@ -116,7 +117,11 @@ static enum err hello_reply(struct call *c)
     (void)reply_bulk_str(c, "role");
     (void)reply_bulk_str(c, node_is_replica(c->node) ? "replica" : "master");
     (void)reply_bulk_str(c, "modules");
-    return modules_reply(c);
+    TRY(modules_reply(c));
+    if (zone[0] == '\0')
+        return OK;
+    (void)reply_bulk_str(c, "availability_zone");
+    return reply_bulk_str(c, zone);
 }
 
 static enum err hello(struct call *c) /* HELLO [protover [AUTH username password] [SETNAME clientname]] */

@@ -12,6 +12,8 @@
 static const char *const yes_no[] = {"no", "yes", NULL};
 static const char *const fsync_words[] = {"everysec", "always", "no", NULL};
 static const char *const level_words[] = {"debug", "verbose", "notice", "warning", "nothing", NULL};
+static const char *const log_format_words[] = {"legacy", "logfmt", "json", NULL};
+static const char *const timestamp_words[] = {"legacy", "iso8601", "milliseconds", NULL};
 static const char *const policy_words[] = {"volatile-lru", "volatile-lfu", "volatile-random", "volatile-ttl",
                                            "allkeys-lru", "allkeys-lfu", "allkeys-random", "noeviction",
                                            "volatile-lrm", "allkeys-lrm", NULL};
@@ -119,6 +121,8 @@ const struct option option_table[] = {
     S("pidfile", NULL, IMM, "", "The file to write the process ID to."),
     E("loglevel", NULL, 0, "notice", level_words, "The lowest severity that is written to the server log."),
     S("logfile", NULL, IMM, "", "The file of the server log. If it is empty, the log goes to standard output."),
+    E("log-format", NULL, 0, "legacy", log_format_words, "The format of a line in the server log. `legacy` is the format of Redis."),
+    E("log-timestamp-format", NULL, 0, "legacy", timestamp_words, "The format of the time in the server log."),
     B("syslog-enabled", NULL, IMM, "no", "Also send the server log to syslog."),
     S("syslog-ident", NULL, IMM, "redis", "The program name in syslog."),
     E("syslog-facility", NULL, IMM, "local0", facility_words, "The syslog facility."),
@@ -226,6 +230,14 @@ const struct option option_table[] = {
     I("cluster-announce-tls-port", NULL, 0, "0", 0, 65535, "The TLS port to announce, if it differs from `tls-port`."),
     I("cluster-announce-bus-port", NULL, 0, "0", 0, 65535,
       "The bus port to announce, if it differs from the one that the node listens on."),
+    Z("cluster-announce-client-ipv4", OPTION_STRING, 0, "", shape_ipv4,
+      "The address that IPv4 clients are given for this node, if it differs from the one that other nodes use."),
+    Z("cluster-announce-client-ipv6", OPTION_STRING, 0, "", shape_ipv6,
+      "The address that IPv6 clients are given for this node, if it differs from the one that other nodes use."),
+    I("cluster-announce-client-port", NULL, 0, "0", 0, 65535,
+      "The port that clients are given for this node, if it differs from the one that other nodes use."),
+    I("cluster-announce-client-tls-port", NULL, 0, "0", 0, 65535,
+      "The TLS port that clients are given for this node, if it differs from the one that other nodes use."),
     Z("cluster-announce-hostname", OPTION_STRING, 0, "", shape_hostname,
       "A host name for clients, and for other nodes when this node's address has changed."),
     Z("cluster-announce-human-nodename", OPTION_STRING, 0, "", shape_node_name,
@@ -367,11 +379,6 @@ const struct option option_table[] = {
     B("hide-user-data-from-log", NULL, OTHER, "yes", "The server log never contains values."),
     I("max-new-connections-per-cycle", NULL, OTHER, "10", 1, 1000, "It does not apply to Cairn."),
     I("max-new-tls-connections-per-cycle", NULL, OTHER, "1", 1, 1000, "It does not apply to Cairn."),
-    S("availability-zone", NULL, OTHER_IDLE, "", "The zone is not reported to clients."),
-    S("cluster-announce-client-ipv4", NULL, OTHER_IDLE, "", "All clients are given `cluster-announce-ip`."),
-    S("cluster-announce-client-ipv6", NULL, OTHER_IDLE, "", "All clients are given `cluster-announce-ip`."),
-    I("cluster-announce-client-port", NULL, OTHER_IDLE, "0", 0, 65535, "All clients are given `cluster-announce-port`."),
-    I("cluster-announce-client-tls-port", NULL, OTHER_IDLE, "0", 0, 65535, "All clients are given `cluster-announce-tls-port`."),
     I("cluster-blacklist-ttl", NULL, OTHER_IDLE, "60", 0, ANY, "A forgotten node is always ignored for 60 seconds."),
     I("cluster-ping-interval", NULL, OTHER, "0", 0, ANY, "It does not apply to Cairn."),
     I("cluster-manual-failover-timeout", NULL, OTHER_IDLE, "5000", 1, ANY, "A manual failover always times out after 5 seconds."),
@@ -394,8 +401,6 @@ const struct option option_table[] = {
     I("min-string-size-avoid-copy-reply-threaded", NULL, OTHER, "65536", 0, INT32_MAX, "It does not apply to Cairn."),
     B("extended-redis-compatibility", NULL, OTHER, "no", "Cairn always identifies itself as Redis."),
     B("import-mode", NULL, OTHER_IDLE, "no", "Keys always expire on time."),
-    S("log-format", NULL, OTHER_IDLE, "legacy", "The server log always has the format of Redis."),
-    S("log-timestamp-format", NULL, OTHER_IDLE, "legacy", "The server log always has the format of Redis."),
     S("rdb-version-check", NULL, OTHER, "strict", "Newer files are read if Cairn knows all their value types."),
     S("tls-auth-clients-user", NULL, OTHER_IDLE, "off", "A client certificate does not log a user in."),
     I("tls-auto-reload-interval", NULL, OTHER_IDLE, "0", 0, ANY, "Use `CONFIG SET tls-cert-file` to reload the certificates."),

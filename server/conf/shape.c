@@ -355,6 +355,31 @@ enum err shape_address(struct slice old, char *const *words, size_t count, struc
     return OK;
 }
 
+static enum err address_of(int family, const char *word, struct buf *text, int64_t *number)
+{
+    uint8_t parsed[sizeof(struct in6_addr)];
+
+    *number = 0;
+    if (word[0] != '\0' && inet_pton(family, word, parsed) != 1)
+        return invalid(family == AF_INET ? "Invalid IPv4 address" : "Invalid IPv6 address");
+    buf_append_str(text, word);
+    return OK;
+}
+
+enum err shape_ipv4(struct slice old, char *const *words, size_t count, struct buf *text, int64_t *number)
+{
+    (void)old;
+    (void)count;
+    return address_of(AF_INET, words[0], text, number);
+}
+
+enum err shape_ipv6(struct slice old, char *const *words, size_t count, struct buf *text, int64_t *number)
+{
+    (void)old;
+    (void)count;
+    return address_of(AF_INET6, words[0], text, number);
+}
+
 enum err shape_hostname(struct slice old, char *const *words, size_t count, struct buf *text, int64_t *number)
 {
     (void)old;

@@ -21,6 +21,8 @@ option_shape shape_percentiles;
 option_shape shape_notify; /* number: enum notify_class */
 option_shape shape_master; /* host port, or no one */
 option_shape shape_address; /* numeric, or "" */
+option_shape shape_ipv4;    /* or "" */
+option_shape shape_ipv6;
 option_shape shape_host; /* an address or a host name, or "" */
 option_shape shape_hostname;
 option_shape shape_hostnames; /* at most 64, or * */

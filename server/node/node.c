@@ -8,6 +8,7 @@
 
 #include "base/check.h"
 #include "base/clock.h"
+#include "base/log_line.h"
 #include "persistence/wal.h"
 #include "server/node/node_priv.h"
 
@@ -179,6 +180,7 @@ bool node_is_replica(const struct node *n)
 void node_set_replica(struct node *n, bool replica)
 {
     atomic_store(&n->replica, replica);
+    log_role_set(replica);
 }
 
 /* ---- Hooks ---- */

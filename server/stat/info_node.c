@@ -62,6 +62,15 @@ static bool is_supervised(struct node *n)
     return (how == 1 || how == 2) && getenv("NOTIFY_SOCKET") != NULL;
 }
 
+static void availability_zone(struct node *n, struct buf *out)
+{
+    struct buf text = {0};
+    const char *zone = node_config(n) != NULL ? config_string(node_config(n), "availability-zone", &text) : "";
+
+    LINE(out, "availability_zone:%.*s", (int)strcspn(zone, "\r\n"), zone);
+    buf_free(&text);
+}
+
 void info_server(struct node *n, struct buf *out)
 {
     struct utsname name;
@@ -94,6 +103,7 @@ void info_server(struct node *n, struct buf *out)
     executable(out);
     LINE(out, "config_file:%s", node_config_file(n));
     LINE(out, "io_threads_active:%d", node_workers(n) > 1);
+    availability_zone(n, out);
     listeners(n, out);
 }
 
