@@ -56,7 +56,7 @@ void arrival_found(struct cluster *c)
         count++;
     }
     if (count > 0)
-        action_log(c, LOG_NOTICE, "My master had the keys of %u slots that their owners have given up. Claiming them", count);
+        action_log(c, LOG_NOTICE, "The former master had imported %u slots that their owners have given up. Claiming these slots", count);
 }
 
 static void abandon(struct cluster *c, slot_t slot)
@@ -125,7 +125,7 @@ void arrival_abandon_all(struct cluster *c)
 {
     resume_drops(c);
     if (c->arriving_count > 0)
-        action_log(c, LOG_NOTICE, "The keys of %u slots were arriving here from other nodes. Dropping what has come",
+        action_log(c, LOG_NOTICE, "The import of %u slots was interrupted. Deleting the keys that were received",
                    c->arriving_count);
     for (unsigned s = 0; s < SLOTS && c->arriving_count > 0; s++)
         abandon(c, (slot_t)s);

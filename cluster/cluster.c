@@ -400,7 +400,7 @@ static void handle(struct cluster *c, const struct cluster_event *event)
         break;
     case CLUSTER_EVENT_INHERIT:
         if (!node_is_master(c->myself) && !inherit_read(c, event->bytes))
-            action_log(c, LOG_WARNING, "My master says of its open slots what makes no sense");
+            action_log(c, LOG_WARNING, "Ignored malformed slot state from the master");
         break;
     }
 }
@@ -446,7 +446,7 @@ static void say_lost(struct cluster *c)
         action_add(c, CLUSTER_SLOT_LOST)->slot = (slot_t)s;
         count++;
     }
-    action_log(c, LOG_NOTICE, "Dropping the keys of %u slots that other nodes own now", count);
+    action_log(c, LOG_NOTICE, "Deleting the keys of %u slots that other nodes now own", count);
     memset(c->lost, 0, sizeof c->lost);
     c->any_lost = false;
 }

@@ -94,7 +94,7 @@ void dial_on_stranger(struct cluster *c, struct link *l, const char *stranger)
 {
     struct node *n = l->node;
 
-    action_log(c, n->dialled_name ? LOG_VERBOSE : LOG_NOTICE, "Node %.40s does not answer at %s:%u, node %.40s does", n->id,
+    action_log(c, n->dialled_name ? LOG_VERBOSE : LOG_NOTICE, "Expected node %.40s at %s:%u, but node %.40s answers there", n->id,
                n->dialled_name && name_of(n) != NULL ? name_of(n) : n->ip, n->port, stranger);
     if (!n->dialled_name) {
         node_set_flags(c, n, NODE_NOADDR, 0);

@@ -155,7 +155,7 @@ void inherit_adopt(struct cluster *c)
     unsigned open = c->inherit.migrating_count + c->inherit.importing_count;
 
     if (open > 0)
-        action_log(c, LOG_NOTICE, "My master had opened %u slots. Going on with them", open);
+        action_log(c, LOG_NOTICE, "Continuing the key-by-key migration of %u slots that the former master had started", open);
     for (unsigned s = 0; s < SLOTS && open > 0; s++) {
         struct node *to = leader(c->inherit.migrating[s]), *from = leader(c->inherit.importing[s]);
         bool mine = c->owner[s] == c->myself;

@@ -407,7 +407,7 @@ static enum err load_node(struct cluster *c, struct slice line)
         return corrupt("bad flags", field[2]);
     if (node_is(n, NODE_MYSELF)) {
         if (c->myself != NULL)
-            return corrupt("a second myself", field[0]);
+            return corrupt("more than one line has the flag myself", field[0]);
         make_first(c, n);
     }
     if (!slice_equal(field[3], SLICE_LITERAL("-"))) {

@@ -133,7 +133,7 @@ static void forget(struct cluster *c, const struct node *sender, const struct co
 
     if (n == NULL || n == c->myself || n == sender || n == c->myself->master || node_is(n, NODE_HANDSHAKE))
         return;
-    action_log(c, LOG_NOTICE, "Node %.40s forgotten, as %.40s says", n->id, sender->id);
+    action_log(c, LOG_NOTICE, "Forgot node %.40s at the request of node %.40s", n->id, sender->id);
     handshake_forget(c, n->id, ttl);
     node_remove(c, n);
 }

@@ -212,6 +212,6 @@ void stepdown_on_request(struct cluster *c, const struct codec_header *h)
 {
     if (!c->repl_whole || c->stepdown.damaged || c->config.replica_no_failover || c->manual.end != 0)
         return;
-    action_log(c, LOG_NOTICE, "My master asks me to take over.");
+    action_log(c, LOG_NOTICE, "The master has asked this replica to take over.");
     manual_begin(c, (h->mflags & CODEC_MFLAG_FORCE_ACK) != 0 ? MANUAL_FORCE : MANUAL_PLANNED);
 }

@@ -231,8 +231,8 @@ void update_claim(struct cluster *c, struct node *s, uint64_t epoch, const struc
         }
     }
     if (claim.kept > 0)
-        action_log(c, LOG_WARNING, "%.40s has claimed %u slots of which there are keys here. The keys stay, and the slots are open "
-                                   "(importing): run redis-cli --cluster fix", s->id, claim.kept);
+        action_log(c, LOG_WARNING, "Node %.40s has claimed %u slots that still have keys on this node. The keys are kept and the slots "
+                                   "are marked as importing. Run redis-cli --cluster fix", s->id, claim.kept);
     follow_marks(c, s);
     follow_slots(c, &claim);
     if (claim.beaten) {

@@ -50,18 +50,18 @@ enum err archive_parse(struct slice text, const char *name, struct archive_run *
     int end = 0;
 
     if (text.size <= SUM_LINE_BYTES || text.size > TEXT_BYTES_MAX || strlen(name) != ARCHIVE_NAME_BYTES + strlen(SUFFIX))
-        return err_set(ERR_CORRUPT, "%.100s is no text of an archived log", name);
+        return err_set(ERR_CORRUPT, "%.100s is not a metadata file of the log archive", name);
     memcpy(copy, text.data, text.size);
     copy[text.size] = '\0';
     snprintf(sum, sizeof sum, "sum %016" PRIx64 "\n", hash_sum(slice_of(text.data, text.size - SUM_LINE_BYTES)));
     if (strcmp(copy + text.size - SUM_LINE_BYTES, sum) != 0)
-        return err_set(ERR_CORRUPT, "%s was altered or cut: its sum is wrong", name);
+        return err_set(ERR_CORRUPT, "%s was altered or truncated: its checksum is wrong", name);
     if (sscanf(copy, "cairn-archive %u\n", &format) == 1 && format > FORMAT)
         return err_later_format(name, format, FORMAT);
     if (sscanf(copy, "cairn-archive 1 begun %" SCNu64 " %lld reached %" SCNu64 " %lld sum %n", &r.begun, &begun_ms, &r.reached,
                &reached_ms, &end) != 4 ||
         end == 0 || r.reached < r.begun)
-        return err_set(ERR_CORRUPT, "%s makes no sense", name);
+        return err_set(ERR_CORRUPT, "%s is malformed", name);
     memcpy(r.replid, name, HISTORY_ID_BYTES);
     r.begun_ms = begun_ms;
     r.reached_ms = reached_ms;

@@ -167,11 +167,11 @@ enum err archive_notes_parse(struct slice text, struct archive_notes *out)
     uint64_t format;
 
     if (text.size <= SUM_LINE_BYTES)
-        return err_set(ERR_CORRUPT, "the file was cut");
+        return err_set(ERR_CORRUPT, "the file is truncated");
     rest = slice_of(text.data, text.size - SUM_LINE_BYTES);
     snprintf(sum, sizeof sum, "sum %016" PRIx64 "\n", hash_sum(rest));
     if (memcmp(text.data + rest.size, sum, SUM_LINE_BYTES) != 0)
-        return err_set(ERR_CORRUPT, "the file was altered or cut: its checksum is wrong");
+        return err_set(ERR_CORRUPT, "the file was altered or truncated: its checksum is wrong");
     if (line_take(&rest, words) != 2 || !slice_is(words[0], "cairn-notes") || !num_parse_u64(words[1], &format) || format == 0)
         return err_set(ERR_CORRUPT, "the file does not begin with its version");
     if (format > FORMAT)

@@ -46,12 +46,12 @@ static enum err header_read(struct slice bytes, struct header *h)
         return ERR_AGAIN;
     memcpy(h, bytes.data, sizeof *h);
     if (h->magic != FRAME_MAGIC)
-        return err_set(ERR_CORRUPT, "no frame begins here");
+        return err_set(ERR_CORRUPT, "no log record begins here");
     /* Every effect has at least one byte of text: this bounds the table before any of it is believed. */
     if (h->effects == 0 || h->effects > h->text)
-        return err_set(ERR_CORRUPT, "a frame of %u effects and %u bytes of text", h->effects, h->text);
+        return err_set(ERR_CORRUPT, "a log record has an invalid size: %u changes and %u bytes", h->effects, h->text);
     if (h->start > UINT64_MAX - h->text || h->unsynced > h->start)
-        return err_set(ERR_CORRUPT, "a frame with an impossible position");
+        return err_set(ERR_CORRUPT, "a log record has an invalid position");
     return OK;
 }
 
@@ -74,12 +74,12 @@ static enum err effects_check(const uint8_t *table, uint32_t count, uint32_t tex
         memcpy(&effect, table + (size_t)i * FRAME_EFFECT_BYTES, sizeof effect);
         if (effect.bytes == 0 || journal_kind_of(&effect) > JOURNAL_KIND_LAST || effect.spare != 0 ||
             (effect.slot >= SLOTS && effect.slot != SLOT_NODE))
-            return err_set(ERR_CORRUPT, "effect %u of a frame is none", i);
+            return err_set(ERR_CORRUPT, "change %u of a log record is invalid", i);
         sum += effect.bytes;
         local += journal_is_local(&effect) ? effect.bytes : 0;
     }
     if (sum != text || local == sum)
-        return err_set(ERR_CORRUPT, "the effects of a frame have %llu bytes, %llu of them local, the text %u",
+        return err_set(ERR_CORRUPT, "the changes of a log record have %llu bytes (%llu local), but its text has %u",
                        (unsigned long long)sum, (unsigned long long)local, text);
     *stream = sum - local;
     return OK;
@@ -96,7 +96,7 @@ enum err frame_decode(struct slice bytes, struct frame *out)
     if (bytes.size < size)
         return ERR_AGAIN;
     if (hash_sum(slice_of(bytes.data + sizeof h.sum, size - sizeof h.sum)) != h.sum)
-        return err_set(ERR_CORRUPT, "the checksum of a frame of %llu bytes does not match", (unsigned long long)size);
+        return err_set(ERR_CORRUPT, "the checksum of a log record of %llu bytes does not match", (unsigned long long)size);
     table = bytes.data + FRAME_HEADER_BYTES;
     TRY(effects_check(table, h.effects, h.text, &stream));
     text = table + (size_t)h.effects * FRAME_EFFECT_BYTES;

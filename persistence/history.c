@@ -202,10 +202,10 @@ enum err history_parse(struct slice text, struct history *out)
         return err_later_format("the log's history file", format, FORMAT);
     while (line_take(&rest, &line))
         if (!line_read(line, &h))
-            return err_set(ERR_CORRUPT, "line '%.*s' of the history file", (int)(line.size < 80 ? line.size : 80),
+            return err_set(ERR_CORRUPT, "the line '%.*s' of the history file is malformed", (int)(line.size < 80 ? line.size : 80),
                            (const char *)line.data);
     if (rest.size != 0 || h.replid[0] == '\0')
-        return err_set(ERR_CORRUPT, "the history file names no history");
+        return err_set(ERR_CORRUPT, "the history file contains no replication ID");
     *out = h;
     return OK;
 }

@@ -97,7 +97,7 @@ static enum err head_read_raw(struct segment *s, const uint8_t *bytes)
     if (h.version > VERSION)
         return err_later_format("the log segment", h.version, VERSION);
     if (h.version != VERSION || h.zero != 0)
-        return err_set(ERR_CORRUPT, "its header (version %u) is none that this program reads", h.version);
+        return err_set(ERR_CORRUPT, "this program cannot read its header (version %u)", h.version);
     s->head = (struct segment_head){.first = h.first, .history = h.history, .time_ms = (msec_t)h.time, .db = h.db};
     return OK;
 }
@@ -113,7 +113,7 @@ static enum err head_read_sealed(struct segment *s, const uint8_t *bytes)
         return err_later_format("the sealed log segment", h.version, VERSION);
     if (h.version != VERSION || h.zero != 0 || h.end < h.first || h.raw_bytes < SEGMENT_HEADER_BYTES ||
         h.raw_bytes > SEGMENT_RAW_BYTES_MAX)
-        return err_set(ERR_CORRUPT, "its header (version %u) is none that this program reads", h.version);
+        return err_set(ERR_CORRUPT, "this program cannot read its header (version %u)", h.version);
     s->sealed = true;
     s->head.first = h.first;
     s->sealed_end = h.end;
@@ -220,7 +220,7 @@ static enum err decompress(struct segment *s, struct slice packed)
     }
     ZSTD_freeDStream(stream);
     if (left != 0 || in.pos != in.size || s->window.size != s->raw_bytes || hash_sum(buf_slice(&s->window)) != s->raw_sum)
-        return err_set(ERR_CORRUPT, "%s: does not decompress to what was sealed", s->name);
+        return err_set(ERR_CORRUPT, "%s: the decompressed data does not match the original segment", s->name);
     return OK;
 }
 
@@ -315,7 +315,7 @@ enum err segment_frame(struct segment *s, uint64_t offset, lsn_t position, struc
         TRY(segment_peek(s, offset, size, &bytes));
     TRY(frame_decode(bytes, &f));
     if (f.head.start != position)
-        return err_set(ERR_CORRUPT, "a frame begins at position %" PRIu64 " where %" PRIu64 " is due", f.head.start,
+        return err_set(ERR_CORRUPT, "a log record begins at position %" PRIu64 " instead of %" PRIu64, f.head.start,
                        position);
     *out = f;
     return OK;

@@ -133,7 +133,7 @@ static enum err posix_make_dir(void *context, const char *path)
     if (errno != EEXIST)
         return failed("mkdir", path);
     if (stat(path, &st) == 0 && !S_ISDIR(st.st_mode))
-        return err_set(ERR_IO, "there is a file where the folder %s must be", path);
+        return err_set(ERR_IO, "%s must be a directory, but it is a file", path);
     return OK;
 }
 

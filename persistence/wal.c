@@ -27,7 +27,8 @@ enum {
 static void default_fatal(void *context, enum err e, const char *text)
 {
     (void)context;
-    log_event(LOG_WARNING, "log_failed error=%s %s; the process ends, because what it would say could be untrue",
+    log_event(LOG_WARNING,
+              "log_failed error=%s %s; the server exits because it can no longer guarantee that acknowledged writes are durable",
               err_name(e), text);
     abort();
 }

@@ -66,7 +66,7 @@ enum err wal_history_adopt(struct wal *wal, const char *replid)
     struct history h;
 
     if (!history_id_valid(replid))
-        return err_set(ERR_INVALID, "'%.64s' is no replication id", replid);
+        return err_set(ERR_INVALID, "'%.64s' is not a replication ID", replid);
     wal_history(wal, &h);
     if (strcmp(h.replid, replid) == 0)
         return OK;
@@ -159,7 +159,7 @@ enum err wal_reset(struct wal *wal, const char *replid, lsn_t lsn, int selected)
     enum err e;
 
     if (!history_id_valid(replid))
-        return err_set(ERR_INVALID, "'%.64s' is no replication id", replid);
+        return err_set(ERR_INVALID, "'%.64s' is not a replication ID", replid);
     pthread_mutex_lock(&wal->keep_lock);
     pthread_mutex_lock(&wal->sync_lock);
     pthread_mutex_lock(&wal->write_lock);

@@ -320,7 +320,7 @@ static enum err directory_read(struct scan *s, bool *fresh)
         return OK;
     }
     if (!known) {
-        log_event(LOG_WARNING, "log_history_missing dir=%s: a new history begins; replicas copy everything once",
+        log_event(LOG_WARNING, "log_history_missing dir=%s: starting with a new replication ID, so each replica will need a full sync",
                   wal->dir);
         fresh_history(wal, &wal->history, s->dir.generation, s->dir.first[0]);
     }

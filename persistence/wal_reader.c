@@ -156,7 +156,7 @@ static enum err next_open(struct wal_reader *r, struct frame *out)
         return e == OK ? OK : place_context(r, e);
     if (r->position < wal_trimmed(r->wal))
         return err_set(ERR_RANGE, "position %" PRIu64 " is no longer in the log", r->position);
-    (void)err_set(ERR_CORRUPT, "the file ends here, the log does not");
+    (void)err_set(ERR_CORRUPT, "the file ends before the end of the log");
     return place_context(r, ERR_CORRUPT);
 }
 

@@ -56,7 +56,8 @@ static enum err rewrite(struct output *o, struct segment *from, const struct wal
         enum err e = segment_frame(from, offset, position, &f);
 
         if (e != OK)
-            return err_set(ERR_CORRUPT, "log position %" PRIu64 " read well a moment ago and is damaged now: its disk fails", position);
+            return err_set(ERR_CORRUPT,
+                           "log position %" PRIu64 " was readable a moment ago and is damaged now: the disk is probably failing", position);
         if (f.end > synced)
             TRY(output_add(o, f.bytes, offset));
         offset += f.bytes.size;

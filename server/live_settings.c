@@ -132,7 +132,8 @@ static enum set_policy policy_of(struct config *c)
 
     if (word <= SET_NOEVICTION)
         return (enum set_policy)word;
-    log_event(LOG_WARNING, "maxmemory-policy: volatile-lrm and allkeys-lrm evict as volatile-lru and allkeys-lru do: reads count too");
+    log_event(LOG_WARNING,
+              "maxmemory-policy: volatile-lrm and allkeys-lrm behave like volatile-lru and allkeys-lru, so reads also count as use");
     return word == SET_NOEVICTION + 1 ? SET_VOLATILE_LRU : SET_ALLKEYS_LRU;
 }
 
@@ -147,8 +148,8 @@ static enum err data(void *context, struct config *c)
                                       .pace.decay_minutes = (unsigned)config_int(c, "lfu-decay-time")};
 
     if (bound.policy != SET_NOEVICTION && bytes == 0)
-        log_event(LOG_WARNING, "maxmemory-policy evicts nothing without maxdata: maxmemory bounds the memory, and what does not fit "
-                               "stays on disk; maxdata bounds the data set");
+        log_event(LOG_WARNING, "maxmemory-policy evicts nothing without maxdata. maxmemory limits only the memory, and keys that do not "
+                               "fit stay on disk. Set maxdata to limit the data set");
     set_maxdata(node_set(context), &bound);
     return OK;
 }
@@ -169,7 +170,7 @@ static enum err slot_stats(void *context, struct config *c)
 static enum err append_only(void *context, struct config *c)
 {
     (void)context;
-    return config_bool(c, "appendonly") ? OK : err_set(ERR_INVALID, "the log cannot be switched off");
+    return config_bool(c, "appendonly") ? OK : err_set(ERR_INVALID, "the write-ahead log cannot be turned off");
 }
 
 static enum err cluster(void *context, struct config *c)
@@ -205,7 +206,7 @@ static enum err tls_cluster(void *context, struct config *c)
     struct cluster_service *s = node_cluster(context);
 
     if (s != NULL && cluster_service_speaks_tls(s) != config_bool(c, "tls-cluster"))
-        return err_set(ERR_INVALID, "a node of a cluster has to be started anew for it");
+        return err_set(ERR_INVALID, "a cluster node must be restarted to change this directive");
     return OK;
 }
 

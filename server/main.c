@@ -30,6 +30,10 @@ static void usage(void)
          "       cairn-server -v | --version\n"
          "       cairn-server -h | --help\n"
          "       cairn-server --help-options\n"
+         "\n"
+         "Starts a Cairn node. The configuration file has the format of redis.conf, and - reads it from standard input.\n"
+         "A directive on the command line overrides the file. --help-options lists all directives.\n"
+         "\n"
          "Examples:\n"
          "       cairn-server --port 7000 --cluster-enabled yes\n"
          "       cairn-server /etc/cairn/node.conf --loglevel verbose");
@@ -102,7 +106,7 @@ static enum err share_files(struct options *o)
     struct files_split files = files_split_here(wanted);
 
     if (files.clients == 0)
-        return err_set(ERR_INVALID, "%llu open files are too few for a server: raise 'ulimit -n' (or LimitNOFILE=)",
+        return err_set(ERR_INVALID, "a limit of %llu open files is too low: raise 'ulimit -n' (or LimitNOFILE=)",
                        (unsigned long long)files.limit);
     o->limits.maxclients = files.clients;
     o->limits.files_last = files.last;

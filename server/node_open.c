@@ -329,7 +329,7 @@ void node_close(struct node *n, bool drain)
     snapshots_free(n->snapshots);
     repl_close(n->repl);
     if (n->set != NULL && drain && !node_loading(n, NULL) && set_drain(n->set) != OK)
-        log_event(LOG_WARNING, "drain failed; the log has everything: error=\"%s\"", err_text());
+        log_event(LOG_WARNING, "drain failed; no data is lost, and the next start replays the log: error=\"%s\"", err_text());
     if (n->set != NULL)
         set_close(n->set);
     pubsub_free(n->pubsub); /* the set reports what expires up to its end */

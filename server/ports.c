@@ -96,7 +96,7 @@ static const char *change(struct ports *p)
     if (same_port && same_bind && p->listener != NULL)
         return NULL;
     if (node_is_cluster(p->node)) /* the bus has its address by them, and other nodes know it there */
-        return "a node of a cluster has to be started anew for it";
+        return "a cluster node must be restarted to change this directive";
     listener_close(p->listener);
     p->listener = NULL;
     if (listen_as_set(p) == OK)
@@ -126,7 +126,7 @@ static enum err setting_changed(void *ports, struct config *c)
     (void)c;
     pthread_mutex_lock(&p->lock);
     p->asked = true;
-    p->refusal = "the server is stopping";
+    p->refusal = "the server is shutting down";
     if (!p->closed)
         uv_async_send(&p->ask);
     while (p->asked && !p->closed)

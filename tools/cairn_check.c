@@ -20,9 +20,11 @@ enum { PARTS = sizeof parts / sizeof parts[0] };
 
 static int usage(FILE *out, int status)
 {
-    fprintf(out, "usage: cairn-check PART [OPTIONS] DIR\n");
+    fputs("usage: cairn-check COMMAND [OPTIONS] DIR\n\nChecks the files of a node that is not running.\n\n", out);
     for (size_t i = 0; i < PARTS; i++)
         fputs(*parts[i].usage, out);
+    fputs("\nDIR is the node's data directory for store, and its subdirectory log for log.\n"
+          "The exit status is 0 if no problem was found, 1 otherwise, and 2 for a usage error.\n", out);
     return status;
 }
 

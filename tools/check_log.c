@@ -23,9 +23,9 @@
 enum { WORD_PRINTED_MAX = 128, COMMANDS_MAX = 256, COMMAND_MAX = 24, KINDS = JOURNAL_KIND_LAST + 1 };
 
 const char *const check_log_usage =
-    "  log [--stats] DIR                          verify all segments, print a summary (or figures)\n"
-    "  log --print [--from LSN] [--limit N] DIR   one line per effect\n"
-    "  log --fix DIR                              cut the log at the first damage; the rest is lost\n";
+    "  log [--stats] DIR                          verify all log segments, and print a summary or statistics\n"
+    "  log --print [--from LSN] [--limit N] DIR   print one line for each logged change\n"
+    "  log --fix DIR                              truncate the log at the first damage; all later writes are lost\n";
 
 struct arguments {
     bool print, stats, fix;
@@ -285,7 +285,7 @@ static int verdict(enum err e, const struct history *h, const struct totals *t)
     }
     printf(e == ERR_AGAIN ? "status:torn\n" : "status:ok\n");
     if (e == ERR_AGAIN)
-        fprintf(stderr, "cairn-check: an append that never finished, which the next start cuts: %s\n", err_text());
+        fprintf(stderr, "cairn-check: the log ends with an incomplete write, which the next start removes: %s\n", err_text());
     return 0;
 }
 

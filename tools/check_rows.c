@@ -141,7 +141,7 @@ static enum err key_take(struct walk *w, const struct row *row, struct slice val
 
     TRY(record_decode(value, &r));
     if (hash_slot(row->name) != w->slot || hash_name(row->name) != row->hash)
-        return err_set(ERR_CORRUPT, "slot %u: a key that does not belong there", w->slot);
+        return err_set(ERR_CORRUPT, "slot %u: a key belongs to another slot", w->slot);
     w->out->keys++;
     slot->rows_keys++;
     slot->rows_expires += r.expire_ms != 0;
@@ -153,7 +153,7 @@ static enum err key_take(struct walk *w, const struct row *row, struct slice val
         uint64_t id;
 
         if (r.value.size < sizeof(struct obj_big))
-            return err_set(ERR_CORRUPT, "slot %u: a record of %zu bytes that names no id", w->slot, r.value.size);
+            return err_set(ERR_CORRUPT, "slot %u: a record of %zu bytes has no collection ID", w->slot, r.value.size);
         memcpy(&id, r.value.data, sizeof id);
         row_id_resolve(&home, &id);
         moved.id = id;

@@ -30,7 +30,7 @@
 enum { DATABASES_MAX = 16384, FINDINGS_PRINTED = 20, CACHE_BYTES = 64 << 20 };
 
 const char *const check_store_usage =
-    "  store [--slots] DIR                        compare a node's database with its log (--slots: a line per slot)\n";
+    "  store [--slots] DIR                        check a node's database against its log; --slots lists each slot\n";
 
 struct database {
     struct family *family; /* NULL: none */
@@ -256,7 +256,7 @@ static void compare(struct checked *c)
         if (d->rows->floor > c->end + 1)
             found(c, "database %u is at position %" PRIu64 ", but the log ends at %" PRIu64, db, d->rows->floor, c->end);
         if (store_family_born(d->family) > c->end)
-            found(c, "database %u was born at position %" PRIu64 ", but the log ends at %" PRIu64, db,
+            found(c, "database %u was created at position %" PRIu64 ", but the log ends at %" PRIu64, db,
                   store_family_born(d->family), c->end);
         if (d->rows->last_change > c->end)
             found(c, "database %u has a change of position %" PRIu64 ", but the log ends at %" PRIu64, db,
@@ -279,7 +279,7 @@ static enum err lock(const char *dir)
     fd = open(path, O_RDONLY | O_CLOEXEC);
     if (fd < 0)
         return OK; /* a copy may be without it */
-    return flock(fd, LOCK_SH | LOCK_NB) == 0 ? OK : err_set(ERR_IO, "a server uses the directory %s", dir);
+    return flock(fd, LOCK_SH | LOCK_NB) == 0 ? OK : err_set(ERR_IO, "a server uses the directory %s: stop it first", dir);
 }
 
 static enum err run(struct checked *c, const char *dir)
@@ -324,7 +324,7 @@ int check_store(int argc, char **argv)
     if (e != OK)
         fprintf(stderr, "cairn-check: %s\n", err_text());
     if (c.findings > FINDINGS_PRINTED)
-        fprintf(stderr, "cairn-check: %" PRIu64 " findings in all\n", c.findings);
+        fprintf(stderr, "cairn-check: %" PRIu64 " problems found in total\n", c.findings);
     printf("findings:%" PRIu64 "\nstatus:%s\n", c.findings, e != OK ? "unreadable" : c.findings > 0 ? "disagree" : "ok");
     for (unsigned db = 0; db < DATABASES_MAX; db++)
         free(c.databases[db].rows);

@@ -150,7 +150,8 @@ enum err set_checkpoint_place(struct set *s, const struct set_checkpoint *c, con
 
     for (size_t i = 0; i < c->count; i++)
         if (c->dbs[i].db >= s->visible)
-            return err_set(ERR_INVALID, "the copy has a database %u, here are %u", c->dbs[i].db, s->visible);
+            return err_set(ERR_INVALID, "the full sync contains database %u, but the directive \"databases\" is %u",
+                           c->dbs[i].db, s->visible);
     TRY(set_ids_pass(s, c->id_limit));
     TRY(store_format_raise(s->store, c->format));
     for (size_t i = 0; i < c->count; i++) {

@@ -148,7 +148,7 @@ enum err databases_old_load(struct store *store, lsn_t log_first, uint16_t *uids
         TRY(is_of_stage(store, f, db < served, log_first, &stage));
         if (!stage)
             continue;
-        log_event(LOG_NOTICE, "store: drops what an unfinished full sync left in place of database %u", db);
+        log_event(LOG_NOTICE, "store: deleting the data that an unfinished full sync left for database %u", db);
         TRY(store_family_remove(store, uids[db]));
     }
     return OK;

@@ -43,7 +43,7 @@ static msec_t expire_fields(struct txn *t, struct obj *o, msec_t now_ms)
     msec_t next = 0;
 
     if (t->set->expire_fields != NULL && t->set->expire_fields(t, o, EXPIRE_FIELDS_MAX, &next) != OK) {
-        log_event(LOG_WARNING, "keeper: fields that expire: %s", err_text());
+        log_event(LOG_WARNING, "keeper: cannot remove expired hash fields: %s", err_text());
         next = now_ms + RETRY_MS;
     }
     if ((o->state & STATE_TOMB) == 0) { /* what was in the way of it may have gone without being noticed */
@@ -232,16 +232,16 @@ static bool expire_some(struct set *s, struct space *space, unsigned db, slot_t 
         c->hints = e == OK && is_due(&slot->cold_expire_ms, now_ms);
     }
     if (e != OK)
-        log_event(LOG_WARNING, "keeper: expiry in slot %u: %s", number, err_text());
+        log_event(LOG_WARNING, "keeper: cannot remove expired keys from slot %u: %s", number, err_text());
     if (e == ERR_CORRUPT) { /* it stays so until somebody repairs the file */
         atomic_store_explicit(&slot->cold_expire_ms, 0, memory_order_relaxed);
         slot_expires(space, &slot->cold_expire_ms, now_ms + DAMAGE_RETRY_MS);
     }
     txn_command_end(t, (struct slice){0}, NULL, 0);
     if (txn_commit(t, &end) != OK)
-        log_event(LOG_WARNING, "keeper: expiry in slot %u cannot be committed", number);
+        log_event(LOG_WARNING, "keeper: cannot commit the removal of expired keys from slot %u", number);
     if (stale != NULL && batch_count(stale) > 0 && store_write(s->store, stale) != OK)
-        log_event(LOG_WARNING, "keeper: expiry hints of slot %u: %s", number, err_text());
+        log_event(LOG_WARNING, "keeper: cannot read the expiry index of slot %u: %s", number, err_text());
     batch_free(stale);
     txn_end(t);
     return !c->done;

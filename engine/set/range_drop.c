@@ -246,7 +246,7 @@ enum err range_drop(struct set *s, unsigned db, slot_t first, slot_t last, unsig
     pthread_mutex_lock(&s->pass);
     d.last = lock_some(s, space, first, last);
     if (forbidden(context) || atomic_load(&s->following))
-        e = err_set(ERR_INVALID, "this node follows another one now");
+        e = err_set(ERR_INVALID, "this node has become a replica");
     else if (space->slots[first].keys > RANGE_DROP_SLOT_KEYS_MAX)
         e = ERR_RANGE;
     else

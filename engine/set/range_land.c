@@ -194,7 +194,7 @@ static enum err look_for(struct set *s, struct space *space, const struct landin
                 continue;
             check(row_parse(row_of(l, &l->rows[i]), &row) == OK);
             if ((o = table_find(table, row.hash, row.name)) != NULL)
-                e = o->state & STATE_TOMB ? ERR_BUSY : err_set(ERR_EXISTS, "a key that comes is here already");
+                e = o->state & STATE_TOMB ? ERR_BUSY : err_set(ERR_EXISTS, "an imported key already exists on this node");
         }
         slot_unlock(s, l, number);
     }
@@ -231,7 +231,7 @@ static enum err append(struct set *s, struct space *space, struct landing *l, si
 
         slot_lock(s, l, number);
         if (forbidden(context) || atomic_load(&s->following))
-            e = err_set(ERR_INVALID, "keys may not come any more");
+            e = err_set(ERR_INVALID, "the import has been cancelled");
         for (; e == OK && i < words->frame_count && words->frames[i].slot == number; i++)
             append_frame(s, space, l, i, end);
         slot_unlock(s, l, number);

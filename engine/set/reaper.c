@@ -160,7 +160,8 @@ void reaper_cycle(struct set *s, struct reaper *r, int64_t until_us)
         enum err e = reap_some(s, r, &done);
 
         if (e != OK)
-            log_event(LOG_WARNING, "keeper: garbage of id %lu in slot %u: %s", (unsigned long)r->of.id, r->of.slot, err_text());
+            log_event(LOG_WARNING, "keeper: cannot remove the elements of the deleted key with ID %lu in slot %u: %s",
+                      (unsigned long)r->of.id, r->of.slot, err_text());
         if (e != OK || done)
             reap_done(s, r);
     }
@@ -220,7 +221,7 @@ void reaper_find(struct set *s)
             e = garbage_of_space(s, space, c);
         cursor_close(c);
         if (e != OK)
-            log_event(LOG_WARNING, "keeper: garbage of database %u is not found: %s", db, err_text());
+            log_event(LOG_WARNING, "keeper: cannot list the deleted keys of database %u: %s", db, err_text());
     }
     buf_free(&lower);
     buf_free(&upper);

@@ -205,7 +205,7 @@ static void look_at(struct sample *v, struct visit *at)
     if (e == OK && at->cursor != NULL)
         e = read_rows(v, at);
     if (e != OK)
-        log_event(LOG_WARNING, "evictor: slot %u: %s", at->number, err_text());
+        log_event(LOG_WARNING, "evictor: cannot evict keys from slot %u: %s", at->number, err_text());
     if (v->count == first)
         return;
     pthread_mutex_lock(lock);

@@ -25,7 +25,7 @@ static void thin_out(struct set *s)
     if (e == OK)
         e = store_thin_out(s->store);
     if (e != OK && e != ERR_AGAIN) /* the next walk reports it again */
-        log_event(LOG_WARNING, "store: deleted rows stay for now: %s", err_text());
+        log_event(LOG_WARNING, "store: cannot reclaim the space of deleted data yet: %s", err_text());
 }
 
 static void merge(struct set *s)
@@ -33,7 +33,7 @@ static void merge(struct set *s)
     enum err e = store_merge(s->store);
 
     if (e != OK && e != ERR_AGAIN) /* reads go on without */
-        log_event(LOG_WARNING, "store: files are not merged: %s", err_text());
+        log_event(LOG_WARNING, "store: cannot compact the database files: %s", err_text());
 }
 
 /* A database was flushed inside a transaction. Some slots at a time, so that a stop does not wait for all of them. */
@@ -47,7 +47,7 @@ static void compact_flushed(struct set *s)
             continue;
         for (unsigned first = 0; first < SLOTS && !s->stopping; first += COMPACT_SLOTS)
             if (range_compact(s, db, (slot_t)first, (slot_t)(first + COMPACT_SLOTS - 1), &freed) != OK) {
-                log_event(LOG_WARNING, "store: the space of flushed database %u is not freed yet: %s", db, err_text());
+                log_event(LOG_WARNING, "store: cannot reclaim the space of flushed database %u yet: %s", db, err_text());
                 break;
             }
     }

@@ -241,7 +241,7 @@ void weigh_some(struct set *s, struct weighing *w, int64_t until_us)
                 pthread_mutex_unlock(&s->locks[w->slot]);
             }
             if (e != OK)
-                log_event(LOG_WARNING, "evictor: slot %u cannot be weighed: %s", w->slot, err_text());
+                log_event(LOG_WARNING, "evictor: cannot determine the size of slot %u: %s", w->slot, err_text());
         }
     w->slot = w->turn = 0;
     if (!atomic_load(&s->maxdata.again))

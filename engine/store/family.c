@@ -63,7 +63,7 @@ static enum err keep_newest(struct store *s, struct family *f)
         free(loser);
         return OK;
     }
-    log_event(LOG_NOTICE, "store: drops generation %lu of database family %u", (unsigned long)loser->born, loser->uid);
+    log_event(LOG_NOTICE, "store: deleting the obsolete generation %lu of column family %u", (unsigned long)loser->born, loser->uid);
     return store_family_drop(s, loser);
 }
 
@@ -162,7 +162,7 @@ enum err family_open_all(struct store *s)
         } else {
             rocksdb_column_family_handle_destroy(handles[i]);
             if (e == OK && !format_parse(open_names[i], &format))
-                e = err_set(ERR_CORRUPT, "the database has a family \"%s\" that is not ours", open_names[i]);
+                e = err_set(ERR_CORRUPT, "the database has the column family \"%s\", which Cairn does not use", open_names[i]);
         }
     }
 done:

@@ -91,7 +91,7 @@ static enum err copy_part(int from, int to, uint64_t size, const char *path)
         ssize_t got = read(from, block, size < BLOCK_COPY_BYTES ? size : BLOCK_COPY_BYTES);
 
         if (got == 0)
-            e = err_set(ERR_IO, "%s: shorter than it was", path);
+            e = err_set(ERR_IO, "%s: the file was truncated while it was being read", path);
         else if (got < 0 || write(to, block, (size_t)got) != got)
             e = failed(path);
         else

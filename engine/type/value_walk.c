@@ -11,7 +11,7 @@ enum { NAME_SHOWN_MAX = 100 };
 
 static enum err unknown(unsigned type)
 {
-    return err_set(ERR_INVALID, "a value of type %u is not known here", type);
+    return err_set(ERR_INVALID, "a value has the unknown type %u", type);
 }
 
 /* Rows of a BIG object, as many as a walk over it passes. */

@@ -95,11 +95,11 @@ static enum err header_read(struct encrypted_run *r, const uint8_t *head)
 
     memcpy(words, head + 8, sizeof words);
     if (memcmp(head, MAGIC, 8) != 0)
-        return err_set(ERR_CORRUPT, "%s is not encrypted, or its beginning is damaged", r->name);
+        return err_set(ERR_CORRUPT, "%s is not encrypted, or its header is damaged", r->name);
     if (words[0] > VERSION)
         return err_later_format(r->name, words[0], VERSION);
     if (words[0] != VERSION || words[1] != 0)
-        return err_set(ERR_CORRUPT, "%s: its beginning is damaged", r->name);
+        return err_set(ERR_CORRUPT, "%s: its header is damaged", r->name);
     derive(r, head + 16);
     return OK;
 }
@@ -125,7 +125,7 @@ static enum err block(struct encrypted_run *r, struct slice in, bool last, struc
     if (in.size > 0)
         check(EVP_CipherUpdate(r->cipher, to, &size, in.data, (int)in.size) == 1 && (size_t)size == in.size);
     if (EVP_CipherFinal_ex(r->cipher, to + size, &rest) != 1)
-        return err_set(ERR_CORRUPT, "%s was altered or cut, or has another file's name", r->name);
+        return err_set(ERR_CORRUPT, "%s was altered, truncated or renamed", r->name);
     out->size += in.size;
     if (r->way == ENCRYPT) {
         check(EVP_CIPHER_CTX_ctrl(r->cipher, EVP_CTRL_GCM_GET_TAG, sizeof tag, tag) == 1);
@@ -187,6 +187,6 @@ enum err encrypted_end(struct encrypted_run *r, struct buf *out)
         TRY(begin(r, &none, out));
     if (r->way == DECRYPT && (!r->begun || r->pending.size < ENCRYPTED_TAG_BYTES ||
                               (r->pending.size == ENCRYPTED_TAG_BYTES && r->number > 0)))
-        return err_set(ERR_CORRUPT, "%s was cut", r->name);
+        return err_set(ERR_CORRUPT, "%s is truncated", r->name);
     return block(r, buf_slice(&r->pending), true, out);
 }

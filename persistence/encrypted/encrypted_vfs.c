@@ -96,7 +96,7 @@ static enum err decrypt(struct encrypted_vfs *v, int handle, uint64_t size, stru
         buf_clear(&piece);
         e = v->below->read_at(v->below->context, handle, buf_reserve(&piece, READ_BYTES), READ_BYTES, at, &piece.size);
         if (e == OK && piece.size == 0)
-            e = err_set(ERR_IO, "%s became shorter", f->name);
+            e = err_set(ERR_IO, "%s was truncated while it was being read", f->name);
         if (e == OK)
             e = encrypted_add(run, buf_slice(&piece), &f->plain);
     }
@@ -116,7 +116,7 @@ static enum err load(struct encrypted_vfs *v, const char *path, struct open_file
     TRY(v->below->open(v->below->context, path, VFS_READ, &handle));
     e = v->below->size(v->below->context, handle, &size);
     if (e == OK && size > ENCRYPTED_VFS_BYTES_MAX)
-        e = err_set(ERR_TOO_BIG, "%s is larger than any file of its kind", path);
+        e = err_set(ERR_TOO_BIG, "%s is too large for a file of this kind", path);
     if (e == OK)
         e = decrypt(v, handle, size, f);
     v->below->close(v->below->context, handle);
@@ -130,7 +130,7 @@ static enum err vfs_open(void *context, const char *path, enum vfs_mode mode, in
     enum err e;
 
     if (mode == VFS_WRITE)
-        return err_set(ERR_INVALID, "%s is encrypted: it is written as a whole", path);
+        return err_set(ERR_INVALID, "%s is encrypted and can only be written as a whole", path);
     f = file_new(path);
     e = mode == VFS_READ ? load(v, path, f) : v->below->open(v->below->context, path, VFS_CREATE, &f->below);
     if (e == OK)
@@ -178,7 +178,7 @@ static enum err vfs_write_at(void *context, int handle, struct slice bytes, uint
     struct open_file *f = file_at(context, handle);
 
     if (f->below < 0 || offset != f->plain.size)
-        return err_set(ERR_INVALID, "%s is encrypted: it is written from its beginning to its end", f->name);
+        return err_set(ERR_INVALID, "%s is encrypted and can only be written sequentially", f->name);
     buf_append_slice(&f->plain, bytes);
     return OK;
 }
@@ -206,7 +206,7 @@ static enum err vfs_sync(void *context, int handle)
 static enum err vfs_truncate(void *context, int handle, uint64_t size)
 {
     (void)size;
-    return err_set(ERR_INVALID, "%s is encrypted: it is not cut", file_at(context, handle)->name);
+    return err_set(ERR_INVALID, "%s is encrypted and cannot be truncated", file_at(context, handle)->name);
 }
 
 /* ---- As below ---- */

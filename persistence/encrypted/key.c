@@ -93,7 +93,8 @@ enum err key_load(const char *path, struct key *out)
     OPENSSL_cleanse(text, sizeof text);
     if (good)
         return OK;
-    return err_set(ERR_INVALID, "the key file %s holds no key: 64 hexadecimal digits, as \"openssl rand -hex 32\" makes them", path);
+    return err_set(ERR_INVALID,
+                   "the key file %s holds no key: it must contain 64 hexadecimal digits, as \"openssl rand -hex 32\" prints them", path);
 }
 
 enum err key_make(const char *path, struct key *out)
@@ -160,9 +161,10 @@ enum err mark_check(const char *path, struct slice mark, const struct key *key)
 
     TRY(mark_parse(path, mark, id));
     if (id[0] != '\0' && key == NULL)
-        return err_set(ERR_INVALID, "%s is encrypted: name the file of its key (%.8s)", path, id);
+        return err_set(ERR_INVALID, "%s is encrypted: specify its key file (key ID %.8s)", path, id);
     if (id[0] == '\0' && key != NULL)
-        return err_set(ERR_INVALID, "%s is not encrypted, and cannot be later: name no key, or a new folder", path);
+        return err_set(ERR_INVALID,
+                       "%s is not encrypted, and encryption cannot be added later: omit the key file, or use a new repository", path);
     if (key != NULL && strcmp(id, key->id) != 0)
         return err_set(ERR_INVALID, "%s is encrypted with another key (%.8s, not %.8s)", path, id, key->id);
     return OK;

@@ -87,13 +87,13 @@ static enum err blob_pair(struct rdb_decoding *d, struct rdb_blob *b, bool score
     part.name = buf_slice(&d->value);
     e = rdb_blob_next(b);
     if (e != OK)
-        return e == ERR_NOT_FOUND ? err_set(ERR_CORRUPT, "a name without its value") : e;
+        return e == ERR_NOT_FOUND ? err_set(ERR_CORRUPT, "a field has no value") : e;
     if (!scored)
         part.value = b->entry;
     else if (b->is_number)
         part.score = (double)b->number;
     else if (!num_parse_double(b->entry, &part.score))
-        return err_set(ERR_CORRUPT, "a score is no number");
+        return err_set(ERR_CORRUPT, "a score is not a number");
     return rdb_part(d, &part);
 }
 
@@ -127,7 +127,7 @@ enum err rdb_decode_blob(struct rdb_decoding *d, const struct rdb_format *f)
     e = rdb_blob_check(f->blob, bytes, &entries);
     if (e == OK && f->second != RDB_ALONE) {
         if (entries % 2 != 0)
-            e = err_set(ERR_CORRUPT, "a name without its value");
+            e = err_set(ERR_CORRUPT, "a field has no value");
         entries /= 2;
     }
     if (e == OK)
@@ -174,7 +174,7 @@ enum err rdb_decode(struct rdb_input *in, unsigned type, const struct rdb_sink *
     enum err e;
 
     if (f == NULL || f->decode == NULL)
-        return err_set(ERR_INVALID, "a value of type %s (%u) is not taken", rdb_type_name(type), type);
+        return err_set(ERR_INVALID, "values of type %s (%u) are not supported", rdb_type_name(type), type);
     e = f->decode(&d, f);
     buf_free(&d.name);
     buf_free(&d.value);

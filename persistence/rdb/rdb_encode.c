@@ -182,7 +182,7 @@ enum err rdb_encode_intset(const struct rdb_value *v, const struct rdb_format *f
         int64_t number;
 
         if (!num_parse_i64(x.name, &number)) {
-            e = err_set(ERR_CORRUPT, "a set of numbers holds something else");
+            e = err_set(ERR_CORRUPT, "an integer set contains a value that is not an integer");
             break;
         }
         buf_append(&numbers, &number, sizeof number);

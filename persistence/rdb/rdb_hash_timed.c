@@ -96,7 +96,7 @@ static enum err triples(struct rdb_decoding *d, struct slice bytes)
         buf_append_slice(&d->value, b.entry);
         TRY(rdb_blob_next(&b));
         if (!b.is_number || b.number < 0)
-            return err_set(ERR_CORRUPT, "a field's time is no number");
+            return err_set(ERR_CORRUPT, "a field's expiry time is not a number");
         TRY(time_take(d, (uint64_t)b.number, &part));
         part.name = slice_of(d->value.data, size);
         part.value = slice_of(d->value.data + size, d->value.size - size);

@@ -144,7 +144,7 @@ enum err rdb_get_double_text(struct rdb_input *in, double *out)
         return OK;
     }
     TRY(rdb_get_bytes(in, text, size));
-    return num_parse_double(slice_of(text, size), out) ? OK : rdb_bad(in, "a score is no number");
+    return num_parse_double(slice_of(text, size), out) ? OK : rdb_bad(in, "a score is not a number");
 }
 
 /* A length, or the form of a specially encoded string (*form; -1: none). */

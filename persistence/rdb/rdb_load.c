@@ -110,7 +110,7 @@ static enum err create(struct load *l, size_t size)
     if (e != OK) {
         txn_end(l->txn);
         l->open = false;
-        return e == ERR_EXISTS ? err_set(ERR_CORRUPT, "the key comes twice") : e;
+        return e == ERR_EXISTS ? err_set(ERR_CORRUPT, "duplicate key") : e;
     }
     if (item->expire_ms != 0)
         txn_expire(l->txn, o, item->expire_ms);
@@ -175,7 +175,7 @@ static enum err load_key(struct load *l, struct rdb_reader *r, const struct rdb_
     if (l->options->unknown != NULL && l->options->only_db_0 && item->db > 0)
         return leave_out(l, r, item);
     if (item->db >= l->options->databases)
-        return err_set(ERR_INVALID, "offset %llu: database %u, and there are %u here (option \"databases\")",
+        return err_set(ERR_INVALID, "offset %llu: the file uses database %u, but the directive \"databases\" is %u",
                        (unsigned long long)rdb_reader_offset(r), item->db, l->options->databases);
     if (l->options->unknown != NULL && !rdb_type_of(item->type, &l->type))
         return leave_out(l, r, item);
@@ -215,7 +215,7 @@ static enum err take(struct load *l, struct rdb_reader *r, const struct rdb_item
         return o->slot_import != NULL ? o->slot_import(o->hooks, item->name, item->value) : OK;
     case RDB_ITEM_FUNCTION:
         return o->function != NULL ? o->function(o->hooks, item->value)
-                                   : err_set(ERR_INVALID, "offset %llu: a function library is not taken",
+                                   : err_set(ERR_INVALID, "offset %llu: a function library cannot be loaded",
                                              (unsigned long long)rdb_reader_offset(r));
     case RDB_ITEM_KEY:
         TRY(load_key(l, r, item));

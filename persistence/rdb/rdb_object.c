@@ -120,7 +120,7 @@ enum err rdb_build_part(struct value_build *b, struct rdb_names *names, const st
     const struct type *type = type_of(b->o->type);
 
     if (names != NULL && type->distinct && !rdb_names_add(names, part->name))
-        return err_set(ERR_CORRUPT, "a name comes twice");
+        return err_set(ERR_CORRUPT, "duplicate field or member");
     txn_write_early(b->txn, b->o);
     return txn_loose_is_full(b->txn) ? ERR_NO_MEMORY : type->build(b, part);
 }
@@ -164,7 +164,7 @@ static enum err check_part(void *context, const struct value_part *part)
     c->count++;
     if (!c->type->distinct || rdb_names_add(&c->names, part->name))
         return OK;
-    return err_set(ERR_CORRUPT, "a name comes twice");
+    return err_set(ERR_CORRUPT, "duplicate field or member");
 }
 
 static struct slice payload_body(struct slice payload)
@@ -210,7 +210,7 @@ enum err rdb_payload_check(struct slice payload, uint64_t *count)
     rdb_input_memory(&in, slice_of(body.data + 1, body.size - 1));
     e = rdb_decode(&in, payload_type(payload), &sink);
     if (e == OK && c.count == 0)
-        e = err_set(ERR_CORRUPT, "a collection without elements");
+        e = err_set(ERR_CORRUPT, "a collection is empty");
     rdb_names_free(&c.names);
     rdb_input_fini(&in);
     if (e == OK)

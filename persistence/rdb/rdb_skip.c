@@ -127,5 +127,6 @@ enum err rdb_skip(struct rdb_input *in, unsigned type)
     for (size_t i = 0; i < sizeof layouts / sizeof *layouts; i++)
         if (layouts[i].type == type)
             return skip_parts(in, layouts[i].parts);
-    return err_set(ERR_INVALID, "a value of type %s (%u) is not taken, and nothing behind it can be read", rdb_type_name(type), type);
+    return err_set(ERR_INVALID, "values of type %s (%u) are not supported, and the rest of the file cannot be read",
+                   rdb_type_name(type), type);
 }

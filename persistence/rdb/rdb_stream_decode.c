@@ -50,7 +50,7 @@ static enum err read_master(struct node *n, int64_t *live, int64_t *deleted)
     TRY(blob_number(&n->blob, deleted));
     TRY(blob_number(&n->blob, &fields));
     if (*live <= 0 || *deleted < 0 || fields < 0)
-        return err_set(ERR_CORRUPT, "a stream's node of %lld entries", (long long)*live);
+        return err_set(ERR_CORRUPT, "a stream node has an invalid number of entries (%lld)", (long long)*live);
     buf_clear(&n->fields);
     n->field_count = (uint64_t)fields;
     for (int64_t i = 0; i < fields; i++) {
@@ -58,7 +58,7 @@ static enum err read_master(struct node *n, int64_t *live, int64_t *deleted)
         packed_write(&n->fields, n->blob.entry);
     }
     TRY(blob_number(&n->blob, &end));
-    return end == 0 ? OK : err_set(ERR_CORRUPT, "a stream's node whose first entry does not end");
+    return end == 0 ? OK : err_set(ERR_CORRUPT, "the first entry of a stream node is not terminated");
 }
 
 /* Fields and values of an entry into run; *elements: of the listpack. */
@@ -71,11 +71,11 @@ static enum err read_fields(struct node *n, int64_t flags, struct buf *run, int6
     if (!(flags & RDB_ENTRY_SAME_FIELDS))
         TRY(blob_number(&n->blob, &count));
     if (count < 0)
-        return err_set(ERR_CORRUPT, "a stream's entry of %lld fields", (long long)count);
+        return err_set(ERR_CORRUPT, "a stream entry has an invalid number of fields (%lld)", (long long)count);
     for (int64_t i = 0; i < count; i++) {
         if (flags & RDB_ENTRY_SAME_FIELDS) {
             if (!packed_next(&names))
-                return err_set(ERR_CORRUPT, "a stream's entry without its fields");
+                return err_set(ERR_CORRUPT, "the fields of a stream entry are missing");
             packed_write(run, names.entry);
         } else {
             TRY(blob_step(&n->blob));
@@ -101,7 +101,7 @@ static enum err read_entry(struct rdb_decoding *d, struct node *n, int64_t *live
     TRY(read_fields(n, flags, &d->value, &elements));
     TRY(blob_number(&n->blob, &said));
     if (said != elements)
-        return err_set(ERR_CORRUPT, "a stream's entry of another size than it says");
+        return err_set(ERR_CORRUPT, "a stream entry does not have its declared size");
     if (stream_id_compare(id, n->last) <= 0)
         return err_set(ERR_CORRUPT, "a stream's ids do not ascend");
     n->last = id;
@@ -124,7 +124,7 @@ static enum err read_node(struct rdb_decoding *d, struct node *n)
 
     TRY(rdb_get_string(d->in, &d->name, &text));
     if (text.size != 16)
-        return err_set(ERR_CORRUPT, "a stream's node with an id of %zu bytes", text.size);
+        return err_set(ERR_CORRUPT, "a stream node has an ID of %zu bytes", text.size);
     n->master = stream_id_of_name(text);
     TRY(rdb_get_string(d->in, &d->name, &text));
     TRY(rdb_blob_check(RDB_BLOB_LISTPACK, text, &entries));
@@ -133,7 +133,7 @@ static enum err read_node(struct rdb_decoding *d, struct node *n)
     while (live + deleted > 0)
         TRY(read_entry(d, n, &live, &deleted));
     if (live != 0 || rdb_blob_next(&n->blob) != ERR_NOT_FOUND)
-        return err_set(ERR_CORRUPT, "a stream's node has other entries than it says");
+        return err_set(ERR_CORRUPT, "a stream node does not have its declared number of entries");
     return OK;
 }
 

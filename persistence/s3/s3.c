@@ -26,7 +26,7 @@ enum err s3_file_read(const char *name, int file, uint64_t offset, size_t size, 
         ssize_t n = pread(file, buf_reserve(out, size - out->size), size - out->size, (off_t)(offset + out->size));
 
         if (n == 0)
-            return err_set(ERR_IO, "%s became shorter", name);
+            return err_set(ERR_IO, "%s was truncated while it was being read", name);
         if (n < 0 && errno != EINTR)
             return s3_file_failed(name);
         out->size += n > 0 ? (size_t)n : 0;

@@ -38,7 +38,7 @@ static enum err url_split(const char *url, char bucket[BUCKET_BYTES_MAX + 1], st
     const char *prefix = name[size] == '/' ? name + size + 1 : "";
 
     if (size == 0 || size > BUCKET_BYTES_MAX || !is_plain(name) || strlen(prefix) > sizeof a->prefix - 2)
-        return err_set(ERR_INVALID, "%s: not s3://BUCKET/FOLDER of plain letters, digits and -_./", url);
+        return err_set(ERR_INVALID, "%s: not s3://BUCKET/FOLDER with only letters, digits and -_./", url);
     snprintf(bucket, BUCKET_BYTES_MAX + 1, "%.*s", (int)size, name);
     snprintf(a->prefix, sizeof a->prefix, "%s%s", prefix, prefix[0] != '\0' && prefix[strlen(prefix) - 1] != '/' ? "/" : "");
     return OK;

@@ -54,7 +54,7 @@ static enum err object_open(void *context, const char *path, enum vfs_mode mode,
     int file;
 
     if (mode == VFS_WRITE)
-        return err_set(ERR_INVALID, "%s is an object: it is written as a whole", path);
+        return err_set(ERR_INVALID, "%s is an S3 object and can only be written as a whole", path);
     file = memfd_create("object", MFD_CLOEXEC);
     if (file < 0)
         return err_set(ERR_IO, "%s: %s", path, strerror(errno));
@@ -71,7 +71,7 @@ static enum err object_rename(void *context, const char *from, const char *to)
     struct s3_vfs *v = context;
 
     if (!is_created(v, from))
-        return err_set(ERR_INVALID, "%s is an object: it keeps its name", from);
+        return err_set(ERR_INVALID, "%s is an S3 object and cannot be renamed", from);
     TRY(s3_put(v->s3, name_of(v, to), v->created));
     drop_created(v);
     return OK;

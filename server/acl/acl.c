@@ -460,7 +460,7 @@ static void warn_of_requirepass(const struct acl *a)
     (void)config_string(node_config(a->node), "requirepass", &password);
     if (password.size > 0 && (rules_need_no_password(atomic_load(&u->rules)) ||
                               !rules_accept_password(atomic_load(&u->rules), buf_slice(&password))))
-        log_event(LOG_WARNING, "requirepass has no effect: the default user's rules have other passwords, or none");
+        log_event(LOG_WARNING, "requirepass has no effect: the ACL rules of the default user set other passwords, or nopass");
     buf_free(&password);
 }
 
@@ -475,7 +475,7 @@ static enum err users_open(struct acl *a)
         buf_free(&file);
         e = acl_settings_read(a, acl_channels_default(a), &a->users);
         if (e == OK && a->file != NULL && a->users.count > 0)
-            e = err_set(ERR_INVALID, "users are in the settings and there is an aclfile: name them in one of the two");
+            e = err_set(ERR_INVALID, "users are defined both in the configuration and in an aclfile: use only one of the two");
         if (e == OK && a->file != NULL && acl_file_read(a, acl_channels_default(a), &a->users, &why) != OK)
             e = err_set(ERR_INVALID, "%.*s", (int)why.size, (const char *)why.data);
         buf_free(&why);

@@ -36,7 +36,7 @@ static enum err user_read(struct users *t, struct slice name, const struct slice
         return e;
     }
     if (!rules_is_on(r))
-        log_event(LOG_NOTICE, "acl: a user is disabled: there is no 'on' among his rules: name=\"%.*s\"",
+        log_event(LOG_NOTICE, "acl: a user is disabled because its rules do not include 'on': name=\"%.*s\"",
                   (int)name.size, (const char *)name.data);
     return users_add(t, acl_user_new(name, r));
 }
@@ -132,7 +132,7 @@ static void lines_read(const char *name, struct slice text, bool all_channels, s
         p.line = slice_of(text.data + at, end != NULL ? (size_t)(end - text.data) - at : text.size - at);
         p.number++;
         if (text_utf8_end(p.line) != p.line.size)
-            log_event(LOG_WARNING, "%s, line %zu: bytes that are no UTF-8 (saved in another code page?) are taken as they are", name,
+            log_event(LOG_WARNING, "%s, line %zu: the line is not valid UTF-8 and is used unchanged. Check the file's encoding", name,
                       p.number);
         p.count = words_split(p.line, &p.words);
         if (!line_read(out, &p, all_channels, why)) {
@@ -212,7 +212,7 @@ enum err acl_save(struct acl *a)
     acl_each(a, line_write, &text);
     config_mode_keep(a->file);
     if ((e = atomic_file_write(vfs_posix(), dir, name, buf_slice(&text))) != OK)
-        log_event(LOG_WARNING, "acl: users are not saved: file=%s error=\"%s\"", a->file, err_text());
+        log_event(LOG_WARNING, "acl: cannot save the users: file=%s error=\"%s\"", a->file, err_text());
     buf_free(&text);
     free(dir);
     return e;

@@ -143,7 +143,7 @@ static void push(struct link *l, struct slice bytes)
         free(w);
         bus_link_down(l, false);
     } else if (most != 0 && l->queued > most) {
-        log_event(LOG_WARNING, "bus: a link has %lu bytes waiting, more than cluster-link-sendbuf-limit: closed",
+        log_event(LOG_WARNING, "bus: closed a link with %lu unsent bytes, which exceeds cluster-link-sendbuf-limit",
                   (unsigned long)l->queued);
         bus_link_down(l, true);
     }

@@ -96,7 +96,7 @@ static msec_t now_of(const struct cluster_service *s)
 static void save(struct cluster_service *s, struct slice text)
 {
     if (state_file_save(s->file, text) != OK) {
-        log_event(LOG_WARNING, "cluster: cannot save %s: %s. Stopping: peers would hear of what is not durable.",
+        log_event(LOG_WARNING, "cluster: cannot save %s: %s. Stopping, because other nodes must not learn of a state that is not on disk.",
                   s->config_file, err_text());
         abort();
     }
@@ -187,7 +187,7 @@ static void flush_data(struct cluster_service *s)
     lsn_t end;
 
     if (set_flush_db(node_set(s->node), 0, &end) != OK)
-        log_event(LOG_WARNING, "cluster: cannot drop the data: %s", err_text());
+        log_event(LOG_WARNING, "cluster: cannot delete the data: %s", err_text());
     tracking_flushed(node_pubsub(s->node));
 }
 
@@ -197,7 +197,7 @@ static void history_end(struct cluster_service *s)
     if (s->repl == NULL)
         return;
     if (origin_reset(s->node) != OK) {
-        log_event(LOG_WARNING, "cluster: cannot begin a new history after CLUSTER RESET: %s. Stopping.", err_text());
+        log_event(LOG_WARNING, "cluster: cannot create a new replication ID after CLUSTER RESET: %s. Stopping.", err_text());
         abort();
     }
     repl_drop_replicas(s->repl);
@@ -604,7 +604,7 @@ static enum err bus_make(struct cluster_service *s, const struct cluster_service
 
     s->speaks_tls = options->config.tls_cluster;
     if (s->speaks_tls && options->config.tls_port == 0)
-        return err_set(ERR_INVALID, "tls-cluster needs a tls-port: the bus port goes by it");
+        return err_set(ERR_INVALID, "tls-cluster needs a tls-port, from which the bus port is derived");
     if (s->speaks_tls)
         TRY(tls_context_from_settings(node_config(s->node), &bus.take_tls));
     return bus_open(&bus, &s->bus);
@@ -627,8 +627,8 @@ enum err cluster_service_open(const struct cluster_service_options *options, str
     init_lock(s);
     for (unsigned db = 1; db < node_databases(s->node) && e == OK; db++)
         if (set_keys(node_set(s->node), db) > 0)
-            e = err_set(ERR_INVALID, "database %u holds keys: a cluster node has database 0 only. Move them there, or "
-                                     "flush that database, with cluster-enabled no.", db);
+            e = err_set(ERR_INVALID, "database %u holds keys, but a cluster node has only database 0. Start with cluster-enabled no, "
+                                     "and move the keys to database 0 or flush that database.", db);
     if (e != OK || (e = lock_files(s)) != OK || (e = core_open(s, options)) != OK || (e = bus_make(s, options)) != OK) {
         cluster_service_close(s);
         return e;
@@ -640,8 +640,8 @@ enum err cluster_service_open(const struct cluster_service_options *options, str
                                                         .context = s});
     s->hold = write_hold_new(s->node, on_held, s);
     if (cluster_data_lost(s->core))
-        log_event(LOG_WARNING, "data_lost: the data in %s is not the copy that %s belongs to. This master serves no keys until a replica "
-                               "has taken over. To serve what is left instead, send it CLUSTER FAILOVER TAKEOVER",
+        log_event(LOG_WARNING, "data_lost: the data in %s does not match the cluster configuration in %s. This master serves no keys "
+                               "until a replica has taken over. To serve the remaining data instead, send it CLUSTER FAILOVER TAKEOVER",
                   node_dir(s->node), s->config_file);
     publish(s);
     node_set_route(s->node, route_gate, s);
@@ -776,7 +776,7 @@ void cluster_service_set_tls(struct cluster_service *s, struct tls_context *take
 void cluster_service_publish(struct cluster_service *s, struct slice channel, struct slice text, bool sharded)
 {
     if (!bus_publish(s->bus, channel, text, sharded))
-        log_event(LOG_WARNING, "cluster: a published message is not sent on: too many wait");
+        log_event(LOG_WARNING, "cluster: a published message was not forwarded to other nodes because the queue is full");
 }
 
 void cluster_service_link_buffers(struct cluster_service *s, link_t link, uint64_t *used, uint64_t *allocated)

@@ -74,7 +74,7 @@ static enum err round_of(struct slot_drop *d, slot_t slot, uint64_t *cursor, boo
     check(txn_begin(t, &slot, 1, &options) == OK);
     if (d->options.forbidden(d->options.context)) {
         txn_end(t);
-        e = err_set(ERR_INVALID, "this node follows another one now");
+        e = err_set(ERR_INVALID, "this node has become a replica");
         goto done;
     }
     for (size_t at = 0; at < keys.bytes.size && e == OK;) {
@@ -147,7 +147,7 @@ static unsigned drop(struct slot_drop *d, slot_t first, slot_t last)
     if (e == OK && end != 0)
         e = journal->sync(journal->context, end);
     if (e != OK) {
-        log_event(LOG_WARNING, "cluster: cannot drop the keys of slot %u and others: %s", first, err_text());
+        log_event(LOG_WARNING, "cluster: cannot delete the keys of the slots from %u on: %s", first, err_text());
         return SLOTS;
     }
     for (unsigned i = first; i < next; i++)
@@ -177,7 +177,7 @@ static void give_back(struct slot_drop *d)
             last++;
         memset(d->compact + i, 0, last + 1 - i);
         if (range_compact(d->options.set, 0, (slot_t)i, (slot_t)last, &some) != OK)
-            log_event(LOG_WARNING, "cluster: cannot compact what slots %u to %u left: %s", i, last, err_text());
+            log_event(LOG_WARNING, "cluster: cannot reclaim the disk space of slots %u to %u: %s", i, last, err_text());
         freed += some;
         i = last + 1;
     }

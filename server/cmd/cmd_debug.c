@@ -67,7 +67,7 @@ static enum err debug_error(struct call *c) /* DEBUG ERROR text */
 
 static enum err debug_crash(struct call *c) /* DEBUG SEGFAULT, DEBUG PANIC */
 {
-    log_event(LOG_WARNING, "crash asked for by DEBUG");
+    log_event(LOG_WARNING, "crashing as requested by DEBUG");
     raise(slice_is(c->argv[1], "SEGFAULT") ? SIGSEGV : SIGABRT);
     return reply_ok(c);
 }

@@ -84,7 +84,7 @@ static enum err read_arguments(struct config *c, int argc, char **argv)
         } else if (strncmp(argv[i], "--", 2) == 0) {
             TRY(read_option(c, argc - i, argv + i, &used));
         } else {
-            (void)err_set(ERR_INVALID, "Options begin with --, and the file comes first");
+            (void)err_set(ERR_INVALID, "Options begin with --, and the configuration file must be the first argument");
             return config_fatal("the command line", slice_str(argv[i]));
         }
     }
@@ -125,7 +125,7 @@ static enum err ports_settle(struct config *c)
         TRY(config_apply(c, slice_str("cluster-port"), words, 1));
     }
     if (c->tls_enabled && config_int(c, "tls-port") == 0) {
-        (void)err_set(ERR_INVALID, "TLS has no port: say tls.port, and server.port = 0 if nothing is to be served without TLS");
+        (void)err_set(ERR_INVALID, "TLS has no port: set tls.port, and also server.port = 0 to allow only TLS connections");
         return config_fatal("the configuration file", slice_str("[tls] enabled = true"));
     }
     return OK;

@@ -148,7 +148,7 @@ enum err value_parse(const struct option *o, struct slice old, struct slice valu
 
     if (value.size > 0 && memchr(value.data, '\0', value.size) != NULL) {
         if ((o->flags & OPTION_BYTES) == 0)
-            return invalid("argument must not hold a zero byte");
+            return invalid("argument must not contain a zero byte");
         buf_append_slice(text, value);
         *number = 0;
         return OK;

@@ -282,7 +282,7 @@ static enum err quotes_check(struct slice line)
     if (what == NULL || strstr(what, "quote") == NULL || !isspace(at > 0 ? line.data[at - 1] : 'x') ||
         memchr(line.data, '"', line.size) != NULL || memchr(line.data, '\'', line.size) != NULL)
         return OK;
-    return err_set(ERR_INVALID, "the value is not in quotes that count");
+    return err_set(ERR_INVALID, "the value is not enclosed in plain ASCII quotes");
 }
 
 /* A password with zero bytes, as CONFIG REWRITE writes it: "a\x00b". */
@@ -365,7 +365,7 @@ enum err config_text_of(struct config *c, const char *name, struct slice bytes, 
         i += line.size + 1;
         if (text_utf8_end(line) == line.size || trim(line).data[0] == '#')
             continue;
-        config_note(c, "%s, line %zu: bytes that are no UTF-8 (saved in another code page?) are taken as they are", name, number);
+        config_note(c, "%s, line %zu: the line is not valid UTF-8 and is used unchanged. Check the file's encoding", name, number);
         break;
     }
     return OK;

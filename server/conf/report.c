@@ -44,7 +44,7 @@ static void report_idle_words(struct config *c, const struct option *o)
     if (strcmp(o->name, "notify-keyspace-events") == 0 && strpbrk(config_string(c, o->name, &text), "ocaSTIV") != NULL)
         log_event(LOG_WARNING, "%s: the classes o, c, a, S, T, I and V have no effect: such events are not sent", o->name);
     else if (strncmp(o->name, "shutdown-on-", strlen("shutdown-on-")) == 0 && strstr(config_string(c, o->name, &text), "safe") != NULL)
-        log_event(LOG_WARNING, "%s: safe has no effect: the signal stops a node also while it is a master with slots", o->name);
+        log_event(LOG_WARNING, "%s: safe has no effect: the signal also stops a master that owns slots", o->name);
     buf_free(&text);
 }
 

@@ -214,9 +214,9 @@ void config_mode_keep(const char *file)
     if (fd < 0)
         return; /* atomic_file_write says why */
     if (fchown(fd, old.st_uid, old.st_gid) != 0 && fchown(fd, (uid_t)-1, old.st_gid) != 0)
-        log_event(LOG_VERBOSE, "the owner of %s is not kept: %s", file, strerror(errno));
+        log_event(LOG_VERBOSE, "cannot preserve the owner of %s: %s", file, strerror(errno));
     if (fchmod(fd, old.st_mode & 07777) != 0)
-        log_event(LOG_WARNING, "the mode of %s is not kept: %s", file, strerror(errno));
+        log_event(LOG_WARNING, "cannot preserve the permissions of %s: %s", file, strerror(errno));
     close(fd);
 }
 

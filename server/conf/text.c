@@ -92,7 +92,7 @@ enum err text_decode(struct slice bytes, struct buf *out)
     }
     zero = out->size > from ? memchr(out->data + from, 0, out->size - from) : NULL;
     if (zero != NULL)
-        return err_set(ERR_INVALID, "the file holds a zero byte (at %zu): it is no text", (size_t)(zero - out->data) - from);
+        return err_set(ERR_INVALID, "the file is not text: it contains a zero byte at offset %zu", (size_t)(zero - out->data) - from);
     lines_settle(out, from);
     return OK;
 }

@@ -38,7 +38,7 @@ static enum err node_addr(struct config *c, char *address)
         if (close[1] == ':')
             port = close + 2;
         else if (close[1] != '\0')
-            return err_set(ERR_INVALID, "an address is IP, IP:PORT or [IP6]:PORT");
+            return err_set(ERR_INVALID, "an address must be IP, IP:PORT or [IP6]:PORT");
     } else if (last != NULL && strchr(address, ':') == last) {
         *last = '\0';
         port = last + 1;
@@ -54,14 +54,14 @@ static enum err special(struct config *c, const char *path, char **words, size_t
     if (strcmp(path, "cluster.bus_port_offset") == 0 || strcmp(path, "cluster.bus-port-offset") == 0) {
         if (count != 1 || !num_parse_i64(slice_str(words[0]), &c->bus_port_offset) || c->bus_port_offset < -65535 ||
             c->bus_port_offset > 65535)
-            return err_set(ERR_INVALID, "bus_port_offset is a number: what the bus port is above the client port");
+            return err_set(ERR_INVALID, "bus_port_offset must be a number, which is added to the client port");
         return OK;
     }
     if (strcmp(path, "cluster.node_addr") == 0 || strcmp(path, "cluster.node-addr") == 0)
-        return count == 1 ? node_addr(c, words[0]) : err_set(ERR_INVALID, "node_addr is one address");
+        return count == 1 ? node_addr(c, words[0]) : err_set(ERR_INVALID, "node_addr must be a single address");
     if (strcmp(path, "tls.enabled") == 0) {
         if (count != 1 || (strcmp(words[0], "yes") != 0 && strcmp(words[0], "no") != 0))
-            return err_set(ERR_INVALID, "tls.enabled is true or false");
+            return err_set(ERR_INVALID, "tls.enabled must be true or false");
         c->tls_enabled = words[0][0] == 'y';
         c->tls_disabled = !c->tls_enabled;
         return OK;

@@ -77,7 +77,7 @@ static enum err unicode_escape(struct toml *t, int digits)
         code = code << 4 | (uint32_t)(isdigit((unsigned char)*t->p) ? *t->p - '0' : (*t->p | 0x20) - 'a' + 10);
     }
     if (code == 0 || code > 0x10ffff || (code >= 0xd800 && code < 0xe000))
-        return err_set(ERR_INVALID, "U+%04X in a string is no character", (unsigned)code);
+        return err_set(ERR_INVALID, "U+%04X in a string is not a valid character", (unsigned)code);
     if (code >= 0x10000) {
         uint32_t high = 0xd800 + ((code - 0x10000) >> 10), low = 0xdc00 + ((code - 0x10000) & 0x3ff);
 
@@ -110,7 +110,7 @@ static enum err escape(struct toml *t, bool many_lines)
     if (t->p < t->end && (*t->p == 'u' || *t->p == 'U'))
         return unicode_escape(t, *t->p++ == 'u' ? 4 : 8);
     if (t->p == t->end || (known = strchr(from, *t->p)) == NULL || *known == '\0')
-        return invalid("unknown escape in a string (a path with \\ goes into '...')");
+        return invalid("unknown escape in a string (put a path that contains \\ in single quotes)");
     buf_append_byte(&t->string, (uint8_t)to[known - from]);
     t->p++;
     return OK;
@@ -189,7 +189,7 @@ static enum err number(struct toml *t, const char *text, size_t size)
         }
     if (digits_take(text + sign, size - sign, 10, digits)) {
         if (digits[0] == '0' && digits[1] != '\0')
-            return invalid("a number does not begin with 0 (0o777 is octal)");
+            return invalid("a number must not begin with 0 (write an octal number as 0o777)");
         snprintf(out, sizeof out, "%s%s", text[0] == '-' && strcmp(digits, "0") != 0 ? "-" : "", digits);
         return add(t, out, strlen(out));
     }
@@ -223,7 +223,7 @@ static enum err bare(struct toml *t)
         e = number(t, start, size);
     if (e != ERR_NOT_FOUND)
         return e;
-    return err_set(ERR_INVALID, "'%.*s' is no value: a text stands in quotes, a switch is true or false",
+    return err_set(ERR_INVALID, "'%.*s' is not a valid value: strings need quotes, and booleans are true or false",
                    (int)(size < 60 ? size : 60), start);
 }
 
@@ -297,7 +297,7 @@ static enum err value(struct toml *t, int depth)
         return add(t, t->string.size > 0 ? (const char *)t->string.data : "", t->string.size);
     }
     if (t->p == t->end || *t->p != '[')
-        return t->p < t->end && *t->p == '{' ? invalid("a table within an array has no meaning here") : bare(t);
+        return t->p < t->end && *t->p == '{' ? invalid("a table within an array is not supported") : bare(t);
     t->p++;
     for (;;) {
         space(t);
@@ -349,7 +349,7 @@ static enum err assignment(struct toml *t, const char *prefix, int depth)
 static enum err statement(struct toml *t)
 {
     if (at(t, "[["))
-        return invalid("an array of tables has no meaning here: write [name]");
+        return invalid("an array of tables is not supported: write [name]");
     if (*t->p == '[') {
         t->p++;
         t->table[0] = '\0';
@@ -361,7 +361,7 @@ static enum err statement(struct toml *t)
     }
     blanks(t);
     if (t->p < t->end && *t->p != '\n' && *t->p != '\r' && *t->p != '#')
-        return invalid("something stands behind the value");
+        return invalid("unexpected text after the value");
     return OK;
 }
 

@@ -66,7 +66,7 @@ unsigned access_refusal(const struct http_request *r)
 const char *access_refusal_text(unsigned status)
 {
     return status == MHD_HTTP_UNAUTHORIZED
-               ? "This page wants the header 'Authorization: Bearer TOKEN' with the node's metrics-token."
+               ? "This page requires the header 'Authorization: Bearer TOKEN' with the node's metrics-token."
                : "This page answers connections from this machine only. Set metrics-token, or metrics-tls with tls-ca-cert-file, "
                  "or, in a trusted network, protected-mode no.";
 }

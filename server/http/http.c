@@ -331,7 +331,7 @@ static enum err start(struct http *h, int fd)
                                  MHD_OPTION_NOTIFY_COMPLETED, on_end, NULL, MHD_OPTION_LISTEN_SOCKET, fd, MHD_OPTION_CONNECTION_LIMIT,
                                  (unsigned)CONNECTIONS_MAX, MHD_OPTION_CONNECTION_TIMEOUT, (unsigned)IDLE_SECONDS, MHD_OPTION_ARRAY,
                                  h->certificates != NULL ? tls : plain, MHD_OPTION_END);
-    return h->daemon != NULL ? OK : err_set(ERR_INVALID, "the metrics port does not start");
+    return h->daemon != NULL ? OK : err_set(ERR_INVALID, "cannot start the HTTP server of the metrics port");
 }
 
 /* metrics-port alone is enough to ask for it. */

@@ -44,7 +44,7 @@ static const struct cluster_map *map_begin(const struct http_request *r, struct 
         if (s != NULL)
             cluster_service_map_done(s);
         if (node_is_cluster(r->node))
-            refuse(a, UNAVAILABLE, "the node loads its data");
+            refuse(a, UNAVAILABLE, "the node is loading its data");
         else
             refuse(a, NOT_FOUND, "this node is not in a cluster: cluster-enabled is no");
         return NULL;
@@ -193,7 +193,7 @@ void http_key_slot(const struct http_request *r, struct http_answer *a)
             buf_append_str(&a->body, "null");
         buf_append_str(&a->body, "}\n");
     } else {
-        refuse(a, BAD_REQUEST, "say which key: ?key=...");
+        refuse(a, BAD_REQUEST, "the parameter ?key=... is missing");
     }
     map_done(r);
 }

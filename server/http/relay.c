@@ -38,7 +38,7 @@ static enum err find(const struct relay *r, struct place *out)
     if (out->here)
         return OK;
     if (cluster == NULL)
-        return err_set(ERR_NOT_FOUND, "this node is in no cluster");
+        return err_set(ERR_NOT_FOUND, "this node is not in a cluster");
     map = cluster_service_map(cluster);
     for (size_t i = 0; map != NULL && i < map->node_count && e != OK; i++) {
         const struct routing_node *n = &map->nodes[i];

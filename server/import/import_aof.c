@@ -232,7 +232,7 @@ static enum err settle_end(struct player *p, bool last)
     if (!last || (p->session.multi.open && p->multi_split) || !config_bool(p->node->config, "aof-load-truncated"))
         return err_set(ERR_CORRUPT, "offset %llu: the file ends within a %s", (unsigned long long)end,
                        p->session.multi.open ? "transaction" : "command");
-    log_event(LOG_WARNING, "import: torn end left out: position=%llu of file=%s", (unsigned long long)end,
+    log_event(LOG_WARNING, "import: skipped the truncated end of the file: position=%llu of file=%s", (unsigned long long)end,
               p->import->files[p->import->current].path);
     return OK;
 }

@@ -71,13 +71,13 @@ static enum err manifest_file(struct import *i, struct manifest_reader *m, const
         return err_set(ERR_CORRUPT, "the file %s is missing", path);
     if (type == 'b') {
         if (m->has_base)
-            return err_set(ERR_CORRUPT, "it names two bases");
+            return err_set(ERR_CORRUPT, "it lists two base files");
         m->has_base = true;
         base_add(i, path);
         return OK;
     }
     if (seq <= m->seq) /* in another order the same commands make other data */
-        return err_set(ERR_CORRUPT, "increment %lld comes behind increment %lld", (long long)seq, (long long)m->seq);
+        return err_set(ERR_CORRUPT, "incremental file %lld is listed after incremental file %lld", (long long)seq, (long long)m->seq);
     m->seq = seq;
     file_add(i, path, false);
     return OK;
@@ -125,7 +125,7 @@ static enum err read_manifest(struct import *i, const char *dir, const char *nam
         for (line = strtok_r((char *)text.data, "\r\n", &rest); line != NULL && e == OK; line = strtok_r(NULL, "\r\n", &rest))
             e = manifest_line(i, dir, line, &m);
         if (e == OK && i->count == 0)
-            e = err_set(ERR_CORRUPT, "it names no file");
+            e = err_set(ERR_CORRUPT, "it lists no files");
         if (e != OK)
             e = err_context(e, "%s/%s", dir, name);
     }
@@ -221,7 +221,8 @@ static enum err named_dir(struct import *i, const char *path)
     if (dir != NULL)
         closedir(dir);
     if (count != 1)
-        return err_set(ERR_INVALID, "%s: a folder needs one file *.manifest; there %s %u. Name a file.", path,
+        return err_set(ERR_INVALID, "%s: the directory must contain exactly one *.manifest file, but there %s %u. Specify a file instead.",
+                       path,
                        count == 1 ? "is" : "are", count);
     return read_manifest(i, path, name);
 }

@@ -136,7 +136,7 @@ enum err import_resume(struct node *n, bool *interrupted)
 
         buf_append_byte(&text, 0);
         path = (const char *)text.data;
-        log_event(LOG_WARNING, "import: an interrupted one is thrown away");
+        log_event(LOG_WARNING, "import: discarding the data of an interrupted import");
         if (path[0] == '/' && strncmp(path, n->dir, size) != 0 && config_string(n->config, "import", &named)[0] == '\0')
             e = err_set(ERR_INVALID, "the import of %s was interrupted: start again with --import, or remove %s/%s to start empty", path,
                         n->dir, IMPORT_MARK);
@@ -249,7 +249,7 @@ static void each_named(struct node *n, each_dump *fn)
 static void note_found(struct node *n, const char *name)
 {
     if (is_there(n->dir, name) && dump_origin(n->dir, name) == DUMP_UNKNOWN && dump_note(n->dir, name, DUMP_FOUND) != OK)
-        log_event(LOG_WARNING, "import: not noted: file=%s error=\"%s\"", name, err_text());
+        log_event(LOG_WARNING, "import: cannot record the import: file=%s error=\"%s\"", name, err_text());
 }
 
 void import_note(struct node *n, const struct import *i)
@@ -258,7 +258,7 @@ void import_note(struct node *n, const struct import *i)
     size_t size = strlen(n->dir);
 
     if (!dump_notes_exist(n->dir) && dump_note(n->dir, NULL, DUMP_FOUND) != OK)
-        log_event(LOG_WARNING, "import: no notes of dumps: error=\"%s\"", err_text());
+        log_event(LOG_WARNING, "import: cannot read the record of earlier imports: error=\"%s\"", err_text());
     each_named(n, note_found);
     for (size_t f = 0; i != NULL && f < i->count; f++) {
         const char *path = i->files[f].path;
@@ -266,10 +266,10 @@ void import_note(struct node *n, const struct import *i)
         if (strncmp(path, n->dir, size) == 0 && path[size] == '/')
             path += size + 1;
         if (dump_note(n->dir, path, DUMP_IMPORTED) != OK)
-            log_event(LOG_WARNING, "import: not noted: file=%s error=\"%s\"", path, err_text());
+            log_event(LOG_WARNING, "import: cannot record the import: file=%s error=\"%s\"", path, err_text());
     }
     if (config_string(n->config, "import", &text)[0] != '\0' && dump_note(n->dir, (const char *)text.data, DUMP_IMPORTED) != OK)
-        log_event(LOG_WARNING, "import: not noted: error=\"%s\"", err_text());
+        log_event(LOG_WARNING, "import: cannot record the import: error=\"%s\"", err_text());
     buf_free(&text);
 }
 
@@ -279,7 +279,7 @@ static void report_unknown(struct node *n, const char *name)
 
     vfs_path(path, n->dir, name);
     if (is_there(n->dir, name) && dump_origin(n->dir, name) == DUMP_UNKNOWN)
-        log_event(LOG_WARNING, "%s was put there by somebody else and is not read: the folder has data of its own. To load it: "
+        log_event(LOG_WARNING, "%s was not written by this server and is not read, because the directory already has data. To load it: "
                                "cairn-server --dir NEW-FOLDER --import %s", path, path);
 }
 
@@ -290,7 +290,7 @@ enum err import_not_needed(struct node *n)
     enum err e = OK;
 
     if (path[0] != '\0' && !dump_was_imported(n->dir, path))
-        e = err_set(ERR_INVALID, "%s has data already, so %s is not imported: name a new folder with --dir, or start without --import",
+        e = err_set(ERR_INVALID, "%s has data already, so %s is not imported: choose a new directory with --dir, or start without --import",
                     n->dir, path);
     else if (path[0] != '\0')
         log_event(LOG_NOTICE, "import: %s was imported by an earlier start", path);

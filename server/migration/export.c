@@ -43,7 +43,7 @@ enum {
 static enum err wanted(struct depart *d)
 {
     if (moves_stopping(d->m))
-        return err_set(ERR_CLOSED, "this node stops");
+        return err_set(ERR_CLOSED, "this node is shutting down");
     if (atomic_load(&d->v->cancelled))
         return err_set(ERR_CLOSED, "cancelled");
     if (node_is_replica(d->node))
@@ -329,7 +329,7 @@ static enum err take_frame(struct depart *d, const struct frame *f)
         case JOURNAL_MARK:
             break;
         default:
-            return err_set(ERR_INVALID, "the database was emptied here meanwhile");
+            return err_set(ERR_INVALID, "the database was flushed during the migration");
         }
     d->at = f->end;
     return d->out.size >= CHUNK_BYTES ? send_out(d) : OK;

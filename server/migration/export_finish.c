@@ -100,7 +100,7 @@ static enum err finish(struct depart *d)
     cluster_service_read(d->m->service, read_owners, &q);
     if (!q.may_finish || cluster_service_writes_held(d->m->service)) {
         buf_free(&r.words);
-        return err_set(ERR_INVALID, "this node is losing the slots otherwise");
+        return err_set(ERR_INVALID, "the slots are being reassigned by another operation");
     }
     request_add_number(&r, q.owners.epoch);
     for (size_t i = 0; i < d->v->slot_count; i++) {
@@ -161,7 +161,7 @@ static bool take_back(struct depart *d, uint64_t above, msec_t *asked_ms)
         return false;
     if (!cluster_service_step_if(d->m->service, may_take_back, d->v, &event))
         return false;
-    log_event(LOG_WARNING, "slot_migration_taken_back name=%s: the target does not answer, and nobody has heard of its claim",
+    log_event(LOG_WARNING, "slot_migration_taken_back name=%s: the target does not respond, and no node has seen it claim the slots",
               d->v->name);
     return true;
 }

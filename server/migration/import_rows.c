@@ -156,7 +156,7 @@ static enum err hand_over(struct move *v)
 
     pthread_mutex_lock(&l->lock);
     if ((e = idle(l)) == OK && l->stopping)
-        e = err_set(ERR_CLOSED, "the migration was given up here");
+        e = err_set(ERR_CLOSED, "the migration was cancelled on this node");
     if (e == OK) {
         l->full = v->landing;
         v->landing = l->spare;
@@ -217,7 +217,7 @@ static enum err take(struct move *v, struct slice row, struct slice record)
 
     TRY(move_rows_key(row, record, &key));
     if (!move_has(v, key.slot))
-        return err_set(ERR_CORRUPT, "slot %u is not of this migration", key.slot);
+        return err_set(ERR_CORRUPT, "slot %u is not part of this migration", key.slot);
     if (slice_compare(buf_slice(&v->lander->last), row) >= 0)
         return err_set(ERR_CORRUPT, "rows out of order");
     buf_clear(&v->lander->last);
@@ -232,7 +232,7 @@ enum err arrive_rows(struct move *v, struct slice frame)
     enum err e;
 
     if (v->all_rows)
-        return err_set(ERR_PROTOCOL, "rows behind the last one");
+        return err_set(ERR_PROTOCOL, "more rows were received after the last batch");
     TRY(move_rows_open(frame, &rows));
     if (v->landing == NULL)
         v->landing = landing_new(0);

@@ -49,14 +49,14 @@ enum err move_rows_open(struct slice frame, struct move_rows *out)
     struct head h;
 
     if (frame.size < sizeof h)
-        return err_set(ERR_CORRUPT, "a frame of rows of %zu bytes", frame.size);
+        return err_set(ERR_CORRUPT, "a batch of rows has an invalid size (%zu bytes)", frame.size);
     memcpy(&h, frame.data, sizeof h);
     if (memcmp(h.magic, MAGIC, sizeof MAGIC) != 0 || h.version != MOVE_ROWS_VERSION || h.zero != 0)
-        return err_set(ERR_CORRUPT, "no frame of rows, or one of another version");
+        return err_set(ERR_CORRUPT, "the data is not a batch of rows, or has an unknown version");
     if (h.bytes != frame.size - sizeof h || h.rows == 0)
-        return err_set(ERR_CORRUPT, "a frame of %u rows in %u bytes has %zu", h.rows, h.bytes, frame.size - sizeof h);
+        return err_set(ERR_CORRUPT, "a batch declares %u rows in %u bytes, but has %zu bytes", h.rows, h.bytes, frame.size - sizeof h);
     if (h.sum != hash_sum(slice_of(frame.data + sizeof h.sum, frame.size - sizeof h.sum)))
-        return err_set(ERR_CORRUPT, "a frame of rows was altered on its way");
+        return err_set(ERR_CORRUPT, "a batch of rows was altered in transit");
     *out = (struct move_rows){.rest = slice_of(frame.data + sizeof h, h.bytes), .left = h.rows};
     return OK;
 }
@@ -67,13 +67,13 @@ enum err move_rows_next(struct move_rows *r, struct slice *key, struct slice *va
     struct slice rest = r->rest;
 
     if (r->left == 0)
-        return rest.size == 0 ? ERR_NOT_FOUND : err_set(ERR_CORRUPT, "bytes behind the last row");
+        return rest.size == 0 ? ERR_NOT_FOUND : err_set(ERR_CORRUPT, "unexpected data after the last row");
     if (rest.size < sizeof sizes)
         return err_set(ERR_CORRUPT, "the rows end early");
     memcpy(sizes, rest.data, sizeof sizes);
     rest = slice_of(rest.data + sizeof sizes, rest.size - sizeof sizes);
     if (rest.size < sizes[0] || rest.size - sizes[0] < sizes[1])
-        return err_set(ERR_CORRUPT, "a row of %u and %u bytes where %zu are left", sizes[0], sizes[1], rest.size);
+        return err_set(ERR_CORRUPT, "a row declares %u and %u bytes, but only %zu are left", sizes[0], sizes[1], rest.size);
     *key = slice_of(rest.data, sizes[0]);
     *value = slice_of(rest.data + sizes[0], sizes[1]);
     rest = slice_of(value->data + sizes[1], rest.size - sizes[0] - sizes[1]);
@@ -109,12 +109,12 @@ enum err move_rows_key(struct slice bytes, struct slice value, struct set_view_k
     TRY(row_parse(bytes, &row));
     TRY(record_decode(value, &record));
     if (row.kind != ROW_KEY || row.slot >= SLOTS || row.hash != hash_name(row.name) || row.slot != hash_slot(row.name))
-        return err_set(ERR_CORRUPT, "a row that is no key of its slot");
+        return err_set(ERR_CORRUPT, "a row is not a key of its slot");
     key = (struct set_view_key){.slot = row.slot, .type = (enum obj_type)record.type, .form = (enum obj_form)record.form,
                                  .marks = record.marks, .expire_ms = record.expire_ms, .count = record.count, .name = row.name,
                                  .value = record.value, .row = bytes, .record = value};
     if (!is_sound(&key))
-        return err_set(ERR_CORRUPT, "a record of type %u, form %u that is damaged", record.type, record.form);
+        return err_set(ERR_CORRUPT, "a record of type %u and form %u is damaged", record.type, record.form);
     *out = key;
     return OK;
 }

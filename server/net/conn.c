@@ -194,7 +194,7 @@ void conn_open(struct worker *w, int fd, unsigned flags, void *tls)
     c->handles = 2;
     uv_timer_init(&w->loop, &c->timer);
     if (uv_poll_init(&w->loop, &c->poll, fd) != 0) {
-        log_event(LOG_WARNING, "client refused: cannot watch its socket");
+        log_event(LOG_WARNING, "client refused: cannot add its socket to the event loop");
         c->handles = 1;
         c->dead = true;
         close(fd);

@@ -164,7 +164,7 @@ static enum err listen_on(struct listener *l, const struct addrinfo *a, const ch
     int on = 1, fd = socket(a->ai_family, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0);
 
     if (fd < 0)
-        return err_set(ERR_IO, "cannot make a socket for %s: %s", name, strerror(errno));
+        return err_set(ERR_IO, "cannot create a socket for %s: %s", name, strerror(errno));
     setsockopt(fd, SOL_SOCKET, SO_REUSEADDR, &on, sizeof on);
     if (a->ai_family == AF_INET6)
         setsockopt(fd, IPPROTO_IPV6, IPV6_V6ONLY, &on, sizeof on);
@@ -196,7 +196,7 @@ static enum err bind_address(struct listener *l, const char *address, int port, 
     e = listen_on(l, found, address, port, flags);
     freeaddrinfo(found);
     if (e != OK && optional) {
-        log_event(LOG_NOTICE, "bind address left out: %s", err_text());
+        log_event(LOG_NOTICE, "skipped an optional bind address: %s", err_text());
         return OK;
     }
     return e;

@@ -445,7 +445,7 @@ enum err workers_connect(struct workers *all, int *out)
     if (atomic_load(&clients->count) >= clients_limits(clients).maxclients)
         return err_set(ERR_IO, "max number of clients reached");
     if (socketpair(AF_UNIX, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0, pair) != 0)
-        return err_set(ERR_IO, "no socket pair: %s", strerror(errno));
+        return err_set(ERR_IO, "cannot create a socket pair: %s", strerror(errno));
     workers_adopt(all, pair[0], CLIENT_FLAG_UNIX, NULL);
     *out = pair[1];
     return OK;

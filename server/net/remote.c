@@ -343,7 +343,7 @@ enum err remote_line(struct remote *c, msec_t timeout_ms, struct slice *line)
             return OK;
         }
         if (c->in.size - c->in_at > LINE_BYTES_MAX)
-            return err_set(ERR_IO, "a line without end");
+            return err_set(ERR_IO, "a reply line is too long");
         if (c->in_at > 0) {
             buf_consume(&c->in, c->in_at);
             c->in_at = 0;

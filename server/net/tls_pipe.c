@@ -68,7 +68,8 @@ static enum err outcome(struct tls_pipe *p, int result)
         return OK;
     if (error == SSL_ERROR_WANT_READ || error == SSL_ERROR_WANT_WRITE)
         return ERR_AGAIN;
-    return error == SSL_ERROR_ZERO_RETURN ? err_set(ERR_CLOSED, "the peer ends TLS") : err_set(ERR_PROTOCOL, "TLS: %s", text);
+    return error == SSL_ERROR_ZERO_RETURN ? err_set(ERR_CLOSED,
+                                                    "the peer closed the TLS connection") : err_set(ERR_PROTOCOL, "TLS: %s", text);
 }
 
 static enum err read_all(struct tls_pipe *p, struct buf *plain)

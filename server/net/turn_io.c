@@ -49,7 +49,7 @@ void turn_io_open(struct worker *w)
         return;
     if (ring_open(&ring) != OK) {
         if (w->shared.index == 0)
-            log_event(engine == ENGINE_AUTO ? LOG_NOTICE : LOG_WARNING, "no io_uring, epoll alone: error=\"%s\"", err_text());
+            log_event(engine == ENGINE_AUTO ? LOG_NOTICE : LOG_WARNING, "io_uring is not available, using epoll: error=\"%s\"", err_text());
         return;
     }
     w->io = calloc(1, sizeof *w->io);

@@ -97,7 +97,7 @@ static enum err take_files(struct helds *all, struct held *h)
     memcpy(h->replid, history.replid, sizeof h->replid);
     h->hold = wal_hold(r->wal, wal_tail(r->wal));
     if (h->hold < 0)
-        return err_set(ERR_IO, "the log is held by too many");
+        return err_set(ERR_IO, "too many backups, replicas or migrations are reading the log");
     if (!node_is_replica(r->node))
         wal_select_again(r->wal);
     TRY(set_checkpoint_take(node_set(r->node), h->dir, &c));
@@ -126,7 +126,7 @@ static enum err take(struct helds *all, struct held **out)
     h->hold = -1;
     h->users = 1;
     if (snprintf(h->dir, sizeof h->dir, "%s/%s", all->dir, h->id) >= (int)sizeof h->dir)
-        e = err_set(ERR_IO, "the path of the data is too long");
+        e = err_set(ERR_IO, "the path of the data directory is too long");
     else
         e = take_files(all, h);
     if (e != OK) {

@@ -58,7 +58,7 @@ static enum err fit_to_go_on(struct job *j)
     struct repl *r = j->ship->repl;
 
     if (repl_is_stopping(r) || !client_is_open(j->replica->client))
-        return err_set(ERR_CLOSED, "the replica has gone");
+        return err_set(ERR_CLOSED, "the replica has disconnected");
     if (wal_space_low(r->wal))
         return err_set(ERR_NO_SPACE, "the disk has less than disk-free-min left");
     return OK;

@@ -58,17 +58,17 @@ enum err copy_frame_parse(struct slice bytes, struct copy_frame *out, size_t *us
     if (bytes.size < COPY_HEAD_BYTES)
         return ERR_AGAIN;
     if (memcmp(head, magic, sizeof magic) != 0 || get(head + SUM_AT, 8) != hash_sum(slice_of(head, SUM_AT)))
-        return err_set(ERR_CORRUPT, "a frame of the copy has a wrong head");
+        return err_set(ERR_CORRUPT, "a message of the full sync has an invalid header");
     f = (struct copy_frame){.kind = (enum copy_kind)head[4], .file = (uint32_t)get(head + 12, 4), .offset = get(head + 16, 8)};
     f.payload = slice_of(head + COPY_HEAD_BYTES, get(head + 8, 4));
     if (f.kind < COPY_MANIFEST || f.kind > COPY_END || get(head + 5, 3) != 0 || f.payload.size > COPY_PAYLOAD_MAX ||
         (f.kind == COPY_CHUNK && (f.payload.size == 0 || f.payload.size > COPY_CHUNK_MAX)) ||
         (f.kind == COPY_END && f.payload.size != 0))
-        return err_set(ERR_CORRUPT, "a frame of the copy has kind %d and %zu bytes", f.kind, f.payload.size);
+        return err_set(ERR_CORRUPT, "a message of the full sync has the unexpected type %d or size %zu", f.kind, f.payload.size);
     if (bytes.size - COPY_HEAD_BYTES < f.payload.size)
         return ERR_AGAIN;
     if (get(head + PAYLOAD_SUM_AT, 8) != hash_sum(f.payload))
-        return err_set(ERR_CORRUPT, "a piece of the copy's file %u at %llu was altered", f.file, (unsigned long long)f.offset);
+        return err_set(ERR_CORRUPT, "file %u of the full sync was altered in transit at offset %llu", f.file, (unsigned long long)f.offset);
     *used = COPY_HEAD_BYTES + f.payload.size;
     *out = f;
     return OK;
@@ -143,10 +143,10 @@ enum err copy_manifest_parse(struct slice payload, struct set_checkpoint *out, i
 
     if (payload.size < MANIFEST_HEAD_BYTES || get(head, 2) > STORE_FORMAT || get(head, 2) != manifest_version((unsigned)get(head, 2)) ||
         get(head + 2, 2) != 0 || get(head + 36, 4) != 0)
-        return err_set(ERR_CORRUPT, "the copy's manifest is of another version");
+        return err_set(ERR_CORRUPT, "the file list of the full sync has an unknown version");
     files = get(head + 4, 4);
     if (files > STORE_FILES_MAX || payload.size != MANIFEST_HEAD_BYTES + files * MANIFEST_FILE_BYTES)
-        return err_set(ERR_CORRUPT, "the copy's manifest has a wrong size");
+        return err_set(ERR_CORRUPT, "the file list of the full sync has a wrong size");
     c.format = (unsigned)get(head, 2);
     c.lsn = get(head + 8, 8);
     c.id_limit = get(head + 16, 8);
@@ -161,7 +161,7 @@ enum err copy_manifest_parse(struct slice payload, struct set_checkpoint *out, i
         e = ERR_CORRUPT;
     if (e != OK) {
         set_checkpoint_free(&c);
-        return err_set(ERR_CORRUPT, "the copy's manifest makes no sense");
+        return err_set(ERR_CORRUPT, "the file list of the full sync is malformed");
     }
     *selected = (int32_t)get(head + 32, 4);
     *out = c;

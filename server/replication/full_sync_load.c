@@ -103,7 +103,7 @@ static enum err unknown(void *context, unsigned db, struct slice name, const cha
     if (db > 0 && node_is_cluster(n))
         return err_set(ERR_INVALID, "key \"%.*s\" is in database %u, and a cluster has only database 0; see replica-skip-unapplied", shown,
                        (const char *)name.data, db);
-    return err_set(ERR_INVALID, "key \"%.*s\": a value of type %s is not taken; see replica-skip-unapplied", shown,
+    return err_set(ERR_INVALID, "key \"%.*s\": values of type %s are not supported; see replica-skip-unapplied", shown,
                    (const char *)name.data, what);
 }
 
@@ -123,7 +123,7 @@ static enum err progress(void *context, uint64_t keys, uint64_t bytes)
     (void)keys;
     (void)bytes;
     if (!repl_link_wanted(l->wire->repl, l->wire->generation))
-        return err_set(ERR_CLOSED, "the primary is no longer wanted");
+        return err_set(ERR_CLOSED, "the master has changed, or replication was stopped");
     if (now - l->told_ms < KEEPALIVE_MS)
         return OK;
     l->told_ms = now;
@@ -153,7 +153,7 @@ static enum err framing(struct load *l)
         return OK;
     }
     if (line.data[0] != '$' || !num_parse_i64(slice_of(line.data + 1, line.size - 1), &length) || length < 0)
-        return err_set(ERR_PROTOCOL, "the primary sends '%.*s' for a copy", (int)(line.size < 100 ? line.size : 100),
+        return err_set(ERR_PROTOCOL, "the master sent '%.*s' instead of a full sync", (int)(line.size < 100 ? line.size : 100),
                        (const char *)line.data);
     l->left = (uint64_t)length;
     atomic_store(&r->copy_total, length);
@@ -166,7 +166,7 @@ static enum err ending(struct load *l, struct buf *rest)
     struct repl_wire *w = l->wire;
 
     if (!l->by_mark)
-        return l->left == 0 && rest->size == 0 ? OK : err_set(ERR_PROTOCOL, "the primary's copy is longer than its file");
+        return l->left == 0 && rest->size == 0 ? OK : err_set(ERR_PROTOCOL, "the master sent more data than its RDB file contains");
     while (rest->size < MARK_BYTES) {
         size_t n = w->in.size - w->in_at;
 
@@ -180,7 +180,7 @@ static enum err ending(struct load *l, struct buf *rest)
         w->in_at += n;
     }
     if (rest->size != MARK_BYTES || memcmp(rest->data, l->mark, MARK_BYTES) != 0)
-        return err_set(ERR_PROTOCOL, "the primary's copy does not end with its mark");
+        return err_set(ERR_PROTOCOL, "the master's RDB file lacks the end marker");
     return OK;
 }
 

@@ -40,13 +40,13 @@ enum err copy_note_parse(struct slice bytes, struct copy_note *out)
     size_t used;
 
     if (bytes.size < HEAD_BYTES || memcmp(bytes.data, magic, MAGIC_BYTES) != 0 || bytes.data[HEAD_BYTES - 1] != 0)
-        return err_set(ERR_CORRUPT, "no note of a copy");
+        return err_set(ERR_CORRUPT, "there is no saved state of a full sync");
     memcpy(n.id, bytes.data + ID_AT, COPY_ID_BYTES);
     memcpy(n.boot, bytes.data + BOOT_AT, VFS_BOOT_MAX);
     bytes = slice_of(bytes.data + HEAD_BYTES, bytes.size - HEAD_BYTES);
     if (strlen(n.id) != COPY_ID_BYTES || strspn(n.id, "0123456789abcdef") != COPY_ID_BYTES ||
         copy_frame_parse(bytes, &f, &used) != OK || f.kind != COPY_MANIFEST)
-        return err_set(ERR_CORRUPT, "the note of a copy was altered");
+        return err_set(ERR_CORRUPT, "the saved state of the full sync is damaged");
     n.manifest = f.payload;
     n.pieces = slice_of(bytes.data + used, bytes.size - used);
     *out = n;

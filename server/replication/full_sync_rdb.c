@@ -96,7 +96,7 @@ static enum err send_all(struct copy *c, struct slice bytes)
     c->sent += bytes.size;
     atomic_fetch_add_explicit(&c->repl->output_bytes, bytes.size * open, memory_order_relaxed);
     if (open == 0 || repl_is_stopping(c->repl))
-        return err_set(ERR_CLOSED, "no replica is left");
+        return err_set(ERR_CLOSED, "all replicas have disconnected");
     return OK;
 }
 

@@ -146,7 +146,7 @@ static enum err room_for(struct receive *v, uint64_t total)
 
     TRY(vfs->free_space(vfs->context, node_dir(v->repl->node), &bytes));
     if (bytes < total + (uint64_t)least)
-        return err_set(ERR_NO_SPACE, "the copy has %llu bytes, the disk has %llu left", (unsigned long long)total,
+        return err_set(ERR_NO_SPACE, "the full sync needs %llu bytes, but the disk has only %llu free", (unsigned long long)total,
                        (unsigned long long)bytes);
     return OK;
 }
@@ -231,11 +231,11 @@ static enum err manifest(struct receive *v, struct slice payload, lsn_t lsn)
 
     v->described = true;
     if (goes_on && !slice_equal(payload, buf_slice(&v->manifest)))
-        e = err_set(ERR_CORRUPT, "the copy's manifest has changed");
+        e = err_set(ERR_CORRUPT, "the file list of the full sync has changed");
     else if (!goes_on)
         e = describe(v, payload);
     if (e == OK && v->checkpoint.lsn != lsn)
-        e = err_set(ERR_CORRUPT, "the copy is of another position");
+        e = err_set(ERR_CORRUPT, "the full sync is for another replication offset");
     if (e == OK)
         e = room_for(v, v->total - v->at.have);
     if (e == OK && !goes_on)
@@ -285,7 +285,7 @@ static enum err note_piece(struct receive *v, const struct copy_frame *f)
 static enum err chunk(struct receive *v, const struct copy_frame *f)
 {
     if (!copy_progress_fits(&v->at, f->file, f->offset, f->payload.size))
-        return err_set(ERR_CORRUPT, "the copy goes on in the wrong place: file %u at %llu", f->file,
+        return err_set(ERR_CORRUPT, "the full sync resumed at an unexpected place: file %u, offset %llu", f->file,
                        (unsigned long long)f->offset);
     if (v->fd < 0)
         TRY(file_begin(v));
@@ -303,7 +303,7 @@ static enum err chunk(struct receive *v, const struct copy_frame *f)
 static enum err take(struct receive *v, const struct copy_frame *f, lsn_t lsn)
 {
     if (v->described == (f->kind == COPY_MANIFEST))
-        return err_set(ERR_CORRUPT, "the copy's frames have a wrong order");
+        return err_set(ERR_CORRUPT, "the messages of the full sync are out of order");
     if (f->kind == COPY_CHUNK)
         return chunk(v, f);
     if (f->kind == COPY_MANIFEST) {
@@ -313,7 +313,7 @@ static enum err take(struct receive *v, const struct copy_frame *f, lsn_t lsn)
         return OK;
     }
     if (v->at.file != v->at.files || f->offset != v->total)
-        return err_set(ERR_CORRUPT, "the copy ends after %llu of %llu bytes", (unsigned long long)v->at.have,
+        return err_set(ERR_CORRUPT, "the full sync ended after %llu of %llu bytes", (unsigned long long)v->at.have,
                        (unsigned long long)v->total);
     v->whole = true;
     atomic_store(&v->barren, 0);

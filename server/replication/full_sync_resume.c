@@ -62,5 +62,5 @@ enum err recall_run(const struct recall *r, struct buf *note)
     if (in.fd >= 0)
         close(in.fd);
     free(in.bytes);
-    return stopping ? err_set(ERR_CLOSED, "the server stops") : OK;
+    return stopping ? err_set(ERR_CLOSED, "the server is shutting down") : OK;
 }

@@ -61,7 +61,7 @@ static enum err read_only(void *context, struct config *c)
 
     if (config_bool(c, "replica-read-only") || node_is_cluster(r->node))
         return OK;
-    return err_set(ERR_INVALID, "a replica cannot be written to: its log is its master's, byte for byte");
+    return err_set(ERR_INVALID, "a replica cannot be written to, because its log must be identical to its master's");
 }
 
 /* From a file of Redis: the node starts, says so, and tells the truth when it is asked. */

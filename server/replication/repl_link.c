@@ -61,9 +61,9 @@ static enum err wait_for(struct repl_wire *w, short events, msec_t until_ms)
         int n;
 
         if (!repl_link_wanted(r, w->generation))
-            return err_set(ERR_CLOSED, "the primary is no longer wanted");
+            return err_set(ERR_CLOSED, "the master has changed, or replication was stopped");
         if (now - w->idle_from_ms > atomic_load(&r->settings.timeout_ms))
-            return err_set(ERR_IO, "the primary was silent for too long");
+            return err_set(ERR_IO, "the master did not respond within repl-timeout");
         if (now >= until_ms)
             return ERR_AGAIN;
         n = poll(&p, 1, until_ms - now < SLICE_MS ? (int)(until_ms - now) : SLICE_MS);
@@ -121,7 +121,7 @@ enum err repl_wire_fill_until(struct repl_wire *w, msec_t until_ms)
         TRY(wait_for(w, events, until_ms));
     }
     if (n == 0)
-        return err_set(ERR_IO, "the primary closed the connection");
+        return err_set(ERR_IO, "the master closed the connection");
     if (n < 0)
         return err_set(ERR_IO, "read: %s", strerror(errno));
     w->in.size += (size_t)n;
@@ -172,7 +172,7 @@ enum err repl_wire_line(struct repl_wire *w, struct slice *line)
             return OK;
         }
         if (have > LINE_MAX_BYTES)
-            return err_set(ERR_PROTOCOL, "the primary sends an endless line");
+            return err_set(ERR_PROTOCOL, "the master sent a line that is too long");
         seen = have;
         TRY(repl_wire_fill(w));
     }

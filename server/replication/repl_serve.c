@@ -245,7 +245,7 @@ static bool is_other_log(struct repl *r, const struct call *c, lsn_t end)
 
     if (!repl_text_tail(c->argv, c->argc, &tail) || !repl_tail_differs(r->wal, end, &tail))
         return false;
-    log_event(LOG_WARNING, "replica_log_differs address=%s from=%llu to=%llu: it gets a whole copy",
+    log_event(LOG_WARNING, "replica_log_differs address=%s from=%llu to=%llu: the replica needs a full sync",
               client_address(c->session->client), (unsigned long long)tail.from, (unsigned long long)end);
     return true;
 }

@@ -85,7 +85,7 @@ static enum err parse_at(struct stream *st, struct resp_parser *parser, size_t a
         break;
     }
     if (request->argc == 0 || request->raw.size != request->used)
-        return err_set(ERR_PROTOCOL, "the primary's stream is no sequence of arrays");
+        return err_set(ERR_PROTOCOL, "the replication stream is not a sequence of RESP arrays");
     return OK;
 }
 

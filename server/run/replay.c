@@ -320,7 +320,7 @@ enum err replay_end(struct replay *r)
     enum err e = OK;
 
     if (r->suspects != NULL)
-        e = err_set(ERR_CORRUPT, "replay left key \"%.*s\" of database %u in doubt since position %llu",
+        e = err_set(ERR_CORRUPT, "the replay could not determine the state of key \"%.*s\" in database %u from position %llu on",
                     (int)(r->suspects->key_size < 128 ? r->suspects->key_size : 128), (const char *)r->suspects->key,
                     r->suspects->db, (unsigned long long)r->suspects->lsn);
     for (unsigned db = 0; db < SET_DATABASES_MAX && r->suspects != NULL; db++)

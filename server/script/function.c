@@ -60,7 +60,7 @@ static void read_all(struct interpreter *it)
         struct library *l;
 
         if (library_read(it, buf_slice(&set->libraries[i]->code), &l) != OK) { /* it could be read when it was loaded */
-            log_event(LOG_WARNING, "functions: a library fails: library=%s error=\"%s\"", set->libraries[i]->name, err_text());
+            log_event(LOG_WARNING, "functions: cannot load a library: library=%s error=\"%s\"", set->libraries[i]->name, err_text());
             continue;
         }
         for (size_t k = 0; k < l->count; k++) {

@@ -266,7 +266,7 @@ static enum err change(struct node *n, struct call *c, struct library_set *take_
         call_wait_for(c, publish(n, text.size > 0 ? text : buf_slice(&state)));
         buf_free(&state);
         if (save(n, take_set, true) != OK) {
-            log_event(LOG_WARNING, "functions: the store does not take them: error=\"%s\"", err_text());
+            log_event(LOG_WARNING, "functions: cannot save the libraries: error=\"%s\"", err_text());
             atomic_store(&l->unconfirmed, true);
         }
     }
@@ -477,7 +477,7 @@ enum err libraries_replace(struct node *n, struct buf *list)
         return OK;
     }
     if (change(n, NULL, set, (struct slice){0}) != OK)
-        log_event(LOG_WARNING, "functions: the store does not take them: error=\"%s\"", err_text());
+        log_event(LOG_WARNING, "functions: cannot save the libraries: error=\"%s\"", err_text());
     pthread_mutex_unlock(&l->lock);
     return OK;
 }

@@ -72,7 +72,7 @@ enum err archive_place_find(struct archive_place *p, const char *path, const cha
     TRY(medium_use(p, path));
     e = atomic_file_read(p->medium, path, REPOSITORY_MARK, REPOSITORY_MARK_BYTES_MAX, &mark);
     if (e == ERR_NOT_FOUND) /* a disk that is not mounted must not become a folder on this one */
-        e = err_set(e, "%s is no repository: cairn-snapshot backup makes one", path);
+        e = err_set(e, "%s is not a repository: create it with cairn-snapshot backup", path);
     if (e == OK)
         e = key_find(p, path, buf_slice(&mark), key_file);
     buf_free(&mark);

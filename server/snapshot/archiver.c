@@ -229,8 +229,8 @@ static enum err refuse_foreign(struct archiver *a, const struct history *h)
     if (strcmp(a->foreign, h->replid) != 0)
         TRY(origin_disown(a->node, a->start_tail));
     memcpy(a->foreign, h->replid, sizeof a->foreign);
-    return err_set(ERR_INVALID, "the repository has more of history %.8s than this node had: restart it, so that it begins a history of "
-                                "its own, and take a backup", h->replid);
+    return err_set(ERR_INVALID, "the archive contains writes of replication ID %.8s that this node lacks: restart the node so that it "
+                                "gets a new ID, and take a backup", h->replid);
 }
 
 static enum err run_take(struct archiver *a, const struct history *h)

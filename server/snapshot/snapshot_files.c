@@ -48,14 +48,14 @@ static enum err hold_log(struct node *n, struct snapshot_files *f)
 
         f->hold = wal_hold(wal, before);
         if (f->hold < 0)
-            return err_set(ERR_IO, "the log is held by too many");
+            return err_set(ERR_IO, "too many backups, replicas or migrations are reading the log");
         wal_figures(wal, &log);
         if (log.first <= before)
             return OK;
         wal_hold_drop(wal, f->hold); /* it was cut meanwhile */
         f->hold = -1;
     }
-    return err_set(ERR_IO, "the log is cut faster than it can be held");
+    return err_set(ERR_IO, "old log segments are being removed too quickly to start a snapshot");
 }
 
 enum err snapshot_files_take(struct node *n, struct snapshot_files *f)
@@ -162,7 +162,7 @@ static enum err write_segments(struct log_copy *c, lsn_t floor, lsn_t cut, lsn_t
     while (i + 1 < d->count && d->first[i + 1] <= floor)
         i++;
     if (d->count == 0 || d->first[i] > floor)
-        return err_set(ERR_CORRUPT, "%s: the log begins behind position %" PRIu64, c->from, floor);
+        return err_set(ERR_CORRUPT, "%s: the log begins after position %" PRIu64, c->from, floor);
     *first = d->first[i];
     for (; i + 1 < d->count && d->first[i + 1] <= cut; i++)
         if (!link_segment(c, d->first[i]))
@@ -189,7 +189,7 @@ static enum err write_log(struct node *n, struct snapshot_files *f)
     enum err e;
 
     if (f->cut < from) /* a full sync began the log anew */
-        return err_set(ERR_IO, "the node has taken another node's data meanwhile");
+        return err_set(ERR_IO, "the node's data was replaced by a full sync during the snapshot");
     vfs_path(c.from, node_dir(n), "log");
     vfs_path(c.dir, f->dir, "log");
     wal_history(c.wal, &h);

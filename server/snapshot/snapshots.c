@@ -136,7 +136,7 @@ enum err snapshot_begin(struct snapshots *all, struct call *c)
     (void)mkdir(all->dir, 0700);
     if (snprintf(s->files.dir, sizeof s->files.dir, "%s/%u", all->dir, atomic_fetch_add(&all->number, 1)) >=
         (int)sizeof s->files.dir)
-        e = err_set(ERR_IO, "the path of the data is too long");
+        e = err_set(ERR_IO, "the path of the data directory is too long");
     else
         e = snapshot_files_take(all->node, &s->files);
     if (e != OK)

@@ -212,7 +212,8 @@ static enum err write_file(struct save *s, struct set_view *view, struct rdb_sav
     else
         unlink(temporary);
     if (e == OK && dump_note(node_dir(s->node), file, DUMP_WRITTEN) != OK)
-        log_event(LOG_WARNING, "save: the next one will keep this file: error=\"%s\"", err_text());
+        log_event(LOG_WARNING,
+                  "save: cannot record that this server wrote the file, so the next save will keep a copy of it: error=\"%s\"", err_text());
     buf_free(&text);
     return e;
 }

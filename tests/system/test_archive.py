@@ -181,7 +181,7 @@ def _() -> None:
         step(1, cluster.nodes)
         with cluster.nodes[0].connect() as c:
             c.must("CONFIG", "SET", "archive-repository", repository.path + "-away")
-        wait_until(lambda: "no repository" in cluster.nodes[0].info("archive")["archive_last_error"], 60, "its archive has ended")
+        wait_until(lambda: "not a repository" in cluster.nodes[0].info("archive")["archive_last_error"], 60, "its archive has ended")
         time.sleep(APART_S)
         step(2, cluster.nodes[1:])
     for until, wanted in (("latest", [b"1", b"1", b"1"]), ("all", [b"1", b"2", b"2"])):

@@ -54,7 +54,7 @@ def _() -> None:
     need_tool()
     with Server(**archiving(Repository())) as failing, Server() as without:
         wait_until(lambda: int(failing.info("archive")["archive_lag_seconds"]) >= 1, 60, "the lag grows")
-        true("no repository" in failing.info("archive")["archive_last_error"], "INFO says why")
+        true("not a repository" in failing.info("archive")["archive_last_error"], "INFO says why")
         equal(without.info("archive")["archive_lag_seconds"], "-1")
 
 

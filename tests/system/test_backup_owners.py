@@ -192,7 +192,7 @@ def _() -> None:
                 os.unlink(path)
             shutil.copytree(os.path.join(earlier, name), os.path.join(node.folder, name), dirs_exist_ok=True)
         node.start()
-        wait_until(lambda: "restart it" in node.info("archive")["archive_last_error"], 60, "it refuses")
+        wait_until(lambda: "restart the node" in node.info("archive")["archive_last_error"], 60, "it refuses")
         for _ in range(5):
             put(node, "rolled back")
         node.stop()

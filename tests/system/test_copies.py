@@ -243,7 +243,7 @@ def _():
         wait_linked(replica, 120)
         same_data(replica, primary)
         equal(proxy.links, 2, "links")
-        true("was altered" in replica.log_tail(400) or "wrong head" in replica.log_tail(400), "the log tells of it")
+        true("was altered" in replica.log_tail(400) or "invalid header" in replica.log_tail(400), "the log tells of it")
         equal(figure(replica, "master_sync_resumed"), 1)
 
 

@@ -166,11 +166,11 @@ def _():
         disk.leave(80)                                    # enough to write, too little for 24 MB more
         began = time.monotonic()
         attach(replica, primary.port)
-        wait_until(lambda: replica.log_tail(100).count("the copy has ") >= 3, 60, "it refuses")
+        wait_until(lambda: replica.log_tail(100).count("the full sync needs ") >= 3, 60, "it refuses")
         equal(os.path.exists(os.path.join(replica.folder, "receive")), False, "files of a copy")
         time.sleep(max(0, 8 - (time.monotonic() - began)))
         with open(replica.log_path) as f:
-            asked = f.read().count("the copy has ")
+            asked = f.read().count("the full sync needs ")
         true(asked <= 3 + (time.monotonic() - began) / 4, f"{asked} times in {time.monotonic() - began:.0f} s")
         with replica.connect() as c:
             equal(plain(c.command("GET", "old")), b"data")

@@ -145,12 +145,12 @@ def _():
             c.must("SET", "today", "1")
             c.must("SAVE")
         server.restart()
-        true("was put there by somebody else" not in log_of(server), "it does not know its own dump")
+        true("was not written by this server and is not read" not in log_of(server), "it does not know its own dump")
         put(server.folder, "dump.rdb", dump_of(yesterday="1"))
         for starts in (1, 2):
             server.restart()
             equal(keys(server), [b"today"])
-            equal(log_of(server).count("was put there by somebody else"), starts)
+            equal(log_of(server).count("was not written by this server and is not read"), starts)
 
 
 @test("--import loads an RDB file, an append-only file or its folder into a new folder, once")
@@ -186,7 +186,7 @@ def _():
 def _():
     if subject_is_redis():
         skip("it has no --import")
-    for path, words in (("/nowhere/at/all.rdb", "No such file"), ("/proc/self/fd", "needs one file *.manifest")):
+    for path, words in (("/nowhere/at/all.rdb", "No such file"), ("/proc/self/fd", "must contain exactly one *.manifest file")):
         server = Server(arguments=["--import", path])
         try:
             server.start()

@@ -45,13 +45,13 @@ def _() -> None:
     repository = Encrypted()
     with Server(enable_debug_command="yes") as node:
         fill(node)
-        true("made a key" in repository.backup(node), "a new key")
+        true("created a key" in repository.backup(node), "a new key")
         equal(os.stat(repository.key).st_mode & 0o777, 0o400)
         with node.connect() as c:
             c.must("SET", "new", SECRET)
             c.must("SAVE")
         text = repository.backup(node)
-        true(copied(text)[0] > 0 and "made a key" not in text, text)
+        true(copied(text)[0] > 0 and "created a key" not in text, text)
         for path in all_files(repository):
             with open(path, "rb") as f:
                 content = f.read()
@@ -91,7 +91,7 @@ def _() -> None:
             true("No such file" in repository.run(command, f"--key-file={other}-x", *words, status=1), f"{command}, no key file")
             without = Repository()
             without.path = repository.path
-            true("is encrypted: name the file of its key" in without.run(command, *words, status=1), f"{command}, no key")
+            true("is encrypted: specify its key file" in without.run(command, *words, status=1), f"{command}, no key")
         true("is not encrypted" in plain.backup(node, f"--key-file={other}", status=1), "a key for what has none")
     with open(os.path.join(plain.path, "cairn-repository"), encoding="ascii") as f:
         equal(f.read(), "cairn-repository 1\n")
@@ -107,7 +107,7 @@ def _() -> None:
     for path in all_files(repository):
         with flipped(path, rng):
             text = repository.run("verify", status=1)
-            true(any(word in text for word in ("damaged", "altered", "another key", "cut", "later")), f"seed {SEED}, {path}: {text}")
+            true(any(word in text for word in ("damaged", "altered", "another key", "truncated", "later")), f"seed {SEED}, {path}: {text}")
             folder = os.path.join(temporary_folder("cairn-restored"), "data")
             repository.run("restore", "latest", folder, status=1)
             true(not os.path.exists(folder) or os.listdir(folder) == [], "nothing is left of it")
@@ -162,6 +162,6 @@ def _() -> None:
         with copy.restore(enable_debug_command="yes") as restored:
             equal(digest(restored), digest(node))
         plain.backup(node)
-        true("name another folder" in plain.run("push", place, status=1), "a repository without a key into that place")
-        true("no copy of that repository" in plain.run("pull", place, status=1, first=True), "and from there into one")
+        true("choose another location" in plain.run("push", place, status=1), "a repository without a key into that place")
+        true("not a copy of that repository" in plain.run("pull", place, status=1, first=True), "and from there into one")
         true("status:ok" in plain.run("verify"), "which is as it was")

@@ -61,7 +61,7 @@ def _() -> None:
     with redis8(appendonly="no", repl_diskless_sync_delay=0) as master, master.connect() as m:
         fill(m)
         with Server(replicaof=["127.0.0.1", master.port]) as replica, replica.connect() as r:
-            wait_error(replica, "is not taken; see replica-skip-unapplied")
+            wait_error(replica, "are not supported; see replica-skip-unapplied")
             equal([r.must("DBSIZE"), m.must("WAIT", 1, 100)], [0, 0])
             r.must("CONFIG", "SET", "replica-skip-unapplied", "yes")
             wait_linked(replica)

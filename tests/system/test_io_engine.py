@@ -36,7 +36,7 @@ def _():
         skip("io-engine is Cairn's own")
     for engine, wanted in (("epoll", 0), ("io_uring", 2), ("auto", 2)):
         with Server(io_engine=engine, workers="2") as server:
-            if wanted and "no io_uring" in server.log_tail():
+            if wanted and "io_uring is not available" in server.log_tail():
                 skip("this system has no io_uring")
             equal(rings(server), wanted, engine)
     for engine in ("io_uring", "auto"):
@@ -46,7 +46,7 @@ def _():
                 server.in_one_turn([one, other], [encode(("PING",))] * 2)
                 equal([c.read() for c in (one, other)], [("+", b"PONG")] * 2)
             with open(server.log_path, errors="replace") as f:
-                equal(f.read().count("no io_uring"), 1, "lines about it")
+                equal(f.read().count("io_uring is not available"), 1, "lines about it")
 
 
 @test("hundreds of clients of one turn get their own replies, however much each sends and asks for")

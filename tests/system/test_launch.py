@@ -144,7 +144,7 @@ def _():
     server.file("log", "somebody's notes\n")
     done = subprocess.run(server.command_line(), capture_output=True, text=True, timeout=60)
     equal(done.returncode, 1)
-    true(f"there is a file where the folder {server.folder}/log must be" in done.stderr, done.stderr)
+    true(f"{server.folder}/log must be a directory, but it is a file" in done.stderr, done.stderr)
     true(open(f"{server.folder}/log").read().startswith("somebody's notes\n"), "the file was changed")
     forget_folder(server.folder)
 

@@ -79,13 +79,13 @@ def swapped(frames):
 
 
 SPOILT = (
-    ("a bit of the sum", flipped(3), "altered on its way"),
-    ("a bit of the magic", flipped(9), "no frame of rows"),
-    ("a bit of the number of rows", flipped(16), "altered on its way"),
-    ("a bit of the number of bytes", flipped(21), "a frame of"),
-    ("a bit of a row", flipped(-7), "altered on its way"),
-    ("cut short", at_frame(AT, lambda frames: [frame(frames[-1][:-100])]), "a frame of"),
-    ("nothing but a head", at_frame(AT, lambda frames: [frame(frames[-1][:24])]), "a frame of"),
+    ("a bit of the sum", flipped(3), "altered in transit"),
+    ("a bit of the magic", flipped(9), "not a batch of rows"),
+    ("a bit of the number of rows", flipped(16), "altered in transit"),
+    ("a bit of the number of bytes", flipped(21), "a batch declares"),
+    ("a bit of a row", flipped(-7), "altered in transit"),
+    ("cut short", at_frame(AT, lambda frames: [frame(frames[-1][:-100])]), "a batch declares"),
+    ("nothing but a head", at_frame(AT, lambda frames: [frame(frames[-1][:24])]), "a batch declares"),
     ("repeated", at_frame(AT, lambda frames: [frame(frames[-1])] * 2), "rows out of order"),
     ("the one before in its place", at_frame(AT, lambda frames: [frame(frames[-2])]), "rows out of order"),
     ("swapped with the next", swapped, "rows out of order"),

@@ -124,7 +124,7 @@ def _():
             step(held_by, 0)
             equal(text(a, "DBSIZE"), 0)
             if at == "streaming" or told["state"] != "success":
-                equal((told["state"], told["message"]), ("failed", "the database was emptied here meanwhile"))
+                equal((told["state"], told["message"]), ("failed", "the database was flushed during the migration"))
                 dropped(c, b, (0, 999))
         settled(c)
         true(c.owner(0) is (b if told["state"] == "success" else a), str(told))

@@ -87,8 +87,8 @@ def _():
         a, b, _ = c.nodes
         before = whole(c)
         frame = b"\0" * 8 + b"CNmr" + b"\1\0\0\0" + b"\1\0\0\0" + b"\x0c\0\0\0" + b"\2\0\0\0\2\0\0\0" + b"abcd"
-        for bad, why in ((b"", "of 0 bytes"), (frame[:20], "of 20 bytes"), (frame[:-1], "1 rows in 12 bytes has 11"), (frame, "altered"),
-                         (frame.replace(b"\1\0\0\0\1", b"\2\0\0\0\1"), "another version"), (frame.replace(b"CN", b"XN"), "no frame")):
+        for bad, why in ((b"", "(0 bytes)"), (frame[:20], "(20 bytes)"), (frame[:-1], "12 bytes, but has 11"), (frame, "altered"),
+                         (frame.replace(b"\1\0\0\0\1", b"\2\0\0\0\1"), "unknown version"), (frame.replace(b"CN", b"XN"), "not a batch")):
             with b.connect() as x:
                 def sync(*words):
                     return as_text(x.command("CLUSTER", "SYNCSLOTS", *words))

@@ -34,7 +34,7 @@ def _() -> None:
     with Server(arguments=[written(lines)]) as server, server.connect() as c:
         for name, value in NEWER_VALUES.items():
             equal(c.must("CONFIG", "GET", name)[1].decode(), value)
-        for words in ("allkeys-lrm evict as", "such events are not sent", "safe has no effect", "rdma-port 6380 has no effect"):
+        for words in ("allkeys-lrm behave like", "such events are not sent", "safe has no effect", "rdma-port 6380 has no effect"):
             true(words in server.log_tail(1000), f"the log says: {words}")
 
 

@@ -41,6 +41,6 @@ def _():
 @test("a node of a cluster keeps its port")
 def _():
     with Server(cluster=True) as server, server.connect() as c:
-        expect(c, [(f"CONFIG SET port {free_port()}", FAILED % ("port", "a node of a cluster has to be started anew for it")),
+        expect(c, [(f"CONFIG SET port {free_port()}", FAILED % ("port", "a cluster node must be restarted to change this directive")),
                    (f"CONFIG SET port {server.port}", "+OK")])
         equal(answers(server.port), True)

@@ -464,10 +464,10 @@ def _():
         shutil.copy(os.path.join(inside, increment), os.path.join(inside, f"more.{seq}"))
     more = ["file more.90 seq 90 type i\n", "file more.91 seq 91 type i\n"]
     base = next(line for line in good.splitlines(True) if line.endswith("type b\n"))
-    for text, word in ((good + more[1] + more[0], "increment 90 comes behind increment 91"),
-                       (good + more[0] + more[0], "increment 90 comes behind"),
-                       (good + base, "two bases"), (good + "file gone seq 99 type i\n", "is missing"),
-                       (good.replace(" seq 1 ", " seq x "), "not a line"), ("", "names no file")):
+    for text, word in ((good + more[1] + more[0], "file 90 is listed after incremental file 91"),
+                       (good + more[0] + more[0], "file 90 is listed after"),
+                       (good + base, "two base files"), (good + "file gone seq 99 type i\n", "is missing"),
+                       (good.replace(" seq 1 ", " seq x "), "not a line"), ("", "lists no files")):
         with open(path, "w") as f:
             f.write(text)
         refused(folder, "appendonly.aof.manifest", word)

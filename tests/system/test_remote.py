@@ -88,5 +88,5 @@ def _() -> None:
             repository.run("push", PLACE)
         copy = Repository()
         copy.environment = storage.environment
-        true("is damaged there" in copy.run("pull", PLACE, status=1, first=True), "a damaged object")
+        true("is damaged in the object storage" in copy.run("pull", PLACE, status=1, first=True), "a damaged object")
         equal(copy.names(), [])

@@ -99,7 +99,7 @@ def _():
             p.must("SET", "a", 1)
             p.must("UNKNOWN.SET", "the value")
             r.must("REPLICAOF", "127.0.0.1", primary.port)
-            wait_until(lambda: "a value of type module" in replica.info("replication").get("master_link_last_error", ""), 30,
+            wait_until(lambda: "values of type module" in replica.info("replication").get("master_link_last_error", ""), 30,
                        "the refusal")
             true('"the value"' in replica.info("replication")["master_link_last_error"], "the key's name")
             equal(show(r.command("GET", "old")), '"1"')

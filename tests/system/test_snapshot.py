@@ -342,4 +342,4 @@ def _() -> None:
     true("Connection refused" in repository.backup(node, status=1), "nobody is there")
     true("not empty" in repository.run("restore", "latest", repository.path, status=1), "a folder with something in it")
     true("no backup" in repository.run("restore", "yesterday", os.path.join(repository.path, "..", "x"), status=1), "no such backup")
-    true("usage" in repository.run("restore", status=2), "words are missing")
+    true("usage" in repository.run("restore", status=2), "arguments are missing")

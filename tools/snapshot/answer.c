@@ -54,7 +54,7 @@ static enum err line_read(struct answer_source *s, struct slice *out)
             return OK;
         }
         if (have > ANSWER_LINE_MAX)
-            return err_set(ERR_PROTOCOL, "the server sends an endless line");
+            return err_set(ERR_PROTOCOL, "the server sent a line that is too long");
         seen = have;
         TRY(more(s));
     }
@@ -74,7 +74,7 @@ static enum err bulk_read(struct answer_source *s, int64_t size, struct answer *
         return OK;
     }
     if (size > ANSWER_BULK_MAX)
-        return err_set(ERR_PROTOCOL, "the server sends a value of %lld bytes", (long long)size);
+        return err_set(ERR_PROTOCOL, "the server sent a value with an invalid length (%lld bytes)", (long long)size);
     out->kind = ANSWER_BULK;
     while ((int64_t)out->text.size < size) {
         size_t have = s->in.size - s->at, left = (size_t)size - out->text.size;
@@ -87,7 +87,7 @@ static enum err bulk_read(struct answer_source *s, int64_t size, struct answer *
     while (s->in.size - s->at < 2)
         TRY(more(s));
     if (memcmp(s->in.data + s->at, "\r\n", 2) != 0)
-        return err_set(ERR_PROTOCOL, "a value of the server does not end where it should");
+        return err_set(ERR_PROTOCOL, "the server sent a value that is not terminated correctly");
     s->at += 2;
     text_set(out, (struct slice){0});
     return OK;
@@ -104,7 +104,8 @@ static enum err items_read(struct answer_source *s, int64_t count, int depth, st
         return OK;
     }
     if (count > ANSWER_ITEMS_MAX || depth == ANSWER_DEPTH_MAX)
-        return err_set(ERR_PROTOCOL, "the server sends %lld values, %d deep", (long long)count, depth);
+        return err_set(ERR_PROTOCOL, "the server sent a reply that is too large or too deeply nested (%lld elements at depth %d)",
+                       (long long)count, depth);
     out->kind = ANSWER_ARRAY;
     while ((int64_t)out->count < count) {
         if (out->count == room) { /* as they come: a number alone allocates little */
@@ -127,11 +128,11 @@ static enum err value_read(struct answer_source *s, int depth, struct answer *ou
 
     TRY(line_read(s, &line));
     if (line.size == 0)
-        return err_set(ERR_PROTOCOL, "the server sends an empty line: is it a Redis port?");
+        return err_set(ERR_PROTOCOL, "the server sent an empty line: check that this is a Redis port");
     kind = (char)line.data[0];
     rest = slice_of(line.data + 1, line.size - 1);
     if ((kind == ':' || kind == '$' || kind == '*') && !num_parse_i64(rest, &number))
-        return err_set(ERR_PROTOCOL, "the server sends a length that is no number");
+        return err_set(ERR_PROTOCOL, "the server sent a length that is not a number");
     out->number = number;
     switch (kind) {
     case '+':
@@ -147,7 +148,7 @@ static enum err value_read(struct answer_source *s, int depth, struct answer *ou
     case '*':
         return items_read(s, number, depth, out);
     default:
-        return err_set(ERR_PROTOCOL, "the server does not speak RESP: is it a Redis port, or does it want TLS?");
+        return err_set(ERR_PROTOCOL, "the server does not speak RESP: check that this is a Redis port, and whether it requires TLS");
     }
 }
 

@@ -308,16 +308,21 @@ int part_backup(int argc, char **argv)
 {
     static const struct option_row rows[] = {
         REPOSITORY_ROWS,
-        {"--rate", NULL, OPTION_BYTES, &rate_max, "BYTES", "copy at most so much a second, as 20mb (50mb; 0: no limit)"},
-        {"--one-node", NULL, OPTION_FLAG, &one_node, NULL, "of a cluster only the node that is asked, a master or a replica"},
-        {"--from-replicas", NULL, OPTION_FLAG, &from_replicas, NULL, "of a cluster: copy a replica of each master instead of the master"},
-        {"--no-pause", NULL, OPTION_FLAG, &no_pause, NULL, "of a cluster: the nodes' moments may differ by some milliseconds"},
+        {"--rate", NULL, OPTION_BYTES, &rate_max, "BYTES",
+         "limit the bytes copied per second, for example 20mb (default: 50mb; 0: no limit)"},
+        {"--one-node", NULL, OPTION_FLAG, &one_node, NULL,
+         "in a cluster, back up only the node that you connect to, which may be a replica"},
+        {"--from-replicas", NULL, OPTION_FLAG, &from_replicas, NULL,
+         "in a cluster, back up a replica of each master instead of the master"},
+        {"--no-pause", NULL, OPTION_FLAG, &no_pause, NULL,
+         "do not pause writes; the nodes' snapshots may then differ by some milliseconds"},
     };
     static const struct command_words c = {
         .usage = "backup [OPTIONS] REPOSITORY",
-        .about = "Copies a running node, or all masters of its cluster, into REPOSITORY: a folder or s3://BUCKET/FOLDER, made if need be.\n"
-                 "Only files that the repository lacks are copied. Clients go on; the writes of a cluster are paused for a round trip.\n"
-                 "The user needs: +snapshot +info +ping, in a cluster also +cluster|nodes.\n",
+        .about = "Backs up a running node, or all masters of its cluster, into REPOSITORY. This is a directory or\n"
+                 "s3://BUCKET/FOLDER, and is created if necessary. Only files that the repository lacks are copied.\n"
+                 "Clients are served during the backup, but in a cluster writes are paused for one network round trip.\n"
+                 "The user needs the permissions +snapshot +info +ping, and in a cluster also +cluster|nodes.\n",
         .rows = rows, .count = sizeof rows / sizeof *rows, .link = &asked, .least = 1, .most = 1,
     };
 

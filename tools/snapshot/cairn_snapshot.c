@@ -13,17 +13,17 @@ static const struct part {
     int (*run)(int argc, char **argv);
     const char *help;
 } parts[] = {
-    {"backup", part_backup, "copy a running node or cluster into a repository"},
+    {"backup", part_backup, "back up a running node or cluster into a repository"},
     {"list", part_list, "list the backups of a repository"},
     {"show", part_show, "describe one backup"},
     {"log", part_log, "search the archived log for the moment of a change"},
-    {"verify", part_verify, "read a repository and check every byte"},
+    {"verify", part_verify, "verify the checksums of a repository, or test a restore"},
     {"prune", part_prune, "delete old backups"},
-    {"restore", part_restore, "make a data folder of a backup, or put keys of it into a running node"},
+    {"restore", part_restore, "restore a backup into a data directory, or into a running node or cluster"},
     {"push", part_push, "copy a repository to S3-compatible object storage"},
-    {"pull", part_pull, "copy it back"},
+    {"pull", part_pull, "copy a repository from object storage to a directory"},
     {"export", part_export, "write a backup as an RDB file"},
-    {"import", part_import, "put the keys of an RDB or append-only file into a running node"},
+    {"import", part_import, "import an RDB or append-only file into a running node or cluster"},
     {"inspect", part_inspect, "report what Cairn does not support in a running Redis or Valkey, or in a dump"},
 };
 
@@ -34,7 +34,9 @@ static int usage(FILE *out, int status)
     fprintf(out, "usage: cairn-snapshot COMMAND [OPTIONS] ...\n\n");
     for (size_t i = 0; i < PARTS; i++)
         fprintf(out, "  %-10s%s\n", parts[i].name, parts[i].help);
-    fprintf(out, "\n\"cairn-snapshot COMMAND --help\" has the options of each. Exit status: 0 done, 1 failed, 2 wrong words.\n");
+    fprintf(out, "\n"
+                 "\"cairn-snapshot COMMAND --help\" lists the options of a command.\n"
+                 "The exit status is 0 on success, 1 on failure, and 2 for a usage error.\n");
     return status;
 }
 

@@ -146,13 +146,14 @@ int part_export(int argc, char **argv)
 {
     static const struct option_row rows[] = {
         REPOSITORY_ROWS,
-        {"--until", NULL, OPTION_TEXT, &until_text, "TIME", "go on from the backup with the archived log, as restore does"},
+        {"--until", NULL, OPTION_TEXT, &until_text, "TIME", "apply the archived log up to this time, as restore does"},
         UNTIL_BEFORE_ROW(&before_text),
         OWNER_ROW(&owner_name),
         PLAN_ADDED_ROW(&added_masters),
         {"--format", NULL, OPTION_TEXT, &format, "WORD",
          "redis (the default), or valkey if Valkey 9 is to read hashes with expiring fields"},
-        {"--server", NULL, OPTION_TEXT, &server_program, "FILE", "the cairn-server that reads the backup (the one beside this program)"},
+        {"--server", NULL, OPTION_TEXT, &server_program, "FILE",
+         "the cairn-server that reads the backup (default: the one next to this program)"},
     };
     static const struct command_words c = {
         .usage = "export [OPTIONS] REPOSITORY NAME FILE",
@@ -209,14 +210,15 @@ static enum err import(const char **words, size_t count)
 int part_import(int argc, char **argv)
 {
     static const struct option_row rows[] = {
-        {"--replace", NULL, OPTION_FLAG, &key_replace, NULL, "overwrite keys and function libraries that are there"},
+        {"--replace", NULL, OPTION_FLAG, &key_replace, NULL, "overwrite existing keys and function libraries"},
         {"--skip-unknown", NULL, OPTION_FLAG, &skip_unknown, NULL, "leave out keys and commands that Cairn does not support"},
-        {"--server", NULL, OPTION_TEXT, &server_program, "FILE", "the cairn-server that reads the file (the one beside this program)"},
+        {"--server", NULL, OPTION_TEXT, &server_program, "FILE",
+         "the cairn-server that reads the file (default: the one next to this program)"},
     };
     static const struct command_words c = {
         .usage = "import [OPTIONS] FILE",
-        .about = "Puts the keys and function libraries of an RDB file, an append-only file or an appendonlydir into a running node or\n"
-                 "cluster. They are unpacked in TMPDIR first, which needs room for them.\n",
+        .about = "Imports the keys and function libraries of an RDB file, an append-only file or an appendonlydir into a running\n"
+                 "node or cluster. The data is first unpacked in TMPDIR, which must have enough free space.\n",
         .rows = rows, .count = sizeof rows / sizeof *rows, .link = &asked, .least = 1, .most = 1};
 
     return part_run(&c, argc, argv, import);

@@ -19,7 +19,7 @@ enum { PIECE_BYTES = 1 << 20, AHEAD = 4 };
 
 static enum err list_failed(const struct link *l)
 {
-    return err_set(ERR_PROTOCOL, "%s: SNAPSHOT FILES answers what this version does not understand", link_address(l));
+    return err_set(ERR_PROTOCOL, "%s: this version does not understand the reply to SNAPSHOT FILES", link_address(l));
 }
 
 static bool file_take(struct manifest_node *n, const struct answer *r)
@@ -86,7 +86,7 @@ static enum err take_piece(struct link *l, const struct manifest_file *f, uint64
             return OK;
     }
     answer_free(r);
-    return err_set(ERR_CORRUPT, "%s: a piece of %s came damaged or short: run the backup again", link_address(l), f->path);
+    return err_set(ERR_CORRUPT, "%s: a part of %s was damaged or truncated in transit: run the backup again", link_address(l), f->path);
 }
 
 /* The file in the repository. */

@@ -24,11 +24,12 @@ static enum err library_add(struct functions *f, const struct answer *listed)
     struct function_library added = {.name = NULL};
 
     if (name == NULL || code == NULL)
-        return err_set(ERR_PROTOCOL, "FUNCTION LIST answers without a library's name or code");
+        return err_set(ERR_PROTOCOL, "the reply to FUNCTION LIST lacks a library's name or code");
     known = find(f, answer_text(name));
     if (known != NULL) {
         if (!slice_equal(buf_slice(&known->code), buf_slice(&code->text)))
-            fprintf(stderr, "warning: the masters had different versions of the function library %s; that of the first is restored\n",
+            fprintf(stderr,
+                    "warning: the masters had different versions of the function library %s; the first master's version is restored\n",
                     known->name);
         return OK;
     }

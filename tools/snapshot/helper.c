@@ -93,7 +93,7 @@ static void become_server(const struct helper *h, const struct helper_options *o
            "--appendonly", "yes", "--appendfsync", "no", "--daemonize", "no", "--disk-free-min", "0",
            "--enable-debug-command", o->reads_all ? "local" : "no", "--import-skip-unknown", o->skips_unknown ? "yes" : "no",
            (char *)NULL);
-    fprintf(stderr, "%s cannot be started: %s. --server names the program\n", program, strerror(errno));
+    fprintf(stderr, "%s cannot be started: %s. Specify the program with --server\n", program, strerror(errno));
     _exit(1);
 }
 
@@ -101,7 +101,7 @@ static void become_server(const struct helper *h, const struct helper_options *o
 
 static enum err ended(const struct helper *h)
 {
-    char line[LINE_MAX_BYTES] = "", last[LINE_MAX_BYTES] = "it wrote nothing";
+    char line[LINE_MAX_BYTES] = "", last[LINE_MAX_BYTES] = "it printed no message";
     FILE *log = fopen(h->log, "re");
 
     while (log != NULL && fgets(line, sizeof line, log) != NULL)
@@ -110,7 +110,7 @@ static enum err ended(const struct helper *h)
     if (log != NULL)
         fclose(log);
     last[strcspn(last, "\r\n")] = '\0';
-    return err_set(ERR_IO, "the cairn-server that was to open the data ended: %s", last);
+    return err_set(ERR_IO, "the cairn-server that was started to read the data has exited: %s", last);
 }
 
 struct link_options helper_options_link(const struct helper *h)

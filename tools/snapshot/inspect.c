@@ -305,8 +305,8 @@ static enum err inspect(const char **words, size_t count)
 int part_inspect(int argc, char **argv)
 {
     static const struct option_row rows[] = {
-        {"--limit", NULL, OPTION_NUMBER, &keys_shown, "N", "print at most this many keys; all are counted (100)"},
-        {"--server", NULL, OPTION_TEXT, &server_program, "FILE", "the cairn-server to check against (the one beside this program)"},
+        {"--limit", NULL, OPTION_NUMBER, &keys_shown, "N", "print at most this many keys; all are counted (default: 100)"},
+        {"--server", NULL, OPTION_TEXT, &server_program, "FILE", "the cairn-server to check against (default: next to this program)"},
     };
     static const struct command_words c = {
         .usage = "inspect [OPTIONS] [FILE]",

@@ -82,7 +82,7 @@ static enum err database_copy(const struct keys_copy *c, uint64_t db)
         TRY(link_ask(c->from, &r, "SCAN", cursor, "MATCH", c->pattern != NULL ? c->pattern : "*", "COUNT", "1000"));
         if (r.kind != ANSWER_ARRAY || r.count != 2 || r.items[1].kind != ANSWER_ARRAY) {
             answer_free(&r);
-            return err_set(ERR_PROTOCOL, "SCAN answers what it should not");
+            return err_set(ERR_PROTOCOL, "unexpected reply to SCAN");
         }
         snprintf(cursor, sizeof cursor, "%s", answer_text(&r.items[0]));
         e = r.items[1].count > 0 && !selected ? target_select(c->to, db) : OK;

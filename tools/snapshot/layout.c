@@ -120,7 +120,7 @@ enum err layout_make(const struct sources *masters, const struct layout_options 
     enum err e;
 
     if (masters->count == 0 || o->replicas >= MANIFEST_NODES_MAX / masters->count)
-        return err_set(ERR_INVALID, "a cluster has 1 to %d nodes", MANIFEST_NODES_MAX);
+        return err_set(ERR_INVALID, "a cluster must have 1 to %d nodes", MANIFEST_NODES_MAX);
     if (o->replicas > 0 && o->addresses == NULL)
         return err_set(ERR_INVALID, "--replicas needs --nodes");
     l.count = masters->count * (o->replicas + 1);

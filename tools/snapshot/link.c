@@ -34,7 +34,7 @@ struct link {
 static enum err broken(const struct link *l, const char *what)
 {
     if (errno == EAGAIN || errno == EWOULDBLOCK)
-        return err_set(ERR_IO, "%s: no answer in time (--timeout)", l->address);
+        return err_set(ERR_IO, "%s: no reply in time (see --timeout)", l->address);
     return err_set(ERR_IO, "%s: %s: %s", l->address, what, strerror(errno));
 }
 
@@ -44,7 +44,7 @@ static enum err tls_failed(const struct link *l, const char *what)
     long verify = l->tls != NULL ? SSL_get_verify_result(l->tls) : X509_V_OK;
 
     if (verify != X509_V_OK)
-        return err_set(ERR_IO, "%s: TLS: the server's certificate: %s (--cacert names whom to believe)", l->address,
+        return err_set(ERR_IO, "%s: TLS: the server's certificate was rejected: %s (specify the trusted CA with --cacert)", l->address,
                        X509_verify_cert_error_string(verify));
     if (ERR_peek_error() != 0)
         ERR_error_string_n(ERR_get_error(), text, sizeof text);
@@ -221,7 +221,7 @@ static enum err password_read(const char *path, char out[PASSWORD_MAX])
     while (line < text.size && text.data[line] != '\r' && text.data[line] != '\n')
         line++;
     if (e == OK && (line == 0 || line >= PASSWORD_MAX || memchr(text.data, '\0', line) != NULL))
-        e = err_set(ERR_INVALID, "%s: the first line holds no password (text of 1 to %d bytes)", path, PASSWORD_MAX - 1);
+        e = err_set(ERR_INVALID, "%s: the first line holds no password (it must be text of 1 to %d bytes)", path, PASSWORD_MAX - 1);
     if (e == OK)
         snprintf(out, PASSWORD_MAX, "%.*s", (int)line, (const char *)text.data);
     buf_free(&text);

@@ -234,8 +234,8 @@ int part_list(int argc, char **argv)
     };
     static const struct command_words c = {
         .usage = "list [OPTIONS] REPOSITORY",
-        .about = "Lists the backups of REPOSITORY, the oldest first, and for each server or cluster the times that can be restored.\n"
-                 "Backups share files: sizes are of each alone.\n",
+        .about = "Lists the backups in REPOSITORY, oldest first, and the times that can be restored for each server or cluster.\n"
+                 "Backups share files, so their sizes add up to more than the size of the repository.\n",
         .rows = rows, .count = sizeof rows / sizeof *rows, .least = 1, .most = 1};
 
     return part_run(&c, argc, argv, list);

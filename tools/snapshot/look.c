@@ -66,7 +66,7 @@ static enum err show(const char **words, size_t count)
 int part_show(int argc, char **argv)
 {
     static const struct option_row rows[] = {
-        {"--files", NULL, OPTION_FLAG, &show_files, NULL, "name every file too"},
+        {"--files", NULL, OPTION_FLAG, &show_files, NULL, "also list every file"},
         OWNER_ROW(&owner_name),
         REPOSITORY_ROWS,
     };
@@ -137,7 +137,7 @@ static enum err read_file(struct verify *v, const struct repository_file *f, int
     if (e != OK)
         e = err_context(e, "%s", path);
     else if (hash_run_end(run) != f->sum)
-        e = err_set(ERR_CORRUPT, "%s is damaged: its bytes are not those that were written", path);
+        e = err_set(ERR_CORRUPT, "%s is damaged: its checksum does not match", path);
     hash_run_free(run);
     encrypted_free(encrypted);
     buf_free(&plain);
@@ -205,7 +205,8 @@ static void verify_manifest(struct verify *v, const struct manifest *m)
 
             if (there != NULL && there->sum == f->sum && there->bytes == repository_file_bytes(v->repository, f->bytes))
                 continue;
-            (void)err_set(ERR_CORRUPT, "backup %s cannot be restored: its file %s (%s) is missing or another one", m->name, f->path, f->id);
+            (void)err_set(ERR_CORRUPT, "backup %s cannot be restored: its file %s (%s) is missing or has been replaced",
+                          m->name, f->path, f->id);
             found(v, err_text());
         }
 }
@@ -310,9 +311,9 @@ static enum err verify_all(struct verify *v, const char *name)
     printf("backups:%zu\nread:%s in %.1f s\nfindings:%" PRIu64 "\nstatus:%s\n", c->backup_count, progress_bytes(v->progress.done, size),
            seconds, v->findings, v->findings > 0 ? "damaged" : v->failed_drills > 0 ? "not-restored" : v->open_gaps > 0 ? "gap" : "ok");
     if (v->findings > 0)
-        return err_set(ERR_CORRUPT, "the repository is damaged: take a new backup into a new folder");
+        return err_set(ERR_CORRUPT, "the repository is damaged: take a new backup into a new repository");
     if (v->failed_drills > 0)
-        return err_set(ERR_CORRUPT, "the drill has failed for the reason above");
+        return err_set(ERR_CORRUPT, "the test restore has failed for the reason above");
     if (v->open_gaps > 0)
         return err_set(ERR_NOT_FOUND, "the archive has a gap, so the latest writes cannot be restored: remove its cause and take a backup");
     return report ? report_verified(v->repository, &asked) : OK;
@@ -340,18 +341,21 @@ int part_verify(int argc, char **argv)
 {
     static const struct option_row rows[] = {
         REPOSITORY_ROWS,
-        {"--report", NULL, OPTION_FLAG, &report, NULL, "if all is well, tell the node below, or its cluster: for metrics and alerts"},
-        {"--restore", NULL, OPTION_FLAG, &restore, NULL, "a drill: also restore NAME, start a server on it and read all its data"},
-        {"--until", NULL, OPTION_TEXT, &until_text, "TIME", "with --restore: to this moment (the backup itself, and then latest)"},
+        {"--report", NULL, OPTION_FLAG, &report, NULL, "on success, report the backup to the node or its cluster, for metrics and alerts"},
+        {"--restore", NULL, OPTION_FLAG, &restore, NULL, "test the restore: also restore NAME, start a server on it and read all its data"},
+        {"--until", NULL, OPTION_TEXT, &until_text, "TIME",
+         "with --restore: restore to this time (default: the backup itself, then latest)"},
         UNTIL_BEFORE_ROW(&before_text),
-        {"--scratch", NULL, OPTION_TEXT, &drill.scratch, "DIR", "with --restore: where to restore, one node at a time (TMPDIR)"},
-        {"--server", NULL, OPTION_TEXT, &drill.program, "FILE", "with --restore: the cairn-server to start (the one beside)"},
+        {"--scratch", NULL, OPTION_TEXT, &drill.scratch, "DIR",
+         "with --restore: the directory in which one node at a time is restored (default: TMPDIR)"},
+        {"--server", NULL, OPTION_TEXT, &drill.program, "FILE",
+         "with --restore: the cairn-server to start (default: the one next to this program)"},
         OWNER_ROW(&owner_name),
     };
     static const struct command_words c = {
         .usage = "verify [OPTIONS] REPOSITORY, or verify --restore [OPTIONS] REPOSITORY [NAME]",
-        .about = "Reads every file of REPOSITORY and compares it with its sum, and every backup with the files that it needs.\n"
-                 "Reports gaps in the archived log. Without a NAME, --restore tries the latest backup of each server or cluster.\n",
+        .about = "Verifies the checksum of every file in REPOSITORY, and checks that each backup has all the files that it needs.\n"
+                 "Reports gaps in the archived log. Without a NAME, --restore tests the latest backup of each server or cluster.\n",
         .rows = rows, .count = sizeof rows / sizeof *rows, .link = &asked, .least = 1, .most = 2};
 
     return part_run(&c, argc, argv, verify);

@@ -150,7 +150,7 @@ struct reading {
 
 static enum err bad(const struct reading *r)
 {
-    return err_set(ERR_CORRUPT, "line %u makes no sense", r->line);
+    return err_set(ERR_CORRUPT, "line %u is malformed", r->line);
 }
 
 /* The next line's first word; *value: what follows the space. NULL at the end. */
@@ -251,7 +251,7 @@ static enum err lines_parse(struct reading *r)
             return bad(r);
         }
     }
-    return m->count > 0 ? OK : err_set(ERR_CORRUPT, "it names no node");
+    return m->count > 0 ? OK : err_set(ERR_CORRUPT, "it lists no nodes");
 }
 
 enum err manifest_parse(struct slice text, struct manifest *out)
@@ -263,7 +263,7 @@ enum err manifest_parse(struct slice text, struct manifest *out)
     enum err e;
 
     if (text.size <= SUM_LINE_BYTES || memchr(text.data, '\0', text.size) != NULL)
-        return err_set(ERR_CORRUPT, "it is no manifest");
+        return err_set(ERR_CORRUPT, "it is not a manifest");
     copy = malloc(text.size + 1);
     check(copy != NULL);
     memcpy(copy, text.data, text.size);
@@ -272,7 +272,7 @@ enum err manifest_parse(struct slice text, struct manifest *out)
     if (text.data[text.size - 1] != '\n' || strncmp(r.rest, "sum ", 4) != 0 || !sum_parse(r.rest + 4, &sum) ||
         sum != hash_sum(slice_of(text.data, text.size - SUM_LINE_BYTES))) {
         free(copy);
-        return err_set(ERR_CORRUPT, "it was altered or cut: its sum is wrong");
+        return err_set(ERR_CORRUPT, "it was altered or truncated: its checksum is wrong");
     }
     *r.rest = '\0';
     r.rest = copy;

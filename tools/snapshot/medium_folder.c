@@ -26,7 +26,7 @@ static enum err folder_make(struct repository *r)
     if (mkdir(r->path, 0700) != 0 && errno != EEXIST)
         return repository_failed(r->path);
     if (!folder_is_empty(r->path))
-        return err_set(ERR_INVALID, "%s is no repository and not empty: name a new folder", r->path);
+        return err_set(ERR_INVALID, "%s is not a repository and is not empty: choose a new directory", r->path);
     for (size_t i = 0; i < sizeof folders / sizeof *folders; i++) {
         vfs_path(path, r->path, folders[i]);
         if (mkdir(path, 0700) != 0)

@@ -78,7 +78,7 @@ static enum err node_take(const struct line *line, const struct choice *c, struc
     m->masters = realloc(m->masters, (m->count + 1) * sizeof *m->masters);
     check(m->masters != NULL);
     if (m->count == MANIFEST_NODES_MAX || !address_parse(line->fields[1], c->asked, &m->masters[m->count]))
-        return err_set(ERR_PROTOCOL, "CLUSTER NODES has an address that is none: %.100s", line->fields[1]);
+        return err_set(ERR_PROTOCOL, "CLUSTER NODES contains an invalid address: %.100s", line->fields[1]);
     snprintf(m->masters[m->count].id, sizeof m->masters->id, "%s", line->fields[0]);
     m->count++;
     return OK;

@@ -12,22 +12,23 @@ static void link_rows(struct link_options *l, struct option_row rows[LINK_ROWS])
 {
     static bool ignored;
     const struct option_row all[LINK_ROWS] = {
-        {"--host", "-h", OPTION_TEXT, &l->host, "HOST", "the node (127.0.0.1)"},
-        {"--port", "-p", OPTION_TEXT, &l->port, "PORT", "its port (6379)"},
-        {"--socket", "-s", OPTION_TEXT, &l->socket, "PATH", "its Unix socket, in place of host and port"},
+        {"--host", "-h", OPTION_TEXT, &l->host, "HOST", "the host of the node (default: 127.0.0.1)"},
+        {"--port", "-p", OPTION_TEXT, &l->port, "PORT", "the port of the node (default: 6379)"},
+        {"--socket", "-s", OPTION_TEXT, &l->socket, "PATH", "the node's Unix socket, instead of host and port"},
         {"--uri", "-u", OPTION_URL, l, "URL", "the node as redis://[[USER]:PASSWORD@]HOST[:PORT], or rediss://... for TLS"},
-        {"--user", NULL, OPTION_TEXT, &l->user, "NAME", "log in as this user (default)"},
-        {"--password-file", NULL, OPTION_TEXT, &l->password_file, "FILE", "its first line is the password (else: REDISCLI_AUTH)"},
-        {"--pass", "-a", OPTION_TEXT, &l->password, "TEXT", "the password, for others to see in the list of processes"},
+        {"--user", NULL, OPTION_TEXT, &l->user, "NAME", "log in as this user (default: the user \"default\")"},
+        {"--password-file", NULL, OPTION_TEXT, &l->password_file, "FILE",
+         "read the password from the first line of this file (default: REDISCLI_AUTH)"},
+        {"--pass", "-a", OPTION_TEXT, &l->password, "TEXT", "the password; other users can see it in the process list"},
         {"--no-auth-warning", NULL, OPTION_FLAG, &ignored, NULL, "has no effect"},
-        {"--timeout", NULL, OPTION_NUMBER, &l->timeout_s, "SECONDS", "longest wait for an answer (600)"},
-        {"--tls", NULL, OPTION_FLAG, &l->tls, NULL, "speak TLS"},
-        {"--cacert", NULL, OPTION_TEXT, &l->cacert, "FILE", "certificates to believe (the system's)"},
-        {"--cacertdir", NULL, OPTION_TEXT, &l->cacertdir, "DIR", "the same, a folder"},
-        {"--cert", NULL, OPTION_TEXT, &l->cert, "FILE", "certificate to show"},
-        {"--key", NULL, OPTION_TEXT, &l->key, "FILE", "its private key"},
-        {"--sni", NULL, OPTION_TEXT, &l->sni, "NAME", "server name to ask for"},
-        {"--insecure", NULL, OPTION_FLAG, &l->insecure, NULL, "believe any certificate"},
+        {"--timeout", NULL, OPTION_NUMBER, &l->timeout_s, "SECONDS", "how long to wait for a reply (default: 600)"},
+        {"--tls", NULL, OPTION_FLAG, &l->tls, NULL, "connect with TLS"},
+        {"--cacert", NULL, OPTION_TEXT, &l->cacert, "FILE", "the CA certificates to trust (default: the system's)"},
+        {"--cacertdir", NULL, OPTION_TEXT, &l->cacertdir, "DIR", "a directory of CA certificates to trust"},
+        {"--cert", NULL, OPTION_TEXT, &l->cert, "FILE", "the client certificate"},
+        {"--key", NULL, OPTION_TEXT, &l->key, "FILE", "the private key of the client certificate"},
+        {"--sni", NULL, OPTION_TEXT, &l->sni, "NAME", "the server name to send in the TLS handshake"},
+        {"--insecure", NULL, OPTION_FLAG, &l->insecure, NULL, "do not verify the server's certificate"},
         {NULL, NULL, OPTION_FLAG, NULL, NULL, NULL},
     };
 
@@ -53,7 +54,7 @@ static void help_print(const struct command_words *c, const struct option_row *l
         row_print(&c->rows[i]);
     if (c->link == NULL)
         return;
-    printf("%sConnection, as in redis-cli:\n", c->count > 0 ? "\n" : "");
+    printf("%sConnection options, as in redis-cli:\n", c->count > 0 ? "\n" : "");
     for (; link->name != NULL; link++)
         row_print(link);
 }
@@ -95,7 +96,7 @@ static enum err value_set(const struct option_row *r, const char *text)
         *(long *)r->value = (long)number;
         return OK;
     case OPTION_BYTES:
-        return bytes_parse(text, r->value) ? OK : err_set(ERR_SYNTAX, "%s %s: not a size, as 500kb or 20mb", r->name, text);
+        return bytes_parse(text, r->value) ? OK : err_set(ERR_SYNTAX, "%s %s: not a size such as 500kb or 20mb", r->name, text);
     case OPTION_URL:
         return link_url_parse(text, url_strings, r->value);
     }
@@ -158,10 +159,10 @@ enum err options_parse(const struct command_words *c, int argc, char **argv, con
         } else if (!only_words && argv[i][0] == '-' && argv[i][1] != '\0') {
             TRY(option_take(c, link, argc, argv, &i));
         } else if (*found == c->most) {
-            return err_set(ERR_SYNTAX, "too many words: %s", argv[i]);
+            return err_set(ERR_SYNTAX, "too many arguments: %s", argv[i]);
         } else {
             words[(*found)++] = argv[i];
         }
     }
-    return *found >= c->least ? OK : err_set(ERR_SYNTAX, "words are missing");
+    return *found >= c->least ? OK : err_set(ERR_SYNTAX, "arguments are missing");
 }

@@ -7,7 +7,7 @@
 #include "tools/snapshot/catalog.h"
 #include "tools/snapshot/link.h"
 
-#define OWNER_ROW(text) {"--owner", NULL, OPTION_TEXT, text, "ID", "the server or cluster that is meant, as \"list\" shows it"}
+#define OWNER_ROW(text) {"--owner", NULL, OPTION_TEXT, text, "ID", "the server or cluster to use, as \"list\" shows it"}
 
 /* For catalog_read. Owners are assigned even if it fails to read a part of the archive. */
 enum err owners_assign(struct catalog *c) WARN_UNUSED;

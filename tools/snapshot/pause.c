@@ -101,7 +101,7 @@ static enum err attempts(struct pause *p, int64_t *paused_us, enum err (*work)(v
         if (in_time)
             return OK;
     }
-    return err_set(ERR_BUSY, "a node answered only after the pause had ended, so the backup would not be of one moment: run it again");
+    return err_set(ERR_BUSY, "a node replied only after the write pause had ended, so the backup would not be consistent: run it again");
 }
 
 enum err pause_during(struct link **masters, size_t count, int64_t *paused_us, enum err (*work)(void *context), void *context)

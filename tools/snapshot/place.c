@@ -104,7 +104,7 @@ static enum err copy_file(struct placing *g, const struct manifest_file *f, cons
     encrypted_free(run);
     sum = hash_run_end(g->run);
     if (e == ERR_CORRUPT || (e == OK && sum != f->sum))
-        e = err_set(ERR_CORRUPT, "%s is damaged. Restore another backup (cairn-snapshot verify finds which are whole)", from);
+        e = err_set(ERR_CORRUPT, "%s is damaged. Restore another backup (cairn-snapshot verify shows which ones are intact)", from);
     if (e == OK)
         e = give(g, out, to);
     if (in >= 0)
@@ -260,7 +260,7 @@ enum err place_node(const struct place *p, const char *dir)
     vfs_path(g.inside, dir, UNFINISHED);
     clear_interrupted(&g);
     if (!folder_is_empty(dir))
-        return err_set(ERR_EXISTS, "%s is not empty: name a new folder, or move away what is there", dir);
+        return err_set(ERR_EXISTS, "%s is not empty: choose a new directory, or move its contents away", dir);
     if (stat(dir, &g.owner) != 0)
         return repository_failed(dir);
     g.run = hash_run_new();

@@ -67,8 +67,8 @@ static enum err owner_choose(struct planning *p)
     if (with_data == 1)
         return OK;
     owners_print_choices(c);
-    return err_set(ERR_INVALID, "the repository holds backups of %zu servers or clusters: say with --owner which one is meant, or name "
-                                "a backup", with_backups);
+    return err_set(ERR_INVALID, "the repository holds backups of %zu servers or clusters: choose one with --owner, or name a backup",
+                   with_backups);
 }
 
 /* Whether some history of the owner continues a node of the backup. */
@@ -99,7 +99,7 @@ static enum err rivals_check(const struct planning *p)
         if (p->plan->until.position != UINT64_MAX && other->origin == CATALOG_RESTORED)
             continue;
         owners_print_choices(p->c);
-        return err_set(ERR_INVALID, "two histories go on from that data, %s and %s: say with --owner which one is meant", own->id,
+        return err_set(ERR_INVALID, "two histories continue from that data, %s and %s: choose one with --owner", own->id,
                        other->id);
     }
     return OK;
@@ -145,7 +145,7 @@ static enum err latest_check(const struct planning *p)
             fprintf(stderr, "warning: backup %s is damaged and is not considered\n", b->name);
         if (p->backup->partial && b->owner == p->owner && b->partial &&
             owners_root(c, b->histories[0]) != owners_root(c, p->backup->histories[0]))
-            return err_set(ERR_INVALID, "this cluster has only backups of single shards: name the backup that is meant");
+            return err_set(ERR_INVALID, "this cluster has only backups of single shards: name the backup to use");
     }
     if (p->backup->partial)
         fprintf(stderr, "warning: backup %s is of one shard, and lacks the other slots of its cluster\n", p->backup->name);
@@ -306,7 +306,8 @@ static void latest_print(const struct plan *plan)
     printf("the last moment that all nodes have archived is %s UTC", progress_moment(plan->until.time_ms, time));
     if (slowest != NULL && slowest->node != NULL)
         printf(", where the log of node %zu (%s) ends", (size_t)(slowest - plan->sources.all) + 1, slowest->node->address);
-    printf("\n--until all restores what each node has archived, which is not one moment\n");
+    printf("\n"
+           "--until all restores everything that each node has archived, which is not a consistent point in time\n");
 }
 
 /* Goes back only past logs that end early. Going back past a gap would drop writes without the operator having asked for it. */
@@ -448,7 +449,7 @@ static enum err choose_patiently(const struct repository *r, const struct plan_o
             return e;
         next_ms = recent_next_round(p.c, p.owner, plan->until.time_ms);
         if (next_ms == 0 || next_ms > last_ms || now_ms > last_ms)
-            return err_context(e, "that moment is not archived (--until latest restores all that is)");
+            return err_context(e, "that moment is not archived (--until latest restores everything that is archived)");
         if (first)
             fprintf(stderr, "waiting for the archive to reach that moment\n");
         plan_free(plan);

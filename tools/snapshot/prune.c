@@ -194,7 +194,7 @@ static enum err prune_all(struct prune *p)
     check(p->stays != NULL);
     e = decide(p);
     if (e != OK)
-        return err_context(e, "nothing was deleted (cairn-snapshot verify tells more)");
+        return err_context(e, "nothing was deleted (cairn-snapshot verify shows the details)");
     for (size_t i = 0; i < c->backup_count; i++) {
         printf("%s %s of %s\n", p->stays[i] ? "keep  " : dry_run ? "would delete" : "delete", c->backups[i].name,
                c->owners[c->backups[i].owner].id);
@@ -218,7 +218,7 @@ static enum err prune(const char **words, size_t count)
     if (delete_all && (rules || owner_name == NULL))
         return err_set(ERR_INVALID, "--all deletes everything of one server or cluster: name it with --owner, and give no rule");
     if (!rules && !delete_all)
-        return err_set(ERR_INVALID, "say what to keep, as --keep-daily 7: without a rule everything would go");
+        return err_set(ERR_INVALID, "specify what to keep, for example --keep-daily 7: without a rule all backups would be deleted");
     TRY(repository_open(words[0], REPOSITORY_DELETE, &p.repository));
     e = catalog_read(p.repository, &p.catalog);
     if (e == OK)
@@ -238,20 +238,20 @@ int part_prune(int argc, char **argv)
 {
     static const struct option_row rows[] = {
         REPOSITORY_ROWS,
-        {"--keep-last", NULL, OPTION_NUMBER, &keep[0], "N", "the newest N"},
-        {"--keep-hourly", NULL, OPTION_NUMBER, &keep[1], "N", "the newest of each of the last N hours that have one"},
-        {"--keep-daily", NULL, OPTION_NUMBER, &keep[2], "N", "the same by days"},
-        {"--keep-weekly", NULL, OPTION_NUMBER, &keep[3], "N", "by weeks, from Monday"},
-        {"--keep-monthly", NULL, OPTION_NUMBER, &keep[4], "N", "by months"},
-        {"--keep-yearly", NULL, OPTION_NUMBER, &keep[5], "N", "by years"},
+        {"--keep-last", NULL, OPTION_NUMBER, &keep[0], "N", "keep the newest N backups"},
+        {"--keep-hourly", NULL, OPTION_NUMBER, &keep[1], "N", "keep the newest backup of each of the last N hours that have one"},
+        {"--keep-daily", NULL, OPTION_NUMBER, &keep[2], "N", "the same for days"},
+        {"--keep-weekly", NULL, OPTION_NUMBER, &keep[3], "N", "the same for weeks, which begin on Monday"},
+        {"--keep-monthly", NULL, OPTION_NUMBER, &keep[4], "N", "the same for months"},
+        {"--keep-yearly", NULL, OPTION_NUMBER, &keep[5], "N", "the same for years"},
         OWNER_ROW(&owner_name),
         {"--all", NULL, OPTION_FLAG, &delete_all, NULL, "with --owner: delete all its backups and its archived log"},
-        {"--dry-run", NULL, OPTION_FLAG, &dry_run, NULL, "only say what would go"},
+        {"--dry-run", NULL, OPTION_FLAG, &dry_run, NULL, "print what would be deleted, but delete nothing"},
     };
     static const struct command_words c = {
         .usage = "prune --keep-... N [OPTIONS] REPOSITORY",
         .about = "Deletes the backups that no rule keeps, and the files and the archived log that no other backup needs.\n"
-                 "The rules apply to each server or cluster separately. Days are those of UTC.\n",
+                 "The rules apply to each server or cluster separately. Days are counted in UTC.\n",
         .rows = rows, .count = sizeof rows / sizeof *rows, .least = 1, .most = 1};
 
     return part_run(&c, argc, argv, prune);

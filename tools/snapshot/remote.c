@@ -263,7 +263,7 @@ static enum err push_mark(struct remote *r)
 
     mark_format(NULL, &plain);
     if (e == OK && there.size > 0 && !slice_equal(buf_slice(&there), mark))
-        e = err_set(ERR_INVALID, "%s holds a repository that is not encrypted, or with another key: name another folder",
+        e = err_set(ERR_INVALID, "%s holds a repository that is not encrypted, or is encrypted with another key: choose another location",
                     repository_s3.url);
     else if (e == OK && there.size == 0 && !slice_equal(buf_slice(&plain), mark))
         e = s3_put_bytes(r->s3, REPOSITORY_MARK, mark);
@@ -302,7 +302,7 @@ static enum err pull_one(struct remote *r, const struct object *o)
     TRY(repository_draft_begin(r->repository, &draft));
     e = s3_get(r->s3, o->name, draft.fd, &sum);
     if (e == OK && o->kind == KIND_FILE && repository_file_parse(o->name, &f) && f.sum != sum)
-        e = err_set(ERR_CORRUPT, "%s is damaged there", o->name);
+        e = err_set(ERR_CORRUPT, "%s is damaged in the object storage", o->name);
     if (e == OK)
         e = repository_draft_keep(r->repository, &draft, o->name);
     repository_draft_end(&draft);
@@ -390,17 +390,17 @@ static enum err run_pull(const char **words, size_t count)
 
 #define REMOTE_ROWS     \
     REPOSITORY_S3_ROWS, \
-    {"--rate", NULL, OPTION_BYTES, &rate_max, "BYTES", "copy at most so much a second, as 20mb (no limit)"}
+    {"--rate", NULL, OPTION_BYTES, &rate_max, "BYTES", "limit the bytes copied per second, for example 20mb (default: no limit)"}
 
 int part_push(int argc, char **argv)
 {
     static const struct option_row rows[] = {
         REMOTE_ROWS,
-        {"--delete", NULL, OPTION_FLAG, &delete_others, NULL, "delete there what prune has deleted here"},
+        {"--delete", NULL, OPTION_FLAG, &delete_others, NULL, "also delete the objects of files that prune has deleted from REPOSITORY"},
     };
     static const struct command_words c = {
         .usage = "push [OPTIONS] REPOSITORY s3://BUCKET/FOLDER",
-        .about = "Copies to object storage what it lacks of REPOSITORY.\n"
+        .about = "Copies the files of REPOSITORY that the object storage does not have yet.\n"
                  "Credentials come from AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, or from the AWS profile (AWS_PROFILE).\n",
         .rows = rows, .count = sizeof rows / sizeof *rows, .least = 2, .most = 2};
 
@@ -412,7 +412,7 @@ int part_pull(int argc, char **argv)
     static const struct option_row rows[] = {REMOTE_ROWS};
     static const struct command_words c = {
         .usage = "pull [OPTIONS] s3://BUCKET/FOLDER REPOSITORY",
-        .about = "Copies from object storage what REPOSITORY lacks: a folder, made if it is not there. Then restore from it.\n",
+        .about = "Copies the files that REPOSITORY lacks from object storage. REPOSITORY is a directory, and is created if necessary.\n",
         .rows = rows, .count = sizeof rows / sizeof *rows, .least = 2, .most = 2};
 
     return part_run(&c, argc, argv, run_pull);

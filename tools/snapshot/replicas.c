@@ -48,7 +48,7 @@ enum err replicas_check(struct link *node)
     if (state.syncing || state.offset == 0)
         return err_set(ERR_BUSY, "%s is a replica that has not received its master's data yet: wait for master_link_status:up, or back up "
                                  "the master", link_address(node));
-    fprintf(stderr, "warning: %s is a replica that has lost its master: the backup lacks what was written since\n", link_address(node));
+    fprintf(stderr, "warning: %s is a replica that has lost its master: the backup lacks the writes since then\n", link_address(node));
     return OK;
 }
 

@@ -114,7 +114,8 @@ static enum err newest_of(const struct repository *r, const struct known *k, int
     }
     repository_names_free(&names);
     if (e == OK && *time_ms == 0)
-        e = err_set(ERR_NOT_FOUND, "%s has no backup of %s: name the node as backup did (show prints how)", repository_path(r),
+        e = err_set(ERR_NOT_FOUND, "%s has no backup of %s: use the same address as for the backup (cairn-snapshot show prints it)",
+                    repository_path(r),
                     link_address(k->links[0]));
     return e;
 }

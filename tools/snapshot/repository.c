@@ -50,7 +50,7 @@ uint64_t repository_file_bytes(const struct repository *r, uint64_t bytes)
 
 static enum err repository_full(const char *path)
 {
-    return err_set(ERR_NO_SPACE, "%s: the disk is full: make room, then run the command again", path);
+    return err_set(ERR_NO_SPACE, "%s: the disk is full: free some space, then run the command again", path);
 }
 
 enum err repository_failed(const char *path)
@@ -91,7 +91,7 @@ static enum err key_find(struct repository *r, bool fresh)
     if (e == ERR_NOT_FOUND && fresh) {
         e = key_make(repository_key_file, &r->key);
         if (e == OK)
-            printf("made a key: %s. Keep a copy of it elsewhere: without it nothing can be restored\n", repository_key_file);
+            printf("created a key: %s. Keep a copy of it elsewhere: without it nothing can be restored\n", repository_key_file);
     }
     r->encrypted = e == OK;
     return e;
@@ -126,7 +126,8 @@ static enum err open_sealed(struct repository *r, enum repository_use use, struc
     TRY(e);
     TRY(mark_parse(r->path, buf_slice(&r->mark), id));
     if (mark.size > 0 && !slice_equal(mark, buf_slice(&r->mark)))
-        return err_set(ERR_INVALID, "%s is no copy of that repository: one is encrypted, or with another key", r->path);
+        return err_set(ERR_INVALID, "%s is not a copy of that repository: only one of them is encrypted, or they have different keys",
+                       r->path);
     return OK;
 }
 
@@ -313,7 +314,7 @@ enum err repository_load(const struct repository *r, const char *name, struct ma
         name = latest;
     }
     if (!manifest_name_valid(name))
-        return err_set(ERR_NOT_FOUND, "%s is no name of a backup", name);
+        return err_set(ERR_NOT_FOUND, "%s is not a valid backup name", name);
     inside(r, "snapshots", path);
     e = atomic_file_read(r->vfs, path, name, MANIFEST_BYTES_MAX, &text);
     if (e == ERR_NOT_FOUND)
@@ -398,7 +399,7 @@ enum err repository_open(const char *path, enum repository_use use, struct repos
 enum err repository_open_sealed(const char *path, enum repository_use use, struct slice mark, struct repository **out)
 {
     if (s3_is_url(path))
-        return err_set(ERR_INVALID, "%s: one side of a copy must be a folder", path);
+        return err_set(ERR_INVALID, "%s: either the source or the destination must be a local directory", path);
     return open_as(path, use, &mark, out);
 }
 

@@ -54,10 +54,10 @@ static enum err words_check(size_t count)
     if (into_empty)
         key_pattern = "*";
     if (key_pattern != NULL && (count == 3 || replicas > 0))
-        return err_set(ERR_INVALID, "%s restores into a running node: name no folder and no replicas",
+        return err_set(ERR_INVALID, "%s restores into a running node: omit the directory and --replicas",
                        into_empty ? "--into-empty" : "--keys");
     if (key_pattern == NULL && count < 3)
-        return err_set(ERR_INVALID, "name a folder, or restore into a running node with --into-empty or --keys");
+        return err_set(ERR_INVALID, "specify a directory, or restore into a running node with --into-empty or --keys");
     if (added_masters && key_pattern == NULL)
         return err_set(ERR_INVALID, "--added-masters needs --keys: restore with --keys '*' into an empty cluster");
     return OK;
@@ -93,26 +93,28 @@ int part_restore(int argc, char **argv)
     static const struct option_row rows[] = {
         {"--nodes", NULL, OPTION_TEXT, &node_addresses, "LIST", "where the restored cluster will listen, masters first: "
                                                                 "IP:PORT[@CLUSTER-PORT],..."},
-        {"--replicas", NULL, OPTION_NUMBER, &replicas, "N", "--nodes also names so many replicas for each master (0)"},
-        {"--node", NULL, OPTION_NUMBER, &node_number, "N", "only this node of a cluster, as \"show\" numbers them"},
+        {"--replicas", NULL, OPTION_NUMBER, &replicas, "N", "the number of replicas for each master in --nodes (default: 0)"},
+        {"--node", NULL, OPTION_NUMBER, &node_number, "N", "restore only this node of a cluster, as numbered by \"show\""},
         OWNER_ROW(&owner_name),
         REPOSITORY_ROWS,
-        {"--until", NULL, OPTION_TEXT, &until_text, "TIME", "go on from the backup with the archived log: '2026-12-31 23:59:59' (UTC), "
-                                                           "'2026-12-31T23:59+02:00', '10 minutes ago', now, a "
-                                                           "position, latest or all"},
+        {"--until", NULL, OPTION_TEXT, &until_text, "TIME", "apply the archived log up to this point: '2026-12-31 23:59:59' (UTC), "
+                                                            "'2026-12-31T23:59+02:00', '10 minutes ago', now, a log position, latest or "
+                                                            "all"},
         UNTIL_BEFORE_ROW(&before_text),
         PLAN_ADDED_ROW(&added_masters),
-        {"--rate", NULL, OPTION_BYTES, &rate_max, "BYTES", "write at most so much a second, as 20mb (no limit)"},
-        {"--into-empty", NULL, OPTION_FLAG, &into_empty, NULL, "put everything into the node or cluster below, which must hold no keys"},
-        {"--keys", NULL, OPTION_TEXT, &key_pattern, "PATTERN", "put the keys that match (as in KEYS) into the node or cluster below"},
-        {"--replace", NULL, OPTION_FLAG, &key_replace, NULL, "with --keys: overwrite keys and function libraries that are there"},
-        {"--server", NULL, OPTION_TEXT, &server_program, "FILE", "with --keys: the cairn-server that reads the backup (the one beside)"},
+        {"--rate", NULL, OPTION_BYTES, &rate_max, "BYTES", "limit the bytes written per second, for example 20mb (default: no limit)"},
+        {"--into-empty", NULL, OPTION_FLAG, &into_empty, NULL, "restore everything into a running node or cluster, which must be empty"},
+        {"--keys", NULL, OPTION_TEXT, &key_pattern, "PATTERN",
+         "restore the keys that match this pattern (as in KEYS) into a running node or cluster"},
+        {"--replace", NULL, OPTION_FLAG, &key_replace, NULL, "with --keys: overwrite existing keys and function libraries"},
+        {"--server", NULL, OPTION_TEXT, &server_program, "FILE",
+         "with --keys: the cairn-server that reads the backup (default: the one next to this program)"},
     };
     static const struct command_words c = {
         .usage = "restore [OPTIONS] REPOSITORY NAME DIR, or restore --into-empty|--keys PATTERN [OPTIONS] REPOSITORY NAME",
-        .about = "Makes a data folder of the backup NAME (or \"latest\"). DIR is empty or not there; a cairn-server starts with it.\n"
-                 "For a cluster, --nodes makes a folder in DIR for each master and replica; they only need to be started.\n"
-                 "--into-empty and --keys restore into a running node, or a running cluster of any shape.\n",
+        .about = "Restores the backup NAME (or \"latest\") into the data directory DIR, which must be empty or not exist yet.\n"
+                 "For a cluster, --nodes creates a directory in DIR for each master and replica; you only need to start them.\n"
+                 "--into-empty and --keys restore into a running node, or into a running cluster with any number of nodes.\n",
         .rows = rows, .count = sizeof rows / sizeof *rows, .link = &asked, .least = 2, .most = 3};
 
     return part_run(&c, argc, argv, run);

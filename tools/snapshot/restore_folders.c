@@ -31,7 +31,7 @@ static enum err replica_place(const char *dir, struct slice nodes_conf)
     if (mkdir(dir, 0755) != 0 && errno != EEXIST)
         return repository_failed(dir);
     if (!folder_is_empty(dir))
-        return err_set(ERR_EXISTS, "%s is not empty: name a new folder, or move away what is there", dir);
+        return err_set(ERR_EXISTS, "%s is not empty: choose a new directory, or move its contents away", dir);
     if (stat(dir, &owner) != 0)
         return repository_failed(dir);
     TRY(atomic_file_write(vfs_posix(), dir, "nodes.conf", nodes_conf));
@@ -151,7 +151,7 @@ static enum err all_restore(struct restoring *r)
     vfs_path(inside, r->f->dir, UNFINISHED);
     folder_remove(inside);
     if (!folder_is_empty(r->f->dir))
-        return err_set(ERR_EXISTS, "%s is not empty: name a new folder, or move away what is there", r->f->dir);
+        return err_set(ERR_EXISTS, "%s is not empty: choose a new directory, or move its contents away", r->f->dir);
     for (size_t i = 0; i < masters->count; i++)
         total_add(r, &masters->all[i]);
     e = all_fill(r, inside);

@@ -333,11 +333,11 @@ static enum err run(const char **words, size_t count)
 int part_log(int argc, char **argv)
 {
     static const struct option_row rows[] = {
-        {"--command", NULL, OPTION_TEXT, &commands, "NAMES", "only these commands, as FLUSHALL or DEL,HDEL"},
-        {"--keys", "--key", OPTION_TEXT, &key_pattern, "PATTERN", "only keys that match (as in KEYS), and changes of whole databases"},
-        {"--db", NULL, OPTION_NUMBER, &database, "N", "only this database"},
-        {"--since", "--from", OPTION_TEXT, &since_text, "TIME", "only from this time on, as '2026-12-31 23:00' (UTC) or '1 hour ago'"},
-        {"--until", "--to", OPTION_TEXT, &until_text, "TIME", "only up to this time"},
+        {"--command", NULL, OPTION_TEXT, &commands, "NAMES", "show only these commands, for example FLUSHALL or DEL,HDEL"},
+        {"--keys", "--key", OPTION_TEXT, &key_pattern, "PATTERN", "show only keys that match (as in KEYS), and changes of whole databases"},
+        {"--db", NULL, OPTION_NUMBER, &database, "N", "show only this database"},
+        {"--since", "--from", OPTION_TEXT, &since_text, "TIME", "start at this time, for example '2026-12-31 23:00' (UTC) or '1 hour ago'"},
+        {"--until", "--to", OPTION_TEXT, &until_text, "TIME", "stop at this time"},
         OWNER_ROW(&owner_name),
         {"--limit", NULL, OPTION_NUMBER, &limit, "N", "stop after N lines"},
         {"--full", NULL, OPTION_FLAG, &whole, NULL, "do not shorten long commands"},

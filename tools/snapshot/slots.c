@@ -51,7 +51,7 @@ static enum err part_read(const struct walk *w, unsigned first, unsigned last, s
         return OK;
     }
     answer_free(r);
-    return err_set(ERR_PROTOCOL, "SNAPSHOT SLOTS answers what it should not");
+    return err_set(ERR_PROTOCOL, "unexpected reply to SNAPSHOT SLOTS");
 }
 
 static enum err part_load(struct walk *w, struct part *p)

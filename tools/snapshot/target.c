@@ -43,7 +43,7 @@ static enum err node_find(struct target *t, const char *host, const char *port, 
             return OK;
         }
     if (t->count == NODES_MAX || strlen(host) >= HOST_MAX || strlen(port) >= sizeof n->port)
-        return err_set(ERR_INVALID, "the cluster sends keys to more than %d nodes, or to no address: %.100s", NODES_MAX, host);
+        return err_set(ERR_INVALID, "the cluster redirects to more than %d nodes, or to an invalid address: %.100s", NODES_MAX, host);
     n = &t->nodes[t->count];
     snprintf(n->host, sizeof n->host, "%s", host);
     snprintf(n->port, sizeof n->port, "%s", port);
@@ -60,7 +60,7 @@ static enum err range_take(struct target *t, const struct answer *r)
     size_t node;
 
     if (master == NULL || master->kind != ANSWER_ARRAY || master->count < 2 || r->items[0].number < 0 || r->items[1].number >= SLOTS)
-        return err_set(ERR_PROTOCOL, "CLUSTER SLOTS answers what it should not");
+        return err_set(ERR_PROTOCOL, "unexpected reply to CLUSTER SLOTS");
     snprintf(port, sizeof port, "%lld", (long long)master->items[1].number);
     TRY(node_find(t, answer_text(&master->items[0])[0] != '\0' ? answer_text(&master->items[0]) : t->options.host, port, &node));
     for (int64_t s = r->items[0].number; s <= r->items[1].number; s++)
@@ -189,7 +189,7 @@ static enum err follow(struct target *t, const char *text, size_t *node, bool *a
     host = strrchr(copy, ' ');
     colon = strrchr(copy, ':');
     if (host == NULL || colon == NULL || colon < host)
-        return err_set(ERR_PROTOCOL, "a node says %.100s", text);
+        return err_set(ERR_PROTOCOL, "a node replied: %.100s", text);
     *colon = '\0';
     return node_find(t, host[1] != '\0' ? host + 1 : t->options.host, colon + 1, node);
 }
@@ -226,7 +226,7 @@ static enum err put_alone(struct target *t, const struct target_key *k, bool rep
         answer_free(&r);
         TRY(e);
     }
-    return done ? OK : err_set(ERR_BUSY, "the cluster takes no writes to slot %u: %s", slot, text);
+    return done ? OK : err_set(ERR_BUSY, "the cluster does not accept writes to slot %u: %s", slot, text);
 }
 
 /* ---- Frames of whole slots ---- */

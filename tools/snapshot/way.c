@@ -142,7 +142,8 @@ static enum err put_part(struct way *w, const struct frame *f, lsn_t end)
     for (first = i; i < f->effects && at < end; i++)
         at += frame_effect(f, i).bytes;
     if (f->local.size > 0 || head.start != w->at || at != end)
-        return err_set(ERR_CORRUPT, "the archived log does not fit at position %" PRIu64 ": restore from a later backup", w->at);
+        return err_set(ERR_CORRUPT, "the archived log does not match the backup at position %" PRIu64 ": restore from a later backup",
+                       w->at);
     (void)buf_reserve(&part, FRAME_HEADER_BYTES);
     part.size = FRAME_HEADER_BYTES;
     buf_append(&part, f->table + (size_t)first * FRAME_EFFECT_BYTES, (size_t)(i - first) * FRAME_EFFECT_BYTES);

@@ -123,7 +123,7 @@ START_TEST(config__refuses_with_the_words_of_redis)
     EXPECT("CONFIG SET timeout 5 databases 7", FAILED("databases", "can't set immutable config"));
     EXPECT("CONFIG GET timeout", "*2 $7 timeout $1 3");
     EXPECT("CONFIG SET dbfilename x", FAILED("dbfilename", "can't set protected config"));
-    EXPECT("CONFIG SET appendonly no", FAILED("appendonly", "the log cannot be switched off"));
+    EXPECT("CONFIG SET appendonly no", FAILED("appendonly", "the write-ahead log cannot be turned off"));
     EXPECT("CONFIG GET appendonly", "*2 $10 appendonly $3 yes");
     EXPECT("CONFIG FOO", "-ERR unknown subcommand 'FOO'. Try CONFIG HELP.");
 }

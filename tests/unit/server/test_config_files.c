@@ -354,13 +354,13 @@ START_TEST(toml__a_bad_line_is_named)
     toml_stops("port 1", FATAL "x.toml, at line 1\n>>> 'port 1'\nexpected '=' behind 'port'");
     toml_stops("port = 1.5",
                FATAL "x.toml, at line 1\n>>> 'port = 1.5'\nargument couldn't be parsed into an integer");
-    toml_stops("port = 1 2", FATAL "x.toml, at line 1\n>>> 'port = 1 2'\nsomething stands behind the value");
+    toml_stops("port = 1 2", FATAL "x.toml, at line 1\n>>> 'port = 1 2'\nunexpected text after the value");
     toml_stops("port = 99999",
                FATAL "x.toml, at line 1\n>>> 'port = 99999'\nargument must be between 0 and 65535 inclusive");
     toml_stops("bind = [\"a\"", FATAL "x.toml, at line 1\n>>> 'bind = [\"a\"'\narray without its closing bracket");
     toml_stops("dir = \"a", FATAL "x.toml, at line 1\n>>> 'dir = \"a'\nstring without its closing quote");
-    toml_stops("dir = \"\\q\"", FATAL "x.toml, at line 1\n>>> 'dir = \"\\q\"'\nunknown escape in a string (a path with \\ goes into "
-                   "'...')");
+    toml_stops("dir = \"\\q\"", FATAL "x.toml, at line 1\n>>> 'dir = \"\\q\"'\nunknown escape in a string (put a path that "
+                   "contains \\ in single quotes)");
     toml_stops("[server\n", FATAL "x.toml, at line 1\n>>> '[server'\ntable name without its closing bracket");
     toml_stops("port = [1, 2]", FATAL "x.toml, at line 1\n>>> 'port = [1, 2]'\nwrong number of arguments");
 }

@@ -143,9 +143,9 @@ START_TEST(toml_has_numbers_of_several_bases)
     gives(config_read_toml, BYTES("timeout = 30.0\n"), "timeout", "30");
     gives(config_read_toml, BYTES("latency_tracking_info_percentiles = [50, 99.9]\n"), "latency-tracking-info-percentiles", "50 99.9");
     refused(config_read_toml, BYTES("timeout = 030\n"), "begin with 0");
-    refused(config_read_toml, BYTES("timeout = 1__0\n"), "no value");
-    refused(config_read_toml, BYTES("timeout = 2024-01-01\n"), "no value");
-    refused(config_read_toml, BYTES("daemonize = True\n"), "'True' is no value: a text stands in quotes, a switch is true or false");
+    refused(config_read_toml, BYTES("timeout = 1__0\n"), "not a valid value");
+    refused(config_read_toml, BYTES("timeout = 2024-01-01\n"), "not a valid value");
+    refused(config_read_toml, BYTES("daemonize = True\n"), "'True' is not a valid value: strings need quotes, and booleans");
 }
 END_TEST
 
