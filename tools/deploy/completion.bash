@@ -28,7 +28,8 @@ _cairn_cluster() {
     local word=${COMP_WORDS[COMP_CWORD]}
     if [ "$COMP_CWORD" -eq 1 ]; then mapfile -t COMPREPLY < <(compgen -W "status move rebalance cancel verify" -- "$word")
     else mapfile -t COMPREPLY < <(compgen -W "--from --to --slots --range --weight --simulate --timeout --user --pass --password
-        --password-file --no-auth-warning --tls --cacert --cacertdir --cert --key --sni --tls-ciphers --insecure" -- "$word")
+        --password-file --askpass --no-auth-warning --tls --cacert --cacertdir --cert --key --sni --tls-ciphers --tls-ciphersuites
+        --insecure" -- "$word")
     fi
 }
 
