@@ -73,6 +73,13 @@ enum err txn_result_check(const struct txn *t, uint64_t count, uint64_t bytes)
     return OK;
 }
 
+uint64_t txn_held_bytes(const struct txn *t, size_t effect_bytes)
+{
+    uint64_t bytes = t->text.size + t->effect_count * effect_bytes;
+
+    return bytes > t->changed_bytes ? bytes - t->changed_bytes : 0;
+}
+
 bool txn_loose_is_full(const struct txn *t)
 {
     return t->slot_count == 0 && t->changed_bytes > txn_work_bytes(t);

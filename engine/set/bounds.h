@@ -36,6 +36,9 @@ void txn_write_early(struct txn *t, struct obj *o);
 bool txn_string_is_large(const struct txn *t, uint64_t bytes);
 bool txn_string_write_early(struct txn *t, struct obj *o, struct slice value);
 
+/* About how much memory the changes so far hold, apart from elements of BIG objects. Each change counts effect_bytes more than its text. */
+uint64_t txn_held_bytes(const struct txn *t, size_t effect_bytes);
+
 /* Whether the loose object that t builds (txn_loose) has outgrown the memory. Such a value must be built in its key's place instead. */
 bool txn_loose_is_full(const struct txn *t);
 

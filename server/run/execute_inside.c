@@ -17,6 +17,7 @@
 #include "server/node/node_priv.h"
 #include "server/run/errors.h"
 #include "server/run/hot_keys.h"
+#include "server/run/oversize.h"
 #include "server/run/redact.h"
 #include "server/run/slot_usage.h"
 #include "server/run/stats.h"
@@ -168,7 +169,9 @@ enum err execute_inside(struct executor *x, struct session *s, const struct comm
     }
     buf_clear(&x->scratch);
     out->starved = false;
-    e = command->run(&c);
+    e = __builtin_expect(s->in_script || x->key_count > 1, 0) ? oversize_check_command(&c) : OK;
+    if (e == OK)
+        e = command->run(&c);
     if (__builtin_expect(out->starved, 0))
         e = replace_starved_reply(&c, mark, e);
     if (__builtin_expect(e != OK, 0)) {

@@ -21,6 +21,7 @@
 #include "server/run/errors.h"
 #include "server/run/execute_priv.h"
 #include "server/run/inside.h"
+#include "server/run/oversize.h"
 #include "server/run/read_ahead.h"
 #include "server/run/stats.h"
 #include "server/run/waiting.h"
@@ -329,6 +330,10 @@ enum err transaction_exec(struct call *c)
     if (m->failed) {
         multi_clear(m, true);
         return reply_error(c, "EXECABORT Transaction discarded because of previous errors.");
+    }
+    if (oversize_check_queue(c) != OK) {
+        multi_clear(m, true);
+        return ERR_REPLIED;
     }
     plan = exec_plan(x, s);
     if (!x->may_wait && (!plan.plain || (multi_may_write(m) && set_pressed(node_set(x->node)))))

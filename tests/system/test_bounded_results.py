@@ -182,3 +182,17 @@ def _() -> None:
         true(copy[0] == "-" and b"of free disk space" in copy[1], repr(copy))
         true(sort[0] == "-" and b"cannot be spooled to disk" in sort[1], repr(sort))
         equal(c.must("GET", "d"), b"old")
+
+
+@test("a MULTI, an MSET and a script that change more keys than the container holds are refused; without a container they run")
+def _() -> None:
+    count = (LIMIT or 40 * MB) // 100_000
+    value = b"v" * 100_000
+    script = "for i = 1, ARGV[1] do redis.call('SET', 'script' .. i, ARGV[2]) end return 1"
+    with Watched() as server, server.client() as c:
+        queued = c.pipeline([("MULTI",), *(("SET", f"multi{i}", value) for i in range(count)), ("EXEC",)])[-1]
+        many = c.command("MSET", *(word for i in range(count) for word in (f"mset{i}", value)))
+        equal(c.must("DBSIZE"), 0 if LIMIT else 2 * count)
+        for kind, text in (queued, many, c.command("EVAL", script, 0, count, value)):
+            equal(kind == "-" and b"OOM" in text and b"the limit is" in text, bool(LIMIT), repr(text)[:200])
+        equal(c.must("SET", "k", "v"), b"OK")

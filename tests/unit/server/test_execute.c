@@ -13,6 +13,7 @@
 #include "server/memory_split.h"
 #include "server/node/node_priv.h"
 #include "server/run/gate.h"
+#include "server/run/oversize.h"
 #include "server/run/stats.h"
 #include "server/start_settings.h"
 #include "tests/unit/suite.h"
@@ -418,6 +419,18 @@ START_TEST(memory__objects_borrow_unused_cache_and_make_way_for_unread_replies)
 }
 END_TEST
 
+START_TEST(oversize__the_limit_is_half_of_the_spare_memory_within_bounds)
+{
+    const uint64_t mb = 1 << 20;
+
+    ck_assert_uint_eq(oversize_limit(1024 * mb, 512 * mb), 172 * mb);
+    ck_assert_uint_eq(oversize_limit(1024 * mb, 64 * mb), 452 * mb);
+    ck_assert_uint_eq(oversize_limit(1024 * mb, 1024 * mb), 256 * mb);
+    ck_assert_uint_eq(oversize_limit(128 * mb, 64 * mb), 32 * mb);
+    ck_assert_uint_eq(oversize_limit(65536 * mb, 1024 * mb), 3072 * mb);
+}
+END_TEST
+
 START_TEST(memory__split_never_exceeds_the_whole)
 {
     for (uint64_t total = 1 << 20; total < (uint64_t)1 << 40; total *= 2) {
@@ -456,6 +469,7 @@ int main(void)
     tcase_add_test(tests, auth__comes_before_everything_but_arity);
     tcase_add_test(tests, stats__count_calls_failures_and_refusals);
     tcase_add_test(tests, recovery__finds_everything_that_was_committed);
+    tcase_add_test(tests, oversize__the_limit_is_half_of_the_spare_memory_within_bounds);
     tcase_add_test(tests, memory__split_never_exceeds_the_whole);
     tcase_add_test(tests, memory__objects_borrow_unused_cache_and_make_way_for_unread_replies);
     return suite_run("execute", tests);

@@ -1,0 +1,23 @@
+/*
+ * oversize.h - refuses transactions whose changes would not fit into the machine's memory, or into one frame of the log.
+ *
+ * The keys that a transaction changes stay in memory until it has committed. Elements of large collections are the exception
+ * (engine/set/early.c). The limit goes by the machine or container, not by maxmemory: nothing is refused that the process would survive.
+ */
+#ifndef CAIRN_SERVER_RUN_OVERSIZE_H
+#define CAIRN_SERVER_RUN_OVERSIZE_H
+
+#include "server/run/call.h"
+
+enum { OVERSIZE_FROM_BYTES = 32 << 20 }; /* no limit is lower */
+
+/* The most that one transaction may hold, with so much memory in the machine and so much for maxmemory. */
+uint64_t oversize_limit(uint64_t machine_bytes, uint64_t maxmemory_bytes);
+
+/* For EXEC, before it begins: OK, or ERR_REPLIED with EXECABORT in the reply. */
+enum err oversize_check_queue(struct call *c) WARN_UNUSED;
+
+/* For a command of a script, or one with many keys, before it runs: OK or ERR_REPLIED. */
+enum err oversize_check_command(struct call *c) WARN_UNUSED;
+
+#endif
