@@ -112,6 +112,14 @@ class Shard:
         self.cluster.wait_ok()
         equal(self.master.info("stats")["sync_full"], full_syncs, "the upgraded node continues from its own data")
 
+    def replace_replica(self, empty: Server) -> None:
+        master_id = self.cluster.id_of(self.master)
+        must(empty, "CLUSTER", "MEET", "127.0.0.1", self.master.port)
+        wait_until(lambda: master_id in self.cluster.table(empty), 60, "the nodes meet")
+        must(empty, "CLUSTER", "REPLICATE", master_id)
+        wait_until(lambda: empty.info("replication").get("master_link_status") == "up", 60, "the full sync ends")
+        self.replica = empty
+
     def fail_over(self) -> None:
         def has_taken_over() -> bool:
             if self.replica.info("replication")["role"] == "master":
@@ -165,4 +173,6 @@ def _() -> None:
             writer.check(everything)
         for node in cluster.nodes:
             equal([node.info()[field] for field in ("lost_writes", "damaged")], ["0", "0"], node.address)
+        shards[1].replace_replica(cluster.add_server(old, cluster_node_timeout=60000))
+        shards[1].compare("a released node that gets a full sync from a new master")
         print(f"      {sum(writer.acknowledged for writer in writers.list)} acknowledged writes")
