@@ -12,7 +12,7 @@ enum { RECENT_KEPT = 50, RECENT_TEXT_MAX = 240 };
 
 struct recent;
 
-struct recent *recent_new(void);   /* listens to the process's log from now on */
+struct recent *recent_new(void);    /* listens to the process's log from now on */
 void recent_free(struct recent *e); /* accepts NULL */
 
 /* Appends "event_NUMBER:UNIX-MS KIND TEXT\r\n" for each event, oldest first. The context is a struct recent. */
