@@ -173,19 +173,37 @@ static void fill_in(const struct http *h, struct MHD_Connection *c, const char *
         route->page(&r, a);
 }
 
+static void body_free(void *body)
+{
+    buf_free(body);
+    free(body);
+}
+
+/* The response owns the body from now on. A large body can be a spool file, so libmicrohttpd must not free() it. */
+static struct MHD_Response *response_of(struct buf *take_body)
+{
+    struct buf *body = malloc(sizeof *body);
+    struct MHD_Response *response;
+
+    check(body != NULL);
+    *body = *take_body;
+    *take_body = (struct buf){0};
+    response = MHD_create_response_from_buffer_with_free_callback_cls(body->size, body->data, body_free, body);
+    if (response == NULL)
+        body_free(body);
+    return response;
+}
+
 static enum MHD_Result send_answer(struct MHD_Connection *c, struct http_answer *a)
 {
     static const char *const types[] = {"text/plain; charset=utf-8", "text/plain; version=0.0.4; charset=utf-8",
                                         "application/json", "text/html; charset=utf-8", "text/javascript; charset=utf-8",
                                         "text/css; charset=utf-8", "application/x-resp"};
-    struct MHD_Response *response =
-        MHD_create_response_from_buffer(a->body.size, a->body.data, a->body.data != NULL ? MHD_RESPMEM_MUST_FREE : MHD_RESPMEM_PERSISTENT);
+    struct MHD_Response *response = response_of(&a->body);
     enum MHD_Result sent;
 
-    if (response == NULL) {
-        buf_free(&a->body);
+    if (response == NULL)
         return MHD_NO;
-    }
     MHD_add_response_header(response, MHD_HTTP_HEADER_CONTENT_TYPE, types[a->type]);
     MHD_add_response_header(response, MHD_HTTP_HEADER_CACHE_CONTROL, "no-store");
     MHD_add_response_header(response, "X-Content-Type-Options", "nosniff");

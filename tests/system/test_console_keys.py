@@ -1,4 +1,5 @@
 """The console's key browser, and the limits that a request to /console/commands may set."""
+import base64
 import http.client as http_client
 
 from harness import http
@@ -6,7 +7,7 @@ from harness.browser import Browser, Page, needs_browser
 from harness.cluster import Cluster
 from harness.runner import equal, skip, test, true
 from harness.samples import SAMPLES
-from harness.server import Server, subject_is_redis
+from harness.server import Server, subject_is_redis, wait_until
 
 MARKUP = "<img src=x onerror=alert(1)>"
 
@@ -134,3 +135,25 @@ def _() -> None:
         with node.connect() as c:
             c.must("CLIENT", "PAUSE", 600000, "ALL")
             equal(status("timeout_ms=50"), 504)
+
+
+@test("large answers of the HTTP port arrive whole, also from a spool file, and give their buffers back")
+def _() -> None:
+    if subject_is_redis():
+        skip("Redis has no console")
+    with Server(maxmemory="64mb", **http.with_port()) as node:
+        with node.connect() as c:
+            c.must("SET", "k", "v" * 1000000)
+
+        def spooled() -> int:
+            info = node.info()
+            return int(info["spool_memory_bytes"]) + int(info["spool_file_bytes"])
+
+        c = http_client.HTTPConnection("127.0.0.1", node.options["metrics_port"], timeout=60)
+        for count in (2, 40):
+            c.request("POST", "/console/commands", b"*2\r\n$3\r\nGET\r\n$1\r\nk\r\n" * count,
+                      {"Content-Type": "application/x-resp", "Authorization": "Basic " + base64.b64encode(b"default:").decode()})
+            true(c.getresponse().read() == (b"$1000000\r\n" + b"v" * 1000000 + b"\r\n") * count, f"{count} replies")
+        c.close()
+        true(int(node.info()["spooled_buffers"]) > 0, "the larger answer did not fit into memory")
+        wait_until(lambda: spooled() == 0, 60, "the buffers are released")
