@@ -76,6 +76,9 @@ def _() -> None:
             c.must("RPUSH", "odd first", "x" * 2000000, *range(200))
             c.must("RPUSH", "odd all", *["x" * 2000000] * 3)
             c.must("ZADD", "odd scores", "-inf", "low", 1.5, "middle")
+            c.must("JSON.SET", "module json", "$", '{"a":["<b>",' + "1," * 2000 + "2]}")
+            c.must("BF.MADD", "module bloom", "a", "b")
+            c.must("CF.ADD", "module cuckoo", "a")
             c.must("ACL", "SETUSER", "guest", "on", ">secret", "~odd?s*", "+@read", "+info")
             c.must("SELECT", 3)
             c.must("SET", "elsewhere", "in database 3")
@@ -87,6 +90,11 @@ def _() -> None:
             note, lines = preview(browser, r["Key"])
             true(r["Type"] in r["Key"] and r["Length"][0].isdigit() and r["Size"].endswith("B"), str(r))
             true(note.endswith("shown.") and 1 <= len(lines) <= 20 and len("".join(lines)) < 10000, f"{r}: {note}, {lines}")
+
+        equal({r["Type"] for r in search(browser, "module *")["found"]}, {"ReJSON-RL", "MBbloom--", "MBbloomCF"})
+        equal(preview(browser, "module json")[1], [('{"a":["<b>",' + "1," * 2000)[:1024] + "\u2026"])
+        for key, items in (("module bloom", 2), ("module cuckoo", 1)):
+            true(f"Number of items inserted: {items}" in preview(browser, key)[1], key)
 
         equal(len(search(browser, "odd *")["found"]), 6)
         page = browser.wait("the sample of large keys", lambda page: any("Size" in r for r in page["largest"]))

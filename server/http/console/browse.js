@@ -124,7 +124,7 @@ async function describe(search, node, names) {
         if (type === "none")
             return [text, "deleted meanwhile", "", "", "", node.address];
         return [button(text, text, () => showPreview(node.id, search.database, name)), typeof type === "string" ? type : fact(type, count),
-            fact(lengths[i], (n) => unit === "entry" && n !== 1 ? `${count(n)} entries` : several(n, unit ?? "element")), fact(size, bytes),
-            fact(ttl, (ms) => ms === -1 ? "none" : duration(Math.max(0, ms) / 1000)), node.address];
+            unit === undefined ? "" : fact(lengths[i], (n) => unit === "entry" && n !== 1 ? `${count(n)} entries` : several(n, unit)),
+            fact(size, bytes), fact(ttl, (ms) => ms === -1 ? "none" : duration(Math.max(0, ms) / 1000)), node.address];
     });
 }

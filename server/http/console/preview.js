@@ -3,7 +3,7 @@
 //
 // It asks for a few elements only, and the server passes on at most REPLY_BYTES of the reply, so the size of the key does not matter.
 import {HttpError, run} from "./connection.js";
-import {ReplyError} from "./resp.js";
+import {mapOf, ReplyError} from "./resp.js";
 import {byId, bytes, count, element, printable} from "./text.js";
 
 /** @typedef {import("./resp.js").Command} Command */
@@ -35,6 +35,9 @@ export const TYPES = new Map([
             `${text(id)} ${pairs(fields).slice(0, ELEMENTS).join(", ")}${fields.length > 2 * ELEMENTS ? ", …" : ""}`)}],
 ]);
 
+/** Bloom and cuckoo filters cannot list their items. Their preview is the reply of this command. */
+const FILTERS = new Map([["MBbloom--", "BF.INFO"], ["MBbloomCF", "CF.INFO"]]);
+
 /**
  * Runs commands about keys, with bulk strings as bytes. If the user may run CLIENT NO-TOUCH, looking at a key does not count as using it.
  * @param {string} node @param {number} database @param {Command[]} commands @param {{max_bytes?: number}} limits
@@ -56,6 +59,17 @@ async function read(node, database, key) {
         return reply;
     };
     const name = String(await ask(["TYPE", key])), type = TYPES.get(name);
+    const info = FILTERS.get(name), sizeOf = async () => Number(await ask(["MEMORY", "USAGE", key]).catch(() => 0));
+    if (info !== undefined)
+        return {note: "A filter cannot list its items, so its properties are shown.",
+            lines: [...mapOf(await ask([info, key]))].map(([property, value]) => `${property}: ${value ?? "none"}`)};
+    if (name === "ReJSON-RL") {
+        if (await sizeOf() > REPLY_BYTES)
+            return {note: "The document is too large for a preview.", lines: []};
+        const json = /** @type {Uint8Array} */ (await ask(["JSON.GET", key]));
+        return {note: `A JSON document: ${count(Math.min(json.length, STRING_BYTES))} of ${count(json.length)} bytes are shown.`,
+            lines: [printable(json, STRING_BYTES)]};
+    }
     if (type === undefined)
         return {note: name === "none" ? "The key no longer exists." : `There is no preview for the type ${name}.`, lines: []};
     const length = Number(await ask([type.length, key]));
@@ -63,7 +77,7 @@ async function read(node, database, key) {
         return {note: `A string: ${count(Math.min(length, STRING_BYTES))} of ${count(length)} bytes are shown.`,
             lines: type.lines(await ask(type.read(key, 1)))};
     // The node builds the whole reply before the server can refuse it, so fewer elements are asked for if they are large.
-    const size = await ask(["MEMORY", "USAGE", key]).catch(() => 0), average = Number(size) / Math.max(1, length);
+    const average = await sizeOf() / Math.max(1, length);
     const wanted = Math.min(ELEMENTS, Math.floor(REPLY_BYTES / 2 / Math.max(1, average)));
     if (wanted === 0)
         return {note: `The elements are too large for a preview: ${bytes(average)} on average.`, lines: []};
