@@ -22,6 +22,15 @@ def finished_page(browser: Browser) -> Page:
     return browser.wait("a page of keys", lambda page: page["search-state"].endswith("finished."))
 
 
+def has_sample(browser: Browser, page: Page) -> bool:
+    """On a busy machine the sample can exceed the console's time limit. A user then presses the button again, and so does this."""
+    if any("Size" in r for r in page["largest"]):
+        return True
+    if page["largest-missing"]:
+        browser.do("press", "Sample again")
+    return False
+
+
 def preview(browser: Browser, key: str, photograph: str = "") -> tuple[str, list[str]]:
     browser.do("press", key)
     page = browser.wait("the preview", lambda page: page["preview-key"] == key and not page["preview-note"].startswith("Reading"))
@@ -97,7 +106,7 @@ def _() -> None:
             true(f"Number of items inserted: {items}" in preview(browser, key)[1], key)
 
         equal(len(search(browser, "odd *")["found"]), 6)
-        page = browser.wait("the sample of large keys", lambda page: any("Size" in r for r in page["largest"]))
+        page = browser.wait("the sample of large keys", lambda page: has_sample(browser, page))
         true("n" * 300 not in page["everything"], "a long name is cut off everywhere")
         browser.photograph("keys")
         equal(preview(browser, "odd " + MARKUP, "preview")[1], ["<b>field</b>: </li><script>alert(1)</script>"])

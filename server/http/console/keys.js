@@ -65,6 +65,7 @@ export function showSlow(cluster) {
 /** @param {Cluster} cluster */
 export function showLargest(cluster) {
     const masters = cluster.masters(), each = Math.ceil(SAMPLE / Math.max(1, masters.length));
+    byId("largest-missing").textContent = "";
     return gather("largest", masters, async (n) => {
         const names = await runPermitted(n.id, Array.from({length: each}, () => ["RANDOMKEY"]), {binary: true});
         const keys = await lookUp(n, names, (name) => [["MEMORY", "USAGE", name], ["TYPE", name]]);
