@@ -237,6 +237,17 @@ static int by_rank(const void *a, const void *b)
     return (x->rank < y->rank) - (x->rank > y->rank);
 }
 
+static size_t count_oldest(const struct sample *v)
+{
+    size_t count = 0;
+
+    if (v->policy != SET_ALLKEYS_LRU && v->policy != SET_VOLATILE_LRU)
+        return 0;
+    while (count < v->count && v->list[count].rank >> 32 == v->list[0].rank >> 32)
+        count++;
+    return count > 0 && v->list[0].rank >> 32 > 0 ? count : 0; /* keys of this very second are not old */
+}
+
 void sample_take(struct sample *v, enum set_policy policy, size_t enough)
 {
     v->count = 0;
@@ -255,6 +266,7 @@ void sample_take(struct sample *v, enum set_policy policy, size_t enough)
     }
     if (v->count > 0)
         qsort(v->list, v->count, sizeof *v->list, by_rank);
+    v->oldest = count_oldest(v);
 }
 
 void sample_rest(struct sample *v)

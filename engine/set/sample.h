@@ -27,6 +27,7 @@ struct sample { /* All zero but for set and rng at first. */
     struct rng *rng;
     struct candidate *list; /* by rank, the highest first */
     size_t count;
+    size_t oldest; /* under an LRU policy: the first so many were last used in the same, earliest second; else 0 */
 
     /* Private */
     size_t capacity;
