@@ -33,6 +33,16 @@ def _() -> None:
             equal(dump.dump(c), before)
 
 
+@test("inspect knows every type of the engine, also those that need a module in Redis")
+def _() -> None:
+    kinds = samples.SAMPLES | samples.MODULE_SAMPLES
+    equal(sorted(kinds), samples.types())
+    with Server() as server, server.connect() as c:
+        c.pipeline([words for kind, each in kinds.items() for words in next(iter(each.values()))(kind)])
+        equal(c.must("DBSIZE"), len(kinds))
+        equal(found(tool("inspect", "-p", server.port, status=0), "key"), [])
+
+
 @test("inspect lists the keys, commands and directives of a running Redis that Cairn does not support")
 def _() -> None:
     with redis8(requirepass="a secret", io_threads=2, databases=20000) as server, server.connect() as c:

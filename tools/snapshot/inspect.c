@@ -42,7 +42,10 @@ static const char *next_line(const char *text, const char *prefix)
 
 static bool is_supported_type(const char *type)
 {
-    static const char *const types[] = {"none", "string", "list", "set", "zset", "hash", "stream"}; /* none: deleted since the SCAN */
+    static const char *const types[] = {
+        "none", /* deleted since the SCAN */
+        "string", "list", "set", "zset", "hash", "stream", "ReJSON-RL", "MBbloom--", "MBbloomCF",
+    };
 
     for (size_t i = 0; i < sizeof types / sizeof *types; i++)
         if (strcmp(type, types[i]) == 0)
