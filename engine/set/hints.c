@@ -88,6 +88,14 @@ static void row_to_seek(struct buf *out, const struct slot *slot, slot_t number)
     row_expiry(out, number, slot->hint_ms, resumes ? slice_of(h->bytes + h->end, h->size - h->end) : (struct slice){0});
 }
 
+/* The objects' budget falls while memory is short. Hints keep their part, because without them each key costs a seek. */
+static uint64_t planned_bytes(struct set *s)
+{
+    uint64_t budget = atomic_load(&s->budget_bytes), planned = 2 * (uint64_t)atomic_load(&s->key_index.bytes_max);
+
+    return budget > planned ? budget : planned;
+}
+
 enum err hints_begin(struct set *s, struct space *space, slot_t number, msec_t now_ms)
 {
     struct slot *slot = &space->slots[number];
@@ -104,7 +112,7 @@ enum err hints_begin(struct set *s, struct space *space, slot_t number, msec_t n
     hints_forget(s, slot);
     cursor_seek(c, buf_slice(&bytes));
     buf_clear(&bytes);
-    e = list_read(c, now_ms, atomic_load(&s->budget_bytes) / BUDGET_PART / SLOTS, &bytes, &about);
+    e = list_read(c, now_ms, planned_bytes(s) / BUDGET_PART / SLOTS, &bytes, &about);
     if (e == OK)
         list_keep(s, space, number, buf_slice(&bytes), &about);
     cursor_close(c);

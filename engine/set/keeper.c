@@ -23,6 +23,9 @@ enum {
     TTL_SLOTS = 32,        /* looked at in a cycle */
     TTL_CELLS_MAX = 256,
     TTL_SAMPLES = 20,
+    BACKLOG_MS = 1000,
+    BACKLOG_DELAY_US_MIN = 25,
+    BACKLOG_DELAY_US_MAX = 800,
 };
 
 /* ---- The average time to live ---- */
@@ -68,11 +71,39 @@ static void ttl_cycle(struct set *s)
     }
 }
 
+/* ---- Keys that come faster than they expire ---- */
+
+struct backlog {
+    msec_t since_ms;
+    uint64_t expires; /* keys with an expiry, then */
+    bool caught_up;   /* at some time since then */
+    unsigned delay_us;
+};
+
+/* Writers are slowed down while expiry stays behind and the keys with an expiry still get more. A mass expiry alone delays nobody. */
+static void backlog_look(struct set *s, struct backlog *b, bool caught_up)
+{
+    struct backlog next = {.since_ms = clock_steady_ms()};
+    struct space *space;
+
+    b->caught_up |= caught_up;
+    if (next.since_ms - b->since_ms < BACKLOG_MS)
+        return;
+    for (unsigned turn = 0, db; (space = set_space_next(s, &turn, &db)) != NULL;)
+        next.expires += atomic_load(&space->expires);
+    if (!b->caught_up && b->since_ms != 0 && next.expires > b->expires)
+        next.delay_us = b->delay_us == 0 ? BACKLOG_DELAY_US_MIN : b->delay_us < BACKLOG_DELAY_US_MAX ? 2 * b->delay_us : b->delay_us;
+    else if (!b->caught_up && b->delay_us > BACKLOG_DELAY_US_MIN)
+        next.delay_us = b->delay_us / 2;
+    *b = next;
+}
+
 void *keeper_run(void *set)
 {
     struct set *s = set;
     struct reaper reaper = {0};
     struct expiry expiry = {0};
+    struct backlog backlog = {0};
     struct quiet quiet = {0};
     int64_t expire_us = EXPIRE_US;
     bool idle = false;
@@ -84,8 +115,11 @@ void *keeper_run(void *set)
         if (atomic_load(&s->expire_enabled) && !atomic_load(&s->following) &&
             atomic_load(&s->expire_hold_ms) <= clock_steady_ms())
             expire_us = expiry_cycle(s, &expiry, clock_us(CLOCK_MONOTONIC) + expire_us) ? EXPIRE_US : EXPIRE_BEHIND_US;
+        else
+            expire_us = EXPIRE_US;
+        backlog_look(s, &backlog, expire_us == EXPIRE_US);
         if (cycle % TTL_CYCLES == 0 || (idle && atomic_load(&s->delay_us) != 0)) {
-            pressure_measure(s);
+            pressure_measure(s, backlog.delay_us);
             ttl_cycle(s);
         }
         if (atomic_exchange(&s->garbage_wanted, false))

@@ -21,7 +21,7 @@ enum {
     STALL_MS_MAX = 200,
 };
 
-void pressure_measure(struct set *s)
+void pressure_measure(struct set *s, unsigned least_us)
 {
     unsigned behind = store_behind(s->store), delay = 0;
 
@@ -30,6 +30,8 @@ void pressure_measure(struct set *s)
             delay *= 2;
     if (delay > DELAY_US_MAX)
         delay = DELAY_US_MAX;
+    if (delay < least_us) /* expiry is behind (keeper.c) */
+        delay = least_us;
     if (delay != atomic_load_explicit(&s->delay_us, memory_order_relaxed))
         atomic_store(&s->delay_us, delay);
 }

@@ -687,8 +687,8 @@ void txn_count(struct txn *t, struct space *space, slot_t number, int keys, int 
 enum err set_drain_most(struct set *s);
 
 /* pressure.c */
-void pressure_measure(struct set *s); /* now and then: how long writers wait */
-void pressure_wait(struct txn *t);    /* behind a change, with no slot locked */
+void pressure_measure(struct set *s, unsigned least_us); /* now and then: how long writers wait */
+void pressure_wait(struct txn *t);                       /* behind a change, with no slot locked */
 
 /* preload.c, with the slot of the selected database locked */
 enum err preload_key(struct txn *t, slot_t number, struct slice key, enum store_tier tier, struct obj **out, struct txn_preloaded *done);
