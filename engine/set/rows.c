@@ -275,6 +275,11 @@ enum err txn_format(struct txn *t, enum obj_type type)
     return txn_raise_format(t, obj_rows(type) == OBJ_ROWS_ORDERED ? STORE_FORMAT_ORDERED : type == OBJ_HASH_TIMED ? STORE_FORMAT_TIMED : 1);
 }
 
+enum err txn_format_counted(struct txn *t)
+{
+    return txn_raise_format(t, STORE_FORMAT_COUNTED);
+}
+
 enum err txn_make_big(struct txn *t, struct obj *o)
 {
     struct obj_big big = {.id = set_new_id(t->set), .first = OBJ_BIG_FIRST};

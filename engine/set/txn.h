@@ -101,6 +101,7 @@ bool txn_is_replay(const struct txn *t);
 
 /* Before the first object of a type that a later format of the store brought. ERR_COLD as look-ups say it. */
 enum err txn_format(struct txn *t, enum obj_type type) WARN_UNUSED;
+enum err txn_format_counted(struct txn *t) WARN_UNUSED; /* the same for a layout that format 5 brought */
 
 /* PACKED (or PLAIN) to BIG: the object gets an id and no elements; first take out what the value held. */
 enum err txn_make_big(struct txn *t, struct obj *o) WARN_UNUSED;

@@ -38,7 +38,7 @@ room(engine_type
         stream_node.c
         stream_pending.c
         stream_refs.c
-        stream_trim.c
+        stream_span.c stream_trim.c
         stream_type.c
         string.c
         string_big.c

@@ -6,6 +6,7 @@
 #include "base/check.h"
 #include "engine/type/packed.h"
 #include "engine/type/stream_priv.h"
+#include "engine/type/stream_span.h"
 
 static size_t head_at(const struct obj *o)
 {
@@ -70,6 +71,7 @@ void stream_append(struct txn *t, struct obj *o, struct stream_id id, struct sli
         head.first = id;
     stream_weigh(o, STREAM_ENTRY_NAME + run.size, 0);
     stream_head_set(t, o, &head);
+    stream_span_append(t, o, id, STREAM_ENTRY_NAME + run.size);
 }
 
 enum err stream_get(struct txn *t, struct obj *o, struct stream_id id, struct slice *run)
@@ -106,6 +108,7 @@ enum err stream_delete(struct txn *t, struct obj *o, const struct stream_id *ids
         if (e == ERR_NOT_FOUND)
             continue;
         TRY(e);
+        TRY(stream_span_remove(t, o, ids[i], STREAM_ENTRY_NAME + run.size));
         stream_weigh(o, 0, STREAM_ENTRY_NAME + run.size);
         stream_entry_remove(t, o, ids[i], &head);
         if (stream_id_compare(ids[i], head.deleted) > 0)

@@ -14,11 +14,13 @@
  *   03 | 01 | size u32 | producer | 01 | message    the entry that the message became: struct stream_id
  *   03 | 01 | size u32 | producer | 02 | id | message    (empty) the producer's records by time
  *   03 | 02 | id | size u32 | producer | message    (empty) all records by time
+ *   04 | generation u32 | id                        the span that ends with this id: struct stream_span (stream_span.h)
  *
  * An id is its milliseconds and its sequence number, 8 bytes each. Numbers in names are big endian, those in values little endian.
  * So entries come first, in order; then group by group its row, what is pending, its consumers with what is pending of each.
  * Builds that do not know the rows of 03 pass over them.
- * On disk: never change. The record of the key has struct stream_head behind struct obj_big.
+ * On disk: never change. The record of the key has struct stream_head behind struct obj_big, and from format 5 on perhaps struct
+ * stream_open_span behind that.
  */
 #ifndef CAIRN_ENGINE_TYPE_STREAM_ROW_H
 #define CAIRN_ENGINE_TYPE_STREAM_ROW_H
@@ -32,6 +34,7 @@ enum { /* first byte of a name */
     STREAM_ROW_GROUP = 1,
     STREAM_ROW_GROUP_NAME = 2,
     STREAM_ROW_IDMP = 3,
+    STREAM_ROW_SPAN = 4,
 };
 
 enum { /* what a group's row is: its sixth byte */
@@ -50,6 +53,16 @@ struct stream_head {
     struct stream_id deleted; /* the highest that XDEL removed */
     uint64_t added;           /* entries in all its life, as XADD and XSETID say */
     uint32_t groups, next_group;
+};
+
+struct stream_span {
+    struct stream_id first, last; /* both included; they need not be IDs of entries */
+    uint64_t entries, bytes;
+};
+
+struct stream_open_span {
+    struct stream_span span; /* `last` is the ID that was appended last */
+    uint64_t generation;
 };
 
 struct stream_group_row {

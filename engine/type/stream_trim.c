@@ -1,8 +1,8 @@
 /*
  * stream_trim.c - the oldest entries of a stream go.
  *
- * (1) Where little stays of much, the stream is built anew from that, and the old rows are the reaper's: the time of a trim follows
- *     what goes or what stays, whichever is less. Where very many go and many stay, the fewer are counted, and the rows go as one range.
+ * (1) Where little stays of much, the stream is built anew from that, and the old rows are the reaper's. Where very many go and many stay,
+ *     the rows go as one range, which is measured by the stream's spans (stream_span.h), or without them by a walk over the smaller part.
  * (2) Where groups are asked, each entry costs a look-up for each of them.
  * (3) Redis lets go of whole nodes if it may (~). stream_node.c finds where they would end.
  */
@@ -13,6 +13,7 @@
 #include "engine/type/stream_node.h"
 #include "engine/type/stream_priv.h"
 #include "engine/type/stream_refs.h"
+#include "engine/type/stream_span.h"
 
 enum {
     TRIM_PIECE = 256,
@@ -65,7 +66,7 @@ enum err stream_trim_warm(struct txn *t, struct obj *o, const struct stream_trim
 }
 
 /* Entries below the least id; `most` if there are more. Counted from both ends at once: the nearer one tells. */
-static enum err count_below(struct txn *t, struct obj *o, struct stream_id id_min, uint64_t most, uint64_t *count)
+static enum err count_walking(struct txn *t, struct obj *o, struct stream_id id_min, uint64_t most, uint64_t *count)
 {
     struct stream_walk up, down;
     uint64_t above = 0;
@@ -90,6 +91,20 @@ static enum err count_below(struct txn *t, struct obj *o, struct stream_id id_mi
     return e == ERR_NOT_FOUND ? OK : e;
 }
 
+static enum err count_below(struct txn *t, struct obj *o, struct stream_id id_min, uint64_t most, uint64_t *count)
+{
+    struct stream_prefix below;
+    enum err e;
+
+    TRY(count_walking(t, o, id_min, most < STREAM_SPAN_ENTRIES ? most : STREAM_SPAN_ENTRIES, count));
+    if (*count < STREAM_SPAN_ENTRIES)
+        return OK;
+    e = stream_spans_measure(t, o, id_min, most, &below);
+    if (e == OK)
+        *count = below.entries;
+    return e == ERR_NOT_FOUND ? count_walking(t, o, id_min, most, count) : e;
+}
+
 /* ---- Anew, from what stays ---- */
 
 struct rest {
@@ -105,6 +120,8 @@ static enum err rest_read(struct txn *t, struct obj *o, const struct stream_name
 
     TRY(txn_ordered(t, o, stream_name_slice(from), false, &c));
     while ((e = txn_cursor_next(&c)) == OK && most > 0 && r->rows.size < ANEW_BYTES_MAX) {
+        if (c.name.data[0] == STREAM_ROW_SPAN) /* the new stream begins without spans */
+            continue;
         packed_write(&r->rows, c.name);
         packed_write(&r->rows, c.value);
         if (c.name.data[0] == STREAM_ROW_ENTRY)
@@ -159,7 +176,7 @@ static enum err remove_first_anew(struct txn *t, struct obj *o, uint64_t gone)
     struct rest r = {0};
     enum err e;
 
-    if (gone < ANEW_LEAST || stays > gone / ANEW_TIMES)
+    if (gone < ANEW_LEAST || stays > gone / ANEW_TIMES || stays > RANGE_LEAST / ANEW_TIMES)
         return ERR_NOT_FOUND;
     TRY(rest_begin(t, o, stays, &head.first));
     from = stream_entry_name(head.first);
@@ -187,24 +204,42 @@ static enum err measure_end(struct txn *t, struct obj *o, bool newest, uint64_t 
     return e == ERR_NOT_FOUND ? err_set(ERR_CORRUPT, "a stream has fewer entries than it counts") : e;
 }
 
+/* The first `gone` entries, by a walk over them or over the others. */
+static enum err measure_walking(struct txn *t, struct obj *o, uint64_t gone, struct stream_prefix *p)
+{
+    uint64_t stays = obj_count(o) - gone;
+    bool by_rest = stays < gone;
+
+    TRY(measure_end(t, o, by_rest, by_rest ? stays : gone, &p->bytes, &p->end));
+    if (stays == 0)
+        p->end = stream_head_get(o).last;
+    if (stays == 0 || !by_rest)
+        (void)stream_id_next(&p->end);
+    if (by_rest)
+        p->bytes = obj_big_get(o).spare - p->bytes;
+    p->entries = gone;
+    return OK;
+}
+
 static enum err remove_first_range(struct txn *t, struct obj *o, uint64_t gone)
 {
     struct stream_head head = stream_head_get(o);
     struct stream_name from = stream_entry_name(head.first), to;
-    uint64_t stays = obj_count(o) - gone, bytes;
-    bool by_rest = stays < gone;
+    uint64_t stays = obj_count(o) - gone;
+    struct stream_prefix p = {0};
+    enum err e;
 
     if (!txn_may_wait(t))
         return ERR_COLD;
-    TRY(measure_end(t, o, by_rest, by_rest ? stays : gone, &bytes, &head.first));
-    if (stays == 0)
-        head.first = head.last;
-    if (stays == 0 || !by_rest)
-        (void)stream_id_next(&head.first);
+    e = stays > 0 ? stream_spans_measure(t, o, STREAM_ID_MAX, gone, &p) : ERR_NOT_FOUND;
+    TRY(e == ERR_NOT_FOUND ? measure_walking(t, o, gone, &p) : e);
+    if (p.entries != gone)
+        return err_set(ERR_CORRUPT, "a stream has fewer entries than it counts");
+    head.first = p.end;
     to = stays > 0 ? stream_entry_name(head.first) : (struct stream_name){.bytes = {STREAM_ROW_GROUP}, .size = 1};
     txn_ordered_drop(t, o, stream_name_slice(&from), stream_name_slice(&to));
     obj_count_set(o, stays);
-    stream_weigh(o, 0, by_rest ? obj_big_get(o).spare - bytes : bytes);
+    stream_weigh(o, 0, p.bytes);
     stream_head_set(t, o, &head);
     return OK;
 }
@@ -283,6 +318,7 @@ static enum err remove_piece(struct txn *t, struct obj *o, const struct stream_t
             TRY(stream_refs_remove(t, o, refs, p->ids[i]));
         if (needed)
             continue;
+        TRY(stream_span_remove(t, o, p->ids[i], p->bytes[i]));
         head = stream_head_get(o);
         stream_entry_remove(t, o, p->ids[i], &head);
         if (trim->refs == STREAM_REFS_DELETE) { /* so has all before it */
@@ -331,7 +367,7 @@ static enum err remove_oldest(struct txn *t, struct obj *o, uint64_t n)
         e = n >= RANGE_LEAST ? remove_first_range(t, o, n) : remove_first(t, o, n);
     if (e == OK && obj_count(o) == 0)
         stream_nodes_note(o, 0);
-    return e;
+    return e == OK ? stream_spans_trimmed(t, o, n) : e;
 }
 
 /* The whole nodes among the first `most` entries go. */
