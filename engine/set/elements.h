@@ -75,7 +75,7 @@ struct elements {
     bool flying;              /* changes are with the writer, not settled */
     uint8_t rows;             /* enum elements_rows */
     uint8_t crowding;         /* of the rows in the store, for random draws (draw.h) */
-    uint64_t rank_cost;       /* of the ranks that the store was asked for, in rows read */
+    uint64_t rank_cost;       /* of the ranks and ranges that the store was asked for, in rows read */
     uint64_t draw_cost;       /* of those draws, in rows read */
     uint32_t generation, landed;
     struct element **changes;

@@ -14,7 +14,7 @@
 enum {
     SMALL = 4096,       /* a larger set keeps no client waiting while its order is made */
     FETCH_MAX = 32768,  /* elements that are kept because somebody has read all of them */
-    RANKED_MAX = 1 << 18, /* members that are fetched because their ranks are asked for often */
+    RANKED_MAX = 1 << 18, /* members that are fetched because they are often read in order */
     QUERY_ROWS = 256,   /* a query of the counts on disk takes as long as fetching so many members */
     NEAR_END = 32,      /* such a rank is reached sooner by a walk */
     MEMBER_BYTES = 128, /* about, in memory */
@@ -114,8 +114,11 @@ enum err order_walk(struct txn *t, struct obj *o, double score, struct slice mem
 {
     struct order *order = NULL;
     struct order_place place, over;
+    enum err e = order_of(t, o, obj_elements(o) != NULL && obj_elements(o)->rank_cost >= obj_count(o), &order);
 
-    TRY(order_of(t, o, false, &order));
+    if (e == ERR_NOT_FOUND && o->type == OBJ_ZSET) /* a walk in the store also passes over the rows that were removed */
+        elements_of(o)->rank_cost += QUERY_ROWS;
+    TRY(e);
     place = over = order_find(order, score, member);
     if (reverse && member.size != SIZE_MAX) { /* backwards from the member itself, if it is there */
         const struct order_entry *entry = order_next(order, &over, false);

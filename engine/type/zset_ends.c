@@ -113,30 +113,30 @@ void zset_ends_known(struct obj *o, bool reverse, double score, struct slice mem
     ends_write(o, &e);
 }
 
-/* Looks up the first pair from either side; what cannot be read now stays as it was. */
+static enum err end_look_up(struct txn *t, struct obj *o, bool reverse)
+{
+    struct zset_walk w;
+    enum err e;
+
+    TRY(zset_walk_first(t, o, reverse, &w));
+    if ((e = zset_walk_next(&w)) == OK)
+        zset_ends_known(o, reverse, w.score, w.member);
+    zset_walk_end(&w);
+    return e;
+}
+
+/* If an end cannot be read now, usually because this thread must not wait for the disk, the next walk tries again. */
 void zset_ends_renew(struct txn *t, struct obj *o)
 {
     struct obj_big big = obj_big_get(o);
-    struct ends e;
+    uint64_t removals = big.spare;
 
-    if (__builtin_expect(big.spare < ZSET_ENDS_REMOVALS, 1))
+    if (__builtin_expect(removals < ZSET_ENDS_REMOVALS, 1))
         return;
     big.spare = 0; /* first: looking up is a walk from an end, which asks for this */
     obj_big_set(o, &big);
-
-    for (int i = 0; i < 2; i++) {
-        struct zset_walk w;
-        enum err result;
-
-        if (zset_walk_first(t, o, i == 1, &w) != OK)
-            return;
-        if ((result = zset_walk_next(&w)) == OK)
-            ends_set(&e, i, w.score, w.member);
-        zset_walk_end(&w);
-        if (result != OK)
-            return;
-    }
-    ends_write(o, &e);
+    if (end_look_up(t, o, false) != OK || end_look_up(t, o, true) != OK)
+        zset_ends_removed(o, removals);
 }
 
 void zset_ends_removed(struct obj *o, uint64_t count)

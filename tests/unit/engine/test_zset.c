@@ -1,6 +1,7 @@
 /*
  * test_zset.c - sorted sets: ranges by bytes, error texts, encodings, what is logged, set algebra, pops.
  */
+#include "engine/store/files_rocksdb.h"
 #include "tests/unit/engine/runner.h"
 #include "tests/unit/suite.h"
 
@@ -253,6 +254,46 @@ static enum obj_form form(uint64_t *id)
     return form;
 }
 
+/* A queue on disk whose first 2000 jobs have been served. */
+static void serve_queue(void)
+{
+    for (int i = 0; i < 8000; i++)
+        runf("ZADD z %d job%d", i, i);
+    harness_cool(h);
+    for (int i = 0; i < 2000; i++)
+        runf("ZREM z job%d", i);
+    harness_cool(h);
+}
+
+START_TEST(zset__a_queue_passes_its_removed_rows_once_although_the_first_try_met_the_disk)
+{
+    unsigned colds = run_colds();
+    uint64_t passed;
+
+    serve_queue();
+    IS(":6000", "ZCARD z");
+    h->may_wait = false;
+    IS("*1 $7 job2000", "ZRANGEBYSCORE z -inf 5000 LIMIT 0 1");
+    ck_assert_uint_gt(run_colds(), colds);
+    passed = files_rocksdb_deleted_passed();
+    IS("*1 $7 job2000", "ZRANGEBYSCORE z -inf 5000 LIMIT 0 1");
+    ck_assert_uint_eq(files_rocksdb_deleted_passed(), passed);
+}
+END_TEST
+
+START_TEST(zset__a_small_queue_that_is_read_often_comes_into_memory)
+{
+    struct obj *o = NULL;
+
+    serve_queue();
+    for (int i = 0; i < 30; i++)
+        IS("*1 $7 job2000", "ZRANGEBYSCORE z -inf 5000 LIMIT 0 1");
+    ck_assert_int_eq(txn_read(harness_begin(h, "z", NULL), slice_str("z"), OBJ_ZSET, &o), OK);
+    ck_assert(txn_in_memory(o));
+    harness_end(h);
+}
+END_TEST
+
 START_TEST(zset__a_big_one_whose_scores_changed_often_is_written_anew_and_stays_the_same)
 {
     uint64_t before, after;
@@ -367,6 +408,8 @@ int main(void)
     tcase_add_test(c, zset__a_large_stored_result_is_logged_in_pieces_and_rebuilt_elsewhere);
     tcase_add_test(c, zset__union_of_infinities_and_weight_zero_gives_zero);
     tcase_add_test(c, zset__taking_from_either_end_of_a_big_one_gives_the_order_and_then_nothing);
+    tcase_add_test(c, zset__a_queue_passes_its_removed_rows_once_although_the_first_try_met_the_disk);
+    tcase_add_test(c, zset__a_small_queue_that_is_read_often_comes_into_memory);
     tcase_add_test(c, zset__a_big_one_whose_scores_changed_often_is_written_anew_and_stays_the_same);
     tcase_add_test(c, zset__a_big_one_that_has_shrunk_is_packed_again_and_keeps_its_expiry_and_encoding);
     tcase_add_test(c, zset__replies_have_the_shapes_of_either_protocol);
