@@ -74,6 +74,27 @@ static void row_finding(void *context, slot_t slot, const char *text)
     found(c, "database %u slot %u: %s", c->current, slot, text);
 }
 
+/* Which family each database has. The row begins with the position of the last SWAPDB, and has a u16 for each database after its head. */
+static enum err order_read(struct checked *c, struct slice name, size_t head_bytes)
+{
+    struct store_value v = {0};
+    enum err e = store_meta_get(c->store, name, &v);
+
+    if (e == OK && (v.bytes.size < head_bytes || v.bytes.size % 2 != 0 || (v.bytes.size - head_bytes) / 2 > DATABASES_MAX))
+        e = err_set(ERR_CORRUPT, "the row of the databases' order has %zu bytes", v.bytes.size);
+    if (e == OK)
+        memcpy(&c->swapped_at, v.bytes.data, sizeof c->swapped_at);
+    for (size_t db = 0; e == OK && head_bytes + 2 * db < v.bytes.size; db++) {
+        uint16_t uid;
+
+        memcpy(&uid, v.bytes.data + head_bytes + 2 * db, sizeof uid);
+        if (uid < 2 * DATABASES_MAX) /* a full sync brings families of the upper half */
+            c->databases[db].uid = uid;
+    }
+    store_value_free(&v);
+    return e;
+}
+
 static enum err meta_read(struct checked *c)
 {
     struct store_value v = {0};
@@ -87,19 +108,9 @@ static enum err meta_read(struct checked *c)
     store_value_free(&v);
     for (unsigned db = 0; db < DATABASES_MAX; db++)
         c->databases[db].uid = db;
-    e = store_meta_get(c->store, SLICE_LITERAL("databases"), &v);
-    if (e == OK && (v.bytes.size < sizeof c->swapped_at || v.bytes.size % 2 != 0 || v.bytes.size / 2 > DATABASES_MAX))
-        return err_set(ERR_CORRUPT, "the row of the databases' order has %zu bytes", v.bytes.size);
-    if (e == OK) {
-        memcpy(&c->swapped_at, v.bytes.data, sizeof c->swapped_at);
-        for (unsigned db = 0; db < (v.bytes.size - sizeof c->swapped_at) / 2; db++) {
-            uint16_t uid;
-
-            memcpy(&uid, v.bytes.data + sizeof c->swapped_at + 2 * db, sizeof uid);
-            c->databases[db].uid = uid < DATABASES_MAX ? uid : db;
-        }
-    }
-    store_value_free(&v);
+    e = order_read(c, SLICE_LITERAL("order"), 2 * sizeof(lsn_t));
+    if (e == ERR_NOT_FOUND) /* the row of earlier versions */
+        e = order_read(c, SLICE_LITERAL("databases"), sizeof(lsn_t));
     return e == ERR_NOT_FOUND ? OK : e;
 }
 

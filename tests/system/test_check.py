@@ -5,6 +5,7 @@ import signal
 import subprocess
 
 from harness.random_commands import Commands
+from harness.replicas import follow, wait_caught_up
 from harness.runner import equal, skip, test, true
 from harness.server import SUBJECT, Server, subject_is_redis
 
@@ -54,6 +55,20 @@ def _():
             true("status:ok" in text and "id_limit:" in text and "replid:" in text, text)
             equal(keys_of(text), keys, "keys of the count rows and the log together")
             server.start()
+
+
+@test("cairn-check store: the right databases are checked after SWAPDB and after a full sync")
+def _():
+    need_tool()
+    with Server() as master, Server() as replica:
+        with master.connect() as c:
+            c.pipeline([("MSET", "a", 1, "b", 2), ("SELECT", 1), ("SET", "c", 3), ("SWAPDB", 0, 1)])
+        follow(replica, master)
+        wait_caught_up(replica, master)
+        for server in (replica, master):
+            server.stop()
+            status, text, errors = check(server.folder)
+            equal((status, errors, keys_of(text, 0), keys_of(text, 1)), (0, "", 1, 2))
 
 
 @test("cairn-check store: a log that does not go with the database is a disagreement")
