@@ -94,7 +94,8 @@ static void id_end(struct walk *w, const struct id_rows *i)
         w->out->miscounted++;
         w->found(w->context, (slot_t)i->slot, text);
     } else if (i->named && !i->garbage && i->ranked != 0 && i->ranked != i->count) {
-        (void)snprintf(text, sizeof text, "id %" PRIu64 ": the record counts %" PRIu64 ", the rank counts %" PRIu64, i->id, i->count, i->ranked);
+        (void)snprintf(text, sizeof text, "id %" PRIu64 ": the record counts %" PRIu64 ", the rank counts %" PRIu64, i->id, i->count,
+                       i->ranked);
         w->out->miscounted++;
         w->found(w->context, (slot_t)i->slot, text);
     }

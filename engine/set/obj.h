@@ -172,8 +172,8 @@ struct obj_big obj_big_get(const struct obj *o);
 void obj_big_set(struct obj *o, const struct obj_big *big);
 
 /*
- * A large hash that got its first expiring field late keeps its rows as they were (format 5). Its value then has a tag after struct obj_big,
- * and only fields that expire have a row by time (engine/type/hash_timed.h). Returns the tag; it is empty for other timed hashes.
+ * A large hash that got its first expiring field late keeps its rows as they were (format 5). Its value then has a tag after struct
+ * obj_big, and only fields that expire have a row by time (engine/type/hash_timed.h). Returns the tag, empty for other timed hashes.
  */
 static inline struct slice obj_timed_tag(struct slice value)
 {

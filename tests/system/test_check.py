@@ -36,7 +36,7 @@ def fill(server, seed):
 
 
 def keys_of(text, database=0):
-    line = next(l for l in text.splitlines() if l.startswith(f"database_{database}:"))
+    line = next(each for each in text.splitlines() if each.startswith(f"database_{database}:"))
     return int(dict(p.split("=") for p in line.split(":", 1)[1].split(","))["keys"])
 
 

@@ -25,12 +25,13 @@ def _() -> None:
     rng = random.Random(SEED)
     with Server(maxmemory="32mb") as server, peers.redis8() as reference:
         same_replies(server, reference, list(fill_commands("stream", "s", 0, 30000)))
-        same_replies(server, reference, [("XDEL", "s", *(f"{i}-0" for i in range(24001, 30001))), ("XSETID", "s", "30000-0", "MAXDELETEDID", "1-0"),
-                                         ("XSETID", "s", "24000-0")])
+        same_replies(server, reference, [("XDEL", "s", *(f"{i}-0" for i in range(24001, 30001))),
+                                         ("XSETID", "s", "30000-0", "MAXDELETEDID", "1-0"), ("XSETID", "s", "24000-0")])
         same_replies(server, reference, list(fill_commands("stream", "s", 24000, 236000)))
         same_replies(server, reference, [("XDEL", "s", *(f"{rng.randrange(1, 260001)}-0" for _ in range(2000))),
                                          ("XDEL", "s", *(f"{i}-0" for i in range(60000, 70000)))])
-        same_replies(server, reference, [("XTRIM", "s", "MINID", rng.randrange(26000, 30000)), ("XTRIM", "s", "MAXLEN", rng.randrange(110000, 115000))])
+        same_replies(server, reference, [("XTRIM", "s", "MINID", rng.randrange(26000, 30000)),
+                                         ("XTRIM", "s", "MAXLEN", rng.randrange(110000, 115000))])
         server.kill()
         check_folder(server)
         server.start()
