@@ -24,7 +24,7 @@ enum {
     TTL_CELLS_MAX = 256,
     TTL_SAMPLES = 20,
     BACKLOG_MS = 1000,
-    BACKLOG_DELAY_US_MIN = 25,
+    BACKLOG_DELAY_US_MIN = 50,
     BACKLOG_DELAY_US_MAX = 800,
 };
 
@@ -93,8 +93,8 @@ static void backlog_look(struct set *s, struct backlog *b, bool caught_up)
         next.expires += atomic_load(&space->expires);
     if (!b->caught_up && b->since_ms != 0 && next.expires > b->expires)
         next.delay_us = b->delay_us == 0 ? BACKLOG_DELAY_US_MIN : b->delay_us < BACKLOG_DELAY_US_MAX ? 2 * b->delay_us : b->delay_us;
-    else if (!b->caught_up && b->delay_us > BACKLOG_DELAY_US_MIN)
-        next.delay_us = b->delay_us / 2;
+    else if (!b->caught_up) /* a small delay stays until the backlog is gone */
+        next.delay_us = b->delay_us > 2 * BACKLOG_DELAY_US_MIN ? b->delay_us / 2 : b->delay_us;
     *b = next;
 }
 
