@@ -3,6 +3,7 @@
  *
  *   goto name, ::name::        an assignment that bytecode.c replaces with a jump
  *   0b101, 0x1.8p3             the same number in decimal
+ *   5LL, 5ULL, 2i              the ordinary number, or a call of error() if there is none, so that a stored library still loads
  *   names with bytes >= 0x80   an ASCII name that bytecode.c changes back
  *   [[ a [[ b ]]               brackets of a higher level
  *   a byte order mark, a first line that begins with #      nothing
@@ -16,6 +17,7 @@
 #include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
+#include <strings.h>
 
 #include "base/check.h"
 #include "base/hash.h"
@@ -216,6 +218,19 @@ static bool translate_name(struct translator *t)
     return !lexer_is_any(l, " do then else repeat ") || open_block(t, false);
 }
 
+static bool translate_suffixed(struct translator *t, double value, const char *suffix)
+{
+    bool is_integer = strcasecmp(suffix, "LL") == 0 || strcasecmp(suffix, "ULL") == 0;
+
+    if (is_integer && value < 0x1p53)
+        buf_append_format(replace(t, t->lexer.token.data), " %.17g ", value);
+    else if (is_integer || strcasecmp(suffix, "i") == 0)
+        buf_append_str(replace(t, t->lexer.token.data), " error('integers from 2^53 on and imaginary numbers are not supported') ");
+    else
+        return false;
+    return true;
+}
+
 /* A malformed number ends the translation, because Lua 5.1 might read it as several tokens. */
 static bool translate_number(struct translator *t)
 {
@@ -230,7 +245,7 @@ static bool translate_number(struct translator *t)
     is_binary = text[0] == '0' && tolower(text[1]) == 'b' && isdigit((unsigned char)text[2]);
     value = is_binary ? (double)strtoull(text + 2, &end, 2) : strtod(text, &end);
     if (*end != '\0')
-        return false;
+        return translate_suffixed(t, value, end);
     if (is_binary || (tolower(text[1]) == 'x' && strpbrk(text, ".pP") != NULL))
         buf_append_format(replace(t, token.data), value > 0x1.fffffffffffffp1023 ? " 1e999 " : " %.17g ", value);
     return true;

@@ -16,6 +16,7 @@ HERE = os.path.dirname(os.path.abspath(__file__))
 OF_LUAJIT = [
     ("local t = {} for i = 1, 5 do if i % 2 == 0 then goto continue end local x = i * 10 t[#t + 1] = x ::continue:: end return t",
      [10, 30, 50]),
+    ("local function unused() return 0xffffffffffffffffULL, 2i end return tonumber(5LL * 0x10ull)", 80),
     ("local n = 0 ::again:: n = n + 1 if n < 5 then goto again end return n", 5),
     ("for i = 1, 9 do for k in pairs({1, 2}) do if i * k == 6 then goto out end end end do return 'no' end ::out:: return 'out'", b"out"),
     ("local t, i = {}, 0 ::top:: local x = i t[#t + 1] = function() return x end i = i + 1 if i < 3 then goto top end "
