@@ -39,8 +39,8 @@ def load(server):
     """Something of everything that the dashboards show."""
     with server.connect() as c:
         for i in range(200):
+            c.command("GET", f"k{i}")            # before the SET, which does not read a cold key
             c.command("SET", f"k{i}", "x" * 100, "EX", 1000)
-            c.command("GET", f"k{i}")
             if i == 100:
                 c.must("DEBUG", "LOADAOF")       # what is read now comes from the database
         c.command("NOSUCHCOMMAND")
