@@ -129,8 +129,8 @@ struct elements *elements_of(struct obj *o)
 }
 
 /*
- * After this the elements of o may have left the memory, and o may have another id. The walks of a stream go on across its changes and could
- * not follow that, so streams say themselves when it may happen (txn_write_early).
+ * After this the elements of o may have left the memory, and o may have another id. The walks of a stream go on across its changes
+ * and could not follow that, so streams say themselves when it may happen (txn_write_early).
  */
 static void element_changed(struct txn *t, struct obj *o, size_t bytes)
 {

@@ -1,8 +1,8 @@
 /*
  * tally.h - combines the scores of equal members: what unions and differences of sets and sorted sets are made of.
  *
- * It is a hash table while that fits into txn_work_bytes. From then on members are listed as they come, and combined after an external sort.
- * Either way the scores of a member are combined in the order in which they were added.
+ * It is a hash table while that fits into txn_work_bytes. From then on members are listed as they come, and combined after an external
+ * sort. Either way the scores of a member are combined in the order in which they were added.
  */
 #ifndef CAIRN_ENGINE_TYPE_TALLY_H
 #define CAIRN_ENGINE_TYPE_TALLY_H

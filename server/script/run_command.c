@@ -348,8 +348,8 @@ static void refuse_large_reply(struct run *run, struct interpreter *it)
     if (size <= most)
         return;
     buf_reset(&it->reply);
-    (void)reply_error(&c, "ERR the reply of %zu bytes does not fit into the %llu bytes of memory that a script may use. Read the key in parts, "
-                          "for example with HSCAN or LRANGE", size, (unsigned long long)most);
+    (void)reply_error(&c, "ERR the reply of %zu bytes does not fit into the %llu bytes of memory that a script may use. "
+                          "Read the key in parts, for example with HSCAN or LRANGE", size, (unsigned long long)most);
 }
 
 int run_command(lua_State *lua, bool raise)
