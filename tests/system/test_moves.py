@@ -230,7 +230,7 @@ def _():
         tool("move", a.address, "--to", "nobody", "--range", "0-1", code=1)
         for wrong in ("nan", "-1", "inf", "x"):
             true("not ID=WEIGHT" in tool("rebalance", a.address, "--weight", f"{c.id_of(a)}={wrong}", code=1), wrong)
-        true("not A-B" in tool("move", a.address, "--to", b.address, "--range", "5-1", code=1), "a range backwards")
+        true("not a slot range" in tool("move", a.address, "--to", b.address, "--range", "5-1", code=1), "a range backwards")
         settled(c)
         same(before, whole(c), expiry_tolerance_ms=0)
 
