@@ -133,6 +133,8 @@ static bool evict_round(struct evictor *v)
     chosen = v->sample.count * (behind && samples > 2 ? 2 : 1) / (samples + 1) + 1;
     if (behind && chosen < v->sample.oldest) /* a larger sample would not find better ones than these */
         chosen = v->sample.oldest;
+    if (chosen > v->sample.stale) /* the next sample has better ones than keys that are still in use */
+        chosen = v->sample.stale;
     for (size_t i = 0; i < v->sample.count && (i < chosen || !progress) && data_bytes(s) > most(s); i++)
         progress |= evict(v, &v->sample.list[i], policy) != KEPT;
     return progress || data_bytes(s) <= most(s);

@@ -248,6 +248,17 @@ static size_t count_oldest(const struct sample *v)
     return count > 0 && v->list[0].rank >> 32 > 0 ? count : 0; /* keys of this very second are not old */
 }
 
+static size_t count_stale(const struct sample *v)
+{
+    size_t count = v->oldest;
+
+    if (count == 0)
+        return v->count;
+    while (count < v->count && 2 * (v->list[count].rank >> 32) > v->list[0].rank >> 32)
+        count++;
+    return count;
+}
+
 void sample_take(struct sample *v, enum set_policy policy, size_t enough)
 {
     v->count = 0;
@@ -267,6 +278,7 @@ void sample_take(struct sample *v, enum set_policy policy, size_t enough)
     if (v->count > 0)
         qsort(v->list, v->count, sizeof *v->list, by_rank);
     v->oldest = count_oldest(v);
+    v->stale = count_stale(v);
 }
 
 void sample_rest(struct sample *v)

@@ -28,6 +28,7 @@ struct sample { /* All zero but for set and rng at first. */
     struct candidate *list; /* by rank, the highest first */
     size_t count;
     size_t oldest; /* under an LRU policy: the first so many were last used in the same, earliest second; else 0 */
+    size_t stale;  /* under an LRU policy: the first so many are more than half as old as the oldest; else `count` */
 
     /* Private */
     size_t capacity;
