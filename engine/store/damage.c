@@ -253,9 +253,27 @@ bool damage_on_background_error(void *store, bool of_compaction, const char *tex
     bool go_on = of_compaction && is_bad_bytes(text) && number_in(text) != 0;
 
     atomic_store(go_on ? &d->compaction_failed : &d->background_failed, true);
-    if (go_on)
+    if (go_on) {
         suspect(d, text);
-    return go_on;
+        return true;
+    }
+    pthread_mutex_lock(&d->lock);
+    if (d->background_error[0] == '\0')
+        snprintf(d->background_error, sizeof d->background_error, "%s", text);
+    pthread_mutex_unlock(&d->lock);
+    return false;
+}
+
+enum err damage_background_error(struct store *s)
+{
+    struct damage *d = &s->damage;
+    enum err e;
+
+    pthread_mutex_lock(&d->lock);
+    e = err_set(ERR_IO, "a file of the store in %s cannot be written: %s", s->path,
+                d->background_error[0] != '\0' ? d->background_error : "the file LOG in that directory has the cause");
+    pthread_mutex_unlock(&d->lock);
+    return e;
 }
 
 bool store_take_failed_read(void)

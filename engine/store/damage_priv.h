@@ -22,6 +22,7 @@ struct damage {
     struct damage_numbers files, suspects;
     uint64_t found, failed_reads;
     char last_error[DAMAGE_TEXT_BYTES];
+    char background_error[DAMAGE_TEXT_BYTES]; /* the first one that stopped RocksDB's writes */
     /* Read without a lock */
     atomic_bool incomplete, any_file, any_data_file, any_suspect;
     atomic_bool compaction_failed; /* on a damaged file; RocksDB goes on */
@@ -34,6 +35,9 @@ enum err damage_load(struct store *s) WARN_UNUSED;
 
 /* store_error for the text of a read, which may make a file a suspect. */
 enum err damage_read_error(struct store *s, char *text, const char *doing);
+
+/* Returns ERR_IO with the cause for which RocksDB has stopped writing, such as a full disk. */
+enum err damage_background_error(struct store *s);
 
 /* For damage_rocksdb_listen. */
 bool damage_on_background_error(void *store, bool of_compaction, const char *text);

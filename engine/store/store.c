@@ -414,7 +414,7 @@ enum err store_flush_await(struct store *s)
 {
     while (store_property(s, "rocksdb.num-immutable-mem-table") != 0) {
         if (store_property(s, "rocksdb.background-errors") != 0)
-            return err_set(ERR_IO, "a file of the store in %s cannot be written (see LOG there)", s->path);
+            return damage_background_error(s);
         clock_nap_us(FLUSH_POLL_US);
     }
     metadata_balance(s); /* there are other files now */
