@@ -84,6 +84,8 @@ void elements_take(struct elements *e, struct elements_flight *f)
     f->elements = e;
     f->list = e->changes;
     f->count = e->change_count;
+    f->tombs = NULL;
+    f->tomb_count = f->tomb_capacity = 0;
     f->generation = e->generation++;
     f->dirty = e->charged_dirty;
     e->charged_dirty = 0;
