@@ -245,4 +245,4 @@ def _():
                     other.settimeout(120)
                     while other.recv(4096):             # its PING, then the end
                         pass
-            wait_until(lambda: "silent" in replica.info("replication").get("master_link_last_error", ""), 60, "the reason")
+            wait_until(lambda: "repl-timeout" in replica.info("replication").get("master_link_last_error", ""), 60, "the reason")

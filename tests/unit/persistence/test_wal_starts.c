@@ -117,7 +117,7 @@ START_TEST(wal__refuses_a_frame_that_is_valid_but_not_due)
     uint64_t second = frame_offset(file, 2), third = frame_offset(file, 3), fourth = frame_offset(file, 4);
     ck_assert_uint_eq(third - second, fourth - third);
     memcpy(file->data + third, file->data + second, third - second);
-    expect_refusal(fake_path(disk, ".log", 0), "where");
+    expect_refusal(fake_path(disk, ".log", 0), "instead of");
 }
 END_TEST
 
