@@ -176,18 +176,19 @@ class Plan:
 
     def _simulations(self) -> list[Job]:
         runs = list(QUICK_SIMULATIONS if self.settings.quick else SIMULATIONS)
-        models: list[tuple[str, list[str]]] = [
-            ("the rules of recovery hold in random histories with crashes, and planted mistakes are found", [])]
+        models = [("the rules of recovery hold in random histories with crashes, and planted mistakes are found", "tests/model/run"),
+                  ("the rules of synchronous replication hold in their model, and planted mistakes are found", "tests/model/sync/run")]
         if fresh := self.settings.fresh_seeds:
             seeds = f"{fresh[0]}..{fresh[-1]}"
             runs += [(f"the simulated cluster keeps its promises over seeds {seeds}", f"--seeds {seeds}"),
                      (f"simulated failovers keep their promises over seeds {seeds}", f"--failover --seeds {seeds}")]
-            models += [(f"the rules of recovery hold over seeds {seeds}", ["--seeds", seeds])]
+            models += [(f"the rules of recovery hold over seeds {seeds}", f"tests/model/run --seeds {seeds}"),
+                       (f"the rules of synchronous replication hold over seeds {seeds}", f"tests/model/sync/run --seeds {seeds}")]
         huge_pages = {"MALLOC_CONF": "thp:always"}      # page faults are a fifth of the simulator's time otherwise
         return [*[Job(name, ["build/release/sim/sim", *arguments.split()], _log(f"sim-{number}"), environment=huge_pages,
                       summary=SIMULATION_SUMMARY) for number, (name, arguments) in enumerate(runs, 1)],
-                *[Job(name, ["tests/model/run", *arguments], _log(f"model-{number}"), summary=SIMULATION_SUMMARY)
-                  for number, (name, arguments) in enumerate(models, 1)]]
+                *[Job(name, command.split(), _log(f"model-{number}"), summary=SIMULATION_SUMMARY)
+                  for number, (name, command) in enumerate(models, 1)]]
 
     def _fuzzers(self) -> list[Job]:
         settings, jobs = self.settings, []

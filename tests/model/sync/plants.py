@@ -1,0 +1,56 @@
+"""plants.py - the planted mistakes: each breaks one rule of docs/internals/sync-replication.md, and the model must notice."""
+from __future__ import annotations
+
+from typing import NamedTuple
+
+
+class Plant(NamedTuple):
+    part: str       # the part of the model that finds it
+    rule: int
+    text: str       # what the broken variant does
+
+
+class Verdict(NamedTuple):
+    """The result of checking one part."""
+    violated: bool
+    summary: str
+    trace: tuple[str, ...] = ()     # the steps that lead to the violation
+
+
+PLANTS = {
+    "replica_unsynced": Plant("shard", 1, "a replica acknowledges what it has not synced"),
+    "master_unsynced": Plant("shard", 1, "the master does not wait for its own sync"),
+    "any_replica": Plant("shard", 1, "one replica is enough, whichever it is"),
+    "ack_any_term": Plant("shard", 1, "acknowledgements of an earlier term count"),
+    "read_unheld": Plant("shard", 2, "a read on the master is not held"),
+    "replica_unheld": Plant("shard", 2, "a read on a replica is not held"),
+    "no_lease": Plant("shard", 3, "the master answers without leases"),
+    "lease_ignored": Plant("shard", 3, "a candidate does not wait for the end of its lease"),
+    "lease_forgotten": Plant("shard", 3, "a restart forgets the lease"),
+    "held_kept": Plant("shard", 4, "held replies survive a change of term"),
+    "outsider_stands": Plant("shard", 5, "a node that is no member stands"),
+    "old_record_wins": Plant("shard", 5, "a witness promises to a candidate with an older record"),
+    "promise_volatile": Plant("shard", 5, "a restart forgets the promise"),
+    "store_old_term": Plant("shard", 6, "a witness stores a record of a term below its promise"),
+    "follow_old_term": Plant("shard", 6, "a replica follows a term below its promise"),
+    "no_first_record": Plant("shard", 7, "the winner commits before its first record is stored"),
+    "resume": Plant("shard", 7, "a restarted master goes on in its old term"),
+    "drop_early": Plant("shard", 8, "the master stops waiting for a member before the record is stored"),
+    "below_minimum": Plant("shard", 8, "the set shrinks below sync-min-copies"),
+    "join_behind": Plant("shard", 9, "a replica joins without having caught up"),
+    "join_at_commit": Plant("shard", 9, "a replica joins at the commit position, not at the end of the log"),
+    "join_late": Plant("shard", 9, "the master waits for a new member only after the record is stored"),
+    "witnesses_jump": Plant("shard", 10, "the witnesses are whoever the voters are now"),
+    "changes_overlap": Plant("shard", 10, "a change begins before the last one is stored"),
+    "witness_forgets": Plant("shard", 10, "a node that leaves the witnesses forgets promise and record"),
+    "no_copy_id": Plant("shard", 11, "a node whose data is gone is still a member"),
+    "finish_early": Plant("move", 14, "FINISH leaves before the mark is committed"),
+    "leaving_reads": Plant("move", 14, "the source serves reads of a leaving slot"),
+    "answer_unheld": Plant("move", 14, "the target answers before its decision is committed"),
+    "take_back": Plant("move", 14, "the source takes the slot back from a silent target"),
+    "slots_by_map": Plant("move", 13, "a new master serves what its old slot map gives it"),
+    "key_by_key": Plant("move", 15, "MIGRATE moves single keys, each step committed"),
+    "absent_kept": Plant("rewind", 16, "a key that the master does not have stays"),
+    "values_later": Plant("rewind", 16, "the values are read later than the position of the view"),
+    "old_positions": Plant("rewind", 16, "rows keep positions of the lost tail"),
+}
