@@ -4,6 +4,7 @@
 #include "tests/unit/engine/harness.h"
 
 #include "base/check.h"
+#include "base/clock.h"
 #include "base/hash.h"
 #include "engine/set/journal.h"
 #include "engine/store/store.h"
@@ -154,6 +155,15 @@ static int by_number(const void *a, const void *b)
     return (int)*(const slot_t *)a - (int)*(const slot_t *)b;
 }
 
+void harness_lock(struct txn *t, const slot_t *slots, size_t count, const struct txn_options *options)
+{
+    enum err e;
+
+    while ((e = txn_begin(t, slots, count, options)) == ERR_BUSY)
+        clock_nap_us(100);
+    check(e == OK);
+}
+
 struct txn *harness_begin(struct harness *h, const char *key, ...)
 {
     struct txn_options options = {.now_ms = h->now_ms, .db = h->db, .may_wait = h->may_wait};
@@ -171,7 +181,7 @@ struct txn *harness_begin(struct harness *h, const char *key, ...)
     for (size_t i = 0; i < count; i++)
         if (i == 0 || slots[i] != slots[unique - 1])
             slots[unique++] = slots[i];
-    check(txn_begin(h->txn, slots, unique, &options) == OK);
+    harness_lock(h->txn, slots, unique, &options);
     return h->txn;
 }
 

@@ -35,6 +35,12 @@ struct harness {
 struct harness *harness_open(uint64_t budget_bytes);
 void harness_close(struct harness *h);
 
+/*
+ * txn_begin that cannot fail. Without may_wait, txn_begin returns ERR_BUSY whenever a background thread holds one of the slots, which can
+ * happen at any moment. The server then passes the command to another thread; this function tries again.
+ */
+void harness_lock(struct txn *t, const slot_t *slots, size_t count, const struct txn_options *options);
+
 /* NULL-terminated list of C-string keys; aborts the test on failure. */
 struct txn *harness_begin(struct harness *h, const char *key, ...) __attribute__((sentinel));
 

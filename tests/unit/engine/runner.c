@@ -29,7 +29,6 @@
 #include "server/run/session.h"
 
 #include <stdlib.h>
-#include <unistd.h>
 
 enum { WORDS_MAX = 4096 };
 
@@ -151,9 +150,7 @@ struct slice run_words(struct harness *h, const struct slice *words, size_t coun
 
         buf_clear(&reply_bytes);
         buf_clear(&scratch);
-        while ((e = txn_begin(h->txn, slots, slot_count, &options)) == ERR_BUSY)
-            usleep(100); /* the writer or the reaper is at one of the slots */
-        check(e == OK);
+        harness_lock(h->txn, slots, slot_count, &options);
         e = binding->run(&c);
         if (e != OK && e != ERR_REPLIED) {
             check(reply_bytes.size == 0 && !txn_has_changes(h->txn)); /* whatever went wrong left nothing behind */

@@ -118,8 +118,7 @@ START_TEST(key_index__lets_a_thread_that_must_not_wait_overwrite_and_create_keys
 {
     h->may_wait = false;
     for (unsigned i = 0; i < 2 * KEYS; i++)
-        while (try_set(i, 20, 0) == ERR_BUSY)
-            continue;
+        set(i, 20, 0);
     ck_assert_uint_eq(figures().loads, 0);
     ck_assert_uint_eq(figures().index_hits, KEYS);
     ck_assert_uint_eq(set_keys(h->set, 0), 2 * KEYS);
