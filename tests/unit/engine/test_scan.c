@@ -171,7 +171,10 @@ START_TEST(set__some_keys_of_a_slot_are_as_many_as_asked_for_until_none_is_left)
 }
 END_TEST
 
-/* In memory, on disk, and a quarter on disk. Every second key has been deleted. */
+/*
+ * In memory, on disk, and a quarter on disk. Every second key has been deleted. The keys are in slot 9, because a draw locks each slot
+ * before theirs, which is slow under the thread sanitizer.
+ */
 START_TEST(set__a_random_key_is_any_that_exists_wherever_it_is)
 {
     enum { KEYS = 40, DRAWS = 4000 };
@@ -182,20 +185,20 @@ START_TEST(set__a_random_key_is_any_that_exists_wherever_it_is)
     char name[16];
 
     for (int i = 1; i <= KEYS; i++) {
-        snprintf(name, sizeof name, "{t}%d", i);
+        snprintf(name, sizeof name, "{ru}%d", i);
         put(name);
         if (i == cold[_i])
             harness_cool(h);
     }
     for (int i = 2; i <= KEYS; i += 2) {
-        snprintf(name, sizeof name, "{t}%d", i);
+        snprintf(name, sizeof name, "{ru}%d", i);
         delete(name);
     }
     rng_seed(&r, 1);
     for (int draw = 0; draw < DRAWS; draw++) {
         int64_t i = 0;
 
-        if (set_random_key(h->set, 0, rng_next(&r), &key) != OK || !num_parse_i64(slice_of(key.data + 3, key.size - 3), &i))
+        if (set_random_key(h->set, 0, rng_next(&r), &key) != OK || !num_parse_i64(slice_of(key.data + 4, key.size - 4), &i))
             ck_abort_msg("draw %d gave no key", draw);
         seen[i]++;
         of_first_quarter += i <= KEYS / 4;
