@@ -2,5 +2,5 @@ room(cluster
     SOURCES cluster.c action.c announce.c
             arrival.c ballot.c claim.c codec.c command.c cron.c dial.c election.c epoch.c failure.c gossip.c handover.c handshake.c
             inherit.c link.c manual.c message.c migration.c node.c nodes_conf.c pace.c ranges.c receive.c report.c role.c routing.c slots.c state.c
-            stepdown.c turn.c update.c vote.c
+            stepdown.c syncset.c turn.c update.c vote.c
     USES base)

@@ -96,6 +96,7 @@ void cluster_config_default(struct cluster_config *config)
         .require_full_coverage = true,
         .allow_pubsubshard_when_down = true,
         .repl_ping_period_ms = 10000,
+        .sync_min_copies = 1,
     };
 }
 
@@ -401,6 +402,9 @@ static void handle(struct cluster *c, const struct cluster_event *event)
     case CLUSTER_EVENT_INHERIT:
         if (!node_is_master(c->myself) && !inherit_read(c, event->bytes))
             action_log(c, LOG_WARNING, "Ignored malformed slot state from the master");
+        break;
+    case CLUSTER_EVENT_SYNC:
+        c->reply = (struct cluster_reply){.type = CLUSTER_REPLY_ERROR, .text = "ERR synchronous replication is off"};
         break;
     }
 }

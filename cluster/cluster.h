@@ -38,6 +38,8 @@ typedef uint64_t link_t;
 #define CLUSTER_LINK_INBOUND ((link_t)1 << 63)
 
 struct buf;
+struct sync_event; /* sync.h */
+struct sync_view;
 struct cluster; /* opaque; one per process, hundreds in the simulator */
 
 /* ---- Configuration -------------------------------------------------------------------------------------------- */
@@ -78,6 +80,8 @@ struct cluster_config {
     bool allow_reads_when_down;   /* no */
     bool allow_pubsubshard_when_down; /* yes */
     msec_t repl_ping_period_ms;   /* repl-ping-replica-period: 10000; counts in the validity of a replica's data */
+    bool sync_replication;        /* no. A master without a record creates one; only SYNC_EVENT_TURN_OFF ends the mode */
+    int sync_min_copies;          /* 1; at most SYNC_MEMBERS_MAX */
 };
 
 void cluster_config_default(struct cluster_config *config);
@@ -103,6 +107,7 @@ struct cluster_options {
     uint64_t copy_id; /* of the data in place, below 2^63; it changes when data may have been lost (stepdown.h). 0: not tracked */
     bool no_history;  /* nothing was ever written to the data in place */
     unsigned planted_bugs; /* CLUSTER_BUG_*: only for the simulator's own test */
+    unsigned sync_bugs;    /* SYNC_BUG_* (sync.h): likewise */
 };
 
 /* Faults that the simulator must find (tests/sim). Never set elsewhere. */
@@ -158,6 +163,7 @@ enum cluster_event_type {
                                   * claims them from now on has the keys, and those here are dropped */
     CLUSTER_EVENT_STAYING,       /* slots that were not claimed and will not be */
     CLUSTER_EVENT_INHERIT,       /* bytes: what a replica's master said of the slots that SETSLOT opened there (cluster_print_open) */
+    CLUSTER_EVENT_SYNC,          /* sync: see sync.h; the reply is in struct cluster_actions */
 };
 
 enum cluster_command_type {
@@ -207,6 +213,11 @@ struct cluster_replication {
                          * and `offset` is the end: nothing is written before the pause ends */
     bool damaged;       /* some of the data cannot be read: a master hands over, and a replica is elected only by an operator */
     bool leaving;       /* master: it is about to stop, and hands over first */
+
+    /* Synchronous replication (sync.h). These are read in every report, also in one about another master. */
+    uint64_t promise;     /* of the last view that the driver has obeyed: it grants no more leases in a term below this */
+    msec_t lease_ms;      /* the time until every lease that this process has granted is over; 0: they are */
+    const char *lease_to; /* the id of the node that holds them; NULL if there are none, or if several nodes do */
 };
 
 struct cluster_event {
@@ -224,6 +235,7 @@ struct cluster_event {
     size_t slot_count;
     uint64_t epoch_above; /* CLAIM, RESERVE: the source's config epoch; the claim gets a greater one */
     const struct cluster_replication *replication;
+    const struct sync_event *sync;
 };
 
 /* ---- Actions -------------------------------------------------------------------------------------------------- */
@@ -256,6 +268,7 @@ enum cluster_action_type {
                             * as soon as it is in force. 0: go on */
     CLUSTER_OFFSET_WANTED, /* offset: say REPLICATION as soon as the applied offset is there (manual failover) */
     CLUSTER_LOG,       /* level (enum log_level), text: an event for the log */
+    CLUSTER_SYNC,      /* view: the state of synchronous replication has changed (sync.h) */
 };
 
 struct cluster_action {
@@ -273,6 +286,7 @@ struct cluster_action {
     int level;
     msec_t until_ms;
     uint64_t offset;
+    const struct sync_view *view; /* borrowed until the next step */
 };
 
 enum cluster_reply_type {
@@ -283,7 +297,7 @@ enum cluster_reply_type {
     CLUSTER_REPLY_ERROR,
 };
 
-/* The answer to a COMMAND event. It leaves after all actions of the step are obeyed. */
+/* The answer to a COMMAND or SYNC event. It leaves after all actions of the step are obeyed. */
 struct cluster_reply {
     enum cluster_reply_type type;
     int64_t integer;

@@ -264,6 +264,8 @@ static void obey(struct cluster_service *s, const struct cluster_action *a)
     case CLUSTER_OFFSET_WANTED:
         repl_want_offset(s->repl, a->offset);
         break;
+    case CLUSTER_SYNC:
+        break;
     }
 }
 

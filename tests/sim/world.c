@@ -124,6 +124,7 @@ static bool obey(struct world *w, struct sim_node *n, const struct cluster_actio
     case CLUSTER_PROMOTE:
     case CLUSTER_OFFSET_WANTED:
     case CLUSTER_PAUSE:
+    case CLUSTER_SYNC:
         break;
     }
     return true;
