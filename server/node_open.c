@@ -115,6 +115,7 @@ static enum err open_data(struct node *n, const struct options *o)
                   (unsigned long long)found.torn_bytes);
     n->log_lossless = found.lossless;
     n->journal = wal_journal(n->wal);
+    n->commit_gate = commit_gate_new(n->wal);
     store.block_cache_bytes = memory.cache;
     store.write_buffer_bytes = memory.buffers;
     set.dirty_bytes_max = memory.dirty < o->dirty_bytes_max ? memory.dirty : o->dirty_bytes_max;
@@ -333,6 +334,7 @@ void node_close(struct node *n, bool drain)
     if (n->set != NULL)
         set_close(n->set);
     pubsub_free(n->pubsub); /* the set reports what expires up to its end */
+    commit_gate_free(n->commit_gate);
     wal_close(n->wal);
     if (n->store != NULL)
         store_close(n->store);

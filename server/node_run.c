@@ -201,6 +201,7 @@ enum err node_run(struct node *n, const struct options *o, node_ready *listening
         uv_run(&m.loop, UV_RUN_DEFAULT);
         (void)err_set(e, "%s", text);
     }
+    commit_gate_stop(n->commit_gate);
     http_stop(http);
     n->wake = NULL;
     scripts_stop(n, (atomic_load(&n->shutdown) & SHUTDOWN_NOSAVE) != 0);

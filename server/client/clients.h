@@ -173,9 +173,9 @@ size_t client_worker(const struct client *c);
 /*
  * Inside that function only: an array (a push in RESP3) whose bytes are head and rest. Behind the reply, if a request is under way
  * elsewhere; own: it comes of the client's own command, so a reply is due also if the client is blocked. Who does not read it in time is
- * closed, as client-output-buffer-limit says.
+ * closed, as client-output-buffer-limit says. era: in which it was published (server/node/commit_gate.h); 0: it waits for no commit.
  */
-void client_append(struct client *c, struct slice head, struct slice rest, bool own);
+void client_append(struct client *c, struct slice head, struct slice rest, bool own, uint32_t era);
 int client_protocol(const struct client *c); /* 2 or 3; likewise */
 bool client_is_subscribed(const struct client *c);
 

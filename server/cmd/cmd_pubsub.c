@@ -119,29 +119,30 @@ struct bus_message {
     uint8_t bytes[];
 };
 
-static void send_held(struct syncer_held *held)
+static void send_held(struct syncer_held *held, bool released)
 {
     struct bus_message *m = (struct bus_message *)held;
 
-    cluster_service_publish(m->cluster, slice_of(m->bytes, m->channel_size), slice_of(m->bytes + m->channel_size, m->text_size),
-                            m->sharded);
+    if (released)
+        cluster_service_publish(m->cluster, slice_of(m->bytes, m->channel_size), slice_of(m->bytes + m->channel_size, m->text_size),
+                                m->sharded);
     free(m);
 }
 
-/* Other nodes must not hear of a transaction that a crash of this one could still undo. Later messages keep their order. */
+/* Other nodes must not hear of a transaction that a crash or a failover could still undo. Later messages keep their order. */
 static void send_to_bus(const struct publication *p, bool logged)
 {
     struct slice channel = p->words[1], text = p->words[2];
     struct bus_message *m;
 
-    if (!logged && !syncer_holds_any(p->node)) {
+    if (!syncer_must_hold(p->node, logged)) {
         cluster_service_publish(node_cluster(p->node), channel, text, p->kind == CHANNEL_SHARD);
         return;
     }
     m = malloc(sizeof *m + channel.size + text.size);
     check(m != NULL);
-    *m = (struct bus_message){.held.release = send_held, .cluster = node_cluster(p->node), .sharded = p->kind == CHANNEL_SHARD,
-                              .channel_size = channel.size, .text_size = text.size};
+    *m = (struct bus_message){.held = {.end = send_held, .bytes = sizeof *m + channel.size + text.size}, .cluster = node_cluster(p->node),
+                              .sharded = p->kind == CHANNEL_SHARD, .channel_size = channel.size, .text_size = text.size};
     memcpy(m->bytes, channel.data, channel.size);
     memcpy(m->bytes + channel.size, text.data, text.size);
     syncer_hold(p->node, &m->held);

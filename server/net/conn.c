@@ -103,6 +103,7 @@ static void handle_closed(uv_handle_t *handle)
     buf_free(&c->out);
     buf_free(&c->job_reply);
     buf_free(&c->behind);
+    buf_free(&c->early_reply);
     free(c->argv);
     *(c->previous != NULL ? &c->previous->next : &w->conns) = c->next;
     if (c->next != NULL)
@@ -142,6 +143,8 @@ void conn_close(struct conn *c)
         conn_unread_forget(c);
     if (c->unknown != 0)
         conn_unknown_forget(c);
+    if (c->counted_held)
+        conn_held_closed(c);
     tls_free(c->tls);
     c->tls = NULL;
     close(c->fd);
@@ -217,7 +220,7 @@ void conn_cron(struct conn *c, msec_t now_ms)
     if ((c->choked || c->unread != 0) && conn_unread_tick(c))
         return;
     if (w->limits.timeout_s > 0 && c->state == CONN_READY && conn_kind(c) == CLIENT_NORMAL && !c->session.is_monitor &&
-        now_ms - LOAD(c->client->active_ms) > w->limits.timeout_s * 1000) {
+        !c->counted_held && now_ms - LOAD(c->client->active_ms) > w->limits.timeout_s * 1000) {
         log_event(LOG_VERBOSE, "client closed: id=%llu reason=idle", (unsigned long long)c->client->id);
         conn_close(c);
     }

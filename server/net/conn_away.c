@@ -106,7 +106,7 @@ static void resume(struct conn *c)
     conn_note(c);
     if (c->session.close_after_reply)
         conn_close_after_reply(c);
-    if (conn_output_pending(c) > 0 || c->closing)
+    if (conn_wants_flush(c))
         worker_flush_later(c->worker, c);
     conn_go_on(c);
     if (!c->dead)
@@ -115,6 +115,8 @@ static void resume(struct conn *c)
 
 static void take_job_reply(struct conn *c)
 {
+    conn_held_note(c, c->job_era, c->out.size);
+    c->job_era = 0;
     if (c->out.size == 0 && c->job_reply.capacity > OUTPUT_KEEP_BYTES) { /* a large one is not copied */
         buf_free(&c->out);
         c->out = c->job_reply;
@@ -152,10 +154,12 @@ void conn_away_done(struct conn *c)
         if (conn_output_pending(c) > 0)
             worker_flush_later(c->worker, c);
         if (c->delivered_early) {
-            struct buf none = {0};
+            struct buf early = c->early_reply;
 
             c->delivered_early = false;
-            conn_delivered(c, &none);
+            c->early_reply = (struct buf){0};
+            conn_delivered(c, &early);
+            buf_free(&early);
         } else if (c->dead && waiting_cancel(c->worker->node->waiting, &c->worker->x, &c->session, WAITING_CLOSED, &c->out)) {
             struct buf none = {0};
 
@@ -170,16 +174,18 @@ void conn_away_done(struct conn *c)
 
 void conn_delivered(struct conn *c, struct buf *reply)
 {
-    if (!c->dead) {
-        conn_output_take(c);
-        buf_append_slice(&c->out, buf_slice(reply));
-    }
-    if (c->state == CONN_AWAY) { /* the pool thread's own message is still on its way */
+    if (c->state == CONN_AWAY) { /* the pool thread's own message is still on its way, perhaps with earlier replies */
         c->delivered_early = true;
+        c->early_reply = *reply;
+        *reply = (struct buf){0};
         return;
     }
-    if (!c->dead)
+    if (!c->dead) {
+        conn_output_take(c);
+        conn_held_note(c, c->session.era, c->out.size);
+        buf_append_slice(&c->out, buf_slice(reply));
         conn_push_behind(c);
+    }
     conn_untimed(c);
     client_set_flag(c->client, CLIENT_FLAG_BLOCKED | CLIENT_FLAG_UNBLOCKED, false);
     atomic_fetch_sub(&c->worker->clients->blocked, 1);
@@ -201,6 +207,8 @@ void conn_unblock(struct conn *c, enum waiting_end how)
 
 void conn_retry(struct conn *c)
 {
+    size_t from = c->out.size;
+
     if (c->state != CONN_HELD)
         return;
     conn_unhold(c);
@@ -208,6 +216,7 @@ void conn_retry(struct conn *c)
     conn_output_take(c);
     switch (execute(&c->worker->x, &c->session, c->argv, c->argc, c->raw, NULL, &c->out)) {
     case EXECUTE_DONE:
+        conn_held_note(c, c->session.era, from);
         request_over(c);
         resume(c);
         return;

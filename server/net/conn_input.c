@@ -78,6 +78,7 @@ static bool execute_one(struct conn *c, const struct resp_request *r, const stru
 {
     struct worker *w = c->worker;
     const struct slice *argv = w->words.words + r->first;
+    size_t from = c->out.size;
 
     if (r->argc == 0)
         return true;
@@ -96,6 +97,8 @@ static bool execute_one(struct conn *c, const struct resp_request *r, const stru
     }
     switch (execute(&w->x, &c->session, argv, r->argc, r->raw, plan, &c->out)) {
     case EXECUTE_DONE:
+        if (c->era == 0) /* a later era could only be a newer one */
+            conn_held_note(c, c->session.era, from);
         if (__builtin_expect(c->session.close_after_reply, 0))
             conn_close_after_reply(c);
         return !c->closing;
@@ -236,7 +239,7 @@ static size_t process(struct conn *c, uint8_t *data, size_t size)
     }
     if (c->state != CONN_BLOCKED && c->state != CONN_AWAY)
         conn_note(c);
-    if (conn_output_pending(c) > 0 || c->closing)
+    if (conn_wants_flush(c))
         worker_flush_later(w, c);
     else
         conn_output_give_back(c);

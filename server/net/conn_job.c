@@ -34,8 +34,11 @@ static bool is_in_vain(const struct conn *c)
 
 static void execute_request(struct conn *c, struct executor *x)
 {
-    c->job_result = is_in_vain(c) ? EXECUTE_DONE : execute(x, &c->session, c->argv, c->argc, c->raw, NULL, &c->job_reply);
+    bool in_vain = is_in_vain(c);
+
+    c->job_result = in_vain ? EXECUTE_DONE : execute(x, &c->session, c->argv, c->argc, c->raw, NULL, &c->job_reply);
     c->job_block_ms = x->block_ms;
+    c->job_era = c->job_result == EXECUTE_DONE && !in_vain ? c->session.era : 0;
 }
 
 /* ---- A pipeline ---- */
@@ -102,9 +105,13 @@ static void followers_execute(struct conn *c, struct executor *x, const struct f
 
         if (c->session.close_after_reply || c->session.multi.open || c->job_reply.size >= OUTPUT_PAUSE_BYTES)
             break;
+        if (c->job_era == 0 && commit_gate_is_on(c->worker->gate)) /* that reply must not wait for the commit of later ones */
+            break;
         result = execute(x, &c->session, f->words.words + r->first, r->argc, r->raw, &f->plans[i], &c->job_reply);
         if (result == EXECUTE_AWAY || result == EXECUTE_HELD) /* nothing happened: the worker's turn */
             break;
+        if (result == EXECUTE_DONE)
+            c->job_era = era_older(c->job_era, c->session.era);
         c->request_used += r->used;
         c->job_result = result;
         c->job_block_ms = x->block_ms;

@@ -176,6 +176,8 @@ void conn_push_behind(struct conn *c)
 {
     if (__builtin_expect(c->behind.data == NULL, 1))
         return;
+    conn_held_note(c, c->behind_era, c->out.size);
+    c->behind_era = 0;
     buf_append_slice(&c->out, buf_slice(&c->behind));
     buf_free(&c->behind);
 }
@@ -189,7 +191,7 @@ int client_protocol(const struct client *client)
     return c->session.protocol;
 }
 
-void client_append(struct client *client, struct slice head, struct slice rest, bool own)
+void client_append(struct client *client, struct slice head, struct slice rest, bool own, uint32_t era)
 {
     struct conn *c = client->conn;
     bool away = c != NULL && (c->state == CONN_AWAY || (own && c->state == CONN_BLOCKED));
@@ -198,8 +200,12 @@ void client_append(struct client *client, struct slice head, struct slice rest, 
 
     if (c == NULL || c->dead || c->closing || c->overrun)
         return;
-    if (!away)
+    if (away) {
+        c->behind_era = era_older(c->behind_era, era);
+    } else {
         conn_output_take(c);
+        conn_held_note(c, era, c->out.size);
+    }
     to = away ? &c->behind : &c->out;
     at = to->size;
     buf_append_slice(to, head);

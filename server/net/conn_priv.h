@@ -61,7 +61,32 @@ void conn_output_give_back(struct conn *c); /* the output is written, or was emp
 bool conn_enforce_limit(struct conn *c);    /* true: it was over its output limit, and is closed */
 
 /* ---- conn_held.c ---- */
+void conn_held_closed(struct conn *c); /* it is counted as held, and is closed */
 void conn_held_forget(struct conn *c); /* it awaits the log, and is about to be freed */
+
+/* Of two eras the one that ends first; 0 stands for none. */
+static inline era_t era_older(era_t a, era_t b)
+{
+    return a == 0 || (b != 0 && b < a) ? b : a;
+}
+
+/* The output from offset `from` of the buffer on shows data of this era, or with era 0 of none. */
+static inline void conn_held_note(struct conn *c, era_t era, size_t from)
+{
+    if (c->era == 0)
+        c->free_bytes = from - c->out_at - c->sendable - c->held_bytes;
+    c->era = era_older(c->era, era);
+}
+
+/* Whether a flush has work to do for it. */
+static inline bool conn_wants_flush(struct conn *c)
+{
+    if (conn_output_pending(c) > 0 || c->closing)
+        return true;
+    if (c->era != 0 && c->era == commit_gate_era(c->worker->gate) && !commit_gate_is_on(c->worker->gate))
+        c->era = 0; /* a suppressed reply, which nothing has to confirm */
+    return c->era != 0;
+}
 
 /* ---- conn_unread.c: for connections that are choked, or were (`unread` is not 0) ---- */
 void conn_unread_count(struct conn *c);               /* its buffers have changed */

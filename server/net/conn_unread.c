@@ -61,6 +61,8 @@ static bool may_go_ahead(const struct conn *c)
     const struct client_limits *limits = &c->worker->limits;
     uint64_t own = limits->output[0].hard_bytes;
 
+    if (c->counted_held && c->held_bytes > OUTPUT_PAUSE_BYTES) /* it is the commit that is behind, and not the client */
+        return false;
     return conn_kind(c) == CLIENT_REPLICA || (conn_output_pending(c) < (own != 0 ? own : AHEAD_BYTES) &&
                                               LOAD(c->worker->clients->unread) < limits->unread_bytes_max / 2);
 }

@@ -44,7 +44,7 @@ static void stop(struct worker *w)
 
     w->stopping = true;
     conn_held_look_again(w);
-    flush(w); /* what was executed is answered */
+    flush(w); /* what was executed is answered, unless it still waits for a commit */
     for (struct conn *c = w->conns; c != NULL; c = next) {
         next = c->next;
         conn_close(c);
@@ -238,30 +238,30 @@ static void on_idle(uv_idle_t *idle)
     }
 }
 
-/* Says how much of each connection's output may leave. A worker writes the log itself, but waits for a sync only when it stops. */
+/*
+ * Says how much of each connection's output may leave. A worker writes the log itself, but waits for a sync only when it stops. In a
+ * synchronous shard that write also starts the bytes on their way to the replicas, before the syncer begins its sync.
+ */
 static void clear_output(struct worker *w, struct conn *all)
 {
     struct wal *wal = w->node->wal;
-    lsn_t tail = wal_tail(wal), safe;
+    lsn_t tail = wal_tail(wal);
+    era_t era = commit_gate_era(w->gate);
+    struct commit_view view;
     enum err e = OK;
 
     if (w->stopping)
-        e = node_await(w->node, tail);
-    else if (wal_fsync_policy(wal) != WAL_FSYNC_ALWAYS)
+        e = commit_gate_sync(w->gate, tail);
+    else if (wal_fsync_policy(wal) != WAL_FSYNC_ALWAYS || commit_gate_is_on(w->gate))
         e = wal_write_to(wal, tail);
     if (e != OK) {
         log_event(LOG_WARNING, "log failed: error=\"%s\"", err_text());
         abort(); /* nothing may be acknowledged any more */
     }
-    safe = syncer_safe(w->node);
-    for (struct conn *c = all; c != NULL; c = c->next_flush) {
-        if (__builtin_expect(c->mark_count == 0 && tail <= safe, 1))
-            c->sendable = conn_output_pending(c);
-        else if (!c->dead)
-            conn_held_update(c, tail, safe);
-    }
-    if (w->awaiting != NULL)
-        syncer_ask(w->node->syncer, w->shared.index);
+    commit_gate_look(w->gate, &view);
+    if (view.era == era && view.tail > tail) /* what other threads have appended since is not for this output to wait for */
+        view.tail = tail;
+    conn_held_update(w, all, &view);
 }
 
 /* The log first, then the replies that depend on it. A client that keeps up with its replies could keep us here. */
@@ -336,6 +336,7 @@ static void on_cron(uv_timer_t *timer)
     worker_fresh(w);
     if (w->held_count > 0)
         retry_held(w);
+    conn_held_tick(w);
     if (++round % CRON_SLOW != 0)
         return;
     note_time(w);
@@ -362,6 +363,8 @@ static void worker_init(struct worker *w, struct node *n, size_t index)
 {
     w->node = n;
     w->clients = n->clients;
+    w->gate = n->commit_gate;
+    w->awaited = UINT64_MAX;
     w->shared.index = index;
     w->shared.inbox_tail = &w->shared.inbox;
     pthread_mutex_init(&w->shared.inbox_lock, NULL);

@@ -18,6 +18,7 @@
 
 #include "server/client/client_priv.h"
 #include "server/client/clients.h"
+#include "server/node/commit_gate.h"
 #include "server/run/execute.h"
 #include "server/run/pool.h"
 #include "server/run/resp.h"
@@ -36,6 +37,12 @@ enum {
     SPARE_BYTES_MAX = 2 << 20, /* of a worker's empty output buffers: large ones too, for growing one anew costs page faults */
     LOG_PENDING_BYTES = 16 << 20,  /* a long turn hands its log bytes over from time to time */
     SLICE_NS = 2000000,            /* behind it a connection's further requests wait for the other connections' */
+};
+
+struct output_mark {
+    size_t bytes;
+    struct commit_ticket ticket;
+    int64_t since_us; /* commit_gate_now_us(); 0: it was made with the mode off */
 };
 
 struct conn {
@@ -62,12 +69,12 @@ struct conn {
     struct buf out;
     size_t out_at;
     size_t sendable, held_bytes; /* of the output that is pending: conn_held.c */
+    era_t era;                   /* the oldest one of the output that has no mark yet; 0: none of it shows data */
+    era_t behind_era, job_era;   /* the same for `behind` and `job_reply` */
+    size_t free_bytes;           /* with an era: so much of that output came before the first that shows data */
     size_t mark_count;
-    struct {
-        size_t bytes;
-        lsn_t position;
-    } marks[OUTPUT_MARKS_MAX];
-    bool awaits_log; /* it is in the worker's list `awaiting` */
+    bool awaits_log;   /* it is in the worker's list `awaiting` */
+    bool counted_held; /* among the commit gate's held clients */
     bool to_flush;
     bool wide;    /* its last read did not fit into a slot of turn_io.c */
     bool later;   /* its slice of the turn was over: goes on in the next one */
@@ -92,11 +99,14 @@ struct conn {
     struct buf job_reply;
     enum executed job_result;
     msec_t job_block_ms;
+    struct buf early_reply; /* with delivered_early */
+    struct output_mark marks[OUTPUT_MARKS_MAX];
 };
 
 struct worker {
     struct node *node; /* Set once */
     struct clients *clients;
+    struct commit_gate *gate;
     pthread_t thread;
     struct worker_shared shared; /* its inbox, its load */
 
@@ -108,6 +118,8 @@ struct worker {
     uv_idle_t idle; /* active while there is somebody in `later` */
     struct executor x;
     struct conn *conns, *flush, *later, *awaiting;
+    lsn_t awaited;       /* the least position that those in `awaiting` wait for */
+    int64_t held_change; /* of the commit gate's held clients, not yet reported */
     size_t conn_count, away_count;
     bool fresh;    /* the time was read in this turn */
     uint64_t turn_began_ns;
@@ -152,7 +164,9 @@ void turn_io_send(struct worker *w, struct conn *all); /* the replies of a flush
 /* ---- connections (conn.c and its parts: conn_priv.h); worker thread only ---- */
 void conn_open(struct worker *w, int fd, unsigned flags, void *tls);
 void conn_flush(struct conn *c);               /* writes what it can, and may */
-void conn_held_update(struct conn *c, lsn_t tail, lsn_t safe); /* marks new output with `tail`, and releases what is safe */
+/* For each connection of a flush list: marks new output, releases what is safe, and asks the syncer for the rest. */
+void conn_held_update(struct worker *w, struct conn *all, const struct commit_view *view);
+void conn_held_tick(struct worker *w);         /* closes the connections whose output has been held for too long */
 void conn_held_look_again(struct worker *w);   /* all connections with held output go on the flush list */
 void conn_next_slice(struct conn *c);          /* goes on with what its last slice left */
 void conn_append(struct conn *c, struct slice bytes); /* to the output, and flushes this turn */

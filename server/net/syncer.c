@@ -1,8 +1,10 @@
 /*
- * syncer.c - rounds of "make the log's end safe, then tell everybody who waits".
+ * syncer.c - rounds of "make the own log's end safe, then tell everybody who waits".
  *
  * (1) Whatever asks or is held during a round is served by the next one, so one sync serves all of them.
  * (2) `holding` falls only after an output has been released: whoever finds it zero may send at once without overtaking anything.
+ * (3) In a synchronous shard the own sync is only a part of a commit. A worker is then woken by the commit gate, and only when the
+ *     first position that it waits for may leave.
  */
 #include "server/net/syncer.h"
 
@@ -17,7 +19,14 @@
 #include "server/client/client_priv.h"
 #include "server/node/node_priv.h"
 
-enum { IDLE, WAITS, ANSWERED }; /* a worker's state */
+enum { HELD_BYTES_MAX = 256 << 20 }; /* as much as the cluster bus keeps of messages on their way */
+
+enum { IDLE, WAITS, ANSWERED };
+
+struct waiting_worker {
+    atomic_int state;
+    _Atomic lsn_t position; /* the least one that it waits for */
+};
 
 struct syncer {
     struct node *node; /* Set once, as are the next three */
@@ -27,33 +36,78 @@ struct syncer {
 
     pthread_mutex_t lock; /* a leaf; guards the rest of this group */
     pthread_cond_t changed;
-    bool asked, stopping;
-    struct syncer_held *first, **last;
+    bool sync_asked, look_asked, stopping;
+    struct syncer_held *first, **last; /* only the thread removes any */
 
-    atomic_size_t holding;
-    atomic_int states[];
+    atomic_size_t holding, holding_bytes;
+    struct waiting_worker waiting[];
 };
 
-lsn_t syncer_safe(struct node *n)
+static void ask(struct syncer *s, bool *what)
 {
-    return wal_fsync_policy(n->wal) == WAL_FSYNC_ALWAYS ? wal_durable(n->wal) : wal_written(n->wal);
+    bool was;
+
+    pthread_mutex_lock(&s->lock);
+    was = *what;
+    *what = true;
+    pthread_mutex_unlock(&s->lock);
+    if (!was)
+        pthread_cond_signal(&s->changed);
 }
 
-static void run_round(struct syncer *s, struct syncer_held *held)
+static void wake_worker(struct syncer *s, size_t worker)
 {
-    if (node_await(s->node, wal_tail(s->node->wal)) != OK) {
+    int waits = WAITS;
+
+    if (atomic_compare_exchange_strong(&s->waiting[worker].state, &waits, ANSWERED))
+        uv_async_send(&s->workers[worker]->wake);
+}
+
+static void wake_workers(struct syncer *s, lsn_t position)
+{
+    for (size_t i = 0; i < s->count; i++)
+        if (atomic_load(&s->waiting[i].position) <= position)
+            wake_worker(s, i);
+}
+
+/* ---- The thread ---- */
+
+static void sync_log(struct syncer *s)
+{
+    if (commit_gate_sync(s->node->commit_gate, wal_tail(s->node->wal)) != OK) {
         log_event(LOG_WARNING, "log failed: error=\"%s\"", err_text());
         abort(); /* nothing may be acknowledged any more */
     }
-    for (size_t i = 0; i < s->count; i++) {
-        int waits = WAITS;
+    if (!commit_gate_is_on(s->node->commit_gate))
+        wake_workers(s, UINT64_MAX);
+}
 
-        if (atomic_compare_exchange_strong(&s->states[i], &waits, ANSWERED))
-            uv_async_send(&s->workers[i]->wake);
-    }
-    for (struct syncer_held *next; held != NULL; held = next) {
+/* Takes from the queue what has a verdict; with `all`, the rest too. The view is taken after these outputs were queued. */
+static struct syncer_held *take_judged(struct syncer *s, bool all, struct commit_view *view)
+{
+    struct syncer_held *taken, **end = &taken;
+
+    pthread_mutex_lock(&s->lock);
+    commit_gate_look(s->node->commit_gate, view);
+    taken = s->first;
+    while (*end != NULL && (all || commit_view_judge(view, (*end)->ticket) != COMMIT_HOLD))
+        end = &(*end)->next;
+    s->first = *end;
+    *end = NULL;
+    if (s->first == NULL)
+        s->last = &s->first;
+    pthread_mutex_unlock(&s->lock);
+    return taken;
+}
+
+static void end_held(struct syncer *s, bool all)
+{
+    struct commit_view view;
+
+    for (struct syncer_held *held = take_judged(s, all, &view), *next; held != NULL; held = next) {
         next = held->next;
-        held->release(held);
+        atomic_fetch_sub(&s->holding_bytes, held->bytes);
+        held->end(held, commit_view_judge(&view, held->ticket) == COMMIT_RELEASE);
         atomic_fetch_sub(&s->holding, 1);
     }
 }
@@ -63,43 +117,69 @@ static void *syncer_thread(void *syncer)
     struct syncer *s = syncer;
 
     pthread_mutex_lock(&s->lock);
-    while (s->asked || !s->stopping) {
-        struct syncer_held *held = s->first;
+    while (s->sync_asked || !s->stopping) {
+        bool sync = s->sync_asked;
 
-        if (!s->asked) {
+        if (!sync && !s->look_asked) {
             pthread_cond_wait(&s->changed, &s->lock);
             continue;
         }
-        s->asked = false;
-        s->first = NULL;
-        s->last = &s->first;
+        s->sync_asked = s->look_asked = false;
         pthread_mutex_unlock(&s->lock);
-        run_round(s, held);
+        if (sync)
+            sync_log(s);
+        if (atomic_load(&s->holding) > 0)
+            end_held(s, false);
         pthread_mutex_lock(&s->lock);
     }
     pthread_mutex_unlock(&s->lock);
+    end_held(s, true);
     return NULL;
+}
+
+/* ---- The commit gate's calls ---- */
+
+static void on_gate_wake(void *syncer, lsn_t position)
+{
+    struct syncer *s = syncer;
+
+    wake_workers(s, position);
+    if (atomic_load(&s->holding) > 0) /* a new mode may ask more of the own log */
+        ask(s, position == UINT64_MAX ? &s->sync_asked : &s->look_asked);
+}
+
+static void on_gate_sync(void *syncer)
+{
+    struct syncer *s = syncer;
+
+    ask(s, &s->sync_asked);
 }
 
 /* ---- Asking ---- */
 
-void syncer_ask(struct syncer *s, size_t worker)
+void syncer_ask(struct syncer *s, size_t worker, lsn_t position, const struct commit_view *seen)
 {
+    struct commit_view now;
     int idle = IDLE;
+    bool begins;
 
-    if (!atomic_compare_exchange_strong(&s->states[worker], &idle, WAITS))
-        return; /* it is woken anyway, and asks again then */
-    pthread_mutex_lock(&s->lock);
-    s->asked = true;
-    pthread_mutex_unlock(&s->lock);
-    pthread_cond_signal(&s->changed);
+    atomic_store(&s->waiting[worker].position, position);
+    begins = atomic_compare_exchange_strong(&s->waiting[worker].state, &idle, WAITS);
+    /* With the mode off, a worker that waits already is woken anyway, and asks again then. */
+    if (seen->mode == COMMIT_OFF ? begins : seen->mode == COMMIT_MASTER && seen->tail > seen->safe)
+        ask(s, &s->sync_asked);
+    if (seen->mode == COMMIT_OFF && !commit_gate_is_on(s->node->commit_gate))
+        return;
+    commit_gate_look(s->node->commit_gate, &now); /* a change since `seen` may have found nobody to wake */
+    if (now.mode != seen->mode || commit_view_judge(&now, (struct commit_ticket){seen->era, position}) != COMMIT_HOLD)
+        wake_worker(s, worker);
 }
 
 bool syncer_answered(struct syncer *s, size_t worker)
 {
-    if (atomic_load_explicit(&s->states[worker], memory_order_acquire) != ANSWERED)
+    if (atomic_load_explicit(&s->waiting[worker].state, memory_order_acquire) != ANSWERED)
         return false;
-    atomic_store(&s->states[worker], IDLE);
+    atomic_store(&s->waiting[worker].state, IDLE);
     return true;
 }
 
@@ -107,26 +187,39 @@ void syncer_hold(struct node *n, struct syncer_held *held)
 {
     struct syncer *s = n->syncer;
 
+    if (commit_gate_is_on(n->commit_gate) && atomic_load(&s->holding_bytes) > HELD_BYTES_MAX) {
+        held->end(held, false);
+        return;
+    }
     held->next = NULL;
+    held->ticket = (struct commit_ticket){commit_gate_era(n->commit_gate), wal_tail(n->wal)};
     atomic_fetch_add(&s->holding, 1);
+    atomic_fetch_add(&s->holding_bytes, held->bytes);
     pthread_mutex_lock(&s->lock);
     *s->last = held;
     s->last = &held->next;
-    s->asked = true;
+    s->sync_asked = true;
     pthread_mutex_unlock(&s->lock);
     pthread_cond_signal(&s->changed);
 }
 
-bool syncer_holds_any(struct node *n)
+bool syncer_must_hold(struct node *n, bool logged)
 {
-    return atomic_load(&n->syncer->holding) > 0;
+    struct commit_view view;
+
+    if (atomic_load(&n->syncer->holding) > 0)
+        return true;
+    if (!commit_gate_is_on(n->commit_gate))
+        return logged;
+    commit_gate_look(n->commit_gate, &view);
+    return logged || !view.open || view.tail > view.safe;
 }
 
 /* ---- Life ---- */
 
 struct syncer *syncer_start(struct node *n, struct worker_shared *const *workers, size_t count)
 {
-    struct syncer *s = calloc(1, sizeof *s + count * sizeof *s->states);
+    struct syncer *s = calloc(1, sizeof *s + count * sizeof *s->waiting);
 
     check(s != NULL);
     s->node = n;
@@ -136,11 +229,13 @@ struct syncer *syncer_start(struct node *n, struct worker_shared *const *workers
     pthread_mutex_init(&s->lock, NULL);
     pthread_cond_init(&s->changed, NULL);
     check(thread_start(&s->thread, "reply-syncer", syncer_thread, s) == OK);
+    commit_gate_set_holder(n->commit_gate, &(struct commit_gate_holder){on_gate_wake, on_gate_sync, s});
     return s;
 }
 
 void syncer_stop(struct syncer *s)
 {
+    commit_gate_set_holder(s->node->commit_gate, NULL);
     pthread_mutex_lock(&s->lock);
     s->stopping = true;
     pthread_cond_signal(&s->changed);

@@ -1,8 +1,9 @@
 /*
  * syncer.h - the thread that waits for the log, so that workers and the cluster bus do not have to.
  *
- * Output that depends on a log position is held until that position is safe: written to the kernel, or with `appendfsync always` synced.
- * Connections keep their own marks (conn_held.c) and ask this thread only to get on with the log. Other outputs wait in its queue.
+ * Output that depends on a log position is held until that position is safe: written to the kernel, with `appendfsync always` synced,
+ * and in a synchronous shard committed (server/node/commit_gate.h). Connections keep their own marks (conn_held.c) and ask this thread
+ * only to get on with the log. Other outputs wait in its queue.
  */
 #ifndef CAIRN_SERVER_NET_SYNCER_H
 #define CAIRN_SERVER_NET_SYNCER_H
@@ -11,6 +12,7 @@
 #include <stddef.h>
 
 #include "base/types.h"
+#include "server/node/commit_gate.h"
 
 struct node;
 struct syncer;
@@ -18,23 +20,28 @@ struct worker_shared;
 
 /* workers: `count` of them, borrowed until syncer_stop. */
 struct syncer *syncer_start(struct node *n, struct worker_shared *const *workers, size_t count);
-void syncer_stop(struct syncer *s); /* when no client is left; releases what is held */
+void syncer_stop(struct syncer *s); /* when no client is left; releases what is safe, and drops the rest */
 void syncer_free(struct syncer *s); /* accepts NULL */
 
-/* The position through which output may leave now. It never waits. */
-lsn_t syncer_safe(struct node *n);
-
-/* Asks for the log's present end to be made safe. The worker is woken when that is done, and perhaps before. */
-void syncer_ask(struct syncer *s, size_t worker);
-/* Whether a round has ended since this worker last asked and looked. */
+/*
+ * Asks for the log's present end to be made safe. `position` is the least one that the worker's output waits for, judged by `seen`. The
+ * worker is woken when that output has a new verdict, and perhaps before.
+ */
+void syncer_ask(struct syncer *s, size_t worker, lsn_t position, const struct commit_view *seen);
+/* Whether this worker has been woken since it last asked and looked. */
 bool syncer_answered(struct syncer *s, size_t worker);
 
 /* Something that may happen only once the log is safe through its present end, and after all that was held before it. */
 struct syncer_held {
-    struct syncer_held *next;
-    void (*release)(struct syncer_held *held); /* on any thread; takes leaf locks only, and may free it */
+    /* On any thread; takes leaf locks only, and may free it. Not released: the term has ended, or too much is held. */
+    void (*end)(struct syncer_held *held, bool released);
+    size_t bytes;
+    struct syncer_held *next; /* the syncer's, as is the ticket */
+    struct commit_ticket ticket;
 };
 void syncer_hold(struct node *n, struct syncer_held *held);
-bool syncer_holds_any(struct node *n);
+
+/* False: such an output may leave at once. logged: it comes from a transaction that has written to the log. */
+bool syncer_must_hold(struct node *n, bool logged);
 
 #endif

@@ -1,4 +1,4 @@
 room(server_node
-    SOURCES node.c
+    SOURCES node.c commit_gate.c
     USES base engine_set engine_key persistence
     LIBRARIES PkgConfig::LIBUV Threads::Threads)

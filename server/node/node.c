@@ -1,5 +1,5 @@
 /*
- * node.c - what rooms see of the composed server: accessors, hooks, waiting for the log, the wish to stop.
+ * node.c - what rooms see of the composed server: accessors, hooks, the wish to stop.
  */
 #include "server/node/node.h"
 
@@ -9,7 +9,6 @@
 #include "base/check.h"
 #include "base/clock.h"
 #include "base/log_line.h"
-#include "persistence/wal.h"
 #include "server/node/node_priv.h"
 
 enum { SHUTDOWN_ASKED = 0x100, SHUTDOWN_COMMITTED = 0x200 };
@@ -29,6 +28,11 @@ struct store *node_store(struct node *n)
 struct wal *node_wal(struct node *n)
 {
     return n->wal;
+}
+
+struct commit_gate *node_commit_gate(struct node *n)
+{
+    return n->commit_gate;
 }
 
 const struct journal *node_journal(struct node *n)
@@ -311,13 +315,6 @@ void node_add_tick(struct node *n, node_tick *tick, void *context)
 {
     check(n->ticks < NODE_HOOKS_MAX);
     n->tick[n->ticks++] = (struct node_tick_hook){tick, context};
-}
-
-/* ---- Durability ---- */
-
-enum err node_await(struct node *n, lsn_t lsn)
-{
-    return wal_fsync_policy(n->wal) == WAL_FSYNC_ALWAYS ? wal_sync_to(n->wal, lsn) : wal_write_to(n->wal, lsn);
 }
 
 /* ---- Shutdown ---- */

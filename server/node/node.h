@@ -204,9 +204,4 @@ bool node_shutdown_abort(struct node *n);
 bool node_shutdown_commit(struct node *n);
 bool node_is_stopping(const struct node *n);
 
-/* ---- Durability ---- */
-
-/* Returns when a reply that depends on everything up to `lsn` may leave, as appendfsync says. */
-enum err node_await(struct node *n, lsn_t lsn) WARN_UNUSED;
-
 #endif

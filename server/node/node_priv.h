@@ -8,6 +8,7 @@
 #include <stdatomic.h>
 
 #include "engine/set/journal.h"
+#include "server/node/commit_gate.h"
 #include "server/node/node.h"
 
 struct waiting;
@@ -36,6 +37,7 @@ struct node {
     struct store *store;
     struct wal *wal;
     struct journal journal;
+    struct commit_gate *commit_gate;
     struct config *config;
     struct clients *clients;
     struct registry *registry;

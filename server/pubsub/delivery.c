@@ -14,6 +14,7 @@
 #include "base/log.h"
 #include "base/words.h"
 #include "server/client/clients.h"
+#include "server/node/commit_gate.h"
 #include "server/node/node.h"
 
 enum { QUEUE_BYTES_MAX = 256 << 20 };
@@ -36,6 +37,7 @@ struct message {
     struct client *direct; /* a reference: for this one alone; NULL: for channels */
     enum direct what;
     bool own;
+    era_t era; /* in which it was published; 0: it does not depend on this node's log */
     uint64_t number;
     struct match *matches;
     size_t count, capacity;
@@ -172,7 +174,7 @@ size_t pubsub_receivers(struct pubsub *p, enum channel_kind kind, struct slice n
     return receivers;
 }
 
-size_t pubsub_publish(struct pubsub *p, enum channel_kind kind, struct slice name, struct slice text)
+static size_t publish(struct pubsub *p, enum channel_kind kind, struct slice name, struct slice text, bool local)
 {
     struct message *m;
     size_t receivers;
@@ -180,6 +182,7 @@ size_t pubsub_publish(struct pubsub *p, enum channel_kind kind, struct slice nam
     if (!pubsub_has_listeners(p, kind))
         return 0;
     m = message_new(p);
+    m->era = local ? commit_gate_era(node_commit_gate(p->node)) : 0;
     pthread_rwlock_rdlock(&p->lock);
     if ((receivers = match_all(p, kind, name, m)) > 0) {
         write_out(m, name, text);
@@ -189,6 +192,16 @@ size_t pubsub_publish(struct pubsub *p, enum channel_kind kind, struct slice nam
     pthread_rwlock_unlock(&p->lock);
     message_unref(m);
     return receivers;
+}
+
+size_t pubsub_publish(struct pubsub *p, enum channel_kind kind, struct slice name, struct slice text)
+{
+    return publish(p, kind, name, text, true);
+}
+
+void delivery_received(struct pubsub *p, enum channel_kind kind, struct slice name, struct slice text)
+{
+    (void)publish(p, kind, name, text, false);
 }
 
 void delivery_gone(struct pubsub *p, struct channel *c)
@@ -208,6 +221,7 @@ void delivery_direct(struct pubsub *p, struct client *to, enum direct what, stru
     m->direct = client_ref(to);
     m->what = what;
     m->own = own;
+    m->era = commit_gate_era(node_commit_gate(p->node));
     buf_append_slice(&m->bytes, rest);
     queue_add(p, client_worker(to), m);
     message_unref(m);
@@ -228,7 +242,7 @@ static void deliver_direct(const struct message *m)
         head = SLICE_LITERAL("*2\r\n$21\r\ntracking-redir-broken\r\n");
     if (rest.size == 0)
         rest = pushes ? SLICE_LITERAL("_\r\n") : SLICE_LITERAL("$-1\r\n");
-    client_append(m->direct, head, rest, m->own);
+    client_append(m->direct, head, rest, m->own, m->era);
 }
 
 static void deliver(struct pubsub *p, size_t worker, const struct message *m)
@@ -243,7 +257,7 @@ static void deliver(struct pubsub *p, size_t worker, const struct message *m)
 
         for (size_t k = 0; k < c->count; k++)
             if (c->seats[k]->who->worker == worker && c->seats[k]->since <= m->number)
-                client_append(c->seats[k]->who->client, head, rest, false);
+                client_append(c->seats[k]->who->client, head, rest, false, m->era);
     }
     pthread_rwlock_unlock(&p->lock);
 }
@@ -266,7 +280,7 @@ static void dismiss(struct pubsub *p, size_t worker, struct channel *c)
         words_add(&text, SLICE_LITERAL("sunsubscribe"));
         words_add(&text, channel_name(c));
         buf_append_format(&text, ":%zu\r\n", who->count[CHANNEL_SHARD]);
-        client_append(who->client, buf_slice(&text), (struct slice){0}, false);
+        client_append(who->client, buf_slice(&text), (struct slice){0}, false, 0);
     }
     pthread_rwlock_unlock(&p->lock);
     buf_free(&text);

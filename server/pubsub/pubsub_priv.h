@@ -122,6 +122,8 @@ enum direct { /* a message of tracking.c for one client, which gets it if it spe
 };
 /* rest empty: a null. own: of the client's own command, whose reply comes first. */
 void delivery_direct(struct pubsub *p, struct client *to, enum direct what, struct slice rest, bool own);
+/* As pubsub_publish, for a message from the cluster bus: its sender has waited for the commit. */
+void delivery_received(struct pubsub *p, enum channel_kind kind, struct slice name, struct slice text);
 void delivery_gone(struct pubsub *p, struct channel *c); /* its subscribers are told, and leave it */
 
 #endif

@@ -35,7 +35,7 @@ static void release(struct txn_output *output, bool logged)
     const struct received *r = (const struct received *)output;
 
     (void)logged;
-    (void)pubsub_publish(r->pubsub, r->kind, r->channel, r->text);
+    delivery_received(r->pubsub, r->kind, r->channel, r->text);
 }
 
 static size_t bytes_of(const struct received *r)

@@ -283,6 +283,7 @@ static enum executed queue(struct executor *x, struct session *s, const struct c
         execute_rejected(x, s, command, &reply);
         return EXECUTE_DONE;
     }
+    s->era = 0; /* QUEUED shows no data */
     multi_queue(&s->multi, command, argv, argc, raw, may_write(x, command, argv, argc));
     (void)reply_status(&c, "QUEUED");
     return EXECUTE_DONE;
@@ -412,6 +413,7 @@ enum executed execute(struct executor *x, struct session *s, const struct slice 
         plan = &own;
     }
     command = plan->command;
+    s->era = 0;
     if (__builtin_expect(!execute_check(x, s, command, argv, argc, out), 0)) {
         settle(s, command, out, mark);
         return EXECUTE_DONE;

@@ -4,7 +4,7 @@
  * Each thread that runs commands (a worker, a pool thread, replay) has one struct executor. A worker's must not wait:
  * what needs the disk, a held lock or much time comes back as EXECUTE_AWAY, without effect, and is run again by a pool
  * thread, whose executor may wait. Replies may leave only after the journal's tail of then is as safe as appendfsync
- * wants; the caller sees to that (server/net/conn_held.c).
+ * wants, or committed if the session has an `era` afterwards; the caller sees to that (server/net/conn_held.c).
  */
 #ifndef CAIRN_SERVER_RUN_EXECUTE_H
 #define CAIRN_SERVER_RUN_EXECUTE_H

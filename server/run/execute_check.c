@@ -1,7 +1,7 @@
 /*
  * execute_check.c - whether a command may run: what is asked before its slots are locked, and the gates of the other rooms.
  *
- *   known -> arity -> NOAUTH -> LOADING -> no-multi -> NOPERM;  with the keys: route -> state of the server
+ *   known -> arity -> NOAUTH -> LOADING -> no-multi -> NOPERM;  with the keys: route -> state of the server -> commit gate
  *
  * A refusal is counted, and makes an open MULTI fail.
  */
@@ -85,11 +85,55 @@ enum err execute_admit(struct executor *x, struct session *s, const struct comma
     return OK;
 }
 
+enum err execute_take_ticket(struct session *s, struct reply *reply)
+{
+    struct call c = {.reply = reply};
+
+    s->era = 0;
+    switch (s->is_primary ? COMMIT_ADMITTED : commit_gate_admit(s->node->commit_gate, &s->era)) {
+    case COMMIT_ADMITTED:
+        break;
+    case COMMIT_REFUSED_NO_TERM:
+        return reply_error(&c, s->node->cluster ? "CLUSTERDOWN This master has no term of its synchronous shard"
+                                                : "NOREPLICAS This master is waiting for its in-sync copies to accept a new term");
+    case COMMIT_REFUSED_STALLED:
+        return reply_error(&c, "NOREPLICAS Not enough in-sync copies");
+    case COMMIT_REFUSED_NO_MASTER:
+        return reply_error(&c, "MASTERDOWN Link with MASTER is down and this replica may have writes that are not committed");
+    }
+    return OK;
+}
+
+/* ASK and TRYAGAIN say that a key is not here, which an uncommitted write may have caused. Other refusals depend on the slot map only. */
+enum err execute_misrouted(struct session *s, struct reply *reply, size_t mark)
+{
+    struct slice code = errors_code(slice_of(reply->out->data + mark, reply->out->size - mark));
+
+    if (!slice_equal(code, SLICE_LITERAL("ASK")) && !slice_equal(code, SLICE_LITERAL("TRYAGAIN")))
+        return ERR_REPLIED;
+    if (commit_gate_admit(s->node->commit_gate, &s->era) == COMMIT_ADMITTED)
+        return ERR_REPLIED;
+    reply->out->size = mark;
+    if (execute_take_ticket(s, reply) == OK) /* the gate has opened in between */
+        return reply_error(&(struct call){.reply = reply}, "TRYAGAIN The state of the shard has just changed");
+    return ERR_REPLIED;
+}
+
 enum err execute_gates(struct executor *x, struct session *s, const struct command *command, const struct slice *argv,
                       size_t argc, struct txn *txn, struct reply *reply)
 {
-    TRY(execute_route(x, s, command, argv, argc, txn, reply));
-    return execute_admit(x, s, command, argv, argc, reply);
+    size_t mark = reply->out->size;
+    enum err e = execute_route(x, s, command, argv, argc, txn, reply);
+    uint64_t state;
+
+    if (__builtin_expect(e != OK, 0))
+        return e == ERR_REPLIED ? execute_misrouted(s, reply, mark) : e;
+    TRY(execute_admit(x, s, command, argv, argc, reply));
+    if (!command->touches_data)
+        return OK;
+    state = commit_gate_state(x->node->commit_gate);
+    s->era = (era_t)(state >> COMMIT_STATE_ERA_SHIFT);
+    return __builtin_expect((state & COMMIT_STATE_MAY_REFUSE) == 0, 1) ? OK : execute_take_ticket(s, reply);
 }
 
 void execute_count_refusal(struct executor *x, const struct command *command, const struct reply *reply)

@@ -7,7 +7,13 @@
 #include "server/node/node.h"
 #include "server/run/execute.h"
 
-/* execute_route and execute_admit. OK, ERR_REPLIED, ERR_COLD. */
+/* Whether the commit gate lets the session touch data. If so, the session has the era for its reply. OK, ERR_REPLIED. */
+enum err execute_take_ticket(struct session *s, struct reply *reply) WARN_UNUSED;
+
+/* The route has refused a command with the error that begins at `mark`: takes a ticket if that error shows data. ERR_REPLIED. */
+enum err execute_misrouted(struct session *s, struct reply *reply, size_t mark);
+
+/* execute_route, execute_admit and, for a command that touches data, execute_take_ticket. OK, ERR_REPLIED, ERR_COLD. */
 enum err execute_gates(struct executor *x, struct session *s, const struct command *command, const struct slice *argv,
                        size_t argc, struct txn *txn, struct reply *reply) WARN_UNUSED;
 

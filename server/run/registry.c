@@ -183,6 +183,16 @@ static enum err container_add(struct registry *r, const char *sub_name)
     return cell_add(r, r->count++);
 }
 
+static bool touches_data(const struct command *c)
+{
+    if (strcmp(c->name, "function|list") == 0 || strcmp(c->name, "function|dump") == 0)
+        return true;
+    if (strcmp(c->name, "lolwut") == 0 || strcmp(c->name, "cluster|slot-stats") == 0) /* monitoring goes on while a shard is stalled */
+        return false;
+    return (c->how & COMMAND_NO_TXN) == 0 || (c->how & (COMMAND_WALKS | COMMAND_FLUSHES)) != 0 ||
+           (c->flags & (FACT_READONLY | FACT_WRITE | FACT_MAY_REPLICATE)) != 0;
+}
+
 static enum err row_add(struct registry *r, const struct command_binding *row)
 {
     const struct command_facts *facts = facts_find(row->name);
@@ -195,6 +205,7 @@ static enum err row_add(struct registry *r, const struct command_binding *row)
     command_fill(c, facts);
     c->run = row->run;
     c->how = row->how;
+    c->touches_data = touches_data(c);
     TRY(cell_add(r, r->count++));
     return container_add(r, row->name);
 }

@@ -17,6 +17,7 @@ struct command {
     uint32_t flags;   /* enum fact_flag */
     unsigned how;     /* COMMAND_* */
     int single_key;   /* > 0: the command's only key is always argv[single_key] */
+    bool touches_data; /* its reply depends on keys or functions, or it publishes: in a synchronous shard it waits for a commit */
     enum err (*run)(struct call *c); /* NULL: a container */
     const struct command_facts *facts;
     const struct event_rule *event;  /* what it reports of the keys that it changes */

@@ -136,17 +136,29 @@ enum err transaction_abort(struct call *c, size_t mark)
     return reply_error(c, "EXECABORT Transaction discarded because of: %s", text);
 }
 
+/* EXEC takes one ticket for all of its commands, so it is never refused halfway. */
+static enum err take_ticket(struct call *c, const struct multi *m)
+{
+    size_t mark = c->reply->out->size;
+    bool touches_data = m->watch_count > 0;
+
+    for (size_t i = 0; i < m->count && !touches_data; i++)
+        touches_data = m->commands[i].command->touches_data;
+    return !touches_data || execute_take_ticket(c->session, c->reply) == OK ? OK : transaction_abort(c, mark);
+}
+
 /* Slots may have moved, the role may have changed: all keys are routed again, as those of EXEC, and each command is
  * admitted again. */
 static enum err gates(struct executor *x, struct call *c, struct multi *m)
 {
     struct session *s = c->session;
     size_t mark = c->reply->out->size;
+    enum err e = execute_route(x, s, c->command, c->argv, c->argc, x->txn, c->reply);
 
-    TRY(execute_route(x, s, c->command, c->argv, c->argc, x->txn, c->reply));
+    if (e != OK)
+        return e == ERR_REPLIED ? execute_misrouted(s, c->reply, mark) : e;
     for (size_t i = 0; i < m->count; i++) {
-        enum err e = execute_admit(x, s, m->commands[i].command, words_of(x, m, i), m->commands[i].argc, c->reply);
-
+        e = execute_admit(x, s, m->commands[i].command, words_of(x, m, i), m->commands[i].argc, c->reply);
         if (e == ERR_REPLIED && slice_equal(errors_code(slice_of(c->reply->out->data + mark, c->reply->out->size - mark)),
                                             SLICE_LITERAL("REDIRECT")))
             return e; /* like MOVED, it is the reply of EXEC itself */
@@ -285,6 +297,8 @@ static enum err begin(struct executor *x, struct call *c, const struct exec *pla
     (void)txn_now(x->txn); /* time stands still from here on */
     if ((e = multi_touched(m, x->txn, touched)) == OK && !*touched)
         e = gates(x, c, m);
+    if (e == OK)
+        e = take_ticket(c, m);
     if (e == OK && !*touched && busy_any(x->node->busy) && multi_may_write(m) && execute_meets_busy(x, s, s->db, &generation)) {
         execute_abandon(x);
         x->held = execute_hold(x, generation) == EXECUTE_HELD;

@@ -18,7 +18,7 @@
 #include "engine/set/events.h"
 #include "server/client/clients.h"
 #include "server/node/node_priv.h"
-#include "server/run/execute.h"
+#include "server/run/execute_priv.h"
 #include "server/run/parked.h"
 #include "server/run/pool.h"
 #include "server/run/registry.h"
@@ -223,9 +223,13 @@ void waiting_add(struct waiting *w, struct session *s, const struct slice *argv,
 
 void waiting_refuse(struct session *s, enum waiting_end how, struct buf *out)
 {
+    struct reply reply = {.out = out, .protocol = s->protocol, .error_at = SIZE_MAX};
+
+    s->era = 0;
     switch (how) {
-    case WAITING_TIMEOUT:
-        buf_append_str(out, s->protocol >= 3 ? "_\r\n" : "*-1\r\n");
+    case WAITING_TIMEOUT: /* it says that the keys are empty, which is a read */
+        if (execute_take_ticket(s, &reply) == OK)
+            buf_append_str(out, s->protocol >= 3 ? "_\r\n" : "*-1\r\n");
         break;
     case WAITING_ERROR:
         buf_append_str(out, "-UNBLOCKED client unblocked via CLIENT UNBLOCK\r\n");

@@ -11,6 +11,8 @@ unit_test(stats SOURCES test_stats.c USES server_run)
 unit_test(watch SOURCES test_watch.c USES server_whole)
 unit_test(admin SOURCES test_admin.c USES server_whole)
 unit_test(busy SOURCES test_busy.c USES server_run)
+unit_test(commit_gate SOURCES test_commit_gate.c ../persistence/wal_fixture.c ../persistence/fake_vfs.c ../persistence/wal_help.c
+    USES server_node persistence)
 unit_test(copy_frame SOURCES test_copy_frame.c ${CMAKE_SOURCE_DIR}/server/replication/full_sync_frame.c
     ${CMAKE_SOURCE_DIR}/server/replication/full_sync_note.c USES engine_set)
 unit_test(tls_pipe SOURCES test_tls_pipe.c USES server_whole)
