@@ -2,28 +2,16 @@
 import os
 import random
 import shutil
-import subprocess
 import uuid
 
 from harness.ledger import Ledger
-from harness.runner import equal, skip, test, true
+from harness.powercut import shim
+from harness.runner import equal, test, true
 from harness.seed import seed
-from harness.server import ROOT, Server, subject_is_redis, temporary_folder
+from harness.server import Server, subject_is_redis, temporary_folder
 
 SEED = seed(9)
 CUTS = int(os.environ.get("CAIRN_CUTS", "6"))
-_shim = []
-
-
-def shim():
-    if not _shim:
-        if shutil.which("gcc") is None:
-            skip("gcc is not there to build the shim")
-        out = os.path.join(temporary_folder("cairn-powercut"), "powercut.so")
-        subprocess.run(["gcc", "-std=gnu11", "-O2", "-D_GNU_SOURCE", "-fPIC", "-shared", "-o", out,
-                        *[os.path.join(ROOT, "tests", "power", n) for n in ("powercut.c", "disk.c")], "-ldl", "-lpthread"], check=True, timeout=60)
-        _shim.append(out)
-    return _shim[0]
 
 
 class PoweredServer(Server):
