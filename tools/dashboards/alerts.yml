@@ -1,4 +1,4 @@
-# What wakes somebody up, or should be looked at in the morning. docs/monitoring.md says what to do about each.
+# Alert rules for Cairn. docs/monitoring.md says what to do about each alert.
 #
 # The job is called cairn, as in prometheus.yml. Check changes with: promtool check rules alerts.yml
 groups:
@@ -176,7 +176,10 @@ groups:
           runbook: docs/monitoring.md#cairnslotsstayopen
 
       - alert: CairnLostWrites
-        expr: delta(cairn_lost_writes[15m]) > 0
+        # A node that was down for long has saved the writes before its first scrape, so the rule also looks at what it had before.
+        expr: >
+          delta(cairn_lost_writes[15m]) > 0
+          or cairn_lost_writes > (last_over_time(cairn_lost_writes[1d] offset 15m) or 0 * cairn_lost_writes)
         labels: {severity: warning}
         annotations:
           summary: "A failover lost writes of {{ $labels.instance }}; they are in files"

@@ -1,0 +1,30 @@
+"""Alert rules on made-up series, for situations that take too long to produce with real nodes."""
+import json
+import os
+import subprocess
+
+from harness.prometheus import FOLDER, needs_prometheus
+from harness.runner import equal, test
+from harness.server import temporary_folder
+
+
+def expect(alert: str, series: dict[str, str], firing: dict[int, bool]) -> None:
+    """`series` has one node's values in promtool's notation, one for each minute. `firing` says whether the alert fires at some minutes."""
+    needs_prometheus()
+    inputs = [{"series": (name.replace("}", ",") if "{" in name else name + "{") + 'cluster="main",instance="node"}', "values": values}
+              for name, values in series.items()]
+    checks = [{"expr": f'count(ALERTS{{alertname="{alert}",alertstate="firing"}}) or vector(0)', "eval_time": f"{minute}m",
+               "exp_samples": [{"labels": "{}", "value": int(fires)}]} for minute, fires in firing.items()]
+    path = os.path.join(temporary_folder(), "test.yml")
+    with open(path, "w") as f:
+        json.dump({"rule_files": [os.path.join(FOLDER, "alerts.yml")], "evaluation_interval": "1m",
+                   "tests": [{"interval": "1m", "input_series": inputs, "promql_expr_test": checks}]}, f)
+    done = subprocess.run(["promtool", "test", "rules", path], capture_output=True, text=True, timeout=120)
+    equal(done.returncode, 0, done.stdout + done.stderr)
+
+
+@test("the alert about lost writes fires for new ones only, however long the former master was down")
+def _() -> None:
+    expect("CairnLostWrites", {"cairn_lost_writes": "0x20 7x30"}, {19: False, 22: True, 45: False})
+    expect("CairnLostWrites", {"cairn_lost_writes": "0x20 stale _x38 7x30"}, {50: False, 62: True, 85: False})
+    expect("CairnLostWrites", {"cairn_lost_writes": "7x20 stale _x38 7x30"}, {19: False, 62: False, 85: False})
