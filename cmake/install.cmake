@@ -18,6 +18,7 @@ install(FILES ${deploy}/man/cairn-server.1 ${deploy}/man/cairn-check.1 ${deploy}
 install(DIRECTORY docs/ DESTINATION ${CMAKE_INSTALL_DOCDIR} PATTERN internals EXCLUDE)
 install(DIRECTORY tools/dashboards/ DESTINATION ${CMAKE_INSTALL_DATADIR}/cairn/dashboards
     FILES_MATCHING PATTERN "*.json" PATTERN "*.yml" PATTERN __pycache__ EXCLUDE)
+install(FILES CHANGELOG.md SECURITY.md DESTINATION ${CMAKE_INSTALL_DOCDIR})
 install(FILES LICENSE DESTINATION ${CMAKE_INSTALL_DOCDIR} RENAME copyright)
 
 # The unit names /usr/local; the prefix may be another one, also than at configuration.

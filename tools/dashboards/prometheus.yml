@@ -1,4 +1,4 @@
-# A Prometheus for one cluster, to begin with. Name your nodes' metrics ports twice, and the Alertmanager.
+# A Prometheus configuration for one Cairn cluster. Fill in the Alertmanager, the nodes and, in both jobs, the token.
 global:
   scrape_interval: 15s
   evaluation_interval: 15s
@@ -11,14 +11,15 @@ alerting:
 
 scrape_configs:
   - job_name: cairn
-    # authorization: {credentials: TOKEN}      # metrics-token of the nodes
+    # authorization: {credentials: TOKEN}      # the nodes' metrics-token
     static_configs:
-      - targets: &nodes ["127.0.0.1:9121"]
+      - targets: &nodes ["127.0.0.1:9121"]     # the address and metrics-port of every node; the next job uses the same list
         labels: {cluster: main}
 
-  - job_name: cairn-slots # fifty thousand samples from a cluster: not so often
+  - job_name: cairn-slots                      # about 50,000 samples for each cluster, so it is scraped less often
     metrics_path: /metrics/slots
     scrape_interval: 1m
+    # authorization: {credentials: TOKEN}
     static_configs:
       - targets: *nodes
         labels: {cluster: main}

@@ -1,4 +1,4 @@
-# To /etc/grafana/provisioning/dashboards/: Grafana reads the dashboards from the folder below.
+# Copy this file to /etc/grafana/provisioning/dashboards/. Set `path` to the folder on Grafana's machine that has the .json files.
 apiVersion: 1
 providers:
   - name: Cairn

@@ -1,4 +1,4 @@
-# To /etc/grafana/provisioning/datasources/, if there is no Prometheus yet.
+# Copy this file to /etc/grafana/provisioning/datasources/ if Grafana has no Prometheus data source yet, and set `url`.
 apiVersion: 1
 datasources:
   - name: Prometheus
