@@ -23,9 +23,36 @@ void world_address(unsigned node, char ip[CLUSTER_IP_SIZE], unsigned *port)
     *port = WORLD_CLIENT_PORT;
 }
 
+unsigned world_node_at(const char *ip)
+{
+    unsigned high = 0, low = 0;
+
+    check(sscanf(ip, "10.0.%u.%u", &high, &low) == 2);
+    return high * 250 + low - 1;
+}
+
 static msec_t local_now(const struct world *w, const struct sim_node *n)
 {
     return (msec_t)START_S * 1000 + w->now + n->clock_offset_ms + w->now * n->clock_drift_ppm / 1000000;
+}
+
+msec_t world_clock(const struct world *w, unsigned node)
+{
+    return local_now(w, &w->nodes[node]);
+}
+
+void world_freeze(struct world *w, unsigned node, msec_t duration_ms)
+{
+    if (!world_is_running(w, node))
+        return;
+    if (w->options.verbose)
+        printf("%8lld node %u is frozen for %lld ms\n", (long long)w->now, node, (long long)duration_ms);
+    w->nodes[node].frozen_until = w->now + duration_ms;
+}
+
+bool world_is_running(const struct world *w, unsigned node)
+{
+    return w->nodes[node].core != NULL && w->nodes[node].frozen_until <= w->now;
 }
 
 static void do_persist(struct sim_node *n, const struct cluster_action *a)
@@ -55,6 +82,7 @@ static void crash(struct world *w, struct sim_node *n, bool silent)
         links_end(w, n->ends[i].conn, (n->ends[i].link & CLUSTER_LINK_INBOUND) != 0, silent);
     n->end_count = 0;
     n->life++;
+    n->frozen_until = 0;
     cluster_free(n->core);
     n->core = NULL;
     if (w->observer.crashed != NULL)
@@ -104,6 +132,9 @@ static bool obey(struct world *w, struct sim_node *n, const struct cluster_actio
     case CLUSTER_PERSIST:
         do_persist(n, a);
         break;
+    case CLUSTER_LEFT:
+        snprintf(n->id, sizeof n->id, "%s", cluster_my_id(n->core));
+        break;
     case CLUSTER_SLOT_LOST:
         if (w->observer.slot_lost != NULL)
             w->observer.slot_lost(w->observer.context, n, a->slot);
@@ -117,14 +148,7 @@ static bool obey(struct world *w, struct sim_node *n, const struct cluster_actio
         if (w->options.verbose && a->level >= 2)
             printf("%8lld node %u: %s\n", (long long)w->now, n->index, a->text);
         break;
-    case CLUSTER_STATE:
-    case CLUSTER_MAP:
-    case CLUSTER_LEFT:
-    case CLUSTER_DELIVER:
-    case CLUSTER_PROMOTE:
-    case CLUSTER_OFFSET_WANTED:
-    case CLUSTER_PAUSE:
-    case CLUSTER_SYNC:
+    default: /* the observer's business */
         break;
     }
     return true;
@@ -173,6 +197,8 @@ static void start(struct world *w, struct sim_node *n)
     world_address(n->index, options.config.announce_ip, &port);
     options.config.port = (uint16_t)port;
     options.config.node_timeout_ms = w->options.node_timeout_ms;
+    if (w->options.configure != NULL)
+        w->options.configure(w->observer.context, n->index, &options);
     e = cluster_new(&options, &n->core);
     if (e != OK) {
         fprintf(stderr, "node %u does not load its own nodes.conf: %s\n%.*s\n", n->index, err_text(),
@@ -188,6 +214,21 @@ static void start(struct world *w, struct sim_node *n)
     heap_push(w, (struct event){.time = w->now + 1 + (msec_t)rng_below(&w->rng, CLUSTER_TICK_MS), .type = EVENT_TICK,
                            .node = n->index, .life = n->life});
     step(w, n, &(struct cluster_event){.type = CLUSTER_EVENT_START}, NULL);
+}
+
+void world_restart(struct world *w, unsigned node)
+{
+    if (w->nodes[node].core != NULL)
+        crash(w, &w->nodes[node], false);
+    w->nodes[node].life++; /* a restart that was planned for later is void */
+    start(w, &w->nodes[node]);
+}
+
+void world_wipe(struct world *w, unsigned node)
+{
+    check(w->nodes[node].core == NULL);
+    buf_clear(&w->nodes[node].durable);
+    w->nodes[node].id[0] = '\0';
 }
 
 struct world *world_new(const struct world_options *options, const struct world_observer *observer, struct world **out)
@@ -374,6 +415,23 @@ static bool hold(struct world *w, struct event *e)
     return true;
 }
 
+/* An event for a frozen node waits until the node runs again. */
+static bool postpone(struct world *w, struct event *e)
+{
+    const struct sim_node *n;
+
+    if (e->conn == NULL && e->type != EVENT_TICK)
+        return false;
+    n = &w->nodes[e->conn != NULL ? e->conn->side[e->side].node : e->node];
+    if (n->frozen_until <= w->now)
+        return false;
+    e->time = n->frozen_until;
+    if (e->conn != NULL && e->conn->side[e->side].last_arrival < e->time)
+        e->conn->side[e->side].last_arrival = e->time;
+    heap_push(w, *e);
+    return true;
+}
+
 static void handle(struct world *w, struct event *e)
 {
     struct sim_node *n;
@@ -423,8 +481,9 @@ void world_run_until(struct world *w, msec_t time)
 
         check(e.time >= w->now);
         w->now = e.time;
-        if (hold(w, &e)) {
-            e.conn->events--; /* push counted the new entry; this was the old one */
+        if (hold(w, &e) || postpone(w, &e)) {
+            if (e.conn != NULL)
+                e.conn->events--; /* push counted the new entry; this was the old one */
             continue;
         }
         handle(w, &e);
@@ -448,16 +507,24 @@ void world_calm(struct world *w)
 
 /* ---- Operators and candidates ---- */
 
-struct world_reply world_command(struct world *w, unsigned node, enum cluster_command_type type, const char *words)
+struct world_reply world_ask(struct world *w, unsigned node, const struct cluster_event *event)
 {
-    struct sim_node *n = &w->nodes[node];
-    struct slice argv[16];
-    struct cluster_command command = {type, 0, argv};
     struct world_reply out = {0};
     struct cluster_reply reply;
 
-    if (n->core == NULL)
+    if (w->nodes[node].core == NULL || !step(w, &w->nodes[node], event, &reply))
         return out;
+    out.answered = true;
+    out.ok = reply.type != CLUSTER_REPLY_ERROR;
+    snprintf(out.text, sizeof out.text, "%s", reply.text != NULL ? reply.text : "");
+    return out;
+}
+
+struct world_reply world_command(struct world *w, unsigned node, enum cluster_command_type type, const char *words)
+{
+    struct slice argv[16];
+    struct cluster_command command = {type, 0, argv};
+
     for (const char *p = words; *p != '\0';) {
         size_t size = strcspn(p, " ");
 
@@ -465,12 +532,7 @@ struct world_reply world_command(struct world *w, unsigned node, enum cluster_co
         argv[command.argc++] = slice_of(p, size);
         p += size + (p[size] == ' ');
     }
-    if (!step(w, n, &(struct cluster_event){.type = CLUSTER_EVENT_COMMAND, .command = &command}, &reply))
-        return out;
-    out.answered = true;
-    out.ok = reply.type != CLUSTER_REPLY_ERROR;
-    snprintf(out.text, sizeof out.text, "%s", reply.text != NULL ? reply.text : "");
-    return out;
+    return world_ask(w, node, &(struct cluster_event){.type = CLUSTER_EVENT_COMMAND, .command = &command});
 }
 
 void world_ask_for_votes(struct world *w, unsigned node)

@@ -26,6 +26,7 @@ struct world_options {
     unsigned clock_drift_max_ppm;
     struct network_options network;
     void (*first_conf)(void *context, unsigned node, struct buf *out); /* its nodes.conf at the start; NULL: none */
+    void (*configure)(void *context, unsigned node, struct cluster_options *options); /* before each start; NULL: the defaults */
     unsigned redis_nodes; /* the first so many keep Redis' schedule */
     bool verbose;
 };
@@ -47,6 +48,7 @@ struct sim_node {
     struct buf unsynced;  /* written without sync: may or may not survive */
     bool has_unsynced;
     bool powerless;       /* its machine is off: a connection to it is not even refused */
+    msec_t frozen_until;  /* its process is stopped: events for it wait until then */
     uint64_t next_inbound;
     struct world_end *ends; /* sorted by link */
     size_t end_count, end_capacity;
@@ -73,6 +75,7 @@ struct world *world_new(const struct world_options *options, const struct world_
 void world_free(struct world *w);
 
 msec_t world_now(const struct world *w); /* simulated milliseconds since the beginning */
+msec_t world_clock(const struct world *w, unsigned node); /* the time as that node reads it, with its offset and drift */
 struct rng *world_rng(struct world *w);
 struct network *world_network(struct world *w);
 struct sim_node *world_node(struct world *w, unsigned index);
@@ -90,8 +93,12 @@ struct world_reply {
 };
 struct world_reply world_command(struct world *w, unsigned node, enum cluster_command_type type, const char *words);
 
-/* Where to MEET a node. */
+/* The same for any event that the core answers. */
+struct world_reply world_ask(struct world *w, unsigned node, const struct cluster_event *event);
+
+/* Where to MEET a node, and which node has an address. */
 void world_address(unsigned node, char ip[CLUSTER_IP_SIZE], unsigned *port);
+unsigned world_node_at(const char *ip);
 
 /* Lets a replica ask every peer for a vote, as if it ran an election (FORCEACK). */
 void world_ask_for_votes(struct world *w, unsigned node);
@@ -102,9 +109,21 @@ bool world_event(struct world *w, unsigned node, const struct cluster_event *eve
 void world_crash(struct world *w, unsigned node);
 void world_crash_for(struct world *w, unsigned node, msec_t down_ms);
 
+/* Crashes the node and starts it again at once. */
+void world_restart(struct world *w, unsigned node);
+
+/* Deletes the nodes.conf of a node that is down. It starts with a new id. */
+void world_wipe(struct world *w, unsigned node);
+
 /* The node stays down until world_calm. Peers hear at once of a killed process; of a machine that lost its power they hear nothing. */
 enum world_loss { WORLD_KILLED, WORLD_POWERLESS };
 void world_lose(struct world *w, unsigned node, enum world_loss how);
+
+/* Stops the node's process for a while, as SIGSTOP does. Its clock goes on. */
+void world_freeze(struct world *w, unsigned node, msec_t duration_ms);
+
+/* Whether the node is up and not frozen. */
+bool world_is_running(const struct world *w, unsigned node);
 
 void world_calm(struct world *w); /* no faults from here on; nodes that are down come back now */
 

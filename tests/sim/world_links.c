@@ -96,13 +96,11 @@ void links_end(struct world *w, struct conn *conn, int side, bool silent)
 
 void links_connect(struct world *w, struct sim_node *n, const struct cluster_action *a)
 {
-    unsigned high, low, target;
+    unsigned target = world_node_at(a->text);
     struct conn *conn = calloc(1, sizeof *conn);
     msec_t at;
 
-    check(conn != NULL && sscanf(a->text, "10.0.%u.%u", &high, &low) == 2);
-    target = high * 250 + low - 1;
-    check(target < w->options.nodes && a->port == WORLD_BUS_PORT);
+    check(conn != NULL && target < w->options.nodes && a->port == WORLD_BUS_PORT);
     conn->side[0].node = n->index;
     conn->side[0].life = n->life;
     conn->side[0].link = a->link;
