@@ -7,6 +7,7 @@
  *     sim --failover --seeds 1..999 histories about failover instead of ones about joining and moving slots
  *     sim --moving --seeds 1..999   histories about atomic migrations; --all-cells: and every fault struck at every step
  *     sim --moving --seed 17 --watch 8294  one of its slots (groups at 100, 4196, 8292, 12388), as every node sees it
+ *     sim --sync --seeds 1..999     histories of synchronous shards; --plant takes a name here (sync/plants.c)
  *     sim --creating --seeds 1..99  new clusters: how soon all nodes know the slots, the replicas and a failover
  *     sim --measure --seeds 1..999 [--timeout MS] [--replicas N] [--redis PERCENT] [--crashes N] [--limit TIMEOUTS]
  *                                   how long the slots of a crashed master stay unserved
@@ -21,6 +22,7 @@
 #include "moving.h"
 #include "outage.h"
 #include "run.h"
+#include "sync/history.h"
 
 #include <stdio.h>
 #include <stdlib.h>
@@ -31,7 +33,10 @@ struct arguments {
     char **words; /* the command line */
     struct failover_options options; /* those of run_options are among them */
     unsigned long long first, last;
-    bool failover, moving, creating, large, all_cells;
+    bool failover, moving, creating, large, sync, all_cells;
+    const struct plant *plant; /* of --sync */
+    const char *plant_name;    /* as it was given; NULL: nothing is planted */
+    bool keep_going;           /* after a violation */
     enum outage outage;
     int watch; /* a slot of --moving; -1: none */
     double limit; /* of measuring: 99 of 100 failovers take at most that many node timeouts; 0: none */
@@ -45,14 +50,16 @@ struct totals {
     long long simulated_ms, settled_max_ms;
     long long joined_ms, replicas_ms, failover_ms; /* of new clusters, at most */
     unsigned long long second_max;
+    struct sync_counts sync;
+    unsigned long long doomed;
     double *times; /* of failover, in node timeouts */
     size_t time_count;
 };
 
 static int usage(void)
 {
-    fprintf(stderr, "usage: sim [--failover | --moving [--all-cells] | --creating | --measure | --large | --lose minority|machine|zone]\n"
-                    "           [--seed N | --seeds N..M] [--nodes N] [--seconds N] [--plant BITS]\n"
+    fprintf(stderr, "usage: sim [--failover | --moving [--all-cells] | --sync | --creating | --measure | --large | --lose minority|machine|zone]\n"
+                    "           [--seed N | --seeds N..M] [--nodes N] [--seconds N] [--plant BITS|NAME] [--keep-going]\n"
                     "           [--timeout MS] [--replicas N] [--redis PERCENT] [--crashes N] [--limit TIMEOUTS] [--verbose] [--watch SLOT]\n");
     return 2;
 }
@@ -68,7 +75,7 @@ static bool parse_number(struct arguments *a, const char *name, const char *valu
     else if (strcmp(name, "--seconds") == 0)
         a->options.seconds = number;
     else if (strcmp(name, "--plant") == 0)
-        a->options.planted_bugs = number;
+        a->plant_name = value;
     else if (strcmp(name, "--timeout") == 0)
         a->options.node_timeout_ms = number;
     else if (strcmp(name, "--replicas") == 0)
@@ -95,6 +102,10 @@ static bool parse(struct arguments *a, int argc, char **argv)
             a->failover = true;
         else if (strcmp(argv[i], "--moving") == 0)
             a->moving = true;
+        else if (strcmp(argv[i], "--sync") == 0)
+            a->sync = true;
+        else if (strcmp(argv[i], "--keep-going") == 0)
+            a->keep_going = true;
         else if (strcmp(argv[i], "--creating") == 0)
             a->creating = true;
         else if (strcmp(argv[i], "--large") == 0)
@@ -110,6 +121,12 @@ static bool parse(struct arguments *a, int argc, char **argv)
         else
             i++;
     }
+    if (a->plant_name != NULL && a->sync)
+        a->plant = plant_named(a->plant_name);
+    else if (a->plant_name != NULL)
+        a->options.planted_bugs = (unsigned)strtoul(a->plant_name, NULL, 10);
+    if (a->plant_name != NULL && a->plant == NULL && a->options.planted_bugs == 0)
+        return false;
     a->failover |= a->outage != OUTAGE_NONE;
     return a->options.nodes != 1 && a->last >= a->first &&
            a->options.nodes <= (a->large || a->outage != OUTAGE_NONE ? WORLD_NODES_MAX : SIM_NODES_MAX);
@@ -176,6 +193,26 @@ static const char *creating(const struct arguments *a, unsigned long long seed, 
     return r.ok ? NULL : r.text;
 }
 
+static const char *synchronous(const struct arguments *a, unsigned long long seed, struct totals *t, unsigned *nodes)
+{
+    static struct sync_result r;
+
+    r = sync_history(&(struct sync_options){.seed = seed, .seconds = a->options.seconds, .plant = a->plant, .verbose = a->options.verbose});
+    t->sync.faults += r.counts.faults;
+    t->sync.replies += r.counts.replies;
+    t->sync.terms += r.counts.terms;
+    t->sync.promotions += r.counts.promotions;
+    t->sync.joins += r.counts.joins;
+    t->sync.drops += r.counts.drops;
+    t->sync.rewinds += r.counts.rewinds;
+    t->doomed += r.doomed;
+    raise(&t->settled_max_ms, r.settled_ms);
+    t->steps += r.steps;
+    t->simulated_ms += r.simulated_ms;
+    *nodes = r.nodes;
+    return r.ok ? NULL : r.text;
+}
+
 /* One history; false if something was violated. */
 static bool history(const struct arguments *a, unsigned long long seed, struct totals *t)
 {
@@ -190,6 +227,8 @@ static bool history(const struct arguments *a, unsigned long long seed, struct t
     fo.seed = seed;
     if (a->moving) {
         text = moving(a, seed, t, &nodes);
+    } else if (a->sync) {
+        text = synchronous(a, seed, t, &nodes);
     } else if (a->creating) {
         text = creating(a, seed, t, &nodes);
     } else if (a->failover) {
@@ -218,6 +257,7 @@ static bool history(const struct arguments *a, unsigned long long seed, struct t
     }
     if (text == NULL)
         return true;
+    fflush(stdout);
     fprintf(stderr, "seed %llu (%u nodes): %s\n", seed, nodes, text);
     print_replay(a, seed);
     return false;
@@ -242,6 +282,12 @@ static bool print_totals(const struct arguments *a, struct totals *t, double sec
                "%llu slots left to fix, settled at most %.1f s after healing, in %.1f s\n", t->moves, t->claimed, t->taken_back, t->accepted,
                t->risked, t->promotions, t->fixed, (double)t->settled_max_ms / 1000, seconds);
         return jobs_print_cells(t->cells) || !a->all_cells;
+    }
+    if (a->sync) {
+        printf("%llu faults, %llu replies checked, %llu terms, %llu promotions, %llu joins, %llu drops, %llu rewinds, %llu histories "
+               "beyond repair, settled at most %.1f s after healing, in %.1f s\n", t->sync.faults, t->sync.replies, t->sync.terms,
+               t->sync.promotions, t->sync.joins, t->sync.drops, t->sync.rewinds, t->doomed, (double)t->settled_max_ms / 1000, seconds);
+        return true;
     }
     if (a->creating) {
         printf("at most: all slots known %lld ms after the last MEET, replicas %lld ms after REPLICATE, a failover after %lld ms, %llu kB "
@@ -271,6 +317,7 @@ int main(int argc, char **argv)
     struct arguments a = {.words = argv, .first = 1, .last = 1, .watch = -1};
     struct totals t = {0};
     clock_t begin = clock();
+    unsigned long long violations = 0;
     bool good;
 
     if (!parse(&a, argc, argv))
@@ -281,13 +328,18 @@ int main(int argc, char **argv)
     for (unsigned long long seed = a.first; seed <= a.last; seed++) {
         if (history(&a, seed, &t))
             continue;
+        violations++;
+        if (a.keep_going)
+            continue;
         free(t.times);
-        if (a.options.planted_bugs == 0)
+        if (a.plant_name == NULL)
             return 1;
-        printf("found the planted bug %u after %llu histories\n", a.options.planted_bugs, seed - a.first + 1);
+        printf("found the planted bug %s after %llu histories\n", a.plant_name, seed - a.first + 1);
         return 0;
     }
-    good = print_totals(&a, &t, (double)(clock() - begin) / CLOCKS_PER_SEC) && a.options.planted_bugs == 0;
+    good = print_totals(&a, &t, (double)(clock() - begin) / CLOCKS_PER_SEC) && (violations > 0) == (a.plant_name != NULL);
+    if (violations > 0)
+        printf("%llu histories violated something\n", violations);
     free(t.times);
     return good ? 0 : 1;
 }

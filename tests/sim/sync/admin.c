@@ -1,0 +1,115 @@
+/*
+ * admin.c - see admin.h.
+ */
+#include "admin.h"
+
+#include "cluster/cluster_priv.h"
+#include "cluster/node.h"
+#include "scene.h"
+
+#include <stdio.h>
+
+void admin_command(struct scene *scene, unsigned node, enum cluster_command_type type, const char *words)
+{
+    static const char *const names[] = {
+        [CLUSTER_CMD_MEET] = "MEET",           [CLUSTER_CMD_FORGET] = "FORGET",       [CLUSTER_CMD_RESET] = "RESET",
+        [CLUSTER_CMD_BUMPEPOCH] = "BUMPEPOCH", [CLUSTER_CMD_REPLICATE] = "REPLICATE", [CLUSTER_CMD_FAILOVER] = "FAILOVER",
+    };
+    struct world_reply reply;
+
+    if (!world_is_running(scene->world, node))
+        return;
+    scene_log(scene, node, "CLUSTER %s %s", names[type], words);
+    reply = world_command(scene->world, node, type, words);
+    if (reply.answered && !reply.ok)
+        scene_log(scene, node, "%s", reply.text);
+}
+
+void admin_set_mode(struct scene *scene, unsigned node, bool on)
+{
+    struct server *s = &scene->servers[node];
+    struct cluster_config config = s->p.config;
+
+    if (!world_is_running(scene->world, node))
+        return;
+    scene_log(scene, node, "CONFIG SET sync-replication %s", on ? "yes" : "no");
+    s->p.config.sync_replication = config.sync_replication = on;
+    if (!world_event(scene->world, node, &(struct cluster_event){.type = CLUSTER_EVENT_CONFIG, .config = &config}))
+        return;
+    s->sync_replication = on;
+    if (!on)
+        server_ask(s, (struct sync_event){.type = SYNC_EVENT_TURN_OFF});
+}
+
+static bool every_shard_has_a_master(const struct scene *scene)
+{
+    for (unsigned shard = 0; shard < scene->layout.masters; shard++)
+        if (scene_master_of(scene, shard) == NOBODY)
+            return false;
+    return true;
+}
+
+/* FORGET spreads to all nodes. A master is forgotten only after it has been replaced, or its slots would be left without an owner. */
+static void forget_one_that_is_gone(struct scene *scene, unsigned node)
+{
+    const struct cluster *core = world_node(scene->world, node)->core;
+    char id[CLUSTER_ID_SIZE + 1];
+
+    for (size_t i = 1; i < core->node_count; i++) {
+        const struct node *n = core->nodes[i];
+
+        if (node_is(n, NODE_HANDSHAKE) || n->slot_count > 0 || n == core->myself->master || scene_node_named(scene, n->id) != NOBODY)
+            continue;
+        memcpy(id, n->id, sizeof id);
+        if (every_shard_has_a_master(scene))
+            admin_command(scene, node, CLUSTER_CMD_FORGET, id);
+        return;
+    }
+}
+
+static void meet_one_that_is_unknown(struct scene *scene, unsigned node)
+{
+    const struct cluster *core = world_node(scene->world, node)->core;
+    unsigned first = (unsigned)scene_below(scene, scene->layout.nodes), port;
+    char ip[CLUSTER_IP_SIZE], words[CLUSTER_IP_SIZE + 16];
+
+    for (unsigned i = 0; i < scene->layout.nodes; i++) {
+        unsigned other = (first + i) % scene->layout.nodes;
+
+        if (!world_is_running(scene->world, other) || node_find(core, world_node(scene->world, other)->id) != NULL)
+            continue;
+        world_address(other, ip, &port);
+        snprintf(words, sizeof words, "%s %u", ip, port);
+        admin_command(scene, node, CLUSTER_CMD_MEET, words);
+        return;
+    }
+}
+
+/* A node without a shard goes to the smallest one. A replica goes there only if that shard cannot commit without it. */
+static void place(struct scene *scene, unsigned node)
+{
+    unsigned sizes[SCENE_SHARDS_MAX] = {0}, smallest = 0;
+    const struct node *myself = world_node(scene->world, node)->core->myself;
+    int own = scene_shard_of(scene, node), master;
+    bool is_stray = own == NOBODY && (node_is_master(myself) || myself->master == NULL || !scene->faults.active), is_spare;
+
+    for (unsigned i = 0; i < scene->layout.nodes; i++)
+        if (scene_shard_of(scene, i) != NOBODY)
+            sizes[scene_shard_of(scene, i)]++;
+    for (unsigned shard = 1; shard < scene->layout.masters; shard++)
+        smallest = sizes[shard] < sizes[smallest] ? shard : smallest;
+    is_spare = own != NOBODY && !node_is_master(myself) && sizes[own] > scene->min_copies && sizes[smallest] < scene->min_copies &&
+               !scene->faults.active;
+    master = scene_master_of(scene, smallest);
+    if ((is_stray || is_spare) && master != NOBODY && ledger_survives_loss(scene, node, LOSS_OF_DATA))
+        admin_command(scene, node, CLUSTER_CMD_REPLICATE, world_node(scene->world, (unsigned)master)->id);
+}
+
+void admin_turn(struct scene *scene)
+{
+    static void (*const chores[])(struct scene *, unsigned) = {forget_one_that_is_gone, meet_one_that_is_unknown, place};
+
+    for (unsigned node = 0; node < scene->layout.nodes; node++)
+        for (size_t i = 0; i < sizeof chores / sizeof *chores && world_is_running(scene->world, node); i++)
+            chores[i](scene, node);
+}

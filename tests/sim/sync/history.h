@@ -1,0 +1,39 @@
+/*
+ * history.h - one history of a cluster with synchronous shards, from a seed (docs/internals/sync-replication.md).
+ *
+ * The mode is turned on, faults strike for some seconds, and then they end. oracle.h lists what must hold throughout. After the faults
+ * every shard must serve again, with all its replicas in the set. In some histories one more node then dies for good, and the shards must
+ * serve once more.
+ */
+#ifndef CAIRN_TESTS_SIM_SYNC_HISTORY_H
+#define CAIRN_TESTS_SIM_SYNC_HISTORY_H
+
+#include "plants.h"
+
+#include <stdbool.h>
+#include <stdint.h>
+
+struct sync_options {
+    uint64_t seed;
+    unsigned seconds;          /* of faults; 0: drawn from the seed */
+    const struct plant *plant; /* NULL: none */
+    bool verbose;
+};
+
+struct sync_counts {
+    unsigned long long faults, replies, terms, promotions, joins, drops, rewinds;
+};
+
+struct sync_result {
+    bool ok;
+    char text[512]; /* what was violated */
+    unsigned nodes;
+    bool doomed; /* the faults destroyed more than a shard can survive, so it did not have to serve again */
+    struct sync_counts counts;
+    int64_t simulated_ms, settled_ms;
+    uint64_t steps;
+};
+
+struct sync_result sync_history(const struct sync_options *options);
+
+#endif

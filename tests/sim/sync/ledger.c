@@ -1,0 +1,136 @@
+/*
+ * ledger.c - see ledger.h.
+ */
+#include "ledger.h"
+
+#include "base/check.h"
+#include "scene.h"
+
+#include <string.h>
+
+void ledger_fini(struct ledger *l)
+{
+    for (unsigned i = 0; i < SCENE_NODES_MAX; i++)
+        buf_free(&l->nodes[i].text);
+}
+
+/* ---- Reading nodes.conf ---- */
+
+/* The word after "syncRecords"; empty if there is none. */
+static struct slice records_text(struct slice conf)
+{
+    static const char name[] = " syncRecords ";
+    const uint8_t *start = conf.size > 0 ? memmem(conf.data, conf.size, name, sizeof name - 1) : NULL, *end;
+
+    if (start == NULL)
+        return slice_of("", 0);
+    start += sizeof name - 1;
+    for (end = start; end < conf.data + conf.size && *end != ' ' && *end != '\n';)
+        end++;
+    return slice_of(start, (size_t)(end - start));
+}
+
+static void read_records(struct ledger_node *n, struct slice text)
+{
+    size_t start = 0;
+
+    n->count = 0;
+    for (size_t at = 0; at <= text.size; at++) {
+        if (at < text.size && strchr(",;/=", text.data[at]) == NULL)
+            continue;
+        check(n->count < LEDGER_RECORDS_MAX);
+        n->count += sync_record_parse(slice_of(text.data + start, at - start), &n->records[n->count]);
+        start = at + 1;
+    }
+}
+
+static void list_distinct(struct ledger *l)
+{
+    l->distinct_count = 0;
+    for (unsigned i = 0; i < SCENE_NODES_MAX; i++) {
+        for (unsigned k = 0; k < l->nodes[i].count; k++) {
+            const struct sync_record *r = &l->nodes[i].records[k];
+            unsigned at = 0;
+
+            while (at < l->distinct_count && (l->distinct[at]->origin != r->origin || sync_record_compare(l->distinct[at], r) != 0))
+                at++;
+            if (at == l->distinct_count)
+                l->distinct[l->distinct_count++] = r;
+        }
+    }
+}
+
+void ledger_persisted(struct scene *scene, unsigned node, struct slice nodes_conf)
+{
+    struct ledger_node *n = &scene->ledger.nodes[node];
+    struct slice text = records_text(nodes_conf);
+
+    if (slice_equal(text, buf_slice(&n->text)))
+        return;
+    buf_clear(&n->text);
+    buf_append_slice(&n->text, text);
+    read_records(n, text);
+    list_distinct(&scene->ledger);
+    for (unsigned k = 0; k < n->count; k++)
+        oracle_record(scene, node, &n->records[k]);
+}
+
+/* ---- What follows ---- */
+
+const struct server *ledger_holder(const struct scene *scene, const struct sync_member *member)
+{
+    for (unsigned i = 0; i < scene->layout.nodes; i++)
+        if (scene->servers[i].self.copy == member->copy && sync_member_equal(&scene->servers[i].self, member))
+            return &scene->servers[i];
+    return NULL;
+}
+
+static bool has_newer(const struct ledger_node *n, const struct sync_record *record)
+{
+    for (unsigned k = 0; k < n->count; k++)
+        if (n->records[k].origin == record->origin && sync_record_compare(&n->records[k], record) > 0)
+            return true;
+    return false;
+}
+
+/* Whether a majority of the witnesses exists and has no newer record, not counting the node `without`. */
+static bool has_majority(const struct scene *scene, const struct sync_record *record, int without)
+{
+    unsigned count = 0;
+
+    for (unsigned i = 0; i < record->witness_count; i++) {
+        int node = scene_node_named(scene, record->witnesses[i]);
+
+        count += node != NOBODY && node != without && !has_newer(&scene->ledger.nodes[node], record);
+    }
+    return 2 * count > record->witness_count;
+}
+
+bool ledger_could_win(const struct scene *scene, const struct sync_record *record)
+{
+    return has_majority(scene, record, NOBODY);
+}
+
+static bool keeps_a_member(const struct scene *scene, const struct sync_record *record, unsigned without)
+{
+    for (unsigned i = 0; i < record->member_count; i++) {
+        const struct server *s = ledger_holder(scene, &record->members[i]);
+
+        if (s != NULL && s->index != without)
+            return true;
+    }
+    return sync_record_find(record, world_node(scene->world, without)->id) == NULL;
+}
+
+bool ledger_survives_loss(const struct scene *scene, unsigned node, enum loss loss)
+{
+    for (unsigned k = 0; k < scene->ledger.distinct_count; k++) {
+        const struct sync_record *record = scene->ledger.distinct[k];
+
+        if (!ledger_could_win(scene, record))
+            continue;
+        if (!keeps_a_member(scene, record, node) || (loss == LOSS_OF_FOLDER && !has_majority(scene, record, (int)node)))
+            return false;
+    }
+    return true;
+}

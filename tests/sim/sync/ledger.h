@@ -1,0 +1,45 @@
+/*
+ * ledger.h - the records that the nodes have on disk, read from their nodes.conf, and what follows from them.
+ *
+ * No node has this overview. The oracle uses it to tell who could win a term, and the faults use it to tell what a shard can survive.
+ */
+#ifndef CAIRN_TESTS_SIM_SYNC_LEDGER_H
+#define CAIRN_TESTS_SIM_SYNC_LEDGER_H
+
+#include "wire.h"
+
+enum { LEDGER_RECORDS_MAX = 24 }; /* of one node */
+
+struct scene;
+struct server;
+
+struct ledger {
+    struct ledger_node {
+        struct buf text; /* the part of nodes.conf that the records were read from */
+        struct sync_record records[LEDGER_RECORDS_MAX];
+        unsigned count;
+    } nodes[SCENE_NODES_MAX];
+    const struct sync_record *distinct[SCENE_NODES_MAX * LEDGER_RECORDS_MAX]; /* each version once */
+    unsigned distinct_count;
+};
+
+enum loss {
+    LOSS_OF_DATA,   /* the node is no member afterwards */
+    LOSS_OF_FOLDER, /* nor a witness */
+};
+
+void ledger_fini(struct ledger *l);
+
+/* The node has made this nodes.conf durable. An empty one stands for a wiped folder. */
+void ledger_persisted(struct scene *scene, unsigned node, struct slice nodes_conf);
+
+/* The server that has this copy of the data; NULL if the copy is gone. */
+const struct server *ledger_holder(const struct scene *scene, const struct sync_member *member);
+
+/* Whether a member could win a term with this record: a majority of its witnesses exists and has no newer one. */
+bool ledger_could_win(const struct scene *scene, const struct sync_record *record);
+
+/* Whether every record that could win a term now would still have a member and a majority of its witnesses after that loss. */
+bool ledger_survives_loss(const struct scene *scene, unsigned node, enum loss loss);
+
+#endif

@@ -1,0 +1,202 @@
+/*
+ * oracle.c - see oracle.h, whose numbers the comments use.
+ */
+#include "oracle.h"
+
+#include "scene.h"
+
+void oracle_fini(struct oracle *o)
+{
+    for (unsigned i = 0; i < SCENE_SHARDS_MAX; i++)
+        journal_fini(&o->shards[i].shown);
+    buf_free(&o->terms);
+    buf_free(&o->ends);
+}
+
+/* ---- Versions ---- */
+
+static struct version version_of(const struct sync_record *r)
+{
+    return (struct version){r->origin, r->term, r->serial};
+}
+
+/* False for versions of different sets. */
+static bool is_at_least(struct version a, struct version b)
+{
+    return a.origin == b.origin && (a.term > b.term || (a.term == b.term && a.serial >= b.serial));
+}
+
+static bool is_same(struct version a, struct version b)
+{
+    return is_at_least(a, b) && is_at_least(b, a);
+}
+
+/* Whether matches(entry, v) holds for some entry of the list. */
+static bool list_has(const struct buf *list, struct version v, bool (*matches)(struct version, struct version))
+{
+    struct version entry;
+
+    for (size_t at = 0; at < list->size; at += sizeof entry) {
+        memcpy(&entry, list->data + at, sizeof entry);
+        if (matches(entry, v))
+            return true;
+    }
+    return false;
+}
+
+static void list_add(struct buf *list, struct version v)
+{
+    buf_append_slice(list, slice_of(&v, sizeof v));
+}
+
+/* ---- Replies ---- */
+
+struct reply oracle_execute(struct scene *scene, const struct server *s, unsigned shard, bool is_write)
+{
+    const struct oracle_shard *o = &scene->oracle.shards[shard];
+
+    return (struct reply){.shard = shard,
+                          .is_write = is_write,
+                          .position = s->log.size,
+                          .hash = journal_hash(&s->log, s->log.size),
+                          .at_least = s->p.master == NOBODY ? o->shown.size : 0,
+                          .period = o->period,
+                          .began = world_now(scene->world)};
+}
+
+/* Whether the server tells its operator that the guarantee holds. */
+static bool claims_guarantee(const struct scene *scene, const struct server *s)
+{
+    if (scene_has_bug(scene, SERVER_BUG_MODE_OFF))
+        return true;
+    return s->p.view.state == SYNC_ON && !list_has(&scene->oracle.ends, version_of(&s->p.view.record), is_at_least);
+}
+
+static void begin_guarantee(struct scene *scene, const struct server *s, unsigned shard)
+{
+    struct oracle_shard *o = &scene->oracle.shards[shard];
+
+    scene_log(scene, s->index, "the guarantee begins for shard %u", shard);
+    o->guaranteed = true;
+    o->period++;
+    o->version = version_of(&s->p.view.record);
+    journal_truncate(&o->shown, 0);
+}
+
+/* (1) and (2). */
+static void check_reply(struct scene *scene, const struct server *s, const struct reply *r)
+{
+    struct oracle_shard *o = &scene->oracle.shards[r->shard];
+    const char *what = r->is_write ? "write" : "read";
+
+    if (r->position > o->shown.size && r->position <= s->log.size && journal_contains(&s->log, &o->shown))
+        journal_extend(&o->shown, &s->log, r->position);
+    if (r->position > o->shown.size || journal_hash(&o->shown, r->position) != r->hash)
+        checker_fail(&scene->checker,
+                     "lost write in shard %u: node %u answers a %s at position %zu of another log than clients saw up to %zu", r->shard,
+                     s->index, what, r->position, o->shown.size);
+    else if (r->period == o->period && r->position < r->at_least)
+        checker_fail(&scene->checker, "stale read in shard %u: node %u answers a %s at position %zu after clients saw %zu", r->shard,
+                     s->index, what, r->position, r->at_least);
+}
+
+void oracle_reply(struct scene *scene, const struct server *s, const struct reply *reply)
+{
+    struct oracle_shard *o = &scene->oracle.shards[reply->shard];
+    bool on_master = s->p.master == NOBODY, claims = claims_guarantee(scene, s);
+
+    if (reply->is_write)
+        o->served = reply->began;
+    if (!o->guaranteed && claims && on_master)
+        begin_guarantee(scene, s, reply->shard);
+    if (!o->guaranteed || !(claims || on_master))
+        return;
+    scene->counts.replies++;
+    check_reply(scene, s, reply);
+    if (is_at_least(version_of(&s->p.view.record), o->version))
+        o->version = version_of(&s->p.view.record);
+}
+
+/* ---- Terms and records ---- */
+
+/* (3) and (5). */
+static void check_term(struct scene *scene, const struct server *s, const struct sync_view *view)
+{
+    struct version term = {view->record.origin, view->term, 0};
+
+    scene->counts.terms++;
+    if (list_has(&scene->oracle.terms, term, is_same))
+        checker_fail(&scene->checker, "node %u holds term %llu, which was held before", s->index, (unsigned long long)view->term);
+    list_add(&scene->oracle.terms, term);
+    for (unsigned i = 0; i < scene->layout.masters; i++) {
+        const struct oracle_shard *o = &scene->oracle.shards[i];
+
+        if (o->guaranteed && is_at_least(term, o->version) && !journal_contains(&s->log, &o->shown))
+            checker_fail(&scene->checker, "lost write in shard %u: node %u wins term %llu without the %zu writes that clients saw", i,
+                         s->index, (unsigned long long)view->term, o->shown.size);
+    }
+}
+
+void oracle_view(struct scene *scene, const struct server *s, const struct sync_view *view)
+{
+    const struct sync_view *old = &s->p.view;
+
+    if (view->term != 0 && view->term != old->term)
+        check_term(scene, s, view);
+    if (view->term == 0 || view->term != old->term)
+        return;
+    scene->counts.joins += view->record.member_count > old->record.member_count;
+    scene->counts.drops += view->record.member_count < old->record.member_count;
+    if (view->record.member_count < old->record.member_count && view->record.member_count < scene->min_copies)
+        checker_fail(&scene->checker, "node %u shrinks the set below sync-min-copies", s->index);
+}
+
+void oracle_record(struct scene *scene, unsigned node, const struct sync_record *record)
+{
+    struct version end = version_of(record);
+
+    if (record->mark != SYNC_OFF || list_has(&scene->oracle.ends, end, is_same))
+        return;
+    if (!scene->oracle.may_turn_off)
+        checker_fail(&scene->checker, "node %u has a record that is marked off, and no operator has asked for that", node);
+    list_add(&scene->oracle.ends, end);
+    for (unsigned i = 0; i < scene->layout.masters; i++) {
+        struct oracle_shard *o = &scene->oracle.shards[i];
+
+        if (o->guaranteed && is_at_least(end, o->version)) {
+            scene_log(scene, node, "the guarantee ends for shard %u", i);
+            o->guaranteed = false;
+        }
+    }
+}
+
+/* (4) for the members of one record that could win a term. */
+static void check_members(struct scene *scene, unsigned shard, const struct sync_record *record)
+{
+    const struct journal *shown = &scene->oracle.shards[shard].shown;
+    char text[SCENE_TEXT_MAX];
+
+    for (unsigned i = 0; i < record->member_count; i++) {
+        const struct server *s = ledger_holder(scene, &record->members[i]);
+
+        if (s == NULL || (s->log.synced >= shown->size && journal_contains(&s->log, shown)) || !ledger_could_win(scene, record))
+            continue;
+        scene_describe(scene, record, text);
+        checker_fail(&scene->checker,
+                     "writes at risk in shard %u: node %u could win with the record %s, but lacks some of the %zu writes that clients saw",
+                     shard, s->index, text, shown->size);
+    }
+}
+
+void oracle_inspect(struct scene *scene)
+{
+    const struct ledger *ledger = &scene->ledger;
+
+    for (unsigned i = 0; i < scene->layout.masters; i++) {
+        const struct oracle_shard *o = &scene->oracle.shards[i];
+
+        for (unsigned k = 0; k < ledger->distinct_count && o->guaranteed; k++)
+            if (ledger->distinct[k]->origin == o->version.origin)
+                check_members(scene, i, ledger->distinct[k]);
+    }
+}

@@ -1,0 +1,46 @@
+/*
+ * plants.c - see plants.h. tests/model/sync/plants.py says what each one does.
+ */
+#include "plants.h"
+
+#include "cluster/sync.h"
+
+#include <string.h>
+
+static const struct plant plants[] = {
+    {"mode_off", .server_bug = SERVER_BUG_MODE_OFF},
+    {"replica_unsynced", .server_bug = SERVER_BUG_REPLICA_UNSYNCED},
+    {"master_unsynced", .server_bug = SERVER_BUG_MASTER_UNSYNCED},
+    {"any_replica", .server_bug = SERVER_BUG_ANY_REPLICA},
+    {"ack_any_term", .server_bug = SERVER_BUG_ACK_ANY_TERM},
+    {"read_unheld", .server_bug = SERVER_BUG_READ_UNHELD},
+    {"replica_unheld", .server_bug = SERVER_BUG_REPLICA_UNHELD},
+    {"no_lease", .server_bug = SERVER_BUG_NO_LEASE},
+    {"lease_ignored", .core_bugs = SYNC_BUG_LEASE_IGNORED},
+    {"lease_forgotten", .core_bugs = SYNC_BUG_LEASE_FORGOTTEN},
+    {"held_kept", .server_bug = SERVER_BUG_HELD_KEPT},
+    {"outsider_stands", .core_bugs = SYNC_BUG_OUTSIDER_STANDS},
+    {"old_record_wins", .core_bugs = SYNC_BUG_OLD_RECORD_WINS},
+    {"promise_volatile", .core_bugs = SYNC_BUG_PROMISE_VOLATILE},
+    {"store_old_term", .core_bugs = SYNC_BUG_STORE_OLD_TERM},
+    {"follow_old_term", .core_bugs = SYNC_BUG_FOLLOW_OLD_TERM},
+    {"no_first_record", .core_bugs = SYNC_BUG_NO_FIRST_RECORD},
+    {"resume", .core_bugs = SYNC_BUG_RESUME},
+    {"drop_early", .core_bugs = SYNC_BUG_DROP_EARLY},
+    {"below_minimum", .core_bugs = SYNC_BUG_BELOW_MINIMUM},
+    {"join_behind", .server_bug = SERVER_BUG_JOIN_BEHIND},
+    {"join_at_commit", .server_bug = SERVER_BUG_JOIN_AT_COMMIT},
+    {"join_late", .core_bugs = SYNC_BUG_JOIN_LATE},
+    {"witnesses_jump", .core_bugs = SYNC_BUG_WITNESSES_JUMP},
+    {"changes_overlap", .core_bugs = SYNC_BUG_CHANGES_OVERLAP},
+    {"witness_forgets", .core_bugs = SYNC_BUG_WITNESS_FORGETS},
+    {"no_copy_id", .core_bugs = SYNC_BUG_NO_COPY_ID},
+};
+
+const struct plant *plant_named(const char *name)
+{
+    for (size_t i = 0; i < sizeof plants / sizeof *plants; i++)
+        if (strcmp(plants[i].name, name) == 0)
+            return &plants[i];
+    return NULL;
+}

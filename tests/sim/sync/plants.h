@@ -1,0 +1,32 @@
+/*
+ * plants.h - the broken rules of synchronous replication that the simulator must find. They have the names that the model gives them.
+ */
+#ifndef CAIRN_TESTS_SIM_SYNC_PLANTS_H
+#define CAIRN_TESTS_SIM_SYNC_PLANTS_H
+
+/* Bugs in the simulated server. Those in the core are SYNC_BUG_* of cluster/sync.h. */
+enum server_bug {
+    SERVER_BUG_NONE,
+    SERVER_BUG_MODE_OFF, /* no bug: asynchronous replication, held to the guarantees of synchronous replication */
+    SERVER_BUG_REPLICA_UNSYNCED,
+    SERVER_BUG_MASTER_UNSYNCED,
+    SERVER_BUG_ANY_REPLICA,
+    SERVER_BUG_ACK_ANY_TERM,
+    SERVER_BUG_READ_UNHELD,
+    SERVER_BUG_REPLICA_UNHELD,
+    SERVER_BUG_NO_LEASE,
+    SERVER_BUG_HELD_KEPT,
+    SERVER_BUG_JOIN_BEHIND,
+    SERVER_BUG_JOIN_AT_COMMIT,
+};
+
+struct plant {
+    const char *name;
+    enum server_bug server_bug;
+    unsigned core_bugs;
+};
+
+/* NULL if there is no such plant. */
+const struct plant *plant_named(const char *name);
+
+#endif

@@ -1,0 +1,212 @@
+/*
+ * replica.c - the replica's end of a simulated replication link.
+ *
+ *     DOWN -> ANNOUNCED -> ASKED -> STREAMING
+ *                            \-> LOADING -/
+ *
+ * A rewind and a full sync are the same here: after some time, one durable step replaces the log with the master's snapshot.
+ */
+#include "scene.h"
+#include "server.h"
+
+#include <stdio.h>
+#include <string.h>
+
+enum { RETRY_MAX_MS = 400, LINK_TIMEOUT_MS = 3000, DISCARD_ONE_IN = 20 };
+
+static void send_up(struct server *s, struct packet packet)
+{
+    packet.link = s->p.uplink.link;
+    server_send(s, (unsigned)s->p.master, packet);
+}
+
+void replica_disconnect(struct server *s)
+{
+    struct uplink *u = &s->p.uplink;
+    msec_t now = world_now(s->scene->world);
+
+    if (u->state == UPLINK_DOWN)
+        return;
+    send_up(s, (struct packet){.type = PACKET_HANG_UP});
+    packet_fini(&(struct packet){.snapshot = u->snapshot});
+    *u = (struct uplink){.heard = now, .retry_at = now + (msec_t)scene_below(s->scene, RETRY_MAX_MS)};
+    server_drop_held(s);
+    s->p.report_due = true;
+}
+
+void replica_acknowledge(struct server *s)
+{
+    size_t position = scene_has_bug(s->scene, SERVER_BUG_REPLICA_UNSYNCED) ? s->log.size : s->log.synced;
+
+    if (s->p.uplink.state == UPLINK_STREAMING && !s->p.uplink.muted)
+        send_up(s, (struct packet){.type = PACKET_ACK, .position = position, .beat = s->p.uplink.beat});
+}
+
+static void begin_streaming(struct server *s)
+{
+    s->p.uplink.state = UPLINK_STREAMING;
+    s->p.whole = s->p.report_due = true;
+    s->p.restarted = false;
+    snprintf(s->source, sizeof s->source, "%s", s->p.master_id);
+    replica_acknowledge(s);
+}
+
+static bool must_announce_again(const struct server *s)
+{
+    const struct uplink *u = &s->p.uplink;
+
+    return u->announced.copy == 0 ? s->p.view.state != SYNC_OFF : u->announced.copy != s->p.view.self.copy;
+}
+
+static void on_record(struct server *s, const struct sync_record *record)
+{
+    struct uplink *u = &s->p.uplink;
+    struct sync_event event = {.type = SYNC_EVENT_RECORD, .record = record};
+    unsigned link = u->link;
+    bool accepted;
+
+    snprintf(event.member.node, sizeof event.member.node, "%s", s->p.master_id);
+    accepted = u->announced.copy == 0 || server_ask(s, event);
+    if (u->link != link) /* the node has crashed, or has another role */
+        return;
+    if (!accepted || must_announce_again(s)) {
+        replica_disconnect(s);
+    } else if (u->state == UPLINK_ANNOUNCED) {
+        u->state = UPLINK_ASKED;
+        u->term = record != NULL ? record->term : 0;
+        u->muted = false;
+        send_up(s, (struct packet){.type = PACKET_PSYNC, .position = s->log.size, .history = journal_history(&s->log, s->log.size)});
+    }
+}
+
+/* Now and then a replica empties its data set before a full sync, as it does when its disk has no room for two copies. */
+static void discard(struct server *s)
+{
+    if (!server_ask(s, (struct sync_event){.type = SYNC_EVENT_DISCARD}))
+        return;
+    scene_log(s->scene, s->index, "discards its data");
+    journal_truncate(&s->log, 0);
+    s->p.syncing = 0;
+    s->source[0] = '\0';
+    replica_disconnect(s);
+}
+
+static void on_snapshot(struct server *s, struct packet *packet)
+{
+    struct uplink *u = &s->p.uplink;
+
+    u->state = UPLINK_LOADING;
+    u->snapshot = packet->snapshot;
+    packet->snapshot = NULL;
+    u->loaded_at = u->heard + (msec_t)scene_below(s->scene, (uint64_t)s->scene->load_max_ms + 1);
+    s->p.whole = s->p.restarted = false;
+    s->p.report_due = true;
+    if (s->log.size > 0 && scene_one_in(s->scene, DISCARD_ONE_IN) && ledger_survives_loss(s->scene, s->index, LOSS_OF_DATA))
+        discard(s);
+}
+
+static void install_snapshot(struct server *s)
+{
+    struct uplink *u = &s->p.uplink;
+    struct journal old = s->log;
+
+    scene_log(s->scene, s->index, "replaces its log of %zu writes with %zu of node %d", old.size, u->snapshot->size, s->p.master);
+    s->scene->counts.rewinds += !journal_contains(u->snapshot, &old);
+    s->log = *u->snapshot;
+    s->log.synced = s->log.size;
+    s->p.syncing = 0;
+    *u->snapshot = old;
+    packet_fini(&(struct packet){.snapshot = u->snapshot});
+    u->snapshot = NULL;
+    begin_streaming(s);
+}
+
+static void grant_lease(struct server *s, msec_t beat)
+{
+    struct process *p = &s->p;
+    msec_t clock = server_clock(s);
+
+    if (p->lease_end <= clock)
+        memcpy(p->lease_to, p->master_id, sizeof p->lease_to);
+    else if (strcmp(p->lease_to, p->master_id) != 0)
+        p->lease_to[0] = '\0'; /* two nodes may hold one */
+    p->lease_end = clock + s->scene->lease_ms;
+    p->uplink.beat = beat;
+}
+
+static void on_commit(struct server *s, const struct packet *packet)
+{
+    s->p.commit = packet->position;
+    if (!s->p.uplink.muted && s->p.uplink.term != 0)
+        grant_lease(s, packet->beat);
+    replica_acknowledge(s);
+}
+
+void replica_receive(struct server *s, unsigned from, struct packet *packet)
+{
+    struct process *p = &s->p;
+
+    if (packet->link != p->uplink.link) {
+        if (packet->type != PACKET_CLOSE)
+            server_send(s, from, (struct packet){.type = PACKET_HANG_UP, .link = packet->link});
+        return;
+    }
+    p->uplink.heard = world_now(s->scene->world);
+    switch (packet->type) {
+    case PACKET_RECORD:
+        on_record(s, packet->record);
+        break;
+    case PACKET_CONTINUE:
+        begin_streaming(s);
+        break;
+    case PACKET_SNAPSHOT:
+        on_snapshot(s, packet);
+        break;
+    case PACKET_WRITES:
+        for (unsigned i = 0; i < packet->stream.count; i++)
+            journal_append(&s->log, packet->stream.writes[i]);
+        break;
+    case PACKET_COMMIT:
+        on_commit(s, packet);
+        break;
+    default:
+        p->was_refused = p->uplink.state == UPLINK_ANNOUNCED;
+        p->whole |= p->restarted && packet->data_lost;
+        replica_disconnect(s);
+        break;
+    }
+}
+
+static void announce(struct server *s)
+{
+    struct uplink *u = &s->p.uplink;
+
+    u->state = UPLINK_ANNOUNCED;
+    u->link = ++s->scene->links;
+    u->announced = s->p.view.state != SYNC_OFF || s->p.was_refused ? s->p.view.self : (struct sync_member){0};
+    s->p.was_refused = false;
+    u->heard = world_now(s->scene->world);
+    send_up(s, (struct packet){.type = PACKET_ANNOUNCE, .announce = {u->announced, s->p.view.promise}});
+}
+
+void replica_turn(struct server *s)
+{
+    struct process *p = &s->p;
+    struct uplink *u = &p->uplink;
+    msec_t now = world_now(s->scene->world);
+
+    if (u->state == UPLINK_DOWN) {
+        if (now >= u->retry_at && !p->view.standing)
+            announce(s);
+    } else if (now - u->heard > LINK_TIMEOUT_MS || (u->muted && !p->view.standing) || must_announce_again(s)) {
+        replica_disconnect(s);
+    } else if (u->state == UPLINK_LOADING && now >= u->loaded_at) {
+        install_snapshot(s);
+    } else if (u->state == UPLINK_STREAMING) {
+        server_release(s);
+    }
+    if (p->wanted != 0 && s->log.size >= p->wanted) {
+        p->wanted = 0;
+        p->report_due = true;
+    }
+}

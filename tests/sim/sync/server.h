@@ -1,0 +1,139 @@
+/*
+ * server.h - a simulated server around a real cluster core: its log, its clients and its side of cluster/sync.h.
+ *
+ * server.c has the disk, the clients and the core's actions. master.c and replica.c have the two ends of a replication link. Together they
+ * implement rules 1 to 4 and 9 of docs/internals/sync-replication.md.
+ */
+#ifndef CAIRN_TESTS_SIM_SYNC_SERVER_H
+#define CAIRN_TESTS_SIM_SYNC_SERVER_H
+
+#include "cluster/sync.h"
+#include "oracle.h"
+#include "wire.h"
+
+enum { SERVER_TURN_MS = 10, SERVER_HELD_MAX = 32, NOBODY = -1 };
+
+struct scene;
+
+/* What a master knows of one replica. */
+struct follower {
+    unsigned link; /* 0: closed */
+    struct sync_member member;
+    bool online; /* it has acknowledged on this link, and gets the stream */
+    size_t sent, acked;
+    bool has_acked;
+    msec_t lease_end; /* on the master's clock */
+    size_t commit_sent;
+    msec_t beat_at;
+    size_t due_position; /* it lags if it has not acknowledged this within sync-replica-timeout of due_since */
+    msec_t due_since;
+    bool joining, drop_requested;
+    size_t join_position;
+    msec_t join_at, drop_at; /* no new request before these times */
+};
+
+enum uplink_state { UPLINK_DOWN, UPLINK_ANNOUNCED, UPLINK_ASKED, UPLINK_LOADING, UPLINK_STREAMING };
+
+/* A replica's link to its master. */
+struct uplink {
+    enum uplink_state state;
+    unsigned link;
+    struct sync_member announced;
+    uint64_t term; /* of the stream; 0: asynchronous */
+    bool muted;    /* the node has promised a greater term since */
+    struct journal *snapshot;
+    msec_t loaded_at, heard, retry_at;
+    msec_t beat;
+};
+
+/* What ends with the process. */
+struct process {
+    struct cluster_config config;
+    struct sync_view view;
+    bool has_role;
+    int master; /* NOBODY: this node is a master */
+    char master_id[CLUSTER_ID_SIZE + 1];
+    bool report_due;
+
+    size_t commit;
+    size_t syncing; /* the position that the running sync covers; 0: none is running */
+    msec_t synced_at;
+    struct reply held[SERVER_HELD_MAX];
+    unsigned held_count;
+
+    /* On a master. */
+    uint32_t history;
+    struct follower followers[SCENE_NODES_MAX];
+    bool record_due; /* the replicas have not been sent the present record */
+    msec_t pause_end;
+    bool pause_reported;
+
+    /* On a replica. */
+    struct uplink uplink;
+    bool was_refused;      /* so it announces itself even if it has no record */
+    bool whole, restarted; /* as in struct cluster_replication */
+    size_t wanted;         /* CLUSTER_OFFSET_WANTED */
+    msec_t lease_end;      /* of the leases that it has granted, on its own clock */
+    char lease_to[CLUSTER_ID_SIZE + 1];
+};
+
+struct server {
+    struct scene *scene;
+    unsigned index;
+
+    /* On disk. */
+    struct journal log;
+    uint64_t copy_id;
+    char source[CLUSTER_ID_SIZE + 1];   /* the master whose data this is a copy of */
+    bool sync_replication, no_failover; /* directives */
+
+    struct sync_member self; /* as of the last view; copy 0 from a loss of data until the next view */
+    msec_t disk_stalled_until;
+    struct process p;
+};
+
+/* ---- server.c ---- */
+
+void server_fini(struct server *s);
+
+/* The world's calls; see struct world_options and struct world_observer. */
+void server_configure(struct server *s, struct cluster_options *options);
+void server_obey(struct server *s, const struct cluster_action *a);
+void server_report(struct server *s);
+void server_crashed(struct server *s);
+
+/* Every SERVER_TURN_MS, also while the node is down. */
+void server_turn(struct server *s);
+
+/* The node is down, and comes back with only the first `size` writes and a new copy id. */
+void server_lose_data(struct server *s, size_t size);
+
+/* Sends the core an event. False if it answers with an error, or if the node crashes before the answer. */
+bool server_ask(struct server *s, struct sync_event event);
+
+bool server_is_up(const struct server *s);
+msec_t server_clock(const struct server *s);
+void server_send(struct server *s, unsigned to, struct packet packet);
+
+/* Answers the clients whose replies are committed. */
+void server_release(struct server *s);
+
+/* Closes the connections that have held replies. */
+void server_drop_held(struct server *s);
+
+/* ---- master.c ---- */
+
+void master_receive(struct server *s, unsigned from, const struct packet *packet);
+void master_turn(struct server *s);
+
+/* Closes all links and forgets what was acknowledged on them. */
+void master_reset(struct server *s);
+
+/* ---- replica.c ---- */
+
+void replica_receive(struct server *s, unsigned from, struct packet *packet);
+void replica_turn(struct server *s);
+void replica_acknowledge(struct server *s);
+void replica_disconnect(struct server *s);
+
+#endif
