@@ -51,17 +51,17 @@ static void list_add(struct buf *list, struct version v)
 
 /* ---- Replies ---- */
 
-struct reply oracle_execute(struct scene *scene, const struct server *s, unsigned shard, bool is_write)
+struct answer oracle_execute(struct scene *scene, const struct server *s, unsigned shard, bool is_write)
 {
     const struct oracle_shard *o = &scene->oracle.shards[shard];
 
-    return (struct reply){.shard = shard,
-                          .is_write = is_write,
-                          .position = s->log.size,
-                          .hash = journal_hash(&s->log, s->log.size),
-                          .at_least = s->p.master == NOBODY ? o->shown.size : 0,
-                          .period = o->period,
-                          .began = world_now(scene->world)};
+    return (struct answer){.shard = shard,
+                           .is_write = is_write,
+                           .position = s->log.size,
+                           .hash = journal_hash(&s->log, s->log.size),
+                           .at_least = s->p.master == NOBODY ? o->shown.size : 0,
+                           .period = o->period,
+                           .began = world_now(scene->world)};
 }
 
 /* Whether the server tells its operator that the guarantee holds. */
@@ -84,7 +84,7 @@ static void begin_guarantee(struct scene *scene, const struct server *s, unsigne
 }
 
 /* (1) and (2). */
-static void check_reply(struct scene *scene, const struct server *s, const struct reply *r)
+static void check_reply(struct scene *scene, const struct server *s, const struct answer *r)
 {
     struct oracle_shard *o = &scene->oracle.shards[r->shard];
     const char *what = r->is_write ? "write" : "read";
@@ -100,7 +100,7 @@ static void check_reply(struct scene *scene, const struct server *s, const struc
                      s->index, what, r->position, r->at_least);
 }
 
-void oracle_reply(struct scene *scene, const struct server *s, const struct reply *reply)
+void oracle_reply(struct scene *scene, const struct server *s, const struct answer *reply)
 {
     struct oracle_shard *o = &scene->oracle.shards[reply->shard];
     bool on_master = s->p.master == NOBODY, claims = claims_guarantee(scene, s);

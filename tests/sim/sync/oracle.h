@@ -26,7 +26,7 @@ enum { SCENE_SHARDS_MAX = 5 };
 struct scene;
 struct server;
 
-struct reply {
+struct answer {
     unsigned shard;
     bool is_write;
     size_t position;
@@ -59,10 +59,10 @@ struct oracle {
 void oracle_fini(struct oracle *o);
 
 /* A command has just run on the server. Returns its reply. */
-struct reply oracle_execute(struct scene *scene, const struct server *s, unsigned shard, bool is_write);
+struct answer oracle_execute(struct scene *scene, const struct server *s, unsigned shard, bool is_write);
 
 /* The server sends the reply to its client. */
-void oracle_reply(struct scene *scene, const struct server *s, const struct reply *reply);
+void oracle_reply(struct scene *scene, const struct server *s, const struct answer *reply);
 
 /* The server is about to replace its view with this one. */
 void oracle_view(struct scene *scene, const struct server *s, const struct sync_view *view);

@@ -196,7 +196,7 @@ void replica_turn(struct server *s)
     msec_t now = world_now(s->scene->world);
 
     if (u->state == UPLINK_DOWN) {
-        if (now >= u->retry_at && !p->view.standing)
+        if (now >= u->retry_at && !p->view.standing && p->master != (int)s->index)
             announce(s);
     } else if (now - u->heard > LINK_TIMEOUT_MS || (u->muted && !p->view.standing) || must_announce_again(s)) {
         replica_disconnect(s);

@@ -133,7 +133,7 @@ static void replicate(struct server *s, const struct cluster_action *a)
     master_reset(s);
     replica_disconnect(s);
     server_drop_held(s);
-    p->master = (int)world_node_at(a->text);
+    p->master = (int)(a->text[0] != '\0' ? world_node_at(a->text) : s->index);
     snprintf(p->master_id, sizeof p->master_id, "%s", a->node);
     p->whole = p->whole && strcmp(s->source, a->node) == 0;
     p->restarted = (p->restarted || !p->has_role) && strcmp(s->source, a->node) == 0;
@@ -230,7 +230,7 @@ static void execute(struct server *s, unsigned shard, bool is_write)
     struct scene *scene = s->scene;
     struct process *p = &s->p;
     bool unheld = !is_write && scene_has_bug(scene, p->master == NOBODY ? SERVER_BUG_READ_UNHELD : SERVER_BUG_REPLICA_UNHELD);
-    struct reply reply;
+    struct answer reply;
 
     if (p->held_count == SERVER_HELD_MAX)
         return;
@@ -248,11 +248,12 @@ static bool attracts_writers(const struct server *s)
 {
     const struct network *network = world_network(s->scene->world);
 
-    for (unsigned i = 0; i < s->scene->layout.nodes && s->scene->wary_writers; i++)
-        if (s->p.followers[i].has_acked && s->p.followers[i].acked < s->log.size)
+    for (unsigned i = 0; i < s->scene->layout.nodes && s->scene->wary_writers; i++) {
+        const struct follower *f = &s->p.followers[i];
+
+        if (f->online && (f->acked < s->log.size || network_cut(network, s->index, i) || network_cut(network, i, s->index)))
             return false;
-        else if (s->p.followers[i].has_acked && (network_cut(network, s->index, i) || network_cut(network, i, s->index)))
-            return false;
+    }
     return true;
 }
 

@@ -51,14 +51,14 @@ struct process {
     struct cluster_config config;
     struct sync_view view;
     bool has_role;
-    int master; /* NOBODY: this node is a master */
+    int master; /* NOBODY: this node is a master; its own number: the master has no address */
     char master_id[CLUSTER_ID_SIZE + 1];
     bool report_due;
 
     size_t commit;
     size_t syncing; /* the position that the running sync covers; 0: none is running */
     msec_t synced_at;
-    struct reply held[SERVER_HELD_MAX];
+    struct answer held[SERVER_HELD_MAX];
     unsigned held_count;
 
     /* On a master. */
