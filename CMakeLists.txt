@@ -17,6 +17,11 @@ add_subdirectory(engine)
 add_subdirectory(persistence)
 add_subdirectory(cluster)
 add_subdirectory(server)
+# Every command passes through these libraries. With -fPIC alone, the compiler may not inline a function that is not static. And a vector
+# load of two fields that were just stored one by one makes the processor wait for both stores.
+foreach(hot base engine_set persistence server_run server_script)
+    target_compile_options(cairn_${hot} PRIVATE -fno-semantic-interposition -fno-tree-slp-vectorize)
+endforeach()
 add_subdirectory(tools)
 include(cmake/install.cmake)
 if(CAIRN_TESTS)

@@ -23,21 +23,22 @@ struct header { /* As drawn in frame.h; every field is naturally aligned. */
 
 _Static_assert(sizeof(struct header) == FRAME_HEADER_BYTES, "no padding");
 
+/* Writes one field of the header at `frame`. Copying a whole header that was just filled would make the processor wait for its stores. */
+#define PUT(frame, field, value) \
+    memcpy((frame) + offsetof(struct header, field), &(struct header){.field = (value)}.field, sizeof(struct header){0}.field)
+
 void frame_seal(uint8_t *frame, const struct frame_head *head, uint32_t effects, uint32_t text, struct slice apart)
 {
-    struct header h = {
-        .magic = FRAME_MAGIC,
-        .text = text,
-        .start = head->start,
-        .history = head->history,
-        .time = (uint64_t)head->time_ms,
-        .effects = effects,
-        .unsynced = head->unsynced,
-    };
+    const size_t summed_from = offsetof(struct header, magic);
 
-    memcpy(frame, &h, sizeof h);
-    h.sum = hash_sum_two(slice_of(frame + sizeof h.sum, frame_size(effects, text) - apart.size - sizeof h.sum), apart);
-    memcpy(frame, &h.sum, sizeof h.sum);
+    PUT(frame, magic, FRAME_MAGIC);
+    PUT(frame, text, text);
+    PUT(frame, start, head->start);
+    PUT(frame, history, head->history);
+    PUT(frame, time, (uint64_t)head->time_ms);
+    PUT(frame, effects, effects);
+    PUT(frame, unsynced, head->unsynced);
+    PUT(frame, sum, hash_sum_two(slice_of(frame + summed_from, frame_size(effects, text) - apart.size - summed_from), apart));
 }
 
 static enum err header_read(struct slice bytes, struct header *h)

@@ -12,7 +12,8 @@ enum { RESIDENT_BYTES_MAX = 4 << 20 };
 uint8_t *wal_queue_add(struct wal_queue *q, size_t size)
 {
     /* Writes keep the queue short, but the table of effects of a single frame may have any size. */
-    uint8_t *at = size < RESIDENT_BYTES_MAX ? buf_reserve_resident(&q->bytes, size) : buf_reserve(&q->bytes, size);
+    bool grows_resident = q->bytes.capacity - q->bytes.size < size && size < RESIDENT_BYTES_MAX;
+    uint8_t *at = grows_resident ? buf_reserve_resident(&q->bytes, size) : buf_reserve(&q->bytes, size);
 
     q->bytes.size += size;
     q->size += size;

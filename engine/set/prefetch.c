@@ -56,7 +56,7 @@ void set_prefetch(struct set *s, unsigned db, const struct set_wanted *keys, siz
         return;
     for (size_t i = 0; i < count; i++) {
         set_prefetch_lock(s, keys[i].slot);
-        prefetch_bytes(&space->slots[keys[i].slot], sizeof(struct slot));
+        __builtin_prefetch(&space->slots[keys[i].slot]);
     }
     for (size_t i = 0; i < count; i++) {
         bool ours = held || (i > 0 && keys[i - 1].slot == keys[i].slot && ahead[i - 1].slot != NULL);

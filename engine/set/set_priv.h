@@ -48,8 +48,8 @@ enum { DATABASES_ALL = 2 * SET_DATABASES_MAX };
 enum { WATCH_BUCKETS = 1 << 14, WATCH_LOCKS = 64 };
 
 /* Under the slot's lock. All zero is an empty slot: a database has memory for those that it uses (databases.c). */
-struct slot {
-    struct table table;
+struct slot { /* Ordinary commands use only the first cache line, up to `hand` */
+    _Alignas(CACHE_LINE_BYTES) struct table table;
     uint64_t keys, expires;  /* of all keys, in memory or not */
     struct key_index *index; /* of its cold keys (key_index.h); NULL: none */
     uint32_t live;           /* objects in memory that are no tombstones; == keys: the slot is complete */

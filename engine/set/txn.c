@@ -116,7 +116,8 @@ void txn_leave(struct txn *t)
 {
     while (t->dropped_count > 0)
         elements_drop(t->dropped[--t->dropped_count]);
-    store_value_free(&t->value);
+    if (t->value.bytes.data != NULL || t->value.pin != NULL)
+        store_value_free(&t->value);
     if (batch_count(t->batch) > 0) /* an aborted command */
         batch_clear(t->batch);
     t->garbage_count = t->effect_count = 0;

@@ -61,11 +61,13 @@ static uint64_t unpack(uint32_t packed)
     return packed >> 31 == 0 ? packed : (uint64_t)(packed & INT32_MAX) << 20;
 }
 
-uint32_t weight_of(const struct obj *o)
+inline uint32_t weight_of(const struct obj *o)
 {
-    const struct record r = {.type = o->type, .form = o->form, .count = obj_count(o), .value = obj_value(o)};
-
-    return o->state & STATE_TOMB ? 0 : pack(weight(&r, o->key_size));
+    if (o->state & STATE_TOMB)
+        return 0;
+    if (o->form != OBJ_BIG)
+        return weight_of_string(o->key_size, o->value_size);
+    return pack(weight(&(struct record){.type = o->type, .form = o->form, .count = obj_count(o), .value = obj_value(o)}, o->key_size));
 }
 
 uint32_t weight_of_string(size_t key_size, size_t value_size)

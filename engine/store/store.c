@@ -293,62 +293,69 @@ void store_value_free(struct store_value *v)
 
 /* ---- Writing ---- */
 
+struct batch {
+    rocksdb_writebatch_t *rows;
+    size_t count; /* every transaction asks for it, and RocksDB takes three calls to answer */
+};
+
 struct batch *batch_new(void)
 {
-    return (struct batch *)rocksdb_writebatch_create();
-}
+    struct batch *b = calloc(1, sizeof *b);
 
-static rocksdb_writebatch_t *batch_of(const struct batch *b)
-{
-    return (rocksdb_writebatch_t *)b;
+    check(b != NULL);
+    b->rows = rocksdb_writebatch_create();
+    return b;
 }
 
 void batch_free(struct batch *b)
 {
     if (b != NULL)
-        rocksdb_writebatch_destroy(batch_of(b));
+        rocksdb_writebatch_destroy(b->rows);
+    free(b);
 }
 
 void batch_clear(struct batch *b)
 {
-    rocksdb_writebatch_clear(batch_of(b));
+    rocksdb_writebatch_clear(b->rows);
+    b->count = 0;
 }
 
 size_t batch_count(const struct batch *b)
 {
-    return (size_t)rocksdb_writebatch_count(batch_of(b));
+    return b->count;
 }
 
 size_t batch_bytes(const struct batch *b)
 {
     size_t size;
 
-    rocksdb_writebatch_data(batch_of(b), &size);
+    rocksdb_writebatch_data(b->rows, &size);
     return size;
 }
 
 void batch_put(struct batch *b, struct family *f, struct slice key, struct slice value)
 {
-    rocksdb_writebatch_put_cf(batch_of(b), f->handle, (const char *)key.data, key.size, (const char *)value.data,
-                              value.size);
+    rocksdb_writebatch_put_cf(b->rows, f->handle, (const char *)key.data, key.size, (const char *)value.data, value.size);
+    b->count++;
 }
 
 void batch_delete(struct batch *b, struct family *f, struct slice key)
 {
-    rocksdb_writebatch_delete_cf(batch_of(b), f->handle, (const char *)key.data, key.size);
+    rocksdb_writebatch_delete_cf(b->rows, f->handle, (const char *)key.data, key.size);
+    b->count++;
 }
 
 void batch_delete_range(struct batch *b, struct family *f, struct slice from, struct slice to)
 {
-    rocksdb_writebatch_delete_range_cf(batch_of(b), f->handle, (const char *)from.data, from.size,
-                                       (const char *)to.data, to.size);
+    rocksdb_writebatch_delete_range_cf(b->rows, f->handle, (const char *)from.data, from.size, (const char *)to.data, to.size);
+    b->count++;
 }
 
 enum err store_write(struct store *s, struct batch *b)
 {
     char *error = NULL;
 
-    rocksdb_write(s->db, s->write, batch_of(b), &error);
+    rocksdb_write(s->db, s->write, b->rows, &error);
     return store_error(error, "write");
 }
 

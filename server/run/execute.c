@@ -53,6 +53,21 @@ bool call_was_blocked(const struct call *c)
     return c->session->waiter != NULL;
 }
 
+bool execute_keeps_expired(const struct executor *x)
+{
+    const struct node *n = x->node;
+
+    return node_is_replica(n) || (n->clients != NULL && clients_paused(n->clients) != CLIENT_PAUSE_NONE);
+}
+
+/* Inlined into run_locked, which adds to the options: copying a struct that was just filled makes the processor wait. */
+inline struct txn_options execute_options(const struct executor *x, const struct session *s)
+{
+    return (struct txn_options){.now_ms = x->now_ms, .reads_clock = !s->is_loader, .db = s->db, .may_wait = x->may_wait,
+                                .replay = s->is_primary && !s->is_loader, .keep_expired = execute_keeps_expired(x),
+                                .client = s->client, .no_touch = s->no_touch};
+}
+
 /* ---- Running ---- */
 
 /* A pool thread looks for a moment whether the key is free again: then the request need not go back to its worker. */
@@ -350,7 +365,7 @@ static bool is_piece(const struct session *s, struct slice raw)
 }
 
 /* Clients repeat themselves: a short name that was used lately is not looked up again. */
-static const struct command *resolve(struct executor *x, const struct slice *argv, size_t argc)
+const struct command *execute_resolve(struct executor *x, const struct slice *argv, size_t argc)
 {
     struct recent_command name, *recent;
     const struct command *command;
@@ -370,7 +385,7 @@ static const struct command *resolve(struct executor *x, const struct slice *arg
 
 void execute_plan(struct executor *x, const struct slice *argv, size_t argc, struct plan *out)
 {
-    const struct command *command = resolve(x, argv, argc);
+    const struct command *command = execute_resolve(x, argv, argc);
 
     out->command = command;
     out->single = command != NULL && command->single_key > 0 && (size_t)command->single_key < argc;

@@ -90,6 +90,9 @@ enum executed {
 enum executed execute(struct executor *x, struct session *s, const struct slice *argv, size_t argc, struct slice raw,
                       const struct plan *plan, struct buf *out) WARN_UNUSED;
 
+/* The command that these words call, or NULL. */
+const struct command *execute_resolve(struct executor *x, const struct slice *argv, size_t argc);
+
 /* Looks the command up; for one with a single key, its slot. */
 void execute_plan(struct executor *x, const struct slice *argv, size_t argc, struct plan *out);
 

@@ -244,23 +244,9 @@ void execute_abandon(struct executor *x)
     execute_commit(x, NULL);
 }
 
-struct txn_options execute_options(const struct executor *x, const struct session *s)
-{
-    return (struct txn_options){.now_ms = x->now_ms, .reads_clock = !s->is_loader, .db = s->db, .may_wait = x->may_wait,
-                                .replay = s->is_primary && !s->is_loader, .keep_expired = execute_keeps_expired(x),
-                                .client = s->client, .no_touch = s->no_touch};
-}
-
 msec_t execute_now(const struct executor *x)
 {
     return txn_is_open(x->txn) ? txn_now(x->txn) : node_now(x->node);
-}
-
-bool execute_keeps_expired(const struct executor *x)
-{
-    const struct node *n = x->node;
-
-    return node_is_replica(n) || (n->clients != NULL && clients_paused(n->clients) != CLIENT_PAUSE_NONE);
 }
 
 void execute_serve_all(struct executor *x, const struct session *s)
