@@ -22,15 +22,6 @@ enum err script_count_keys(struct call *c, size_t *out)
     return OK;
 }
 
-void push_words(lua_State *lua, const struct slice *words, size_t count)
-{
-    lua_createtable(lua, (int)count, 0);
-    for (size_t i = 0; i < count; i++) {
-        lua_pushlstring(lua, (const char *)words[i].data, words[i].size);
-        lua_rawseti(lua, -2, (int)i + 1);
-    }
-}
-
 /* It is admitted as a command that does what its header says. */
 static enum err check_state(struct call *c, unsigned flags)
 {
@@ -149,10 +140,13 @@ enum err script_eval(struct call *c, bool by_sha, bool read_only)
     run.read_only = read_only || (compiled->flags & SCRIPT_NO_WRITES) != 0;
     sandbox_set_arguments(it, c->argv + 3, c->argc - 3, keys);
     lua_rawgeti(it->lua, LUA_REGISTRYINDEX, compiled->function);
+    if (!compiled->loops)
+        return run_function(it, &run, 0);
+    run.is_timed = true;
     script = compiled->script;
     atomic_fetch_add_explicit(&script->references, 1, memory_order_relaxed);
     e = run_function(it, &run, 0);
-    note_time(&script->quick, run.took_ms);
+    note_time(&script->quick, run.is_slow);
     script_unref(script);
     return e;
 }

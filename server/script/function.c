@@ -12,6 +12,7 @@
 #include "base/log.h"
 #include "server/client/monitor.h"
 #include "server/node/node.h"
+#include "server/script/vm.h"
 
 /* ---- The libraries in an interpreter ---- */
 
@@ -147,14 +148,16 @@ enum err function_call(struct call *c, bool read_only)
         return ERR_COLD;
     run.reach = f->library->reach;
     run.flags = f->flags;
+    run.is_timed = f->library->loops;
     TRY(run_prepare(&run, keys));
     run.name = f->name;
     run.read_only = read_only || (f->flags & SCRIPT_NO_WRITES) != 0;
     lua_rawgeti(it->lua, LUA_REGISTRYINDEX, callback);
-    push_words(it->lua, c->argv + 3, keys);
-    push_words(it->lua, c->argv + 3 + keys, c->argc - 3 - keys);
+    vm_push_words(it->lua, c->argv + 3, keys);
+    vm_push_words(it->lua, c->argv + 3 + keys, c->argc - 3 - keys);
     e = run_function(it, &run, 2);
-    note_time(&f->library->quick, run.took_ms);
+    if (run.is_timed)
+        note_time(&f->library->quick, run.is_slow);
     return e;
 }
 

@@ -72,25 +72,34 @@ void interpreter_tidy(struct interpreter *it)
     atomic_store_explicit(&it->bytes_shown, it->bytes, memory_order_relaxed);
 }
 
+/* Whether the running script may have so many more bytes. */
+static bool may_grow(const struct interpreter *it, size_t more)
+{
+    if (more > 2 * memory_max(it) || it->bytes + more > 2 * memory_max(it))
+        return false;
+    if (needs_collection(it, it->bytes + more))
+        watch_interrupt();
+    return true;
+}
+
 static void *allocate(void *context, void *old, size_t old_size, size_t size)
 {
     struct interpreter *it = context;
     void *p;
 
     if (size == 0) {
-        free(old);
         it->bytes -= old_size;
+        if (old != NULL)
+            blocks_release(&it->blocks, old, old_size);
         return NULL;
     }
-    if (size > old_size && it->bounded) {
-        if (size - old_size > 2 * memory_max(it) || it->bytes + size - old_size > 2 * memory_max(it))
-            return NULL; /* an error in the script: not enough memory */
-        if (needs_collection(it, it->bytes + size - old_size))
-            watch_interrupt();
-    }
-    p = realloc(old, size);
-    check(p != NULL);
+    if (size > old_size && it->bounded && !may_grow(it, size - old_size))
+        return NULL; /* an error in the script: not enough memory */
     it->bytes += size - old_size;
+    if (old == NULL && (p = blocks_take(&it->blocks, size)) != NULL)
+        return p;
+    p = realloc(old, blocks_round(size));
+    check(p != NULL);
     return p;
 }
 
@@ -115,6 +124,7 @@ static void close_interpreter(struct interpreter *it)
     functions_forget(it);
     list_clear(it);
     lua_close(it->lua);
+    blocks_clear(&it->blocks);
     buf_free(&it->reply);
     buf_free(&it->numbers);
     buf_free(&it->text);

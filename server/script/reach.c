@@ -23,10 +23,12 @@ static const struct {
     WIDE("scan", 0),              WIDE("randomkey", 0),          WIDE("clusterscan", 0),      WIDE("getkeysinslot", 0),
     WIDE("countkeysinslot", 0),   WIDE("slot-stats", 0),
 };
-enum { NAME_BYTES_MAX = 32 };
+enum { NAME_BYTES_MAX = 32, WIDE_BYTES_MIN = sizeof "keys" - 1, WIDE_BYTES_MAX = sizeof "countkeysinslot" - 1 };
 
 static unsigned reach_of_name(struct slice name)
 {
+    if (name.size < WIDE_BYTES_MIN || name.size > WIDE_BYTES_MAX)
+        return 0;
     for (size_t i = 0; i < sizeof wide_commands / sizeof *wide_commands; i++)
         if (name.size == wide_commands[i].size && slice_is(name, wide_commands[i].name))
             return wide_commands[i].reach;

@@ -191,7 +191,7 @@ static enum err run_text(struct interpreter *it, struct library *l)
         e = err_set(ERR_INVALID, "ERR Error registering functions: %s", text != NULL ? text : "unknown error");
     }
     it->bounded = false;
-    (void)watch_end(it);
+    watch_end(it);
     sandbox_set_loading(it, false);
     it->registering = NULL;
     lua_settop(lua, 0);

@@ -193,7 +193,6 @@ enum err run_function(struct interpreter *it, struct run *run, int arguments)
     struct call *c = run->call;
     int base = lua_gettop(lua) - arguments, failed;
     struct lent lent;
-    int64_t age_ms;
 
     run->scripts = it->scripts;
     lend(it, run, &lent);
@@ -203,7 +202,7 @@ enum err run_function(struct interpreter *it, struct run *run, int arguments)
     it->bounded = true;
     failed = lua_pcall(lua, arguments, 1, base);
     it->bounded = false;
-    age_ms = watch_end(it);
+    watch_end(it);
     c->session->protocol = lent.protocol;
     if (run->stop == OK) {
         if (failed != 0)
@@ -212,7 +211,6 @@ enum err run_function(struct interpreter *it, struct run *run, int arguments)
             write_result(c, lua, run);
     }
     give_back(it, run, &lent);
-    run->took_ms = age_ms;
     lua_settop(lua, base - 1);
     interpreter_tidy(it);
     c->session->random_scripts += run->has_random && run->stop == OK;

@@ -17,23 +17,43 @@
 #include "server/run/busy.h"
 #include "server/run/inside.h"
 #include "server/run/waiting.h"
+#include "server/script/vm.h"
 
 /* ---- Slots ---- */
 
+static bool has_bit(const uint64_t *bits, unsigned number)
+{
+    return (bits[number / 64] >> (number % 64) & 1) != 0;
+}
+
+static void set_bit(uint64_t *bits, unsigned number)
+{
+    bits[number / 64] |= UINT64_C(1) << (number % 64);
+}
+
 static bool is_covered(const struct interpreter *it, slot_t slot)
 {
-    return (it->covered[slot / 64] >> (slot % 64) & 1) != 0;
+    return has_bit(it->covered_words, slot / 64) && has_bit(it->covered, slot);
+}
+
+static void note_covered(struct interpreter *it, slot_t slot)
+{
+    if (!has_bit(it->covered_words, slot / 64))
+        it->covered[slot / 64] = 0;
+    set_bit(it->covered_words, slot / 64);
+    set_bit(it->covered, slot);
 }
 
 void run_note_locked(struct interpreter *it, const slot_t *slots, size_t count)
 {
     if (count == SLOTS) {
         memset(it->covered, 0xff, sizeof it->covered);
+        memset(it->covered_words, 0xff, sizeof it->covered_words);
         return;
     }
-    memset(it->covered, 0, sizeof it->covered);
+    memset(it->covered_words, 0, sizeof it->covered_words);
     for (size_t i = 0; i < count; i++)
-        it->covered[slots[i] / 64] |= UINT64_C(1) << (slots[i] % 64);
+        note_covered(it, slots[i]);
 }
 
 /* ---- The words of a call ---- */
@@ -61,22 +81,16 @@ static const char *words_take(lua_State *lua, struct interpreter *it, size_t cou
         it->words = realloc(it->words, it->word_capacity * sizeof *it->words);
         check(it->words != NULL);
     }
+    if (vm_read_words(lua, it->words))
+        return NULL;
     buf_clear(&it->numbers);
     buf_reserve(&it->numbers, count * NUM_TEXT_MAX);
     for (size_t i = 0; i < count; i++) {
-        size_t size;
-
-        switch (lua_type(lua, (int)i + 1)) {
-        case LUA_TNUMBER:
-            it->words[i] = number_word(it, lua_tonumber(lua, (int)i + 1));
-            break;
-        case LUA_TSTRING:
-            it->words[i].data = (const uint8_t *)lua_tolstring(lua, (int)i + 1, &size);
-            it->words[i].size = size;
-            break;
-        default:
+        if (it->words[i].data != NULL)
+            continue;
+        if (lua_type(lua, (int)i + 1) != LUA_TNUMBER)
             return "Lua redis lib command arguments must be strings or integers";
-        }
+        it->words[i] = number_word(it, lua_tonumber(lua, (int)i + 1));
     }
     return NULL;
 }
@@ -171,7 +185,7 @@ static enum err cover(struct run *run, struct interpreter *it, struct executor *
         if (is_covered(it, x->slots[i]))
             continue;
         TRY(locked(txn_cover(x->txn, x->slots[i]), reply));
-        it->covered[x->slots[i] / 64] |= UINT64_C(1) << (x->slots[i] % 64);
+        note_covered(it, x->slots[i]);
     }
     return OK;
 }
@@ -188,14 +202,14 @@ static enum err check_here(struct run *run, struct txn *txn, const struct comman
     size_t mark = reply->out->size;
     enum err e = execute_route(run->call->executor, run->call->session, command, argv, argc, txn, reply);
     bool crosses = e == ERR_REPLIED && begins_with(reply->out, mark, "-CROSSSLOT");
-    struct call c = {.reply = reply};
 
     if (!crosses && (e != ERR_REPLIED || (!begins_with(reply->out, mark, "-MOVED") && !begins_with(reply->out, mark, "-ASK"))))
         return e;
     reply->out->size = mark;
     reply->error_at = SIZE_MAX;
     if (crosses)
-        return reply_error(&c, "ERR Command '%s' in script attempted to access keys that don't hash to the same slot", command->name);
+        return reply_error(&(struct call){.reply = reply},
+                           "ERR Command '%s' in script attempted to access keys that don't hash to the same slot", command->name);
     return refuse(reply, "ERR Script attempted to access a non local key in a cluster node");
 }
 
@@ -226,7 +240,7 @@ static enum err prepare_keys(struct run *run, struct interpreter *it, const stru
         execute_slots_all(x);
     } else if (command->single_key > 0) {
         x->keys[0] = argv[command->single_key];
-        x->slots[0] = hash_slot(x->keys[0]);
+        x->slots[0] = hash_slot(argv[command->single_key]);
         x->key_count = x->slot_count = 1;
     } else if (command->facts->spec_count > 0) {
         execute_keys_add(x, command, argv, argc);
@@ -338,15 +352,12 @@ enum err run_prepare(struct run *run, size_t keys)
 }
 
 /* A script holds a reply in memory, as Lua values. */
-static void refuse_large_reply(struct run *run, struct interpreter *it)
+static void refuse_large_reply(struct run *run, struct interpreter *it, uint64_t most)
 {
-    uint64_t most = atomic_load_explicit(&run->scripts->memory_max, memory_order_relaxed);
     struct reply reply = {.out = &it->reply, .protocol = run->protocol, .error_at = SIZE_MAX};
     struct call c = {.reply = &reply};
     size_t size = it->reply.size;
 
-    if (size <= most)
-        return;
     buf_reset(&it->reply);
     (void)reply_error(&c, "ERR the reply of %zu bytes does not fit into the %llu bytes of memory that a script may use. "
                           "Read the key in parts, for example with HSCAN or LRANGE", size, (unsigned long long)most);
@@ -359,6 +370,7 @@ int run_command(lua_State *lua, bool raise)
     size_t count = (size_t)lua_gettop(lua);
     const struct command *command;
     const char *wrong;
+    size_t most;
     enum err e;
 
     if (run == NULL)
@@ -370,14 +382,16 @@ int run_command(lua_State *lua, bool raise)
     }
     buf_reset(&it->reply);
     run->call->session->protocol = run->protocol;
-    command = registry_resolve(node_registry(run->call->node), it->words, count, NULL);
+    command = execute_resolve(run->call->executor, it->words, count);
     e = run_inside(run, it, command, it->words, count);
     if (__builtin_expect(e == ERR_COLD || e == ERR_BUSY, 0)) {
         run_go_on(lua); /* it may have been killed */
         return run_stop(lua, run, e);
     }
     lua_settop(lua, 0); /* thousands of words would leave no place for the reply */
-    refuse_large_reply(run, it);
+    most = atomic_load_explicit(&run->scripts->memory_max, memory_order_relaxed);
+    if (it->reply.size > most)
+        refuse_large_reply(run, it, most);
     if (it->reply.size == 0) /* CLIENT REPLY has no say here: every command answers */
         lua_pushnil(lua);
     else

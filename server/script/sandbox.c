@@ -128,31 +128,31 @@ static void push_loading_globals(lua_State *lua)
     freeze(lua);
 }
 
-/* Pops a value and stores it in the read-only table below it. */
-static void set_field(lua_State *lua, const char *name)
-{
-    vm_set_readonly(lua, -2, false);
-    lua_setfield(lua, -2, name);
-    vm_set_readonly(lua, -1, true);
-}
-
 void sandbox_set_loading(struct interpreter *it, bool loading)
 {
     lua_rawgeti(it->lua, LUA_REGISTRYINDEX, it->library_environment);
     lua_getmetatable(it->lua, -1);
+    vm_set_readonly(it->lua, -1, false);
     lua_rawgeti(it->lua, LUA_REGISTRYINDEX, loading ? it->loading_globals : it->library_globals);
-    set_field(it->lua, "__index");
+    lua_setfield(it->lua, -2, "__index");
+    vm_set_readonly(it->lua, -1, true);
     lua_pop(it->lua, 2);
 }
 
 void sandbox_set_arguments(struct interpreter *it, const struct slice *words, size_t count, size_t key_count)
 {
-    lua_rawgeti(it->lua, LUA_REGISTRYINDEX, it->globals);
-    push_words(it->lua, words, key_count);
-    set_field(it->lua, "KEYS");
-    push_words(it->lua, count > 0 ? words + key_count : NULL, count - key_count);
-    set_field(it->lua, "ARGV");
-    lua_pop(it->lua, 1);
+    lua_State *lua = it->lua;
+
+    lua_rawgeti(lua, LUA_REGISTRYINDEX, it->globals);
+    vm_set_readonly(lua, -1, false);
+    lua_rawgeti(lua, LUA_REGISTRYINDEX, it->keys_name);
+    vm_push_words(lua, words, key_count);
+    lua_rawset(lua, -3);
+    lua_rawgeti(lua, LUA_REGISTRYINDEX, it->argv_name);
+    vm_push_words(lua, count > 0 ? words + key_count : NULL, count - key_count);
+    lua_rawset(lua, -3);
+    vm_set_readonly(lua, -1, true);
+    lua_pop(lua, 1);
 }
 
 void sandbox_open(struct interpreter *it)
@@ -171,4 +171,8 @@ void sandbox_open(struct interpreter *it)
     freeze(lua);
     it->library_environment = luaL_ref(lua, LUA_REGISTRYINDEX);
     sandbox_set_loading(it, false);
+    lua_pushliteral(lua, "KEYS");
+    it->keys_name = luaL_ref(lua, LUA_REGISTRYINDEX);
+    lua_pushliteral(lua, "ARGV");
+    it->argv_name = luaL_ref(lua, LUA_REGISTRYINDEX);
 }

@@ -13,6 +13,7 @@
 #include "base/num.h"
 #include "base/types.h"
 #include "server/run/execute.h"
+#include "server/script/blocks.h"
 #include "server/script/script.h"
 
 enum {
@@ -120,15 +121,17 @@ struct interpreter {
     struct interpreter *next; /* Under the scripts' lock */
     lua_State *lua;
     size_t bytes;
+    struct blocks blocks;
     atomic_size_t bytes_shown; /* after its last script: for INFO */
     size_t collect_at;    /* bytes at which the running script needs its next full collection, if that is beyond scripts->memory_max */
     bool bounded;         /* a script runs, so the memory limit holds */
     uint64_t generation;  /* of the cache that `compiled` stems from */
     struct compiled_list compiled;
-    int on_error;                   /* in the registry, as the next four are */
+    int on_error;                   /* in the registry, as the next six are */
     int globals;                    /* the environment of scripts */
     int library_environment;        /* of libraries: an empty table that takes its fields from one of the next two */
     int loading_globals, library_globals;
+    int keys_name, argv_name;       /* the strings "KEYS" and "ARGV" */
     bool loops;                     /* what was compiled last has a loop */
     struct library_set *libraries;  /* whose functions it has; NULL: none yet */
     int *callbacks;                 /* of its functions, in the registry */
@@ -155,7 +158,8 @@ struct interpreter {
     struct slice *keys;   /* of the running command; the executor uses them meanwhile */
     slot_t *slots;
     size_t word_capacity, key_capacity, slot_capacity;
-    uint64_t covered[SLOTS / 64]; /* slots that the running script has locked */
+    uint64_t covered[SLOTS / 64];            /* slots that the running script has locked */
+    uint64_t covered_words[SLOTS / 64 / 64]; /* the words of `covered` that it has written; the others are left from earlier scripts */
 };
 
 /* The executor's own; made when it is first asked for. */
@@ -222,7 +226,7 @@ struct run {
     struct scripts *scripts;
     const char *name;      /* sha or function, for errors */
     unsigned flags;
-    bool read_only, is_function;
+    bool read_only, is_function, is_timed;
     unsigned reach;        /* of its text and its arguments */
     bool roams;            /* it takes the right to roam before its first write */
     bool used_data;        /* so a command that has to run apart would divide it */
@@ -230,14 +234,14 @@ struct run {
     int protocol;          /* redis.setresp */
     bool wrote, killed; /* what its thread knows of its fate */
     bool has_random;       /* it has drawn a random number, or set the seed */
+    bool is_slow;          /* it took QUICK_MS or more; measured only if is_timed */
     uint64_t random;       /* the state of its generator */
-    int64_t took_ms;
     const slot_t *slots;   /* of the declared keys */
-    size_t slot_count;
-    bool too_deep;         /* the reply reached the limit of nesting: no further table is looked into */
-    size_t reply_end;      /* how far it may go in its buffer */
+    size_t reply_end;      /* how far the reply may go in its buffer */
     bool too_long;         /* it wanted to go beyond: nothing more is added */
+    bool too_deep;         /* it reached the limit of nesting: no further table is looked into */
     enum err stop;         /* ERR_COLD, ERR_BUSY: it must begin anew on another thread. OK: it goes on */
+    size_t slot_count;
 };
 
 /* What a script may need beyond the slots of its declared keys (reach.c). */
@@ -270,7 +274,7 @@ void watch_open(void);
 void watch_interrupt(void);      /* this thread's script calls the hook before its next instruction */
 void watch_look(lua_State *lua); /* for a loop in C: does the hook's work if it is due */
 void watch_begin(struct interpreter *it);
-int64_t watch_end(struct interpreter *it); /* how long the script ran, ms */
+void watch_end(struct interpreter *it);
 
 /*
  * A script with a loop may go on for ever, and what has written cannot leave its thread. So it runs on pool threads until it was over soon
@@ -283,11 +287,11 @@ static inline bool is_trusted(const atomic_uint *quick, bool loops)
     return !loops || atomic_load_explicit(quick, memory_order_relaxed) >= QUICK_RUNS;
 }
 
-static inline void note_time(atomic_uint *quick, int64_t took_ms)
+static inline void note_time(atomic_uint *quick, bool is_slow)
 {
     unsigned runs = atomic_load_explicit(quick, memory_order_relaxed);
 
-    if (took_ms >= QUICK_MS)
+    if (is_slow)
         atomic_store_explicit(quick, 0, memory_order_relaxed);
     else if (runs < QUICK_RUNS)
         atomic_store_explicit(quick, runs + 1, memory_order_relaxed);
@@ -301,7 +305,6 @@ enum err script_check_flags(struct call *c, unsigned flags, bool read_only) WARN
 bool script_may_write(struct node *n, const struct command *command, const struct slice *argv, size_t argc);
 bool script_may_flush(struct node *n, const struct command *command, const struct slice *argv, size_t argc);
 enum err script_monitor(struct call *c) WARN_UNUSED; /* MONITOR shows the call before the commands in it. ERR_COLD: elsewhere */
-void push_words(lua_State *lua, const struct slice *words, size_t count); /* as an array */
 
 /* ---- api.c, convert.c, and the libraries ---- */
 

@@ -1,12 +1,14 @@
 /*
  * vm.c - read-only tables, and a string hash that covers every byte.
  *
- * Redis has both as patches to its copy of Lua. Here the linker redirects four functions of the static library (--wrap, in
+ * Redis has both as patches to its copy of Lua. Here the linker redirects some functions of the static library (--wrap, in
  * cmake/libraries.cmake). This is the only file that knows Lua's internal structures. They have not changed since 5.1.5, the last
  * release of Lua 5.1, and vm_is_patched checks them before any script runs.
  *
  * Stock Lua hashes only a sample of the bytes of a long string. Keys that differ in a few digits then collide, which takes quadratic
- * time, and pairs() returns them in another order than on Redis.
+ * time, and pairs() returns them in another order than on Redis. Redis' hash covers all bytes, but takes four cycles for each. So a long
+ * string is interned by a fast hash, and gets Redis' hash only when it first becomes the key of a table. Until then no table contains
+ * it, so a look-up correctly finds nothing with either hash.
  */
 #include "server/script/vm.h"
 
@@ -15,26 +17,40 @@
 #include <stdint.h>
 #include <string.h>
 
+#include "base/hash.h"
+
 _Static_assert(LUA_VERSION_NUM == 501, "the structures below are those of Lua 5.1");
 
 enum {
     WHITES = 0x03,          /* the collector's two colours for objects that it has not reached */
     READONLY = 0x80,        /* the only bit of `marks` that the collector does not use */
-    SAMPLED_BYTES_MIN = 32, /* stock Lua hashes all bytes of shorter strings */
+    SWEEPING_STRINGS = 2,   /* a phase of the collector */
+    LONG_BYTES_MIN = 16,
 };
 
-/* The first fields of Lua's GCheader, TString, global_State and lua_State. */
+/* The first fields of Lua's Table, TString, TValue, global_State and lua_State. */
 struct object {
     void *next;
-    uint8_t type, marks;
+    uint8_t type, marks, absent_metamethods, node_bits;
+    void *metatable;
+    struct value *array;
 };
 
 struct string {
     struct string *next;
     uint8_t type, marks, keyword;
+    bool has_fast_hash; /* Cairn's own field, in a byte of padding */
     unsigned hash;
     size_t size;
     char bytes[];
+};
+
+struct value {
+    union {
+        struct string *string;
+        lua_Number number;
+    };
+    int type;
 };
 
 struct shared {
@@ -43,28 +59,119 @@ struct shared {
     int bucket_count;
     lua_Alloc allocate;
     void *context;
-    uint8_t white;
+    uint8_t white, phase;
 };
 
 struct thread {
     void *next;
     uint8_t type, marks, status;
-    void *top, *base;
+    struct value *top, *base;
     struct shared *shared;
 };
 
 void luaG_runerror(lua_State *lua, const char *format, ...);
 void *luaM_realloc_(lua_State *lua, void *old, size_t old_size, size_t size);
-void luaS_resize(lua_State *lua, int bucket_count);
 
-void *__real_luaH_set(lua_State *lua, struct object *table, const void *key);
-void *__wrap_luaH_set(lua_State *lua, struct object *table, const void *key);
+void *__real_luaH_set(lua_State *lua, struct object *table, const struct value *key);
+void *__wrap_luaH_set(lua_State *lua, struct object *table, const struct value *key);
+void *__real_luaH_setstr(lua_State *lua, struct object *table, struct string *key);
+void *__wrap_luaH_setstr(lua_State *lua, struct object *table, struct string *key);
 void *__real_luaH_setnum(lua_State *lua, struct object *table, int key);
 void *__wrap_luaH_setnum(lua_State *lua, struct object *table, int key);
 int __real_lua_setmetatable(lua_State *lua, int index);
 int __wrap_lua_setmetatable(lua_State *lua, int index);
-struct string *__real_luaS_newlstr(lua_State *lua, const char *bytes, size_t size);
+void __wrap_luaS_resize(lua_State *lua, int bucket_count);
 struct string *__wrap_luaS_newlstr(lua_State *lua, const char *bytes, size_t size);
+
+/* ---- Strings ---- */
+
+static unsigned redis_hash(const char *bytes, size_t size)
+{
+    unsigned hash = (unsigned)size;
+
+    while (size > 0)
+        hash ^= (hash << 5) + (hash >> 2) + (unsigned char)bytes[--size];
+    return hash;
+}
+
+static unsigned interning_hash(const char *bytes, size_t size)
+{
+    return size < LONG_BYTES_MIN ? redis_hash(bytes, size) : (unsigned)hash_sum(slice_of(bytes, size));
+}
+
+/* Whether s->hash is no longer the hash by which the string is interned. */
+static bool is_rehashed(const struct string *s)
+{
+    return s->size >= LONG_BYTES_MIN && !s->has_fast_hash;
+}
+
+static void prepare_key(struct string *s)
+{
+    if (__builtin_expect(s->has_fast_hash, 0)) {
+        s->hash = redis_hash(s->bytes, s->size);
+        s->has_fast_hash = false;
+    }
+}
+
+/* The lexer adds its strings to a table with this function. All other keys pass through luaH_set. */
+void *__wrap_luaH_setstr(lua_State *lua, struct object *table, struct string *key)
+{
+    prepare_key(key);
+    return __real_luaH_setstr(lua, table, key);
+}
+
+static struct string **bucket_of(const struct shared *shared, unsigned hash)
+{
+    return &shared->buckets[hash & (unsigned)(shared->bucket_count - 1)];
+}
+
+void __wrap_luaS_resize(lua_State *lua, int bucket_count)
+{
+    struct shared *shared = ((struct thread *)lua)->shared;
+    struct string **old = shared->buckets;
+    size_t old_count = (size_t)shared->bucket_count, bytes = (size_t)bucket_count * sizeof(void *);
+
+    if (shared->phase == SWEEPING_STRINGS)
+        return;
+    shared->buckets = memset(luaM_realloc_(lua, NULL, 0, bytes), 0, bytes);
+    shared->bucket_count = bucket_count;
+    for (size_t i = 0; i < old_count; i++) {
+        for (struct string *s = old[i], *next; s != NULL; s = next) {
+            struct string **bucket = bucket_of(shared, is_rehashed(s) ? interning_hash(s->bytes, s->size) : s->hash);
+
+            next = s->next;
+            s->next = *bucket;
+            *bucket = s;
+        }
+    }
+    (void)luaM_realloc_(lua, (void *)old, old_count * sizeof(void *), 0);
+}
+
+/* Returns the one string object with these bytes. */
+struct string *__wrap_luaS_newlstr(lua_State *lua, const char *bytes, size_t size)
+{
+    struct shared *shared = ((struct thread *)lua)->shared;
+    unsigned hash = interning_hash(bytes, size);
+    struct string **bucket = bucket_of(shared, hash), *s;
+
+    for (s = *bucket; s != NULL; s = s->next) {
+        if (s->size != size || (s->hash != hash && !is_rehashed(s)) || (size > 0 && memcmp(s->bytes, bytes, size) != 0))
+            continue;
+        if ((s->marks & ~shared->white & WHITES) != 0) /* it is garbage that has not been swept yet, and lives again */
+            s->marks ^= WHITES;
+        return s;
+    }
+    s = luaM_realloc_(lua, NULL, 0, sizeof *s + size + 1);
+    *s = (struct string){.next = *bucket, .type = LUA_TSTRING, .marks = shared->white & WHITES, .has_fast_hash = size >= LONG_BYTES_MIN,
+                         .hash = hash, .size = size};
+    if (size > 0)
+        memcpy(s->bytes, bytes, size);
+    s->bytes[size] = '\0';
+    *bucket = s;
+    if (++shared->string_count > (uint32_t)shared->bucket_count && shared->bucket_count <= INT_MAX / 2)
+        __wrap_luaS_resize(lua, 2 * shared->bucket_count);
+    return s;
+}
 
 /* ---- Read-only tables ---- */
 
@@ -92,9 +199,11 @@ static void check_writable(lua_State *lua, const struct object *table)
 }
 
 /* Assignments, rawset and the table library all get the place of a value from one of these two. */
-void *__wrap_luaH_set(lua_State *lua, struct object *table, const void *key)
+void *__wrap_luaH_set(lua_State *lua, struct object *table, const struct value *key)
 {
     check_writable(lua, table);
+    if (key->type == LUA_TSTRING)
+        prepare_key(key->string);
     return __real_luaH_set(lua, table, key);
 }
 
@@ -111,48 +220,28 @@ int __wrap_lua_setmetatable(lua_State *lua, int index)
     return __real_lua_setmetatable(lua, index);
 }
 
-/* ---- Strings ---- */
+/* ---- The words of a command, without a call of Lua's API for each ---- */
 
-static unsigned hash_of(const char *bytes, size_t size)
+void vm_push_words(lua_State *lua, const struct slice *words, size_t count)
 {
-    unsigned hash = (unsigned)size;
+    struct value *array;
 
-    while (size > 0)
-        hash ^= (hash << 5) + (hash >> 2) + (unsigned char)bytes[--size];
-    return hash;
+    lua_createtable(lua, (int)count, 0);
+    array = table_at(lua, -1)->array;
+    for (size_t i = 0; i < count; i++) /* the collector does not run here and has not seen the table, so it needs no write barrier */
+        array[i] = (struct value){.string = __wrap_luaS_newlstr(lua, (const char *)words[i].data, words[i].size), .type = LUA_TSTRING};
 }
 
-static struct string **bucket_of(const struct shared *shared, unsigned hash)
+bool vm_read_words(lua_State *lua, struct slice *out)
 {
-    return &shared->buckets[hash & (unsigned)(shared->bucket_count - 1)];
-}
+    const struct thread *thread = (struct thread *)lua;
+    bool all = true;
 
-/* Returns the one string object with these bytes. */
-struct string *__wrap_luaS_newlstr(lua_State *lua, const char *bytes, size_t size)
-{
-    struct shared *shared = ((struct thread *)lua)->shared;
-    struct string *s;
-    unsigned hash;
-
-    if (size < SAMPLED_BYTES_MIN)
-        return __real_luaS_newlstr(lua, bytes, size);
-    hash = hash_of(bytes, size);
-    for (s = *bucket_of(shared, hash); s != NULL; s = s->next) {
-        if (s->hash != hash || s->size != size || memcmp(s->bytes, bytes, size) != 0)
-            continue;
-        if ((s->marks & ~shared->white & WHITES) != 0) /* it is garbage that has not been swept yet, and lives again */
-            s->marks ^= WHITES;
-        return s;
+    for (const struct value *v = thread->base; v < thread->top; v++) {
+        *out++ = v->type == LUA_TSTRING ? slice_of(v->string->bytes, v->string->size) : (struct slice){0};
+        all &= v->type == LUA_TSTRING;
     }
-    s = luaM_realloc_(lua, NULL, 0, sizeof *s + size + 1);
-    *s =
-        (struct string){.next = *bucket_of(shared, hash), .type = LUA_TSTRING, .marks = shared->white & WHITES, .hash = hash, .size = size};
-    memcpy(s->bytes, bytes, size);
-    s->bytes[size] = '\0';
-    *bucket_of(shared, hash) = s;
-    if (++shared->string_count > (uint32_t)shared->bucket_count && shared->bucket_count <= INT_MAX / 2)
-        luaS_resize(lua, 2 * shared->bucket_count);
-    return s;
+    return all;
 }
 
 #ifdef CAIRN_WRAP_LONGJMP
@@ -172,9 +261,12 @@ static bool has_full_hash(lua_State *lua, const char *text)
 {
     const struct string *s;
 
+    lua_newtable(lua);
     lua_pushstring(lua, text);
     s = (const struct string *)(lua_tostring(lua, -1) - sizeof *s);
-    return s->type == LUA_TSTRING && s->size == strlen(text) && s->hash == hash_of(text, s->size);
+    lua_pushboolean(lua, true);
+    lua_rawset(lua, -3);
+    return s->type == LUA_TSTRING && s->size == strlen(text) && s->hash == redis_hash(text, s->size);
 }
 
 static int set_index(lua_State *lua)

@@ -7,9 +7,16 @@
 #include <lua.h>
 #include <stdbool.h>
 
+#include "base/slice.h"
+
 /* Any change to a read-only table, also of its metatable, raises an error. The value at the index must be a table. */
 void vm_set_readonly(lua_State *lua, int index, bool readonly);
 bool vm_is_readonly(lua_State *lua, int index);
+
+/* Pushes an array of strings. */
+void vm_push_words(lua_State *lua, const struct slice *words, size_t count);
+/* Borrows all arguments of the running C function. Returns false if some are not strings; their slices have no data. */
+bool vm_read_words(lua_State *lua, struct slice *out);
 
 /* Whether the library has the layout that vm.c expects, and its functions have been replaced. Call it on a new state. */
 bool vm_is_patched(lua_State *lua);

@@ -144,31 +144,39 @@ void watch_look(lua_State *lua)
         look(lua, NULL);
 }
 
+/* A worker does not wait between two commands, so the end of the last one saves reading the clock. */
+static int64_t start_us(const struct run *run)
+{
+    const struct executor *x = run != NULL ? run->call->executor : NULL;
+
+    return x != NULL && !x->may_wait && x->clock_ns != 0 ? (int64_t)(x->clock_ns / 1000) : clock_us(CLOCK_MONOTONIC);
+}
+
 void watch_begin(struct interpreter *it)
 {
     it->thread = pthread_self();
     it->stack = __builtin_frame_address(0);
     atomic_store_explicit(&it->fate, FATE_OPEN, memory_order_relaxed);
     running = it->lua;
-    atomic_store_explicit(&it->since_us, clock_us(CLOCK_MONOTONIC), memory_order_release);
+    atomic_store_explicit(&it->since_us, start_us(it->run), memory_order_release);
 }
 
-int64_t watch_end(struct interpreter *it)
+void watch_end(struct interpreter *it)
 {
-    int64_t age = age_ms(it);
-
+    if (it->run != NULL && it->run->is_timed)
+        it->run->is_slow = age_ms(it) >= QUICK_MS;
     atomic_store_explicit(&it->since_us, 0, memory_order_release);
     running = NULL;
     if (it->shown_busy)
         atomic_fetch_sub(busy_count(it), 1);
     it->shown_busy = false;
-    if (age >= LOOK_MS) {
-        unhook(it->lua); /* it may have been armed behind the last instruction */
+    if (lua_gethookmask(it->lua) != 0) /* it was armed after the last instruction */
+        unhook(it->lua);
+    if (it->shown_count > 0) { /* only this thread writes it */
         pthread_mutex_lock(&it->scripts->lock);
         it->shown_count = 0;
         pthread_mutex_unlock(&it->scripts->lock);
     }
-    return age;
 }
 
 /* ---- Other threads ---- */
