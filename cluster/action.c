@@ -3,11 +3,13 @@
  *
  * (1) No SEND stands behind a durable change without a synced PERSIST between them, be the change of this step or (a claim
  *     by a lazy SETSLOT) of an earlier one.
- * (2) What an action borrows stays where it is until the next step.
+ * (2) No SEND tells of a promise before the driver has been told, by CLUSTER_SYNC, to keep it.
+ * (3) What an action borrows stays where it is until the next step.
  */
 #include "cluster/action.h"
 
 #include "cluster/nodes_conf.h"
+#include "cluster/sync_driver.h"
 
 #include <stdarg.h>
 #include <stdio.h>
@@ -130,6 +132,8 @@ void action_send(struct cluster *c, link_t link, struct slice bytes)
 
     c->persist_sync |= c->persist_owed;
     action_persist(c, false);
+    if (c->sync.view_due && !c->promote_due) /* a new master's view comes after PROMOTE */
+        sync_driver_say(c);
     a = action_add(c, CLUSTER_SEND);
     a->link = link;
     a->bytes = bytes;

@@ -1,10 +1,10 @@
 /*
  * cluster.c - the step: one event in, its consequences, then what the end of a step owes.
  *
- * (1) The end of a step says, in this order: PERSIST, PROMOTE, PING/PONG that were asked for, PERSIST, MAP, REPLICATE,
- *     STATE, SLOT_LOST, the end of a pause. So a map is published only when what it shows is durable, a new master's
- *     history is its own before writes are let in, a node that becomes a replica takes no more writes when its data
- *     is replaced, and keys are dropped, and held writes go on, only when nobody is routed here for them.
+ * (1) The end of a step says, in this order: PERSIST, PROMOTE, SYNC, requests to witnesses, PING/PONG that were asked for,
+ *     PERSIST, MAP, REPLICATE, STATE, SLOT_LOST, the end of a pause. So a map is published only when what it shows is durable, a new
+ *     master's history is its own before writes are let in, a node that becomes a replica takes no more writes when its data is
+ *     replaced, and keys are dropped, and held writes go on, only when nobody is routed here for them.
  * (2) Time never falls inside the core.
  */
 #include "cluster/cluster.h"
@@ -26,9 +26,14 @@
 #include "cluster/nodes_conf.h"
 #include "cluster/pace.h"
 #include "cluster/receive.h"
+#include "cluster/round.h"
 #include "cluster/slots.h"
 #include "cluster/state.h"
 #include "cluster/stepdown.h"
+#include "cluster/sync_driver.h"
+#include "cluster/sync_shard.h"
+#include "cluster/term.h"
+#include "cluster/witness.h"
 
 #include <stdio.h>
 #include <stdlib.h>
@@ -144,6 +149,7 @@ enum err cluster_new(const struct cluster_options *options, struct cluster **out
     c->keys = options->keys;
     c->replication = options->replication;
     c->planted_bugs = options->planted_bugs;
+    c->sync.bugs = options->sync_bugs;
     if (options->nodes_conf.size > 0) {
         e = nodes_conf_load(c, options->nodes_conf);
         if (e != OK)
@@ -170,6 +176,7 @@ void cluster_free(struct cluster *c)
         node_free(c->nodes[i]);
     free(c->nodes);
     free(c->blacklist);
+    witness_clear(c);
     action_free(c);
     free(c);
 }
@@ -279,6 +286,7 @@ static void start(struct cluster *c)
             n->fail_time = c->now;
     }
     ballot_start(c);
+    sync_start(c);
     if (node_is_master(c->myself)) {
         inherit_forget(c);
         arrival_abandon_all(c);
@@ -328,6 +336,7 @@ static void replication(struct cluster *c, const struct cluster_replication *r)
 {
     const struct node *master = c->myself->master;
 
+    term_on_replication(c, r);
     if ((r->master == NULL) != node_is_master(c->myself) ||
         (r->master != NULL && (master == NULL || strcmp(master->id, r->master) != 0)))
         return;
@@ -353,6 +362,7 @@ static void handle(struct cluster *c, const struct cluster_event *event)
         break;
     case CLUSTER_EVENT_LINK_UP:
         link_on_up(c, event->link);
+        c->sync.send_due = true;
         break;
     case CLUSTER_EVENT_LINK_FAILED:
         link_on_failed(c, event->link);
@@ -404,7 +414,7 @@ static void handle(struct cluster *c, const struct cluster_event *event)
             action_log(c, LOG_WARNING, "Ignored malformed slot state from the master");
         break;
     case CLUSTER_EVENT_SYNC:
-        c->reply = (struct cluster_reply){.type = CLUSTER_REPLY_ERROR, .text = "ERR synchronous replication is off"};
+        sync_driver_event(c, event->sync);
         break;
     }
 }
@@ -463,6 +473,8 @@ static void finish(struct cluster *c, bool lazy)
         state_changed = state_update(c);
     c->state_due = false;
     say_promotion(c);
+    sync_driver_say(c);
+    round_send(c);
     if (c->tell_masters && node_is_voter(c->myself))
         message_ping_masters(c);
     if (c->pong_all)
@@ -497,6 +509,7 @@ struct cluster_actions cluster_step(struct cluster *c, const struct cluster_even
         (event->type == CLUSTER_EVENT_COMMAND || event->type == CLUSTER_EVENT_CLAIM))
         state_begin_lease(c);
     election_run(c);
+    sync_run(c);
     if (c->promote_due && event->type != CLUSTER_EVENT_START)
         inherit_adopt(c);
     if (c->promote_due && event->type != CLUSTER_EVENT_START && (c->planted_bugs & CLUSTER_BUG_ARRIVAL_PROMOTED) == 0)

@@ -10,6 +10,7 @@
 #include "base/rng.h"
 #include "cluster/cluster.h"
 #include "cluster/codec.h"
+#include "cluster/sync_state.h"
 
 /* Epochs in a file or a message beyond these are damage: there must be room to go on counting. */
 #define EPOCH_MAX (UINT64_MAX / 2)
@@ -108,6 +109,7 @@ struct node {
     bool takes_ipv4; /* it reads CODEC_EXT_CLIENT_IPV4 as an address */
     uint8_t features; /* enum codec_feature, as of its last message */
     uint64_t stamp;  /* of the last message whose gossip names it: no entry twice */
+    struct sync_peer sync;
 
     struct failure_report *reports;
     size_t report_count, report_capacity;
@@ -124,6 +126,7 @@ struct link {
     struct node *node; /* outbound: always; inbound: once the sender is known */
     bool connected;
     bool extensions, takes_ipv4; /* as in struct node */
+    bool seeks_witnesses;        /* inbound: its last PING had CODEC_MFLAG_WITNESS, so the PONG has it too */
     msec_t created, data_received; /* on this link */
     uint64_t pings, pongs; /* outbound: PINGs and MEETs sent, PONGs that came */
     uint64_t claim_mark;   /* of them, PINGs from before this node's open claim: claim.h */
@@ -175,6 +178,7 @@ struct own_election {
     bool contested;                    /* another shard's candidate has asked in this epoch, or a voter has denied its vote */
     unsigned retries;                  /* rounds of this plan that were given up early */
     msec_t retry_at;                   /* the next round does not start before */
+    bool won;                          /* in a synchronous shard: it has the votes or needs none, and waits for the term */
 };
 
 /* A manual failover, on either side. See manual.c. */
@@ -190,6 +194,7 @@ struct manual {
     bool target_known;
     uint64_t target; /* the master's offset at the pause */
     bool may_start;
+    bool takeover; /* in a synchronous shard: it needs the term, but no votes */
 };
 
 /* This node's reasons not to be a master. See stepdown.h. */
@@ -267,6 +272,7 @@ struct cluster {
     struct own_election election;
     struct manual manual;
     struct stepdown stepdown;
+    struct sync_core sync;
 
     msec_t elsewhere_since; /* its peers reach this node at another address than its own; 0: they do not */
     uint64_t ticks;
@@ -280,7 +286,7 @@ struct cluster {
     unsigned pong_ticks; /* and at the end of so many ticks: cluster_tell_all */
     unsigned strangers; /* ticks for which one more node is asked who has joined */
 
-    uint64_t sent[CODEC_TYPES], received[CODEC_TYPES];
+    uint64_t sent[CODEC_COUNTERS], received[CODEC_COUNTERS]; /* by codec_counter */
     uint64_t links_overflowed;
     uint64_t failovers; /* that this node has won */
     uint64_t map_version;

@@ -49,6 +49,10 @@ enum {
     UPDATE_SIZE = 8 + CLUSTER_ID_SIZE + CODEC_SLOTS_SIZE,
     MODULE_HEAD_SIZE = 8 + 4 + 1,
     EXT_HEAD_SIZE = 8,
+    SYNC_AT_TERM = 8, /* the body of the three SYNC messages: request, term, verdict, length of the record's text, text */
+    SYNC_AT_VERDICT = 16,
+    SYNC_AT_LENGTH = 20,
+    SYNC_HEAD_SIZE = 24,
 };
 
 _Static_assert(AT_MFLAGS + 3 == CODEC_HEADER_SIZE, "header layout");
@@ -243,6 +247,10 @@ enum err codec_check(struct slice m)
         return check_body(m, UPDATE_SIZE, NULL, 0);
     case CODEC_MODULE:
         return check_body(m, MODULE_HEAD_SIZE, (const size_t[]){8}, 1);
+    case CODEC_SYNC_ASK:
+    case CODEC_SYNC_STORE:
+    case CODEC_SYNC_ANSWER:
+        return check_body(m, SYNC_HEAD_SIZE, (const size_t[]){SYNC_AT_LENGTH}, 1);
     default:
         return ERR_NOT_FOUND;
     }
@@ -411,6 +419,18 @@ void codec_read_publish(struct slice m, struct codec_publish *out)
     out->message = slice_of(p + 8 + out->channel.size, get32(p + 4));
 }
 
+bool codec_read_sync(struct slice m, struct codec_sync *out)
+{
+    const uint8_t *p = m.data + CODEC_HEADER_SIZE;
+    struct slice text = slice_of(p + SYNC_HEAD_SIZE, get32(p + SYNC_AT_LENGTH));
+    uint32_t verdict = get32(p + SYNC_AT_VERDICT);
+
+    if (verdict > CODEC_VERDICT_ADOPTED)
+        return false;
+    *out = (struct codec_sync){.request = get64(p), .term = get64(p + SYNC_AT_TERM), .verdict = (enum codec_verdict)verdict};
+    return out->term <= SYNC_TERM_MAX && (text.size == 0 || sync_record_parse(text, &out->record));
+}
+
 /* ---- Writing ---- */
 
 static uint8_t *append_zeros(struct buf *b, size_t size)
@@ -532,6 +552,19 @@ void codec_write_publish(struct buf *b, const struct codec_publish *p)
     buf_append_slice(b, p->message);
 }
 
+void codec_write_sync(struct buf *b, const struct codec_sync *s)
+{
+    size_t start = b->size;
+    uint8_t *p = append_zeros(b, SYNC_HEAD_SIZE);
+
+    put64(p, s->request);
+    put64(p + SYNC_AT_TERM, s->term);
+    put32(p + SYNC_AT_VERDICT, s->verdict);
+    if (s->record.term != 0)
+        sync_record_print(&s->record, b);
+    put32(b->data + start + SYNC_AT_LENGTH, (uint32_t)(b->size - start - SYNC_HEAD_SIZE));
+}
+
 void codec_finish(struct buf *b, uint16_t gossip_count, uint16_t extension_count)
 {
     check(b->size >= CODEC_HEADER_SIZE && b->size <= CLUSTER_MESSAGE_MAX);
@@ -540,12 +573,13 @@ void codec_finish(struct buf *b, uint16_t gossip_count, uint16_t extension_count
     put16(b->data + AT_EXTENSIONS, extension_count);
 }
 
-const char *codec_type_name(unsigned type)
+const char *codec_counter_name(unsigned counter)
 {
     static const char *const names[] = {"ping",     "pong",   "meet",    "fail",   "publish",     "auth-req",
                                         "auth-ack", "update", "mfstart", "module", "publishshard",
-                                        [CODEC_AUTH_DENIED] = "auth-denied", [CODEC_SUSPECT] = "suspect"};
+                                        [CODEC_AUTH_DENIED] = "auth-denied", [CODEC_SUSPECT] = "suspect",
+                                        [CODEC_SYNC_COUNTER] = "sync-ask", "sync-store", "sync-answer"};
 
-    _Static_assert(sizeof names / sizeof names[0] == CODEC_TYPES, "a name for each type");
-    return type < CODEC_TYPES && names[type] != NULL ? names[type] : "unknown";
+    _Static_assert(sizeof names / sizeof names[0] == CODEC_COUNTERS, "a name for each type");
+    return counter < CODEC_COUNTERS && names[counter] != NULL ? names[counter] : "unknown";
 }

@@ -8,6 +8,7 @@
 
 #include "base/buf.h"
 #include "cluster/cluster.h"
+#include "cluster/syncset.h"
 
 /* On the wire: never renumber. */
 enum codec_type {
@@ -24,8 +25,18 @@ enum codec_type {
     CODEC_PUBLISH_SHARD = 10,
     CODEC_AUTH_DENIED = 0x60, /* Cairn's own, for nodes with CODEC_FEATURE_TURNS: no vote in this epoch, but in a new one */
     CODEC_SUSPECT = 0x61,     /* Cairn's own, for nodes with CODEC_FEATURE_SUSPECT: ping this node now. The body is FAIL's */
-    CODEC_TYPES, /* one more than the last */
+    CODEC_SYNC_ASK = 0x6361,  /* Cairn's own, for nodes with CODEC_MFLAG_WITNESS. These three have a struct codec_sync */
+    CODEC_SYNC_STORE = 0x6362,
+    CODEC_SYNC_ANSWER = 0x6363,
 };
+
+/* Messages are counted by type, in an array without the gap before SYNC_ASK. */
+enum { CODEC_SYNC_COUNTER = CODEC_SUSPECT + 1, CODEC_COUNTERS = CODEC_SYNC_COUNTER + 3 };
+
+static inline unsigned codec_counter(unsigned type)
+{
+    return type < CODEC_SYNC_ASK ? type : type - CODEC_SYNC_ASK + CODEC_SYNC_COUNTER;
+}
 
 /* An epoch beyond this is damage: nobody counts that far, and whoever believed it could not count on. */
 #define CODEC_EPOCH_MAX (UINT64_MAX / 4)
@@ -38,6 +49,7 @@ enum {
     CODEC_MFLAG_FORCE_ACK = 2,
     CODEC_MFLAG_EXTENSIONS = 4,
     CODEC_MFLAG_REFUSED = 0x20, /* Cairn's own, PONG: the slots that were claimed are another's here (claim.h) */
+    CODEC_MFLAG_WITNESS = 0x40, /* Cairn's own, PING, PONG and MEET: the sender can be a witness, and asks if the receiver can */
     CODEC_MFLAG_BALLOTS = 0x80, /* Cairn's own, AUTH_ACK: `slots` is a list of ballots (ballot.h). Redis looks at neither */
     CODEC_FLAG_MASTER_FAILED = 0x2000, /* header flags of a replica: it holds its master as FAIL (newer Valkey) */
     CODEC_EXT_HOSTNAME = 0,
@@ -94,6 +106,20 @@ struct codec_publish {
     struct slice channel, message; /* borrowed */
 };
 
+/* On the wire: never renumber. */
+enum codec_verdict {
+    CODEC_VERDICT_REFUSED = 0,
+    CODEC_VERDICT_ACCEPTED = 1,
+    CODEC_VERDICT_ADOPTED = 2, /* SYNC_STORE: accepted, and the record is that of the receiver's own shard */
+};
+
+struct codec_sync {
+    uint64_t request;           /* chosen by the sender of a request, and repeated in the answer */
+    uint64_t term;              /* SYNC_ASK: the term, or 0 to ask for the record only. SYNC_ANSWER: the promise */
+    enum codec_verdict verdict; /* SYNC_ANSWER */
+    struct sync_record record;  /* term 0: none */
+};
+
 /* What the extensions of one message say; absent ones stay empty. */
 struct codec_extensions {
     const uint8_t *claimed; /* CODEC_SLOTS_SIZE bytes; borrowed. NULL: no claim is open */
@@ -135,6 +161,7 @@ bool codec_read_fail(struct slice message, char id[CLUSTER_ID_SIZE + 1]); /* fal
 bool codec_read_update(struct slice message, struct codec_update *out);   /* false: no valid id or epoch */
 uint64_t codec_read_denial(struct slice message);                         /* the epoch of the request */
 void codec_read_publish(struct slice message, struct codec_publish *out);
+bool codec_read_sync(struct slice message, struct codec_sync *out);       /* false: no valid term, verdict or record */
 
 /* ---- Writing: header first, then the body's parts in order, then codec_finish ---- */
 
@@ -150,10 +177,11 @@ void codec_write_fail(struct buf *b, const char *id);
 void codec_write_denial(struct buf *b, uint64_t epoch);
 void codec_write_update(struct buf *b, const struct codec_update *u);
 void codec_write_publish(struct buf *b, const struct codec_publish *p);
+void codec_write_sync(struct buf *b, const struct codec_sync *s);
 void codec_finish(struct buf *b, uint16_t gossip_count, uint16_t extension_count);
 
 /* "ping", "auth-req": as in CLUSTER INFO. */
-const char *codec_type_name(unsigned type);
+const char *codec_counter_name(unsigned counter);
 
 /* ---- Texts that may enter the table (and so nodes.conf) ---- */
 bool codec_id_valid(const char *id);       /* 40 of [a-z0-9] and a terminator */

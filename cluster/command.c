@@ -22,6 +22,9 @@
 #include "cluster/role.h"
 #include "cluster/slots.h"
 #include "cluster/stepdown.h"
+#include "cluster/sync_role.h"
+#include "cluster/sync_shard.h"
+#include "cluster/witness.h"
 
 #include <arpa/inet.h>
 #include <stdarg.h>
@@ -299,7 +302,8 @@ static void set_node(struct cluster *c, slot_t slot, struct slice id)
         c->pong_all |= bumped || !c->config.lazy_setslot;
     }
     done_slot(c, n == me);
-    if (was_mine && n != me && me->slot_count == 0 && c->config.allow_replica_migration && c->replication) {
+    if (was_mine && n != me && me->slot_count == 0 && c->config.allow_replica_migration && c->replication &&
+        sync_role_may_follow(c, n)) {
         action_log(c, LOG_NOTICE, "Configuration change detected. Reconfiguring myself as a replica of %.40s", n->id);
         role_follow(c, n);
     }
@@ -399,9 +403,17 @@ static void forget(struct cluster *c, struct words w)
     }
 }
 
+static bool refuse_last_copy(struct cluster *c)
+{
+    if (!sync_is_last_copy(c))
+        return false;
+    reply_error(c, "This node is the last member of its in-sync set and cannot leave the shard");
+    return true;
+}
+
 static void reset(struct cluster *c, struct words w)
 {
-    bool hard = w.count == 1 && slice_is(w.at[0], "hard");
+    bool hard = w.count == 1 && slice_is(w.at[0], "hard"), had_record = c->sync.own != NULL;
     struct node *me = c->myself;
     char id[CLUSTER_ID_SIZE + 1] = "";
 
@@ -417,6 +429,9 @@ static void reset(struct cluster *c, struct words w)
         reply_error(c, "CLUSTER RESET can't be called with master nodes containing keys");
         return;
     }
+    if (refuse_last_copy(c))
+        return;
+    sync_leave(c);
     manual_reset(c);
     election_cancel(c);
     if (!node_is_master(me)) {
@@ -437,9 +452,14 @@ static void reset(struct cluster *c, struct words w)
         c->current_epoch = c->last_vote_epoch = me->config_epoch = 0;
         rng_hex(&c->rng, id, CLUSTER_ID_SIZE);
         node_rename(c, me, id);
+        witness_clear(c);
+        c->sync.salt = 0;
+        c->sync.view_due = true;
+        action_log(c, LOG_NOTICE, "Node hard reset, now I'm %.40s", me->id);
+    }
+    if (hard || had_record) { /* a synchronous shard takes every master with its id for a rival */
         rng_hex(&c->rng, id, CLUSTER_ID_SIZE);
         node_set_shard_id(c, me, id);
-        action_log(c, LOG_NOTICE, "Node hard reset, now I'm %.40s", me->id);
     }
     c->left_due = true;
     done(c);
@@ -512,7 +532,7 @@ static void replicate(struct cluster *c, struct words w)
         reply_error(c, "To set a master the node must be empty and without assigned slots.");
     } else if (!c->replication) {
         reply_error(c, "this node cannot replicate yet");
-    } else {
+    } else if (sync_in_shard(c, n) || !refuse_last_copy(c)) {
         if (me->master != n)
             role_follow(c, n);
         done(c);
@@ -529,7 +549,9 @@ static void failover(struct cluster *c, struct words w)
         reply_words(c, "FAILOVER");
     else if (w.count == 1 && !force && !takeover)
         reply_error(c, "syntax error");
-    else if (takeover && stepdown_accept_loss(c))
+    else if (!sync_is_electable(c, me))
+        reply_error(c, "not in the in-sync set");
+    else if (takeover && !sync_is_active(c) && stepdown_accept_loss(c))
         reply_ok(c);
     else if (node_is_master(me))
         reply_error(c, "You should send CLUSTER FAILOVER to a replica");
@@ -537,7 +559,7 @@ static void failover(struct cluster *c, struct words w)
         reply_error(c, "I'm a replica but my master is unknown to me");
     else if (!force && !takeover && (node_is(me->master, NODE_FAIL) || me->master->out == NULL))
         reply_error(c, "Master is down or failed, please use CLUSTER FAILOVER FORCE");
-    else if (!c->repl_whole && !(c->repl_restarted && (force || takeover)))
+    else if (!c->repl_whole && !((c->repl_restarted || sync_is_active(c)) && (force || takeover)))
         reply_error(c, "The data of this replica is not complete, it cannot become a master");
     else if (c->stepdown.damaged && !force && !takeover)
         reply_error(c, "The data of this replica is damaged. If it is the last copy, use CLUSTER FAILOVER FORCE");

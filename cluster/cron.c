@@ -3,8 +3,8 @@
  */
 #include "cluster/cron.h"
 
-#include "cluster/arrival.h"
 #include "cluster/action.h"
+#include "cluster/arrival.h"
 #include "cluster/claim.h"
 #include "cluster/dial.h"
 #include "cluster/failure.h"
@@ -15,6 +15,7 @@
 #include "cluster/migration.h"
 #include "cluster/node.h"
 #include "cluster/pace.h"
+#include "cluster/sync_shard.h"
 #include "cluster/update.h"
 
 enum { TICKS_PER_RANDOM_PING = 10, RANDOM_PING_DRAWS = 5 };
@@ -102,6 +103,7 @@ void cron_tick(struct cluster *c)
     manual_tick(c);
     migration_tick(c);
     update_follow_grand(c);
+    sync_tick(c);
     if (!node_is_master(c->myself))
         arrival_forget_dropped(c);
     if (!c->ok || node_is_voter(c->myself)) /* a voter's lease runs out by the clock */

@@ -17,6 +17,8 @@
  *     those who have not voted, so that a voter that hears of the failure after the request loses no round.
  * (5) Candidates of different shards take turns (turn.h). If they meet all the same, the loser starts a new round at once, provided
  *     that enough voters would vote in it.
+ * (6) In a synchronous shard only members stand, and (2) does not apply: a member has every committed write. The winner of the votes
+ *     takes over when it has won the term too. A master without slots is replaced without votes.
  */
 #include "cluster/election.h"
 
@@ -30,6 +32,9 @@
 #include "cluster/node.h"
 #include "cluster/role.h"
 #include "cluster/slots.h"
+#include "cluster/sync_role.h"
+#include "cluster/sync_shard.h"
+#include "cluster/term.h"
 #include "cluster/turn.h"
 
 enum {
@@ -51,6 +56,11 @@ static bool is_sibling(const struct cluster *c, const struct node *n)
     return n != c->myself && n->master != NULL && n->master == c->myself->master;
 }
 
+static bool is_competitor(const struct cluster *c, const struct node *n)
+{
+    return is_sibling(c, n) && !node_is(n, NODE_NOFAILOVER) && sync_is_electable(c, n);
+}
+
 /* Replicas of the same master whose data is newer (docs/internals/cluster.md, V5). */
 static unsigned rank(const struct cluster *c)
 {
@@ -59,7 +69,7 @@ static unsigned rank(const struct cluster *c)
     for (size_t i = 1; i < c->node_count; i++) {
         const struct node *n = c->nodes[i];
 
-        better += is_sibling(c, n) && !node_is(n, NODE_NOFAILOVER) && n->repl_offset > cluster_my_offset(c);
+        better += is_competitor(c, n) && n->repl_offset > cluster_my_offset(c);
     }
     return better;
 }
@@ -70,7 +80,7 @@ static bool known_best(const struct cluster *c)
     for (size_t i = 1; i < c->node_count; i++) {
         const struct node *n = c->nodes[i];
 
-        if (!is_sibling(c, n) || node_is(n, NODE_NOFAILOVER | NODE_PFAIL | NODE_FAIL))
+        if (!is_competitor(c, n) || node_is(n, NODE_PFAIL | NODE_FAIL))
             continue;
         if (!n->master_failed || n->repl_offset > cluster_my_offset(c) ||
             (n->repl_offset == cluster_my_offset(c) && memcmp(n->id, c->myself->id, CLUSTER_ID_SIZE) < 0))
@@ -90,11 +100,31 @@ static bool data_too_old(const struct cluster *c)
     return age > c->config.repl_ping_period_ms + timeout * c->config.replica_validity_factor;
 }
 
+/* The voters are asked to vote although the master is up. */
+static bool is_forced(const struct cluster *c)
+{
+    return c->manual.may_start || sync_role_is_usurped(c);
+}
+
+static bool member_may_stand(const struct cluster *c)
+{
+    if (!sync_is_electable(c, c->myself))
+        return false;
+    if (c->manual.may_start)
+        return true;
+    return (node_is(c->myself->master, NODE_FAIL) || sync_role_is_usurped(c)) && !c->config.replica_no_failover &&
+           !c->stepdown.damaged && !term_is_yielding(c);
+}
+
 static bool may_stand(const struct cluster *c)
 {
     const struct node *me = c->myself, *master = me->master;
 
-    if (!c->replication || node_is_master(me) || master == NULL || master->slot_count == 0)
+    if (!c->replication || node_is_master(me) || master == NULL)
+        return false;
+    if (sync_is_active(c))
+        return member_may_stand(c);
+    if (master->slot_count == 0)
         return false;
     if (!c->repl_whole && !(c->repl_restarted && c->manual.may_start) && (c->planted_bugs & CLUSTER_BUG_HALF_FULL_ELECTED) == 0)
         return false;
@@ -154,16 +184,25 @@ static void ask(struct cluster *c)
         struct node *n = c->nodes[i];
 
         if (e->ask_interval_ms == 0 || (node_is_voter(n) && n->vote_epoch != e->epoch))
-            message_send_plain(c, n, CODEC_AUTH_REQUEST, c->manual.may_start ? CODEC_MFLAG_FORCE_ACK : 0);
+            message_send_plain(c, n, CODEC_AUTH_REQUEST, is_forced(c) ? CODEC_MFLAG_FORCE_ACK : 0);
     }
     e->ask_interval_ms = e->ask_interval_ms == 0 ? ASK_AGAIN_MS : e->ask_interval_ms * 2;
     e->ask_again = c->now + e->ask_interval_ms;
+}
+
+static bool needs_no_votes(const struct cluster *c)
+{
+    return sync_is_active(c) && (c->manual.takeover || c->myself->master->slot_count == 0);
 }
 
 static void begin(struct cluster *c)
 {
     struct own_election *e = &c->election;
 
+    if (needs_no_votes(c)) {
+        *e = (struct own_election){.at = c->now, .won = true};
+        return;
+    }
     epoch_see(c, c->current_epoch + 1);
     e->epoch = c->current_epoch;
     e->sent = true;
@@ -248,17 +287,31 @@ static bool waits_for_turn(struct cluster *c)
 {
     struct own_election *e = &c->election;
 
-    if (c->manual.may_start || cluster_features(c) == 0 || turn_is_mine(c))
+    if (is_forced(c) || c->myself->master->slot_count == 0 || cluster_features(c) == 0 || turn_is_mine(c))
         return false;
     if (e->retries == 0 && !known_best(c))
         e->at = c->now + e->delay_ms + (msec_t)e->rank * DELAY_RANK_MS;
     return true;
 }
 
+/* Votes count only as long as the voters expect the election to last (ballot.h). */
+bool election_is_won(const struct cluster *c)
+{
+    const struct own_election *e = &c->election;
+
+    if (!e->won || !sync_is_active(c) || !may_stand(c))
+        return false;
+    return e->sent ? c->now - e->at <= election_wait_ms(c) : needs_no_votes(c);
+}
+
 void election_run(struct cluster *c)
 {
     struct own_election *e = &c->election;
 
+    if (election_is_won(c))
+        return;
+    if (e->won)
+        election_cancel(c);
     if (!may_stand(c)) {
         if (e->at != 0 && !e->sent)
             *e = (struct own_election){0};
@@ -285,13 +338,14 @@ void election_cancel(struct cluster *c)
 
 /* ---- The winner ---- */
 
-void election_take_over(struct cluster *c)
+static void take_over(struct cluster *c)
 {
     struct node *me = c->myself, *old = me->master;
     uint64_t basis;
     bool goes_on; /* with an open claim of the master's */
 
-    check(old != NULL && (c->repl_whole || c->repl_restarted || (c->planted_bugs & CLUSTER_BUG_HALF_FULL_ELECTED) != 0));
+    check(old != NULL);
+    check(c->repl_whole || c->repl_restarted || sync_is_active(c) || (c->planted_bugs & CLUSTER_BUG_HALF_FULL_ELECTED) != 0);
     c->failovers++;
     manual_reset(c);
     arrival_found(c);
@@ -313,6 +367,25 @@ void election_take_over(struct cluster *c)
     }
     c->pong_all = true;
     claim_begin(c);
+}
+
+void election_conclude(struct cluster *c, bool by_force)
+{
+    const struct own_election *e = &c->election;
+
+    if (c->myself->master == NULL) {
+        role_promote(c);
+        c->pong_all = true;
+        return;
+    }
+    if (by_force || !e->sent) {
+        epoch_bump(c);
+    } else {
+        action_log(c, LOG_NOTICE, "Failover election won: I'm the new master. configEpoch set to %llu after %u votes",
+                   (unsigned long long)e->epoch, e->votes);
+        node_set_config_epoch(c, c->myself, e->epoch);
+    }
+    take_over(c);
 }
 
 /* Those of this election that count. */
@@ -344,8 +417,8 @@ void election_on_ack(struct cluster *c, struct node *voter, const struct codec_h
     e->votes = votes(c);
     if (e->votes < needed)
         return;
-    action_log(c, LOG_NOTICE, "Failover election won: I'm the new master. configEpoch set to %llu after %u votes",
-               (unsigned long long)e->epoch, e->votes);
-    node_set_config_epoch(c, c->myself, e->epoch);
-    election_take_over(c);
+    if (sync_is_active(c))
+        e->won = true;
+    else
+        election_conclude(c, false);
 }

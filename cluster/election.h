@@ -25,7 +25,10 @@ msec_t election_wait_ms(const struct cluster *c);
 /* Forgets my election: the role changed, or an operator begins another. */
 void election_cancel(struct cluster *c);
 
-/* Makes this replica a master with its master's slots; its config epoch was set before. Tells everybody. */
-void election_take_over(struct cluster *c);
+/* Whether this replica of a synchronous shard has the votes, or needs none. It takes over when it has won the term too (term.h). */
+bool election_is_won(const struct cluster *c);
+
+/* Makes this replica a master with its master's slots, and tells everybody. by_force: with a new epoch that nobody has voted for. */
+void election_conclude(struct cluster *c, bool by_force);
 
 #endif

@@ -17,9 +17,9 @@
 
 #include "cluster/action.h"
 #include "cluster/election.h"
-#include "cluster/epoch.h"
 #include "cluster/message.h"
 #include "cluster/node.h"
+#include "cluster/sync_shard.h"
 
 enum { HINT_PAUSE_MS = 20 };
 
@@ -29,8 +29,10 @@ void manual_begin(struct cluster *c, enum manual_kind kind)
     election_cancel(c);
     if (kind == MANUAL_TAKEOVER) {
         action_log(c, LOG_WARNING, "Taking over the master (user request).");
-        epoch_bump(c);
-        election_take_over(c);
+        if (sync_is_active(c))
+            c->manual = (struct manual){.end = c->now + MANUAL_FAILOVER_MS, .may_start = true, .takeover = true};
+        else
+            election_conclude(c, true);
         return;
     }
     c->manual.end = c->now + MANUAL_FAILOVER_MS;

@@ -10,7 +10,7 @@
 enum manual_kind {
     MANUAL_PLANNED,  /* with the master's help: no write is lost */
     MANUAL_FORCE,    /* without the master, by votes */
-    MANUAL_TAKEOVER, /* without votes */
+    MANUAL_TAKEOVER, /* without votes; in a synchronous shard it still needs the term */
 };
 
 /* On a replica with a known master and whole data. */

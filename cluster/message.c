@@ -15,6 +15,7 @@
 #include "cluster/node.h"
 #include "cluster/pace.h"
 #include "cluster/slots.h"
+#include "cluster/sync_shard.h"
 
 #include <stdio.h>
 
@@ -67,7 +68,7 @@ static struct slice end(struct cluster *c, struct buf *b, unsigned gossip_count,
 static void send_on(struct cluster *c, const struct link *l, enum codec_type type, struct slice bytes)
 {
     action_send(c, l->id, bytes);
-    c->sent[type]++;
+    c->sent[codec_counter(type)]++;
 }
 
 static void broadcast(struct cluster *c, enum codec_type type, struct slice bytes)
@@ -112,6 +113,8 @@ static void send_ping(struct cluster *c, struct link *l, enum codec_type type, u
         return;
     /* An open claim goes with its basis, or, to a node of which nothing is known yet, not at all. */
     unsaid = claims && !extends && l->pongs == 0;
+    if (sync_seeks_witnesses(c) || l->seeks_witnesses)
+        mflags |= CODEC_MFLAG_WITNESS;
     begin(c, &b, type, CODEC_MFLAG_EXTENSIONS | mflags, unsaid ? sure : NULL);
     gossip_count = gossip_write(c, &b);
     if (extends)
@@ -259,6 +262,17 @@ void message_send_denial(struct cluster *c, struct node *to, uint64_t epoch)
     begin(c, &b, CODEC_AUTH_DENIED, 0, NULL);
     codec_write_denial(&b, epoch);
     send_on(c, to->out, CODEC_AUTH_DENIED, end(c, &b, 0, 0));
+}
+
+void message_send_sync(struct cluster *c, const struct link *l, enum codec_type type, const struct codec_sync *body)
+{
+    struct buf b = {0};
+
+    if (!l->connected)
+        return;
+    begin(c, &b, type, 0, NULL);
+    codec_write_sync(&b, body);
+    send_on(c, l, type, end(c, &b, 0, 0));
 }
 
 bool message_send_plain(struct cluster *c, struct node *to, enum codec_type type, unsigned mflags)

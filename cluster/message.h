@@ -36,6 +36,9 @@ void message_send_vote(struct cluster *c, struct node *to, const uint8_t *ballot
 /* AUTH_DENIED for the request of that epoch. */
 void message_send_denial(struct cluster *c, struct node *to, uint64_t epoch);
 
+/* SYNC_ASK, SYNC_STORE or SYNC_ANSWER. */
+void message_send_sync(struct cluster *c, const struct link *l, enum codec_type type, const struct codec_sync *body);
+
 /* A message without body (AUTH_REQUEST, MFSTART). False if there is no link. */
 bool message_send_plain(struct cluster *c, struct node *to, enum codec_type type, unsigned mflags);
 

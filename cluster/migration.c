@@ -10,6 +10,7 @@
 #include "cluster/action.h"
 #include "cluster/node.h"
 #include "cluster/role.h"
+#include "cluster/sync_role.h"
 
 enum { ORPHANED_MIN_MS = 5000, MAX_OK_MIN = 2 };
 
@@ -96,7 +97,7 @@ void migration_tick(struct cluster *c)
         return;
     count_replicas(c);
     target = orphan(c);
-    if (target == NULL || target == me->master || !c->ok || !chosen(c))
+    if (target == NULL || target == me->master || !c->ok || !chosen(c) || !sync_role_may_migrate(c))
         return;
     action_log(c, LOG_NOTICE, "Migrating to orphaned master %.40s", target->id);
     role_follow(c, target);

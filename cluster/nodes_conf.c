@@ -7,6 +7,7 @@
  *       [departingSlots first-last,...]
  *       [masterOpen id>first-last,...;id<...;]
  *       [claimedSlots first-last,... claimBasis N] [ballots master:candidate:epoch,...] [copyId N]
+ *       [syncSalt N] [syncRecords promise/record,...]
  *
  * (1) What is printed loads to the same nodes, slots, marks, epochs and vote.
  *     The bracketed ones are ours; Redis skips variables that it does not know.
@@ -24,6 +25,7 @@
 #include "cluster/node.h"
 #include "cluster/ranges.h"
 #include "cluster/slots.h"
+#include "cluster/witness.h"
 
 #include <stdio.h>
 
@@ -150,6 +152,7 @@ void nodes_conf_print(const struct cluster *c, struct buf *out)
         buf_append_format(out, " claimBasis %llu", (unsigned long long)claim_holder(c)->claim_basis);
     }
     ballot_print(c, out);
+    witness_print(c, out);
     buf_append_byte(out, '\n');
 }
 
@@ -445,6 +448,8 @@ static bool parse_variable(struct cluster *c, struct slice name, struct slice te
         *good = ballot_parse(c, text);
     else if (slice_equal(name, SLICE_LITERAL("masterOpen")))
         *good = inherit_read(c, text);
+    else if (slice_equal(name, SLICE_LITERAL("syncRecords")))
+        *good = witness_parse(c, text);
     else
         return false;
     return true;
@@ -453,7 +458,7 @@ static bool parse_variable(struct cluster *c, struct slice name, struct slice te
 static bool is_number(struct slice name)
 {
     return slice_equal(name, SLICE_LITERAL("currentEpoch")) || slice_equal(name, SLICE_LITERAL("lastVoteEpoch")) ||
-           slice_equal(name, SLICE_LITERAL("claimBasis"));
+           slice_equal(name, SLICE_LITERAL("claimBasis")) || slice_equal(name, SLICE_LITERAL("syncSalt"));
 }
 
 static enum err later(struct slice name)
@@ -493,6 +498,8 @@ static enum err load_vars(struct cluster *c, struct slice rest)
             claim_load_basis(c, value);
         } else if (slice_equal(name, SLICE_LITERAL("copyId"))) {
             c->stepdown.copy_id = value;
+        } else if (slice_equal(name, SLICE_LITERAL("syncSalt"))) {
+            c->sync.salt = value;
         }
     }
     return OK;

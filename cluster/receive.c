@@ -22,9 +22,12 @@
 #include "cluster/message.h"
 #include "cluster/node.h"
 #include "cluster/pace.h"
+#include "cluster/round.h"
 #include "cluster/stepdown.h"
+#include "cluster/sync_role.h"
 #include "cluster/update.h"
 #include "cluster/vote.h"
+#include "cluster/witness.h"
 
 struct incoming {
     link_t link;
@@ -45,6 +48,7 @@ static void apply_header(struct cluster *c, struct incoming *in)
     n->repl_offset = in->h.offset;
     n->features = in->h.features;
     n->master_failed = (in->h.flags & CODEC_FLAG_MASTER_FAILED) != 0;
+    n->sync.capable |= (in->h.mflags & CODEC_MFLAG_WITNESS) != 0;
     manual_on_hint(c, n, &in->h);
     if (in->h.current_epoch > n->seen_epoch)
         n->seen_epoch = in->h.current_epoch;
@@ -67,6 +71,7 @@ static void apply_pong(struct cluster *c, struct incoming *in)
         return;
     n = in->sender;
     manual_on_pong(c, l, &in->h);
+    n->sync.capable = (in->h.mflags & CODEC_MFLAG_WITNESS) != 0;
     l->pongs++;
     if (l->unanswered > 0)
         l->unanswered--;
@@ -214,8 +219,10 @@ static void receive_update(struct cluster *c, struct incoming *in)
     struct codec_update u;
     struct node *n;
 
-    if (!codec_read_update(in->bytes, &u) || (n = node_find(c, u.id)) == NULL || n == c->myself ||
-        node_is(n, NODE_HANDSHAKE) || n->config_epoch >= u.config_epoch)
+    if (!codec_read_update(in->bytes, &u) || (n = node_find(c, u.id)) == NULL || n == c->myself || node_is(n, NODE_HANDSHAKE))
+        return;
+    /* A rival's claim may have been put off when its epoch was first heard (sync_role_resist). */
+    if (n->config_epoch > u.config_epoch || (n->config_epoch == u.config_epoch && !sync_role_is_rival(c, n)))
         return;
     node_make_master(c, n);
     node_set_config_epoch(c, n, u.config_epoch);
@@ -234,6 +241,19 @@ static void receive_publish(struct cluster *c, struct incoming *in)
     a->bytes = p.message;
     a->sharded = in->h.type == CODEC_PUBLISH_SHARD;
     a->offset = in->sender != NULL && in->sender == c->myself->master ? in->h.offset : 0;
+}
+
+static void receive_sync(struct cluster *c, struct incoming *in)
+{
+    struct link *l = link_find(c, in->link);
+    struct codec_sync body;
+
+    if (l == NULL || !codec_read_sync(in->bytes, &body))
+        return;
+    if (in->h.type == CODEC_SYNC_ANSWER)
+        round_on_answer(c, in->sender, &body);
+    else
+        witness_on_request(c, in->sender, l, (enum codec_type)in->h.type, &body);
 }
 
 static void dispatch(struct cluster *c, struct incoming *in)
@@ -276,6 +296,11 @@ static void dispatch(struct cluster *c, struct incoming *in)
         break;
     case CODEC_AUTH_ACK:
         election_on_ack(c, in->sender, &in->h);
+        break;
+    case CODEC_SYNC_ASK:
+    case CODEC_SYNC_STORE:
+    case CODEC_SYNC_ANSWER:
+        receive_sync(c, in);
         break;
     default: /* MODULE: nothing to do */
         break;
@@ -322,7 +347,7 @@ void receive(struct cluster *c, link_t link, struct slice bytes)
         return;
     }
     codec_read_header(bytes, &in.h);
-    c->received[in.h.type]++;
+    c->received[codec_counter(in.h.type)]++;
     in.sender = known_sender(c, in.h.sender);
     if (is_ping_like(in.h.type))
         codec_read_extensions(bytes, &in.ext);
@@ -345,6 +370,7 @@ void receive(struct cluster *c, link_t link, struct slice bytes)
         if (in.h.type == CODEC_PING || in.h.type == CODEC_MEET) {
             bool known = in.sender != NULL || memcmp(in.h.sender, c->myself->id, CLUSTER_ID_SIZE) == 0;
 
+            l->seeks_witnesses = (in.h.mflags & CODEC_MFLAG_WITNESS) != 0;
             handshake_on_ping(c, l, &in.h, known);
             if (!known && in.h.type == CODEC_PING && !handshake_forgotten(c, in.h.sender))
                 c->strangers = STRANGER_TICKS; /* it has joined, and others know it */

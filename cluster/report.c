@@ -74,7 +74,7 @@ void report_counts(const struct cluster *c, struct report_counts *out)
         else
             out->slots_ok += n->slot_count;
     }
-    for (unsigned t = 0; t < CODEC_TYPES; t++) {
+    for (unsigned t = 0; t < CODEC_COUNTERS; t++) {
         out->messages_sent += c->sent[t];
         out->messages_received += c->received[t];
     }
@@ -82,9 +82,9 @@ void report_counts(const struct cluster *c, struct report_counts *out)
 
 static void print_messages(const uint64_t *counts, const char *direction, uint64_t total, struct buf *out)
 {
-    for (unsigned t = 0; t < CODEC_TYPES; t++)
+    for (unsigned t = 0; t < CODEC_COUNTERS; t++)
         if (counts[t] != 0)
-            buf_append_format(out, "cluster_stats_messages_%s_%s:%llu\r\n", codec_type_name(t), direction,
+            buf_append_format(out, "cluster_stats_messages_%s_%s:%llu\r\n", codec_counter_name(t), direction,
                               (unsigned long long)counts[t]);
     buf_append_format(out, "cluster_stats_messages_%s:%llu\r\n", direction, (unsigned long long)total);
 }

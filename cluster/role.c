@@ -10,10 +10,12 @@
 #include "cluster/manual.h"
 #include "cluster/node.h"
 #include "cluster/slots.h"
+#include "cluster/sync_role.h"
 
 void role_follow(struct cluster *c, struct node *master)
 {
     check(master != c->myself && c->replication);
+    sync_role_on_follow(c, master);
     manual_reset(c);
     election_cancel(c);
     slots_clear_marks(c);

@@ -5,6 +5,7 @@
  *     and only a replica whose offset is beyond its own.
  * (2) A master that has lost data serves again only if no replica has more: it has none, or all of them answer and say so. A replica that
  *     is down may hold the only copy, so the master waits for it, or for the operator.
+ * (3) In a synchronous shard only members are asked, and the record alone settles a loss (sync_role.c).
  */
 #include "cluster/stepdown.h"
 
@@ -12,6 +13,7 @@
 #include "cluster/manual.h"
 #include "cluster/message.h"
 #include "cluster/node.h"
+#include "cluster/sync_shard.h"
 
 enum {
     ASK_AGAIN_MS = 1000,
@@ -33,7 +35,7 @@ static bool is_up(const struct node *n)
 /* A replica that is incomplete or damaged reports offset 0. */
 static bool is_candidate(const struct cluster *c, const struct node *n)
 {
-    return is_my_replica(c, n) && is_up(n) && !node_is(n, NODE_NOFAILOVER) && n->repl_offset > 0;
+    return is_my_replica(c, n) && is_up(n) && !node_is(n, NODE_NOFAILOVER) && n->repl_offset > 0 && sync_is_electable(c, n);
 }
 
 /* The candidate with the newest data; NULL if there is none. */
@@ -91,7 +93,7 @@ bool cluster_can_step_down(const struct cluster *c)
     for (size_t i = 1; i < c->node_count; i++) { /* not only candidates: the offset of one that has just started may be on its way */
         const struct node *n = c->nodes[i];
 
-        if (is_my_replica(c, n) && n->out != NULL && n->out->connected && !node_is(n, NODE_NOFAILOVER))
+        if (is_my_replica(c, n) && n->out != NULL && n->out->connected && !node_is(n, NODE_NOFAILOVER) && sync_is_electable(c, n))
             return true;
     }
     return false;
@@ -199,7 +201,8 @@ void stepdown_on_replication(struct cluster *c, const struct cluster_replication
     if (s->lost && !node_is_voter(c->myself)) {
         adopt_copy(c);
     } else if (s->lost) {
-        settle_loss(c);
+        if (!sync_is_active(c))
+            settle_loss(c);
     } else if (node_is_voter(c->myself) && (s->leaving || s->damaged)) {
         if (c->manual.end != 0)
             s->ask_at = c->now + (s->leaving ? 0 : AFTER_FAILURE_MS);
@@ -210,7 +213,9 @@ void stepdown_on_replication(struct cluster *c, const struct cluster_replication
 
 void stepdown_on_request(struct cluster *c, const struct codec_header *h)
 {
-    if (!c->repl_whole || c->stepdown.damaged || c->config.replica_no_failover || c->manual.end != 0)
+    bool has_data = sync_is_active(c) ? sync_is_member(c) : c->repl_whole;
+
+    if (!has_data || c->stepdown.damaged || c->config.replica_no_failover || c->manual.end != 0)
         return;
     action_log(c, LOG_NOTICE, "The master has asked this replica to take over.");
     manual_begin(c, (h->mflags & CODEC_MFLAG_FORCE_ACK) != 0 ? MANUAL_FORCE : MANUAL_PLANNED);

@@ -19,6 +19,7 @@
  * (5) A claim that no majority is known to have heard yields to an epoch above its basis: claim.h.
  * (6) A slot that DELSLOTS found without an owner remains so for a moment. redis-cli --cluster fix asks for its owner then, and gives up,
  *     with keys on two nodes, if the claim that it has just made elsewhere has arrived in between.
+ * (7) In a synchronous shard the record decides who is the master, and no claim from inside the shard deletes keys: sync_role.h.
  */
 #include "cluster/update.h"
 
@@ -29,6 +30,8 @@
 #include "cluster/node.h"
 #include "cluster/role.h"
 #include "cluster/slots.h"
+#include "cluster/sync_role.h"
+#include "cluster/sync_shard.h"
 
 struct claim {
     struct node *s;
@@ -39,6 +42,7 @@ struct claim {
     unsigned taken;         /* of these, taken from my_master now */
     unsigned kept;          /* of these, taken from this node, which still has keys of them: rule 4 */
     bool beaten;            /* of these, some are to stay here: rule 3 */
+    bool rival;             /* s is another master of this node's synchronous shard: rule 7 */
 };
 
 static bool is_open(const struct claim *claim, slot_t slot)
@@ -91,7 +95,9 @@ static void claim_slot(struct cluster *c, struct claim *claim, slot_t slot)
         claim->beaten = true;
         return;
     }
-    has_keys = (owner == c->myself || (owner != NULL && owner == c->myself->master)) && cluster_slot_keys(c, slot) > 0;
+    if (owner == c->myself && claim->rival && sync_role_resist(c, claim->epoch))
+        return;
+    has_keys = !claim->rival && (owner == c->myself || (owner != NULL && owner == c->myself->master)) && cluster_slot_keys(c, slot) > 0;
     if (owner == c->myself && has_keys && has_copy(c, claim->s, slot)) {
         bit_set(c->lost, slot);
         c->any_lost = true;
@@ -144,7 +150,7 @@ void update_follow_grand(struct cluster *c)
 {
     struct node *me = c->myself, *grand = me->master != NULL ? me->master->master : NULL;
 
-    if (!c->replication || grand == NULL || grand == me || !node_is_master(grand))
+    if (!c->replication || grand == NULL || grand == me || !node_is_master(grand) || !sync_role_may_follow(c, grand))
         return;
     action_log(c, LOG_NOTICE, "My master became a replica. Following its master %.40s", grand->id);
     role_follow(c, grand);
@@ -173,7 +179,7 @@ static bool keeps_keys(const struct cluster *c)
 void update_joined_shard(struct cluster *c, struct node *n)
 {
     if (!c->replication || !node_is_master(c->myself) || c->myself->slot_count > 0 || !node_is_master(n) ||
-        !node_same_shard(n, c->myself) || c->importing_count + c->migrating_count == 0)
+        !node_same_shard(n, c->myself) || c->importing_count + c->migrating_count == 0 || sync_is_on(c))
         return;
     for (unsigned s = 0; s < SLOTS; s++)
         if ((c->importing[s] != NULL && c->importing[s] != n) ||
@@ -188,6 +194,8 @@ static struct node *new_master(const struct cluster *c, const struct claim *clai
 {
     struct node *heir;
 
+    if (claim->taken > 0 && claim->rival && claim->my_master == c->myself)
+        return claim->s; /* a synchronous shard has one master, even if the rival does not know of all its slots */
     if (claim->taken == 0 || claim->my_master->slot_count > 0)
         return NULL;
     if ((heir = heir_of(c, claim->my_master)) != NULL)
@@ -203,7 +211,7 @@ static void follow_slots(struct cluster *c, const struct claim *claim)
 
     if (!c->replication)
         return;
-    if ((master = new_master(c, claim)) != NULL) {
+    if ((master = new_master(c, claim)) != NULL && sync_role_may_follow(c, master)) {
         action_log(c, LOG_NOTICE, "Configuration change detected. Reconfiguring myself as a replica of %.40s", master->id);
         role_follow(c, master);
     } else {
@@ -220,6 +228,7 @@ void update_claim(struct cluster *c, struct node *s, uint64_t epoch, const struc
         return;
     if (c->myself->master != NULL)
         claim.my_master = c->myself->master;
+    claim.rival = sync_role_is_rival(c, s);
     for (unsigned byte = 0; byte < SLOT_BYTES; byte++) {
         if (slots[byte] == 0 && s->slots[byte] == 0)
             continue;

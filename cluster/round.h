@@ -1,0 +1,35 @@
+/*
+ * round.h - a request to the witnesses and to the nodes of this shard, repeated until each has answered.
+ *
+ * A request always carries the record of this node's own entry. Whoever changes that record begins a new round.
+ */
+#ifndef CAIRN_CLUSTER_ROUND_H
+#define CAIRN_CLUSTER_ROUND_H
+
+#include "cluster/cluster_priv.h"
+
+/* Each replaces the round of its kind. The requests leave at the end of the step. */
+void round_ask(struct cluster *c);
+void round_store(struct cluster *c);
+void round_probe(struct cluster *c, bool to_voters);
+void round_end(struct cluster *c, enum round_kind kind);
+
+/* Sends what is due. */
+void round_send(struct cluster *c);
+
+void round_on_answer(struct cluster *c, struct node *sender, const struct codec_sync *answer);
+
+/* Whether the node has accepted the present ROUND_TERM. This node itself always has; NULL has not. */
+bool round_is_granted_by(const struct cluster *c, const struct node *n);
+
+/* Whether a majority of the record's witnesses has accepted the present ROUND_TERM. */
+bool round_has_majority(const struct cluster *c, const struct sync_record *record);
+
+/* Whether a majority of them has answered a round that began at this time or later. */
+bool round_heard_since(const struct cluster *c, const struct sync_record *record, msec_t time);
+
+/* Whether a request to the node can be expected to get an answer. */
+bool round_reaches(const struct cluster *c, const struct node *n);
+unsigned round_reachable(const struct cluster *c, const struct sync_record *record); /* of its witnesses */
+
+#endif

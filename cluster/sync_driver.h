@@ -1,0 +1,15 @@
+/*
+ * sync_driver.h - the core's side of sync.h: the driver's events, and the view.
+ */
+#ifndef CAIRN_CLUSTER_SYNC_DRIVER_H
+#define CAIRN_CLUSTER_SYNC_DRIVER_H
+
+#include "cluster/cluster_priv.h"
+
+/* Handles the event and sets the step's reply. */
+void sync_driver_event(struct cluster *c, const struct sync_event *event);
+
+/* Adds CLUSTER_SYNC to the actions if the view has changed, after the PERSIST that it relies on. */
+void sync_driver_say(struct cluster *c);
+
+#endif

@@ -1,0 +1,213 @@
+/*
+ * sync_shard.c - which set this node belongs to: creating one, adopting its master's, and leaving it (rules 11, 17 and 18).
+ *
+ * (1) A node stops being a member before it takes data from anybody but a master with a term of its set. Every way out of a set renews
+ *     the copy id.
+ * (2) A node whose record is marked on leaves its set only for a newer record that is marked off, or when it changes shards.
+ */
+#include "cluster/sync_shard.h"
+
+#include "cluster/action.h"
+#include "cluster/message.h"
+#include "cluster/node.h"
+#include "cluster/roster.h"
+#include "cluster/round.h"
+#include "cluster/sync_role.h"
+#include "cluster/term.h"
+#include "cluster/witness.h"
+
+enum { PROBE_EVERY_MS = 1000 };
+
+struct sync_member sync_self(const struct cluster *c)
+{
+    struct sync_member self = {.copy = sync_has_bug(c, SYNC_BUG_NO_COPY_ID) ? 1 : c->stepdown.found_copy_id ^ c->sync.salt};
+
+    memcpy(self.node, c->myself->id, sizeof self.node);
+    return self;
+}
+
+bool sync_is_member(const struct cluster *c)
+{
+    struct sync_member self = sync_self(c);
+
+    return c->sync.own != NULL && sync_record_has(&c->sync.own->record, &self);
+}
+
+bool sync_is_electable(const struct cluster *c, const struct node *n)
+{
+    if (!sync_is_active(c) || sync_has_bug(c, SYNC_BUG_OUTSIDER_STANDS))
+        return true;
+    return n == c->myself ? sync_is_member(c) : sync_record_find(&c->sync.own->record, n->id) != NULL;
+}
+
+bool sync_in_shard(const struct cluster *c, const struct node *n)
+{
+    const struct sync_entry *own = c->sync.own;
+
+    return own != NULL && (strcmp(n->shard_id, own->record.shard) == 0 || sync_record_find(&own->record, n->id) != NULL);
+}
+
+bool sync_is_last_copy(const struct cluster *c)
+{
+    return sync_is_active(c) && sync_is_member(c) && c->sync.own->record.member_count == 1 && cluster_has_keys(c);
+}
+
+/* A number that fits into nodes.conf. */
+static uint64_t draw(struct cluster *c)
+{
+    return 1 + rng_below(&c->rng, UINT64_C(1) << 62);
+}
+
+void sync_renew_copy(struct cluster *c)
+{
+    c->sync.salt = draw(c);
+    c->sync.view_due = true;
+    cluster_changed_durable(c);
+}
+
+/* ---- Joining and leaving a set ---- */
+
+void sync_leave(struct cluster *c)
+{
+    if (c->sync.own == NULL)
+        return;
+    if (c->sync.term.phase == TERM_HELD && c->myself->slot_count == 0)
+        roster_dissolve(c);
+    term_end(c, "this node leaves the shard");
+    round_end(c, ROUND_TERM);
+    round_end(c, ROUND_PROBE);
+    c->sync.term.reset = c->sync.roster.turn_off = false;
+    c->sync.term.retry_at = c->sync.term.yield_until = c->sync.usurped_since = 0;
+    c->sync.own->known_at = c->now;
+    c->sync.own = NULL;
+    sync_renew_copy(c);
+}
+
+static void enter(struct cluster *c, struct sync_entry *e)
+{
+    if (c->sync.own == e)
+        return;
+    sync_leave(c);
+    c->sync.own = e;
+    c->sync.own_since = c->now;
+    c->sync.view_due = true;
+    cluster_changed_durable(c);
+}
+
+const char *sync_adopt(struct cluster *c, const struct sync_record *record)
+{
+    struct sync_entry *e = c->sync.own;
+    bool same_set = record != NULL && e != NULL && sync_record_same_set(record, &e->record);
+
+    if (!same_set && sync_is_on(c))
+        return "the master has no term of this node's in-sync set";
+    if (record == NULL || record->mark == SYNC_OFF) {
+        if (same_set)
+            witness_learn(c, e, 0, record);
+        else if (sync_is_active(c))
+            sync_leave(c);
+        return sync_is_active(c) ? "the master's record is out of date" : NULL;
+    }
+    if (strcmp(record->members[0].node, c->myself->master->id) != 0)
+        return "the record names another master";
+    e = witness_entry(c, record);
+    if (e == NULL)
+        return "this node keeps too many records";
+    enter(c, e);
+    if (record->term < e->promise && !sync_has_bug(c, SYNC_BUG_FOLLOW_OLD_TERM))
+        return "this node has promised a later term";
+    witness_learn(c, e, 0, record);
+    return NULL;
+}
+
+/* CLUSTER RESET SOFT keeps the shard id, so two unrelated masters can have the same one. Each would take the other for a rival. */
+static bool shard_id_is_shared(const struct cluster *c)
+{
+    for (size_t i = 1; i < c->node_count; i++)
+        if (node_is_voter(c->nodes[i]) && node_same_shard(c->nodes[i], c->myself))
+            return node_is_voter(c->myself) || !cluster_has_keys(c);
+    return false;
+}
+
+static void create(struct cluster *c)
+{
+    struct sync_record record;
+    struct sync_member self;
+    struct sync_entry *e;
+
+    if (!witness_has_room(c))
+        return;
+    sync_leave(c);
+    if (shard_id_is_shared(c)) {
+        char id[CLUSTER_ID_SIZE + 1] = "";
+
+        rng_hex(&c->rng, id, CLUSTER_ID_SIZE);
+        node_set_shard_id(c, c->myself, id);
+    }
+    self = sync_self(c);
+    sync_record_init(&record, c->myself->shard_id, draw(c), &self);
+    e = witness_entry(c, &record);
+    enter(c, e);
+    action_log(c, LOG_NOTICE, "Synchronous replication is starting for shard %s", record.shard);
+    term_hold(c, &record);
+    for (size_t i = 1; i < c->node_count; i++) /* their answers show which of them can be witnesses */
+        if (c->nodes[i]->out != NULL && !node_is(c->nodes[i], NODE_HANDSHAKE))
+            message_send_ping(c, c->nodes[i]->out, CODEC_PING);
+}
+
+/* ---- The step ---- */
+
+void sync_start(struct cluster *c)
+{
+    c->sync.own_since = c->now;
+    witness_start(c);
+    if (c->sync.own != NULL)
+        term_start(c);
+}
+
+/* A node that is out of touch with the master of its shard's term looks for a newer record. It may have been dropped, or added. */
+static void probe(struct cluster *c)
+{
+    const struct node *master = c->myself->master;
+    const struct round *r = &c->sync.rounds[ROUND_PROBE];
+    bool adrift = master == NULL || node_is(master, NODE_FAIL) || c->sync.usurped_since != 0;
+
+    if (c->sync.term.phase == TERM_HELD)
+        return;
+    if (!sync_is_active(c) || (!adrift && c->repl_link_up))
+        round_end(c, ROUND_PROBE);
+    else if (r->id == 0 || c->now - r->began >= PROBE_EVERY_MS)
+        round_probe(c, adrift);
+}
+
+void sync_tick(struct cluster *c)
+{
+    witness_tick(c);
+    if (c->sync.own == NULL)
+        return;
+    c->sync.send_due = true;
+    sync_role_tick(c);
+    probe(c);
+}
+
+static void run_term(struct cluster *c)
+{
+    sync_role_run(c);
+    term_run(c);
+    roster_run(c);
+}
+
+void sync_run(struct cluster *c)
+{
+    if (c->sync.own != NULL)
+        run_term(c);
+    if (sync_is_active(c) || c->sync.term.phase == TERM_HELD)
+        return;
+    /* The record that is marked off may be half stored, and a later term may bring back the one before it. */
+    if (sync_is_member(c) && !sync_has_bug(c, SYNC_BUG_NO_COPY_ID))
+        sync_renew_copy(c);
+    if (c->config.sync_replication && c->replication && node_is_master(c->myself) && !c->stepdown.lost) {
+        create(c);
+        roster_run(c);
+    }
+}

@@ -1,0 +1,69 @@
+/*
+ * sync_shard.h - synchronous replication inside the core: questions about this node's own shard, and the hooks of the step.
+ *
+ * Comments cite the rules of docs/internals/sync-replication.md as "rule 5".
+ */
+#ifndef CAIRN_CLUSTER_SYNC_SHARD_H
+#define CAIRN_CLUSTER_SYNC_SHARD_H
+
+#include "cluster/cluster_priv.h"
+
+static inline bool sync_has_bug(const struct cluster *c, unsigned bug)
+{
+    return (c->sync.bugs & bug) != 0;
+}
+
+/* This node's shard has a record that is not marked off, so its master needs a term. */
+static inline bool sync_is_active(const struct cluster *c)
+{
+    return c->sync.own != NULL && c->sync.own->record.mark != SYNC_OFF;
+}
+
+/* The record is marked on, so it outranks the slot map (rule 12). */
+static inline bool sync_is_on(const struct cluster *c)
+{
+    return c->sync.own != NULL && c->sync.own->record.mark == SYNC_ON;
+}
+
+/* Whether the record names this node as the master of its term. The term may be over. */
+static inline bool sync_is_last_master(const struct cluster *c)
+{
+    return c->sync.own != NULL && strcmp(c->sync.own->record.members[0].node, c->myself->id) == 0;
+}
+
+/* Whether this node asks its peers if they can be witnesses. No node does so in a cluster that does not use the mode. */
+static inline bool sync_seeks_witnesses(const struct cluster *c)
+{
+    return c->config.sync_replication || sync_is_active(c);
+}
+
+struct sync_member sync_self(const struct cluster *c);
+bool sync_is_member(const struct cluster *c);
+
+/* Whether a node of this shard may be elected, as far as the record tells. True if there is no active record. */
+bool sync_is_electable(const struct cluster *c, const struct node *n);
+
+/* Whether the node belongs to the shard of this node's record, by its shard id or as a member. False without a record. */
+bool sync_in_shard(const struct cluster *c, const struct node *n);
+
+/* Whether this node holds data that no other member has. */
+bool sync_is_last_copy(const struct cluster *c);
+
+/* Takes a new copy id, durably. The node is no member from then on (rule 11). */
+void sync_renew_copy(struct cluster *c);
+
+/* This node leaves its set. It keeps promise and record as a witness does. */
+void sync_leave(struct cluster *c);
+
+/* A record from this replica's master, or NULL if that has none. Returns NULL if the replica may take its data, or else the reason. */
+const char *sync_adopt(struct cluster *c, const struct sync_record *record);
+
+/* ---- The step (cluster.c) ---- */
+
+void sync_start(struct cluster *c);
+void sync_tick(struct cluster *c);
+
+/* After every event and after election_run. It returns at once without a record and without the directive. */
+void sync_run(struct cluster *c);
+
+#endif
