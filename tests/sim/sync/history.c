@@ -66,6 +66,13 @@ static void on_crashed(void *context, struct sim_node *node)
     server_crashed(server_of(context, node->index));
 }
 
+static uint64_t keys(void *context, unsigned node, slot_t slot)
+{
+    const struct server *s = server_of(context, node);
+
+    return slot == s->slot ? s->log.size : 0;
+}
+
 /* ---- Drawing a history ---- */
 
 static void draw_settings(struct scene *scene)
@@ -102,6 +109,7 @@ static void draw_servers(struct scene *scene)
 
         s->scene = scene;
         s->index = i;
+        s->slot = layout_boundary(&scene->layout, i % scene->layout.masters);
         s->copy_id = scene_copy_id(scene);
         s->sync_replication = (synchronous >> i % scene->layout.masters & 1) != 0 && !(is_replica && scene_one_in(scene, 4));
         s->no_failover = is_replica && scene->min_copies == 1 && scene_one_in(scene, 20);
@@ -132,7 +140,7 @@ static struct world_options draw_world(struct scene *scene)
 static struct scene *scene_new(const struct sync_options *options)
 {
     struct scene *scene = calloc(1, sizeof *scene);
-    struct world_observer observer = {.obeyed = on_obeyed, .ticking = on_ticking, .crashed = on_crashed, .context = scene};
+    struct world_observer observer = {.obeyed = on_obeyed, .ticking = on_ticking, .crashed = on_crashed, .keys = keys, .context = scene};
     struct world_options w;
 
     check(scene != NULL);

@@ -74,14 +74,14 @@ static void on_psync(struct server *s, unsigned replica, const struct packet *pa
 
     if (packet->position != 0 && packet->position <= s->log.size && journal_history(&s->log, packet->position) == packet->history) {
         f->sent = packet->position;
-        server_send(s, replica, (struct packet){.type = PACKET_CONTINUE, .link = f->link});
+        server_send(s, replica, (struct packet){.type = PACKET_CONTINUE, .link = f->link, .slot = s->slot});
         return;
     }
     snapshot = calloc(1, sizeof *snapshot);
     check(snapshot != NULL);
     journal_extend(snapshot, &s->log, s->log.size);
     f->sent = s->log.size;
-    server_send(s, replica, (struct packet){.type = PACKET_SNAPSHOT, .link = f->link, .snapshot = snapshot});
+    server_send(s, replica, (struct packet){.type = PACKET_SNAPSHOT, .link = f->link, .snapshot = snapshot, .slot = s->slot});
 }
 
 static void on_ack(struct server *s, struct follower *f, const struct packet *packet)

@@ -47,6 +47,7 @@ static void begin_streaming(struct server *s)
     s->p.uplink.state = UPLINK_STREAMING;
     s->p.whole = s->p.report_due = true;
     s->p.restarted = false;
+    s->slot = s->p.uplink.slot;
     snprintf(s->source, sizeof s->source, "%s", s->p.master_id);
     replica_acknowledge(s);
 }
@@ -79,30 +80,21 @@ static void on_record(struct server *s, const struct sync_record *record)
     }
 }
 
-/* Now and then a replica empties its data set before a full sync, as it does when its disk has no room for two copies. */
-static void discard(struct server *s)
-{
-    if (!server_ask(s, (struct sync_event){.type = SYNC_EVENT_DISCARD}))
-        return;
-    scene_log(s->scene, s->index, "discards its data");
-    journal_truncate(&s->log, 0);
-    s->p.syncing = 0;
-    s->source[0] = '\0';
-    replica_disconnect(s);
-}
-
 static void on_snapshot(struct server *s, struct packet *packet)
 {
     struct uplink *u = &s->p.uplink;
 
     u->state = UPLINK_LOADING;
     u->snapshot = packet->snapshot;
+    u->slot = packet->slot;
     packet->snapshot = NULL;
     u->loaded_at = u->heard + (msec_t)scene_below(s->scene, (uint64_t)s->scene->load_max_ms + 1);
     s->p.whole = s->p.restarted = false;
     s->p.report_due = true;
-    if (s->log.size > 0 && scene_one_in(s->scene, DISCARD_ONE_IN) && ledger_survives_loss(s->scene, s->index, LOSS_OF_DATA))
-        discard(s);
+    /* Now and then it empties its data set first, as it does when its disk has no room for two copies. */
+    if (s->log.size > 0 && scene_one_in(s->scene, DISCARD_ONE_IN) && ledger_survives_loss(s->scene, s->index, LOSS_OF_DATA) &&
+        server_ask(s, (struct sync_event){.type = SYNC_EVENT_DISCARD}))
+        server_empty(s);
 }
 
 static void install_snapshot(struct server *s)
@@ -157,6 +149,7 @@ void replica_receive(struct server *s, unsigned from, struct packet *packet)
         on_record(s, packet->record);
         break;
     case PACKET_CONTINUE:
+        p->uplink.slot = packet->slot;
         begin_streaming(s);
         break;
     case PACKET_SNAPSHOT:

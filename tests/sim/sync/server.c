@@ -115,6 +115,18 @@ static void fork_history(struct server *s)
     s->p.history = ++s->scene->histories;
 }
 
+void server_empty(struct server *s)
+{
+    scene_log(s->scene, s->index, "deletes its keys");
+    master_reset(s);
+    replica_disconnect(s);
+    server_drop_held(s);
+    journal_truncate(&s->log, 0);
+    fork_history(s);
+    s->p.syncing = 0;
+    s->source[0] = '\0';
+}
+
 static void promote(struct server *s)
 {
     s->scene->counts.promotions += s->p.master != NOBODY;
@@ -195,10 +207,12 @@ void server_obey(struct server *s, const struct cluster_action *a)
     case CLUSTER_OFFSET_WANTED:
         s->p.wanted = a->offset;
         break;
+    case CLUSTER_SLOT_LOST:
+        s->p.dropped_due = true;
+        server_empty(s);
+        break;
     case CLUSTER_FLUSH_DATA:
-        replica_disconnect(s);
-        journal_truncate(&s->log, 0);
-        s->p.syncing = 0;
+        server_empty(s);
         break;
     default:
         break;
@@ -234,8 +248,10 @@ static void execute(struct server *s, unsigned shard, bool is_write)
 
     if (p->held_count == SERVER_HELD_MAX)
         return;
-    if (is_write)
+    if (is_write) {
         journal_append(&s->log, (struct journal_write){++scene->writes, p->history});
+        s->slot = layout_boundary(&scene->layout, shard);
+    }
     reply = oracle_execute(scene, s, shard, is_write);
     if (p->view.state == SYNC_OFF || unheld)
         oracle_reply(scene, s, &reply);
@@ -248,7 +264,7 @@ static bool attracts_writers(const struct server *s)
 {
     const struct network *network = world_network(s->scene->world);
 
-    for (unsigned i = 0; i < s->scene->layout.nodes && s->scene->wary_writers; i++) {
+    for (unsigned i = 0; i < s->scene->layout.nodes && s->scene->wary_writers && s->scene->faults.active; i++) {
         const struct follower *f = &s->p.followers[i];
 
         if (f->online && (f->acked < s->log.size || network_cut(network, s->index, i) || network_cut(network, i, s->index)))
@@ -341,6 +357,10 @@ void server_turn(struct server *s)
         master_turn(s);
     else
         replica_turn(s);
+    if (s->p.dropped_due) {
+        s->p.dropped_due = false;
+        world_event(s->scene->world, s->index, &(struct cluster_event){.type = CLUSTER_EVENT_DROPPED, .slots = &s->slot, .slot_count = 1});
+    }
     if (s->p.report_due)
         server_report(s);
 }

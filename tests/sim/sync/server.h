@@ -42,6 +42,7 @@ struct uplink {
     uint64_t term; /* of the stream; 0: asynchronous */
     bool muted;    /* the node has promised a greater term since */
     struct journal *snapshot;
+    slot_t slot; /* of the master's keys */
     msec_t loaded_at, heard, retry_at;
     msec_t beat;
 };
@@ -54,6 +55,7 @@ struct process {
     int master; /* NOBODY: this node is a master; its own number: the master has no address */
     char master_id[CLUSTER_ID_SIZE + 1];
     bool report_due;
+    bool dropped_due; /* CLUSTER_EVENT_DROPPED */
 
     size_t commit;
     size_t syncing; /* the position that the running sync covers; 0: none is running */
@@ -84,6 +86,7 @@ struct server {
     /* On disk. */
     struct journal log;
     uint64_t copy_id;
+    slot_t slot;                        /* of all keys in the log: the first one of their shard */
     char source[CLUSTER_ID_SIZE + 1];   /* the master whose data this is a copy of */
     bool sync_replication, no_failover; /* directives */
 
@@ -107,6 +110,9 @@ void server_turn(struct server *s);
 
 /* The node is down, and comes back with only the first `size` writes and a new copy id. */
 void server_lose_data(struct server *s, size_t size);
+
+/* The running node deletes all its data. It keeps its copy id, so the core must have ended its membership. */
+void server_empty(struct server *s);
 
 /* Sends the core an event. False if it answers with an error, or if the node crashes before the answer. */
 bool server_ask(struct server *s, struct sync_event event);

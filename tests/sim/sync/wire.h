@@ -22,8 +22,8 @@ enum packet_type {
 
     /* From a master. */
     PACKET_RECORD,   /* record, which is NULL if the master has none */
-    PACKET_CONTINUE, /* the replica's log is a prefix of the master's */
-    PACKET_SNAPSHOT, /* snapshot: the result of a rewind or a full sync */
+    PACKET_CONTINUE, /* slot. The replica's log is a prefix of the master's */
+    PACKET_SNAPSHOT, /* slot; snapshot: the result of a rewind or a full sync */
     PACKET_WRITES,   /* stream */
     PACKET_COMMIT,   /* position; beat: the master's clock */
     PACKET_CLOSE,    /* data_lost: the master refuses because it has lost data (cluster.md H5) */
@@ -47,6 +47,7 @@ struct packet {
         } stream;
         uint32_t history;
         msec_t beat;
+        slot_t slot;
         bool data_lost;
     };
 };
