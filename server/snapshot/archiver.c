@@ -51,6 +51,7 @@ struct archiver {
     atomic_bool stopping; /* requests to object storage read it without the lock */
     int hold; /* of the log, at `position`; -1: none */
     lsn_t position;
+    lsn_t saved; /* how far a restore can read the archive: a segment counts only once the run's metadata includes it */
     msec_t began_ms;   /* unix time since which this master has had a repository; 0: it has nothing to archive */
     msec_t reached_ms; /* unix time; 0: nothing archived yet */
     uint64_t gaps;
@@ -74,6 +75,7 @@ static void rest(struct archiver *a)
         wal_hold_drop(node_wal(a->node), a->hold);
     a->hold = -1;
     a->began_ms = a->reached_ms = 0;
+    a->saved = 0;
     a->error[0] = '\0';
     pthread_mutex_unlock(&a->lock);
 }
@@ -89,12 +91,21 @@ static void hold_at(struct archiver *a, lsn_t position)
     pthread_mutex_unlock(&a->lock);
 }
 
-/* What the archive lacks. A full sync may have begun the log anew before it. */
-static uint64_t behind(const struct archiver *a)
+/* The repository's metadata of the run has just been read or written. */
+static void note_saved(struct archiver *a, const struct archive_run *run)
+{
+    hold_at(a, run->reached);
+    pthread_mutex_lock(&a->lock);
+    a->saved = run->reached;
+    pthread_mutex_unlock(&a->lock);
+}
+
+/* How much log follows a position. A full sync may have begun the log anew before it. */
+static uint64_t log_after(const struct archiver *a, lsn_t position)
 {
     lsn_t tail = wal_tail(node_wal(a->node));
 
-    return tail > a->position ? tail - a->position : 0;
+    return tail > position ? tail - position : 0;
 }
 
 /* On the main thread: the other one may be waiting for a disk that does not answer. */
@@ -106,8 +117,8 @@ static void limit_hold(void *context, msec_t now_ms)
 
     (void)now_ms;
     pthread_mutex_lock(&a->lock);
-    if (a->hold >= 0 && (behind(a) > most || wal_space_low(wal))) {
-        log_event(LOG_WARNING, "archive_log_released position=%" PRIu64 " behind=%" PRIu64, a->position, behind(a));
+    if (a->hold >= 0 && (log_after(a, a->position) > most || wal_space_low(wal))) {
+        log_event(LOG_WARNING, "archive_log_released position=%" PRIu64 " behind=%" PRIu64, a->position, log_after(a, a->position));
         wal_hold_drop(wal, a->hold);
         a->hold = -1;
     }
@@ -272,7 +283,7 @@ static enum err run_take(struct archiver *a, const struct history *h)
     TRY(e);
     TRY(notes_open(a, &run));
     a->start_replid[0] = '\0';
-    hold_at(a, run.reached);
+    note_saved(a, &run);
     a->run = run;
     a->generation = h->generation;
     return OK;
@@ -372,7 +383,7 @@ static enum err round_run(struct archiver *a, const char *path)
         a->run.replid[0] = '\0';
         return e;
     }
-    hold_at(a, a->run.reached);
+    note_saved(a, &a->run);
     pthread_mutex_lock(&a->lock);
     a->reached_ms = now_ms;
     pthread_mutex_unlock(&a->lock);
@@ -476,7 +487,7 @@ static void section(void *context, struct buf *out)
     since_ms = a->reached_ms > 0 ? a->reached_ms : a->began_ms; /* an archive that has never worked is late too */
     buf_append_format(out, "archive_enabled:%d\r\narchive_lag_seconds:%lld\r\narchive_lag_bytes:%" PRIu64 "\r\n", on,
                       on && since_ms > 0 ? (long long)(clock_ms(CLOCK_REALTIME) - since_ms) / 1000 : -1,
-                      on && since_ms > 0 ? behind(a) : 0);
+                      on && since_ms > 0 ? log_after(a, a->saved) : 0);
     buf_append_format(out, "archive_gaps:%" PRIu64 "\r\narchive_last_error:%s\r\n", a->gaps, a->error);
     pthread_mutex_unlock(&a->lock);
 }
@@ -540,8 +551,8 @@ void archiver_finish(struct archiver *a, msec_t timeout_ms)
     while (!a->finished && thread_wait_until(&a->wake, &a->lock, until_ms))
         continue;
     if (!a->finished || a->error[0] != '\0')
-        log_event(LOG_WARNING, "archive_incomplete_at_stop behind=%" PRIu64 " error=\"%s\": the next start archives the rest", behind(a),
-                  a->finished ? a->error : "shutdown-timeout has passed");
+        log_event(LOG_WARNING, "archive_incomplete_at_stop behind=%" PRIu64 " error=\"%s\": the next start archives the rest",
+                  log_after(a, a->saved), a->finished ? a->error : "shutdown-timeout has passed");
     pthread_mutex_unlock(&a->lock);
 }
 
