@@ -3,6 +3,7 @@ import glob
 import os
 import re
 import time
+from pathlib import Path
 from typing import NamedTuple
 
 from harness.clock import Clock
@@ -119,11 +120,38 @@ def _() -> None:
     with Server() as target:
         equal([value_at(repository, target, f"--before={line.entry}")[0] for line in lines], [None, b"1", b"2", b"3"])
     true("gap" not in repository.run("log"), "the new master goes on where the old one has ended")
-    newest = max((path for path in glob.glob(repository.path + "/log/*/*") if re.search(r"\d{10}", os.path.basename(path))),
-                 key=os.path.basename)
+    history, position = lines[-1].entry.split(":")
+    segments = {int(found[1]): path for path in glob.glob(f"{repository.path}/log/{history}*/*")
+                if (found := re.search(r"-(\d+)\.log$", path))}
+    newest = segments[max(first for first in segments if first <= int(position))]
     os.truncate(newest, os.path.getsize(newest) - 1)
     text = repository.run("log", status=1)
     true("SET key 1" in text and "entries may be missing" in text, text)
+
+
+@test("--before an early write of a new master keeps the writes before it, although the old master lived longer and its clock was ahead")
+def _() -> None:
+    need_tool()
+    repository = Repository()
+    with Clock() as clock, Server(env=clock.env, **archiving(repository)) as old, Server(**archiving(repository)) as new:
+        with old.connect() as o, new.connect() as n:
+            n.must("REPLICAOF", "127.0.0.1", old.port)
+            wait_for_replicas([old, new])
+            repository.backup(old)
+            o.must("SET", "key", 1)
+            clock.set(3600)
+            o.must("SET", "key", 2)
+            clock.set(0)
+            wait_until(lambda: n.must("GET", "key") == b"2", 60, "the replica has both writes")
+            n.must("REPLICAOF", "NO", "ONE")
+            n.pipeline([("SET", "key", 3), ("SET", "key", 4)])
+            archived(old, new)
+            (notes,) = Path(repository.path).glob(f"log/{old.info('replication')['master_replid']}*/notes")
+            o.must("REPLICAOF", "127.0.0.1", new.port)
+            wait_until(lambda: "stepped-down yes" in notes.read_text(), 60, "the old master has noted that it stepped down")
+    entries = {line.command: line.entry for line in search(repository)}
+    with Server() as target:
+        equal([value_at(repository, target, "--before=" + entries[f"SET key {i}"])[0] for i in (3, 4)], [b"2", b"3"])
 
 
 @test("log warns of a gap in the time that it searches")

@@ -41,8 +41,7 @@ static bool has_written(const struct catalog_history *h, struct moment_entry ent
     return moment_entry_of(history_number(h->replid), 0).history == entry.history;
 }
 
-/* Whether the log of `history` has what was written at the entry's place. */
-static bool leads_through(const struct catalog *c, size_t history, struct moment_entry entry)
+bool recent_leads_through(const struct catalog *c, size_t history, struct moment_entry entry)
 {
     for (size_t i = 0; i < c->history_count; i++) {
         lsn_t end;
@@ -58,7 +57,7 @@ static enum err look_up(const struct catalog *c, bool own, struct lookup *l, siz
 {
     for (const struct catalog_run *r = c->runs; r < c->runs + c->run_count && !l->found; r++) {
         if (l->entry.position < r->first || l->entry.position >= r->run.reached ||
-            !(own ? has_written(&c->histories[r->history], l->entry) : leads_through(c, r->history, l->entry)))
+            !(own ? has_written(&c->histories[r->history], l->entry) : recent_leads_through(c, r->history, l->entry)))
             continue;
         TRY(catalog_frames(c, r, l->entry.position, look_at, l));
         *owner = c->histories[r->history].owner;
@@ -90,7 +89,7 @@ enum err recent_entry_find(const struct catalog *c, struct until *u, size_t *own
 bool recent_entry_is_in(const struct catalog *c, const struct catalog_backup *b, struct moment_entry entry)
 {
     for (size_t node = 0; node < b->manifest.count; node++)
-        if (b->manifest.nodes[node].position > entry.position && leads_through(c, b->histories[node], entry))
+        if (b->manifest.nodes[node].position > entry.position && recent_leads_through(c, b->histories[node], entry))
             return true;
     return false;
 }

@@ -8,6 +8,7 @@
 
 #include "base/check.h"
 #include "tools/snapshot/claims.h"
+#include "tools/snapshot/recent.h"
 #include "tools/snapshot/way.h"
 
 #include <stdlib.h>
@@ -59,14 +60,41 @@ enum sources_failure sources_failure(const struct source_finder *f)
     return f->failure;
 }
 
+/*
+ * With --before ENTRY, `history` was chosen for the millisecond before the entry. If the entry is among the first writes after a failover,
+ * that is still the old master, whose log lacks the new master's writes before the entry. Returns the history that has the entry.
+ */
+static size_t history_with_entry(const struct source_finder *f, size_t history, const struct until *u)
+{
+    const struct catalog *c = f->catalog;
+    size_t found = history;
+    lsn_t end;
+
+    if (recent_leads_through(c, history, u->entry))
+        return history;
+    for (size_t i = 0; i < c->history_count; i++) {
+        const struct catalog_history *h = &c->histories[i];
+
+        if (h->owner == f->owner && h->last_run != NULL && h->started_ms > u->time_ms && catalog_descends(c, i, history, &end) &&
+            recent_leads_through(c, i, u->entry) && (found == history || h->started_ms < c->histories[found].started_ms))
+            found = i;
+    }
+    return found;
+}
+
 static enum err source_aim(struct source_finder *f, struct source *s, size_t history, const struct until *u)
 {
     bool gap = false;
     enum err e;
 
     s->catalog = f->catalog;
-    s->history = history;
+    s->history = u->before_entry ? history_with_entry(f, history, u) : history;
     s->until = *u;
+    /* The log that has the entry ends by position alone: the clock of an earlier master may have been ahead. */
+    if (u->before_entry && recent_leads_through(f->catalog, s->history, u->entry)) {
+        s->until.time_ms = INT64_MAX;
+        s->until.position = u->entry.position;
+    }
     e = way_check(s, &gap);
     f->failure = gap ? SOURCES_GAP : SOURCES_NOT_YET;
     return e;
