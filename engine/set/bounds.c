@@ -7,6 +7,7 @@
 #include "engine/set/bounds.h"
 
 #include "base/spool.h"
+#include "engine/set/frame_limit.h"
 #include "engine/set/set_priv.h"
 
 #include <inttypes.h>
@@ -14,12 +15,11 @@
 enum {
     WORK_PART = 8,               /* of the memory for objects */
     ELEMENT_TEXT_BYTES = 64,     /* the most that an effect needs for an element, beside its name and value */
+    RUN_ELEMENTS = 500,          /* an effect of a result has at least so many elements, */
+    RUN_BYTES = 1 << 20,         /* or so many bytes; each effect repeats the key */
     DISK_CHECK_BYTES = 16 << 20, /* a smaller result fits into the disk's reserve */
     DISK_COPIES = 3,             /* of a result: spooled effects, the log, the rows */
 };
-
-/* A frame holds less than 4 GiB. The margin is for the other effects of the command. */
-#define FRAME_BYTES_MAX (UINT64_C(4000) << 20)
 
 size_t txn_work_bytes(const struct txn *t)
 {
@@ -58,18 +58,20 @@ void txn_release_loaded(struct txn *t)
 
 /* ---- Writing ---- */
 
-enum err txn_result_check(const struct txn *t, uint64_t count, uint64_t bytes)
+enum err txn_result_check(const struct txn *t, struct slice key, uint64_t count, uint64_t bytes)
 {
     uint64_t text = bytes + count * ELEMENT_TEXT_BYTES;
 
-    if (txn_is_replay(t))
-        return OK;
-    if (t->text.size + text > FRAME_BYTES_MAX)
-        return err_set(ERR_INVALID, "the result would take about %" PRIu64 " MB in the log, and one transaction may write %" PRIu64 " MB",
-                       (t->text.size + text) >> 20, FRAME_BYTES_MAX >> 20);
-    if (text > DISK_CHECK_BYTES && !spool_disk_has(DISK_COPIES * text))
+    return txn_result_text_check(t, text + frame_limit_effects(count / RUN_ELEMENTS + text / RUN_BYTES + 2, key.size));
+}
+
+/* A replica tries whatever the disk has left: if it refused, its data would differ from the master's. */
+enum err txn_result_text_check(const struct txn *t, uint64_t text_bytes)
+{
+    TRY(txn_frame_check(t, text_bytes));
+    if (text_bytes > DISK_CHECK_BYTES && !txn_is_replay(t) && !spool_disk_has(DISK_COPIES * text_bytes))
         return err_set(ERR_INVALID, "storing the result needs about %" PRIu64 " MB of free disk space beside disk-free-min",
-                       DISK_COPIES * text >> 20);
+                       DISK_COPIES * text_bytes >> 20);
     return OK;
 }
 

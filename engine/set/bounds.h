@@ -18,10 +18,13 @@ size_t txn_work_bytes(const struct txn *t);
 void txn_release_loaded(struct txn *t);
 
 /*
- * Call this before a command begins to store a result of `count` elements with `bytes` in all. ERR_INVALID, with a text for the client:
- * its effects would not fit into one frame of the log, or the disk has no room for it. Replay and replicas refuse nothing.
+ * Call this before a command begins to store a result of `count` elements with `bytes` in all under a key. ERR_INVALID, with a text for
+ * the client: its effects would not fit into one frame of the log (frame_limit.h), or the disk has no room for it.
  */
-enum err txn_result_check(const struct txn *t, uint64_t count, uint64_t bytes) WARN_UNUSED;
+enum err txn_result_check(const struct txn *t, struct slice key, uint64_t count, uint64_t bytes) WARN_UNUSED;
+
+/* The same for a result whose effects are known to take `text_bytes`. */
+enum err txn_result_text_check(const struct txn *t, uint64_t text_bytes) WARN_UNUSED;
 
 /*
  * Lets the changed elements of o go to the store if the transaction has changed too many for the memory. No walk over o may be open, and

@@ -192,6 +192,7 @@ struct set {
     atomic_uint listens;   /* enum event_class, EVENTS_CHANGES, EVENTS_LOST: what is reported */
     atomic_bool following; /* the journal is another node's stream: set_follow */
     atomic_uint_fast64_t string_bytes_max;
+    atomic_uint_fast64_t frame_bytes_max; /* 0: FRAME_LIMIT_BYTES */
     _Atomic msec_t expire_hold_ms; /* no expiry before it */
     atomic_bool pressed;           /* writers should wait: pressure.c */
     atomic_uint delay_us;          /* of each change, while compaction is behind */

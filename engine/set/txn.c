@@ -9,6 +9,7 @@
 #include "base/clock.h"
 #include "base/hash.h"
 #include "engine/set/bounds.h"
+#include "engine/set/frame_limit.h"
 #include "engine/set/key_index.h"
 #include "engine/set/overwrite.h"
 
@@ -335,9 +336,9 @@ static void expire_now(struct txn *t, struct obj *o)
     atomic_fetch_add_explicit(&t->set->expired, 1, memory_order_relaxed);
 }
 
-static bool leaves_expired(const struct txn *t)
+static bool leaves_expired(const struct txn *t, const struct obj *o)
 {
-    return t->options.keep_expired || (t->options.may_roam && !t->roams);
+    return t->options.keep_expired || (t->options.may_roam && !t->roams) || frame_limit_effects(1, o->key_size) > txn_frame_room(t);
 }
 
 enum err txn_read(struct txn *t, struct slice key, enum obj_type type, struct obj **out)
@@ -346,7 +347,7 @@ enum err txn_read(struct txn *t, struct slice key, enum obj_type type, struct ob
     enum err e = find_live(t, key, type, &o);
 
     if (e == OK && expired(t, o)) {
-        if (!leaves_expired(t))
+        if (!leaves_expired(t, o))
             expire_now(t, o);
         e = ERR_NOT_FOUND;
     }
@@ -368,7 +369,7 @@ enum err txn_peek(struct txn *t, struct slice key, struct obj **out)
     if (e == OK && o->state & STATE_TOMB) {
         e = ERR_NOT_FOUND;
     } else if (e == OK && expired(t, o)) {
-        if (!leaves_expired(t))
+        if (!leaves_expired(t, o))
             expire_now(t, o);
         e = ERR_NOT_FOUND;
     }

@@ -27,6 +27,29 @@ void effect_run_open(struct effect_run *run, struct slice key, size_t words_max,
     run->bytes = run->group = run->consumer = (struct buf){0};
 }
 
+static size_t header_bytes(size_t number)
+{
+    size_t bytes = 4; /* the type, a digit, CR, LF */
+
+    for (; number >= 10; number /= 10)
+        bytes++;
+    return bytes;
+}
+
+static void measure(void *context, const struct slice *words, size_t count)
+{
+    uint64_t *bytes = context;
+
+    *bytes += header_bytes(count);
+    for (size_t i = 0; i < count; i++)
+        *bytes += header_bytes(words[i].size) + words[i].size + 2;
+}
+
+void effect_run_measure(struct effect_run *run, struct slice key, uint64_t *bytes)
+{
+    effect_run_open(run, key, EFFECT_RUN_WORDS, EFFECT_RUN_BYTES, measure, bytes);
+}
+
 static void emit(struct effect_run *run, const struct slice *words, size_t count)
 {
     run->any = true;

@@ -38,6 +38,8 @@ struct effect_run {
 
 void effect_run_begin(struct effect_run *run, struct txn *t, struct obj *o, const char *verb);
 void effect_run_open(struct effect_run *run, struct slice key, size_t words_max, size_t bytes_max, effect_run_emit *emit, void *context);
+/* Logs nothing, but adds the size of each command's text to *bytes. */
+void effect_run_measure(struct effect_run *run, struct slice key, uint64_t *bytes);
 
 /* What is added from now on belongs to this command. */
 void effect_run_verb(struct effect_run *run, const char *verb);

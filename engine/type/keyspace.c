@@ -151,6 +151,7 @@ enum err keyspace_rename(struct txn *t, struct slice from, struct slice to, bool
     if (txn_renames_in_place(t, source)) {
         TRY(txn_rename(t, source, to, old));
     } else {
+        TRY(value_copy_check(t, source, to));
         TRY(target_build(t, source, txn_db(t), to, old));
         txn_delete(t, source);
     }
@@ -171,7 +172,7 @@ enum err keyspace_copy(struct txn *t, struct slice from, struct slice to, unsign
     TRY(target_find(t, to_db, to, &old));
     if (old != NULL && !replace)
         return OK;
-    TRY(value_warm(t, source));
+    TRY(value_copy_check(t, source, to));
     *done = true;
     return target_build(t, source, to_db, to, old);
 }
@@ -188,7 +189,7 @@ enum err keyspace_move(struct txn *t, struct slice key, unsigned to_db, bool *do
     TRY(target_find(t, to_db, key, &old));
     if (old != NULL)
         return OK;
-    TRY(value_warm(t, source));
+    TRY(value_copy_check(t, source, key));
     TRY(target_build(t, source, to_db, key, NULL));
     txn_delete(t, source);
     txn_event_moved(t, txn_db(t), key, EVENT_GENERIC, "move_from");

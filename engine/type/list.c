@@ -8,6 +8,7 @@
 
 #include "base/check.h"
 #include "base/num.h"
+#include "engine/set/frame_limit.h"
 #include "engine/type/element_walk.h"
 #include "engine/type/list_big.h"
 
@@ -205,6 +206,8 @@ enum err list_move(struct txn *t, struct slice source, struct slice destination,
     e = txn_write(t, destination, OBJ_LIST, &dst);
     if (e != OK && e != ERR_NOT_FOUND)
         return e;
+    TRY(list_get(t, src, from == LIST_HEAD ? 0 : obj_count(src) - 1, &element));
+    TRY(txn_frame_check(t, frame_limit_effects(2, 0) + source.size + destination.size + element.size));
     TRY(list_pop_logged(t, src, from, 1, append_element, out));
     if (e == ERR_NOT_FOUND)
         dst = txn_create(t, destination, OBJ_LIST);

@@ -9,6 +9,7 @@
 
 #include "base/num.h"
 #include "engine/set/bounds.h"
+#include "engine/set/frame_limit.h"
 #include "engine/type/effect_run.h"
 #include "engine/type/element_walk.h"
 #include "engine/type/packed.h"
@@ -163,7 +164,7 @@ enum err sets_pop_many(struct txn *t, struct obj *o, uint64_t count, struct elem
         txn_delete(t, o);
         return OK;
     }
-    TRY(txn_result_check(t, l->count, l->bytes.size));
+    TRY(txn_result_check(t, obj_key(o), l->count, l->bytes.size));
     effect_run_begin(&run, t, o, "SREM");
     for (size_t i = from; i < l->count && e == OK; i++) {
         bool removed;
@@ -182,6 +183,7 @@ enum err sets_pop(struct txn *t, struct obj *o, struct buf *out)
     bool removed;
 
     TRY(element_random(t, o, &name, &value)); /* borrows from the object */
+    TRY(txn_frame_check(t, frame_limit_effects(1, o->key_size + name.size)));
     buf_append_slice(out, name);
     name = slice_of(out->data + at, out->size - at);
     TRY(remove_one(t, o, name, &removed));
@@ -212,6 +214,7 @@ enum err sets_move(struct txn *t, struct slice source, struct slice destination,
     *moved = has;
     if (!has || from == to)
         return OK;
+    TRY(txn_frame_check(t, frame_limit_effects(2, member.size) + source.size + destination.size));
     TRY(remove_one(t, from, member, &done));
     if (obj_count(from) == 0)
         txn_delete(t, from);
@@ -255,7 +258,7 @@ enum err sets_store(struct txn *t, struct slice key, const struct element_list *
     struct obj *o;
     enum err e;
 
-    TRY(txn_result_check(t, members->count, members->bytes.size));
+    TRY(txn_result_check(t, key, members->count, members->bytes.size));
     e = txn_write(t, key, OBJ_ANY, &o);
     if (e == OK)
         txn_delete(t, o);

@@ -367,7 +367,7 @@ enum err sort_store(struct txn *t, struct slice key, const struct sort_result *r
     struct slice *elements;
     enum err e;
 
-    TRY(txn_result_check(t, result->count, result->bytes.size));
+    TRY(txn_result_check(t, key, result->count, result->bytes.size));
     elements = (struct slice *)(void *)buf_reserve(&list, (result->count + 1) * sizeof *elements);
     for (size_t i = 0; i < result->count; i++)
         elements[i] = sort_result_at(result, i);

@@ -72,7 +72,10 @@ struct stream_trim {
     enum stream_refs_rule refs;
 };
 
-/* Reads what trimming is about to remove once `more` entries were added, so that a disk that is needed is noticed now. */
+/*
+ * Reads what trimming is about to remove once `more` entries were added, so that a disk that is needed is noticed now. ERR_INVALID: the
+ * effects of the trim would not fit into the log's frame.
+ */
 enum err stream_trim_warm(struct txn *t, struct obj *o, const struct stream_trim *trim, uint64_t more) WARN_UNUSED;
 enum err stream_trim(struct txn *t, struct obj *o, const struct stream_trim *trim, uint64_t *removed) WARN_UNUSED;
 

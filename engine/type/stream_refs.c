@@ -4,6 +4,7 @@
 #include "engine/type/stream_refs.h"
 
 #include "base/check.h"
+#include "engine/set/frame_limit.h"
 #include "engine/type/packed.h"
 
 #include <stdlib.h>
@@ -59,6 +60,18 @@ enum err stream_refs_needed(struct txn *t, struct obj *o, const struct stream_re
     }
     *out = false;
     return OK;
+}
+
+uint64_t stream_refs_log_bytes(const struct obj *o, const struct stream_refs *r, uint64_t entries)
+{
+    uint64_t bytes = 0;
+
+    for (size_t i = 0; i < r->count && bytes <= FRAME_LIMIT_BYTES; i++) {
+        const struct stream_group *g = &r->groups[i];
+
+        bytes += frame_limit_effects(entries < g->row.pending ? entries : g->row.pending, o->key_size + g->name.size);
+    }
+    return bytes;
 }
 
 enum err stream_refs_ack(struct txn *t, struct obj *o, struct stream_group *g, struct stream_id id, bool *removed)

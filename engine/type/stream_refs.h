@@ -23,7 +23,9 @@ enum err stream_refs_needed(struct txn *t, struct obj *o, const struct stream_re
 
 /* Nothing of it is pending any more; logged as XACK. */
 enum err stream_refs_remove(struct txn *t, struct obj *o, struct stream_refs *r, struct stream_id id) WARN_UNUSED;
-/* The same of one group; *removed: it was pending. */
+/* The most that stream_refs_remove logs for so many entries. */
+uint64_t stream_refs_log_bytes(const struct obj *o, const struct stream_refs *r, uint64_t entries);
+/* Like stream_refs_remove, for one group; *removed: it was pending. */
 enum err stream_refs_ack(struct txn *t, struct obj *o, struct stream_group *g, struct stream_id id, bool *removed) WARN_UNUSED;
 
 #endif

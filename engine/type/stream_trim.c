@@ -7,6 +7,7 @@
  * (3) Redis lets go of whole nodes if it may (~). stream_node.c finds where they would end.
  */
 #include "base/check.h"
+#include "engine/set/frame_limit.h"
 #include "engine/type/element_walk.h"
 #include "engine/type/packed.h"
 #include "engine/type/stream.h"
@@ -43,26 +44,6 @@ static uint64_t surplus(const struct obj *o, const struct stream_trim *trim, uin
     if (trim->approximate && trim->limit > 0 && n > trim->limit)
         n = trim->limit;
     return !by_nodes(trim) || n == count || stream_nodes_within(o, &trim->node, n) ? n : 0;
-}
-
-enum err stream_trim_warm(struct txn *t, struct obj *o, const struct stream_trim *trim, uint64_t more)
-{
-    struct stream_walk w;
-    uint64_t n = surplus(o, trim, more);
-    enum err e = OK;
-
-    if (n == 0 || obj_count(o) == 0 || txn_has_changes(t))
-        return OK;
-    if (trim->by == STREAM_TRIM_MAXLEN && elements_too_many(t, n))
-        return ERR_COLD;
-    TRY(stream_walk_begin(t, o, (struct stream_id){0, 0}, STREAM_ID_MAX, false, &w));
-    for (uint64_t i = 0; i < n && i < ELEMENTS_QUICK && e == OK; i++)
-        if ((e = stream_walk_next(&w)) == OK && trim->by == STREAM_TRIM_MINID && stream_id_compare(w.id, trim->id_min) >= 0)
-            break;
-    if (e == OK && trim->by == STREAM_TRIM_MINID && elements_too_many(t, n) && stream_id_compare(w.id, trim->id_min) < 0)
-        e = ERR_COLD;
-    stream_walk_end(&w);
-    return e == ERR_NOT_FOUND ? OK : e;
 }
 
 /* Entries below the least id; `most` if there are more. Counted from both ends at once: the nearer one tells. */
@@ -103,6 +84,42 @@ static enum err count_below(struct txn *t, struct obj *o, struct stream_id id_mi
     if (e == OK)
         *count = below.entries;
     return e == ERR_NOT_FOUND ? count_walking(t, o, id_min, most, count) : e;
+}
+
+/* DELREF logs an XACK for each group that has a removed entry pending. `most` entries are removed at most. */
+static enum err acks_check(struct txn *t, struct obj *o, const struct stream_trim *trim, uint64_t most)
+{
+    struct stream_refs refs;
+    enum err e = stream_refs_begin(t, o, &refs);
+
+    if (e == OK && trim->by == STREAM_TRIM_MINID && stream_refs_log_bytes(o, &refs, most) > txn_frame_room(t))
+        e = txn_may_wait(t) ? count_below(t, o, trim->id_min, most, &most) : ERR_COLD;
+    if (e == OK)
+        e = txn_frame_check(t, stream_refs_log_bytes(o, &refs, most));
+    stream_refs_end(&refs);
+    return e;
+}
+
+enum err stream_trim_warm(struct txn *t, struct obj *o, const struct stream_trim *trim, uint64_t more)
+{
+    struct stream_walk w;
+    uint64_t n = surplus(o, trim, more);
+    enum err e = OK;
+
+    if (n > 0 && trim->refs == STREAM_REFS_DELETE && !txn_is_replay(t))
+        TRY(acks_check(t, o, trim, n));
+    if (n == 0 || obj_count(o) == 0 || txn_has_changes(t))
+        return OK;
+    if (trim->by == STREAM_TRIM_MAXLEN && elements_too_many(t, n))
+        return ERR_COLD;
+    TRY(stream_walk_begin(t, o, (struct stream_id){0, 0}, STREAM_ID_MAX, false, &w));
+    for (uint64_t i = 0; i < n && i < ELEMENTS_QUICK && e == OK; i++)
+        if ((e = stream_walk_next(&w)) == OK && trim->by == STREAM_TRIM_MINID && stream_id_compare(w.id, trim->id_min) >= 0)
+            break;
+    if (e == OK && trim->by == STREAM_TRIM_MINID && elements_too_many(t, n) && stream_id_compare(w.id, trim->id_min) < 0)
+        e = ERR_COLD;
+    stream_walk_end(&w);
+    return e == ERR_NOT_FOUND ? OK : e;
 }
 
 /* ---- Anew, from what stays ---- */

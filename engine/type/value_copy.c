@@ -5,25 +5,10 @@
 
 #include "base/check.h"
 #include "engine/set/bounds.h"
+#include "engine/set/frame_limit.h"
 #include "engine/set/txn.h"
+#include "engine/type/string.h"
 #include "engine/type/type.h"
-
-enum err value_warm(struct txn *t, struct obj *o)
-{
-    struct value_part part = {0};
-    struct value_walk w;
-    uint64_t count = 0, bytes = 0;
-    enum err e;
-
-    if (o->form != OBJ_BIG)
-        return OK;
-    TRY(value_walk_object(t, o, &w));
-    w.any_order = true;
-    for (; (e = value_next(&w, &part)) == OK; count++)
-        bytes += part.name.size + part.value.size;
-    value_walk_end(&w);
-    return e == ERR_NOT_FOUND ? txn_result_check(t, count, bytes) : e;
-}
 
 enum err value_copy(struct txn *t, struct obj *from, struct obj *to)
 {
@@ -51,6 +36,24 @@ static enum err walk(struct txn *t, struct obj *from, struct value_build *build,
     }
     value_walk_end(&w);
     return e == ERR_NOT_FOUND ? OK : e;
+}
+
+enum err value_copy_check(struct txn *t, struct obj *o, struct slice to)
+{
+    uint64_t bytes = frame_limit_effects(2 * (uint64_t)o->value_size + 2, to.size); /* each byte may be an element with two effects */
+    struct effect_run run;
+    enum err e;
+
+    if (o->form != OBJ_BIG && bytes <= txn_frame_room(t))
+        return OK;
+    bytes = 0;
+    effect_run_measure(&run, to, &bytes);
+    e = walk(t, o, NULL, &run);
+    effect_run_end(&run);
+    TRY(e);
+    if (o->type == OBJ_STRING) /* it is logged as one SET */
+        bytes = string_length(o) + to.size;
+    return txn_result_text_check(t, bytes + frame_limit_effects(2, to.size));
 }
 
 enum err value_copy_effects(struct txn *t, struct obj *from, struct obj *to)

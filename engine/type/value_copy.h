@@ -5,12 +5,16 @@
 #define CAIRN_ENGINE_TYPE_VALUE_COPY_H
 
 #include "base/err.h"
+#include "base/slice.h"
 
 struct obj;
 struct txn;
 
-/* Reads a BIG value once, if nothing was changed yet: a disk that is needed is then noticed (ERR_COLD) in time. */
-enum err value_warm(struct txn *t, struct obj *o) WARN_UNUSED;
+/*
+ * Call this before anything is changed. It reads a BIG value once, so that ERR_COLD comes in time. ERR_INVALID: the log or the disk has no
+ * room for a copy under the key `to`.
+ */
+enum err value_copy_check(struct txn *t, struct obj *o, struct slice to) WARN_UNUSED;
 
 /*
  * `to` is new and empty, of from's type, and gets its value, count and marks, not its expiry. Emits one-key effects

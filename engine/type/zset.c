@@ -339,7 +339,7 @@ enum err zset_store(struct txn *t, struct slice key, const struct element_list *
     struct obj *o;
     enum err e;
 
-    TRY(txn_result_check(t, pairs->count, pairs->bytes.size));
+    TRY(txn_result_check(t, key, pairs->count, pairs->bytes.size));
     e = txn_write(t, key, OBJ_ANY, &o);
     if (e == OK)
         txn_delete(t, o);

@@ -225,6 +225,45 @@ enum err rdb_payload_type(struct slice payload, enum obj_type *out)
     return body.size > 0 && rdb_type_of(payload_type(payload), out) ? OK : ERR_INVALID;
 }
 
+struct measurer {
+    const struct type *type;
+    struct effect_run run;
+};
+
+static enum err measure_begin(void *context, enum obj_type type, uint64_t count)
+{
+    struct measurer *m = context;
+
+    (void)count;
+    m->type = type_of(type);
+    return OK;
+}
+
+static enum err measure_part(void *context, const struct value_part *part)
+{
+    struct measurer *m = context;
+
+    m->type->command(&m->run, part);
+    return OK;
+}
+
+enum err rdb_payload_measure(struct slice payload, struct slice key, uint64_t *bytes)
+{
+    struct slice body = payload_body(payload);
+    struct measurer m;
+    const struct rdb_sink sink = {.context = &m, .begin = measure_begin, .part = measure_part};
+    struct rdb_input in;
+    enum err e;
+
+    *bytes = 0;
+    effect_run_measure(&m.run, key, bytes);
+    rdb_input_memory(&in, slice_of(body.data + 1, body.size - 1));
+    e = rdb_decode(&in, payload_type(payload), &sink);
+    effect_run_end(&m.run);
+    rdb_input_fini(&in);
+    return e;
+}
+
 static enum err apply_begin(void *context, enum obj_type type, uint64_t count)
 {
     struct value_build *b = context;

@@ -39,6 +39,9 @@ enum err rdb_payload_check(struct slice payload, uint64_t *count) WARN_UNUSED;
 enum err rdb_payload_apply(struct txn *t, struct obj *o, struct slice payload) WARN_UNUSED;
 enum err rdb_payload_type(struct slice payload, enum obj_type *out) WARN_UNUSED;
 
+/* The size of the commands that would build the value of a checked payload under a key. */
+enum err rdb_payload_measure(struct slice payload, struct slice key, uint64_t *bytes) WARN_UNUSED;
+
 /* What a checked payload needs before every Redis from 7.0 on and every Valkey can read it. */
 enum rdb_portability {
     RDB_PORTABLE,

@@ -3,6 +3,7 @@
  */
 #include "server/cmd/cmd_bitmap.h"
 
+#include "engine/set/frame_limit.h"
 #include "engine/type/bitmap.h"
 #include "engine/type/string.h"
 #include "server/cmd/args.h"
@@ -178,8 +179,11 @@ static enum err bitop_run(struct call *c, enum bitmap_operation operation, struc
     struct obj *before;
     enum err e;
 
-    for (size_t i = 0; i < count; i++)
+    for (size_t i = 0; i < count; i++) {
         TRY(lookup(c, c->argv[3 + i], &sources[i]));
+        if (sources[i] != NULL) /* the result is as long as the longest source */
+            TRY(txn_frame_check(c->txn, frame_limit_effects(1, c->argv[2].size + string_length(sources[i]))));
+    }
     e = txn_write(c->txn, c->argv[2], OBJ_ANY, &before); /* may be cold: before anything is read in vain */
     if (e != OK && e != ERR_NOT_FOUND)
         return e;

@@ -14,6 +14,7 @@
 #include "base/glob.h"
 #include "base/hash.h"
 #include "base/log.h"
+#include "engine/set/frame_limit.h"
 #include "engine/set/set.h"
 #include "engine/set/usage.h"
 #include "engine/store/store.h"
@@ -91,6 +92,15 @@ static enum err debug_scripts(struct call *c) /* DEBUG SET-DISABLE-DENY-SCRIPTS 
 }
 
 /* How long each step of a slot migration takes at least: for tests that kill nodes in it. */
+static enum err debug_frame_limit(struct call *c) /* DEBUG FRAME-LIMIT bytes */
+{
+    int64_t bytes;
+
+    TRY(arg_i64(c, 2, &bytes));
+    set_frame_limit(node_set(c->node), (uint64_t)bytes);
+    return reply_ok(c);
+}
+
 static enum err debug_migration_delay(struct call *c) /* DEBUG SLOT-MIGRATION-DELAY ms */
 {
     int64_t ms;
@@ -504,6 +514,8 @@ static enum err help(struct call *c) /* DEBUG HELP */
         "    Drop unchanged objects from memory: they are read from the store again.",
         "FLUSH-STORE",
         "    Write the store's memtables into files.",
+        "FRAME-LIMIT <bytes>",
+        "    Lower the most that one transaction may write to the log. 0 restores it.",
         "LOG <message>",
         "    Write <message> to the server log.",
         "OBJECT <key>",
@@ -562,6 +574,7 @@ static const struct {
     {"DRAIN", 2, 2, debug_drain},
     {"EVICT", 2, 2, debug_evict},
     {"FLUSH-STORE", 2, 2, debug_flush_store},
+    {"FRAME-LIMIT", 3, 3, debug_frame_limit},
     {"RELOAD", 2, SIZE_MAX, debug_reload},
     {"LOADAOF", 2, 2, debug_loadaof},
     {"OBJECT", 3, 4, debug_object},

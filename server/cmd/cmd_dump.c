@@ -11,6 +11,7 @@
 #include "server/cmd/cmd_dump.h"
 
 #include "base/check.h"
+#include "engine/set/frame_limit.h"
 #include "engine/set/repair.h"
 #include "engine/set/usage.h"
 #include "engine/type/stream_part.h"
@@ -85,12 +86,26 @@ static enum err expiry_parse(struct call *c, bool absolute, msec_t *out)
     return OK;
 }
 
+/*
+ * The most that log_restore writes for a checked payload. A compressed payload may grow a hundredfold when it is logged as commands. The
+ * converted payload of a stream is no larger than its commands.
+ */
+static uint64_t log_bytes(struct slice key, struct slice payload)
+{
+    uint64_t bytes = 0;
+
+    if (rdb_payload_portability(payload) == RDB_NEWER_TYPE && rdb_payload_measure(payload, key, &bytes) != OK)
+        return UINT32_MAX;
+    return bytes + payload.size + frame_limit_effects(3, key.size);
+}
+
 /* ---- Before the slot is locked ---- */
 
 struct restore_prepared {
     struct prepared base;
     struct slice payload; /* which one this is about */
     enum err verified, checked;
+    uint64_t log_bytes;
     struct obj *loose;    /* the value; NULL: it is built in place */
 };
 
@@ -133,6 +148,8 @@ static enum err restore_prepare(struct call *c)
     c->executor->prepared = &p->base;
     p->verified = rdb_payload_verify(p->payload);
     p->checked = p->verified == OK ? rdb_payload_check(p->payload, &count) : ERR_INVALID;
+    if (p->checked == OK)
+        p->log_bytes = log_bytes(c->argv[1], p->payload);
     if (p->checked == OK && rdb_payload_type(p->payload, &type) == OK && obj_rows(type) != OBJ_ROWS_CHUNKS)
         build_loose(c, p, type);
     if (p->checked == OK)
@@ -237,6 +254,9 @@ static enum err restore(struct call *c) /* RESTORE key ttl payload [REPLACE] [AB
     TRY(expiry_parse(c, options.absolute, &expire_ms));
     TRY(payload_check(c));
     TRY(rdb_payload_type(c->argv[3], &type));
+    p = prepared_of(c);
+    if (!txn_is_replay(c->txn))
+        TRY(txn_frame_check(c->txn, p != NULL ? p->log_bytes : log_bytes(c->argv[1], c->argv[3])));
     if (e == ERR_CORRUPT)
         o = txn_stand_in(c->txn, c->argv[1]);
     if (expire_ms != 0 && expire_ms <= txn_now(c->txn) && !txn_is_replay(c->txn)) {
@@ -250,7 +270,6 @@ static enum err restore(struct call *c) /* RESTORE key ttl payload [REPLACE] [AB
     } else {
         o = txn_create(c->txn, c->argv[1], type);
     }
-    p = prepared_of(c);
     if (p != NULL && p->loose != NULL)
         txn_adopt(c->txn, o, p->loose);
     else

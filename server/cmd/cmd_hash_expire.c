@@ -6,6 +6,7 @@
  */
 #include "server/cmd/cmd_hash_expire.h"
 
+#include "engine/set/frame_limit.h"
 #include "engine/type/effect_run.h"
 #include "engine/type/element_walk.h"
 #include "engine/type/hash.h"
@@ -400,6 +401,18 @@ static void log_setting(struct call *c, struct obj *o, const struct field_option
     effect_run_end(&run);
 }
 
+/* With an expiry or KEEPTTL, each field has an effect of its own, which repeats the key. */
+static enum err log_setting_check(const struct call *c, const struct field_options *s)
+{
+    uint64_t bytes = frame_limit_effects(s->fields.count + s->fields.count / (EFFECT_RUN_WORDS / 2) + 1, c->argv[1].size);
+
+    if ((s->expire_ms == 0 && !s->instead) || txn_is_replay(c->txn))
+        return OK;
+    for (size_t i = 0; i < s->fields.count; i++)
+        bytes += 2 * s->fields.words[2 * i].size + s->fields.words[2 * i + 1].size;
+    return txn_frame_check(c->txn, bytes + frame_limit_effects(bytes / EFFECT_RUN_BYTES, c->argv[1].size));
+}
+
 /* The new time has passed: the fields go. */
 static enum err set_past(struct call *c, struct obj *o, const struct field_options *s)
 {
@@ -442,6 +455,7 @@ static enum err hsetex(struct call *c)
         return reply_int(c, 0);
     if (s.expire_ms != 0 && s.expire_ms <= txn_now(c->txn) && !txn_is_replay(c->txn))
         return set_past(c, o, &s);
+    TRY(log_setting_check(c, &s));
     if (o == NULL)
         o = txn_create(c->txn, c->argv[1], OBJ_HASH);
     for (size_t i = 0; i < s.fields.count; i++)

@@ -6,6 +6,7 @@
  */
 #include "server/cmd/cmd_stream_claim.h"
 
+#include "engine/set/frame_limit.h"
 #include "server/cmd/cmd_stream_priv.h"
 
 enum { AUTOCLAIM_COUNT = 100, ATTEMPTS = 10 /* looked at for each that is wanted */ };
@@ -56,6 +57,14 @@ static void log_claim(struct call *c, const struct claim *m, struct stream_id id
                stream_id_format(text, id), SLICE_LITERAL("TIME"), slice_of(time, num_format_i64(time, row->delivered_ms)),
                SLICE_LITERAL("RETRYCOUNT"), slice_of(count, num_format_i64(count, (int64_t)row->deliveries)), SLICE_LITERAL("FORCE"),
                SLICE_LITERAL("JUSTID"), SLICE_LITERAL("LASTID"), stream_id_format(last, m->g.row.last));
+}
+
+/* Each entry is an effect that repeats the names. The others create the consumer, and give the group's last ID and the consumer's times. */
+static enum err log_check(const struct call *c, size_t entries)
+{
+    if (txn_is_replay(c->txn))
+        return OK;
+    return txn_frame_check(c->txn, frame_limit_effects(entries + 3, c->argv[1].size + c->argv[2].size + c->argv[3].size));
 }
 
 /* The entry is gone: so is what is pending of it. */
@@ -190,6 +199,7 @@ static enum err xclaim(struct call *c) /* XCLAIM key group consumer min-idle-tim
     for (; ids < c->argc && stream_id_parse(c->argv[ids], 0, &id); ids++)
         buf_append(c->scratch, &id, sizeof id);
     TRY(read_options(c, ids, &m));
+    TRY(log_check(c, ids - 5));
     for (size_t i = 0; i < ids - 5 && !txn_has_changes(c->txn); i++) {
         struct stream_pending_row old;
         bool pending, exists;
@@ -309,6 +319,7 @@ static enum err xautoclaim(struct call *c) /* XAUTOCLAIM key group consumer min-
     }
     TRY(cmd_stream_find_group(c, true, &m.o, &m.g));
     TRY(candidates(c, &m, from, count, &next));
+    TRY(log_check(c, c->scratch->size / sizeof(struct candidate)));
     TRY(find_consumer(c, &m));
     e = reply_claimed(c, &m, next);
     if (e != OK)

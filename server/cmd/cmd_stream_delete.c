@@ -5,6 +5,7 @@
  */
 #include "server/cmd/cmd_stream_delete.h"
 
+#include "engine/set/frame_limit.h"
 #include "engine/type/effect_run.h"
 #include "engine/type/stream_refs.h"
 #include "server/cmd/cmd_stream_priv.h"
@@ -99,6 +100,16 @@ static enum err delete_all(struct call *c, struct obj *o, const struct deletion 
     return OK;
 }
 
+/* The most that delete_all logs: an XDEL for each run of IDs, and an XACK for each ID and group. */
+static uint64_t log_bytes(const struct obj *o, const struct deletion *d, const struct stream_refs *refs, const struct stream_group *group)
+{
+    uint64_t bytes = frame_limit_effects(d->count / EFFECT_RUN_WORDS + 1, o->key_size + EFFECT_RUN_WORDS * STREAM_ID_TEXT);
+
+    if (d->rule == STREAM_REFS_DELETE)
+        return bytes + stream_refs_log_bytes(o, refs, d->count);
+    return bytes + (group != NULL ? frame_limit_effects(d->count, o->key_size + group->name.size) : 0);
+}
+
 static enum err delete(struct call *c, size_t at, bool acks)
 {
     struct stream_group own, *group = NULL;
@@ -127,6 +138,8 @@ static enum err delete(struct call *c, size_t at, bool acks)
     for (size_t i = 0; i < refs.count; i++)
         if (acks && refs.groups[i].number == own.number)
             group = &refs.groups[i];
+    if (e == OK && !txn_is_replay(c->txn))
+        e = txn_frame_check(c->txn, log_bytes(o, &d, &refs, group));
     if (e == OK) {
         effect_run_begin(&log, c->txn, o, "XDEL");
         e = delete_all(c, o, &d, &refs, group, &log);

@@ -9,11 +9,16 @@
 
 #include "base/check.h"
 #include "engine/set/bounds.h"
+#include "engine/set/frame_limit.h"
 #include "engine/type/stream_idle.h"
 #include "server/cmd/cmd_stream_priv.h"
 #include "server/cmd/stream_read_options.h"
 
-enum { CLAIM_WORDS_MAX = 1000 };
+enum {
+    CLAIM_WORDS_MAX = 1000,
+    STREAM_EFFECTS = 6,                 /* of XREADGROUP for one stream, apart from those that grow with the number of entries */
+    ID_TEXT_BYTES = STREAM_ID_TEXT + 8, /* of an ID as a word of an effect */
+};
 
 static bool is_word(struct slice word, char sign)
 {
@@ -196,6 +201,28 @@ struct group_of {
     struct stream_group g;
 };
 
+/* The most that one effect about the i-th stream takes, apart from a list of IDs. */
+static uint64_t effect_bytes(const struct call *c, const struct stream_read_options *r, size_t i)
+{
+    return frame_limit_effects(1, c->argv[r->streams_at + i].size + c->argv[r->group_at].size + c->argv[r->group_at + 1].size);
+}
+
+/*
+ * COUNT for the i-th stream, lowered so that the deliveries fit into that stream's share of the log's frame. The other entries are left for
+ * the next call. New entries share their effects; one that is delivered again may need its own.
+ */
+static uint64_t count_that_fits(const struct call *c, const struct stream_read_options *r, size_t i, bool again)
+{
+    uint64_t effect = effect_bytes(c, r, i), share = txn_frame_room(c->txn) / (r->streams - i), most = 1;
+    uint64_t entry = again ? effect : ID_TEXT_BYTES + effect / CLAIM_WORDS_MAX + 1;
+
+    if (r->noack && !again)
+        return r->count;
+    if (share > STREAM_EFFECTS * effect + entry)
+        most = (share - STREAM_EFFECTS * effect) / entry;
+    return r->count != 0 && r->count < most ? r->count : most;
+}
+
 /* Everything that can be refused, before anything changes or is replied. last: what was found for the last stream. */
 static enum err check_groups(struct call *c, const struct stream_read_options *r, struct group_of *last)
 {
@@ -210,6 +237,7 @@ static enum err check_groups(struct call *c, const struct stream_read_options *r
                                   "return an empty result set.", c->argv[at].data[0], c->argv[at].data[0]);
         if (!is_word(c->argv[at], '>'))
             TRY(arg_stream_id(c, at, 0, &id));
+        TRY(txn_frame_check(c->txn, frame_limit_effects(r->streams * (STREAM_EFFECTS + 1), effect_bytes(c, r, i))));
     }
     return OK;
 }
@@ -425,10 +453,10 @@ static enum err deliver_idle_and_new(struct call *c, struct reader *r, const str
 }
 
 /* XREADGROUP with CLAIM. If the client blocks, it is to run again when the first pending entry becomes idle. */
-static enum err read_claiming(struct call *c, const struct stream_read_options *options, struct reader *r, struct streams *s)
+static enum err read_claiming(struct call *c, const struct stream_read_options *options, uint64_t count, struct reader *r, struct streams *s)
 {
     struct buf ids = {0}, rows = {0};
-    struct stream_idle_search idle = {.idle_min_ms = options->claim_idle_ms, .count = options->count, .ids = &ids, .rows = &rows};
+    struct stream_idle_search idle = {.idle_min_ms = options->claim_idle_ms, .count = count, .ids = &ids, .rows = &rows};
     enum err e = stream_idle_find(c->txn, r->o, &r->g, &idle);
 
     if (e == OK)
@@ -458,11 +486,11 @@ static enum err read_group(struct call *c, const struct stream_read_options *r, 
         check(stream_id_parse(word, 0, &id));
         TRY(find_consumer(c, c->argv[r->group_at + 1], &reader));
         streams_key(c, s, obj_key(reader.o));
-        return read_history(c, &reader, id, r->count);
+        return read_history(c, &reader, id, count_that_fits(c, r, i, true));
     }
     if (r->claims)
-        return read_claiming(c, r, &reader, s);
-    e = reply_behind(c, s, obj_key(reader.o), reader.o, reader.g.row.last, r->count, c->scratch);
+        return read_claiming(c, r, count_that_fits(c, r, i, true), &reader, s);
+    e = reply_behind(c, s, obj_key(reader.o), reader.o, reader.g.row.last, count_that_fits(c, r, i, false), c->scratch);
     if (e != OK && e != ERR_NOT_FOUND)
         return e;
     TRY(find_consumer(c, c->argv[r->group_at + 1], &reader));

@@ -5,6 +5,7 @@
  */
 #include "server/cmd/cmd_stream_release.h"
 
+#include "engine/set/frame_limit.h"
 #include "server/cmd/cmd_stream_priv.h"
 
 struct release {
@@ -91,6 +92,7 @@ static enum err xnack(struct call *c) /* XNACK key group SILENT|FAIL|FATAL IDS n
 
     TRY(cmd_stream_find_group(c, true, &o, &g));
     TRY(read_words(c, &r));
+    TRY(txn_frame_check(c->txn, frame_limit_effects(2 * r.count, o->key_size + g.name.size)));
     for (size_t i = 0; i < r.count; i++) { /* all are checked, and looked up, before any changes */
         struct stream_pending_row old;
         struct stream_id id;

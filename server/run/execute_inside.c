@@ -169,7 +169,8 @@ enum err execute_inside(struct executor *x, struct session *s, const struct comm
     }
     buf_clear(&x->scratch);
     out->starved = false;
-    e = __builtin_expect(s->in_script || x->key_count > 1, 0) ? oversize_check_command(&c) : OK;
+    e = __builtin_expect(s->in_script || s->in_exec || x->key_count > 1 || raw.size > OVERSIZE_REQUEST_BYTES, 0)
+            ? oversize_check_command(&c) : OK;
     if (e == OK)
         e = command->run(&c);
     if (__builtin_expect(out->starved, 0))

@@ -5,6 +5,8 @@
 
 #include "base/machine.h"
 #include "engine/set/bounds.h"
+#include "engine/set/frame_limit.h"
+#include "engine/type/effect_run.h"
 #include "server/node/node_priv.h"
 #include "server/run/execute.h"
 
@@ -14,6 +16,9 @@ enum {
     PROCESS_BYTES = 40 << 20, /* beside 1.25 times maxmemory */
     COPIES = 2,               /* of a changed key: the object, and the writer's copy of it */
     KEY_BYTES = 128,          /* what a changed key takes beside its name and value */
+    WORD_TEXT_BYTES = 16,     /* around a word in the log */
+    KEY_TEXT_BYTES = 32,      /* of a short effect, beside its key */
+    KEY_COPIES = 3,           /* of a key in the log, beside the one in the request */
 };
 
 #define LIMIT_MAX (UINT64_C(3) << 30) /* so that the effects fit into one frame */
@@ -54,11 +59,45 @@ enum err oversize_check_queue(struct call *c)
                        bytes >> 20, limit >> 20);
 }
 
+/*
+ * The most that a command logs of its own words. A command that writes may log each key several times, and repeats its first key in each
+ * effect of a long list. One that reads logs a DEL for each key that has expired. The fields of a hash may be logged three times: when they
+ * have expired, with their values, and with their new expiry.
+ */
+static uint64_t log_bytes(const struct call *c, uint64_t text)
+{
+    bool writes = command_may_write(c->command), is_hash = (c->command->facts->categories & CATEGORY_HASH) != 0;
+    uint64_t bytes = text * ((writes ? 1 : 0) + (is_hash ? 2 : 0));
+    struct key_places keys = {0};
+
+    (void)keys_find(c->command, c->argv, c->argc, &keys);
+    for (size_t i = 0; i < keys.count; i++)
+        bytes += (c->argv[key_places_at(&keys, i)->index].size + KEY_TEXT_BYTES) * (writes ? KEY_COPIES : 1);
+    if (is_hash && keys.count > 0)
+        bytes += frame_limit_effects(2 * (c->argc / EFFECT_RUN_WORDS + text / EFFECT_RUN_BYTES + 1), c->argv[1].size);
+    key_places_free(&keys);
+    return bytes;
+}
+
+static enum err frame_check(const struct call *c)
+{
+    const struct txn *t = c->executor->txn;
+    uint64_t text = 0;
+
+    for (size_t i = 0; i < c->argc; i++)
+        text += c->argv[i].size + WORD_TEXT_BYTES;
+    if (c->argc < EFFECT_RUN_WORDS && text < EFFECT_RUN_BYTES && 16 * text + 1024 <= txn_frame_room(t)) /* surely enough */
+        return OK;
+    return txn_frame_check(t, log_bytes(c, text));
+}
+
 enum err oversize_check_command(struct call *c)
 {
     size_t keys = c->executor->key_count;
     uint64_t bytes, limit;
 
+    if (c->txn != NULL || command_may_write(c->command)) /* PUBLISH is logged too */
+        TRY(frame_check(c));
     if (c->txn == NULL || (c->command->flags & FACT_DENYOOM) == 0)
         return OK;
     if (c->session->in_script)

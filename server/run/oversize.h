@@ -17,7 +17,10 @@ uint64_t oversize_limit(uint64_t machine_bytes, uint64_t maxmemory_bytes);
 /* For EXEC, before it begins: OK, or ERR_REPLIED with EXECABORT in the reply. */
 enum err oversize_check_queue(struct call *c) WARN_UNUSED;
 
-/* For a command of a script, or one with many keys, before it runs: OK or ERR_REPLIED. */
+/* A request with one key that is no longer than this needs no check, unless it is part of EXEC or a script. */
+enum { OVERSIZE_REQUEST_BYTES = 64 << 10 };
+
+/* For any other command, before it runs: OK, ERR_REPLIED, or ERR_INVALID with a text for the client. */
 enum err oversize_check_command(struct call *c) WARN_UNUSED;
 
 #endif

@@ -1,0 +1,46 @@
+/*
+ * frame_limit.c - compares what a command is going to log with the room that is left in its transaction's frame.
+ */
+#include "engine/set/frame_limit.h"
+
+#include "engine/set/set_priv.h"
+
+#include <inttypes.h>
+
+#define ESTIMATE_MAX (UINT64_C(1) << 48)
+
+static uint64_t limit_of(const struct txn *t)
+{
+    uint64_t lowered = atomic_load_explicit(&t->set->frame_bytes_max, memory_order_relaxed);
+
+    return lowered != 0 ? lowered : FRAME_LIMIT_BYTES;
+}
+
+uint64_t txn_frame_room(const struct txn *t)
+{
+    uint64_t limit = limit_of(t);
+
+    if (t->options.replay)
+        return UINT64_MAX;
+    return t->text.size < limit ? limit - t->text.size : 0;
+}
+
+uint64_t frame_limit_effects(uint64_t count, uint64_t name_bytes)
+{
+    uint64_t bytes;
+
+    return __builtin_mul_overflow(count, name_bytes + FRAME_LIMIT_EFFECT_BYTES, &bytes) || bytes > ESTIMATE_MAX ? ESTIMATE_MAX : bytes;
+}
+
+enum err txn_frame_check(const struct txn *t, uint64_t bytes)
+{
+    if (bytes <= txn_frame_room(t))
+        return OK;
+    return err_set(ERR_INVALID, "the changes would take about %" PRIu64 " MB in the log, and one transaction may write %" PRIu64 " MB",
+                   (t->text.size + bytes) >> 20, limit_of(t) >> 20);
+}
+
+void set_frame_limit(struct set *s, uint64_t bytes)
+{
+    atomic_store(&s->frame_bytes_max, bytes < FRAME_LIMIT_BYTES ? bytes : 0);
+}
