@@ -327,6 +327,8 @@ void settings_watch(struct node *n, struct config *c)
         {"cluster-allow-reads-when-down", cluster},
         {"cluster-allow-pubsubshard-when-down", cluster},
         {"cluster-link-sendbuf-limit", cluster},
+        {"sync-replication", cluster},
+        {"sync-min-copies", cluster},
     };
 
     set_string_max(node_set(n), (uint64_t)config_int(c, "proto-max-bulk-len"));

@@ -145,6 +145,8 @@ void options_cluster(struct config *c, struct cluster_config *out)
     out->migration_barrier = (int)config_int(c, "cluster-migration-barrier");
     out->allow_replica_migration = config_bool(c, "cluster-allow-replica-migration");
     out->require_full_coverage = config_bool(c, "cluster-require-full-coverage");
+    out->sync_replication = config_bool(c, "sync-replication");
+    out->sync_min_copies = (int)config_int(c, "sync-min-copies");
     out->replica_no_failover = config_bool(c, "cluster-replica-no-failover");
     out->allow_reads_when_down = config_bool(c, "cluster-allow-reads-when-down");
     out->allow_pubsubshard_when_down = config_bool(c, "cluster-allow-pubsubshard-when-down");

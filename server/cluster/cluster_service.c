@@ -26,16 +26,19 @@
 #include "persistence/wal.h"
 #include "server/client/clients.h"
 #include "server/cluster/bus.h"
+#include "server/cluster/cluster_sync.h"
 #include "server/cluster/map_board.h"
 #include "server/cluster/route.h"
 #include "server/cluster/slot_drop.h"
 #include "server/cluster/slot_ranges.h"
 #include "server/cluster/write_hold.h"
 #include "server/net/tls_settings.h"
+#include "server/node/commit_gate.h"
 #include "server/node/node.h"
 #include "server/pubsub/pubsub.h"
 #include "server/pubsub/tracking.h"
 #include "server/replication/repl.h"
+#include "server/replication/repl_sync.h"
 #include "server/run/waiting.h"
 #include "server/snapshot/origin.h"
 #include "server/snapshot/slot_record.h"
@@ -84,6 +87,8 @@ struct cluster_service {
     uint8_t hidden[SLOTS / 8]; /* Under lock: slots whose keys are not listed, as another shard's */
     bool held;               /* Under lock: the hold on writes is complete, the log's end is final */
     bool leaving;            /* Under lock: cluster_service_step_down */
+    uint64_t promise;        /* Under lock: of the last view of synchronous replication */
+    bool promise_rose;       /* Under lock: since the last report; a candidate waits for the next one */
 };
 
 static msec_t now_of(const struct cluster_service *s)
@@ -265,6 +270,9 @@ static void obey(struct cluster_service *s, const struct cluster_action *a)
         repl_want_offset(s->repl, a->offset);
         break;
     case CLUSTER_SYNC:
+        s->promise_rose = s->promise_rose || a->view->promise > s->promise;
+        s->promise = a->view->promise;
+        repl_sync_apply(s->repl, a->view);
         break;
     }
 }
@@ -350,11 +358,14 @@ static void report(struct cluster_service *s)
         report_arriving(s);
         report_open(s);
     }
-    repl_report(s->repl, &r);
-    r.paused = r.master == NULL && s->held && write_hold_active(s->hold);
-    r.leaving = s->leaving;
-    s->reported = r.offset;
-    (void)step_core(s, &(struct cluster_event){.type = CLUSTER_EVENT_REPLICATION, .replication = &r});
+    do {
+        repl_report(s->repl, &r);
+        s->promise_rose = false;
+        r.paused = r.master == NULL && s->held && write_hold_active(s->hold) && repl_sync_is_settled(s->repl);
+        r.leaving = s->leaving;
+        s->reported = r.offset;
+        (void)step_core(s, &(struct cluster_event){.type = CLUSTER_EVENT_REPLICATION, .replication = &r});
+    } while (s->promise_rose);
 }
 
 /* Under lock. */
@@ -411,6 +422,8 @@ void cluster_service_step(struct cluster_service *s, const struct cluster_event 
         buf_append_byte(text, 0);
         reply->text = (const char *)text->data;
     }
+    if (s->promise_rose)
+        report(s);
     pthread_mutex_unlock(&s->lock);
 }
 
@@ -487,6 +500,8 @@ static void on_held(void *context)
 {
     struct cluster_service *s = context;
 
+    if (!repl_sync_is_settled(s->repl)) /* if this takes longer, a later report says it */
+        (void)!commit_gate_await(node_commit_gate(s->node), wal_tail(node_wal(s->node)), clock_steady_ms() + CLUSTER_TICK_MS);
     pthread_mutex_lock(&s->lock);
     s->held = true;
     report(s);
@@ -655,6 +670,8 @@ enum err cluster_service_open(const struct cluster_service_options *options, str
 void cluster_service_start(struct cluster_service *s)
 {
     cluster_service_step(s, &(struct cluster_event){.type = CLUSTER_EVENT_START}, NULL, NULL);
+    if (s->repl != NULL)
+        cluster_sync_attach(s, s->repl);
     /* Links are begun before the bus thread passes on what clients have published. */
     cluster_service_step(s, &(struct cluster_event){.type = CLUSTER_EVENT_TICK}, NULL, NULL);
     bus_start(s->bus);

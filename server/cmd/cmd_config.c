@@ -11,6 +11,7 @@
 #include "server/cmd/help.h"
 #include "server/conf/config.h"
 #include "server/node/node.h"
+#include "server/replication/repl_sync.h"
 #include "server/run/call.h"
 #include "server/run/session.h"
 #include "server/run/slot_usage.h"
@@ -84,6 +85,7 @@ static enum err config_set_(struct call *c) /* CONFIG SET name value [name value
 {
     struct config_change changes[CHANGES_MAX];
     size_t count = (c->argc - 2) / 2, failed = 0;
+    bool sets_sync = false;
     enum err e;
 
     if (c->argc % 2 != 0 || count > CHANGES_MAX)
@@ -96,12 +98,18 @@ static enum err config_set_(struct call *c) /* CONFIG SET name value [name value
             return reply_error(c, "ERR Unknown option or number of arguments for CONFIG SET - '%.*s'",
                                (int)(name.size < 128 ? name.size : 128), (const char *)name.data);
         changes[i] = (struct config_change){option, c->argv[3 + 2 * i], name};
+        sets_sync = sets_sync || slice_is(name, "sync-replication");
     }
+    if (sets_sync && c->session->in_exec) /* it waits for the cluster's lock, and changes how this very transaction is committed */
+        return reply_error(c, "ERR CONFIG SET sync-replication is not allowed inside a transaction");
     e = config_set(node_config(c->node), changes, count, may_change_protected(c), &failed);
     if (e == ERR_INVALID)
         return reply_error(c, "ERR CONFIG SET failed (possibly related to argument '%.*s') - %s",
                            (int)changes[failed].name.size, (const char *)changes[failed].name.data, err_text());
     TRY(e);
+    /* Also if the directive was `no` already: a promoted replica follows its shard's record, not its own configuration. */
+    if (sets_sync && !config_bool(node_config(c->node), "sync-replication") && repl_sync_turn_off(node_replication(c->node)) != OK)
+        return reply_error(c, "ERR The directive is set, but synchronous replication is still on: %s", err_text());
     return reply_ok(c);
 }
 

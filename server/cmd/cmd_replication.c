@@ -8,6 +8,7 @@
 #include "server/cmd/args.h"
 #include "server/node/node.h"
 #include "server/replication/repl.h"
+#include "server/replication/repl_sync.h"
 
 static enum err psync(struct call *c) /* PSYNC replicationid offset [FAILOVER] */
 {
@@ -51,6 +52,14 @@ static enum err replicaof(struct call *c) /* REPLICAOF host port | NO ONE */
     return reply_status(c, already ? "OK Already connected to specified master" : "OK");
 }
 
+static enum err syncset(struct call *c) /* SYNCSET RESET */
+{
+    if (!slice_is(c->argv[1], "reset"))
+        return reply_syntax(c);
+    TRY(repl_sync_reset(node_replication(c->node)));
+    return reply_ok(c);
+}
+
 static const struct command_binding rows[] = {
     {"psync", psync, COMMAND_NO_TXN | COMMAND_ALONE},
     {"sync", psync, COMMAND_NO_TXN | COMMAND_ALONE},
@@ -59,6 +68,7 @@ static const struct command_binding rows[] = {
     {"failover", failover, COMMAND_NO_TXN | COMMAND_SLOW},
     {"replicaof", replicaof, COMMAND_NO_TXN | COMMAND_SLOW},
     {"slaveof", replicaof, COMMAND_NO_TXN | COMMAND_SLOW},
+    {"syncset", syncset, COMMAND_NO_TXN | COMMAND_SLOW},
 };
 
 const struct command_table cmd_replication_table = COMMAND_TABLE(rows);

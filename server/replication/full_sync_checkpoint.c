@@ -160,15 +160,16 @@ static bool is_young(struct repl *r, const struct held *h)
     return wal_tail(r->wal) - h->lsn < (h->bytes / 2 > BEHIND_MAX ? h->bytes / 2 : BEHIND_MAX);
 }
 
-static struct held *find(struct helds *all, const struct copy_place *known)
+static struct held *find(struct helds *all, const struct copy_place *known, lsn_t least)
 {
     struct held *found = NULL;
 
     pthread_mutex_lock(&all->lock);
     for (struct held *h = all->first; h != NULL && known->id[0] != '\0'; h = h->next)
-        if (strcmp(h->id, known->id) == 0 && is_usable(all->repl, h))
+        if (strcmp(h->id, known->id) == 0 && h->lsn >= least && is_usable(all->repl, h))
             found = h;
-    if (found == NULL && all->first != NULL && is_usable(all->repl, all->first) && is_young(all->repl, all->first))
+    if (found == NULL && all->first != NULL && all->first->lsn >= least && is_usable(all->repl, all->first) &&
+        is_young(all->repl, all->first))
         found = all->first;
     if (found != NULL)
         found->users++;
@@ -176,13 +177,13 @@ static struct held *find(struct helds *all, const struct copy_place *known)
     return found;
 }
 
-enum err held_get(struct helds *all, const struct copy_place *known, struct held **out)
+enum err held_get(struct helds *all, const struct copy_place *known, lsn_t least, struct held **out)
 {
     struct held *h;
     enum err e = OK;
 
     pthread_mutex_lock(&all->taking);
-    h = find(all, known);
+    h = find(all, known, least);
     if (h == NULL)
         e = take(all, &h);
     pthread_mutex_unlock(&all->taking);

@@ -40,10 +40,10 @@ struct helds *helds_open(struct repl *r); /* removes what an earlier life left *
 void helds_close(struct helds *all);      /* and removes all; NULL is fine. Nobody uses one */
 
 /*
- * The checkpoint that the replica knows, else a young one, else a new one. ERR_INVALID: the data cannot be copied by
- * files; ERR_NO_SPACE: the disk is nearly full. Every get needs a put.
+ * The checkpoint that the replica knows, else a young one, else a new one; never one before the position `least`.
+ * ERR_INVALID: the data cannot be copied by files; ERR_NO_SPACE: the disk is nearly full. Every get needs a put.
  */
-enum err held_get(struct helds *all, const struct copy_place *known, struct held **out) WARN_UNUSED;
+enum err held_get(struct helds *all, const struct copy_place *known, lsn_t least, struct held **out) WARN_UNUSED;
 void held_put(struct helds *all, struct held *h);
 /* Drops what is unused for too long, of another history, or in the way on a full disk. */
 void helds_tick(struct helds *all, msec_t now_ms);

@@ -230,7 +230,7 @@ static void *job_run(void *context)
     pthread_mutex_lock(&r->list_lock);
     told = p->place;
     pthread_mutex_unlock(&r->list_lock);
-    e = held_get(j->ship->helds, &told, &j->held);
+    e = held_get(j->ship->helds, &told, p->sync.copy_least, &j->held);
     if (e != OK) {
         refuse(j, e);
     } else {

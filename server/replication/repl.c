@@ -200,6 +200,7 @@ void repl_report(struct repl *r, struct cluster_replication *out)
     out->master = r->primary_id[0] != '\0' ? r->primary_id : NULL;
     out->age_ms = !out->link_up ? now - r->down_since_ms : now > r->last_io_ms ? now - r->last_io_ms : 0;
     pthread_mutex_unlock(&r->link_lock);
+    repl_sync_report(r, out);
 }
 
 void repl_set_data_lost(struct repl *r, bool lost)
@@ -290,6 +291,8 @@ enum err repl_open(struct node *n, bool lossless, struct repl **out)
     r->receive = receive_open(r);
     e = history_open(r, lossless);
     if (e == OK)
+        e = repl_sync_open(r);
+    if (e == OK)
         e = set_stage_clear(node_set(n)); /* what a copy left that a crash has cut in two */
     if (e != OK) {
         repl_close(r);
@@ -307,6 +310,7 @@ enum err repl_open(struct node *n, bool lossless, struct repl **out)
 void repl_start(struct repl *r)
 {
     repl_feed_start(r);
+    repl_sync_start(r);
     repl_copy_start(r);
     ship_start(r->ship);
     repl_link_start(r);
@@ -319,6 +323,7 @@ void repl_stop(struct repl *r)
         return;
     r->started = false;
     repl_link_stop(r);
+    repl_sync_stop(r);
     pthread_mutex_lock(&r->list_lock);
     pthread_cond_broadcast(&r->copy_wanted);
     pthread_mutex_unlock(&r->list_lock);
@@ -332,6 +337,7 @@ void repl_close(struct repl *r)
     if (r == NULL)
         return;
     repl_feed_close(r);
+    repl_sync_close(r);
     repl_verify_close(r);
     ship_close(r->ship);
     receive_close(r->receive);

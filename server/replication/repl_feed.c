@@ -80,20 +80,23 @@ static enum err chunk_fill(struct replica *p, struct buf *chunk)
     return OK;
 }
 
-/* Sends what there is, as far as the replica takes it. True: it stopped because of that. */
-static bool feed(struct repl *r, struct replica *p, struct buf *chunk)
+/* Sends what there is, as far as the replica takes it. Returns the milliseconds after which it needs another look. */
+static int feed(struct repl *r, struct replica *p, struct buf *chunk)
 {
     enum err e = OK;
+    int rest_ms = IDLE_MS;
 
     while (client_output_bytes(p->client) < REPL_FEED_PENDING_MAX && e == OK) {
         e = chunk_fill(p, chunk);
+        if (p->sync.term != 0 && p->unsent.size == 0 && (e == OK || e == ERR_NOT_FOUND))
+            rest_ms = repl_sync_feed(r, p, chunk);
         if (chunk->size > 0) {
             client_push(p->client, buf_slice(chunk));
             atomic_fetch_add_explicit(&r->output_bytes, chunk->size, memory_order_relaxed);
         }
     }
     if (e == OK)
-        return true;
+        return PRESSED_MS;
     if (e != ERR_NOT_FOUND) {
         log_event(LOG_WARNING, "replica_feed_failed address=%s error=\"%s\"", client_address(p->client), err_text());
         client_close(p->client);
@@ -101,7 +104,7 @@ static bool feed(struct repl *r, struct replica *p, struct buf *chunk)
         p->reader = NULL;
         p->from = UINT64_MAX; /* nothing more for it */
     }
-    return false;
+    return rest_ms;
 }
 
 static void replica_free(struct replica *p)
@@ -156,14 +159,14 @@ static bool stopping(struct repl *r)
     return is;
 }
 
-static void rest(struct repl *r, lsn_t seen, bool pressed)
+static void rest(struct repl *r, lsn_t seen, int rest_ms)
 {
     struct pollfd p = {.fd = r->feed_wake, .events = POLLIN};
     uint64_t count;
 
     atomic_store(&r->feed_sleeps, true);
     if (wal_written(r->wal) == seen && !atomic_load(&r->getack_wanted))
-        (void)poll(&p, 1, pressed ? PRESSED_MS : atomic_load(&r->listed) > 0 ? IDLE_MS : REPL_REST_MS);
+        (void)poll(&p, 1, atomic_load(&r->listed) > 0 ? rest_ms : REPL_REST_MS);
     atomic_store(&r->feed_sleeps, false);
     if (read(r->feed_wake, &count, sizeof count) < 0)
         check(errno == EAGAIN || errno == EINTR);
@@ -179,7 +182,7 @@ static void *feed_run(void *context)
     while (!stopping(r)) {
         lsn_t seen;
         size_t count;
-        bool pressed = false;
+        int rest_ms = IDLE_MS;
 
         if (atomic_exchange(&r->getack_wanted, false))
             repl_mark(r, SLICE_LITERAL("*3\r\n$8\r\nREPLCONF\r\n$6\r\nGETACK\r\n$1\r\n*\r\n"));
@@ -192,13 +195,15 @@ static void *feed_run(void *context)
             if (p->from == UINT64_MAX)
                 continue;
             if (reader_ready(r, p)) {
-                pressed |= feed(r, p, &chunk);
+                int ms = feed(r, p, &chunk);
+
+                rest_ms = ms < rest_ms ? ms : rest_ms;
             } else {
                 client_close(p->client);
                 p->from = UINT64_MAX;
             }
         }
-        rest(r, seen, pressed);
+        rest(r, seen, rest_ms);
     }
     buf_free(&chunk);
     free(online);

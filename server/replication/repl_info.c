@@ -145,5 +145,6 @@ void repl_info(void *context, struct buf *out)
     LINE(out, "repl_backlog_first_byte_offset:%llu", (unsigned long long)w.first + 1);
     LINE(out, "repl_backlog_histlen:%llu", (unsigned long long)(w.tail - w.first));
     LINE(out, "repl_backlog_seconds:%lld", seconds(w.first_ms, now));
+    repl_sync_info(r, out);
     repl_lost_info(r, out);
 }

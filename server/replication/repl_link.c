@@ -256,6 +256,17 @@ static enum err introduce(struct repl_wire *w, struct buf *request)
     return ask(w, request, &line);
 }
 
+/* FAILOVER: the other server is still a replica, and this PSYNC makes it the master. */
+static bool hands_over(struct repl *r)
+{
+    bool failover;
+
+    pthread_mutex_lock(&r->link_lock);
+    failover = r->failover_psync;
+    pthread_mutex_unlock(&r->link_lock);
+    return failover;
+}
+
 static enum err psync(struct repl_wire *w, const struct repl_peer_history *primary, struct buf *request, struct slice *line)
 {
     struct repl *r = w->repl;
@@ -265,13 +276,10 @@ static enum err psync(struct repl_wire *w, const struct repl_peer_history *prima
     lsn_t end = wal_tail(r->wal);
     char offset[24], from[24], sum[24];
     struct repl_tail tail;
-    bool failover, fresh;
+    bool failover = hands_over(r), fresh;
 
     wal_history(r->wal, &h);
     snprintf(offset, sizeof offset, "%llu", (unsigned long long)end + 1);
-    pthread_mutex_lock(&r->link_lock);
-    failover = r->failover_psync;
-    pthread_mutex_unlock(&r->link_lock);
     words[count++] = SLICE_LITERAL("PSYNC");
     fresh = !failover && (r->needs_full_sync || repl_damage_wants_copy(r, primary));
     words[count++] = slice_str(fresh ? "?" : h.replid);
@@ -352,6 +360,8 @@ static enum err talk(struct repl_wire *w)
         e = repl_lost_ask(w, &primary);
     if (e == OK)
         e = repl_source_check(w, &primary);
+    if (e == OK && !hands_over(r))
+        e = repl_sync_announce(w, &primary);
     if (e == OK)
         e = repl_imports_recall(r, primary.is_cairn);
     if (e == OK)
@@ -457,6 +467,13 @@ static void error_note(struct repl *r, const char *text)
             *c = '?';
 }
 
+/* A synchronous replica tries ten times a second, so it logs a reason only once. */
+static bool is_repetition(struct repl *r)
+{
+    return atomic_load(&r->sync->on) && repl_link_state(r) < REPL_LINK_SYNC &&
+           strncmp(r->link_error, err_text(), sizeof r->link_error - 1) == 0; /* only this thread writes it */
+}
+
 static void one_link(struct repl *r, const char *host, int port, unsigned generation)
 {
     struct repl_wire w = {.repl = r, .generation = generation, .fd = -1, .idle_from_ms = clock_steady_ms()};
@@ -470,7 +487,8 @@ static void one_link(struct repl *r, const char *host, int port, unsigned genera
         e = secure(&w);
     if (e == OK)
         e = talk(&w);
-    log_event(e == ERR_CLOSED ? LOG_NOTICE : LOG_WARNING, "primary_link_ended address=%s:%d reason=\"%s\"", host, port, err_text());
+    if (!is_repetition(r))
+        log_event(e == ERR_CLOSED ? LOG_NOTICE : LOG_WARNING, "primary_link_ended address=%s:%d reason=\"%s\"", host, port, err_text());
     pthread_mutex_lock(&r->link_lock);
     error_note(r, e == ERR_CLOSED ? "" : err_text());
     r->link_fd = -1;
@@ -502,6 +520,8 @@ static msec_t retry_ms(struct repl *r)
 {
     unsigned barren = receive_barren(r->receive), vain = barren > r->copies_unfit ? barren : r->copies_unfit;
 
+    if (vain == 0 && atomic_load(&r->sync->on)) /* the master commits nothing without its members */
+        return SYNC_BEAT_MS;
     return vain < 2 ? RETRY_MS : RETRY_MS << (vain < BARREN_MAX ? vain - 1 : BARREN_MAX - 1);
 }
 

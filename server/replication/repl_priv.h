@@ -22,6 +22,7 @@
 #include "server/node/node.h"
 #include "server/replication/full_sync_frame.h"
 #include "server/replication/repl.h"
+#include "server/replication/repl_sync_priv.h"
 #include "server/replication/repl_text.h"
 #include "server/replication/slot_imports.h"
 
@@ -70,6 +71,7 @@ struct replica {
     enum replica_state state;
     lsn_t acked, fsynced;
     msec_t acked_ms;
+    struct sync_feed sync;
     /* Feed thread only, once ONLINE */
     lsn_t from;            /* set before it becomes ONLINE: what it has */
     struct wal_reader *reader;
@@ -89,6 +91,7 @@ struct repl {
     struct repl_settings settings;
     bool started;
     struct repl_verify *verify;
+    struct repl_sync *sync;
     msec_t ask_copy_ms; /* the main thread's: repl_damage_tick */
     size_t cores_lanes; /* repl-apply-threads 0 */
 
@@ -230,6 +233,7 @@ struct repl_wire {
     struct buf in;     /* received, not taken yet, from in_at on */
     size_t in_at;
     msec_t idle_from_ms; /* when the last byte came */
+    struct sync_link sync;
 };
 /* Waits for at least one more byte. ERR_IO with text: closed, timed out, no longer wanted. */
 enum err repl_wire_fill(struct repl_wire *w) WARN_UNUSED;
@@ -270,6 +274,8 @@ void repl_source_remove(struct repl *r);
 enum err repl_source_note(struct repl *r) WARN_UNUSED;
 /* Under role_lock: the operator has named a master, whose data may replace this node's. */
 enum err repl_source_forget(struct repl *r) WARN_UNUSED;
+/* Whether the data came from the present master, and the operator has not named that master anew since. */
+bool repl_source_is_master(struct repl *r);
 /* Before PSYNC. An error: the master has come back empty, and the data is kept. */
 enum err repl_source_check(struct repl_wire *w, const struct repl_peer_history *master) WARN_UNUSED;
 /* The master has answered REPL_DATA_LOST. */
@@ -279,6 +285,8 @@ void repl_source_lost_data(struct repl *r);
 /* Under role_lock: the parts of a change of role without the link. */
 enum err repl_role_follow(struct repl *r) WARN_UNUSED;
 enum err repl_role_lead(struct repl *r) WARN_UNUSED;
+/* Outside a cluster: makes this server the master and the only member of its in-sync set. Takes role_lock. */
+enum err repl_role_reset(struct repl *r) WARN_UNUSED;
 void repl_failover_tick(struct repl *r, msec_t now_ms);
 const char *repl_failover_name(const struct repl *r);
 /* PSYNC ... FAILOVER of the primary: it hands over. ERR_REPLIED. */

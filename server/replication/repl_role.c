@@ -22,6 +22,7 @@
 #include "engine/set/set.h"
 #include "server/client/clients.h"
 #include "server/conf/config.h"
+#include "server/node/commit_gate.h"
 #include "server/replication/repl_priv.h"
 #include "server/run/call.h"
 
@@ -43,6 +44,7 @@ enum err repl_role_follow(struct repl *r)
     pthread_mutex_unlock(&r->publish_lock);
     set_follow(node_set(r->node), true);
     wal_follow(r->wal, true);
+    repl_sync_set_role(r, true);
     atomic_store(&r->whole, false);
     if (node_clients(r->node) != NULL)
         clients_unblock_all(node_clients(r->node));
@@ -57,6 +59,7 @@ enum err repl_role_lead(struct repl *r)
     check(getrandom(&random, sizeof random, 0) == sizeof random);
     TRY(wal_history_fork(r->wal, random));
     repl_source_remove(r);
+    repl_sync_set_role(r, false);
     wal_follow(r->wal, false);
     set_follow(node_set(r->node), false);
     node_set_replica(r->node, false);
@@ -139,10 +142,32 @@ static enum err lead(struct repl *r)
     return OK;
 }
 
+static bool is_synchronous_pair(const struct repl *r)
+{
+    return r->sync->pair != NULL && atomic_load(&r->sync->on);
+}
+
+enum err repl_role_reset(struct repl *r)
+{
+    enum err e;
+
+    pthread_mutex_lock(&r->role_lock);
+    if (node_is_replica(r->node))
+        aim(r, "", 0, false);
+    repl_sync_outwait_leases(r); /* the former master may serve reads until then */
+    e = repl_sync_ask(r->sync, &(struct sync_event){.type = SYNC_EVENT_RESET});
+    if (e == OK)
+        e = lead(r);
+    pthread_mutex_unlock(&r->role_lock);
+    return e;
+}
+
 enum err repl_become_primary(struct repl *r)
 {
     enum err e;
 
+    if (is_synchronous_pair(r) && commit_gate_mode(r->sync->gate) != COMMIT_MASTER)
+        return repl_role_reset(r);
     pthread_mutex_lock(&r->role_lock);
     e = lead(r);
     pthread_mutex_unlock(&r->role_lock);
@@ -202,7 +227,7 @@ static bool is_target(struct repl *r, const struct replica *p)
     char ip[REPL_IP_MAX];
     int port;
 
-    if (p->gone || p->state != REPLICA_ONLINE)
+    if (p->gone || p->state != REPLICA_ONLINE || !repl_sync_may_take_over(r, p))
         return false;
     replica_address(p, ip, &port);
     return r->failover_port == 0 || (port == r->failover_port && strcmp(ip, r->failover_host) == 0);
@@ -244,7 +269,7 @@ static enum err failover_parse(struct call *c, struct failover_words *f)
 /* ERR_REPLIED: nobody can take over. */
 static enum err failover_check(struct repl *r, struct call *c, const struct failover_words *f)
 {
-    bool any = false, found = false, online = false;
+    bool any = false, found = false, online = false, member = false;
 
     if (node_is_replica(r->node))
         return reply_error(c, "ERR FAILOVER is not valid when server is a replica.");
@@ -260,6 +285,7 @@ static enum err failover_check(struct repl *r, struct call *c, const struct fail
         if (port == f->port && strcmp(ip, f->host) == 0) {
             found = true;
             online = p->state == REPLICA_ONLINE;
+            member = repl_sync_may_take_over(r, p);
         }
     }
     pthread_mutex_unlock(&r->list_lock);
@@ -271,6 +297,8 @@ static enum err failover_check(struct repl *r, struct call *c, const struct fail
         return reply_error(c, "ERR FAILOVER target HOST and PORT is not a replica.");
     if (f->has_target && !online)
         return reply_error(c, "ERR FAILOVER target replica is not online.");
+    if (f->has_target && !member)
+        return reply_error(c, "ERR FAILOVER target replica is not in the in-sync set.");
     return OK;
 }
 
@@ -321,6 +349,8 @@ static bool caught_up(struct repl *r, char ip[REPL_IP_MAX], int *port, bool forc
     lsn_t tail = wal_tail(r->wal);
     bool found = false;
 
+    if (!force && !repl_sync_is_settled(r)) /* held replies would be lost with the term */
+        return false;
     pthread_mutex_lock(&r->list_lock);
     for (const struct replica *p = r->replicas; p != NULL && !found; p = p->next)
         if (is_target(r, p) && (force || p->acked >= tail)) {
@@ -362,11 +392,20 @@ void repl_failover_tick(struct repl *r, msec_t now_ms)
 enum err repl_take_over(struct repl *r, struct call *c, struct slice replid)
 {
     struct history h;
+    enum err e = OK;
 
     if (!node_is_replica(r->node))
         return reply_error(c, "ERR PSYNC FAILOVER can't be sent to a master.");
     wal_history(r->wal, &h);
     if (!slice_equal(replid, slice_str(h.replid)))
         return reply_error(c, "ERR PSYNC FAILOVER replid must match my replid.");
-    return repl_become_primary(r);
+    if (node_is_cluster(r->node) && atomic_load(&r->sync->on))
+        return reply_error(c, "ERR PSYNC FAILOVER is not allowed in a synchronous shard. Use CLUSTER FAILOVER instead.");
+    pthread_mutex_lock(&r->role_lock);
+    if (is_synchronous_pair(r))
+        e = repl_pair_take_over(r->sync->pair);
+    if (e == OK)
+        e = lead(r);
+    pthread_mutex_unlock(&r->role_lock);
+    return e;
 }

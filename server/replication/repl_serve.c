@@ -57,6 +57,8 @@ void repl_session_end(void *context, struct session *s)
         return;
     s->replica = NULL;
     s->is_replica = false;
+    if (p->sync.term != 0)
+        repl_sync_disconnected(r, client_id(p->client));
     pthread_mutex_lock(&r->list_lock);
     if (p->listed) {
         p->gone = true;
@@ -111,6 +113,8 @@ static void acknowledge(struct repl *r, struct session *s, const struct repl_ack
 
     if (p == NULL)
         return;
+    if (p->sync.term != 0)
+        repl_sync_acknowledged(r, p, ack);
     pthread_mutex_lock(&r->list_lock);
     if (ack->acked > p->acked)
         p->acked = ack->acked;
@@ -198,6 +202,8 @@ enum err repl_replconf(struct repl *r, struct call *c)
         return reply_syntax(c);
     if (silent_option(r, c))
         return OK;
+    if (c->argc == 5 && slice_is(c->argv[1], "sync"))
+        return repl_sync_announced(r, c, replica_of(r, c->session));
     for (size_t i = 1; i + 1 < c->argc; i += 2)
         TRY(option_set(r, c, replica_of(r, c->session), c->argv[i], c->argv[i + 1]));
     return reply_ok(c);
@@ -288,6 +294,8 @@ enum err repl_psync(struct repl *r, struct call *c)
     if (!plain_sync && !num_parse_i64(c->argv[2], &offset))
         return ERR_NOT_INTEGER;
     p = replica_of(r, s);
+    if (repl_sync_refuses(r, p))
+        return reply_error(c, "NOTERM This shard is synchronous, and a node of the cluster can replicate it only if it supports that");
     if (p->no_keys && !p->capa_eof)
         return reply_error(c, "ERR Filtered replica requires EOF capability");
     if (plain_sync) {

@@ -103,7 +103,7 @@ enum err repl_source_note(struct repl *r)
 
 /* ---- A master without its data ---- */
 
-static bool is_copy_of_master(struct repl *r)
+bool repl_source_is_master(struct repl *r)
 {
     char master[REPL_SOURCE_MAX];
     bool same;
@@ -118,7 +118,7 @@ static bool is_copy_of_master(struct repl *r)
 /* The master cannot confirm this copy, as it does after a start of the replica. It is the best that the shard has. */
 void repl_source_lost_data(struct repl *r)
 {
-    if (is_copy_of_master(r) && wal_tail(r->wal) > 0) {
+    if (repl_source_is_master(r) && wal_tail(r->wal) > 0) {
         atomic_store(&r->whole, true);
         atomic_store(&r->keeps_data, true);
     }
@@ -177,7 +177,8 @@ enum err repl_source_check(struct repl_wire *w, const struct repl_peer_history *
 
     if (node_is_cluster(r->node)) /* there the master notices it */
         return OK;
-    if (!config_bool(node_config(r->node), "replica-follow-empty-master") && is_copy_of_master(r) && is_unrelated(r, master) && has_keys(r))
+    if (!config_bool(node_config(r->node), "replica-follow-empty-master") && repl_source_is_master(r) && is_unrelated(r, master) &&
+        has_keys(r))
         TRY(came_back_empty(w, master, &empty));
     atomic_store(&r->keeps_data, empty);
     if (!empty)

@@ -6,6 +6,7 @@
  * (2) The position moves by whole frames, so a link that breaks inside MULTI asks for all of it again.
  * (3) What cannot be applied is still counted, as a MARK of its bytes, but the link ends before the next ACK (repl_unapplied.h).
  * (4) An ACK tells what is applied and in the log's file; FACK what is on stable storage.
+ * (5) On a synchronous link the master puts messages between the frames. They are the only bytes that do not go into the log.
  */
 #include <stdio.h>
 #include <stdlib.h>
@@ -14,6 +15,7 @@
 #include "base/check.h"
 #include "base/clock.h"
 #include "base/log.h"
+#include "base/words.h"
 #include "server/client/clients.h"
 #include "server/pubsub/pubsub.h"
 #include "server/replication/repl_apply.h"
@@ -54,6 +56,7 @@ struct stream {
     size_t scanned;     /* bytes behind in_at that belong to an unfinished MULTI */
     bool in_multi;
     msec_t acked_ms;
+    struct buf ack;
 };
 
 /* ---- The bytes ---- */
@@ -241,6 +244,14 @@ static enum err step(struct stream *st)
     q = &a->requests[a->next];
     plan = &a->plans[a->next++];
     end = w->in_at + st->scanned + q->used;
+    if (w->sync.term != 0 && !st->in_multi && !plan->single) {
+        enum err e = repl_sync_message(w, a->words.words + q->first, q->argc);
+
+        if (e != ERR_NOT_FOUND) {
+            w->in_at = end;
+            return e;
+        }
+    }
     if (!st->in_multi && is_word(a, q, "multi")) {
         st->in_multi = true;
         st->scanned = q->used;
@@ -272,18 +283,33 @@ static enum err settle(struct stream *st)
     return wal_fsync_policy(r->wal) == WAL_FSYNC_ALWAYS ? wal_sync_to(r->wal, wal_tail(r->wal)) : wal_write(r->wal);
 }
 
+static void add_field(struct buf *out, const char *name, int64_t number)
+{
+    words_add(out, slice_str(name));
+    words_add_number(out, number);
+}
+
 static enum err acknowledge(struct stream *st)
 {
-    struct repl *r = st->repl;
-    char offset[24], durable[24], text[160];
-    int n, o = snprintf(offset, sizeof offset, "%llu", (unsigned long long)wal_written(r->wal));
-    int d = snprintf(durable, sizeof durable, "%llu", (unsigned long long)wal_durable(r->wal));
+    struct repl_wire *w = st->wire;
+    lsn_t durable = wal_durable(st->repl->wal);
+    msec_t lease_ms;
 
     st->a.ack_now = false;
     st->acked_ms = clock_steady_ms();
-    n = snprintf(text, sizeof text, "*5\r\n$8\r\nREPLCONF\r\n$3\r\nACK\r\n$%d\r\n%s\r\n$4\r\nFACK\r\n$%d\r\n%s\r\n", o, offset, d,
-                 durable);
-    return repl_wire_send(st->wire, slice_of(text, (size_t)n));
+    buf_clear(&st->ack);
+    words_head(&st->ack, w->sync.term != 0 ? 9 : 5);
+    words_add(&st->ack, SLICE_LITERAL("REPLCONF"));
+    add_field(&st->ack, "ACK", (int64_t)wal_written(st->repl->wal));
+    add_field(&st->ack, "FACK", (int64_t)durable);
+    if (w->sync.term != 0) {
+        TRY(repl_sync_grant(w, &lease_ms));
+        add_field(&st->ack, "BEAT", w->sync.beat);
+        add_field(&st->ack, "LEASE", lease_ms);
+        w->sync.answered_beat = w->sync.beat;
+        w->sync.answered_position = durable;
+    }
+    return repl_wire_send(w, buf_slice(&st->ack));
 }
 
 static enum err follow(struct stream *st)
@@ -295,6 +321,7 @@ static enum err follow(struct stream *st)
         uint64_t not_applied = atomic_load_explicit(&st->repl->not_applied, memory_order_relaxed);
         enum err e = step(st);
         size_t had;
+        bool news;
 
         if (atomic_load_explicit(&st->repl->not_applied, memory_order_relaxed) != not_applied)
             TRY(repl_unapplied_check(st->repl));
@@ -305,7 +332,8 @@ static enum err follow(struct stream *st)
         TRY(settle(st));
         if (e != ERR_AGAIN)
             return e;
-        if (st->a.ack_now || clock_steady_ms() - st->acked_ms >= ACK_MS)
+        TRY(repl_sync_settle(w, &news));
+        if (news || st->a.ack_now || clock_steady_ms() - st->acked_ms >= ACK_MS)
             TRY(acknowledge(st));
         had = w->in.size - w->in_at;
         e = repl_wire_fill_until(w, st->acked_ms + ACK_MS);
@@ -336,8 +364,10 @@ enum err repl_stream_run(struct repl_wire *w)
         st.a.db = 0;
     atomic_store(&r->whole, true);
     atomic_store(&r->restarted, false);
+    repl_sync_stream_begin(w);
     atomic_store(&r->link_state, REPL_LINK_CONNECTED);
     e = follow(&st);
+    repl_sync_stream_end(w);
     client_link_end(st.a.listed);
     repl_lanes_free(st.lanes);
     applier_fini(&st.a);
@@ -346,6 +376,7 @@ enum err repl_stream_run(struct repl_wire *w)
     resp_words_free(&st.aheads[0].words);
     resp_words_free(&st.aheads[1].words);
     resp_words_free(&st.words);
+    buf_free(&st.ack);
     free(st.requests);
     return e;
 }

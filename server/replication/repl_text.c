@@ -67,7 +67,23 @@ bool repl_text_ack(const struct slice *argv, size_t argc, struct repl_ack *out)
     if (argc < 3 || !slice_is(argv[1], "ack") || !offset_take(argv[2], &out->acked))
         return false;
     out->has_fsynced = argc >= 5 && slice_is(argv[3], "fack") && offset_take(argv[4], &out->fsynced);
+    if (argc < 9 || !slice_is(argv[5], "beat") || !num_parse_i64(argv[6], &out->beat) || out->beat < 0 || !slice_is(argv[7], "lease") ||
+        !num_parse_i64(argv[8], &out->lease_ms) || out->lease_ms < 0)
+        out->beat = out->lease_ms = 0;
     return true;
+}
+
+/* ---- The answer to REPLCONF SYNC ---- */
+
+bool repl_text_sync_answer(struct slice line, bool *synchronous, struct sync_record *record)
+{
+    *record = (struct sync_record){0};
+    *synchronous = begins(line, "+SYNC ");
+    if (*synchronous)
+        return sync_record_parse(behind(line, strlen("+SYNC ")), record);
+    if (begins(line, "+ASYNC "))
+        return sync_record_parse(behind(line, strlen("+ASYNC ")), record);
+    return slice_is(line, "+async") || begins(line, "-ERR Unrecognized REPLCONF option");
 }
 
 /* ---- PSYNC's words ---- */
@@ -143,6 +159,7 @@ bool repl_text_history(struct slice info, struct repl_peer_history *out)
     out->is_cairn = field(info, "repl_backlog_seconds", &text); /* no Redis says that */
     out->started_empty = field(info, "started_empty", &text) && slice_is(text, "1");
     out->damaged = field(info, "copies_blocked_by_damage", &text) && slice_is(text, "1");
+    out->synchronous = field(info, "sync_state", &text) && !slice_is(text, "off");
     out->known = true;
     return true;
 }

@@ -10,6 +10,7 @@
 
 #include "base/slice.h"
 #include "base/types.h"
+#include "cluster/syncset.h"
 #include "persistence/history.h"
 #include "server/replication/repl_tail_sum.h"
 
@@ -25,17 +26,25 @@ struct repl_peer_history {
     bool is_cairn;
     bool damaged;       /* it gives no full sync */
     bool started_empty; /* a Cairn master whose process began without data */
+    bool synchronous;   /* its sync_state is not off */
     lsn_t tail;
     struct history history;
 };
 bool repl_text_history(struct slice info, struct repl_peer_history *out); /* false: no such text; then *out is not known */
 
-/* "REPLCONF ACK <offset> [FACK <offset>]" as words. False: it is something else, or no number. */
+/* "REPLCONF ACK <offset> [FACK <offset> [BEAT <n> LEASE <ms>]]" as words. False: it is something else, or no number. */
 struct repl_ack {
     lsn_t acked, fsynced;
     bool has_fsynced;
+    int64_t beat, lease_ms; /* 0 on an asynchronous link */
 };
 bool repl_text_ack(const struct slice *argv, size_t argc, struct repl_ack *out);
+
+/*
+ * The answer to REPLCONF SYNC: "+SYNC <record>", "+ASYNC [<record>]", or the error of a server that does not know the option. The record's
+ * term is 0 if there is none. False: any other answer.
+ */
+bool repl_text_sync_answer(struct slice line, bool *synchronous, struct sync_record *record);
 
 /* "CAIRN-TAIL <from> <sum>" among the words behind PSYNC's id and offset. False: there is none. */
 bool repl_text_tail(const struct slice *argv, size_t argc, struct repl_tail *out);

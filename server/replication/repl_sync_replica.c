@@ -1,0 +1,258 @@
+/*
+ * repl_sync_replica.c - the replica's side of a synchronous link. repl_sync_master.c shows the messages.
+ *
+ * (1) The master's record is saved before any data of its stream is taken.
+ * (2) A lease is recorded under the same lock that raises the promise. So once the promise is above the stream's term, no further lease is
+ *     granted, and the keeper's next report has the end of the last one.
+ * (3) Only what is on stable storage counts for the master, so the log is synced whenever the input has been used up. What arrives
+ *     during one sync is covered by the next.
+ */
+#include <stdio.h>
+#include <string.h>
+
+#include "base/clock.h"
+#include "base/num.h"
+#include "base/thread.h"
+#include "base/words.h"
+#include "cluster/cluster.h"
+#include "engine/store/damage.h"
+#include "server/node/commit_gate.h"
+#include "server/replication/repl_priv.h"
+
+enum { LOOK_MS = 10, SHOWN_MAX = 200 };
+
+/* ---- Passing the master's record to the keeper ---- */
+
+void repl_sync_take_offer(struct repl_sync *s)
+{
+    const struct sync_record record = s->offer.record;
+    const struct sync_event event = {.type = SYNC_EVENT_RECORD, .member = s->offer.master, .record = record.term != 0 ? &record : NULL};
+    enum err e;
+
+    s->offer.state = OFFER_TAKEN;
+    pthread_mutex_unlock(&s->lock);
+    e = repl_sync_ask(s, &event);
+    pthread_mutex_lock(&s->lock);
+    if (s->offer.state != OFFER_TAKEN) /* that link has ended meanwhile */
+        return;
+    snprintf(s->offer.error, sizeof s->offer.error, "%s", e == OK ? "" : err_text());
+    s->offer.state = OFFER_ANSWERED;
+    pthread_cond_broadcast(&s->changed);
+}
+
+static enum err offer(struct repl_wire *w, const struct sync_record *record)
+{
+    struct repl *r = w->repl;
+    struct repl_sync *s = r->sync;
+    struct sync_offer made = {.state = OFFER_WAITING, .record = *record};
+    bool wanted = true;
+
+    pthread_mutex_lock(&r->link_lock);
+    memcpy(made.master.node, r->primary_id, sizeof made.master.node);
+    pthread_mutex_unlock(&r->link_lock);
+    pthread_mutex_lock(&s->lock);
+    s->offer = made;
+    pthread_cond_broadcast(&s->changed);
+    while (wanted && s->offer.state != OFFER_ANSWERED) {
+        (void)thread_wait_until(&s->changed, &s->lock, clock_steady_ms() + LOOK_MS);
+        pthread_mutex_unlock(&s->lock);
+        wanted = repl_link_wanted(r, w->generation);
+        pthread_mutex_lock(&s->lock);
+    }
+    made = s->offer;
+    s->offer.state = OFFER_NONE;
+    pthread_mutex_unlock(&s->lock);
+    if (!wanted)
+        return err_set(ERR_CLOSED, "the master has changed, or replication was stopped");
+    return made.error[0] == '\0' ? OK : err_set(ERR_INVALID, "%s", made.error);
+}
+
+/* ---- The handshake ---- */
+
+static struct sync_view view_of(struct repl_sync *s)
+{
+    struct sync_view view;
+
+    pthread_mutex_lock(&s->lock);
+    view = s->view;
+    pthread_mutex_unlock(&s->lock);
+    return view;
+}
+
+static enum err send_announcement(struct repl_wire *w, const struct sync_view *view, struct slice *line)
+{
+    char copy[NUM_TEXT_MAX], promise[NUM_TEXT_MAX];
+    struct buf request = {0};
+    enum err e;
+
+    WORDS(&request, SLICE_LITERAL("REPLCONF"), SLICE_LITERAL("SYNC"), slice_str(view->self.node),
+          slice_of(copy, num_format_u64(copy, view->self.copy)), slice_of(promise, num_format_u64(promise, view->promise)));
+    e = repl_wire_send(w, buf_slice(&request));
+    buf_free(&request);
+    TRY(e);
+    do
+        TRY(repl_wire_line(w, line));
+    while (line->size == 0);
+    return OK;
+}
+
+enum err repl_sync_announce(struct repl_wire *w, const struct repl_peer_history *master)
+{
+    struct repl_sync *s = w->repl->sync;
+    struct sync_view before, after;
+    struct sync_record record;
+    struct slice line;
+    bool synchronous;
+
+    if (!master->synchronous && !atomic_load(&s->on) && (master->known || !atomic_load(&s->wanted)))
+        return OK;
+    if (s->pair != NULL)
+        TRY(repl_pair_identify(s->pair));
+    before = view_of(s);
+    if (before.standing)
+        return err_set(ERR_AGAIN, "this node is standing for election");
+    TRY(send_announcement(w, &before, &line));
+    if (!repl_text_sync_answer(line, &synchronous, &record))
+        return err_set(ERR_PROTOCOL, "REPLCONF SYNC: the master answered '%.*s'", (int)(line.size < SHOWN_MAX ? line.size : SHOWN_MAX),
+                       (const char *)line.data);
+    TRY(offer(w, &record));
+    after = view_of(s);
+    if (!sync_member_equal(&before.self, &after.self))
+        return err_set(ERR_AGAIN, "this node has taken a new copy id and announces itself again");
+    if (!synchronous)
+        return OK;
+    commit_gate_end_term(s->gate); /* PSYNC may cut or replace the log */
+    w->sync = (struct sync_link){.term = record.term};
+    memcpy(w->sync.master, record.members[0].node, sizeof w->sync.master);
+    return OK;
+}
+
+/* ---- The stream ---- */
+
+static void set_stream_term(struct repl_sync *s, uint64_t term)
+{
+    pthread_mutex_lock(&s->lock);
+    s->stream_term = term;
+    repl_sync_set_mode(s);
+    pthread_mutex_unlock(&s->lock);
+}
+
+void repl_sync_stream_begin(struct repl_wire *w)
+{
+    set_stream_term(w->repl->sync, w->sync.term);
+}
+
+void repl_sync_stream_end(struct repl_wire *w)
+{
+    set_stream_term(w->repl->sync, 0);
+}
+
+enum err repl_sync_message(struct repl_wire *w, const struct slice *argv, size_t argc)
+{
+    struct repl_sync *s = w->repl->sync;
+    struct sync_record record;
+
+    if (argc < 3 || !slice_is(argv[0], "replconf"))
+        return ERR_NOT_FOUND;
+    if (slice_is(argv[1], "record")) {
+        if (!sync_record_parse(argv[2], &record) || record.term != w->sync.term)
+            return err_set(ERR_PROTOCOL, "the master sent a record that is malformed or belongs to another term");
+        return offer(w, &record);
+    }
+    if (!slice_is(argv[1], "commit"))
+        return ERR_NOT_FOUND;
+    if (argc < 4 || !num_parse_u64(argv[2], &w->sync.commit) || !num_parse_i64(argv[3], &w->sync.beat))
+        return err_set(ERR_PROTOCOL, "the master sent a malformed commit position");
+    pthread_mutex_lock(&s->lock);
+    commit_gate_advance(s->gate, w->sync.commit, 0);
+    pthread_mutex_unlock(&s->lock);
+    return OK;
+}
+
+enum err repl_sync_settle(struct repl_wire *w, bool *news)
+{
+    struct wal *wal = w->repl->wal;
+
+    if (w->sync.term == 0) {
+        *news = false;
+        return atomic_load(&w->repl->sync->on) ? err_set(ERR_AGAIN, "the shard has become synchronous") : OK;
+    }
+    if (w->sync.commit <= wal_tail(wal)) /* else the master has committed without this replica, which is still catching up */
+        TRY(wal_sync_to(wal, wal_tail(wal)));
+    *news = w->sync.beat != w->sync.answered_beat || wal_durable(wal) != w->sync.answered_position;
+    return OK;
+}
+
+/* ---- Leases ---- */
+
+/*
+ * The link stays open for a moment. Closing it would make the master drop this member just while it, or the node that it has promised
+ * to, collects the other promises. If that election fails, the next announcement tells the master that its term is over.
+ */
+static enum err fall_silent(struct repl_wire *w)
+{
+    for (msec_t waited_ms = 0; waited_ms < SYNC_LEASE_MAX_MS && repl_link_wanted(w->repl, w->generation); waited_ms += LOOK_MS)
+        clock_nap_ms(LOOK_MS);
+    return err_set(ERR_AGAIN, "this node has promised a term that is newer than the master's");
+}
+
+/* Under `lock`. */
+static void record_lease(struct repl_sync *s, const char *master, msec_t lease_ms)
+{
+    int64_t end_us = commit_gate_now_us() + lease_ms * 1000;
+
+    if (strcmp(s->lease_to, master) != 0) {
+        if (s->lease_end_us > s->other_lease_end_us)
+            s->other_lease_end_us = s->lease_end_us;
+        snprintf(s->lease_to, sizeof s->lease_to, "%s", master);
+    }
+    if (end_us > s->lease_end_us)
+        s->lease_end_us = end_us;
+}
+
+enum err repl_sync_grant(struct repl_wire *w, msec_t *lease_ms)
+{
+    struct repl_sync *s = w->repl->sync;
+    bool unfit = atomic_load(&s->never_joins) || store_data_is_damaged(node_store(w->repl->node)), outdated;
+
+    *lease_ms = unfit ? 0 : atomic_load(&s->lease_ms);
+    pthread_mutex_lock(&s->lock);
+    outdated = s->view.promise > w->sync.term;
+    if (!outdated)
+        record_lease(s, w->sync.master, *lease_ms);
+    pthread_mutex_unlock(&s->lock);
+    return outdated ? fall_silent(w) : OK;
+}
+
+/* Under `lock`. */
+static msec_t lease_left_ms(const struct repl_sync *s, int64_t now_us)
+{
+    int64_t end_us = s->lease_end_us > s->other_lease_end_us ? s->lease_end_us : s->other_lease_end_us;
+
+    return end_us > now_us ? (end_us - now_us) / 1000 + 1 : 0;
+}
+
+void repl_sync_report(struct repl *r, struct cluster_replication *out)
+{
+    static _Thread_local char holder[SYNC_ID_SIZE + 1]; /* the report borrows it */
+    struct repl_sync *s = r->sync;
+    int64_t now_us = commit_gate_now_us();
+
+    pthread_mutex_lock(&s->lock);
+    out->promise = s->view.promise;
+    out->lease_ms = lease_left_ms(s, now_us);
+    memcpy(holder, s->lease_to, sizeof holder);
+    out->lease_to = out->lease_ms > 0 && s->other_lease_end_us <= now_us ? holder : NULL;
+    pthread_mutex_unlock(&s->lock);
+}
+
+void repl_sync_outwait_leases(struct repl *r)
+{
+    struct repl_sync *s = r->sync;
+    msec_t left_ms;
+
+    pthread_mutex_lock(&s->lock);
+    left_ms = lease_left_ms(s, commit_gate_now_us());
+    pthread_mutex_unlock(&s->lock);
+    clock_nap_ms(left_ms);
+}
