@@ -132,7 +132,7 @@ void action_send(struct cluster *c, link_t link, struct slice bytes)
 
     c->persist_sync |= c->persist_owed;
     action_persist(c, false);
-    if (c->sync.view_due && !c->promote_due) /* a new master's view comes after PROMOTE */
+    if (c->sync.view_due)
         sync_driver_say(c);
     a = action_add(c, CLUSTER_SEND);
     a->link = link;

@@ -19,8 +19,8 @@ enum { SYNC_WAITS_MAX = 2 * SYNC_MEMBERS_MAX };
  * (1) If `promise` is above the term of the stream that this replica takes, it stops acknowledging and granting leases in that term.
  *     Whenever `promise` has risen, it sends CLUSTER_EVENT_REPLICATION right after the step: a candidate waits for that report.
  * (2) If `term` has changed, the old term is over: nothing more is committed or released in it, and its acknowledgements and leases are
- *     forgotten. (If `state` has become SYNC_OFF, held replies may be released.) In a new term the master forks the log's history before
- *     it commits or feeds a replica, unless PROMOTE has just done so.
+ *     forgotten. (If `state` has become SYNC_OFF, held replies may be released.) A master that may have lost the end of its log
+ *     must have forked the log's history before it feeds a replica. Between two sets there is always a view in SYNC_OFF.
  * (3) It commits and releases output only while `leading`, with acknowledgements and leases from all of `waits`.
  *
  * A member may be promoted although the driver does not call its data `whole`. It then abandons a full sync and keeps the data in place.

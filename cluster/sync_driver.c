@@ -168,7 +168,7 @@ void sync_driver_say(struct cluster *c)
     struct sync_core *s = &c->sync;
     struct sync_view view, *said;
 
-    if (s->own == NULL && !s->view_due && s->view_said)
+    if (c->promote_due || (s->own == NULL && !s->view_due && s->view_said))
         return;
     s->view_due = false;
     fill(c, &view);

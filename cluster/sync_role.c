@@ -9,6 +9,7 @@
 #include "cluster/sync_role.h"
 
 #include "cluster/action.h"
+#include "cluster/election.h"
 #include "cluster/epoch.h"
 #include "cluster/message.h"
 #include "cluster/node.h"
@@ -138,6 +139,7 @@ static void watch_master(struct cluster *c)
 static void hand_over(struct cluster *c)
 {
     const struct sync_record *record = &c->sync.own->record;
+    uint64_t turn;
 
     if (record->member_count == 1 && record->mark == SYNC_STARTING) {
         sync_leave(c); /* nothing was promised yet, so the rules for asynchronous shards apply (stepdown.h) */
@@ -145,8 +147,10 @@ static void hand_over(struct cluster *c)
     }
     if (c->now < c->sync.ask_at)
         return;
+    /* Members that stand together split the votes, so each has time for a whole election before the next one is asked. */
+    turn = (uint64_t)((c->now - c->sync.own_since) / (MANUAL_FAILOVER_MS + 2 * election_wait_ms(c)));
     for (unsigned i = 0; i < record->member_count; i++) {
-        struct node *n = node_find(c, record->members[c->sync.asked++ % record->member_count].node);
+        struct node *n = node_find(c, record->members[(1 + turn + i) % record->member_count].node);
 
         if (n == NULL || n->master != c->myself || !round_reaches(c, n) || !message_send_plain(c, n, CODEC_MFSTART, CODEC_MFLAG_FORCE_ACK))
             continue;

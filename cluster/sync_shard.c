@@ -12,6 +12,7 @@
 #include "cluster/node.h"
 #include "cluster/roster.h"
 #include "cluster/round.h"
+#include "cluster/sync_driver.h"
 #include "cluster/sync_role.h"
 #include "cluster/term.h"
 #include "cluster/witness.h"
@@ -74,6 +75,7 @@ void sync_leave(struct cluster *c)
     if (c->sync.term.phase == TERM_HELD && c->myself->slot_count == 0)
         roster_dissolve(c);
     term_end(c, "this node leaves the shard");
+    sync_driver_say(c); /* held replies end with the term, and are not released as if the mode had been turned off */
     round_end(c, ROUND_TERM);
     round_end(c, ROUND_PROBE);
     c->sync.term.reset = c->sync.roster.turn_off = false;
@@ -81,6 +83,7 @@ void sync_leave(struct cluster *c)
     c->sync.own->known_at = c->now;
     c->sync.own = NULL;
     sync_renew_copy(c);
+    sync_driver_say(c); /* the terms of the next set begin at 1 again */
 }
 
 static void enter(struct cluster *c, struct sync_entry *e)

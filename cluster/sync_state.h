@@ -89,7 +89,6 @@ struct sync_core {
 
     msec_t usurped_since; /* replica: since when its master is no member; 0: it is one */
     msec_t ask_at;        /* a master that has lost its data: the next request to a member */
-    unsigned asked;
 
     uint64_t members_dropped;
     struct sync_view said; /* the last view */
