@@ -8,6 +8,19 @@
 #include <time.h>
 
 #include "base/clock.h"
+#include "server/script/cdata.h"
+
+void builtins_wrap(lua_State *lua, const char *name, lua_CFunction wrapper)
+{
+    lua_getfield(lua, -1, name);
+    lua_pushcclosure(lua, wrapper, 1);
+    lua_setfield(lua, -2, name);
+}
+
+int builtins_call_original(lua_State *lua)
+{
+    return lua_tocfunction(lua, lua_upvalueindex(1))(lua);
+}
 
 /* ---- Errors ---- */
 
@@ -123,6 +136,44 @@ static int builtin_load(lua_State *lua)
     return load_result(lua, slice_of(text, size), name);
 }
 
+/* ---- What LuaJIT accepted in Cairn 0.1.0 ---- */
+
+static int builtin_type(lua_State *lua)
+{
+    luaL_checkany(lua, 1);
+    lua_pushstring(lua, cdata_at(lua, 1).kind != CDATA_NONE ? "cdata" : luaL_typename(lua, 1));
+    return 1;
+}
+
+static int builtin_tonumber(lua_State *lua)
+{
+    struct cdata value = cdata_at(lua, 1);
+
+    if (value.kind == CDATA_NONE || luaL_optint(lua, 2, 10) != 10)
+        return builtins_call_original(lua);
+    lua_pushnumber(lua, cdata_to_number(value));
+    return 1;
+}
+
+/* Lua 5.1 starts a coroutine only with a function that is written in Lua. */
+static int coroutine_start(lua_State *lua)
+{
+    if (lua_iscfunction(lua, 1)) {
+        if (!compile_text(lua, SLICE_LITERAL("local f = ... return function(...) return f(...) end"), "=coroutine"))
+            return lua_error(lua);
+        lua_pushvalue(lua, 1);
+        lua_call(lua, 1, 1);
+        lua_replace(lua, 1);
+    }
+    return builtins_call_original(lua);
+}
+
+void coroutines_replace(lua_State *lua)
+{
+    builtins_wrap(lua, "create", coroutine_start);
+    builtins_wrap(lua, "wrap", coroutine_start);
+}
+
 /* ---- Others ---- */
 
 /* Lua's own computes the number of results in an int, which overflows (CVE-2025-46817). */
@@ -169,10 +220,12 @@ void builtins_replace(lua_State *lua)
         {"loadstring", builtin_loadstring},
         {"unpack", builtin_unpack},
         {"collectgarbage", builtin_collectgarbage},
+        {"type", builtin_type},
         {NULL, NULL},
     };
 
     luaL_register(lua, NULL, functions);
+    builtins_wrap(lua, "tonumber", builtin_tonumber);
 }
 
 /* The processor time of the thread: that of the process would include the work for other clients. */

@@ -3,13 +3,16 @@
  * from a client.
  *
  *   dump       12 bytes of header, then the main function
- *   function   source: string | 2 ints, 4 bytes | count, instructions | count, constants | count, functions |
+ *   function   source: string | 2 ints, 3 bytes, the number of registers | count, instructions | count, constants | count, functions |
  *              count, line numbers | count, local variables (string, 2 ints) | count, names of upvalues (string)
  *   constant   type: 1 byte | nothing (nil), 1 byte (boolean), a lua_Number or a string
  *   string     size_t that includes the final zero, or 0 for none | bytes
  *
  * A mark compiles to LOADBOOL and SETGLOBAL with the first free register, whose number is that of the local variables in scope. A goto
  * becomes CLOSE, for the variables that are not in scope at its label, and JMP. A label becomes two jumps to the next instruction.
+ *
+ * In a text with 64-bit literals, each EQ becomes a jump to a detour at the end of its function, so no instruction moves. The detour calls
+ * the function CDATA_EQUAL_NAME in three new registers, and goes back to the JMP after the EQ or to the instruction after that.
  */
 #include "server/script/dialect.h"
 
@@ -17,15 +20,28 @@
 #include <stdlib.h>
 
 #include "base/check.h"
+#include "server/script/cdata.h"
 
 enum {
     HEADER_BYTES = 12,
     INSTRUCTION_BYTES = 4, /* from the lowest bit: opcode (6 bits), A (8), and either C (9) and B (9), or Bx (18) */
+    OP_MOVE = 0,
+    OP_LOADK = 1,
+    OP_GETGLOBAL = 5,
     OP_SETGLOBAL = 7,
     OP_JMP = 22,
+    OP_EQ = 23,
+    OP_TEST = 26,
+    OP_CALL = 28,
+    OP_RETURN = 30,
     OP_SETLIST = 34, /* if its C is 0, the next word is a number and not an instruction */
     OP_CLOSE = 35,
     JUMP_MAX = (1 << 17) - 1, /* it is added to a distance to give Bx */
+    CONSTANTS_MAX = 1 << 18,
+    IS_CONSTANT = 256, /* in B or C */
+    REGISTERS_MAX = 250,
+    DETOUR_REGISTERS = 3,
+    DETOUR_INSTRUCTIONS = 7,
 };
 
 struct place {
@@ -34,10 +50,18 @@ struct place {
     uint32_t free_register;
 };
 
+/* The instructions of one function, in the input. */
+struct code {
+    const uint8_t *words;
+    int length;
+    int detours;
+};
+
 struct copier {
     const struct dialect *dialect;
     struct slice rest;
     struct buf *out;
+    bool too_large; /* a function has no room for its detours */
     struct place places[DIALECT_MARKS_MAX];
 };
 
@@ -55,12 +79,22 @@ static void copy(struct copier *c, size_t size)
     buf_append(c->out, take(c, size), size);
 }
 
-static int copy_count(struct copier *c)
+static int peek_count(const struct copier *c)
 {
     int count;
 
-    memcpy(&count, take(c, sizeof count), sizeof count);
-    buf_append(c->out, &count, sizeof count);
+    check(sizeof count <= c->rest.size);
+    memcpy(&count, c->rest.data, sizeof count);
+    return count;
+}
+
+/* Returns the count of the input. That of the output is larger by `more`. */
+static int copy_count(struct copier *c, int more)
+{
+    int count = peek_count(c), total = count + more;
+
+    (void)take(c, sizeof count);
+    buf_append(c->out, &total, sizeof total);
     return count;
 }
 
@@ -108,49 +142,143 @@ static long copy_constant(struct copier *c)
     return -1;
 }
 
-static void copy_code_and_constants(struct copier *c)
+/* ---- Instructions ---- */
+
+static uint32_t word_at(const struct code *code, int pc)
 {
-    int length = copy_count(c), count;
-    size_t code = c->out->size;
-    long *marks;
+    uint32_t word;
 
-    copy(c, (size_t)length * INSTRUCTION_BYTES);
-    count = copy_count(c);
-    marks = calloc((size_t)count + 1, sizeof *marks);
-    check(marks != NULL);
-    for (int i = 0; i < count; i++)
-        marks[i] = copy_constant(c);
-    for (int pc = 0; pc < length; pc++) {
-        uint32_t word;
-
-        memcpy(&word, c->out->data + code + (size_t)pc * INSTRUCTION_BYTES, sizeof word);
-        if ((word & 63) == OP_SETLIST && (word >> 14 & 511) == 0)
-            pc++;
-        else if ((word & 63) == OP_SETGLOBAL && (size_t)marks[word >> 14] < c->dialect->mark_count)
-            c->places[marks[word >> 14]] = (struct place){.code = code, .pc = pc - 1, .free_register = word >> 6 & 255};
-    }
-    free(marks);
+    memcpy(&word, code->words + (size_t)pc * INSTRUCTION_BYTES, sizeof word);
+    return word;
 }
 
-static void copy_function(struct copier *c)
+/* The first instruction from pc on that has this opcode, or the length. */
+static int find(const struct code *code, int pc, uint32_t opcode)
 {
-    (void)copy_string(c);
-    copy(c, 2 * sizeof(int) + 4);
-    copy_code_and_constants(c);
-    for (int count = copy_count(c); count > 0; count--)
-        copy_function(c);
-    copy(c, (size_t)copy_count(c) * sizeof(int));
-    for (int count = copy_count(c); count > 0; count--) {
-        (void)copy_string(c);
-        copy(c, 2 * sizeof(int));
-    }
-    for (int count = copy_count(c); count > 0; count--)
-        (void)copy_string(c);
+    for (; pc < code->length && (word_at(code, pc) & 63) != opcode; pc++)
+        pc += (word_at(code, pc) & 63) == OP_SETLIST && (word_at(code, pc) >> 14 & 511) == 0;
+    return pc < code->length ? pc : code->length;
 }
 
 static uint32_t jump(int distance)
 {
     return OP_JMP | (uint32_t)(distance + JUMP_MAX) << 14;
+}
+
+static uint32_t load(uint32_t target, uint32_t operand)
+{
+    return (operand & IS_CONSTANT) != 0 ? OP_LOADK | target << 6 | (operand - IS_CONSTANT) << 14 : OP_MOVE | target << 6 | operand << 23;
+}
+
+/* The code begins at `start` in the output, which ends with it. The detours use registers from `first` on, and the next constant. */
+static void append_detours(struct copier *c, const struct code *code, size_t start, uint32_t first)
+{
+    const uint32_t constant = (uint32_t)peek_count(c), last = OP_RETURN | 1 << 23; /* Lua demands that a function end with it */
+    int at = code->length;
+
+    for (int pc = find(code, 0, OP_EQ); pc < code->length; pc = find(code, pc + 1, OP_EQ), at += DETOUR_INSTRUCTIONS) {
+        const int back = pc + 2 - (at + DETOUR_INSTRUCTIONS);
+        const uint32_t word = word_at(code, pc), there = jump(at - (pc + 1));
+        const uint32_t detour[DETOUR_INSTRUCTIONS] = {
+            OP_GETGLOBAL | first << 6 | constant << 14,
+            load(first + 1, word >> 23),
+            load(first + 2, word >> 14 & 511),
+            OP_CALL | first << 6 | 2 << 14 | 3 << 23, /* two arguments, one result */
+            OP_TEST | first << 6 | (word >> 6 & 255) << 14,
+            jump(back),
+            jump(back),
+        };
+
+        c->too_large |= back < -JUMP_MAX;
+        memcpy(c->out->data + start + (size_t)pc * INSTRUCTION_BYTES, &there, sizeof there);
+        buf_append(c->out, detour, sizeof detour);
+    }
+    buf_append(c->out, &last, sizeof last);
+    c->too_large |= first + DETOUR_REGISTERS > REGISTERS_MAX || constant >= CONSTANTS_MAX;
+}
+
+static int added_instructions(const struct code *code)
+{
+    return code->detours > 0 ? code->detours * DETOUR_INSTRUCTIONS + 1 : 0;
+}
+
+/* Copies the number of registers and the instructions. Returns where these begin in the output. */
+static size_t copy_code(struct copier *c, struct code *code)
+{
+    uint8_t registers = *take(c, 1);
+    size_t start;
+
+    *code = (struct code){.words = c->rest.data + sizeof(int), .length = peek_count(c)};
+    check((size_t)code->length * INSTRUCTION_BYTES <= c->rest.size - sizeof(int));
+    for (int pc = find(code, 0, OP_EQ); pc < code->length && c->dialect->literal_count > 0; pc = find(code, pc + 1, OP_EQ))
+        code->detours++;
+    buf_append_byte(c->out, (uint8_t)(registers + (code->detours > 0 ? DETOUR_REGISTERS : 0)));
+    (void)copy_count(c, added_instructions(code));
+    start = c->out->size;
+    copy(c, (size_t)code->length * INSTRUCTION_BYTES);
+    if (code->detours > 0)
+        append_detours(c, code, start, registers);
+    return start;
+}
+
+/* Also notes the places of the marks in the code, which begins at `start` in the output. */
+static void copy_constants(struct copier *c, const struct code *code, size_t start)
+{
+    int count = copy_count(c, code->detours > 0);
+    long *marks = calloc((size_t)count + 1, sizeof *marks);
+    const size_t name_size = sizeof CDATA_EQUAL_NAME;
+
+    check(marks != NULL);
+    for (int i = 0; i < count; i++)
+        marks[i] = copy_constant(c);
+    if (code->detours > 0) {
+        buf_append_byte(c->out, LUA_TSTRING);
+        buf_append(c->out, &name_size, sizeof name_size);
+        buf_append(c->out, CDATA_EQUAL_NAME, name_size);
+    }
+    for (int pc = find(code, 0, OP_SETGLOBAL); pc < code->length; pc = find(code, pc + 1, OP_SETGLOBAL)) {
+        uint32_t word = word_at(code, pc);
+
+        if ((size_t)marks[word >> 14] < c->dialect->mark_count)
+            c->places[marks[word >> 14]] = (struct place){.code = start, .pc = pc - 1, .free_register = word >> 6 & 255};
+    }
+    free(marks);
+}
+
+/* A detour has the line of its comparison. */
+static void copy_lines(struct copier *c, const struct code *code)
+{
+    int count = copy_count(c, added_instructions(code));
+    const uint8_t *lines = c->rest.data;
+
+    check(count == code->length);
+    copy(c, (size_t)count * sizeof(int));
+    if (code->detours == 0)
+        return;
+    for (int pc = find(code, 0, OP_EQ); pc < code->length; pc = find(code, pc + 1, OP_EQ))
+        for (int i = 0; i < DETOUR_INSTRUCTIONS; i++)
+            buf_append(c->out, lines + (size_t)pc * sizeof(int), sizeof(int));
+    buf_append(c->out, lines, sizeof(int));
+}
+
+static void copy_function(struct copier *c)
+{
+    struct code code;
+    size_t start;
+
+    (void)copy_string(c);
+    copy(c, 2 * sizeof(int) + 3);
+    start = copy_code(c, &code);
+    copy_constants(c, &code, start);
+    for (int count = copy_count(c, 0); count > 0; count--)
+        copy_function(c);
+    copy_lines(c, &code);
+    for (int count = copy_count(c, 0); count > 0; count--) {
+        (void)copy_string(c);
+        copy(c, 2 * sizeof(int));
+    }
+    for (int count = copy_count(c, 0); count > 0; count--)
+        (void)copy_string(c);
 }
 
 static bool replace_mark(struct copier *c, size_t number)
@@ -172,7 +300,7 @@ static bool replace_mark(struct copier *c, size_t number)
 bool bytecode_complete(const struct dialect *d, struct slice dump, struct buf *out)
 {
     struct copier *c = calloc(1, sizeof *c);
-    bool valid = true;
+    bool valid;
 
     check(c != NULL);
     c->dialect = d;
@@ -180,6 +308,7 @@ bool bytecode_complete(const struct dialect *d, struct slice dump, struct buf *o
     c->out = out;
     copy(c, HEADER_BYTES);
     copy_function(c);
+    valid = !c->too_large;
     for (size_t i = 0; i < d->mark_count && valid; i++)
         valid = replace_mark(c, i);
     free(c);

@@ -3,7 +3,7 @@
  *
  *   goto name, ::name::        an assignment that bytecode.c replaces with a jump
  *   0b101, 0x1.8p3             the same number in decimal
- *   5LL, 5ULL, 2i              the ordinary number, or a call of error() if there is none, so that a stored library still loads
+ *   5LL, 5ULL, 2i              a global variable whose name says the value (cdata.h)
  *   names with bytes >= 0x80   an ASCII name that bytecode.c changes back
  *   [[ a [[ b ]]               brackets of a higher level
  *   a byte order mark, a first line that begins with #      nothing
@@ -14,6 +14,7 @@
 #include "server/script/dialect.h"
 
 #include <ctype.h>
+#include <errno.h>
 #include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -21,6 +22,7 @@
 
 #include "base/check.h"
 #include "base/hash.h"
+#include "server/script/cdata.h"
 #include "server/script/lexer.h"
 
 enum { BLOCKS_MAX = 200, NUMBER_BYTES_MAX = 100 }; /* Lua's parser nests no deeper */
@@ -199,6 +201,14 @@ static bool is_ascii(struct slice text)
     return true;
 }
 
+/* Replaces the last token with a name of any bytes. */
+static void replace_with_name(struct translator *t, struct slice name)
+{
+    buf_append_format(replace(t, t->lexer.token.data), " %s%c", t->out->prefix, DIALECT_NAME);
+    for (size_t i = 0; i < name.size; i++)
+        buf_append_format(&t->out->text, "%02x", name.data[i]);
+}
+
 static bool translate_name(struct translator *t)
 {
     const struct lexer *l = &t->lexer;
@@ -206,9 +216,7 @@ static bool translate_name(struct translator *t)
     if (lexer_is(l, "goto"))
         return translate_goto(t);
     if (!is_ascii(l->token)) {
-        buf_append_format(replace(t, l->token.data), "%s%c", t->out->prefix, DIALECT_NAME);
-        for (size_t i = 0; i < l->token.size; i++)
-            buf_append_format(&t->out->text, "%02x", l->token.data[i]);
+        replace_with_name(t, l->token);
         return true;
     }
     t->in_parameters |= lexer_is(l, "function");
@@ -218,16 +226,35 @@ static bool translate_name(struct translator *t)
     return !lexer_is_any(l, " do then else repeat ") || open_block(t, false);
 }
 
-static bool translate_suffixed(struct translator *t, double value, const char *suffix)
+static bool read_suffixed(const char *text, const char *suffix, double value, struct cdata *out)
 {
-    bool is_integer = strcasecmp(suffix, "LL") == 0 || strcasecmp(suffix, "ULL") == 0;
+    int base = text[0] != '0' ? 10 : tolower(text[1]) == 'x' ? 16 : tolower(text[1]) == 'b' ? 2 : 10;
+    char *end;
 
-    if (is_integer && value < 0x1p53)
-        buf_append_format(replace(t, t->lexer.token.data), " %.17g ", value);
-    else if (is_integer || strcasecmp(suffix, "i") == 0)
-        buf_append_str(replace(t, t->lexer.token.data), " error('integers from 2^53 on and imaginary numbers are not supported') ");
-    else
+    if (strcasecmp(suffix, "i") == 0) {
+        out->kind = CDATA_IMAGINARY;
+        memcpy(&out->bits, &value, sizeof value);
+        return true;
+    }
+    errno = 0;
+    out->bits = strtoull(text + (base == 2 ? 2 : 0), &end, base);
+    out->kind = strcasecmp(suffix, "LL") == 0 ? CDATA_SIGNED : CDATA_UNSIGNED;
+    return errno == 0 && end == suffix && (out->kind == CDATA_SIGNED || strcasecmp(suffix, "ULL") == 0 || strcasecmp(suffix, "LLU") == 0);
+}
+
+static bool translate_suffixed(struct translator *t, const char *text, const char *suffix, double value)
+{
+    struct lexer ahead = t->lexer;
+    struct cdata literal;
+    char name[128];
+
+    if (!read_suffixed(text, suffix, value, &literal))
         return false;
+    snprintf(name, sizeof name, CDATA_LITERAL_PREFIX "%d%016" PRIx64 "%s_%zu", (int)literal.kind, literal.bits, t->out->prefix,
+             t->out->literal_count++);
+    replace_with_name(t, slice_str(name));
+    if (lexer_next_code(&ahead) == TOKEN_SIGN && lexer_is(&ahead, "(")) /* it begins the next statement, and must not call the name */
+        buf_append_byte(&t->out->text, ';');
     return true;
 }
 
@@ -245,7 +272,7 @@ static bool translate_number(struct translator *t)
     is_binary = text[0] == '0' && tolower(text[1]) == 'b' && isdigit((unsigned char)text[2]);
     value = is_binary ? (double)strtoull(text + 2, &end, 2) : strtod(text, &end);
     if (*end != '\0')
-        return translate_suffixed(t, value, end);
+        return translate_suffixed(t, text, end, value);
     if (is_binary || (tolower(text[1]) == 'x' && strpbrk(text, ".pP") != NULL))
         buf_append_format(replace(t, token.data), value > 0x1.fffffffffffffp1023 ? " 1e999 " : " %.17g ", value);
     return true;

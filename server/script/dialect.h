@@ -20,6 +20,7 @@ enum {
 struct dialect {
     struct buf text;
     char prefix[DIALECT_PREFIX_BYTES + 1]; /* of the names that the translation has made; the original text does not contain it */
+    size_t literal_count;                  /* of 5LL, 5ULL and 2i */
     size_t mark_count;
     uint16_t labels[DIALECT_MARKS_MAX]; /* for each mark, the label that it jumps to; a label has its own number */
 };
@@ -27,7 +28,7 @@ struct dialect {
 /* Returns false if the text has none of these additions, or uses them wrongly. The caller frees out->text in either case. */
 bool dialect_translate(struct slice text, struct dialect *out);
 
-/* Copies what lua_dump wrote for the translated text, with jumps for the marks and with the original names. */
+/* Copies what lua_dump wrote for the translated text, with jumps for the marks, the original names, and cdata's own ==. */
 bool bytecode_complete(const struct dialect *d, struct slice dump, struct buf *out);
 
 #endif

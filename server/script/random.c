@@ -49,19 +49,16 @@ static int math_random(lua_State *lua)
     double fraction = draw(run_of(lua)), low, high;
     int count = lua_gettop(lua);
 
-    if (count > 2)
-        return luaL_error(lua, "wrong number of arguments");
     if (count == 0) {
         lua_pushnumber(lua, fraction);
         return 1;
     }
-    low = count == 2 ? trunc(luaL_checknumber(lua, 1)) : 1;
-    high = trunc(luaL_checknumber(lua, count));
-    if (cut(low) <= cut(high)) { /* otherwise Redis fails, although an interval with large bounds may not be empty */
+    low = count >= 2 ? trunc(luaL_checknumber(lua, 1)) : 1;
+    high = trunc(luaL_checknumber(lua, count >= 2 ? 2 : 1));
+    if (cut(low) <= cut(high)) { /* otherwise Redis fails with "interval is empty", and Cairn 0.1.0 did not */
         low = cut(low);
         high = cut(high);
     }
-    luaL_argcheck(lua, low <= high, count, "interval is empty");
     lua_pushnumber(lua, floor(fraction * (high - low + 1)) + low);
     return 1;
 }

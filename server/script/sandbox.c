@@ -10,11 +10,12 @@
 
 #include <lualib.h>
 
+#include "server/script/cdata.h"
 #include "server/script/vm.h"
 
 static const char *const kept_builtins[] = {
     "_VERSION", "assert", "coroutine", "error",  "gcinfo",       "getmetatable", "ipairs", "math",     "next",     "pairs",
-    "rawequal", "rawget", "rawset",    "select", "setmetatable", "string",       "table",  "tonumber", "tostring", "type",
+    "rawequal", "rawget", "rawset",    "select", "setmetatable", "string",       "table",  "tonumber", "tostring",
 };
 
 static const luaL_Reg own_libraries[] = {
@@ -41,6 +42,8 @@ static int refuse_missing(lua_State *lua)
 {
     const char *name = lua_tostring(lua, 2);
 
+    if (name != NULL && cdata_push_global(lua, name))
+        return 1;
     return luaL_error(lua, "Script attempted to access nonexistent global variable '%s'", name != NULL ? name : luaL_typename(lua, 2));
 }
 
@@ -64,12 +67,14 @@ static void open_standard_libraries(lua_State *lua)
     }
     lua_getglobal(lua, "math");
     random_replace(lua);
+    lua_getglobal(lua, "coroutine");
+    coroutines_replace(lua);
     lua_getglobal(lua, "string");
     strings_replace(lua);
     lua_pushliteral(lua, "");
     lua_getmetatable(lua, -1);
     freeze(lua);
-    lua_pop(lua, 4);
+    lua_pop(lua, 5);
 }
 
 /* Pops the table of the server's functions, and gives it Redis' and Valkey's name in the table below it. */

@@ -212,10 +212,16 @@ void sandbox_open(struct interpreter *it);
 void sandbox_set_loading(struct interpreter *it, bool loading); /* whether libraries see only what they may use while they are loaded */
 void sandbox_set_arguments(struct interpreter *it, const struct slice *words, size_t count, size_t key_count); /* KEYS and ARGV */
 
-/* Each changes the table on top of the stack: the global variables, `math` and `string`. */
+/* Each changes the table on top of the stack: the global variables, `coroutine`, `math` and `string`. */
 void builtins_replace(lua_State *lua);
+void coroutines_replace(lua_State *lua);
 void random_replace(lua_State *lua);
 void strings_replace(lua_State *lua);
+
+/* Replaces a function in the table on top of the stack with one that may end with builtins_call_original. */
+void builtins_wrap(lua_State *lua, const char *name, lua_CFunction wrapper);
+/* The original runs in the wrapper's frame, so that errors have their usual name and line. */
+int builtins_call_original(lua_State *lua);
 
 void strings_check_stack(lua_State *lua); /* raises an error if the script has used too much of the thread's stack */
 

@@ -8,17 +8,13 @@
 
 #include <stdio.h>
 
+#include "server/script/cdata.h"
+
 enum {
     STACK_BYTES_MAX = 1 << 20, /* of the thread's stack, for one script */
     PATTERN_DEPTH_MAX = 5000,  /* each level takes about 100 bytes */
     SPECIFIER_BYTES_MAX = 16,
 };
-
-/* The library's own function is the first upvalue. It runs in this frame, so that errors have their usual name and line. */
-static int call_original(lua_State *lua)
-{
-    return lua_tocfunction(lua, lua_upvalueindex(1))(lua);
-}
 
 void strings_check_stack(lua_State *lua)
 {
@@ -47,12 +43,12 @@ static void check_pattern(lua_State *lua)
 static int string_match(lua_State *lua)
 {
     check_pattern(lua);
-    return call_original(lua);
+    return builtins_call_original(lua);
 }
 
 static int string_find(lua_State *lua)
 {
-    return lua_toboolean(lua, 4) ? call_original(lua) : string_match(lua);
+    return lua_toboolean(lua, 4) ? builtins_call_original(lua) : string_match(lua);
 }
 
 static int string_gsub(lua_State *lua)
@@ -61,7 +57,7 @@ static int string_gsub(lua_State *lua)
     return string_match(lua);
 }
 
-/* ---- string.format. Cairn 0.1.0 accepted any value for %s and %q, and had %a, %A and %F; Redis raises errors for these. ---- */
+/* ---- string.format. Cairn 0.1.0 accepted any value for %s and %q, and had %a, %A, %F and %p; Redis raises errors for these. ---- */
 
 static void convert_to_string(lua_State *lua, int index)
 {
@@ -74,19 +70,44 @@ static void convert_to_string(lua_State *lua, int index)
     lua_replace(lua, index);
 }
 
-/* Formats the number here, and changes the specifier from `at` to `end` into "%s". Returns false if Lua would refuse its width. */
-static bool convert_number(lua_State *lua, int index, const char *at, const char *end)
+/* Whether Lua's own function would refuse this conversion of the argument, and LuaJIT did not. */
+static bool is_extension(lua_State *lua, int index, char conversion)
 {
-    char specifier[SPECIFIER_BYTES_MAX] = "", text[512];
+    return strchr("aAFp", conversion) != NULL || (strchr("diouxX", conversion) != NULL && cdata_at(lua, index).kind >= CDATA_SIGNED);
+}
+
+/* Replaces the argument with its text. The specifier lacks its conversion, and has room for it. */
+static void convert_argument(lua_State *lua, int index, char *specifier, char conversion)
+{
+    const void *address = lua_type(lua, index) == LUA_TSTRING ? lua_tostring(lua, index) : lua_topointer(lua, index);
+    size_t size = strlen(specifier);
+    char text[512] = "NULL";
+
+    if (conversion == 'p') { /* LuaJIT ignores the flags and the width */
+        if (address != NULL)
+            snprintf(text, sizeof text, "%p", address);
+    } else if (strchr("aAF", conversion) != NULL) {
+        specifier[size] = conversion;
+        snprintf(text, sizeof text, specifier, luaL_checknumber(lua, index));
+    } else {
+        memcpy(specifier + size, (char[]){'l', 'l', conversion}, 3);
+        snprintf(text, sizeof text, specifier, (unsigned long long)cdata_at(lua, index).bits);
+    }
+    lua_pushstring(lua, text);
+    lua_replace(lua, index);
+}
+
+/* Formats the argument here, and changes the specifier from `at` to `end` into "%s". Returns false if Lua would refuse its flags. */
+static bool convert_extension(lua_State *lua, int index, const char *at, const char *end)
+{
+    char specifier[SPECIFIER_BYTES_MAX + sizeof "ll"] = "";
     size_t size;
     const char *format = lua_tolstring(lua, 1, &size);
 
     if (end - at >= SPECIFIER_BYTES_MAX)
         return false;
-    memcpy(specifier, at, (size_t)(end - at));
-    snprintf(text, sizeof text, specifier, luaL_checknumber(lua, index));
-    lua_pushstring(lua, text);
-    lua_replace(lua, index);
+    memcpy(specifier, at, (size_t)(end - 1 - at));
+    convert_argument(lua, index, specifier, end[-1]);
     lua_pushlstring(lua, format, (size_t)(at - format));
     lua_pushliteral(lua, "%s");
     lua_pushlstring(lua, end, size - (size_t)(end - format));
@@ -114,17 +135,17 @@ static int string_format(lua_State *lua)
             break;
         if ((end[-1] == 's' || end[-1] == 'q') && !lua_isstring(lua, index)) {
             convert_to_string(lua, index);
-        } else if (strchr("aAF", end[-1]) != NULL) {
+        } else if (is_extension(lua, index, end[-1])) {
             size_t offset = (size_t)(at - format);
 
-            if (!convert_number(lua, index, at, end))
+            if (!convert_extension(lua, index, at, end))
                 break;
             format = lua_tostring(lua, 1);
             end = format + offset + 2;
         }
         index += end[-1] != '%';
     }
-    return call_original(lua);
+    return builtins_call_original(lua);
 }
 
 /* ---- string.rep. Lua's own appends byte by byte, and would notice the memory limit only after reaching it. ---- */
@@ -153,11 +174,8 @@ void strings_replace(lua_State *lua)
         {"gsub", string_gsub}, {"format", string_format}, {"rep", string_rep},
     };
 
-    for (size_t i = 0; i < sizeof functions / sizeof *functions; i++) {
-        lua_getfield(lua, -1, functions[i].name);
-        lua_pushcclosure(lua, functions[i].func, 1);
-        lua_setfield(lua, -2, functions[i].name);
-    }
+    for (size_t i = 0; i < sizeof functions / sizeof *functions; i++)
+        builtins_wrap(lua, functions[i].name, functions[i].func);
     lua_getfield(lua, -1, "gmatch");
     lua_setfield(lua, -2, "gfind");
 }

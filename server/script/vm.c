@@ -18,6 +18,7 @@
 #include <string.h>
 
 #include "base/hash.h"
+#include "server/script/cdata.h"
 
 _Static_assert(LUA_VERSION_NUM == 501, "the structures below are those of Lua 5.1");
 
@@ -26,9 +27,10 @@ enum {
     READONLY = 0x80,        /* the only bit of `marks` that the collector does not use */
     SWEEPING_STRINGS = 2,   /* a phase of the collector */
     LONG_BYTES_MIN = 16,
+    OP_LESS_OR_EQUAL = 25, /* in the lowest six bits of an instruction */
 };
 
-/* The first fields of Lua's Table, TString, TValue, global_State and lua_State. */
+/* The first fields of Lua's Table, TString, TValue, Closure, CallInfo, global_State and lua_State. */
 struct object {
     void *next;
     uint8_t type, marks, absent_metamethods, node_bits;
@@ -45,12 +47,22 @@ struct string {
     char bytes[];
 };
 
+struct closure {
+    void *next;
+    uint8_t type, marks, is_c;
+};
+
 struct value {
     union {
         struct string *string;
+        const struct closure *closure;
         lua_Number number;
     };
     int type;
+};
+
+struct frame {
+    const struct value *base, *function;
 };
 
 struct shared {
@@ -67,6 +79,8 @@ struct thread {
     uint8_t type, marks, status;
     struct value *top, *base;
     struct shared *shared;
+    const struct frame *frame;
+    const uint32_t *next_instruction;
 };
 
 void luaG_runerror(lua_State *lua, const char *format, ...);
@@ -78,6 +92,8 @@ void *__real_luaH_setstr(lua_State *lua, struct object *table, struct string *ke
 void *__wrap_luaH_setstr(lua_State *lua, struct object *table, struct string *key);
 void *__real_luaH_setnum(lua_State *lua, struct object *table, int key);
 void *__wrap_luaH_setnum(lua_State *lua, struct object *table, int key);
+int __real_luaG_ordererror(lua_State *lua, const struct value *a, const struct value *b);
+int __wrap_luaG_ordererror(lua_State *lua, const struct value *a, const struct value *b);
 int __real_lua_setmetatable(lua_State *lua, int index);
 int __wrap_lua_setmetatable(lua_State *lua, int index);
 void __wrap_luaS_resize(lua_State *lua, int bucket_count);
@@ -218,6 +234,22 @@ int __wrap_lua_setmetatable(lua_State *lua, int index)
     if (lua_istable(lua, index))
         check_writable(lua, table_at(lua, index));
     return __real_lua_setmetatable(lua, index);
+}
+
+/* ---- Comparisons ---- */
+
+/* Lua calls this for two values that it cannot order, and would take its result for that of the comparison. */
+int __wrap_luaG_ordererror(lua_State *lua, const struct value *a, const struct value *b)
+{
+    struct thread *thread = (struct thread *)lua;
+    bool or_equal = !thread->frame->function->closure->is_c && (thread->next_instruction[-1] & 63) == OP_LESS_OR_EQUAL, ordered;
+    int order = 0;
+
+    *thread->top++ = *a; /* the stack has spare slots for the arguments of metamethods */
+    *thread->top++ = *b;
+    ordered = cdata_compare(lua, &order);
+    thread->top -= 2;
+    return ordered ? order < 0 || (or_equal && order == 0) : __real_luaG_ordererror(lua, a, b);
 }
 
 /* ---- The words of a command, without a call of Lua's API for each ---- */

@@ -1,11 +1,13 @@
 /*
  * fuzz_lua_dialect.c - any bytes as the text of a script, which includes the translation of goto and LuaJIT's other syntax.
  *
- * What compiles is run for a while, without any global variable. A jump to a wrong place would make the interpreter read wrong memory.
+ * What compiles is run for a while, with no global variables but 64-bit literals. A jump to a wrong place would make the interpreter read
+ * wrong memory.
  */
 #include <stdlib.h>
 
 #include "base/check.h"
+#include "server/script/cdata.h"
 #include "server/script/script_priv.h"
 #include "server/script/vm.h"
 
@@ -32,6 +34,11 @@ static void stop(lua_State *lua, lua_Debug *where)
     luaL_error(lua, "it has run for long enough");
 }
 
+static int find_global(lua_State *lua)
+{
+    return lua_isstring(lua, 2) && cdata_push_global(lua, lua_tostring(lua, 2));
+}
+
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
     size_t used = 0;
@@ -39,6 +46,10 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     bool compiled;
 
     check(lua != NULL && vm_is_patched(lua));
+    lua_newtable(lua);
+    lua_pushcfunction(lua, find_global);
+    lua_setfield(lua, -2, "__index");
+    lua_setmetatable(lua, LUA_GLOBALSINDEX);
     compiled = compile_text(lua, slice_of(data, size), "=input");
     check(lua_gettop(lua) == 1 && lua_type(lua, 1) == (compiled ? LUA_TFUNCTION : LUA_TSTRING));
     if (compiled) {
