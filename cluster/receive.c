@@ -72,6 +72,8 @@ static void apply_pong(struct cluster *c, struct incoming *in)
     n = in->sender;
     manual_on_pong(c, l, &in->h);
     n->sync.capable = (in->h.mflags & CODEC_MFLAG_WITNESS) != 0;
+    if (l->asked != 0)
+        n->sync.pinged_at = l->asked;
     l->pongs++;
     if (l->unanswered > 0)
         l->unanswered--;

@@ -205,18 +205,17 @@ static bool add_member(struct cluster *c, struct sync_record *next)
 
 /*
  * Rule 17: every node of the shard has the record, and every node that is up has shown whether it can be a witness. That includes a
- * master that was replaced before there was a record: until it has heard of that, it may answer clients.
+ * master that was replaced before there was a record: until it has heard of that, it may answer clients. It also means that at most one
+ * set of a shard is ever marked on.
  */
 static bool may_turn_on(const struct cluster *c)
 {
     for (size_t i = 1; i < c->node_count; i++) {
         const struct node *n = c->nodes[i];
-        bool up = !node_is(n, NODE_PFAIL | NODE_FAIL | NODE_HANDSHAKE), heard = n->heard_us >= c->sync.own_since && n->answered > n->created;
-        bool was_reset = node_is_master(n) && n->slot_count == 0 && up && heard; /* CLUSTER RESET SOFT keeps the shard id */
 
-        if (!n->sync.keeps && (n->master == c->myself || (node_same_shard(n, c->myself) && !was_reset)))
+        if (!n->sync.keeps && (n->master == c->myself || node_same_shard(n, c->myself)))
             return false;
-        if (up && !heard && !n->sync.capable)
+        if (!n->sync.capable && n->sync.pinged_at < c->sync.own_since && !node_is(n, NODE_PFAIL | NODE_FAIL | NODE_HANDSHAKE))
             return false;
     }
     return true;

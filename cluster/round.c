@@ -59,8 +59,8 @@ static bool is_addressed(const struct cluster *c, const struct round *r, const s
 static bool is_due(const struct cluster *c, enum round_kind kind, const struct node *n)
 {
     const struct round *r = &c->sync.rounds[kind];
-    /* A replica that did not know its master yet has answered as a mere witness. */
-    bool must_adopt = r->store && sync_is_active(c) && n->master == c->myself && !n->sync.keeps;
+    /* A node of the shard that did not follow this master yet has answered as a mere witness. */
+    bool must_adopt = r->store && sync_is_active(c) && !n->sync.keeps && (n->master == c->myself || node_same_shard(n, c->myself));
 
     if (n->out == NULL || !n->out->connected || node_is(n, NODE_HANDSHAKE) || (n->sync.rounds[kind].answered == r->id && !must_adopt))
         return false;

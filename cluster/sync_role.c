@@ -69,11 +69,11 @@ bool sync_role_resist(struct cluster *c, uint64_t epoch)
     return true;
 }
 
-/* The winner of a term takes its master's slots. If it knew of none, it takes them when it hears of them. */
+/* The winner of a term takes its master's slots. If it knew of none, it takes them when it hears of them from a node of its set. */
 static struct node *holder_of_slots(const struct cluster *c)
 {
     for (size_t i = 1; i < c->node_count && c->myself->slot_count == 0; i++)
-        if (node_is_voter(c->nodes[i]) && sync_role_is_rival(c, c->nodes[i]))
+        if (node_is_voter(c->nodes[i]) && c->nodes[i]->sync.keeps && sync_role_is_rival(c, c->nodes[i]))
             return c->nodes[i];
     return NULL;
 }

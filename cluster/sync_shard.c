@@ -123,13 +123,34 @@ const char *sync_adopt(struct cluster *c, const struct sync_record *record)
     return NULL;
 }
 
-/* CLUSTER RESET SOFT keeps the shard id, so two unrelated masters can have the same one. Each would take the other for a rival. */
-static bool shard_id_is_shared(const struct cluster *c)
+void sync_new_shard_id(struct cluster *c)
 {
-    for (size_t i = 1; i < c->node_count; i++)
+    char id[CLUSTER_ID_SIZE + 1] = "";
+
+    rng_hex(&c->rng, id, CLUSTER_ID_SIZE);
+    node_set_shard_id(c, c->myself, id);
+    cluster_changed_durable(c);
+    cluster_tell_all(c, NEWS_TICKS);
+}
+
+static bool is_empty_master(const struct cluster *c)
+{
+    return node_is_master(c->myself) && c->myself->slot_count == 0 && !cluster_has_keys(c);
+}
+
+void sync_on_foreign_record(struct cluster *c, const struct sync_record *record)
+{
+    if (!sync_is_active(c) && strcmp(record->shard, c->myself->shard_id) == 0 && record->mark != SYNC_OFF && is_empty_master(c))
+        sync_new_shard_id(c);
+}
+
+/* CLUSTER RESET SOFT keeps the shard id, so two unrelated masters can have the same one. Each would take the other for a rival. */
+static bool may_share_shard_id(const struct cluster *c)
+{
+    for (size_t i = 1; i < c->node_count && node_is_voter(c->myself); i++)
         if (node_is_voter(c->nodes[i]) && node_same_shard(c->nodes[i], c->myself))
-            return node_is_voter(c->myself) || !cluster_has_keys(c);
-    return false;
+            return true;
+    return is_empty_master(c);
 }
 
 static void create(struct cluster *c)
@@ -141,12 +162,8 @@ static void create(struct cluster *c)
     if (!witness_has_room(c))
         return;
     sync_leave(c);
-    if (shard_id_is_shared(c)) {
-        char id[CLUSTER_ID_SIZE + 1] = "";
-
-        rng_hex(&c->rng, id, CLUSTER_ID_SIZE);
-        node_set_shard_id(c, c->myself, id);
-    }
+    if (may_share_shard_id(c))
+        sync_new_shard_id(c);
     self = sync_self(c);
     sync_record_init(&record, c->myself->shard_id, draw(c), &self);
     e = witness_entry(c, &record);

@@ -31,8 +31,9 @@ struct round {
 
 /* Part of struct node. */
 struct sync_peer {
-    bool capable; /* it has shown CODEC_MFLAG_WITNESS */
-    bool keeps;   /* it has saved this master's record as that of its own shard */
+    bool capable;     /* it has shown CODEC_MFLAG_WITNESS */
+    msec_t pinged_at; /* when the last PING that it has answered was sent */
+    bool keeps;       /* it has saved this master's record as that of its own shard */
     struct {
         uint64_t sent, answered, granted; /* ids of rounds */
         link_t link;                      /* on which `sent` left */
