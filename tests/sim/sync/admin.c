@@ -101,7 +101,7 @@ static void place(struct scene *scene, unsigned node)
     is_spare = own != NOBODY && !node_is_master(myself) && sizes[own] > scene->min_copies && sizes[smallest] < scene->min_copies &&
                !scene->faults.active;
     master = scene_master_of(scene, smallest);
-    if ((is_stray || is_spare) && master != NOBODY && ledger_survives_loss(scene, node, LOSS_OF_DATA))
+    if (master != NOBODY && (is_stray || (is_spare && ledger_survives_loss(scene, node, LOSS_OF_DATA))))
         admin_command(scene, node, CLUSTER_CMD_REPLICATE, world_node(scene->world, (unsigned)master)->id);
 }
 

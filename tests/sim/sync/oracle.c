@@ -87,17 +87,19 @@ static void begin_guarantee(struct scene *scene, const struct server *s, unsigne
 static void check_reply(struct scene *scene, const struct server *s, const struct answer *r)
 {
     struct oracle_shard *o = &scene->oracle.shards[r->shard];
-    const char *what = r->is_write ? "write" : "read";
+    const char *violation;
 
     if (r->position > o->shown.size && r->position <= s->log.size && journal_contains(&s->log, &o->shown))
         journal_extend(&o->shown, &s->log, r->position);
     if (r->position > o->shown.size || journal_hash(&o->shown, r->position) != r->hash)
-        checker_fail(&scene->checker,
-                     "lost write in shard %u: node %u answers a %s at position %zu of another log than clients saw up to %zu", r->shard,
-                     s->index, what, r->position, o->shown.size);
+        violation = "lost write";
     else if (r->period == o->period && r->position < r->at_least)
-        checker_fail(&scene->checker, "stale read in shard %u: node %u answers a %s at position %zu after clients saw %zu", r->shard,
-                     s->index, what, r->position, r->at_least);
+        violation = "stale read";
+    else
+        return;
+    checker_fail(&scene->checker, "%s in shard %u: node %u (%s) answers a %s at position %zu of its log; clients have seen %zu writes",
+                 violation, r->shard, s->index, sync_state_name(s->p.view.state), r->is_write ? "write" : "read", r->position,
+                 o->shown.size);
 }
 
 void oracle_reply(struct scene *scene, const struct server *s, const struct answer *reply)
@@ -157,16 +159,16 @@ void oracle_record(struct scene *scene, unsigned node, const struct sync_record 
 
     if (record->mark != SYNC_OFF || list_has(&scene->oracle.ends, end, is_same))
         return;
-    if (!scene->oracle.may_turn_off)
-        checker_fail(&scene->checker, "node %u has a record that is marked off, and no operator has asked for that", node);
     list_add(&scene->oracle.ends, end);
     for (unsigned i = 0; i < scene->layout.masters; i++) {
         struct oracle_shard *o = &scene->oracle.shards[i];
 
-        if (o->guaranteed && is_at_least(end, o->version)) {
-            scene_log(scene, node, "the guarantee ends for shard %u", i);
-            o->guaranteed = false;
-        }
+        if (!o->guaranteed || !is_at_least(end, o->version))
+            continue;
+        if (!scene->oracle.may_turn_off)
+            checker_fail(&scene->checker, "node %u turns the mode off for shard %u, and no operator has asked for that", node, i);
+        scene_log(scene, node, "the guarantee ends for shard %u", i);
+        o->guaranteed = false;
     }
 }
 
