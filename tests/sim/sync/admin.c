@@ -105,9 +105,19 @@ static void place(struct scene *scene, unsigned node)
         admin_command(scene, node, CLUSTER_CMD_REPLICATE, world_node(scene->world, (unsigned)master)->id);
 }
 
+/* An asynchronous master that has lost data waits for the operator if the replica that has the data may not take over (cluster.md H4). */
+static void accept_loss(struct scene *scene, unsigned node)
+{
+    if (scene->faults.active || scene->servers[node].p.view.state != SYNC_OFF || !cluster_data_lost(world_node(scene->world, node)->core))
+        return;
+    for (unsigned i = 0; i < scene->layout.nodes; i++)
+        if (scene->servers[i].p.master == (int)node && scene->servers[i].no_failover)
+            admin_command(scene, node, CLUSTER_CMD_FAILOVER, "takeover");
+}
+
 void admin_turn(struct scene *scene)
 {
-    static void (*const chores[])(struct scene *, unsigned) = {forget_one_that_is_gone, meet_one_that_is_unknown, place};
+    static void (*const chores[])(struct scene *, unsigned) = {forget_one_that_is_gone, meet_one_that_is_unknown, place, accept_loss};
 
     for (unsigned node = 0; node < scene->layout.nodes; node++)
         for (size_t i = 0; i < sizeof chores / sizeof *chores && world_is_running(scene->world, node); i++)
