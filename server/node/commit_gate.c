@@ -228,8 +228,8 @@ void commit_gate_advance(struct commit_gate *g, lsn_t position, int64_t lease_un
         g->others = position;
         news = commit(g);
         news.wake |= renewed;
-        /* No client of this node may be waiting, but the readers of a replica are. */
-        news.sync = position != COMMIT_NO_OTHERS && position > wal_durable(g->wal);
+        /* After an expiry, say, no client of this node waits for the sync, but the readers of a replica do. */
+        news.sync = (position != COMMIT_NO_OTHERS ? position : wal_tail(g->wal)) > wal_durable(g->wal);
     } else if (commit_gate_mode(g) == COMMIT_REPLICA) {
         news = (struct news){.wake = atomic_exchange(&g->committed, position) < position, .position = position};
     }

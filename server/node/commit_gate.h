@@ -59,6 +59,7 @@ void commit_gate_end_term(struct commit_gate *g);
  * On a master: the least position that all other members have synced in this term, and the end of the shortest lease, as
  * commit_gate_now_us counts. Both replace the former values and may be lower. When a member joins, call this first and note the end of
  * the log afterwards: nothing beyond that end can then be committed without the new member.
+ * Call it regularly, even without other members: it also starts the own sync of writes that no client waits for.
  * On a replica: the commit position that the master has reported; the lease is ignored. In the other modes the call is ignored.
  * The caller keeps its calls of this function and of commit_gate_set_mode in order.
  */
@@ -157,7 +158,7 @@ enum err commit_gate_sync(struct commit_gate *g, lsn_t position) WARN_UNUSED;
 /* Both functions follow the rules of commit_gate_hook. */
 struct commit_gate_holder {
     void (*wake)(void *context, lsn_t position); /* output up to the position may have a new verdict; UINT64_MAX: all output */
-    void (*sync)(void *context);                 /* the other members are ahead of the own disk: call commit_gate_sync soon */
+    void (*sync)(void *context);                 /* only the own disk holds a commit back: call commit_gate_sync soon */
     void *context;
 };
 void commit_gate_set_holder(struct commit_gate *g, const struct commit_gate_holder *holder); /* copied; NULL: none */

@@ -16,7 +16,8 @@ from harness import http
 from harness.certificates import certificate
 from harness.cluster import Cluster
 from harness.in_sync import field, wait_field, wait_in_sync
-from harness.replicas import follow
+from harness.one_shard import make_shard
+from harness.replicas import follow, wait_caught_up
 from harness.resp import Connection, ConnectionLost, encode, plain
 from harness.runner import equal, skip, test, true
 from harness.server import PATIENCE, Server, free_port, subject_is_redis, wait_until
@@ -265,6 +266,23 @@ def _() -> None:
         slow.resume()
         writers.check_released()
         readers.check_released()
+
+
+@test("a replica that is no member serves reads after a write that no client of the master waits for")
+def _() -> None:
+    if subject_is_redis():
+        skip("Redis has no synchronous replication")
+    with Cluster(count=2, create=False, **{**OPTIONS, "cluster_node_timeout": 120000}, appendfsync="no",
+                 cluster_replica_no_failover="yes") as cluster:
+        master, replica = cluster.nodes
+        make_shard(cluster, lambda _: wait_field(master, "sync_members", 1))
+        with Clients(master) as writers, Clients(replica) as readers:
+            writer, reader = writers.connect(), readers.connect(("READONLY",))
+            wait_until(lambda: writer.command("SET", "k", "v", "PX", 300)[0] == "+", 60, "the master has its term")
+            wait_until(lambda: master.info("stats")["expired_keys"] == "1", 60, "the key expires")
+            wait_caught_up(replica, master)
+            wait_until(lambda: reader.command("GET", "k") == ("$", None), 60, "the replica answers")
+            equal(figure(master, "sync_members"), 1)
 
 
 @test("a replica that loses its master closes held reads, and refuses new ones while its log may not be committed")

@@ -259,6 +259,19 @@ START_TEST(gate__announces_each_commit_once)
 }
 END_TEST
 
+START_TEST(gate__asks_for_the_sync_of_a_sole_member_that_no_client_waits_for)
+{
+    commit_gate_set_mode(gate, COMMIT_MASTER);
+    commit_gate_set_holder(gate, &(struct commit_gate_holder){on_wake, on_sync, NULL});
+    (void)write_one();
+    commit_gate_advance(gate, COMMIT_NO_OTHERS, COMMIT_LEASE_FOREVER);
+    ck_assert_uint_eq(calls.syncs, 1);
+    sync_own();
+    commit_gate_advance(gate, COMMIT_NO_OTHERS, COMMIT_LEASE_FOREVER);
+    ck_assert_uint_eq(calls.syncs, 1);
+}
+END_TEST
+
 struct waiter {
     struct commit_ticket ticket;
     enum err result;
@@ -318,6 +331,7 @@ int main(void)
     tcase_add_test(t, gate__refuses_commands_without_a_term_and_while_stalled);
     tcase_add_test(t, gate__lets_a_replica_without_a_stream_read_only_a_committed_log);
     tcase_add_test(t, gate__announces_each_commit_once);
+    tcase_add_test(t, gate__asks_for_the_sync_of_a_sole_member_that_no_client_waits_for);
     tcase_add_loop_test(t, gate__ends_a_wait_by_a_commit_the_end_of_the_term_or_a_stop, 0, ENDINGS);
     tcase_add_test(t, gate__gives_up_a_wait_at_its_deadline);
     return suite_run("commit_gate", t);
