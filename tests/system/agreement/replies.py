@@ -6,6 +6,7 @@ on chance, on the clock, or on the order of a hash table. Chance is removed by t
 from __future__ import annotations
 
 import os
+import re
 from collections import Counter
 from dataclasses import dataclass
 from typing import Any, Callable
@@ -18,6 +19,7 @@ from harness.resp import plain, show
 Words = list[bytes]
 
 REPLAY_DELAY_MS_MAX = 600_000
+LONG_FRACTION = re.compile(rb"-?[0-9]+\.[0-9]{8,}")
 SHOWN = 600                       # The characters of a reply in a failure message.
 
 
@@ -196,10 +198,14 @@ RULES: dict[str, Rule] = {
 }
 
 
-def _unsigned_zeros(reply: Reply) -> Reply:
-    """Cairn stores the score -0 as 0. Redis does so only in small sorted sets (difference "Negative zero")."""
+def _plain_scores(reply: Reply) -> Reply:
+    """Removes the differences "Negative zero" and "Digits of scores". Two texts become equal only if they are the same double."""
     kind, value = reply
-    return kind, list(map(_unsigned_zeros, value)) if isinstance(value, list) else b"0" if value == b"-0" else value
+    if isinstance(value, list):
+        return kind, list(map(_plain_scores, value))
+    if isinstance(value, bytes) and LONG_FRACTION.fullmatch(value):
+        return kind, repr(float(value)).encode()
+    return kind, b"0" if value == b"-0" else value
 
 
 def question(call: Call, got: Reply) -> Question:
@@ -208,7 +214,7 @@ def question(call: Call, got: Reply) -> Question:
         return Question([call.words + script_arguments(inner.requests)],
                         lambda wanted: inner.judge(wanted[0][1]) if wanted[0][0] == "*" else _difference(call, got, wanted))
     default = unordered if "nondeterministic_output_order" in call.command.tips else exact
-    view = _unsigned_zeros if call.command.group == "sorted_set" else lambda reply: reply
+    view = _plain_scores if call.command.group == "sorted_set" else lambda reply: reply
     check = (exact if got[0] == "-" else RULES.get(call.command.name, default))(call.request(), view(got))
     return Question(check.requests, lambda wanted: None if check.agrees(list(map(view, wanted))) else _difference(call, got, wanted))
 
