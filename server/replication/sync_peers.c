@@ -24,10 +24,16 @@ static struct sync_peer *by_link(struct sync_peers *all, uint64_t link)
     return NULL;
 }
 
+/* In a full table it takes the place of a replica that nobody waits for. There is one, because the master waits for only a few. */
 static struct sync_peer *add(struct sync_peers *all, const struct sync_member *member, int64_t now_us)
 {
-    struct sync_peer *p = &all->list[all->count++];
+    struct sync_peer *p = all->list;
 
+    if (all->count < SYNC_PEERS_MAX)
+        p += all->count++;
+    else
+        while (p->stage != SYNC_OUTSIDE)
+            p++;
     *p = (struct sync_peer){.member = *member, .beat_us = now_us, .target = UINT64_MAX};
     return p;
 }
@@ -83,7 +89,7 @@ lsn_t sync_peers_connect(struct sync_peers *all, const struct sync_member *membe
 {
     struct sync_peer *p = by_member(all, member);
 
-    if (p == NULL && all->count >= SYNC_PEERS_MAX - SYNC_WAITS_MAX) /* the rest is kept free for sync_peers_set_waits */
+    if (p == NULL && all->count == SYNC_PEERS_MAX)
         return 0;
     if (p == NULL)
         p = add(all, member, now_us);

@@ -6,6 +6,7 @@
 #include <string.h>
 
 #include "base/check.h"
+#include "server/replication/sync_pair.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 
@@ -29,12 +30,12 @@ static void history(struct slice text)
 /* Words are cut at zero bytes. */
 static void words(struct slice text)
 {
-    struct slice words[8] = {SLICE_LITERAL("REPLCONF")};
+    struct slice words[10] = {SLICE_LITERAL("REPLCONF")};
     struct repl_tail tail;
     struct repl_ack a;
     size_t count = 1;
 
-    while (text.size > 0 && count < 8) {
+    while (text.size > 0 && count < 10) {
         const uint8_t *end = memchr(text.data, 0, text.size);
         size_t n = end != NULL ? (size_t)(end - text.data) : text.size;
 
@@ -42,9 +43,34 @@ static void words(struct slice text)
         text = n < text.size ? slice_of(text.data + n + 1, text.size - n - 1) : (struct slice){0};
     }
     if (repl_text_ack(words, count, &a))
-        check(count >= 3 && a.acked <= INT64_MAX && a.fsynced <= INT64_MAX);
+        check(count >= 3 && a.acked <= INT64_MAX && a.fsynced <= INT64_MAX && a.beat >= 0 && a.lease_ms >= 0);
     if (repl_text_tail(words, count, &tail))
         check(count >= 6 && tail.from <= INT64_MAX);
+}
+
+static void sync_answer(struct slice text)
+{
+    struct sync_record record;
+    bool synchronous;
+
+    if (repl_text_sync_answer(text, &synchronous, &record))
+        check(!synchronous || (record.term != 0 && record.member_count > 0));
+}
+
+/* What was read is written in a form that gives the same again. */
+static void syncset_file(struct slice text)
+{
+    struct sync_pair pair = {.is_master = true}, again = {0};
+    struct sync_view view;
+    struct buf printed = {0};
+
+    if (!sync_pair_parse(text, &pair))
+        return;
+    sync_pair_view(&pair, &view);
+    sync_pair_print(&pair, &printed);
+    check(printed.size <= SYNC_PAIR_TEXT_MAX && sync_pair_parse(buf_slice(&printed), &again));
+    check(sync_member_equal(&pair.self, &again.self) && sync_record_compare(&pair.record, &again.record) == 0);
+    buf_free(&printed);
 }
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
@@ -56,7 +82,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     if (size < 1)
         return 0;
     text = slice_of(data + 1, size - 1);
-    switch (data[0] % 4) {
+    switch (data[0] % 6) {
     case 0:
         if (repl_text_continue(text, replid))
             check(replid[0] == '\0' || history_id_valid(replid));
@@ -70,6 +96,12 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
         break;
     case 3:
         words(text);
+        break;
+    case 4:
+        sync_answer(text);
+        break;
+    case 5:
+        syncset_file(text);
         break;
     }
     return 0;

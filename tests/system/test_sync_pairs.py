@@ -5,9 +5,9 @@ import shutil
 import time
 from typing import Iterator
 
-from harness.in_sync import Appender, ask, field, wait_field, wait_in_sync
+from harness.in_sync import PATIENT_MS, Appender, ask, field, impatient, wait_field, wait_in_sync
 from harness.proxy import Proxy
-from harness.replicas import follow, same_data, wait_caught_up, write_for
+from harness.replicas import follow, same_data, wait_caught_up, wait_linked, write_for
 from harness.runner import equal, test, true
 from harness.seed import seed_of
 from harness.server import DidNotStart, Server, redis, wait_until
@@ -16,6 +16,7 @@ from harness.server import DidNotStart, Server, redis, wait_until
 @contextlib.contextmanager
 def pair(**options: object) -> Iterator[tuple[Server, Server]]:
     """Only the master has the directive."""
+    options["sync_replica_timeout"] = PATIENT_MS
     with Server(sync_replication="yes", **options) as master, Server(replicaof=["127.0.0.1", master.port], **options) as replica:
         wait_in_sync(master, replica)
         yield master, replica
@@ -40,6 +41,7 @@ def off_by_default() -> None:
 def same_stream() -> None:
     with pair(repl_apply_threads=2) as (master, replica), Server() as chained:
         follow(chained, replica)
+        wait_field(chained, "sync_state", "on")
         write_for(master, 1.5, seed_of(31))
         same_data(replica, master)
         same_data(chained, master)
@@ -57,18 +59,20 @@ def on_disk() -> None:
 
 @test("a silent member stops the pair until it returns or the master is reset")
 def silent_member() -> None:
-    with pair(sync_replica_timeout=200) as (master, replica):
+    with pair() as (master, replica):
         replica.pause()
         with master.connect() as c:
             c.send("SET", "k", "held")
-            wait_field(master, "sync_state", "stalled")
-            starts(ask(master, "GET", "k"), "-NOREPLICAS Not enough in-sync copies")
+            wait_field(master, "sync_held_clients", 1)
+            with impatient(master):
+                wait_field(master, "sync_state", "stalled")
+                starts(ask(master, "GET", "k"), "-NOREPLICAS Not enough in-sync copies")
             replica.resume()
-            reply = c.read()
-            true(reply == ("+", b"OK") or reply[1].startswith(b"NOREPLICAS"), f"the write is answered: {reply}")
+            equal(c.read(), ("+", b"OK"))
         wait_in_sync(master, replica)
         replica.kill()
-        wait_field(master, "sync_state", "stalled")
+        with impatient(master):
+            wait_field(master, "sync_state", "stalled")
         equal(ask(master, "SYNCSET", "RESET"), "OK")
         equal([ask(master, "SET", "k", "alone"), field(master, "sync_members"), field(master, "sync_term")], ["OK", "1", "2"])
         replica.start()
@@ -78,7 +82,7 @@ def silent_member() -> None:
 
 @test("REPLICAOF NO ONE after kill -9 of the master loses nothing, and the former master serves nothing until it follows")
 def promoted() -> None:
-    with pair(sync_replica_timeout=200) as (master, replica):
+    with pair() as (master, replica):
         client = Appender([master, replica], "list")
         client.wait_for_progress()
         master.kill()
@@ -86,8 +90,9 @@ def promoted() -> None:
         client.wait_for_progress()
         client.check(replica)
         master.start()
-        wait_field(master, "sync_state", "stalled")
-        starts(ask(master, "LLEN", "list"), "-NOREPLICAS")
+        with impatient(master):
+            wait_field(master, "sync_state", "stalled")
+            starts(ask(master, "LLEN", "list"), "-NOREPLICAS")
         follow(master, replica)
         wait_in_sync(replica, master)
         same_data(master, replica)
@@ -95,7 +100,7 @@ def promoted() -> None:
 
 @test("a master that is cut off serves no stale read after its replica was promoted")
 def lease() -> None:
-    with Server(sync_replication="yes", sync_replica_timeout=3000) as master, Proxy(master.port) as link, \
+    with Server(sync_replication="yes", sync_replica_timeout=PATIENT_MS) as master, Proxy(master.port) as link, \
             Server(replicaof=["127.0.0.1", link.port]) as replica:
         wait_in_sync(master, replica)
         equal(ask(master, "SET", "k", "old"), "OK")
@@ -153,7 +158,7 @@ def empty_master() -> None:
             master.kill()
             for name in lost:
                 path = os.path.join(master.folder, name)
-                shutil.rmtree(path) if os.path.isdir(path) else os.remove(path)
+                (shutil.rmtree if os.path.isdir(path) else os.remove)(path)
             master.start()
             reason = "does not belong" if "syncset" in lost else "NOTERM"
             wait_until(lambda: reason in field(replica, "master_link_last_error"), 30, f"the replica says {reason}")
@@ -179,7 +184,7 @@ def wiped_replica() -> None:
 
 @test("the mode is turned on and off in a running pair, and only by CONFIG SET on the master")
 def on_and_off() -> None:
-    with Server() as master, Server() as replica:
+    with Server(sync_replica_timeout=PATIENT_MS) as master, Server() as replica:
         follow(replica, master)
         client = Appender([master], "list")
         for _ in range(2):
@@ -195,6 +200,7 @@ def on_and_off() -> None:
             replica.resume()
         client.check(master)
         equal(client.unknown, 0, "closed connections")
+        wait_linked(replica)
         same_data(replica, master)
         equal(master.info("stats")["sync_full"], "1")
         with master.connect() as c:

@@ -1,11 +1,14 @@
 """in_sync.py - looking at a synchronous shard, and a client that notes which of its writes were acknowledged."""
+import contextlib
 import threading
 import time
-from typing import Iterable
+from typing import Iterable, Iterator
 
 from harness.resp import ConnectionLost
 from harness.runner import equal, true
 from harness.server import Server, wait_until
+
+PATIENT_MS = 60000      # A sync-replica-timeout at which no replica is taken for silent because the machine is busy.
 
 
 def field(node: Server, name: str) -> str:
@@ -32,6 +35,14 @@ def ask(node: Server, *words: object) -> str:
         kind, value = c.command(*words)
     text = value.decode() if isinstance(value, bytes) else str(value)
     return "-" + text if kind == "-" else text
+
+
+@contextlib.contextmanager
+def impatient(master: Server) -> Iterator[None]:
+    """For a while the master gives up on a silent replica quickly."""
+    equal(ask(master, "CONFIG", "SET", "sync-replica-timeout", 200), "OK")
+    yield
+    equal(ask(master, "CONFIG", "SET", "sync-replica-timeout", PATIENT_MS), "OK")
 
 
 class Appender(threading.Thread):
