@@ -66,7 +66,8 @@ void repl_sync_apply(struct repl *r, const struct sync_view *view)
     turned = on != (s->view.state != SYNC_OFF);
     new_term = view->term != s->view.term;
     s->record_version += !same_record(&view->record, &s->view.record);
-    if (new_term && on && commit_gate_mode(s->gate) == COMMIT_MASTER)
+    /* Held replies survive the end of a term only if this master itself has turned the mode off, and not its successor. */
+    if (new_term && (on || view->record.term != s->view.term) && commit_gate_mode(s->gate) == COMMIT_MASTER)
         commit_gate_set_mode(s->gate, COMMIT_NO_TERM);
     if (new_term) {
         sync_peers_begin_term(&s->peers, wal_tail(r->wal));
