@@ -10,10 +10,15 @@
  * (1) A window that overflows is rejected and makes all later windows narrower.
  * (2) A try that finds a long empty range excludes it from the further tries, which would all have failed there.
  * (3) If narrowing does not help, or too many tries fail, the draw walks to a random rank, which is slow but always exact.
+ *
+ * Tries are independent, so a batch makes them in the order of their hashes. Seeks that go forwards find most of their way in the caches.
  */
 #include "engine/set/draw.h"
 
 #include <stdbool.h>
+#include <stdlib.h>
+
+#include "base/check.h"
 
 enum {
     WINDOW_ROWS = 8,
@@ -144,4 +149,35 @@ enum err draw_row(const struct draw_rows *rows, struct rng *rng, uint8_t *crowdi
             starts_exclude(&s, (struct range){start, w.end - s.width + 1});
     }
     return walk_to_rank(rows, rng_below(rng, rows->count));
+}
+
+static int ascending(const void *a, const void *b)
+{
+    return (*(const int64_t *)a > *(const int64_t *)b) - (*(const int64_t *)a < *(const int64_t *)b);
+}
+
+enum err draw_batch(const struct draw_rows *rows, size_t wanted, struct rng *rng, uint8_t *crowding)
+{
+    size_t tries = (wanted < DRAW_BATCH_MAX ? wanted : DRAW_BATCH_MAX) * (WINDOW_PLACES / WINDOW_ROWS);
+    int64_t *starts = calloc(tries + 1, sizeof *starts);
+    struct starts s;
+    enum err e = OK;
+
+    check(starts != NULL);
+    starts_init(&s, rows->count, *crowding);
+    for (size_t i = 0; i < tries; i++)
+        (void)starts_pick(&s, rng, &starts[i]);
+    qsort(starts, tries, sizeof *starts, ascending);
+    for (size_t i = 0; i < tries && e == OK; i++) {
+        struct window w;
+
+        e = window_read(rows, (struct range){starts[i], starts[i] + s.width}, (unsigned)rng_below(rng, WINDOW_PLACES), &w);
+        if (e == OK && w.rows > WINDOW_PLACES) {
+            if (s.width > 1)
+                narrow(&s, &w, rows->count, crowding);
+            e = ERR_AGAIN;
+        }
+    }
+    free(starts);
+    return e;
 }

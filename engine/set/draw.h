@@ -16,7 +16,7 @@ struct draw_rows {
     void *context;
     enum err (*seek)(void *context, uint32_t from, uint32_t *hash); /* moves to the first row whose hash is at least `from` */
     enum err (*next)(void *context, uint32_t *hash);
-    void (*keep)(void *context); /* copies the current row; the last one that is kept is the result */
+    void (*keep)(void *context); /* copies the current row; the last one that draw_row keeps is its result */
 };
 
 /*
@@ -24,5 +24,13 @@ struct draw_rows {
  * ERR_CORRUPT: there are fewer rows than rows->count. Errors of seek and next are passed on.
  */
 enum err draw_row(const struct draw_rows *rows, struct rng *rng, uint8_t *crowding) WARN_UNUSED;
+
+enum { DRAW_BATCH_MAX = 4096 };
+
+/*
+ * Makes about `wanted` draws, at most DRAW_BATCH_MAX, in one pass from the lowest hash to the highest. Every row that is kept is a
+ * result. ERR_AGAIN: the hashes are more crowded than *crowding said, and the rows that were kept must be discarded.
+ */
+enum err draw_batch(const struct draw_rows *rows, size_t wanted, struct rng *rng, uint8_t *crowding) WARN_UNUSED;
 
 #endif

@@ -3,10 +3,11 @@
  *
  * The store is read only on a thread that may wait. A draw that started again whenever it met the disk would favour cached rows.
  */
-#include "engine/set/set_priv.h"
+#include "engine/set/random.h"
 
 #include "engine/key/row.h"
 #include "engine/set/draw.h"
+#include "engine/set/set_priv.h"
 
 enum {
     CELL_TRIES = 400,
@@ -25,6 +26,8 @@ struct source {
     struct row row;
     struct buf from, name, value; /* where to seek; the row that was kept */
     uint32_t hash;                /* of that row */
+    struct elements *elements;    /* a batch: the rows that are kept go here, */
+    struct buf drawn;             /* and pointers to them here */
     uint64_t cost;                /* in rows */
     size_t row_bytes_max;
 };
@@ -90,6 +93,7 @@ static void source_fini(struct source *s)
     buf_free(&s->from);
     buf_free(&s->name);
     buf_free(&s->value);
+    buf_free(&s->drawn);
 }
 
 /* ---- Elements ---- */
@@ -122,24 +126,71 @@ static enum err fetch_if_it_pays(struct txn *t, struct obj *o, const struct sour
     return fetched == ERR_NOT_FOUND ? OK : fetched;
 }
 
-static enum err element_in_store(struct txn *t, struct obj *o, const struct element **out)
+static enum err source_open_elements(struct txn *t, struct obj *o, struct source *s)
 {
-    struct source s = {.slot = o->slot, .id = obj_big_get(o).id};
-    enum err e;
-
+    *s = (struct source){.slot = o->slot, .id = obj_big_get(o).id};
     if (!txn_may_wait(t))
         return ERR_COLD;
     TRY(rows_down(t, o));
-    row_id_start(&t->row2, o->slot, ROW_ELEMENT, s.id);
-    e = cursor_open_prefix(t->set->store, family_of(t, o), STORE_DISK, buf_slice(&t->row2), &s.cursor);
+    row_id_start(&t->row2, o->slot, ROW_ELEMENT, s->id);
+    return cursor_open_prefix(t->set->store, family_of(t, o), STORE_DISK, buf_slice(&t->row2), &s->cursor);
+}
+
+static const struct element *find_or_remember(struct elements *e, uint32_t hash, struct slice name, struct slice value)
+{
+    const struct element *el = elements_find(e, hash, name);
+
+    return el != NULL ? el : elements_remember(e, hash, name, value);
+}
+
+static enum err element_in_store(struct txn *t, struct obj *o, const struct element **out)
+{
+    struct source s;
+    enum err e = source_open_elements(t, o, &s);
+
     if (e == OK)
         e = source_draw(&s, obj_count(o), txn_rng(t), &elements_of(o)->crowding);
     if (e == OK)
         e = fetch_if_it_pays(t, o, &s);
-    if (e == OK && (*out = elements_find(obj_elements(o), s.hash, buf_slice(&s.name))) == NULL) {
-        *out = elements_remember(obj_elements(o), s.hash, buf_slice(&s.name), buf_slice(&s.value));
+    if (e == OK) {
+        *out = find_or_remember(obj_elements(o), s.hash, buf_slice(&s.name), buf_slice(&s.value));
         obj_charge(t, o);
     }
+    source_fini(&s);
+    return e;
+}
+
+static void source_keep_element(void *context)
+{
+    struct source *s = context;
+    const void *el = find_or_remember(s->elements, s->row.hash, s->row.name, cursor_value(s->cursor));
+
+    buf_append(&s->drawn, (const void *)&el, sizeof el);
+}
+
+enum err random_elements(struct txn *t, struct obj *o, size_t wanted, void *context,
+                         void (*visit)(void *context, struct slice name, struct slice value))
+{
+    struct source s;
+    const struct draw_rows rows = {
+        .count = obj_count(o), .context = &s, .seek = source_seek, .next = source_next, .keep = source_keep_element};
+    enum err e = source_open_elements(t, o, &s);
+    const void **drawn;
+
+    if (e == OK) {
+        s.elements = elements_of(o);
+        e = draw_batch(&rows, wanted, txn_rng(t), &s.elements->crowding);
+        obj_charge(t, o);
+    }
+    drawn = (const void **)(void *)s.drawn.data;
+    for (size_t left = s.drawn.size / sizeof *drawn; left > 0 && e == OK; left--) {
+        size_t at = rng_below(txn_rng(t), left);
+
+        visit(context, element_name(drawn[at]), element_value(drawn[at]));
+        drawn[at] = drawn[left - 1];
+    }
+    if (e == OK || e == ERR_AGAIN)
+        e = fetch_if_it_pays(t, o, &s);
     source_fini(&s);
     return e;
 }

@@ -6,6 +6,8 @@
 #include <math.h>
 
 #include "base/check.h"
+#include "engine/set/draw.h"
+#include "engine/set/random.h"
 #include "engine/type/element_walk.h"
 #include "engine/type/hash_timed.h"
 #include "engine/type/name_set.h"
@@ -13,6 +15,7 @@
 enum {
     WALK_SHARE = 20,       /* a sample of at least 1/20 of the elements is drawn in one walk if they are in memory, */
     WALK_SHARE_STORE = 80, /* or of 1/80 if they are not: a draw from the store costs about as much as 80 rows of a walk */
+    BATCH_MIN = 8,         /* fewer draws from the store are made one by one */
     TRIES_PER_PICK = 50,   /* draws may fail: they repeat an element, or meet an expired field */
 };
 
@@ -172,22 +175,59 @@ static enum err walk_repeats(struct txn *t, struct obj *o, uint64_t count, uint6
     return e == ERR_NOT_FOUND ? OK : e;
 }
 
-/* ERR_NOT_FOUND: too many draws failed, and l is as it was. */
-static enum err pick_one_by_one(struct txn *t, struct obj *o, uint64_t count, bool repeats, struct element_list *l)
-{
-    size_t from = l->count;
-    struct name_set taken = {0};
-    enum err e = OK;
+struct picks {
+    struct txn *txn;
+    struct obj *o;
+    uint64_t missing;
+    bool repeats;
+    struct name_set taken;
+    struct element_list *list;
+};
 
-    for (uint64_t tries = 0; l->count - from < count && tries < count * TRIES_PER_PICK && (e == OK || e == ERR_NOT_FOUND); tries++) {
+static void pick(struct picks *p, struct slice name, struct slice value)
+{
+    if (p->missing > 0 && (p->repeats || name_set_add(&p->taken, name))) {
+        element_list_add(p->list, name, value);
+        p->missing--;
+    }
+}
+
+static void pick_if_shown(void *context, struct slice name, struct slice value)
+{
+    struct picks *p = context;
+
+    if (!hash_is_timed(p->o) || element_shown(p->txn, p->o, &value))
+        pick(p, name, value);
+}
+
+/* Stops when a batch gives few elements. Single draws cope better with unevenly spread hashes. */
+static enum err pick_in_batches(struct picks *p)
+{
+    for (bool pays = true; pays && p->missing >= BATCH_MIN && !txn_in_memory(p->o);) {
+        uint64_t before = p->missing, wanted = before < DRAW_BATCH_MAX ? before : DRAW_BATCH_MAX;
+
+        TRY(random_elements(p->txn, p->o, wanted, p, pick_if_shown));
+        pays = before - p->missing >= wanted / 2;
+    }
+    return OK;
+}
+
+/* ERR_NOT_FOUND: too many draws failed, and l is as it was. */
+static enum err pick_by_draws(struct txn *t, struct obj *o, uint64_t count, bool repeats, struct element_list *l)
+{
+    struct picks p = {.txn = t, .o = o, .missing = count, .repeats = repeats, .list = l};
+    size_t from = l->count;
+    enum err e = pick_in_batches(&p);
+
+    for (uint64_t tries = 0; p.missing > 0 && tries < count * TRIES_PER_PICK && (e == OK || e == ERR_NOT_FOUND); tries++) {
         struct slice name, value;
 
         e = element_random(t, o, &name, &value);
-        if (e == OK && (repeats || name_set_add(&taken, name)))
-            element_list_add(l, name, value);
+        if (e == OK)
+            pick(&p, name, value);
     }
-    name_set_free(&taken);
-    if (l->count - from == count)
+    name_set_free(&p.taken);
+    if (p.missing == 0 && e == OK)
         return OK;
     l->count = from;
     return e == OK ? ERR_NOT_FOUND : e;
@@ -210,7 +250,7 @@ enum err element_sample(struct txn *t, struct obj *o, uint64_t count, bool repea
         if (in_memory ? elements_too_many(t, count * WALK_SHARE) : !txn_may_wait(t))
             return ERR_COLD;
         if (count == 1 || count < obj_count(o) / (in_memory ? WALK_SHARE : WALK_SHARE_STORE))
-            e = pick_one_by_one(t, o, count, repeats, l);
+            e = pick_by_draws(t, o, count, repeats, l);
         if (e != ERR_NOT_FOUND)
             return e;
     }

@@ -1,8 +1,8 @@
 /*
  * element_sample.h - random elements of a hash, a set or a sorted set.
  *
- * Draws are uniform and independent of each other. A small sample of a BIG object is drawn element by element (txn_element_random); one
- * that is a good part of the collection is drawn in one walk. Hash fields that have expired are left out.
+ * Draws are uniform and independent of each other. A small sample of a BIG object is drawn element by element, from the store in
+ * batches; one that is a good part of the collection is drawn in one walk. Expired fields of a hash are left out.
  */
 #ifndef CAIRN_ENGINE_TYPE_ELEMENT_SAMPLE_H
 #define CAIRN_ENGINE_TYPE_ELEMENT_SAMPLE_H

@@ -133,7 +133,7 @@ def _() -> None:
             c.must(*ADD["set"]("k", skewed_names(size)))
             check(c, "in memory", scanned(c, "set", "k"), (1, 4, 20))
     with small_server() as server, server.connect() as c:
-        for counts, (situation, names) in zip(((1, 100), (4,)), situations(c, "set")):
+        for counts, (situation, names) in zip(((1, 10, 100), (10,)), situations(c, "set")):
             check(c, situation, names, counts)
 
 

@@ -6,12 +6,14 @@
 
 #include <math.h>
 #include <stdlib.h>
+#include <string.h>
 
 enum { ROWS = 2000, DRAWS_PER_ROW = 50 };
 
 struct rows {
     uint32_t hashes[ROWS];
     size_t at, kept;
+    unsigned times_kept[ROWS];
     uint64_t steps; /* seeks count as 20 */
 };
 
@@ -52,6 +54,7 @@ static void keep(void *context)
     struct rows *r = context;
 
     r->kept = r->at;
+    r->times_kept[r->at]++;
 }
 
 static int ascending(const void *a, const void *b)
@@ -102,6 +105,34 @@ START_TEST(draw__every_row_is_equally_likely_at_a_bounded_cost)
 }
 END_TEST
 
+START_TEST(draw__batches_give_every_row_equally_often)
+{
+    enum { WANTED = 100 };
+    unsigned seen[ROWS] = {0};
+    struct draw_rows rows;
+    struct rows r = {0};
+    uint8_t crowding = 0;
+    double chi_square = 0, total = 0;
+    struct rng rng;
+
+    rng_seed(&rng, 4);
+    rows = fill(&r, &spreads[_i], &rng);
+    for (int batch = 0; batch < 4 * ROWS * DRAWS_PER_ROW / WANTED; batch++) {
+        memset(r.times_kept, 0, sizeof r.times_kept);
+        if (draw_batch(&rows, WANTED, &rng, &crowding) != OK)
+            continue;
+        for (size_t i = 0; i < ROWS; i++) {
+            seen[i] += r.times_kept[i];
+            total += r.times_kept[i];
+        }
+    }
+    ck_assert_double_gt(total, (_i == 0 ? 3.9 * DRAWS_PER_ROW : 5.0) * ROWS);
+    for (size_t i = 0; i < ROWS; i++)
+        chi_square += (seen[i] - total / ROWS) * (seen[i] - total / ROWS) / (total / ROWS);
+    ck_assert_double_lt(chi_square, ROWS + 5 * sqrt(2 * ROWS));
+}
+END_TEST
+
 START_TEST(draw__windows_widen_again_when_the_rows_are_no_longer_crowded)
 {
     struct draw_rows rows;
@@ -137,6 +168,7 @@ int main(void)
     TCase *tc = tcase_create("all");
 
     tcase_add_loop_test(tc, draw__every_row_is_equally_likely_at_a_bounded_cost, 0, sizeof spreads / sizeof *spreads);
+    tcase_add_loop_test(tc, draw__batches_give_every_row_equally_often, 0, 2);
     tcase_add_test(tc, draw__windows_widen_again_when_the_rows_are_no_longer_crowded);
     tcase_add_test(tc, draw__missing_rows_are_reported_as_corruption);
     return suite_run("draw", tc);
