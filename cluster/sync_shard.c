@@ -123,7 +123,7 @@ const char *sync_adopt(struct cluster *c, const struct sync_record *record)
     return NULL;
 }
 
-void sync_new_shard_id(struct cluster *c)
+static void new_shard_id(struct cluster *c)
 {
     char id[CLUSTER_ID_SIZE + 1] = "";
 
@@ -133,15 +133,16 @@ void sync_new_shard_id(struct cluster *c)
     cluster_tell_all(c, NEWS_TICKS);
 }
 
-static bool is_empty_master(const struct cluster *c)
+void sync_on_foreign_record(struct cluster *c, const struct node *sender, const struct sync_record *record)
 {
-    return node_is_master(c->myself) && c->myself->slot_count == 0 && !cluster_has_keys(c);
-}
+    const struct node *me = c->myself;
 
-void sync_on_foreign_record(struct cluster *c, const struct sync_record *record)
-{
-    if (!sync_is_active(c) && strcmp(record->shard, c->myself->shard_id) == 0 && record->mark != SYNC_OFF && is_empty_master(c))
-        sync_new_shard_id(c);
+    if (sync_is_on(c) || !node_is_master(me) || me->slot_count > 0 || !node_is_voter(sender) || record->mark == SYNC_OFF ||
+        strcmp(record->shard, me->shard_id) != 0 || (c->sync.own != NULL && sync_record_same_set(record, &c->sync.own->record)))
+        return;
+    action_log(c, LOG_NOTICE, "Taking a new shard id, because %s is the master of shard %s", sender->id, record->shard);
+    sync_leave(c);
+    new_shard_id(c);
 }
 
 /* CLUSTER RESET SOFT keeps the shard id, so two unrelated masters can have the same one. Each would take the other for a rival. */
@@ -150,7 +151,7 @@ static bool may_share_shard_id(const struct cluster *c)
     for (size_t i = 1; i < c->node_count && node_is_voter(c->myself); i++)
         if (node_is_voter(c->nodes[i]) && node_same_shard(c->nodes[i], c->myself))
             return true;
-    return is_empty_master(c);
+    return c->myself->slot_count == 0 && !cluster_has_keys(c);
 }
 
 static void create(struct cluster *c)
@@ -163,7 +164,7 @@ static void create(struct cluster *c)
         return;
     sync_leave(c);
     if (may_share_shard_id(c))
-        sync_new_shard_id(c);
+        new_shard_id(c);
     self = sync_self(c);
     sync_record_init(&record, c->myself->shard_id, draw(c), &self);
     e = witness_entry(c, &record);

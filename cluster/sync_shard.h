@@ -58,11 +58,11 @@ void sync_leave(struct cluster *c);
 /* A record from this replica's master, or NULL if that has none. Returns NULL if the replica may take its data, or else the reason. */
 const char *sync_adopt(struct cluster *c, const struct sync_record *record);
 
-/* Gives this master a shard id that no other node has. */
-void sync_new_shard_id(struct cluster *c);
-
-/* A master has sent this node, which is not its replica, a record. An empty master that has that shard's id by accident gives it up. */
-void sync_on_foreign_record(struct cluster *c, const struct sync_record *record);
+/*
+ * A record from a node that this one does not replicate. A master without slots that has that shard's id gives it up, and keeps its keys.
+ * Otherwise the shard would wait for it for ever (rule 17).
+ */
+void sync_on_foreign_record(struct cluster *c, const struct node *sender, const struct sync_record *record);
 
 /* ---- The step (cluster.c) ---- */
 

@@ -165,7 +165,7 @@ static enum codec_verdict on_store(struct cluster *c, const struct node *sender,
     if (sender == c->myself->master)
         (void)sync_adopt(c, record); /* if it refuses, this node is still a witness like any other */
     else
-        sync_on_foreign_record(c, record);
+        sync_on_foreign_record(c, sender, record);
     e = witness_entry(c, record);
     if (e == NULL || (record->term < e->promise && !sync_has_bug(c, SYNC_BUG_STORE_OLD_TERM)))
         return CODEC_VERDICT_REFUSED;
