@@ -11,6 +11,7 @@
 #include <stdlib.h>
 #include <unistd.h>
 
+#include "base/array.h"
 #include "base/check.h"
 #include "base/log.h"
 #include "server/client/peer.h"
@@ -104,7 +105,7 @@ static void handle_closed(uv_handle_t *handle)
     buf_free(&c->job_reply);
     buf_free(&c->behind);
     buf_free(&c->early_reply);
-    free(c->argv);
+    array_free(c->argv);
     *(c->previous != NULL ? &c->previous->next : &w->conns) = c->next;
     if (c->next != NULL)
         c->next->previous = c->previous;

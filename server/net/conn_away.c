@@ -6,6 +6,7 @@
  * (2) A connection that was closed meanwhile is released on the way back.
  */
 #include "engine/set/set.h"
+#include "base/array.h"
 #include "engine/set/txn.h"
 #include "server/client/clients.h"
 #include "server/net/conn_priv.h"
@@ -87,6 +88,11 @@ static void request_over(struct conn *c)
 {
     c->query_at += c->request_used;
     c->argc = c->request_used = 0;
+    if (c->argv_capacity > ARRAY_KEPT_ITEMS_MAX) {
+        array_free(c->argv);
+        c->argv = NULL;
+        c->argv_capacity = 0;
+    }
     c->tried = false;
     c->raw = (struct slice){0};
     if (c->query_at == c->query.size) {

@@ -12,6 +12,7 @@
 #include <stdlib.h>
 #include <sys/socket.h>
 
+#include "base/array.h"
 #include "base/check.h"
 #include "base/log.h"
 #include "persistence/wal.h"
@@ -64,8 +65,7 @@ static void keep_request(struct conn *c, const struct slice *argv, size_t argc, 
 {
     if (argc > c->argv_capacity) {
         c->argv_capacity = argc < 8 ? 8 : argc;
-        c->argv = realloc(c->argv, c->argv_capacity * sizeof *c->argv);
-        check(c->argv != NULL);
+        c->argv = array_grow(c->argv, c->argv_capacity, sizeof *c->argv);
     }
     memmove(c->argv, argv, argc * sizeof *argv);
     c->argc = argc;

@@ -12,6 +12,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/array.h"
 #include "base/check.h"
 #include "base/hash.h"
 #include "engine/set/maxdata.h"
@@ -41,9 +42,9 @@ void executor_fini(struct executor *x)
         stats_shard_release(x->stats);
     buf_free(&x->scratch);
     key_places_free(&x->places);
-    free(x->keys);
+    array_free(x->keys);
     free(x->slots);
-    free(x->words);
+    array_free(x->words);
     buf_free(&x->ready);
     *x = (struct executor){0};
 }
@@ -415,6 +416,15 @@ void execute_prefetch(struct executor *x, unsigned db, const struct plan *plans,
     }
 }
 
+/* After a request with very many words. */
+static void release_lists(struct executor *x)
+{
+    execute_keys_begin(x);
+    array_free(x->words);
+    x->words = NULL;
+    x->word_capacity = 0;
+}
+
 enum executed execute(struct executor *x, struct session *s, const struct slice *argv, size_t argc, struct slice raw,
                       const struct plan *plan, struct buf *out)
 {
@@ -435,9 +445,9 @@ enum executed execute(struct executor *x, struct session *s, const struct slice 
     }
     if (__builtin_expect(x->key_capacity == 0, 0)) {
         x->key_capacity = x->slot_capacity = KEY_PLACES_INLINE;
-        x->keys = malloc(x->key_capacity * sizeof *x->keys);
+        x->keys = array_grow(NULL, x->key_capacity, sizeof *x->keys);
         x->slots = malloc(x->slot_capacity * sizeof *x->slots);
-        check(x->keys != NULL && x->slots != NULL);
+        check(x->slots != NULL);
     }
     if (__builtin_expect(s->client != NULL, 1)) {
         client_note_command(s->client, command);
@@ -468,5 +478,7 @@ enum executed execute(struct executor *x, struct session *s, const struct slice 
         result = run_with_txn(x, s, plan, argv, argc, raw, out);
     if (result == EXECUTE_DONE)
         settle(s, command, out, mark);
+    if (__builtin_expect(x->key_capacity + x->word_capacity > ARRAY_KEPT_ITEMS_MAX, 0))
+        release_lists(x);
     return result;
 }

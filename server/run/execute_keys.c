@@ -5,12 +5,21 @@
 
 #include <stdlib.h>
 
+#include "base/array.h"
 #include "base/check.h"
 #include "base/hash.h"
+
+enum { SLOTS_LISTED_MAX = 4 * SLOTS }; /* then the duplicates are removed at once */
 
 void execute_keys_begin(struct executor *x)
 {
     x->key_count = x->slot_count = 0;
+    if (__builtin_expect(x->key_capacity > ARRAY_KEPT_ITEMS_MAX, 0)) {
+        key_places_free(&x->places);
+        array_free(x->keys);
+        x->key_capacity = KEY_PLACES_INLINE;
+        x->keys = array_grow(NULL, x->key_capacity, sizeof *x->keys);
+    }
 }
 
 static void slots_reserve(struct executor *x, size_t more)
@@ -24,6 +33,8 @@ static void slots_reserve(struct executor *x, size_t more)
 
 void execute_slot_add(struct executor *x, slot_t slot)
 {
+    if (__builtin_expect(x->slot_count == SLOTS_LISTED_MAX, 0))
+        execute_keys_end(x);
     slots_reserve(x, 1);
     x->slots[x->slot_count++] = slot;
 }
@@ -43,15 +54,13 @@ void execute_keys_add(struct executor *x, const struct command *command, const s
     (void)keys_find(command, argv, argc, &x->places);
     if (x->key_count + x->places.count > x->key_capacity) {
         x->key_capacity = 2 * (x->key_count + x->places.count);
-        x->keys = realloc(x->keys, x->key_capacity * sizeof *x->keys);
-        check(x->keys != NULL);
+        x->keys = array_grow(x->keys, x->key_capacity, sizeof *x->keys);
     }
-    slots_reserve(x, x->places.count);
     for (size_t i = 0; i < x->places.count; i++) {
         struct slice key = argv[key_places_at(&x->places, i)->index];
 
         x->keys[x->key_count++] = key;
-        x->slots[x->slot_count++] = hash_slot(key);
+        execute_slot_add(x, hash_slot(key));
     }
 }
 

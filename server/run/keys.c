@@ -6,6 +6,7 @@
 
 #include <stdlib.h>
 
+#include "base/array.h"
 #include "base/check.h"
 #include "base/num.h"
 
@@ -13,20 +14,18 @@ static void add(struct key_places *k, size_t index, unsigned flags)
 {
     if (k->count == KEY_PLACES_INLINE && k->more == NULL) {
         k->capacity = 4 * KEY_PLACES_INLINE;
-        k->more = malloc(k->capacity * sizeof *k->more);
-        check(k->more != NULL);
+        k->more = array_grow(NULL, k->capacity, sizeof *k->more);
         memcpy(k->more, k->few, sizeof k->few);
     } else if (k->more != NULL && k->count == k->capacity) {
         k->capacity *= 2;
-        k->more = realloc(k->more, k->capacity * sizeof *k->more);
-        check(k->more != NULL);
+        k->more = array_grow(k->more, k->capacity, sizeof *k->more);
     }
     (k->more != NULL ? k->more : k->few)[k->count++] = (struct key_place){(uint32_t)index, (uint16_t)flags};
 }
 
 void key_places_free(struct key_places *k)
 {
-    free(k->more);
+    array_free(k->more);
     k->more = NULL;
     k->count = k->capacity = 0;
 }

@@ -5,6 +5,7 @@
 
 #include <stdlib.h>
 
+#include "base/array.h"
 #include "base/check.h"
 #include "engine/set/txn.h"
 #include "engine/set/watches.h"
@@ -15,9 +16,7 @@ static void *grown(void *array, size_t *capacity, size_t need, size_t item_bytes
     if (need <= *capacity)
         return array;
     *capacity = need < 8 ? 8 : need * 2;
-    array = realloc(array, *capacity * item_bytes);
-    check(array != NULL);
-    return array;
+    return array_grow(array, *capacity, item_bytes);
 }
 
 void multi_queue(struct multi *m, const struct command *command, const struct slice *argv, size_t argc, struct slice raw,
@@ -67,6 +66,20 @@ void multi_unwatch(struct multi *m)
         free(m->watches[i].key);
     }
     m->watch_count = m->watch_bytes = 0;
+    if (m->watch_capacity > ARRAY_KEPT_ITEMS_MAX) {
+        array_free(m->watches);
+        m->watches = NULL;
+        m->watch_capacity = 0;
+    }
+}
+
+static void queue_free(struct multi *m)
+{
+    array_free(m->commands);
+    array_free(m->words);
+    m->commands = NULL;
+    m->words = NULL;
+    m->capacity = m->word_capacity = 0;
 }
 
 void multi_clear(struct multi *m, bool unwatch)
@@ -78,6 +91,8 @@ void multi_clear(struct multi *m, bool unwatch)
     buf_clear(&m->bytes);
     if (m->bytes.capacity > KEEP_BYTES)
         buf_free(&m->bytes);
+    if (m->word_capacity > ARRAY_KEPT_ITEMS_MAX)
+        queue_free(m);
     if (unwatch)
         multi_unwatch(m);
 }
@@ -85,9 +100,8 @@ void multi_clear(struct multi *m, bool unwatch)
 void multi_fini(struct multi *m)
 {
     multi_unwatch(m);
-    free(m->commands);
-    free(m->words);
-    free(m->watches);
+    queue_free(m);
+    array_free(m->watches);
     buf_free(&m->bytes);
     *m = (struct multi){0};
 }

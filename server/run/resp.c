@@ -6,9 +6,8 @@
 #include "server/run/resp.h"
 
 #include <stdio.h>
-#include <stdlib.h>
 
-#include "base/check.h"
+#include "base/array.h"
 #include "base/num.h"
 
 enum { FAST_WORDS_MAX = 1 << 20, WORDS_MAX = INT32_MAX, NUMBER_TEXT_MAX = 20 };
@@ -25,7 +24,7 @@ static void restart(struct resp_parser *p)
     p->bulk = 0;
     p->scanned = 0;
     if (p->capacity > 1024) {
-        free(p->places);
+        array_free(p->places);
         p->places = NULL;
         p->capacity = 0;
     }
@@ -33,23 +32,25 @@ static void restart(struct resp_parser *p)
 
 void resp_fini(struct resp_parser *p)
 {
-    free(p->places);
+    array_free(p->places);
     p->places = NULL;
     p->capacity = 0;
 }
 
 void resp_words_free(struct resp_words *w)
 {
-    free(w->words);
+    array_free(w->words);
     *w = (struct resp_words){0};
 }
 
+/* The room for a request with very many words is given back when the next request comes. */
 static struct slice *words_reserve(struct resp_words *w, size_t more)
 {
+    if (__builtin_expect(w->capacity > ARRAY_KEPT_ITEMS_MAX, 0) && w->count == 0 && more < w->capacity / 4)
+        resp_words_free(w);
     if (w->capacity - w->count < more) {
-        w->capacity = 2 * (w->count + more);
-        w->words = realloc(w->words, w->capacity * sizeof *w->words);
-        check(w->words != NULL);
+        w->capacity = 2 * w->count + more;
+        w->words = array_grow(w->words, w->capacity, sizeof *w->words);
     }
     return w->words + w->count;
 }
@@ -161,8 +162,7 @@ static void place_add(struct resp_parser *p, size_t at, size_t size)
         uint64_t wanted = p->capacity < 8 ? 8 : 2 * (uint64_t)p->capacity;
 
         p->capacity = (uint32_t)(wanted < p->words ? wanted : p->words);
-        p->places = realloc(p->places, p->capacity * sizeof *p->places);
-        check(p->places != NULL);
+        p->places = array_grow(p->places, p->capacity, sizeof *p->places);
     }
     p->places[p->count++] = (struct resp_place){at, size};
 }

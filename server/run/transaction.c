@@ -9,6 +9,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/array.h"
 #include "base/check.h"
 #include "base/hash.h"
 #include "engine/set/maxdata.h"
@@ -57,8 +58,7 @@ static const struct slice *words_of(struct executor *x, const struct multi *m, s
 {
     if (m->commands[i].argc > x->word_capacity) {
         x->word_capacity = 2 * m->commands[i].argc;
-        x->words = realloc(x->words, x->word_capacity * sizeof *x->words);
-        check(x->words != NULL);
+        x->words = array_grow(x->words, x->word_capacity, sizeof *x->words);
     }
     multi_words(m, i, x->words);
     return x->words;

@@ -8,6 +8,7 @@
 
 #include <stdlib.h>
 
+#include "base/array.h"
 #include "base/check.h"
 #include "base/hash.h"
 #include "base/log.h"
@@ -130,7 +131,7 @@ static void close_interpreter(struct interpreter *it)
     buf_free(&it->text);
     buf_free(&it->shown);
     free(it->words);
-    free(it->keys);
+    array_free(it->keys);
     free(it->slots);
     free(it);
 }

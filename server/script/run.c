@@ -10,6 +10,7 @@
 
 #include <stdlib.h>
 
+#include "base/array.h"
 #include "base/check.h"
 #include "server/node/node.h"
 #include "server/run/errors.h"
@@ -150,9 +151,9 @@ static void lend(struct interpreter *it, struct run *run, struct lent *l)
     run_note_locked(it, held, held_count);
     if (it->key_capacity == 0) {
         it->key_capacity = it->slot_capacity = KEYS_AT_FIRST;
-        it->keys = malloc(it->key_capacity * sizeof *it->keys);
+        it->keys = array_grow(NULL, it->key_capacity, sizeof *it->keys);
         it->slots = malloc(it->slot_capacity * sizeof *it->slots);
-        check(it->keys != NULL && it->slots != NULL);
+        check(it->slots != NULL);
     }
     x->keys = it->keys;
     x->slots = it->slots;
