@@ -9,11 +9,12 @@
 
 #include "base/check.h"
 #include "base/num.h"
+#include "engine/set/bounds.h"
 #include "engine/set/overwrite.h"
 #include "engine/set/repair.h"
 #include "engine/type/element_walk.h"
 
-enum { EMBSTR_MAX = 44, INTEGER_TEXT_MAX = 20 };
+enum { EMBSTR_MAX = 44, INTEGER_TEXT_MAX = 20, REWRITE_PART = 8, REWRITE_BYTES = 24 << 20 };
 
 const char *string_encoding(const struct obj *o)
 {
@@ -136,6 +137,40 @@ enum err string_grow(struct txn *t, struct obj *o, uint64_t length)
     return OK;
 }
 
+/*
+ * Chunks that are written in place stay in memory until the commit. A very long edit therefore builds the whole value in a buffer that may
+ * be spooled, and sets that. This costs time in proportion to the whole string, so a smaller edit of a much longer string is made in place.
+ */
+static bool is_rewritten(const struct txn *t, const struct obj *o, uint64_t at, size_t size)
+{
+    uint64_t before = at > string_length(o) ? at : string_length(o);
+
+    return txn_string_is_large(t, size) && (size >= before / REWRITE_PART || size >= REWRITE_BYTES);
+}
+
+static enum err rewrite(struct txn *t, struct obj *o, uint64_t at, struct slice bytes)
+{
+    struct buf whole = {0};
+    struct slice old;
+    enum err e = txn_may_wait(t) ? string_range(t, o, 0, string_length(o), &whole, &old) : ERR_COLD;
+
+    if (e == OK && o->form != OBJ_BIG)
+        buf_append_slice(&whole, old);
+    if (e == OK) {
+        if (whole.size < at + bytes.size) {
+            (void)buf_reserve(&whole, at + bytes.size - whole.size);
+            if (whole.size < at)
+                memset(whole.data + whole.size, 0, at - whole.size);
+            whole.size = at + bytes.size;
+        }
+        memcpy(whole.data + at, bytes.data, bytes.size);
+        e = string_set(t, o, buf_slice(&whole), true);
+        o->marks |= OBJ_MARK_RAW;
+    }
+    buf_free(&whole);
+    return e;
+}
+
 enum err string_write(struct txn *t, struct obj *o, uint64_t at, struct slice bytes)
 {
     uint64_t end = at + bytes.size;
@@ -143,6 +178,8 @@ enum err string_write(struct txn *t, struct obj *o, uint64_t at, struct slice by
     if (bytes.size == 0)
         return OK;
     TRY(string_size_check(t, at, bytes.size));
+    if (bytes.size > OBJ_STRING_PLAIN_MAX && is_rewritten(t, o, at, bytes.size))
+        return rewrite(t, o, at, bytes);
     if (o->form == OBJ_PLAIN && end > OBJ_STRING_PLAIN_MAX)
         TRY(convert(t, o));
     if (o->form == OBJ_BIG) {

@@ -264,24 +264,38 @@ enum err rdb_payload_measure(struct slice payload, struct slice key, uint64_t *b
     return e;
 }
 
+struct builder {
+    struct value_build build;
+    uint64_t long_bytes; /* of a long string; else 0 */
+    struct buf pieces;   /* of that string */
+};
+
 static enum err apply_begin(void *context, enum obj_type type, uint64_t count)
 {
-    struct value_build *b = context;
+    struct builder *b = context;
 
-    (void)count;
-    check(b->o->type == type);
+    check(b->build.o->type == type);
+    if (type == OBJ_STRING && txn_string_is_large(b->build.txn, count))
+        b->long_bytes = count;
     return OK;
 }
 
+/* A long string is set in one step, which writes it as files. Appended piece by piece, it would stay in the memtable until the commit. */
 static enum err apply_part(void *context, const struct value_part *part)
 {
-    return rdb_build_part(context, NULL, part);
+    struct builder *b = context;
+
+    if (b->long_bytes <= part->name.size)
+        return rdb_build_part(&b->build, NULL, part);
+    (void)buf_reserve(&b->pieces, b->long_bytes - b->pieces.size);
+    buf_append_slice(&b->pieces, part->name);
+    return b->pieces.size < b->long_bytes ? OK : rdb_build_part(&b->build, NULL, &(struct value_part){.name = buf_slice(&b->pieces)});
 }
 
 enum err rdb_payload_apply(struct txn *t, struct obj *o, struct slice payload)
 {
     struct slice body = payload_body(payload);
-    struct value_build b = {.txn = t, .o = o};
+    struct builder b = {.build = {.txn = t, .o = o}};
     const struct rdb_sink sink = {.context = &b, .begin = apply_begin, .part = apply_part};
     struct rdb_input in;
     enum err e;
@@ -290,7 +304,8 @@ enum err rdb_payload_apply(struct txn *t, struct obj *o, struct slice payload)
     e = rdb_decode(&in, payload_type(payload), &sink);
     if (e == OK)
         txn_changed(t, o);
-    buf_free(&b.last);
+    buf_free(&b.build.last);
+    buf_free(&b.pieces);
     rdb_input_fini(&in);
     return e;
 }

@@ -139,6 +139,49 @@ def _() -> None:
         is_sound(server)
 
 
+@test("a string larger than the memory is restored, appended to, overwritten in part and combined in bounded memory", seconds=SECONDS)
+def _() -> None:
+    long = random.Random(SEED).randbytes(MB) * 96
+    wanted = {"a": b"short" + long, "b": b"head" + bytes(996) + long, "c": long[:7] + long[:30 * MB] + long[7 + 30 * MB:]}
+    wanted["d"] = wanted["a"]
+    with Watched() as server, server.client() as c:
+        c.must("SET", "a", "short", "EX", 9999)
+        c.must("SET", "b", "head")
+        c.must("SET", "c", long)
+        edits: dict[str, tuple[Any, ...]] = {"a": ("APPEND", "a", long), "b": ("SETRANGE", "b", 1000, long),
+                                             "c": ("SETRANGE", "c", 7, long[:30 * MB]), "d": ("BITOP", "OR", "d", "a")}
+        for key, words in edits.items():
+            equal(c.must(*words), len(wanted[key]))
+            server.check_peak(words[0])
+        c.must("RESTORE", "c", 0, c.must("DUMP", "c"), "REPLACE")
+        server.check_peak("DUMP and RESTORE")
+        server.restart(kill=True)
+        with server.client() as again:
+            for key, value in wanted.items():
+                equal(checksum(again, "GET", key), (len(value), zlib.crc32(value)), f"{key}, seed {SEED}")
+            true(again.must("TTL", "a") > 0, "APPEND has removed the expiry")
+        server.check_peak("the recovery")
+        is_sound(server)
+
+
+@test("requests with millions of arguments run in bounded memory, also inside MULTI, and give their temporary files back", seconds=SECONDS)
+def _() -> None:
+    repeats = 2500
+    names = b"".join(b"$3\r\n%03d\r\n" % i for i in range(1000)) * repeats
+    exists = b"*%d\r\n$6\r\nEXISTS\r\n" % (1000 * repeats + 1) + names
+    with Watched() as server, server.client() as c:
+        c.must("MSET", "000", 1, "999", 1)
+        c.send_raw(exists)
+        equal(c.read(), (":", 2 * repeats))
+        server.check_peak("EXISTS")
+        c.must("MULTI")
+        c.send_raw(exists)
+        c.read()
+        equal(c.must("EXEC"), [2 * repeats])
+        server.check_peak("EXEC")
+        wait_until(lambda: c.must("PING") and server.info()["spool_file_bytes"] == "0", 60, "the files are closed")
+
+
 @test("kill -9 while a large result is being written leaves the old value or the new one, and no rows without an owner", seconds=SECONDS)
 def _() -> None:
     rng = random.Random(SEED)
