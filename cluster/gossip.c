@@ -6,8 +6,6 @@
  * (2) It carries the nodes that have joined in the last two seconds, and a tenth of the others, drawn anew each time. A tenth would make
  *     a node's traffic grow with the square of the cluster's size, so a large cluster draws three, or up to 32 while nodes are joining.
  * (3) Only a known sender adds nodes, and never one that was forgotten here within the last minute.
- * (4) Like Redis, it leaves out nodes without an address, unless the cluster uses synchronous replication. A master loses its address when
- *     a node with an empty disk answers there. If nobody reports it, it is never marked FAIL and its replica never takes over.
  */
 #include "cluster/gossip.h"
 
@@ -17,7 +15,6 @@
 #include "cluster/link.h"
 #include "cluster/node.h"
 #include "cluster/pace.h"
-#include "cluster/sync_shard.h"
 
 enum { GOSSIP_MIN = 3, GOSSIP_PART = 10, DRAWS_PER_ENTRY = 3, GOSSIP_MAX = 0xFFFF, NEWS_MS = 2000, NEWS_MAX = 32 };
 
@@ -36,17 +33,6 @@ static void write_entry(struct cluster *c, struct buf *b, struct node *n)
     memcpy(g.ip, n->ip, sizeof g.ip);
     codec_write_gossip(b, &g);
     n->stamp = c->gossip_stamp;
-}
-
-/* Rule 4. */
-static bool is_left_out(const struct cluster *c, const struct node *n)
-{
-    if (!node_is(n, NODE_NOADDR) || sync_seeks_witnesses(c))
-        return false;
-    for (size_t i = 1; i < c->node_count; i++)
-        if (c->nodes[i]->sync.capable)
-            return false;
-    return true;
 }
 
 static bool has_news(const struct cluster *c)
@@ -89,7 +75,7 @@ static unsigned write_failing(struct cluster *c, struct buf *b, unsigned room)
     for (size_t i = 0; i < c->node_count && count < room; i++) {
         struct node *n = c->nodes[(first + i) % c->node_count];
 
-        if (!node_is(n, NODE_PFAIL) || node_is(n, NODE_HANDSHAKE) || is_left_out(c, n))
+        if (!node_is(n, NODE_PFAIL) || node_is(n, NODE_HANDSHAKE) || failure_overlooks(c, n))
             continue;
         write_entry(c, b, n);
         count++;
@@ -116,7 +102,7 @@ unsigned gossip_write(struct cluster *c, struct buf *b)
     for (size_t draws = wanted * DRAWS_PER_ENTRY; draws > 0 && count < wanted; draws--) {
         struct node *n = c->nodes[rng_below(&c->rng, known)];
 
-        if (node_is(n, NODE_MYSELF | NODE_PFAIL | NODE_HANDSHAKE) || is_left_out(c, n) || n->stamp == c->gossip_stamp ||
+        if (node_is(n, NODE_MYSELF | NODE_PFAIL | NODE_HANDSHAKE) || failure_overlooks(c, n) || n->stamp == c->gossip_stamp ||
             (n->out == NULL && n->slot_count == 0))
             continue;
         write_entry(c, b, n);
