@@ -109,7 +109,7 @@ struct node {
     bool takes_ipv4; /* it reads CODEC_EXT_CLIENT_IPV4 as an address */
     uint8_t features; /* enum codec_feature, as of its last message */
     uint64_t stamp;  /* of the last message whose gossip names it: no entry twice */
-    struct sync_peer sync;
+    struct sync_contact sync;
 
     struct failure_report *reports;
     size_t report_count, report_capacity;

@@ -30,7 +30,7 @@ struct round {
 };
 
 /* Part of struct node. */
-struct sync_peer {
+struct sync_contact {
     bool capable;     /* it has shown CODEC_MFLAG_WITNESS */
     msec_t pinged_at; /* when the last PING that it has answered was sent */
     bool keeps;       /* it has saved this master's record as that of its own shard */
