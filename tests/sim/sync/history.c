@@ -84,7 +84,7 @@ static void draw_settings(struct scene *scene)
     layout_name(&scene->layout, &scene->rng);
     scene->min_copies = shape->min_copies;
     scene->node_timeout_ms = 500 + (msec_t)scene_below(scene, scene_one_in(scene, 8) ? 2500 : 1000);
-    scene->lease_ms = scene->node_timeout_ms / 2 < SYNC_LEASE_MAX_MS ? scene->node_timeout_ms / 2 : SYNC_LEASE_MAX_MS;
+    scene->lease_ms = scene->node_timeout_ms / 2 < SYNC_LEASE_MAX_MS ? scene->node_timeout_ms / 2 + 1 : SYNC_LEASE_MAX_MS;
     scene->replica_timeout_ms = 200 + (msec_t)scene_below(scene, 1000);
     scene->sync_max_ms = (msec_t)scene_below(scene, 120);
     scene->load_max_ms = (msec_t)scene_below(scene, 800);
@@ -94,7 +94,6 @@ static void draw_settings(struct scene *scene)
     scene->read_one_in = 2 + (unsigned)scene_below(scene, 10);
     scene->wary_writers = scene_one_in(scene, 2);
     scene->ignores_state = scene_one_in(scene, 2);
-    scene->records_on_links = scene_one_in(scene, 2);
     scene->oracle.may_turn_off = scene_one_in(scene, 4) && !scene_has_bug(scene, SERVER_BUG_MODE_OFF);
 }
 

@@ -7,7 +7,19 @@
 
 #include <stdlib.h>
 
-enum { BEAT_MS = 100, REQUEST_AGAIN_MS = 200, JOIN_LAG_MAX = 8, PACKETS_PER_TURN_MAX = 4 };
+enum { BEAT_MS = 100, TURN_LATE_MS = 100, PACKETS_PER_TURN_MAX = 4 };
+
+static int64_t clock_us(const struct server *s)
+{
+    return server_clock(s) * 1000;
+}
+
+static void forget_link(struct server *s, struct follower *f)
+{
+    if (f->synchronous)
+        sync_peers_disconnect(&s->p.peers, f->link);
+    *f = (struct follower){0};
+}
 
 static void close_link(struct server *s, unsigned replica)
 {
@@ -15,31 +27,33 @@ static void close_link(struct server *s, unsigned replica)
 
     if (f->link != 0)
         server_send(s, replica, (struct packet){.type = PACKET_CLOSE, .link = f->link});
-    f->link = 0;
-    f->online = f->joining = false;
+    forget_link(s, f);
 }
 
 void master_reset(struct server *s)
 {
-    for (unsigned i = 0; i < s->scene->layout.nodes; i++) {
-        struct follower *f = &s->p.followers[i];
-
+    for (unsigned i = 0; i < s->scene->layout.nodes; i++)
         close_link(s, i);
-        if (scene_has_bug(s->scene, SERVER_BUG_ACK_ANY_TERM))
-            *f = (struct follower){.member = f->member, .acked = f->acked, .has_acked = f->has_acked};
-        else
-            *f = (struct follower){0};
-        f->due_since = world_now(s->scene->world);
+}
+
+void master_take_view(struct server *s, const struct sync_view *view)
+{
+    if (view->term != s->p.view.term) {
+        master_reset(s);
+        server_drop_held(s);
+        sync_peers_begin_term(&s->p.peers, s->log.size);
+        s->p.turned_at = server_clock(s);
     }
+    sync_peers_set_waits(&s->p.peers, view->waits, view->wait_count, clock_us(s));
 }
 
 /* ---- What replicas send ---- */
 
-static void send_record(struct server *s, unsigned replica)
+static void send_record(struct server *s, unsigned replica, bool announced)
 {
     struct sync_record *record = NULL;
 
-    if (s->p.view.record.term != 0 && s->p.followers[replica].member.copy != 0) {
+    if (s->p.view.record.term != 0 && announced) {
         record = malloc(sizeof *record);
         check(record != NULL);
         *record = s->p.view.record;
@@ -61,10 +75,11 @@ static void on_announce(struct server *s, unsigned replica, const struct packet 
         return;
     }
     close_link(s, replica);
-    if (!sync_member_equal(&f->member, &event.member))
-        *f = (struct follower){.member = event.member, .due_since = f->due_since};
     f->link = packet->link;
-    send_record(s, replica);
+    f->synchronous = event.member.copy != 0 && s->p.view.leading;
+    if (f->synchronous)
+        f->copy_least = sync_peers_connect(&s->p.peers, &event.member, f->link, clock_us(s));
+    send_record(s, replica, event.member.copy != 0);
 }
 
 static void on_psync(struct server *s, unsigned replica, const struct packet *packet)
@@ -79,24 +94,25 @@ static void on_psync(struct server *s, unsigned replica, const struct packet *pa
     }
     snapshot = calloc(1, sizeof *snapshot);
     check(snapshot != NULL);
-    journal_extend(snapshot, &s->log, s->log.size);
     f->sent = s->log.size;
+    if (f->copy_least < f->sent && scene_one_in(s->scene, 2)) /* a checkpoint that was made earlier */
+        f->sent -= scene_below(s->scene, f->sent - f->copy_least + 1);
+    journal_extend(snapshot, &s->log, f->sent);
     server_send(s, replica, (struct packet){.type = PACKET_SNAPSHOT, .link = f->link, .snapshot = snapshot, .slot = s->slot});
 }
 
-static void on_ack(struct server *s, struct follower *f, const struct packet *packet)
+static void on_ack(struct server *s, unsigned replica, const struct packet *packet)
 {
-    msec_t lease_end = packet->beat + s->scene->lease_ms * 9 / 10;
+    struct follower *f = &s->p.followers[replica];
+    struct sync_ack ack = {packet->position, packet->beat * 1000, s->scene->servers[replica].no_failover ? 0 : s->scene->lease_ms};
 
-    f->online = f->has_acked = true;
-    if (packet->position > f->acked)
-        f->acked = packet->position;
-    if (packet->beat != 0 && lease_end > f->lease_end)
-        f->lease_end = lease_end;
-    if (f->acked >= f->due_position) {
-        f->due_position = s->log.size;
-        f->due_since = world_now(s->scene->world);
-    }
+    f->online = true;
+    if (ack.synced > s->p.ever_acked[replica])
+        s->p.ever_acked[replica] = ack.synced;
+    if (scene_has_bug(s->scene, SERVER_BUG_ACK_ANY_TERM))
+        ack.synced = s->p.ever_acked[replica];
+    if (f->synchronous)
+        sync_peers_acknowledge(&s->p.peers, f->link, &ack);
 }
 
 void master_receive(struct server *s, unsigned from, const struct packet *packet)
@@ -111,79 +127,42 @@ void master_receive(struct server *s, unsigned from, const struct packet *packet
     } else if (packet->type == PACKET_PSYNC) {
         on_psync(s, from, packet);
     } else if (packet->type == PACKET_ACK) {
-        on_ack(s, f, packet);
+        on_ack(s, from, packet);
     } else {
-        f->link = 0;
-        f->online = f->joining = false;
-        f->due_since -= s->scene->replica_timeout_ms; /* a member that closes its link is dropped at once */
+        forget_link(s, f);
     }
 }
 
-/* ---- Committing: rules 1 and 3 ---- */
+/* ---- Committing, joining and dropping: rules 1, 3, 8 and 9 ---- */
 
-static struct follower *follower_of(struct server *s, const struct sync_member *member)
+/* The greatest position that any awaited replica has synced. */
+static lsn_t best_position(const struct sync_peers *peers)
 {
-    for (unsigned i = 0; i < s->scene->layout.nodes; i++)
-        if (s->p.followers[i].member.copy == member->copy && sync_member_equal(&s->p.followers[i].member, member))
-            return &s->p.followers[i];
-    return NULL;
+    lsn_t best = 0;
+
+    for (size_t i = 0; i < peers->count; i++)
+        if (peers->list[i].stage != SYNC_OUTSIDE && peers->list[i].synced > best)
+            best = peers->list[i].synced;
+    return best;
 }
 
-/* What the replicas that the master waits for have said. */
-struct tally {
-    unsigned count, silent, without_lease;
-    size_t least, most; /* acknowledged */
-};
-
-static void count_in(struct tally *t, const struct follower *f, msec_t clock)
+static void commit(struct server *s)
 {
-    t->count++;
-    if (f == NULL || !f->has_acked) {
-        t->silent++;
-        return;
-    }
-    t->without_lease += f->lease_end <= clock;
-    t->least = f->acked < t->least ? f->acked : t->least;
-    t->most = f->acked > t->most ? f->acked : t->most;
-}
+    size_t own = scene_has_bug(s->scene, SERVER_BUG_MASTER_UNSYNCED) ? s->log.size : s->log.synced;
+    lsn_t others;
+    int64_t lease_until_us;
 
-static void commit_turn(struct server *s)
-{
-    struct process *p = &s->p;
-    struct tally t = {.least = SIZE_MAX};
-    size_t reached = scene_has_bug(s->scene, SERVER_BUG_MASTER_UNSYNCED) ? s->log.size : s->log.synced;
-    msec_t clock = server_clock(s);
-
-    for (unsigned i = 0; i < p->view.wait_count; i++)
-        count_in(&t, follower_of(s, &p->view.waits[i]), clock);
-    for (unsigned i = 0; i < s->scene->layout.nodes; i++)
-        if (p->followers[i].joining)
-            count_in(&t, &p->followers[i], clock);
-    if (t.silent > 0)
+    if (s->p.view.state == SYNC_ON && !s->p.view.enough_copies)
         return;
-    if (t.count > 0 && scene_has_bug(s->scene, SERVER_BUG_ANY_REPLICA))
-        t.least = t.most;
-    reached = t.least < reached ? t.least : reached;
-    p->commit = reached > p->commit ? reached : p->commit;
-    if (t.without_lease == 0 || scene_has_bug(s->scene, SERVER_BUG_NO_LEASE))
+    sync_peers_bound(&s->p.peers, &others, &lease_until_us);
+    if (others != UINT64_MAX && scene_has_bug(s->scene, SERVER_BUG_ANY_REPLICA))
+        others = best_position(&s->p.peers);
+    s->p.commit = others < own ? others : own;
+    if (clock_us(s) < lease_until_us || scene_has_bug(s->scene, SERVER_BUG_NO_LEASE))
         server_release(s);
 }
 
-/* ---- Joining and dropping: rules 8 and 9 ---- */
-
-static bool is_awaited(const struct server *s, const struct follower *f)
-{
-    for (unsigned i = 0; i < s->p.view.wait_count; i++)
-        if (s->p.view.waits[i].copy == f->member.copy && sync_member_equal(&s->p.view.waits[i], &f->member))
-            return true;
-    return false;
-}
-
-static bool lags(const struct server *s, const struct follower *f)
-{
-    return world_now(s->scene->world) - f->due_since >= s->scene->replica_timeout_ms;
-}
-
+/* What a replica must have synced in order to join. */
 static size_t join_position(const struct server *s)
 {
     if (scene_has_bug(s->scene, SERVER_BUG_JOIN_BEHIND))
@@ -191,42 +170,31 @@ static size_t join_position(const struct server *s)
     return scene_has_bug(s->scene, SERVER_BUG_JOIN_AT_COMMIT) ? s->p.commit : s->log.size;
 }
 
-static void join_turn(struct server *s, struct follower *f)
+static void lead(struct server *s)
 {
-    msec_t now = world_now(s->scene->world);
+    struct process *p = &s->p;
+    struct sync_moment moment = {clock_us(s), s->scene->replica_timeout_ms * 1000, join_position(s)};
+    uint64_t term = p->view.term;
+    struct sync_event request;
 
-    if (!f->online || f->member.copy == 0 || lags(s, f)) {
-        f->joining = false;
-        return;
+    sync_peers_tick(&p->peers, &moment);
+    commit(s);
+    sync_peers_note_end(&p->peers, join_position(s));
+    while (p->view.term == term && sync_peers_request(&p->peers, &moment, &request)) {
+        request.term = term;
+        server_ask(s, request);
+        sync_peers_answered(&p->peers, &request, moment.now_us);
     }
-    if (!f->joining && now >= f->join_at && f->acked + JOIN_LAG_MAX >= s->log.size && (f->drop_requested || !is_awaited(s, f))) {
-        f->joining = true;
-        f->join_position = join_position(s);
-    }
-    if (!f->joining || f->acked < f->join_position)
-        return;
-    f->joining = f->drop_requested = false;
-    f->join_at = now + REQUEST_AGAIN_MS;
-    server_ask(s, (struct sync_event){.type = SYNC_EVENT_READY, .member = f->member, .term = s->p.view.term});
 }
 
-/* Asks to drop at most one member, because the request changes the view. */
-static void drop_turn(struct server *s)
+/* The replicas are not to blame for the time in which the master could not serve them. */
+static void excuse_replicas(struct server *s)
 {
-    msec_t now = world_now(s->scene->world);
+    msec_t gap_ms = server_clock(s) - s->p.turned_at - (s->p.view.leading ? TURN_LATE_MS : 0);
 
-    for (unsigned i = 0; i < s->p.view.wait_count; i++) {
-        struct follower *f = follower_of(s, &s->p.view.waits[i]);
-
-        if (f == NULL) /* it has not connected in this term; the master's own entry has the time since the term began */
-            f = &s->p.followers[s->index];
-        if (!lags(s, f) || now < f->drop_at || (f == &s->p.followers[s->index] && !scene_one_in(s->scene, s->p.view.wait_count)))
-            continue;
-        f->drop_requested = true;
-        f->drop_at = now + REQUEST_AGAIN_MS;
-        server_ask(s, (struct sync_event){.type = SYNC_EVENT_DROP, .member = s->p.view.waits[i], .term = s->p.view.term});
-        return;
-    }
+    if (gap_ms > 0)
+        sync_peers_excuse(&s->p.peers, gap_ms * 1000, clock_us(s));
+    s->p.turned_at = server_clock(s);
 }
 
 /* ---- The stream ---- */
@@ -234,7 +202,9 @@ static void drop_turn(struct server *s)
 static void feed(struct server *s, unsigned replica)
 {
     struct follower *f = &s->p.followers[replica];
-    msec_t now = world_now(s->scene->world);
+    msec_t clock = server_clock(s),
+           shortest_ms = s->scene->lease_ms < s->scene->replica_timeout_ms ? s->scene->lease_ms : s->scene->replica_timeout_ms;
+    bool beats = clock - f->beat >= BEAT_MS || clock - f->beat > shortest_ms / 5;
 
     for (unsigned i = 0; i < PACKETS_PER_TURN_MAX && f->sent < s->log.size; i++) {
         struct packet packet = {.type = PACKET_WRITES, .link = f->link};
@@ -243,29 +213,23 @@ static void feed(struct server *s, unsigned replica)
             packet.stream.writes[packet.stream.count++] = s->log.entries[f->sent++].write;
         server_send(s, replica, packet);
     }
-    if (now < f->beat_at && f->commit_sent == s->p.commit)
+    if (beats)
+        f->beat = clock;
+    else if (f->commit_sent >= s->p.commit)
         return;
-    f->beat_at = now + BEAT_MS;
     f->commit_sent = s->p.commit;
-    server_send(s, replica, (struct packet){.type = PACKET_COMMIT, .link = f->link, .position = s->p.commit, .beat = server_clock(s)});
+    server_send(s, replica, (struct packet){.type = PACKET_COMMIT, .link = f->link, .position = s->p.commit, .beat = f->beat});
 }
 
 void master_turn(struct server *s)
 {
     struct process *p = &s->p;
-    unsigned nodes = s->scene->layout.nodes;
 
-    if (p->view.leading && p->view.enough_copies)
-        commit_turn(s);
-    for (unsigned i = 0; i < nodes; i++) {
-        if (p->followers[i].online && p->record_due && p->view.leading && s->scene->records_on_links)
-            send_record(s, i);
+    if (p->view.term != 0)
+        excuse_replicas(s);
+    if (p->view.leading)
+        lead(s);
+    for (unsigned i = 0; i < s->scene->layout.nodes; i++)
         if (p->followers[i].online)
             feed(s, i);
-    }
-    p->record_due = p->record_due && !p->view.leading;
-    for (unsigned i = 0; i < nodes && p->view.leading; i++)
-        join_turn(s, &p->followers[i]);
-    if (p->view.leading)
-        drop_turn(s);
 }

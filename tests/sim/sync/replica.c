@@ -48,6 +48,7 @@ static void begin_streaming(struct server *s)
     s->p.whole = s->p.report_due = true;
     s->p.restarted = false;
     s->slot = s->p.uplink.slot;
+    s->history = 0;
     snprintf(s->source, sizeof s->source, "%s", s->p.master_id);
     replica_acknowledge(s);
 }
@@ -72,9 +73,9 @@ static void on_record(struct server *s, const struct sync_record *record)
         return;
     if (!accepted || must_announce_again(s)) {
         replica_disconnect(s);
-    } else if (u->state == UPLINK_ANNOUNCED) {
+    } else {
         u->state = UPLINK_ASKED;
-        u->term = record != NULL ? record->term : 0;
+        u->term = record != NULL && record->mark != SYNC_OFF ? record->term : 0;
         u->muted = false;
         send_up(s, (struct packet){.type = PACKET_PSYNC, .position = s->log.size, .history = journal_history(&s->log, s->log.size)});
     }
@@ -129,7 +130,7 @@ static void grant_lease(struct server *s, msec_t beat)
 static void on_commit(struct server *s, const struct packet *packet)
 {
     s->p.commit = packet->position;
-    if (!s->p.uplink.muted && s->p.uplink.term != 0)
+    if (!s->p.uplink.muted && s->p.uplink.term != 0 && !s->no_failover)
         grant_lease(s, packet->beat);
     replica_acknowledge(s);
 }

@@ -30,7 +30,6 @@ struct scene {
     unsigned write_one_in, read_one_in; /* turns of a server */
     bool wary_writers;                  /* clients do not write to a master that cannot commit */
     bool ignores_state;                 /* synchronous shards serve in cluster_state:fail too, on which their safety must not depend */
-    bool records_on_links;              /* masters send each new record on the replication links too */
 
     struct server servers[SCENE_NODES_MAX];
     struct wire wire;

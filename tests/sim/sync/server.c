@@ -92,6 +92,7 @@ void server_crashed(struct server *s)
         size_t kept = scene_one_in(scene, 2) ? 0 : scene_below(scene, s->log.size - s->log.synced + 1);
 
         journal_truncate(&s->log, s->log.synced + kept);
+        s->history = 0;
     } else {
         master_reset(s);
         replica_disconnect(s);
@@ -105,15 +106,11 @@ void server_lose_data(struct server *s, size_t size)
     journal_truncate(&s->log, size);
     s->copy_id = scene_copy_id(s->scene);
     s->self.copy = 0;
+    s->history = 0;
     s->source[0] = '\0';
 }
 
 /* ---- The core's actions ---- */
-
-static void fork_history(struct server *s)
-{
-    s->p.history = ++s->scene->histories;
-}
 
 void server_empty(struct server *s)
 {
@@ -122,7 +119,7 @@ void server_empty(struct server *s)
     replica_disconnect(s);
     server_drop_held(s);
     journal_truncate(&s->log, 0);
-    fork_history(s);
+    s->history = 0;
     s->p.syncing = 0;
     s->source[0] = '\0';
 }
@@ -135,7 +132,6 @@ static void promote(struct server *s)
     s->p.whole = s->p.has_role = s->p.report_due = true;
     s->p.restarted = false;
     s->source[0] = '\0';
-    fork_history(s);
 }
 
 static void replicate(struct server *s, const struct cluster_action *a)
@@ -176,14 +172,9 @@ static void take_view(struct server *s, const struct sync_view *v)
         p->uplink.muted |= v->promise > p->uplink.term;
         p->report_due = true;
     }
-    if (v->term != p->view.term) {
-        master_reset(s);
-        server_drop_held(s);
-        fork_history(s);
-    }
+    master_take_view(s, v);
     if ((record_is_new && v->changing) || (v->standing && !p->view.standing))
         faults_strike_at_change(s->scene, s->index);
-    p->record_due |= record_is_new;
     p->view = *v;
     s->self = v->self;
 }
@@ -249,7 +240,8 @@ static void execute(struct server *s, unsigned shard, bool is_write)
     if (p->held_count == SERVER_HELD_MAX)
         return;
     if (is_write) {
-        journal_append(&s->log, (struct journal_write){++scene->writes, p->history});
+        s->history = s->history != 0 ? s->history : ++scene->histories;
+        journal_append(&s->log, (struct journal_write){++scene->writes, s->history});
         s->slot = layout_boundary(&scene->layout, shard);
     }
     reply = oracle_execute(scene, s, shard, is_write);
@@ -264,13 +256,12 @@ static bool attracts_writers(const struct server *s)
 {
     const struct network *network = world_network(s->scene->world);
 
-    for (unsigned i = 0; i < s->scene->layout.nodes && s->scene->wary_writers && s->scene->faults.active; i++) {
-        const struct follower *f = &s->p.followers[i];
-
-        if (f->online && (f->acked < s->log.size || network_cut(network, s->index, i) || network_cut(network, i, s->index)))
+    if (!s->scene->wary_writers || !s->scene->faults.active || s->p.view.state == SYNC_OFF)
+        return true;
+    for (unsigned i = 0; i < s->scene->layout.nodes; i++)
+        if (s->p.followers[i].online && (network_cut(network, s->index, i) || network_cut(network, i, s->index)))
             return false;
-    }
-    return true;
+    return s->p.commit == s->log.size;
 }
 
 static void clients_turn(struct server *s)
@@ -289,7 +280,7 @@ static void clients_turn(struct server *s)
             execute(s, (unsigned)shard, false);
         return;
     }
-    if (p->view.state != SYNC_OFF && !(p->view.leading && p->view.enough_copies))
+    if (p->view.state != SYNC_OFF && !(p->view.leading && (p->view.enough_copies || p->view.state == SYNC_STARTING)))
         return;
     if (reads)
         execute(s, (unsigned)shard, false);

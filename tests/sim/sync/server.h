@@ -1,35 +1,29 @@
 /*
  * server.h - a simulated server around a real cluster core: its log, its clients and its side of cluster/sync.h.
  *
- * server.c has the disk, the clients and the core's actions. master.c and replica.c have the two ends of a replication link. Together they
- * implement rules 1 to 4 and 9 of docs/internals/sync-replication.md.
+ * server.c has the disk, the clients and the core's actions. master.c and replica.c have the two ends of a replication link. They follow
+ * server/replication/repl_sync*.c, and the master decides with the real server's table of replicas (sync_peers.h).
  */
 #ifndef CAIRN_TESTS_SIM_SYNC_SERVER_H
 #define CAIRN_TESTS_SIM_SYNC_SERVER_H
 
 #include "cluster/sync.h"
 #include "oracle.h"
+#include "server/replication/sync_peers.h"
 #include "wire.h"
 
 enum { SERVER_TURN_MS = 10, SERVER_HELD_MAX = 32, NOBODY = -1 };
 
 struct scene;
 
-/* What a master knows of one replica. */
+/* A master's link to one replica. */
 struct follower {
-    unsigned link; /* 0: closed */
-    struct sync_member member;
-    bool online; /* it has acknowledged on this link, and gets the stream */
-    size_t sent, acked;
-    bool has_acked;
-    msec_t lease_end; /* on the master's clock */
-    size_t commit_sent;
-    msec_t beat_at;
-    size_t due_position; /* it lags if it has not acknowledged this within sync-replica-timeout of due_since */
-    msec_t due_since;
-    bool joining, drop_requested;
-    size_t join_position;
-    msec_t join_at, drop_at; /* no new request before these times */
+    unsigned link;     /* 0: closed */
+    bool synchronous;  /* the replica has announced itself in the present term */
+    bool online;       /* it has acknowledged on this link, and gets the stream */
+    size_t copy_least; /* a snapshot must reach this position */
+    size_t sent, commit_sent;
+    msec_t beat; /* the master's clock at the last one */
 };
 
 enum uplink_state { UPLINK_DOWN, UPLINK_ANNOUNCED, UPLINK_ASKED, UPLINK_LOADING, UPLINK_STREAMING };
@@ -64,9 +58,10 @@ struct process {
     unsigned held_count;
 
     /* On a master. */
-    uint32_t history;
+    struct sync_peers peers;
+    msec_t turned_at;                   /* the last turn, on the master's clock */
+    size_t ever_acked[SCENE_NODES_MAX]; /* in any term; only for a planted bug */
     struct follower followers[SCENE_NODES_MAX];
-    bool record_due; /* the replicas have not been sent the present record */
     msec_t pause_end;
     bool pause_reported;
 
@@ -86,6 +81,7 @@ struct server {
     /* On disk. */
     struct journal log;
     uint64_t copy_id;
+    uint32_t history;                   /* in which this node may go on writing; 0: it must begin a new one */
     slot_t slot;                        /* of all keys in the log: the first one of their shard */
     char source[CLUSTER_ID_SIZE + 1];   /* the master whose data this is a copy of */
     bool sync_replication, no_failover; /* directives */
@@ -132,7 +128,10 @@ void server_drop_held(struct server *s);
 void master_receive(struct server *s, unsigned from, const struct packet *packet);
 void master_turn(struct server *s);
 
-/* Closes all links and forgets what was acknowledged on them. */
+/* Takes note of a new view, which is not in s->p yet. */
+void master_take_view(struct server *s, const struct sync_view *view);
+
+/* Closes all links. */
 void master_reset(struct server *s);
 
 /* ---- replica.c ---- */
