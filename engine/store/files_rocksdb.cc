@@ -73,6 +73,12 @@ extern "C" char *files_rocksdb_identity(rocksdb_t *db, files_rocksdb_name *each,
     return text_of(status);
 }
 
+/*
+ * An import names its files in the manifest without syncing the folder that they were linked into. After a power cut the database would
+ * not open. So class Files syncs the folder, when the import on this thread has linked its last file.
+ */
+static thread_local size_t import_files_left;
+
 extern "C" char *files_rocksdb_import(rocksdb_t *db, const rocksdb_options_t *options, const char *name, const char *dir,
                                       const struct files_rocksdb *files, size_t count,
                                       rocksdb_column_family_handle_t **out)
@@ -96,8 +102,10 @@ extern "C" char *files_rocksdb_import(rocksdb_t *db, const rocksdb_options_t *op
         file.largest_seqno = files[i].largest_seqno;
         metadata.files.push_back(file);
     }
+    import_files_left = count;
     rocksdb::Status status =
         db->rep->CreateColumnFamilyWithImport(rocksdb::ColumnFamilyOptions(options->rep), name, how, metadata, &handle);
+    import_files_left = 0;
     if (!status.ok())
         return text_of(status);
     *out = new rocksdb_column_family_handle_t();
@@ -207,15 +215,34 @@ public:
         return rocksdb::IOStatus::OK();
     }
 
-#if WITHOUT_OPTION_FILES
     rocksdb::IOStatus NewWritableFile(const std::string &name, const rocksdb::FileOptions &options,
                                       std::unique_ptr<rocksdb::FSWritableFile> *out, rocksdb::IODebugContext *debug) override
     {
+#if WITHOUT_OPTION_FILES
         if (name.find("/OPTIONS-", name.rfind('/')) != std::string::npos)
             return rocksdb::IOStatus::NotSupported("not kept");
-        return FileSystemWrapper::NewWritableFile(name, options, out, debug);
-    }
 #endif
+        const rocksdb::IOStatus status = FileSystemWrapper::NewWritableFile(name, options, out, debug);
+
+        return status.ok() && import_files_left > 0 ? sync_folder_of(name, debug) : status; /* a copy, where there are no links */
+    }
+
+    rocksdb::IOStatus LinkFile(const std::string &from, const std::string &to, const rocksdb::IOOptions &options,
+                               rocksdb::IODebugContext *debug) override
+    {
+        const rocksdb::IOStatus status = FileSystemWrapper::LinkFile(from, to, options, debug);
+
+        return status.ok() && import_files_left > 0 && --import_files_left == 0 ? sync_folder_of(to, debug) : status;
+    }
+
+private:
+    rocksdb::IOStatus sync_folder_of(const std::string &name, rocksdb::IODebugContext *debug)
+    {
+        std::unique_ptr<rocksdb::FSDirectory> folder;
+        const rocksdb::IOStatus status = NewDirectory(name.substr(0, name.rfind('/')), rocksdb::IOOptions(), &folder, debug);
+
+        return status.ok() ? folder->Fsync(rocksdb::IOOptions(), debug) : status;
+    }
 };
 
 /* Writes each file by one of two factories. Either reads both kinds: a file says how it was made. */
