@@ -83,10 +83,12 @@ static void name_keep(void *context, const char *name)
 
 static enum err list_one(struct listing *l, const char *name)
 {
-    uint64_t commands, bytes;
+    uint64_t commands = 0, bytes;
+    enum err e = file_bytes(l->vfs, l->dir, name, &bytes);
 
+    if (e != OK)
+        return e == ERR_NOT_FOUND ? OK : e; /* deleted since it was listed */
     (void)name_parse(name, &commands);
-    TRY(file_bytes(l->vfs, l->dir, name, &bytes));
     l->sum.files++;
     l->sum.commands += commands;
     l->sum.bytes += bytes;

@@ -118,6 +118,8 @@ void repl_lost_info(struct repl *r, struct buf *out)
     pthread_mutex_lock(&r->link_lock);
     s = r->lost;
     pthread_mutex_unlock(&r->link_lock);
+    if (s.files > 0 && lost_writes_sum(vfs_posix(), node_dir(r->node), &s) != OK) /* the operator may have deleted some */
+        err_clear();
     buf_append_format(out, "lost_writes:%llu\r\nlost_writes_files:%llu\r\nlost_writes_bytes:%llu\r\nlost_writes_last_file:%s\r\n",
                       (unsigned long long)s.commands, (unsigned long long)s.files, (unsigned long long)s.bytes, s.last);
 }
