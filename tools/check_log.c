@@ -8,6 +8,7 @@
 
 #include "base/num.h"
 #include "persistence/copy_id.h"
+#include "persistence/inexact.h"
 #include "persistence/history.h"
 #include "persistence/segment_dir.h"
 #include "persistence/vfs.h"
@@ -312,7 +313,8 @@ static int fix(const struct arguments *a)
     }
     segment_dir_free(&there);
     /* A cluster master that starts with a new copy id lets a replica with more data take over. */
-    if (copy_id_drop(vfs_posix(), a->dir) != OK || wal_open(vfs_posix(), a->dir, &options, &found, &wal) != OK)
+    if (copy_id_drop(vfs_posix(), a->dir) != OK || inexact_note(vfs_posix(), a->dir) != OK ||
+        wal_open(vfs_posix(), a->dir, &options, &found, &wal) != OK)
         return failed();
     printf("end:%" PRIu64 "\ncut_bytes:%" PRIu64 "\n", wal_tail(wal), found.torn_bytes);
     wal_close(wal);

@@ -252,6 +252,11 @@ uint64_t set_view_slot_keys(const struct set_view *v, unsigned db, slot_t slot)
     return db < v->databases && v->dbs[db].slot_keys != NULL ? v->dbs[db].slot_keys[slot] : 0;
 }
 
+struct cursor *set_view_cursor(const struct set_view *v, unsigned db)
+{
+    return db < v->databases ? v->dbs[db].rows : NULL;
+}
+
 /* ---- Keys ---- */
 
 void set_view_seek(struct set_view *v, unsigned db, slot_t first, slot_t last)

@@ -25,6 +25,7 @@
 #include "engine/key/row.h"
 #include "engine/set/obj.h"
 
+struct cursor;
 struct set;
 struct set_view;
 
@@ -82,5 +83,8 @@ struct set_view_row { /* borrowed until the next step */
     struct slice value;
 };
 enum err set_view_row(struct set_view *v, struct set_view_row *row) WARN_UNUSED;
+
+/* The cursor over all rows of a database that set_view_row uses, for graft.c. NULL: the database is empty. */
+struct cursor *set_view_cursor(const struct set_view *v, unsigned db);
 
 #endif

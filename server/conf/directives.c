@@ -202,6 +202,8 @@ const struct option option_table[] = {
       "Milliseconds for which a synchronous master waits for a replica before it drops that replica from the in-sync set."),
     M("lost-writes-bytes-max", NULL, 0, "1gb", 0, ANY,
       "The total size of the files in which a former master saves writes that a failover lost. 0 disables them."),
+    I("repl-rewind-max-keys", NULL, 0, "100000", 0, 10000000,
+      "The most keys that a former master fetches to undo its lost writes, instead of taking a full sync. 0 disables rewinds."),
     B("replica-serve-stale-data", "slave-serve-stale-data", 0, "yes", "Let a replica answer reads while its link to the master is down."),
     B("replica-skip-unapplied", NULL, 0, "no",
       "Skip and acknowledge a write from the master that this replica cannot apply. With `no`, replication stops there."),

@@ -86,6 +86,9 @@ const struct metric metrics_own[] = {
     G("replication_backlog_bytes", "repl_backlog_histlen", 1, "Amount of log available for partial resynchronization."),
     G("replication_backlog_seconds", "repl_backlog_seconds", 1, "Minimum time span of the log available for partial resynchronization."),
     G("lost_writes", "lost_writes", 1, "Writes that were lost in failovers and are saved in files."),
+    C("rewinds", "rewinds", 1, "Times that this node has undone its lost writes without a full sync."),
+    C("rewind_keys", "rewind_keys", 1, "Keys that this node has fetched in rewinds."),
+    C("rewind_fallbacks", "rewind_fallbacks", 1, "Full syncs that this node has taken because a rewind was not possible."),
     /* Processor */
     C("cpu_system_seconds", "used_cpu_sys", 1, "System CPU time."),
     C("cpu_user_seconds", "used_cpu_user", 1, "User CPU time."),

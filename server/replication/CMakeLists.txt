@@ -4,5 +4,6 @@ room(server_replication
         full_sync_rdb.c full_sync_files.c full_sync_checkpoint.c full_sync_frame.c full_sync_note.c full_sync_load.c
         full_sync_receive.c full_sync_resume.c slot_command.c slot_imports.c slot_keys.c
         repl_sync.c repl_sync_master.c repl_sync_replica.c repl_sync_pair.c sync_peers.c sync_pair.c
+        repl_rewind.c repl_rewind_serve.c rewind_keys.c rewind_log.c rewind_message.c
     USES base engine_set engine_type engine_key engine_store persistence persistence_rdb cluster server_conf server_node server_client server_run server_net server_stat server_script
     LIBRARIES PkgConfig::LIBUV Threads::Threads)

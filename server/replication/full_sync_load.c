@@ -3,6 +3,7 @@
  *
  *   "$<length>\r\n" bytes                        or        "$EOF:<mark>\r\n" bytes mark
  *   "$FILES:<id>\r\n" frames: full_sync_receive.c fills the stage, the rest is the same
+ *   "$REWIND\r\n" messages: repl_rewind.c fills the stage; the function libraries stay
  *
  * (1) The old data is served, and is what a restart finds, until the new set is whole and durable; then both the data and the
  *     log change in one step (engine/set/stage.h).
@@ -18,22 +19,35 @@
 #include "base/num.h"
 #include "engine/set/set.h"
 #include "engine/set/stage.h"
+#include "engine/store/store.h"
 #include "persistence/rdb/rdb_left_out.h"
 #include "persistence/rdb/rdb_load.h"
 #include "server/conf/config.h"
 #include "server/pubsub/tracking.h"
 #include "server/replication/full_sync_receive.h"
 #include "server/replication/repl_priv.h"
+#include "server/replication/repl_rewind.h"
 #include "server/replication/repl_unapplied.h"
+#include "server/replication/rewind_message.h"
+#include "server/run/waiting.h"
 #include "server/script/library.h"
 
+#define SELECTED_ROW SLICE_LITERAL("stage-selected")
+
 enum { MARK_BYTES = 40, KEEPALIVE_MS = 1000 };
+
+/* A small row of the store: what a start needs, besides the stage's own row, to begin the log anew. */
+struct selected_row {
+    char replid[HISTORY_ID_BYTES];
+    lsn_t lsn;
+    int64_t db;
+};
 
 struct load {
     struct repl_wire *wire;
     const char *replid;
     lsn_t lsn;
-    bool by_mark, by_files;
+    bool by_mark, by_files, by_rewind;
     char id[COPY_ID_BYTES + 1]; /* of a copy by files */
     uint64_t left;         /* of a file with a length */
     char mark[MARK_BYTES];
@@ -152,6 +166,10 @@ static enum err framing(struct load *l)
         l->by_files = true;
         return OK;
     }
+    if (slice_equal(line, SLICE_LITERAL(REWIND_LINE))) {
+        l->by_rewind = true;
+        return OK;
+    }
     if (line.data[0] != '$' || !num_parse_i64(slice_of(line.data + 1, line.size - 1), &length) || length < 0)
         return err_set(ERR_PROTOCOL, "the master sent '%.*s' instead of a full sync", (int)(line.size < 100 ? line.size : 100),
                        (const char *)line.data);
@@ -210,6 +228,55 @@ static enum err receive_rdb(struct load *l)
     return e;
 }
 
+static enum err fill_stage(struct load *l)
+{
+    struct repl *r = l->wire->repl;
+
+    TRY(framing(l));
+    if (l->by_files)
+        return receive_run(r->receive, l->wire, l->id, l->lsn, &l->selected);
+    receive_discard(r->receive);
+    return l->by_rewind ? repl_rewind_receive(l->wire, l->lsn, &l->selected) : receive_rdb(l);
+}
+
+/* The master's stream goes on without a SELECT, also after a crash in the middle of set_stage_commit. */
+static enum err selected_save(const struct load *l)
+{
+    struct selected_row row = {.lsn = l->lsn, .db = l->selected};
+
+    memcpy(row.replid, l->replid, sizeof row.replid);
+    return store_meta_put(node_store(l->wire->repl->node), SELECTED_ROW, slice_of(&row, sizeof row));
+}
+
+/* *db is -1 if an older version has committed the stage. */
+static enum err selected_load(struct store *store, const char *replid, lsn_t lsn, int *db)
+{
+    struct store_value value = {0};
+    struct selected_row row = {0};
+    enum err e = store_meta_get(store, SELECTED_ROW, &value);
+
+    if (e == OK && value.bytes.size == sizeof row)
+        memcpy(&row, value.bytes.data, sizeof row);
+    store_value_free(&value);
+    *db = row.lsn == lsn && memcmp(row.replid, replid, sizeof row.replid) == 0 ? (int)row.db : -1;
+    return e == ERR_NOT_FOUND ? OK : e;
+}
+
+static bool every_slot(void *context, slot_t slot)
+{
+    (void)context;
+    (void)slot;
+    return true;
+}
+
+/* Any key may have changed: client-side caches are emptied, and clients that are blocked in XREAD look again. */
+static void notify_clients(struct node *n)
+{
+    tracking_flushed(node_pubsub(n));
+    if (waiting_any(node_waiting(n)))
+        waiting_reroute(node_waiting(n), every_slot, NULL);
+}
+
 static enum err reset_log(void *context)
 {
     struct load *l = context;
@@ -243,14 +310,14 @@ enum err repl_load_run(struct repl_wire *w, const char *replid, lsn_t lsn)
     enum err e;
 
     TRY(set_stage_clear(set));
-    e = framing(&l);
-    if (e == OK && !l.by_files)
-        receive_discard(w->repl->receive);
+    e = fill_stage(&l);
     if (e == OK)
-        e = l.by_files ? receive_run(w->repl->receive, w, l.id, lsn, &l.selected) : receive_rdb(&l);
+        e = selected_save(&l);
     if (e == OK)
         e = set_stage_commit(set, replid, lsn, reset_log, &l);
     if (e == OK)
+        repl_rewind_committed(w->repl, l.by_rewind);
+    if (e == OK && !l.by_rewind)
         take_the_rest(&l);
     buf_free(&l.libraries);
     slot_imports_fini(&l.imports);
@@ -260,9 +327,10 @@ enum err repl_load_run(struct repl_wire *w, const char *replid, lsn_t lsn)
             log_event(LOG_WARNING, "primary_copy_left_behind error=\"%s\"", err_text());
         return err_set(e, "%s", text);
     }
-    tracking_flushed(node_pubsub(w->repl->node));
-    log_event(LOG_NOTICE, "primary_copy_in_place offset=%llu ms=%lld", (unsigned long long)lsn,
-              (long long)(clock_steady_ms() - began));
+    notify_clients(w->repl->node);
+    if (!l.by_rewind)
+        log_event(LOG_NOTICE, "primary_copy_in_place offset=%llu ms=%lld", (unsigned long long)lsn,
+                  (long long)(clock_steady_ms() - began));
     return OK;
 }
 
@@ -272,12 +340,14 @@ enum err repl_load_resume(struct wal *wal, struct store *store)
     struct history h;
     bool pending = false;
     lsn_t lsn = 0;
+    int selected;
 
     TRY(set_stage_pending(store, &pending, id, &lsn));
     if (!pending)
         return OK;
+    TRY(selected_load(store, id, lsn, &selected));
     wal_history(wal, &h);
     if (strcmp(h.replid, id) != 0 || h.first != lsn)
-        TRY(wal_reset(wal, id, lsn, -1));
+        TRY(wal_reset(wal, id, lsn, selected));
     return set_stage_complete(store);
 }

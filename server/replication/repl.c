@@ -23,6 +23,7 @@
 #include "server/replication/repl_apply_threads.h"
 #include "server/replication/repl_damage.h"
 #include "server/replication/repl_priv.h"
+#include "server/replication/repl_rewind.h"
 #include "server/replication/repl_verify.h"
 #include "server/run/facts.h"
 #include "server/run/gate.h"
@@ -289,6 +290,8 @@ enum err repl_open(struct node *n, bool lossless, struct repl **out)
     repl_verify_open(r);
     r->ship = ship_open(r);
     r->receive = receive_open(r);
+    repl_rewind_open(r);
+    repl_rewind_serve_open(r);
     e = history_open(r, lossless);
     if (e == OK)
         e = repl_sync_open(r);
@@ -329,6 +332,7 @@ void repl_stop(struct repl *r)
     pthread_mutex_unlock(&r->list_lock);
     repl_copy_stop(r);
     ship_stop(r->ship);
+    repl_rewind_serve_stop(r);
     repl_feed_stop(r);
 }
 
@@ -341,6 +345,8 @@ void repl_close(struct repl *r)
     repl_verify_close(r);
     ship_close(r->ship);
     receive_close(r->receive);
+    repl_rewind_close(r);
+    repl_rewind_serve_close(r);
     pthread_mutex_destroy(&r->role_lock);
     pthread_mutex_destroy(&r->publish_lock);
     pthread_mutex_destroy(&r->source_lock);

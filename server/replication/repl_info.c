@@ -10,6 +10,7 @@
 #include "server/replication/full_sync_files.h"
 #include "server/replication/full_sync_receive.h"
 #include "server/replication/repl_priv.h"
+#include "server/replication/repl_rewind.h"
 
 #define LINE(out, ...) (buf_append_format((out), __VA_ARGS__), buf_append_str((out), "\r\n"))
 
@@ -147,4 +148,5 @@ void repl_info(void *context, struct buf *out)
     LINE(out, "repl_backlog_seconds:%lld", seconds(w.first_ms, now));
     repl_sync_info(r, out);
     repl_lost_info(r, out);
+    repl_rewind_info(r, out);
 }

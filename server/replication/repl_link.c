@@ -32,6 +32,7 @@
 #include "server/replication/full_sync_receive.h"
 #include "server/replication/repl_damage.h"
 #include "server/replication/repl_priv.h"
+#include "server/replication/repl_rewind.h"
 #include "server/replication/repl_unapplied.h"
 
 /* The newest Valkey whose RDB format is read here. To a replica that names none, Valkey 9 cannot send hashes with expiring fields. */
@@ -364,6 +365,8 @@ static enum err talk(struct repl_wire *w)
         e = repl_sync_announce(w, &primary);
     if (e == OK)
         e = repl_imports_recall(r, primary.is_cairn);
+    if (e == OK)
+        e = repl_rewind_ask(w, &primary);
     if (e == OK)
         e = psync(w, &primary, &request, &line);
     buf_free(&request);

@@ -33,6 +33,9 @@ struct repl_wire;
 struct repl_verify;
 struct ship;
 struct receive;
+struct rewinder;
+struct rewind_jobs;
+struct rewind_request;
 
 enum {
     REPL_HOST_MAX = 256,
@@ -62,7 +65,8 @@ struct replica {
     bool reads_valkey;     /* REPLCONF version: it is Valkey 9 or later, or Cairn */
     bool listed;           /* PSYNC was accepted */
     bool gone;             /* the connection has ended: the feed thread frees it */
-    bool in_copy;          /* full_sync_rdb.c or full_sync_files.c works for it */
+    bool in_copy;          /* full_sync_rdb.c, full_sync_files.c or repl_rewind_serve.c works for it */
+    struct rewind_request *rewind; /* owned; until PSYNC, and only for the connection's worker */
     bool capa_files;       /* it takes files: full_sync_frame.h */
     bool capa_format;      /* of the latest format, too */
     bool no_files;         /* but cannot have them now */
@@ -163,6 +167,8 @@ struct repl {
     pthread_cond_t copy_wanted; /* with list_lock */
     struct ship *ship;
     struct receive *receive;    /* the link thread's */
+    struct rewinder *rewinder;
+    struct rewind_jobs *rewind_jobs;
 
     /* FAILOVER; under role_lock */
     _Atomic int failover_state; /* enum repl_failover_state */

@@ -17,6 +17,8 @@
 #include "server/client/clients.h"
 #include "server/replication/repl_damage.h"
 #include "server/replication/repl_priv.h"
+#include "server/replication/repl_rewind.h"
+#include "server/replication/rewind_message.h"
 #include "server/run/call.h"
 #include "server/run/session.h"
 
@@ -59,6 +61,7 @@ void repl_session_end(void *context, struct session *s)
     s->is_replica = false;
     if (p->sync.term != 0)
         repl_sync_disconnected(r, client_id(p->client));
+    repl_rewind_request_free(p->rewind);
     pthread_mutex_lock(&r->list_lock);
     if (p->listed) {
         p->gone = true;
@@ -182,6 +185,8 @@ static enum err option_set(struct repl *r, struct call *c, struct replica *p, st
 {
     enum err e;
 
+    if (slice_is(name, REWIND_OPTION))
+        return repl_rewind_option(r, c, p, value);
     pthread_mutex_lock(&r->list_lock);
     e = option_take(p, name, value);
     pthread_mutex_unlock(&r->list_lock);
@@ -262,6 +267,12 @@ static enum err full_copy(struct repl *r, struct call *c, struct replica *p)
 
     if (store_data_is_damaged(node_store(r->node)))
         return reply_error(c, REPL_DAMAGED);
+    if (p->rewind != NULL && !p->no_acks) {
+        p->in_copy = true; /* before the threads that send full syncs can see it */
+        list(r, c->session, p, REPLICA_WAITS, 0);
+        repl_rewind_serve(r, p);
+        return OK;
+    }
     snprintf(address, sizeof address, "%s", client_address(p->client));
     log_event(LOG_NOTICE, "replica_copy_wanted address=%s", address);
     atomic_fetch_add(&r->sync_full, 1);
@@ -307,6 +318,8 @@ enum err repl_psync(struct repl *r, struct call *c)
             atomic_fetch_add(&r->sync_partial_err, 1);
         return full_copy(r, c, p);
     }
+    repl_rewind_request_free(p->rewind); /* this node has caught up with the replica meanwhile */
+    p->rewind = NULL;
     atomic_fetch_add(&r->sync_partial_ok, 1);
     log_event(LOG_NOTICE, "replica_continues address=%s offset=%lld tail=%llu", client_address(p->client),
               (long long)offset, (unsigned long long)wal_tail(r->wal));

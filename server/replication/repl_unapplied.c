@@ -15,6 +15,7 @@
 #include "persistence/vfs.h"
 #include "server/conf/config.h"
 #include "server/replication/repl_priv.h"
+#include "server/replication/repl_rewind.h"
 
 #define UNAPPLIED_FILE "unapplied"
 
@@ -38,6 +39,7 @@ void repl_unapplied_note(struct repl *r, struct slice name, struct slice reason)
     struct history h;
     enum err e;
 
+    repl_rewind_forbid(r);
     if (skips(r))
         return;
     wal_history(r->wal, &h);
@@ -65,6 +67,7 @@ enum err repl_unapplied_check(struct repl *r)
         e = err_set(ERR_INVALID, "stopped, because a write of the master could not be applied:%.*s; see replica-skip-unapplied",
                     (int)(text.size - HISTORY_ID_BYTES), (const char *)text.data + HISTORY_ID_BYTES);
     } else if (e == OK) {
+        repl_rewind_forbid(r); /* an older version may have written the file */
         vfs_path(path, node_dir(r->node), UNAPPLIED_FILE);
         if (unlink(path) != 0)
             e = err_set(ERR_IO, "cannot remove %s", path);

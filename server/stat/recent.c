@@ -32,6 +32,7 @@ static const struct selection {
     {"replication", "primary_now ", NULL, NULL},
     {"replication", "replica_of ", NULL, NULL},
     {"replication", "primary_copy_in_place ", NULL, NULL},
+    {"replication", "rewind_done ", NULL, NULL},
     {"move", "slot_migration ", " operation=export state=success ", " message="},
     {"move", "slot_migration ", " operation=export state=failed ", " message="},
     {"move", "slot_migration ", " operation=export state=cancelled ", " message="},

@@ -63,7 +63,7 @@ def settled(primary):
 def _():
     needs("replication")
     seed = seed_of(21)
-    with Server() as primary, Server() as replica:
+    with Server(repl_rewind_max_keys=0) as primary, Server() as replica:
         write_for(replica, 0.5, seed + 9)                 # data of its own, which goes
         everything(primary, seed)
         write_for(primary, 1, seed)
@@ -96,7 +96,7 @@ def _():
 @test("a second copy behind a SWAPDB has every database in its place, also after kill -9", seconds=90)
 def _():
     for there in ((0, 3), (0,)):
-        with Server() as primary, Server() as replica:
+        with Server() as primary, Server(repl_rewind_max_keys=0) as replica:
             with primary.connect() as c, replica.connect() as r:
                 for db in there:
                     c.must("SELECT", db)

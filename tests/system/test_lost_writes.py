@@ -91,7 +91,7 @@ def check_return(old, new):
 @test("a master that was replaced saves the writes that only it had, before a copy drops them", seconds=120)
 def _():
     needs("replication")
-    with Server() as old, Server() as new:
+    with Server(repl_rewind_max_keys=0) as old, Server() as new:
         split(old, new, unshared)
         check_return(old, new)
         # Once more from there: nothing is lost, nothing is written.

@@ -25,6 +25,7 @@ const SENTENCES = [
     [/^primary_now .*/, "The node became a master.", ""],
     [/^replica_of address=(.*)/, "The node became a replica of $1.", ""],
     [/^primary_copy_in_place .*/, "A full sync finished.", ""],
+    [/^rewind_done .* keys=(\d+) .*/, "A rewind fetched $1 keys instead of a full sync.", ""],
     [/^slot_migration .* state=success slots=(\d+) keys=(\d+)/, "Moved slots to another master (slots: $1, keys: $2).", ""],
     [/^slot_migration .* state=failed slots=(\d+).*/, "A slot move failed (slots: $1).", "bad"],
     [/^slot_migration .* state=cancelled slots=(\d+).*/, "A slot move was cancelled (slots: $1).", ""],

@@ -1,0 +1,64 @@
+/*
+ * repl_rewind.h - a node whose log passes the point where its master's history branches off fetches only the keys that its own writes
+ * since then have touched (docs/internals/replication.md, "Rewind").
+ *
+ * To the rest of replication a rewind is a third form of full sync: the master answers PSYNC with +FULLRESYNC, the replica fills the
+ * stage, and one durable step puts the stage in place.
+ */
+#ifndef CAIRN_SERVER_REPLICATION_REPL_REWIND_H
+#define CAIRN_SERVER_REPLICATION_REPL_REWIND_H
+
+#include <stdbool.h>
+
+#include "base/buf.h"
+#include "base/err.h"
+#include "base/types.h"
+
+struct call;
+struct repl;
+struct repl_peer_history;
+struct repl_wire;
+struct replica;
+struct rewind_request;
+
+/* ---- repl_rewind.c: the node that rewinds. For the link thread, unless stated otherwise ---- */
+
+void repl_rewind_open(struct repl *r); /* before the threads start; removes what a crash has left */
+void repl_rewind_close(struct repl *r);
+
+/* Before PSYNC: asks for a rewind if this node needs one and can make it. Only a broken link is an error. */
+enum err repl_rewind_ask(struct repl_wire *w, const struct repl_peer_history *master) WARN_UNUSED;
+
+/*
+ * After the line "$REWIND": makes the empty stage the master's data as of `lsn`. *selected: the database that is selected in the stream
+ * there; -1: none. After an error the link must end, and the caller clears the stage.
+ */
+enum err repl_rewind_receive(struct repl_wire *w, lsn_t lsn, int *selected) WARN_UNUSED;
+
+/* The stage is in place. rewound: a rewind has filled it, not a full sync. */
+void repl_rewind_committed(struct repl *r, bool rewound);
+
+/* Any thread. */
+void repl_rewind_info(struct repl *r, struct buf *out);
+/* Any thread: records durably that the data lacks a write that the log has. Ends the process if the disk fails. */
+void repl_rewind_forbid(struct repl *r);
+/* Any thread. ERR_INVALID, with the reason: the data may not be what the log says. */
+enum err repl_rewind_check_data(struct repl *r) WARN_UNUSED;
+
+/* ---- repl_rewind_serve.c: its master ---- */
+
+void repl_rewind_serve_open(struct repl *r);
+void repl_rewind_serve_stop(struct repl *r); /* waits for the rewinds that are being sent; r->stopping is set */
+void repl_rewind_serve_close(struct repl *r);
+
+/* "REPLCONF cairn-rewind value" adds to p->rewind. An error is ERR_REPLIED, and discards the request. */
+enum err repl_rewind_option(struct repl *r, struct call *c, struct replica *p, struct slice value) WARN_UNUSED;
+void repl_rewind_request_free(struct rewind_request *request); /* accepts NULL */
+
+/*
+ * For a listed replica with p->rewind and p->in_copy: takes the request, and sends the rewind on a thread of its own. If that turns out to
+ * be impossible, the replica goes on waiting, and gets a full sync.
+ */
+void repl_rewind_serve(struct repl *r, struct replica *p);
+
+#endif
