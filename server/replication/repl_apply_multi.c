@@ -6,12 +6,14 @@
  * (2) A frame can empty only one database for each command of the stream. So FLUSHALL deletes the keys of all databases but the largest one
  *     by one, as TRIMSLOTS deletes those of its slots.
  * (3) A frame has to fit into memory. If it would delete more than DELETIONS_MAX keys in that way, nothing is applied and the replica asks
- *     for a full sync.
+ *     for a full sync. So it does if the frame might exceed its limit: for a Redis or Valkey master it holds the stream's bytes and this
+ *     node's own effects. A Cairn master's transaction was one frame already.
  */
 #include <stdlib.h>
 #include <string.h>
 
 #include "base/log.h"
+#include "engine/set/frame_limit.h"
 #include "engine/set/set.h"
 #include "engine/set/txn.h"
 #include "server/replication/repl_apply_priv.h"
@@ -218,6 +220,12 @@ void applier_together(struct applier *a, const struct stream_transaction *t, str
     if (needs.deletions > DELETIONS_MAX) {
         log_event(LOG_NOTICE, "stream_deletes_too_many keys=%llu position=%llu: asking the master for a full sync",
                   (unsigned long long)needs.deletions, (unsigned long long)wal_tail(a->repl->wal));
+        a->repl->needs_full_sync = true;
+        return;
+    }
+    if (!a->repl->master_is_cairn && raw.size > txn_frame_room(a->x.txn) / 2) {
+        log_event(LOG_NOTICE, "stream_transaction_too_large bytes=%zu position=%llu: asking the master for a full sync", raw.size,
+                  (unsigned long long)wal_tail(a->repl->wal));
         a->repl->needs_full_sync = true;
         return;
     }

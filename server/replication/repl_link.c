@@ -359,8 +359,10 @@ static enum err talk(struct repl_wire *w)
         e = introduce(w, &request);
     if (e == OK)
         e = repl_lost_ask(w, &primary);
-    if (e == OK)
+    if (e == OK) {
+        r->master_is_cairn = primary.is_cairn;
         e = repl_source_check(w, &primary);
+    }
     if (e == OK && !hands_over(r))
         e = repl_sync_announce(w, &primary);
     if (e == OK)

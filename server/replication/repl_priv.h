@@ -120,6 +120,7 @@ struct repl {
     bool failover_psync;      /* the next PSYNC says FAILOVER */
     char link_error[REPL_ERROR_MAX]; /* why the last link ended; one line */
     unsigned copies_unfit;    /* the link thread's: copies in a row that hold what is not taken here */
+    bool master_is_cairn;     /* the link thread's */
     bool needs_full_sync;     /* the link thread's: the next command of the stream is too large to apply */
     struct slot_imports imports; /* the link thread's, while a link lasts: what a Redis or Valkey master is importing */
     struct lost_writes_sum lost;

@@ -271,7 +271,7 @@ static enum err step(struct stream *st)
         applier_one(&st->a, a->words.words + q->first, q->argc, q->raw, plan);
     }
     w->in_at = end;
-    return st->repl->needs_full_sync ? err_set(ERR_RANGE, "the master has deleted too many keys at once; a full sync follows") : OK;
+    return st->repl->needs_full_sync ? err_set(ERR_RANGE, "a change of the master is too large to apply at once; a full sync follows") : OK;
 }
 
 /* ---- Acknowledging ---- */

@@ -2,10 +2,11 @@
 from collections.abc import Sequence
 from typing import Any
 
+from harness.peers import redis8
 from harness.replicas import follow, offset, wait_caught_up
 from harness.resp import Connection
 from harness.runner import equal, skip, test, true
-from harness.server import Server, subject_is_redis
+from harness.server import Server, subject_is_redis, wait_until
 
 Words = tuple[Any, ...]
 
@@ -117,6 +118,18 @@ def _() -> None:
         equal(c.must("DBSIZE"), 5)
         wait_caught_up(replica, node)
         equal(r.must("DEBUG", "DIGEST"), c.must("DEBUG", "DIGEST"))
+
+
+@test("a replica takes a full sync if a transaction of its Redis master might not fit into a frame")
+def _() -> None:
+    with redis8(appendonly="no", repl_diskless_sync_delay=0) as master, server() as replica, master.connect() as m, replica.connect() as r:
+        follow(replica, master)
+        r.must("DEBUG", "FRAME-LIMIT", 1100000)
+        for count, full_syncs in ((2, "1"), (3, "2")):
+            m.pipeline([("MULTI",), *(("MSET", f"{count}:{i}", VALUE, "last", count) for i in range(count)), ("EXEC",)])
+            wait_until(lambda: r.command("GET", "last") == ("$", b"%d" % count), 60, "the replica has the transaction")
+            equal((r.must("DBSIZE"), master.info("stats")["sync_full"]), (m.must("DBSIZE"), full_syncs))
+        true("stream_transaction_too_large" in replica.log_tail(100), "the log gives the reason")
 
 
 @test("XREADGROUP delivers as many entries as fit into the frame, and the others in later calls")
