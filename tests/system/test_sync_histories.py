@@ -79,6 +79,13 @@ def _() -> None:
         true(checker.Kind.LOST in kinds, f"it found only {kinds}")
 
 
+@test("with synchronous replication the same failure causes no anomaly", seconds=240)
+def _() -> None:
+    with cluster(seed_of(1), synchronous=True) as (faults, workload):
+        master_dies_while_its_replica_is_cut_off(faults, workload)
+        no_anomalies(faults, workload)
+
+
 def random_faults(seed: int, rounds: int) -> None:
     with cluster(seed, synchronous=os.environ.get("CAIRN_SYNC") != "no") as (faults, workload):
         with workload:

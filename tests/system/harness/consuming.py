@@ -16,7 +16,7 @@ from harness.resp import ConnectionLost, plain
 from harness.runner import equal, true
 from harness.server import wait_until
 
-SOON = ("CLUSTERDOWN", "LOADING", "TRYAGAIN", "READONLY", "MASTERDOWN", "UNBLOCKED")
+SOON = ("CLUSTERDOWN", "NOREPLICAS", "LOADING", "TRYAGAIN", "READONLY", "MASTERDOWN", "UNBLOCKED")
 
 
 class Unsure(Exception):

@@ -18,7 +18,7 @@ from harness.server import wait_until
 from history.stage import NODE_TIMEOUT, POWER_CUT_STATUS, Node, Stage
 
 Fault = Callable[[Node], ContextManager[None]]
-RECORD = re.compile(r"\w{40}:\w+:\d+:\d+:\w+:([\w.+]+):")      # the text of cluster/syncset.h; the group is the members
+OWN_RECORD = re.compile(r"\*\d+/\w{40}:\w+:\d+:\d+:\w+:([\w.+]+):")      # in nodes.conf; the group is the members (cluster/syncset.h)
 
 
 class Faults:
@@ -280,7 +280,7 @@ class Faults:
 def _is_only_member(node: Node, node_id: str) -> bool:
     """Whether a stopped node has saved a record that has no other member. A master saves a record before it proposes it."""
     with open(os.path.join(node.folder, "nodes.conf")) as f:
-        lists = [[member.split(".")[0] for member in members.split("+")] for members in RECORD.findall(f.read())]
-    if not lists:
-        raise AssertionError(f"the nodes.conf of {node.address} has no record")
-    return [node_id] in lists
+        record = OWN_RECORD.search(f.read())
+    if record is None:
+        raise AssertionError(f"the nodes.conf of {node.address} has no record of its shard")
+    return [member.split(".")[0] for member in record[1].split("+")] == [node_id]
