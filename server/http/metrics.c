@@ -89,6 +89,17 @@ const struct metric metrics_own[] = {
     C("rewinds", "rewinds", 1, "Times that this node has undone its lost writes without a full sync."),
     C("rewind_keys", "rewind_keys", 1, "Keys that this node has fetched in rewinds."),
     C("rewind_fallbacks", "rewind_fallbacks", 1, "Full syncs that this node has taken because a rewind was not possible."),
+    /* Synchronous replication */
+    G("sync_term", "sync_term", 1, "Term of the shard, which rises with each failover and each start of its master."),
+    G("sync_members", "sync_members", 1, "Nodes in the in-sync set of this node's shard, including the master."),
+    G("sync_is_member", "sync_is_member", 1, "1 if this node is in the in-sync set of its shard."),
+    G("sync_witnesses", "sync_witnesses", 1, "Nodes of which a majority must agree to a failover or to a change of the in-sync set."),
+    G("sync_witnesses_reachable", "sync_witnesses_reachable", 1, "Witnesses that this node can reach."),
+    G("sync_commit_position_bytes", "sync_commit_offset", 1, "Replication offset up to which every member has synced the log."),
+    G("sync_held_clients", "sync_held_clients", 1, "Clients whose replies are waiting for a commit."),
+    G("sync_commit_seconds", "sync_commit_usec", US, "Moving average of the time that a reply waits for its commit."),
+    C("sync_members_dropped", "sync_members_dropped", 1, "Replicas that this master has dropped from the in-sync set."),
+    C("sync_unknown_outcomes", "sync_unknown_outcomes", 1, "Connections that were closed because the outcome of a command was unknown."),
     /* Processor */
     C("cpu_system_seconds", "used_cpu_sys", 1, "System CPU time."),
     C("cpu_user_seconds", "used_cpu_user", 1, "User CPU time."),

@@ -36,6 +36,20 @@ static void node_info(struct scrape *s)
     sample_end_count(s, 1);
 }
 
+static void sync_state(struct scrape *s)
+{
+    static const char *const states[] = {"off", "starting", "on", "stalled"};
+    struct slice value;
+
+    if (!fields_find(&s->info, "sync_state", &value))
+        return;
+    for (size_t i = 0; i < sizeof states / sizeof states[0]; i++) {
+        sample_begin(s, "");
+        sample_label(s, "state", slice_str(states[i]));
+        sample_end_count(s, slice_is(value, states[i]));
+    }
+}
+
 /* The disk that the data are on. */
 static void disk_size(struct scrape *s, bool free_only)
 {
@@ -347,6 +361,7 @@ static void level_bytes(struct scrape *s)
 
 const struct metric metrics_labelled[] = {
     W("node_info", METRIC_GAUGE, node_info, "Always 1. The labels describe the node."),
+    W("sync_state", METRIC_GAUGE, sync_state, "1 for the current state of synchronous replication, and 0 for the other states."),
     W("disk_free_bytes", METRIC_GAUGE, disk_free, "Free space on the disk of the data directory."),
     W("disk_bytes", METRIC_GAUGE, disk_whole, "Size of the disk of the data directory."),
     W("command_duration_seconds", METRIC_HISTOGRAM, command_duration, "Execution time of commands."),
