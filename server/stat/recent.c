@@ -33,6 +33,11 @@ static const struct selection {
     {"replication", "replica_of ", NULL, NULL},
     {"replication", "primary_copy_in_place ", NULL, NULL},
     {"replication", "rewind_done ", NULL, NULL},
+    {"replication", "cluster: Synchronous replication is o", NULL, NULL}, /* on or off */
+    {"replication", "cluster: Adding ", " to the in-sync set", NULL},
+    {"replication", "cluster: Dropping ", " from the in-sync set", NULL},
+    {"replication", "sync_stalled ", NULL, NULL},
+    {"replication", "sync_resumed ", NULL, NULL},
     {"move", "slot_migration ", " operation=export state=success ", " message="},
     {"move", "slot_migration ", " operation=export state=failed ", " message="},
     {"move", "slot_migration ", " operation=export state=cancelled ", " message="},

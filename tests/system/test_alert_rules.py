@@ -28,3 +28,13 @@ def _() -> None:
     expect("CairnLostWrites", {"cairn_lost_writes": "0x20 7x30"}, {19: False, 22: True, 45: False})
     expect("CairnLostWrites", {"cairn_lost_writes": "0x20 stale _x38 7x30"}, {50: False, 62: True, 85: False})
     expect("CairnLostWrites", {"cairn_lost_writes": "7x20 stale _x38 7x30"}, {19: False, 62: False, 85: False})
+
+
+@test("the alerts about synchronous replication fire only for masters in that mode")
+def _() -> None:
+    master = {'cairn_node_info{role="master"}': "1x40"}
+    expect("CairnLostWrites", {"cairn_lost_writes": "0x20 7x20", 'cairn_sync_state{state="on"}': "1x40"}, {22: False})
+    expect("CairnShardHasOneCopy", {**master, "cairn_sync_members": "1x40", 'cairn_sync_state{state="off"}': "1x20 0x20"},
+           {19: False, 30: True})
+    expect("CairnSyncStillStarting", {**master, 'cairn_sync_state{state="starting"}': "1x20 0x20"}, {3: False, 10: True, 30: False})
+    expect("CairnShardStalled", {'cairn_node_info{role="slave"}': "1x40", 'cairn_sync_state{state="stalled"}': "1x40"}, {10: False})

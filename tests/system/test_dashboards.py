@@ -67,7 +67,7 @@ def _():
         def empty():
             load(cluster.nodes[0])
             return [p for p in wanted if not [v for _, v in prometheus.query(p[2]) if v == v]]
-        wanted = panels()
+        wanted = [p for p in panels() if "cairn_sync_" not in p[2]]      # test_sync_operations.py has the others
         true(len(wanted) > 60, f"only {len(wanted)} queries")
         try:
             wait_until(lambda: not empty(), 60, "all panels show something")

@@ -28,6 +28,33 @@ groups:
           summary: "Only {{ $value }} slots are served, says {{ $labels.instance }}"
           runbook: docs/monitoring.md#cairnslotsnotserved
 
+      - alert: CairnShardStalled
+        expr: cairn_sync_state{state="stalled"} == 1 and on (cluster, instance) cairn_node_info{role="master"}
+        for: 30s
+        labels: {severity: critical}
+        annotations:
+          summary: "The shard of {{ $labels.instance }} cannot commit, and refuses reads and writes"
+          runbook: docs/monitoring.md#cairnshardstalled
+
+      - alert: CairnShardHasOneCopy
+        expr: >
+          cairn_sync_members == 1
+          and on (cluster, instance) cairn_node_info{role="master"}
+          and on (cluster, instance) cairn_sync_state{state="off"} == 0
+        for: 2m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} has the only in-sync copy of its shard, so no replica can take over"
+          runbook: docs/monitoring.md#cairnshardhasonecopy
+
+      - alert: CairnSyncStillStarting
+        expr: cairn_sync_state{state="starting"} == 1 and on (cluster, instance) cairn_node_info{role="master"}
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "Synchronous replication is not in effect yet on {{ $labels.instance }}, so a failover can lose writes"
+          runbook: docs/monitoring.md#cairnsyncstillstarting
+
       - alert: CairnDiskSpaceLow
         expr: cairn_disk_space_low == 1
         labels: {severity: critical}
@@ -177,9 +204,11 @@ groups:
 
       - alert: CairnLostWrites
         # A node that was down for long has saved the writes before its first scrape, so the rule also looks at what it had before.
+        # With synchronous replication the saved writes were never acknowledged.
         expr: >
-          delta(cairn_lost_writes[15m]) > 0
-          or cairn_lost_writes > (last_over_time(cairn_lost_writes[1d] offset 15m) or 0 * cairn_lost_writes)
+          (delta(cairn_lost_writes[15m]) > 0
+          or cairn_lost_writes > (last_over_time(cairn_lost_writes[1d] offset 15m) or 0 * cairn_lost_writes))
+          unless on (cluster, instance) cairn_sync_state{state=~"on|stalled"} == 1
         labels: {severity: warning}
         annotations:
           summary: "A failover lost writes of {{ $labels.instance }}; they are in files"

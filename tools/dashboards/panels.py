@@ -54,6 +54,16 @@ def age(metric: str) -> str:
             f"or 0 * max by (cluster) ({metric}{{{C}}}) - 2")
 
 
+def on_masters(query: str) -> str:
+    return f'{query} and on (instance) cairn_node_info{{{C}, role="master"}}'
+
+
+def sync_state(state: str) -> str:
+    """1 for each master that is in this state, and 0 for the others."""
+    return "max by (instance) (" + on_masters(f'cairn_sync_state{{{C}, state="{state}"}}') + ")"
+
+
+SYNC_MEMBERS = on_masters(f"cairn_sync_members{{{C}}}") + f' and on (instance) {sync_state("off")} == 0'
 UP_DOWN = {0: ("fail", "red"), 1: ("ok", "green")}
 DOWN = {-1: ("down", "red")}
 NEVER = {-2: ("never", "orange")}
@@ -107,6 +117,23 @@ CLUSTER = [
         Panel("Silence of replicas", "s", {"{{replica}} of {{instance}}": f"cairn_replica_silence_seconds{{{C}}}"},
               "They confirm once a second."),
         Panel("Full syncs under way", "short", {"{{instance}}": f"cairn_full_syncs_running{{{C}}} + cairn_full_syncs_waiting{{{C}}}"}),
+    ]),
+    Row("Synchronous replication", [
+        Panel("State of the shards", "short",
+              {"": f'max({sync_state("off")} + 2 * {sync_state("starting")} + 3 * {sync_state("stalled")})'},
+              "The worst state among the masters that answer. A failover can lose acknowledged writes unless it is on.", "stat",
+              {0: ("on", "green"), 1: ("off in some or all", "blue"), 2: ("starting", "orange"), 3: ("stalled", "red")}, 12),
+        Panel("Fewest in-sync copies", "short", {"": or_zero(f"min({SYNC_MEMBERS})")},
+              "Among the synchronous masters that answer. With one copy, no replica can take over.", "stat", {0: ("off", "blue")}, 12,
+              ("orange", {2: "green"})),
+        Panel("In-sync copies", "short", {"{{instance}}": SYNC_MEMBERS}, "The master and the replicas for which it waits."),
+        Panel("Wait for a commit", "s", {"{{instance}}": on_masters(f"cairn_sync_commit_seconds{{{C}}}")},
+              "A moving average. It includes the network and the slowest member's disk."),
+        Panel("Clients waiting for a commit", "short", {"{{instance}}": f"cairn_sync_held_clients{{{C}}}"}),
+        Panel("Replicas dropped", "short", {"{{instance}}": f"increase(cairn_sync_members_dropped_total{{{C}}}[5m])"},
+              "In five minutes. Repeated drops point to a slow disk or network, or to a sync-replica-timeout that is too short.", width=12),
+        Panel("Unknown outcomes", "short", {"{{instance}}": f"increase(cairn_sync_unknown_outcomes_total{{{C}}}[5m])"},
+              "Connections that were closed in five minutes because their commands could not be committed.", width=12),
     ]),
     Row("Backups and the archived log", [
         Panel("Age of the last backup", "s", {"{{cluster}}": age("cairn_backup_saved_timestamp_seconds")},

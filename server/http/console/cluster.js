@@ -13,7 +13,7 @@ const FAILED_NODE_MS = 500; // how long to wait for a node that the cluster has 
  * "down": the cluster has marked the node as failed. "unreachable": it has not, but the node does not answer this page.
  * "no permission": the node answers, but refuses INFO. "unknown": the page cannot ask the cluster.
  * @typedef {"online" | "loading" | "syncing" | "no link to master" | "damaged" | "lost its data" | "down" | "unreachable"
- *     | "no permission" | "unknown"} State
+ *     | "no permission" | "unknown" | "stalled" | "no second copy"} State
  *
  * @typedef {object} Node
  * @property {string} id
@@ -66,6 +66,20 @@ export function keysOf(node) {
     return keys;
 }
 
+/** Whether the node's shard uses synchronous replication. @param {Map<string, string>} info */
+export function isSynchronous(info) {
+    return (info.get("sync_state") ?? "off") !== "off";
+}
+
+/** @param {Map<string, string>} info @returns {State} */
+function masterStateOf(info) {
+    if (info.get("data_loss_detected") === "1")
+        return "lost its data";
+    if (info.get("sync_state") === "stalled")
+        return "stalled";
+    return isSynchronous(info) && info.get("sync_members") === "1" ? "no second copy" : "online";
+}
+
 /** What a node's own INFO says of it. @param {Map<string, string>} info @returns {State} */
 function stateOf(info) {
     if (info.get("loading") === "1")
@@ -73,7 +87,7 @@ function stateOf(info) {
     if (info.get("damaged") === "1")
         return "damaged";
     if (info.get("role") === "master")
-        return info.get("data_loss_detected") === "1" ? "lost its data" : "online";
+        return masterStateOf(info);
     if (info.get("master_sync_in_progress") === "1")
         return "syncing";
     return info.get("master_link_status") === "down" ? "no link to master" : "online";
@@ -123,7 +137,7 @@ export class Cluster {
         const state = this.#masters[shard]?.state ?? "down";
         if (state === "unreachable" || state === "unknown")
             return "unknown";
-        return state === "down" || state === "loading" || state === "lost its data" ? "down" : "served";
+        return ["down", "loading", "lost its data", "stalled"].includes(state) ? "down" : "served";
     }
 
     /** How many slots are in each condition. */

@@ -2,7 +2,7 @@
 // main.js - draws the page again every two seconds: summary, slots, nodes, rates, events, moves; and what signing in adds.
 import {cancelMoves, failover, rebalance, save, say} from "./actions.js";
 import {KeyBrowser} from "./browse.js";
-import {Cluster, figure, hasReported, isRunning, keysOf} from "./cluster.js";
+import {Cluster, figure, hasReported, isRunning, isSynchronous, keysOf} from "./cluster.js";
 import {call, isSignedIn, signIn, signOut} from "./connection.js";
 import {Events} from "./events.js";
 import {clearKeys, showHottest, showLargest, showSlow} from "./keys.js";
@@ -65,8 +65,17 @@ function behind(n) {
 }
 
 /** @param {Node} n */
+function membership(n) {
+    if (!isSynchronous(n.info))
+        return "";
+    if (n.info.get("sync_is_member") !== "1")
+        return "not in the in-sync set";
+    return n.role === "master" ? `in-sync set of ${n.info.get("sync_members")}` : "in the in-sync set";
+}
+
+/** @param {Node} n */
 function stateCell(n) {
-    const detail = n.state === "down" ? "" : n.reason || (n.state === "damaged" ? n.info.get("damage_last_error") : "");
+    const detail = n.state === "down" ? "" : n.reason || (n.state === "damaged" ? n.info.get("damage_last_error") : membership(n));
     return element("div", {}, element("span", {className: severityOf(n)}, n.state), detail ? element("small", {}, detail) : "");
 }
 

@@ -1,6 +1,6 @@
 // @ts-check
 // summary.js - the line at the top of the page and the totals below it. It is green only if every node was seen to be well.
-import {figure, keysOf, SLOTS} from "./cluster.js";
+import {figure, isSynchronous, keysOf, SLOTS} from "./cluster.js";
 import {byId, bytes, count, element, several, unknown} from "./text.js";
 
 /** @typedef {import("./cluster.js").Cluster} Cluster */
@@ -12,7 +12,7 @@ export function severityOf(node) {
         return "good";
     if (node.state === "unknown")
         return "unknown";
-    return ["down", "unreachable", "damaged", "lost its data"].includes(node.state) ? "bad" : "warning";
+    return ["down", "unreachable", "damaged", "lost its data", "stalled"].includes(node.state) ? "bad" : "warning";
 }
 
 /** "1 node down, 2 nodes syncing", or "" if all are online. @param {Node[]} nodes */
@@ -83,6 +83,16 @@ function slotsTile(cluster) {
         notes.join(", "), served < SLOTS || cluster.state !== "ok" ? "bad" : "");
 }
 
+/** No tile unless some node uses synchronous replication. @param {Cluster} cluster */
+function syncTiles(cluster) {
+    if (!cluster.nodes.some((n) => isSynchronous(n.info)))
+        return [];
+    const states = cluster.masters().map((n) => n.info.get("sync_state") ?? "unknown");
+    const shardsIn = (/** @type {string} */ state) => states.filter((s) => s === state).length;
+    const notes = ["stalled", "starting", "off", "unknown"].filter(shardsIn).map((state) => `${shardsIn(state)} ${state}`);
+    return [tile("Synchronous shards", `${shardsIn("on")} of ${states.length}`, notes.join(", "), shardsIn("stalled") > 0 ? "bad" : "")];
+}
+
 /** @param {Cluster} cluster */
 export function drawSummary(cluster) {
     const [text, severity] = verdict(cluster), line = byId("state");
@@ -90,6 +100,7 @@ export function drawSummary(cluster) {
         line.textContent = text;
     line.className = severity;
     byId("figures").replaceChildren(nodesTile(cluster), ...(cluster.mode === "standalone" ? [] : [slotsTile(cluster)]),
-        total("Keys", cluster.masters(), keysOf, count), total("Memory", cluster.nodes, (n) => figure(n, "used_memory"), bytes),
+        ...syncTiles(cluster), total("Keys", cluster.masters(), keysOf, count),
+        total("Memory", cluster.nodes, (n) => figure(n, "used_memory"), bytes),
         total("On disk", cluster.nodes, (n) => figure(n, "store_sst_bytes") + figure(n, "wal_bytes"), bytes));
 }
