@@ -20,6 +20,8 @@ PROCEDURES = {
     "replace": ("nodes.md", "Replace a failed node"),
     "upgrade": ("upgrade.md", "Upgrade a cluster"),
     "passwords": ("users.md", "Change a password"),
+    "sync on": ("sync-replication.md", "Turn it on"),
+    "sync off": ("sync-replication.md", "Turn it off"),
     "tls": ("tls.md", "Turn on TLS"),
     "certificate": ("tls.md", "Replace a certificate"),
 }
@@ -81,6 +83,15 @@ def _() -> None:
     with new_site() as site:
         set_up(site)
         for name in ("monitor", "go live", "upgrade", "passwords", "tls", "certificate"):
+            site.follow(*PROCEDURES[name])
+        check_keys(site)
+
+
+@test("an operator who follows the manual turns on synchronous replication, upgrades the cluster, and turns it off", seconds=400)
+def _() -> None:
+    with new_site() as site:
+        set_up(site)
+        for name in ("sync on", "upgrade", "sync off"):
             site.follow(*PROCEDURES[name])
         check_keys(site)
 
