@@ -31,6 +31,7 @@ room(engine_type
         sets.c
         sort.c
         stream.c
+        stream_commands.c
         stream_group.c
         stream_id.c
         stream_idle.c

@@ -1,8 +1,8 @@
 /*
  * stream_type.c - the row of streams. The parts: entries, then what is known of the whole, then groups (stream_part.h).
  */
-#include "base/num.h"
 #include "engine/type/packed.h"
+#include "engine/type/stream_commands.h"
 #include "engine/type/stream_group.h"
 #include "engine/type/stream_idmp.h"
 #include "engine/type/stream_part.h"
@@ -247,188 +247,6 @@ static enum err build(struct value_build *b, const struct value_part *part)
     return OK;
 }
 
-/* ---- As commands ---- */
-
-struct words { /* numbers need a place while the command is handed on */
-    struct slice list[16];
-    char text[8][STREAM_ID_TEXT + NUM_TEXT_MAX];
-    size_t count, texts;
-};
-
-static void word(struct words *w, struct slice text)
-{
-    w->list[w->count++] = text;
-}
-
-static void word_id(struct words *w, struct stream_id id)
-{
-    word(w, stream_id_format(w->text[w->texts++], id));
-}
-
-static void word_number(struct words *w, int64_t number)
-{
-    char *text = w->text[w->texts++];
-
-    word(w, slice_of(text, num_format_i64(text, number)));
-}
-
-static void command_entry(struct effect_run *run, const struct value_part *part)
-{
-    struct packed p = packed_begin(part->value);
-    struct buf words = {0};
-    char text[STREAM_ID_TEXT];
-    struct slice head[] = {SLICE_LITERAL("XADD"), run->key, stream_id_format(text, stream_id_of_name(part->name))};
-
-    buf_append(&words, head, sizeof head);
-    while (packed_next(&p))
-        buf_append(&words, &p.entry, sizeof p.entry);
-    effect_run_whole(run, (const struct slice *)(const void *)words.data, words.size / sizeof(struct slice));
-    buf_free(&words);
-}
-
-static void command_head(struct effect_run *run, const struct value_part *part)
-{
-    struct stream_part_head from;
-    struct words w = {0};
-
-    memcpy(&from, part->value.data, sizeof from);
-    if (from.count == 0) /* makes the key */
-        effect_run_whole(run, (const struct slice[]){SLICE_LITERAL("XADD"), run->key, SLICE_LITERAL("MAXLEN"), SLICE_LITERAL("0"),
-                                                     SLICE_LITERAL("0-1"), SLICE_LITERAL("x"), SLICE_LITERAL("y")}, 7);
-    word(&w, SLICE_LITERAL("XSETID"));
-    word(&w, run->key);
-    word_id(&w, from.head.last);
-    word(&w, SLICE_LITERAL("ENTRIESADDED"));
-    word_number(&w, (int64_t)from.head.added);
-    word(&w, SLICE_LITERAL("MAXDELETEDID"));
-    word_id(&w, from.head.deleted);
-    effect_run_whole(run, w.list, w.count);
-}
-
-static void command_group(struct effect_run *run, const struct value_part *part)
-{
-    struct stream_group_row row;
-    struct words w = {0};
-
-    memcpy(&row, part->value.data, sizeof row);
-    buf_clear(&run->group);
-    buf_append_slice(&run->group, part->name);
-    word(&w, SLICE_LITERAL("XGROUP"));
-    word(&w, SLICE_LITERAL("CREATE"));
-    word(&w, run->key);
-    word(&w, part->name);
-    word_id(&w, row.last);
-    word(&w, SLICE_LITERAL("ENTRIESREAD"));
-    word_number(&w, row.read);
-    effect_run_whole(run, w.list, w.count);
-}
-
-static void command_consumer(struct effect_run *run, const struct value_part *part)
-{
-    struct stream_times_command times;
-    struct stream_consumer_row row;
-
-    buf_clear(&run->consumer);
-    buf_append_slice(&run->consumer, part->name);
-    effect_run_whole(run, (const struct slice[]){SLICE_LITERAL("XGROUP"), SLICE_LITERAL("CREATECONSUMER"), run->key,
-                                                 buf_slice(&run->group), part->name}, 5);
-    memcpy(&row, part->value.data, sizeof row);
-    stream_consumer_times(&row, run->key, buf_slice(&run->group), part->name, &times);
-    effect_run_whole(run, times.words, STREAM_TIMES_WORDS);
-}
-
-static void command_pending(struct effect_run *run, const struct value_part *part)
-{
-    struct stream_pending_row row;
-    struct words w = {0};
-
-    memcpy(&row, part->value.data, sizeof row);
-    word(&w, SLICE_LITERAL("XCLAIM"));
-    word(&w, run->key);
-    word(&w, buf_slice(&run->group));
-    word(&w, buf_slice(&run->consumer));
-    word(&w, SLICE_LITERAL("0"));
-    word_id(&w, stream_id_of_name(part->name));
-    word(&w, SLICE_LITERAL("TIME"));
-    word_number(&w, row.delivered_ms);
-    word(&w, SLICE_LITERAL("RETRYCOUNT"));
-    word_number(&w, (int64_t)row.deliveries);
-    word(&w, SLICE_LITERAL("JUSTID"));
-    word(&w, SLICE_LITERAL("FORCE"));
-    word(&w, SLICE_LITERAL("FORCE")); /* twice: also if the entry was deleted (cmd_stream_claim.c); Redis leaves such a one out */
-    effect_run_whole(run, w.list, w.count);
-}
-
-static void command_released(struct effect_run *run, const struct value_part *part)
-{
-    const struct stream_consumer_row nobody = {.active_ms = -1};
-
-    command_consumer(run, &(struct value_part){.name = SLICE_LITERAL(""), .value = slice_of(&nobody, sizeof nobody)});
-    command_pending(run, part);
-}
-
-static void command_idmp(struct effect_run *run, const struct value_part *part)
-{
-    struct stream_idmp_record record;
-    struct stream_idmp_row settings;
-    struct words w = {0};
-
-    word(&w, part->kind == STREAM_PART_IDMP ? SLICE_LITERAL("XCFGSET") : SLICE_LITERAL("XIDMPRECORD"));
-    word(&w, run->key);
-    if (part->kind == STREAM_PART_IDMP) {
-        memcpy(&settings, part->value.data, sizeof settings);
-        word(&w, SLICE_LITERAL("IDMP-DURATION"));
-        word_number(&w, settings.duration_s);
-        word(&w, SLICE_LITERAL("IDMP-MAXSIZE"));
-        word_number(&w, settings.size_max);
-    } else if (stream_idmp_parse(part->name, &record)) {
-        word(&w, record.producer);
-        word(&w, record.message);
-        word_id(&w, record.id);
-    }
-    effect_run_whole(run, w.list, w.count);
-}
-
-static void command(struct effect_run *run, const struct value_part *part)
-{
-    switch (part->kind) {
-    case STREAM_PART_ENTRY: command_entry(run, part); break;
-    case STREAM_PART_HEAD: command_head(run, part); break;
-    case STREAM_PART_GROUP: command_group(run, part); break;
-    case STREAM_PART_CONSUMER: command_consumer(run, part); break;
-    case STREAM_PART_PENDING: command_pending(run, part); break;
-    case STREAM_PART_RELEASED: command_released(run, part); break;
-    case STREAM_PART_IDMP:
-    case STREAM_PART_IDMP_RECORD: command_idmp(run, part); break;
-    default: break;
-    }
-}
-
-enum err stream_log_beyond_payload(struct txn *t, struct obj *o, bool *has_producers)
-{
-    struct value_part part = {0};
-    struct effect_run run;
-    struct value_walk w;
-    enum err e;
-
-    TRY(value_walk_object(t, o, &w));
-    *has_producers = false;
-    effect_run_begin(&run, t, o, NULL);
-    while ((e = value_next(&w, &part)) == OK) {
-        if (part.kind == STREAM_PART_GROUP) {
-            buf_clear(&run.group);
-            buf_append_slice(&run.group, part.name);
-        } else if (part.kind == STREAM_PART_CONSUMER) {
-            command_consumer(&run, &part);
-        } else if (part.kind == STREAM_PART_IDMP) {
-            *has_producers = true;
-        }
-    }
-    effect_run_end(&run);
-    value_walk_end(&w);
-    return e == ERR_NOT_FOUND ? OK : e;
-}
-
 /* As Redis: of entries alone. */
 static void digest(const struct value_digest *d, const struct value_part *part)
 {
@@ -451,7 +269,8 @@ const struct type stream_type = {
     .encoding = encoding,
     .next = next,
     .build = build,
-    .command = command,
+    .command = stream_command,
+    .copy_commands = stream_copy_commands,
     .digest = digest,
     .copy = value_copy_parts,
 };

@@ -50,6 +50,9 @@ struct type {
     /* Adds a part to the commands that make the value on any server, this one or a Redis: effect_run_add and the like. */
     void (*command)(struct effect_run *run, const struct value_part *part);
 
+    /* Optional: all commands of a copy of `from`, for a type whose commands do not follow the order of its parts. */
+    enum err (*copy_commands)(struct effect_run *run, struct txn *t, struct obj *from);
+
     void (*digest)(const struct value_digest *d, const struct value_part *part);
 
     /* value_copy (engine/type/value_copy.h); most use value_copy_parts. */

@@ -21,21 +21,27 @@ enum err value_copy(struct txn *t, struct obj *from, struct obj *to)
 /* All parts of `from` as effects of `to`, and, with a build, into it. */
 static enum err walk(struct txn *t, struct obj *from, struct value_build *build, struct effect_run *run)
 {
+    const struct type *type = type_of(from->type);
     struct value_part part = {0};
     struct value_walk w;
     enum err e;
 
+    if (type->copy_commands != NULL && build == NULL)
+        return type->copy_commands(run, t, from);
     TRY(value_walk_object(t, from, &w));
     w.any_order = true;
     while ((e = value_next(&w, &part)) == OK) {
-        if (build != NULL && (e = w.type->build(build, &part)) != OK)
+        if (build != NULL && (e = type->build(build, &part)) != OK)
             break;
         if (build != NULL)
             txn_write_early(t, build->o);
-        w.type->command(run, &part);
+        if (type->copy_commands == NULL)
+            type->command(run, &part);
     }
     value_walk_end(&w);
-    return e == ERR_NOT_FOUND ? OK : e;
+    if (e != ERR_NOT_FOUND)
+        return e;
+    return type->copy_commands != NULL ? type->copy_commands(run, t, from) : OK;
 }
 
 enum err value_copy_check(struct txn *t, struct obj *o, struct slice to)

@@ -139,6 +139,42 @@ def _() -> None:
         equal(got, wanted)
 
 
+@test("COPY and MOVE keep the pending entries of deleted and trimmed messages, on a Redis 8 replica, a Cairn replica and after kill -9")
+def _() -> None:
+    def shown(server: Server, key: str) -> Any:
+        with server.connect() as c:
+            return without_times(c.must("XINFO", "STREAM", key, "FULL", "COUNT", 0))
+
+    removals: dict[str, list[Any]] = {"deleted": ["XDEL", "2-1", "5-1", "6-1"], "trimmed": ["XTRIM", "MAXLEN", 3],
+                                      "emptied": ["XTRIM", "MAXLEN", 0]}
+    with Server() as master, Server() as ours, redis8(appendonly="no") as theirs:
+        follow(ours, master)
+        follow(theirs, master)
+        wait_linked(ours)
+        wait_linked(theirs)
+        with master.connect() as c:
+            for key, (verb, *words) in removals.items():
+                c.pipeline([("XADD", key, f"{i}-1", "f", i) for i in range(1, 8)])
+                for group in ("g", "h"):
+                    c.must("XGROUP", "CREATE", key, group, 0)
+                    for consumer in "abab":
+                        c.must("XREADGROUP", "GROUP", group, consumer, "COUNT", 2, "STREAMS", key, ">")
+                c.must("XGROUP", "CREATE", key, "unused", "$")
+                c.must(verb, key, *words)
+                c.must("COPY", key, f"{key} copy", "DB", 1)
+            c.must("SELECT", 1)
+            equal([c.must("MOVE", f"{key} copy", 0) for key in removals], [1, 1, 1])
+        for replica in (ours, theirs):
+            wait_caught_up(replica, master)
+        master.restart(kill=True)
+        for key in removals:
+            for server in (master, ours, theirs):
+                equal([group[b"pel-count"] for group in shown(server, f"{key} copy")[b"groups"]], [7, 7, 0], key)
+                equal(shown(server, f"{key} copy"), shown(master, key), key)
+        copies = tuple(f"{key} copy" for key in removals)
+        equal(full(ours, copies), full(master, copies), "the times too")
+
+
 @test("a consumer that polls in vain is logged once a second, and is not idle after a restart")
 def _() -> None:
     def seen_ms(server: Server) -> int:

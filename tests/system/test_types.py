@@ -164,14 +164,11 @@ def _():
             keys += samples.fill(c, "streamed ", newer=False)
             copy_all(c, keys)
             wanted, sums = dump.dump(c), digests(c, keys)
-        # A copied value goes as commands, and Redis takes nothing as pending whose entry was deleted.
-        less = {k for k in wanted if b"/" in k and b"that were deleted" in k}
         for node in (middle, tail):
             wait_linked(node)
             wait_caught_up(node, head)
             with node.connect() as c:
-                same({k: v for k, v in dump.dump(c).items() if k not in less}, {k: v for k, v in wanted.items() if k not in less},
-                     "a Redis behind a Cairn" if node is middle else "a Cairn behind that")
+                same(dump.dump(c), wanted, "a Redis behind a Cairn" if node is middle else "a Cairn behind that")
                 equal(digests(c, keys), sums, "DEBUG DIGEST-VALUE there")
 
 
