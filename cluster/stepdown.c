@@ -218,5 +218,8 @@ void stepdown_on_request(struct cluster *c, const struct codec_header *h)
     if (!has_data || c->stepdown.damaged || c->config.replica_no_failover || c->manual.end != 0)
         return;
     action_log(c, LOG_NOTICE, "The master has asked this replica to take over.");
-    manual_begin(c, (h->mflags & CODEC_MFLAG_FORCE_ACK) != 0 ? MANUAL_FORCE : MANUAL_PLANNED);
+    if ((h->mflags & CODEC_MFLAG_FORCE_ACK) == 0)
+        manual_begin(c, MANUAL_PLANNED);
+    else /* A member needs only the term. Two masters that both ask to be replaced would void each other's votes for ever (ballot.h). */
+        manual_begin(c, sync_is_active(c) ? MANUAL_TAKEOVER : MANUAL_FORCE);
 }
