@@ -335,16 +335,19 @@ static void claim(struct cluster *c, const slot_t *slots, size_t count, uint64_t
 static void replication(struct cluster *c, const struct cluster_replication *r)
 {
     const struct node *master = c->myself->master;
+    bool doubtful;
 
     term_on_replication(c, r);
     if ((r->master == NULL) != node_is_master(c->myself) ||
         (r->master != NULL && (master == NULL || strcmp(master->id, r->master) != 0)))
         return;
-    if (r->whole && !c->repl_whole && r->master != NULL)
+    /* Data from before a node left a synchronous shard is no copy to be elected with, unless the master has accepted it since. */
+    doubtful = r->master != NULL && !c->repl_whole && !r->link_up && witness_knows_of_set(c, master->shard_id) && !sync_is_active(c);
+    if (r->whole && !doubtful && !c->repl_whole && r->master != NULL)
         cluster_tell_all(c, NEWS_TICKS); /* from now on its offset counts, and clients may read there */
     c->repl_offset = r->offset;
-    c->repl_whole = r->whole;
-    c->repl_restarted = r->restarted;
+    c->repl_whole = r->whole && !doubtful;
+    c->repl_restarted = r->restarted && !doubtful;
     c->repl_link_up = r->link_up;
     c->repl_heard = c->now - r->age_ms;
     manual_on_replication(c, r);

@@ -76,6 +76,14 @@ struct sync_entry *witness_entry(struct cluster *c, const struct sync_record *re
     return e;
 }
 
+bool witness_knows_of_set(const struct cluster *c, const char *shard)
+{
+    for (size_t i = 0; i < c->sync.entry_count; i++)
+        if (c->sync.entries[i]->record.mark == SYNC_ON && strcmp(c->sync.entries[i]->record.shard, shard) == 0)
+            return true;
+    return false;
+}
+
 void witness_learn(struct cluster *c, struct sync_entry *e, uint64_t promise, const struct sync_record *record)
 {
     uint64_t old_term = e->record.term;

@@ -14,6 +14,9 @@ enum { WITNESS_ENTRIES_MAX = 4096 };
 struct sync_entry *witness_entry(struct cluster *c, const struct sync_record *record);
 bool witness_has_room(const struct cluster *c);
 
+/* Whether this node keeps a record of that shard that is marked on. */
+bool witness_knows_of_set(const struct cluster *c, const char *shard);
+
 /* Raises the entry's promise and record, durably. `record` may be NULL. This node's own term ends if it is overtaken. */
 void witness_learn(struct cluster *c, struct sync_entry *e, uint64_t promise, const struct sync_record *record);
 
