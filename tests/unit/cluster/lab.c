@@ -6,7 +6,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-static uint64_t count_keys(void *context, slot_t slot)
+uint64_t lab_count_keys(void *context, slot_t slot)
 {
     return ((struct lab *)context)->keys[slot];
 }
@@ -16,7 +16,7 @@ void lab_open_with(struct lab *l, const char *nodes_conf, bool replication)
     struct cluster_options options = {
         .seed = 42,
         .nodes_conf = slice_str(nodes_conf),
-        .keys = {count_keys, l},
+        .keys = {lab_count_keys, l},
         .replication = replication,
         .planted_bugs = l->bugs,
     };
@@ -51,6 +51,8 @@ void lab_step(struct lab *l, const struct cluster_event *event)
             buf_clear(&l->persisted);
             buf_append_slice(&l->persisted, a->bytes);
         }
+        if (l->observe != NULL)
+            l->observe(l->observer, a);
     }
 }
 

@@ -37,8 +37,11 @@ struct lab {
     struct peer peers[LAB_PEERS];
     struct buf persisted; /* the text of the last PERSIST seen */
     unsigned bugs;
+    void (*observe)(void *observer, const struct cluster_action *a); /* sees every action; may be NULL */
+    void *observer;
 };
 
+uint64_t lab_count_keys(void *context, slot_t slot); /* context: the lab */
 void lab_open(struct lab *l);
 void lab_open_with(struct lab *l, const char *nodes_conf, bool replication);
 void lab_close(struct lab *l);
