@@ -52,8 +52,7 @@ static bool is_addressed(const struct cluster *c, const struct round *r, const s
         return true;
     if (!n->sync.capable)
         return false;
-    return n->master == c->myself || sync_in_shard(c, n) || (r->to_voters && node_is_voter(n)) ||
-           sync_has_bug(c, SYNC_BUG_WITNESS_FORGETS);
+    return n->master == c->myself || sync_in_shard(c, n) || (r->to_voters && node_is_voter(n)) || sync_has_bug(c, SYNC_BUG_WITNESS_FORGETS);
 }
 
 static bool is_due(const struct cluster *c, enum round_kind kind, const struct node *n)

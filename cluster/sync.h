@@ -39,7 +39,7 @@ struct sync_view {
     bool changing;      /* `record` is proposed and not yet stored */
     bool enough_copies; /* the stored record has at least sync-min-copies members */
     unsigned wait_count;
-    struct sync_member waits[SYNC_WAITS_MAX]; /* without `self`: members of the stored and the proposed record, and replicas that are READY */
+    struct sync_member waits[SYNC_WAITS_MAX]; /* the others in the stored and the proposed record, and replicas that are READY */
 
     unsigned witnesses_reachable; /* of record.witness_count, this node included */
     uint64_t members_dropped;     /* by this node, since its start */

@@ -24,12 +24,21 @@ enum {
 
 /* ---- The table ---- */
 
+/* The place of the record's set, or entry_count. */
+static size_t index_of(const struct cluster *c, const struct sync_record *record)
+{
+    size_t at = 0;
+
+    while (at < c->sync.entry_count && !sync_record_same_set(&c->sync.entries[at]->record, record))
+        at++;
+    return at;
+}
+
 static struct sync_entry *find(const struct cluster *c, const struct sync_record *record)
 {
-    for (size_t i = 0; i < c->sync.entry_count; i++)
-        if (sync_record_same_set(&c->sync.entries[i]->record, record))
-            return c->sync.entries[i];
-    return NULL;
+    size_t at = index_of(c, record);
+
+    return at < c->sync.entry_count ? c->sync.entries[at] : NULL;
 }
 
 static void remove_at(struct cluster *c, size_t at)
@@ -60,10 +69,13 @@ bool witness_has_room(const struct cluster *c)
 struct sync_entry *witness_entry(struct cluster *c, const struct sync_record *record)
 {
     struct sync_core *s = &c->sync;
-    struct sync_entry *e = find(c, record), **entries;
+    struct sync_entry *e, **entries;
+    size_t at = index_of(c, record);
 
-    if (e != NULL || !witness_has_room(c))
-        return e;
+    if (at < s->entry_count)
+        return s->entries[at];
+    if (!witness_has_room(c))
+        return NULL;
     if (s->entry_count == WITNESS_ENTRIES_MAX)
         remove_at(c, oldest_off(c));
     e = malloc(sizeof *e);

@@ -39,8 +39,8 @@ struct sync_record sync_scene_record(const char *text)
 const char *sync_scene_text(const struct sync_record *r)
 {
     static char text[100];
-    int size = snprintf(text, sizeof text, "%llu.%llu %s ", (unsigned long long)r->term, (unsigned long long)r->serial,
-                        sync_state_name(r->mark));
+    int size =
+        snprintf(text, sizeof text, "%llu.%llu %s ", (unsigned long long)r->term, (unsigned long long)r->serial, sync_state_name(r->mark));
 
     for (unsigned i = 0; i < r->member_count; i++)
         text[size++] = r->members[i].node[0];
@@ -105,8 +105,8 @@ static void describe_peers(struct sync_scene *s)
         struct peer *p = &s->l.peers[i];
         bool is_old = s->setup.old_peers != NULL && strchr(s->setup.old_peers, (int)('a' + i)) != NULL;
 
-        *p = (struct peer){.port = (uint16_t)(7001 + i), .current_epoch = 3, .config_epoch = epoch[i],
-                           .mflags = is_old ? 0 : CODEC_MFLAG_WITNESS};
+        *p = (struct peer){
+            .port = (uint16_t)(7001 + i), .current_epoch = 3, .config_epoch = epoch[i], .mflags = is_old ? 0 : CODEC_MFLAG_WITNESS};
         memset(p->id, (int)('a' + i), CLUSTER_ID_SIZE);
         snprintf(p->ip, sizeof p->ip, "10.0.0.%u", i + 1);
         p->master = end[i] == 0 ? &s->l.peers[i == 1 ? 0 : 2] : NULL;
@@ -252,7 +252,9 @@ static void answer_all(struct sync_scene *s, const char *letters, const struct c
         struct codec_sync answer = got[*letters - 'a'];
 
         ck_assert_msg(answer.request != 0, "node %c has got no request", *letters);
-        answer.verdict = !accept ? CODEC_VERDICT_REFUSED : answer.term == 0 && *letters <= 'b' ? CODEC_VERDICT_ADOPTED : CODEC_VERDICT_ACCEPTED;
+        answer.verdict = !accept                               ? CODEC_VERDICT_REFUSED
+                         : answer.term == 0 && *letters <= 'b' ? CODEC_VERDICT_ADOPTED
+                                                               : CODEC_VERDICT_ACCEPTED;
         answer.term = answer.term != 0 ? answer.term : answer.record.term;
         say(s, *letters, CODEC_SYNC_ANSWER, &answer);
     }

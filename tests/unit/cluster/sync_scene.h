@@ -25,9 +25,9 @@ struct sync_setup {
 struct sync_scene {
     struct lab l;
     struct sync_setup setup;
-    struct sync_view view;                    /* the last one */
-    struct codec_sync requests[SCENE_NODES];  /* the last SYNC_ASK with a term, or SYNC_STORE, that each peer got */
-    struct codec_sync probes[SCENE_NODES];    /* the last SYNC_ASK with term 0 */
+    struct sync_view view;                   /* the last one */
+    struct codec_sync requests[SCENE_NODES]; /* the last SYNC_ASK with a term, or SYNC_STORE, that each peer got */
+    struct codec_sync probes[SCENE_NODES];   /* the last SYNC_ASK with term 0 */
 };
 
 /* Starts the node and connects it to all peers. */

@@ -177,7 +177,12 @@ END_TEST
 START_TEST(nodes_conf__damaged_records_are_refused)
 {
 #define RECORD HEAD A40 ".7:" A40
-    static const char *const lists[] = {"*2/" RECORD,  "1/" RECORD, RECORD, "*", "2/" RECORD ",", "2/" RECORD ",3/" RECORD,
+    static const char *const lists[] = {"*2/" RECORD,
+                                        "1/" RECORD,
+                                        RECORD,
+                                        "*",
+                                        "2/" RECORD ",",
+                                        "2/" RECORD ",3/" RECORD,
                                         "*2/" RECORD ",*2/" SCENE_SHARD ":100:2:1:on:" A40 ".7:" A40};
 
     for (size_t i = 0; i < sizeof lists / sizeof *lists; i++) {
