@@ -246,7 +246,7 @@ static bool parse_entry(struct cluster *c, struct slice text)
     if (slash == NULL || !num_parse_u64(slice_of(start, (size_t)(slash - start)), &promise) ||
         !sync_record_parse(slice_of(slash + 1, (size_t)(end - slash - 1)), &record))
         return false;
-    if (promise < record.term || promise > SYNC_TERM_MAX || find(c, &record) != NULL || (own && c->sync.own != NULL) ||
+    if (promise < record.term || promise > SYNC_TERM_MAX || index_of(c, &record) < c->sync.entry_count || (own && c->sync.own != NULL) ||
         c->sync.entry_count == WITNESS_ENTRIES_MAX)
         return false;
     e = witness_entry(c, &record);

@@ -10,6 +10,9 @@
  *   3  a link goes up, down, fails or is accepted
  *   4  the bytes are cut into frames, as a driver does
  *   5  the ballots of a vote
+ *   6  a SYNC message: sender and link as in 1, type, request, term and verdict in a byte each, then the text of a record
+ *   7  the driver's side of synchronous replication: what happens, a node and a number in a byte each, then the text of a record
+ *   8  a PING or PONG of a node that can be a witness: sender and link as in 1, then its role, epoch and slots in a byte each
  *
  * The core must neither crash nor contradict itself, and its nodes.conf must load again.
  */
@@ -19,6 +22,7 @@
 #include "cluster/codec.h"
 #include "cluster/node.h"
 #include "cluster/nodes_conf.h"
+#include "cluster/sync.h"
 
 #include <stdlib.h>
 
@@ -39,6 +43,7 @@ struct play {
     link_t links[8]; /* that the core asked for or was given */
     unsigned link_count;
     link_t next_inbound;
+    struct sync_view view;
 };
 
 static void remember(struct play *p, link_t link)
@@ -57,6 +62,8 @@ static void step(struct play *p, struct cluster_event event)
             remember(p, a->link);
         if (a->type == CLUSTER_SEND)
             check(codec_check(a->bytes) == OK);
+        if (a->type == CLUSTER_SYNC)
+            p->view = *a->view;
     }
 }
 
@@ -118,6 +125,63 @@ static void ballots(struct play *p, struct slice bytes)
     ballot_read(p->core, copy, 1);
     check(p->core->ballot_count <= BALLOTS_MAX);
     free(copy);
+}
+
+/* Finishes the message and delivers it. */
+static void message_from(struct play *p, uint8_t sender, struct buf *b)
+{
+    codec_finish(b, 0, 0);
+    b->data[0] = sender;
+    message(p, buf_slice(b), true);
+    buf_free(b);
+}
+
+static void sync_message(struct play *p, struct slice bytes)
+{
+    static const uint8_t no_slots[CODEC_SLOTS_SIZE];
+    struct codec_sync body = {.request = bytes.data[2], .term = bytes.data[3], .verdict = (enum codec_verdict)(bytes.data[4] % 3)};
+    struct buf b = {0};
+
+    codec_write_header(&b, &(struct codec_header){.type = CODEC_SYNC_ASK + bytes.data[1] % 3, .slots = no_slots});
+    codec_write_sync(&b, &body);
+    b.data[b.size - 2] = (uint8_t)((bytes.size - 5) >> 8); /* the length of the text */
+    b.data[b.size - 1] = (uint8_t)(bytes.size - 5);
+    buf_append(&b, bytes.data + 5, bytes.size - 5);
+    message_from(p, bytes.data[0], &b);
+}
+
+static void witness_ping(struct play *p, struct slice bytes)
+{
+    uint8_t slots[CODEC_SLOTS_SIZE] = {bytes.data[3]};
+    struct codec_header h = {.type = bytes.data[1] % 2, .mflags = CODEC_MFLAG_WITNESS, .config_epoch = bytes.data[2], .slots = slots};
+    struct buf b = {0};
+
+    memset(h.master, "\0ab0"[bytes.data[1] / 2 % 4], CLUSTER_ID_SIZE);
+    codec_write_header(&b, &h);
+    message_from(p, bytes.data[0], &b);
+}
+
+static void sync_driver(struct play *p, struct slice bytes)
+{
+    enum { REPORT = SYNC_EVENT_RESET + 1, TURN_ON, CHOICES };
+    const struct node *master = p->core->myself->master;
+    struct cluster_replication report = {.master = master != NULL ? master->id : NULL, .promise = p->view.promise};
+    struct cluster_config config = p->core->config;
+    struct sync_event event = {.member.copy = bytes.data[2], .promise = bytes.data[2], .term = p->view.term};
+    struct sync_record record;
+    unsigned choice = bytes.data[0] % CHOICES;
+
+    memset(event.member.node, "abc0d"[bytes.data[1] % 5], SYNC_ID_SIZE);
+    event.record = sync_record_parse(slice_of(bytes.data + 3, bytes.size - 3), &record) ? &record : NULL;
+    config.sync_replication = true;
+    if (choice == REPORT) {
+        step(p, (struct cluster_event){.type = CLUSTER_EVENT_REPLICATION, .replication = &report});
+    } else if (choice == TURN_ON) {
+        step(p, (struct cluster_event){.type = CLUSTER_EVENT_CONFIG, .config = &config});
+    } else {
+        event.type = (enum sync_event_type)choice;
+        step(p, (struct cluster_event){.type = CLUSTER_EVENT_SYNC, .sync = &event});
+    }
 }
 
 static void frames(struct play *p, struct slice bytes)
@@ -192,6 +256,18 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
             break;
         case 5:
             ballots(&p, bytes);
+            break;
+        case 6:
+            if (length >= 5)
+                sync_message(&p, bytes);
+            break;
+        case 7:
+            if (length >= 3)
+                sync_driver(&p, bytes);
+            break;
+        case 8:
+            if (length >= 4)
+                witness_ping(&p, bytes);
             break;
         default:
             frames(&p, bytes);
