@@ -267,13 +267,13 @@ static void clear_output(struct worker *w, struct conn *all)
 /* The log first, then the replies that depend on it. A client that keeps up with its replies could keep us here. */
 static void flush(struct worker *w)
 {
-    if (syncer_answered(w->node->syncer, w->shared.index))
-        conn_held_look_again(w);
     for (int round = 0;; round++) {
         struct conn *c, *next;
 
         wake_others(w);
         worker_look(w);
+        if (syncer_answered(w->node->syncer, w->shared.index))
+            conn_held_look_again(w);
         if ((c = w->flush) == NULL)
             break;
         if (round == FLUSH_ROUNDS) {
@@ -353,6 +353,7 @@ static void *worker_thread(void *argument)
     struct worker *w = argument;
 
     here = w;
+    syncer_enter(&w->shared);
     turn_io_open(w);
     uv_run(&w->loop, UV_RUN_DEFAULT);
     turn_io_close(w);

@@ -43,6 +43,8 @@ struct syncer {
     struct waiting_worker waiting[];
 };
 
+static _Thread_local const struct worker_shared *here; /* the worker whose thread this is; NULL: another thread */
+
 static void ask(struct syncer *s, bool *what)
 {
     bool was;
@@ -55,11 +57,12 @@ static void ask(struct syncer *s, bool *what)
         pthread_cond_signal(&s->changed);
 }
 
+/* A worker that commits by reading a replica's acknowledgement looks at its state in the same turn, so it needs no signal. */
 static void wake_worker(struct syncer *s, size_t worker)
 {
     int waits = WAITS;
 
-    if (atomic_compare_exchange_strong(&s->waiting[worker].state, &waits, ANSWERED))
+    if (atomic_compare_exchange_strong(&s->waiting[worker].state, &waits, ANSWERED) && s->workers[worker] != here)
         uv_async_send(&s->workers[worker]->wake);
 }
 
@@ -156,6 +159,11 @@ static void on_gate_sync(void *syncer)
 }
 
 /* ---- Asking ---- */
+
+void syncer_enter(const struct worker_shared *worker)
+{
+    here = worker;
+}
 
 void syncer_ask(struct syncer *s, size_t worker, lsn_t position, const struct commit_view *seen)
 {

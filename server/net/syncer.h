@@ -23,6 +23,9 @@ struct syncer *syncer_start(struct node *n, struct worker_shared *const *workers
 void syncer_stop(struct syncer *s); /* when no client is left; releases what is safe, and drops the rest */
 void syncer_free(struct syncer *s); /* accepts NULL */
 
+/* Called once by each worker's thread. It promises to call syncer_answered after all of its work, before it sleeps. */
+void syncer_enter(const struct worker_shared *worker);
+
 /*
  * Asks for the log's present end to be made safe. `position` is the least one that the worker's output waits for, judged by `seen`. The
  * worker is woken when that output has a new verdict, and perhaps before.
