@@ -1,138 +1,167 @@
 """move.py - rules 13 to 15: every state of two attempts to move one slot from one shard to another.
 
-Here a shard is what shard.py shows it to be: a log whose uncommitted end may vanish in a failover. The slot has one key.
+Here a shard is what shard.py shows it to be: members that agree on whatever is committed. The slot has one key. The ledger is a file
+beside the log, and a rewind can skip its marks. So a failover may pair any uncommitted ledger with any uncommitted value, even one of
+an earlier term, and a reply to a client commits only the value. The source's slot map is assumed to be as old as it can be.
 """
 from __future__ import annotations
 
 import collections
+import itertools
 from typing import Iterator, NamedTuple, Optional
 
 from plants import Verdict
 
-WRITES_MAX, JOBS_MAX = 3, 2
+WRITES_MAX, JOBS_MAX = 2, 2
 FIRST_VALUE = 9
 
 
-class Slot(NamedTuple):
-    """What a shard's log says about the slot."""
-    state: str                                          # own, leaving, gone or none
-    value: int                                          # of the key; 0: there is no key
-    job: int = 0                                        # at the source: the job that takes the slot away
-    decisions: frozenset[tuple[int, str]] = frozenset()     # at the target: job, and claimed or aborted
+class Ledger(NamedTuple):
+    state: str          # plain, leaving, stale or taken
+    job: int = 0        # at the source: the job that takes the slot away; at the target: the job whose claim it still remembers
 
 
-class Log(NamedTuple):
-    committed: Slot
-    latest: Slot
+class Shard(NamedTuple):
+    ledger: Ledger                  # at the master
+    value: int                      # of the key at the master; 0: there is no key
+    ledgers: frozenset[Ledger]      # what the members may hold
+    values: frozenset[int]
+    running: int = 0                # the job in the master's memory; 0: none
+    ready: bool = False             # at the target: that job has received FINISH
+
+    def write(self, ledger: Ledger) -> Shard:
+        return self._replace(ledger=ledger, ledgers=self.ledgers | {ledger})
+
+    def store(self, value: int) -> Shard:
+        return self._replace(value=value, values=self.values | {value})
+
+    def commit_value(self) -> Shard:
+        return self._replace(values=frozenset({self.value}))
+
+    def commit(self) -> Shard:
+        return self.commit_value()._replace(ledgers=frozenset({self.ledger}))
+
+    def firm(self) -> bool:
+        return self.ledgers == {self.ledger}
 
 
 class Message(NamedTuple):
-    kind: str           # finish, query, claimed or aborted
+    kind: str           # finish, query, claimed, aborted or done
     job: int
     value: int = 0
 
 
 class State(NamedTuple):
-    source: Log
-    target: Log
+    source: Shard
+    target: Shard
     sent: frozenset[Message]        # each may arrive at any time, any number of times
     truth: int                      # the value that clients must see
-    writes: int
-    jobs: int
+    writes: int = 0
+    jobs: int = 0
+    claimed: bool = False           # the target's slot map gives it the slot
+
+    def put(self, side: str, shard: Shard) -> State:
+        return self._replace(source=shard) if side == "source" else self._replace(target=shard)
+
+    def send(self, message: Message) -> State:
+        return self._replace(sent=self.sent | {message})
 
 
 Steps = Iterator[tuple[str, Optional[State]]]       # a description and the next state; None is a violation
 
 
-def committed(slot: Slot) -> Log:
-    return Log(slot, slot)
-
-
 def client_steps(s: State, side: str, may_write: bool) -> Steps:
-    """A reply waits for the commit, so a client's command commits the log of its side."""
-    def after(slot: Slot) -> State:
-        return s._replace(source=committed(slot)) if side == "source" else s._replace(target=committed(slot))
-
-    slot = (s.source if side == "source" else s.target).latest
-    yield f"the {side} shows {slot.value}", after(slot) if slot.value == s.truth else None
+    shard = s.source if side == "source" else s.target
+    yield f"the {side} shows {shard.value}", s.put(side, shard.commit_value()) if shard.value == s.truth else None
     for value in (s.writes + 1, 0) if may_write and s.writes < WRITES_MAX else ():
         command = f"SET {value}" if value else "DEL"
-        yield f"the {side} acknowledges {command}", after(slot._replace(value=value))._replace(truth=value, writes=s.writes + 1)
+        yield f"the {side} acknowledges {command}", s.put(side, shard.store(value).commit_value())._replace(truth=value, writes=s.writes + 1)
 
 
-def log_steps(s: State) -> Steps:
-    yield "the source commits", s._replace(source=committed(s.source.latest))
-    yield "the target commits", s._replace(target=committed(s.target.latest))
-    yield "the source fails over and loses its tail", s._replace(source=committed(s.source.committed))
-    yield "the target fails over and loses its tail", s._replace(target=committed(s.target.committed))
+def shard_steps(s: State, plant: str | None) -> Steps:
+    for side, shard in ("source", s.source), ("target", s.target):
+        yield f"the {side} commits its ledger", s.put(side, shard.commit())
+        for ledger, value in itertools.product(sorted(shard.ledgers), sorted(shard.values)):
+            after = Shard(ledger, value, shard.ledgers, shard.values)
+            yield f"the {side} fails over to a member with the ledger '{ledger.state}' and the value {value}", s.put(side, after)
+        if shard.ledger.state == "stale" and not (side == "target" and shard.running) and (shard.firm() or plant == "drop_unconfirmed"):
+            yield f"the {side} deletes its copy", s.put(side, shard.store(0))
 
 
 def source_steps(s: State, plant: str | None) -> Steps:
-    def logs(slot: Slot) -> State:
-        return s._replace(source=s.source._replace(latest=slot))
-
-    slot = s.source.latest
-    if plant == "slots_by_map" and slot.state != "own":
-        yield "a new master of the source believes its map", s._replace(source=committed(Slot("own", slot.value)))
-    if slot.state == "own" and s.jobs < JOBS_MAX:
-        yield "the source marks the slot as leaving", logs(Slot("leaving", slot.value, s.jobs + 1))._replace(jobs=s.jobs + 1)
-    if slot.state != "leaving":
+    source, target = s.source, s.target
+    state, job = source.ledger
+    if state == "plain" and s.jobs < JOBS_MAX and not target.running and not target.value and target.ledger.state != "taken":
+        begun = s._replace(source=source._replace(running=s.jobs + 1), jobs=s.jobs + 1)
+        yield f"job {s.jobs + 1} is established", begun.put("target", target.write(Ledger("stale"))._replace(running=s.jobs + 1))
+    if state == "plain" and source.running:
+        yield "the source marks the slot as leaving", s.put("source", source.write(Ledger("leaving", source.running)))
+    if state == "stale" and (source.firm() or plant == "done_early"):
+        yield "the source sends DONE", s.send(Message("done", job))
+    if state != "leaving":
         return
-    if s.source.committed == slot or plant == "finish_early":
-        yield "the source sends FINISH", s._replace(sent=s.sent | {Message("finish", slot.job, slot.value)})
-    yield "the source sends QUERY", s._replace(sent=s.sent | {Message("query", slot.job)})
-    if Message("claimed", slot.job) in s.sent:
-        yield "the source deletes the keys", logs(Slot("gone", 0))
-    if Message("aborted", slot.job) in s.sent or plant == "take_back":
-        yield "the source serves the slot again", logs(Slot("own", slot.value))
+    if source.running and (source.firm() or plant == "finish_early"):
+        yield "the source sends FINISH", s.send(Message("finish", job, source.value))
+    idle = source._replace(running=0)
+    yield "the source sends QUERY", s.put("source", idle).send(Message("query", job))
+    if Message("claimed", job) in s.sent:
+        yield "the source gives the slot up", s.put("source", idle.write(Ledger("stale", job)))
+    if Message("aborted", job) in s.sent or plant == "take_back":
+        yield "the source serves the slot again", s.put("source", idle.write(Ledger("plain")))
 
 
 def target_steps(s: State, plant: str | None) -> Steps:
-    slot = s.target.latest
+    target = s.target
+    idle = target._replace(running=0, ready=False)
+    may_answer = target.firm() or plant == "answer_unheld"
+    if target.running:
+        yield "the target gives its job up", s.put("target", idle)
+    if target.ready and (target.values == {target.value} or plant == "claim_before_keys"):
+        yield "the target decides to take the slot", s.put("target", idle.write(Ledger("taken", target.running)))
+    if target.ledger.state == "taken" and target.firm():
+        yield "the target claims the slot in its map", s._replace(claimed=True)
+    if target.ledger.state == "taken" and target.ledger.job and may_answer:
+        yield "the target answers CLAIMED", s.send(Message("claimed", target.ledger.job))
     for kind, job, value in sorted(s.sent):
-        if kind not in ("finish", "query") or job in dict(slot.decisions):
-            continue
-        if kind == "finish":
-            decided = Slot("own", value, decisions=slot.decisions | {(job, "claimed")})
-        else:
-            decided = slot._replace(decisions=slot.decisions | {(job, "aborted")})
-        yield f"the target decides job {job} on {kind.upper()}", s._replace(target=s.target._replace(latest=decided))
-    if s.target.committed == slot or plant == "answer_unheld":
-        for job, decision in sorted(slot.decisions):
-            yield f"the target answers {decision.upper()}", s._replace(sent=s.sent | {Message(decision, job)})
+        if kind == "finish" and job == target.running:
+            yield "the target receives the key and FINISH", s.put("target", target.store(value)._replace(ready=True))
+        if kind == "query" and job != target.ledger.job and may_answer and (job != target.running or plant == "query_not_binding"):
+            yield "the target answers ABORTED", s.send(Message("aborted", job))
+        if kind == "done" and job == target.ledger.job:
+            yield "the target forgets the job", s.put("target", target.write(Ledger("taken")))
 
 
 def key_by_key_steps(s: State) -> Steps:
     """MIGRATE as Redis has it, with every step committed. The source redirects clients to the target once it lacks the key."""
-    source = s.source.latest
-    if source.value:
-        yield from client_steps(s, "source", True)
-        restored = committed(s.target.latest._replace(value=source.value))
-        yield "RESTORE is committed, then DEL", s._replace(target=restored, source=committed(source._replace(value=0)))
-        yield "RESTORE is committed; the source fails over before DEL", s._replace(target=restored)
-    elif s.source.committed == source:
+    if not s.source.value:
         yield from client_steps(s, "target", True)
+        return
+    yield from client_steps(s, "source", True)
+    restored = s.put("target", s.target.store(s.source.value).commit())
+    yield "RESTORE is committed, then DEL", restored.put("source", s.source.store(0).commit())
+    yield "RESTORE is committed; the source fails over before DEL", restored
 
 
 def steps(s: State, plant: str | None) -> Steps:
-    if s.source.committed.state == "gone" and s.target.committed.state != "own":
-        yield "no shard has the slot", None
-    yield from log_steps(s)
     if plant == "key_by_key":
         yield from key_by_key_steps(s)
         return
-    state = s.source.latest.state
-    if state == "own" or state == "leaving" and plant == "leaving_reads":
-        yield from client_steps(s, "source", state == "own")
-    if s.target.latest.state == "own":
+    if any(a.state == "stale" and b.state != "taken" for a, b in itertools.product(s.source.ledgers, s.target.ledgers)):
+        yield "no shard may have the slot", None
+    state = s.source.ledger.state
+    if state == "plain" or (state, plant) in (("leaving", "leaving_reads"), ("stale", "slots_by_map")):
+        yield from client_steps(s, "source", state != "leaving")
+    if s.claimed:
         yield from client_steps(s, "target", True)
+    yield from shard_steps(s, plant)
     yield from source_steps(s, plant)
     yield from target_steps(s, plant)
 
 
 def check(plant: str | None) -> Verdict:
     """Searches breadth first, so that a counterexample is a shortest one."""
-    first = State(committed(Slot("own", FIRST_VALUE)), committed(Slot("none", 0)), frozenset(), FIRST_VALUE, 0, 0)
+    source, target = (Shard(Ledger("plain"), value, frozenset(), frozenset()).commit() for value in (FIRST_VALUE, 0))
+    first = State(source, target, frozenset(), FIRST_VALUE)
     paths: dict[State, tuple[str, ...]] = {first: ()}
     queue = collections.deque([first])
     while queue:
