@@ -214,6 +214,8 @@ enum err arrive_finish(struct moves *m, struct call *c, struct move *v)
         e = ERR_NOT_INTEGER;
     else if (atomic_load(&v->flushed))
         e = reply_error(c, "ERR the database was emptied here meanwhile");
+    else if (v->arrival.incomplete) /* the source may have sent FINISH before it could read the error */
+        e = reply_error(c, "ERR an earlier command of this migration has failed");
     if (e == OK && arrive_land(v) != OK)
         e = reply_error(c, "ERR %s", err_text());
     if (e == OK)

@@ -351,9 +351,12 @@ void execute_settle(struct session *s, struct buf *out, size_t mark)
 /* Of the keys that another node sends only what went wrong is told. */
 static void settle(struct session *s, const struct command *command, struct buf *out, size_t mark)
 {
-    if (__builtin_expect(s->arrival != NULL, 0) && out->size > mark && out->data[mark] != '-' &&
-        (command == NULL || strcmp(command->name, "cluster|syncslots") != 0))
-        out->size = mark;
+    if (__builtin_expect(s->arrival != NULL, 0) && out->size > mark) {
+        if (out->data[mark] == '-')
+            s->arrival->incomplete = true;
+        else if (command == NULL || strcmp(command->name, "cluster|syncslots") != 0)
+            out->size = mark;
+    }
     if (__builtin_expect(s->caching, 0) && !s->multi.open && command != NULL && strncmp(command->name, "client|", 7) != 0)
         s->caching = false;
     execute_settle(s, out, mark);

@@ -20,6 +20,7 @@ struct command;
 /* Embedded by whoever takes keys of other nodes' slots on a connection. */
 struct session_arrival {
     void (*lost)(struct session_arrival *a); /* the session ends, or says RESET; no lock is held */
+    bool incomplete;                         /* a command on the connection has failed */
 };
 
 enum session_reply { SESSION_REPLY_ON, SESSION_REPLY_OFF, SESSION_REPLY_SKIP_NEXT, SESSION_REPLY_SKIP };

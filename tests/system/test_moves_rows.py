@@ -103,6 +103,19 @@ def _():
         move(c, a, b, (0, 100))
 
 
+@test("a target does not take slots at FINISH if a command of the migration has failed before it")
+def _():
+    with Cluster(3) as c:
+        a, b, _ = c.nodes
+        with b.connect() as x:
+            x.must("CLUSTER", "SYNCSLOTS", "ESTABLISH", 2, "1" * 40, c.id_of(a), c.id_of(b), 0, 5000)
+            x.send("SET", "b", "text")
+            true(as_text(x.command("RPUSH", "b", "lost")).startswith("-WRONGTYPE"), "the write fails")
+            equal(as_text(x.command("CLUSTER", "SYNCSLOTS", "FINISH", 1, 3300, 1)), "-ERR an earlier command of this migration has failed")
+        dropped(c, b, (0, 5000))
+        true(c.owner(3300, b) is a, "the source keeps the slot")
+
+
 @test("DBSIZE, KEYS, SCAN, RANDOMKEY and INFO list a key on one side of a move only, on masters and replicas")
 def _():
     with Cluster(6, replicas=1, enable_debug_command="yes") as c:
