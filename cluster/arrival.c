@@ -14,6 +14,7 @@
 
 #include "cluster/action.h"
 #include "cluster/claim.h"
+#include "cluster/ledger_rules.h"
 #include "cluster/node.h"
 #include "cluster/slots.h"
 
@@ -30,11 +31,13 @@ void arrival_begin(struct cluster *c, const slot_t *slots, size_t count)
             arrival_set(c, slots[i], true);
 }
 
-/* It may be an open claim: who takes over asks a majority. */
+/* It may be an open claim: who takes over asks a majority. There is no doubt about a slot that the ledger names. */
 static void claim_in_doubt(struct cluster *c, slot_t slot)
 {
     uint64_t basis = c->owner[slot] != NULL ? c->owner[slot]->config_epoch : 0;
 
+    if (ledger_slot_state(c, slot) != LEDGER_PLAIN)
+        return;
     slots_assign(c, slot, c->myself->master);
     if (c->owner[slot]->open_count == 0 || c->owner[slot]->claim_basis == basis)
         claim_open(c, slot, basis);
@@ -50,7 +53,8 @@ void arrival_found(struct cluster *c)
         const struct node *owner = c->owner[s];
 
         if (owner == NULL || owner == master || !slots_unclaimed(c, (slot_t)s) || bit_get(c->arriving, s) || bit_get(c->dropping, s) ||
-            c->inherit.migrating[s] != NULL || c->inherit.importing[s] != NULL || cluster_slot_keys(c, (slot_t)s) == 0)
+            c->inherit.migrating[s] != NULL || c->inherit.importing[s] != NULL || ledger_slot_state(c, (slot_t)s) != LEDGER_PLAIN ||
+            cluster_slot_keys(c, (slot_t)s) == 0)
             continue;
         claim_in_doubt(c, (slot_t)s);
         count++;

@@ -19,6 +19,7 @@
 #include "cluster/election.h"
 #include "cluster/epoch.h"
 #include "cluster/inherit.h"
+#include "cluster/ledger_rules.h"
 #include "cluster/link.h"
 #include "cluster/manual.h"
 #include "cluster/message.h"
@@ -177,6 +178,7 @@ void cluster_free(struct cluster *c)
     free(c->nodes);
     free(c->blacklist);
     witness_clear(c);
+    free(c->ledger);
     action_free(c);
     free(c);
 }
@@ -412,6 +414,9 @@ static void handle(struct cluster *c, const struct cluster_event *event)
         for (size_t i = 0; i < event->slot_count; i++)
             slots_set_departing(c, event->slots[i], event->type == CLUSTER_EVENT_DEPARTING);
         break;
+    case CLUSTER_EVENT_LEDGER:
+        ledger_on_event(c, event->ledger);
+        break;
     case CLUSTER_EVENT_INHERIT:
         if (!node_is_master(c->myself) && !inherit_read(c, event->bytes))
             action_log(c, LOG_WARNING, "Ignored malformed slot state from the master");
@@ -517,6 +522,7 @@ struct cluster_actions cluster_step(struct cluster *c, const struct cluster_even
         inherit_adopt(c);
     if (c->promote_due && event->type != CLUSTER_EVENT_START && (c->planted_bugs & CLUSTER_BUG_ARRIVAL_PROMOTED) == 0)
         arrival_abandon_all(c);
+    ledger_enforce(c, event);
     finish(c, event->type == CLUSTER_EVENT_TICK || event->type == CLUSTER_EVENT_COMMAND);
     return (struct cluster_actions){c->actions, c->action_count, c->reply};
 }

@@ -38,6 +38,7 @@ typedef uint64_t link_t;
 #define CLUSTER_LINK_INBOUND ((link_t)1 << 63)
 
 struct buf;
+struct ledger_event;
 struct sync_event; /* sync.h */
 struct sync_view;
 struct cluster; /* opaque; one per process, hundreds in the simulator */
@@ -162,6 +163,7 @@ enum cluster_event_type {
     CLUSTER_EVENT_DEPARTING,     /* slots of this node that FINISH of an atomic migration is about to offer: durable when the step ends. Who
                                   * claims them from now on has the keys, and those here are dropped */
     CLUSTER_EVENT_STAYING,       /* slots that were not claimed and will not be */
+    CLUSTER_EVENT_LEDGER,        /* ledger: a step of a move between synchronous shards (ledger_rules.h) */
     CLUSTER_EVENT_INHERIT,       /* bytes: what a replica's master said of the slots that SETSLOT opened there (cluster_print_open) */
     CLUSTER_EVENT_SYNC,          /* sync: see sync.h; the reply is in struct cluster_actions */
 };
@@ -231,6 +233,7 @@ struct cluster_event {
     const char *peer_ip;  /* LINK_ACCEPTED: where the peer comes from, numeric */
     const struct cluster_command *command;
     const struct cluster_config *config;
+    const struct ledger_event *ledger;
     const slot_t *slots; /* CLAIM, DROPPED, ARRIVING, ABANDONED, DEPARTING, STAYING */
     size_t slot_count;
     uint64_t epoch_above; /* CLAIM, RESERVE: the source's config epoch; the claim gets a greater one */

@@ -252,6 +252,7 @@ struct cluster {
     } inherit;
     uint8_t claimed[SLOT_BYTES];   /* their owner has them by an open claim: claim.h */
     uint64_t claim_number; /* of this node's last one */
+    struct ledger_state *ledger; /* owned; NULL until the shard has been synchronous: ledger_rules.h */
 
     /* Epochs and votes: durable before they are spoken of. */
     uint64_t current_epoch;

@@ -10,6 +10,7 @@
 #include "cluster/ballot.h"
 #include "cluster/cluster_priv.h"
 #include "cluster/epoch.h"
+#include "cluster/ledger_rules.h"
 #include "cluster/node.h"
 #include "cluster/state.h"
 
@@ -44,9 +45,12 @@ struct handover_owners handover_owners(const struct cluster *core, const struct 
 
 static enum handover_problem slot_problem(const struct cluster *core, const struct handover *h, slot_t slot)
 {
-    if (!is(core->owner[slot], h->source))
+    const enum ledger_slot state = ledger_slot_state(core, slot);
+
+    if (!is(core->owner[slot], h->source) || state == LEDGER_LEAVING || state == LEDGER_TAKEN)
         return HANDOVER_NOT_SOURCES;
-    if (cluster_slot_is_open(core, slot))
+    /* redis-cli sends SETSLOT IMPORTING to the target before the SETSLOT MIGRATING that starts a synchronous move. */
+    if (core->migrating[slot] != NULL || (core->importing[slot] != NULL && !h->synchronous))
         return HANDOVER_OPEN;
     if (cluster_slot_dropping(core, slot) || cluster_slot_arriving(core, slot))
         return HANDOVER_DROPPING;

@@ -12,6 +12,7 @@ struct handover {
     const char *source, *target; /* ids */
     const slot_t *slots;
     size_t slot_count;
+    bool synchronous; /* both shards are, and their ledgers decide the outcome (ledger_rules.h) */
 };
 
 /* Whose the job's slots are by this node's map. */

@@ -26,10 +26,12 @@
 #include "cluster/action.h"
 #include "cluster/claim.h"
 #include "cluster/epoch.h"
+#include "cluster/ledger_rules.h"
 #include "cluster/message.h"
 #include "cluster/node.h"
 #include "cluster/role.h"
 #include "cluster/slots.h"
+#include "cluster/state.h"
 #include "cluster/sync_role.h"
 #include "cluster/sync_shard.h"
 
@@ -72,7 +74,7 @@ static bool may_take(const struct cluster *c, slot_t slot, const struct claim *c
 /* Rule 4, of a slot of this node that s claims. */
 static bool has_copy(const struct cluster *c, const struct node *s, slot_t slot)
 {
-    return bit_get(c->departing, slot) || bit_get(c->claimed, slot) || node_same_shard(s, c->myself);
+    return bit_get(c->departing, slot) || bit_get(c->claimed, slot) || node_same_shard(s, c->myself) || ledger_offers(c, slot, s);
 }
 
 static void claim_slot(struct cluster *c, struct claim *claim, slot_t slot)
@@ -90,6 +92,10 @@ static void claim_slot(struct cluster *c, struct claim *claim, slot_t slot)
         owner->claim_basis = claim->epoch;
     if (!may_take(c, slot, claim) || (owner == NULL && c->now < c->free_until && bit_get(c->free, slot)))
         return;
+    if (ledger_defends(c, slot, claim->s)) {
+        claim->beaten |= owner == c->myself && state_is_heard(c);
+        return;
+    }
     /* Of an open claim nothing was served: a source that goes beyond it has taken the slots back, or is asked again. */
     if (owner == c->myself && c->imported[slot] == claim->s && !bit_get(c->claimed, slot)) {
         claim->beaten = true;

@@ -19,6 +19,7 @@ fuzzer(copy SOURCES fuzz_copy.c ../../server/replication/full_sync_frame.c ../..
 fuzzer(rewind SOURCES fuzz_rewind.c ../../server/replication/rewind_message.c ../../server/replication/rewind_keys.c USES engine_key)
 fuzzer(arriving SOURCES fuzz_arriving.c ../../server/cluster/slot_ranges.c USES base)
 fuzzer(inherit SOURCES fuzz_inherit.c USES cluster)
+fuzzer(ledger SOURCES fuzz_ledger.c USES cluster)
 fuzzer(snapshot SOURCES fuzz_snapshot.c ../../tools/snapshot/manifest.c ../../tools/snapshot/answer.c USES base)
 fuzzer(encrypted SOURCES fuzz_encrypted.c USES persistence_encrypted)
 fuzzer(block_keys SOURCES fuzz_block_keys.c USES engine_store)
