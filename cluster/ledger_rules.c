@@ -238,16 +238,18 @@ static void give(struct ledger_state *st, struct ledger_move *m)
         }
 }
 
-/* If an operator has given a slot to another node meanwhile, its keys stay for redis-cli --cluster fix (cluster.md, S4). */
+/* If an operator has given a slot to a third shard meanwhile, its keys stay for redis-cli --cluster fix (cluster.md, S4). */
 static void stay(struct cluster *c, struct ledger_move *m)
 {
     for (unsigned s = 0; s < SLOTS; s++) {
         struct node *owner = c->owner[s];
+        bool ours;
 
         if (!bit_get(m->slots, s))
             continue;
-        ledger_set_slot(c->ledger, s, owner == NULL || node_same_shard(owner, c->myself) ? LEDGER_TAKEN : LEDGER_PLAIN);
-        if (c->ledger->ledger.slots[s] == LEDGER_PLAIN && cluster_slot_keys(c, (slot_t)s) > 0)
+        ours = owner == NULL || node_same_shard(owner, c->myself) || strcmp(owner->shard_id, m->peer) == 0;
+        ledger_set_slot(c->ledger, s, ours ? LEDGER_TAKEN : LEDGER_PLAIN);
+        if (!ours && cluster_slot_keys(c, (slot_t)s) > 0)
             slots_set_importing(c, (slot_t)s, owner);
     }
     remove_move(c->ledger, m);

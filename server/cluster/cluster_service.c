@@ -17,6 +17,9 @@
 #include "base/clock.h"
 #include "base/log.h"
 #include "base/rng.h"
+#include "cluster/ledger_rules.h"
+#include "cluster/report.h"
+#include "cluster/sync.h"
 #include "engine/set/journal.h"
 #include "engine/set/set.h"
 #include "engine/set/txn.h"
@@ -38,6 +41,7 @@
 #include "server/pubsub/pubsub.h"
 #include "server/pubsub/tracking.h"
 #include "server/replication/repl.h"
+#include "server/replication/repl_ledger.h"
 #include "server/replication/repl_sync.h"
 #include "server/run/waiting.h"
 #include "server/snapshot/origin.h"
@@ -73,6 +77,8 @@ struct cluster_service {
     msec_t wall_start_ms, monotonic_start_ms;
 
     _Atomic msec_t writes_until_ms; /* monotonic; see cluster_writes_until */
+    _Atomic enum sync_state sync_state;
+    atomic_bool started;
     atomic_bool look_again;         /* the map has changed since the last tick */
 
     pthread_mutex_t lock;    /* recursive: EXEC holds it around its commands */
@@ -295,15 +301,50 @@ static void record_step(struct cluster_service *s, const struct cluster_actions 
     free(map);
 }
 
+/* Under core_lock, before a step: the ledger that this replica's master has sent since the last one. */
+static void load_ledger(struct cluster_service *s)
+{
+    struct buf text = {0};
+
+    if (s->repl != NULL && repl_ledger_take(s->repl, &text))
+        check(ledger_load(s->core, buf_slice(&text))); /* it was parsed before it was saved */
+    buf_free(&text);
+}
+
+/* Before any action, so that the ledger is never older than nodes.conf. While writes are paused, the end of the log must stay. */
+static void save_ledger(struct cluster_service *s, const struct cluster_actions *todo)
+{
+    struct buf text = {0};
+    bool unsaved;
+
+    for (size_t i = 0; i < todo->count; i++)
+        if (todo->list[i].type == CLUSTER_SYNC)
+            atomic_store(&s->sync_state, todo->list[i].view->state);
+    if (s->repl == NULL)
+        return;
+    repl_ledger_set_shard(s->repl, report_my_shard_id(s->core));
+    if (ledger_versions(s->core).latest == ledger_versions(s->core).saved || node_is_replica(s->node) ||
+        clients_paused(node_clients(s->node)) != CLIENT_PAUSE_NONE)
+        return;
+    pthread_mutex_lock(&s->core_lock);
+    unsaved = ledger_unsaved(s->core, &text);
+    pthread_mutex_unlock(&s->core_lock);
+    if (unsaved)
+        repl_ledger_write(s->repl, buf_slice(&text));
+    buf_free(&text);
+}
+
 static struct cluster_actions step_core(struct cluster_service *s, const struct cluster_event *event)
 {
     struct cluster_actions todo;
 
     pthread_mutex_lock(&s->core_lock);
+    load_ledger(s);
     s->stepping = true;
     todo = cluster_step(s->core, event, now_of(s));
     s->stepping = false;
     pthread_mutex_unlock(&s->core_lock);
+    save_ledger(s, &todo);
     record_step(s, &todo);
     for (size_t i = 0; i < todo.count; i++)
         obey(s, &todo.list[i]);
@@ -584,6 +625,8 @@ static enum err core_open(struct cluster_service *s, const struct cluster_servic
     enum err e;
 
     TRY(copy_id_open(s, &core));
+    if (s->repl != NULL)
+        TRY(repl_ledger_read(s->repl));
     s->file = state_file_new(vfs_posix(), s->dir, s->config_file);
     e = state_file_read(s->file, NODES_CONF_BYTES_MAX, &conf, &noted);
     if (e == OK && noted) /* durable before anything is said of it */
@@ -675,6 +718,7 @@ void cluster_service_start(struct cluster_service *s)
     /* Links are begun before the bus thread passes on what clients have published. */
     cluster_service_step(s, &(struct cluster_event){.type = CLUSTER_EVENT_TICK}, NULL, NULL);
     bus_start(s->bus);
+    atomic_store(&s->started, true);
 }
 
 void cluster_service_close(struct cluster_service *s)
@@ -726,6 +770,16 @@ const struct cluster_migration *cluster_service_migration(const struct cluster_s
 struct slot_drop *cluster_service_drop(struct cluster_service *s)
 {
     return s->drop;
+}
+
+bool cluster_service_started(const struct cluster_service *s)
+{
+    return atomic_load(&s->started);
+}
+
+enum sync_state cluster_service_sync_state(const struct cluster_service *s)
+{
+    return atomic_load(&s->sync_state);
 }
 
 bool cluster_service_writes_held(const struct cluster_service *s)

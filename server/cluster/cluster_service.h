@@ -13,6 +13,7 @@
 #include "base/err.h"
 #include "cluster/cluster.h"
 #include "cluster/routing.h"
+#include "cluster/syncset.h"
 #include "server/run/gate.h"
 
 struct cluster_service;
@@ -71,6 +72,10 @@ void cluster_service_read(struct cluster_service *s, cluster_service_reader *rea
 /* The routing snapshot: see map_board.h. */
 const struct cluster_map *cluster_service_map(struct cluster_service *s);
 void cluster_service_map_done(struct cluster_service *s);
+
+/* Whether cluster_service_start has returned, and the state of this node's shard from then on. Any thread. */
+bool cluster_service_started(const struct cluster_service *s);
+enum sync_state cluster_service_sync_state(const struct cluster_service *s);
 
 /* A planned failover holds writes back: none may begin (write_hold.h). Any thread. */
 bool cluster_service_writes_held(const struct cluster_service *s);

@@ -11,6 +11,8 @@
 #include "server/cluster/cluster_service.h"
 #include "server/node/node.h"
 #include "server/replication/repl.h"
+#include "server/replication/repl_ledger.h"
+#include "server/run/busy.h"
 #include "server/run/facts.h"
 #include "server/run/gate.h"
 #include "server/run/registry.h"
@@ -53,6 +55,19 @@ static enum err look_up(const struct gate *g, struct routing_request *request)
             return e;
     }
     return OK;
+}
+
+/* The map would let this node serve the slot. The ledger of a synchronous shard may know better (cluster/ledger.h). */
+static enum routing_verdict ask_ledger(struct node *n, const struct cluster_map *map, slot_t slot, uint16_t *node)
+{
+    const enum ledger_slot state = repl_ledger_slot(node_replication(n), slot);
+
+    if (state == LEDGER_PLAIN || state == LEDGER_TAKEN || (state == LEDGER_AWAY && map->owner[slot] != map->myself && !map->replica))
+        return ROUTING_SERVE;
+    if (!map->replica) /* at a closed slot the command waits for the outcome of the move */
+        return busy_slot_closed(node_busy(n), slot) ? ROUTING_SERVE : ROUTING_UNBOUND;
+    *node = map->my_master;
+    return state == LEDGER_LEAVING ? ROUTING_SERVE : ROUTING_MOVED;
 }
 
 unsigned route_client(const struct session *s)
@@ -102,6 +117,8 @@ enum err route_gate(void *context, const struct gate *g)
     }
     if (verdict == ROUTING_CLAIMED && migration->holds_writes(migration->context, request.slot))
         verdict = ROUTING_SERVE; /* it waits at the mark */
+    if (verdict == ROUTING_SERVE && !request.shard_channel)
+        verdict = ask_ledger(g->session->node, map, request.slot, &node);
     if (e == OK && verdict != ROUTING_SERVE) {
         (void)routing_error(map, verdict, request.slot, node, route_client(g->session), text);
         cluster_service_map_done(service);

@@ -69,7 +69,6 @@ CHANGE(cluster_addslotsrange, CLUSTER_CMD_ADDSLOTSRANGE)
 CHANGE(cluster_delslots, CLUSTER_CMD_DELSLOTS)
 CHANGE(cluster_delslotsrange, CLUSTER_CMD_DELSLOTSRANGE)
 CHANGE(cluster_flushslots, CLUSTER_CMD_FLUSHSLOTS)
-CHANGE(cluster_setslot, CLUSTER_CMD_SETSLOT)
 CHANGE(cluster_forget, CLUSTER_CMD_FORGET)
 CHANGE(cluster_reset, CLUSTER_CMD_RESET)
 CHANGE(cluster_set_config_epoch, CLUSTER_CMD_SET_CONFIG_EPOCH)
@@ -78,6 +77,15 @@ CHANGE(cluster_saveconfig, CLUSTER_CMD_SAVECONFIG)
 CHANGE(cluster_count_failure_reports, CLUSTER_CMD_COUNT_FAILURE_REPORTS)
 CHANGE(cluster_replicate, CLUSTER_CMD_REPLICATE)
 CHANGE(cluster_failover, CLUSTER_CMD_FAILOVER)
+
+static enum err cluster_setslot(struct call *c)
+{
+    enum err e;
+
+    NEEDS_CLUSTER(c);
+    e = moves_setslot(node_moves(c->node), c);
+    return e != ERR_NOT_FOUND ? e : change(c, CLUSTER_CMD_SETSLOT);
+}
 
 /* ---- Texts ---- */
 
@@ -469,7 +477,7 @@ static const struct command_binding rows[] = {
     {"cluster|reset", cluster_reset, WAITS},
     {"cluster|saveconfig", cluster_saveconfig, WAITS},
     {"cluster|set-config-epoch", cluster_set_config_epoch, WAITS},
-    {"cluster|setslot", cluster_setslot, WAITS},
+    {"cluster|setslot", cluster_setslot, WAITS | COMMAND_LONG},
     {"cluster|shards", cluster_shards, READS},
     {"cluster|slaves", cluster_replicas, READS},
     {"cluster|slots", cluster_slots, READS},

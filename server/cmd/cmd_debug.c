@@ -91,7 +91,6 @@ static enum err debug_scripts(struct call *c) /* DEBUG SET-DISABLE-DENY-SCRIPTS 
     return reply_ok(c);
 }
 
-/* How long each step of a slot migration takes at least: for tests that kill nodes in it. */
 static enum err debug_frame_limit(struct call *c) /* DEBUG FRAME-LIMIT bytes */
 {
     int64_t bytes;
@@ -101,15 +100,15 @@ static enum err debug_frame_limit(struct call *c) /* DEBUG FRAME-LIMIT bytes */
     return reply_ok(c);
 }
 
-static enum err debug_migration_delay(struct call *c) /* DEBUG SLOT-MIGRATION-DELAY ms */
+/* How long each step of a slot migration takes at least: for tests that kill nodes in it. */
+static enum err debug_migration_delay(struct call *c) /* DEBUG SLOT-MIGRATION-DELAY ms [step] */
 {
     int64_t ms;
 
     TRY(arg_i64(c, 2, &ms));
     if (node_cluster(c->node) == NULL)
         return reply_error(c, "ERR This instance has cluster support disabled");
-    moves_set_delay(node_moves(c->node), ms);
-    return reply_ok(c);
+    return moves_set_delay(node_moves(c->node), ms, c->argc > 3 ? c->argv[3] : SLICE_LITERAL("")) ? reply_ok(c) : reply_syntax(c);
 }
 
 /* The encodings that it is about are not kept here: only what OBJECT ENCODING reports would differ. */
@@ -545,7 +544,7 @@ static enum err help(struct call *c) /* DEBUG HELP */
         "    Setting it to 1 lets scripts call commands that are not for scripts.",
         "SLEEP <seconds>",
         "    Let all clients wait for <seconds>. Decimals allowed.",
-        "SLOT-MIGRATION-DELAY <milliseconds>",
+        "SLOT-MIGRATION-DELAY <milliseconds> [<step>]",
         "    How long each step of an atomic slot migration takes at least.",
         "STRINGMATCH-LEN <length> <pattern>",
         "    Match <pattern> against <length> times the letter a.",
@@ -568,7 +567,7 @@ static const struct {
     {"PAUSE-CRON", 3, 3, debug_pause_cron},
     {"SET-ACTIVE-EXPIRE", 3, 3, debug_expire},
     {"SET-DISABLE-DENY-SCRIPTS", 3, 3, debug_scripts},
-    {"SLOT-MIGRATION-DELAY", 3, 3, debug_migration_delay},
+    {"SLOT-MIGRATION-DELAY", 3, 4, debug_migration_delay},
     {"QUICKLIST-PACKED-THRESHOLD", 3, 3, debug_accepted},
     {"STRINGMATCH-LEN", 4, 4, debug_match},
     {"DRAIN", 2, 2, debug_drain},

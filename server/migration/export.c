@@ -118,7 +118,8 @@ enum err depart_ask(struct depart *d, struct remote *to, struct buf *request, ms
     TRY(remote_line(to, timeout_ms, &line));
     if (answer != NULL)
         snprintf(answer, 128, "%.*s", (int)line.size, (const char *)line.data);
-    atomic_store(&d->v->acked_ms, clock_steady_ms());
+    if (d->v != NULL)
+        atomic_store(&d->v->acked_ms, clock_steady_ms());
     return line.size > 0 && line.data[0] == '+' ? OK : target_error(line);
 }
 
@@ -133,7 +134,7 @@ static bool find_address(struct depart *d)
         const struct routing_node *n = &map->nodes[i];
         uint16_t port = d->tls ? n->tls_port : n->port;
 
-        if (strcmp(n->id, d->v->target) == 0 && port != 0) {
+        if (strcmp(n->id, d->peer) == 0 && port != 0) {
             snprintf(d->host, sizeof d->host, "%s", n->ip);
             snprintf(d->port, sizeof d->port, "%u", port);
             found = true;
@@ -143,10 +144,10 @@ static bool find_address(struct depart *d)
     return found;
 }
 
-static enum err log_in(struct depart *d, struct remote *to)
+static enum err log_in(struct depart *d, struct remote *to, msec_t timeout_ms)
 {
     struct buf request = {0};
-    enum err e = login_request(node_config(d->node), &request) ? depart_ask(d, to, &request, STEP_MS, NULL) : OK;
+    enum err e = login_request(node_config(d->node), &request) ? depart_ask(d, to, &request, timeout_ms, NULL) : OK;
 
     buf_free(&request);
     return e;
@@ -160,7 +161,7 @@ enum err depart_dial(struct depart *d, msec_t timeout_ms, struct remote **to)
     if (!find_address(d))
         return err_set(ERR_IO, "the target has no known address with a %s port", d->tls ? "TLS" : "plain-text");
     e = remote_take(node_remotes(d->node), &(struct remote_place){slice_str(d->host), d->port, d->tls}, timeout_ms, true, to);
-    if (e == OK && (e = log_in(d, *to)) != OK) {
+    if (e == OK && (e = log_in(d, *to, timeout_ms)) != OK) {
         remote_give(node_remotes(d->node), *to, false);
         *to = NULL;
     }
@@ -212,17 +213,22 @@ void request_end(struct request *r, struct buf *out)
 static enum err establish(struct depart *d)
 {
     msec_t until = clock_steady_ms() + CLEAR_MS;
-    char answer[128] = "";
+    char answer[128] = "", shard[CLUSTER_ID_SIZE + 1];
 
+    moves_own_shard(d->m, shard);
     TRY(depart_dial(d, STEP_MS, &d->to));
     for (;;) {
         struct request r = request_begin("ESTABLISH");
         enum err e;
 
-        request_add_number(&r, MOVE_VERSION);
+        request_add_number(&r, d->v->synchronous ? MOVE_VERSION_SYNC : MOVE_VERSION);
         request_add(&r, slice_str(d->v->name));
         request_add(&r, slice_str(d->v->source));
         request_add(&r, slice_str(d->v->target));
+        if (d->v->synchronous) {
+            request_add(&r, slice_str(shard));
+            request_add(&r, slice_str(d->v->peer));
+        }
         request_add_slots(&r, d->v);
         request_end(&r, &d->out);
         e = depart_ask(d, d->to, &d->out, STEP_MS, answer);
@@ -377,26 +383,28 @@ static enum err catch_up(struct depart *d)
 
 static enum err run(struct depart *d)
 {
-    move_step_delay(d->v);
+    move_step_delay(d->v, MOVE_STEP_STARTING);
+    d->v->era = moves_era(d->m);
+    if (!d->v->synchronous)
+        TRY(depart_probe(d->v));
     TRY(establish(d));
     move_set_state(d->v, MOVE_SNAPSHOT, NULL);
-    move_step_delay(d->v);
+    move_step_delay(d->v, MOVE_STEP_SNAPSHOT);
     TRY(send_view(d));
     move_set_state(d->v, MOVE_STREAMING, NULL);
-    move_step_delay(d->v);
+    move_step_delay(d->v, MOVE_STEP_STREAMING);
     TRY(catch_up(d));
     move_set_state(d->v, MOVE_HANDING_OVER, NULL);
-    return depart_hand_over(d);
+    return d->v->synchronous ? depart_hand_over_sync(d) : depart_hand_over(d);
 }
 
-void *depart_run(void *move)
+static void run_to_end(struct move *v, enum err (*steps)(struct depart *d))
 {
-    struct move *v = move;
-    struct depart d = {.v = v, .m = v->moves, .node = v->moves->node, .hold = -1};
+    struct depart d = {.v = v, .m = v->moves, .node = v->moves->node, .peer = v->target, .hold = -1};
     enum err e;
 
     executor_init(&d.x, d.node, (uint64_t)v->created_ms, true);
-    e = run(&d);
+    e = steps(&d);
     check(!d.marked);
     set_view_close(d.view);
     wal_reader_close(d.reader);
@@ -409,5 +417,16 @@ void *depart_run(void *move)
     executor_fini(&d.x);
     move_set_state(v, e == OK ? MOVE_SUCCESS : atomic_load(&v->cancelled) ? MOVE_CANCELLED : MOVE_FAILED,
                    e == OK ? NULL : err_text());
+}
+
+void *depart_run(void *move)
+{
+    run_to_end(move, run);
+    return NULL;
+}
+
+void *depart_resume(void *move)
+{
+    run_to_end(move, depart_resume_sync);
     return NULL;
 }

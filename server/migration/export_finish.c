@@ -28,16 +28,12 @@ enum {
     UNHEARD_TIMEOUTS = 3, /* x node timeout: for the news of a claim */
 };
 
-/* Behind this nobody changes the slots: who holds one of them now began before the mark, and is waited for. */
-static void mark(struct depart *d)
+/* Returns when every command that holds one of the slots now has ended. */
+static void pass_slots(struct depart *d)
 {
     const struct txn_options options = {.now_ms = node_now(d->node), .may_wait = true, .keep_expired = true};
     struct move *v = d->v;
 
-    for (size_t i = 0; i < v->slot_count; i++)
-        set_still(node_set(d->node), v->slots[i], true);
-    busy_mark_slots(node_busy(d->node), v->slots, v->slot_count);
-    d->marked = true;
     for (size_t i = 0; i < v->slot_count; i++) {
         lsn_t end;
 
@@ -47,13 +43,25 @@ static void mark(struct depart *d)
     }
 }
 
-static void unmark(struct depart *d)
+void depart_mark(struct depart *d)
+{
+    struct move *v = d->v;
+
+    for (size_t i = 0; i < v->slot_count; i++)
+        set_still(node_set(d->node), v->slots[i], true);
+    busy_mark_slots(node_busy(d->node), v->slots, v->slot_count);
+    d->marked = true;
+    pass_slots(d);
+}
+
+void depart_unmark(struct depart *d)
 {
     struct move *v = d->v;
 
     if (!d->marked)
         return;
     d->marked = false;
+    pass_slots(d); /* a command that was routed by the old map must still meet the mark */
     for (size_t i = 0; i < v->slot_count; i++)
         set_still(node_set(d->node), v->slots[i], false);
     if (busy_release_slots(node_busy(d->node), v->slots, v->slot_count)) {
@@ -92,7 +100,7 @@ static struct handover_owners owners(struct depart *d)
     return q.owners;
 }
 
-static enum err finish(struct depart *d)
+enum err depart_add_finish(struct depart *d)
 {
     struct question q = {.job = move_handover(d->v)};
     struct request r = request_begin("FINISH");
@@ -112,6 +120,12 @@ static enum err finish(struct depart *d)
         request_add_number(&r, keys);
     }
     request_end(&r, &d->out);
+    return OK;
+}
+
+static enum err finish(struct depart *d)
+{
+    TRY(depart_add_finish(d));
     if (!move_offer(d->v))
         return err_set(ERR_CLOSED, "cancelled");
     d->finish_sent = true;
@@ -217,12 +231,15 @@ enum err depart_hand_over(struct depart *d)
 {
     enum handover_verdict verdict = HANDOVER_CLAIMED;
     int64_t from;
-    enum err e;
+    enum err e = OK;
 
     offer(d, CLUSTER_EVENT_DEPARTING); /* before the pause: it syncs */
+    if (moves_synchronous(d->m)) /* a successor must not find the slots in the ledger, and claim them again */
+        e = moves_commit(d->m, d->v->era, moves_commit_ms(d->m));
     from = clock_us(CLOCK_MONOTONIC);
-    mark(d);
-    e = depart_send_log(d, wal_tail(node_wal(d->node)));
+    depart_mark(d);
+    if (e == OK)
+        e = depart_send_log(d, wal_tail(node_wal(d->node)));
     if (e == OK)
         e = finish(d);
     if (e != OK) {
@@ -242,7 +259,7 @@ enum err depart_hand_over(struct depart *d)
         d->v->left_marked = true; /* no write to the slots before the end of the process */
         d->marked = false;
     }
-    unmark(d);
+    depart_unmark(d);
     atomic_store(&d->v->pause_us, (uint64_t)(clock_us(CLOCK_MONOTONIC) - from));
     return verdict == HANDOVER_CLAIMED ? OK : e;
 }

@@ -12,9 +12,10 @@ struct set_view;
 struct wal_reader;
 
 struct depart {
-    struct move *v;
+    struct move *v; /* NULL for a single request */
     struct moves *m;
     struct node *node;
+    const char *peer; /* the node that depart_dial connects to */
     struct executor x;
     struct remote *to;
     struct set_view *view;
@@ -51,5 +52,16 @@ enum err depart_send_log(struct depart *d, lsn_t end) WARN_UNUSED;
 /* ---- export_finish.c ---- */
 /* Writes wait until it is known who owns the slots. OK: the target does. */
 enum err depart_hand_over(struct depart *d) WARN_UNUSED;
+/* After depart_mark no write to the slots is running or can start. depart_unmark lets the commands that waited go on. */
+void depart_mark(struct depart *d);
+void depart_unmark(struct depart *d);
+/* Appends FINISH to d->out. An error: the slots are being reassigned. */
+enum err depart_add_finish(struct depart *d) WARN_UNUSED;
+
+/* ---- export_sync.c ---- */
+/* As depart_hand_over, between synchronous shards. Reads wait too. */
+enum err depart_hand_over_sync(struct depart *d) WARN_UNUSED;
+/* Finds out the outcome of a job that an earlier master, or an earlier process, has left as leaving. */
+enum err depart_resume_sync(struct depart *d) WARN_UNUSED;
 
 #endif

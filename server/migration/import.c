@@ -84,7 +84,7 @@ void arrive_tick(struct moves *m, msec_t now_ms)
     }
 }
 
-/* ---- ESTABLISH version name source target a b [a b ...] ---- */
+/* ---- ESTABLISH 2 name source target a b [a b ...], and 3 with source-shard target-shard before the slots ---- */
 
 struct admission {
     struct move *v;
@@ -124,26 +124,16 @@ static bool may_arrive(void *context, struct cluster *core)
     return a->problem[0] == '\0';
 }
 
-static bool is_id(struct slice word)
-{
-    for (size_t i = 0; i < word.size; i++)
-        if ((word.data[i] < '0' || word.data[i] > '9') && (word.data[i] < 'a' || word.data[i] > 'f'))
-            return false;
-    return word.size == CLUSTER_ID_SIZE;
-}
-
-static void copy_id(char out[CLUSTER_ID_SIZE + 1], struct slice word)
-{
-    memcpy(out, word.data, CLUSTER_ID_SIZE);
-    out[CLUSTER_ID_SIZE] = '\0';
-}
-
 static enum err admit(struct moves *m, struct call *c, struct move *v)
 {
     struct admission a = {.v = v, .service = m->service};
-    const struct cluster_event event = {.type = CLUSTER_EVENT_ARRIVING, .slots = v->slots, .slot_count = v->slot_count};
+    const struct handover job = move_handover(v);
+    const struct ledger_event arrive = {.op = LEDGER_ARRIVE, .job = &job};
+    struct cluster_event event = {.type = CLUSTER_EVENT_ARRIVING, .slots = v->slots, .slot_count = v->slot_count};
     bool told;
 
+    if (v->synchronous)
+        event = (struct cluster_event){.type = CLUSTER_EVENT_LEDGER, .ledger = &arrive};
     if (move_enter(v) != OK) {
         move_free(v);
         return reply_error(c, "TRYAGAIN a slot is in another migration here");
@@ -155,6 +145,8 @@ static enum err admit(struct moves *m, struct call *c, struct move *v)
     for (size_t i = 0; i < v->slot_count; i++)
         set_still(node_set(m->node), v->slots[i], true);
     told = moves_tell_replicas(m, true);
+    if (told && v->synchronous) /* every member must know that the keys are copies before it gets the first */
+        told = moves_commit(m, v->era, moves_commit_ms(m)) == OK;
     pthread_mutex_lock(&m->lock);
     v->attached = told;
     atomic_store(&v->live, told);
@@ -168,23 +160,34 @@ static enum err admit(struct moves *m, struct call *c, struct move *v)
 
 static enum err establish(struct moves *m, struct call *c)
 {
+    enum { NAME, SOURCE, TARGET, SOURCE_SHARD, TARGET_SHARD, IDS_MAX };
+    char ids[IDS_MAX][CLUSTER_ID_SIZE + 1] = {0}, shard[CLUSTER_ID_SIZE + 1];
     struct move *v = NULL;
     int64_t version;
+    size_t count;
 
     if (c->argc < 9)
         return reply_arity(c);
-    if (!num_parse_i64(c->argv[3], &version) || version != MOVE_VERSION)
+    if (!num_parse_i64(c->argv[3], &version) || (version != MOVE_VERSION && (version != MOVE_VERSION_SYNC || !moves_synchronous(m))))
         return reply_error(c, "ERR this node speaks version %d of the migration protocol", MOVE_VERSION);
-    if (!is_id(c->argv[4]) || !is_id(c->argv[5]) || !is_id(c->argv[6]))
-        return reply_error(c, "ERR a name is not 40 hex digits");
+    count = version == MOVE_VERSION_SYNC ? IDS_MAX : SOURCE_SHARD;
+    for (size_t i = 0; i < count; i++)
+        if (!move_parse_id(c->argv[4 + i], ids[i]))
+            return reply_error(c, "ERR a name is not 40 hex digits");
     if (c->session->client == NULL || c->session->arrival != NULL || c->session->in_exec || c->session->multi.open)
         return reply_error(c, "ERR not on this connection");
-    TRY(move_new(m, c, c->argv + 7, c->argc - 7, true, &v));
+    moves_own_shard(m, shard);
+    if (version == MOVE_VERSION_SYNC && strcmp(ids[TARGET_SHARD], shard) != 0)
+        return reply_error(c, "ERR I am a node of shard %s", shard);
+    TRY(move_new(m, c, c->argv + 4 + count, c->argc - 4 - count, true, &v));
     v->arrival.lost = on_lost;
     v->lander = lander_new(v);
-    copy_id(v->name, c->argv[4]);
-    copy_id(v->source, c->argv[5]);
-    copy_id(v->target, c->argv[6]);
+    memcpy(v->name, ids[NAME], sizeof v->name);
+    memcpy(v->source, ids[SOURCE], sizeof v->source);
+    memcpy(v->target, ids[TARGET], sizeof v->target);
+    memcpy(v->peer, ids[SOURCE_SHARD], sizeof v->peer);
+    v->synchronous = version == MOVE_VERSION_SYNC;
+    v->era = moves_era(m);
     return admit(m, c, v);
 }
 
@@ -233,7 +236,8 @@ static enum err barrier(struct moves *m, struct call *c)
     if (arrive_land(v) != OK)
         return spoiled(c, v);
     TRY(arrive_settle(m, c));
-    (void)move_reserved(m, 0, &asked); /* so that FINISH need not wait for it */
+    if (!v->synchronous)
+        (void)move_reserved(m, 0, &asked); /* so that FINISH need not wait for it */
     return reply_ok(c);
 }
 
@@ -259,6 +263,15 @@ static enum err rows(struct call *c)
     return arrive_rows(v, c->argv[3]) == OK ? reply_ok(c) : spoiled(c, v);
 }
 
+void arrive_forbid(struct moves *m, const char *name)
+{
+    pthread_mutex_lock(&m->lock);
+    for (struct move *v = m->list; v != NULL; v = v->next)
+        if (v->import && strcmp(v->name, name) == 0)
+            atomic_store(&v->live, false);
+    pthread_mutex_unlock(&m->lock);
+}
+
 struct question {
     struct moves *m;
     const struct move *asked; /* not in the list */
@@ -277,27 +290,23 @@ static void answer(void *context, struct cluster *core)
         return;
     }
     q->answer = claimed ? "CLAIMED" : "ABORTED";
-    if (claimed)
-        return;
-    pthread_mutex_lock(&q->m->lock);
-    for (struct move *v = q->m->list; v != NULL; v = v->next)
-        if (v->import && strcmp(v->name, asked->name) == 0)
-            atomic_store(&v->live, false);
-    pthread_mutex_unlock(&q->m->lock);
+    if (!claimed)
+        arrive_forbid(q->m, asked->name);
 }
 
 static enum err query(struct moves *m, struct call *c)
 {
     struct question q = {.m = m};
+    char name[MOVE_NAME_SIZE + 1], target[CLUSTER_ID_SIZE + 1];
     struct move *v = NULL;
 
     if (c->argc < 7)
         return reply_arity(c);
-    if (!is_id(c->argv[3]) || !is_id(c->argv[4]))
+    if (!move_parse_id(c->argv[3], name) || !move_parse_id(c->argv[4], target))
         return reply_error(c, "ERR a name is not 40 hex digits");
     TRY(move_new(m, c, c->argv + 5, c->argc - 5, true, &v));
-    copy_id(v->name, c->argv[3]);
-    copy_id(v->target, c->argv[4]);
+    memcpy(v->name, name, sizeof name);
+    memcpy(v->target, target, sizeof target);
     q.asked = v;
     cluster_service_read(m->service, answer, &q);
     move_free(v);
@@ -318,5 +327,13 @@ enum err arrive_sync(struct moves *m, struct call *c)
         return finish(m, c);
     if (slice_is(c->argv[2], "query"))
         return query(m, c);
+    if (slice_is(c->argv[2], "shard"))
+        return arrive_shard(m, c);
+    if (slice_is(c->argv[2], "outcome"))
+        return arrive_outcome(m, c);
+    if (slice_is(c->argv[2], "done"))
+        return arrive_done(m, c);
+    if (slice_is(c->argv[2], "abandon"))
+        return arrive_abandon(m, c);
     return reply_syntax(c);
 }

@@ -153,8 +153,7 @@ struct claim {
     uint64_t epoch; /* of the source */
 };
 
-/* From here on it is claimed: the keeper does not give it up. */
-static bool take_up(struct move *v)
+bool arrive_take_up(struct move *v)
 {
     bool taken;
 
@@ -173,7 +172,7 @@ static bool may_claim(void *context, struct cluster *core)
     const struct handover h = move_handover(claim->v);
 
     return !cluster_service_writes_held(service) && cluster_service_may_write(service) && handover_reserved(core, claim->epoch) &&
-           handover_may_claim(core, &h) && take_up(claim->v);
+           handover_may_claim(core, &h) && arrive_take_up(claim->v);
 }
 
 static enum err claim(struct moves *m, struct call *c, struct move *v, uint64_t epoch)
@@ -195,7 +194,7 @@ static enum err claim(struct moves *m, struct call *c, struct move *v, uint64_t 
     (void)moves_tell_replicas(m, true);
     if (wait_settled(m, CONFIRM_MS) && let_go(v))
         move_set_state(v, MOVE_SUCCESS, NULL);
-    move_step_delay(v);
+    move_step_delay(v, MOVE_STEP_CLAIMED);
     pthread_mutex_lock(&m->lock);
     v->attached = false; /* it may be freed from here on */
     pthread_mutex_unlock(&m->lock);
@@ -209,7 +208,7 @@ enum err arrive_finish(struct moves *m, struct call *c, struct move *v)
 
     if (c->argc < 4 || c->argc % 2 != 0)
         return reply_arity(c);
-    move_step_delay(v);
+    move_step_delay(v, MOVE_STEP_FINISH);
     if (!num_parse_i64(c->argv[3], &epoch) || epoch < 0)
         e = ERR_NOT_INTEGER;
     else if (atomic_load(&v->flushed))
@@ -220,6 +219,8 @@ enum err arrive_finish(struct moves *m, struct call *c, struct move *v)
         e = reply_error(c, "ERR %s", err_text());
     if (e == OK)
         e = compare(c, v);
+    if (e == OK && v->synchronous)
+        return arrive_decide(m, c, v);
     if (e == OK)
         e = arrive_settle(m, c);
     if (e == OK)

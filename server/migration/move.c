@@ -21,6 +21,7 @@
 #include "server/migration/move_priv.h"
 #include "server/node/node.h"
 #include "server/replication/repl.h"
+#include "server/replication/repl_ledger.h"
 #include "server/run/busy.h"
 #include "server/run/call.h"
 #include "server/run/execute.h"
@@ -44,7 +45,7 @@ static enum err refuse_overlap(struct call *c, const struct slice *words, size_t
     return OK;
 }
 
-static enum err parse_slots(struct call *c, const struct slice *words, size_t count, uint8_t *bits, size_t *slots)
+static enum err parse_slots(struct call *c, const struct slice *words, size_t count, uint8_t *bits)
 {
     if (count == 0)
         return reply_error(c, "ERR No slot ranges specified");
@@ -58,25 +59,22 @@ static enum err parse_slots(struct call *c, const struct slice *words, size_t co
         if (a > b)
             return reply_error(c, "ERR start slot number %d is greater than end slot number %d", (int)a, (int)b);
         TRY(refuse_overlap(c, words, i, a, b));
-        for (int64_t s = a; s <= b; s++) {
+        for (int64_t s = a; s <= b; s++)
             bits[s / 8] = (uint8_t)(bits[s / 8] | 1u << s % 8);
-            ++*slots;
-        }
     }
     return OK;
 }
 
-enum err move_new(struct moves *m, struct call *c, const struct slice *words, size_t count, bool import, struct move **out)
+struct move *move_of_slots(struct moves *m, const uint8_t bits[SLOTS / 8], bool import)
 {
     struct move *v = calloc(1, sizeof *v);
     size_t n = 0;
-    enum err e;
 
     check(v != NULL);
-    if ((e = parse_slots(c, words, count, v->bits, &n)) != OK) {
-        free(v);
-        return e;
-    }
+    memcpy(v->bits, bits, sizeof v->bits);
+    for (size_t i = 0; i < sizeof v->bits; i++)
+        n += (size_t)__builtin_popcount(bits[i]);
+    check(n > 0);
     v->slots = malloc(n * sizeof *v->slots);
     check(v->slots != NULL);
     for (unsigned s = 0; s < SLOTS; s++)
@@ -86,8 +84,28 @@ enum err move_new(struct moves *m, struct call *c, const struct slice *words, si
     v->import = import;
     v->created_ms = v->updated_ms = clock_steady_ms();
     atomic_store(&v->acked_ms, v->created_ms);
-    *out = v;
+    return v;
+}
+
+enum err move_new(struct moves *m, struct call *c, const struct slice *words, size_t count, bool import, struct move **out)
+{
+    uint8_t bits[SLOTS / 8] = {0};
+
+    TRY(parse_slots(c, words, count, bits));
+    *out = move_of_slots(m, bits, import);
     return OK;
+}
+
+bool move_parse_id(struct slice word, char out[CLUSTER_ID_SIZE + 1])
+{
+    if (word.size != CLUSTER_ID_SIZE)
+        return false;
+    for (size_t i = 0; i < word.size; i++)
+        if ((word.data[i] < '0' || word.data[i] > '9') && (word.data[i] < 'a' || word.data[i] > 'f'))
+            return false;
+    memcpy(out, word.data, CLUSTER_ID_SIZE);
+    out[CLUSTER_ID_SIZE] = '\0';
+    return true;
 }
 
 void move_free(struct move *v)
@@ -224,16 +242,30 @@ bool moves_stopping(struct moves *m)
     return is;
 }
 
-void move_step_delay(struct move *v)
+static const char *const step_names[MOVE_STEPS] = {"", "starting", "snapshot", "streaming", "leaving", "finish", "claiming", "claimed"};
+
+void move_step_delay(struct move *v, enum move_step step)
 {
-    for (msec_t waited = 0; waited < atomic_load(&v->moves->delay_ms) && !moves_stopping(v->moves) && !atomic_load(&v->cancelled);
-         waited += 10)
+    struct moves *m = v->moves;
+    const enum move_step delayed = atomic_load(&m->delayed_step);
+
+    if (delayed != MOVE_STEP_ANY && delayed != step)
+        return;
+    if (delayed == step)
+        log_event(LOG_NOTICE, "slot_migration_delayed name=%s step=%s", v->name, step_names[step]);
+    for (msec_t waited = 0; waited < atomic_load(&m->delay_ms) && !moves_stopping(m) && !atomic_load(&v->cancelled); waited += 10)
         clock_nap_ms(10);
 }
 
-void moves_set_delay(struct moves *m, msec_t delay_ms)
+bool moves_set_delay(struct moves *m, msec_t delay_ms, struct slice step)
 {
-    atomic_store(&m->delay_ms, delay_ms);
+    for (int i = 0; i < MOVE_STEPS; i++)
+        if (slice_is(step, step_names[i])) {
+            atomic_store(&m->delayed_step, (enum move_step)i);
+            atomic_store(&m->delay_ms, delay_ms);
+            return true;
+        }
+    return false;
 }
 
 bool moves_has_slot(struct moves *m, slot_t slot)
@@ -297,6 +329,15 @@ static void tidy(struct moves *m)
     }
 }
 
+static void start_ledger_thread(struct moves *m)
+{
+    if (m->has_ledger_thread || !cluster_service_started(m->service) ||
+        (cluster_service_sync_state(m->service) == SYNC_OFF && !repl_ledger_exists(node_replication(m->node))))
+        return;
+    m->has_ledger_thread = true;
+    check(thread_start(&m->ledger_thread, "move-ledger", moves_ledger_run, m) == OK);
+}
+
 static void *keeper_run(void *context)
 {
     struct moves *m = context;
@@ -314,6 +355,7 @@ static void *keeper_run(void *context)
         if (mark)
             (void)moves_tell_replicas(m, false);
         moves_tell_open(m);
+        start_ledger_thread(m);
         if (atomic_load(&m->active) > atomic_load(&m->arriving) && now - archived_ms >= ARCHIVE_MS) {
             archived_ms = now;
             archive_soon(m);
@@ -352,6 +394,7 @@ struct moves *moves_new(struct node *n, struct cluster_service *service)
     m->service = service;
     pthread_mutex_init(&m->lock, NULL);
     thread_cond_init(&m->wake);
+    thread_cond_init(&m->ledger_wake);
     cluster_service_set_migration(service, &(struct cluster_migration){.context = m, .gate = ask_gate, .has_slot = ask_slot,
                                                                        .holds_writes = ask_hold});
     check(thread_start(&m->keeper, "move-keeper", keeper_run, m) == OK);
@@ -365,10 +408,13 @@ void moves_stop(struct moves *m)
     pthread_mutex_lock(&m->lock);
     m->stopping = true;
     pthread_cond_broadcast(&m->wake);
+    pthread_cond_broadcast(&m->ledger_wake);
     for (struct move *v = m->list; v != NULL; v = v->next)
         atomic_store(&v->cancelled, true);
     pthread_mutex_unlock(&m->lock);
     pthread_join(m->keeper, NULL);
+    if (m->has_ledger_thread)
+        pthread_join(m->ledger_thread, NULL);
     for (struct move *v = m->list; v != NULL; v = v->next)
         if (v->threaded)
             pthread_join(v->thread, NULL);
@@ -389,6 +435,7 @@ void moves_free(struct moves *m)
         m->list = next;
     }
     pthread_cond_destroy(&m->wake);
+    pthread_cond_destroy(&m->ledger_wake);
     pthread_mutex_destroy(&m->lock);
     buf_free(&m->open_said);
     free(m);

@@ -16,6 +16,9 @@
  *     what came. (2) From FINISH on the source accepts no write to the slots before it knows how that ended: it asks (QUERY,
  *     which forbids a claim that was not made), and if the target stays away, it takes a greater epoch itself.
  * (3) A job lives in memory: a source that ends or is failed over has given it up.
+ *
+ * Between two synchronous shards the end is different (export_sync.c, import_sync.c): both sides commit each step to their ledgers,
+ * only the target's answer decides, and a new master of the source resumes a job that had come as far as FINISH.
  */
 #ifndef CAIRN_SERVER_MIGRATION_MOVE_H
 #define CAIRN_SERVER_MIGRATION_MOVE_H
@@ -33,7 +36,7 @@ struct call;
 struct gate;
 struct cluster_command;
 
-enum { MOVE_VERSION = 2, MOVE_JOBS_MAX = 64, MOVE_HISTORY_MAX = 100, MOVE_MESSAGE_MAX = 256 };
+enum { MOVE_VERSION = 2, MOVE_VERSION_SYNC = 3, MOVE_JOBS_MAX = 64, MOVE_HISTORY_MAX = 100, MOVE_MESSAGE_MAX = 256 };
 
 struct moves *moves_new(struct node *n, struct cluster_service *service);
 /* Gives up all jobs and ends the threads; sessions may still end afterwards. Accepts NULL. */
@@ -45,6 +48,12 @@ enum err moves_migrate(struct moves *m, struct call *c);
 enum err moves_list(struct moves *m, struct call *c);
 enum err moves_cancel(struct moves *m, struct call *c);
 enum err moves_sync(struct moves *m, struct call *c);
+
+/*
+ * CLUSTER SETSLOT slot MIGRATING node. If both shards are synchronous, it moves the whole slot and replies when that is over.
+ * ERR_NOT_FOUND: nothing was done or replied, and the command is the core's.
+ */
+enum err moves_setslot(struct moves *m, struct call *c) WARN_UNUSED;
 
 /* True if the command may not be run now, because a job has the slots or the node that it is about; the text is the error. Asked in
  * cluster_service_read. */
@@ -71,7 +80,10 @@ void moves_figures(struct moves *m, bool import, struct moves_figures *out);
 /* FLUSHALL, FLUSHDB ran here. */
 void moves_note_flush(struct moves *m);
 
-/* For tests: how long each step of a job takes at least, ms; the present one too (DEBUG SLOT-MIGRATION-DELAY). */
-void moves_set_delay(struct moves *m, msec_t delay_ms);
+/*
+ * For tests: how long each step of a job takes at least, ms; the present one too (DEBUG SLOT-MIGRATION-DELAY). With the name of a step
+ * (move.c has them) only that one is delayed, and logs slot_migration_delayed. False: there is no such step.
+ */
+bool moves_set_delay(struct moves *m, msec_t delay_ms, struct slice step) WARN_UNUSED;
 
 #endif

@@ -40,6 +40,8 @@ static void may_depart(void *context, struct cluster *core)
         else if (cluster_slot_is_open(core, k->slot))
             k->problem = strcmp(owner, cluster_my_id(core)) == 0 ? "ERR Slots are being manually migrated"
                                                                  : "ERR Slots are being manually imported";
+        else if (ledger_slot_state(core, k->slot) == LEDGER_LEAVING)
+            k->problem = "ERR Slots are being migrated already (CLUSTER GETSLOTMIGRATIONS)";
         else if (first_owner != NULL && owner != first_owner)
             k->problem = "ERR Requested slots span multiple shards";
         first_owner = owner;
@@ -61,8 +63,7 @@ static enum err ask_map(struct moves *m, struct call *c, const struct move *v)
     return k.problem != NULL ? reply_error(c, "%s", k.problem) : OK;
 }
 
-/* The target is a known master, and not this node. */
-static enum err find_target(struct moves *m, struct call *c, struct slice id, struct move *v)
+enum err move_aim(struct moves *m, struct call *c, struct slice id, struct move *v)
 {
     const struct cluster_map *map = cluster_service_map(m->service);
     enum err e = OK;
@@ -81,6 +82,7 @@ static enum err find_target(struct moves *m, struct call *c, struct slice id, st
     else
         snprintf(v->target, sizeof v->target, "%s", map->nodes[i].id);
     cluster_service_map_done(m->service);
+    rng_hex(txn_rng(c->executor->txn), v->name, MOVE_NAME_SIZE);
     return e;
 }
 
@@ -107,15 +109,13 @@ static enum err parse_one(struct moves *m, struct call *c, size_t *at, struct mo
         return reply_syntax(c);
     TRY(move_new(m, c, c->argv + first, end - first, false, out));
     *at = end + 2;
-    if ((e = find_target(m, c, c->argv[end + 1], *out)) == OK)
+    if ((e = move_aim(m, c, c->argv[end + 1], *out)) == OK)
         e = ask_map(m, c, *out);
     if (e != OK) {
         move_free(*out);
         *out = NULL;
-        return e;
     }
-    rng_hex(txn_rng(c->executor->txn), (*out)->name, MOVE_NAME_SIZE);
-    return OK;
+    return e;
 }
 
 static bool overlap(struct move **jobs, size_t count)
@@ -149,8 +149,7 @@ static void withdraw_all(struct move **jobs, size_t entered, size_t count)
             move_free(jobs[i]);
 }
 
-/* All are begun, or none. */
-static enum err begin_all(struct moves *m, struct call *c, struct move **jobs, size_t count)
+enum err move_begin_all(struct moves *m, struct call *c, struct move **jobs, size_t count)
 {
     size_t entered = 0;
     enum err e = OK;
@@ -172,7 +171,7 @@ static enum err begin_all(struct moves *m, struct call *c, struct move **jobs, s
         jobs[i]->threaded = true; /* nobody joins it before it has ended */
         check(thread_start(&jobs[i]->thread, "depart", depart_run, jobs[i]) == OK);
     }
-    return reply_ok(c);
+    return OK;
 }
 
 enum err moves_migrate(struct moves *m, struct call *c)
@@ -188,8 +187,10 @@ enum err moves_migrate(struct moves *m, struct call *c)
             count++;
     if (e == OK && at < c->argc)
         e = reply_error(c, "ERR Too many migrations");
-    if (e == OK)
-        return begin_all(m, c, jobs, count);
+    if (e == OK) {
+        TRY(move_begin_all(m, c, jobs, count));
+        return reply_ok(c);
+    }
     for (size_t i = 0; i < count; i++)
         move_free(jobs[i]);
     return e;

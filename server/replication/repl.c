@@ -22,6 +22,7 @@
 #include "server/replication/full_sync_receive.h"
 #include "server/replication/repl_apply_threads.h"
 #include "server/replication/repl_damage.h"
+#include "server/replication/repl_ledger.h"
 #include "server/replication/repl_priv.h"
 #include "server/replication/repl_rewind.h"
 #include "server/replication/repl_verify.h"
@@ -288,6 +289,7 @@ enum err repl_open(struct node *n, bool lossless, struct repl **out)
     r->cores_lanes = repl_lanes_by_cores(machine_here().cores);
     settings_open(r);
     repl_verify_open(r);
+    repl_ledger_open(r);
     r->ship = ship_open(r);
     r->receive = receive_open(r);
     repl_rewind_open(r);
@@ -343,6 +345,7 @@ void repl_close(struct repl *r)
     repl_feed_close(r);
     repl_sync_close(r);
     repl_verify_close(r);
+    repl_ledger_close(r);
     ship_close(r->ship);
     receive_close(r->receive);
     repl_rewind_close(r);

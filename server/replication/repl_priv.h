@@ -31,6 +31,7 @@ struct wal_reader;
 struct ack_wait;
 struct repl_wire;
 struct repl_verify;
+struct repl_ledger;
 struct ship;
 struct receive;
 struct rewinder;
@@ -57,6 +58,7 @@ enum replica_state { REPLICA_WAITS, REPLICA_COPIES, REPLICA_ONLINE };
 struct replica {
     struct replica *next;
     struct client *client; /* a reference */
+    bool has_acked;        /* the session's own */
     /* Under the list's lock */
     int port;              /* REPLCONF listening-port */
     char ip[REPL_IP_MAX];  /* REPLCONF ip-address; "" */
@@ -95,6 +97,7 @@ struct repl {
     struct repl_settings settings;
     bool started;
     struct repl_verify *verify;
+    struct repl_ledger *ledger;
     struct repl_sync *sync;
     msec_t ask_copy_ms; /* the main thread's: repl_damage_tick */
     size_t cores_lanes; /* repl-apply-threads 0 */

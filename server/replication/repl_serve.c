@@ -16,6 +16,7 @@
 #include "engine/store/damage.h"
 #include "server/client/clients.h"
 #include "server/replication/repl_damage.h"
+#include "server/replication/repl_ledger.h"
 #include "server/replication/repl_priv.h"
 #include "server/replication/repl_rewind.h"
 #include "server/replication/rewind_message.h"
@@ -116,6 +117,9 @@ static void acknowledge(struct repl *r, struct session *s, const struct repl_ack
 
     if (p == NULL)
         return;
+    if (!p->has_acked) /* before anything counts this acknowledgement */
+        repl_ledger_repeat(r);
+    p->has_acked = true;
     if (p->sync.term != 0)
         repl_sync_acknowledged(r, p, ack);
     pthread_mutex_lock(&r->list_lock);

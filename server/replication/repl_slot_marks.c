@@ -14,6 +14,7 @@
 #include "base/log.h"
 #include "base/words.h"
 #include "server/client/clients.h"
+#include "server/replication/repl_ledger.h"
 #include "server/replication/repl_priv.h"
 #include "server/replication/repl_verify.h"
 
@@ -84,6 +85,7 @@ static void note_mark(struct repl *r, int which, struct slice text)
 void repl_note_ping(struct repl *r, struct slice message)
 {
     repl_verify_note_ping(r, message);
+    repl_ledger_note_ping(r, message);
     for (int i = 0; i < REPL_MARKS; i++) {
         const size_t size = strlen(prefixes[i]);
 

@@ -101,6 +101,59 @@ void busy_mark_slots(struct busy *b, const slot_t *slots, size_t count)
     pthread_mutex_unlock(&b->lock);
 }
 
+static bool slot_closed(const struct busy *b, slot_t slot)
+{
+    return (b->closed[slot / 8] >> slot % 8 & 1) != 0;
+}
+
+/* Under lock. */
+static void set_closed(struct busy *b, slot_t slot, bool closed)
+{
+    if (slot_closed(b, slot) == closed)
+        return;
+    b->closed[slot / 8] = (uint8_t)(b->closed[slot / 8] ^ 1u << slot % 8);
+    if (closed)
+        atomic_fetch_add(&b->closed_count, 1);
+    else
+        atomic_fetch_sub(&b->closed_count, 1);
+}
+
+void busy_close_slots(struct busy *b, const slot_t *slots, size_t count)
+{
+    pthread_mutex_lock(&b->lock);
+    for (size_t i = 0; i < count; i++) {
+        check(slot_marked(b, slots[i]));
+        set_closed(b, slots[i], true);
+    }
+    pthread_mutex_unlock(&b->lock);
+}
+
+bool busy_slot_closed(struct busy *b, slot_t slot)
+{
+    bool closed;
+
+    pthread_mutex_lock(&b->lock);
+    closed = slot_closed(b, slot);
+    pthread_mutex_unlock(&b->lock);
+    return closed;
+}
+
+bool busy_meets_closed(struct busy *b, const struct slice *keys, size_t count, uint64_t *generation)
+{
+    bool met = false;
+
+    if (atomic_load(&b->closed_count) == 0)
+        return false;
+    pthread_mutex_lock(&b->lock);
+    for (size_t i = 0; i < count && !met; i++)
+        met = slot_closed(b, hash_slot(keys[i]));
+    if (met)
+        b->refused = true;
+    *generation = b->generation;
+    pthread_mutex_unlock(&b->lock);
+    return met;
+}
+
 /* Under lock: the marks are gone. */
 static bool released(struct busy *b, size_t count)
 {
@@ -121,6 +174,7 @@ bool busy_release_slots(struct busy *b, const slot_t *slots, size_t count)
     for (size_t i = 0; i < count; i++) {
         check(slot_marked(b, slots[i]));
         slot_flip(b, slots[i]);
+        set_closed(b, slots[i], false);
     }
     refused = released(b, count);
     pthread_mutex_unlock(&b->lock);

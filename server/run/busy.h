@@ -5,7 +5,8 @@
  * target has been obeyed. So no write falls between the copy and the deletion, and no slot is locked while the network is
  * waited for: the slot's other keys, and all readers, are not held up.
  *
- * The same for whole slots that are handed over to another node: nobody writes to their keys meanwhile.
+ * The same for whole slots that are handed over to another node: nobody writes to their keys meanwhile. A slot that is also
+ * closed is not read either.
  *
  * All functions: any thread. The lock inside is a leaf.
  */
@@ -32,7 +33,8 @@ struct busy { /* private but for busy_any */
     uint64_t generation;    /* of releases */
     bool refused;           /* somebody has met a mark since the last release */
     struct busy_entry *buckets[BUSY_BUCKETS];
-    uint8_t slots[SLOTS / 8];
+    uint8_t slots[SLOTS / 8], closed[SLOTS / 8];
+    atomic_size_t closed_count;
 };
 
 void busy_init(struct busy *b);
@@ -59,6 +61,13 @@ bool busy_release(struct busy *b, unsigned db, const struct slice *keys, size_t 
  */
 void busy_mark_slots(struct busy *b, const slot_t *slots, size_t count);
 bool busy_release_slots(struct busy *b, const slot_t *slots, size_t count);
+
+/* Closes slots that the caller has marked, until they are released. */
+void busy_close_slots(struct busy *b, const slot_t *slots, size_t count);
+bool busy_slot_closed(struct busy *b, slot_t slot);
+
+/* As busy_meets, for a command that only reads: whether one of the keys is in a closed slot. */
+bool busy_meets_closed(struct busy *b, const struct slice *keys, size_t count, uint64_t *generation);
 
 /* Whether the whole slot is marked. */
 bool busy_has_slot(struct busy *b, slot_t slot);

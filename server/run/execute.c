@@ -74,9 +74,13 @@ inline struct txn_options execute_options(const struct executor *x, const struct
 /* A pool thread looks for a moment whether the key is free again: then the request need not go back to its worker. */
 enum { BUSY_WAIT_MS = 5, ARRIVING_LARGE = 4 << 10 };
 
-bool execute_meets_busy(struct executor *x, const struct session *s, unsigned db, uint64_t *generation)
+bool execute_meets_busy(struct executor *x, const struct session *s, bool writes, uint64_t *generation)
 {
-    return busy_any(x->node->busy) && !s->is_primary && busy_meets(x->node->busy, db, x->keys, x->key_count, generation);
+    struct busy *b = x->node->busy;
+
+    if (s->is_primary)
+        return false;
+    return writes ? busy_meets(b, s->db, x->keys, x->key_count, generation) : busy_meets_closed(b, x->keys, x->key_count, generation);
 }
 
 enum executed execute_hold(struct executor *x, uint64_t generation)
@@ -173,7 +177,7 @@ static enum executed run_locked(struct executor *x, struct session *s, const str
         execute_rejected(x, s, command, &reply);
         return EXECUTE_DONE;
     }
-    if (busy_any(x->node->busy) && command_may_write(command) && execute_meets_busy(x, s, s->db, &generation)) {
+    if (busy_any(x->node->busy) && execute_meets_busy(x, s, command_may_write(command), &generation)) {
         execute_abandon(x);
         return execute_hold(x, generation);
     }

@@ -136,9 +136,9 @@ enum err execute_route(struct executor *x, struct session *s, const struct comma
 enum err execute_admit(struct executor *x, struct session *s, const struct command *command, const struct slice *argv,
                        size_t argc, struct reply *reply) WARN_UNUSED;
 
-/* Whether the request, which writes, must wait because of keys that are being moved away; the lists hold its keys, its slots
+/* Whether the request must wait because of keys that are being moved away; the lists hold its keys, its slots
  * are locked. *generation is for execute_hold, which is called with nothing locked: EXECUTE_HELD or EXECUTE_AWAY. */
-bool execute_meets_busy(struct executor *x, const struct session *s, unsigned db, uint64_t *generation);
+bool execute_meets_busy(struct executor *x, const struct session *s, bool writes, uint64_t *generation);
 enum executed execute_hold(struct executor *x, uint64_t generation);
 
 /*

@@ -251,10 +251,11 @@ static enum err prepare_keys(struct run *run, struct interpreter *it, const stru
     TRY(check_own_slot(run, x, command, argv, argc, reply));
     TRY(cover(run, it, x, writes, reply));
     TRY(check_here(run, x->txn, command, argv, argc, reply));
-    if (writes && busy_any(node_busy(x->node)) && execute_meets_busy(x, run->call->session, run->call->session->db, &generation)) {
+    if (busy_any(node_busy(x->node)) && execute_meets_busy(x, run->call->session, writes, &generation)) {
         if (!txn_may_wait(x->txn))
             return ERR_BUSY;
-        return refuse(reply, "TRYAGAIN A key that the script writes is being moved to another server");
+        return refuse(reply, writes ? "TRYAGAIN A key that the script writes is being moved to another server"
+                                    : "TRYAGAIN A key that the script reads is being moved to another server");
     }
     if (writes)
         note_ready(run, x);

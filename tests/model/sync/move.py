@@ -75,7 +75,8 @@ def client_steps(s: State, side: str, may_write: bool) -> Steps:
     yield f"the {side} shows {shard.value}", s.put(side, shard.commit_value()) if shard.value == s.truth else None
     for value in (s.writes + 1, 0) if may_write and s.writes < WRITES_MAX else ():
         command = f"SET {value}" if value else "DEL"
-        yield f"the {side} acknowledges {command}", s.put(side, shard.store(value).commit_value())._replace(truth=value, writes=s.writes + 1)
+        after = s.put(side, shard.store(value).commit_value())
+        yield f"the {side} acknowledges {command}", after._replace(truth=value, writes=s.writes + 1)
 
 
 def shard_steps(s: State, plant: str | None) -> Steps:

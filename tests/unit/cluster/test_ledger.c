@@ -140,7 +140,8 @@ START_TEST(ledger__prints_what_it_has_parsed)
     struct buf out = {0};
 
     ck_assert(ledger_parse(SLICE_LITERAL(text), &value));
-    ck_assert_mem_eq(value.slots + 5, ((uint8_t[]){LEDGER_TAKEN, LEDGER_PLAIN, LEDGER_TAKEN, LEDGER_STALE, LEDGER_AWAY, LEDGER_LEAVING}), 6);
+    ck_assert_mem_eq(value.slots + 5, ((uint8_t[]){LEDGER_TAKEN, LEDGER_PLAIN, LEDGER_TAKEN, LEDGER_STALE, LEDGER_AWAY, LEDGER_LEAVING}),
+                     6);
     ledger_print(&value, &out);
     ck_assert(slice_equal(buf_slice(&out), SLICE_LITERAL(text)));
     buf_free(&out);
@@ -233,6 +234,21 @@ START_TEST(source__keeps_slot_and_keys_when_the_move_is_aborted)
     ck_assert(owns(&t.l, OURS) && !deletes(&t.l, OURS));
     ck_assert(value.slots[OURS] == LEDGER_TAKEN && value.move_count == 0);
     lab_close(&t.l);
+}
+END_TEST
+
+START_TEST(source__claims_an_abandoned_slot_again_unless_a_third_shard_has_it)
+{
+    for (int third = 0; third < 2; third++) {
+        struct town t;
+
+        open_leaving(&t);
+        claims_too(&t.l, third ? t.d : t.c, OURS, 9);
+        change(&t.l, LEDGER_STAY, OURS);
+        commit(&t.l);
+        ck_assert(owns(&t.l, OURS) == !third && cluster_slot_is_open(t.l.core, OURS) == third && !deletes(&t.l, OURS));
+        lab_close(&t.l);
+    }
 }
 END_TEST
 
@@ -474,6 +490,7 @@ int main(void)
     tcase_add_test(tests, source__gives_the_slot_up_at_once_and_deletes_its_keys_after_the_commit);
     tcase_add_test(tests, source__does_not_count_the_commit_of_an_earlier_version);
     tcase_add_test(tests, source__keeps_slot_and_keys_when_the_move_is_aborted);
+    tcase_add_test(tests, source__claims_an_abandoned_slot_again_unless_a_third_shard_has_it);
     tcase_add_test(tests, source__successor_with_an_old_map_never_claims_a_given_slot);
     tcase_add_test(tests, source__successor_keeps_the_keys_of_a_leaving_slot_that_its_map_has_lost);
     tcase_add_test(tests, target__claims_the_slot_only_after_the_commit);
