@@ -241,6 +241,7 @@ void wal_reader_place(const struct wal_reader *r, struct wal_reader_place *out)
         .file_bytes = r->segment.file_bytes,
         .offset = r->offset,
         .position = r->position,
+        .first_db = r->segment.head.db,
     };
     memcpy(out->file, r->segment.name, sizeof out->file);
 }

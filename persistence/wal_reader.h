@@ -40,6 +40,7 @@ struct wal_reader_place {
     uint64_t file_bytes; /* on disk, when it was opened */
     uint64_t offset;     /* in the raw file: where the next frame is looked for */
     lsn_t position;      /* which position that must have */
+    uint16_t first_db;   /* selected before the file's first frame; SEGMENT_DB_NONE: none */
 };
 
 /* Where the reader stands: behind the last frame, or at the place that could not be read. */

@@ -145,16 +145,23 @@ static enum err send_file(struct copy *c)
 
 int repl_selected_at(struct repl *r, lsn_t lsn)
 {
+    struct wal_reader_place place;
     struct wal_reader *reader;
     struct frame f;
-    int db = -1;
+    unsigned db = SEGMENT_DB_NONE;
 
-    if (lsn == 0 || wal_reader_open(r->wal, lsn - 1, &reader) != OK)
+    if (lsn == 0 || wal_write_to(r->wal, lsn) != OK)
         return -1;
-    if (wal_reader_next(reader, &f) == OK && f.end == lsn)
-        db = frame_last_db(&f);
-    wal_reader_close(reader);
-    return db;
+    if (wal_reader_open(r->wal, lsn - 1, &reader) == OK) {
+        if (wal_reader_next(reader, &f) == OK && f.end == lsn)
+            db = frame_last_db(&f);
+        wal_reader_close(reader);
+    } else if (wal_reader_open(r->wal, lsn, &reader) == OK) { /* the log begins here, as it does after a full sync or a rewind */
+        wal_reader_place(reader, &place);
+        db = place.first_db;
+        wal_reader_close(reader);
+    }
+    return db != SEGMENT_DB_NONE ? (int)db : -1;
 }
 
 static enum err save(struct copy *c, struct set_view *view, const struct history *h, lsn_t lsn)

@@ -16,7 +16,6 @@
 #include "base/log.h"
 #include "base/thread.h"
 #include "engine/set/graft.h"
-#include "engine/set/set.h"
 #include "engine/set/view.h"
 #include "engine/store/store.h"
 #include "server/client/clients.h"
@@ -240,7 +239,6 @@ static enum err send_begin(struct job *j, const struct history *h)
     struct repl *r = j->repl;
     struct replica *p = j->replica;
     const int selected = repl_selected_at(r, j->lsn);
-    const bool is_selected = selected >= 0 && selected < SET_DATABASES_MAX;
 
     pthread_mutex_lock(&r->list_lock); /* no more newlines from here on */
     p->state = REPLICA_COPIES;
@@ -251,7 +249,7 @@ static enum err send_begin(struct job *j, const struct history *h)
     TRY(put(j, &(struct rewind_message){.kind = REWIND_BEGIN,
                                         .begin = {.branch = j->request->branch,
                                                   .format = store_format(node_store(r->node)),
-                                                  .selected = is_selected ? (uint64_t)selected + 1 : 0}}));
+                                                  .selected = selected >= 0 ? (uint64_t)selected + 1 : 0}}));
     return push(j); /* the replica links its files meanwhile */
 }
 
