@@ -141,10 +141,10 @@ static enum err place_db(struct set *s, const struct set_checkpoint_db *from, co
     }
     TRY(e);
     (void)set_space_make(s, db);
-    return counts_load(s, db);
+    return OK;
 }
 
-enum err set_checkpoint_place(struct set *s, const struct set_checkpoint *c, const char *dir)
+static enum err place_all(struct set *s, const struct set_checkpoint *c, const char *dir)
 {
     size_t first = 0;
 
@@ -158,6 +158,36 @@ enum err set_checkpoint_place(struct set *s, const struct set_checkpoint *c, con
         TRY(place_db(s, &c->dbs[i], dir, first));
         first += c->dbs[i].list.count;
     }
-    atomic_store(&s->garbage_wanted, true);
     return OK;
+}
+
+enum err set_checkpoint_place(struct set *s, const struct set_checkpoint *c, const char *dir)
+{
+    TRY(place_all(s, c, dir));
+    for (size_t i = 0; i < c->count; i++)
+        TRY(counts_load(s, SET_DATABASES_MAX + c->dbs[i].db));
+    return OK;
+}
+
+/* Reading the count rows instead would take up to a second, because each has a version in many files. */
+static void counts_copy(struct set *s, const struct space *from, struct space *to)
+{
+    for (unsigned i = 0; i < SLOTS; i++) {
+        const struct slot *slot = &from->slots[i];
+
+        pthread_mutex_lock(&s->locks[i]);
+        if (slot->keys > 0)
+            set_count(s, to, (slot_t)i, (int64_t)slot->keys, (int64_t)slot->expires);
+        if (slot->expires > 0 || atomic_load(&slot->next_expire_ms) != 0 || atomic_load(&slot->cold_expire_ms) != 0)
+            slot_expires(to, &to->slots[i].cold_expire_ms, 1); /* unknown: the keeper looks */
+        pthread_mutex_unlock(&s->locks[i]);
+    }
+}
+
+enum err set_checkpoint_place_own(struct set *s, const struct set_checkpoint *c, const char *dir)
+{
+    TRY(place_all(s, c, dir));
+    for (size_t i = 0; i < c->count; i++)
+        counts_copy(s, set_space(s, c->dbs[i].db), set_space(s, SET_DATABASES_MAX + c->dbs[i].db));
+    return s->journal->tail(s->journal->context) == c->lsn ? OK : err_set(ERR_INVALID, "the data has changed since its checkpoint");
 }

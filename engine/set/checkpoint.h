@@ -51,4 +51,7 @@ enum err set_checkpoint_take(struct set *s, const char *dir, struct set_checkpoi
  */
 enum err set_checkpoint_place(struct set *s, const struct set_checkpoint *c, const char *dir) WARN_UNUSED;
 
+/* The same for a checkpoint of this very set. ERR_INVALID: something was logged since it was taken. */
+enum err set_checkpoint_place_own(struct set *s, const struct set_checkpoint *c, const char *dir) WARN_UNUSED;
+
 #endif

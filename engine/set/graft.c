@@ -231,7 +231,5 @@ enum err graft_row(struct graft *g, const struct graft_row *row)
 
 enum err graft_finish(struct graft *g)
 {
-    TRY(write_batch(g));
-    atomic_store(&g->set->garbage_wanted, true);
-    return OK;
+    return write_batch(g);
 }

@@ -4,7 +4,7 @@
  * A key travels as its record (engine/key/record.h) and, if it is BIG, its rows without their slot and id. The destination gives the
  * rows an id of its own. Neither side holds more than a batch of rows in memory, whatever the size of the key.
  *
- *     source                                              destination, after set_checkpoint_place
+ *     source                                              destination, after set_checkpoint_place_own
  *     TRY(graft_read_key(&r, view, db, name, &record));   TRY(graft_key(g, db, name, record, lsn));
  *     while ((e = graft_read_row(&r, &row)) == OK)        TRY(graft_row(g, &row));
  *                                                         TRY(graft_finish(g));

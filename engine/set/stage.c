@@ -138,6 +138,7 @@ static enum err commit(struct set *s, const char *id, lsn_t lsn, set_stage_reset
     check(store_meta_put(s->store, STAGE_ROW, (struct slice){0}) == OK);
     spaces_swap(s);
     atomic_store(&s->weighs, false); /* the evictor begins anew */
+    atomic_store(&s->garbage_wanted, true); /* the reaper looks for what is deleted in the new databases */
     atomic_store(&s->floor, lsn + 1);
     return OK;
 }

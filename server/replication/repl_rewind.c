@@ -329,7 +329,7 @@ static enum err link_own_data(struct set *set, const char *dir)
     if (e == OK)
         e = sync_files(dir, set_checkpoint_files(&checkpoint));
     if (e == OK)
-        e = set_checkpoint_place(set, &checkpoint, dir);
+        e = set_checkpoint_place_own(set, &checkpoint, dir);
     set_checkpoint_free(&checkpoint);
     folder_remove(dir);
     return e;
