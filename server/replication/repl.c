@@ -232,6 +232,7 @@ static void tick(void *context, msec_t now_ms)
     repl_feed_tick(r, now_ms);
     repl_failover_tick(r, now_ms);
     repl_damage_tick(r, now_ms);
+    repl_lost_tick(r);
     repl_verify_tick(r, now_ms);
 }
 

@@ -13,6 +13,7 @@
 #include "persistence/lost_writes.h"
 #include "persistence/vfs.h"
 #include "server/conf/config.h"
+#include "server/node/commit_gate.h"
 #include "server/replication/repl_priv.h"
 
 enum { INFO_BYTES_MAX = 64 << 10 };
@@ -79,7 +80,26 @@ static void sum(struct repl *r)
 
 void repl_lost_open(struct repl *r)
 {
+    r->tail_hold = -1;
     sum(r);
+}
+
+/* A node without a term or a stream may have forgotten the commit position. Its log cannot grow, so the hold stays where it was. */
+void repl_lost_tick(struct repl *r)
+{
+    const struct commit_gate *gate = node_commit_gate(r->node);
+    const enum commit_mode mode = commit_gate_mode(gate);
+    const lsn_t committed = mode != COMMIT_OFF ? commit_gate_position(gate) : 0;
+    const bool wanted = (committed > 0 || mode == COMMIT_NO_TERM || mode == COMMIT_REPLICA_DOWN) && !wal_space_low(r->wal);
+
+    if (!wanted && r->tail_hold >= 0) {
+        wal_hold_drop(r->wal, r->tail_hold);
+        r->tail_hold = -1;
+    } else if (wanted && committed > 0 && r->tail_hold >= 0) {
+        wal_hold_move(r->wal, r->tail_hold, committed);
+    } else if (wanted && committed > 0) {
+        r->tail_hold = wal_hold(r->wal, committed);
+    }
 }
 
 enum err repl_lost_save(struct repl *r, const struct repl_peer_history *primary)

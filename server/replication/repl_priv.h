@@ -100,6 +100,7 @@ struct repl {
     struct repl_ledger *ledger;
     struct repl_sync *sync;
     msec_t ask_copy_ms; /* the main thread's: repl_damage_tick */
+    int tail_hold;      /* the main thread's: repl_lost_tick; -1: none */
     size_t cores_lanes; /* repl-apply-threads 0 */
 
     /* The role: who changes it, and who appends PING or GETACK, holds role_lock */
@@ -208,6 +209,8 @@ void repl_wait_look(struct repl *r);
 
 /* ---- repl_lost_writes.c ---- */
 void repl_lost_open(struct repl *r);
+/* In a synchronous shard: keeps the uncommitted end of the log, which a rewind would have to read. */
+void repl_lost_tick(struct repl *r);
 /* A section of the primary's INFO, borrowed until the next fill. ERR_NOT_FOUND: it refuses. */
 enum err repl_ask_info(struct repl_wire *w, const char *section, struct slice *out) WARN_UNUSED;
 /* On a fresh connection, before PSYNC. A primary that does not tell is no error. */

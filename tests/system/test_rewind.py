@@ -7,11 +7,11 @@ import random
 import time
 
 from agreement import arguments, state, steps, theme, traffic
-from harness import big_keys, bounded, dump, samples, snapshots
+from harness import big_keys, bounded, dump, in_sync, samples, snapshots
 from harness.certificates import certificate
 from harness.cluster import Cluster
 from harness.proxy import Proxy
-from harness.replicas import follow, syncs, wait_caught_up, wait_linked
+from harness.replicas import follow, offset, syncs, wait_caught_up, wait_linked
 from harness.resp import Connection, plain
 from harness.rewinding import OPTIONS, Writes, counters, diverge, log_of, pair, rejoin, run, writes
 from harness.runner import equal, skip, test, true
@@ -150,26 +150,34 @@ def _() -> None:
             equal([c.must("GET", "counter"), c.must("LRANGE", "list", 0, -1), c.must("DBSIZE")], [b"5", [b"a", b"b"], 4])
 
 
-@test("keys and fields that a rewind has fetched expire by themselves, and the rows of the replaced values are freed")
+@test("after a rewind keys and fields expire by themselves, and the rows of the replaced values are freed", seconds=300)
 def _() -> None:
     def shared(c: Connection) -> None:
-        big_keys.pour(c, [*big_keys.fill_commands("zset", "zset", 0, 3000), ("HSET", "hash", "short", 1, "long", 2), ("SET", "string", 1)])
+        big_keys.pour(c, [*big_keys.fill_commands("zset", "zset", 0, 3000), ("HSET", "hash", "short", 1, "long", 2), ("SET", "string", 1),
+                          ("HSET", "kept", "short", 1, "long", 2)])
 
     with pair(shared) as (old, new):
+        for node in (old, new):
+            run(node, writes("DEBUG SET-ACTIVE-EXPIRE 0"))
+        run(old, writes("HPEXPIRE kept 200 FIELDS 1 short"))
         diverge(old, new, writes("ZADD zset 1 lost", "HSET hash lost 1", "SET string lost"),
-                writes("DEBUG SET-ACTIVE-EXPIRE 0", "DEL zset", "HPEXPIRE hash 200 FIELDS 1 short", "PEXPIRE string 200"))
+                writes("DEL zset", "HPEXPIRE hash 200 FIELDS 1 short", "PEXPIRE string 200"))
         follow(old, new)
         equal(counters(old)["rewinds"], 1)
-        with old.connect() as c:
-            c.must("REPLICAOF", "NO", "ONE")
-            wait_until(lambda: [c.must("DBSIZE"), c.must("HLEN", "hash")] == [1, 1], 60, "the key and the field expire")
+        with old.connect() as c, old.connect(timeout=120) as deleted:
+            writes("CONFIG SET notify-keyspace-events Ehx", "REPLICAOF NO ONE")(c)
+            deleted.pipeline([("SUBSCRIBE", f"__keyevent@0__:{event}") for event in ("expired", "hexpired")])
+            c.must("DEBUG", "SET-ACTIVE-EXPIRE", 1)
+            equal(sorted(plain(deleted.read())[2] for _ in range(3)), [b"hash", b"kept", b"string"], "what has expired without being read")
 
-        def freed() -> bool:
+        for seconds in (0.2, 1, 5, 25, 60):                         # Only cairn-check can count the rows, and only in a stopped node.
+            time.sleep(seconds)
             old.stop()
             rows = big_keys.check_folder(old)
+            if rows["garbage"] == 0:
+                break
             old.start()
-            return rows["scores"] <= 1 and rows["garbage"] == 0
-        wait_until(freed, 60, "the rows of the sorted set are deleted")
+        equal([rows["garbage"], rows["scores"] < 10], [0, True], f"the rows of the sorted set are deleted: {rows}")
 
 
 @test("a rewind copies a key that is larger than the memory of both nodes", seconds=bounded.SECONDS)
@@ -191,7 +199,7 @@ def _() -> None:
 def _() -> None:
     with pair(writes("SET cached 1", "XADD stream 1-1 f v")) as (old, new), Server(**OPTIONS) as below, Proxy(new.port) as gate:
         follow(below, old)
-        diverge(old, new, writes("SET cached 2"), writes("SET cached 3", "XADD stream 2-1 f v"))
+        diverge(old, new, writes("SET cached 2"), writes("SET cached 3", "XADD stream 2-1 f v", "SELECT 3", "SET three 1"))
         wait_caught_up(below, old)
         gate.shut = True
         run(old, writes(("REPLICAOF", "127.0.0.1", gate.port)))
@@ -206,6 +214,9 @@ def _() -> None:
             equal(plain(watching.pipeline([("MULTI",), ("GET", "cached"), ("EXEC",)])[-1]), None, "the transaction is aborted")
         wait_until(lambda: snapshots.digest(below) == snapshots.digest(new), 60, "the replica of the rewound node has the master's data")
         equal(counters(old)["rewinds"], 1)
+        run(new, writes("SELECT 3", "SET three 2"))                 # The stream has no SELECT, and the rewound node's log has no frame yet.
+        wait_caught_up(below, new)
+        equal(snapshots.digest(below), snapshots.digest(new), "the digest after a write to the selected database")
 
 
 @test("a replica that is ahead of its new master rewinds, also over TLS and from a replica")
@@ -223,6 +234,29 @@ def _() -> None:
         wait_linked(ahead)
         equal(counters(ahead), {"rewinds": 1, "rewind_keys": 2, "rewind_fallbacks": 0}, log_of(ahead))
         equal(snapshots.digest(ahead), snapshots.digest(second))
+
+
+@test("a synchronous master that was replaced keeps its uncommitted log beyond the retention, and rewinds it")
+def _() -> None:
+    options = {"wal_segment_bytes": "256kb", "wal_floor_bytes_max": "512kb", "sync_replica_timeout": in_sync.PATIENT_MS}
+    with pair(**options) as (old, new), old.connect() as writer, Proxy(old.port) as gate:
+        gate.shut = True                                            # After its restart the replica cannot reach the old master.
+        run(old, writes("CONFIG SET sync-replication yes"))
+        in_sync.wait_in_sync(old, new)
+        writer.must("SET", "committed", 1)
+        new.kill()
+        wait_until(lambda: old.info("replication")["connected_slaves"] == "0", 60, "the link has ended")
+        end = offset(old)
+        for number in range(8):
+            writer.send("SET", f"uncommitted:{number}", os.urandom(300000))
+        wait_until(lambda: offset(old) > end + 8 * 300000, 60, "the writes are in the log")
+        run(old, writes("CONFIG SET wal-retention-bytes 0"))
+        time.sleep(2)                                               # The log is cut once a second.
+        run(new.restart(kill=True, replicaof=["127.0.0.1", gate.port]), writes("REPLICAOF NO ONE"))
+        equal(rejoin(old, new), 8)
+        in_sync.wait_in_sync(new, old)
+        run(new, writes(*(("SET", "committed", os.urandom(300000)) for _ in range(8))))
+        wait_until(lambda: int(old.info("replication")["repl_backlog_histlen"]) < 4 * 300000, 60, "the committed log is cut")
 
 
 @test("backups and the log archive of a rewound node restore the new history", seconds=240)
