@@ -19,15 +19,16 @@
 #include "engine/set/sample.h"
 
 enum {
-    IDLE_MS = 50,     /* between two looks, without a bound or when there was nothing to evict */
+    IDLE_MS = 50, /* between two looks, without a bound or when there was nothing to evict */
     CYCLE_MS = 5,
     INDEX_US = 10000, /* of a cycle */
     WEIGH_US = 10000,
     EVICT_US = 50000,
-    AHEAD_PART = 64,  /* that part of maxdata is kept free, */
+    AHEAD_PART = 64, /* that part of maxdata is kept free, */
     AHEAD_BYTES_MAX = 16 << 20,
     ROOM_BYTES_MAX = 128 << 10, /* that is made before waiting writers are woken */
     LOOKED_PER_SAMPLE = 32,
+    WIDTH_BEHIND = 4, /* of a sample, when half of the free margin is used up */
 };
 
 struct evictor {
@@ -129,7 +130,7 @@ static bool evict_round(struct evictor *v)
 
     if (policy == SET_NOEVICTION)
         return true;
-    sample_take(&v->sample, policy, (size_t)samples * LOOKED_PER_SAMPLE);
+    sample_take(&v->sample, policy, (size_t)samples * LOOKED_PER_SAMPLE, behind ? WIDTH_BEHIND : 1);
     chosen = v->sample.count * (behind && samples > 2 ? 2 : 1) / (samples + 1) + 1;
     if (behind && chosen < v->sample.oldest) /* a larger sample would not find better ones than these */
         chosen = v->sample.oldest;

@@ -15,11 +15,11 @@
 #include <stdlib.h>
 
 enum {
-    SLOT_KEYS = 32,    /* that one slot offers */
-    CELLS_MAX = 512,   /* of a table that are looked at */
-    WINDOW_SLOTS = 32, /* that one cursor covers; with many more, the usual share of deleted rows would count as dense (dense.c) */
-    STEPS_MAX = 8,     /* rows that are stepped over, before a seek is cheaper */
-    EXPIRING_PART = 4, /* where a smaller part of the keys expires, their hints are read in place of the records */
+    SLOT_KEYS = 32,     /* that one slot offers, times the width of the sample */
+    CELLS_PER_KEY = 16, /* of a table that are looked at */
+    WINDOW_SLOTS = 32,  /* that one cursor covers; with many more, the usual share of deleted rows would count as dense (dense.c) */
+    STEPS_MAX = 8,      /* rows that are stepped over, before a seek is cheaper */
+    EXPIRING_PART = 4,  /* where a smaller part of the keys expires, their hints are read in place of the records */
 };
 
 /* What to read of one slot. */
@@ -71,9 +71,9 @@ static void offer_objects(struct sample *v, const struct visit *at)
     const struct slot *slot = &at->space->slots[at->number];
     const struct table *table = &slot->table;
     uint32_t from = table->capacity != 0 ? (uint32_t)rng_below(v->rng, table->capacity) : 0;
-    uint64_t wanted = (SLOT_KEYS * (uint64_t)slot->live + slot->keys - 1) / slot->keys;
+    uint64_t wanted = (v->slot_keys * (uint64_t)slot->live + slot->keys - 1) / slot->keys;
 
-    for (uint32_t i = 0; i < table->capacity && i < CELLS_MAX && wanted > 0; i++) {
+    for (uint32_t i = 0; i < table->capacity && i < CELLS_PER_KEY * v->slot_keys && wanted > 0; i++) {
         const struct obj *o = table_at(table, (from + i) & (table->capacity - 1));
 
         if (o == NULL || (o->state & STATE_TOMB) != 0 || (o->expire_ms == 0 && policy_is_volatile(v->policy)))
@@ -105,7 +105,7 @@ static enum err plan_rows(struct sample *v, struct visit *at)
     at->cursor = c->cursor;
     at->kind = v->policy == SET_VOLATILE_TTL || (policy_is_volatile(v->policy) && slot->expires < slot->keys / EXPIRING_PART) ? ROW_EXPIRY
                                                                                                                               : ROW_KEY;
-    at->whole = slot->keys <= SLOT_KEYS;
+    at->whole = slot->keys <= v->slot_keys;
     at->hint_ms = slot->hint_ms != NEVER_MS ? slot->hint_ms : 0;
     return e;
 }
@@ -162,7 +162,7 @@ static enum err offer_rows(struct sample *v, const struct visit *at, unsigned *l
 
 static enum err read_rows(struct sample *v, const struct visit *at)
 {
-    unsigned left = at->whole ? 4 * SLOT_KEYS : SLOT_KEYS; /* the store may still have keys that were just deleted */
+    unsigned left = at->whole ? 4 * v->slot_keys : v->slot_keys; /* the store may still have keys that were just deleted */
 
     if (at->kind == ROW_EXPIRY)
         row_expiry(&v->row, at->number, at->hint_ms, (struct slice){0});
@@ -198,7 +198,7 @@ static void look_at(struct sample *v, struct visit *at)
         offer_objects(v, at);
         if (slot->live != slot->keys)
             e = plan_rows(v, at);
-        v->partial |= slot->keys > 4 * SLOT_KEYS && (at->cursor == NULL || at->kind == ROW_KEY);
+        v->partial |= slot->keys > 4 * (uint64_t)v->slot_keys && (at->cursor == NULL || at->kind == ROW_KEY);
     }
     pthread_mutex_unlock(lock);
     first = v->count;
@@ -259,15 +259,17 @@ static size_t count_stale(const struct sample *v)
     return count;
 }
 
-void sample_take(struct sample *v, enum set_policy policy, size_t enough)
+void sample_take(struct sample *v, enum set_policy policy, size_t enough, unsigned width)
 {
+    enough *= width;
+    v->slot_keys = SLOT_KEYS * width;
     v->count = 0;
     buf_clear(&v->keys);
     v->policy = policy;
     v->pace = usage_pace_of(v->set);
     v->now_ms = clock_ms(CLOCK_REALTIME);
     v->partial = true;
-    for (size_t turns = 0; v->partial && v->count < enough && turns <= enough / SLOT_KEYS; turns++) { /* few large slots: several places */
+    for (size_t turns = 0; v->partial && v->count < enough && turns <= enough / v->slot_keys; turns++) { /* few slots: several places */
         v->partial = false;
         look_around(v, enough);
     }

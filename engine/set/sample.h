@@ -36,6 +36,7 @@ struct sample { /* All zero but for set and rng at first. */
     enum set_policy policy;
     struct usage_pace pace;
     msec_t now_ms;
+    unsigned slot_keys;                           /* that one slot offers */
     bool partial;                                 /* a slot has offered only a few of its keys */
     unsigned slot;                                /* where the next sample begins */
     struct sample_cursor cursors[SAMPLE_CURSORS]; /* by database */
@@ -47,8 +48,11 @@ static inline bool policy_is_volatile(enum set_policy policy)
     return policy <= SET_VOLATILE_TTL;
 }
 
-/* Replaces the list with about `enough` candidates. It is empty only if no slot has a key that the policy may evict. */
-void sample_take(struct sample *v, enum set_policy policy, size_t enough);
+/*
+ * Replaces the list with about `enough` times `width` candidates. It is empty only if no slot has a key that the policy may evict.
+ * A wider sample takes more keys from each slot. That needs fewer seeks for each key, and pays if many keys are to be evicted.
+ */
+void sample_take(struct sample *v, enum set_policy policy, size_t enough, unsigned width);
 
 static inline struct slice sample_key(const struct sample *v, const struct candidate *c)
 {
