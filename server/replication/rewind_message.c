@@ -12,7 +12,8 @@
 struct head {
     uint64_t sum;
     uint32_t body_bytes;
-    uint16_t kind, db;
+    uint8_t size_check, kind;
+    uint16_t db;
 };
 _Static_assert(sizeof(struct head) == REWIND_HEAD_BYTES, "the head is as drawn");
 
@@ -30,13 +31,19 @@ static size_t fixed_bytes(unsigned kind)
     return shapes[kind].numbers * sizeof(uint64_t) + sizeof(uint32_t);
 }
 
+static uint8_t size_check(uint32_t size)
+{
+    return (uint8_t)(size ^ size >> 8 ^ size >> 16 ^ size >> 24);
+}
+
 void rewind_message_append(struct buf *out, const struct rewind_message *m)
 {
     const size_t at = out->size, payload = m->name.size + m->value.size;
     const uint32_t name_bytes = (uint32_t)m->name.size;
-    struct head h = {.body_bytes = (uint32_t)(fixed_bytes(m->kind) + payload), .kind = (uint16_t)m->kind, .db = (uint16_t)m->db};
+    struct head h = {.body_bytes = (uint32_t)(fixed_bytes(m->kind) + payload), .kind = (uint8_t)m->kind, .db = (uint16_t)m->db};
 
     check(payload <= REWIND_PAYLOAD_BYTES_MAX);
+    h.size_check = size_check(h.body_bytes);
     buf_append(out, &h, sizeof h);
     buf_append(out, m->numbers, shapes[m->kind].numbers * sizeof *m->numbers);
     buf_append(out, &name_bytes, sizeof name_bytes);
@@ -110,6 +117,8 @@ enum err rewind_message_parse(struct slice bytes, struct rewind_message *out, si
     if (bytes.size < sizeof h)
         return ERR_AGAIN;
     memcpy(&h, bytes.data, sizeof h);
+    if (h.size_check != size_check(h.body_bytes))
+        return err_set(ERR_CORRUPT, "a message of the rewind was altered in transit");
     if (h.kind < REWIND_ASK || h.kind > REWIND_WAIT || h.body_bytes < fixed_bytes(h.kind) ||
         h.body_bytes - fixed_bytes(h.kind) > REWIND_PAYLOAD_BYTES_MAX)
         return err_set(ERR_CORRUPT, "a message of the rewind has kind %u and %u bytes", h.kind, h.body_bytes);

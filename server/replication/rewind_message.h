@@ -3,7 +3,8 @@
  *
  *     0   8  sum    XXH3 of everything after it          All numbers are little endian.
  *     8   4  bytes of the body
- *    12   2  kind
+ *    12   1  XOR of those four bytes, so that an altered size is noticed without waiting for a body that never comes
+ *    13   1  kind
  *    14   2  database
  *    16      body: the kind's numbers, 8 bytes each; the size of `name`, 4 bytes; name; value
  *

@@ -75,6 +75,7 @@ static void put_sums_right(struct buf *bytes)
         memcpy(&body, bytes->data + at + SUM_BYTES, sizeof body);
         if (body > bytes->size - at - REWIND_HEAD_BYTES)
             return;
+        bytes->data[at + SUM_BYTES + sizeof body] = (uint8_t)(body ^ body >> 8 ^ body >> 16 ^ body >> 24);
         sum = hash_sum(slice_of(bytes->data + at + SUM_BYTES, REWIND_HEAD_BYTES - SUM_BYTES + (size_t)body));
         memcpy(bytes->data + at, &sum, sizeof sum);
     }

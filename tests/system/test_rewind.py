@@ -123,6 +123,7 @@ def _() -> None:
             run(old, source.burst(old, chosen, 40))
             wait_caught_up(new, old)
             diverge(old, new, source.burst(old, chosen, rng.choice((2, 10, 60))), source.burst(new, chosen, rng.choice((2, 40))))
+            run(old, writes(("SET", "lost", turn)))                 # The burst may have written nothing.
             if rng.random() < 0.3:
                 old.restart(kill=True, replicaof=None)
             before = counters(old)["rewinds"]

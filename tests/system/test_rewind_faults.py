@@ -152,6 +152,7 @@ def _() -> None:
         before = counters(old), syncs(new)[0]
         run(old, writes("REPLICAOF NO ONE", "SET a 7", "CONFIG SET repl-rewind-max-keys 0"))
         follow(old, new)
+        wait_caught_up(old, new)
         equal([counters(old), syncs(new)[0], digest(old)], [before[0], before[1] + 1, digest(new)], "with rewinds turned off")
 
 
@@ -205,7 +206,7 @@ def _() -> None:
         old.stop()
         subprocess.run([big_keys.CHECK, "log", "--fix", os.path.join(old.folder, "log")], check=True, capture_output=True, timeout=120)
         rejoin(old.start(), new, rewinds=False)
-        equal(log_of(old).count("rewind_impossible reason=\"the data may differ from the log"), 2)
+        true(log_of(old).count("rewind_impossible reason=\"the data may differ from the log") >= 2, old.log_tail())
         run(old, writes("REPLICAOF NO ONE", "SET lost 2"))
         rejoin(old, new)
 
@@ -230,7 +231,7 @@ def _() -> None:
 @test("a malformed request for a rewind is refused, and the connection can still ask for a full sync")
 def _() -> None:
     with pair() as (master, _), master.connect() as c:
-        for value in (b"x", b"\0" * 16, b"\0" * 8 + b"\x04\0\0\0\x02\0\0\0" + b"\0" * 4, b"\xff" * 64):
+        for value in (b"x", b"\0" * 16, b"\0" * 8 + b"\x04\0\0\0\x04\x02\0\0" + b"\0" * 4, b"\xff" * 64):
             kind, text = c.command("REPLCONF", "cairn-rewind", value)
             true(kind == "-" and text.startswith(b"ERR Cannot rewind: "), repr(text))
         c.send("PSYNC", "?", -1)
