@@ -1,5 +1,5 @@
 /*
- * cluster_sync.c - replication's requests as events of the core. The other direction is the action CLUSTER_SYNC in cluster_service.c.
+ * cluster_sync.c - replication's requests as events of the core. The other direction is the action CLUSTER_SYNC in cluster_obey.c.
  */
 #include "server/cluster/cluster_sync.h"
 

@@ -200,7 +200,7 @@ def _():
 REFUSE_STARTS = ["server/main.c", "server/node_open.c", "server/import/import_find.c", "server/import/import_folder.c",
                  "server/import/import_unknown.c",
                  "server/net/listener.c", "server/net/tls.c", "server/http/http.c", "server/cluster/bus.c",
-                 "server/cluster/cluster_service.c", "server/acl/acl.c", "server/conf/command_line.c", "persistence/recovery.c",
+                 "server/cluster/cluster_service_open.c", "server/acl/acl.c", "server/conf/command_line.c", "persistence/recovery.c",
                  "engine/set/databases.c"]
 
 

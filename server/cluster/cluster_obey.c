@@ -1,0 +1,233 @@
+/*
+ * cluster_obey.c - carries out the actions of one step of the core, in order and under the service's lock.
+ *
+ * (1) A PERSIST with sync is durable before the next action. If it cannot be made durable the process ends, because peers must never hear
+ *     of what this node may forget.
+ * (2) A PERSIST without sync is noted (it survives this process, see state_file.h) and saved at the next tick. Only the last one counts.
+ */
+#include <stdatomic.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "base/check.h"
+#include "base/log.h"
+#include "cluster/sync.h"
+#include "engine/set/set.h"
+#include "persistence/state_file.h"
+#include "server/cluster/bus.h"
+#include "server/cluster/cluster_service_priv.h"
+#include "server/cluster/map_board.h"
+#include "server/cluster/slot_drop.h"
+#include "server/cluster/write_hold.h"
+#include "server/node/node.h"
+#include "server/pubsub/pubsub.h"
+#include "server/pubsub/tracking.h"
+#include "server/replication/repl.h"
+#include "server/replication/repl_sync.h"
+#include "server/snapshot/origin.h"
+#include "server/snapshot/slot_record.h"
+#include "server/snapshot/snapshots.h"
+
+void cluster_obey_save(struct cluster_service *s, struct slice text)
+{
+    if (state_file_save(s->file, text) != OK) {
+        log_event(LOG_WARNING, "cluster: cannot save %s: %s. Stopping, because other nodes must not learn of a state that is not on disk.",
+                  s->config_file, err_text());
+        abort();
+    }
+    buf_clear(&s->unsaved);
+}
+
+static void note(struct cluster_service *s, struct slice text)
+{
+    if (!s->saves_next && state_file_note(s->file, text) != OK) {
+        log_event(LOG_WARNING, "cluster: cannot write %s: %s", s->config_file, err_text());
+        cluster_obey_save(s, text);
+    } else {
+        buf_clear(&s->unsaved);
+        buf_append_slice(&s->unsaved, text);
+    }
+}
+
+/* Keys that arrive or are being dropped are the other side's in DBSIZE, KEYS, SCAN and RANDOMKEY. */
+static void hide(struct cluster_service *s)
+{
+    uint8_t bits[SLOTS / 8];
+    bool any = cluster_slots_in_between(s->core, bits);
+
+    if (!any && !s->hides)
+        return;
+    for (unsigned slot = 0; slot < SLOTS; slot++)
+        if ((bits[slot / 8] ^ s->hidden[slot / 8]) >> slot % 8 & 1)
+            set_hide(node_set(s->node), (slot_t)slot, bits[slot / 8] >> slot % 8 & 1);
+    memcpy(s->hidden, bits, sizeof bits);
+    s->hides = any;
+}
+
+bool cluster_obey_is_elsewhere(void *map_of_now, slot_t slot)
+{
+    const struct cluster_map *map = map_of_now;
+    uint16_t owner = map->owner[slot];
+
+    return owner != map->myself && map->importing[slot] == ROUTING_NOBODY && !(map->replica && owner == map->my_master);
+}
+
+/* Subscribers of shard channels, and those who keep keys, that are served elsewhere now. */
+void cluster_obey_subscribers(struct cluster_service *s)
+{
+    struct pubsub *p = node_pubsub(s->node);
+
+    struct cluster_map *map;
+
+    if (p == NULL || (!pubsub_has_listeners(p, CHANNEL_SHARD) && !tracking_has_keys(p)))
+        return;
+    map = (struct cluster_map *)map_enter(s->board);
+    pubsub_slots_gone(p, cluster_obey_is_elsewhere, map);
+    tracking_slots_gone(p, cluster_obey_is_elsewhere, map);
+    map_leave(s->board);
+}
+
+/* A restore needs to know which slots this node had at any moment. */
+static void record_slots(struct cluster_service *s, const struct cluster_map *map)
+{
+    uint64_t epoch = 0;
+    unsigned slot = 0;
+
+    if (node_snapshots(s->node) == NULL)
+        return;
+    while (slot < SLOTS && map->owner[slot] != map->myself)
+        slot++;
+    if (slot < SLOTS)
+        (void)cluster_slot_owner(s->core, (slot_t)slot, &epoch);
+    slot_record_map(snapshots_slot_record(node_snapshots(s->node)), map, epoch);
+}
+
+void cluster_obey_publish(struct cluster_service *s)
+{
+    struct cluster_map *map = malloc(sizeof *map);
+
+    check(map != NULL);
+    cluster_map(s->core, map);
+    if (s->repl != NULL)
+        repl_set_data_lost(s->repl, cluster_data_lost(s->core));
+    record_slots(s, map);
+    hide(s);
+    map_publish(s->board, map);
+    cluster_obey_subscribers(s);
+    atomic_store(&s->look_again, true);
+}
+
+static void flush_data(struct cluster_service *s)
+{
+    lsn_t end;
+
+    if (set_flush_db(node_set(s->node), 0, &end) != OK)
+        log_event(LOG_WARNING, "cluster: cannot delete the data: %s", err_text());
+    tracking_flushed(node_pubsub(s->node));
+}
+
+/* The old history must not go on in another cluster: a backup repository would take the two clusters for one. */
+static void history_end(struct cluster_service *s)
+{
+    if (s->repl == NULL)
+        return;
+    if (origin_reset(s->node) != OK) {
+        log_event(LOG_WARNING, "cluster: cannot create a new replication ID after CLUSTER RESET: %s. Stopping.", err_text());
+        abort();
+    }
+    repl_drop_replicas(s->repl);
+}
+
+/* A message of this replica's master waits for the data that was written before it, as long as the stream flows. */
+static void deliver(struct cluster_service *s, const struct cluster_action *a)
+{
+    struct cluster_replication r = {0};
+
+    if (a->offset != 0 && s->repl != NULL)
+        repl_report(s->repl, &r);
+    if (node_pubsub(s->node) != NULL)
+        pubsub_receive(node_pubsub(s->node), a->sharded ? CHANNEL_SHARD : CHANNEL_PLAIN, a->channel, a->bytes, r.link_up ? a->offset : 0);
+}
+
+static void obey(struct cluster_service *s, const struct cluster_action *a)
+{
+    switch (a->type) {
+    case CLUSTER_CONNECT:
+    case CLUSTER_CLOSE:
+    case CLUSTER_SEND:
+        bus_obey(s->bus, a);
+        break;
+    case CLUSTER_PERSIST:
+        if (a->sync)
+            cluster_obey_save(s, a->bytes);
+        else
+            note(s, a->bytes);
+        hide(s);
+        break;
+    case CLUSTER_STATE:
+    case CLUSTER_MAP:
+        cluster_obey_publish(s);
+        break;
+    case CLUSTER_SLOT_LOST:
+        slot_drop_add(s->drop, a->slot);
+        break;
+    case CLUSTER_FLUSH_DATA:
+        flush_data(s);
+        break;
+    case CLUSTER_LEFT:
+        history_end(s);
+        break;
+    case CLUSTER_PAUSE:
+        s->held = false;
+        if (a->until_ms != 0)
+            write_hold_begin(s->hold, a->until_ms);
+        else
+            write_hold_end(s->hold);
+        break;
+    case CLUSTER_LOG:
+        log_event((enum log_level)a->level, "cluster: %s", a->text);
+        break;
+    case CLUSTER_DELIVER:
+        deliver(s, a);
+        break;
+    case CLUSTER_REPLICATE:
+        repl_follow(s->repl, a->node, a->text, a->port);
+        break;
+    case CLUSTER_PROMOTE:
+        repl_promote(s->repl);
+        break;
+    case CLUSTER_OFFSET_WANTED:
+        repl_want_offset(s->repl, a->offset);
+        break;
+    case CLUSTER_SYNC:
+        s->promise_rose = s->promise_rose || a->view->promise > s->promise;
+        s->promise = a->view->promise;
+        repl_sync_apply(s->repl, a->view);
+        break;
+    }
+}
+
+/* Before any action: once a message has left or a slot is being dropped, keys of the old owner may disappear. */
+static void record_step(struct cluster_service *s, const struct cluster_actions *todo)
+{
+    struct cluster_map *map;
+    size_t i = 0;
+
+    while (i < todo->count && todo->list[i].type != CLUSTER_MAP)
+        i++;
+    if (i == todo->count)
+        return;
+    map = malloc(sizeof *map);
+    check(map != NULL);
+    cluster_map(s->core, map);
+    record_slots(s, map);
+    cluster_map_free(map);
+    free(map);
+}
+
+void cluster_obey(struct cluster_service *s, const struct cluster_actions *todo)
+{
+    record_step(s, todo);
+    for (size_t i = 0; i < todo->count; i++)
+        obey(s, &todo->list[i]);
+}

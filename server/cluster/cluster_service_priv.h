@@ -1,0 +1,64 @@
+/*
+ * cluster_service_priv.h - the service from inside, for cluster_service.c, cluster_service_open.c and cluster_obey.c.
+ */
+#ifndef CAIRN_SERVER_CLUSTER_CLUSTER_SERVICE_PRIV_H
+#define CAIRN_SERVER_CLUSTER_CLUSTER_SERVICE_PRIV_H
+
+#include <pthread.h>
+#include <stdatomic.h>
+
+#include "cluster/syncset.h"
+#include "server/cluster/cluster_service.h"
+
+struct cluster_service {
+    /* Set once */
+    struct node *node;
+    struct bus *bus;
+    struct map_board *board;
+    struct slot_drop *drop;
+    struct write_hold *hold;
+    struct cluster_migration migration;
+    struct repl *repl; /* NULL: this node cannot replicate */
+    char *dir, *config_file;
+    struct state_file *file; /* nodes.conf */
+    int lock_fd;
+    bool speaks_tls; /* the bus */
+    msec_t wall_start_ms, monotonic_start_ms;
+
+    _Atomic msec_t writes_until_ms; /* monotonic; see cluster_writes_until */
+    _Atomic enum sync_state sync_state;
+    atomic_bool started;
+    atomic_bool look_again; /* the map has changed since the last tick */
+
+    pthread_mutex_t lock;           /* recursive: EXEC holds it around its commands */
+    pthread_mutex_t core_lock;      /* taken after lock and slots */
+    struct cluster *core;           /* Changed under both locks, read under either */
+    struct cluster_config *put_off; /* Under core_lock: settings for the next tick; NULL: none */
+    bool stepping;                  /* Under lock: core_lock is held too */
+    lsn_t reported;                 /* Under lock: the log's end as the core knows it */
+    struct buf unsaved;             /* Under lock: nodes.conf that may wait; empty: nothing waits */
+    bool saves_next;                /* Under lock: this step ends with a save, a note is not needed */
+    bool hides;                     /* Under lock: a bit of hidden is set */
+    uint8_t hidden[SLOTS / 8];      /* Under lock: slots whose keys are not listed, as another shard's */
+    bool held;                      /* Under lock: the hold on writes is complete, the log's end is final */
+    bool leaving;                   /* Under lock: cluster_service_step_down */
+    uint64_t promise;               /* Under lock: of the last view of synchronous replication */
+    bool promise_rose;              /* Under lock: since the last report; a candidate waits for the next one */
+};
+
+/* ---- cluster_obey.c; under lock, unless the service has not started or has stopped ---- */
+
+void cluster_obey(struct cluster_service *s, const struct cluster_actions *todo);
+void cluster_obey_save(struct cluster_service *s, struct slice text); /* nodes.conf, durably */
+void cluster_obey_publish(struct cluster_service *s);                 /* the routing map */
+
+/* These two need no lock. The first notifies the subscribers and tracking clients of slots that are served elsewhere now. */
+void cluster_obey_subscribers(struct cluster_service *s);
+bool cluster_obey_is_elsewhere(void *map_of_now, slot_t slot);
+
+/* ---- cluster_service.c; the context is the service ---- */
+
+void cluster_service_on_event(void *context, const struct cluster_event *event); /* from the bus */
+void cluster_service_on_held(void *context);                                     /* from write_hold.h */
+
+#endif
