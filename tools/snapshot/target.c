@@ -119,11 +119,6 @@ void target_close(struct target *t)
     free(t);
 }
 
-bool target_is_cluster(const struct target *t)
-{
-    return t->cluster;
-}
-
 void target_figures(const struct target *t, struct target_figures *out)
 {
     *out = t->figures;

@@ -11,7 +11,6 @@ struct target;
 
 enum err target_open(const struct link_options *o, struct target **out) WARN_UNUSED;
 void target_close(struct target *t); /* accepts NULL */
-bool target_is_cluster(const struct target *t);
 
 /* Database db from here on; a cluster has 0 only. */
 enum err target_select(struct target *t, uint64_t db) WARN_UNUSED;
