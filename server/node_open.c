@@ -295,7 +295,6 @@ enum err node_prepare(const struct options *o, struct node **out)
     set_on_fields(n->set, hash_expire_due);
     settings_watch(n, o->config);
     node_add_admit(n, space_gate, n);
-    node_add_admit(n, data_gate, n);
     n->watch = watch_new(n);
     scripts_report(n);
     if ((e = acl_open(n, &n->acl)) != OK)

@@ -1,5 +1,5 @@
 /*
- * space.c - the gates between clients' writes and a disk that is nearly full, a maxmemory that nothing fits into, or a data set that has
+ * space.c - the gate between clients' writes and a disk that is nearly full, a maxmemory that nothing fits into, or a data set that has
  * reached maxdata.
  */
 #include "server/space.h"
@@ -19,22 +19,16 @@ static bool frees_space(const struct command *command)
 
 enum err space_gate(void *context, const struct gate *g)
 {
-    const struct wal *wal = node_wal(context);
+    bool takes_space = !frees_space(g->command), writes = (g->command->flags & FACT_WRITE) != 0;
 
-    if (__builtin_expect(node_memory_short(context), 0) && !frees_space(g->command) && !g->session->is_primary)
+    if ((!takes_space && !writes) || g->session->is_primary)
+        return OK;
+    if (takes_space && __builtin_expect(node_memory_short(context), 0))
         return gate_refuse(g, "OOM command not allowed when used memory > 'maxmemory'.");
-    if (!(g->command->flags & FACT_WRITE) || g->session->is_primary || !wal_space_low(wal) ||
-        (frees_space(g->command) && !wal_space_gone(wal)))
-        return OK;
-    return gate_refuse(g, "MISCONF Errors writing to the AOF file: No space left on device");
-}
-
-enum err data_gate(void *context, const struct gate *g)
-{
-    struct set *set = node_set(context);
-
-    if (frees_space(g->command) || __builtin_expect(!set_overfull(set), 1) || g->session->is_primary || g->session->arrival != NULL ||
-        set_can_evict(set))
-        return OK;
-    return gate_refuse(g, "OOM command not allowed when used data > 'maxdata'.");
+    if (writes && __builtin_expect(wal_space_low(node_wal(context)), 0) && (takes_space || wal_space_gone(node_wal(context))))
+        return gate_refuse(g, "MISCONF Errors writing to the AOF file: No space left on device");
+    if (takes_space && __builtin_expect(set_overfull(node_set(context)), 0) && g->session->arrival == NULL &&
+        !set_can_evict(node_set(context)))
+        return gate_refuse(g, "OOM command not allowed when used data > 'maxdata'.");
+    return OK;
 }
