@@ -305,9 +305,12 @@ const struct compiled *compiled_by_sha(struct interpreter *it, struct slice sha)
 
     if (l->count == 0 || sha.size != SCRIPT_SHA)
         return NULL;
-    for (uint32_t *at = index_place(l, l->by_sha, sha_hash(sha.data)); *at != 0; at = index_next(l, l->by_sha, at))
-        if (strncasecmp(l->entries[*at - 1].script->sha, (const char *)sha.data, SCRIPT_SHA) == 0)
+    for (uint32_t *at = index_place(l, l->by_sha, sha_hash(sha.data)); *at != 0; at = index_next(l, l->by_sha, at)) {
+        const char *own = l->entries[*at - 1].script->sha;
+
+        if (memcmp(own, sha.data, SCRIPT_SHA) == 0 || strncasecmp(own, (const char *)sha.data, SCRIPT_SHA) == 0)
             return &l->entries[*at - 1];
+    }
     return NULL;
 }
 

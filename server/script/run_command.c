@@ -393,6 +393,8 @@ int run_command(lua_State *lua, bool raise)
     most = atomic_load_explicit(&run->scripts->memory_max, memory_order_relaxed);
     if (it->reply.size > most)
         refuse_large_reply(run, it, most);
+    if (!vm_is_result_used(lua) && (it->reply.size == 0 || it->reply.data[0] != '-'))
+        return 0;
     if (it->reply.size == 0) /* CLIENT REPLY has no say here: every command answers */
         lua_pushnil(lua);
     else

@@ -62,7 +62,9 @@ struct value {
 };
 
 struct frame {
-    const struct value *base, *function;
+    const struct value *base, *function, *top;
+    const uint32_t *next_instruction;
+    int results; /* that the caller takes, or LUA_MULTRET */
 };
 
 struct shared {
@@ -274,6 +276,11 @@ bool vm_read_words(lua_State *lua, struct slice *out)
         all &= v->type == LUA_TSTRING;
     }
     return all;
+}
+
+bool vm_is_result_used(lua_State *lua)
+{
+    return ((struct thread *)lua)->frame->results != 0;
 }
 
 #ifdef CAIRN_WRAP_LONGJMP

@@ -18,6 +18,9 @@ void vm_push_words(lua_State *lua, const struct slice *words, size_t count);
 /* Borrows all arguments of the running C function. Returns false if some are not strings; their slices have no data. */
 bool vm_read_words(lua_State *lua, struct slice *out);
 
+/* False if the running C function was called as a statement, so that nothing will see what it returns. */
+bool vm_is_result_used(lua_State *lua);
+
 /* Whether the library has the layout that vm.c expects, and its functions have been replaced. Call it on a new state. */
 bool vm_is_patched(lua_State *lua);
 
