@@ -112,7 +112,7 @@ enum err repl_ledger_read(struct repl *r)
     if (e == OK && (value = parse(buf_slice(&text))) != NULL)
         install(r->ledger, buf_slice(&text), value, true);
     else if (e == OK)
-        e = err_set(ERR_CORRUPT, "%s/" LEDGER_FILE " is damaged, or of a later version. Copy it from another member of the shard",
+        e = err_set(ERR_CORRUPT, "%s/slot-ledger is damaged, or of a later version. Copy it from another member of the shard",
                     node_dir(r->node));
     buf_free(&text);
     return e == ERR_NOT_FOUND ? OK : e;
