@@ -13,7 +13,7 @@ void layout_name(struct layout *l, struct rng *rng)
 
 slot_t layout_boundary(const struct layout *l, unsigned owner)
 {
-    return (slot_t)((uint64_t)owner * SLOTS / l->owners);
+    return (slot_t)((uint64_t)owner * (SLOTS - l->unassigned) / l->owners);
 }
 
 int layout_master(const struct layout *l, unsigned node)

@@ -11,6 +11,7 @@
 
 struct layout {
     unsigned nodes, masters, owners; /* the first masters, of which the first own the slots */
+    unsigned unassigned;             /* so many slots at the end have no owner, which makes a history much cheaper */
     char ids[WORLD_NODES_MAX][CLUSTER_ID_SIZE + 1];
 };
 

@@ -13,6 +13,7 @@
 #include <stdlib.h>
 
 enum {
+    FEW_SLOTS = 40,
     LOOK_MS = 100,
     SETTLE_TIMEOUTS = 12,
     SETTLE_EXTRA_MS = 20000, /* a planned failover that fails holds writes for ten seconds */
@@ -88,7 +89,8 @@ static void draw_settings(struct scene *scene)
     scene->replica_timeout_ms = 200 + (msec_t)scene_below(scene, 1000);
     scene->sync_max_ms = (msec_t)scene_below(scene, 120);
     scene->load_max_ms = (msec_t)scene_below(scene, 800);
-    scene->full_coverage = scene_one_in(scene, 3);
+    scene->full_coverage = scene_one_in(scene, 8);
+    scene->layout.unassigned = scene->full_coverage ? 0 : SLOTS - FEW_SLOTS;
     scene->reads_when_down = scene_one_in(scene, 2);
     scene->write_one_in = 2 + (unsigned)scene_below(scene, 20);
     scene->read_one_in = 2 + (unsigned)scene_below(scene, 10);
