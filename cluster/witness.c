@@ -215,6 +215,11 @@ void witness_on_request(struct cluster *c, struct node *sender, struct link *l, 
         answer.term = e->promise;
         answer.record = e->record;
     }
+    /* The sender acts on what the answer tells, which would hide these two planted bugs. */
+    if (sync_has_bug(c, SYNC_BUG_OLD_RECORD_WINS))
+        answer.record = request->record;
+    if (sync_has_bug(c, SYNC_BUG_STORE_OLD_TERM) && request->term == 0)
+        answer.term = answer.record.term;
     message_send_sync(c, l, CODEC_SYNC_ANSWER, &answer);
     if (sync_has_bug(c, SYNC_BUG_WITNESS_FORGETS))
         forget_by_bug(c, e);

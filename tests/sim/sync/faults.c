@@ -135,6 +135,19 @@ static void split(struct scene *scene, unsigned node)
     cut_between(scene, node, 1u << node | others);
 }
 
+/* A replica and its master lose each other, and both still reach all other nodes. */
+static void separate(struct scene *scene, unsigned node)
+{
+    int master = scene->servers[node].p.master;
+
+    if (master == NOBODY)
+        return;
+    cut(scene, node, (unsigned)master);
+    cut(scene, (unsigned)master, node);
+    scene->faults.heal_at = world_now(scene->world) + duration(scene);
+    scene_log(scene, node, "its links with node %d are cut until %lld", master, (long long)scene->faults.heal_at);
+}
+
 /* The cluster bus keeps working. */
 static void block_replication(struct scene *scene, unsigned node)
 {
@@ -178,14 +191,17 @@ static void take_over(struct scene *scene, unsigned node)
     admin_command(scene, node, CLUSTER_CMD_FAILOVER, "takeover");
 }
 
-/* The node's master is cut off, and the node is told to replace it at once. Leases matter most here. */
+/* The master is cut off from the node, and often from others too. The node is told to replace it at once. Leases matter most here. */
 static void take_over_from_isolated(struct scene *scene, unsigned node)
 {
     int master = scene->servers[node].p.master;
 
     if (master == NOBODY)
         return;
-    split(scene, (unsigned)master);
+    if (scene_one_in(scene, 2))
+        split(scene, (unsigned)master);
+    else
+        separate(scene, node);
     if (scene_one_in(scene, 3))
         world_restart(scene->world, node);
     admin_command(scene, node, CLUSTER_CMD_FAILOVER, scene_one_in(scene, 2) ? "takeover" : "force");
@@ -233,6 +249,7 @@ static const struct fault {
     {lose_folder, 2},
     {isolate, 6},
     {split, 6},
+    {separate, 4},
     {block_replication, 5},
     {close_replication, 3},
     {fail_over, 5},

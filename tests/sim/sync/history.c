@@ -287,7 +287,7 @@ struct sync_result sync_history(const struct sync_options *options)
     run_for(scene, faults_ms);
     if (!scene->checker.failed)
         faults_end(scene);
-    if (scene->faults.doomed || scene_has_bug(scene, SERVER_BUG_MODE_OFF)) { /* only safety is checked */
+    if (scene->faults.doomed || options->plant != NULL) { /* a planted bug must break safety; a stall does not count */
         run_for(scene, 4 * scene->node_timeout_ms + STARTUP_DELAY_MS);
     } else {
         result.settled_ms = wait_for(scene, "the last fault", all_is_well);

@@ -36,7 +36,7 @@ static void read_records(struct ledger_node *n, struct slice text)
 
     n->count = 0;
     for (size_t at = 0; at <= text.size; at++) {
-        if (at < text.size && strchr(",;/=", text.data[at]) == NULL)
+        if (at < text.size && text.data[at] != ',' && text.data[at] != '/')
             continue;
         check(n->count < LEDGER_RECORDS_MAX);
         n->count += sync_record_parse(slice_of(text.data + start, at - start), &n->records[n->count]);
@@ -85,12 +85,25 @@ const struct server *ledger_holder(const struct scene *scene, const struct sync_
     return NULL;
 }
 
-static bool has_newer(const struct ledger_node *n, const struct sync_record *record)
+/* Compares the node's record of the same set with this one, as sync_record_compare does. Having none counts as older. */
+static int compare_kept(const struct ledger_node *n, const struct sync_record *record)
 {
     for (unsigned k = 0; k < n->count; k++)
-        if (n->records[k].origin == record->origin && sync_record_compare(&n->records[k], record) > 0)
-            return true;
-    return false;
+        if (n->records[k].origin == record->origin)
+            return sync_record_compare(&n->records[k], record);
+    return -1;
+}
+
+bool ledger_is_stored(const struct scene *scene, const struct sync_record *record)
+{
+    unsigned count = 0;
+
+    for (unsigned i = 0; i < record->witness_count; i++) {
+        int node = scene_node_named(scene, record->witnesses[i]);
+
+        count += node == NOBODY || compare_kept(&scene->ledger.nodes[node], record) >= 0;
+    }
+    return 2 * count > record->witness_count;
 }
 
 /* Whether a majority of the witnesses exists and has no newer record, not counting the node `without`. */
@@ -101,7 +114,7 @@ static bool has_majority(const struct scene *scene, const struct sync_record *re
     for (unsigned i = 0; i < record->witness_count; i++) {
         int node = scene_node_named(scene, record->witnesses[i]);
 
-        count += node != NOBODY && node != without && !has_newer(&scene->ledger.nodes[node], record);
+        count += node != NOBODY && node != without && compare_kept(&scene->ledger.nodes[node], record) <= 0;
     }
     return 2 * count > record->witness_count;
 }

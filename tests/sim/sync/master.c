@@ -146,6 +146,15 @@ static lsn_t best_position(const struct sync_peers *peers)
     return best;
 }
 
+bool master_holds_leases(const struct server *s)
+{
+    lsn_t position;
+    int64_t lease_until_us;
+
+    sync_peers_bound(&s->p.peers, &position, &lease_until_us);
+    return clock_us(s) < lease_until_us;
+}
+
 static void commit(struct server *s)
 {
     size_t own = scene_has_bug(s->scene, SERVER_BUG_MASTER_UNSYNCED) ? s->log.size : s->log.synced;

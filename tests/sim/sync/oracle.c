@@ -139,10 +139,33 @@ static void check_term(struct scene *scene, const struct server *s, const struct
     }
 }
 
+/* (8). A node with a new id starts afresh. */
+static void check_promise(struct scene *scene, const struct server *s, const struct sync_view *view)
+{
+    struct version *last = &scene->oracle.promises[s->index], promise = {view->record.origin, view->promise, 0};
+
+    if (strcmp(s->self.node, view->self.node) != 0)
+        *last = (struct version){0};
+    if (view->state == SYNC_OFF)
+        return;
+    if (last->origin == promise.origin && last->term > promise.term)
+        checker_fail(&scene->checker, "node %u has forgotten that it promised term %llu", s->index, (unsigned long long)last->term);
+    *last = promise;
+}
+
+void oracle_stream(struct scene *scene, const struct server *s, uint64_t term)
+{
+    if (term < s->p.view.promise)
+        checker_fail(&scene->checker, "node %u takes a stream of term %llu, below its promise", s->index, (unsigned long long)term);
+}
+
 void oracle_view(struct scene *scene, const struct server *s, const struct sync_view *view)
 {
     const struct sync_view *old = &s->p.view;
 
+    check_promise(scene, s, view);
+    if (view->leading && !view->changing && !ledger_is_stored(scene, &view->record))
+        checker_fail(&scene->checker, "node %u leads with a record that most of its witnesses do not have", s->index);
     if (view->term != 0 && view->term != old->term)
         check_term(scene, s, view);
     if (view->term == 0 || view->term != old->term)
@@ -190,10 +213,25 @@ static void check_members(struct scene *scene, unsigned shard, const struct sync
     }
 }
 
+/* (5) */
+static void check_leases(struct scene *scene, const struct server *s)
+{
+    for (unsigned i = 0; i < scene->layout.nodes; i++) {
+        const struct sync_view *other = &scene->servers[i].p.view;
+
+        if (other->term > s->p.view.term && other->record.origin == s->p.view.record.origin && master_holds_leases(s))
+            checker_fail(&scene->checker, "stale reads at risk: node %u holds all its leases, but node %u has won a later term", s->index,
+                         i);
+    }
+}
+
 void oracle_inspect(struct scene *scene)
 {
     const struct ledger *ledger = &scene->ledger;
 
+    for (unsigned i = 0; i < scene->layout.nodes; i++)
+        if (scene->servers[i].p.view.leading)
+            check_leases(scene, &scene->servers[i]);
     for (unsigned i = 0; i < scene->layout.masters; i++) {
         const struct oracle_shard *o = &scene->oracle.shards[i];
 

@@ -11,15 +11,17 @@
  *
  * These hold at all times:
  *
- * (5) A term is held by one process only.
+ * (5) A term is held by one process only. While a master holds all its leases, no later term is held, or it could serve a stale read.
  * (6) A master does not shrink the set below sync-min-copies, and marks a record as off only if an operator has asked for that.
+ * (7) A record that its master takes for stored is on disk at a majority of its witnesses.
+ * (8) A node's promise never falls, also across crashes, and it takes no stream of a lower term.
  */
 #ifndef CAIRN_TESTS_SIM_SYNC_ORACLE_H
 #define CAIRN_TESTS_SIM_SYNC_ORACLE_H
 
 #include "base/types.h"
 #include "cluster/sync.h"
-#include "journal.h"
+#include "wire.h"
 
 enum { SCENE_SHARDS_MAX = 5 };
 
@@ -51,8 +53,9 @@ struct oracle_shard {
 
 struct oracle {
     struct oracle_shard shards[SCENE_SHARDS_MAX];
-    struct buf terms; /* struct version: each term that was won */
-    struct buf ends;  /* struct version: each record that is marked off */
+    struct buf terms;                         /* struct version: each term that was won */
+    struct buf ends;                          /* struct version: each record that is marked off */
+    struct version promises[SCENE_NODES_MAX]; /* each node's last one, as a term */
     bool may_turn_off;
 };
 
@@ -70,7 +73,10 @@ void oracle_view(struct scene *scene, const struct server *s, const struct sync_
 /* A node has written this record to its nodes.conf. */
 void oracle_record(struct scene *scene, unsigned node, const struct sync_record *record);
 
-/* Checks (4). */
+/* The replica has accepted a stream of this term; 0: an asynchronous one. */
+void oracle_stream(struct scene *scene, const struct server *s, uint64_t term);
+
+/* Checks (4) and the leases of (5). */
 void oracle_inspect(struct scene *scene);
 
 #endif

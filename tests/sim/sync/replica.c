@@ -77,6 +77,7 @@ static void on_record(struct server *s, const struct sync_record *record)
         u->state = UPLINK_ASKED;
         u->term = record != NULL && record->mark != SYNC_OFF ? record->term : 0;
         u->muted = false;
+        oracle_stream(s->scene, s, u->term);
         send_up(s, (struct packet){.type = PACKET_PSYNC, .position = s->log.size, .history = journal_history(&s->log, s->log.size)});
     }
 }

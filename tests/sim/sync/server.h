@@ -127,6 +127,7 @@ void server_drop_held(struct server *s);
 
 void master_receive(struct server *s, unsigned from, const struct packet *packet);
 void master_turn(struct server *s);
+bool master_holds_leases(const struct server *s);
 
 /* Takes note of a new view, which is not in s->p yet. */
 void master_take_view(struct server *s, const struct sync_view *view);
