@@ -106,13 +106,14 @@ static void draw_servers(struct scene *scene)
 
     for (unsigned i = 0; i < scene->layout.nodes; i++) {
         struct server *s = &scene->servers[i];
-        bool is_replica = i >= scene->layout.masters;
+        bool is_replica = layout_master(&scene->layout, i) >= 0;
+        unsigned shard = is_replica ? (unsigned)layout_master(&scene->layout, i) : i;
 
         s->scene = scene;
         s->index = i;
-        s->slot = layout_boundary(&scene->layout, i % scene->layout.masters);
+        s->slot = layout_boundary(&scene->layout, shard);
         s->copy_id = scene_copy_id(scene);
-        s->sync_replication = (synchronous >> i % scene->layout.masters & 1) != 0 && !(is_replica && scene_one_in(scene, 4));
+        s->sync_replication = (synchronous >> shard & 1) != 0 && !(is_replica && scene_one_in(scene, 4));
         s->no_failover = is_replica && scene->min_copies == 1 && scene_one_in(scene, 20);
     }
 }

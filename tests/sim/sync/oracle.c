@@ -153,10 +153,10 @@ static void check_promise(struct scene *scene, const struct server *s, const str
     *last = promise;
 }
 
-void oracle_stream(struct scene *scene, const struct server *s, uint64_t term)
+void oracle_stream(struct scene *scene, unsigned node, uint64_t term, uint64_t promise)
 {
-    if (term < s->p.view.promise)
-        checker_fail(&scene->checker, "node %u takes a stream of term %llu, below its promise", s->index, (unsigned long long)term);
+    if (term != 0 && term < promise)
+        checker_fail(&scene->checker, "node %u takes a stream of term %llu, below its promise", node, (unsigned long long)term);
 }
 
 void oracle_view(struct scene *scene, const struct server *s, const struct sync_view *view)

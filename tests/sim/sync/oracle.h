@@ -73,8 +73,8 @@ void oracle_view(struct scene *scene, const struct server *s, const struct sync_
 /* A node has written this record to its nodes.conf. */
 void oracle_record(struct scene *scene, unsigned node, const struct sync_record *record);
 
-/* The replica has accepted a stream of this term; 0: an asynchronous one. */
-void oracle_stream(struct scene *scene, const struct server *s, uint64_t term);
+/* The replica has accepted a stream of this term (0: an asynchronous one) while it had that promise. */
+void oracle_stream(struct scene *scene, unsigned node, uint64_t term, uint64_t promise);
 
 /* Checks (4) and the leases of (5). */
 void oracle_inspect(struct scene *scene);

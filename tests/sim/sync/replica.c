@@ -65,6 +65,7 @@ static void on_record(struct server *s, const struct sync_record *record)
     struct uplink *u = &s->p.uplink;
     struct sync_event event = {.type = SYNC_EVENT_RECORD, .record = record};
     unsigned link = u->link;
+    uint64_t promise = record != NULL && sync_record_same_set(record, &s->p.view.record) ? s->p.view.promise : 0;
     bool accepted;
 
     snprintf(event.member.node, sizeof event.member.node, "%s", s->p.master_id);
@@ -76,8 +77,8 @@ static void on_record(struct server *s, const struct sync_record *record)
     } else {
         u->state = UPLINK_ASKED;
         u->term = record != NULL && record->mark != SYNC_OFF ? record->term : 0;
-        u->muted = false;
-        oracle_stream(s->scene, s, u->term);
+        u->muted = s->p.view.promise > promise && s->p.view.promise > u->term; /* it may have stood in the same step */
+        oracle_stream(s->scene, s->index, u->term, promise);
         send_up(s, (struct packet){.type = PACKET_PSYNC, .position = s->log.size, .history = journal_history(&s->log, s->log.size)});
     }
 }
