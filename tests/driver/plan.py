@@ -33,11 +33,18 @@ SANITIZED = {
              {"TSAN_OPTIONS": TSAN_OPTIONS, "CAIRN_ROUNDS": "150"}),
 }
 
+# The broken rules of synchronous replication that the simulator must find (tests/sim/sync/plants.c).
+SYNC_PLANTS = ("replica_unsynced master_unsynced any_replica ack_any_term read_unheld replica_unheld no_lease lease_ignored "
+               "lease_forgotten held_kept outsider_stands old_record_wins promise_volatile store_old_term follow_old_term "
+               "no_first_record resume drop_early below_minimum join_behind join_at_commit join_late witnesses_jump changes_overlap "
+               "witness_forgets no_copy_id").split()
+
 # What a run of the simulator shows, and its arguments. The longest come first.
 SIMULATIONS = [
     ("simulated failovers keep their promises over seeds 1..5000", "--failover --seeds 1..5000"),
     ("simulated failovers keep their promises over seeds 5001..10000", "--failover --seeds 5001..10000"),
     ("simulated slot migrations keep their promises over 400 seeds", "--moving --seeds 601..1000 --all-cells"),
+    ("simulated synchronous shards lose no write and serve no stale read over 1000 seeds", "--sync --seeds 1..1000"),
     ("the simulated cluster keeps its promises over 300 seeds", "--seeds 1..300"),
     ("the simulated cluster of a hundred nodes keeps its promises", "--seed 1 --nodes 100 --seconds 15"),
     ("simulated failovers among a hundred nodes keep their promises", "--failover --seed 1 --nodes 100 --seconds 15"),
@@ -50,11 +57,14 @@ SIMULATIONS = [
     ("a master that dies after its last message keeps the promises", "--failover --seed 7037235"),
     *[(f"the simulator finds planted bug {bug}", f"--seeds 1..400 --plant {bug}") for bug in (1, 2, 4, 8)],
     *[(f"the simulator finds planted bug {bug}", f"--failover --seeds 1..1200 --plant {bug}") for bug in (16, 32, 64, 128, 256, 512)],
+    ("the simulator finds lost writes or stale reads without synchronous replication", "--sync --seeds 1..100 --plant mode_off"),
+    *[(f"the simulator finds planted bug {name}", f"--sync --seeds 1..10000 --plant {name}") for name in SYNC_PLANTS],
 ]
 QUICK_SIMULATIONS = [
     ("simulated failovers keep their promises over 300 seeds", "--failover --seeds 1..300"),
     ("simulated slot migrations keep their promises over 50 seeds", "--moving --seeds 601..650"),
     ("the simulated cluster keeps its promises over 50 seeds", "--seeds 1..50"),
+    ("simulated synchronous shards lose no write and serve no stale read over 100 seeds", "--sync --seeds 1..100"),
     ("the simulator finds planted bug 16", "--failover --seeds 1..1200 --plant 16"),
 ]
 SIMULATION_SUMMARY = r"^(?:\d+ histories|found the planted|failover in node).*"
@@ -181,7 +191,8 @@ class Plan:
         if fresh := self.settings.fresh_seeds:
             seeds = f"{fresh[0]}..{fresh[-1]}"
             runs += [(f"the simulated cluster keeps its promises over seeds {seeds}", f"--seeds {seeds}"),
-                     (f"simulated failovers keep their promises over seeds {seeds}", f"--failover --seeds {seeds}")]
+                     (f"simulated failovers keep their promises over seeds {seeds}", f"--failover --seeds {seeds}"),
+                     (f"simulated synchronous shards keep their guarantees over seeds {seeds}", f"--sync --seeds {seeds}")]
             models += [(f"the rules of recovery hold over seeds {seeds}", f"tests/model/run --seeds {seeds}"),
                        (f"the rules of synchronous replication hold over seeds {seeds}", f"tests/model/sync/run --seeds {seeds}")]
         huge_pages = {"MALLOC_CONF": "thp:always"}      # page faults are a fifth of the simulator's time otherwise

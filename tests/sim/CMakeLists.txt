@@ -38,3 +38,8 @@ endforeach()
 foreach(bug 1 2 4 8)
     add_test(NAME sim_finds_planted_bug_${bug} COMMAND sim --seeds 1..400 --plant ${bug})
 endforeach()
+add_test(NAME sim_sync COMMAND sim --sync --seeds 1..1000)
+# tests/run tries every name in sync/plants.c.
+foreach(bug mode_off no_lease drop_early)
+    add_test(NAME sim_finds_planted_bug_${bug} COMMAND sim --sync --seeds 1..10000 --plant ${bug})
+endforeach()
