@@ -13,7 +13,6 @@
 #include "cluster/message.h"
 #include "cluster/node.h"
 #include "cluster/pace.h"
-#include "cluster/sync_shard.h"
 
 #include <stdlib.h>
 #include <string.h>
@@ -108,21 +107,11 @@ size_t failure_report_count(struct cluster *c, struct node *n)
     return n->report_count;
 }
 
-bool failure_overlooks(const struct cluster *c, const struct node *n)
-{
-    if (!node_is(n, NODE_NOADDR) || sync_seeks_witnesses(c))
-        return false;
-    for (size_t i = 1; i < c->node_count; i++)
-        if (c->nodes[i]->sync.capable)
-            return false;
-    return true;
-}
-
 void failure_check(struct cluster *c, struct node *n)
 {
     msec_t ping_age, data_age = c->now - n->data_received;
 
-    if (n->ping_sent == 0 && node_is(n, NODE_NOADDR) && !failure_overlooks(c, n)) /* after a restart; it cannot be pinged */
+    if (n->ping_sent == 0 && node_is(n, NODE_NOADDR)) /* after a restart; it cannot be pinged */
         n->ping_sent = c->now;
     ping_age = c->now - n->ping_sent;
     if (n->tell_fail_at != 0 && c->now >= n->tell_fail_at) {

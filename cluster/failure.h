@@ -13,12 +13,6 @@ void failure_report_remove(struct cluster *c, struct node *n, const struct node 
 /* Reports that still count; expired ones are dropped. */
 size_t failure_report_count(struct cluster *c, struct node *n);
 
-/*
- * Whether the node is left out of failure reports because it has no address, as in Redis. No node is in a cluster that uses synchronous
- * replication: a master loses its address when a node with an empty disk answers there, and its replica must then take over.
- */
-bool failure_overlooks(const struct cluster *c, const struct node *n);
-
 /* Cron: sets PFAIL if an outstanding ping is too old. */
 void failure_check(struct cluster *c, struct node *n);
 

@@ -6,6 +6,8 @@
  * (2) It carries the nodes that have joined in the last two seconds, and a tenth of the others, drawn anew each time. A tenth would make
  *     a node's traffic grow with the square of the cluster's size, so a large cluster draws three, or up to 32 while nodes are joining.
  * (3) Only a known sender adds nodes, and never one that was forgotten here within the last minute.
+ * (4) Unlike Redis, it includes nodes without an address. A master loses its address when a node with an empty disk answers there. If
+ *     nobody reported it, it would never be marked FAIL, and its replica would never take over.
  */
 #include "cluster/gossip.h"
 
@@ -75,7 +77,7 @@ static unsigned write_failing(struct cluster *c, struct buf *b, unsigned room)
     for (size_t i = 0; i < c->node_count && count < room; i++) {
         struct node *n = c->nodes[(first + i) % c->node_count];
 
-        if (!node_is(n, NODE_PFAIL) || node_is(n, NODE_HANDSHAKE) || failure_overlooks(c, n))
+        if (!node_is(n, NODE_PFAIL) || node_is(n, NODE_HANDSHAKE))
             continue;
         write_entry(c, b, n);
         count++;
@@ -102,7 +104,7 @@ unsigned gossip_write(struct cluster *c, struct buf *b)
     for (size_t draws = wanted * DRAWS_PER_ENTRY; draws > 0 && count < wanted; draws--) {
         struct node *n = c->nodes[rng_below(&c->rng, known)];
 
-        if (node_is(n, NODE_MYSELF | NODE_PFAIL | NODE_HANDSHAKE) || failure_overlooks(c, n) || n->stamp == c->gossip_stamp ||
+        if (node_is(n, NODE_MYSELF | NODE_PFAIL | NODE_HANDSHAKE) || n->stamp == c->gossip_stamp ||
             (n->out == NULL && n->slot_count == 0))
             continue;
         write_entry(c, b, n);

@@ -176,9 +176,8 @@ START_TEST(ping__from_a_new_address_moves_the_node_there)
 }
 END_TEST
 
-START_TEST(gossip__reports_a_failing_node_without_an_address_only_with_synchronous_replication)
+START_TEST(gossip__reports_a_failing_node_without_an_address)
 {
-    const bool synchronous = _i != 0;
     struct lab l;
     struct peer *wiped, *other, stranger;
     const struct cluster_action *pong;
@@ -189,7 +188,6 @@ START_TEST(gossip__reports_a_failing_node_without_an_address_only_with_synchrono
     lab_open(&l);
     wiped = lab_peer(&l, 0, 'a', 1, 0, 9);
     other = lab_peer(&l, 1, 'b', 2, 10, 19);
-    other->mflags |= synchronous ? CODEC_MFLAG_WITNESS : 0;
     stranger = *wiped;
     memset(stranger.id, 'd', CLUSTER_ID_SIZE);
     lab_pong(&l, &stranger);
@@ -200,7 +198,28 @@ START_TEST(gossip__reports_a_failing_node_without_an_address_only_with_synchrono
     codec_read_header(pong->bytes, &h);
     for (unsigned i = 0; i < h.count; i++)
         reported |= codec_read_gossip(pong->bytes, i, &g) && strcmp(g.id, wiped->id) == 0 && (g.flags & NODE_PFAIL) != 0;
-    ck_assert(reported == synchronous);
+    ck_assert(reported);
+    lab_close(&l);
+}
+END_TEST
+
+START_TEST(failure__of_a_node_without_an_address_is_noticed_after_a_restart)
+{
+    struct lab l, again = {0};
+    struct peer *wiped, stranger;
+
+    lab_open(&l);
+    wiped = lab_peer(&l, 0, 'a', 1, 0, 9);
+    stranger = *wiped;
+    memset(stranger.id, 'd', CLUSTER_ID_SIZE);
+    lab_pong(&l, &stranger);
+    ck_assert_str_eq(lab_reply(&l, CLUSTER_CMD_SAVECONFIG, ""), "OK");
+    buf_append_byte(&l.persisted, 0);
+    lab_open_with(&again, (const char *)l.persisted.data, false);
+    ck_assert(node_is(lab_node(&again, wiped), NODE_NOADDR));
+    lab_ticks(&again, 2 * LAB_TIMEOUT_MS);
+    ck_assert(node_is(lab_node(&again, wiped), NODE_PFAIL | NODE_FAIL));
+    lab_close(&again);
     lab_close(&l);
 }
 END_TEST
@@ -433,7 +452,8 @@ int main(void)
     tcase_add_test(tests, meet__with_oneself_leaves_one_node);
     tcase_add_test(tests, link__that_another_node_answers_marks_the_expected_one_noaddr);
     tcase_add_test(tests, ping__from_a_new_address_moves_the_node_there);
-    tcase_add_loop_test(tests, gossip__reports_a_failing_node_without_an_address_only_with_synchronous_replication, 0, 2);
+    tcase_add_test(tests, gossip__reports_a_failing_node_without_an_address);
+    tcase_add_test(tests, failure__of_a_node_without_an_address_is_noticed_after_a_restart);
     tcase_add_test(tests, gossip__of_a_known_sender_adds_a_node_and_of_a_forgotten_one_does_not);
     tcase_add_test(tests, extensions__go_only_to_peers_that_showed_the_bit);
     tcase_add_test(tests, forget__tells_others_by_extension_and_obeys_theirs);
