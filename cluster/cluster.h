@@ -207,7 +207,8 @@ struct cluster_replication {
     bool whole;         /* replica: the data in place is a complete copy of this master's history up to `offset`. False
                          * is said before a full synchronisation changes the first byte of the data in place, and as long
                          * as that data is another history's; true when the new set is in place, durably.
-                         * A node that is not whole is never elected, not even by FAILOVER TAKEOVER, unless it is: */
+                         * A node that is not whole is never elected, not even by FAILOVER TAKEOVER, unless it is a member of an
+                         * in-sync set (sync.h), or is: */
     bool restarted;     /* replica: it had a complete copy of this master when it started, and has not reached the master since */
     bool link_up;       /* replica: streaming from the master (not connecting, not receiving a snapshot) */
     msec_t age_ms;      /* replica: link up: since the last byte from the master; down: since it went down */

@@ -20,6 +20,7 @@
 #include "cluster/manual.h"
 #include "cluster/node.h"
 #include "cluster/role.h"
+#include "cluster/round.h"
 #include "cluster/slots.h"
 #include "cluster/stepdown.h"
 #include "cluster/sync_role.h"
@@ -563,6 +564,8 @@ static void failover(struct cluster *c, struct words w)
         reply_error(c, "The data of this replica is not complete, it cannot become a master");
     else if (c->stepdown.damaged && !force && !takeover)
         reply_error(c, "The data of this replica is damaged. If it is the last copy, use CLUSTER FAILOVER FORCE");
+    else if (sync_is_active(c) && round_is_hopeless(c, &c->sync.own->record))
+        reply_error(c, "A majority of the shard's witnesses is unreachable. If they are gone for good, use SYNCSET RESET");
     else {
         manual_begin(c, takeover ? MANUAL_TAKEOVER : force ? MANUAL_FORCE : MANUAL_PLANNED);
         reply_ok(c);

@@ -126,6 +126,7 @@ void node_remove(struct cluster *c, struct node *n)
     c->nodes[n->index] = c->nodes[--c->node_count];
     c->nodes[n->index]->index = n->index;
     node_free(n);
+    c->sync.roster.steer_at = 0; /* a witness must be replaced before the next one is forgotten too */
     c->state_due = true;
     cluster_changed(c);
     cluster_map_changed(c);

@@ -178,3 +178,15 @@ unsigned round_reachable(const struct cluster *c, const struct sync_record *reco
         reachable += round_reaches(c, node_find(c, record->witnesses[i]));
     return reachable;
 }
+
+bool round_is_hopeless(const struct cluster *c, const struct sync_record *record)
+{
+    unsigned left = 0;
+
+    for (unsigned i = 0; i < record->witness_count; i++) {
+        const struct node *n = node_find(c, record->witnesses[i]);
+
+        left += n != NULL && (!node_is(n, NODE_PFAIL | NODE_FAIL) || round_reaches(c, n));
+    }
+    return 2 * left <= record->witness_count;
+}

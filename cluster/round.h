@@ -32,4 +32,7 @@ bool round_heard_since(const struct cluster *c, const struct sync_record *record
 bool round_reaches(const struct cluster *c, const struct node *n);
 unsigned round_reachable(const struct cluster *c, const struct sync_record *record); /* of its witnesses */
 
+/* Whether so many of its witnesses are failing or forgotten that the others are no majority. */
+bool round_is_hopeless(const struct cluster *c, const struct sync_record *record);
+
 #endif

@@ -1,6 +1,9 @@
 /*
  * test_roster.c - the master of a term changes its record.
  */
+#include "cluster/announce.h"
+#include "cluster/slots.h"
+#include "cluster/witness_choice.h"
 #include "sync_scene.h"
 #include "tests/unit/suite.h"
 
@@ -236,6 +239,63 @@ START_TEST(off__turning_the_mode_on_again_begins_another_set)
 }
 END_TEST
 
+START_TEST(witnesses__a_forgotten_one_is_replaced_at_once)
+{
+    struct sync_scene s;
+
+    sync_scene_open_leader(&s, 1);
+    ck_assert_str_eq(lab_reply(&s.l, CLUSTER_CMD_FORGET, sync_scene_peer(&s, 'd')->id), "OK");
+    ck_assert(s.view.changing && s.view.record.witness_count == 4);
+    lab_close(&s.l);
+}
+END_TEST
+
+START_TEST(witnesses__with_two_nodes_the_master_is_the_only_one)
+{
+    struct sync_scene s;
+
+    sync_scene_open(&s, (struct sync_setup){.me = 'a', .directive = true, .old_peers = "cde"});
+    settle(&s, "bcde");
+    ck_assert_str_eq(RECORD(s), "1.1 on a a");
+    lab_close(&s.l);
+}
+END_TEST
+
+/* Twelve more voters, of which only the last three are in other zones, or at other addresses, than the rest. */
+START_TEST(witnesses__are_seven_voters_spread_over_zones_and_addresses)
+{
+    enum { VOTERS = 12, APART = 3 };
+    struct sync_scene s;
+    struct sync_record record = sync_scene_record("2.0 on ab acd");
+    struct node *added[VOTERS];
+    struct link answering = {.connected = true, .pongs = 1};
+    unsigned count = record.witness_count;
+
+    sync_scene_open_leader(&s, 1);
+    for (unsigned i = 0; i < VOTERS; i++) {
+        struct cluster_announce announce = {.zone = "zone-a"};
+        char ip[CLUSTER_IP_SIZE] = "10.0.1.a";
+
+        if (i >= VOTERS - APART)
+            *(_i == 0 ? &announce.zone[5] : &ip[7]) = (char)('a' + i);
+        added[i] = node_add(s.l.core, NULL, NODE_MASTER);
+        added[i]->sync.capable = true;
+        added[i]->out = &answering;
+        node_set_address(s.l.core, added[i], ip, 7000, 0, 17000);
+        announce_set(s.l.core, added[i], &announce);
+        slots_assign(s.l.core, (slot_t)i, added[i]);
+    }
+    while (witness_choice_step(s.l.core, &record) == WITNESSES_CHANGED) {
+        ck_assert(record.witness_count == count + 1 || record.witness_count == count - 1);
+        count = record.witness_count;
+    }
+    ck_assert_uint_eq(record.witness_count, 7);
+    for (unsigned i = VOTERS - APART; i < VOTERS; i++)
+        ck_assert(sync_record_has_witness(&record, added[i]->id));
+    lab_close(&s.l);
+}
+END_TEST
+
 int main(void)
 {
     TCase *tests = tcase_create("all");
@@ -252,5 +312,8 @@ int main(void)
     tcase_add_test(tests, witnesses__a_failed_one_is_replaced_in_two_changes_each_stored_by_its_own_majority);
     tcase_add_test(tests, off__only_the_event_ends_the_mode_and_only_when_the_record_is_stored);
     tcase_add_test(tests, off__turning_the_mode_on_again_begins_another_set);
+    tcase_add_test(tests, witnesses__a_forgotten_one_is_replaced_at_once);
+    tcase_add_test(tests, witnesses__with_two_nodes_the_master_is_the_only_one);
+    tcase_add_loop_test(tests, witnesses__are_seven_voters_spread_over_zones_and_addresses, 0, 2);
     return suite_run("roster", tests);
 }

@@ -1,6 +1,7 @@
 /*
  * test_sync_role.c - the record outranks the slot map, and a node that may have lost data is no member.
  */
+#include "cluster/sync_role.h"
 #include "sync_scene.h"
 #include "tests/unit/suite.h"
 
@@ -169,6 +170,71 @@ START_TEST(handover__a_master_steps_down_only_for_a_member)
 }
 END_TEST
 
+START_TEST(handover__a_member_needs_only_the_term_to_replace_a_master_that_has_lost_data)
+{
+    struct sync_scene s;
+
+    sync_scene_open(&s, (struct sync_setup){.me = 'b', .record = _i == 0 ? "1.0 on a acd" : "1.0 on ab acd"});
+    sync_scene_peer(&s, 'a')->mflags |= CODEC_MFLAG_FORCE_ACK;
+    lab_say(&s.l, sync_scene_peer(&s, 'a'), CODEC_MFSTART);
+    ck_assert_int_eq(s.view.standing, _i);
+    ck_assert_ptr_null(lab_sent(&s.l, CODEC_AUTH_REQUEST, 0));
+    lab_close(&s.l);
+}
+END_TEST
+
+START_TEST(copy__a_node_that_left_the_set_and_came_back_is_not_promoted_with_its_old_data)
+{
+    struct sync_scene s;
+    const struct cluster_replication old = {.master = sync_scene_peer(&s, 'a')->id, .offset = 7, .whole = true, .restarted = true};
+
+    sync_scene_open(&s, (struct sync_setup){.me = 'b', .record = "1.0 on ab acd"});
+    ck_assert_str_eq(lab_reply(&s.l, CLUSTER_CMD_REPLICATE, sync_scene_peer(&s, 'c')->id), "OK");
+    ck_assert_str_eq(lab_reply(&s.l, CLUSTER_CMD_REPLICATE, sync_scene_peer(&s, 'a')->id), "OK");
+    lab_step(&s.l, &(struct cluster_event){.type = CLUSTER_EVENT_REPLICATION, .replication = &old});
+    ck_assert_str_eq(lab_reply(&s.l, CLUSTER_CMD_FAILOVER, "takeover"),
+                     "ERR The data of this replica is not complete, it cannot become a master");
+    lab_close(&s.l);
+}
+END_TEST
+
+START_TEST(vote__a_candidate_that_missed_its_masters_last_epoch_is_sent_it)
+{
+    struct sync_scene s;
+    struct peer *a = sync_scene_peer(&s, 'a');
+
+    sync_scene_open(&s, (struct sync_setup){.me = 'd', .old_peers = _i == 0 ? "b" : ""});
+    claim(&s, 'a', 9, 0, 5001);
+    lab_say_fail(&s.l, sync_scene_peer(&s, 'c'), a);
+    a->config_epoch = 1;
+    sync_scene_peer(&s, 'b')->current_epoch = 10;
+    lab_say(&s.l, sync_scene_peer(&s, 'b'), CODEC_AUTH_REQUEST);
+    ck_assert_ptr_null(lab_sent(&s.l, CODEC_AUTH_ACK, 0));
+    ck_assert_int_eq(lab_sent(&s.l, CODEC_UPDATE, 0) != NULL, _i);
+    lab_close(&s.l);
+}
+END_TEST
+
+START_TEST(migration__a_member_stays_if_the_set_would_be_left_without_a_spare_copy)
+{
+    static const struct {
+        const char *record;
+        int min_copies;
+        bool may;
+    } cases[] = {{"1.0 on ab acd", 1, false}, {"1.0 on abe acd", 1, true}, {"1.0 on abe acd", 3, false}, {"1.0 on ae acd", 2, true}};
+
+    for (size_t i = 0; i < sizeof cases / sizeof *cases; i++) {
+        struct sync_scene s;
+        const struct cluster_replication up = {.master = sync_scene_peer(&s, 'a')->id, .whole = true, .link_up = true};
+
+        sync_scene_open(&s, (struct sync_setup){.me = 'b', .record = cases[i].record, .min_copies = cases[i].min_copies});
+        lab_step(&s.l, &(struct cluster_event){.type = CLUSTER_EVENT_REPLICATION, .replication = &up});
+        ck_assert_int_eq(sync_role_may_migrate(s.l.core), cases[i].may);
+        lab_close(&s.l);
+    }
+}
+END_TEST
+
 int main(void)
 {
     TCase *tests = tcase_create("all");
@@ -182,5 +248,9 @@ int main(void)
     tcase_add_loop_test(tests, copy__a_member_that_gives_up_its_data_takes_a_new_id_first, 0, 3);
     tcase_add_loop_test(tests, copy__the_last_member_refuses_to_give_up_its_data, 0, 3);
     tcase_add_loop_test(tests, handover__a_master_steps_down_only_for_a_member, 0, 2);
+    tcase_add_loop_test(tests, handover__a_member_needs_only_the_term_to_replace_a_master_that_has_lost_data, 0, 2);
+    tcase_add_test(tests, copy__a_node_that_left_the_set_and_came_back_is_not_promoted_with_its_old_data);
+    tcase_add_loop_test(tests, vote__a_candidate_that_missed_its_masters_last_epoch_is_sent_it, 0, 2);
+    tcase_add_test(tests, migration__a_member_stays_if_the_set_would_be_left_without_a_spare_copy);
     return suite_run("sync_role", tests);
 }

@@ -240,6 +240,19 @@ START_TEST(reset__makes_any_node_the_only_member_and_witness_after_its_lease)
 }
 END_TEST
 
+START_TEST(term__a_failover_that_cannot_get_one_is_refused)
+{
+    struct sync_scene s;
+
+    open_replica(&s, "1.0 on ab acd");
+    sync_scene_run(&s, 2 * LAB_TIMEOUT_MS, _i == 0 ? "de" : "cde");
+    ck_assert_str_eq(lab_reply(&s.l, CLUSTER_CMD_FAILOVER, "takeover"),
+                     _i == 0 ? "ERR A majority of the shard's witnesses is unreachable. If they are gone for good, use SYNCSET RESET"
+                             : "OK");
+    lab_close(&s.l);
+}
+END_TEST
+
 int main(void)
 {
     TCase *tests = tcase_create("all");
@@ -257,5 +270,6 @@ int main(void)
     tcase_add_test(tests, record__a_replica_takes_no_stream_from_an_old_term_another_set_or_without_a_record);
     tcase_add_loop_test(tests, record__a_replica_gives_up_its_copy_id_before_it_takes_data_without_a_term, 0, 2);
     tcase_add_test(tests, reset__makes_any_node_the_only_member_and_witness_after_its_lease);
+    tcase_add_loop_test(tests, term__a_failover_that_cannot_get_one_is_refused, 0, 2);
     return suite_run("term", tests);
 }
