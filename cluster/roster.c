@@ -89,6 +89,8 @@ const char *roster_join(struct cluster *c, const struct sync_member *m)
         return NULL;
     if (why != NULL)
         return why;
+    if (sync_record_has(&r->stored, m)) /* it has not shown that it has caught up, only that it is no longer late */
+        return "it is being dropped";
     if (r->joining_count + (replaces ? 0 : record->member_count) >= SYNC_MEMBERS_MAX)
         return "the in-sync set is full";
     r->joining[r->joining_count++] = *m;

@@ -53,6 +53,7 @@ static void leave_outside(struct sync_peer *p, int64_t now_us)
 {
     p->stage = SYNC_OUTSIDE;
     p->drop_requested = false;
+    p->lease_until_us = 0; /* it must answer again before it joins: a frozen replica may have the whole log and a lease */
     p->join_after_us = now_us + SYNC_JOIN_RETRY_US;
 }
 

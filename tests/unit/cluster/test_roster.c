@@ -112,6 +112,21 @@ START_TEST(drop__is_taken_back_when_the_member_catches_up_first)
 }
 END_TEST
 
+START_TEST(drop__is_not_taken_back_once_it_is_proposed)
+{
+    struct sync_scene s;
+
+    sync_scene_open_leader(&s, 1);
+    lab_ticks(&s.l, CLUSTER_TICK_MS);
+    tell(&s, SYNC_EVENT_DROP, 'b');
+    sync_scene_answer_probe(&s, "c");
+    ck_assert_str_eq(tell(&s, SYNC_EVENT_READY, 'b'), "ERR the replica cannot join, because it is being dropped");
+    sync_scene_accept(&s, "c");
+    ck_assert_str_eq(RECORD(s), "2.1 on a acd");
+    lab_close(&s.l);
+}
+END_TEST
+
 START_TEST(drop__the_core_drops_a_member_that_fails_is_forgotten_or_has_another_copy_id)
 {
     struct sync_scene s;
@@ -305,6 +320,7 @@ int main(void)
     tcase_add_test(tests, start__a_master_that_was_replaced_without_a_record_keeps_the_shard_starting);
     tcase_add_test(tests, drop__needs_a_fresh_majority_and_ends_the_wait_only_when_it_is_stored);
     tcase_add_test(tests, drop__is_taken_back_when_the_member_catches_up_first);
+    tcase_add_test(tests, drop__is_not_taken_back_once_it_is_proposed);
     tcase_add_loop_test(tests, drop__the_core_drops_a_member_that_fails_is_forgotten_or_has_another_copy_id, 0, 3);
     tcase_add_test(tests, drop__never_goes_below_the_minimum_but_a_new_copy_replaces_the_old_one);
     tcase_add_test(tests, join__is_waited_for_at_once_and_proposed_only_when_the_last_change_is_stored);

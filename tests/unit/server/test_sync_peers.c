@@ -107,6 +107,18 @@ START_TEST(member__is_dropped_after_the_timeout_and_kept_if_it_answers_again)
 }
 END_TEST
 
+START_TEST(member__that_was_dropped_joins_again_only_after_a_new_answer)
+{
+    begin_with_member();
+    acknowledge(100);
+    sync_peers_set_waits(&all, NULL, 0, now.now_us);
+    for (int i = 0; i < 8; i++)
+        ck_assert_int_eq(tick(100 * MS), NO_REQUEST);
+    acknowledge(100);
+    ck_assert_int_eq(tick(MS), SYNC_EVENT_READY);
+}
+END_TEST
+
 START_TEST(member__is_dropped_if_it_answers_beats_but_stays_behind)
 {
     int request = NO_REQUEST;
@@ -237,6 +249,7 @@ int main(void)
     tcase_add_test(c, bound__ignores_another_copy_of_a_member);
     tcase_add_test(c, lease__counts_nine_tenths_from_the_beat_and_a_second_at_most);
     tcase_add_test(c, member__is_dropped_after_the_timeout_and_kept_if_it_answers_again);
+    tcase_add_test(c, member__that_was_dropped_joins_again_only_after_a_new_answer);
     tcase_add_test(c, member__is_dropped_if_it_answers_beats_but_stays_behind);
     tcase_add_test(c, member__is_dropped_at_once_when_its_newest_link_closes);
     tcase_add_test(c, member__is_not_blamed_for_a_pause_of_the_master);
