@@ -10,8 +10,8 @@
 void stream_command(struct effect_run *run, const struct value_part *part);
 
 /*
- * A whole stream, for any replica. Redis makes an entry pending only while it exists. So the groups, consumers and pending entries come first,
- * with placeholders as entries, which are then trimmed. The errors are those of value_next.
+ * A whole stream, for any replica. Redis makes an entry pending only while it exists. So the groups, consumers and pending entries come
+ * first, with placeholders as entries, which are then trimmed. The errors are those of value_next.
  */
 enum err stream_copy_commands(struct effect_run *run, struct txn *t, struct obj *from) WARN_UNUSED;
 

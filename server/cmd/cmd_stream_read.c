@@ -453,7 +453,8 @@ static enum err deliver_idle_and_new(struct call *c, struct reader *r, const str
 }
 
 /* XREADGROUP with CLAIM. If the client blocks, it is to run again when the first pending entry becomes idle. */
-static enum err read_claiming(struct call *c, const struct stream_read_options *options, uint64_t count, struct reader *r, struct streams *s)
+static enum err read_claiming(struct call *c, const struct stream_read_options *options, uint64_t count, struct reader *r,
+                              struct streams *s)
 {
     struct buf ids = {0}, rows = {0};
     struct stream_idle_search idle = {.idle_min_ms = options->claim_idle_ms, .count = count, .ids = &ids, .rows = &rows};
