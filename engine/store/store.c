@@ -99,6 +99,8 @@ static rocksdb_options_t *options_make(struct store *s, const struct store_optio
     rocksdb_options_set_max_open_files(options, o->max_open_files != 0 ? o->max_open_files : -1);
     rocksdb_options_set_bytes_per_sync(options, 1 << 20);
     rocksdb_options_set_optimize_filters_for_hits(options, 0);
+    /* A count row has a version in many files of level 0. Stepping over them costs less than a seek, which asks every file again. */
+    rocksdb_options_set_max_sequential_skip_in_iterations(options, 256);
     rocksdb_options_set_stats_dump_period_sec(options, 0);
     rocksdb_options_set_info_log_level(options, 2); /* warnings */
     rocksdb_options_set_keep_log_file_num(options, 4);
