@@ -11,6 +11,7 @@
 #include "engine/set/hints.h"
 #include "engine/set/set_priv.h"
 #include "engine/set/view.h"
+#include "engine/store/snapshot.h"
 
 #include <stdlib.h>
 
@@ -33,33 +34,116 @@ static enum err decode(struct slice bytes, struct record *record, struct obj_big
 
 /* ---- The source ---- */
 
-void graft_reader_fini(struct graft_reader *r)
+struct source_family {
+    unsigned uid;
+    lsn_t born;
+};
+
+struct graft_reader {
+    /* Of the view's moment. Records come from the snapshot, and rows from the view's cursor. */
+    struct set *set;
+    struct set_view *view;
+    struct store_snapshot *snapshot;
+    struct source_family *families; /* by database */
+    uint64_t histories;
+    /* Of the last key */
+    struct cursor *cursor;
+    struct buf prefix, record;
+    slot_t slot;
+    uint64_t id;
+    size_t kinds_left;
+    bool begun; /* the cursor is on the row that was returned last */
+};
+
+/* All commands are stopped. */
+static void take_snapshot(void *context)
 {
-    buf_free(&r->prefix);
+    struct graft_reader *r = context;
+    struct set *s = r->set;
+
+    r->snapshot = store_snapshot_open(s->store);
+    r->histories = s->histories;
+    for (unsigned db = 0; db < s->visible; db++) {
+        struct space *space = set_space(s, db);
+
+        if (space != NULL)
+            r->families[db] = (struct source_family){atomic_load(&space->uid), store_family_born(set_family(s, space))};
+    }
 }
 
-enum err graft_read_key(struct graft_reader *r, struct set_view *view, unsigned db, struct slice name, struct slice *record)
+enum err graft_reader_open(struct set *s, struct graft_reader **out)
 {
-    struct record decoded;
-    struct obj_big big;
+    struct graft_reader *r = calloc(1, sizeof *r);
+    enum err e;
 
-    *record = (struct slice){0};
-    r->cursor = set_view_cursor(view, db);
+    check(r != NULL);
+    r->set = s;
+    r->families = calloc(s->visible, sizeof *r->families);
+    check(r->families != NULL);
+    e = set_view_open_marked(s, &r->view, take_snapshot, r);
+    if (e != OK) {
+        graft_reader_close(r);
+        return e;
+    }
+    *out = r;
+    return OK;
+}
+
+void graft_reader_close(struct graft_reader *r)
+{
+    if (r == NULL)
+        return;
+    store_snapshot_close(r->snapshot);
+    set_view_close(r->view);
+    buf_free(&r->prefix);
+    buf_free(&r->record);
+    free(r->families);
+    free(r);
+}
+
+const struct set_view *graft_reader_view(const struct graft_reader *r)
+{
+    return r->view;
+}
+
+/* r->prefix is the key's row. No family is dropped while a slot is locked. */
+static enum err read_record(struct graft_reader *r, const struct source_family *source)
+{
+    struct set *s = r->set;
+    struct family *family;
+    enum err e;
+
+    pthread_mutex_lock(&s->locks[r->slot]);
+    family = store_family(s->store, source->uid);
+    if (s->histories == r->histories && family != NULL && store_family_born(family) == source->born)
+        e = store_snapshot_get(r->snapshot, family, buf_slice(&r->prefix), &r->record);
+    else
+        e = err_set(ERR_CLOSED, "a database has been flushed or replaced");
+    pthread_mutex_unlock(&s->locks[r->slot]);
+    return e;
+}
+
+enum err graft_read_key(struct graft_reader *r, unsigned db, struct slice name, struct slice *record)
+{
+    struct record decoded = {0};
+    struct obj_big big = {0};
+    enum err e = ERR_NOT_FOUND;
+
+    r->cursor = set_view_cursor(r->view, db);
     r->slot = hash_slot(name);
     r->kinds_left = 0;
     r->begun = false;
-    if (set_view_slot_keys(view, db, r->slot) == 0)
-        return OK;
+    buf_reset(&r->record);
     row_key(&r->prefix, r->slot, hash_name(name), name);
-    cursor_seek(r->cursor, buf_slice(&r->prefix));
-    if (!cursor_valid(r->cursor))
-        return cursor_end(r->cursor);
-    if (!slice_equal(cursor_key(r->cursor), buf_slice(&r->prefix)))
-        return OK;
-    TRY(decode(cursor_value(r->cursor), &decoded, &big));
+    if (set_view_slot_keys(r->view, db, r->slot) > 0)
+        e = read_record(r, &r->families[db]);
+    if (e == OK)
+        e = decode(buf_slice(&r->record), &decoded, &big);
+    if (e != OK && e != ERR_NOT_FOUND)
+        return e;
     r->id = big.id;
-    r->kinds_left = decoded.form == OBJ_BIG ? KINDS : 0;
-    *record = cursor_value(r->cursor);
+    r->kinds_left = e == OK && decoded.form == OBJ_BIG ? KINDS : 0;
+    *record = buf_slice(&r->record);
     return OK;
 }
 

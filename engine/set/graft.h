@@ -5,8 +5,8 @@
  * rows an id of its own. Neither side holds more than a batch of rows in memory, whatever the size of the key.
  *
  *     source                                              destination, after set_checkpoint_place_own
- *     TRY(graft_read_key(&r, view, db, name, &record));   TRY(graft_key(g, db, name, record, lsn));
- *     while ((e = graft_read_row(&r, &row)) == OK)        TRY(graft_row(g, &row));
+ *     TRY(graft_read_key(r, db, name, &record));          TRY(graft_key(g, db, name, record, lsn));
+ *     while ((e = graft_read_row(r, &row)) == OK)         TRY(graft_row(g, &row));
  *                                                         TRY(graft_finish(g));
  *
  * Threads: one user at a time, which may wait for the disk and holds no slot.
@@ -14,13 +14,13 @@
 #ifndef CAIRN_ENGINE_SET_GRAFT_H
 #define CAIRN_ENGINE_SET_GRAFT_H
 
-#include "base/buf.h"
 #include "base/err.h"
+#include "base/slice.h"
 #include "base/types.h"
 #include "engine/key/row.h"
 
-struct cursor;
 struct graft;
+struct graft_reader;
 struct set;
 struct set_view;
 
@@ -32,19 +32,16 @@ struct graft_row {
 
 /* ---- The source ---- */
 
-/* Zeroed is ready for use. All fields are private. */
-struct graft_reader {
-    struct cursor *cursor;
-    struct buf prefix;
-    slot_t slot;
-    uint64_t id;
-    size_t kinds_left;
-    bool begun; /* the cursor is on the row that was returned last */
-};
-void graft_reader_fini(struct graft_reader *r);
+/* Opens a view (view.h), which the reader owns. */
+enum err graft_reader_open(struct set *s, struct graft_reader **out) WARN_UNUSED;
+void graft_reader_close(struct graft_reader *r); /* accepts NULL */
+const struct set_view *graft_reader_view(const struct graft_reader *r);
 
-/* The key's record, borrowed until the next call; empty if the key does not exist. It moves the cursor of set_view_row. */
-enum err graft_read_key(struct graft_reader *r, struct set_view *view, unsigned db, struct slice name, struct slice *record) WARN_UNUSED;
+/*
+ * The key's record in the view, borrowed until the next key; empty if the key does not exist. ERR_CLOSED: its database has been replaced
+ * since the view was opened.
+ */
+enum err graft_read_key(struct graft_reader *r, unsigned db, struct slice name, struct slice *record) WARN_UNUSED;
 /* The next row of that key, borrowed until the next call. ERR_NOT_FOUND: the end. */
 enum err graft_read_row(struct graft_reader *r, struct graft_row *out) WARN_UNUSED;
 

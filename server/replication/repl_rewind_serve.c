@@ -52,7 +52,8 @@ struct job {
     struct repl *repl;
     struct replica *replica; /* in_copy: it stays */
     struct rewind_request *request;
-    struct set_view *view;
+    struct graft_reader *reader;
+    const struct set_view *view; /* the reader's */
     lsn_t lsn;
     bool renames_kept; /* the last round has met a RENAME whose keys are not sent whole */
     bool announced;
@@ -224,7 +225,8 @@ static enum err plan(struct job *j, struct history *h)
     if (j->request->keys.count != j->request->announced)
         return err_set(ERR_INVALID, "the request is incomplete");
     TRY(repl_rewind_check_data(r));
-    TRY(set_view_open(node_set(r->node), &j->view));
+    TRY(graft_reader_open(node_set(r->node), &j->reader));
+    j->view = graft_reader_view(j->reader);
     j->lsn = set_view_lsn(j->view);
     if (store_format(node_store(r->node)) > j->request->format)
         return err_set(ERR_INVALID, "the replica cannot read this node's format");
@@ -253,30 +255,27 @@ static enum err send_begin(struct job *j, const struct history *h)
     return push(j); /* the replica links its files meanwhile */
 }
 
-static enum err send_key(struct job *j, struct graft_reader *reader, unsigned db, struct slice name)
+static enum err send_key(struct job *j, unsigned db, struct slice name)
 {
     struct graft_row row;
     struct slice record;
     enum err e;
 
-    TRY(graft_read_key(reader, j->view, db, name, &record));
+    TRY(graft_read_key(j->reader, db, name, &record));
     TRY(put(j, &(struct rewind_message){.kind = REWIND_KEY, .db = db, .name = name, .value = record}));
-    while ((e = graft_read_row(reader, &row)) == OK)
+    while ((e = graft_read_row(j->reader, &row)) == OK)
         TRY(put(j, &(struct rewind_message){.kind = REWIND_ROW, .db = db, .row_kind = row.kind, .name = row.name, .value = row.value}));
     return e == ERR_NOT_FOUND ? keep_alive(j) : e;
 }
 
 static enum err send_keys(struct job *j)
 {
-    struct graft_reader reader = {0};
     struct slice name;
-    enum err e = OK;
     unsigned db;
 
-    for (size_t at = 0; e == OK && rewind_keys_next(&j->request->keys, &at, &db, &name);)
-        e = send_key(j, &reader, db, name);
-    graft_reader_fini(&reader);
-    return e;
+    for (size_t at = 0; rewind_keys_next(&j->request->keys, &at, &db, &name);)
+        TRY(send_key(j, db, name));
+    return OK;
 }
 
 static enum err send_effect(void *context, const struct rewind_effect *found)
@@ -378,7 +377,7 @@ static void *job_run(void *context)
         log_event(LOG_WARNING, "rewind_failed address=%s error=\"%s\"", client_address(p->client), err_text());
         client_close(p->client);
     }
-    set_view_close(j->view);
+    graft_reader_close(j->reader);
     repl_rewind_request_free(j->request);
     buf_free(&j->out);
     if (e == OK)

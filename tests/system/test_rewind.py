@@ -196,6 +196,26 @@ def _() -> None:
             equal(sorted(bounded.ask(c, "HVALS", "large")), list(range(bounded.COUNT)))
 
 
+@test("writes that the master accepts while it sends a rewind are applied once, and so is a flush", seconds=300)
+def _() -> None:
+    with pair(lambda c: bounded.fill(c, "list", "large", range(5000))) as (new, old), Proxy(new.port) as proxy:
+        for meanwhile, rewinds in ((writes("INCR counter", "DEL deleted", "SET created 1", "RPUSH large last", "DEBUG DRAIN"), {1}),
+                                   (writes("FLUSHALL", "INCR counter", "DEBUG DRAIN"), {1, 2})):
+            run(new, writes("SET counter 5", "SET deleted 1"))
+            wait_caught_up(old, new)
+            # The large key comes first and fills the link, so the master reads the other keys after they have changed.
+            run(old, writes("REPLICAOF NO ONE", "LPOP large", "SET counter 0", "SET deleted 0", "SET created 0"))
+            proxy.rate, passed = 500000, proxy.passed
+            run(old, writes(("REPLICAOF", "127.0.0.1", proxy.port)))
+            wait_until(lambda: proxy.passed > passed + 50000, 60, "the transfer has begun", 0.01)
+            run(new, meanwhile)
+            proxy.rate = 10 ** 12
+            wait_linked(old)
+            wait_caught_up(old, new)
+            equal(snapshots.digest(old), snapshots.digest(new))
+            true(counters(old)["rewinds"] in rewinds, log_of(old))
+
+
 @test("blocked, watching and caching clients of a node notice its rewind, and its own replica follows")
 def _() -> None:
     with pair(writes("SET cached 1", "XADD stream 1-1 f v")) as (old, new), Server(**OPTIONS) as below, Proxy(new.port) as gate:
