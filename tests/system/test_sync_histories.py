@@ -3,9 +3,10 @@
 CAIRN_FAULTS=N adds tests with N rounds of faults in all. history/README.md describes the method.
 """
 import contextlib
+import itertools
 import os
 import random
-from collections.abc import Iterator
+from collections.abc import Callable, Iterable, Iterator
 
 from harness.netns import Network
 from harness.runner import equal, test, true
@@ -14,7 +15,7 @@ from harness.server import wait_until
 from harness.shards import role
 from history import checker, records
 from history.clients import Workload
-from history.faults import Faults
+from history.faults import Faults, Round
 from history.stage import Stage
 
 ROUNDS_PER_CLUSTER = 23
@@ -37,8 +38,8 @@ def anomalies_of(faults: Faults, workload: Workload) -> list[checker.Anomaly]:
     found = checker.check(workload.history)
     unknown = sum(o.outcome is records.Outcome.UNKNOWN for o in workload.history)
     reads = sum(o.action in (records.Action.RANGE, records.Action.GET) for o in workload.history)
-    print(f"      {faults.counts.total()} faults, {workload.count()} acknowledged writes, {unknown} with unknown outcome, {reads} reads, "
-          f"{len(found)} anomalies")
+    print(f"      {faults.counts.total()} faults, {faults.stage.failovers} failovers, {faults.slots_moved} slots moved, "
+          f"{workload.count()} acknowledged writes, {unknown} with unknown outcome, {reads} reads, {len(found)} anomalies")
     return found
 
 
@@ -86,19 +87,24 @@ def _() -> None:
         no_anomalies(faults, workload)
 
 
-def random_faults(seed: int, rounds: int) -> None:
+def play(seed: int, rounds: Callable[[Faults], Iterable[Round]]) -> None:
     with cluster(seed, synchronous=os.environ.get("CAIRN_SYNC") != "no") as (faults, workload):
         with workload:
             workload.wait_for_writes()
-            faults.run(rounds, workload.wait_for_writes)
+            faults.run(rounds(faults), workload.wait_for_writes)
         print("      " + ", ".join(f"{name} {count}" for name, count in sorted(faults.counts.items())))
         no_anomalies(faults, workload)
+
+
+@test("with synchronous replication a kill, a pause, a partition, a power cut, a wiped disk and a slot move cause no anomaly", seconds=300)
+def _() -> None:
+    play(seed_of(1), lambda f: [*map(f.alone, [f.kill, f.pause, f.partition, f.wide_power_cut]), f.wipe_data, f.migrate_slot])
 
 
 def add_long_test(number: int, rounds: int) -> None:
     @test(f"long run, cluster {number:03}: {rounds} rounds of random faults cause no anomaly", seconds=600)
     def _() -> None:
-        random_faults(seed_of(1) * 1000 + number, rounds)
+        play(seed_of(1) * 1000 + number, lambda faults: itertools.islice(faults.rounds(), rounds))
 
 
 _wanted = int(os.environ.get("CAIRN_FAULTS", "0"))

@@ -34,7 +34,7 @@ class Workload:
         self.problems: list[str] = []
         self.acknowledged: collections.Counter[tuple[str, str]] = collections.Counter()       # by node and tag
         self.stopping = False
-        self.hurried = False
+        self.hurried_until = 0.0
         self.lock = threading.Lock()
         self.writes: collections.Counter[tuple[str, str]] = collections.Counter()             # by tag and type
         self.deleted: set[str] = set()
@@ -63,11 +63,8 @@ class Workload:
 
     def hurry(self) -> None:
         """Clients stop pausing for a moment, so that a fault that follows meets operations in flight."""
-        self.hurried = True
+        self.hurried_until = now() + 2 * PAUSE_SECONDS
         time.sleep(PAUSE_SECONDS)
-        timer = threading.Timer(PAUSE_SECONDS, lambda: setattr(self, "hurried", False))
-        timer.daemon = True
-        timer.start()
 
     def count(self, tag: str | None = None, node: Server | None = None) -> int:
         """The number of acknowledged writes."""
@@ -118,7 +115,7 @@ class Client(threading.Thread):
                     time.sleep(2 * PAUSE_SECONDS)
                     continue
                 self.step(self.rng.choice(tags))
-                if not self.workload.hurried:
+                if now() > self.workload.hurried_until:
                     time.sleep(self.rng.uniform(0, 2 * PAUSE_SECONDS))
         except Exception as e:
             self.workload.problems.append(f"a client of {self.node.address} failed: {e!r}")

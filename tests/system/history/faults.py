@@ -11,13 +11,14 @@ import random
 import re
 import threading
 import time
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Iterable, Iterator
 from typing import ContextManager
 
 from harness.server import wait_until
 from history.stage import NODE_TIMEOUT, POWER_CUT_STATUS, Node, Stage
 
 Fault = Callable[[Node], ContextManager[None]]
+Round = Callable[[], None]
 OWN_RECORD = re.compile(r"\*\d+/\w{40}:\w+:\d+:\d+:\w+:([\w.+]+):")      # in nodes.conf; the group is the members (cluster/syncset.h)
 
 
@@ -25,20 +26,21 @@ class Faults:
     def __init__(self, stage: Stage, tags: list[str], rng: random.Random, hurry: Callable[[], None]) -> None:
         self.stage, self.tags, self.rng, self.hurry = stage, tags, rng, hurry
         self.counts: collections.Counter[str] = collections.Counter()
+        self.slots_moved = 0
         self.simple: list[Fault] = [self.kill, self.shutdown, self.pause, self.power_cut, self.wide_power_cut, self.isolation,
                                     self.partition, self.mute, self.deaf, self.cut_shard, self.cut_replication, self.one_way_bus,
                                     self.planned_failover]
 
-    def rounds(self) -> Iterator[Callable[[], None]]:
+    def rounds(self) -> Iterator[Round]:
         """Every kind of round comes once, in random order, before any is repeated."""
-        kinds: list[Callable[[], None]] = [self.wipe_data, self.wipe_folder, self.migrate_slot, self.migrate_slot, self.reshard]
+        kinds: list[Round] = [self.wipe_data, self.wipe_folder, self.migrate_slot, self.migrate_slot, self.reshard]
         kinds += [self.alone(fault) for fault in self.simple] + [self.overlap] * 5
         while True:
             yield from self.rng.sample(kinds, len(kinds))
 
-    def run(self, count: int, settled: Callable[[], None]) -> None:
-        """Runs `count` rounds of one or two faults. `settled` is called whenever the cluster has been given time to recover."""
-        for play in itertools.islice(self.rounds(), count):
+    def run(self, rounds: Iterable[Round], settled: Callable[[], None]) -> None:
+        """Plays rounds of one or two faults. `settled` is called whenever the cluster has been given time to recover."""
+        for play in rounds:
             play()
             if self.rng.random() < 0.6:
                 self.stage.settle()
@@ -72,7 +74,7 @@ class Faults:
 
     # ---- Rounds ----
 
-    def alone(self, fault: Fault) -> Callable[[], None]:
+    def alone(self, fault: Fault) -> Round:
         def play() -> None:
             self.hurry()
             with self.during(fault, self.victim()):
@@ -227,7 +229,11 @@ class Faults:
         self.hurry()
         self.stage.note(f"the reply is {source.ask('CLUSTER', 'MIGRATESLOTS', 'SLOTSRANGE', slot, slot, 'NODE', target_id)}")
         self.disturb_move(source, target)
+        self.end_move(slot, target)
+
+    def end_move(self, slot: int, target: Node) -> None:
         self.stage.settle()
+        self.slots_moved += self.stage.owner(slot) in (target, self.stage.partner(target))
 
     def choose_move(self) -> tuple[int, Node, Node]:
         """A slot with traffic leaves the master that has most of them."""
@@ -272,7 +278,7 @@ class Faults:
         if self.stage.synchronous:
             self.disturb_move(source, target)
         mover.join()
-        self.stage.settle()
+        self.end_move(slot, target)
         for master, _ in self.stage.shards:
             master.ask("CLUSTER", "SETSLOT", slot, "STABLE")
 

@@ -12,7 +12,7 @@ import uuid
 from collections.abc import Iterator
 from typing import Any
 
-from harness.cluster import Cluster
+from harness.cluster import Cluster, fields
 from harness.netns import Namespace, Network, NetworkServer
 from harness.powercut import shim
 from harness.resp import ConnectionLost
@@ -80,6 +80,13 @@ class Node(NetworkServer):
             raise AssertionError(f"{self.address} ended with status {self.process.returncode}:\n{self.log_tail()}")
 
 
+def _shared_view(nodes: str) -> list[tuple[str, ...]]:
+    """The parts of CLUSTER NODES on which all nodes should agree: address, flags, and a master's epoch and slots."""
+    rows = [line.replace("myself,", "").split() for line in nodes.splitlines()]
+    return sorted((row[1].split("@")[0], row[2], row[6] if row[2] == "master" else "", *(s for s in row[8:] if s[0] != "["))
+                  for row in rows)
+
+
 class Stage(Cluster):
     """It takes the first six namespaces of the network. If the block fails, the folder stays and its name is printed."""
 
@@ -92,6 +99,7 @@ class Stage(Cluster):
                                   for i, space in enumerate(network.spaces[:6], 1)]
         network.nodes = self.nodes
         self.shards: list[tuple[Node, Node]] = []       # each master with its replica, when the cluster last settled
+        self.failovers = 0                              # at least: two between one settling and the next cancel out
 
     def __enter__(self) -> "Stage":
         try:
@@ -133,25 +141,34 @@ class Stage(Cluster):
         self.note("settled: " + ", ".join(f"{master.host} > {replica.host}" for master, replica in self.shards))
 
     def _unsettled(self) -> str:
+        """Why the cluster has not settled, or "". It asks each node only once, so that a busy machine does not prolong the check."""
+        infos, tables = {}, {}
         for node in self.nodes:
             node.check_alive()
-        try:
-            infos = {node: node.info("replication") for node in self.nodes}
-            shards = [(master, replica) for master in self.nodes for replica in self.nodes
-                      if infos[master]["role"] == "master" and infos[replica].get("master_host") == master.host]
-            if len({master for master, _ in shards}) != 3:
-                return "there are not three masters with a replica each"
-            for master, replica in shards:
-                if reason := self._unsettled_shard(infos[master], infos[replica]):
-                    return f"{master.address}: {reason}"
-            roles = {node.address: node.info("replication")["role"] for node in self.nodes}
-            for node in self.nodes:
-                if {row["address"]: ",".join(row["flags"] - {"myself"}) for row in self.table(node).values()} != roles:
-                    return f"{node.address} does not see every node healthy and in its role"
-        except (OSError, ConnectionLost, AssertionError) as e:
-            return repr(e)
+            try:
+                with node.connect() as connection:
+                    replication, state, table = connection.pipeline([("INFO", "replication"), ("CLUSTER", "INFO"), ("CLUSTER", "NODES")])
+            except (OSError, ConnectionLost) as e:
+                return f"{node.address}: {e!r}"
+            if fields(state[1]).get("cluster_state") != "ok":
+                return f"the cluster is down for {node.address}"
+            infos[node], tables[node] = fields(replication[1]), _shared_view(table[1].decode())
+        shards = [(master, replica) for master in self.nodes for replica in self.nodes
+                  if infos[master]["role"] == "master" and infos[replica].get("master_host") == master.host]
+        if len({master for master, _ in shards}) != 3:
+            return "there are not three masters with a replica each"
+        for master, replica in shards:
+            if reason := self._unsettled_shard(infos[master], infos[replica]):
+                return f"{master.address}: {reason}"
+        roles = sorted((node.address, infos[node]["role"]) for node in self.nodes)
+        for node in self.nodes:
+            if [row[:2] for row in tables[node]] != roles:
+                return f"{node.address} does not see every node healthy and in its role"
+            if tables[node] != tables[self.nodes[0]]:
+                return "the nodes disagree about slots or epochs"
+        self.failovers += sum((replica, master) in self.shards for master, replica in shards)
         self.shards = shards
-        return "" if self.agree() else "the nodes disagree about slots or epochs"
+        return ""
 
     def _unsettled_shard(self, master: dict[str, str], replica: dict[str, str]) -> str:
         if replica["master_link_status"] != "up" or "state=online" not in master.get("slave0", ""):
