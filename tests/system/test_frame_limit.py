@@ -100,6 +100,8 @@ def _() -> None:
             prepare(c, [("HSET", "h", *(word for name in NAMES[:fields] for word in (name, "x" * size))),
                         ("HEXPIRE", "h", 9999, "FIELDS", fields, *NAMES[:fields])])
             check_limit(node, c, [], ("RESTORE", "h", 0, c.must("DUMP", "h")))
+        prepare(c, [("BF.RESERVE", "f", 0.01, 100000), ("BF.MADD", "f", *NAMES[:2000])])
+        check_limit(node, c, [], ("RESTORE", KEY, 0, c.must("DUMP", "f")))
 
 
 @test("EXEC and scripts refuse the commands that no longer fit into the frame, and a replica gets the others")
