@@ -181,8 +181,7 @@ static enum err load(struct repl_pair *p)
 
     if (e == OK && !sync_pair_parse(buf_slice(&text), &p->state))
         e = err_set(ERR_CORRUPT,
-                    "%s/" PAIR_FILE
-                    " is damaged. If another member of the in-sync set has the data, delete this file and "
+                    "%s/syncset is damaged. If another member of the in-sync set has the data, delete this file and "
                     "start this server as a replica of that one",
                     dir);
     buf_free(&text);
