@@ -3,7 +3,7 @@
  *
  * The store's row "functions": a byte, 1 if replicas know of it, then all libraries as FUNCTION DUMP has them. A change is
  *
- *     row (0, new) -> command into the log, for replicas -> row (1, new) -> reply
+ *     row (0, new) -> command into the log, for replicas, and synced -> row (1, new) -> reply
  *
  * After a crash in between the next start finds the 0 and tells replicas again: what it says is the whole state, so that may happen twice.
  * A replica keeps the row alone; the command comes with its primary's stream. The row is durable before the command is in the log, so
@@ -222,6 +222,15 @@ static enum err save(struct node *n, const struct library_set *set, bool confirm
     return e;
 }
 
+/* The command must be on disk first. Else a power cut could take it from the log, and the next start would not repeat it. */
+static enum err confirm(struct node *n, const struct library_set *set)
+{
+    const struct journal *journal = node_journal(n);
+
+    TRY(journal->sync(journal->context, journal->tail(journal->context)));
+    return save(n, set, true);
+}
+
 static lsn_t publish(struct node *n, struct slice text)
 {
     struct journal_effect effect = {.bytes = (uint32_t)text.size, .slot = SLOT_NODE, .kind = JOURNAL_MARK};
@@ -265,7 +274,7 @@ static enum err change(struct node *n, struct call *c, struct library_set *take_
             whole_state(take_set, &state);
         call_wait_for(c, publish(n, text.size > 0 ? text : buf_slice(&state)));
         buf_free(&state);
-        if (save(n, take_set, true) != OK) {
+        if (confirm(n, take_set) != OK) {
             log_event(LOG_WARNING, "functions: cannot save the libraries: error=\"%s\"", err_text());
             atomic_store(&l->unconfirmed, true);
         }
@@ -543,7 +552,7 @@ void libraries_tick(void *node, msec_t now_ms)
         return;
     libraries_announce(n);
     pthread_mutex_lock(&l->lock);
-    if (save(n, l->set, true) == OK)
+    if (confirm(n, l->set) == OK)
         atomic_store(&l->unconfirmed, false);
     pthread_mutex_unlock(&l->lock);
 }

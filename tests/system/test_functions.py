@@ -5,10 +5,11 @@ import subprocess
 from typing import Any
 
 from harness.cluster import Cluster, cli
-from harness.replicas import follow, wait_caught_up
+from harness.replicas import follow, wait_caught_up, wait_linked
 from harness.resp import plain
 from harness.runner import equal, test, true
 from harness.server import REDIS_CLI, Server, redis, temporary_folder, wait_until
+from test_power import PoweredServer
 
 COUNTER = """#!lua name=counter
 local function add(key, by) return redis.call('INCRBY', key, by) end
@@ -159,3 +160,21 @@ def _() -> None:
                 true(result in (i - 1, i) and result >= seen, f"{result} after {seen}, while {i} is loaded")
                 seen = result
             equal(b.must("FCALL", "f", 0), i)
+
+
+@test("a library that survives a power cut reaches a replica that was away when it was loaded")
+def _() -> None:
+    with PoweredServer(appendfsync="no") as master, Server(replicaof=["127.0.0.1", master.port]) as replica:
+        with master.connect() as c:
+            wait_linked(replica)
+            wait_caught_up(replica, master)
+            replica.stop()
+            c.must("SET", "key", "later")
+            c.must("WAITAOF", 1, 0, 0)
+            c.must("FUNCTION", "LOAD", COUNTER)
+        master.cut()
+        master.start()
+        replica.start()
+        with replica.connect() as c:
+            wait_until(lambda: c.command("FCALL_RO", "value", 1, "key") == ("$", b"later"), 30, "the replica has the library")
+        equal(master.info("stats")["sync_full"], "0")
