@@ -441,6 +441,13 @@ static void say_promotion(struct cluster *c)
     c->promote_due = c->flush_due = false;
 }
 
+static void say_left(struct cluster *c)
+{
+    action_add(c, CLUSTER_LEFT);
+    for (unsigned s = 0; s < SLOTS && c->dropping_count > 0; s++)
+        slots_set_dropping(c, (slot_t)s, false); /* all keys are flushed by then */
+}
+
 static void say_master(struct cluster *c)
 {
     const struct node *master = c->myself->master;
@@ -494,7 +501,7 @@ static void finish(struct cluster *c, bool lazy)
     if (c->map_due)
         action_add(c, CLUSTER_MAP);
     if (c->left_due)
-        action_add(c, CLUSTER_LEFT);
+        say_left(c);
     say_master(c);
     if (state_changed)
         action_add(c, CLUSTER_STATE)->ok = c->ok;

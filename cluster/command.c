@@ -447,8 +447,9 @@ static void reset(struct cluster *c, struct words w)
     c->ballot_count = 0;
     claim_forget_all(c, c->myself);
     handshake_forget_none(c);
+    /* If the node crashed before its flush, it would claim the slots of its old keys (S8). They are marked until the step ends. */
     for (unsigned s = 0; s < SLOTS; s++)
-        slots_set_dropping(c, (slot_t)s, false); /* there are no keys, or all are flushed */
+        slots_set_dropping(c, (slot_t)s, had_record && cluster_slot_keys(c, (slot_t)s) > 0);
     if (hard) {
         c->current_epoch = c->last_vote_epoch = me->config_epoch = 0;
         rng_hex(&c->rng, id, CLUSTER_ID_SIZE);

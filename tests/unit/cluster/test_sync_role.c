@@ -148,6 +148,24 @@ START_TEST(copy__a_member_that_gives_up_its_data_takes_a_new_id_first)
 }
 END_TEST
 
+START_TEST(copy__a_member_that_crashes_during_a_reset_drops_its_keys_and_claims_no_slot)
+{
+    struct sync_scene s;
+    struct lab again = {.keys = {1}};
+
+    sync_scene_open(&s, (struct sync_setup){.me = 'b', .record = "1.0 on ab acd"});
+    s.l.keys[0] = 1;
+    ck_assert_str_eq(lab_reply(&s.l, CLUSTER_CMD_RESET, "hard"), "OK");
+    ck_assert(!cluster_slot_dropping(s.l.core, 0));
+    buf_append_byte(&s.l.persisted, 0);
+    lab_open_with(&again, (const char *)s.l.persisted.data, true);
+    ck_assert_uint_eq(again.core->myself->slot_count, 0);
+    ck_assert_ptr_nonnull(lab_action(&again, CLUSTER_SLOT_LOST, 0));
+    lab_close(&again);
+    lab_close(&s.l);
+}
+END_TEST
+
 START_TEST(copy__the_last_member_refuses_to_give_up_its_data)
 {
     struct sync_scene s;
@@ -249,6 +267,7 @@ int main(void)
     tcase_add_loop_test(tests, copy__the_last_member_refuses_to_give_up_its_data, 0, 3);
     tcase_add_loop_test(tests, handover__a_master_steps_down_only_for_a_member, 0, 2);
     tcase_add_loop_test(tests, handover__a_member_needs_only_the_term_to_replace_a_master_that_has_lost_data, 0, 2);
+    tcase_add_test(tests, copy__a_member_that_crashes_during_a_reset_drops_its_keys_and_claims_no_slot);
     tcase_add_test(tests, copy__a_node_that_left_the_set_and_came_back_is_not_promoted_with_its_old_data);
     tcase_add_loop_test(tests, vote__a_candidate_that_missed_its_masters_last_epoch_is_sent_it, 0, 2);
     tcase_add_test(tests, migration__a_member_stays_if_the_set_would_be_left_without_a_spare_copy);
