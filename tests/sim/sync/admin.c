@@ -3,6 +3,7 @@
  */
 #include "admin.h"
 
+#include "cluster/ballot.h"
 #include "cluster/cluster_priv.h"
 #include "cluster/node.h"
 #include "scene.h"
@@ -115,9 +116,27 @@ static void accept_loss(struct scene *scene, unsigned node)
             admin_command(scene, node, CLUSTER_CMD_FAILOVER, "takeover");
 }
 
+/* A vote to replace a master stays open if the candidate loses and then leaves the shard. BUMPEPOCH ends it (cluster.md, known limits). */
+static void end_open_vote(struct scene *scene, unsigned node)
+{
+    const struct cluster *core = world_node(scene->world, node)->core;
+
+    for (unsigned i = 0; i < core->ballot_count && !scene->faults.active && !core->ok; i++) {
+        const struct ballot *b = &core->ballots[i];
+        int master = scene_node_named(scene, b->master->id), candidate = scene_node_named(scene, b->candidate);
+
+        if (master == NOBODY || !ballot_doubts(core, b->master) || !node_is_voter(b->master) ||
+            (candidate != NOBODY && scene_shard_of(scene, (unsigned)candidate) == scene_shard_of(scene, (unsigned)master)))
+            continue;
+        admin_command(scene, (unsigned)master, CLUSTER_CMD_BUMPEPOCH, "");
+        return;
+    }
+}
+
 void admin_turn(struct scene *scene)
 {
-    static void (*const chores[])(struct scene *, unsigned) = {forget_one_that_is_gone, meet_one_that_is_unknown, place, accept_loss};
+    static void (*const chores[])(struct scene *, unsigned) = {forget_one_that_is_gone, meet_one_that_is_unknown, place, accept_loss,
+                                                               end_open_vote};
 
     for (unsigned node = 0; node < scene->layout.nodes; node++)
         for (size_t i = 0; i < sizeof chores / sizeof *chores && world_is_running(scene->world, node); i++)

@@ -1,7 +1,8 @@
 /*
  * admin.h - the operator of a cluster with synchronous shards.
  *
- * The operator only adds and forgets nodes. Choosing the master of a synchronous shard is left to the cluster.
+ * The operator adds and forgets nodes, and deals with two known limits of elections by vote. Choosing the master of a synchronous shard is
+ * left to the cluster.
  */
 #ifndef CAIRN_TESTS_SIM_SYNC_ADMIN_H
 #define CAIRN_TESTS_SIM_SYNC_ADMIN_H
