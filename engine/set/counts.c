@@ -116,6 +116,12 @@ void counts_encode(struct buf *out, const struct slot *slot, lsn_t at)
     buf_append(out, words, sizeof words);
 }
 
+/* Whether some of these keys may have to be removed in time. No count says which slots have hashes whose fields expire. */
+static bool may_expire(const struct set *s, int64_t keys, int64_t expires)
+{
+    return expires > 0 || (keys > 0 && store_format(s->store) >= STORE_FORMAT_TIMED);
+}
+
 enum err counts_load(struct set *s, unsigned db)
 {
     struct space *space = set_space(s, db);
@@ -146,7 +152,7 @@ enum err counts_load(struct set *s, unsigned db)
         slot->keys = words[0];
         slot->expires = words[1];
         slot->counts_at = words[2];
-        if (slot->expires > 0)
+        if (may_expire(s, (int64_t)slot->keys, (int64_t)slot->expires))
             slot_expires(space, &slot->cold_expire_ms, 1); /* unknown: the keeper looks */
         atomic_fetch_add(&space->keys, slot->keys);
         atomic_fetch_add(&space->expires, slot->expires);
@@ -171,7 +177,7 @@ void set_replay_count(struct set *s, unsigned db, slot_t number, lsn_t lsn, int6
     pthread_mutex_lock(&s->locks[number]);
     if (lsn > slot->counts_at && lsn > space->counts_at) {
         set_count(s, space, number, keys, expires);
-        if (expires > 0)
+        if (may_expire(s, keys, expires))
             slot_expires(space, &slot->cold_expire_ms, 1);
         if (slot->counts_since == 0)
             slot->counts_since = lsn;

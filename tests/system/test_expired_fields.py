@@ -134,3 +134,21 @@ def _() -> None:
             c.must("DEBUG", "SET-ACTIVE-EXPIRE", 1)
             c.must("RESTORE", f"copy{count}", 0, payload)
             wait_until(lambda: c.must("HLEN", f"copy{count}") == count, 30, "the expired fields are removed")
+
+
+@test("a hash on disk whose fields have expired is removed without being read, after a restart and after a full sync")
+def _() -> None:
+    with Server(enable_debug_command="yes") as master, Server() as replica:
+        with master.connect() as c:
+            c.must("DEBUG", "SET-ACTIVE-EXPIRE", 0)
+            for key in ("a", "b", "c"):
+                c.must("HSETEX", key, "PX", 300, "FIELDS", 1, "f", "v")
+            c.must("SET", "stays", 1)
+        follow(replica, master)
+        with replica.connect() as r:
+            equal(r.must("DBSIZE"), 4)
+            r.must("REPLICAOF", "NO", "ONE")
+            wait_until(lambda: r.must("DBSIZE") == 1, 60, "the promoted replica has removed the hashes")
+        master.restart()
+        with master.connect() as c:
+            wait_until(lambda: c.must("DBSIZE") == 1, 60, "the restarted master has removed the hashes")
