@@ -341,14 +341,16 @@ void receive(struct cluster *c, link_t link, struct slice bytes)
 
     if (l == NULL)
         return;
-    l->data_received = c->now;
     e = codec_check(bytes);
+    if (e == OK)
+        codec_read_header(bytes, &in.h);
+    if (e != OK || in.h.type != CODEC_SYNC_ANSWER) /* regular answers must not keep a link whose PING was lost from being renewed */
+        l->data_received = c->now;
     if (e != OK) {
         if (e == ERR_PROTOCOL)
             action_log(c, LOG_WARNING, "Dropped a malformed bus message of %zu bytes", bytes.size);
         return;
     }
-    codec_read_header(bytes, &in.h);
     c->received[codec_counter(in.h.type)]++;
     in.sender = known_sender(c, in.h.sender);
     if (is_ping_like(in.h.type))

@@ -55,6 +55,7 @@ SIMULATIONS = [
       for outage in ("minority", "machine", "zone")],
     ("a second planned failover during the first keeps the promises", "--failover --seed 7004238"),
     ("a master that dies after its last message keeps the promises", "--failover --seed 7037235"),
+    ("a synchronous shard recovers although a PING was lost on a link that carries its answers", "--sync --seed 13060"),
     *[(f"the simulator finds planted bug {bug}", f"--seeds 1..400 --plant {bug}") for bug in (1, 2, 4, 8)],
     *[(f"the simulator finds planted bug {bug}", f"--failover --seeds 1..1200 --plant {bug}") for bug in (16, 32, 64, 128, 256, 512)],
     ("the simulator finds lost writes or stale reads without synchronous replication", "--sync --seeds 1..100 --plant mode_off"),
