@@ -3,7 +3,6 @@
  */
 #include "admin.h"
 
-#include "cluster/ballot.h"
 #include "cluster/cluster_priv.h"
 #include "cluster/node.h"
 #include "scene.h"
@@ -86,6 +85,15 @@ static void meet_one_that_is_unknown(struct scene *scene, unsigned node)
     }
 }
 
+/* Such a master has every acknowledged write, so its replica can be spared. */
+static bool has_serving_master(const struct scene *scene, unsigned replica)
+{
+    int master = scene->servers[replica].p.master;
+    const struct process *p = master == NOBODY ? NULL : &scene->servers[master].p;
+
+    return p != NULL && scene->servers[replica].p.uplink.state == UPLINK_STREAMING && (p->view.leading || p->view.state == SYNC_OFF);
+}
+
 /* A node without a shard goes to the smallest one. A replica goes there only if that shard cannot commit without it. */
 static void place(struct scene *scene, unsigned node)
 {
@@ -102,7 +110,7 @@ static void place(struct scene *scene, unsigned node)
     is_spare = own != NOBODY && !node_is_master(myself) && sizes[own] > scene->min_copies && sizes[smallest] < scene->min_copies &&
                !scene->faults.active;
     master = scene_master_of(scene, smallest);
-    if (master != NOBODY && (is_stray || (is_spare && ledger_survives_loss(scene, node, LOSS_OF_DATA))))
+    if (master != NOBODY && (is_stray || (is_spare && has_serving_master(scene, node))))
         admin_command(scene, node, CLUSTER_CMD_REPLICATE, world_node(scene->world, (unsigned)master)->id);
 }
 
@@ -121,11 +129,11 @@ static void end_open_vote(struct scene *scene, unsigned node)
 {
     const struct cluster *core = world_node(scene->world, node)->core;
 
-    for (unsigned i = 0; i < core->ballot_count && !scene->faults.active && !core->ok; i++) {
+    for (unsigned i = 0; i < core->ballot_count && !scene->faults.active; i++) {
         const struct ballot *b = &core->ballots[i];
         int master = scene_node_named(scene, b->master->id), candidate = scene_node_named(scene, b->candidate);
 
-        if (master == NOBODY || !ballot_doubts(core, b->master) || !node_is_voter(b->master) ||
+        if (master == NOBODY || b->master->config_epoch >= b->epoch || !node_is_voter(b->master) ||
             (candidate != NOBODY && scene_shard_of(scene, (unsigned)candidate) == scene_shard_of(scene, (unsigned)master)))
             continue;
         admin_command(scene, (unsigned)master, CLUSTER_CMD_BUMPEPOCH, "");
