@@ -42,6 +42,8 @@ enum err execute_route(struct executor *x, struct session *s, const struct comma
     struct node *n = x->node;
     struct gate g;
 
+    if (atomic_load_explicit(&n->loading, memory_order_acquire)) /* recovery is about to set the route */
+        return OK;
     if (n->route == NULL || x->key_count == 0 || s->is_primary)
         return OK;
     g = gate_of(x, s, command, argv, argc, txn, reply);

@@ -244,7 +244,7 @@ static void run_after_commit(struct executor *x, struct call *c, const struct ex
 {
     struct node *n = c->node;
     struct multi *m = &c->session->multi;
-    bool guarded = n->exec_guard != NULL && changes_cluster(m);
+    bool guarded = node_cluster(n) != NULL && n->exec_guard != NULL && changes_cluster(m);
 
     if (guarded && plan->configures) /* the settings' lock comes before the cluster's */
         config_hold(n->config);
