@@ -187,11 +187,6 @@ bool ledger_may_claim(const struct cluster *c, const struct ledger_event *event)
     return may_add(c, event);
 }
 
-bool ledger_may_forget(const struct cluster *c, uint64_t source_epoch)
-{
-    return c->myself->config_epoch > source_epoch || source_epoch == 0 || (source_epoch < EPOCH_MAX && state_is_heard(c));
-}
-
 bool ledger_may_end(const struct cluster *c)
 {
     static const uint8_t plain[SLOTS];
@@ -257,9 +252,9 @@ static void stay(struct cluster *c, struct ledger_move *m)
 
 static void forget(struct cluster *c, struct ledger_move *m, uint64_t source_epoch)
 {
-    if (!ledger_may_forget(c, source_epoch))
-        return;
     if (source_epoch != 0 && c->myself->config_epoch <= source_epoch) { /* its claims may still be on their way */
+        if (source_epoch >= EPOCH_MAX || !state_is_heard(c))
+            return;
         epoch_bump_above(c, source_epoch);
         c->pong_all = true;
     }

@@ -23,7 +23,8 @@ enum ledger_op {
     LEDGER_LEAVE,     /* source, job: FINISH is about to be sent */
     LEDGER_GIVE,      /* source, name: the target has answered that it has the slots */
     LEDGER_STAY,      /* source, name: it has answered that it will never take them, or FINISH was not sent */
-    LEDGER_FORGET,    /* name: the other side needs a given or claimed move no longer. number: the source's config epoch, or 0 */
+    LEDGER_FORGET,    /* name: the other side needs a given or claimed move no longer. number: the source's config epoch, or 0.
+                       * The target needs a greater one. It takes none while it is in a minority, and then keeps the move */
 };
 
 /* CLUSTER_EVENT_LEDGER. A replica ignores it, and so does a master whose ledger does not allow the change. All of it is borrowed. */
@@ -57,8 +58,6 @@ bool ledger_may_end(const struct cluster *c);
 /* Whether LEDGER_LEAVE, or LEDGER_CLAIM, would be accepted. */
 bool ledger_may_leave(const struct cluster *c, const struct ledger_event *event);
 bool ledger_may_claim(const struct cluster *c, const struct ledger_event *event);
-/* Whether the target may forget a claim: it needs an epoch above the source's, and takes none while it is in a minority. */
-bool ledger_may_forget(const struct cluster *c, uint64_t source_epoch);
 
 /* The id of a node of that shard that says it is a master; each `turn` gives the next one. NULL if none is known. */
 const char *ledger_peer_master(const struct cluster *c, const char *shard, unsigned turn);

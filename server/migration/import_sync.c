@@ -157,8 +157,8 @@ static void forget(void *context, struct cluster *core)
     look_up(q, core);
     if (!q->listed || q->stage != LEDGER_MOVE_CLAIMED)
         return;
-    q->refused = !ledger_may_forget(core, q->epoch);
     moves_ledger_step(q->m, &(struct ledger_event){.op = LEDGER_FORGET, .name = q->name, .number = q->epoch});
+    q->refused = ledger_of(core) != NULL && ledger_find(ledger_of(core), q->name) != NULL;
 }
 
 enum err arrive_done(struct moves *m, struct call *c)
