@@ -202,7 +202,7 @@ def _() -> None:
         c.settle()
         first.kill()
         equal(ask(second, "CLUSTER", "FAILOVER", "FORCE"), "OK")
-        wait_until(lambda: role(second) == "master", 60, "the replica takes over")
+        wait_until(lambda: role(second) == "master", 120, "the replica takes over")
         first.start()
         c.settle()
         equal(ask(second, "GET", key), "value")

@@ -105,7 +105,7 @@ class SyncCluster(Cluster):
         if ask(source.master, "CLUSTER", "MIGRATESLOTS", "SLOTSRANGE", *MOVING, "NODE", self.id_of(target.master)) == "OK":
             name = moves(source.master)[0]["name"]
             wait_until(lambda: has_stopped(holder, name) or moves(source.master)[0]["state"] in ENDED, 90, f"the job reaches {step}", 0.02)
-            if has_stopped(holder, name):
+            if has_stopped(holder, name) and (step != "claimed" or moves(holder)[0]["state"] == "success"):
                 return True
         go_on(holder)
         return False
