@@ -38,6 +38,7 @@ SYNC_PLANTS = ("replica_unsynced master_unsynced any_replica ack_any_term read_u
                "lease_forgotten held_kept outsider_stands old_record_wins promise_volatile store_old_term follow_old_term "
                "no_first_record resume drop_early below_minimum join_behind join_at_commit join_late witnesses_jump changes_overlap "
                "witness_forgets no_copy_id").split()
+SYNC_MOVING_PLANTS = "finish_early leaving_reads take_back query_not_binding done_early slots_by_map".split()
 
 # What a run of the simulator shows, and its arguments. The longest come first.
 SIMULATIONS = [
@@ -45,6 +46,7 @@ SIMULATIONS = [
     ("simulated failovers keep their promises over seeds 5001..10000", "--failover --seeds 5001..10000"),
     ("simulated slot migrations keep their promises over 400 seeds", "--moving --seeds 601..1000 --all-cells"),
     ("simulated synchronous shards lose no write and serve no stale read over 1000 seeds", "--sync --seeds 1..1000"),
+    ("simulated slot moves between synchronous shards lose no write over 300 seeds", "--sync --moving --seeds 1..300"),
     ("the simulated cluster keeps its promises over 300 seeds", "--seeds 1..300"),
     ("the simulated cluster of a hundred nodes keeps its promises", "--seed 1 --nodes 100 --seconds 15"),
     ("simulated failovers among a hundred nodes keep their promises", "--failover --seed 1 --nodes 100 --seconds 15"),
@@ -60,6 +62,7 @@ SIMULATIONS = [
     *[(f"the simulator finds planted bug {bug}", f"--failover --seeds 1..1200 --plant {bug}") for bug in (16, 32, 64, 128, 256, 512)],
     ("the simulator finds lost writes or stale reads without synchronous replication", "--sync --seeds 1..100 --plant mode_off"),
     *[(f"the simulator finds planted bug {name}", f"--sync --seeds 1..10000 --plant {name}") for name in SYNC_PLANTS],
+    *[(f"the simulator finds planted bug {name}", f"--sync --moving --seeds 1..10000 --plant {name}") for name in SYNC_MOVING_PLANTS],
 ]
 QUICK_SIMULATIONS = [
     ("simulated failovers keep their promises over 300 seeds", "--failover --seeds 1..300"),

@@ -2,6 +2,7 @@
 add_executable(sim main.c run.c creating.c operator.c failover.c fleet.c large.c outage.c data.c moving.c layout.c jobs.c jobs_fault.c stock.c checker.c world.c world_heap.c world_links.c network.c)
 target_sources(sim PRIVATE sync/admin.c sync/faults.c sync/history.c sync/journal.c sync/ledger.c sync/master.c sync/oracle.c sync/plants.c
                sync/replica.c sync/scene.c sync/server.c sync/wire.c ${CMAKE_SOURCE_DIR}/server/replication/sync_peers.c)
+target_sources(sim PRIVATE sync/cargo.c sync/mover.c)
 target_link_libraries(sim PRIVATE cairn_cluster cairn_flags allocator)
 set_target_properties(sim PROPERTIES RUNTIME_OUTPUT_DIRECTORY ${CMAKE_BINARY_DIR}/sim)
 add_test(NAME sim COMMAND sim --seeds 1..300)
@@ -39,6 +40,7 @@ foreach(bug 1 2 4 8)
     add_test(NAME sim_finds_planted_bug_${bug} COMMAND sim --seeds 1..400 --plant ${bug})
 endforeach()
 add_test(NAME sim_sync COMMAND sim --sync --seeds 1..1000)
+add_test(NAME sim_sync_moving COMMAND sim --sync --moving --seeds 1..300)
 # tests/run tries every name in sync/plants.c.
 foreach(bug mode_off no_lease drop_early)
     add_test(NAME sim_finds_planted_bug_${bug} COMMAND sim --sync --seeds 1..10000 --plant ${bug})

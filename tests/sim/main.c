@@ -7,6 +7,7 @@
  *     sim --failover --seeds 1..999 histories about failover instead of ones about joining and moving slots
  *     sim --moving --seeds 1..999   histories about atomic migrations; --all-cells: and every fault struck at every step
  *     sim --moving --seed 17 --watch 8294  one of its slots (groups at 100, 4196, 8292, 12388), as every node sees it
+ *     sim --sync --moving           slots move between synchronous shards meanwhile
  *     sim --sync --seeds 1..999     histories of synchronous shards; --plant takes a name here (sync/plants.c)
  *     sim --creating --seeds 1..99  new clusters: how soon all nodes know the slots, the replicas and a failover
  *     sim --measure --seeds 1..999 [--timeout MS] [--replicas N] [--redis PERCENT] [--crashes N] [--limit TIMEOUTS]
@@ -58,7 +59,7 @@ struct totals {
 
 static int usage(void)
 {
-    fprintf(stderr, "usage: sim [--failover | --moving [--all-cells] | --sync | --creating | --measure | --large | --lose minority|machine|zone]\n"
+    fprintf(stderr, "usage: sim [--failover | --moving [--all-cells] | --sync [--moving] | --creating | --measure | --large | --lose minority|machine|zone]\n"
                     "           [--seed N | --seeds N..M] [--nodes N] [--seconds N] [--plant BITS|NAME] [--keep-going]\n"
                     "           [--timeout MS] [--replicas N] [--redis PERCENT] [--crashes N] [--limit TIMEOUTS] [--verbose] [--watch SLOT]\n");
     return 2;
@@ -197,7 +198,8 @@ static const char *synchronous(const struct arguments *a, unsigned long long see
 {
     static struct sync_result r;
 
-    r = sync_history(&(struct sync_options){.seed = seed, .seconds = a->options.seconds, .plant = a->plant, .verbose = a->options.verbose});
+    r = sync_history(&(struct sync_options){.seed = seed, .seconds = a->options.seconds, .plant = a->plant, .moving = a->moving,
+                                            .verbose = a->options.verbose});
     t->sync.faults += r.counts.faults;
     t->sync.replies += r.counts.replies;
     t->sync.terms += r.counts.terms;
@@ -205,6 +207,7 @@ static const char *synchronous(const struct arguments *a, unsigned long long see
     t->sync.joins += r.counts.joins;
     t->sync.drops += r.counts.drops;
     t->sync.rewinds += r.counts.rewinds;
+    t->sync.moves += r.counts.moves;
     t->doomed += r.doomed;
     raise(&t->settled_max_ms, r.settled_ms);
     t->steps += r.steps;
@@ -225,7 +228,7 @@ static bool history(const struct arguments *a, unsigned long long seed, struct t
     static struct run_result r;
 
     fo.seed = seed;
-    if (a->moving) {
+    if (a->moving && !a->sync) {
         text = moving(a, seed, t, &nodes);
     } else if (a->sync) {
         text = synchronous(a, seed, t, &nodes);
@@ -277,13 +280,15 @@ static bool print_totals(const struct arguments *a, struct totals *t, double sec
 
     printf("%llu histories, seeds %llu..%llu: %.0f s simulated, %llu steps, ", a->last - a->first + 1, a->first, a->last,
            (double)t->simulated_ms / 1000, t->steps);
-    if (a->moving) {
+    if (a->moving && !a->sync) {
         printf("%llu jobs, %llu moved, %llu taken back, %llu writes, %llu slots claimed while a replica was away, %llu promotions, "
                "%llu slots left to fix, settled at most %.1f s after healing, in %.1f s\n", t->moves, t->claimed, t->taken_back, t->accepted,
                t->risked, t->promotions, t->fixed, (double)t->settled_max_ms / 1000, seconds);
         return jobs_print_cells(t->cells) || !a->all_cells;
     }
     if (a->sync) {
+        if (a->moving)
+            printf("%llu slot moves, ", t->sync.moves);
         printf("%llu faults, %llu replies checked, %llu terms, %llu promotions, %llu joins, %llu drops, %llu rewinds, %llu histories "
                "beyond repair, settled at most %.1f s after healing, in %.1f s\n", t->sync.faults, t->sync.replies, t->sync.terms,
                t->sync.promotions, t->sync.joins, t->sync.drops, t->sync.rewinds, t->doomed, (double)t->settled_max_ms / 1000, seconds);

@@ -56,6 +56,16 @@ static void on_obeyed(void *context, struct sim_node *node, const struct cluster
     server_obey(server_of(context, node->index), a);
 }
 
+static void on_stepped(void *context, struct sim_node *node)
+{
+    cargo_save_ledger(server_of(context, node->index));
+}
+
+static void on_restarted(void *context, struct sim_node *node)
+{
+    cargo_load_ledger(server_of(context, node->index));
+}
+
 static void on_ticking(void *context, struct sim_node *node)
 {
     server_report(server_of(context, node->index));
@@ -71,7 +81,9 @@ static uint64_t keys(void *context, unsigned node, slot_t slot)
 {
     const struct server *s = server_of(context, node);
 
-    return slot == s->slot ? s->log.size : 0;
+    if (cargo_has_slot(s->scene, slot))
+        return cargo_get(s, slot).count > 0;
+    return slot == s->slot && !cargo_only_marks(s) ? s->log.size : 0;
 }
 
 /* ---- Drawing a history ---- */
@@ -80,6 +92,8 @@ static void draw_settings(struct scene *scene)
 {
     const struct shape *shape = &shapes[scene_below(scene, sizeof shapes / sizeof *shapes)];
 
+    while (scene->moving && shape->masters < 2)
+        shape = &shapes[scene_below(scene, sizeof shapes / sizeof *shapes)];
     scene->layout.nodes = shape->nodes;
     scene->layout.masters = scene->layout.owners = shape->masters;
     layout_name(&scene->layout, &scene->rng);
@@ -96,7 +110,7 @@ static void draw_settings(struct scene *scene)
     scene->read_one_in = 2 + (unsigned)scene_below(scene, 10);
     scene->wary_writers = scene_one_in(scene, 2);
     scene->ignores_state = scene_one_in(scene, 2);
-    scene->oracle.may_turn_off = scene_one_in(scene, 4) && !scene_has_bug(scene, SERVER_BUG_MODE_OFF);
+    scene->oracle.may_turn_off = scene_one_in(scene, 4) && !scene_has_bug(scene, SERVER_BUG_MODE_OFF) && !scene->moving;
 }
 
 /* Shard 0 is synchronous from the start. The others may be asynchronous, and a replica may lack the directive (rule 18). */
@@ -114,6 +128,7 @@ static void draw_servers(struct scene *scene)
         s->slot = layout_boundary(&scene->layout, shard);
         s->copy_id = scene_copy_id(scene);
         s->sync_replication = (synchronous >> shard & 1) != 0 && !(is_replica && scene_one_in(scene, 4));
+        s->sync_replication |= scene->moving;
         s->no_failover = is_replica && scene->min_copies == 1 && scene_one_in(scene, 20);
     }
 }
@@ -148,6 +163,11 @@ static struct scene *scene_new(const struct sync_options *options)
     check(scene != NULL);
     rng_seed(&scene->rng, options->seed);
     scene->verbose = options->verbose;
+    scene->moving = options->moving;
+    if (scene->moving) {
+        observer.stepped = on_stepped;
+        observer.restarted = on_restarted;
+    }
     if (options->plant != NULL)
         scene->plant = *options->plant;
     draw_settings(scene);
@@ -168,6 +188,7 @@ static void scene_free(struct scene *scene)
         server_fini(&scene->servers[i]);
     wire_fini(&scene->wire);
     oracle_fini(&scene->oracle);
+    cargo_fini(&scene->cargo);
     ledger_fini(&scene->ledger);
     checker_fini(&scene->checker);
     world_free(scene->world);
@@ -245,6 +266,8 @@ static const char *all_is_well(const struct scene *scene, msec_t since)
     for (unsigned i = 0; i < scene->layout.nodes && text == NULL; i++)
         if (scene->servers[i].p.master != NOBODY && scene->servers[i].p.uplink.state != UPLINK_STREAMING)
             text = "a replica has no link to its master";
+    if (text == NULL && scene->moving)
+        text = mover_missing(scene, since);
     return text != NULL ? text : checker_difference(&scene->checker);
 }
 
@@ -284,6 +307,10 @@ struct sync_result sync_history(const struct sync_options *options)
 
     if (!scene_one_in(scene, 5)) /* otherwise the faults strike while the mode is being turned on */
         run_for(scene, STARTUP_DELAY_MS + 500);
+    if (scene->moving) { /* a move needs two working shards */
+        scene->faults.one_in *= 3;
+        faults_ms *= 3;
+    }
     scene->faults.active = true;
     run_for(scene, faults_ms);
     if (!scene->checker.failed)

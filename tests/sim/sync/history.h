@@ -17,11 +17,12 @@ struct sync_options {
     uint64_t seed;
     unsigned seconds;          /* of faults; 0: drawn from the seed */
     const struct plant *plant; /* NULL: none */
+    bool moving;               /* slots move between the shards (mover.h) */
     bool verbose;
 };
 
 struct sync_counts {
-    unsigned long long faults, replies, terms, promotions, joins, drops, rewinds;
+    unsigned long long faults, replies, terms, promotions, joins, drops, rewinds, moves;
 };
 
 struct sync_result {

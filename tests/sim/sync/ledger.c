@@ -8,7 +8,7 @@
 
 #include <string.h>
 
-void ledger_fini(struct ledger *l)
+void ledger_fini(struct record_ledger *l)
 {
     for (unsigned i = 0; i < SCENE_NODES_MAX; i++)
         buf_free(&l->nodes[i].text);
@@ -44,7 +44,7 @@ static void read_records(struct ledger_node *n, struct slice text)
     }
 }
 
-static void list_distinct(struct ledger *l)
+static void list_distinct(struct record_ledger *l)
 {
     l->distinct_count = 0;
     for (unsigned i = 0; i < SCENE_NODES_MAX; i++) {

@@ -13,7 +13,7 @@ enum { LEDGER_RECORDS_MAX = 24 }; /* of one node */
 struct scene;
 struct server;
 
-struct ledger {
+struct record_ledger {
     struct ledger_node {
         struct buf text; /* the part of nodes.conf that the records were read from */
         struct sync_record records[LEDGER_RECORDS_MAX];
@@ -28,7 +28,7 @@ enum loss {
     LOSS_OF_FOLDER, /* nor a witness */
 };
 
-void ledger_fini(struct ledger *l);
+void ledger_fini(struct record_ledger *l);
 
 /* The node has made this nodes.conf durable. An empty one stands for a wiped folder. */
 void ledger_persisted(struct scene *scene, unsigned node, struct slice nodes_conf);

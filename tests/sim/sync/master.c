@@ -106,6 +106,8 @@ static void on_ack(struct server *s, unsigned replica, const struct packet *pack
     struct follower *f = &s->p.followers[replica];
     struct sync_ack ack = {packet->position, packet->beat * 1000, s->scene->servers[replica].no_failover ? 0 : s->scene->lease_ms};
 
+    if (!f->online)
+        cargo_repeat_ledger(s);
     f->online = true;
     if (ack.synced > s->p.ever_acked[replica])
         s->p.ever_acked[replica] = ack.synced;
@@ -167,7 +169,8 @@ static void commit(struct server *s)
     if (others != UINT64_MAX && scene_has_bug(s->scene, SERVER_BUG_ANY_REPLICA))
         others = best_position(&s->p.peers);
     s->p.commit = others < own ? others : own;
-    if (clock_us(s) < lease_until_us || scene_has_bug(s->scene, SERVER_BUG_NO_LEASE))
+    s->p.leased = clock_us(s) < lease_until_us || scene_has_bug(s->scene, SERVER_BUG_NO_LEASE);
+    if (s->p.leased)
         server_release(s);
 }
 

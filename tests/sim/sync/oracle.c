@@ -227,7 +227,7 @@ static void check_leases(struct scene *scene, const struct server *s)
 
 void oracle_inspect(struct scene *scene)
 {
-    const struct ledger *ledger = &scene->ledger;
+    const struct record_ledger *ledger = &scene->ledger;
 
     for (unsigned i = 0; i < scene->layout.nodes; i++)
         if (scene->servers[i].p.view.leading)

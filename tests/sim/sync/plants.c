@@ -35,6 +35,12 @@ static const struct plant plants[] = {
     {"changes_overlap", .core_bugs = SYNC_BUG_CHANGES_OVERLAP},
     {"witness_forgets", .core_bugs = SYNC_BUG_WITNESS_FORGETS},
     {"no_copy_id", .core_bugs = SYNC_BUG_NO_COPY_ID},
+    {"finish_early", .server_bug = SERVER_BUG_FINISH_EARLY},
+    {"leaving_reads", .server_bug = SERVER_BUG_LEAVING_READS},
+    {"take_back", .server_bug = SERVER_BUG_TAKE_BACK},
+    {"query_not_binding", .server_bug = SERVER_BUG_QUERY_NOT_BINDING},
+    {"done_early", .server_bug = SERVER_BUG_DONE_EARLY},
+    {"slots_by_map", .server_bug = SERVER_BUG_SLOTS_BY_MAP},
 };
 
 const struct plant *plant_named(const char *name)

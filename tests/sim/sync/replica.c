@@ -159,8 +159,10 @@ void replica_receive(struct server *s, unsigned from, struct packet *packet)
         on_snapshot(s, packet);
         break;
     case PACKET_WRITES:
-        for (unsigned i = 0; i < packet->stream.count; i++)
+        for (unsigned i = 0; i < packet->stream.count; i++) {
+            cargo_receive(s, packet->stream.writes[i]);
             journal_append(&s->log, packet->stream.writes[i]);
+        }
         break;
     case PACKET_COMMIT:
         on_commit(s, packet);

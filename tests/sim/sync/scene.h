@@ -20,7 +20,7 @@ struct scene {
     struct layout layout;   /* shard k has the slots that node k has at the beginning */
     struct rng rng;
     struct plant plant;
-    bool verbose;
+    bool moving, verbose;
 
     /* Drawn from the seed. */
     msec_t node_timeout_ms, lease_ms, replica_timeout_ms;
@@ -34,8 +34,10 @@ struct scene {
     struct server servers[SCENE_NODES_MAX];
     struct wire wire;
     struct oracle oracle;
-    struct ledger ledger;
+    struct record_ledger ledger;
     struct faults faults;
+    struct cargo cargo;
+    struct mover mover;
     bool blackout; /* the crashes that happen now are power cuts */
 
     uint32_t writes, histories; /* the last ids that were given out */

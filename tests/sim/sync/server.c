@@ -81,6 +81,7 @@ void server_fini(struct server *s)
 {
     end_process(s);
     journal_fini(&s->log);
+    buf_free(&s->ledger_file);
 }
 
 /* Half of all crashes are power cuts, which lose some of the unsynced log and close no connection. */
@@ -141,6 +142,8 @@ static void replicate(struct server *s, const struct cluster_action *a)
     master_reset(s);
     replica_disconnect(s);
     server_drop_held(s);
+    p->cargo.drops_due = 0;
+    p->mover = (struct mover_process){0};
     p->master = (int)(a->text[0] != '\0' ? world_node_at(a->text) : s->index);
     snprintf(p->master_id, sizeof p->master_id, "%s", a->node);
     p->whole = p->whole && strcmp(s->source, a->node) == 0;
@@ -199,6 +202,10 @@ void server_obey(struct server *s, const struct cluster_action *a)
         s->p.wanted = a->offset;
         break;
     case CLUSTER_SLOT_LOST:
+        if (cargo_has_slot(s->scene, a->slot)) {
+            cargo_drop(s, a->slot);
+            break;
+        }
         s->p.dropped_due = true;
         server_empty(s);
         break;
@@ -216,6 +223,7 @@ void server_drop_held(struct server *s)
 {
     if (!scene_has_bug(s->scene, SERVER_BUG_HELD_KEPT))
         s->p.held_count = 0;
+    mover_end_era(s);
     s->p.commit = 0;
 }
 
@@ -344,10 +352,13 @@ void server_turn(struct server *s)
         return;
     disk_turn(s);
     pause_turn(s);
+    s->p.leased = false;
     if (s->p.master == NOBODY)
         master_turn(s);
     else
         replica_turn(s);
+    if (s->scene->moving && server_is_up(s))
+        mover_turn(s);
     if (s->p.dropped_due) {
         s->p.dropped_due = false;
         world_event(s->scene->world, s->index, &(struct cluster_event){.type = CLUSTER_EVENT_DROPPED, .slots = &s->slot, .slot_count = 1});

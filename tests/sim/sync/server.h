@@ -8,6 +8,7 @@
 #define CAIRN_TESTS_SIM_SYNC_SERVER_H
 
 #include "cluster/sync.h"
+#include "mover.h"
 #include "oracle.h"
 #include "server/replication/sync_peers.h"
 #include "wire.h"
@@ -64,6 +65,9 @@ struct process {
     struct follower followers[SCENE_NODES_MAX];
     msec_t pause_end;
     bool pause_reported;
+    bool leased; /* in this turn it may release what is committed */
+    struct cargo_process cargo;
+    struct mover_process mover;
 
     /* On a replica. */
     struct uplink uplink;
@@ -80,6 +84,7 @@ struct server {
 
     /* On disk. */
     struct journal log;
+    struct buf ledger_file; /* cargo.h; empty: there is none */
     uint64_t copy_id;
     uint32_t history;                   /* in which this node may go on writing; 0: it must begin a new one */
     slot_t slot;                        /* of all keys in the log: the first one of their shard */
