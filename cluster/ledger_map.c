@@ -6,6 +6,8 @@
  *     master. Until then another member may hold another state, and may become the master with it.
  * (3) The ledger yields to the operator and to moves that involve an asynchronous shard. A slot that they assign, or begin to move, is
  *     the map's again.
+ * (4) Gossip may still bring an old claim of a taken slot. The map follows it, but the ledger yields only when that node has gone on
+ *     claiming the slot for a node timeout. If it stops or fails first, the slot is claimed again.
  */
 #include "cluster/arrival.h"
 #include "cluster/epoch.h"
@@ -44,6 +46,24 @@ static bool is_firm(const struct ledger_state *st, unsigned slot)
     return st->leading && st->changed[slot] <= st->versions.committed;
 }
 
+/* Rule 4. */
+static void contest(struct cluster *c, slot_t slot)
+{
+    struct ledger_state *st = c->ledger;
+    struct node *owner = c->owner[slot];
+
+    if (owner == NULL || node_same_shard(owner, c->myself) || slots_unclaimed(c, slot) || node_is(owner, NODE_FAIL)) {
+        bit_clear(st->contested, slot);
+    } else if (bit_get(st->owned, slot)) {
+        bit_set(st->contested, slot);
+        st->contested_ms = c->now;
+    } else if (bit_get(st->contested, slot) && owner->answered > st->contested_ms + c->config.node_timeout_ms) {
+        ledger_set_slot(st, slot, LEDGER_PLAIN);
+        if (cluster_slot_keys(c, slot) > 0) /* for redis-cli --cluster fix (cluster.md, S4) */
+            slots_set_importing(c, slot, owner);
+    }
+}
+
 /* Rule 3. */
 static void yield(struct cluster *c, slot_t slot, enum cluster_event_type cause)
 {
@@ -53,9 +73,10 @@ static void yield(struct cluster *c, slot_t slot, enum cluster_event_type cause)
 
     switch ((enum ledger_slot)st->ledger.slots[slot]) {
     case LEDGER_TAKEN:
-        if ((owner == c->myself && c->migrating[slot] != NULL) ||
-            (bit_get(st->owned, slot) && (owner == NULL || !node_same_shard(owner, c->myself))))
+        if (owner == c->myself ? c->migrating[slot] != NULL : by_hand && bit_get(st->owned, slot))
             ledger_set_slot(st, slot, LEDGER_PLAIN);
+        else
+            contest(c, slot);
         break;
     case LEDGER_STALE:
     case LEDGER_AWAY:
@@ -109,12 +130,13 @@ static void delete_copies(struct cluster *c, slot_t slot)
     }
 }
 
-/* Claims the taken slots that the map gives to others. Returns whether some must wait until a majority hears this node. */
+/* Claims the taken slots that the map gives to others. Returns whether some must wait, for rule 4 or until a majority hears this node. */
 static bool claim_taken(struct cluster *c)
 {
     const struct ledger_state *st = c->ledger;
     uint64_t above = 0;
     unsigned count = 0;
+    bool waits = false;
 
     for (unsigned s = 0; s < SLOTS; s++) {
         const struct node *owner = c->owner[s];
@@ -123,6 +145,10 @@ static bool claim_taken(struct cluster *c)
             continue;
         if (owner != NULL && node_same_shard(owner, c->myself) && owner->config_epoch > c->myself->config_epoch)
             continue; /* that node has replaced this one */
+        if (bit_get(st->contested, s)) {
+            waits = true;
+            continue;
+        }
         if (count == 0 && !state_is_heard(c))
             return true;
         if (owner != NULL && owner->config_epoch > above)
@@ -137,7 +163,7 @@ static bool claim_taken(struct cluster *c)
         cluster_changed_durable(c);
         c->pong_all = true;
     }
-    return false;
+    return waits;
 }
 
 static void apply_rules(struct cluster *c, enum cluster_event_type cause)
@@ -191,6 +217,7 @@ void ledger_enforce(struct cluster *c, const struct cluster_event *event)
         if (st->leading) {
             memset(st->owned, 0, sizeof st->owned);
             memset(st->ordered, 0, sizeof st->ordered);
+            memset(st->contested, 0, sizeof st->contested);
         }
         st->leading = false;
         return;

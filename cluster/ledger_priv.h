@@ -18,6 +18,8 @@ struct ledger_state {
     uint8_t owned[SLOT_BYTES];     /* this node's slots when the rules were last applied */
     uint8_t uncounted[SLOT_BYTES]; /* stale slots that may have keys of which the core does not know */
     uint8_t ordered[SLOT_BYTES];   /* stale slots whose keys the driver is deleting */
+    uint8_t contested[SLOT_BYTES]; /* taken slots that the map has lost to a claim of another shard */
+    msec_t contested_ms;           /* when that last happened */
 };
 
 /* A new master repeats the whole ledger in its own log. Nothing is firm until that is committed. Does nothing if it leads already. */

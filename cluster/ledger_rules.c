@@ -129,6 +129,7 @@ void ledger_set_slot(struct ledger_state *st, unsigned slot, enum ledger_slot st
     touch(st);
     st->ledger.slots[slot] = (uint8_t)state;
     st->changed[slot] = st->versions.latest;
+    bit_clear(st->contested, slot);
 }
 
 void ledger_clear(struct cluster *c, struct ledger_state *st)

@@ -445,10 +445,29 @@ START_TEST(ledger__yields_a_taken_slot_to_whoever_gets_it_otherwise)
             scene_slot(&t.l, CLUSTER_EVENT_DEPARTING, THEIRS);
         claims_too(&t.l, t.d, THEIRS, 40);
         ck_assert_int_eq(deletes(&t.l, THEIRS), way == 1);
+        lab_ticks_alive(&t.l, 2 * LAB_TIMEOUT_MS, (struct peer *[]){t.c, t.d, t.r, t.e}, 4);
         commit(&t.l);
         ck_assert(!owns(&t.l, THEIRS) && value.slots[THEIRS] == LEDGER_PLAIN);
         lab_close(&t.l);
     }
+}
+END_TEST
+
+START_TEST(ledger__claims_a_taken_slot_again_that_an_old_claim_has_taken_away)
+{
+    struct town t;
+
+    open_taken(&t);
+    change(&t.l, LEDGER_FORGET, 0);
+    bit_clear(t.c->slots, THEIRS);
+    lab_say(&t.l, t.c, CODEC_PING);
+    claims_too(&t.l, t.c, THEIRS, 40);
+    ck_assert(!owns(&t.l, THEIRS) && !deletes(&t.l, THEIRS));
+    bit_clear(t.c->slots, THEIRS);
+    lab_say(&t.l, t.c, CODEC_PING);
+    ck_assert(owns(&t.l, THEIRS) && !cluster_slot_is_open(t.l.core, THEIRS));
+    ck_assert_uint_gt(t.l.core->myself->config_epoch, 40);
+    lab_close(&t.l);
 }
 END_TEST
 
@@ -504,6 +523,7 @@ int main(void)
     tcase_add_test(tests, ledger__yields_a_given_slot_to_an_import_key_by_key);
     tcase_add_test(tests, ledger__yields_a_given_slot_to_an_asynchronous_migration);
     tcase_add_test(tests, ledger__yields_a_taken_slot_to_whoever_gets_it_otherwise);
+    tcase_add_test(tests, ledger__claims_a_taken_slot_again_that_an_old_claim_has_taken_away);
     tcase_add_test(tests, ledger__ends_with_the_mode_once_no_move_is_left);
     tcase_add_test(tests, ledger__of_another_shard_means_nothing);
     return suite_run("ledger", tests);
