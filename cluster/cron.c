@@ -49,7 +49,7 @@ static bool link_is_stale(const struct cluster *c, const struct node *n)
         return false;
     if (ping_age > timeout / 2 && c->now - n->data_received > timeout / 2)
         return true;
-    return ping_age > timeout && c->now - n->out->data_received > timeout;
+    return ping_age > timeout && (c->now - n->out->data_received > timeout || n->out->pongs == 0); /* witnesses answer on it too */
 }
 
 static void tend_link(struct cluster *c, struct node *n)
