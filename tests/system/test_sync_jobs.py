@@ -48,8 +48,7 @@ def bullmq(stage: Stage, namespace: Namespace) -> Iterator[Callable[[], None]]:
         process.wait()
 
 
-@test("BullMQ and a stream consumer group lose no job when their master is cut off, loses power, is killed or freezes",
-      seconds=180 + 20 * FAILOVERS)
+@test(f"BullMQ and a stream consumer group lose no job in {FAILOVERS} failovers", seconds=180 + 20 * FAILOVERS)
 def _() -> None:
     rng = random.Random(seed_of(1))
     with Network(7) as network, Stage(network, rng, synchronous=os.environ.get("CAIRN_SYNC") != "no") as stage:
