@@ -11,7 +11,8 @@ CHECKS = "echo '100%: Checks: 3, Failures: 0, Errors: 0'"
 TOTALS = "echo '2 passed, 0 failed'"
 PROGRAMS = {
     "tests/driver/install": "", "tests/driver/build": "", "tests/layers": TOTALS, "tests/lint": TOTALS, "tests/system/run": TOTALS,
-    "tests/model/run": "", "build/release/sim/sim": "", "build/asan/sim/sim": "", "build/fuzz/fuzz/fuzz_one": "",
+    "tests/model/run": "", "tests/model/sync/run": "",
+    "build/release/sim/sim": "", "build/asan/sim/sim": "", "build/fuzz/fuzz/fuzz_one": "",
     "build/release/unit/test_one": CHECKS, "build/asan/unit/test_one": CHECKS, "build/tsan/unit/test_one": CHECKS,
 }
 
@@ -63,7 +64,7 @@ def _() -> None:
         status, last = c.run()
         calls = c.lines("calls")
         alone = [call for call in calls if "--alone" in call]
-        single = sum(call.split()[0].endswith(("/build", "/sim", "model/run", "fuzz_one")) for call in calls)
+        single = sum(call.split()[0].endswith(("/build", "/sim", "model/run", "sync/run", "fuzz_one")) for call in calls)
         equal((status, last), (0, f"{single + 3 * 3 + 2 * (2 + 2 * len(alone))} passed, 0 failed"), c.output)
         equal((len(alone), calls[-len(alone):]), (5, alone), "the last calls")
         true(any(call.endswith(" tests/fuzz/seeds/one") for call in calls), "the fuzzer gets its seeds")
