@@ -247,8 +247,6 @@ bool txn_frame(struct txn *t, struct slice *text)
 {
     struct slice own = t->effect_count > t->frame_effects ? text_finish(t) : (struct slice){0};
 
-    if (t->unshown.space != NULL)
-        txn_show_counts(t);
     *text = own;
     return t->options.follow && stream_finish(t, own, text);
 }
@@ -365,7 +363,7 @@ static lsn_t append_and_release(struct txn *t, bool rows, struct stamp *where)
     const struct events_part all = {.events_end = t->events.count, .touched_end = t->touched_count};
     bool releases = __builtin_expect((t->listens | t->events.count) != 0, 0) && events_any(t, &all);
     struct slice text;
-    bool local = txn_frame(t, &text);
+    bool local = txn_frame(t, &text), counts = t->unshown.keys != 0;
     lsn_t end;
 
     atomic_store(&t->active_since, s->journal->tail(s->journal->context) + 1);
@@ -373,7 +371,13 @@ static lsn_t append_and_release(struct txn *t, bool rows, struct stamp *where)
         gate_read(t);
     if (releases)
         events_lock(s);
+    if (counts)
+        txn_counts_begin(t);
     where->base = s->journal->append(s->journal->context, t->effects, t->effect_count, text, local ? &t->translated : &t->text);
+    if (counts)
+        txn_counts_end(t);
+    else if (t->unshown.space != NULL)
+        txn_show_counts(t);
     if (releases)
         events_release(t, &all, true);
     end = where->base + (t->options.follow ? t->stream.size : text.size);

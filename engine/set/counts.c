@@ -7,10 +7,12 @@
  */
 #include "engine/set/set_priv.h"
 
+#include <sched.h>
+
 #include "base/check.h"
 #include "engine/key/row.h"
 
-enum { COUNT_ROW_BYTES = 24 };
+enum { COUNT_ROW_BYTES = 24, READ_SPINS = 2000 };
 
 /* ---- What is shown ---- */
 
@@ -74,6 +76,49 @@ void txn_show_counts(struct txn *t)
         atomic_fetch_add_explicit(&t->unshown.space->expires, (uint64_t)t->unshown.expires, memory_order_relaxed);
     t->unshown.space = NULL;
     t->unshown.keys = t->unshown.expires = 0;
+}
+
+/*
+ * Transactions of different slots could add to the count in another order than the log's, and DBSIZE would then report a number that the
+ * database had at no position. Writers do not exclude each other. Readers go first, since they take only a moment.
+ */
+void txn_counts_begin(struct txn *t)
+{
+    struct space *space = t->unshown.space;
+
+    for (;;) {
+        atomic_fetch_add(&space->count_writers, 1);
+        if (atomic_load(&space->count_readers) == 0)
+            return;
+        atomic_fetch_sub(&space->count_writers, 1);
+        while (atomic_load(&space->count_readers) != 0)
+            sched_yield();
+    }
+}
+
+void txn_counts_end(struct txn *t)
+{
+    struct space *space = t->unshown.space;
+
+    txn_show_counts(t);
+    atomic_fetch_sub(&space->count_writers, 1);
+}
+
+bool counts_read(struct set *s, unsigned db, bool may_wait, uint64_t *out)
+{
+    struct space *space = db < DATABASES_ALL ? set_space(s, db) : NULL;
+    bool quiet;
+
+    *out = 0;
+    if (space == NULL)
+        return true;
+    atomic_fetch_add(&space->count_readers, 1);
+    for (unsigned spins = 0; !(quiet = atomic_load(&space->count_writers) == 0) && (may_wait || spins < READ_SPINS); spins++)
+        if (spins >= READ_SPINS)
+            sched_yield();
+    *out = set_keys_shown(s, db);
+    atomic_fetch_sub(&space->count_readers, 1);
+    return quiet;
 }
 
 uint64_t txn_keys_shown(const struct txn *t)

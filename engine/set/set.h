@@ -56,8 +56,8 @@ void set_hide(struct set *s, slot_t slot, bool hide);
 uint64_t set_keys_shown(struct set *s, unsigned db); /* exact, O(1): DBSIZE */
 uint64_t set_expires_shown(struct set *s, unsigned db);
 /*
- * As set_keys_shown, but never from the middle of a transaction that flushes or swaps databases. Call it with no slot locked.
- * ERR_BUSY: such a transaction runs, and the caller may not wait.
+ * As set_keys_shown, but the count at a position of the log, and never from the middle of a transaction that flushes or swaps databases.
+ * Call it with no slot locked. ERR_BUSY: a transaction is in the way, and the caller may not wait.
  */
 enum err set_keys_committed(struct set *s, unsigned db, bool may_wait, uint64_t *out) WARN_UNUSED;
 

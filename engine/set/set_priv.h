@@ -102,6 +102,7 @@ static inline unsigned slot_bits_next(struct slot_bits *b, unsigned i)
 struct space { /* One logical database */
     struct slot *slots; /* SLOTS of them; pages that were never written take no memory */
     atomic_uint_fast64_t keys, expires;
+    atomic_uint count_writers, count_readers; /* they exclude each other: txn_counts_begin */
     atomic_uint_fast64_t hidden_keys, hidden_expires; /* of them, in slots that are hidden: set_hide */
     atomic_uint uid; /* of its family in the store */
     lsn_t floor;     /* last written for this family; under pass */
@@ -683,6 +684,11 @@ void counts_encode(struct buf *out, const struct slot *slot, lsn_t at);
 void set_count(struct set *s, struct space *space, slot_t number, int64_t keys, int64_t expires);
 /* The same, but the database's totals change later, in one step for the whole transaction. */
 void txn_count(struct txn *t, struct space *space, slot_t number, int keys, int expires);
+/* Around the append of a frame that changes t->unshown.keys, so that DBSIZE sees the frame and its count as one step. */
+void txn_counts_begin(struct txn *t);
+void txn_counts_end(struct txn *t);
+/* As set_keys_shown, at a position of the log. False: a transaction is being logged, and the caller may not wait. */
+bool counts_read(struct set *s, unsigned db, bool may_wait, uint64_t *out) WARN_UNUSED;
 
 /* view.c: drains until little is dirty, while commands go on; the journal is then synced through what was there */
 enum err set_drain_most(struct set *s);

@@ -152,9 +152,9 @@ enum err set_keys_committed(struct set *s, unsigned db, bool may_wait, uint64_t 
 {
     for (;; clock_nap_ms(1)) {
         unsigned before = atomic_load(&s->replacing);
-        uint64_t keys = set_keys_shown(s, db);
+        uint64_t keys;
 
-        if (before % 2 == 0 && atomic_load(&s->replacing) == before) {
+        if (before % 2 == 0 && counts_read(s, db, may_wait, &keys) && atomic_load(&s->replacing) == before) {
             *out = keys;
             return OK;
         }

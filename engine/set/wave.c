@@ -97,6 +97,8 @@ void txn_lane_frame(struct txn *t, struct slice stream, unsigned db)
     f = &t->frames[t->frame_count++];
     *f = (struct lane_frame){.effects = t->frame_effects, .stream = stream, .text_at = t->translated.size, .base = NOT_APPENDED};
     f->local = txn_frame(t, &text);
+    if (t->unshown.space != NULL)
+        txn_show_counts(t);
     f->text_size = text.size;
     f->effect_count = t->effect_count - f->effects;
     f->touched = t->frame_touched;
