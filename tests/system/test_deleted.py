@@ -5,6 +5,7 @@ from harness.runner import test, true
 from harness.server import Server, wait_until
 
 MANY, LEFT, STEP = 200000, 300, 20000
+THINNING_SECONDS = 5      # The first slow read starts a background job that removes the deleted rows.
 
 
 def names(first, end):
@@ -60,7 +61,9 @@ def _():
                 c.must("HSET", "new", *with_values(names(0, LEFT)))
                 new = milliseconds(c, "HGETALL", "new")
                 for key in READS:
-                    took = milliseconds(c, *read_command(key))
+                    took, end = milliseconds(c, *read_command(key)), time.monotonic() + THINNING_SECONDS
+                    while took >= 20 * new + 30 and time.monotonic() < end:
+                        took = milliseconds(c, *read_command(key))
                     true(took < 20 * new + 30, f"{key}: {took:.1f} ms, a new hash {new:.1f} ms, restarted: {restart}")
 
 
