@@ -1,13 +1,15 @@
 """tools/dashboards, with the real Prometheus and Alertmanager: each panel shows something, alerts come and go."""
+import contextlib
 import os
 import re
 import shutil
 import subprocess
+import tempfile
 import time
 
 from harness import http, manual
-from harness.cluster import Cluster
-from harness.disk import small_disk
+from harness.cluster import Cluster, wait_for_replicas
+from harness.disk import own_disk
 from harness.prometheus import FOLDER, Prometheus, needs_prometheus, panels
 from harness.runner import equal, skip, test, true
 from harness.server import Server, subject_is_redis, wait_until
@@ -46,6 +48,15 @@ def load(server):
         c.command("NOSUCHCOMMAND")
 
 
+def wait_for_alerts_to_end(prometheus, what, but=()):
+    def others():
+        return sorted(alert for alert in prometheus.alerts() if alert[0] not in but)
+    try:
+        wait_until(lambda: not others(), 60, what)
+    except AssertionError as e:
+        raise AssertionError(f"{e}: {others()}") from e
+
+
 @test("every panel's query returns data; alerts fire when a node is killed, and end when it is back", seconds=240)
 def _():
     if subject_is_redis():
@@ -54,8 +65,13 @@ def _():
     cluster = Cluster(create=False, replicas=1)
     need_tool()
     repository = Repository()
-    cluster.nodes = [Server(cluster=True, enable_debug_command="yes", **http.with_port()) for _ in range(6)]
-    with cluster, Prometheus(cluster.nodes) as prometheus:
+    with contextlib.ExitStack() as stack:
+        # The machine's disk may really be filling up or be slow to sync, and there are alerts for both.
+        disk = stack.enter_context(own_disk(4096))
+        cluster.nodes = [Server(folder=tempfile.mkdtemp(dir=disk), cluster=True, enable_debug_command="yes", **http.with_port())
+                         for _ in range(6)]
+        stack.enter_context(cluster)
+        prometheus = stack.enter_context(Prometheus(cluster.nodes))
         cluster.create()
         for node in cluster.nodes:
             with node.connect() as c:
@@ -73,7 +89,8 @@ def _():
             wait_until(lambda: not empty(), 60, "all panels show something")
         except AssertionError as e:
             raise AssertionError(f"{e}: {empty()}") from e
-        wait_until(lambda: not prometheus.alerts(), 60, "a healthy cluster has no alert")
+        wait_for_alerts_to_end(prometheus, "a healthy cluster has no alert")
+        wait_for_replicas(cluster.nodes)         # a write that the failover loses has an alert of its own
         killed = cluster.nodes[0]
         instance = f"127.0.0.1:{killed.options['metrics_port']}"
         killed.kill()
@@ -81,7 +98,7 @@ def _():
         wait_until(lambda: "CairnFailover" in {name for name, _ in prometheus.alerts()}, 60, "a replica takes over, and that is told")
         killed.start()
         wait_until(lambda: "CairnNodeDown" not in {name for name, _ in prometheus.alerts()}, 60, "the alert ends")
-        wait_until(lambda: {name for name, _ in prometheus.alerts()} <= {"CairnFailover", "CairnRestarts"}, 60, "all others, too")
+        wait_for_alerts_to_end(prometheus, "all other alerts end too", but=("CairnFailover", "CairnRestarts"))
 
 
 @test("alerts fire when backups stop and when a disk is full, and end when there is a backup that is whole, and room", seconds=240)
@@ -90,10 +107,9 @@ def _():
         skip("Redis has no HTTP port")
     needs_prometheus()
     need_tool()
-    disk, repository = small_disk(64), Repository()
-    folder = os.path.join(disk, "data")
-    os.mkdir(folder)
-    try:
+    repository = Repository()
+    with own_disk(64) as disk:
+        folder = tempfile.mkdtemp(dir=disk)
         with Server(folder=folder, **http.with_port(disk_free_min="16mb")) as node, Prometheus([node]) as prometheus:
             def names():
                 return {name for name, _ in prometheus.alerts()}
@@ -114,5 +130,3 @@ def _():
                 os.unlink(filler)
                 wait_until(lambda: "CairnDiskSpaceLow" not in names(), 60, "it ends")
                 c.must("SET", "and", "it takes writes")
-    finally:
-        subprocess.run(["umount", "-l", disk], check=False)

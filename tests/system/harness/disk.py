@@ -1,5 +1,7 @@
-"""disk.py - a disk that is soon full."""
+"""disk.py - a disk that a test has for itself, and can fill."""
+import contextlib
 import subprocess
+from typing import Iterator
 
 from harness.runner import skip
 from harness.server import temporary_folder
@@ -12,3 +14,13 @@ def small_disk(megabytes: int) -> str:
     if done.returncode != 0:
         skip("mounting a small tmpfs is not permitted here: " + done.stderr.strip()[:100])
     return folder
+
+
+@contextlib.contextmanager
+def own_disk(megabytes: int) -> Iterator[str]:
+    """The same, unmounted at the end of the block."""
+    folder = small_disk(megabytes)
+    try:
+        yield folder
+    finally:
+        subprocess.run(["umount", "-l", folder], check=False)
