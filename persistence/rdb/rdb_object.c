@@ -145,6 +145,7 @@ enum err rdb_payload_verify(struct slice payload)
 struct checker {
     const struct type *type;
     uint64_t count;
+    struct rdb_payload_sizes sizes;
     struct rdb_names names;
 };
 
@@ -158,11 +159,24 @@ static enum err check_begin(void *context, enum obj_type type, uint64_t count)
     return OK;
 }
 
+/* The parts of the other types are pieces, which are not stored as they come. */
+static void note_sizes(struct checker *c, const struct value_part *part)
+{
+    bool has_names = c->type->distinct || c->type->id == OBJ_STREAM;
+    size_t value_bytes = has_names ? part->value.size : c->type->id == OBJ_LIST ? part->name.size : 0;
+
+    if (has_names && part->name.size > c->sizes.name_bytes)
+        c->sizes.name_bytes = part->name.size;
+    if (value_bytes > c->sizes.value_bytes)
+        c->sizes.value_bytes = value_bytes;
+}
+
 static enum err check_part(void *context, const struct value_part *part)
 {
     struct checker *c = context;
 
     c->count++;
+    note_sizes(c, part);
     if (!c->type->distinct || rdb_names_add(&c->names, part->name))
         return OK;
     return err_set(ERR_CORRUPT, "duplicate field or member");
@@ -198,7 +212,7 @@ enum rdb_portability rdb_payload_portability(struct slice payload)
     return payload_version(payload) > RDB_VERSION ? RDB_NEWER_FOOTER : RDB_PORTABLE;
 }
 
-enum err rdb_payload_check(struct slice payload, uint64_t *count)
+enum err rdb_payload_check(struct slice payload, struct rdb_payload_sizes *sizes)
 {
     struct slice body = payload_body(payload);
     struct checker c = {0};
@@ -215,7 +229,7 @@ enum err rdb_payload_check(struct slice payload, uint64_t *count)
     rdb_names_free(&c.names);
     rdb_input_fini(&in);
     if (e == OK)
-        *count = c.count;
+        *sizes = c.sizes;
     return e;
 }
 

@@ -26,11 +26,16 @@ void rdb_payload_finish(struct buf *out, size_t from);
 /* ERR_INVALID: the version is too new, or the checksum wrong, or it is too short for both. */
 enum err rdb_payload_verify(struct slice payload) WARN_UNUSED;
 
+struct rdb_payload_sizes {
+    uint64_t name_bytes;  /* of its longest field, member, consumer group or consumer */
+    uint64_t value_bytes; /* of its longest value of a field, list element or stream entry */
+};
+
 /*
  * Whether the value in a verified payload is one that is taken, whole, not empty and with distinct names; nothing is
- * changed. *count: its elements. ERR_INVALID or ERR_CORRUPT with text. Memory: about 16 bytes an element.
+ * changed. ERR_INVALID or ERR_CORRUPT with text. Memory: about 16 bytes an element.
  */
-enum err rdb_payload_check(struct slice payload, uint64_t *count) WARN_UNUSED;
+enum err rdb_payload_check(struct slice payload, struct rdb_payload_sizes *sizes) WARN_UNUSED;
 
 /*
  * Builds o, which is new and empty or was emptied by txn_reset, from a checked payload: its type must be that of the

@@ -29,6 +29,7 @@
 #include "server/migration/move.h"
 #include "server/node/node.h"
 #include "server/run/execute.h"
+#include "server/run/oversize.h"
 #include "server/run/session.h"
 #include "server/script/library.h"
 #include "server/script/script.h"
@@ -97,6 +98,15 @@ static enum err debug_frame_limit(struct call *c) /* DEBUG FRAME-LIMIT bytes */
 
     TRY(arg_i64(c, 2, &bytes));
     set_frame_limit(node_set(c->node), (uint64_t)bytes);
+    return reply_ok(c);
+}
+
+static enum err debug_machine_memory(struct call *c) /* DEBUG MACHINE-MEMORY bytes */
+{
+    int64_t bytes;
+
+    TRY(arg_i64(c, 2, &bytes));
+    oversize_assume_machine(c->node, (uint64_t)bytes);
     return reply_ok(c);
 }
 
@@ -513,6 +523,8 @@ static enum err help(struct call *c) /* DEBUG HELP */
         "    Drop unchanged objects from memory: they are read from the store again.",
         "FLUSH-STORE",
         "    Write the store's memtables into files.",
+        "MACHINE-MEMORY <bytes>",
+        "    Limit transactions and elements as on a machine with <bytes> of memory. 0 restores the real limits.",
         "FRAME-LIMIT <bytes>",
         "    Lower the most that one transaction may write to the log. 0 restores it.",
         "LOG <message>",
@@ -574,6 +586,7 @@ static const struct {
     {"EVICT", 2, 2, debug_evict},
     {"FLUSH-STORE", 2, 2, debug_flush_store},
     {"FRAME-LIMIT", 3, 3, debug_frame_limit},
+    {"MACHINE-MEMORY", 3, 3, debug_machine_memory},
     {"RELOAD", 2, SIZE_MAX, debug_reload},
     {"LOADAOF", 2, 2, debug_loadaof},
     {"OBJECT", 3, 4, debug_object},

@@ -20,6 +20,7 @@
 #include "server/cmd/args.h"
 #include "server/conf/config.h"
 #include "server/node/node.h"
+#include "server/run/element_limit.h"
 #include "server/run/execute.h"
 
 #include <stdlib.h>
@@ -99,12 +100,22 @@ static uint64_t log_bytes(struct slice key, struct slice payload)
     return bytes + payload.size + frame_limit_effects(3, key.size);
 }
 
+static enum err payload_inspect(struct slice payload, struct element_sizes *out)
+{
+    struct rdb_payload_sizes sizes;
+
+    TRY(rdb_payload_check(payload, &sizes));
+    *out = (struct element_sizes){.name_bytes = sizes.name_bytes, .value_bytes = sizes.value_bytes};
+    return OK;
+}
+
 /* ---- Before the slot is locked ---- */
 
 struct restore_prepared {
     struct prepared base;
     struct slice payload; /* which one this is about */
     enum err verified, checked;
+    struct element_sizes sizes;
     uint64_t log_bytes;
     struct obj *loose;    /* the value; NULL: it is built in place */
 };
@@ -138,7 +149,6 @@ static enum err restore_prepare(struct call *c)
 {
     struct restore_prepared *p;
     enum obj_type type;
-    uint64_t count;
 
     if (c->argv[3].size <= PAYLOAD_QUICK)
         return OK;
@@ -147,10 +157,11 @@ static enum err restore_prepare(struct call *c)
     *p = (struct restore_prepared){.base.free = prepared_free, .payload = c->argv[3]};
     c->executor->prepared = &p->base;
     p->verified = rdb_payload_verify(p->payload);
-    p->checked = p->verified == OK ? rdb_payload_check(p->payload, &count) : ERR_INVALID;
+    p->checked = p->verified == OK ? payload_inspect(p->payload, &p->sizes) : ERR_INVALID;
     if (p->checked == OK)
         p->log_bytes = log_bytes(c->argv[1], p->payload);
-    if (p->checked == OK && rdb_payload_type(p->payload, &type) == OK && obj_rows(type) != OBJ_ROWS_CHUNKS)
+    if (p->checked == OK && element_limit_allows(c, &p->sizes) && rdb_payload_type(p->payload, &type) == OK &&
+        obj_rows(type) != OBJ_ROWS_CHUNKS)
         build_loose(c, p, type);
     if (p->checked == OK)
         txn_effect_room(c->executor->txn, EFFECT_WORDS + c->argv[1].size + p->payload.size);
@@ -170,18 +181,18 @@ static struct restore_prepared *prepared_of(const struct call *c)
 static enum err payload_check(struct call *c)
 {
     const struct restore_prepared *p = prepared_of(c);
-    uint64_t count;
+    struct element_sizes sizes = p != NULL ? p->sizes : (struct element_sizes){0};
     enum err e;
 
     if (p == NULL && c->argv[3].size > PAYLOAD_QUICK && !txn_may_wait(c->txn))
         return ERR_COLD;
     if ((p != NULL ? p->verified : rdb_payload_verify(c->argv[3])) != OK)
         return reply_error(c, "ERR DUMP payload version or checksum are wrong");
-    e = p != NULL ? p->checked : rdb_payload_check(c->argv[3], &count);
-    if (e == ERR_INVALID && rdb_payload_check(c->argv[3], &count) == ERR_INVALID) /* for its text, which stands at the beginning */
+    e = p != NULL ? p->checked : payload_inspect(c->argv[3], &sizes);
+    if (e == ERR_INVALID && payload_inspect(c->argv[3], &sizes) == ERR_INVALID) /* for its text, which stands at the beginning */
         return reply_error(c, "ERR Bad data format: key '%.*s': %s", (int)(c->argv[1].size < 128 ? c->argv[1].size : 128),
                            (const char *)c->argv[1].data, err_text());
-    return e == OK ? OK : reply_error(c, "ERR Bad data format");
+    return e == OK ? element_limit_check(c, &sizes) : reply_error(c, "ERR Bad data format");
 }
 
 static void log_payload(struct call *c, struct obj *o, struct slice payload)

@@ -77,6 +77,7 @@ struct node {
     atomic_bool memory_short, ticks_paused;
     atomic_uint_fast64_t objects_share, stream_node_entries;
     atomic_uint_fast64_t memory_total; /* what maxmemory stands for, bytes; 0: not known yet */
+    atomic_uint_fast64_t machine_bytes; /* the memory of the machine or container (oversize.c); 0: not asked yet */
     node_exec_guard *exec_guard;
     void *exec_guard_context;
     struct node_admit_hook admit[NODE_HOOKS_MAX];

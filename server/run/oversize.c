@@ -8,6 +8,7 @@
 #include "engine/set/frame_limit.h"
 #include "engine/type/effect_run.h"
 #include "server/node/node_priv.h"
+#include "server/run/element_limit.h"
 #include "server/run/execute.h"
 
 #include <inttypes.h>
@@ -23,27 +24,53 @@ enum {
 
 #define LIMIT_MAX (UINT64_C(3) << 30) /* so that the effects fit into one frame */
 
-uint64_t oversize_limit(uint64_t machine_bytes, uint64_t maxmemory_bytes)
+static uint64_t spare_bytes(uint64_t machine_bytes, uint64_t maxmemory_bytes)
 {
     uint64_t used = maxmemory_bytes + maxmemory_bytes / 4 + PROCESS_BYTES;
-    uint64_t limit = machine_bytes > used ? (machine_bytes - used) / COPIES : 0;
+    uint64_t spare = machine_bytes > used ? machine_bytes - used : 0;
+    uint64_t least = maxmemory_bytes / 4; /* as much as may be changed in memory at any time */
 
-    if (limit < maxmemory_bytes / 4) /* as much as may be changed in memory at any time */
-        limit = maxmemory_bytes / 4;
-    return limit < OVERSIZE_FROM_BYTES ? OVERSIZE_FROM_BYTES : limit > LIMIT_MAX ? LIMIT_MAX : limit;
+    least = COPIES * (least > OVERSIZE_FROM_BYTES ? least : OVERSIZE_FROM_BYTES);
+    return spare > least ? spare : least;
+}
+
+static uint64_t limit_for(uint64_t spare)
+{
+    return spare / COPIES < LIMIT_MAX ? spare / COPIES : LIMIT_MAX;
+}
+
+uint64_t oversize_limit(uint64_t machine_bytes, uint64_t maxmemory_bytes)
+{
+    return limit_for(spare_bytes(machine_bytes, maxmemory_bytes));
 }
 
 /* Whoever follows a master or loads a file cannot refuse. The machine is asked once: a script would ask for each of its commands. */
+uint64_t oversize_spare_bytes(const struct call *c)
+{
+    struct node *n = c->node;
+    uint64_t machine_bytes;
+
+    if (c->session->is_primary || c->session->arrival != NULL)
+        return UINT64_MAX;
+    machine_bytes = atomic_load(&n->machine_bytes);
+    if (machine_bytes == 0) {
+        machine_bytes = machine_here().memory_bytes;
+        atomic_store(&n->machine_bytes, machine_bytes);
+    }
+    return spare_bytes(machine_bytes, atomic_load(&n->memory_total));
+}
+
+void oversize_assume_machine(struct node *n, uint64_t memory_bytes)
+{
+    atomic_store(&n->machine_bytes, memory_bytes);
+}
+
 static bool exceeds(const struct call *c, uint64_t bytes, uint64_t *limit)
 {
-    static atomic_uint_fast64_t machine_bytes;
+    uint64_t spare = bytes > OVERSIZE_FROM_BYTES ? oversize_spare_bytes(c) : UINT64_MAX;
 
-    if (bytes <= OVERSIZE_FROM_BYTES || c->session->is_primary || c->session->arrival != NULL)
-        return false;
-    if (atomic_load(&machine_bytes) == 0)
-        atomic_store(&machine_bytes, machine_here().memory_bytes);
-    *limit = oversize_limit(atomic_load(&machine_bytes), atomic_load(&c->node->memory_total));
-    return bytes > *limit;
+    *limit = limit_for(spare);
+    return spare != UINT64_MAX && bytes > *limit;
 }
 
 enum err oversize_check_queue(struct call *c)
@@ -79,13 +106,18 @@ static uint64_t log_bytes(const struct call *c, uint64_t text)
     return bytes;
 }
 
-static enum err frame_check(const struct call *c)
+static enum err check_words(struct call *c)
 {
     const struct txn *t = c->executor->txn;
     uint64_t text = 0;
 
     for (size_t i = 0; i < c->argc; i++)
         text += c->argv[i].size + WORD_TEXT_BYTES;
+    if (text > ELEMENT_LIMIT_FROM_BYTES) {
+        const struct element_sizes sizes = element_sizes_of(c);
+
+        TRY(element_limit_check(c, &sizes));
+    }
     if (c->argc < EFFECT_RUN_WORDS && text < EFFECT_RUN_BYTES && 16 * text + 1024 <= txn_frame_room(t)) /* surely enough */
         return OK;
     return txn_frame_check(t, log_bytes(c, text));
@@ -97,7 +129,7 @@ enum err oversize_check_command(struct call *c)
     uint64_t bytes, limit;
 
     if (c->txn != NULL || command_may_write(c->command)) /* PUBLISH is logged too */
-        TRY(frame_check(c));
+        TRY(check_words(c));
     if (c->txn == NULL || (c->command->flags & FACT_DENYOOM) == 0)
         return OK;
     if (c->session->in_script)

@@ -14,6 +14,12 @@ enum { OVERSIZE_FROM_BYTES = 32 << 20 }; /* no limit is lower */
 /* The most that one transaction may hold, with so much memory in the machine and so much for maxmemory. */
 uint64_t oversize_limit(uint64_t machine_bytes, uint64_t maxmemory_bytes);
 
+/* The memory that the changes of this call may take, with all their copies. UINT64_MAX: the caller cannot refuse anything. */
+uint64_t oversize_spare_bytes(const struct call *c);
+
+/* For tests: from now on the limits go by a machine with so much memory, or by the real one again if it is 0. */
+void oversize_assume_machine(struct node *n, uint64_t memory_bytes);
+
 /* For EXEC, before it begins: OK, or ERR_REPLIED with EXECABORT in the reply. */
 enum err oversize_check_queue(struct call *c) WARN_UNUSED;
 

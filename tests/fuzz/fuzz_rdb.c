@@ -111,7 +111,7 @@ static void value(const uint8_t *data, size_t size)
 {
     struct collected c = {0};
     struct buf payload = {0};
-    uint64_t count;
+    struct rdb_payload_sizes sizes;
 
     /* What is pending in groups is written in another order than it is read: streams without groups. */
     if (decode(slice_of(data + 1, size - 1), data[0], &c) == OK && (c.type != OBJ_STREAM || c.last_kind == STREAM_PART_HEAD))
@@ -119,7 +119,7 @@ static void value(const uint8_t *data, size_t size)
     buf_append(&payload, data, size);
     rdb_payload_finish(&payload, 0);
     check(rdb_payload_verify(buf_slice(&payload)) == OK);
-    (void)!rdb_payload_check(buf_slice(&payload), &count);
+    (void)!rdb_payload_check(buf_slice(&payload), &sizes);
     buf_free(&payload);
     buf_free(&c.bytes);
 }

@@ -118,12 +118,12 @@ static const struct {
 START_TEST(rdb__reads_what_redis_dumped)
 {
     struct buf payload = from_hex(payloads[_i].hex), text;
-    uint64_t count;
+    struct rdb_payload_sizes sizes;
 
     ck_assert_int_eq(rdb_payload_verify(buf_slice(&payload)), OK);
     ck_assert_int_eq(show(slice_of(payload.data + 1, payload.size - 11), payload.data[0], &text), OK);
     ck_assert_str_eq((char *)text.data, payloads[_i].shown);
-    ck_assert_int_eq(rdb_payload_check(buf_slice(&payload), &count), OK);
+    ck_assert_int_eq(rdb_payload_check(buf_slice(&payload), &sizes), OK);
     buf_free(&payload);
     buf_free(&text);
 }
@@ -243,12 +243,12 @@ END_TEST
 static bool payload_taken(const char *hex)
 {
     struct buf payload = from_hex(hex);
-    uint64_t count;
+    struct rdb_payload_sizes sizes;
     bool taken;
 
     rdb_payload_finish(&payload, 0);
     ck_assert_int_eq(rdb_payload_verify(buf_slice(&payload)), OK);
-    taken = rdb_payload_check(buf_slice(&payload), &count) == OK;
+    taken = rdb_payload_check(buf_slice(&payload), &sizes) == OK;
     buf_free(&payload);
     return taken;
 }
