@@ -239,7 +239,7 @@ void applier_one(struct applier *a, const struct slice *argv, size_t argc, struc
         applier_together(a, &(struct stream_transaction){argv, &(struct resp_request){.argc = argc, .raw = raw}, 1}, raw);
         return;
     }
-    if (special(a, command, argv, argc, raw))
+    if (!applier_fits_frame(a, raw) || special(a, command, argv, argc, raw))
         return;
     execute_keys_begin(&a->x);
     if (plan->single)

@@ -213,6 +213,16 @@ static void apply_step(struct applier *a, const struct step *s)
         apply_command(a, s);
 }
 
+bool applier_fits_frame(struct applier *a, struct slice raw)
+{
+    if (a->repl->master_is_cairn || raw.size <= txn_frame_room(a->x.txn) / 2)
+        return true;
+    log_event(LOG_NOTICE, "stream_transaction_too_large bytes=%zu position=%llu: asking the master for a full sync", raw.size,
+              (unsigned long long)wal_tail(a->repl->wal));
+    a->repl->needs_full_sync = true;
+    return false;
+}
+
 void applier_together(struct applier *a, const struct stream_transaction *t, struct slice raw)
 {
     const struct needs needs = survey(a, t);
@@ -223,12 +233,8 @@ void applier_together(struct applier *a, const struct stream_transaction *t, str
         a->repl->needs_full_sync = true;
         return;
     }
-    if (!a->repl->master_is_cairn && raw.size > txn_frame_room(a->x.txn) / 2) {
-        log_event(LOG_NOTICE, "stream_transaction_too_large bytes=%zu position=%llu: asking the master for a full sync", raw.size,
-                  (unsigned long long)wal_tail(a->repl->wal));
-        a->repl->needs_full_sync = true;
+    if (!applier_fits_frame(a, raw))
         return;
-    }
     if (needs.all_slots)
         execute_slots_all(&a->x);
     else

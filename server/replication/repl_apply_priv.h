@@ -25,6 +25,9 @@ void applier_begin(struct applier *a, bool exclusive);
 /* Commits it as a frame with these bytes of the stream. */
 void applier_commit(struct applier *a, struct slice raw);
 
+/* Whether a command or transaction of the stream surely fits into one frame. If it does not, the replica asks for a full sync. */
+bool applier_fits_frame(struct applier *a, struct slice raw);
+
 /* Applies the requests as one frame. raw: their bytes, with MULTI and EXEC if they have them. */
 void applier_together(struct applier *a, const struct stream_transaction *t, struct slice raw);
 

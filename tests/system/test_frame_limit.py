@@ -122,7 +122,7 @@ def _() -> None:
         equal(r.must("DEBUG", "DIGEST"), c.must("DEBUG", "DIGEST"))
 
 
-@test("a replica takes a full sync if a transaction of its Redis master might not fit into a frame")
+@test("a replica takes a full sync if a transaction or a command of its Redis master might not fit into a frame")
 def _() -> None:
     with redis8(appendonly="no", repl_diskless_sync_delay=0) as master, server() as replica, master.connect() as m, replica.connect() as r:
         follow(replica, master)
@@ -130,6 +130,10 @@ def _() -> None:
         for count, full_syncs in ((2, "1"), (3, "2")):
             m.pipeline([("MULTI",), *(("MSET", f"{count}:{i}", VALUE, "last", count) for i in range(count)), ("EXEC",)])
             wait_until(lambda: r.command("GET", "last") == ("$", b"%d" % count), 60, "the replica has the transaction")
+            equal((r.must("DBSIZE"), master.info("stats")["sync_full"]), (m.must("DBSIZE"), full_syncs))
+        for count, full_syncs in ((2, "2"), (3, "3")):
+            m.must("MSET", *(word for i in range(count) for word in (f"alone{count}:{i}", VALUE)), "alone", count)
+            wait_until(lambda: r.command("GET", "alone") == ("$", b"%d" % count), 60, "the replica has the command")
             equal((r.must("DBSIZE"), master.info("stats")["sync_full"]), (m.must("DBSIZE"), full_syncs))
         true("stream_transaction_too_large" in replica.log_tail(100), "the log gives the reason")
 
