@@ -8,7 +8,7 @@
 #include <time.h>
 
 #include "base/clock.h"
-#include "server/script/cdata.h"
+#include "server/script/continuation.h"
 
 void builtins_wrap(lua_State *lua, const char *name, lua_CFunction wrapper)
 {
@@ -24,23 +24,48 @@ int builtins_call_original(lua_State *lua)
 
 /* ---- Errors ---- */
 
-/* As in Redis, an error that is a table with the field `err` arrives as that text. */
-static int builtin_pcall(lua_State *lua)
+static int read_error_field(lua_State *lua)
 {
-    luaL_checkany(lua, 1);
-    lua_pushboolean(lua, true);
-    lua_insert(lua, 1);
-    if (lua_pcall(lua, lua_gettop(lua) - 2, LUA_MULTRET, 0) == 0)
-        return lua_gettop(lua);
-    run_go_on(lua);
-    lua_pushboolean(lua, false);
+    lua_getfield(lua, 1, "err");
+    return 1;
+}
+
+/* The first slot of the stack becomes the first result. The results of the call, or its error, are above it. */
+static int finish_call(lua_State *lua, int status)
+{
+    if (status != 0)
+        run_go_on(lua);
+    lua_pushboolean(lua, status == 0);
     lua_replace(lua, 1);
-    if (lua_istable(lua, 2)) {
-        lua_getfield(lua, 2, "err");
-        if (lua_isstring(lua, 3))
-            lua_replace(lua, 2);
+    return lua_gettop(lua);
+}
+
+/* As in Redis, an error that is a table with the field `err` arrives as that text. */
+static int finish_pcall(lua_State *lua, int status)
+{
+    int results = finish_call(lua, status);
+
+    if (status == 0 || !lua_istable(lua, 2))
+        return results;
+    lua_rawgeti(lua, LUA_REGISTRYINDEX, interpreter_from(lua)->read_error_field);
+    lua_pushvalue(lua, 2);
+    if (lua_pcall(lua, 1, 1, 0) != 0) { /* in the table's __index */
+        run_go_on(lua);
+        lua_pop(lua, 1);
+    } else if (lua_isstring(lua, 3)) {
+        lua_replace(lua, 2);
     }
     return lua_gettop(lua);
+}
+
+static int builtin_pcall(lua_State *lua)
+{
+    static const struct continuation after = {.finish = finish_pcall, .catches = true};
+
+    luaL_checkany(lua, 1);
+    continuation_push(lua, &after);
+    lua_insert(lua, 1);
+    return finish_pcall(lua, lua_pcall(lua, lua_gettop(lua) - 2, LUA_MULTRET, 0));
 }
 
 /* The error that ends a script may come from a hook. A handler would then run with hooks disabled, and nothing could interrupt it. */
@@ -54,21 +79,24 @@ static int call_handler(lua_State *lua)
     return 1;
 }
 
+static int finish_xpcall(lua_State *lua, int status)
+{
+    lua_remove(lua, 2);
+    return finish_call(lua, status);
+}
+
 static int builtin_xpcall(lua_State *lua)
 {
-    int status;
+    static const struct continuation after = {.finish = finish_xpcall, .catches = true, .has_handler = true};
 
     luaL_checkany(lua, 2);
     lua_settop(lua, 2);
     if (lua_isfunction(lua, 2))
         lua_pushcclosure(lua, call_handler, 1);
-    lua_insert(lua, 1);
-    status = lua_pcall(lua, 0, LUA_MULTRET, 1);
-    if (status != 0)
-        run_go_on(lua);
-    lua_pushboolean(lua, status == 0);
-    lua_replace(lua, 1);
-    return lua_gettop(lua);
+    continuation_push(lua, &after);
+    lua_pushvalue(lua, 1);
+    lua_remove(lua, 1);
+    return finish_xpcall(lua, lua_pcall(lua, 0, LUA_MULTRET, 1));
 }
 
 /* ---- Compiling ---- */
@@ -87,12 +115,17 @@ static int load_result(lua_State *lua, struct slice text, const char *name)
     return 1;
 }
 
+static const char *chunk_name(lua_State *lua, const char *otherwise)
+{
+    return lua_isstring(lua, 2) ? lua_tostring(lua, 2) : otherwise;
+}
+
 static int builtin_loadstring(lua_State *lua)
 {
     size_t size;
     const char *text = luaL_checklstring(lua, 1, &size);
 
-    return load_result(lua, slice_of(text, size), luaL_optstring(lua, 2, text));
+    return load_result(lua, slice_of(text, size), chunk_name(lua, text));
 }
 
 /* Calls the function at index 1 until it returns nothing more, and returns the whole text. */
@@ -100,7 +133,7 @@ static int read_pieces(lua_State *lua)
 {
     luaL_Buffer text;
 
-    strings_check_stack(lua);
+    depth_check(lua);
     luaL_buffinit(lua, &text);
     for (;;) {
         lua_pushvalue(lua, 1);
@@ -120,7 +153,7 @@ static int read_pieces(lua_State *lua)
 /* The whole text is read first, so that no code of the script runs while the parser does. */
 static int builtin_load(lua_State *lua)
 {
-    const char *name = luaL_optstring(lua, 2, "=(load)"), *text;
+    const char *name = chunk_name(lua, "=(load)"), *text;
     size_t size;
 
     luaL_checktype(lua, 1, LUA_TFUNCTION);
@@ -134,44 +167,6 @@ static int builtin_load(lua_State *lua)
     }
     text = lua_tolstring(lua, -1, &size);
     return load_result(lua, slice_of(text, size), name);
-}
-
-/* ---- What LuaJIT accepted in Cairn 0.1.0 ---- */
-
-static int builtin_type(lua_State *lua)
-{
-    luaL_checkany(lua, 1);
-    lua_pushstring(lua, cdata_at(lua, 1).kind != CDATA_NONE ? "cdata" : luaL_typename(lua, 1));
-    return 1;
-}
-
-static int builtin_tonumber(lua_State *lua)
-{
-    struct cdata value = cdata_at(lua, 1);
-
-    if (value.kind == CDATA_NONE || luaL_optint(lua, 2, 10) != 10)
-        return builtins_call_original(lua);
-    lua_pushnumber(lua, cdata_to_number(value));
-    return 1;
-}
-
-/* Lua 5.1 starts a coroutine only with a function that is written in Lua. */
-static int coroutine_start(lua_State *lua)
-{
-    if (lua_iscfunction(lua, 1)) {
-        if (!compile_text(lua, SLICE_LITERAL("local f = ... return function(...) return f(...) end"), "=coroutine"))
-            return lua_error(lua);
-        lua_pushvalue(lua, 1);
-        lua_call(lua, 1, 1);
-        lua_replace(lua, 1);
-    }
-    return builtins_call_original(lua);
-}
-
-void coroutines_replace(lua_State *lua)
-{
-    builtins_wrap(lua, "create", coroutine_start);
-    builtins_wrap(lua, "wrap", coroutine_start);
 }
 
 /* ---- Others ---- */
@@ -198,7 +193,7 @@ static int builtin_collectgarbage(lua_State *lua)
 {
     static const char *const options[] = {"collect", "count", "step", "stop", "restart", "setpause", "setstepmul", NULL};
     enum { COLLECT, COUNT, STEP, STOP, RESTART, SET_PAUSE, SET_STEP };
-    int option = luaL_checkoption(lua, 1, "collect", options), argument = luaL_optint(lua, 2, 0);
+    int option = luaL_checkoption(lua, 1, "collect", options), argument = option <= STEP ? luaL_optint(lua, 2, 0) : 0;
 
     if (option == COLLECT)
         lua_pushinteger(lua, lua_gc(lua, LUA_GCCOLLECT, 0));
@@ -220,12 +215,12 @@ void builtins_replace(lua_State *lua)
         {"loadstring", builtin_loadstring},
         {"unpack", builtin_unpack},
         {"collectgarbage", builtin_collectgarbage},
-        {"type", builtin_type},
         {NULL, NULL},
     };
 
     luaL_register(lua, NULL, functions);
-    builtins_wrap(lua, "tonumber", builtin_tonumber);
+    lua_pushcfunction(lua, read_error_field);
+    interpreter_from(lua)->read_error_field = luaL_ref(lua, LUA_REGISTRYINDEX);
 }
 
 /* The processor time of the thread: that of the process would include the work for other clients. */

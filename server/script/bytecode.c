@@ -21,27 +21,18 @@
 
 #include "base/check.h"
 #include "server/script/cdata.h"
+#include "server/script/vm_priv.h"
 
 enum {
     HEADER_BYTES = 12,
-    INSTRUCTION_BYTES = 4, /* from the lowest bit: opcode (6 bits), A (8), and either C (9) and B (9), or Bx (18) */
-    OP_MOVE = 0,
-    OP_LOADK = 1,
-    OP_GETGLOBAL = 5,
-    OP_SETGLOBAL = 7,
-    OP_JMP = 22,
-    OP_EQ = 23,
-    OP_TEST = 26,
-    OP_CALL = 28,
-    OP_RETURN = 30,
-    OP_SETLIST = 34, /* if its C is 0, the next word is a number and not an instruction */
-    OP_CLOSE = 35,
+    INSTRUCTION_BYTES = 4,
     JUMP_MAX = (1 << 17) - 1, /* it is added to a distance to give Bx */
     CONSTANTS_MAX = 1 << 18,
     IS_CONSTANT = 256, /* in B or C */
     REGISTERS_MAX = 250,
     DETOUR_REGISTERS = 3,
     DETOUR_INSTRUCTIONS = 7,
+    RENAMED_ARG = -2, /* in place of the number of a mark */
 };
 
 struct place {
@@ -61,7 +52,8 @@ struct copier {
     const struct dialect *dialect;
     struct slice rest;
     struct buf *out;
-    bool too_large; /* a function has no room for its detours */
+    bool too_large;      /* a function has no room for its detours */
+    bool has_global_arg; /* `arg` was renamed where it meant Lua's own */
     struct place places[DIALECT_MARKS_MAX];
 };
 
@@ -107,7 +99,7 @@ static const char *made_name(const struct copier *c, const char *text, size_t si
     return made ? text + DIALECT_PREFIX_BYTES + 1 : NULL;
 }
 
-/* Returns the number of the mark that the string names, or -1. */
+/* Returns the number of the mark that the string names, RENAMED_ARG, or -1. */
 static long copy_string(struct copier *c)
 {
     const char *text, *hex, *number;
@@ -127,10 +119,10 @@ static long copy_string(struct copier *c)
     for (size_t i = 0; i + 1 < size; i++)
         buf_append_byte(c->out, (uint8_t)strtol((char[]){hex[2 * i], hex[2 * i + 1], '\0'}, NULL, 16));
     buf_append_byte(c->out, '\0');
-    return -1;
+    return strcmp((const char *)c->out->data + c->out->size - size, "arg") == 0 ? RENAMED_ARG : -1;
 }
 
-/* Returns the number of the mark that the constant names, or -1. */
+/* Returns what copy_string does, or -1. */
 static long copy_constant(struct copier *c)
 {
     uint8_t type = *take(c, 1);
@@ -241,7 +233,10 @@ static void copy_constants(struct copier *c, const struct code *code, size_t sta
 
         if ((size_t)marks[word >> 14] < c->dialect->mark_count)
             c->places[marks[word >> 14]] = (struct place){.code = start, .pc = pc - 1, .free_register = word >> 6 & 255};
+        c->has_global_arg |= marks[word >> 14] == RENAMED_ARG;
     }
+    for (int pc = find(code, 0, OP_GETGLOBAL); pc < code->length; pc = find(code, pc + 1, OP_GETGLOBAL))
+        c->has_global_arg |= marks[word_at(code, pc) >> 14] == RENAMED_ARG;
     free(marks);
 }
 
@@ -308,7 +303,7 @@ bool bytecode_complete(const struct dialect *d, struct slice dump, struct buf *o
     c->out = out;
     copy(c, HEADER_BYTES);
     copy_function(c);
-    valid = !c->too_large;
+    valid = !c->too_large && !c->has_global_arg;
     for (size_t i = 0; i < d->mark_count && valid; i++)
         valid = replace_mark(c, i);
     free(c);

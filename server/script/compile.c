@@ -43,7 +43,7 @@ static int write_dump(lua_State *lua, const void *data, size_t size, void *dump)
 }
 
 /* Pushes the function and returns true, or pushes nothing. None of these calls of Lua raises an error. */
-static bool load_dialect(lua_State *lua, struct slice text, const char *name)
+static bool load_dialect(lua_State *lua, struct slice text, const char *name, bool renames_arg)
 {
     struct dialect *d = calloc(1, sizeof *d);
     struct buf dump = {0}, completed = {0};
@@ -51,6 +51,7 @@ static bool load_dialect(lua_State *lua, struct slice text, const char *name)
     bool loaded;
 
     check(d != NULL);
+    d->renames_arg = renames_arg;
     loaded = dialect_translate(text, d) && load_source(lua, buf_slice(&d->text), name) == 0 && lua_dump(lua, write_dump, &dump) == 0;
     lua_settop(lua, top);
     loaded = loaded && bytecode_complete(d, buf_slice(&dump), &completed) &&
@@ -65,6 +66,7 @@ static bool load_dialect(lua_State *lua, struct slice text, const char *name)
 
 bool compile_text(lua_State *lua, struct slice text, const char *name)
 {
+    bool hides_arg;
     int status;
 
     if (text.size > SOURCE_BYTES_MAX) {
@@ -73,7 +75,8 @@ bool compile_text(lua_State *lua, struct slice text, const char *name)
     }
     lua_pushstring(lua, name);
     status = load_source(lua, text, name);
-    if (status == LUA_ERRSYNTAX && load_dialect(lua, text, name)) {
+    hides_arg = status != LUA_ERRMEM && hidden_arg_find(text);
+    if ((hides_arg && load_dialect(lua, text, name, true)) || (status == LUA_ERRSYNTAX && load_dialect(lua, text, name, false))) {
         lua_remove(lua, -2);
         status = 0;
     }

@@ -5,6 +5,7 @@
  *   0b101, 0x1.8p3             the same number in decimal
  *   5LL, 5ULL, 2i              a global variable whose name says the value (cdata.h)
  *   names with bytes >= 0x80   an ASCII name that bytecode.c changes back
+ *   arg, if it would be hidden the same
  *   [[ a [[ b ]]               brackets of a higher level
  *   a byte order mark, a first line that begins with #      nothing
  *
@@ -25,7 +26,7 @@
 #include "server/script/cdata.h"
 #include "server/script/lexer.h"
 
-enum { BLOCKS_MAX = 200, NUMBER_BYTES_MAX = 100 }; /* Lua's parser nests no deeper */
+enum { NUMBER_BYTES_MAX = 100 };
 
 static const char keywords[] =
     " and break do else elseif end false for function if in local nil not or repeat return then true until while ";
@@ -50,7 +51,7 @@ struct translator {
     const uint8_t *copied; /* the original text up to here has been dealt with */
     bool in_parameters;    /* the next ")" begins the body of a function */
     size_t depth;
-    struct block blocks[BLOCKS_MAX];
+    struct block blocks[DIALECT_BLOCKS_MAX];
     struct mark marks[DIALECT_MARKS_MAX];
 };
 
@@ -86,7 +87,7 @@ static void insert(struct buf *text, size_t at, const char *word)
 
 static bool open_block(struct translator *t, bool is_function)
 {
-    if (t->depth == BLOCKS_MAX)
+    if (t->depth == DIALECT_BLOCKS_MAX)
         return false;
     copy_until(t, t->lexer.at);
     t->blocks[t->depth++] = (struct block){.start = t->out->text.size, .first_mark = t->out->mark_count, .is_function = is_function};
@@ -215,7 +216,7 @@ static bool translate_name(struct translator *t)
 
     if (lexer_is(l, "goto"))
         return translate_goto(t);
-    if (!is_ascii(l->token)) {
+    if (!is_ascii(l->token) || (t->out->renames_arg && lexer_is(l, "arg"))) {
         replace_with_name(t, l->token);
         return true;
     }

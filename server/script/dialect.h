@@ -11,6 +11,7 @@
 enum {
     DIALECT_BYTES_MAX = 16 << 20, /* of a text that is translated */
     DIALECT_MARKS_MAX = 4096,     /* of its goto statements and labels together */
+    DIALECT_BLOCKS_MAX = 200,     /* Lua's parser nests no deeper */
     DIALECT_PREFIX_BYTES = 17,
     DIALECT_MARK = 'm', /* after the prefix: the number of a mark follows */
     DIALECT_NAME = 'n', /* after the prefix: the bytes of a name follow in hexadecimal */
@@ -18,12 +19,16 @@ enum {
 
 /* A translated text. Each goto statement and each label is a "mark": an assignment to a global variable that has its number. */
 struct dialect {
+    bool renames_arg; /* set by the caller: no variable `arg` is hidden by that of Lua 5.1 */
     struct buf text;
     char prefix[DIALECT_PREFIX_BYTES + 1]; /* of the names that the translation has made; the original text does not contain it */
     size_t literal_count;                  /* of 5LL, 5ULL and 2i */
     size_t mark_count;
     uint16_t labels[DIALECT_MARKS_MAX]; /* for each mark, the label that it jumps to; a label has its own number */
 };
+
+/* Whether the text seems to mean its own variable where Lua 5.1 has `arg`. If it declares none there, bytecode_complete fails. */
+bool hidden_arg_find(struct slice text);
 
 /* Returns false if the text has none of these additions, or uses them wrongly. The caller frees out->text in either case. */
 bool dialect_translate(struct slice text, struct dialect *out);

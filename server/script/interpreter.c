@@ -167,6 +167,7 @@ struct interpreter *interpreter_new(struct scripts *s)
     check(it != NULL);
     it->base.free = forget;
     it->scripts = s;
+    it->stack_bytes_max = depth_stack_bytes();
     it->lua = lua_newstate(allocate, it);
     check(it->lua != NULL);
     lua_atpanic(it->lua, on_panic);

@@ -2,12 +2,17 @@
  * json.c - the library cjson: JSON text and Lua values, with the answers and error texts that Redis' scripts know.
  *
  * Recursion is bounded by the settings (json_settings.c), and they by SCRIPT_DEPTH_MAX.
+ *
+ * Cairn 0.1.0 decoded "tRUE" and zero bytes in strings. They are still accepted, except inside pcall, which scripts use to ask whether a
+ * text is JSON.
  */
 #include "server/script/script_priv.h"
 
 #include <math.h>
 #include <stdio.h>
 #include <stdlib.h>
+
+#include "server/script/continuation.h"
 
 /* ---- Encoding ---- */
 
@@ -217,6 +222,14 @@ static void skip_space(struct decoder *d)
 static bool is_word(const struct decoder *d, const char *word)
 {
     return strncmp(d->at, word, strlen(word)) == 0; /* a Lua string ends with a zero */
+}
+
+static bool skip_word(struct decoder *d, const char *word)
+{
+    if (!is_word(d, word) && (strncasecmp(d->at, word, strlen(word)) != 0 || continuation_catches(d->lua)))
+        return false;
+    d->at += strlen(word);
+    return true;
 }
 
 /* Whether a number that strtod reads and JSON does not allow begins here. */
@@ -455,15 +468,12 @@ static void decode_value(struct decoder *d)
         decode_array(d);
     } else if (begins_number(d)) {
         decode_number(d);
-    } else if (c == 't' && is_word(d, "true")) {
+    } else if (c == 't' && skip_word(d, "true")) {
         lua_pushboolean(d->lua, 1);
-        d->at += 4;
-    } else if (c == 'f' && is_word(d, "false")) {
+    } else if (c == 'f' && skip_word(d, "false")) {
         lua_pushboolean(d->lua, 0);
-        d->at += 5;
-    } else if (c == 'n' && is_word(d, "null")) {
+    } else if (c == 'n' && skip_word(d, "null")) {
         lua_pushlightuserdata(d->lua, NULL);
-        d->at += 4;
     } else {
         unexpected(d, "value", NULL, d->at);
     }
@@ -473,17 +483,21 @@ int json_decode(lua_State *lua)
 {
     struct interpreter *it = interpreter_from(lua);
     struct decoder d = {.lua = lua, .unescaped = &it->text, .settings = json_settings_of(lua)};
+    const char *zero;
     size_t size;
+    bool allows_zeros;
 
     luaL_argcheck(lua, lua_gettop(lua) == 1, 1, "expected 1 argument");
     d.begin = d.at = luaL_checklstring(lua, 1, &size);
-    if (size >= 2 && (d.begin[0] == '\0' || d.begin[1] == '\0'))
+    zero = d.begin + strlen(d.begin); /* as in Redis, it ends the text, unless it is in a string */
+    allows_zeros = zero < d.begin + size && memchr(d.begin, '"', (size_t)(zero - d.begin)) != NULL && !continuation_catches(lua);
+    if (size >= 2 && zero < d.begin + 2 && !allows_zeros)
         return luaL_error(lua, "JSON parser does not support UTF-16 or UTF-32");
-    d.end = d.begin + strlen(d.begin); /* as in Redis, a zero byte ends the text */
+    d.end = allows_zeros ? d.begin + size : zero;
     skip_space(&d);
     decode_value(&d);
     skip_space(&d);
-    if (d.at != d.end)
+    if (d.at != d.end && d.at != zero)
         unexpected(&d, "the end", NULL, d.at);
     return 1;
 }

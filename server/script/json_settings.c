@@ -33,10 +33,9 @@ struct json_settings *json_settings_of(lua_State *lua)
     return own != NULL ? own : &interpreter_from(lua)->json;
 }
 
-/* Checks the number of arguments, and makes the missing ones nil. */
+/* Makes missing arguments nil. Redis refuses further ones, and Cairn 0.1.0 ignored them. */
 static struct json_settings *begin(lua_State *lua, int arguments)
 {
-    luaL_argcheck(lua, lua_gettop(lua) <= arguments, arguments + 1, "found too many arguments");
     lua_settop(lua, arguments);
     return json_settings_of(lua);
 }
@@ -65,10 +64,11 @@ static int set_depth(lua_State *lua, int *setting)
 
 static int set_switch(lua_State *lua, int *setting, const char *const *names)
 {
-    if (lua_type(lua, 1) == LUA_TSTRING)
-        *setting = luaL_checkoption(lua, 1, NULL, names);
-    else if (!lua_isnil(lua, 1))
-        *setting = lua_toboolean(lua, 1) ? JSON_ON : JSON_OFF;
+    if (!lua_isnil(lua, 1))
+        *setting = lua_toboolean(lua, 1) ? JSON_ON : JSON_OFF; /* Redis refuses an unknown name, and Cairn 0.1.0 took it for true */
+    for (int i = 0; lua_type(lua, 1) == LUA_TSTRING && names[i] != NULL; i++)
+        if (strcmp(lua_tostring(lua, 1), names[i]) == 0)
+            *setting = i;
     if (*setting == JSON_NULL)
         lua_pushstring(lua, names[JSON_NULL]);
     else

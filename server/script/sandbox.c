@@ -15,7 +15,7 @@
 
 static const char *const kept_builtins[] = {
     "_VERSION", "assert", "coroutine", "error",  "gcinfo",       "getmetatable", "ipairs", "math",     "next",     "pairs",
-    "rawequal", "rawget", "rawset",    "select", "setmetatable", "string",       "table",  "tonumber", "tostring",
+    "rawequal", "rawget", "rawset",    "select", "setmetatable", "string",       "table",  "tonumber", "tostring", "type",
 };
 
 static const luaL_Reg own_libraries[] = {
@@ -65,16 +65,15 @@ static void open_standard_libraries(lua_State *lua)
         lua_pushcfunction(lua, openers[i]);
         lua_call(lua, 0, 0);
     }
+    lenient_replace(lua);
     lua_getglobal(lua, "math");
     random_replace(lua);
-    lua_getglobal(lua, "coroutine");
-    coroutines_replace(lua);
     lua_getglobal(lua, "string");
     strings_replace(lua);
     lua_pushliteral(lua, "");
     lua_getmetatable(lua, -1);
     freeze(lua);
-    lua_pop(lua, 5);
+    lua_pop(lua, 4);
 }
 
 /* Pops the table of the server's functions, and gives it Redis' and Valkey's name in the table below it. */

@@ -85,6 +85,7 @@ struct scripts {
     atomic_size_t memory_max; /* a quarter of maxmemory: for an interpreter, for a text that one of its libraries makes, for a reply */
     atomic_uint busy_scripts, busy_functions; /* of those without declared keys */
     atomic_bool allow_all; /* scripts may call what they must not, for tests */
+    atomic_bool warned_of_base; /* lenient.c */
 };
 
 void scripts_note_memory(struct scripts *s, int64_t maxmemory); /* 0: none is set */
@@ -127,7 +128,8 @@ struct interpreter {
     bool bounded;         /* a script runs, so the memory limit holds */
     uint64_t generation;  /* of the cache that `compiled` stems from */
     struct compiled_list compiled;
-    int on_error;                   /* in the registry, as the next six are */
+    int on_error;                   /* in the registry, as the next seven are */
+    int read_error_field;           /* builtins.c */
     int globals;                    /* the environment of scripts */
     int library_environment;        /* of libraries: an empty table that takes its fields from one of the next two */
     int loading_globals, library_globals;
@@ -143,6 +145,7 @@ struct interpreter {
     atomic_int_fast64_t since_us; /* when its script began; 0: none runs */
     pthread_t thread;             /* since then */
     const char *stack;            /* where the thread's was then */
+    size_t stack_bytes_max;       /* that the script may use from there */
     atomic_int fate;              /* enum fate */
     size_t shown_count;           /* Under the scripts' lock, as the rest: words in `shown`; 0: it has not run for long */
     struct buf shown;
@@ -212,18 +215,23 @@ void sandbox_open(struct interpreter *it);
 void sandbox_set_loading(struct interpreter *it, bool loading); /* whether libraries see only what they may use while they are loaded */
 void sandbox_set_arguments(struct interpreter *it, const struct slice *words, size_t count, size_t key_count); /* KEYS and ARGV */
 
-/* Each changes the table on top of the stack: the global variables, `coroutine`, `math` and `string`. */
+/* Each changes the table on top of the stack: the global variables, `math` and `string`. */
 void builtins_replace(lua_State *lua);
-void coroutines_replace(lua_State *lua);
 void random_replace(lua_State *lua);
 void strings_replace(lua_State *lua);
+void lenient_replace(lua_State *lua); /* changes the state's own global variables and libraries */
 
 /* Replaces a function in the table on top of the stack with one that may end with builtins_call_original. */
 void builtins_wrap(lua_State *lua, const char *name, lua_CFunction wrapper);
 /* The original runs in the wrapper's frame, so that errors have their usual name and line. */
 int builtins_call_original(lua_State *lua);
 
-void strings_check_stack(lua_State *lua); /* raises an error if the script has used too much of the thread's stack */
+/* ---- depth.c ---- */
+
+size_t depth_stack_bytes(void);       /* how much of a thread's stack a script may use */
+bool depth_has_stack(lua_State *lua); /* whether the script has used less */
+void depth_check(lua_State *lua);     /* raises an error otherwise */
+void depth_before_resume(lua_State *coroutine);
 
 /* ---- run.c ---- */
 
@@ -277,6 +285,7 @@ bool run_must_end(lua_State *lua);
 /* ---- watch.c ---- */
 
 void watch_open(void);
+lua_State *watch_running(void);  /* this thread's script, or the coroutine that it has resumed; NULL: none */
 void watch_interrupt(void);      /* this thread's script calls the hook before its next instruction */
 void watch_look(lua_State *lua); /* for a loop in C: does the hook's work if it is due */
 void watch_begin(struct interpreter *it);

@@ -1,32 +1,41 @@
 /*
  * strings.c - guards around the functions of the string library that could overflow the thread's stack, and a faster string.rep.
  *
- * Lua limits nested calls of C functions to 200, but string.gsub and string.format have 8 KB on the stack for each of them. The
- * pattern matcher is recursive and has no limit at all. A thread has at least two megabytes of stack.
+ * string.gsub and string.format have 8 KB on the stack while they call the script's functions. The pattern matcher is recursive and has no
+ * limit of its own.
  */
 #include "server/script/script_priv.h"
 
+#include <math.h>
 #include <stdio.h>
 
 #include "server/script/cdata.h"
 
+#define FORMAT_FLAGS "-+ #0"
+
 enum {
-    STACK_BYTES_MAX = 1 << 20, /* of the thread's stack, for one script */
-    PATTERN_DEPTH_MAX = 5000,  /* each level takes about 100 bytes */
-    SPECIFIER_BYTES_MAX = 16,
+    PATTERN_DEPTH_MAX = 5000, /* each level takes about 100 bytes */
+    FLAGS_MAX = sizeof FORMAT_FLAGS - 1,
+    SPECIFIER_BYTES_MAX = FLAGS_MAX + sizeof "%99.99lld",
 };
-
-void strings_check_stack(lua_State *lua)
-{
-    const char *here = __builtin_frame_address(0), *begin = interpreter_from(lua)->stack;
-
-    if (begin != NULL && begin - here > STACK_BYTES_MAX)
-        luaL_error(lua, "C stack overflow");
-}
 
 /* ---- Patterns ---- */
 
-/* The matcher goes one level deeper for each repetition and each parenthesis. Escaped ones are counted too, to be safe. */
+/* Skips one character, class, set or %b of a pattern, which ends at a zero byte. */
+static const char *skip_item(const char *at)
+{
+    if (*at == '%')
+        return at + strnlen(at, at[1] == 'b' ? 4 : 2);
+    if (*at++ != '[')
+        return at;
+    at += *at == '^';
+    do
+        at += strnlen(at, *at == '%' ? 2 : 1);
+    while (*at != ']' && *at != '\0');
+    return at + (*at == ']');
+}
+
+/* The matcher goes one level deeper for each repetition and each parenthesis. */
 static void check_pattern(lua_State *lua)
 {
     size_t size = 0, depth = 0;
@@ -34,8 +43,8 @@ static void check_pattern(lua_State *lua)
 
     if (size <= PATTERN_DEPTH_MAX)
         return;
-    for (size_t i = 0; i < size; i++)
-        depth += strchr("?*+-()", pattern[i]) != NULL;
+    for (const char *at = pattern; *at != '\0'; at = skip_item(at))
+        depth += strchr("?*+-()", *at) != NULL;
     if (depth > PATTERN_DEPTH_MAX)
         luaL_error(lua, "pattern too complex");
 }
@@ -53,20 +62,24 @@ static int string_find(lua_State *lua)
 
 static int string_gsub(lua_State *lua)
 {
-    strings_check_stack(lua);
+    depth_check(lua);
     return string_match(lua);
 }
 
-/* ---- string.format. Cairn 0.1.0 accepted any value for %s and %q, and had %a, %A, %F and %p; Redis raises errors for these. ---- */
+/* ---- string.format. Cairn 0.1.0 accepted any value for %s and %q, repeated flags, and %a, %A, %F and %p; Redis raises errors. ---- */
 
 static void convert_to_string(lua_State *lua, int index)
 {
-    if (luaL_callmeta(lua, index, "__tostring") == 0) {
-        if (lua_isnil(lua, index) || lua_isboolean(lua, index))
-            lua_pushstring(lua, lua_isnil(lua, index) ? "nil" : lua_toboolean(lua, index) ? "true" : "false");
-        else
-            lua_pushfstring(lua, "%s: %p", luaL_typename(lua, index), lua_topointer(lua, index));
-    }
+    if (luaL_callmeta(lua, index, "__tostring") != 0)
+        lua_replace(lua, index);
+    if (lua_isstring(lua, index))
+        return;
+    if (lua_isnil(lua, index) || lua_isboolean(lua, index))
+        lua_pushstring(lua, lua_isnil(lua, index) ? "nil" : lua_toboolean(lua, index) ? "true" : "false");
+    else if (lua_topointer(lua, index) == NULL)
+        lua_pushliteral(lua, "userdata: NULL"); /* cjson.null */
+    else
+        lua_pushfstring(lua, "%s: %p", luaL_typename(lua, index), lua_topointer(lua, index));
     lua_replace(lua, index);
 }
 
@@ -87,8 +100,10 @@ static void convert_argument(lua_State *lua, int index, char *specifier, char co
         if (address != NULL)
             snprintf(text, sizeof text, "%p", address);
     } else if (strchr("aAF", conversion) != NULL) {
+        lua_Number number = luaL_checknumber(lua, index);
+
         specifier[size] = conversion;
-        snprintf(text, sizeof text, specifier, luaL_checknumber(lua, index));
+        snprintf(text, sizeof text, specifier, isnan(number) ? fabs(number) : number);
     } else {
         memcpy(specifier + size, (char[]){'l', 'l', conversion}, 3);
         snprintf(text, sizeof text, specifier, (unsigned long long)cdata_at(lua, index).bits);
@@ -97,23 +112,48 @@ static void convert_argument(lua_State *lua, int index, char *specifier, char co
     lua_replace(lua, index);
 }
 
-/* Formats the argument here, and changes the specifier from `at` to `end` into "%s". Returns false if Lua would refuse its flags. */
-static bool convert_extension(lua_State *lua, int index, const char *at, const char *end)
+/* Replaces the part of the format from `at` to `end`, and returns the end of the replacement in the new format. */
+static const char *replace_in_format(lua_State *lua, const char *at, const char *end, const char *replacement)
 {
-    char specifier[SPECIFIER_BYTES_MAX + sizeof "ll"] = "";
     size_t size;
     const char *format = lua_tolstring(lua, 1, &size);
+    size_t before = (size_t)(at - format);
 
-    if (end - at >= SPECIFIER_BYTES_MAX)
-        return false;
-    memcpy(specifier, at, (size_t)(end - 1 - at));
-    convert_argument(lua, index, specifier, end[-1]);
-    lua_pushlstring(lua, format, (size_t)(at - format));
-    lua_pushliteral(lua, "%s");
+    lua_pushlstring(lua, format, before);
+    lua_pushstring(lua, replacement);
     lua_pushlstring(lua, end, size - (size_t)(end - format));
     lua_concat(lua, 3);
     lua_replace(lua, 1);
-    return true;
+    return lua_tostring(lua, 1) + before + strlen(replacement);
+}
+
+/* Formats the argument here, and changes the specifier from `at` to `end` into "%s". */
+static const char *convert_extension(lua_State *lua, int index, const char *at, const char *end)
+{
+    char specifier[SPECIFIER_BYTES_MAX] = "";
+
+    memcpy(specifier, at, (size_t)(end - 1 - at));
+    convert_argument(lua, index, specifier, end[-1]);
+    return replace_in_format(lua, at, end, "%s");
+}
+
+/* Keeps one of each flag in the specifier, and returns where it begins in the new format. */
+static const char *remove_repeated_flags(lua_State *lua, const char *at, size_t flag_count)
+{
+    char kept[1 + FLAGS_MAX + 1] = "%";
+
+    for (const char *flag = FORMAT_FLAGS; *flag != '\0'; flag++)
+        if (memchr(at + 1, *flag, flag_count) != NULL)
+            kept[strlen(kept)] = *flag;
+    return replace_in_format(lua, at, at + 1 + flag_count, kept) - strlen(kept);
+}
+
+static const char *next_specifier(lua_State *lua, const char *from)
+{
+    size_t size;
+    const char *format = lua_tolstring(lua, 1, &size);
+
+    return memchr(from, '%', size - (size_t)(from - format));
 }
 
 static const char *skip_digits(const char *at)
@@ -125,24 +165,24 @@ static const char *skip_digits(const char *at)
 
 static int string_format(lua_State *lua)
 {
-    const char *format = luaL_checkstring(lua, 1), *at = format, *end;
+    const char *at = luaL_checkstring(lua, 1), *end;
 
-    strings_check_stack(lua);
-    for (int index = 2; index <= lua_gettop(lua) && (at = strchr(at, '%')) != NULL; at = end) {
-        end = skip_digits(at + 1 + strspn(at + 1, "-+ #0"));
+    depth_check(lua);
+    for (int index = 2; index <= lua_gettop(lua) && (at = next_specifier(lua, at)) != NULL; at = end) {
+        size_t flag_count = strspn(at + 1, FORMAT_FLAGS);
+
+        if (flag_count > FLAGS_MAX) {
+            end = remove_repeated_flags(lua, at, flag_count);
+            continue;
+        }
+        end = skip_digits(at + 1 + flag_count);
         end = *end == '.' ? skip_digits(end + 1) : end;
         if (*end++ == '\0')
             break;
-        if ((end[-1] == 's' || end[-1] == 'q') && !lua_isstring(lua, index)) {
+        if ((end[-1] == 's' || end[-1] == 'q') && !lua_isstring(lua, index))
             convert_to_string(lua, index);
-        } else if (is_extension(lua, index, end[-1])) {
-            size_t offset = (size_t)(at - format);
-
-            if (!convert_extension(lua, index, at, end))
-                break;
-            format = lua_tostring(lua, 1);
-            end = format + offset + 2;
-        }
+        else if (is_extension(lua, index, end[-1]))
+            end = convert_extension(lua, index, at, end);
         index += end[-1] != '%';
     }
     return builtins_call_original(lua);
@@ -150,17 +190,20 @@ static int string_format(lua_State *lua)
 
 /* ---- string.rep. Lua's own appends byte by byte, and would notice the memory limit only after reaching it. ---- */
 
+/* Redis ignores a separator. A number there is more likely the second result of a call such as math.modf, and is ignored here too. */
 static int string_rep(lua_State *lua)
 {
     struct interpreter *it = interpreter_from(lua);
-    size_t size;
+    size_t size, separator_size = 0;
     const char *text = luaL_checklstring(lua, 1, &size);
     int count = luaL_checkint(lua, 2);
-    size_t total = count > 0 ? size * (size_t)count : 0;
+    const char *separator = count > 1 && lua_type(lua, 3) == LUA_TSTRING ? lua_tolstring(lua, 3, &separator_size) : "";
+    size_t total = count > 0 ? (size + separator_size) * (size_t)count - separator_size : 0;
 
     buf_clear(&it->text);
     interpreter_reserve(it, lua, total);
     buf_append(&it->text, text, total > 0 ? size : 0);
+    buf_append(&it->text, separator, separator_size);
     while (it->text.size < total)
         buf_append(&it->text, it->text.data, it->text.size < total - it->text.size ? it->text.size : total - it->text.size);
     lua_pushlstring(lua, total > 0 ? (const char *)it->text.data : "", total);

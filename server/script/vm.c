@@ -2,8 +2,7 @@
  * vm.c - read-only tables, and a string hash that covers every byte.
  *
  * Redis has both as patches to its copy of Lua. Here the linker redirects some functions of the static library (--wrap, in
- * cmake/libraries.cmake). This is the only file that knows Lua's internal structures. They have not changed since 5.1.5, the last
- * release of Lua 5.1, and vm_is_patched checks them before any script runs.
+ * cmake/libraries.cmake).
  *
  * Stock Lua hashes only a sample of the bytes of a long string. Keys that differ in a few digits then collide, which takes quadratic
  * time, and pairs() returns them in another order than on Redis. Redis' hash covers all bytes, but takes four cycles for each. So a long
@@ -14,79 +13,20 @@
 
 #include <lauxlib.h>
 #include <limits.h>
+#include <math.h>
 #include <stdint.h>
 #include <string.h>
 
 #include "base/hash.h"
 #include "server/script/cdata.h"
-
-_Static_assert(LUA_VERSION_NUM == 501, "the structures below are those of Lua 5.1");
+#include "server/script/vm_priv.h"
 
 enum {
-    WHITES = 0x03,          /* the collector's two colours for objects that it has not reached */
-    READONLY = 0x80,        /* the only bit of `marks` that the collector does not use */
-    SWEEPING_STRINGS = 2,   /* a phase of the collector */
+    WHITES = 0x03,        /* the collector's two colours for objects that it has not reached */
+    SWEEPING_STRINGS = 2, /* a phase of the collector */
     LONG_BYTES_MIN = 16,
-    OP_LESS_OR_EQUAL = 25, /* in the lowest six bits of an instruction */
+    SPARE_SLOTS = 6, /* at the end of a stack */
 };
-
-/* The first fields of Lua's Table, TString, TValue, Closure, CallInfo, global_State and lua_State. */
-struct object {
-    void *next;
-    uint8_t type, marks, absent_metamethods, node_bits;
-    void *metatable;
-    struct value *array;
-};
-
-struct string {
-    struct string *next;
-    uint8_t type, marks, keyword;
-    bool has_fast_hash; /* Cairn's own field, in a byte of padding */
-    unsigned hash;
-    size_t size;
-    char bytes[];
-};
-
-struct closure {
-    void *next;
-    uint8_t type, marks, is_c;
-};
-
-struct value {
-    union {
-        struct string *string;
-        const struct closure *closure;
-        lua_Number number;
-    };
-    int type;
-};
-
-struct frame {
-    const struct value *base, *function, *top;
-    const uint32_t *next_instruction;
-    int results; /* that the caller takes, or LUA_MULTRET */
-};
-
-struct shared {
-    struct string **buckets;
-    uint32_t string_count;
-    int bucket_count;
-    lua_Alloc allocate;
-    void *context;
-    uint8_t white, phase;
-};
-
-struct thread {
-    void *next;
-    uint8_t type, marks, status;
-    struct value *top, *base;
-    struct shared *shared;
-    const struct frame *frame;
-    const uint32_t *next_instruction;
-};
-
-void luaG_runerror(lua_State *lua, const char *format, ...);
-void *luaM_realloc_(lua_State *lua, void *old, size_t old_size, size_t size);
 
 void *__real_luaH_set(lua_State *lua, struct object *table, const struct value *key);
 void *__wrap_luaH_set(lua_State *lua, struct object *table, const struct value *key);
@@ -145,7 +85,7 @@ static struct string **bucket_of(const struct shared *shared, unsigned hash)
 
 void __wrap_luaS_resize(lua_State *lua, int bucket_count)
 {
-    struct shared *shared = ((struct thread *)lua)->shared;
+    struct shared *shared = thread_of(lua)->shared;
     struct string **old = shared->buckets;
     size_t old_count = (size_t)shared->bucket_count, bytes = (size_t)bucket_count * sizeof(void *);
 
@@ -168,7 +108,7 @@ void __wrap_luaS_resize(lua_State *lua, int bucket_count)
 /* Returns the one string object with these bytes. */
 struct string *__wrap_luaS_newlstr(lua_State *lua, const char *bytes, size_t size)
 {
-    struct shared *shared = ((struct thread *)lua)->shared;
+    struct shared *shared = thread_of(lua)->shared;
     unsigned hash = interning_hash(bytes, size);
     struct string **bucket = bucket_of(shared, hash), *s;
 
@@ -202,18 +142,30 @@ void vm_set_readonly(lua_State *lua, int index, bool readonly)
 {
     struct object *table = table_at(lua, index);
 
-    table->marks = readonly ? table->marks | READONLY : table->marks & ~READONLY;
+    table->marks = readonly ? table->marks | TABLE_READONLY : table->marks & ~TABLE_READONLY;
 }
 
 bool vm_is_readonly(lua_State *lua, int index)
 {
-    return (table_at(lua, index)->marks & READONLY) != 0;
+    return (table_at(lua, index)->marks & TABLE_READONLY) != 0;
 }
 
 static void check_writable(lua_State *lua, const struct object *table)
 {
-    if (__builtin_expect((table->marks & READONLY) != 0, 0))
+    if (__builtin_expect((table->marks & TABLE_READONLY) != 0, 0))
         luaG_runerror(lua, "Attempt to modify a readonly table");
+}
+
+/* Lua refuses the keys nil and NaN before it looks for __newindex. LuaJIT called the metamethod. */
+static __attribute__((noinline)) void *set_invalid_key(lua_State *lua, struct object *table, const struct value *key)
+{
+    static const struct value absent = {.type = LUA_TNIL}; /* nothing is stored there, because the metamethod exists */
+    const struct value object = {.pointer = table, .type = LUA_TTABLE};
+
+    if (luaT_gettmbyobj(lua, &object, META_NEWINDEX)->type != LUA_TNIL && !thread_of(lua)->frame->function->closure->is_c &&
+        (table->metatable->absent_metamethods & 1 << META_NEWINDEX) == 0)
+        return (void *)&absent;
+    return __real_luaH_set(lua, table, key);
 }
 
 /* Assignments, rawset and the table library all get the place of a value from one of these two. */
@@ -222,6 +174,8 @@ void *__wrap_luaH_set(lua_State *lua, struct object *table, const struct value *
     check_writable(lua, table);
     if (key->type == LUA_TSTRING)
         prepare_key(key->string);
+    else if (key->type == LUA_TNUMBER ? isnan(key->number) : key->type == LUA_TNIL)
+        return set_invalid_key(lua, table, key);
     return __real_luaH_set(lua, table, key);
 }
 
@@ -243,8 +197,8 @@ int __wrap_lua_setmetatable(lua_State *lua, int index)
 /* Lua calls this for two values that it cannot order, and would take its result for that of the comparison. */
 int __wrap_luaG_ordererror(lua_State *lua, const struct value *a, const struct value *b)
 {
-    struct thread *thread = (struct thread *)lua;
-    bool or_equal = !thread->frame->function->closure->is_c && (thread->next_instruction[-1] & 63) == OP_LESS_OR_EQUAL, ordered;
+    struct thread *thread = thread_of(lua);
+    bool or_equal = !thread->frame->function->closure->is_c && (thread->next_instruction[-1] & 63) == OP_LE, ordered;
     int order = 0;
 
     *thread->top++ = *a; /* the stack has spare slots for the arguments of metamethods */
@@ -268,7 +222,7 @@ void vm_push_words(lua_State *lua, const struct slice *words, size_t count)
 
 bool vm_read_words(lua_State *lua, struct slice *out)
 {
-    const struct thread *thread = (struct thread *)lua;
+    const struct thread *thread = thread_of(lua);
     bool all = true;
 
     for (const struct value *v = thread->base; v < thread->top; v++) {
@@ -280,7 +234,7 @@ bool vm_read_words(lua_State *lua, struct slice *out)
 
 bool vm_is_result_used(lua_State *lua)
 {
-    return ((struct thread *)lua)->frame->results != 0;
+    return thread_of(lua)->frame->results != 0;
 }
 
 #ifdef CAIRN_WRAP_LONGJMP
@@ -324,12 +278,20 @@ static bool is_refused(lua_State *lua)
     return lua_pcall(lua, 1, 0, 0) == LUA_ERRRUN;
 }
 
+static bool has_known_layout(lua_State *lua)
+{
+    const struct thread *t = thread_of(lua);
+
+    return t->stack_end - t->stack == t->stack_size - SPARE_SLOTS && t->frame == t->frames + t->c_calls && t->c_calls_base == 0 &&
+           t->globals.pointer == lua_topointer(lua, LUA_GLOBALSINDEX) && (t->catcher != NULL) == (t->c_calls > 0) && t->handler == 0;
+}
+
 bool vm_is_patched(lua_State *lua)
 {
-    const struct shared *shared = ((struct thread *)lua)->shared;
+    const struct shared *shared = thread_of(lua)->shared;
     int top = lua_gettop(lua);
     void *context;
-    bool patched = shared->allocate == lua_getallocf(lua, &context) && shared->context == context;
+    bool patched = shared->allocate == lua_getallocf(lua, &context) && shared->context == context && has_known_layout(lua);
 
     patched = patched && has_full_hash(lua, "short") && has_full_hash(lua, "a string that is long enough for stock Lua to skip bytes");
     patched = patched && luaL_loadstring(lua, "(...).field = true") == 0 && is_refused(lua);

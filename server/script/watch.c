@@ -18,6 +18,7 @@
 #include "engine/set/journal.h"
 #include "server/conf/config.h"
 #include "server/node/node.h"
+#include "server/script/continuation.h"
 
 enum {
     LOOK_MS = 10,
@@ -34,6 +35,11 @@ static _Thread_local volatile sig_atomic_t hooking; /* the hook is being changed
 /* ---- On the script's thread ---- */
 
 static void look(lua_State *lua, lua_Debug *where);
+
+lua_State *watch_running(void)
+{
+    return running;
+}
 
 void watch_interrupt(void)
 {
@@ -57,7 +63,11 @@ int __wrap_lua_resume(lua_State *coroutine, int arguments)
     int status;
 
     running = coroutine;
-    status = __real_lua_resume(coroutine, arguments);
+    depth_before_resume(coroutine);
+    if (continuation_is_needed(coroutine))
+        status = continuation_resume(coroutine, arguments, depth_has_stack);
+    else
+        status = __real_lua_resume(coroutine, arguments);
     running = caller;
     if (lua_gethookmask(coroutine) != 0) /* it ended or yielded before the hook was called */
         watch_interrupt();

@@ -106,6 +106,21 @@ def _() -> None:
             equal(c.must("FCALL", "f", 0), OF_LUAJIT[0][1])
 
 
+@test("math.log ignores a base as in Redis, and the log says so once")
+def _() -> None:
+    def warnings(s: Server) -> list[str]:
+        with open(s.log_path, errors="replace") as log:
+            return [line for line in log if "math.log ignores" in line or "script: done" in line]
+
+    script = "return tostring(math.log(8, 2))"
+    with Server() as s, s.connect() as c:
+        equal([c.must("EVAL", x, 0) for x in ("return tostring(math.log(8))", script, script)], [b"2.0794415416798"] * 3)
+        c.must("EVAL", "redis.log(redis.LOG_WARNING, 'done')", 0)
+        wait_until(lambda: any("done" in line for line in warnings(s)), 20, "the log")
+        sha = c.must("SCRIPT", "LOAD", script).decode()
+        equal([sha in line for line in warnings(s) if "done" not in line], [True])
+
+
 @test("a script that is restarted on another thread draws the same random numbers again")
 def _() -> None:
     # The log is the only effect that a restart does not undo. KEYS makes a worker hand the script over to a pool thread.
@@ -158,6 +173,9 @@ def _() -> None:
                        "local f = coroutine.wrap(function() while true do coroutine.yield() end end) while true do f() end",
                        f"while true do xpcall({loop}, {loop}) end", f"xpcall(error, {loop})", f"while true do load({loop}) end",
                        f"while true do pcall(string.gsub, 'x', '.', {loop}) end", "::again:: goto again",
+                       "local f = coroutine.wrap(function() while true do pcall(coroutine.yield) end end) while true do f() end",
+                       "local f = coroutine.wrap(function() while true do pcall(function() coroutine.yield() while true do end end) end "
+                       "end) while true do pcall(f) end",
                        "local function f() return f() end f()"):
             true("Script killed by user" in kill(s, c, script), script)
         equal(c.must("EVAL", "return 1", 0), 1)

@@ -48,7 +48,7 @@ def compare_with(program: str, ours: Connection) -> None:
             equal(outcome(ours, line), outcome(theirs, line), line)
 
 
-@test("64-bit integers, imaginary numbers and %p give the replies of Cairn 0.1.0")
+@test("64-bit integers and other things that Redis refuses give the replies of Cairn 0.1.0")
 def _() -> None:
     true(len(recorded()) > 50, "the recorded replies were read")
     with Server() as s, s.connect() as c:

@@ -121,6 +121,7 @@ def _() -> None:
 def _() -> None:
     check_all([
         ("return string.rep('a', 300000):find(string.rep('a?', 300000) .. 'b')", "too complex|nil|malformed"),
+        ("return ('['):rep(3e5):find('%b[[' .. ('%[?'):rep(3e5))", "too complex"),
         ("return ('x'):find(string.rep('(', 100) .. 'x')", "too many captures|unfinished|malformed"),
         ("return ('x'):find('%')", "malformed"),
         ("return ('x'):gsub('x', '%9')", "invalid capture"),
@@ -131,6 +132,7 @@ def _() -> None:
         ("return #string.format('%99.99f', 1e308)", "[0-9]+"),
         ("return string.format('%y', 1)", "invalid"),
         ("return string.rep('x', 2^30)", "memory|overflow|too l"),
+        ("return string.rep('', 2^30, 'y')", "memory"),
         ("return string.rep('x', -1)", "^$|\"\""),
         ("return string.rep('x', 2^29, 'y')", "memory|overflow|too l"),
         ("return unpack({}, 1, 1e8)", "too many results"),
@@ -236,6 +238,11 @@ def _() -> None:
          "return (('x'):gsub('.', function() return f(n - 1) end)) end return f(80)", "1"),
         ("local function f() return coroutine.wrap(f)() end return f()", "stack overflow|memory"),
         ("local t = setmetatable({}, {}) getmetatable(t).__index = function(t, k) return t[k] end return t.x", "stack overflow"),
+        ("local function f() table.sort({1, 2}, f) end f()", "stack overflow"),
+        # Many suspended pcalls are entered again when the stack is already nearly full.
+        ("local function f(n) if n == 0 then coroutine.yield() else assert(pcall(f, n - 1)) end end local co = coroutine.wrap(f) co(1000) "
+         "local function g() if not pcall(g) and co then local last = co co = nil error(select(2, pcall(last)), 0) end end g() "
+         "return co == nil", "1"),
         ("return xpcall(function() error('x') end, function() error('y') end)", "."),
         ("table.sort({3, 1, 2, 5, 4, 9, 8}, function() return true end)", "invalid order|nil|None"),
         ("local t, s = {}, string.rep('x', 1e7) for i = 1, 1000 do t[i] = s end return t", "too long"),

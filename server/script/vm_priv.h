@@ -1,0 +1,143 @@
+/*
+ * vm_priv.h - Lua's internal structures and functions, for the files that change how the interpreter works.
+ *
+ * They have not changed since 5.1.5, the last release of Lua 5.1, and vm_is_patched checks them before any script runs.
+ */
+#ifndef CAIRN_SERVER_SCRIPT_VM_PRIV_H
+#define CAIRN_SERVER_SCRIPT_VM_PRIV_H
+
+#include <lua.h>
+#include <stdbool.h>
+#include <stdint.h>
+
+_Static_assert(LUA_VERSION_NUM == 501, "the structures below are those of Lua 5.1");
+
+/* The collector does not use the highest bit of `marks`. */
+enum {
+    TABLE_READONLY = 0x80,
+    THREAD_INTERRUPTED = 0x80, /* continuation.c */
+};
+
+/* An instruction has, from its lowest bit: the opcode (6 bits), A (8), and either C (9) and B (9), or Bx (18). */
+enum opcode {
+    OP_MOVE = 0,
+    OP_LOADK = 1,
+    OP_GETGLOBAL = 5,
+    OP_GETTABLE = 6,
+    OP_SETGLOBAL = 7,
+    OP_SETTABLE = 9,
+    OP_SELF = 11,
+    OP_ADD = 12, /* the other arithmetic operators follow, up to OP_UNM */
+    OP_UNM = 18,
+    OP_CONCAT = 21,
+    OP_JMP = 22,
+    OP_EQ = 23,
+    OP_LT = 24,
+    OP_LE = 25,
+    OP_TEST = 26,
+    OP_CALL = 28,
+    OP_TAILCALL = 29,
+    OP_RETURN = 30,
+    OP_TFORLOOP = 33,
+    OP_SETLIST = 34, /* if its C is 0, the next word is a number and not an instruction */
+    OP_CLOSE = 35,
+};
+
+enum metamethod { META_NEWINDEX = 1, META_LE = 14, META_CONCAT = 15 };
+
+/* The first fields of Lua's Table, TString, Closure, global_State and lua_longjmp, and all of TValue, CallInfo and lua_State. */
+struct object {
+    void *next;
+    uint8_t type, marks, absent_metamethods, node_bits;
+    struct object *metatable;
+    struct value *array;
+};
+
+struct string {
+    struct string *next;
+    uint8_t type, marks, keyword;
+    bool has_fast_hash; /* Cairn's own field, in a byte of padding */
+    unsigned hash;
+    size_t size;
+    char bytes[];
+};
+
+struct closure {
+    void *next;
+    uint8_t type, marks, is_c, upvalue_count;
+    void *gray, *environment;
+    lua_CFunction function; /* if is_c */
+};
+
+struct shared {
+    struct string **buckets;
+    uint32_t string_count;
+    int bucket_count;
+    lua_Alloc allocate;
+    void *context;
+    uint8_t white, phase;
+};
+
+struct catcher {
+    struct catcher *outer;
+};
+
+struct value {
+    union {
+        struct string *string;
+        const struct closure *closure;
+        const void *pointer;
+        lua_Number number;
+        int boolean;
+    };
+    int type;
+};
+
+struct frame {
+    struct value *base, *function, *top;
+    const uint32_t *next_instruction;
+    int results; /* that the caller takes, or LUA_MULTRET */
+    int tail_calls;
+};
+
+struct thread {
+    void *next;
+    uint8_t type, marks, status;
+    struct value *top, *base;
+    struct shared *shared;
+    struct frame *frame;
+    const uint32_t *next_instruction;
+    struct value *stack_end, *stack;
+    struct frame *last_frame, *frames; /* the first frame has no function */
+    int stack_size, frame_count;
+    unsigned short c_calls;      /* nested calls on the C stack */
+    unsigned short c_calls_base; /* their number when the coroutine was resumed; 0 in the main thread */
+    uint8_t hook_mask, allows_hook;
+    int hook_counts[2];
+    lua_Hook hook;
+    struct value globals, environment;
+    void *open_upvalues, *gray;
+    struct catcher *catcher; /* of the innermost protected call */
+    ptrdiff_t handler;       /* its error handler, in bytes from the start of the stack; 0: none */
+};
+
+static inline struct thread *thread_of(lua_State *lua)
+{
+    return (struct thread *)lua;
+}
+
+typedef void protected_function(lua_State *lua, void *context);
+
+int luaD_pcall(lua_State *lua, protected_function *function, void *context, ptrdiff_t error_offset, ptrdiff_t handler_offset);
+int luaD_poscall(lua_State *lua, struct value *first_result);
+int luaD_rawrunprotected(lua_State *lua, protected_function *function, void *context);
+void luaD_seterrorobj(lua_State *lua, int status, struct value *place);
+_Noreturn void luaD_throw(lua_State *lua, int status);
+_Noreturn void luaG_runerror(lua_State *lua, const char *format, ...);
+void *luaM_realloc_(lua_State *lua, void *old, size_t old_size, size_t size);
+int luaO_rawequalObj(const struct value *a, const struct value *b);
+struct value *luaT_gettmbyobj(lua_State *lua, const struct value *object, enum metamethod which);
+void luaV_concat(lua_State *lua, int count, int last_register);
+void luaV_execute(lua_State *lua, int frame_count);
+
+#endif
