@@ -113,6 +113,7 @@ static int open_all(lua_State *lua)
     if (!vm_is_patched(lua))
         return luaL_error(lua, "the program was not linked with the static library of Lua 5.1.5");
     sandbox_open(it);
+    resume_keep_messages(lua);
     lua_pushcfunction(lua, run_on_error);
     it->on_error = luaL_ref(lua, LUA_REGISTRYINDEX);
     return 0;

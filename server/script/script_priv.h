@@ -233,6 +233,10 @@ bool depth_has_stack(lua_State *lua); /* whether the script has used less */
 void depth_check(lua_State *lua);     /* raises an error otherwise */
 void depth_before_resume(lua_State *coroutine);
 
+/* ---- resume.c ---- */
+
+void resume_keep_messages(lua_State *lua); /* so that lua_resume needs no memory for its errors */
+
 /* ---- run.c ---- */
 
 struct run {

@@ -229,6 +229,11 @@ def _() -> None:
         ("local t = {} while true do t[#t + 1] = string.rep('x', 1e5) .. #t end", "not enough memory"),
         ("local s = 'x' while true do s = s .. s end", "not enough memory"),
         ("local t = {} for i = 1, 1e9 do t[i] = i end", "not enough memory"),
+        # The memory runs out while the arguments are passed to the coroutine, or while it yields from a pcall.
+        ("local t, f = {}, function() coroutine.yield() end "
+         "while true do t[#t + 1] = coroutine.create(f) coroutine.resume(t[#t], unpack({}, 1, 7000)) end", "not enough memory"),
+        ("local co = coroutine.wrap(function() return pcall(function() local s = 'x' while true do coroutine.yield() s = s .. s end end) "
+         "end) repeat local _, why = co() if why then return why end until false", "not enough memory"),
         ("local function f() return 1 + f() end return f()", "stack overflow"),
         ("local function f() return (pcall(f)) end return f()", "1|nil|stack overflow"),
         ("local function f(s) return (s:gsub('.', f)) end return f('x')", "stack overflow"),
