@@ -241,7 +241,7 @@ def _() -> None:
         ("local function f() return error(select(2, load(f)), 0) end return f()", "stack overflow"),
         ("local function f(n) if n == 0 then return ('a'):rep(4999):find(('a?'):rep(4999)) end "
          "return (('x'):gsub('.', function() return f(n - 1) end)) end return f(80)", "1"),
-        ("local function f() return coroutine.wrap(f)() end return f()", "stack overflow|memory"),
+        ("local function f() return coroutine.wrap(f)() end return select(2, pcall(f)):sub(-100)", "stack overflow|memory"),
         ("local t = setmetatable({}, {}) getmetatable(t).__index = function(t, k) return t[k] end return t.x", "stack overflow"),
         ("local function f() table.sort({1, 2}, f) end f()", "stack overflow"),
         # Many suspended pcalls are entered again when the stack is already nearly full.
