@@ -7,6 +7,7 @@
 #include "base/check.h"
 #include "cluster/cluster_priv.h"
 #include "cluster/node.h"
+#include "cluster/nodes_conf.h"
 #include "scene.h"
 
 #include <stdio.h>
@@ -299,6 +300,21 @@ static void lose_one_more(struct scene *scene)
     wait_for(scene, "the death of one node", all_serve);
 }
 
+/* A stall leaves no trace in the log, so the verbose output ends with what every node believes. */
+static void print_tables(const struct scene *scene)
+{
+    for (unsigned i = 0; i < scene->layout.nodes; i++) {
+        const struct cluster *core = world_node(scene->world, i)->core;
+        struct buf text = {0};
+
+        if (core == NULL)
+            continue;
+        nodes_conf_print(core, &text);
+        scene_log(scene, i, "ends with this nodes.conf:\n%.*s", (int)text.size, (const char *)text.data);
+        buf_free(&text);
+    }
+}
+
 struct sync_result sync_history(const struct sync_options *options)
 {
     struct scene *scene = scene_new(options);
@@ -322,6 +338,8 @@ struct sync_result sync_history(const struct sync_options *options)
         if (!scene->checker.failed && scene_one_in(scene, 4))
             lose_one_more(scene);
     }
+    if (scene->checker.failed && scene->verbose)
+        print_tables(scene);
     result.ok = !scene->checker.failed;
     memcpy(result.text, scene->checker.text, sizeof result.text);
     result.doomed = scene->faults.doomed;
