@@ -7,6 +7,8 @@
  *     master that can send but not receive would otherwise disqualify its successor.
  * (4) No other change is proposed unless a majority of the new record's witnesses is reachable, because a change that cannot be stored
  *     blocks all later ones.
+ * (5) A node acts on a record that is marked off as soon as it sees one, stored or not. So a set that is on is first marked stopping.
+ *     Once that is stored, no later term can be on.
  */
 #include "cluster/roster.h"
 
@@ -247,9 +249,9 @@ static bool change(struct cluster *c, struct sync_record *next)
 {
     struct roster *r = &c->sync.roster;
 
-    if (r->turn_off) {
+    if (r->turn_off || next->mark == SYNC_STOPPING) {
         r->turn_off = false;
-        next->mark = SYNC_OFF;
+        next->mark = next->mark == SYNC_ON && !sync_has_bug(c, SYNC_BUG_OFF_AT_ONCE) ? SYNC_STOPPING : SYNC_OFF;
         return true;
     }
     if (r->drop_since != 0)
@@ -275,6 +277,7 @@ static void note_stored(struct cluster *c)
         sync_role_assert(c);
     r->confirming = false;
     if (record->mark == SYNC_OFF) {
+        c->sync.term.turned_off = true;
         term_end(c, NULL);
         round_store(c); /* replicas that are away must hear of it too */
     }

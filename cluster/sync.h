@@ -19,14 +19,16 @@ enum { SYNC_WAITS_MAX = 2 * SYNC_MEMBERS_MAX };
  * (1) If `promise` is above the term of the stream that this replica takes, it stops acknowledging and granting leases in that term.
  *     Whenever `promise` has risen, it sends CLUSTER_EVENT_REPLICATION right after the step: a candidate waits for that report.
  * (2) If `term` has changed, the old term is over: nothing more is committed or released in it, and its acknowledgements and leases are
- *     forgotten. (If `state` has become SYNC_OFF, held replies may be released.) A master that may have lost the end of its log
+ *     forgotten. (If `turned_off` is set, held replies may be released.) A master that may have lost the end of its log
  *     must have forked the log's history before it feeds a replica. Between two sets there is always a view in SYNC_OFF.
  * (3) It commits and releases output only while `leading`, with acknowledgements and leases from all of `waits`.
  *
  * A member may be promoted although the driver does not call its data `whole`. It then abandons a full sync and keeps the data in place.
  */
 struct sync_view {
-    enum sync_state state;
+    enum sync_state state;     /* never SYNC_STOPPING */
+    bool stopping;             /* SYNC_ON, but the mode is being turned off, and may have ended on another node */
+    bool turned_off;           /* SYNC_OFF, because this master has completed that in its own term */
     struct sync_member self;   /* what this node announces. The copy id is derived from cluster_options.copy_id; the core renews it */
     uint64_t promise;          /* 0 without a record */
     struct sync_record record; /* the newest of this node's shard; term 0: none. In SYNC_OFF it may be a record marked off */
@@ -78,7 +80,7 @@ enum sync_event_type {
      * A rewind, or a full sync that replaces the data in one durable step by a snapshot taken after the announcement, is no loss.
      */
     SYNC_EVENT_DISCARD,
-    /* CONFIG SET sync-replication no, whatever the value was. OK: there is nothing to end here, or a record marked off will be stored. */
+    /* CONFIG SET sync-replication no, whatever the value was. OK: there is nothing to end here, or the view is `stopping` now. */
     SYNC_EVENT_TURN_OFF,
     /* SYNCSET RESET. OK: when its last lease is over, this node is the master, the only member and the only witness of a new term. */
     SYNC_EVENT_RESET,
@@ -110,6 +112,7 @@ enum {
     SYNC_BUG_CHANGES_OVERLAP = 1 << 13, /* a change begins before the last one is stored */
     SYNC_BUG_WITNESS_FORGETS = 1 << 14, /* a node that leaves the witnesses forgets promise and record */
     SYNC_BUG_NO_COPY_ID = 1 << 15,      /* a node whose data is gone is still a member */
+    SYNC_BUG_OFF_AT_ONCE = 1 << 16,     /* a record is marked off before one marked stopping is stored */
 };
 
 #endif

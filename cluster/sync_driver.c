@@ -135,8 +135,13 @@ static void fill(const struct cluster *c, struct sync_view *v)
     v->record = s->own->record;
     v->leading = roster_is_leading(c);
     v->state = v->leading ? s->roster.stored.mark : v->record.mark;
-    if (v->state == SYNC_OFF)
+    if (v->state == SYNC_OFF) {
+        v->turned_off = s->term.turned_off;
         return;
+    }
+    if (v->state == SYNC_STOPPING)
+        v->state = SYNC_ON;
+    v->stopping = v->state == SYNC_ON && (v->record.mark != SYNC_ON || s->roster.turn_off);
     v->promise = s->own->promise;
     v->member = sync_is_member(c);
     v->standing = s->term.phase == TERM_STANDING;
@@ -153,6 +158,8 @@ static bool is_same(const struct sync_view *a, const struct sync_view *b)
 {
     if (a->state != b->state || !sync_member_equal(&a->self, &b->self) || a->promise != b->promise || a->member != b->member ||
         !sync_record_same_set(&a->record, &b->record) || sync_record_compare(&a->record, &b->record) != 0 || a->standing != b->standing)
+        return false;
+    if (a->stopping != b->stopping || a->turned_off != b->turned_off)
         return false;
     if (a->term != b->term || a->leading != b->leading || a->changing != b->changing || a->enough_copies != b->enough_copies ||
         a->wait_count != b->wait_count || a->witnesses_reachable != b->witnesses_reachable || a->members_dropped != b->members_dropped)

@@ -19,10 +19,10 @@ static inline bool sync_is_active(const struct cluster *c)
     return c->sync.own != NULL && c->sync.own->record.mark != SYNC_OFF;
 }
 
-/* The record is marked on, so it outranks the slot map (rule 12). */
+/* The record is marked on or stopping, so it outranks the slot map (rule 12). */
 static inline bool sync_is_on(const struct cluster *c)
 {
-    return c->sync.own != NULL && c->sync.own->record.mark == SYNC_ON;
+    return c->sync.own != NULL && sync_record_is_on(&c->sync.own->record);
 }
 
 /* Whether the record names this node as the master of its term. The term may be over. */

@@ -53,6 +53,7 @@ struct own_term {
     msec_t retry_at;          /* no candidacy before this time */
     msec_t yield_until;       /* another node is taking over: no candidacy before this time, unless an operator asks */
     bool reset;               /* SYNCSET RESET is waiting for the lease */
+    bool turned_off;          /* the last term that this node held has ended with a stored record that is marked off */
 
     /* The leases that this node has granted. */
     uint64_t lease_promise; /* from the driver's last report */

@@ -38,7 +38,9 @@ bool sync_member_equal(const struct sync_member *a, const struct sync_member *b)
 
 const char *sync_state_name(enum sync_state state)
 {
-    return state == SYNC_ON ? "on" : state == SYNC_STARTING ? "starting" : "off";
+    static const char *const names[] = {[SYNC_OFF] = "off", [SYNC_STARTING] = "starting", [SYNC_ON] = "on", [SYNC_STOPPING] = "stopping"};
+
+    return names[state];
 }
 
 /* ---- Questions ---- */
@@ -190,7 +192,7 @@ static unsigned split(struct slice text, char separator, struct slice *parts, un
 
 static bool parse_mark(struct slice text, enum sync_state *out)
 {
-    for (enum sync_state state = SYNC_OFF; state <= SYNC_ON; state++)
+    for (enum sync_state state = SYNC_OFF; state <= SYNC_STOPPING; state++)
         if (slice_equal(text, slice_str(sync_state_name(state)))) {
             *out = state;
             return true;

@@ -29,6 +29,7 @@ enum sync_state {
     SYNC_OFF,      /* no record, or the last record of a shard that has turned the mode off */
     SYNC_STARTING, /* replies wait as in SYNC_ON, but a replica without a record could still be elected */
     SYNC_ON,
+    SYNC_STOPPING, /* only as a record's mark: all rules of SYNC_ON hold, and the next record will be marked off (rule 18) */
 };
 
 /* One copy of the shard's data. A node that may have lost data has a new copy id, and so is another member. */
@@ -73,6 +74,12 @@ const struct sync_member *sync_record_find(const struct sync_record *r, const ch
 
 bool sync_record_has_witness(const struct sync_record *r, const char *node);
 
+/* Whether the rules of SYNC_ON hold under this record. */
+static inline bool sync_record_is_on(const struct sync_record *r)
+{
+    return r->mark == SYNC_ON || r->mark == SYNC_STOPPING;
+}
+
 /*
  * Changes. None of them touches term or serial. Adding a member replaces another copy of the same node. Adding returns false if the list
  * is full. Removing what is not in the list does nothing.
@@ -91,7 +98,7 @@ void sync_record_print(const struct sync_record *r, struct buf *out);
 /* Reads outside bytes. False if they are not the text of a valid record; then *out is unchanged. */
 bool sync_record_parse(struct slice text, struct sync_record *out) WARN_UNUSED;
 
-/* "off", "starting" or "on". */
+/* "off", "starting", "on" or "stopping". */
 const char *sync_state_name(enum sync_state state);
 
 #endif

@@ -164,6 +164,7 @@ void term_hold(struct cluster *c, const struct sync_record *first)
 {
     c->sync.term.phase = TERM_HELD;
     c->sync.term.number = first->term;
+    c->sync.term.turned_off = false;
     round_end(c, ROUND_PROBE);
     node_set_shard_id(c, c->myself, first->shard);
     for (size_t i = 1; i < c->node_count; i++)

@@ -91,7 +91,7 @@ struct sync_entry *witness_entry(struct cluster *c, const struct sync_record *re
 bool witness_knows_of_set(const struct cluster *c, const char *shard)
 {
     for (size_t i = 0; i < c->sync.entry_count; i++)
-        if (c->sync.entries[i]->record.mark == SYNC_ON && strcmp(c->sync.entries[i]->record.shard, shard) == 0)
+        if (sync_record_is_on(&c->sync.entries[i]->record) && strcmp(c->sync.entries[i]->record.shard, shard) == 0)
             return true;
     return false;
 }

@@ -38,7 +38,7 @@ static void node_info(struct scrape *s)
 
 static void sync_state(struct scrape *s)
 {
-    static const char *const states[] = {"off", "starting", "on", "stalled"};
+    static const char *const states[] = {"off", "starting", "on", "stopping", "stalled"};
     struct slice value;
 
     if (!fields_find(&s->info, "sync_state", &value))

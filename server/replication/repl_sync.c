@@ -67,7 +67,7 @@ void repl_sync_apply(struct repl *r, const struct sync_view *view)
     new_term = view->term != s->view.term;
     s->record_version += !same_record(&view->record, &s->view.record);
     /* Held replies survive the end of a term only if this master itself has turned the mode off, and not its successor. */
-    if (new_term && (on || view->record.term != s->view.term) && commit_gate_mode(s->gate) == COMMIT_MASTER)
+    if (new_term && !view->turned_off && commit_gate_mode(s->gate) == COMMIT_MASTER)
         commit_gate_set_mode(s->gate, COMMIT_NO_TERM);
     if (new_term) {
         sync_peers_begin_term(&s->peers, wal_tail(r->wal));
@@ -192,7 +192,8 @@ void repl_sync_info(struct repl *r, struct buf *out)
         stalled = false;
     }
     buf_append_format(out, "sync_state:%s\r\nsync_term:%llu\r\nsync_members:%u\r\nsync_is_member:%d\r\n",
-                      stalled ? "stalled" : sync_state_name(v.state), (unsigned long long)v.record.term, v.record.member_count, v.member);
+                      stalled ? "stalled" : sync_state_name(v.stopping ? SYNC_STOPPING : v.state), (unsigned long long)v.record.term,
+                      v.record.member_count, v.member);
     buf_append_format(out, "sync_witnesses:%u\r\nsync_witnesses_reachable:%u\r\nsync_commit_offset:%llu\r\n", v.record.witness_count,
                       v.witnesses_reachable, v.state != SYNC_OFF ? (unsigned long long)commit_gate_position(s->gate) : 0);
     buf_append_format(out, "sync_held_clients:%llu\r\nsync_commit_usec:%llu\r\nsync_members_dropped:%llu\r\nsync_unknown_outcomes:%llu\r\n",

@@ -64,6 +64,7 @@ void sync_pair_view(const struct sync_pair *p, struct sync_view *out)
 {
     *out = (struct sync_view){.state = p->record.mark, .self = p->self, .promise = p->record.term, .record = p->record};
     out->member = sync_record_has(&p->record, &p->self);
+    out->turned_off = !sync_pair_is_on(p) && p->is_master;
     if (!sync_pair_has_term(p))
         return;
     out->term = p->record.term;

@@ -5,6 +5,7 @@ from typing import Iterator
 
 from harness.cluster import Cluster
 from harness.in_sync import PATIENT_MS, Appender, ask, field, impatient, wait_field, wait_in_sync
+from harness.netns import Network
 from harness.replicas import wait_caught_up, wait_linked
 from harness.runner import equal, test, true
 from harness.server import REDIS, SUBJECT, Server, wait_until
@@ -160,6 +161,24 @@ def on_and_off() -> None:
         s.replica.pause()
         s.client.wait_for_progress()
         s.replica.resume()
+
+
+@test("a master that is cut off and told to turn the mode off acknowledges nothing, and its successor keeps the guarantee")
+def off_while_cut_off() -> None:
+    with Network(6) as net, shard(network=net) as s:
+        others = [node for node in s.cluster.nodes if node is not s.master]
+        net.partition(others, [s.master])
+        equal(ask(s.master, "CONFIG", "SET", "sync-replication", "no"), "OK")
+        true(field(s.master, "sync_state") in ("stopping", "stalled"), "the mode is neither on nor off")
+        wait_field(s.replica, "role", "master", 60)
+        s.master.kill()
+        s.client.wait_for_progress()
+        s.master.start()                                             # it has no term now, and only its own record to go by
+        wait_field(s.master, "sync_state", "stalled")
+        equal(ask(s.master, "RPUSH", s.key, 0)[:12], "-CLUSTERDOWN")
+        net.heal()
+        s.swap()
+        s.wait_whole()
 
 
 @test("a replica with cluster-replica-no-failover follows without joining, and a Redis node of the cluster is refused")

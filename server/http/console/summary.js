@@ -89,7 +89,7 @@ function syncTiles(cluster) {
         return [];
     const states = cluster.masters().map((n) => n.info.get("sync_state") ?? "unknown");
     const shardsIn = (/** @type {string} */ state) => states.filter((s) => s === state).length;
-    const notes = ["stalled", "starting", "off", "unknown"].filter(shardsIn).map((state) => `${shardsIn(state)} ${state}`);
+    const notes = ["stalled", "starting", "stopping", "off", "unknown"].filter(shardsIn).map((state) => `${shardsIn(state)} ${state}`);
     return [tile("Synchronous shards", `${shardsIn("on")} of ${states.length}`, notes.join(", "), shardsIn("stalled") > 0 ? "bad" : "")];
 }
 

@@ -44,6 +44,7 @@ PLANTS = {
     "changes_overlap": Plant("shard", 10, "a change begins before the last one is stored"),
     "witness_forgets": Plant("shard", 10, "a node that leaves the witnesses forgets promise and record"),
     "no_copy_id": Plant("shard", 11, "a node whose data is gone is still a member"),
+    "off_at_once": Plant("shard", 18, "the record is marked off before one marked stopping is stored"),
     "finish_early": Plant("move", 14, "FINISH leaves before the mark is committed"),
     "leaving_reads": Plant("move", 14, "the source serves reads of a leaving slot"),
     "answer_unheld": Plant("move", 14, "the target answers before its decision is committed"),

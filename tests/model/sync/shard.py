@@ -1,8 +1,9 @@
-"""shard.py - rules 1 to 11 for one shard: what each node does on a client's command and on each message.
+"""shard.py - rules 1 to 11 and 18 for one shard: what each node does on a client's command and on each message.
 
 Nodes A to C may hold data, and D and E may only be witnesses. A log is a tuple of write numbers. Any node may stand for a term at any
 time, so nothing here depends on failure detection or on the slot map. Every reply must extend one history, and a master's reply must
-contain everything that any client saw before the command began.
+contain everything that any client saw before the command began. Asynchronous service is not modelled: the nodes go on following the rules
+under a record that is marked off, and no later master may then answer under one that is marked on.
 """
 from __future__ import annotations
 
@@ -31,11 +32,18 @@ class Role(enum.Enum):
     REPLICA = enum.auto()
 
 
+class Mark(enum.Enum):
+    ON = enum.auto()
+    STOPPING = enum.auto()
+    OFF = enum.auto()
+
+
 class Record(NamedTuple):
     term: int
     serial: int
     members: frozenset[Member]
     witnesses: frozenset[Witness]
+    mark: Mark = Mark.ON
 
     def is_newer_than(self, other: Record) -> bool:
         return (self.term, self.serial) > (other.term, other.serial)
@@ -46,7 +54,7 @@ class Record(NamedTuple):
     def __str__(self) -> str:
         def names(nodes: Iterable[tuple[int, int]]) -> str:
             return "".join(NAMES[index] for index, _ in sorted(nodes))
-        return f"{self.term}.{self.serial} members {names(self.members)} witnesses {names(self.witnesses)}"
+        return f"{self.term}.{self.serial} {self.mark.name.lower()} members {names(self.members)} witnesses {names(self.witnesses)}"
 
 
 NO_RECORD = Record(0, 0, frozenset(), frozenset())
@@ -115,6 +123,7 @@ class Shard:
         self.now = self.writes = self.answered = 0
         self.shown: Log = ()        # the longest log that any client has seen
         self.shown_term = 0
+        self.off_term = 0           # in which a record was first marked off
         first = Record(1, 0, frozenset((index, 0) for index in range(members)), frozenset((index, 0) for index in (0, 3, 4)))
         for n in self.nodes:
             n.promise, n.record = 1, first
@@ -170,6 +179,8 @@ class Shard:
 
     def reply(self, n: Node, log: Log, at_least: int) -> None:
         self.note(n, "answers a client: %s", list(log))
+        if self.off_term and n.term > self.off_term and n.record.mark is Mark.ON and n.role is Role.MASTER:
+            raise Violation(f"the mode is on in term {n.term}, but the master of term {self.off_term} has turned it off")
         common = min(len(log), len(self.shown))
         if log[:common] != self.shown[:common]:
             raise Violation(f"lost: clients saw {list(self.shown)} and then {list(log)}")
@@ -352,6 +363,17 @@ class Shard:
             witnesses ^= {known[second_choice % len(known)]}
         if len(witnesses) >= 3 and witnesses != n.record.witnesses:
             self.propose(n, n.record._replace(serial=n.record.serial + 1, witnesses=witnesses))
+
+    # ---- Turning it off: rule 18 ----
+
+    def turn_off(self, n: Node) -> None:
+        """Takes the next step. A node acts on the last one at once, whether or not the record gets stored."""
+        if not self.may_change(n):
+            return
+        mark = Mark.STOPPING if n.record.mark is Mark.ON and self.plant != "off_at_once" else Mark.OFF
+        self.propose(n, n.record._replace(serial=n.record.serial + 1, mark=mark))
+        if mark is Mark.OFF:
+            self.off_term = self.off_term or n.term
 
     # ---- Restarts: rules 3, 7 and 11 ----
 

@@ -168,6 +168,7 @@ ACTIONS: dict[str, Callable[[World, Node, int, int], None]] = {
     "drop": lambda w, n, a, b: w.drop(n, a),
     "join": lambda w, n, a, b: w.join(n, a),
     "witness": lambda w, n, a, b: w.change_witness(n, a, b),
+    "turn_off": lambda w, n, a, b: w.turn_off(n),
     "split": lambda w, n, a, b: w.split(a, b),
     "crash": lambda w, n, a, b: w.crash(n, a),
     "wipe": lambda w, n, a, b: w.wipe(n, a % 2 == 1),

@@ -69,7 +69,8 @@ static bool claims_guarantee(const struct scene *scene, const struct server *s)
 {
     if (scene_has_bug(scene, SERVER_BUG_MODE_OFF))
         return true;
-    return s->p.view.state == SYNC_ON && !list_has(&scene->oracle.ends, version_of(&s->p.view.record), is_at_least);
+    return s->p.view.state == SYNC_ON && !s->p.view.stopping &&
+           !list_has(&scene->oracle.ends, version_of(&s->p.view.record), is_at_least);
 }
 
 static void begin_guarantee(struct scene *scene, const struct server *s, unsigned shard)
@@ -115,7 +116,7 @@ void oracle_reply(struct scene *scene, const struct server *s, const struct answ
         return;
     scene->counts.replies++;
     check_reply(scene, s, reply);
-    if (is_at_least(version_of(&s->p.view.record), o->version))
+    if (s->p.view.record.mark == SYNC_ON && is_at_least(version_of(&s->p.view.record), o->version))
         o->version = version_of(&s->p.view.record);
 }
 
@@ -176,6 +177,21 @@ void oracle_view(struct scene *scene, const struct server *s, const struct sync_
         checker_fail(&scene->checker, "node %u shrinks the set below sync-min-copies", s->index);
 }
 
+/* (9) */
+static void check_end(struct scene *scene, unsigned node, const struct sync_record *end)
+{
+    char text[SCENE_TEXT_MAX];
+
+    for (unsigned k = 0; k < scene->ledger.distinct_count; k++) {
+        const struct sync_record *record = scene->ledger.distinct[k];
+
+        if (record->origin != end->origin || record->mark != SYNC_ON || !ledger_could_win(scene, record))
+            continue;
+        scene_describe(scene, record, text);
+        checker_fail(&scene->checker, "node %u marks the record off, but a term could still be won with the record %s", node, text);
+    }
+}
+
 void oracle_record(struct scene *scene, unsigned node, const struct sync_record *record)
 {
     struct version end = version_of(record);
@@ -190,6 +206,7 @@ void oracle_record(struct scene *scene, unsigned node, const struct sync_record 
             continue;
         if (!scene->oracle.may_turn_off)
             checker_fail(&scene->checker, "node %u turns the mode off for shard %u, and no operator has asked for that", node, i);
+        check_end(scene, node, record);
         scene_log(scene, node, "the guarantee ends for shard %u", i);
         o->guaranteed = false;
     }

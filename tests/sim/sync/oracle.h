@@ -15,6 +15,7 @@
  * (6) A master does not shrink the set below sync-min-copies, and marks a record as off only if an operator has asked for that.
  * (7) A record that its master takes for stored is on disk at a majority of its witnesses.
  * (8) A node's promise never falls, also across crashes, and it takes no stream of a lower term.
+ * (9) When a record marked off ends the guarantee, no record marked on can win a term any more.
  */
 #ifndef CAIRN_TESTS_SIM_SYNC_ORACLE_H
 #define CAIRN_TESTS_SIM_SYNC_ORACLE_H

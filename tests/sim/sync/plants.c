@@ -35,6 +35,7 @@ static const struct plant plants[] = {
     {"changes_overlap", .core_bugs = SYNC_BUG_CHANGES_OVERLAP},
     {"witness_forgets", .core_bugs = SYNC_BUG_WITNESS_FORGETS},
     {"no_copy_id", .core_bugs = SYNC_BUG_NO_COPY_ID},
+    {"off_at_once", .core_bugs = SYNC_BUG_OFF_AT_ONCE},
     {"finish_early", .server_bug = SERVER_BUG_FINISH_EARLY},
     {"leaving_reads", .server_bug = SERVER_BUG_LEAVING_READS},
     {"take_back", .server_bug = SERVER_BUG_TAKE_BACK},

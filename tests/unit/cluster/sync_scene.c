@@ -28,7 +28,10 @@ struct sync_record sync_scene_record(const char *text)
 
     r.term = strtoull(text, &at, 10);
     r.serial = strtoull(at + 1, &at, 10);
-    r.mark = strncmp(at, " on", 3) == 0 ? SYNC_ON : strncmp(at, " off", 4) == 0 ? SYNC_OFF : SYNC_STARTING;
+    while (strncmp(at + 1, sync_state_name(r.mark), strlen(sync_state_name(r.mark))) != 0) {
+        ck_assert_int_lt(r.mark, SYNC_STOPPING);
+        r.mark++;
+    }
     for (at = strchr(at + 1, ' ') + 1; *at != ' '; at++)
         r.members[r.member_count++] = sync_scene_member(*at);
     for (at++; *at != '\0'; at++)

@@ -225,13 +225,61 @@ START_TEST(off__only_the_event_ends_the_mode_and_only_when_the_record_is_stored)
     settle(&s, "bcde");
     ck_assert_int_eq(s.view.state, SYNC_ON);
     ck_assert_str_eq(sync_scene_event(&s, (struct sync_event){.type = SYNC_EVENT_TURN_OFF}), "OK");
-    ck_assert(s.view.state == SYNC_ON && s.view.leading && s.view.wait_count == 1);
+    ck_assert_str_eq(RECORD(s), "2.1 stopping ab acd");
     sync_scene_accept(&s, "c");
-    ck_assert_int_eq(s.view.state, SYNC_OFF);
+    ck_assert(s.view.state == SYNC_ON && s.view.stopping && s.view.leading && s.view.wait_count == 1);
+    sync_scene_accept(&s, "c");
+    ck_assert(s.view.state == SYNC_OFF && s.view.turned_off);
     memset(s.requests, 0, sizeof s.requests);
     sync_scene_restart(&s);
     ck_assert_int_eq(s.view.state, SYNC_OFF);
-    ck_assert_str_eq(sync_scene_text(&s.requests['b' - 'a'].record), "2.1 off ab acd");
+    ck_assert_str_eq(sync_scene_text(&s.requests['b' - 'a'].record), "2.2 off ab acd");
+    lab_close(&s.l);
+}
+END_TEST
+
+START_TEST(off__a_master_that_has_been_replaced_does_not_end_the_mode)
+{
+    struct sync_scene s;
+
+    sync_scene_open_leader(&s, 1);
+    ck_assert_str_eq(sync_scene_event(&s, (struct sync_event){.type = SYNC_EVENT_TURN_OFF}), "OK");
+    if (_i == 0)
+        sync_scene_refuse(&s, 'c', 3, "2.0 on ab acd");
+    else
+        sync_scene_restart(&s);
+    ck_assert(s.view.state == SYNC_ON && s.view.stopping && !s.view.leading && s.view.member);
+    sync_scene_store(&s, 'b', "5.0 on ba acd");
+    ck_assert(s.view.state == SYNC_ON && !s.view.stopping && s.view.member);
+    lab_close(&s.l);
+}
+END_TEST
+
+START_TEST(off__held_replies_are_not_released_if_the_term_is_lost_in_the_last_step)
+{
+    struct sync_scene s;
+
+    sync_scene_open_leader(&s, 1);
+    sync_scene_event(&s, (struct sync_event){.type = SYNC_EVENT_TURN_OFF});
+    sync_scene_accept(&s, "c");
+    sync_scene_refuse(&s, 'c', 3, "2.1 stopping ab acd");
+    ck_assert(s.view.state == SYNC_OFF && !s.view.turned_off);
+    lab_close(&s.l);
+}
+END_TEST
+
+START_TEST(off__the_winner_of_a_term_finishes_it_after_storing_its_own_record)
+{
+    struct sync_scene s;
+
+    sync_scene_open(&s, (struct sync_setup){.me = 'a', .record = "1.1 stopping ab acd"});
+    sync_scene_report(&s, 0, 0);
+    sync_scene_accept(&s, "c");
+    ck_assert_str_eq(RECORD(s), "2.0 stopping ab acd");
+    sync_scene_accept(&s, "c");
+    sync_scene_accept(&s, "c");
+    ck_assert_str_eq(RECORD(s), "2.1 off ab acd");
+    ck_assert_int_eq(s.view.state, SYNC_OFF);
     lab_close(&s.l);
 }
 END_TEST
@@ -247,9 +295,10 @@ START_TEST(off__turning_the_mode_on_again_begins_another_set)
     config.sync_replication = true;
     lab_step(&s.l, &(struct cluster_event){.type = CLUSTER_EVENT_CONFIG, .config = &config});
     sync_scene_accept(&s, "c");
-    ck_assert_int_eq(lab_action(&s.l, CLUSTER_SYNC, 0)->view->state, SYNC_OFF);
+    sync_scene_accept(&s, "c");
+    ck_assert(lab_action(&s.l, CLUSTER_SYNC, 0)->view->turned_off);
     ck_assert(s.view.state == SYNC_STARTING && s.view.term == 1 && s.view.record.origin != sync_scene_record("1.0 on a a").origin);
-    ck_assert_int_eq(sync_scene_ask(&s, 'b', 0, "2.0 on ab acd").record.serial, 1); /* a replica that was away hears of the end */
+    ck_assert_int_eq(sync_scene_ask(&s, 'b', 0, "2.0 on ab acd").record.serial, 2); /* a replica that was away hears of the end */
     lab_close(&s.l);
 }
 END_TEST
@@ -327,6 +376,9 @@ int main(void)
     tcase_add_test(tests, join__is_refused_for_an_unknown_node_one_that_never_fails_over_and_another_term);
     tcase_add_test(tests, witnesses__a_failed_one_is_replaced_in_two_changes_each_stored_by_its_own_majority);
     tcase_add_test(tests, off__only_the_event_ends_the_mode_and_only_when_the_record_is_stored);
+    tcase_add_loop_test(tests, off__a_master_that_has_been_replaced_does_not_end_the_mode, 0, 2);
+    tcase_add_test(tests, off__held_replies_are_not_released_if_the_term_is_lost_in_the_last_step);
+    tcase_add_test(tests, off__the_winner_of_a_term_finishes_it_after_storing_its_own_record);
     tcase_add_test(tests, off__turning_the_mode_on_again_begins_another_set);
     tcase_add_test(tests, witnesses__a_forgotten_one_is_replaced_at_once);
     tcase_add_test(tests, witnesses__with_two_nodes_the_master_is_the_only_one);
