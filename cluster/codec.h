@@ -109,8 +109,8 @@ struct codec_publish {
 /* On the wire: never renumber. */
 enum codec_verdict {
     CODEC_VERDICT_REFUSED = 0,
-    CODEC_VERDICT_ACCEPTED = 1,
-    CODEC_VERDICT_ADOPTED = 2, /* SYNC_STORE: accepted, and the record is that of the receiver's own shard */
+    CODEC_VERDICT_ACCEPTED = 1, /* to a SYNC_ASK with term 0: the asker's master has failed, or is not known */
+    CODEC_VERDICT_ADOPTED = 2,  /* SYNC_STORE: accepted, and the record is that of the receiver's own shard */
 };
 
 struct codec_sync {

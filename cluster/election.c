@@ -18,7 +18,8 @@
  * (5) Candidates of different shards take turns (turn.h). If they meet all the same, the loser starts a new round at once, provided
  *     that enough voters would vote in it.
  * (6) In a synchronous shard only members stand, and (2) does not apply: a member has every committed write. The winner of the votes
- *     takes over when it has won the term too. A master without slots is replaced without votes.
+ *     takes over when it has won the term too. A master without slots is replaced without votes, and so is one that most voters have
+ *     long held as gone (sync_role.h).
  */
 #include "cluster/election.h"
 
@@ -112,8 +113,8 @@ static bool member_may_stand(const struct cluster *c)
         return false;
     if (c->manual.may_start)
         return true;
-    return (node_is(c->myself->master, NODE_FAIL) || sync_role_is_usurped(c)) && !c->config.replica_no_failover &&
-           !c->stepdown.damaged && !term_is_yielding(c);
+    return (node_is(c->myself->master, NODE_FAIL) || sync_role_is_usurped(c) || sync_role_is_orphaned(c)) && sync_role_may_take_over(c) &&
+           !term_is_yielding(c);
 }
 
 static bool may_stand(const struct cluster *c)
@@ -192,7 +193,7 @@ static void ask(struct cluster *c)
 
 static bool needs_no_votes(const struct cluster *c)
 {
-    return sync_is_active(c) && (c->manual.takeover || c->myself->master->slot_count == 0);
+    return sync_is_active(c) && (c->manual.takeover || c->myself->master->slot_count == 0 || sync_role_is_orphaned(c));
 }
 
 static void begin(struct cluster *c)

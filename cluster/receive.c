@@ -48,6 +48,7 @@ static void apply_header(struct cluster *c, struct incoming *in)
     n->repl_offset = in->h.offset;
     n->features = in->h.features;
     n->master_failed = (in->h.flags & CODEC_FLAG_MASTER_FAILED) != 0;
+    n->sync.heard = true;
     n->sync.capable |= (in->h.mflags & CODEC_MFLAG_WITNESS) != 0;
     manual_on_hint(c, n, &in->h);
     if (in->h.current_epoch > n->seen_epoch)
@@ -58,6 +59,22 @@ static void apply_header(struct cluster *c, struct incoming *in)
         node_set_config_epoch(c, n, in->h.config_epoch);
         epoch_hear(c, in->h.config_epoch);
     }
+}
+
+/* The sender tells of another master's claim. */
+static void apply_update(struct cluster *c, const struct codec_update *u)
+{
+    struct node *n = node_find(c, u->id);
+
+    if (n == NULL || n == c->myself || node_is(n, NODE_HANDSHAKE) || sync_role_rejects_update(c, n, u))
+        return;
+    /* A rival's claim may have been put off when its epoch was first heard (sync_role_resist). */
+    if (n->config_epoch > u->config_epoch || (n->config_epoch == u->config_epoch && !sync_role_is_rival(c, n)))
+        return;
+    node_make_master(c, n);
+    node_set_config_epoch(c, n, u->config_epoch);
+    epoch_hear(c, u->config_epoch);
+    update_claim(c, n, u->config_epoch, NULL, u->slots);
 }
 
 /* ---- PING, PONG, MEET ---- */
@@ -114,6 +131,12 @@ static void apply_role(struct cluster *c, struct incoming *in)
     master = node_find(c, in->h.master);
     if (master == n || (master != NULL && node_is(master, NODE_HANDSHAKE)))
         master = NULL;
+    if (master != NULL && sync_role_names_successor(c, n, master, &in->h)) {
+        struct codec_update u = {.config_epoch = in->h.config_epoch, .slots = in->h.slots};
+
+        memcpy(u.id, master->id, sizeof u.id);
+        apply_update(c, &u);
+    }
     if (!node_is(n, NODE_REPLICA) || (master != NULL && n->master != master))
         node_make_replica(c, n, master);
 }
@@ -123,6 +146,8 @@ static void apply_slots(struct cluster *c, struct incoming *in)
     static const uint8_t none[SLOT_BYTES]; /* what a replica claims is its master's */
     struct node *n = in->sender, *claimant = node_is_master(n) ? n : n->master;
 
+    if (!node_is_master(n) && in->ext.has_shard_id)
+        sync_role_on_replica(c, n, &in->h);
     if (claimant == NULL)
         return;
     if (node_is_master(n)) {
@@ -219,17 +244,9 @@ static void receive_fail(struct cluster *c, struct incoming *in)
 static void receive_update(struct cluster *c, struct incoming *in)
 {
     struct codec_update u;
-    struct node *n;
 
-    if (!codec_read_update(in->bytes, &u) || (n = node_find(c, u.id)) == NULL || n == c->myself || node_is(n, NODE_HANDSHAKE))
-        return;
-    /* A rival's claim may have been put off when its epoch was first heard (sync_role_resist). */
-    if (n->config_epoch > u.config_epoch || (n->config_epoch == u.config_epoch && !sync_role_is_rival(c, n)))
-        return;
-    node_make_master(c, n);
-    node_set_config_epoch(c, n, u.config_epoch);
-    epoch_hear(c, u.config_epoch);
-    update_claim(c, n, u.config_epoch, NULL, u.slots);
+    if (codec_read_update(in->bytes, &u))
+        apply_update(c, &u);
 }
 
 static void receive_publish(struct cluster *c, struct incoming *in)
@@ -255,7 +272,7 @@ static void receive_sync(struct cluster *c, struct incoming *in)
     if (in->h.type == CODEC_SYNC_ANSWER)
         round_on_answer(c, in->sender, &body);
     else
-        witness_on_request(c, in->sender, l, (enum codec_type)in->h.type, &body);
+        witness_on_request(c, in->sender, l, &in->h, &body);
 }
 
 static void dispatch(struct cluster *c, struct incoming *in)

@@ -107,8 +107,10 @@ static void count(struct cluster *c, enum round_kind kind, struct node *n, enum 
     n->sync.rounds[kind].answered = r->id;
     if (n->sync.heard_us < r->began)
         n->sync.heard_us = r->began;
-    if (kind == ROUND_PROBE)
+    if (kind == ROUND_PROBE) {
+        n->sync.master_gone_at = verdict == CODEC_VERDICT_ACCEPTED ? r->began : 0;
         return;
+    }
     if (verdict != CODEC_VERDICT_REFUSED)
         n->sync.rounds[kind].granted = r->id;
     else if (!r->store && sync_record_has_witness(&c->sync.own->record, n->id))

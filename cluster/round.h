@@ -8,6 +8,8 @@
 
 #include "cluster/cluster_priv.h"
 
+enum { ROUND_PROBE_EVERY_MS = 1000 }; /* while a node is out of touch with its master */
+
 /* Each replaces the round of its kind. The requests leave at the end of the step. */
 void round_ask(struct cluster *c);
 void round_store(struct cluster *c);

@@ -13,6 +13,7 @@
 #include "cluster/manual.h"
 #include "cluster/message.h"
 #include "cluster/node.h"
+#include "cluster/sync_role.h"
 #include "cluster/sync_shard.h"
 
 enum {
@@ -213,9 +214,9 @@ void stepdown_on_replication(struct cluster *c, const struct cluster_replication
 
 void stepdown_on_request(struct cluster *c, const struct codec_header *h)
 {
-    bool has_data = sync_is_active(c) ? sync_is_member(c) : c->repl_whole;
+    bool able = sync_is_active(c) ? sync_role_may_take_over(c) : c->repl_whole && !c->stepdown.damaged && !c->config.replica_no_failover;
 
-    if (!has_data || c->stepdown.damaged || c->config.replica_no_failover || c->manual.end != 0)
+    if (!able || c->manual.end != 0)
         return;
     action_log(c, LOG_NOTICE, "The master has asked this replica to take over.");
     if ((h->mflags & CODEC_MFLAG_FORCE_ACK) == 0)

@@ -17,8 +17,6 @@
 #include "cluster/term.h"
 #include "cluster/witness.h"
 
-enum { PROBE_EVERY_MS = 1000 };
-
 struct sync_member sync_self(const struct cluster *c)
 {
     struct sync_member self = {.copy = sync_has_bug(c, SYNC_BUG_NO_COPY_ID) ? 1 : c->stepdown.found_copy_id ^ c->sync.salt};
@@ -79,7 +77,8 @@ void sync_leave(struct cluster *c)
     round_end(c, ROUND_TERM);
     round_end(c, ROUND_PROBE);
     c->sync.term.reset = c->sync.roster.turn_off = false;
-    c->sync.term.retry_at = c->sync.term.yield_until = c->sync.usurped_since = 0;
+    c->sync.term.retry_at = c->sync.term.yield_until = 0;
+    c->sync.usurped_since = c->sync.orphaned_since = c->sync.deposed_since = 0;
     c->sync.own->known_at = c->now;
     c->sync.own = NULL;
     sync_renew_copy(c);
@@ -191,13 +190,13 @@ static void probe(struct cluster *c)
 {
     const struct node *master = c->myself->master;
     const struct round *r = &c->sync.rounds[ROUND_PROBE];
-    bool adrift = master == NULL || node_is(master, NODE_FAIL) || c->sync.usurped_since != 0;
+    bool adrift = master == NULL || node_is(master, NODE_PFAIL | NODE_FAIL) || c->sync.usurped_since != 0;
 
     if (c->sync.term.phase == TERM_HELD)
         return;
     if (!sync_is_active(c) || (!adrift && c->repl_link_up))
         round_end(c, ROUND_PROBE);
-    else if (r->id == 0 || c->now - r->began >= PROBE_EVERY_MS)
+    else if (r->id == 0 || c->now - r->began >= ROUND_PROBE_EVERY_MS)
         round_probe(c, adrift);
 }
 

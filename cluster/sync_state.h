@@ -32,6 +32,7 @@ struct round {
 /* Part of struct node. */
 struct sync_contact {
     bool capable;     /* it has shown CODEC_MFLAG_WITNESS */
+    bool heard;       /* a message from it has arrived since the start */
     msec_t pinged_at; /* when the last PING that it has answered was sent */
     bool keeps;       /* it has saved this master's record as that of its own shard */
     struct {
@@ -39,7 +40,8 @@ struct sync_contact {
         link_t link;                      /* on which `sent` left */
         msec_t sent_at;
     } rounds[ROUND_KINDS];
-    msec_t heard_us; /* when the newest round that it has answered began */
+    msec_t heard_us;       /* when the newest round that it has answered began */
+    msec_t master_gone_at; /* when the last probe that it has answered began, if it held this replica's master as gone; otherwise 0 */
 };
 
 enum term_phase { TERM_NONE, TERM_STANDING, TERM_HELD };
@@ -89,8 +91,11 @@ struct sync_core {
     uint64_t last_round;
     bool send_due; /* requests may be due at the end of this step */
 
-    msec_t usurped_since; /* replica: since when its master is no member; 0: it is one */
-    msec_t ask_at;        /* a master that has lost its data: the next request to a member */
+    msec_t usurped_since;  /* replica: since when its master is no member; 0: it is one */
+    msec_t orphaned_since; /* replica: since when most voters hold its master as gone; 0: they do not */
+    msec_t deposed_since;  /* master: since when it is no member; 0: it is one */
+    msec_t ask_at;         /* then: when it next asks a member to take over */
+    unsigned asked;        /* and the place in the record of the member that it asked last */
 
     uint64_t members_dropped;
     struct sync_view said; /* the last view */

@@ -22,6 +22,7 @@
 #include "cluster/roster.h"
 #include "cluster/round.h"
 #include "cluster/stepdown.h"
+#include "cluster/sync_role.h"
 #include "cluster/sync_shard.h"
 
 #include <stdio.h>
@@ -177,6 +178,7 @@ static void win(struct cluster *c)
     struct own_term *t = &c->sync.term;
     struct sync_record first = c->sync.own->record;
     struct sync_member self = sync_self(c);
+    bool was_replaced = !sync_is_last_master(c);
 
     if (t->reset) {
         sync_record_init(&first, t->basis.shard, t->basis.origin, &self);
@@ -192,6 +194,8 @@ static void win(struct cluster *c)
         election_conclude(c, t->reset);
     else if (t->reset)
         (void)stepdown_accept_loss(c);
+    else if (was_replaced) /* some nodes may have heard its successor's claim, and may be the only ones that still know that node */
+        (void)sync_role_resist(c, c->current_epoch);
     t->reset = false;
 }
 

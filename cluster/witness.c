@@ -12,6 +12,7 @@
 #include "cluster/action.h"
 #include "cluster/message.h"
 #include "cluster/node.h"
+#include "cluster/round.h"
 #include "cluster/sync_shard.h"
 #include "cluster/term.h"
 
@@ -157,6 +158,15 @@ void witness_tick(struct cluster *c)
 
 /* ---- Requests ---- */
 
+/* Whether the sender's master is gone. The header names it, because this node may never have heard of it, or may have forgotten it. */
+static enum codec_verdict on_probe(const struct cluster *c, const struct codec_header *h)
+{
+    const struct node *master = node_find(c, h->master);
+    bool gone = master == NULL || (node_is(master, NODE_PFAIL | NODE_FAIL) && !round_reaches(c, master));
+
+    return h->master[0] != '\0' && gone ? CODEC_VERDICT_ACCEPTED : CODEC_VERDICT_REFUSED;
+}
+
 /* Rule 5. */
 static enum codec_verdict on_ask(struct cluster *c, const struct node *candidate, const struct codec_sync *request)
 {
@@ -202,14 +212,18 @@ static void forget_by_bug(struct cluster *c, const struct sync_entry *e)
         }
 }
 
-void witness_on_request(struct cluster *c, struct node *sender, struct link *l, enum codec_type type, const struct codec_sync *request)
+void witness_on_request(struct cluster *c, struct node *sender, struct link *l, const struct codec_header *h,
+                        const struct codec_sync *request)
 {
     struct codec_sync answer = {.request = request->request};
     const struct sync_entry *e;
 
     if (request->record.term == 0)
         return;
-    answer.verdict = type == CODEC_SYNC_ASK ? on_ask(c, sender, request) : on_store(c, sender, &request->record);
+    if (h->type == CODEC_SYNC_STORE)
+        answer.verdict = on_store(c, sender, &request->record);
+    else
+        answer.verdict = request->term == 0 ? on_probe(c, h) : on_ask(c, sender, request);
     e = find(c, &request->record);
     if (e != NULL) {
         answer.term = e->promise;

@@ -21,7 +21,8 @@ bool witness_knows_of_set(const struct cluster *c, const char *shard);
 void witness_learn(struct cluster *c, struct sync_entry *e, uint64_t promise, const struct sync_record *record);
 
 /* SYNC_ASK and SYNC_STORE from a known node. The answer leaves on the same link. */
-void witness_on_request(struct cluster *c, struct node *sender, struct link *l, enum codec_type type, const struct codec_sync *request);
+void witness_on_request(struct cluster *c, struct node *sender, struct link *l, const struct codec_header *h,
+                        const struct codec_sync *request);
 
 void witness_start(struct cluster *c);
 

@@ -49,7 +49,21 @@ static bool every_shard_has_a_master(const struct scene *scene)
     return true;
 }
 
-/* FORGET spreads to all nodes. A master is forgotten only after it has been replaced, or its slots would be left without an owner. */
+static bool masters_have_forgotten(const struct scene *scene, const char *id)
+{
+    for (unsigned shard = 0; shard < scene->layout.masters; shard++) {
+        int master = scene_master_of(scene, shard);
+
+        if (master == NOBODY || node_find(world_node(scene->world, (unsigned)master)->core, id) != NULL)
+            return false;
+    }
+    return true;
+}
+
+/*
+ * FORGET spreads to all nodes, unless those that have got it restart first. A master is forgotten only after it has been replaced, or its
+ * slots would be left without an owner.
+ */
 static void forget_one_that_is_gone(struct scene *scene, unsigned node)
 {
     const struct cluster *core = world_node(scene->world, node)->core;
@@ -58,7 +72,9 @@ static void forget_one_that_is_gone(struct scene *scene, unsigned node)
     for (size_t i = 1; i < core->node_count; i++) {
         const struct node *n = core->nodes[i];
 
-        if (node_is(n, NODE_HANDSHAKE) || n->slot_count > 0 || n == core->myself->master || scene_node_named(scene, n->id) != NOBODY)
+        if (node_is(n, NODE_HANDSHAKE) || n == core->myself->master || scene_node_named(scene, n->id) != NOBODY)
+            continue;
+        if (n->slot_count > 0 && (scene->faults.active || !masters_have_forgotten(scene, n->id)))
             continue;
         memcpy(id, n->id, sizeof id);
         if (every_shard_has_a_master(scene))
@@ -114,6 +130,18 @@ static void place(struct scene *scene, unsigned node)
         admin_command(scene, node, CLUSTER_CMD_REPLICATE, world_node(scene->world, (unsigned)master)->id);
 }
 
+/* FORGET fails on a replica of the forgotten node. If that replica has no record, nothing tells it who has the slots now. */
+static void move_orphan(struct scene *scene, unsigned node)
+{
+    const struct node *gone = world_node(scene->world, node)->core->myself->master;
+    int shard = scene_shard_of(scene, node), master = shard == NOBODY ? NOBODY : scene_master_of(scene, (unsigned)shard);
+
+    if (scene->faults.active || scene->servers[node].p.view.state != SYNC_OFF || gone == NULL || master == NOBODY)
+        return;
+    if (scene_node_named(scene, gone->id) == NOBODY && node_find(world_node(scene->world, (unsigned)master)->core, gone->id) == NULL)
+        admin_command(scene, node, CLUSTER_CMD_REPLICATE, world_node(scene->world, (unsigned)master)->id);
+}
+
 /* An asynchronous master that has lost data waits for the operator if the replica that has the data may not take over (cluster.md H4). */
 static void accept_loss(struct scene *scene, unsigned node)
 {
@@ -143,8 +171,9 @@ static void end_open_vote(struct scene *scene, unsigned node)
 
 void admin_turn(struct scene *scene)
 {
-    static void (*const chores[])(struct scene *, unsigned) = {forget_one_that_is_gone, meet_one_that_is_unknown, place, accept_loss,
-                                                               end_open_vote};
+    static void (*const chores[])(struct scene *, unsigned) = {
+        forget_one_that_is_gone, meet_one_that_is_unknown, place, move_orphan, accept_loss, end_open_vote,
+    };
 
     for (unsigned node = 0; node < scene->layout.nodes; node++)
         for (size_t i = 0; i < sizeof chores / sizeof *chores && world_is_running(scene->world, node); i++)

@@ -1,7 +1,7 @@
 foreach(name codec nodes_conf join epochs update arrival failure failover turns pace ballot claim inherit ledger commands)
     unit_test(cluster_${name} SOURCES test_${name}.c scene.c lab.c USES cluster)
 endforeach()
-foreach(name witness term roster sync_role)
+foreach(name witness term roster sync_role sync_recovery)
     unit_test(cluster_${name} SOURCES test_${name}.c sync_scene.c lab.c USES cluster)
 endforeach()
 add_test(NAME cluster_is_pure COMMAND sh ${CMAKE_CURRENT_SOURCE_DIR}/pure.sh $<TARGET_FILE:cairn_cluster>)

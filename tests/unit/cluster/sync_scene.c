@@ -273,6 +273,11 @@ void sync_scene_answer_probe(struct sync_scene *s, const char *letters)
     answer_all(s, letters, s->probes, false);
 }
 
+void sync_scene_accept_probe(struct sync_scene *s, const char *letters)
+{
+    answer_all(s, letters, s->probes, true);
+}
+
 void sync_scene_refuse(struct sync_scene *s, char letter, uint64_t promise, const char *record)
 {
     const struct codec_sync answer = {.request = s->requests[letter - 'a'].request, .term = promise, .record = sync_scene_record(record)};

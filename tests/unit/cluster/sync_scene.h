@@ -61,6 +61,7 @@ const char *sync_scene_event(struct sync_scene *s, struct sync_event event);
 /* The listed peers accept their last request, or answer their last probe. */
 void sync_scene_accept(struct sync_scene *s, const char *letters);
 void sync_scene_answer_probe(struct sync_scene *s, const char *letters);
+void sync_scene_accept_probe(struct sync_scene *s, const char *letters); /* they hold this node's master as gone */
 void sync_scene_refuse(struct sync_scene *s, char letter, uint64_t promise, const char *record);
 
 /* A peer's request, and this node's answer. */
