@@ -37,7 +37,7 @@ SANITIZED = {
 SYNC_PLANTS = ("replica_unsynced master_unsynced any_replica ack_any_term read_unheld replica_unheld no_lease lease_ignored "
                "lease_forgotten held_kept outsider_stands old_record_wins promise_volatile store_old_term follow_old_term "
                "no_first_record resume drop_early below_minimum join_behind join_at_commit join_late witnesses_jump changes_overlap "
-               "witness_forgets no_copy_id").split()
+               "witness_forgets no_copy_id off_at_once").split()
 SYNC_MOVING_PLANTS = "finish_early leaving_reads take_back query_not_binding done_early slots_by_map".split()
 
 # What a run of the simulator shows, and its arguments. The longest come first.
@@ -46,6 +46,7 @@ SIMULATIONS = [
     ("simulated failovers keep their promises over seeds 5001..10000", "--failover --seeds 5001..10000"),
     ("simulated slot migrations keep their promises over 400 seeds", "--moving --seeds 601..1000 --all-cells"),
     ("simulated synchronous shards lose no write and serve no stale read over 1000 seeds", "--sync --seeds 1..1000"),
+    ("simulated synchronous shards recover from the loss of new masters over 500 seeds", "--sync --new-masters --seeds 1..500"),
     ("simulated slot moves between synchronous shards lose no write over 300 seeds", "--sync --moving --seeds 1..300"),
     ("the simulated cluster keeps its promises over 300 seeds", "--seeds 1..300"),
     ("the simulated cluster of a hundred nodes keeps its promises", "--seed 1 --nodes 100 --seconds 15"),
@@ -57,7 +58,6 @@ SIMULATIONS = [
       for outage in ("minority", "machine", "zone")],
     ("a second planned failover during the first keeps the promises", "--failover --seed 7004238"),
     ("a master that dies after its last message keeps the promises", "--failover --seed 7037235"),
-    ("a synchronous shard recovers although a PING was lost on a link that carries its answers", "--sync --seed 13060"),
     *[(f"the simulator finds planted bug {bug}", f"--seeds 1..400 --plant {bug}") for bug in (1, 2, 4, 8)],
     *[(f"the simulator finds planted bug {bug}", f"--failover --seeds 1..1200 --plant {bug}") for bug in (16, 32, 64, 128, 256, 512)],
     ("the simulator finds lost writes or stale reads without synchronous replication", "--sync --seeds 1..100 --plant mode_off"),

@@ -8,6 +8,7 @@
  *     sim --moving --seeds 1..999   histories about atomic migrations; --all-cells: and every fault struck at every step
  *     sim --moving --seed 17 --watch 8294  one of its slots (groups at 100, 4196, 8292, 12388), as every node sees it
  *     sim --sync --moving           slots move between synchronous shards meanwhile
+ *     sim --sync --new-masters      most faults are failovers, and the winner often loses its disk at once
  *     sim --sync --seeds 1..999     histories of synchronous shards; --plant takes a name here (sync/plants.c)
  *     sim --creating --seeds 1..99  new clusters: how soon all nodes know the slots, the replicas and a failover
  *     sim --measure --seeds 1..999 [--timeout MS] [--replicas N] [--redis PERCENT] [--crashes N] [--limit TIMEOUTS]
@@ -34,7 +35,7 @@ struct arguments {
     char **words; /* the command line */
     struct failover_options options; /* those of run_options are among them */
     unsigned long long first, last;
-    bool failover, moving, creating, large, sync, all_cells;
+    bool failover, moving, creating, large, sync, new_masters, all_cells;
     const struct plant *plant; /* of --sync */
     const char *plant_name;    /* as it was given; NULL: nothing is planted */
     bool keep_going;           /* after a violation */
@@ -59,7 +60,8 @@ struct totals {
 
 static int usage(void)
 {
-    fprintf(stderr, "usage: sim [--failover | --moving [--all-cells] | --sync [--moving] | --creating | --measure | --large | --lose minority|machine|zone]\n"
+    fprintf(stderr, "usage: sim [--failover | --moving [--all-cells] | --sync [--moving] [--new-masters] | --creating | --measure |\n"
+                    "            --large | --lose minority|machine|zone]\n"
                     "           [--seed N | --seeds N..M] [--nodes N] [--seconds N] [--plant BITS|NAME] [--keep-going]\n"
                     "           [--timeout MS] [--replicas N] [--redis PERCENT] [--crashes N] [--limit TIMEOUTS] [--verbose] [--watch SLOT]\n");
     return 2;
@@ -101,6 +103,8 @@ static bool parse(struct arguments *a, int argc, char **argv)
             a->options.verbose = true;
         else if (strcmp(argv[i], "--failover") == 0)
             a->failover = true;
+        else if (strcmp(argv[i], "--new-masters") == 0)
+            a->new_masters = true;
         else if (strcmp(argv[i], "--moving") == 0)
             a->moving = true;
         else if (strcmp(argv[i], "--sync") == 0)
@@ -199,7 +203,7 @@ static const char *synchronous(const struct arguments *a, unsigned long long see
     static struct sync_result r;
 
     r = sync_history(&(struct sync_options){.seed = seed, .seconds = a->options.seconds, .plant = a->plant, .moving = a->moving,
-                                            .verbose = a->options.verbose});
+                                            .new_masters = a->new_masters, .verbose = a->options.verbose});
     t->sync.faults += r.counts.faults;
     t->sync.replies += r.counts.replies;
     t->sync.terms += r.counts.terms;

@@ -110,6 +110,20 @@ static bool has_serving_master(const struct scene *scene, unsigned replica)
     return p != NULL && scene->servers[replica].p.uplink.state == UPLINK_STREAMING && (p->view.leading || p->view.state == SYNC_OFF);
 }
 
+/*
+ * An asynchronous master keeps its keys if it is replaced by a node that it did not know as its replica (update.c, rule 4). It cannot
+ * become a replica until the operator has moved or deleted them.
+ */
+static void empty_former_master(struct scene *scene, unsigned node)
+{
+    const struct cluster *core = world_node(scene->world, node)->core;
+    struct server *s = &scene->servers[node];
+
+    if (!scene->faults.active && !scene->moving && s->p.view.state == SYNC_OFF && node_is_master(core->myself) &&
+        core->myself->slot_count == 0 && core->importing_count > 0 && s->log.size > 0 && every_shard_has_a_master(scene))
+        server_empty(s);
+}
+
 /* A node without a shard goes to the smallest one. A replica goes there only if that shard cannot commit without it. */
 static void place(struct scene *scene, unsigned node)
 {
@@ -172,7 +186,7 @@ static void end_open_vote(struct scene *scene, unsigned node)
 void admin_turn(struct scene *scene)
 {
     static void (*const chores[])(struct scene *, unsigned) = {
-        forget_one_that_is_gone, meet_one_that_is_unknown, place, move_orphan, accept_loss, end_open_vote,
+        forget_one_that_is_gone, meet_one_that_is_unknown, empty_former_master, place, move_orphan, accept_loss, end_open_vote,
     };
 
     for (unsigned node = 0; node < scene->layout.nodes; node++)

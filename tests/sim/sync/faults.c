@@ -6,7 +6,7 @@
 #include "admin.h"
 #include "scene.h"
 
-enum { FOLDERS_LOST_MAX = 1 };
+enum { FOLDERS_LOST_MAX = 1, NEW_MASTER_LIFE_MAX_MS = 800, FAILOVER_WEIGHT_FACTOR = 4 };
 
 static unsigned any_node(struct scene *scene)
 {
@@ -174,6 +174,18 @@ void faults_strike_at_change(struct scene *scene, unsigned node)
         split(scene, node);
 }
 
+void faults_on_promotion(struct scene *scene, unsigned node)
+{
+    struct faults *f = &scene->faults;
+
+    if (!f->active || !f->aims_at_new_masters || scene_one_in(scene, 3))
+        return;
+    f->new_master = node;
+    f->new_master_lost_at = world_now(scene->world) + (msec_t)scene_below(scene, NEW_MASTER_LIFE_MAX_MS);
+    if (!scene_one_in(scene, 4))
+        split(scene, node);
+}
+
 /* ---- The operator, who does not check whether the moment is good ---- */
 
 static void fail_over(struct scene *scene, unsigned node)
@@ -264,18 +276,21 @@ static const struct fault {
 enum { KINDS = sizeof kinds / sizeof *kinds };
 _Static_assert((int)KINDS <= (int)FAULT_KINDS_MAX, "a weight for each kind");
 
-void faults_draw(struct scene *scene)
+void faults_draw(struct scene *scene, bool new_masters)
 {
     static const unsigned factors[] = {0, 0, 1, 1, 4};
     struct faults *f = &scene->faults;
 
     for (unsigned i = 0; i < KINDS; i++) {
         f->weights[i] = kinds[i].weight * factors[scene_below(scene, sizeof factors / sizeof *factors)] + (kinds[i].strike == crash);
+        if (new_masters && (kinds[i].strike == force || kinds[i].strike == take_over))
+            f->weights[i] += kinds[i].weight * FAILOVER_WEIGHT_FACTOR;
         f->total_weight += f->weights[i];
     }
     f->one_in = 2 + (unsigned)scene_below(scene, 12);
     f->strike_one_in = scene_one_in(scene, 2) ? 0 : 2 + (unsigned)scene_below(scene, 6);
     f->reckless = scene_one_in(scene, 10);
+    f->aims_at_new_masters = new_masters;
 }
 
 /* Half of the faults go to the nodes that began in shard 0, so that one shard meets several in a row. */
@@ -294,6 +309,11 @@ void faults_turn(struct scene *scene)
     if (f->heal_at != 0 && world_now(scene->world) >= f->heal_at) {
         network_heal(world_network(scene->world));
         f->heal_at = 0;
+    }
+    if (f->new_master_lost_at != 0 && world_now(scene->world) >= f->new_master_lost_at) {
+        f->new_master_lost_at = 0;
+        scene->counts.faults++;
+        (scene_one_in(scene, 4) ? lose_data : lose_folder)(scene, f->new_master);
     }
     if (!scene_one_in(scene, f->one_in))
         return;

@@ -21,15 +21,26 @@ struct faults {
     bool doomed;            /* that has happened, so the shard need not serve again; it must still not serve old data */
     unsigned folders_lost;
     msec_t heal_at; /* of the partition; 0: there is none */
+
+    bool aims_at_new_masters;
+    unsigned new_master;
+    msec_t new_master_lost_at; /* 0: no loss is planned */
 };
 
-void faults_draw(struct scene *scene);
+/*
+ * new_masters: failovers are frequent, and the winner is often cut off and loses its disk before the others have heard of it. The usual
+ * mix does that in about one of ten thousand histories.
+ */
+void faults_draw(struct scene *scene, bool new_masters);
 
 /* Every FAULTS_TURN_MS while the faults are active. */
 void faults_turn(struct scene *scene);
 
 /* The node is about to send a new record or to ask for a term. Sometimes this cuts links, so that only some nodes hear of it. */
 void faults_strike_at_change(struct scene *scene, unsigned node);
+
+/* The node has just been promoted. */
+void faults_on_promotion(struct scene *scene, unsigned node);
 
 /* Ends all faults, and starts the nodes that are down. */
 void faults_end(struct scene *scene);

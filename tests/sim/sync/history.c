@@ -89,11 +89,11 @@ static uint64_t keys(void *context, unsigned node, slot_t slot)
 
 /* ---- Drawing a history ---- */
 
-static void draw_settings(struct scene *scene)
+static void draw_settings(struct scene *scene, unsigned masters_min)
 {
     const struct shape *shape = &shapes[scene_below(scene, sizeof shapes / sizeof *shapes)];
 
-    while (scene->moving && shape->masters < 2)
+    while (shape->masters < masters_min)
         shape = &shapes[scene_below(scene, sizeof shapes / sizeof *shapes)];
     scene->layout.nodes = shape->nodes;
     scene->layout.masters = scene->layout.owners = shape->masters;
@@ -171,9 +171,9 @@ static struct scene *scene_new(const struct sync_options *options)
     }
     if (options->plant != NULL)
         scene->plant = *options->plant;
-    draw_settings(scene);
+    draw_settings(scene, options->new_masters ? 3 : scene->moving ? 2 : 1);
     draw_servers(scene);
-    faults_draw(scene);
+    faults_draw(scene, options->new_masters);
     w = draw_world(scene);
     if (scene->verbose)
         printf("%u shards on %u nodes, node timeout %lld ms, sync-min-copies %u\n", scene->layout.masters, scene->layout.nodes,

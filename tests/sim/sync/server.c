@@ -127,7 +127,10 @@ void server_empty(struct server *s)
 
 static void promote(struct server *s)
 {
-    s->scene->counts.promotions += s->p.master != NOBODY;
+    if (s->p.master != NOBODY) {
+        s->scene->counts.promotions++;
+        faults_on_promotion(s->scene, s->index);
+    }
     replica_disconnect(s);
     s->p.master = NOBODY;
     s->p.whole = s->p.has_role = s->p.report_due = true;
