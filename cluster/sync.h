@@ -24,6 +24,8 @@ enum { SYNC_WAITS_MAX = 2 * SYNC_MEMBERS_MAX };
  * (3) It commits and releases output only while `leading`, with acknowledgements and leases from all of `waits`.
  *
  * A member may be promoted although the driver does not call its data `whole`. It then abandons a full sync and keeps the data in place.
+ * The driver never gives up data that it has acknowledged: a rewind or a full sync replaces the data in one durable step, by a snapshot
+ * that is no older than the last acknowledgement.
  */
 struct sync_view {
     enum sync_state state;     /* never SYNC_STOPPING */
@@ -74,12 +76,6 @@ enum sync_event_type {
      * step may renew the copy id; if `self` is no longer what was announced, announce again. Error: close the link and try again later.
      */
     SYNC_EVENT_RECORD,
-    /*
-     * The driver is about to give up data that it may have acknowledged: it empties the data set before a full sync, or installs a
-     * snapshot that is older than its last acknowledgement. OK: the node has a new copy id, durably. The last member gets an error.
-     * A rewind, or a full sync that replaces the data in one durable step by a snapshot taken after the announcement, is no loss.
-     */
-    SYNC_EVENT_DISCARD,
     /* CONFIG SET sync-replication no, whatever the value was. OK: there is nothing to end here, or the view is `stopping` now. */
     SYNC_EVENT_TURN_OFF,
     /* SYNCSET RESET. OK: when its last lease is over, this node is the master, the only member and the only witness of a new term. */

@@ -61,17 +61,6 @@ static const char *on_record(struct cluster *c, const struct sync_event *event)
     return why != NULL ? action_text(c, "ERR %s", why) : NULL;
 }
 
-static const char *on_discard(struct cluster *c)
-{
-    if (!sync_is_active(c))
-        return NULL;
-    if (sync_is_last_copy(c))
-        return "ERR this node is the last member of the in-sync set";
-    term_end(c, "this node gives up its data");
-    sync_renew_copy(c);
-    return NULL;
-}
-
 static const char *on_turn_off(struct cluster *c)
 {
     if (sync_is_active(c) && node_is_master(c->myself)) {
@@ -106,8 +95,6 @@ static const char *handle(struct cluster *c, const struct sync_event *event)
         return on_member(c, event);
     case SYNC_EVENT_RECORD:
         return on_record(c, event);
-    case SYNC_EVENT_DISCARD:
-        return on_discard(c);
     case SYNC_EVENT_TURN_OFF:
         return on_turn_off(c);
     case SYNC_EVENT_RESET:

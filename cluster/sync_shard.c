@@ -57,7 +57,8 @@ static uint64_t draw(struct cluster *c)
     return 1 + rng_below(&c->rng, UINT64_C(1) << 62);
 }
 
-void sync_renew_copy(struct cluster *c)
+/* The node is no member from then on (rule 11). */
+static void renew_copy(struct cluster *c)
 {
     c->sync.salt = draw(c);
     c->sync.view_due = true;
@@ -81,7 +82,7 @@ void sync_leave(struct cluster *c)
     c->sync.usurped_since = c->sync.orphaned_since = c->sync.deposed_since = 0;
     c->sync.own->known_at = c->now;
     c->sync.own = NULL;
-    sync_renew_copy(c);
+    renew_copy(c);
     sync_driver_say(c); /* the terms of the next set begin at 1 again */
 }
 
@@ -225,7 +226,7 @@ void sync_run(struct cluster *c)
         return;
     /* The record that is marked off may be half stored, and a later term may bring back the one before it. */
     if (sync_is_member(c) && !sync_has_bug(c, SYNC_BUG_NO_COPY_ID))
-        sync_renew_copy(c);
+        renew_copy(c);
     if (c->config.sync_replication && c->replication && node_is_master(c->myself) && !c->stepdown.lost) {
         create(c);
         roster_run(c);

@@ -49,9 +49,6 @@ bool sync_in_shard(const struct cluster *c, const struct node *n);
 /* Whether this node holds data that no other member has. */
 bool sync_is_last_copy(const struct cluster *c);
 
-/* Takes a new copy id, durably. The node is no member from then on (rule 11). */
-void sync_renew_copy(struct cluster *c);
-
 /* This node leaves its set. It keeps promise and record as a witness does. */
 void sync_leave(struct cluster *c);
 

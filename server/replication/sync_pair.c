@@ -181,7 +181,6 @@ const char *sync_pair_step(struct sync_pair *p, const struct sync_event *event, 
         begin_alone(p, p->record.mark);
         return NULL;
     case SYNC_EVENT_DROP:
-    case SYNC_EVENT_DISCARD:
         break;
     }
     return "only SYNCSET RESET removes members outside a cluster";

@@ -12,7 +12,7 @@
 #include <stdio.h>
 #include <string.h>
 
-enum { RETRY_MAX_MS = 400, LINK_TIMEOUT_MS = 3000, DISCARD_ONE_IN = 20 };
+enum { RETRY_MAX_MS = 400, LINK_TIMEOUT_MS = 3000 };
 
 static void send_up(struct server *s, struct packet packet)
 {
@@ -94,10 +94,6 @@ static void on_snapshot(struct server *s, struct packet *packet)
     u->loaded_at = u->heard + (msec_t)scene_below(s->scene, (uint64_t)s->scene->load_max_ms + 1);
     s->p.whole = s->p.restarted = false;
     s->p.report_due = true;
-    /* Now and then it empties its data set first, as it does when its disk has no room for two copies. */
-    if (s->log.size > 0 && scene_one_in(s->scene, DISCARD_ONE_IN) && ledger_survives_loss(s->scene, s->index, LOSS_OF_DATA) &&
-        server_ask(s, (struct sync_event){.type = SYNC_EVENT_DISCARD}))
-        server_empty(s);
 }
 
 static void install_snapshot(struct server *s)

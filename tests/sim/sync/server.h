@@ -112,7 +112,7 @@ void server_turn(struct server *s);
 /* The node is down, and comes back with only the first `size` writes and a new copy id. */
 void server_lose_data(struct server *s, size_t size);
 
-/* The running node deletes all its data. It keeps its copy id, so the core must have ended its membership. */
+/* The running node deletes all its data. It keeps its copy id, so it must be no member of a shard's set. */
 void server_empty(struct server *s);
 
 /* Sends the core an event. False if it answers with an error, or if the node crashes before the answer. */

@@ -128,9 +128,7 @@ static const char *give_up_data(struct sync_scene *s, int how)
 {
     if (how == 0)
         return lab_reply(&s->l, CLUSTER_CMD_REPLICATE, sync_scene_peer(s, 'c')->id);
-    if (how == 1)
-        return lab_reply(&s->l, CLUSTER_CMD_RESET, "soft");
-    return sync_scene_event(s, (struct sync_event){.type = SYNC_EVENT_DISCARD});
+    return lab_reply(&s->l, CLUSTER_CMD_RESET, "soft");
 }
 
 START_TEST(copy__a_member_that_gives_up_its_data_takes_a_new_id_first)
@@ -142,8 +140,8 @@ START_TEST(copy__a_member_that_gives_up_its_data_takes_a_new_id_first)
     ck_assert_str_eq(give_up_data(&s, _i), "OK");
     ck_assert(!s.view.member && s.view.self.copy != SCENE_COPY);
     ck_assert(lab_action(&s.l, CLUSTER_PERSIST, 0)->sync);
-    ck_assert(_i == 2 || sync_scene_place(&s, CLUSTER_PERSIST) < sync_scene_place(&s, _i == 0 ? CLUSTER_REPLICATE : CLUSTER_FLUSH_DATA));
-    ck_assert_int_eq(strcmp(me(&s)->shard_id, SCENE_SHARD) == 0, _i == 2);
+    ck_assert(sync_scene_place(&s, CLUSTER_PERSIST) < sync_scene_place(&s, _i == 0 ? CLUSTER_REPLICATE : CLUSTER_FLUSH_DATA));
+    ck_assert_str_ne(me(&s)->shard_id, SCENE_SHARD);
     lab_close(&s.l);
 }
 END_TEST
@@ -263,8 +261,8 @@ int main(void)
     tcase_add_loop_test(tests, map__a_shard_that_loses_its_last_slot_stays_together, 0, 2);
     tcase_add_test(tests, map__a_failed_master_without_slots_is_replaced_by_the_term_alone);
     tcase_add_test(tests, copy__a_master_that_has_lost_data_never_stands_and_asks_a_member_to_take_over);
-    tcase_add_loop_test(tests, copy__a_member_that_gives_up_its_data_takes_a_new_id_first, 0, 3);
-    tcase_add_loop_test(tests, copy__the_last_member_refuses_to_give_up_its_data, 0, 3);
+    tcase_add_loop_test(tests, copy__a_member_that_gives_up_its_data_takes_a_new_id_first, 0, 2);
+    tcase_add_loop_test(tests, copy__the_last_member_refuses_to_give_up_its_data, 0, 2);
     tcase_add_loop_test(tests, handover__a_master_steps_down_only_for_a_member, 0, 2);
     tcase_add_loop_test(tests, handover__a_member_needs_only_the_term_to_replace_a_master_that_has_lost_data, 0, 2);
     tcase_add_test(tests, copy__a_member_that_crashes_during_a_reset_drops_its_keys_and_claims_no_slot);
