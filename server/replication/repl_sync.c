@@ -17,7 +17,7 @@
 #include "server/node/commit_gate.h"
 #include "server/replication/repl_priv.h"
 
-enum { TICK_MS = 20 };
+enum { TICK_MS = 20, RESET_WAIT_MS = 30000 };
 
 /* ---- The view ---- */
 
@@ -131,13 +131,33 @@ enum err repl_sync_turn_off(struct repl *r)
     return atomic_load(&r->sync->on) ? repl_sync_ask(r->sync, &(struct sync_event){.type = SYNC_EVENT_TURN_OFF}) : OK;
 }
 
+/* The core has ended this node's term, if it had one. So the next term that it leads in is that of the reset. */
+static enum err await_reset(struct repl_sync *s)
+{
+    msec_t until_ms = clock_steady_ms() + RESET_WAIT_MS;
+    enum err e = OK;
+
+    pthread_mutex_lock(&s->lock);
+    while (!s->view.leading && !s->view.turned_off && e == OK) {
+        if (s->view.state == SYNC_OFF)
+            e = err_set(ERR_INVALID, "the in-sync set was not reset, because synchronous replication has ended on this node");
+        else if (s->stopping || clock_steady_ms() >= until_ms)
+            e = err_set(ERR_INVALID, "the reset is not complete yet and may still take effect; check sync_state in INFO replication");
+        else
+            (void)thread_wait_until(&s->changed, &s->lock, until_ms);
+    }
+    pthread_mutex_unlock(&s->lock);
+    return e;
+}
+
 enum err repl_sync_reset(struct repl *r)
 {
     if (!atomic_load(&r->sync->on))
         return err_set(ERR_INVALID, "synchronous replication is off");
     if (r->sync->pair != NULL)
         return repl_role_reset(r);
-    return repl_sync_ask(r->sync, &(struct sync_event){.type = SYNC_EVENT_RESET});
+    TRY(repl_sync_ask(r->sync, &(struct sync_event){.type = SYNC_EVENT_RESET}));
+    return await_reset(r->sync);
 }
 
 static void *sync_run(void *context)

@@ -103,7 +103,10 @@ def dropped_replica() -> None:
             if not reset:
                 s.master.start()
                 s.wait_whole()
+        s.replica.restart()                                          # it must now outwait a lease that it may have granted
+        wait_field(s.replica, "sync_state", "on")
         equal(ask(s.replica, "SYNCSET", "RESET"), "OK")
+        equal([field(s.replica, name) for name in ("role", "sync_state", "sync_members", "sync_is_member")], ["master", "on", "1", "1"])
         s.swap()
         s.client = Appender([s.master], f"{{{s.key}}}after")
         s.client.wait_for_progress()
