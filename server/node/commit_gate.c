@@ -36,10 +36,8 @@ struct commit_gate {
     lsn_t others; /* what all other members have synced */
     bool stopping;
 
-    /* Under hooks_lock, which is held while they run */
+    /* Under hooks_lock, which is held while its functions run */
     pthread_mutex_t hooks_lock;
-    commit_gate_hook *on_rise;
-    void *on_rise_context;
     struct commit_gate_holder holder;
 
     _Atomic int64_t held_clients, commit_us;
@@ -50,7 +48,7 @@ _Static_assert(offsetof(struct commit_gate, state) == 0, "commit_gate_state read
 
 /* What a change has to announce once the lock is released. */
 struct news {
-    bool risen, wake, sync;
+    bool wake, sync;
     lsn_t position;
 };
 
@@ -96,14 +94,6 @@ void commit_gate_free(struct commit_gate *g)
 
 /* ---- Announcing ---- */
 
-void commit_gate_on_rise(struct commit_gate *g, commit_gate_hook *hook, void *context)
-{
-    pthread_mutex_lock(&g->hooks_lock);
-    g->on_rise = hook;
-    g->on_rise_context = context;
-    pthread_mutex_unlock(&g->hooks_lock);
-}
-
 void commit_gate_set_holder(struct commit_gate *g, const struct commit_gate_holder *holder)
 {
     pthread_mutex_lock(&g->hooks_lock);
@@ -123,8 +113,6 @@ static void unlock_and_announce(struct commit_gate *g, struct news news)
         g->holder.wake(g->holder.context, news.position);
     if (news.sync && g->holder.sync != NULL)
         g->holder.sync(g->holder.context);
-    if (news.risen && g->on_rise != NULL)
-        g->on_rise(g->on_rise_context);
     pthread_mutex_unlock(&g->hooks_lock);
 }
 
@@ -214,7 +202,7 @@ static struct news commit(struct commit_gate *g)
     if (position <= was)
         return (struct news){.position = was};
     atomic_store(&g->committed, position);
-    return (struct news){.risen = true, .wake = true, .position = position};
+    return (struct news){.wake = true, .position = position};
 }
 
 void commit_gate_advance(struct commit_gate *g, lsn_t position, int64_t lease_until_us)

@@ -69,13 +69,6 @@ int64_t commit_gate_now_us(void); /* CLOCK_BOOTTIME */
 /* The commit position; 0 if none is known. */
 lsn_t commit_gate_position(const struct commit_gate *g);
 
-/*
- * The hook is called after a master's commit position has risen, on any thread, including the caller of commit_gate_advance. It must be
- * quick, take leaf locks only and change nothing in the gate. NULL: none. The former hook no longer runs when this returns.
- */
-typedef void commit_gate_hook(void *context);
-void commit_gate_on_rise(struct commit_gate *g, commit_gate_hook *hook, void *context);
-
 /* While a master is stalled, new data commands are refused with NOREPLICAS. Held output goes on waiting. */
 void commit_gate_set_stalled(struct commit_gate *g, bool stalled);
 
@@ -155,7 +148,10 @@ enum commit_verdict commit_view_judge(const struct commit_view *view, struct com
 /* Makes the own log as safe as the mode asks, up to the position, and commits what that allows. It waits for the disk. */
 enum err commit_gate_sync(struct commit_gate *g, lsn_t position) WARN_UNUSED;
 
-/* Both functions follow the rules of commit_gate_hook. */
+/*
+ * Both functions are called on any thread, including the caller of commit_gate_advance. They must be quick, take leaf locks only and change
+ * nothing in the gate.
+ */
 struct commit_gate_holder {
     void (*wake)(void *context, lsn_t position); /* output up to the position may have a new verdict; UINT64_MAX: all output */
     void (*sync)(void *context);                 /* only the own disk holds a commit back: call commit_gate_sync soon */

@@ -14,15 +14,9 @@ enum { HOUR_MS = 3600 * 1000 };
 
 static struct commit_gate *gate;
 static struct {
-    unsigned rises, wakes, syncs;
+    unsigned wakes, syncs;
     lsn_t woken_to;
 } calls;
-
-static void on_rise(void *context)
-{
-    (void)context;
-    calls.rises++;
-}
 
 static void on_wake(void *context, lsn_t position)
 {
@@ -243,18 +237,17 @@ START_TEST(gate__announces_each_commit_once)
 
     commit_gate_set_mode(gate, COMMIT_MASTER);
     commit_gate_advance(gate, 0, COMMIT_LEASE_FOREVER);
-    commit_gate_on_rise(gate, on_rise, NULL);
     commit_gate_set_holder(gate, &(struct commit_gate_holder){on_wake, on_sync, NULL});
     ticket = write_one();
     commit_gate_advance(gate, ticket.position, COMMIT_LEASE_FOREVER);
-    ck_assert(calls.syncs == 1 && calls.wakes == 0 && calls.rises == 0);
+    ck_assert(calls.syncs == 1 && calls.wakes == 0);
     sync_own();
     sync_own();
     commit_gate_advance(gate, ticket.position, COMMIT_LEASE_FOREVER);
-    ck_assert(calls.syncs == 1 && calls.wakes == 1 && calls.rises == 1);
+    ck_assert(calls.syncs == 1 && calls.wakes == 1);
     ck_assert_uint_eq(calls.woken_to, ticket.position);
     commit_gate_end_term(gate);
-    ck_assert(calls.wakes == 2 && calls.rises == 1);
+    ck_assert_uint_eq(calls.wakes, 2);
     ck_assert_uint_eq(calls.woken_to, UINT64_MAX);
 }
 END_TEST
