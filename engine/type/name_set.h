@@ -16,7 +16,6 @@ struct name_place {
 
 struct name_set {
     size_t count;              /* names in it */
-    size_t length;             /* places used: names in it and names taken out again */
     size_t capacity, cells_size; /* cells_size: 0 or a power of two */
     struct name_place *places;
     uint32_t *cells;           /* place + 1; 0 is empty */
@@ -28,14 +27,12 @@ void name_set_free(struct name_set *n); /* leaves an empty one */
 /* False if it is in it already. */
 bool name_set_add(struct name_set *n, struct slice name);
 
-/* The place of the name (0 .. length - 1), new or not: what belongs to names is kept beside them by place. */
+/* The place of the name (0 .. count - 1), new or not: what belongs to names is kept beside them by place. */
 size_t name_set_put(struct name_set *n, struct slice name, bool *added);
 
 bool name_set_has(const struct name_set *n, struct slice name);
-/* False if it was not in it. */
-bool name_set_remove(struct name_set *n, struct slice name);
 
-/* The name at place i (0 .. length - 1), borrowed until the next add; false: it was taken out. */
-bool name_set_at(const struct name_set *n, size_t i, struct slice *name);
+/* The name at place i (0 .. count - 1), borrowed until the next add. */
+struct slice name_set_at(const struct name_set *n, size_t i);
 
 #endif

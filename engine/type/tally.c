@@ -45,11 +45,8 @@ static void list_add(struct element_list *l, struct slice member, double score, 
 
 static void begin_list(struct tally *y)
 {
-    struct slice member;
-
-    for (size_t i = 0; i < y->names.length; i++)
-        if (name_set_at(&y->names, i, &member))
-            list_add(&y->list, member, scores_of(y)[i], true);
+    for (size_t i = 0; i < y->names.count; i++)
+        list_add(&y->list, name_set_at(&y->names, i), scores_of(y)[i], true);
     table_free(y);
     y->lists = true;
 }
@@ -57,7 +54,7 @@ static void begin_list(struct tally *y)
 /* A hash table is read at random, so it is of no use once it is spooled. */
 static bool is_too_large(const struct tally *y)
 {
-    return y->names.bytes.size + y->names.length * MEMBER_BYTES > y->bytes_max || buf_is_spooled(&y->names.bytes) ||
+    return y->names.bytes.size + y->names.count * MEMBER_BYTES > y->bytes_max || buf_is_spooled(&y->names.bytes) ||
            buf_is_spooled(&y->scores);
 }
 
@@ -120,12 +117,10 @@ static enum err finish_list(struct tally *y, bool scores, struct element_list *o
 
 enum err tally_finish(struct tally *y, bool scores, struct element_list *out)
 {
-    struct slice member;
-
     if (y->lists)
         return finish_list(y, scores, out);
-    for (size_t i = 0; i < y->names.length; i++)
-        if (name_set_at(&y->names, i, &member) && !isnan(scores_of(y)[i]))
-            list_add(out, member, scores_of(y)[i], scores);
+    for (size_t i = 0; i < y->names.count; i++)
+        if (!isnan(scores_of(y)[i]))
+            list_add(out, name_set_at(&y->names, i), scores_of(y)[i], scores);
     return OK;
 }
