@@ -38,9 +38,7 @@
 /* The newest Valkey whose RDB format is read here. To a replica that names none, Valkey 9 cannot send hashes with expiring fields. */
 #define VALKEY_VERSION "9.0.0"
 
-enum { LINE_MAX_BYTES = 4096, READ_BYTES = 256 << 10, SLICE_MS = 100, RETRY_MS = 1000, RETRY_FIRST_MS = 50, BARREN_MAX = 6 };
-
-/* ---- The wire ---- */
+enum { RETRY_MS = 1000, RETRY_FIRST_MS = 50, BARREN_MAX = 6 };
 
 bool repl_link_wanted(struct repl *r, unsigned generation)
 {
@@ -52,151 +50,11 @@ bool repl_link_wanted(struct repl *r, unsigned generation)
     return wanted;
 }
 
-static enum err wait_for(struct repl_wire *w, short events, msec_t until_ms)
-{
-    struct repl *r = w->repl;
-
-    for (;;) {
-        struct pollfd p = {.fd = w->fd, .events = events};
-        msec_t now = clock_steady_ms();
-        int n;
-
-        if (!repl_link_wanted(r, w->generation))
-            return err_set(ERR_CLOSED, "the master has changed, or replication was stopped");
-        if (now - w->idle_from_ms > atomic_load(&r->settings.timeout_ms))
-            return err_set(ERR_IO, "the master did not respond within repl-timeout");
-        if (now >= until_ms)
-            return ERR_AGAIN;
-        n = poll(&p, 1, until_ms - now < SLICE_MS ? (int)(until_ms - now) : SLICE_MS);
-        if (n > 0)
-            return OK;
-        if (n < 0 && errno != EINTR)
-            return err_set(ERR_IO, "poll: %s", strerror(errno));
-    }
-}
-
-/* As recv and send: -1 with errno; *events is what to wait for then. */
-static ssize_t receive(struct repl_wire *w, uint8_t *to, size_t room, short *events)
-{
-    bool wants_read = false, wants_write = false;
-    ssize_t n;
-
-    *events = POLLIN;
-    if (w->tls == NULL)
-        return recv(w->fd, to, room, MSG_DONTWAIT);
-    n = tls_read(w->tls, to, room, &wants_read, &wants_write);
-    *events = wants_write ? POLLOUT : POLLIN;
-    return n;
-}
-
-static ssize_t transmit(struct repl_wire *w, struct slice bytes, short *events)
-{
-    bool wants_read = false, wants_write = false;
-    ssize_t n;
-
-    *events = POLLOUT;
-    if (w->tls == NULL)
-        return send(w->fd, bytes.data, bytes.size, MSG_DONTWAIT | MSG_NOSIGNAL);
-    n = tls_write(w->tls, bytes.data, bytes.size, &wants_read, &wants_write);
-    *events = wants_read ? POLLIN : POLLOUT;
-    return n;
-}
-
-enum err repl_wire_fill_until(struct repl_wire *w, msec_t until_ms)
-{
-    struct repl *r = w->repl;
-    short events;
-    ssize_t n;
-
-    if (w->in_at > 0 && w->in_at == w->in.size) {
-        buf_reset(&w->in);
-        w->in_at = 0;
-    } else if (w->in_at > READ_BYTES) {
-        buf_consume(&w->in, w->in_at);
-        w->in_at = 0;
-    }
-    for (;;) {
-        n = receive(w, buf_reserve(&w->in, READ_BYTES), READ_BYTES, &events);
-        if (n >= 0 || (errno != EAGAIN && errno != EINTR))
-            break;
-        TRY(wait_for(w, events, until_ms));
-    }
-    if (n == 0)
-        return err_set(ERR_IO, "the master closed the connection");
-    if (n < 0)
-        return err_set(ERR_IO, "read: %s", strerror(errno));
-    w->in.size += (size_t)n;
-    w->idle_from_ms = clock_steady_ms();
-    atomic_fetch_add_explicit(&r->input_bytes, (uint64_t)n, memory_order_relaxed);
-    pthread_mutex_lock(&r->link_lock);
-    r->last_io_ms = w->idle_from_ms;
-    pthread_mutex_unlock(&r->link_lock);
-    return OK;
-}
-
-enum err repl_wire_fill(struct repl_wire *w)
-{
-    return repl_wire_fill_until(w, INT64_MAX);
-}
-
-enum err repl_wire_send(struct repl_wire *w, struct slice bytes)
-{
-    while (bytes.size > 0) {
-        short events;
-        ssize_t n = transmit(w, bytes, &events);
-
-        if (n > 0) {
-            bytes = slice_of(bytes.data + n, bytes.size - (size_t)n);
-            continue;
-        }
-        if (n < 0 && errno != EAGAIN && errno != EINTR)
-            return err_set(ERR_IO, "write: %s", strerror(errno));
-        TRY(wait_for(w, events, INT64_MAX));
-    }
-    return OK;
-}
-
-enum err repl_wire_line(struct repl_wire *w, struct slice *line)
-{
-    size_t seen = 0;
-
-    for (;;) {
-        uint8_t *at = w->in.data + w->in_at, *end;
-        size_t have = w->in.size - w->in_at;
-
-        end = have > seen ? memchr(at + seen, '\n', have - seen) : NULL;
-        if (end != NULL) {
-            size_t n = (size_t)(end - at);
-
-            w->in_at += n + 1;
-            *line = slice_of(at, n > 0 && at[n - 1] == '\r' ? n - 1 : n);
-            return OK;
-        }
-        if (have > LINE_MAX_BYTES)
-            return err_set(ERR_PROTOCOL, "the master sent a line that is too long");
-        seen = have;
-        TRY(repl_wire_fill(w));
-    }
-}
-
 /* ---- Handshake ---- */
 
 static bool begins(struct slice line, const char *text)
 {
     return line.size >= strlen(text) && memcmp(line.data, text, strlen(text)) == 0;
-}
-
-/* Sends what was collected and takes one line. */
-static enum err ask(struct repl_wire *w, struct buf *request, struct slice *line)
-{
-    enum err e = repl_wire_send(w, buf_slice(request));
-
-    buf_clear(request);
-    TRY(e);
-    do
-        TRY(repl_wire_line(w, line));
-    while (line->size == 0);
-    return OK;
 }
 
 static enum err refused(const char *what, struct slice line)
@@ -212,7 +70,7 @@ static enum err log_in(struct repl_wire *w, struct buf *request)
 
     if (!login_request(node_config(w->repl->node), request))
         return OK;
-    e = ask(w, request, &line);
+    e = repl_wire_ask(w, request, &line);
     return e == OK && !begins(line, "+") ? refused("Unable to AUTH to MASTER", line) : e; /* Redis' words, for who looks for them */
 }
 
@@ -234,27 +92,27 @@ static enum err introduce(struct repl_wire *w, struct buf *request)
 
     snprintf(port, sizeof port, "%d", announced != 0 ? (int)announced : own != 0 ? own : node_port(n));
     WORDS_STR(request, "REPLCONF", "listening-port", port);
-    e = ask(w, request, &line); /* an error is an older primary: it goes without */
+    e = repl_wire_ask(w, request, &line); /* an error is an older primary: it goes without */
     config_string(node_config(n), "replica-announce-ip", &ip);
     if (e == OK && ip.size > 0 && ip.data[0] != '\0') {
         WORDS_STR(request, "REPLCONF", "ip-address", (char *)ip.data);
-        e = ask(w, request, &line);
+        e = repl_wire_ask(w, request, &line);
     }
     buf_free(&ip);
     TRY(e);
     WORDS_STR(request, "REPLCONF", "version", VALKEY_VERSION); /* Redis refuses it, which does no harm */
-    TRY(ask(w, request, &line));
+    TRY(repl_wire_ask(w, request, &line));
     if (!takes_files(w->repl)) {
         WORDS_STR(request, "REPLCONF", "capa", "eof", "capa", "psync2");
-        return ask(w, request, &line);
+        return repl_wire_ask(w, request, &line);
     }
     WORDS_STR(request, "REPLCONF", "capa", "eof", "capa", "psync2", "capa", COPY_CAPA, "capa", COPY_FORMAT_CAPA); /* Redis ignores ours */
-    TRY(ask(w, request, &line));
+    TRY(repl_wire_ask(w, request, &line));
     if (!receive_place(w->repl->receive, &place))
         return OK;
     copy_place_format(&place, text);
     WORDS_STR(request, "REPLCONF", COPY_PLACE, text);
-    return ask(w, request, &line);
+    return repl_wire_ask(w, request, &line);
 }
 
 /* FAILOVER: the other server is still a replica, and this PSYNC makes it the master. */
@@ -295,7 +153,7 @@ static enum err psync(struct repl_wire *w, const struct repl_peer_history *prima
         words[count++] = slice_str(sum);
     }
     words_append(request, words, count);
-    TRY(ask(w, request, line));
+    TRY(repl_wire_ask(w, request, line));
     pthread_mutex_lock(&r->link_lock);
     r->failover_psync = false;
     pthread_mutex_unlock(&r->link_lock);
@@ -349,7 +207,7 @@ static enum err talk(struct repl_wire *w)
 
     atomic_store(&r->link_state, REPL_LINK_HANDSHAKE);
     WORDS_STR(&request, "PING");
-    e = ask(w, &request, &line);
+    e = repl_wire_ask(w, &request, &line);
     if (e == OK && !begins(line, "+") && !begins(line, "-NOAUTH") && !begins(line, "-NOPERM") &&
         !begins(line, "-ERR operation not permitted"))
         e = refused("PING", line);
@@ -423,7 +281,7 @@ static enum err dial_one(struct repl_wire *w, const struct addrinfo *a)
     if (connect(fd, a->ai_addr, a->ai_addrlen) != 0 && errno != EINPROGRESS)
         return err_set(ERR_IO, "%s", strerror(errno));
     peer_options(fd, 60);
-    TRY(wait_for(w, POLLOUT, INT64_MAX));
+    TRY(repl_wire_wait(w, POLLOUT, INT64_MAX));
     if (getsockopt(fd, SOL_SOCKET, SO_ERROR, &error, &size) != 0 || error != 0)
         return err_set(ERR_IO, "%s", strerror(error));
     return OK;

@@ -236,6 +236,7 @@ void repl_link_halt(struct repl *r);
 /* True while generation is the one that is wanted. */
 bool repl_link_wanted(struct repl *r, unsigned generation);
 
+/* ---- repl_wire.c ---- */
 /* Bytes of the primary, by a socket with a timeout. */
 struct repl_wire {
     struct repl *repl;
@@ -248,6 +249,8 @@ struct repl_wire {
     msec_t idle_from_ms; /* when the last byte came */
     struct sync_link sync;
 };
+/* Waits for the events of poll(2). ERR_AGAIN: until_ms has come. Any other error has a text, and ends the link. */
+enum err repl_wire_wait(struct repl_wire *w, short events, msec_t until_ms) WARN_UNUSED;
 /* Waits for at least one more byte. ERR_IO with text: closed, timed out, no longer wanted. */
 enum err repl_wire_fill(struct repl_wire *w) WARN_UNUSED;
 /* The same, at most until the time; ERR_AGAIN: nothing came. */
@@ -255,6 +258,8 @@ enum err repl_wire_fill_until(struct repl_wire *w, msec_t until_ms) WARN_UNUSED;
 enum err repl_wire_send(struct repl_wire *w, struct slice bytes) WARN_UNUSED;
 /* One line without its end, borrowed until the next fill. Longer than a page is ERR_PROTOCOL. */
 enum err repl_wire_line(struct repl_wire *w, struct slice *line) WARN_UNUSED;
+/* Sends and empties `request`, and takes the next line that is not empty. */
+enum err repl_wire_ask(struct repl_wire *w, struct buf *request, struct slice *line) WARN_UNUSED;
 
 /* ---- repl_stream.c ---- */
 /* Applies the stream until the link ends; returns why, with text. */

@@ -192,12 +192,9 @@ static enum err send_request(struct repl_wire *w, struct buf *messages)
 
     WORDS(&request, SLICE_LITERAL("REPLCONF"), SLICE_LITERAL(REWIND_OPTION), buf_slice(messages));
     buf_clear(messages);
-    e = repl_wire_send(w, buf_slice(&request));
+    e = repl_wire_ask(w, &request, &line);
     buf_free(&request);
     TRY(e);
-    do
-        TRY(repl_wire_line(w, &line));
-    while (line.size == 0);
     if (line.data[0] != '+')
         return err_set(ERR_INVALID, "the master answered '%.*s'", (int)(line.size < 200 ? line.size : 200), (const char *)line.data);
     return OK;

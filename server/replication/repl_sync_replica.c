@@ -87,13 +87,9 @@ static enum err send_announcement(struct repl_wire *w, const struct sync_view *v
 
     WORDS(&request, SLICE_LITERAL("REPLCONF"), SLICE_LITERAL("SYNC"), slice_str(view->self.node),
           slice_of(copy, num_format_u64(copy, view->self.copy)), slice_of(promise, num_format_u64(promise, view->promise)));
-    e = repl_wire_send(w, buf_slice(&request));
+    e = repl_wire_ask(w, &request, line);
     buf_free(&request);
-    TRY(e);
-    do
-        TRY(repl_wire_line(w, line));
-    while (line->size == 0);
-    return OK;
+    return e;
 }
 
 enum err repl_sync_announce(struct repl_wire *w, const struct repl_peer_history *master)
