@@ -415,10 +415,13 @@ static enum err load_node(struct cluster *c, struct slice line)
     }
     if (!slice_equal(field[3], SLICE_LITERAL("-"))) {
         struct node *master = refer(c, field[3]);
+        char shard_id[CLUSTER_ID_SIZE + 1];
 
         if (master == NULL || master == n || node_is_master(n))
             return corrupt("bad master", field[3]);
+        memcpy(shard_id, n->shard_id, sizeof shard_id);
         node_make_replica(c, n, master);
+        node_set_shard_id(c, n, shard_id); /* the master's line may not have been read yet */
     }
     if (!parse_times(c, n, field[4], field[5], field[6]))
         return corrupt("bad time or epoch", line);
@@ -535,7 +538,7 @@ enum err nodes_conf_load(struct cluster *c, struct slice text)
             n->flags &= (uint16_t)~LOADED;
     }
     for (size_t i = 0; i < c->node_count; i++) /* only now every master has its own */
-        if (c->nodes[i]->master != NULL)
+        if (c->nodes[i]->master != NULL && node_is_master(c->nodes[i]->master))
             node_set_shard_id(c, c->nodes[i], c->nodes[i]->master->shard_id);
     return OK;
 }

@@ -9,6 +9,8 @@
 #include <stdlib.h>
 
 #define A40 "aaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaa"
+#define B40 "bbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbb"
+#define C40 "cccccccccccccccccccccccccccccccccccccccc"
 
 static const char redis_7_0[] =
     "d8ae1f8b3cbc8b6321fc874842138584442a3f5a 127.0.0.1:7805@17805 slave bf5ec4cbec9e6864b6197e9410932be7c220fe65 0 "
@@ -32,6 +34,18 @@ static struct cluster *load(const char *text, enum err expected)
     ck_assert_int_eq(cluster_new(&options, &c), expected);
     return c;
 }
+
+START_TEST(nodes_conf__replicas_of_replicas_keep_their_shard_id)
+{
+    struct cluster *c = load(A40 " 127.0.0.1:7711@17711,,shard-id=" C40 " myself,slave " B40 " 0 0 0 connected\n"
+                             B40 " 127.0.0.1:7712@17712,,shard-id=" C40 " slave " A40 " 0 0 0 connected\n"
+                             "vars currentEpoch 0 lastVoteEpoch 0\n", OK);
+
+    ck_assert_str_eq(c->myself->shard_id, C40);
+    ck_assert_str_eq(node_find(c, B40)->shard_id, C40);
+    cluster_free(c);
+}
+END_TEST
 
 START_TEST(nodes_conf__loads_a_file_of_redis_7_0)
 {
@@ -187,6 +201,7 @@ int main(void)
 {
     TCase *tests = tcase_create("all");
 
+    tcase_add_test(tests, nodes_conf__replicas_of_replicas_keep_their_shard_id);
     tcase_add_test(tests, nodes_conf__loads_a_file_of_redis_7_0);
     tcase_add_test(tests, nodes_conf__loads_the_auxiliary_fields_of_redis_7_2);
     tcase_add_test(tests, nodes_conf__prints_the_line_that_redis_7_2_prints);
