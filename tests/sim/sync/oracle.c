@@ -69,8 +69,7 @@ static bool claims_guarantee(const struct scene *scene, const struct server *s)
 {
     if (scene_has_bug(scene, SERVER_BUG_MODE_OFF))
         return true;
-    return s->p.view.state == SYNC_ON && !s->p.view.stopping &&
-           !list_has(&scene->oracle.ends, version_of(&s->p.view.record), is_at_least);
+    return s->p.view.state == SYNC_ON && !s->p.view.stopping && !list_has(&scene->oracle.ends, version_of(&s->p.view.record), is_at_least);
 }
 
 static void begin_guarantee(struct scene *scene, const struct server *s, unsigned shard)
