@@ -332,7 +332,7 @@ def _():
 @test("kill -9 of the source or the target in the middle of a reshard, and redis-cli --cluster fix puts it right", seconds=400)
 def _():
     for victim in (0, 1):
-        with Cluster(3) as c:
+        with Cluster(3, enable_debug_command="local") as c:     # a key may be left on both nodes, and fix then compares its digests
             fill(c, 4000, seed=victim)
             before = whole(c)
             words = ["redis-cli", "--cluster", "reshard", c.nodes[0].address, "--cluster-from", c.id_of(c.nodes[0]),
