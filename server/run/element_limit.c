@@ -9,7 +9,7 @@
 
 #include <inttypes.h>
 
-/* The most copies that were seen at one time. For names that is a member of a sorted set, which is in the keys of two rows. */
+/* The copies that may exist at one time. The worst name is a member of a sorted set, which is in the keys of two rows: 25 were seen. */
 enum { VALUE_COPIES = 4, NAME_COPIES = 28 };
 
 /* ---- The limits ---- */
