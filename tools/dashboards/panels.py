@@ -120,7 +120,7 @@ CLUSTER = [
     ]),
     Row("Synchronous replication", [
         Panel("State of the shards", "short",
-              {"": f'max({sync_state("off")} + 2 * {sync_state("starting")} + 3 * {sync_state("stalled")})'},
+              {"": f'max({sync_state("off")} + {sync_state("stopping")} + 2 * {sync_state("starting")} + 3 * {sync_state("stalled")})'},
               "The worst state among the masters that answer. A failover can lose acknowledged writes unless it is on.", "stat",
               {0: ("on", "green"), 1: ("off in some or all", "blue"), 2: ("starting", "orange"), 3: ("stalled", "red")}, 12),
         Panel("Fewest in-sync copies", "short", {"": or_zero(f"min({SYNC_MEMBERS})")},
