@@ -6,11 +6,11 @@ an earlier term, and a reply to a client commits only the value. The source's sl
 """
 from __future__ import annotations
 
-import collections
 import itertools
 from typing import Iterator, NamedTuple, Optional
 
 from plants import Verdict
+from search import find_violation
 
 WRITES_MAX, JOBS_MAX = 2, 2
 FIRST_VALUE = 9
@@ -160,17 +160,8 @@ def steps(s: State, plant: str | None) -> Steps:
 
 
 def check(plant: str | None) -> Verdict:
-    """Searches breadth first, so that a counterexample is a shortest one."""
+    def described(s: State) -> Steps:
+        return ((text if after else f"{text}; the key is {s.truth}", after) for text, after in steps(s, plant))
+
     source, target = (Shard(Ledger("plain"), value, frozenset(), frozenset()).commit() for value in (FIRST_VALUE, 0))
-    first = State(source, target, frozenset(), FIRST_VALUE)
-    paths: dict[State, tuple[str, ...]] = {first: ()}
-    queue = collections.deque([first])
-    while queue:
-        s = queue.popleft()
-        for text, after in steps(s, plant):
-            if after is None:
-                return Verdict(True, f"in {len(paths[s]) + 1} steps", (*paths[s], f"{text}; the key is {s.truth}"))
-            if after not in paths:
-                paths[after] = *paths[s], text
-                queue.append(after)
-    return Verdict(False, f"all {len(paths)} states")
+    return find_violation({State(source, target, frozenset(), FIRST_VALUE): f"the source has the key, which is {FIRST_VALUE}"}, described)
