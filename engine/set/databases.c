@@ -101,7 +101,7 @@ void set_space_put(struct set *s, unsigned db, struct space *space)
 static void family_make(struct set *s, unsigned db)
 {
     struct family *old = NULL;
-    lsn_t born = 0; /* what is on the stage comes from another history; what is replayed, from before now */
+    lsn_t born = 0; /* what is on the stage comes from another history */
 
     /*
      * Everything about this database comes later than now. The log must be durable up to here before the family is: what a crash
@@ -110,6 +110,8 @@ static void family_make(struct set *s, unsigned db)
     if (db < SET_DATABASES_MAX && atomic_load(&s->replaying) == 0) {
         born = s->journal->tail(s->journal->context);
         check(s->journal->sync(s->journal->context, born) == OK);
+    } else if (db < SET_DATABASES_MAX && s->replay_floors[db] > 0) {
+        born = s->replay_floors[db] - 1; /* a start after a crash in this replay begins at the same position */
     }
     check(store_family_create(s->store, set_uid(s, db), born, &old) == OK && old == NULL);
 }
@@ -230,8 +232,7 @@ static enum err floor_load(struct set *s, unsigned db, lsn_t common)
 
 enum err databases_load(struct set *s)
 {
-    lsn_t least = UINT64_MAX, common = 0, tail = s->journal->tail(s->journal->context);
-    bool fresh = false;
+    lsn_t least = UINT64_MAX, common = 0;
 
     TRY(order_load(s));
     TRY(floor_common(s, &common));
@@ -239,21 +240,20 @@ enum err databases_load(struct set *s)
         struct family *old = NULL;
 
         TRY(store_family_create(s->store, s->uids[0], 0, &old));
-        fresh = true;
     }
     for (unsigned db = 0; db < SET_DATABASES_MAX; db++) {
-        if (store_family(s->store, s->uids[db]) == NULL) {
-            /* A family is durable before the first effect about it: without one the log holds none; but of a new store
-             * everything is needed. */
-            s->replay_floors[db] = fresh ? 1 : tail + 1;
+        if (store_family(s->store, s->uids[db]) == NULL)
             continue;
-        }
         (void)set_space_make(s, db);
         TRY(counts_load(s, db));
         TRY(floor_load(s, db, common));
         if (s->replay_floors[db] < least)
             least = s->replay_floors[db];
     }
+    /* The log may know databases that the store lacks: a restored folder has the store of a backup and the log that was archived later. */
+    for (unsigned db = 0; db < SET_DATABASES_MAX; db++)
+        if (set_space(s, db) == NULL)
+            s->replay_floors[db] = least;
     atomic_store(&s->floor, least);
     return OK;
 }

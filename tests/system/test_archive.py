@@ -80,6 +80,25 @@ def _() -> None:
             equal(c.must("GET", "key:49"), b"49")
 
 
+@test("a restore has the writes to databases that were first used after the backup, and keeps them through kill -9")
+def _() -> None:
+    need_tool()
+    repository = Repository()
+    with Server(**archiving(repository)) as node, node.connect() as c:
+        c.must("SET", "before", 1)
+        c.must("DEBUG", "DRAIN")
+        repository.backup(node)
+        for words in (("MOVE", "before", 3), ("SELECT", 5), ("RPUSH", "list", "a", "b"), ("SWAPDB", 5, 6), ("SET", "five", 5),
+                      ("SELECT", 7), ("SET", "flushed", 1), ("FLUSHDB",), ("INCR", "seven")):
+            c.must(*words)
+        archived(node)
+        wanted = digest(node), node.info("keyspace")
+    with repository.restore("latest", "--until=latest", enable_debug_command="yes") as restored:
+        equal((digest(restored), restored.info("keyspace")), wanted)
+        restored.restart(kill=True)
+        equal((digest(restored), restored.info("keyspace")), wanted, "after kill -9")
+
+
 @test("after a failover the archive goes on with the new master's log")
 def _() -> None:
     need_tool()
