@@ -139,8 +139,8 @@ static void drop_elements(struct txn *t, struct touched *entry)
     if (!(o->state & STATE_SURE) || (obj_elements(o) != NULL && obj_elements(o)->count >= DROP_LATER_COUNT))
         atomic_fetch_add_explicit(&t->set->freed_later, 1, memory_order_relaxed);
     drop_later(t, obj_take_elements(t->set, o));
-    if (o->state & STATE_SURE)
-        return; /* nothing of it has ever left */
+    if (!obj_has_rows(o))
+        return;
     garbage = (struct garbage){entry->space->uid, o->slot, obj_big_get(o).id};
     if (entry->renamed) {
         buf_append(&t->replaced, &garbage, sizeof garbage);

@@ -53,7 +53,7 @@ static struct touched *touch_renamed(struct txn *t, struct obj *o)
 
 static void move_value(struct obj *from, struct obj *to)
 {
-    bool has_rows = !(from->state & STATE_SURE) || obj_rows(from->type) == OBJ_ROWS_CHUNKS;
+    bool has_rows = obj_has_rows(from);
 
     to->form = from->form;
     to->marks = from->marks;

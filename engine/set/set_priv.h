@@ -539,6 +539,12 @@ void txn_account(struct txn *t);
 /* commit.c: adds an effect about a whole database, or a mark; the text is a RESP array */
 void txn_node_effect(struct txn *t, enum journal_kind kind, unsigned db, struct slice text);
 
+/* Whether the store, or the transaction's batch, may have rows of a BIG object. The chunks of a string are never only in memory. */
+static inline bool obj_has_rows(const struct obj *o)
+{
+    return !(o->state & STATE_SURE) || obj_rows(o->type) == OBJ_ROWS_CHUNKS;
+}
+
 /* change.c: the entry that collects what the running effect does to o; touch_record: to its record only */
 struct touched *touch(struct txn *t, struct obj *o);
 struct touched *touch_record(struct txn *t, struct obj *o);

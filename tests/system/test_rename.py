@@ -62,6 +62,17 @@ def _() -> None:
         wait_until(no_rows_left, 60, "the removal of all rows", 0.5)
 
 
+@test("a long string that is created and then deleted or replaced in one transaction leaves no rows behind")
+def _() -> None:
+    need_cairn()
+    with Server() as server:
+        with server.connect() as c:
+            for name, last in (("a", ("DEL", "a")), ("b", ("SET", "b", "short")), ("c", ("RENAME", "other", "c"))):
+                pour(c, (("MULTI",), ("SET", "other", "o" * 300000), ("SET", name, "x" * 300000), last, ("DEL", "other", name), ("EXEC",)))
+        server.stop()
+        check_folder(server)
+
+
 @test("replay does not redo an older SET or DEL of a key over the value that a rename has put there")
 def _() -> None:
     need_cairn()
