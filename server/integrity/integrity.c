@@ -132,6 +132,7 @@ enum err integrity_salvage(struct integrity *i, bool repair, struct repair_figur
 
     if (atomic_exchange(&i->salvaging, true))
         return ERR_BUSY;
+    scrub_store_suspects(i); /* a read may have failed a moment ago */
     e = (repair ? set_repair : set_unreadable_keys)(node_set(i->node), out, each, context);
     if (repair)
         log_event(LOG_WARNING, "store_repair status=%s blocks=%" PRIu64 " deleted_keys=%" PRIu64 " unnamed_keys=%" PRIu64, err_name(e),
@@ -185,6 +186,7 @@ struct integrity *integrity_new(struct node *n)
 
     check(i != NULL);
     i->node = n;
+    pthread_mutex_init(&i->suspects_lock, NULL);
     schedule_load(i);
     watch_section_add(node_watch(n), "integrity", section, i);
     node_add_tick(n, tick, i);
@@ -198,5 +200,6 @@ void integrity_free(struct integrity *i)
     atomic_store(&i->stopping, true);
     if (i->running)
         pthread_join(i->thread, NULL);
+    pthread_mutex_destroy(&i->suspects_lock);
     free(i);
 }

@@ -20,12 +20,16 @@ struct integrity {
     /* The thread's */
     int64_t paced_until_us; /* CLOCK_MONOTONIC */
     /* Any thread */
+    pthread_mutex_t suspects_lock; /* held while suspected files of the store are checked */
     atomic_bool stopping, thread_done, log_suspect, salvaging;
     atomic_int scrub, result;             /* enum scrub_state; enum scrub_result of the last one */
     _Atomic int64_t due_from_s;           /* unix time from which scrub-interval counts */
     _Atomic int64_t finished_s;           /* unix time of the last scrub that read everything; 0: none */
     _Atomic uint64_t done_bytes, total_bytes, scrubs, log_found;
 };
+
+/* scrub.c; on any thread. Afterwards every file of the store that was suspected before the call is known to be damaged or whole. */
+void scrub_store_suspects(struct integrity *i);
 
 /* scrub.c; on the thread */
 void scrub_suspects(struct integrity *i); /* of the store and of the log, at full speed */

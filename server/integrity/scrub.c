@@ -24,13 +24,15 @@ static bool full_speed(void *context, uint64_t bytes)
     return !atomic_load(&((struct integrity *)context)->stopping);
 }
 
-static void check_store_suspects(struct integrity *i)
+void scrub_store_suspects(struct integrity *i)
 {
     struct store_check check = {.pace = full_speed, .context = i};
 
+    pthread_mutex_lock(&i->suspects_lock);
     while (!atomic_load(&i->stopping) && store_take_suspect(node_store(i->node), &check.number))
         if (store_check_file(node_store(i->node), &check) == ERR_IO)
             log_event(LOG_WARNING, "scrub_failed error=\"%s\"", err_text());
+    pthread_mutex_unlock(&i->suspects_lock);
 }
 
 static bool goes_on(const struct integrity *i)
@@ -56,9 +58,9 @@ static bool limited_speed(void *context, uint64_t bytes)
         clock_nap_us(NAP_US);
         if (rate_of(i) != rate)
             i->paced_until_us = 0;
-        check_store_suspects(i);
+        scrub_store_suspects(i);
     }
-    check_store_suspects(i);
+    scrub_store_suspects(i);
     return goes_on(i);
 }
 
@@ -139,7 +141,7 @@ static enum err check_log(struct integrity *i, store_pace *pace)
 
 void scrub_suspects(struct integrity *i)
 {
-    check_store_suspects(i);
+    scrub_store_suspects(i);
     if (atomic_exchange(&i->log_suspect, false))
         (void)worse(SCRUB_CLEAN, check_log(i, full_speed));
 }

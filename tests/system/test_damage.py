@@ -181,6 +181,18 @@ def _() -> None:
                 equal(scrub(each), "ok")
 
 
+@test("INTEGRITY REPAIR directly after a failed read repairs the file of that read")
+def _() -> None:
+    with Server(**OPTIONS) as node:
+        fill(node)
+        damage(node, "key7")
+        with node.connect() as c:
+            failed, repaired = c.pipeline([("GET", "key7"), ("INTEGRITY", "REPAIR")])
+        equal(failed[0], "-")
+        true(b"key7" in repr(repaired).encode(), str(repaired))
+        equal((must(node, "GET", "key7"), field(node, "damaged")), (None, "0"))
+
+
 @test("a repair counts the keys whose names are gone, and keeps those that are still in memory")
 def _() -> None:
     rng = random.Random(SEED)
