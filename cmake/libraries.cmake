@@ -46,7 +46,7 @@ add_library(lua INTERFACE)
 target_include_directories(lua SYSTEM INTERFACE ${LUA_INCLUDE_DIRS})
 target_link_libraries(lua INTERFACE ${LUA_LIBRARY} m)
 target_link_options(lua INTERFACE LINKER:--wrap=luaH_set,--wrap=luaH_setnum,--wrap=luaH_setstr,--wrap=lua_setmetatable
-    LINKER:--wrap=luaS_newlstr,--wrap=luaS_resize,--wrap=luaG_ordererror,--wrap=luaT_gettmbyobj)
+    LINKER:--wrap=luaS_newlstr,--wrap=luaS_resize,--wrap=luaG_ordererror,--wrap=luaT_gettmbyobj,--wrap=luaH_new)
 if(CAIRN_SANITIZE MATCHES thread)
     target_compile_definitions(lua INTERFACE CAIRN_WRAP_LONGJMP)
     target_link_options(lua INTERFACE LINKER:--wrap=__longjmp_chk)

@@ -149,64 +149,6 @@ static int builtin_tostring(lua_State *lua)
     return 1;
 }
 
-/* The stack of table.foreach and table.foreachi. The last result of the function is on top. */
-enum { EACH_TABLE = 1, EACH_FUNCTION, EACH_LENGTH, EACH_KEY, EACH_VALUE };
-
-/* Replaces the key with the next one, and pushes its value. Only table.foreachi has a length. */
-static bool next_element(lua_State *lua)
-{
-    int index;
-
-    lua_settop(lua, EACH_KEY);
-    if (lua_isnil(lua, EACH_LENGTH))
-        return lua_next(lua, EACH_TABLE) != 0;
-    index = (int)lua_tointeger(lua, EACH_KEY);
-    if (index >= lua_tointeger(lua, EACH_LENGTH))
-        return false;
-    lua_pop(lua, 1);
-    lua_pushinteger(lua, index + 1);
-    lua_rawgeti(lua, EACH_TABLE, index + 1);
-    return true;
-}
-
-static int finish_each(lua_State *lua, int status)
-{
-    static const struct continuation after = {.finish = finish_each};
-
-    (void)status;
-    while (lua_isnil(lua, -1)) {
-        if (!next_element(lua))
-            return 0;
-        continuation_push(lua, &after);
-        lua_pushvalue(lua, EACH_FUNCTION);
-        lua_pushvalue(lua, EACH_KEY);
-        lua_pushvalue(lua, EACH_VALUE);
-        lua_call(lua, 2, 1);
-    }
-    return 1;
-}
-
-static int begin_each(lua_State *lua, bool by_index)
-{
-    luaL_checktype(lua, EACH_TABLE, LUA_TTABLE);
-    luaL_checktype(lua, EACH_FUNCTION, LUA_TFUNCTION);
-    lua_settop(lua, EACH_FUNCTION);
-    if (by_index)
-        lua_pushinteger(lua, (int)lua_objlen(lua, EACH_TABLE));
-    lua_settop(lua, EACH_KEY);
-    return finish_each(lua, 0);
-}
-
-static int table_foreach(lua_State *lua)
-{
-    return begin_each(lua, false);
-}
-
-static int table_foreachi(lua_State *lua)
-{
-    return begin_each(lua, true);
-}
-
 void lenient_replace(lua_State *lua)
 {
     static const struct {
@@ -224,8 +166,6 @@ void lenient_replace(lua_State *lua)
         {"coroutine", "wrap", coroutine_start},
         {"coroutine", "yield", continuation_yield},
         {"math", "log", math_log},
-        {"table", "foreach", table_foreach},
-        {"table", "foreachi", table_foreachi},
     };
 
     for (size_t i = 0; i < sizeof rows / sizeof *rows; i++) {

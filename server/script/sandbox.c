@@ -66,6 +66,7 @@ static void open_standard_libraries(lua_State *lua)
         lua_call(lua, 0, 0);
     }
     lenient_replace(lua);
+    traversal_replace(lua);
     lua_getglobal(lua, "math");
     random_replace(lua);
     lua_getglobal(lua, "string");

@@ -134,6 +134,7 @@ struct interpreter {
     int library_environment;        /* of libraries: an empty table that takes its fields from one of the next two */
     int loading_globals, library_globals;
     int keys_name, argv_name;       /* the strings "KEYS" and "ARGV" */
+    struct object *looping_coroutines; /* traversal.c */
     bool loops;                     /* what was compiled last has a loop */
     struct library_set *libraries;  /* whose functions it has; NULL: none yet */
     int *callbacks;                 /* of its functions, in the registry */
@@ -219,7 +220,9 @@ void sandbox_set_arguments(struct interpreter *it, const struct slice *words, si
 void builtins_replace(lua_State *lua);
 void random_replace(lua_State *lua);
 void strings_replace(lua_State *lua);
-void lenient_replace(lua_State *lua); /* changes the state's own global variables and libraries */
+/* These change the state's own global variables and libraries. */
+void lenient_replace(lua_State *lua);
+void traversal_replace(lua_State *lua);
 
 /* Replaces a function in the table on top of the stack with one that may end with builtins_call_original. */
 void builtins_wrap(lua_State *lua, const char *name, lua_CFunction wrapper);

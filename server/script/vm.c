@@ -28,6 +28,8 @@ enum {
     SPARE_SLOTS = 6, /* at the end of a stack */
 };
 
+struct object *__real_luaH_new(lua_State *lua, int array_size, int node_count);
+struct object *__wrap_luaH_new(lua_State *lua, int array_size, int node_count);
 void *__real_luaH_set(lua_State *lua, struct object *table, const struct value *key);
 void *__wrap_luaH_set(lua_State *lua, struct object *table, const struct value *key);
 void *__real_luaH_setstr(lua_State *lua, struct object *table, struct string *key);
@@ -131,7 +133,15 @@ struct string *__wrap_luaS_newlstr(lua_State *lua, const char *bytes, size_t siz
     return s;
 }
 
-/* ---- Read-only tables ---- */
+/* ---- Tables ---- */
+
+struct object *__wrap_luaH_new(lua_State *lua, int array_size, int node_count)
+{
+    struct object *table = __real_luaH_new(lua, array_size, node_count);
+
+    table->loops = 0;
+    return table;
+}
 
 static struct object *table_at(lua_State *lua, int index)
 {
@@ -176,12 +186,16 @@ void *__wrap_luaH_set(lua_State *lua, struct object *table, const struct value *
         prepare_key(key->string);
     else if (key->type == LUA_TNUMBER ? isnan(key->number) : key->type == LUA_TNIL)
         return set_invalid_key(lua, table, key);
+    if (__builtin_expect(table->loops > 0, 0))
+        traversal_before_set(lua, table, key);
     return __real_luaH_set(lua, table, key);
 }
 
 void *__wrap_luaH_setnum(lua_State *lua, struct object *table, int key)
 {
     check_writable(lua, table);
+    if (__builtin_expect(table->loops > 0, 0))
+        traversal_before_set(lua, table, &(struct value){.number = key, .type = LUA_TNUMBER});
     return __real_luaH_setnum(lua, table, key);
 }
 

@@ -45,12 +45,34 @@ enum opcode {
 
 enum metamethod { META_NEWINDEX = 1, META_LE = 14, META_CONCAT = 15 };
 
-/* The first fields of Lua's Table, TString, Closure, global_State and lua_longjmp, and all of TValue, CallInfo and lua_State. */
+enum { TYPE_DEAD_KEY = LUA_TTHREAD + 3 }; /* the collector gives it to the key of a node whose value is nil */
+
+/* The first fields of Lua's Table, TString, Closure, global_State and lua_longjmp, and all of TValue, Node, CallInfo and lua_State. */
+struct value {
+    union {
+        struct string *string;
+        struct object *table;
+        const struct closure *closure;
+        lua_State *thread;
+        const void *pointer;
+        lua_Number number;
+        int boolean;
+    };
+    int type;
+};
+
+struct table_node {
+    struct value value, key;
+    struct table_node *next;
+};
+
 struct object {
     void *next;
     uint8_t type, marks, absent_metamethods, node_bits;
+    uint32_t loops; /* Cairn's own field, in padding: at least the number of loops that are going through the table (traversal.c) */
     struct object *metatable;
     struct value *array;
+    struct table_node *nodes, *free_end; /* no node from free_end on is free */
 };
 
 struct string {
@@ -67,6 +89,7 @@ struct closure {
     uint8_t type, marks, is_c, upvalue_count;
     void *gray, *environment;
     lua_CFunction function; /* if is_c */
+    struct value upvalues[];
 };
 
 struct shared {
@@ -80,17 +103,6 @@ struct shared {
 
 struct catcher {
     struct catcher *outer;
-};
-
-struct value {
-    union {
-        struct string *string;
-        const struct closure *closure;
-        const void *pointer;
-        lua_Number number;
-        int boolean;
-    };
-    int type;
 };
 
 struct frame {
@@ -126,14 +138,24 @@ static inline struct thread *thread_of(lua_State *lua)
     return (struct thread *)lua;
 }
 
+/* vm.c calls this before it assigns to a table that may have loops. The key is neither nil nor NaN. */
+void traversal_before_set(lua_State *lua, struct object *table, const struct value *key);
+
 typedef void protected_function(lua_State *lua, void *context);
+
+extern const struct value luaO_nilobject_; /* what luaH_get returns for a missing key */
 
 int luaD_pcall(lua_State *lua, protected_function *function, void *context, ptrdiff_t error_offset, ptrdiff_t handler_offset);
 int luaD_poscall(lua_State *lua, struct value *first_result);
 int luaD_rawrunprotected(lua_State *lua, protected_function *function, void *context);
 void luaD_seterrorobj(lua_State *lua, int status, struct value *place);
 _Noreturn void luaD_throw(lua_State *lua, int status);
+struct closure *luaF_newCclosure(lua_State *lua, int upvalue_count, void *environment);
 _Noreturn void luaG_runerror(lua_State *lua, const char *format, ...);
+const struct value *luaH_get(const struct object *table, const struct value *key);
+struct object *luaH_new(lua_State *lua, int array_size, int node_count);
+int luaH_next(lua_State *lua, struct object *table, struct value pair[2]);
+struct value *luaH_setnum(lua_State *lua, struct object *table, int key);
 void *luaM_realloc_(lua_State *lua, void *old, size_t old_size, size_t size);
 int luaO_rawequalObj(const struct value *a, const struct value *b);
 struct value *luaT_gettmbyobj(lua_State *lua, const struct value *object, enum metamethod which);
