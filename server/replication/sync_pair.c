@@ -5,6 +5,9 @@
 
 #include <string.h>
 
+/* The other server may have taken the next term in a FAILOVER that this one has not heard of. A reset must outrank that term too. */
+enum { RESET_LEAP = 2 };
+
 /* ---- The text ---- */
 
 void sync_pair_print(const struct sync_pair *p, struct buf *out)
@@ -78,12 +81,12 @@ void sync_pair_view(const struct sync_pair *p, struct sync_view *out)
 /* ---- Changes ---- */
 
 /* A new term in which this node is the master and the only member. */
-static void begin_alone(struct sync_pair *p, enum sync_state mark)
+static void begin_alone(struct sync_pair *p, enum sync_state mark, uint64_t leap)
 {
     const struct sync_record old = p->record;
 
     sync_record_init(&p->record, old.shard, old.origin, &p->self);
-    p->record.term = old.term + 1;
+    p->record.term = old.term + leap;
     p->record.mark = mark;
 }
 
@@ -100,7 +103,7 @@ void sync_pair_turn_on(struct sync_pair *p, const char *shard, uint64_t origin)
     if (p->record.term == 0)
         sync_record_init(&p->record, shard, origin, &p->self);
     else
-        begin_alone(p, SYNC_STARTING);
+        begin_alone(p, SYNC_STARTING, 1);
     finish_starting(p);
 }
 
@@ -116,7 +119,7 @@ const char *sync_pair_take_over(struct sync_pair *p)
 
     if (!sync_record_has(&p->record, &p->self))
         return "not in the in-sync set";
-    begin_alone(p, p->record.mark);
+    begin_alone(p, p->record.mark, 1);
     if (strcmp(former.node, p->self.node) != 0)
         (void)sync_record_add(&p->record, &former);
     return NULL;
@@ -178,7 +181,7 @@ const char *sync_pair_step(struct sync_pair *p, const struct sync_event *event, 
     case SYNC_EVENT_RESET:
         if (!sync_pair_is_on(p))
             return "synchronous replication is off";
-        begin_alone(p, p->record.mark);
+        begin_alone(p, p->record.mark, RESET_LEAP);
         return NULL;
     case SYNC_EVENT_DROP:
         break;

@@ -2,6 +2,7 @@
 import contextlib
 import os
 import shutil
+import socket
 import time
 from typing import Iterator
 
@@ -74,7 +75,7 @@ def silent_member() -> None:
         with impatient(master):
             wait_field(master, "sync_state", "stalled")
         equal(ask(master, "SYNCSET", "RESET"), "OK")
-        equal([ask(master, "SET", "k", "alone"), field(master, "sync_members"), field(master, "sync_term")], ["OK", "1", "2"])
+        equal([ask(master, "SET", "k", "alone"), field(master, "sync_members"), field(master, "sync_term")], ["OK", "1", "3"])
         replica.start()
         wait_in_sync(master, replica)
         equal(ask(replica, "GET", "k"), "alone")
@@ -120,6 +121,33 @@ def refuses_old_term() -> None:
         wait_until(lambda: "has been replaced" in field(replica, "master_link_last_error"), 30, "the replica says why it does not follow")
         equal(ask(replica, "REPLICAOF", "NO", "ONE"), "OK")
         equal(ask(replica, "GET", "k"), "new")
+
+
+class LosesTakeOver(Proxy):
+    """The request to take over reaches the server, and nothing comes back from then on."""
+
+    def from_client(self, so_far: int, data: bytearray, sink: socket.socket) -> bytearray | None:
+        self.mute = self.mute or b"FAILOVER" in data
+        return super().from_client(so_far, data, sink)
+
+
+@test("a master that was reset after an interrupted FAILOVER does not follow the replica that took over unnoticed")
+def reset_after_failover() -> None:
+    with Server(sync_replication="yes", sync_replica_timeout=PATIENT_MS) as master, Server() as replica, \
+            LosesTakeOver(replica.port) as link:
+        equal(ask(replica, "CONFIG", "SET", "replica-announce-port", link.port), "OK")
+        follow(replica, master)
+        wait_in_sync(master, replica)
+        equal(ask(master, "FAILOVER"), "OK")
+        wait_field(replica, "role", "master")
+        replica.kill()
+        equal(ask(master, "FAILOVER", "ABORT"), "OK")
+        equal([ask(master, "SYNCSET", "RESET"), ask(master, "SET", "k", "acknowledged")], ["OK", "OK"])
+        replica.start()
+        equal(ask(master, "REPLICAOF", "127.0.0.1", replica.port), "OK")
+        wait_until(lambda: field(master, "master_link_status") == "up" or "has been replaced" in field(master, "master_link_last_error"),
+                   30, "the survivor has met the other server")
+        equal([ask(master, "REPLICAOF", "NO", "ONE"), ask(master, "GET", "k")], ["OK", "acknowledged"])
 
 
 @test("FAILOVER swaps the roles of a pair under load, and every write is answered")
