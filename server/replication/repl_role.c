@@ -149,15 +149,23 @@ static bool is_synchronous_pair(const struct repl *r)
 
 enum err repl_role_reset(struct repl *r)
 {
+    char host[REPL_HOST_MAX];
+    int port;
     enum err e;
 
     pthread_mutex_lock(&r->role_lock);
+    pthread_mutex_lock(&r->link_lock);
+    memcpy(host, r->host, sizeof host);
+    port = r->port;
+    pthread_mutex_unlock(&r->link_lock);
     if (node_is_replica(r->node))
         aim(r, "", 0, false);
     repl_sync_outwait_leases(r); /* the former master may serve reads until then */
     e = repl_sync_ask(r->sync, &(struct sync_event){.type = SYNC_EVENT_RESET});
     if (e == OK)
         e = lead(r);
+    else if (node_is_replica(r->node)) /* it is still a member, and its master waits for it */
+        aim(r, host, port, false);
     pthread_mutex_unlock(&r->role_lock);
     return e;
 }

@@ -150,6 +150,22 @@ def reset_after_failover() -> None:
         equal([ask(master, "REPLICAOF", "NO", "ONE"), ask(master, "GET", "k")], ["OK", "acknowledged"])
 
 
+@test("SYNCSET RESET answers with an error and changes nothing if the new set cannot be saved")
+def reset_not_saved() -> None:
+    with pair() as (master, replica):
+        for node, command in ((master, ("SYNCSET", "RESET")), (replica, ("SYNCSET", "RESET")), (replica, ("REPLICAOF", "NO", "ONE"))):
+            path = os.path.join(node.folder, "syncset")
+            os.rename(path, f"{path}.aside")
+            os.mkdir(path)
+            starts(ask(node, *command), "-ERR cannot save the file syncset")
+            os.rmdir(path)
+            os.rename(f"{path}.aside", path)
+            equal([field(node, "sync_term"), field(node, "sync_members"), field(replica, "role")], ["1", "2", "slave"])
+            true(f"127.0.0.1 {master.port}" in ask(replica, "CONFIG", "GET", "replicaof"), "the replica still names its master")
+            wait_linked(replica)
+            equal(ask(master, "SET", "k", "both"), "OK")
+
+
 @test("FAILOVER swaps the roles of a pair under load, and every write is answered")
 def failover() -> None:
     with pair() as (master, replica):
