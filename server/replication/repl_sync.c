@@ -131,16 +131,23 @@ enum err repl_sync_turn_off(struct repl *r)
     return atomic_load(&r->sync->on) ? repl_sync_ask(r->sync, &(struct sync_event){.type = SYNC_EVENT_TURN_OFF}) : OK;
 }
 
-/* The core has ended this node's term, if it had one. So the next term that it leads in is that of the reset. */
-static enum err await_reset(struct repl_sync *s)
+/*
+ * The core has ended this node's term, if it had one. So the next term of that set that it leads in is that of the reset. A node that
+ * leaves the set may lead another one before this thread has looked.
+ */
+static enum err await_reset(struct repl_sync *s, const struct sync_record *set)
 {
     msec_t until_ms = clock_steady_ms() + RESET_WAIT_MS;
     enum err e = OK;
 
     pthread_mutex_lock(&s->lock);
-    while (!s->view.leading && !s->view.turned_off && e == OK) {
-        if (s->view.state == SYNC_OFF)
-            e = err_set(ERR_INVALID, "the in-sync set was not reset, because synchronous replication has ended on this node");
+    while (e == OK) {
+        bool same_set = sync_record_same_set(&s->view.record, set);
+
+        if (same_set && (s->view.leading || s->view.turned_off))
+            break;
+        if (!same_set || s->view.state == SYNC_OFF)
+            e = err_set(ERR_INVALID, "the in-sync set was not reset, because it has ended or this node has left it");
         else if (s->stopping || clock_steady_ms() >= until_ms)
             e = err_set(ERR_INVALID, "the reset is not complete yet and may still take effect; check sync_state in INFO replication");
         else
@@ -152,12 +159,17 @@ static enum err await_reset(struct repl_sync *s)
 
 enum err repl_sync_reset(struct repl *r)
 {
+    struct sync_record set;
+
     if (!atomic_load(&r->sync->on))
         return err_set(ERR_INVALID, "synchronous replication is off");
     if (r->sync->pair != NULL)
         return repl_role_reset(r);
+    pthread_mutex_lock(&r->sync->lock);
+    set = r->sync->view.record;
+    pthread_mutex_unlock(&r->sync->lock);
     TRY(repl_sync_ask(r->sync, &(struct sync_event){.type = SYNC_EVENT_RESET}));
-    return await_reset(r->sync);
+    return await_reset(r->sync, &set);
 }
 
 static void *sync_run(void *context)

@@ -1,5 +1,7 @@
 """Synchronous shards in a real cluster: each row of the table of failures, planned failovers, and turning the mode on and off."""
 import contextlib
+import pathlib
+import re
 import shutil
 from typing import Iterator
 
@@ -11,6 +13,8 @@ from harness.runner import equal, test, true
 from harness.server import REDIS, SUBJECT, Server, wait_until
 from harness.shards import fail_over, pairs, ready, six
 from test_upgrade import released_server
+
+TERM_MAX = (1 << 62) - 1        # SYNC_TERM_MAX
 
 
 class Shard:
@@ -112,6 +116,34 @@ def dropped_replica() -> None:
         s.client.wait_for_progress()
         s.replica.start()
         s.wait_whole()
+
+
+@test("SYNCSET RESET answers with an error if the node leaves its shard first, or if it gets no term in time", seconds=180)
+def reset_fails() -> None:
+    with six(sync_replication="yes", sync_replica_timeout=PATIENT_MS) as cluster:
+        ready(cluster)
+        master, replica = pairs(cluster)[0]
+        wait_in_sync(master, replica)
+        replica.kill()
+        wait_field(master, "sync_members", 1)
+        nodes_conf = pathlib.Path(replica.folder, "nodes.conf")      # with this promise a reset never ends, so the test needs no race
+        nodes_conf.write_text(re.sub(r"\*\d+/", f"*{TERM_MAX}/", nodes_conf.read_text()))
+        replica.start()
+        wait_field(replica, "sync_state", "on")
+        with replica.connect(timeout=90) as c:
+            kind, text = c.command("SYNCSET", "RESET")
+            equal((kind, text[:33]), ("-", b"ERR the reset is not complete yet"))
+            equal(field(replica, "role"), "slave")
+        replica.restart(kill=True)
+        wait_field(replica, "sync_state", "on")
+        log = pathlib.Path(replica.log_path)
+        with replica.connect(timeout=90) as c:
+            c.send("SYNCSET", "RESET")
+            wait_until(lambda: log.read_text().count("SYNCSET RESET user request accepted") == 2, 30, "the reset has begun")
+            equal(ask(replica, "CLUSTER", "RESET"), "OK")
+            kind, text = c.read()
+            equal((kind, text[:33]), ("-", b"ERR the in-sync set was not reset"))
+        wait_field(replica, "sync_term", 1)                          # it leads a new set at once, which must not pass for the reset
 
 
 @test("CLUSTER FAILOVER, FORCE, TAKEOVER and SHUTDOWN FAILOVER lose no write")
