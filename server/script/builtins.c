@@ -128,45 +128,83 @@ static int builtin_loadstring(lua_State *lua)
     return load_result(lua, slice_of(text, size), chunk_name(lua, text));
 }
 
-/* Calls the function at index 1 until it returns nothing more, and returns the whole text. */
-static int read_pieces(lua_State *lua)
+/* The stack while the text of `load` is read. The last result of the reader is on top. */
+enum { READ_FUNCTION = 1, READ_PIECES };
+
+static const struct continuation after_reader;
+
+static void call_reader(lua_State *lua)
+{
+    lua_settop(lua, READ_PIECES);
+    continuation_push(lua, &after_reader);
+    lua_pushvalue(lua, READ_FUNCTION);
+    lua_call(lua, 0, 1);
+}
+
+static __attribute__((noinline)) void join_pieces(lua_State *lua, int count) /* its buffer is not on the stack while a reader runs */
 {
     luaL_Buffer text;
 
-    depth_check(lua);
     luaL_buffinit(lua, &text);
-    for (;;) {
-        lua_pushvalue(lua, 1);
-        lua_call(lua, 0, 1);
-        if (!lua_isnil(lua, -1) && !lua_isstring(lua, -1))
-            return luaL_error(lua, "reader function must return a string");
-        if (lua_isnil(lua, -1) || lua_objlen(lua, -1) == 0)
-            break;
+    for (int i = 1; i <= count; i++) {
+        lua_rawgeti(lua, READ_PIECES, i);
         luaL_addvalue(&text);
-        watch_look(lua); /* the reader may be a C function, which no hook interrupts */
     }
-    lua_pop(lua, 1);
     luaL_pushresult(&text);
+}
+
+/* Calls the reader until it returns nothing more, and returns the whole text. */
+static int finish_reading(lua_State *lua, int status)
+{
+    int count = (int)lua_objlen(lua, READ_PIECES);
+
+    (void)status;
+    while (lua_isstring(lua, -1) && lua_objlen(lua, -1) > 0) {
+        lua_rawseti(lua, READ_PIECES, ++count);
+        watch_look(lua); /* the reader may be a C function, which no hook interrupts */
+        call_reader(lua);
+    }
+    if (!lua_isnil(lua, -1) && !lua_isstring(lua, -1))
+        return luaL_error(lua, "reader function must return a string");
+    join_pieces(lua, count);
     return 1;
 }
 
-/* The whole text is read first, so that no code of the script runs while the parser does. */
-static int builtin_load(lua_State *lua)
+static const struct continuation after_reader = {.finish = finish_reading};
+
+static int read_text(lua_State *lua)
 {
-    const char *name = chunk_name(lua, "=(load)"), *text;
+    lua_newtable(lua);
+    call_reader(lua);
+    return finish_reading(lua, 0);
+}
+
+static int finish_load(lua_State *lua, int status)
+{
+    const char *text;
     size_t size;
 
-    luaL_checktype(lua, 1, LUA_TFUNCTION);
-    lua_pushcfunction(lua, read_pieces);
-    lua_pushvalue(lua, 1);
-    if (lua_pcall(lua, 1, 1, 0) != 0) {
+    if (status != 0) {
         run_go_on(lua);
         lua_pushnil(lua);
         lua_insert(lua, -2);
         return 2;
     }
     text = lua_tolstring(lua, -1, &size);
-    return load_result(lua, slice_of(text, size), name);
+    return load_result(lua, slice_of(text, size), chunk_name(lua, "=(load)"));
+}
+
+/* The whole text is read first, so that no code of the script runs while the parser does. */
+static int builtin_load(lua_State *lua)
+{
+    static const struct continuation after = {.finish = finish_load, .catches = true};
+
+    luaL_checktype(lua, 1, LUA_TFUNCTION);
+    lua_settop(lua, 2);
+    continuation_push(lua, &after);
+    lua_pushcfunction(lua, read_text);
+    lua_pushvalue(lua, 1);
+    return finish_load(lua, lua_pcall(lua, 1, 1, 0));
 }
 
 /* ---- Others ---- */

@@ -20,7 +20,7 @@ struct continuation {
  */
 void continuation_push(lua_State *lua, const struct continuation *c);
 
-/* Whether a pcall or xpcall in this coroutine, or in the script outside of coroutines, would catch an error. */
+/* Whether a pcall, xpcall or load in this coroutine, or in the script outside of coroutines, would catch an error. */
 bool continuation_catches(lua_State *lua);
 
 int continuation_yield(lua_State *lua); /* coroutine.yield */

@@ -49,6 +49,8 @@ SHAPES = [
     "(function() local n = 0 for i, v in function(_, i) if pause(i) < 2 then return i + 1, @ end end, nil, 0 do n = n + i * v end "
     "return n end)()",
     "(table.foreach({5, 6}, function(k, v) if k == 2 then return v + @ end pause(k) end))",
+    "(function() local n = 0 local f, e = load(function() n = n + 1 return ({'return ', pause(n), '-', n == 4 and @ % 9})[n] end, '=x') "
+    "return f and f() or #tostring(e) end)()",
     "(table.foreachi({5, 6}, function(_, v) up = up + v + @ end) or up)",
     "(function() local function f(n) if n == 0 then return @ end return 1 + f(n - 1) end return f(200) end)()",
 ]
@@ -65,7 +67,7 @@ NESTED = [
      "end}).x end return coroutine.wrap(f)(300)", 300),
 ]
 REFUSED = [
-    "table.sort({1, 2}, coroutine.yield)", "('a'):gsub('a', coroutine.yield)", "error(select(2, load(coroutine.yield)))",
+    "table.sort({1, 2}, coroutine.yield)", "('a'):gsub('a', coroutine.yield)",
     "pcall(coroutine.yield) table.sort({1, 2}, coroutine.yield)",
     "error(select(2, pcall(table.sort, {1, 2}, function() return assert(pcall(coroutine.yield)) end)))",
     "xpcall(error, function() e = select(2, pcall(coroutine.yield)) end) error(e)",
