@@ -105,7 +105,7 @@ static int load_result(lua_State *lua, struct slice text, const char *name)
 {
     const struct interpreter *it = interpreter_from(lua);
 
-    if (!compile_text(lua, text, name)) {
+    if (!compile_text(lua, text, name, true)) {
         lua_pushnil(lua);
         lua_insert(lua, -2);
         return 2;

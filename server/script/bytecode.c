@@ -10,9 +10,6 @@
  *
  * A mark compiles to LOADBOOL and SETGLOBAL with the first free register, whose number is that of the local variables in scope. A goto
  * becomes CLOSE, for the variables that are not in scope at its label, and JMP. A label becomes two jumps to the next instruction.
- *
- * In a text with 64-bit literals, each EQ becomes a jump to a detour at the end of its function, so no instruction moves. The detour calls
- * the function CDATA_EQUAL_NAME in three new registers, and goes back to the JMP after the EQ or to the instruction after that.
  */
 #include "server/script/dialect.h"
 
@@ -20,18 +17,11 @@
 #include <stdlib.h>
 
 #include "base/check.h"
-#include "server/script/cdata.h"
 #include "server/script/vm_priv.h"
 
 enum {
     HEADER_BYTES = 12,
     INSTRUCTION_BYTES = 4,
-    JUMP_MAX = (1 << 17) - 1, /* it is added to a distance to give Bx */
-    CONSTANTS_MAX = 1 << 18,
-    IS_CONSTANT = 256, /* in B or C */
-    REGISTERS_MAX = 250,
-    DETOUR_REGISTERS = 3,
-    DETOUR_INSTRUCTIONS = 7,
     RENAMED_ARG = -2, /* in place of the number of a mark */
 };
 
@@ -45,14 +35,12 @@ struct place {
 struct code {
     const uint8_t *words;
     int length;
-    int detours;
 };
 
 struct copier {
     const struct dialect *dialect;
     struct slice rest;
     struct buf *out;
-    bool too_large;      /* a function has no room for its detours */
     bool has_global_arg; /* `arg` was renamed where it meant Lua's own */
     struct place places[DIALECT_MARKS_MAX];
 };
@@ -71,22 +59,12 @@ static void copy(struct copier *c, size_t size)
     buf_append(c->out, take(c, size), size);
 }
 
-static int peek_count(const struct copier *c)
+static int copy_count(struct copier *c)
 {
     int count;
 
-    check(sizeof count <= c->rest.size);
-    memcpy(&count, c->rest.data, sizeof count);
-    return count;
-}
-
-/* Returns the count of the input. That of the output is larger by `more`. */
-static int copy_count(struct copier *c, int more)
-{
-    int count = peek_count(c), total = count + more;
-
-    (void)take(c, sizeof count);
-    buf_append(c->out, &total, sizeof total);
+    memcpy(&count, take(c, sizeof count), sizeof count);
+    buf_append(c->out, &count, sizeof count);
     return count;
 }
 
@@ -157,77 +135,28 @@ static uint32_t jump(int distance)
     return OP_JMP | (uint32_t)(distance + JUMP_MAX) << 14;
 }
 
-static uint32_t load(uint32_t target, uint32_t operand)
-{
-    return (operand & IS_CONSTANT) != 0 ? OP_LOADK | target << 6 | (operand - IS_CONSTANT) << 14 : OP_MOVE | target << 6 | operand << 23;
-}
-
-/* The code begins at `start` in the output, which ends with it. The detours use registers from `first` on, and the next constant. */
-static void append_detours(struct copier *c, const struct code *code, size_t start, uint32_t first)
-{
-    const uint32_t constant = (uint32_t)peek_count(c), last = OP_RETURN | 1 << 23; /* Lua demands that a function end with it */
-    int at = code->length;
-
-    for (int pc = find(code, 0, OP_EQ); pc < code->length; pc = find(code, pc + 1, OP_EQ), at += DETOUR_INSTRUCTIONS) {
-        const int back = pc + 2 - (at + DETOUR_INSTRUCTIONS);
-        const uint32_t word = word_at(code, pc), there = jump(at - (pc + 1));
-        const uint32_t detour[DETOUR_INSTRUCTIONS] = {
-            OP_GETGLOBAL | first << 6 | constant << 14,
-            load(first + 1, word >> 23),
-            load(first + 2, word >> 14 & 511),
-            OP_CALL | first << 6 | 2 << 14 | 3 << 23, /* two arguments, one result */
-            OP_TEST | first << 6 | (word >> 6 & 255) << 14,
-            jump(back),
-            jump(back),
-        };
-
-        c->too_large |= back < -JUMP_MAX;
-        memcpy(c->out->data + start + (size_t)pc * INSTRUCTION_BYTES, &there, sizeof there);
-        buf_append(c->out, detour, sizeof detour);
-    }
-    buf_append(c->out, &last, sizeof last);
-    c->too_large |= first + DETOUR_REGISTERS > REGISTERS_MAX || constant >= CONSTANTS_MAX;
-}
-
-static int added_instructions(const struct code *code)
-{
-    return code->detours > 0 ? code->detours * DETOUR_INSTRUCTIONS + 1 : 0;
-}
-
 /* Copies the number of registers and the instructions. Returns where these begin in the output. */
 static size_t copy_code(struct copier *c, struct code *code)
 {
-    uint8_t registers = *take(c, 1);
     size_t start;
 
-    *code = (struct code){.words = c->rest.data + sizeof(int), .length = peek_count(c)};
-    check((size_t)code->length * INSTRUCTION_BYTES <= c->rest.size - sizeof(int));
-    for (int pc = find(code, 0, OP_EQ); pc < code->length && c->dialect->literal_count > 0; pc = find(code, pc + 1, OP_EQ))
-        code->detours++;
-    buf_append_byte(c->out, (uint8_t)(registers + (code->detours > 0 ? DETOUR_REGISTERS : 0)));
-    (void)copy_count(c, added_instructions(code));
+    copy(c, 1);
+    code->length = copy_count(c);
+    code->words = c->rest.data;
     start = c->out->size;
     copy(c, (size_t)code->length * INSTRUCTION_BYTES);
-    if (code->detours > 0)
-        append_detours(c, code, start, registers);
     return start;
 }
 
 /* Also notes the places of the marks in the code, which begins at `start` in the output. */
 static void copy_constants(struct copier *c, const struct code *code, size_t start)
 {
-    int count = copy_count(c, code->detours > 0);
+    int count = copy_count(c);
     long *marks = calloc((size_t)count + 1, sizeof *marks);
-    const size_t name_size = sizeof CDATA_EQUAL_NAME;
 
     check(marks != NULL);
     for (int i = 0; i < count; i++)
         marks[i] = copy_constant(c);
-    if (code->detours > 0) {
-        buf_append_byte(c->out, LUA_TSTRING);
-        buf_append(c->out, &name_size, sizeof name_size);
-        buf_append(c->out, CDATA_EQUAL_NAME, name_size);
-    }
     for (int pc = find(code, 0, OP_SETGLOBAL); pc < code->length; pc = find(code, pc + 1, OP_SETGLOBAL)) {
         uint32_t word = word_at(code, pc);
 
@@ -240,22 +169,6 @@ static void copy_constants(struct copier *c, const struct code *code, size_t sta
     free(marks);
 }
 
-/* A detour has the line of its comparison. */
-static void copy_lines(struct copier *c, const struct code *code)
-{
-    int count = copy_count(c, added_instructions(code));
-    const uint8_t *lines = c->rest.data;
-
-    check(count == code->length);
-    copy(c, (size_t)count * sizeof(int));
-    if (code->detours == 0)
-        return;
-    for (int pc = find(code, 0, OP_EQ); pc < code->length; pc = find(code, pc + 1, OP_EQ))
-        for (int i = 0; i < DETOUR_INSTRUCTIONS; i++)
-            buf_append(c->out, lines + (size_t)pc * sizeof(int), sizeof(int));
-    buf_append(c->out, lines, sizeof(int));
-}
-
 static void copy_function(struct copier *c)
 {
     struct code code;
@@ -265,14 +178,14 @@ static void copy_function(struct copier *c)
     copy(c, 2 * sizeof(int) + 3);
     start = copy_code(c, &code);
     copy_constants(c, &code, start);
-    for (int count = copy_count(c, 0); count > 0; count--)
+    for (int count = copy_count(c); count > 0; count--)
         copy_function(c);
-    copy_lines(c, &code);
-    for (int count = copy_count(c, 0); count > 0; count--) {
+    copy(c, (size_t)copy_count(c) * sizeof(int));
+    for (int count = copy_count(c); count > 0; count--) {
         (void)copy_string(c);
         copy(c, 2 * sizeof(int));
     }
-    for (int count = copy_count(c, 0); count > 0; count--)
+    for (int count = copy_count(c); count > 0; count--)
         (void)copy_string(c);
 }
 
@@ -303,7 +216,7 @@ bool bytecode_complete(const struct dialect *d, struct slice dump, struct buf *o
     c->out = out;
     copy(c, HEADER_BYTES);
     copy_function(c);
-    valid = !c->too_large && !c->has_global_arg;
+    valid = !c->has_global_arg;
     for (size_t i = 0; i < d->mark_count && valid; i++)
         valid = replace_mark(c, i);
     free(c);

@@ -93,15 +93,6 @@ bool cdata_compare(lua_State *lua, int *order)
     return true;
 }
 
-static int equal(lua_State *lua)
-{
-    int order;
-
-    lua_settop(lua, 2);
-    lua_pushboolean(lua, cdata_compare(lua, &order) ? order == 0 : lua_equal(lua, 1, 2));
-    return 1;
-}
-
 /* ---- Metamethods ---- */
 
 static int meta_equal(lua_State *lua)
@@ -267,10 +258,6 @@ bool cdata_push_global(lua_State *lua, const char *name)
     const size_t kind_at = sizeof CDATA_LITERAL_PREFIX - 1;
     char digits[HEX_DIGITS + 1] = "";
 
-    if (strcmp(name, CDATA_EQUAL_NAME) == 0) {
-        lua_pushcfunction(lua, equal);
-        return true;
-    }
     if (strncmp(name, CDATA_LITERAL_PREFIX, kind_at) != 0 || strlen(name) <= kind_at + HEX_DIGITS || name[kind_at] <= '0' + CDATA_NONE ||
         name[kind_at] > '0' + CDATA_UNSIGNED)
         return false;

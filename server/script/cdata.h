@@ -3,7 +3,7 @@
  *
  * Only such a literal makes the first of these values, so a script that runs on Redis never meets one. dialect.c turns a literal into a
  * global variable that does not exist, and the sandbox asks cdata_push_global for it. Lua 5.1 calls no metamethod to compare values of
- * different types, so bytecode.c redirects == and ~=, and vm.c redirects the error of <, <=, > and >=.
+ * different types, so equality.c redirects == and ~=, and vm.c redirects the error of <, <=, > and >=.
  */
 #ifndef CAIRN_SERVER_SCRIPT_CDATA_H
 #define CAIRN_SERVER_SCRIPT_CDATA_H
@@ -14,8 +14,6 @@
 
 /* The name of a literal: this prefix, its kind as a digit, its bits as 16 hexadecimal digits, and anything that makes it unique. */
 #define CDATA_LITERAL_PREFIX "(literal)"
-/* The name of the function that takes the place of ==. */
-#define CDATA_EQUAL_NAME "(equal)"
 
 enum cdata_kind { CDATA_NONE, CDATA_IMAGINARY, CDATA_SIGNED, CDATA_UNSIGNED }; /* an operation takes the larger kind of its operands */
 
@@ -32,7 +30,7 @@ void cdata_push(lua_State *lua, struct cdata value);
 uint64_t cdata_check_bits(lua_State *lua, int index, enum cdata_kind kind);
 lua_Number cdata_to_number(struct cdata value);
 
-/* Pushes the value of one of the names above. Returns false for any other name. */
+/* Pushes the value of a literal by its name. Returns false for any other name. */
 bool cdata_push_global(lua_State *lua, const char *name);
 
 /* Compares the two values on top of the stack without changing it. Returns false if they are not both integers or numbers. */

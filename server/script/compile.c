@@ -11,6 +11,8 @@
 
 #include "base/check.h"
 #include "server/script/dialect.h"
+#include "server/script/equality.h"
+#include "server/script/lexer.h"
 
 enum { SOURCE_BYTES_MAX = 512 << 20 };
 
@@ -43,7 +45,7 @@ static int write_dump(lua_State *lua, const void *data, size_t size, void *dump)
 }
 
 /* Pushes the function and returns true, or pushes nothing. None of these calls of Lua raises an error. */
-static bool load_dialect(lua_State *lua, struct slice text, const char *name, bool renames_arg)
+static bool load_dialect(lua_State *lua, struct slice text, const char *name, bool renames_arg, bool *has_literals)
 {
     struct dialect *d = calloc(1, sizeof *d);
     struct buf dump = {0}, completed = {0};
@@ -57,6 +59,7 @@ static bool load_dialect(lua_State *lua, struct slice text, const char *name, bo
     loaded = loaded && bytecode_complete(d, buf_slice(&dump), &completed) &&
              luaL_loadbuffer(lua, (const char *)completed.data, completed.size, name) == 0;
     lua_settop(lua, top + loaded);
+    *has_literals = loaded && d->literal_count > 0;
     buf_free(&completed);
     buf_free(&dump);
     buf_free(&d->text);
@@ -64,10 +67,18 @@ static bool load_dialect(lua_State *lua, struct slice text, const char *name, bo
     return loaded;
 }
 
-bool compile_text(lua_State *lua, struct slice text, const char *name)
+/* Whether a script can reach the functions that compile another text, which may have 64-bit integers. */
+static bool may_load(struct slice text)
 {
-    bool hides_arg;
-    int status;
+    bool has_words = text.size > 0 && (memmem(text.data, text.size, "load", 4) != NULL || memmem(text.data, text.size, "_G", 2) != NULL);
+
+    return has_words && lexer_finds_any(text, " load loadstring _G ");
+}
+
+bool compile_text(lua_State *lua, struct slice text, const char *name, bool is_loaded_by_script)
+{
+    bool hides_arg, has_literals = false;
+    int top = lua_gettop(lua), status;
 
     if (text.size > SOURCE_BYTES_MAX) {
         lua_pushfstring(lua, "the text is longer than %d bytes", SOURCE_BYTES_MAX);
@@ -76,10 +87,12 @@ bool compile_text(lua_State *lua, struct slice text, const char *name)
     lua_pushstring(lua, name);
     status = load_source(lua, text, name);
     hides_arg = status != LUA_ERRMEM && hidden_arg_find(text);
-    if ((hides_arg && load_dialect(lua, text, name, true)) || (status == LUA_ERRSYNTAX && load_dialect(lua, text, name, false))) {
-        lua_remove(lua, -2);
+    if ((hides_arg && load_dialect(lua, text, name, true, &has_literals)) ||
+        (status == LUA_ERRSYNTAX && load_dialect(lua, text, name, false, &has_literals)))
         status = 0;
-    }
-    lua_remove(lua, -2);
+    if (status == 0 && (has_literals || is_loaded_by_script || may_load(text)))
+        status = equality_redirect(lua, has_literals);
+    lua_replace(lua, top + 1);
+    lua_settop(lua, top + 1);
     return status == 0;
 }

@@ -16,10 +16,6 @@
 
 #include "server/script/vm_priv.h"
 
-struct instruction {
-    uint32_t opcode, a, b, c;
-};
-
 /* What is left to do for a resumed coroutine. Frames are named by their numbers, because Lua moves them. */
 struct rest {
     ptrdiff_t floor; /* the frames above this one */
@@ -61,11 +57,6 @@ bool continuation_catches(lua_State *lua)
         if (catches(f))
             return true;
     return false;
-}
-
-static struct instruction decode(uint32_t word)
-{
-    return (struct instruction){.opcode = word & 63, .a = word >> 6 & 255, .b = word >> 23, .c = word >> 14 & 511};
 }
 
 /* An error handler needs no test here: builtins.c calls it from a C function that has no continuation. */
@@ -156,7 +147,7 @@ static void complete_instruction(lua_State *lua)
     if (i.opcode == OP_EQ || i.opcode == OP_LT || i.opcode == OP_LE) {
         bool is_true = result->type != LUA_TNIL && (result->type != LUA_TBOOLEAN || result->boolean != 0);
 
-        t->next_instruction += (is_true != is_negated(lua, i)) != (i.a != 0);
+        t->next_instruction += (is_true != is_negated(lua, i)) != (i.a & 1); /* equality.c uses the next bit of A */
     } else if (i.opcode == OP_CONCAT) {
         complete_concatenation(lua, i);
     } else if (i.opcode == OP_TFORLOOP) {

@@ -33,7 +33,7 @@ bool hidden_arg_find(struct slice text);
 /* Returns false if the text has none of these additions, or uses them wrongly. The caller frees out->text in either case. */
 bool dialect_translate(struct slice text, struct dialect *out);
 
-/* Copies what lua_dump wrote for the translated text, with jumps for the marks, the original names, and cdata's own ==. */
+/* Copies what lua_dump wrote for the translated text, with jumps for the marks and the original names. */
 bool bytecode_complete(const struct dialect *d, struct slice dump, struct buf *out);
 
 #endif

@@ -204,7 +204,7 @@ static int compile(lua_State *lua)
     struct compilation *c = lua_touserdata(lua, 1);
 
     it->bounded = true;
-    if (!compile_text(lua, c->text, c->is_library ? "@user_function" : "@user_script"))
+    if (!compile_text(lua, c->text, c->is_library ? "@user_function" : "@user_script", false))
         return lua_error(lua);
     it->bounded = false;
     lua_rawgeti(lua, LUA_REGISTRYINDEX, c->is_library ? it->library_environment : it->globals);
@@ -225,7 +225,7 @@ bool interpreter_compile(struct interpreter *it, struct slice text, bool is_libr
     }
     lua_rawgeti(it->lua, LUA_REGISTRYINDEX, c.function);
     luaL_unref(it->lua, LUA_REGISTRYINDEX, c.function);
-    it->loops = lexer_finds_loop(text);
+    it->loops = lexer_finds_any(text, " for while repeat goto ");
     return true;
 }
 

@@ -4,6 +4,7 @@
 #include "server/script/script_priv.h"
 
 #include <ctype.h>
+#include <math.h>
 
 #include "base/log.h"
 #include "server/script/cdata.h"
@@ -85,6 +86,27 @@ static int math_log(lua_State *lua)
     return builtins_call_original(lua);
 }
 
+/* LuaJIT wrote math.deg and math.rad in Lua as a multiplication, so they took any value that has __mul, such as a 64-bit integer. */
+static int convert_angle(lua_State *lua, lua_Number factor)
+{
+    if (lua_gettop(lua) == 0 || luaL_getmetafield(lua, 1, "__mul") == 0)
+        return builtins_call_original(lua);
+    lua_pushvalue(lua, 1);
+    lua_pushnumber(lua, factor);
+    lua_call(lua, 2, 1);
+    return 1;
+}
+
+static int math_deg(lua_State *lua)
+{
+    return convert_angle(lua, 180 / M_PI);
+}
+
+static int math_rad(lua_State *lua)
+{
+    return convert_angle(lua, M_PI / 180);
+}
+
 /* ---- Arguments ---- */
 
 static int builtin_assert(lua_State *lua)
@@ -120,7 +142,7 @@ static int call_with_three(lua_State *lua)
 static int coroutine_start(lua_State *lua)
 {
     if (lua_iscfunction(lua, 1)) {
-        if (!compile_text(lua, SLICE_LITERAL("local f = ... return function(...) return f(...) end"), "=coroutine"))
+        if (!compile_text(lua, SLICE_LITERAL("local f = ... return function(...) return f(...) end"), "=coroutine", false))
             return lua_error(lua);
         lua_pushvalue(lua, 1);
         lua_call(lua, 1, 1);
@@ -165,7 +187,9 @@ void lenient_replace(lua_State *lua)
         {"coroutine", "create", coroutine_start},
         {"coroutine", "wrap", coroutine_start},
         {"coroutine", "yield", continuation_yield},
+        {"math", "deg", math_deg},
         {"math", "log", math_log},
+        {"math", "rad", math_rad},
     };
 
     for (size_t i = 0; i < sizeof rows / sizeof *rows; i++) {

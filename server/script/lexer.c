@@ -140,12 +140,12 @@ bool lexer_is_any(const struct lexer *l, const char *words)
     return strstr(words, wanted) != NULL;
 }
 
-bool lexer_finds_loop(struct slice text)
+bool lexer_finds_any(struct slice text, const char *words)
 {
     struct lexer l = lexer_of(text);
 
     while (lexer_next(&l) != TOKEN_END)
-        if (lexer_is_any(&l, " for while repeat goto "))
+        if (lexer_is_any(&l, words))
             return true;
     return false;
 }

@@ -25,7 +25,7 @@ bool lexer_is(const struct lexer *l, const char *word);
 /* Whether the last token is one of these words, each of which has a space before and after it. */
 bool lexer_is_any(const struct lexer *l, const char *words);
 
-/* Whether the text has a statement that may repeat. */
-bool lexer_finds_loop(struct slice text);
+/* Whether any token of the text is one of these words. */
+bool lexer_finds_any(struct slice text, const char *words);
 
 #endif

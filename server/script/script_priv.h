@@ -208,7 +208,7 @@ enum err compiled_add(struct interpreter *it, struct script *take_script, const 
 /* ---- compile.c ---- */
 
 /* Pushes the function, whose environment the caller must set; or pushes the error message and returns false. */
-bool compile_text(lua_State *lua, struct slice text, const char *name);
+bool compile_text(lua_State *lua, struct slice text, const char *name, bool is_loaded_by_script);
 
 /* ---- sandbox.c, and the functions that it puts in place of Lua's own ---- */
 

@@ -19,6 +19,7 @@
 
 #include "base/hash.h"
 #include "server/script/cdata.h"
+#include "server/script/equality.h"
 #include "server/script/vm_priv.h"
 
 enum {
@@ -208,18 +209,29 @@ int __wrap_lua_setmetatable(lua_State *lua, int index)
 
 /* ---- Comparisons ---- */
 
-/* Lua calls this for two values that it cannot order, and would take its result for that of the comparison. */
-int __wrap_luaG_ordererror(lua_State *lua, const struct value *a, const struct value *b)
+bool vm_compare_cdata(lua_State *lua, const struct value *a, const struct value *b, int *order)
 {
     struct thread *thread = thread_of(lua);
-    bool or_equal = !thread->frame->function->closure->is_c && (thread->next_instruction[-1] & 63) == OP_LE, ordered;
-    int order = 0;
+    bool ordered;
 
     *thread->top++ = *a; /* the stack has spare slots for the arguments of metamethods */
     *thread->top++ = *b;
-    ordered = cdata_compare(lua, &order);
+    ordered = cdata_compare(lua, order);
     thread->top -= 2;
-    return ordered ? order < 0 || (or_equal && order == 0) : __real_luaG_ordererror(lua, a, b);
+    return ordered;
+}
+
+/* Lua calls this for two values that it cannot order, and would take its result for that of the comparison. */
+int __wrap_luaG_ordererror(lua_State *lua, const struct value *a, const struct value *b)
+{
+    const struct thread *thread = thread_of(lua);
+    int equality = equality_evaluate(lua), order;
+
+    if (equality != 0)
+        return equality;
+    if (!vm_compare_cdata(lua, a, b, &order))
+        return __real_luaG_ordererror(lua, a, b);
+    return order < 0 || (order == 0 && !thread->frame->function->closure->is_c && decode(thread->next_instruction[-1]).opcode == OP_LE);
 }
 
 /* ---- The words of a command, without a call of Lua's API for each ---- */

@@ -21,7 +21,7 @@ enum {
 /* An instruction has, from its lowest bit: the opcode (6 bits), A (8), and either C (9) and B (9), or Bx (18). */
 enum opcode {
     OP_MOVE = 0,
-    OP_LOADK = 1,
+    OP_LOADBOOL = 2,
     OP_GETGLOBAL = 5,
     OP_GETTABLE = 6,
     OP_SETGLOBAL = 7,
@@ -34,20 +34,37 @@ enum opcode {
     OP_EQ = 23,
     OP_LT = 24,
     OP_LE = 25,
-    OP_TEST = 26,
     OP_CALL = 28,
     OP_TAILCALL = 29,
-    OP_RETURN = 30,
+    OP_FORLOOP = 31,
+    OP_FORPREP = 32,
     OP_TFORLOOP = 33,
     OP_SETLIST = 34, /* if its C is 0, the next word is a number and not an instruction */
     OP_CLOSE = 35,
 };
 
+enum {
+    IS_CONSTANT = 256,        /* in B or C */
+    JUMP_MAX = (1 << 17) - 1, /* it is added to a distance to give Bx */
+};
+
+struct instruction {
+    uint32_t opcode, a, b, c;
+};
+
+static inline struct instruction decode(uint32_t word)
+{
+    return (struct instruction){.opcode = word & 63, .a = word >> 6 & 255, .b = word >> 23, .c = word >> 14 & 511};
+}
+
 enum metamethod { META_NEWINDEX = 1, META_LE = 14, META_CONCAT = 15 };
 
 enum { TYPE_DEAD_KEY = LUA_TTHREAD + 3 }; /* the collector gives it to the key of a node whose value is nil */
 
-/* The first fields of Lua's Table, TString, Closure, global_State and lua_longjmp, and all of TValue, Node, CallInfo and lua_State. */
+/*
+ * The first fields of Lua's Table, TString, Closure, global_State and lua_longjmp, and all of TValue, Node, LocVar, Proto, CallInfo and
+ * lua_State.
+ */
 struct value {
     union {
         struct string *string;
@@ -84,12 +101,34 @@ struct string {
     char bytes[];
 };
 
+struct local {
+    struct string *name;
+    int start, end; /* the instructions of its scope */
+};
+
+struct prototype {
+    void *next;
+    uint8_t type, marks;
+    struct value *constants;
+    uint32_t *code;
+    struct prototype **functions;
+    int *lines;
+    struct local *locals;
+    void *upvalue_names, *source;
+    int upvalue_name_count, constant_count, code_size, line_count, function_count, local_count, first_line, last_line;
+    void *gray;
+    uint8_t upvalue_count, parameter_count, vararg_flags, registers;
+};
+
 struct closure {
     void *next;
     uint8_t type, marks, is_c, upvalue_count;
     void *gray, *environment;
-    lua_CFunction function; /* if is_c */
-    struct value upvalues[];
+    union {
+        lua_CFunction function; /* if is_c */
+        struct prototype *prototype;
+    };
+    struct value upvalues[]; /* if is_c */
 };
 
 struct shared {
@@ -138,6 +177,9 @@ static inline struct thread *thread_of(lua_State *lua)
     return (struct thread *)lua;
 }
 
+/* Like cdata_compare, for two values anywhere. */
+bool vm_compare_cdata(lua_State *lua, const struct value *a, const struct value *b, int *order);
+
 /* vm.c calls this before it assigns to a table that may have loops. The key is neither nil nor NaN. */
 void traversal_before_set(lua_State *lua, struct object *table, const struct value *key);
 
@@ -160,6 +202,7 @@ void *luaM_realloc_(lua_State *lua, void *old, size_t old_size, size_t size);
 int luaO_rawequalObj(const struct value *a, const struct value *b);
 struct value *luaT_gettmbyobj(lua_State *lua, const struct value *object, enum metamethod which);
 void luaV_concat(lua_State *lua, int count, int last_register);
+int luaV_equalval(lua_State *lua, const struct value *a, const struct value *b);
 void luaV_execute(lua_State *lua, int frame_count);
 
 #endif

@@ -35,8 +35,8 @@ fuzzer(s3 SOURCES fuzz_s3.c USES persistence_s3)
 set(script ${CMAKE_SOURCE_DIR}/server/script)
 if(CAIRN_FUZZ)
     room(fuzz_script SOURCES script_library.c ${script}/bytecode.c ${script}/cdata.c ${script}/compile.c ${script}/continuation.c
-        ${script}/dialect.c ${script}/hidden_arg.c ${script}/json.c ${script}/json_settings.c ${script}/lexer.c ${script}/msgpack.c
-        ${script}/pack.c ${script}/traversal.c ${script}/vm.c
+        ${script}/dialect.c ${script}/equality.c ${script}/hidden_arg.c ${script}/json.c ${script}/json_settings.c ${script}/lexer.c
+        ${script}/msgpack.c ${script}/pack.c ${script}/traversal.c ${script}/vm.c
         USES base LIBRARIES lua)
 endif()
 foreach(name lua_dialect lua_json lua_msgpack lua_struct)

@@ -50,7 +50,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     lua_pushcfunction(lua, find_global);
     lua_setfield(lua, -2, "__index");
     lua_setmetatable(lua, LUA_GLOBALSINDEX);
-    compiled = compile_text(lua, slice_of(data, size), "=input");
+    compiled = compile_text(lua, slice_of(data, size), "=input", true);
     check(lua_gettop(lua) == 1 && lua_type(lua, 1) == (compiled ? LUA_TFUNCTION : LUA_TSTRING));
     if (compiled) {
         lua_sethook(lua, stop, LUA_MASKCOUNT, INSTRUCTIONS_MAX);

@@ -71,6 +71,7 @@ def generated_scripts(rng: random.Random) -> Iterator[str]:
 @test("several hundred small scripts give the replies of Redis 8.8")
 def _() -> None:
     scripts = listed_scripts() + list(generated_scripts(random.Random(seed_of(51))))
+    scripts += ["do local _ = loadstring end " + script for script in scripts]  # its comparisons are compiled for 64-bit integers
     with Server() as cairn, peers.redis8() as redis, cairn.connect() as ours, redis.connect() as theirs:
         replies = [(script, ours.command("EVAL", script, 0), theirs.command("EVAL", script, 0)) for script in scripts]
     wrong = [f"{script}\n        Cairn: {show(a)}\n        Redis: {show(b)}" for script, a, b in replies if a != b]

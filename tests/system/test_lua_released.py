@@ -75,10 +75,14 @@ def _() -> None:
 def _() -> None:
     registers = "local " + ", ".join(f"v{i}" for i in range(199))
     with Server() as s, s.connect() as c:
-        equal(c.must("EVAL", "local n = 0LL " + "".join(f"if n == {i} then n = n + 1 end " for i in range(5000)) + "return tonumber(n)", 0),
-              5000)
+        steps = "".join(f"if n == {i} then n = n + 1 end " for i in range(50000))
+        equal(c.must("EVAL", f"local n = 0LL {steps} return tonumber(n)", 0), 50000)
+        long_list = "({" + "1," * 30000 + "})"
+        equal(c.must("EVAL", f"local n = 0LL for i = 1, 3 do if n == i - 1 then n = n + {long_list}[30000] end end return n == 3", 0), 1)
         equal(c.must("EVAL", registers + " = 1LL return v0 == 1 and v198 == nil", 0), 1)
-        failing = "local m = {__eq = function() error('x', 3) end}\nlocal n = 1LL\nreturn setmetatable({}, m) == setmetatable({}, m)\n\n"
+        failing = "local m = {__eq = function() error('x', 2) end}\nlocal n = 1LL\nreturn setmetatable({}, m) == setmetatable({}, m)\n\n"
         true("user_script:3: x" in show(c.command("EVAL", failing, 0)), "the error names the line of the comparison")
-        too_many = "local n = 1LL " + "if n == 2 then n = 3 end " * 20000
-        true(show(c.command("EVAL", too_many, 0)).startswith("-ERR Error compiling script"), "a jump that is too long is refused")
+        # Only Lua 5.1 can jump over so many instructions, so only a script for Redis has to work.
+        far = "local n = %s if n then " + "if n == 2 then n = 3 end " * 30000 + "end return 1"
+        true("control structure too long" in show(c.command("EVAL", far % "1LL", 0), limit=1000), "a jump that is too long is refused")
+        equal(c.must("EVAL", far % "loadstring", 0), 1)

@@ -87,9 +87,10 @@ def _() -> None:
     with Server() as s, s.connect() as c:
         for _ in range(1000):
             program = expression(rng, 6)
-            direct, yielded = c.must("EVAL", PROGRAM % program, 0)
+            prefix = rng.choice(["", "local _ = 1LL"])  # with such a literal, comparisons are compiled differently
+            direct, yielded = c.must("EVAL", prefix + PROGRAM % program, 0)
             true(direct[1], f"{program} never pauses: {direct}")
-            equal(yielded, direct, program)
+            equal(yielded, direct, f"{prefix} {program}")
 
 
 @test("a yield that cannot be resumed is an error")

@@ -1,0 +1,19 @@
+/*
+ * equality.h - == and ~= between a 64-bit integer and an ordinary number, for which Lua 5.1 calls no metamethod.
+ */
+#ifndef CAIRN_SERVER_SCRIPT_EQUALITY_H
+#define CAIRN_SERVER_SCRIPT_EQUALITY_H
+
+#include <lua.h>
+#include <stdbool.h>
+
+/*
+ * Changes the comparisons in the function on top of the stack, which has not run yet, and in the functions inside it. Returns 0, or
+ * Lua's status with the error pushed. A function whose jumps would become too long is an error if `is_required`, and otherwise stays as it is.
+ */
+int equality_redirect(lua_State *lua, bool is_required);
+
+/* For two values that Lua cannot order: does such a comparison if one is running, and returns what the interpreter expects. Otherwise 0. */
+int equality_evaluate(lua_State *lua);
+
+#endif
