@@ -2,7 +2,8 @@
  * check_rows.c - one walk over a family: slots in order, inside a slot elements, garbage, keys, scores, hints.
  *
  * (1) The elements of a slot come before its keys and the scores behind them, so that what belongs together is known
- *     when the slot ends. The exception is a key that was renamed from another slot: what is left open is matched at the end.
+ *     when the slot ends. The exceptions are a key that was renamed from another slot and one that MOVE has taken: what is left open
+ *     is matched at the end.
  * (2) Only reads.
  */
 #include "tools/check_rows.h"
@@ -135,6 +136,41 @@ static void open_end(struct walk *w)
     }
 }
 
+/* The record of a BIG value of that slot names an id. */
+static enum err big_take(struct walk *w, slot_t slot, const struct record *r)
+{
+    struct id_rows elsewhere = {0}, *i;
+
+    if (r->value.size < sizeof(struct obj_big))
+        return err_set(ERR_CORRUPT, "slot %u: a record of %zu bytes has no collection ID", slot, r->value.size);
+    memcpy(&elsewhere.id, r->value.data, sizeof elsewhere.id);
+    row_id_resolve(&slot, &elsewhere.id);
+    elsewhere.slot = slot;
+    i = slot == w->slot ? id_get(w, elsewhere.id) : &elsewhere;
+    i->named = true;
+    i->count = r->count;
+    i->type = r->type;
+    i->sparse = r->type == OBJ_HASH_TIMED && obj_timed_tag(r->value).size > 0;
+    if (i == &elsewhere)
+        buf_append(&w->open, &elsewhere, sizeof elsewhere);
+    w->out->big++;
+    return OK;
+}
+
+/* A value that MOVE has taken keeps its rows until they are copied. ERR_NOT_FOUND: the row is of another kind. */
+static enum err transfer_take(struct walk *w, struct slice key, struct slice value)
+{
+    struct slice name;
+    struct record r;
+    lsn_t position;
+
+    TRY(row_parse_transfer(key, &position, &name));
+    TRY(record_decode(value, &r));
+    if (position > w->out->last_change)
+        w->out->last_change = position;
+    return r.form == OBJ_BIG ? big_take(w, hash_slot(name), &r) : OK;
+}
+
 static enum err key_take(struct walk *w, const struct row *row, struct slice value)
 {
     struct check_slot *slot = &w->out->slots[w->slot];
@@ -148,27 +184,7 @@ static enum err key_take(struct walk *w, const struct row *row, struct slice val
     slot->rows_expires += r.expire_ms != 0;
     if (r.last_change > w->out->last_change)
         w->out->last_change = r.last_change;
-    if (r.form == OBJ_BIG) {
-        struct id_rows moved = {0}, *i;
-        slot_t home = row->slot;
-        uint64_t id;
-
-        if (r.value.size < sizeof(struct obj_big))
-            return err_set(ERR_CORRUPT, "slot %u: a record of %zu bytes has no collection ID", w->slot, r.value.size);
-        memcpy(&id, r.value.data, sizeof id);
-        row_id_resolve(&home, &id);
-        moved.id = id;
-        moved.slot = home;
-        i = home == row->slot ? id_get(w, id) : &moved;
-        i->named = true;
-        i->count = r.count;
-        i->type = r.type;
-        i->sparse = r.type == OBJ_HASH_TIMED && obj_timed_tag(r.value).size > 0;
-        if (i == &moved)
-            buf_append(&w->open, &moved, sizeof moved);
-        w->out->big++;
-    }
-    return OK;
+    return r.form == OBJ_BIG ? big_take(w, row->slot, &r) : OK;
 }
 
 static enum err ranks_take(struct walk *w, const struct row *row, struct slice value)
@@ -187,7 +203,10 @@ static enum err node_take(struct walk *w, struct slice key, struct slice value)
 {
     uint64_t words[3];
     uint32_t number;
+    enum err e = transfer_take(w, key, value);
 
+    if (e != ERR_NOT_FOUND)
+        return e;
     if (key.size == 3 + 6 + 4 && memcmp(key.data + 3, "floor", 6) == 0 && value.size == sizeof w->out->floor) {
         memcpy(&w->out->floor, value.data, sizeof w->out->floor);
         return OK;

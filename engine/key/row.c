@@ -108,6 +108,21 @@ void row_node(struct buf *out, const char *name, uint32_t number)
     put_u32(out, number);
 }
 
+#define TRANSFER_START SLICE_LITERAL("\xff\xffNmoved\0")
+
+void row_transfer_start(struct buf *out)
+{
+    buf_clear(out);
+    buf_append_slice(out, TRANSFER_START);
+}
+
+void row_transfer(struct buf *out, lsn_t position, struct slice key)
+{
+    row_transfer_start(out);
+    put_u64(out, position);
+    buf_append_slice(out, key);
+}
+
 void row_slot(struct buf *out, uint32_t slot)
 {
     check(slot <= SLOT_NODE);
@@ -235,6 +250,20 @@ enum err row_parse_ordered(struct slice bytes, struct row *out)
     row.id = get_u64(bytes.data + 3);
     row.name = slice_of(bytes.data + 11, bytes.size - 11);
     *out = row;
+    return OK;
+}
+
+enum err row_parse_transfer(struct slice bytes, lsn_t *position, struct slice *key)
+{
+    const struct slice start = TRANSFER_START;
+    const size_t key_at = start.size + sizeof *position;
+
+    if (bytes.size < start.size || memcmp(bytes.data, start.data, start.size) != 0)
+        return ERR_NOT_FOUND;
+    if (bytes.size < key_at)
+        return err_set(ERR_CORRUPT, "the row of a moved key has a key of %zu bytes", bytes.size);
+    *position = get_u64(bytes.data + start.size);
+    *key = slice_of(bytes.data + key_at, bytes.size - key_at);
     return OK;
 }
 

@@ -11,6 +11,7 @@
  *   X  expiry hint     expire_ms u64 BE, user key
  *   G  garbage         id u64 BE                                 elements of this id wait for the reaper
  *   slot 0xFFFF: rows of the node itself: N, name (floor, counts of a slot, ...)
+ *   N  transfer        "moved", 0, log position u64 BE, user key value: the record of a key that MOVE has taken (engine/set/transfer.h)
  *
  * Each row_* clears `out` and writes one key. `hash` is hash_name() of the name. The byte order is the logical order:
  * by slot, kind, id, then hash and name, index, or score and member.
@@ -41,9 +42,11 @@ void row_ranks(struct buf *out, slot_t slot, uint64_t id, uint64_t node);
 void row_expiry(struct buf *out, slot_t slot, msec_t expire_ms, struct slice key);
 void row_garbage(struct buf *out, slot_t slot, uint64_t id);
 void row_node(struct buf *out, const char *name, uint32_t number);
+void row_transfer(struct buf *out, lsn_t position, struct slice key);
 
 /* The first key of a slot, of a kind in a slot, of an id under a kind: lower bounds of ranges. */
 void row_slot(struct buf *out, uint32_t slot); /* slot may be SLOT_NODE + 1 - 1 or SLOTS: an upper bound */
+void row_transfer_start(struct buf *out);      /* what all transfer rows begin with */
 void row_kind_start(struct buf *out, slot_t slot, enum row_kind kind);
 void row_id_start(struct buf *out, slot_t slot, enum row_kind kind, uint64_t id);
 
@@ -80,6 +83,9 @@ enum err row_parse(struct slice bytes, struct row *out);
 /* E of lists and chunks; of streams. */
 enum err row_parse_index(struct slice bytes, struct row *out);
 enum err row_parse_ordered(struct slice bytes, struct row *out);
+
+/* ERR_NOT_FOUND: the bytes are another row. ERR_CORRUPT: they are too short. *key borrows from them. */
+enum err row_parse_transfer(struct slice bytes, lsn_t *position, struct slice *key) WARN_UNUSED;
 
 /* A double as 8 bytes whose memcmp order is the numeric order; -0 becomes 0. Never NaN. */
 uint64_t row_sortable(double score);

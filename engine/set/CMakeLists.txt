@@ -4,3 +4,4 @@ room(engine_set
     USES base engine_key engine_store)
 target_sources(cairn_engine_set PRIVATE fingerprints.c key_index.c key_index_fill.c sample.c reclaim.c reclaim_due.c)
 target_sources(cairn_engine_set PRIVATE bounds.c early.c frame_limit.c sorted_files.c)
+target_sources(cairn_engine_set PRIVATE move.c transfer.c transfer_copy.c)

@@ -9,6 +9,7 @@
 #include "base/hash.h"
 #include "engine/key/row.h"
 #include "engine/set/rename_priv.h"
+#include "engine/set/transfer.h"
 
 #include <stdlib.h>
 
@@ -132,6 +133,7 @@ void txn_garbage_add(struct txn *t, const struct garbage *g)
 static void drop_elements(struct txn *t, struct touched *entry)
 {
     struct obj *o = entry->o;
+    struct transfer *transfer;
     struct garbage garbage;
 
     if (o->form != OBJ_BIG)
@@ -139,6 +141,10 @@ static void drop_elements(struct txn *t, struct touched *entry)
     if (!(o->state & STATE_SURE) || (obj_elements(o) != NULL && obj_elements(o)->count >= DROP_LATER_COUNT))
         atomic_fetch_add_explicit(&t->set->freed_later, 1, memory_order_relaxed);
     drop_later(t, obj_take_elements(t->set, o));
+    if ((transfer = transfer_of(t->set, o)) != NULL) { /* its release removes the rows */
+        transfer_set_target(t->set, transfer, NULL);
+        return;
+    }
     if (!obj_has_rows(o))
         return;
     garbage = (struct garbage){entry->space->uid, o->slot, obj_big_get(o).id};
@@ -152,6 +158,16 @@ static void drop_elements(struct txn *t, struct touched *entry)
     txn_garbage_add(t, &garbage);
 }
 
+void obj_make_tomb(struct slot *slot, struct obj *o)
+{
+    slot->live--;
+    o->state |= STATE_TOMB;
+    o->form = OBJ_PLAIN;
+    o->expire_ms = 0;
+    obj_count_set(o, 0);
+    o->value_size = 0;
+}
+
 void txn_delete(struct txn *t, struct obj *o)
 {
     struct touched *entry = touch(t, o);
@@ -161,12 +177,7 @@ void txn_delete(struct txn *t, struct obj *o)
         watches_note(t->set, o);
     drop_elements(t, entry);
     count(t, entry, -1, o->expire_ms != 0 ? -1 : 0);
-    entry->space->slots[o->slot].live--;
-    o->state |= STATE_TOMB;
-    o->form = OBJ_PLAIN;
-    o->expire_ms = 0;
-    obj_count_set(o, 0);
-    o->value_size = 0;
+    obj_make_tomb(&entry->space->slots[o->slot], o);
     TXN_EFFECT(t, o, SLICE_LITERAL("DEL"), obj_key(o));
 }
 

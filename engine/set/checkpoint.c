@@ -77,7 +77,7 @@ static enum err list_all(struct set *s, struct set_checkpoint *c)
         if (set_space(s, db) != NULL && atomic_load(&set_space(s, db)->keys) > 0)
             TRY(list_db(s, db, c));
     c->lsn = s->journal->tail(s->journal->context);
-    c->format = store_format(s->store);
+    c->format = store_format_of_values(s->store);
     pthread_mutex_lock(&s->ids_lock);
     c->id_limit = s->id_limit;
     pthread_mutex_unlock(&s->ids_lock);

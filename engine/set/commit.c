@@ -12,6 +12,7 @@
 #include "base/words.h"
 #include "engine/set/bounds.h"
 #include "engine/set/rename_priv.h"
+#include "engine/set/transfer.h"
 
 #include <stdio.h>
 #include <stdlib.h>
@@ -272,6 +273,8 @@ void txn_stamp(struct txn *t, const struct stamp *where)
             at = lsn;
         }
         entry->o->last_change = at;
+        if (__builtin_expect(entry->moves_out, 0))
+            move_stamp(t, entry->o, at);
         if (obj_elements(entry->o) != NULL)
             obj_elements(entry->o)->rows = ROWS_NAMED;
         if (entry->keys != 0 || entry->expires != 0)
@@ -328,6 +331,8 @@ void txn_settle(struct txn *t)
     for (size_t i = 0; i < t->garbage_count; i++) /* only now: the reaper may start at once */
         set_garbage_add(t->set, &t->garbage[i]);
     t->garbage_count = 0;
+    if (t->transfers.size > 0)
+        move_committed(t);
 }
 
 /* Tombstones that the store never needs to hear of, and sizes. */

@@ -15,6 +15,7 @@
 #include "engine/set/flight.h"
 #include "engine/set/rename_priv.h"
 #include "engine/set/sorted_files.h"
+#include "engine/set/transfer.h"
 
 #include <stdlib.h>
 
@@ -158,14 +159,17 @@ static void note_result(struct txn *t, struct sorted_files *f, enum err e)
 
 void early_look(struct txn *t, struct obj *o)
 {
-    struct sorted_files f = {.set = t->set, .gate_held = t->gate_held};
+    struct sorted_files f = {.set = t->set};
     enum err e;
 
     t->early_at_bytes = t->changed_bytes + LOOK_BYTES;
     if (t->slot_count == 0 || !is_due(t, obj_elements(o))) /* a loose object has no place in the store */
         return;
-    f.family = family_of(t, o);
-    e = write_early(t, &f, o);
+    if ((e = txn_own_rows(t, o)) == OK) {
+        f.family = family_of(t, o);
+        f.gate_held = t->gate_held;
+        e = write_early(t, &f, o);
+    }
     note_result(t, &f, e);
     if (e != OK) /* the next attempt is made with twice as much */
         t->early_at_bytes = t->changed_bytes + obj_elements(o)->change_bytes;

@@ -19,6 +19,7 @@
 #include "engine/set/hints.h"
 #include "engine/set/key_index.h"
 #include "engine/set/rename_priv.h"
+#include "engine/set/transfer.h"
 
 #include <stdlib.h>
 
@@ -36,6 +37,7 @@ void set_lock_all(struct set *s)
         slot_lock_yield(s);
     }
     parcels_deliver_locked(s);
+    transfers_complete(s, true);
 }
 
 void set_unlock_all(struct set *s)
@@ -47,6 +49,7 @@ void set_unlock_all(struct set *s)
 void set_stop_world(struct set *s)
 {
     pthread_mutex_lock(&s->pass);
+    transfers_complete(s, false); /* while commands go on */
     set_lock_all(s);
 }
 
@@ -138,7 +141,7 @@ static enum err delete_rows(struct set *s, struct space *space, struct batch *ba
     return e;
 }
 
-/* The rows of all slots, and their counts. */
+/* The rows of all slots, their counts, and the transfer rows that name some of them. */
 enum err flush_few_rows(struct set *s, struct space *space, struct batch *batch, bool *few)
 {
     struct buf from = {0}, to = {0};
@@ -153,6 +156,12 @@ enum err flush_few_rows(struct set *s, struct space *space, struct batch *batch,
     if (e == OK && *few) {
         counts_row(&from, 0);
         counts_row(&to, SLOTS - 1);
+        row_successor(&to);
+        e = delete_rows(s, space, batch, buf_slice(&from), buf_slice(&to), few);
+    }
+    if (e == OK && *few) {
+        row_transfer_start(&from);
+        row_transfer_start(&to);
         row_successor(&to);
         e = delete_rows(s, space, batch, buf_slice(&from), buf_slice(&to), few);
     }
@@ -313,17 +322,19 @@ enum err set_follow_swap(struct set *s, unsigned a, unsigned b, struct slice str
 
 enum err set_replay_range(struct set *s, unsigned kind, unsigned db, unsigned other, lsn_t lsn)
 {
-    enum err e = OK;
+    enum err e;
 
     check(kind == JOURNAL_FLUSH || kind == JOURNAL_SWAP);
     if (db >= SET_DATABASES_MAX || other >= SET_DATABASES_MAX)
         return err_set(ERR_CORRUPT, "the log names database %u", db >= SET_DATABASES_MAX ? db : other);
     (void)set_space_make(s, db);
     set_stop_world(s);
-    if (kind == JOURNAL_SWAP) {
+    e = transfers_complete_in_replay(s);
+    if (e == OK && kind == JOURNAL_SWAP) {
         if (lsn > s->swapped_at)
             e = swap_spaces(s, db, other, lsn);
-    } else if (lsn > store_family_born(set_family(s, set_space(s, db)))) {
+    } else if (e == OK && lsn > store_family_born(set_family(s, set_space(s, db)))) {
+        transfers_forget(s, set_space(s, db));
         e = flush_space(s, set_space(s, db), lsn);
         if (s->replay_floors[db] <= lsn)
             s->replay_floors[db] = lsn + 1;

@@ -13,6 +13,7 @@
 #include "base/check.h"
 #include "base/clock.h"
 #include "base/spin.h"
+#include "engine/set/transfer.h"
 
 #include <stdlib.h>
 #include <string.h>
@@ -86,6 +87,13 @@ static void slots_reserve(struct txn *t, size_t count)
     check(t->slots != NULL);
 }
 
+/* `pass` is held. */
+static void stops_writer_set(struct txn *t, bool stops)
+{
+    t->stops_writer = stops;
+    atomic_store(&t->set->transfers.barred, stops);
+}
+
 /* ---- In order ---- */
 
 /* OK; ERR_BUSY: let go of the others and begin anew; ERR_AGAIN: t->blocked says for how long it has been occupied. */
@@ -142,7 +150,8 @@ enum err locks_take(struct txn *t, const slot_t *slots, size_t count, const stru
     if (__builtin_expect(options->stops_writer, 0)) {
         check(options->may_wait);
         pthread_mutex_lock(&s->pass);
-        t->stops_writer = true;
+        stops_writer_set(t, true);
+        transfers_complete(s, false);
     }
     while (__builtin_expect((e = lock_all(t, slots, count, options)) != OK, 0)) {
         if (e == ERR_AGAIN || !options->may_wait) {
@@ -159,6 +168,8 @@ enum err locks_take(struct txn *t, const slot_t *slots, size_t count, const stru
     t->slot_count = count;
     if (__builtin_expect(count == SLOTS, 0))
         held_whole = s;
+    if (__builtin_expect(count == SLOTS && t->stops_writer, 0)) /* those that were under way at the first call */
+        transfers_complete(s, true);
     return OK;
 }
 
@@ -173,9 +184,10 @@ void locks_release(struct txn *t)
     for (size_t i = t->slot_count; i-- > 0;)
         pthread_mutex_unlock(&s->locks[t->slots[i]]);
     t->slot_count = 0;
-    if (__builtin_expect(t->stops_writer, 0))
+    if (__builtin_expect(t->stops_writer, 0)) {
+        stops_writer_set(t, false);
         pthread_mutex_unlock(&s->pass);
-    t->stops_writer = false;
+    }
     if (t->roams)
         pthread_mutex_unlock(&s->roam);
     t->roams = false;
@@ -209,9 +221,12 @@ enum err txn_roam(struct txn *t)
 
 enum err txn_stop_writer(struct txn *t)
 {
-    if (!t->stops_writer)
-        TRY(lock_out_of_order(t, &t->set->pass));
-    t->stops_writer = true;
+    if (t->stops_writer)
+        return OK;
+    if (transfers_exist(t->set) && txn_can_restart(t)) /* they are completed with no slot locked */
+        return ERR_BUSY;
+    TRY(lock_out_of_order(t, &t->set->pass));
+    stops_writer_set(t, true);
     return OK;
 }
 

@@ -12,8 +12,6 @@
 #include "engine/set/flight.h"
 #include "engine/set/rename_priv.h"
 
-#include "base/log.h"
-
 #include <stdlib.h>
 
 struct parcel {
@@ -83,12 +81,9 @@ static void land_through(struct set *s, uint64_t last)
     pthread_mutex_lock(&s->parcels.landing);
     while ((p = next_to_land(s, last)) != NULL) {
         const struct garbage *garbage = (const struct garbage *)p->garbage.data;
-        enum err e;
 
         flight_finish(s, p->flight, 0);
-        if ((e = flight_land(s, p->flight)) != OK)
-            log_event(LOG_WARNING, "writer: cannot drain to the store: %s", err_text());
-        check(e == OK); /* the log has everything: end, and replay it after the cause is gone */
+        writer_check(flight_land(s, p->flight));
         for (size_t i = 0; i < p->garbage.size / sizeof *garbage; i++)
             set_garbage_add(s, &garbage[i]);
         pthread_mutex_lock(&s->parcels.lock);

@@ -5,6 +5,7 @@
  */
 #include "engine/set/rank_tree.h"
 #include "engine/set/set_priv.h"
+#include "engine/set/transfer.h"
 
 #include "base/clock.h"
 #include "base/log.h"
@@ -77,6 +78,8 @@ static enum err step_locked(struct txn *t, struct slice key, uint64_t most, bool
 
     TRY(txn_peek(t, key, &o));
     if (o->type != OBJ_ZSET || o->form != OBJ_BIG || obj_count(o) <= RANK_TREE_MEMBERS_MIN)
+        return ERR_NOT_FOUND;
+    if (transfer_of(t->set, o) != NULL) /* its rows must not change now; the next query asks again */
         return ERR_NOT_FOUND;
     TRY(rows_down(t, o));
     tree = rank_tree_of(t, o);

@@ -13,6 +13,7 @@
 #include "base/clock.h"
 #include "base/log.h"
 #include "engine/key/row.h"
+#include "engine/set/transfer.h"
 
 #include <stdlib.h>
 
@@ -167,13 +168,16 @@ void reaper_cycle(struct set *s, struct reaper *r, int64_t until_us)
     }
 }
 
-/* A transaction that writes rows early has a garbage row while it holds the slot, and removes it when it commits (early.c). */
+/*
+ * A transaction that writes rows early has a garbage row while it holds the slot, and removes it when it commits (early.c). The copy of a
+ * transfer has one too.
+ */
 static void garbage_found(struct set *s, struct space *space, struct slice key, const struct row *row)
 {
     struct store_value value = {0};
 
     pthread_mutex_lock(&s->locks[row->slot]);
-    if (store_get(s->store, set_family(s, space), STORE_DISK_ONCE, key, &value) == OK)
+    if (!transfers_use_id(s, row->id) && store_get(s->store, set_family(s, space), STORE_DISK_ONCE, key, &value) == OK)
         set_garbage_add(s, &(struct garbage){space->uid, row->slot, row->id});
     store_value_free(&value);
     pthread_mutex_unlock(&s->locks[row->slot]);

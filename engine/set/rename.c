@@ -14,6 +14,7 @@
 
 #include "engine/set/flight.h"
 #include "engine/set/rename_priv.h"
+#include "engine/set/transfer.h"
 
 enum { THROUGH_BYTES_MAX = 256 << 10 }; /* of changed elements that a commit writes itself */
 
@@ -25,10 +26,11 @@ bool txn_renames_in_place(const struct txn *t, const struct obj *source)
 }
 
 /* Changes in flight are settled under the lock of the slot that they were taken from, so that must happen before they leave it. */
-static enum err settle_flight(struct txn *t, const struct obj *o)
+enum err rename_prepare(struct txn *t, struct obj *o)
 {
     const struct elements *e = obj_elements(o);
 
+    TRY(txn_own_rows(t, o));
     if (e == NULL || !e->flying)
         return OK;
     if (!txn_may_wait(t))
@@ -42,7 +44,7 @@ static enum err settle_flight(struct txn *t, const struct obj *o)
     return OK;
 }
 
-static struct touched *touch_renamed(struct txn *t, struct obj *o)
+struct touched *rename_touch(struct txn *t, struct obj *o)
 {
     struct touched *entry = touch(t, o);
 
@@ -76,20 +78,20 @@ enum err txn_rename(struct txn *t, struct obj *source, struct slice to, struct o
     struct obj *target;
 
     TRY(txn_raise_format(t, STORE_FORMAT_COUNTED));
-    TRY(settle_flight(t, source));
+    TRY(rename_prepare(t, source));
     if (old != NULL) {
         touch(t, old)->renamed = true; /* its rows become garbage in the step of rule (1) */
         txn_delete(t, old);
     }
     target = txn_create(t, to, (enum obj_type)source->type);
     move_value(source, target);
-    (void)touch_renamed(t, target);
+    (void)rename_touch(t, target);
     if (source->expire_ms != 0)
         txn_expire(t, target, source->expire_ms);
     if (target->type == OBJ_HASH_TIMED && obj_big_get(target).spare != 0)
         txn_field_expires(t, target, (msec_t)obj_big_get(target).spare);
     TXN_EFFECT(t, target, SLICE_LITERAL("RENAME"), obj_key(source), obj_key(target));
-    (void)touch_renamed(t, source);
+    (void)rename_touch(t, source);
     txn_delete(t, source);
     return OK;
 }
@@ -176,18 +178,18 @@ static bool wants_parcel(const struct step *step)
     const struct txn *t = step->t;
     size_t bytes = 0;
 
-    if (t->options.replay || t->lent || t->stops_writer || txn_lands_own_rows(t))
+    if (step->count == 0 || t->options.replay || t->lent || t->stops_writer || txn_lands_own_rows(t))
         return false;
     for (size_t i = 0; i < step->count; i++) {
         const struct touched *entry = step_entry(step, i);
         const struct elements *e = obj_elements(entry->o);
 
         if (entry->space != step_entry(step, 0)->space || entry->db >= SET_DATABASES_MAX || entry->o->state & STATE_BLIND ||
-            (e != NULL && e->flying))
+            (e != NULL && e->flying) || transfer_of(t->set, entry->o) != NULL)
             return false;
         bytes += e != NULL ? e->change_bytes : 0;
     }
-    return bytes > THROUGH_BYTES_MAX;
+    return bytes + move_changed_bytes(t) > THROUGH_BYTES_MAX;
 }
 
 /* Rules (2) and (3). Each row is written once. */
@@ -258,6 +260,7 @@ void rename_commit(struct txn *t)
         step.flight = flight_new();
     put_notes(&step);
     put_garbage(&step);
+    move_put_rows(t, step.flight);
     if (step.flight != NULL)
         post(&step);
     for (size_t i = 0; i < step.count && step.flight == NULL; i++)

@@ -8,6 +8,12 @@
 
 /* ---- rename.c ---- */
 
+/* Before the value of o is given to another object. ERR_COLD: that needs a wait, and the transaction may not wait. */
+enum err rename_prepare(struct txn *t, struct obj *o) WARN_UNUSED;
+
+/* As touch, for an object whose record must reach the store in the step of rename_commit. */
+struct touched *rename_touch(struct txn *t, struct obj *o);
+
 /* The commit, with the objects stamped and the gate held: arranges that the records of all renamed keys reach the store together. */
 void rename_commit(struct txn *t);
 

@@ -19,6 +19,7 @@
 #include "engine/set/hints.h"
 #include "engine/set/rank_tree.h"
 #include "engine/set/rename_priv.h"
+#include "engine/set/transfer.h"
 
 #include <math.h>
 
@@ -63,7 +64,7 @@ void gate_done(struct txn *t)
     t->gate_held = false;
 }
 
-static void land(struct txn *t)
+void rows_land(struct txn *t)
 {
     if (batch_count(t->batch) == 0)
         return;
@@ -83,7 +84,9 @@ void wait_landed(struct set *s)
 
 struct family *family_of(struct txn *t, const struct obj *o)
 {
-    return set_family(t->set, set_space(t->set, o->db));
+    const struct transfer *transfer = transfer_of(t->set, o);
+
+    return set_family(t->set, transfer != NULL ? transfer->from : set_space(t->set, o->db));
 }
 
 enum store_tier tier_of(const struct txn *t)
@@ -98,7 +101,7 @@ static void put(struct txn *t, struct obj *o, struct slice value)
     (void)touch(t, o);
     batch_put(t->batch, family_of(t, o), buf_slice(&t->row), value);
     if (batch_bytes(t->batch) > BATCH_BYTES_MAX)
-        land(t);
+        rows_land(t);
 }
 
 static void delete(struct txn *t, struct obj *o)
@@ -194,8 +197,7 @@ static void ranks_batch(struct txn *t, struct family *f, const struct obj *o)
     buf_free(&rows);
 }
 
-/* The changed rows of o go to the batch: nothing of it is changed any more when that has landed. */
-static void elements_batch(struct txn *t, struct family *f, struct obj *o)
+void rows_batch_changes(struct txn *t, struct family *f, struct obj *o)
 {
     struct elements *e = obj_elements(o);
     uint64_t id = obj_big_get(o).id;
@@ -214,29 +216,33 @@ static void elements_batch(struct txn *t, struct family *f, struct obj *o)
     elements_landed(e);
 }
 
-/* Record and changed rows of o go to the batch. */
+void rows_resolve_blind(struct set *s, struct space *space, struct obj *o, struct batch *batch, struct buf *scratch)
+{
+    uint64_t id = o->state & STATE_BLIND ? blind_resolve(s, space, o, scratch) : 0;
+
+    if (id == 0)
+        return;
+    row_garbage(scratch, o->slot, id);
+    batch_put(batch, set_family(s, space), buf_slice(scratch), (struct slice){0});
+    set_garbage_add(s, &(struct garbage){space->uid, o->slot, id});
+}
+
+/* Record and changed rows of o go to the batch. For the target of a transfer, that is the state before the MOVE: there is no key. */
 void write_through(struct txn *t, struct space *space, struct obj *o)
 {
     struct set *s = t->set;
     struct slot *slot = &space->slots[o->slot];
     struct family *f = set_family(s, space);
+    bool is_target = transfer_of(s, o) != NULL;
 
     parcels_deliver(s, o->slot);
     if (o->state & STATE_FLYING) {
         wait_landed(s);
         o->state &= ~(STATE_FLYING | STATE_AGAIN);
     }
-    if (o->state & STATE_BLIND) {
-        uint64_t id = blind_resolve(s, space, o, &t->row);
-
-        if (id != 0) {
-            row_garbage(&t->row, o->slot, id);
-            batch_put(t->batch, f, buf_slice(&t->row), (struct slice){0});
-            set_garbage_add(s, &(struct garbage){space->uid, o->slot, id});
-        }
-    }
+    rows_resolve_blind(s, space, o, t->batch, &t->row);
     row_key(&t->row, o->slot, o->hash, obj_key(o));
-    if (o->state & STATE_TOMB) {
+    if (o->state & STATE_TOMB || is_target) {
         batch_delete(t->batch, f, buf_slice(&t->row));
     } else {
         buf_clear(&t->record);
@@ -248,10 +254,10 @@ void write_through(struct txn *t, struct space *space, struct obj *o)
             batch_put(t->batch, f, buf_slice(&t->row), (struct slice){0});
         }
         if (obj_elements(o) != NULL)
-            elements_batch(t, f, o);
+            rows_batch_changes(t, f, o);
     }
     o->state &= ~STATE_SURE;
-    if (o->state & STATE_HELD) {
+    if (o->state & STATE_HELD || is_target) {
         obj_dirty(s, slot, o); /* it is drained once more, which does no harm */
         slot_changed(space, o->slot);
     } else {
@@ -331,6 +337,7 @@ void txn_ordered_drop(struct txn *t, struct obj *o, struct slice from, struct sl
     struct touched *entry = touch(t, o);
     uint64_t id = obj_big_get(o).id;
 
+    check(transfer_of(t->set, o) == NULL);
     ordered_drop(elements_of(o), from, to);
     if (o->state & STATE_SURE) /* the store has no row of it */
         return;
@@ -341,7 +348,7 @@ void txn_ordered_drop(struct txn *t, struct obj *o, struct slice from, struct sl
     row_ordered(&t->row, o->slot, id, from);
     row_ordered(&t->row2, o->slot, id, to);
     batch_delete_range(t->batch, family_of(t, o), buf_slice(&t->row), buf_slice(&t->row2));
-    land(t);
+    rows_land(t);
     store_note_dense(t->set->store, family_of(t, o), buf_slice(&t->row), buf_slice(&t->row2));
 }
 
@@ -418,7 +425,7 @@ enum err txn_index_get(struct txn *t, struct obj *o, uint64_t index, struct slic
         hash = elements_index(index, name);
         return element_find(t, o, hash, slice_of(name, sizeof name), value);
     }
-    land(t);
+    rows_land(t);
     row_index(&t->row, o->slot, obj_big_get(o).id, index);
     return get(t, o, value);
 }
@@ -435,6 +442,7 @@ void txn_index_put(struct txn *t, struct obj *o, uint64_t index, struct slice va
         element_changed(t, o, sizeof name + value.size);
         return;
     }
+    check(transfer_of(t->set, o) == NULL); /* the caller has called txn_own_rows */
     row_index(&t->row, o->slot, obj_big_get(o).id, index);
     put(t, o, value);
 }
@@ -451,6 +459,7 @@ void txn_index_delete(struct txn *t, struct obj *o, uint64_t index)
         element_changed(t, o, sizeof name);
         return;
     }
+    check(transfer_of(t->set, o) == NULL);
     row_index(&t->row, o->slot, obj_big_get(o).id, index);
     delete(t, o);
 }
@@ -475,7 +484,7 @@ enum err rows_down(struct txn *t, struct obj *o)
     struct touched *entry;
     bool gate_held = t->gate_held;
 
-    land(t);
+    rows_land(t);
     if (e == NULL || (!e->flying && e->change_count == 0))
         return OK;
     if (!txn_may_wait(t) && (e->flying || e->change_bytes > DOWN_BYTES_MAX))
@@ -485,16 +494,17 @@ enum err rows_down(struct txn *t, struct obj *o)
         wait_landed(t->set);
     if (e->change_count == 0)
         return OK;
+    TRY(txn_own_rows(t, o));
     entry = touched_last(t, o);
     if (entry != NULL) {
         o->state &= ~STATE_SURE;
         entry->through = true;
-        elements_batch(t, family_of(t, o), o);
-        land(t);
+        rows_batch_changes(t, family_of(t, o), o);
+        rows_land(t);
         return OK;
     }
     write_through(t, set_space(t->set, o->db), o);
-    land(t);
+    rows_land(t);
     if (!gate_held)
         gate_done(t);
     obj_charge(t, o);

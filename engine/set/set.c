@@ -10,6 +10,7 @@
 #include "engine/key/row.h"
 #include "engine/set/rank_tree.h"
 #include "engine/set/rename_priv.h"
+#include "engine/set/transfer.h"
 
 #include <stdlib.h>
 #include <sys/random.h>
@@ -116,6 +117,8 @@ enum err set_open(const struct set_options *options, struct set **out)
     pthread_mutex_init(&s->pass, NULL);
     pthread_mutex_init(&s->parcels.landing, NULL);
     pthread_mutex_init(&s->parcels.lock, NULL);
+    pthread_mutex_init(&s->transfers.copying, NULL);
+    pthread_mutex_init(&s->transfers.lock, NULL);
     s->rank_queue = rank_queue_new();
     pthread_mutex_init(&s->threads_lock, NULL);
     pthread_mutex_init(&s->spaces_lock, NULL);
@@ -131,8 +134,8 @@ enum err set_open(const struct set_options *options, struct set **out)
     pthread_cond_init(&s->landed, NULL);
     s->flight = flight_new();
     check(s->spaces != NULL && s->made != NULL && s->listed != NULL && s->uids != NULL && s->replay_floors != NULL);
-    if ((e = ids_load(s)) != OK || (e = databases_load(s)) != OK || (s->keeper_txn = txn_new(s, 1)) == NULL ||
-        (s->evictor_txn = txn_new(s, 2)) == NULL) {
+    if ((e = ids_load(s)) != OK || (e = databases_load(s)) != OK || (e = transfers_load(s)) != OK ||
+        (s->keeper_txn = txn_new(s, 1)) == NULL || (s->evictor_txn = txn_new(s, 2)) == NULL) {
         set_close(s);
         return e != OK ? e : ERR_NO_MEMORY;
     }
@@ -149,6 +152,9 @@ enum err set_start(struct set *s)
     TRY(databases_check(s));
     atomic_store(&s->dirty_grace, atomic_load(&s->dirty_bytes));
     set_replay_position(s, 0);
+    pthread_mutex_lock(&s->pass);
+    transfers_complete(s, false); /* the node may have been started in cluster mode, where slots are dropped without regard to them */
+    pthread_mutex_unlock(&s->pass);
     check(thread_start(&s->keeper, "set-keeper", keeper_run, s) == OK);
     check(thread_start(&s->thinner, "set-thinner", thinner_run, s) == OK);
     check(thread_start(&s->evictor, "set-evictor", evictor_run, s) == OK);
@@ -174,6 +180,7 @@ void set_close(struct set *s)
         pthread_join(s->evictor, NULL);
     }
     parcels_discard(s);
+    transfers_free(s);
     rank_queue_free(s->rank_queue);
     txn_free(s->keeper_txn);
     txn_free(s->evictor_txn);
@@ -215,6 +222,19 @@ enum err set_drain(struct set *s)
         pthread_cond_wait(&s->landed, &s->wake_lock);
     e = s->drain_error;
     pthread_mutex_unlock(&s->wake_lock);
+    return e;
+}
+
+enum err set_flush_memtable(struct set *s, unsigned db)
+{
+    enum err e = OK;
+
+    pthread_mutex_lock(&s->pass);
+    gate_write(s);
+    if (set_space(s, db) != NULL && (e = s->journal->sync(s->journal->context, s->journal->tail(s->journal->context))) == OK)
+        e = store_flush_family(s->store, set_family(s, set_space(s, db)));
+    pthread_rwlock_unlock(&s->gate);
+    pthread_mutex_unlock(&s->pass);
     return e;
 }
 

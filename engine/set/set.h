@@ -104,6 +104,8 @@ void set_prefetch(struct set *s, unsigned db, const struct set_wanted *keys, siz
 
 /* Everything changed so far is in the store's SSTs and the floor is beyond it (SAVE, a clean stop, checkpoint). */
 enum err set_drain(struct set *s) WARN_UNUSED;
+/* For tests: the memtable of one database becomes a file, as if a crash had interrupted the flush of all. */
+enum err set_flush_memtable(struct set *s, unsigned db) WARN_UNUSED;
 
 /* Log positions below this are in persisted SSTs of every family: the log may be cut there. */
 lsn_t set_floor(struct set *s);

@@ -220,6 +220,15 @@ struct set {
         uint64_t posted;
         atomic_uint count;       /* read without the lock too */
     } parcels;
+    struct { /* transfer.h */
+        pthread_mutex_t copying; /* one piece is copied at a time */
+        pthread_mutex_t lock;    /* guards the list; a leaf */
+        struct transfer *first;
+        atomic_uint count, targets; /* of the list, and of those in it that have a target */
+        atomic_bool barred;         /* a transaction that may flush or swap databases is open: no new ones */
+        atomic_uint hold;           /* enum move_hold */
+        bool hold_floor;            /* under pass: this pass has left out a target */
+    } transfers;
     struct rank_queue *rank_queue; /* sorted sets that wait for their rank counts (rank_build.c) */
 
     pthread_mutex_t threads_lock; /* guards the list of transactions */
@@ -260,7 +269,8 @@ struct touched {
     bool fresh;      /* the key is new, and that is not reported yet */
     bool told;       /* its event was reported */
     bool through;    /* rows of it have landed, or wait in the batch: so must its record with this commit */
-    bool renamed;    /* it is the source or the target of txn_rename */
+    bool renamed;    /* it is the source or the target of txn_rename, or the source of txn_move */
+    bool moves_out;  /* its effect is the MOVE of txn_move */
 };
 enum { EFFECT_NONE = UINT32_MAX };
 
@@ -329,6 +339,7 @@ struct txn {
 
     struct replacement *replacements;
     size_t replacement_count, replacement_capacity;
+    bool deleted_range;       /* a FLUSHDB among them has left the deletion of a range in the memtable */
     struct {                  /* not yet in the totals of that space: txn_show_counts */
         struct space *space;
         int64_t keys, expires;
@@ -345,6 +356,7 @@ struct txn {
     size_t garbage_count, garbage_capacity;
     bool renames;             /* some entry of touched is renamed */
     struct buf replaced;      /* struct garbage: ids of the values that its renames have replaced */
+    struct buf transfers;     /* struct transfer *: those that it owns (move.c) */
     struct elements **dropped; /* nobody's any more; freed when no slot is locked */
     size_t dropped_count, dropped_capacity;
     struct buf text;          /* of the effects, behind room for MULTI */
@@ -548,6 +560,7 @@ static inline bool obj_has_rows(const struct obj *o)
 /* change.c: the entry that collects what the running effect does to o; touch_record: to its record only */
 struct touched *touch(struct txn *t, struct obj *o);
 struct touched *touch_record(struct txn *t, struct obj *o);
+void obj_make_tomb(struct slot *slot, struct obj *o);         /* the object's part of a deletion; it has no elements any more */
 void txn_garbage_add(struct txn *t, const struct garbage *g); /* its garbage row is in the batch: the reaper gets it at the commit */
 
 /* A key's slot: known without hashing while the transaction has one slot. */
@@ -578,6 +591,10 @@ void ordered_walk_close(struct txn_cursor *c);
 /* rows.c: record and changed rows of an object into the transaction's batch; it is clean when that has landed */
 void write_through(struct txn *t, struct space *space, struct obj *o);
 void wait_landed(struct set *s);
+void rows_land(struct txn *t); /* writes the transaction's batch, under the gate */
+void rows_batch_changes(struct txn *t, struct family *f, struct obj *o); /* its changed elements are clean once the batch has landed */
+/* Before the record of o is written: if replay has made o without asking the store, the rows of the stored record become garbage. */
+void rows_resolve_blind(struct set *s, struct space *space, struct obj *o, struct batch *batch, struct buf *scratch);
 enum err txn_raise_format(struct txn *t, unsigned format) WARN_UNUSED; /* ERR_COLD as look-ups say it */
 
 struct touched *touched_last(struct txn *t, const struct obj *o); /* the newest uncommitted change of o; NULL: there is none */
@@ -642,6 +659,7 @@ struct weighing { /* where it is */
     unsigned slot, turn;
 };
 uint32_t weight_of(const struct obj *o); /* as obj_weight has it */
+uint64_t weight_bytes(const struct obj *o);
 uint32_t weight_of_string(size_t key_size, size_t value_size); /* of a PLAIN one */
 void weigh_change(struct txn *t, const struct touched *entry);
 void weight_pass_on(struct txn *t);
@@ -665,6 +683,8 @@ void *writer_run(void *set);
 struct flight *flight_new(void);
 void flight_free(struct flight *f);
 enum err writer_pass(struct set *s, bool flush_always);
+enum err writer_pass_held(struct set *s, bool flush_always, bool locked); /* with pass held; it does not wait for transfers */
+void writer_check(enum err e); /* ends the process if the store has refused a write */
 enum err writer_flush(struct set *s);
 /* locked: the caller holds all slot locks. Always under pass. */
 enum err drain_space(struct set *s, struct space *space, lsn_t floor, bool locked);

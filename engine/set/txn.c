@@ -12,6 +12,7 @@
 #include "engine/set/frame_limit.h"
 #include "engine/set/key_index.h"
 #include "engine/set/overwrite.h"
+#include "engine/set/transfer.h"
 
 #include <stdlib.h>
 
@@ -122,8 +123,10 @@ void txn_leave(struct txn *t)
     if (batch_count(t->batch) > 0) /* an aborted command */
         batch_clear(t->batch);
     t->garbage_count = t->effect_count = 0;
-    if (__builtin_expect(t->renames, 0)) /* it did not commit */
+    if (__builtin_expect(t->renames, 0)) { /* it did not commit */
         buf_free(&t->replaced);
+        buf_free(&t->transfers);
+    }
     t->renames = false;
     t->touched_count = t->unbound = 0;
     buf_reset(&t->touched_bytes);
@@ -276,6 +279,8 @@ static enum err find(struct txn *t, slot_t number, uint32_t hash, struct slice k
         load_admit(t, o);
         bounds_loaded(t, o);
     }
+    if (__builtin_expect(t->transfers.size > 0, 0))
+        move_found(t, o);
     *out = o;
     return OK;
 }

@@ -14,12 +14,13 @@
 
 #include "base/clock.h"
 #include "engine/set/rename_priv.h"
+#include "engine/set/transfer.h"
 
 #include <stdlib.h>
 
 static struct replacement *replacement_add(struct txn *t, struct replacement r, struct slice text)
 {
-    check(t->stops_writer && t->slot_count == SLOTS && !t->options.replay && t->unbound == t->touched_count);
+    check(t->stops_writer && t->slot_count == SLOTS && !t->options.replay && t->unbound == t->touched_count && !transfers_exist(t->set));
     parcels_deliver_locked(t->set);
     if (t->replacement_count == t->replacement_capacity) {
         t->replacement_capacity = t->replacement_capacity != 0 ? 2 * t->replacement_capacity : 4;
@@ -72,6 +73,7 @@ static void delete_all_rows(struct txn *t, struct space *space)
         counts_row(&t->row2, SLOTS - 1);
         row_successor(&t->row2);
         batch_delete_range(t->batch, family, buf_slice(&t->row), buf_slice(&t->row2));
+        t->deleted_range = true;
         atomic_store(&space->compact_wanted, true);
         atomic_store(&t->set->compact_wanted, true);
     }
@@ -141,6 +143,9 @@ enum err replacements_finish(struct txn *t)
     for (size_t i = 0; i < t->replacement_count && e == OK; i++)
         if (t->replacements[i].kind == JOURNAL_SWAP && (e = journal->sync(journal->context, journal->tail(journal->context))) == OK)
             e = swap_on_disk(t->set, &t->replacements[i]);
+    if (e == OK && t->deleted_range) /* no file could be ingested into that database, which the copy of a transfer relies on */
+        e = writer_flush(t->set);
+    t->deleted_range = false;
     t->replacement_count = 0;
     atomic_fetch_add(&t->set->replacing, 1);
     return e;

@@ -70,6 +70,11 @@ inline uint32_t weight_of(const struct obj *o)
     return pack(weight(&(struct record){.type = o->type, .form = o->form, .count = obj_count(o), .value = obj_value(o)}, o->key_size));
 }
 
+uint64_t weight_bytes(const struct obj *o)
+{
+    return unpack(weight_of(o));
+}
+
 uint32_t weight_of_string(size_t key_size, size_t value_size)
 {
     return pack(KEY_BYTES + key_size + value_size);

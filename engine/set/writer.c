@@ -27,6 +27,7 @@
 #include "engine/set/hints.h"
 #include "engine/set/quiet.h"
 #include "engine/set/rename_priv.h"
+#include "engine/set/transfer.h"
 
 #include <stdlib.h>
 #include <time.h>
@@ -88,8 +89,14 @@ void record_of(const struct obj *o, struct buf *out)
 
 static void pick_object(struct set *s, struct flight *f, slot_t number, struct obj *o)
 {
-    uint64_t stale = o->state & STATE_BLIND ? blind_resolve(s, f->space, o, &f->key) : 0;
+    uint64_t stale;
 
+    if (transfer_of(s, o) != NULL) { /* it stays dirty until its rows are copied */
+        s->transfers.hold_floor = true;
+        slot_changed(f->space, number);
+        return;
+    }
+    stale = o->state & STATE_BLIND ? blind_resolve(s, f->space, o, &f->key) : 0;
     if (stale != 0) {
         f->unordered |= row_id_is_moved(stale);
         row_garbage(&f->key, number, stale);
@@ -331,7 +338,7 @@ enum err drain_space(struct set *s, struct space *space, lsn_t floor, bool locke
         e = land_piece(s, f, locked);
     if (e == OK) {
         in_air_set(s, false);
-        if (space->floor < floor) /* a family's floor never falls: what lies below may be about another database */
+        if (space->floor < floor && !s->transfers.hold_floor) /* a family's floor never falls: below it may be another database */
             space->floor = floor;
         row_node(&f->key, "floor", 0);
         buf_clear(&f->record);
@@ -385,32 +392,57 @@ static enum err floor_raise(struct set *s, lsn_t floor)
     return OK;
 }
 
-enum err writer_pass(struct set *s, bool flush_always)
+enum err writer_pass_held(struct set *s, bool flush_always, bool locked)
 {
     struct space *space;
     lsn_t floor;
     enum err e = OK;
     bool large = atomic_load(&s->dirty_bytes) > FLIGHT_INGEST_BYTES_MIN;
 
-    pthread_mutex_lock(&s->pass);
     /* Rows of big collections in the memtable would overlap the sorted files: let them go first. */
     if (large && store_memtable_bytes(s->store) > (1 << 20))
         e = writer_flush(s);
-    if (e == OK)
+    if (e == OK && !locked)
         e = parcels_deliver_all(s);
     floor = floor_now(s);
     if (floor < atomic_load(&s->floor))
         floor = atomic_load(&s->floor);
     for (unsigned i = 0, db; e == OK && (space = set_space_next(s, &i, &db)) != NULL;)
         if (slot_bits_next(&space->changed, 0) < SLOTS)
-            e = drain_space(s, space, floor, false);
+            e = drain_space(s, space, floor, locked);
+    if (s->transfers.hold_floor)
+        floor = atomic_load(&s->floor);
+    s->transfers.hold_floor = false;
     if (e == OK && (flush_always || flush_due(s, floor)))
         e = floor_raise(s, floor);
     if (atomic_load(&s->dirty_bytes) <= dirty_limit(s))
         atomic_store(&s->dirty_grace, 0);
     atomic_fetch_add(&s->drains, 1);
+    return e;
+}
+
+static enum err pass(struct set *s, bool flush_always, bool with_transfers)
+{
+    enum err e;
+
+    pthread_mutex_lock(&s->pass);
+    if (with_transfers)
+        transfers_complete(s, false);
+    e = writer_pass_held(s, flush_always, false);
     pthread_mutex_unlock(&s->pass);
     return e;
+}
+
+enum err writer_pass(struct set *s, bool flush_always)
+{
+    return pass(s, flush_always, true);
+}
+
+void writer_check(enum err e)
+{
+    if (e != OK)
+        log_event(LOG_WARNING, "writer: cannot drain to the store: %s", err_text());
+    check(e == OK); /* the log has everything: end, and replay it after the cause is gone */
 }
 
 /* ---- The thread ---- */
@@ -468,10 +500,18 @@ void *writer_run(void *set)
     pthread_mutex_lock(&s->wake_lock);
     while (!s->stopping) {
         bool resting = quiet_look(&quiet, s) && idle_ms >= REST_MS;
-        bool due = pass_due(s, idle_ms, resting && ++looks % QUIET_LOOKS != 0);
+        bool due = pass_due(s, idle_ms, resting && ++looks % QUIET_LOOKS != 0), asked;
         uint64_t wanted;
         enum err e;
 
+        if (transfers_are_due(s)) { /* a piece of a copy and a pass take turns */
+            pthread_mutex_unlock(&s->wake_lock);
+            writer_check(transfers_step(s));
+            pthread_mutex_lock(&s->wake_lock);
+            idle_ms = 0;
+            if (!due)
+                continue;
+        }
         if (!due && atomic_load(&s->parcels.count) > 0) {
             if (deliver(s))
                 continue;
@@ -485,15 +525,14 @@ void *writer_run(void *set)
             continue;
         }
         wanted = s->passes_wanted;
+        asked = wanted > s->passes_done;
         pthread_mutex_unlock(&s->wake_lock);
-        e = writer_pass(s, wanted > s->passes_done);
+        e = pass(s, asked, asked);
         idle_ms = 0;
         pthread_mutex_lock(&s->wake_lock);
-        if (e != OK) {
+        if (e != OK)
             s->drain_error = e;
-            log_event(LOG_WARNING, "writer: cannot drain to the store: %s", err_text());
-            check(e == OK); /* the log has everything: end, and replay it after the cause is gone */
-        }
+        writer_check(e);
         if (wanted > s->passes_done)
             s->passes_done = wanted;
         pthread_cond_broadcast(&s->landed);

@@ -86,6 +86,11 @@ unsigned store_format(const struct store *s)
     return atomic_load_explicit(&s->format, memory_order_relaxed);
 }
 
+unsigned store_format_of_values(const struct store *s)
+{
+    return store_format(s) < STORE_FORMAT_VALUES ? store_format(s) : STORE_FORMAT_VALUES;
+}
+
 enum err store_format_raise(struct store *s, unsigned format)
 {
     char name[FAMILY_NAME_BYTES], *error = NULL;

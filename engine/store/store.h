@@ -66,10 +66,13 @@ enum {
     STORE_FORMAT_TIMED = 4,     /* hashes whose fields expire */
     STORE_FORMAT_COUNTED = 5,   /* keys renamed in place, counts for ranks, hashes with fields from before their first expiry */
     STORE_FORMAT_MODULES = 5,   /* JSON documents, and Bloom and cuckoo filters */
-    STORE_FORMAT = 5,           /* the latest that is read */
+    STORE_FORMAT_TRANSFERS = 6, /* values that MOVE has left in their old database, and the effects in the log that refer to them */
+    STORE_FORMAT = 6,           /* the latest that is read */
+    STORE_FORMAT_VALUES = 5,    /* the latest that has changed keys and values, which are all that one node sends to another */
 };
 
 unsigned store_format(const struct store *s);
+unsigned store_format_of_values(const struct store *s); /* what a node must be able to read to take this store's keys */
 /* Durable when it returns; does nothing if the format is that or a later one. */
 enum err store_format_raise(struct store *s, unsigned format) WARN_UNUSED;
 

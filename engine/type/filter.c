@@ -3,6 +3,8 @@
  */
 #include "engine/type/filter.h"
 
+#include "engine/set/move.h"
+
 enum { ROW_STEP_BYTES = 128 }; /* a row grows by so much, so that it is seldom allocated anew */
 
 enum err filter_create(struct txn *t, struct slice key, enum obj_type type, struct slice head, struct obj **out)
@@ -73,6 +75,7 @@ static enum err chunk_write(struct txn *t, struct obj *o, uint64_t row, size_t s
     struct slice old = {0};
     bool empty;
 
+    TRY(txn_own_rows(t, o));
     TRY(chunk_get(t, o, row, &old));
     size = size > old.size ? size : old.size;
     if (old.size > 0)

@@ -5,6 +5,7 @@
 
 #include "base/check.h"
 #include "base/num.h"
+#include "engine/set/move.h"
 #include "engine/set/rename.h"
 #include "engine/type/type.h"
 #include "engine/type/value_copy.h"
@@ -189,9 +190,13 @@ enum err keyspace_move(struct txn *t, struct slice key, unsigned to_db, bool *do
     TRY(target_find(t, to_db, key, &old));
     if (old != NULL)
         return OK;
-    TRY(value_copy_check(t, source, key));
-    TRY(target_build(t, source, to_db, key, NULL));
-    txn_delete(t, source);
+    if (txn_moves_in_place(t, source)) {
+        TRY(txn_move(t, source, to_db));
+    } else {
+        TRY(value_copy_check(t, source, key));
+        TRY(target_build(t, source, to_db, key, NULL));
+        txn_delete(t, source);
+    }
     txn_event_moved(t, txn_db(t), key, EVENT_GENERIC, "move_from");
     txn_event_moved(t, to_db, key, EVENT_GENERIC, "move_to");
     *done = true;

@@ -8,6 +8,7 @@
  */
 #include "base/check.h"
 #include "engine/set/frame_limit.h"
+#include "engine/set/move.h"
 #include "engine/type/element_walk.h"
 #include "engine/type/packed.h"
 #include "engine/type/stream.h"
@@ -248,6 +249,7 @@ static enum err remove_first_range(struct txn *t, struct obj *o, uint64_t gone)
 
     if (!txn_may_wait(t))
         return ERR_COLD;
+    TRY(txn_own_rows(t, o));
     e = stays > 0 ? stream_spans_measure(t, o, STREAM_ID_MAX, gone, &p) : ERR_NOT_FOUND;
     TRY(e == ERR_NOT_FOUND ? measure_walking(t, o, gone, &p) : e);
     if (p.entries != gone)

@@ -6,6 +6,7 @@
 #include "engine/type/string_big.h"
 
 #include "base/check.h"
+#include "engine/set/move.h"
 #include "engine/set/bounds.h"
 #include "engine/set/obj.h"
 #include "engine/set/txn.h"
@@ -104,6 +105,7 @@ enum err string_big_write(struct txn *t, struct obj *o, uint64_t at, struct slic
     uint8_t chunk[OBJ_CHUNK_BYTES];
 
     check(bytes.size > 0);
+    TRY(txn_own_rows(t, o));
     if (end % OBJ_CHUNK_BYTES != 0 && last != at / OBJ_CHUNK_BYTES) {
         struct slice warm; /* the last chunk is read again below, after the first was written */
 

@@ -15,6 +15,7 @@
 #include "base/hash.h"
 #include "base/log.h"
 #include "engine/set/frame_limit.h"
+#include "engine/set/move.h"
 #include "engine/set/set.h"
 #include "engine/set/usage.h"
 #include "engine/store/store.h"
@@ -155,11 +156,32 @@ static enum err debug_evict(struct call *c) /* DEBUG EVICT: clean objects leave 
     return reply_ok(c);
 }
 
-static enum err debug_flush_store(struct call *c) /* DEBUG FLUSH-STORE: memtables become files */
+static enum err debug_flush_store(struct call *c) /* DEBUG FLUSH-STORE [db]: memtables become files */
 {
-    TRY(store_flush_begin(node_store(c->node)));
-    TRY(store_flush_await(node_store(c->node)));
+    int64_t db;
+
+    if (c->argc == 2) {
+        TRY(store_flush_begin(node_store(c->node)));
+        TRY(store_flush_await(node_store(c->node)));
+    } else if (num_parse_i64(c->argv[2], &db) && db >= 0 && db < node_databases(c->node)) {
+        TRY(set_flush_memtable(node_set(c->node), (unsigned)db));
+    } else {
+        return reply_error(c, "ERR DB index is out of range");
+    }
     return reply_ok(c);
+}
+
+static enum err debug_hold_moves(struct call *c) /* DEBUG HOLD-MOVES NOTHING|RELEASE|COPY */
+{
+    static const char *const names[] = {[MOVE_HOLD_NOTHING] = "nothing", [MOVE_HOLD_RELEASE] = "release", [MOVE_HOLD_COPY] = "copy"};
+
+    for (unsigned hold = 0; hold < sizeof names / sizeof *names; hold++) {
+        if (slice_is(c->argv[2], names[hold])) {
+            set_moves_hold(node_set(c->node), hold);
+            return reply_ok(c);
+        }
+    }
+    return reply_error(c, "ERR syntax error");
 }
 
 /* What Redis does by a dump and a load: afterwards every value comes from the disk. */
@@ -521,8 +543,10 @@ static enum err help(struct call *c) /* DEBUG HELP */
         "    unit tests to simulate Redis errors.",
         "EVICT",
         "    Drop unchanged objects from memory: they are read from the store again.",
-        "FLUSH-STORE",
-        "    Write the store's memtables into files.",
+        "FLUSH-STORE [<db>]",
+        "    Write the store's memtables into files, or only that of one database.",
+        "HOLD-MOVES <NOTHING|RELEASE|COPY>",
+        "    Stop the background work of MOVE before that step.",
         "MACHINE-MEMORY <bytes>",
         "    Limit transactions and elements as on a machine with <bytes> of memory. 0 restores the real limits.",
         "FRAME-LIMIT <bytes>",
@@ -584,7 +608,8 @@ static const struct {
     {"STRINGMATCH-LEN", 4, 4, debug_match},
     {"DRAIN", 2, 2, debug_drain},
     {"EVICT", 2, 2, debug_evict},
-    {"FLUSH-STORE", 2, 2, debug_flush_store},
+    {"FLUSH-STORE", 2, 3, debug_flush_store},
+    {"HOLD-MOVES", 3, 3, debug_hold_moves},
     {"FRAME-LIMIT", 3, 3, debug_frame_limit},
     {"MACHINE-MEMORY", 3, 3, debug_machine_memory},
     {"RELOAD", 2, SIZE_MAX, debug_reload},

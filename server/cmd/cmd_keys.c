@@ -58,6 +58,8 @@ static enum err touch(struct call *c) /* TOUCH key [key ...] */
 {
     int64_t found = 0;
 
+    if (c->session->is_primary) /* it ends a MOVE, and a look-up would make that write the value's changed elements at once */
+        return reply_int(c, 0);
     for (size_t i = 1; i < c->argc; i++) {
         struct obj *o;
         enum err e = txn_read(c->txn, c->argv[i], OBJ_ANY, &o);

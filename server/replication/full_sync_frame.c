@@ -141,8 +141,8 @@ enum err copy_manifest_parse(struct slice payload, struct set_checkpoint *out, i
     uint64_t files, sum = 0;
     enum err e = OK;
 
-    if (payload.size < MANIFEST_HEAD_BYTES || get(head, 2) > STORE_FORMAT || get(head, 2) != manifest_version((unsigned)get(head, 2)) ||
-        get(head + 2, 2) != 0 || get(head + 36, 4) != 0)
+    if (payload.size < MANIFEST_HEAD_BYTES || get(head, 2) > STORE_FORMAT_VALUES ||
+        get(head, 2) != manifest_version((unsigned)get(head, 2)) || get(head + 2, 2) != 0 || get(head + 36, 4) != 0)
         return err_set(ERR_CORRUPT, "the file list of the full sync has an unknown version");
     files = get(head + 4, 4);
     if (files > STORE_FILES_MAX || payload.size != MANIFEST_HEAD_BYTES + files * MANIFEST_FILE_BYTES)

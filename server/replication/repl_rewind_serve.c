@@ -5,7 +5,7 @@
  * (1) Everything that could make a rewind impossible is checked before the answer to PSYNC. So the replica can get a full sync on the
  *     same connection instead.
  * (2) An effect is sent only if the replica can redo it alone. A RENAME needs its source, so its two keys are sent whole if either is.
- *     Local effects share a position and the counts of their slot, so their keys are sent whole too.
+ *     Local effects share a position and the counts of their slot, so their keys are sent whole too. So are the keys of a MOVE.
  * (3) The log is held from the branch point until the replica is online or gone.
  */
 #include <stdio.h>
@@ -26,6 +26,7 @@
 #include "server/replication/rewind_log.h"
 #include "server/replication/rewind_message.h"
 #include "server/run/call.h"
+#include "server/run/replay.h"
 
 enum {
     JOBS_MAX = 16,
@@ -182,7 +183,8 @@ static enum err plan_effect(void *context, const struct rewind_effect *found)
     struct job *j = context;
     const bool renames = found->key_count > 1;
 
-    if (found->effect.text.size > REWIND_PAYLOAD_BYTES_MAX || found->effect.local || (renames && is_sent_whole(j, found))) {
+    if (found->effect.text.size > REWIND_PAYLOAD_BYTES_MAX || found->effect.local || replay_is_move(&found->effect) ||
+        (renames && is_sent_whole(j, found))) {
         for (size_t i = 0; i < found->key_count; i++)
             TRY(rewind_keys_add(&j->request->keys, found->effect.db, found->keys[i]));
     } else {
@@ -228,7 +230,7 @@ static enum err plan(struct job *j, struct history *h)
     TRY(graft_reader_open(node_set(r->node), &j->reader));
     j->view = graft_reader_view(j->reader);
     j->lsn = set_view_lsn(j->view);
-    if (store_format(node_store(r->node)) > j->request->format)
+    if (store_format_of_values(node_store(r->node)) > j->request->format)
         return err_set(ERR_INVALID, "the replica cannot read this node's format");
     TRY(check_history(j, h));
     return plan_keys(j);
@@ -250,7 +252,7 @@ static enum err send_begin(struct job *j, const struct history *h)
     buf_append_format(&j->out, "+FULLRESYNC %s %llu\r\n" REWIND_LINE "\r\n", h->replid, (unsigned long long)j->lsn);
     TRY(put(j, &(struct rewind_message){.kind = REWIND_BEGIN,
                                         .begin = {.branch = j->request->branch,
-                                                  .format = store_format(node_store(r->node)),
+                                                  .format = store_format_of_values(node_store(r->node)),
                                                   .selected = selected >= 0 ? (uint64_t)selected + 1 : 0}}));
     return push(j); /* the replica links its files meanwhile */
 }

@@ -6,6 +6,7 @@
 #include <string.h>
 
 #include "base/check.h"
+#include "engine/set/move.h"
 
 /* Commands whose needs depend on one of their words: on the subcommand, or on any word from there on. */
 static const struct {
@@ -56,7 +57,9 @@ enum err inside_prepare(struct executor *x, enum inside needs)
     check(needs != INSIDE_APART);
     if (needs == INSIDE_NO_WRITER && (e = txn_stop_writer(x->txn)) == ERR_BUSY)
         x->stops_writer = true;
-    return e == OK && needs != INSIDE_KEYS ? txn_cover_all(x->txn) : e;
+    if (e == OK && needs != INSIDE_KEYS)
+        e = txn_cover_all(x->txn);
+    return e == OK && needs == INSIDE_NO_WRITER ? txn_complete_moves(x->txn) : e;
 }
 
 void inside_run_apart(struct executor *x, struct session *s, const struct command *command, const struct slice *argv, size_t argc,

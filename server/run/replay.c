@@ -9,6 +9,7 @@
 #include "base/hash.h"
 #include "base/log.h"
 #include "base/num.h"
+#include "engine/set/move.h"
 #include "engine/set/set.h"
 #include "engine/set/txn.h"
 #include "engine/store/damage.h"
@@ -175,6 +176,10 @@ static enum err run(struct replay *r, const struct command *command, const struc
 
     buf_clear(&r->out);
     buf_clear(&r->x.scratch);
+    if (strcmp(command->name, "move") == 0) /* R14: these two effects are the halves of one command */
+        return txn_replay_move_out(c.txn, argv[1]);
+    if (strcmp(command->name, "touch") == 0)
+        return txn_replay_move_in(c.txn, argv[1]);
     return command->run(&c);
 }
 
@@ -282,11 +287,19 @@ enum err replay_apply_local(struct replay *r, const struct recovery_effect *effe
     return finish(r, e);
 }
 
+static bool begins_with(const struct recovery_effect *effect, struct slice head)
+{
+    return effect->text.size > head.size && memcmp(effect->text.data, head.data, head.size) == 0;
+}
+
 bool replay_is_rename(const struct recovery_effect *effect)
 {
-    const struct slice head = SLICE_LITERAL("*3\r\n$6\r\nRENAME\r\n");
+    return begins_with(effect, SLICE_LITERAL("*3\r\n$6\r\nRENAME\r\n"));
+}
 
-    return effect->text.size > head.size && memcmp(effect->text.data, head.data, head.size) == 0;
+bool replay_is_move(const struct recovery_effect *effect)
+{
+    return begins_with(effect, SLICE_LITERAL("*3\r\n$4\r\nMOVE\r\n")) || begins_with(effect, SLICE_LITERAL("*2\r\n$5\r\nTOUCH\r\n"));
 }
 
 /* Gives each suspect to the one of the first `owners` that redoes its slot. */

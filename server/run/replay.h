@@ -29,6 +29,9 @@ enum err replay_apply_key(struct replay *r, const struct recovery_effect *effect
  * copy a key between two of them: after another crash the rest would count as done.
  */
 enum err replay_apply_local(struct replay *r, const struct recovery_effect *effects, size_t count) WARN_UNUSED;
+/* Whether an effect is one of the two halves of a MOVE, whose value is not in the log. */
+bool replay_is_move(const struct recovery_effect *effect);
+
 /* Whether an effect is a RENAME, whose two keys may belong to different threads. */
 bool replay_is_rename(const struct recovery_effect *effect);
 /* As replay_apply_local, for effects about any slots, while none of `all` is at work. all[slot % count] redoes a slot otherwise. */

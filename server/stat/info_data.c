@@ -6,6 +6,7 @@
 #include "engine/set/bounds.h"
 #include "engine/set/maxdata.h"
 #include "engine/set/reclaim.h"
+#include "engine/set/move.h"
 #include "engine/set/set.h"
 #include "engine/store/store.h"
 #include "persistence/wal.h"
@@ -271,6 +272,7 @@ static void large_data(struct node *n, struct buf *out)
     info_number(out, "spool_file_bytes", f.file_bytes);
     info_number(out, "spooled_buffers", f.spooled);
     info_number(out, "set_early_writes", set_early_writes(node_set(n)));
+    info_number(out, "set_moves_pending", set_moves_pending(node_set(n)));
 }
 
 void info_cairn(struct node *n, struct buf *out)

@@ -100,8 +100,27 @@ static void made(const uint8_t *data, size_t size, bool keys)
     buf_free(&row);
 }
 
+/* A start reads these rows from the disk. What is accepted must be written the same way again. */
+static void transfer_row(struct slice tail)
+{
+    struct buf row = {0}, again = {0};
+    struct slice key;
+    lsn_t position;
+
+    row_transfer_start(&row);
+    buf_append_slice(&row, tail);
+    check(row_parse_transfer(buf_slice(&row), &position, &key) == (tail.size < sizeof position ? ERR_CORRUPT : OK));
+    if (tail.size >= sizeof position) {
+        row_transfer(&again, position, key);
+        check(slice_equal(buf_slice(&again), buf_slice(&row)));
+    }
+    buf_free(&row);
+    buf_free(&again);
+}
+
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
+    transfer_row(slice_of(data, size));
     check(frame(slice_of(data, size)) != OK);
     made(data, size, false);
     made(data, size, true);

@@ -105,6 +105,24 @@ def _() -> None:
             server.check_peak("the recovery")
 
 
+@test("a key that is larger than the memory is moved to another database, also across kill -9, in bounded memory", seconds=SECONDS)
+def _() -> None:
+    with Watched() as server:
+        with server.client() as c:
+            fill(c, "hash", "h", ALL)
+            equal([c.must("MOVE", "h", 1), c.must("SELECT", 1), c.must("HDEL", "h", "f0")], [1, b"OK", 1])
+            wait_until(lambda: server.info()["set_moves_pending"] == "0", SECONDS, "the end of the copy")
+            true(content(c, "h") == ALL[1:], "the moved key has other elements")
+            server.check_peak("MOVE")
+            equal(c.must("MOVE", "h", 2), 1)
+        server.restart(kill=True)
+        with server.client() as c:
+            equal([c.must("SELECT", 1), c.must("DBSIZE"), c.must("SELECT", 2), c.must("DBSIZE")][1::2], [0, 1])
+            true(content(c, "h") == ALL[1:], "the key has other elements after the recovery")
+        server.check_peak("the recovery")
+        is_sound(server)
+
+
 @test("large values of every type are moved, restored and changed again within one transaction", seconds=SECONDS)
 def _() -> None:
     removals = {"hash": ("HDEL", "f0"), "list": ("LPOP",), "set": ("SREM", element(0)), "zset": ("ZPOPMIN",), "stream": ("XDEL", "1-0")}

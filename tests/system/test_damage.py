@@ -13,7 +13,7 @@ from harness.cluster import Cluster
 from harness.library import shared_library
 from harness.one_shard import make_shard
 from harness.proxy import Proxy
-from harness.replicas import Writer, wait_caught_up, wait_linked
+from harness.replicas import Writer, follow, wait_caught_up, wait_linked
 from harness.resp import plain
 from harness.runner import equal, test, true
 from harness.seed import seed
@@ -270,6 +270,31 @@ def _() -> None:
         equal(field(node, "store_background_errors"), "0")
         true("key7" in salvage(node, "REPAIR")[0], "the key whose change was skipped")
         equal((field(node, "damaged"), must(node, "MGET", "key7", "more0", "after")), ("0", [None, b"19", b"1"]))
+
+
+@test("a MOVE whose background copy meets damage is reported, leaves the replica's copy alone, and is refused once the damage is known")
+def _() -> None:
+    with Server(**OPTIONS) as node, Server(**OPTIONS) as replica:
+        for name in ("first", "second"):
+            must(node, "HSET", name, *(word for key in KEYS for word in (key, value_of(name + key) * 2)))
+        follow(replica, node)
+        wait_caught_up(replica, node)
+        equal(node.stop(), 0)
+        for name in ("first", "second"):
+            flip(node, "store/*.sst", value_of(name + "key7")[-20:])
+        node.start()
+        wait_linked(replica)
+        equal(must(node, "MOVE", "first", 1), 1)
+        wait_field(node, "damage_skipped_changes", "1")
+        wait_field(node, "set_moves_pending", "0")
+        true('db=1 key="first"' in node.log_tail(), node.log_tail())
+        wait_caught_up(replica, node)
+        for _ in range(2):
+            with node.connect() as c, replica.connect() as r:
+                equal(c.command("MOVE", "second", 1)[0], "-")
+                equal([c.must("SELECT", 1), c.must("EXISTS", "first"), c.must("DBSIZE"), field(node, "damaged")], [b"OK", 0, 0, "1"])
+                equal([r.must("SELECT", 1), len(r.must("HVALS", "first"))], [b"OK", len(KEYS)])
+            node.restart()
 
 
 @contextlib.contextmanager

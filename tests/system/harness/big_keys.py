@@ -57,9 +57,9 @@ def restart(server: Server) -> None:
     server.start()
 
 
-def check_folder(server: Server) -> dict[str, int]:
-    """Runs cairn-check on a stopped node, which must find nothing. Returns the row counts of database 0."""
+def check_folder(server: Server, db: int = 0) -> dict[str, int]:
+    """Runs cairn-check on a stopped node, which must find nothing. Returns the row counts of one database."""
     done = subprocess.run([CHECK, "store", server.folder], capture_output=True, text=True, timeout=120, check=False)
     equal(done.returncode, 0, f"cairn-check: {done.stderr}")
-    lines = [line for line in done.stdout.splitlines() if line.startswith("database_0_rows:")]
+    lines = [line for line in done.stdout.splitlines() if line.startswith(f"database_{db}_rows:")]
     return {name: int(value) for line in lines for name, value in (pair.split("=") for pair in line.split(":")[1].split(","))}
