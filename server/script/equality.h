@@ -9,7 +9,8 @@
 
 /*
  * Changes the comparisons in the function on top of the stack, which has not run yet, and in the functions inside it. Returns 0, or
- * Lua's status with the error pushed. A function whose jumps would become too long is an error if `is_required`, and otherwise stays as it is.
+ * Lua's status with the error pushed. A function whose jumps would become too long is an error if `is_required`. Otherwise it stays
+ * as it is.
  */
 int equality_redirect(lua_State *lua, bool is_required);
 
