@@ -5,4 +5,5 @@ room(server_script
     USES base server_conf engine_set engine_key engine_store persistence_rdb server_run server_client server_node server_stat
     LIBRARIES lua PkgConfig::OPENSSL)
 # watch.c, depth.c, resume.c and lenient.c
-target_link_options(cairn_server_script INTERFACE LINKER:--wrap=lua_resume,--wrap=luaD_call,--wrap=lua_checkstack,--wrap=luaO_str2d)
+target_link_options(cairn_server_script INTERFACE LINKER:--wrap=lua_resume,--wrap=luaD_call,--wrap=luaD_precall
+    LINKER:--wrap=lua_checkstack,--wrap=luaO_str2d)

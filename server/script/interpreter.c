@@ -60,6 +60,7 @@ static void release_if_large(struct buf *b)
 
 void interpreter_tidy(struct interpreter *it)
 {
+    depth_tidy(it);
     if (it->bytes > SCRIPT_MEMORY_KEEP) {
         sandbox_set_arguments(it, NULL, 0, 0);
         for (size_t before = SIZE_MAX; it->bytes + BUFFER_BYTES_KEEP < before;) { /* each collection only halves Lua's own buffers */
@@ -168,7 +169,7 @@ struct interpreter *interpreter_new(struct scripts *s)
     check(it != NULL);
     it->base.free = forget;
     it->scripts = s;
-    it->stack_bytes_max = depth_stack_bytes();
+    it->library_stack_bytes = depth_library_stack_bytes();
     it->lua = lua_newstate(allocate, it);
     check(it->lua != NULL);
     lua_atpanic(it->lua, on_panic);

@@ -146,7 +146,8 @@ struct interpreter {
     atomic_int_fast64_t since_us; /* when its script began; 0: none runs */
     pthread_t thread;             /* since then */
     const char *stack;            /* where the thread's was then */
-    size_t stack_bytes_max;       /* that the script may use from there */
+    size_t stack_bytes_peak;      /* that the script has used from there */
+    size_t library_stack_bytes;   /* that the text of a library may use */
     atomic_int fate;              /* enum fate */
     size_t shown_count;           /* Under the scripts' lock, as the rest: words in `shown`; 0: it has not run for long */
     struct buf shown;
@@ -231,8 +232,12 @@ int builtins_call_original(lua_State *lua);
 
 /* ---- depth.c ---- */
 
-size_t depth_stack_bytes(void);       /* how much of a thread's stack a script may use */
-bool depth_has_stack(lua_State *lua); /* whether the script has used less */
+void depth_open(void); /* gives all threads that start later a stack that is large enough for scripts */
+/* How much stack the text of a library may use. It must also load at the next start, on the main thread, whose stack cannot be chosen. */
+size_t depth_library_stack_bytes(void);
+void depth_tidy(struct interpreter *it); /* after a script, on its thread: releases the memory of deep calls */
+
+bool depth_has_stack(lua_State *lua); /* whether the script has used less than its share of the thread's stack */
 void depth_check(lua_State *lua);     /* raises an error otherwise */
 void depth_before_resume(lua_State *coroutine);
 

@@ -33,6 +33,7 @@ struct scripts *scripts_new(struct node *n)
     s->libraries = libraries_new();
     pthread_mutex_init(&s->lock, NULL);
     watch_open();
+    depth_open();
     return s;
 }
 

@@ -210,11 +210,38 @@ static int string_rep(lua_State *lua)
     return 1;
 }
 
+/* ---- string.byte. Lua's own counts its arguments against the limit for its results, and LuaJIT did not. ---- */
+
+static lua_Integer position_in(size_t size, lua_Integer position)
+{
+    position += position < 0 ? (lua_Integer)size + 1 : 0;
+    return position < 0 ? 0 : position;
+}
+
+static int string_byte(lua_State *lua)
+{
+    size_t size;
+    const char *text = luaL_checklstring(lua, 1, &size);
+    lua_Integer first = position_in(size, luaL_optinteger(lua, 2, 1)), last = position_in(size, luaL_optinteger(lua, 3, first));
+    int count;
+
+    first = first < 1 ? 1 : first;
+    last = (size_t)last > size ? (lua_Integer)size : last;
+    if (first > last)
+        return 0;
+    count = last - first < LUAI_MAXCSTACK ? (int)(last - first) + 1 : LUAI_MAXCSTACK + 1;
+    lua_settop(lua, 0); /* the collector does not run below, so the text stays */
+    luaL_checkstack(lua, count, "string slice too long");
+    for (int i = 0; i < count; i++)
+        lua_pushinteger(lua, (unsigned char)text[first - 1 + i]);
+    return count;
+}
+
 void strings_replace(lua_State *lua)
 {
     static const luaL_Reg functions[] = {
-        {"find", string_find}, {"match", string_match},   {"gmatch", string_match},
-        {"gsub", string_gsub}, {"format", string_format}, {"rep", string_rep},
+        {"find", string_find},     {"match", string_match}, {"gmatch", string_match}, {"gsub", string_gsub},
+        {"format", string_format}, {"rep", string_rep},     {"byte", string_byte},
     };
 
     for (size_t i = 0; i < sizeof functions / sizeof *functions; i++)

@@ -190,6 +190,7 @@ extern const struct value luaO_nilobject_; /* what luaH_get returns for a missin
 int luaD_pcall(lua_State *lua, protected_function *function, void *context, ptrdiff_t error_offset, ptrdiff_t handler_offset);
 int luaD_poscall(lua_State *lua, struct value *first_result);
 int luaD_rawrunprotected(lua_State *lua, protected_function *function, void *context);
+void luaD_reallocCI(lua_State *lua, int frame_count);
 void luaD_seterrorobj(lua_State *lua, int status, struct value *place);
 _Noreturn void luaD_throw(lua_State *lua, int status);
 struct closure *luaF_newCclosure(lua_State *lua, int upvalue_count, void *environment);

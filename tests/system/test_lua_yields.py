@@ -1,5 +1,7 @@
 """Coroutines that yield inside pcall, metamethods and iterators, and deeply nested calls. Cairn 0.1.0 allowed both; Lua 5.1 does not."""
 import random
+import re
+import resource
 
 from harness.resp import show
 from harness.runner import equal, test, true
@@ -57,6 +59,9 @@ SHAPES = [
 
 # A script, and its reply on Cairn 0.1.0.
 NESTED = [
+    ("local function f(n) if n == 0 then return 0 end return 1 + f(n - 1) end return f(21000)", 21000),
+    ("local function f(n) if n == 0 then return coroutine.yield() end return 1 + f(n - 1) end "
+     "local co = coroutine.wrap(f) co(21000) collectgarbage() return co(5)", 21005),
     ("local function f(n) if n == 0 then return 0 end return 1 + select(2, pcall(f, n - 1)) end return f(1000)", 1000),
     ("return setmetatable({[0] = 0}, {__index = function(t, n) return t[n - 1] + 1 end})[3000]", 3000),
     ("local function f(n) if n == 0 then return 0 end return 1 + coroutine.wrap(f)(n - 1) end return f(1000)", 1000),
@@ -65,6 +70,12 @@ NESTED = [
     # Each coroutine yields from a metamethod while many others are running.
     ("local function f(n) return setmetatable({}, {__index = function() coroutine.yield(n == 0 and 0 or 1 + coroutine.wrap(f)(n - 1)) "
      "end}).x end return coroutine.wrap(f)(300)", 300),
+]
+# The body of a function `f` that calls itself, and how often Cairn 0.1.0 entered it before the stack overflowed.
+DEEPEST = [
+    ("f()", 32740), ("pcall(f)", 5953), ("xpcall(f, type)", 5952), ("coroutine.resume(coroutine.create(f))", 13107),
+    ("coroutine.wrap(f)()", 13107), ("local _ = t.x", 13096), ("for _ in f do end", 13095), ("('a'):gsub('a', f)", 117),
+    ("table.sort({1, 2}, f)", 3856), ("table.foreach({1}, f)", 5953), ("load(f)", 8185),
 ]
 REFUSED = [
     "table.sort({1, 2}, coroutine.yield)", "('a'):gsub('a', coroutine.yield)",
@@ -106,6 +117,52 @@ def _() -> None:
     with Server() as s, s.connect() as c:
         for script, wanted in NESTED:
             equal(c.must("EVAL", script, 0), wanted, script)
+
+
+@test("calls of every kind can be nested as deeply as in Cairn 0.1.0")
+def _() -> None:
+    script = "local n, t = 0 local function f() n = n + 1 if n < %d then %s end end " \
+             "t = setmetatable({}, {__index = f}) f() return n"
+    with Server() as s, s.connect() as c:
+        for body, depth in DEEPEST:
+            equal(c.must("EVAL", script % (depth, body), 0), depth, body)
+
+
+@test("a stack overflow can be caught and handled again and again, at any depth")
+def _() -> None:
+    script = "local function endless() return 1 + endless() end local function handler(e) return e:upper() end " \
+             "local function at(n) if n > 0 then return (at(n - 1)) end " \
+             "return select(2, pcall(endless)) .. select(2, xpcall(endless, handler)) .. select(2, pcall(endless)) end return at(%d)"
+    with Server() as s, s.connect() as c:
+        for depth in (0, 12000, 19995, 19996, 19997, 19998, 30000, 49990, 0):
+            equal(c.must("EVAL", script % depth, 0), b"user_script:1: stack overflowUSER_SCRIPT:1: STACK OVERFLOW"
+                                                     b"user_script:1: stack overflow", f"at the depth {depth}")
+
+
+@test("the memory of deep calls is released after the script")
+def _() -> None:
+    wide = "local function f(n) local " + ", ".join(f"v{i}" for i in range(100)) + " return n > 0 and f(n - 1) or 1 end return f(30000)"
+    with Server() as s, s.connect() as c:
+        equal(c.must("EVAL", wide, 0), 1)
+        true(int(s.info("memory")["used_memory_lua"]) < 40 << 20, "an interpreter keeps its stack")
+        c.must("EVAL", "local function f() pcall(f) end f()", 0)
+        stack_kb = max(resource.getrlimit(resource.RLIMIT_STACK)[0] >> 10, 16384)
+        with open(f"/proc/{s.pid}/smaps", encoding="ascii", errors="replace") as smaps:
+            stacks = re.findall(rf"^Size: +{stack_kb} kB\n(?:.*\n)*?Rss: +(\d+) kB", smaps.read(), re.MULTILINE)
+        true(max(map(int, stacks)) < 5000, f"the resident kilobytes of the threads' stacks are {stacks}")
+
+
+@test("a library that nests calls as deeply as it may while it loads is there after a restart")
+def _() -> None:
+    library = "#!lua name=deep\nlocal n = 0 local function f() n = n + 1 if n < %d then for _ in f do end end end f() " \
+              "redis.register_function('depth', function() return n end)"
+    with Server() as s:
+        with s.connect() as c:
+            depth = next(n for n in range(48000, 0, -3000) if c.command("FUNCTION", "LOAD", library % n)[0] != "-")
+        s.kill()
+        s.start()
+        with s.connect() as c:
+            equal(c.must("FCALL", "depth", 0), depth)
 
 
 @test("a pcall that has yielded does not catch the restart of its script on another thread")
