@@ -26,7 +26,7 @@ UNIT_LONGEST = ("scan", "stage_kill", "sweep", "keyspace", "order", "checkpoint"
 
 IO_ENGINE_TESTS = ["protocol", "limits", "connections", "faults", "pipelines"]
 KILL_TEST = "kill -9 loses nothing acknowledged with appendfsync everysec"
-MOVE_TEST = "a moved key is read and changed before its rows are copied"
+MOVE_TEST = "clients of several workers move and change their keys"
 # The server itself under the sanitizers, on the tests that reach the most code. These keep the processor busy: three lanes are enough.
 SANITIZED = {
     "asan": (["commands", "random", "mixtures", KILL_TEST, MOVE_TEST], {"ASAN_OPTIONS": "detect_leaks=0", "CAIRN_ROUNDS": "300"}),

@@ -1,8 +1,10 @@
 """MOVE of large keys: it neither copies nor logs their elements, and the key survives a crash at every step of the background copy."""
+import itertools
 import os
 import random
 import shutil
 import time
+from concurrent.futures import ThreadPoolExecutor
 from typing import Any, Iterator
 
 from harness import dump, peers
@@ -151,6 +153,23 @@ def _() -> None:
         wait_no_rows(server)
 
 
+@test("the recovery position waits for the copy of a moved key, however much else is written")
+def _() -> None:
+    need_cairn()
+    with Server(wal_floor_bytes_max="300kb", **DEBUG) as server:
+        with server.connect() as c:
+            pour(c, (*add("list", "k", 0, 600), ("DEBUG", "HOLD-MOVES", "COPY"), ("MOVE", "k", 1), ("SELECT", 1), ("RPUSH", "k", "last")))
+            for i in range(4):
+                passes = int(server.info()["set_drains"])
+                c.must("MSET", *(word for k in range(5) for word in (f"other{k}", f"{i}" * 100000)))
+                wait_until(lambda: int(server.info()["set_drains"]) > passes, 60, "a pass of the writer")
+            pour(c, (("DEBUG", "FLUSH-STORE"),))
+        server.restart(kill=True)
+        with server.connect() as c:
+            c.must("SELECT", 1)
+            equal((len(c.must("LRANGE", "k", 0, -1)), c.must("LINDEX", "k", -1), c.must("DBSIZE")), (601, b"last", 6))
+
+
 @test("FLUSHDB and SWAPDB just after a MOVE keep the moved key, alone, in MULTI and in a script")
 def _() -> None:
     need_cairn()
@@ -186,6 +205,36 @@ def _() -> None:
                 equal(after.must("BF.MEXISTS", "filter", "new", 4999, "absent"), [1, 1, 0])
                 equal([entry[0] for entry in after.must("XRANGE", "stream", "-", "+")], [b"39999-0", b"40000-0"])
             server.restart(kill=True)
+
+
+@test("clients of several workers move and change their keys while others flush, swap and read all databases", seconds=600)
+def _() -> None:
+    need_cairn()
+    print(f"      seed {SEED + 4}")
+
+    def move_around(kind: str) -> None:
+        rng, db = random.Random(f"{SEED + 4} {kind}"), 0
+        with server.connect(timeout=300) as c, reference.connect() as r:
+            both(c, r, *add(kind, kind, 0, 600))
+            for turn in range(2 * KILLS):
+                db = (db + rng.choice((1, 2))) % len(DATABASES)
+                both(c, r, ("MOVE", kind, db), ("SELECT", db), *add(kind, kind, 1000 + turn, 1))
+                if rng.random() < 0.3:
+                    equal(dump.differences(dump.dump(c, [kind.encode()]), dump.dump(r, [kind.encode()])), [], kind)
+
+    others: list[Command] = [("SET", "a", 1), ("FLUSHDB",), ("SWAPDB", 5, 6), ("DEBUG", "DIGEST"), ("DEBUG", "EVICT"),
+                             ("EVAL", "return redis.call('FLUSHDB')", 0)]
+    with Server(workers=3, **DEBUG) as server, peers.redis8() as reference, ThreadPoolExecutor(len(KINDS)) as pool:
+        movers = [pool.submit(move_around, kind) for kind in KINDS]
+        with server.connect(timeout=300) as c:
+            c.must("SELECT", 5)
+            for command in itertools.takewhile(lambda _: not all(mover.done() for mover in movers), itertools.cycle(others)):
+                c.must(*command)
+                time.sleep(0.05)
+        for mover in movers:
+            mover.result()
+        server.restart(kill=True)
+        same_keys(server, reference, "after kill -9")
 
 
 class History:
