@@ -22,9 +22,8 @@ foreach(seed 21024 22837 23666 25933 26639 31890 50403)
     add_test(NAME sim_moving_${seed} COMMAND sim --moving --seed ${seed})
 endforeach()
 add_test(NAME sim_finds_planted_bug_524288 COMMAND sim --moving --seeds 1050..1100 --plant 524288)
-add_test(NAME sim_finds_planted_bug_4096 COMMAND sim --moving --seeds 1601..1650 --plant 4096)
 # Not 2048: a claim that is cut off is open, and yields (test_claim.c has it).
-foreach(bug 1024 8192 16384 32768 65536 131072)
+foreach(bug 1024 4096 8192 16384 32768 65536 131072)
     add_test(NAME sim_finds_planted_bug_${bug} COMMAND sim --moving --seeds 1..1200 --plant ${bug})
 endforeach()
 # Not 262144: a vote that does not name who may have been replaced does harm too rarely (test_ballot.c has it).
