@@ -24,15 +24,21 @@ struct queue {
     size_t threads, threads_max; /* that run its jobs; POOL_LONG has a limit of its own */
 };
 
+struct sleeper { /* An idle thread; it lies on that thread's stack. */
+    struct sleeper *next;
+    pthread_cond_t wake;
+    bool woken;
+};
+
 struct pool {
     struct node *node; /* Set once */
     size_t threads;
     pthread_t *thread;
 
     pthread_mutex_t lock; /* guards the rest */
-    pthread_cond_t work;
+    struct sleeper *sleepers; /* the one that slept last comes first */
     struct queue queues[POOL_KINDS];
-    size_t running, idle;
+    size_t running;
     size_t long_threads, long_idle;
     pthread_cond_t long_work, long_gone;
     bool waking; /* a thread was woken and has not looked at the queues yet */
@@ -72,16 +78,26 @@ static struct queue *next_queue(struct pool *p)
     return NULL;
 }
 
+/* The thread that slept last still has its stack in the processor's cache, and the others need no memory from the allocator. */
+static void wake_latest(struct pool *p)
+{
+    struct sleeper *sleeper = p->sleepers;
+
+    p->sleepers = sleeper->next;
+    sleeper->woken = true;
+    pthread_cond_signal(&sleeper->wake);
+}
+
 /*
  * One at a time: whoever wakes up and finds more than it takes wakes the next. Jobs that do not wait for the disk are
  * over before that, so that few threads do them all; jobs that do wait get as many threads as there are.
  */
 static void wake_one(struct pool *p)
 {
-    if (p->waking || p->idle == 0 || next_queue(p) == NULL)
+    if (p->waking || p->sleepers == NULL || next_queue(p) == NULL)
         return;
     p->waking = true;
-    pthread_cond_signal(&p->work);
+    wake_latest(p);
 }
 
 /*
@@ -117,6 +133,7 @@ static void run_next(struct pool *p, struct executor *x, struct queue *q)
 static void *pool_thread(void *argument)
 {
     struct pool *p = argument;
+    struct sleeper self = {.wake = PTHREAD_COND_INITIALIZER};
     struct executor x;
 
     executor_init(&x, p->node, (uint64_t)(uintptr_t)&x ^ stats_clock_ns(), true);
@@ -130,12 +147,15 @@ static void *pool_thread(void *argument)
         }
         if (p->stopping) /* what is still queued is left to the threads that run its kind */
             break;
-        p->idle++;
-        pthread_cond_wait(&p->work, &p->lock);
-        p->idle--;
+        self.next = p->sleepers;
+        self.woken = false;
+        p->sleepers = &self;
+        while (!self.woken)
+            pthread_cond_wait(&self.wake, &p->lock);
         p->waking = false;
     }
     pthread_mutex_unlock(&p->lock);
+    pthread_cond_destroy(&self.wake);
     executor_fini(&x);
     return NULL;
 }
@@ -201,7 +221,6 @@ enum err pool_new(struct node *n, size_t threads, struct pool **out)
     for (unsigned kind = 0; kind < POOL_KINDS; kind++)
         p->queues[kind].tail = &p->queues[kind].head;
     pthread_mutex_init(&p->lock, NULL);
-    pthread_cond_init(&p->work, NULL);
     thread_cond_init(&p->long_work);
     pthread_cond_init(&p->long_gone, NULL);
     p->thread = calloc(threads, sizeof *p->thread);
@@ -236,14 +255,14 @@ void pool_free(struct pool *p)
         return;
     pthread_mutex_lock(&p->lock);
     p->stopping = true;
-    pthread_cond_broadcast(&p->work);
+    while (p->sleepers != NULL)
+        wake_latest(p);
     pthread_cond_broadcast(&p->long_work);
     while (p->long_threads > 0)
         pthread_cond_wait(&p->long_gone, &p->lock);
     pthread_mutex_unlock(&p->lock);
     for (size_t i = 0; i < p->threads; i++)
         pthread_join(p->thread[i], NULL);
-    pthread_cond_destroy(&p->work);
     pthread_cond_destroy(&p->long_work);
     pthread_cond_destroy(&p->long_gone);
     pthread_mutex_destroy(&p->lock);
