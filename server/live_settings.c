@@ -98,7 +98,8 @@ void settings_loading_tick(struct node *n)
 /* Objects make way for the other users of memory: an evicted object can be read from the store again. */
 static void budget_objects(struct node *n)
 {
-    struct memory_use use = {.cache_unused = store_cache_unused(node_store(n)), .unread = clients_unread_bytes(node_clients(n))};
+    struct memory_use use = {.cache_unused = memory_split_lends(atomic_load(&n->memory_total)) ? store_cache_unused(node_store(n)) : 0,
+                             .unread = clients_unread_bytes(node_clients(n))};
     struct set_figures set;
     uint64_t held;
     int64_t excess;

@@ -9,7 +9,8 @@
  *   set              what is left: the objects, dirty ones included
  *
  * Only walks, ranges and partitioned indexes fill the block cache, so many nodes leave it empty. Objects borrow most of what it does not
- * use; the remainder covers its growth until they have been evicted.
+ * use; the remainder covers its growth until they have been evicted. On a small node they borrow nothing. The loan would take the allocator
+ * over its ceiling, and the objects would then lose far more than they had borrowed, because evicting them frees few whole pages.
  *
  * The shares leave out what cannot be planned: fragmentation, the writer's copies, compactions, scripts. So the allocator is measured too,
  * and objects give up what it holds beyond a ceiling. The ceiling leaves room for the program's code within 1.25 * total + 40 MB.
@@ -42,6 +43,11 @@ struct memory_split memory_split_here(uint64_t maxmemory)
 uint64_t memory_split_ceiling(uint64_t total)
 {
     return total + total / 8 + (24 << 20);
+}
+
+bool memory_split_lends(uint64_t total)
+{
+    return total >= 64 << 20;
 }
 
 uint64_t memory_split_objects(uint64_t set, const struct memory_use *use)

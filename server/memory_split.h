@@ -4,6 +4,7 @@
 #ifndef CAIRN_SERVER_MEMORY_SPLIT_H
 #define CAIRN_SERVER_MEMORY_SPLIT_H
 
+#include <stdbool.h>
 #include <stdint.h>
 
 struct memory_split {
@@ -27,6 +28,9 @@ struct memory_use {
 
 /* The most that the allocator should hold, given the `total` of a split. */
 uint64_t memory_split_ceiling(uint64_t total);
+
+/* Whether objects may borrow from the block cache on a node with this total. */
+bool memory_split_lends(uint64_t total);
 
 /* What objects may take now, given their own share `set`. At least half of that. */
 uint64_t memory_split_objects(uint64_t set, const struct memory_use *use);

@@ -44,6 +44,13 @@ def _() -> None:
         read_back(server, 90_000, OWN_SHARE + 4 * MB)
 
 
+@test("on a small node objects borrow nothing from the block cache")
+def _() -> None:
+    with small_server() as server, server.connect() as c:
+        c.must("CONFIG", "SET", "maxmemory", "32mb")
+        equal(figure(server, "set_budget_bytes"), 14 * MB)  # less the cache, the clients and two write buffers
+
+
 @test("objects give memory back when a walk fills the block cache, with no further command")
 def _() -> None:
     with small_server() as server, server.connect(timeout=120) as c:
