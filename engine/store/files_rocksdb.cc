@@ -127,6 +127,14 @@ extern "C" void files_rocksdb_leave_seqno(rocksdb_ingestexternalfileoptions_t *o
     options->rep.write_global_seqno = false;
 }
 
+extern "C" rocksdb_sstfilewriter_t *files_rocksdb_sst_writer(const rocksdb_options_t *options)
+{
+    const rocksdb::EnvOptions writing(options->rep); /* with bytes_per_sync, so that reads do not wait behind a whole file */
+    const bool invalidate_page_cache = false;
+
+    return new rocksdb_sstfilewriter_t{new rocksdb::SstFileWriter(writing, options->rep, nullptr, invalidate_page_cache)};
+}
+
 extern "C" void files_rocksdb_flush_at_once(rocksdb_flushoptions_t *options)
 {
     options->rep.allow_write_stall = true;

@@ -1,5 +1,5 @@
 /*
- * files_rocksdb.h - calls and settings of RocksDB that its C API lacks; for files.c and store.c only.
+ * files_rocksdb.h - calls and settings of RocksDB that its C API lacks; for this folder only.
  *
  * Errors are texts as RocksDB's C API gives them: NULL is success, others are freed with rocksdb_free.
  */
@@ -42,6 +42,9 @@ char *files_rocksdb_delete_again(rocksdb_t *db);
 
 /* Ingested files keep the bytes they were written with: else they cannot be imported elsewhere. */
 void files_rocksdb_leave_seqno(rocksdb_ingestexternalfileoptions_t *options);
+
+/* A writer of sorted files that leaves them in the page cache. That of the C API drops each megabyte as soon as it is written. */
+rocksdb_sstfilewriter_t *files_rocksdb_sst_writer(const rocksdb_options_t *options);
 
 /* How many deleted rows this thread's walks have passed over. */
 uint64_t files_rocksdb_deleted_passed(void);

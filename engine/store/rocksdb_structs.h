@@ -12,6 +12,7 @@
 #ifdef __cplusplus
 #include <rocksdb/db.h>
 #include <rocksdb/options.h>
+#include <rocksdb/sst_file_writer.h>
 #include <rocksdb/version.h>
 
 #include <cstring>
@@ -30,6 +31,10 @@ struct rocksdb_flushoptions_t {
 
 struct rocksdb_ingestexternalfileoptions_t {
     rocksdb::IngestExternalFileOptions rep;
+};
+
+struct rocksdb_sstfilewriter_t {
+    rocksdb::SstFileWriter *rep;
 };
 
 struct rocksdb_column_family_handle_t {

@@ -21,16 +21,15 @@ struct sst {
     bool finished;
 };
 
-static enum err open_as(struct store *s, const rocksdb_options_t *options, const char *path, struct sst **out)
+static enum err open_with(rocksdb_sstfilewriter_t *take_writer, const char *path, struct sst **out)
 {
     struct sst *w = calloc(1, sizeof *w);
     char *error = NULL;
     enum err e;
 
-    if (w == NULL)
-        return ERR_NO_MEMORY;
+    check(w != NULL);
     w->path = strdup(path);
-    w->writer = rocksdb_sstfilewriter_create(s->env_options, options);
+    w->writer = take_writer;
     rocksdb_sstfilewriter_open(w->writer, path, &error);
     if ((e = store_error(error, "create a sorted file")) != OK) {
         sst_free(w);
@@ -40,14 +39,15 @@ static enum err open_as(struct store *s, const rocksdb_options_t *options, const
     return OK;
 }
 
+/* Compaction and the samples of eviction read such a file soon, so it stays in the page cache. */
 enum err sst_open(struct store *s, const char *path, struct sst **out)
 {
-    return open_as(s, s->sst_options, path, out);
+    return open_with(files_rocksdb_sst_writer(s->sst_options), path, out);
 }
 
 enum err sst_open_lasting(struct store *s, const char *path, struct sst **out)
 {
-    return open_as(s, s->options, path, out);
+    return open_with(rocksdb_sstfilewriter_create(s->env_options, s->options), path, out);
 }
 
 enum err sst_put(struct sst *w, struct slice key, struct slice value)
