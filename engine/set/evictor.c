@@ -29,6 +29,7 @@ enum {
     ROOM_BYTES_MAX = 128 << 10, /* that is made before waiting writers are woken */
     LOOKED_PER_SAMPLE = 32,
     WIDTH_BEHIND = 4, /* of a sample, when half of the free margin is used up */
+    SHARE_BEHIND = 3, /* so many times as much of it is evicted then */
 };
 
 struct evictor {
@@ -117,8 +118,8 @@ static bool is_wanted(struct set *s)
 }
 
 /*
- * One round. It evicts one key for each maxmemory-samples that it keeps, and twice as many when half of the free margin is used up: reading
- * the sample is most of the work. False: nothing was found that may go.
+ * One round. It evicts one key for each maxmemory-samples that it keeps. When half of the free margin is used up it evicts more, up to half
+ * of the sample, because reading the sample is most of the work. False: nothing was found that may go.
  */
 static bool evict_round(struct evictor *v)
 {
@@ -131,7 +132,8 @@ static bool evict_round(struct evictor *v)
     if (policy == SET_NOEVICTION)
         return true;
     sample_take(&v->sample, policy, (size_t)samples * LOOKED_PER_SAMPLE, behind ? WIDTH_BEHIND : 1);
-    chosen = v->sample.count * (behind && samples > 2 ? 2 : 1) / (samples + 1) + 1;
+    chosen = v->sample.count * (behind ? SHARE_BEHIND : 1) / (samples + 1);
+    chosen = (chosen < v->sample.count / 2 ? chosen : v->sample.count / 2) + 1;
     if (behind && chosen < v->sample.oldest) /* a larger sample would not find better ones than these */
         chosen = v->sample.oldest;
     if (chosen > v->sample.stale) /* the next sample has better ones than keys that are still in use */

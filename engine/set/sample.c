@@ -17,7 +17,9 @@
 enum {
     SLOT_KEYS = 32,     /* that one slot offers, times the width of the sample */
     CELLS_PER_KEY = 16, /* of a table that are looked at */
-    WINDOW_SLOTS = 32,  /* that one cursor covers; with many more, the usual share of deleted rows would count as dense (dense.c) */
+    WINDOW_KEYS = 2048, /* that one cursor covers; with many more, the usual share of deleted rows would count as dense (dense.c) */
+    WINDOW_SLOTS_MIN = 32,
+    WINDOW_SLOTS_MAX = 512,
     STEPS_MAX = 8,      /* rows that are stepped over, before a seek is cheaper */
     EXPIRING_PART = 4,  /* where a smaller part of the keys expires, their hints are read in place of the records */
 };
@@ -83,6 +85,17 @@ static void offer_objects(struct sample *v, const struct visit *at)
     }
 }
 
+/* The slot after the last one that a new cursor covers. Opening it reads a block of each file, which small slots should share. */
+static unsigned window_end(const struct visit *at)
+{
+    uint64_t keys = atomic_load_explicit(&at->space->keys, memory_order_relaxed);
+    unsigned slots = WINDOW_SLOTS_MIN;
+
+    while (slots < WINDOW_SLOTS_MAX && keys * 2 * slots / SLOTS <= WINDOW_KEYS)
+        slots *= 2;
+    return (at->number / slots + 1) * slots;
+}
+
 /* The lock keeps the database's family from being dropped; an open cursor keeps what it saw. */
 static enum err plan_rows(struct sample *v, struct visit *at)
 {
@@ -91,12 +104,13 @@ static enum err plan_rows(struct sample *v, struct visit *at)
     struct buf end = {0};
     enum err e = OK;
 
-    at->reused = c->cursor != NULL && c->space == at->space && c->slot < at->number && c->slot / WINDOW_SLOTS == at->number / WINDOW_SLOTS;
+    at->reused = c->cursor != NULL && c->space == at->space && c->slot < at->number && at->number < c->end;
     if (!at->reused) {
         cursor_close(c->cursor);
         c->cursor = NULL;
+        c->end = window_end(at);
         row_slot(&v->row, at->number);
-        row_slot(&end, (at->number / WINDOW_SLOTS + 1) * WINDOW_SLOTS);
+        row_slot(&end, c->end);
         e = cursor_open(v->set->store, set_family(v->set, at->space), STORE_DISK_ONCE, buf_slice(&v->row), buf_slice(&end), &c->cursor);
         buf_free(&end);
     }

@@ -20,6 +20,7 @@ struct sample_cursor {
     struct cursor *cursor; /* NULL: none is open */
     const struct space *space;
     unsigned slot; /* that it read last */
+    unsigned end;  /* the first slot that it does not cover */
 };
 
 struct sample { /* All zero but for set and rng at first. */
