@@ -26,8 +26,6 @@ struct flight_row {
     bool of_element, tomb;
 };
 
-enum { FLIGHT_INGEST_BYTES_MIN = 8 << 20 }; /* a smaller flight lands as a batch */
-
 struct flown {
     struct obj *o;
     msec_t hint_ms; /* of its expiry hint; 0: none */
@@ -49,6 +47,7 @@ struct flight {
     lsn_t last;          /* the journal must be synced through it first */
     struct batch *batch; /* count rows and the floor */
     bool unordered;      /* some rows lie outside the slot that they were picked with (row_id_moved) */
+    bool without_counts; /* this pass leaves the count rows and the floor to a later one */
 };
 
 struct flight *flight_new(void);
@@ -69,6 +68,10 @@ void flight_finish(struct set *s, struct flight *f, size_t first);
 
 /* A row for the store; both borrow until the next call. */
 void flight_row_get(struct flight *f, size_t i, struct slice *key, struct slice *value, bool *tomb);
+
+/* The size at which the writer has the memtables flushed, and the size from which a flight lands as a sorted file instead of in them. */
+uint64_t flight_memtable_bytes_max(struct set *s);
+uint64_t flight_ingest_bytes_min(struct set *s);
 
 /* flight_land.c, no lock: syncs the journal through f->last, then writes all rows as one sorted file or as one batch. */
 enum err flight_land(struct set *s, struct flight *f) WARN_UNUSED;

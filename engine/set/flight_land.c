@@ -7,6 +7,11 @@
 #include <stdlib.h>
 #include <unistd.h>
 
+enum {
+    MEMTABLE_BYTES_MIN = 4 << 20, /* RocksDB itself switches at 32 MB or more */
+    INGEST_BYTES = 8 << 20,
+};
+
 /* ---- Rows from several slots' ranges ---- */
 
 /* Rows that are in order among themselves and that no other row lies between: those of one id and kind, or a single small one. */
@@ -59,6 +64,22 @@ static void order_rows(struct flight *f)
 }
 
 /* ---- Landing ---- */
+
+/* Above what an empty memtable already takes, and far below where RocksDB would switch memtables by itself. */
+uint64_t flight_memtable_bytes_max(struct set *s)
+{
+    uint64_t half = atomic_load(&s->dirty_bytes_max) / 2;
+
+    return half > MEMTABLE_BYTES_MIN ? half : MEMTABLE_BYTES_MIN;
+}
+
+/* Small files make compaction more frequent. But rows that fill the memtable would become as small a file, with two more copies. */
+uint64_t flight_ingest_bytes_min(struct set *s)
+{
+    uint64_t filling = flight_memtable_bytes_max(s) / 4 * 3;
+
+    return filling < INGEST_BYTES ? filling : INGEST_BYTES;
+}
 
 static enum err land_by_ingest(struct set *s, struct flight *f)
 {
@@ -117,7 +138,7 @@ enum err flight_land(struct set *s, struct flight *f)
     enum err e;
 
     TRY(s->journal->sync(s->journal->context, f->last));
-    e = f->bytes >= FLIGHT_INGEST_BYTES_MIN ? land_by_ingest(s, f) : ERR_AGAIN;
+    e = f->bytes >= flight_ingest_bytes_min(s) ? land_by_ingest(s, f) : ERR_AGAIN;
     return e == ERR_AGAIN ? land_by_batch(s, f) : e;
 }
 

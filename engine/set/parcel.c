@@ -172,7 +172,7 @@ enum err parcels_deliver_all(struct set *s)
     pthread_mutex_lock(&s->parcels.lock);
     last = s->parcels.posted;
     pthread_mutex_unlock(&s->parcels.lock);
-    if (atomic_load(&s->dirty_bytes) >= FLIGHT_INGEST_BYTES_MIN) /* a file cannot be ingested over rows in the memtable */
+    if (atomic_load(&s->dirty_bytes) >= (int64_t)flight_ingest_bytes_min(s)) /* a file cannot be ingested over rows in the memtable */
         TRY(writer_flush(s));
     land_through(s, last);
     for (slot_t number; first_slot(s, last, &number);) {

@@ -15,6 +15,8 @@
  *     some milliseconds while something is in the air.
  * (4) A large slot is picked and settled in steps, so that its clients do not wait for all of it. A step ends at an empty cell of the
  *     table: objects never move to before their home cell, so those that are still to be picked stay ahead.
+ * (5) New keys change the counts of nearly all slots, and with little memory these rows would outnumber the objects of a pass. So a pass
+ *     that follows closely on the last saved floor writes neither counts nor floor, and its slots stay marked as changed.
  */
 #include "engine/set/flight.h"
 
@@ -37,7 +39,8 @@ enum {
     PIECE_BYTES_MIN = 31 << 20,
     PIECE_BYTES_MAX = 62 << 20,
     PIECES = 16, /* of what may be dirty, between these bounds */
-    MEMTABLE_BYTES_MIN = 4 << 20, /* RocksDB itself switches at 32 MB or more */
+    FLOOR_PASSES = 4,           /* the floor is saved when the log has grown by so many times what may be dirty, */
+    FLOOR_BYTES_MAX = 32 << 20, /* or by this much */
     LOCK_TRIES = 5, /* a millisecond each: a worker may have been preempted with the slot locked */
     AHEAD = 16,     /* objects that are prefetched */
     STEP_OBJECTS = 4096, /* about so many are picked or settled under one hold of a slot's lock */
@@ -182,7 +185,9 @@ static bool pick_slot(struct set *s, struct flight *f, slot_t number, struct pic
     parcels_deliver(s, number);
     if (pick_objects(s, f, number, p))
         return true;
-    if (slot->counts_since != 0) {
+    if (slot->counts_since != 0 && f->without_counts) {
+        slot_changed(f->space, number);
+    } else if (slot->counts_since != 0) {
         /* Through which position these counts are right: in replay, through the last delta; else, the slot being
          * locked, through everything appended. */
         lsn_t at = atomic_load(&s->replaying) != 0 ? slot->counts_at : s->journal->tail(s->journal->context);
@@ -336,8 +341,9 @@ enum err drain_space(struct set *s, struct space *space, lsn_t floor, bool locke
         e = drain_slot(s, f, (slot_t)number, locked);
     if (e == OK)
         e = land_piece(s, f, locked);
-    if (e == OK) {
+    if (e == OK)
         in_air_set(s, false);
+    if (e == OK && !f->without_counts) {
         if (space->floor < floor && !s->transfers.hold_floor) /* a family's floor never falls: below it may be another database */
             space->floor = floor;
         row_node(&f->key, "floor", 0);
@@ -364,19 +370,11 @@ enum err writer_flush(struct set *s)
     return e == OK ? store_flush_await(s->store) : e;
 }
 
-/* Above what an empty memtable already takes, and far below where RocksDB would switch memtables by itself. */
-static uint64_t memtable_limit(struct set *s)
-{
-    uint64_t half = atomic_load(&s->dirty_bytes_max) / 2;
-
-    return half > MEMTABLE_BYTES_MIN ? half : MEMTABLE_BYTES_MIN;
-}
-
 static bool flush_due(struct set *s, lsn_t floor)
 {
     lsn_t persisted = atomic_load(&s->floor);
 
-    return store_memtable_bytes(s->store) > memtable_limit(s) ||
+    return store_memtable_bytes(s->store) > flight_memtable_bytes_max(s) ||
            (floor > persisted && floor - persisted > atomic_load(&s->log_bytes_max) / 2);
 }
 
@@ -392,12 +390,18 @@ static enum err floor_raise(struct set *s, lsn_t floor)
     return OK;
 }
 
-enum err writer_pass_held(struct set *s, bool flush_always, bool locked)
+enum pass_kind {
+    PASS_OBJECTS, /* writes the dirty objects only, rule (5) */
+    PASS_FLOOR,   /* also the counts and the floor */
+    PASS_DURABLE, /* and flushes them */
+};
+
+static enum err pass_held(struct set *s, enum pass_kind kind, bool locked)
 {
     struct space *space;
     lsn_t floor;
     enum err e = OK;
-    bool large = atomic_load(&s->dirty_bytes) > FLIGHT_INGEST_BYTES_MIN;
+    bool large = atomic_load(&s->dirty_bytes) > (int64_t)flight_ingest_bytes_min(s);
 
     /* Rows of big collections in the memtable would overlap the sorted files: let them go first. */
     if (large && store_memtable_bytes(s->store) > (1 << 20))
@@ -407,35 +411,42 @@ enum err writer_pass_held(struct set *s, bool flush_always, bool locked)
     floor = floor_now(s);
     if (floor < atomic_load(&s->floor))
         floor = atomic_load(&s->floor);
+    s->flight->without_counts = kind == PASS_OBJECTS;
     for (unsigned i = 0, db; e == OK && (space = set_space_next(s, &i, &db)) != NULL;)
         if (slot_bits_next(&space->changed, 0) < SLOTS)
             e = drain_space(s, space, floor, locked);
+    s->flight->without_counts = false;
     if (s->transfers.hold_floor)
         floor = atomic_load(&s->floor);
     s->transfers.hold_floor = false;
-    if (e == OK && (flush_always || flush_due(s, floor)))
-        e = floor_raise(s, floor);
+    if (e == OK && (kind == PASS_DURABLE || flush_due(s, floor)))
+        e = kind == PASS_OBJECTS ? writer_flush(s) : floor_raise(s, floor);
     if (atomic_load(&s->dirty_bytes) <= dirty_limit(s))
         atomic_store(&s->dirty_grace, 0);
     atomic_fetch_add(&s->drains, 1);
     return e;
 }
 
-static enum err pass(struct set *s, bool flush_always, bool with_transfers)
+enum err writer_pass_held(struct set *s, bool flush_always, bool locked)
+{
+    return pass_held(s, flush_always ? PASS_DURABLE : PASS_FLOOR, locked);
+}
+
+static enum err pass(struct set *s, enum pass_kind kind, bool with_transfers)
 {
     enum err e;
 
     pthread_mutex_lock(&s->pass);
     if (with_transfers)
         transfers_complete(s, false);
-    e = writer_pass_held(s, flush_always, false);
+    e = pass_held(s, kind, false);
     pthread_mutex_unlock(&s->pass);
     return e;
 }
 
 enum err writer_pass(struct set *s, bool flush_always)
 {
-    return pass(s, flush_always, true);
+    return pass(s, flush_always ? PASS_DURABLE : PASS_FLOOR, true);
 }
 
 void writer_check(enum err e)
@@ -446,6 +457,17 @@ void writer_check(enum err e)
 }
 
 /* ---- The thread ---- */
+
+/* The kind of a pass that nobody has asked for. Postponed counts are flushed, so that the floor rises and the next can be postponed. */
+static enum pass_kind kind_due(struct set *s, enum pass_kind previous)
+{
+    uint64_t bytes = s->journal->tail(s->journal->context) + 1 - atomic_load(&s->floor);
+
+    if (atomic_load(&s->replaying) == 0 && bytes < FLOOR_BYTES_MAX && bytes < FLOOR_PASSES * atomic_load(&s->dirty_bytes_max) &&
+        bytes < atomic_load(&s->log_bytes_max) / 2 && !transfers_exist(s))
+        return PASS_OBJECTS;
+    return previous == PASS_OBJECTS ? PASS_DURABLE : PASS_FLOOR;
+}
 
 /* quiet: nothing is being written, so the store need not be asked each time. */
 static bool pass_due(struct set *s, uint64_t idle_ms, bool quiet)
@@ -461,7 +483,7 @@ static bool pass_due(struct set *s, uint64_t idle_ms, bool quiet)
     if (atomic_load(&s->replaying) == 0 && tail > floor && tail - floor > atomic_load(&s->log_bytes_max))
         return true;
     /* Rows of big collections are not dirty objects. Left alone, RocksDB would flush them itself, ahead of the log. */
-    if (!quiet && store_memtable_bytes(s->store) > memtable_limit(s))
+    if (!quiet && store_memtable_bytes(s->store) > flight_memtable_bytes_max(s))
         return true;
     return idle_ms >= IDLE_DRAIN_MS && atomic_load(&s->dirty_bytes) > 0 &&
            atomic_load(&s->bytes) > (int64_t)atomic_load(&s->budget_bytes);
@@ -494,6 +516,7 @@ void *writer_run(void *set)
 {
     struct set *s = set;
     struct quiet quiet = {0};
+    enum pass_kind kind = PASS_FLOOR;
     uint64_t idle_ms = 0;
     unsigned looks = 0;
 
@@ -527,7 +550,8 @@ void *writer_run(void *set)
         wanted = s->passes_wanted;
         asked = wanted > s->passes_done;
         pthread_mutex_unlock(&s->wake_lock);
-        e = pass(s, asked, asked);
+        kind = asked ? PASS_DURABLE : kind_due(s, kind);
+        e = pass(s, kind, asked);
         idle_ms = 0;
         pthread_mutex_lock(&s->wake_lock);
         if (e != OK)

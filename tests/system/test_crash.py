@@ -58,6 +58,24 @@ def _():
     kill_loop(KILLS, maxmemory="32mb")
 
 
+@test("a small node that flushes keys without their counts is exact after kill -9, and still moves its recovery position", seconds=240)
+def _():
+    written = 0
+    with Server(maxmemory="32mb") as server:
+        for megabytes in (12, 80, 20):                    # less and more than the log after which the counts are saved
+            with server.connect() as c:
+                for _ in range(megabytes):
+                    c.must("MSET", *(word for i in range(written, written + 1000) for word in (f"key:{i}", "x" * 1000)))
+                    written += 1000
+            if not subject_is_redis():
+                info = server.info("cairn")
+                true(int(info["wal_tail"]) - int(info["wal_floor"]) < 64 << 20, f"the recovery position is at {info['wal_floor']}")
+            server.restart(kill=True)
+            with server.connect() as c:
+                equal(c.must("DBSIZE"), written)
+        counts_agree(server)
+
+
 @test("a second kill -9 during recovery loses nothing", seconds=240)
 def _():
     rng = random.Random(SEED + 1)
