@@ -117,6 +117,7 @@ static enum err open_data(struct node *n, const struct options *o)
     n->journal = wal_journal(n->wal);
     n->commit_gate = commit_gate_new(n->wal);
     store.block_cache_bytes = memory.cache;
+    store.machine_bytes = machine_here().memory_bytes;
     store.write_buffer_bytes = memory.buffers;
     set.dirty_bytes_max = memory.dirty < o->dirty_bytes_max ? memory.dirty : o->dirty_bytes_max;
     store.burst_bytes = set.dirty_bytes_max;

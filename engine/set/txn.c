@@ -206,7 +206,7 @@ bool txn_may_wait(const struct txn *t)
  * A look-up that finds the page cache lacking is made twice, and its first try starts the disk on the worker's time. Where more than a
  * quarter end so, only one in NEAR_PROBE is still tried here, to notice when that changes.
  */
-enum { NEAR_ALL = 1 << 10, NEAR_MEMORY = 32, NEAR_PROBE = 32 };
+enum { NEAR_ALL = 1 << 10, NEAR_MEMORY = 32, NEAR_PROBE = 128 };
 
 bool txn_meets_disk(const struct txn *t)
 {

@@ -27,6 +27,8 @@ enum {
     BLOCK_BYTES = 4096,
     INDEX_RESTART = 16, /* keys and offsets as differences: the index takes a third */
     LEAN_ARENA_BYTES = 16 << 10,
+    DIRECT_FILES_MAX = 4096,
+    DIRECT_FILES_PART = 4, /* of max_open_files, if that is at least DIRECT_FILES_MAX */
 };
 
 enum err store_error(char *text, const char *doing)
@@ -54,6 +56,16 @@ static int jobs_by_cores(void)
     size_t jobs = 1 + machine_here().cores / 2;
 
     return jobs < JOBS_MIN ? JOBS_MIN : jobs > JOBS_MAX ? JOBS_MAX : (int)jobs;
+}
+
+/* How many files may have a second descriptor, for direct reads. */
+static int direct_files(const struct store_options *o)
+{
+    if (o->machine_bytes == 0)
+        return 0;
+    if (o->max_open_files <= 0)
+        return DIRECT_FILES_MAX;
+    return o->max_open_files >= DIRECT_FILES_MAX ? o->max_open_files / DIRECT_FILES_PART : 0;
 }
 
 static void table_options_set(rocksdb_options_t *options, rocksdb_cache_t *cache)
@@ -96,7 +108,7 @@ static rocksdb_options_t *options_make(struct store *s, const struct store_optio
         rocksdb_options_set_compression_per_level(options, compression, 7);
         rocksdb_options_set_bottommost_compression(options, rocksdb_lz4_compression);
     }
-    rocksdb_options_set_max_open_files(options, o->max_open_files != 0 ? o->max_open_files : -1);
+    rocksdb_options_set_max_open_files(options, o->max_open_files > 0 ? o->max_open_files - direct_files(o) : -1);
     rocksdb_options_set_bytes_per_sync(options, 1 << 20);
     rocksdb_options_set_optimize_filters_for_hits(options, 0);
     /* A count row has a version in many files of level 0. Stepping over them costs less than a seek, which asks every file again. */
@@ -110,6 +122,13 @@ static rocksdb_options_t *options_make(struct store *s, const struct store_optio
     return options;
 }
 
+/* Files that fit into the page cache should get there as fast as possible. */
+static void direct_reads_choose(struct store *s)
+{
+    if (s->direct_files > 0)
+        table_file_allow_direct(store_property(s, "rocksdb.live-sst-files-size") > s->machine_bytes ? s->direct_files : 0);
+}
+
 enum err store_open(const struct store_options *options, struct store **out)
 {
     struct store *s = calloc(1, sizeof *s);
@@ -121,6 +140,8 @@ enum err store_open(const struct store_options *options, struct store **out)
     damage_init(&s->damage);
     s->path = strdup(options->path);
     s->read_only = options->read_only;
+    s->machine_bytes = options->machine_bytes;
+    s->direct_files = (unsigned)direct_files(options);
     levels_init(&s->levels, options);
     metadata_init(s, options->block_cache_bytes);
     s->options = options_make(s, options, false);
@@ -155,6 +176,7 @@ enum err store_open(const struct store_options *options, struct store **out)
     if (!s->read_only)
         sst_remove_unused(s->path);
     metadata_balance(s);
+    direct_reads_choose(s);
     *out = s;
     return OK;
 }
@@ -428,6 +450,7 @@ enum err store_flush_await(struct store *s)
     }
     metadata_balance(s); /* there are other files now */
     levels_balance(s);
+    direct_reads_choose(s);
     return OK;
 }
 

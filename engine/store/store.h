@@ -23,6 +23,7 @@ struct store_options {
     uint64_t write_buffer_bytes; /* of one memtable, before the caller is expected to flush */
     uint64_t burst_bytes;        /* what the caller brings at once, in sorted files; 0: little */
     uint64_t memory_bytes;       /* of the whole server; level 0 may grow to half of it */
+    uint64_t machine_bytes;      /* of memory; files beyond that size are read mostly without the page cache. 0: they never are */
     int background_jobs;         /* flush and compaction threads; 0: by cores */
     int max_open_files;          /* -1: all stay open */
     bool read_only;              /* changes nothing on disk; ERR_NOT_FOUND without a database. Only reads are allowed */

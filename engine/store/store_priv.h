@@ -44,6 +44,8 @@ struct store {
     rocksdb_cache_t *cache;
     rocksdb_readoptions_t *read[STORE_TIERS];
     struct levels levels;
+    uint64_t machine_bytes; /* when the files are larger, */
+    unsigned direct_files;  /* so many of them may be opened for direct reads */
     atomic_bool partitioned;       /* the indexes and filters of new files: metadata.c */
     atomic_uint_fast64_t cache_share; /* bytes for them and the block cache together */
     rocksdb_writeoptions_t *write;

@@ -7,10 +7,13 @@
  * (1) A sorted file never changes, so a gathered block is right for as long as it is kept.
  * (2) A gathered block holds its file: RocksDB may close that meanwhile, and the next file would get its descriptor or its address.
  * (3) A gathered read reports no error. Its look-up returns ERR_COLD, and the blocking read that follows reports the error.
+ * (4) While the files are larger than the memory, most gathered blocks that are not cached are read directly (direct_read.h). Some still
+ *     go through the page cache, so a block that is read again and again ends up there.
  */
 #include "engine/store/table_file.h"
 
 #include "base/check.h"
+#include "engine/store/direct_read.h"
 #include "engine/store/store.h"
 
 #include <errno.h>
@@ -22,10 +25,13 @@
 #include <unistd.h>
 
 enum { GATHER_BLOCKS_MAX = 256, GATHER_BYTES_MAX = 1 << 20 }; /* further blocks are read as without gathering */
+enum { BUFFERED_PART = 32 };                                  /* one in so many rounds of gathered reads is not direct */
+enum { DIRECT_NOT_OPENED = -2 };
 
 struct table_file {
     atomic_uint references;
     int fd;
+    atomic_int direct_fd; /* -1: it cannot be opened */
 };
 
 struct block {
@@ -45,6 +51,8 @@ struct gather {
 
 static _Thread_local bool near_only;
 static _Thread_local struct gather *gathering; /* NULL: this thread does not */
+static _Thread_local unsigned rounds;          /* of gathered reads */
+static atomic_uint direct_files, direct_files_max;
 
 struct table_file *table_file_new(int take_fd)
 {
@@ -53,6 +61,7 @@ struct table_file *table_file_new(int take_fd)
     check(f != NULL);
     atomic_init(&f->references, 1);
     f->fd = take_fd;
+    atomic_init(&f->direct_fd, DIRECT_NOT_OPENED);
     return f;
 }
 
@@ -61,6 +70,10 @@ void table_file_unref(struct table_file *f)
     if (atomic_fetch_sub(&f->references, 1) > 1)
         return;
     close(f->fd);
+    if (atomic_load(&f->direct_fd) >= 0) {
+        close(atomic_load(&f->direct_fd));
+        atomic_fetch_sub(&direct_files, 1);
+    }
     free(f);
 }
 
@@ -96,6 +109,59 @@ static ssize_t read_now(const struct table_file *f, uint64_t offset, size_t size
             return !may_wait && (errno == EAGAIN || errno == EOPNOTSUPP) ? TABLE_FILE_COLD : TABLE_FILE_FAILED;
     }
     return (ssize_t)got;
+}
+
+/* ---- Direct reads ---- */
+
+void table_file_allow_direct(unsigned files_max)
+{
+    atomic_store(&direct_files_max, files_max);
+}
+
+/* Opens the second descriptor when it is first needed. Negative: there is none. */
+static int direct_fd_of(struct table_file *f)
+{
+    int fd = atomic_load(&f->direct_fd), expected = DIRECT_NOT_OPENED;
+
+    if (fd != DIRECT_NOT_OPENED)
+        return fd;
+    if (atomic_fetch_add(&direct_files, 1) < atomic_load(&direct_files_max)) {
+        fd = direct_read_open(f->fd);
+        if (atomic_compare_exchange_strong(&f->direct_fd, &expected, fd) && fd >= 0)
+            return fd;
+        if (fd >= 0) /* another thread was faster */
+            close(fd);
+    }
+    atomic_fetch_sub(&direct_files, 1);
+    return atomic_load(&f->direct_fd);
+}
+
+/* Reads the new blocks that the page cache lacks, as far as that works. Returns how many are whole now. */
+static size_t read_directly(struct gather *g)
+{
+    struct direct_read reads[DIRECT_READS_MAX];
+    struct block *blocks[DIRECT_READS_MAX];
+    size_t whole = 0;
+
+    for (size_t at = g->tried; at < g->count;) {
+        size_t count = 0;
+
+        for (; at < g->count && count < DIRECT_READS_MAX; at++) {
+            struct block *b = &g->blocks[at];
+            int fd = direct_read_is_uncached(b->file->fd, b->offset, b->size) ? direct_fd_of(b->file) : -1;
+
+            if (fd < 0)
+                continue;
+            blocks[count] = b;
+            reads[count++] = (struct direct_read){.fd = fd, .offset = b->offset, .size = b->size, .to = b->bytes};
+        }
+        direct_read_all(reads, count);
+        for (size_t i = 0; i < count; i++) {
+            blocks[i]->whole = reads[i].done;
+            whole += reads[i].done;
+        }
+    }
+    return whole;
 }
 
 /* ---- Gathering ---- */
@@ -163,7 +229,11 @@ size_t store_gather_read(void)
     struct gather *g = gathering;
     size_t cold = 0;
 
+    if (g->tried < g->count && atomic_load_explicit(&direct_files_max, memory_order_relaxed) > 0 && ++rounds % BUFFERED_PART != 0)
+        cold = read_directly(g);
     for (size_t i = g->tried; i < g->count; i++) {
+        if (g->blocks[i].whole)
+            continue;
         block_start(&g->blocks[i]);
         cold += !g->blocks[i].whole;
     }

@@ -22,6 +22,9 @@ void table_file_unref(struct table_file *f);
 void table_file_set_near(bool near);
 bool table_file_is_near(void);
 
+/* Lets gathered reads of the whole process bypass the page cache, for which so many files may be opened a second time. 0 ends that. */
+void table_file_allow_direct(unsigned files_max);
+
 /* Returns the bytes read, which are fewer only at the end of the file. */
 enum {
     TABLE_FILE_FAILED = -1, /* see errno */
