@@ -60,6 +60,7 @@ void conn_submit(struct conn *c)
     c->state = CONN_AWAY;
     c->job.run = kind == POOL_READ ? conn_job_try_group : conn_job_run;
     c->tried |= kind == POOL_READ;
+    c->worker->reads_queued |= kind == POOL_READ;
     c->worker->away_count++;
     pool_submit(c->worker->node->pool, &c->job, kind);
 }

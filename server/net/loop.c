@@ -270,6 +270,9 @@ static void flush(struct worker *w)
     for (int round = 0;; round++) {
         struct conn *c, *next;
 
+        if (w->reads_queued)
+            pool_start_reads(w->node->pool);
+        w->reads_queued = false;
         wake_others(w);
         worker_look(w);
         if (syncer_answered(w->node->syncer, w->shared.index))

@@ -121,6 +121,7 @@ struct worker {
     lsn_t awaited;       /* the least position that those in `awaiting` wait for */
     int64_t held_change; /* of the commit gate's held clients, not yet reported */
     size_t conn_count, away_count;
+    bool reads_queued; /* pool_start_reads is due */
     bool fresh;    /* the time was read in this turn */
     uint64_t turn_began_ns;
     msec_t steady_ms; /* the same moment by clock_steady_ms() */

@@ -244,8 +244,15 @@ void pool_submit(struct pool *p, struct pool_job *job, enum pool_kind kind)
     put(&p->queues[kind], job);
     if (kind == POOL_LONG)
         serve_long(p);
-    else
+    else if (kind != POOL_READ || p->queues[kind].count >= POOL_GROUP_MAX)
         wake_one(p);
+    pthread_mutex_unlock(&p->lock);
+}
+
+void pool_start_reads(struct pool *p)
+{
+    pthread_mutex_lock(&p->lock);
+    wake_one(p);
     pthread_mutex_unlock(&p->lock);
 }
 

@@ -38,6 +38,9 @@ enum err pool_new(struct node *n, size_t threads, struct pool **out) WARN_UNUSED
 /* Any thread. */
 void pool_submit(struct pool *p, struct pool_job *job, enum pool_kind kind);
 
+/* Jobs of POOL_READ may wait until this is called, so that those of one turn of a worker form one group. */
+void pool_start_reads(struct pool *p);
+
 /* Runs what was submitted, then ends the threads. Accepts NULL. */
 void pool_free(struct pool *p);
 
