@@ -144,7 +144,7 @@ struct interpreter {
 
     /* watch.c: any thread */
     atomic_int_fast64_t since_us; /* when its script began; 0: none runs */
-    pthread_t thread;             /* since then */
+    _Atomic pthread_t thread;     /* since then; the next script may set it while a tick reads it */
     const char *stack;            /* where the thread's was then */
     size_t stack_bytes_peak;      /* that the script has used from there */
     size_t library_stack_bytes;   /* that the text of a library may use */

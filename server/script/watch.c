@@ -26,8 +26,14 @@ enum {
     STOP_MS_MAX = 10000,    /* a script that has written something, at the end of the server */
     SHOWN_WORDS_MAX = 32,   /* of its command, in FUNCTION STATS */
     SHOWN_BYTES_MAX = 1024, /* of each of them */
-    LOOK_SIGNAL = SIGURG,   /* ignored by default */
 };
+
+/* The thread sanitizer delays most signals until the thread reaches instrumented code, which a loop in the system's Lua never does. */
+#ifdef __SANITIZE_THREAD__
+enum { LOOK_SIGNAL = SIGSYS }; /* one of those that it delivers at once */
+#else
+enum { LOOK_SIGNAL = SIGURG }; /* ignored by default */
+#endif
 
 static _Thread_local lua_State *volatile running;    /* the script, or the coroutine that it has resumed: each has its own hook */
 static _Thread_local volatile sig_atomic_t hooking; /* the hook is being changed: the next tick comes soon */
@@ -164,7 +170,7 @@ static int64_t start_us(const struct run *run)
 
 void watch_begin(struct interpreter *it)
 {
-    it->thread = pthread_self();
+    atomic_store_explicit(&it->thread, pthread_self(), memory_order_relaxed);
     it->stack = __builtin_frame_address(0);
     atomic_store_explicit(&it->fate, FATE_OPEN, memory_order_relaxed);
     running = it->lua;
@@ -194,7 +200,7 @@ void watch_end(struct interpreter *it)
 /* Under the lock: the interpreter, and so its thread, is there. */
 static void wake(struct interpreter *it)
 {
-    (void)pthread_kill(it->thread, LOOK_SIGNAL);
+    (void)pthread_kill(atomic_load_explicit(&it->thread, memory_order_relaxed), LOOK_SIGNAL);
 }
 
 void scripts_tick(void *node, msec_t now_ms)
