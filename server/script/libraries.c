@@ -166,7 +166,7 @@ static void dump(const struct library_set *set, struct buf *out)
 }
 
 /* Reads every library of the payload, which was verified, into a list of its own. */
-static enum err undump(struct scripts *s, struct slice payload, struct library ***out, size_t *count_out)
+static enum err undump(struct scripts *s, struct slice payload, bool is_from_client, struct library ***out, size_t *count_out)
 {
     struct interpreter *it = interpreter_new(s);
     struct library **list = NULL;
@@ -177,6 +177,7 @@ static enum err undump(struct scripts *s, struct slice payload, struct library *
     uint8_t kind;
     enum err e = OK;
 
+    it->has_load_timeout = is_from_client;
     payload.size -= RDB_FOOTER_BYTES;
     rdb_input_memory(&in, payload);
     while (e == OK && rdb_input_offset(&in) < payload.size) {
@@ -349,6 +350,7 @@ enum err function_load(struct call *c, struct slice code, bool replace)
     if (replace && is_there(c->node, code, name)) /* applications load theirs at each start */
         return reply_bulk_str(c, name);
     it = interpreter_new(node_scripts(c->node));
+    it->has_load_timeout = !c->session->is_primary;
     e = library_read(it, code, &library);
     interpreter_free(it);
     if (e != OK)
@@ -452,7 +454,7 @@ enum err function_restore(struct call *c, struct slice payload, enum restore_pol
         policy = RESTORE_REPLACE;
     if (rdb_payload_verify(payload) != OK)
         return reply_error(c, "ERR DUMP payload version or checksum are wrong");
-    if ((e = undump(node_scripts(c->node), payload, &added, &count)) != OK)
+    if ((e = undump(node_scripts(c->node), payload, !c->session->is_primary, &added, &count)) != OK)
         return answer(c, e);
     pthread_mutex_lock(&l->lock);
     e = merge(policy == RESTORE_FLUSH ? &none : l->set, added, count, policy, &set);
@@ -477,7 +479,7 @@ enum err libraries_replace(struct node *n, struct buf *list)
     size_t count = 0;
 
     rdb_payload_finish(list, 0);
-    TRY(undump(node_scripts(n), buf_slice(list), &added, &count));
+    TRY(undump(node_scripts(n), buf_slice(list), false, &added, &count));
     TRY(set_new(added, count, &set));
     pthread_mutex_lock(&l->lock);
     if (l->set->count == 0 && count == 0) { /* the usual case: nothing to write */
@@ -531,7 +533,7 @@ enum err libraries_open(struct node *n)
     if (value.bytes.size < 1 + RDB_FOOTER_BYTES)
         e = err_set(ERR_CORRUPT, "the store's row of functions has %zu bytes", value.bytes.size);
     if (e == OK)
-        e = undump(node_scripts(n), slice_of(value.bytes.data + 1, value.bytes.size - 1), &list, &count);
+        e = undump(node_scripts(n), slice_of(value.bytes.data + 1, value.bytes.size - 1), false, &list, &count);
     if (e == OK)
         e = set_new(list, count, &set);
     if (e == OK) {

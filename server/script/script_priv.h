@@ -140,6 +140,7 @@ struct interpreter {
     int *callbacks;                 /* of its functions, in the registry */
     uint64_t library_generation;
     struct library *registering;    /* a library's text runs; NULL: none does */
+    bool has_load_timeout;          /* it reads libraries that a client offers. One that was accepted must load however slow that is */
     struct run *run;      /* NULL: no script runs */
 
     /* watch.c: any thread */

@@ -6,7 +6,7 @@ from typing import Any
 
 from harness.cluster import Cluster, cli
 from harness.replicas import follow, wait_caught_up, wait_linked
-from harness.resp import plain
+from harness.resp import plain, show
 from harness.runner import equal, test, true
 from harness.server import REDIS_CLI, Server, redis, temporary_folder, wait_until
 from test_power import PoweredServer
@@ -105,6 +105,23 @@ def _() -> None:
         check_replication(primary, replica)
     with redis() as primary, Server() as replica:
         check_replication(primary, replica)
+
+
+@test("a library that was accepted once loads however long that takes, also on a replica", seconds=300)
+def _() -> None:
+    # A stalled machine has the same effect as this loop, which takes longer than FUNCTION LOAD allows.
+    slow = b"#!lua name=slow\nlocal n = 0 for i = 1, 1.4e8 do n = n % 7 + 1 end redis.register_function{function_name='n', " \
+           b"callback=function() return n end, flags={'no-writes'}}"
+    folder = temporary_folder()
+    with open(os.path.join(folder, "dump.rdb"), "wb") as f:
+        f.write(b"REDIS0010\xf5" + (0x4000 | len(slow)).to_bytes(2, "big") + slow + b"\xff" + bytes(8))
+    with Server(folder=folder) as master, Server() as replica, master.connect(timeout=120) as c:
+        equal(c.must("FCALL", "n", 0), 7)
+        refusal = show(c.command("FUNCTION", "RESTORE", c.must("FUNCTION", "DUMP"), "REPLACE"), limit=1000)
+        true("FUNCTION LOAD timeout" in refusal, refusal)
+        follow(replica, master)
+        wait_linked(replica, 120)
+        wait_until(lambda: listed(replica) == listed(master), 120, "the library on the replica")
 
 
 @test("RDB files hold functions: Redis loads those of SAVE, a first start takes those of Redis")
