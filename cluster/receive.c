@@ -270,7 +270,7 @@ static void receive_sync(struct cluster *c, struct incoming *in)
     if (l == NULL || !codec_read_sync(in->bytes, &body))
         return;
     if (in->h.type == CODEC_SYNC_ANSWER)
-        round_on_answer(c, in->sender, &body);
+        round_on_answer(c, in->sender, &in->h, &body);
     else
         witness_on_request(c, in->sender, l, &in->h, &body);
 }

@@ -217,7 +217,7 @@ static bool may_turn_on(const struct cluster *c)
     for (size_t i = 1; i < c->node_count; i++) {
         const struct node *n = c->nodes[i];
 
-        if (!n->sync.keeps && (n->master == c->myself || node_same_shard(n, c->myself)))
+        if (round_awaits_adoption(c, n))
             return false;
         if (!n->sync.capable && n->sync.pinged_at < c->sync.own_since && !node_is(n, NODE_PFAIL | NODE_FAIL | NODE_HANDSHAKE))
             return false;

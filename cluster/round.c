@@ -55,11 +55,22 @@ static bool is_addressed(const struct cluster *c, const struct round *r, const s
     return n->master == c->myself || sync_in_shard(c, n) || (r->to_voters && node_is_voter(n)) || sync_has_bug(c, SYNC_BUG_WITNESS_FORGETS);
 }
 
+/*
+ * Until the record is marked on, a replica leaves the set for any master with a greater epoch than it knows of its own. So its answer lasts
+ * only if it knew this master's present epoch: a master that beats that one never adopts the record.
+ */
+bool round_awaits_adoption(const struct cluster *c, const struct node *n)
+{
+    if (n->master != c->myself && !node_same_shard(n, c->myself))
+        return false;
+    return !n->sync.keeps || (!sync_is_on(c) && !(n->sync.follows && n->sync.followed_epoch == c->myself->config_epoch));
+}
+
 static bool is_due(const struct cluster *c, enum round_kind kind, const struct node *n)
 {
     const struct round *r = &c->sync.rounds[kind];
     /* A node of the shard that did not follow this master yet has answered as a mere witness. */
-    bool must_adopt = r->store && sync_is_active(c) && !n->sync.keeps && (n->master == c->myself || node_same_shard(n, c->myself));
+    bool must_adopt = r->store && sync_is_active(c) && round_awaits_adoption(c, n);
 
     if (n->out == NULL || !n->out->connected || node_is(n, NODE_HANDSHAKE) || (n->sync.rounds[kind].answered == r->id && !must_adopt))
         return false;
@@ -100,7 +111,7 @@ void round_send(struct cluster *c)
 
 /* ---- Answers ---- */
 
-static void count(struct cluster *c, enum round_kind kind, struct node *n, enum codec_verdict verdict)
+static void count(struct cluster *c, enum round_kind kind, struct node *n, const struct codec_header *h, enum codec_verdict verdict)
 {
     const struct round *r = &c->sync.rounds[kind];
 
@@ -115,11 +126,14 @@ static void count(struct cluster *c, enum round_kind kind, struct node *n, enum 
         n->sync.rounds[kind].granted = r->id;
     else if (!r->store && sync_record_has_witness(&c->sync.own->record, n->id))
         term_on_refusal(c);
-    if (r->store)
-        n->sync.keeps = verdict == CODEC_VERDICT_ADOPTED;
+    if (!r->store)
+        return;
+    n->sync.keeps = verdict == CODEC_VERDICT_ADOPTED;
+    n->sync.follows = strcmp(h->master, c->myself->id) == 0;
+    n->sync.followed_epoch = h->config_epoch;
 }
 
-void round_on_answer(struct cluster *c, struct node *sender, const struct codec_sync *answer)
+void round_on_answer(struct cluster *c, struct node *sender, const struct codec_header *h, const struct codec_sync *answer)
 {
     struct sync_entry *own = c->sync.own;
 
@@ -132,7 +146,7 @@ void round_on_answer(struct cluster *c, struct node *sender, const struct codec_
     }
     for (enum round_kind kind = 0; kind < ROUND_KINDS; kind++)
         if (answer->request != 0 && answer->request == c->sync.rounds[kind].id)
-            count(c, kind, sender, answer->verdict);
+            count(c, kind, sender, h, answer->verdict);
 }
 
 bool round_is_granted_by(const struct cluster *c, const struct node *n)

@@ -19,7 +19,10 @@ void round_end(struct cluster *c, enum round_kind kind);
 /* Sends what is due. */
 void round_send(struct cluster *c);
 
-void round_on_answer(struct cluster *c, struct node *sender, const struct codec_sync *answer);
+void round_on_answer(struct cluster *c, struct node *sender, const struct codec_header *h, const struct codec_sync *answer);
+
+/* Whether this master still needs an answer in which that node of its shard adopts the record (sync-replication.md, rule 17). */
+bool round_awaits_adoption(const struct cluster *c, const struct node *n);
 
 /* Whether the node has accepted the present ROUND_TERM. This node itself always has; NULL has not. */
 bool round_is_granted_by(const struct cluster *c, const struct node *n);

@@ -31,10 +31,12 @@ struct round {
 
 /* Part of struct node. */
 struct sync_contact {
-    bool capable;     /* it has shown CODEC_MFLAG_WITNESS */
-    bool heard;       /* a message from it has arrived since the start */
-    msec_t pinged_at; /* when the last PING that it has answered was sent */
-    bool keeps;       /* it has saved this master's record as that of its own shard */
+    bool capable;            /* it has shown CODEC_MFLAG_WITNESS */
+    bool heard;              /* a message from it has arrived since the start */
+    msec_t pinged_at;        /* when the last PING that it has answered was sent */
+    bool keeps;              /* it has saved this master's record as that of its own shard */
+    bool follows;            /* in that answer it named this node as its master, */
+    uint64_t followed_epoch; /* with this config epoch */
     struct {
         uint64_t sent, answered, granted; /* ids of rounds */
         link_t link;                      /* on which `sent` left */

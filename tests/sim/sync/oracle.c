@@ -3,6 +3,7 @@
  */
 #include "oracle.h"
 
+#include "cluster/node.h"
 #include "scene.h"
 
 void oracle_fini(struct oracle *o)
@@ -159,6 +160,22 @@ void oracle_stream(struct scene *scene, unsigned node, uint64_t term, uint64_t p
         checker_fail(&scene->checker, "node %u takes a stream of term %llu, below its promise", node, (unsigned long long)term);
 }
 
+/* (10) */
+static void check_start(struct scene *scene, const struct server *s, const struct sync_record *record)
+{
+    const struct cluster *master = world_node(scene->world, s->index)->core;
+
+    for (unsigned i = 0; i < scene->layout.nodes; i++) {
+        const struct cluster *core = world_is_running(scene->world, i) ? world_node(scene->world, i)->core : NULL;
+
+        if (core == NULL || i == s->index || !core->repl_whole || core->myself->master == NULL ||
+            strcmp(core->myself->shard_id, record->shard) != 0 || node_find(master, core->myself->id) == NULL)
+            continue;
+        if (core->sync.own == NULL || core->sync.own->record.origin != record->origin)
+            checker_fail(&scene->checker, "node %u marks the record on, but node %u could be promoted without it", s->index, i);
+    }
+}
+
 void oracle_view(struct scene *scene, const struct server *s, const struct sync_view *view)
 {
     const struct sync_view *old = &s->p.view;
@@ -170,6 +187,8 @@ void oracle_view(struct scene *scene, const struct server *s, const struct sync_
         check_term(scene, s, view);
     if (view->term == 0 || view->term != old->term)
         return;
+    if (old->record.mark == SYNC_STARTING && view->record.mark == SYNC_ON)
+        check_start(scene, s, &view->record);
     scene->counts.joins += view->record.member_count > old->record.member_count;
     scene->counts.drops += view->record.member_count < old->record.member_count;
     if (view->record.member_count < old->record.member_count && view->record.member_count < scene->min_copies)

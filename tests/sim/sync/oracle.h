@@ -16,6 +16,7 @@
  * (7) A record that its master takes for stored is on disk at a majority of its witnesses.
  * (8) A node's promise never falls, also across crashes, and it takes no stream of a lower term.
  * (9) When a record marked off ends the guarantee, no record marked on can win a term any more.
+ * (10) When a master marks its record as on, no replica of the shard that it knows could be promoted without a record of that set.
  */
 #ifndef CAIRN_TESTS_SIM_SYNC_ORACLE_H
 #define CAIRN_TESTS_SIM_SYNC_ORACLE_H

@@ -51,6 +51,26 @@ START_TEST(start__the_mode_is_on_when_witnesses_are_in_place_and_every_replica_h
 }
 END_TEST
 
+/* Such a replica may have left the set since, for a master whose epoch lies in between. */
+START_TEST(start__a_replica_counts_only_if_it_knew_the_masters_present_epoch)
+{
+    struct sync_scene s;
+    bool answers_before = _i == 0;
+
+    sync_scene_open(&s, (struct sync_setup){.me = 'a', .directive = true});
+    if (answers_before)
+        settle(&s, "b");
+    ck_assert_str_eq(lab_reply(&s.l, CLUSTER_CMD_BUMPEPOCH, ""), "BUMPED 4");
+    settle(&s, answers_before ? "cde" : "bcde");
+    ck_assert(s.view.record.mark == SYNC_STARTING && !s.view.changing && s.view.record.witness_count == 3);
+    sync_scene_peer(&s, 'a')->config_epoch = 4;
+    s.requests['b' - 'a'].request = 0;
+    settle(&s, "bcde");
+    ck_assert_int_eq(s.view.state, SYNC_ON);
+    lab_close(&s.l);
+}
+END_TEST
+
 START_TEST(start__nodes_without_the_flag_get_no_requests_and_such_a_replica_keeps_the_shard_starting)
 {
     struct sync_scene s;
@@ -365,6 +385,7 @@ int main(void)
     TCase *tests = tcase_create("all");
 
     tcase_add_test(tests, start__the_mode_is_on_when_witnesses_are_in_place_and_every_replica_has_the_record);
+    tcase_add_loop_test(tests, start__a_replica_counts_only_if_it_knew_the_masters_present_epoch, 0, 2);
     tcase_add_test(tests, start__nodes_without_the_flag_get_no_requests_and_such_a_replica_keeps_the_shard_starting);
     tcase_add_test(tests, start__a_master_that_was_replaced_without_a_record_keeps_the_shard_starting);
     tcase_add_test(tests, drop__needs_a_fresh_majority_and_ends_the_wait_only_when_it_is_stored);
