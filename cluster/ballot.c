@@ -132,13 +132,17 @@ static bool has_not_won(const struct ballot *b, const struct node *n, const stru
     return strcmp(b->candidate, n->id) == 0 && strcmp(h->master, b->master->id) == 0 && h->config_epoch < b->epoch;
 }
 
-void ballot_on_pong(struct cluster *c, const struct node *n, const struct codec_header *h, msec_t asked)
+void ballot_on_pong(struct cluster *c, const struct node *n, const struct codec_header *h, uint64_t lost_since, msec_t asked)
 {
     msec_t over = election_wait_ms(c) * 9 / 8; /* also by a clock that is slower */
 
-    for (unsigned i = c->ballot_count; i-- > 0;)
-        if (has_not_won(&c->ballots[i], n, h) && asked > c->ballots[i].at + over)
+    for (unsigned i = c->ballot_count; i-- > 0;) {
+        const struct ballot *b = &c->ballots[i];
+        bool admits_loss = strcmp(b->candidate, n->id) == 0 && lost_since != 0 && lost_since <= b->epoch;
+
+        if ((has_not_won(b, n, h) || admits_loss) && asked > b->at + over)
             drop(c, i);
+    }
 }
 
 void ballot_on_request(struct cluster *c, const struct node *candidate, const struct codec_header *h)

@@ -33,10 +33,10 @@ void ballot_read(struct cluster *c, const uint8_t *in, uint64_t election_epoch);
 
 /*
  * What ends one. A candidate that still follows the same master, by an epoch from before, in an answer to what was asked when its election
- * was over (asked: when; 0: not known), or in a request of a later one, has lost. A master that says that it is none any more is harmless
- * in later epochs.
+ * was over (asked: when; 0: not known), or in a request of a later one, has lost. One that has left the shard shows this by lost_since, the
+ * epoch since which it has won no election (0: not known). A master that says that it is none any more is harmless in later epochs.
  */
-void ballot_on_pong(struct cluster *c, const struct node *n, const struct codec_header *h, msec_t asked);
+void ballot_on_pong(struct cluster *c, const struct node *n, const struct codec_header *h, uint64_t lost_since, msec_t asked);
 void ballot_on_request(struct cluster *c, const struct node *candidate, const struct codec_header *h);
 void ballot_on_role(struct cluster *c, const struct node *n, const struct codec_header *h);
 

@@ -127,6 +127,7 @@ struct link {
     bool connected;
     bool extensions, takes_ipv4; /* as in struct node */
     bool seeks_witnesses;        /* inbound: its last PING had CODEC_MFLAG_WITNESS, so the PONG has it too */
+    bool from_cairn; /* its last PING or MEET has shown features; the sender may be unknown */
     msec_t created, data_received; /* on this link */
     uint64_t pings, pongs; /* outbound: PINGs and MEETs sent, PONGs that came */
     uint64_t claim_mark;   /* of them, PINGs from before this node's open claim: claim.h */
@@ -257,6 +258,7 @@ struct cluster {
     /* Epochs and votes: durable before they are spoken of. */
     uint64_t current_epoch;
     uint64_t last_vote_epoch;
+    uint64_t lost_since; /* this node has won no election that it began in this epoch or a later one; 0: it has begun none since it won */
     struct ballot ballots[BALLOTS_MAX];
     unsigned ballot_count;
 

@@ -365,6 +365,10 @@ void codec_read_extensions(struct slice m, struct codec_extensions *out)
             out->claim_basis = get64(e.body.data);
             out->claimed = e.body.data + 8;
             break;
+        case CODEC_EXT_LOST_SINCE:
+            if (e.body.size >= 8)
+                out->lost_since = get64(e.body.data);
+            break;
         default: /* types of later versions are skipped */
             announce_read(e.type, e.body, &out->announce);
             out->has_secret |= e.type == CODEC_EXT_CLIENT_IPV4 && out->announce.address.ipv4[0] == '\0';
@@ -513,6 +517,11 @@ void codec_write_extension_claim(struct buf *b, uint64_t basis, const uint8_t *s
 
     put64(p, basis);
     memcpy(p + 8, slots, CODEC_SLOTS_SIZE);
+}
+
+void codec_write_extension_lost_since(struct buf *b, uint64_t epoch)
+{
+    put64(append_extension(b, CODEC_EXT_LOST_SINCE, 8), epoch);
 }
 
 void codec_write_extension_forgotten(struct buf *b, const struct codec_forgotten *f)

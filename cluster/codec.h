@@ -62,6 +62,7 @@ enum {
     CODEC_EXT_CLIENT_TLS_PORT = 7,
     CODEC_EXT_ZONE = 8,
     CODEC_EXT_CLAIM = 0x6361, /* Cairn's own: an open claim (claim.h). Redis skips what it does not know */
+    CODEC_EXT_LOST_SINCE = 0x6362, /* Cairn's own: the sender has won no election since this epoch (ballot.h) */
 };
 
 /* What the sender of a message can do beyond Redis 7; the last byte of the message flags, which Redis leaves zero. Never renumber. */
@@ -124,6 +125,7 @@ struct codec_sync {
 struct codec_extensions {
     const uint8_t *claimed; /* CODEC_SLOTS_SIZE bytes; borrowed. NULL: no claim is open */
     uint64_t claim_basis;
+    uint64_t lost_since; /* 0: not sent */
     bool has_shard_id;
     char shard_id[CLUSTER_ID_SIZE + 1];
     char hostname[CLUSTER_NAME_SIZE];
@@ -171,6 +173,7 @@ void codec_write_gossip(struct buf *b, const struct codec_gossip *g);
 void codec_write_extension_text(struct buf *b, uint16_t type, const char *text);
 void codec_write_extension_port(struct buf *b, uint16_t type, uint16_t port);
 void codec_write_extension_shard_id(struct buf *b, const char *id);
+void codec_write_extension_lost_since(struct buf *b, uint64_t epoch);
 void codec_write_extension_claim(struct buf *b, uint64_t basis, const uint8_t *slots);
 void codec_write_extension_forgotten(struct buf *b, const struct codec_forgotten *f);
 void codec_write_fail(struct buf *b, const char *id);

@@ -451,7 +451,7 @@ static void reset(struct cluster *c, struct words w)
     for (unsigned s = 0; s < SLOTS; s++)
         slots_set_dropping(c, (slot_t)s, had_record && cluster_slot_keys(c, (slot_t)s) > 0);
     if (hard) {
-        c->current_epoch = c->last_vote_epoch = me->config_epoch = 0;
+        c->current_epoch = c->last_vote_epoch = c->lost_since = me->config_epoch = 0;
         rng_hex(&c->rng, id, CLUSTER_ID_SIZE);
         node_rename(c, me, id);
         witness_clear(c);

@@ -206,6 +206,8 @@ static void begin(struct cluster *c)
     }
     epoch_see(c, c->current_epoch + 1);
     e->epoch = c->current_epoch;
+    if (c->lost_since == 0)
+        c->lost_since = e->epoch;
     e->sent = true;
     e->contested = false;
     e->ask_interval_ms = 0;
@@ -374,6 +376,7 @@ void election_conclude(struct cluster *c, bool by_force)
 {
     const struct own_election *e = &c->election;
 
+    c->lost_since = 0; /* durable with the promotion */
     if (c->myself->master == NULL) {
         role_promote(c);
         c->pong_all = true;

@@ -95,6 +95,10 @@ static unsigned write_extensions(struct cluster *c, const struct link *l, struct
         codec_write_extension_claim(b, me->claim_basis, open);
         count++;
     }
+    if (c->lost_since != 0 && l->from_cairn) { /* only an answer is evidence, and Redis would log each one */
+        codec_write_extension_lost_since(b, c->lost_since);
+        count++;
+    }
     count += announce_write(announce_of(me), l->takes_ipv4 || (l->node != NULL && l->node->takes_ipv4), b);
     count += handshake_write_forgotten(c, b);
     codec_write_extension_shard_id(b, me->shard_id);

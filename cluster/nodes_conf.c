@@ -6,7 +6,7 @@
  *   vars currentEpoch N lastVoteEpoch N [droppingSlots first-last,...] [arrivingSlots first-last,...]
  *       [departingSlots first-last,...]
  *       [masterOpen id>first-last,...;id<...;]
- *       [claimedSlots first-last,... claimBasis N] [ballots master:candidate:epoch,...] [copyId N]
+ *       [claimedSlots first-last,... claimBasis N] [ballots master:candidate:epoch,...] [lostSince N] [copyId N]
  *       [syncSalt N] [syncRecords promise/record,...]
  *
  * (1) What is printed loads to the same nodes, slots, marks, epochs and vote.
@@ -135,6 +135,8 @@ void nodes_conf_print(const struct cluster *c, struct buf *out)
     }
     buf_append_format(out, "vars currentEpoch %llu lastVoteEpoch %llu", (unsigned long long)c->current_epoch,
                       (unsigned long long)(c->planted_bugs & CLUSTER_BUG_VOTE_NOT_PERSISTED ? 0 : c->last_vote_epoch));
+    if (c->lost_since != 0)
+        buf_append_format(out, " lostSince %llu", (unsigned long long)c->lost_since);
     if (c->stepdown.copy_id != 0)
         buf_append_format(out, " copyId %llu", (unsigned long long)c->stepdown.copy_id);
     if (c->dropping_count > 0)
@@ -461,7 +463,8 @@ static bool parse_variable(struct cluster *c, struct slice name, struct slice te
 static bool is_number(struct slice name)
 {
     return slice_equal(name, SLICE_LITERAL("currentEpoch")) || slice_equal(name, SLICE_LITERAL("lastVoteEpoch")) ||
-           slice_equal(name, SLICE_LITERAL("claimBasis")) || slice_equal(name, SLICE_LITERAL("syncSalt"));
+           slice_equal(name, SLICE_LITERAL("claimBasis")) || slice_equal(name, SLICE_LITERAL("syncSalt")) ||
+           slice_equal(name, SLICE_LITERAL("lostSince"));
 }
 
 static enum err later(struct slice name)
@@ -497,6 +500,8 @@ static enum err load_vars(struct cluster *c, struct slice rest)
                 c->current_epoch = value;
         } else if (slice_equal(name, SLICE_LITERAL("lastVoteEpoch"))) {
             c->last_vote_epoch = value;
+        } else if (slice_equal(name, SLICE_LITERAL("lostSince"))) {
+            c->lost_since = value;
         } else if (slice_equal(name, SLICE_LITERAL("claimBasis"))) {
             claim_load_basis(c, value);
         } else if (slice_equal(name, SLICE_LITERAL("copyId"))) {

@@ -98,7 +98,7 @@ static void apply_pong(struct cluster *c, struct incoming *in)
     n->ping_sent = 0;
     if (l->asked > n->heard_us)
         n->heard_us = l->asked;
-    ballot_on_pong(c, n, &in->h, l->asked);
+    ballot_on_pong(c, n, &in->h, in->ext.lost_since, l->asked);
     l->asked = 0;
     failure_on_pong(c, n);
     claim_on_pong(c, n, l, &in->h);
@@ -392,6 +392,7 @@ void receive(struct cluster *c, link_t link, struct slice bytes)
             bool known = in.sender != NULL || memcmp(in.h.sender, c->myself->id, CLUSTER_ID_SIZE) == 0;
 
             l->seeks_witnesses = (in.h.mflags & CODEC_MFLAG_WITNESS) != 0;
+            l->from_cairn = in.h.features != 0;
             handshake_on_ping(c, l, &in.h, known);
             if (!known && in.h.type == CODEC_PING && !handshake_forgotten(c, in.h.sender))
                 c->strangers = STRANGER_TICKS; /* it has joined, and others know it */

@@ -57,6 +57,7 @@ SIMULATIONS = [
     ("simulated failovers under the rules for large clusters keep their promises", "--failover --seeds 1..15 --nodes 36"),
     *[(f"failovers take at most 1.3 node timeouts when a {outage} is lost", f"--lose {outage} --seeds 1..100 --limit 1.3")
       for outage in ("minority", "machine", "zone")],
+    ("a candidate that loses and leaves its shard blocks no later election", "--lost-election --seeds 1..100"),
     ("a second planned failover during the first keeps the promises", "--failover --seed 7004238"),
     ("a master that dies after its last message keeps the promises", "--failover --seed 7037235"),
     *[(f"the simulator finds planted bug {bug}", f"--seeds 1..400 --plant {bug}") for bug in (1, 2, 4, 8)],

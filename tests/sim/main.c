@@ -15,12 +15,14 @@
  *                                   how long the slots of a crashed master stay unserved
  *     sim --lose minority|machine|zone --seeds 1..99 [--nodes N] [--timeout MS] [--replicas N] [--redis PERCENT] [--limit TIMEOUTS]
  *                                   the same when several masters die together
+ *     sim --lost-election --seeds 1..99  a candidate loses and leaves its shard, and the next election needs every vote
  *     sim --large [--nodes N] [--timeout MS]  1000 nodes: creation, traffic at rest, the loss of 100 masters, a partition
  */
 #include "creating.h"
 #include "failover.h"
 #include "jobs_fault.h"
 #include "large.h"
+#include "lost_election.h"
 #include "moving.h"
 #include "outage.h"
 #include "run.h"
@@ -35,7 +37,7 @@ struct arguments {
     char **words; /* the command line */
     struct failover_options options; /* those of run_options are among them */
     unsigned long long first, last;
-    bool failover, moving, creating, large, sync, new_masters, all_cells;
+    bool failover, moving, creating, large, lost_election, sync, new_masters, all_cells;
     const struct plant *plant; /* of --sync */
     const char *plant_name;    /* as it was given; NULL: nothing is planted */
     bool keep_going;           /* after a violation */
@@ -61,7 +63,7 @@ struct totals {
 static int usage(void)
 {
     fprintf(stderr, "usage: sim [--failover | --moving [--all-cells] | --sync [--moving] [--new-masters] | --creating | --measure |\n"
-                    "            --large | --lose minority|machine|zone]\n"
+                    "            --large | --lost-election | --lose minority|machine|zone]\n"
                     "           [--seed N | --seeds N..M] [--nodes N] [--seconds N] [--plant BITS|NAME] [--keep-going]\n"
                     "           [--timeout MS] [--replicas N] [--redis PERCENT] [--crashes N] [--limit TIMEOUTS] [--verbose] [--watch SLOT]\n");
     return 2;
@@ -115,6 +117,8 @@ static bool parse(struct arguments *a, int argc, char **argv)
             a->creating = true;
         else if (strcmp(argv[i], "--large") == 0)
             a->failover = a->large = true;
+        else if (strcmp(argv[i], "--lost-election") == 0)
+            a->failover = a->lost_election = true;
         else if (strcmp(argv[i], "--all-cells") == 0)
             a->all_cells = true;
         else if (strcmp(argv[i], "--measure") == 0)
@@ -239,7 +243,10 @@ static bool history(const struct arguments *a, unsigned long long seed, struct t
     } else if (a->creating) {
         text = creating(a, seed, t, &nodes);
     } else if (a->failover) {
-        f = a->large ? large_history(&fo) : a->outage != OUTAGE_NONE ? outage_history(&fo, a->outage) : failover_history(&fo);
+        f = a->large                   ? large_history(&fo)
+            : a->lost_election         ? lost_election_history(&fo)
+            : a->outage != OUTAGE_NONE ? outage_history(&fo, a->outage)
+                                       : failover_history(&fo);
         t->votes += f.votes;
         t->steps += f.steps;
         t->promotions += f.promotions;

@@ -166,27 +166,10 @@ static void accept_loss(struct scene *scene, unsigned node)
             admin_command(scene, node, CLUSTER_CMD_FAILOVER, "takeover");
 }
 
-/* A vote to replace a master stays open if the candidate loses and then leaves the shard. BUMPEPOCH ends it (cluster.md, known limits). */
-static void end_open_vote(struct scene *scene, unsigned node)
-{
-    const struct cluster *core = world_node(scene->world, node)->core;
-
-    for (unsigned i = 0; i < core->ballot_count && !scene->faults.active; i++) {
-        const struct ballot *b = &core->ballots[i];
-        int master = scene_node_named(scene, b->master->id), candidate = scene_node_named(scene, b->candidate);
-
-        if (master == NOBODY || b->master->config_epoch >= b->epoch || !node_is_voter(b->master) ||
-            (candidate != NOBODY && scene_shard_of(scene, (unsigned)candidate) == scene_shard_of(scene, (unsigned)master)))
-            continue;
-        admin_command(scene, (unsigned)master, CLUSTER_CMD_BUMPEPOCH, "");
-        return;
-    }
-}
-
 void admin_turn(struct scene *scene)
 {
     static void (*const chores[])(struct scene *, unsigned) = {
-        forget_one_that_is_gone, meet_one_that_is_unknown, empty_former_master, place, move_orphan, accept_loss, end_open_vote,
+        forget_one_that_is_gone, meet_one_that_is_unknown, empty_former_master, place, move_orphan, accept_loss,
     };
 
     for (unsigned node = 0; node < scene->layout.nodes; node++)

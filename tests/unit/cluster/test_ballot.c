@@ -97,6 +97,35 @@ START_TEST(ballot__does_not_end_because_the_candidate_is_silent)
 }
 END_TEST
 
+static void pong_with_lost_since(struct town *t, struct peer *p, uint64_t lost_since)
+{
+    struct codec_header h = lab_header(p, CODEC_PONG);
+    struct buf b = {0};
+
+    codec_write_header(&b, &h);
+    codec_write_extension_lost_since(&b, lost_since);
+    codec_finish(&b, 0, 1);
+    lab_deliver(&t->l, p->out, &b);
+}
+
+START_TEST(ballot__ends_when_a_candidate_in_another_shard_has_won_nothing_since_that_election)
+{
+    static const uint64_t lost_since[] = {3, 4, 5, 0}; /* the last two say nothing of the election in epoch 4 */
+    struct town t;
+
+    scene_open_town(&t);
+    ask(&t, t.r, t.c, t.d, 4);
+    t.r->master = t.d;
+    for (msec_t waited = 0; waited < 5 * LAB_TIMEOUT_MS; waited += CLUSTER_TICK_MS) {
+        ck_assert(waited > 2 * LAB_TIMEOUT_MS || t.l.core->ballot_count == 1); /* the election may still be running */
+        lab_ticks_alive(&t.l, CLUSTER_TICK_MS, (struct peer *[]){t.d, t.e}, 2);
+        pong_with_lost_since(&t, t.r, lost_since[_i]);
+    }
+    ck_assert_uint_eq(t.l.core->ballot_count, _i >= 2);
+    lab_close(&t.l);
+}
+END_TEST
+
 START_TEST(ballot__says_nothing_of_a_master_that_knows_it_in_later_epochs)
 {
     struct town t;
@@ -173,6 +202,40 @@ START_TEST(ballot__a_master_that_may_have_been_replaced_does_not_count_whoever_v
 }
 END_TEST
 
+static uint64_t lost_since_in_pong(struct lab *l, struct peer *p)
+{
+    struct codec_extensions ext;
+
+    p->mflags |= CODEC_MFLAG_EXTENSIONS;
+    lab_say(l, p, CODEC_PING);
+    codec_read_extensions(lab_sent(l, CODEC_PONG, 0)->bytes, &ext);
+    return ext.lost_since;
+}
+
+START_TEST(ballot__a_candidate_tells_cairn_nodes_since_when_it_has_not_won_until_it_is_promoted)
+{
+    struct shard s;
+    struct lab again = {0};
+    uint64_t epoch;
+
+    open_poll(&s);
+    epoch = s.l.core->election.epoch;
+    s.b->features = CODEC_FEATURES;
+    ck_assert_str_eq(lab_reply(&s.l, CLUSTER_CMD_REPLICATE, s.c->id), "OK");
+    ck_assert_uint_eq(lost_since_in_pong(&s.l, s.b), epoch);
+    ck_assert_uint_eq(lost_since_in_pong(&s.l, s.c), 0);
+    scene_restart(&again, &s.l, true);
+    ck_assert_uint_eq(again.core->lost_since, epoch);
+    lab_step(&s.l, &(struct cluster_event){.type = CLUSTER_EVENT_REPLICATION,
+                                           .replication = &(struct cluster_replication){.master = s.c->id, .whole = true}});
+    ck_assert_str_eq(lab_reply(&s.l, CLUSTER_CMD_FAILOVER, "takeover"), "OK");
+    ck_assert_ptr_null(memmem(s.l.persisted.data, s.l.persisted.size, "lostSince", 9));
+    ck_assert_uint_eq(lost_since_in_pong(&s.l, s.b), 0);
+    lab_close(&again);
+    lab_close(&s.l);
+}
+END_TEST
+
 START_TEST(ballot__a_master_with_a_later_epoch_counts)
 {
     struct shard s;
@@ -193,8 +256,10 @@ int main(void)
     tcase_add_test(tests, ballot__a_restart_keeps_it);
     tcase_add_test(tests, ballot__ends_when_the_candidate_is_a_replica_after_its_election);
     tcase_add_test(tests, ballot__does_not_end_because_the_candidate_is_silent);
+    tcase_add_loop_test(tests, ballot__ends_when_a_candidate_in_another_shard_has_won_nothing_since_that_election, 0, 4);
     tcase_add_test(tests, ballot__says_nothing_of_a_master_that_knows_it_in_later_epochs);
     tcase_add_test(tests, ballot__a_master_that_may_have_been_replaced_does_not_count_whoever_votes_first);
+    tcase_add_test(tests, ballot__a_candidate_tells_cairn_nodes_since_when_it_has_not_won_until_it_is_promoted);
     tcase_add_test(tests, ballot__a_master_with_a_later_epoch_counts);
     return suite_run("ballot", tests);
 }
