@@ -24,6 +24,7 @@ static void copy_node(const struct node *n, struct routing_node *out)
     out->tls_port = n->tls_port;
     out->for_clients = announce_of(n)->address;
     out->replica = !node_is_master(n);
+    out->follows_me = n->master != NULL && node_is(n->master, NODE_MYSELF);
     out->failed = node_is(n, NODE_FAIL);
 }
 

@@ -21,18 +21,19 @@ static enum err step(void *service, const struct sync_event *event)
     return e;
 }
 
-static bool is_node(void *service, const char *ip, int port)
+static enum sync_peer_kind peer_kind(void *service, const char *ip, int port)
 {
     const struct cluster_map *map = cluster_service_map(service);
-    bool found = false;
+    enum sync_peer_kind kind = SYNC_PEER_OUTSIDER;
 
-    for (size_t i = 0; i < map->node_count && port != 0 && !found; i++)
-        found = strcmp(map->nodes[i].ip, ip) == 0 && (map->nodes[i].port == port || map->nodes[i].tls_port == port);
+    for (size_t i = 0; i < map->node_count && port != 0 && kind != SYNC_PEER_OWN_REPLICA; i++)
+        if (strcmp(map->nodes[i].ip, ip) == 0 && (map->nodes[i].port == port || map->nodes[i].tls_port == port))
+            kind = map->nodes[i].follows_me ? SYNC_PEER_OWN_REPLICA : SYNC_PEER_NODE;
     cluster_service_map_done(service);
-    return found;
+    return kind;
 }
 
 void cluster_sync_attach(struct cluster_service *s, struct repl *r)
 {
-    repl_sync_set_keeper(r, &(struct sync_keeper){.context = s, .step = step, .is_node = is_node});
+    repl_sync_set_keeper(r, &(struct sync_keeper){.context = s, .step = step, .peer_kind = peer_kind});
 }

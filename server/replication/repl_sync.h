@@ -14,12 +14,14 @@
 
 struct repl;
 
+enum sync_peer_kind { SYNC_PEER_OUTSIDER, SYNC_PEER_NODE, SYNC_PEER_OWN_REPLICA };
+
 struct sync_keeper {
     void *context;
     /* Takes one event and applies the resulting views. A refusal is ERR_INVALID with a text. It may wait for locks and for the disk. */
     enum err (*step)(void *context, const struct sync_event *event);
-    /* Whether a node of the cluster serves clients at this address. Quick. NULL outside a cluster. */
-    bool (*is_node)(void *context, const char *ip, int port);
+    /* Who serves clients at this address, according to the slot map. Quick. NULL outside a cluster. */
+    enum sync_peer_kind (*peer_kind)(void *context, const char *ip, int port);
 };
 
 /* Called once. The keeper is copied, and its context outlives the workers. */

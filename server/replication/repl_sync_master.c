@@ -145,22 +145,29 @@ enum err repl_sync_announced(struct repl *r, struct call *c, struct replica *p)
     return e;
 }
 
+/* While the mode is starting, the core waits for the replicas that it knows. One that it does not know yet must not become electable. */
 bool repl_sync_refuses(struct repl *r, struct replica *p)
 {
     struct repl_sync *s = r->sync;
     struct sync_keeper keeper;
+    enum sync_peer_kind kind;
+    enum sync_state state;
     char ip[REPL_IP_MAX];
-    bool unannounced;
+    bool announced;
     int port;
 
     pthread_mutex_lock(&r->list_lock);
     replica_address(p, ip, &port);
     pthread_mutex_lock(&s->lock);
-    unannounced = s->view.state == SYNC_ON && p->sync.term == 0;
+    state = s->view.state;
+    announced = p->sync.term != 0;
     keeper = s->keeper;
     pthread_mutex_unlock(&s->lock);
     pthread_mutex_unlock(&r->list_lock);
-    return unannounced && keeper.is_node != NULL && keeper.is_node(keeper.context, ip, port);
+    if (announced || (state != SYNC_ON && state != SYNC_STARTING) || keeper.peer_kind == NULL)
+        return false;
+    kind = keeper.peer_kind(keeper.context, ip, port);
+    return kind == SYNC_PEER_NODE || (kind == SYNC_PEER_OWN_REPLICA && state == SYNC_ON);
 }
 
 void repl_sync_acknowledged(struct repl *r, const struct replica *p, const struct repl_ack *ack)

@@ -229,6 +229,23 @@ def outsiders() -> None:
         wait_in_sync(s.master, s.replica)
 
 
+@test("while the mode is starting, a node of the cluster gets data without the record only if its master knows it as a replica")
+def unknown_replica() -> None:
+    def psync(port: int) -> str:
+        with master.connect() as c:
+            c.must("REPLCONF", "listening-port", port)
+            return str(c.command("PSYNC", "?", -1)[1])
+
+    with six(sync_replication="no") as cluster:
+        ready(cluster)
+        (master, replica), (_, stranger) = pairs(cluster)[:2]
+        replica.kill()                                               # the state stays at starting
+        equal(ask(master, "CONFIG", "SET", "sync-replication", "yes"), "OK")
+        wait_field(master, "sync_state", "starting")
+        true("NOTERM" in psync(stranger.port), "the replica of another master is refused")
+        true("FULLRESYNC" in psync(replica.port), "its own replica is served")
+
+
 @test("during a rolling upgrade the state stays at starting, and the promise begins when the last old node is gone", seconds=900)
 def rolling_upgrade() -> None:
     with Cluster(6, [released_server()] * 6, replicas=1, cluster_node_timeout=2000) as cluster:

@@ -2,6 +2,7 @@
  * master.c - the master's end of the simulated replication links: the stream, the commit position, leases, joining and dropping.
  */
 #include "base/check.h"
+#include "cluster/node.h"
 #include "scene.h"
 #include "server.h"
 
@@ -61,11 +62,22 @@ static void send_record(struct server *s, unsigned replica, bool announced)
     server_send(s, replica, (struct packet){.type = PACKET_RECORD, .link = s->p.followers[replica].link, .record = record});
 }
 
+/* As repl_sync_refuses. */
+static bool takes_unannounced(const struct server *s, unsigned replica)
+{
+    const struct cluster *core = world_node(s->scene->world, s->index)->core, *other = world_node(s->scene->world, replica)->core;
+    const struct node *known = other != NULL ? node_find(core, other->myself->id) : NULL;
+
+    if (s->p.view.state == SYNC_STARTING)
+        return known != NULL && known->master == core->myself;
+    return s->p.view.state != SYNC_ON;
+}
+
 static void on_announce(struct server *s, unsigned replica, const struct packet *packet)
 {
     struct follower *f = &s->p.followers[replica];
     struct sync_event event = {.type = SYNC_EVENT_ANNOUNCE, .member = packet->announce.self, .promise = packet->announce.promise};
-    bool accepted = event.member.copy != 0 ? server_ask(s, event) : s->p.view.state != SYNC_ON, data_lost;
+    bool accepted = event.member.copy != 0 ? server_ask(s, event) : takes_unannounced(s, replica), data_lost;
 
     if (!server_is_up(s))
         return;
