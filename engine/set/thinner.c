@@ -3,7 +3,7 @@
  * has shrunk, of a slot whose keys came and went; and has them merged where reads ask many (engine/store/level0.c).
  *
  * It also gives the space of deleted data back (reclaim.c). It works for a quarter of its time at most, however many such places there are,
- * but a compaction runs without pauses on an idle node and when an operator has asked for it.
+ * but deleted rows are removed without pauses while nothing is written, and when an operator has asked for a compaction.
  */
 #include "engine/set/set_priv.h"
 
@@ -82,7 +82,7 @@ void *thinner_run(void *set)
 
         if (reclaim_is_urgent(s) || (idle && reclaim_has_work(s, &reclaim))) {
             reclaim_step(s, &reclaim);
-        } else if (now >= rest_until && work(s, &reclaim)) {
+        } else if ((now >= rest_until || (idle && store_is_dense(s->store))) && work(s, &reclaim)) {
             int64_t rest = (clock_ms(CLOCK_MONOTONIC) - now) * REST_PART;
 
             rest_until = clock_ms(CLOCK_MONOTONIC) + (rest < REST_MS_MAX ? rest : REST_MS_MAX);
