@@ -5,7 +5,9 @@ from harness.runner import test, true
 from harness.server import Server, wait_until
 
 MANY, LEFT, STEP = 200000, 300, 20000
-THINNING_SECONDS = 5      # The first slow read starts a background job that removes the deleted rows.
+# The first slow read starts a compaction that removes the deleted rows. How long it takes depends on the machine and on the levels in which
+# the files happen to lie, so this is only the point at which the test gives up.
+THINNING_SECONDS = 60
 
 
 def names(first, end):
