@@ -208,9 +208,11 @@ static bool add_member(struct cluster *c, struct sync_record *next)
 }
 
 /*
- * Rule 17: every node of the shard has the record, and every node that is up has shown whether it can be a witness. That includes a
- * master that was replaced before there was a record: until it has heard of that, it may answer clients. It also means that at most one
- * set of a shard is ever marked on.
+ * Rule 17: every node of the shard has the record. That includes a master that was replaced before there was a record: until it has heard
+ * of that, it may answer clients. It also means that at most one set of a shard is ever marked on.
+ *
+ * Only a node itself can say which shard it is in, so every known node must have answered since the set was created. The answer also
+ * shows whether it can be a witness.
  */
 static bool may_turn_on(const struct cluster *c)
 {
@@ -219,7 +221,7 @@ static bool may_turn_on(const struct cluster *c)
 
         if (round_awaits_adoption(c, n))
             return false;
-        if (!n->sync.capable && n->sync.pinged_at < c->sync.own_since && !node_is(n, NODE_PFAIL | NODE_FAIL | NODE_HANDSHAKE))
+        if (n->sync.pinged_at < c->sync.own_since && !node_is(n, NODE_HANDSHAKE))
             return false;
     }
     return true;

@@ -3,6 +3,7 @@ import contextlib
 import pathlib
 import re
 import shutil
+import time
 from typing import Iterator
 
 from harness.cluster import Cluster
@@ -244,6 +245,30 @@ def unknown_replica() -> None:
         wait_field(master, "sync_state", "starting")
         true("NOTERM" in psync(stranger.port), "the replica of another master is refused")
         true("FULLRESYNC" in psync(replica.port), "its own replica is served")
+
+
+@test("the mode is not on while a node that took the master's data unnoticed could be elected without the record")
+def unnoticed_replica() -> None:
+    with Network(6) as net, six(sync_replication="no", sync_replica_timeout=PATIENT_MS, network=net) as cluster:
+        ready(cluster)
+        (master, replica), (_, stranger) = pairs(cluster)[:2]
+        stranger_id = cluster.id_of(stranger)
+        net.cut_bus(master, stranger)
+        equal(ask(stranger, "CLUSTER", "REPLICATE", cluster.id_of(master)), "OK")
+        wait_field(master, "connected_slaves", "2")
+        wait_linked(stranger)
+        net.cut(master, stranger)
+        wait_until(lambda: re.search(rf"{stranger_id} \S+ slave,fail", ask(master, "CLUSTER", "NODES")), 30, "the master misses the node")
+        equal(ask(master, "CONFIG", "SET", "sync-replication", "yes"), "OK")
+        wait_field(master, "sync_members", "2")
+        wait_field(master, "sync_witnesses", "3")
+        time.sleep(1)                                                # ten ticks, in each of which the master could mark the record
+        equal([field(master, "sync_state"), field(stranger, "sync_state")], ["starting", "off"])
+        net.join(master, stranger)
+        net.cut_bus(master, stranger, "del")
+        wait_field(master, "sync_state", "on")
+        true(field(stranger, "sync_state") != "off", "the node has the record")
+        wait_in_sync(master, replica, stranger)
 
 
 @test("during a rolling upgrade the state stays at starting, and the promise begins when the last old node is gone", seconds=900)

@@ -1,8 +1,8 @@
-"""newcomer.py - rule 17: every state of a node that becomes a replica while its master is turning the mode on.
+"""newcomer.py - rule 17: every state of a node that becomes a replica before or while its master turns the mode on.
 
-The master learns its replicas from the cluster bus, which may be cut while the replication link works. It waits only for the replicas that
-it knows, so no other node may hold its data without the record: such a node could win an ordinary election. The set already exists when
-the node joins. start.py has the elections themselves.
+The master learns its replicas from the cluster bus, which may be cut while the replication link works. So a node of another shard,
+according to the master's slot map, may hold the master's data without the record. It could win an ordinary election. start.py has the
+elections themselves.
 """
 from __future__ import annotations
 
@@ -13,7 +13,9 @@ from search import find_violation
 
 
 class State(NamedTuple):
-    on: bool = False            # the master has marked its record as on
+    created: bool = False       # the master has created a set
+    on: bool = False            # and has marked its record as on
+    answered: bool = False      # the node has answered a PING that was sent after the set was created
     known: bool = False         # the master's slot map lists the node as its replica
     saved: bool = False         # the master has heard that the node has saved the record
     follows: bool = False
@@ -22,20 +24,23 @@ class State(NamedTuple):
 
 
 def steps(s: State, plant: str | None) -> Iterator[tuple[str, Optional[State]]]:
-    if not s.on and (s.saved or not s.known):
+    if not s.created:
+        yield "the master creates a set", s._replace(created=True)
+    elif not s.on and (s.answered or plant == "on_despite_silence") and (s.saved or not s.known):
         yield "the master marks its record as on", s._replace(on=True)
+    yield "the node answers a PING, and names its master", s._replace(answered=s.created, known=s.follows)
     if not s.follows:
         yield "the node gets CLUSTER REPLICATE", s._replace(follows=True)
         return
-    yield "the master hears on the bus that the node is its replica", s._replace(known=True)
-    yield "the node announces itself, and gets the record and then the data", s._replace(has_record=True, has_data=True)
-    if s.known:
+    if s.created:
+        yield "the node announces itself, and gets the record and then the data", s._replace(has_record=True, has_data=True)
+    if s.created and s.known:
         yield "the node saves the record from the bus", s._replace(has_record=True, saved=True)
-    if not s.on and (s.known or plant == "serves_unknown"):
+    if not s.on and (not s.created or s.known or plant == "serves_unknown"):
         yield "the node gets the data without announcing itself", s._replace(has_data=True)
     if s.on and s.has_data and not s.has_record:
         yield "the node wins an ordinary election, although the set is on", None
 
 
 def check(plant: str | None) -> Verdict:
-    return find_violation({State(): "a master has created a set"}, lambda s: steps(s, plant))
+    return find_violation({State(): "a master is asynchronous, and knows a node of another shard"}, lambda s: steps(s, plant))

@@ -162,6 +162,12 @@ class Network:
             _run("ip", "route", "add", "blackhole", f"{b.host}/32", inside=a.namespace.pid)
         return time.monotonic()
 
+    def cut_bus(self, one, other, action="add"):
+        """Only the cluster bus between the two, as a firewall that lacks its port does. The action "del" takes that back."""
+        for a, b in ((one, other), (other, one)):
+            for match in (("dport", str(b.port + 10000)), ("sport", str(a.port + 10000))):
+                _run("ip", "rule", action, "to", b.host, "ipproto", "tcp", *match, "blackhole", inside=a.namespace.pid)
+
     def join(self, one, other):
         for a, b in ((one, other), (other, one)):
             _run("ip", "route", "del", "blackhole", f"{b.host}/32", inside=a.namespace.pid)

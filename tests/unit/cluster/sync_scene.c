@@ -163,7 +163,8 @@ static void start(struct sync_scene *s)
         p->in = CLUSTER_LINK_INBOUND | ++l->next_inbound;
         lab_step(l, &(struct cluster_event){.type = CLUSTER_EVENT_LINK_ACCEPTED, .link = p->in, .peer_ip = p->ip});
         lab_step(l, &(struct cluster_event){.type = CLUSTER_EVENT_LINK_UP, .link = p->out});
-        lab_pong(l, p);
+        if (p->id[0] != s->setup.silent_peer)
+            lab_pong(l, p);
     }
 }
 

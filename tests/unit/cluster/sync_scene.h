@@ -20,6 +20,7 @@ struct sync_setup {
     int min_copies;     /* 0: 1 */
     bool directive;
     const char *old_peers; /* letters of the nodes that cannot be witnesses */
+    char silent_peer;      /* it does not answer the first PING */
 };
 
 struct sync_scene {

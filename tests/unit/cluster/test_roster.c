@@ -100,6 +100,27 @@ START_TEST(start__a_master_that_was_replaced_without_a_record_keeps_the_shard_st
 }
 END_TEST
 
+/* It may have become a replica of this master, and taken its data, without a message of it arriving. */
+START_TEST(start__a_silent_node_of_another_shard_keeps_the_shard_starting_until_it_answers_or_is_forgotten)
+{
+    struct sync_scene s;
+    bool is_forgotten = _i == 1;
+
+    sync_scene_open(&s, (struct sync_setup){.me = 'a', .directive = true, .silent_peer = 'e'});
+    for (int i = 0; i < 5; i++)
+        settle(&s, "bcd");
+    ck_assert(s.view.record.mark == SYNC_STARTING && !s.view.changing && s.view.record.witness_count == 3);
+    if (is_forgotten)
+        ck_assert_str_eq(lab_reply(&s.l, CLUSTER_CMD_FORGET, sync_scene_peer(&s, 'e')->id), "OK");
+    else
+        lab_step(&s.l, &(struct cluster_event){.type = CLUSTER_EVENT_LINK_UP, .link = sync_scene_peer(&s, 'e')->out});
+    for (int i = 0; i < 5; i++)
+        settle(&s, is_forgotten ? "bcd" : "bcde");
+    ck_assert_int_eq(s.view.state, SYNC_ON);
+    lab_close(&s.l);
+}
+END_TEST
+
 START_TEST(drop__needs_a_fresh_majority_and_ends_the_wait_only_when_it_is_stored)
 {
     struct sync_scene s;
@@ -388,6 +409,7 @@ int main(void)
     tcase_add_loop_test(tests, start__a_replica_counts_only_if_it_knew_the_masters_present_epoch, 0, 2);
     tcase_add_test(tests, start__nodes_without_the_flag_get_no_requests_and_such_a_replica_keeps_the_shard_starting);
     tcase_add_test(tests, start__a_master_that_was_replaced_without_a_record_keeps_the_shard_starting);
+    tcase_add_loop_test(tests, start__a_silent_node_of_another_shard_keeps_the_shard_starting_until_it_answers_or_is_forgotten, 0, 2);
     tcase_add_test(tests, drop__needs_a_fresh_majority_and_ends_the_wait_only_when_it_is_stored);
     tcase_add_test(tests, drop__is_taken_back_when_the_member_catches_up_first);
     tcase_add_test(tests, drop__is_not_taken_back_once_it_is_proposed);
