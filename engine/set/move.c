@@ -85,10 +85,7 @@ static struct obj *move_in(struct txn *t, struct transfer *x)
     transfer_set_target(t->set, x, o);
     if (o->form != OBJ_BIG) /* only in replay, which may have rebuilt the value in its small form */
         transfer_set_target(t->set, x, NULL);
-    if (r.expire_ms != 0)
-        txn_expire(t, o, r.expire_ms);
-    if (o->type == OBJ_HASH_TIMED && obj_big_get(o).spare != 0)
-        txn_field_expires(t, o, (msec_t)obj_big_get(o).spare);
+    rename_take_expiries(t, o, r.expire_ms);
     return o;
 }
 

@@ -73,6 +73,14 @@ static void move_value(struct obj *from, struct obj *to)
     }
 }
 
+void rename_take_expiries(struct txn *t, struct obj *target, msec_t expire_ms)
+{
+    if (expire_ms != 0)
+        txn_expire(t, target, expire_ms);
+    if (target->type == OBJ_HASH_TIMED && obj_big_get(target).spare != 0)
+        txn_field_expires(t, target, (msec_t)obj_big_get(target).spare);
+}
+
 enum err txn_rename(struct txn *t, struct obj *source, struct slice to, struct obj *old)
 {
     struct obj *target;
@@ -86,10 +94,7 @@ enum err txn_rename(struct txn *t, struct obj *source, struct slice to, struct o
     target = txn_create(t, to, (enum obj_type)source->type);
     move_value(source, target);
     (void)rename_touch(t, target);
-    if (source->expire_ms != 0)
-        txn_expire(t, target, source->expire_ms);
-    if (target->type == OBJ_HASH_TIMED && obj_big_get(target).spare != 0)
-        txn_field_expires(t, target, (msec_t)obj_big_get(target).spare);
+    rename_take_expiries(t, target, source->expire_ms);
     TXN_EFFECT(t, target, SLICE_LITERAL("RENAME"), obj_key(source), obj_key(target));
     (void)rename_touch(t, source);
     txn_delete(t, source);

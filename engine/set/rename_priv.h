@@ -14,6 +14,9 @@ enum err rename_prepare(struct txn *t, struct obj *o) WARN_UNUSED;
 /* As touch, for an object whose record must reach the store in the step of rename_commit. */
 struct touched *rename_touch(struct txn *t, struct obj *o);
 
+/* Gives a key that has just taken over a value the expiry time of that value (0: none), and schedules its earliest expiring field. */
+void rename_take_expiries(struct txn *t, struct obj *target, msec_t expire_ms);
+
 /* The commit, with the objects stamped and the gate held: arranges that the records of all renamed keys reach the store together. */
 void rename_commit(struct txn *t);
 
