@@ -17,6 +17,7 @@ from harness.seed import seed
 from harness.server import Server, subject_is_redis, wait_until
 from harness.snapshots import Repository, archived, archiving, digest, need_tool
 from test_power import PoweredServer
+from test_upgrade import released_server
 
 SEED = seed(2906)
 KILLS = int(os.environ.get("CAIRN_KILLS", "4"))
@@ -189,6 +190,33 @@ def _() -> None:
             same_keys(server, reference, str(commands))
             server.restart(kill=True)
             same_keys(server, reference, f"{commands}, after kill -9")
+
+
+@test("a script that has written and then computes the name FLUSHDB gets TRYAGAIN until a moved key is copied, and flushes nothing")
+def _() -> None:
+    need_cairn()
+    script: Command = ("EVAL", "redis.call('SET', 'a', 1) return redis.call(ARGV[1] .. 'SHDB')", 0, "FLU")
+    with Server(**DEBUG) as server, server.connect() as c:
+        pour(c, (("SET", "stays", 1), *add("hash", "k", 0, 600), ("DEBUG", "HOLD-MOVES", "COPY"), ("MOVE", "k", 1)))
+        answer = str(c.command(*script)[1])
+        true("TRYAGAIN" in answer, answer)
+        equal([c.must("DBSIZE"), pending(server)], [2, 1])
+        c.must("DEBUG", "HOLD-MOVES", "NOTHING")
+        wait_until(lambda: pending(server) == 0, 60, "the end of the background work")
+        equal([c.must(*script), c.must("DBSIZE"), c.must("SELECT", 1), c.must("HLEN", "k")], [b"OK", 0, b"OK", 600])
+
+
+@test("a replica of the released build applies a MOVE that its master did in place")
+def _() -> None:
+    need_cairn()
+    with Server(**DEBUG) as master, Server(binary=released_server()) as replica, master.connect() as c:
+        follow(replica, master)
+        wait_linked(replica)
+        pour(c, (*(command for kind in KINDS for command in add(kind, kind, 0, 700)), ("DEBUG", "HOLD-MOVES", "COPY"),
+                 *(("MOVE", kind, 1) for kind in KINDS), ("SELECT", 1), *(command for kind in KINDS for command in add(kind, kind, 700, 2))))
+        equal(pending(master), len(KINDS))
+        wait_caught_up(replica, master)
+        same_keys(replica, master, "on the replica")
 
 
 @test("a moved Bloom filter takes items, and a long stream is trimmed, before their rows are copied")
