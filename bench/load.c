@@ -10,7 +10,8 @@
  * A request may be several commands, with the word ";" between them. The word __value__ becomes VALUE_BYTES bytes, of which the first half
  * is random in each request, so that it compresses to about half. Further options:
  *
- *   -z            __rand_int__ follows Zipf's law with the exponent 0.99, as in YCSB
+ *   -z            __rand_int__ follows Zipf's law with the exponent 0.99. The smallest numbers are the most popular ones
+ *   -Z            the same, but the popular numbers are scattered by a hash, as in YCSB
  *   -m PERCENT    there are two requests with the word "|" between them, and the second is sent PERCENT times in a hundred
  *
  * Prints one line, latencies from the write to the whole of the replies:
@@ -66,7 +67,7 @@ struct client {
 static struct {
     const char *address;
     unsigned port, clients, pipeline, second_percent;
-    bool zipf;
+    bool zipf, scattered;
     uint64_t keys, value_bytes, requests, seconds, seed;
 } options = {.address = "127.0.0.1", .clients = 50, .pipeline = 1, .keys = 1000000, .value_bytes = 128, .seconds = 5, .seed = 1};
 
@@ -142,12 +143,17 @@ static uint64_t zipf_key(void)
 {
     const double power = 1 - 0.99, low = pow(0.5, power);
     static double high;
+    struct rng hash;
     uint64_t rank;
 
     if (high == 0)
         high = pow((double)options.keys + 0.5, power);
     rank = (uint64_t)(pow(low + (high - low) * (double)(rng_next(&rng) >> 11) * 0x1p-53, 1 / power) + 0.5);
-    return rank < 1 ? 0 : (rank - 1) % options.keys;
+    rank = rank < 1 ? 0 : (rank - 1) % options.keys;
+    if (!options.scattered)
+        return rank;
+    rng_seed(&hash, rank);
+    return rng_below(&hash, options.keys);
 }
 
 static void fill_place(char *to, enum place_kind kind)
@@ -402,7 +408,7 @@ static void read_options(int argc, char **argv)
 {
     int letter;
 
-    while ((letter = getopt(argc, argv, "+h:p:c:P:r:d:s:n:S:m:z")) != -1)
+    while ((letter = getopt(argc, argv, "+h:p:c:P:r:d:s:n:S:m:zZ")) != -1)
         switch (letter) {
         case 'h': options.address = optarg; break;
         case 'p': options.port = (unsigned)number(optarg, 65535); break;
@@ -415,6 +421,7 @@ static void read_options(int argc, char **argv)
         case 'S': options.seed = number(optarg, UINT64_MAX); break;
         case 'm': options.second_percent = (unsigned)number(optarg, 100); break;
         case 'z': options.zipf = true; break;
+        case 'Z': options.zipf = options.scattered = true; break;
         default: exit(2);
         }
     if (options.port == 0 || optind == argc || argc - optind > WORDS_MAX)
