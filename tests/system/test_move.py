@@ -402,12 +402,14 @@ def _() -> None:
     need_tool()
     repository = Repository()
     with Server(**archiving(repository)) as node, node.connect() as c:
+        pour(c, [("APPEND", "long", "x" * (1 << 20))] * 80)          # two pieces to copy, so the replay meets FLUSHDB in between
         pour(c, (*add("zset", "before", 0, 600), *add("list", "after", 0, 600), ("DEBUG", "DRAIN"), ("DEBUG", "HOLD-MOVES", "COPY"),
                  ("MOVE", "before", 1), ("DEBUG", "FLUSH-STORE")))
         repository.backup(node)
         equal(pending(node), 1)
         at_backup = contents(node)
-        pour(c, (("MOVE", "after", 2), ("FLUSHDB",), ("SELECT", 2), ("LPOP", "after")))
+        c.must("SET", "flushed", 1)                                  # FLUSHDB of an empty database is not logged
+        pour(c, (("MOVE", "after", 2), ("MOVE", "long", 2), ("FLUSHDB",), ("SELECT", 2), ("LPOP", "after")))
         archived(node)
         latest = contents(node)
     for options, wanted in (((), at_backup), (("--until=latest",), latest)):
