@@ -213,7 +213,8 @@ def _() -> None:
         follow(replica, master)
         wait_linked(replica)
         pour(c, (*(command for kind in KINDS for command in add(kind, kind, 0, 700)), ("DEBUG", "HOLD-MOVES", "COPY"),
-                 *(("MOVE", kind, 1) for kind in KINDS), ("SELECT", 1), *(command for kind in KINDS for command in add(kind, kind, 700, 2))))
+                 *(("MOVE", kind, 1) for kind in KINDS), ("SELECT", 1)))
+        pour(c, (command for kind in KINDS for command in add(kind, kind, 700, 2)))
         equal(pending(master), len(KINDS))
         wait_caught_up(replica, master)
         same_keys(replica, master, "on the replica")
