@@ -25,6 +25,7 @@
 #include "cluster/round.h"
 #include "cluster/stepdown.h"
 #include "cluster/sync_role.h"
+#include "cluster/sync_shard.h"
 #include "cluster/update.h"
 #include "cluster/vote.h"
 #include "cluster/witness.h"
@@ -48,8 +49,7 @@ static void apply_header(struct cluster *c, struct incoming *in)
     n->repl_offset = in->h.offset;
     n->features = in->h.features;
     n->master_failed = (in->h.flags & CODEC_FLAG_MASTER_FAILED) != 0;
-    n->sync.heard = true;
-    n->sync.capable |= (in->h.mflags & CODEC_MFLAG_WITNESS) != 0;
+    sync_note_capable(c, n, n->sync.capable || (in->h.mflags & CODEC_MFLAG_WITNESS) != 0);
     manual_on_hint(c, n, &in->h);
     if (in->h.current_epoch > n->seen_epoch)
         n->seen_epoch = in->h.current_epoch;
@@ -88,7 +88,7 @@ static void apply_pong(struct cluster *c, struct incoming *in)
         return;
     n = in->sender;
     manual_on_pong(c, l, &in->h);
-    n->sync.capable = (in->h.mflags & CODEC_MFLAG_WITNESS) != 0;
+    sync_note_capable(c, n, (in->h.mflags & CODEC_MFLAG_WITNESS) != 0);
     if (l->asked != 0)
         n->sync.pinged_at = l->asked;
     l->pongs++;

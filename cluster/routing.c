@@ -6,6 +6,7 @@
 #include "cluster/announce.h"
 #include "cluster/cluster_priv.h"
 #include "cluster/node.h"
+#include "cluster/sync_shard.h"
 
 #include <stdio.h>
 #include <stdlib.h>
@@ -24,7 +25,7 @@ static void copy_node(const struct node *n, struct routing_node *out)
     out->tls_port = n->tls_port;
     out->for_clients = announce_of(n)->address;
     out->replica = !node_is_master(n);
-    out->follows_me = n->master != NULL && node_is(n->master, NODE_MYSELF);
+    out->old_replica = sync_is_old_replica(n);
     out->failed = node_is(n, NODE_FAIL);
 }
 

@@ -19,7 +19,7 @@ struct routing_node {
     uint16_t tls_port; /* 0: none */
     struct cluster_client_address for_clients;
     bool replica;
-    bool follows_me; /* it is a replica of this node */
+    bool old_replica; /* it is a replica of this node that cannot keep the record of an in-sync set */
     bool failed;
 };
 

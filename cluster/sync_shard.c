@@ -46,6 +46,23 @@ bool sync_in_shard(const struct cluster *c, const struct node *n)
     return own != NULL && (strcmp(n->shard_id, own->record.shard) == 0 || sync_record_find(&own->record, n->id) != NULL);
 }
 
+bool sync_is_old_replica(const struct node *n)
+{
+    return n->master != NULL && node_is(n->master, NODE_MYSELF) && n->sync.heard && !n->sync.capable;
+}
+
+void sync_note_capable(struct cluster *c, struct node *n, bool capable)
+{
+    bool was_old = sync_is_old_replica(n);
+
+    if (n->sync.capable && !capable) /* it has been downgraded, and an older version drops the record */
+        n->sync.keeps = false;
+    n->sync.heard = true;
+    n->sync.capable = capable;
+    if (sync_is_old_replica(n) != was_old)
+        cluster_map_changed(c);
+}
+
 bool sync_is_last_copy(const struct cluster *c)
 {
     return sync_is_active(c) && sync_is_member(c) && c->sync.own->record.member_count == 1 && cluster_has_keys(c);

@@ -49,6 +49,12 @@ bool sync_in_shard(const struct cluster *c, const struct node *n);
 /* Whether this node holds data that no other member has. */
 bool sync_is_last_copy(const struct cluster *c);
 
+/* Whether n is a replica of this node that has shown that it cannot keep a record: Redis, or an older version. */
+bool sync_is_old_replica(const struct node *n);
+
+/* A message from n has arrived, and shows whether it can keep a record. */
+void sync_note_capable(struct cluster *c, struct node *n, bool capable);
+
 /* This node leaves its set. It keeps promise and record as a witness does. */
 void sync_leave(struct cluster *c);
 

@@ -26,9 +26,9 @@ static enum sync_peer_kind peer_kind(void *service, const char *ip, int port)
     const struct cluster_map *map = cluster_service_map(service);
     enum sync_peer_kind kind = SYNC_PEER_OUTSIDER;
 
-    for (size_t i = 0; i < map->node_count && port != 0 && kind != SYNC_PEER_OWN_REPLICA; i++)
+    for (size_t i = 0; i < map->node_count && port != 0 && kind != SYNC_PEER_OLD_REPLICA; i++)
         if (strcmp(map->nodes[i].ip, ip) == 0 && (map->nodes[i].port == port || map->nodes[i].tls_port == port))
-            kind = map->nodes[i].follows_me ? SYNC_PEER_OWN_REPLICA : SYNC_PEER_NODE;
+            kind = map->nodes[i].old_replica ? SYNC_PEER_OLD_REPLICA : SYNC_PEER_NODE;
     cluster_service_map_done(service);
     return kind;
 }

@@ -14,7 +14,11 @@
 
 struct repl;
 
-enum sync_peer_kind { SYNC_PEER_OUTSIDER, SYNC_PEER_NODE, SYNC_PEER_OWN_REPLICA };
+enum sync_peer_kind {
+    SYNC_PEER_OUTSIDER,
+    SYNC_PEER_NODE,        /* any other node of the cluster */
+    SYNC_PEER_OLD_REPLICA, /* a replica of this node that cannot keep a record */
+};
 
 struct sync_keeper {
     void *context;

@@ -145,7 +145,7 @@ enum err repl_sync_announced(struct repl *r, struct call *c, struct replica *p)
     return e;
 }
 
-/* While the mode is starting, the core waits for the replicas that it knows. One that it does not know yet must not become electable. */
+/* A node with data and no record could win an ordinary election. Only an old replica may be one, because it keeps the mode starting. */
 bool repl_sync_refuses(struct repl *r, struct replica *p)
 {
     struct repl_sync *s = r->sync;
@@ -167,7 +167,7 @@ bool repl_sync_refuses(struct repl *r, struct replica *p)
     if (announced || (state != SYNC_ON && state != SYNC_STARTING) || keeper.peer_kind == NULL)
         return false;
     kind = keeper.peer_kind(keeper.context, ip, port);
-    return kind == SYNC_PEER_NODE || (kind == SYNC_PEER_OWN_REPLICA && state == SYNC_ON);
+    return kind == SYNC_PEER_NODE || (kind == SYNC_PEER_OLD_REPLICA && state == SYNC_ON);
 }
 
 void repl_sync_acknowledged(struct repl *r, const struct replica *p, const struct repl_ack *ack)

@@ -230,7 +230,7 @@ def outsiders() -> None:
         wait_in_sync(s.master, s.replica)
 
 
-@test("while the mode is starting, a node of the cluster gets data without the record only if its master knows it as a replica")
+@test("while the mode is starting, a node of the cluster gets data without the record only if it is a replica that cannot keep one")
 def unknown_replica() -> None:
     def psync(port: int) -> str:
         with master.connect() as c:
@@ -240,11 +240,13 @@ def unknown_replica() -> None:
     with six(sync_replication="no") as cluster:
         ready(cluster)
         (master, replica), (_, stranger) = pairs(cluster)[:2]
-        replica.kill()                                               # the state stays at starting
+        old = add_replica(cluster, master, REDIS)                    # the state stays at starting
+        wait_until(lambda: cluster.id_of(old) in ask(master, "CLUSTER", "REPLICAS", cluster.id_of(master)), 30, "the master knows it")
         equal(ask(master, "CONFIG", "SET", "sync-replication", "yes"), "OK")
         wait_field(master, "sync_state", "starting")
         true("NOTERM" in psync(stranger.port), "the replica of another master is refused")
-        true("FULLRESYNC" in psync(replica.port), "its own replica is served")
+        wait_until(lambda: "NOTERM" in psync(replica.port), 30, "a replica that has shown that it could announce itself is refused")
+        true("FULLRESYNC" in psync(old.port), "a Redis replica is served")
 
 
 @test("the mode is not on while a node that took the master's data unnoticed could be elected without the record")

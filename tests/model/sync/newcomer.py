@@ -13,6 +13,7 @@ from search import find_violation
 
 
 class State(NamedTuple):
+    capable: bool               # the node can keep a record; Redis and older versions cannot
     created: bool = False       # the master has created a set
     on: bool = False            # and has marked its record as on
     answered: bool = False      # the node has answered a PING that was sent after the set was created
@@ -32,15 +33,19 @@ def steps(s: State, plant: str | None) -> Iterator[tuple[str, Optional[State]]]:
     if not s.follows:
         yield "the node gets CLUSTER REPLICATE", s._replace(follows=True)
         return
-    if s.created:
+    yield "the node leaves the shard", s._replace(follows=False, has_data=False, has_record=False)
+    if s.created and s.capable:
         yield "the node announces itself, and gets the record and then the data", s._replace(has_record=True, has_data=True)
-    if s.created and s.known:
+    if s.created and s.capable and s.known:
         yield "the node saves the record from the bus", s._replace(has_record=True, saved=True)
-    if not s.on and (not s.created or s.known or plant == "serves_unknown"):
+    is_served = (s.known or plant == "serves_unknown") and (not s.capable or plant == "serves_capable")
+    if not s.on and (not s.created or is_served):
         yield "the node gets the data without announcing itself", s._replace(has_data=True)
     if s.on and s.has_data and not s.has_record:
         yield "the node wins an ordinary election, although the set is on", None
 
 
 def check(plant: str | None) -> Verdict:
-    return find_violation({State(): "a master is asynchronous, and knows a node of another shard"}, lambda s: steps(s, plant))
+    starts = {State(capable): f"a master is asynchronous, and knows a {kind} node of another shard"
+              for capable, kind in ((True, "Cairn"), (False, "Redis"))}
+    return find_violation(starts, lambda s: steps(s, plant))

@@ -49,6 +49,7 @@ PLANTS = {
     "on_before_master": Plant("start", 17, "the record is marked on before a replaced master has saved it"),
     "on_before_replica": Plant("start", 17, "the record is marked on before every replica has saved it"),
     "serves_unknown": Plant("newcomer", 17, "a starting master gives data without the record to a node that it does not know as a replica"),
+    "serves_capable": Plant("newcomer", 17, "a starting master gives data without the record to a replica that could keep the record"),
     "on_despite_silence": Plant("newcomer", 17, "the record is marked on although a node has not answered since the set was created"),
     "saved_any_epoch": Plant("start", 17, "a node that has saved the record counts although it does not know its master's epoch"),
     "saved_before_epoch": Plant("start", 17, "a node that has saved the record still counts after its master has taken a new epoch"),

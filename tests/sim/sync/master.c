@@ -3,6 +3,7 @@
  */
 #include "base/check.h"
 #include "cluster/node.h"
+#include "cluster/sync_shard.h"
 #include "scene.h"
 #include "server.h"
 
@@ -69,7 +70,7 @@ static bool takes_unannounced(const struct server *s, unsigned replica)
     const struct node *known = other != NULL ? node_find(core, other->myself->id) : NULL;
 
     if (s->p.view.state == SYNC_STARTING)
-        return known != NULL && known->master == core->myself;
+        return known != NULL && sync_is_old_replica(known);
     return s->p.view.state != SYNC_ON;
 }
 

@@ -3,6 +3,7 @@
  */
 #include "cluster/announce.h"
 #include "cluster/slots.h"
+#include "cluster/sync_shard.h"
 #include "cluster/witness_choice.h"
 #include "sync_scene.h"
 #include "tests/unit/suite.h"
@@ -96,6 +97,23 @@ START_TEST(start__a_master_that_was_replaced_without_a_record_keeps_the_shard_st
     ck_assert_str_eq(lab_reply(&s.l, CLUSTER_CMD_FORGET, sync_scene_peer(&s, 'a')->id), "OK");
     settle(&s, "cde");
     ck_assert_int_eq(s.view.state, SYNC_ON);
+    lab_close(&s.l);
+}
+END_TEST
+
+START_TEST(start__a_replica_that_is_downgraded_after_its_answer_no_longer_counts)
+{
+    struct sync_scene s;
+
+    sync_scene_open(&s, (struct sync_setup){.me = 'a', .directive = true});
+    settle(&s, "b");
+    ck_assert(!sync_is_old_replica(lab_node(&s.l, sync_scene_peer(&s, 'b'))));
+    sync_scene_peer(&s, 'b')->mflags = 0;
+    lab_pong(&s.l, sync_scene_peer(&s, 'b'));
+    ck_assert(sync_is_old_replica(lab_node(&s.l, sync_scene_peer(&s, 'b'))));
+    ck_assert_ptr_nonnull(lab_action(&s.l, CLUSTER_MAP, 0));
+    settle(&s, "cde");
+    ck_assert(s.view.record.mark == SYNC_STARTING && !s.view.changing && s.view.record.witness_count == 3);
     lab_close(&s.l);
 }
 END_TEST
@@ -409,6 +427,7 @@ int main(void)
     tcase_add_loop_test(tests, start__a_replica_counts_only_if_it_knew_the_masters_present_epoch, 0, 2);
     tcase_add_test(tests, start__nodes_without_the_flag_get_no_requests_and_such_a_replica_keeps_the_shard_starting);
     tcase_add_test(tests, start__a_master_that_was_replaced_without_a_record_keeps_the_shard_starting);
+    tcase_add_test(tests, start__a_replica_that_is_downgraded_after_its_answer_no_longer_counts);
     tcase_add_loop_test(tests, start__a_silent_node_of_another_shard_keeps_the_shard_starting_until_it_answers_or_is_forgotten, 0, 2);
     tcase_add_test(tests, drop__needs_a_fresh_majority_and_ends_the_wait_only_when_it_is_stored);
     tcase_add_test(tests, drop__is_taken_back_when_the_member_catches_up_first);
