@@ -12,6 +12,7 @@
  *
  *   -z            __rand_int__ follows Zipf's law with the exponent 0.99. The smallest numbers are the most popular ones
  *   -Z            the same, but the popular numbers are scattered by a hash, as in YCSB
+ *   -f FIRST      __next_int__ begins at this number
  *   -m PERCENT    there are two requests with the word "|" between them, and the second is sent PERCENT times in a hundred
  *
  * Prints one line, latencies from the write to the whole of the replies:
@@ -68,7 +69,7 @@ static struct {
     const char *address;
     unsigned port, clients, pipeline, second_percent;
     bool zipf, scattered;
-    uint64_t keys, value_bytes, requests, seconds, seed;
+    uint64_t keys, first, value_bytes, requests, seconds, seed;
 } options = {.address = "127.0.0.1", .clients = 50, .pipeline = 1, .keys = 1000000, .value_bytes = 128, .seconds = 5, .seed = 1};
 
 enum place_kind { PLACE_RANDOM, PLACE_NEXT, PLACE_VALUE };
@@ -167,7 +168,7 @@ static void fill_place(char *to, enum place_kind kind)
         }
         return;
     }
-    key = kind == PLACE_NEXT ? sent % options.keys : options.zipf ? zipf_key() : rng_below(&rng, options.keys);
+    key = kind == PLACE_NEXT ? (options.first + sent) % options.keys : options.zipf ? zipf_key() : rng_below(&rng, options.keys);
     for (int d = KEY_DIGITS - 1; d >= 0; d--, key /= 10)
         to[d] = (char)('0' + key % 10);
 }
@@ -408,13 +409,14 @@ static void read_options(int argc, char **argv)
 {
     int letter;
 
-    while ((letter = getopt(argc, argv, "+h:p:c:P:r:d:s:n:S:m:zZ")) != -1)
+    while ((letter = getopt(argc, argv, "+h:p:c:P:r:f:d:s:n:S:m:zZ")) != -1)
         switch (letter) {
         case 'h': options.address = optarg; break;
         case 'p': options.port = (unsigned)number(optarg, 65535); break;
         case 'c': options.clients = (unsigned)number(optarg, CLIENTS_MAX); break;
         case 'P': options.pipeline = (unsigned)number(optarg, PIPELINE_MAX); break;
         case 'r': options.keys = number(optarg, 1000000000000); break;
+        case 'f': options.first = number(optarg, 1000000000000); break;
         case 'd': options.value_bytes = number(optarg, VALUE_BYTES_MAX); break;
         case 's': options.seconds = number(optarg, 86400); break;
         case 'n': options.requests = number(optarg, UINT64_MAX); break;
