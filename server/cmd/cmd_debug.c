@@ -357,6 +357,7 @@ static enum err page_digest(struct call *c, struct txn *t, unsigned db, const st
 
 static enum err database_digest(struct call *c, struct txn *t, unsigned db, struct digest *sum)
 {
+    const struct digest before = *sum;
     struct names n = {{0}, NULL, 0, 0};
     uint64_t cursor = 0;
     enum err e;
@@ -369,6 +370,8 @@ static enum err database_digest(struct call *c, struct txn *t, unsigned db, stru
         if (e == OK)
             e = page_digest(c, t, db, &n, sum);
     } while (e == OK && cursor != 0);
+    if (set_keys(node_set(c->node), db) == 0) /* the scan has waited for a FLUSHDB, and an empty database does not count */
+        *sum = before;
     buf_free(&n.bytes);
     free(n.ends);
     return e;
