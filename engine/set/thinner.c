@@ -2,8 +2,8 @@
  * thinner.c - the thread that has files rewritten where reads pass over many deleted rows (engine/store/dense.c): of a collection that
  * has shrunk, of a slot whose keys came and went; and has them merged where reads ask many (engine/store/level0.c).
  *
- * It also gives the space of deleted data back (reclaim.c). It works for a quarter of its time at most, however many such places there are,
- * but deleted rows are removed without pauses while nothing is written, and when an operator has asked for a compaction.
+ * It also gives the space of deleted data back (reclaim.c). It works for a quarter of its time at most, however many such places there are.
+ * It takes no pauses while it removes deleted rows on a node without writes, or runs a compaction that an operator has asked for.
  */
 #include "engine/set/set_priv.h"
 

@@ -145,7 +145,10 @@ enum err repl_sync_announced(struct repl *r, struct call *c, struct replica *p)
     return e;
 }
 
-/* A node with data and no record could win an ordinary election. Only an old replica may be one, because it keeps the mode starting. */
+/*
+ * A node that has the data but not the record could win an ordinary election, so it is refused. The exception is a replica that runs Redis
+ * or an older version while the mode is starting, because the mode is not turned on as long as such a replica exists.
+ */
 bool repl_sync_refuses(struct repl *r, struct replica *p)
 {
     struct repl_sync *s = r->sync;
