@@ -86,6 +86,7 @@ struct node {
     msec_t created, fail_time, voted_time;
     msec_t master_since;   /* known to be one */
     msec_t joined;         /* 0: it was known at the start */
+    msec_t meet_sent;      /* the last MEET to it, until it shows that it knows this node; otherwise 0 */
     msec_t orphaned_since; /* a master whose replicas are all gone; 0: it is not orphaned */
     uint64_t repl_offset;
     uint64_t vote_epoch;   /* of my election for which it voted */
@@ -129,6 +130,7 @@ struct link {
     bool seeks_witnesses;        /* inbound: its last PING had CODEC_MFLAG_WITNESS, so the PONG has it too */
     bool from_cairn; /* its last PING or MEET has shown features; the sender may be unknown */
     msec_t created, data_received; /* on this link */
+    uint64_t messages;     /* inbound: how many have come */
     uint64_t pings, pongs; /* outbound: PINGs and MEETs sent, PONGs that came */
     uint64_t claim_mark;   /* of them, PINGs from before this node's open claim: claim.h */
     msec_t asked; /* the first PING since the last PONG on it; 0: all are answered */

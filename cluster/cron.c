@@ -68,6 +68,7 @@ static void tend_node(struct cluster *c, struct node *n)
     if (node_is(n, NODE_HANDSHAKE))
         return;
     tend_link(c, n);
+    handshake_repeat_meet(c, n);
     if (!c->stood_still)
         failure_check(c, n);
 }

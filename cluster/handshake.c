@@ -6,12 +6,17 @@
  *      handshake_on_reply: known id: drop the entry, keep the known node
  *                          unknown id: the entry takes it, HANDSHAKE ends
  *      handshake_expire: after max(node timeout, 1 s) the entry goes
+ *
+ * Each side has a handshake of its own, and ours can complete while the peer's expires or never begins. The peer then answers our PINGs as
+ * those of a stranger, and nobody in its cluster learns of us. So MEET is repeated until the peer shows that it knows this node. It is
+ * never repeated after that, or a node could return to a cluster that has forgotten it.
  */
 #include "cluster/handshake.h"
 
 #include "cluster/action.h"
 #include "cluster/dial.h"
 #include "cluster/link.h"
+#include "cluster/message.h"
 #include "cluster/node.h"
 
 #include <stdlib.h>
@@ -140,14 +145,38 @@ void handshake_follow_address(struct cluster *c)
         take_own_address(c, other);
 }
 
+static msec_t handshake_limit(const struct cluster *c)
+{
+    return c->config.node_timeout_ms > HANDSHAKE_MIN_MS ? c->config.node_timeout_ms : HANDSHAKE_MIN_MS;
+}
+
 bool handshake_expire(struct cluster *c, struct node *n)
 {
-    msec_t limit = c->config.node_timeout_ms > HANDSHAKE_MIN_MS ? c->config.node_timeout_ms : HANDSHAKE_MIN_MS;
-
-    if (!node_is(n, NODE_HANDSHAKE) || c->now - n->created <= limit)
+    if (!node_is(n, NODE_HANDSHAKE) || c->now - n->created <= handshake_limit(c))
         return false;
     node_remove(c, n);
     return true;
+}
+
+/* ---- A MEET that only one side has completed ---- */
+
+/* A handshake sends one message on its link. A second one comes only from a node that has completed its handshake. */
+void handshake_on_inbound(struct link *l, struct node *sender)
+{
+    if (++l->messages > 1 && sender != NULL)
+        sender->meet_sent = 0;
+}
+
+void handshake_repeat_meet(struct cluster *c, struct node *n)
+{
+    if (n->meet_sent == 0 || c->now - n->meet_sent <= handshake_limit(c))
+        return;
+    if (n->out == NULL || n->out->pongs == 0) /* until it answers, the address may belong to a node of another cluster */
+        return;
+    action_log(c, LOG_NOTICE, "Node %.40s (%s:%u) has not completed its handshake with this node. Sending MEET again", n->id, n->ip,
+               n->port);
+    n->meet_sent = c->now;
+    message_send_ping(c, n->out, CODEC_MEET);
 }
 
 /* ---- The blacklist ---- */

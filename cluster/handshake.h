@@ -28,6 +28,12 @@ void handshake_follow_address(struct cluster *c);
 /* Cron: true if the handshake took too long and the node was removed. */
 bool handshake_expire(struct cluster *c, struct node *n);
 
+/* Any message on an inbound link. It may show that the sender knows this node. `sender` is NULL if it is not known here. */
+void handshake_on_inbound(struct link *l, struct node *sender);
+
+/* Cron: sends MEET again to a node that was met and has not shown since then that it knows this node. */
+void handshake_repeat_meet(struct cluster *c, struct node *n);
+
 /* The blacklist of FORGET. */
 bool handshake_forgotten(struct cluster *c, const char *id);
 void handshake_forget(struct cluster *c, const char *id, msec_t ttl_ms);

@@ -100,6 +100,8 @@ void link_on_up(struct cluster *c, link_t id)
     n = l->node;
     message_send_published(c, l); /* their headers are older than the PING's */
     message_send_ping(c, l, node_is(n, NODE_MEET) ? CODEC_MEET : CODEC_PING);
+    if (node_is(n, NODE_MEET))
+        n->meet_sent = c->now;
     n->flags &= (uint16_t)~NODE_MEET;
 }
 

@@ -388,6 +388,7 @@ void receive(struct cluster *c, link_t link, struct slice bytes)
     if (link_is_inbound(l)) {
         if (in.sender != NULL)
             link_tie(c, l, in.sender);
+        handshake_on_inbound(l, in.sender);
         if (in.h.type == CODEC_PING || in.h.type == CODEC_MEET) {
             bool known = in.sender != NULL || memcmp(in.h.sender, c->myself->id, CLUSTER_ID_SIZE) == 0;
 
@@ -409,6 +410,6 @@ void receive(struct cluster *c, link_t link, struct slice bytes)
     if (in.sender != NULL)
         apply_header(c, &in);
     dispatch(c, &in);
-    if (in.h.type == CODEC_PING && in.open.slots != NULL)
+    if ((in.h.type == CODEC_PING || in.h.type == CODEC_MEET) && in.open.slots != NULL)
         answer_claim(c, &in);
 }

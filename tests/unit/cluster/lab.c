@@ -234,7 +234,8 @@ struct peer *lab_peer(struct lab *l, unsigned i, char digit, uint64_t config_epo
     p->in = CLUSTER_LINK_INBOUND | ++l->next_inbound;
     lab_step(l, &(struct cluster_event){.type = CLUSTER_EVENT_LINK_ACCEPTED, .link = p->in, .local_ip = "10.0.0.100",
                                         .peer_ip = p->ip});
-    lab_say(l, p, CODEC_PING);
+    lab_say(l, p, CODEC_PING); /* that of its handshake */
+    lab_say(l, p, CODEC_PING); /* it knows the core now */
     ck_assert_ptr_nonnull(lab_node(l, p));
     return p;
 }

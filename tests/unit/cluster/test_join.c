@@ -77,6 +77,86 @@ START_TEST(meet__from_an_unknown_node_is_answered_and_starts_a_handshake_back)
 }
 END_TEST
 
+/* The core meets a peer that answers, but does not connect back. */
+static void meet_one_sided(struct lab *l, struct peer *p)
+{
+    *p = (struct peer){.ip = "10.0.0.7", .port = 7007};
+    memset(p->id, 'c', CLUSTER_ID_SIZE);
+    lab_open(l);
+    lab_reply(l, CLUSTER_CMD_MEET, "10.0.0.7 7007");
+    lab_ticks(l, CLUSTER_TICK_MS);
+    p->out = lab_action(l, CLUSTER_CONNECT, 0)->link;
+    lab_step(l, &(struct cluster_event){.type = CLUSTER_EVENT_LINK_UP, .link = p->out});
+    lab_pong(l, p);
+}
+
+static void connect_back(struct lab *l, struct peer *p)
+{
+    p->in = CLUSTER_LINK_INBOUND | ++l->next_inbound;
+    lab_step(l, &(struct cluster_event){.type = CLUSTER_EVENT_LINK_ACCEPTED, .link = p->in, .local_ip = "10.0.0.100", .peer_ip = p->ip});
+    lab_say(l, p, CODEC_PING);
+}
+
+/* How many MEETs the core sends in a little more than so many node timeouts, while the peer answers its PINGs. */
+static uint64_t meets_in(struct lab *l, struct peer *p, unsigned timeouts)
+{
+    uint64_t before = l->core->sent[codec_counter(CODEC_MEET)];
+
+    lab_ticks_alive(l, (msec_t)timeouts * (LAB_TIMEOUT_MS + CLUSTER_TICK_MS), &p, 1);
+    return l->core->sent[codec_counter(CODEC_MEET)] - before;
+}
+
+START_TEST(meet__is_repeated_until_the_peer_has_completed_its_own_handshake)
+{
+    struct lab l;
+    struct peer p;
+
+    meet_one_sided(&l, &p);
+    ck_assert_uint_eq(meets_in(&l, &p, 2), 2);
+    for (int expired = 0; expired < 2; expired++) { /* its handshake begins and expires */
+        connect_back(&l, &p);
+        lab_step(&l, &(struct cluster_event){.type = CLUSTER_EVENT_LINK_DOWN, .link = p.in});
+        ck_assert_uint_eq(meets_in(&l, &p, 1), 1);
+    }
+    connect_back(&l, &p);
+    lab_say(&l, &p, CODEC_PONG);
+    ck_assert_uint_eq(meets_in(&l, &p, 3), 0);
+    lab_close(&l);
+}
+END_TEST
+
+START_TEST(meet__is_not_repeated_to_a_peer_that_has_forgotten_this_node)
+{
+    struct lab l;
+    struct peer *p;
+
+    lab_open(&l);
+    p = lab_peer(&l, 0, 'a', 1, 0, 9);
+    lab_step(&l, &(struct cluster_event){.type = CLUSTER_EVENT_LINK_DOWN, .link = p->in});
+    ck_assert_uint_eq(meets_in(&l, p, 5), 0);
+    lab_close(&l);
+}
+END_TEST
+
+START_TEST(meet__is_not_repeated_on_a_new_link_before_the_same_node_has_answered_there)
+{
+    struct lab l;
+    struct peer p;
+
+    meet_one_sided(&l, &p);
+    lab_step(&l, &(struct cluster_event){.type = CLUSTER_EVENT_LINK_DOWN, .link = p.out});
+    lab_ticks(&l, LAB_TIMEOUT_MS + 5 * CLUSTER_TICK_MS);
+    p.out = lab_node(&l, &p)->out->id;
+    lab_step(&l, &(struct cluster_event){.type = CLUSTER_EVENT_LINK_UP, .link = p.out});
+    lab_ticks(&l, CLUSTER_TICK_MS);
+    ck_assert_uint_eq(l.core->sent[codec_counter(CODEC_MEET)], 1);
+    lab_pong(&l, &p);
+    lab_ticks(&l, CLUSTER_TICK_MS);
+    ck_assert_ptr_nonnull(lab_sent(&l, CODEC_MEET, 0));
+    lab_close(&l);
+}
+END_TEST
+
 START_TEST(ping__from_an_unknown_node_is_answered_but_changes_nothing)
 {
     struct lab l;
@@ -447,6 +527,9 @@ int main(void)
     tcase_add_test(tests, meet__of_an_address_in_handshake_is_ok_and_adds_nothing);
     tcase_add_test(tests, handshake__ends_without_trace_when_nobody_answers);
     tcase_add_test(tests, meet__from_an_unknown_node_is_answered_and_starts_a_handshake_back);
+    tcase_add_test(tests, meet__is_repeated_until_the_peer_has_completed_its_own_handshake);
+    tcase_add_test(tests, meet__is_not_repeated_to_a_peer_that_has_forgotten_this_node);
+    tcase_add_test(tests, meet__is_not_repeated_on_a_new_link_before_the_same_node_has_answered_there);
     tcase_add_test(tests, ping__from_an_unknown_node_is_answered_but_changes_nothing);
     tcase_add_test(tests, handshake__with_a_node_that_is_known_drops_the_second_entry);
     tcase_add_test(tests, meet__with_oneself_leaves_one_node);

@@ -1,0 +1,30 @@
+"""CLUSTER MEET when only one side completes its handshake."""
+from harness.cluster import Cluster
+from harness.peers import program
+from harness.runner import equal, skip, test
+from harness.server import free_port, subject_is_redis, wait_until
+
+
+def joins_once_it_can_be_reached(peer_program: str | None) -> None:
+    if subject_is_redis():
+        skip("Redis 7.0 sends MEET only once")
+    with Cluster(1, binaries=[peer_program], create=False, cluster_node_timeout=1000) as cluster:
+        peer = cluster.nodes[0]
+        joining = cluster.add_server(cluster_node_timeout=1000, cluster_announce_bus_port=free_port())   # nothing listens there
+        with joining.connect() as c:
+            c.must("CLUSTER", "MEET", "127.0.0.1", peer.port)
+            wait_until(lambda: cluster.id_of(peer) in cluster.table(joining), 30, "the handshake of the joining node")
+            wait_until(lambda: int(cluster.info(peer)["cluster_stats_messages_meet_received"]) >= 2, 30, "a second MEET")
+            equal(cluster.id_of(joining) in cluster.table(peer), False)
+            c.must("CONFIG", "SET", "cluster-announce-bus-port", 0)
+        wait_until(lambda: cluster.id_of(joining) in cluster.table(peer), 30, "the handshake of the peer")
+
+
+@test("a node repeats MEET until its Cairn peer has completed the handshake too")
+def _() -> None:
+    joins_once_it_can_be_reached(None)
+
+
+@test("a node repeats MEET until its Redis peer has completed the handshake too")
+def _() -> None:
+    joins_once_it_can_be_reached(program("redis-server", "redis-server"))
