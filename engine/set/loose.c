@@ -9,6 +9,7 @@
 
 #include "base/check.h"
 #include "base/hash.h"
+#include "engine/set/rename_priv.h"
 
 struct obj *txn_loose(struct txn *t, struct slice key, enum obj_type type)
 {
@@ -41,8 +42,7 @@ void txn_adopt(struct txn *t, struct obj *o, struct obj *loose)
     obj_elements_set(o, obj_elements(loose));
     obj_elements_set(loose, NULL);
     txn_changed(t, o);
-    if (o->type == OBJ_HASH_TIMED && obj_big_get(o).spare != 0) /* the background thread has not seen the loose object */
-        txn_field_expires(t, o, (msec_t)obj_big_get(o).spare);
+    rename_take_expiries(t, o, 0); /* the background thread has not seen those of its fields */
 }
 
 void txn_loose_free(struct obj *loose)
