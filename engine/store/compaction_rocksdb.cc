@@ -78,6 +78,7 @@ extern "C" char *compaction_rocksdb_run(rocksdb_t *db, rocksdb_column_family_han
 
     options.compression = rocksdb::kDisableCompressionOption; /* that of the level */
     options.output_file_size_limit = job->level <= 1 ? 16 << 20 : 64 << 20;
+    options.max_subcompactions = 1; /* other threads would not see `running` */
     running = job;
 
     const rocksdb::Status status = db->rep->CompactFiles(options, family->rep, files, job->level, -1, nullptr, &done);

@@ -351,7 +351,13 @@ static rocksdb::CompactionOptions compaction_options()
 
     options.compression = rocksdb::kDisableCompressionOption; /* that of the level */
     options.output_file_size_limit = 64 << 20;                /* as compactions make them by default */
+    options.max_subcompactions = 1;                           /* no writer waits for it */
     return options;
+}
+
+extern "C" char *files_rocksdb_split_compactions(rocksdb_t *db, unsigned threads)
+{
+    return text_of(db->rep->SetDBOptions({{"max_subcompactions", std::to_string(threads)}}));
 }
 
 extern "C" char *files_rocksdb_merge(rocksdb_t *db, rocksdb_column_family_handle_t *family)

@@ -56,6 +56,9 @@ char *files_rocksdb_compact(rocksdb_t *db, rocksdb_column_family_handle_t *famil
 /* Brings the files of level 0 into level 1. */
 char *files_rocksdb_merge(rocksdb_t *db, rocksdb_column_family_handle_t *family);
 
+/* Lets RocksDB split each of its own compactions of level 0 among so many threads (subcompactions). */
+char *files_rocksdb_split_compactions(rocksdb_t *db, unsigned threads);
+
 /* A flush begins at once. Else it would wait, and its caller with it, as long as RocksDB would slow down writes afterwards. */
 void files_rocksdb_flush_at_once(rocksdb_flushoptions_t *options);
 

@@ -8,8 +8,14 @@
  *   most    half of the memory, and at most LEVEL_BYTES_MAX. This is also the size of level 1
  *
  * RocksDB counts level 0 in files. The count is not saved: a start begins with the least, and so merges what reads would have to ask.
+ *
+ * Only one compaction of level 0 runs at a time, so its speed limits the rate of writes. While it cannot keep up, it is split among several
+ * threads. Otherwise it has one, and leaves the other cores to the clients.
  */
 #include "engine/store/store_priv.h"
+
+#include "base/machine.h"
+#include "engine/store/files_rocksdb.h"
 
 #include <stdio.h>
 #include <stdlib.h>
@@ -28,6 +34,10 @@ enum {
     COMPACTION_BYTES_MAX = 1600 << 20, /* RocksDB's default for files of 64 MB */
     COMPACTION_READ_BYTES = 128 << 10, /* of each file at a time; else RocksDB 7 makes a system call for each block */
     LEVELS_BEHIND = 16, /* so many times the first level, in bytes that wait for compaction, count as the files that make it begin */
+    SPLIT_BEHIND = 200, /* as many files have come during a compaction as make the next one begin */
+    THREADS_MIN = 3,    /* before version 8.4, RocksDB does not split a compaction in two */
+    THREADS_MAX = 8,
+    THREAD_MEMORY_BYTES = 128 << 20, /* of the server's, for each thread: it reads ahead in every file of level 0 */
 };
 
 static uint64_t between(uint64_t value, uint64_t least, uint64_t most)
@@ -40,8 +50,17 @@ static unsigned files_for(uint64_t bytes)
     return (unsigned)between(bytes / L0_FILE_BYTES, L0_FILES_MIN, L0_NEVER);
 }
 
+static unsigned threads_for(uint64_t memory_bytes)
+{
+    uint64_t affordable = memory_bytes / THREAD_MEMORY_BYTES, wanted = between(machine_here().cores / 2, THREADS_MIN, THREADS_MAX);
+
+    return affordable < THREADS_MIN ? 1 : (unsigned)(wanted < affordable ? wanted : affordable);
+}
+
 void levels_init(struct levels *l, const struct store_options *o)
 {
+    l->threads_most = threads_for(o->memory_bytes);
+    atomic_init(&l->threads, 1);
     l->least = between(o->burst_bytes * LEVEL_BURSTS, LEVEL_BYTES_MIN, LEVEL_BYTES_MAX);
     l->most = between(o->memory_bytes / 2, l->least, LEVEL_BYTES_MAX);
 }
@@ -117,6 +136,20 @@ static void follow(struct store *s, struct family *f)
     rocksdb_free(error);
 }
 
+/* It holds for the compactions that begin from now on. */
+static void choose_threads(struct store *s)
+{
+    unsigned threads = s->levels.threads_most > 1 && store_behind(s) >= SPLIT_BEHIND ? s->levels.threads_most : 1;
+    char *error;
+
+    if (threads == atomic_load(&s->levels.threads))
+        return;
+    error = files_rocksdb_split_compactions(s->db, threads);
+    if (error == NULL) /* else the next flush tries again */
+        atomic_store(&s->levels.threads, threads);
+    rocksdb_free(error);
+}
+
 void levels_balance(struct store *s)
 {
     for (unsigned uid = 0; s->levels.most > s->levels.least && uid < atomic_load(&s->families_end); uid++) {
@@ -127,6 +160,7 @@ void levels_balance(struct store *s)
         follow(s, f);
         family_unuse(s, f);
     }
+    choose_threads(s);
 }
 
 /* ---- Figures ---- */

@@ -31,7 +31,9 @@ struct dense { /* dense.c */
 };
 
 struct levels { /* levels.c */
-    uint64_t least, most; /* bytes of level 0 */
+    uint64_t least, most;  /* bytes of level 0 */
+    unsigned threads_most; /* of one compaction of level 0 */
+    atomic_uint threads;   /* what RocksDB was told last */
 };
 
 struct store {

@@ -1,8 +1,9 @@
 /*
- * test_levels.c - level 0 grows with the data, as far as the memory allows.
+ * test_levels.c - level 0 grows with the data, as far as the memory allows, and gets more threads when its compaction falls behind.
  */
 #include "base/clock.h"
-#include "engine/store/store.h"
+#include "base/rng.h"
+#include "engine/store/store_priv.h"
 #include "tests/unit/suite.h"
 
 #include <stdio.h>
@@ -117,6 +118,126 @@ START_TEST(level_0__holds_at_most_half_of_the_memory)
 }
 END_TEST
 
+/* ---- A compaction that has fallen behind ---- */
+
+enum { ROWS = 9600, ROW_BYTES = 4096, RUN_ROWS = 20, DELETED_ROWS = 40, SHORT_FILE_BYTES = 7 * MB, SEED = 1 };
+
+static uint64_t versions[ROWS]; /* of each row, the seed of its value; 0: it does not exist */
+
+static struct slice key_of(char key[16], unsigned row)
+{
+    return slice_of(key, (size_t)snprintf(key, 16, "k%05u", row));
+}
+
+/* It does not compress. */
+static struct slice value_of(uint64_t words[ROW_BYTES / 8], uint64_t version)
+{
+    struct rng rng;
+
+    rng_seed(&rng, version);
+    for (size_t i = 0; i < ROW_BYTES / 8; i++)
+        words[i] = rng_next(&rng);
+    return slice_of(words, ROW_BYTES);
+}
+
+static void allow_compactions(bool allowed)
+{
+    const char *name = "disable_auto_compactions", *value = allowed ? "false" : "true";
+    char *error = NULL;
+
+    rocksdb_set_options_cf(store->db, store_family(store, 1)->handle, 1, &name, &value, &error);
+    ck_assert_ptr_null(error);
+}
+
+/* Files that all overlap. Each also deletes two ranges, near the rows at which a compaction of three threads is split. */
+static void pile_up(unsigned files)
+{
+    struct rng rng;
+
+    printf("seed %d\n", SEED);
+    rng_seed(&rng, SEED);
+    allow_compactions(false);
+    for (unsigned file = 0; file < files; file++) {
+        struct batch *b = batch_new();
+        uint64_t words[ROW_BYTES / 8];
+        char key[16], end[16];
+
+        for (unsigned row = 0; row < ROWS; row++) {
+            if (row / RUN_ROWS % files != file) /* RocksDB splits at index keys, and those of single rows would be equal in many files */
+                continue;
+            versions[row] = 1 + row;
+            batch_put(b, store_family(store, 1), key_of(key, row), value_of(words, versions[row]));
+        }
+        for (unsigned part = 1; part < 3; part++) {
+            unsigned first = part * ROWS / 3 - 4 * DELETED_ROWS + (unsigned)rng_below(&rng, 7 * DELETED_ROWS);
+
+            batch_delete_range(b, store_family(store, 1), key_of(key, first), key_of(end, first + DELETED_ROWS));
+            memset(&versions[first], 0, DELETED_ROWS * sizeof *versions);
+        }
+        ck_assert_int_eq(store_write(store, b), OK);
+        batch_free(b);
+        ck_assert_int_eq(store_flush_begin(store), OK);
+        ck_assert_int_eq(store_flush_await(store), OK);
+    }
+    allow_compactions(true);
+    for (int ms = 0; ms < WAIT_MS_MAX && level(0).files > 0; ms++)
+        clock_nap_ms(1);
+    ck_assert_int_eq(level(0).files, 0);
+}
+
+static void rows_are_right(void)
+{
+    for (unsigned row = 0; row < ROWS; row++) {
+        uint64_t words[ROW_BYTES / 8];
+        struct store_value value = {0};
+        char key[16];
+
+        ck_assert_int_eq(store_get(store, store_family(store, 1), STORE_DISK, key_of(key, row), &value),
+                         versions[row] != 0 ? OK : ERR_NOT_FOUND);
+        ck_assert(versions[row] == 0 || slice_equal(value.bytes, value_of(words, versions[row])));
+        store_value_free(&value);
+    }
+}
+
+/* Each thread of a compaction fills its files, except for its last one. */
+static unsigned threads_seen(void)
+{
+    const rocksdb_livefiles_t *files = rocksdb_livefiles(store->db);
+    unsigned short_files = 0;
+
+    for (int i = 0; i < rocksdb_livefiles_count(files); i++)
+        short_files += rocksdb_livefiles_level(files, i) == 1 && rocksdb_livefiles_size(files, i) < SHORT_FILE_BYTES;
+    rocksdb_livefiles_destroy(files);
+    return short_files;
+}
+
+START_TEST(compaction__that_has_fallen_behind_is_split_and_keeps_every_row_and_deletion)
+{
+    open_store(400);
+    pile_up(2 * FILES_LEAST);
+    ck_assert_int_eq(threads_seen(), 3);
+    rows_are_right();
+    flush_a_file();
+    ck_assert_int_eq(store->levels.threads, 1);
+}
+END_TEST
+
+START_TEST(compaction__that_keeps_up_has_one_thread)
+{
+    open_store(400);
+    pile_up(2 * FILES_LEAST - 1);
+    ck_assert_int_eq(threads_seen(), 1);
+}
+END_TEST
+
+START_TEST(compaction__has_one_thread_on_a_node_with_little_memory)
+{
+    open_store(256);
+    pile_up(2 * FILES_LEAST);
+    ck_assert_int_eq(threads_seen(), 1);
+}
+END_TEST
+
 int main(void)
 {
     TCase *tests = tcase_create("all");
@@ -125,5 +246,8 @@ int main(void)
     tcase_add_test(tests, level_0__stays_small_with_little_data_and_much_memory);
     tcase_add_test(tests, level_0__holds_as_much_as_level_1_before_compression);
     tcase_add_test(tests, level_0__holds_at_most_half_of_the_memory);
+    tcase_add_test(tests, compaction__that_has_fallen_behind_is_split_and_keeps_every_row_and_deletion);
+    tcase_add_test(tests, compaction__that_keeps_up_has_one_thread);
+    tcase_add_test(tests, compaction__has_one_thread_on_a_node_with_little_memory);
     return suite_run("levels", tests);
 }
