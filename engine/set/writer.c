@@ -48,6 +48,7 @@ enum {
     STEP_PAUSE_US = 50,  /* a mutex that is taken again at once would never get to those who wait for it */
     RESTARTS_MAX = 8,    /* of a slot whose table is resized between two steps; then the rest is one step */
     IDLE_DRAIN_MS = 2000,
+    NEARLY_FULL_PART = 8, /* of the budget, that is still free */
     REST_MS = 1000, /* without a pass */
     LOOK_MS = 20, /* between two looks whether a pass is due */
 };
@@ -469,6 +470,14 @@ static enum pass_kind kind_due(struct set *s, enum pass_kind previous)
     return previous == PASS_OBJECTS ? PASS_DURABLE : PASS_FLOOR;
 }
 
+/* Only clean objects can make room for those that reads bring in. A quiet node does not wait until the room is needed. */
+static bool needs_room(struct set *s, bool quiet)
+{
+    int64_t budget = (int64_t)atomic_load(&s->budget_bytes);
+
+    return atomic_load(&s->bytes) > budget - (quiet ? budget / NEARLY_FULL_PART : 0);
+}
+
 /* quiet: nothing is being written, so the store need not be asked each time. */
 static bool pass_due(struct set *s, uint64_t idle_ms, bool quiet)
 {
@@ -485,8 +494,7 @@ static bool pass_due(struct set *s, uint64_t idle_ms, bool quiet)
     /* Rows of big collections are not dirty objects. Left alone, RocksDB would flush them itself, ahead of the log. */
     if (!quiet && store_memtable_bytes(s->store) > flight_memtable_bytes_max(s))
         return true;
-    return idle_ms >= IDLE_DRAIN_MS && atomic_load(&s->dirty_bytes) > 0 &&
-           atomic_load(&s->bytes) > (int64_t)atomic_load(&s->budget_bytes);
+    return idle_ms >= IDLE_DRAIN_MS && atomic_load(&s->dirty_bytes) > 0 && needs_room(s, quiet);
 }
 
 /* The memory of the last pass goes back: up to 110 MB. */

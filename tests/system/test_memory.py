@@ -68,3 +68,15 @@ def _() -> None:
         c.must("CONFIG", "SET", "maxmemory", "32mb")
         wait_until(lambda: figure(server, "set_bytes") < 32 * MB, what="the eviction")
         equal(c.must("GET", "key:7"), b"000000007" * 100)
+
+
+@test("an idle node whose memory is nearly full writes its changed keys, so that later reads find room")
+def _() -> None:
+    with small_server() as server, server.connect() as c:
+        for base in range(0, 1_000_000, 1000):
+            if figure(server, "set_bytes") > figure(server, "set_budget_bytes") * 0.92:
+                break
+            c.pipeline([("SET", f"key:{i}", f"{i:09}" * 100) for i in range(base, base + 1000)])
+        c.must("SET", "last", "changed")
+        wait_until(lambda: figure(server, "set_dirty_bytes") == 0, 60, "no changed keys are left in memory")
+        equal(figure(server, "set_evictions"), 0)
