@@ -395,14 +395,19 @@ static void connect_client(struct client *c)
     check(c->requests != NULL);
 }
 
-static uint64_t number(const char *text, uint64_t most)
+static uint64_t number_from(const char *text, uint64_t least, uint64_t most)
 {
     char *end;
     unsigned long long value = strtoull(text, &end, 10);
 
-    if (*end != '\0' || end == text || value == 0 || value > most)
+    if (*end != '\0' || end == text || value < least || value > most)
         fail("not a number, or out of range", text);
     return value;
+}
+
+static uint64_t number(const char *text, uint64_t most)
+{
+    return number_from(text, 1, most);
 }
 
 static void read_options(int argc, char **argv)
@@ -416,7 +421,7 @@ static void read_options(int argc, char **argv)
         case 'c': options.clients = (unsigned)number(optarg, CLIENTS_MAX); break;
         case 'P': options.pipeline = (unsigned)number(optarg, PIPELINE_MAX); break;
         case 'r': options.keys = number(optarg, 1000000000000); break;
-        case 'f': options.first = number(optarg, 1000000000000); break;
+        case 'f': options.first = number_from(optarg, 0, 1000000000000); break;
         case 'd': options.value_bytes = number(optarg, VALUE_BYTES_MAX); break;
         case 's': options.seconds = number(optarg, 86400); break;
         case 'n': options.requests = number(optarg, UINT64_MAX); break;
