@@ -27,6 +27,7 @@ room(server_cmd
         cmd_connection.c
         cmd_database.c
         cmd_debug.c
+        debug_keys.c
         cmd_dump.c
         cmd_function.c
         cmd_geo.c
