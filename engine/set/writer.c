@@ -49,6 +49,7 @@ enum {
     RESTARTS_MAX = 8,    /* of a slot whose table is resized between two steps; then the rest is one step */
     IDLE_DRAIN_MS = 2000,
     NEARLY_FULL_PART = 8, /* of the budget, that is still free */
+    OVERFULL_PART = 32,   /* of the budget, by which it is exceeded when eviction does not find enough */
     REST_MS = 1000, /* without a pass */
     LOOK_MS = 20, /* between two looks whether a pass is due */
 };
@@ -470,16 +471,20 @@ static enum pass_kind kind_due(struct set *s, enum pass_kind previous)
     return previous == PASS_OBJECTS ? PASS_DURABLE : PASS_FLOOR;
 }
 
-/* Only clean objects can make room for those that reads bring in. A quiet node does not wait until the room is needed. */
+/*
+ * Only clean objects can make room for those that reads bring in. A quiet node does not wait until the room is needed. On a busy one,
+ * eviction keeps the objects close to their budget, a little above or below. Passes at such times would write small files, and each of
+ * these brings the next compaction as much nearer as a large one.
+ */
 static bool needs_room(struct set *s, bool quiet)
 {
-    int64_t budget = (int64_t)atomic_load(&s->budget_bytes);
+    int64_t budget = (int64_t)atomic_load(&s->budget_bytes), bytes = atomic_load(&s->bytes);
 
-    return atomic_load(&s->bytes) > budget - (quiet ? budget / NEARLY_FULL_PART : 0);
+    return quiet ? bytes > budget - budget / NEARLY_FULL_PART : bytes > budget + budget / OVERFULL_PART;
 }
 
-/* quiet: nothing is being written, so the store need not be asked each time. */
-static bool pass_due(struct set *s, uint64_t idle_ms, bool quiet)
+/* quiet_looks: for so many looks in a row nothing was written. The store need not be asked each time then. */
+static bool pass_due(struct set *s, uint64_t idle_ms, unsigned quiet_looks)
 {
     lsn_t floor = atomic_load(&s->floor);
     lsn_t tail = s->journal->tail(s->journal->context);
@@ -492,9 +497,9 @@ static bool pass_due(struct set *s, uint64_t idle_ms, bool quiet)
     if (atomic_load(&s->replaying) == 0 && tail > floor && tail - floor > atomic_load(&s->log_bytes_max))
         return true;
     /* Rows of big collections are not dirty objects. Left alone, RocksDB would flush them itself, ahead of the log. */
-    if (!quiet && store_memtable_bytes(s->store) > flight_memtable_bytes_max(s))
+    if (quiet_looks % QUIET_LOOKS == 0 && store_memtable_bytes(s->store) > flight_memtable_bytes_max(s))
         return true;
-    return idle_ms >= IDLE_DRAIN_MS && atomic_load(&s->dirty_bytes) > 0 && needs_room(s, quiet);
+    return idle_ms >= IDLE_DRAIN_MS && atomic_load(&s->dirty_bytes) > 0 && needs_room(s, quiet_looks >= QUIET_LOOKS);
 }
 
 /* The memory of the last pass goes back: up to 110 MB. */
@@ -526,15 +531,17 @@ void *writer_run(void *set)
     struct quiet quiet = {0};
     enum pass_kind kind = PASS_FLOOR;
     uint64_t idle_ms = 0;
-    unsigned looks = 0;
+    unsigned quiet_looks = 0;
 
     pthread_mutex_lock(&s->wake_lock);
     while (!s->stopping) {
         bool resting = quiet_look(&quiet, s) && idle_ms >= REST_MS;
-        bool due = pass_due(s, idle_ms, resting && ++looks % QUIET_LOOKS != 0), asked;
+        bool due, asked;
         uint64_t wanted;
         enum err e;
 
+        quiet_looks = resting ? quiet_looks + 1 : 0;
+        due = pass_due(s, idle_ms, quiet_looks);
         if (transfers_are_due(s)) { /* a piece of a copy and a pass take turns */
             pthread_mutex_unlock(&s->wake_lock);
             writer_check(transfers_step(s));
