@@ -35,7 +35,7 @@ enum err cursor_open(struct store *s, struct family *f, enum store_tier tier, st
     if (tier == STORE_SCAN) /* block by block a walk of 150 MB took 42,000 reads */
         rocksdb_readoptions_set_readahead_size(c->read, SCAN_BYTES);
     if (tier == STORE_SCAN || tier == STORE_DISK_ONCE)
-        rocksdb_readoptions_set_fill_cache(c->read, metadata_partitioned(s));
+        rocksdb_readoptions_set_fill_cache(c->read, metadata_needs_cache(s));
     rocksdb_readoptions_set_iterate_lower_bound(c->read, (const char *)c->lower.data, c->lower.size);
     rocksdb_readoptions_set_iterate_upper_bound(c->read, (const char *)c->upper.data, c->upper.size);
     c->store = s;

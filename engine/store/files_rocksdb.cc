@@ -14,6 +14,7 @@
 #include <rocksdb/metadata.h>
 #include <rocksdb/options.h>
 #include <rocksdb/perf_context.h>
+#include <rocksdb/sst_file_reader.h>
 #include <rocksdb/statistics.h>
 #include <rocksdb/table.h>
 #include <rocksdb/table_properties.h>
@@ -310,6 +311,20 @@ private:
 extern "C" void files_rocksdb_partition_when(rocksdb_options_t *options, files_rocksdb_wanted *wanted, const void *context)
 {
     options->rep.table_factory = std::make_shared<Tables>(options->rep.table_factory, wanted, context);
+}
+
+extern "C" bool files_rocksdb_metadata(const char *path, struct files_rocksdb_metadata *out)
+{
+    rocksdb::SstFileReader reader{rocksdb::Options()};
+
+    if (!reader.Open(path).ok())
+        return false;
+
+    const std::shared_ptr<const rocksdb::TableProperties> properties = reader.GetTableProperties();
+
+    out->bytes = properties->index_size + properties->filter_size;
+    out->partitioned = properties->index_partitions > 0;
+    return true;
 }
 
 extern "C" void files_rocksdb_own(rocksdb_options_t *options)

@@ -77,6 +77,13 @@ void files_rocksdb_own(rocksdb_options_t *options);
 typedef bool files_rocksdb_wanted(const void *context);
 void files_rocksdb_partition_when(rocksdb_options_t *options, files_rocksdb_wanted *wanted, const void *context);
 
+/* The index and the filter of one SST file, which need not belong to an open database. False: the file cannot be read. */
+struct files_rocksdb_metadata {
+    uint64_t bytes;
+    bool partitioned;
+};
+bool files_rocksdb_metadata(const char *path, struct files_rocksdb_metadata *out);
+
 /* RocksDB counts these from now on, without taking times. Before the database is opened. */
 void files_rocksdb_count(rocksdb_options_t *options);
 struct files_rocksdb_counts {

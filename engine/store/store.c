@@ -241,7 +241,7 @@ static const rocksdb_readoptions_t *read_options(const struct store *s, enum sto
 {
     bool once = tier == STORE_NEAR_ONCE || tier == STORE_DISK_ONCE;
 
-    return s->read[once && metadata_partitioned(s) ? STORE_DISK : tier]; /* partitions must stay in the cache, like data to RocksDB */
+    return s->read[once && metadata_needs_cache(s) ? STORE_DISK : tier]; /* partitions must stay in the cache, like data to RocksDB */
 }
 
 static struct store_value value_of(rocksdb_pinnableslice_t *take_pin)

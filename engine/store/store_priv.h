@@ -49,6 +49,7 @@ struct store {
     uint64_t machine_bytes; /* when the files are larger, */
     unsigned direct_files;  /* so many of them may be opened for direct reads */
     atomic_bool partitioned;       /* the indexes and filters of new files: metadata.c */
+    bool found_partitions;         /* in files that were there at the start */
     atomic_uint_fast64_t cache_share; /* bytes for them and the block cache together */
     rocksdb_writeoptions_t *write;
     rocksdb_flushoptions_t *flush;
@@ -102,6 +103,7 @@ struct family *family_put(struct store *s, rocksdb_column_family_handle_t *handl
 enum { BLOOM_BITS_PER_KEY = 10 };
 void metadata_init(struct store *s, uint64_t share); /* makes the block cache */
 bool metadata_partitioned(const void *store);
+bool metadata_needs_cache(const struct store *s); /* files may have partitions, which reads must keep in the block cache */
 void metadata_balance(struct store *s); /* after the files or the share have changed */
 
 #endif
