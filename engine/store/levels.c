@@ -37,7 +37,7 @@ enum {
     SPLIT_BEHIND = 200, /* as many files have come during a compaction as make the next one begin */
     THREADS_MIN = 3,    /* before version 8.4, RocksDB does not split a compaction in two */
     THREADS_MAX = 8,
-    THREAD_MEMORY_BYTES = 128 << 20, /* of the server's, for each thread: it reads ahead in every file of level 0 */
+    THREAD_MEMORY_BYTES = 160 << 20, /* of the server's, for each thread: it reads ahead in every file of level 0 */
 };
 
 static uint64_t between(uint64_t value, uint64_t least, uint64_t most)

@@ -213,7 +213,7 @@ static unsigned threads_seen(void)
 
 START_TEST(compaction__that_has_fallen_behind_is_split_and_keeps_every_row_and_deletion)
 {
-    open_store(400);
+    open_store(512);
     pile_up(2 * FILES_LEAST);
     ck_assert_int_eq(threads_seen(), 3);
     rows_are_right();
@@ -224,7 +224,7 @@ END_TEST
 
 START_TEST(compaction__that_keeps_up_has_one_thread)
 {
-    open_store(400);
+    open_store(512);
     pile_up(2 * FILES_LEAST - 1);
     ck_assert_int_eq(threads_seen(), 1);
 }
@@ -232,7 +232,7 @@ END_TEST
 
 START_TEST(compaction__has_one_thread_on_a_node_with_little_memory)
 {
-    open_store(256);
+    open_store(400);
     pile_up(2 * FILES_LEAST);
     ck_assert_int_eq(threads_seen(), 1);
 }
