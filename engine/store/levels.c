@@ -34,10 +34,10 @@ enum {
     COMPACTION_BYTES_MAX = 1600 << 20, /* RocksDB's default for files of 64 MB */
     COMPACTION_READ_BYTES = 128 << 10, /* of each file at a time; else RocksDB 7 makes a system call for each block */
     LEVELS_BEHIND = 16, /* so many times the first level, in bytes that wait for compaction, count as the files that make it begin */
-    SPLIT_BEHIND = 200, /* as many files have come during a compaction as make the next one begin */
+    SPLIT_BEHIND = 200, /* the backlog at which compactions are split, in percent of the files that start one */
     THREADS_MIN = 3,    /* before version 8.4, RocksDB does not split a compaction in two */
     THREADS_MAX = 8,
-    THREAD_MEMORY_BYTES = 160 << 20, /* of the server's, for each thread: it reads ahead in every file of level 0 */
+    THREAD_MEMORY_BYTES = 160 << 20, /* maxmemory needed per thread, since each reads ahead in every file of level 0 */
 };
 
 static uint64_t between(uint64_t value, uint64_t least, uint64_t most)
@@ -136,7 +136,7 @@ static void follow(struct store *s, struct family *f)
     rocksdb_free(error);
 }
 
-/* It holds for the compactions that begin from now on. */
+/* The choice applies to compactions that start later, not to a running one. */
 static void choose_threads(struct store *s)
 {
     unsigned threads = s->levels.threads_most > 1 && store_behind(s) >= SPLIT_BEHIND ? s->levels.threads_most : 1;

@@ -48,7 +48,10 @@ static void survey_file(struct survey *survey, const char *folder, const char *n
     survey->partitions |= metadata.partitioned;
 }
 
-/* The sample is spread over the ages of the files, and begins with the newest: that one is partitioned if any is. */
+/*
+ * The sample is spread over the ages of the files and includes the newest, which shows what the last run wrote. It can miss a few older
+ * partitioned files. Reads of those are correct, but slower until a compaction replaces them.
+ */
 static struct survey survey_of(const char *folder)
 {
     struct survey survey = {0};
