@@ -19,6 +19,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/stat.h>
 #include <sys/syscall.h>
 #include <unistd.h>
 
@@ -27,7 +28,7 @@
 #endif
 
 enum {
-    ALIGNMENT = 4096, /* of offsets, sizes and buffers; a disk with larger sectors refuses the reads */
+    ALIGNMENT_MAX = 4096, /* of offsets, sizes and buffers; a disk with larger sectors refuses the reads */
     CONTEXTS_MAX = 32,
 };
 
@@ -61,6 +62,25 @@ int direct_read_open(int fd)
     return open(path, O_RDONLY | O_DIRECT | O_CLOEXEC);
 }
 
+unsigned direct_read_alignment(int fd)
+{
+#ifdef STATX_DIOALIGN /* Linux 6.1; not every file system answers */
+    struct statx about;
+
+    if (statx(fd, "", AT_EMPTY_PATH, STATX_DIOALIGN, &about) == 0 && (about.stx_mask & STATX_DIOALIGN) != 0 &&
+        about.stx_dio_offset_align > 0 && ALIGNMENT_MAX % about.stx_dio_offset_align == 0)
+        return about.stx_dio_offset_align;
+#else
+    (void)fd;
+#endif
+    return ALIGNMENT_MAX;
+}
+
+static size_t round_up(size_t bytes, size_t unit)
+{
+    return (bytes + unit - 1) / unit * unit;
+}
+
 /* Returns NULL if none can be had. */
 static struct context *context_take(void)
 {
@@ -83,17 +103,17 @@ static uint8_t *requests_make(const struct direct_read *reads, size_t count, str
     uint8_t *buffer;
 
     for (size_t i = 0; i < count; i++) {
-        uint64_t before = reads[i].offset % ALIGNMENT;
+        uint64_t before = reads[i].offset % reads[i].alignment;
 
         requests[i] = (struct iocb){.aio_data = i,
                                     .aio_lio_opcode = IOCB_CMD_PREAD,
                                     .aio_fildes = (uint32_t)reads[i].fd,
                                     .aio_buf = bytes,
-                                    .aio_nbytes = (before + reads[i].size + ALIGNMENT - 1) / ALIGNMENT * ALIGNMENT,
+                                    .aio_nbytes = round_up(before + reads[i].size, reads[i].alignment),
                                     .aio_offset = (int64_t)(reads[i].offset - before)};
-        bytes += requests[i].aio_nbytes;
+        bytes += round_up(requests[i].aio_nbytes, ALIGNMENT_MAX);
     }
-    buffer = aligned_alloc(ALIGNMENT, bytes);
+    buffer = aligned_alloc(ALIGNMENT_MAX, bytes);
     check(buffer != NULL);
     for (size_t i = 0; i < count; i++)
         requests[i].aio_buf += (uintptr_t)buffer;
@@ -134,7 +154,7 @@ void direct_read_all(struct direct_read *reads, size_t count)
     atomic_store(&context->busy, false);
     for (const struct io_event *event = events; event < events + ended; event++) {
         struct direct_read *r = &reads[event->data];
-        uint64_t before = r->offset % ALIGNMENT;
+        uint64_t before = r->offset % r->alignment;
 
         r->done = event->res >= (int64_t)(before + r->size); /* the last block of a file is short */
         if (r->done)

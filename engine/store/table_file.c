@@ -31,7 +31,8 @@ enum { DIRECT_NOT_OPENED = -2 };
 struct table_file {
     atomic_uint references;
     int fd;
-    atomic_int direct_fd; /* -1: it cannot be opened */
+    atomic_int direct_fd;         /* -1: it cannot be opened */
+    atomic_uint direct_alignment; /* set before direct_fd is */
 };
 
 struct block {
@@ -62,6 +63,7 @@ struct table_file *table_file_new(int take_fd)
     atomic_init(&f->references, 1);
     f->fd = take_fd;
     atomic_init(&f->direct_fd, DIRECT_NOT_OPENED);
+    atomic_init(&f->direct_alignment, 0);
     return f;
 }
 
@@ -126,6 +128,7 @@ static int direct_fd_of(struct table_file *f)
     if (fd != DIRECT_NOT_OPENED)
         return fd;
     if (atomic_fetch_add(&direct_files, 1) < atomic_load(&direct_files_max)) {
+        atomic_store(&f->direct_alignment, direct_read_alignment(f->fd));
         fd = direct_read_open(f->fd);
         if (atomic_compare_exchange_strong(&f->direct_fd, &expected, fd) && fd >= 0)
             return fd;
@@ -153,7 +156,8 @@ static size_t read_directly(struct gather *g)
             if (fd < 0)
                 continue;
             blocks[count] = b;
-            reads[count++] = (struct direct_read){.fd = fd, .offset = b->offset, .size = b->size, .to = b->bytes};
+            reads[count++] = (struct direct_read){
+                .fd = fd, .alignment = atomic_load(&b->file->direct_alignment), .offset = b->offset, .size = b->size, .to = b->bytes};
         }
         direct_read_all(reads, count);
         for (size_t i = 0; i < count; i++) {

@@ -35,7 +35,7 @@ static int file_make(void)
 static bool has_direct_reads(int fd)
 {
     uint8_t byte;
-    struct direct_read probe = {.fd = direct_read_open(fd), .size = 1, .to = &byte};
+    struct direct_read probe = {.fd = direct_read_open(fd), .alignment = direct_read_alignment(fd), .size = 1, .to = &byte};
 
     if (probe.fd >= 0) {
         direct_read_all(&probe, 1);
@@ -84,18 +84,42 @@ START_TEST(direct_read__leaves_undone_what_lies_beyond_the_file_or_is_refused)
 {
     int fd = file_make(), direct = direct_read_open(fd);
     bool works = has_direct_reads(fd);
+    unsigned unit = direct_read_alignment(fd);
     uint8_t to[4][BLOCK_BYTES];
     struct direct_read reads[] = {
-        {.fd = direct, .offset = FILE_BYTES - BLOCK_BYTES + 1, .size = BLOCK_BYTES, .to = to[0]},
-        {.fd = direct, .offset = 4095, .size = BLOCK_BYTES, .to = to[1]},
-        {.fd = direct, .offset = (uint64_t)2 * FILE_BYTES, .size = BLOCK_BYTES, .to = to[2]},
-        {.fd = -1, .size = BLOCK_BYTES, .to = to[3]},
+        {.fd = direct, .alignment = unit, .offset = FILE_BYTES - BLOCK_BYTES + 1, .size = BLOCK_BYTES, .to = to[0]},
+        {.fd = direct, .alignment = unit, .offset = 4095, .size = BLOCK_BYTES, .to = to[1]},
+        {.fd = direct, .alignment = unit, .offset = (uint64_t)2 * FILE_BYTES, .size = BLOCK_BYTES, .to = to[2]},
+        {.fd = -1, .alignment = unit, .size = BLOCK_BYTES, .to = to[3]},
     };
 
     direct_read_all(reads, 4);
     ck_assert(!reads[0].done && !reads[2].done && !reads[3].done);
     ck_assert(reads[1].done || !works);
     ck_assert(!reads[1].done || memcmp(to[1], content + 4095, BLOCK_BYTES) == 0);
+    close(direct);
+    close(fd);
+}
+END_TEST
+
+/* A wrong alignment would go unnoticed elsewhere, because a read that the disk refuses is repeated through the page cache. */
+START_TEST(direct_read__reads_bytes_that_begin_and_end_at_any_edge_of_a_sector)
+{
+    static const size_t edges[] = {1, 511, 512, 513, 4095, 4096, 4097};
+    enum { EDGES = sizeof edges / sizeof *edges, READS = EDGES * EDGES };
+    static uint8_t to[READS][BLOCK_BYTES];
+    int fd = file_make(), direct = direct_read_open(fd);
+    unsigned unit = direct_read_alignment(fd);
+    bool works = has_direct_reads(fd);
+    struct direct_read reads[READS];
+
+    for (size_t i = 0; i < READS; i++)
+        reads[i] = (struct direct_read){.fd = direct, .alignment = unit, .offset = edges[i / EDGES], .size = edges[i % EDGES], .to = to[i]};
+    direct_read_all(reads, READS);
+    for (size_t i = 0; i < READS; i++) {
+        ck_assert(reads[i].done || !works);
+        ck_assert(!reads[i].done || memcmp(to[i], content + reads[i].offset, reads[i].size) == 0);
+    }
     close(direct);
     close(fd);
 }
@@ -145,6 +169,7 @@ int main(void)
     TCase *tests = tcase_create("all");
 
     tcase_add_test(tests, direct_read__leaves_undone_what_lies_beyond_the_file_or_is_refused);
+    tcase_add_test(tests, direct_read__reads_bytes_that_begin_and_end_at_any_edge_of_a_sector);
     tcase_add_test(tests, table_file__reads_blocks_past_the_page_cache_until_they_are_read_often);
     tcase_add_loop_test(tests, table_file__opens_no_more_files_a_second_time_than_allowed_and_closes_them, 0, 3);
     return suite_run("direct_read", tests);
