@@ -8,7 +8,6 @@
 
 #include "base/log.h"
 #include "base/spool.h"
-#include "engine/set/index_limit.h"
 #include "engine/set/maxdata.h"
 #include "engine/set/set.h"
 #include "engine/store/store.h"
@@ -19,6 +18,7 @@
 #include "server/files.h"
 #include "server/lifecycle.h"
 #include "server/memory_split.h"
+#include "server/memory_watch.h"
 #include "server/net/tls.h"
 #include "server/net/tls_settings.h"
 #include "server/node/node_priv.h"
@@ -26,7 +26,6 @@
 #include "server/pubsub/tracking.h"
 #include "server/run/slot_usage.h"
 #include "server/start_settings.h"
-#include "server/stat/memory.h"
 
 enum { MEMORY_LEAST = 1 << 20 }; /* bytes that the server takes without any data, at the very least */
 
@@ -72,47 +71,6 @@ static void note_memory(struct node *n, struct config *c)
     node_set_memory_short(n, most > 0 && most < MEMORY_LEAST);
 }
 
-/*
- * By how much the allocator's pages exceed their ceiling; negative: so much is left. It also returns free pages to the system when they
- * would take the process beyond the ceiling. A node with few objects is not measured, because evicting them would gain nothing.
- */
-static int64_t memory_excess(struct node *n, uint64_t objects)
-{
-    uint64_t ceiling = memory_split_ceiling(atomic_load(&n->memory_total));
-    struct memory_figures f;
-
-    if (objects < node_objects_share(n) / 4 && spool_figures().file_bytes == 0)
-        return INT64_MIN;
-    if (!memory_allocator_figures(&f))
-        return INT64_MIN;
-    if (f.resident_allocator > ceiling)
-        (void)memory_release();
-    return (int64_t)(f.active < f.resident ? f.active : f.resident) - (int64_t)ceiling; /* pages that were never written take no memory */
-}
-
-void settings_loading_tick(struct node *n)
-{
-    (void)memory_excess(n, node_objects_share(n));
-}
-
-/* Objects make way for the other users of memory: an evicted object can be read from the store again. */
-static void budget_objects(struct node *n)
-{
-    struct memory_use use = {.cache_unused = memory_split_lends(atomic_load(&n->memory_total)) ? store_cache_unused(node_store(n)) : 0,
-                             .unread = clients_unread_bytes(node_clients(n))};
-    struct set_figures set;
-    uint64_t held;
-    int64_t excess;
-
-    set_figures(node_set(n), &set);
-    held = set.bytes + set.index_bytes;
-    excess = memory_excess(n, held);
-    if (excess != INT64_MIN)
-        use.objects_max = (int64_t)held > excess ? (uint64_t)((int64_t)held - excess) : 1;
-    set_index_limit(node_set(n), node_objects_share(n) / 2);
-    set_budget(node_set(n), memory_split_objects(node_objects_share(n), &use));
-}
-
 static enum err memory(void *context, struct config *c)
 {
     struct memory_split m = memory_split_here((uint64_t)config_int(c, "maxmemory"));
@@ -121,7 +79,7 @@ static enum err memory(void *context, struct config *c)
     spool_set_budget(m.clients);
     atomic_store(&((struct node *)context)->memory_total, m.total);
     node_set_objects_share(context, m.set);
-    budget_objects(context);
+    memory_watch_budget(context);
     note_memory(context, c);
     return OK;
 }
@@ -251,7 +209,7 @@ static void memory_tick(void *context, msec_t now_ms)
 {
     (void)now_ms;
     (void)clients_evict(node_clients(context));
-    budget_objects(context);
+    memory_watch_budget(context);
 }
 
 void settings_watch(struct node *n, struct config *c)

@@ -10,7 +10,4 @@ struct config;
 /* Registers with the config. Both live as long as the process serves. */
 void settings_watch(struct node *n, struct config *c);
 
-/* The part of their ticks that a node needs while it loads: it returns free memory to the system. */
-void settings_loading_tick(struct node *n);
-
 #endif

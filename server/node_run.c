@@ -14,7 +14,7 @@
 #include "server/conf/config.h"
 #include "server/http/http.h"
 #include "server/lifecycle.h"
-#include "server/live_settings.h"
+#include "server/memory_watch.h"
 #include "server/migration/move.h"
 #include "server/net/loop.h"
 #include "server/node/node_priv.h"
@@ -94,7 +94,7 @@ static void on_tick(uv_timer_t *timer)
     msec_t now_ms = clock_steady_ms();
 
     if (node_loading(n, NULL)) { /* the rooms that tick may use the log */
-        settings_loading_tick(n);
+        memory_watch_loading(n);
         return;
     }
     ports_tick(m->ports);
