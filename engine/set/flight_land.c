@@ -129,6 +129,7 @@ static enum err land_by_batch(struct set *s, struct flight *f)
     }
     e = store_write(s->store, b);
     batch_free(b);
+    atomic_store(&s->batch_unflushed, true);
     atomic_fetch_add(&s->drain_batches, 1);
     return e;
 }

@@ -186,6 +186,7 @@ struct set {
     pthread_mutex_t watch_locks[WATCH_LOCKS];
     atomic_bool compact_wanted; /* of some space */
     atomic_uint replacing; /* odd while an open transaction has flushed or swapped a database */
+    atomic_bool batch_unflushed; /* a flight has landed in a memtable since the last flush */
     atomic_uint eviction_hand;
     atomic_uint sweep_cycles; /* sweep_cycle stops after this many more cycles that free nothing */
     atomic_bool expire_enabled;

@@ -365,6 +365,7 @@ enum err writer_flush(struct set *s)
     if (e != OK)
         return e;
     gate_write(s);
+    atomic_store(&s->batch_unflushed, false);
     e = s->journal->sync(s->journal->context, s->journal->tail(s->journal->context));
     if (e == OK)
         e = store_flush_begin(s->store);
@@ -405,8 +406,11 @@ static enum err pass_held(struct set *s, enum pass_kind kind, bool locked)
     enum err e = OK;
     bool large = atomic_load(&s->dirty_bytes) > (int64_t)flight_ingest_bytes_min(s);
 
-    /* Rows of big collections in the memtable would overlap the sorted files: let them go first. */
-    if (large && store_memtable_bytes(s->store) > (1 << 20))
+    /*
+     * A piece that overlaps the memtable cannot be ingested, and as a batch it takes three times its size in memory. So the rows of big
+     * collections and the small last piece of the previous pass are flushed first.
+     */
+    if (large && (store_memtable_bytes(s->store) > (1 << 20) || atomic_load(&s->batch_unflushed)))
         e = writer_flush(s);
     if (e == OK && !locked)
         e = parcels_deliver_all(s);

@@ -1,5 +1,5 @@
 /*
- * test_writer.c - a large slot is flushed in steps: commands run between them, and no change from before the flush is missed.
+ * test_writer.c - the writer's passes: no change is missed while commands run between its steps, and large pieces take little memory.
  */
 #include "tests/unit/engine/harness.h"
 #include "tests/unit/suite.h"
@@ -79,10 +79,45 @@ START_TEST(writer__misses_no_object_of_a_large_slot_whose_table_changes_between_
 }
 END_TEST
 
+/* Changes so many keys with values of a kilobyte. */
+static void change_kilobytes(unsigned count)
+{
+    static const uint8_t value[1000];
+
+    for (unsigned i = 0; i < count; i++) {
+        char key[32];
+        struct txn *t;
+        struct obj *o = NULL;
+
+        snprintf(key, sizeof key, "{a}%u", i);
+        t = harness_begin(h, key, NULL);
+        check(txn_write_or_create(t, slice_str(key), OBJ_STRING, &o, NULL) == OK);
+        obj_value_set(o, slice_of(value, sizeof value));
+        txn_changed(t, o);
+        harness_end_as(h, "SOME WORDS");
+        harness_text_clear(h);
+    }
+}
+
+START_TEST(writer__ingests_a_large_piece_that_follows_a_small_one_with_the_same_keys)
+{
+    h = harness_open(256 << 20);
+    change_kilobytes(10);
+    ck_assert_int_eq(writer_pass(h->set, false), OK);
+    ck_assert_uint_eq(atomic_load(&h->set->drain_batches), 1);
+    change_kilobytes(10000);
+    ck_assert_int_eq(writer_pass(h->set, false), OK);
+    ck_assert_uint_eq(atomic_load(&h->set->drain_ingests), 1);
+    ck_assert_uint_eq(atomic_load(&h->set->drain_batches), 1);
+    harness_close(h);
+}
+END_TEST
+
 int main(void)
 {
     TCase *tests = tcase_create("all");
 
     tcase_add_test(tests, writer__misses_no_object_of_a_large_slot_whose_table_changes_between_its_steps);
+    tcase_add_test(tests, writer__ingests_a_large_piece_that_follows_a_small_one_with_the_same_keys);
     return suite_run("writer", tests);
 }
