@@ -45,6 +45,11 @@ uint64_t memory_split_ceiling(uint64_t total)
     return total + total / 8 + (24 << 20);
 }
 
+bool memory_split_lacks_pages(uint64_t total, uint64_t pages, uint64_t allocated)
+{
+    return pages + total / 16 > memory_split_ceiling(total) && pages > allocated + total / 16 + (12 << 20);
+}
+
 bool memory_split_lends(uint64_t total)
 {
     return total >= 64 << 20;

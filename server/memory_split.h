@@ -29,6 +29,9 @@ struct memory_use {
 /* The most that the allocator should hold, given the `total` of a split. */
 uint64_t memory_split_ceiling(uint64_t total);
 
+/* Whether the allocator comes near its ceiling with much of its pages unused. `allocated` bytes of `pages` bytes are in use. */
+bool memory_split_lacks_pages(uint64_t total, uint64_t pages, uint64_t allocated);
+
 /* Whether objects may borrow from the block cache on a node with this total. */
 bool memory_split_lends(uint64_t total);
 

@@ -12,22 +12,49 @@
 #include "server/node/node_priv.h"
 #include "server/stat/memory.h"
 
+enum { GROWTH_PART = 256 }; /* of maxmemory. A glance asks the allocator only after so much growth, because that costs more */
+
 /*
- * By how much the allocator's pages exceed their ceiling; negative: so much is left. It also returns free pages to the system when they
- * would take the process beyond the ceiling. A node with few objects is not measured, because evicting them would gain nothing.
+ * By how much the allocator's pages, with the buffers that the writer is about to take, exceed their ceiling; negative: so much is left.
+ * Near the ceiling it also has pages emptied, and returns free ones to the system. A node with few objects is not measured, because
+ * evicting them would gain nothing.
  */
 static int64_t memory_excess(struct node *n, uint64_t objects)
 {
-    uint64_t ceiling = memory_split_ceiling(atomic_load(&n->memory_total));
+    uint64_t total = atomic_load(&n->memory_total), ceiling = memory_split_ceiling(total), pages, coming;
     struct memory_figures f;
 
-    if (objects < node_objects_share(n) / 4 && spool_figures().file_bytes == 0)
+    if ((objects < node_objects_share(n) / 4 && spool_figures().file_bytes == 0) || !memory_allocator_figures(&f)) {
+        set_evict_by_region(node_set(n), false);
         return INT64_MIN;
-    if (!memory_allocator_figures(&f))
-        return INT64_MIN;
-    if (f.resident_allocator > ceiling)
+    }
+    pages = f.active < f.resident ? f.active : f.resident; /* pages that were never written take no memory */
+    coming = set_writer_needs(node_set(n));
+    set_evict_by_region(node_set(n), memory_split_lacks_pages(total, pages + coming, f.allocated + coming));
+    if (f.resident_allocator + coming > ceiling)
         (void)memory_release();
-    return (int64_t)(f.active < f.resident ? f.active : f.resident) - (int64_t)ceiling; /* pages that were never written take no memory */
+    return (int64_t)(pages + coming) - (int64_t)ceiling;
+}
+
+bool memory_watch_is_urgent(struct memory_watch *w, struct node *n)
+{
+    uint64_t before = w->activity;
+    struct set_figures set;
+
+    set_figures(node_set(n), &set);
+    w->activity = set.hits + set.misses + set.evictions + set.bytes;
+    return w->activity != before && set.bytes + set.index_bytes >= node_objects_share(n) / 4;
+}
+
+void memory_watch_glance(struct memory_watch *w, struct node *n)
+{
+    uint64_t bytes = memory_anonymous_bytes();
+    bool has_grown = bytes > w->anonymous_bytes + atomic_load(&n->memory_total) / GROWTH_PART;
+
+    if (has_grown || bytes < w->anonymous_bytes)
+        w->anonymous_bytes = bytes;
+    if (has_grown)
+        (void)memory_excess(n, node_objects_share(n));
 }
 
 void memory_watch_loading(struct node *n)

@@ -4,7 +4,18 @@
 #ifndef CAIRN_SERVER_MEMORY_WATCH_H
 #define CAIRN_SERVER_MEMORY_WATCH_H
 
+#include <stdbool.h>
+#include <stdint.h>
+
 struct node;
+
+enum { MEMORY_GLANCE_MS = 10 };
+
+/* It begins as zero, and belongs to the main thread. */
+struct memory_watch {
+    uint64_t activity;        /* changes with nearly every command on a key */
+    uint64_t anonymous_bytes; /* the least since a glance last asked the allocator */
+};
 
 /*
  * Sets the budget of the objects. They make way for the other users of memory, because an evicted object can be read from the store again.
@@ -14,5 +25,14 @@ void memory_watch_budget(struct node *n);
 
 /* Takes the place of memory_watch_budget while the node loads. It returns free memory to the system. */
 void memory_watch_loading(struct node *n);
+
+/* Asked at each tick: whether the node is busy and full enough to need memory_watch_glance until the next one. */
+bool memory_watch_is_urgent(struct memory_watch *w, struct node *n);
+
+/*
+ * Clients can write more in one tick than lies between the ceiling and the bound of a small node. So this is called every
+ * MEMORY_GLANCE_MS. It frees pages if the process grows near its ceiling, and leaves the budget to the tick.
+ */
+void memory_watch_glance(struct memory_watch *w, struct node *n);
 
 #endif

@@ -31,7 +31,8 @@ struct main_loop {
     struct node *node;
     uv_loop_t loop;
     uv_signal_t term, interrupt;
-    uv_timer_t timer, stop_timer;
+    uv_timer_t timer, stop_timer, memory_timer;
+    struct memory_watch memory;
     struct stop stop;
     uv_async_t wake, recovered;
     struct recovery { /* on a thread of its own, from the listener's opening to on_recovered */
@@ -52,6 +53,7 @@ static void close_handles(struct main_loop *m)
     uv_close((uv_handle_t *)&m->interrupt, NULL);
     uv_close((uv_handle_t *)&m->timer, NULL);
     uv_close((uv_handle_t *)&m->stop_timer, NULL);
+    uv_close((uv_handle_t *)&m->memory_timer, NULL);
     uv_close((uv_handle_t *)&m->wake, NULL);
     uv_close((uv_handle_t *)&m->recovered, NULL);
     ports_close(m->ports);
@@ -87,12 +89,23 @@ static void on_main_wake(uv_async_t *async)
         uv_timer_start(&m->stop_timer, on_stop_step, 0, STOP_STEP_MS);
 }
 
+static void on_memory_glance(uv_timer_t *timer)
+{
+    struct main_loop *m = timer->data;
+
+    memory_watch_glance(&m->memory, m->node);
+}
+
 static void on_tick(uv_timer_t *timer)
 {
     struct main_loop *m = timer->data;
     struct node *n = m->node;
     msec_t now_ms = clock_steady_ms();
 
+    if (memory_watch_is_urgent(&m->memory, n))
+        uv_timer_start(&m->memory_timer, on_memory_glance, MEMORY_GLANCE_MS, MEMORY_GLANCE_MS);
+    else
+        uv_timer_stop(&m->memory_timer);
     if (node_loading(n, NULL)) { /* the rooms that tick may use the log */
         memory_watch_loading(n);
         return;
@@ -159,8 +172,9 @@ static void loop_init(struct main_loop *m, struct node *n)
     uv_signal_init(&m->loop, &m->interrupt);
     uv_timer_init(&m->loop, &m->timer);
     uv_timer_init(&m->loop, &m->stop_timer);
+    uv_timer_init(&m->loop, &m->memory_timer);
     m->stop = (struct stop){.node = n};
-    m->term.data = m->interrupt.data = m->timer.data = m->stop_timer.data = m->wake.data = m->recovered.data = m;
+    m->term.data = m->interrupt.data = m->timer.data = m->stop_timer.data = m->memory_timer.data = m->wake.data = m->recovered.data = m;
     uv_signal_start(&m->term, on_signal, SIGTERM);
     uv_signal_start(&m->interrupt, on_signal, SIGINT);
     uv_timer_start(&m->timer, on_tick, TICK_MS, TICK_MS);

@@ -169,6 +169,15 @@ void set_slot_disk_bytes(struct set *s, unsigned db, slot_t first, size_t count,
 /* Any thread. If objects take more, they are evicted in the background. */
 void set_budget(struct set *s, uint64_t budget_bytes);
 
+/* About how much memory the writer will allocate at once for its next pass, beyond what it holds already. */
+uint64_t set_writer_needs(struct set *s);
+
+/*
+ * While this is on, small objects are evicted by their place in memory and not by their use. That empties whole pages, which the allocator
+ * can give to objects of another size or to the system. It does not change how much is evicted.
+ */
+void set_evict_by_region(struct set *s, bool on);
+
 /*
  * Following a primary: nothing is removed because of its time, and the journal gets only what transactions with
  * options.follow and the two calls below give it. When set_follow returns, no transaction that began before is under way.

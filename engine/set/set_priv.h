@@ -186,8 +186,11 @@ struct set {
     pthread_mutex_t watch_locks[WATCH_LOCKS];
     atomic_bool compact_wanted; /* of some space */
     atomic_uint replacing; /* odd while an open transaction has flushed or swapped a database */
-    atomic_bool batch_unflushed; /* a flight has landed in a memtable since the last flush */
+    atomic_uint_fast64_t piece_capacity; /* of the buffer that the writer has kept from its last piece */
+    atomic_bool batch_unflushed;         /* a flight has landed in a memtable since the last flush */
     atomic_uint eviction_hand;
+    atomic_bool by_region;       /* set_evict_by_region */
+    atomic_uint by_region_since; /* where the hand was when that began */
     atomic_uint sweep_cycles; /* sweep_cycle stops after this many more cycles that free nothing */
     atomic_bool expire_enabled;
     struct set_listener listener;

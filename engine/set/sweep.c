@@ -7,11 +7,14 @@
  * (3) A slot's hand goes through the lines of its table in the order of their reversed bits. In their own order it would empty one
  *     end while new keys fill the other, until a look-up there has to probe most of the table.
  * (4) A command evicts about as much as it adds. When the budget falls, the background thread evicts too: there may be no commands.
+ * (5) The clock leaves some objects in nearly every page. When pages are needed, each revolution of the hand instead takes all clean
+ *     objects in a random part of the regions of memory, and no others.
  * Keys are never deleted here: that is evictor.c.
  */
 #include "engine/set/set_priv.h"
 
 #include "base/clock.h"
+#include "base/hash.h"
 #include "engine/set/key_index.h"
 
 enum {
@@ -27,7 +30,39 @@ enum {
     FREED_LEAST = 4096,
     FREED_ENOUGH = 64 << 10,
     VAIN_CYCLES_MAX = 200, /* then the background thread leaves the rest to commands */
+    REGION_BYTES = 256 << 10,     /* many times the allocator's slabs, of which those at its edges stay in use */
+    REGIONS_PART = 16,            /* pages are empty only when a revolution ends, so it must not take much */
+    SMALL_OBJECT_BYTES = 8 << 10, /* on average. Larger ones hardly share pages, and their address is not that of their value */
+    BY_CLOCK = 0,
 };
+
+/* ---- Regions of memory ---- */
+
+void set_evict_by_region(struct set *s, bool on)
+{
+    on = on && atomic_load(&s->bytes) < atomic_load(&s->objects) * SMALL_OBJECT_BYTES;
+    if (on == atomic_load(&s->by_region))
+        return;
+    atomic_store(&s->by_region_since, atomic_load(&s->eviction_hand));
+    atomic_store(&s->by_region, on);
+}
+
+/* An odd number that chooses the regions, and stays the same while the hand passes each object once. Or BY_CLOCK. */
+static uint64_t choice_at(struct set *s, unsigned place)
+{
+    unsigned revolution[2];
+
+    if (!atomic_load_explicit(&s->by_region, memory_order_relaxed))
+        return BY_CLOCK;
+    revolution[0] = atomic_load_explicit(&s->by_region_since, memory_order_relaxed);
+    revolution[1] = (place - revolution[0]) / SLOTS / QUARTERS / atomic_load(&s->made_count);
+    return hash_sum(slice_of(revolution, sizeof revolution)) | 1;
+}
+
+static bool is_chosen(const struct obj *o, uint64_t choice)
+{
+    return choice == BY_CLOCK || (uintptr_t)o / REGION_BYTES * choice < UINT64_MAX / REGIONS_PART; /* a multiplicative hash */
+}
 
 /* ---- In a slot ---- */
 
@@ -42,10 +77,10 @@ static uint32_t line_after(uint32_t line, uint32_t lines)
 }
 
 /*
- * The objects of the next lines. *more: the quarter is not finished. A small table counts as four lines, the last ones empty; each slot
- * begins at another line, or three rounds in four would find nothing in any of them.
+ * The chosen objects of the next lines. *more: the quarter is not finished. A small table counts as four lines, the last ones empty; each
+ * slot begins at another line, or three rounds in four would find nothing in any of them.
  */
-static size_t next_objects(struct slot *slot, slot_t number, struct obj *objects[VISIT_CELLS], bool *more)
+static size_t next_objects(struct slot *slot, slot_t number, uint64_t choice, struct obj *objects[VISIT_CELLS], bool *more)
 {
     const struct table *table = &slot->table;
     uint32_t lines = table->capacity > QUARTERS * LINE_CELLS ? table->capacity / LINE_CELLS : QUARTERS;
@@ -56,7 +91,7 @@ static size_t next_objects(struct slot *slot, slot_t number, struct obj *objects
         uint32_t hand = slot->hand & (lines - 1), first = (hand ^ number % QUARTERS) * LINE_CELLS;
 
         for (uint32_t at = first; at < first + LINE_CELLS && at < table->capacity; at++)
-            if ((objects[count] = table_at(table, at)) != NULL)
+            if ((objects[count] = table_at(table, at)) != NULL && is_chosen(objects[count], choice))
                 prefetch_bytes(objects[count++], sizeof(struct obj));
         slot->hand = line_after(hand, lines);
         *more = slot->hand % QUARTERS == hand % QUARTERS;
@@ -92,11 +127,11 @@ void sweep_object(struct set *s, struct obj *o)
 }
 
 /* Returns the bytes freed. */
-static size_t visit(struct set *s, struct space *space, slot_t number, bool *more)
+static size_t visit(struct set *s, struct space *space, slot_t number, uint64_t choice, bool *more)
 {
     struct slot *slot = &space->slots[number];
     struct obj *objects[VISIT_CELLS];
-    size_t count = next_objects(slot, number, objects, more), evicted = 0, freed = 0;
+    size_t count = next_objects(slot, number, choice, objects, more), evicted = 0, freed = 0;
 
     for (size_t i = 0; i < count; i++) {
         struct obj *o = objects[i];
@@ -105,7 +140,7 @@ static size_t visit(struct set *s, struct space *space, slot_t number, bool *mor
             freed += trim(s, obj_elements(o), false);
         if (o->state & (STATE_DIRTY | STATE_FLYING))
             continue;
-        if (o->state & STATE_REFERENCED)
+        if (choice == BY_CLOCK && (o->state & STATE_REFERENCED) != 0)
             o->state &= ~STATE_REFERENCED;
         else
             objects[evicted++] = o;
@@ -182,7 +217,7 @@ void evict_some(struct txn *t)
             return;
         if (pthread_mutex_trylock(&s->locks[number]) != 0)
             continue;
-        freed += visit(s, space, number, &more);
+        freed += visit(s, space, number, choice_at(s, place), &more);
         pthread_mutex_unlock(&s->locks[number]);
         if (more)
             stay_at(s, place);

@@ -234,6 +234,7 @@ static enum err land_piece(struct set *s, struct flight *f, bool locked)
 {
     if (f->object_count == 0)
         return OK;
+    atomic_store(&s->piece_capacity, f->arena.capacity);
     TRY(flight_land(s, f));
     in_air_set(s, false);
     for (size_t i = 0, k = 0; i < f->object_count;) {
@@ -276,6 +277,14 @@ static uint64_t piece_bytes(struct set *s)
     if (dirty < 2 * PIECE_BYTES_MIN)
         return PIECE_BYTES_SMALL;
     return part < PIECE_BYTES_MIN ? PIECE_BYTES_MIN : part > PIECE_BYTES_MAX ? PIECE_BYTES_MAX : part;
+}
+
+uint64_t set_writer_needs(struct set *s)
+{
+    int64_t dirty = atomic_load(&s->dirty_bytes), piece = (int64_t)piece_bytes(s);
+    int64_t lacking = (dirty < piece ? dirty : piece) - (int64_t)atomic_load(&s->piece_capacity);
+
+    return lacking > 0 ? (uint64_t)lacking * 3 / 2 : 0; /* beside the rows come their list and the buffers of the file */
 }
 
 /* Adds the slot's dirty objects to the flight, and lands each piece that gets full. */
@@ -512,6 +521,7 @@ static void rest(struct set *s)
     pthread_mutex_unlock(&s->wake_lock); /* pass comes before it */
     pthread_mutex_lock(&s->pass);
     flight_rest(s->flight);
+    atomic_store(&s->piece_capacity, 0);
     pthread_mutex_unlock(&s->pass);
     pthread_mutex_lock(&s->wake_lock);
 }

@@ -113,11 +113,27 @@ START_TEST(writer__ingests_a_large_piece_that_follows_a_small_one_with_the_same_
 }
 END_TEST
 
+START_TEST(writer__announces_the_memory_of_its_next_piece_and_none_without_changes)
+{
+    h = harness_open(256 << 20);
+    ck_assert_uint_eq(set_writer_needs(h->set), 0);
+    change_kilobytes(10);
+    ck_assert_int_eq(writer_pass(h->set, false), OK); /* the small buffer that it keeps is no help */
+    change_kilobytes(10000);
+    ck_assert_uint_ge(set_writer_needs(h->set), 10 << 20);
+    ck_assert_uint_le(set_writer_needs(h->set), 20 << 20);
+    ck_assert_int_eq(writer_pass(h->set, false), OK);
+    ck_assert_uint_eq(set_writer_needs(h->set), 0);
+    harness_close(h);
+}
+END_TEST
+
 int main(void)
 {
     TCase *tests = tcase_create("all");
 
     tcase_add_test(tests, writer__misses_no_object_of_a_large_slot_whose_table_changes_between_its_steps);
     tcase_add_test(tests, writer__ingests_a_large_piece_that_follows_a_small_one_with_the_same_keys);
+    tcase_add_test(tests, writer__announces_the_memory_of_its_next_piece_and_none_without_changes);
     return suite_run("writer", tests);
 }

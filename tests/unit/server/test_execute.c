@@ -419,6 +419,16 @@ START_TEST(memory__objects_borrow_unused_cache_and_make_way_for_unread_replies)
 }
 END_TEST
 
+START_TEST(memory__pages_are_emptied_only_near_the_ceiling_and_when_much_of_them_is_unused)
+{
+    const uint64_t mb = 1 << 20, total = 512 * mb, ceiling = memory_split_ceiling(total);
+
+    ck_assert(memory_split_lacks_pages(total, ceiling - 20 * mb, ceiling - 120 * mb));
+    ck_assert(!memory_split_lacks_pages(total, ceiling - 50 * mb, ceiling - 150 * mb));
+    ck_assert(!memory_split_lacks_pages(total, ceiling + 20 * mb, ceiling - 10 * mb));
+}
+END_TEST
+
 START_TEST(oversize__the_limit_is_half_of_the_spare_memory_within_bounds)
 {
     const uint64_t mb = 1 << 20;
@@ -472,5 +482,6 @@ int main(void)
     tcase_add_test(tests, oversize__the_limit_is_half_of_the_spare_memory_within_bounds);
     tcase_add_test(tests, memory__split_never_exceeds_the_whole);
     tcase_add_test(tests, memory__objects_borrow_unused_cache_and_make_way_for_unread_replies);
+    tcase_add_test(tests, memory__pages_are_emptied_only_near_the_ceiling_and_when_much_of_them_is_unused);
     return suite_run("execute", tests);
 }
