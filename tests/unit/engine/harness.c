@@ -207,6 +207,18 @@ void harness_end(struct harness *h)
     harness_end_as(h, "VERBATIM");
 }
 
+void harness_put(struct harness *h, const char *key, struct slice value)
+{
+    struct txn *t = harness_begin(h, key, NULL);
+    struct obj *o = NULL;
+
+    check(txn_write_or_create(t, slice_str(key), OBJ_STRING, &o, NULL) == OK);
+    obj_value_set(o, value);
+    txn_changed(t, o);
+    harness_end_as(h, "SOME WORDS");
+    harness_text_clear(h);
+}
+
 void harness_abort(struct harness *h)
 {
     txn_end(h->txn);

@@ -48,6 +48,9 @@ struct txn *harness_begin(struct harness *h, const char *key, ...) __attribute__
 void harness_end(struct harness *h);
 void harness_end_as(struct harness *h, const char *words);
 
+/* Writes a string in a transaction of its own, and clears the text. */
+void harness_put(struct harness *h, const char *key, struct slice value);
+
 /* Unlocks without a commit: after ERR_COLD. */
 void harness_abort(struct harness *h);
 

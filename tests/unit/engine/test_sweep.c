@@ -21,16 +21,9 @@ static struct harness *h;
 static void put(const char *format, unsigned number)
 {
     char key[32];
-    struct txn *t;
-    struct obj *o = NULL;
 
     snprintf(key, sizeof key, format, number);
-    t = harness_begin(h, key, NULL);
-    ck_assert(txn_write_or_create(t, slice_str(key), OBJ_STRING, &o, NULL) == OK);
-    obj_value_set(o, SLICE_LITERAL("value"));
-    txn_changed(t, o);
-    harness_end_as(h, "SOME WORDS");
-    harness_text_clear(h);
+    harness_put(h, key, SLICE_LITERAL("value"));
 }
 
 /* Returns whether it came from the store. */

@@ -23,16 +23,9 @@ static void open_with(unsigned keys, size_t value_bytes)
     h = harness_open(BUDGET);
     for (unsigned i = 0; i < keys; i++) {
         char key[32];
-        struct txn *t;
-        struct obj *o = NULL;
 
         (void)snprintf(key, sizeof key, "key:%u", i);
-        t = harness_begin(h, key, NULL);
-        check(txn_write_or_create(t, slice_str(key), OBJ_STRING, &o, NULL) == OK);
-        obj_value_set(o, slice_of(value, value_bytes));
-        txn_changed(t, o);
-        harness_end_as(h, "SOME WORDS");
-        harness_text_clear(h);
+        harness_put(h, key, slice_of(value, value_bytes));
     }
     ck_assert_int_eq(set_drain(h->set), OK);
     free(value);

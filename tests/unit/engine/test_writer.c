@@ -86,16 +86,9 @@ static void change_kilobytes(unsigned count)
 
     for (unsigned i = 0; i < count; i++) {
         char key[32];
-        struct txn *t;
-        struct obj *o = NULL;
 
         snprintf(key, sizeof key, "{a}%u", i);
-        t = harness_begin(h, key, NULL);
-        check(txn_write_or_create(t, slice_str(key), OBJ_STRING, &o, NULL) == OK);
-        obj_value_set(o, slice_of(value, sizeof value));
-        txn_changed(t, o);
-        harness_end_as(h, "SOME WORDS");
-        harness_text_clear(h);
+        harness_put(h, key, slice_of(value, sizeof value));
     }
 }
 
