@@ -47,7 +47,11 @@ uint64_t memory_split_ceiling(uint64_t total)
 
 bool memory_split_lacks_pages(uint64_t total, uint64_t pages, uint64_t allocated)
 {
-    return pages + total / 16 > memory_split_ceiling(total) && pages > allocated + total / 16 + (12 << 20);
+    const uint64_t always_unused = 12 << 20; /* in the pages that each size class is still filling */
+    bool is_near_ceiling = pages + total / 16 > memory_split_ceiling(total);
+    bool is_fragmented = pages > allocated + total / 16 + always_unused;
+
+    return is_near_ceiling && is_fragmented;
 }
 
 bool memory_split_lends(uint64_t total)

@@ -30,8 +30,8 @@ void memory_watch_loading(struct node *n);
 bool memory_watch_is_urgent(struct memory_watch *w, struct node *n);
 
 /*
- * Clients can write more in one tick than lies between the ceiling and the bound of a small node. So this is called every
- * MEMORY_GLANCE_MS. It frees pages if the process grows near its ceiling, and leaves the budget to the tick.
+ * Called every MEMORY_GLANCE_MS, because clients can take a small node from its ceiling past its bound within one tick. It frees pages
+ * if the process grows near its ceiling. It does not change the budget of the objects.
  */
 void memory_watch_glance(struct memory_watch *w, struct node *n);
 

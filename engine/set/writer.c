@@ -284,7 +284,7 @@ uint64_t set_writer_needs(struct set *s)
     int64_t dirty = atomic_load(&s->dirty_bytes), piece = (int64_t)piece_bytes(s);
     int64_t lacking = (dirty < piece ? dirty : piece) - (int64_t)atomic_load(&s->piece_capacity);
 
-    return lacking > 0 ? (uint64_t)lacking * 3 / 2 : 0; /* beside the rows come their list and the buffers of the file */
+    return lacking > 0 ? (uint64_t)lacking * 3 / 2 : 0; /* half as much again for the list of rows and the file's buffers */
 }
 
 /* Adds the slot's dirty objects to the flight, and lands each piece that gets full. */
