@@ -23,7 +23,9 @@ CHECK_TOTALS = re.compile(r"Checks: (\d+), Failures: (\d+), Errors: (\d+)")
 TIMED_TEST = re.compile(r"^(?:ok  |FAIL)  (.*) \((\d+\.\d) s\)$", re.M)
 SKIPPED_TEST = re.compile(r"^skip  (.*)$", re.M)
 TROUBLE = re.compile(r"\berror\b|\bError\b|ERROR|FAILED|SUMMARY|undefined|Test unit|:[FE]:")
+FAILED_TEST = re.compile(r"^FAIL  .*(?:\n {6}.*){0,8}", re.M)      # with the first lines of its reason
 SLOWEST_SHOWN = 20
+REPEATED_FAILURES_MAX = 5       # of each job, in the summary
 
 
 def read_list(path: str) -> list[str]:
@@ -123,6 +125,8 @@ class Results:
         self.passed += passed
         if failed:
             self.fail(f"{job.name}: {failed} of them (see {job.log})", failed)
+            for found in FAILED_TEST.findall(text)[:REPEATED_FAILURES_MAX]:     # the end of a long run may be all that a reader gets
+                self.failures += ["  " + line[:300] for line in found.splitlines()]
         named = [re.sub(r" \(\d+\.\d s\):", ":", line, count=1) for line in SKIPPED_TEST.findall(text)]
         for what in named + ["a test that the log does not name"] * (skipped - len(named)):
             self._count_skip(job, what)

@@ -100,6 +100,15 @@ def _() -> None:
             equal(c.run("quick", kind), (1, wanted), f"{program}: {script}")
 
 
+@test("tests/run names the failed tests and their reasons again in its summary")
+def _() -> None:
+    lines = ["FAIL  group: a test (0.1 s)", "      the reason", "ok    group: another (0.1 s)", "1 passed, 1 failed"]
+    with Checkout({"tests/lint": "".join(f"echo '{line}'; " for line in lines)}) as c:
+        equal(c.run("lint")[0], 1, c.output)
+        summary = c.output.rpartition("\nfailed:\n")[2]
+        true("group: a test" in summary and "the reason" in summary and "another" not in summary, summary)
+
+
 @test("tests/run ends a job at its time limit, and counts it as failed even if it then exits with status 0")
 def _() -> None:
     with Checkout({"tests/lint": f"trap 'exit 0' TERM; {TOTALS}; sleep 600 & wait"}) as c:
