@@ -6,9 +6,9 @@ import time
 from redis.crc import key_slot
 
 from harness.cluster import Cluster, cli
-from harness.moving import (as_text, dropped, fill, finished, move, moves, replica_of, replicas_ready, same, start, state,
-                            text, whole)
-from harness.moving_load import Writers, ranges_of, settled, step
+from harness.moving import (as_text, dropped, fill, finished, move, moves, ranges_of, replica_of, replicas_ready, same, start,
+                            state, text, whole)
+from harness.moving_load import Writers, settled, step
 from harness.runner import equal, test, true
 from harness.server import wait_until
 

@@ -3,8 +3,7 @@ What a target of CLUSTER MIGRATESLOTS may be sent, or have: frames of rows that 
 loses, and keys in the slots. The job ends with a reason, each side keeps what is its own, and the next job succeeds.
 """
 from harness.cluster import Cluster
-from harness.moving import dropped, finished, moves, same, start, text, whole
-from harness.moving_load import ranges_of
+from harness.moving import dropped, finished, moves, ranges_of, same, start, text, whole
 from harness.proxy import Proxy
 from harness.resp import encode
 from harness.runner import equal, test, true

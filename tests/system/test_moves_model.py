@@ -13,8 +13,8 @@ from redis.cluster import ClusterNode, RedisCluster
 
 from harness import dump
 from harness.cluster import Cluster
-from harness.moving import finished, move, numbers, replica_of, replicas_ready, reshard, start, whole
-from harness.moving_load import ranges_of, settled
+from harness.moving import finished, move, numbers, ranges_of, replica_of, replicas_ready, reshard, start, whole
+from harness.moving_load import settled
 from harness.runner import equal, test, true
 from harness.server import wait_until
 

@@ -1,7 +1,7 @@
 """CLUSTER MIGRATESLOTS while the network breaks at a step of it: six nodes in namespaces of their own, writers that count what WAIT
 confirmed. Every step with every cut is in the simulator (tests/sim/moving.h); here is the data."""
-from harness.moving import ENDED, start, state
-from harness.moving_load import Writers, ranges_of, settled, step
+from harness.moving import ENDED, ranges_of, start, state
+from harness.moving_load import Writers, settled, step
 from harness.netns import Network
 from harness.runner import test, true
 from harness.server import wait_until

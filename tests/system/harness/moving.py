@@ -50,8 +50,31 @@ def rows_of(c, node):
     return c.table(node)[c.id_of(node)]["slots"]
 
 
+def ranges_of(c, node):
+    """The slots of a node, as it tells: [(first, last)]."""
+    rows = [s for s in rows_of(c, node) if "[" not in s]
+    return [(int(r.split("-")[0]), int(r.split("-")[-1])) for r in rows]
+
+
 def numbers(connection, commands):
     return [plain(r) for r in connection.pipeline(commands)]
+
+
+def keys_per_slot(connection):
+    """COUNTKEYSINSLOT of the slots that have keys. It includes the keys of a lost slot until they are deleted, in the background."""
+    told = numbers(connection, [("CLUSTER", "COUNTKEYSINSLOT", s) for s in range(16384)])
+    return {slot: count for slot, count in enumerate(told) if count}
+
+
+def check_counts(c, node, connection, scanned):
+    """The node's counts equal those of a scan: in its own slots at once, and in the others when it has deleted what it lost."""
+    told = keys_per_slot(connection)
+    unscanned = told.keys() - scanned.keys()
+    if unscanned and not any(first <= slot <= last for first, last in ranges_of(c, node) for slot in unscanned):
+        wait_until(lambda: not any(numbers(connection, [("CLUSTER", "COUNTKEYSINSLOT", s) for s in unscanned])), 60,
+                   f"{node.address} has deleted the keys of slots that it does not own")
+        told = keys_per_slot(connection)
+    equal(told, scanned, f"keys per slot on {node.address}")
 
 
 def whole(c):
@@ -67,8 +90,7 @@ def whole(c):
             counted = {}
             for key, slot in zip(mine, numbers(x, [("CLUSTER", "KEYSLOT", k) for k in mine])):
                 counted[slot] = counted.get(slot, 0) + 1
-            told = numbers(x, [("CLUSTER", "COUNTKEYSINSLOT", s) for s in range(16384)])
-            equal({s: n for s, n in enumerate(told) if n}, counted, f"keys per slot on {node.address}")
+            check_counts(c, node, x, counted)
             everything.update(mine)
     return everything
 

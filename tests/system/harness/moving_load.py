@@ -3,16 +3,10 @@ import random
 import threading
 import time
 
-from harness.moving import ENDED, moves, text, whole
+from harness.moving import ENDED, keys_per_slot, moves, ranges_of, text, whole
 from harness.resp import ConnectionLost
 from harness.runner import equal, true
 from harness.server import wait_until
-
-
-def ranges_of(c, node):
-    """The slots of a node, as it tells: [(first, last)]."""
-    rows = [s for s in c.table(node)[c.id_of(node)]["slots"] if "[" not in s]
-    return [(int(r.split("-")[0]), int(r.split("-")[-1])) for r in rows]
 
 
 class Writer(threading.Thread):
@@ -152,8 +146,7 @@ def settled(c):
                 if "master" in c.table(n)[c.id_of(n)]["flags"]]
         for node, mine in rows:
             with node.connect() as x:
-                told = x.pipeline([("CLUSTER", "COUNTKEYSINSLOT", s) for s in range(16384)])
-            if any(count[1] and s not in mine for s, count in enumerate(told)):
-                return False
+                if keys_per_slot(x).keys() - mine:
+                    return False
         return True
     wait_until(clean, 60, "every key is where its slot is", step=0.3)
