@@ -107,7 +107,7 @@ static enum err write_changes(struct txn *t, struct sorted_files *f, struct obj 
     flight_finish(t->set, flight, 0);
     if ((e = flight_to_files(flight, f)) == OK) {
         flight_settle_elements(t->set, flight, o->slot);
-        (void)elements_trim(elements, true, SIZE_MAX, 0);
+        elements_trim_all(elements);
         obj_charge(t, o);
     } else {
         free(flight->elements[0].tombs);

@@ -59,6 +59,13 @@ enum elements_rows {
     ROWS_EARLY, /* rows that the running transaction has written early, and a garbage row */
 };
 
+/* The eviction hand's way through all elements (elements_trim.c). */
+struct elements_pass {
+    uint64_t choice; /* of regions (region.h) */
+    uint64_t left;   /* segments, or rows of a stream; 0: no pass is under way */
+    bool has_ended;  /* and the hand has not left the object yet (sweep.c) */
+};
+
 struct elements {
     struct segment *segments; /* linear hashing: the table grows by one segment at a time */
     uint32_t segment_count, segment_capacity, segment_mask, hand;
@@ -86,6 +93,7 @@ struct elements {
     uint64_t order_hand;      /* ordered: rank at which forgetting goes on */
     size_t order_bytes;       /* its part of bytes */
     bool order_used;          /* since the eviction hand last passed */
+    struct elements_pass pass;
     size_t bytes;             /* of everything */
     size_t change_bytes;      /* of what is active */
     size_t charged, charged_dirty; /* what the set's figures have of bytes and change_bytes */
@@ -144,18 +152,26 @@ struct order *elements_order(struct elements *e);
 void elements_order_drop(struct elements *e);
 void elements_order_weigh(struct elements *e); /* the order has changed: so has what it weighs */
 
-/*
- * Forgets clean elements, those in use since the last time only if `all`, until `enough` bytes are freed. An order in
- * use keeps them all, unless it is `all` or there are more than `order_max` bytes of them; else the order goes first.
- */
-size_t elements_trim(struct elements *e, bool all, size_t enough, size_t order_max);
-
 /* The writer: takes the changes (there must be some); says that they have landed. */
 void elements_take(struct elements *e, struct elements_flight *f);
 void elements_settle(struct elements_flight *f);
 
 /* All changes have landed otherwise. */
 void elements_landed(struct elements *e);
+
+/* ---- elements_trim.c: forgetting clean elements ---- */
+
+void elements_trim_all(struct elements *e);
+
+/*
+ * The next step of a pass, or the first of a new one by this choice of regions. It stops early when `enough` bytes are freed. Returns
+ * whether the pass has ended. An order in use keeps all members if they take at most `order_max` bytes; otherwise the order goes first.
+ */
+bool elements_trim_step(struct elements *e, uint64_t choice, size_t enough, size_t order_max);
+
+/* Whether the element is to be forgotten now. A pass by the clock spares one that was used, and clears its mark. */
+enum elements_victims { VICTIMS_ALL, VICTIMS_OF_PASS };
+bool element_is_given_up(const struct elements *e, struct element *el, enum elements_victims victims);
 
 /* ---- ordered.c: elements in the order of their names, with what is known of the gaps ---- */
 
@@ -173,8 +189,8 @@ void ordered_join(struct elements *e, struct order_place place);
 struct order_place ordered_remember(struct elements *e, struct slice name, struct slice value);
 /* The elements from `from` to before `to` go. The caller deletes the store's rows in the same change, so clean ones leave no tomb. */
 void ordered_drop(struct elements *e, struct slice from, struct slice to);
-/* As elements_trim. */
-size_t ordered_trim(struct elements *e, bool all, size_t enough);
+/* Looks at up to `most` rows from order_hand on, until `enough` bytes are freed. Returns at how many it has looked. */
+uint64_t ordered_trim(struct elements *e, enum elements_victims victims, uint64_t most, size_t enough);
 
 /* Inside the room: takes an element out of the table and frees it; frees one that is in no table; a cell's element. */
 void elements_forget(struct elements *e, struct element *el);

@@ -1,5 +1,5 @@
 /*
- * elements_flight.c - changes of elements on their way to the store, and the forgetting of what is there.
+ * elements_flight.c - changes of elements on their way to the store.
  *
  * (1) One flight at a time: what was taken is settled before anything is taken again.
  * (2) What has landed is clean at once, by its generation; only tombs and replaced elements are touched one by one.
@@ -131,38 +131,4 @@ void elements_landed(struct elements *e)
     e->change_count = 0;
     e->change_bytes = 0;
     e->rows = ROWS_NAMED;
-}
-
-/* ---- Forgetting ---- */
-
-size_t elements_trim(struct elements *e, bool all, size_t enough, size_t order_max)
-{
-    size_t before = e->bytes;
-
-    if (e->ordered)
-        return ordered_trim(e, all, enough);
-    if (e->order != NULL) {
-        if (!all && e->order_used && e->bytes <= order_max) {
-            e->order_used = false;
-            return 0;
-        }
-        elements_order_drop(e);
-    }
-    for (uint32_t n = 0; n < e->segment_count && before - e->bytes < enough; n++) {
-        struct segment *s = &e->segments[e->hand++ % e->segment_count];
-
-        for (uint32_t i = 0; i < s->capacity;) {
-            struct element *el = s->cells[i] != 0 ? element_of_cell(s->cells[i]) : NULL;
-
-            if (el == NULL || el->generation > e->landed || (!all && el->referenced)) {
-                if (el != NULL)
-                    el->referenced = 0;
-                i++;
-                continue;
-            }
-            elements_forget(e, el); /* may move another into this cell */
-            e->complete = false;
-        }
-    }
-    return before - e->bytes;
 }

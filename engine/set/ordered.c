@@ -16,8 +16,7 @@
 #include "base/hash.h"
 
 enum {
-    TRIM_LOOKS_MAX = 4096, /* elements that one call looks at: a slot is locked */
-    NEAR_BITS = 3,         /* neighbours whose cells share a line of the cache */
+    NEAR_BITS = 3, /* neighbours whose cells share a line of the cache */
     SEQ_FEW = 4,
 };
 
@@ -233,16 +232,16 @@ void ordered_drop(struct elements *e, struct slice from, struct slice to)
 }
 
 /* In order, so that what is forgotten leaves few gaps: the oldest entries first, those in use one round later. */
-size_t ordered_trim(struct elements *e, bool all, size_t enough)
+uint64_t ordered_trim(struct elements *e, enum elements_victims victims, uint64_t most, size_t enough)
 {
-    uint64_t looks = all || e->order->count < TRIM_LOOKS_MAX ? e->order->count : TRIM_LOOKS_MAX;
+    uint64_t looks = 0;
     size_t before = e->bytes;
     struct order_place place;
 
-    if (all || e->order_hand >= e->order->count)
+    if (e->order_hand >= e->order->count)
         e->order_hand = 0;
     place = order_at(e->order, e->order_hand);
-    for (; looks > 0 && before - e->bytes < enough; looks--) {
+    for (; looks < most && before - e->bytes < enough; looks++) {
         struct order_place next = place;
         const struct order_entry *entry = order_next(e->order, &next, false);
         struct element *el;
@@ -252,8 +251,7 @@ size_t ordered_trim(struct elements *e, bool all, size_t enough)
         if (looks % ORDER_AHEAD == 0)
             order_prefetch(e->order, next, false);
         el = entry->element;
-        if (el->generation > e->landed || (!all && el->referenced)) {
-            el->referenced = 0;
+        if (!element_is_given_up(e, el, victims)) {
             e->order_hand++;
             place = next;
             continue;
@@ -264,5 +262,5 @@ size_t ordered_trim(struct elements *e, bool all, size_t enough)
         elements_forget(e, el);
         e->complete = false;
     }
-    return before - e->bytes;
+    return looks;
 }

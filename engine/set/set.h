@@ -173,8 +173,8 @@ void set_budget(struct set *s, uint64_t budget_bytes);
 uint64_t set_writer_needs(struct set *s);
 
 /*
- * While this is on, small objects are evicted by their place in memory and not by their use. That empties whole pages, which the allocator
- * can give to objects of another size or to the system. It does not change how much is evicted.
+ * While this is on, objects and elements are evicted by their place in memory and not by their use. That empties whole pages, which the
+ * allocator can give to objects of another size or to the system. It does not change how much is evicted.
  */
 void set_evict_by_region(struct set *s, bool on);
 

@@ -189,6 +189,7 @@ struct set {
     atomic_uint_fast64_t piece_capacity; /* of the buffer that the writer has kept from its last piece */
     atomic_bool batch_unflushed;         /* a flight has landed in a memtable since the last flush */
     atomic_uint eviction_hand;
+    atomic_uint unfinished_at;   /* one more than the hand's place at a collection whose pass is under way, or 0 (sweep.c) */
     atomic_bool by_region;       /* set_evict_by_region */
     atomic_uint by_region_since; /* where the hand was when that began */
     atomic_uint sweep_cycles; /* sweep_cycle stops after this many more cycles that free nothing */

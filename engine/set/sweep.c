@@ -9,6 +9,8 @@
  * (4) A command evicts about as much as it adds. When the budget falls, the background thread evicts too: there may be no commands.
  * (5) The clock leaves some objects in nearly every page. When pages are needed, each revolution of the hand instead takes all clean
  *     objects in a random part of the regions of memory, and no others.
+ * (6) The hand leaves a big collection only when it has passed all its elements, so an element stays no longer than a key that is used as
+ *     often. If the slot's lock is taken, the hand goes on, and later evictions return to the collection first.
  * Keys are never deleted here: that is evictor.c.
  */
 #include "engine/set/set_priv.h"
@@ -16,6 +18,7 @@
 #include "base/clock.h"
 #include "base/hash.h"
 #include "engine/set/key_index.h"
+#include "engine/set/region.h"
 
 enum {
     CLEAN_LEAST_PART = 16,
@@ -30,17 +33,15 @@ enum {
     FREED_LEAST = 4096,
     FREED_ENOUGH = 64 << 10,
     VAIN_CYCLES_MAX = 200, /* then the background thread leaves the rest to commands */
-    REGION_BYTES = 256 << 10,     /* many times the allocator's slabs, of which those at its edges stay in use */
-    REGIONS_PART = 16,            /* pages are empty only when a revolution ends, so it must not take much */
-    SMALL_OBJECT_BYTES = 8 << 10, /* on average. Larger ones hardly share pages, and their address is not that of their value */
-    BY_CLOCK = 0,
 };
+
+/* What a visit leaves to do in its slot. */
+enum rest { REST_NONE, REST_OF_QUARTER, REST_OF_COLLECTION };
 
 /* ---- Regions of memory ---- */
 
 void set_evict_by_region(struct set *s, bool on)
 {
-    on = on && atomic_load(&s->bytes) < atomic_load(&s->objects) * SMALL_OBJECT_BYTES;
     if (on == atomic_load(&s->by_region))
         return;
     atomic_store(&s->by_region_since, atomic_load(&s->eviction_hand));
@@ -59,11 +60,6 @@ static uint64_t choice_at(struct set *s, unsigned place)
     return hash_sum(slice_of(revolution, sizeof revolution)) | 1;
 }
 
-static bool is_chosen(const struct obj *o, uint64_t choice)
-{
-    return choice == BY_CLOCK || (uintptr_t)o / REGION_BYTES * choice < UINT64_MAX / REGIONS_PART; /* a multiplicative hash */
-}
-
 /* ---- In a slot ---- */
 
 /* Counts up with the bits reversed, as the cursor of Redis' SCAN does: the position keeps its meaning when the table is resized. */
@@ -77,10 +73,10 @@ static uint32_t line_after(uint32_t line, uint32_t lines)
 }
 
 /*
- * The chosen objects of the next lines. *more: the quarter is not finished. A small table counts as four lines, the last ones empty; each
+ * The objects of the next lines. *more: the quarter is not finished. A small table counts as four lines, the last ones empty; each
  * slot begins at another line, or three rounds in four would find nothing in any of them.
  */
-static size_t next_objects(struct slot *slot, slot_t number, uint64_t choice, struct obj *objects[VISIT_CELLS], bool *more)
+static size_t next_objects(struct slot *slot, slot_t number, struct obj *objects[VISIT_CELLS], bool *more)
 {
     const struct table *table = &slot->table;
     uint32_t lines = table->capacity > QUARTERS * LINE_CELLS ? table->capacity / LINE_CELLS : QUARTERS;
@@ -91,7 +87,7 @@ static size_t next_objects(struct slot *slot, slot_t number, uint64_t choice, st
         uint32_t hand = slot->hand & (lines - 1), first = (hand ^ number % QUARTERS) * LINE_CELLS;
 
         for (uint32_t at = first; at < first + LINE_CELLS && at < table->capacity; at++)
-            if ((objects[count] = table_at(table, at)) != NULL && is_chosen(objects[count], choice))
+            if ((objects[count] = table_at(table, at)) != NULL)
                 prefetch_bytes(objects[count++], sizeof(struct obj));
         slot->hand = line_after(hand, lines);
         *more = slot->hand % QUARTERS == hand % QUARTERS;
@@ -99,14 +95,45 @@ static size_t next_objects(struct slot *slot, slot_t number, uint64_t choice, st
     return count;
 }
 
-/* Evicts clean elements: all of them, or some that were not used. Returns the bytes freed. */
-static size_t trim(struct set *s, struct elements *e, bool all)
+/* Takes what the elements have lost since they had `before` bytes off the set's figures, and returns it. */
+static size_t uncharge(struct set *s, struct elements *e, size_t before)
 {
-    size_t trimmed = elements_trim(e, all, all ? SIZE_MAX : TRIM_BYTES_MAX, all ? 0 : atomic_load(&s->budget_bytes) / 4);
+    size_t trimmed = before - e->bytes;
 
     e->charged -= trimmed;
     atomic_fetch_sub_explicit(&s->bytes, (int64_t)trimmed, memory_order_relaxed);
     return trimmed;
+}
+
+/* Goes on through the elements of the collections among the objects. Returns whether all of them have been passed. */
+static bool pass_collections(struct set *s, struct obj *const *objects, size_t count, uint64_t choice, size_t *freed)
+{
+    for (size_t i = 0; i < count; i++) {
+        struct elements *e = obj_elements(objects[i]);
+        size_t before;
+
+        if (e == NULL || e->pass.has_ended)
+            continue;
+        if (*freed >= TRIM_BYTES_MAX)
+            return false;
+        before = e->bytes;
+        e->pass.has_ended = elements_trim_step(e, choice, TRIM_BYTES_MAX, atomic_load(&s->budget_bytes) / 4);
+        *freed += uncharge(s, e, before);
+        if (!e->pass.has_ended)
+            return false;
+    }
+    return true;
+}
+
+/* Whether the hand takes a clean object. Its region says nothing about those of its elements, so a large collection is not taken by it. */
+static bool is_given_up(struct obj *o, uint64_t choice)
+{
+    bool was_used = (o->state & STATE_REFERENCED) != 0;
+
+    if (choice != BY_CLOCK)
+        return region_is_chosen(o, choice) && (obj_elements(o) == NULL || obj_elements(o)->bytes < REGION_BYTES);
+    o->state &= ~STATE_REFERENCED;
+    return !was_used;
 }
 
 static void evict(struct set *s, struct space *space, struct slot *slot, struct obj *o)
@@ -127,22 +154,26 @@ void sweep_object(struct set *s, struct obj *o)
 }
 
 /* Returns the bytes freed. */
-static size_t visit(struct set *s, struct space *space, slot_t number, uint64_t choice, bool *more)
+static size_t visit(struct set *s, struct space *space, slot_t number, uint64_t choice, enum rest *rest)
 {
     struct slot *slot = &space->slots[number];
     struct obj *objects[VISIT_CELLS];
-    size_t count = next_objects(slot, number, choice, objects, more), evicted = 0, freed = 0;
+    uint32_t hand = slot->hand;
+    bool more;
+    size_t count = next_objects(slot, number, objects, &more), evicted = 0, freed = 0;
 
+    if (!pass_collections(s, objects, count, choice, &freed)) {
+        slot->hand = hand;
+        *rest = REST_OF_COLLECTION;
+        return freed;
+    }
+    *rest = more ? REST_OF_QUARTER : REST_NONE;
     for (size_t i = 0; i < count; i++) {
         struct obj *o = objects[i];
 
-        if (obj_elements(o) != NULL && freed < TRIM_BYTES_MAX)
-            freed += trim(s, obj_elements(o), false);
-        if (o->state & (STATE_DIRTY | STATE_FLYING))
-            continue;
-        if (choice == BY_CLOCK && (o->state & STATE_REFERENCED) != 0)
-            o->state &= ~STATE_REFERENCED;
-        else
+        if (obj_elements(o) != NULL)
+            obj_elements(o)->pass.has_ended = false;
+        if ((o->state & (STATE_DIRTY | STATE_FLYING)) == 0 && is_given_up(o, choice))
             objects[evicted++] = o;
     }
     for (size_t i = 0; i < evicted; i++) {
@@ -157,14 +188,17 @@ static size_t visit(struct set *s, struct space *space, slot_t number, uint64_t 
 
 /* ---- From slot to slot ---- */
 
+static struct space *space_at(struct set *s, unsigned place)
+{
+    return set_space(s, s->made[place / SLOTS % atomic_load(&s->made_count)]);
+}
+
 /* Moves the hand past the next slot that has something in memory, through one database after the other. *place: the slot's. */
 static struct space *next_slot(struct set *s, unsigned *place)
 {
-    unsigned count = atomic_load(&s->made_count);
-
     for (int turns = 0; turns < TURNS_MAX; turns++) {
         unsigned hand = atomic_load_explicit(&s->eviction_hand, memory_order_relaxed), from = hand % SLOTS;
-        struct space *space = set_space(s, s->made[hand / SLOTS % count]);
+        struct space *space = space_at(s, hand);
         unsigned at = space != NULL ? slot_bits_next(&space->loaded, from) : SLOTS;
 
         if (!atomic_compare_exchange_strong(&s->eviction_hand, &hand, hand - from + (at < SLOTS ? at + 1 : SLOTS)) || at == SLOTS)
@@ -181,6 +215,47 @@ static void stay_at(struct set *s, unsigned place)
     unsigned next = place + 1;
 
     (void)atomic_compare_exchange_strong(&s->eviction_hand, &next, place);
+}
+
+/* Visits the hand's next slot, unless its lock is taken. Returns false if no slot has anything in memory. */
+static bool visit_next(struct set *s, size_t *freed)
+{
+    unsigned place = 0, none = 0;
+    struct space *space = next_slot(s, &place);
+    slot_t number = (slot_t)(place % SLOTS);
+    enum rest rest;
+
+    if (space == NULL)
+        return false;
+    if (pthread_mutex_trylock(&s->locks[number]) != 0)
+        return true;
+    *freed += visit(s, space, number, choice_at(s, place), &rest);
+    pthread_mutex_unlock(&s->locks[number]);
+    if (rest != REST_NONE)
+        stay_at(s, place);
+    if (rest == REST_OF_COLLECTION)
+        (void)atomic_compare_exchange_strong(&s->unfinished_at, &none, place + 1);
+    return true;
+}
+
+/* Goes on with the collection whose pass is under way. Returns false if there is none, or if its slot's lock is taken. */
+static bool visit_unfinished(struct set *s, size_t *freed)
+{
+    unsigned at = atomic_load_explicit(&s->unfinished_at, memory_order_relaxed), place = at - 1;
+    slot_t number = (slot_t)(place % SLOTS);
+    enum rest rest = REST_NONE;
+    struct space *space;
+
+    if (at == 0 || pthread_mutex_trylock(&s->locks[number]) != 0)
+        return false;
+    if ((space = space_at(s, place)) != NULL)
+        *freed += visit(s, space, number, choice_at(s, atomic_load(&s->eviction_hand)), &rest);
+    pthread_mutex_unlock(&s->locks[number]);
+    if (rest != REST_OF_COLLECTION)
+        (void)atomic_compare_exchange_strong(&s->unfinished_at, &at, 0);
+    if (rest == REST_NONE)
+        (void)atomic_compare_exchange_strong(&s->eviction_hand, &place, place + 1); /* if it has stayed here */
+    return true;
 }
 
 /* Else a look through many slots would find next to nothing. */
@@ -208,19 +283,10 @@ void evict_some(struct txn *t)
         return;
     }
     for (size_t visits = 0; visits < VISITS_MAX + grown / VISIT_BYTES; visits++) {
-        unsigned place = 0;
-        struct space *space = next_slot(s, &place);
-        slot_t number = (slot_t)(place % SLOTS);
-        bool more;
-
-        if (space == NULL || (visits >= VISITS_MAX && !has_enough_clean(s, budget)))
+        if (visits >= VISITS_MAX && !has_enough_clean(s, budget))
             return;
-        if (pthread_mutex_trylock(&s->locks[number]) != 0)
-            continue;
-        freed += visit(s, space, number, choice_at(s, place), &more);
-        pthread_mutex_unlock(&s->locks[number]);
-        if (more)
-            stay_at(s, place);
+        if (!visit_unfinished(s, &freed) && !visit_next(s, &freed))
+            return;
         if (freed > FREED_ENOUGH + 2 * grown || (freed > FREED_LEAST && atomic_load_explicit(&s->bytes, memory_order_relaxed) <= budget))
             return;
     }
@@ -282,8 +348,12 @@ static void evict_slot(struct set *s, struct space *space, struct slot *slot)
         struct obj *o = table_at(&slot->table, i);
         uint32_t capacity = slot->table.capacity;
 
-        if (o != NULL && obj_elements(o) != NULL)
-            (void)trim(s, obj_elements(o), true);
+        if (o != NULL && obj_elements(o) != NULL) {
+            size_t before = obj_elements(o)->bytes;
+
+            elements_trim_all(obj_elements(o));
+            (void)uncharge(s, obj_elements(o), before);
+        }
         if (o == NULL || o->state & (STATE_DIRTY | STATE_FLYING)) {
             i++;
             continue;

@@ -141,7 +141,8 @@ START_TEST(elements__what_is_clean_is_forgotten_and_what_changed_is_not)
 
         elements_put(e, hash_name(field), field, SLICE_LITERAL("value"), NULL);
     }
-    ck_assert_uint_eq(elements_trim(e, true, SIZE_MAX, 0), 0); /* all is changed */
+    elements_trim_all(e);
+    ck_assert_uint_eq(e->count, 1000); /* all is changed */
     ck_assert(e->complete);
     elements_take(e, &flight);
     for (int i = 0; i < 10; i++) {
@@ -149,9 +150,10 @@ START_TEST(elements__what_is_clean_is_forgotten_and_what_changed_is_not)
 
         elements_put(e, hash_name(field), field, SLICE_LITERAL("newer"), NULL);
     }
-    ck_assert_uint_eq(elements_trim(e, true, SIZE_MAX, 0), 0); /* all flies, or is changed */
+    elements_trim_all(e);
+    ck_assert_uint_eq(e->count, 1000); /* all flies, or is changed */
     elements_settle(&flight);
-    ck_assert(elements_trim(e, true, SIZE_MAX, 0) > 0);
+    elements_trim_all(e);
     ck_assert(!e->complete);
     ck_assert_uint_eq(e->count, 10);
     for (int i = 0; i < 20; i++) {

@@ -1,11 +1,13 @@
 /*
- * test_sweep_regions.c - eviction by region empties whole pages, which eviction by the clock does not.
+ * test_sweep_regions.c - eviction by region empties whole pages, which eviction by the clock does not; and both reach the elements
+ * of big collections.
  */
 #include "tests/unit/engine/harness.h"
 #include "tests/unit/suite.h"
 
 #include "base/clock.h"
 #include "engine/set/set_priv.h"
+#include "engine/type/hash.h"
 
 #include <stdio.h>
 #include <stdlib.h>
@@ -31,6 +33,44 @@ static void open_with(unsigned keys, size_t value_bytes)
     free(value);
 }
 
+/* As many fields as open_with() has keys, dealt out in turn so that the hashes share their pages. */
+static void open_with_hashes(unsigned hashes)
+{
+    static const uint8_t value[VALUE_BYTES];
+
+    h = harness_open(BUDGET);
+    for (unsigned i = 0; i < KEYS; i++) {
+        char key[32], field[32];
+        struct obj *o = NULL;
+        struct txn *t;
+        bool created;
+
+        (void)snprintf(key, sizeof key, "hash:%u", i % hashes);
+        (void)snprintf(field, sizeof field, "field:%u", i);
+        t = harness_begin(h, key, NULL);
+        ck_assert_int_eq(txn_write_or_create(t, slice_str(key), OBJ_HASH, &o, NULL), OK);
+        ck_assert_int_eq(hash_set(t, o, slice_str(field), slice_of(value, sizeof value), &created), OK);
+        harness_end_as(h, "HSET");
+        harness_text_clear(h);
+    }
+    ck_assert_int_eq(set_drain(h->set), OK);
+}
+
+/* Uses the first field of the first hash. Returns how many of that hash's fields are in memory. */
+static size_t use_one_field(void)
+{
+    struct txn *t = harness_begin(h, "hash:0", NULL);
+    struct obj *o = NULL;
+    struct slice value;
+    size_t count;
+
+    ck_assert_int_eq(txn_read(t, SLICE_LITERAL("hash:0"), OBJ_HASH, &o), OK);
+    ck_assert_int_eq(hash_get(t, o, SLICE_LITERAL("field:0"), &value), OK);
+    count = obj_elements(o)->count;
+    harness_end(h);
+    return count;
+}
+
 static int by_number(const void *a, const void *b)
 {
     uintptr_t x = *(const uintptr_t *)a, y = *(const uintptr_t *)b;
@@ -38,10 +78,26 @@ static int by_number(const void *a, const void *b)
     return (x > y) - (x < y);
 }
 
-/* In how many pages an object begins. */
+static uintptr_t pages[KEYS];
+
+static size_t add_pages(size_t count, const struct obj *o)
+{
+    const struct elements *e = obj_elements(o);
+
+    if (e == NULL) {
+        pages[count] = (uintptr_t)o / PAGE_BYTES;
+        return count + 1;
+    }
+    for (const struct segment *s = e->segments; s < e->segments + e->segment_count; s++)
+        for (uint32_t i = 0; i < s->capacity; i++)
+            if (s->cells[i] != 0)
+                pages[count++] = (uintptr_t)element_of_cell(s->cells[i]) / PAGE_BYTES;
+    return count;
+}
+
+/* In how many pages a string or an element begins. */
 static size_t pages_in_use(void)
 {
-    static uintptr_t pages[KEYS];
     size_t count = 0, different = 0;
 
     for (unsigned number = 0; number < SLOTS; number++) {
@@ -50,7 +106,7 @@ static size_t pages_in_use(void)
         pthread_mutex_lock(&h->set->locks[number]);
         for (uint32_t i = 0; i < table->capacity; i++)
             if (table_at(table, i) != NULL)
-                pages[count++] = (uintptr_t)table_at(table, i) / PAGE_BYTES;
+                count = add_pages(count, table_at(table, i));
         pthread_mutex_unlock(&h->set->locks[number]);
     }
     qsort(pages, count, sizeof *pages, by_number);
@@ -91,11 +147,43 @@ START_TEST(sweep__by_region_frees_about_as_many_pages_as_it_evicts)
 }
 END_TEST
 
-START_TEST(sweep__keeps_to_the_clock_when_objects_are_large)
+START_TEST(sweep__by_region_frees_the_pages_of_one_hash_and_of_several)
+{
+    open_with_hashes(_i == 0 ? 1 : 20);
+    set_evict_by_region(h->set, true);
+    ck_assert_uint_lt(evict_half(), 65);
+    harness_close(h);
+}
+END_TEST
+
+START_TEST(sweep__by_region_evicts_large_values_too)
 {
     open_with(1000, 20000);
     set_evict_by_region(h->set, true);
-    ck_assert(!atomic_load(&h->set->by_region));
+    (void)evict_half();
+    ck_assert_uint_le(atomic_load(&h->set->objects), 500);
+    harness_close(h);
+}
+END_TEST
+
+START_TEST(sweep__takes_the_unused_fields_of_a_hash_that_is_in_use)
+{
+    static const uint8_t value[2000];
+    uint64_t budget;
+
+    open_with_hashes(1);
+    budget = (uint64_t)atomic_load(&h->set->bytes) * 3 / 2;
+    set_budget(h->set, budget);
+    for (unsigned i = 0; i < 3 * budget / sizeof value; i++) {
+        char key[32];
+
+        (void)snprintf(key, sizeof key, "key:%u", i);
+        harness_put(h, key, slice_of(value, sizeof value));
+        (void)use_one_field();
+        if (i % 1000 == 0)
+            ck_assert_int_eq(set_drain(h->set), OK);
+    }
+    ck_assert_uint_lt(use_one_field(), KEYS / 100);
     harness_close(h);
 }
 END_TEST
@@ -107,6 +195,8 @@ int main(void)
     tcase_set_timeout(tests, 120);
     tcase_add_test(tests, sweep__by_the_clock_leaves_nearly_all_pages_in_use);
     tcase_add_test(tests, sweep__by_region_frees_about_as_many_pages_as_it_evicts);
-    tcase_add_test(tests, sweep__keeps_to_the_clock_when_objects_are_large);
+    tcase_add_loop_test(tests, sweep__by_region_frees_the_pages_of_one_hash_and_of_several, 0, 2);
+    tcase_add_test(tests, sweep__by_region_evicts_large_values_too);
+    tcase_add_test(tests, sweep__takes_the_unused_fields_of_a_hash_that_is_in_use);
     return suite_run("sweep_regions", tests);
 }
