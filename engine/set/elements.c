@@ -10,6 +10,8 @@
 #include "engine/set/elements.h"
 
 #include "base/check.h"
+#include "base/placement.h"
+#include "engine/set/region.h"
 
 #include <math.h>
 #include <stdlib.h>
@@ -270,7 +272,10 @@ static struct element *element_new(struct elements *e, uint32_t hash, struct sli
 void element_free(struct elements *e, struct element *el)
 {
     e->bytes -= weight(el);
-    free(el);
+    if (e->pass.left > 0 && e->pass.choice != BY_CLOCK)
+        placement_free(el);
+    else
+        free(el);
 }
 
 void elements_forget(struct elements *e, struct element *el)

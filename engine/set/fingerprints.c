@@ -9,6 +9,7 @@
 #include "engine/set/fingerprints.h"
 
 #include "base/check.h"
+#include "base/placement.h"
 
 #include <stdlib.h>
 #include <string.h>
@@ -98,15 +99,14 @@ void fingerprints_resize(struct fingerprints *t, size_t count)
 
     check(count >= t->count && count <= FINGERPRINTS_MAX);
     *t = (struct fingerprints){
-        .cells = count > 0 ? calloc(capacity, stride(t)) : NULL, .capacity = (uint32_t)capacity, .details = old.details};
-    check(t->cells != NULL || count == 0);
+        .cells = count > 0 ? placement_lasting(capacity * stride(t)) : NULL, .capacity = (uint32_t)capacity, .details = old.details};
     for (uint32_t at = 0; at < old.capacity && t->cells != NULL; at++) {
         struct fingerprint f = entry_at(&old, at);
 
         if (f.id != 0)
             fingerprints_add(t, &f);
     }
-    free(old.cells);
+    placement_free(old.cells);
 }
 
 /* ---- Entries ---- */

@@ -6,6 +6,7 @@
  */
 #include "engine/set/key_index.h"
 
+#include "base/placement.h"
 #include "engine/key/record.h"
 #include "engine/set/index_limit.h"
 #include "engine/set/overwrite.h"
@@ -106,8 +107,7 @@ struct key_index *key_index_make(struct set *s, struct space *space, slot_t numb
     if (slot->index != NULL && !slot->index->table.details && needs_details(s))
         key_index_drop(s, slot);
     if (slot->index == NULL && can_afford(s, sizeof *slot->index)) {
-        slot->index = malloc(sizeof *slot->index);
-        check(slot->index != NULL);
+        slot->index = placement_lasting(sizeof *slot->index);
         *slot->index = (struct key_index){.table.details = needs_details(s), .counted = slot->live == slot->keys};
         charge(s, sizeof *slot->index);
         slot_bits_set(&space->indexed, number);
@@ -118,8 +118,8 @@ struct key_index *key_index_make(struct set *s, struct space *space, slot_t numb
 void key_index_free(struct key_index *index)
 {
     if (index != NULL)
-        free(index->table.cells);
-    free(index);
+        placement_free(index->table.cells);
+    placement_free(index);
 }
 
 void key_index_drop(struct set *s, struct slot *slot)

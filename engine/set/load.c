@@ -6,8 +6,11 @@
 #include "engine/set/set_priv.h"
 
 #include "base/check.h"
+#include "base/placement.h"
 #include "engine/key/record.h"
 #include "engine/key/row.h"
+
+#include <stdlib.h>
 
 enum { DELTA_BYTES_MAX = 64 << 10 };
 
@@ -145,5 +148,5 @@ void obj_forget(struct set *s, struct slot *slot, struct obj *o)
         atomic_fetch_sub_explicit(&s->bytes, obj_charged(o), memory_order_relaxed);
         atomic_fetch_sub_explicit(&s->objects, 1, memory_order_relaxed);
     }
-    obj_free(o);
+    obj_free_by(o, atomic_load_explicit(&s->by_region, memory_order_relaxed) ? placement_free : free);
 }

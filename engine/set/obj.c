@@ -66,13 +66,18 @@ struct obj *obj_new(uint32_t hash, struct slice key, size_t value_room)
     return o;
 }
 
-void obj_free(struct obj *o)
+void obj_free_by(struct obj *o, void (*release)(void *block))
 {
     if (o->has_body) {
         elements_drop(o->body->elements);
-        free(o->body);
+        release(o->body);
     }
-    free(o);
+    release(o);
+}
+
+void obj_free(struct obj *o)
+{
+    obj_free_by(o, free);
 }
 
 void obj_count_set(struct obj *o, uint64_t count)

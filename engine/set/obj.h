@@ -123,6 +123,7 @@ struct obj_big {
 /* An empty string that is in no table. value_room: the bytes that its value is expected to have. */
 struct obj *obj_new(uint32_t hash, struct slice key, size_t value_room);
 void obj_free(struct obj *o);
+void obj_free_by(struct obj *o, void (*release)(void *block)); /* release stands in for free */
 
 static inline struct slice obj_key(const struct obj *o)
 {

@@ -1,5 +1,6 @@
 unit_test(machine SOURCES test_machine.c USES base)
 unit_test(num SOURCES test_num.c USES base)
+unit_test(placement SOURCES test_placement.c USES base)
 unit_test(spool SOURCES test_spool.c USES base)
 unit_test(timestamp SOURCES test_timestamp.c USES base)
 unit_test(siphash SOURCES test_siphash.c USES base)
