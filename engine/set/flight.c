@@ -50,6 +50,14 @@ void flight_rest(struct flight *f)
     *f = (struct flight){.batch = f->batch};
 }
 
+void flight_reserve(struct flight *f, size_t bytes)
+{
+    if (f->arena.size > 0 || f->arena.capacity >= bytes)
+        return;
+    buf_free(&f->arena);
+    (void)buf_reserve_resident(&f->arena, bytes);
+}
+
 void flight_free(struct flight *f)
 {
     if (f == NULL)

@@ -55,6 +55,9 @@ void flight_free(struct flight *f);
 void flight_clear(struct flight *f); /* all but the batch */
 void flight_rest(struct flight *f);  /* an empty one gives its memory back */
 
+/* Gives an empty flight room for a little more than so many bytes of rows. A buffer that grows needs both sizes while it is copied. */
+void flight_reserve(struct flight *f, size_t bytes);
+
 /* Add a row: f->key and f->record, or a copy of others. */
 void flight_add_row(struct flight *f, bool tomb);
 void flight_add_copy(struct flight *f, struct slice key, struct slice value, bool tomb);

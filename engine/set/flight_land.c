@@ -9,7 +9,8 @@
 
 enum {
     MEMTABLE_BYTES_MIN = 4 << 20, /* RocksDB itself switches at 32 MB or more */
-    INGEST_BYTES = 8 << 20,
+    INGEST_BYTES_MIN = 1 << 20,
+    INGEST_BYTES_MAX = 8 << 20,
 };
 
 /* ---- Rows from several slots' ranges ---- */
@@ -73,12 +74,16 @@ uint64_t flight_memtable_bytes_max(struct set *s)
     return half > MEMTABLE_BYTES_MIN ? half : MEMTABLE_BYTES_MIN;
 }
 
-/* Small files make compaction more frequent. But rows that fill the memtable would become as small a file, with two more copies. */
+/*
+ * Small files make compaction more frequent. But rows that fill the memtable would become as small a file, with two more copies. Those
+ * copies also must not be made of every pass when the budget has fallen, because they would keep it down.
+ */
 uint64_t flight_ingest_bytes_min(struct set *s)
 {
-    uint64_t filling = flight_memtable_bytes_max(s) / 4 * 3;
+    uint64_t filling = flight_memtable_bytes_max(s) / 4 * 3, most_of_a_pass = (uint64_t)dirty_limit(s) / 8 * 5;
+    uint64_t bytes = filling < most_of_a_pass ? filling : most_of_a_pass;
 
-    return filling < INGEST_BYTES ? filling : INGEST_BYTES;
+    return bytes < INGEST_BYTES_MIN ? INGEST_BYTES_MIN : bytes > INGEST_BYTES_MAX ? INGEST_BYTES_MAX : bytes;
 }
 
 static enum err land_by_ingest(struct set *s, struct flight *f)

@@ -35,7 +35,8 @@
 #include <time.h>
 
 enum {
-    PIECE_BYTES_SMALL = 15 << 20, /* each a little less than a power of two, beyond which the buffer of the rows would double */
+    PIECE_BYTES_TINY = 7 << 20,
+    PIECE_BYTES_SMALL = 15 << 20,
     PIECE_BYTES_MIN = 31 << 20,
     PIECE_BYTES_MAX = 62 << 20,
     PIECES = 16, /* of what may be dirty, between these bounds */
@@ -274,6 +275,8 @@ static uint64_t piece_bytes(struct set *s)
 {
     uint64_t dirty = atomic_load(&s->dirty_bytes_max), part = dirty / PIECES;
 
+    if (flight_ingest_bytes_min(s) <= PIECE_BYTES_TINY) /* a full piece must be large enough to be ingested */
+        return PIECE_BYTES_TINY;
     if (dirty < 2 * PIECE_BYTES_MIN)
         return PIECE_BYTES_SMALL;
     return part < PIECE_BYTES_MIN ? PIECE_BYTES_MIN : part > PIECE_BYTES_MAX ? PIECE_BYTES_MAX : part;
@@ -348,6 +351,8 @@ enum err drain_space(struct set *s, struct space *space, lsn_t floor, bool locke
 
     f->space = space;
     batch_clear(f->batch);
+    if (atomic_load(&s->dirty_bytes) > (int64_t)piece_bytes(s) / 2)
+        flight_reserve(f, piece_bytes(s));
     for (unsigned number = 0; e == OK && (number = slot_bits_next(&space->changed, number)) < SLOTS; number++)
         e = drain_slot(s, f, (slot_t)number, locked);
     if (e == OK)
