@@ -26,6 +26,7 @@
 #include "server/pubsub/tracking.h"
 #include "server/run/slot_usage.h"
 #include "server/start_settings.h"
+#include "server/stat/memory.h"
 
 enum { MEMORY_LEAST = 1 << 20 }; /* bytes that the server takes without any data, at the very least */
 
@@ -77,6 +78,7 @@ static enum err memory(void *context, struct config *c)
 
     store_cache_resize(node_store(context), m.cache);
     spool_set_budget(m.clients);
+    memory_keep_free_pages(!memory_split_is_tight(m.total));
     atomic_store(&((struct node *)context)->memory_total, m.total);
     node_set_objects_share(context, m.set);
     memory_watch_budget(context);

@@ -42,7 +42,10 @@ struct memory_split memory_split_here(uint64_t maxmemory)
 
 uint64_t memory_split_ceiling(uint64_t total)
 {
-    return total + total / 8 + (24 << 20);
+    const uint64_t outside = 36 << 20; /* the program's code, the allocator's own tables, and growth between two measurements */
+    uint64_t wanted = total + total / 8 + (24 << 20), most = total + total / 4 + (40 << 20) - outside;
+
+    return wanted < most ? wanted : most;
 }
 
 bool memory_split_lacks_pages(uint64_t total, uint64_t pages, uint64_t allocated)
@@ -54,9 +57,9 @@ bool memory_split_lacks_pages(uint64_t total, uint64_t pages, uint64_t allocated
     return is_near_ceiling && is_fragmented;
 }
 
-bool memory_split_lends(uint64_t total)
+bool memory_split_is_tight(uint64_t total)
 {
-    return total >= 64 << 20;
+    return total < 64 << 20;
 }
 
 uint64_t memory_split_objects(uint64_t set, const struct memory_use *use)

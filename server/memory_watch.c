@@ -64,7 +64,8 @@ void memory_watch_loading(struct node *n)
 
 void memory_watch_budget(struct node *n)
 {
-    struct memory_use use = {.cache_unused = memory_split_lends(atomic_load(&n->memory_total)) ? store_cache_unused(node_store(n)) : 0,
+    bool is_tight = memory_split_is_tight(atomic_load(&n->memory_total));
+    struct memory_use use = {.cache_unused = is_tight ? 0 : store_cache_unused(node_store(n)),
                              .unread = clients_unread_bytes(node_clients(n))};
     struct set_figures set;
     uint64_t held;

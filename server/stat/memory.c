@@ -127,6 +127,26 @@ bool memory_release(void)
     return mallctl("arena.4096.purge", NULL, NULL, NULL, 0) == 0; /* 4096: all arenas */
 }
 
+void memory_keep_free_pages(bool keep)
+{
+    static atomic_bool keeps = true;
+    ssize_t decay_ms = 0;
+    unsigned arenas = 0;
+    size_t decay_size = sizeof decay_ms, arenas_size = sizeof arenas;
+
+    if (atomic_exchange(&keeps, keep) == keep || mallctl == NULL || mallctl("arenas.narenas", &arenas, &arenas_size, NULL, 0) != 0)
+        return;
+    if (keep && mallctl("opt.dirty_decay_ms", &decay_ms, &decay_size, NULL, 0) != 0)
+        return;
+    (void)mallctl("arenas.dirty_decay_ms", NULL, NULL, &decay_ms, sizeof decay_ms); /* for the arenas that are not in use yet */
+    for (unsigned i = 0; i < arenas; i++) {
+        char name[64];
+
+        (void)snprintf(name, sizeof name, "arena.%u.dirty_decay_ms", i);
+        (void)mallctl(name, NULL, NULL, &decay_ms, sizeof decay_ms);
+    }
+}
+
 static void text_add(void *context, const char *text)
 {
     buf_append_str(context, text);

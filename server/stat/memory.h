@@ -38,6 +38,9 @@ void memory_parts(struct node *n, struct memory_parts *out);
 /* Gives unused pages back to the system; false: the allocator refused. */
 bool memory_release(void);
 
+/* Whether the allocator keeps free pages for some seconds, as it does by default, or returns them at once, which takes more time. */
+void memory_keep_free_pages(bool keep);
+
 /* The allocator's own report. */
 void memory_allocator_text(struct buf *out);
 

@@ -429,6 +429,17 @@ START_TEST(memory__pages_are_emptied_only_near_the_ceiling_and_when_much_of_them
 }
 END_TEST
 
+START_TEST(memory__the_ceiling_leaves_room_for_the_program_within_the_bound)
+{
+    const uint64_t mb = 1 << 20;
+
+    for (uint64_t total = 16 * mb; total <= 65536 * mb; total *= 2) {
+        ck_assert_uint_gt(memory_split_ceiling(total), total);
+        ck_assert_uint_le(memory_split_ceiling(total) + 36 * mb, total * 5 / 4 + 40 * mb);
+    }
+}
+END_TEST
+
 START_TEST(oversize__the_limit_is_half_of_the_spare_memory_within_bounds)
 {
     const uint64_t mb = 1 << 20;
@@ -483,5 +494,6 @@ int main(void)
     tcase_add_test(tests, memory__split_never_exceeds_the_whole);
     tcase_add_test(tests, memory__objects_borrow_unused_cache_and_make_way_for_unread_replies);
     tcase_add_test(tests, memory__pages_are_emptied_only_near_the_ceiling_and_when_much_of_them_is_unused);
+    tcase_add_test(tests, memory__the_ceiling_leaves_room_for_the_program_within_the_bound);
     return suite_run("execute", tests);
 }
