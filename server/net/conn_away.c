@@ -149,7 +149,11 @@ void conn_away_done(struct conn *c)
             c->state = CONN_READY;
             conn_release(c);
         } else {
+            conn_output_take(c);
+            conn_push_behind(c); /* the request has read nothing, and later pushes go straight to the output */
             conn_hold(c);
+            if (conn_wants_flush(c))
+                worker_flush_later(c->worker, c);
         }
         return;
     }

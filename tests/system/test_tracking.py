@@ -202,6 +202,31 @@ def _():
         equal(problems, [])
 
 
+@test("an invalidation and a message reach a client whose request waits for a lock and then for a slow script")
+def _():
+    if subject_is_redis():
+        skip("Redis serves nobody while a script runs")
+    with Server(enable_debug_command="yes") as s, s.connect(protocol=3) as a, s.connect() as w, s.connect() as slow:
+        a.must("CLIENT", "TRACKING", "on")
+        a.must("GET", "cached")
+        a.command("SUBSCRIBE", "news")
+        for words in (("MULTI",), ("SET", "locked", 1), ("DEBUG", "SLEEP", 0.6), ("EVAL", "for i = 1, 3e7 do end", 1, "locked")):
+            slow.must(*words)
+        slow.send("EXEC")
+        time.sleep(0.15)
+        a.send("GET", "locked")
+        time.sleep(0.15)
+        w.must("SET", "cached", 1)
+        w.must("PUBLISH", "news", "first")
+        slow.read()
+        w.must("PUBLISH", "news", "second")
+        a.send("PING")
+        told = []
+        while (reply := a.read())[0] != "+":
+            told += [show(reply)] if reply[0] == ">" else []
+        equal(told, ['>["invalidate", ["cached"]]', '>["message", "news", "first"]', '>["message", "news", "second"]'])
+
+
 @test("who keeps keys of a slot that leaves is told")
 def _():
     if subject_is_redis():
