@@ -345,6 +345,7 @@ struct pubsub *pubsub_new(struct node *n)
     pthread_rwlockattr_setkind_np(&writers_first, PTHREAD_RWLOCK_PREFER_WRITER_NONRECURSIVE_NP);
     pthread_rwlock_init(&p->lock, &writers_first);
     pthread_rwlockattr_destroy(&writers_first);
+    pthread_mutex_init(&p->listen_lock, NULL);
     delivery_open(p);
     received_open(p);
     tracking_open(p);
@@ -365,6 +366,7 @@ void pubsub_free(struct pubsub *p)
     tracking_close(p);
     received_close(p);
     delivery_close(p);
+    pthread_mutex_destroy(&p->listen_lock);
     for (int kind = 0; kind < CHANNEL_KINDS; kind++) {
         check(p->names[kind].count == 0);
         free(p->names[kind].buckets);

@@ -56,13 +56,19 @@ static void on_committed(void *context, const struct set_changes *changes)
     tracking_committed(context, changes);
 }
 
-/* Without K or E nothing is sent, so nothing is collected. */
+/*
+ * Without K or E nothing is sent, so nothing is collected. Without the lock, the last client that stops tracking could turn the reports
+ * of changes off after a new one has turned them on.
+ */
 void keyspace_listen(struct pubsub *p)
 {
-    unsigned notify = atomic_load(&p->notify);
+    unsigned notify;
 
+    pthread_mutex_lock(&p->listen_lock);
+    notify = atomic_load(&p->notify);
     set_listen_for(node_set(p->node), (notify & (NOTIFY_KEYSPACE | NOTIFY_KEYEVENT)) != 0 ? notify & (NOTIFY_KEYSPACE - 1) : 0,
                    tracking_any(p));
+    pthread_mutex_unlock(&p->listen_lock);
 }
 
 void pubsub_notify(struct pubsub *p, unsigned classes)

@@ -81,7 +81,8 @@ struct pubsub {
     struct queue *queues;
     struct tracking *tracking;
     struct early_messages early;
-    atomic_uint notify; /* notify-keyspace-events */
+    atomic_uint notify;          /* notify-keyspace-events */
+    pthread_mutex_t listen_lock; /* a leaf: see keyspace_listen */
 };
 
 /* ---- channels.c; p->lock is held ---- */
