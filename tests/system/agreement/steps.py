@@ -18,11 +18,13 @@ from harness import samples
 from harness.resp import Connection, to_bytes
 
 # The arguments are commands, each preceded by the number of its words. The reply is the list of their replies.
+# Now and then the script is slow, so that the server holds back the requests that wait for its slots.
 CALL_ALL = """local at, replies = 1, {}
 while ARGV[at] do
     replies[#replies + 1] = redis.pcall(unpack(ARGV, at + 1, at + ARGV[at]))
     at = at + ARGV[at] + 1
 end
+if #ARGV % 29 == 0 then for _ = 1, 1e7 do end end
 return replies"""
 CALL_ALL_SHA = hashlib.sha1(CALL_ALL.encode()).hexdigest()
 CALL_ALL_LIBRARY = f"""#!lua name=calls
