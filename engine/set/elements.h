@@ -87,6 +87,7 @@ struct elements {
     uint32_t generation, landed;
     struct element **changes;
     size_t change_count, change_capacity;
+    size_t flying_count;
     struct element **dead;    /* replaced while flying */
     size_t dead_count, dead_capacity;
     struct order *order;      /* of a complete sorted set; NULL: not asked for lately */
@@ -96,7 +97,7 @@ struct elements {
     struct elements_pass pass;
     size_t bytes;             /* of everything */
     size_t change_bytes;      /* of what is active */
-    size_t charged, charged_dirty; /* what the set's figures have of bytes and change_bytes */
+    size_t charged, charged_dirty; /* what the set's figures have of elements_memory and elements_dirty_memory */
 };
 
 /* What the writer takes: a list of flying elements. */
@@ -113,6 +114,26 @@ struct elements_flight {
     uint8_t type;
     uint32_t generation;
 };
+
+/*
+ * What it takes to write one change: its place in `changes`, its rows in the flight, and the space to sort them. For a short element that
+ * is twice its own size, so it counts as used from the change on.
+ */
+static inline size_t elements_writing_cost(const struct elements *e)
+{
+    return e->scored ? 96 : 64;
+}
+
+static inline size_t elements_memory(const struct elements *e)
+{
+    return e->bytes + (e->change_count + e->flying_count) * elements_writing_cost(e);
+}
+
+/* The part of that which the active changes take. */
+static inline size_t elements_dirty_memory(const struct elements *e)
+{
+    return e->change_bytes + e->change_count * elements_writing_cost(e);
+}
 
 struct elements *elements_new(enum obj_type type, bool complete);
 

@@ -83,7 +83,7 @@ void elements_take(struct elements *e, struct elements_flight *f)
     check(!e->flying && e->change_count > 0 && e->generation < UINT32_MAX);
     f->elements = e;
     f->list = e->changes;
-    f->count = e->change_count;
+    f->count = e->flying_count = e->change_count;
     f->tombs = NULL;
     f->tomb_count = f->tomb_capacity = 0;
     f->generation = e->generation++;
@@ -101,6 +101,7 @@ void elements_settle(struct elements_flight *f)
 
     check(e->flying);
     e->flying = false;
+    e->flying_count = 0;
     if (!e->orphan) {
         e->landed = f->generation;
         for (size_t i = 0; i < f->tomb_count; i++)

@@ -16,6 +16,7 @@
 
 enum {
     SORT_KEPT_MAX = 1 << 18,
+    ROWS_KEPT_MAX = 1 << 17,
     AHEAD = 8,         /* rows that are prefetched */
     AHEAD_BYTES = 512, /* of each; the processor fetches the rest of a long one by itself */
 };
@@ -69,6 +70,11 @@ void flight_free(struct flight *f)
 
 void flight_clear(struct flight *f)
 {
+    if (f->elements_count > 0 && f->row_capacity > ROWS_KEPT_MAX) { /* the budget counts them only until the elements have landed */
+        free(f->rows);
+        f->rows = NULL;
+        f->row_capacity = 0;
+    }
     f->object_count = f->row_count = f->elements_count = f->elements_rowed = 0;
     f->arena.size = 0;
     f->bytes = 0;
@@ -131,7 +137,7 @@ void flight_add_object(struct flight *f, struct obj *o, slot_t slot)
     flight = &f->elements[f->elements_count++];
     *flight = (struct elements_flight){.slot = slot, .type = o->type, .id = obj_big_get(o).id, .members = obj_count(o)};
     f->unordered |= row_id_is_moved(flight->id);
-    f->bytes += e->change_bytes;
+    f->bytes += elements_dirty_memory(e);
     elements_take(e, flight);
 }
 
@@ -210,6 +216,20 @@ static void sort_reserve(struct flight *f, size_t count)
 }
 
 /* ---- Rows of elements ---- */
+
+/* Room for one row of each element from `first` on, and for a second of each member of a sorted set. Growing would copy the rows. */
+static void rows_reserve(struct flight *f, size_t first)
+{
+    size_t count = f->row_count;
+
+    for (size_t i = first; i < f->elements_count; i++)
+        count += f->elements[i].count * (obj_rows(f->elements[i].type) == OBJ_ROWS_SCORED ? 2 : 1);
+    if (count <= 2 * f->row_capacity)
+        return;
+    f->row_capacity = count + count / 2; /* for old scores and rank counts; pages that stay unused take no memory */
+    f->rows = realloc(f->rows, f->row_capacity * sizeof *f->rows);
+    check(f->rows != NULL);
+}
 
 static uint64_t number_of(const struct elements_flight *flight, const struct element *el)
 {
@@ -310,6 +330,7 @@ void flight_finish(struct set *s, struct flight *f, size_t first)
     memcpy(copies, f->rows + first, small * sizeof *copies);
     while (before < small && f->arena.data[copies[before].key_at + sizeof(slot_t)] < ROW_SCORE)
         before++;
+    rows_reserve(f, from);
     f->row_count = first;
     qsort(f->elements + from, f->elements_count - from, sizeof *f->elements, by_id);
     for (size_t i = from; i < f->elements_count; i++)

@@ -37,7 +37,7 @@ struct flight {
     struct buf arena, key, record;
     struct flight_row *rows;
     size_t row_count, row_capacity;
-    size_t bytes; /* of all rows, about */
+    size_t bytes; /* of all rows and of what it takes to write them, about */
     struct flown *objects;
     size_t object_count, object_capacity;
     struct elements_flight *elements;

@@ -162,8 +162,8 @@ void flight_settle_one(struct set *s, struct elements_flight *flight)
     elements_settle(flight);
     if (orphan)
         return;
-    atomic_fetch_add_explicit(&s->bytes, (int64_t)(e->bytes - e->charged), memory_order_relaxed);
-    e->charged = e->bytes;
+    atomic_fetch_add_explicit(&s->bytes, (int64_t)(elements_memory(e) - e->charged), memory_order_relaxed);
+    e->charged = elements_memory(e);
 }
 
 void flight_settle_elements(struct set *s, struct flight *f, slot_t slot)

@@ -90,10 +90,10 @@ void delta_pass_on(struct txn *t, bool now)
 /* The dirty bytes of elements are those that changed, whatever the object's state. */
 static void elements_charge(struct txn *t, struct elements *e)
 {
-    int64_t more = (int64_t)(e->bytes - e->charged), dirty = (int64_t)(e->change_bytes - e->charged_dirty);
+    int64_t more = (int64_t)(elements_memory(e) - e->charged), dirty = (int64_t)(elements_dirty_memory(e) - e->charged_dirty);
 
-    e->charged = e->bytes;
-    e->charged_dirty = e->change_bytes;
+    e->charged = elements_memory(e);
+    e->charged_dirty = elements_dirty_memory(e);
     if (dirty != 0)
         atomic_fetch_add_explicit(&t->set->dirty_bytes, dirty, memory_order_relaxed);
     t->bytes_delta += more;

@@ -10,6 +10,7 @@ BOUND = MAXMEMORY * 5 // 4 + 40 * MB
 SMALL_KEYS, SMALL_BYTES = 1_500_000, 200
 TURNS, LARGE_KEYS, LARGE_BYTES = 8, 25_000, 3000              # the keys are those of one turn
 HOT_EVERY = 16                                                # nearly each page of the small values has a key that stays in use
+MEMBERS = 4_000_000
 Words = tuple[str, ...]
 
 
@@ -26,6 +27,11 @@ def use_hot_values(c: Connection, command: Words) -> None:
         equal({len(value) for value in values}, {SMALL_BYTES})
 
 
+def check_peak(server: Watched) -> None:
+    peak = server.status("VmHWM")
+    true(peak <= BOUND, f"{peak // MB} MB of memory, which is more than {BOUND // MB} MB")
+
+
 def replace_small_values(put: Words, get: Words, small_keys: int) -> None:
     if LIMIT:
         skip("this test needs its own maxmemory")
@@ -34,8 +40,7 @@ def replace_small_values(put: Words, get: Words, small_keys: int) -> None:
         for turn in range(TURNS):
             use_hot_values(c, get)
             write(c, ("MSET",), "large", range(turn * LARGE_KEYS, (turn + 1) * LARGE_KEYS), LARGE_BYTES)
-        peak = server.status("VmHWM")
-        true(peak <= BOUND, f"{peak // MB} MB of memory, which is more than {BOUND // MB} MB")
+        check_peak(server)
         equal(c.must("DBSIZE"), small_keys + TURNS * LARGE_KEYS)
 
 
@@ -47,3 +52,16 @@ def _() -> None:
 @test("memory stays within its bound when large values replace the fields of a big hash, of which some stay in use", seconds=SECONDS)
 def _() -> None:
     replace_small_values(("HSET", "hash"), ("HMGET", "hash"), 1)
+
+
+@test("memory stays within its bound when millions of short members are added, which take more memory to write than to hold",
+      seconds=SECONDS)
+def _() -> None:
+    if LIMIT:
+        skip("this test needs its own maxmemory")
+    with Watched(maxmemory=str(MAXMEMORY)) as server, server.client() as c:
+        write(c, ("MSET",), "large", range(TURNS * LARGE_KEYS), LARGE_BYTES)
+        for at in range(0, MEMBERS, 1000):
+            c.must("ZADD", "members", *(word for i in range(at, at + 1000) for word in (i * 7919 % MEMBERS, i)))
+        check_peak(server)
+        equal(c.must("ZCARD", "members"), MEMBERS)
