@@ -98,7 +98,7 @@ START_TEST(writer__ingests_a_large_piece_that_follows_a_small_one_with_the_same_
     change_kilobytes(10);
     ck_assert_int_eq(writer_pass(h->set, false), OK);
     ck_assert_uint_eq(atomic_load(&h->set->drain_batches), 1);
-    change_kilobytes(10000);
+    change_kilobytes(6500); /* enough for an ingest, and less than one piece */
     ck_assert_int_eq(writer_pass(h->set, false), OK);
     ck_assert_uint_eq(atomic_load(&h->set->drain_ingests), 1);
     ck_assert_uint_eq(atomic_load(&h->set->drain_batches), 1);
