@@ -157,13 +157,16 @@ static void table_insert(struct elements *e, struct element *el)
         grow(e);
 }
 
-/* A stream's elements come and go for ever: what a segment needed once would in time be most of the memory. */
-static void segment_shrink(struct elements *e, struct segment *s)
+void elements_shrink(struct elements *e, struct segment *s)
 {
-    if (s->capacity <= CELLS_MIN || s->used * 8 > s->capacity)
+    uint32_t capacity = s->capacity;
+
+    while (capacity > CELLS_MIN && s->used * 8 <= capacity)
+        capacity /= 2;
+    if (capacity == s->capacity)
         return;
-    e->bytes -= s->capacity / 2 * sizeof *s->cells;
-    segment_resize(s, s->capacity / 2);
+    e->bytes -= (s->capacity - capacity) * sizeof *s->cells;
+    segment_resize(s, capacity);
 }
 
 static void table_take_out(struct elements *e, const struct element *el)
@@ -172,8 +175,8 @@ static void table_take_out(struct elements *e, const struct element *el)
 
     segment_remove(s, el);
     e->count--;
-    if (e->ordered)
-        segment_shrink(e, s);
+    if (e->ordered) /* its elements come and go for ever: what a segment needed once would in time be most of the memory */
+        elements_shrink(e, s);
 }
 
 struct element *elements_find(const struct elements *e, uint32_t hash, struct slice name)

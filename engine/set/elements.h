@@ -216,6 +216,7 @@ uint64_t ordered_trim(struct elements *e, enum elements_victims victims, uint64_
 /* Inside the room: takes an element out of the table and frees it; frees one that is in no table; a cell's element. */
 void elements_forget(struct elements *e, struct element *el);
 void element_free(struct elements *e, struct element *el);
+void elements_shrink(struct elements *e, struct segment *s); /* gives up most cells of a segment that is nearly empty */
 static inline struct element *element_of_cell(uint64_t cell)
 {
     return (struct element *)(uintptr_t)(cell & UINT64_C(0xffffffffffff));

@@ -59,6 +59,7 @@ static uint64_t trim_next_segments(struct elements *e, uint64_t most, size_t eno
     for (; passed < most && before - e->bytes < enough; passed++) {
         e->hand = e->hand + 1 < e->segment_count ? e->hand + 1 : 0;
         trim_segment(e, &e->segments[e->hand], VICTIMS_OF_PASS);
+        elements_shrink(e, &e->segments[e->hand]);
     }
     return passed;
 }

@@ -30,6 +30,7 @@ enum {
     VISIT_LINES = 8,  /* while the slot is locked */
     VISIT_CELLS = VISIT_LINES * LINE_CELLS,
     TRIM_BYTES_MAX = 64 << 10,
+    FEW_ELEMENTS = 2048,
     FREED_LEAST = 4096,
     FREED_ENOUGH = 64 << 10,
     VAIN_CYCLES_MAX = 200, /* then the background thread leaves the rest to commands */
@@ -131,7 +132,7 @@ static bool is_given_up(struct obj *o, uint64_t choice)
     bool was_used = (o->state & STATE_REFERENCED) != 0;
 
     if (choice != BY_CLOCK)
-        return region_is_chosen(o, choice) && (obj_elements(o) == NULL || obj_elements(o)->bytes < REGION_BYTES);
+        return region_is_chosen(o, choice) && (obj_elements(o) == NULL || obj_elements(o)->count <= FEW_ELEMENTS);
     o->state &= ~STATE_REFERENCED;
     return !was_used;
 }
