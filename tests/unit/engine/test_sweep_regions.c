@@ -56,19 +56,23 @@ static void open_with_hashes(unsigned hashes)
     ck_assert_int_eq(set_drain(h->set), OK);
 }
 
-/* Uses the first field of the first hash. Returns the bytes that this hash has in memory. */
-static size_t use_one_field(void)
+struct in_memory {
+    size_t fields, bytes;
+};
+
+/* Uses the first field of the first hash. Returns how much of this hash is in memory. */
+static struct in_memory use_one_field(void)
 {
     struct txn *t = harness_begin(h, "hash:0", NULL);
     struct obj *o = NULL;
     struct slice value;
-    size_t bytes;
+    struct in_memory held;
 
     ck_assert_int_eq(txn_read(t, SLICE_LITERAL("hash:0"), OBJ_HASH, &o), OK);
     ck_assert_int_eq(hash_get(t, o, SLICE_LITERAL("field:0"), &value), OK);
-    bytes = obj_elements(o)->bytes;
+    held = (struct in_memory){obj_elements(o)->count, obj_elements(o)->bytes};
     harness_end(h);
-    return bytes;
+    return held;
 }
 
 static int by_number(const void *a, const void *b)
@@ -183,7 +187,8 @@ START_TEST(sweep__takes_the_unused_fields_of_a_hash_that_is_in_use)
         if (i % 1000 == 0)
             ck_assert_int_eq(set_drain(h->set), OK);
     }
-    ck_assert_uint_lt(use_one_field(), KEYS * 4); /* half of what the cells of its fields alone took */
+    ck_assert_uint_lt(use_one_field().fields, KEYS / 100);
+    ck_assert_uint_lt(use_one_field().bytes, KEYS * 4); /* half of what the cells of its fields alone took */
     harness_close(h);
 }
 END_TEST
