@@ -13,7 +13,7 @@ from redis.cluster import ClusterNode, RedisCluster
 
 from harness import dump
 from harness.cluster import Cluster
-from harness.moving import finished, move, numbers, ranges_of, replica_of, replicas_ready, reshard, start, whole
+from harness.moving import finished, keys_per_slot, move, numbers, ranges_of, replica_of, replicas_ready, reshard, start, whole
 from harness.moving_load import settled
 from harness.runner import equal, test, true
 from harness.server import wait_until
@@ -155,11 +155,11 @@ class Model(threading.Thread):
 def counted(node, keys):
     """DBSIZE and all COUNTKEYSINSLOT equal what a scan found."""
     with node.connect(timeout=60) as x:
-        slots = numbers(x, [("CLUSTER", "COUNTKEYSINSLOT", s) for s in range(16384)])
+        slots = keys_per_slot(x)
         found = {}
         for slot in numbers(x, [("CLUSTER", "KEYSLOT", k) for k in keys]):
             found[slot] = found.get(slot, 0) + 1
-        equal({s: n for s, n in enumerate(slots) if n}, found, f"keys per slot of {node.address}")
+        equal(slots, found, f"keys per slot of {node.address}")
         equal(x.must("DBSIZE"), len(keys), f"DBSIZE of {node.address}")
 
 
