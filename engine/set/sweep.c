@@ -96,7 +96,7 @@ static size_t next_objects(struct slot *slot, slot_t number, struct obj *objects
     return count;
 }
 
-/* Takes what the elements have lost since they had `before` bytes off the set's figures, and returns it. */
+/* The elements took `before` bytes before they were trimmed. Subtracts the freed bytes from the set's total, and returns them. */
 static size_t uncharge(struct set *s, struct elements *e, size_t before)
 {
     size_t trimmed = before - e->bytes;
@@ -126,7 +126,7 @@ static bool pass_collections(struct set *s, struct obj *const *objects, size_t c
     return true;
 }
 
-/* Whether the hand takes a clean object. Its region says nothing about those of its elements, so a large collection is not taken by it. */
+/* Whether to evict a clean object. Eviction by region spares a large collection, because its elements lie in many other regions. */
 static bool is_given_up(struct obj *o, uint64_t choice)
 {
     bool was_used = (o->state & STATE_REFERENCED) != 0;

@@ -275,7 +275,7 @@ static uint64_t piece_bytes(struct set *s)
 {
     uint64_t dirty = atomic_load(&s->dirty_bytes_max), part = dirty / PIECES;
 
-    if (flight_ingest_bytes_min(s) <= PIECE_BYTES_TINY) /* a full piece must be large enough to be ingested */
+    if (flight_ingest_bytes_min(s) <= PIECE_BYTES_TINY) /* only a node with little memory ingests pieces this small */
         return PIECE_BYTES_TINY;
     if (dirty < 2 * PIECE_BYTES_MIN)
         return PIECE_BYTES_SMALL;
