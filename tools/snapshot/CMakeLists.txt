@@ -1,5 +1,5 @@
 # cairn-snapshot, beside the other programs.
-add_executable(cairn-snapshot cairn_snapshot.c options.c link.c link_url.c answer.c progress.c folder.c file_writer.c interrupt.c
+add_executable(cairn-snapshot cairn_snapshot.c options.c link.c link_url.c answer.c progress.c folder.c file_writer.c interrupt.c ../scratch.c
     inspect.c inspect_settings.c findings.c dump_file.c
     repository.c manifest.c medium_folder.c medium_bucket.c bucket_lock.c uploads.c remote.c
     backup.c nodes.c pause.c replicas.c fetch.c report.c

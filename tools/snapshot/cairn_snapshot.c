@@ -3,6 +3,8 @@
  */
 #include "tools/snapshot/parts.h"
 
+#include "tools/scratch.h"
+
 #include <signal.h>
 #include <stdlib.h>
 
@@ -69,6 +71,6 @@ int main(int argc, char **argv)
     }
     for (size_t i = 0; argc > 1 && i < PARTS; i++)
         if (strcmp(argv[1], parts[i].name) == 0)
-            return parts[i].run(argc - 1, argv + 1);
+            return scratch_run(argc - 1, argv + 1, parts[i].run);
     return usage(stderr, 2);
 }

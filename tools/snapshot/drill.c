@@ -6,6 +6,7 @@
  */
 #include "tools/snapshot/drill.h"
 
+#include "tools/scratch.h"
 #include "tools/snapshot/folder.h"
 #include "tools/snapshot/functions.h"
 #include "tools/snapshot/helper.h"
@@ -78,7 +79,7 @@ enum err drill_run(const struct drill *d, const struct plan_options *what)
 
     TRY(plan_make(d->repository, what, &plan));
     for (size_t i = 0; i < plan.sources.count && e == OK; i++) {
-        e = helper_folder_in(d->scratch != NULL ? d->scratch : folder_temporary(), dir);
+        e = helper_folder_in(d->scratch != NULL ? d->scratch : scratch_folder(), dir);
         if (e != OK)
             break;
         e = node_drill(d, &plan, i, dir);

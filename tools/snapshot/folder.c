@@ -9,7 +9,6 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <stdio.h>
-#include <stdlib.h>
 #include <string.h>
 #include <unistd.h>
 
@@ -104,11 +103,4 @@ static enum err give_one(const void *owner, const char *path)
 enum err folder_give(const char *path, const struct stat *owner)
 {
     return walk(path, give_one, owner);
-}
-
-const char *folder_temporary(void)
-{
-    const char *of_user = getenv("TMPDIR");
-
-    return of_user != NULL && of_user[0] != '\0' ? of_user : P_tmpdir;
 }

@@ -20,6 +20,4 @@ enum err folder_sync(const char *path) WARN_UNUSED;
 /* The files in it belong to the owner of `owner` from here on. */
 enum err folder_give(const char *path, const struct stat *owner) WARN_UNUSED;
 
-const char *folder_temporary(void); /* TMPDIR, or the system's */
-
 #endif

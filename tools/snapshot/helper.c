@@ -5,6 +5,7 @@
 
 #include "base/check.h"
 #include "base/clock.h"
+#include "tools/scratch.h"
 #include "tools/snapshot/folder.h"
 #include "tools/snapshot/place.h"
 
@@ -48,7 +49,7 @@ enum err helper_folder(const char *parent, char dir[VFS_PATH_MAX])
 {
     if (parent != NULL && make_folder(parent, "open-XXXXXX", dir) == OK)
         return OK;
-    return helper_folder_in(folder_temporary(), dir);
+    return helper_folder_in(scratch_folder(), dir);
 }
 
 /* ---- The program ---- */

@@ -3,8 +3,8 @@
  * interrupted command leaves nothing on this machine.
  */
 #include "persistence/s3/s3_vfs.h"
+#include "tools/scratch.h"
 #include "tools/snapshot/bucket_lock.h"
-#include "tools/snapshot/folder.h"
 #include "tools/snapshot/interrupt.h"
 #include "tools/snapshot/repository_priv.h"
 
@@ -72,7 +72,7 @@ static enum err bucket_index(struct repository *r)
 static enum err bucket_draft(struct repository *r, struct repository_draft *out)
 {
     (void)r;
-    snprintf(out->path, sizeof out->path, "%s/cairn-object-XXXXXX", folder_temporary());
+    snprintf(out->path, sizeof out->path, "%s/cairn-object-XXXXXX", scratch_folder());
     out->fd = mkostemp(out->path, O_CLOEXEC);
     out->lasts = false;
     if (out->fd < 0)
