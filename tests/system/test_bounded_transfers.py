@@ -7,12 +7,14 @@ import time
 
 from harness.big_keys import CHECK
 from harness.bounded import BOUND, COUNT, KEY_BYTES, MB, SECONDS, Watched, ask, fill
+from harness.cluster import take_all_slots
 from harness.resp import Connection
 from harness.runner import equal, test, true
-from harness.server import temporary_folder
+from harness.server import SUBJECT, Server, temporary_folder
 from harness.snapshots import TOOL, Repository, archived, archiving, need_tool
 
 ALL = list(range(COUNT))
+RANDOM_BYTES = 4096
 LIMITS = {"proto_max_bulk_len": 2 * KEY_BYTES, "client_query_buffer_limit": 2 * KEY_BYTES}
 
 
@@ -41,8 +43,8 @@ def run_bounded(*words: object) -> str:
 
 def fill_random(c: Connection, key: str, megabytes: int) -> None:
     """A list that does not compress."""
-    for _ in range(megabytes):
-        c.must("RPUSH", key, *(os.urandom(4096) for _ in range(MB // 4096)))
+    for _ in range(2 * megabytes):
+        c.must("RPUSH", key, *(os.urandom(RANDOM_BYTES) for _ in range(MB // 2 // RANDOM_BYTES)))
 
 
 @test("MIGRATE moves a key that is larger than the memory, and the target keeps it through kill -9, in bounded memory", seconds=SECONDS)
@@ -94,3 +96,41 @@ def _() -> None:
             run_bounded(TOOL, words[0], f"--port={node.port}", *words[1:])
             equal(c.must("DEBUG", "DIGEST"), wanted, words[0])
             node.check_peak(words[0])
+
+
+@test("a key that is too large for the target is named with the directives to raise, and is restored after that")
+def _() -> None:
+    need_tool()
+    repository = Repository()
+    with Server(proto_max_bulk_len="1mb", client_query_buffer_limit="1mb") as node, node.connect() as c:
+        c.must("SET", "small", 1)
+        fill_random(c, "large", 20)
+        repository.backup(node)
+        c.must("FLUSHALL")
+        for directive in ("proto-max-bulk-len", "client-query-buffer-limit"):
+            text = repository.run("restore", "--keys=*", f"--port={node.port}", "latest", status=1)
+            true("key 'large': it has 209" in text and directive in text, text)
+            c.must("CONFIG", "SET", directive, "30mb")
+        repository.run("restore", "--keys=*", f"--port={node.port}", "latest")
+        equal([c.must("LLEN", "large"), c.must("GET", "small")], [20 * MB // RANDOM_BYTES, b"1"])
+
+
+@test("a cluster's backup with a key beyond the default proto-max-bulk-len is exported, by a server with little memory", seconds=SECONDS)
+def _() -> None:
+    need_tool()
+    repository, folder = Repository(), temporary_folder()
+    wrapper, started, dump = (os.path.join(folder, name) for name in ("server", "started", "dump.rdb"))
+    with open(wrapper, "w") as f:
+        f.write(f'#!/bin/sh\necho "$@" >> {started}\nexec {SUBJECT} "$@"\n')
+    os.chmod(wrapper, 0o700)
+    with Server(cluster=True) as node, node.connect() as c:
+        take_all_slots(c)
+        fill_random(c, "l", 520)
+        repository.backup(node, "--rate=0")
+        machine = int(node.info("memory")["total_system_memory"])
+    true("1 keys in" in run_bounded(TOOL, "export", f"--server={wrapper}", repository.path, "latest", dump), "the key is counted")
+    true(os.path.getsize(dump) > 520 * MB, "the file holds the key")
+    os.remove(dump)
+    with open(started) as f:
+        memories = [int(line.split("--maxmemory ")[1].split()[0]) for line in f]
+    true(len(memories) == 2 and max(memories) <= max(machine // 16, 16 * MB), f"maxmemory {memories} on a machine with {machine}")

@@ -5,6 +5,7 @@
 
 #include "base/check.h"
 #include "base/clock.h"
+#include "base/machine.h"
 #include "tools/scratch.h"
 #include "tools/snapshot/folder.h"
 #include "tools/snapshot/place.h"
@@ -19,13 +20,19 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
-enum { LOOK_MS = 50, TIMEOUT_S = 600, READ_ALL_TIMEOUT_S = 7 * 24 * 3600, LINE_MAX_BYTES = 400 };
+enum {
+    LOOK_MS = 50,
+    LINE_MAX_BYTES = 400,
+    TIMEOUT_S = 7 * 24 * 3600, /* SAVE and DEBUG DIGEST read all data. If the server ends, its socket says so at once */
+    MEMORY_PART = 16,          /* of the machine. The default of a half would not fit beside a running node */
+    MEMORY_BYTES_MIN = 16 << 20,
+};
 
 #define LOG_NAME "cairn-snapshot.log"
 
 struct helper {
     pid_t process;
-    long timeout_s;
+    uint64_t memory_bytes;
     char folder[VFS_PATH_MAX]; /* of the socket: its path must be short */
     char socket[VFS_PATH_MAX], log[VFS_PATH_MAX];
     struct link *link;
@@ -81,10 +88,13 @@ void helper_program(const char *named, char out[VFS_PATH_MAX])
 /* In the new process. */
 static void become_server(const struct helper *h, const struct helper_options *o, const char *program)
 {
-    char databases[24];
+    char databases[24], memory[24], bulk[24], query[24];
     int log = open(h->log, O_WRONLY | O_CREAT | O_APPEND, 0600);
 
     snprintf(databases, sizeof databases, "%" PRIu64, o->databases > 0 ? o->databases : 16);
+    snprintf(memory, sizeof memory, "%" PRIu64, h->memory_bytes > MEMORY_BYTES_MIN ? h->memory_bytes : MEMORY_BYTES_MIN);
+    snprintf(bulk, sizeof bulk, "%" PRId64, ANSWER_BULK_MAX); /* export restores the keys of a cluster's nodes into one server */
+    snprintf(query, sizeof query, "%" PRId64, 2 * ANSWER_BULK_MAX);
     prctl(PR_SET_PDEATHSIG, SIGKILL); /* it has no use without us */
     if (log >= 0) {
         dup2(log, STDOUT_FILENO);
@@ -92,6 +102,7 @@ static void become_server(const struct helper *h, const struct helper_options *o
     }
     execlp(program, program, "--port", "0", "--unixsocket", h->socket, "--unixsocketperm", "700", "--dir", o->dir, "--databases", databases,
            "--appendonly", "yes", "--appendfsync", "no", "--daemonize", "no", "--disk-free-min", "0",
+           "--maxmemory", memory, "--proto-max-bulk-len", bulk, "--client-query-buffer-limit", query,
            "--enable-debug-command", o->reads_all ? "local" : "no", "--import-skip-unknown", o->skips_unknown ? "yes" : "no",
            (char *)NULL);
     fprintf(stderr, "%s cannot be started: %s. Specify the program with --server\n", program, strerror(errno));
@@ -116,7 +127,7 @@ static enum err ended(const struct helper *h)
 
 struct link_options helper_options_link(const struct helper *h)
 {
-    return (struct link_options){.host = "", .port = "", .socket = h->socket, .no_login = true, .timeout_s = h->timeout_s};
+    return (struct link_options){.host = "", .port = "", .socket = h->socket, .no_login = true, .timeout_s = TIMEOUT_S};
 }
 
 static enum err await(struct helper *h)
@@ -151,7 +162,7 @@ enum err helper_start(const struct helper_options *o, struct helper **out)
 
     check(h != NULL);
     h->process = -1;
-    h->timeout_s = o->reads_all ? READ_ALL_TIMEOUT_S : TIMEOUT_S;
+    h->memory_bytes = machine_here().memory_bytes / MEMORY_PART;
     helper_program(o->program, program);
     e = helper_folder(NULL, h->folder);
     if (e == OK) {

@@ -14,7 +14,7 @@ struct helper_options {
     const char *program; /* NULL: the cairn-server beside this program, or that of PATH */
     const char *dir;     /* its data folder */
     uint64_t databases;
-    bool reads_all; /* it allows DEBUG DIGEST, and its answers may take hours */
+    bool reads_all; /* it allows DEBUG DIGEST */
     bool skips_unknown; /* import-skip-unknown */
 };
 

@@ -15,6 +15,7 @@
 #include <stdlib.h>
 
 enum { HOST_MAX = 300, NODES_MAX = 1024, REDIRECTIONS_MAX = 60, TRY_AGAIN_MS = 200, NO_NODE = UINT16_MAX };
+enum { BULK_LIMIT_MIN = 1 << 20 }; /* the least proto-max-bulk-len that a server can have */
 
 struct target_node {
     char host[HOST_MAX], port[8];
@@ -151,6 +152,11 @@ static void request(struct buf *out, const struct target_key *k, bool replace)
         words_add(out, SLICE_LITERAL("REPLACE"));
 }
 
+static enum err key_error(enum err e, const struct target_key *k)
+{
+    return err_context(e, "key '%.*s'", (int)(k->name.size < 100 ? k->name.size : 100), (const char *)k->name.data);
+}
+
 /* True: that was the answer. False: the key is to be sent again, elsewhere or later. */
 static enum err answer_take(struct target *t, const struct target_key *k, const struct answer *r, bool *done)
 {
@@ -169,7 +175,7 @@ static enum err answer_take(struct target *t, const struct target_key *k, const 
     if (t->cluster && (strncmp(text, "MOVED ", 6) == 0 || strncmp(text, "ASK ", 4) == 0 || strncmp(text, "TRYAGAIN", 8) == 0 ||
                        strncmp(text, "CLUSTERDOWN", 11) == 0))
         return OK;
-    return err_set(ERR_INVALID, "key '%.*s': %s", (int)(k->name.size < 100 ? k->name.size : 100), (const char *)k->name.data, text);
+    return key_error(err_set(ERR_INVALID, "%s", text), k);
 }
 
 /* "MOVED slot host:port", "ASK slot host:port" */
@@ -313,6 +319,21 @@ static enum err batch_send(struct target *t, const struct target_key *keys, size
     return OK;
 }
 
+/* A server closes the connection when a request exceeds its limits, and its reason seldom arrives. */
+static enum err explain_by_size(enum err e, const struct target_key *keys, size_t count)
+{
+    const struct target_key *largest = keys;
+    bool has_closed = e == ERR_IO || e == ERR_CLOSED || strstr(err_text(), "Protocol error") != NULL;
+
+    for (const struct target_key *k = keys; k < keys + count; k++)
+        largest = k->payload.size > largest->payload.size ? k : largest;
+    if (largest->payload.size < BULK_LIMIT_MIN || !has_closed)
+        return e;
+    e = err_context(e, "it has %zu bytes, so the target's proto-max-bulk-len and client-query-buffer-limit must be larger than that",
+                    largest->payload.size);
+    return key_error(e, largest);
+}
+
 enum err target_put(struct target *t, const struct target_key *keys, size_t count, bool replace)
 {
     struct batch b = {.why = {NULL}};
@@ -327,5 +348,5 @@ enum err target_put(struct target *t, const struct target_key *keys, size_t coun
             e = put_alone(t, &keys[i], replace, b.why[i]);
         free(b.why[i]);
     }
-    return e;
+    return e == OK ? OK : explain_by_size(e, keys, count);
 }
