@@ -9,9 +9,8 @@
  */
 #include "engine/set/set_priv.h"
 
+#include "base/array.h"
 #include "base/check.h"
-
-#include <stdlib.h>
 
 enum { RELEASE_SPINS = 200 };
 enum { SEARCHED_MAX = 64, SEARCHED_NEAR = 8 }; /* entries of a large command: its keys' changes stand side by side */
@@ -28,8 +27,7 @@ static void append(struct txn_events *e, struct key_event event)
 {
     if (e->count == e->capacity) {
         e->capacity = e->capacity != 0 ? 2 * e->capacity : 8;
-        e->list = realloc(e->list, e->capacity * sizeof *e->list);
-        check(e->list != NULL);
+        e->list = array_grow(e->list, e->capacity, sizeof *e->list);
     }
     e->list[e->count++] = event;
 }
@@ -56,12 +54,17 @@ void events_clear(struct txn *t)
         if (t->events.list[i].output != NULL)
             t->events.list[i].output->discard(t->events.list[i].output);
     t->events.count = 0;
-    buf_clear(&t->events.keys);
+    buf_reset(&t->events.keys);
+    if (t->events.capacity > ARRAY_KEPT_ITEMS_MAX) {
+        array_free(t->events.list);
+        t->events.list = NULL;
+        t->events.capacity = 0;
+    }
 }
 
 void events_free(struct txn *t)
 {
-    free(t->events.list);
+    array_free(t->events.list);
     buf_free(&t->events.keys);
 }
 

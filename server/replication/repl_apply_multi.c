@@ -253,6 +253,7 @@ void applier_together(struct applier *a, const struct stream_transaction *t, str
         apply_step(a, &s);
     }
     applier_commit(a, raw);
+    execute_keys_begin(&a->x); /* frees a long list of keys */
     if (needs.has_slot_command)
         repl_imports_tidy(a->repl);
 }

@@ -12,7 +12,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "base/check.h"
+#include "base/array.h"
 #include "base/clock.h"
 #include "base/log.h"
 #include "base/words.h"
@@ -218,13 +218,20 @@ static enum err transaction_parse(struct stream *st, size_t end)
     while (at < end) {
         if (st->request_count == st->request_capacity) {
             st->request_capacity = st->request_capacity != 0 ? 2 * st->request_capacity : 64;
-            st->requests = realloc(st->requests, st->request_capacity * sizeof *st->requests);
-            check(st->requests != NULL);
+            st->requests = array_grow(st->requests, st->request_capacity, sizeof *st->requests);
         }
         TRY(parse_at(st, &st->again, at, &st->words, &st->requests[st->request_count]));
         at += st->requests[st->request_count++].used;
     }
     return OK;
+}
+
+static void transaction_free(struct stream *st)
+{
+    resp_words_free(&st->words);
+    array_free(st->requests);
+    st->requests = NULL;
+    st->request_capacity = 0;
 }
 
 /* Takes one request; ERR_AGAIN: more bytes are needed. */
@@ -265,6 +272,8 @@ static enum err step(struct stream *st)
         TRY(transaction_parse(st, end));
         applier_transaction(&st->a, &(struct stream_transaction){st->words.words, st->requests, st->request_count},
                             slice_of(w->in.data + w->in_at, end - w->in_at));
+        if (st->request_capacity + st->words.capacity > ARRAY_KEPT_ITEMS_MAX)
+            transaction_free(st);
         st->in_multi = false;
         st->scanned = 0;
     } else {
@@ -375,8 +384,7 @@ enum err repl_stream_run(struct repl_wire *w)
     resp_fini(&st.again);
     resp_words_free(&st.aheads[0].words);
     resp_words_free(&st.aheads[1].words);
-    resp_words_free(&st.words);
+    transaction_free(&st);
     buf_free(&st.ack);
-    free(st.requests);
     return e;
 }

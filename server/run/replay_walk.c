@@ -14,6 +14,7 @@
 #include <stdlib.h>
 
 #include "base/buf.h"
+#include "base/array.h"
 #include "base/check.h"
 #include "base/log.h"
 #include "base/machine.h"
@@ -90,8 +91,7 @@ static enum err group_redo(struct walk *w, struct lane *l, const struct batch_of
     do {
         if (count == l->group_capacity) {
             l->group_capacity = l->group_capacity != 0 ? l->group_capacity * 2 : 16;
-            l->group = realloc(l->group, l->group_capacity * sizeof *l->group);
-            check(l->group != NULL);
+            l->group = array_grow(l->group, l->group_capacity, sizeof *l->group);
         }
         if (effect.keys != 0 || effect.expires != 0)
             set_replay_count(w->node->set, effect.db, effect.slot, effect.lsn, effect.keys, effect.expires);
@@ -414,7 +414,7 @@ static enum err lanes_end(struct walk *w, enum err e)
             pthread_mutex_destroy(&l->lock);
             pthread_cond_destroy(&l->changed);
         }
-        free(l->group);
+        array_free(l->group);
         if ((doubt = replay_end(l->replay)) != OK && e == OK) {
             e = doubt;
             snprintf(text, sizeof text, "%s", err_text());
@@ -439,6 +439,6 @@ enum err replay_run(struct node *n, struct recovery_figures *figures)
     if (w.held.filling != NULL)
         buf_free(&w.held.filling->bytes);
     free(w.held.filling);
-    free(w.held.group);
+    array_free(w.held.group);
     return lanes_end(&w, e);
 }

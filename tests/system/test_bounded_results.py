@@ -257,3 +257,19 @@ def _() -> None:
         for kind, text in (queued, many, c.command("EVAL", script, 0, count, value)):
             equal(kind == "-" and b"OOM" in text and b"the limit is" in text, bool(LIMIT), repr(text)[:200])
         equal(c.must("SET", "k", "v"), b"OK")
+
+
+@test("a transaction of millions of commands is applied and reported by a replica in bounded memory", seconds=SECONDS)
+def _() -> None:
+    fields = 1_100_000                                            # a copy is logged as two commands for each field that expires
+    with Watched() as master, Watched(notify_keyspace_events="Kh") as replica, master.client() as c, replica.client() as listener:
+        for at in range(0, fields, 10_000):
+            c.must("HSETEX", "h", "EX", 100_000, "FIELDS", 10_000, *(word for i in range(at, at + 10_000) for word in (i, "v")))
+        follow(replica, master)
+        listener.must("SUBSCRIBE", "__keyspace@0__:other")
+        equal(c.must("COPY", "h", "copy"), 1)
+        wait_caught_up(replica, master, SECONDS)
+        replica.check_peak("the replica")
+        with replica.client() as reader:
+            equal([reader.must("HLEN", "copy"), master.info("stats")["sync_full"]], [fields, "1"])
+        wait_until(lambda: replica.info()["spool_file_bytes"] == "0", SECONDS, "the replica gives its temporary files back")
