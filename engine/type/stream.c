@@ -4,6 +4,7 @@
 #include "engine/type/stream.h"
 
 #include "base/check.h"
+#include "engine/set/bounds.h"
 #include "engine/type/packed.h"
 #include "engine/type/stream_priv.h"
 #include "engine/type/stream_span.h"
@@ -114,6 +115,7 @@ enum err stream_delete(struct txn *t, struct obj *o, const struct stream_id *ids
         if (stream_id_compare(ids[i], head.deleted) > 0)
             head.deleted = ids[i];
         ++*removed;
+        txn_write_early(t, o);
     }
     if (*removed > 0)
         stream_head_set(t, o, &head);

@@ -136,20 +136,22 @@ void stream_group_create(struct txn *t, struct obj *o, struct slice name, struct
     stream_head_set(t, o, &head);
 }
 
+/* Each piece begins where the last one has ended. From the prefix it would walk over all rows that are already removed. */
 enum err stream_rows_remove(struct txn *t, struct obj *o, struct stream_name prefix)
 {
-    struct buf names = {0};
+    struct buf names = {0}, from = {0};
     uint32_t sizes[REMOVE_PIECE];
     size_t n;
     enum err e = OK;
 
+    buf_append_slice(&from, stream_name_slice(&prefix));
     do {
         struct txn_cursor c;
         size_t at = 0;
 
         buf_clear(&names);
         n = 0;
-        if ((e = txn_ordered(t, o, stream_name_slice(&prefix), false, &c)) != OK)
+        if ((e = txn_ordered(t, o, buf_slice(&from), false, &c)) != OK)
             break;
         while (n < REMOVE_PIECE && (e = txn_cursor_next(&c)) == OK && c.name.size >= prefix.size &&
                memcmp(c.name.data, prefix.bytes, prefix.size) == 0) {
@@ -160,7 +162,11 @@ enum err stream_rows_remove(struct txn *t, struct obj *o, struct stream_name pre
         for (size_t i = 0; i < n; at += sizes[i++])
             txn_element_delete(t, o, slice_of(names.data + at, sizes[i]));
         txn_write_early(t, o);
+        buf_clear(&from);
+        if (n > 0)
+            buf_append(&from, names.data + at - sizes[n - 1], sizes[n - 1]);
     } while (n == REMOVE_PIECE);
+    buf_free(&from);
     buf_free(&names);
     return e == ERR_NOT_FOUND ? OK : e;
 }
@@ -327,6 +333,7 @@ enum err stream_consumer_destroy(struct txn *t, struct obj *o, struct stream_gro
 
             txn_element_delete(t, o, stream_name_slice(&name));
         }
+        txn_write_early(t, o);
         if (n > 0)
             from = ids[n - 1];
     } while (n == REMOVE_PIECE && stream_id_next(&from));

@@ -3,20 +3,17 @@
  */
 #include "engine/type/stream_idle.h"
 
-#include <stdlib.h>
+#include "engine/type/element_list.h"
 
-struct candidate {
-    struct stream_id id;
-    struct stream_pending_row row;
-};
-
-static int older(const void *left, const void *right)
+/* A window is a list with a struct stream_id as each name, and its struct stream_pending_row as the value. It is filled in ID order. */
+static int older(const struct element_pair *a, const struct element_pair *b, const void *unused)
 {
-    const struct candidate *a = left, *b = right;
+    struct stream_pending_row left, right;
 
-    if (a->row.delivered_ms != b->row.delivered_ms)
-        return a->row.delivered_ms < b->row.delivered_ms ? -1 : 1;
-    return stream_id_compare(a->id, b->id);
+    (void)unused;
+    memcpy(&left, a->value.data, sizeof left);
+    memcpy(&right, b->value.data, sizeof right);
+    return (left.delivered_ms > right.delivered_ms) - (left.delivered_ms < right.delivered_ms);
 }
 
 static uint64_t still_wanted(const struct stream_idle_search *s)
@@ -25,37 +22,36 @@ static uint64_t still_wanted(const struct stream_idle_search *s)
 }
 
 /* Appends the idle entries of the next window to `window`. ERR_NOT_FOUND: the list has ended. */
-static enum err read_window(struct txn *t, struct stream_pending_walk *w, struct stream_idle_search *s, struct buf *window)
+static enum err read_window(struct txn *t, struct stream_pending_walk *w, struct stream_idle_search *s, struct element_list *window)
 {
-    for (uint64_t read = 0; read < STREAM_IDLE_WINDOW || window->size / sizeof(struct candidate) < still_wanted(s); read++) {
+    for (uint64_t read = 0; read < STREAM_IDLE_WINDOW || window->count < still_wanted(s); read++) {
         msec_t idle_at_ms;
 
         TRY(stream_pending_next(w));
         if (stream_pending_is_idle(&w->row, txn_now(t), s->idle_min_ms))
-            buf_append(window, &(struct candidate){w->id, w->row}, sizeof(struct candidate));
+            element_list_add(window, slice_of(&w->id, sizeof w->id), slice_of(&w->row, sizeof w->row));
         else if (!__builtin_add_overflow(w->row.delivered_ms, s->idle_min_ms, &idle_at_ms) && (s->next_ms == 0 || idle_at_ms < s->next_ms))
             s->next_ms = idle_at_ms;
     }
     return OK;
 }
 
-static enum err take_oldest(struct txn *t, struct obj *o, struct stream_idle_search *s, struct buf *window)
+static enum err take_oldest(struct txn *t, struct obj *o, struct stream_idle_search *s, struct element_list *window)
 {
-    struct candidate *list = (struct candidate *)(void *)window->data;
-    size_t count = window->size / sizeof *list;
-
-    if (list == NULL)
-        return OK;
-    qsort(list, count, sizeof *list, older);
-    for (size_t i = 0; i < count && still_wanted(s) > 0; i++) {
+    TRY(element_list_check(window));
+    element_list_sort(window, older, NULL);
+    for (size_t i = 0; i < window->count && still_wanted(s) > 0; i++) {
+        struct stream_id id;
         struct slice run;
-        enum err e = stream_get(t, o, list[i].id, &run);
+        enum err e;
 
+        memcpy(&id, element_list_name(window, i).data, sizeof id);
+        e = stream_get(t, o, id, &run);
         if (e == ERR_NOT_FOUND)
             continue;
         TRY(e);
-        buf_append(s->ids, &list[i].id, sizeof list[i].id);
-        buf_append(s->rows, &list[i].row, sizeof list[i].row);
+        buf_append(s->ids, &id, sizeof id);
+        buf_append_slice(s->rows, element_list_value(window, i));
     }
     return OK;
 }
@@ -63,7 +59,6 @@ static enum err take_oldest(struct txn *t, struct obj *o, struct stream_idle_sea
 enum err stream_idle_find(struct txn *t, struct obj *o, const struct stream_group *g, struct stream_idle_search *search)
 {
     struct stream_pending_walk w;
-    struct buf window = {0};
     enum err e = OK;
 
     search->next_ms = 0;
@@ -73,13 +68,14 @@ enum err stream_idle_find(struct txn *t, struct obj *o, const struct stream_grou
         return ERR_COLD;
     TRY(stream_pending_begin(t, o, g, NULL, (struct stream_id){0}, false, &w));
     for (bool ended = false; e == OK && !ended && still_wanted(search) > 0;) {
-        buf_clear(&window);
+        struct element_list window = {0};
+
         e = read_window(t, &w, search, &window);
         ended = e == ERR_NOT_FOUND;
         if (e == OK || ended)
             e = take_oldest(t, o, search, &window);
+        element_list_free(&window);
     }
     stream_pending_end(&w);
-    buf_free(&window);
     return e;
 }

@@ -7,6 +7,7 @@
  * (3) Redis lets go of whole nodes if it may (~). stream_node.c finds where they would end.
  */
 #include "base/check.h"
+#include "engine/set/bounds.h"
 #include "engine/set/frame_limit.h"
 #include "engine/set/move.h"
 #include "engine/type/element_walk.h"
@@ -292,6 +293,7 @@ static enum err remove_first(struct txn *t, struct obj *o, uint64_t count)
         }
         stream_weigh(o, 0, bytes);
         stream_head_set(t, o, &head);
+        txn_write_early(t, o);
         count -= n;
     }
     return e == ERR_NOT_FOUND ? err_set(ERR_CORRUPT, "a stream has fewer entries than it counts") : e;
@@ -346,6 +348,7 @@ static enum err remove_piece(struct txn *t, struct obj *o, const struct stream_t
         }
         stream_weigh(o, 0, p->bytes[i]);
         stream_head_set(t, o, &head);
+        txn_write_early(t, o);
         ++*removed;
     }
     return OK;

@@ -6,6 +6,7 @@
  */
 #include "server/cmd/cmd_stream_claim.h"
 
+#include "engine/set/bounds.h"
 #include "engine/set/frame_limit.h"
 #include "server/cmd/cmd_stream_priv.h"
 
@@ -217,9 +218,11 @@ static enum err xclaim(struct call *c) /* XCLAIM key group consumer min-idle-tim
     }
     TRY(find_consumer(c, &m));
     array = reply_defer(c);
-    for (size_t i = 0; i < ids - 5; i++)
+    for (size_t i = 0; i < ids - 5; i++) {
         if ((e = claim_one(c, &m, ((const struct stream_id *)(const void *)c->scratch->data)[i], &shown)) != OK)
             return reply_take_back(c, mark, e);
+        txn_write_early(c->txn, m.o);
+    }
     reply_defer_array(c, array, shown);
     if (txn_is_replay(c->txn) && m.times == 2) { /* stream_consumer_times */
         m.consumer.row.active_ms = m.time_before;
@@ -288,6 +291,8 @@ static enum err reply_claimed(struct call *c, struct claim *m, struct stream_id 
             shown++;
             e = reply_taken(c, m, list[i].id);
         }
+        if (e == OK)
+            txn_write_early(c->txn, m->o);
     }
     reply_defer_array(c, array, shown);
     (void)reply_array(c, gone);

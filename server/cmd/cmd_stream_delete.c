@@ -5,6 +5,7 @@
  */
 #include "server/cmd/cmd_stream_delete.h"
 
+#include "engine/set/bounds.h"
 #include "engine/set/frame_limit.h"
 #include "engine/type/effect_run.h"
 #include "engine/type/stream_refs.h"
@@ -94,6 +95,7 @@ static enum err delete_all(struct call *c, struct obj *o, const struct deletion 
         if (group != NULL && pending && outcome == NO_ID)
             outcome = DELETED; /* it had gone before */
         (void)reply_int(c, outcome);
+        txn_write_early(c->txn, o);
     }
     if (deleted)
         txn_event(c->txn, c->argv[1], EVENT_STREAM, "xdel");

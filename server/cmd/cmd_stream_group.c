@@ -3,6 +3,7 @@
  */
 #include "server/cmd/cmd_stream_group.h"
 
+#include "engine/set/bounds.h"
 #include "server/cmd/cmd_stream_priv.h"
 #include "server/cmd/help.h"
 
@@ -257,6 +258,7 @@ static enum err xack(struct call *c) /* XACK key group id [id ...] */
             continue;
         TRY(e);
         TRY(stream_pending_remove(c->txn, o, &g, id, &row));
+        txn_write_early(c->txn, o);
         removed++;
     }
     if (removed > 0)

@@ -345,6 +345,7 @@ static enum err deliver_again(struct call *c, struct reader *r, const struct buf
             log_delivery(c, r, ids + from, i + 1 - from, deliveries);
             from = i + 1;
         }
+        txn_write_early(c->txn, r->o);
     }
     return OK;
 }

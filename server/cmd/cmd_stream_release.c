@@ -5,6 +5,7 @@
  */
 #include "server/cmd/cmd_stream_release.h"
 
+#include "engine/set/bounds.h"
 #include "engine/set/frame_limit.h"
 #include "server/cmd/cmd_stream_priv.h"
 
@@ -108,6 +109,7 @@ static enum err xnack(struct call *c) /* XNACK key group SILENT|FAIL|FATAL IDS n
         if (e != OK && e != ERR_NOT_FOUND)
             return e;
         released += e == OK;
+        txn_write_early(c->txn, o);
     }
     return reply_int(c, released);
 }
