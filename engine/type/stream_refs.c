@@ -3,11 +3,9 @@
  */
 #include "engine/type/stream_refs.h"
 
-#include "base/check.h"
+#include "base/array.h"
 #include "engine/set/frame_limit.h"
 #include "engine/type/packed.h"
-
-#include <stdlib.h>
 
 static enum err read_names(struct txn *t, struct obj *o, struct stream_refs *r)
 {
@@ -30,8 +28,7 @@ enum err stream_refs_begin(struct txn *t, struct obj *o, struct stream_refs *r)
     if (groups == 0)
         return OK;
     TRY(read_names(t, o, r));
-    r->groups = calloc(groups, sizeof *r->groups);
-    check(r->groups != NULL);
+    r->groups = array_grow(NULL, groups, sizeof *r->groups);
     name = packed_begin(buf_slice(&r->names));
     for (; r->count < groups && packed_next(&name); r->count++)
         TRY(stream_group_find(t, o, name.entry, &r->groups[r->count]));
@@ -40,7 +37,7 @@ enum err stream_refs_begin(struct txn *t, struct obj *o, struct stream_refs *r)
 
 void stream_refs_end(struct stream_refs *r)
 {
-    free(r->groups);
+    array_free(r->groups);
     buf_free(&r->names);
 }
 
