@@ -12,6 +12,7 @@
 #include "server/acl/acl.h"
 #include "server/cmd/args.h"
 #include "server/node/node.h"
+#include "server/run/element_limit.h"
 #include "server/run/session.h"
 
 struct request {
@@ -97,9 +98,22 @@ static enum err parse(struct call *c, bool may_store, struct request *r)
     return OK;
 }
 
+/* GET makes elements of strings, which may be longer than an element may be. */
+static enum err check_elements(struct call *c, const struct sort_result *result)
+{
+    struct element_sizes sizes = {0};
+
+    for (size_t i = 0; i < result->count; i++)
+        if (result->words[i].size > sizes.value_bytes)
+            sizes.value_bytes = result->words[i].size;
+    return element_limit_check(c, &sizes);
+}
+
 static enum err answer(struct call *c, const struct request *r, const struct sort_result *result)
 {
     if (r->store.data != NULL) {
+        if (r->options.get_count > 0)
+            TRY(check_elements(c, result));
         TRY(sort_store(c->txn, r->store, result));
         return reply_int(c, (int64_t)result->count);
     }
