@@ -75,7 +75,23 @@ enum err txn_result_text_check(const struct txn *t, uint64_t text_bytes)
     return OK;
 }
 
-uint64_t txn_held_bytes(const struct txn *t, size_t effect_bytes)
+void txn_hold(struct txn *t, size_t bytes)
+{
+    t->held_bytes += bytes;
+}
+
+/* The bytes may include changes of earlier transactions. */
+void bounds_let_go(struct txn *t, size_t bytes)
+{
+    t->held_bytes -= bytes < t->held_bytes ? bytes : t->held_bytes;
+}
+
+uint64_t txn_held_bytes(const struct txn *t)
+{
+    return t->held_bytes;
+}
+
+uint64_t txn_held_key_bytes(const struct txn *t, size_t effect_bytes)
 {
     uint64_t bytes = t->text.size + t->effect_count * effect_bytes;
 

@@ -39,8 +39,12 @@ void txn_write_early(struct txn *t, struct obj *o);
 bool txn_string_is_large(const struct txn *t, uint64_t bytes);
 bool txn_string_write_early(struct txn *t, struct obj *o, struct slice value);
 
-/* About how much memory the changes so far hold, apart from elements of BIG objects. Each change counts effect_bytes more than its text. */
-uint64_t txn_held_bytes(const struct txn *t, size_t effect_bytes);
+/* The memory of the changed elements that were not written early, and of what txn_hold has added, such as a message to publish. */
+uint64_t txn_held_bytes(const struct txn *t);
+void txn_hold(struct txn *t, size_t bytes);
+
+/* About how much memory the other changes so far hold. Each counts effect_bytes more than its text. */
+uint64_t txn_held_key_bytes(const struct txn *t, size_t effect_bytes);
 
 /* Whether the loose object that t builds (txn_loose) has outgrown the memory. Such a value must be built in its key's place instead. */
 bool txn_loose_is_full(const struct txn *t);

@@ -8,6 +8,7 @@
 #include "base/check.h"
 #include "base/hash.h"
 #include "engine/key/row.h"
+#include "engine/set/bounds.h"
 #include "engine/set/rename_priv.h"
 #include "engine/set/transfer.h"
 
@@ -105,10 +106,14 @@ struct obj *txn_create(struct txn *t, struct slice key, enum obj_type type)
     return o;
 }
 
-/* Freeing many elements takes longer than the slot's other clients should wait. What flies is the writer's, who must know now. */
+/*
+ * Freeing many elements takes longer than the slot's other clients should wait. What flies is the writer's, who must know now. A
+ * transaction that holds much does not put it off either, or a script that reuses a temporary key would keep every value of it.
+ */
 static void drop_later(struct txn *t, struct elements *e)
 {
-    if (e == NULL || e->flying || e->count < DROP_LATER_COUNT) {
+    if (e == NULL || e->flying || e->count < DROP_LATER_COUNT || t->held_bytes > TXN_WORK_BYTES_MIN) {
+        bounds_let_go(t, e != NULL ? e->change_bytes : 0);
         elements_drop(e);
         return;
     }

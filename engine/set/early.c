@@ -20,7 +20,6 @@
 #include <stdlib.h>
 
 enum {
-    LOOK_BYTES = 256 << 10,     /* of changed elements between two looks at whether to write them */
     STRING_BYTES_MIN = 8 << 20, /* a shorter string goes through the memtable */
     COPY_FACTOR = 2,            /* a copy of all rows is made only for so many times txn_work_bytes */
 };
@@ -109,6 +108,7 @@ static enum err write_changes(struct txn *t, struct sorted_files *f, struct obj 
         flight_settle_elements(t->set, flight, o->slot);
         elements_trim_all(elements);
         obj_charge(t, o);
+        bounds_let_go(t, untaken.change_bytes);
     } else {
         free(flight->elements[0].tombs);
         *elements = untaken;
@@ -162,7 +162,6 @@ void early_look(struct txn *t, struct obj *o)
     struct sorted_files f = {.set = t->set};
     enum err e;
 
-    t->early_at_bytes = t->changed_bytes + LOOK_BYTES;
     if (t->slot_count == 0 || !is_due(t, obj_elements(o))) /* a loose object has no place in the store */
         return;
     if ((e = txn_own_rows(t, o)) == OK) {
@@ -177,7 +176,7 @@ void early_look(struct txn *t, struct obj *o)
 
 void txn_write_early(struct txn *t, struct obj *o)
 {
-    if (t->changed_bytes >= t->early_at_bytes && obj_elements(o) != NULL && touched_last(t, o) != NULL)
+    if (t->changed_bytes >= t->early_at_bytes && obj_elements(o) != NULL && is_due(t, obj_elements(o)) && touched_last(t, o) != NULL)
         early_look(t, o);
 }
 

@@ -92,7 +92,7 @@ void elements_take(struct elements *e, struct elements_flight *f)
     e->flying = true;
     e->changes = NULL;
     e->change_count = e->change_capacity = 0;
-    e->change_bytes = 0;
+    e->change_bytes = e->change_bytes_seen = 0;
 }
 
 void elements_settle(struct elements_flight *f)
@@ -130,6 +130,6 @@ void elements_landed(struct elements *e)
             elements_forget(e, el);
     }
     e->change_count = 0;
-    e->change_bytes = 0;
+    e->change_bytes = e->change_bytes_seen = 0;
     e->rows = ROWS_NAMED;
 }

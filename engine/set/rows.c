@@ -137,8 +137,15 @@ struct elements *elements_of(struct obj *o)
  */
 static void element_changed(struct txn *t, struct obj *o, size_t bytes)
 {
+    struct elements *e = obj_elements(o);
+
     t->changed_bytes += sizeof(struct element) + bytes;
-    if (__builtin_expect(t->changed_bytes >= t->early_at_bytes, 0) && !obj_elements(o)->ordered)
+    if (e->change_bytes > e->change_bytes_seen)
+        t->held_bytes += e->change_bytes - e->change_bytes_seen;
+    else
+        bounds_let_go(t, e->change_bytes_seen - e->change_bytes);
+    e->change_bytes_seen = e->change_bytes;
+    if (__builtin_expect(t->changed_bytes >= t->early_at_bytes, 0) && !e->ordered)
         early_look(t, o);
 }
 

@@ -373,7 +373,8 @@ struct txn {
     struct buf passing;       /* struct obj *: loaded beyond the bound, and in memory only while they are in use */
     size_t passing_touched;   /* touched_count when the first of them was loaded */
     size_t changed_bytes;     /* of elements since txn_begin */
-    size_t early_at_bytes;    /* early_look is due when they reach this */
+    size_t early_at_bytes;    /* from so many on, each change asks early_look */
+    size_t held_bytes;        /* of changed elements and outputs that are still in memory */
     size_t size_hint;
     int64_t bytes_delta;      /* not yet in set->bytes */
     int64_t objects_delta;
@@ -635,6 +636,7 @@ void delta_pass_on(struct txn *t, bool now); /* what t has charged, to the set; 
 /* bounds.c */
 bool bounds_may_keep(struct txn *t, size_t bytes); /* counts what was read from the store; false: do not cache it */
 void bounds_loaded(struct txn *t, struct obj *o);  /* a look-up has loaded it */
+void bounds_let_go(struct txn *t, size_t bytes); /* of changed elements that have left the memory */
 
 /* early.c: an element of o was changed. Writes its changed elements to the store if they are too many. */
 void early_look(struct txn *t, struct obj *o);

@@ -83,7 +83,7 @@ void txn_start(struct txn *t, const struct txn_options *options)
     t->text.size = t->translated.size = 0;
     t->replay_lsn = 0;
     t->size_hint = t->marks = 0;
-    t->loaded_bytes = t->passing.size = t->changed_bytes = 0;
+    t->loaded_bytes = t->passing.size = t->changed_bytes = t->held_bytes = 0;
     t->early_at_bytes = TXN_WORK_BYTES_MIN;
     t->listens = 0;
     t->events.rule = NULL;

@@ -10,6 +10,7 @@
 
 #include "base/check.h"
 #include "base/glob.h"
+#include "engine/set/bounds.h"
 #include "server/cluster/cluster_service.h"
 #include "server/cmd/args.h"
 #include "server/cmd/help.h"
@@ -188,6 +189,7 @@ static void publish_at_commit(struct txn *t, const struct publication *message)
     if (p->marked)
         txn_mark(t, p->words, 3);
     txn_add_output(t, &p->output);
+    txn_hold(t, sizeof *p + channel.size + text.size);
 }
 
 static enum err publish_to(struct call *c, enum channel_kind kind)

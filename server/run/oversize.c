@@ -73,10 +73,15 @@ static bool exceeds(const struct call *c, uint64_t bytes, uint64_t *limit)
     return spare != UINT64_MAX && bytes > *limit;
 }
 
+static uint64_t queue_bytes(const struct multi *m)
+{
+    return m->bytes.size + m->count * KEY_BYTES;
+}
+
 enum err oversize_check_queue(struct call *c)
 {
     const struct multi *m = &c->session->multi;
-    uint64_t bytes = m->bytes.size + m->count * KEY_BYTES, limit;
+    uint64_t bytes = queue_bytes(m), limit;
 
     if (!exceeds(c, bytes, &limit) || !multi_may_write(m))
         return OK;
@@ -123,21 +128,34 @@ static enum err check_words(struct call *c)
     return txn_frame_check(t, log_bytes(c, text));
 }
 
+/*
+ * What the transaction holds before one of its commands that may add to it. The queue of EXEC has passed its own check, so only what the
+ * commands have made beyond their words counts there, such as copies.
+ */
+static uint64_t held_bytes(const struct call *c)
+{
+    const struct txn *t = c->executor->txn;
+    bool adds = c->txn != NULL && (c->command->flags & FACT_DENYOOM) != 0;
+    uint64_t bytes, queued = c->session->in_exec ? queue_bytes(&c->session->multi) : 0;
+
+    if (!c->session->in_script && !c->session->in_exec)
+        return adds && c->executor->key_count > 1 ? c->raw.size + c->executor->key_count * KEY_BYTES : 0;
+    if (!txn_is_open(t) || !command_may_write(c->command))
+        return 0;
+    bytes = txn_held_bytes(t) + (adds ? txn_held_key_bytes(t, KEY_BYTES) : 0);
+    return bytes > queued ? bytes - queued : 0;
+}
+
 enum err oversize_check_command(struct call *c)
 {
-    size_t keys = c->executor->key_count;
+    const char *what = c->session->in_script ? "script" : c->session->in_exec ? "transaction" : "command";
     uint64_t bytes, limit;
 
     if (c->txn != NULL || command_may_write(c->command)) /* PUBLISH is logged too */
         TRY(check_words(c));
-    if (c->txn == NULL || (c->command->flags & FACT_DENYOOM) == 0)
-        return OK;
-    if (c->session->in_script)
-        bytes = txn_held_bytes(c->txn, KEY_BYTES);
-    else
-        bytes = !c->session->in_exec && keys > 1 ? c->raw.size + keys * KEY_BYTES : 0;
+    bytes = held_bytes(c);
     if (!exceeds(c, bytes, &limit))
         return OK;
     return reply_error(c, "OOM the %s needs about %" PRIu64 " MB of memory for its changes, and the limit is %" PRIu64 " MB. Split it up",
-                       c->session->in_script ? "script" : "command", bytes >> 20, limit >> 20);
+                       what, bytes >> 20, limit >> 20);
 }

@@ -100,6 +100,45 @@ def _() -> None:
         equal(c.must("DBSIZE"), 0)
 
 
+@test("a script or an EXEC that changes more elements of many collections than the machine holds is refused, and so are its messages")
+def _() -> None:
+    element = "string.rep('v', 10000)"
+    scripts = [f"for i = 1, 10000 do redis.call('RPUSH', 'list' .. i % 100, {element}) end",
+               "for i = 1, 100 do redis.call('SUNIONSTORE', 'union' .. i, 'set') end",
+               f"for i = 1, 10000 do redis.call('PUBLISH', 'channel', {element}) end"]
+    with small_machine() as server, server.connect() as c:
+        c.must("SADD", "set", *(b"%01000d" % i for i in range(1000)))
+        for script in scripts:
+            kind, text = c.command("EVAL", script, 0)
+            true(kind == "-" and b"OOM the script needs" in text, f"{script}: {text!r}")
+        replies = c.pipeline([("MULTI",), *(("COPY", "set", f"copy{i}") for i in range(100)), ("EXEC",)])[-1][1]
+        copied = replies.count((":", 1))
+        true(25 < copied < 40 and all(text.startswith(b"OOM the transaction needs") for _, text in replies[copied:]), repr(replies))
+        equal(c.must("EXISTS", *(f"copy{i}" for i in range(100))), copied)
+
+
+@test("a script is not refused for elements that it has written early, overwritten or deleted")
+def _() -> None:
+    element = "string.rep('v', 10000)"
+    with small_machine() as server, server.connect() as c:
+        c.must("SADD", "set", *(b"%01000d" % i for i in range(2000)))
+        c.must("EVAL", f"for i = 1, 5000 do redis.call('RPUSH', 'a', {element}) redis.call('HSET', 'b', i, {element}) end", 0)
+        c.must("EVAL", f"for i = 1, 10000 do redis.call('HSET', 'b', 1, {element}) end", 0)
+        c.must("EVAL", "for i = 1, 50 do redis.call('SUNIONSTORE', 'temporary', 'set') end", 0)
+        equal([c.must("LLEN", "a"), c.must("HLEN", "b"), c.must("SCARD", "temporary")], [5000, 5000, 2000])
+
+
+@test("SORT does not store a string that is too long for an element")
+def _() -> None:
+    words = ("SORT", "names", "BY", "nosort", "GET", "*", "STORE", "k")
+    with small_machine() as server, server.connect() as c:
+        c.must("RPUSH", "names", "string")
+        c.must("SET", "string", bytes(VALUE_MAX + 1))
+        refused(c.command(*words), VALUE_MAX, words)
+        c.must("SET", "string", bytes(VALUE_MAX))
+        equal([c.must("EXISTS", "k"), c.must(*words)], [0, 1])
+
+
 if LIMIT:
     @test("in a container, the longest name and the longest element that are accepted do not get a full node killed", seconds=3600)
     def _() -> None:
