@@ -1,7 +1,16 @@
 /*
  * cursor.c - ordered walks, bounded on both sides so that RocksDB never reads beyond them.
+ *
+ * RocksDB 7.8 to 8.5.2 drops the error if an iterator cannot read the block with which it enters the next file of a level, and goes on
+ * without that level. The walk would miss rows, or show older ones. So the cursor looks for such errors itself:
+ *
+ * (1) It watches the file system for failed reads. A walk that may not read has its reads refused there, and not by RocksDB's read tier,
+ *     so that this case is seen too.
+ * (2) A wrong checksum is not seen there. So after a step that has read from a new file, that block is read once more and verified.
  */
+#include "engine/store/damage_rocksdb.h"
 #include "engine/store/files_rocksdb.h"
+#include "engine/store/read_watch.h"
 #include "engine/store/store_priv.h"
 
 #include "base/buf.h"
@@ -19,6 +28,7 @@ struct cursor {
     struct store *store;
     unsigned uid;
     uint64_t deleted; /* rows that this thread had passed over when the walk was opened; STORE_SCAN: does not matter */
+    struct read_watch watch; /* of the last move */
 };
 
 enum err cursor_open(struct store *s, struct family *f, enum store_tier tier, struct slice lower, struct slice upper,
@@ -31,7 +41,8 @@ enum err cursor_open(struct store *s, struct family *f, enum store_tier tier, st
     buf_append_slice(&c->lower, lower);
     buf_append_slice(&c->upper, upper);
     c->read = rocksdb_readoptions_create();
-    rocksdb_readoptions_set_read_tier(c->read, tier == STORE_CACHED ? 1 : 0);
+    c->watch.refuses = tier == STORE_CACHED;
+    files_rocksdb_note_entering(c->read, &c->watch.has_entered);
     if (tier == STORE_SCAN) /* block by block a walk of 150 MB took 42,000 reads */
         rocksdb_readoptions_set_readahead_size(c->read, SCAN_BYTES);
     if (tier == STORE_SCAN || tier == STORE_DISK_ONCE)
@@ -41,7 +52,9 @@ enum err cursor_open(struct store *s, struct family *f, enum store_tier tier, st
     c->store = s;
     c->uid = f->uid;
     c->deleted = tier == STORE_SCAN || s->read_only ? UINT64_MAX : files_rocksdb_deleted_passed();
+    read_watch_begin(&c->watch); /* the files of level 0 are opened now; the first seek reports a failure */
     c->iterator = rocksdb_create_iterator_cf(s->db, c->read, f->handle);
+    read_watch_end();
     *out = c;
     return OK;
 }
@@ -70,37 +83,58 @@ void cursor_close(struct cursor *c)
     rocksdb_readoptions_destroy(c->read);
     buf_free(&c->lower);
     buf_free(&c->upper);
+    read_watch_clear(&c->watch);
     free(c);
 }
 
 void cursor_first(struct cursor *c)
 {
+    read_watch_begin(&c->watch);
     rocksdb_iter_seek_to_first(c->iterator); /* which heeds the lower bound */
+    read_watch_end();
 }
 
 void cursor_seek(struct cursor *c, struct slice key)
 {
+    read_watch_begin(&c->watch);
     rocksdb_iter_seek(c->iterator, (const char *)key.data, key.size);
+    read_watch_end();
 }
 
 void cursor_seek_back(struct cursor *c, struct slice key)
 {
+    read_watch_begin(&c->watch);
     rocksdb_iter_seek_for_prev(c->iterator, (const char *)key.data, key.size);
+    read_watch_end();
+}
+
+/* Rule (2) leaves out seeks, because each of them enters a file of every level. */
+static void step(struct cursor *c, bool back)
+{
+    struct read_watch *w = &c->watch;
+
+    w->notes_files = true;
+    read_watch_begin(w);
+    (back ? rocksdb_iter_prev : rocksdb_iter_next)(c->iterator);
+    read_watch_end();
+    w->notes_files = false;
+    for (size_t i = 0; i < w->entered_count && w->failure == NULL; i++)
+        w->failure = damage_rocksdb_verify_end(c->store->options, w->entered[i], back);
 }
 
 void cursor_next(struct cursor *c)
 {
-    rocksdb_iter_next(c->iterator);
+    step(c, false);
 }
 
 void cursor_back(struct cursor *c)
 {
-    rocksdb_iter_prev(c->iterator);
+    step(c, true);
 }
 
 bool cursor_valid(const struct cursor *c)
 {
-    return rocksdb_iter_valid(c->iterator) != 0;
+    return c->watch.failure == NULL && rocksdb_iter_valid(c->iterator) != 0;
 }
 
 struct slice cursor_key(const struct cursor *c)
@@ -124,6 +158,10 @@ enum err cursor_error(const struct cursor *c)
     char *error = NULL;
 
     rocksdb_iter_get_error(c->iterator, &error);
+    if (error == NULL && c->watch.failure != NULL) {
+        error = strdup(c->watch.failure);
+        check(error != NULL);
+    }
     return error != NULL ? damage_read_error(c->store, error, "walk") : ERR_NOT_FOUND;
 }
 

@@ -4,6 +4,7 @@
 #include "engine/store/files_rocksdb.h"
 
 #include "engine/store/holes.h"
+#include "engine/store/read_watch.h"
 #include "engine/store/rocksdb_structs.h"
 #include "engine/store/table_file.h"
 
@@ -145,9 +146,16 @@ extern "C" void files_rocksdb_flush_at_once(rocksdb_flushoptions_t *options)
 
 namespace {
 
+rocksdb::IOStatus noted(rocksdb::IOStatus status)
+{
+    if (!status.ok() && read_watch_wants_failure())
+        read_watch_note_failure(text_of(status));
+    return status;
+}
+
 rocksdb::IOStatus not_near()
 {
-    return rocksdb::status_to_io_status(rocksdb::Status::Incomplete());
+    return noted(rocksdb::status_to_io_status(rocksdb::Status::Incomplete()));
 }
 
 /* As RocksDB's own, but for a thread that must not wait. */
@@ -170,7 +178,8 @@ public:
         if (got == TABLE_FILE_COLD)
             return not_near();
         if (got == TABLE_FILE_FAILED)
-            return rocksdb::IOStatus::IOError("read " + name, strerror(errno));
+            return noted(rocksdb::IOStatus::IOError("read " + name, strerror(errno)));
+        read_watch_note_read(name.c_str());
         holes_fill(name.c_str(), offset, (size_t)got, to);
         *out = rocksdb::Slice(to, (size_t)got);
         return rocksdb::IOStatus::OK();
@@ -219,7 +228,8 @@ public:
         if (table_file_is_near())
             return not_near();
         if (options.use_mmap_reads || options.use_direct_reads || (fd = open(name.c_str(), O_RDONLY | O_CLOEXEC)) < 0)
-            return FileSystemWrapper::NewRandomAccessFile(name, options, out, debug); /* which says what is wrong */
+            return noted(FileSystemWrapper::NewRandomAccessFile(name, options, out, debug)); /* which says what is wrong */
+        read_watch_note_open();
         out->reset(new TableFile(name, fd));
         return rocksdb::IOStatus::OK();
     }
@@ -334,6 +344,19 @@ extern "C" void files_rocksdb_own(rocksdb_options_t *options)
     options->rep.env = env.get();
 #if WITHOUT_OPTION_FILES
     options->rep.fail_if_options_file_error = false;
+#endif
+}
+
+extern "C" void files_rocksdb_note_entering(rocksdb_readoptions_t *options, bool *entered)
+{
+#if ROCKSDB_MAJOR < 9
+    options->rep.table_filter = [entered](const rocksdb::TableProperties &) {
+        *entered = true;
+        return true;
+    };
+#else
+    (void)options;
+    (void)entered;
 #endif
 }
 

@@ -14,6 +14,7 @@
 
 #include "base/check.h"
 #include "engine/store/direct_read.h"
+#include "engine/store/read_watch.h"
 #include "engine/store/store.h"
 
 #include <errno.h>
@@ -86,7 +87,7 @@ void table_file_set_near(bool near)
 
 bool table_file_is_near(void)
 {
-    return near_only;
+    return near_only || read_watch_refuses();
 }
 
 /* A read that may not wait and finds the page cache lacking starts the disk (Linux 5.9 and later). */
@@ -192,6 +193,8 @@ ssize_t table_file_read(struct table_file *f, uint64_t offset, size_t size, void
 {
     const struct block *b = near_only && gathering != NULL && size > 0 ? block_of(gathering, f, offset, size) : NULL;
 
+    if (read_watch_refuses())
+        return TABLE_FILE_COLD;
     if (b == NULL)
         return read_now(f, offset, size, to, !near_only);
     if (!b->whole) {
