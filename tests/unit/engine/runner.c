@@ -23,6 +23,7 @@
 #include "server/cmd/cmd_zset_range.h"
 #include "server/node/node.h"
 #include "server/run/call.h"
+#include "server/run/element_limit.h"
 #include "server/run/errors.h"
 #include "server/run/execute.h"
 #include "server/run/registry.h"
@@ -88,6 +89,13 @@ msec_t execute_now(const struct executor *x)
 {
     (void)x;
     return 0; /* only SCAN asks */
+}
+
+enum err element_limit_check(struct call *c, const struct element_sizes *sizes)
+{
+    (void)c;
+    check(sizes->name_bytes <= ELEMENT_LIMIT_FROM_BYTES && sizes->value_bytes <= ELEMENT_LIMIT_FROM_BYTES);
+    return OK; /* the limit for larger elements depends on a node, so the system tests cover it */
 }
 
 static enum err nothing(struct call *c)
