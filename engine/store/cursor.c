@@ -1,16 +1,16 @@
 /*
  * cursor.c - ordered walks, bounded on both sides so that RocksDB never reads beyond them.
  *
- * RocksDB 7.8 to 8.5.2 drops the error if an iterator cannot read the block with which it enters the next file of a level, and goes on
- * without that level. The walk would miss rows, or show older ones. So the cursor looks for such errors itself:
+ * The iterators of RocksDB 7.8 to 8.0 drop a read error when they enter the next file of a level, and near a range deletion. They go on
+ * without that level, so a walk would miss rows or show older ones. The cursor therefore finds such errors itself (read_watch.h):
  *
- * (1) It watches the file system for failed reads. A walk that may not read has its reads refused there, and not by RocksDB's read tier,
- *     so that this case is seen too.
- * (2) A wrong checksum is not seen there. So after a step that has read from a new file, that block is read once more and verified.
+ * (1) While it moves, the file system reports every failed read and open to it, and verifies the checksum of every block.
+ * (2) A walk that may not read has its reads refused by the file system, because the errors of RocksDB's read tier are dropped too.
+ * (3) An error is final for the cursor. RocksDB does not read a failed block again, so a later move would not notice it.
  */
-#include "engine/store/damage_rocksdb.h"
 #include "engine/store/files_rocksdb.h"
 #include "engine/store/read_watch.h"
+#include "engine/store/scan_buffers.h"
 #include "engine/store/store_priv.h"
 
 #include "base/buf.h"
@@ -19,7 +19,7 @@
 
 #include <stdlib.h>
 
-enum { SCAN_BYTES = 1 << 20, DELETED_MANY = 5000 };
+enum { DELETED_MANY = 5000 };
 
 struct cursor {
     rocksdb_iterator_t *iterator;
@@ -28,7 +28,7 @@ struct cursor {
     struct store *store;
     unsigned uid;
     uint64_t deleted; /* rows that this thread had passed over when the walk was opened; STORE_SCAN: does not matter */
-    struct read_watch watch; /* of the last move */
+    struct read_watch watch;
 };
 
 enum err cursor_open(struct store *s, struct family *f, enum store_tier tier, struct slice lower, struct slice upper,
@@ -42,9 +42,7 @@ enum err cursor_open(struct store *s, struct family *f, enum store_tier tier, st
     buf_append_slice(&c->upper, upper);
     c->read = rocksdb_readoptions_create();
     c->watch.refuses = tier == STORE_CACHED;
-    files_rocksdb_note_entering(c->read, &c->watch.has_entered);
-    if (tier == STORE_SCAN) /* block by block a walk of 150 MB took 42,000 reads */
-        rocksdb_readoptions_set_readahead_size(c->read, SCAN_BYTES);
+    c->watch.buffers = tier == STORE_SCAN ? scan_buffers_new() : NULL;
     if (tier == STORE_SCAN || tier == STORE_DISK_ONCE)
         rocksdb_readoptions_set_fill_cache(c->read, metadata_needs_cache(s));
     rocksdb_readoptions_set_iterate_lower_bound(c->read, (const char *)c->lower.data, c->lower.size);
@@ -52,9 +50,9 @@ enum err cursor_open(struct store *s, struct family *f, enum store_tier tier, st
     c->store = s;
     c->uid = f->uid;
     c->deleted = tier == STORE_SCAN || s->read_only ? UINT64_MAX : files_rocksdb_deleted_passed();
-    read_watch_begin(&c->watch); /* the files of level 0 are opened now; the first seek reports a failure */
+    read_watch_set(&c->watch); /* the files of level 0 are opened now */
     c->iterator = rocksdb_create_iterator_cf(s->db, c->read, f->handle);
-    read_watch_end();
+    read_watch_set(NULL);
     *out = c;
     return OK;
 }
@@ -83,53 +81,43 @@ void cursor_close(struct cursor *c)
     rocksdb_readoptions_destroy(c->read);
     buf_free(&c->lower);
     buf_free(&c->upper);
-    read_watch_clear(&c->watch);
+    read_watch_fini(&c->watch);
     free(c);
 }
 
 void cursor_first(struct cursor *c)
 {
-    read_watch_begin(&c->watch);
+    read_watch_set(&c->watch);
     rocksdb_iter_seek_to_first(c->iterator); /* which heeds the lower bound */
-    read_watch_end();
+    read_watch_set(NULL);
 }
 
 void cursor_seek(struct cursor *c, struct slice key)
 {
-    read_watch_begin(&c->watch);
+    read_watch_set(&c->watch);
     rocksdb_iter_seek(c->iterator, (const char *)key.data, key.size);
-    read_watch_end();
+    read_watch_set(NULL);
 }
 
 void cursor_seek_back(struct cursor *c, struct slice key)
 {
-    read_watch_begin(&c->watch);
+    read_watch_set(&c->watch);
     rocksdb_iter_seek_for_prev(c->iterator, (const char *)key.data, key.size);
-    read_watch_end();
-}
-
-/* Rule (2) leaves out seeks, because each of them enters a file of every level. */
-static void step(struct cursor *c, bool back)
-{
-    struct read_watch *w = &c->watch;
-
-    w->notes_files = true;
-    read_watch_begin(w);
-    (back ? rocksdb_iter_prev : rocksdb_iter_next)(c->iterator);
-    read_watch_end();
-    w->notes_files = false;
-    for (size_t i = 0; i < w->entered_count && w->failure == NULL; i++)
-        w->failure = damage_rocksdb_verify_end(c->store->options, w->entered[i], back);
+    read_watch_set(NULL);
 }
 
 void cursor_next(struct cursor *c)
 {
-    step(c, false);
+    read_watch_set(&c->watch);
+    rocksdb_iter_next(c->iterator);
+    read_watch_set(NULL);
 }
 
 void cursor_back(struct cursor *c)
 {
-    step(c, true);
+    read_watch_set(&c->watch);
+    rocksdb_iter_prev(c->iterator);
+    read_watch_set(NULL);
 }
 
 bool cursor_valid(const struct cursor *c)

@@ -191,23 +191,6 @@ extern "C" char *damage_rocksdb_walk(const rocksdb_options_t *options, const cha
     return text_of(rows->status());
 }
 
-extern "C" char *damage_rocksdb_verify_end(const rocksdb_options_t *options, const char *path, bool last)
-{
-    rocksdb::SstFileReader reader(reader_options(options->rep.env));
-    rocksdb::Status status = reader.Open(path);
-
-    if (status.ok()) {
-        rocksdb::ReadOptions read;
-
-        read.max_skippable_internal_keys = 1; /* the file may hold nothing but deleted rows */
-
-        const std::unique_ptr<rocksdb::Iterator> rows(reader.NewIterator(read));
-        last ? rows->SeekToLast() : rows->SeekToFirst();
-        status = rows->status();
-    }
-    return status.IsCorruption() ? text_of(status) : nullptr;
-}
-
 extern "C" void damage_rocksdb_forget_blocks(const rocksdb_options_t *options)
 {
     options->rep.table_factory->GetOptions<rocksdb::BlockBasedTableOptions>()->block_cache->EraseUnRefEntries();

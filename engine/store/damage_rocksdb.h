@@ -36,9 +36,6 @@ typedef void damage_rocksdb_row(void *context, const char *key, size_t size);
 char *damage_rocksdb_walk(const rocksdb_options_t *options, const char *path, const char *from, size_t from_size, uint64_t *data_bytes,
                           damage_rocksdb_row *each, void *context);
 
-/* Reads the first or the last data block of a file. Only damage is reported. */
-char *damage_rocksdb_verify_end(const rocksdb_options_t *options, const char *path, bool last);
-
 /* Empties the block cache of these options. */
 void damage_rocksdb_forget_blocks(const rocksdb_options_t *options);
 

@@ -146,7 +146,15 @@ extern "C" void files_rocksdb_flush_at_once(rocksdb_flushoptions_t *options)
 
 namespace {
 
-rocksdb::IOStatus noted(rocksdb::IOStatus status)
+/* See cursor.c. The build refuses the later versions that have this fault. */
+constexpr bool ITERATORS_DROP_ERRORS = ROCKSDB_MAJOR * 100 + ROCKSDB_MINOR <= 800;
+
+bool may_wait()
+{
+    return !table_file_is_near() && !read_watch_refuses();
+}
+
+template <class Status> Status noted(Status status)
 {
     if (!status.ok() && read_watch_wants_failure())
         read_watch_note_failure(text_of(status));
@@ -173,21 +181,25 @@ public:
     rocksdb::IOStatus Read(uint64_t offset, size_t size, const rocksdb::IOOptions &, rocksdb::Slice *out, char *to,
                            rocksdb::IODebugContext *) const override
     {
-        const ssize_t got = table_file_read(file, offset, size, to);
+        const ssize_t got = read_watch_read(file, offset, size, to);
 
         if (got == TABLE_FILE_COLD)
             return not_near();
         if (got == TABLE_FILE_FAILED)
             return noted(rocksdb::IOStatus::IOError("read " + name, strerror(errno)));
-        read_watch_note_read(name.c_str());
         holes_fill(name.c_str(), offset, (size_t)got, to);
+        if (ITERATORS_DROP_ERRORS) {
+            const block_read block = {file, name.c_str(), offset, size, (size_t)got, to};
+
+            read_watch_verify(&block);
+        }
         *out = rocksdb::Slice(to, (size_t)got);
         return rocksdb::IOStatus::OK();
     }
 
     rocksdb::IOStatus Prefetch(uint64_t offset, size_t size, const rocksdb::IOOptions &, rocksdb::IODebugContext *) override
     {
-        if (!table_file_is_near() && readahead(fd, (off_t)offset, size) != 0)
+        if (may_wait() && readahead(fd, (off_t)offset, size) != 0)
             return rocksdb::IOStatus::IOError("read ahead " + name, strerror(errno));
         return rocksdb::IOStatus::OK();
     }
@@ -225,11 +237,10 @@ public:
     {
         int fd;
 
-        if (table_file_is_near())
+        if (!may_wait())
             return not_near();
         if (options.use_mmap_reads || options.use_direct_reads || (fd = open(name.c_str(), O_RDONLY | O_CLOEXEC)) < 0)
             return noted(FileSystemWrapper::NewRandomAccessFile(name, options, out, debug)); /* which says what is wrong */
-        read_watch_note_open();
         out->reset(new TableFile(name, fd));
         return rocksdb::IOStatus::OK();
     }
@@ -302,7 +313,11 @@ public:
                                    std::unique_ptr<rocksdb::RandomAccessFileReader> &&file, uint64_t size,
                                    std::unique_ptr<rocksdb::TableReader> *out, bool prefetch) const override
     {
-        return whole->NewTableReader(read, options, std::move(file), size, out, prefetch);
+        struct read_watch *const watch = read_watch_set(nullptr); /* the footer is not a block, and has no checksum to verify */
+        const rocksdb::Status status = whole->NewTableReader(read, options, std::move(file), size, out, prefetch);
+
+        read_watch_set(watch);
+        return noted(status);
     }
 
     rocksdb::TableBuilder *NewTableBuilder(const rocksdb::TableBuilderOptions &options, rocksdb::WritableFileWriter *file) const override
@@ -344,19 +359,6 @@ extern "C" void files_rocksdb_own(rocksdb_options_t *options)
     options->rep.env = env.get();
 #if WITHOUT_OPTION_FILES
     options->rep.fail_if_options_file_error = false;
-#endif
-}
-
-extern "C" void files_rocksdb_note_entering(rocksdb_readoptions_t *options, bool *entered)
-{
-#if ROCKSDB_MAJOR < 9
-    options->rep.table_filter = [entered](const rocksdb::TableProperties &) {
-        *entered = true;
-        return true;
-    };
-#else
-    (void)options;
-    (void)entered;
 #endif
 }
 

@@ -46,9 +46,6 @@ void files_rocksdb_leave_seqno(rocksdb_ingestexternalfileoptions_t *options);
 /* A writer of sorted files that leaves them in the page cache. That of the C API drops each megabyte as soon as it is written. */
 rocksdb_sstfilewriter_t *files_rocksdb_sst_writer(const rocksdb_options_t *options);
 
-/* An iterator with these options sets *entered whenever it enters a file. From RocksDB 9 on it does not, because cursor.c has no need. */
-void files_rocksdb_note_entering(rocksdb_readoptions_t *options, bool *entered);
-
 /* How many deleted rows this thread's walks have passed over. */
 uint64_t files_rocksdb_deleted_passed(void);
 

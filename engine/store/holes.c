@@ -1,13 +1,12 @@
 /*
  * holes.c - the list of holes. It belongs to the process, as the file system that RocksDB reads through does.
  *
- * An empty block is all zeros: it has no restart points, and its trailer says "not compressed". The rest of the trailer is RocksDB's
- * checksum kXXH3, which for a last byte of 0 is the lower half of the XXH3 of the bytes before it.
+ * An empty block is all zeros up to its checksum: it has no restart points, and its trailer says "not compressed".
  */
 #include "engine/store/holes.h"
 
 #include "base/check.h"
-#include "base/hash.h"
+#include "engine/store/block_trailer.h"
 
 #include <pthread.h>
 #include <stdatomic.h>
@@ -37,7 +36,7 @@ static uint32_t checksum_of_zeros(size_t size)
     uint32_t checksum;
 
     check(zeros != NULL);
-    checksum = (uint32_t)hash_sum(slice_of(zeros, size));
+    checksum = block_trailer_checksum(slice_of(zeros, size), 0);
     free(zeros);
     return checksum;
 }
@@ -55,7 +54,7 @@ bool holes_add(const char *path, uint64_t offset, size_t size)
         struct hole *h = malloc(sizeof *h);
 
         check(h != NULL);
-        *h = (struct hole){holes.first, strdup(path), offset, size + HOLE_TRAILER_BYTES, checksum};
+        *h = (struct hole){holes.first, strdup(path), offset, size + BLOCK_TRAILER_BYTES, checksum};
         check(h->path != NULL);
         holes.first = h;
         atomic_fetch_add(&holes.count, 1);

@@ -18,7 +18,7 @@
 extern "C" {
 #endif
 
-enum { HOLES_MAX = 1 << 16, HOLE_TRAILER_BYTES = 5 };
+enum { HOLES_MAX = 1 << 16 };
 
 /* size: without the block's trailer. False: there is one already, or there are too many. */
 bool holes_add(const char *path, uint64_t offset, size_t size);

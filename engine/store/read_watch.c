@@ -2,33 +2,28 @@
 #include "engine/store/read_watch.h"
 
 #include "base/check.h"
+#include "engine/store/block_trailer.h"
+#include "engine/store/scan_buffers.h"
 
+#include <inttypes.h>
+#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
 static _Thread_local struct read_watch *watch; /* NULL: no cursor is moving */
 
-void read_watch_begin(struct read_watch *w)
+struct read_watch *read_watch_set(struct read_watch *w)
 {
-    if (w->failure != NULL || w->entered != NULL)
-        read_watch_clear(w);
-    w->has_entered = false;
+    struct read_watch *previous = watch;
+
     watch = w;
+    return previous;
 }
 
-void read_watch_end(void)
+void read_watch_fini(struct read_watch *w)
 {
-    watch = NULL;
-}
-
-void read_watch_clear(struct read_watch *w)
-{
-    while (w->entered_count > 0)
-        free(w->entered[--w->entered_count]);
-    free((void *)w->entered);
+    scan_buffers_free(w->buffers);
     free(w->failure);
-    w->entered = NULL;
-    w->failure = NULL;
 }
 
 bool read_watch_refuses(void)
@@ -36,24 +31,44 @@ bool read_watch_refuses(void)
     return watch != NULL && watch->refuses;
 }
 
-void read_watch_note_open(void)
+ssize_t read_watch_read(struct table_file *f, uint64_t offset, size_t size, void *to)
 {
-    if (watch != NULL)
-        watch->has_entered = true;
+    if (read_watch_refuses())
+        return TABLE_FILE_COLD;
+    if (watch != NULL && watch->buffers != NULL)
+        return scan_buffers_read(watch->buffers, f, offset, size, to);
+    return table_file_read(f, offset, size, to);
 }
 
-void read_watch_note_read(const char *path)
+static bool checksum_matches(const uint8_t *block, size_t size)
 {
-    char *copy, **entered;
+    uint32_t stored;
 
-    if (watch == NULL || !watch->notes_files || !watch->has_entered)
+    memcpy(&stored, block + size + 1, sizeof stored);
+    return stored == block_trailer_checksum(slice_of(block, size), block[size]);
+}
+
+/* RocksDB before 7.8 wrote CRC32C. A file's footer begins with the type of its checksums and ends with a magic number. */
+static bool has_other_checksums(struct table_file *f)
+{
+    enum { FOOTER_BYTES = 53, TYPE_XXH3 = 4 };
+    const uint64_t magic = UINT64_C(0x88e241b785f4cff7), size = table_file_size(f);
+    uint8_t footer[FOOTER_BYTES];
+
+    return size >= FOOTER_BYTES && table_file_read(f, size - FOOTER_BYTES, FOOTER_BYTES, footer) == FOOTER_BYTES &&
+           memcmp(footer + FOOTER_BYTES - sizeof magic, &magic, sizeof magic) == 0 && footer[0] < TYPE_XXH3;
+}
+
+void read_watch_verify(const struct block_read *r)
+{
+    bool is_whole = r->got == r->wanted && r->got >= BLOCK_TRAILER_BYTES;
+
+    if (!read_watch_wants_failure())
         return;
-    copy = strdup(path);
-    entered = (char **)realloc((void *)watch->entered, (watch->entered_count + 1) * sizeof *entered);
-    check(copy != NULL && entered != NULL);
-    entered[watch->entered_count++] = copy;
-    watch->entered = entered;
-    watch->has_entered = false;
+    if (is_whole && (checksum_matches(r->bytes, r->got - BLOCK_TRAILER_BYTES) || has_other_checksums(r->file)))
+        return;
+    check(asprintf(&watch->failure, "Corruption: %s in %s offset %" PRIu64, is_whole ? "block checksum mismatch" : "truncated block",
+                   r->path, r->offset) >= 0);
 }
 
 bool read_watch_wants_failure(void)

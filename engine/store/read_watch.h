@@ -1,36 +1,46 @@
 /*
- * read_watch.h - what RocksDB's file system sees while a cursor moves; for engine/store only. cursor.c explains why it asks.
+ * read_watch.h - the reads that RocksDB makes while a cursor moves, and their first failure; for engine/store only.
  *
- * A watch belongs to the thread that has begun it. On a thread without one, the functions for the file system do nothing.
+ * cursor.c explains why it does not rely on the iterator's status. On a thread without a watch, nothing is refused, verified or recorded.
  */
 #ifndef CAIRN_ENGINE_STORE_READ_WATCH_H
 #define CAIRN_ENGINE_STORE_READ_WATCH_H
 
-#include <stdbool.h>
-#include <stddef.h>
+#include "engine/store/table_file.h"
 
 #ifdef __cplusplus
 extern "C" {
 #endif
 
 struct read_watch {
-    bool refuses;     /* every read is to fail, as for a thread that must not wait */
-    bool notes_files; /* `entered` is wanted */
-    bool has_entered; /* the iterator has entered a file, and has read nothing since */
-    char *failure;    /* RocksDB's text of the first read or open that failed; NULL: none */
-    char **entered;   /* the paths of the files that were entered and then read */
-    size_t entered_count;
+    bool refuses;                 /* every read is to fail, as for a thread that must not wait */
+    struct scan_buffers *buffers; /* NULL: each block is read by itself */
+    char *failure;                /* the first failed read or open, in the form of RocksDB's error texts; NULL: none */
 };
 
-void read_watch_begin(struct read_watch *w); /* clears it first */
-void read_watch_end(void);
-void read_watch_clear(struct read_watch *w); /* frees what it has seen */
+/* Makes `w`, which may be NULL, the watch of this thread. Returns the previous one. */
+struct read_watch *read_watch_set(struct read_watch *w);
+void read_watch_fini(struct read_watch *w);
 
 /* ---- For the file system ---- */
 
 bool read_watch_refuses(void);
-void read_watch_note_open(void); /* counts as entering, because an iterator does not report a file whose footer or index is damaged */
-void read_watch_note_read(const char *path);
+
+/* Like table_file_read, but follows `refuses` and uses `buffers`. */
+ssize_t read_watch_read(struct table_file *f, uint64_t offset, size_t size, void *to);
+
+/* A read of exactly one block and its trailer. */
+struct block_read {
+    struct table_file *file;
+    const char *path;
+    uint64_t offset;
+    size_t wanted, got;
+    const void *bytes;
+};
+
+/* Records a failure if the block is truncated or its checksum is wrong. */
+void read_watch_verify(const struct block_read *r);
+
 bool read_watch_wants_failure(void);
 void read_watch_note_failure(char *take_text); /* only if it is wanted */
 

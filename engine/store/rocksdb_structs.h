@@ -25,10 +25,6 @@ struct rocksdb_options_t {
     rocksdb::Options rep;
 };
 
-struct rocksdb_readoptions_t { /* further members follow, so only RocksDB may allocate it */
-    rocksdb::ReadOptions rep;
-};
-
 struct rocksdb_flushoptions_t {
     rocksdb::FlushOptions rep;
 };

@@ -88,7 +88,7 @@ enum store_tier {
     STORE_NEAR_ONCE, /* as STORE_NEAR; the caller keeps the value, the block cache need not */
     STORE_DISK,
     STORE_DISK_ONCE, /* as STORE_DISK; the caller keeps the value, the block cache need not */
-    STORE_SCAN,      /* cursors: the same, for long walks: files are read a megabyte at a time */
+    STORE_SCAN,      /* cursors: the same, for long walks: files are read up to a megabyte at a time */
     STORE_PERSISTED, /* only what is in SST files */
     STORE_TIERS,
 };
@@ -129,7 +129,8 @@ bool store_is_gathering(void); /* this thread */
 
 /*
  * A walk over [lower, upper), as the rows were when it was opened; both are copied. After a seek or step,
- * cursor_valid; when it is false, cursor_error tells the end (ERR_NOT_FOUND) from ERR_COLD and ERR_IO.
+ * cursor_valid; when it is false, cursor_error tells the end (ERR_NOT_FOUND) from ERR_COLD, ERR_IO and ERR_CORRUPT. After such an error
+ * the cursor stays invalid.
  *
  * Over all rows of a kind, or of an id:
  *

@@ -14,7 +14,6 @@
 
 #include "base/check.h"
 #include "engine/store/direct_read.h"
-#include "engine/store/read_watch.h"
 #include "engine/store/store.h"
 
 #include <errno.h>
@@ -22,6 +21,7 @@
 #include <stdatomic.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/stat.h>
 #include <sys/uio.h>
 #include <unistd.h>
 
@@ -31,6 +31,7 @@ enum { DIRECT_NOT_OPENED = -2 };
 
 struct table_file {
     atomic_uint references;
+    uint64_t id;
     int fd;
     atomic_int direct_fd;         /* -1: it cannot be opened */
     atomic_uint direct_alignment; /* set before direct_fd is */
@@ -55,6 +56,7 @@ static _Thread_local bool near_only;
 static _Thread_local struct gather *gathering; /* NULL: this thread does not */
 static _Thread_local unsigned rounds;          /* of gathered reads */
 static atomic_uint direct_files, direct_files_max;
+static atomic_uint_fast64_t next_id;
 
 struct table_file *table_file_new(int take_fd)
 {
@@ -62,6 +64,7 @@ struct table_file *table_file_new(int take_fd)
 
     check(f != NULL);
     atomic_init(&f->references, 1);
+    f->id = atomic_fetch_add(&next_id, 1);
     f->fd = take_fd;
     atomic_init(&f->direct_fd, DIRECT_NOT_OPENED);
     atomic_init(&f->direct_alignment, 0);
@@ -80,6 +83,18 @@ void table_file_unref(struct table_file *f)
     free(f);
 }
 
+uint64_t table_file_id(const struct table_file *f)
+{
+    return f->id;
+}
+
+uint64_t table_file_size(const struct table_file *f)
+{
+    struct stat about;
+
+    return fstat(f->fd, &about) == 0 ? (uint64_t)about.st_size : 0;
+}
+
 void table_file_set_near(bool near)
 {
     near_only = near;
@@ -87,7 +102,7 @@ void table_file_set_near(bool near)
 
 bool table_file_is_near(void)
 {
-    return near_only || read_watch_refuses();
+    return near_only;
 }
 
 /* A read that may not wait and finds the page cache lacking starts the disk (Linux 5.9 and later). */
@@ -193,8 +208,6 @@ ssize_t table_file_read(struct table_file *f, uint64_t offset, size_t size, void
 {
     const struct block *b = near_only && gathering != NULL && size > 0 ? block_of(gathering, f, offset, size) : NULL;
 
-    if (read_watch_refuses())
-        return TABLE_FILE_COLD;
     if (b == NULL)
         return read_now(f, offset, size, to, !near_only);
     if (!b->whole) {

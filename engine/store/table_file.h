@@ -17,6 +17,8 @@ struct table_file;
 
 struct table_file *table_file_new(int take_fd);
 void table_file_unref(struct table_file *f);
+uint64_t table_file_id(const struct table_file *f);   /* unlike the address, it is never reused */
+uint64_t table_file_size(const struct table_file *f); /* 0 if it is unknown */
 
 /* Whether this thread's reads must do without the disk. */
 void table_file_set_near(bool near);
