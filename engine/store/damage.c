@@ -220,7 +220,7 @@ static void error_note(struct damage *d, const char *text)
             *c = '?';
 }
 
-/* A wrong checksum, or a read that the disk refused (TableFile::Read in files_rocksdb.cc). */
+/* A wrong checksum, or a read that the disk refused (TableFile::Read in file_system_rocksdb.cc). */
 static bool is_bad_bytes(const char *text)
 {
     return strncmp(text, "Corruption", 10) == 0 || strncmp(text, "IO error: read ", 15) == 0;

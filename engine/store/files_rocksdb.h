@@ -62,21 +62,6 @@ char *files_rocksdb_split_compactions(rocksdb_t *db, unsigned threads);
 /* A flush begins at once. Else it would wait, and its caller with it, as long as RocksDB would slow down writes afterwards. */
 void files_rocksdb_flush_at_once(rocksdb_flushoptions_t *options);
 
-/*
- * How RocksDB uses files, from the next open on:
- * - it keeps no file of options. It would write those of all families, and read them again, each time a family is created or dropped:
- *   40 ms with 100 families. Nobody needs it: the options are given at each open. From RocksDB 10.2 on it cannot be left out;
- * - sorted files are read by table_file.c. A read that must not wait for the disk, and would, ends with "Result incomplete".
- */
-void files_rocksdb_own(rocksdb_options_t *options);
-
-/*
- * A file that is begun while `wanted` says true gets its index and filter in partitions. RocksDB's own options for that are fixed while the
- * database is open. Call it after the table options are set; `wanted` is called on any thread.
- */
-typedef bool files_rocksdb_wanted(const void *context);
-void files_rocksdb_partition_when(rocksdb_options_t *options, files_rocksdb_wanted *wanted, const void *context);
-
 /* The index and the filter of one SST file, which need not belong to an open database. False: the file cannot be read. */
 struct files_rocksdb_metadata {
     uint64_t bytes;

@@ -7,6 +7,7 @@
  */
 #include "engine/store/compaction_rocksdb.h"
 #include "engine/store/damage_rocksdb.h"
+#include "engine/store/file_system_rocksdb.h"
 #include "engine/store/files_rocksdb.h"
 #include "engine/store/store_priv.h"
 #include "engine/store/table_file.h"
@@ -91,7 +92,7 @@ static rocksdb_options_t *options_make(struct store *s, const struct store_optio
     rocksdb_options_t *options = rocksdb_options_create();
 
     rocksdb_options_set_create_if_missing(options, !o->read_only);
-    files_rocksdb_own(options);
+    file_system_install(options);
     compaction_rocksdb_prepare(options);
     rocksdb_options_set_write_buffer_size(options, o->write_buffer_bytes * BUFFER_HEADROOM);
     rocksdb_options_set_max_write_buffer_number(options, BUFFERS_MAX);
@@ -118,7 +119,7 @@ static rocksdb_options_t *options_make(struct store *s, const struct store_optio
     rocksdb_options_set_keep_log_file_num(options, 4);
     rocksdb_options_set_max_manifest_file_size(options, 16 << 20);
     table_options_set(options, s->cache);
-    files_rocksdb_partition_when(options, metadata_partitioned, s);
+    file_system_partition_when(options, metadata_partitioned, s);
     return options;
 }
 

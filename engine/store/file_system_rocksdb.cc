@@ -1,0 +1,239 @@
+/*
+ * file_system_rocksdb.cc - the file system and the table factory through which RocksDB opens, reads and writes its files.
+ */
+#include "engine/store/file_system_rocksdb.h"
+
+#include "engine/store/holes.h"
+#include "engine/store/read_watch.h"
+#include "engine/store/rocksdb_structs.h"
+#include "engine/store/table_file.h"
+
+#include <rocksdb/env.h>
+#include <rocksdb/file_system.h>
+#include <rocksdb/table.h>
+#include <rocksdb/version.h>
+
+#include <cerrno>
+#include <cstring>
+#include <fcntl.h>
+#include <memory>
+#include <string>
+#include <utility>
+
+#define WITHOUT_OPTION_FILES (ROCKSDB_MAJOR < 10 || (ROCKSDB_MAJOR == 10 && ROCKSDB_MINOR < 2)) /* later ones need them */
+
+namespace
+{
+
+/* See cursor.c. The build refuses the later versions that have this fault. */
+constexpr bool ITERATORS_DROP_ERRORS = ROCKSDB_MAJOR * 100 + ROCKSDB_MINOR <= 800;
+
+thread_local size_t import_files_left; /* file_system_expect_import */
+
+bool may_wait()
+{
+    return !table_file_is_near() && !read_watch_refuses();
+}
+
+template <class Status>
+Status noted(Status status)
+{
+    if (!status.ok() && read_watch_wants_failure())
+        read_watch_note_failure(text_of(status));
+    return status;
+}
+
+rocksdb::IOStatus not_near()
+{
+    return noted(rocksdb::status_to_io_status(rocksdb::Status::Incomplete()));
+}
+
+/* As RocksDB's own, but for a thread that must not wait. */
+class TableFile : public rocksdb::FSRandomAccessFile
+{
+  public:
+    TableFile(const std::string &name, int fd) : name(name), fd(fd), file(table_file_new(fd))
+    {
+    }
+
+    ~TableFile() override
+    {
+        table_file_unref(file);
+    }
+
+    rocksdb::IOStatus Read(uint64_t offset, size_t size, const rocksdb::IOOptions &, rocksdb::Slice *out, char *to,
+                           rocksdb::IODebugContext *) const override
+    {
+        const ssize_t got = read_watch_read(file, offset, size, to);
+
+        if (got == TABLE_FILE_COLD)
+            return not_near();
+        if (got == TABLE_FILE_FAILED)
+            return noted(rocksdb::IOStatus::IOError("read " + name, strerror(errno)));
+        holes_fill(name.c_str(), offset, (size_t)got, to);
+        if (ITERATORS_DROP_ERRORS) {
+            const block_read block = {file, name.c_str(), offset, size, (size_t)got, to};
+
+            read_watch_verify(&block);
+        }
+        *out = rocksdb::Slice(to, (size_t)got);
+        return rocksdb::IOStatus::OK();
+    }
+
+    rocksdb::IOStatus Prefetch(uint64_t offset, size_t size, const rocksdb::IOOptions &, rocksdb::IODebugContext *) override
+    {
+        if (may_wait() && readahead(fd, (off_t)offset, size) != 0)
+            return rocksdb::IOStatus::IOError("read ahead " + name, strerror(errno));
+        return rocksdb::IOStatus::OK();
+    }
+
+    void Hint(AccessPattern pattern) override
+    {
+        static const int advice[] = {POSIX_FADV_NORMAL, POSIX_FADV_RANDOM, POSIX_FADV_SEQUENTIAL, POSIX_FADV_WILLNEED, POSIX_FADV_DONTNEED};
+
+        (void)posix_fadvise(fd, 0, 0, advice[pattern]);
+    }
+
+    rocksdb::IOStatus InvalidateCache(size_t offset, size_t size) override
+    {
+        (void)posix_fadvise(fd, (off_t)offset, (off_t)size, POSIX_FADV_DONTNEED);
+        return rocksdb::IOStatus::OK();
+    }
+
+  private:
+    const std::string name;
+    const int fd; /* `file` closes it */
+    struct table_file *const file;
+};
+
+class Files : public rocksdb::FileSystemWrapper
+{
+  public:
+    using FileSystemWrapper::FileSystemWrapper;
+
+    const char *Name() const override
+    {
+        return "Files";
+    }
+
+    rocksdb::IOStatus NewRandomAccessFile(const std::string &name, const rocksdb::FileOptions &options,
+                                          std::unique_ptr<rocksdb::FSRandomAccessFile> *out, rocksdb::IODebugContext *debug) override
+    {
+        int fd;
+
+        if (!may_wait())
+            return not_near();
+        if (options.use_mmap_reads || options.use_direct_reads || (fd = open(name.c_str(), O_RDONLY | O_CLOEXEC)) < 0)
+            return noted(FileSystemWrapper::NewRandomAccessFile(name, options, out, debug)); /* which says what is wrong */
+        out->reset(new TableFile(name, fd));
+        return rocksdb::IOStatus::OK();
+    }
+
+    rocksdb::IOStatus NewWritableFile(const std::string &name, const rocksdb::FileOptions &options,
+                                      std::unique_ptr<rocksdb::FSWritableFile> *out, rocksdb::IODebugContext *debug) override
+    {
+#if WITHOUT_OPTION_FILES
+        if (name.find("/OPTIONS-", name.rfind('/')) != std::string::npos)
+            return rocksdb::IOStatus::NotSupported("not kept");
+#endif
+        const rocksdb::IOStatus status = FileSystemWrapper::NewWritableFile(name, options, out, debug);
+
+        return status.ok() && import_files_left > 0 ? sync_folder_of(name, debug) : status; /* a copy, where there are no links */
+    }
+
+    rocksdb::IOStatus LinkFile(const std::string &from, const std::string &to, const rocksdb::IOOptions &options,
+                               rocksdb::IODebugContext *debug) override
+    {
+        const rocksdb::IOStatus status = FileSystemWrapper::LinkFile(from, to, options, debug);
+
+        return status.ok() && import_files_left > 0 && --import_files_left == 0 ? sync_folder_of(to, debug) : status;
+    }
+
+  private:
+    rocksdb::IOStatus sync_folder_of(const std::string &name, rocksdb::IODebugContext *debug)
+    {
+        std::unique_ptr<rocksdb::FSDirectory> folder;
+        const rocksdb::IOStatus status = NewDirectory(name.substr(0, name.rfind('/')), rocksdb::IOOptions(), &folder, debug);
+
+        return status.ok() ? folder->Fsync(rocksdb::IOOptions(), debug) : status;
+    }
+};
+
+/* Writes each file by one of two factories. Either reads both kinds: a file says how it was made. */
+class Tables : public rocksdb::TableFactory
+{
+  public:
+    Tables(const std::shared_ptr<TableFactory> &whole, file_system_wanted *wanted, const void *context)
+        : whole(whole), wanted(wanted), context(context)
+    {
+        rocksdb::BlockBasedTableOptions options = *whole->GetOptions<rocksdb::BlockBasedTableOptions>();
+
+        options.index_type = rocksdb::BlockBasedTableOptions::kTwoLevelIndexSearch;
+        options.partition_filters = true;
+        partitioned.reset(rocksdb::NewBlockBasedTableFactory(options));
+    }
+
+    const char *Name() const override
+    {
+        return "Tables";
+    }
+
+    const Customizable *Inner() const override
+    {
+        return whole.get();
+    }
+
+    bool IsDeleteRangeSupported() const override
+    {
+        return true;
+    }
+
+    std::unique_ptr<TableFactory> Clone() const /* overrides in later versions only */
+    {
+        return std::make_unique<Tables>(whole, wanted, context);
+    }
+
+    using TableFactory::NewTableReader;
+    rocksdb::Status NewTableReader(const rocksdb::ReadOptions &read, const rocksdb::TableReaderOptions &options,
+                                   std::unique_ptr<rocksdb::RandomAccessFileReader> &&file, uint64_t size,
+                                   std::unique_ptr<rocksdb::TableReader> *out, bool prefetch) const override
+    {
+        struct read_watch *const watch = read_watch_set(nullptr); /* the footer is not a block, and has no checksum to verify */
+        const rocksdb::Status status = whole->NewTableReader(read, options, std::move(file), size, out, prefetch);
+
+        read_watch_set(watch);
+        return noted(status);
+    }
+
+    rocksdb::TableBuilder *NewTableBuilder(const rocksdb::TableBuilderOptions &options, rocksdb::WritableFileWriter *file) const override
+    {
+        return (wanted(context) ? partitioned : whole)->NewTableBuilder(options, file);
+    }
+
+  private:
+    std::shared_ptr<TableFactory> whole, partitioned;
+    file_system_wanted *const wanted;
+    const void *const context;
+};
+
+} /* namespace */
+
+extern "C" void file_system_partition_when(rocksdb_options_t *options, file_system_wanted *wanted, const void *context)
+{
+    options->rep.table_factory = std::make_shared<Tables>(options->rep.table_factory, wanted, context);
+}
+
+extern "C" void file_system_install(rocksdb_options_t *options)
+{
+    static std::unique_ptr<rocksdb::Env> env = rocksdb::NewCompositeEnv(std::make_shared<Files>(rocksdb::FileSystem::Default()));
+
+    options->rep.env = env.get();
+#if WITHOUT_OPTION_FILES
+    options->rep.fail_if_options_file_error = false;
+#endif
+}
+
+extern "C" void file_system_expect_import(size_t files)
+{
+    import_files_left = files;
+}
