@@ -85,38 +85,45 @@ void cursor_close(struct cursor *c)
     free(c);
 }
 
-void cursor_first(struct cursor *c)
+/* Returns false if the cursor has failed. Its iterator may be incomplete then, and must not be moved. */
+static bool begin_move(struct cursor *c)
 {
     read_watch_set(&c->watch);
-    rocksdb_iter_seek_to_first(c->iterator); /* which heeds the lower bound */
+    return c->watch.failure == NULL;
+}
+
+void cursor_first(struct cursor *c)
+{
+    if (begin_move(c))
+        rocksdb_iter_seek_to_first(c->iterator); /* which heeds the lower bound */
     read_watch_set(NULL);
 }
 
 void cursor_seek(struct cursor *c, struct slice key)
 {
-    read_watch_set(&c->watch);
-    rocksdb_iter_seek(c->iterator, (const char *)key.data, key.size);
+    if (begin_move(c))
+        rocksdb_iter_seek(c->iterator, (const char *)key.data, key.size);
     read_watch_set(NULL);
 }
 
 void cursor_seek_back(struct cursor *c, struct slice key)
 {
-    read_watch_set(&c->watch);
-    rocksdb_iter_seek_for_prev(c->iterator, (const char *)key.data, key.size);
+    if (begin_move(c))
+        rocksdb_iter_seek_for_prev(c->iterator, (const char *)key.data, key.size);
     read_watch_set(NULL);
 }
 
 void cursor_next(struct cursor *c)
 {
-    read_watch_set(&c->watch);
-    rocksdb_iter_next(c->iterator);
+    if (begin_move(c))
+        rocksdb_iter_next(c->iterator);
     read_watch_set(NULL);
 }
 
 void cursor_back(struct cursor *c)
 {
-    read_watch_set(&c->watch);
-    rocksdb_iter_prev(c->iterator);
+    if (begin_move(c))
+        rocksdb_iter_prev(c->iterator);
     read_watch_set(NULL);
 }
 
@@ -145,10 +152,11 @@ enum err cursor_error(const struct cursor *c)
 {
     char *error = NULL;
 
-    rocksdb_iter_get_error(c->iterator, &error);
-    if (error == NULL && c->watch.failure != NULL) {
+    if (c->watch.failure != NULL) {
         error = strdup(c->watch.failure);
         check(error != NULL);
+    } else {
+        rocksdb_iter_get_error(c->iterator, &error);
     }
     return error != NULL ? damage_read_error(c->store, error, "walk") : ERR_NOT_FOUND;
 }

@@ -106,6 +106,16 @@ class TableFile : public rocksdb::FSRandomAccessFile
     struct table_file *const file;
 };
 
+/* Stands in for a file that a cursor could not open, so that the failure reaches Tables::NewTableReader. It is never read. */
+class UnopenedFile : public rocksdb::FSRandomAccessFile
+{
+  public:
+    rocksdb::IOStatus Read(uint64_t, size_t, const rocksdb::IOOptions &, rocksdb::Slice *, char *, rocksdb::IODebugContext *) const override
+    {
+        return rocksdb::IOStatus::IOError("the file is not open");
+    }
+};
+
 class Files : public rocksdb::FileSystemWrapper
 {
   public:
@@ -119,13 +129,11 @@ class Files : public rocksdb::FileSystemWrapper
     rocksdb::IOStatus NewRandomAccessFile(const std::string &name, const rocksdb::FileOptions &options,
                                           std::unique_ptr<rocksdb::FSRandomAccessFile> *out, rocksdb::IODebugContext *debug) override
     {
-        int fd;
+        rocksdb::IOStatus status = may_wait() ? noted(open_table(name, options, out, debug)) : not_near();
 
-        if (!may_wait())
-            return not_near();
-        if (options.use_mmap_reads || options.use_direct_reads || (fd = open(name.c_str(), O_RDONLY | O_CLOEXEC)) < 0)
-            return noted(FileSystemWrapper::NewRandomAccessFile(name, options, out, debug)); /* which says what is wrong */
-        out->reset(new TableFile(name, fd));
+        if (status.ok() || !read_watch_has_failed())
+            return status;
+        *out = std::make_unique<UnopenedFile>();
         return rocksdb::IOStatus::OK();
     }
 
@@ -150,6 +158,17 @@ class Files : public rocksdb::FileSystemWrapper
     }
 
   private:
+    rocksdb::IOStatus open_table(const std::string &name, const rocksdb::FileOptions &options,
+                                 std::unique_ptr<rocksdb::FSRandomAccessFile> *out, rocksdb::IODebugContext *debug)
+    {
+        const int fd = options.use_mmap_reads || options.use_direct_reads ? -1 : open(name.c_str(), O_RDONLY | O_CLOEXEC);
+
+        if (fd < 0)
+            return FileSystemWrapper::NewRandomAccessFile(name, options, out, debug); /* which says what is wrong */
+        *out = std::make_unique<TableFile>(name, fd);
+        return rocksdb::IOStatus::OK();
+    }
+
     rocksdb::IOStatus sync_folder_of(const std::string &name, rocksdb::IODebugContext *debug)
     {
         std::unique_ptr<rocksdb::FSDirectory> folder;
@@ -158,6 +177,20 @@ class Files : public rocksdb::FileSystemWrapper
         return status.ok() ? folder->Fsync(rocksdb::IOOptions(), debug) : status;
     }
 };
+
+/*
+ * If a new iterator cannot open a file of level 0, RocksDB before 9.5 gives that file the range deletions of the previous one, and later
+ * frees them twice. It does not if the iterator's options say to ignore range deletions, which it checks after each open. The options
+ * belong to this iterator alone, and its cursor shows no row after a failure.
+ */
+void prevent_double_free(const rocksdb::ReadOptions &read)
+{
+#if ROCKSDB_MAJOR < 10
+    const_cast<rocksdb::ReadOptions &>(read).ignore_range_deletions = true;
+#else
+    (void)read;
+#endif
+}
 
 /* Writes each file by one of two factories. Either reads both kinds: a file says how it was made. */
 class Tables : public rocksdb::TableFactory
@@ -198,11 +231,17 @@ class Tables : public rocksdb::TableFactory
                                    std::unique_ptr<rocksdb::RandomAccessFileReader> &&file, uint64_t size,
                                    std::unique_ptr<rocksdb::TableReader> *out, bool prefetch) const override
     {
-        struct read_watch *const watch = read_watch_set(nullptr); /* the footer is not a block, and has no checksum to verify */
-        const rocksdb::Status status = whole->NewTableReader(read, options, std::move(file), size, out, prefetch);
+        rocksdb::Status status = rocksdb::Status::Incomplete();
 
-        read_watch_set(watch);
-        return noted(status);
+        if (!read_watch_has_failed()) {
+            struct read_watch *const watch = read_watch_set(nullptr); /* the footer is not a block, and has no checksum to verify */
+
+            status = whole->NewTableReader(read, options, std::move(file), size, out, prefetch);
+            read_watch_set(watch);
+        }
+        if (!noted(status).ok() && read_watch_has_failed())
+            prevent_double_free(read);
+        return status;
     }
 
     rocksdb::TableBuilder *NewTableBuilder(const rocksdb::TableBuilderOptions &options, rocksdb::WritableFileWriter *file) const override

@@ -71,6 +71,11 @@ void read_watch_verify(const struct block_read *r)
                    r->path, r->offset) >= 0);
 }
 
+bool read_watch_has_failed(void)
+{
+    return watch != NULL && watch->failure != NULL;
+}
+
 bool read_watch_wants_failure(void)
 {
     return watch != NULL && watch->failure == NULL;

@@ -41,7 +41,8 @@ struct block_read {
 /* Records a failure if the block is truncated or its checksum is wrong. */
 void read_watch_verify(const struct block_read *r);
 
-bool read_watch_wants_failure(void);
+bool read_watch_has_failed(void);
+bool read_watch_wants_failure(void); /* there is a watch, and it has not failed yet */
 void read_watch_note_failure(char *take_text); /* only if it is wanted */
 
 #ifdef __cplusplus

@@ -42,6 +42,7 @@ ssize_t __wrap_pread(int fd, void *to, size_t size, off_t offset)
         ((uint8_t *)to)[got > DAMAGED_AT ? DAMAGED_AT : got - 1] ^= 1;
         return got;
     }
+    memset(to, 0xff, (size_t)got);
     errno = EIO;
     return fault == READ_FAILS ? -1 : 0;
 }
@@ -228,10 +229,46 @@ END_TEST
 
 START_TEST(cursor__seeks_to_the_right_row_or_fails)
 {
+    int failed = 0;
+
     build_store(_i);
     for (int row = 0; row < ROWS; row++)
         for (int step = -1; step <= 1; step += 2)
-            ck_assert_int_gt(spoil_each_read(&(struct walk){.tier = STORE_DISK_ONCE, .from = row, .step = step, .rows = 1}), 0);
+            failed += spoil_each_read(&(struct walk){.tier = STORE_DISK_ONCE, .from = row, .step = step, .rows = 1});
+    ck_assert_int_gt(failed, ROWS); /* a seek into a deleted range may read nothing */
+}
+END_TEST
+
+/* With so low a limit, RocksDB opens nearly every file only when it is read. */
+static void close_most_files(void)
+{
+    store_close(store);
+    open_store(20);
+}
+
+START_TEST(cursor__fails_where_a_file_cannot_be_opened)
+{
+    build_store(_i);
+    for (int n = 1, failed = 0;; n++) {
+        close_most_files();
+        atomic_store(&reads_left, n);
+        failed += run_walk(&whole_walk) != OK;
+        if (!was_spoiled()) {
+            ck_assert_int_gt(failed, spoil_each_read(&whole_walk));
+            break;
+        }
+        ck_assert_int_eq(run_walk(&whole_walk), OK);
+    }
+}
+END_TEST
+
+START_TEST(cursor__is_cold_where_a_file_of_level_0_is_not_open)
+{
+    build_store(0);
+    close_most_files();
+    flush_changes(); /* this file is open, and has range deletions */
+    ck_assert_int_eq(run_walk(&(struct walk){.tier = STORE_CACHED, .step = 1, .rows = ROWS}), ERR_COLD);
+    ck_assert_int_eq(run_walk(&whole_walk), OK);
 }
 END_TEST
 
@@ -267,6 +304,8 @@ int main(void)
     tcase_add_checked_fixture(tests, NULL, tear_down);
     tcase_add_loop_test(tests, cursor__walks_over_the_right_rows_or_fails, 0, FAULTS * STORES);
     tcase_add_loop_test(tests, cursor__seeks_to_the_right_row_or_fails, 0, FAULTS * STORES);
+    tcase_add_loop_test(tests, cursor__fails_where_a_file_cannot_be_opened, 0, FAULTS);
+    tcase_add_test(tests, cursor__is_cold_where_a_file_of_level_0_is_not_open);
     tcase_add_loop_test(tests, compaction__keeps_every_row_or_fails, 0, FAULTS);
     return suite_run("store_faults", tests);
 }
