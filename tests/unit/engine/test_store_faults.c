@@ -11,13 +11,15 @@
 
 #include <errno.h>
 #include <stdatomic.h>
+#include <sys/uio.h>
 
-enum { ROWS = 240, BOTTOM_FILES = 6, VALUE_BYTES = 400, KEY_BYTES = 16, UID = 1, STORES = 3 };
+enum { ROWS = 240, BOTTOM_FILES = 6, VALUE_BYTES = 400, KEY_BYTES = 16, UID = 1, STORES = 4, LOOKUP_STEP = 12 };
 enum { DAMAGED_AT = 100 }; /* of a read. In a data block this is part of the first value */
 enum fault { READ_FAILS, READ_IS_DAMAGED, FILE_ENDS_EARLY, FAULTS };
 
 static char dir[] = "/tmp/cairn-faults-XXXXXX";
 static struct store *store;
+static bool partitioned; /* the block cache is so small that indexes and filters are read from the files */
 static struct rng rng;
 static uint64_t versions[ROWS]; /* the seed of each row's value; 0: the row does not exist */
 static enum fault fault;
@@ -27,6 +29,7 @@ static _Atomic off_t spoiled_offset; /* reads from there stay spoiled until the 
 
 ssize_t __real_pread(int fd, void *to, size_t size, off_t offset);
 ssize_t __wrap_pread(int fd, void *to, size_t size, off_t offset);
+ssize_t __wrap_preadv2(int fd, const struct iovec *parts, int count, off_t offset, int flags);
 
 ssize_t __wrap_pread(int fd, void *to, size_t size, off_t offset)
 {
@@ -45,6 +48,16 @@ ssize_t __wrap_pread(int fd, void *to, size_t size, off_t offset)
     memset(to, 0xff, (size_t)got);
     errno = EIO;
     return fault == READ_FAILS ? -1 : 0;
+}
+
+/* A read that must not wait. It fails in the way that is usual on a healthy disk: the block is not in the page cache. */
+ssize_t __wrap_preadv2(int fd, const struct iovec *parts, int count, off_t offset, int flags)
+{
+    ssize_t got = __wrap_pread(fd, parts->iov_base, parts->iov_len, offset);
+
+    (void)count, (void)flags;
+    errno = EAGAIN;
+    return got;
 }
 
 /* Ends the fault. Returns whether the attempt has come as far as the read that was to be spoiled. */
@@ -121,7 +134,7 @@ static void flush_changes(void)
 static void open_store(int max_open_files)
 {
     const struct store_options options = {
-        .path = dir, .block_cache_bytes = 1 << 20, .write_buffer_bytes = 1 << 20, .max_open_files = max_open_files};
+        .path = dir, .block_cache_bytes = partitioned ? 0 : 1 << 20, .write_buffer_bytes = 1 << 20, .max_open_files = max_open_files};
 
     ck_assert_int_eq(store_open(&options, &store), OK);
 }
@@ -131,6 +144,7 @@ static void build_store(int variant)
     struct family *old;
 
     fault = (enum fault)(variant % FAULTS);
+    partitioned = variant / FAULTS % 2 != 0;
     rng_seed(&rng, suite_seed(1) + (uint64_t)(variant / FAULTS));
     memcpy(dir + sizeof dir - sizeof "XXXXXX", "XXXXXX", sizeof "XXXXXX");
     ck_assert_ptr_nonnull(mkdtemp(dir));
@@ -272,6 +286,69 @@ START_TEST(cursor__is_cold_where_a_file_of_level_0_is_not_open)
 }
 END_TEST
 
+/* ---- Look-ups ---- */
+
+/* Frees the value. Returns whether the look-up has failed. */
+static bool compare_lookup(int row, struct store_lookup *l)
+{
+    char value[VALUE_BYTES];
+
+    if (l->result == OK ? versions[row] == 0 || !slice_equal(l->value.bytes, value_of(row, value))
+                        : l->result == ERR_NOT_FOUND && versions[row] != 0)
+        ck_abort_msg("the look-up of row %d is wrong, with result %d", row, l->result);
+    store_value_free(&l->value);
+    return l->result != OK && l->result != ERR_NOT_FOUND;
+}
+
+/* Looks up the rows `first`, `first + LOOKUP_STEP` and so on, in each way that the store has. Returns how many look-ups have failed. */
+static int look_up_rows(int first)
+{
+    struct store_lookup lookups[ROWS / LOOKUP_STEP] = {0};
+    struct family *family = store_family(store, UID);
+    char keys[ROWS / LOOKUP_STEP][KEY_BYTES];
+    int failed = 0;
+
+    for (int i = 0; i < ROWS / LOOKUP_STEP; i++)
+        lookups[i].key = key_of(first + i * LOOKUP_STEP, keys[i]);
+    store_get_near(store, family, lookups, ROWS / LOOKUP_STEP);
+    for (int i = 0; i < ROWS / LOOKUP_STEP; i++) {
+        static const enum store_tier tiers[] = {STORE_CACHED, STORE_NEAR_ONCE, STORE_DISK_ONCE};
+
+        failed += compare_lookup(first + i * LOOKUP_STEP, &lookups[i]);
+        for (size_t k = 0; k < sizeof tiers / sizeof *tiers; k++) {
+            lookups[i].result = store_get(store, family, tiers[k], lookups[i].key, &lookups[i].value);
+            failed += compare_lookup(first + i * LOOKUP_STEP, &lookups[i]) && tiers[k] != STORE_CACHED;
+        }
+    }
+    return failed;
+}
+
+START_TEST(lookup__gives_the_right_row_or_fails)
+{
+    build_store(_i);
+    for (int first = 0; first < LOOKUP_STEP; first++) {
+        int failed = 0, n = 0;
+
+        do {
+            atomic_store(&reads_left, ++n);
+            failed += look_up_rows(first);
+        } while (was_spoiled());
+        ck_assert_int_gt(failed, 0);
+        ck_assert_int_eq(look_up_rows(first), 0);
+    }
+}
+END_TEST
+
+START_TEST(lookup__gives_the_right_row_or_is_cold_where_files_are_not_open)
+{
+    build_store(_i * FAULTS);
+    for (int first = 0; first < LOOKUP_STEP; first++) {
+        close_most_files();
+        ck_assert_int_gt(look_up_rows(first), 0);
+    }
+}
+END_TEST
+
 /* ---- Compactions ---- */
 
 START_TEST(compaction__keeps_every_row_or_fails)
@@ -304,8 +381,10 @@ int main(void)
     tcase_add_checked_fixture(tests, NULL, tear_down);
     tcase_add_loop_test(tests, cursor__walks_over_the_right_rows_or_fails, 0, FAULTS * STORES);
     tcase_add_loop_test(tests, cursor__seeks_to_the_right_row_or_fails, 0, FAULTS * STORES);
-    tcase_add_loop_test(tests, cursor__fails_where_a_file_cannot_be_opened, 0, FAULTS);
+    tcase_add_loop_test(tests, cursor__fails_where_a_file_cannot_be_opened, 0, FAULTS * 2);
     tcase_add_test(tests, cursor__is_cold_where_a_file_of_level_0_is_not_open);
-    tcase_add_loop_test(tests, compaction__keeps_every_row_or_fails, 0, FAULTS);
+    tcase_add_loop_test(tests, lookup__gives_the_right_row_or_fails, 0, FAULTS * 2);
+    tcase_add_loop_test(tests, lookup__gives_the_right_row_or_is_cold_where_files_are_not_open, 0, 2);
+    tcase_add_loop_test(tests, compaction__keeps_every_row_or_fails, 0, FAULTS * 2);
     return suite_run("store_faults", tests);
 }
