@@ -69,6 +69,10 @@ class Watched(Server):
             f.write(str(LIMIT))
         return ["sh", "-c", 'echo $$ > "$0/cgroup.procs" && exec "$@"', self.group, *words]
 
+    def wait_ready(self, seconds: float = SECONDS) -> None:
+        """Recovery redoes the commands of a test, so it may take as long as they may."""
+        super().wait_ready(max(seconds, SECONDS))
+
     def check_peak(self, what: object) -> None:
         """Fails if the server has exceeded the bound since the last call."""
         peak, self.peak = self.peak, 0
