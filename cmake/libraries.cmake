@@ -23,10 +23,13 @@ else()
 endif()
 
 # tests/rocksdb_versions compiles against the headers of others. Earlier ones lack calls, later ones may have changed some.
-file(STRINGS ${ROCKSDB_INCLUDE}/rocksdb/version.h ROCKSDB_NUMBERS REGEX "define ROCKSDB_(MAJOR|MINOR) ")
-string(REGEX REPLACE ".*MAJOR ([0-9]+).*MINOR ([0-9]+).*" "\\1.\\2" ROCKSDB_VERSION "${ROCKSDB_NUMBERS}")
+file(STRINGS ${ROCKSDB_INCLUDE}/rocksdb/version.h ROCKSDB_NUMBERS REGEX "define ROCKSDB_(MAJOR|MINOR|PATCH) ")
+string(REGEX REPLACE ".*MAJOR ([0-9]+).*MINOR ([0-9]+).*PATCH ([0-9]+).*" "\\1.\\2.\\3" ROCKSDB_VERSION "${ROCKSDB_NUMBERS}")
 if(ROCKSDB_VERSION VERSION_LESS 7.8)
     message(FATAL_ERROR "RocksDB ${ROCKSDB_VERSION} in ${ROCKSDB_INCLUDE}: 7.8 to 10 are needed")
+elseif(ROCKSDB_VERSION MATCHES "^8\\.([12]\\.[0-9]+|3\\.[0-2]|4\\.[0-3]|5\\.[01]|6\\.[0-2])$")
+    message(FATAL_ERROR "RocksDB ${ROCKSDB_VERSION} in ${ROCKSDB_INCLUDE} loses data when a compaction meets a read error. "
+        "That is fixed in 8.3.3, 8.4.4, 8.5.2, 8.6.3 and 8.7")
 elseif(ROCKSDB_VERSION VERSION_GREATER_EQUAL 11)
     message(WARNING "RocksDB ${ROCKSDB_VERSION} in ${ROCKSDB_INCLUDE}: 7.8 to 10 are known to fit")
 endif()
