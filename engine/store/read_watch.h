@@ -42,7 +42,7 @@ struct block_read {
 void read_watch_verify(const struct block_read *r);
 
 bool read_watch_has_failed(void);
-bool read_watch_wants_failure(void); /* there is a watch, and it has not failed yet */
+bool read_watch_wants_failure(void);           /* there is a watch, and it has not failed yet */
 void read_watch_note_failure(char *take_text); /* only if it is wanted */
 
 #ifdef __cplusplus

@@ -137,7 +137,7 @@ void salvage_begin(struct store *s, struct salvage *out)
         survey_file(s, files.at[i], out);
     (void)holes_show(before);
     if (out->blocks > 0)
-        damage_rocksdb_forget_blocks(s->options);
+        store_cache_clear(s);
 }
 
 void salvage_end(struct salvage *v)

@@ -472,6 +472,11 @@ uint64_t store_memtable_bytes(struct store *s)
     return store_property(s, "rocksdb.cur-size-active-mem-table");
 }
 
+void store_cache_clear(struct store *s)
+{
+    damage_rocksdb_forget_blocks(s->options);
+}
+
 uint64_t store_cache_usage(struct store *s)
 {
     return rocksdb_cache_get_usage(s->cache);

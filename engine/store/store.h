@@ -36,6 +36,7 @@ struct store_options {
 enum err store_open(const struct store_options *options, struct store **out) WARN_UNUSED;
 void store_close(struct store *s);
 void store_cache_resize(struct store *s, uint64_t block_cache_bytes);
+void store_cache_clear(struct store *s);      /* drops the cached blocks that are not in use */
 uint64_t store_cache_unused(struct store *s); /* bytes of that share that hold no block, index or filter now */
 
 /* ---- Families ---- */

@@ -144,6 +144,12 @@ static enum err debug_drain(struct call *c) /* DEBUG DRAIN: everything is in the
     return reply_ok(c);
 }
 
+static enum err debug_evict_blocks(struct call *c) /* DEBUG EVICT-BLOCKS: RocksDB's block cache is emptied */
+{
+    store_cache_clear(node_store(c->node));
+    return reply_ok(c);
+}
+
 static enum err debug_evict(struct call *c) /* DEBUG EVICT: clean objects leave memory */
 {
     set_evict_all(node_set(c->node));
@@ -291,6 +297,8 @@ static enum err help(struct call *c) /* DEBUG HELP */
         "    unit tests to simulate Redis errors.",
         "EVICT",
         "    Drop unchanged objects from memory: they are read from the store again.",
+        "EVICT-BLOCKS",
+        "    Empty RocksDB's block cache.",
         "FLUSH-STORE [<db>]",
         "    Write the store's memtables into files, or only that of one database.",
         "HOLD-MOVES <NOTHING|RELEASE|COPY>",
@@ -356,6 +364,7 @@ static const struct {
     {"STRINGMATCH-LEN", 4, 4, debug_match},
     {"DRAIN", 2, 2, debug_drain},
     {"EVICT", 2, 2, debug_evict},
+    {"EVICT-BLOCKS", 2, 2, debug_evict_blocks},
     {"FLUSH-STORE", 2, 3, debug_flush_store},
     {"HOLD-MOVES", 3, 3, debug_hold_moves},
     {"FRAME-LIMIT", 3, 3, debug_frame_limit},
