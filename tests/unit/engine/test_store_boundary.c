@@ -5,6 +5,7 @@
 #include "tests/unit/suite.h"
 
 #include <errno.h>
+#include <rocksdb/c.h>
 #include <stdio.h>
 #include <stdlib.h>
 
@@ -131,6 +132,36 @@ START_TEST(cursor__reports_that_the_next_file_cannot_be_read)
 }
 END_TEST
 
+/* Replaces the first row with a file such as RocksDB wrote by default before version 7.8. */
+static void ingest_file_with_crc32c(void)
+{
+    rocksdb_options_t *defaults = rocksdb_options_create(), *options = rocksdb_options_create();
+    rocksdb_envoptions_t *env = rocksdb_envoptions_create();
+    rocksdb_sstfilewriter_t *w;
+    char path[64], *error = NULL;
+
+    (void)snprintf(path, sizeof path, "%s/drain-old.sst", dir);
+    rocksdb_get_options_from_string(defaults, "block_based_table_factory={checksum=kCRC32c}", options, &error);
+    w = rocksdb_sstfilewriter_create(env, options);
+    rocksdb_sstfilewriter_open(w, path, &error);
+    rocksdb_sstfilewriter_put(w, "0000", 4, "value", 5, &error);
+    rocksdb_sstfilewriter_finish(w, &error);
+    ck_assert_pstr_eq(error, NULL);
+    rocksdb_sstfilewriter_destroy(w);
+    rocksdb_envoptions_destroy(env);
+    rocksdb_options_destroy(options);
+    rocksdb_options_destroy(defaults);
+    ck_assert_int_eq(store_ingest(store, store_family(store, 1), path), OK);
+}
+
+START_TEST(cursor__does_not_take_an_older_kind_of_checksum_for_damage)
+{
+    ingest_file_with_crc32c();
+    store_cache_clear(store);
+    walk(STORE_DISK_ONCE, false, FILES * ROWS, OK);
+}
+END_TEST
+
 int main(void)
 {
     TCase *tests = tcase_create("all");
@@ -140,5 +171,6 @@ int main(void)
     tcase_add_loop_test(tests, cursor__gives_each_row_once_across_files, 0, 2); /* forwards, and backwards */
     tcase_add_loop_test(tests, cursor__is_cold_where_the_next_file_is_not_cached, 0, 2);
     tcase_add_loop_test(tests, cursor__reports_that_the_next_file_cannot_be_read, 0, 2);
+    tcase_add_test(tests, cursor__does_not_take_an_older_kind_of_checksum_for_damage);
     return suite_run("store_boundary", tests);
 }

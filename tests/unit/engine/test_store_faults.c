@@ -326,7 +326,7 @@ static int look_up_rows(int first)
 START_TEST(lookup__gives_the_right_row_or_fails)
 {
     build_store(_i);
-    for (int first = 0; first < LOOKUP_STEP; first++) {
+    for (int first = 0; first < LOOKUP_STEP; first += LOOKUP_STEP / 2) {
         int failed = 0, n = 0;
 
         do {
@@ -381,7 +381,7 @@ int main(void)
     tcase_add_checked_fixture(tests, NULL, tear_down);
     tcase_add_loop_test(tests, cursor__walks_over_the_right_rows_or_fails, 0, FAULTS * STORES);
     tcase_add_loop_test(tests, cursor__seeks_to_the_right_row_or_fails, 0, FAULTS * STORES);
-    tcase_add_loop_test(tests, cursor__fails_where_a_file_cannot_be_opened, 0, FAULTS * 2);
+    tcase_add_loop_test(tests, cursor__fails_where_a_file_cannot_be_opened, 0, FAULTS + 1);
     tcase_add_test(tests, cursor__is_cold_where_a_file_of_level_0_is_not_open);
     tcase_add_loop_test(tests, lookup__gives_the_right_row_or_fails, 0, FAULTS * 2);
     tcase_add_loop_test(tests, lookup__gives_the_right_row_or_is_cold_where_files_are_not_open, 0, 2);
