@@ -159,7 +159,7 @@ enum err bloom_warm(struct txn *t, struct obj *o, struct slice item)
     bool contains;
     uint8_t byte;
 
-    if (txn_in_memory(o) || txn_may_wait(t))
+    if (txn_in_memory(o))
         return OK;
     h = hashes_of(item);
     TRY(contains_hashes(t, o, h, &contains));

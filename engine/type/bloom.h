@@ -44,7 +44,7 @@ enum err bloom_create(struct txn *t, struct slice key, const struct bloom_shape 
 
 enum err bloom_contains(struct txn *t, struct obj *o, struct slice item, bool *contains) WARN_UNUSED;
 
-/* Reads all that bloom_add will need, so that ERR_COLD comes before the first change. */
+/* Reads all that bloom_add will need, so that ERR_COLD or a read error comes before the first change. */
 enum err bloom_warm(struct txn *t, struct obj *o, struct slice item) WARN_UNUSED;
 
 enum bloom_added { BLOOM_WAS_THERE, BLOOM_ADDED, BLOOM_IS_FULL, BLOOM_CANNOT_GROW };

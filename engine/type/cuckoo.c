@@ -291,29 +291,43 @@ static enum err compact(struct cuckoo *f, bool all)
     return OK;
 }
 
-static bool may_compact(const struct cuckoo *f)
+/* Reads all layers, so that ERR_COLD or a read error comes before the first change. */
+static enum err compact_warm(const struct cuckoo *f)
 {
-    return f->head.layers == 1 || txn_may_wait(f->txn) || filter_bytes(f->o) <= COMPACT_QUICK_BYTES;
+    uint8_t byte;
+
+    if (f->head.layers == 1)
+        return OK;
+    if (!txn_may_wait(f->txn) && filter_bytes(f->o) > COMPACT_QUICK_BYTES)
+        return ERR_COLD;
+    for (size_t layer = 0; layer < f->head.layers && !txn_in_memory(f->o); layer++)
+        for (uint64_t offset = 0; offset < buckets_of(&f->head, layer) * f->head.bucket_size; offset += FILTER_CHUNK_BYTES)
+            TRY(filter_read(f->txn, f->o, layer, offset, &byte, 1));
+    return OK;
 }
 
 enum err cuckoo_compact(struct txn *t, struct obj *o)
 {
     struct cuckoo f = cuckoo_of(t, o);
 
-    return may_compact(&f) ? compact(&f, true) : ERR_COLD;
+    TRY(compact_warm(&f));
+    return compact(&f, true);
 }
 
 enum err cuckoo_delete(struct txn *t, struct obj *o, struct slice text, bool *deleted)
 {
     struct cuckoo f = cuckoo_of(t, o);
     struct item item = item_of(text);
+    uint64_t count = 0;
     bool compacts;
 
     f.head.items--;
     f.head.deletes++;
     compacts = f.head.layers > 1 && (double)f.head.deletes > (double)f.head.items * (1.0 / COMPACT_PART);
-    if (compacts && !may_compact(&f))
-        return ERR_COLD;
+    if (compacts)
+        TRY(cuckoo_count(t, o, text, &count));
+    if (count > 0) /* the deletion of an absent item compacts nothing */
+        TRY(compact_warm(&f));
     *deleted = false;
     for (size_t layer = f.head.layers; layer-- > 0 && !*deleted;)
         TRY(exchange(&f, layer, item, item.fingerprint, 0, deleted));

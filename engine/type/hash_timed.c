@@ -160,11 +160,12 @@ static enum err rewrite(struct txn *t, struct obj *o)
     return OK;
 }
 
-/* Once in the life of a hash. */
-static enum err make_timed(struct txn *t, struct obj *o)
+enum err hash_make_timed(struct txn *t, struct obj *o)
 {
     uint64_t tag;
 
+    if (hash_is_timed(o))
+        return OK;
     if (o->form != OBJ_BIG || obj_count(o) <= REWRITTEN_MAX)
         return rewrite(t, o);
     check(getrandom(&tag, sizeof tag, 0) == sizeof tag); /* the transaction's generator is predictable in replay */
@@ -177,8 +178,7 @@ enum err hash_field_expire(struct txn *t, struct obj *o, struct slice field, mse
     struct buf value = {0};
     double old;
 
-    if (!hash_is_timed(o))
-        TRY(make_timed(t, o));
+    TRY(hash_make_timed(t, o));
     TRY(look_up(t, o, field, &f));
     old = time_of(f.expire_ms);
     buf_append_slice(&value, f.value);

@@ -48,6 +48,8 @@ enum err hash_field_delete(struct txn *t, struct obj *o, struct slice field, boo
 
 /* Before the first change of a command that gives fields a time. ERR_COLD. */
 enum err hash_may_expire(struct txn *t, const struct obj *o) WARN_UNUSED;
+/* Converts a hash to the form whose fields can expire, unless it has that form. This may read all fields; a failure changes nothing. */
+enum err hash_make_timed(struct txn *t, struct obj *o) WARN_UNUSED;
 
 /* Gives a field that there is a time, or takes it away (0). The hash becomes OBJ_HASH_TIMED by it. */
 enum err hash_field_expire(struct txn *t, struct obj *o, struct slice field, msec_t expire_ms) WARN_UNUSED;

@@ -112,9 +112,13 @@ static enum err add_items(struct call *c, const struct adding *a)
     for (size_t i = a->first; i < c->argc && !txn_in_memory(o) && !txn_may_wait(c->txn); i++)
         TRY(cuckoo_count(c->txn, o, c->argv[i], &count));
     (void)reply_array(c, c->argc - a->first);
-    for (size_t i = a->first; i < c->argc; i++)
-        if ((e = add_one(c, o, a, c->argv[i])) != OK)
-            return reply_take_back(c, mark, e);
+    for (size_t i = a->first; i < c->argc; i++) {
+        if ((e = add_one(c, o, a, c->argv[i])) == OK)
+            continue;
+        if (i > a->first && txn_has_changes(c->txn)) /* the items before a read error stay added */
+            txn_effect(c->txn, o, c->argv, i);
+        return reply_take_back(c, mark, e);
+    }
     return OK;
 }
 

@@ -458,6 +458,8 @@ static enum err hsetex(struct call *c)
     TRY(log_setting_check(c, &s));
     if (o == NULL)
         o = txn_create(c->txn, c->argv[1], OBJ_HASH);
+    else if (s.expire_ms != 0 && o->form == OBJ_BIG) /* it reads, so it comes before the first field is set */
+        TRY(hash_make_timed(c->txn, o));
     for (size_t i = 0; i < s.fields.count; i++)
         TRY(set_one(c, o, &s, s.fields.words[2 * i], s.fields.words[2 * i + 1]));
     log_setting(c, o, &s);
