@@ -77,6 +77,7 @@ struct stream_trim {
  * effects of the trim would not fit into the log's frame.
  */
 enum err stream_trim_warm(struct txn *t, struct obj *o, const struct stream_trim *trim, uint64_t more) WARN_UNUSED;
+/* A read error leaves a valid stream from which *removed entries are gone. The caller must log that. */
 enum err stream_trim(struct txn *t, struct obj *o, const struct stream_trim *trim, uint64_t *removed) WARN_UNUSED;
 
 #endif

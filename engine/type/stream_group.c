@@ -136,6 +136,25 @@ void stream_group_create(struct txn *t, struct obj *o, struct slice name, struct
     stream_head_set(t, o, &head);
 }
 
+static bool is_at_prefix(const struct txn_cursor *c, struct slice prefix)
+{
+    return c->name.size >= prefix.size && memcmp(c->name.data, prefix.data, prefix.size) == 0;
+}
+
+enum err stream_rows_warm(struct txn *t, struct obj *o, struct slice prefix, uint64_t most)
+{
+    struct txn_cursor c;
+    enum err e = OK;
+
+    if (txn_in_memory(o))
+        return OK;
+    TRY(txn_ordered(t, o, prefix, false, &c));
+    while (most > 0 && (e = txn_cursor_next(&c)) == OK && is_at_prefix(&c, prefix))
+        most--;
+    txn_cursor_close(&c);
+    return e == ERR_NOT_FOUND ? OK : e;
+}
+
 /* Each piece begins where the last one has ended. From the prefix it would walk over all rows that are already removed. */
 enum err stream_rows_remove(struct txn *t, struct obj *o, struct stream_name prefix)
 {
@@ -153,8 +172,7 @@ enum err stream_rows_remove(struct txn *t, struct obj *o, struct stream_name pre
         n = 0;
         if ((e = txn_ordered(t, o, buf_slice(&from), false, &c)) != OK)
             break;
-        while (n < REMOVE_PIECE && (e = txn_cursor_next(&c)) == OK && c.name.size >= prefix.size &&
-               memcmp(c.name.data, prefix.bytes, prefix.size) == 0) {
+        while (n < REMOVE_PIECE && (e = txn_cursor_next(&c)) == OK && is_at_prefix(&c, stream_name_slice(&prefix))) {
             buf_append_slice(&names, c.name);
             sizes[n++] = (uint32_t)c.name.size;
         }
@@ -177,6 +195,7 @@ enum err stream_group_destroy(struct txn *t, struct obj *o, const struct stream_
     struct stream_name all = stream_group_name(g->number, 0);
 
     all.size--;
+    TRY(stream_rows_warm(t, o, stream_name_slice(&all), UINT64_MAX));
     head.groups--;
     number_put(t, o, group_names(), g->name, NULL);
     TRY(stream_rows_remove(t, o, all));
@@ -322,6 +341,8 @@ enum err stream_consumer_destroy(struct txn *t, struct obj *o, struct stream_gro
     size_t n;
     enum err e = OK;
 
+    rows.size--;
+    TRY(stream_rows_warm(t, o, stream_name_slice(&rows), UINT64_MAX));
     do { /* what is pending goes from the group's rows; the consumer's own follow in one */
         n = 0;
         TRY(stream_pending_begin(t, o, g, c, from, false, &w));
@@ -342,7 +363,6 @@ enum err stream_consumer_destroy(struct txn *t, struct obj *o, struct stream_gro
     g->row.pending -= c->row.pending;
     g->row.consumers--;
     number_put(t, o, consumer_names(g), c->name, NULL);
-    rows.size--;
     return stream_rows_remove(t, o, rows);
 }
 

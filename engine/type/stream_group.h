@@ -90,6 +90,8 @@ void stream_names_end(struct stream_names *w);
 
 enum err stream_pending_get(struct txn *t, struct obj *o, const struct stream_group *g, struct stream_id id,
                             struct stream_pending_row *out) WARN_UNUSED;
+/* Reads the consumer that has this entry. Call it before the first change for each entry that is to be delivered again or removed. */
+enum err stream_pending_warm(struct txn *t, struct obj *o, const struct stream_group *g, const struct stream_pending_row *row) WARN_UNUSED;
 /* Delivered to c. old: what stream_pending_get found; NULL: nothing. Changes g and c, which the caller saves; of another consumer that had
  * it the row. */
 enum err stream_pending_put(struct txn *t, struct obj *o, struct stream_group *g, struct stream_consumer *c, struct stream_id id,

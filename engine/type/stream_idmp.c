@@ -236,8 +236,47 @@ enum err stream_idmp_put(struct txn *t, struct obj *o, const struct stream_idmp_
     return e;
 }
 
+/* Reads the records that purge may remove, and the counts of their producers. One more is read, because put may replace one first. */
+static enum err purge_warm(struct txn *t, struct obj *o, struct buf *name)
+{
+    const struct stream_name prefix = kind_name(BY_TIME);
+    struct stream_idmp_record oldest;
+    struct txn_cursor c;
+    uint64_t count;
+    enum err e = OK;
+
+    TRY(txn_ordered(t, o, stream_name_slice(&prefix), false, &c));
+    for (int i = 0; i <= PURGED_MAX && e == OK && (e = txn_cursor_next(&c)) == OK && stream_idmp_parse(c.name, &oldest); i++)
+        e = row_get(t, o, producer_name(name, oldest.producer, PRODUCER_COUNT), &count, sizeof count);
+    txn_cursor_close(&c);
+    return e == ERR_NOT_FOUND ? OK : e;
+}
+
+enum err stream_idmp_warm(struct txn *t, struct obj *o, const struct stream_idmp_row *settings, const struct stream_idmp_record *r)
+{
+    struct buf name = {0};
+    struct stream_id id;
+    uint64_t count = 0;
+    enum err e;
+
+    if (txn_in_memory(o))
+        return OK;
+    e = row_get(t, o, message_name(&name, r), &id, sizeof id);
+    if (e == OK || e == ERR_NOT_FOUND)
+        e = row_get(t, o, producer_name(&name, r->producer, PRODUCER_COUNT), &count, sizeof count);
+    if (e == OK && count >= settings->size_max)
+        e = stream_rows_warm(t, o, producer_name(&name, r->producer, PRODUCER_ORDER), 1);
+    if (e == OK || e == ERR_NOT_FOUND)
+        e = purge_warm(t, o, &name);
+    buf_free(&name);
+    return e;
+}
+
 enum err stream_idmp_clear(struct txn *t, struct obj *o)
 {
+    const uint8_t all = STREAM_ROW_IDMP;
+
+    TRY(stream_rows_warm(t, o, slice_of(&all, 1), UINT64_MAX));
     TRY(stream_rows_remove(t, o, kind_name(OF_PRODUCER)));
     return stream_rows_remove(t, o, kind_name(BY_TIME));
 }

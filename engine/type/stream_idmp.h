@@ -30,6 +30,9 @@ enum err stream_idmp_find(struct txn *t, struct obj *o, const struct stream_idmp
 /* Adds or replaces a record, and removes what it displaces: its producer's oldest one, and a few that had expired at its time. */
 enum err stream_idmp_put(struct txn *t, struct obj *o, const struct stream_idmp_row *settings,
                          const struct stream_idmp_record *record) WARN_UNUSED;
+/* Reads what stream_idmp_put will need, so that ERR_COLD or a read error comes before the first change. */
+enum err stream_idmp_warm(struct txn *t, struct obj *o, const struct stream_idmp_row *settings,
+                          const struct stream_idmp_record *record) WARN_UNUSED;
 enum err stream_idmp_clear(struct txn *t, struct obj *o) WARN_UNUSED;
 /* The records that have not expired, and their producers. Reads all of them. */
 enum err stream_idmp_count(struct txn *t, struct obj *o, const struct stream_idmp_row *settings, uint64_t *producers,

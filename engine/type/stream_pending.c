@@ -22,6 +22,13 @@ enum err stream_pending_get(struct txn *t, struct obj *o, const struct stream_gr
     return row_get(value, out);
 }
 
+enum err stream_pending_warm(struct txn *t, struct obj *o, const struct stream_group *g, const struct stream_pending_row *row)
+{
+    struct stream_consumer owner;
+
+    return txn_in_memory(o) ? OK : stream_consumer_at(t, o, g, row->consumer, &owner);
+}
+
 /* It leaves the consumer that had it. */
 static enum err leave(struct txn *t, struct obj *o, const struct stream_group *g, struct stream_id id, uint32_t consumer)
 {
@@ -66,8 +73,11 @@ enum err stream_pending_remove(struct txn *t, struct obj *o, struct stream_group
 enum err stream_pending_release(struct txn *t, struct obj *o, struct stream_group *g, struct stream_id id,
                                 const struct stream_pending_row *old, uint64_t deliveries, struct stream_consumer *nobody)
 {
-    enum err e = stream_consumer_find(t, o, g, SLICE_LITERAL(""), nobody);
+    enum err e;
 
+    if (old != NULL)
+        TRY(stream_pending_warm(t, o, g, old));
+    e = stream_consumer_find(t, o, g, SLICE_LITERAL(""), nobody);
     if (e == ERR_NOT_FOUND) {
         stream_consumer_create(t, o, g, SLICE_LITERAL(""), nobody);
         nobody->row.seen_ms = 0;

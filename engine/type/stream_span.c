@@ -55,6 +55,19 @@ static enum err span_next(struct txn_cursor *c, const struct stream_name *from, 
     return OK;
 }
 
+/* The first closed span that ends at the ID or after it. */
+static enum err span_find(struct txn *t, struct obj *o, uint64_t generation, struct stream_id id, struct stream_span *out)
+{
+    struct stream_name from = span_name(generation, id);
+    struct txn_cursor c;
+    enum err e;
+
+    TRY(txn_ordered(t, o, stream_name_slice(&from), false, &c));
+    e = span_next(&c, &from, out);
+    txn_cursor_close(&c);
+    return e;
+}
+
 /* ---- Changes ---- */
 
 void stream_span_append(struct txn *t, struct obj *o, struct stream_id id, uint64_t bytes)
@@ -79,12 +92,22 @@ void stream_span_append(struct txn *t, struct obj *o, struct stream_id id, uint6
     open_set(o, &open);
 }
 
+enum err stream_span_warm(struct txn *t, struct obj *o, struct stream_id id)
+{
+    struct stream_open_span open;
+    struct stream_span span;
+    enum err e;
+
+    if (txn_in_memory(o) || !open_get(o, &open) || stream_id_compare(id, open.span.first) >= 0)
+        return OK;
+    e = span_find(t, o, open.generation, id, &span);
+    return e == ERR_NOT_FOUND ? OK : e;
+}
+
 enum err stream_span_remove(struct txn *t, struct obj *o, struct stream_id id, uint64_t bytes)
 {
     struct stream_open_span open;
     struct stream_span span = {0};
-    struct stream_name from;
-    struct txn_cursor c;
     enum err e;
 
     if (!open_get(o, &open))
@@ -96,10 +119,7 @@ enum err stream_span_remove(struct txn *t, struct obj *o, struct stream_id id, u
         txn_changed(t, o);
         return OK;
     }
-    from = span_name(open.generation, id);
-    TRY(txn_ordered(t, o, stream_name_slice(&from), false, &c));
-    e = span_next(&c, &from, &span);
-    txn_cursor_close(&c);
+    e = span_find(t, o, open.generation, id, &span);
     if (e != OK || stream_id_compare(id, span.first) < 0)
         return e == ERR_NOT_FOUND ? OK : e;
     span.entries--;

@@ -17,6 +17,9 @@ enum { STREAM_SPAN_ENTRIES = 4096 };
 /* After an entry of so many bytes was appended and counted. */
 void stream_span_append(struct txn *t, struct obj *o, struct stream_id id, uint64_t bytes);
 
+/* Reads what stream_span_remove will need, before the first change. */
+enum err stream_span_warm(struct txn *t, struct obj *o, struct stream_id id) WARN_UNUSED;
+
 /* Before an entry is removed without moving stream_head.first past it. */
 enum err stream_span_remove(struct txn *t, struct obj *o, struct stream_id id, uint64_t bytes) WARN_UNUSED;
 

@@ -417,7 +417,7 @@ static enum err limit_to_nodes(struct txn *t, struct obj *o, const struct stream
     return stream_nodes_count(t, o, &trim->node, trim->limit, limit, &first);
 }
 
-enum err stream_trim(struct txn *t, struct obj *o, const struct stream_trim *trim, uint64_t *removed)
+static enum err trim_entries(struct txn *t, struct obj *o, const struct stream_trim *trim, uint64_t *removed)
 {
     uint64_t n = surplus(o, trim, 0), limit;
 
@@ -437,4 +437,14 @@ enum err stream_trim(struct txn *t, struct obj *o, const struct stream_trim *tri
     }
     *removed = n < limit ? n : limit;
     return remove_oldest(t, o, *removed);
+}
+
+enum err stream_trim(struct txn *t, struct obj *o, const struct stream_trim *trim, uint64_t *removed)
+{
+    uint64_t before = obj_count(o);
+    enum err e = trim_entries(t, o, trim, removed);
+
+    if (e != OK)
+        *removed = before - obj_count(o);
+    return e;
 }

@@ -314,6 +314,8 @@ static enum err xadd(struct call *c) /* XADD key [NOMKSTREAM] [MAXLEN|MINID [=|~
     if (o != NULL) {
         last = stream_head_get(o).last;
         TRY(stream_trim_warm(c->txn, o, &a.trim, 1));
+        if (a.message.given)
+            TRY(stream_idmp_warm(c->txn, o, &a.message.settings, &a.message.record));
     }
     if (stream_id_compare(last, STREAM_ID_MAX) == 0)
         return reply_error(c, "ERR The stream has exhausted the last possible ID, unable to add more items");
@@ -324,9 +326,9 @@ static enum err xadd(struct call *c) /* XADD key [NOMKSTREAM] [MAXLEN|MINID [=|~
     buf_clear(c->scratch);
     stream_fields_write(c->scratch, c->argv + a.id_at + 1, c->argc - a.id_at - 1);
     stream_append(c->txn, o, id, buf_slice(c->scratch));
-    TRY(stream_trim(c->txn, o, &a.trim, &removed));
+    e = stream_trim(c->txn, o, &a.trim, &removed); /* after a read error the entry stays added */
     text = stream_id_format(digits, id);
-    if (a.how != ID_GIVEN || a.trim.approximate || a.ruled || a.message.given)
+    if (e != OK || a.how != ID_GIVEN || a.trim.approximate || a.ruled || a.message.given)
         log_add(c, o, &a, text, removed > 0);
     if (a.message.given)
         TRY(cmd_stream_idmp_add(c, o, id, &a.message));
@@ -334,7 +336,7 @@ static enum err xadd(struct call *c) /* XADD key [NOMKSTREAM] [MAXLEN|MINID [=|~
         txn_event(c->txn, c->argv[1], EVENT_STREAM, "xadd");
         txn_event(c->txn, c->argv[1], EVENT_STREAM, "xtrim");
     }
-    return reply_bulk(c, text);
+    return e == OK ? reply_bulk(c, text) : e;
 }
 
 /* ---- Removing ---- */
@@ -357,16 +359,17 @@ static enum err xtrim(struct call *c) /* XTRIM key MAXLEN|MINID [=|~] threshold 
     uint64_t removed;
     struct obj *o;
     struct add a;
+    enum err e;
 
     TRY(read_add(c, false, &a));
     TRY(find_to_change(c, &o));
     if (o == NULL)
         return OK;
     TRY(stream_trim_warm(c->txn, o, &a.trim, 0));
-    TRY(stream_trim(c->txn, o, &a.trim, &removed));
-    if (removed > 0 && (a.trim.approximate || a.ruled))
+    e = stream_trim(c->txn, o, &a.trim, &removed);
+    if (removed > 0 && (e != OK || a.trim.approximate || a.ruled))
         txn_effect(c->txn, o, words, 2 + threshold_words(o, &a.trim, text, words + 2));
-    return reply_int(c, (int64_t)removed);
+    return e == OK ? reply_int(c, (int64_t)removed) : e;
 }
 
 static enum err xdel(struct call *c) /* XDEL key id [id ...] */

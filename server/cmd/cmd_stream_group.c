@@ -248,6 +248,8 @@ static enum err xack(struct call *c) /* XACK key group id [id ...] */
         buf_append(c->scratch, &id, sizeof id);
         if ((e = stream_pending_get(c->txn, o, &g, id, &row)) != OK && e != ERR_NOT_FOUND)
             return e;
+        if (e == OK)
+            TRY(stream_pending_warm(c->txn, o, &g, &row));
     }
     for (size_t i = 0; i < c->argc - 3; i++) {
         struct stream_id id = ((const struct stream_id *)(const void *)c->scratch->data)[i];

@@ -140,8 +140,8 @@ static enum err xcfgset(struct call *c) /* XCFGSET key [IDMP-DURATION seconds] [
         return reply_ok(c);
     settings.duration_s = duration_s;
     settings.size_max = size_max;
-    stream_idmp_save(c->txn, o, &settings);
     TRY(stream_idmp_clear(c->txn, o));
+    stream_idmp_save(c->txn, o, &settings);
     log_settings(c, o, &settings);
     return reply_ok(c);
 }
@@ -174,6 +174,7 @@ static enum err xidmprecord(struct call *c) /* XIDMPRECORD key producer-id idemp
         return reply_error(c, "ERR IID already exists for this producer with a different stream ID");
     if (!replay && stream_idmp_has_expired(&m.settings, id, (uint64_t)txn_now(c->txn)))
         return reply_ok(c);
+    TRY(stream_idmp_warm(c->txn, o, &m.settings, &m.record));
     TRY(cmd_stream_idmp_add(c, o, id, &m));
     return reply_ok(c);
 }

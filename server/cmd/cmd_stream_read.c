@@ -337,6 +337,8 @@ static enum err deliver_again(struct call *c, struct reader *r, const struct buf
     const struct stream_id *ids = (const struct stream_id *)(const void *)found_ids->data;
     size_t count = found->size / sizeof *rows, from = 0;
 
+    for (size_t i = 0; rows != NULL && i < count; i++)
+        TRY(stream_pending_warm(c->txn, r->o, &r->g, &rows[i]));
     for (size_t i = 0; rows != NULL && i < count; i++) {
         uint64_t deliveries = rows[i].deliveries < INT64_MAX ? rows[i].deliveries + 1 : INT64_MAX;
 
@@ -363,17 +365,36 @@ static enum err read_history(struct call *c, struct reader *r, struct stream_id 
     return e;
 }
 
+/* Whether any of these new entries is pending already, as after XGROUP SETID. Reads all that delivering them needs. */
+static enum err find_pending(struct call *c, const struct reader *r, const struct stream_id *ids, size_t count, bool *any)
+{
+    for (size_t i = 0; i < count; i++) {
+        struct stream_pending_row old;
+        enum err e = stream_pending_get(c->txn, r->o, &r->g, ids[i], &old);
+
+        if (e == ERR_NOT_FOUND)
+            continue;
+        TRY(e);
+        TRY(stream_pending_warm(c->txn, r->o, &r->g, &old));
+        *any = true;
+    }
+    return OK;
+}
+
 /* The new entries in c->scratch go to the consumer. */
 static enum err deliver(struct call *c, struct reader *r, bool noack)
 {
     const struct stream_id *ids = (const struct stream_id *)(const void *)c->scratch->data;
     size_t count = c->scratch->size / sizeof *ids;
     char last[STREAM_ID_TEXT], read[NUM_TEXT_MAX];
+    bool any_pending = false;
 
     TRY(stream_group_advance(c->txn, r->o, &r->g, ids, count));
+    if (!noack)
+        TRY(find_pending(c, r, ids, count, &any_pending));
     for (size_t i = 0; i < count && !noack; i++) {
         struct stream_pending_row old;
-        enum err e = stream_pending_get(c->txn, r->o, &r->g, ids[i], &old);
+        enum err e = any_pending ? stream_pending_get(c->txn, r->o, &r->g, ids[i], &old) : ERR_NOT_FOUND;
 
         if (e != OK && e != ERR_NOT_FOUND)
             return e;
