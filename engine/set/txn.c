@@ -192,6 +192,11 @@ bool txn_has_changes(const struct txn *t)
     return t->command_changed;
 }
 
+bool txn_has_unlogged_changes(const struct txn *t)
+{
+    return t->unbound < t->touched_count;
+}
+
 bool txn_can_restart(const struct txn *t)
 {
     return !t->changed;

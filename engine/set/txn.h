@@ -7,7 +7,8 @@
  * Rules for a type:
  * (1) Read before you write. A look-up may answer ERR_COLD (the disk is needed and this thread must not wait); the
  *     command then returns ERR_COLD and is run again from its start on a thread that may wait. That is only right
- *     while nothing was changed: after the first change look-ups wait for the disk by themselves.
+ *     while nothing was changed: after the first change look-ups wait for the disk by themselves. They may also
+ *     fail. A command that reads after its first change must then leave a valid value, and emit the effects of what it has done.
  * (2) After changing an object call txn_changed (txn_create, txn_delete, txn_expire and txn_reset do it by themselves).
  * (3) Effects. What goes to the log and to replicas is RESP commands, each of which reads and writes ONE key and is
  *     deterministic. If a command changes something and emits no effect, its own words are logged as they came: right
@@ -78,6 +79,7 @@ void txn_effect(struct txn *t, struct obj *o, const struct slice *words, size_t 
 
 /* True once this command has changed anything (since txn_begin or the last txn_command_end). */
 bool txn_has_changes(const struct txn *t);
+bool txn_has_unlogged_changes(const struct txn *t); /* some of them are not described by an effect yet */
 
 /* Whether look-ups may wait for the disk now. What is about to take long and may not says ERR_COLD before it changes
  * anything, and is run again on a thread where it keeps no other client waiting. */

@@ -17,6 +17,7 @@
 #include "server/node/node_priv.h"
 #include "server/run/errors.h"
 #include "server/run/hot_keys.h"
+#include "server/run/interrupted.h"
 #include "server/run/oversize.h"
 #include "server/run/redact.h"
 #include "server/run/slot_usage.h"
@@ -194,6 +195,7 @@ enum err execute_inside(struct executor *x, struct session *s, const struct comm
             }
             (void)(c.null_bulk ? reply_null(&c) : reply_null_array(&c));
         } else if (e != ERR_REPLIED) {
+            interrupted_check(&c, e);
             out->size = mark;
             errors_reply(&c, e);
         }
