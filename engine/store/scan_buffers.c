@@ -87,7 +87,7 @@ static bool refill(struct buffer *b, struct table_file *f, uint64_t offset, size
     size_t grown = b->size < BUFFER_BYTES_MAX / GROWTH ? b->size * GROWTH : BUFFER_BYTES_MAX, wanted = grown > size ? grown : size;
     ssize_t got;
 
-    if (wanted != b->size) {
+    if (b->bytes == NULL || wanted != b->size) {
         free(b->bytes);
         b->bytes = malloc(wanted);
         check(b->bytes != NULL);
@@ -107,7 +107,7 @@ ssize_t scan_buffers_read(struct scan_buffers *s, struct table_file *f, uint64_t
     b = buffer_for(s, table_file_id(f), offset);
     s->served_bytes += size;
     b->used_at = s->served_bytes;
-    if (offset + size > b->offset + b->size && !refill(b, f, offset, size))
+    if ((b->bytes == NULL || offset + size > b->offset + b->size) && !refill(b, f, offset, size))
         return table_file_read(f, offset, size, to); /* a bad sector further on must not fail this block */
     memcpy(to, b->bytes + (offset - b->offset), size);
     return (ssize_t)size;
