@@ -43,6 +43,14 @@ enum err txn_ordered(struct txn *t, struct obj *o, struct slice from, bool rever
     return OK;
 }
 
+void txn_ordered_at_queue(struct txn_cursor *c, size_t prefix_bytes, bool is_first)
+{
+    if (obj_elements(c->o)->complete) /* it has no gaps */
+        return;
+    c->queue = slice_of(c->last.data, prefix_bytes);
+    c->touching = is_first;
+}
+
 static enum err give(struct txn_cursor *c, struct slice name, struct slice value)
 {
     c->last = c->name = name;
@@ -121,7 +129,7 @@ static enum err give_row(struct txn_cursor *c, struct slice name)
     return give(c, element_name(el), element_value(el));
 }
 
-enum err ordered_walk_next(struct txn_cursor *c)
+static enum err next_row(struct txn_cursor *c)
 {
     struct elements *e = obj_elements(c->o);
     const struct order_entry *entry;
@@ -161,8 +169,44 @@ enum err ordered_walk_next(struct txn_cursor *c)
     return el != NULL ? give_element(c, el) : ERR_NOT_FOUND;
 }
 
+/* ---- The ends of queues. These reads only save time later, so their errors are not reported. ---- */
+
+/* A walk that starts inside a gap has not seen all of it, and cannot mark it as joined. One step in the other direction does that. */
+static enum err anchor(const struct txn_cursor *c)
+{
+    struct txn_cursor back;
+    enum err e;
+
+    TRY(txn_ordered(c->txn, c->o, c->name, !c->reverse, &back));
+    if ((e = next_row(&back)) == OK) /* the row itself, from memory */
+        e = next_row(&back);
+    txn_cursor_close(&back);
+    return e == ERR_COLD ? e : OK;
+}
+
+enum err ordered_walk_next(struct txn_cursor *c)
+{
+    bool needs_anchor = c->queue.size > 0 && !c->started && !c->touching;
+    enum err e = next_row(c);
+
+    if (e == OK && needs_anchor && c->iterator != NULL && c->touching)
+        e = anchor(c);
+    if (e != OK || c->name.size < c->queue.size || !slice_equal(slice_of(c->name.data, c->queue.size), c->queue))
+        c->queue.size = 0; /* the walk has left the queue */
+    return e;
+}
+
+/* The caller may delete all rows that it has read from a queue. Their gap stays joined only if the next row is in memory. */
 void ordered_walk_close(struct txn_cursor *c)
 {
+    if (c->queue.size > 0 && c->started && c->touching) {
+        struct txn_cursor ahead = *c; /* the caller may still use the last row */
+
+        (void)next_row(&ahead);
+        c->iterator = ahead.iterator;
+        c->kept = ahead.kept;
+    }
+    c->queue.size = 0;
     if (c->kept > 0)
         obj_charge(c->txn, c->o);
     c->kept = 0;

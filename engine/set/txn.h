@@ -168,6 +168,7 @@ struct txn_cursor {
     struct slice last;  /* ordered: the last name, or where the walk begins */
     int placed;
     bool touching;      /* nothing lies between the last element and the place */
+    struct slice queue; /* the prefix of txn_ordered_at_queue, or empty */
     uint32_t kept;      /* elements that it has brought into memory */
 };
 
@@ -198,6 +199,12 @@ enum err txn_score_rank(struct txn *t, struct obj *o, double score, struct slice
  */
 enum err txn_ordered(struct txn *t, struct obj *o, struct slice from, bool reverse, struct txn_cursor *c) WARN_UNUSED;
 void txn_ordered_append(struct txn *t, struct obj *o, struct slice after, struct slice name, struct slice value);
+/*
+ * A hint for a walk that was just opened at one end of a queue, where deleted rows pile up. The walk then reads one more row on each side,
+ * so that later walks need not pass over the deleted rows again. The names of the queue's rows begin with the first `prefix_bytes` of
+ * `from`. is_first: the walk goes forward, and the object has no row before `from`.
+ */
+void txn_ordered_at_queue(struct txn_cursor *c, size_t prefix_bytes, bool is_first);
 /*
  * All elements from `from` to before `to` go, with one deletion of a range in the store and no memory for those that are only there.
  * For very many: each such range slows reads until compaction has removed it. The thread must be one that may wait.

@@ -142,6 +142,8 @@ enum err stream_walk_begin(struct txn *t, struct obj *o, struct stream_id from, 
     w->end = reverse ? from : to;
     w->from = stream_entry_name(reverse ? to : from);
     TRY(txn_ordered(t, o, stream_name_slice(&w->from), reverse, &w->cursor));
+    if (!reverse && stream_id_compare(from, head.first) == 0)
+        txn_ordered_at_queue(&w->cursor, 1, true);
     w->open = true;
     return OK;
 }

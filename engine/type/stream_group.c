@@ -141,16 +141,16 @@ static bool is_at_prefix(const struct txn_cursor *c, struct slice prefix)
     return c->name.size >= prefix.size && memcmp(c->name.data, prefix.data, prefix.size) == 0;
 }
 
-enum err stream_rows_warm(struct txn *t, struct obj *o, struct slice prefix, uint64_t most)
+enum err stream_rows_warm(struct txn *t, struct obj *o, struct slice prefix)
 {
     struct txn_cursor c;
-    enum err e = OK;
+    enum err e;
 
     if (txn_in_memory(o))
         return OK;
     TRY(txn_ordered(t, o, prefix, false, &c));
-    while (most > 0 && (e = txn_cursor_next(&c)) == OK && is_at_prefix(&c, prefix))
-        most--;
+    while ((e = txn_cursor_next(&c)) == OK && is_at_prefix(&c, prefix))
+        continue;
     txn_cursor_close(&c);
     return e == ERR_NOT_FOUND ? OK : e;
 }
@@ -195,7 +195,7 @@ enum err stream_group_destroy(struct txn *t, struct obj *o, const struct stream_
     struct stream_name all = stream_group_name(g->number, 0);
 
     all.size--;
-    TRY(stream_rows_warm(t, o, stream_name_slice(&all), UINT64_MAX));
+    TRY(stream_rows_warm(t, o, stream_name_slice(&all)));
     head.groups--;
     number_put(t, o, group_names(), g->name, NULL);
     TRY(stream_rows_remove(t, o, all));
@@ -342,7 +342,7 @@ enum err stream_consumer_destroy(struct txn *t, struct obj *o, struct stream_gro
     enum err e = OK;
 
     rows.size--;
-    TRY(stream_rows_warm(t, o, stream_name_slice(&rows), UINT64_MAX));
+    TRY(stream_rows_warm(t, o, stream_name_slice(&rows)));
     do { /* what is pending goes from the group's rows; the consumer's own follow in one */
         n = 0;
         TRY(stream_pending_begin(t, o, g, c, from, false, &w));

@@ -103,6 +103,7 @@ static enum err first_row(struct txn *t, struct obj *o, struct slice prefix, str
     enum err e;
 
     TRY(txn_ordered(t, o, prefix, false, &c));
+    txn_ordered_at_queue(&c, prefix.size, false);
     e = txn_cursor_next(&c);
     if (e == OK && (c.name.size < prefix.size || memcmp(c.name.data, prefix.data, prefix.size) != 0))
         e = ERR_NOT_FOUND;
@@ -246,6 +247,7 @@ static enum err purge_warm(struct txn *t, struct obj *o, struct buf *name)
     enum err e = OK;
 
     TRY(txn_ordered(t, o, stream_name_slice(&prefix), false, &c));
+    txn_ordered_at_queue(&c, prefix.size, false);
     for (int i = 0; i <= PURGED_MAX && e == OK && (e = txn_cursor_next(&c)) == OK && stream_idmp_parse(c.name, &oldest); i++)
         e = row_get(t, o, producer_name(name, oldest.producer, PRODUCER_COUNT), &count, sizeof count);
     txn_cursor_close(&c);
@@ -254,21 +256,22 @@ static enum err purge_warm(struct txn *t, struct obj *o, struct buf *name)
 
 enum err stream_idmp_warm(struct txn *t, struct obj *o, const struct stream_idmp_row *settings, const struct stream_idmp_record *r)
 {
-    struct buf name = {0};
+    struct scratch s = {0};
     struct stream_id id;
     uint64_t count = 0;
     enum err e;
 
     if (txn_in_memory(o))
         return OK;
-    e = row_get(t, o, message_name(&name, r), &id, sizeof id);
+    e = row_get(t, o, message_name(&s.name, r), &id, sizeof id);
     if (e == OK || e == ERR_NOT_FOUND)
-        e = row_get(t, o, producer_name(&name, r->producer, PRODUCER_COUNT), &count, sizeof count);
+        e = row_get(t, o, producer_name(&s.name, r->producer, PRODUCER_COUNT), &count, sizeof count);
     if (e == OK && count >= settings->size_max)
-        e = stream_rows_warm(t, o, producer_name(&name, r->producer, PRODUCER_ORDER), 1);
+        e = first_row(t, o, producer_name(&s.name, r->producer, PRODUCER_ORDER), &s.found);
     if (e == OK || e == ERR_NOT_FOUND)
-        e = purge_warm(t, o, &name);
-    buf_free(&name);
+        e = purge_warm(t, o, &s.name);
+    buf_free(&s.name);
+    buf_free(&s.found);
     return e;
 }
 
@@ -276,7 +279,7 @@ enum err stream_idmp_clear(struct txn *t, struct obj *o)
 {
     const uint8_t all = STREAM_ROW_IDMP;
 
-    TRY(stream_rows_warm(t, o, slice_of(&all, 1), UINT64_MAX));
+    TRY(stream_rows_warm(t, o, slice_of(&all, 1)));
     TRY(stream_rows_remove(t, o, kind_name(OF_PRODUCER)));
     return stream_rows_remove(t, o, kind_name(BY_TIME));
 }
@@ -292,6 +295,7 @@ enum err stream_idmp_count(struct txn *t, struct obj *o, const struct stream_idm
 
     *producers = *records = 0;
     TRY(txn_ordered(t, o, stream_name_slice(&prefix), false, &c));
+    txn_ordered_at_queue(&c, prefix.size, false);
     while ((e = elements_too_many(t, rows++) ? ERR_COLD : txn_cursor_next(&c)) == OK && stream_idmp_parse(c.name, &r)) {
         if (stream_idmp_has_expired(settings, r.id, (uint64_t)txn_now(t)))
             continue;

@@ -93,9 +93,14 @@ enum err stream_pending_release(struct txn *t, struct obj *o, struct stream_grou
 enum err stream_pending_begin(struct txn *t, struct obj *o, const struct stream_group *g, const struct stream_consumer *consumer,
                               struct stream_id from, bool reverse, struct stream_pending_walk *w)
 {
+    const struct stream_id least = {0, 1};
+
     w->from = consumer != NULL ? stream_own_name(g->number, consumer->number, from) : stream_pending_name(g->number, from);
     w->prefix = w->from.size - 16u;
-    return txn_ordered(t, o, stream_name_slice(&w->from), reverse, &w->cursor);
+    TRY(txn_ordered(t, o, stream_name_slice(&w->from), reverse, &w->cursor));
+    if (reverse ? stream_id_compare(from, STREAM_ID_MAX) == 0 : stream_id_compare(from, least) <= 0)
+        txn_ordered_at_queue(&w->cursor, w->prefix, false);
+    return OK;
 }
 
 enum err stream_pending_next(struct stream_pending_walk *w)

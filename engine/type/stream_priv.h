@@ -9,8 +9,8 @@
 /* Bytes of entries come and go: obj_big.spare has those of all. */
 void stream_weigh(struct obj *o, uint64_t come, uint64_t gone);
 
-/* Reads at most `most` rows whose names begin with the prefix, so that ERR_COLD or a read error comes before the first change. */
-enum err stream_rows_warm(struct txn *t, struct obj *o, struct slice prefix, uint64_t most) WARN_UNUSED;
+/* Reads all rows whose names begin with the prefix, so that ERR_COLD or a read error comes before the first change. */
+enum err stream_rows_warm(struct txn *t, struct obj *o, struct slice prefix) WARN_UNUSED;
 
 /* Removes all rows whose names begin with the prefix. */
 enum err stream_rows_remove(struct txn *t, struct obj *o, struct stream_name prefix) WARN_UNUSED;
