@@ -327,7 +327,8 @@ void flight_finish(struct set *s, struct flight *f, size_t first)
                    ROW_RANKS < ROW_EXPIRY, "");
     copies = malloc(small * sizeof *copies);
     check(copies != NULL);
-    memcpy(copies, f->rows + first, small * sizeof *copies);
+    if (small > 0) /* an early write has no rows yet, and f->rows is NULL */
+        memcpy(copies, f->rows + first, small * sizeof *copies);
     while (before < small && f->arena.data[copies[before].key_at + sizeof(slot_t)] < ROW_SCORE)
         before++;
     rows_reserve(f, from);
