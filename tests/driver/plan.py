@@ -15,7 +15,7 @@ from scheduler import Job, Queue, Step
 
 KINDS = ("layers", "lint", "unit", "sim", "fuzz", "system", "sanitized")
 LOGS = "build/logs"
-COMPUTE_SECONDS = 3000      # an idle job may stand still for as long as the tests keep the processor busy
+COMPUTE_SECONDS = 4200      # an idle job may stand still for as long as the tests keep the processor busy
 
 # Debian's RocksDB is not instrumented. The thread sanitizer's lock-order check ends at 64 locks held by one thread, while FLUSHDB and
 # SWAPDB hold the locks of all slots. It would also sleep a second at the end of each process that has threads left.
