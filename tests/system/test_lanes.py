@@ -4,7 +4,7 @@ import signal
 import time
 
 from harness.features import needs
-from harness.replicas import Writer, follow, same_data, wait_caught_up, wait_linked
+from harness.replicas import Writer, follow, offset, same_data, wait_caught_up, wait_linked
 from harness.runner import equal, test, true
 from harness.seed import seed
 from harness.server import Server, subject_is_redis
@@ -36,15 +36,15 @@ def digest(server):
         return c.must("DEBUG", "DIGEST")
 
 
-def stream(server):
-    """All bytes of the log from where it begins, as a replica gets them."""
+def stream(server, end):
+    """The bytes of the log from where it begins up to the offset `end`, as a replica gets them."""
     fields = server.info("replication")
-    first, end = int(fields["repl_backlog_first_byte_offset"]), int(fields["master_repl_offset"])
+    first = int(fields["repl_backlog_first_byte_offset"])
     with server.connect() as c:
         c.must("REPLCONF", "capa", "psync2")
         c.send("PSYNC", fields["master_replid"], str(first))
         true(c.line().startswith(b"+CONTINUE"), "the log is sent")
-        return first, c.exactly(end - first + 1)
+        return c.exactly(end - first + 1)
 
 
 @test("a replica with four lanes and one with one thread have their master's data and log, through kill -9 of each", seconds=180)
@@ -82,9 +82,12 @@ def _():
         true(apply_info(many)["waves"] > 0 and apply_info(many)["wave_commands"] > 1000, "waves were applied")
         equal(apply_info(one)["waves"], 0, "waves of one thread")
         equal({digest(many), digest(one)}, {digest(primary)}, "digests")
-        sent = stream(primary)
-        equal([stream(replica)[1][-len(sent[1]):] == sent[1][-len(stream(replica)[1]):] for replica in (many, one)], [True, True],
-              "logs")
+        end = offset(primary)                     # the logs go on growing, because the master sends a PING every ten seconds
+        sent = stream(primary, end)
+        for replica in (many, one):
+            wait_caught_up(replica, primary)
+            kept = stream(replica, end)
+            true(kept and kept[-len(sent):] == sent[-len(kept):], "the replica's log has the bytes of its master's")
         for replica in (many, one):
             replica.restart(kill=True)
             equal(digest(replica), digest(primary), "the digest after a recovery")
