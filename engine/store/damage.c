@@ -199,12 +199,14 @@ enum err damage_load(struct store *s)
 
 void damage_init(struct damage *d)
 {
+    pthread_mutex_init(&d->check_lock, NULL);
     pthread_mutex_init(&d->save_lock, NULL);
     pthread_mutex_init(&d->lock, NULL);
 }
 
 void damage_fini(struct damage *d)
 {
+    pthread_mutex_destroy(&d->check_lock);
     pthread_mutex_destroy(&d->save_lock);
     pthread_mutex_destroy(&d->lock);
 }
@@ -289,9 +291,8 @@ bool store_has_suspects(const struct store *s)
     return atomic_load(&s->damage.any_suspect);
 }
 
-bool store_take_suspect(struct store *s, uint64_t *number)
+static bool take_suspect(struct damage *d, uint64_t *number)
 {
-    struct damage *d = &s->damage;
     bool any;
 
     pthread_mutex_lock(&d->lock);
@@ -353,6 +354,18 @@ enum err store_check_file(struct store *s, const struct store_check *check)
     damage_place_free(&place);
     free(error);
     return e;
+}
+
+void store_check_suspects(struct store *s, void *context, store_pace *pace)
+{
+    struct store_check check = {.pace = pace, .context = context};
+    enum err e = OK;
+
+    pthread_mutex_lock(&s->damage.check_lock);
+    while (e != ERR_CLOSED && take_suspect(&s->damage, &check.number))
+        if ((e = store_check_file(s, &check)) == ERR_IO)
+            log_event(LOG_WARNING, "scrub_failed error=\"%s\"", err_text());
+    pthread_mutex_unlock(&s->damage.check_lock);
 }
 
 static enum err outcome(char *take_error)

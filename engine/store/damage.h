@@ -47,9 +47,6 @@ struct store_live_file {
 /* All sorted files of the store. The caller frees the array. */
 size_t store_live_files(struct store *s, struct store_live_file **out);
 
-bool store_has_suspects(const struct store *s);
-bool store_take_suspect(struct store *s, uint64_t *number); /* false: there is none */
-
 /* Called after each read of a check. It may sleep; false cancels the check. */
 typedef bool store_pace(void *context, uint64_t bytes);
 
@@ -65,6 +62,13 @@ struct store_check {
  * ERR_CLOSED: cancelled. ERR_IO: it could not be checked.
  */
 enum err store_check_file(struct store *s, const struct store_check *check) WARN_UNUSED;
+
+bool store_has_suspects(const struct store *s);
+/*
+ * Checks the suspects, and waits for one that another thread is checking. Unless `pace` (which may be NULL) cancels it, every file that
+ * was a suspect before the call is then known to be damaged or whole, or the log says why it could not be checked.
+ */
+void store_check_suspects(struct store *s, void *context, store_pace *pace);
 
 /*
  * Verify a sorted file, or the manifest in a folder, that need not belong to an open store, such as the links that a backup sends. They

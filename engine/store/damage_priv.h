@@ -17,8 +17,9 @@ struct damage_numbers {
 };
 
 struct damage {
-    pthread_mutex_t save_lock; /* around a change of `files` or `incomplete` and its save; before lock */
-    pthread_mutex_t lock;      /* a leaf */
+    pthread_mutex_t check_lock; /* held while suspects are checked; before save_lock */
+    pthread_mutex_t save_lock;  /* around a change of `files` or `incomplete` and its save; before lock */
+    pthread_mutex_t lock;       /* a leaf */
     struct damage_numbers files, suspects;
     uint64_t found, failed_reads;
     char last_error[DAMAGE_TEXT_BYTES];

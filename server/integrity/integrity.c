@@ -186,7 +186,6 @@ struct integrity *integrity_new(struct node *n)
 
     check(i != NULL);
     i->node = n;
-    pthread_mutex_init(&i->suspects_lock, NULL);
     schedule_load(i);
     watch_section_add(node_watch(n), "integrity", section, i);
     node_add_tick(n, tick, i);
@@ -200,6 +199,5 @@ void integrity_free(struct integrity *i)
     atomic_store(&i->stopping, true);
     if (i->running)
         pthread_join(i->thread, NULL);
-    pthread_mutex_destroy(&i->suspects_lock);
     free(i);
 }

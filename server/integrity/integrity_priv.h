@@ -20,7 +20,6 @@ struct integrity {
     /* The thread's */
     int64_t paced_until_us; /* CLOCK_MONOTONIC */
     /* Any thread */
-    pthread_mutex_t suspects_lock; /* held while suspected files of the store are checked */
     atomic_bool stopping, thread_done, log_suspect, salvaging;
     atomic_int scrub, result;             /* enum scrub_state; enum scrub_result of the last one */
     _Atomic int64_t due_from_s;           /* unix time from which scrub-interval counts */

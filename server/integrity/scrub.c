@@ -26,13 +26,7 @@ static bool full_speed(void *context, uint64_t bytes)
 
 void scrub_store_suspects(struct integrity *i)
 {
-    struct store_check check = {.pace = full_speed, .context = i};
-
-    pthread_mutex_lock(&i->suspects_lock);
-    while (!atomic_load(&i->stopping) && store_take_suspect(node_store(i->node), &check.number))
-        if (store_check_file(node_store(i->node), &check) == ERR_IO)
-            log_event(LOG_WARNING, "scrub_failed error=\"%s\"", err_text());
-    pthread_mutex_unlock(&i->suspects_lock);
+    store_check_suspects(node_store(i->node), i, full_speed);
 }
 
 static bool goes_on(const struct integrity *i)

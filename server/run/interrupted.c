@@ -9,16 +9,6 @@
 
 #include <stdlib.h>
 
-/* The store remembers a damaged file, so the node reports it after its restart, and hands over to a replica. */
-static void check_suspects(struct store *store)
-{
-    struct store_check check = {0};
-
-    while (store_take_suspect(store, &check.number))
-        if (store_check_file(store, &check) == ERR_IO)
-            log_event(LOG_WARNING, "scrub_failed error=\"%s\"", err_text());
-}
-
 void interrupted_check(const struct call *c, enum err e)
 {
     if (c->txn == NULL || !txn_has_unlogged_changes(c->txn))
@@ -27,6 +17,7 @@ void interrupted_check(const struct call *c, enum err e)
         return;
     log_event(LOG_WARNING, "command_interrupted command=%s error=\"%s\": ending the process, so that a restart undoes the partial change",
               c->command->name, err_text());
-    check_suspects(node_store(c->node));
+    /* The store remembers a damaged file, so the node reports it after its restart, and hands over to a replica. */
+    store_check_suspects(node_store(c->node), NULL, NULL);
     abort();
 }
