@@ -33,7 +33,7 @@ enum err cuckoo_create(struct txn *t, struct slice key, const struct cuckoo_shap
 /* It reads all buckets of the item, so after it cuckoo_add seldom needs the disk. */
 enum err cuckoo_count(struct txn *t, struct obj *o, struct slice item, uint64_t *count) WARN_UNUSED;
 
-/* If there is no room, nothing is changed. */
+/* If there is no room, nothing is changed. After an error, *added tells whether a part of the change may have been made. */
 enum err cuckoo_add(struct txn *t, struct obj *o, struct slice item, bool *added) WARN_UNUSED;
 
 /* After many deletions it also compacts. */

@@ -79,20 +79,21 @@ struct adding {
     bool several, only_new;
 };
 
-static enum err add_one(struct call *c, struct obj *o, const struct adding *a, struct slice item)
+/* added: as for cuckoo_add. */
+static enum err add_one(struct call *c, struct obj *o, const struct adding *a, struct slice item, bool *added)
 {
     uint64_t count = 0;
-    bool added = false;
 
+    *added = false;
     if (a->only_new)
         TRY(cuckoo_count(c->txn, o, item, &count));
     if (count == 0)
-        TRY(cuckoo_add(c->txn, o, item, &added));
+        TRY(cuckoo_add(c->txn, o, item, added));
     if (!a->several)
-        return added || count > 0 ? reply_bool(c, added) : reply_error(c, "Filter is full");
+        return *added || count > 0 ? reply_bool(c, *added) : reply_error(c, "Filter is full");
     if (!a->only_new && reply_protocol(c) == 3)
-        return reply_bool(c, added);
-    return reply_int(c, added ? 1 : count > 0 ? 0 : -1);
+        return reply_bool(c, *added);
+    return reply_int(c, *added ? 1 : count > 0 ? 0 : -1);
 }
 
 static enum err add_items(struct call *c, const struct adding *a)
@@ -101,6 +102,7 @@ static enum err add_items(struct call *c, const struct adding *a)
     struct obj *o = NULL;
     enum err e = txn_write(c->txn, c->argv[1], OBJ_CUCKOO, &o);
     uint64_t count;
+    bool added;
 
     if (e == ERR_NOT_FOUND)
         e = a->shape != NULL ? create(c, a->shape, &o) : reply_error(c, "ERR not found");
@@ -108,14 +110,15 @@ static enum err add_items(struct call *c, const struct adding *a)
     if (cuckoo_head_of(filter_head(o)).layers >= EXPANSIONS_MAX)
         return reply_error(c, "Maximum expansions reached");
     if (!a->several)
-        return add_one(c, o, a, c->argv[a->first]);
+        return add_one(c, o, a, c->argv[a->first], &added);
     for (size_t i = a->first; i < c->argc && !txn_in_memory(o) && !txn_may_wait(c->txn); i++)
         TRY(cuckoo_count(c->txn, o, c->argv[i], &count));
     (void)reply_array(c, c->argc - a->first);
     for (size_t i = a->first; i < c->argc; i++) {
-        if ((e = add_one(c, o, a, c->argv[i])) == OK)
+        if ((e = add_one(c, o, a, c->argv[i], &added)) == OK)
             continue;
-        if (i > a->first && txn_has_changes(c->txn)) /* the items before a read error stay added */
+        /* The items before a read error stay added. Half an item must not count as logged: see server/run/interrupted.h. */
+        if (i > a->first && txn_has_changes(c->txn) && !added)
             txn_effect(c->txn, o, c->argv, i);
         return reply_take_back(c, mark, e);
     }
