@@ -472,6 +472,8 @@ void elements_put(struct elements *e, uint32_t hash, struct slice name, struct s
         order_enter(e, before);
         return;
     }
+    if (hash < e->hash_min)
+        e->hash_min = hash;
     change(e, before, element_new(e, hash, name, value), old);
 }
 

@@ -70,6 +70,7 @@ struct elements {
     struct segment *segments; /* linear hashing: the table grows by one segment at a time */
     uint32_t segment_count, segment_capacity, segment_mask, hand;
     uint32_t segment_cells;   /* capacity of the largest there has been */
+    uint32_t hash_min;        /* no element, in memory or in the store, has a smaller hash (walks.c) */
     size_t count;             /* tombs included */
     uint64_t changed;         /* counts changes, for walks */
     bool complete;            /* all elements of the object are here */

@@ -51,6 +51,11 @@ void txn_ordered_at_queue(struct txn_cursor *c, size_t prefix_bytes, bool is_fir
     c->touching = is_first;
 }
 
+void txn_ordered_leave_queue(struct txn_cursor *c)
+{
+    c->queue.size = 0;
+}
+
 static enum err give(struct txn_cursor *c, struct slice name, struct slice value)
 {
     c->last = c->name = name;
@@ -192,7 +197,7 @@ enum err ordered_walk_next(struct txn_cursor *c)
     if (e == OK && needs_anchor && c->iterator != NULL && c->touching)
         e = anchor(c);
     if (e != OK || c->name.size < c->queue.size || !slice_equal(slice_of(c->name.data, c->queue.size), c->queue))
-        c->queue.size = 0; /* the walk has left the queue */
+        txn_ordered_leave_queue(c);
     return e;
 }
 

@@ -205,6 +205,7 @@ void txn_ordered_append(struct txn *t, struct obj *o, struct slice after, struct
  * `from`. is_first: the walk goes forward, and the object has no row before `from`.
  */
 void txn_ordered_at_queue(struct txn_cursor *c, size_t prefix_bytes, bool is_first);
+void txn_ordered_leave_queue(struct txn_cursor *c); /* withdraws the hint: closing the walk reads no further row */
 /*
  * All elements from `from` to before `to` go, with one deletion of a range in the store and no memory for those that are only there.
  * For very many: each such range slows reads until compaction has removed it. The thread must be one that may wait.

@@ -34,11 +34,21 @@ static enum err walk(struct txn *t, struct obj *o, int kind, bool reverse, struc
     return OK;
 }
 
+/* Clients empty a collection by scanning from cursor 0 and deleting what they get. hash_min lets the next walk start after those rows. */
 enum err txn_elements(struct txn *t, struct obj *o, uint32_t from_hash, struct txn_cursor *c)
 {
+    struct elements *e;
+    struct row first;
+    bool is_from_start;
+
     TRY(rows_down(t, o));
-    row_element(&t->row, o->slot, obj_big_get(o).id, from_hash, (struct slice){0});
-    return walk(t, o, WALK_NAMES, false, c);
+    e = obj_elements(o);
+    is_from_start = e != NULL && from_hash <= e->hash_min;
+    row_element(&t->row, o->slot, obj_big_get(o).id, is_from_start ? e->hash_min : from_hash, (struct slice){0});
+    TRY(walk(t, o, WALK_NAMES, false, c));
+    if (is_from_start && cursor_valid(c->iterator) && row_parse(cursor_key(c->iterator), &first) == OK)
+        e->hash_min = first.hash;
+    return OK;
 }
 
 static enum err store_indexes(struct txn *t, struct obj *o, uint64_t index, bool reverse, struct txn_cursor *c)

@@ -144,6 +144,8 @@ enum err stream_walk_begin(struct txn *t, struct obj *o, struct stream_id from, 
     TRY(txn_ordered(t, o, stream_name_slice(&w->from), reverse, &w->cursor));
     if (!reverse && stream_id_compare(from, head.first) == 0)
         txn_ordered_at_queue(&w->cursor, 1, true);
+    if (reverse && stream_id_compare(to, head.deleted) == 0) /* XDEL has removed the newest entry */
+        txn_ordered_at_queue(&w->cursor, 1, false);
     w->open = true;
     return OK;
 }
@@ -162,6 +164,8 @@ enum err stream_walk_next(struct stream_walk *w)
     w->run = c->value;
     order = stream_id_compare(w->id, w->end);
     w->done = c->reverse ? order <= 0 : order >= 0; /* whether there are more need not be asked */
+    if (w->done && c->reverse)                      /* trimmed rows may come next */
+        txn_ordered_leave_queue(c);
     return order == 0 || !w->done ? OK : ERR_NOT_FOUND;
 }
 

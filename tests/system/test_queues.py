@@ -1,4 +1,4 @@
-"""Streams that are used as queues: a read of a queue's end does not pass over the same deleted rows on disk again and again."""
+"""Collections that are used as queues: a read of a queue's end does not pass over the same deleted rows on disk again and again."""
 import contextlib
 from typing import Any, Callable, Iterator
 
@@ -66,6 +66,17 @@ def _() -> None:
         equal(len(c.must("XREVRANGE", "s", "+", "-")), ENTRIES - REMOVED - ROUNDS)
 
 
+@test("reads of a stream's last entry do not pass over those that XDEL has removed each time")
+def _() -> None:
+    with stream_on_disk() as (server, c):
+        c.must("XDEL", "s", *range(ENTRIES - REMOVED + 1, ENTRIES + 1))
+        with few_blocks(server, c, "XREVRANGE", 11):
+            for entry in (b"%d-0" % (ENTRIES - REMOVED - i) for i in range(ROUNDS)):
+                equal([c.must("XREVRANGE", "s", "+", "-", "COUNT", 1)[0][0], c.must("XDEL", "s", entry)], [entry, 1])
+        added = c.must("XADD", "s", "*", "a", "b")
+        equal([entry for entry, _ in c.must("XREVRANGE", "s", "+", "-", "COUNT", 2)], [added, b"%d-0" % (ENTRIES - REMOVED - ROUNDS)])
+
+
 @test("an idempotent XADD does not pass over the records that earlier ones have displaced")
 def _() -> None:
     def add(numbers: range) -> list[bytes]:
@@ -80,3 +91,20 @@ def _() -> None:
         with few_blocks(server, c, "XADD", 22):
             ids = add(numbers)
         equal(add(numbers), ids)
+
+
+@test("scans from cursor 0 do not pass over the elements that were removed each time, and find those that are added again")
+def _() -> None:
+    if subject_is_redis():
+        skip("Redis keeps all data in memory")
+    for kind, scan, remove, words in (("set", "SSCAN", "SREM", 1), ("hash", "HSCAN", "HDEL", 2), ("zset", "ZSCAN", "ZREM", 2)):
+        with Server(enable_debug_command="yes") as server, server.connect() as c:
+            pour(c, fill_commands(kind, "k", 0, ENTRIES))
+            c.must("DEBUG", "RELOAD")
+            names = c.must(scan, "k", 0, "COUNT", ENTRIES)[1][::words]
+            c.must(remove, "k", *names[:REMOVED])
+            with few_blocks(server, c, scan, 10):
+                for name in names[REMOVED:REMOVED + ROUNDS]:
+                    equal([c.must(scan, "k", 0, "COUNT", 1)[1][0], c.must(remove, "k", name)], [name, 1])
+            pour(c, fill_commands(kind, "k", 0, ENTRIES))
+            equal(c.must(scan, "k", 0, "COUNT", ENTRIES)[1][::words], names)
