@@ -323,9 +323,7 @@ void txn_settle(struct txn *t)
         }
     }
     if (batch_count(t->batch) > 0) {
-        enum err e = store_write(t->set->store, t->batch);
-
-        check(e == OK); /* the change is in the log: a store that refuses it ends the process, replay redoes it */
+        writer_check(store_write(t->set->store, t->batch));
         batch_clear(t->batch);
     }
     for (size_t i = 0; i < t->garbage_count; i++) /* only now: the reaper may start at once */

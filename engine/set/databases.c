@@ -113,7 +113,8 @@ static void family_make(struct set *s, unsigned db)
     } else if (db < SET_DATABASES_MAX && s->replay_floors[db] > 0) {
         born = s->replay_floors[db] - 1; /* a start after a crash in this replay begins at the same position */
     }
-    check(store_family_create(s->store, set_uid(s, db), born, &old) == OK && old == NULL);
+    writer_check(store_family_create(s->store, set_uid(s, db), born, &old));
+    check(old == NULL);
 }
 
 struct space *set_space_make(struct set *s, unsigned db)

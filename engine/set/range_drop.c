@@ -186,7 +186,6 @@ static enum err delete_rows(struct drop *d)
 static enum err drop_locked(struct drop *d, lsn_t *end)
 {
     struct set *s = d->set;
-    enum err e = OK;
 
     TRY(find_names(d));
     if (d->script.frame_count > 0) {
@@ -197,8 +196,7 @@ static enum err drop_locked(struct drop *d, lsn_t *end)
             *end = script_append(&d->script, i, s->journal) + (f->text_end - f->text_at);
             count_frame(d, f, *end);
         }
-        e = delete_rows(d);
-        check(e == OK); /* the change is in the log: a store that refuses it ends the process, replay redoes it */
+        writer_check(delete_rows(d));
         pthread_rwlock_unlock(&s->gate);
         report_names(d);
     }
@@ -208,7 +206,7 @@ static enum err drop_locked(struct drop *d, lsn_t *end)
         check(slot->keys == 0 && slot->expires == 0);
         set_forget_slot(s, slot);
     }
-    return e;
+    return OK;
 }
 
 /* Locks as many slots as fit, one at least. */

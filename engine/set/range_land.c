@@ -381,7 +381,7 @@ static enum err land(struct set *s, struct space *space, struct landing *l, lsn_
     if (frames > 0) {
         if ((e = by_file(&f, l, frames, *end)) == ERR_AGAIN)
             e = by_batch(&f, l, frames);
-        check(e == OK); /* the log has it: end, and replay it after the cause is gone */
+        writer_check(e);
         settle_slots(s, space, l, frames);
     }
     buf_free(&f.key);

@@ -69,7 +69,7 @@ void rows_land(struct txn *t)
     if (batch_count(t->batch) == 0)
         return;
     gate_read(t);
-    check(store_write(t->set->store, t->batch) == OK);
+    writer_check(store_write(t->set->store, t->batch));
     batch_clear(t->batch);
 }
 

@@ -35,7 +35,7 @@ uint64_t set_new_id(struct set *s)
 
     pthread_mutex_lock(&s->ids_lock);
     if (s->next_id == s->id_limit)
-        check(ids_raise(s) == OK); /* the limit is durable before an id below it is used */
+        writer_check(ids_raise(s)); /* the limit is durable before an id below it is used */
     id = s->next_id++;
     pthread_mutex_unlock(&s->ids_lock);
     return id;

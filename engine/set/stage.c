@@ -129,13 +129,13 @@ static enum err commit(struct set *s, const char *id, lsn_t lsn, set_stage_reset
     TRY(writer_flush(s));
     TRY(decide(s, id, lsn));
     /* From here on only forwards: the next start would do the same. */
-    check(reset(context) == OK);
+    writer_check(reset(context));
     s->swapped_at = lsn;
     s->histories++;
     for (unsigned db = 0; db < SET_DATABASES_MAX; db++)
         s->uids[db] ^= SET_DATABASES_MAX;
-    check(set_order_save(s) == OK);
-    check(store_meta_put(s->store, STAGE_ROW, (struct slice){0}) == OK);
+    writer_check(set_order_save(s));
+    writer_check(store_meta_put(s->store, STAGE_ROW, (struct slice){0}));
     spaces_swap(s);
     atomic_store(&s->weighs, false); /* the evictor begins anew */
     atomic_store(&s->garbage_wanted, true); /* the reaper looks for what is deleted in the new databases */

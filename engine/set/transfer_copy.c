@@ -53,7 +53,7 @@ static void switch_to_copy(struct set *s, struct transfer *x)
     batch_put(batch, family, buf_slice(&row), buf_slice(&record));
     row_garbage(&row, o->slot, x->copy.to_id);
     batch_delete(batch, family, buf_slice(&row));
-    check(store_write(s->store, batch) == OK);
+    writer_check(store_write(s->store, batch));
     batch_free(batch);
     buf_free(&row);
     buf_free(&value);

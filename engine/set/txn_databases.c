@@ -54,7 +54,7 @@ static void land_batch(struct txn *t)
 {
     gate_read(t);
     if (batch_count(t->batch) > 0)
-        check(store_write(t->set->store, t->batch) == OK);
+        writer_check(store_write(t->set->store, t->batch));
     batch_clear(t->batch);
 }
 

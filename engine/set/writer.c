@@ -30,6 +30,7 @@
 #include "engine/set/quiet.h"
 #include "engine/set/rename_priv.h"
 #include "engine/set/transfer.h"
+#include "engine/store/damage.h"
 
 #include <stdlib.h>
 #include <time.h>
@@ -559,6 +560,7 @@ void *writer_run(void *set)
         uint64_t wanted;
         enum err e;
 
+        writer_check(store_fatal_error(s->store)); /* a replica that waits for a full sync has no pass that would notice it */
         quiet_looks = resting ? quiet_looks + 1 : 0;
         due = pass_due(s, idle_ms, quiet_looks);
         if (transfers_are_due(s)) { /* a piece of a copy and a pass take turns */

@@ -249,10 +249,11 @@ enum err damage_read_error(struct store *s, char *text, const char *doing)
     return store_error(text, doing);
 }
 
-bool damage_on_background_error(void *store, bool of_compaction, const char *text)
+bool damage_on_background_error(void *store, const struct damage_rocksdb_error *error)
 {
     struct damage *d = &((struct store *)store)->damage;
-    bool go_on = of_compaction && is_bad_bytes(text) && number_in(text) != 0;
+    const char *text = error->text;
+    bool go_on = error->of_compaction && is_bad_bytes(text) && number_in(text) != 0;
 
     atomic_store(go_on ? &d->compaction_failed : &d->background_failed, true);
     if (go_on) {
@@ -263,6 +264,8 @@ bool damage_on_background_error(void *store, bool of_compaction, const char *tex
     if (d->background_error[0] == '\0')
         snprintf(d->background_error, sizeof d->background_error, "%s", text);
     pthread_mutex_unlock(&d->lock);
+    if (error->needs_restart)
+        atomic_store(&d->needs_restart, true);
     return false;
 }
 
@@ -276,6 +279,11 @@ enum err damage_background_error(struct store *s)
                 d->background_error[0] != '\0' ? d->background_error : "the file LOG in that directory has the cause");
     pthread_mutex_unlock(&d->lock);
     return e;
+}
+
+enum err store_fatal_error(struct store *s)
+{
+    return atomic_load(&s->damage.needs_restart) ? damage_background_error(s) : OK;
 }
 
 bool store_take_failed_read(void)

@@ -6,6 +6,7 @@
 
 #include "base/buf.h"
 #include "engine/store/damage.h"
+#include "engine/store/damage_rocksdb.h"
 #include "engine/store/files.h"
 
 #include <pthread.h>
@@ -28,6 +29,7 @@ struct damage {
     atomic_bool incomplete, any_file, any_data_file, any_suspect;
     atomic_bool compaction_failed; /* on a damaged file; RocksDB goes on */
     atomic_bool background_failed; /* in any other way; RocksDB has stopped writing */
+    atomic_bool needs_restart;     /* and will not write again, even if the disk recovers */
 };
 
 void damage_init(struct damage *d);
@@ -41,7 +43,7 @@ enum err damage_read_error(struct store *s, char *text, const char *doing);
 enum err damage_background_error(struct store *s);
 
 /* For damage_rocksdb_listen. */
-bool damage_on_background_error(void *store, bool of_compaction, const char *text);
+bool damage_on_background_error(void *store, const struct damage_rocksdb_error *error);
 
 void damage_path(const struct store *s, uint64_t number, char out[STORE_PATH_BYTES]);
 

@@ -36,7 +36,11 @@ public:
 
     void OnBackgroundError(rocksdb::BackgroundErrorReason reason, rocksdb::Status *error) override
     {
-        if (listener(context, reason == rocksdb::BackgroundErrorReason::kCompaction, error->ToString().c_str()))
+        const std::string text = error->ToString();
+        const damage_rocksdb_error report = {text.c_str(), reason == rocksdb::BackgroundErrorReason::kCompaction,
+                                             error->IsIOError() && error->severity() >= rocksdb::Status::Severity::kFatalError};
+
+        if (listener(context, &report))
             *error = rocksdb::Status::OK();
     }
 

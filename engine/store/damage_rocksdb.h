@@ -15,8 +15,14 @@
 extern "C" {
 #endif
 
+struct damage_rocksdb_error {
+    const char *text;
+    bool of_compaction;
+    bool needs_restart; /* an I/O error from which RocksDB does not recover by itself, as it does from a full disk */
+};
+
 /* Called on RocksDB's threads for each background error. True: RocksDB tries again later, instead of refusing all further writes. */
-typedef bool damage_rocksdb_listener(void *context, bool of_compaction, const char *text);
+typedef bool damage_rocksdb_listener(void *context, const struct damage_rocksdb_error *error);
 void damage_rocksdb_listen(rocksdb_options_t *options, damage_rocksdb_listener *listener, void *context);
 
 struct damage_rocksdb_check {

@@ -286,3 +286,14 @@ def _():
             with server.connect() as c:
                 equal([r[1] for r in c.pipeline([("GET", f"k:{i}") for i in range(2000)])],
                       [f"v:{i}".encode() for i in range(2000)], "values after the start")
+
+
+@test("a node that has nothing to write ends when RocksDB has stopped writing, instead of running on without a store")
+def _():
+    if subject_is_redis():
+        skip("it has no store")
+    with Server() as server, server.connect() as c:
+        os.rename(os.path.join(server.folder, "store"), os.path.join(server.folder, "away"))
+        c.send("INTEGRITY", "SCRUB")                     # it writes the time of its end to the store
+        true(server.wait_end() != 0, "it ended as if all were well")
+        true("cannot drain to the store" in server.log_tail(200), server.log_tail())
