@@ -1,11 +1,11 @@
-"""A disk on which a test can make a block unreadable for the commands of a server (bad_sector.c)."""
+"""A disk on which a test can make the reads of a server fail (bad_sector.c)."""
 import os
 import struct
 
 from harness.library import shared_library
 from harness.server import temporary_folder
 
-STATE = struct.Struct("=qq")
+STATE = struct.Struct("=qqqq")
 
 
 class BadSector:
@@ -20,11 +20,16 @@ class BadSector:
     def spoil(self, read: int) -> None:
         """The block of that read, counted from 1 and from now on, will be unreadable."""
         with open(self.path, "r+b") as f:
-            f.write(STATE.pack(read, 0))
+            f.write(STATE.pack(read, 0, 0, 0))
+
+    def fail_every(self, period: int) -> None:
+        """From now on one of so many reads fails, also in the background. A second attempt would succeed."""
+        with open(self.path, "r+b") as f:
+            f.write(STATE.pack(0, 0, period, 0))
 
     def heal(self) -> bool:
         """Returns whether a read has failed."""
         with open(self.path, "rb") as f:
-            _, bad_block = STATE.unpack(f.read())
+            _, bad_block, period, reads = STATE.unpack(f.read())
         self.spoil(0)
-        return bool(bad_block)
+        return bool(bad_block or 0 < period <= reads)
