@@ -42,7 +42,7 @@ enum err cursor_open(struct store *s, struct family *f, enum store_tier tier, st
     buf_append_slice(&c->upper, upper);
     c->read = rocksdb_readoptions_create();
     c->watch.refuses = tier == STORE_CACHED;
-    c->watch.buffers = tier == STORE_SCAN ? scan_buffers_new() : NULL;
+    c->watch.buffers = tier == STORE_SCAN ? scan_buffers_new(s->levels.scan_bytes) : NULL;
     if (tier == STORE_SCAN || tier == STORE_DISK_ONCE)
         rocksdb_readoptions_set_fill_cache(c->read, metadata_needs_cache(s));
     rocksdb_readoptions_set_iterate_lower_bound(c->read, (const char *)c->lower.data, c->lower.size);

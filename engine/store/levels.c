@@ -32,7 +32,6 @@ enum {
     L1_FILES = 64,
     L1_FILE_BYTES_MIN = 8 << 20,
     COMPACTION_BYTES_MAX = 1600 << 20, /* RocksDB's default for files of 64 MB */
-    COMPACTION_READ_BYTES = 128 << 10, /* of each file at a time; else RocksDB 7 makes a system call for each block */
     LEVELS_BEHIND = 16, /* so many times the first level, in bytes that wait for compaction, count as the files that make it begin */
     SPLIT_BEHIND = 200, /* the backlog at which compactions are split, in percent of the files that start one */
     THREADS_MIN = 3,    /* before version 8.4, RocksDB does not split a compaction in two */
@@ -57,8 +56,19 @@ static unsigned threads_for(uint64_t memory_bytes)
     return affordable < THREADS_MIN ? 1 : (unsigned)(wanted < affordable ? wanted : affordable);
 }
 
+/* Without read-ahead RocksDB 7 makes a system call for each block. A small node cannot afford much of it for every file of level 0. */
+static void buffers_choose(struct levels *l, uint64_t memory_bytes)
+{
+    const uint64_t kb = 1024, memory = memory_bytes != 0 ? memory_bytes : UINT64_MAX;
+
+    l->read_bytes = between(memory / 2048, 32 * kb, 128 * kb);
+    l->write_bytes = between(memory / 256, 128 * kb, 1024 * kb);
+    l->scan_bytes = between(memory / 32, 1024 * kb, 32768 * kb);
+}
+
 void levels_init(struct levels *l, const struct store_options *o)
 {
+    buffers_choose(l, o->memory_bytes);
     l->threads_most = threads_for(o->memory_bytes);
     atomic_init(&l->threads, 1);
     l->least = between(o->burst_bytes * LEVEL_BURSTS, LEVEL_BYTES_MIN, LEVEL_BYTES_MAX);
@@ -72,7 +82,8 @@ void levels_configure(const struct levels *l, rocksdb_options_t *options)
     rocksdb_options_set_target_file_size_base(options, between(l->least / L1_FILES, L1_FILE_BYTES_MIN, UINT64_MAX));
     rocksdb_options_set_target_file_size_multiplier(options, 2);
     rocksdb_options_set_max_compaction_bytes(options, COMPACTION_BYTES_MAX);
-    rocksdb_options_compaction_readahead_size(options, COMPACTION_READ_BYTES);
+    rocksdb_options_compaction_readahead_size(options, l->read_bytes);
+    rocksdb_options_set_writable_file_max_buffer_size(options, l->write_bytes);
     rocksdb_options_set_level0_file_num_compaction_trigger(options, (int)files_for(l->least));
     rocksdb_options_set_level0_slowdown_writes_trigger(options, L0_NEVER);
     rocksdb_options_set_level0_stop_writes_trigger(options, L0_NEVER);

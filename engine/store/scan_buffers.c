@@ -2,7 +2,8 @@
  * scan_buffers.c - one buffer for each sequence of adjacent reads.
  *
  * A walk merges several files, and reads each of them in order. The first read of a sequence takes only what was asked for, so a seek
- * costs no more than without buffers. Each refill then reads GROWTH times as much as the previous one.
+ * costs no more than without buffers. Each refill then reads GROWTH times as much as the previous one, up to an equal share of the walk's
+ * memory: level 0 may have a hundred files when compaction is behind.
  *
  * RocksDB does not report that a walk has left a file. So a buffer is freed once the walk has read IDLE_BYTES without using it.
  */
@@ -24,15 +25,16 @@ struct buffer {
 
 struct scan_buffers {
     uint64_t served_bytes;
-    size_t count;
+    size_t bytes_max, count;
     struct buffer *buffers;
 };
 
-struct scan_buffers *scan_buffers_new(void)
+struct scan_buffers *scan_buffers_new(size_t bytes_max)
 {
     struct scan_buffers *s = calloc(1, sizeof *s);
 
     check(s != NULL);
+    s->bytes_max = bytes_max;
     return s;
 }
 
@@ -82,9 +84,10 @@ static struct buffer *buffer_for(struct scan_buffers *s, uint64_t file_id, uint6
 }
 
 /* Returns whether the buffer now holds at least `size` bytes from the offset on. */
-static bool refill(struct buffer *b, struct table_file *f, uint64_t offset, size_t size)
+static bool refill(const struct scan_buffers *s, struct buffer *b, struct table_file *f, uint64_t offset, size_t size)
 {
-    size_t grown = b->size < BUFFER_BYTES_MAX / GROWTH ? b->size * GROWTH : BUFFER_BYTES_MAX, wanted = grown > size ? grown : size;
+    size_t share = s->bytes_max / s->count < BUFFER_BYTES_MAX ? s->bytes_max / s->count : BUFFER_BYTES_MAX;
+    size_t grown = b->size < share / GROWTH ? b->size * GROWTH : share, wanted = grown > size ? grown : size;
     ssize_t got;
 
     if (b->bytes == NULL || wanted != b->size) {
@@ -107,7 +110,7 @@ ssize_t scan_buffers_read(struct scan_buffers *s, struct table_file *f, uint64_t
     b = buffer_for(s, table_file_id(f), offset);
     s->served_bytes += size;
     b->used_at = s->served_bytes;
-    if ((b->bytes == NULL || offset + size > b->offset + b->size) && !refill(b, f, offset, size))
+    if ((b->bytes == NULL || offset + size > b->offset + b->size) && !refill(s, b, f, offset, size))
         return table_file_read(f, offset, size, to); /* a bad sector further on must not fail this block */
     memcpy(to, b->bytes + (offset - b->offset), size);
     return (ssize_t)size;

@@ -10,7 +10,8 @@
 
 struct scan_buffers;
 
-struct scan_buffers *scan_buffers_new(void);
+/* The files that the walk reads side by side share `bytes_max`, but each gets at least one block. */
+struct scan_buffers *scan_buffers_new(size_t bytes_max);
 void scan_buffers_free(struct scan_buffers *s);
 
 /* Like table_file_read. The buffers do not keep the file open. */

@@ -34,6 +34,8 @@ struct levels { /* levels.c */
     uint64_t least, most;  /* bytes of level 0 */
     unsigned threads_most; /* of one compaction of level 0 */
     atomic_uint threads;   /* what RocksDB was told last */
+    /* Buffers: of each file that a compaction reads, of each file that is written, and of all files that a long walk reads */
+    size_t read_bytes, write_bytes, scan_bytes;
 };
 
 struct store {

@@ -8,7 +8,7 @@
 #include <errno.h>
 #include <fcntl.h>
 
-enum { FILES = 300, FILE_BYTES = 8 << 20, BLOCK_BYTES = 4000, READ_BYTES_MAX = 400 << 10 };
+enum { FILES = 300, FILE_BYTES = 8 << 20, BLOCK_BYTES = 4000, READ_BYTES_MAX = 400 << 10, MEMORY_BYTES = 4 << 20 };
 
 static struct scan_buffers *buffers;
 static struct table_file *files[FILES];
@@ -40,7 +40,7 @@ ssize_t __wrap_pread(int fd, void *to, size_t size, off_t offset)
 
 static void set_up(void)
 {
-    buffers = scan_buffers_new();
+    buffers = scan_buffers_new(MEMORY_BYTES);
     calls = bytes_read = 0;
     bad_offset = 0;
     for (size_t i = 0; i < FILES; i++) {
@@ -75,6 +75,19 @@ START_TEST(scan_buffers__read_merged_files_with_few_calls)
             ck_assert_int_eq(read_at(file, offset, BLOCK_BYTES), BLOCK_BYTES);
     ck_assert_uint_lt(calls, 50);
     ck_assert_uint_lt(bytes_read, (size_t)FILE_BYTES * 31 / 10);
+}
+END_TEST
+
+START_TEST(scan_buffers__of_many_files_share_the_memory)
+{
+    size_t served = 0;
+
+    for (uint64_t offset = 0; offset < READ_BYTES_MAX; offset += BLOCK_BYTES) {
+        for (size_t file = 0; file < 50; file++)
+            served += (size_t)read_at(file, offset, BLOCK_BYTES);
+        ck_assert_uint_le(bytes_read - served, MEMORY_BYTES + calls * BLOCK_BYTES); /* a refill reads a part of one block again */
+    }
+    ck_assert_uint_lt(calls, served / BLOCK_BYTES / 10);
 }
 END_TEST
 
@@ -117,6 +130,7 @@ int main(void)
 
     tcase_add_checked_fixture(tests, set_up, tear_down);
     tcase_add_test(tests, scan_buffers__read_merged_files_with_few_calls);
+    tcase_add_test(tests, scan_buffers__of_many_files_share_the_memory);
     tcase_add_test(tests, scan_buffers__read_no_more_than_a_seek_asks_for);
     tcase_add_test(tests, scan_buffers__fail_only_the_block_with_the_bad_sector);
     tcase_add_test(tests, scan_buffers__give_the_right_bytes_for_random_reads_of_many_files);
