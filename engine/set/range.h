@@ -19,6 +19,9 @@ struct script;
 
 enum { RANGE_DROP_SLOTS_MAX = 64, RANGE_DROP_KEYS_MAX = 32768, RANGE_DROP_SLOT_KEYS_MAX = 1 << 18 };
 
+/* How many keys of one slot range_drop can remove within this node's memory; between the last two limits above. */
+uint64_t range_drop_keys_affordable(struct set *s);
+
 /*
  * Removes all keys of slots first, first + 1 .. at most last: as many as fit into RANGE_DROP_KEYS_MAX keys, one at least. Each
  * key is a DEL in the log; in the store it is one deletion of the range. *next: the first slot that was left; *keys: how many

@@ -229,6 +229,14 @@ static slot_t lock_some(struct set *s, struct space *space, slot_t first, slot_t
     return (slot_t)(i - 1);
 }
 
+uint64_t range_drop_keys_affordable(struct set *s)
+{
+    enum { KEY_BYTES = 256 }; /* a usual name and its effect, here and in the log's buffer */
+    uint64_t keys = atomic_load(&s->dirty_bytes_max) / KEY_BYTES;
+
+    return keys < RANGE_DROP_KEYS_MAX ? RANGE_DROP_KEYS_MAX : keys > RANGE_DROP_SLOT_KEYS_MAX ? RANGE_DROP_SLOT_KEYS_MAX : keys;
+}
+
 enum err range_drop(struct set *s, unsigned db, slot_t first, slot_t last, unsigned *next, uint64_t *keys, lsn_t *end,
                     range_forbidden *forbidden, void *context)
 {

@@ -117,7 +117,7 @@ static enum err thin_out(struct slot_drop *d, slot_t slot)
     uint64_t cursor = 0;
     lsn_t end = 0;
 
-    while (left && !is_stopping(d) && set_slot_keys(d->options.set, 0, slot) > RANGE_DROP_SLOT_KEYS_MAX)
+    while (left && !is_stopping(d) && set_slot_keys(d->options.set, 0, slot) > range_drop_keys_affordable(d->options.set))
         TRY(round_of(d, slot, &cursor, &left, &end));
     return OK;
 }
