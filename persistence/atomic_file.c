@@ -10,20 +10,20 @@
 
 #include <stdio.h>
 
-static enum err write_aside(struct vfs *vfs, const char *path, struct slice content)
+static enum err write_aside(struct vfs *vfs, const char *path, void *context, atomic_file_fill *fill)
 {
     int handle;
     enum err e;
 
     TRY(vfs->open(vfs->context, path, VFS_CREATE, &handle));
-    e = vfs->write_at(vfs->context, handle, content, 0);
+    e = fill(context, vfs, handle);
     if (e == OK)
         e = vfs->sync(vfs->context, handle);
     vfs->close(vfs->context, handle);
     return e;
 }
 
-enum err atomic_file_write(struct vfs *vfs, const char *dir, const char *name, struct slice content)
+enum err atomic_file_write_by(struct vfs *vfs, const char *dir, const char *name, void *context, atomic_file_fill *fill)
 {
     char path[VFS_PATH_MAX], aside[VFS_PATH_MAX], aside_name[256];
     int n = snprintf(aside_name, sizeof aside_name, "%s.tmp", name);
@@ -32,7 +32,7 @@ enum err atomic_file_write(struct vfs *vfs, const char *dir, const char *name, s
     check(n > 0 && (size_t)n < sizeof aside_name);
     vfs_path(path, dir, name);
     vfs_path(aside, dir, aside_name);
-    e = write_aside(vfs, aside, content);
+    e = write_aside(vfs, aside, context, fill);
     if (e == OK)
         e = vfs->rename(vfs->context, aside, path);
     if (e == OK)
@@ -44,6 +44,16 @@ enum err atomic_file_write(struct vfs *vfs, const char *dir, const char *name, s
     if (vfs->unlink(vfs->context, aside) != OK)
         err_clear();
     return err_set(e, "%s", text);
+}
+
+static enum err fill_with_slice(void *context, struct vfs *vfs, int handle)
+{
+    return vfs->write_at(vfs->context, handle, *(const struct slice *)context, 0);
+}
+
+enum err atomic_file_write(struct vfs *vfs, const char *dir, const char *name, struct slice content)
+{
+    return atomic_file_write_by(vfs, dir, name, &content, fill_with_slice);
 }
 
 enum err atomic_file_read(struct vfs *vfs, const char *dir, const char *name, size_t size_max, struct buf *out)

@@ -1,84 +1,147 @@
 /*
  * seal.c - verify, compress, replace atomically. Level 1: a log is written much more often than it is read.
+ *
+ * A segment passes through in pieces, so sealing needs no more memory than the largest frame.
  */
 #include "persistence/seal.h"
 
+#include "base/check.h"
 #include "base/hash.h"
 #include "persistence/atomic_file.h"
 #include "persistence/segment.h"
 #include "persistence/vfs.h"
 
 #include <inttypes.h>
+#include <stdlib.h>
 #include <zstd.h>
 
-enum { LEVEL = 1 };
+enum { LEVEL = 1, WRITE_BYTES = 256 << 10 };
 
-/* Sealing is for good, so a damaged file must not become one with a fresh checksum. */
-static enum err verify(struct segment *s, lsn_t end, msec_t *time_ms)
+struct sealing {
+    struct segment *segment; /* the source, or NULL if that is `raw` */
+    struct slice raw;
+    struct segment_seal_head head;
+    uint64_t file_bytes;
+
+    /* While the file is open */
+    struct vfs *vfs;
+    int handle;
+    ZSTD_CCtx *stream;
+    ZSTD_outBuffer out;
+    struct hash_run *sum;
+};
+
+/* ZSTD_e_end also writes what zstd and `out` still hold. */
+static enum err compress(struct sealing *s, struct slice raw, ZSTD_EndDirective mode)
+{
+    ZSTD_inBuffer in = {raw.data, raw.size, 0};
+    size_t left;
+
+    hash_run_add(s->sum, raw);
+    do {
+        left = ZSTD_compressStream2(s->stream, &s->out, &in, mode);
+        if (ZSTD_isError(left))
+            return err_set(ERR_IO, "cannot compress: %s", ZSTD_getErrorName(left));
+        if (s->out.pos == s->out.size || mode == ZSTD_e_end) {
+            TRY(s->vfs->write_at(s->vfs->context, s->handle, slice_of(s->out.dst, s->out.pos), s->file_bytes));
+            s->file_bytes += s->out.pos;
+            s->out.pos = 0;
+        }
+    } while (mode == ZSTD_e_end ? left != 0 : in.pos < in.size);
+    return OK;
+}
+
+/* For the parts of a segment that are no frames: its header, and zeros at its end. */
+static enum err compress_range(struct sealing *s, uint64_t offset, uint64_t end)
+{
+    while (offset < end) {
+        struct slice raw;
+
+        TRY(segment_peek(s->segment, offset, 1, &raw));
+        if (raw.size == 0)
+            return err_set(ERR_IO, "%s: %" PRIu64 " bytes read of %" PRIu64, s->segment->name, offset, end);
+        raw.size = raw.size < end - offset ? raw.size : end - offset;
+        TRY(compress(s, raw, ZSTD_e_continue));
+        offset += raw.size;
+    }
+    return OK;
+}
+
+/* Sealing is for good, so a damaged file must not become one with a fresh checksum. Each frame is compressed as it was verified. */
+static enum err compress_segment(struct sealing *s)
 {
     uint64_t offset = SEGMENT_HEADER_BYTES;
     lsn_t position = s->head.first;
     struct frame f;
     enum err e;
 
-    *time_ms = s->head.time_ms;
-    while ((e = segment_frame(s, offset, position, &f)) == OK) {
+    TRY(compress_range(s, 0, offset));
+    while ((e = segment_frame(s->segment, offset, position, &f)) == OK) {
+        TRY(compress(s, f.bytes, ZSTD_e_continue));
         offset += f.bytes.size;
         position = f.end;
-        *time_ms = f.head.time_ms;
+        s->head.time_ms = f.head.time_ms;
     }
-    if (e == ERR_NOT_FOUND && position == end)
-        return OK;
+    if (e == ERR_NOT_FOUND && position == s->head.end)
+        return compress_range(s, offset, s->head.raw_bytes);
     if (e == ERR_NOT_FOUND || e == ERR_AGAIN)
-        return err_set(ERR_CORRUPT, "%s: ends at position %" PRIu64 ", not %" PRIu64, s->name, position, end);
-    return err_context(e, "%s, offset %" PRIu64, s->name, offset);
+        return err_set(ERR_CORRUPT, "%s: ends at position %" PRIu64 ", not %" PRIu64, s->segment->name, position, s->head.end);
+    return err_context(e, "%s, offset %" PRIu64, s->segment->name, offset);
 }
 
-static enum err pack(struct slice raw, const struct segment_seal_head *about, struct buf *out)
+static enum err fill(void *context, struct vfs *vfs, int handle)
 {
-    size_t bound = ZSTD_compressBound(raw.size), n;
-    struct segment_seal_head head = *about;
+    struct sealing *s = context;
+    uint8_t header[SEGMENT_SEALED_HEADER_BYTES];
 
-    head.raw_bytes = raw.size;
-    head.raw_sum = hash_sum(raw);
-    segment_seal_head_write(buf_reserve(out, SEGMENT_SEALED_HEADER_BYTES + bound), &head);
-    n = ZSTD_compress(out->data + SEGMENT_SEALED_HEADER_BYTES, bound, raw.data, raw.size, LEVEL);
-    if (ZSTD_isError(n))
-        return err_set(ERR_NO_MEMORY, "%s", ZSTD_getErrorName(n));
-    out->size = SEGMENT_SEALED_HEADER_BYTES + n;
-    return OK;
+    s->vfs = vfs;
+    s->handle = handle;
+    s->file_bytes = sizeof header;
+    TRY(s->segment != NULL ? compress_segment(s) : compress(s, s->raw, ZSTD_e_continue));
+    TRY(compress(s, SLICE_LITERAL(""), ZSTD_e_end));
+    s->head.raw_sum = hash_run_end(s->sum);
+    segment_seal_head_write(header, &s->head);
+    return vfs->write_at(vfs->context, handle, slice_of(header, sizeof header), 0);
+}
+
+static enum err seal(struct sealing *s, struct vfs *vfs, const char *dir, const char *name, uint64_t *bytes)
+{
+    enum err e;
+
+    s->stream = ZSTD_createCCtx();
+    s->out = (ZSTD_outBuffer){malloc(WRITE_BYTES), WRITE_BYTES, 0};
+    s->sum = hash_run_new();
+    check(s->stream != NULL && s->out.dst != NULL);
+    check(!ZSTD_isError(ZSTD_CCtx_setParameter(s->stream, ZSTD_c_compressionLevel, LEVEL)));
+    check(!ZSTD_isError(ZSTD_CCtx_setPledgedSrcSize(s->stream, s->head.raw_bytes)));
+    if ((e = atomic_file_write_by(vfs, dir, name, s, fill)) == OK)
+        *bytes = s->file_bytes;
+    hash_run_free(s->sum);
+    free(s->out.dst);
+    ZSTD_freeCCtx(s->stream);
+    return e;
 }
 
 enum err seal_write(struct vfs *vfs, const char *dir, const char *name, struct slice raw, const struct segment_seal_head *about,
                     uint64_t *bytes)
 {
-    struct buf packed = {0};
-    enum err e = pack(raw, about, &packed);
+    struct sealing s = {.raw = raw, .head = *about};
 
-    if (e == OK)
-        e = atomic_file_write(vfs, dir, name, buf_slice(&packed));
-    if (e == OK)
-        *bytes = packed.size;
-    buf_free(&packed);
-    return e;
+    s.head.raw_bytes = raw.size;
+    return seal(&s, vfs, dir, name, bytes);
 }
 
 static enum err seal_open(struct segment *s, const char *dir, lsn_t end, uint64_t *bytes)
 {
-    struct segment_seal_head about = {.first = s->head.first, .end = end};
-    struct slice raw;
+    struct sealing sealing = {.segment = s,
+                              .head = {.first = s->head.first, .end = end, .time_ms = s->head.time_ms, .raw_bytes = s->file_bytes}};
 
     if (s->sealed) { /* the last attempt failed behind its rename */
         TRY(s->vfs->sync_dir(s->vfs->context, dir));
         *bytes = s->file_bytes;
         return OK;
     }
-    TRY(segment_peek(s, 0, s->file_bytes, &raw)); /* all of it: the walk below stays in this window */
-    if (raw.size != s->file_bytes)
-        return err_set(ERR_IO, "%s: %zu bytes read of %" PRIu64, s->name, raw.size, s->file_bytes);
-    TRY(verify(s, end, &about.time_ms));
-    TRY(segment_peek(s, 0, s->file_bytes, &raw));
-    return seal_write(s->vfs, dir, s->name, raw, &about, bytes);
+    return seal(&sealing, s->vfs, dir, s->name, bytes);
 }
 
 enum err seal_segment(struct vfs *vfs, const char *dir, const char *name, lsn_t end, uint64_t *bytes)

@@ -7,6 +7,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "base/rng.h"
 #include "persistence/segment.h"
 #include "persistence/wal_queue.h"
 #include "tests/unit/suite.h"
@@ -233,6 +234,37 @@ START_TEST(wal__sealed_segments_read_the_same)
 }
 END_TEST
 
+/* Large and small frames that do not compress, so that the sealed file takes many writes. */
+START_TEST(wal__seals_a_large_segment_in_pieces)
+{
+    struct wal_figures figures;
+    struct rng rng;
+    uint64_t writes;
+
+    rng_seed(&rng, suite_seed(1));
+    options.segment_bytes = 4 << 20;
+    options.raw_bytes = 0;
+    open_log();
+    help_select(&expected, 0);
+    for (unsigned i = 0; expected.size < 7 << 20; i++) {
+        const struct journal_effect effect = {.bytes = 1 + (uint32_t)rng_below(&rng, i % 50 == 0 ? 1 << 20 : 5000), .kind = JOURNAL_KEY};
+        uint8_t *text = buf_reserve(&expected, effect.bytes);
+
+        for (size_t at = 0; at < effect.bytes; at++)
+            text[at] = (uint8_t)rng_below(&rng, 256);
+        expected.size += effect.bytes;
+        (void)wal_append(wal, &effect, 1, slice_of(text, effect.bytes));
+        ck_assert_int_eq(wal_sync_to(wal, wal_tail(wal)), OK);
+    }
+    writes = disk->writes;
+    wal_keep(wal);
+    wal_figures(wal, &figures);
+    ck_assert_uint_ge(figures.sealed_segments, 1);
+    ck_assert_uint_gt(disk->writes - writes, 10);
+    reads_back(0);
+}
+END_TEST
+
 START_TEST(wal__syncs_once_for_all_that_is_written)
 {
     open_log();
@@ -346,6 +378,7 @@ int main(void)
     tcase_add_test(tests, wal_reader__begins_at_any_position);
     tcase_add_test(tests, wal_reader__follows_an_open_log);
     tcase_add_test(tests, wal__sealed_segments_read_the_same);
+    tcase_add_test(tests, wal__seals_a_large_segment_in_pieces);
     tcase_add_test(tests, wal__syncs_once_for_all_that_is_written);
     tcase_add_test(tests, wal__keeps_its_history_across_starts_and_forks_it_on_demand);
     tcase_add_test(tests, wal__begins_anew_at_a_position);
