@@ -37,7 +37,8 @@ static enum err compress(struct sealing *s, struct slice raw, ZSTD_EndDirective 
     ZSTD_inBuffer in = {raw.data, raw.size, 0};
     size_t left;
 
-    hash_run_add(s->sum, raw);
+    if (s->segment != NULL)
+        hash_run_add(s->sum, raw);
     do {
         left = ZSTD_compressStream2(s->stream, &s->out, &in, mode);
         if (ZSTD_isError(left))
@@ -89,19 +90,39 @@ static enum err compress_segment(struct sealing *s)
     return err_context(e, "%s, offset %" PRIu64, s->segment->name, offset);
 }
 
+static enum err write_header(struct sealing *s)
+{
+    uint8_t header[SEGMENT_SEALED_HEADER_BYTES];
+
+    segment_seal_head_write(header, &s->head);
+    return s->vfs->write_at(s->vfs->context, s->handle, slice_of(header, sizeof header), 0);
+}
+
+/* The file is written from front to back, because an encrypted archive allows nothing else. */
+static enum err fill_from_bytes(struct sealing *s)
+{
+    s->head.raw_sum = hash_sum(s->raw);
+    TRY(write_header(s));
+    return compress(s, s->raw, ZSTD_e_end);
+}
+
+/* The header comes last, because its checksum and time are known only after the last frame. */
+static enum err fill_from_segment(struct sealing *s)
+{
+    TRY(compress_segment(s));
+    TRY(compress(s, SLICE_LITERAL(""), ZSTD_e_end));
+    s->head.raw_sum = hash_run_end(s->sum);
+    return write_header(s);
+}
+
 static enum err fill(void *context, struct vfs *vfs, int handle)
 {
     struct sealing *s = context;
-    uint8_t header[SEGMENT_SEALED_HEADER_BYTES];
 
     s->vfs = vfs;
     s->handle = handle;
-    s->file_bytes = sizeof header;
-    TRY(s->segment != NULL ? compress_segment(s) : compress(s, s->raw, ZSTD_e_continue));
-    TRY(compress(s, SLICE_LITERAL(""), ZSTD_e_end));
-    s->head.raw_sum = hash_run_end(s->sum);
-    segment_seal_head_write(header, &s->head);
-    return vfs->write_at(vfs->context, handle, slice_of(header, sizeof header), 0);
+    s->file_bytes = SEGMENT_SEALED_HEADER_BYTES;
+    return s->segment != NULL ? fill_from_segment(s) : fill_from_bytes(s);
 }
 
 static enum err seal(struct sealing *s, struct vfs *vfs, const char *dir, const char *name, uint64_t *bytes)
