@@ -50,6 +50,7 @@ def _():
             slow = socket.create_connection(("127.0.0.1", server.port))
             slow.settimeout(10)
             slow.sendall(encode(("GET", "blob")) * 400)
+            wait_until(lambda: b"client_output_buffer_limit_disconnections:1\r" in c.must("INFO", "stats"), 10, "it reaches the limit")
             wait_until(lambda: b"connected_clients:1\r" in c.must("INFO", "clients"), 10, "the server closes it")
             total = 0
             try:
