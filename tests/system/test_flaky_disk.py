@@ -159,17 +159,20 @@ add_shard_test("replica")
 
 @test("a recovery that meets a read error fails or gives all data", seconds=40 * TURNS)
 def _() -> None:
+    def final_state() -> list[Any]:
+        wait_for(server, lambda: has_all_expired(server), "everything with a TTL has expired")
+        return state_of(server)
+
     def recover() -> None:
-        before = state_of(server)
+        before = final_state()
         server.kill()
-        server.take_turn(rng.randrange(1, 400), server.start, lambda: equal(state_of(server), before))
+        server.take_turn(rng.randrange(1, 400), server.start, lambda: equal(final_state(), before))
 
     rng = random.Random(SEED)
     with FlakyServer() as server:
         fill(server)
         for _ in range(TURNS):
             write(server, server, rng)
-            wait_for(server, lambda: has_all_expired(server), "everything with a TTL has expired")
             recover()
         server.stop_and_check()
 
