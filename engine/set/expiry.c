@@ -11,6 +11,8 @@
  *     objects towards their home cell, and so none from beyond that cell to before it.
  * (6) After a walk a large table rests, so that walks take a small part of the time. Its keys are deleted that much later; commands do
  *     not see them meanwhile.
+ * (7) A hash with expiring fields has a hint only for its earliest time. That time can advance while the object stays clean, so the
+ *     writer may never write the next hint. Whoever removes a hint of such a hash writes the next one.
  */
 #include "engine/set/set_priv.h"
 
@@ -37,7 +39,7 @@ static void bound_lower(_Atomic msec_t *bound, msec_t ms)
         continue;
 }
 
-/* Fields of o whose time has come go. Returns when there is more to do, 0: never. */
+/* Removes the expired fields of o. Returns when the next field or the key itself expires; 0: never. */
 static msec_t expire_fields(struct txn *t, struct obj *o, msec_t now_ms)
 {
     msec_t next = 0;
@@ -52,7 +54,7 @@ static msec_t expire_fields(struct txn *t, struct obj *o, msec_t now_ms)
         big.spare = (uint64_t)next;
         obj_big_set(o, &big);
     }
-    return next;
+    return obj_due_ms(o);
 }
 
 /* ---- In memory ---- */
@@ -142,7 +144,7 @@ static bool load_or_start_reads(struct txn *t, slot_t number, struct slice key, 
 
 /*
  * Deletes the key of a hint, or fields of it, if their time has come. *started: the reads of this visit are under way.
- * *due_ms: when more fields expire; 0: no new hint is needed.
+ * *due_ms: the time of the hint that must replace this one (7); 0: none is needed.
  */
 static enum err expire_hinted(struct txn *t, slot_t number, struct slice key, bool *started, msec_t *due_ms)
 {
@@ -158,8 +160,8 @@ static enum err expire_hinted(struct txn *t, slot_t number, struct slice key, bo
         atomic_store_explicit(&slot->next_expire_ms, in_memory_ms, memory_order_relaxed);
         return OK;
     }
-    if (e == OK && obj_due_ms(o) != 0 && obj_due_ms(o) <= now_ms)
-        *due_ms = expire_fields(t, o, now_ms);
+    if (e == OK && o->type == OBJ_HASH_TIMED && obj_due_ms(o) != 0)
+        *due_ms = obj_due_ms(o) <= now_ms ? expire_fields(t, o, now_ms) : obj_due_ms(o);
     return e;
 }
 
@@ -182,7 +184,7 @@ static enum err expire_cold(struct txn *t, struct space *space, slot_t number, m
         }
         row_expiry(&t->row, number, hint.ms, hint.key);
         batch_delete(stale, f, buf_slice(&t->row));
-        if (due_ms != 0) { /* also if nothing of it has changed */
+        if (due_ms != 0) {
             row_expiry(&t->row, number, due_ms, hint.key);
             batch_put(stale, f, buf_slice(&t->row), (struct slice){0});
             slot_expires(space, &slot->next_expire_ms, due_ms);
