@@ -278,9 +278,7 @@ static enum err add_new(struct graft *g, struct space *space, struct slice name,
         memcpy(g->record.data + (record.value.data - bytes.data), &big, sizeof big);
     }
     batch_put(g->batch, g->family, buf_slice(&g->key), buf_slice(&g->record));
-    due_ms = record.expire_ms;
-    if (record.type == OBJ_HASH_TIMED && big.spare != 0 && (due_ms == 0 || (msec_t)big.spare < due_ms)) /* as obj_due_ms */
-        due_ms = (msec_t)big.spare;
+    due_ms = obj_record_due_ms(&record);
     if (due_ms != 0) {
         row_expiry(&g->key, g->slot, due_ms, name);
         batch_put(g->batch, g->family, buf_slice(&g->key), (struct slice){0});

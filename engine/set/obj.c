@@ -4,6 +4,7 @@
 #include "engine/set/obj_priv.h"
 
 #include "base/check.h"
+#include "engine/key/record.h"
 #include "engine/set/elements.h"
 
 #include <stdlib.h>
@@ -174,4 +175,14 @@ void obj_mark_charged(struct obj *o)
         o->body->charged = (uint32_t)obj_memory(o);
     else
         o->charged = true;
+}
+
+msec_t obj_record_due_ms(const struct record *r)
+{
+    struct obj_big big;
+
+    if (r->type != OBJ_HASH_TIMED || r->value.size < sizeof big)
+        return r->expire_ms;
+    memcpy(&big, r->value.data, sizeof big);
+    return big.spare != 0 && (r->expire_ms == 0 || (msec_t)big.spare < r->expire_ms) ? (msec_t)big.spare : r->expire_ms;
 }

@@ -195,6 +195,10 @@ static inline msec_t obj_due_ms(const struct obj *o)
     return fields != 0 && (o->expire_ms == 0 || fields < o->expire_ms) ? fields : o->expire_ms;
 }
 
+/* The same for a key that is not in memory. */
+struct record;
+msec_t obj_record_due_ms(const struct record *r);
+
 /* Memory that the object occupies, bytes (MEMORY USAGE). */
 size_t obj_memory(const struct obj *o);
 

@@ -96,13 +96,9 @@ static struct slice row_of(const struct landing *l, const struct landing_row *r)
 /* When something of the value expires: the key, or a field. */
 static msec_t due_of(struct slice record, msec_t expire_ms)
 {
-    struct obj_big big;
     struct record r;
 
-    if (record_decode(record, &r) != OK || r.type != OBJ_HASH_TIMED || r.value.size < sizeof big)
-        return expire_ms;
-    memcpy(&big, r.value.data, sizeof big);
-    return big.spare != 0 && (expire_ms == 0 || (msec_t)big.spare < expire_ms) ? (msec_t)big.spare : expire_ms;
+    return record_decode(record, &r) == OK && r.type == OBJ_HASH_TIMED ? obj_record_due_ms(&r) : expire_ms;
 }
 
 enum err landing_add(struct landing *l, slot_t slot, struct slice row, struct slice record, msec_t expire_ms)

@@ -20,6 +20,8 @@
 #include "engine/store/damage.h"
 #include "engine/store/salvage.h"
 
+enum { HINT_BATCH_BYTES_MAX = 1 << 20 };
+
 struct repair {
     struct set *set;
     struct txn *txn;
@@ -228,7 +230,10 @@ static void save_counts(struct space *space, slot_t number)
     slot_changed(space, number);
 }
 
-/* Writes the expiry hints again too, since the gap may have held some. */
+/*
+ * Writes the expiry hints again too, since the gap may have held some. The hint of a hash with expiring fields may be for a later time
+ * than its record names (rule 7 of expiry.c), so it is always written.
+ */
 static enum err recount_slot(struct repair *r, struct space *space, slot_t number, struct batch *hints)
 {
     struct slot *slot = &space->slots[number];
@@ -241,16 +246,22 @@ static enum err recount_slot(struct repair *r, struct space *space, slot_t numbe
     for (cursor_first(c); e == OK && cursor_valid(c); cursor_next(c)) {
         struct record record;
         struct row row;
+        msec_t due_ms;
 
         if ((e = row_parse(cursor_key(c), &row)) != OK || (e = record_decode(cursor_value(c), &record)) != OK)
             break;
         keys++;
         expires += record.expire_ms != 0;
-        row_expiry(&r->lower, number, record.expire_ms, row.name);
-        if (record.expire_ms != 0 && in_gap(r, buf_slice(&r->lower))) {
+        due_ms = obj_record_due_ms(&record);
+        row_expiry(&r->lower, number, due_ms, row.name);
+        if (due_ms != 0 && (record.type == OBJ_HASH_TIMED || in_gap(r, buf_slice(&r->lower)))) {
             batch_put(hints, set_family(r->set, space), buf_slice(&r->lower), (struct slice){0});
-            hints_added(slot, record.expire_ms);
-            slot_expires(space, &slot->cold_expire_ms, record.expire_ms);
+            hints_added(slot, due_ms);
+            slot_expires(space, &slot->cold_expire_ms, due_ms);
+        }
+        if (batch_bytes(hints) > HINT_BATCH_BYTES_MAX) {
+            e = store_write(r->set->store, hints);
+            batch_clear(hints);
         }
     }
     if (e == OK)

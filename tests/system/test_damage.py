@@ -6,6 +6,7 @@ import random
 import shutil
 import subprocess
 import sys
+import time
 from typing import Any, Iterator
 
 from harness import http
@@ -214,6 +215,23 @@ def _() -> None:
         equal({values[key] for key in gone}, {None})
         equal((len(gone), must(node, "DBSIZE")), (len(deleted) + figures[b"unnamed-keys"], len(KEYS) - len(gone)), f"seed {SEED}")
         equal(scrub(node), "ok")
+
+
+@test("after a repair of the index of expiry times, keys and hash fields still expire in the background")
+def _() -> None:
+    with Server(**OPTIONS) as node:
+        at_ms = int(time.time() * 1000) + 5000
+        with node.connect() as c:
+            c.must("DEBUG", "SET-ACTIVE-EXPIRE", 0)
+            c.pipeline([("HSETEX", "{t}" + key, "PXAT", at_ms, "FIELDS", 1, "f", "v") for key in KEYS[::2]])
+            c.pipeline([("SET", "{t}" + key, "v", "PXAT", at_ms) for key in KEYS[1::2]])
+        equal(node.stop(), 0)
+        flip(node, "store/*.sst", at_ms.to_bytes(8, "big") + b"{t}key2")
+        node.start()
+        equal(scrub(node), "damaged")
+        equal(salvage(node, "REPAIR")[0], set())
+        node.restart()
+        wait_until(lambda: must(node, "DBSIZE") == 0, 30, "all keys are deleted")
 
 
 def digests(node: Server) -> dict[bytes, bytes]:
