@@ -53,8 +53,8 @@ void memory_watch_glance(struct memory_watch *w, struct node *n)
 
     if (has_grown || bytes < w->anonymous_bytes)
         w->anonymous_bytes = bytes;
-    if (has_grown)
-        (void)memory_excess(n, node_objects_share(n));
+    if (has_grown && memory_excess(n, node_objects_share(n)) > 0)
+        memory_watch_budget(n);
 }
 
 void memory_watch_loading(struct node *n)

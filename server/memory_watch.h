@@ -31,7 +31,7 @@ bool memory_watch_is_urgent(struct memory_watch *w, struct node *n);
 
 /*
  * Called every MEMORY_GLANCE_MS, because clients can take a small node from its ceiling past its bound within one tick. It frees pages
- * if the process grows near its ceiling. It does not change the budget of the objects.
+ * if the process grows near its ceiling. Beyond the ceiling it also lowers the budget of the objects.
  */
 void memory_watch_glance(struct memory_watch *w, struct node *n);
 
