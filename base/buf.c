@@ -54,6 +54,12 @@ uint8_t *buf_reserve_resident(struct buf *b, size_t more)
     return buf_reserve(b, more);
 }
 
+void buf_renew_resident(struct buf *b, size_t capacity)
+{
+    buf_free(b);
+    reallocate(b, capacity);
+}
+
 uint8_t *buf_reserve_pages(struct buf *b, size_t more)
 {
     volatile uint8_t *at = buf_reserve(b, more);

@@ -41,6 +41,9 @@ uint8_t *buf_reserve_pages(struct buf *b, size_t more);
 /* The same for a buffer whose owner bounds it, and which must stay in memory. Use it for all growth of that buffer. */
 uint8_t *buf_reserve_resident(struct buf *b, size_t more);
 
+/* Frees the content, and allocates exactly this capacity, which must not be 0. That memory is not spooled. */
+void buf_renew_resident(struct buf *b, size_t capacity);
+
 static inline bool buf_is_spooled(const struct buf *b)
 {
     return b->place == BUF_SPOOLED;

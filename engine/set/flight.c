@@ -53,10 +53,9 @@ void flight_rest(struct flight *f)
 
 void flight_reserve(struct flight *f, size_t bytes)
 {
-    if (f->arena.size > 0 || f->arena.capacity >= bytes)
+    if (f->arena.size > 0 || (f->arena.capacity >= bytes && f->arena.capacity <= 2 * bytes))
         return;
-    buf_free(&f->arena);
-    (void)buf_reserve_resident(&f->arena, bytes);
+    buf_renew_resident(&f->arena, bytes + bytes / 8); /* a piece ends a little after its limit */
 }
 
 void flight_free(struct flight *f)

@@ -48,6 +48,7 @@ struct flight {
     struct batch *batch; /* count rows and the floor */
     bool unordered;      /* some rows lie outside the slot that they were picked with (row_id_moved) */
     bool without_counts; /* this pass leaves the count rows and the floor to a later one */
+    bool of_large_pass;  /* the pass began by flushing the memtables, and the next one will probably do so too */
 };
 
 struct flight *flight_new(void);
@@ -55,7 +56,10 @@ void flight_free(struct flight *f);
 void flight_clear(struct flight *f); /* all but the batch */
 void flight_rest(struct flight *f);  /* an empty one gives its memory back */
 
-/* Gives an empty flight room for a little more than so many bytes of rows. A buffer that grows needs both sizes while it is copied. */
+/*
+ * Gives an empty flight room for so many bytes of rows, because a buffer that grows needs both sizes while it is copied. A buffer that is
+ * much larger is replaced too, because its memory is taken from the objects.
+ */
 void flight_reserve(struct flight *f, size_t bytes);
 
 /* Add a row: f->key and f->record, or a copy of others. */

@@ -11,6 +11,7 @@ enum {
     MEMTABLE_BYTES_MIN = 4 << 20, /* RocksDB itself switches at 32 MB or more */
     INGEST_BYTES_MIN = 1 << 20,
     INGEST_BYTES_MAX = 8 << 20,
+    SMALL_FILE_BYTES_MIN = 256 << 10,
 };
 
 /* ---- Rows from several slots' ranges ---- */
@@ -86,6 +87,17 @@ uint64_t flight_ingest_bytes_min(struct set *s)
     return bytes < INGEST_BYTES_MIN ? INGEST_BYTES_MIN : bytes > INGEST_BYTES_MAX ? INGEST_BYTES_MAX : bytes;
 }
 
+/*
+ * Even a small piece of a large pass soon becomes a file. In the memtable it could share that file with the counts, but a small node
+ * rarely writes those, and has no memory for the copies.
+ */
+static bool is_worth_a_file(struct set *s, const struct flight *f)
+{
+    uint64_t least = flight_ingest_bytes_min(s);
+
+    return f->bytes >= (f->of_large_pass && least < INGEST_BYTES_MAX ? SMALL_FILE_BYTES_MIN : least);
+}
+
 static enum err land_by_ingest(struct set *s, struct flight *f)
 {
     static atomic_uint files;
@@ -144,7 +156,7 @@ enum err flight_land(struct set *s, struct flight *f)
     enum err e;
 
     TRY(s->journal->sync(s->journal->context, f->last));
-    e = f->bytes >= flight_ingest_bytes_min(s) ? land_by_ingest(s, f) : ERR_AGAIN;
+    e = is_worth_a_file(s, f) ? land_by_ingest(s, f) : ERR_AGAIN;
     return e == ERR_AGAIN ? land_by_batch(s, f) : e;
 }
 

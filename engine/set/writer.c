@@ -283,10 +283,23 @@ static uint64_t piece_bytes(struct set *s)
     return part < PIECE_BYTES_MIN ? PIECE_BYTES_MIN : part > PIECE_BYTES_MAX ? PIECE_BYTES_MAX : part;
 }
 
+static bool pass_is_large(struct set *s)
+{
+    return atomic_load(&s->dirty_bytes) > (int64_t)flight_ingest_bytes_min(s);
+}
+
+/* The expected size of a pass's first piece. More objects become dirty while it is picked. */
+static uint64_t next_piece_bytes(struct set *s)
+{
+    int64_t dirty = atomic_load(&s->dirty_bytes);
+    uint64_t expected = dirty > 0 ? (uint64_t)(dirty + dirty / 4) : 1, most = piece_bytes(s);
+
+    return expected < most ? expected : most;
+}
+
 uint64_t set_writer_needs(struct set *s)
 {
-    int64_t dirty = atomic_load(&s->dirty_bytes), piece = (int64_t)piece_bytes(s);
-    int64_t lacking = (dirty < piece ? dirty : piece) - (int64_t)atomic_load(&s->piece_capacity);
+    int64_t lacking = (int64_t)next_piece_bytes(s) - (int64_t)atomic_load(&s->piece_capacity);
 
     return lacking > 0 ? (uint64_t)lacking * 3 / 2 : 0; /* half as much again for the list of rows and the file's buffers */
 }
@@ -352,8 +365,8 @@ enum err drain_space(struct set *s, struct space *space, lsn_t floor, bool locke
 
     f->space = space;
     batch_clear(f->batch);
-    if (atomic_load(&s->dirty_bytes) > (int64_t)piece_bytes(s) / 2)
-        flight_reserve(f, piece_bytes(s));
+    if (pass_is_large(s))
+        flight_reserve(f, next_piece_bytes(s));
     for (unsigned number = 0; e == OK && (number = slot_bits_next(&space->changed, number)) < SLOTS; number++)
         e = drain_slot(s, f, (slot_t)number, locked);
     if (e == OK)
@@ -419,7 +432,7 @@ static enum err pass_held(struct set *s, enum pass_kind kind, bool locked)
     struct space *space;
     lsn_t floor;
     enum err e = OK;
-    bool large = atomic_load(&s->dirty_bytes) > (int64_t)flight_ingest_bytes_min(s);
+    bool large = pass_is_large(s);
 
     /*
      * A piece that overlaps the memtable cannot be ingested, and as a batch it takes three times its size in memory. So the rows of big
@@ -433,10 +446,11 @@ static enum err pass_held(struct set *s, enum pass_kind kind, bool locked)
     if (floor < atomic_load(&s->floor))
         floor = atomic_load(&s->floor);
     s->flight->without_counts = kind == PASS_OBJECTS;
+    s->flight->of_large_pass = large;
     for (unsigned i = 0, db; e == OK && (space = set_space_next(s, &i, &db)) != NULL;)
         if (slot_bits_next(&space->changed, 0) < SLOTS)
             e = drain_space(s, space, floor, locked);
-    s->flight->without_counts = false;
+    s->flight->without_counts = s->flight->of_large_pass = false;
     if (s->transfers.hold_floor)
         floor = atomic_load(&s->floor);
     s->transfers.hold_floor = false;
