@@ -23,6 +23,7 @@ enum {
     SMALL_BYTES = 1024, /* not those with many requests, which are looked up when they are executed */
     FEWEST = 2, /* for fewer clients the ring costs more than it saves: `auto` leaves them to recv and send */
     SLOT_STRIDE = SLOT_BYTES + 192, /* so that the beginnings of the slots do not share a set of the processor's cache */
+    READS_MAX = (1 << 20) / SLOT_STRIDE, /* in one system call. Every worker has its own slots, and they count against maxmemory */
 };
 
 enum { ENGINE_AUTO, ENGINE_EPOLL, ENGINE_IO_URING }; /* `io-engine` */
@@ -38,6 +39,7 @@ struct turn_io {
     size_t fewest;
     struct side in, out;
     uint8_t *slots; /* for what is read: one of SLOT_BYTES for each part */
+    size_t slot_count;
 };
 
 void turn_io_open(struct worker *w)
@@ -56,8 +58,6 @@ void turn_io_open(struct worker *w)
     check(w->io != NULL);
     w->io->ring = ring;
     w->io->fewest = engine == ENGINE_AUTO ? FEWEST : 1;
-    w->io->slots = malloc((size_t)RING_MAX * SLOT_STRIDE);
-    check(w->io->slots != NULL);
 }
 
 void turn_io_close(struct worker *w)
@@ -77,8 +77,19 @@ void turn_io_ready(struct worker *w, struct conn *c)
     struct side *in = &w->io->in;
 
     in->conns[in->count++] = c;
-    if (in->count == RING_MAX) /* libuv would report them again and again before it ends its round */
+    if (in->count == READS_MAX) /* libuv would report them again and again before it ends its round */
         turn_io_read(w);
+}
+
+/* The slots hold nothing between two reads. */
+static void reserve_slots(struct turn_io *io, size_t count)
+{
+    if (count <= io->slot_count)
+        return;
+    free(io->slots);
+    io->slot_count = 2 * count < READS_MAX ? 2 * count : READS_MAX;
+    io->slots = malloc(io->slot_count * SLOT_STRIDE);
+    check(io->slots != NULL);
 }
 
 /* Without those that were closed, or told to end, since they were reported. */
@@ -87,6 +98,7 @@ static void prepare(struct turn_io *io)
     struct side *in = &io->in;
     size_t count = 0;
 
+    reserve_slots(io, in->count);
     for (size_t i = 0; i < in->count; i++) {
         struct conn *c = in->conns[i];
 

@@ -65,3 +65,12 @@ def _() -> None:
             c.must("ZADD", "members", *(word for i in range(at, at + 1000) for word in (i * 7919 % MEMBERS, i)))
         check_peak(server)
         equal(c.must("ZCARD", "members"), MEMBERS)
+
+
+@test("an idle worker takes less than a megabyte of the memory for keys")
+def _() -> None:
+    used = []
+    for workers in (1, 17):
+        with Watched(workers=workers) as server:
+            used.append(int(server.info("memory")["used_memory"]))
+    true(used[1] - used[0] < 16 * MB, f"16 more workers take {(used[1] - used[0]) // MB} MB")
