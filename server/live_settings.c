@@ -78,7 +78,7 @@ static enum err memory(void *context, struct config *c)
 
     store_cache_resize(node_store(context), m.cache);
     spool_set_budget(m.clients);
-    memory_keep_free_pages(!memory_split_is_tight(m.total));
+    memory_keep_free_pages(memory_split_keeps_free_pages(m.total));
     atomic_store(&((struct node *)context)->memory_total, m.total);
     node_set_objects_share(context, m.set);
     memory_watch_budget(context);

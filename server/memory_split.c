@@ -62,6 +62,11 @@ bool memory_split_is_tight(uint64_t total)
     return total < 64 << 20;
 }
 
+bool memory_split_keeps_free_pages(uint64_t total)
+{
+    return total >= 32 << 20;
+}
+
 uint64_t memory_split_objects(uint64_t set, const struct memory_use *use)
 {
     uint64_t bytes = set + use->cache_unused / 4 * 3;

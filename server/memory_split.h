@@ -32,8 +32,11 @@ uint64_t memory_split_ceiling(uint64_t total);
 /* Whether the allocator comes near its ceiling with much of its pages unused. `allocated` bytes of `pages` bytes are in use. */
 bool memory_split_lacks_pages(uint64_t total, uint64_t pages, uint64_t allocated);
 
-/* Whether a node with this total is so small that its objects borrow nothing from the block cache and it keeps no free pages. */
+/* Whether a node with this total is so small that its objects borrow nothing from the block cache. */
 bool memory_split_is_tight(uint64_t total);
+
+/* Whether the allocator may keep free pages until it reaches its ceiling. The smallest nodes are beyond that whenever they are busy. */
+bool memory_split_keeps_free_pages(uint64_t total);
 
 /* What objects may take now, given their own share `set`. At least half of that. */
 uint64_t memory_split_objects(uint64_t set, const struct memory_use *use);

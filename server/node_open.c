@@ -103,7 +103,7 @@ static enum err open_data(struct node *n, const struct options *o)
     TRY(spool_open(n->dir));
     n->spools = true;
     spool_set_budget(memory.clients);
-    memory_keep_free_pages(!memory_split_is_tight(memory.total));
+    memory_keep_free_pages(memory_split_keeps_free_pages(memory.total));
     spool_set_reserve(o->disk_free_min);
     wal.fsync = o->fsync;
     wal.segment_bytes = o->segment_bytes;
