@@ -19,6 +19,7 @@ enum {
     NAP_US_MIN = 2000, /* delays are added up: a nap for each change would take the processor time that compaction needs */
     FOLLOW_PART = 16,  /* one thread applies what all clients of a primary wrote */
     STALL_MS_MAX = 200,
+    EVICTOR_EXTRA_BYTES = 512 << 10,
 };
 
 void pressure_measure(struct set *s, unsigned least_us)
@@ -50,6 +51,14 @@ static int64_t dirty_most(struct set *s)
 static bool is_full(struct set *s)
 {
     return atomic_load_explicit(&s->dirty_bytes, memory_order_relaxed) > dirty_most(s);
+}
+
+/* The evictor may go a little further. If it stopped together with the clients, they would wait for the writer and then for it. */
+static bool must_stall(const struct txn *t)
+{
+    int64_t extra = t == t->set->evictor_txn ? EVICTOR_EXTRA_BYTES : 0;
+
+    return atomic_load_explicit(&t->set->dirty_bytes, memory_order_relaxed) > dirty_most(t->set) + extra;
 }
 
 bool set_pressed(struct set *s)
@@ -86,7 +95,7 @@ void pressure_wait(struct txn *t)
             t->owed_us = 0;
         }
     }
-    for (int i = 0; i < STALL_MS_MAX && is_full(s); i++) {
+    for (int i = 0; i < STALL_MS_MAX && must_stall(t); i++) {
         atomic_fetch_add_explicit(&s->stalls, 1, memory_order_relaxed);
         clock_nap_ms(1);
     }

@@ -277,6 +277,8 @@ void evict_some(struct txn *t)
         return;
     }
     delta_pass_on(t, true);
+    if (t == s->evictor_txn && t->grown_bytes < FREED_ENOUGH) /* else each tiny tombstone would search among all the others */
+        return;
     grown = t->grown_bytes;
     t->grown_bytes = 0;
     if (!has_enough_clean(s, budget)) {
