@@ -2,7 +2,8 @@
  * evictor.c - keeps the data set below maxdata: a thread that deletes keys as the policy has it.
  *
  * (1) It begins a little before the bound, so that writers seldom wait for it.
- * (2) A round takes a sample of the keys (sample.h) and evicts the few that suit the policy best.
+ * (2) A round takes a sample of the keys (sample.h) and evicts the few that suit the policy best. If it needs only some of them, the
+ *     next rounds take the others, unless those have been used in the meantime.
  * (3) An eviction is a transaction like any other: it is logged as DEL, and reported as "evicted".
  * (4) Replicas evict nothing: the DELs of their master come to them. Slots on their way to or from another node are left alone.
  *
@@ -14,6 +15,7 @@
 #include "base/clock.h"
 #include "base/log.h"
 #include "engine/set/key_index.h"
+#include "engine/set/lru.h"
 #include "engine/set/overwrite.h"
 #include "engine/set/quiet.h"
 #include "engine/set/sample.h"
@@ -28,8 +30,9 @@ enum {
     AHEAD_BYTES_MAX = 16 << 20,
     ROOM_BYTES_MAX = 128 << 10, /* that is made before waiting writers are woken */
     LOOKED_PER_SAMPLE = 32,
-    WIDTH_BEHIND = 4, /* of a sample, when half of the free margin is used up */
-    SHARE_BEHIND = 3, /* so many times as much of it is evicted then */
+    WIDTH_LARGE = 4,      /* of a sample, when the evictor is behind, and under LRU, which takes all old keys of the slots that it passes */
+    SHARE_BEHIND = 3,     /* so many times as much of a sample is evicted when the evictor is behind */
+    SAMPLE_MS_MAX = 5000, /* for which the chosen keys of a sample are kept */
 };
 
 struct evictor {
@@ -38,6 +41,8 @@ struct evictor {
     struct weighing weighing;
     struct key_index_fill fill;
     struct sample sample;
+    struct lru_survey survey;
+    size_t next, chosen; /* the candidates between these are still to be evicted */
 };
 
 /* ---- One key ---- */
@@ -71,9 +76,10 @@ static void remove_hint(struct txn *t, const struct candidate *c, struct slice k
     batch_free(b);
 }
 
-static enum outcome evict(struct evictor *v, const struct candidate *c, enum set_policy policy)
+static enum outcome evict_next(struct evictor *v, msec_t now_ms, bool is_left_over)
 {
-    const struct txn_options options = {.now_ms = v->sample.now_ms, .db = c->db, .may_wait = true};
+    const struct candidate *c = &v->sample.list[v->next++];
+    const struct txn_options options = {.now_ms = now_ms, .db = c->db, .may_wait = true};
     struct slice key = sample_key(&v->sample, c);
     enum outcome outcome = KEPT;
     struct set *s = v->set;
@@ -82,8 +88,9 @@ static enum outcome evict(struct evictor *v, const struct candidate *c, enum set
 
     if (txn_begin(t, &c->slot, 1, &options) != OK)
         return KEPT;
-    if (t->space != NULL && !atomic_load(&s->still[c->slot]) && !atomic_load(&s->following))
-        outcome = delete_candidate(t, c, key, policy);
+    if (t->space != NULL && !atomic_load(&s->still[c->slot]) && !atomic_load(&s->following) &&
+        !(is_left_over && sample_was_used(&v->sample, c, t->space)))
+        outcome = delete_candidate(t, c, key, v->sample.policy);
     txn_command_end(t, (struct slice){0}, NULL, 0);
     if (txn_commit(t, &end) != OK)
         log_event(LOG_WARNING, "evictor: cannot commit: %s", err_text());
@@ -118,29 +125,46 @@ static bool is_wanted(struct set *s)
 }
 
 /*
- * One round. It evicts one key for each maxmemory-samples that it keeps. When half of the free margin is used up it evicts more, up to half
- * of the sample, because reading the sample is most of the work. False: nothing was found that may go.
+ * How many keys of a new sample to evict. Except under LRU, that is one for each maxmemory-samples that are kept. Reading the sample is
+ * most of the work, so it is up to half of the sample when the evictor is behind.
  */
+static size_t count_chosen(struct evictor *v, unsigned samples, bool behind)
+{
+    size_t part = v->sample.count * (behind ? SHARE_BEHIND : 1) / (samples + 1), half = (v->sample.count + 1) / 2;
+
+    if (!policy_is_lru(v->sample.policy))
+        return part < half ? part + 1 : half;
+    lru_survey_refresh(&v->survey, &v->sample);
+    return lru_count_chosen(&v->survey, &v->sample, samples, behind);
+}
+
+/* Goes on with the previous sample. Returns false if nothing of it can be used any more. */
+static bool evict_left_over(struct evictor *v, enum set_policy policy)
+{
+    msec_t now_ms = clock_ms(CLOCK_REALTIME);
+
+    if (v->next >= v->chosen || policy != v->sample.policy || now_ms - v->sample.now_ms > SAMPLE_MS_MAX)
+        return false;
+    while (v->next < v->chosen && is_wanted(v->set))
+        (void)evict_next(v, now_ms, true);
+    return true;
+}
+
+/* One round. The evictor is behind when half of the free margin is used up. False: nothing was found that may go. */
 static bool evict_round(struct evictor *v)
 {
     struct set *s = v->set;
     enum set_policy policy = (enum set_policy)atomic_load(&s->maxdata.policy);
     unsigned samples = atomic_load(&s->maxdata.samples);
     bool progress = false, behind = data_bytes(s) > (most(s) + atomic_load(&s->maxdata.bytes)) / 2;
-    size_t chosen;
 
-    if (policy == SET_NOEVICTION)
+    if (policy == SET_NOEVICTION || evict_left_over(v, policy))
         return true;
-    sample_take(&v->sample, policy, (size_t)samples * LOOKED_PER_SAMPLE, behind ? WIDTH_BEHIND : 1);
-    chosen = v->sample.count * (behind ? SHARE_BEHIND : 1) / (samples + 1);
-    chosen = (chosen < v->sample.count / 2 ? chosen : v->sample.count / 2) + 1;
-    if (behind && chosen < v->sample.oldest) /* a larger sample would not find better ones than these */
-        chosen = v->sample.oldest;
-    if (chosen > v->sample.stale) /* the next sample has better ones than keys that are still in use */
-        chosen = v->sample.stale;
-    for (size_t i = 0; i < v->sample.count && (i < chosen || !progress) && data_bytes(s) > most(s); i++)
-        progress |= evict(v, &v->sample.list[i], policy) != KEPT;
-    return progress || data_bytes(s) <= most(s);
+    sample_take(&v->sample, policy, (size_t)samples * LOOKED_PER_SAMPLE, behind || policy_is_lru(policy) ? WIDTH_LARGE : 1);
+    v->chosen = count_chosen(v, samples, behind);
+    for (v->next = 0; v->next < v->sample.count && (v->next < v->chosen || !progress) && is_wanted(s);)
+        progress |= evict_next(v, v->sample.now_ms, false) != KEPT;
+    return progress || !is_wanted(s);
 }
 
 /* Returns how long to pause afterwards. */

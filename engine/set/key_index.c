@@ -13,7 +13,7 @@
 
 #include <stdlib.h>
 
-/* fingerprint.facts: 0 for a key that must be read before it is replaced. For a plain string, its size class and whether it expires. */
+/* fingerprint.facts: whether the key expires, and a plain string's size class. Class 0 is for keys that must be read to be replaced. */
 enum { FACTS_SIZE = 0x7f, FACTS_EXPIRES = 0x80 };
 enum { REPLACE_AMONG = 8, SHRINK_CELLS_MIN = 32 };
 
@@ -45,8 +45,9 @@ struct fingerprint key_index_entry(struct set *s, struct slice key, const struct
 {
     struct fingerprint f = identify(s, key);
 
+    f.facts = r->expire_ms != 0 ? FACTS_EXPIRES : 0;
     if (r->type == OBJ_STRING && r->form == OBJ_PLAIN && r->value.size <= OBJ_STRING_PLAIN_MAX) {
-        f.facts = (uint8_t)(size_class(r->value.size) | (r->expire_ms != 0 ? FACTS_EXPIRES : 0));
+        f.facts |= size_class(r->value.size);
         f.weight = weight_of_string(key.size, r->value.size);
     }
     return f;
@@ -235,6 +236,19 @@ uint32_t key_index_usage(struct set *s, const struct slot *slot, struct slice ke
     return cold_usage(s, slot);
 }
 
+uint32_t key_index_random_usage(struct set *s, const struct slot *slot, struct rng *rng, bool *expires)
+{
+    struct fingerprint f;
+
+    if (slot->index == NULL || !slot->index->table.details || rng_below(rng, slot->keys - slot->live) >= slot->index->table.count) {
+        *expires = rng_below(rng, slot->keys) < slot->expires;
+        return cold_usage(s, slot);
+    }
+    check(fingerprints_near(&slot->index->table, rng_next(rng), &f, 1) == 1);
+    *expires = (f.facts & FACTS_EXPIRES) != 0;
+    return f.usage;
+}
+
 /* ---- Overwriting ---- */
 
 /* A string that may have expired must be read, because its expiry is an effect and an event of its own. */
@@ -253,7 +267,7 @@ static enum key_state state_for_overwrite(struct txn *t, const struct slot *slot
         state = KEY_UNKNOWN;
     if (state == KEY_UNKNOWN)
         atomic_fetch_add_explicit(&s->key_index.misses, 1, memory_order_relaxed);
-    if (state == KEY_COLD && (f->facts == 0 || ((f->facts & FACTS_EXPIRES) != 0 && may_have_expired(t, slot))))
+    if (state == KEY_COLD && ((f->facts & FACTS_SIZE) == 0 || ((f->facts & FACTS_EXPIRES) != 0 && may_have_expired(t, slot))))
         return KEY_UNKNOWN;
     return state;
 }

@@ -40,6 +40,9 @@ bool key_index_excludes(struct set *s, const struct slot *slot, struct slice key
 /* When and how often a cold key was used (usage.h). */
 uint32_t key_index_usage(struct set *s, const struct slot *slot, struct slice key);
 
+/* The same for a random one of the slot's cold keys, of which there must be some. *expires is a guess for a key without an entry. */
+uint32_t key_index_random_usage(struct set *s, const struct slot *slot, struct rng *rng, bool *expires);
+
 /* Every cold key of the slot has an entry. */
 bool key_index_is_complete(struct set *s, const struct slot *slot);
 

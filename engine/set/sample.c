@@ -77,10 +77,13 @@ static void offer_objects(struct sample *v, const struct visit *at)
 
     for (uint32_t i = 0; i < table->capacity && i < CELLS_PER_KEY * v->slot_keys && wanted > 0; i++) {
         const struct obj *o = table_at(table, (from + i) & (table->capacity - 1));
+        struct candidate *c;
 
         if (o == NULL || (o->state & STATE_TOMB) != 0 || (o->expire_ms == 0 && policy_is_volatile(v->policy)))
             continue;
-        offer(v, at, obj_key(o))->rank = rank_of(v, o->usage, o->expire_ms);
+        c = offer(v, at, obj_key(o));
+        c->usage = o->usage;
+        c->rank = rank_of(v, c->usage, o->expire_ms);
         wanted--;
     }
 }
@@ -137,7 +140,8 @@ static void rank_rows(struct sample *v, const struct visit *at, size_t first)
 
         if (o != NULL && at->kind == ROW_KEY)
             continue;
-        c.rank = rank_of(v, o != NULL ? o->usage : key_index_usage(v->set, slot, key), c.hint_ms);
+        c.usage = o != NULL ? o->usage : key_index_usage(v->set, slot, key);
+        c.rank = rank_of(v, c.usage, c.hint_ms);
         v->list[kept++] = c;
     }
     v->count = kept;
@@ -251,28 +255,6 @@ static int by_rank(const void *a, const void *b)
     return (x->rank < y->rank) - (x->rank > y->rank);
 }
 
-static size_t count_oldest(const struct sample *v)
-{
-    size_t count = 0;
-
-    if (v->policy != SET_ALLKEYS_LRU && v->policy != SET_VOLATILE_LRU)
-        return 0;
-    while (count < v->count && v->list[count].rank >> 32 == v->list[0].rank >> 32)
-        count++;
-    return count > 0 && v->list[0].rank >> 32 > 0 ? count : 0; /* keys of this very second are not old */
-}
-
-static size_t count_stale(const struct sample *v)
-{
-    size_t count = v->oldest;
-
-    if (count == 0)
-        return v->count;
-    while (count < v->count && 2 * (v->list[count].rank >> 32) > v->list[0].rank >> 32)
-        count++;
-    return count;
-}
-
 void sample_take(struct sample *v, enum set_policy policy, size_t enough, unsigned width)
 {
     enough *= width;
@@ -293,8 +275,15 @@ void sample_take(struct sample *v, enum set_policy policy, size_t enough, unsign
     }
     if (v->count > 0)
         qsort(v->list, v->count, sizeof *v->list, by_rank);
-    v->oldest = count_oldest(v);
-    v->stale = count_stale(v);
+}
+
+bool sample_was_used(const struct sample *v, const struct candidate *c, const struct space *space)
+{
+    const struct slot *slot = &space->slots[c->slot];
+    struct slice key = sample_key(v, c);
+    const struct obj *o = table_find(&slot->table, hash_name(key), key);
+
+    return (o != NULL ? o->usage : key_index_usage(v->set, slot, key)) != c->usage;
 }
 
 void sample_rest(struct sample *v)

@@ -7,9 +7,10 @@
 #include "engine/set/set_priv.h"
 
 struct candidate {
-    uint64_t rank;  /* the highest is evicted first */
+    uint64_t rank;  /* the highest is evicted first. Under an LRU policy its upper half is the idle time in seconds */
     msec_t hint_ms; /* the time of the expiry hint that named it, which may be out of date; 0: it was found otherwise */
     size_t key_at, key_size;
+    uint32_t usage; /* of the key when it was ranked (usage.h) */
     unsigned db;
     slot_t slot;
 };
@@ -28,20 +29,18 @@ struct sample { /* All zero but for set and rng at first. */
     struct rng *rng;
     struct candidate *list; /* by rank, the highest first */
     size_t count;
-    size_t oldest; /* under an LRU policy: the first so many were last used in the same, earliest second; else 0 */
-    size_t stale;  /* under an LRU policy: the first so many are more than half as old as the oldest; else `count` */
+    enum set_policy policy;
+    msec_t now_ms; /* when it was taken */
+    bool empty[SLOTS]; /* had no candidate since sample_rest: with few hash tags, locking all slots would take most of the time */
 
     /* Private */
     size_t capacity;
     struct buf keys, row;
-    enum set_policy policy;
     struct usage_pace pace;
-    msec_t now_ms;
     unsigned slot_keys;                           /* that one slot offers */
     bool partial;                                 /* a slot has offered only a few of its keys */
     unsigned slot;                                /* where the next sample begins */
     struct sample_cursor cursors[SAMPLE_CURSORS]; /* by database */
-    bool empty[SLOTS]; /* had no candidate since sample_rest: with few hash tags, locking all slots would take most of the time */
 };
 
 static inline bool policy_is_volatile(enum set_policy policy)
@@ -59,6 +58,9 @@ static inline struct slice sample_key(const struct sample *v, const struct candi
 {
     return slice_of(v->keys.data + c->key_at, c->key_size);
 }
+
+/* Whether the key may have been used since the sample was taken. The caller holds its slot's lock. */
+bool sample_was_used(const struct sample *v, const struct candidate *c, const struct space *space);
 
 /* Call it after a series of samples: open cursors keep deleted files on the disk. */
 void sample_rest(struct sample *v);

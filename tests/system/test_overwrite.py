@@ -184,3 +184,16 @@ def _() -> None:
             equal(c.must("EXISTS", *(f"{{a}}stays{i}" for i in range(8000))), 8000)
             if policy == "volatile-ttl":
                 equal(c.must("EXISTS", *(f"{{a}}goes{i}" for i in range(100))), 100)
+
+
+@test("a cold hash is read before it is replaced, whether it has an expiry or not")
+def _() -> None:
+    with cairn(maxdata="1gb") as server, server.connect() as c:
+        weight(server)
+        pour(c, [("HSET", key, i, "x" * 100) for key in ("lasting", "expiring") for i in range(1000)])
+        c.must("EXPIRE", "expiring", 3600)
+        cool(c)
+        c.must("MSET", "lasting", "new", "expiring", "new")
+        equal(counts(server), "keys=2,expires=0")
+        equal(c.must("DEL", "lasting", "expiring"), 2)
+        equal(weight(server), 0)

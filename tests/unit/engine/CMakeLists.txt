@@ -11,6 +11,7 @@ unit_test(sweep_regions SOURCES test_sweep_regions.c USES engine_harness engine_
 unit_test(reaper SOURCES test_reaper.c USES engine_harness engine_set)
 unit_test(writer SOURCES test_writer.c USES engine_harness engine_set)
 unit_test(fingerprints SOURCES test_fingerprints.c USES engine_set)
+unit_test(lru SOURCES test_lru.c USES engine_set)
 unit_test(key_index SOURCES test_key_index.c USES engine_harness engine_type engine_set)
 unit_test(counts SOURCES test_counts.c USES engine_harness engine_type engine_set)
 unit_test(hints SOURCES test_hints.c USES engine_harness engine_set)
