@@ -46,7 +46,7 @@ static msec_t expire_fields(struct txn *t, struct obj *o, msec_t now_ms)
 
     if (t->set->expire_fields != NULL && t->set->expire_fields(t, o, EXPIRE_FIELDS_MAX, &next) != OK) {
         log_event(LOG_WARNING, "keeper: cannot remove expired hash fields: %s", err_text());
-        next = now_ms + RETRY_MS;
+        next = now_ms + OBJ_FIELDS_RETRY_MS;
     }
     if ((o->state & STATE_TOMB) == 0) { /* what was in the way of it may have gone without being noticed */
         struct obj_big big = obj_big_get(o);

@@ -114,6 +114,9 @@ _Static_assert(sizeof(struct obj) == 48, "each key in memory pays for it");
 
 #define OBJ_BIG_FIRST (UINT64_C(1) << 63) /* obj_big.first of a new object */
 
+/* If expired fields cannot be removed, obj_big.spare is moved this far ahead, to the next attempt. The fields remain until then. */
+enum { OBJ_FIELDS_RETRY_MS = 1000 };
+
 struct obj_big {
     uint64_t id;    /* of its E and S rows */
     uint64_t first; /* lists: index of the first element. Hashes, sets: OBJ_BIG_FIRST and the bytes of all names and values */

@@ -24,7 +24,9 @@ enum {
 /* Whether some fields of a hash may have expired without being removed yet. */
 static bool hides_fields(const struct txn *t, const struct obj *o)
 {
-    return hash_is_timed(o) && hash_field_gone(t, &(struct hash_field){.expire_ms = (msec_t)obj_big_get(o).spare});
+    msec_t due_ms = hash_is_timed(o) ? (msec_t)obj_big_get(o).spare : 0;
+
+    return due_ms != 0 && due_ms - OBJ_FIELDS_RETRY_MS <= txn_now(t) && !txn_is_replay(t);
 }
 
 /* How many elements a walk gives. */

@@ -214,3 +214,20 @@ def _() -> None:
             flaky.take_turn(int(2 ** rng.uniform(1, 9 if flaky is source else 5)), migrate, check)
             source, target = target, source
         flaky.stop_and_check()
+
+
+@test("HRANDFIELD returns as many fields as asked for after the removal of expired fields has failed")
+def _() -> None:
+    with FlakyServer() as server, server.connect() as c:
+        c.must("DEBUG", "SET-ACTIVE-EXPIRE", 0)
+        c.must("HSET", "h", *(word for i in range(ELEMENTS) for word in (i, "x" * 100)))
+        c.must("HPEXPIRE", "h", 1000, "FIELDS", ELEMENTS - 200, *range(200, ELEMENTS))
+        make_cold(server)
+        c.must("TTL", "h")                                    # the key is in memory again, but its fields are not
+        server.disk.fail_every(1)
+        c.must("DEBUG", "SET-ACTIVE-EXPIRE", 1)
+        wait_until(lambda: "cannot remove expired hash fields" in server.log_tail(100), 30, "the removal has failed")
+        c.must("DEBUG", "SET-ACTIVE-EXPIRE", 0)
+        server.disk.heal()
+        for count in (100, -100):
+            equal([int(field) < 200 for field in c.must("HRANDFIELD", "h", count)], [True] * 100)
