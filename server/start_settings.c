@@ -59,12 +59,14 @@ static uint64_t clients_memory(struct config *c)
 struct client_limits options_limits(struct config *c)
 {
     struct client_limits limits = client_limits_default();
+    uint64_t memory = memory_split_here((uint64_t)config_int(c, "maxmemory")).total;
 
     limits.maxclients = (uint64_t)config_int(c, "maxclients");
     limits.query_bytes_max = (uint64_t)config_int(c, "client-query-buffer-limit");
     limits.bulk_bytes_max = (uint64_t)config_int(c, "proto-max-bulk-len");
     limits.memory_bytes_max = clients_memory(c);
-    limits.unread_bytes_max = memory_split_here((uint64_t)config_int(c, "maxmemory")).total / 2;
+    limits.reuse_bytes_max = memory / 32;
+    limits.unread_bytes_max = memory / 2;
     if (limits.memory_bytes_max != 0 && limits.memory_bytes_max / 2 < limits.unread_bytes_max)
         limits.unread_bytes_max = limits.memory_bytes_max / 2; /* the others are not to be closed for it */
     limits.timeout_s = config_int(c, "timeout");

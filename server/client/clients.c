@@ -20,6 +20,7 @@ struct client_limits client_limits_default(void)
         .maxclients = 10000,
         .query_bytes_max = UINT64_C(1) << 30,
         .bulk_bytes_max = UINT64_C(512) << 20,
+        .reuse_bytes_max = 2 << 20,
         .unread_bytes_max = 64 << 20,
         .keepalive_s = 300,
         .protected_mode = true,

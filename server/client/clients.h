@@ -77,6 +77,7 @@ struct client_limits {
     uint64_t query_bytes_max;   /* client-query-buffer-limit */
     uint64_t bulk_bytes_max;    /* proto-max-bulk-len */
     uint64_t memory_bytes_max;  /* of all clients that may be evicted (maxmemory-clients); 0: no limit */
+    uint64_t reuse_bytes_max;   /* of the empty buffers that all workers keep for reading, and as much again for replies */
     uint64_t unread_bytes_max;  /* held for all clients that send requests and do not read the replies */
     int64_t timeout_s;          /* idle normal clients are closed; 0: never */
     int64_t keepalive_s;        /* of new connections; 0: off */

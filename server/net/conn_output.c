@@ -62,7 +62,7 @@ void conn_output_give_back(struct conn *c)
     c->out_at = 0;
     if (c->out.data == NULL)
         return;
-    if (!buf_is_spooled(&c->out) && c->out.capacity <= SPARE_BYTES_MAX - w->spare_bytes && w->spares < SPARE_BUFFERS) {
+    if (!buf_is_spooled(&c->out) && w->spare_bytes + c->out.capacity <= w->reuse_bytes_max && w->spares < SPARE_BUFFERS) {
         w->spare_bytes += c->out.capacity;
         w->spare[w->spares++] = c->out;
         c->out = (struct buf){0};

@@ -177,6 +177,9 @@ void worker_fresh(struct worker *w)
         w->limits = w->clients->limits;
         w->limits_version = w->clients->limits_version;
         pthread_mutex_unlock(&w->clients->lock);
+        w->reuse_bytes_max = w->limits.reuse_bytes_max / w->node->workers;
+        if (w->reuse_bytes_max > SPARE_BYTES_MAX)
+            w->reuse_bytes_max = SPARE_BYTES_MAX;
     }
 }
 

@@ -135,6 +135,7 @@ struct worker {
     struct plan plans[BATCH_MAX];
     struct buf spare[SPARE_BUFFERS];
     size_t spare_bytes; /* their capacities */
+    size_t reuse_bytes_max; /* its part of the limit with that name, and at most SPARE_BYTES_MAX */
     size_t spares;
     size_t held_count;
 

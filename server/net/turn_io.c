@@ -23,7 +23,7 @@ enum {
     SMALL_BYTES = 1024, /* not those with many requests, which are looked up when they are executed */
     FEWEST = 2, /* for fewer clients the ring costs more than it saves: `auto` leaves them to recv and send */
     SLOT_STRIDE = SLOT_BYTES + 192, /* so that the beginnings of the slots do not share a set of the processor's cache */
-    READS_MAX = (1 << 20) / SLOT_STRIDE, /* in one system call. Every worker has its own slots, and they count against maxmemory */
+    READS_MAX = (1 << 20) / SLOT_STRIDE,
 };
 
 enum { ENGINE_AUTO, ENGINE_EPOLL, ENGINE_IO_URING }; /* `io-engine` */
@@ -72,12 +72,20 @@ void turn_io_close(struct worker *w)
 
 /* ---- Reading ---- */
 
+/* In one system call. Every worker has its own slots, and they count against maxmemory. */
+static size_t reads_max(const struct worker *w)
+{
+    size_t reads = w->reuse_bytes_max / SLOT_STRIDE;
+
+    return reads < FEWEST ? FEWEST : reads > READS_MAX ? READS_MAX : reads;
+}
+
 void turn_io_ready(struct worker *w, struct conn *c)
 {
     struct side *in = &w->io->in;
 
     in->conns[in->count++] = c;
-    if (in->count == READS_MAX) /* libuv would report them again and again before it ends its round */
+    if (in->count >= reads_max(w)) /* libuv would report them again and again before it ends its round */
         turn_io_read(w);
 }
 
@@ -87,7 +95,7 @@ static void reserve_slots(struct turn_io *io, size_t count)
     if (count <= io->slot_count)
         return;
     free(io->slots);
-    io->slot_count = 2 * count < READS_MAX ? 2 * count : READS_MAX;
+    io->slot_count = count;
     io->slots = malloc(io->slot_count * SLOT_STRIDE);
     check(io->slots != NULL);
 }
