@@ -76,6 +76,7 @@ struct conn {
     bool awaits_log;   /* it is in the worker's list `awaiting` */
     bool counted_held; /* among the commit gate's held clients */
     bool to_flush;
+    bool to_read; /* it is among the next reads of turn_io.c */
     bool wide;    /* its last read did not fit into a slot of turn_io.c */
     bool later;   /* its slice of the turn was over: goes on in the next one */
     bool choked;  /* enough output waits: no further request is executed until a flush has looked at it */

@@ -7,6 +7,8 @@
  * (1) Between a client's read and its turn the requests of others run: it may have been closed, and what it sent goes with it.
  * (2) Whatever is unusual (TLS, a request in several pieces, a full socket, an error) takes the way of a single connection, in
  *     conn_input.c and conn_output.c.
+ * (3) A client is read at most once in a call, because each read is parsed as the start of a request. libuv reports a client again in the
+ *     same turn when more are ready than it takes from epoll at once.
  */
 #include "server/net/conn_priv.h"
 #include "server/net/ring.h"
@@ -84,6 +86,9 @@ void turn_io_ready(struct worker *w, struct conn *c)
 {
     struct side *in = &w->io->in;
 
+    if (c->to_read) /* rule (3) */
+        return;
+    c->to_read = true;
     in->conns[in->count++] = c;
     if (in->count >= reads_max(w)) /* libuv would report them again and again before it ends its round */
         turn_io_read(w);
@@ -110,6 +115,7 @@ static void prepare(struct turn_io *io)
     for (size_t i = 0; i < in->count; i++) {
         struct conn *c = in->conns[i];
 
+        c->to_read = false;
         if (c->dead || !conn_may_read(c))
             continue;
         in->conns[count] = c;
