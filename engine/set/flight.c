@@ -53,7 +53,7 @@ void flight_rest(struct flight *f)
 
 void flight_reserve(struct flight *f, size_t bytes)
 {
-    if (f->arena.size > 0 || (f->arena.capacity >= bytes && f->arena.capacity <= 2 * bytes))
+    if (bytes == 0 || f->arena.size > 0 || (f->arena.capacity >= bytes && f->arena.capacity <= 2 * bytes))
         return;
     buf_renew_resident(&f->arena, bytes + bytes / 8); /* a piece ends a little after its limit */
 }

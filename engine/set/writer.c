@@ -292,7 +292,7 @@ static bool pass_is_large(struct set *s)
 static uint64_t next_piece_bytes(struct set *s)
 {
     int64_t dirty = atomic_load(&s->dirty_bytes);
-    uint64_t expected = dirty > 0 ? (uint64_t)(dirty + dirty / 4) : 1, most = piece_bytes(s);
+    uint64_t expected = dirty > 0 ? (uint64_t)(dirty + dirty / 4) : 0, most = piece_bytes(s);
 
     return expected < most ? expected : most;
 }
