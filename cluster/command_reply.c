@@ -1,0 +1,47 @@
+/*
+ * command_reply.c - see command_reply.h.
+ */
+#include "cluster/command_reply.h"
+
+#include "cluster/action.h"
+#include "cluster/node.h"
+
+#include <stdarg.h>
+#include <stdio.h>
+
+void command_ok(struct cluster *c)
+{
+    c->reply.type = CLUSTER_REPLY_OK;
+}
+
+void command_error(struct cluster *c, const char *format, ...)
+{
+    char text[512];
+    va_list args;
+
+    va_start(args, format);
+    vsnprintf(text, sizeof text, format, args);
+    va_end(args);
+    c->reply.type = CLUSTER_REPLY_ERROR;
+    c->reply.text = action_text(c, "ERR %s", text);
+}
+
+void command_wrong_arity(struct cluster *c, const char *name)
+{
+    command_error(c, "wrong number of arguments for 'cluster|%s' command", name);
+}
+
+void command_done(struct cluster *c)
+{
+    cluster_changed_durable(c);
+    command_ok(c);
+}
+
+struct node *command_known_node(struct cluster *c, struct slice id)
+{
+    struct node *n = node_find_slice(c, id);
+
+    if (n == NULL)
+        command_error(c, "Unknown node %.*s", WORD(id));
+    return n;
+}
