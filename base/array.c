@@ -17,9 +17,8 @@ static struct buf owner_of(const void *array)
     return b;
 }
 
-void *array_grow(void *array, size_t count, size_t item_bytes)
+static void *grow(struct buf b, size_t count, size_t item_bytes)
 {
-    struct buf b = owner_of(array);
     size_t bytes;
 
     check(!__builtin_mul_overflow(count, item_bytes, &bytes) && !__builtin_add_overflow(bytes, sizeof b, &bytes));
@@ -29,6 +28,26 @@ void *array_grow(void *array, size_t count, size_t item_bytes)
         memcpy(b.data, &b, sizeof b);
     }
     return b.data + sizeof b;
+}
+
+void *array_grow(void *array, size_t count, size_t item_bytes)
+{
+    return grow(owner_of(array), count, item_bytes);
+}
+
+void *array_grow_numerous(void *array, size_t count, size_t item_bytes)
+{
+    struct buf b = owner_of(array);
+
+    b.numerous = true;
+    return grow(b, count, item_bytes);
+}
+
+bool array_is_worth_keeping(const void *array)
+{
+    struct buf b = owner_of(array);
+
+    return buf_is_worth_keeping(&b);
 }
 
 void array_free(void *array)

@@ -6,6 +6,7 @@
 #ifndef CAIRN_BASE_ARRAY_H
 #define CAIRN_BASE_ARRAY_H
 
+#include <stdbool.h>
 #include <stddef.h>
 
 /* An array that is kept for reuse should be freed if it has more items than this, or it would keep a part of the budget. */
@@ -13,6 +14,11 @@ enum { ARRAY_KEPT_ITEMS_MAX = 16384 };
 
 /* Gives the array room for `count` items and keeps its contents. `array` may be NULL. It never fails, and never shrinks the array. */
 void *array_grow(void *array, size_t count, size_t item_bytes);
+
+/* The same for an array that every client may have: see `numerous` in buf.h. */
+void *array_grow_numerous(void *array, size_t count, size_t item_bytes);
+
+bool array_is_worth_keeping(const void *array); /* as buf_is_worth_keeping; accepts NULL */
 
 void array_free(void *array); /* accepts NULL */
 

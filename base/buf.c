@@ -5,6 +5,7 @@
 
 #include "base/check.h"
 #include "base/spool.h"
+#include "base/spool_medium.h"
 
 #include <stdarg.h>
 #include <stdio.h>
@@ -12,13 +13,41 @@
 
 enum { CAPACITY_MIN = 64, LARGE_BYTES = 16 << 20, PAGE_BYTES = 4096 };
 
-void buf_free(struct buf *b)
+static bool is_large(const struct buf *b)
+{
+    return b->place == BUF_COUNTED || b->place == BUF_SPOOLED;
+}
+
+static void release(struct buf *b)
 {
     if (b->place == BUF_PLAIN)
         free(b->data);
-    else
+    else if (is_large(b))
         spool_release(b);
-    *b = (struct buf){0};
+    else
+        spool_medium_release(b);
+}
+
+void buf_free(struct buf *b)
+{
+    release(b);
+    *b = (struct buf){.numerous = b->numerous};
+}
+
+void buf_move(struct buf *b, uint8_t *data, size_t capacity, enum buf_place place)
+{
+    check(data != NULL && capacity >= b->size);
+    if (b->size > 0)
+        memcpy(data, b->data, b->size);
+    release(b);
+    b->data = data;
+    b->capacity = capacity;
+    b->place = (uint8_t)place;
+}
+
+bool buf_is_worth_keeping(const struct buf *b)
+{
+    return b->place == BUF_PLAIN || (b->place == BUF_MEDIUM && !spool_medium_is_crowded());
 }
 
 /* It grows by a share, so that growing costs no more than filling. */
@@ -41,10 +70,12 @@ void buf_grow(struct buf *b, size_t more)
 {
     size_t capacity = capacity_for(b, more);
 
-    if (b->size + more < SPOOL_LARGE_BYTES && b->place == BUF_PLAIN)
-        reallocate(b, capacity);
-    else
+    if (b->size + more >= SPOOL_LARGE_BYTES || is_large(b))
         spool_grow(b, b->size + more, capacity);
+    else if (b->numerous && capacity > SPOOL_MEDIUM_BYTES)
+        spool_medium_grow(b, b->size + more, capacity);
+    else
+        reallocate(b, capacity);
 }
 
 uint8_t *buf_reserve_resident(struct buf *b, size_t more)
@@ -97,7 +128,7 @@ void buf_consume(struct buf *b, size_t count)
 {
     check(count <= b->size);
     if (buf_is_spooled(b)) { /* the rest may fit into memory again */
-        struct buf rest = {0};
+        struct buf rest = {.numerous = b->numerous};
 
         buf_append(&rest, b->data + count, b->size - count);
         buf_free(b);

@@ -9,10 +9,14 @@
 
 #include "base/slice.h"
 
+enum { BUF_SMALL_BYTES = 128 << 10 };
+
 enum buf_place {
     BUF_PLAIN,   /* in memory */
     BUF_COUNTED, /* in memory, and part of the spool's budget */
     BUF_SPOOLED, /* a mapping of a file */
+    BUF_MEDIUM,  /* in memory, and part of the budget of medium buffers (spool_medium.h) */
+    BUF_IN_SLAB, /* a medium one in a file that it shares with others */
 };
 
 struct buf {
@@ -21,11 +25,15 @@ struct buf {
     size_t capacity; /* bytes allocated */
     uint8_t place;   /* enum buf_place */
     bool starved;    /* it fits neither the memory nor the disk: its owner should give it up if it can */
+    bool numerous;   /* set by the owner: every client may have one, so it may move to a file long before it is large */
 };
 
-void buf_free(struct buf *b); /* leaves an empty, valid buf */
+void buf_free(struct buf *b); /* leaves an empty, valid buf, which is still numerous if it was */
 
 void buf_grow(struct buf *b, size_t more); /* for buf_reserve */
+
+/* For the spool: copies the content to `data`, which the buffer then owns, and releases what it had before. */
+void buf_move(struct buf *b, uint8_t *data, size_t capacity, enum buf_place place);
 
 /* Room for at least `more` bytes behind the end; returns where they go. The size is not changed. */
 static inline uint8_t *buf_reserve(struct buf *b, size_t more)
@@ -54,10 +62,21 @@ static inline void buf_clear(struct buf *b)
     b->size = 0;
 }
 
-/* Empties a buffer that is kept for reuse. A large one gives its memory or its file back. */
+/* Whether an empty buffer may be kept for reuse, because it holds no file and no memory that others lack. */
+bool buf_is_worth_keeping(const struct buf *b);
+
+/* Empties a buffer that is kept for reuse. One that is not worth keeping gives its memory or its file back. */
 static inline void buf_reset(struct buf *b)
 {
-    if (__builtin_expect(b->place != BUF_PLAIN, 0))
+    if (__builtin_expect(b->place != BUF_PLAIN, 0) && !buf_is_worth_keeping(b))
+        buf_free(b);
+    b->size = 0;
+}
+
+/* The same for a buffer that each of many threads keeps. It also gives back what only a long value has needed. */
+static inline void buf_reset_small(struct buf *b)
+{
+    if (__builtin_expect(b->capacity > BUF_SMALL_BYTES, 0))
         buf_free(b);
     b->size = 0;
 }

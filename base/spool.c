@@ -6,6 +6,8 @@
  * (3) Mapped pages are page cache, which the kernel reclaims when it must. They still count as resident, so the thread "spool-trim" unmaps
  *     them as they accumulate. That loses nothing: the next access finds the page in the cache or reads it again.
  * (4) Closing a file of gigabytes takes long. The thread "spool-close" does it, so that releasing a buffer never waits for the disk.
+ * (5) Only a few files keep their descriptors, because the log and the store must not run out of them. The others exist as mappings
+ *     alone, and grow by being copied to a new file.
  * Both threads start with the first file.
  */
 #include "base/spool.h"
@@ -29,11 +31,15 @@ enum {
     TRIM_MS = 2,
     TRIM_BYTES = 4 << 20, /* so many more bytes of files may be mapped than after the last trim */
     WARN_MS = 60000,
+    DESCRIPTORS_MAX = 16,
+    COPIED_BYTES_MAX = 64 << 20, /* a larger file keeps its descriptor in any case */
 };
+
+static const char LOW_SPACE[] = "the free disk space is below disk-free-min";
 
 struct file {
     struct file *next;
-    int fd;
+    int fd; /* -1: it cannot be extended */
     uint8_t *map;
     size_t bytes;
 };
@@ -41,6 +47,7 @@ struct file {
 static struct {
     atomic_uint_fast64_t budget, reserve;
     atomic_uint_fast64_t memory_bytes, file_bytes, spooled;
+    atomic_uint descriptors;
     _Atomic msec_t warned_ms;
 
     pthread_mutex_t lock; /* guards the rest, and the `map` and `bytes` of listed files; a leaf */
@@ -100,9 +107,20 @@ static void *trim_run(void *unused)
     return unused;
 }
 
+static void file_drop_descriptor(struct file *f)
+{
+    if (f->fd < 0)
+        return;
+    close(f->fd);
+    f->fd = -1;
+    atomic_fetch_sub(&spool.descriptors, 1);
+}
+
 static void file_free(struct file *f)
 {
-    close(f->fd);
+    if (f->map != NULL)
+        munmap(f->map, f->bytes);
+    file_drop_descriptor(f);
     atomic_fetch_sub(&spool.file_bytes, f->bytes);
     free(f);
 }
@@ -256,6 +274,7 @@ static struct file *file_new(void)
     f = calloc(1, sizeof *f);
     check(f != NULL);
     f->fd = fd;
+    atomic_fetch_add(&spool.descriptors, 1);
     return f;
 }
 
@@ -284,6 +303,19 @@ static bool file_extend(struct file *f, size_t bytes)
         munmap(old, old_bytes);
     atomic_fetch_add(&spool.file_bytes, bytes - old_bytes);
     return true;
+}
+
+/* A new, mapped file; NULL after a warning. */
+static struct file *file_make(size_t bytes)
+{
+    struct file *f = file_new();
+
+    if (f != NULL && file_extend(f, bytes))
+        return f;
+    warn(strerror(errno));
+    if (f != NULL)
+        file_free(f);
+    return NULL;
 }
 
 /* Under the lock: the link that points to the file of a spooled buffer. */
@@ -316,7 +348,7 @@ static void file_release(const struct buf *b)
     f = *link;
     *link = f->next;
     pthread_mutex_unlock(&spool.lock);
-    munmap(f->map, f->bytes);
+    (void)madvise(f->map, f->bytes, MADV_DONTNEED); /* unmapping a file without a descriptor would close it here */
     pthread_mutex_lock(&spool.lock);
     if (spool.running && !spool.stopping) {
         f->next = spool.released;
@@ -337,8 +369,7 @@ void spool_release(struct buf *b)
         file_release(b);
         return;
     }
-    if (b->place == BUF_COUNTED)
-        atomic_fetch_sub(&spool.memory_bytes, b->capacity);
+    atomic_fetch_sub(&spool.memory_bytes, b->capacity);
     free(b->data);
 }
 
@@ -349,38 +380,40 @@ static size_t counted_bytes(const struct buf *b)
 
 static void grow_in_memory(struct buf *b, size_t capacity)
 {
-    uint8_t *data = b->place == BUF_SPOOLED ? malloc(capacity) : realloc(b->data, capacity);
-
-    check(data != NULL);
     atomic_fetch_add(&spool.memory_bytes, capacity - counted_bytes(b));
-    if (b->place == BUF_SPOOLED) {
-        memcpy(data, b->data, b->capacity);
-        file_release(b);
+    if (b->place != BUF_PLAIN && b->place != BUF_COUNTED) {
+        buf_move(b, malloc(capacity), capacity, BUF_COUNTED);
+        return;
     }
-    b->data = data;
+    b->data = realloc(b->data, capacity);
+    check(b->data != NULL);
     b->capacity = capacity;
     b->place = BUF_COUNTED;
 }
 
-static bool grow_in_file(struct buf *b, size_t capacity)
+static bool grow_in_own_file(struct buf *b, size_t capacity)
 {
-    struct file *f = b->place == BUF_SPOOLED ? file_of(b) : file_new();
+    struct file *f = file_of(b);
 
-    if (f == NULL || !file_extend(f, capacity)) {
+    if (!file_extend(f, capacity)) {
         warn(strerror(errno));
-        if (f != NULL && b->place != BUF_SPOOLED)
-            file_free(f);
         return false;
-    }
-    if (b->place != BUF_SPOOLED) {
-        if (b->size > 0)
-            memcpy(f->map, b->data, b->size);
-        spool_release(b);
-        atomic_fetch_add(&spool.spooled, 1);
     }
     b->data = f->map;
     b->capacity = capacity;
-    b->place = BUF_SPOOLED;
+    return true;
+}
+
+static bool grow_in_new_file(struct buf *b, size_t capacity)
+{
+    struct file *f = file_make(capacity);
+
+    if (f == NULL)
+        return false;
+    if (atomic_load(&spool.descriptors) > DESCRIPTORS_MAX && capacity <= COPIED_BYTES_MAX)
+        file_drop_descriptor(f);
+    atomic_fetch_add(&spool.spooled, b->place != BUF_SPOOLED && b->place != BUF_IN_SLAB);
+    buf_move(b, f->map, capacity, BUF_SPOOLED);
     return true;
 }
 
@@ -398,8 +431,9 @@ static bool is_open(void)
 void spool_grow(struct buf *b, size_t need, size_t wanted)
 {
     uint64_t budget = atomic_load(&spool.budget), reserve = atomic_load(&spool.reserve), free_bytes;
-    size_t capacity = need + (need / 4 < STEP_BYTES_MAX ? need / 4 : STEP_BYTES_MAX);
-    size_t more = capacity - (b->place == BUF_SPOOLED ? b->capacity : 0);
+    bool extends = buf_is_spooled(b) && file_of(b)->fd >= 0, is_copied = buf_is_spooled(b) && !extends;
+    size_t capacity = is_copied ? wanted : need + (need / 4 < STEP_BYTES_MAX ? need / 4 : STEP_BYTES_MAX);
+    size_t more = capacity - (extends ? b->capacity : 0);
     bool in_file;
 
     if (b->place != BUF_SPOOLED && (atomic_load(&spool.memory_bytes) + wanted - counted_bytes(b) <= budget || !is_open())) {
@@ -408,12 +442,30 @@ void spool_grow(struct buf *b, size_t need, size_t wanted)
     }
     free_bytes = disk_free();
     if (!leaves(free_bytes, more, reserve))
-        warn("the free disk space is below disk-free-min");
-    in_file = leaves(free_bytes, more, reserve / 2) && grow_in_file(b, capacity);
+        warn(LOW_SPACE);
+    in_file = leaves(free_bytes, more, reserve / 2) && (extends ? grow_in_own_file(b, capacity) : grow_in_new_file(b, capacity));
     if (need > budget && (!in_file || !leaves(free_bytes, more, reserve)))
         b->starved = true;
     if (!in_file)
         grow_in_memory(b, wanted);
+}
+
+bool spool_make_file(struct buf *out, size_t capacity)
+{
+    struct file *f;
+
+    if (!is_open())
+        return false;
+    if (!spool_disk_has(capacity)) {
+        warn(LOW_SPACE);
+        return false;
+    }
+    f = file_make(capacity);
+    if (f == NULL)
+        return false;
+    file_drop_descriptor(f);
+    *out = (struct buf){.data = f->map, .capacity = capacity, .place = BUF_SPOOLED};
+    return true;
 }
 
 void spool_prefetch(const struct buf *b, size_t at, size_t size)

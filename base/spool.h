@@ -33,10 +33,13 @@ void spool_prefetch(const struct buf *b, size_t at, size_t size);
 
 struct spool_figures {
     uint64_t memory_bytes; /* of large buffers that are in memory */
-    uint64_t file_bytes;   /* of those that are spooled */
+    uint64_t file_bytes;   /* of those that are spooled, and of the slabs of medium ones (spool_medium.h) */
     uint64_t spooled;      /* buffers that were moved to a file since the start */
 };
 struct spool_figures spool_figures(void);
+
+/* Makes an empty buffer that is a file of exactly this capacity. Returns false if the spool is not open or the disk has no room. */
+bool spool_make_file(struct buf *out, size_t capacity) WARN_UNUSED;
 
 /* For buf.c: gives a large buffer a capacity of at least `need`, or `wanted` if it stays in memory; releases one. */
 void spool_grow(struct buf *b, size_t need, size_t wanted);

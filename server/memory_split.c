@@ -6,6 +6,7 @@
  *   buffers 1/32     per memtable, 4 .. 64 MB; two may exist at a time
  *   dirty   1/4      1 MB .. 1 GB: a small part drains too often, and rows of few changes cost compaction
  *   clients 1/16     large buffers, at least 8 MB: requests, replies, results (base/spool.h)
+ *   medium  1/8      smaller buffers of all clients (base/spool_medium.h). Few nodes use much of it, so it is not taken from `set`
  *   set              what is left: the objects, dirty ones included
  *
  * Only walks, ranges and partitioned indexes fill the block cache, so many nodes leave it empty. Objects borrow most of what it does not
@@ -30,6 +31,7 @@ struct memory_split memory_split_of(uint64_t maxmemory, uint64_t machine_bytes)
     m.buffers = m.total / 32 < 4 * mb ? 4 * mb : m.total / 32 > 64 * mb ? 64 * mb : m.total / 32;
     m.dirty = m.total / 4 > 1024 * mb ? 1024 * mb : m.total / 4;
     m.clients = m.total / 16 < 8 * mb ? 8 * mb : m.total / 16;
+    m.medium = m.total / 8;
     m.set = m.total - m.cache - m.total / 16;
     m.set = m.set > 2 * m.buffers + m.dirty ? m.set - 2 * m.buffers : 2 * m.dirty;
     return m;

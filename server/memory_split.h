@@ -14,6 +14,7 @@ struct memory_split {
     uint64_t cache;   /* RocksDB's block cache */
     uint64_t buffers; /* RocksDB's memtables */
     uint64_t clients; /* large buffers, which are spooled to disk beyond it */
+    uint64_t medium;  /* the same for the medium buffers of all clients */
 };
 
 /* maxmemory 0: half of machine_bytes. */

@@ -20,6 +20,7 @@
 #include "base/machine.h"
 #include "base/rng.h"
 #include "base/spool.h"
+#include "base/spool_medium.h"
 #include "engine/set/set.h"
 #include "engine/store/store.h"
 #include "engine/type/hash_timed.h"
@@ -103,6 +104,7 @@ static enum err open_data(struct node *n, const struct options *o)
     TRY(spool_open(n->dir));
     n->spools = true;
     spool_set_budget(memory.clients);
+    spool_medium_set_budget(memory.medium);
     memory_keep_free_pages(memory_split_keeps_free_pages(memory.total));
     spool_set_reserve(o->disk_free_min);
     wal.fsync = o->fsync;

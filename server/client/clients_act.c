@@ -22,6 +22,7 @@ void client_push(struct client *c, struct slice bytes)
     if (bytes.size == 0 || !client_is_open(c))
         return;
     m = message_new(MESSAGE_PUSH, c);
+    m->bytes.numerous = true;
     buf_append_slice(&m->bytes, bytes);
     atomic_fetch_add_explicit(&c->inbox_bytes, bytes.size, memory_order_relaxed);
     worker_post(c->worker, m);

@@ -178,6 +178,7 @@ void conn_open(struct worker *w, int fd, unsigned flags, void *tls)
     c->worker = w;
     c->fd = fd;
     c->tls = tls;
+    c->query.numerous = c->out.numerous = c->behind.numerous = c->job_reply.numerous = true;
     c->pause_bytes = OUTPUT_PAUSE_BYTES;
     c->client = client_new(w->clients, &w->shared, fd, address, local_address, w->steady_ms);
     c->client->conn = c;

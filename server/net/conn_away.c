@@ -89,7 +89,7 @@ static void request_over(struct conn *c)
 {
     c->query_at += c->request_used;
     c->argc = c->request_used = 0;
-    if (c->argv_capacity > ARRAY_KEPT_ITEMS_MAX) {
+    if (c->argv_capacity > ARRAY_KEPT_ITEMS_MAX || !array_is_worth_keeping(c->argv)) {
         array_free(c->argv);
         c->argv = NULL;
         c->argv_capacity = 0;
@@ -127,14 +127,14 @@ static void take_job_reply(struct conn *c)
     if (c->out.size == 0 && c->job_reply.capacity > OUTPUT_KEEP_BYTES) { /* a large one is not copied */
         buf_free(&c->out);
         c->out = c->job_reply;
-        c->job_reply = (struct buf){0};
+        c->job_reply = (struct buf){.numerous = true};
         return;
     }
     conn_output_take(c);
     buf_append_slice(&c->out, buf_slice(&c->job_reply));
     if (c->job_reply.capacity > OUTPUT_KEEP_BYTES)
         buf_free(&c->job_reply);
-    buf_clear(&c->job_reply);
+    buf_reset(&c->job_reply);
 }
 
 void conn_away_done(struct conn *c)

@@ -65,7 +65,7 @@ static void keep_request(struct conn *c, const struct slice *argv, size_t argc, 
 {
     if (argc > c->argv_capacity) {
         c->argv_capacity = argc < 8 ? 8 : argc;
-        c->argv = array_grow(c->argv, c->argv_capacity, sizeof *c->argv);
+        c->argv = array_grow_numerous(c->argv, c->argv_capacity, sizeof *c->argv);
     }
     memmove(c->argv, argv, argc * sizeof *argv);
     c->argc = argc;

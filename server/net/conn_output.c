@@ -62,11 +62,12 @@ void conn_output_give_back(struct conn *c)
     c->out_at = 0;
     if (c->out.data == NULL)
         return;
-    if (!buf_is_spooled(&c->out) && w->spare_bytes + c->out.capacity <= w->reuse_bytes_max && w->spares < SPARE_BUFFERS) {
+    if (!buf_is_spooled(&c->out) && c->out.place != BUF_IN_SLAB && w->spare_bytes + c->out.capacity <= w->reuse_bytes_max &&
+        w->spares < SPARE_BUFFERS) {
         w->spare_bytes += c->out.capacity;
         w->spare[w->spares++] = c->out;
-        c->out = (struct buf){0};
-    } else if (c->out.capacity > OUTPUT_KEEP_BYTES) {
+        c->out = (struct buf){.numerous = true};
+    } else if (c->out.capacity > OUTPUT_KEEP_BYTES || !buf_is_worth_keeping(&c->out)) {
         buf_free(&c->out);
     }
 }

@@ -54,6 +54,7 @@ static struct message *message_new(const struct pubsub *p)
 
     check(m != NULL);
     atomic_init(&m->references, 1);
+    m->bytes.numerous = true;
     return m;
 }
 

@@ -179,7 +179,7 @@ enum err execute_inside(struct executor *x, struct session *s, const struct comm
     if (__builtin_expect(e != OK, 0)) {
         if (e == ERR_COLD || e == ERR_BUSY) {
             out->size = mark;
-            buf_reset(&x->scratch);
+            buf_reset_small(&x->scratch);
             return e;
         }
         if (e == ERR_AGAIN) { /* a blocking command where nothing may block */
@@ -211,7 +211,7 @@ enum err execute_inside(struct executor *x, struct session *s, const struct comm
     if (c.wait_for > s->last_write)
         s->last_write = c.wait_for;
     account(x, &c, began, mark);
-    buf_reset(&x->scratch);
+    buf_reset_small(&x->scratch);
     return e == OK ? OK : ERR_REPLIED;
 }
 

@@ -16,7 +16,7 @@ static void *grown(void *array, size_t *capacity, size_t need, size_t item_bytes
     if (need <= *capacity)
         return array;
     *capacity = need < 8 ? 8 : need * 2;
-    return array_grow(array, *capacity, item_bytes);
+    return array_grow_numerous(array, *capacity, item_bytes);
 }
 
 void multi_queue(struct multi *m, const struct command *command, const struct slice *argv, size_t argc, struct slice raw,
@@ -30,6 +30,7 @@ void multi_queue(struct multi *m, const struct command *command, const struct sl
     *queued = (struct multi_command){.command = command, .may_write = may_write, .argc = argc, .words_at = m->word_count};
     queued->raw_at = m->bytes.size;
     queued->raw_size = raw.size;
+    m->bytes.numerous = true;
     buf_append_slice(&m->bytes, raw);
     for (size_t i = 0; i < argc; i++) {
         struct multi_word *word = &m->words[m->word_count++];
@@ -66,7 +67,7 @@ void multi_unwatch(struct multi *m)
         free(m->watches[i].key);
     }
     m->watch_count = m->watch_bytes = 0;
-    if (m->watch_capacity > ARRAY_KEPT_ITEMS_MAX) {
+    if (m->watch_capacity > ARRAY_KEPT_ITEMS_MAX || !array_is_worth_keeping(m->watches)) {
         array_free(m->watches);
         m->watches = NULL;
         m->watch_capacity = 0;
@@ -88,10 +89,10 @@ void multi_clear(struct multi *m, bool unwatch)
 
     m->open = m->failed = false;
     m->count = m->word_count = 0;
-    buf_clear(&m->bytes);
+    buf_reset(&m->bytes);
     if (m->bytes.capacity > KEEP_BYTES)
         buf_free(&m->bytes);
-    if (m->word_capacity > ARRAY_KEPT_ITEMS_MAX)
+    if (m->word_capacity > ARRAY_KEPT_ITEMS_MAX || !array_is_worth_keeping(m->words) || !array_is_worth_keeping(m->commands))
         queue_free(m);
     if (unwatch)
         multi_unwatch(m);

@@ -196,6 +196,7 @@ void waiting_add(struct waiting *w, struct session *s, const struct slice *argv,
     check(waiter != NULL);
     waiter->session = s;
     waiter->argc = argc;
+    waiter->request.numerous = true;
     waiter->argv = calloc(argc, sizeof *waiter->argv);
     check(waiter->argv != NULL);
     for (size_t i = 0; i < argc; i++)
@@ -296,7 +297,7 @@ static void serve_later(struct waiting *w, struct slice key);
 static bool serve_waiter(struct waiting *w, struct executor *x, struct waiter *waiter, bool *away)
 {
     struct session *s = waiter->session;
-    struct buf reply = {0};
+    struct buf reply = {.numerous = true};
     enum executed result;
 
     do {

@@ -3,6 +3,7 @@
  */
 #include "base/clock.h"
 #include "base/spool.h"
+#include "base/spool_medium.h"
 #include "engine/set/bounds.h"
 #include "engine/set/maxdata.h"
 #include "engine/set/reclaim.h"
@@ -267,10 +268,12 @@ static void the_store(struct node *n, struct buf *out)
 static void large_data(struct node *n, struct buf *out)
 {
     struct spool_figures f = spool_figures();
+    struct spool_medium_figures medium = spool_medium_figures();
 
     info_number(out, "spool_memory_bytes", f.memory_bytes);
+    info_number(out, "spool_medium_memory_bytes", medium.memory_bytes);
     info_number(out, "spool_file_bytes", f.file_bytes);
-    info_number(out, "spooled_buffers", f.spooled);
+    info_number(out, "spooled_buffers", f.spooled + medium.spooled);
     info_number(out, "set_early_writes", set_early_writes(node_set(n)));
     info_number(out, "set_moves_pending", set_moves_pending(node_set(n)));
 }

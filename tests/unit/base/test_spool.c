@@ -6,6 +6,7 @@
 
 #include <stdio.h>
 #include <stdlib.h>
+#include <sys/resource.h>
 #include <unistd.h>
 
 enum { MB = 1 << 20, BUDGET = 4 * MB };
@@ -74,6 +75,26 @@ START_TEST(spool__buffers_share_the_budget)
 }
 END_TEST
 
+START_TEST(spool__more_buffers_than_descriptors_move_to_files_and_grow)
+{
+    struct buf all[40] = {{0}};
+    struct rlimit before;
+
+    ck_assert_int_eq(getrlimit(RLIMIT_NOFILE, &before), 0);
+    ck_assert_int_eq(setrlimit(RLIMIT_NOFILE, &(struct rlimit){40, before.rlim_max}), 0);
+    spool_set_budget(0);
+    for (size_t i = 0; i < 40; i++) {
+        (void)buf_reserve(&all[i], MB);
+        ck_assert(buf_is_spooled(&all[i]));
+    }
+    fill_to(&all[39], (size_t)8 * MB);
+    ck_assert(buf_is_spooled(&all[39]) && !all[39].starved && holds_from(&all[39], 0));
+    for (size_t i = 0; i < 40; i++)
+        buf_free(&all[i]);
+    ck_assert_int_eq(setrlimit(RLIMIT_NOFILE, &before), 0);
+}
+END_TEST
+
 START_TEST(spool__a_small_rest_returns_to_memory)
 {
     struct buf b = {0};
@@ -117,6 +138,7 @@ int main(void)
     tcase_add_checked_fixture(tests, setup, teardown);
     tcase_add_test(tests, spool__a_buffer_beyond_the_budget_moves_to_a_file_with_its_bytes);
     tcase_add_test(tests, spool__buffers_share_the_budget);
+    tcase_add_test(tests, spool__more_buffers_than_descriptors_move_to_files_and_grow);
     tcase_add_test(tests, spool__a_small_rest_returns_to_memory);
     tcase_add_test(tests, spool__without_disk_space_a_buffer_is_starved_but_loses_nothing);
     tcase_add_test(tests, spool__a_resident_buffer_stays_in_memory);
