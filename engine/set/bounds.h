@@ -33,7 +33,7 @@ enum err txn_result_text_check(const struct txn *t, uint64_t text_bytes) WARN_UN
 void txn_write_early(struct txn *t, struct obj *o);
 
 /*
- * A string that is large by the first function should not pass through the memtable. The second writes all chunks of such a string, which
+ * A string that is large by the first function should not be copied into memory. The second writes all chunks of such a string, which
  * txn_make_big has just given an id. False: that failed, and the caller writes them as those of a shorter string.
  */
 bool txn_string_is_large(const struct txn *t, uint64_t bytes);

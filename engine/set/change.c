@@ -16,7 +16,7 @@
 
 enum { DROP_LATER_COUNT = 1000 };
 
-struct touched *touch_record(struct txn *t, struct obj *o)
+struct touched *touch(struct txn *t, struct obj *o)
 {
     struct touched *entry;
 
@@ -35,15 +35,6 @@ found:
     return entry;
 }
 
-struct touched *touch(struct txn *t, struct obj *o)
-{
-    struct touched *entry = touch_record(t, o);
-
-    if (o->form == OBJ_BIG && obj_rows(o->type) == OBJ_ROWS_CHUNKS)
-        entry->through = true;
-    return entry;
-}
-
 static void count(struct txn *t, struct touched *entry, int keys, int expires)
 {
     entry->keys = (int8_t)(entry->keys + keys);
@@ -57,11 +48,6 @@ static void count(struct txn *t, struct touched *entry, int keys, int expires)
 void txn_changed(struct txn *t, struct obj *o)
 {
     (void)touch(t, o);
-}
-
-void txn_changed_record(struct txn *t, struct obj *o)
-{
-    (void)touch_record(t, o);
 }
 
 static void make_empty(struct obj *o, enum obj_type type)

@@ -80,7 +80,7 @@ void txn_effect_room(struct txn *t, size_t bytes)
 
 void txn_effect(struct txn *t, struct obj *o, const struct slice *words, size_t word_count)
 {
-    (void)touch_record(t, o);
+    (void)touch(t, o);
     text_begin(t, o->db);
     effect_add(t, words_append(&t->text, words, word_count))->db = o->db;
     bind(t, o);
@@ -322,10 +322,8 @@ void txn_settle(struct txn *t)
                 write_through(t, t->touched[i].space, t->touched[i].o);
         }
     }
-    if (batch_count(t->batch) > 0) {
-        writer_check(store_write(t->set->store, t->batch));
-        batch_clear(t->batch);
-    }
+    if (batch_count(t->batch) > 0)
+        rows_write(t);
     for (size_t i = 0; i < t->garbage_count; i++) /* only now: the reaper may start at once */
         set_garbage_add(t->set, &t->garbage[i]);
     t->garbage_count = 0;
@@ -384,6 +382,7 @@ static lsn_t append_and_release(struct txn *t, bool rows, struct stamp *where)
     if (releases)
         events_release(t, &all, true);
     end = where->base + (t->options.follow ? t->stream.size : text.size);
+    t->frame_bytes = text.size;
     where->all_at = local ? end : 0;
     return end;
 }

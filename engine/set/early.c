@@ -20,7 +20,9 @@
 #include <stdlib.h>
 
 enum {
-    STRING_BYTES_MIN = 8 << 20, /* a shorter string goes through the memtable */
+    STRING_BYTES_MIN = 8 << 20, /* fewer changed bytes of a string stay in memory */
+    STRING_COPY_PART = 8,       /* a string is copied only if that part of it has changed, */
+    STRING_COPY_BYTES = 24 << 20, /* or so many bytes */
     COPY_FACTOR = 2,            /* a copy of all rows is made only for so many times txn_work_bytes */
 };
 
@@ -135,14 +137,25 @@ static enum err write_early(struct txn *t, struct sorted_files *f, struct obj *o
     return OK;
 }
 
-static bool is_due(const struct txn *t, const struct elements *elements)
+/* Each SETBIT changes a whole chunk, so a short transaction would otherwise copy a long string. */
+static size_t string_bytes_min(const struct obj *o)
 {
+    uint64_t part = obj_elements(o)->rows == ROWS_NAMED ? obj_count(o) / STRING_COPY_PART : 0;
+
+    return part < STRING_BYTES_MIN ? STRING_BYTES_MIN : part > STRING_COPY_BYTES ? STRING_COPY_BYTES : part;
+}
+
+static bool is_due(const struct txn *t, const struct obj *o)
+{
+    const struct elements *elements = obj_elements(o);
     size_t bytes = txn_work_bytes(t);
 
     if (elements->rows == ROWS_EARLY && bytes > SORTED_FILES_PIECE_BYTES)
         bytes = SORTED_FILES_PIECE_BYTES;
     if (elements->rows == ROWS_NAMED)
         bytes *= COPY_FACTOR;
+    if (obj_rows(o->type) == OBJ_ROWS_CHUNKS && bytes < string_bytes_min(o))
+        bytes = string_bytes_min(o);
     return t->changed_bytes >= bytes && elements->change_bytes >= bytes; /* the others may be changes of earlier transactions */
 }
 
@@ -162,7 +175,7 @@ void early_look(struct txn *t, struct obj *o)
     struct sorted_files f = {.set = t->set};
     enum err e;
 
-    if (t->slot_count == 0 || !is_due(t, obj_elements(o))) /* a loose object has no place in the store */
+    if (t->slot_count == 0 || !is_due(t, o)) /* a loose object has no place in the store */
         return;
     if ((e = txn_own_rows(t, o)) == OK) {
         f.family = family_of(t, o);
@@ -176,7 +189,7 @@ void early_look(struct txn *t, struct obj *o)
 
 void txn_write_early(struct txn *t, struct obj *o)
 {
-    if (t->changed_bytes >= t->early_at_bytes && obj_elements(o) != NULL && is_due(t, obj_elements(o)) && touched_last(t, o) != NULL)
+    if (t->changed_bytes >= t->early_at_bytes && obj_elements(o) != NULL && is_due(t, o) && touched_last(t, o) != NULL)
         early_look(t, o);
 }
 
@@ -212,6 +225,9 @@ bool txn_string_write_early(struct txn *t, struct obj *o, struct slice value)
     if (e == OK)
         e = write_chunks(t, &f, o, value);
     guard_remove_at_commit(t, &f, o);
+    obj_elements(o)->complete = false;
+    if (e != OK) /* the garbage row may be missing, so nothing more is written early under this id */
+        obj_elements(o)->rows = ROWS_NAMED;
     note_result(t, &f, e);
     return e == OK;
 }

@@ -66,7 +66,7 @@ void element_row(const struct element *el, enum element_row which, enum obj_type
         row_score(key, slot, id, score, element_name(el));
         return;
     }
-    if (obj_rows(type) == OBJ_ROWS_INDEXED)
+    if (obj_rows_are_numbered(type))
         row_index(key, slot, id, elements_index_of(element_name(el)));
     else if (obj_rows(type) == OBJ_ROWS_ORDERED)
         row_ordered(key, slot, id, element_name(el));

@@ -235,7 +235,7 @@ static uint64_t number_of(const struct elements_flight *flight, const struct ele
     struct slice name = element_name(el);
     uint64_t number = 0;
 
-    if (obj_rows(flight->type) == OBJ_ROWS_INDEXED)
+    if (obj_rows_are_numbered(flight->type))
         return elements_index_of(name);
     if (obj_rows(flight->type) == OBJ_ROWS_ORDERED)
         return ordered_number(name);

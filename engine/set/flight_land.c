@@ -8,7 +8,7 @@
 #include <unistd.h>
 
 enum {
-    MEMTABLE_BYTES_MIN = 4 << 20, /* RocksDB itself switches at 32 MB or more */
+    MEMTABLE_BYTES_MIN = 4 << 20,
     INGEST_BYTES_MIN = 1 << 20,
     INGEST_BYTES_MAX = 8 << 20,
     SMALL_FILE_BYTES_MIN = 256 << 10,

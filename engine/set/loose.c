@@ -15,7 +15,7 @@ struct obj *txn_loose(struct txn *t, struct slice key, enum obj_type type)
 {
     struct obj *o;
 
-    check(t->slot_count == 0 && obj_rows(type) != OBJ_ROWS_CHUNKS); /* chunks of strings would land in the store */
+    check(t->slot_count == 0 && obj_rows(type) != OBJ_ROWS_CHUNKS); /* a long string would be written early */
     o = obj_new(hash_name(key), key, 0);
     o->slot = hash_slot(key);
     o->db = (uint16_t)t->db;

@@ -43,7 +43,7 @@ enum obj_form { /* On disk: never renumber. */
 
 /* What the rows of a BIG object are (engine/key/row.h), by its type. */
 enum obj_rows {
-    OBJ_ROWS_CHUNKS,  /* by number, written through; while it is not BIG its form is PLAIN */
+    OBJ_ROWS_CHUNKS,  /* by number, with gaps; while it is not BIG its form is PLAIN */
     OBJ_ROWS_INDEXED, /* by number */
     OBJ_ROWS_NAMED,   /* by name */
     OBJ_ROWS_SCORED,  /* by name, and by score */
@@ -61,6 +61,11 @@ static inline enum obj_rows obj_rows(unsigned type)
     case OBJ_STREAM: return OBJ_ROWS_ORDERED;
     default: return OBJ_ROWS_NAMED;
     }
+}
+
+static inline bool obj_rows_are_numbered(unsigned type)
+{
+    return obj_rows(type) == OBJ_ROWS_CHUNKS || obj_rows(type) == OBJ_ROWS_INDEXED;
 }
 
 enum obj_mark { /* On disk: never renumber. For OBJECT ENCODING: what Redis' one-way conversions would have done. */

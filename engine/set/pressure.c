@@ -1,8 +1,8 @@
 /*
  * pressure.c - writers wait when the disk cannot follow, readers never.
  *
- * (1) Two things may be behind: the writer, with what is dirty in memory, and RocksDB's compaction. RocksDB itself would stop every write
- *     to it, with slots locked; its own limits are off (engine/store/store.c).
+ * (1) Two things may be behind: the writer, with what is dirty in memory or waits in the memtables, and RocksDB's compaction. RocksDB
+ *     itself would stop every write to it, with slots locked; its own limits are off (engine/store/store.c).
  * (2) Only a thread that may wait does so, and with no slot locked. A worker serves readers too: its next commands that write go to a
  *     thread of the pool (set_pressed).
  * (3) The delay begins small, long before there is trouble, and doubles with each half of the files that begin a compaction.
@@ -10,6 +10,7 @@
 #include "engine/set/set_priv.h"
 
 #include "base/clock.h"
+#include "engine/set/flight.h"
 
 enum {
     BEHIND_FROM = 300, /* percent of the files that begin a compaction */
@@ -18,7 +19,9 @@ enum {
     DELAY_US_MAX = 100000,
     NAP_US_MIN = 2000, /* delays are added up: a nap for each change would take the processor time that compaction needs */
     FOLLOW_PART = 16,  /* one thread applies what all clients of a primary wrote */
-    STALL_MS_MAX = 200,
+    STALL_MS = 200,
+    STALL_BYTES_PER_MS = 128,
+    STALL_MS_MAX = 5000,
     EVICTOR_EXTRA_BYTES = 512 << 10,
 };
 
@@ -48,9 +51,17 @@ static int64_t dirty_most(struct set *s)
     return limit;
 }
 
+/* A flush is due a little earlier, so that writers need not wait for each one to begin. */
+static bool awaits_flush(struct set *s)
+{
+    uint64_t bytes = atomic_load_explicit(&s->unflushed_bytes, memory_order_relaxed);
+
+    return bytes > 0 && bytes > flight_memtable_bytes_max(s) / 4 * 5;
+}
+
 static bool is_full(struct set *s)
 {
-    return atomic_load_explicit(&s->dirty_bytes, memory_order_relaxed) > dirty_most(s);
+    return atomic_load_explicit(&s->dirty_bytes, memory_order_relaxed) > dirty_most(s) || awaits_flush(s);
 }
 
 /* The evictor may go a little further. If it stopped together with the clients, they would wait for the writer and then for it. */
@@ -58,7 +69,15 @@ static bool must_stall(const struct txn *t)
 {
     int64_t extra = t == t->set->evictor_txn ? EVICTOR_EXTRA_BYTES : 0;
 
-    return atomic_load_explicit(&t->set->dirty_bytes, memory_order_relaxed) > dirty_most(t->set) + extra;
+    return atomic_load_explicit(&t->set->dirty_bytes, memory_order_relaxed) > dirty_most(t->set) + extra || awaits_flush(t->set);
+}
+
+/* The wait is limited, because a long script may hold up the writer. A large change waits longer, or a slow disk would fill the memory. */
+static size_t stall_ms_max(const struct txn *t)
+{
+    size_t ms = STALL_MS + (t->frame_bytes > t->changed_bytes ? t->frame_bytes : t->changed_bytes) / STALL_BYTES_PER_MS;
+
+    return ms < STALL_MS_MAX ? ms : STALL_MS_MAX;
 }
 
 bool set_pressed(struct set *s)
@@ -95,7 +114,7 @@ void pressure_wait(struct txn *t)
             t->owed_us = 0;
         }
     }
-    for (int i = 0; i < STALL_MS_MAX && must_stall(t); i++) {
+    for (size_t i = 0; i < stall_ms_max(t) && must_stall(t); i++) {
         atomic_fetch_add_explicit(&s->stalls, 1, memory_order_relaxed);
         clock_nap_ms(1);
     }

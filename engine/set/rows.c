@@ -1,12 +1,11 @@
 /*
- * rows.c - the elements of BIG objects: in memory and written behind, but for those of long strings.
+ * rows.c - the elements of BIG objects: in memory and written behind.
  *
- * (1) Named elements and those of lists change in memory (elements.h), and drain with their object's record. Elements
+ * (1) Elements, and the chunks of long strings, change in memory (elements.h) and drain with their object's record. Elements
  *     of the store are read when memory cannot tell.
  * (2) A walk is over rows of the store: what memory has beyond them lands first, together with the record, so that the
  *     store has of each key all effects up to its last change and none behind.
- * (3) Chunks of strings collect in the transaction's batch; a read first lands what is waiting there.
- * (4) What lands here is in a memtable only: the gate keeps that from becoming a file before the frame that explains it
+ * (3) What lands here is in a memtable only: the gate keeps that from becoming a file before the frame that explains it
  *     is in the journal.
  */
 #include "engine/set/set_priv.h"
@@ -24,8 +23,8 @@
 #include <math.h>
 
 enum {
-    BATCH_BYTES_MAX = 1 << 20, /* a huge command lands its rows piece by piece */
     DOWN_BYTES_MAX = 256 << 10,
+    MEMTABLE_ROW_BYTES = 24, /* what a row takes there beyond its size in a batch */
 };
 
 void gate_read(struct txn *t)
@@ -64,13 +63,19 @@ void gate_done(struct txn *t)
     t->gate_held = false;
 }
 
+void rows_write(struct txn *t)
+{
+    writer_check(store_write(t->set->store, t->batch));
+    atomic_fetch_add(&t->set->unflushed_bytes, batch_bytes(t->batch) + batch_count(t->batch) * MEMTABLE_ROW_BYTES);
+    batch_reset_small(t->batch);
+}
+
 void rows_land(struct txn *t)
 {
     if (batch_count(t->batch) == 0)
         return;
     gate_read(t);
-    writer_check(store_write(t->set->store, t->batch));
-    batch_clear(t->batch);
+    rows_write(t);
 }
 
 /* The writer holds older copies: those must be in the store before ours. */
@@ -94,22 +99,6 @@ enum store_tier tier_of(const struct txn *t)
     return txn_may_wait(t) ? STORE_DISK : STORE_CACHED;
 }
 
-/* ---- Rows of long strings: written through ---- */
-
-static void put(struct txn *t, struct obj *o, struct slice value)
-{
-    (void)touch(t, o);
-    batch_put(t->batch, family_of(t, o), buf_slice(&t->row), value);
-    if (batch_bytes(t->batch) > BATCH_BYTES_MAX)
-        rows_land(t);
-}
-
-static void delete(struct txn *t, struct obj *o)
-{
-    (void)touch(t, o);
-    batch_delete(t->batch, family_of(t, o), buf_slice(&t->row));
-}
-
 static enum err get(struct txn *t, struct obj *o, struct slice *value)
 {
     enum store_tier tier;
@@ -125,7 +114,7 @@ static enum err get(struct txn *t, struct obj *o, struct slice *value)
 
 struct elements *elements_of(struct obj *o)
 {
-    check(o->form == OBJ_BIG && obj_rows(o->type) != OBJ_ROWS_CHUNKS);
+    check(o->form == OBJ_BIG);
     if (obj_elements(o) == NULL)
         obj_elements_set(o, elements_new(o->type, false));
     return obj_elements(o);
@@ -164,7 +153,7 @@ static enum err element_find(struct txn *t, struct obj *o, uint32_t hash, struct
         return ERR_NOT_FOUND;
     if (e->ordered)
         row_ordered(&t->row, o->slot, obj_big_get(o).id, name);
-    else if (obj_rows(o->type) == OBJ_ROWS_INDEXED)
+    else if (obj_rows_are_numbered(o->type))
         row_index(&t->row, o->slot, obj_big_get(o).id, elements_index_of(name));
     else
         row_element(&t->row, o->slot, obj_big_get(o).id, hash, name);
@@ -303,10 +292,8 @@ enum err txn_make_big(struct txn *t, struct obj *o)
     o->form = OBJ_BIG;
     o->value_size = 0;
     obj_big_set(o, &big);
-    if (obj_rows(o->type) != OBJ_ROWS_CHUNKS) {
-        obj_elements_set(o, elements_new(o->type, true));
-        obj_elements(o)->rows = ROWS_NONE;
-    }
+    obj_elements_set(o, elements_new(o->type, true));
+    obj_elements(o)->rows = ROWS_NONE;
     if (o->type == OBJ_HASH_TIMED) /* it will be asked what is due: sorting a million fields then would keep its clients waiting */
         (void)elements_order(obj_elements(o));
     (void)touch(t, o);
@@ -426,49 +413,29 @@ void txn_field_delete(struct txn *t, struct obj *o, struct slice field, double t
 enum err txn_index_get(struct txn *t, struct obj *o, uint64_t index, struct slice *value)
 {
     uint8_t name[8];
-    uint32_t hash;
+    uint32_t hash = elements_index(index, name);
 
-    if (obj_rows(o->type) != OBJ_ROWS_CHUNKS) {
-        hash = elements_index(index, name);
-        return element_find(t, o, hash, slice_of(name, sizeof name), value);
-    }
-    rows_land(t);
-    row_index(&t->row, o->slot, obj_big_get(o).id, index);
-    return get(t, o, value);
+    return element_find(t, o, hash, slice_of(name, sizeof name), value);
 }
 
 void txn_index_put(struct txn *t, struct obj *o, uint64_t index, struct slice value)
 {
     uint8_t name[8];
-    uint32_t hash;
+    uint32_t hash = elements_index(index, name);
 
-    if (obj_rows(o->type) != OBJ_ROWS_CHUNKS) {
-        (void)touch(t, o);
-        hash = elements_index(index, name);
-        elements_put(elements_of(o), hash, slice_of(name, sizeof name), value, NULL);
-        element_changed(t, o, sizeof name + value.size);
-        return;
-    }
-    check(transfer_of(t->set, o) == NULL); /* the caller has called txn_own_rows */
-    row_index(&t->row, o->slot, obj_big_get(o).id, index);
-    put(t, o, value);
+    (void)touch(t, o);
+    elements_put(elements_of(o), hash, slice_of(name, sizeof name), value, NULL);
+    element_changed(t, o, sizeof name + value.size);
 }
 
 void txn_index_delete(struct txn *t, struct obj *o, uint64_t index)
 {
     uint8_t name[8];
-    uint32_t hash;
+    uint32_t hash = elements_index(index, name);
 
-    if (obj_rows(o->type) != OBJ_ROWS_CHUNKS) {
-        (void)touch(t, o);
-        hash = elements_index(index, name);
-        elements_remove(elements_of(o), hash, slice_of(name, sizeof name), NULL);
-        element_changed(t, o, sizeof name);
-        return;
-    }
-    check(transfer_of(t->set, o) == NULL);
-    row_index(&t->row, o->slot, obj_big_get(o).id, index);
-    delete(t, o);
+    (void)touch(t, o);
+    elements_remove(elements_of(o), hash, slice_of(name, sizeof name), NULL);
+    element_changed(t, o, sizeof name);
 }
 
 /* ---- Down to the store ---- */

@@ -188,6 +188,7 @@ struct set {
     atomic_uint replacing; /* odd while an open transaction has flushed or swapped a database */
     atomic_uint_fast64_t piece_capacity; /* of the buffer that the writer has kept from its last piece */
     atomic_bool batch_unflushed;         /* a flight has landed in a memtable since the last flush */
+    atomic_uint_fast64_t unflushed_bytes; /* that transactions have written to the memtables since the last flush began */
     atomic_uint eviction_hand;
     atomic_uint unfinished_at;   /* one more than the hand's place at a collection whose pass is under way, or 0 (sweep.c) */
     atomic_bool by_region;       /* set_evict_by_region */
@@ -375,6 +376,7 @@ struct txn {
     size_t changed_bytes;     /* of elements since txn_begin */
     size_t early_at_bytes;    /* from so many on, each change asks early_look */
     size_t held_bytes;        /* of changed elements and outputs that are still in memory */
+    size_t frame_bytes;       /* of its last commit */
     size_t size_hint;
     int64_t bytes_delta;      /* not yet in set->bytes */
     int64_t objects_delta;
@@ -557,15 +559,14 @@ void txn_account(struct txn *t);
 /* commit.c: adds an effect about a whole database, or a mark; the text is a RESP array */
 void txn_node_effect(struct txn *t, enum journal_kind kind, unsigned db, struct slice text);
 
-/* Whether the store, or the transaction's batch, may have rows of a BIG object. The chunks of a string are never only in memory. */
+/* Whether the store, or the transaction's batch, may have rows of a BIG object. */
 static inline bool obj_has_rows(const struct obj *o)
 {
-    return !(o->state & STATE_SURE) || obj_rows(o->type) == OBJ_ROWS_CHUNKS;
+    return !(o->state & STATE_SURE);
 }
 
-/* change.c: the entry that collects what the running effect does to o; touch_record: to its record only */
+/* change.c: the entry that collects what the running effect does to o */
 struct touched *touch(struct txn *t, struct obj *o);
-struct touched *touch_record(struct txn *t, struct obj *o);
 void obj_make_tomb(struct slot *slot, struct obj *o);         /* the object's part of a deletion; it has no elements any more */
 void txn_garbage_add(struct txn *t, const struct garbage *g); /* its garbage row is in the batch: the reaper gets it at the commit */
 
@@ -588,7 +589,7 @@ static inline uint32_t txn_hash(const struct txn *t, struct slice key)
     return hash_name(key);
 }
 
-enum { WALK_NAMES, WALK_INDEXES, WALK_SCORES, WALK_ALL, WALK_LIST, WALK_ORDERED }; /* txn_cursor.kind */
+enum { WALK_NAMES, WALK_INDEXES, WALK_SCORES, WALK_ALL, WALK_LIST, WALK_CHUNKS, WALK_ORDERED }; /* txn_cursor.kind */
 
 /* ordered_walk.c */
 enum err ordered_walk_next(struct txn_cursor *c);
@@ -597,7 +598,8 @@ void ordered_walk_close(struct txn_cursor *c);
 /* rows.c: record and changed rows of an object into the transaction's batch; it is clean when that has landed */
 void write_through(struct txn *t, struct space *space, struct obj *o);
 void wait_landed(struct set *s);
-void rows_land(struct txn *t); /* writes the transaction's batch, under the gate */
+void rows_write(struct txn *t); /* writes the transaction's batch */
+void rows_land(struct txn *t);  /* the same if it has rows, after taking the gate */
 void rows_batch_changes(struct txn *t, struct family *f, struct obj *o); /* its changed elements are clean once the batch has landed */
 /* Before the record of o is written: if replay has made o without asking the store, the rows of the stored record become garbage. */
 void rows_resolve_blind(struct set *s, struct space *space, struct obj *o, struct batch *batch, struct buf *scratch);

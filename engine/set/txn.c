@@ -83,7 +83,7 @@ void txn_start(struct txn *t, const struct txn_options *options)
     t->text.size = t->translated.size = 0;
     t->replay_lsn = 0;
     t->size_hint = t->marks = 0;
-    t->loaded_bytes = t->passing.size = t->changed_bytes = t->held_bytes = 0;
+    t->loaded_bytes = t->passing.size = t->changed_bytes = t->held_bytes = t->frame_bytes = 0;
     t->early_at_bytes = TXN_WORK_BYTES_MIN;
     t->listens = 0;
     t->events.rule = NULL;
@@ -129,10 +129,10 @@ void txn_leave(struct txn *t)
     }
     t->renames = false;
     t->touched_count = t->unbound = 0;
-    buf_reset(&t->touched_bytes);
-    buf_reset(&t->effect_bytes);
-    buf_reset(&t->text);
-    buf_reset(&t->translated);
+    buf_reset_small(&t->touched_bytes);
+    buf_reset_small(&t->effect_bytes);
+    buf_reset_small(&t->text);
+    buf_reset_small(&t->translated);
     if (__builtin_expect(t->events.count > 0, 0))
         events_clear(t);
     evict_some(t);

@@ -4,6 +4,7 @@
  * (1) A walk in the store sees the rows as they were when it was opened; what memory had beyond the store landed first.
  * (2) A walk in memory ends with an error when the object is changed under it: no type does that.
  * (3) A list is walked from memory as far as its elements are there, and goes on in the store.
+ * (4) A string is walked in memory and in the store side by side, and nothing lands for it. Its chunks are never deleted.
  */
 #include "engine/set/set_priv.h"
 
@@ -66,10 +67,61 @@ static struct element *list_element(const struct obj *o, uint64_t index)
     return elements_find(obj_elements(o), hash, slice_of(name, sizeof name));
 }
 
+static enum err chunks_open(struct txn *t, struct obj *o, uint64_t index, struct txn_cursor *c)
+{
+    *c = (struct txn_cursor){.txn = t, .kind = WALK_CHUNKS};
+    if (!obj_elements(o)->complete) {
+        row_index(&t->row, o->slot, obj_big_get(o).id, index);
+        TRY(walk(t, o, WALK_CHUNKS, false, c));
+    }
+    c->o = o;
+    c->version = index;
+    return OK;
+}
+
+/* Moves the store's cursor forward to the chunk c->index. ERR_NOT_FOUND: the store does not have it. */
+static enum err stored_chunk(struct txn_cursor *c)
+{
+    struct row row;
+
+    for (; cursor_valid(c->iterator); cursor_next(c->iterator)) {
+        TRY(row_parse_index(cursor_key(c->iterator), &row));
+        if (row.index >= c->index) {
+            c->value = cursor_value(c->iterator);
+            return row.index == c->index ? OK : ERR_NOT_FOUND;
+        }
+    }
+    return cursor_error(c->iterator);
+}
+
+static enum err chunks_next(struct txn_cursor *c)
+{
+    enum err e = ERR_NOT_FOUND;
+
+    while (e == ERR_NOT_FOUND && c->version * OBJ_CHUNK_BYTES < obj_count(c->o)) {
+        struct element *el = list_element(c->o, c->version);
+
+        c->index = c->version++;
+        if (el != NULL) {
+            el->referenced = 1;
+            c->value = element_value(el);
+            return OK;
+        }
+        if (c->iterator != NULL)
+            e = stored_chunk(c);
+    }
+    return e;
+}
+
 enum err txn_indexes(struct txn *t, struct obj *o, uint64_t index, bool reverse, struct txn_cursor *c)
 {
-    struct element *el = obj_rows(o->type) == OBJ_ROWS_INDEXED && obj_elements(o) != NULL ? list_element(o, index) : NULL;
+    const struct elements *e = obj_elements(o);
+    const struct element *el = e != NULL ? list_element(o, index) : NULL;
 
+    if (obj_rows(o->type) == OBJ_ROWS_CHUNKS && e != NULL && (e->count > 0 || e->complete)) {
+        check(!reverse);
+        return chunks_open(t, o, index, c);
+    }
     if (el == NULL || el->tomb) /* also where a walk begins in front of the first */
         return store_indexes(t, o, index, reverse, c);
     *c = (struct txn_cursor){.txn = t, .o = o, .kind = WALK_LIST, .reverse = reverse, .version = index};
@@ -171,6 +223,8 @@ enum err txn_cursor_next(struct txn_cursor *c)
         return all_next(c);
     if (c->kind == WALK_LIST)
         return list_next(c);
+    if (c->kind == WALK_CHUNKS)
+        return chunks_next(c);
     if (c->kind == WALK_ORDERED)
         return ordered_walk_next(c);
     if (c->started) {

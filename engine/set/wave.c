@@ -49,6 +49,7 @@ lsn_t txn_wave_append(struct txn *w, struct txn *lane, size_t i)
     if (releases)
         events_lock(w->set);
     f->base = journal->append(journal->context, lane->effects + f->effects, f->effect_count, text, NULL);
+    w->frame_bytes += text.size;
     if (releases)
         events_release(lane, &part, true);
     return f->base + f->stream.size;

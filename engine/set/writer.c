@@ -394,6 +394,7 @@ enum err writer_flush(struct set *s)
         return e;
     gate_write(s);
     atomic_store(&s->batch_unflushed, false);
+    atomic_store(&s->unflushed_bytes, 0);
     e = s->journal->sync(s->journal->context, s->journal->tail(s->journal->context));
     if (e == OK)
         e = store_flush_begin(s->store);
@@ -401,12 +402,18 @@ enum err writer_flush(struct set *s)
     return e == OK ? store_flush_await(s->store) : e;
 }
 
+static bool memtables_are_full(struct set *s)
+{
+    uint64_t most = flight_memtable_bytes_max(s);
+
+    return atomic_load(&s->unflushed_bytes) > most || store_memtable_bytes(s->store) > most;
+}
+
 static bool flush_due(struct set *s, lsn_t floor)
 {
     lsn_t persisted = atomic_load(&s->floor);
 
-    return store_memtable_bytes(s->store) > flight_memtable_bytes_max(s) ||
-           (floor > persisted && floor - persisted > atomic_load(&s->log_bytes_max) / 2);
+    return memtables_are_full(s) || (floor > persisted && floor - persisted > atomic_load(&s->log_bytes_max) / 2);
 }
 
 /* Everything below the floor is in memtables, or on disk. */
@@ -529,8 +536,8 @@ static bool pass_due(struct set *s, uint64_t idle_ms, unsigned quiet_looks)
     /* What replay has not reached yet keeps the floor where it is, whatever is drained. */
     if (atomic_load(&s->replaying) == 0 && tail > floor && tail - floor > atomic_load(&s->log_bytes_max))
         return true;
-    /* Rows of big collections are not dirty objects. Left alone, RocksDB would flush them itself, ahead of the log. */
-    if (quiet_looks % QUIET_LOOKS == 0 && store_memtable_bytes(s->store) > flight_memtable_bytes_max(s))
+    /* Rows that transactions have written are not dirty objects, and RocksDB never flushes them by itself. */
+    if (quiet_looks % QUIET_LOOKS == 0 && memtables_are_full(s))
         return true;
     return idle_ms >= IDLE_DRAIN_MS && atomic_load(&s->dirty_bytes) > 0 && needs_room(s, quiet_looks >= QUIET_LOOKS);
 }

@@ -1,7 +1,8 @@
 /*
  * store.c - opening RocksDB with the options that measured well, point reads, batches, flushes.
  *
- * (1) RocksDB never flushes by itself: its write buffer is several times what the caller flushes at.
+ * (1) RocksDB never flushes by itself: its write buffer has the largest size that it accepts. A flush at a moment of its own choice
+ *     would make half of a transaction durable, or changes that are not in the log yet.
  * (2) RocksDB's log is off for every write.
  * Does not know the log, slots' meaning or objects.
  */
@@ -19,9 +20,10 @@
 #include <stdlib.h>
 #include <string.h>
 
+#define BUFFER_BYTES (UINT64_C(64) << 30) /* rule (1) */
+
 enum {
     FLUSH_POLL_US = 500,
-    BUFFER_HEADROOM = 8,    /* RocksDB's own flush would start at this many times the caller's */
     BUFFERS_MAX = 64,       /* RocksDB would stop writes, with slots locked: the working set slows its writers (store_behind) */
     JOBS_MIN = 2,
     JOBS_MAX = 16,
@@ -94,11 +96,12 @@ static rocksdb_options_t *options_make(struct store *s, const struct store_optio
     rocksdb_options_set_create_if_missing(options, !o->read_only);
     file_system_install(options);
     compaction_rocksdb_prepare(options);
-    rocksdb_options_set_write_buffer_size(options, o->write_buffer_bytes * BUFFER_HEADROOM);
+    rocksdb_options_set_write_buffer_size(options, BUFFER_BYTES);
+    rocksdb_options_set_max_total_wal_size(options, 1 << 20); /* its unused log must not reserve disk space for a whole write buffer */
     rocksdb_options_set_max_write_buffer_number(options, BUFFERS_MAX);
     rocksdb_options_set_arena_block_size(options, 256 << 10);
     /* The bloom's size is a part of the write buffer; a fiftieth of what is really filled is ten bits for a row of 64 bytes. */
-    rocksdb_options_set_memtable_prefix_bloom_size_ratio(options, 0.02 / BUFFER_HEADROOM);
+    rocksdb_options_set_memtable_prefix_bloom_size_ratio(options, 0.02 * (double)o->write_buffer_bytes / (double)BUFFER_BYTES);
     rocksdb_options_set_memtable_whole_key_filtering(options, 1);
     levels_configure(&s->levels, options);
     rocksdb_options_set_max_background_jobs(options, o->background_jobs > 0 ? o->background_jobs : jobs_by_cores());
@@ -343,6 +346,15 @@ void batch_clear(struct batch *b)
 {
     rocksdb_writebatch_clear(b->rows);
     b->count = 0;
+}
+
+void batch_reset_small(struct batch *b)
+{
+    if (batch_bytes(b) > BUF_SMALL_BYTES) {
+        rocksdb_writebatch_destroy(b->rows);
+        b->rows = rocksdb_writebatch_create();
+    }
+    batch_clear(b);
 }
 
 size_t batch_count(const struct batch *b)

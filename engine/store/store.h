@@ -20,7 +20,7 @@ struct cursor;
 struct store_options {
     const char *path;
     uint64_t block_cache_bytes;  /* for blocks, indexes and filters together */
-    uint64_t write_buffer_bytes; /* of one memtable, before the caller is expected to flush */
+    uint64_t write_buffer_bytes; /* the usual size of a memtable; only the caller flushes it */
     uint64_t burst_bytes;        /* what the caller brings at once, in sorted files; 0: little */
     uint64_t memory_bytes;       /* of the whole server; level 0 may grow to half of it */
     uint64_t machine_bytes;      /* of memory; files beyond that size are read mostly without the page cache. 0: they never are */
@@ -162,6 +162,7 @@ enum err cursor_end(const struct cursor *c) WARN_UNUSED; /* behind a walk: OK if
 struct batch *batch_new(void);
 void batch_free(struct batch *b);
 void batch_clear(struct batch *b);
+void batch_reset_small(struct batch *b); /* clears it, and gives the memory of a large one back */
 size_t batch_count(const struct batch *b);
 size_t batch_bytes(const struct batch *b);
 void batch_put(struct batch *b, struct family *f, struct slice key, struct slice value);

@@ -30,7 +30,7 @@ static inline void save(struct txn *t, struct obj *o, const struct list_big *b)
         o->marks &= (uint8_t)~OBJ_MARK_LARGE;
     now.big.id = obj_big_get(o).id; /* a change of many rows gives the list another id (engine/set/early.c) */
     memcpy(obj_bytes(o), &now, sizeof now);
-    txn_changed_record(t, o);
+    txn_changed(t, o);
 }
 
 static inline size_t run_at(const struct list_big *b, enum list_end end)
