@@ -70,7 +70,7 @@ static void meet(struct cluster *c, struct words w)
         command_error(c, "Invalid base port specified: %.*s", WORD(w.at[1]));
         return;
     }
-    bus = port + CLUSTER_PORT_INCREMENT;
+    bus = port <= UINT16_MAX ? port + CLUSTER_PORT_INCREMENT : 0;
     if (w.count == 3 && !num_parse_i64(w.at[2], &bus)) {
         command_error(c, "Invalid bus port specified: %.*s", WORD(w.at[2]));
         return;

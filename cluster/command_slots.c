@@ -224,8 +224,7 @@ static void set_node(struct cluster *c, slot_t slot, struct slice id)
         c->pong_all |= bumped || !c->config.lazy_setslot;
     }
     done_slot(c, n == me);
-    if (was_mine && n != me && me->slot_count == 0 && c->config.allow_replica_migration && c->replication &&
-        sync_role_may_follow(c, n)) {
+    if (was_mine && n != me && me->slot_count == 0 && c->config.allow_replica_migration && c->replication && sync_role_may_follow(c, n)) {
         action_log(c, LOG_NOTICE, "Configuration change detected. Reconfiguring myself as a replica of %.40s", n->id);
         role_follow(c, n);
     }

@@ -289,6 +289,7 @@ START_TEST(meet__refuses_what_is_no_address)
            {CLUSTER_CMD_MEET, "10.0.0.1 7000 9000 z",
             "ERR unknown subcommand or wrong number of arguments for 'MEET'. Try CLUSTER HELP."},
            {CLUSTER_CMD_MEET, "10.0.0.1 0", "ERR Invalid node address specified: 10.0.0.1:0"},
+           {CLUSTER_CMD_MEET, "10.0.0.1 9223372036854775807", "ERR Invalid node address specified: 10.0.0.1:9223372036854775807"},
            {CLUSTER_CMD_MEET, "10.0.0.1 60000", "ERR Invalid node address specified: 10.0.0.1:60000"},
            {CLUSTER_CMD_MEET, "::1 7000 9000", "OK"});
     ck_assert_uint_eq(l.core->nodes[1]->bus_port, 9000);
