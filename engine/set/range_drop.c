@@ -14,6 +14,7 @@
 #include "engine/set/range.h"
 
 #include "base/check.h"
+#include "base/clock.h"
 #include "base/words.h"
 #include "engine/key/record.h"
 #include "engine/key/row.h"
@@ -272,10 +273,22 @@ enum err range_drop(struct set *s, unsigned db, slot_t first, slot_t last, unsig
 
 /* ---- Space ---- */
 
+/* Waits while RocksDB is compacting the same files itself. */
+static enum err compact_when_free(struct set *s, struct compaction *c)
+{
+    enum { NAP_MS = 10, PATIENCE_MS = 60000 };
+    msec_t until_ms = clock_steady_ms() + PATIENCE_MS;
+    enum err e;
+
+    while ((e = compaction_step(s->store, c)) == ERR_AGAIN && !s->stopping && clock_steady_ms() < until_ms)
+        clock_nap_ms(NAP_MS);
+    return e == ERR_AGAIN ? err_set(e, "other compactions are using the files") : e;
+}
+
 enum err range_compact(struct set *s, unsigned db, slot_t first, slot_t last, uint64_t *freed)
 {
     struct space *space = set_space(s, db);
-    struct buf lower = {0}, upper = {0};
+    struct compaction c = {.first_slot = first, .end_slot = last + 1u};
     uint64_t before, after;
     enum err e;
 
@@ -283,17 +296,14 @@ enum err range_compact(struct set *s, unsigned db, slot_t first, slot_t last, ui
     if (space == NULL)
         return OK;
     pthread_mutex_lock(&s->pass);
+    c.uid = atomic_load(&space->uid);
     before = store_property(s->store, "rocksdb.live-sst-files-size");
     e = writer_flush(s);
     pthread_mutex_unlock(&s->pass);
-    if (e != OK)
-        return e;
-    row_slot(&lower, first);
-    row_slot(&upper, last + 1u);
-    store_compact(s->store, atomic_load(&space->uid), buf_slice(&lower), buf_slice(&upper));
+    while (e == OK && !c.done && !s->stopping)
+        e = compact_when_free(s, &c);
+    compaction_fini(&c);
     after = store_property(s->store, "rocksdb.live-sst-files-size");
     *freed = before > after ? before - after : 0;
-    buf_free(&lower);
-    buf_free(&upper);
-    return OK;
+    return e;
 }

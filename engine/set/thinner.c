@@ -13,7 +13,7 @@
 #include "engine/set/range.h"
 #include "engine/set/reclaim_priv.h"
 
-enum { LOOK_MS = 50, REST_PART = 3, REST_MS_MAX = 60000, COMPACT_SLOTS = 256 };
+enum { LOOK_MS = 50, REST_PART = 3, REST_MS_MAX = 60000 };
 
 static void thin_out(struct set *s)
 {
@@ -36,7 +36,7 @@ static void merge(struct set *s)
         log_event(LOG_WARNING, "store: cannot compact the database files: %s", err_text());
 }
 
-/* A database was flushed inside a transaction. Some slots at a time, so that a stop does not wait for all of them. */
+/* A database was flushed inside a transaction. */
 static void compact_flushed(struct set *s)
 {
     struct space *space;
@@ -45,11 +45,8 @@ static void compact_flushed(struct set *s)
     for (unsigned i = 0, db; (space = set_space_next(s, &i, &db)) != NULL;) {
         if (db >= SET_DATABASES_MAX || !atomic_exchange(&space->compact_wanted, false))
             continue;
-        for (unsigned first = 0; first < SLOTS && !s->stopping; first += COMPACT_SLOTS)
-            if (range_compact(s, db, (slot_t)first, (slot_t)(first + COMPACT_SLOTS - 1), &freed) != OK) {
-                log_event(LOG_WARNING, "store: cannot reclaim the space of flushed database %u yet: %s", db, err_text());
-                break;
-            }
+        if (range_compact(s, db, 0, SLOTS - 1, &freed) != OK)
+            log_event(LOG_WARNING, "store: cannot reclaim the space of flushed database %u yet: %s", db, err_text());
     }
 }
 

@@ -69,20 +69,22 @@ static int level_below(const struct files *all, int level)
     return 0;
 }
 
-/* The rows of the node itself come after all slots, and count as the last range. */
-static unsigned range_of(const struct buf *row)
+/* The rows of the node itself come after all slots, and count as the last one. */
+static unsigned slot_of(const struct buf *row)
 {
     unsigned slot = row->size >= 2 ? (unsigned)row->data[0] << 8 | row->data[1] : 0;
 
-    return (slot < SLOTS ? slot : SLOTS - 1) / COMPACTION_RANGE_SLOTS;
+    return slot < SLOTS ? slot : SLOTS - 1;
 }
 
 static bool is_wanted(const struct compaction *c, const struct file *f)
 {
-    for (unsigned range = range_of(&f->first); range <= range_of(&f->last); range++)
+    unsigned first = slot_of(&f->first), last = slot_of(&f->last);
+
+    for (unsigned range = first / COMPACTION_RANGE_SLOTS; range <= last / COMPACTION_RANGE_SLOTS; range++)
         if (c->wanted[range])
             return true;
-    return false;
+    return first < c->end_slot && last >= c->first_slot;
 }
 
 static bool is_ahead(const struct compaction *c, const struct file *f)

@@ -18,6 +18,7 @@ enum { COMPACTION_RANGES = 128, COMPACTION_RANGE_SLOTS = SLOTS / COMPACTION_RANG
 struct compaction {
     unsigned uid;                   /* of the family */
     bool wanted[COMPACTION_RANGES]; /* the files that have rows of these ranges of slots are compacted */
+    unsigned first_slot, end_slot;  /* and those that have rows of the slots from the first to before the end */
     uint64_t step_bytes;            /* about so much is read in a step below level 0; 0: 128 MB */
 
     /* Where it is; all zero at first */

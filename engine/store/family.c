@@ -256,20 +256,6 @@ struct family *family_use(struct store *s, unsigned uid)
     return f;
 }
 
-void store_compact(struct store *s, unsigned uid, struct slice from, struct slice to)
-{
-    rocksdb_compactoptions_t *options;
-    struct family *f = family_use(s, uid);
-
-    if (f == NULL)
-        return;
-    options = rocksdb_compactoptions_create();
-    rocksdb_compactoptions_set_exclusive_manual_compaction(options, 0); /* or no other compaction would run meanwhile */
-    rocksdb_compact_range_cf_opt(s->db, f->handle, options, (const char *)from.data, from.size, (const char *)to.data, to.size);
-    rocksdb_compactoptions_destroy(options);
-    family_unuse(s, f);
-}
-
 void store_range_bytes(struct store *s, unsigned uid, const struct slice *bounds, size_t count, uint64_t *bytes)
 {
     const char **keys = malloc((count + 1) * sizeof *keys);

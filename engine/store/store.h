@@ -197,10 +197,6 @@ const char *store_path(const struct store *s);
 
 /* ---- Durability ---- */
 
-/* Brings the files that have rows of [from, to) together, so that what is deleted there leaves the disk. Waits for it; the family may be
- * dropped meanwhile. */
-void store_compact(struct store *s, unsigned uid, struct slice from, struct slice to);
-
 /*
  * Walks remember ranges where they passed over many deleted rows. store_thin_out rewrites the files of one, without what was deleted, and
  * waits for it; the memtables should have been flushed. ERR_AGAIN: RocksDB is at these files itself.
