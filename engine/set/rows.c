@@ -422,10 +422,14 @@ void txn_index_put(struct txn *t, struct obj *o, uint64_t index, struct slice va
 {
     uint8_t name[8];
     uint32_t hash = elements_index(index, name);
+    struct elements *e = elements_of(o);
+    size_t changes = e->change_count;
+    bool repeats_chunk;
 
     (void)touch(t, o);
-    elements_put(elements_of(o), hash, slice_of(name, sizeof name), value, NULL);
-    element_changed(t, o, sizeof name + value.size);
+    elements_put(e, hash, slice_of(name, sizeof name), value, NULL);
+    repeats_chunk = o->type == OBJ_STRING && e->change_count == changes && e->change_bytes == e->change_bytes_seen;
+    element_changed(t, o, repeats_chunk ? 0 : sizeof name + value.size); /* many edits of one chunk are no large change */
 }
 
 void txn_index_delete(struct txn *t, struct obj *o, uint64_t index)
