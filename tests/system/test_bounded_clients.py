@@ -113,7 +113,8 @@ def _() -> None:
         operator.must("CLIENT", "PAUSE", SECONDS * 1000, "WRITE")
         for c in clients:
             c.send_raw(request)
-        wait_until(lambda: server.info()["blocked_clients"] == str(CLIENTS), 60, "all are paused")
+        wait_until(lambda: operator.must("CLIENT", "LIST").count(b"cmd=sadd") == CLIENTS, 60, "all requests have arrived")
+        equal(operator.must("DBSIZE"), 0)
         operator.must("CLIENT", "UNPAUSE")
         equal(sum(plain(c.read()) for c in clients), 1)
 
