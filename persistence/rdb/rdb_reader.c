@@ -256,13 +256,20 @@ enum err rdb_reader_next(struct rdb_reader *r, struct rdb_item *item)
     }
 }
 
+/* The error goes to the log, and the name may be binary or damaged, so its unprintable bytes are escaped. */
 static enum err placed(const struct rdb_reader *r, enum err e)
 {
-    int shown = (int)(r->name.size < 100 ? r->name.size : 100);
+    enum { SHOWN_BYTES_MAX = 100 };
+    struct buf name = {0};
 
     if (e != ERR_CORRUPT && e != ERR_INVALID)
         return e;
-    return err_context(e, "offset %llu, key \"%.*s\"", (unsigned long long)rdb_reader_offset(r), shown, (const char *)r->name.data);
+    for (size_t i = 0; i < r->name.size && name.size < SHOWN_BYTES_MAX; i++)
+        buf_append_format(&name, r->name.data[i] >= ' ' && r->name.data[i] <= '~' ? "%c" : "\\x%02x", r->name.data[i]);
+    buf_append_byte(&name, '\0');
+    e = err_context(e, "offset %llu, key \"%s\"", (unsigned long long)rdb_reader_offset(r), (const char *)name.data);
+    buf_free(&name);
+    return e;
 }
 
 enum err rdb_reader_value(struct rdb_reader *r, const struct rdb_sink *sink)

@@ -437,6 +437,9 @@ def _():
         out.write(good[:len(good) // 3])
     refused(folder, "offset")
     with open(path, "wb") as out:
+        out.write(b"REDIS0009\x00\x04a\xff\nb\x20cut")     # a string with a binary name, whose value ends early
+    refused(folder, r'key "a\xff\x0ab"')
+    with open(path, "wb") as out:
         out.write(good)
     imported(folder, wanted)
     folder, wanted = redis_folder(work, appendonly="yes")
