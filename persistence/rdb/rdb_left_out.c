@@ -8,28 +8,13 @@
 #include <string.h>
 
 #include "base/log.h"
+#include "persistence/rdb/rdb_quote.h"
 
 enum { KEY_SHOWN_MAX = 1024 };
 
-static void quote(struct slice key, struct buf *out)
-{
-    buf_clear(out);
-    buf_append_byte(out, '"');
-    for (size_t i = 0; i < key.size && i < KEY_SHOWN_MAX; i++) {
-        if (key.data[i] == '"' || key.data[i] == '\\')
-            buf_append_format(out, "\\%c", key.data[i]);
-        else if (key.data[i] >= ' ' && key.data[i] < 127)
-            buf_append_byte(out, key.data[i]);
-        else
-            buf_append_format(out, "\\x%02x", key.data[i]);
-    }
-    buf_append_str(out, key.size > KEY_SHOWN_MAX ? "\"..." : "\"");
-    buf_append_byte(out, 0);
-}
-
 void rdb_left_out_add(struct rdb_left_out *list, unsigned db, struct slice key, const char *what)
 {
-    quote(key, &list->key);
+    rdb_quote(key, KEY_SHOWN_MAX, &list->key);
     if (list->count == 0) {
         char path[PATH_MAX];
 

@@ -9,6 +9,7 @@
 #include "base/num.h"
 #include "persistence/rdb/rdb.h"
 #include "persistence/rdb/rdb_module.h"
+#include "persistence/rdb/rdb_quote.h"
 #include "persistence/rdb/rdb_skip.h"
 
 enum { VERSION_WITH_SUM = 5, VERSION_WITH_LE_EXPIRY = 9, DATABASES_MAX = 1 << 20 };
@@ -256,18 +257,17 @@ enum err rdb_reader_next(struct rdb_reader *r, struct rdb_item *item)
     }
 }
 
-/* The error goes to the log, and the name may be binary or damaged, so its unprintable bytes are escaped. */
 static enum err placed(const struct rdb_reader *r, enum err e)
 {
-    enum { SHOWN_BYTES_MAX = 100 };
+    enum { SHOWN_BYTES_MAX = 100, QUOTED_BYTES_MAX = 160 };
     struct buf name = {0};
 
     if (e != ERR_CORRUPT && e != ERR_INVALID)
         return e;
-    for (size_t i = 0; i < r->name.size && name.size < SHOWN_BYTES_MAX; i++)
-        buf_append_format(&name, r->name.data[i] >= ' ' && r->name.data[i] <= '~' ? "%c" : "\\x%02x", r->name.data[i]);
-    buf_append_byte(&name, '\0');
-    e = err_context(e, "offset %llu, key \"%s\"", (unsigned long long)rdb_reader_offset(r), (const char *)name.data);
+    rdb_quote(buf_slice(&r->name), SHOWN_BYTES_MAX, &name);
+    if (name.size > QUOTED_BYTES_MAX) /* an escaped byte takes four characters, and the reason must still fit into the error */
+        rdb_quote(buf_slice(&r->name), QUOTED_BYTES_MAX / 4, &name);
+    e = err_context(e, "offset %llu, key %s", (unsigned long long)rdb_reader_offset(r), (const char *)name.data);
     buf_free(&name);
     return e;
 }
