@@ -18,7 +18,7 @@ bool txn_moves_in_place(const struct txn *t, const struct obj *source);
 enum err txn_move(struct txn *t, struct obj *source, unsigned to_db) WARN_UNUSED;
 
 /*
- * Call this before a change that writes rows of `o` at once: chunks, or a range of a stream. If the value has just been moved, this
+ * Call this before changing chunks of `o`, or deleting a range of a stream. If the value has just been moved, this
  * completes the copy of its rows, which takes time in proportion to their size. ERR_COLD: the transaction may not wait.
  */
 enum err txn_own_rows(struct txn *t, struct obj *o) WARN_UNUSED;
