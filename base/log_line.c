@@ -87,6 +87,20 @@ static void write_quoted(FILE *out, const char *text)
     fputc('"', out);
 }
 
+/* A message may hold bytes from a client or a file. They must not begin a line, control a terminal, or make the log a binary file. */
+static void write_plain(FILE *out, const char *text)
+{
+    for (const uint8_t *p = (const uint8_t *)text; *p != 0;) {
+        size_t size = character_size(p);
+
+        if (size == 0 || (*p < ' ' && *p != '\t') || *p == 0x7F)
+            fprintf(out, "\\x%02x", *p);
+        else
+            fwrite(p, 1, size, out);
+        p += size > 0 ? size : 1;
+    }
+}
+
 void log_line_write(FILE *out, enum log_level level, const char *message)
 {
     static const char *const levels[] = {"debug", "info", "notice", "warning"};
@@ -98,7 +112,9 @@ void log_line_write(FILE *out, enum log_level level, const char *message)
 
     timestamp_now(timestamp);
     if (format == LOG_FORMAT_LEGACY) {
-        fprintf(out, "%d:%c %s %c %s\n", pid, replica ? 'S' : 'M', timestamp, ".-*#"[level], message);
+        fprintf(out, "%d:%c %s %c ", pid, replica ? 'S' : 'M', timestamp, ".-*#"[level]);
+        write_plain(out, message);
+        fputc('\n', out);
         return;
     }
     if (format == LOG_FORMAT_JSON)

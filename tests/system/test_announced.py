@@ -117,6 +117,15 @@ def log_lines(server: Server) -> list[bytes]:
         return f.read().splitlines()
 
 
+@test("in the default log format a message is one line of text, whatever bytes it holds")
+def _() -> None:
+    with Server() as server, server.connect() as c:
+        c.must("EVAL", "redis.log(redis.LOG_WARNING, ARGV[1])", 0, b"a\r\n1:M forged \x1b[2J \xc3\xa4 \xff end")
+        lines = [line.decode() for line in log_lines(server) if b"forged" in line]
+        true(len(lines) == 1 and lines[0].startswith(f"{server.pid}:M ") and lines[0].isprintable(), str(lines))
+        true("\u00e4 \\xff end" in lines[0], lines[0])
+
+
 @test("with log-format json and logfmt every line has the fields of Valkey, whatever bytes the message holds")
 def _() -> None:
     with Server(log_format="json", log_timestamp_format="iso8601", enable_debug_command="yes", env={"TZ": "NST3:30"}) as server, \
