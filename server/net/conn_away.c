@@ -219,13 +219,17 @@ void conn_unblock(struct conn *c, enum waiting_end how)
 void conn_retry(struct conn *c)
 {
     size_t from = c->out.size;
+    enum executed result;
 
     if (c->state != CONN_HELD)
         return;
-    conn_unhold(c);
+    c->state = CONN_READY; /* it still counts as blocked, because most tries end with its being held again */
     c->worker->x.clock_ns = 0;
     conn_output_take(c);
-    switch (execute(&c->worker->x, &c->session, c->argv, c->argc, c->raw, NULL, &c->out)) {
+    result = execute(&c->worker->x, &c->session, c->argv, c->argc, c->raw, NULL, &c->out);
+    if (result != EXECUTE_HELD)
+        conn_unhold(c);
+    switch (result) {
     case EXECUTE_DONE:
         conn_held_note(c, c->session.era, from);
         request_over(c);
@@ -239,7 +243,7 @@ void conn_retry(struct conn *c)
         conn_submit(c);
         break;
     case EXECUTE_HELD:
-        conn_hold(c);
+        c->state = CONN_HELD;
         break;
     }
     conn_watch(c);

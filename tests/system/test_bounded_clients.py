@@ -114,6 +114,8 @@ def _() -> None:
         for c in clients:
             c.send_raw(request)
         wait_until(lambda: operator.must("CLIENT", "LIST").count(b"cmd=sadd") == CLIENTS, 60, "all requests have arrived")
+        wait_until(lambda: server.info()["blocked_clients"] == str(CLIENTS), 60, "all count as blocked")
+        equal({server.info()["blocked_clients"] for _ in range(200)}, {str(CLIENTS)}, "also while their requests are tried again")
         equal(operator.must("DBSIZE"), 0)
         operator.must("CLIENT", "UNPAUSE")
         equal(sum(plain(c.read()) for c in clients), 1)
