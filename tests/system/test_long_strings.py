@@ -2,11 +2,13 @@
 import random
 from typing import Any
 
+from harness.cluster import Cluster
 from harness.replicas import follow, wait_caught_up
 from harness.resp import Connection, plain
 from harness.runner import equal, test, true
 from harness.seed import seed_of
-from harness.server import Server
+from harness.server import Server, wait_until
+from harness.snapshots import Repository, need_tool
 
 KEYS = [f"k{i}" for i in range(8)]
 CHUNK_BYTES, LENGTH_MAX = 16384, 3_000_000
@@ -96,3 +98,35 @@ def _() -> None:
                 server.kill()
                 server.start()
             model.compare(master)
+
+
+@test("long strings that were just edited are whole in a backup", seconds=600)
+def _() -> None:
+    need_tool()
+    model, repository = Model(seed_of(2)), Repository()
+    with Server(maxmemory="16mb") as node, node.connect(timeout=120) as c:
+        for _ in range(STEPS):
+            model.run(c)
+        repository.backup(node, "--rate=0")
+    with repository.restore() as restored:
+        model.compare(restored)
+
+
+@test("long strings that were just edited move with their slot, there and back", seconds=600)
+def _() -> None:
+    model = Model(seed_of(3))
+    with Cluster(maxmemory="16mb") as cluster:
+        source, target = cluster.nodes[:2]
+        keys = [f"{{{cluster.tags_of(source)[0]}}}{key}" for key in KEYS]
+        for _ in range(2):
+            with source.connect(timeout=120) as c:
+                slot = c.must("CLUSTER", "KEYSLOT", keys[0])
+                for _ in range(STEPS):
+                    words, wanted = model.edit(model.rng.choice(keys))
+                    equal(c.must(*words), wanted)
+                c.must("CLUSTER", "MIGRATESLOTS", "SLOTSRANGE", slot, slot, "NODE", cluster.id_of(target))
+                wait_until(lambda: cluster.owner_of(keys[0], target) is target and c.must("DBSIZE") == 0, 120, "the slot has moved")
+            with target.connect() as c:
+                equal([key for key in keys if c.must("GET", key) != model.values.get(key)], [], "keys that differ")
+            cluster.wait_ok()
+            source, target = target, source
