@@ -37,6 +37,12 @@ static inline enum err string_get(struct txn *t, struct obj *o, struct buf *scra
     return string_big_range(t, o, 0, obj_count(o), scratch, out);
 }
 
+/* Appends the whole value of a BIG string to `out`, without a copy in between. */
+WARN_UNUSED static inline enum err string_copy_long(struct txn *t, struct obj *o, struct buf *out)
+{
+    return string_big_copy(t, o, 0, obj_count(o), out);
+}
+
 /* Bytes [from, from + size) of the value, which must lie inside it. Borrows as string_get does. */
 enum err string_range(struct txn *t, struct obj *o, uint64_t from, uint64_t size, struct buf *scratch,
                       struct slice *out) WARN_UNUSED;

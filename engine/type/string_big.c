@@ -67,34 +67,41 @@ enum err string_big_read(struct txn *t, struct obj *o, uint64_t from, uint8_t *o
     return OK;
 }
 
-enum err string_big_range(struct txn *t, struct obj *o, uint64_t from, uint64_t size, struct buf *scratch,
-                          struct slice *out)
+enum err string_big_copy(struct txn *t, struct obj *o, uint64_t from, uint64_t size, struct buf *out)
 {
+    uint8_t *to = buf_reserve(out, size);
     struct string_walk w;
+    size_t done = 0;
     enum err e;
 
     check(from + size <= obj_count(o));
-    buf_clear(scratch);
-    buf_reserve(scratch, size);
     if (size <= 2 * OBJ_CHUNK_BYTES) { /* few look-ups are cheaper than a walk */
-        TRY(string_big_read(t, o, from, scratch->data, size));
-        scratch->size = size;
-        *out = buf_slice(scratch);
+        TRY(string_big_read(t, o, from, to, size));
+        out->size += size;
         return OK;
     }
     TRY(string_walk_begin(t, o, from, from + size, &w));
     while ((e = string_walk_next(&w)) == OK) {
-        size_t gap = w.offset - from - scratch->size;
+        size_t at = w.offset - from;
 
-        memset(scratch->data + scratch->size, 0, gap);
-        scratch->size += gap;
-        buf_append_slice(scratch, w.run);
+        check(at >= done && at + w.run.size <= size);
+        memset(to + done, 0, at - done);
+        memcpy(to + at, w.run.data, w.run.size);
+        done = at + w.run.size;
     }
     string_walk_end(&w);
     if (e != ERR_NOT_FOUND)
         return e;
-    memset(scratch->data + scratch->size, 0, size - scratch->size);
-    scratch->size = size;
+    memset(to + done, 0, size - done);
+    out->size += size;
+    return OK;
+}
+
+enum err string_big_range(struct txn *t, struct obj *o, uint64_t from, uint64_t size, struct buf *scratch,
+                          struct slice *out)
+{
+    buf_clear(scratch);
+    TRY(string_big_copy(t, o, from, size, scratch));
     *out = buf_slice(scratch);
     return OK;
 }

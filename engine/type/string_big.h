@@ -17,7 +17,10 @@ struct txn;
 /* PLAIN to BIG, with this content (which must not point into o). */
 enum err string_big_make(struct txn *t, struct obj *o, struct slice value) WARN_UNUSED;
 
-/* Bytes [from, from + size), inside the value, put together in scratch. */
+/* Appends the bytes [from, from + size), which lie inside the value, to `out`. */
+enum err string_big_copy(struct txn *t, struct obj *o, uint64_t from, uint64_t size, struct buf *out) WARN_UNUSED;
+
+/* The same bytes, put together in scratch. */
 enum err string_big_range(struct txn *t, struct obj *o, uint64_t from, uint64_t size, struct buf *scratch,
                           struct slice *out) WARN_UNUSED;
 

@@ -22,9 +22,25 @@ enum {
 
 /* ---- Reading ---- */
 
+/* A long string is put together in the reply itself. */
+static inline enum err reply_string(struct call *c, struct obj *o)
+{
+    struct buf *out;
+    size_t mark;
+    enum err e;
+
+    if (__builtin_expect(o->form == OBJ_PLAIN, 1))
+        return reply_bulk(c, obj_value(o));
+    mark = reply_mark(c);
+    out = reply_bulk_begin(c, string_length(o));
+    if (out == NULL)
+        return OK;
+    e = string_copy_long(c->txn, o, out);
+    return e == OK ? reply_bulk_end(c) : reply_take_back(c, mark, e);
+}
+
 static enum err get(struct call *c) /* GET key */
 {
-    struct slice value;
     struct obj *o;
     enum err e = txn_read(c->txn, c->argv[1], OBJ_STRING, &o);
 
@@ -32,8 +48,7 @@ static enum err get(struct call *c) /* GET key */
         return reply_null(c);
     if (e != OK)
         return e;
-    TRY(string_get(c->txn, o, c->scratch, &value));
-    return reply_bulk(c, value);
+    return reply_string(c, o);
 }
 
 static enum err mget(struct call *c) /* MGET key [key ...] */
@@ -42,14 +57,11 @@ static enum err mget(struct call *c) /* MGET key [key ...] */
 
     TRY(reply_array(c, c->argc - 1));
     for (size_t i = 1; i < c->argc; i++) {
-        struct slice value;
         struct obj *o;
         enum err e = txn_read(c->txn, c->argv[i], OBJ_STRING, &o);
 
         if (e == OK)
-            e = string_get(c->txn, o, c->scratch, &value);
-        if (e == OK)
-            e = reply_bulk(c, value);
+            e = reply_string(c, o);
         else if (e == ERR_NOT_FOUND || e == ERR_WRONG_TYPE)
             e = reply_null(c);
         if (e != OK)

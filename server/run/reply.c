@@ -66,6 +66,23 @@ enum err reply_bulk(struct call *c, struct slice value)
     return OK;
 }
 
+struct buf *reply_bulk_begin(struct call *c, size_t size)
+{
+    struct buf *out = c->reply->out;
+
+    if (out->starved)
+        return NULL;
+    buf_append_format(out, "$%zu\r\n", size);
+    (void)buf_reserve(out, size + 2);
+    return out;
+}
+
+enum err reply_bulk_end(struct call *c)
+{
+    buf_append(c->reply->out, "\r\n", 2);
+    return OK;
+}
+
 enum err reply_bulk_str(struct call *c, const char *text)
 {
     return reply_bulk(c, slice_str(text));

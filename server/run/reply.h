@@ -24,6 +24,9 @@ enum err reply_ok(struct call *c);
 enum err reply_status(struct call *c, const char *text);
 enum err reply_int(struct call *c, int64_t value);
 enum err reply_bulk(struct call *c, struct slice value);
+/* A bulk string whose `size` bytes the caller appends to the returned buffer. NULL: the reply is starved, so skip that and the end. */
+struct buf *reply_bulk_begin(struct call *c, size_t size);
+enum err reply_bulk_end(struct call *c);
 enum err reply_bulk_str(struct call *c, const char *text);
 enum err reply_bulk_int(struct call *c, int64_t value);  /* the number as a bulk string */
 enum err reply_null(struct call *c);                     /* $-1 or _ */
