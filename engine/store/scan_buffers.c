@@ -3,7 +3,7 @@
  *
  * A walk merges several files, and reads each of them in order. The first read of a sequence takes only what was asked for, so a seek
  * costs no more than without buffers. Each refill then reads GROWTH times as much as the previous one, up to an equal share of the walk's
- * memory: level 0 may have a hundred files when compaction is behind.
+ * memory: level 0 may have a hundred files when compaction is behind. Walks that run at the same time divide that memory among them.
  *
  * RocksDB does not report that a walk has left a file. So a buffer is freed once the walk has read IDLE_BYTES without using it.
  */
@@ -11,6 +11,7 @@
 
 #include "base/check.h"
 
+#include <stdatomic.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -29,12 +30,15 @@ struct scan_buffers {
     struct buffer *buffers;
 };
 
+static atomic_size_t walks; /* of the whole process */
+
 struct scan_buffers *scan_buffers_new(size_t bytes_max)
 {
     struct scan_buffers *s = calloc(1, sizeof *s);
 
     check(s != NULL);
     s->bytes_max = bytes_max;
+    atomic_fetch_add(&walks, 1);
     return s;
 }
 
@@ -46,6 +50,7 @@ void scan_buffers_free(struct scan_buffers *s)
         free(s->buffers[i].bytes);
     free(s->buffers);
     free(s);
+    atomic_fetch_sub(&walks, 1);
 }
 
 /* Frees the idle buffers, and the least recently used one if there is no room for another. */
@@ -86,7 +91,7 @@ static struct buffer *buffer_for(struct scan_buffers *s, uint64_t file_id, uint6
 /* Returns whether the buffer now holds at least `size` bytes from the offset on. */
 static bool refill(const struct scan_buffers *s, struct buffer *b, struct table_file *f, uint64_t offset, size_t size)
 {
-    size_t share = s->bytes_max / s->count < BUFFER_BYTES_MAX ? s->bytes_max / s->count : BUFFER_BYTES_MAX;
+    size_t part = s->bytes_max / atomic_load(&walks) / s->count, share = part < BUFFER_BYTES_MAX ? part : BUFFER_BYTES_MAX;
     size_t grown = b->size < share / GROWTH ? b->size * GROWTH : share, wanted = grown > size ? grown : size;
     ssize_t got;
 

@@ -10,7 +10,7 @@
 
 struct scan_buffers;
 
-/* The files that the walk reads side by side share `bytes_max`, but each gets at least one block. */
+/* The files that all open walks read side by side share `bytes_max`, but each gets at least one block. */
 struct scan_buffers *scan_buffers_new(size_t bytes_max);
 void scan_buffers_free(struct scan_buffers *s);
 
