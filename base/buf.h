@@ -78,7 +78,7 @@ static inline void buf_reset_small(struct buf *b)
 {
     if (__builtin_expect(b->capacity > BUF_SMALL_BYTES, 0))
         buf_free(b);
-    b->size = 0;
+    buf_reset(b);
 }
 
 static inline struct slice buf_slice(const struct buf *b)

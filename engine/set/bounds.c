@@ -30,10 +30,17 @@ size_t txn_work_bytes(const struct txn *t)
 
 /* ---- Reading ---- */
 
+bool bounds_is_crowded(const struct txn *t)
+{
+    uint64_t most = atomic_load_explicit(&t->set->budget_bytes, memory_order_relaxed) + txn_work_bytes(t);
+
+    return atomic_load_explicit(&t->set->bytes, memory_order_relaxed) > (int64_t)most;
+}
+
 bool bounds_may_keep(struct txn *t, size_t bytes)
 {
     t->loaded_bytes += bytes;
-    return t->loaded_bytes <= TXN_WORK_BYTES_MIN || t->loaded_bytes <= txn_work_bytes(t);
+    return t->loaded_bytes <= txn_allowance_bytes(t) || (t->loaded_bytes <= txn_work_bytes(t) && !bounds_is_crowded(t));
 }
 
 void bounds_loaded(struct txn *t, struct obj *o)
@@ -58,7 +65,7 @@ void txn_release_loaded(struct txn *t)
 
 /* ---- Writing ---- */
 
-enum err txn_result_check(const struct txn *t, struct slice key, uint64_t count, uint64_t bytes)
+enum err txn_result_check(struct txn *t, struct slice key, uint64_t count, uint64_t bytes)
 {
     uint64_t text = bytes + count * ELEMENT_TEXT_BYTES;
 
@@ -66,13 +73,13 @@ enum err txn_result_check(const struct txn *t, struct slice key, uint64_t count,
 }
 
 /* A replica tries whatever the disk has left: if it refused, its data would differ from the master's. */
-enum err txn_result_text_check(const struct txn *t, uint64_t text_bytes)
+enum err txn_result_text_check(struct txn *t, uint64_t text_bytes)
 {
     TRY(txn_frame_check(t, text_bytes));
     if (text_bytes > DISK_CHECK_BYTES && !txn_is_replay(t) && !spool_disk_has(DISK_COPIES * text_bytes))
         return err_set(ERR_INVALID, "storing the result needs about %" PRIu64 " MB of free disk space beside disk-free-min",
                        DISK_COPIES * text_bytes >> 20);
-    return OK;
+    return txn_permit(t, text_bytes);
 }
 
 void txn_hold(struct txn *t, size_t bytes)

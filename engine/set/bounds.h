@@ -19,12 +19,13 @@ void txn_release_loaded(struct txn *t);
 
 /*
  * Call this before a command begins to store a result of `count` elements with `bytes` in all under a key. ERR_INVALID, with a text for
- * the client: its effects would not fit into one frame of the log (frame_limit.h), or the disk has no room for it.
+ * the client: its effects would not fit into one frame of the log (frame_limit.h), or the disk has no room for it. ERR_BUSY: it is
+ * deferred (permit.h).
  */
-enum err txn_result_check(const struct txn *t, struct slice key, uint64_t count, uint64_t bytes) WARN_UNUSED;
+enum err txn_result_check(struct txn *t, struct slice key, uint64_t count, uint64_t bytes) WARN_UNUSED;
 
 /* The same for a result whose effects are known to take `text_bytes`. */
-enum err txn_result_text_check(const struct txn *t, uint64_t text_bytes) WARN_UNUSED;
+enum err txn_result_text_check(struct txn *t, uint64_t text_bytes) WARN_UNUSED;
 
 /*
  * Lets the changed elements of o go to the store if the transaction has changed too many for the memory. No walk over o may be open, and

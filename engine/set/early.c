@@ -20,10 +20,11 @@
 #include <stdlib.h>
 
 enum {
-    STRING_BYTES_MIN = 8 << 20, /* fewer changed bytes of a string stay in memory */
+    STRING_BYTES_MIN = 8 << 20, /* fewer edited bytes of a string stay in memory */
     STRING_COPY_PART = 8,       /* a string is copied only if that part of it has changed, */
     STRING_COPY_BYTES = 24 << 20, /* or so many bytes */
     COPY_FACTOR = 2,            /* a copy of all rows is made only for so many times txn_work_bytes */
+    QUEUED_PART = 16,           /* of txn_work_bytes */
 };
 
 /* ---- An id of its own ---- */
@@ -145,15 +146,21 @@ static size_t string_bytes_min(const struct obj *o)
     return part < STRING_BYTES_MIN ? STRING_BYTES_MIN : part > STRING_COPY_BYTES ? STRING_COPY_BYTES : part;
 }
 
+/* While transactions queue for a permit, the writer cannot pass their slots. So each of them may leave only a little for it. */
+static size_t new_bytes_max(const struct txn *t)
+{
+    size_t bytes = txn_work_bytes(t) / (t->has_queued ? QUEUED_PART : 1);
+
+    return bytes > TXN_WORK_BYTES_MIN ? bytes : TXN_WORK_BYTES_MIN;
+}
+
 static bool is_due(const struct txn *t, const struct obj *o)
 {
     const struct elements *elements = obj_elements(o);
-    size_t bytes = txn_work_bytes(t);
+    size_t bytes = elements->rows == ROWS_NAMED ? COPY_FACTOR * txn_work_bytes(t) : new_bytes_max(t);
 
     if (elements->rows == ROWS_EARLY && bytes > SORTED_FILES_PIECE_BYTES)
         bytes = SORTED_FILES_PIECE_BYTES;
-    if (elements->rows == ROWS_NAMED)
-        bytes *= COPY_FACTOR;
     if (obj_rows(o->type) == OBJ_ROWS_CHUNKS && bytes < string_bytes_min(o))
         bytes = string_bytes_min(o);
     return t->changed_bytes >= bytes && elements->change_bytes >= bytes; /* the others may be changes of earlier transactions */
@@ -213,7 +220,7 @@ static enum err write_chunks(struct txn *t, struct sorted_files *f, const struct
 
 bool txn_string_is_large(const struct txn *t, uint64_t bytes)
 {
-    return bytes >= STRING_BYTES_MIN && (bytes >= txn_work_bytes(t) || bytes >= SORTED_FILES_PIECE_BYTES);
+    return bytes >= new_bytes_max(t) || bytes >= SORTED_FILES_PIECE_BYTES;
 }
 
 /* After a failure the garbage row may be there as well, and the caller writes the same chunks under the same id. */

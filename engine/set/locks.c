@@ -236,6 +236,7 @@ static void roam_wait(struct txn *t, slot_t slot)
     struct set *s = t->set;
     unsigned own = t->occupies;
 
+    permit_release(t); /* the slot's owner may be waiting for it */
     atomic_fetch_add(&s->roam_waits, 1);
     while (!lock_for_a_moment(&s->locks[slot])) {
         unsigned theirs = atomic_load_explicit(&s->occupied[slot], memory_order_relaxed);

@@ -91,6 +91,7 @@ static enum err store_next(struct txn_cursor *c, struct row *row)
 
         row_id_start(&t->row2, c->o->slot, ROW_ELEMENT, id);
         TRY(cursor_open_prefix(t->set->store, family_of(t, c->o), tier_of(t), buf_slice(&t->row2), &cursor));
+        permit_watch_cursor(t, cursor);
         c->iterator = cursor;
     }
     if (c->placed == NOWHERE) {

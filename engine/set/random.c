@@ -133,7 +133,9 @@ static enum err source_open_elements(struct txn *t, struct obj *o, struct source
         return ERR_COLD;
     TRY(rows_down(t, o));
     row_id_start(&t->row2, o->slot, ROW_ELEMENT, s->id);
-    return cursor_open_prefix(t->set->store, family_of(t, o), STORE_DISK, buf_slice(&t->row2), &s->cursor);
+    TRY(cursor_open_prefix(t->set->store, family_of(t, o), STORE_DISK, buf_slice(&t->row2), &s->cursor));
+    permit_watch_cursor(t, s->cursor);
+    return OK;
 }
 
 static const struct element *find_or_remember(struct elements *e, uint32_t hash, struct slice name, struct slice value)

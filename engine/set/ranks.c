@@ -28,7 +28,7 @@ static bool fits(struct txn *t, uint64_t more, bool evicts)
     return (int64_t)more < budget / 8 && (evicts || atomic_load_explicit(&t->set->bytes, memory_order_relaxed) + (int64_t)more < budget);
 }
 
-/* All members into memory. ERR_NOT_FOUND: they are too long for that. */
+/* All members into memory. ERR_NOT_FOUND: they are too long for that, or other transactions have taken the room. */
 static enum err fetch(struct txn *t, struct obj *o)
 {
     struct txn_cursor c;
@@ -38,14 +38,15 @@ static enum err fetch(struct txn *t, struct obj *o)
     if (obj_elements(o)->too_long)
         return ERR_NOT_FOUND;
     TRY(txn_elements(t, o, 0, &c)); /* what memory has beyond the store is there now */
-    while ((e = txn_cursor_next(&c)) == OK && fits(t, obj_elements(o)->bytes, true)) {
+    while ((e = txn_cursor_next(&c)) == OK && fits(t, obj_elements(o)->bytes, true) && !bounds_is_crowded(t)) {
         if (elements_find(obj_elements(o), c.hash, c.name) == NULL)
             (void)elements_remember(obj_elements(o), c.hash, c.name, c.value);
+        obj_charge(t, o);
         n++;
     }
     txn_cursor_close(&c);
     obj_charge(t, o);
-    obj_elements(o)->too_long = e == OK;
+    obj_elements(o)->too_long = e == OK && !fits(t, obj_elements(o)->bytes, true);
     if (e != ERR_NOT_FOUND)
         return e == OK ? ERR_NOT_FOUND : e;
     if (n != obj_count(o))

@@ -102,10 +102,14 @@ enum store_tier tier_of(const struct txn *t)
 static enum err get(struct txn *t, struct obj *o, struct slice *value)
 {
     enum store_tier tier;
+    enum err e;
 
     TRY(lookup_tier(t, false, &tier));
     store_value_free(&t->value);
-    TRY(lookup_ended(t, tier, store_get(t->set->store, family_of(t, o), tier, buf_slice(&t->row), &t->value)));
+    permit_watch_lookup(t, true);
+    e = store_get(t->set->store, family_of(t, o), tier, buf_slice(&t->row), &t->value);
+    permit_watch_lookup(t, false);
+    TRY(lookup_ended(t, tier, e));
     *value = t->value.bytes;
     return OK;
 }
@@ -134,6 +138,8 @@ static void element_changed(struct txn *t, struct obj *o, size_t bytes)
     else
         bounds_let_go(t, e->change_bytes_seen - e->change_bytes);
     e->change_bytes_seen = e->change_bytes;
+    if (__builtin_expect(t->changed_bytes > PERMIT_FROM_BYTES, 0))
+        permit_await(t, t->changed_bytes);
     if (__builtin_expect(t->changed_bytes >= t->early_at_bytes, 0) && !e->ordered)
         early_look(t, o);
 }

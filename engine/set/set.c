@@ -129,6 +129,7 @@ enum err set_open(const struct set_options *options, struct set **out)
     pthread_mutex_init(&s->maxdata.lock, NULL);
     thread_cond_init(&s->maxdata.wanted);
     thread_cond_init(&s->maxdata.room);
+    permits_init(&s->permits);
     thread_cond_init(&s->wake);
     thread_cond_init(&s->rested);
     pthread_cond_init(&s->landed, NULL);

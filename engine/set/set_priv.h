@@ -19,6 +19,7 @@
 #include "engine/set/journal.h"
 #include "engine/set/maxdata.h"
 #include "engine/set/obj_priv.h"
+#include "engine/set/permit_priv.h"
 #include "engine/set/reclaim.h"
 #include "engine/set/set.h"
 #include "engine/set/table.h"
@@ -181,6 +182,7 @@ struct set {
         pthread_cond_t wanted, room;  /* the evictor waits for the first, and writers for the second */
         atomic_uint waiting;          /* writers */
     } maxdata;
+    struct permits permits;
     atomic_uint_fast64_t floor; /* persisted */
     _Atomic(struct key_watch *) watches[WATCH_BUCKETS]; /* by the key's hash; each list is under one of watch_locks */
     pthread_mutex_t watch_locks[WATCH_LOCKS];
@@ -328,6 +330,8 @@ struct txn {
     bool changed;   /* since txn_begin */
     bool command_changed;
     bool gate_held;
+    uint8_t permit, permit_wanted; /* enum permit: the one that it holds, and the one for which it was deferred */
+    bool has_queued; /* for its permit, with its slots locked */
     bool roams;     /* holds set->roam */
     bool stops_writer; /* holds set->pass */
     unsigned occupies, blocked; /* txn_occupy, txn_occupied */
@@ -376,6 +380,7 @@ struct txn {
     size_t changed_bytes;     /* of elements since txn_begin */
     size_t early_at_bytes;    /* from so many on, each change asks early_look */
     size_t held_bytes;        /* of changed elements and outputs that are still in memory */
+    size_t long_read_bytes;   /* of the long blocks that it has read: permit.c */
     size_t frame_bytes;       /* of its last commit */
     size_t size_hint;
     int64_t bytes_delta;      /* not yet in set->bytes */
@@ -637,6 +642,7 @@ void delta_pass_on(struct txn *t, bool now); /* what t has charged, to the set; 
 
 /* bounds.c */
 bool bounds_may_keep(struct txn *t, size_t bytes); /* counts what was read from the store; false: do not cache it */
+bool bounds_is_crowded(const struct txn *t);       /* the running transactions together have loaded more than one of them may */
 void bounds_loaded(struct txn *t, struct obj *o);  /* a look-up has loaded it */
 void bounds_let_go(struct txn *t, size_t bytes); /* of changed elements that have left the memory */
 

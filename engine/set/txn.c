@@ -77,14 +77,15 @@ void txn_start(struct txn *t, const struct txn_options *options)
     if (atomic_load_explicit(&t->set->following, memory_order_relaxed)) /* the primary says when a key goes */
         t->options.keep_expired = true;
     t->stream = (struct slice){0};
-    t->changed = t->command_changed = t->lent = false;
+    t->changed = t->command_changed = t->lent = t->has_queued = false;
     t->touched_count = t->unbound = t->effect_count = t->command_effects = 0;
     t->frame_effects = t->frame_touched = t->frame_count = 0;
     t->text.size = t->translated.size = 0;
     t->replay_lsn = 0;
     t->size_hint = t->marks = 0;
-    t->loaded_bytes = t->passing.size = t->changed_bytes = t->held_bytes = t->frame_bytes = 0;
+    t->loaded_bytes = t->passing.size = t->changed_bytes = t->held_bytes = t->long_read_bytes = t->frame_bytes = 0;
     t->early_at_bytes = TXN_WORK_BYTES_MIN;
+    t->permit_wanted = PERMIT_NONE;
     t->listens = 0;
     t->events.rule = NULL;
     txn_select(t, options->db);
@@ -147,6 +148,8 @@ void txn_end(struct txn *t)
     t->open = false;
     locks_release(t);
     txn_leave(t);
+    if (__builtin_expect(t->permit != PERMIT_NONE, 0))
+        permit_release(t);
     if (t->changed)
         pressure_wait(t);
 }
@@ -264,13 +267,24 @@ void txn_follow(struct txn *t, struct slice stream, unsigned db)
 
 /* ---- Look-ups ---- */
 
+static enum err load(struct txn *t, slot_t number, uint32_t hash, struct slice key, struct obj **out)
+{
+    enum store_tier tier;
+    enum err e;
+
+    TRY(lookup_tier(t, true, &tier));
+    permit_watch_lookup(t, true);
+    e = load_record(t->set, t->space, number, hash, key, tier, &t->row, out);
+    permit_watch_lookup(t, false);
+    return lookup_ended(t, tier, e);
+}
+
 /* The object of a key, tombstones included; NULL with ERR_NOT_FOUND if memory and store have none. */
 static enum err find(struct txn *t, slot_t number, uint32_t hash, struct slice key, struct obj **out)
 {
     struct set *s = t->set;
     struct slot *slot;
     struct obj *o;
-    enum store_tier tier;
 
     if (t->space == NULL)
         return ERR_NOT_FOUND;
@@ -279,8 +293,7 @@ static enum err find(struct txn *t, slot_t number, uint32_t hash, struct slice k
     if (o == NULL) {
         if (!t->options.replay && key_index_excludes(s, slot, key))
             return ERR_NOT_FOUND;
-        TRY(lookup_tier(t, true, &tier));
-        TRY(lookup_ended(t, tier, load_record(s, t->space, number, hash, key, tier, &t->row, &o)));
+        TRY(load(t, number, hash, key, &o));
         load_admit(t, o);
         bounds_loaded(t, o);
     }

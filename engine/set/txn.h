@@ -26,6 +26,7 @@
 #include "engine/set/events.h"
 #include "engine/set/obj.h"
 #include "engine/set/order.h"
+#include "engine/set/permit.h"
 
 struct txn;
 struct set;
@@ -252,6 +253,7 @@ struct txn_options {
     bool stops_writer; /* it may flush or swap databases, see txn_stop_writer. Needs may_wait */
     bool may_roam;     /* it may call txn_roam: until then its reads leave expired keys, as their removal is a change */
     bool yields;       /* it does not wait for slots that are occupied, see txn_occupy */
+    struct permit_options permits;
     uint32_t hash;     /* hash_name of: */
     struct slice key;  /* the key that it will look up, in the same bytes; empty: not known */
 };

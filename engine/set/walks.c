@@ -22,6 +22,7 @@ static enum err walk(struct txn *t, struct obj *o, int kind, bool reverse, struc
 
     row_id_start(&t->row2, o->slot, rows, obj_big_get(o).id);
     TRY(cursor_open_prefix(t->set->store, family_of(t, o), tier_of(t), buf_slice(&t->row2), &cursor));
+    permit_watch_cursor(t, cursor);
     if (reverse)
         cursor_seek_back(cursor, buf_slice(&t->row));
     else

@@ -70,6 +70,12 @@ enum err cursor_open_prefix(struct store *s, struct family *f, enum store_tier t
     return e;
 }
 
+void cursor_announce_long_reads(struct cursor *c, void *context, void (*announce)(void *context, size_t bytes))
+{
+    c->watch.announce = announce;
+    c->watch.context = context;
+}
+
 void cursor_close(struct cursor *c)
 {
     if (c == NULL)

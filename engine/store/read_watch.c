@@ -4,13 +4,16 @@
 #include "base/check.h"
 #include "engine/store/block_trailer.h"
 #include "engine/store/scan_buffers.h"
+#include "engine/store/store.h"
 
 #include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
-static _Thread_local struct read_watch *watch; /* NULL: no cursor is moving */
+enum { LONG_BLOCK_BYTES = 256 << 10 };
+
+static _Thread_local struct read_watch *watch; /* NULL: no watched read is under way */
 
 struct read_watch *read_watch_set(struct read_watch *w)
 {
@@ -18,6 +21,14 @@ struct read_watch *read_watch_set(struct read_watch *w)
 
     watch = w;
     return previous;
+}
+
+void store_announce_long_reads(void *context, void (*announce)(void *context, size_t bytes))
+{
+    static _Thread_local struct read_watch point_reads;
+
+    point_reads = (struct read_watch){.is_for_point_reads = true, .announce = announce, .context = context};
+    watch = announce != NULL ? &point_reads : NULL;
 }
 
 void read_watch_fini(struct read_watch *w)
@@ -35,6 +46,8 @@ ssize_t read_watch_read(struct table_file *f, uint64_t offset, size_t size, void
 {
     if (read_watch_refuses())
         return TABLE_FILE_COLD;
+    if (watch != NULL && watch->announce != NULL && size >= LONG_BLOCK_BYTES)
+        watch->announce(watch->context, size);
     if (watch != NULL && watch->buffers != NULL)
         return scan_buffers_read(watch->buffers, f, offset, size, to);
     return table_file_read(f, offset, size, to);
@@ -78,7 +91,7 @@ bool read_watch_has_failed(void)
 
 bool read_watch_wants_failure(void)
 {
-    return watch != NULL && watch->failure == NULL;
+    return watch != NULL && watch->failure == NULL && !watch->is_for_point_reads;
 }
 
 void read_watch_note_failure(char *take_text)

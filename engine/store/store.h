@@ -145,6 +145,13 @@ enum err cursor_open(struct store *s, struct family *f, enum store_tier tier, st
 /* A walk over the rows whose keys begin with prefix, which is copied. */
 enum err cursor_open_prefix(struct store *s, struct family *f, enum store_tier tier, struct slice prefix,
                             struct cursor **out) WARN_UNUSED;
+/*
+ * A long row makes a long block, and a cursor keeps one block of each file in memory, even one that only lies next to its range. So
+ * `announce` gets the size of each long block before it is read. It may wait, but must not call the store.
+ */
+void cursor_announce_long_reads(struct cursor *c, void *context, void (*announce)(void *context, size_t bytes));
+/* The same for this thread's calls of store_get, until `announce` is NULL again. No cursor may be used meanwhile. */
+void store_announce_long_reads(void *context, void (*announce)(void *context, size_t bytes));
 void cursor_close(struct cursor *c); /* accepts NULL */
 void cursor_first(struct cursor *c); /* the first row of the walk */
 void cursor_seek(struct cursor *c, struct slice key);      /* the first row at or behind key */

@@ -7,6 +7,7 @@
 #include "engine/type/element_list.h"
 
 #include "base/spool.h"
+#include "engine/set/permit.h"
 
 #include <stdlib.h>
 
@@ -46,10 +47,10 @@ void element_list_swap(struct element_list *l, size_t a, size_t b)
     places[b] = place;
 }
 
-enum err element_list_check(const struct element_list *l)
+enum err element_list_check(struct txn *t, const struct element_list *l)
 {
     if (!l->places.starved && !l->bytes.starved)
-        return OK;
+        return txn_permit(t, l->places.size + l->bytes.size);
     return err_set(ERR_INVALID, "the result is too large for the memory, and it cannot be spooled to disk");
 }
 

@@ -9,6 +9,8 @@
 #include "base/buf.h"
 #include "base/err.h"
 
+struct txn;
+
 struct element_place {
     size_t at; /* the name; the value follows it */
     uint32_t name_size, value_size;
@@ -25,8 +27,11 @@ void element_list_add(struct element_list *l, struct slice name, struct slice va
 void element_list_again(struct element_list *l, size_t i); /* the element at i once more, without a copy */
 void element_list_swap(struct element_list *l, size_t a, size_t b);
 
-/* ERR_INVALID, with a text for the client: the list fits neither the memory nor the disk, and should not grow any further. */
-enum err element_list_check(const struct element_list *l) WARN_UNUSED;
+/*
+ * Call this while a command fills the list. ERR_INVALID, with a text for the client: the list fits neither the memory nor the disk, and
+ * should not grow any further. ERR_BUSY: the command is deferred (engine/set/permit.h).
+ */
+enum err element_list_check(struct txn *t, const struct element_list *l) WARN_UNUSED;
 
 static inline bool element_list_is_spooled(const struct element_list *l)
 {

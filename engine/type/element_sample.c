@@ -90,7 +90,7 @@ static enum err shuffle_spooled(struct txn *t, struct element_list *l, size_t fr
         buf_append(&value, &lot, sizeof lot);
         buf_append_slice(&value, element_list_value(l, i));
         element_list_add(&lots, element_list_name(l, i), buf_slice(&value));
-        e = element_list_check(&lots);
+        e = element_list_check(t, &lots);
     }
     buf_free(&value);
     l->count = from;
@@ -129,7 +129,7 @@ static enum err walk_distinct(struct txn *t, struct obj *o, uint64_t count, uint
             count--;
         }
         left--;
-        if ((e = element_list_check(l)) != OK)
+        if ((e = element_list_check(t, l)) != OK)
             break;
     }
     element_walk_end(&w);
@@ -161,7 +161,7 @@ static enum err walk_repeats(struct txn *t, struct obj *o, uint64_t count, uint6
     enum err e = OK;
 
     TRY(element_walk_begin(t, o, &w));
-    while (positions.left > 0 && e == OK && (e = element_list_check(l)) == OK) {
+    while (positions.left > 0 && e == OK && (e = element_list_check(t, l)) == OK) {
         uint64_t position = position_next(t, &positions);
 
         if (position < walked) {

@@ -238,7 +238,7 @@ static enum err search_square(struct txn *t, struct obj *o, struct geo_square s,
     range.min = (double)low;
     range.max = (double)high;
     TRY(zset_range_begin(t, o, &range, &w));
-    while ((e = zset_range_next(&w)) == OK) {
+    while ((e = zset_range_next(&w)) == OK && (e = txn_permit(t, r->found_bytes.size + r->names.size)) == OK) {
         struct geo_found found = {.point = geo_point_of(w.walk.score), .score = w.walk.score};
 
         if (lies_in(a, found.point, &found.distance))

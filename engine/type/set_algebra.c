@@ -66,10 +66,10 @@ static int by_count(const void *a, const void *b)
     return (obj_count(x) > obj_count(y)) - (obj_count(x) < obj_count(y));
 }
 
-static enum err member_add(struct element_list *out, struct slice member)
+static enum err member_add(struct txn *t, struct element_list *out, struct slice member)
 {
     element_list_add(out, member, (struct slice){0});
-    return element_list_check(out);
+    return element_list_check(t, out);
 }
 
 /* out NULL: only counts. */
@@ -96,7 +96,7 @@ static enum err intersect(struct txn *t, struct operands *s, uint64_t limit, str
         if (!has)
             continue;
         n++;
-        if (out != NULL && (e = member_add(out, w.name)) != OK)
+        if (out != NULL && (e = member_add(t, out, w.name)) != OK)
             goto out;
     }
     *result = n;
@@ -147,7 +147,7 @@ static enum err subtract_by_probing(struct txn *t, struct operands *s, struct el
         for (size_t i = 1; i < s->count && !has; i++)
             if (s->sets[i] != NULL && (e = sets_has(t, s->sets[i], w.name, &has)) != OK)
                 goto out;
-        if (!has && (e = member_add(out, w.name)) != OK)
+        if (!has && (e = member_add(t, out, w.name)) != OK)
             goto out;
     }
 out:

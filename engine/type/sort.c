@@ -161,7 +161,7 @@ static enum err add_weighed(struct job *j, struct slice element)
     element_list_add(&j->items, element, weight);
     if (j->items.bytes.size >= PRUNE_BYTES && j->items.count / 2 > needed)
         prune(j, needed);
-    return element_list_check(&j->items);
+    return element_list_check(j->txn, &j->items);
 }
 
 /* Other keys are looked up only when the walk over the source is over. */
@@ -186,7 +186,7 @@ static enum err item_add(struct job *j, struct slice element)
     if (j->sorted && !j->by_pattern)
         return add_weighed(j, element);
     element_list_add(&j->items, element, (struct slice){0});
-    return element_list_check(&j->items);
+    return element_list_check(j->txn, &j->items);
 }
 
 /* Nothing is sorted: only what LIMIT lets through is loaded, in the natural order or against it. */
@@ -328,7 +328,7 @@ static enum err answer(struct job *j, struct slice element, struct sort_result *
             return e;
     }
     txn_release_loaded(j->txn);
-    return element_list_check(&(struct element_list){.places = out->word_bytes, .bytes = out->bytes});
+    return element_list_check(j->txn, &(struct element_list){.places = out->word_bytes, .bytes = out->bytes});
 }
 
 static enum err run(struct job *j, struct slice key, struct sort_result *out)

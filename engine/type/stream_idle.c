@@ -38,7 +38,7 @@ static enum err read_window(struct txn *t, struct stream_pending_walk *w, struct
 
 static enum err take_oldest(struct txn *t, struct obj *o, struct stream_idle_search *s, struct element_list *window)
 {
-    TRY(element_list_check(window));
+    TRY(element_list_check(t, window));
     element_list_sort(window, older, NULL);
     for (size_t i = 0; i < window->count && still_wanted(s) > 0; i++) {
         struct stream_id id;

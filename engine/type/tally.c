@@ -9,9 +9,9 @@
 
 enum { MEMBER_BYTES = 64 }; /* of the table for each member, beside its name */
 
-void tally_init(struct tally *y, const struct txn *t, tally_combine *combine, const void *context)
+void tally_init(struct tally *y, struct txn *t, tally_combine *combine, const void *context)
 {
-    *y = (struct tally){.combine = combine, .context = context, .bytes_max = txn_work_bytes(t)};
+    *y = (struct tally){.txn = t, .combine = combine, .context = context, .bytes_max = txn_work_bytes(t)};
 }
 
 static void table_free(struct tally *y)
@@ -51,11 +51,15 @@ static void begin_list(struct tally *y)
     y->lists = true;
 }
 
+static size_t table_bytes(const struct tally *y)
+{
+    return y->names.bytes.size + y->names.count * MEMBER_BYTES;
+}
+
 /* A hash table is read at random, so it is of no use once it is spooled. */
 static bool is_too_large(const struct tally *y)
 {
-    return y->names.bytes.size + y->names.count * MEMBER_BYTES > y->bytes_max || buf_is_spooled(&y->names.bytes) ||
-           buf_is_spooled(&y->scores);
+    return table_bytes(y) > y->bytes_max || buf_is_spooled(&y->names.bytes) || buf_is_spooled(&y->scores);
 }
 
 enum err tally_add(struct tally *y, struct slice member, double score)
@@ -65,7 +69,7 @@ enum err tally_add(struct tally *y, struct slice member, double score)
 
     if (y->lists) {
         list_add(&y->list, member, score, true);
-        return element_list_check(&y->list);
+        return element_list_check(y->txn, &y->list);
     }
     at = name_set_put(&y->names, member, &added);
     if (!added) {
@@ -73,6 +77,7 @@ enum err tally_add(struct tally *y, struct slice member, double score)
         return OK;
     }
     buf_append(&y->scores, &score, sizeof score);
+    TRY(txn_permit(y->txn, table_bytes(y)));
     if (is_too_large(y))
         begin_list(y);
     return OK;
@@ -110,7 +115,7 @@ static enum err finish_list(struct tally *y, bool scores, struct element_list *o
             score = combined(y, score, score_at(l, i));
         if (!isnan(score))
             list_add(out, member, score, scores);
-        TRY(element_list_check(out));
+        TRY(element_list_check(y->txn, out));
     }
     return OK;
 }

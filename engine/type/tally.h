@@ -15,6 +15,7 @@
 typedef double tally_combine(double so_far, double score, const void *context);
 
 struct tally { /* private */
+    struct txn *txn;
     tally_combine *combine;
     const void *context;
     size_t bytes_max;
@@ -25,7 +26,7 @@ struct tally { /* private */
 };
 
 /* combine may be NULL: the first score stays. */
-void tally_init(struct tally *y, const struct txn *t, tally_combine *combine, const void *context);
+void tally_init(struct tally *y, struct txn *t, tally_combine *combine, const void *context);
 void tally_fini(struct tally *y);
 
 /* The errors are those of element_list_check. A member that was removed cannot be added again. */

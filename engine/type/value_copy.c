@@ -24,6 +24,7 @@ static enum err walk(struct txn *t, struct obj *from, struct value_build *build,
     const struct type *type = type_of(from->type);
     struct value_part part = {0};
     struct value_walk w;
+    uint64_t bytes = 0;
     enum err e;
 
     if (type->copy_commands != NULL && build == NULL)
@@ -31,6 +32,9 @@ static enum err walk(struct txn *t, struct obj *from, struct value_build *build,
     TRY(value_walk_object(t, from, &w));
     w.any_order = true;
     while ((e = value_next(&w, &part)) == OK) {
+        bytes += part.name.size + part.value.size;
+        if ((e = txn_permit(t, bytes)) != OK) /* a copy that has to be deferred need not be measured to its end */
+            break;
         if (build != NULL && (e = type->build(build, &part)) != OK)
             break;
         if (build != NULL)

@@ -84,10 +84,10 @@ static double weighted(double score, const struct zset_operand *operand, enum zs
     return aggregate == ZSET_COUNT ? operand->weight : score * operand->weight;
 }
 
-static enum err pair_add(struct element_list *out, struct slice member, double score)
+static enum err pair_add(struct txn *t, struct element_list *out, struct slice member, double score)
 {
     zset_list_add(out, member, score);
-    return element_list_check(out);
+    return element_list_check(t, out);
 }
 
 static double combine(double a, double b, enum zset_aggregate aggregate)
@@ -143,7 +143,7 @@ static enum err intersect(struct txn *t, struct zset_operand *operands, size_t c
         if (e != OK)
             goto out;
         n++;
-        if (out != NULL && (e = pair_add(out, w.name, score)) != OK)
+        if (out != NULL && (e = pair_add(t, out, w.name, score)) != OK)
             goto out;
     }
     *result = n;
@@ -248,7 +248,7 @@ static enum err subtract_by_probing(struct txn *t, struct zset_operand *operands
 
         if ((e = in_others(t, operands + 1, count - 1, w.name, &in)) != OK)
             break;
-        if (!in && (e = pair_add(out, w.name, score_at(&w))) != OK)
+        if (!in && (e = pair_add(t, out, w.name, score_at(&w))) != OK)
             break;
     }
     element_walk_end(&w);

@@ -348,7 +348,7 @@ enum err zset_range_collect(struct txn *t, struct obj *o, const struct zset_rang
     enum err e;
 
     TRY(zset_range_begin(t, o, range, &w));
-    while ((e = zset_range_next(&w)) == OK)
+    while ((e = zset_range_next(&w)) == OK && (e = txn_permit(t, l->places.size + l->bytes.size)) == OK)
         zset_list_add(l, w.walk.member, w.walk.score);
     zset_range_end(&w);
     return e == ERR_NOT_FOUND ? OK : e;

@@ -181,8 +181,11 @@ static enum err bitop_run(struct call *c, enum bitmap_operation operation, struc
 
     for (size_t i = 0; i < count; i++) {
         TRY(lookup(c, c->argv[3 + i], &sources[i]));
-        if (sources[i] != NULL) /* the result is as long as the longest source */
-            TRY(txn_frame_check(c->txn, frame_limit_effects(1, c->argv[2].size + string_length(sources[i]))));
+        if (sources[i] == NULL)
+            continue;
+        /* The result is as long as the longest source. */
+        TRY(txn_frame_check(c->txn, frame_limit_effects(1, c->argv[2].size + string_length(sources[i]))));
+        TRY(txn_permit(c->txn, string_length(sources[i])));
     }
     e = txn_write(c->txn, c->argv[2], OBJ_ANY, &before); /* may be cold: before anything is read in vain */
     if (e != OK && e != ERR_NOT_FOUND)

@@ -43,7 +43,8 @@ enum err json_call_read(struct json_call *j, struct slice key)
 enum err json_call_write(struct json_call *j, struct slice key)
 {
     forget(j);
-    return found(j, txn_write(j->c->txn, key, OBJ_JSON, &j->o));
+    TRY(found(j, txn_write(j->c->txn, key, OBJ_JSON, &j->o)));
+    return j->o != NULL ? txn_permit(j->c->txn, j->o->value_size) : OK; /* any change makes the whole document dirty */
 }
 
 enum err json_call_find(struct json_call *j, struct slice path)

@@ -46,6 +46,8 @@ static bool lacks_a_block(const struct conn *c, const struct command *command)
 
 static enum pool_kind kind_of(struct conn *c, const struct command *command)
 {
+    if (c->session.permit_wanted != PERMIT_NONE)
+        return c->session.permit_wanted == PERMIT_LARGE ? POOL_LARGE : POOL_MEDIUM;
     if (will_wait(c, command) && (command->how & COMMAND_LONG) == 0)
         return POOL_SLOW;
     if (command == NULL || (command->how & COMMAND_SLOW) == 0)
@@ -95,6 +97,7 @@ static void request_over(struct conn *c)
         c->argv_capacity = 0;
     }
     c->tried = false;
+    c->session.permit_wanted = PERMIT_NONE;
     c->raw = (struct slice){0};
     if (c->query_at == c->query.size) {
         buf_reset(&c->query);

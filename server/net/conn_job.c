@@ -9,7 +9,10 @@
 #include <stddef.h>
 #include <string.h>
 
+#include "engine/set/permit.h"
 #include "engine/store/store.h"
+#include "persistence/wal.h"
+#include "server/node/node.h"
 #include "server/run/read_ahead.h"
 
 enum { GROUP_ROUNDS = 7 }; /* filter, index and data of a key, the same of its element, and a round to use the last one */
@@ -118,9 +121,8 @@ static void followers_execute(struct conn *c, struct executor *x, const struct f
     }
 }
 
-void conn_job_run(struct pool_job *job, struct executor *x)
+static void run_pipeline(struct conn *c, struct executor *x)
 {
-    struct conn *c = conn_of(job);
     struct followers f;
 
     followers_parse(c, x, &f);
@@ -129,6 +131,31 @@ void conn_job_run(struct pool_job *job, struct executor *x)
     execute_request(c, x);
     followers_execute(c, x, &f);
     resp_words_free(&f.words);
+}
+
+/* The requests after it do not run here, because others are waiting for this thread. */
+static void run_deferred(struct conn *c, struct executor *x)
+{
+    enum permit size = (enum permit)c->session.permit_wanted;
+
+    set_permit_reserve(node_set(x->node), size);
+    x->reserved = (uint8_t)size;
+    x->now_ms = node_now(x->node);
+    execute_request(c, x);
+    if (wal_write_to(node_wal(x->node), x->end) != OK) /* the worker may be too busy for that, and the log's queue is in memory */
+        err_clear();                                   /* the failure is final, so the worker meets it before it sends the reply */
+    x->reserved = PERMIT_NONE;
+    set_permit_unreserve(node_set(x->node), size);
+}
+
+void conn_job_run(struct pool_job *job, struct executor *x)
+{
+    struct conn *c = conn_of(job);
+
+    if (c->session.permit_wanted != PERMIT_NONE)
+        run_deferred(c, x);
+    else
+        run_pipeline(c, x);
     worker_post(&c->worker->shared, &c->away_done);
 }
 

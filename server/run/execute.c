@@ -27,7 +27,7 @@
 
 void executor_init(struct executor *x, struct node *node, uint64_t seed, bool may_wait)
 {
-    *x = (struct executor){.node = node, .may_wait = may_wait, .now_ms = node_now(node)};
+    *x = (struct executor){.node = node, .may_wait = may_wait, .now_ms = node_now(node), .scratch = {.numerous = true}};
     x->txn = txn_new(node->set, seed);
     check(x->txn != NULL);
     x->stats = stats_shard_new(node->stats);
@@ -67,6 +67,13 @@ inline struct txn_options execute_options(const struct executor *x, const struct
     return (struct txn_options){.now_ms = x->now_ms, .reads_clock = !s->is_loader, .db = s->db, .may_wait = x->may_wait,
                                 .replay = s->is_primary && !s->is_loader, .keep_expired = execute_keeps_expired(x),
                                 .client = s->client, .no_touch = s->no_touch};
+}
+
+/* Only the request of a connection can be deferred. Keys from another node come one after the other anyway. */
+inline struct permit_options execute_admission(const struct executor *x, const struct session *s, bool writes)
+{
+    return (struct permit_options){.applies = s->client != NULL && s->waiter == NULL && !s->is_primary && s->arrival == NULL,
+                                   .writes = writes, .reserved = x->reserved};
 }
 
 /* ---- Running ---- */
@@ -134,6 +141,8 @@ static enum executed run_locked(struct executor *x, struct session *s, const str
     options.roams = roams;
     options.stops_writer = roams && x->stops_writer;
     options.yields = s->client != NULL && s->waiter == NULL;
+    if ((command->how & COMMAND_SLOW) == 0) /* only what may begin on a worker can begin again */
+        options.permits = execute_admission(x, s, command_may_write(command));
     options.hash = plan->hash;
     if (plan->single)
         options.key = argv[command->single_key];
@@ -181,9 +190,11 @@ static enum executed run_locked(struct executor *x, struct session *s, const str
         execute_abandon(x);
         return execute_hold(x, generation);
     }
-    e = execute_inside(x, s, command, argv, argc, raw, out);
+    e = options.permits.writes ? txn_permit(x->txn, raw.size) : OK;
+    if (__builtin_expect(e == OK, 1))
+        e = execute_inside(x, s, command, argv, argc, raw, out);
     if (__builtin_expect(e == ERR_COLD || e == ERR_BUSY, 0)) {
-        execute_discard(x);
+        execute_discard(x, s);
         return EXECUTE_AWAY;
     }
     if (__builtin_expect(e == ERR_AGAIN, 0)) {
@@ -211,6 +222,8 @@ static enum executed run_script(struct executor *x, struct session *s, const str
     x->stops_writer = false;
     if (x->node->clients == NULL || !monitor_active(x->node->clients))
         result = run_locked(x, s, plan, argv, argc, raw, out, false);
+    if (result == EXECUTE_AWAY && s->permit_wanted > x->reserved)
+        return result;
     if (result == EXECUTE_AWAY) {
         stopped_writer = x->stops_writer;
         result = run_locked(x, s, plan, argv, argc, raw, out, true);
@@ -220,6 +233,17 @@ static enum executed run_script(struct executor *x, struct session *s, const str
     return result;
 }
 
+/* A command prepares before its transaction, where it cannot hold a permit. So a large one always needs a reservation. */
+static bool may_prepare(const struct executor *x, struct session *s, struct slice raw)
+{
+    enum permit needed = set_permit_for(node_set(x->node), raw.size);
+
+    if (needed <= x->reserved || !execute_admission(x, s, true).applies)
+        return true;
+    s->permit_wanted = (uint8_t)needed;
+    return false;
+}
+
 static enum executed run_with_txn(struct executor *x, struct session *s, const struct plan *plan,
                                   const struct slice *argv, size_t argc, struct slice raw, struct buf *out)
 {
@@ -227,8 +251,11 @@ static enum executed run_with_txn(struct executor *x, struct session *s, const s
 
     if (__builtin_expect((plan->command->how & COMMAND_ROAMS) != 0, 0) && x->may_wait)
         return run_script(x, s, plan, argv, argc, raw, out);
-    if (__builtin_expect((plan->command->how & COMMAND_PREPARES) != 0, 0) && x->may_wait)
+    if (__builtin_expect((plan->command->how & COMMAND_PREPARES) != 0, 0) && x->may_wait) {
+        if (!may_prepare(x, s, raw))
+            return EXECUTE_AWAY;
         prepare(x, s, plan->command, argv, argc, out);
+    }
     result = run_locked(x, s, plan, argv, argc, raw, out, false);
     drop_prepared(x);
     return result;

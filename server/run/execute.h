@@ -45,6 +45,7 @@ struct executor {
     struct stats_shard *stats;
     bool may_wait;
     unsigned near;     /* as in struct txn_options, for the next commands */
+    uint8_t reserved;  /* enum permit: what the owner has reserved for the next commands */
     bool met_disk;     /* most keys that it last read ahead were not in the page cache */
     msec_t now_ms;     /* an estimate, which the owner sets at the start of each turn; see execute_now */
     uint64_t clock_ns; /* when the last command ended, if the next follows directly; 0: read the clock */
@@ -110,6 +111,9 @@ enum err execute_inside(struct executor *x, struct session *s, const struct comm
 /* The options that every transaction of this session begins with. */
 struct txn_options execute_options(const struct executor *x, const struct session *s);
 
+/* What a transaction adds to them if it can begin again for as long as it has changed nothing. */
+struct permit_options execute_admission(const struct executor *x, const struct session *s, bool writes);
+
 /* Unix time in ms for a command without a transaction: that of the EXEC or script around it, or else the clock's. */
 msec_t execute_now(const struct executor *x);
 
@@ -149,7 +153,7 @@ enum executed execute_hold(struct executor *x, uint64_t generation);
 void execute_commit(struct executor *x, struct session *s);
 
 /* Ends a transaction that said ERR_COLD or ERR_BUSY and will be run again: nothing of it is released or counted. */
-void execute_discard(struct executor *x);
+void execute_discard(struct executor *x, struct session *s);
 
 /* Gives up a transaction whose command was refused: only what look-ups removed because of its time stays done. */
 void execute_abandon(struct executor *x);

@@ -235,8 +235,10 @@ void execute_commit(struct executor *x, struct session *s)
         s->last_write = end;
 }
 
-void execute_discard(struct executor *x)
+void execute_discard(struct executor *x, struct session *s)
 {
+    if (txn_permit_wanted(x->txn) != PERMIT_NONE)
+        s->permit_wanted = (uint8_t)txn_permit_wanted(x->txn);
     txn_end(x->txn);
     x->tentative_count = 0;
 }

@@ -12,6 +12,7 @@
 #include "base/check.h"
 #include "base/clock.h"
 #include "base/thread.h"
+#include "engine/set/permit.h"
 #include "server/node/node_priv.h"
 #include "server/run/execute.h"
 #include "server/run/stats.h"
@@ -216,6 +217,8 @@ enum err pool_new(struct node *n, size_t threads, struct pool **out)
     check(threads >= POOL_THREADS_MIN && threads <= POOL_THREADS_MAX);
     p->node = n;
     p->queues[POOL_READ].threads_max = n->workers + GROUPS - 1 < threads / 2 ? n->workers + GROUPS - 1 : threads / 2;
+    p->queues[POOL_MEDIUM].threads_max = PERMITS_MEDIUM < threads / 2 ? PERMITS_MEDIUM : threads / 2;
+    p->queues[POOL_LARGE].threads_max = PERMITS_LARGE;
     p->queues[POOL_QUICK].threads_max = threads;
     p->queues[POOL_SLOW].threads_max = threads / 2;
     for (unsigned kind = 0; kind < POOL_KINDS; kind++)

@@ -95,6 +95,8 @@ static struct exec exec_plan(struct executor *x, const struct session *s)
             plan.inside = i;
     }
     plan.plain &= !plan.options.stops_writer;
+    if (plan.plain)
+        plan.options.permits = execute_admission(x, s, multi_may_write(m));
     plan.configures &= x->node->config != NULL;
     return plan;
 }
@@ -182,6 +184,8 @@ static enum err run_inside(struct executor *x, struct call *c, struct exec *plan
     struct multi *m = &s->multi;
     unsigned db = s->db;
 
+    if (plan->options.permits.writes)
+        TRY(txn_permit(x->txn, m->bytes.size));
     (void)reply_array(c, m->count);
     for (size_t i = 0; i < plan->inside; i++) {
         const struct multi_command *queued = &m->commands[i];
@@ -324,7 +328,7 @@ static enum err run_transaction(struct executor *x, struct call *c, struct exec 
     if ((e = run_inside(x, c, plan)) == OK)
         execute_commit(x, c->session);
     else
-        execute_discard(x);
+        execute_discard(x, c->session);
     if (e == ERR_COLD || e == ERR_BUSY) /* its scripts will draw the same numbers again */
         c->session->random_scripts = random_scripts;
     return e;
