@@ -17,8 +17,8 @@
 #include "server/script/vm.h"
 
 enum {
-    COMPILED_MAX = 4096,         /* of one interpreter: then it begins anew */
-    BUFFER_BYTES_KEEP = 1 << 20, /* a larger buffer is freed after the script */
+    COMPILED_MAX = 4096, /* of one interpreter: then it begins anew */
+    PERMIT_PART = 4,     /* of a script's memory counts towards a permit, because the work of a command exists in so many copies */
 };
 
 /* ---- Memory ---- */
@@ -52,25 +52,53 @@ void interpreter_collect(struct interpreter *it, lua_State *lua)
     it->collect_at = it->bytes + memory_max(it) / 8; /* a script that stays near the limit must not collect after every allocation */
 }
 
-static void release_if_large(struct buf *b)
+void interpreter_permit_begin(struct interpreter *it)
 {
-    if (b->capacity > BUFFER_BYTES_KEEP)
+    it->began_bytes = it->bytes;
+    it->permit_at = it->bytes + (size_t)PERMIT_PART * PERMIT_FROM_BYTES;
+}
+
+void interpreter_permit(struct interpreter *it, lua_State *lua, size_t more)
+{
+    size_t bytes = it->bytes + more;
+
+    if (bytes <= it->permit_at)
+        return;
+    it->permit_at = bytes + (bytes - it->began_bytes) / 4;
+    if (txn_permit(it->run->call->executor->txn, (bytes - it->began_bytes) / PERMIT_PART) != OK)
+        run_stop(lua, it->run, ERR_BUSY);
+}
+
+static void release_if_large(struct buf *b, size_t spare)
+{
+    if (b->capacity > spare || b->place != BUF_PLAIN)
         buf_free(b);
 }
 
+static void collect_all(struct interpreter *it, size_t spare)
+{
+    sandbox_set_arguments(it, NULL, 0, 0);
+    for (size_t before = SIZE_MAX; it->bytes + spare < before;) { /* each collection only halves Lua's own buffers */
+        before = it->bytes;
+        lua_gc(it->lua, LUA_GCCOLLECT, 0);
+    }
+    it->live_bytes = it->bytes;
+}
+
+/* Lua's collector works only while a script runs, and lets the memory double between two cycles. */
 void interpreter_tidy(struct interpreter *it)
 {
+    size_t spare = atomic_load_explicit(&it->scripts->spare_max, memory_order_relaxed);
+
+    it->permit_at = SIZE_MAX;
     depth_tidy(it);
-    if (it->bytes > SCRIPT_MEMORY_KEEP) {
-        sandbox_set_arguments(it, NULL, 0, 0);
-        for (size_t before = SIZE_MAX; it->bytes + BUFFER_BYTES_KEEP < before;) { /* each collection only halves Lua's own buffers */
-            before = it->bytes;
-            lua_gc(it->lua, LUA_GCCOLLECT, 0);
-        }
-    }
+    if (it->bytes < it->live_bytes)
+        it->live_bytes = it->bytes;
+    if (it->bytes > 2 * it->live_bytes + spare)
+        collect_all(it, spare);
     it->collect_at = 0;
-    release_if_large(&it->text);
-    release_if_large(&it->reply);
+    release_if_large(&it->text, spare);
+    release_if_large(&it->reply, spare);
     atomic_store_explicit(&it->bytes_shown, it->bytes, memory_order_relaxed);
 }
 
@@ -79,7 +107,7 @@ static bool may_grow(const struct interpreter *it, size_t more)
 {
     if (more > 2 * memory_max(it) || it->bytes + more > 2 * memory_max(it))
         return false;
-    if (needs_collection(it, it->bytes + more))
+    if (needs_collection(it, it->bytes + more) || it->bytes + more > it->permit_at)
         watch_interrupt();
     return true;
 }
@@ -169,6 +197,7 @@ struct interpreter *interpreter_new(struct scripts *s)
     check(it != NULL);
     it->base.free = forget;
     it->scripts = s;
+    it->permit_at = SIZE_MAX;
     it->library_stack_bytes = depth_library_stack_bytes();
     it->lua = lua_newstate(allocate, it);
     check(it->lua != NULL);

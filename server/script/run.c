@@ -199,6 +199,7 @@ enum err run_function(struct interpreter *it, struct run *run, int arguments)
     lend(it, run, &lent);
     lua_rawgeti(lua, LUA_REGISTRYINDEX, it->on_error);
     lua_insert(lua, base);
+    interpreter_permit_begin(it);
     watch_begin(it);
     it->bounded = true;
     failed = lua_pcall(lua, arguments, 1, base);

@@ -395,6 +395,7 @@ int run_command(lua_State *lua, bool raise)
         refuse_large_reply(run, it, most);
     if (!vm_is_result_used(lua) && (it->reply.size == 0 || it->reply.data[0] != '-'))
         return 0;
+    interpreter_permit(it, lua, it->reply.size);
     if (it->reply.size == 0) /* CLIENT REPLY has no say here: every command answers */
         lua_pushnil(lua);
     else

@@ -18,7 +18,7 @@
 
 enum {
     SCRIPT_MEMORY_LEAST = 64 << 20, SCRIPT_MEMORY_MOST = 1 << 30, /* of one interpreter, bytes: scripts->memory_max lies between them */
-    SCRIPT_MEMORY_KEEP = 32 << 20, /* beyond it an interpreter is tidied up after a script */
+    SCRIPT_SPARE_LEAST = 128 << 10, SCRIPT_SPARE_MOST = 32 << 20, /* the same for scripts->spare_max */
     SCRIPT_DEPTH_MAX = 1000, /* of nested values, in replies and in the libraries' formats */
     JSON_PRECISION_MAX = 14,
 };
@@ -83,6 +83,7 @@ struct scripts {
     uint64_t machine_bytes;
     uint64_t random_secret; /* random.c */
     atomic_size_t memory_max; /* a quarter of maxmemory: for an interpreter, for a text that one of its libraries makes, for a reply */
+    atomic_size_t spare_max;  /* what each of the many interpreters may keep between scripts, as garbage or in a buffer */
     atomic_uint busy_scripts, busy_functions; /* of those without declared keys */
     atomic_bool allow_all; /* scripts may call what they must not, for tests */
     atomic_bool warned_of_base; /* lenient.c */
@@ -125,6 +126,9 @@ struct interpreter {
     struct blocks blocks;
     atomic_size_t bytes_shown; /* after its last script: for INFO */
     size_t collect_at;    /* bytes at which the running script needs its next full collection, if that is beyond scripts->memory_max */
+    size_t live_bytes;    /* the least that it has had between scripts since its last full collection there */
+    size_t began_bytes;   /* when the running script began */
+    size_t permit_at;     /* bytes at which the running script next asks for a permit; SIZE_MAX: none runs */
     bool bounded;         /* a script runs, so the memory limit holds */
     uint64_t generation;  /* of the cache that `compiled` stems from */
     struct compiled_list compiled;
@@ -188,6 +192,12 @@ void interpreter_reserve(struct interpreter *it, lua_State *lua, size_t more);
 
 /* Collects all garbage if the running script has passed the memory limit. */
 void interpreter_collect(struct interpreter *it, lua_State *lua);
+/*
+ * A script that takes much memory needs a permit (engine/set/permit.h). The first call starts the count. The second is made before the
+ * script takes `more` bytes, and may wait, or stop the script so that it begins again later.
+ */
+void interpreter_permit_begin(struct interpreter *it);
+void interpreter_permit(struct interpreter *it, lua_State *lua, size_t more);
 /* After a script: releases the memory of a large one. */
 void interpreter_tidy(struct interpreter *it);
 

@@ -11,13 +11,17 @@
 #include "server/node/node.h"
 #include "server/stat/watch.h"
 
+static size_t between(uint64_t value, size_t least, size_t most)
+{
+    return value < least ? least : value > most ? most : value;
+}
+
 void scripts_note_memory(struct scripts *s, int64_t maxmemory)
 {
-    uint64_t part = (maxmemory > 0 ? (uint64_t)maxmemory : s->machine_bytes / 2) / 4;
+    uint64_t total = maxmemory > 0 ? (uint64_t)maxmemory : s->machine_bytes / 2;
 
-    atomic_store_explicit(&s->memory_max, part < SCRIPT_MEMORY_LEAST ? SCRIPT_MEMORY_LEAST : part > SCRIPT_MEMORY_MOST ? SCRIPT_MEMORY_MOST
-                                                                                                                       : part,
-                          memory_order_relaxed);
+    atomic_store_explicit(&s->memory_max, between(total / 4, SCRIPT_MEMORY_LEAST, SCRIPT_MEMORY_MOST), memory_order_relaxed);
+    atomic_store_explicit(&s->spare_max, between(total / 1024, SCRIPT_SPARE_LEAST, SCRIPT_SPARE_MOST), memory_order_relaxed);
 }
 
 struct scripts *scripts_new(struct node *n)

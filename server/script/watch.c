@@ -141,6 +141,7 @@ static void look(lua_State *lua, lua_Debug *where)
     run_go_on(lua);
     run->killed = atomic_load(&it->fate) == FATE_KILLED;
     run_go_on(lua);
+    interpreter_permit(it, lua, 0);
     if (age_ms(it) < LOOK_MS)
         return;
     txn = run->call->executor->txn;
