@@ -24,7 +24,7 @@ enum {
     STRING_COPY_PART = 8,       /* a string is copied only if that part of it has changed, */
     STRING_COPY_BYTES = 24 << 20, /* or so many bytes */
     COPY_FACTOR = 2,            /* a copy of all rows is made only for so many times txn_work_bytes */
-    QUEUED_PART = 16,           /* of txn_work_bytes */
+    SURPLUS_PART = 16,          /* of txn_work_bytes */
 };
 
 /* ---- An id of its own ---- */
@@ -146,10 +146,10 @@ static size_t string_bytes_min(const struct obj *o)
     return part < STRING_BYTES_MIN ? STRING_BYTES_MIN : part > STRING_COPY_BYTES ? STRING_COPY_BYTES : part;
 }
 
-/* While transactions queue for a permit, the writer cannot pass their slots. So each of them may leave only a little for it. */
+/* There may be many transactions that have found no free permit, and the writer cannot pass their slots. So each keeps only a little. */
 static size_t new_bytes_max(const struct txn *t)
 {
-    size_t bytes = txn_work_bytes(t) / (t->has_queued ? QUEUED_PART : 1);
+    size_t bytes = txn_work_bytes(t) / (t->is_surplus ? SURPLUS_PART : 1);
 
     return bytes > TXN_WORK_BYTES_MIN ? bytes : TXN_WORK_BYTES_MIN;
 }
@@ -220,6 +220,8 @@ static enum err write_chunks(struct txn *t, struct sorted_files *f, const struct
 
 bool txn_string_is_large(const struct txn *t, uint64_t bytes)
 {
+    if (bytes < STRING_BYTES_MIN && !(t->options.may_wait && t->options.permits.applies)) /* not worth holding up a worker or a replica */
+        return false;
     return bytes >= new_bytes_max(t) || bytes >= SORTED_FILES_PIECE_BYTES;
 }
 

@@ -6,7 +6,7 @@
  * (1) A permit is held only by a transaction that has its slots. One that has to wait for a further slot gives its permit back first.
  * (2) A transaction that holds `roam`, `pass` or the gate never waits, because the holder of a permit may need those. Nor does a worker.
  *     These take a permit although none is free.
- * (3) Nobody waits for a reservation, because its thread may itself be waiting for a slot or for the writer.
+ * (3) No transaction waits for a reservation, because its thread may itself be waiting for a slot or for the writer.
  * (4) The holder of a large permit never waits for a medium one.
  * (5) A script may run for ever. So when no permit has changed hands for PATIENCE_MS, one waiting thread goes ahead.
  */
@@ -19,6 +19,7 @@
 enum {
     ALLOWANCE_PART = 512, /* of the memory for objects */
     MEDIUM_ALLOWANCES = 8,
+    LOOK_MS = 100,
     PATIENCE_MS = 10000,
 };
 
@@ -55,16 +56,29 @@ enum permit set_permit_for(struct set *s, uint64_t bytes)
 
 /* ---- Under the lock ---- */
 
-static void wait_until_free(struct permits *p, enum permit size)
+static bool is_taken(const struct permit_count *count, enum permit size, bool to_reserve)
+{
+    return count->held >= HELD_MAX[size] || (to_reserve && count->reserved >= HELD_MAX[size]);
+}
+
+/* t is NULL for a reservation. After a while it occupies its slots, so that their clients do not use up the threads by waiting too. */
+static void wait_until_free(struct permits *p, enum permit size, struct txn *t)
 {
     struct permit_count *count = &p->counts[size];
+    bool occupies = t != NULL && t->occupies == 0;
+    msec_t began_ms = clock_steady_ms(), now_ms;
 
     atomic_fetch_add(&p->waits, 1);
     count->waiting++;
-    while (count->held >= HELD_MAX[size] && clock_steady_ms() < count->admitted_ms + PATIENCE_MS)
-        (void)thread_wait_until(&p->released, &p->lock, count->admitted_ms + PATIENCE_MS);
+    for (now_ms = began_ms; is_taken(count, size, t == NULL) && now_ms < count->admitted_ms + PATIENCE_MS; now_ms = clock_steady_ms()) {
+        if (occupies && now_ms >= began_ms + LOOK_MS)
+            txn_occupy(t, TXN_OCCUPIES);
+        (void)thread_wait_until(&p->released, &p->lock, now_ms + LOOK_MS);
+    }
+    if (occupies)
+        txn_occupy(t, 0);
     count->waiting--;
-    count->admitted_ms = clock_steady_ms();
+    count->admitted_ms = now_ms;
 }
 
 /* Replaces the transaction's permit. Either may be PERMIT_NONE. */
@@ -74,10 +88,8 @@ static void exchange(struct permits *p, struct txn *t, enum permit size)
         p->counts[t->permit].held--;
         pthread_cond_broadcast(&p->released);
     }
-    if (size != PERMIT_NONE) {
-        p->counts[size].held++;
+    if (size != PERMIT_NONE && p->counts[size].held++ < HELD_MAX[size])
         p->counts[size].admitted_ms = clock_steady_ms();
-    }
     t->permit = (uint8_t)size;
 }
 
@@ -99,9 +111,10 @@ static bool take(struct txn *t, enum permit size, bool may_defer)
 
     pthread_mutex_lock(&p->lock);
     is_deferred = may_defer && count->held + count->reserved + count->waiting >= HELD_MAX[size];
-    if (!is_deferred && count->held >= HELD_MAX[size] && t->options.may_wait && !goes_ahead(t, size)) {
-        t->has_queued = true;
-        wait_until_free(p, size);
+    if (!is_deferred && count->held >= HELD_MAX[size]) {
+        t->is_surplus = true;
+        if (t->options.may_wait && !goes_ahead(t, size))
+            wait_until_free(p, size, t);
     }
     if (!is_deferred)
         exchange(p, t, size > reserved ? size : reserved);
@@ -121,8 +134,8 @@ static enum permit needed(const struct txn *t, uint64_t bytes)
 enum err txn_permit_claim(struct txn *t, uint64_t bytes)
 {
     enum permit size = needed(t, bytes);
-    bool may_defer = txn_can_restart(t) && !goes_ahead(t, size), is_new = size > t->permit;
-    bool meets_disk = may_defer && (is_new || t->has_queued) && t->options.permits.writes && set_pressed(t->set);
+    bool may_defer = txn_can_restart(t) && !t->options.permits.runs_once && !goes_ahead(t, size), is_new = size > t->permit;
+    bool meets_disk = may_defer && (is_new || t->is_surplus) && t->options.permits.writes && set_pressed(t->set);
 
     if (!meets_disk && (!is_new || take(t, size, may_defer)))
         return OK;
@@ -168,6 +181,11 @@ void permit_release(struct txn *t)
     pthread_mutex_unlock(&p->lock);
 }
 
+void txn_permit_run_once(struct txn *t)
+{
+    t->options.permits.runs_once = true;
+}
+
 enum permit txn_permit_wanted(const struct txn *t)
 {
     return (enum permit)t->permit_wanted;
@@ -178,7 +196,7 @@ enum permit txn_permit_wanted(const struct txn *t)
 void set_permit_reserve(struct set *s, enum permit size)
 {
     pthread_mutex_lock(&s->permits.lock);
-    wait_until_free(&s->permits, size);
+    wait_until_free(&s->permits, size, NULL);
     s->permits.counts[size].reserved++;
     pthread_mutex_unlock(&s->permits.lock);
 }
@@ -187,6 +205,7 @@ void set_permit_unreserve(struct set *s, enum permit size)
 {
     pthread_mutex_lock(&s->permits.lock);
     s->permits.counts[size].reserved--;
+    pthread_cond_broadcast(&s->permits.released);
     pthread_mutex_unlock(&s->permits.lock);
 }
 

@@ -27,6 +27,7 @@ enum {
 struct permit_options {
     bool applies;     /* false: the transaction needs no permits, as those of replication and recovery */
     bool writes;      /* it is also deferred while writers wait for the disk */
+    bool runs_once;   /* txn_permit_run_once */
     uint8_t reserved; /* enum permit: what set_permit_reserve has reserved for it */
 };
 
@@ -44,16 +45,16 @@ WARN_UNUSED static inline enum err txn_permit(struct txn *t, uint64_t bytes)
     return __builtin_expect(bytes > PERMIT_FROM_BYTES, 0) ? txn_permit_claim(t, bytes) : OK;
 }
 
+/* The transaction does something outside the data that must not be repeated. It is never deferred from now on. */
+void txn_permit_run_once(struct txn *t);
+
 /* The permit for which the last transaction was deferred, or PERMIT_NONE. */
 enum permit txn_permit_wanted(const struct txn *t);
 
 /* The permit that work of this size needs. */
 enum permit set_permit_for(struct set *s, uint64_t bytes);
 
-/*
- * Waits until a permit is free, and keeps new transactions from taking it until the second call. No slot may be locked. The caller sees to
- * it that no more threads have a reservation than there are permits.
- */
+/* Waits until a permit is free, and keeps new transactions from taking it until the second call. No slot may be locked. */
 void set_permit_reserve(struct set *s, enum permit size);
 void set_permit_unreserve(struct set *s, enum permit size);
 

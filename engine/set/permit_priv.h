@@ -14,7 +14,7 @@ struct cursor;
 
 struct permit_count {
     unsigned held, reserved, waiting;
-    msec_t admitted_ms; /* when one was last taken, or a thread stopped waiting */
+    msec_t admitted_ms; /* when a free one was last taken, or a thread stopped waiting */
 };
 
 struct permits {

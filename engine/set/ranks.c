@@ -47,6 +47,8 @@ static enum err fetch(struct txn *t, struct obj *o)
     txn_cursor_close(&c);
     obj_charge(t, o);
     obj_elements(o)->too_long = e == OK && !fits(t, obj_elements(o)->bytes, true);
+    if (e == OK) /* further queries have to pay for the next attempt */
+        obj_elements(o)->rank_cost = 0;
     if (e != ERR_NOT_FOUND)
         return e == OK ? ERR_NOT_FOUND : e;
     if (n != obj_count(o))

@@ -338,6 +338,7 @@ void txn_mark(struct txn *t, const struct slice *words, size_t count);
  */
 void txn_occupy(struct txn *t, unsigned how);
 unsigned txn_occupied(const struct txn *t);
+enum { TXN_OCCUPIES = 1 }; /* the least `how`: clients are to try again later */
 
 /*
  * The end of one command of the transaction. If it changed something and emitted no effect, logs its words; `raw` is

@@ -13,10 +13,10 @@ extern "C" {
 #endif
 
 struct read_watch {
-    bool refuses;                 /* every read is to fail, as for a thread that must not wait */
-    bool is_for_point_reads;      /* RocksDB reports their failures itself */
-    struct scan_buffers *buffers; /* NULL: each block is read by itself */
-    char *failure;                /* the first failed read or open, in the form of RocksDB's error texts; NULL: none */
+    bool refuses;                                  /* every read is to fail, as for a thread that must not wait */
+    bool is_for_point_reads;                       /* RocksDB reports their failures itself */
+    struct scan_buffers *buffers;                  /* NULL: each block is read by itself */
+    char *failure;                                 /* the first failed read or open, in the form of RocksDB's error texts; NULL: none */
     void (*announce)(void *context, size_t bytes); /* cursor_announce_long_reads; may be NULL */
     void *context;
 };

@@ -209,6 +209,7 @@ static enum err pick_in_batches(struct picks *p)
         uint64_t before = p->missing, wanted = before < DRAW_BATCH_MAX ? before : DRAW_BATCH_MAX;
 
         TRY(random_elements(p->txn, p->o, wanted, p, pick_if_shown));
+        TRY(element_list_check(p->txn, p->list));
         pays = before - p->missing >= wanted / 2;
     }
     return OK;
@@ -224,7 +225,9 @@ static enum err pick_by_draws(struct txn *t, struct obj *o, uint64_t count, bool
     for (uint64_t tries = 0; p.missing > 0 && tries < count * TRIES_PER_PICK && (e == OK || e == ERR_NOT_FOUND); tries++) {
         struct slice name, value;
 
-        e = element_random(t, o, &name, &value);
+        e = element_list_check(t, l);
+        if (e == OK)
+            e = element_random(t, o, &name, &value);
         if (e == OK)
             pick(&p, name, value);
     }

@@ -76,6 +76,8 @@ inline struct permit_options execute_admission(const struct executor *x, const s
                                    .writes = writes, .reserved = x->reserved};
 }
 
+_Static_assert((int)SCRIPT_OCCUPIES == (int)TXN_OCCUPIES, "clients are held back, and not refused, while a transaction awaits a permit");
+
 /* ---- Running ---- */
 
 /* A pool thread looks for a moment whether the key is free again: then the request need not go back to its worker. */

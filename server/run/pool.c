@@ -209,6 +209,12 @@ static void serve_long(struct pool *p)
     }
 }
 
+/* One more thread waits for the next free permit, and goes ahead if the others run for too long. */
+static size_t threads_for_permits(size_t permits, size_t threads)
+{
+    return permits + 1 < threads / 2 ? permits + 1 : threads / 2;
+}
+
 enum err pool_new(struct node *n, size_t threads, struct pool **out)
 {
     struct pool *p = calloc(1, sizeof *p);
@@ -217,8 +223,8 @@ enum err pool_new(struct node *n, size_t threads, struct pool **out)
     check(threads >= POOL_THREADS_MIN && threads <= POOL_THREADS_MAX);
     p->node = n;
     p->queues[POOL_READ].threads_max = n->workers + GROUPS - 1 < threads / 2 ? n->workers + GROUPS - 1 : threads / 2;
-    p->queues[POOL_MEDIUM].threads_max = PERMITS_MEDIUM < threads / 2 ? PERMITS_MEDIUM : threads / 2;
-    p->queues[POOL_LARGE].threads_max = PERMITS_LARGE;
+    p->queues[POOL_MEDIUM].threads_max = threads_for_permits(PERMITS_MEDIUM, threads);
+    p->queues[POOL_LARGE].threads_max = threads_for_permits(PERMITS_LARGE, threads);
     p->queues[POOL_QUICK].threads_max = threads;
     p->queues[POOL_SLOW].threads_max = threads / 2;
     for (unsigned kind = 0; kind < POOL_KINDS; kind++)

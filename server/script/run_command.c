@@ -329,6 +329,8 @@ static enum err run_inside(struct run *run, struct interpreter *it, const struct
         return e;
     if ((command->flags & FACT_WRITE) != 0 && !may_write(run, it))
         return ERR_BUSY;
+    if ((command->how & (COMMAND_NO_TXN | COMMAND_SLOW)) != 0) /* MIGRATE with COPY, for example */
+        txn_permit_run_once(x->txn);
     run->used_data |= inside_uses_data(command, needs);
     txn_select(x->txn, s->db);
     return execute_inside(x, s, command, argv, argc, (struct slice){0}, &it->reply);

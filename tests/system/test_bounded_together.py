@@ -6,6 +6,7 @@ from concurrent.futures import ThreadPoolExecutor
 from typing import Any
 
 from harness.bounded import ELEMENT_BYTES, SECONDS, Watched, element, fill
+from harness.cluster import take_all_slots
 from harness.replicas import follow, wait_caught_up
 from harness.resp import Connection, plain
 from harness.runner import equal, skip, test, true
@@ -14,6 +15,7 @@ from harness.server import Server, subject_is_redis, wait_until
 
 CLIENTS, COUNT = 32, 750
 VALUE = b"".join(map(element, range(COUNT)))
+ENDLESS = "local kept = string.rep('x', 8e6) while true do end"
 Words = tuple[Any, ...]
 
 
@@ -92,10 +94,9 @@ def waits(server: Server) -> int:
 
 @test("small commands go on while large ones wait for their turn, and those lock nothing meanwhile", seconds=SECONDS)
 def _() -> None:
-    hog = "local kept = string.rep('x', 8e6) while true do end"
     with small_node(busy_reply_threshold=200) as server, contextlib.ExitStack() as stack:
         script, c, *writers = (stack.enter_context(server.connect(timeout=SECONDS)) for _ in range(50))
-        script.send("EVAL", hog, 1, "script")
+        script.send("EVAL", ENDLESS, 1, "script")
         wait_until(lambda: c.command("GET", "script")[0] == "-", 60, "the script is busy")
         for writer in writers:
             writer.send("APPEND", "{k}log", VALUE[:700_000])
@@ -103,6 +104,34 @@ def _() -> None:
         equal([c.must("INCR", "{k}n"), c.must("SET", "{k}medium", VALUE[:100_000])], [1, b"OK"])
         c.must("SCRIPT", "KILL")
         equal(sorted(plain(writer.read()) for writer in writers), [700_000 * (i + 1) for i in range(len(writers))])
+
+
+@test("a deferred script that never ends delays other large commands, but does not stop them", seconds=SECONDS)
+def _() -> None:
+    with small_node(busy_reply_threshold=200) as server, contextlib.ExitStack() as stack:
+        first, deferred, c = (stack.enter_context(server.connect(timeout=60)) for _ in range(3))
+        first.send("EVAL", ENDLESS, 1, "first")
+        wait_until(lambda: c.command("GET", "first")[0] == "-", 60, "the first script is busy")
+        deferred.send("EVAL", ENDLESS, 1, "deferred")
+        wait_until(lambda: waits(server) > 0, 60, "the second script is deferred")
+        c.must("SCRIPT", "KILL")
+        wait_until(lambda: c.command("GET", "deferred")[0] == "-", 60, "the second script is busy")
+        equal(c.must("SET", "large", VALUE), b"OK")
+        c.must("SCRIPT", "KILL")
+
+
+@test("a script that has copied a key to another server is not run again when it has to wait", seconds=SECONDS)
+def _() -> None:
+    script = "#!lua\nredis.call('MIGRATE', '127.0.0.1', ARGV[1], KEYS[1], 0, 60000, 'COPY') return #string.rep('x', 8e6)"
+    with small_node(cluster=True, busy_reply_threshold=200) as server, Server() as target, contextlib.ExitStack() as stack:
+        endless, copier, c = (stack.enter_context(server.connect(timeout=60)) for _ in range(3))
+        take_all_slots(c)
+        c.must("SET", "key", 1)
+        endless.send("EVAL", ENDLESS, 1, "endless")
+        wait_until(lambda: c.command("GET", "endless")[0] == "-", 60, "the script is busy")
+        equal(copier.must("EVAL", script, 1, "key", target.port), 8_000_000)
+        equal(waits(server), 1)
+        c.must("SCRIPT", "KILL")
 
 
 READ_THEN_WRITE = "local n = #redis.call('SUNION', KEYS[1], KEYS[1]) return {redis.call('INCR', KEYS[2]), n}"

@@ -186,6 +186,35 @@ START_TEST(waiter__goes_ahead_when_the_holder_takes_too_long)
 }
 END_TEST
 
+START_TEST(waiter__sends_the_clients_of_its_slot_away)
+{
+    const struct txn_options yielding = {.may_wait = true, .yields = true};
+    const slot_t slot = hash_slot(SLICE_LITERAL("key"));
+    struct txn *holder = holder_of(LARGE), *client = txn_new(h->set, 1);
+    struct changer c = {0};
+
+    start_waiting(&c);
+    ck_assert_int_eq(txn_begin(client, &slot, 1, &yielding), ERR_AGAIN);
+    end(holder);
+    pthread_join(c.thread, NULL);
+    ck_assert_int_eq(txn_begin(client, &slot, 1, &yielding), OK);
+    end(client);
+}
+END_TEST
+
+START_TEST(transaction_that_runs_once__goes_ahead_on_a_worker_without_prolonging_the_wait_of_others)
+{
+    struct txn *holder = holder_of(LARGE), *t = begin((struct txn_options){.permits = {.applies = true}});
+    msec_t admitted_ms = h->set->permits.counts[PERMIT_LARGE].admitted_ms -= 5000;
+
+    txn_permit_run_once(t);
+    ck_assert_int_eq(txn_permit(t, LARGE), OK);
+    ck_assert_int_eq(h->set->permits.counts[PERMIT_LARGE].admitted_ms, admitted_ms);
+    end(t);
+    end(holder);
+}
+END_TEST
+
 START_TEST(worker__never_waits)
 {
     struct txn *holder = holder_of(LARGE);
@@ -210,6 +239,8 @@ int main(void)
     tcase_add_test(c, changed_transaction__waits_for_the_holder);
     tcase_add_test(c, holder__gives_way_when_it_needs_the_slot_of_a_waiter);
     tcase_add_test(c, waiter__goes_ahead_when_the_holder_takes_too_long);
+    tcase_add_test(c, waiter__sends_the_clients_of_its_slot_away);
+    tcase_add_test(c, transaction_that_runs_once__goes_ahead_on_a_worker_without_prolonging_the_wait_of_others);
     tcase_add_test(c, worker__never_waits);
     return suite_run("permit", c);
 }
