@@ -120,14 +120,11 @@ static enum err assign(struct call *c, struct obj *found, struct slice value, bo
 /* Writes the old value as the reply; ERR_WRONG_TYPE if it is no string. */
 static enum err reply_old(struct call *c, struct obj *o)
 {
-    struct slice value;
-
     if (o == NULL)
         return reply_null(c);
     if (o->type != OBJ_STRING)
         return ERR_WRONG_TYPE;
-    TRY(string_get(c->txn, o, c->scratch, &value));
-    return reply_bulk(c, value);
+    return reply_string(c, o);
 }
 
 static enum err set_with_options(struct call *c)
