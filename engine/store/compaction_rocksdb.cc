@@ -3,6 +3,7 @@
  */
 #include "engine/store/compaction_rocksdb.h"
 
+#include "engine/store/files_rocksdb.h"
 #include "engine/store/rocksdb_structs.h"
 
 #include <rocksdb/listener.h>
@@ -77,7 +78,7 @@ extern "C" char *compaction_rocksdb_run(rocksdb_t *db, rocksdb_column_family_han
     rocksdb::CompactionJobInfo done = {};
 
     options.compression = rocksdb::kDisableCompressionOption; /* that of the level */
-    options.output_file_size_limit = job->level <= 1 ? 16 << 20 : 64 << 20;
+    options.output_file_size_limit = files_rocksdb_target_bytes(db, family, job->level <= 1 ? 16 << 20 : 64 << 20);
     options.max_subcompactions = 1; /* other threads would not see `running` */
     running = job;
 

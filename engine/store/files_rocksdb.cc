@@ -48,6 +48,36 @@ extern "C" char *files_rocksdb_list(rocksdb_t *db, rocksdb_column_family_handle_
     return nullptr;
 }
 
+/*
+ * Whether a quarter of the data is in files whose keys are too long for this size. The filter of a new file takes memory for each row, so a
+ * few long keys among many short rows are no reason for larger files.
+ */
+static bool needs_larger_files(const rocksdb::ColumnFamilyMetaData &metadata, uint64_t file_bytes)
+{
+    constexpr uint64_t FILE_PER_KEY_BYTE = 512, FILE_ROWS_MAX = 256 << 10;
+    uint64_t long_bytes = 0, rows = 0;
+
+    for (const auto &level : metadata.levels)
+        for (const auto &file : level.files) {
+            rows += file.num_entries;
+            if ((file.smallestkey.size() + file.largestkey.size()) * FILE_PER_KEY_BYTE > file_bytes)
+                long_bytes += file.size;
+        }
+    return long_bytes > metadata.size / 4 && rows / (metadata.size / file_bytes + 1) <= FILE_ROWS_MAX;
+}
+
+extern "C" uint64_t files_rocksdb_target_bytes(rocksdb_t *db, rocksdb_column_family_handle_t *family, uint64_t usual)
+{
+    constexpr uint64_t FILE_BYTES_MAX = 256 << 20;
+    rocksdb::ColumnFamilyMetaData metadata;
+    uint64_t bytes = usual;
+
+    db->rep->GetColumnFamilyMetaData(family->rep, &metadata);
+    while (2 * bytes <= FILE_BYTES_MAX && needs_larger_files(metadata, bytes))
+        bytes *= 2;
+    return bytes;
+}
+
 extern "C" char *files_rocksdb_live(rocksdb_t *db, files_rocksdb_name *each, void *context, uint64_t *manifest_bytes)
 {
     std::vector<std::string> names;
@@ -165,13 +195,13 @@ static std::vector<std::string> files_of(rocksdb_t *db, rocksdb_column_family_ha
     return names;
 }
 
-static rocksdb::CompactionOptions compaction_options()
+static rocksdb::CompactionOptions compaction_options(rocksdb_t *db, rocksdb_column_family_handle_t *family)
 {
     rocksdb::CompactionOptions options;
 
     options.compression = rocksdb::kDisableCompressionOption; /* that of the level */
-    options.output_file_size_limit = 64 << 20;                /* as compactions make them by default */
     options.max_subcompactions = 1;                           /* no writer waits for it */
+    options.output_file_size_limit = files_rocksdb_target_bytes(db, family, 64 << 20);
     return options;
 }
 
@@ -188,14 +218,14 @@ extern "C" char *files_rocksdb_merge(rocksdb_t *db, rocksdb_column_family_handle
     db->rep->GetColumnFamilyMetaData(family->rep, &metadata);
     for (const auto &file : metadata.levels[0].files)
         names.push_back(file.name);
-    return names.empty() ? nullptr : text_of(db->rep->CompactFiles(compaction_options(), family->rep, names, 1));
+    return names.empty() ? nullptr : text_of(db->rep->CompactFiles(compaction_options(db, family), family->rep, names, 1));
 }
 
 extern "C" char *files_rocksdb_compact(rocksdb_t *db, rocksdb_column_family_handle_t *family, const char *from, size_t from_size,
                                        const char *to, size_t to_size)
 {
     const std::string lower(from, from_size), upper(to, to_size);
-    const rocksdb::CompactionOptions options = compaction_options();
+    const rocksdb::CompactionOptions options = compaction_options(db, family);
     rocksdb::Status status;
 
     for (int level = 0, last = 0; status.ok() && level <= last; level++) {

@@ -26,6 +26,12 @@ typedef void files_rocksdb_each(void *context, const struct files_rocksdb *file)
 char *files_rocksdb_list(rocksdb_t *db, rocksdb_column_family_handle_t *family, files_rocksdb_each *each, void *context,
                          bool *ranges);
 
+/*
+ * The size for the family's new files: `usual`, doubled until the first and the last key of a file are a small part of it. RocksDB keeps
+ * several copies of those keys in memory, so a set of long members would otherwise take memory in proportion to its size on disk.
+ */
+uint64_t files_rocksdb_target_bytes(rocksdb_t *db, rocksdb_column_family_handle_t *family, uint64_t usual);
+
 /* The live files of the whole database at one moment, by name without a folder, and how much of its list of files belongs to them. */
 typedef void files_rocksdb_name(void *context, const char *name);
 char *files_rocksdb_live(rocksdb_t *db, files_rocksdb_name *each, void *context, uint64_t *manifest_bytes);

@@ -31,6 +31,7 @@ enum {
     L0_NEVER = 1 << 20, /* RocksDB would slow down and stop writes, with slots locked: the working set slows its writers (store_behind) */
     L1_FILES = 64,
     L1_FILE_BYTES_MIN = 8 << 20,
+    FILE_GROWTH = 2, /* from one level to the next */
     COMPACTION_BYTES_MAX = 1600 << 20, /* RocksDB's default for files of 64 MB */
     LEVELS_BEHIND = 16, /* so many times the first level, in bytes that wait for compaction, count as the files that make it begin */
     SPLIT_BEHIND = 200, /* the backlog at which compactions are split, in percent of the files that start one */
@@ -75,12 +76,17 @@ void levels_init(struct levels *l, const struct store_options *o)
     l->most = between(o->memory_bytes / 2, l->least, LEVEL_BYTES_MAX);
 }
 
+/* Small beside what a compaction brings: rows that are appended have the last file written again. */
+static unsigned usual_file_bytes(const struct levels *l)
+{
+    return (unsigned)between(l->least / L1_FILES, L1_FILE_BYTES_MIN, UINT32_MAX);
+}
+
 void levels_configure(const struct levels *l, rocksdb_options_t *options)
 {
     rocksdb_options_set_max_bytes_for_level_base(options, l->most);
-    /* Small beside what a compaction brings: rows that are appended have the last file written again. */
-    rocksdb_options_set_target_file_size_base(options, between(l->least / L1_FILES, L1_FILE_BYTES_MIN, UINT64_MAX));
-    rocksdb_options_set_target_file_size_multiplier(options, 2);
+    rocksdb_options_set_target_file_size_base(options, usual_file_bytes(l));
+    rocksdb_options_set_target_file_size_multiplier(options, FILE_GROWTH);
     rocksdb_options_set_max_compaction_bytes(options, COMPACTION_BYTES_MAX);
     rocksdb_options_compaction_readahead_size(options, l->read_bytes);
     rocksdb_options_set_writable_file_max_buffer_size(options, l->write_bytes);
@@ -128,23 +134,50 @@ static uint64_t level1_bytes(struct store *s, const struct family *f)
     return bytes;
 }
 
+/* Returns false if the old value still holds. The next flush then tries again. */
+static bool set_option(struct store *s, const struct family *f, const char *name, unsigned number)
+{
+    char text[16], *error = NULL;
+    const char *value = text;
+
+    (void)snprintf(text, sizeof text, "%u", number);
+    rocksdb_set_options_cf(s->db, f->handle, 1, &name, &value, &error);
+    if (error == NULL)
+        return true;
+    rocksdb_free(error);
+    return false;
+}
+
+static void choose_trigger(struct store *s, struct family *f)
+{
+    unsigned trigger = files_for(between(level1_bytes(s, f), s->levels.least, s->levels.most));
+
+    if (trigger != trigger_of(s, f) && set_option(s, f, "level0_file_num_compaction_trigger", trigger))
+        atomic_store(&f->level0_trigger, trigger);
+}
+
+/* Enlarged files do not also grow from level to level, because a compaction needs disk space for a dozen of them. */
+static void choose_file_size(struct store *s, struct family *f)
+{
+    unsigned usual = usual_file_bytes(&s->levels), before = atomic_load(&f->file_bytes);
+    unsigned bytes = (unsigned)files_rocksdb_target_bytes(s->db, f->handle, usual);
+
+    if (bytes != (before != 0 ? before : usual) && set_option(s, f, "target_file_size_multiplier", bytes > 2 * usual ? 1 : FILE_GROWTH) &&
+        set_option(s, f, "target_file_size_base", bytes))
+        atomic_store(&f->file_bytes, bytes);
+}
+
 static void follow(struct store *s, struct family *f)
 {
-    const char *name = "level0_file_num_compaction_trigger";
-    char number[16], *error = NULL;
-    const char *value = number;
-    unsigned trigger;
+    unsigned files = (unsigned)levels_files_at_0(s, f), seen = atomic_exchange(&f->level0_seen, files);
+    unsigned near = files_for(s->levels.least) / 2;
 
-    if (levels_files_at_0(s, f) < files_for(s->levels.least) / 2) /* no trigger is near */
+    if (files < near) /* no compaction is near */
         return;
-    trigger = files_for(between(level1_bytes(s, f), s->levels.least, s->levels.most));
-    if (trigger == trigger_of(s, f))
-        return;
-    snprintf(number, sizeof number, "%u", trigger);
-    rocksdb_set_options_cf(s->db, f->handle, 1, &name, &value, &error);
-    if (error == NULL) /* else the old one holds, and the next flush tries again */
-        atomic_store(&f->level0_trigger, trigger);
-    rocksdb_free(error);
+    if (s->levels.most > s->levels.least)
+        choose_trigger(s, f);
+    if (seen < near || seen > files) /* only once between two compactions, because it lists all files */
+        choose_file_size(s, f);
 }
 
 /* The choice applies to compactions that start later, not to a running one. */
@@ -163,7 +196,7 @@ static void choose_threads(struct store *s)
 
 void levels_balance(struct store *s)
 {
-    for (unsigned uid = 0; s->levels.most > s->levels.least && uid < atomic_load(&s->families_end); uid++) {
+    for (unsigned uid = 0; uid < atomic_load(&s->families_end); uid++) {
         struct family *f = family_use(s, uid);
 
         if (f == NULL)

@@ -20,7 +20,8 @@ struct family {
     lsn_t born;
     unsigned users; /* under the store's lock: store_compact */
     bool gone;      /* under the store's lock: dropped; the last user frees it */
-    atomic_uint level0_trigger; /* levels.c; 0: as it was opened */
+    atomic_uint level0_trigger, file_bytes; /* levels.c; 0: as it was opened */
+    atomic_uint level0_seen;                /* its files there after the previous flush */
 };
 
 enum { DENSE_MAX = 16 };

@@ -238,6 +238,37 @@ START_TEST(compaction__has_one_thread_on_a_node_with_little_memory)
 }
 END_TEST
 
+/* ---- Long keys ---- */
+
+START_TEST(files__are_larger_when_their_keys_are_long)
+{
+    enum { KEY_WORDS = 8192, KEYS_PER_FILE = 32 }; /* 24 MB in all, which would make three files */
+    static uint64_t key[KEY_WORDS];
+    struct rng rng;
+
+    printf("seed %d\n", SEED);
+    rng_seed(&rng, SEED);
+    open_store(64);
+    for (unsigned file = 0; file < FILES_LEAST; file++) {
+        struct batch *b = batch_new();
+
+        for (unsigned row = 0; row < KEYS_PER_FILE; row++) {
+            for (size_t i = 0; i < KEY_WORDS; i++)
+                key[i] = rng_next(&rng);
+            batch_put(b, store_family(store, 1), slice_of(key, sizeof key), SLICE_LITERAL("value"));
+        }
+        ck_assert_int_eq(store_write(store, b), OK);
+        batch_free(b);
+        ck_assert_int_eq(store_flush_begin(store), OK);
+        ck_assert_int_eq(store_flush_await(store), OK);
+    }
+    for (int ms = 0; ms < WAIT_MS_MAX && level(0).files > 0; ms++)
+        clock_nap_ms(1);
+    ck_assert_int_gt(level(1).bytes, (uint64_t)24 * MB);
+    ck_assert_int_eq(level(1).files, 1);
+}
+END_TEST
+
 int main(void)
 {
     TCase *tests = tcase_create("all");
@@ -249,5 +280,6 @@ int main(void)
     tcase_add_test(tests, compaction__that_has_fallen_behind_is_split_and_keeps_every_row_and_deletion);
     tcase_add_test(tests, compaction__that_keeps_up_has_one_thread);
     tcase_add_test(tests, compaction__has_one_thread_on_a_node_with_little_memory);
+    tcase_add_test(tests, files__are_larger_when_their_keys_are_long);
     return suite_run("levels", tests);
 }
