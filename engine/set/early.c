@@ -154,14 +154,15 @@ static size_t new_bytes_max(const struct txn *t)
     return bytes > TXN_WORK_BYTES_MIN ? bytes : TXN_WORK_BYTES_MIN;
 }
 
+/* One long element is in memory in any case, so it is no reason to copy all the others. */
 static bool is_due(const struct txn *t, const struct obj *o)
 {
     const struct elements *elements = obj_elements(o);
-    size_t bytes = elements->rows == ROWS_NAMED ? COPY_FACTOR * txn_work_bytes(t) : new_bytes_max(t);
+    size_t bytes = elements->rows == ROWS_NAMED ? COPY_FACTOR * txn_work_bytes(t) + t->longest_changed : new_bytes_max(t);
 
     if (elements->rows == ROWS_EARLY && bytes > SORTED_FILES_PIECE_BYTES)
         bytes = SORTED_FILES_PIECE_BYTES;
-    if (obj_rows(o->type) == OBJ_ROWS_CHUNKS && bytes < string_bytes_min(o))
+    if (obj_rows(o->type) == OBJ_ROWS_CHUNKS && (elements->rows == ROWS_NAMED || !t->is_surplus) && bytes < string_bytes_min(o))
         bytes = string_bytes_min(o);
     return t->changed_bytes >= bytes && elements->change_bytes >= bytes; /* the others may be changes of earlier transactions */
 }

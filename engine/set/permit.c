@@ -137,6 +137,8 @@ enum err txn_permit_claim(struct txn *t, uint64_t bytes)
     bool may_defer = txn_can_restart(t) && !t->options.permits.runs_once && !goes_ahead(t, size), is_new = size > t->permit;
     bool meets_disk = may_defer && (is_new || t->is_surplus) && t->options.permits.writes && set_pressed(t->set);
 
+    if (bytes > t->claimed_bytes)
+        t->claimed_bytes = bytes;
     if (!meets_disk && (!is_new || take(t, size, may_defer)))
         return OK;
     t->permit_wanted = (uint8_t)size;

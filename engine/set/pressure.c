@@ -75,7 +75,8 @@ static bool must_stall(const struct txn *t)
 /* The wait is limited, because a long script may hold up the writer. A large change waits longer, or a slow disk would fill the memory. */
 static size_t stall_ms_max(const struct txn *t)
 {
-    size_t ms = STALL_MS + (t->frame_bytes > t->changed_bytes ? t->frame_bytes : t->changed_bytes) / STALL_BYTES_PER_MS;
+    size_t bytes = t->frame_bytes > t->changed_bytes ? t->frame_bytes : t->changed_bytes;
+    size_t ms = STALL_MS + (bytes > t->claimed_bytes ? bytes : t->claimed_bytes) / STALL_BYTES_PER_MS; /* as for an edited document */
 
     return ms < STALL_MS_MAX ? ms : STALL_MS_MAX;
 }

@@ -133,6 +133,8 @@ static void element_changed(struct txn *t, struct obj *o, size_t bytes)
     struct elements *e = obj_elements(o);
 
     t->changed_bytes += sizeof(struct element) + bytes;
+    if (bytes > t->longest_changed)
+        t->longest_changed = bytes;
     if (e->change_bytes > e->change_bytes_seen)
         t->held_bytes += e->change_bytes - e->change_bytes_seen;
     else

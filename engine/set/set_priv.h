@@ -378,9 +378,11 @@ struct txn {
     struct buf passing;       /* struct obj *: loaded beyond the bound, and in memory only while they are in use */
     size_t passing_touched;   /* touched_count when the first of them was loaded */
     size_t changed_bytes;     /* of elements since txn_begin */
+    size_t longest_changed;   /* bytes of the longest among them */
     size_t early_at_bytes;    /* from so many on, each change asks early_look */
     size_t held_bytes;        /* of changed elements and outputs that are still in memory */
     size_t long_read_bytes;   /* of the long blocks that it has read: permit.c */
+    size_t claimed_bytes;     /* the most that it has named to txn_permit */
     size_t frame_bytes;       /* of its last commit */
     size_t size_hint;
     int64_t bytes_delta;      /* not yet in set->bytes */

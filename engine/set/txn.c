@@ -84,6 +84,7 @@ void txn_start(struct txn *t, const struct txn_options *options)
     t->replay_lsn = 0;
     t->size_hint = t->marks = 0;
     t->loaded_bytes = t->passing.size = t->changed_bytes = t->held_bytes = t->long_read_bytes = t->frame_bytes = 0;
+    t->longest_changed = t->claimed_bytes = 0;
     t->early_at_bytes = TXN_WORK_BYTES_MIN;
     t->permit_wanted = PERMIT_NONE;
     t->listens = 0;
@@ -122,7 +123,7 @@ void txn_leave(struct txn *t)
     if (t->value.bytes.data != NULL || t->value.pin != NULL)
         store_value_free(&t->value);
     if (batch_count(t->batch) > 0) /* an aborted command */
-        batch_clear(t->batch);
+        batch_reset_small(t->batch);
     t->garbage_count = t->effect_count = 0;
     if (__builtin_expect(t->renames, 0)) { /* it did not commit */
         buf_free(&t->replaced);
