@@ -135,3 +135,17 @@ struct machine machine_here(void)
     machine_limit("", &m);
     return m;
 }
+
+struct machine_resident machine_resident(void)
+{
+    uint64_t page_bytes = (uint64_t)sysconf(_SC_PAGESIZE);
+    FILE *f = fopen("/proc/self/statm", "re");
+    unsigned long pages = 0, resident = 0, of_files = 0;
+
+    if (f != NULL) {
+        if (fscanf(f, "%lu %lu %lu", &pages, &resident, &of_files) != 3)
+            resident = of_files = 0;
+        fclose(f);
+    }
+    return (struct machine_resident){.bytes = resident * page_bytes, .anonymous_bytes = (resident - of_files) * page_bytes};
+}

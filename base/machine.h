@@ -18,4 +18,11 @@ struct machine machine_here(void);
 /* Lowers *m to what the control groups allow whose files are below root ("" is the system's). Versions 1 and 2, also mixed. */
 void machine_limit(const char *root, struct machine *m);
 
+/* The memory that this process has now. Both are 0 if the system does not say. */
+struct machine_resident {
+    uint64_t bytes;
+    uint64_t anonymous_bytes; /* without mapped files, which the kernel can reclaim */
+};
+struct machine_resident machine_resident(void);
+
 #endif

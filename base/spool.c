@@ -339,7 +339,7 @@ static struct file *file_of(const struct buf *b)
     return f;
 }
 
-static void file_release(const struct buf *b)
+static struct file *file_unlist(const struct buf *b)
 {
     struct file **link, *f;
 
@@ -348,6 +348,13 @@ static void file_release(const struct buf *b)
     f = *link;
     *link = f->next;
     pthread_mutex_unlock(&spool.lock);
+    return f;
+}
+
+static void file_release(const struct buf *b)
+{
+    struct file *f = file_unlist(b);
+
     (void)madvise(f->map, f->bytes, MADV_DONTNEED); /* unmapping a file without a descriptor would close it here */
     pthread_mutex_lock(&spool.lock);
     if (spool.running && !spool.stopping) {
@@ -466,6 +473,12 @@ bool spool_make_file(struct buf *out, size_t capacity)
     file_drop_descriptor(f);
     *out = (struct buf){.data = f->map, .capacity = capacity, .place = BUF_SPOOLED};
     return true;
+}
+
+void spool_free_file(struct buf *b)
+{
+    file_free(file_unlist(b));
+    *b = (struct buf){0};
 }
 
 void spool_prefetch(const struct buf *b, size_t at, size_t size)

@@ -41,6 +41,9 @@ struct spool_figures spool_figures(void);
 /* Makes an empty buffer that is a file of exactly this capacity. Returns false if the spool is not open or the disk has no room. */
 bool spool_make_file(struct buf *out, size_t capacity) WARN_UNUSED;
 
+/* Frees such a buffer on this thread, which may wait for the disk. Unlike buf_free, it lets no released files pile up. */
+void spool_free_file(struct buf *b);
+
 /* For buf.c: gives a large buffer a capacity of at least `need`, or `wanted` if it stays in memory; releases one. */
 void spool_grow(struct buf *b, size_t need, size_t wanted);
 void spool_release(struct buf *b);

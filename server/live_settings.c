@@ -8,6 +8,7 @@
 
 #include "base/log.h"
 #include "base/spool.h"
+#include "base/spool_block.h"
 #include "base/spool_medium.h"
 #include "engine/set/maxdata.h"
 #include "engine/set/set.h"
@@ -80,6 +81,7 @@ static enum err memory(void *context, struct config *c)
     store_cache_resize(node_store(context), m.cache);
     spool_set_budget(m.clients);
     spool_medium_set_budget(m.medium);
+    spool_block_set_limit(memory_split_anonymous_max(m.total));
     memory_keep_free_pages(memory_split_keeps_free_pages(m.total));
     atomic_store(&((struct node *)context)->memory_total, m.total);
     node_set_objects_share(context, m.set);

@@ -30,6 +30,9 @@ struct memory_use {
 /* The most that the allocator should hold, given the `total` of a split. */
 uint64_t memory_split_ceiling(uint64_t total);
 
+/* The anonymous memory of the process from which on RocksDB's long blocks are spooled. It lies between the ceiling and the bound. */
+uint64_t memory_split_anonymous_max(uint64_t total);
+
 /* Whether the allocator comes near its ceiling with much of its pages unused. `allocated` bytes of `pages` bytes are in use. */
 bool memory_split_lacks_pages(uint64_t total, uint64_t pages, uint64_t allocated);
 

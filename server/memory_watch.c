@@ -3,6 +3,7 @@
  */
 #include "server/memory_watch.h"
 
+#include "base/machine.h"
 #include "base/spool.h"
 #include "engine/set/index_limit.h"
 #include "engine/set/set.h"
@@ -48,7 +49,7 @@ bool memory_watch_is_urgent(struct memory_watch *w, struct node *n)
 
 void memory_watch_glance(struct memory_watch *w, struct node *n)
 {
-    uint64_t bytes = memory_anonymous_bytes();
+    uint64_t bytes = machine_resident().anonymous_bytes;
     bool has_grown = bytes > w->anonymous_bytes + atomic_load(&n->memory_total) / GROWTH_PART;
 
     if (has_grown || bytes < w->anonymous_bytes)

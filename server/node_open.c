@@ -20,6 +20,7 @@
 #include "base/machine.h"
 #include "base/rng.h"
 #include "base/spool.h"
+#include "base/spool_block.h"
 #include "base/spool_medium.h"
 #include "engine/set/set.h"
 #include "engine/store/store.h"
@@ -105,6 +106,7 @@ static enum err open_data(struct node *n, const struct options *o)
     n->spools = true;
     spool_set_budget(memory.clients);
     spool_medium_set_budget(memory.medium);
+    spool_block_set_limit(memory_split_anonymous_max(memory.total));
     memory_keep_free_pages(memory_split_keeps_free_pages(memory.total));
     spool_set_reserve(o->disk_free_min);
     wal.fsync = o->fsync;

@@ -1,7 +1,9 @@
 /* scratch.c - see scratch.h. */
 #include "tools/scratch.h"
 
+#include "base/machine.h"
 #include "base/spool.h"
+#include "base/spool_block.h"
 
 #include <stdio.h>
 #include <stdlib.h>
@@ -23,6 +25,7 @@ int scratch_run(int argc, char **argv, int (*run)(int argc, char **argv))
     if (access(scratch_folder(), W_OK) != 0 || spool_open(scratch_folder()) != OK)
         return run(argc, argv);
     spool_set_budget(BUDGET_BYTES);
+    spool_block_set_limit(machine_here().memory_bytes / 2);
     status = run(argc, argv);
     spool_close();
     return status;

@@ -9,6 +9,7 @@
 
 #include "base/check.h"
 #include "base/prefetch.h"
+#include "base/spool.h"
 #include "engine/key/row.h"
 #include "engine/set/rank_tree.h"
 
@@ -75,7 +76,10 @@ void flight_clear(struct flight *f)
         f->row_capacity = 0;
     }
     f->object_count = f->row_count = f->elements_count = f->elements_rowed = 0;
+    if (f->arena.place != BUF_PLAIN)
+        buf_free(&f->arena);
     f->arena.size = 0;
+    buf_reset(&f->record);
     f->bytes = 0;
     f->last = 0;
     f->unordered = false;
@@ -96,7 +100,8 @@ void flight_add_copy(struct flight *f, struct slice key, struct slice value, boo
     GROW(f->rows, f->row_count, f->row_capacity);
     f->rows[f->row_count++] = (struct flight_row){.key_at = f->arena.size, .key_size = (uint32_t)key.size,
                                                   .value_size = (uint32_t)value.size, .order = __builtin_bswap32(order), .tomb = tomb};
-    (void)buf_reserve_resident(&f->arena, key.size + value.size);
+    if (value.size < SPOOL_LARGE_BYTES || value.size <= f->arena.capacity) /* a row that is longer than a whole piece may be spooled */
+        (void)buf_reserve_resident(&f->arena, key.size + value.size);
     buf_append_slice(&f->arena, key);
     buf_append_slice(&f->arena, value);
     f->bytes += key.size + value.size;

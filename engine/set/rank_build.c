@@ -87,7 +87,7 @@ static enum err step_locked(struct txn *t, struct slice key, uint64_t most, bool
     rank_rows_batch(buf_slice(&rows), tree.family, t->batch);
     if (e == OK)
         e = store_write(tree.store, t->batch);
-    batch_clear(t->batch);
+    batch_reset_small(t->batch);
     buf_free(&rows);
     return e;
 }

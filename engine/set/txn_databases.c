@@ -55,7 +55,7 @@ static void land_batch(struct txn *t)
     gate_read(t);
     if (batch_count(t->batch) > 0)
         writer_check(store_write(t->set->store, t->batch));
-    batch_clear(t->batch);
+    batch_reset_small(t->batch);
 }
 
 static void delete_all_rows(struct txn *t, struct space *space)
@@ -65,7 +65,7 @@ static void delete_all_rows(struct txn *t, struct space *space)
 
     land_batch(t);
     if (flush_few_rows(t->set, space, t->batch, &few) != OK || !few) {
-        batch_clear(t->batch);
+        batch_reset_small(t->batch);
         row_slot(&t->row, 0);
         row_slot(&t->row2, SLOTS);
         batch_delete_range(t->batch, family, buf_slice(&t->row), buf_slice(&t->row2));

@@ -261,6 +261,7 @@ static enum err land_piece(struct set *s, struct flight *f, bool locked)
     }
     atomic_fetch_add(&s->drained, f->object_count);
     flight_clear(f);
+    atomic_store(&s->piece_capacity, f->arena.capacity);
     return OK;
 }
 
@@ -364,7 +365,6 @@ enum err drain_space(struct set *s, struct space *space, lsn_t floor, bool locke
     enum err e = OK;
 
     f->space = space;
-    batch_clear(f->batch);
     if (pass_is_large(s))
         flight_reserve(f, next_piece_bytes(s));
     for (unsigned number = 0; e == OK && (number = slot_bits_next(&space->changed, number)) < SLOTS; number++)
@@ -382,6 +382,7 @@ enum err drain_space(struct set *s, struct space *space, lsn_t floor, bool locke
         batch_put(f->batch, family, buf_slice(&f->key), buf_slice(&f->record));
         e = store_write(s->store, f->batch);
     }
+    batch_reset_small(f->batch);
     return e;
 }
 

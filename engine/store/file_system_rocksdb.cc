@@ -3,6 +3,7 @@
  */
 #include "engine/store/file_system_rocksdb.h"
 
+#include "engine/store/heap_rocksdb.h"
 #include "engine/store/holes.h"
 #include "engine/store/read_watch.h"
 #include "engine/store/rocksdb_structs.h"
@@ -236,7 +237,9 @@ class Tables : public rocksdb::TableFactory
         if (!read_watch_has_failed()) {
             struct read_watch *const watch = read_watch_set(nullptr); /* the footer is not a block, and has no checksum to verify */
 
+            heap_rocksdb_set_lasting(true); /* the index and the filter */
             status = whole->NewTableReader(read, options, std::move(file), size, out, prefetch);
+            heap_rocksdb_set_lasting(false);
             read_watch_set(watch);
         }
         if (!noted(status).ok() && read_watch_has_failed())

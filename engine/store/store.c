@@ -10,6 +10,7 @@
 #include "engine/store/damage_rocksdb.h"
 #include "engine/store/file_system_rocksdb.h"
 #include "engine/store/files_rocksdb.h"
+#include "engine/store/heap_rocksdb.h"
 #include "engine/store/store_priv.h"
 #include "engine/store/table_file.h"
 
@@ -421,7 +422,9 @@ enum err store_flush_begin(struct store *s)
 
         if (f == NULL)
             continue;
+        heap_rocksdb_set_lasting(true); /* the filter of the next memtable */
         rocksdb_flush_cf(s->db, s->flush, f->handle, &error);
+        heap_rocksdb_set_lasting(false);
         if (error != NULL)
             return store_error(error, "flush");
     }

@@ -3,6 +3,7 @@
  */
 #include "base/clock.h"
 #include "base/spool.h"
+#include "base/spool_block.h"
 #include "base/spool_medium.h"
 #include "engine/set/bounds.h"
 #include "engine/set/maxdata.h"
@@ -274,6 +275,7 @@ static void large_data(struct node *n, struct buf *out)
     info_number(out, "spool_medium_memory_bytes", medium.memory_bytes);
     info_number(out, "spool_file_bytes", f.file_bytes);
     info_number(out, "spooled_buffers", f.spooled + medium.spooled);
+    info_number(out, "spooled_blocks", spool_blocks_made());
     info_number(out, "set_permit_waits", set_permit_waits(node_set(n)));
     info_number(out, "set_early_writes", set_early_writes(node_set(n)));
     info_number(out, "set_moves_pending", set_moves_pending(node_set(n)));

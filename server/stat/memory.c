@@ -29,24 +29,6 @@ static uint64_t allocator_figure(const char *name)
     return mallctl(name, &value, &size, NULL, 0) == 0 ? value : 0;
 }
 
-static uint64_t resident_bytes(bool with_files)
-{
-    FILE *f = fopen("/proc/self/statm", "re");
-    unsigned long pages = 0, resident = 0, of_files = 0;
-
-    if (f != NULL) {
-        if (fscanf(f, "%lu %lu %lu", &pages, &resident, &of_files) != 3)
-            resident = of_files = 0;
-        fclose(f);
-    }
-    return (uint64_t)(with_files ? resident : resident - of_files) * (uint64_t)sysconf(_SC_PAGESIZE);
-}
-
-uint64_t memory_anonymous_bytes(void)
-{
-    return resident_bytes(false);
-}
-
 static uint64_t known_bytes(struct node *n)
 {
     struct set_figures set;
@@ -63,7 +45,7 @@ bool memory_allocator_figures(struct memory_figures *out)
     uint64_t epoch = 1;
     size_t size = sizeof epoch;
 
-    *out = (struct memory_figures){.resident = resident_bytes(true)};
+    *out = (struct memory_figures){.resident = machine_resident().bytes};
     if (mallctl != NULL && mallctl("epoch", &epoch, &size, &epoch, size) == 0) {
         out->allocated = allocator_figure("stats.allocated");
         out->active = allocator_figure("stats.active");

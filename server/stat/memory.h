@@ -19,9 +19,6 @@ struct memory_figures {
 void memory_figures(struct node *n, struct memory_figures *out);
 bool memory_allocator_figures(struct memory_figures *out); /* the same without asking a node; false: they are not exact */
 
-/* The process' resident memory that no file backs, which the kernel cannot take back. It costs far less to ask for than the figures. */
-uint64_t memory_anonymous_bytes(void);
-
 /* The node's parts, bytes. */
 struct memory_parts {
     struct memory_figures allocator;

@@ -28,11 +28,12 @@ IO_ENGINE_TESTS = ["protocol", "limits", "connections", "faults", "pipelines"]
 KILL_TEST = "kill -9 loses nothing acknowledged with appendfsync everysec"
 MOVE_TEST = "clients of several workers move and change their keys"
 PERMIT_TEST = "deferred commands, transactions and scripts take effect exactly once"
+BLOCK_TEST = "adding one long element does not copy"
 # The server itself under the sanitizers, on the tests that reach the most code. These keep the processor busy: three lanes are enough.
 SANITIZED = {
-    "asan": (["commands", "random", "mixtures", KILL_TEST, MOVE_TEST, PERMIT_TEST],
+    "asan": (["commands", "random", "mixtures", KILL_TEST, MOVE_TEST, PERMIT_TEST, BLOCK_TEST],
              {"ASAN_OPTIONS": "detect_leaks=0", "CAIRN_ROUNDS": "300"}),
-    "tsan": (["random commands give Redis' replies in RESP2", "mixtures", KILL_TEST, MOVE_TEST, PERMIT_TEST],
+    "tsan": (["random commands give Redis' replies in RESP2", "mixtures", KILL_TEST, MOVE_TEST, PERMIT_TEST, BLOCK_TEST],
              {"TSAN_OPTIONS": TSAN_OPTIONS, "CAIRN_ROUNDS": "150"}),
 }
 

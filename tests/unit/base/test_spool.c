@@ -1,7 +1,9 @@
 /*
  * test_spool.c - buffers beyond the budget move to files, and keep their bytes.
  */
+#include "base/machine.h"
 #include "base/spool.h"
+#include "base/spool_block.h"
 #include "tests/unit/suite.h"
 
 #include <stdio.h>
@@ -130,6 +132,47 @@ START_TEST(spool__a_resident_buffer_stays_in_memory)
 }
 END_TEST
 
+/* ---- The blocks of a library ---- */
+
+START_TEST(block__is_spooled_only_beyond_the_limit_or_if_it_is_very_long)
+{
+    uint64_t limit = machine_resident().anonymous_bytes + (uint64_t)64 * MB;
+
+    spool_block_set_limit(limit);
+    ck_assert_ptr_null(spool_block_new(MB, false));
+    ck_assert(spool_block_free(spool_block_new(limit / 8 + 1, false)));
+    spool_block_set_limit(machine_resident().anonymous_bytes / 2);
+    ck_assert(spool_block_free(spool_block_new(100, false)));
+    ck_assert_ptr_null(spool_block_new(100, true));
+    spool_set_reserve(UINT64_MAX);
+    ck_assert_ptr_null(spool_block_new(100, false));
+}
+END_TEST
+
+START_TEST(block__is_told_from_other_pointers_up_to_the_largest_number_of_blocks)
+{
+    enum { ODD_STEP = 1237 };
+    static size_t *blocks[SPOOL_BLOCKS_MAX];
+    void *other = aligned_alloc(SPOOL_BLOCK_ALIGNMENT, SPOOL_BLOCK_ALIGNMENT);
+
+    spool_block_set_limit(0);
+    for (size_t i = 0; i < SPOOL_BLOCKS_MAX; i++) {
+        blocks[i] = spool_block_new(sizeof i + i, false);
+        ck_assert(spool_block_is_possible(blocks[i]));
+        *blocks[i] = i;
+    }
+    ck_assert_ptr_null(spool_block_new(1, false));
+    ck_assert(spool_block_size(other) == 0 && !spool_block_free(other));
+    for (size_t turn = 0; turn < SPOOL_BLOCKS_MAX; turn++) {
+        size_t i = turn * ODD_STEP % SPOOL_BLOCKS_MAX;
+
+        ck_assert(*blocks[i] == i && spool_block_size(blocks[i]) == sizeof i + i);
+        ck_assert(spool_block_free(blocks[i]) && spool_block_size(blocks[i]) == 0);
+    }
+    free(other);
+}
+END_TEST
+
 int main(void)
 {
     TCase *tests = tcase_create("spool");
@@ -142,5 +185,7 @@ int main(void)
     tcase_add_test(tests, spool__a_small_rest_returns_to_memory);
     tcase_add_test(tests, spool__without_disk_space_a_buffer_is_starved_but_loses_nothing);
     tcase_add_test(tests, spool__a_resident_buffer_stays_in_memory);
+    tcase_add_test(tests, block__is_spooled_only_beyond_the_limit_or_if_it_is_very_long);
+    tcase_add_test(tests, block__is_told_from_other_pointers_up_to_the_largest_number_of_blocks);
     return suite_run("spool", tests);
 }
