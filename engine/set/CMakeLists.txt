@@ -3,5 +3,5 @@ room(engine_set
             flight_land.c parcel.c rename.c rank_tree.c rank_find.c rank_build.c graft.c
     USES base engine_key engine_store)
 target_sources(cairn_engine_set PRIVATE fingerprints.c key_index.c key_index_fill.c sample.c lru.c reclaim.c reclaim_due.c)
-target_sources(cairn_engine_set PRIVATE bounds.c early.c frame_limit.c permit.c sorted_files.c)
+target_sources(cairn_engine_set PRIVATE bounds.c drain.c early.c frame_limit.c permit.c sorted_files.c)
 target_sources(cairn_engine_set PRIVATE move.c transfer.c transfer_copy.c)

@@ -693,9 +693,15 @@ void maxdata_pause(struct set *s, msec_t ms); /* of the evictor; a writer that b
 /* evictor.c */
 void *evictor_run(void *set);
 
-/* writer.c */
+/* drain.c */
 void obj_dirty(struct set *s, struct slot *slot, struct obj *o);
 void obj_clean(struct set *s, struct slot *slot, struct obj *o); /* written through */
+void record_of(const struct obj *o, struct buf *out);
+/* locked: the caller holds all slot locks. Always under pass. */
+enum err drain_space(struct set *s, struct space *space, lsn_t floor, bool locked);
+bool drain_is_large(struct set *s);
+
+/* writer.c */
 void *writer_run(void *set);
 struct flight *flight_new(void);
 void flight_free(struct flight *f);
@@ -703,8 +709,6 @@ enum err writer_pass(struct set *s, bool flush_always);
 enum err writer_pass_held(struct set *s, bool flush_always, bool locked); /* with pass held; it does not wait for transfers */
 void writer_check(enum err e); /* ends the process if the store has refused a write */
 enum err writer_flush(struct set *s);
-/* locked: the caller holds all slot locks. Always under pass. */
-enum err drain_space(struct set *s, struct space *space, lsn_t floor, bool locked);
 
 /*
  * What may be dirty before a drain starts: never more than half of the budget. Replay uses all of that half: its objects
@@ -717,7 +721,6 @@ static inline int64_t dirty_limit(struct set *s)
 
     return (int64_t)(most < half && atomic_load_explicit(&s->replaying, memory_order_relaxed) == 0 ? most : half);
 }
-void record_of(const struct obj *o, struct buf *out);
 
 /* counts.c */
 enum err counts_load(struct set *s, unsigned db);
