@@ -7,6 +7,8 @@
  */
 #include "server/files.h"
 
+#include "base/clamp.h"
+
 #include <sys/resource.h>
 
 enum {
@@ -17,19 +19,14 @@ enum {
     CLIENTS_MIN = 16,
 };
 
-static uint64_t between(uint64_t value, uint64_t least, uint64_t most)
-{
-    return value < least ? least : value > most ? most : value;
-}
-
 struct files_split files_split_of(uint64_t limit, uint64_t maxclients)
 {
-    uint64_t own = between(limit / 8, OWN_MIN, PART_MAX), store = between(limit / 8, STORE_MIN, PART_MAX), left;
+    uint64_t own = clamp_u64(limit / 8, OWN_MIN, PART_MAX), store = clamp_u64(limit / 8, STORE_MIN, PART_MAX), left;
     struct files_split s = {.limit = limit};
 
     if (limit < own + store + CLIENTS_MIN)
         return s;
-    s.clients = between(maxclients, 1, limit - own - store);
+    s.clients = clamp_u64(maxclients, 1, limit - own - store);
     left = limit - own - s.clients;
     s.store = left >= STORE_ALL ? -1 : (int)left;
     s.last = limit - own / 2;

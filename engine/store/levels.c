@@ -14,6 +14,7 @@
  */
 #include "engine/store/store_priv.h"
 
+#include "base/clamp.h"
 #include "base/machine.h"
 #include "engine/store/files_rocksdb.h"
 
@@ -40,19 +41,14 @@ enum {
     THREAD_MEMORY_BYTES = 160 << 20, /* maxmemory needed per thread, since each reads ahead in every file of level 0 */
 };
 
-static uint64_t between(uint64_t value, uint64_t least, uint64_t most)
-{
-    return value < least ? least : value > most ? most : value;
-}
-
 static unsigned files_for(uint64_t bytes)
 {
-    return (unsigned)between(bytes / L0_FILE_BYTES, L0_FILES_MIN, L0_NEVER);
+    return (unsigned)clamp_u64(bytes / L0_FILE_BYTES, L0_FILES_MIN, L0_NEVER);
 }
 
 static unsigned threads_for(uint64_t memory_bytes)
 {
-    uint64_t affordable = memory_bytes / THREAD_MEMORY_BYTES, wanted = between(machine_here().cores / 2, THREADS_MIN, THREADS_MAX);
+    uint64_t affordable = memory_bytes / THREAD_MEMORY_BYTES, wanted = clamp_u64(machine_here().cores / 2, THREADS_MIN, THREADS_MAX);
 
     return affordable < THREADS_MIN ? 1 : (unsigned)(wanted < affordable ? wanted : affordable);
 }
@@ -62,9 +58,9 @@ static void buffers_choose(struct levels *l, uint64_t memory_bytes)
 {
     const uint64_t kb = 1024, memory = memory_bytes != 0 ? memory_bytes : UINT64_MAX;
 
-    l->read_bytes = between(memory / 2048, 32 * kb, 128 * kb);
-    l->write_bytes = between(memory / 256, 128 * kb, 1024 * kb);
-    l->scan_bytes = between(memory / 32, 1024 * kb, 32768 * kb);
+    l->read_bytes = clamp_u64(memory / 2048, 32 * kb, 128 * kb);
+    l->write_bytes = clamp_u64(memory / 256, 128 * kb, 1024 * kb);
+    l->scan_bytes = clamp_u64(memory / 32, 1024 * kb, 32768 * kb);
 }
 
 void levels_init(struct levels *l, const struct store_options *o)
@@ -72,14 +68,14 @@ void levels_init(struct levels *l, const struct store_options *o)
     buffers_choose(l, o->memory_bytes);
     l->threads_most = threads_for(o->memory_bytes);
     atomic_init(&l->threads, 1);
-    l->least = between(o->burst_bytes * LEVEL_BURSTS, LEVEL_BYTES_MIN, LEVEL_BYTES_MAX);
-    l->most = between(o->memory_bytes / 2, l->least, LEVEL_BYTES_MAX);
+    l->least = clamp_u64(o->burst_bytes * LEVEL_BURSTS, LEVEL_BYTES_MIN, LEVEL_BYTES_MAX);
+    l->most = clamp_u64(o->memory_bytes / 2, l->least, LEVEL_BYTES_MAX);
 }
 
 /* Small beside what a compaction brings: rows that are appended have the last file written again. */
 static unsigned usual_file_bytes(const struct levels *l)
 {
-    return (unsigned)between(l->least / L1_FILES, L1_FILE_BYTES_MIN, UINT32_MAX);
+    return (unsigned)clamp_u64(l->least / L1_FILES, L1_FILE_BYTES_MIN, UINT32_MAX);
 }
 
 void levels_configure(const struct levels *l, rocksdb_options_t *options)
@@ -150,7 +146,7 @@ static bool set_option(struct store *s, const struct family *f, const char *name
 
 static void choose_trigger(struct store *s, struct family *f)
 {
-    unsigned trigger = files_for(between(level1_bytes(s, f), s->levels.least, s->levels.most));
+    unsigned trigger = files_for(clamp_u64(level1_bytes(s, f), s->levels.least, s->levels.most));
 
     if (trigger != trigger_of(s, f) && set_option(s, f, "level0_file_num_compaction_trigger", trigger))
         atomic_store(&f->level0_trigger, trigger);

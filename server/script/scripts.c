@@ -7,21 +7,17 @@
 #include <sys/random.h>
 
 #include "base/check.h"
+#include "base/clamp.h"
 #include "base/machine.h"
 #include "server/node/node.h"
 #include "server/stat/watch.h"
-
-static size_t between(uint64_t value, size_t least, size_t most)
-{
-    return value < least ? least : value > most ? most : value;
-}
 
 void scripts_note_memory(struct scripts *s, int64_t maxmemory)
 {
     uint64_t total = maxmemory > 0 ? (uint64_t)maxmemory : s->machine_bytes / 2;
 
-    atomic_store_explicit(&s->memory_max, between(total / 4, SCRIPT_MEMORY_LEAST, SCRIPT_MEMORY_MOST), memory_order_relaxed);
-    atomic_store_explicit(&s->spare_max, between(total / 1024, SCRIPT_SPARE_LEAST, SCRIPT_SPARE_MOST), memory_order_relaxed);
+    atomic_store_explicit(&s->memory_max, clamp_u64(total / 4, SCRIPT_MEMORY_LEAST, SCRIPT_MEMORY_MOST), memory_order_relaxed);
+    atomic_store_explicit(&s->spare_max, clamp_u64(total / 1024, SCRIPT_SPARE_LEAST, SCRIPT_SPARE_MOST), memory_order_relaxed);
 }
 
 struct scripts *scripts_new(struct node *n)
