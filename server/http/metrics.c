@@ -140,6 +140,10 @@ const struct metric metrics_own[] = {
     C("write_stalls_seconds", "set_stalls", MS, "Time for which writes were stalled because the disk could not keep up."),
     G("write_delay_seconds", "set_write_delay_usec", US, "Current delay of each write because compaction is behind."),
     C("delayed_writes", "set_delayed_writes", 1, "Writes that were delayed because compaction was behind."),
+    C("permit_waits", "set_permit_waits", 1, "Large commands that were queued for their turn."),
+    G("spool_file_bytes", "spool_file_bytes", 1, "Size of the temporary files that hold what does not fit into memory."),
+    C("spooled_buffers", "spooled_buffers", 1, "Requests, replies and results that were moved to a temporary file."),
+    C("spooled_blocks", "spooled_blocks", 1, "Copies of long elements that RocksDB has kept in a temporary file."),
     /* The log */
     G("log_first_position_bytes", "wal_first", 1, "Position of the log's oldest byte."),
     G("log_floor_position_bytes", "wal_floor", 1, "Log position from which a restart would replay."),
