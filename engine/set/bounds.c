@@ -11,6 +11,7 @@
 #include "engine/set/set_priv.h"
 
 #include <inttypes.h>
+#include <stdlib.h>
 
 enum {
     WORK_PART = 8,               /* of the memory for objects */
@@ -19,6 +20,12 @@ enum {
     RUN_BYTES = 1 << 20,         /* or so many bytes; each effect repeats the key */
     DISK_CHECK_BYTES = 16 << 20, /* a smaller result fits into the disk's reserve */
     DISK_COPIES = 3,             /* of a result: spooled effects, the log, the rows */
+};
+
+/* An object that was loaded beyond the bound. */
+struct passing {
+    struct obj *o;
+    bool is_changed;
 };
 
 size_t txn_work_bytes(const struct txn *t)
@@ -43,24 +50,111 @@ bool bounds_may_keep(struct txn *t, size_t bytes)
     return t->loaded_bytes <= txn_allowance_bytes(t) || (t->loaded_bytes <= txn_work_bytes(t) && !bounds_is_crowded(t));
 }
 
-void bounds_loaded(struct txn *t, struct obj *o)
+void txn_limit_loaded(struct txn *t, uint64_t bytes)
 {
-    if (bounds_may_keep(t, obj_memory(o)))
-        return;
-    if (t->passing.size == 0)
-        t->passing_touched = t->touched_count;
-    buf_append(&t->passing, (const void *)&o, sizeof(struct obj *));
+    t->passing_bytes_max = bytes;
 }
 
-/* Telling which of the objects were changed could take quadratic time, so after any change all of them stay. */
+enum err bounds_loaded(struct txn *t, struct obj *o)
+{
+    bool is_first = t->passing.size == 0;
+
+    if (bounds_may_keep(t, obj_memory(o)))
+        return OK;
+    if (is_first) {
+        t->passing_touched = t->touched_count;
+        t->passing_text = t->text.size;
+        t->passing_bytes = 0;
+    }
+    buf_append(&t->passing, &(struct passing){.o = o}, sizeof(struct passing));
+    t->passing_bytes += obj_memory(o);
+    if (!is_first && t->passing_bytes > t->passing_bytes_max && !t->command_changed && !txn_is_replay(t))
+        return err_set(ERR_INVALID, "OOM the command needs more than %" PRIu64 " MB of memory for the values of its keys. Split it up",
+                       t->passing_bytes_max >> 20);
+    if (t->passing_bytes > TXN_WORK_BYTES_MIN)
+        permit_await(t, t->passing_bytes);
+    return OK;
+}
+
+/* A short value shares one allocation with its key, so it takes a new object to free it. */
+struct obj *bounds_drop_value(struct txn *t, struct obj *o, size_t value_size)
+{
+    struct slot *slot = &t->space->slots[o->slot];
+    size_t count = t->passing.size / sizeof(struct passing);
+    struct obj *hollow;
+
+    if (count == 0 || ((const struct passing *)t->passing.data)[count - 1].o != o || o->form == OBJ_BIG)
+        return o;
+    t->passing.size -= sizeof(struct passing);
+    t->passing_bytes -= obj_memory(o);
+    hollow = obj_new(o->hash, obj_key(o), value_size);
+    hollow->type = o->type;
+    hollow->form = o->form;
+    hollow->slot = o->slot;
+    hollow->db = o->db;
+    hollow->state = o->state;
+    hollow->usage = o->usage;
+    hollow->expire_ms = o->expire_ms;
+    hollow->last_change = o->last_change;
+    obj_weight_set(hollow, obj_weight(o));
+    obj_forget(t->set, slot, o);
+    slot_add(t->set, t->space, hollow->slot, hollow);
+    slot->live++;
+    return hollow;
+}
+
+static int by_address(const void *a, const void *b)
+{
+    uintptr_t x = (uintptr_t)((const struct passing *)a)->o, y = (uintptr_t)((const struct passing *)b)->o;
+
+    return (x > y) - (x < y);
+}
+
+/* An object becomes dirty only at the commit. Until then only the transaction's list tells that it was changed. */
+static void mark_changed(const struct txn *t, struct passing *list, size_t count)
+{
+    qsort(list, count, sizeof *list, by_address);
+    for (size_t i = t->passing_touched; i < t->touched_count; i++) {
+        struct passing *found = bsearch(&(struct passing){.o = t->touched[i].o}, list, count, sizeof *list, by_address);
+
+        if (found != NULL)
+            found->is_changed = true;
+    }
+}
+
+/* Values that are in the effects already count through txn_held_key_bytes. */
+static void hold_changed(struct txn *t, size_t bytes)
+{
+    size_t logged = t->text.size > t->passing_text ? t->text.size - t->passing_text : 0;
+
+    if (bytes <= logged)
+        return;
+    txn_hold(t, bytes - logged);
+    if (t->held_bytes > TXN_WORK_BYTES_MIN)
+        permit_await(t, t->held_bytes);
+}
+
 void txn_release_loaded(struct txn *t)
 {
-    struct obj *const *passing = (struct obj *const *)(const void *)t->passing.data;
-    size_t count = t->passing.size / sizeof(struct obj *);
+    struct passing *list = (struct passing *)t->passing.data;
+    size_t count = t->passing.size / sizeof *list, kept_bytes = 0;
 
-    for (size_t i = 0; i < count && t->touched_count == t->passing_touched; i++)
-        sweep_object(t->set, passing[i]);
+    if (count == 0)
+        return;
+    mark_changed(t, list, count);
+    for (size_t i = 0; i < count; i++) {
+        struct obj *o = list[i].o;
+
+        if (!list[i].is_changed) {
+            sweep_object(t->set, o);
+            continue;
+        }
+        if ((o->state & STATE_TOMB) != 0)
+            obj_value_set(o, (struct slice){0});
+        kept_bytes += obj_memory(o);
+    }
     buf_reset(&t->passing);
+    hold_changed(t, kept_bytes);
 }
 
 /* ---- Writing ---- */

@@ -17,6 +17,9 @@ size_t txn_work_bytes(const struct txn *t);
  */
 void txn_release_loaded(struct txn *t);
 
+/* Until the transaction ends: a command that has changed nothing, and has loaded so much without releasing it, gets ERR_INVALID. */
+void txn_limit_loaded(struct txn *t, uint64_t bytes);
+
 /*
  * Call this before a command begins to store a result of `count` elements with `bytes` in all under a key. ERR_INVALID, with a text for
  * the client: its effects would not fit into one frame of the log (frame_limit.h), or the disk has no room for it. ERR_BUSY: it is
@@ -40,7 +43,10 @@ void txn_write_early(struct txn *t, struct obj *o);
 bool txn_string_is_large(const struct txn *t, uint64_t bytes);
 bool txn_string_write_early(struct txn *t, struct obj *o, struct slice value);
 
-/* The memory of the changed elements that were not written early, and of what txn_hold has added, such as a message to publish. */
+/*
+ * The memory of the changed elements that were not written early, of the changed objects that txn_release_loaded had to keep, and of what
+ * txn_hold has added, such as a message to publish.
+ */
 uint64_t txn_held_bytes(const struct txn *t);
 void txn_hold(struct txn *t, size_t bytes);
 

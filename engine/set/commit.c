@@ -421,6 +421,6 @@ enum err txn_commit(struct txn *t, lsn_t *end)
         replacements_place(t, where.base);
     if (__builtin_expect(t->events.count > 0, 0))
         events_clear(t);
-    t->touched_count = t->unbound = t->effect_count = t->events.touched = t->marks = 0;
+    t->touched_count = t->unbound = t->effect_count = t->events.touched = t->marks = t->passing.size = 0;
     return __builtin_expect(t->replacement_count > 0, 0) ? replacements_finish(t) : OK;
 }

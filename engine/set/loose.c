@@ -28,7 +28,7 @@ struct obj *txn_loose(struct txn *t, struct slice key, enum obj_type type)
 void txn_loose_end(struct txn *t)
 {
     check(t->slot_count == 0 && t->effect_count == 0 && batch_count(t->batch) == 0);
-    t->touched_count = t->unbound = 0;
+    t->touched_count = t->unbound = t->passing.size = 0;
     t->changed = t->command_changed = false;
 }
 

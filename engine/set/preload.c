@@ -12,6 +12,8 @@
 #include "engine/key/row.h"
 #include "engine/set/key_index.h"
 
+enum { ROW_BYTES_MAX = 512 << 10 };
+
 /* Rows for one call of the store. Their keys lie one after the other in t->row2. */
 struct rows {
     size_t count;
@@ -40,6 +42,12 @@ static void rows_look_up(struct txn *t, struct rows *r, struct txn_preloaded *ou
         out->absent += r->lookups[i].result == ERR_NOT_FOUND;
         out->cold += r->lookups[i].result == ERR_COLD;
     }
+}
+
+/* Long rows are left to the command, whose memory is bounded (bounds.h). */
+static bool is_kept(const struct store_lookup *lookup)
+{
+    return lookup->result == OK && lookup->value.bytes.size <= ROW_BYTES_MAX;
 }
 
 static void admit(struct txn *t, struct obj *o, struct txn_preloaded *out)
@@ -117,7 +125,7 @@ static void load_missing(struct txn *t, const struct wanted *w, size_t count, st
         const struct wanted *key = &w[r.whose[i]];
         struct obj *o;
 
-        if (r.lookups[i].result == OK && load_decode(r.lookups[i].value.bytes, key->slot, key->hash, key->key, &o) == OK)
+        if (is_kept(&r.lookups[i]) && load_decode(r.lookups[i].value.bytes, key->slot, key->hash, key->key, &o) == OK)
             admit(t, o, out);
         store_value_free(&r.lookups[i].value);
     }
@@ -202,7 +210,7 @@ static void load_elements(struct txn *t, struct obj *o, const struct slice *name
     for (size_t i = 0; i < r.count; i++) {
         struct slice name = names[r.whose[i]], value = r.lookups[i].value.bytes;
 
-        if (r.lookups[i].result == OK) {
+        if (is_kept(&r.lookups[i])) {
             elements_remember(obj_elements(o), hashes[r.whose[i]], name, value)->referenced = 1;
             out->bytes += sizeof(struct element) + name.size + value.size;
         }

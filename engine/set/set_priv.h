@@ -375,8 +375,10 @@ struct txn {
     struct buf record;        /* scratch for records */
     struct store_value value; /* what the last row look-up pinned */
     size_t loaded_bytes;      /* read from the store since txn_begin: bounds.c */
-    struct buf passing;       /* struct obj *: loaded beyond the bound, and in memory only while they are in use */
+    struct buf passing;       /* objects that were loaded beyond the bound (bounds.c); emptied whenever `touched` is */
+    uint64_t passing_bytes, passing_bytes_max;
     size_t passing_touched;   /* touched_count when the first of them was loaded */
+    size_t passing_text;      /* text.size at that time */
     size_t changed_bytes;     /* of elements since txn_begin */
     size_t longest_changed;   /* bytes of the longest among them */
     size_t early_at_bytes;    /* from so many on, each change asks early_look */
@@ -645,7 +647,9 @@ void delta_pass_on(struct txn *t, bool now); /* what t has charged, to the set; 
 /* bounds.c */
 bool bounds_may_keep(struct txn *t, size_t bytes); /* counts what was read from the store; false: do not cache it */
 bool bounds_is_crowded(const struct txn *t);       /* the running transactions together have loaded more than one of them may */
-void bounds_loaded(struct txn *t, struct obj *o);  /* a look-up has loaded it */
+enum err bounds_loaded(struct txn *t, struct obj *o) WARN_UNUSED; /* a look-up has loaded it. The error is that of txn_limit_loaded */
+/* For txn_overwrite, which has just loaded o: beyond the bound, returns a replacement that has only room for the new value. */
+struct obj *bounds_drop_value(struct txn *t, struct obj *o, size_t value_size);
 void bounds_let_go(struct txn *t, size_t bytes); /* of changed elements that have left the memory */
 
 /* early.c: an element of o was changed. Writes its changed elements to the store if they are too many. */

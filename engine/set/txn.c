@@ -85,6 +85,7 @@ void txn_start(struct txn *t, const struct txn_options *options)
     t->size_hint = t->marks = 0;
     t->loaded_bytes = t->passing.size = t->changed_bytes = t->held_bytes = t->long_read_bytes = t->frame_bytes = 0;
     t->longest_changed = t->claimed_bytes = 0;
+    t->passing_bytes_max = UINT64_MAX;
     t->early_at_bytes = TXN_WORK_BYTES_MIN;
     t->permit_wanted = PERMIT_NONE;
     t->listens = 0;
@@ -130,7 +131,7 @@ void txn_leave(struct txn *t)
         buf_free(&t->transfers);
     }
     t->renames = false;
-    t->touched_count = t->unbound = 0;
+    t->touched_count = t->unbound = t->passing.size = 0;
     buf_reset_small(&t->touched_bytes);
     buf_reset_small(&t->effect_bytes);
     buf_reset_small(&t->text);
@@ -296,7 +297,7 @@ static enum err find(struct txn *t, slot_t number, uint32_t hash, struct slice k
             return ERR_NOT_FOUND;
         TRY(load(t, number, hash, key, &o));
         load_admit(t, o);
-        bounds_loaded(t, o);
+        TRY(bounds_loaded(t, o));
     }
     if (__builtin_expect(t->transfers.size > 0, 0))
         move_found(t, o);
@@ -353,6 +354,7 @@ static void expire_now(struct txn *t, struct obj *o)
     bool changed = t->command_changed;
 
     txn_delete(t, o);
+    obj_value_set(o, (struct slice){0}); /* frees a long value: one transaction may meet many */
     if (LISTENED(t))
         events_expired(t, o);
     t->command_effects = effects;
@@ -427,10 +429,13 @@ enum err txn_overwrite(struct txn *t, struct slice key, size_t value_size, struc
     const struct slot *slot = t->space != NULL ? &t->space->slots[number] : NULL;
 
     /* A longer string is stored in chunks, and making these may fail. */
-    if (slot != NULL && slot->live != slot->keys && !t->options.replay && value_size <= OBJ_STRING_PLAIN_MAX &&
-        table_find(&slot->table, txn_hash(t, key), key) == NULL)
-        key_index_stand_in(t, number, key, value_size);
-    return txn_write(t, key, OBJ_ANY, out);
+    if (slot == NULL || slot->live == slot->keys || t->options.replay || value_size > OBJ_STRING_PLAIN_MAX ||
+        table_find(&slot->table, txn_hash(t, key), key) != NULL)
+        return txn_write(t, key, OBJ_ANY, out);
+    key_index_stand_in(t, number, key, value_size);
+    TRY(txn_write(t, key, OBJ_ANY, out));
+    *out = bounds_drop_value(t, *out, value_size);
+    return OK;
 }
 
 enum err txn_write_or_create(struct txn *t, struct slice key, enum obj_type type, struct obj **out, bool *created)

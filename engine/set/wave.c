@@ -129,7 +129,7 @@ void txn_lane_land(struct txn *t)
     if (txn_lands_rows(t))
         txn_settle(t);
     txn_account(t);
-    t->touched_count = t->unbound = t->effect_count = 0;
+    t->touched_count = t->unbound = t->effect_count = t->passing.size = 0;
     t->slot_count = 0;
     t->lent = t->gate_held = false;
 }

@@ -6,6 +6,7 @@
 #include "base/hash.h"
 #include "cluster/announce.h"
 #include "cluster/routing.h"
+#include "engine/set/bounds.h"
 #include "engine/set/txn.h"
 #include "server/client/clients.h"
 #include "server/cluster/cluster_service.h"
@@ -53,6 +54,7 @@ static enum err look_up(const struct gate *g, struct routing_request *request)
             request->keys_missing++;
         else if (e != OK)
             return e;
+        txn_release_loaded(g->txn);
     }
     return OK;
 }

@@ -13,6 +13,7 @@
 #include "base/log.h"
 #include "base/thread.h"
 #include "engine/set/journal.h"
+#include "engine/set/overwrite.h"
 #include "engine/set/range.h"
 #include "engine/set/set.h"
 #include "engine/set/txn.h"
@@ -82,7 +83,7 @@ static enum err round_of(struct slot_drop *d, slot_t slot, uint64_t *cursor, boo
         uint32_t size;
 
         memcpy(&size, keys.bytes.data + at, sizeof size);
-        e = txn_write(t, slice_of(keys.bytes.data + at + sizeof size, size), OBJ_ANY, &o);
+        e = txn_overwrite(t, slice_of(keys.bytes.data + at + sizeof size, size), 0, &o);
         if (e == OK)
             txn_delete(t, o);
         else if (e == ERR_NOT_FOUND)

@@ -8,6 +8,7 @@
 #include <stdlib.h>
 
 #include "base/check.h"
+#include "engine/set/bounds.h"
 #include "engine/type/hyperloglog.h"
 #include "engine/type/hyperloglog_sparse.h"
 #include "engine/type/string.h"
@@ -44,6 +45,7 @@ static enum err merge(struct call *c, size_t first, uint8_t *registers, bool *de
         TRY(hyperloglog_check(c->txn, o));
         TRY(hyperloglog_merge(o, registers));
         *dense |= hyperloglog_is_dense(o);
+        txn_release_loaded(c->txn);
     }
     return OK;
 }

@@ -5,6 +5,7 @@
  */
 #include "server/cmd/cmd_json_get.h"
 
+#include "engine/set/bounds.h"
 #include "server/cmd/json_call.h"
 
 /* ---- JSON.GET and JSON.MGET ---- */
@@ -141,6 +142,7 @@ static enum err mget(struct json_call *j) /* JSON.MGET key [key ...] path */
         buf_clear(p.out);
         TRY(json_call_find(j, c->argv[c->argc - 1]));
         TRY(j->o != NULL && print_matches(j, &p, j->path.legacy) == OK ? json_reply_printed(c, &p) : reply_null(c));
+        txn_release_loaded(c->txn);
     }
     return OK;
 }

@@ -24,6 +24,7 @@ static enum err del(struct call *c) /* DEL key [key ...] */
 
         if (e != OK && e != ERR_NOT_FOUND && e != ERR_CORRUPT)
             return e;
+        txn_release_loaded(c->txn);
     }
     for (size_t i = 1; i < c->argc; i++) {
         enum err e = txn_overwrite(c->txn, c->argv[i], 0, &o);

@@ -282,6 +282,7 @@ static enum err look_ahead(struct call *c, bool overwrites, bool *any)
         if (e != OK && e != ERR_NOT_FOUND && (e != ERR_CORRUPT || !overwrites))
             return e;
         *any |= e == OK;
+        txn_release_loaded(c->txn);
     }
     return OK;
 }

@@ -7,6 +7,7 @@
 
 #include "base/array.h"
 #include "base/check.h"
+#include "engine/set/bounds.h"
 #include "engine/set/txn.h"
 #include "engine/set/watches.h"
 #include "server/run/registry.h"
@@ -132,6 +133,7 @@ enum err multi_watch(struct multi *m, struct txn *t, struct slice key)
                               .key_size = key.size, .key = malloc(key.size + 1)};
     check(w->key != NULL);
     memcpy(w->key, key.data, key.size);
+    txn_release_loaded(t);
     return OK;
 }
 
@@ -155,6 +157,7 @@ enum err multi_touched(const struct multi *m, struct txn *t, bool *touched)
             *touched = o != NULL || key_watch_touched(w->missing);
         else
             *touched = o == NULL || o->last_change != w->last_change;
+        txn_release_loaded(t);
     }
     txn_select(t, db);
     return e;

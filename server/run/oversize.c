@@ -153,6 +153,8 @@ enum err oversize_check_command(struct call *c)
 
     if (c->txn != NULL || command_may_write(c->command)) /* PUBLISH is logged too */
         TRY(check_words(c));
+    if (c->txn != NULL && oversize_spare_bytes(c) != UINT64_MAX)
+        txn_limit_loaded(c->txn, limit_for(oversize_spare_bytes(c)));
     bytes = held_bytes(c);
     if (!exceeds(c, bytes, &limit))
         return OK;
