@@ -17,7 +17,7 @@ size_t txn_work_bytes(const struct txn *t);
  */
 void txn_release_loaded(struct txn *t);
 
-/* Until the transaction ends: a command that has changed nothing, and has loaded so much without releasing it, gets ERR_INVALID. */
+/* For the running command: a look-up fails with ERR_INVALID if it has changed nothing, and has loaded so much without releasing it. */
 void txn_limit_loaded(struct txn *t, uint64_t bytes);
 
 /*

@@ -125,6 +125,7 @@ void txn_command_end(struct txn *t, struct slice raw, const struct slice *words,
         txn_write_early(t, t->touched[t->touched_count - 1].o);
     t->command_changed = false;
     t->command_effects = 0;
+    t->passing_bytes_max = UINT64_MAX;
 }
 
 /* ---- Commit ---- */

@@ -7,6 +7,8 @@
  */
 #include "server/cmd/cmd_cluster_flush.h"
 
+#include "engine/set/bounds.h"
+#include "engine/set/overwrite.h"
 #include "engine/set/repair.h"
 #include "engine/set/set.h"
 #include "server/cluster/cluster_service.h"
@@ -45,7 +47,7 @@ static enum err delete_listed(struct call *c)
         memcpy(&size, c->scratch->data + at, sizeof size);
         key = slice_of(c->scratch->data + at + sizeof size, size);
         txn_reports(t, c->command->event);
-        e = txn_write(t, key, OBJ_ANY, &o);
+        e = txn_overwrite(t, key, 0, &o);
         if (e == ERR_CORRUPT)
             o = txn_stand_in(t, key);
         if (o != NULL)
@@ -53,6 +55,7 @@ static enum err delete_listed(struct call *c)
         txn_command_end(t, (struct slice){0}, NULL, 0);
         if (o == NULL && e != ERR_NOT_FOUND)
             return e;
+        txn_release_loaded(t);
     }
     return OK;
 }

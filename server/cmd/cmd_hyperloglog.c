@@ -37,15 +37,16 @@ static enum err merge(struct call *c, size_t first, uint8_t *registers, bool *de
 {
     for (size_t i = first; i < c->argc; i++) {
         struct obj *o;
-        enum err e = txn_read(c->txn, c->argv[i], OBJ_STRING, &o);
+        enum err e;
 
+        txn_release_loaded(c->txn);
+        e = txn_read(c->txn, c->argv[i], OBJ_STRING, &o);
         if (e == ERR_NOT_FOUND)
             continue;
         TRY(e);
         TRY(hyperloglog_check(c->txn, o));
         TRY(hyperloglog_merge(o, registers));
         *dense |= hyperloglog_is_dense(o);
-        txn_release_loaded(c->txn);
     }
     return OK;
 }

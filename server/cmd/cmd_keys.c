@@ -10,6 +10,7 @@
 #include "engine/type/keyspace.h"
 #include "server/cmd/args.h"
 #include "server/node/node.h"
+#include "server/run/interrupted.h"
 #include "server/run/session.h"
 
 /* ---- Existence ---- */
@@ -33,7 +34,7 @@ static enum err del(struct call *c) /* DEL key [key ...] */
             txn_delete(c->txn, e == OK ? o : txn_stand_in(c->txn, c->argv[i]));
             deleted++;
         } else if (e != ERR_NOT_FOUND) {
-            return e;
+            return interrupted_after_keys(c, (size_t)deleted, e);
         }
     }
     return reply_int(c, deleted);

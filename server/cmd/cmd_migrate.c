@@ -22,6 +22,7 @@
 #include "base/hash.h"
 #include "base/log.h"
 #include "base/words.h"
+#include "engine/set/bounds.h"
 #include "persistence/rdb/rdb_object.h"
 #include "server/client/clients.h"
 #include "server/cmd/args.h"
@@ -154,6 +155,7 @@ static enum err lock(struct migrate *m, const struct slice *keys, size_t count)
 static void unlock(struct migrate *m)
 {
     txn_command_end(m->x->txn, (struct slice){0}, NULL, 0);
+    txn_release_loaded(m->x->txn);
     if (!m->inside)
         execute_commit(m->x, m->c->session);
 }

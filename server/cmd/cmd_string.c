@@ -12,6 +12,7 @@
 #include "engine/type/string.h"
 #include "server/cmd/args.h"
 #include "server/cmd/string_options.h"
+#include "server/run/interrupted.h"
 
 #include <math.h>
 
@@ -268,7 +269,7 @@ static enum err getex(struct call *c) /* GETEX key [EX s|PX ms|EXAT s|PXAT ms|PE
 
 /* ---- Several keys ---- */
 
-/* Looks all keys of key-value pairs up, so that no look-up waits once something has been changed. */
+/* Looks all keys of key-value pairs up, so that a need for the disk or a read error shows before the first change. */
 static enum err look_ahead(struct call *c, bool overwrites, bool *any)
 {
     *any = false;
@@ -291,8 +292,10 @@ static enum err store_pairs(struct call *c)
 {
     for (size_t i = 1; i < c->argc; i += 2) {
         struct obj *o;
+        enum err e = string_store(c->txn, c->argv[i], c->argv[i + 1], &o);
 
-        TRY(string_store(c->txn, c->argv[i], c->argv[i + 1], &o));
+        if (e != OK)
+            return interrupted_after_keys(c, i / 2, e);
         string_effect_set(c, o, c->argv[i + 1], NULL, 0);
     }
     return OK;

@@ -4,9 +4,12 @@
 #include "server/cmd/cmd_string_if.h"
 
 #include "base/num.h"
+#include "engine/set/bounds.h"
+#include "engine/set/overwrite.h"
 #include "engine/set/txn.h"
 #include "server/cmd/args.h"
 #include "server/cmd/string_options.h"
+#include "server/run/interrupted.h"
 
 static enum err digest(struct call *c) /* DIGEST key */
 {
@@ -61,8 +64,8 @@ static enum err delifeq(struct call *c) /* DELIFEQ key value */
     return delete_if(c, o, &options);
 }
 
-/* Looks all keys up, so that no look-up waits once something has been changed. */
-static enum err count_found(struct call *c, size_t pairs, size_t *found)
+/* Looks all keys up, so that a need for the disk or a read error shows before the first change. */
+static enum err count_found(struct call *c, size_t pairs, bool keeps_them, size_t *found)
 {
     *found = 0;
     for (size_t i = 0; i < pairs; i++) {
@@ -72,6 +75,8 @@ static enum err count_found(struct call *c, size_t pairs, size_t *found)
         if (e != OK && e != ERR_NOT_FOUND)
             return e;
         *found += e == OK;
+        if (!keeps_them)
+            txn_release_loaded(c->txn);
     }
     return OK;
 }
@@ -90,7 +95,7 @@ static enum err msetex(struct call *c) /* MSETEX numkeys key value [key value ..
     if ((options.flags & OPTIONS_EXPIRE) != 0)
         TRY(string_expire_parse(c, options.expire, options.flags, "msetex", &a.expire_ms));
     a.keep_expiry = (options.flags & OPTION_KEEPTTL) != 0;
-    TRY(count_found(c, (size_t)pairs, &found));
+    TRY(count_found(c, (size_t)pairs, a.keep_expiry, &found));
     if (((options.flags & OPTION_NX) != 0 && found > 0) || ((options.flags & OPTION_XX) != 0 && found < (size_t)pairs))
         return reply_int(c, 0);
     for (size_t i = 0; i < (size_t)pairs; i++) {
@@ -99,9 +104,9 @@ static enum err msetex(struct call *c) /* MSETEX numkeys key value [key value ..
 
         a.key = c->argv[2 + 2 * i];
         a.value = c->argv[3 + 2 * i];
-        e = txn_write(c->txn, a.key, OBJ_ANY, &o);
+        e = a.keep_expiry ? txn_write(c->txn, a.key, OBJ_ANY, &o) : txn_overwrite(c->txn, a.key, a.value.size, &o);
         if (e != OK && e != ERR_NOT_FOUND)
-            return e;
+            return interrupted_after_keys(c, i, e);
         TRY(string_assign(c, o, &a));
     }
     return reply_int(c, 1);

@@ -202,8 +202,8 @@ enum err execute_inside(struct executor *x, struct session *s, const struct comm
     }
     if (c.txn != NULL)
         log_command(x, &c);
-    if (c.txn != NULL && (s->in_exec || s->in_script || x->key_count > 1))
-        txn_release_loaded(c.txn);
+    if ((s->in_exec || s->in_script || x->key_count > 1) && txn_is_open(x->txn))
+        txn_release_loaded(x->txn);
     if (__builtin_expect(s->tracking != NULL, 0) && c.txn != NULL)
         report_read(x, s, command, argv, argc);
     if (c.wait_for > x->end)

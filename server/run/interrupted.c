@@ -9,10 +9,8 @@
 
 #include <stdlib.h>
 
-void interrupted_check(const struct call *c, enum err e)
+static void end_after_read_error(const struct call *c, enum err e)
 {
-    if (c->txn == NULL || !txn_has_unlogged_changes(c->txn))
-        return;
     if (e != ERR_IO && (e != ERR_CORRUPT || !store_take_failed_read()))
         return;
     log_event(LOG_WARNING, "command_interrupted command=%s error=\"%s\": ending the process, so that a restart undoes the partial change",
@@ -20,4 +18,17 @@ void interrupted_check(const struct call *c, enum err e)
     /* The store remembers a damaged file, so the node reports it after its restart, and hands over to a replica. */
     store_check_suspects(node_store(c->node), NULL, NULL);
     abort();
+}
+
+void interrupted_check(const struct call *c, enum err e)
+{
+    if (c->txn != NULL && txn_has_unlogged_changes(c->txn))
+        end_after_read_error(c, e);
+}
+
+enum err interrupted_after_keys(const struct call *c, size_t changed_keys, enum err e)
+{
+    if (changed_keys > 0)
+        end_after_read_error(c, e);
+    return e;
 }

@@ -16,4 +16,7 @@
  */
 void interrupted_check(const struct call *c, enum err e);
 
+/* The same for a command that must change all its keys or none, and reads them again because they did not fit into memory. Returns e. */
+enum err interrupted_after_keys(const struct call *c, size_t changed_keys, enum err e) WARN_UNUSED;
+
 #endif

@@ -4,10 +4,11 @@ from collections.abc import Callable, Iterator
 from typing import Any
 
 from harness.bounded import MB, SECONDS, Watched
+from harness.cluster import take_all_slots
 from harness.replicas import follow, wait_caught_up
 from harness.resp import Connection, plain
 from harness.runner import equal, test, true
-from harness.server import wait_until
+from harness.server import Server, wait_until
 
 VALUE = b"v" * 200_000                                         # short enough to be one row
 KEYS = [f"{{k}}{i}" for i in range(450)]
@@ -28,6 +29,8 @@ def on_disk(store: Store, keys: list[str] = KEYS, **options: Any) -> Iterator[tu
     """After the restart, not even the index of cold keys knows them."""
     with Watched(maxmemory="16mb", **options) as server:
         with server.client() as c:
+            if options.get("cluster"):
+                take_all_slots(c)
             for at in range(0, len(keys), 50):
                 equal([reply for reply in c.pipeline([store(key) for key in keys[at:at + 50]]) if reply[0] == "-"], [])
         server.restart()
@@ -92,3 +95,16 @@ def _() -> None:
         done = sum(not is_refusal(reply) for reply in replies)
         true(100 < done < 250, f"{done} commands have run")
         equal([c.must("STRLEN", key) for key in KEYS], [len(VALUE) + (i < done) for i in range(len(KEYS))])
+
+
+@test("MIGRATE, MSETEX and CLUSTER FLUSHSLOT of more values than fit work within one transaction", seconds=SECONDS)
+def _() -> None:
+    half = KEYS[::2]
+    with on_disk(document, cluster=True) as (server, c), Server() as target:
+        wait_until(lambda: b"cluster_state:ok" in c.must("CLUSTER", "INFO"), 60, "the node serves its slots")
+        commands = [("EXISTS", KEYS[0]), ("MIGRATE", "127.0.0.1", target.port, "", 0, 60_000, "COPY", "KEYS", *half),
+                    ("MSETEX", len(half), *(word for key in half for word in (key, "new")), "XX", "EX", 1000), ("GET", half[-1]),
+                    ("CLUSTER", "FLUSHSLOT", c.must("CLUSTER", "KEYSLOT", "k"))]
+        equal(plain(c.pipeline([("MULTI",), *commands, ("EXEC",)])[-1]), [1, b"OK", 1, b"new", b"OK"])
+        equal(c.must("DBSIZE"), 0)
+        server.check_peak("the transaction")

@@ -44,6 +44,12 @@ struct set *node_set(struct node *n)
     return NULL; /* commands about whole databases are not run here */
 }
 
+struct store *node_store(struct node *n)
+{
+    (void)n;
+    return NULL; /* only asked for when a read error ends the process */
+}
+
 unsigned node_databases(const struct node *n)
 {
     (void)n;
