@@ -210,7 +210,7 @@ void *evictor_run(void *set)
         if (pause_ms > 0 && !indexing)
             maxdata_pause(s, pause_ms);
     }
-    buf_free(&v.fill.resume);
+    key_index_fill_free(&v.fill);
     sample_fini(&v.sample);
     return NULL;
 }

@@ -69,14 +69,30 @@ int64_t key_index_bytes_max(struct set *s);                                   /*
 
 /* ---- key_index_fill.c: one background thread, with nothing locked ---- */
 
+enum { KEY_INDEX_THREADS_MAX = 12 };
+
+struct key_index_range { /* slots that are still to be read; none if slot == end */
+    unsigned slot, end;
+    struct buf resume; /* the row at which the first of them continues; empty: at its first key */
+};
+
 struct key_index_fill { /* where it is; all zero at first */
     bool running;
-    unsigned turn, slot; /* of set_space_next, and the next slot */
-    struct buf resume;   /* the row at which that slot continues; empty: at its first key */
+    unsigned turn;      /* of set_space_next */
+    unsigned next_slot; /* the first that no range has had yet */
+    unsigned threads;   /* for the next step */
+    struct key_index_range ranges[KEY_INDEX_THREADS_MAX];
     msec_t rest_until_ms;
 };
 
 /* Builds the indexes from the store if overwrites have missed them, and frees indexes if their limit has fallen. True: more to do. */
 bool key_index_maintain(struct set *s, struct key_index_fill *fill, int64_t until_us);
+void key_index_fill_free(struct key_index_fill *fill);
+
+/* One step of a running build, as key_index_maintain takes it. */
+void key_index_step(struct set *s, struct key_index_fill *fill);
+
+/* The number of threads for the next step, if `threads` have read rows_read rows while `misses` overwrites missed the indexes. */
+unsigned key_index_threads_after(unsigned threads, uint64_t rows_read, uint64_t misses, uint64_t index_bytes_max);
 
 #endif

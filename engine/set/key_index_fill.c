@@ -7,18 +7,26 @@
  * (1) The rows of several slots are read through one cursor with no lock held, so they may be out of date when they are added.
  * (2) A key that was changed meanwhile is in the table or in the index, and its row is ignored. If a key has left both, index->filling is
  *     false, and the rows are read again with the slot locked.
+ * (3) Overwrites that miss the index keep dozens of threads busy, beside which one thread would get little of the processors and the disk.
+ *     So a step reads several runs of slots in threads of their own, enough to do about as much work as those overwrites. No slot is in
+ *     two runs at once, and all threads of a step have ended before the next step begins.
  */
 #include "engine/set/key_index.h"
 
+#include "base/clamp.h"
+#include "base/thread.h"
 #include "engine/key/record.h"
 #include "engine/store/damage.h"
 
 enum {
-    MISSES_MIN = 64,      /* of overwrites, before the store is read */
-    RUN_SLOTS_MAX = 1024, /* that share a cursor */
+    MISSES_MIN = 64,              /* of overwrites, before the store is read */
+    RUN_SLOTS_MAX = 1024,         /* that share a cursor */
     RUN_KEYS_MAX = 32768,
-    PART_ROWS_MAX = 4096, /* that are added under one hold of a slot's lock */
-    REST_MS = 2000,       /* between two rounds over the store */
+    PART_ROWS_MAX = 4096,         /* that are added under one hold of a slot's lock */
+    REST_MS = 2000,               /* between two rounds over the store */
+    ROWS_PER_MISS = 32,           /* reading this many rows in order costs about as much as one look-up */
+    ROW_BYTES = 512,              /* a row counts once more for each this many bytes of its value */
+    THREAD_INDEX_BYTES = 8 << 20, /* a node may use one thread for each this many bytes that its indexes may take */
 };
 
 struct row_copy { /* followed by the key */
@@ -29,7 +37,11 @@ struct row_copy { /* followed by the key */
 struct run {
     struct set *set;
     struct space *space;
-    unsigned db, first, end; /* slots */
+    unsigned db;
+    struct key_index_range *range;
+    bool wanted[RUN_SLOTS_MAX]; /* by the distance from the range's first slot */
+    uint64_t missing_keys, rows_read;
+    enum err result;
     struct cursor *cursor;
     struct buf from, to;   /* bounds of the part that is read */
     struct buf rows, next; /* its rows; and the row after them, or nothing at the slot's end */
@@ -52,6 +64,7 @@ static enum err read_part(struct run *r, struct cursor *c)
             buf_append_slice(&r->next, cursor_key(c));
             break;
         }
+        r->rows_read += 1 + cursor_value(c).size / ROW_BYTES;
         TRY(row_parse(cursor_key(c), &row));
         TRY(record_decode(cursor_value(c), &record));
         buf_append(&r->rows, &(struct row_copy){key_index_entry(r->set, row.name, &record), row.hash, (uint32_t)row.name.size},
@@ -127,53 +140,122 @@ static uint64_t prepare(struct run *r, slot_t number)
     return cold;
 }
 
+/* Prepares the slots from the range's first one on, and ends the range at `limit` or when they lack keys_max keys. */
+static void plan_run(struct run *r, unsigned limit, uint64_t keys_max)
+{
+    struct key_index_range *range = r->range;
+    unsigned count = 0;
+
+    for (; range->slot + count < limit && count < RUN_SLOTS_MAX && r->missing_keys < keys_max; count++) {
+        uint64_t cold = prepare(r, (slot_t)(range->slot + count));
+
+        r->wanted[count] = cold > 0;
+        r->missing_keys += cold;
+    }
+    range->end = range->slot + count;
+}
+
 static enum err open_cursor(struct run *r)
 {
+    pthread_mutex_t *lock = &r->set->locks[r->range->slot];
     enum err e = ERR_NOT_FOUND;
 
-    row_slot(&r->from, r->first);
-    row_slot(&r->to, r->end);
-    pthread_mutex_lock(&r->set->locks[r->first]); /* the family stays meanwhile, and the cursor keeps what it saw */
+    row_slot(&r->from, r->range->slot);
+    row_slot(&r->to, r->range->end);
+    pthread_mutex_lock(lock); /* the family stays meanwhile, and the cursor keeps what it saw */
     if (set_space(r->set, r->db) == r->space)
         e = cursor_open(r->set->store, set_family(r->set, r->space), STORE_SCAN, buf_slice(&r->from), buf_slice(&r->to), &r->cursor);
-    pthread_mutex_unlock(&r->set->locks[r->first]);
+    pthread_mutex_unlock(lock);
     return e;
 }
 
-/* Leaves fill->slot and fill->resume where the next run begins. */
-static enum err fill_run(struct run *r, struct key_index_fill *fill)
+/* Leaves in the range what is still to be read. */
+static enum err fill_run(struct run *r)
 {
-    bool wanted[RUN_SLOTS_MAX];
-    uint64_t keys = 0;
+    struct key_index_range *range = r->range;
 
-    for (r->first = r->end = fill->slot; r->end < SLOTS && r->end - r->first < RUN_SLOTS_MAX && keys < RUN_KEYS_MAX; r->end++) {
-        uint64_t cold = prepare(r, (slot_t)r->end);
-
-        wanted[r->end - r->first] = cold > 0;
-        keys += cold;
-    }
-    if (keys > 0)
+    if (r->missing_keys > 0)
         TRY(open_cursor(r));
-    for (unsigned parts = 0; fill->slot < r->end && !r->full;) {
+    for (unsigned parts = 0, first = range->slot; range->slot < range->end && !r->full;) {
         buf_clear(&r->next);
-        if (wanted[fill->slot - r->first]) {
-            row_kind_start(&r->from, (slot_t)fill->slot, ROW_KEY);
-            row_kind_start(&r->to, (slot_t)fill->slot, ROW_KEY);
+        if (r->wanted[range->slot - first]) {
+            row_kind_start(&r->from, (slot_t)range->slot, ROW_KEY);
+            row_kind_start(&r->to, (slot_t)range->slot, ROW_KEY);
             row_successor(&r->to);
-            if (fill->resume.size > 0) {
+            if (range->resume.size > 0) {
                 buf_clear(&r->from);
-                buf_append_slice(&r->from, buf_slice(&fill->resume));
+                buf_append_slice(&r->from, buf_slice(&range->resume));
             }
-            TRY(fill_part(r, (slot_t)fill->slot));
+            TRY(fill_part(r, (slot_t)range->slot));
         }
-        buf_clear(&fill->resume);
-        buf_append_slice(&fill->resume, buf_slice(&r->next));
+        buf_clear(&range->resume);
+        buf_append_slice(&range->resume, buf_slice(&r->next));
         if (r->next.size == 0)
-            fill->slot++;
+            range->slot++;
         else if (++parts == RUN_KEYS_MAX / PART_ROWS_MAX)
             break;
     }
     return OK;
+}
+
+static void *execute_run(void *run)
+{
+    struct run *r = run;
+
+    r->result = fill_run(r);
+    cursor_close(r->cursor);
+    buf_free(&r->from);
+    buf_free(&r->to);
+    buf_free(&r->rows);
+    buf_free(&r->next);
+    return NULL;
+}
+
+/* ---- The runs of one step ---- */
+
+/* Plans one run for each thread, and returns their number, which is 0 at the end of the database. */
+static size_t plan_runs(const struct run *common, struct key_index_fill *fill, struct run runs[KEY_INDEX_THREADS_MAX])
+{
+    size_t count = 0;
+
+    for (size_t i = 0; i < KEY_INDEX_THREADS_MAX && count < fill->threads; i++) {
+        struct key_index_range *range = &fill->ranges[i];
+
+        runs[count] = *common;
+        runs[count].range = range;
+        if (range->slot < range->end) {
+            plan_run(&runs[count++], range->end, UINT64_MAX);
+        } else if (fill->next_slot < SLOTS) {
+            range->slot = fill->next_slot;
+            plan_run(&runs[count++], SLOTS, RUN_KEYS_MAX);
+            fill->next_slot = range->end;
+        }
+    }
+    return count;
+}
+
+/* The calling thread takes the first run, and any for which no thread can be started. */
+static void execute_runs(struct run *runs, size_t count)
+{
+    pthread_t threads[KEY_INDEX_THREADS_MAX];
+    size_t started = 0;
+
+    for (size_t i = count; i-- > 0;) {
+        if (i > 0 && runs[i].missing_keys > 0 && thread_start(&threads[started], "set-indexer", execute_run, &runs[i]) == OK)
+            started++;
+        else
+            execute_run(&runs[i]);
+    }
+    while (started > 0)
+        pthread_join(threads[--started], NULL);
+}
+
+unsigned key_index_threads_after(unsigned threads, uint64_t rows_read, uint64_t misses, uint64_t index_bytes_max)
+{
+    uint64_t most = clamp_u64(index_bytes_max / THREAD_INDEX_BYTES, 1, KEY_INDEX_THREADS_MAX);
+    uint64_t wanted = rows_read > 0 ? threads * misses * ROWS_PER_MISS / rows_read + 1 : threads;
+
+    return (unsigned)clamp_u64(wanted, 1, most);
 }
 
 /* ---- Rounds ---- */
@@ -183,36 +265,46 @@ static bool has_room(struct set *s)
     return atomic_load(&s->key_index.bytes) < key_index_bytes_max(s) / 8 * 7;
 }
 
+void key_index_fill_free(struct key_index_fill *fill)
+{
+    for (size_t i = 0; i < KEY_INDEX_THREADS_MAX; i++)
+        buf_free(&fill->ranges[i].resume);
+}
+
 static void round_end(struct set *s, struct key_index_fill *fill)
 {
-    buf_free(&fill->resume);
+    key_index_fill_free(fill);
     *fill = (struct key_index_fill){.rest_until_ms = clock_steady_ms() + REST_MS};
     atomic_store(&s->key_index.misses_seen, atomic_load(&s->key_index.misses));
     atomic_store(&s->key_index.building, false);
 }
 
-static void round_step(struct set *s, struct key_index_fill *fill)
+void key_index_step(struct set *s, struct key_index_fill *fill)
 {
-    struct run r = {.set = s};
+    struct run common = {.set = s}, runs[KEY_INDEX_THREADS_MAX];
+    uint64_t misses_before = atomic_load(&s->key_index.misses), rows_read = 0;
     unsigned turn = fill->turn;
-    enum err e = ERR_NOT_FOUND;
+    bool failed = false, full = false;
+    size_t count = 0;
 
-    r.space = set_space_next(s, &turn, &r.db);
-    if (r.space != NULL && r.db < SET_DATABASES_MAX && atomic_load(&r.space->keys) > 0)
-        e = fill_run(&r, fill);
+    common.space = set_space_next(s, &turn, &common.db);
+    if (common.space != NULL && common.db < SET_DATABASES_MAX && atomic_load(&common.space->keys) > 0)
+        count = plan_runs(&common, fill, runs);
+    execute_runs(runs, count);
     sweep_wake(s);
-    cursor_close(r.cursor);
-    buf_free(&r.from);
-    buf_free(&r.to);
-    buf_free(&r.rows);
-    buf_free(&r.next);
-    if (e != OK || fill->slot == SLOTS) { /* after an error, commands read the keys themselves and report it */
-        fill->turn = turn;
-        fill->slot = 0;
-        buf_clear(&fill->resume);
+    for (size_t i = 0; i < count; i++) {
+        rows_read += runs[i].rows_read;
+        failed |= runs[i].result != OK;
+        full |= runs[i].full;
     }
-    if (r.space == NULL || r.full)
+    fill->threads = key_index_threads_after(fill->threads, rows_read, atomic_load(&s->key_index.misses) - misses_before,
+                                            (uint64_t)key_index_bytes_max(s));
+    if (common.space == NULL || full) {
         round_end(s, fill);
+    } else if (failed || count == 0) { /* after an error, commands read the keys themselves and report it */
+        key_index_fill_free(fill);
+        *fill = (struct key_index_fill){.running = true, .turn = turn, .threads = fill->threads};
+    }
 }
 
 /* The limit has fallen. */
@@ -237,9 +329,10 @@ bool key_index_maintain(struct set *s, struct key_index_fill *fill, int64_t unti
     if (!fill->running && atomic_load(&s->key_index.misses) - atomic_load(&s->key_index.misses_seen) >= MISSES_MIN &&
         clock_steady_ms() >= fill->rest_until_ms && has_room(s) && !store_is_damaged(s->store)) {
         fill->running = true;
+        fill->threads = 1;
         atomic_store(&s->key_index.building, true);
     }
     while (fill->running && !s->stopping && clock_us(CLOCK_MONOTONIC) < until_us)
-        round_step(s, fill);
+        key_index_step(s, fill);
     return fill->running;
 }

@@ -12,17 +12,20 @@
 
 #include <stdio.h>
 
-enum { BUDGET = 8 << 20, KEYS = 12000, HOUR_MS = 3600000 };
+enum { BUDGET = 8 << 20, KEYS = 12000, FIRST_CROWDED = 1000000, HOUR_MS = 3600000 };
 
 static struct harness *h;
 static const uint8_t zeros[4000];
 
-/* Two fifths of the keys share one slot, which is read in several parts. */
+/* Two fifths of the keys share one slot, which is read in several parts. The keys from FIRST_CROWDED on share two others. */
 static const char *name_of(unsigned i)
 {
     static char name[32];
 
-    snprintf(name, sizeof name, i % 5 < 2 ? "{a}%u" : "{%u}", i);
+    if (i >= FIRST_CROWDED)
+        snprintf(name, sizeof name, i % 2 == 0 ? "{b}%u" : "{c}%u", i);
+    else
+        snprintf(name, sizeof name, i % 5 < 2 ? "{a}%u" : "{%u}", i);
     return name;
 }
 
@@ -168,6 +171,48 @@ START_TEST(key_index__is_built_from_the_store_after_overwrites_have_missed_it)
 }
 END_TEST
 
+/* Two slots take several steps each, while the number of threads changes and their keys are deleted. */
+START_TEST(key_index__is_complete_and_exact_after_a_build_by_several_threads)
+{
+    enum { CROWD = 70000 };
+    struct key_index_fill fill = {.running = true};
+    unsigned deleted = 0;
+    uint64_t loads;
+    struct rng rng;
+
+    rng_seed(&rng, suite_seed(1));
+    for (unsigned i = 0; i < CROWD; i++)
+        set(FIRST_CROWDED + i, 10, 0);
+    harness_cool(h);
+    drop_indexes();
+    while (fill.running) {
+        fill.threads = 1 + (unsigned)rng_below(&rng, KEY_INDEX_THREADS_MAX);
+        key_index_step(h->set, &fill);
+        ck_assert(delete (FIRST_CROWDED + deleted++)); /* too few to start a build in the background */
+        harness_cool(h);
+    }
+    ck_assert(all_are_complete());
+    loads = figures().loads;
+    for (unsigned i = 0; i < CROWD; i++)
+        if (delete (FIRST_CROWDED + i) != (i >= deleted))
+            ck_abort_msg("DEL is wrong about key %u", i);
+    ck_assert_uint_eq(figures().loads, loads);
+    ck_assert_uint_eq(set_keys(h->set, 0), KEYS);
+}
+END_TEST
+
+START_TEST(key_index__takes_more_threads_only_while_many_overwrites_miss_it_and_the_memory_allows)
+{
+    ck_assert_uint_eq(key_index_threads_after(1, 32000, 100, 1 << 30), 1);
+    ck_assert_uint_eq(key_index_threads_after(1, 32000, 3500, 1 << 30), 4);
+    ck_assert_uint_eq(key_index_threads_after(4, 128000, 3500, 1 << 30), 4);
+    ck_assert_uint_eq(key_index_threads_after(4, 128000, 0, 1 << 30), 1);
+    ck_assert_uint_eq(key_index_threads_after(4, 0, 0, 1 << 30), 4); /* a step over empty slots says nothing */
+    ck_assert_uint_eq(key_index_threads_after(1, 32000, 100000, 1 << 30), KEY_INDEX_THREADS_MAX);
+    ck_assert_uint_eq(key_index_threads_after(1, 32000, 100000, 4 << 20), 1);
+}
+END_TEST
+
 START_TEST(key_index__gives_its_memory_back_when_the_limit_falls)
 {
     set_index_limit(h->set, 40 << 10);
@@ -231,6 +276,8 @@ int main(void)
     tcase_add_test(tests, key_index__does_not_hide_that_the_old_value_had_expired);
     tcase_add_test(tests, key_index__forgets_a_flushed_database);
     tcase_add_test(tests, key_index__is_built_from_the_store_after_overwrites_have_missed_it);
+    tcase_add_test(tests, key_index__is_complete_and_exact_after_a_build_by_several_threads);
+    tcase_add_test(tests, key_index__takes_more_threads_only_while_many_overwrites_miss_it_and_the_memory_allows);
     tcase_add_test(tests, key_index__gives_its_memory_back_when_the_limit_falls);
     tcase_add_loop_test(tests, key_index__keeps_counts_and_weight_exact_under_random_changes, 0, 2);
     return suite_run("key_index", tests);
