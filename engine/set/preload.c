@@ -31,6 +31,12 @@ static void rows_add(struct txn *t, struct rows *r, size_t whose)
     r->lookups[r->count++] = (struct store_lookup){.key.size = t->row.size};
 }
 
+/* Long rows are left to the command, whose memory is bounded (bounds.h). */
+static bool is_kept(const struct store_lookup *lookup)
+{
+    return lookup->result == OK && lookup->value.bytes.size <= ROW_BYTES_MAX;
+}
+
 static void rows_look_up(struct txn *t, struct rows *r, struct txn_preloaded *out)
 {
     if (r->count == 0)
@@ -41,13 +47,8 @@ static void rows_look_up(struct txn *t, struct rows *r, struct txn_preloaded *ou
     for (size_t i = 0; i < r->count; i++) {
         out->absent += r->lookups[i].result == ERR_NOT_FOUND;
         out->cold += r->lookups[i].result == ERR_COLD;
+        out->bytes += is_kept(&r->lookups[i]) ? 0 : r->lookups[i].value.bytes.size;
     }
-}
-
-/* Long rows are left to the command, whose memory is bounded (bounds.h). */
-static bool is_kept(const struct store_lookup *lookup)
-{
-    return lookup->result == OK && lookup->value.bytes.size <= ROW_BYTES_MAX;
 }
 
 static void admit(struct txn *t, struct obj *o, struct txn_preloaded *out)

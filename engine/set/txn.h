@@ -271,7 +271,7 @@ struct txn_preloaded {
     size_t named;  /* keys or elements, in memory or not */
     size_t absent; /* of them: the store was asked and does not have them */
     size_t cold;   /* of them: the disk is needed */
-    size_t bytes;  /* of what came */
+    size_t bytes;  /* of what was read, including rows that were too long to keep */
 };
 void txn_preload(struct txn *t, unsigned db, const struct slice *keys, size_t count, struct txn_preloaded *out);
 /* The same for fields or members of one big collection. It waits for the key's record, which says where they are. */

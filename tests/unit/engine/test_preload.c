@@ -94,6 +94,19 @@ START_TEST(preload__leaves_a_hidden_slot_alone)
 }
 END_TEST
 
+START_TEST(preload__counts_the_bytes_of_a_row_that_is_too_long_to_keep)
+{
+    static char value[600000];
+    struct txn_preloaded done = {0};
+
+    memset(value, 'v', sizeof value - 1);
+    put("{a}2", value);
+    harness_cool(h);
+    ck_assert_uint_eq(preload(&done), 2);
+    ck_assert_uint_ge(done.bytes, sizeof value);
+}
+END_TEST
+
 int main(void)
 {
     TCase *tests = tcase_create("all");
@@ -103,5 +116,6 @@ int main(void)
     tcase_add_test(tests, preload__loads_each_key_once_and_counts_the_absent);
     tcase_add_test(tests, preload__does_not_replace_what_memory_knows_better);
     tcase_add_test(tests, preload__leaves_a_hidden_slot_alone);
+    tcase_add_test(tests, preload__counts_the_bytes_of_a_row_that_is_too_long_to_keep);
     return suite_run("preload", tests);
 }
