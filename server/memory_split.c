@@ -19,6 +19,7 @@
 #include "server/memory_split.h"
 
 #include "base/machine.h"
+#include "server/node/memory_bound.h"
 
 struct memory_split memory_split_of(uint64_t maxmemory, uint64_t machine_bytes)
 {
@@ -42,22 +43,17 @@ struct memory_split memory_split_here(uint64_t maxmemory)
     return memory_split_of(maxmemory, machine_here().memory_bytes);
 }
 
-static uint64_t bound_of(uint64_t total)
-{
-    return total + total / 4 + (40 << 20);
-}
-
 uint64_t memory_split_ceiling(uint64_t total)
 {
     const uint64_t outside = 36 << 20; /* the program's code, the allocator's own tables, and growth between two measurements */
-    uint64_t wanted = total + total / 8 + (24 << 20), most = bound_of(total) - outside;
+    uint64_t wanted = total + total / 8 + (24 << 20), most = memory_bound(total) - outside;
 
     return wanted < most ? wanted : most;
 }
 
 uint64_t memory_split_anonymous_max(uint64_t total)
 {
-    return (memory_split_ceiling(total) + bound_of(total)) / 2;
+    return (memory_split_ceiling(total) + memory_bound(total)) / 2;
 }
 
 bool memory_split_lacks_pages(uint64_t total, uint64_t pages, uint64_t allocated)

@@ -7,6 +7,7 @@
 #include "engine/set/bounds.h"
 #include "engine/set/frame_limit.h"
 #include "engine/type/effect_run.h"
+#include "server/node/memory_bound.h"
 #include "server/node/node_priv.h"
 #include "server/run/element_limit.h"
 #include "server/run/execute.h"
@@ -14,19 +15,18 @@
 #include <inttypes.h>
 
 enum {
-    PROCESS_BYTES = 40 << 20, /* beside 1.25 times maxmemory */
-    COPIES = 2,               /* of a changed key: the object, and the writer's copy of it */
-    KEY_BYTES = 128,          /* what a changed key takes beside its name and value */
-    WORD_TEXT_BYTES = 16,     /* around a word in the log */
-    KEY_TEXT_BYTES = 32,      /* of a short effect, beside its key */
-    KEY_COPIES = 3,           /* of a key in the log, beside the one in the request */
+    COPIES = 2,           /* of a changed key: the object, and the writer's copy of it */
+    KEY_BYTES = 128,      /* what a changed key takes beside its name and value */
+    WORD_TEXT_BYTES = 16, /* around a word in the log */
+    KEY_TEXT_BYTES = 32,  /* of a short effect, beside its key */
+    KEY_COPIES = 3,       /* of a key in the log, beside the one in the request */
 };
 
 #define LIMIT_MAX (UINT64_C(3) << 30) /* so that the effects fit into one frame */
 
 static uint64_t spare_bytes(uint64_t machine_bytes, uint64_t maxmemory_bytes)
 {
-    uint64_t used = maxmemory_bytes + maxmemory_bytes / 4 + PROCESS_BYTES;
+    uint64_t used = memory_bound(maxmemory_bytes);
     uint64_t spare = machine_bytes > used ? machine_bytes - used : 0;
     uint64_t least = maxmemory_bytes / 4; /* as much as may be changed in memory at any time */
 
@@ -149,12 +149,12 @@ static uint64_t held_bytes(const struct call *c)
 enum err oversize_check_command(struct call *c)
 {
     const char *what = c->session->in_script ? "script" : c->session->in_exec ? "transaction" : "command";
-    uint64_t bytes, limit;
+    uint64_t spare = oversize_spare_bytes(c), bytes, limit;
 
     if (c->txn != NULL || command_may_write(c->command)) /* PUBLISH is logged too */
         TRY(check_words(c));
-    if (c->txn != NULL && oversize_spare_bytes(c) != UINT64_MAX)
-        txn_limit_loaded(c->txn, limit_for(oversize_spare_bytes(c)));
+    if (c->txn != NULL && spare != UINT64_MAX)
+        txn_limit_loaded(c->txn, limit_for(spare));
     bytes = held_bytes(c);
     if (!exceeds(c, bytes, &limit))
         return OK;
