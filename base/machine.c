@@ -6,6 +6,7 @@
  */
 #include "base/machine.h"
 
+#include <fcntl.h>
 #include <limits.h>
 #include <sched.h>
 #include <stdbool.h>
@@ -136,16 +137,28 @@ struct machine machine_here(void)
     return m;
 }
 
-struct machine_resident machine_resident(void)
+int machine_resident_open(void)
+{
+    return open("/proc/self/statm", O_RDONLY | O_CLOEXEC);
+}
+
+struct machine_resident machine_resident_read(int fd)
 {
     uint64_t page_bytes = (uint64_t)sysconf(_SC_PAGESIZE);
-    FILE *f = fopen("/proc/self/statm", "re");
-    unsigned long pages = 0, resident = 0, of_files = 0;
+    unsigned long pages, resident, of_files;
+    char text[128] = "";
 
-    if (f != NULL) {
-        if (fscanf(f, "%lu %lu %lu", &pages, &resident, &of_files) != 3)
-            resident = of_files = 0;
-        fclose(f);
-    }
+    if (fd < 0 || pread(fd, text, sizeof text - 1, 0) <= 0 || sscanf(text, "%lu %lu %lu", &pages, &resident, &of_files) != 3)
+        return (struct machine_resident){0};
     return (struct machine_resident){.bytes = resident * page_bytes, .anonymous_bytes = (resident - of_files) * page_bytes};
+}
+
+struct machine_resident machine_resident(void)
+{
+    int fd = machine_resident_open();
+    struct machine_resident resident = machine_resident_read(fd);
+
+    if (fd >= 0)
+        close(fd);
+    return resident;
 }

@@ -25,4 +25,8 @@ struct machine_resident {
 };
 struct machine_resident machine_resident(void);
 
+/* The same in two steps, for a thread that asks very often. The caller closes the descriptor, which is -1 if the system does not say. */
+int machine_resident_open(void);
+struct machine_resident machine_resident_read(int fd);
+
 #endif

@@ -15,6 +15,7 @@
 #include "base/check.h"
 #include "base/clock.h"
 #include "base/log.h"
+#include "base/machine.h"
 #include "base/thread.h"
 
 #include <errno.h>
@@ -64,21 +65,14 @@ static struct {
 /* The resident bytes of all files that the process has mapped; UINT64_MAX if the system does not say. */
 static uint64_t mapped_bytes(int statm)
 {
-    char text[128], *at = text;
-    ssize_t size = statm >= 0 ? pread(statm, text, sizeof text - 1, 0) : -1;
-    uint64_t pages = 0;
+    struct machine_resident resident = machine_resident_read(statm);
 
-    if (size <= 0)
-        return UINT64_MAX;
-    text[size] = '\0';
-    for (int field = 0; field < 3; field++) /* size, resident, shared */
-        pages = strtoull(at, &at, 10);
-    return pages * (uint64_t)sysconf(_SC_PAGESIZE);
+    return resident.bytes > 0 ? resident.bytes - resident.anonymous_bytes : UINT64_MAX;
 }
 
 static void *trim_run(void *unused)
 {
-    int statm = open("/proc/self/statm", O_RDONLY | O_CLOEXEC);
+    int statm = machine_resident_open();
     uint64_t least = 0;
 
     pthread_mutex_lock(&spool.lock);
