@@ -3,6 +3,7 @@
  */
 #include "engine/store/damage_rocksdb.h"
 
+#include "engine/store/files_rocksdb.h"
 #include "engine/store/rocksdb_structs.h"
 
 #if __has_include(<rocksdb/advanced_cache.h>) // RocksDB 8 has moved the class Cache there
@@ -205,6 +206,6 @@ extern "C" char *damage_rocksdb_rewrite(rocksdb_t *db, rocksdb_column_family_han
     rocksdb::CompactionOptions options;
 
     options.compression = rocksdb::kDisableCompressionOption; /* that of the level */
-    options.output_file_size_limit = 64 << 20;
+    options.output_file_size_limit = files_rocksdb_target_bytes(db, family, 64 << 20);
     return text_of(db->rep->CompactFiles(options, family->rep, {path}, level));
 }
