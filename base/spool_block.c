@@ -84,7 +84,10 @@ static struct buf find(const void *pointer, bool removes)
     return block;
 }
 
-/* A very long block never does. Memory counts only once it is written, so several threads could each find room for one. */
+/*
+ * A block that takes a large part of the limit is always spooled. The kernel counts a page only once it is written, so several threads
+ * could otherwise each find room for such a block at the same time.
+ */
 static bool fits_in_memory(size_t bytes, uint64_t most)
 {
     return bytes <= most / LONGEST_PART && machine_resident().anonymous_bytes + COPIES * bytes <= most;

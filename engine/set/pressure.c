@@ -76,7 +76,8 @@ static bool must_stall(const struct txn *t)
 static size_t stall_ms_max(const struct txn *t)
 {
     size_t bytes = t->frame_bytes > t->changed_bytes ? t->frame_bytes : t->changed_bytes;
-    size_t ms = STALL_MS + (bytes > t->claimed_bytes ? bytes : t->claimed_bytes) / STALL_BYTES_PER_MS; /* as for an edited document */
+    /* An edit of a JSON document logs little, but the whole document must be written. Only claimed_bytes shows its size. */
+    size_t ms = STALL_MS + (bytes > t->claimed_bytes ? bytes : t->claimed_bytes) / STALL_BYTES_PER_MS;
 
     return ms < STALL_MS_MAX ? ms : STALL_MS_MAX;
 }
