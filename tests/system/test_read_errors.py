@@ -204,6 +204,19 @@ for group_name, text in COMMANDS.items():
     add_test(group_name, text.split("|"))
 
 
+def check_interrupted(shard: Shard, words: Command, name: str, bad_read: int) -> None:
+    """The command called `name` must end the master, and leave no trace. The master then runs again."""
+    shard.c.must("DEBUG", "DRAIN")
+    before = state_of(shard.c, [])
+    with contextlib.suppress(ConnectionLost):
+        reply = shard.run_cold(words, bad_read)
+        raise AssertionError(f"the node has replied {show(reply)} to {name}")
+    true(shard.master.wait_end() != 0 and shard.disk.heal(), "the exit status does not show the failure")
+    true(f"command_interrupted command={name} " in shard.master.log_tail(100), "the log does not give the reason")
+    with shard.master.start().connect() as c:
+        equal([state_of(c, []), shard.replica_state([])], [before, before])
+
+
 @test("a read error that leaves a key half changed ends the process, and the restart undoes the whole transaction")
 def _() -> None:
     fields = range(3000)        # too large for the caches, so HSET reads them a second time while it changes them
@@ -213,12 +226,17 @@ def _() -> None:
         shard = Shard(stack, maxmemory="16mb")
         for first in fields[::100]:
             shard.c.must("HSET", "hash", *(word for i in range(first, first + 100) for word in (i, "." * 5000)))
-        shard.c.must("DEBUG", "DRAIN")
-        before = state_of(shard.c, [])
-        with contextlib.suppress(ConnectionLost):
-            reply = shard.run_cold(("EVAL", script, 2, "hash", "other", *pairs), bad_read=len(fields) * 3 // 2)
-            raise AssertionError(f"the node has replied {show(reply)}")
-        true(shard.master.wait_end() != 0 and shard.disk.heal(), "the exit status does not show the failure")
-        true("command_interrupted command=hset" in shard.master.log_tail(100), "the log does not give the reason")
-        with shard.master.start().connect() as c:
-            equal([state_of(c, []), shard.replica_state([])], [before, before])
+        check_interrupted(shard, ("EVAL", script, 2, "hash", "other", *pairs), "hset", bad_read=len(fields) * 3 // 2)
+
+
+@test("a read error after DEL, MSET or MSETEX has changed some of its keys ends the process, and the restart undoes the command")
+def _() -> None:
+    keys = [f"{{k}}{i}" for i in range(300)]        # too large for the memory, so each is read a second time when it is changed
+    pairs = [word for key in keys for word in (key, "new")]
+    with contextlib.ExitStack() as stack:
+        shard = Shard(stack, maxmemory="16mb")
+        for key in keys:
+            shard.c.must("JSON.SET", key, "$", '"' + "." * 100_000 + '"')
+        for words in (("DEL", *keys), ("MSET", *pairs), ("MSETEX", len(keys), *pairs, "XX")):
+            check_interrupted(shard, words, str(words[0]).lower(), bad_read=len(keys) * 3 // 2)
+            shard.c = stack.enter_context(shard.master.connect())
