@@ -9,6 +9,7 @@
 #include "base/spool.h"
 #include "engine/set/frame_limit.h"
 #include "engine/set/set_priv.h"
+#include "engine/set/txn_priv.h"
 
 #include <inttypes.h>
 #include <stdlib.h>

@@ -9,8 +9,11 @@
 #include "base/hash.h"
 #include "engine/key/row.h"
 #include "engine/set/bounds.h"
+#include "engine/set/counts_priv.h"
 #include "engine/set/rename_priv.h"
+#include "engine/set/rows_priv.h"
 #include "engine/set/transfer.h"
+#include "engine/set/txn_priv.h"
 
 #include <stdlib.h>
 

@@ -13,8 +13,10 @@
 
 #include "base/check.h"
 #include "base/clock.h"
+#include "engine/set/counts_priv.h"
 #include "engine/set/set_priv.h"
 #include "engine/set/stage.h"
+#include "engine/set/writer_priv.h"
 
 #include <stdlib.h>
 

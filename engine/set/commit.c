@@ -11,8 +11,13 @@
 #include "base/check.h"
 #include "base/words.h"
 #include "engine/set/bounds.h"
+#include "engine/set/counts_priv.h"
 #include "engine/set/rename_priv.h"
+#include "engine/set/rows_priv.h"
 #include "engine/set/transfer.h"
+#include "engine/set/txn_priv.h"
+#include "engine/set/weight_priv.h"
+#include "engine/set/writer_priv.h"
 
 #include <stdio.h>
 #include <stdlib.h>

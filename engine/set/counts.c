@@ -5,12 +5,13 @@
  * deltas of later effects only, once a position: of local effects, which share one, the slot's first carries all (commit.c).
  * Every floor row travels with all unsaved count rows of its family.
  */
-#include "engine/set/set_priv.h"
+#include "engine/set/counts_priv.h"
 
 #include <sched.h>
 
 #include "base/check.h"
 #include "engine/key/row.h"
+#include "engine/set/txn_priv.h"
 
 enum { COUNT_ROW_BYTES = 24, READ_SPINS = 2000 };
 

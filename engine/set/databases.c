@@ -16,7 +16,9 @@
 
 #include "base/log.h"
 #include "engine/key/row.h"
+#include "engine/set/counts_priv.h"
 #include "engine/set/key_index.h"
+#include "engine/set/writer_priv.h"
 
 #include <stdlib.h>
 #include <sys/mman.h>

@@ -18,9 +18,12 @@
 #include "base/clock.h"
 #include "engine/key/record.h"
 #include "engine/key/row.h"
+#include "engine/set/counts_priv.h"
 #include "engine/set/hints.h"
 #include "engine/set/rename_priv.h"
+#include "engine/set/rows_priv.h"
 #include "engine/set/transfer.h"
+#include "engine/set/writer_priv.h"
 
 enum {
     PIECE_BYTES_TINY = 7 << 20,

@@ -17,6 +17,10 @@
 #include "engine/set/sorted_files.h"
 #include "engine/set/transfer.h"
 
+#include "engine/set/rows_priv.h"
+#include "engine/set/txn_priv.h"
+#include "engine/set/writer_priv.h"
+
 #include <stdlib.h>
 
 enum {

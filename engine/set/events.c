@@ -11,6 +11,7 @@
 
 #include "base/array.h"
 #include "base/check.h"
+#include "engine/set/txn_priv.h"
 
 enum { RELEASE_SPINS = 200 };
 enum { SEARCHED_MAX = 64, SEARCHED_NEAR = 8 }; /* entries of a large command: its keys' changes stand side by side */

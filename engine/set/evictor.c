@@ -19,6 +19,8 @@
 #include "engine/set/overwrite.h"
 #include "engine/set/quiet.h"
 #include "engine/set/sample.h"
+#include "engine/set/txn_priv.h"
+#include "engine/set/weight_priv.h"
 
 enum {
     IDLE_MS = 50, /* between two looks, without a bound or when there was nothing to evict */

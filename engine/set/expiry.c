@@ -14,12 +14,13 @@
  * (7) A hash with expiring fields has a hint only for its earliest time. That time can advance while the object stays clean, so the
  *     writer may never write the next hint. Whoever removes a hint of such a hash writes the next one.
  */
-#include "engine/set/set_priv.h"
+#include "engine/set/expiry_priv.h"
 
 #include "base/clock.h"
 #include "base/log.h"
 #include "engine/key/row.h"
 #include "engine/set/hints.h"
+#include "engine/set/txn_priv.h"
 
 enum {
     EXPIRE_KEYS_MAX = 256, /* in one transaction */

@@ -12,6 +12,7 @@
 #include "base/spool.h"
 #include "engine/key/row.h"
 #include "engine/set/rank_tree.h"
+#include "engine/set/writer_priv.h"
 
 #include <stdlib.h>
 

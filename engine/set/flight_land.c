@@ -3,6 +3,8 @@
  */
 #include "engine/set/flight.h"
 
+#include "engine/set/writer_priv.h"
+
 #include <stdio.h>
 #include <stdlib.h>
 #include <unistd.h>

@@ -16,10 +16,14 @@
 #include "base/log.h"
 #include "base/words.h"
 #include "engine/key/row.h"
+#include "engine/set/counts_priv.h"
 #include "engine/set/hints.h"
 #include "engine/set/key_index.h"
 #include "engine/set/rename_priv.h"
 #include "engine/set/transfer.h"
+#include "engine/set/txn_priv.h"
+#include "engine/set/weight_priv.h"
+#include "engine/set/writer_priv.h"
 
 #include <stdlib.h>
 

@@ -4,6 +4,7 @@
 #include "engine/set/frame_limit.h"
 
 #include "engine/set/set_priv.h"
+#include "engine/set/txn_priv.h"
 
 #include <inttypes.h>
 

@@ -8,9 +8,11 @@
 #include "engine/set/graft.h"
 
 #include "engine/key/record.h"
+#include "engine/set/counts_priv.h"
 #include "engine/set/hints.h"
 #include "engine/set/set_priv.h"
 #include "engine/set/view.h"
+#include "engine/set/writer_priv.h"
 #include "engine/store/snapshot.h"
 
 #include <stdlib.h>

@@ -8,8 +8,10 @@
 #include "engine/set/set_priv.h"
 
 #include "base/clock.h"
+#include "engine/set/expiry_priv.h"
 #include "engine/set/quiet.h"
 #include "engine/set/rank_tree.h"
+#include "engine/set/reaper_priv.h"
 
 enum {
     CYCLE_MS = 20,

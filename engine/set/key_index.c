@@ -10,6 +10,8 @@
 #include "engine/key/record.h"
 #include "engine/set/index_limit.h"
 #include "engine/set/overwrite.h"
+#include "engine/set/txn_priv.h"
+#include "engine/set/weight_priv.h"
 
 #include <stdlib.h>
 

@@ -9,6 +9,8 @@
 #include "base/placement.h"
 #include "engine/key/record.h"
 #include "engine/key/row.h"
+#include "engine/set/rows_priv.h"
+#include "engine/set/weight_priv.h"
 
 #include <stdlib.h>
 

@@ -14,6 +14,7 @@
 #include "base/clock.h"
 #include "base/spin.h"
 #include "engine/set/transfer.h"
+#include "engine/set/txn_priv.h"
 
 #include <stdlib.h>
 #include <string.h>

@@ -10,6 +10,7 @@
 #include "base/check.h"
 #include "base/hash.h"
 #include "engine/set/rename_priv.h"
+#include "engine/set/txn_priv.h"
 
 struct obj *txn_loose(struct txn *t, struct slice key, enum obj_type type)
 {

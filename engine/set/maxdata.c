@@ -6,6 +6,7 @@
 
 #include "base/clock.h"
 #include "base/thread.h"
+#include "engine/set/txn_priv.h"
 
 enum { WAIT_MS_MAX = 1000, STEP_BITS = 16, STEP_MAX = 64 << 10 };
 

@@ -11,7 +11,10 @@
 #include "engine/key/record.h"
 #include "engine/set/flight.h"
 #include "engine/set/rename_priv.h"
+#include "engine/set/rows_priv.h"
 #include "engine/set/transfer.h"
+#include "engine/set/weight_priv.h"
+#include "engine/set/writer_priv.h"
 #include "engine/store/damage.h"
 
 enum {

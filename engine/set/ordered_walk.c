@@ -10,6 +10,8 @@
 
 #include "base/check.h"
 #include "engine/key/row.h"
+#include "engine/set/rows_priv.h"
+#include "engine/set/txn_priv.h"
 
 enum { KEEP_MAX = 10000 };
 

@@ -12,6 +12,8 @@
 #include "engine/set/flight.h"
 #include "engine/set/rename_priv.h"
 
+#include "engine/set/writer_priv.h"
+
 #include <stdlib.h>
 
 struct parcel {

@@ -15,6 +15,7 @@
 #include "base/clock.h"
 #include "base/thread.h"
 #include "engine/set/set_priv.h"
+#include "engine/set/txn_priv.h"
 
 enum {
     ALLOWANCE_PART = 512, /* of the memory for objects */

@@ -11,6 +11,7 @@
 #include "base/hash.h"
 #include "engine/key/row.h"
 #include "engine/set/key_index.h"
+#include "engine/set/rows_priv.h"
 
 enum { ROW_BYTES_MAX = 512 << 10 };
 

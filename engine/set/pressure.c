@@ -11,6 +11,8 @@
 
 #include "base/clock.h"
 #include "engine/set/flight.h"
+#include "engine/set/txn_priv.h"
+#include "engine/set/writer_priv.h"
 
 enum {
     BEHIND_FROM = 300, /* percent of the files that begin a compaction */

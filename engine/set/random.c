@@ -7,6 +7,7 @@
 
 #include "engine/key/row.h"
 #include "engine/set/draw.h"
+#include "engine/set/rows_priv.h"
 #include "engine/set/set_priv.h"
 
 enum {

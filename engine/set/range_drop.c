@@ -18,9 +18,12 @@
 #include "base/words.h"
 #include "engine/key/record.h"
 #include "engine/key/row.h"
+#include "engine/set/counts_priv.h"
 #include "engine/set/rename_priv.h"
 #include "engine/set/script.h"
 #include "engine/set/set_priv.h"
+#include "engine/set/txn_priv.h"
+#include "engine/set/writer_priv.h"
 
 #include <stdlib.h>
 

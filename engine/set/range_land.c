@@ -15,9 +15,12 @@
 #include "base/hash.h"
 #include "engine/key/record.h"
 #include "engine/key/row.h"
+#include "engine/set/counts_priv.h"
 #include "engine/set/hints.h"
 #include "engine/set/script.h"
 #include "engine/set/set_priv.h"
+#include "engine/set/weight_priv.h"
+#include "engine/set/writer_priv.h"
 
 #include <stdio.h>
 #include <stdlib.h>

@@ -10,6 +10,8 @@
 #include "base/check.h"
 #include "base/hash.h"
 #include "engine/set/rank_tree.h"
+#include "engine/set/rows_priv.h"
+#include "engine/set/txn_priv.h"
 
 enum {
     SMALL = 4096,       /* a larger set keeps no client waiting while its order is made */

@@ -7,7 +7,7 @@
  * (3) It goes on where it stopped. A walk from the start would pass over everything that it has removed and that no compaction has
  *     forgotten yet: of a million rows that was 12 s of processor time.
  */
-#include "engine/set/set_priv.h"
+#include "engine/set/reaper_priv.h"
 
 #include "base/check.h"
 #include "base/clock.h"

@@ -9,6 +9,7 @@
 
 #include "base/clock.h"
 #include "base/log.h"
+#include "engine/set/reaper_priv.h"
 
 #include <stdlib.h>
 

@@ -11,6 +11,7 @@
 #include "engine/set/reclaim_priv.h"
 
 #include "base/clock.h"
+#include "engine/set/reaper_priv.h"
 #include "engine/store/damage.h"
 
 enum {

@@ -14,7 +14,10 @@
 
 #include "engine/set/flight.h"
 #include "engine/set/rename_priv.h"
+#include "engine/set/rows_priv.h"
 #include "engine/set/transfer.h"
+#include "engine/set/txn_priv.h"
+#include "engine/set/writer_priv.h"
 
 enum { THROUGH_BYTES_MAX = 256 << 10 }; /* of changed elements that a commit writes itself */
 

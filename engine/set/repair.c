@@ -13,10 +13,14 @@
 
 #include "base/clock.h"
 #include "engine/key/record.h"
+#include "engine/set/counts_priv.h"
 #include "engine/set/hints.h"
 #include "engine/set/key_index.h"
 #include "engine/set/rename_priv.h"
+#include "engine/set/rows_priv.h"
 #include "engine/set/set_priv.h"
+#include "engine/set/txn_priv.h"
+#include "engine/set/writer_priv.h"
 #include "engine/store/damage.h"
 #include "engine/store/salvage.h"
 

@@ -8,7 +8,7 @@
  * (3) What lands here is in a memtable only: the gate keeps that from becoming a file before the frame that explains it
  *     is in the journal.
  */
-#include "engine/set/set_priv.h"
+#include "engine/set/rows_priv.h"
 
 #include "base/check.h"
 #include "base/clock.h"
@@ -19,6 +19,8 @@
 #include "engine/set/rank_tree.h"
 #include "engine/set/rename_priv.h"
 #include "engine/set/transfer.h"
+#include "engine/set/txn_priv.h"
+#include "engine/set/writer_priv.h"
 
 #include <math.h>
 

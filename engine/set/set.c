@@ -11,6 +11,8 @@
 #include "engine/set/rank_tree.h"
 #include "engine/set/rename_priv.h"
 #include "engine/set/transfer.h"
+#include "engine/set/txn_priv.h"
+#include "engine/set/writer_priv.h"
 
 #include <stdlib.h>
 #include <sys/random.h>

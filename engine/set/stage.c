@@ -12,8 +12,10 @@
 #include "base/check.h"
 #include "base/log.h"
 #include "engine/key/row.h"
+#include "engine/set/counts_priv.h"
 #include "engine/set/set.h"
 #include "engine/set/set_priv.h"
+#include "engine/set/writer_priv.h"
 
 #define STAGE_ROW SLICE_LITERAL("stage")
 #define ORDER_ROW SLICE_LITERAL("order")

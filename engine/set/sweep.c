@@ -19,6 +19,7 @@
 #include "base/hash.h"
 #include "engine/set/key_index.h"
 #include "engine/set/region.h"
+#include "engine/set/txn_priv.h"
 
 enum {
     CLEAN_LEAST_PART = 16,

@@ -12,6 +12,7 @@
 #include "engine/set/quiet.h"
 #include "engine/set/range.h"
 #include "engine/set/reclaim_priv.h"
+#include "engine/set/writer_priv.h"
 
 enum { LOOK_MS = 50, REST_PART = 3, REST_MS_MAX = 60000 };
 

@@ -6,7 +6,9 @@
 #include "engine/set/transfer.h"
 
 #include "engine/key/record.h"
+#include "engine/set/counts_priv.h"
 #include "engine/set/rename_priv.h"
+#include "engine/set/writer_priv.h"
 
 #include <stdlib.h>
 

@@ -12,6 +12,11 @@
 #include "engine/set/transfer.h"
 #include "engine/store/damage.h"
 
+#include "engine/set/rows_priv.h"
+#include "engine/set/txn_priv.h"
+#include "engine/set/weight_priv.h"
+#include "engine/set/writer_priv.h"
+
 /* The store has all rows of the transfer. *done: the copy is complete. */
 static enum err copy_piece(struct set *s, struct transfer *x, bool gate_held, bool *done)
 {

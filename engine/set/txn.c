@@ -3,7 +3,7 @@
  *
  * What is changed in memory before the commit is seen by nobody: the slots are locked until txn_end.
  */
-#include "engine/set/set_priv.h"
+#include "engine/set/txn_priv.h"
 
 #include "base/check.h"
 #include "base/clock.h"
@@ -13,6 +13,7 @@
 #include "engine/set/key_index.h"
 #include "engine/set/overwrite.h"
 #include "engine/set/transfer.h"
+#include "engine/set/weight_priv.h"
 
 #include <stdlib.h>
 

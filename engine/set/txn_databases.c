@@ -13,8 +13,11 @@
 #include "engine/set/set_priv.h"
 
 #include "base/clock.h"
+#include "engine/set/counts_priv.h"
 #include "engine/set/rename_priv.h"
 #include "engine/set/transfer.h"
+#include "engine/set/txn_priv.h"
+#include "engine/set/writer_priv.h"
 
 #include <stdlib.h>
 

@@ -9,6 +9,7 @@
 #include "base/hash.h"
 #include "engine/key/record.h"
 #include "engine/set/set_priv.h"
+#include "engine/set/writer_priv.h"
 
 #include <stdlib.h>
 

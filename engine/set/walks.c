@@ -10,6 +10,7 @@
 
 #include "base/check.h"
 #include "engine/key/row.h"
+#include "engine/set/rows_priv.h"
 
 enum { LARGE_BYTES = 1 << 20, LARGE_COUNT = 5000 };
 

@@ -7,6 +7,8 @@
  */
 #include "engine/set/set_priv.h"
 
+#include "engine/set/txn_priv.h"
+
 #include <stdlib.h>
 
 struct key_watch {

@@ -21,6 +21,7 @@
 #include "engine/set/set_priv.h"
 
 #include "base/check.h"
+#include "engine/set/txn_priv.h"
 
 #include <stdlib.h>
 

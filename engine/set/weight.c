@@ -14,6 +14,8 @@
 #include "base/log.h"
 #include "engine/key/record.h"
 #include "engine/key/row.h"
+#include "engine/set/txn_priv.h"
+#include "engine/set/weight_priv.h"
 
 #define HASHES (UINT64_C(1) << 32)
 

@@ -17,6 +17,8 @@
 #include "engine/set/quiet.h"
 #include "engine/set/rename_priv.h"
 #include "engine/set/transfer.h"
+#include "engine/set/txn_priv.h"
+#include "engine/set/writer_priv.h"
 #include "engine/store/damage.h"
 
 #include <stdlib.h>

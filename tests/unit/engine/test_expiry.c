@@ -4,6 +4,7 @@
 #include "tests/unit/engine/harness.h"
 #include "tests/unit/suite.h"
 
+#include "engine/set/expiry_priv.h"
 #include "engine/set/hints.h"
 #include "engine/set/set_priv.h"
 

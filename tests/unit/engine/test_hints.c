@@ -6,6 +6,8 @@
 
 #include "engine/set/hints.h"
 #include "engine/set/set_priv.h"
+#include "engine/set/txn_priv.h"
+#include "engine/set/writer_priv.h"
 #include "engine/store/files_rocksdb.h"
 
 #include <stdio.h>

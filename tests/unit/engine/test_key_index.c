@@ -8,6 +8,7 @@
 #include "engine/set/index_limit.h"
 #include "engine/set/key_index.h"
 #include "engine/set/overwrite.h"
+#include "engine/set/weight_priv.h"
 #include "engine/type/string.h"
 
 #include <stdio.h>

@@ -1,0 +1,20 @@
+/*
+ * reaper_priv.h - removes the rows of deleted collections in the background.
+ */
+#ifndef CAIRN_ENGINE_SET_REAPER_PRIV_H
+#define CAIRN_ENGINE_SET_REAPER_PRIV_H
+
+#include "engine/set/set_priv.h"
+
+struct reaper { /* what the keeper is at */
+    struct garbage of;
+    lsn_t born;        /* of the family */
+    uint64_t bytes;    /* of the rows that it has removed of this one */
+    struct buf behind; /* the last row that it has removed of this one */
+};
+
+void reaper_find(struct set *s); /* what an earlier life left */
+bool reaper_is_busy(struct set *s);
+void reaper_cycle(struct set *s, struct reaper *r, int64_t until_us);
+
+#endif
