@@ -1,14 +1,16 @@
 """One command, transaction or script may name more keys on disk than the memory holds (engine/set/bounds.h)."""
 import contextlib
+import os
 from collections.abc import Callable, Iterator
 from typing import Any
 
 from harness.bounded import MB, SECONDS, Watched
-from harness.cluster import take_all_slots
+from harness.cluster import Cluster, take_all_slots
 from harness.replicas import follow, wait_caught_up
 from harness.resp import Connection, plain
 from harness.runner import equal, test, true
 from harness.server import Server, wait_until
+from harness.snapshots import Repository, need_tool
 
 VALUE = b"v" * 200_000                                         # short enough to be one row
 KEYS = [f"{{k}}{i}" for i in range(450)]
@@ -108,3 +110,30 @@ def _() -> None:
         equal(plain(c.pipeline([("MULTI",), *commands, ("EXEC",)])[-1]), [1, b"OK", 1, b"new", b"OK"])
         equal(c.must("DBSIZE"), 0)
         server.check_peak("the transaction")
+
+
+def read_and_delete_all(server: Watched, what: str) -> None:
+    with server.client() as c:
+        equal([c.must("JSON.MGET", *KEYS, "$.n"), c.must("DEL", *KEYS), c.must("DBSIZE")], [[b"[1]"] * len(KEYS), len(KEYS), 0])
+    server.check_peak(what)
+
+
+@test("commands on more keys than fit take bounded memory after a slot move and after a restore", seconds=SECONDS)
+def _() -> None:
+    need_tool()
+    repository, cluster = Repository(), Cluster(count=0)
+    with on_disk(document, cluster=True) as (source, c), Watched(cluster=True) as target:
+        cluster.nodes = [source, target]
+        c.must("CLUSTER", "MEET", "127.0.0.1", target.port)
+        cluster.wait_ok()
+        repository.backup(source, "--rate=0")
+        slot = c.must("CLUSTER", "KEYSLOT", "k")
+        c.must("CLUSTER", "MIGRATESLOTS", "SLOTSRANGE", slot, slot, "NODE", cluster.id_of(target))
+        wait_until(lambda: cluster.owner_of("k", target) is target and c.must("DBSIZE") == 0, SECONDS, "the slot has moved")
+        source.check_peak("the source of the slot")
+        read_and_delete_all(target, "the target of the slot")
+    restored = Watched()
+    restored.folder = os.path.join(restored.folder, "data")
+    repository.run("restore", "--node=1", "latest", restored.folder)
+    with restored:
+        read_and_delete_all(restored, "the restored node")

@@ -3,7 +3,7 @@ import random
 from collections.abc import Callable
 from typing import Any, NamedTuple
 
-from harness.bounded import KEY_BYTES, LIMIT, MB, SECONDS, Watched
+from harness.bounded import KEY_BYTES, LIMIT, MB, SECONDS, Watched, elements_in
 from harness.cluster import Cluster
 from harness.replicas import follow, wait_caught_up
 from harness.resp import Connection
@@ -71,6 +71,30 @@ def many_take_bounded_memory(name: str, kind: Kind) -> None:
 
 for each in KINDS.items():
     many_take_bounded_memory(*each)
+
+
+@test("a transaction or script that reads, moves and deletes many long rows takes bounded memory, also on a replica", seconds=SECONDS)
+def _() -> None:
+    count, elements = min(KEY_BYTES, 1000 * MB) // VALUE_BYTES, KINDS["list elements"]
+    script = "local n = 0 for i = 0, ARGV[1] - 1 do n = n + redis.call('HSTRLEN', 'hash', i) + redis.call('HDEL', 'hash', i) end return n"
+    with Watched() as master, Watched() as replica:
+        follow(replica, master)
+        write(master, elements, count)
+        write(master, KINDS["hash values"], count)
+        with master.client() as c:
+            equal(c.must("EVAL", script, 1, "hash", count), count * (len(elements.row(0)) + 1))
+            master.check_peak("the script")
+            c.pipeline([("MULTI",), *[("LMOVE", "list", "moved list", "LEFT", "RIGHT")] * count])
+            c.send("EXEC")
+            equal([row == elements.row(i) for i, row in enumerate(elements_in(c))], [True] * count)
+        wait_caught_up(replica, master, SECONDS)
+        master.check_peak("the transaction")
+        master.restart(kill=True)
+        for server in (master, replica):
+            check_rows(server, elements, count, "moved ")
+            with server.client() as c:
+                equal(c.must("EXISTS", "list", "hash"), 0)
+            server.check_peak("the recovery" if server is master else "the replica")
 
 
 @test("adding one long element does not copy the other elements of its key", seconds=SECONDS)
