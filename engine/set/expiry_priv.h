@@ -6,7 +6,7 @@
 
 #include "engine/set/set_priv.h"
 
-struct expiry { /* where it is */
+struct expiry { /* the progress of the expiry cycle */
     unsigned turn; /* of set_space_next */
     unsigned slot;
     struct space *space; /* that is gone through; NULL: the next one is to be picked */
@@ -14,7 +14,7 @@ struct expiry { /* where it is */
     bool behind; /* a slot had more hints due than one visit takes: the next round follows at once */
 };
 
-/* Returns false if there was no time for all of them. */
+/* Removes expired keys. Returns false if the time ran out first. */
 bool expiry_cycle(struct set *s, struct expiry *x, int64_t until_us);
 
 #endif

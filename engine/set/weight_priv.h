@@ -8,7 +8,7 @@
 
 struct touched;
 
-struct weighing { /* where it is */
+struct weighing { /* the progress of weighing */
     unsigned slot, turn;
 };
 uint32_t weight_of(const struct obj *o); /* as obj_weight has it */
