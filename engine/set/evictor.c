@@ -212,7 +212,7 @@ void *evictor_run(void *set)
         if (pause_ms > 0 && !indexing)
             maxdata_pause(s, pause_ms);
     }
-    key_index_fill_free(&v.fill);
+    key_index_fill_fini(&v.fill);
     sample_fini(&v.sample);
     return NULL;
 }

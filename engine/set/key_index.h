@@ -67,7 +67,7 @@ struct key_index *key_index_make(struct set *s, struct space *space, slot_t numb
 bool key_index_reserve(struct set *s, struct key_index *index, size_t count); /* false: the memory for indexes is used up */
 int64_t key_index_bytes_max(struct set *s);                                   /* of all indexes together; needs no lock */
 
-/* ---- key_index_fill.c: one background thread, with nothing locked ---- */
+/* ---- key_index_fill.c: called by one thread with no lock held; a step may start more threads ---- */
 
 enum { KEY_INDEX_THREADS_MAX = 12 };
 
@@ -78,21 +78,28 @@ struct key_index_range { /* slots that are still to be read; none if slot == end
 
 struct key_index_fill { /* where it is; all zero at first */
     bool running;
+    bool full;          /* the memory for indexes is used up, so only the ranges that have begun are finished */
     unsigned turn;      /* of set_space_next */
-    unsigned next_slot; /* the first that no range has had yet */
-    unsigned threads;   /* for the next step */
+    unsigned next_slot; /* the first slot that has not been assigned to a range */
+    unsigned threads;   /* for the next step; at least 1 while it is running */
     struct key_index_range ranges[KEY_INDEX_THREADS_MAX];
     msec_t rest_until_ms;
 };
 
 /* Builds the indexes from the store if overwrites have missed them, and frees indexes if their limit has fallen. True: more to do. */
 bool key_index_maintain(struct set *s, struct key_index_fill *fill, int64_t until_us);
-void key_index_fill_free(struct key_index_fill *fill);
+void key_index_fill_fini(struct key_index_fill *fill); /* frees the buffers of a build, finished or not */
 
 /* One step of a running build, as key_index_maintain takes it. */
 void key_index_step(struct set *s, struct key_index_fill *fill);
 
-/* The number of threads for the next step, if `threads` have read rows_read rows while `misses` overwrites missed the indexes. */
-unsigned key_index_threads_after(unsigned threads, uint64_t rows_read, uint64_t misses, uint64_t index_bytes_max);
+struct key_index_pace { /* what happened during one step */
+    unsigned threads;
+    uint64_t rows_read; /* by those threads together */
+    uint64_t misses;    /* of overwrites */
+};
+
+/* Returns the number of threads for the next step. */
+unsigned key_index_threads_after(struct key_index_pace step, uint64_t index_bytes_max);
 
 #endif

@@ -7,7 +7,7 @@
  * (1) The rows of several slots are read through one cursor with no lock held, so they may be out of date when they are added.
  * (2) A key that was changed meanwhile is in the table or in the index, and its row is ignored. If a key has left both, index->filling is
  *     false, and the rows are read again with the slot locked.
- * (3) Overwrites that miss the index keep dozens of threads busy, beside which one thread would get little of the processors and the disk.
+ * (3) Overwrites that miss the index keep dozens of threads busy. A single indexing thread would get little CPU time and disk bandwidth.
  *     So a step reads several runs of slots in threads of their own, enough to do about as much work as those overwrites. No slot is in
  *     two runs at once, and all threads of a step have ended before the next step begins.
  */
@@ -22,11 +22,12 @@ enum {
     MISSES_MIN = 64,              /* of overwrites, before the store is read */
     RUN_SLOTS_MAX = 1024,         /* that share a cursor */
     RUN_KEYS_MAX = 32768,
+    RUN_ROWS_MAX = 131072,        /* that a run reads in one step */
     PART_ROWS_MAX = 4096,         /* that are added under one hold of a slot's lock */
     REST_MS = 2000,               /* between two rounds over the store */
     ROWS_PER_MISS = 32,           /* reading this many rows in order costs about as much as one look-up */
-    ROW_BYTES = 512,              /* a row counts once more for each this many bytes of its value */
-    THREAD_INDEX_BYTES = 8 << 20, /* a node may use one thread for each this many bytes that its indexes may take */
+    ROW_BYTES = 512,              /* in all these limits, a long row counts as several rows of this size */
+    THREAD_INDEX_BYTES = 8 << 20, /* a node gets one thread per this many bytes of its limit for indexes */
 };
 
 struct row_copy { /* followed by the key */
@@ -52,7 +53,7 @@ struct run {
 
 static enum err read_part(struct run *r, struct cursor *c)
 {
-    size_t count = 0;
+    uint64_t end = r->rows_read + PART_ROWS_MAX;
 
     buf_clear(&r->rows);
     buf_clear(&r->next);
@@ -60,11 +61,11 @@ static enum err read_part(struct run *r, struct cursor *c)
         struct record record;
         struct row row;
 
-        if (count++ == PART_ROWS_MAX) {
+        if (r->rows_read >= end) {
             buf_append_slice(&r->next, cursor_key(c));
             break;
         }
-        r->rows_read += 1 + cursor_value(c).size / ROW_BYTES;
+        r->rows_read += 1 + (cursor_key(c).size + cursor_value(c).size) / ROW_BYTES;
         TRY(row_parse(cursor_key(c), &row));
         TRY(record_decode(cursor_value(c), &record));
         buf_append(&r->rows, &(struct row_copy){key_index_entry(r->set, row.name, &record), row.hash, (uint32_t)row.name.size},
@@ -169,6 +170,12 @@ static enum err open_cursor(struct run *r)
     return e;
 }
 
+/* Nothing is evicted for maxdata during a step, so a step is short while writers wait for room. */
+static bool must_stop(const struct run *r)
+{
+    return r->full || r->set->stopping || r->rows_read >= (atomic_load(&r->set->maxdata.waiting) > 0 ? PART_ROWS_MAX : RUN_ROWS_MAX);
+}
+
 /* Leaves in the range what is still to be read. */
 static enum err fill_run(struct run *r)
 {
@@ -176,7 +183,7 @@ static enum err fill_run(struct run *r)
 
     if (r->missing_keys > 0)
         TRY(open_cursor(r));
-    for (unsigned parts = 0, first = range->slot; range->slot < range->end && !r->full;) {
+    for (unsigned parts = 0, first = range->slot; range->slot < range->end && !must_stop(r);) {
         buf_clear(&r->next);
         if (r->wanted[range->slot - first]) {
             row_kind_start(&r->from, (slot_t)range->slot, ROW_KEY);
@@ -203,6 +210,8 @@ static void *execute_run(void *run)
     struct run *r = run;
 
     r->result = fill_run(r);
+    if (r->full)
+        r->range->slot = r->range->end;
     cursor_close(r->cursor);
     buf_free(&r->from);
     buf_free(&r->to);
@@ -225,7 +234,7 @@ static size_t plan_runs(const struct run *common, struct key_index_fill *fill, s
         runs[count].range = range;
         if (range->slot < range->end) {
             plan_run(&runs[count++], range->end, UINT64_MAX);
-        } else if (fill->next_slot < SLOTS) {
+        } else if (fill->next_slot < SLOTS && !fill->full) {
             range->slot = fill->next_slot;
             plan_run(&runs[count++], SLOTS, RUN_KEYS_MAX);
             fill->next_slot = range->end;
@@ -250,10 +259,10 @@ static void execute_runs(struct run *runs, size_t count)
         pthread_join(threads[--started], NULL);
 }
 
-unsigned key_index_threads_after(unsigned threads, uint64_t rows_read, uint64_t misses, uint64_t index_bytes_max)
+unsigned key_index_threads_after(struct key_index_pace step, uint64_t index_bytes_max)
 {
     uint64_t most = clamp_u64(index_bytes_max / THREAD_INDEX_BYTES, 1, KEY_INDEX_THREADS_MAX);
-    uint64_t wanted = rows_read > 0 ? threads * misses * ROWS_PER_MISS / rows_read + 1 : threads;
+    uint64_t wanted = step.rows_read > 0 ? step.threads * step.misses * ROWS_PER_MISS / step.rows_read + 1 : step.threads;
 
     return (unsigned)clamp_u64(wanted, 1, most);
 }
@@ -265,7 +274,7 @@ static bool has_room(struct set *s)
     return atomic_load(&s->key_index.bytes) < key_index_bytes_max(s) / 8 * 7;
 }
 
-void key_index_fill_free(struct key_index_fill *fill)
+void key_index_fill_fini(struct key_index_fill *fill)
 {
     for (size_t i = 0; i < KEY_INDEX_THREADS_MAX; i++)
         buf_free(&fill->ranges[i].resume);
@@ -273,7 +282,7 @@ void key_index_fill_free(struct key_index_fill *fill)
 
 static void round_end(struct set *s, struct key_index_fill *fill)
 {
-    key_index_fill_free(fill);
+    key_index_fill_fini(fill);
     *fill = (struct key_index_fill){.rest_until_ms = clock_steady_ms() + REST_MS};
     atomic_store(&s->key_index.misses_seen, atomic_load(&s->key_index.misses));
     atomic_store(&s->key_index.building, false);
@@ -282,9 +291,10 @@ static void round_end(struct set *s, struct key_index_fill *fill)
 void key_index_step(struct set *s, struct key_index_fill *fill)
 {
     struct run common = {.set = s}, runs[KEY_INDEX_THREADS_MAX];
-    uint64_t misses_before = atomic_load(&s->key_index.misses), rows_read = 0;
+    uint64_t misses_before = atomic_load(&s->key_index.misses);
+    struct key_index_pace pace = {.threads = fill->threads};
     unsigned turn = fill->turn;
-    bool failed = false, full = false;
+    bool failed = false;
     size_t count = 0;
 
     common.space = set_space_next(s, &turn, &common.db);
@@ -293,16 +303,18 @@ void key_index_step(struct set *s, struct key_index_fill *fill)
     execute_runs(runs, count);
     sweep_wake(s);
     for (size_t i = 0; i < count; i++) {
-        rows_read += runs[i].rows_read;
+        pace.rows_read += runs[i].rows_read;
         failed |= runs[i].result != OK;
-        full |= runs[i].full;
+        fill->full |= runs[i].full;
     }
-    fill->threads = key_index_threads_after(fill->threads, rows_read, atomic_load(&s->key_index.misses) - misses_before,
-                                            (uint64_t)key_index_bytes_max(s));
-    if (common.space == NULL || full) {
+    pace.misses = atomic_load(&s->key_index.misses) - misses_before;
+    fill->threads = key_index_threads_after(pace, (uint64_t)key_index_bytes_max(s));
+    if (count > 0 && !failed) /* after an error, commands read the keys themselves and report it */
+        return;
+    if (common.space == NULL || fill->full) {
         round_end(s, fill);
-    } else if (failed || count == 0) { /* after an error, commands read the keys themselves and report it */
-        key_index_fill_free(fill);
+    } else {
+        key_index_fill_fini(fill);
         *fill = (struct key_index_fill){.running = true, .turn = turn, .threads = fill->threads};
     }
 }

@@ -5,6 +5,7 @@
 #include "tests/unit/suite.h"
 
 #include "base/clock.h"
+#include "base/thread.h"
 #include "engine/set/index_limit.h"
 #include "engine/set/key_index.h"
 #include "engine/set/overwrite.h"
@@ -13,7 +14,7 @@
 
 #include <stdio.h>
 
-enum { BUDGET = 8 << 20, KEYS = 12000, FIRST_CROWDED = 1000000, HOUR_MS = 3600000 };
+enum { BUDGET = 8 << 20, KEYS = 12000, FIRST_CROWDED = 1000000, CROWDED_KEYS = 70000, HOUR_MS = 3600000 };
 
 static struct harness *h;
 static const uint8_t zeros[4000];
@@ -172,29 +173,59 @@ START_TEST(key_index__is_built_from_the_store_after_overwrites_have_missed_it)
 }
 END_TEST
 
-/* Two slots take several steps each, while the number of threads changes and their keys are deleted. */
-START_TEST(key_index__is_complete_and_exact_after_a_build_by_several_threads)
+/* Adds two slots that take several steps each to index. */
+static void add_crowded_slots(void)
 {
-    enum { CROWD = 70000 };
-    struct key_index_fill fill = {.running = true};
-    unsigned deleted = 0;
-    uint64_t loads;
-    struct rng rng;
-
-    rng_seed(&rng, suite_seed(1));
-    for (unsigned i = 0; i < CROWD; i++)
+    for (unsigned i = 0; i < CROWDED_KEYS; i++)
         set(FIRST_CROWDED + i, 10, 0);
     harness_cool(h);
     drop_indexes();
+}
+
+static void *build_with_random_threads(void *done)
+{
+    struct key_index_fill fill = {.running = true};
+    struct rng rng;
+
+    rng_seed(&rng, suite_seed(1));
     while (fill.running) {
         fill.threads = 1 + (unsigned)rng_below(&rng, KEY_INDEX_THREADS_MAX);
         key_index_step(h->set, &fill);
-        ck_assert(delete (FIRST_CROWDED + deleted++)); /* too few to start a build in the background */
+    }
+    atomic_store((atomic_bool *)done, true);
+    return NULL;
+}
+
+/* It reads the key, so it does not count as an overwrite that has missed the index, and starts no second build. */
+static void read_and_delete(unsigned i)
+{
+    struct txn *t = harness_begin(h, name_of(i), NULL);
+    struct obj *o = NULL;
+
+    ck_assert(txn_write(t, slice_str(name_of(i)), OBJ_STRING, &o) == OK);
+    txn_delete(t, o);
+    harness_end(h);
+    harness_text_clear(h);
+}
+
+START_TEST(key_index__is_complete_and_exact_after_several_threads_built_it_while_keys_were_deleted)
+{
+    atomic_bool done = false;
+    unsigned deleted = 0;
+    pthread_t builder;
+    uint64_t loads;
+
+    add_crowded_slots();
+    ck_assert(thread_start(&builder, "builder", build_with_random_threads, &done) == OK);
+    while (!done && deleted < CROWDED_KEYS / 2) {
+        for (int i = 0; i < 20; i++)
+            read_and_delete(FIRST_CROWDED + deleted++);
         harness_cool(h);
     }
+    pthread_join(builder, NULL);
     ck_assert(all_are_complete());
     loads = figures().loads;
-    for (unsigned i = 0; i < CROWD; i++)
+    for (unsigned i = 0; i < CROWDED_KEYS; i++)
         if (delete (FIRST_CROWDED + i) != (i >= deleted))
             ck_abort_msg("DEL is wrong about key %u", i);
     ck_assert_uint_eq(figures().loads, loads);
@@ -202,15 +233,31 @@ START_TEST(key_index__is_complete_and_exact_after_a_build_by_several_threads)
 }
 END_TEST
 
+START_TEST(key_index__fills_the_tables_that_it_has_made_when_another_thread_runs_out_of_memory)
+{
+    struct key_index_fill fill = {.running = true};
+    slot_t first = hash_slot(SLICE_LITERAL("b"));
+
+    add_crowded_slots();
+    set_index_limit(h->set, 800 << 10); /* enough for only one of the two */
+    while (fill.running) {
+        fill.threads = KEY_INDEX_THREADS_MAX;
+        key_index_step(h->set, &fill);
+    }
+    ck_assert(!all_are_complete());
+    ck_assert_uint_eq(set_space(h->set, 0)->slots[first].index->table.count, CROWDED_KEYS / 2);
+}
+END_TEST
+
 START_TEST(key_index__takes_more_threads_only_while_many_overwrites_miss_it_and_the_memory_allows)
 {
-    ck_assert_uint_eq(key_index_threads_after(1, 32000, 100, 1 << 30), 1);
-    ck_assert_uint_eq(key_index_threads_after(1, 32000, 3500, 1 << 30), 4);
-    ck_assert_uint_eq(key_index_threads_after(4, 128000, 3500, 1 << 30), 4);
-    ck_assert_uint_eq(key_index_threads_after(4, 128000, 0, 1 << 30), 1);
-    ck_assert_uint_eq(key_index_threads_after(4, 0, 0, 1 << 30), 4); /* a step over empty slots says nothing */
-    ck_assert_uint_eq(key_index_threads_after(1, 32000, 100000, 1 << 30), KEY_INDEX_THREADS_MAX);
-    ck_assert_uint_eq(key_index_threads_after(1, 32000, 100000, 4 << 20), 1);
+    ck_assert_uint_eq(key_index_threads_after((struct key_index_pace){1, 32000, 100}, 1 << 30), 1);
+    ck_assert_uint_eq(key_index_threads_after((struct key_index_pace){1, 32000, 3500}, 1 << 30), 4);
+    ck_assert_uint_eq(key_index_threads_after((struct key_index_pace){4, 128000, 3500}, 1 << 30), 4);
+    ck_assert_uint_eq(key_index_threads_after((struct key_index_pace){4, 128000, 0}, 1 << 30), 1);
+    ck_assert_uint_eq(key_index_threads_after((struct key_index_pace){4, 0, 0}, 1 << 30), 4); /* a step over empty slots says nothing */
+    ck_assert_uint_eq(key_index_threads_after((struct key_index_pace){1, 32000, 100000}, 1 << 30), KEY_INDEX_THREADS_MAX);
+    ck_assert_uint_eq(key_index_threads_after((struct key_index_pace){1, 32000, 100000}, 4 << 20), 1);
 }
 END_TEST
 
@@ -277,7 +324,8 @@ int main(void)
     tcase_add_test(tests, key_index__does_not_hide_that_the_old_value_had_expired);
     tcase_add_test(tests, key_index__forgets_a_flushed_database);
     tcase_add_test(tests, key_index__is_built_from_the_store_after_overwrites_have_missed_it);
-    tcase_add_test(tests, key_index__is_complete_and_exact_after_a_build_by_several_threads);
+    tcase_add_test(tests, key_index__is_complete_and_exact_after_several_threads_built_it_while_keys_were_deleted);
+    tcase_add_test(tests, key_index__fills_the_tables_that_it_has_made_when_another_thread_runs_out_of_memory);
     tcase_add_test(tests, key_index__takes_more_threads_only_while_many_overwrites_miss_it_and_the_memory_allows);
     tcase_add_test(tests, key_index__gives_its_memory_back_when_the_limit_falls);
     tcase_add_loop_test(tests, key_index__keeps_counts_and_weight_exact_under_random_changes, 0, 2);
