@@ -118,7 +118,7 @@ def read_and_delete_all(server: Watched, what: str) -> None:
     server.check_peak(what)
 
 
-@test("commands on more keys than fit take bounded memory after a slot move and after a restore", seconds=SECONDS)
+@test("JSON.MGET and DEL of more documents than fit take bounded memory after a slot move and after a restore", seconds=SECONDS)
 def _() -> None:
     need_tool()
     repository, cluster = Repository(), Cluster(count=0)
