@@ -87,6 +87,7 @@ void maxdata_pause(struct set *s, msec_t ms)
 
 void set_data(struct set *s, struct set_data *out)
 {
+    bool weighed = atomic_load(&s->weighs) && !atomic_load(&s->maxdata.unweighed); /* first, so that the bytes are not older than it */
     int64_t bytes = atomic_load(&s->data_bytes);
 
     pthread_mutex_lock(&s->threads_lock);
@@ -95,7 +96,7 @@ void set_data(struct set *s, struct set_data *out)
     pthread_mutex_unlock(&s->threads_lock);
     *out = (struct set_data){.bytes = atomic_load(&s->weighs) && bytes > 0 ? (uint64_t)bytes : 0,
                              .evicted = atomic_load(&s->maxdata.evicted),
-                             .weighed = atomic_load(&s->weighs) && !atomic_load(&s->maxdata.unweighed)};
+                             .weighed = weighed};
 }
 
 bool set_frequency(struct set *s, const struct obj *o, msec_t now_ms, unsigned *count)

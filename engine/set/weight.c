@@ -208,6 +208,7 @@ static void begin(struct set *s)
 {
     struct space *space;
 
+    atomic_store(&s->maxdata.unweighed, true); /* first, or set_data would report a complete weight of 0 */
     atomic_store(&s->weighs, true);
     for (unsigned turn = 0, db; (space = set_space_next(s, &turn, &db)) != NULL;)
         for (unsigned i = 0; i < SLOTS && db < SET_DATABASES_MAX; i++) {
