@@ -6,7 +6,7 @@
 
 #include "engine/set/set_priv.h"
 
-struct expiry { /* the progress of the expiry cycle */
+struct expiry {    /* the progress of the expiry cycle */
     unsigned turn; /* of set_space_next */
     unsigned slot;
     struct space *space; /* that is gone through; NULL: the next one is to be picked */

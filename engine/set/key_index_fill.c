@@ -39,10 +39,10 @@ struct run {
     struct set *set;
     struct space *space;
     unsigned db;
+    enum err result;
     struct key_index_range *range;
     bool wanted[RUN_SLOTS_MAX]; /* by the distance from the range's first slot */
     uint64_t missing_keys, rows_read;
-    enum err result;
     struct cursor *cursor;
     struct buf from, to;   /* bounds of the part that is read */
     struct buf rows, next; /* its rows; and the row after them, or nothing at the slot's end */

@@ -15,16 +15,16 @@
 /* Under the slot's lock. All zero is an empty slot: a database has memory for those that it uses (databases.c). */
 struct slot { /* Ordinary commands use only the first cache line, up to `hand` */
     _Alignas(CACHE_LINE_BYTES) struct table table;
-    uint64_t keys, expires;  /* of all keys, in memory or not */
-    struct key_index *index; /* of its cold keys (key_index.h); NULL: none */
-    uint32_t live;           /* objects in memory that are no tombstones; == keys: the slot is complete */
-    uint32_t commands;       /* that clients sent for it; begins anew at 2^32 */
-    uint32_t cold_s;         /* no cold key was used after it, unless the index says so (usage.h); 0: none has left memory */
-    uint32_t hand;           /* the line of the table where eviction goes on (sweep.c) */
-    uint64_t weight;         /* bytes of the keys that are weighed, */
-    uint64_t unweighed;      /* but for those with that many last hashes (weight.c) */
-    lsn_t counts_since;      /* first change of keys/expires that is not in a count row; 0: none */
-    lsn_t counts_at;         /* of the last saved count row; in replay, of the last delta: the counts hold all through it */
+    uint64_t keys, expires;        /* of all keys, in memory or not */
+    struct key_index *index;       /* of its cold keys (key_index.h); NULL: none */
+    uint32_t live;                 /* objects in memory that are no tombstones; == keys: the slot is complete */
+    uint32_t commands;             /* that clients sent for it; begins anew at 2^32 */
+    uint32_t cold_s;               /* no cold key was used after it, unless the index says so (usage.h); 0: none has left memory */
+    uint32_t hand;                 /* the line of the table where eviction goes on (sweep.c) */
+    uint64_t weight;               /* bytes of the keys that are weighed, */
+    uint64_t unweighed;            /* but for those with that many last hashes (weight.c) */
+    lsn_t counts_since;            /* first change of keys/expires that is not in a count row; 0: none */
+    lsn_t counts_at;               /* of the last saved count row; in replay, of the last delta: the counts hold all through it */
     _Atomic msec_t next_expire_ms; /* expiry.c need not walk the table before; 0: nothing expires. Both are read without the lock */
     _Atomic msec_t cold_expire_ms; /* the same for what is only in the store */
     msec_t hint_ms;                /* the store has no expiry hint before it */
@@ -64,22 +64,22 @@ static inline unsigned slot_bits_next(struct slot_bits *b, unsigned i)
     return SLOTS;
 }
 
-struct space { /* One logical database */
+struct space {          /* One logical database */
     struct slot *slots; /* SLOTS of them; pages that were never written take no memory */
     atomic_uint_fast64_t keys, expires;
-    atomic_uint count_writers, count_readers; /* they exclude each other: txn_counts_begin */
+    atomic_uint count_writers, count_readers;         /* they exclude each other: txn_counts_begin */
     atomic_uint_fast64_t hidden_keys, hidden_expires; /* of them, in slots that are hidden: set_hide */
-    atomic_uint uid; /* of its family in the store */
-    lsn_t floor;     /* last written for this family; under pass */
-    lsn_t counts_at; /* as that of its slots: the counts hold all through it. Changed with the world stopped */
-    _Atomic msec_t expire_ms; /* nothing of any slot expires before; 0: nothing expires */
-    struct slot_bits changed; /* slots with something that is not in the store: dirty objects, unsaved counts */
-    struct slot_bits loaded;  /* slots with objects or hints in memory */
-    struct slot_bits indexed; /* slots that have had an index of cold keys */
+    atomic_uint uid;                                  /* of its family in the store */
+    lsn_t floor;                                      /* last written for this family; under pass */
+    lsn_t counts_at;            /* as that of its slots: the counts hold all through it. Changed with the world stopped */
+    _Atomic msec_t expire_ms;   /* nothing of any slot expires before; 0: nothing expires */
+    struct slot_bits changed;   /* slots with something that is not in the store: dirty objects, unsaved counts */
+    struct slot_bits loaded;    /* slots with objects or hints in memory */
+    struct slot_bits indexed;   /* slots that have had an index of cold keys */
     atomic_bool compact_wanted; /* all its rows were deleted as one range: the thinner gives their space back */
     atomic_uint_fast64_t shrunk[COMPACTION_RANGES]; /* bytes by which ranges of slots have shrunk: reclaim_due.c */
     atomic_uint_fast64_t replayed_deletions;        /* of keys whose size replay did not know */
-    _Atomic msec_t average_ttl_ms; /* of keys with an expiry; what the keeper saw; 0: nothing yet */
+    _Atomic msec_t average_ttl_ms;                  /* of keys with an expiry; what the keeper saw; 0: nothing yet */
 };
 
 /* With the slot locked: something in it is not in the store. */

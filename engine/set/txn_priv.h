@@ -13,17 +13,17 @@ struct touched {
     slot_t slot;
     uint16_t db;
     int8_t keys, expires; /* what it changes in the counts */
-    bool timed;      /* it was given an expiry */
-    bool fresh;      /* the key is new, and that is not reported yet */
-    bool told;       /* its event was reported */
-    bool through;    /* rows of it have landed, or wait in the batch: so must its record with this commit */
-    bool renamed;    /* it is the source or the target of txn_rename, or the source of txn_move */
-    bool moves_out;  /* its effect is the MOVE of txn_move */
+    bool timed;           /* it was given an expiry */
+    bool fresh;           /* the key is new, and that is not reported yet */
+    bool told;            /* its event was reported */
+    bool through;         /* rows of it have landed, or wait in the batch: so must its record with this commit */
+    bool renamed;         /* it is the source or the target of txn_rename, or the source of txn_move */
+    bool moves_out;       /* its effect is the MOVE of txn_move */
 };
 enum { EFFECT_NONE = UINT32_MAX };
 
 enum { EVENTS_CHANGES = 1 << 31, EVENTS_LOST = 1 << 30, LOST_CLASSES = EVENT_EXPIRED | EVENT_EVICTED };
-struct txn_events { /* events.c */
+struct txn_events {                /* events.c */
     const struct event_rule *rule; /* of the command that runs */
     struct key_event *list;
     size_t count, capacity;
@@ -38,16 +38,16 @@ struct lane_frame {
     struct slice stream;
     size_t text_at, text_size; /* in translated, if local: text that is not the stream's own */
     bool local;
-    lsn_t base;                /* once it is appended */
+    lsn_t base; /* once it is appended */
 };
 
 /* A FLUSHDB or SWAPDB inside a transaction (txn_databases.c). */
 struct replacement {
     enum journal_kind kind;
-    unsigned a, b;                /* b and the spaces: only of a swap */
+    unsigned a, b; /* b and the spaces: only of a swap */
     struct space *first, *second;
-    struct slice command;         /* in the primary's stream */
-    lsn_t lsn;                    /* known at the commit */
+    struct slice command; /* in the primary's stream */
+    lsn_t lsn;            /* known at the commit */
 };
 
 struct txn {
@@ -58,7 +58,7 @@ struct txn {
     atomic_uint_fast64_t active_since; /* journal position from before its frame; 0: none in the making */
     int near_failed;                   /* moving share of the look-ups for which the page cache did not suffice: lookup_tier */
     unsigned near_skipped;
-    unsigned owed_us;                  /* of delays that it has not waited yet: pressure.c */
+    unsigned owed_us; /* of delays that it has not waited yet: pressure.c */
 
     /* While it runs */
     struct txn_options options;
@@ -67,46 +67,46 @@ struct txn {
     slot_t *slots;
     size_t slot_count, slot_capacity;
     bool open;
-    bool changed;   /* since txn_begin */
+    bool changed; /* since txn_begin */
     bool command_changed;
     bool gate_held;
     uint8_t permit, permit_wanted; /* enum permit: the one that it holds, and the one for which it was deferred */
-    bool is_surplus; /* it found no permit free, and has waited with its slots locked or gone ahead */
-    bool roams;     /* holds set->roam */
-    bool stops_writer; /* holds set->pass */
-    unsigned occupies, blocked; /* txn_occupy, txn_occupied */
-    bool failed;    /* a write to the store failed: fatal */
+    bool is_surplus;               /* it found no permit free, and has waited with its slots locked or gone ahead */
+    bool roams;                    /* holds set->roam */
+    bool stops_writer;             /* holds set->pass */
+    unsigned occupies, blocked;    /* txn_occupy, txn_occupied */
+    bool failed;                   /* a write to the store failed: fatal */
     lsn_t replay_lsn;
     struct slice stream; /* of a primary: txn_follow */
     unsigned stream_db;
     struct buf translated;
 
     /* Of a lane; 0 and false in any other transaction */
-    bool lent;                /* locks and gate are held by the wave's owner */
+    bool lent;                           /* locks and gate are held by the wave's owner */
     size_t frame_effects, frame_touched; /* where the command's own begin */
     struct lane_frame *frames;
     size_t frame_count, frame_capacity;
 
     struct replacement *replacements;
     size_t replacement_count, replacement_capacity;
-    bool deleted_range;       /* a FLUSHDB among them has left the deletion of a range in the memtable */
-    struct {                  /* not yet in the totals of that space: txn_show_counts */
+    bool deleted_range; /* a FLUSHDB among them has left the deletion of a range in the memtable */
+    struct {            /* not yet in the totals of that space: txn_show_counts */
         struct space *space;
         int64_t keys, expires;
     } unshown;
-    size_t marks;             /* effects from txn_mark */
-    unsigned listens;         /* 0: nobody does, and events holds only outputs */
+    size_t marks;     /* effects from txn_mark */
+    unsigned listens; /* 0: nobody does, and events holds only outputs */
     struct txn_events events;
     struct buf touched_bytes, effect_bytes; /* hold the next two arrays, which have an entry for each effect */
     struct touched *touched;
     size_t touched_count, unbound;
     struct journal_effect *effects;
     size_t effect_count, command_effects;
-    struct garbage *garbage;  /* ids dropped by this transaction */
+    struct garbage *garbage; /* ids dropped by this transaction */
     size_t garbage_count, garbage_capacity;
-    bool renames;             /* some entry of touched is renamed */
-    struct buf replaced;      /* struct garbage: ids of the values that its renames have replaced */
-    struct buf transfers;     /* struct transfer *: those that it owns (move.c) */
+    bool renames;              /* some entry of touched is renamed */
+    struct buf replaced;       /* struct garbage: ids of the values that its renames have replaced */
+    struct buf transfers;      /* struct transfer *: those that it owns (move.c) */
     struct elements **dropped; /* nobody's any more; freed when no slot is locked */
     size_t dropped_count, dropped_capacity;
     struct buf text;          /* of the effects, behind room for MULTI */
@@ -117,19 +117,19 @@ struct txn {
     size_t loaded_bytes;      /* read from the store since txn_begin: bounds.c */
     struct buf passing;       /* objects that were loaded beyond the bound (bounds.c); emptied whenever `touched` is */
     uint64_t passing_bytes, passing_bytes_max;
-    size_t passing_touched;   /* touched_count when the first of them was loaded */
-    size_t passing_text;      /* text.size at that time */
-    size_t changed_bytes;     /* of elements since txn_begin */
-    size_t longest_changed;   /* bytes of the longest among them */
-    size_t early_at_bytes;    /* from so many on, each change asks early_look */
-    size_t held_bytes;        /* of changed elements and outputs that are still in memory */
-    size_t long_read_bytes;   /* of the long blocks that it has read: permit.c */
-    size_t claimed_bytes;     /* the most that it has named to txn_permit */
-    size_t frame_bytes;       /* of its last commit */
+    size_t passing_touched; /* touched_count when the first of them was loaded */
+    size_t passing_text;    /* text.size at that time */
+    size_t changed_bytes;   /* of elements since txn_begin */
+    size_t longest_changed; /* bytes of the longest among them */
+    size_t early_at_bytes;  /* from so many on, each change asks early_look */
+    size_t held_bytes;      /* of changed elements and outputs that are still in memory */
+    size_t long_read_bytes; /* of the long blocks that it has read: permit.c */
+    size_t claimed_bytes;   /* the most that it has named to txn_permit */
+    size_t frame_bytes;     /* of its last commit */
     size_t size_hint;
-    int64_t bytes_delta;      /* not yet in set->bytes */
+    int64_t bytes_delta; /* not yet in set->bytes */
     int64_t objects_delta;
-    size_t grown_bytes;       /* added to set->bytes since this thread last evicted */
+    size_t grown_bytes;               /* added to set->bytes since this thread last evicted */
     atomic_int_fast64_t weight_delta; /* not yet in set->data_bytes; written by the owner only */
 };
 
@@ -139,15 +139,15 @@ enum err swap_on_disk(struct set *s, const struct replacement *r) WARN_UNUSED;
 void swap_words(struct buf *out, unsigned a, unsigned b);
 
 /* txn_databases.c; only for transactions that have replacements */
-void replacements_place(struct txn *t, lsn_t base);   /* the frame is in the journal at `base` */
+void replacements_place(struct txn *t, lsn_t base);      /* the frame is in the journal at `base` */
 enum err replacements_finish(struct txn *t) WARN_UNUSED; /* the last step of the commit */
 /* The database in which a change of `db` ends up after the replacements from the i-th on. False: one of them flushes it. */
 bool replacements_follow(const struct txn *t, size_t i, uint16_t *db);
 
 /* events.c; only while t->listens is not 0 */
-void events_new(struct txn *t);      /* the last entry of touched is that of a new key */
+void events_new(struct txn *t);                                  /* the last entry of touched is that of a new key */
 void events_miss(struct txn *t, struct slice key, unsigned how); /* EVENT_MISSES, EVENT_WRITE_MISSES */
-void events_expired(struct txn *t, struct obj *o); /* it was deleted just now */
+void events_expired(struct txn *t, struct obj *o);               /* it was deleted just now */
 void events_command(struct txn *t);
 #define LISTENED(t) __builtin_expect((t)->listens != 0, 0)
 
@@ -160,7 +160,7 @@ bool events_any(const struct txn *t, const struct events_part *part);
 void events_lock(struct set *s);
 /* Under events_lock, which it ends. logged: the part's frame was appended under the same lock. */
 void events_release(struct txn *t, const struct events_part *part, bool logged);
-void events_clear(struct txn *t);  /* discards what was not released */
+void events_clear(struct txn *t); /* discards what was not released */
 void events_free(struct txn *t);
 /* Reports keys that were deleted without a transaction, with their slots locked. */
 void set_report_dropped(struct set *s, const struct slice *keys, size_t count);
