@@ -49,6 +49,14 @@ def check_keys(site: Site) -> None:
     site.run("redis-cli $TLS --cluster-only-masters --cluster call 10.0.0.1:6379 KEYS 'key*' | grep -o 'key[0-9][0-9]*' | wc -l", str(KEYS))
 
 
+def wait_for_failover(site: Site, replica: int) -> None:
+    """A failure shows the logs of the nodes, because their folders are removed with the site."""
+    try:
+        site.run(f"redis-cli -h 10.0.0.{replica} INFO replication | grep ^role", "role:master")
+    except AssertionError as failure:
+        raise AssertionError("\n".join([str(failure), *(machine.log_tail() for machine in site.machines.values())])) from None
+
+
 def set_node_timeout(site: Site, milliseconds: int) -> None:
     site.run(f"redis-cli --cluster call 10.0.0.1:6379 CONFIG SET cluster-node-timeout {milliseconds}", "...")
 
@@ -70,7 +78,7 @@ def _() -> None:
         site.run("cairn-cluster verify 10.0.0.1:6379", "...")           # the replicas have caught up
         set_node_timeout(site, 5000)
         site.machines[3].fail()
-        site.run("redis-cli -h 10.0.0.6 INFO replication | grep ^role", "role:master")
+        wait_for_failover(site, 6)
         set_node_timeout(site, 15000)
         site.follow(*PROCEDURES["prepare"], each=[9])
         site.follow(*PROCEDURES["replace"])

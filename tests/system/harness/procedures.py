@@ -4,6 +4,7 @@ A procedure's commands are the `console` and `conf` blocks that are indented ins
 A `conf` block names its file in its first line. The machine 10.0.0.N is a folder and the address 127.0.0.N. There is no systemd and no
 package here: `systemctl` and `apt-get` start and stop the server as the unit and the package's scripts do, and file owners are ignored.
 """
+import glob
 import os
 import re
 import socket
@@ -62,6 +63,13 @@ class Machine:
         if self.process:
             self.process.terminate()
             assert self.process.wait(PATIENCE) == 0, f"the server of {self.address} did not stop cleanly"
+
+    def log_tail(self) -> str:
+        lines = [f"The log of {self.address}:\n"]
+        for path in glob.glob(self.root + "/var/log/cairn/*"):
+            with open(path, errors="replace") as f:
+                lines += f.readlines()[-25:]
+        return "".join(lines)
 
     def fail(self) -> None:
         if self.process:
