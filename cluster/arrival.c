@@ -51,10 +51,12 @@ void arrival_found(struct cluster *c)
     check(master != NULL);
     for (unsigned s = 0; s < SLOTS; s++) {
         const struct node *owner = c->owner[s];
+        bool is_free = owner == NULL || (owner != master && slots_unclaimed(c, (slot_t)s));
 
-        if (owner == NULL || owner == master || !slots_unclaimed(c, (slot_t)s) || bit_get(c->arriving, s) || bit_get(c->dropping, s) ||
-            c->inherit.migrating[s] != NULL || c->inherit.importing[s] != NULL || ledger_slot_state(c, (slot_t)s) != LEDGER_PLAIN ||
-            cluster_slot_keys(c, (slot_t)s) == 0)
+        if (!is_free || bit_get(c->arriving, s) || bit_get(c->dropping, s) || c->inherit.migrating[s] != NULL ||
+            c->inherit.importing[s] != NULL || ledger_slot_state(c, (slot_t)s) != LEDGER_PLAIN)
+            continue;
+        if (!bit_get(c->election.reported_slots, s) && (owner == NULL || cluster_slot_keys(c, (slot_t)s) == 0))
             continue;
         claim_in_doubt(c, (slot_t)s);
         count++;

@@ -21,8 +21,8 @@ void arrival_forget_dropped(struct cluster *c);
 void arrival_abandon_all(struct cluster *c);
 
 /*
- * A replica is about to take over from its master. What that had claimed, and the replica has heard of by nothing but the keys,
- * is claimed too: slots of which there are keys, and that their owner has stopped claiming.
+ * A replica is about to take over from its master. It also claims the slots that the master had taken without the replica hearing of it.
+ * These are slots that nobody claims, and of which it has keys or a voter's report (missed_claim.h).
  */
 void arrival_found(struct cluster *c);
 

@@ -490,13 +490,15 @@ static void finish(struct cluster *c, bool lazy)
     say_promotion(c);
     sync_driver_say(c);
     round_send(c);
+    if (c->tell_replicas)
+        message_pong_replicas(c, c->myself);
     if (c->tell_masters && node_is_voter(c->myself))
         message_ping_masters(c);
     if (c->pong_all)
         message_broadcast_pong(c);
     else if (c->tell_siblings && c->myself->master != NULL)
-        message_pong_siblings(c);
-    c->tell_masters = c->pong_all = c->tell_siblings = false;
+        message_pong_replicas(c, c->myself->master);
+    c->tell_replicas = c->tell_masters = c->pong_all = c->tell_siblings = false;
     action_persist(c, lazy);
     if (c->map_due)
         action_add(c, CLUSTER_MAP);

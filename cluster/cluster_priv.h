@@ -182,6 +182,7 @@ struct own_election {
     unsigned retries;                  /* rounds of this plan that were given up early */
     msec_t retry_at;                   /* the next round does not start before */
     bool won;                          /* in a synchronous shard: it has the votes or needs none, and waits for the term */
+    uint8_t reported_slots[SLOT_BYTES]; /* the slots that voters know as the master's (missed_claim.h) */
 };
 
 /* A manual failover, on either side. See manual.c. */
@@ -285,6 +286,7 @@ struct cluster {
     bool stood_still; /* at this tick: there was none for half a node timeout */
     msec_t suspected_ping; /* the master's ping_sent for which SUSPECT was last sent */
     bool tell_masters; /* a PFAIL is new: PING all masters at the end of this step */
+    bool tell_replicas; /* this master has a new config epoch: PONG to its replicas, ahead of the other news */
     bool tell_siblings; /* my master is FAIL, or an election is planned: PONG to the shard's other replicas */
     bool unpause_due;   /* PAUSE 0, behind everything else */
     bool pong_all;     /* broadcast a PONG at the end of this step */

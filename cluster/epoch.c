@@ -39,6 +39,7 @@ static void take_new(struct cluster *c)
     check(c->current_epoch < UINT64_MAX);
     c->current_epoch++;
     c->myself->config_epoch = c->current_epoch;
+    c->tell_replicas = true;
     if (c->planted_bugs & CLUSTER_BUG_EPOCH_NOT_PERSISTED)
         c->persist_lazy = true;
     else
@@ -111,6 +112,7 @@ bool epoch_take_reserved(struct cluster *c, uint64_t above)
         return false;
     epoch_see(c, next_epoch(c, above));
     c->myself->config_epoch = next_epoch(c, above);
+    c->tell_replicas = true;
     cluster_changed_durable(c);
     action_log(c, LOG_WARNING, "New configEpoch set to %llu", (unsigned long long)c->myself->config_epoch);
     return true;

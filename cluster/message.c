@@ -162,10 +162,10 @@ void message_ping_masters(struct cluster *c)
             message_send_ping(c, c->nodes[i]->out, CODEC_PING);
 }
 
-void message_pong_siblings(struct cluster *c)
+void message_pong_replicas(struct cluster *c, const struct node *master)
 {
     for (size_t i = 1; i < c->node_count; i++)
-        if (node_reachable(c->nodes[i]) && c->nodes[i]->master != NULL && c->nodes[i]->master == c->myself->master)
+        if (node_reachable(c->nodes[i]) && c->nodes[i]->master == master)
             message_send_ping(c, c->nodes[i]->out, CODEC_PONG);
 }
 

@@ -18,7 +18,7 @@ void message_answer_claim(struct cluster *c, struct link *l, bool agreed);
 /* To every node with a connected outbound link, not in handshake. */
 void message_broadcast_pong(struct cluster *c);
 void message_ping_masters(struct cluster *c);
-void message_pong_siblings(struct cluster *c); /* the other replicas of my master */
+void message_pong_replicas(struct cluster *c, const struct node *master);
 void message_broadcast_fail(struct cluster *c, const struct node *failing);
 void message_broadcast_suspect(struct cluster *c, const struct node *late); /* to the voters that know the message */
 

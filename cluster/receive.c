@@ -20,6 +20,7 @@
 #include "cluster/link.h"
 #include "cluster/manual.h"
 #include "cluster/message.h"
+#include "cluster/missed_claim.h"
 #include "cluster/node.h"
 #include "cluster/pace.h"
 #include "cluster/round.h"
@@ -68,6 +69,7 @@ static void apply_update(struct cluster *c, const struct codec_update *u)
 
     if (n == NULL || n == c->myself || node_is(n, NODE_HANDSHAKE) || sync_role_rejects_update(c, n, u))
         return;
+    missed_claim_on_update(c, n, u);
     /* A rival's claim may have been put off when its epoch was first heard (sync_role_resist). */
     if (n->config_epoch > u->config_epoch || (n->config_epoch == u->config_epoch && !sync_role_is_rival(c, n)))
         return;

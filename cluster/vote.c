@@ -4,8 +4,8 @@
  * (1) One vote per epoch, also across a crash: last_vote_epoch is durable before the ack leaves.
  * (2) One candidate for a master per 2 x node timeout, so that the winner's news can spread. That candidate may get another vote in a
  *     later epoch: by asking again it shows that it has not won.
- * (3) No vote for a candidate whose claim is older than what is known of its slots. A candidate of a synchronous shard is sent its
- *     master's epoch then: it may have missed the last one, and a dead master cannot repeat it.
+ * (3) No vote for a candidate whose claim is older than what is known of its slots. If it has missed the last claim of its own master,
+ *     it is told that claim (missed_claim.h).
  * (4) A vote names the masters that may have been replaced without knowing it; their votes do not count beside it (ballot.h).
  * (5) AUTH_DENIED is sent only if a request in a new epoch would get the vote, at once or as soon as the news of the failure has arrived.
  */
@@ -14,6 +14,7 @@
 #include "cluster/action.h"
 #include "cluster/ballot.h"
 #include "cluster/message.h"
+#include "cluster/missed_claim.h"
 #include "cluster/node.h"
 #include "cluster/pace.h"
 #include "cluster/slots.h"
@@ -101,8 +102,7 @@ void vote_on_request(struct cluster *c, struct node *candidate, const struct cod
     const char *why;
 
     ballot_on_request(c, candidate, h);
-    if (candidate->sync.capable && candidate->master != NULL && candidate->master->config_epoch > h->config_epoch)
-        message_send_update(c, candidate, candidate->master);
+    missed_claim_on_request(c, candidate, h);
     why = refusal(c, candidate, h);
     if (why == NULL) {
         why = refusal_for_now(c, candidate, h);

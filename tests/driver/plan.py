@@ -61,6 +61,7 @@ SIMULATIONS = [
     *[(f"failovers take at most 1.3 node timeouts when a {outage} is lost", f"--lose {outage} --seeds 1..100 --limit 1.3")
       for outage in ("minority", "machine", "zone")],
     ("a candidate that loses and leaves its shard blocks no later election", "--lost-election --seeds 1..100"),
+    ("a replica that has missed its master's last claim takes over all its slots", "--last-claim --seeds 1..500"),
     ("a second planned failover during the first keeps the promises", "--failover --seed 7004238"),
     ("a master that dies after its last message keeps the promises", "--failover --seed 7037235"),
     *[(f"the simulator finds planted bug {bug}", f"--seeds 1..400 --plant {bug}") for bug in (1, 2, 4, 8)],

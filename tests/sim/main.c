@@ -16,12 +16,14 @@
  *     sim --lose minority|machine|zone --seeds 1..99 [--nodes N] [--timeout MS] [--replicas N] [--redis PERCENT] [--limit TIMEOUTS]
  *                                   the same when several masters die together
  *     sim --lost-election --seeds 1..99  a candidate loses and leaves its shard, and the next election needs every vote
+ *     sim --last-claim --seeds 1..99  a master dies before its replica hears of its new epoch or slots
  *     sim --large [--nodes N] [--timeout MS]  1000 nodes: creation, traffic at rest, the loss of 100 masters, a partition
  */
 #include "creating.h"
 #include "failover.h"
 #include "jobs_fault.h"
 #include "large.h"
+#include "last_claim.h"
 #include "lost_election.h"
 #include "moving.h"
 #include "outage.h"
@@ -37,7 +39,7 @@ struct arguments {
     char **words; /* the command line */
     struct failover_options options; /* those of run_options are among them */
     unsigned long long first, last;
-    bool failover, moving, creating, large, lost_election, sync, new_masters, all_cells;
+    bool failover, moving, creating, large, last_claim, lost_election, sync, new_masters, all_cells;
     const struct plant *plant; /* of --sync */
     const char *plant_name;    /* as it was given; NULL: nothing is planted */
     bool keep_going;           /* after a violation */
@@ -63,7 +65,7 @@ struct totals {
 static int usage(void)
 {
     fprintf(stderr, "usage: sim [--failover | --moving [--all-cells] | --sync [--moving] [--new-masters] | --creating | --measure |\n"
-                    "            --large | --lost-election | --lose minority|machine|zone]\n"
+                    "            --large | --last-claim | --lost-election | --lose minority|machine|zone]\n"
                     "           [--seed N | --seeds N..M] [--nodes N] [--seconds N] [--plant BITS|NAME] [--keep-going]\n"
                     "           [--timeout MS] [--replicas N] [--redis PERCENT] [--crashes N] [--limit TIMEOUTS] [--verbose] [--watch SLOT]\n");
     return 2;
@@ -117,6 +119,8 @@ static bool parse(struct arguments *a, int argc, char **argv)
             a->creating = true;
         else if (strcmp(argv[i], "--large") == 0)
             a->failover = a->large = true;
+        else if (strcmp(argv[i], "--last-claim") == 0)
+            a->failover = a->last_claim = true;
         else if (strcmp(argv[i], "--lost-election") == 0)
             a->failover = a->lost_election = true;
         else if (strcmp(argv[i], "--all-cells") == 0)
@@ -244,6 +248,7 @@ static bool history(const struct arguments *a, unsigned long long seed, struct t
         text = creating(a, seed, t, &nodes);
     } else if (a->failover) {
         f = a->large                   ? large_history(&fo)
+            : a->last_claim            ? last_claim_history(&fo)
             : a->lost_election         ? lost_election_history(&fo)
             : a->outage != OUTAGE_NONE ? outage_history(&fo, a->outage)
                                        : failover_history(&fo);

@@ -226,7 +226,7 @@ START_TEST(vote__a_candidate_that_missed_its_masters_last_epoch_is_sent_it)
     sync_scene_peer(&s, 'b')->current_epoch = 10;
     lab_say(&s.l, sync_scene_peer(&s, 'b'), CODEC_AUTH_REQUEST);
     ck_assert_ptr_null(lab_sent(&s.l, CODEC_AUTH_ACK, 0));
-    ck_assert_int_eq(lab_sent(&s.l, CODEC_UPDATE, 0) != NULL, _i);
+    ck_assert_ptr_nonnull(lab_sent(&s.l, CODEC_UPDATE, 0));
     lab_close(&s.l);
 }
 END_TEST

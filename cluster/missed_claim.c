@@ -1,0 +1,49 @@
+/*
+ * missed_claim.c - see missed_claim.h.
+ */
+#include "cluster/missed_claim.h"
+
+#include "cluster/message.h"
+#include "cluster/sync_shard.h"
+
+static bool lacks_slots(const struct cluster *c, const struct node *master, const struct codec_header *h)
+{
+    for (unsigned byte = 0; byte < SLOT_BYTES; byte++)
+        if ((master->slots[byte] & ~c->unclaimed[byte] & ~h->slots[byte]) != 0)
+            return true;
+    return false;
+}
+
+/*
+ * A replica that was cut off during an import has none of those keys, and its master would delete the only copy when it comes back.
+ * So the candidate must have reached the last offset that the master has reported here, unless an operator has forced the election.
+ */
+static bool may_get_slots(const struct node *master, const struct codec_header *h)
+{
+    return (h->mflags & CODEC_MFLAG_FORCE_ACK) != 0 || (master->repl_offset > 0 && h->offset >= master->repl_offset);
+}
+
+static bool needs_update(const struct cluster *c, const struct node *candidate, const struct codec_header *h)
+{
+    const struct node *master = candidate->master;
+
+    if (master == NULL || master->config_epoch < h->config_epoch)
+        return false;
+    if (lacks_slots(c, master, h) && may_get_slots(master, h))
+        return true;
+    return master->config_epoch > h->config_epoch && (candidate->sync.capable || !lacks_slots(c, master, h));
+}
+
+void missed_claim_on_request(struct cluster *c, struct node *candidate, const struct codec_header *h)
+{
+    if (needs_update(c, candidate, h))
+        message_send_update(c, candidate, candidate->master);
+}
+
+void missed_claim_on_update(struct cluster *c, const struct node *subject, const struct codec_update *update)
+{
+    if (subject != c->myself->master || update->config_epoch != subject->config_epoch || !c->election.sent || sync_is_on(c))
+        return;
+    for (unsigned byte = 0; byte < SLOT_BYTES; byte++)
+        c->election.reported_slots[byte] |= update->slots[byte];
+}
