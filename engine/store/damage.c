@@ -171,6 +171,11 @@ enum err store_set_incomplete(struct store *s, bool incomplete)
     return e;
 }
 
+bool store_is_incomplete(const struct store *s)
+{
+    return atomic_load(&s->damage.incomplete);
+}
+
 enum err damage_load(struct store *s)
 {
     struct damage *d = &s->damage;

@@ -40,6 +40,7 @@ bool store_take_failed_read(void);
 
 /* The data lacks a change that the log has, because the change needed a damaged row. Durable when it returns. */
 enum err store_set_incomplete(struct store *s, bool incomplete) WARN_UNUSED;
+bool store_is_incomplete(const struct store *s);
 
 /* ---- Checking files ---- */
 

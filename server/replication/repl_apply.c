@@ -89,8 +89,8 @@ enum err applier_run_raw(struct applier *a, const struct command *command, const
         log_event(LOG_WARNING, "stream_apply_failed command=%s error=\"%s\"", command->name, err_text());
         abort(); /* the log goes on from the last frame */
     }
-    if (e != OK)
-        applier_refuse(a, slice_str(command->name), slice_of(a->out.data, a->out.size > 2 ? a->out.size - 2 : 0));
+    if (e != OK && !(with_txn && repl_damage_has_skipped(a->repl)))
+        applier_refuse(a, slice_str(command->name), a->out.size > 2 ? slice_of(a->out.data, a->out.size - 2) : slice_str(err_name(e)));
     buf_reset(&a->out);
     buf_reset(&a->x.scratch);
     wake_readers(a, command, argv, argc);

@@ -51,6 +51,11 @@ bool repl_damage_skips(struct repl *r, enum err e)
     return store_set_incomplete(store, true) == OK;
 }
 
+bool repl_damage_has_skipped(struct repl *r)
+{
+    return store_is_incomplete(node_store(r->node));
+}
+
 size_t repl_replica_count(struct repl *r)
 {
     size_t count = 0;

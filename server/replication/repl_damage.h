@@ -30,6 +30,9 @@ enum err repl_damage_replaced(struct repl *r) WARN_UNUSED;
 /* A command of the stream has failed with e. True: a damaged file is the reason, and the data is durably marked as incomplete. */
 bool repl_damage_skips(struct repl *r, enum err e) WARN_UNUSED;
 
+/* Later commands may then fail because they depend on the skipped change. That must not stop the link, which the full sync needs. */
+bool repl_damage_has_skipped(struct repl *r);
+
 /* Replicas that are connected now. */
 size_t repl_replica_count(struct repl *r);
 

@@ -11,7 +11,7 @@ from harness.bad_sector import BadSector
 from harness.big_keys import Command, check_folder, fill_commands, pour
 from harness.cluster import Cluster
 from harness.moving import ENDED, moves, start, state, text
-from harness.replicas import follow, offset
+from harness.replicas import follow, offset, wait_caught_up
 from harness.resp import ConnectionLost
 from harness.runner import equal, skip, test, true
 from harness.seed import seed
@@ -125,21 +125,25 @@ def has_all_expired(master: Server) -> bool:
 
 def wait_for(server: Server, condition: Callable[[], object], what: str) -> None:
     """Raises ConnectionLost as soon as the server has ended."""
-    wait_until(lambda: server.process.poll() is not None or condition(), 60, what)
+    try:
+        wait_until(lambda: server.process.poll() is not None or condition(), 60, what)
+    except AssertionError as failure:
+        raise AssertionError(f"{failure}\n{server.info('replication')}\n{server.info('integrity')}\n{server.log_tail()}") from None
     if server.process.poll() is not None:
         raise ConnectionLost("the server has ended")
+
+
+def is_in_step(replica: Server, master: Server) -> bool:
+    return bool(offset(replica) == offset(master) and replica.info("integrity")["damaged"] == "0"
+                and replica.info("replication")["master_link_status"] == "up")
 
 
 def add_shard_test(role: str) -> None:
     @test(f"a {role} whose disk fails some reads has the same data as the other node afterwards", seconds=40 * TURNS)
     def _() -> None:
-        def is_in_step() -> bool:
-            return bool(offset(replica) == offset(master) and replica.info("integrity")["damaged"] == "0"
-                        and replica.info("replication")["master_link_status"] == "up")
-
         def check() -> None:
             wait_for(flaky, lambda: has_all_expired(master), "everything with a TTL has expired")
-            wait_for(flaky, is_in_step, "the replica has caught up, or has replaced its data")
+            wait_for(flaky, lambda: is_in_step(replica, master), "the replica has caught up, or has replaced its data")
             equal(state_of(replica), state_of(master))
 
         rng = random.Random(SEED)
@@ -231,3 +235,20 @@ def _() -> None:
         server.disk.heal()
         for count in (100, -100):
             equal([int(field) < 200 for field in c.must("HRANDFIELD", "h", count)], [True] * 100)
+
+
+@test("a replica that cannot apply a write because it has skipped an earlier one takes a full sync")
+def _() -> None:
+    with FlakyServer() as replica, Server(**OPTIONS) as master, master.connect() as c:
+        follow(replica, master)
+        fill(master)
+        wait_caught_up(replica, master)
+        make_cold(replica)
+        replica.pause()                                       # both writes arrive before it can ask for the full sync
+        c.must("RENAME", TAG + "list", TAG + "renamed")
+        c.must("LSET", TAG + "renamed", 0, "changed")
+        replica.disk.fail_next()
+        replica.resume()
+        wait_for(replica, lambda: is_in_step(replica, master), "the replica has replaced its data")
+        true("damage_skips_change" in replica.log_tail(100), "the replica has skipped nothing")
+        equal(state_of(replica), state_of(master))

@@ -27,6 +27,11 @@ class BadSector:
         with open(self.path, "r+b") as f:
             f.write(STATE.pack(0, 0, period, 0))
 
+    def fail_next(self) -> None:
+        """Only the next read fails, on whichever thread."""
+        with open(self.path, "r+b") as f:
+            f.write(STATE.pack(0, 0, 1 << 40, (1 << 40) - 1))
+
     def heal(self) -> bool:
         """Returns whether a read has failed."""
         with open(self.path, "rb") as f:
