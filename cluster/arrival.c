@@ -59,6 +59,8 @@ void arrival_found(struct cluster *c)
         if (!bit_get(c->election.reported_slots, s) && (owner == NULL || cluster_slot_keys(c, (slot_t)s) == 0))
             continue;
         claim_in_doubt(c, (slot_t)s);
+        if (cluster_slot_keys(c, (slot_t)s) == 0) /* a report may be outdated, so this claim is open whatever its basis */
+            claim_open(c, (slot_t)s, master->claim_basis);
         count++;
     }
     if (count > 0)

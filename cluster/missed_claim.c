@@ -4,6 +4,7 @@
 #include "cluster/missed_claim.h"
 
 #include "cluster/message.h"
+#include "cluster/node.h"
 #include "cluster/sync_shard.h"
 
 static bool lacks_slots(const struct cluster *c, const struct node *master, const struct codec_header *h)
@@ -23,15 +24,31 @@ static bool may_get_slots(const struct node *master, const struct codec_header *
     return (h->mflags & CODEC_MFLAG_FORCE_ACK) != 0 || (master->repl_offset > 0 && h->offset >= master->repl_offset);
 }
 
+/* A newer epoch would make the claim of such slots valid. The answers to the candidate's PINGs correct them first. */
+static bool claims_lost_slots(const struct cluster *c, const struct node *master, const struct codec_header *h)
+{
+    for (unsigned slot = 0; slot < SLOTS; slot++) {
+        const struct node *owner = c->owner[slot];
+
+        if (bit_get(h->slots, slot) && owner != NULL && owner != master && owner->config_epoch > h->config_epoch)
+            return true;
+    }
+    return false;
+}
+
 static bool needs_update(const struct cluster *c, const struct node *candidate, const struct codec_header *h)
 {
     const struct node *master = candidate->master;
+    bool lacks_epoch;
 
     if (master == NULL || master->config_epoch < h->config_epoch)
         return false;
-    if (lacks_slots(c, master, h) && may_get_slots(master, h))
+    lacks_epoch = master->config_epoch > h->config_epoch;
+    if (lacks_epoch && candidate->sync.capable) /* a member of a synchronous shard has every committed write */
         return true;
-    return master->config_epoch > h->config_epoch && (candidate->sync.capable || !lacks_slots(c, master, h));
+    if (!node_is_voter(c->myself) || !node_is_master(master))
+        return false;
+    return (lacks_slots(c, master, h) ? may_get_slots(master, h) : lacks_epoch) && !claims_lost_slots(c, master, h);
 }
 
 void missed_claim_on_request(struct cluster *c, struct node *candidate, const struct codec_header *h)

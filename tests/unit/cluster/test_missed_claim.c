@@ -54,7 +54,7 @@ START_TEST(missed_claim__a_candidate_is_told_the_new_epoch_and_then_gets_the_vot
 }
 END_TEST
 
-START_TEST(missed_claim__new_slots_are_told_only_to_a_candidate_that_has_their_keys)
+START_TEST(missed_claim__new_slots_are_told_only_to_a_candidate_that_has_caught_up)
 {
     struct town t;
     struct peer before;
@@ -74,6 +74,21 @@ START_TEST(missed_claim__a_forced_election_gets_the_new_slots_without_their_keys
     claim_and_fail(&t, &before, LAST_SLOT + 1);
     t.r->mflags |= CODEC_MFLAG_FORCE_ACK;
     ck_assert(is_told(&t, MASTER_OFFSET - 1));
+    lab_close(&t.l);
+}
+END_TEST
+
+START_TEST(missed_claim__the_epoch_is_held_back_while_the_candidate_claims_a_slot_that_has_moved_away)
+{
+    struct town t;
+    struct peer before;
+
+    claim_and_fail(&t, &before, LAST_SLOT - 1);
+    scene_claims(t.d, LAST_SLOT, SLOTS - 1);
+    lab_say(&t.l, t.d, CODEC_PING);
+    ck_assert(!is_told(&t, MASTER_OFFSET));
+    scene_claims(&before, 5001, LAST_SLOT - 1);
+    ck_assert(is_told(&t, MASTER_OFFSET));
     lab_close(&t.l);
 }
 END_TEST
@@ -107,8 +122,9 @@ int main(void)
     TCase *tests = tcase_create("missed_claim");
 
     tcase_add_test(tests, missed_claim__a_candidate_is_told_the_new_epoch_and_then_gets_the_vote);
-    tcase_add_test(tests, missed_claim__new_slots_are_told_only_to_a_candidate_that_has_their_keys);
+    tcase_add_test(tests, missed_claim__new_slots_are_told_only_to_a_candidate_that_has_caught_up);
     tcase_add_test(tests, missed_claim__a_forced_election_gets_the_new_slots_without_their_keys);
+    tcase_add_test(tests, missed_claim__the_epoch_is_held_back_while_the_candidate_claims_a_slot_that_has_moved_away);
     tcase_add_test(tests, missed_claim__a_master_tells_its_replicas_of_a_new_epoch_at_once);
     return suite_run("missed_claim", tests);
 }
