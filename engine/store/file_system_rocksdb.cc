@@ -29,7 +29,11 @@ namespace
 /* See cursor.c. The build refuses the later versions that have this fault. */
 constexpr bool ITERATORS_DROP_ERRORS = ROCKSDB_MAJOR * 100 + ROCKSDB_MINOR <= 800;
 
-thread_local size_t import_files_left; /* file_system_expect_import */
+constexpr bool INTAKE_DROPS_ERRORS = ROCKSDB_MAJOR < 9; /* see file_system_begin_intake */
+
+thread_local size_t import_files_left;       /* file_system_expect_import */
+thread_local struct read_watch intake_watch; /* in force while its is_for_new_files is set */
+thread_local struct read_watch *watch_before_intake;
 
 bool may_wait()
 {
@@ -66,17 +70,16 @@ class TableFile : public rocksdb::FSRandomAccessFile
                            rocksdb::IODebugContext *) const override
     {
         const ssize_t got = read_watch_read(file, offset, size, to);
+        const block_read block = {file, name.c_str(), offset, size, (size_t)got, to};
 
         if (got == TABLE_FILE_COLD)
             return not_near();
+        read_watch_require(&block, got == TABLE_FILE_FAILED ? errno : 0);
         if (got == TABLE_FILE_FAILED)
             return noted(rocksdb::IOStatus::IOError("read " + name, strerror(errno)));
         holes_fill(name.c_str(), offset, (size_t)got, to);
-        if (ITERATORS_DROP_ERRORS) {
-            const block_read block = {file, name.c_str(), offset, size, (size_t)got, to};
-
+        if (ITERATORS_DROP_ERRORS)
             read_watch_verify(&block);
-        }
         *out = rocksdb::Slice(to, (size_t)got);
         return rocksdb::IOStatus::OK();
     }
@@ -155,6 +158,7 @@ class Files : public rocksdb::FileSystemWrapper
     {
         const rocksdb::IOStatus status = FileSystemWrapper::LinkFile(from, to, options, debug);
 
+        file_system_end_intake(); /* RocksDB has read the key ranges of all new files, and it reports later errors */
         return status.ok() && import_files_left > 0 && --import_files_left == 0 ? sync_folder_of(to, debug) : status;
     }
 
@@ -278,4 +282,19 @@ extern "C" void file_system_install(rocksdb_options_t *options)
 extern "C" void file_system_expect_import(size_t files)
 {
     import_files_left = files;
+}
+
+extern "C" void file_system_begin_intake(void)
+{
+    if (!INTAKE_DROPS_ERRORS)
+        return;
+    intake_watch.is_for_new_files = true;
+    watch_before_intake = read_watch_set(&intake_watch);
+}
+
+extern "C" void file_system_end_intake(void)
+{
+    if (intake_watch.is_for_new_files)
+        read_watch_set(watch_before_intake);
+    intake_watch.is_for_new_files = false;
 }

@@ -33,6 +33,14 @@ void file_system_partition_when(rocksdb_options_t *options, file_system_wanted *
  */
 void file_system_expect_import(size_t files);
 
+/*
+ * These enclose an ingest or an import. Both read the first and the last block of each new file for its key range, and older versions of
+ * RocksDB do not check those reads. After a failure they use an invalid iterator, or add the file with an empty range and report success,
+ * which loses its rows. The error cannot be returned safely, so it ends the process before the store has changed.
+ */
+void file_system_begin_intake(void);
+void file_system_end_intake(void);
+
 #ifdef __cplusplus
 }
 #endif

@@ -2,6 +2,7 @@
 #include "engine/store/read_watch.h"
 
 #include "base/check.h"
+#include "base/log.h"
 #include "engine/store/block_trailer.h"
 #include "engine/store/scan_buffers.h"
 #include "engine/store/store.h"
@@ -72,16 +73,30 @@ static bool has_other_checksums(struct table_file *f)
            memcmp(footer + FOOTER_BYTES - sizeof magic, &magic, sizeof magic) == 0 && footer[0] < TYPE_XXH3;
 }
 
+/* NULL: the block is intact. */
+static const char *damage_of(const struct block_read *r)
+{
+    if (r->got != r->wanted || r->got < BLOCK_TRAILER_BYTES)
+        return "truncated block";
+    return checksum_matches(r->bytes, r->got - BLOCK_TRAILER_BYTES) || has_other_checksums(r->file) ? NULL : "block checksum mismatch";
+}
+
 void read_watch_verify(const struct block_read *r)
 {
-    bool is_whole = r->got == r->wanted && r->got >= BLOCK_TRAILER_BYTES;
+    const char *damage = read_watch_wants_failure() ? damage_of(r) : NULL;
 
-    if (!read_watch_wants_failure())
+    if (damage != NULL)
+        check(asprintf(&watch->failure, "Corruption: %s in %s offset %" PRIu64, damage, r->path, r->offset) >= 0);
+}
+
+void read_watch_require(const struct block_read *r, int error)
+{
+    const char *cause;
+
+    if (watch == NULL || !watch->is_for_new_files || (cause = error != 0 ? strerror(error) : damage_of(r)) == NULL)
         return;
-    if (is_whole && (checksum_matches(r->bytes, r->got - BLOCK_TRAILER_BYTES) || has_other_checksums(r->file)))
-        return;
-    check(asprintf(&watch->failure, "Corruption: %s in %s offset %" PRIu64, is_whole ? "block checksum mismatch" : "truncated block",
-                   r->path, r->offset) >= 0);
+    log_event(LOG_WARNING, "store_new_file_unreadable file=%s offset=%" PRIu64 " error=\"%s\"", r->path, r->offset, cause);
+    abort();
 }
 
 bool read_watch_has_failed(void)
@@ -91,7 +106,7 @@ bool read_watch_has_failed(void)
 
 bool read_watch_wants_failure(void)
 {
-    return watch != NULL && watch->failure == NULL && !watch->is_for_point_reads;
+    return watch != NULL && watch->failure == NULL && !watch->is_for_point_reads && !watch->is_for_new_files;
 }
 
 void read_watch_note_failure(char *take_text)

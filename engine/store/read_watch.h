@@ -15,6 +15,7 @@ extern "C" {
 struct read_watch {
     bool refuses;                                  /* every read is to fail, as for a thread that must not wait */
     bool is_for_point_reads;                       /* RocksDB reports their failures itself */
+    bool is_for_new_files;                         /* a failure ends the process: file_system_begin_intake */
     struct scan_buffers *buffers;                  /* NULL: each block is read by itself */
     char *failure;                                 /* the first failed read or open, in the form of RocksDB's error texts; NULL: none */
     void (*announce)(void *context, size_t bytes); /* cursor_announce_long_reads; may be NULL */
@@ -43,6 +44,9 @@ struct block_read {
 
 /* Records a failure if the block is truncated or its checksum is wrong. */
 void read_watch_verify(const struct block_read *r);
+
+/* Under a watch for new files, ends the process if the block is not intact. `error` is the errno of a failed read, or 0. */
+void read_watch_require(const struct block_read *r, int error);
 
 bool read_watch_has_failed(void);
 bool read_watch_wants_failure(void);           /* there is a watch, and it has not failed yet */

@@ -7,6 +7,7 @@
 #include "engine/store/store_priv.h"
 
 #include "base/check.h"
+#include "engine/store/file_system_rocksdb.h"
 #include "engine/store/files_rocksdb.h"
 
 #include <dirent.h>
@@ -97,7 +98,9 @@ enum err store_ingest_all(struct store *s, struct family *f, const char *const *
 {
     char *error = NULL;
 
+    file_system_begin_intake();
     rocksdb_ingest_external_file_cf(s->db, f->handle, paths, count, s->ingest, &error);
+    file_system_end_intake();
     if (error == NULL)
         return OK;
     if (strstr(error, "flush") != NULL || strstr(error, "memtable") != NULL) {

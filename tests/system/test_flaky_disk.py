@@ -42,6 +42,9 @@ class FlakyServer(Server):
     def take_turn(self, period: int, work: Callable[[], object], check: Callable[[], object]) -> None:
         """One of `period` reads fails during the work. If the server ends because of that, even a little later, it is started again."""
         self.disk.fail_every(period)
+        self.work_and_check(work, check)
+
+    def work_and_check(self, work: Callable[[], object], check: Callable[[], object]) -> None:
         try:
             try:
                 work()
@@ -247,8 +250,27 @@ def _() -> None:
         replica.pause()                                       # both writes arrive before it can ask for the full sync
         c.must("RENAME", TAG + "list", TAG + "renamed")
         c.must("LSET", TAG + "renamed", 0, "changed")
-        replica.disk.fail_next()
+        replica.disk.fail_once(1)
         replica.resume()
         wait_for(replica, lambda: is_in_step(replica, master), "the replica has replaced its data")
         true("damage_skips_change" in replica.log_tail(100), "the replica has skipped nothing")
         equal(state_of(replica), state_of(master))
+
+
+@test("a large batch of writes is kept whichever read fails while its file is added to the database", seconds=240)
+def _() -> None:
+    def store_batch() -> None:
+        with server.connect() as c:
+            c.must("MSET", *(word for key in keys for word in (key, wanted)))
+        make_cold(server)
+
+    def check() -> None:
+        make_cold(server)
+        with server.connect() as c:
+            equal(sum(value != wanted for value in c.must("MGET", *keys)), 0, f"keys that were lost when read {read} failed")
+
+    keys, wanted = [f"{TAG}{i}" for i in range(20000)], b"x" * 500     # more than 8 MB are written as a file
+    for read in range(1, 13):
+        with FlakyServer() as server:
+            server.disk.fail_once(read)
+            server.work_and_check(store_batch, check)

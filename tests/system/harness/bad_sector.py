@@ -27,10 +27,10 @@ class BadSector:
         with open(self.path, "r+b") as f:
             f.write(STATE.pack(0, 0, period, 0))
 
-    def fail_next(self) -> None:
-        """Only the next read fails, on whichever thread."""
+    def fail_once(self, read: int) -> None:
+        """Only that read fails, counted from 1 and from now on, on whichever thread."""
         with open(self.path, "r+b") as f:
-            f.write(STATE.pack(0, 0, 1 << 40, (1 << 40) - 1))
+            f.write(STATE.pack(0, 0, 1 << 40, (1 << 40) - read))
 
     def heal(self) -> bool:
         """Returns whether a read has failed."""

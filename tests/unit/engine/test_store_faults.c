@@ -6,14 +6,19 @@
  */
 #include "base/rng.h"
 #include "engine/store/compaction.h"
+#include "engine/store/files.h"
 #include "engine/store/store.h"
 #include "tests/unit/suite.h"
 
 #include <errno.h>
 #include <stdatomic.h>
+#include <sys/stat.h>
 #include <sys/uio.h>
+#include <sys/wait.h>
+#include <unistd.h>
 
 enum { ROWS = 240, BOTTOM_FILES = 6, VALUE_BYTES = 400, KEY_BYTES = 16, UID = 1, STORES = 4, LOOKUP_STEP = 12 };
+enum { PATH_BYTES = 64 };
 enum { DAMAGED_AT = 100 }; /* of a read. In a data block this is part of the first value */
 enum fault { READ_FAILS, READ_IS_DAMAGED, FILE_ENDS_EARLY, FAULTS };
 
@@ -30,6 +35,7 @@ static _Atomic off_t spoiled_offset; /* reads from there stay spoiled until the 
 ssize_t __real_pread(int fd, void *to, size_t size, off_t offset);
 ssize_t __wrap_pread(int fd, void *to, size_t size, off_t offset);
 ssize_t __wrap_preadv2(int fd, const struct iovec *parts, int count, off_t offset, int flags);
+void __wrap_abort(void);
 
 ssize_t __wrap_pread(int fd, void *to, size_t size, off_t offset)
 {
@@ -89,14 +95,15 @@ static int random_below(int bound)
     return (int)rng_below(&rng, (uint64_t)bound);
 }
 
-/* Files that overlap nothing are ingested side by side into the last level. */
-static void ingest_rows(int first, int count)
+/* Gives the rows new values, in a file that is not part of the store yet. */
+static void write_file(char path[PATH_BYTES], int first, int count)
 {
-    char path[64], key[KEY_BYTES], value[VALUE_BYTES];
+    char key[KEY_BYTES], value[VALUE_BYTES];
     struct sst *w;
     uint64_t bytes;
 
-    (void)snprintf(path, sizeof path, "%s/drain-%d.sst", dir, first);
+    (void)snprintf(path, PATH_BYTES, "%s/drain-%d.sst", dir, first);
+    unlink(path);
     ck_assert_int_eq(sst_open_lasting(store, path, &w), OK);
     for (int row = first; row < first + count; row++) {
         versions[row] = rng_next(&rng) | 1;
@@ -104,6 +111,14 @@ static void ingest_rows(int first, int count)
     }
     ck_assert_int_eq(sst_finish(w, &bytes), OK);
     sst_free(w);
+}
+
+/* Files that overlap nothing are ingested side by side into the last level. */
+static void ingest_rows(int first, int count)
+{
+    char path[PATH_BYTES];
+
+    write_file(path, first, count);
     ck_assert_int_eq(store_ingest(store, store_family(store, UID), path), OK);
 }
 
@@ -139,7 +154,7 @@ static void open_store(int max_open_files)
     ck_assert_int_eq(store_open(&options, &store), OK);
 }
 
-static void build_store(int variant)
+static void build_last_level(int variant)
 {
     struct family *old;
 
@@ -152,17 +167,29 @@ static void build_store(int variant)
     ck_assert_int_eq(store_family_create(store, UID, 1, &old), OK);
     for (int first = 0; first < ROWS; first += ROWS / BOTTOM_FILES)
         ingest_rows(first, ROWS / BOTTOM_FILES);
+}
+
+static void build_store(int variant)
+{
+    build_last_level(variant);
     for (int i = 0; i < 3; i++)
         flush_changes();
 }
 
-static void tear_down(void)
+static void remove_folder(void)
 {
     char command[64];
 
-    store_close(store);
     (void)snprintf(command, sizeof command, "rm -rf %s", dir);
     ck_assert(system(command) == 0);
+}
+
+static void tear_down(void)
+{
+    if (store == NULL)
+        return;
+    store_close(store);
+    remove_folder();
 }
 
 /* ---- Walks ---- */
@@ -373,6 +400,97 @@ START_TEST(compaction__keeps_every_row_or_fails)
 }
 END_TEST
 
+/* ---- Files that enter the store ---- */
+
+static enum err ingest_two_files(int spoiled_read)
+{
+    char first[PATH_BYTES], second[PATH_BYTES];
+    uint64_t before[ROWS];
+    enum err e;
+
+    memcpy(before, versions, sizeof versions);
+    write_file(first, 0, ROWS / 3);
+    write_file(second, ROWS / 2, ROWS / 3);
+    atomic_store(&reads_left, spoiled_read);
+    e = store_ingest_all(store, store_family(store, UID), (const char *[]){first, second}, 2);
+    if (e != OK)
+        memcpy(versions, before, sizeof versions);
+    return e;
+}
+
+/* The family is replaced by one that consists of its own files. */
+static enum err import_own_files(int spoiled_read)
+{
+    struct store_files list = {0};
+    struct family *old = NULL;
+    char folder[PATH_BYTES];
+    enum err e;
+
+    (void)snprintf(folder, sizeof folder, "%s/received", dir);
+    ck_assert_int_eq(mkdir(folder, 0700), 0);
+    ck_assert_int_eq(store_files_list(store, store_family(store, UID), &list), OK);
+    ck_assert_int_eq(store_files_link(store, &list, folder, 0), OK);
+    atomic_store(&reads_left, spoiled_read);
+    e = store_files_import(store, &(struct store_files_import){.uid = UID, .born = 2, .list = &list, .dir = folder}, &old);
+    if (e == OK)
+        ck_assert_int_eq(store_family_drop(store, old), OK);
+    store_files_free(&list);
+    return e;
+}
+
+enum outcome { NOT_SPOILED = 10, SPOILED };
+
+/* The store may end the process instead of returning an error. A failed assertion inside RocksDB does not come here. */
+void __wrap_abort(void)
+{
+    remove_folder();
+    _exit(was_spoiled() ? SPOILED : EXIT_FAILURE);
+}
+
+static enum outcome attempt_intake(int variant, enum err (*take_in)(int spoiled_read), int spoiled_read)
+{
+    bool spoiled;
+    enum err e;
+
+    build_last_level(variant);
+    e = take_in(spoiled_read);
+    spoiled = was_spoiled();
+    ck_assert_msg(e == OK || (spoiled && (e == ERR_IO || e == ERR_CORRUPT)), "%s", err_text());
+    ck_assert_int_eq(run_walk(&whole_walk), OK);
+    ck_assert_int_eq(look_up_rows(LOOKUP_STEP - 1), 0);
+    tear_down();
+    return spoiled ? SPOILED : NOT_SPOILED;
+}
+
+/* Each attempt has a process and a store of its own. */
+static void spoil_each_intake(int variant, enum err (*take_in)(int spoiled_read))
+{
+    int n = 0, status;
+
+    do {
+        pid_t child = check_fork();
+
+        n++;
+        if (child == 0)
+            _exit((int)attempt_intake(variant, take_in, n));
+        ck_assert_int_eq(waitpid(child, &status, 0), child);
+    } while (WIFEXITED(status) && WEXITSTATUS(status) == SPOILED);
+    ck_assert_msg(WIFEXITED(status) && WEXITSTATUS(status) == NOT_SPOILED, "spoiling read %d ends with status %d", n, status);
+    ck_assert_int_gt(n, 4); /* the first and the last block of at least two files */
+}
+
+START_TEST(ingest__adds_every_row_or_fails_and_adds_none)
+{
+    spoil_each_intake(_i, ingest_two_files);
+}
+END_TEST
+
+START_TEST(import__gives_every_row_or_fails)
+{
+    spoil_each_intake(_i, import_own_files);
+}
+END_TEST
+
 int main(void)
 {
     TCase *tests = tcase_create("all");
@@ -386,5 +504,7 @@ int main(void)
     tcase_add_loop_test(tests, lookup__gives_the_right_row_or_fails, 0, FAULTS * 2);
     tcase_add_loop_test(tests, lookup__gives_the_right_row_or_is_cold_where_files_are_not_open, 0, 2);
     tcase_add_loop_test(tests, compaction__keeps_every_row_or_fails, 0, FAULTS * 2);
+    tcase_add_loop_test(tests, ingest__adds_every_row_or_fails_and_adds_none, 0, FAULTS + 1);
+    tcase_add_loop_test(tests, import__gives_every_row_or_fails, 0, FAULTS);
     return suite_run("store_faults", tests);
 }
