@@ -32,8 +32,19 @@ constexpr bool ITERATORS_DROP_ERRORS = ROCKSDB_MAJOR * 100 + ROCKSDB_MINOR <= 80
 constexpr bool INTAKE_DROPS_ERRORS = ROCKSDB_MAJOR < 9; /* see file_system_begin_intake */
 
 thread_local size_t import_files_left;       /* file_system_expect_import */
+thread_local const char *intake_prefix;      /* of the paths of new files, until the first one is opened */
 thread_local struct read_watch intake_watch; /* in force while its is_for_new_files is set */
 thread_local struct read_watch *watch_before_intake;
+
+/* Before it opens the new files, the thread may commit the changes of other threads, and read their files in other ways. */
+void watch_intake_from(const std::string &name)
+{
+    if (intake_prefix == nullptr || name.rfind(intake_prefix, 0) != 0)
+        return;
+    intake_prefix = nullptr;
+    intake_watch.is_for_new_files = true;
+    watch_before_intake = read_watch_set(&intake_watch);
+}
 
 bool may_wait()
 {
@@ -135,6 +146,7 @@ class Files : public rocksdb::FileSystemWrapper
     {
         rocksdb::IOStatus status = may_wait() ? noted(open_table(name, options, out, debug)) : not_near();
 
+        watch_intake_from(name);
         if (status.ok() || !read_watch_has_failed())
             return status;
         *out = std::make_unique<UnopenedFile>();
@@ -284,12 +296,9 @@ extern "C" void file_system_expect_import(size_t files)
     import_files_left = files;
 }
 
-extern "C" void file_system_begin_intake(void)
+extern "C" void file_system_begin_intake(const char *path)
 {
-    if (!INTAKE_DROPS_ERRORS)
-        return;
-    intake_watch.is_for_new_files = true;
-    watch_before_intake = read_watch_set(&intake_watch);
+    intake_prefix = INTAKE_DROPS_ERRORS ? path : nullptr;
 }
 
 extern "C" void file_system_end_intake(void)
@@ -297,4 +306,5 @@ extern "C" void file_system_end_intake(void)
     if (intake_watch.is_for_new_files)
         read_watch_set(watch_before_intake);
     intake_watch.is_for_new_files = false;
+    intake_prefix = nullptr;
 }

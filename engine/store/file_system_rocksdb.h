@@ -36,9 +36,9 @@ void file_system_expect_import(size_t files);
 /*
  * These enclose an ingest or an import. Both read the first and the last block of each new file for its key range, and older versions of
  * RocksDB do not check those reads. After a failure they use an invalid iterator, or add the file with an empty range and report success,
- * which loses its rows. The error cannot be returned safely, so it ends the process before the store has changed.
+ * which loses its rows. The error cannot be returned safely, so it ends the process before the file is added.
  */
-void file_system_begin_intake(void);
+void file_system_begin_intake(const char *path); /* the first new file, or a folder that has only new files */
 void file_system_end_intake(void);
 
 #ifdef __cplusplus

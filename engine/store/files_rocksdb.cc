@@ -121,7 +121,7 @@ extern "C" char *files_rocksdb_import(rocksdb_t *db, const rocksdb_options_t *op
         metadata.files.push_back(file);
     }
     file_system_expect_import(count);
-    file_system_begin_intake();
+    file_system_begin_intake(dir);
     rocksdb::Status status =
         db->rep->CreateColumnFamilyWithImport(rocksdb::ColumnFamilyOptions(options->rep), name, how, metadata, &handle);
     file_system_end_intake();

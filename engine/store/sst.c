@@ -98,12 +98,12 @@ enum err store_ingest_all(struct store *s, struct family *f, const char *const *
 {
     char *error = NULL;
 
-    file_system_begin_intake();
+    file_system_begin_intake(paths[0]);
     rocksdb_ingest_external_file_cf(s->db, f->handle, paths, count, s->ingest, &error);
     file_system_end_intake();
     if (error == NULL)
         return OK;
-    if (strstr(error, "flush") != NULL || strstr(error, "memtable") != NULL) {
+    if (strstr(error, "External file requires flush") != NULL) {
         rocksdb_free(error);
         return ERR_AGAIN;
     }
