@@ -11,6 +11,7 @@
 #include "base/check.h"
 #include "base/log.h"
 #include "engine/store/damage_rocksdb.h"
+#include "engine/store/manifest.h"
 #include "engine/store/store_priv.h"
 
 #include <ctype.h>
@@ -396,7 +397,8 @@ enum err store_check_sorted_file(const char *path)
 
 enum err store_check_manifest(const char *dir)
 {
-    return outcome(damage_rocksdb_verify_manifest(dir));
+    TRY(outcome(damage_rocksdb_verify_manifest(dir)));
+    return manifest_check(dir);
 }
 
 /* ---- Figures ---- */

@@ -10,6 +10,7 @@
 
 #include "base/check.h"
 #include "base/log.h"
+#include "engine/store/manifest.h"
 
 #include <stdio.h>
 #include <stdlib.h>
@@ -110,6 +111,22 @@ enum err store_format_raise(struct store *s, unsigned format)
     return e;
 }
 
+/* A new database has only its default family, and *names stays NULL. */
+static enum err names_list(struct store *s, char ***names, size_t *count)
+{
+    char *error = NULL;
+    enum err e = manifest_check(s->path);
+
+    if (e == ERR_NOT_FOUND)
+        return s->read_only ? err_set(e, "%s: there is no database", s->path) : OK;
+    if (e != OK)
+        return err_context(e, "open the database");
+    *names = rocksdb_list_column_families(s->options, s->path, count, &error);
+    if (error != NULL)
+        rocksdb_list_column_families_destroy(*names, *count);
+    return store_error(error, "open the database");
+}
+
 enum err family_open_all(struct store *s)
 {
     char *error = NULL, **names = NULL;
@@ -120,20 +137,11 @@ enum err family_open_all(struct store *s)
     rocksdb_column_family_handle_t **handles = NULL;
     enum err e = OK;
 
-    names = rocksdb_list_column_families(s->options, s->path, &count, &error);
-    if (error != NULL && s->read_only) {
-        rocksdb_free(error);
-        return err_set(ERR_NOT_FOUND, "%s: there is no database", s->path);
-    }
-    if (error != NULL) { /* a new database */
-        rocksdb_free(error);
-        error = NULL;
-        rocksdb_list_column_families_destroy(names, count);
-        names = NULL;
-        count = 1;
-    }
+    TRY(names_list(s, &names, &count));
     if ((e = formats_check(s, names, names != NULL ? count : 0)) != OK)
         goto done;
+    if (names == NULL)
+        count = 1;
     open_names = names != NULL ? (const char **)names : only_default;
     options = calloc(count, sizeof *options);
     handles = calloc(count, sizeof *handles);
