@@ -10,6 +10,7 @@
  */
 #include <dirent.h>
 #include <errno.h>
+#include <fnmatch.h>
 #include <ftw.h>
 #include <stdio.h>
 #include <string.h>
@@ -86,6 +87,17 @@ static int remove_one(const char *path, const struct stat *s, int kind, struct F
     return remove(path);
 }
 
+static int remove_data_file(const char *path, const struct stat *s, int kind, struct FTW *at)
+{
+    return fnmatch("*.sst", path, 0) == 0 ? remove_one(path, s, kind, at) : 0;
+}
+
+/* The data files go first. If a crash left some of them without CURRENT, the folder would be refused as a damaged store. */
+static bool remove_store(const char *path)
+{
+    return nftw(path, remove_data_file, FILES_OPEN, FTW_PHYS) == 0 && nftw(path, remove_one, FILES_OPEN, FTW_DEPTH | FTW_PHYS) == 0;
+}
+
 static bool remove_own(void *context, const char *name)
 {
     char path[VFS_PATH_MAX];
@@ -102,7 +114,7 @@ static enum err drop_data(const char *dir)
     char path[VFS_PATH_MAX];
 
     vfs_path(path, dir, "store");
-    if (is_there(path, "CURRENT") && nftw(path, remove_one, FILES_OPEN, FTW_DEPTH | FTW_PHYS) != 0 && errno != ENOENT)
+    if (is_there(path, "CURRENT") && !remove_store(path) && errno != ENOENT)
         return err_set(ERR_IO, "cannot remove %s: %s", path, strerror(errno));
     vfs_path(path, dir, "log");
     each_entry(path, remove_own, path);
