@@ -56,6 +56,8 @@ enum err store_image_list(struct store *s, struct store_image *out)
 
     if (e == OK && image.manifest[0] == '\0')
         e = err_set(ERR_IO, "RocksDB lists no manifest");
+    if (e == OK && image.manifest_bytes == 0) /* RocksDB reports this size from a failed change until the next good one */
+        e = err_set(ERR_IO, "the last change of the database's manifest has failed: see the file LOG in %s", s->path);
     if (e != OK) {
         store_image_free(&image);
         return e;
