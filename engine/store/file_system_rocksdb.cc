@@ -5,13 +5,10 @@
 
 #include "engine/store/heap_rocksdb.h"
 #include "engine/store/holes.h"
+#include "engine/store/manifest_rocksdb.h"
 #include "engine/store/read_watch.h"
 #include "engine/store/rocksdb_structs.h"
 #include "engine/store/table_file.h"
-
-extern "C" {
-#include "base/log.h"
-}
 
 #include <rocksdb/env.h>
 #include <rocksdb/file_system.h>
@@ -19,7 +16,6 @@ extern "C" {
 #include <rocksdb/version.h>
 
 #include <cerrno>
-#include <cstdlib>
 #include <cstring>
 #include <fcntl.h>
 #include <memory>
@@ -136,46 +132,6 @@ class UnopenedFile : public rocksdb::FSRandomAccessFile
     }
 };
 
-/*
- * After a failed write RocksDB deletes the new files of that change. If a record that names them has reached the manifest, the database
- * would not open again. Ending the process keeps both the old files and the new ones.
- */
-class ManifestFile : public rocksdb::FSWritableFileOwnerWrapper
-{
-  public:
-    using FSWritableFileOwnerWrapper::FSWritableFileOwnerWrapper;
-
-    using FSWritableFileOwnerWrapper::Append;
-    rocksdb::IOStatus Append(const rocksdb::Slice &data, const rocksdb::IOOptions &options, rocksdb::IODebugContext *debug) override
-    {
-        rocksdb::IOStatus status = checked(FSWritableFileOwnerWrapper::Append(data, options, debug));
-
-        has_unsynced_records |= status.ok();
-        return status;
-    }
-
-    rocksdb::IOStatus Sync(const rocksdb::IOOptions &options, rocksdb::IODebugContext *debug) override
-    {
-        rocksdb::IOStatus status = checked(FSWritableFileOwnerWrapper::Sync(options, debug));
-
-        is_in_use |= status.ok();
-        has_unsynced_records = false;
-        return status;
-    }
-
-  private:
-    rocksdb::IOStatus checked(rocksdb::IOStatus status) const
-    {
-        if (status.ok() || !is_in_use || !has_unsynced_records)
-            return status;
-        log_event(LOG_WARNING, "store_manifest_failed error=\"%s\"", status.ToString().c_str());
-        abort();
-    }
-
-    bool is_in_use = false; /* CURRENT names a manifest only after its first sync */
-    bool has_unsynced_records = false;
-};
-
 class Files : public rocksdb::FileSystemWrapper
 {
   public:
@@ -207,8 +163,6 @@ class Files : public rocksdb::FileSystemWrapper
 #endif
         const rocksdb::IOStatus status = FileSystemWrapper::NewWritableFile(name, options, out, debug);
 
-        if (status.ok() && name.find("/MANIFEST-", name.rfind('/')) != std::string::npos)
-            *out = std::make_unique<ManifestFile>(std::move(*out));
         return status.ok() && import_files_left > 0 ? sync_folder_of(name, debug) : status; /* a copy, where there are no links */
     }
 
@@ -333,6 +287,7 @@ extern "C" void file_system_install(rocksdb_options_t *options)
     static std::unique_ptr<rocksdb::Env> env = rocksdb::NewCompositeEnv(std::make_shared<Files>(rocksdb::FileSystem::Default()));
 
     options->rep.env = env.get();
+    manifest_rocksdb_protect(options);
 #if WITHOUT_OPTION_FILES
     options->rep.fail_if_options_file_error = false;
 #endif

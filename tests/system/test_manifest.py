@@ -13,6 +13,7 @@ from harness.snapshots import Repository, need_tool
 
 HEADER = struct.Struct("<IHB")      # of a record: checksum, size, type
 KEYS = ["first", "second"]
+MANIFEST_BYTES_MAX = 16 << 20       # beyond this size, the next change begins a new manifest
 
 
 @contextlib.contextmanager
@@ -31,6 +32,12 @@ def filled_server(env: dict[str, str] | None = None) -> Iterator[Server]:
 def start_and_check(server: Server) -> None:
     with server.start().connect() as c:
         equal(c.must("MGET", *KEYS), [key.encode() for key in KEYS])
+
+
+def compact(server: Server) -> None:
+    with server.connect() as c:
+        c.command("COMPACT")
+    wait_until(lambda: server.info("persistence")["compaction_in_progress"] == "0", 60, "the compaction has ended")
 
 
 def manifest_of(server: Server) -> Path:
@@ -116,9 +123,6 @@ def _() -> None:
 
 @test("a node starts with all its data whichever sync of its manifest has failed", seconds=300)
 def _() -> None:
-    def has_compacted() -> bool:
-        return not trigger.exists() or server.info()["compaction_in_progress"] == "0"
-
     trigger = Path(temporary_folder(), "trigger")
     env = {"LD_PRELOAD": shared_library("manifest_sync"), "MANIFEST_SYNC_FILE": str(trigger)}
     keys, value = [f"key{i}" for i in range(20000)], b"x" * 500     # more than 8 MB are written as a file
@@ -129,8 +133,8 @@ def _() -> None:
             with contextlib.suppress(ConnectionLost, ConnectionError), server.connect() as c:
                 c.must("MSET", *(word for key in keys for word in (key, value)))
                 right_counts = [len(keys)]
-                c.pipeline([("DEBUG", "DRAIN"), ("COMPACT",)])
-                wait_until(has_compacted, 60, "the compaction ends")
+                c.command("DEBUG", "DRAIN")
+                compact(server)
             server.stop()
             if trigger.exists():
                 true(sync > 3, "the ingest and the compaction did not sync the manifest")
@@ -138,3 +142,25 @@ def _() -> None:
             start_and_check(server)
             with server.connect() as c:
                 true(c.must("MGET", *keys).count(value) in right_counts, f"keys were lost when sync {sync} failed")
+
+
+def add_switch_test(step: str) -> None:
+    @test(f"a node starts with all its data after the {step} of a switch to a new manifest has failed", seconds=300)
+    def _() -> None:
+        trigger = Path(temporary_folder(), "trigger")
+        with filled_server({"LD_PRELOAD": shared_library("manifest_switch"), f"SWITCH_{step.upper()}_FILE": str(trigger)}) as server:
+            with server.connect() as c:
+                c.must("SET", "{06S}" + "k" * MANIFEST_BYTES_MAX, 1)     # the first key of a file is in the manifest, and this is slot 0
+                c.must("DEBUG", "DRAIN")
+            trigger.touch()
+            with contextlib.suppress(ConnectionLost, ConnectionError), server.connect() as c:
+                compact(server)
+                if trigger.exists():                                     # an automatic compaction had left nothing to do
+                    c.pipeline([("SET", "third", 1), ("DEBUG", "DRAIN")])
+            true(not trigger.exists(), "RocksDB has not switched to a new manifest")
+            server.kill()
+            start_and_check(server)
+
+
+add_switch_test("rename")
+add_switch_test("sync")
