@@ -113,6 +113,14 @@ void fleet_run(struct fleet *f, msec_t duration_ms)
     world_run_until(f->world, world_now(f->world) + duration_ms);
 }
 
+void fleet_command(struct fleet *f, unsigned node, enum cluster_command_type type, const char *words)
+{
+    struct world_reply reply = world_command(f->world, node, type, words);
+
+    if (!reply.ok)
+        checker_fail(&f->checker, "node %u refuses the command: %s", node, reply.text);
+}
+
 double fleet_wait(struct fleet *f, const char *what, fleet_condition *holds)
 {
     msec_t begin = world_now(f->world);

@@ -38,6 +38,9 @@ struct failover_result fleet_result(const struct fleet *f);
 
 void fleet_run(struct fleet *f, msec_t duration_ms);
 
+/* The checker fails if the node refuses the command. */
+void fleet_command(struct fleet *f, unsigned node, enum cluster_command_type type, const char *words);
+
 /* Runs until the condition holds and returns how long that took, in node timeouts. After ten of them the checker fails with `what`. */
 typedef bool fleet_condition(const struct fleet *f);
 double fleet_wait(struct fleet *f, const char *what, fleet_condition *holds);

@@ -15,20 +15,12 @@ struct move {
     unsigned slot, target;
 };
 
-static void command(struct fleet *f, unsigned node, enum cluster_command_type type, const char *words)
-{
-    struct world_reply reply = world_command(f->world, node, type, words);
-
-    if (!reply.ok)
-        checker_fail(&f->checker, "node %u refuses the command: %s", node, reply.text);
-}
-
 static void set_slot(struct fleet *f, unsigned node, unsigned slot, const char *verb, unsigned peer)
 {
     char words[80];
 
     snprintf(words, sizeof words, "%u %s %s", slot, verb, world_node(f->world, peer)->id);
-    command(f, node, CLUSTER_CMD_SETSLOT, words);
+    fleet_command(f, node, CLUSTER_CMD_SETSLOT, words);
 }
 
 /* Sends the commands that redis-cli sends for an empty slot. */
@@ -53,7 +45,7 @@ static unsigned change_claim(struct fleet *f, unsigned victim, struct move moves
         unsigned other = (victim + 1 + (unsigned)rng_below(&f->rng, MASTERS - 1)) % MASTERS;
 
         if (kind == NEW_EPOCH)
-            command(f, victim, CLUSTER_CMD_BUMPEPOCH, "");
+            fleet_command(f, victim, CLUSTER_CMD_BUMPEPOCH, "");
         else
             moves[count++] = kind == IMPORT ? move_slot(f, other, victim, i) : move_slot(f, victim, other, i);
         fleet_run(f, kind == NEW_EPOCH ? NODE_TIMEOUT_MS : SPREAD_MS); /* or another master could take the same epoch */

@@ -9,20 +9,12 @@
 enum { MASTERS = 3, NODES = 6, NODE_TIMEOUT_MS = 2000, WARM_UP_MS = 2600, VOTE_MS = 300, QUIET_TIMEOUTS = 5 };
 enum { FORMER_MASTER, VOTER, VICTIM, CANDIDATE };
 
-static void command(struct fleet *f, enum cluster_command_type type, const char *words)
-{
-    struct world_reply reply = world_command(f->world, CANDIDATE, type, words);
-
-    if (!reply.ok)
-        checker_fail(&f->checker, "the candidate refuses the command: %s", reply.text);
-}
-
 static void lose_election(struct fleet *f)
 {
     struct network *network = world_network(f->world);
 
     network->cut[CANDIDATE * NODES + FORMER_MASTER] = network->cut[CANDIDATE * NODES + VICTIM] = true;
-    command(f, CLUSTER_CMD_FAILOVER, "force");
+    fleet_command(f, CANDIDATE, CLUSTER_CMD_FAILOVER, "force");
     fleet_run(f, VOTE_MS);
     if (world_node(f->world, VOTER)->core->ballot_count != 1 || f->promotions != 0)
         checker_fail(&f->checker, "the candidate did not get exactly one vote");
@@ -32,9 +24,9 @@ static void leave_shard(struct fleet *f)
 {
     f->away[CANDIDATE] = rng_below(&f->rng, 3) == 0;
     if (f->away[CANDIDATE])
-        command(f, CLUSTER_CMD_RESET, "soft");
+        fleet_command(f, CANDIDATE, CLUSTER_CMD_RESET, "soft");
     else
-        command(f, CLUSTER_CMD_REPLICATE, world_node(f->world, VOTER)->id);
+        fleet_command(f, CANDIDATE, CLUSTER_CMD_REPLICATE, world_node(f->world, VOTER)->id);
     network_heal(world_network(f->world));
     if (rng_below(&f->rng, 2) == 0)
         world_restart(f->world, CANDIDATE);
