@@ -24,7 +24,10 @@ static bool may_get_slots(const struct node *master, const struct codec_header *
     return (h->mflags & CODEC_MFLAG_FORCE_ACK) != 0 || (master->repl_offset > 0 && h->offset >= master->repl_offset);
 }
 
-/* A newer epoch would make the claim of such slots valid. The answers to the candidate's PINGs correct them first. */
+/*
+ * Whether the candidate still claims slots that have moved to another master. With a newer epoch it could take them back, so it must
+ * first learn their new owner from the answers to its PINGs.
+ */
 static bool claims_lost_slots(const struct cluster *c, const struct node *master, const struct codec_header *h)
 {
     for (unsigned slot = 0; slot < SLOTS; slot++) {

@@ -37,7 +37,7 @@ thread_local const char *intake_prefix;      /* of the paths of new files, until
 thread_local struct read_watch intake_watch; /* in force while its is_for_new_files is set */
 thread_local struct read_watch *watch_before_intake;
 
-/* Before it opens the new files, the thread may commit the changes of other threads, and read their files in other ways. */
+/* Starts the watch at the first new file. Before that, this thread may read the footers of other files, which would look like damage. */
 void watch_intake_from(const std::string &name)
 {
     if (intake_prefix == nullptr || name.rfind(intake_prefix, 0) != 0)

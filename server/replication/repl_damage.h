@@ -30,7 +30,7 @@ enum err repl_damage_replaced(struct repl *r) WARN_UNUSED;
 /* A command of the stream has failed with e. True: a damaged file is the reason, and the data is durably marked as incomplete. */
 bool repl_damage_skips(struct repl *r, enum err e) WARN_UNUSED;
 
-/* Later commands may then fail because they depend on the skipped change. That must not stop the link, which the full sync needs. */
+/* Whether a change has been skipped. Commands that depend on it may fail, which must not keep the replica from taking a full sync. */
 bool repl_damage_has_skipped(struct repl *r);
 
 /* Replicas that are connected now. */
