@@ -12,6 +12,7 @@
 #include <unistd.h>
 
 #include "base/buf.h"
+#include "base/folder.h"
 #include "persistence/atomic_file.h"
 
 #define NOTES "cairn.dumps"
@@ -127,9 +128,10 @@ enum err dump_keep(const char *dir, const char *name, char kept[VFS_PATH_MAX])
     struct stat now;
     struct tm parts;
 
-    if (!file_stat(dir, name, &now) || !S_ISREG(now.st_mode) || now.st_size == 0 || dump_origin(dir, name) == DUMP_WRITTEN)
-        return ERR_NOT_FOUND;
     vfs_path(path, dir, name);
+    TRY(folder_stat(path, &now));
+    if (!S_ISREG(now.st_mode) || now.st_size == 0 || dump_origin(dir, name) == DUMP_WRITTEN)
+        return ERR_NOT_FOUND;
     strftime(stamp, sizeof stamp, "%Y%m%d-%H%M%S", localtime_r(&seconds, &parts));
     for (int i = 1; i <= KEPT_TRIES; i++) {
         int size = i == 1 ? snprintf(kept, VFS_PATH_MAX, "%s.kept-%s", path, stamp)

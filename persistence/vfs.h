@@ -38,7 +38,7 @@ struct vfs {
     enum err (*size)(void *context, int handle, uint64_t *size);
     enum err (*rename)(void *context, const char *from, const char *to); /* replaces `to` atomically */
     enum err (*unlink)(void *context, const char *path);
-    enum err (*make_dir)(void *context, const char *path); /* OK if it exists */
+    enum err (*make_dir)(void *context, const char *path); /* OK if it exists; a new one is durable */
     enum err (*list)(void *context, const char *dir, vfs_each *each, void *each_context); /* plain files, any order */
     enum err (*sync_dir)(void *context, const char *dir);
     enum err (*free_space)(void *context, const char *dir, uint64_t *bytes);

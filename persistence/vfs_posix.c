@@ -4,6 +4,7 @@
 #include "persistence/vfs.h"
 
 #include "base/check.h"
+#include "base/folder.h"
 
 #include <dirent.h>
 #include <errno.h>
@@ -128,10 +129,7 @@ static enum err posix_make_dir(void *context, const char *path)
     struct stat st;
 
     (void)context;
-    if (mkdir(path, 0755) == 0)
-        return OK;
-    if (errno != EEXIST)
-        return failed("mkdir", path);
+    TRY(folder_make(path, 0755));
     if (stat(path, &st) == 0 && !S_ISDIR(st.st_mode))
         return err_set(ERR_IO, "%s must be a directory, but it is a file", path);
     return OK;

@@ -9,6 +9,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "base/folder.h"
 #include "base/log.h"
 #include "base/syslog.h"
 #include "server/allocator.h"
@@ -144,9 +145,11 @@ static void ready(void *context)
 /* Names in the configuration that are not absolute (log, pid file, socket, certificates) are below the data folder, as in Redis. */
 static bool enter_folder(const char *dir)
 {
-    if ((mkdir(dir, 0755) == 0 || errno == EEXIST) && chdir(dir) == 0)
+    enum err e = folder_make(dir, 0755);
+
+    if (e == OK && chdir(dir) == 0)
         return true;
-    fprintf(stderr, "cairn-server: cannot change to the data folder %s: %s\n", dir, strerror(errno));
+    fprintf(stderr, "cairn-server: cannot change to the data folder %s: %s\n", dir, e == OK ? strerror(errno) : err_text());
     return false;
 }
 

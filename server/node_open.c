@@ -16,6 +16,7 @@
 
 #include "base/check.h"
 #include "base/clock.h"
+#include "base/folder.h"
 #include "base/log.h"
 #include "base/machine.h"
 #include "base/rng.h"
@@ -70,9 +71,9 @@ enum { LOCK_TRIES = 100, LOCK_PAUSE_US = 50000 };
 static enum err lock_directory(struct node *n)
 {
     char path[VFS_PATH_MAX];
+    bool unfinished;
 
-    if (mkdir(n->dir, 0755) != 0 && errno != EEXIST)
-        return err_set(ERR_IO, "cannot make directory %s: %s", n->dir, strerror(errno));
+    TRY(folder_make(n->dir, 0755));
     vfs_path(path, n->dir, "cairn.lock");
     n->lock_fd = open(path, O_CREAT | O_RDWR | O_CLOEXEC, 0644);
     if (n->lock_fd < 0)
@@ -83,8 +84,8 @@ static enum err lock_directory(struct node *n)
             return err_set(ERR_IO, "another process uses the directory %s", n->dir);
         usleep(LOCK_PAUSE_US);
     }
-    vfs_path(path, n->dir, "restore.unfinished"); /* tools/snapshot/place.c */
-    if (access(path, F_OK) == 0)
+    TRY(folder_has(n->dir, "restore.unfinished", &unfinished)); /* tools/snapshot/place.c */
+    if (unfinished)
         return err_set(ERR_INVALID, "a restore to %s was interrupted: run cairn-snapshot restore again", n->dir);
     return OK;
 }

@@ -32,6 +32,12 @@ void store_files_path(char out[STORE_PATH_BYTES], const char *dir, size_t number
     snprintf(out, STORE_PATH_BYTES, "%s/%zu.sst", dir, number);
 }
 
+bool store_files_is_numbered(const char *path, const char *name)
+{
+    (void)path;
+    return strcmp(name + strspn(name, "0123456789"), ".sst") == 0;
+}
+
 void store_files_keep(struct store *s)
 {
     char *error = NULL;

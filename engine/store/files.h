@@ -55,6 +55,8 @@ enum err store_file_link(struct store *s, const char *name, const char *to) WARN
 /* The path of file number n in a folder. */
 enum { STORE_PATH_BYTES = 4096 };
 void store_files_path(char out[STORE_PATH_BYTES], const char *dir, size_t number);
+/* Whether an entry of a folder has such a name. For folder_remove_own. */
+bool store_files_is_numbered(const char *path, const char *name);
 
 /*
  * Creates a generation that consists of the files dir/<first>.sst ... and makes it the uid's current one; the old one, if any,

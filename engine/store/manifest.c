@@ -6,9 +6,9 @@
  */
 #include "engine/store/manifest.h"
 
+#include "base/folder.h"
 #include "engine/store/files.h"
 
-#include <dirent.h>
 #include <errno.h>
 #include <fnmatch.h>
 #include <inttypes.h>
@@ -100,19 +100,20 @@ static enum err check_records(const char *path)
     return e;
 }
 
+static enum err find_data_file(void *context, const char *path, const char *name)
+{
+    (void)context;
+    (void)path;
+    return fnmatch("[0-9]*.sst", name, 0) == 0 ? ERR_EXISTS : OK;
+}
+
 static enum err check_is_new(const char *dir)
 {
-    DIR *folder = opendir(dir);
-    const struct dirent *entry;
-    enum err e = ERR_NOT_FOUND;
+    enum err e = folder_list(dir, NULL, find_data_file);
 
-    if (folder == NULL)
-        return errno == ENOENT ? ERR_NOT_FOUND : cannot_read(dir);
-    while (e == ERR_NOT_FOUND && (entry = readdir(folder)) != NULL)
-        if (fnmatch("[0-9]*.sst", entry->d_name, 0) == 0)
-            e = err_set(ERR_CORRUPT, "%s/CURRENT is missing, but the directory has data files", dir);
-    closedir(folder);
-    return e;
+    if (e == ERR_EXISTS)
+        return err_set(ERR_CORRUPT, "%s/CURRENT is missing, but the directory has data files", dir);
+    return e == OK ? ERR_NOT_FOUND : e;
 }
 
 enum err manifest_check(const char *dir)

@@ -5,6 +5,7 @@
 
 #include "base/bom.h"
 #include "base/check.h"
+#include "base/folder.h"
 #include "persistence/atomic_file.h"
 #include "persistence/vfs.h"
 
@@ -115,6 +116,8 @@ enum err key_make(const char *path, struct key *out)
         e = failed(path);
     if (close(fd) != 0 && e == OK)
         e = failed(path);
+    if (e == OK)
+        e = folder_sync_name(path);
     identify(&k);
     if (e == OK)
         *out = k;

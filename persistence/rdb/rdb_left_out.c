@@ -12,6 +12,12 @@
 
 enum { KEY_SHOWN_MAX = 1024 };
 
+static void write_failed(struct rdb_left_out *list)
+{
+    list->error = errno;
+    log_event(LOG_WARNING, "import: cannot write %s/%s: %s", list->dir, list->name, strerror(list->error));
+}
+
 void rdb_left_out_add(struct rdb_left_out *list, unsigned db, struct slice key, const char *what)
 {
     rdb_quote(key, KEY_SHOWN_MAX, &list->key);
@@ -21,17 +27,18 @@ void rdb_left_out_add(struct rdb_left_out *list, unsigned db, struct slice key, 
         snprintf(path, sizeof path, "%s/%s", list->dir, list->name);
         list->file = fopen(path, "we");
         if (list->file == NULL)
-            log_event(LOG_WARNING, "import: cannot write %s: %s", path, strerror(errno));
+            write_failed(list);
     }
-    if (list->file != NULL && list->count < RDB_LEFT_OUT_LINES_MAX)
-        fprintf(list->file, "db %u %s %s\n", db, what, (const char *)list->key.data);
+    if (list->file != NULL && list->error == 0 && list->count < RDB_LEFT_OUT_LINES_MAX &&
+        fprintf(list->file, "db %u %s %s\n", db, what, (const char *)list->key.data) < 0)
+        write_failed(list);
     list->count++;
 }
 
 void rdb_left_out_close(struct rdb_left_out *list)
 {
     if (list->file != NULL && fclose(list->file) != 0)
-        log_event(LOG_WARNING, "import: %s/%s is not complete: %s", list->dir, list->name, strerror(errno));
+        write_failed(list);
     list->file = NULL;
     buf_free(&list->key);
 }

@@ -16,6 +16,7 @@ struct rdb_left_out {
     const char *dir, *name; /* of the file, which the first entry creates; borrowed. The rest is zero at first */
     uint64_t count;         /* also of those that the file has no room for */
     struct buf key;         /* of the last entry: quoted, escaped and terminated by a zero byte */
+    int error;              /* the errno of a failed write of the file, or 0 */
     FILE *file;
 };
 

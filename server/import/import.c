@@ -61,13 +61,14 @@ void import_shut(struct import *i)
 
 enum err import_prepare(struct node *n, struct import **out)
 {
-    bool interrupted = false;
+    bool interrupted = false, has_data;
     struct import *i;
     enum err e;
 
     *out = NULL;
     TRY(import_resume(n, &interrupted));
-    if (!interrupted && import_folder_has_data(n->dir))
+    TRY(import_folder_has_data(n->dir, &has_data));
+    if (has_data)
         return import_not_needed(n);
     i = calloc(1, sizeof *i);
     check(i != NULL);

@@ -4,14 +4,15 @@
  * Where appendonly is set it decides, as in Redis. Where it is not, the newer of append-only file and RDB file is taken: a Redis with
  * its defaults writes only the latter. What is left aside is reported (import_folder.c).
  */
-#include <dirent.h>
 #include <errno.h>
+#include <fnmatch.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/stat.h>
 
 #include "base/check.h"
+#include "base/folder.h"
 #include "base/num.h"
 #include "persistence/atomic_file.h"
 #include "persistence/vfs.h"
@@ -21,28 +22,24 @@
 
 enum { MANIFEST_BYTES_MAX = 1 << 20 };
 
-static bool is_file(const char *path)
+/* *out is all zeros unless the path is a regular file. */
+static enum err file_stat(const char *path, struct stat *out)
 {
-    struct stat s;
+    enum err e = folder_stat(path, out);
 
-    return stat(path, &s) == 0 && S_ISREG(s.st_mode);
+    if (e != OK || !S_ISREG(out->st_mode))
+        *out = (struct stat){0};
+    return e == ERR_NOT_FOUND ? OK : e;
 }
 
-static uint64_t file_bytes(const char *path)
-{
-    struct stat s;
-
-    return stat(path, &s) == 0 ? (uint64_t)s.st_size : 0;
-}
-
-static void file_add(struct import *i, const char *path, bool base)
+static void file_add(struct import *i, const char *path, const struct stat *about, bool base)
 {
     struct import_file *f;
 
     i->files = realloc(i->files, (i->count + 1) * sizeof *i->files);
     check(i->files != NULL);
     f = &i->files[i->count++];
-    *f = (struct import_file){.path = strdup(path), .bytes = file_bytes(path), .base = base};
+    *f = (struct import_file){.path = strdup(path), .bytes = (uint64_t)about->st_size, .base = base};
     check(f->path != NULL);
     i->total += f->bytes;
 }
@@ -55,11 +52,11 @@ struct manifest_reader {
 };
 
 /* The base comes first, wherever it is named. */
-static void base_add(struct import *i, const char *path)
+static void base_add(struct import *i, const char *path, const struct stat *about)
 {
     struct import_file base;
 
-    file_add(i, path, true);
+    file_add(i, path, about, true);
     base = i->files[i->count - 1];
     memmove(i->files + 1, i->files, (i->count - 1) * sizeof *i->files);
     i->files[0] = base;
@@ -67,19 +64,22 @@ static void base_add(struct import *i, const char *path)
 
 static enum err manifest_file(struct import *i, struct manifest_reader *m, const char *path, char type, int64_t seq)
 {
-    if (!is_file(path))
+    struct stat about;
+
+    TRY(file_stat(path, &about));
+    if (!S_ISREG(about.st_mode))
         return err_set(ERR_CORRUPT, "the file %s is missing", path);
     if (type == 'b') {
         if (m->has_base)
             return err_set(ERR_CORRUPT, "it lists two base files");
         m->has_base = true;
-        base_add(i, path);
+        base_add(i, path, &about);
         return OK;
     }
     if (seq <= m->seq) /* in another order the same commands make other data */
         return err_set(ERR_CORRUPT, "incremental file %lld is listed after incremental file %lld", (long long)seq, (long long)m->seq);
     m->seq = seq;
-    file_add(i, path, false);
+    file_add(i, path, &about, false);
     return OK;
 }
 
@@ -135,96 +135,90 @@ static enum err read_manifest(struct import *i, const char *dir, const char *nam
 
 /* ---- In the data folder ---- */
 
-/* What the settings name. Each is "" if it is not there. */
+/* What the settings name. A file that is not there has the size 0. */
 struct found {
     char manifest_dir[VFS_PATH_MAX], manifest[256];
     char log[VFS_PATH_MAX]; /* the single append-only file of Redis up to 6 */
     char dump[VFS_PATH_MAX];
-    struct timespec append_time, dump_time;
+    bool has_manifest;
+    struct stat log_file, dump_file;
+    struct timespec append_time; /* of the last write to any of the append-only files */
 };
 
-static void later(struct timespec *t, const char *path)
+static bool is_later(struct timespec a, struct timespec b)
 {
-    struct stat s;
-
-    if (stat(path, &s) == 0 && S_ISREG(s.st_mode) &&
-        (s.st_mtim.tv_sec > t->tv_sec || (s.st_mtim.tv_sec == t->tv_sec && s.st_mtim.tv_nsec > t->tv_nsec)))
-        *t = s.st_mtim;
+    return a.tv_sec > b.tv_sec || (a.tv_sec == b.tv_sec && a.tv_nsec > b.tv_nsec);
 }
 
-/* The time of the last write to any of its files. */
-static void append_dir_time(struct found *f)
+static enum err note_latest_time(void *context, const char *path, const char *name)
 {
-    DIR *dir = opendir(f->manifest_dir);
-    const struct dirent *entry;
-    char path[VFS_PATH_MAX];
+    struct timespec *latest = context;
+    struct stat about;
 
-    while (dir != NULL && (entry = readdir(dir)) != NULL) {
-        vfs_path(path, f->manifest_dir, entry->d_name);
-        later(&f->append_time, path);
-    }
-    if (dir != NULL)
-        closedir(dir);
+    (void)name;
+    TRY(file_stat(path, &about));
+    if (is_later(about.st_mtim, *latest))
+        *latest = about.st_mtim;
+    return OK;
 }
 
-static void look(struct node *n, struct found *f)
+static enum err look(struct node *n, struct found *f)
 {
     struct buf text = {0};
-    char path[VFS_PATH_MAX];
 
     *f = (struct found){0};
     vfs_path(f->manifest_dir, n->dir, config_string(n->config, "appenddirname", &text));
     snprintf(f->manifest, sizeof f->manifest, "%s.manifest", config_string(n->config, "appendfilename", &text));
-    vfs_path(path, f->manifest_dir, f->manifest);
-    if (is_file(path))
-        append_dir_time(f);
-    else
-        f->manifest[0] = '\0';
     vfs_path(f->log, n->dir, config_string(n->config, "appendfilename", &text));
-    if (!is_file(f->log) || file_bytes(f->log) == 0)
-        f->log[0] = '\0';
-    else if (f->manifest[0] == '\0')
-        later(&f->append_time, f->log);
     vfs_path(f->dump, n->dir, config_string(n->config, "dbfilename", &text));
-    if (!is_file(f->dump) || file_bytes(f->dump) == 0)
-        f->dump[0] = '\0';
-    later(&f->dump_time, f->dump);
     buf_free(&text);
+    TRY(file_stat(f->dump, &f->dump_file));
+    if (config_is_set(n->config, "appendonly") && !config_bool(n->config, "appendonly"))
+        return OK; /* the append-only files need not be readable */
+    TRY(folder_has(f->manifest_dir, f->manifest, &f->has_manifest));
+    if (f->has_manifest)
+        return folder_list(f->manifest_dir, &f->append_time, note_latest_time);
+    TRY(file_stat(f->log, &f->log_file));
+    f->append_time = f->log_file.st_mtim;
+    return OK;
 }
 
 static bool dump_first(const struct node *n, const struct found *f)
 {
     if (config_is_set(n->config, "appendonly"))
         return !config_bool(n->config, "appendonly");
-    if (f->dump[0] == '\0' || (f->manifest[0] == '\0' && f->log[0] == '\0'))
-        return f->dump[0] != '\0';
-    return f->dump_time.tv_sec > f->append_time.tv_sec ||
-           (f->dump_time.tv_sec == f->append_time.tv_sec && f->dump_time.tv_nsec > f->append_time.tv_nsec);
+    if (f->dump_file.st_size == 0 || (!f->has_manifest && f->log_file.st_size == 0))
+        return f->dump_file.st_size > 0;
+    return is_later(f->dump_file.st_mtim, f->append_time);
 }
 
 /* ---- Named on purpose ---- */
 
+struct manifests {
+    char first[256];
+    unsigned count;
+};
+
+static enum err count_manifest(void *context, const char *path, const char *name)
+{
+    struct manifests *m = context;
+
+    (void)path;
+    if (fnmatch("?*.manifest", name, 0) == 0 && m->count++ == 0)
+        snprintf(m->first, sizeof m->first, "%s", name);
+    return OK;
+}
+
 /* An append-only folder has one manifest. */
 static enum err named_dir(struct import *i, const char *path)
 {
-    DIR *dir = opendir(path);
-    const struct dirent *entry;
-    char name[256] = "";
-    unsigned count = 0;
+    struct manifests m = {.count = 0};
 
-    while (dir != NULL && (entry = readdir(dir)) != NULL) {
-        size_t size = strlen(entry->d_name);
-
-        if (size > 9 && strcmp(entry->d_name + size - 9, ".manifest") == 0 && count++ == 0)
-            snprintf(name, sizeof name, "%s", entry->d_name);
-    }
-    if (dir != NULL)
-        closedir(dir);
-    if (count != 1)
-        return err_set(ERR_INVALID, "%s: the directory must contain exactly one *.manifest file, but there %s %u. Specify a file instead.",
-                       path,
-                       count == 1 ? "is" : "are", count);
-    return read_manifest(i, path, name);
+    TRY(folder_list(path, &m, count_manifest));
+    if (m.count != 1)
+        return err_set(ERR_INVALID, "%s: the directory must contain exactly one *.manifest file, but there are %u. Specify a file instead.",
+                       path, m.count);
+    return read_manifest(i, path, m.first);
 }
 
 static enum err named(struct import *i, const char *path)
@@ -244,7 +238,7 @@ static enum err named(struct import *i, const char *path)
         *slash = '\0';
         return read_manifest(i, dir[0] != '\0' ? dir : "/", slash + 1);
     }
-    file_add(i, path, size < 4 || strcmp(path + size - 4, ".aof") != 0);
+    file_add(i, path, &s, size < 4 || strcmp(path + size - 4, ".aof") != 0);
     return OK;
 }
 
@@ -261,17 +255,17 @@ enum err import_find(struct import *i, struct node *n)
         return e == ERR_NOT_FOUND ? err_set(ERR_IO, "%s", "the manifest is missing") : e;
     }
     buf_free(&text);
-    look(n, &f);
+    TRY(look(n, &f));
     if (!dump_first(n, &f)) {
-        if (f.manifest[0] != '\0')
+        if (f.has_manifest)
             return read_manifest(i, f.manifest_dir, f.manifest);
-        if (f.log[0] != '\0') {
-            file_add(i, f.log, false);
+        if (f.log_file.st_size > 0) {
+            file_add(i, f.log, &f.log_file, false);
             return OK;
         }
     }
-    if (f.dump[0] == '\0')
+    if (f.dump_file.st_size == 0)
         return ERR_NOT_FOUND;
-    file_add(i, f.dump, true);
+    file_add(i, f.dump, &f.dump_file, true);
     return OK;
 }

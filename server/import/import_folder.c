@@ -8,15 +8,14 @@
  * Folders of these names without that are somebody else's, or empty: they do not keep an import from happening, and nothing of
  * them is removed.
  */
-#include <dirent.h>
 #include <errno.h>
 #include <fnmatch.h>
-#include <ftw.h>
 #include <stdio.h>
 #include <string.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "base/folder.h"
 #include "base/log.h"
 #include "persistence/atomic_file.h"
 #include "persistence/dump_note.h"
@@ -27,30 +26,15 @@
 #include "server/import/import_priv.h"
 #include "server/node/node_priv.h"
 
-enum { FILES_OPEN = 16, ENTRIES_MAX = 10000, REPORTS_MAX = 8 };
+enum { ENTRIES_MAX = 10000, REPORTS_MAX = 8 };
 
+/* For notes and warnings only, because an error counts as no. */
 static bool is_there(const char *dir, const char *name)
 {
     char path[VFS_PATH_MAX];
 
     vfs_path(path, dir, name);
     return access(path, F_OK) == 0;
-}
-
-typedef bool each_name(void *context, const char *name);
-
-/* Until fn answers false. */
-static void each_entry(const char *path, each_name *fn, void *context)
-{
-    DIR *dir = opendir(path);
-    const struct dirent *entry;
-    bool more = true;
-
-    for (unsigned i = 0; dir != NULL && more && i < ENTRIES_MAX && (entry = readdir(dir)) != NULL; i++)
-        if (strcmp(entry->d_name, ".") != 0 && strcmp(entry->d_name, "..") != 0)
-            more = fn(context, entry->d_name);
-    if (dir != NULL)
-        closedir(dir);
 }
 
 /* ---- Cairn's own ---- */
@@ -63,65 +47,78 @@ static bool is_segment(const char *name)
     return segment_name_parse(name, &generation, &first);
 }
 
-static bool note_segment(void *context, const char *name)
+static enum err find_segment(void *context, const char *path, const char *name)
 {
-    *(bool *)context = is_segment(name);
-    return !*(bool *)context;
+    (void)context;
+    (void)path;
+    return is_segment(name) ? ERR_EXISTS : OK;
 }
 
-bool import_folder_has_data(const char *dir)
+enum err import_folder_has_data(const char *dir, bool *out)
 {
     char log[VFS_PATH_MAX];
-    bool has_segment = false;
+    struct stat about;
+    enum err e;
 
     vfs_path(log, dir, "log");
-    each_entry(log, note_segment, &has_segment);
-    return has_segment || is_there(dir, "store/CURRENT");
+    if ((e = folder_stat(log, &about)) == OK && S_ISDIR(about.st_mode))
+        e = folder_list(log, NULL, find_segment);
+    if (e == OK || e == ERR_NOT_FOUND)
+        return folder_has(dir, "store/CURRENT", out);
+    if (e != ERR_EXISTS)
+        return e;
+    *out = true;
+    return OK;
 }
 
-static int remove_one(const char *path, const struct stat *s, int kind, struct FTW *at)
+static enum err remove_file(const char *path)
 {
-    (void)s;
-    (void)kind;
-    (void)at;
-    return remove(path);
+    return unlink(path) == 0 || errno == ENOENT ? OK : err_set(ERR_IO, "cannot remove %s: %s", path, strerror(errno));
 }
 
-static int remove_data_file(const char *path, const struct stat *s, int kind, struct FTW *at)
+static enum err remove_store_file(void *context, const char *path, const char *name)
 {
-    return fnmatch("*.sst", path, 0) == 0 ? remove_one(path, s, kind, at) : 0;
+    struct stat about;
+
+    (void)context;
+    TRY(folder_stat(path, &about));
+    return strcmp(name, "CURRENT") == 0 || S_ISDIR(about.st_mode) ? OK : remove_file(path);
 }
 
-/* The data files go first. If a crash left some of them without CURRENT, the folder would be refused as a damaged store. */
-static bool remove_store(const char *path)
+static enum err remove_log_file(void *context, const char *path, const char *name)
 {
-    return nftw(path, remove_data_file, FILES_OPEN, FTW_PHYS) == 0 && nftw(path, remove_one, FILES_OPEN, FTW_DEPTH | FTW_PHYS) == 0;
+    (void)context;
+    return is_segment(name) || strcmp(name, "history") == 0 ? remove_file(path) : OK;
 }
 
-static bool remove_own(void *context, const char *name)
+/* CURRENT goes last, so that the next start recognises what a crash leaves. The folder stays: it may be a mount point or a link. */
+static enum err drop_store(const char *dir)
 {
-    char path[VFS_PATH_MAX];
+    char store[VFS_PATH_MAX], current[VFS_PATH_MAX];
+    bool is_own;
 
-    vfs_path(path, context, name);
-    if (is_segment(name) || strcmp(name, "history") == 0)
-        (void)unlink(path);
-    return true;
+    vfs_path(store, dir, "store");
+    vfs_path(current, store, "CURRENT");
+    TRY(folder_has(store, "CURRENT", &is_own));
+    if (!is_own)
+        return OK;
+    TRY(folder_list(store, NULL, remove_store_file));
+    TRY(folder_sync_name(current));
+    TRY(remove_file(current));
+    return folder_sync_name(current);
 }
 
 /* Nobody was served from it. */
 static enum err drop_data(const char *dir)
 {
-    char path[VFS_PATH_MAX];
+    char log[VFS_PATH_MAX];
+    enum err e;
 
-    vfs_path(path, dir, "store");
-    if (is_there(path, "CURRENT") && !remove_store(path) && errno != ENOENT)
-        return err_set(ERR_IO, "cannot remove %s: %s", path, strerror(errno));
-    vfs_path(path, dir, "log");
-    each_entry(path, remove_own, path);
-    (void)rmdir(path); /* unless something else lies there */
-    if (import_folder_has_data(dir))
-        return err_set(ERR_IO, "cannot remove what an interrupted import left in %s", dir);
-    return OK;
+    TRY(drop_store(dir));
+    vfs_path(log, dir, "log");
+    if ((e = folder_list(log, NULL, remove_log_file)) != OK)
+        return e == ERR_NOT_FOUND ? OK : e;
+    return vfs_posix()->sync_dir(vfs_posix()->context, log);
 }
 
 /* ---- The mark ---- */
@@ -131,9 +128,15 @@ enum err import_mark_remove(struct node *n)
     char path[VFS_PATH_MAX];
 
     vfs_path(path, n->dir, IMPORT_MARK);
-    if (unlink(path) != 0 && errno != ENOENT)
-        return err_set(ERR_IO, "cannot remove %s: %s", path, strerror(errno));
+    TRY(remove_file(path));
     return vfs_posix()->sync_dir(vfs_posix()->context, n->dir);
+}
+
+static bool is_inside(const char *dir, const char *path)
+{
+    size_t size = strlen(dir);
+
+    return strncmp(path, dir, size) == 0 && path[size] == '/';
 }
 
 enum err import_resume(struct node *n, bool *interrupted)
@@ -143,30 +146,27 @@ enum err import_resume(struct node *n, bool *interrupted)
 
     *interrupted = e == OK;
     if (e == OK) {
-        size_t size = strlen(n->dir);
         const char *path;
 
         buf_append_byte(&text, 0);
         path = (const char *)text.data;
         log_event(LOG_WARNING, "import: discarding the data of an interrupted import");
-        if (path[0] == '/' && strncmp(path, n->dir, size) != 0 && config_string(n->config, "import", &named)[0] == '\0')
+        e = drop_data(n->dir); /* also before a refusal, whose advice is to remove the mark */
+        if (e == OK && path[0] == '/' && !is_inside(n->dir, path) && config_string(n->config, "import", &named)[0] == '\0')
             e = err_set(ERR_INVALID, "the import of %s was interrupted: start again with --import, or remove %s/%s to start empty", path,
                         n->dir, IMPORT_MARK);
-        else
-            e = drop_data(n->dir);
     }
     buf_free(&text);
     buf_free(&named);
-    return e == ERR_NOT_FOUND ? OK : e;
+    return e == ERR_NOT_FOUND && !*interrupted ? OK : e;
 }
 
 /* ---- What is not read ---- */
 
 struct aside {
-    struct node *node;
     const struct import *import; /* NULL: nothing is taken over */
     const char *why;
-    unsigned reports;
+    unsigned entries, reports;
 };
 
 static bool is_taken(const struct import *i, const char *path)
@@ -179,12 +179,12 @@ static bool is_taken(const struct import *i, const char *path)
     return false;
 }
 
-static bool note_manifest(void *context, const char *name)
+static enum err find_manifest(void *seen, const char *path, const char *name)
 {
-    size_t size = strlen(name);
-
-    *(bool *)context = size > 9 && strcmp(name + size - 9, ".manifest") == 0;
-    return !*(bool *)context;
+    (void)path;
+    if (fnmatch("?*.manifest", name, 0) == 0)
+        return ERR_EXISTS;
+    return ++*(unsigned *)seen < ENTRIES_MAX ? OK : ERR_CLOSED;
 }
 
 /* An RDB file, an append-only file, or the folder of one: by name and content. */
@@ -198,10 +198,8 @@ static bool is_dump(const char *path, const char *name)
 
     if (stat(path, &s) != 0 || strncmp(name, "temp-", 5) == 0 || strstr(name, ".kept-") != NULL)
         return false;
-    if (S_ISDIR(s.st_mode)) {
-        each_entry(path, note_manifest, &found);
-        return found;
-    }
+    if (S_ISDIR(s.st_mode))
+        return folder_list(path, &(unsigned){0}, find_manifest) == ERR_EXISTS;
     if (!S_ISREG(s.st_mode) || s.st_size < 5 || (file = fopen(path, "re")) == NULL)
         return false;
     if (fread(magic, 1, sizeof magic, file) == sizeof magic)
@@ -211,22 +209,20 @@ static bool is_dump(const char *path, const char *name)
     return found;
 }
 
-static bool report_aside(void *context, const char *name)
+static enum err report_aside(void *context, const char *path, const char *name)
 {
     struct aside *a = context;
-    char path[VFS_PATH_MAX];
 
-    vfs_path(path, a->node->dir, name);
     if (is_taken(a->import, path) || !is_dump(path, name))
-        return true;
+        return ++a->entries < ENTRIES_MAX ? OK : ERR_CLOSED;
     log_event(LOG_WARNING, "import: %s is not read: %s. To load it: cairn-server --dir NEW-FOLDER --import %s", path, a->why, path);
-    return ++a->reports < REPORTS_MAX;
+    return ++a->reports < REPORTS_MAX ? OK : ERR_CLOSED;
 }
 
 void import_report_aside(struct node *n, const struct import *i)
 {
     struct buf text = {0};
-    struct aside a = {.node = n, .import = i, .why = "no setting names it"};
+    struct aside a = {.import = i, .why = "no setting names it"};
 
     if (config_string(n->config, "import", &text)[0] != '\0')
         a.why = "--import names another one";
@@ -235,7 +231,8 @@ void import_report_aside(struct node *n, const struct import *i)
                                                        : "another one is newer, and appendonly is not set";
     else if (config_is_set(n->config, "appendonly") && !config_bool(n->config, "appendonly"))
         a.why = "appendonly no reads the file that dbfilename names";
-    each_entry(n->dir, report_aside, &a);
+    if (folder_list(n->dir, &a, report_aside) == ERR_IO)
+        log_event(LOG_WARNING, "import: %s", err_text());
     buf_free(&text);
 }
 
@@ -275,7 +272,7 @@ void import_note(struct node *n, const struct import *i)
     for (size_t f = 0; i != NULL && f < i->count; f++) {
         const char *path = i->files[f].path;
 
-        if (strncmp(path, n->dir, size) == 0 && path[size] == '/')
+        if (is_inside(n->dir, path))
             path += size + 1;
         if (dump_note(n->dir, path, DUMP_IMPORTED) != OK)
             log_event(LOG_WARNING, "import: cannot record the import: file=%s error=\"%s\"", path, err_text());

@@ -40,7 +40,7 @@ enum err import_find(struct import *i, struct node *n) WARN_UNUSED;
 /* ---- server/import/import_folder.c ---- */
 
 /* Whether the folder holds data of Cairn. */
-bool import_folder_has_data(const char *dir);
+enum err import_folder_has_data(const char *dir, bool *out) WARN_UNUSED;
 /* Throws away what an interrupted import left; *interrupted: there was one. */
 enum err import_resume(struct node *n, bool *interrupted) WARN_UNUSED;
 enum err import_mark_remove(struct node *n) WARN_UNUSED;

@@ -31,6 +31,8 @@ enum err import_unknown_end(struct import *i)
     rdb_left_out_close(list);
     if (list->count == 0)
         return OK;
+    if (list->error != 0) /* the list is the only record of what is left out, also for cairn-snapshot */
+        return err_set(ERR_IO, "cannot write %s/%s: %s", list->dir, list->name, strerror(list->error));
     if (i->skip_unknown) {
         log_event(LOG_WARNING, "import: left out: unknown=%" PRIu64 " list=%s/%s", list->count, list->dir, list->name);
         return OK;

@@ -7,7 +7,6 @@
  */
 #include "server/replication/full_sync_checkpoint.h"
 
-#include <dirent.h>
 #include <errno.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -18,6 +17,7 @@
 
 #include "base/check.h"
 #include "base/clock.h"
+#include "base/folder.h"
 #include "base/log.h"
 #include "base/rng.h"
 #include "server/replication/repl_priv.h"
@@ -33,29 +33,13 @@ struct helds {
     struct held *first; /* the newest */
 };
 
-/* ---- Folders ---- */
-
-void folder_remove(const char *path)
-{
-    DIR *folder = opendir(path);
-    struct dirent *entry;
-
-    if (folder == NULL)
-        return;
-    while ((entry = readdir(folder)) != NULL) {
-        char inside[VFS_PATH_MAX];
-
-        if (strcmp(entry->d_name, ".") == 0 || strcmp(entry->d_name, "..") == 0 ||
-            snprintf(inside, sizeof inside, "%s/%s", path, entry->d_name) >= (int)sizeof inside)
-            continue;
-        if (unlink(inside) != 0)
-            folder_remove(inside);
-    }
-    closedir(folder);
-    (void)rmdir(path);
-}
-
 /* ---- One ---- */
+
+static bool is_checkpoint(const char *path, const char *name)
+{
+    (void)path;
+    return strspn(name, "0123456789abcdef") == COPY_ID_BYTES && name[COPY_ID_BYTES] == '\0';
+}
 
 static void held_free(struct repl *r, struct held *h)
 {
@@ -250,7 +234,7 @@ struct helds *helds_open(struct repl *r)
     pthread_mutex_init(&all->taking, NULL);
     pthread_mutex_init(&all->lock, NULL);
     vfs_path(all->dir, node_dir(r->node), "copies");
-    folder_remove(all->dir);
+    folder_remove_own(all->dir, is_checkpoint);
     return all;
 }
 
@@ -262,7 +246,7 @@ void helds_close(struct helds *all)
         next = h->next;
         held_free(all->repl, h);
     }
-    folder_remove(all->dir);
+    folder_remove_own(all->dir, is_checkpoint);
     pthread_mutex_destroy(&all->taking);
     pthread_mutex_destroy(&all->lock);
     free(all);

@@ -49,7 +49,4 @@ void held_put(struct helds *all, struct held *h);
 void helds_tick(struct helds *all, msec_t now_ms);
 void helds_figures(struct helds *all, size_t *count, uint64_t *bytes);
 
-/* Removes a folder of plain files and folders of such. */
-void folder_remove(const char *path);
-
 #endif

@@ -20,6 +20,7 @@
 
 #include "base/check.h"
 #include "base/clock.h"
+#include "base/folder.h"
 #include "base/hash.h"
 #include "base/log.h"
 #include "persistence/atomic_file.h"
@@ -76,10 +77,15 @@ static void forget(struct receive *v)
     v->written_back = v->total = v->note_bytes = 0;
 }
 
+static bool is_received(const char *path, const char *name)
+{
+    return store_files_is_numbered(path, name) || strcmp(name, NOTE) == 0 || strcmp(name, NOTE ".tmp") == 0;
+}
+
 static void reset(struct receive *v)
 {
     forget(v);
-    folder_remove(v->dir);
+    folder_remove_own(v->dir, is_received);
 }
 
 void receive_discard(struct receive *v)
@@ -196,8 +202,9 @@ static enum err note_begin(struct receive *v)
     struct buf head = {0};
     enum err e;
 
-    if (mkdir(v->dir, 0755) != 0)
-        return err_set(ERR_IO, "%s: %s", v->dir, strerror(errno));
+    if (!folder_remove_own(v->dir, is_received)) /* an old file may be a hard link to one of the store, and must not be written */
+        return err_set(ERR_IO, "cannot remove the files of an earlier full sync from %s", v->dir);
+    TRY(folder_make(v->dir, 0755));
     note_head(v, &head);
     e = note_open(v, O_CREAT | O_TRUNC);
     if (e == OK)

@@ -20,6 +20,7 @@
 
 #include "base/check.h"
 #include "base/clock.h"
+#include "base/folder.h"
 #include "base/hash.h"
 #include "base/log.h"
 #include "base/words.h"
@@ -65,7 +66,7 @@ void repl_rewind_open(struct repl *r)
     check(v != NULL);
     vfs_path(v->dir, node_dir(r->node), "rewind");
     vfs_path(v->log_dir, node_dir(r->node), "log");
-    folder_remove(v->dir);
+    folder_remove_own(v->dir, store_files_is_numbered);
     r->rewinder = v;
 }
 
@@ -319,16 +320,18 @@ static enum err sync_files(const char *dir, size_t count)
 static enum err link_own_data(struct set *set, const char *dir)
 {
     struct set_checkpoint checkpoint = {0};
-    enum err e = mkdir(dir, 0755) == 0 ? OK : err_set(ERR_IO, "%s: %s", dir, strerror(errno));
+    enum err e;
 
-    if (e == OK)
-        e = set_checkpoint_take(set, dir, &checkpoint);
+    if (!folder_remove_own(dir, store_files_is_numbered))
+        return err_set(ERR_IO, "cannot remove the files of an earlier rewind from %s", dir);
+    TRY(folder_make(dir, 0755));
+    e = set_checkpoint_take(set, dir, &checkpoint);
     if (e == OK)
         e = sync_files(dir, set_checkpoint_files(&checkpoint));
     if (e == OK)
         e = set_checkpoint_place_own(set, &checkpoint, dir);
     set_checkpoint_free(&checkpoint);
-    folder_remove(dir);
+    folder_remove_own(dir, store_files_is_numbered);
     return e;
 }
 

@@ -8,6 +8,7 @@
 #include "server/snapshot/origin.h"
 
 #include "base/check.h"
+#include "base/folder.h"
 #include "base/num.h"
 #include "base/rng.h"
 #include "persistence/atomic_file.h"
@@ -86,10 +87,13 @@ static enum err ancestors_end(struct node *n, const char *dir)
     struct buf text = {0};
     struct history h;
     lsn_t common;
-    bool disowned = atomic_file_read(vfs_posix(), dir, HOME_FILE, HOME_BYTES_MAX, &text) == OK && text.size > prefix &&
-                    memcmp(text.data, DISOWNED, prefix) == 0 && num_parse_u64(slice_of(text.data + prefix, text.size - prefix), &common);
+    enum err e = atomic_file_read(vfs_posix(), dir, HOME_FILE, HOME_BYTES_MAX, &text);
+    bool disowned = e == OK && text.size > prefix && memcmp(text.data, DISOWNED, prefix) == 0 &&
+                    num_parse_u64(slice_of(text.data + prefix, text.size - prefix), &common);
 
     buf_free(&text);
+    if (e == ERR_IO)
+        return e;
     if (!disowned || node_is_replica(n))
         return OK;
     wal_history(node_wal(n), &h);
@@ -126,12 +130,13 @@ enum err origin_check(struct node *n)
     struct vfs *vfs = vfs_posix();
     char dir[VFS_PATH_MAX], mark[VFS_PATH_MAX];
     struct buf now = {0};
-    bool same = false;
+    bool same = false, restored;
     enum err e;
 
     vfs_path(dir, node_dir(n), "log");
     vfs_path(mark, dir, RESTORED_FILE);
-    if (access(mark, F_OK) == 0) {
+    TRY(folder_has(dir, RESTORED_FILE, &restored));
+    if (restored) {
         TRY(history_begin(n, restored_mark));
         TRY(vfs->unlink(vfs->context, mark));
         return vfs->sync_dir(vfs->context, dir);

@@ -4,6 +4,7 @@
 #include "server/snapshot/snapshot_files.h"
 
 #include "base/check.h"
+#include "base/folder.h"
 #include "base/hash.h"
 #include "engine/set/image.h"
 #include "engine/set/set.h"
@@ -14,7 +15,6 @@
 #include "persistence/wal_reader.h"
 #include "server/node/node.h"
 
-#include <dirent.h>
 #include <errno.h>
 #include <fcntl.h>
 #include <inttypes.h>
@@ -239,35 +239,33 @@ static void file_add(struct snapshot_files *f, const struct snapshot_file *file)
     f->files[f->count++] = *file;
 }
 
+struct listing {
+    struct snapshot_files *files;
+    const char *folder, *store;
+};
+
+static enum err list_entry(void *context, const char *path, const char *name)
+{
+    const struct listing *l = context;
+    struct snapshot_file file = {.bytes = 0};
+    struct stat s;
+
+    if (name[0] == '.')
+        return OK;
+    if (stat(path, &s) != 0 || snprintf(file.path, sizeof file.path, "%s/%s", l->folder, name) >= (int)sizeof file.path)
+        return failed(path);
+    file.bytes = (uint64_t)s.st_size;
+    identify(l->files, &file, l->store, &s);
+    file_add(l->files, &file);
+    return OK;
+}
+
 static enum err list_folder(struct snapshot_files *f, const char *folder, const char *store)
 {
-    char dir[VFS_PATH_MAX], path[VFS_PATH_MAX];
-    struct dirent *entry;
-    enum err e = OK;
-    DIR *d;
+    char dir[VFS_PATH_MAX];
 
     vfs_path(dir, f->dir, folder);
-    d = opendir(dir);
-    if (d == NULL)
-        return failed(dir);
-    while (e == OK && (entry = readdir(d)) != NULL) {
-        struct snapshot_file file = {.bytes = 0};
-        struct stat s;
-
-        if (entry->d_name[0] == '.')
-            continue;
-        vfs_path(path, dir, entry->d_name);
-        if (stat(path, &s) != 0 ||
-            snprintf(file.path, sizeof file.path, "%s/%s", folder, entry->d_name) >= (int)sizeof file.path) {
-            e = failed(path);
-            continue;
-        }
-        file.bytes = (uint64_t)s.st_size;
-        identify(f, &file, store, &s);
-        file_add(f, &file);
-    }
-    closedir(d);
-    return e;
+    return folder_list(dir, &(struct listing){f, folder, store}, list_entry);
 }
 
 static int by_path(const void *a, const void *b)

@@ -8,6 +8,7 @@
 
 #include "base/check.h"
 #include "base/clock.h"
+#include "base/folder.h"
 #include "base/hash.h"
 #include "base/log.h"
 #include "base/num.h"
@@ -15,7 +16,6 @@
 #include "persistence/wal.h"
 #include "server/client/clients.h"
 #include "server/node/node.h"
-#include "server/replication/full_sync_checkpoint.h"
 #include "server/run/call.h"
 #include "server/run/session.h"
 #include "server/snapshot/slot_record.h"
@@ -28,6 +28,8 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <sys/stat.h>
+
+#define FOLDER_PREFIX "cairn-temporary-"
 
 struct snapshot {
     struct snapshot *next; /* of those that are over */
@@ -134,7 +136,7 @@ enum err snapshot_begin(struct snapshots *all, struct call *c)
     s->taken_ms = clock_steady_ms();
     c->session->snapshot = s;
     (void)mkdir(all->dir, 0700);
-    if (snprintf(s->files.dir, sizeof s->files.dir, "%s/%u", all->dir, atomic_fetch_add(&all->number, 1)) >=
+    if (snprintf(s->files.dir, sizeof s->files.dir, "%s/" FOLDER_PREFIX "%u", all->dir, atomic_fetch_add(&all->number, 1)) >=
         (int)sizeof s->files.dir)
         e = err_set(ERR_IO, "the path of the data directory is too long");
     else
@@ -251,6 +253,21 @@ static void section(void *context, struct buf *out)
 
 /* ---- Life ---- */
 
+static enum err accept_part(void *context, const char *path, const char *name)
+{
+    (void)context;
+    (void)path;
+    return strcmp(name, "log") == 0 || strcmp(name, "store") == 0 ? OK : ERR_INVALID;
+}
+
+/* Versions up to 0.6.7 named a snapshot by its number alone. People also name their own folders so, by a date. */
+static bool is_snapshot(const char *path, const char *name)
+{
+    if (strncmp(name, FOLDER_PREFIX, strlen(FOLDER_PREFIX)) == 0)
+        return true;
+    return name[strspn(name, "0123456789")] == '\0' && strlen(name) < strlen("YYMMDD") && folder_list(path, NULL, accept_part) == OK;
+}
+
 struct snapshots *snapshots_new(struct node *n)
 {
     struct snapshots *all = calloc(1, sizeof *all);
@@ -259,7 +276,7 @@ struct snapshots *snapshots_new(struct node *n)
     all->node = n;
     all->slot_record = slot_record_new();
     vfs_path(all->dir, node_dir(n), "snapshots");
-    folder_remove(all->dir);
+    folder_remove_own(all->dir, is_snapshot);
     pthread_mutex_init(&all->lock, NULL);
     pthread_cond_init(&all->wake, NULL);
     node_add_session_end(n, on_session_end, all);
@@ -282,7 +299,7 @@ void snapshots_free(struct snapshots *all)
     pthread_mutex_unlock(&all->lock);
     if (all->running)
         pthread_join(all->remover, NULL);
-    folder_remove(all->dir);
+    folder_remove_own(all->dir, is_snapshot);
     slot_record_free(all->slot_record);
     pthread_mutex_destroy(&all->lock);
     pthread_cond_destroy(&all->wake);

@@ -1,6 +1,6 @@
 # cairn-snapshot, beside the other programs.
-add_executable(cairn-snapshot cairn_snapshot.c options.c link.c link_url.c answer.c progress.c folder.c file_writer.c interrupt.c ../scratch.c
-    inspect.c inspect_settings.c findings.c dump_file.c
+add_executable(cairn-snapshot cairn_snapshot.c options.c link.c link_url.c answer.c progress.c destination.c file_writer.c
+    interrupt.c ../scratch.c inspect.c inspect_settings.c findings.c dump_file.c
     repository.c manifest.c medium_folder.c medium_bucket.c bucket_lock.c uploads.c remote.c
     backup.c nodes.c pause.c replicas.c fetch.c report.c
     catalog.c owners.c peers.c moment.c until.c recent.c plan.c sources.c claims.c way.c ranges.c

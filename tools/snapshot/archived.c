@@ -3,8 +3,8 @@
  */
 #include "tools/snapshot/archived.h"
 
+#include "base/folder.h"
 #include "persistence/segment_dir.h"
-#include "tools/snapshot/folder.h"
 #include "tools/snapshot/owners.h"
 
 #include <stdio.h>

@@ -5,8 +5,8 @@
  */
 #include "tools/snapshot/parts.h"
 
+#include "base/folder.h"
 #include "tools/snapshot/dump_file.h"
-#include "tools/snapshot/folder.h"
 #include "tools/snapshot/helper.h"
 #include "tools/snapshot/keys.h"
 #include "tools/snapshot/plan.h"
@@ -58,7 +58,7 @@ static enum err place_file(const char *from, const char *to)
         e = repository_failed(to);
     if (e != OK)
         (void)unlink(part);
-    return e;
+    return e == OK ? folder_sync_name(to) : e;
 }
 
 static enum err gather(const struct repository *r, const struct plan *plan, const struct helper *h)

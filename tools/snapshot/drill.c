@@ -6,8 +6,8 @@
  */
 #include "tools/snapshot/drill.h"
 
+#include "base/folder.h"
 #include "tools/scratch.h"
-#include "tools/snapshot/folder.h"
 #include "tools/snapshot/functions.h"
 #include "tools/snapshot/helper.h"
 #include "tools/snapshot/keys.h"

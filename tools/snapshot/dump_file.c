@@ -3,7 +3,7 @@
  */
 #include "tools/snapshot/dump_file.h"
 
-#include "tools/snapshot/folder.h"
+#include "base/folder.h"
 
 #include <errno.h>
 #include <stdio.h>
@@ -43,7 +43,8 @@ static enum err check_manifest(const char *path, const char *dir)
     struct stat s;
 
     vfs_path(manifest, dir, "appendonlydir/appendonly.aof.manifest");
-    if (stat(path, &s) == 0 && S_ISDIR(s.st_mode) && access(manifest, R_OK) != 0)
+    TRY(folder_stat(path, &s));
+    if (S_ISDIR(s.st_mode) && access(manifest, R_OK) != 0)
         return err_set(ERR_INVALID, "%s has no readable appendonly.aof.manifest. Name an append-only directory, or a file", path);
     return OK;
 }

@@ -5,9 +5,9 @@
 
 #include "base/check.h"
 #include "base/clock.h"
+#include "base/folder.h"
 #include "base/machine.h"
 #include "tools/scratch.h"
-#include "tools/snapshot/folder.h"
 #include "tools/snapshot/place.h"
 
 #include <errno.h>

@@ -7,8 +7,8 @@
  */
 #include "tools/snapshot/parts.h"
 
+#include "base/folder.h"
 #include "tools/snapshot/dump_file.h"
-#include "tools/snapshot/folder.h"
 #include "tools/snapshot/inspect_settings.h"
 #include "tools/snapshot/nodes.h"
 

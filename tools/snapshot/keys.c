@@ -4,8 +4,8 @@
 #include "tools/snapshot/keys.h"
 
 #include "base/check.h"
+#include "base/folder.h"
 #include "base/hash.h"
-#include "tools/snapshot/folder.h"
 #include "tools/snapshot/helper.h"
 #include "tools/snapshot/slots.h"
 

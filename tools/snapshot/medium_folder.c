@@ -1,12 +1,12 @@
 /*
  * medium_folder.c - a repository in a folder: flock for the lock; a file is written in unfinished/, synced and renamed.
  */
-#include "tools/snapshot/folder.h"
+#include "base/folder.h"
+#include "tools/snapshot/destination.h"
 #include "tools/snapshot/repository_priv.h"
 
 #include <errno.h>
 #include <fcntl.h>
-#include <fts.h>
 #include <stdio.h>
 #include <sys/file.h>
 #include <sys/stat.h>
@@ -18,21 +18,31 @@ static enum err folder_open(struct repository *r)
     return OK;
 }
 
-static enum err folder_make(struct repository *r)
-{
-    static const char *const folders[] = {"files", "snapshots", "unfinished"};
-    char path[VFS_PATH_MAX];
+static const char *const folders[] = {"files", "snapshots", "unfinished"};
 
-    if (mkdir(r->path, 0700) != 0 && errno != EEXIST)
-        return repository_failed(r->path);
-    if (!folder_is_empty(r->path))
+/* Accepts what a failed attempt to create the repository may have left, and the lost+found of a new file system. */
+static enum err accept_entry(void *context, const char *path, const char *name)
+{
+    (void)context;
+    for (size_t i = 0; i < sizeof folders / sizeof *folders; i++)
+        if (strcmp(name, folders[i]) == 0)
+            return destination_check_empty(path);
+    return strcmp(name, REPOSITORY_MARK ".tmp") == 0 || strcmp(name, "lost+found") == 0 ? OK : ERR_EXISTS;
+}
+
+static enum err folder_create(struct repository *r)
+{
+    char path[VFS_PATH_MAX];
+    enum err e;
+
+    TRY(folder_make(r->path, 0700));
+    if ((e = folder_list(r->path, NULL, accept_entry)) == ERR_EXISTS)
         return err_set(ERR_INVALID, "%s is not a repository and is not empty: choose a new directory", r->path);
-    for (size_t i = 0; i < sizeof folders / sizeof *folders; i++) {
+    for (size_t i = 0; i < sizeof folders / sizeof *folders && e == OK; i++) {
         vfs_path(path, r->path, folders[i]);
-        if (mkdir(path, 0700) != 0)
-            return repository_failed(path);
+        e = folder_make(path, 0700);
     }
-    return OK;
+    return e;
 }
 
 /* Nobody else is there: what a backup left that was interrupted goes. */
@@ -69,24 +79,17 @@ static enum err folder_still_locked(struct repository *r)
     return OK;
 }
 
+static void index_file(void *repository, const char *name, uint64_t bytes)
+{
+    const char *slash = strchr(name, '/');
+
+    if (slash != NULL)
+        repository_index(repository, slash + 1, bytes);
+}
+
 static enum err folder_index(struct repository *r)
 {
-    char files[VFS_PATH_MAX], *paths[] = {files, NULL};
-    enum err e = OK;
-    FTS *walk;
-
-    vfs_path(files, r->path, "files");
-    walk = fts_open(paths, FTS_LOGICAL, NULL);
-    if (walk == NULL)
-        return repository_failed(files);
-    for (FTSENT *entry; e == OK && (entry = fts_read(walk)) != NULL;) {
-        if (entry->fts_info == FTS_F && entry->fts_level > 0)
-            repository_index(r, entry->fts_path + strlen(files) + 1, (uint64_t)entry->fts_statp->st_size);
-        else if (entry->fts_errno != 0 && entry->fts_errno != ENOENT)
-            e = err_set(ERR_IO, "%s: %s", entry->fts_path, strerror(entry->fts_errno));
-    }
-    fts_close(walk);
-    return e;
+    return folder_list_files(r->path, "files", FOLDER_SKIP_BROKEN_LINKS, r, index_file);
 }
 
 static enum err folder_read(const struct repository *r, const char *name, int *fd)
@@ -112,23 +115,16 @@ static enum err folder_draft(struct repository *r, struct repository_draft *out)
 /* Each folder on the way to the name is made and synced. */
 static enum err folder_keep(struct repository *r, const struct repository_draft *d, const char *name)
 {
-    char to[VFS_PATH_MAX], folder[VFS_PATH_MAX];
+    char to[VFS_PATH_MAX];
 
     if (fsync(d->fd) != 0)
         return repository_failed(d->path);
-    memcpy(folder, r->path, sizeof folder);
     vfs_path(to, r->path, name);
     for (char *slash = to + strlen(r->path); (slash = strchr(slash + 1, '/')) != NULL; *slash = '/') {
         *slash = '\0';
-        if (mkdir(to, 0755) == 0)
-            TRY(r->bare->sync_dir(r->bare->context, folder));
-        else if (errno != EEXIST)
-            return repository_failed(to);
-        memcpy(folder, to, sizeof folder);
+        TRY(folder_make(to, 0755));
     }
-    if (rename(d->path, to) != 0)
-        return repository_failed(to);
-    return r->bare->sync_dir(r->bare->context, folder);
+    return rename(d->path, to) == 0 ? folder_sync_name(to) : repository_failed(to);
 }
 
 static void folder_close(struct repository *r)
@@ -140,7 +136,7 @@ static void folder_close(struct repository *r)
 const struct medium medium_folder = {
     .open = folder_open,
     .mark_read = repository_mark_read,
-    .make = folder_make,
+    .make = folder_create,
     .lock = folder_lock,
     .still_locked = folder_still_locked,
     .index = folder_index,

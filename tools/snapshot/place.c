@@ -7,13 +7,14 @@
 #include "tools/snapshot/place.h"
 
 #include "base/check.h"
+#include "base/folder.h"
 #include "base/hash.h"
 #include "engine/store/damage.h"
 #include "persistence/atomic_file.h"
 #include "persistence/restored.h"
 #include "persistence/wal_reader.h"
+#include "tools/snapshot/destination.h"
 #include "tools/snapshot/file_writer.h"
-#include "tools/snapshot/folder.h"
 #include "tools/snapshot/way.h"
 
 #include <errno.h>
@@ -178,7 +179,7 @@ static enum err fill(struct placing *g)
     if (s->until.wanted)
         TRY(way_write(s, path, g->p->slots));
     TRY(atomic_file_write(vfs_posix(), path, RESTORED_FILE, SLICE_LITERAL("The first start begins a new history.\n")));
-    return geteuid() != 0 ? OK : folder_give(path, &g->owner);
+    return geteuid() != 0 ? OK : destination_give(path, &g->owner);
 }
 
 static enum err write_nodes_conf(struct placing *g)
@@ -199,14 +200,6 @@ static enum err write_nodes_conf(struct placing *g)
 
 /* ---- Into place ---- */
 
-static bool is_there(const char *dir, const char *name)
-{
-    char path[VFS_PATH_MAX];
-
-    vfs_path(path, dir, name);
-    return access(path, F_OK) == 0;
-}
-
 static enum err move(struct placing *g, const char *name)
 {
     char from[VFS_PATH_MAX], to[VFS_PATH_MAX];
@@ -222,57 +215,61 @@ static enum err place(struct placing *g)
     if (g->p->nodes_conf.size > 0)
         TRY(write_nodes_conf(g));
     if (!g->p->link)
-        TRY(folder_sync(g->inside));
+        TRY(folder_sync_all(g->inside));
     for (size_t i = 0; i < PARTS; i++)
-        if (is_there(g->inside, parts[i])) /* a node that is in no cluster has no nodes.conf */
+        if (g->p->nodes_conf.size > 0 || strcmp(parts[i], "nodes.conf") != 0) /* a node that is in no cluster has no nodes.conf */
             TRY(move(g, parts[i]));
-    return OK;
+    return destination_finish(g->inside);
 }
 
-static void remove_parts(const struct placing *g, size_t count)
+/* Returns whether they are gone. */
+static bool remove_parts(const struct placing *g, size_t count)
 {
     char path[VFS_PATH_MAX];
+    bool gone = true;
 
     for (size_t i = 0; i < count; i++) {
         vfs_path(path, g->dir, parts[i]);
-        if (unlink(path) != 0)
-            folder_remove(path);
+        gone &= unlink(path) == 0 || folder_remove(path);
     }
+    return gone;
 }
 
-static void clear_interrupted(const struct placing *g)
+static enum err clear_interrupted(const struct placing *g)
 {
-    if (is_there(g->inside, "store") && !is_there(g->inside, "log"))
-        remove_parts(g, PARTS - 1);
-    folder_remove(g->inside);
+    bool was_interrupted, has_store, has_log;
+
+    TRY(folder_has(g->dir, UNFINISHED, &was_interrupted));
+    if (!was_interrupted)
+        return OK;
+    TRY(folder_has(g->inside, "store", &has_store));
+    TRY(folder_has(g->inside, "log", &has_log));
+    if ((has_store && !has_log && !remove_parts(g, PARTS - 1)) || !folder_remove(g->inside))
+        return err_set(ERR_IO, "cannot remove what an interrupted restore left in %s", g->dir);
+    return OK;
 }
 
 enum err place_node(const struct place *p, const char *dir)
 {
     struct placing g = {.p = p};
-    char text[512];
     enum err e;
 
     if ((size_t)snprintf(g.dir, sizeof g.dir, "%s", dir) >= sizeof g.dir - 256)
         return err_set(ERR_INVALID, "the path is too long");
-    if (mkdir(dir, 0755) != 0 && errno != EEXIST)
-        return repository_failed(dir);
+    TRY(folder_make(dir, 0755));
     vfs_path(g.inside, dir, UNFINISHED);
-    clear_interrupted(&g);
-    if (!folder_is_empty(dir))
-        return err_set(ERR_EXISTS, "%s is not empty: choose a new directory, or move its contents away", dir);
+    TRY(clear_interrupted(&g));
+    TRY(destination_check_empty(dir));
     if (stat(dir, &g.owner) != 0)
         return repository_failed(dir);
     g.run = hash_run_new();
     g.block = malloc(BLOCK_BYTES);
     check(g.block != NULL);
     e = place(&g);
-    snprintf(text, sizeof text, "%s", err_text());
-    if (e != OK)
-        remove_parts(&g, PARTS);
-    folder_remove(g.inside);
+    if (e != OK && remove_parts(&g, PARTS))
+        folder_remove(g.inside);
     hash_run_free(g.run);
     free(g.block);
     buf_free(&g.plain);
-    return e == OK ? OK : err_set(e, "%s", text);
+    return e;
 }

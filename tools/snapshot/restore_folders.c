@@ -5,8 +5,9 @@
  */
 #include "tools/snapshot/restore_folders.h"
 
+#include "base/folder.h"
 #include "persistence/atomic_file.h"
-#include "tools/snapshot/folder.h"
+#include "tools/snapshot/destination.h"
 #include "tools/snapshot/layout.h"
 #include "tools/snapshot/place.h"
 
@@ -28,14 +29,12 @@ static enum err replica_place(const char *dir, struct slice nodes_conf)
 {
     struct stat owner;
 
-    if (mkdir(dir, 0755) != 0 && errno != EEXIST)
-        return repository_failed(dir);
-    if (!folder_is_empty(dir))
-        return err_set(ERR_EXISTS, "%s is not empty: choose a new directory, or move its contents away", dir);
+    TRY(folder_make(dir, 0755));
+    TRY(destination_check_empty(dir));
     if (stat(dir, &owner) != 0)
         return repository_failed(dir);
     TRY(atomic_file_write(vfs_posix(), dir, "nodes.conf", nodes_conf));
-    return geteuid() == 0 ? folder_give(dir, &owner) : OK;
+    return geteuid() == 0 ? destination_give(dir, &owner) : OK;
 }
 
 static enum err node_place(struct restoring *r, size_t node, const char *dir)
@@ -135,7 +134,7 @@ static enum err all_fill(struct restoring *r, const char *inside)
         if (rename(from, to) != 0)
             return repository_failed(to);
     }
-    return vfs_posix()->sync_dir(vfs_posix()->context, r->f->dir);
+    return destination_finish(inside);
 }
 
 static enum err all_restore(struct restoring *r)
@@ -146,12 +145,10 @@ static enum err all_restore(struct restoring *r)
 
     if (strlen(r->f->dir) >= VFS_PATH_MAX - 512)
         return err_set(ERR_INVALID, "the path is too long");
-    if (mkdir(r->f->dir, 0755) != 0 && errno != EEXIST)
-        return repository_failed(r->f->dir);
+    TRY(folder_make(r->f->dir, 0755));
     vfs_path(inside, r->f->dir, UNFINISHED);
     folder_remove(inside);
-    if (!folder_is_empty(r->f->dir))
-        return err_set(ERR_EXISTS, "%s is not empty: choose a new directory, or move its contents away", r->f->dir);
+    TRY(destination_check_empty(r->f->dir));
     for (size_t i = 0; i < masters->count; i++)
         total_add(r, &masters->all[i]);
     e = all_fill(r, inside);
