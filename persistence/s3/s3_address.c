@@ -41,6 +41,9 @@ static enum err url_split(const char *url, char bucket[BUCKET_BYTES_MAX + 1], st
         return err_set(ERR_INVALID, "%s: not s3://BUCKET/FOLDER with only letters, digits and -_./", url);
     snprintf(bucket, BUCKET_BYTES_MAX + 1, "%.*s", (int)size, name);
     snprintf(a->prefix, sizeof a->prefix, "%s%s", prefix, prefix[0] != '\0' && prefix[strlen(prefix) - 1] != '/' ? "/" : "");
+    for (const char *part = a->prefix; *part != '\0'; part = strchr(part, '/') + 1)
+        if (strncmp(part, "./", 2) == 0 || strncmp(part, "../", 3) == 0) /* HTTP resolves them in a path, but not in a listing's prefix */
+            return err_set(ERR_INVALID, "%s: a folder in object storage cannot be named . or ..", url);
     return OK;
 }
 

@@ -245,18 +245,6 @@ static enum err copy(struct backup *b)
 
 /* ---- All of it ---- */
 
-/* By its moment, so that names have the backups' order. */
-static void name_it(struct manifest *m)
-{
-    time_t seconds = (time_t)(m->time_ms / 1000);
-    struct tm utc;
-    char time[32];
-
-    gmtime_r(&seconds, &utc);
-    strftime(time, sizeof time, "%Y%m%d-%H%M%S", &utc);
-    snprintf(m->name, sizeof m->name, "%s-%03d", time, (int)(m->time_ms % 1000));
-}
-
 static void report(struct backup *b, double seconds)
 {
     const struct fetch *f = &b->fetch;
@@ -282,7 +270,7 @@ static enum err run(const char **words, size_t count)
     if (e == OK)
         e = take(&b);
     if (e == OK) {
-        name_it(&b.manifest);
+        manifest_name_of(b.manifest.time_ms, b.manifest.name);
         e = copy(&b);
         seconds = progress_end(&b.fetch.progress);
     }

@@ -8,7 +8,9 @@
 #include "base/num.h"
 
 #include <inttypes.h>
+#include <stdio.h>
 #include <stdlib.h>
+#include <time.h>
 
 enum { VERSION = 1, SUM_LINE_BYTES = 21, WORDS_MAX = 4 }; /* "sum " 16 digits "\n" */
 
@@ -113,6 +115,17 @@ static bool is_plain(const char *text, size_t size)
               text[i] == '-' || text[i] == '_' || (text[i] == '.' && i > 0)))
             return false;
     return size > 0;
+}
+
+void manifest_name_of(msec_t time_ms, char out[MANIFEST_NAME_MAX])
+{
+    time_t seconds = (time_t)(time_ms / 1000);
+    struct tm utc;
+    char time[32];
+
+    gmtime_r(&seconds, &utc);
+    strftime(time, sizeof time, "%Y%m%d-%H%M%S", &utc);
+    snprintf(out, MANIFEST_NAME_MAX, "%s-%03d", time, (int)(time_ms % 1000));
 }
 
 bool manifest_name_valid(const char *name)

@@ -67,6 +67,8 @@ void manifest_slots_add(const char *text, bool owned[SLOTS]);
 uint64_t manifest_bytes(const struct manifest *m);
 size_t manifest_files(const struct manifest *m);
 
+/* The name of a backup that was taken at that time. Names sort by time. */
+void manifest_name_of(msec_t time_ms, char out[MANIFEST_NAME_MAX]);
 bool manifest_name_valid(const char *name);
 bool manifest_id_valid(const char *id); /* of a file */
 

@@ -4,11 +4,15 @@
  * The objects are the repository's files, by their names. Most are never changed, so only what the other side lacks is sent. The order is
  * the repository's own: files, then what names them. So a copy that was interrupted is whole but for its newest backups, and goes on.
  *
+ * Backups and archiving may go on at the source. So it is listed twice: manifests and runs are those of the first listing, the runs are
+ * read at once, and the second listing then has all files and segments that they name.
+ *
  * What is encrypted stays so, and no key is needed. The mark that names the key goes first; a repository without a key sends none.
  */
 #include "tools/snapshot/parts.h"
 
 #include "base/check.h"
+#include "base/folder.h"
 #include "persistence/archive_notes.h"
 #include "persistence/atomic_file.h"
 #include "persistence/segment.h"
@@ -16,11 +20,12 @@
 #include "tools/snapshot/progress.h"
 #include "tools/snapshot/repository.h"
 
-#include <fts.h>
 #include <inttypes.h>
 #include <stdlib.h>
 #include <sys/stat.h>
+#include <time.h>
 #include <unistd.h>
+#include <utime.h>
 
 enum { NAME_BYTES = 160, RUN_BYTES_MAX = 1 << 16 };
 
@@ -38,6 +43,7 @@ struct object {
     char name[NAME_BYTES];
     enum kind kind;
     uint64_t bytes;
+    struct buf text; /* of a run, once it has been read */
 };
 
 struct objects {
@@ -51,6 +57,7 @@ struct remote {
     struct s3 *s3;
     struct progress progress;
     struct objects here, there;
+    struct objects earlier; /* the first listing of the source */
     uint64_t copied, same, deleted;
 };
 
@@ -123,25 +130,52 @@ static const struct object *find(const struct objects *o, const struct object *k
     return o->count > 0 ? bsearch(key, o->all, o->count, sizeof *o->all, by_order) : NULL;
 }
 
-static bool is_same(const struct objects *other, const struct object *o)
+/* The name of the last segment of the run to which the object belongs; "" if there is none. Such names sort by their position. */
+static const char *last_segment(const struct objects *side, const struct object *of_run)
 {
-    const struct object *there = find(other, o);
+    const size_t prefix = strlen(ARCHIVE_FOLDER "/") + ARCHIVE_NAME_BYTES;
+    struct object after = {.kind = KIND_SEGMENT};
+    size_t low = 0, high = side->count;
 
-    return there != NULL && there->bytes == o->bytes && o->kind != KIND_RUN && o->kind != KIND_HISTORY;
+    snprintf(after.name, sizeof after.name, "%.*s/~", (int)prefix, of_run->name);
+    while (low < high) {
+        size_t middle = low + (high - low) / 2;
+
+        if (by_order(&side->all[middle], &after) < 0)
+            low = middle + 1;
+        else
+            high = middle;
+    }
+    return low > 0 && strncmp(side->all[low - 1].name, after.name, prefix) == 0 ? side->all[low - 1].name : "";
 }
 
-static void list_here(struct remote *r)
+/* The files of a run that change are copied every time, unless the other side has more of that run and is going to keep it. */
+static bool needs_copy(const struct objects *from, const struct objects *to, const struct object *o)
 {
-    char *paths[] = {(char *)repository_path(r->repository), NULL};
-    size_t skip = strlen(paths[0]) + 1;
-    FTS *walk = fts_open(paths, FTS_PHYSICAL | FTS_NOCHDIR, NULL);
+    const struct object *there = find(to, o);
 
-    for (FTSENT *e; walk != NULL && (e = fts_read(walk)) != NULL;)
-        if (e->fts_info == FTS_F && e->fts_pathlen > skip)
-            object_add(&r->here, e->fts_path + skip, (uint64_t)e->fts_statp->st_size);
-    if (walk != NULL)
-        fts_close(walk);
+    if (there == NULL)
+        return true;
+    if (o->kind != KIND_RUN && o->kind != KIND_HISTORY)
+        return there->bytes != o->bytes;
+    return delete_others || strcmp(last_segment(from, o), last_segment(to, o)) >= 0;
+}
+
+static void objects_free(struct objects *o)
+{
+    for (size_t i = 0; i < o->count; i++)
+        buf_free(&o->all[i].text);
+    free(o->all);
+}
+
+static enum err list_here(struct remote *r)
+{
+    static const char *const folders[] = {"snapshots", ARCHIVE_FOLDER, "files"};
+
+    for (size_t i = 0; i < sizeof folders / sizeof *folders; i++)
+        TRY(folder_list_files(repository_path(r->repository), folders[i], FOLDER_REFUSE_BROKEN_LINKS, &r->here, object_add));
     sort(&r->here);
+    return OK;
 }
 
 static enum err list_there(struct remote *r)
@@ -161,97 +195,91 @@ static enum err mark_there(struct remote *r, struct buf *out)
     return OK;
 }
 
+/* ---- Copying ---- */
+
+typedef enum err copy_object(struct remote *r, const struct object *o);
+
+static bool names_others(const struct object *o)
+{
+    return o->kind >= KIND_RUN;
+}
+
+/* Copies the objects of a listing of the source that name other objects, or those that do not. */
+static enum err copy_part(struct remote *r, const struct objects *from, const struct objects *to, bool naming, copy_object *copy)
+{
+    for (size_t i = 0; i < from->count; i++) {
+        const struct object *o = &from->all[i];
+        bool needed = needs_copy(from, to, o);
+
+        if (names_others(o) != naming)
+            continue;
+        if (needed)
+            TRY(copy(r, o));
+        r->copied += needed;
+        r->same += !needed;
+    }
+    return OK;
+}
+
+static enum err copy_all(struct remote *r, const struct objects *from, const struct objects *to, copy_object *copy)
+{
+    for (size_t i = 0; i < from->count; i++)
+        r->progress.total += needs_copy(from, to, &from->all[i]) ? from->all[i].bytes : 0;
+    TRY(copy_part(r, from, to, false, copy));
+    return copy_part(r, &r->earlier, to, true, copy);
+}
+
 /* ---- Push ---- */
 
-static enum err delete_kind(struct remote *r, bool manifests)
+static enum err push_one(struct remote *r, const struct object *o)
 {
-    for (size_t i = 0; i < r->there.count && delete_others; i++) {
-        const struct object *o = &r->there.all[i];
+    char path[VFS_PATH_MAX];
 
-        if ((o->kind == KIND_MANIFEST) != manifests || find(&r->here, o) != NULL)
-            continue;
-        TRY(s3_delete(r->s3, o->name));
-        r->deleted++;
-    }
+    if (o->kind == KIND_RUN)
+        return s3_put_bytes(r->s3, o->name, buf_slice(&o->text));
+    vfs_path(path, repository_path(r->repository), o->name);
+    return s3_put_path(r->s3, o->name, path);
+}
+
+/* An object is deleted before those that it names, so an interruption leaves nothing incomplete. Old segments go before newer ones. */
+static enum err delete_pruned(struct remote *r)
+{
+    for (int kind = KIND_MANIFEST; kind >= KIND_FILE; kind--)
+        for (size_t i = 0; i < r->there.count; i++) {
+            const struct object *o = &r->there.all[i];
+
+            if ((int)o->kind != kind || find(&r->here, o) != NULL)
+                continue;
+            TRY(s3_delete(r->s3, o->name));
+            r->deleted++;
+        }
     return OK;
 }
 
-/* What runs say is read before their segments are listed: a server may be adding to them. */
-struct runs {
-    struct run_text {
-        char name[ARCHIVE_NAME_BYTES + 8];
-        struct buf text;
-    } *all;
-    size_t count;
-};
-
-static void run_add(void *context, const char *name)
+/*
+ * A backup job creates a new repository when its disk was replaced or is not mounted. The bucket then has the only copy of the earlier
+ * backups. Having no backup in common is not enough to tell: that is also so after "prune --keep-last 1".
+ */
+static enum err check_may_delete(const struct remote *r)
 {
-    struct runs *runs = context;
+    const struct object *newest = NULL;
+    char path[VFS_PATH_MAX], created[MANIFEST_NAME_MAX];
+    struct stat mark;
 
-    if (kind_of_log(name) != KIND_RUN)
-        return;
-    if ((runs->count & (runs->count - 1)) == 0) /* room for a power of two */
-        runs->all = realloc(runs->all, (runs->count == 0 ? 1 : 2 * runs->count) * sizeof *runs->all);
-    check(runs->all != NULL);
-    runs->all[runs->count] = (struct run_text){.text = {0}};
-    memcpy(runs->all[runs->count++].name, name, strlen(name) + 1);
-}
-
-static enum err runs_read(const char *dir, struct runs *runs)
-{
-    struct vfs *vfs = vfs_posix();
-    enum err e = vfs->list(vfs->context, dir, run_add, runs);
-
-    for (size_t i = 0; i < runs->count && e == OK; i++)
-        e = atomic_file_read(vfs, dir, runs->all[i].name, RUN_BYTES_MAX, &runs->all[i].text);
-    return e == ERR_NOT_FOUND ? OK : e;
-}
-
-static void runs_free(struct runs *runs)
-{
-    for (size_t i = 0; i < runs->count; i++)
-        buf_free(&runs->all[i].text);
-    free(runs->all);
-}
-
-static enum err push_runs(struct remote *r, const struct runs *runs)
-{
-    for (size_t i = 0; i < runs->count; i++) {
-        char name[VFS_PATH_MAX];
-
-        vfs_path(name, ARCHIVE_FOLDER, runs->all[i].name);
-        TRY(s3_put_bytes(r->s3, name, buf_slice(&runs->all[i].text)));
-    }
-    return OK;
-}
-
-static enum err push_all(struct remote *r, const struct runs *runs)
-{
-    bool runs_sent = false;
-
-    for (size_t i = 0; i < r->here.count; i++)
-        r->progress.total += is_same(&r->there, &r->here.all[i]) ? 0 : r->here.all[i].bytes;
-    TRY(delete_kind(r, true));
-    for (size_t i = 0; i < r->here.count; i++) {
-        const struct object *o = &r->here.all[i];
-        char path[VFS_PATH_MAX];
-
-        if (o->kind >= KIND_RUN && !runs_sent) {
-            TRY(push_runs(r, runs));
-            runs_sent = true;
-        }
-        if (o->kind == KIND_RUN)
+    for (size_t i = 0; i < r->there.count; i++) {
+        if (r->there.all[i].kind != KIND_MANIFEST)
             continue;
-        if (is_same(&r->there, o)) {
-            r->same++;
-            continue;
-        }
-        vfs_path(path, repository_path(r->repository), o->name);
-        TRY(s3_put_path(r->s3, o->name, path));
-        r->copied++;
+        newest = &r->there.all[i];
+        if (find(&r->here, newest) != NULL)
+            return OK;
     }
-    return delete_kind(r, false);
+    vfs_path(path, repository_path(r->repository), REPOSITORY_MARK);
+    TRY(folder_stat(path, &mark));
+    manifest_name_of((msec_t)mark.st_mtim.tv_sec * 1000 + mark.st_mtim.tv_nsec / 1000000, created);
+    if (newest == NULL || strcmp(created, strchr(newest->name, '/') + 1) <= 0)
+        return OK;
+    return err_set(ERR_INVALID, "--delete would remove every backup in %s, and %s was created after them. Pull them first, or push "
+                                "to another location", repository_s3.url, repository_path(r->repository));
 }
 
 /* Two repositories in one place would be of no use to either. */
@@ -274,20 +302,21 @@ static enum err push_mark(struct remote *r)
 
 static enum err push(struct remote *r)
 {
-    struct runs runs = {.count = 0};
-    char dir[VFS_PATH_MAX];
-    enum err e;
+    TRY(push_mark(r));
+    TRY(list_here(r));
+    if (delete_others)
+        TRY(check_may_delete(r));
+    r->earlier = r->here;
+    r->here = (struct objects){0};
+    for (size_t i = 0; i < r->earlier.count; i++) {
+        struct object *o = &r->earlier.all[i];
 
-    vfs_path(dir, repository_path(r->repository), ARCHIVE_FOLDER);
-    e = push_mark(r);
-    if (e == OK)
-        e = runs_read(dir, &runs);
-    if (e == OK) {
-        list_here(r);
-        e = push_all(r, &runs);
+        if (o->kind == KIND_RUN)
+            TRY(atomic_file_read(vfs_posix(), repository_path(r->repository), o->name, RUN_BYTES_MAX, &o->text));
     }
-    runs_free(&runs);
-    return e;
+    TRY(list_here(r));
+    TRY(copy_all(r, &r->here, &r->there, push_one));
+    return delete_others ? delete_pruned(r) : OK;
 }
 
 /* ---- Pull ---- */
@@ -296,11 +325,14 @@ static enum err pull_one(struct remote *r, const struct object *o)
 {
     struct repository_draft draft;
     struct repository_file f;
-    uint64_t sum;
+    uint64_t sum = 0;
     enum err e;
 
     TRY(repository_draft_begin(r->repository, &draft));
-    e = s3_get(r->s3, o->name, draft.fd, &sum);
+    if (o->kind == KIND_RUN)
+        e = vfs_posix()->write_at(vfs_posix()->context, draft.fd, buf_slice(&o->text), 0);
+    else
+        e = s3_get(r->s3, o->name, draft.fd, &sum);
     if (e == OK && o->kind == KIND_FILE && repository_file_parse(o->name, &f) && f.sum != sum)
         e = err_set(ERR_CORRUPT, "%s is damaged in the object storage", o->name);
     if (e == OK)
@@ -309,19 +341,32 @@ static enum err pull_one(struct remote *r, const struct object *o)
     return e;
 }
 
+/* The repository now counts as old as the oldest backup that it has pulled (check_may_delete). If this fails, that check is stricter. */
+static void backdate(const struct remote *r)
+{
+    char path[VFS_PATH_MAX];
+    struct tm utc = {0};
+    struct stat mark;
+    size_t i = 0;
+
+    while (i < r->earlier.count && strptime(r->earlier.all[i].name, "snapshots/%Y%m%d-%H%M%S", &utc) == NULL)
+        i++;
+    vfs_path(path, repository_path(r->repository), REPOSITORY_MARK);
+    if (i < r->earlier.count && stat(path, &mark) == 0 && timegm(&utc) <= mark.st_mtime)
+        (void)utime(path, &(struct utimbuf){.actime = mark.st_atime, .modtime = timegm(&utc)});
+}
+
 static enum err pull(struct remote *r)
 {
-    list_here(r);
-    for (size_t i = 0; i < r->there.count; i++)
-        r->progress.total += is_same(&r->here, &r->there.all[i]) ? 0 : r->there.all[i].bytes;
-    for (size_t i = 0; i < r->there.count; i++) {
-        if (is_same(&r->here, &r->there.all[i])) {
-            r->same++;
-            continue;
-        }
-        TRY(pull_one(r, &r->there.all[i]));
-        r->copied++;
-    }
+    r->earlier = r->there;
+    r->there = (struct objects){0};
+    for (size_t i = 0; i < r->earlier.count; i++)
+        if (r->earlier.all[i].kind == KIND_RUN)
+            TRY(s3_get_bytes(r->s3, r->earlier.all[i].name, &r->earlier.all[i].text));
+    TRY(list_there(r));
+    TRY(list_here(r));
+    TRY(copy_all(r, &r->there, &r->here, pull_one));
+    backdate(r);
     return OK;
 }
 
@@ -366,8 +411,9 @@ static enum err run(const char *repository, enum repository_use use, enum err (*
     if (e == OK)
         printf("%" PRIu64 " files copied (%s) in %.1f s, %" PRIu64 " were there already, %" PRIu64 " deleted\n", r.copied,
                progress_bytes(r.progress.done, size), seconds, r.same, r.deleted);
-    free(r.here.all);
-    free(r.there.all);
+    objects_free(&r.here);
+    objects_free(&r.there);
+    objects_free(&r.earlier);
     repository_close(r.repository);
     s3_close(r.s3);
     return e;
