@@ -165,3 +165,21 @@ def _() -> None:
         true("choose another location" in plain.run("push", place, status=1), "a repository without a key into that place")
         true("not a copy of that repository" in plain.run("pull", place, status=1, first=True), "and from there into one")
         true("status:ok" in plain.run("verify"), "which is as it was")
+
+
+@test("two backups that run at the same time into an encrypted repository can both be restored")
+def _() -> None:
+    need_tool()
+    repository = Encrypted()
+    with Server(enable_debug_command="yes") as node, node.connect() as c:
+        repository.backup(node)
+        c.pipeline([("SET", "large", os.urandom(2 << 20)), ("DEBUG", "DRAIN")])
+        slow = repository.start("backup", f"--port={node.port}", "--rate=500kb")
+        wait_until(lambda: os.listdir(os.path.join(repository.path, "unfinished")), 30, "the first one copies a file")
+        repository.backup(node)
+        equal((slow.communicate(timeout=60)[1], slow.returncode), ("", 0))
+        repository.run("prune", "--keep-last=2")
+        repository.run("verify")
+        for name in repository.names():
+            with repository.restore(name, enable_debug_command="yes") as restored:
+                equal(digest(restored), digest(node))

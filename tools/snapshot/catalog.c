@@ -130,7 +130,7 @@ static enum err history_of_node(const struct repository *r, const struct manifes
 
     for (size_t i = 0; i < n->count; i++)
         if (strcmp(n->files[i].path, "log/" HISTORY_FILE) == 0)
-            f = repository_find(r, n->files[i].id);
+            f = repository_find_listed(r, &n->files[i]);
     if (f == NULL)
         return err_set(ERR_CORRUPT, "the repository lacks the file log/" HISTORY_FILE " of %s", n->address);
     TRY(repository_file_open(r, f, &fd));

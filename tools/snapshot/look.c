@@ -172,7 +172,7 @@ static void inner_paths_note(const struct verify *v, const struct manifest *m, c
 {
     for (const struct manifest_node *n = m->nodes; n < m->nodes + m->count; n++)
         for (const struct manifest_file *f = n->files; f < n->files + n->count; f++) {
-            const struct repository_file *there = repository_find(v->repository, f->id);
+            const struct repository_file *there = repository_find_listed(v->repository, f);
 
             if (there != NULL && inner_sums_exist(f->path))
                 paths[there - files] = f->path;
@@ -201,9 +201,9 @@ static void verify_manifest(struct verify *v, const struct manifest *m)
     for (size_t i = 0; i < m->count; i++)
         for (size_t k = 0; k < m->nodes[i].count; k++) {
             const struct manifest_file *f = &m->nodes[i].files[k];
-            const struct repository_file *there = repository_find(v->repository, f->id);
+            const struct repository_file *there = repository_find_listed(v->repository, f);
 
-            if (there != NULL && there->sum == f->sum && there->bytes == repository_file_bytes(v->repository, f->bytes))
+            if (there != NULL && there->bytes == repository_file_bytes(v->repository, f->bytes))
                 continue;
             (void)err_set(ERR_CORRUPT, "backup %s cannot be restored: its file %s (%s) is missing or has been replaced",
                           m->name, f->path, f->id);

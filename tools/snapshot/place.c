@@ -117,7 +117,7 @@ static enum err copy_file(struct placing *g, const struct manifest_file *f, cons
 
 static enum err put_file(struct placing *g, const struct manifest_file *f)
 {
-    const struct repository_file *there = repository_find(g->p->repository, f->id);
+    const struct repository_file *there = repository_find_listed(g->p->repository, f);
     char from[VFS_PATH_MAX], to[VFS_PATH_MAX];
     size_t size = strlen(f->path);
     bool sorted = size > 4 && strcmp(f->path + size - 4, ".sst") == 0;

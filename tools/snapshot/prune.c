@@ -103,7 +103,7 @@ static enum err use_files(struct prune *p, const struct manifest *m)
     for (size_t i = 0; i < m->count; i++)
         for (size_t k = 0; k < m->nodes[i].count; k++) {
             const struct manifest_file *f = &m->nodes[i].files[k];
-            const struct repository_file *there = repository_find(p->repository, f->id);
+            const struct repository_file *there = repository_find_listed(p->repository, f);
 
             if (there == NULL || there->bytes != repository_file_bytes(p->repository, f->bytes))
                 return err_set(ERR_CORRUPT, "backup %s lacks its file %s", m->name, f->path);

@@ -202,6 +202,20 @@ const struct repository_file *repository_find(const struct repository *r, const 
     return bsearch(&key, r->files, r->count, sizeof *r->files, by_id);
 }
 
+const struct repository_file *repository_find_listed(const struct repository *r, const struct manifest_file *listed)
+{
+    const struct repository_file *f = repository_find(r, listed->id);
+
+    if (f == NULL)
+        return NULL;
+    while (f > r->files && strcmp(f[-1].id, listed->id) == 0)
+        f--;
+    for (; f < r->files + r->count && strcmp(f->id, listed->id) == 0; f++)
+        if (f->sum == listed->sum)
+            return f;
+    return NULL;
+}
+
 const char *repository_file_name(const struct repository_file *f, char out[REPOSITORY_NAME_MAX])
 {
     snprintf(out, REPOSITORY_NAME_MAX, "files/%.2s/%s.%016" PRIx64, f->id, f->id, f->sum);

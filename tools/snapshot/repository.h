@@ -60,6 +60,8 @@ struct repository_file {
 const struct repository_file *repository_files(const struct repository *r, size_t *count);
 /* NULL: it is not there. */
 const struct repository_file *repository_find(const struct repository *r, const char *id);
+/* The copy that a manifest lists. Backups that run at the same time each encrypt a file anew, so one id can have several checksums. */
+const struct repository_file *repository_find_listed(const struct repository *r, const struct manifest_file *listed);
 /* What a file of so many bytes takes in this repository. */
 uint64_t repository_file_bytes(const struct repository *r, uint64_t bytes);
 void repository_file_path(const struct repository *r, const struct repository_file *f, char out[VFS_PATH_MAX]);
