@@ -3,6 +3,7 @@
  */
 #include "tools/check_log.h"
 #include "tools/check_store.h"
+#include "tools/output.h"
 #include "tools/scratch.h"
 
 #include <stdio.h>
@@ -39,6 +40,6 @@ int main(int argc, char **argv)
     }
     for (size_t i = 0; argc > 1 && i < PARTS; i++)
         if (strcmp(argv[1], parts[i].name) == 0)
-            return scratch_run(argc - 1, argv + 1, parts[i].run);
+            return output_finish("cairn-check", scratch_run(argc - 1, argv + 1, parts[i].run));
     return usage(stderr, 2);
 }

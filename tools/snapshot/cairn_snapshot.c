@@ -3,6 +3,7 @@
  */
 #include "tools/snapshot/parts.h"
 
+#include "tools/output.h"
 #include "tools/scratch.h"
 
 #include <signal.h>
@@ -71,6 +72,6 @@ int main(int argc, char **argv)
     }
     for (size_t i = 0; argc > 1 && i < PARTS; i++)
         if (strcmp(argv[1], parts[i].name) == 0)
-            return scratch_run(argc - 1, argv + 1, parts[i].run);
+            return output_finish("cairn-snapshot", scratch_run(argc - 1, argv + 1, parts[i].run));
     return usage(stderr, 2);
 }
