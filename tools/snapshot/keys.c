@@ -36,7 +36,7 @@ static enum err batch_copy(const struct keys_copy *c, const struct answer *names
         e = link_read(c->from, &payloads[i]);
         if (e == OK)
             e = link_read(c->from, &expiries[i]);
-        if (e == OK && payloads[i].kind == ANSWER_BULK) /* else it has expired */
+        if (e == OK && payloads[i].kind == ANSWER_BULK && expiries[i].number != -2) /* else it has expired, before DUMP or after it */
             keys[found++] = (struct target_key){.name = buf_slice(&names[i].text), .payload = buf_slice(&payloads[i].text),
                                                 .expire_ms = expiries[i].number > 0 ? expiries[i].number : 0};
     }
