@@ -179,6 +179,8 @@ static enum err key_take(struct walk *w, const struct row *row, struct slice val
     TRY(record_decode(value, &r));
     if (hash_slot(row->name) != w->slot || hash_name(row->name) != row->hash)
         return err_set(ERR_CORRUPT, "slot %u: a key belongs to another slot", w->slot);
+    if (r.marks & OBJ_MARK_INCOMPLETE)
+        return err_set(ERR_CORRUPT, "slot %u: a change to a key was skipped because of a damaged file (see INTEGRITY KEYS)", w->slot);
     w->out->keys++;
     slot->rows_keys++;
     slot->rows_expires += r.expire_ms != 0;

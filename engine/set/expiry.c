@@ -20,6 +20,7 @@
 #include "base/log.h"
 #include "engine/key/row.h"
 #include "engine/set/hints.h"
+#include "engine/set/incomplete.h"
 #include "engine/set/txn_priv.h"
 
 enum {
@@ -157,6 +158,10 @@ static enum err expire_hinted(struct txn *t, slot_t number, struct slice key, bo
     *started = *started || load_or_start_reads(t, number, key, now_ms);
     e = txn_write(t, key, OBJ_ANY, &o);
     *due_ms = 0;
+    if (e == ERR_CORRUPT && incomplete_is_marked(t, key)) { /* it is not due, and must not hold up the hints after this one */
+        *due_ms = table_find(&slot->table, txn_hash(t, key), key)->expire_ms;
+        return OK;
+    }
     if (e == ERR_NOT_FOUND) { /* its short stay in memory is no reason to look through the table */
         atomic_store_explicit(&slot->next_expire_ms, in_memory_ms, memory_order_relaxed);
         return OK;

@@ -258,8 +258,8 @@ enum err txn_replay_move_in(struct txn *t, struct slice key)
     struct obj *old;
     enum err e;
 
-    if (x == NULL || x->to != NULL) /* if damage made replay skip the MOVE, the node already reports that it lacks a change */
-        return store_is_damaged(t->set->store) ? OK : ERR_NO_KEY;
+    if (x == NULL || x->to != NULL)
+        return ERR_NO_KEY;
     if ((e = txn_write(t, key, OBJ_ANY, &old)) == OK)
         txn_delete(t, old); /* what the switch wrote before the crash */
     else if (e != ERR_NOT_FOUND)

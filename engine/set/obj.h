@@ -68,10 +68,11 @@ static inline bool obj_rows_are_numbered(unsigned type)
     return obj_rows(type) == OBJ_ROWS_CHUNKS || obj_rows(type) == OBJ_ROWS_INDEXED;
 }
 
-enum obj_mark { /* On disk: never renumber. For OBJECT ENCODING: what Redis' one-way conversions would have done. */
+enum obj_mark { /* On disk: never renumber. The first three are for OBJECT ENCODING: what Redis' one-way conversions would have done. */
     OBJ_MARK_RAW = 1,   /* string: was appended to or edited */
     OBJ_MARK_LARGE = 2, /* collection: once went beyond the small encoding's limits */
     OBJ_MARK_MIXED = 4, /* set: once held a member that is no integer */
+    OBJ_MARK_INCOMPLETE = 8, /* it lacks a change and must not be served: incomplete.h */
 };
 
 enum {
@@ -94,8 +95,8 @@ struct obj_body {
 struct obj {
     uint32_t hash;          /* hash_name(key) */
     uint8_t type;           /* enum obj_type */
-    uint8_t form : 3;       /* enum obj_form */
-    uint8_t marks : 3;      /* enum obj_mark */
+    uint8_t form : 2;       /* enum obj_form */
+    uint8_t marks : 4;      /* enum obj_mark */
     bool has_body : 1;
     bool charged : 1;       /* working set only: it is accounted for, without a body */
     uint8_t state;          /* working set only */

@@ -134,6 +134,13 @@ bool rename_follows(struct set *s, struct space *space, slot_t number, lsn_t lsn
     return lsn < slot->renamed_before;
 }
 
+bool txn_rename_is_stored(struct txn *t, struct slice target)
+{
+    slot_t slot = txn_slot(t, target);
+
+    return t->space != NULL && rename_follows(t->set, t->space, slot, t->replay_lsn) && t->space->slots[slot].renamed_before <= INT64_MAX;
+}
+
 bool rename_crossed_slots(struct set *s, struct space *space)
 {
     return position_read(s, space, "crossed", 0) != 0;

@@ -15,4 +15,7 @@ bool txn_renames_in_place(const struct txn *t, const struct obj *source);
  */
 enum err txn_rename(struct txn *t, struct obj *source, struct slice to, struct obj *old) WARN_UNUSED;
 
+/* In replay: whether the RENAME at this position is known to have reached the store before the start. */
+bool txn_rename_is_stored(struct txn *t, struct slice target);
+
 #endif

@@ -3,7 +3,7 @@
  *
  * A key is affected if its record cannot be read, or if it is BIG and a walk over its rows fails inside a gap. The candidates are the names
  * made out in the damaged blocks, and the records that other files have in the slots of the gap. The latter include every key whose older
- * version would come back when the block is dropped.
+ * version would come back when the block is dropped. Incomplete keys (incomplete.h) are affected too, and can be in any slot.
  *
  * (1) Every such key is deleted, durably, before any other thread passes over a damaged block.
  * (2) An object in memory is as good as its record was. It is written again instead.
@@ -33,7 +33,7 @@ struct repair {
     repair_each *each;
     void *context;
     struct repair_figures figures;
-    /* The gap that is being looked at */
+    /* The gap that is being looked at; NULL during the search for incomplete keys */
     const struct salvage_gap *gap;
     unsigned db, first_slot, slots_end;
     struct buf lower; /* scratch for the key of a row */
@@ -41,8 +41,11 @@ struct repair {
 
 struct obj *txn_stand_in(struct txn *t, struct slice key)
 {
-    struct obj *o = obj_new(txn_hash(t, key), key, 0);
+    struct obj *o = table_find(&t->space->slots[txn_slot(t, key)].table, txn_hash(t, key), key);
 
+    if (o != NULL) /* an incomplete key has a readable record */
+        return o;
+    o = obj_new(txn_hash(t, key), key, 0);
     o->type = OBJ_STRING;
     o->form = OBJ_PLAIN;
     o->slot = txn_slot(t, key);
@@ -103,7 +106,7 @@ static enum err read_rows(struct repair *r, struct obj *o, enum row_kind kind)
 static enum err read_key(struct repair *r, struct slice key, struct obj **o)
 {
     TRY(txn_peek(r->txn, key, o));
-    if ((*o)->form != OBJ_BIG)
+    if ((*o)->form != OBJ_BIG || r->gap == NULL)
         return OK;
     TRY(read_rows(r, *o, ROW_ELEMENT));
     return read_rows(r, *o, ROW_SCORE);
@@ -155,6 +158,13 @@ static enum err look_at_salvaged(struct repair *r)
     return OK;
 }
 
+static bool is_candidate(const struct repair *r, struct slice row, const struct record *record)
+{
+    if (r->gap == NULL)
+        return record->marks & OBJ_MARK_INCOMPLETE;
+    return record->form == OBJ_BIG || in_gap(r, row);
+}
+
 static enum err look_at_stored(struct repair *r, slot_t slot)
 {
     struct set *s = r->set;
@@ -172,7 +182,7 @@ static enum err look_at_stored(struct repair *r, slot_t slot)
         struct row row;
 
         if ((e = row_parse(cursor_key(c), &row)) == OK && (e = record_decode(cursor_value(c), &record)) == OK &&
-            (record.form == OBJ_BIG || in_gap(r, cursor_key(c))))
+            is_candidate(r, cursor_key(c), &record))
             e = look_at(r, row.name);
     }
     if (e == OK)
@@ -223,6 +233,16 @@ static enum err look_at_all(struct repair *r, const struct salvage *v)
             TRY(look_at_stored(r, (slot_t)slot));
     }
     return OK;
+}
+
+static enum err look_at_incomplete(struct repair *r)
+{
+    r->gap = NULL;
+    TRY(set_drain(r->set));
+    for (r->db = 0; r->db < r->set->visible; r->db++)
+        for (unsigned slot = 0; slot < SLOTS && set_space(r->set, r->db) != NULL; slot++)
+            TRY(look_at_stored(r, (slot_t)slot));
+    return set_drain(r->set); /* the deletions are durable before the store forgets that it had such keys */
 }
 
 /* ---- Counts; with the world stopped, and nothing dirty ---- */
@@ -327,6 +347,8 @@ static enum err run(struct repair *r, struct repair_figures *out)
     salvage_begin(store, &v);
     r->figures.blocks = v.blocks;
     e = v.gaps != NULL ? look_at_all(r, &v) : OK;
+    if (e == OK && store_is_incomplete(store))
+        e = look_at_incomplete(r);
     if (e == OK && r->deletes && v.gaps != NULL)
         e = accept_loss(r, &v);
     if (e == OK && r->deletes)

@@ -13,7 +13,7 @@ struct set;
 struct txn;
 
 /*
- * After a look-up of the key has ended with ERR_CORRUPT: an empty string that stands for the unreadable value. The caller must overwrite
+ * After a look-up of the key has ended with ERR_CORRUPT: an object that stands for the unreadable value. The caller must overwrite
  * or delete it in this transaction. Whether the old value had an expiry is unknown, so that count may stay too high until set_repair.
  */
 struct obj *txn_stand_in(struct txn *t, struct slice key);
@@ -28,8 +28,8 @@ struct repair_figures {
 typedef void repair_each(void *context, unsigned db, struct slice key);
 
 /*
- * Both take as long as reading the damaged files and the keys of the slots concerned. One call at a time in a process, on a thread that
- * may wait and holds no slot.
+ * Both take as long as reading the damaged files and the keys of the slots concerned, or of all slots if a change was skipped. One call at
+ * a time in a process, on a thread that may wait and holds no slot.
  */
 enum err set_unreadable_keys(struct set *s, struct repair_figures *out, repair_each *each, void *context) WARN_UNUSED;
 

@@ -171,24 +171,7 @@ enum err transfers_load(struct set *s)
 
 /* ---- The release ---- */
 
-/* Earlier, a crash would have made replay lose the key and subtract it once more. During replay, a later effect may still subtract it. */
-static void uncount_lost_key(struct set *s, const struct transfer *x, bool locked)
-{
-    struct slot *slot = &x->to->slots[x->slot];
-
-    if (atomic_load(&s->replaying) != 0)
-        return;
-    if (!locked)
-        pthread_mutex_lock(&s->locks[x->slot]);
-    set_count(s, x->to, x->slot, -1, -(int64_t)x->lost_expiry);
-    if (slot->counts_since == 0)
-        slot->counts_since = x->position;
-    slot_changed(x->to, x->slot);
-    if (!locked)
-        pthread_mutex_unlock(&s->locks[x->slot]);
-}
-
-static enum err release(struct set *s, const struct transfer *x, bool locked)
+static enum err release(struct set *s, const struct transfer *x)
 {
     struct family *family = set_family(s, x->from);
     struct batch *batch = batch_new();
@@ -208,8 +191,6 @@ static enum err release(struct set *s, const struct transfer *x, bool locked)
         set_garbage_add(s, &(struct garbage){x->from->uid, x->slot, x->copy.from_id});
     if (x->guarded && !x->switched)
         set_garbage_add(s, &(struct garbage){x->to->uid, x->slot, x->copy.to_id});
-    if (x->lost)
-        uncount_lost_key(s, x, locked);
     return OK;
 }
 
@@ -228,7 +209,7 @@ static enum err release_all(struct set *s, bool locked)
     TRY(writer_pass_held(s, true, locked));
     floor = atomic_load(&s->floor);
     while (e == OK && (x = first_that(s, true, is_passed, &floor)) != NULL) {
-        e = release(s, x, locked);
+        e = release(s, x);
         transfer_free(x);
     }
     return e;

@@ -40,7 +40,6 @@ struct transfer {
     struct obj *source; /* until the transfer row is handed to the store */
     bool captured;      /* so are the elements that were changed before the MOVE */
     bool switched;
-    bool lost, lost_expiry; /* damage made the copy fail, and the counts still include the key; and its expiry */
     /* Under transfers.copying */
     struct rows_copy copy; /* its ids are constant; both are 0 if the value has no rows */
     bool guarded;          /* the garbage row of copy.to_id is on disk */

@@ -6,8 +6,8 @@
  *     before the writer has written the object itself, replay therefore deletes the record and begins the transfer again.
  * (3) The writer and a command may both work on one copy. They take turns piece by piece.
  */
-#include "base/log.h"
 #include "engine/key/record.h"
+#include "engine/set/incomplete.h"
 #include "engine/set/rename_priv.h"
 #include "engine/set/transfer.h"
 #include "engine/store/damage.h"
@@ -70,23 +70,24 @@ static void switch_to_copy(struct set *s, struct transfer *x)
 }
 
 /*
- * The value cannot be read, and the MOVE cannot be taken back. The key goes without an effect, so that replicas keep their good copy, and
- * the node reports that it lacks a change, as after a replay that has met damage. The slot is locked.
+ * The value cannot be read, and the MOVE cannot be taken back. The key becomes incomplete without an effect, so that replicas keep their
+ * good copy. The slot is locked.
  */
 static enum err give_up(struct set *s, struct transfer *x)
 {
     struct obj *o = x->target;
     struct slot *slot = &x->to->slots[x->slot];
 
-    log_event(LOG_WARNING, "damage_skips_change position=%llu error=\"%s\" db=%u key=\"%.*s\"", (unsigned long long)x->position, err_text(),
-              o->db, (int)(o->key_size < 128 ? o->key_size : 128), (const char *)obj_key(o).data);
+    incomplete_log(o->db, obj_key(o), x->position, err_text());
     TRY(store_set_incomplete(s->store, true));
-    x->lost = true;
-    x->lost_expiry = o->expire_ms != 0;
     transfer_set_target(s, x, NULL);
     watches_note(s, o);
     obj_drop_elements(s, o);
-    obj_make_tomb(slot, o);
+    o->type = OBJ_STRING;
+    o->form = OBJ_PLAIN;
+    o->marks = OBJ_MARK_INCOMPLETE;
+    o->value_size = 0;
+    obj_count_set(o, 0);
     obj_dirty(s, slot, o);
     slot_changed(x->to, x->slot);
     weight_unknown(s, slot);

@@ -10,6 +10,7 @@
 #include "base/hash.h"
 #include "engine/set/bounds.h"
 #include "engine/set/frame_limit.h"
+#include "engine/set/incomplete.h"
 #include "engine/set/key_index.h"
 #include "engine/set/overwrite.h"
 #include "engine/set/transfer.h"
@@ -282,6 +283,11 @@ static enum err load(struct txn *t, slot_t number, uint32_t hash, struct slice k
     return lookup_ended(t, tier, e);
 }
 
+static bool expired(const struct txn *t, const struct obj *o)
+{
+    return o->expire_ms != 0 && o->expire_ms <= txn_now(t) && !txn_is_replay(t);
+}
+
 /* The object of a key, tombstones included; NULL with ERR_NOT_FOUND if memory and store have none. */
 static enum err find(struct txn *t, slot_t number, uint32_t hash, struct slice key, struct obj **out)
 {
@@ -300,15 +306,12 @@ static enum err find(struct txn *t, slot_t number, uint32_t hash, struct slice k
         load_admit(t, o);
         TRY(bounds_loaded(t, o));
     }
+    if (__builtin_expect(o->marks & OBJ_MARK_INCOMPLETE, 0) && !(o->state & STATE_TOMB) && !t->options.replay && !expired(t, o))
+        return incomplete_error();
     if (__builtin_expect(t->transfers.size > 0, 0))
         move_found(t, o);
     *out = o;
     return OK;
-}
-
-static bool expired(const struct txn *t, const struct obj *o)
-{
-    return o->expire_ms != 0 && o->expire_ms <= txn_now(t) && !txn_is_replay(t);
 }
 
 static enum err find_live(struct txn *t, struct slice key, enum obj_type type, struct obj **out)

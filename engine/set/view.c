@@ -8,6 +8,7 @@
 #include "base/clock.h"
 #include "base/hash.h"
 #include "engine/key/record.h"
+#include "engine/set/incomplete.h"
 #include "engine/set/set_priv.h"
 #include "engine/set/writer_priv.h"
 
@@ -282,6 +283,8 @@ static enum err key_here(struct set_view *v, struct set_view_key *key)
     if (row.slot != v->slot || row.kind != ROW_KEY)
         return ERR_NOT_FOUND;
     TRY(record_decode(cursor_value(v->db->keys), &record));
+    if (record.marks & OBJ_MARK_INCOMPLETE)
+        return incomplete_error();
     *key = (struct set_view_key){
         .slot = row.slot,
         .type = (enum obj_type)record.type,

@@ -300,6 +300,11 @@ bool store_take_failed_read(void)
     return failed;
 }
 
+void store_note_failed_read(void)
+{
+    read_failed = true;
+}
+
 bool store_has_suspects(const struct store *s)
 {
     return atomic_load(&s->damage.any_suspect);

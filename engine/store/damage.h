@@ -37,6 +37,8 @@ enum err store_fatal_error(struct store *s) WARN_UNUSED;
 
 /* Whether a read of this thread has failed on a file's bytes since the last call. */
 bool store_take_failed_read(void);
+/* Makes the next such call return true: a read has failed because of damage that was met earlier. */
+void store_note_failed_read(void);
 
 /* The data lacks a change that the log has, because the change needed a damaged row. Durable when it returns. */
 enum err store_set_incomplete(struct store *s, bool incomplete) WARN_UNUSED;

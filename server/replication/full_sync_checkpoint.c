@@ -20,6 +20,7 @@
 #include "base/folder.h"
 #include "base/log.h"
 #include "base/rng.h"
+#include "engine/store/damage.h"
 #include "server/replication/repl_priv.h"
 #include "server/script/library.h"
 
@@ -85,6 +86,10 @@ static enum err take_files(struct helds *all, struct held *h)
     if (!node_is_replica(r->node))
         wal_select_again(r->wal);
     TRY(set_checkpoint_take(node_set(r->node), h->dir, &c));
+    if (store_is_incomplete(node_store(r->node))) { /* the copy of a MOVE has just met damage, which no checksum of these files shows */
+        set_checkpoint_free(&c);
+        return err_set(ERR_CORRUPT, "a change was skipped because of a damaged file");
+    }
     describe(h, &c, repl_selected_at(r, c.lsn));
     log_event(LOG_NOTICE, "copy_checkpoint_taken id=%.8s position=%llu files=%zu bytes=%llu paused_us=%llu", h->id,
               (unsigned long long)h->lsn, h->files, (unsigned long long)h->bytes, (unsigned long long)c.pause_us);

@@ -1,5 +1,5 @@
 /*
- * replay.c - effects as commands on a transaction that does not log. docs/internals/log-and-recovery.md, R1 to R3.
+ * replay.c - effects as commands on a transaction that does not log. docs/internals/log-and-recovery.md, R1 to R3 and R15.
  */
 #include "server/run/replay.h"
 
@@ -9,7 +9,9 @@
 #include "base/hash.h"
 #include "base/log.h"
 #include "base/num.h"
+#include "engine/set/incomplete.h"
 #include "engine/set/move.h"
+#include "engine/set/rename.h"
 #include "engine/set/set.h"
 #include "engine/set/txn.h"
 #include "engine/store/damage.h"
@@ -142,9 +144,39 @@ static enum err drop_key(struct txn *t, struct slice key)
     return e == ERR_NOT_FOUND ? OK : e;
 }
 
+/* R15: whether the effect keeps its meaning when the key's value is unknown. */
+static bool ignores_value(const struct command *c, const struct slice *argv, size_t argc)
+{
+    static const char *const names[] = {"pexpireat", "persist", "rename", "move", "touch"};
+
+    for (size_t i = 0; i < sizeof names / sizeof *names; i++)
+        if (strcmp(c->name, names[i]) == 0)
+            return true;
+    return overwrites(c, argv, argc);
+}
+
+static bool is_damage(enum err e)
+{
+    return e == ERR_CORRUPT && store_take_failed_read();
+}
+
+/* R15: this key is not served from now on, so that the others can be. */
+static enum err give_up(struct replay *r, const struct recovery_effect *effect, struct slice key, const char *cause)
+{
+    incomplete_log(effect->db, key, effect->lsn, cause);
+    TRY(store_set_incomplete(r->node->store, true));
+    incomplete_mark(r->x.txn, key);
+    return OK;
+}
+
 static enum err key_needed(struct replay *r, const struct recovery_effect *effect, struct slice key, bool whole, bool *out)
 {
-    return whole ? set_replay_overwrite(r->x.txn, key, effect->lsn, out) : set_replay_needed(r->x.txn, key, effect->lsn, out);
+    enum err e = whole ? set_replay_overwrite(r->x.txn, key, effect->lsn, out) : set_replay_needed(r->x.txn, key, effect->lsn, out);
+
+    if (!is_damage(e))
+        return e;
+    *out = true;
+    return give_up(r, effect, key, err_text());
 }
 
 /* OK: go on with running it; ERR_EXISTS: nothing is left to run. */
@@ -156,9 +188,13 @@ static enum err needed(struct replay *r, const struct recovery_effect *effect, b
     if (r->x.key_count == 0)
         return err_set(ERR_CORRUPT, "effect without a key");
     TRY(key_needed(r, effect, r->x.keys[0], whole && r->x.key_count == 1, &first));
-    if (r->x.key_count == 1)
+    if (r->x.key_count == 1 || slice_equal(r->x.keys[0], r->x.keys[1])) /* a rotation is logged as an LMOVE */
         return first ? OK : ERR_EXISTS;
     TRY(key_needed(r, effect, r->x.keys[1], false, &second));
+    if (second && store_is_incomplete(r->node->store) && (!first || txn_rename_is_stored(t, r->x.keys[1]))) {
+        TRY(give_up(r, effect, r->x.keys[1], "the record of the renamed key may have been in a damaged block"));
+        second = false;
+    }
     if (first && second)
         return OK;
     if (first)
@@ -209,27 +245,41 @@ static enum err words_read(struct replay *r, const struct recovery_effect *effec
     return OK;
 }
 
+/* Runs an effect that the key lacks. `key` is the one that it changes: of a rename, the target. */
+static enum err apply(struct replay *r, const struct recovery_effect *effect, const struct words_of *w, struct slice key)
+{
+    bool after_damage = store_is_incomplete(r->node->store);
+    enum err e;
+
+    if (after_damage && incomplete_is_marked(r->x.txn, key) && !ignores_value(w->command, w->argv, w->argc))
+        return OK;
+    e = run(r, w->command, w->argv, w->argc);
+    if (is_damage(e))
+        return give_up(r, effect, key, err_text());
+    if (is_trouble(e))
+        return e;
+    if (e != OK && after_damage)
+        return give_up(r, effect, key, "the change may depend on one that was skipped");
+    if (e != OK)
+        suspect_add(r, effect->db, key, effect->lsn);
+    else if (replaces(w->command) && r->suspects != NULL)
+        suspects_clear(r, effect->db, key);
+    return OK;
+}
+
 /* Inside the transaction, its keys in the executor's list. */
 static enum err redo(struct replay *r, const struct recovery_effect *effect, const struct words_of *w)
 {
     enum err e = needed(r, effect, overwrites(w->command, w->argv, w->argc));
+    struct slice key;
 
-    if (e == OK) {
-        e = run(r, w->command, w->argv, w->argc);
-        if (!is_trouble(e)) {
-            if (e != OK)
-                suspect_add(r, effect->db, r->x.keys[r->x.key_count - 1], effect->lsn); /* of a rename: its target */
-            else if (replaces(w->command) && r->suspects != NULL)
-                suspects_clear(r, effect->db, r->x.keys[0]);
-            e = OK;
-        }
-    }
-    if (e == ERR_CORRUPT && store_take_failed_read()) { /* the key is unreadable with or without this change; the others must be served */
-        log_event(LOG_WARNING, "damage_skips_change position=%llu error=\"%s\"", (unsigned long long)effect->lsn, err_text());
-        e = store_set_incomplete(r->node->store, true);
-    }
     if (e != OK && e != ERR_EXISTS)
         return e;
+    key = r->x.keys[r->x.key_count - 1];
+    if (e == OK)
+        TRY(apply(r, effect, w, key));
+    if (effect->expires > 0 && !effect->local && store_is_incomplete(r->node->store))
+        incomplete_count_expiry(r->x.txn, key);
     txn_command_end(r->x.txn, (struct slice){0}, w->argv, w->argc);
     return OK;
 }

@@ -310,7 +310,9 @@ def _() -> None:
         for _ in range(2):
             with node.connect() as c, replica.connect() as r:
                 equal(c.command("MOVE", "second", 1)[0], "-")
-                equal([c.must("SELECT", 1), c.must("EXISTS", "first"), c.must("DBSIZE"), field(node, "damaged")], [b"OK", 0, 0, "1"])
+                c.must("SELECT", 1)
+                equal([c.command("EXISTS", "first")[0], c.must("DBSIZE"), field(node, "damaged")], ["-", 1, "1"])
+                equal(salvage(node, "KEYS")[0], {"first", "second"})
                 equal([r.must("SELECT", 1), len(r.must("HVALS", "first"))], [b"OK", len(KEYS)])
             node.restart()
 
