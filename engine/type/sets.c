@@ -170,7 +170,8 @@ enum err sets_pop_many(struct txn *t, struct obj *o, uint64_t count, struct elem
         bool removed;
 
         e = remove_one(t, o, element_list_name(l, i), &removed);
-        effect_run_add(&run, element_list_name(l, i));
+        if (e == OK)
+            effect_run_add(&run, element_list_name(l, i));
     }
     effect_run_end(&run);
     return e;

@@ -290,8 +290,8 @@ static const struct command_binding rows[] = {
     {"cf.del", del, 0},
     {"cf.exists", exists, 0},
     {"cf.info", info, 0},
-    {"cf.insert", insert, 0},
-    {"cf.insertnx", insertnx, 0},
+    {"cf.insert", insert, COMMAND_STEPWISE},
+    {"cf.insertnx", insertnx, COMMAND_STEPWISE},
     {"cf.mexists", mexists, 0},
     {"cf.reserve", reserve, 0},
 };

@@ -500,13 +500,13 @@ static enum err xrevrange(struct call *c) /* XREVRANGE key end start [COUNT coun
 }
 
 static const struct command_binding rows[] = {
-    {"xadd", xadd, 0},
+    {"xadd", xadd, COMMAND_STEPWISE},
     {"xdel", xdel, 0},
     {"xlen", xlen, 0},
     {"xrange", xrange, 0},
     {"xrevrange", xrevrange, 0},
     {"xsetid", xsetid, 0},
-    {"xtrim", xtrim, 0},
+    {"xtrim", xtrim, COMMAND_STEPWISE},
 };
 
 const struct command_table cmd_stream_table = COMMAND_TABLE(rows);

@@ -334,8 +334,8 @@ static enum err xautoclaim(struct call *c) /* XAUTOCLAIM key group consumer min-
 }
 
 static const struct command_binding rows[] = {
-    {"xautoclaim", xautoclaim, 0},
-    {"xclaim", xclaim, 0},
+    {"xautoclaim", xautoclaim, COMMAND_STEPWISE},
+    {"xclaim", xclaim, COMMAND_STEPWISE},
 };
 
 const struct command_table cmd_stream_claim_table = COMMAND_TABLE(rows);

@@ -162,8 +162,8 @@ static enum err xackdel(struct call *c) /* XACKDEL key group [KEEPREF|DELREF|ACK
 }
 
 static const struct command_binding rows[] = {
-    {"xackdel", xackdel, 0},
-    {"xdelex", xdelex, 0},
+    {"xackdel", xackdel, COMMAND_STEPWISE},
+    {"xdelex", xdelex, COMMAND_STEPWISE},
 };
 
 const struct command_table cmd_stream_delete_table = COMMAND_TABLE(rows);

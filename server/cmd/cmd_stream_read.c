@@ -551,7 +551,7 @@ static enum err xreadgroup(struct call *c)
 
 static const struct command_binding rows[] = {
     {"xread", xread, 0},
-    {"xreadgroup", xreadgroup, 0},
+    {"xreadgroup", xreadgroup, COMMAND_STEPWISE},
 };
 
 const struct command_table cmd_stream_read_table = COMMAND_TABLE(rows);

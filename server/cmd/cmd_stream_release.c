@@ -115,7 +115,7 @@ static enum err xnack(struct call *c) /* XNACK key group SILENT|FAIL|FATAL IDS n
 }
 
 static const struct command_binding rows[] = {
-    {"xnack", xnack, 0},
+    {"xnack", xnack, COMMAND_STEPWISE},
 };
 
 const struct command_table cmd_stream_release_table = COMMAND_TABLE(rows);

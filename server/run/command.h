@@ -27,6 +27,7 @@ enum { /* How the executor runs it, beyond what the facts say. */
                              * needs no keys it leaves in executor.prepared. Not inside EXEC */
     COMMAND_LONG = 512,      /* SLOW, and waits for other nodes: on a thread beside the pool's */
     COMMAND_ROAMS = 1024,    /* a script: it may touch keys that it did not name (txn_roam) */
+    COMMAND_STEPWISE = 65536, /* logs each step that it completes, and keeps those steps after an error of the disk (interrupted.h) */
     COMMAND_RENAMED = 128,  /* set by registry_rename: clients know no command by its own name */
     /* Which arguments after the key name fields or members, so that these can be read ahead: */
     COMMAND_NAMES = 4096,         /* all (HMGET) */

@@ -9,9 +9,9 @@
 
 #include <stdlib.h>
 
-static void end_after_read_error(const struct call *c, enum err e)
+static void end_after_disk_error(const struct call *c, enum err e)
 {
-    if (e != ERR_IO && (e != ERR_CORRUPT || !store_take_failed_read()))
+    if (e != ERR_IO && e != ERR_NO_SPACE && (e != ERR_CORRUPT || !store_take_failed_read()))
         return;
     log_event(LOG_WARNING, "command_interrupted command=%s error=\"%s\": ending the process, so that a restart undoes the partial change",
               c->command->name, err_text());
@@ -22,13 +22,15 @@ static void end_after_read_error(const struct call *c, enum err e)
 
 void interrupted_check(const struct call *c, enum err e)
 {
-    if (c->txn != NULL && txn_has_unlogged_changes(c->txn))
-        end_after_read_error(c, e);
+    if (c->txn == NULL)
+        return;
+    if (txn_has_unlogged_changes(c->txn) || (txn_has_changes(c->txn) && !(c->command->how & COMMAND_STEPWISE)))
+        end_after_disk_error(c, e);
 }
 
 enum err interrupted_after_keys(const struct call *c, size_t changed_keys, enum err e)
 {
     if (changed_keys > 0)
-        end_after_read_error(c, e);
+        end_after_disk_error(c, e);
     return e;
 }

@@ -11,8 +11,8 @@
 #include "server/run/call.h"
 
 /*
- * Call this when a command has failed with `e`. It ends the process if a read error has left changes that are not logged. The transaction
- * is not in the log yet, so the next start recovers the state before it.
+ * Call this when a command has failed with `e`. It ends the process if an error of the disk has left changes, other than the logged steps
+ * of a COMMAND_STEPWISE command. The transaction is not in the log yet, so the next start recovers the state before it.
  */
 void interrupted_check(const struct call *c, enum err e);
 

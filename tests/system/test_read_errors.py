@@ -240,3 +240,32 @@ def _() -> None:
         for words in (("DEL", *keys), ("MSET", *pairs), ("MSETEX", len(keys), *pairs, "XX")):
             check_interrupted(shard, words, str(words[0]).lower(), bad_read=len(keys) * 3 // 2)
             shard.c = stack.enter_context(shard.master.connect())
+
+
+def add_all_or_nothing_test(line: str, key: str, step: int) -> None:
+    @test(f"a read error anywhere in {line} of a key larger than the caches changes nothing", seconds=300)
+    def _() -> None:
+        with contextlib.ExitStack() as stack:
+            shard = Shard(stack, maxmemory="16mb")
+            for first in range(0, 3000, 100):
+                members = [f"{i:05000}" for i in range(first, first + 100)]
+                shard.c.must({"list": "RPUSH", "set": "SADD"}[key], key, *members)
+            shard.c.pipeline([("SET", "target", "old"), ("DEBUG", "DRAIN")])
+            before = state_of(shard.c, [])
+            for read in itertools.count(1000, step):
+                try:
+                    if shard.run_cold(line.split(), read)[0] != "-":
+                        break
+                    shard.disk.heal()
+                except ConnectionLost:
+                    true(shard.master.wait_end() != 0 and shard.disk.heal(), shard.master.log_tail())
+                    shard.c = stack.enter_context(shard.master.start().connect())
+                equal([state_of(shard.c, []), shard.replica_state([])], [before, before], f"after read {read} has failed")
+            shard.disk.heal()
+            true("command_interrupted" in shard.master.log_tail(1000), "no read has failed after the first change")
+            equal(shard.replica_state([]), state_of(shard.c, []))
+
+
+add_all_or_nothing_test("COPY set target REPLACE", "set", 1500)
+add_all_or_nothing_test("COPY list target REPLACE", "list", 1500)
+add_all_or_nothing_test("SPOP set 2000", "set", 400)
