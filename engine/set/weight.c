@@ -221,6 +221,15 @@ static void begin(struct set *s)
         }
 }
 
+static void retry_later(struct set *s, struct weighing *w)
+{
+    enum { RETRY_MS = 10000 };
+
+    log_event(LOG_WARNING, "evictor: cannot determine the size of slot %u: %s", w->slot, err_text());
+    atomic_store(&s->maxdata.again, true);
+    w->retry_ms = clock_steady_ms() + RETRY_MS;
+}
+
 void weigh_some(struct set *s, struct weighing *w, int64_t until_us)
 {
     struct space *space;
@@ -229,8 +238,11 @@ void weigh_some(struct set *s, struct weighing *w, int64_t until_us)
         begin(s);
     if (!atomic_load(&s->maxdata.unweighed))
         return;
-    if (w->slot == 0 && w->turn == 0)
+    if (w->slot == 0 && w->turn == 0) {
+        if (clock_steady_ms() < w->retry_ms)
+            return;
         atomic_store(&s->maxdata.again, false);
+    }
     for (; w->slot < SLOTS; w->slot++, w->turn = 0)
         for (unsigned db; (space = set_space_next(s, &w->turn, &db)) != NULL;) {
             enum err e = OK;
@@ -251,7 +263,7 @@ void weigh_some(struct set *s, struct weighing *w, int64_t until_us)
                 pthread_mutex_unlock(&s->locks[w->slot]);
             }
             if (e != OK)
-                log_event(LOG_WARNING, "evictor: cannot determine the size of slot %u: %s", w->slot, err_text());
+                retry_later(s, w);
         }
     w->slot = w->turn = 0;
     if (!atomic_load(&s->maxdata.again))

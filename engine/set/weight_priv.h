@@ -10,6 +10,7 @@ struct touched;
 
 struct weighing { /* the progress of weighing */
     unsigned slot, turn;
+    msec_t retry_ms; /* after a read error, the next pass waits until then */
 };
 uint32_t weight_of(const struct obj *o); /* as obj_weight has it */
 uint64_t weight_bytes(const struct obj *o);

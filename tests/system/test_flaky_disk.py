@@ -274,3 +274,16 @@ def _() -> None:
         with FlakyServer() as server:
             server.disk.fail_once(read)
             server.work_and_check(store_batch, check)
+
+
+@test("keys that could not be read when maxdata was set count towards it later")
+def _() -> None:
+    with FlakyServer() as server, server.connect() as c:
+        fill(server)
+        make_cold(server)
+        server.disk.fail_every(1)
+        c.must("CONFIG", "SET", "maxdata", "1gb")
+        wait_until(lambda: "cannot determine the size" in server.log_tail(100), 30, "the first attempt has failed")
+        server.disk.heal()
+        wait_until(lambda: server.info()["data_weighed"] == "1", 60, "all keys are counted")
+        true(int(server.info()["data_bytes"]) > 200 * SMALL_KEYS, server.info()["data_bytes"])
