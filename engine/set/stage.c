@@ -16,6 +16,7 @@
 #include "engine/set/set.h"
 #include "engine/set/set_priv.h"
 #include "engine/set/writer_priv.h"
+#include "engine/store/damage.h"
 
 #define STAGE_ROW SLICE_LITERAL("stage")
 #define ORDER_ROW SLICE_LITERAL("order")
@@ -129,8 +130,9 @@ static enum err commit(struct set *s, const char *id, lsn_t lsn, set_stage_reset
         if (set_space(s, db) != NULL)
             TRY(space_seal(s, set_space(s, db), lsn));
     TRY(writer_flush(s));
-    TRY(decide(s, id, lsn));
-    /* From here on only forwards: the next start would do the same. */
+    TRY(store_fatal_error(s->store));
+    /* From here on only forwards: the next start would do the same. A row whose write has failed may still reach the disk. */
+    writer_check(decide(s, id, lsn));
     writer_check(reset(context));
     s->swapped_at = lsn;
     s->histories++;

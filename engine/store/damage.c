@@ -275,6 +275,11 @@ bool damage_on_background_error(void *store, const struct damage_rocksdb_error *
     return false;
 }
 
+void damage_require_restart(struct store *s, const char *cause)
+{
+    (void)damage_on_background_error(s, &(struct damage_rocksdb_error){.text = cause, .needs_restart = true});
+}
+
 enum err damage_background_error(struct store *s)
 {
     struct damage *d = &s->damage;

@@ -42,6 +42,9 @@ enum err damage_read_error(struct store *s, char *text, const char *doing);
 /* Returns ERR_IO with the cause for which RocksDB has stopped writing, such as a full disk. */
 enum err damage_background_error(struct store *s);
 
+/* The store must be opened again before it is used further (store_fatal_error). */
+void damage_require_restart(struct store *s, const char *cause);
+
 /* For damage_rocksdb_listen. */
 bool damage_on_background_error(void *store, const struct damage_rocksdb_error *error);
 

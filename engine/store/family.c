@@ -92,6 +92,29 @@ unsigned store_format_of_values(const struct store *s)
     return store_format(s) < STORE_FORMAT_VALUES ? store_format(s) : STORE_FORMAT_VALUES;
 }
 
+/*
+ * RocksDB opens the directory after it has added a family to its manifest. If that fails, the family exists, but there is no handle to drop
+ * it with. The next start would prefer it to a generation that was created in its place, and delete that one with its data.
+ */
+enum err family_creation_error(struct store *s, const char *name, char *take_error, const char *doing)
+{
+    char *list_error = NULL, **names;
+    size_t count = 0;
+    bool may_exist;
+
+    if (take_error == NULL)
+        return OK;
+    names = rocksdb_list_column_families(s->options, s->path, &count, &list_error);
+    may_exist = list_error != NULL;
+    for (size_t i = 0; i < count; i++)
+        may_exist |= strcmp(names[i], name) == 0;
+    rocksdb_list_column_families_destroy(names, count);
+    rocksdb_free(list_error);
+    if (may_exist)
+        damage_require_restart(s, take_error);
+    return store_error(take_error, doing);
+}
+
 enum err store_format_raise(struct store *s, unsigned format)
 {
     char name[FAMILY_NAME_BYTES], *error = NULL;
@@ -102,7 +125,7 @@ enum err store_format_raise(struct store *s, unsigned format)
     if (store_format(s) < format) {
         snprintf(name, sizeof name, "format-%u", format);
         handle = rocksdb_create_column_family(s->db, s->options, name, &error);
-        if ((e = store_error(error, "note the format")) == OK) {
+        if ((e = family_creation_error(s, name, error, "note the format")) == OK) {
             rocksdb_column_family_handle_destroy(handle);
             atomic_store(&s->format, format);
         }
@@ -216,8 +239,7 @@ enum err store_family_create(struct store *s, unsigned uid, lsn_t born, struct f
     check(uid < FAMILY_UIDS_MAX);
     snprintf(name, sizeof name, "u%u.%lu", uid, (unsigned long)born);
     handle = rocksdb_create_column_family(s->db, family_options(s, uid), name, &error);
-    if (error != NULL)
-        return store_error(error, "create a family");
+    TRY(family_creation_error(s, name, error, "create a family"));
     *old = family_put(s, handle, uid, born);
     return OK;
 }
@@ -288,8 +310,11 @@ void store_range_bytes(struct store *s, unsigned uid, const struct slice *bounds
 enum err store_family_remove(struct store *s, unsigned uid)
 {
     struct family *old;
+    enum err e = OK;
 
     check(uid < FAMILY_UIDS_MAX);
     old = atomic_exchange(&s->families[uid], NULL);
-    return old != NULL ? store_family_drop(s, old) : OK;
+    if (old != NULL && (e = store_family_drop(s, old)) != OK) /* it may come back, as in family_creation_error */
+        damage_require_restart(s, err_text());
+    return e;
 }

@@ -165,7 +165,7 @@ enum err store_files_import(struct store *s, const struct store_files_import *ho
     struct files_rocksdb *files = calloc(list->count, sizeof *files);
     char(*names)[STORE_FILE_NAME_BYTES] = calloc(list->count, sizeof *names);
     rocksdb_column_family_handle_t *handle = NULL;
-    char name[FAMILY_NAME_BYTES];
+    char name[FAMILY_NAME_BYTES], *error;
     enum err e;
 
     check(files != NULL && names != NULL && list->count > 0);
@@ -178,7 +178,8 @@ enum err store_files_import(struct store *s, const struct store_files_import *ho
                                           .largest_seqno = list->files[i].largest_seqno};
     }
     snprintf(name, sizeof name, "u%u.%lu", how->uid, (unsigned long)how->born);
-    e = store_error(files_rocksdb_import(s->db, family_options(s, how->uid), name, how->dir, files, list->count, &handle), "import files");
+    error = files_rocksdb_import(s->db, family_options(s, how->uid), name, how->dir, files, list->count, &handle);
+    e = family_creation_error(s, name, error, "import files");
     free(files);
     free(names);
     if (e == OK)

@@ -6,6 +6,7 @@
  * (2) RocksDB's log is off for every write.
  * Does not know the log, slots' meaning or objects.
  */
+#include "base/spool.h"
 #include "engine/store/compaction_rocksdb.h"
 #include "engine/store/damage_rocksdb.h"
 #include "engine/store/file_system_rocksdb.h"
@@ -460,8 +461,12 @@ uint64_t store_property(struct store *s, const char *name)
 enum err store_flush_await(struct store *s)
 {
     while (store_property(s, "rocksdb.num-immutable-mem-table") != 0) {
-        if (store_property(s, "rocksdb.background-errors") != 0)
+        if (store_property(s, "rocksdb.background-errors") != 0) {
+            /* The count never goes down, so every later flush fails too. While the disk is full, a restart would only end the reads. */
+            if (spool_disk_has(0))
+                atomic_store(&s->damage.needs_restart, true);
             return damage_background_error(s);
+        }
         clock_nap_us(FLUSH_POLL_US);
     }
     metadata_balance(s); /* there are other files now */

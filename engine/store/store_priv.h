@@ -101,6 +101,8 @@ enum err family_open_all(struct store *s);
 
 /* A generation that was just made becomes the uid's current one; returns the one before, or NULL. */
 struct family *family_put(struct store *s, rocksdb_column_family_handle_t *handle, unsigned uid, lsn_t born);
+/* store_error for the creation or import of the family with that name. */
+enum err family_creation_error(struct store *s, const char *name, char *take_error, const char *doing);
 
 /* metadata.c */
 enum { BLOOM_BITS_PER_KEY = 10 };
