@@ -170,8 +170,11 @@ static enum err recover(struct node *n)
               (unsigned long long)figures.from, (unsigned long long)figures.to, (unsigned long long)figures.effects,
               (unsigned long long)figures.applied, (long long)(clock_steady_ms() - began));
     TRY(import_base(n->import, n));
+    set_importing(n->set, n->import != NULL);
     TRY(set_start(n->set));
-    return import_rest(n->import, n);
+    TRY(import_rest(n->import, n));
+    set_importing(n->set, false);
+    return OK;
 }
 
 static enum err open_cluster(struct node *n, const struct options *o)

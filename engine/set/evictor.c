@@ -90,7 +90,7 @@ static enum outcome evict_next(struct evictor *v, msec_t now_ms, bool is_left_ov
 
     if (txn_begin(t, &c->slot, 1, &options) != OK)
         return KEPT;
-    if (t->space != NULL && !atomic_load(&s->still[c->slot]) && !atomic_load(&s->following) &&
+    if (t->space != NULL && !atomic_load(&s->still[c->slot]) && set_may_remove_keys(s) &&
         !(is_left_over && sample_was_used(&v->sample, c, t->space)))
         outcome = delete_candidate(t, c, key, v->sample.policy);
     txn_command_end(t, (struct slice){0}, NULL, 0);
@@ -122,7 +122,7 @@ static uint64_t most(struct set *s)
 
 static bool is_wanted(struct set *s)
 {
-    return atomic_load(&s->maxdata.bytes) != 0 && !atomic_load(&s->following) && atomic_load(&s->maxdata.policy) != SET_NOEVICTION &&
+    return atomic_load(&s->maxdata.bytes) != 0 && set_may_remove_keys(s) && atomic_load(&s->maxdata.policy) != SET_NOEVICTION &&
            data_bytes(s) > most(s);
 }
 

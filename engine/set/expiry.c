@@ -225,7 +225,8 @@ static bool expire_some(struct set *s, struct space *space, unsigned db, slot_t 
 
     if (txn_begin(t, &number, 1, &options) != OK)
         return false;
-    if (t->space != space || atomic_load(&s->still[number])) { /* SWAPDB, or the slot is on its way */
+    /* Since the cycle began, there may have been a SWAPDB, a migration of the slot, a REPLICAOF or a pause of writes. */
+    if (t->space != space || atomic_load(&s->still[number]) || !set_may_remove_keys(s)) {
         slot_expires(space, &slot->next_expire_ms, 1);
         txn_end(t);
         return false;

@@ -114,8 +114,7 @@ void *keeper_run(void *set)
     for (unsigned cycle = 0; !s->stopping; cycle++) {
         int64_t began_us = clock_us(CLOCK_MONOTONIC);
 
-        if (atomic_load(&s->expire_enabled) && !atomic_load(&s->following) &&
-            atomic_load(&s->expire_hold_ms) <= clock_steady_ms())
+        if (atomic_load(&s->expire_enabled) && set_may_remove_keys(s))
             expire_us = expiry_cycle(s, &expiry, clock_us(CLOCK_MONOTONIC) + expire_us) ? EXPIRE_US : EXPIRE_BEHIND_US;
         else
             expire_us = EXPIRE_US;

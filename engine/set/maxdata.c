@@ -80,7 +80,7 @@ void maxdata_wake_writers(struct set *s)
 void maxdata_pause(struct set *s, msec_t ms)
 {
     pthread_mutex_lock(&s->maxdata.lock);
-    if (!set_overfull(s) || !set_can_evict(s))
+    if (!set_overfull(s) || !set_can_evict(s) || !set_may_remove_keys(s))
         (void)thread_wait_until(&s->maxdata.wanted, &s->maxdata.lock, clock_steady_ms() + ms);
     pthread_mutex_unlock(&s->maxdata.lock);
 }

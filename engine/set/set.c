@@ -357,6 +357,16 @@ void set_on_fields(struct set *s, set_expire_fields *expire)
     s->expire_fields = expire;
 }
 
+bool set_may_remove_keys(struct set *s)
+{
+    return !atomic_load(&s->following) && !atomic_load(&s->importing) && atomic_load(&s->expire_hold_ms) <= clock_steady_ms();
+}
+
+void set_importing(struct set *s, bool importing)
+{
+    atomic_store(&s->importing, importing);
+}
+
 void set_expire_enable(struct set *s, bool enable)
 {
     atomic_store(&s->expire_enabled, enable);

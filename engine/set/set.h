@@ -200,7 +200,10 @@ void set_on_fields(struct set *s, set_expire_fields *expire);
 /* Active expiry on or off (DEBUG SET-ACTIVE-EXPIRE, replicas). */
 void set_expire_enable(struct set *s, bool enable);
 
-/* Until then (clock_steady_ms) the keeper removes no key (CLIENT PAUSE). */
+/* While the commands of an append-only file run, nothing expires or is evicted: a later command may extend a TTL or add to a key. */
+void set_importing(struct set *s, bool importing);
+
+/* Until then (clock_steady_ms) no key is removed by active expiry or eviction (CLIENT PAUSE). */
 void set_expire_hold(struct set *s, msec_t until_ms);
 
 /*

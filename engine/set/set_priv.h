@@ -119,7 +119,8 @@ struct set {
     atomic_bool by_region;       /* set_evict_by_region */
     atomic_uint by_region_since; /* where the hand was when that began */
     atomic_uint sweep_cycles; /* sweep_cycle stops after this many more cycles that free nothing */
-    atomic_bool expire_enabled;
+    atomic_bool expire_enabled, importing;
+    uint32_t role_changes; /* of `following`; changed with all slots locked */
     struct set_listener listener;
     atomic_uint listens;   /* enum event_class, EVENTS_CHANGES, EVENTS_LOST: what is reported */
     atomic_bool following; /* the journal is another node's stream: set_follow */
@@ -243,6 +244,9 @@ static inline unsigned set_uid(const struct set *s, unsigned db)
 {
     return db < SET_DATABASES_MAX ? s->uids[db] : s->uids[db - SET_DATABASES_MAX] ^ (unsigned)SET_DATABASES_MAX;
 }
+
+/* set.c: whether expiry and eviction may delete keys now. They ask again with the slot locked. */
+bool set_may_remove_keys(struct set *s);
 
 /* key_index.c, for a slot that has an index: o enters the table and gets its time of use; a tombstone leaves the table. */
 void key_index_admit(struct set *s, struct slot *slot, struct obj *o);

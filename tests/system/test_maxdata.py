@@ -170,3 +170,15 @@ def _():
         server.restart()
         with server.connect() as d:
             true(d.must("OBJECT", "IDLETIME", "b") <= 2, "the time since the start")
+
+
+@test("nothing is evicted while writes are paused")
+def _() -> None:
+    with Server(maxdata="1gb", maxmemory_policy="allkeys-lru") as server, server.connect() as c:
+        c.must("MSET", *range(40000))
+        c.must("CLIENT", "PAUSE", 600000, "WRITE")
+        c.must("CONFIG", "SET", "maxdata", "100kb")
+        time.sleep(1)
+        equal(c.must("DBSIZE"), 20000)
+        c.must("CLIENT", "UNPAUSE")
+        wait_until(lambda: c.must("DBSIZE") < 10000, 30, "keys are evicted after the pause")
