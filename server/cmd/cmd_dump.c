@@ -18,6 +18,7 @@
 #include "engine/type/value_copy.h"
 #include "persistence/rdb/rdb_object.h"
 #include "server/cmd/args.h"
+#include "server/cmd/ttl_base.h"
 #include "server/conf/config.h"
 #include "server/node/node.h"
 #include "server/run/element_limit.h"
@@ -81,7 +82,7 @@ static enum err expiry_parse(struct call *c, bool absolute, msec_t *out)
     TRY(arg_i64(c, 2, &ttl));
     if (ttl < 0)
         return reply_error(c, "ERR Invalid TTL value, must be >= 0");
-    if (ttl != 0 && !absolute && __builtin_add_overflow(ttl, txn_now(c->txn), &ttl))
+    if (ttl != 0 && !absolute && __builtin_add_overflow(ttl, ttl_base(c), &ttl))
         return reply_error(c, "ERR invalid expire time in 'restore' command");
     *out = ttl;
     return OK;

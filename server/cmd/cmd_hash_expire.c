@@ -13,6 +13,7 @@
 #include "engine/type/hash_timed.h"
 #include "server/cmd/args.h"
 #include "server/cmd/field_options.h"
+#include "server/cmd/ttl_base.h"
 
 /* ---- Effects ---- */
 
@@ -154,12 +155,12 @@ static enum err hexpire_by(struct call *c, int64_t unit_ms, msec_t base_ms)
 
 static enum err hexpire(struct call *c) /* HEXPIRE key seconds [NX|XX|GT|LT] FIELDS numfields field [field ...] */
 {
-    return hexpire_by(c, 1000, txn_now(c->txn));
+    return hexpire_by(c, 1000, ttl_base(c));
 }
 
 static enum err hpexpire(struct call *c) /* HPEXPIRE key milliseconds ... */
 {
-    return hexpire_by(c, 1, txn_now(c->txn));
+    return hexpire_by(c, 1, ttl_base(c));
 }
 
 static enum err hexpireat(struct call *c) /* HEXPIREAT key unix-time-seconds ... */
@@ -233,12 +234,12 @@ static enum err times(struct call *c, int64_t unit_ms, msec_t base_ms)
 
 static enum err httl(struct call *c) /* HTTL key FIELDS numfields field [field ...] */
 {
-    return times(c, 1000, txn_now(c->txn));
+    return times(c, 1000, ttl_base(c));
 }
 
 static enum err hpttl(struct call *c) /* HPTTL key FIELDS ... */
 {
-    return times(c, 1, txn_now(c->txn));
+    return times(c, 1, ttl_base(c));
 }
 
 static enum err hexpiretime(struct call *c) /* HEXPIRETIME key FIELDS ... */

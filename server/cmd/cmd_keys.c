@@ -9,6 +9,7 @@
 #include "engine/set/repair.h"
 #include "engine/type/keyspace.h"
 #include "server/cmd/args.h"
+#include "server/cmd/ttl_base.h"
 #include "server/node/node.h"
 #include "server/run/interrupted.h"
 #include "server/run/session.h"
@@ -129,12 +130,12 @@ static enum err expire_at(struct call *c, const char *name, int64_t unit_ms, mse
 
 static enum err expire(struct call *c) /* EXPIRE key seconds [NX|XX|GT|LT] */
 {
-    return expire_at(c, "expire", 1000, txn_now(c->txn));
+    return expire_at(c, "expire", 1000, ttl_base(c));
 }
 
 static enum err pexpire(struct call *c) /* PEXPIRE key milliseconds [NX|XX|GT|LT] */
 {
-    return expire_at(c, "pexpire", 1, txn_now(c->txn));
+    return expire_at(c, "pexpire", 1, ttl_base(c));
 }
 
 static enum err expireat(struct call *c) /* EXPIREAT key unix-time-seconds [NX|XX|GT|LT] */
@@ -175,12 +176,12 @@ static enum err time_of(struct call *c, int64_t unit_ms, msec_t base_ms)
 
 static enum err ttl(struct call *c) /* TTL key */
 {
-    return time_of(c, 1000, txn_now(c->txn));
+    return time_of(c, 1000, ttl_base(c));
 }
 
 static enum err pttl(struct call *c) /* PTTL key */
 {
-    return time_of(c, 1, txn_now(c->txn));
+    return time_of(c, 1, ttl_base(c));
 }
 
 static enum err expiretime(struct call *c) /* EXPIRETIME key */

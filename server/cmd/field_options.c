@@ -5,6 +5,7 @@
 
 #include "engine/set/txn.h"
 #include "server/cmd/args.h"
+#include "server/cmd/ttl_base.h"
 #include "server/run/registry.h"
 
 enum {
@@ -88,7 +89,7 @@ static enum err parse_time(struct call *c, const struct grammar *g, const struct
         return OK;
     if (*at == c->argc)
         return reply_error(c, "ERR missing expire time");
-    return field_time_parse(c, (*at)++, unit->ms, unit->relative ? txn_now(c->txn) : 0, &o->expire_ms);
+    return field_time_parse(c, (*at)++, unit->ms, unit->relative ? ttl_base(c) : 0, &o->expire_ms);
 }
 
 static enum err parse_option(struct call *c, const struct grammar *g, size_t *at, struct field_options *o)

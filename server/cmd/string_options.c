@@ -10,6 +10,7 @@
 #include "base/num.h"
 #include "engine/type/string.h"
 #include "server/cmd/args.h"
+#include "server/cmd/ttl_base.h"
 
 static const struct option {
     const char *word;
@@ -58,7 +59,7 @@ enum err string_expire_parse(struct call *c, struct slice word, unsigned flag, c
     if (!num_parse_i64(word, &value))
         return ERR_NOT_INTEGER;
     if (value <= 0 || (seconds && __builtin_mul_overflow(value, 1000, &value)) ||
-        (relative && __builtin_add_overflow(value, txn_now(c->txn), &value)))
+        (relative && __builtin_add_overflow(value, ttl_base(c), &value)))
         return reply_error(c, "ERR invalid expire time in '%s' command", name);
     *out = value;
     return OK;
