@@ -155,11 +155,11 @@ static enum err settle_limit(struct call *c, struct add *a)
     if (a->trim.approximate && node_config(c->node) != NULL)
         a->trim.node = node_limits(c);
     standard = (a->trim.node.entries < LIMIT_MAX ? a->trim.node.entries : LIMIT_MAX) * LIMIT_NODES;
-    if (a->limited && !a->trim.approximate && !txn_is_replay(c->txn))
+    if (a->limited && !a->trim.approximate && !cmd_stream_from_log(c))
         return reply_error(c, "ERR syntax error, LIMIT cannot be used without the special ~ option");
     if (!a->limited)
         a->trim.limit = standard == 0 ? LIMIT_STANDARD : standard < LIMIT_MAX ? standard : LIMIT_MAX;
-    if (txn_is_replay(c->txn))
+    if (cmd_stream_from_log(c))
         a->trim.limit = 0;
     return OK;
 }
@@ -416,7 +416,7 @@ static enum err xsetid(struct call *c) /* XSETID key last-id [ENTRIESADDED n] [M
     if (e != OK)
         return e == ERR_NOT_FOUND ? ERR_NO_KEY : e;
     head = stream_head_get(o);
-    if (stream_id_compare(last, head.deleted) < 0)
+    if (stream_id_compare(last, head.deleted) < 0 && !cmd_stream_from_log(c)) /* Redis 7.0 allows it */
         return reply_error(c, "ERR The ID specified in XSETID is smaller than current max_deleted_entry_id");
     if (obj_count(o) > 0) {
         TRY(stream_edge(c->txn, o, true, &top));

@@ -18,6 +18,7 @@
 #include "server/run/execute.h"
 #include "server/run/registry.h"
 #include "server/run/resp.h"
+#include "server/run/resp_scan.h"
 
 enum {
     READ_BYTES = 1 << 20,
@@ -63,6 +64,57 @@ static bool is_unknown(struct player *p, size_t at, const struct slice *argv, si
     return true;
 }
 
+/* ---- Replies ---- */
+
+/* The size of the first line, or 0 if it is not whole. */
+static size_t line_bytes(struct slice text)
+{
+    const uint8_t *end = memchr(text.data, '\n', text.size);
+
+    return end == NULL ? 0 : (size_t)(end - text.data) + 1;
+}
+
+static bool mentions(struct slice error, const char *text)
+{
+    return memmem(error.data, error.size, text, strlen(text)) != NULL;
+}
+
+/* A command may need a key that was left out. But after a failed SELECT, the next commands would change another database. */
+static enum err judge_error(struct player *p, size_t at, const struct slice *argv, size_t argc, struct slice error)
+{
+    char what[80];
+
+    if (p->import->unknown.count > 0 && !mentions(error, "DB index") && !mentions(error, "in cluster mode")) {
+        import_unknown(p->import, p->session.db, argc > 1 ? argv[1] : (struct slice){0}, "command without its key", p->offset + at);
+        return OK;
+    }
+    snprintf(what, sizeof what, "the command %.*s was answered: ", (int)(argv[0].size < 40 ? argv[0].size : 40),
+             (const char *)argv[0].data);
+    return bad(p, at, what, slice_of(error.data, error.size - 2));
+}
+
+/* The errors of a transaction's commands are elements of the reply to EXEC. */
+static enum err judge_reply(struct player *p, size_t at, const struct slice *argv, size_t argc)
+{
+    const struct slice reply = buf_slice(&p->out);
+    struct resp_scan scan = {0};
+
+    if (reply.size > 2 && reply.data[0] == '-')
+        return judge_error(p, at, argv, argc, reply);
+    if (!slice_is(argv[0], "EXEC"))
+        return OK;
+    scan.at = line_bytes(reply);
+    while (scan.at < reply.size) {
+        size_t first = scan.at;
+
+        TRY(resp_scan(&scan, reply, scan.replies + 1));
+        check(scan.at > first);
+        if (reply.data[first] == '-')
+            TRY(judge_error(p, at, argv, argc, slice_of(reply.data + first, scan.at - first)));
+    }
+    return OK;
+}
+
 /* ---- Commands about whole slots (server/replication/slot_command.h) ---- */
 
 /* Runs a command that is not in the file. */
@@ -105,6 +157,7 @@ static enum err run_slot_command(struct player *p, size_t at, const struct slice
         return delete_slots(p, c.slots);
     p->multi_split = true; /* the commands that are queued come first */
     TRY(run_own(p, &SLICE_LITERAL("EXEC"), 1));
+    TRY(judge_reply(p, at, &SLICE_LITERAL("EXEC"), 1));
     TRY(delete_slots(p, c.slots));
     return run_own(p, &SLICE_LITERAL("MULTI"), 1);
 }
@@ -114,7 +167,6 @@ static enum err run_slot_command(struct player *p, size_t at, const struct slice
 static enum err run(struct player *p, size_t at, const struct resp_request *request)
 {
     const struct slice *argv = p->words.words + request->first;
-    struct slice reply;
 
     if (request->argc == 0)
         return bad(p, at, "an empty command", SLICE_LITERAL(""));
@@ -132,31 +184,12 @@ static enum err run(struct player *p, size_t at, const struct resp_request *requ
     p->x.now_ms = CLOCK_MS;
     if (execute(&p->x, &p->session, argv, request->argc, (struct slice){0}, NULL, &p->out) != EXECUTE_DONE)
         return bad(p, at, "a command that waits: ", argv[0]);
-    reply = buf_slice(&p->out);
-    if (reply.size > 2 && reply.data[0] == '-' && p->import->unknown.count > 0) { /* it needs what was left out */
-        import_unknown(p->import, p->session.db, request->argc > 1 ? argv[1] : (struct slice){0},
-                       "command without its key", p->offset + at);
-    } else if (reply.size > 2 && reply.data[0] == '-') {
-        char text[200];
-        int n = snprintf(text, sizeof text, "the command %.*s was answered: %.*s",
-                         (int)(argv[0].size < 40 ? argv[0].size : 40), (const char *)argv[0].data,
-                         (int)(reply.size - 2 < 140 ? reply.size - 2 : 140), (const char *)reply.data);
-
-        return bad(p, at, "", slice_of(text, (size_t)(n < (int)sizeof text ? n : (int)sizeof text - 1)));
-    }
+    TRY(judge_reply(p, at, argv, request->argc));
     if (wal_pending_bytes(p->node->wal) > PENDING_BYTES_MAX)
         TRY(wal_write(p->node->wal));
     if (++p->import->commands % PROGRESS_COMMANDS == 0)
         return import_progress(p->import, p->import->keys, p->offset + at);
     return OK;
-}
-
-/* A line "#TS:..." between two commands. Its size, or 0 if it is not whole. */
-static size_t note_bytes(struct slice text)
-{
-    const uint8_t *end = memchr(text.data, '\n', text.size);
-
-    return end == NULL ? 0 : (size_t)(end - text.data) + 1;
 }
 
 /* Runs what is whole; *used: bytes of it. */
@@ -174,7 +207,7 @@ static enum err run_whole(struct player *p, size_t *used)
         if (left.size == 0)
             return OK;
         if (!p->parser.in_array && left.data[0] == '#') {
-            size_t n = note_bytes(left);
+            size_t n = line_bytes(left); /* an annotation such as "#TS:..." */
 
             if (n == 0)
                 return OK;
