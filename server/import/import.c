@@ -254,6 +254,8 @@ static enum err commands_follow(struct import *i, bool *out)
         buf_append(&i->rest, next, got);
     }
     *out = i->rest.size > 0 && (i->rest.data[0] == '*' || i->rest.data[0] == '#');
+    if (*out && i->expired > 0) /* the commands may extend the TTL of a key that has been left out */
+        return err_set(ERR_INVALID, "commands follow the RDB data, so this is an append-only file: give it a name that ends in .aof");
     return OK;
 }
 

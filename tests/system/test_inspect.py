@@ -7,7 +7,7 @@ from harness import dump, samples
 from harness.cluster import Cluster
 from harness.peers import program, redis8, valkey9
 from harness.runner import equal, test, true
-from harness.server import SUBJECT, Server, redis, temporary_folder
+from harness.server import SUBJECT, Server, redis, temporary_folder, wait_until
 from harness.snapshots import TOOL, Repository, need_tool
 
 
@@ -122,3 +122,22 @@ def _() -> None:
         done = subprocess.run([SUBJECT, "--check-config", path], capture_output=True, text=True, timeout=60)
         true(done.returncode == status and text in done.stdout + done.stderr, str(done))
     equal(os.listdir(folder), ["node.conf"])
+
+
+@test("import keeps a key whose TTL is removed after the RDB preamble of an append-only file, and reports a cut or empty file")
+def _() -> None:
+    def import_as(name: str, content: bytes, status: int) -> str:
+        with open(os.path.join(source.folder, name), "wb") as f:
+            f.write(content)
+        return str(tool("import", "-p", server.port, "--replace", f.name, status=status))
+
+    with redis(appendonly="no") as source, source.connect() as s, Server() as server, server.connect() as c:
+        s.pipeline([("SET", "k", "v", "PX", 1000), ("SAVE",)])
+        with open(os.path.join(source.folder, "dump.rdb"), "rb") as saved:
+            whole = saved.read() + b"*2\r\n$7\r\nPERSIST\r\n$1\r\nk\r\n"
+        wait_until(lambda: s.must("EXISTS", "k") == 0, 30, "the time in the preamble has passed")
+        true("ends in .aof" in import_as("renamed.bak", whole, 1), "the advice")
+        true("warning" not in import_as("appendonly.aof", whole, 0), "a whole file")
+        equal([c.must("GET", "k"), c.must("TTL", "k")], [b"v", -1])
+        true("ends within a command" in import_as("cut.aof", whole + b"*3\r\n$3\r\nSET", 0), "the warning")
+        true("is empty" in import_as("empty.rdb", b"", 1), "the refusal")

@@ -6,6 +6,7 @@
 #include "base/folder.h"
 
 #include <errno.h>
+#include <fnmatch.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <sys/stat.h>
@@ -23,7 +24,11 @@ static enum err link_into(const char *path, const char *dir)
 
     if (realpath(path, real) == NULL || stat(real, &s) != 0)
         return repository_failed(path);
-    if (!S_ISDIR(s.st_mode)) {
+    if (!S_ISDIR(s.st_mode) && !S_ISREG(s.st_mode))
+        return err_set(ERR_INVALID, "%s is neither a regular file nor a directory", path);
+    if (S_ISREG(s.st_mode) && fnmatch("*.aof", path, 0) != 0) { /* an append-only file may be empty, or begin like an RDB file */
+        if (s.st_size == 0)
+            return err_set(ERR_INVALID, "%s is empty", path);
         f = fopen(real, "re");
         if (f == NULL)
             return repository_failed(path);
@@ -82,6 +87,8 @@ enum err dump_file_open(struct dump_file *d, const char *path, const char *progr
         e = helper_start(&o, &d->server);
     if (e == OK)
         e = read_left_out(d->dir, f);
+    if (e == OK && helper_has_logged(d->server, "import: skipped the truncated end"))
+        fprintf(stderr, "warning: %s ends within a command or transaction, which is left out. Check that it was copied whole\n", path);
     if (e != OK)
         dump_file_close(d);
     return e;

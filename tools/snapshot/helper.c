@@ -125,6 +125,19 @@ static enum err ended(const struct helper *h)
     return err_set(ERR_IO, "the cairn-server that was started to read the data has exited: %s", last);
 }
 
+bool helper_has_logged(const struct helper *h, const char *text)
+{
+    char line[LINE_MAX_BYTES];
+    FILE *log = fopen(h->log, "re");
+    bool found = false;
+
+    while (log != NULL && !found && fgets(line, sizeof line, log) != NULL)
+        found = strstr(line, text) != NULL;
+    if (log != NULL)
+        fclose(log);
+    return found;
+}
+
 struct link_options helper_options_link(const struct helper *h)
 {
     return (struct link_options){.host = "", .port = "", .socket = h->socket, .no_login = true, .timeout_s = TIMEOUT_S};

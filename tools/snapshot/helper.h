@@ -25,6 +25,7 @@ void helper_program(const char *named, char out[VFS_PATH_MAX]);
 enum err helper_start(const struct helper_options *o, struct helper **out) WARN_UNUSED;
 struct link *helper_link(struct helper *h);
 struct link_options helper_options_link(const struct helper *h); /* for more connections; borrowed */
+bool helper_has_logged(const struct helper *h, const char *text);
 void helper_stop(struct helper *h); /* at once; accepts NULL. The folder stays */
 
 /*
