@@ -281,7 +281,7 @@ enum err set_swap_db(struct set *s, unsigned a, unsigned b, lsn_t *end)
 void set_follow(struct set *s, bool follow)
 {
     set_stop_world(s);
-    atomic_store(&s->following, follow);
+    s->role_changes += atomic_exchange(&s->following, follow) != follow;
     set_go_on(s);
 }
 

@@ -82,6 +82,9 @@ bool txn_has_unlogged_changes(const struct txn *t); /* some of them are not desc
  * anything, and is run again on a thread where it keeps no other client waiting. */
 bool txn_may_wait(const struct txn *t);
 
+/* A number that changes when SWAPDB replaces the selected database, and when the node changes its role. A slot must be locked. */
+uint64_t txn_database_epoch(const struct txn *t);
+
 /* Unix time in ms, frozen for the whole transaction (see txn_options.reads_clock); and a seeded generator. */
 msec_t txn_now(const struct txn *t);
 struct rng *txn_rng(struct txn *t);

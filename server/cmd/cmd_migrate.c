@@ -5,6 +5,7 @@
  * answered with nothing locked; the slots are locked again while what the target has acknowledged is deleted.
  *
  * (1) A key is deleted only after its own +OK, and is what was sent: nobody writes to a busy key (server/run/busy.h).
+ *     A failover and SWAPDB do not wait for busy keys, so after either of them the command fails and deletes nothing more.
  * (2) Memory: one batch, that is, BATCH_BYTES and a value. A large one goes alone, and is read while it is sent: its slot is
  *     locked for a moment (migrate_stream.h).
  * (3) Whatever happens, the marks go.
@@ -19,17 +20,19 @@
 #include <string.h>
 
 #include "base/check.h"
+#include "base/clock.h"
 #include "base/hash.h"
-#include "base/log.h"
 #include "base/words.h"
 #include "engine/set/bounds.h"
 #include "persistence/rdb/rdb_object.h"
 #include "server/client/clients.h"
+#include "server/cluster/cluster_service.h"
 #include "server/cmd/args.h"
 #include "server/cmd/migrate_stream.h"
 #include "server/conf/config.h"
 #include "server/net/remote.h"
 #include "server/node/node.h"
+#include "server/replication/repl.h"
 #include "server/run/busy.h"
 #include "server/run/execute.h"
 #include "server/run/waiting.h"
@@ -38,6 +41,7 @@ enum {
     BATCH_BYTES = 1 << 20,
     BATCH_KEYS = 512,
     BUSY_WAIT_MS = 1000,
+    FAILOVER_LOOK_MS = 5,
     TIMEOUT_DEFAULT_MS = 1000,
 };
 
@@ -72,6 +76,7 @@ struct migrate {
     msec_t ttl;                   /* of it */
     char error[256]; /* the first one that the target replied; "": none */
     const char *trouble; /* which step failed; NULL: none */
+    uint64_t epoch; /* of the database when the batch was read */
     bool any;
     bool inside; /* a transaction, which holds the slots */
 };
@@ -136,13 +141,12 @@ static int slot_order(const void *a, const void *b)
     return (int)*(const slot_t *)a - (int)*(const slot_t *)b;
 }
 
-static enum err lock(struct migrate *m, const struct slice *keys, size_t count)
+static enum err lock_slots(struct migrate *m, const struct slice *keys, size_t count)
 {
-    const struct txn_options options = {.now_ms = m->x->now_ms, .reads_clock = true, .db = m->c->session->db, .may_wait = true};
+    const struct txn_options options = {.now_ms = m->x->now_ms, .reads_clock = true, .db = m->c->session->db, .may_wait = true,
+                                        .keep_expired = execute_keeps_expired(m->x)};
     size_t kept = 0;
 
-    if (m->inside)
-        return OK;
     for (size_t i = 0; i < count; i++)
         m->slots[i] = hash_slot(keys[i]);
     qsort(m->slots, count, sizeof *m->slots, slot_order);
@@ -158,6 +162,39 @@ static void unlock(struct migrate *m)
     txn_release_loaded(m->x->txn);
     if (!m->inside)
         execute_commit(m->x, m->c->session);
+}
+
+static enum err overtaken(struct migrate *m)
+{
+    unlock(m);
+    return reply_error(m->c, "ERR MIGRATE was interrupted by a failover or SWAPDB. Keys that remain here may exist at the target too");
+}
+
+static bool is_failing_over(struct node *n)
+{
+    if (node_cluster(n) != NULL)
+        return cluster_service_writes_held(node_cluster(n));
+    return node_replication(n) != NULL && repl_is_failing_over(node_replication(n));
+}
+
+/* Waits for the outcome of a planned failover, during which the log must not grow. */
+static enum err lock(struct migrate *m, const struct slice *keys, size_t count)
+{
+    struct node *n = m->c->node;
+
+    if (m->inside)
+        return OK;
+    TRY(lock_slots(m, keys, count));
+    if (m->copy)
+        return OK;
+    while (is_failing_over(n)) {
+        if (node_is_stopping(n))
+            return overtaken(m);
+        unlock(m);
+        clock_nap_ms(FAILOVER_LOOK_MS);
+        TRY(lock_slots(m, keys, count));
+    }
+    return node_is_replica(n) ? overtaken(m) : OK;
 }
 
 static const char *command_of(const struct migrate *m)
@@ -214,6 +251,7 @@ static enum err gather(struct migrate *m)
     if (most > BATCH_KEYS)
         most = BATCH_KEYS;
     TRY(lock(m, m->keys + m->next, most));
+    m->epoch = txn_database_epoch(m->x->txn);
     for (; most > 0 && m->out.size < BATCH_BYTES && !m->is_large; most--, m->next++) {
         struct slice key = m->keys[m->next];
         struct obj *o = NULL;
@@ -359,6 +397,8 @@ static enum err read_replies(struct migrate *m, struct remote *to, size_t greeti
     to->db = refused ? -1 : m->db;
     for (size_t i = 0; i < m->item_count; i++) {
         TRY(remote_line(to, m->timeout_ms, &line));
+        if (!m->copy && !begins_with(line, "+OK") && !begins_with(line, "-")) /* such as a web server at a mistyped port */
+            return ERR_PROTOCOL;
         m->items[i].acknowledged = !is_unread(m, &m->items[i], line) && !is_error(m, line) && !refused;
     }
     return OK;
@@ -401,7 +441,7 @@ static enum err forget_acknowledged(struct migrate *m)
 {
     struct slice keys[BATCH_KEYS];
     size_t count = 0;
-    enum err e;
+    enum err e = OK;
 
     for (size_t i = 0; i < m->item_count; i++)
         if (m->items[i].acknowledged)
@@ -409,19 +449,21 @@ static enum err forget_acknowledged(struct migrate *m)
     if (m->copy || count == 0)
         return OK;
     TRY(lock(m, keys, count));
+    if (txn_database_epoch(m->x->txn) != m->epoch)
+        return overtaken(m);
     for (size_t i = 0; i < count; i++) {
         struct obj *o = NULL;
+        enum err found = txn_write(m->x->txn, keys[i], OBJ_ANY, &o);
 
-        e = txn_write(m->x->txn, keys[i], OBJ_ANY, &o);
-        if (e == OK)
+        if (found == OK)
             txn_delete(m->x->txn, o);
-        else if (e != ERR_NOT_FOUND) /* a failing disk: it stays, and is found on both sides */
-            log_event(LOG_WARNING, "migrate: a moved key cannot be deleted: error=\"%s\"", err_text());
+        else if (found != ERR_NOT_FOUND)
+            e = err_context(found, "a key has been sent, but cannot be deleted here");
     }
     unlock(m);
     for (size_t i = 0; i < count; i++)
         waiting_lost(node_waiting(m->c->node), keys[i]);
-    return OK;
+    return e;
 }
 
 static enum err send_keys(struct migrate *m)

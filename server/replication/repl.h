@@ -86,6 +86,7 @@ enum err repl_psync(struct repl *r, struct call *c);    /* PSYNC id offset [FAIL
 enum err repl_replconf(struct repl *r, struct call *c); /* REPLCONF option value ... */
 enum err repl_role(struct repl *r, struct call *c);     /* ROLE */
 enum err repl_failover(struct repl *r, struct call *c); /* FAILOVER ... */
+bool repl_is_failing_over(const struct repl *r);        /* that command is in progress; any thread */
 
 /*
  * WAIT and WAITAOF: writes the reply if `wanted` has come true or the client cannot wait; else the client is parked until

@@ -224,6 +224,11 @@ const char *repl_failover_name(const struct repl *r)
     return names[atomic_load(&r->failover_state)];
 }
 
+bool repl_is_failing_over(const struct repl *r)
+{
+    return atomic_load(&r->failover_state) != FAILOVER_NONE;
+}
+
 static void failover_end(struct repl *r)
 {
     atomic_store(&r->failover_state, FAILOVER_NONE);

@@ -39,7 +39,8 @@ static struct busy_entry **find(struct busy *b, unsigned db, struct slice key, u
 {
     struct busy_entry **at = &b->buckets[hash % BUSY_BUCKETS];
 
-    while (*at != NULL && ((*at)->hash != hash || (*at)->db != db || !slice_equal(slice_of((*at)->key, (*at)->size), key)))
+    while (*at != NULL &&
+           ((*at)->hash != hash || ((*at)->db != db && db != BUSY_ANY_DB) || !slice_equal(slice_of((*at)->key, (*at)->size), key)))
         at = &(*at)->next;
     return at;
 }

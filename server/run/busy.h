@@ -24,7 +24,7 @@
 
 struct busy_entry;
 
-enum { BUSY_BUCKETS = 256 };
+enum { BUSY_BUCKETS = 256, BUSY_ANY_DB = INT32_MAX };
 
 struct busy { /* private but for busy_any */
     atomic_size_t count;
@@ -49,7 +49,7 @@ static inline bool busy_any(const struct busy *b)
 /* The key's slot is locked. False: it is marked already. The name is copied. */
 bool busy_mark(struct busy *b, unsigned db, struct slice key);
 
-/* Whether one of the keys is marked; no keys: whether any is. *generation is for busy_wait. */
+/* Whether one of the keys is marked in `db`, which may be BUSY_ANY_DB; no keys: whether any is. *generation is for busy_wait. */
 bool busy_meets(struct busy *b, unsigned db, const struct slice *keys, size_t count, uint64_t *generation);
 
 /* Takes the marks away; each key must be marked by the caller. True: somebody has met a mark, and is to be tried again. */

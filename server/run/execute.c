@@ -83,13 +83,15 @@ _Static_assert((int)SCRIPT_OCCUPIES == (int)TXN_OCCUPIES, "clients are held back
 /* A pool thread looks for a moment whether the key is free again: then the request need not go back to its worker. */
 enum { BUSY_WAIT_MS = 5, ARRIVING_LARGE = 4 << 10 };
 
-bool execute_meets_busy(struct executor *x, const struct session *s, bool writes, uint64_t *generation)
+bool execute_meets_busy(struct executor *x, const struct session *s, const struct command *command, bool writes, uint64_t *generation)
 {
     struct busy *b = x->node->busy;
+    bool crosses_databases = strcmp(command->name, "exec") == 0 || strcmp(command->name, "copy") == 0 || strcmp(command->name, "move") == 0;
+    unsigned db = crosses_databases ? BUSY_ANY_DB : s->db;
 
     if (s->is_primary)
         return false;
-    return writes ? busy_meets(b, s->db, x->keys, x->key_count, generation) : busy_meets_closed(b, x->keys, x->key_count, generation);
+    return writes ? busy_meets(b, db, x->keys, x->key_count, generation) : busy_meets_closed(b, x->keys, x->key_count, generation);
 }
 
 enum executed execute_hold(struct executor *x, uint64_t generation)
@@ -188,7 +190,7 @@ static enum executed run_locked(struct executor *x, struct session *s, const str
         execute_rejected(x, s, command, &reply);
         return EXECUTE_DONE;
     }
-    if (busy_any(x->node->busy) && execute_meets_busy(x, s, command_may_write(command), &generation)) {
+    if (busy_any(x->node->busy) && execute_meets_busy(x, s, command, command_may_write(command), &generation)) {
         execute_abandon(x);
         return execute_hold(x, generation);
     }

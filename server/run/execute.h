@@ -142,7 +142,7 @@ enum err execute_admit(struct executor *x, struct session *s, const struct comma
 
 /* Whether the request must wait because of keys that are being moved away; the lists hold its keys, its slots
  * are locked. *generation is for execute_hold, which is called with nothing locked: EXECUTE_HELD or EXECUTE_AWAY. */
-bool execute_meets_busy(struct executor *x, const struct session *s, bool writes, uint64_t *generation);
+bool execute_meets_busy(struct executor *x, const struct session *s, const struct command *command, bool writes, uint64_t *generation);
 enum executed execute_hold(struct executor *x, uint64_t generation);
 
 /*

@@ -251,7 +251,7 @@ static enum err prepare_keys(struct run *run, struct interpreter *it, const stru
     TRY(check_own_slot(run, x, command, argv, argc, reply));
     TRY(cover(run, it, x, writes, reply));
     TRY(check_here(run, x->txn, command, argv, argc, reply));
-    if (busy_any(node_busy(x->node)) && execute_meets_busy(x, run->call->session, writes, &generation)) {
+    if (busy_any(node_busy(x->node)) && execute_meets_busy(x, run->call->session, command, writes, &generation)) {
         if (!txn_may_wait(x->txn))
             return ERR_BUSY;
         return refuse(reply, writes ? "TRYAGAIN A key that the script writes is being moved to another server"
