@@ -42,6 +42,8 @@ static enum err bgsave(struct call *c) /* BGSAVE [SCHEDULE|CANCEL] */
         return reply_syntax(c);
     if (save_in_background(save_of(c)) != OK)
         return reply_error(c, "ERR Background save already in progress");
+    if (!c->session->in_exec && !c->session->in_script) /* they hold slots that the save needs; Redis too starts it later there */
+        save_await_view(save_of(c));
     return reply_status(c, "Background saving started");
 }
 
@@ -143,7 +145,7 @@ static const struct command_binding rows[] = {
     {"module|list", modules_reply, QUICK},
     {"module|help", module_help, QUICK},
     {"save", save, COMMAND_NO_TXN | COMMAND_SLOW},
-    {"bgsave", bgsave, QUICK},
+    {"bgsave", bgsave, QUICK | COMMAND_SLOW},
     {"bgrewriteaof", bgrewriteaof, QUICK},
     {"lastsave", lastsave, QUICK},
     {"time", time_now, QUICK},

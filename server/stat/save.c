@@ -42,6 +42,8 @@ struct save {
     pthread_mutex_t lock; /* guards the rest; a leaf */
     bool running, background, checkpoint, ok;
     bool replacing;   /* the new file is taking the place of the old one: too late to cancel */
+    bool opening;     /* the view of the data is not open yet */
+    pthread_cond_t opened;
     bool thread_made; /* to be joined */
     pthread_t thread;
     msec_t began_ms, last_ms, duration_ms; /* duration -1: none yet */
@@ -54,6 +56,7 @@ struct save *save_new(struct node *n)
 
     check(s != NULL);
     pthread_mutex_init(&s->lock, NULL);
+    pthread_cond_init(&s->opened, NULL);
     s->node = n;
     s->ok = true;
     s->last_ms = node_started_ms(n);
@@ -69,6 +72,7 @@ void save_free(struct save *s)
     if (s->thread_made)
         pthread_join(s->thread, NULL);
     check(!s->running && !s->checkpoint);
+    pthread_cond_destroy(&s->opened);
     pthread_mutex_destroy(&s->lock);
     free(s);
 }
@@ -245,6 +249,10 @@ static enum err work(struct save *s)
     frames = frames_now(s->node);
     if (e == OK)
         e = set_view_open(node_set(s->node), &view);
+    pthread_mutex_lock(&s->lock);
+    s->opening = false;
+    pthread_cond_broadcast(&s->opened);
+    pthread_mutex_unlock(&s->lock);
     if (e == OK) {
         pause_us = set_view_pause_us(view);
         total_keys(s, view);
@@ -285,7 +293,7 @@ static bool begin(struct save *s, bool background, pthread_t *old, bool *join)
     *join = free_now && s->thread_made;
     *old = s->thread;
     if (free_now) {
-        s->running = true;
+        s->running = s->opening = true;
         s->background = background;
         s->thread_made = s->replacing = false;
         atomic_store(&s->cancelled, false);
@@ -330,6 +338,14 @@ enum err save_in_background(struct save *s)
     s->thread_made = true;
     pthread_mutex_unlock(&s->lock);
     return OK;
+}
+
+void save_await_view(struct save *s)
+{
+    pthread_mutex_lock(&s->lock);
+    while (s->opening)
+        pthread_cond_wait(&s->opened, &s->lock);
+    pthread_mutex_unlock(&s->lock);
 }
 
 enum err save_cancel(struct save *s)

@@ -27,6 +27,9 @@ enum err save_now(struct save *s) WARN_UNUSED;
 /* Returns at once; a thread of its own does it. ERR_AGAIN as above. */
 enum err save_in_background(struct save *s) WARN_UNUSED;
 
+/* Returns when later writes cannot get into the file of the running save. On a thread that may wait and holds no slot. */
+void save_await_view(struct save *s);
+
 /*
  * Tells the background save to stop, and returns at once. It leaves the old file as it is and does not count as a failure.
  * ERR_NOT_FOUND: none is running, or it has begun to replace the file.

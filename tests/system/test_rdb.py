@@ -512,3 +512,15 @@ def _():
         server.restart(kill=True)
         with server.connect() as c:
             equal(c.must("DBSIZE"), 0, "keys after FLUSHALL: the file was read again")
+
+
+@test("the file of BGSAVE has no write that follows its reply")
+def _() -> None:
+    with Server() as server, server.connect() as c:
+        c.must("MSET", *range(40000))
+        c.pipeline([("BGSAVE",), ("DEL", 0)])
+        wait_until(lambda: server.info("persistence")["rdb_bgsave_in_progress"] == "0", 60, "the file is written")
+        reader = redis(appendonly="no")
+        shutil.copy(os.path.join(server.folder, "dump.rdb"), reader.folder)
+        with reader, reader.connect() as r:
+            equal(r.must("DBSIZE"), 20000)
