@@ -60,6 +60,9 @@ struct wal_found {
 enum err wal_open(struct vfs *vfs, const char *dir, const struct wal_options *options, struct wal_found *found,
                   struct wal **out) WARN_UNUSED;
 
+/* Call this once after an open that was not lossless, when the history has been forked or need not be. Until then no open is lossless. */
+enum err wal_loss_handled(struct wal *wal) WARN_UNUSED;
+
 /* Writes, syncs, marks the clean stop, stops the threads. Accepts NULL. No other call may be in progress. */
 void wal_close(struct wal *wal);
 

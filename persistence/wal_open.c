@@ -19,12 +19,15 @@
 #include "base/log.h"
 #include "base/rng.h"
 #include "base/thread.h"
+#include "persistence/atomic_file.h"
 #include "persistence/segment_dir.h"
 #include "persistence/wal_priv.h"
 
 #include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
+
+#define POWER_CUT_FILE "power-cut" /* it is empty */
 
 /* Where the walk through the segments stands. */
 struct scan {
@@ -359,6 +362,27 @@ static enum err begin_fresh(struct scan *s)
     return take_over(s); /* the segment before the history: a history without a segment is damage */
 }
 
+/* This open records the current boot. If the start then fails, only this file tells the next one that the log may have lost its end. */
+static enum err power_cut_remember(struct wal *wal, struct wal_found *found)
+{
+    struct buf text = {0};
+    enum err e = atomic_file_read(wal->vfs, wal->dir, POWER_CUT_FILE, 0, &text);
+
+    buf_free(&text);
+    if (e == ERR_NOT_FOUND)
+        return found->lossless ? OK : atomic_file_write(wal->vfs, wal->dir, POWER_CUT_FILE, SLICE_LITERAL(""));
+    found->lossless = false;
+    return e;
+}
+
+enum err wal_loss_handled(struct wal *wal)
+{
+    char path[VFS_PATH_MAX];
+
+    vfs_path(path, wal->dir, POWER_CUT_FILE);
+    return wal->vfs->unlink(wal->vfs->context, path);
+}
+
 static enum err scan_existing(struct scan *s, struct wal_found *found)
 {
     struct segment_behind behind;
@@ -368,6 +392,7 @@ static enum err scan_existing(struct scan *s, struct wal_found *found)
     TRY(judge(s, &behind));
     if (s->bad)
         TRY(cut(s, &behind, found));
+    TRY(power_cut_remember(s->wal, found));
     return take_over(s);
 }
 

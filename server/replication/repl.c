@@ -296,6 +296,8 @@ enum err repl_open(struct node *n, bool lossless, struct repl **out)
     repl_rewind_open(r);
     repl_rewind_serve_open(r);
     e = history_open(r, lossless);
+    if (e == OK && !lossless)
+        e = wal_loss_handled(r->wal);
     if (e == OK)
         e = repl_sync_open(r);
     if (e == OK)

@@ -1,4 +1,5 @@
 """Power cuts: what no fsync made durable is gone (tests/power), and a ledger says what must not be."""
+import contextlib
 import os
 import random
 import shutil
@@ -6,9 +7,9 @@ import uuid
 
 from harness.ledger import Ledger
 from harness.powercut import shim
-from harness.runner import equal, test, true
+from harness.runner import equal, skip, test, true
 from harness.seed import seed
-from harness.server import Server, subject_is_redis, temporary_folder
+from harness.server import DidNotStart, Server, subject_is_redis, temporary_folder
 
 SEED = seed(9)
 CUTS = int(os.environ.get("CAIRN_CUTS", "6"))
@@ -89,3 +90,20 @@ def _():
         server.start()
         ledger.check(when - 3600)
         true(ledger.missing > 0, "a cut without any fsync lost nothing: the shim does not see the writes")
+
+
+@test("a master takes a new replication ID after a power cut even if its first start fails")
+def _() -> None:
+    if subject_is_redis():
+        skip("Redis takes a new ID at every start")
+    with PoweredServer(appendfsync="always") as server:
+        with server.connect() as c:
+            c.must("SET", "key", 1)
+        before = server.info("replication")["master_replid"]
+        server.cut()
+        with contextlib.suppress(DidNotStart):
+            server.restart(kill=True, aclfile=os.path.join(server.folder, "missing"))
+        equal(server.process.poll(), 1, "the status of the first start")
+        after = server.restart(kill=True, aclfile=None).info("replication")["master_replid"]
+        true(after != before, "the ID is the old one")
+        equal(server.restart().info("replication")["master_replid"], after, "the ID after one more start")
