@@ -7,6 +7,8 @@
  *   source <node id, or host:port outside a cluster, or nothing>
  *
  * Older versions wrote only the first line and read none. Outside a cluster the configured master then counts as the source.
+ *
+ * The file `refused-master` has the replication ID of a master that came back empty, for as long as this replica refuses to follow it.
  */
 #include <stdio.h>
 #include <string.h>
@@ -20,6 +22,7 @@
 #include "server/replication/repl_priv.h"
 
 #define ROLE_FILE "replica"
+#define REFUSED_FILE "refused-master"
 #define HEAD "this log follows another node\nsource "
 
 /* ---- The file ---- */
@@ -68,12 +71,21 @@ static void clear(struct repl *r)
     pthread_mutex_unlock(&r->link_lock);
 }
 
+static void refusal_end(struct repl *r)
+{
+    char path[VFS_PATH_MAX];
+
+    atomic_store(&r->keeps_data, false);
+    vfs_path(path, node_dir(r->node), REFUSED_FILE);
+    (void)unlink(path);
+}
+
 void repl_source_remove(struct repl *r)
 {
     char path[VFS_PATH_MAX];
 
     clear(r);
-    atomic_store(&r->keeps_data, false);
+    refusal_end(r);
     vfs_path(path, node_dir(r->node), ROLE_FILE);
     (void)unlink(path); /* absent is fine; left over only means one more history than needed */
     if (slot_imports_save(&(struct slot_imports){0}, node_dir(r->node)) != OK) /* the imports of the former master have ended */
@@ -91,7 +103,7 @@ enum err repl_source_note(struct repl *r)
     char master[REPL_SOURCE_MAX];
     bool changed;
 
-    atomic_store(&r->keeps_data, false);
+    refusal_end(r);
     pthread_mutex_lock(&r->link_lock);
     name_master(r, master);
     changed = r->host[0] != '\0' && strcmp(master, r->source) != 0; /* no host: the link is being halted */
@@ -151,6 +163,17 @@ static bool contains(struct slice text, const char *part)
     return text.size > 0 && memmem(text.data, text.size, part, strlen(part)) != NULL;
 }
 
+static enum err refusal_load(struct repl *r)
+{
+    struct buf id = {0};
+    enum err e = atomic_file_read(vfs_posix(), node_dir(r->node), REFUSED_FILE, HISTORY_ID_BYTES, &id);
+
+    if (e == OK && id.size == HISTORY_ID_BYTES)
+        memcpy(r->refused_replid, id.data, HISTORY_ID_BYTES);
+    buf_free(&id);
+    return e == ERR_NOT_FOUND ? OK : e;
+}
+
 /* A master that came back empty does not become acceptable because clients have written to it since. */
 static enum err came_back_empty(struct repl_wire *w, const struct repl_peer_history *master, bool *empty)
 {
@@ -158,6 +181,8 @@ static enum err came_back_empty(struct repl_wire *w, const struct repl_peer_hist
     struct slice info;
     enum err e;
 
+    if (refused[0] == '\0')
+        TRY(refusal_load(w->repl));
     *empty = master->started_empty || (refused[0] != '\0' && history_holds(&master->history, refused, 0, master->tail));
     if (*empty)
         return OK;
@@ -183,6 +208,9 @@ enum err repl_source_check(struct repl_wire *w, const struct repl_peer_history *
     atomic_store(&r->keeps_data, empty);
     if (!empty)
         return OK;
+    if (strcmp(r->refused_replid, master->history.replid) != 0 &&
+        atomic_file_write(vfs_posix(), node_dir(r->node), REFUSED_FILE, slice_str(master->history.replid)) != OK)
+        log_event(LOG_WARNING, "replica: cannot record that the master came back empty: %s", err_text());
     memcpy(r->refused_replid, master->history.replid, sizeof r->refused_replid);
     return err_set(ERR_INVALID, "the master came back empty, with an unrelated history, so this replica keeps its data. "
                                 "REPLICAOF NO ONE makes it the master; REPLICAOF host port discards the data");

@@ -218,9 +218,10 @@ def _() -> None:
             wait_refusal(replica)
             with master.connect() as c:
                 c.must("SET", "new", "1")
-            if make is Server:  # the replica now meets a master that has been written to
-                replica.restart(kill=True)
-                wait_refusal(replica)
+            replica.kill()
+            if make is Server:  # it no longer says that it was started without keys
+                master.restart()
+            wait_refusal(replica.start())
             with replica.connect() as c:
                 c.must(*(("REPLICAOF", "127.0.0.1", master.port) if make is Server else
                          ("CONFIG", "SET", "replica-follow-empty-master", "yes")))
