@@ -122,7 +122,7 @@ static enum err add_items(struct call *c, const struct bloom_shape *shape, size_
         return reply_take_back(c, mark, e);
     reply_defer_array(c, header, end - first + (e != OK));
     if (e != OK && txn_has_changes(c->txn)) /* the log gets no command that fails */
-        txn_effect(c->txn, o, c->argv, end);
+        call_log_first_words(c, o, end);
     return OK;
 }
 

@@ -119,7 +119,7 @@ static enum err add_items(struct call *c, const struct adding *a)
             continue;
         /* The items before a read error stay added. Half an item must not count as logged: see server/run/interrupted.h. */
         if (i > a->first && txn_has_changes(c->txn) && !added)
-            txn_effect(c->txn, o, c->argv, i);
+            call_log_first_words(c, o, i);
         return reply_take_back(c, mark, e);
     }
     return OK;

@@ -158,7 +158,8 @@ static enum err arr_pop(struct json_call *j) /* JSON.ARRPOP key [FORMAT format] 
     TRY(open_document(j));
     TRY(update_all(j, &u, json_call_path_word(j, path)));
     if (path == 4 && j->edits.count > 0) /* the log is read in RESP2, which has no FORMAT */
-        TXN_EFFECT(c->txn, j->o, c->argv[0], c->argv[1], json_call_path_word(j, 4), c->argc > 5 ? c->argv[5] : SLICE_LITERAL("-1"));
+        TXN_EFFECT(c->txn, j->o, SLICE_LITERAL("JSON.ARRPOP"), c->argv[1], json_call_path_word(j, 4),
+                   c->argc > 5 ? c->argv[5] : SLICE_LITERAL("-1"));
     return OK;
 }
 

@@ -63,6 +63,9 @@ static inline void call_wait_for(struct call *c, lsn_t lsn)
         c->wait_for = lsn;
 }
 
+/* Logs the first `count` words of the request as the effect on `o`. The command has its own name there, whatever rename-command says. */
+void call_log_first_words(struct call *c, struct obj *o, size_t count);
+
 /* True while a client that has waited is served: then a key of another type is no error, the wait goes on. */
 bool call_was_blocked(const struct call *c);
 

@@ -122,6 +122,26 @@ static void report_read(struct executor *x, struct session *s, const struct comm
 
 /* ---- Running ---- */
 
+/* The caller frees them. */
+static struct slice *words_with_own_name(const struct call *c)
+{
+    struct slice *words = malloc(c->argc * sizeof *words);
+
+    check(words != NULL);
+    memcpy(words, c->argv, c->argc * sizeof *words);
+    if (c->command->how & COMMAND_RENAMED)
+        words[0] = slice_str(c->command->parent != NULL ? c->command->parent->name : c->command->name);
+    return words;
+}
+
+void call_log_first_words(struct call *c, struct obj *o, size_t count)
+{
+    struct slice *words = words_with_own_name(c);
+
+    txn_effect(c->txn, o, words, count);
+    free(words);
+}
+
 /* The command's request is what the log gets if it stated no effects. It has its own name there: clients' names may change. */
 static void log_command(struct executor *x, const struct call *c)
 {
@@ -132,10 +152,7 @@ static void log_command(struct executor *x, const struct call *c)
         txn_command_end(x->txn, c->raw, c->argv, c->argc);
         return;
     }
-    words = malloc(c->argc * sizeof *words);
-    check(words != NULL);
-    memcpy(words, c->argv, c->argc * sizeof *words);
-    words[0] = slice_str(command->parent != NULL ? command->parent->name : command->name);
+    words = words_with_own_name(c);
     txn_command_end(x->txn, (struct slice){0}, words, c->argc);
     free(words);
 }

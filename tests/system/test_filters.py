@@ -146,3 +146,13 @@ def _() -> None:
         server.restart(kill=True)
         with server.connect(timeout=120) as c:
             equal(c.must("BF.MEXISTS", "b", *range(0, 60000, 100), "one more"), [1] * 300 + [0] * 300 + [1])
+
+
+@test("a renamed BF.MADD that fills its filter is replayed by a server without that name")
+def _() -> None:
+    with Server(arguments=["--rename-command", "BF.MADD", "alias"]) as server:
+        with server.connect() as c:
+            c.pipeline([("BF.RESERVE", "f", 0.001, 2, "NONSCALING"), ("alias", "f", *"abcd")])
+        server.arguments = []
+        with server.restart(kill=True).connect() as c:
+            equal(c.must("BF.MEXISTS", "f", *"abc"), [1, 1, 0])
