@@ -495,6 +495,7 @@ enum err acl_open(struct node *n, struct acl **out)
     check(a != NULL);
     a->node = n;
     a->denials = denials_new();
+    pthread_mutex_init(&a->saving, NULL);
     pthread_mutex_init(&a->lock, NULL);
     if ((e = users_open(a)) != OK) {
         acl_free(a);
@@ -521,6 +522,7 @@ void acl_free(struct acl *a)
         return;
     users_free(&a->users);
     denials_free(a->denials);
+    pthread_mutex_destroy(&a->saving);
     pthread_mutex_destroy(&a->lock);
     free(a->file);
     free(a);

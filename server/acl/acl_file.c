@@ -209,10 +209,12 @@ enum err acl_save(struct acl *a)
     const char *name = path_split(a->file, &dir);
     enum err e;
 
+    pthread_mutex_lock(&a->saving);
     acl_each(a, line_write, &text);
     config_mode_keep(a->file);
     if ((e = atomic_file_write(vfs_posix(), dir, name, buf_slice(&text))) != OK)
         log_event(LOG_WARNING, "acl: cannot save the users: file=%s error=\"%s\"", a->file, err_text());
+    pthread_mutex_unlock(&a->saving);
     buf_free(&text);
     free(dir);
     return e;

@@ -28,6 +28,7 @@ struct acl {
     char *file;              /* aclfile; relative to the data folder, where the process runs; NULL: none */
     acl_rules_changed *changed;
     void *changed_context;
+    pthread_mutex_t saving;  /* one ACL SAVE writes the file at a time; taken before lock */
     pthread_mutex_t lock;    /* guards the table, the users' rules, and which session has which user */
     struct users users; /* `default` is always there */
 };
