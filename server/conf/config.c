@@ -422,8 +422,10 @@ enum err config_set(struct config *c, const struct config_change *changes, size_
         if ((e = tell(c, changes, count, failed)) != OK)
             e = take_back(c, changes, count, drafts, e);
     }
-    for (size_t i = 0; i < count && e == OK; i++)
+    for (size_t i = 0; i < count && e == OK; i++) {
+        atomic_store(&c->values[changes[i].option].changed, true);
         config_report_idle(c, changes[i].option);
+    }
     pthread_mutex_unlock(&c->change);
     for (size_t i = 0; i < count; i++) {
         buf_free(&drafts[i].text);

@@ -142,6 +142,8 @@ void config_on_change(struct config *c, const char *name, config_changed *fn, vo
 
 /* CONFIG REWRITE: the file with changed lines replaced and missing ones added; comments and order stay. */
 enum err config_rewrite(struct config *c) WARN_UNUSED;
+/* Tells config_rewrite that a command other than CONFIG SET has changed the directive. */
+void config_note_change(struct config *c, const char *name);
 
 /*
  * An OPTION_MANY option whose lines change while the server runs: CONFIG REWRITE puts those that fn appends (whole ones, "user a on\n")

@@ -13,6 +13,7 @@ struct value {
     struct buf text; /* Under lock: canonical */
     atomic_int_fast64_t number;
     atomic_bool set; /* by a file, the command line or CONFIG SET */
+    atomic_bool changed; /* while the server runs */
 };
 
 struct listener {

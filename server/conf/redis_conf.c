@@ -223,15 +223,24 @@ static enum err file_read(const char *path, struct buf *out)
     return e;
 }
 
-/* A pattern that matches nothing includes nothing, as in Redis. */
+static int stops_at(const char *folder, int error)
+{
+    (void)err_set(ERR_IO, "cannot list %s: %s", folder, strerror(error));
+    return error != ENOENT && error != ENOTDIR && strstr(folder, "lost+found") == NULL;
+}
+
+/* A pattern that matches nothing includes nothing, as in Redis. A folder that cannot be read may hold the password, so it is an error. */
 enum err config_include(struct config *c, const char *pattern, int depth)
 {
     glob_t found;
+    int result;
     enum err e = OK;
 
     if (depth >= INCLUDE_DEPTH_MAX)
         return err_set(ERR_INVALID, "includes are nested too deeply");
-    if (glob(pattern, 0, NULL, &found) != 0)
+    if ((result = glob(pattern, 0, stops_at, &found)) == GLOB_ABORTED)
+        return ERR_IO;
+    if (result != 0)
         return strpbrk(pattern, "*?[") != NULL ? OK : config_read_path(c, pattern, depth + 1);
     for (size_t i = 0; i < found.gl_pathc && e == OK; i++)
         e = config_read_path(c, found.gl_pathv[i], depth + 1);

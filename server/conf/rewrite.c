@@ -2,7 +2,8 @@
  * rewrite.c - CONFIG REWRITE: the file as it is, with changed values replaced in place and missing ones added.
  *
  * Comments, blank lines, unknown order and includes stay. A directive whose value is the default and that the file does
- * not name is not added. TOML files are left alone: the error says so.
+ * not name is not added. One that was changed at run time always gets a line after the last include, which could override it.
+ * TOML files are left alone: the error says so.
  */
 #include "server/conf/config_priv.h"
 
@@ -156,10 +157,36 @@ void config_on_rewrite(struct config *c, const char *name, config_lines *fn, voi
     c->lines_context = context;
 }
 
+void config_note_change(struct config *c, const char *name)
+{
+    atomic_store(&c->values[config_index(name)].changed, true);
+}
+
+static bool is_include(struct slice line)
+{
+    const size_t size = strlen("include");
+
+    while (line.size > 0 && isspace(line.data[0]))
+        line = slice_of(line.data + 1, line.size - 1);
+    return line.size > size && isspace(line.data[size]) && slice_is(slice_of(line.data, size), "include");
+}
+
+/* Whether an option that has no line after the last include needs one. */
+static bool needs_line(struct config *c, size_t option, bool has_include)
+{
+    if ((option_table[option].flags & (OPTION_MANY | OPTION_HIDDEN)) != 0)
+        return false;
+    if (has_include && atomic_load(&c->values[option].changed))
+        return true;
+    return atomic_load(&c->values[option].set) && !config_is_default(c, option);
+}
+
 static void rewrite_text(struct config *c, struct slice old, struct buf *out)
 {
     struct buf lines = {0}; /* of c->lines_option, until they are written */
-    bool *written = calloc(option_count, sizeof *written), added = false;
+    size_t *written = calloc(option_count, sizeof *written); /* the part in which each option was last written; 0: none */
+    size_t part = 1;                                         /* each include begins a new one */
+    bool added = false;
 
     check(written != NULL);
     if (c->lines != NULL)
@@ -171,20 +198,20 @@ static void rewrite_text(struct config *c, struct slice old, struct buf *out)
         size_t option = line_option(line);
 
         at += size + 1;
+        part += is_include(line);
         if (c->lines != NULL && option == c->lines_option) {
             buf_append_slice(out, buf_slice(&lines));
             buf_clear(&lines);
         } else if (option == SIZE_MAX || option_table[option].flags & OPTION_MANY) {
             buf_append_slice(out, line);
             buf_append_byte(out, '\n');
-        } else if (!written[option]) { /* a repeated directive is written once */
+        } else if (written[option] < part) { /* a repeated directive is written once */
             line_keep_or_add(c, option, line, out);
-            written[option] = true;
+            written[option] = option_table[option].shape == shape_save ? SIZE_MAX : part; /* lines of `save` add up */
         }
     }
     for (size_t i = 0; i < option_count; i++) {
-        if (written[i] || (option_table[i].flags & (OPTION_MANY | OPTION_HIDDEN)) != 0 ||
-            !atomic_load(&c->values[i].set) || config_is_default(c, i))
+        if (written[i] >= part || (written[i] != 0 && !atomic_load(&c->values[i].changed)) || !needs_line(c, i, part > 1))
             continue;
         if (!added)
             buf_append_str(out, GENERATED);

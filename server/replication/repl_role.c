@@ -78,6 +78,7 @@ static void setting_note(struct repl *r, const char *host, int port)
         return;
     snprintf(name, sizeof name, "%s", none ? "no" : host);
     snprintf(text, sizeof text, "%d", port);
+    config_note_change(node_config(r->node), "replicaof");
     if (config_apply(node_config(r->node), SLICE_LITERAL("replicaof"), (char *[]){name, none ? "one" : text}, 2) != OK)
         log_event(LOG_WARNING, "replicaof_not_noted error=\"%s\"", err_text());
 }
