@@ -1,8 +1,11 @@
-"""cairn-cluster connects as redis-cli does: with TLS, client certificates and passwords."""
+"""cairn-cluster connects as redis-cli does: with TLS, client certificates and passwords. It never reports a failure as success."""
 import os
+import socket
 import subprocess
+import threading
 
 from harness.certificates import certificate, cli_words
+from harness.cluster import Cluster
 from harness.runner import equal, skip, test, true
 from harness.server import ROOT, Server, free_port, subject_is_redis, temporary_folder, wait_until
 
@@ -54,3 +57,51 @@ def _() -> None:
         skip("the tool moves whole slots")
     with Server(cluster=True) as node:
         true("0 slots" in tool("status", node.address, REDISCLI_AUTH="for another cluster"), "the status")
+
+
+@test("cairn-cluster moves nothing with --simulate or a negative --slots, and fails while a master is down")
+def _() -> None:
+    if subject_is_redis():
+        skip("the tool moves whole slots")
+    with Cluster(3) as cluster:
+        a, b, c = cluster.nodes
+        before = sorted(tool("status", a.address).splitlines())
+        for which in (("--range", "0-99"), ("--from", a.address, "--slots", 100)):
+            true("100 slots: 0-99" in tool("move", a.address, "--to", b.address, *which, "--simulate"), "the plan")
+        tool("move", a.address, "--to", b.address, "--from", a.address, "--slots", -1, status=2)
+        tool("cancel", a.address, "--simulate", status=2)
+        equal(sorted(tool("status", a.address).splitlines()), before)
+        c.kill()
+        with a.connect() as connection:
+            wait_until(lambda: b"master,fail " in connection.must("CLUSTER", "NODES"), 60, "the master is flagged")
+        for command in ("status", "cancel", "rebalance", "verify"):
+            true("is down" in tool(command, a.address, status=1), command)
+
+
+def run_on_reply(command: str, reply: bytes) -> str:
+    """Runs the tool against a server that sends these bytes and closes the connection. The tool must fail."""
+    def serve() -> None:
+        with listener.accept()[0] as connection:
+            connection.recv(1000)
+            connection.sendall(reply)
+
+    with socket.create_server(("127.0.0.1", 0)) as listener:
+        threading.Thread(target=serve, daemon=True).start()
+        return tool(command, f"127.0.0.1:{listener.getsockname()[1]}", status=1)
+
+
+@test("cairn-cluster verify fails if the list of nodes is cut off, or if a replica has lost its address")
+def _() -> None:
+    master = b"a" * 40 + b" :0@0 myself,master - 0 0 1 connected 0-16383\n"
+    nodes = master + b"b" * 40 + b" :0@0 slave,noaddr " + b"a" * 40 + b" 0 0 1 disconnected\n"
+    header = b"$%d\r\n" % len(nodes)
+    true("connection was closed" in run_on_reply("verify", header + nodes[:len(master) + 2]), "the cut")
+    true("replica bbbbbbbb was NOT compared" in run_on_reply("verify", header + nodes + b"\r\n"), "the replica")
+
+
+@test("cairn-cluster cancel asks every master even if one of them fails")
+def _() -> None:
+    ports = (free_port(), free_port())
+    nodes = b"".join(b"%040d 127.0.0.1:%d@0 master - 0 0 1 connected %d\n" % (i, port, i) for i, port in enumerate(ports))
+    text = run_on_reply("cancel", b"$%d\r\n%s\r\n" % (len(nodes), nodes))
+    equal([f":{port}: " in text for port in ports], [True, True], text)
