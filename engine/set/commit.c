@@ -340,18 +340,19 @@ void txn_settle(struct txn *t)
 /* Tombstones that the store never needs to hear of, and sizes. */
 void txn_account(struct txn *t)
 {
+    const bool finds_last_entry = t->touched_count <= 64; /* otherwise no object may be freed, since a later entry may name it */
+
     for (size_t i = 0; i < t->touched_count; i++) {
         struct touched *entry = &t->touched[i];
         struct obj *o = entry->o;
 
-        for (size_t k = i + 1; o != NULL && k < t->touched_count && t->touched_count <= 64; k++)
+        for (size_t k = i + 1; o != NULL && k < t->touched_count && finds_last_entry; k++)
             if (t->touched[k].o == o)
                 o = NULL; /* its last entry does it */
-        if (o != NULL)
-            weigh_change(t, entry);
-        if (o == NULL || (t->touched_count > 64 && o->state & STATE_TOMB))
+        if (o == NULL)
             continue;
-        if (o->state & STATE_TOMB && !(o->state & STATE_HELD) && (o->state & STATE_SURE || !(o->state & STATE_DIRTY))) {
+        weigh_change(t, entry);
+        if (finds_last_entry && o->state & STATE_TOMB && !(o->state & STATE_HELD) && (o->state & STATE_SURE || !(o->state & STATE_DIRTY))) {
             struct slot *slot = &entry->space->slots[entry->slot];
 
             if (o->state & STATE_DIRTY)

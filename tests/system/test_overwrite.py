@@ -197,3 +197,14 @@ def _() -> None:
         equal(counts(server), "keys=2,expires=0")
         equal(c.must("DEL", "lasting", "expiring"), 2)
         equal(weight(server), 0)
+
+
+@test("a DEL of many cold keys counts their tombstones as memory that must be flushed")
+def _() -> None:
+    with cairn() as server, server.connect() as c:
+        pour(c, [("SET", f"k{i}", "v") for i in range(KEYS)])
+        cool(c)
+        c.must("DEL", *(f"k{i}" for i in range(KEYS)))
+        true(figure(server, "set_dirty_bytes") >= 48 * KEYS, f"{figure(server, 'set_dirty_bytes')} bytes are counted")
+        cool(c)
+        equal(figure(server, "set_dirty_bytes"), 0)
