@@ -192,14 +192,24 @@ static enum err flush_space(struct set *s, struct space *space, lsn_t lsn)
     return old != NULL ? store_family_drop(s->store, old) : OK;
 }
 
-enum err set_flush_dbs(struct set *s, unsigned first, unsigned count, lsn_t *end)
+static enum err stop_world_unless(struct set *s, const struct set_veto *veto)
 {
-    lsn_t *at = calloc(count, sizeof *at); /* by database; 0: it has nothing */
+    set_stop_world(s);
+    if (veto == NULL || !veto->forbids(veto->context))
+        return OK;
+    set_go_on(s);
+    return ERR_BUSY;
+}
+
+enum err set_flush_dbs(struct set *s, unsigned first, unsigned count, const struct set_veto *veto, lsn_t *end)
+{
+    lsn_t *at; /* by database; 0: it has nothing */
     enum err e = OK;
 
+    TRY(stop_world_unless(s, veto));
+    at = calloc(count, sizeof *at);
     check(at != NULL && first + count <= SET_DATABASES_MAX);
     *end = 0;
-    set_stop_world(s);
     for (unsigned i = 0; i < count; i++)
         if (set_space(s, first + i) != NULL && atomic_load(&set_space(s, first + i)->keys) > 0)
             *end = at[i] = append(s, first + i, JOURNAL_FLUSH, SLICE_LITERAL("*1\r\n$7\r\nFLUSHDB\r\n"));
@@ -255,7 +265,7 @@ void swap_words(struct buf *out, unsigned a, unsigned b)
     words_add_number(out, b);
 }
 
-enum err set_swap_db(struct set *s, unsigned a, unsigned b, lsn_t *end)
+enum err set_swap_db(struct set *s, unsigned a, unsigned b, const struct set_veto *veto, lsn_t *end)
 {
     struct buf words = {0};
     lsn_t lsn = 0;
@@ -264,8 +274,8 @@ enum err set_swap_db(struct set *s, unsigned a, unsigned b, lsn_t *end)
     *end = 0;
     if (a == b)
         return OK;
+    TRY(stop_world_unless(s, veto));
     swap_words(&words, a, b);
-    set_stop_world(s);
     lsn = append(s, a, JOURNAL_SWAP, buf_slice(&words));
     e = s->journal->sync(s->journal->context, lsn);
     if (e == OK)
@@ -277,6 +287,13 @@ enum err set_swap_db(struct set *s, unsigned a, unsigned b, lsn_t *end)
 }
 
 /* ---- Following a primary ---- */
+
+void set_between_transactions(struct set *s, void *context, void (*run)(void *context))
+{
+    set_stop_world(s);
+    run(context);
+    set_go_on(s);
+}
 
 void set_follow(struct set *s, bool follow)
 {

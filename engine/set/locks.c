@@ -263,6 +263,8 @@ static void adopt(struct txn *t, slot_t slot)
         atomic_store_explicit(&s->occupied[slot], (unsigned char)t->occupies, memory_order_relaxed);
     if (atomic_load_explicit(&s->still_count, memory_order_relaxed) > 0 && atomic_load_explicit(&s->still[slot], memory_order_relaxed))
         t->options.keep_expired = true;
+    if (atomic_load_explicit(&s->following, memory_order_relaxed)) /* a script that held no slot may have begun on a master */
+        t->options.keep_expired = true;
 }
 
 enum err txn_cover(struct txn *t, slot_t slot)

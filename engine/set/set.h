@@ -78,13 +78,25 @@ enum err set_slot_some(struct set *s, unsigned db, slot_t slot, size_t count, se
 /* Any key, nearly uniform; it may have expired. ERR_NOT_FOUND if there is none. */
 enum err set_random_key(struct set *s, unsigned db, uint64_t random, struct buf *key) WARN_UNUSED;
 
-/* Empties databases; *end is the log position that the reply must wait for, 0 if there was nothing in them. */
-enum err set_flush_dbs(struct set *s, unsigned first, unsigned count, lsn_t *end) WARN_UNUSED;
+/* A last check of a caller that has waited for all slots. It runs while they are locked. */
+struct set_veto {
+    bool (*forbids)(void *context);
+    void *context;
+};
+
+/*
+ * Empty or swap databases; *end is the log position that the reply must wait for, 0 if there was nothing in them. ERR_BUSY: the veto, which
+ * may be NULL, has forbidden it.
+ */
+enum err set_flush_dbs(struct set *s, unsigned first, unsigned count, const struct set_veto *veto, lsn_t *end) WARN_UNUSED;
 static inline enum err set_flush_db(struct set *s, unsigned db, lsn_t *end)
 {
-    return set_flush_dbs(s, db, 1, end);
+    return set_flush_dbs(s, db, 1, NULL, end);
 }
-enum err set_swap_db(struct set *s, unsigned a, unsigned b, lsn_t *end) WARN_UNUSED;
+enum err set_swap_db(struct set *s, unsigned a, unsigned b, const struct set_veto *veto, lsn_t *end) WARN_UNUSED;
+
+/* Waits until no transaction is open, and calls `run` before the next one begins. */
+void set_between_transactions(struct set *s, void *context, void (*run)(void *context));
 
 /*
  * Brings what look-ups will touch into the processor's cache. A worker that has parsed several commands calls it before it executes

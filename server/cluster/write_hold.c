@@ -1,8 +1,8 @@
 /*
  * write_hold.c - a flag, a pause of clients, and a thread that locks every slot once.
  *
- * A keyless write (FLUSHALL) that had begun is not behind a slot lock all the time: the log's end must also stand still
- * for a moment before it counts as final.
+ * A keyless write (FLUSHALL) that has not locked a slot yet notices the pause when it does (call_is_overtaken). A published message locks
+ * none, so the log's end must also stand still for a moment before it counts as final.
  */
 #include "server/cluster/write_hold.h"
 

@@ -122,6 +122,11 @@ static void flush_log(struct call *c, const char *command, const char *db, uint6
     buf_free(&name);
 }
 
+static bool is_overtaken(void *call)
+{
+    return call_is_overtaken(call);
+}
+
 static enum err flush(struct call *c, unsigned first, unsigned count, uint64_t *out_keys)
 {
     uint64_t keys = 0;
@@ -138,7 +143,7 @@ static enum err flush(struct call *c, unsigned first, unsigned count, uint64_t *
     for (unsigned db = first; db < first + count && txn_is_open(c->executor->txn); db++)
         txn_flush_db(c->executor->txn, db, c->raw);
     if (!txn_is_open(c->executor->txn))
-        TRY(set_flush_dbs(node_set(c->node), first, count, &end));
+        TRY(set_flush_dbs(node_set(c->node), first, count, &(struct set_veto){is_overtaken, c}, &end));
     call_wait_for(c, end);
     execute_serve_all(c->executor, c->session); /* XREADGROUP hears that its group is gone */
     return OK;
@@ -189,7 +194,7 @@ static enum err swapdb(struct call *c) /* SWAPDB index1 index2 */
     if (txn_is_open(c->executor->txn))
         txn_swap_db(c->executor->txn, (unsigned)a, (unsigned)b, c->raw);
     else
-        TRY(set_swap_db(node_set(c->node), (unsigned)a, (unsigned)b, &end));
+        TRY(set_swap_db(node_set(c->node), (unsigned)a, (unsigned)b, &(struct set_veto){is_overtaken, c}, &end));
     call_wait_for(c, end);
     if (a != b)
         tracking_flushed_by(node_pubsub(c->node), c->executor->txn);

@@ -375,13 +375,39 @@ static bool caught_up(struct repl *r, char ip[REPL_IP_MAX], int *port, bool forc
     return found;
 }
 
+struct step_down {
+    struct repl *repl;
+    lsn_t acknowledged;
+};
+
+/* A write that began before the pause may have been committed since the target was found to have everything. */
+static void step_down_if_still(void *context)
+{
+    const struct step_down *s = context;
+
+    if (wal_tail(s->repl->wal) == s->acknowledged)
+        node_set_replica(s->repl->node, true);
+}
+
+/* Under role_lock. False: the log has grown beyond that position, and the node is still the master. */
+static bool step_down_at(struct repl *r, lsn_t acknowledged)
+{
+    set_between_transactions(node_set(r->node), &(struct step_down){r, acknowledged}, step_down_if_still);
+    if (!node_is_replica(r->node))
+        return false;
+    atomic_store(&r->failover_state, FAILOVER_RUNS);
+    must(repl_role_follow(r), "failing over");
+    return true;
+}
+
 static void waits_tick(struct repl *r, msec_t now_ms)
 {
-    bool late = r->failover_deadline_ms != 0 && now_ms >= r->failover_deadline_ms;
+    bool late = r->failover_deadline_ms != 0 && now_ms >= r->failover_deadline_ms, forced = late && r->failover_force;
+    lsn_t tail = wal_tail(r->wal);
     char ip[REPL_IP_MAX];
     int port = 0;
 
-    if (caught_up(r, ip, &port, late && r->failover_force)) {
+    if (caught_up(r, ip, &port, forced) && (forced || step_down_at(r, tail))) {
         atomic_store(&r->failover_state, FAILOVER_RUNS);
         must(follow_address(r, ip, port, true), "failing over");
     } else if (late) {

@@ -66,6 +66,12 @@ static inline void call_wait_for(struct call *c, lsn_t lsn)
 /* Logs the first `count` words of the request as the effect on `o`. The command has its own name there, whatever rename-command says. */
 void call_log_first_words(struct call *c, struct obj *o, size_t count);
 
+/*
+ * For a write that was admitted with no slot locked, once it has locked one: whether the node has since paused writes or become a replica.
+ * The command must then return ERR_BUSY without a change. It starts again, and is held back or refused.
+ */
+bool call_is_overtaken(const struct call *c);
+
 /* True while a client that has waited is served: then a key of another type is no error, the wait goes on. */
 bool call_was_blocked(const struct call *c);
 

@@ -358,6 +358,15 @@ static bool held(struct executor *x, const struct session *s, const struct comma
     return false;
 }
 
+bool call_is_overtaken(const struct call *c)
+{
+    const struct session *s = c->session;
+
+    if (s->client == NULL || s->is_primary || s->in_exec || s->in_script)
+        return false;
+    return ((c->command->flags & FACT_WRITE) != 0 && node_is_replica(c->node)) || held(c->executor, s, c->command, c->argv, c->argc);
+}
+
 void execute_settle(struct session *s, struct buf *out, size_t mark)
 {
     if (s->asking > 0 && !s->multi.open) /* ASKING in front of MULTI holds up to EXEC */

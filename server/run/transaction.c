@@ -298,6 +298,10 @@ static enum err begin(struct executor *x, struct call *c, const struct exec *pla
         return x->held ? ERR_BUSY : transaction_abort(c, mark);
     }
     TRY(e);
+    if (x->key_count == 0 && call_is_overtaken(c)) { /* with keys, the cluster's gate asks that */
+        execute_abandon(x);
+        return ERR_BUSY;
+    }
     (void)txn_now(x->txn); /* time stands still from here on */
     if ((e = multi_touched(m, x->txn, touched)) == OK && !*touched)
         e = gates(x, c, m);

@@ -24,6 +24,7 @@
 #include "persistence/rdb/rdb_object.h"
 #include "persistence/rdb/rdb_output.h"
 #include "server/node/node.h"
+#include "server/run/execute.h"
 
 static const struct slice row = SLICE_LITERAL("functions");
 
@@ -264,7 +265,7 @@ static enum err change(struct node *n, struct call *c, struct library_set *take_
     struct libraries *l = node_scripts(n)->libraries;
     bool own = c != NULL && !c->session->is_primary;
     struct buf state = {0};
-    enum err e = save(n, take_set, !own);
+    enum err e = own && call_is_overtaken(c) ? ERR_BUSY : save(n, take_set, !own);
 
     if (e != OK) {
         libraries_unref(take_set);
@@ -286,9 +287,29 @@ static enum err change(struct node *n, struct call *c, struct library_set *take_
 
 /* ---- Commands ---- */
 
+/* A failover waits for the writes that hold a slot. So a client's change holds one, unless its transaction already does. */
+static bool needs_slot(const struct call *c)
+{
+    return !c->session->is_primary && !c->session->in_exec && !c->session->in_script;
+}
+
+static void change_begin(struct call *c)
+{
+    if (needs_slot(c))
+        check(txn_begin(c->executor->txn, &(slot_t){0}, 1, &(struct txn_options){.now_ms = node_now(c->node), .may_wait = true}) == OK);
+    pthread_mutex_lock(&node_scripts(c->node)->libraries->lock);
+}
+
+static void change_end(struct call *c)
+{
+    pthread_mutex_unlock(&node_scripts(c->node)->libraries->lock);
+    if (needs_slot(c))
+        execute_abandon(c->executor);
+}
+
 static enum err answer(struct call *c, enum err e)
 {
-    return e == OK || e == ERR_IO || e == ERR_NO_SPACE || e == ERR_CORRUPT ? e : reply_error(c, "%s", err_text());
+    return e == OK || e == ERR_BUSY || e == ERR_IO || e == ERR_NO_SPACE || e == ERR_CORRUPT ? e : reply_error(c, "%s", err_text());
 }
 
 static enum err put(struct call *c, struct library *take_library, bool replace)
@@ -341,7 +362,6 @@ static bool is_there(struct node *n, struct slice code, char name[NAME_ROOM])
 
 enum err function_load(struct call *c, struct slice code, bool replace)
 {
-    struct libraries *l = node_scripts(c->node)->libraries;
     struct interpreter *it;
     struct library *library = NULL;
     char name[NAME_ROOM];
@@ -356,9 +376,9 @@ enum err function_load(struct call *c, struct slice code, bool replace)
     if (e != OK)
         return answer(c, e);
     snprintf(name, sizeof name, "%s", library->name);
-    pthread_mutex_lock(&l->lock);
+    change_begin(c);
     e = put(c, library, replace || c->session->is_primary);
-    pthread_mutex_unlock(&l->lock);
+    change_end(c);
     return e == OK ? reply_bulk_str(c, name) : answer(c, e);
 }
 
@@ -371,11 +391,11 @@ enum err function_delete(struct call *c, struct slice name)
     size_t at, count;
     enum err e;
 
-    pthread_mutex_lock(&l->lock);
+    change_begin(c);
     count = l->set->count;
     at = place_of(l->set->libraries, count, name);
     if (at == count) {
-        pthread_mutex_unlock(&l->lock);
+        change_end(c);
         return c->session->is_primary ? reply_ok(c) : reply_error(c, "ERR Library not found");
     }
     list = list_copy(l->set, 0);
@@ -385,21 +405,20 @@ enum err function_delete(struct call *c, struct slice name)
     WORDS(&text, SLICE_LITERAL("FUNCTION"), SLICE_LITERAL("DELETE"), name);
     if (e == OK)
         e = change(c->node, c, set, buf_slice(&text));
-    pthread_mutex_unlock(&l->lock);
+    change_end(c);
     buf_free(&text);
     return e == OK ? reply_ok(c) : answer(c, e);
 }
 
 enum err function_flush(struct call *c)
 {
-    struct libraries *l = node_scripts(c->node)->libraries;
     struct library_set *set;
     enum err e = set_new(NULL, 0, &set);
 
-    pthread_mutex_lock(&l->lock);
+    change_begin(c);
     if (e == OK)
         e = change(c->node, c, set, SLICE_LITERAL("*2\r\n$8\r\nFUNCTION\r\n$5\r\nFLUSH\r\n"));
-    pthread_mutex_unlock(&l->lock);
+    change_end(c);
     return e == OK ? reply_ok(c) : answer(c, e);
 }
 
@@ -456,11 +475,11 @@ enum err function_restore(struct call *c, struct slice payload, enum restore_pol
         return reply_error(c, "ERR DUMP payload version or checksum are wrong");
     if ((e = undump(node_scripts(c->node), payload, !c->session->is_primary, &added, &count)) != OK)
         return answer(c, e);
-    pthread_mutex_lock(&l->lock);
+    change_begin(c);
     e = merge(policy == RESTORE_FLUSH ? &none : l->set, added, count, policy, &set);
     if (e == OK)
         e = change(c->node, c, set, (struct slice){0});
-    pthread_mutex_unlock(&l->lock);
+    change_end(c);
     return e == OK ? reply_ok(c) : answer(c, e);
 }
 

@@ -323,6 +323,8 @@ static enum err run_inside(struct run *run, struct interpreter *it, const struct
         e = run_apart(run, it, command, argv, argc, &reply);
     else if (e == OK && (e = prepare_keys(run, it, command, argv, argc, &reply)) == OK && (command->how & COMMAND_NO_TXN) != 0)
         e = prepare_node(it, x, command, needs, &reply);
+    if (e == OK && needs != INSIDE_APART && (command->flags & FACT_WRITE) != 0 && node_is_replica(x->node))
+        e = check_state(run, command, argv, argc, &reply); /* the role may have changed while it waited for its first slot */
     if (e == ERR_REPLIED)
         execute_count_refusal(x, command, &reply);
     if (e != OK || needs == INSIDE_APART)

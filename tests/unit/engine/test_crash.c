@@ -269,7 +269,7 @@ static void command(struct crash_node *n, struct rng *r)
             next->big[1][i] = ledger->acknowledged.big[0][i];
         }
         ledger->kill.pending = 1;
-        WANT(set_swap_db(n->set, 0, 1, &end) == OK);
+        WANT(set_swap_db(n->set, 0, 1, NULL, &end) == OK);
     } else if (kind < 8) { /* 0 .. 5 of 7 tags; 6 comes and goes key by key */
         int tag = (int)kind - 2;
 

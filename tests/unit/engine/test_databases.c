@@ -209,7 +209,7 @@ START_TEST(databases__can_be_as_many_as_there_may_be)
     lsn_t end;
 
     ck_assert_int_eq(start(SET_DATABASES_MAX), OK);
-    ck_assert_int_eq(set_flush_dbs(set, 0, SET_DATABASES_MAX, &end), OK);
+    ck_assert_int_eq(set_flush_dbs(set, 0, SET_DATABASES_MAX, NULL, &end), OK);
     ck_assert_uint_eq(end, 0);
 }
 END_TEST

@@ -246,7 +246,7 @@ START_TEST(set__swap_exchanges_two_databases)
     put("a", "zero");
     h->db = 1;
     put("a", "one");
-    ck_assert(set_swap_db(h->set, 0, 1, &end) == OK);
+    ck_assert(set_swap_db(h->set, 0, 1, NULL, &end) == OK);
     ck_assert(is("a", "zero"));
     h->db = 0;
     ck_assert(is("a", "one"));

@@ -1,0 +1,106 @@
+"""A write that is under way when a planned failover begins either reaches the new master or is refused."""
+import contextlib
+import time
+from typing import Any, Iterator
+
+from harness.cluster import Cluster
+from harness.one_shard import make_shard
+from harness.proxy import Proxy
+from harness.replicas import follow, offset, wait_caught_up, wait_linked
+from harness.resp import Connection
+from harness.runner import equal, skip, test
+from harness.server import Server, subject_is_redis, wait_until
+from test_migration_overtaken import must
+
+OPTIONS: dict[str, Any] = {"busy_reply_threshold": 0, "repl_ping_replica_period": 3600}
+LEAVE_WORKER = "redis.call('info', 'server')"
+WAIT = "while redis.call('pubsub', 'numsub', 'go')[2] == 0 do end"
+
+
+@contextlib.contextmanager
+def script_running(node: Server, before: str, after: str, *keys: str) -> Iterator[None]:
+    """A script waits between its two parts until the block ends. It must then succeed."""
+    if subject_is_redis():
+        skip("Redis runs nothing else during a script")
+    with node.connect() as c, node.connect() as starter:
+        c.pipeline([("MULTI",), ("EVAL", f"{LEAVE_WORKER} {before} {WAIT} {after} return 1", len(keys), *keys)])
+        c.send("EXEC")
+        wait_until(lambda: "cmdstat_pubsub|numsub" in node.info("commandstats"), 30, "the script waits")
+        yield
+        starter.command("SUBSCRIBE", "go")
+        equal(c.read(), ("*", [(":", 1)]))
+
+
+def wait_swapped(old: Server, new: Server) -> None:
+    wait_until(lambda: old.info("replication").get("master_link_status") == "up", 60, "the roles are swapped")
+    wait_caught_up(old, new)
+
+
+def send_slow(node: Server, c: Connection, *words: object) -> None:
+    """Returns when the server has begun the command."""
+    client = c.must("CLIENT", "ID")
+    c.send(*words)
+    wait_until(lambda: b"cmd=client" not in must(node, "CLIENT", "LIST", "ID", client), 30, "the command has begun")
+
+
+@test("FAILOVER waits until the replica has a write that began before it")
+def _() -> None:
+    with Server(**OPTIONS) as old, Proxy(old.port) as proxy, Server(replicaof=["127.0.0.1", proxy.port]) as new:
+        wait_linked(new)
+        with old.connect() as c:
+            c.pipeline([("SET", "k", "old"), ("WAIT", 1, 0)])
+            wait_until(lambda: int(c.must("ROLE")[2][0][2]) == offset(old), 30, "the replica has acknowledged everything")
+            with script_running(old, "redis.call('set', KEYS[1], 'new')", "", "k"):
+                proxy.mute = True
+                c.must("FAILOVER")
+                time.sleep(0.5)                               # the master finds that the replica has its whole log
+        time.sleep(0.5)
+        proxy.mute = False
+        proxy.cut()
+        wait_swapped(old, new)
+        equal([must(node, "GET", "k") for node in (old, new)], [b"new", b"new"])
+
+
+@test("a script that began on a master does not delete an expired key after a failover")
+def _() -> None:
+    with Server(enable_debug_command="yes", **OPTIONS) as old, Server(enable_debug_command="yes", **OPTIONS) as new:
+        follow(new, old)
+        for node in (old, new):
+            must(node, "DEBUG", "SET-ACTIVE-EXPIRE", 0)
+        must(old, "SET", "k", "v", "PX", 1)
+        time.sleep(0.01)
+        with script_running(old, "", "redis.call('get', 'k')"):
+            must(old, "FAILOVER")
+            wait_swapped(old, new)
+        equal([offset(old), must(old, "DBSIZE")], [offset(new), 1])
+
+
+@test("a FLUSHALL that waits during CLUSTER FAILOVER is refused")
+def _() -> None:
+    with Cluster(2, create=False, cluster_node_timeout=60000, **OPTIONS) as cluster:
+        make_shard(cluster, lambda node: must(node, "SET", "k", "v"))
+        old, new = cluster.nodes
+        with old.connect() as c:
+            with script_running(old, "local stops_the_writer = 'flushall'", ""):
+                send_slow(old, c, "FLUSHALL")
+                must(new, "CLUSTER", "FAILOVER")
+                wait_until(lambda: must(new, "ROLE")[0] == b"master", 60, "the replica has taken over")
+            equal(c.read()[1][:8], b"READONLY")
+        wait_swapped(old, new)
+        equal([must(node, "DBSIZE") for node in (old, new)], [1, 1])
+
+
+@test("a FUNCTION RESTORE that compiles during FAILOVER changes both nodes or neither")
+def _() -> None:
+    with Server(**OPTIONS) as old, Server(**OPTIONS) as new, old.connect() as c:
+        for i in range(100):
+            c.must("FUNCTION", "LOAD", f"#!lua name=l{i}\nfor i = 1, 1e6 do end redis.register_function('f{i}', function() end)")
+        payload = c.must("FUNCTION", "DUMP")
+        c.must("FUNCTION", "FLUSH")
+        follow(new, old)
+        wait_until(lambda: [int(replica[2]) for replica in c.must("ROLE")[2]] == [offset(old)], 30, "the replica has everything")
+        send_slow(old, c, "FUNCTION", "RESTORE", payload)
+        must(old, "FAILOVER")
+        wanted = {b"OK": 100, b"READONLY": 0}[c.read()[1][:8]]
+        wait_swapped(old, new)
+        equal([len(must(node, "FUNCTION", "LIST")) for node in (old, new)], [wanted, wanted])
