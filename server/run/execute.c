@@ -362,7 +362,7 @@ bool call_is_overtaken(const struct call *c)
 {
     const struct session *s = c->session;
 
-    if (s->client == NULL || s->is_primary || s->in_exec || s->in_script)
+    if (s->client == NULL || s->is_primary || s->in_exec)
         return false;
     return ((c->command->flags & FACT_WRITE) != 0 && node_is_replica(c->node)) || held(c->executor, s, c->command, c->argv, c->argc);
 }

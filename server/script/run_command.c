@@ -311,6 +311,17 @@ static bool may_write(struct run *run, struct interpreter *it)
     return run->wrote;
 }
 
+/* A failover does not wait for a script that holds no slot yet. A write without keys, such as FLUSHALL, passes no gate of the cluster. */
+static enum err check_first_write(struct run *run, const struct command *command, const struct slice *argv, size_t argc,
+                                  struct reply *reply)
+{
+    struct executor *x = run->call->executor;
+
+    if (node_is_replica(x->node))
+        return check_state(run, command, argv, argc, reply);
+    return x->key_count == 0 && txn_can_restart(x->txn) && call_is_overtaken(run->call) ? ERR_BUSY : OK;
+}
+
 static enum err run_inside(struct run *run, struct interpreter *it, const struct command *command, const struct slice *argv, size_t argc)
 {
     struct executor *x = run->call->executor;
@@ -323,8 +334,8 @@ static enum err run_inside(struct run *run, struct interpreter *it, const struct
         e = run_apart(run, it, command, argv, argc, &reply);
     else if (e == OK && (e = prepare_keys(run, it, command, argv, argc, &reply)) == OK && (command->how & COMMAND_NO_TXN) != 0)
         e = prepare_node(it, x, command, needs, &reply);
-    if (e == OK && needs != INSIDE_APART && (command->flags & FACT_WRITE) != 0 && node_is_replica(x->node))
-        e = check_state(run, command, argv, argc, &reply); /* the role may have changed while it waited for its first slot */
+    if (e == OK && needs != INSIDE_APART && (command->flags & FACT_WRITE) != 0 && !run->wrote)
+        e = check_first_write(run, command, argv, argc, &reply);
     if (e == ERR_REPLIED)
         execute_count_refusal(x, command, &reply);
     if (e != OK || needs == INSIDE_APART)
