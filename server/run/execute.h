@@ -140,6 +140,9 @@ enum err execute_route(struct executor *x, struct session *s, const struct comma
 enum err execute_admit(struct executor *x, struct session *s, const struct command *command, const struct slice *argv,
                        size_t argc, struct reply *reply) WARN_UNUSED;
 
+/* A transaction could not begin because of a slot that is occupied. True: the refusal is in the reply. False: to be held. */
+bool execute_refuse_busy(const struct executor *x, struct reply *reply);
+
 /* Whether the request must wait because of keys that are being moved away; the lists hold its keys, its slots
  * are locked. *generation is for execute_hold, which is called with nothing locked: EXECUTE_HELD or EXECUTE_AWAY. */
 bool execute_meets_busy(struct executor *x, const struct session *s, const struct command *command, bool writes, uint64_t *generation);

@@ -17,9 +17,6 @@ enum err execute_misrouted(struct session *s, struct reply *reply, size_t mark);
 enum err execute_gates(struct executor *x, struct session *s, const struct command *command, const struct slice *argv,
                        size_t argc, struct txn *txn, struct reply *reply) WARN_UNUSED;
 
-/* A transaction could not begin because of a slot that is occupied. True: the refusal is in the reply. False: to be held. */
-bool execute_refuse_busy(const struct executor *x, struct reply *reply);
-
 /* The command was refused with the error in the reply: counted; an open MULTI fails. command: NULL if there is none. */
 void execute_rejected(struct executor *x, struct session *s, const struct command *command, const struct reply *reply);
 

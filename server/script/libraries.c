@@ -259,14 +259,35 @@ static void take_place(struct libraries *l, struct library_set *take_set)
     libraries_unref(old);
 }
 
+/* A failover waits for the writes that hold a slot. So a client's change holds one, unless its transaction already does. */
+static bool needs_slot(const struct call *c)
+{
+    return !c->session->is_primary && !c->session->in_exec && !c->session->in_script;
+}
+
+/* ERR_BUSY: the command must start again. */
+static enum err check_admitted(struct call *c)
+{
+    struct executor *x = c->executor;
+
+    if (!needs_slot(c))
+        return OK;
+    if (txn_is_open(x->txn))
+        return call_is_overtaken(c) ? ERR_BUSY : OK;
+    x->held = !execute_refuse_busy(x, c->reply); /* a long script has the slot */
+    return x->held ? ERR_BUSY : ERR_REPLIED;
+}
+
 /* text: the command for replicas; empty: the whole state. c NULL: replicas hear of it elsewhere. */
 static enum err change(struct node *n, struct call *c, struct library_set *take_set, struct slice text)
 {
     struct libraries *l = node_scripts(n)->libraries;
     bool own = c != NULL && !c->session->is_primary;
     struct buf state = {0};
-    enum err e = own && call_is_overtaken(c) ? ERR_BUSY : save(n, take_set, !own);
+    enum err e = own ? check_admitted(c) : OK;
 
+    if (e == OK)
+        e = save(n, take_set, !own);
     if (e != OK) {
         libraries_unref(take_set);
         return e;
@@ -287,29 +308,27 @@ static enum err change(struct node *n, struct call *c, struct library_set *take_
 
 /* ---- Commands ---- */
 
-/* A failover waits for the writes that hold a slot. So a client's change holds one, unless its transaction already does. */
-static bool needs_slot(const struct call *c)
-{
-    return !c->session->is_primary && !c->session->in_exec && !c->session->in_script;
-}
-
 static void change_begin(struct call *c)
 {
+    const struct txn_options options = {.now_ms = node_now(c->node), .may_wait = true, .yields = c->session->client != NULL};
+
     if (needs_slot(c))
-        check(txn_begin(c->executor->txn, &(slot_t){0}, 1, &(struct txn_options){.now_ms = node_now(c->node), .may_wait = true}) == OK);
+        (void)!txn_begin(c->executor->txn, &(slot_t){0}, 1, &options); /* check_admitted notices a failure */
     pthread_mutex_lock(&node_scripts(c->node)->libraries->lock);
 }
 
 static void change_end(struct call *c)
 {
     pthread_mutex_unlock(&node_scripts(c->node)->libraries->lock);
-    if (needs_slot(c))
+    if (needs_slot(c) && txn_is_open(c->executor->txn))
         execute_abandon(c->executor);
 }
 
 static enum err answer(struct call *c, enum err e)
 {
-    return e == OK || e == ERR_BUSY || e == ERR_IO || e == ERR_NO_SPACE || e == ERR_CORRUPT ? e : reply_error(c, "%s", err_text());
+    if (e == OK || e == ERR_BUSY || e == ERR_REPLIED || e == ERR_IO || e == ERR_NO_SPACE || e == ERR_CORRUPT)
+        return e;
+    return reply_error(c, "%s", err_text());
 }
 
 static enum err put(struct call *c, struct library *take_library, bool replace)

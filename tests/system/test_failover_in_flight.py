@@ -36,6 +36,18 @@ def wait_swapped(old: Server, new: Server) -> None:
     wait_caught_up(old, new)
 
 
+def take_over(replica: Server) -> None:
+    """An attempt is given up after five seconds, which a busy machine may need."""
+    for look in range(600):
+        with replica.connect() as c:
+            if c.must("ROLE")[0] == b"master":
+                return
+            if look % 60 == 0:
+                c.command("CLUSTER", "FAILOVER")
+        time.sleep(0.1)
+    raise AssertionError("the replica has not taken over")
+
+
 def send_slow(node: Server, c: Connection, *words: object) -> None:
     """Returns when the server has begun the command."""
     client = c.must("CLIENT", "ID")
@@ -83,8 +95,7 @@ def _() -> None:
         with old.connect() as c:
             with script_running(old, "local stops_the_writer = 'flushall'", ""):
                 send_slow(old, c, "FLUSHALL")
-                must(new, "CLUSTER", "FAILOVER")
-                wait_until(lambda: must(new, "ROLE")[0] == b"master", 60, "the replica has taken over")
+                take_over(new)
             equal(c.read()[1][:8], b"READONLY")
         wait_swapped(old, new)
         equal([must(node, "DBSIZE") for node in (old, new)], [1, 1])
@@ -94,13 +105,40 @@ def _() -> None:
 def _() -> None:
     with Server(**OPTIONS) as old, Server(**OPTIONS) as new, old.connect() as c:
         for i in range(100):
-            c.must("FUNCTION", "LOAD", f"#!lua name=l{i}\nfor i = 1, 1e6 do end redis.register_function('f{i}', function() end)")
+            code = f"#!lua name=l{i}\nfor i = 1, 1e6 do end redis.register_function('f{i}', function() end)"
+            wait_until(lambda: c.command("FUNCTION", "LOAD", code)[0] != "-", 30, "it loads within its time limit")
         payload = c.must("FUNCTION", "DUMP")
         c.must("FUNCTION", "FLUSH")
         follow(new, old)
         wait_until(lambda: [int(replica[2]) for replica in c.must("ROLE")[2]] == [offset(old)], 30, "the replica has everything")
         send_slow(old, c, "FUNCTION", "RESTORE", payload)
         must(old, "FAILOVER")
-        wanted = {b"OK": 100, b"READONLY": 0}[c.read()[1][:8]]
+        wanted = 100 if c.read()[1] == b"OK" else 0
         wait_swapped(old, new)
         equal([len(must(node, "FUNCTION", "LIST")) for node in (old, new)], [wanted, wanted])
+
+
+@test("a FUNCTION change behind a script that holds every slot waits for it, and then answers BUSY")
+def _() -> None:
+    with Server(**OPTIONS) as node, node.connect() as c:
+        with script_running(node, "redis.call('keys', '*')", ""):
+            send_slow(node, c, "FUNCTION", "FLUSH")
+        equal(c.read(), ("+", b"OK"))
+        c.pipeline([("CONFIG", "RESETSTAT"), ("CONFIG", "SET", "busy-reply-threshold", 500)])
+        with node.connect() as script:
+            script.send("EVAL", "redis.call('keys', '*') while true do end", 0)
+            wait_until(lambda: c.command("FUNCTION", "FLUSH")[1].startswith(b"BUSY"), 30, "the refusal")
+
+
+@test("a script whose first write is FLUSHALL waits for a pause of writes that has begun while it ran")
+def _() -> None:
+    with Server(**OPTIONS) as node, node.connect() as c, node.connect() as script, node.connect() as starter:
+        c.must("SET", "k", "v")
+        script.send("EVAL", f"{LEAVE_WORKER} {WAIT} return redis.call('flushall')", 0)
+        wait_until(lambda: "cmdstat_pubsub|numsub" in node.info("commandstats"), 30, "the script waits")
+        c.must("CLIENT", "PAUSE", 600000, "WRITE")
+        starter.command("SUBSCRIBE", "go")
+        time.sleep(0.5)
+        equal(c.must("DBSIZE"), 1)
+        c.must("CLIENT", "UNPAUSE")
+        equal([script.read(), c.must("DBSIZE")], [("+", b"OK"), 0])
