@@ -22,6 +22,7 @@
 #include "base/check.h"
 #include "base/clock.h"
 #include "base/hash.h"
+#include "base/log.h"
 #include "base/words.h"
 #include "engine/set/bounds.h"
 #include "persistence/rdb/rdb_object.h"
@@ -455,10 +456,12 @@ static enum err forget_acknowledged(struct migrate *m)
         struct obj *o = NULL;
         enum err found = txn_write(m->x->txn, keys[i], OBJ_ANY, &o);
 
-        if (found == OK)
+        if (found == OK) {
             txn_delete(m->x->txn, o);
-        else if (found != ERR_NOT_FOUND)
+        } else if (found != ERR_NOT_FOUND) { /* a failing disk: it stays, and is found on both sides */
+            log_event(LOG_WARNING, "migrate: a moved key cannot be deleted: error=\"%s\"", err_text());
             e = err_context(found, "a key has been sent, but cannot be deleted here");
+        }
     }
     unlock(m);
     for (size_t i = 0; i < count; i++)
