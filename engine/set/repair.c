@@ -160,18 +160,19 @@ static enum err look_at_salvaged(struct repair *r)
 
 static bool is_candidate(const struct repair *r, struct slice row, const struct record *record)
 {
-    if (r->gap == NULL)
-        return record->marks & OBJ_MARK_INCOMPLETE;
-    return record->form == OBJ_BIG || in_gap(r, row);
+    return record->marks & OBJ_MARK_INCOMPLETE || (r->gap != NULL && (record->form == OBJ_BIG || in_gap(r, row)));
 }
 
 static enum err look_at_stored(struct repair *r, slot_t slot)
 {
     struct set *s = r->set;
     struct cursor *c = NULL;
-    bool skipped = salvage_skip_damage(true);
+    bool has_gap = r->gap != NULL && slot >= slot_of(&r->gap->first) && slot <= slot_of(&r->gap->last), skipped;
     enum err e;
 
+    if (!has_gap && set_slot_keys(s, r->db, slot) == 0) /* in a gap the count may be too low (txn_stand_in) */
+        return OK;
+    skipped = salvage_skip_damage(true);
     pthread_mutex_lock(&s->locks[slot]); /* the family stays meanwhile, and the cursor keeps what it saw */
     e = slot_rows_open(s, set_space(s, r->db), slot, ROW_KEY, STORE_DISK_ONCE, &c);
     pthread_mutex_unlock(&s->locks[slot]);
