@@ -228,7 +228,7 @@ def _() -> None:
     sweep_full_sync(FailingCall("ENOSPC", "fdatasync /data/store/*.sst"), 1)
 
 
-@test("commands on whole databases and large keys are done after a restart if they were acknowledged", seconds=SECONDS)
+@test("an acknowledged FLUSHDB, SWAPDB, MOVE or FUNCTION LOAD is kept", seconds=SECONDS)
 def _() -> None:
     def state_of(node: Server) -> object:
         with node.connect() as c:
