@@ -25,10 +25,10 @@ def pour(c: Connection, commands: Sequence[Sequence[object]]) -> None:
         equal([reply for reply in c.pipeline(commands[first:first + 200]) if reply[0] == "-"], [], "errors")
 
 
-def values() -> list[bytes]:
-    """12 MB that cannot be compressed."""
+def values(count: int = VALUES) -> list[bytes]:
+    """They cannot be compressed, and have 12 MB by default."""
     rng = random.Random(seed_of(1))
-    return [rng.randbytes(VALUE_BYTES) for _ in range(VALUES)]
+    return [rng.randbytes(VALUE_BYTES) for _ in range(count)]
 
 
 def file_bytes(server: Server) -> int:
@@ -47,8 +47,11 @@ def to_disk(server: Server, c: Connection) -> None:
     true(file_bytes(server) > VALUES * VALUE_BYTES, f"only {file_bytes(server)} bytes are in files")
 
 
-def await_shrinking(server: Server, what: str) -> None:
-    wait_until(lambda: file_bytes(server) < 2 * MB, 60, f"the space of {what} is free")
+def await_shrinking(server: Server, what: str, below: int = 2 * MB) -> None:
+    try:
+        wait_until(lambda: file_bytes(server) < below, 60, f"the space of {what} is free")
+    except AssertionError as failure:
+        raise AssertionError(f"{failure}: {file_bytes(server)} bytes, {server.info('keyspace')}\n{server.log_tail()}") from None
 
 
 def await_end(server: Server) -> dict[str, str]:
@@ -58,16 +61,16 @@ def await_end(server: Server) -> dict[str, str]:
 
 @test("the space of deleted, expired and shortened strings comes back by itself, on a replica too")
 def _() -> None:
-    data = values()
+    data = values(3 * VALUES)       # if a stall lets a compaction begin halfway, a rest of less than 4 MB is not worth another one
     with cairn() as server, cairn(replicaof=["127.0.0.1", str(server.port)]) as replica, server.connect() as c, replica.connect() as r:
         wait_until(lambda: replica.info("replication")["master_link_status"] == "up", 30, "the link")
         pour(c, [("SET", f"k{i}", value) for i, value in enumerate(data)])
-        wait_until(lambda: r.must("DBSIZE") == VALUES, 30, "the replica has the keys")
+        wait_until(lambda: r.must("DBSIZE") == len(data), 30, "the replica has the keys")
         to_disk(server, c)
         to_disk(replica, r)
-        pour(c, [(("DEL", f"k{i}"), ("PEXPIRE", f"k{i}", 10), ("SET", f"k{i}", "short"))[i % 3] for i in range(100, VALUES)])
+        pour(c, [(("DEL", f"k{i}"), ("PEXPIRE", f"k{i}", 10), ("SET", f"k{i}", "short"))[i % 3] for i in range(100, len(data))])
         for node, connection in ((server, c), (replica, r)):
-            await_shrinking(node, "the strings")
+            await_shrinking(node, "the strings", 6 * MB)
             connection.must("DEBUG", "EVICT")
             equal(connection.must("MGET", "k99", "k101", "k102"), [data[99], b"short", None])
         true("compaction_begins reason=deletions" in server.log_tail(), server.log_tail())
