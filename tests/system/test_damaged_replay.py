@@ -12,7 +12,7 @@ from harness.server import Server, wait_until
 from test_damage import OPTIONS, field, fill, flip, must, salvage, scrub
 
 SEED = seed(67)
-ROUNDS = int(os.environ.get("CAIRN_ROUNDS", "3"))
+TURNS = int(os.environ.get("CAIRN_TURNS", "3"))
 KINDS = ("hash", "set", "zset", "list", "stream", "string")
 ELEMENTS, STEPS = 6000, 150
 SOURCE = "the-list-whose-record-is-damaged"
@@ -147,11 +147,11 @@ def damage_blocks(node: Server, rng: random.Random) -> None:
                 os.pwrite(f.fileno(), bytes([rows[at] ^ 1]), at)
 
 
-@test("after random changes to large keys, kill -9 and damage, no key has a wrong value", seconds=30 * ROUNDS)
+@test("after random changes to large keys, kill -9 and damage, no key has a wrong value", seconds=30 * TURNS)
 def _() -> None:
     print(f"      CAIRN_SEED={SEED}")
     rng, skips = random.Random(SEED), 0
-    for _ in range(ROUNDS):
+    for _ in range(TURNS):
         with Server(**OPTIONS) as node:
             with node.connect() as c:
                 pour(c, (command for kind in KINDS for i in range(2) for command in fill_commands(kind, f"{kind}-key{i}", 0, ELEMENTS)))
