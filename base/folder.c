@@ -115,9 +115,9 @@ enum err folder_list_files(const char *folder, const char *inside, enum folder_l
 /* ---- Creating ---- */
 
 /* Some network file systems cannot sync a folder, and answer EINVAL. */
-static enum err sync_and_close(int fd, const char *path)
+static enum err sync_and_close(int fd, const char *path, bool is_folder)
 {
-    enum err e = fd >= 0 && (fsync(fd) == 0 || errno == EINVAL) ? OK : failed("cannot sync", path);
+    enum err e = fd >= 0 && (fsync(fd) == 0 || (is_folder && errno == EINVAL)) ? OK : failed("cannot sync", path);
 
     if (fd >= 0)
         close(fd);
@@ -134,7 +134,7 @@ enum err folder_sync_name(const char *path)
     parent = dirname(copy);
     fd = open(parent, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
     if (fd >= 0 || errno != EACCES)
-        return sync_and_close(fd, parent);
+        return sync_and_close(fd, parent, true);
     sync(); /* a folder that may be written but not read cannot be synced by itself */
     return OK;
 }
@@ -154,7 +154,7 @@ static enum err sync_entry(void *context, const char *path, const char *name)
     TRY(folder_stat(path, &about));
     if (S_ISDIR(about.st_mode))
         TRY(folder_list(path, context, sync_entry));
-    return sync_and_close(open(path, O_RDONLY | O_CLOEXEC), path);
+    return sync_and_close(open(path, O_RDONLY | O_CLOEXEC), path, S_ISDIR(about.st_mode));
 }
 
 enum err folder_sync_all(const char *folder)
