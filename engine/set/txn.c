@@ -172,12 +172,12 @@ unsigned txn_db(const struct txn *t)
     return t->db;
 }
 
-/* Most commands never ask, and so never pay for the clock. Remembering the answer does not change what the caller sees of t. */
 uint64_t txn_database_epoch(const struct txn *t)
 {
     return (uint64_t)t->set->role_changes << 32 | set_uid(t->set, t->db);
 }
 
+/* Most commands never ask, and so never pay for the clock. Remembering the answer does not change what the caller sees of t. */
 msec_t txn_now(const struct txn *t)
 {
     if (t->options.reads_clock) {

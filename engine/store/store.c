@@ -462,7 +462,7 @@ enum err store_flush_await(struct store *s)
 {
     while (store_property(s, "rocksdb.num-immutable-mem-table") != 0) {
         if (store_property(s, "rocksdb.background-errors") != 0) {
-            /* The count never goes down, so every later flush fails too. While the disk is full, a restart would only end the reads. */
+            /* The count never goes down, so every later flush fails too. On a full disk the node stays up, to serve reads. */
             if (spool_disk_has(0))
                 atomic_store(&s->damage.needs_restart, true);
             return damage_background_error(s);
