@@ -273,45 +273,65 @@ enum err set_scan(struct set *s, unsigned db, unsigned only, uint64_t cursor, si
 
 /* ---- Any keys ---- */
 
-static void some_in_memory(const struct slot *slot, uint32_t from, size_t count, struct page *p)
+struct some {
+    struct set *set;
+    struct space *space;
+    slot_t number;
+    size_t left; /* keys that are still wanted */
+    set_each *each;
+    void *context;
+};
+
+static void some_in_memory(struct some *some, uint32_t from)
 {
+    const struct slot *slot = &some->space->slots[some->number];
     const struct table *table = &slot->table;
 
-    for (uint32_t i = 0; i < table->capacity && p->count < count && p->count < slot->live; i++) {
+    for (uint32_t i = 0, given = 0; i < table->capacity && some->left > 0 && given < slot->live; i++) {
         struct obj *o = table_at(table, (from + i) & (table->capacity - 1));
 
-        if (o != NULL && !(o->state & STATE_TOMB))
-            page_add(p, o, false);
+        if (o != NULL && !(o->state & STATE_TOMB)) {
+            some->each(some->context, o);
+            some->left--;
+            given++;
+        }
     }
+}
+
+/* The keys whose hashes are at least `from` and below `end`. Both are values of a cursor, so no page reaches beyond the end. */
+static enum err some_in_store(struct some *some, uint64_t from, uint64_t end)
+{
+    enum err e = OK;
+
+    while (e == OK && some->left > 0 && from < end) {
+        struct page p = {.last_hash = (uint32_t)(end - 1)};
+
+        e = page_store(some->set, some->space, some->number, (uint32_t)from, some->left, &p);
+        for (size_t i = 0; e == OK && i < p.count && some->left > 0; i++, some->left--)
+            some->each(some->context, p.objects[i]);
+        from = (uint64_t)p.last_hash + 1;
+        page_fini(&p);
+    }
+    return e;
 }
 
 enum err set_slot_some(struct set *s, unsigned db, slot_t number, size_t count, set_each *each, void *context)
 {
-    struct page p = {.last_hash = UINT32_MAX};
-    struct space *space;
-    size_t wrapped = SIZE_MAX; /* from here on the page was read from the slot's beginning */
-    uint32_t from = 0;
+    struct some some = {.set = s, .number = number, .each = each, .context = context};
     enum err e = OK;
 
     slot_visit(s, number);
-    if ((space = set_space(s, db)) != NULL) {
-        const struct slot *slot = &space->slots[number];
-
-        count = count < slot->keys ? count : slot->keys;
+    if ((some.space = set_space(s, db)) != NULL) {
+        const struct slot *slot = &some.space->slots[number];
         /* Callers delete what they get. Vary the start, or each call would pass over all keys deleted so far. */
-        from = count < slot->keys ? hash_name(slice_of(&slot->keys, sizeof slot->keys)) : 0;
-        some_in_memory(slot, from, count, &p);
-        if (p.count < count)
-            e = page_store(s, space, number, from, count, &p);
-        if (e == OK && p.count < count && from != 0) {
-            wrapped = p.count;
-            e = page_store(s, space, number, 0, count, &p);
-        }
+        uint32_t from = count < slot->keys ? hash_name(slice_of(&slot->keys, sizeof slot->keys)) : 0;
+
+        some.left = count < slot->keys ? count : slot->keys;
+        some_in_memory(&some, from);
+        from &= ~(uint32_t)CURSOR_REST;
+        if ((e = some_in_store(&some, from, (uint64_t)UINT32_MAX + 1)) == OK)
+            e = some_in_store(&some, 0, from);
     }
-    for (size_t i = 0; e == OK && i < p.count && i < count; i++)
-        if (i < wrapped || p.objects[i]->hash < from)
-            each(context, p.objects[i]);
     slot_leave(s, number);
-    page_fini(&p);
     return e;
 }
