@@ -3,6 +3,9 @@
  *
  * Requests wait in one queue under `lock`; the loop carries them out in order. Other threads wake it for that. The bus thread's own
  * requests, which are nearly all, need no wake-up: the queue is also emptied before the loop sleeps.
+ *
+ * Messages that clients publish have a queue of their own. Each becomes a frame of more than 2 kB for every peer, so they are sent one at a
+ * time, and only for a part of each turn of the loop: pings and votes must not wait for their backlog.
  */
 #include "server/cluster/bus.h"
 
@@ -16,18 +19,32 @@
 #include <stdlib.h>
 #include <string.h>
 
-enum { LINKS_BACKLOG = 511 };
+enum { LINKS_BACKLOG = 511, PUBLISH_TURN_NS = 1000000 };
 
 struct request {
     struct request *next;
-    enum cluster_action_type type; /* DELIVER: a message of this node's clients, for the core */
+    enum cluster_action_type type;
     link_t link;
-    size_t channel_size;           /* DELIVER: the first of the bytes */
-    bool sharded;
     uint16_t port;
-    size_t size;
-    uint8_t bytes[];               /* CONNECT: the address or name, with its terminator */
+    struct buf bytes; /* CONNECT: the address or name, with its terminator */
 };
+
+struct publication {
+    size_t channel_size, text_size;
+    bool sharded;
+    uint8_t bytes[];
+};
+
+static void request_free(struct request *r)
+{
+    buf_free(&r->bytes);
+    free(r);
+}
+
+static size_t publication_bytes(size_t payload)
+{
+    return spool_queue_aligned(sizeof(struct publication) + payload);
+}
 
 /* ---- Connecting, accepting ---- */
 
@@ -103,7 +120,7 @@ static void connect_resolved(struct bus *b)
 static void connect_to(struct bus *b, const struct request *r)
 {
     struct link *l = bus_link_new(b, r->link);
-    const char *host = (const char *)r->bytes;
+    const char *host = (const char *)r->bytes.data;
     struct sockaddr_storage address;
 
     l->connect.data = l;
@@ -195,29 +212,53 @@ static void carry_out(struct bus *b)
         r = b->first;
         if (r != NULL && (b->first = r->next) == NULL)
             b->last = &b->first;
-        if (r != NULL && r->type == CLUSTER_DELIVER)
-            b->publish_bytes -= r->size;
         pthread_mutex_unlock(&b->lock);
         if (r == NULL)
             return;
         l = bus_link_find(b, r->link);
         if (r->type == CLUSTER_CONNECT)
             connect_to(b, r);
-        else if (r->type == CLUSTER_DELIVER)
-            bus_tell(b, (struct cluster_event){.type = CLUSTER_EVENT_PUBLISH, .sharded = r->sharded,
-                                               .channel = slice_of(r->bytes, r->channel_size),
-                                               .bytes = slice_of(r->bytes + r->channel_size, r->size - r->channel_size)});
         else if (l != NULL && r->type == CLUSTER_CLOSE)
             bus_link_close(l);
         else if (l != NULL)
-            bus_link_send(l, slice_of(r->bytes, r->size));
-        free(r);
+            bus_link_send(l, buf_slice(&r->bytes));
+        request_free(r);
     }
+}
+
+/* Returns false if no message was waiting. */
+static bool publish_next(struct bus *b)
+{
+    const struct publication *p;
+    size_t size;
+
+    if (b->publishing.bytes == 0 && pthread_mutex_trylock(&b->publish_lock) == 0) { /* else its holder wakes the loop */
+        b->publishing = b->publications;
+        b->publications = (struct spool_queue){0};
+        pthread_mutex_unlock(&b->publish_lock);
+    }
+    if ((p = (const void *)spool_queue_front(&b->publishing).data) == NULL)
+        return false;
+    bus_tell(b, (struct cluster_event){.type = CLUSTER_EVENT_PUBLISH, .sharded = p->sharded, .channel = slice_of(p->bytes, p->channel_size),
+                                       .bytes = slice_of(p->bytes + p->channel_size, p->text_size)});
+    size = publication_bytes(p->channel_size + p->text_size);
+    spool_queue_pop(&b->publishing, size);
+    atomic_fetch_sub(&b->publish_bytes, size);
+    carry_out(b);
+    return true;
 }
 
 static void on_wake(uv_async_t *async)
 {
-    carry_out(async->data);
+    struct bus *b = async->data;
+    uint64_t end_ns = uv_hrtime() + PUBLISH_TURN_NS;
+
+    carry_out(b);
+    while (publish_next(b))
+        if (uv_hrtime() >= end_ns) {
+            uv_async_send(&b->wake);
+            return;
+        }
 }
 
 static void on_before_sleep(uv_prepare_t *prepare)
@@ -259,6 +300,7 @@ enum err bus_open(const struct bus_options *options, struct bus **out)
     b->next_inbound = 1;
     b->resolver = resolver_new();
     pthread_mutex_init(&b->lock, NULL);
+    pthread_mutex_init(&b->publish_lock, NULL);
     check(uv_loop_init(&b->loop) == 0);
     check(uv_async_init(&b->loop, &b->wake, on_wake) == 0);
     b->wake.data = b;
@@ -312,8 +354,11 @@ void bus_close(struct bus *b)
         struct request *r = b->first;
 
         b->first = r->next;
-        free(r);
+        request_free(r);
     }
+    spool_queue_fini(&b->publications);
+    spool_queue_fini(&b->publishing);
+    pthread_mutex_destroy(&b->publish_lock);
     resolver_free(b->resolver);
     tls_context_free(b->tls);
     tls_context_free(atomic_load(&b->tls_next));
@@ -324,12 +369,12 @@ void bus_close(struct bus *b)
 void bus_obey(struct bus *b, const struct cluster_action *action)
 {
     struct slice bytes = action->type == CLUSTER_CONNECT ? slice_of(action->text, strlen(action->text) + 1) : action->bytes;
-    struct request *r = malloc(sizeof *r + bytes.size);
+    struct request *r = malloc(sizeof *r);
 
     check(r != NULL);
-    *r = (struct request){.type = action->type, .link = action->link, .port = action->port, .size = bytes.size};
-    if (bytes.size > 0)
-        memcpy(r->bytes, bytes.data, bytes.size);
+    *r = (struct request){.type = action->type, .link = action->link, .port = action->port};
+    r->bytes.numerous = bytes.size > BUF_SMALL_BYTES; /* a long message is copied for every peer; a ping must not wait for a file */
+    buf_append_slice(&r->bytes, bytes);
     pthread_mutex_lock(&b->lock);
     *b->last = r;
     b->last = &r->next;
@@ -340,25 +385,21 @@ void bus_obey(struct bus *b, const struct cluster_action *action)
 
 bool bus_publish(struct bus *b, struct slice channel, struct slice text, bool sharded)
 {
-    struct request *r = malloc(sizeof *r + channel.size + text.size);
+    size_t size = publication_bytes(channel.size + text.size);
     bool fits;
 
-    check(r != NULL);
-    *r = (struct request){.type = CLUSTER_DELIVER, .size = channel.size + text.size, .channel_size = channel.size, .sharded = sharded};
-    memcpy(r->bytes, channel.data, channel.size);
-    memcpy(r->bytes + channel.size, text.data, text.size);
-    pthread_mutex_lock(&b->lock);
-    fits = b->publish_bytes + r->size <= BUS_PUBLISH_BYTES_MAX;
+    pthread_mutex_lock(&b->publish_lock);
+    fits = atomic_load(&b->publish_bytes) + size <= BUS_PUBLISH_BYTES_MAX;
     if (fits) {
-        b->publish_bytes += r->size;
-        *b->last = r;
-        b->last = &r->next;
+        struct publication *p = spool_queue_push(&b->publications, size);
+
+        *p = (struct publication){.channel_size = channel.size, .text_size = text.size, .sharded = sharded};
+        memcpy(p->bytes, channel.data, channel.size);
+        memcpy(p->bytes + channel.size, text.data, text.size);
+        atomic_fetch_add(&b->publish_bytes, size);
     }
-    pthread_mutex_unlock(&b->lock);
-    if (fits)
-        uv_async_send(&b->wake);
-    else
-        free(r);
+    pthread_mutex_unlock(&b->publish_lock);
+    uv_async_send(&b->wake);
     return fits;
 }
 

@@ -12,20 +12,14 @@
 
 #include "base/check.h"
 #include "base/log.h"
+#include "base/spool.h"
 #include "server/net/tls.h"
 #include "server/net/tls_pipe.h"
 
 #include <stdlib.h>
 #include <string.h>
 
-enum { HANDSHAKE_MS = 10000, LOOK_MS = 1000 };
-
-struct write {
-    uv_write_t request;
-    struct link *link;
-    size_t size;
-    uint8_t bytes[];
-};
+enum { HANDSHAKE_MS = 10000, LOOK_MS = 1000, BACKLOG_STEP_BYTES = 32 << 20 };
 
 /* ---- Links ---- */
 
@@ -66,6 +60,7 @@ static void on_closed(uv_handle_t *handle)
 
     tls_pipe_free(l->tls);
     buf_free(&l->in);
+    spool_queue_fini(&l->out);
     free(l->name);
     free(l);
 }
@@ -110,42 +105,63 @@ void bus_link_down(struct link *l, bool overflow)
 
 /* ---- Writing ---- */
 
+static void write_queued(struct link *l);
+
 static void on_written(uv_write_t *request, int status)
 {
-    struct write *w = request->data;
-    struct link *l = w->link;
+    struct link *l = request->handle->data;
 
-    l->queued -= w->size;
-    free(w);
-    if (status < 0 && !l->closing)
+    spool_queue_pop(&l->out, l->writing);
+    l->writing = 0;
+    if (status < 0)
         bus_link_down(l, false);
+    write_queued(l);
+}
+
+static void write_queued(struct link *l)
+{
+    struct slice front = spool_queue_front(&l->out);
+    uv_buf_t out = uv_buf_init((char *)front.data, (unsigned)front.size);
+
+    l->queued = l->out.bytes;
+    if (l->closing || l->writing > 0 || front.size == 0)
+        return;
+    l->writing = front.size;
+    if (uv_write(&l->write, (uv_stream_t *)&l->tcp, &out, 1, on_written) != 0)
+        bus_link_down(l, false);
+}
+
+/* Why the link may not have that many unsent bytes, or NULL. */
+static const char *backlog_refusal(const struct link *l, size_t bytes)
+{
+    uint64_t most = atomic_load(&l->bus->send_buffer_max);
+
+    if (most != 0 && bytes > most)
+        return "exceeds cluster-link-sendbuf-limit";
+    if (l->out.bytes > 0 && bytes / BACKLOG_STEP_BYTES > l->out.bytes / BACKLOG_STEP_BYTES && !spool_disk_has(BACKLOG_STEP_BYTES))
+        return "the disk has no room for";
+    return NULL;
 }
 
 /* As they are: of TLS what it made. */
 static void push(struct link *l, struct slice bytes)
 {
-    uint64_t most = atomic_load(&l->bus->send_buffer_max);
-    struct write *w;
-    uv_buf_t out;
+    const char *refusal = backlog_refusal(l, l->out.bytes + bytes.size);
+    uv_buf_t out = uv_buf_init((char *)bytes.data, (unsigned)bytes.size);
+    int sent;
 
     if (bytes.size == 0)
         return;
-    w = malloc(sizeof *w + bytes.size);
-    check(w != NULL);
-    w->link = l;
-    w->size = bytes.size;
-    memcpy(w->bytes, bytes.data, bytes.size);
-    w->request.data = w;
-    out = uv_buf_init((char *)w->bytes, (unsigned)bytes.size);
-    l->queued += bytes.size;
-    if (uv_write(&w->request, (uv_stream_t *)&l->tcp, &out, 1, on_written) != 0) {
-        l->queued -= bytes.size;
-        free(w);
-        bus_link_down(l, false);
-    } else if (most != 0 && l->queued > most) {
-        log_event(LOG_WARNING, "bus: closed a link with %lu unsent bytes, which exceeds cluster-link-sendbuf-limit",
-                  (unsigned long)l->queued);
+    if (refusal != NULL) {
+        log_event(LOG_WARNING, "bus: closed a link with %zu unsent bytes, which %s", l->out.bytes + bytes.size, refusal);
         bus_link_down(l, true);
+        return;
+    }
+    if (l->out.bytes == 0 && (sent = uv_try_write((uv_stream_t *)&l->tcp, &out, 1)) > 0) /* uv_write meets an error again */
+        bytes = slice_of(bytes.data + sent, bytes.size - (size_t)sent);
+    if (bytes.size > 0) {
+        memcpy(spool_queue_push(&l->out, bytes.size), bytes.data, bytes.size);
+        write_queued(l);
     }
 }
 

@@ -5,6 +5,7 @@
 #define CAIRN_SERVER_CLUSTER_BUS_PRIV_H
 
 #include "base/buf.h"
+#include "base/spool_queue.h"
 #include "server/cluster/bus.h"
 
 #include <pthread.h>
@@ -31,7 +32,10 @@ struct link {
     uint64_t since_ms;           /* of the loop's clock */
     char local[CLUSTER_IP_SIZE], peer[CLUSTER_IP_SIZE];
     struct buf in;
-    atomic_uint_fast64_t queued; /* bytes handed to libuv and not yet written */
+    struct spool_queue out;      /* what the socket has not taken yet */
+    uv_write_t write;
+    size_t writing;              /* bytes at the front of `out` that libuv has */
+    atomic_uint_fast64_t queued; /* out.bytes, for other threads */
 };
 
 struct bus {
@@ -59,10 +63,14 @@ struct bus {
     bool started;
     atomic_bool stopping;
 
+    pthread_mutex_t publish_lock;    /* its holder may wait for the disk, so the bus thread only tries it */
+    struct spool_queue publications; /* Under publish_lock */
+    struct spool_queue publishing;   /* Bus thread: the older ones, which it has taken */
+    atomic_size_t publish_bytes;     /* of both */
+
     pthread_mutex_t lock;
     struct request *first, **last;        /* Under lock */
     char source[CLUSTER_IP_SIZE];         /* Under lock: bind-source-addr */
-    uint64_t publish_bytes;               /* Under lock: of messages among the requests */
     struct link *buckets[BUS_LINK_BUCKETS];   /* changed by the bus thread under lock */
 };
 

@@ -112,41 +112,25 @@ struct publication {
     uint8_t bytes[]; /* of channel and text, where they have to be copied */
 };
 
-struct bus_message {
-    struct syncer_held held;
-    struct cluster_service *cluster;
-    bool sharded;
-    size_t channel_size, text_size;
-    uint8_t bytes[];
-};
-
-static void send_held(struct syncer_held *held, bool released)
+static void send_to_cluster(struct node *n, struct slice channel, struct slice text)
 {
-    struct bus_message *m = (struct bus_message *)held;
+    cluster_service_publish(node_cluster(n), channel, text, false);
+}
 
-    if (released)
-        cluster_service_publish(m->cluster, slice_of(m->bytes, m->channel_size), slice_of(m->bytes + m->channel_size, m->text_size),
-                                m->sharded);
-    free(m);
+static void send_to_shard(struct node *n, struct slice channel, struct slice text)
+{
+    cluster_service_publish(node_cluster(n), channel, text, true);
 }
 
 /* Other nodes must not hear of a transaction that a crash or a failover could still undo. Later messages keep their order. */
 static void send_to_bus(const struct publication *p, bool logged)
 {
-    struct slice channel = p->words[1], text = p->words[2];
-    struct bus_message *m;
+    syncer_send *send = p->kind == CHANNEL_SHARD ? send_to_shard : send_to_cluster;
 
-    if (!syncer_must_hold(p->node, logged)) {
-        cluster_service_publish(node_cluster(p->node), channel, text, p->kind == CHANNEL_SHARD);
-        return;
-    }
-    m = malloc(sizeof *m + channel.size + text.size);
-    check(m != NULL);
-    *m = (struct bus_message){.held = {.end = send_held, .bytes = sizeof *m + channel.size + text.size}, .cluster = node_cluster(p->node),
-                              .sharded = p->kind == CHANNEL_SHARD, .channel_size = channel.size, .text_size = text.size};
-    memcpy(m->bytes, channel.data, channel.size);
-    memcpy(m->bytes + channel.size, text.data, text.size);
-    syncer_hold(p->node, &m->held);
+    if (syncer_must_hold(p->node, logged))
+        syncer_hold(p->node, p->words[1], p->words[2], send);
+    else
+        send(p->node, p->words[1], p->words[2]);
 }
 
 static void send_message(struct txn_output *output, bool logged)

@@ -14,6 +14,7 @@
 
 #include "base/check.h"
 #include "base/log.h"
+#include "base/spool_queue.h"
 #include "base/thread.h"
 #include "persistence/wal.h"
 #include "server/client/client_priv.h"
@@ -28,6 +29,13 @@ struct waiting_worker {
     _Atomic lsn_t position; /* the least one that it waits for */
 };
 
+struct held {
+    struct commit_ticket ticket;
+    syncer_send *send;
+    size_t channel_size, text_size;
+    uint8_t bytes[];
+};
+
 struct syncer {
     struct node *node; /* Set once, as are the next three */
     struct worker_shared *const *workers;
@@ -37,9 +45,9 @@ struct syncer {
     pthread_mutex_t lock; /* a leaf; guards the rest of this group */
     pthread_cond_t changed;
     bool sync_asked, look_asked, stopping;
-    struct syncer_held *first, **last; /* only the thread removes any */
+    struct spool_queue held; /* only the thread removes any */
 
-    atomic_size_t holding, holding_bytes;
+    atomic_size_t holding;
     struct waiting_worker waiting[];
 };
 
@@ -85,34 +93,31 @@ static void sync_log(struct syncer *s)
         wake_workers(s, UINT64_MAX);
 }
 
-/* Takes from the queue what has a verdict; with `all`, the rest too. The view is taken after these outputs were queued. */
-static struct syncer_held *take_judged(struct syncer *s, bool all, struct commit_view *view)
+static size_t held_bytes(size_t payload)
 {
-    struct syncer_held *taken, **end = &taken;
-
-    pthread_mutex_lock(&s->lock);
-    commit_gate_look(s->node->commit_gate, view);
-    taken = s->first;
-    while (*end != NULL && (all || commit_view_judge(view, (*end)->ticket) != COMMIT_HOLD))
-        end = &(*end)->next;
-    s->first = *end;
-    *end = NULL;
-    if (s->first == NULL)
-        s->last = &s->first;
-    pthread_mutex_unlock(&s->lock);
-    return taken;
+    return spool_queue_aligned(sizeof(struct held) + payload);
 }
 
+/* Ends the messages that have a verdict; with `all`, the rest too. The view judges only those that were queued before it was taken. */
 static void end_held(struct syncer *s, bool all)
 {
     struct commit_view view;
 
-    for (struct syncer_held *held = take_judged(s, all, &view), *next; held != NULL; held = next) {
-        next = held->next;
-        atomic_fetch_sub(&s->holding_bytes, held->bytes);
-        held->end(held, commit_view_judge(&view, held->ticket) == COMMIT_RELEASE);
+    pthread_mutex_lock(&s->lock);
+    commit_gate_look(s->node->commit_gate, &view);
+    for (size_t left = atomic_load(&s->holding); left > 0; left--) {
+        const struct held *h = (const void *)spool_queue_front(&s->held).data;
+
+        if (!all && commit_view_judge(&view, h->ticket) == COMMIT_HOLD)
+            break;
+        pthread_mutex_unlock(&s->lock);
+        if (commit_view_judge(&view, h->ticket) == COMMIT_RELEASE)
+            h->send(s->node, slice_of(h->bytes, h->channel_size), slice_of(h->bytes + h->channel_size, h->text_size));
+        pthread_mutex_lock(&s->lock);
+        spool_queue_pop(&s->held, held_bytes(h->channel_size + h->text_size));
         atomic_fetch_sub(&s->holding, 1);
     }
+    pthread_mutex_unlock(&s->lock);
 }
 
 static void *syncer_thread(void *syncer)
@@ -191,21 +196,20 @@ bool syncer_answered(struct syncer *s, size_t worker)
     return true;
 }
 
-void syncer_hold(struct node *n, struct syncer_held *held)
+void syncer_hold(struct node *n, struct slice channel, struct slice text, syncer_send *send)
 {
+    struct commit_ticket ticket = {commit_gate_era(n->commit_gate), wal_tail(n->wal)};
     struct syncer *s = n->syncer;
 
-    if (commit_gate_is_on(n->commit_gate) && atomic_load(&s->holding_bytes) > HELD_BYTES_MAX) {
-        held->end(held, false);
-        return;
-    }
-    held->next = NULL;
-    held->ticket = (struct commit_ticket){commit_gate_era(n->commit_gate), wal_tail(n->wal)};
-    atomic_fetch_add(&s->holding, 1);
-    atomic_fetch_add(&s->holding_bytes, held->bytes);
     pthread_mutex_lock(&s->lock);
-    *s->last = held;
-    s->last = &held->next;
+    if (s->held.bytes <= HELD_BYTES_MAX || !commit_gate_is_on(n->commit_gate)) {
+        struct held *h = spool_queue_push(&s->held, held_bytes(channel.size + text.size));
+
+        *h = (struct held){.ticket = ticket, .send = send, .channel_size = channel.size, .text_size = text.size};
+        memcpy(h->bytes, channel.data, channel.size);
+        memcpy(h->bytes + channel.size, text.data, text.size);
+        atomic_fetch_add(&s->holding, 1);
+    }
     s->sync_asked = true;
     pthread_mutex_unlock(&s->lock);
     pthread_cond_signal(&s->changed);
@@ -233,7 +237,6 @@ struct syncer *syncer_start(struct node *n, struct worker_shared *const *workers
     s->node = n;
     s->workers = workers;
     s->count = count;
-    s->last = &s->first;
     pthread_mutex_init(&s->lock, NULL);
     pthread_cond_init(&s->changed, NULL);
     check(thread_start(&s->thread, "reply-syncer", syncer_thread, s) == OK);
@@ -255,6 +258,7 @@ void syncer_free(struct syncer *s)
 {
     if (s == NULL)
         return;
+    spool_queue_fini(&s->held);
     pthread_mutex_destroy(&s->lock);
     pthread_cond_destroy(&s->changed);
     free(s);

@@ -11,6 +11,7 @@
 #include <stdbool.h>
 #include <stddef.h>
 
+#include "base/slice.h"
 #include "base/types.h"
 #include "server/node/commit_gate.h"
 
@@ -34,15 +35,12 @@ void syncer_ask(struct syncer *s, size_t worker, lsn_t position, const struct co
 /* Whether this worker has been woken since it last asked and looked. */
 bool syncer_answered(struct syncer *s, size_t worker);
 
-/* Something that may happen only once the log is safe through its present end, and after all that was held before it. */
-struct syncer_held {
-    /* On any thread; takes leaf locks only, and may free it. Not released: the term has ended, or too much is held. */
-    void (*end)(struct syncer_held *held, bool released);
-    size_t bytes;
-    struct syncer_held *next; /* the syncer's, as is the ticket */
-    struct commit_ticket ticket;
-};
-void syncer_hold(struct node *n, struct syncer_held *held);
+/*
+ * Holds a copy of a message until the log is safe through its present end, and all earlier ones have left. `send` then runs on the syncer's
+ * thread, and may take leaf locks only. The message is dropped if the term ends first, or too much is held.
+ */
+typedef void syncer_send(struct node *n, struct slice channel, struct slice text);
+void syncer_hold(struct node *n, struct slice channel, struct slice text, syncer_send *send);
 
 /* False: such an output may leave at once. logged: it comes from a transaction that has written to the log. */
 bool syncer_must_hold(struct node *n, bool logged);

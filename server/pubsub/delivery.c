@@ -19,10 +19,15 @@
 
 enum { QUEUE_BYTES_MAX = 256 << 20 };
 
-/* A message in the queue of a worker. */
+/* A record in the queue of a worker. One write may invalidate many keys for many clients, so their texts are part of the records. */
 struct delivery {
-    struct delivery *next;
-    struct message *message;
+    struct message *message; /* a reference; NULL: the other fields describe a text for one client */
+    struct client *to;       /* a reference */
+    enum direct what;
+    bool own;
+    era_t era;
+    size_t size;
+    uint8_t text[];
 };
 
 /* One of the channels and patterns that a message is for. */
@@ -34,23 +39,19 @@ struct match {
 struct message {
     atomic_uint references;
     bool gone; /* no message: the channel's slot has left */
-    struct client *direct; /* a reference: for this one alone; NULL: for channels */
-    enum direct what;
-    bool own;
     era_t era; /* in which it was published; 0: it does not depend on this node's log */
     uint64_t number;
     struct match *matches;
     size_t count, capacity;
     struct buf bytes; /* the rest, which all get; then the heads */
     size_t rest_size;
-    struct delivery deliveries[]; /* one for each worker */
 };
 
 /* ---- One message ---- */
 
-static struct message *message_new(const struct pubsub *p)
+static struct message *message_new(void)
 {
-    struct message *m = calloc(1, sizeof *m + p->workers * sizeof *m->deliveries);
+    struct message *m = calloc(1, sizeof *m);
 
     check(m != NULL);
     atomic_init(&m->references, 1);
@@ -65,7 +66,6 @@ static void message_unref(struct message *m)
     for (size_t i = 0; i < m->count; i++)
         channel_unref(m->matches[i].channel);
     free(m->matches);
-    client_unref(m->direct);
     buf_free(&m->bytes);
     free(m);
 }
@@ -111,20 +111,45 @@ static void write_out(struct message *m, struct slice channel, struct slice text
 
 /* ---- Queues ---- */
 
-static void queue_add(struct pubsub *p, size_t worker, struct message *m)
+static size_t delivery_bytes(const struct delivery *d)
+{
+    return spool_queue_aligned(sizeof *d + d->size);
+}
+
+static const struct delivery *first_of(const struct spool_queue *deliveries)
+{
+    return (const void *)spool_queue_front(deliveries).data;
+}
+
+static void remove_first(struct spool_queue *deliveries)
+{
+    const struct delivery *d = first_of(deliveries);
+
+    if (d->message != NULL)
+        message_unref(d->message);
+    else
+        client_unref(d->to);
+    spool_queue_pop(deliveries, delivery_bytes(d));
+}
+
+static void queue_add(struct pubsub *p, size_t worker, const struct delivery *head, const uint8_t *text)
 {
     struct queue *q = &p->queues[worker];
-    struct delivery *d = &m->deliveries[worker];
-    bool fits;
+    struct message *m = head->message;
+    size_t size = m != NULL ? m->bytes.size : head->size;
 
     pthread_mutex_lock(&q->lock);
-    fits = m->gone || q->bytes + m->bytes.size <= QUEUE_BYTES_MAX;
-    if (fits) {
-        atomic_fetch_add_explicit(&m->references, 1, memory_order_relaxed);
-        *d = (struct delivery){.message = m};
-        *q->last = d;
-        q->last = &d->next;
-        q->bytes += m->bytes.size;
+    if ((m != NULL && m->gone) || q->bytes + size <= QUEUE_BYTES_MAX) {
+        struct delivery *d = spool_queue_push(&q->deliveries, delivery_bytes(head));
+
+        *d = *head;
+        if (text != NULL)
+            memcpy(d->text, text, d->size);
+        if (m != NULL)
+            atomic_fetch_add_explicit(&m->references, 1, memory_order_relaxed);
+        else
+            (void)client_ref(d->to);
+        q->bytes += size;
     } else {
         q->lost = true;
     }
@@ -138,7 +163,7 @@ static void post(struct pubsub *p, struct message *m)
     for (size_t worker = 0; worker < p->workers; worker++)
         for (size_t i = 0; i < m->count; i++)
             if (m->matches[i].channel->of_worker[worker] > 0) {
-                queue_add(p, worker, m);
+                queue_add(p, worker, &(struct delivery){.message = m}, NULL);
                 break;
             }
 }
@@ -182,7 +207,7 @@ static size_t publish(struct pubsub *p, enum channel_kind kind, struct slice nam
 
     if (!pubsub_has_listeners(p, kind))
         return 0;
-    m = message_new(p);
+    m = message_new();
     m->era = local ? commit_gate_era(node_commit_gate(p->node)) : 0;
     pthread_rwlock_rdlock(&p->lock);
     if ((receivers = match_all(p, kind, name, m)) > 0) {
@@ -207,7 +232,7 @@ void delivery_received(struct pubsub *p, enum channel_kind kind, struct slice na
 
 void delivery_gone(struct pubsub *p, struct channel *c)
 {
-    struct message *m = message_new(p);
+    struct message *m = message_new();
 
     m->gone = true;
     (void)match_add(m, c);
@@ -217,33 +242,27 @@ void delivery_gone(struct pubsub *p, struct channel *c)
 
 void delivery_direct(struct pubsub *p, struct client *to, enum direct what, struct slice rest, bool own)
 {
-    struct message *m = message_new(p);
+    struct delivery d = {.to = to, .what = what, .own = own, .era = commit_gate_era(node_commit_gate(p->node)), .size = rest.size};
 
-    m->direct = client_ref(to);
-    m->what = what;
-    m->own = own;
-    m->era = commit_gate_era(node_commit_gate(p->node));
-    buf_append_slice(&m->bytes, rest);
-    queue_add(p, client_worker(to), m);
-    message_unref(m);
+    queue_add(p, client_worker(to), &d, rest.data);
 }
 
 /* ---- On the worker ---- */
 
-static void deliver_direct(const struct message *m)
+static void deliver_direct(const struct delivery *d)
 {
-    bool pushes = client_protocol(m->direct) == 3;
-    struct slice head = SLICE_LITERAL("*2\r\n$10\r\ninvalidate\r\n"), rest = buf_slice(&m->bytes);
+    bool pushes = client_protocol(d->to) == 3;
+    struct slice head = SLICE_LITERAL("*2\r\n$10\r\ninvalidate\r\n"), rest = slice_of(d->text, d->size);
 
-    if (!pushes && (m->what != DIRECT_REDIRECTED || !client_is_subscribed(m->direct)))
+    if (!pushes && (d->what != DIRECT_REDIRECTED || !client_is_subscribed(d->to)))
         return;
     if (!pushes)
         head = SLICE_LITERAL("*3\r\n$7\r\nmessage\r\n$20\r\n__redis__:invalidate\r\n");
-    else if (m->what == DIRECT_BROKEN)
+    else if (d->what == DIRECT_BROKEN)
         head = SLICE_LITERAL("*2\r\n$21\r\ntracking-redir-broken\r\n");
     if (rest.size == 0)
         rest = pushes ? SLICE_LITERAL("_\r\n") : SLICE_LITERAL("$-1\r\n");
-    client_append(m->direct, head, rest, m->own, m->era);
+    client_append(d->to, head, rest, d->own, d->era);
 }
 
 static void deliver(struct pubsub *p, size_t worker, const struct message *m)
@@ -304,26 +323,23 @@ static void on_deliver(void *context, size_t worker)
 {
     struct pubsub *p = context;
     struct queue *q = &p->queues[worker];
-    struct delivery *d, *next;
+    struct spool_queue taken;
     bool lost;
 
     pthread_mutex_lock(&q->lock);
-    d = q->first;
+    taken = q->deliveries;
     lost = q->lost;
-    q->first = NULL;
-    q->last = &q->first;
+    q->deliveries = (struct spool_queue){0};
     q->bytes = 0;
     q->lost = false;
     pthread_mutex_unlock(&q->lock);
-    for (; d != NULL; d = next) {
-        next = d->next;
-        if (d->message->gone)
+    for (const struct delivery *d; (d = first_of(&taken)) != NULL; remove_first(&taken)) {
+        if (d->message == NULL)
+            deliver_direct(d);
+        else if (d->message->gone)
             dismiss(p, worker, d->message->matches[0].channel);
-        else if (d->message->direct != NULL)
-            deliver_direct(d->message);
         else
             deliver(p, worker, d->message);
-        message_unref(d->message);
     }
     if (lost) {
         close_all(p, worker);
@@ -337,20 +353,16 @@ void delivery_open(struct pubsub *p)
 {
     p->queues = calloc(p->workers, sizeof *p->queues);
     check(p->queues != NULL);
-    for (size_t i = 0; i < p->workers; i++) {
+    for (size_t i = 0; i < p->workers; i++)
         pthread_mutex_init(&p->queues[i].lock, NULL);
-        p->queues[i].last = &p->queues[i].first;
-    }
     node_set_deliver(p->node, on_deliver, p);
 }
 
 void delivery_close(struct pubsub *p)
 {
     for (size_t i = 0; i < p->workers; i++) {
-        for (struct delivery *d = p->queues[i].first, *next; d != NULL; d = next) {
-            next = d->next;
-            message_unref(d->message);
-        }
+        while (p->queues[i].deliveries.bytes > 0)
+            remove_first(&p->queues[i].deliveries);
         pthread_mutex_destroy(&p->queues[i].lock);
     }
     free(p->queues);

@@ -15,6 +15,7 @@
 #include <stdatomic.h>
 
 #include "base/buf.h"
+#include "base/spool_queue.h"
 #include "server/pubsub/pubsub.h"
 
 struct client;
@@ -61,14 +62,14 @@ struct delivery;
 
 struct queue { /* of a worker */
     pthread_mutex_t lock; /* a leaf */
-    struct delivery *first, **last;
-    size_t bytes;
+    struct spool_queue deliveries;
+    size_t bytes; /* of their texts */
     bool lost; /* it was longer than QUEUE_BYTES_MAX */
 };
 
 struct early_messages { /* received.c */
     pthread_mutex_t lock; /* comes before the set's release lock */
-    struct received *first, *last;
+    struct spool_queue queue;
     atomic_size_t bytes;
 };
 

@@ -9,9 +9,6 @@
  */
 #include "server/pubsub/pubsub_priv.h"
 
-#include <stdlib.h>
-
-#include "base/check.h"
 #include "base/clock.h"
 #include "engine/set/events.h"
 #include "engine/set/journal.h"
@@ -22,7 +19,6 @@ enum { WAIT_MS_MAX = 5000, BYTES_MAX = 64 << 20 };
 struct received {
     struct txn_output output;
     struct pubsub *pubsub;
-    struct received *next;
     lsn_t position;
     msec_t until_ms;
     enum channel_kind kind;
@@ -40,7 +36,7 @@ static void release(struct txn_output *output, bool logged)
 
 static size_t bytes_of(const struct received *r)
 {
-    return sizeof *r + r->channel.size + r->text.size;
+    return spool_queue_aligned(sizeof *r + r->channel.size + r->text.size);
 }
 
 static lsn_t applied(const struct pubsub *p)
@@ -59,12 +55,12 @@ void pubsub_catch_up(struct pubsub *p)
         return;
     now_ms = clock_steady_ms();
     pthread_mutex_lock(&early->lock);
-    for (struct received *r; (r = early->first) != NULL; free(r)) {
+    for (struct received *r; (r = (void *)spool_queue_front(&early->queue).data) != NULL;) {
         if (r->position > applied(p) && r->until_ms > now_ms && atomic_load(&early->bytes) <= BYTES_MAX)
             break;
-        early->first = r->next;
         set_release_output(node_set(p->node), &r->output);
         atomic_fetch_sub(&early->bytes, bytes_of(r));
+        spool_queue_pop(&early->queue, bytes_of(r));
     }
     pthread_mutex_unlock(&early->lock);
 }
@@ -72,16 +68,14 @@ void pubsub_catch_up(struct pubsub *p)
 static void keep(struct pubsub *p, const struct received *message)
 {
     struct early_messages *early = &p->early;
-    struct received *r = malloc(bytes_of(message));
+    struct received *r;
 
-    check(r != NULL);
+    pthread_mutex_lock(&early->lock);
+    r = spool_queue_push(&early->queue, bytes_of(message));
     *r = *message;
     r->until_ms = clock_steady_ms() + WAIT_MS_MAX;
     r->channel.data = memcpy(r->bytes, message->channel.data, message->channel.size);
     r->text.data = memcpy(r->bytes + message->channel.size, message->text.data, message->text.size);
-    pthread_mutex_lock(&early->lock);
-    *(early->first != NULL ? &early->last->next : &early->first) = r;
-    early->last = r;
     atomic_fetch_add(&early->bytes, bytes_of(r));
     pthread_mutex_unlock(&early->lock);
     pubsub_catch_up(p); /* the stream may have got there meanwhile */
@@ -115,9 +109,6 @@ void received_open(struct pubsub *p)
 
 void received_close(struct pubsub *p)
 {
-    for (struct received *r = p->early.first, *next; r != NULL; r = next) {
-        next = r->next;
-        free(r);
-    }
+    spool_queue_fini(&p->early.queue);
     pthread_mutex_destroy(&p->early.lock);
 }

@@ -7,6 +7,7 @@
 #include "base/check.h"
 #include "base/rng.h"
 #include "base/spool.h"
+#include "base/spool_queue.h"
 #include "base/thread.h"
 
 #include <stdio.h>
@@ -137,6 +138,30 @@ START_TEST(medium__buffers_of_several_threads_keep_their_bytes_through_all_place
 }
 END_TEST
 
+START_TEST(medium__records_of_a_queue_keep_their_order_and_their_address_within_the_budget)
+{
+    static struct buf records[STEPS];
+    struct spool_queue q = {0};
+    struct rng rng;
+
+    rng_seed(&rng, SEED);
+    for (unsigned pushed = 0, popped = 0; popped < STEPS - 10;) {
+        if (pushed == popped || (pushed < STEPS && rng_below(&rng, 3) > 0)) {
+            size_t size = 1 + rng_below(&rng, pushed % 200 == 0 ? 3 * BUDGET : 20000);
+
+            records[pushed] = (struct buf){.data = memset(spool_queue_push(&q, size), (uint8_t)pushed, size), .size = size};
+            pushed++;
+        } else {
+            ck_assert(spool_queue_front(&q).data == records[popped].data && holds_only(&records[popped], popped));
+            spool_queue_pop(&q, records[popped++].size);
+        }
+        ck_assert_uint_le(spool_medium_figures().memory_bytes, BUDGET);
+    }
+    spool_queue_fini(&q);
+    ck_assert(q.bytes == 0 && spool_queue_front(&q).data == NULL);
+}
+END_TEST
+
 int main(void)
 {
     TCase *tests = tcase_create("medium");
@@ -147,5 +172,6 @@ int main(void)
     tcase_add_test(tests, medium__an_empty_buffer_is_kept_only_while_half_of_the_budget_is_free);
     tcase_add_test(tests, medium__without_disk_space_a_buffer_returns_to_memory_and_loses_nothing);
     tcase_add_test(tests, medium__buffers_of_several_threads_keep_their_bytes_through_all_places);
+    tcase_add_test(tests, medium__records_of_a_queue_keep_their_order_and_their_address_within_the_budget);
     return suite_run("spool_medium", tests);
 }
