@@ -220,6 +220,11 @@ void node_set_objects_share(struct node *n, uint64_t bytes)
     atomic_store(&n->objects_share, bytes);
 }
 
+uint64_t node_memory_total(const struct node *n)
+{
+    return atomic_load_explicit(&n->memory_total, memory_order_relaxed);
+}
+
 uint64_t node_objects_share(const struct node *n)
 {
     return atomic_load(&n->objects_share);

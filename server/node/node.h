@@ -111,6 +111,9 @@ const struct node_functions *node_functions(const struct node *n); /* NULL: ther
 void node_set_memory_short(struct node *n, bool is_short);
 bool node_memory_short(const struct node *n);
 
+/* What maxmemory stands for, in bytes. */
+uint64_t node_memory_total(const struct node *n);
+
 /* The objects' own share of maxmemory, in bytes (memory_split.h). */
 void node_set_objects_share(struct node *n, uint64_t bytes);
 uint64_t node_objects_share(const struct node *n);

@@ -26,10 +26,11 @@ static struct tracker *tracker_of(const struct session *s)
     return s->tracking;
 }
 
-void tracker_unref(struct tracker *who)
+void tracker_unref(struct tracking *t, struct tracker *who)
 {
     if (atomic_fetch_sub(&who->references, 1) != 1)
         return;
+    atomic_fetch_sub_explicit(&t->bytes, ENDED_TRACKER_BYTES, memory_order_relaxed);
     client_unref(who->client);
     client_unref(who->redirect);
     pthread_mutex_destroy(&who->lock);
@@ -266,7 +267,8 @@ void tracking_off(struct pubsub *p, struct session *s)
     s->tracking = NULL;
     s->caching = false;
     client_set_tracking(s->client, false, false, 0);
-    tracker_unref(who); /* keys that it keeps have references until they change */
+    atomic_fetch_add_explicit(&t->bytes, ENDED_TRACKER_BYTES, memory_order_relaxed);
+    tracker_unref(t, who); /* keys that it keeps have references until they change */
     keyspace_listen(p);
 }
 

@@ -2,7 +2,8 @@
  * tracking_keys.c - the table of keys that clients cache, and the invalidations that a change of one causes.
  *
  * (1) A client is told of a key once; then the key is forgotten until it is read again.
- * (2) The table holds tracking-table-max-keys at most: beyond it keys are forgotten at random, and reported as if they had changed.
+ * (2) The table holds at most tracking-table-max-keys, in a share of the memory. Beyond either limit keys are forgotten at random, and
+ *     reported as if they had changed.
  * (3) As in Redis a key is its name: the same name in another database counts as the same key.
  */
 #include "server/pubsub/tracking_priv.h"
@@ -13,8 +14,9 @@
 #include "base/hash.h"
 #include "base/words.h"
 #include "engine/set/txn.h"
+#include "server/node/node.h"
 
-enum { CELLS_MIN = 16 };
+enum { CELLS_MIN = 16, MEMORY_PARTS = 8, KEY_OVERHEAD_BYTES = 32 /* its cell, and the allocator's rounding */ };
 
 /* A key, and who keeps it: sorted by address. */
 struct kept {
@@ -77,27 +79,60 @@ static struct kept **kept_find(struct shard *shard, uint32_t hash, struct slice 
     return at;
 }
 
-static void kept_add(struct tracking *t, struct kept *k, struct tracker *who)
+static size_t kept_bytes(const struct kept *k)
+{
+    return sizeof *k + k->size + k->capacity * sizeof(struct tracker *) + KEY_OVERHEAD_BYTES;
+}
+
+/* Removes the clients that no longer track, which a key that never changes would collect for ever. Leaves half of the array free. */
+static void kept_make_room(struct tracking *t, struct kept *k)
+{
+    uint32_t count = 0, capacity;
+
+    for (uint32_t i = 0; i < k->count; i++)
+        if (atomic_load(&k->who[i]->on))
+            k->who[count++] = k->who[i];
+        else
+            tracker_unref(t, k->who[i]);
+    atomic_fetch_sub_explicit(&t->items, k->count - count, memory_order_relaxed);
+    k->count = count;
+    capacity = count != 0 ? 2 * count : 1;
+    if (capacity <= k->capacity)
+        return;
+    atomic_fetch_add_explicit(&t->bytes, (capacity - k->capacity) * sizeof(struct tracker *), memory_order_relaxed);
+    k->capacity = capacity;
+    k->who = realloc(k->who, capacity * sizeof(struct tracker *));
+    check(k->who != NULL);
+}
+
+/* The index that the client has, or would get. */
+static uint32_t kept_place(const struct kept *k, const struct tracker *who)
 {
     uint32_t low = 0, high = k->count;
 
     while (low < high) {
         uint32_t middle = (low + high) / 2;
 
-        if (k->who[middle] == who)
-            return;
         if (k->who[middle] < who)
             low = middle + 1;
         else
             high = middle;
     }
+    return low;
+}
+
+static void kept_add(struct tracking *t, struct kept *k, struct tracker *who)
+{
+    uint32_t at = kept_place(k, who);
+
+    if (at < k->count && k->who[at] == who)
+        return;
     if (k->count == k->capacity) {
-        k->capacity = k->capacity != 0 ? 2 * k->capacity : 1;
-        k->who = realloc(k->who, k->capacity * sizeof(struct tracker *));
-        check(k->who != NULL);
+        kept_make_room(t, k);
+        at = kept_place(k, who);
     }
-    memmove(&k->who[low + 1], &k->who[low], (k->count - low) * sizeof(struct tracker *));
-    k->who[low] = who;
+    memmove(&k->who[at + 1], &k->who[at], (k->count - at) * sizeof(struct tracker *));
+    k->who[at] = who;
     k->count++;
     atomic_fetch_add_explicit(&who->references, 1, memory_order_relaxed);
     atomic_fetch_add_explicit(&t->items, 1, memory_order_relaxed);
@@ -112,6 +147,7 @@ static struct kept *kept_take(struct tracking *t, struct shard *shard, struct ke
     shard->count--;
     atomic_fetch_sub_explicit(&t->keys, 1, memory_order_relaxed);
     atomic_fetch_sub_explicit(&t->items, k->count, memory_order_relaxed);
+    atomic_fetch_sub_explicit(&t->bytes, kept_bytes(k), memory_order_relaxed);
     return k;
 }
 
@@ -124,7 +160,7 @@ static void kept_tell(struct pubsub *p, struct kept *k, const struct client *cli
 
         if ((flags & TRACKING_BCAST) == 0 && ((flags & TRACKING_NOLOOP) == 0 || who->client != client))
             tell_key(p, who, slice_of(k->name, k->size), client);
-        tracker_unref(who);
+        tracker_unref(p->tracking, who);
     }
     free(k->who);
     free(k);
@@ -154,6 +190,12 @@ static void forget_some(struct pubsub *p, uint32_t chance)
     }
 }
 
+static bool takes_too_much_memory(const struct pubsub *p)
+{
+    return tracking_has_keys(p) &&
+           atomic_load_explicit(&p->tracking->bytes, memory_order_relaxed) > node_memory_total(p->node) / MEMORY_PARTS;
+}
+
 void tracking_remember(struct pubsub *p, struct tracker *who, struct slice key)
 {
     struct tracking *t = p->tracking;
@@ -177,11 +219,14 @@ void tracking_remember(struct pubsub *p, struct tracker *who, struct slice key)
         *at = k;
         shard->count++;
         atomic_fetch_add_explicit(&t->keys, 1, memory_order_relaxed);
+        atomic_fetch_add_explicit(&t->bytes, kept_bytes(k), memory_order_relaxed);
     }
     kept_add(t, *at, who);
     pthread_mutex_unlock(&shard->lock);
     for (int i = 0; i < 2 && max != 0 && atomic_load_explicit(&t->keys, memory_order_relaxed) > max; i++)
         forget_some(p, hash * 2654435761u + (uint32_t)i);
+    for (uint32_t i = 0; max != 0 && takes_too_much_memory(p); i++)
+        forget_some(p, (hash + i) * 2654435761u);
 }
 
 /* ---- Changes ---- */
@@ -282,7 +327,7 @@ static void sweep(struct pubsub *p, pubsub_gone *gone, void *context, bool telli
             next = taken->next;
             if (!telling)
                 for (uint32_t k = 0; k < taken->count; k++) {
-                    tracker_unref(taken->who[k]);
+                    tracker_unref(t, taken->who[k]);
                     taken->who[k] = NULL;
                 }
             if (!telling)

@@ -9,7 +9,7 @@
 #include "server/pubsub/pubsub_priv.h"
 #include "server/pubsub/tracking.h"
 
-enum { SHARDS = 64 };
+enum { SHARDS = 64, ENDED_TRACKER_BYTES = 1024 /* with the client that it keeps */ };
 
 struct tracker {
     atomic_uint references; /* the session's, and those of keys that it keeps */
@@ -40,6 +40,7 @@ struct shard {
 struct tracking {
     struct shard shards[SHARDS];
     atomic_size_t keys, items; /* in the table; pairs of key and client */
+    atomic_size_t bytes;       /* of the table, and of the ended trackers that it keeps */
     atomic_size_t keys_max;    /* 0: no limit */
     pthread_rwlock_t lock;     /* guards the list */
     struct tracker *first;
@@ -48,7 +49,7 @@ struct tracking {
 };
 
 /* ---- tracking.c ---- */
-void tracker_unref(struct tracker *who);
+void tracker_unref(struct tracking *t, struct tracker *who);
 /* Sends an invalidation. keys: a RESP array; empty: a null, which means all keys. client: who changed them. */
 void tracker_tell(struct pubsub *p, struct tracker *who, struct slice keys, const void *client);
 
