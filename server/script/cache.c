@@ -2,8 +2,8 @@
  * cache.c - the bodies of scripts by their SHA1, for EVALSHA.
  *
  * What SCRIPT LOAD brought stays until SCRIPT FLUSH. What EVAL brought makes room, oldest first, when there is too much of it:
- * programs that build every script anew would fill the memory. `generation` counts the flushes; interpreters drop what they compiled
- * when it changes.
+ * programs that build every script anew would fill the memory. Interpreters drop what they compiled when `generation` changes: after
+ * a flush, and whenever half of the allowed bytes have made room.
  */
 #include "server/script/script_priv.h"
 
@@ -26,6 +26,8 @@ struct cache {
     struct entry *buckets[BUCKETS];
     struct entry *newest, *oldest;
     size_t count, evaluated, bytes;
+    size_t evaluated_bytes, evicted_bytes; /* the latter in this generation */
+    atomic_size_t evaluated_bytes_max;
     atomic_uint_fast64_t generation;
 };
 
@@ -88,6 +90,7 @@ static void unlink_age(struct cache *c, struct entry *e)
     *(e->newer != NULL ? &e->newer->older : &c->newest) = e->older;
     *(e->older != NULL ? &e->older->newer : &c->oldest) = e->newer;
     c->evaluated--;
+    c->evaluated_bytes -= e->script->size;
 }
 
 static void drop(struct cache *c, struct entry **at)
@@ -99,6 +102,7 @@ static void drop(struct cache *c, struct entry **at)
     unlink_age(c, e);
     c->count--;
     c->bytes -= e->script->size;
+    atomic_store(&e->script->evicted, true);
     script_unref(e->script);
     free(e);
 }
@@ -128,11 +132,32 @@ static struct entry *add(struct cache *c, struct entry **at, struct slice body, 
         *(e->older != NULL ? &e->older->newer : &c->oldest) = e;
         c->newest = e;
         c->evaluated++;
+        c->evaluated_bytes += body.size;
     }
     return e;
 }
 
+/* The newest script stays, however long it is. */
+static void make_room(struct cache *c)
+{
+    size_t bytes_max = atomic_load_explicit(&c->evaluated_bytes_max, memory_order_relaxed);
+
+    while (c->evaluated > EVALUATED_MAX || (c->evaluated > 1 && c->evaluated_bytes > bytes_max)) {
+        c->evicted_bytes += c->oldest->script->size;
+        drop(c, place_of(c, c->oldest->script->sha));
+    }
+    if (c->evicted_bytes > bytes_max / 2) {
+        c->evicted_bytes = 0;
+        atomic_fetch_add(&c->generation, 1);
+    }
+}
+
 /* ---- Any thread ---- */
+
+void cache_set_evaluated_max(struct cache *c, size_t bytes)
+{
+    atomic_store_explicit(&c->evaluated_bytes_max, bytes, memory_order_relaxed);
+}
 
 void cache_free(struct cache *c)
 {
@@ -181,8 +206,7 @@ struct script *cache_add(struct cache *c, struct slice body, bool kept)
         e->kept = true;
     }
     found = ref(e->script);
-    if (c->evaluated > EVALUATED_MAX)
-        drop(c, place_of(c, c->oldest->script->sha));
+    make_room(c);
     pthread_mutex_unlock(&c->lock);
     return found;
 }

@@ -106,6 +106,8 @@ static enum err find(struct call *c, struct interpreter *it, bool by_sha, const 
     enum err e;
 
     *out = by_sha ? compiled_by_sha(it, word) : compiled_by_body(it, word);
+    if (*out != NULL && !by_sha && atomic_load_explicit(&(*out)->script->evicted, memory_order_relaxed))
+        script_unref(cache_add(it->scripts->cache, word, false));
     if (*out != NULL)
         return OK;
     if (!by_sha)

@@ -18,6 +18,7 @@
 
 enum {
     SCRIPT_MEMORY_LEAST = 64 << 20, SCRIPT_MEMORY_MOST = 1 << 30, /* of one interpreter, bytes: scripts->memory_max lies between them */
+    SCRIPT_CACHE_LEAST = 2 << 20, SCRIPT_CACHE_MOST = 1 << 30,    /* the same for the texts that EVAL has cached */
     SCRIPT_SPARE_LEAST = 128 << 10, SCRIPT_SPARE_MOST = 32 << 20, /* the same for scripts->spare_max */
     SCRIPT_DEPTH_MAX = 1000, /* of nested values, in replies and in the libraries' formats */
     JSON_PRECISION_MAX = 14,
@@ -36,6 +37,7 @@ enum script_flag { /* of a header: #!lua flags=... */
 
 struct script { /* constant once it is in the cache, but for the first two */
     atomic_uint references;
+    atomic_bool evicted; /* the cache has dropped it, but interpreters may still have it */
     atomic_uint quick; /* how often it was over soon: is_trusted */
     char sha[SCRIPT_SHA + 1]; /* lower case */
     bool flushes;             /* its text has REACH_FLUSH */
@@ -53,8 +55,9 @@ void cache_free(struct cache *c);
 struct script *cache_find(struct cache *c, struct slice sha);
 /* The cache has it from now on; a reference. kept: until the next flush; else it may have to make room for newer ones. */
 struct script *cache_add(struct cache *c, struct slice body, bool kept);
+void cache_set_evaluated_max(struct cache *c, size_t bytes); /* of the scripts that are not kept */
 void cache_flush(struct cache *c);
-uint64_t cache_generation(const struct cache *c); /* another one after each flush */
+uint64_t cache_generation(const struct cache *c); /* changes when the interpreters should drop what they have compiled */
 void cache_figures(struct cache *c, size_t *count, size_t *bytes);
 
 /* ---- header.c ---- */

@@ -18,6 +18,7 @@ void scripts_note_memory(struct scripts *s, int64_t maxmemory)
 
     atomic_store_explicit(&s->memory_max, clamp_u64(total / 4, SCRIPT_MEMORY_LEAST, SCRIPT_MEMORY_MOST), memory_order_relaxed);
     atomic_store_explicit(&s->spare_max, clamp_u64(total / 1024, SCRIPT_SPARE_LEAST, SCRIPT_SPARE_MOST), memory_order_relaxed);
+    cache_set_evaluated_max(s->cache, clamp_u64(total / 32, SCRIPT_CACHE_LEAST, SCRIPT_CACHE_MOST));
 }
 
 struct scripts *scripts_new(struct node *n)
@@ -27,9 +28,9 @@ struct scripts *scripts_new(struct node *n)
     check(s != NULL);
     s->node = n;
     s->machine_bytes = machine_here().memory_bytes;
-    scripts_note_memory(s, 0);
     check(getrandom(&s->random_secret, sizeof s->random_secret, 0) == sizeof s->random_secret);
     s->cache = cache_new();
+    scripts_note_memory(s, 0);
     s->libraries = libraries_new();
     pthread_mutex_init(&s->lock, NULL);
     watch_open();
