@@ -6,6 +6,10 @@
 #include "base/buf.h"
 #include "base/check.h"
 
+#include <stdlib.h>
+
+enum { SORT_RUN_ITEMS = 32768 };
+
 _Static_assert(sizeof(struct buf) % _Alignof(max_align_t) == 0, "the items are aligned as malloc would align them");
 
 static struct buf owner_of(const void *array)
@@ -48,6 +52,40 @@ bool array_is_worth_keeping(const void *array)
     struct buf b = owner_of(array);
 
     return buf_is_worth_keeping(&b);
+}
+
+/* Merges the sorted items before `middle` with those from there to `end`. */
+static void merge(uint8_t *to, const uint8_t *middle, const uint8_t *end, size_t item_bytes, int (*compare)(const void *, const void *))
+{
+    struct buf left = {0};
+
+    if (compare(middle - item_bytes, middle) <= 0)
+        return;
+    buf_append(&left, to, (size_t)(middle - to));
+    for (size_t at = 0; at < left.size; to += item_bytes) {
+        if (middle < end && compare(left.data + at, middle) > 0) {
+            memcpy(to, middle, item_bytes);
+            middle += item_bytes;
+        } else {
+            memcpy(to, left.data + at, item_bytes);
+            at += item_bytes;
+        }
+    }
+    buf_free(&left);
+}
+
+void array_sort(void *items, size_t count, size_t item_bytes, int (*compare)(const void *, const void *))
+{
+    uint8_t *all = items;
+
+    for (size_t at = 0; at < count; at += SORT_RUN_ITEMS)
+        qsort(all + at * item_bytes, count - at < SORT_RUN_ITEMS ? count - at : SORT_RUN_ITEMS, item_bytes, compare);
+    for (size_t run = SORT_RUN_ITEMS; run < count; run *= 2)
+        for (size_t at = 0; at + run < count; at += 2 * run) {
+            size_t end = at + 2 * run < count ? at + 2 * run : count;
+
+            merge(all + at * item_bytes, all + (at + run) * item_bytes, all + end * item_bytes, item_bytes, compare);
+        }
 }
 
 void array_free(void *array)

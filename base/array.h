@@ -20,6 +20,9 @@ void *array_grow_numerous(void *array, size_t count, size_t item_bytes);
 
 bool array_is_worth_keeping(const void *array); /* as buf_is_worth_keeping; accepts NULL */
 
+/* qsort for items that may be spooled, in an array or in a struct buf. Its scratch space is spooled too, unlike that of the C library. */
+void array_sort(void *items, size_t count, size_t item_bytes, int (*compare)(const void *, const void *));
+
 void array_free(void *array); /* accepts NULL */
 
 #endif

@@ -3,9 +3,8 @@
  */
 #include "engine/json/edit.h"
 
+#include "base/array.h"
 #include "engine/json/parse.h"
-
-#include <stdlib.h>
 
 struct edit {
     size_t at, remove;
@@ -76,7 +75,7 @@ enum err json_edits_settle(struct json_edits *e, const uint8_t *document)
     int64_t size = (int64_t)json_size(document);
 
     if (e->count > 1)
-        qsort(all, e->count, sizeof *all, by_place);
+        array_sort(all, e->count, sizeof *all, by_place);
     for (size_t i = 0; i < e->count; i++) {
         if (all[i].at < gone_to || (all[i].anchor >= gone_from && all[i].anchor < gone_to))
             continue;
@@ -139,9 +138,9 @@ void json_edits_apply(struct json_edits *e, uint8_t *document)
     for (size_t i = 0; i < e->count; i++)
         resizes |= all[i].anchor > 0 && (growth_of(&all[i]) != 0 || all[i].more != 0);
     if (resizes) {
-        qsort(all, e->count, sizeof *all, by_anchor);
+        array_sort(all, e->count, sizeof *all, by_anchor);
         (void)resize(document, 0, &next, all + e->count);
-        qsort(all, e->count, sizeof *all, by_place);
+        array_sort(all, e->count, sizeof *all, by_place);
     }
     /* What moves left goes first, from the front. What moves right follows, from the back. Then nothing is overwritten too early. */
     for (size_t i = 0; i < e->count; i++)

@@ -3,10 +3,8 @@
  */
 #include "engine/json/members.h"
 
-#include "base/check.h"
+#include "base/array.h"
 #include "base/hash.h"
-
-#include <stdlib.h>
 
 static struct json_members_cell *cell_of(const struct json_members *m, struct slice name)
 {
@@ -24,8 +22,7 @@ void json_members_index(struct json_members *m, const uint8_t *object)
     while (cells < 2 * (size_t)json_count(object))
         cells *= 2;
     *m = (struct json_members){.object = object, .mask = cells - 1};
-    m->cells = cells == JSON_MEMBERS_FEW ? m->few : calloc(cells, sizeof *m->cells);
-    check(m->cells != NULL);
+    m->cells = cells == JSON_MEMBERS_FEW ? m->few : memset(array_grow(NULL, cells, sizeof *m->cells), 0, cells * sizeof *m->cells);
     for (const uint8_t *name = json_first(object), *end = json_end(object); name < end; name = json_end(json_end(name))) {
         struct json_members_cell *cell = cell_of(m, json_string(name));
 
@@ -40,7 +37,7 @@ void json_members_index(struct json_members *m, const uint8_t *object)
 void json_members_free(struct json_members *m)
 {
     if (m->cells != m->few)
-        free(m->cells);
+        array_free(m->cells);
 }
 
 const uint8_t *json_members_find(const struct json_members *m, struct slice name)

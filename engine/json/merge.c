@@ -1,11 +1,10 @@
 /*
  * merge.c - RFC 7396. The result is no deeper than the deeper of the two, which bounds the recursion.
  */
+#include "base/array.h"
 #include "engine/json/edit.h"
 #include "engine/json/members.h"
 #include "engine/json/parse.h"
-
-#include <stdlib.h>
 
 /* Returns how many members it has written: 0 or 1. */
 /* NOLINTNEXTLINE(misc-no-recursion) */
@@ -101,6 +100,6 @@ enum err json_edit_merge(struct json_edits *e, const uint8_t *document, struct b
 
     if (count == 0)
         return OK;
-    qsort(matches->data, count, sizeof(struct json_match), by_value);
+    array_sort(matches->data, count, sizeof(struct json_match), by_value);
     return merge_matches(&(struct merging){document, patch, json_matches_at(matches, 0), json_matches_at(matches, count), 0}, document, e);
 }

@@ -11,6 +11,7 @@
  */
 #include "engine/set/range.h"
 
+#include "base/array.h"
 #include "base/check.h"
 #include "base/hash.h"
 #include "engine/key/record.h"
@@ -70,7 +71,7 @@ void landing_free(struct landing *l)
         return;
     script_free(&l->words);
     buf_free(&l->arena);
-    free(l->rows);
+    array_free(l->rows);
     free(l->bases);
     free(l->hints);
     free(l);
@@ -110,8 +111,7 @@ enum err landing_add(struct landing *l, slot_t slot, struct slice row, struct sl
         return err_set(ERR_CORRUPT, "rows out of order");
     if (l->count == l->capacity) {
         l->capacity = l->capacity != 0 ? l->capacity * 2 : 1024;
-        l->rows = realloc(l->rows, l->capacity * sizeof *l->rows);
-        check(l->rows != NULL);
+        l->rows = array_grow(l->rows, l->capacity, sizeof *l->rows);
     }
     l->rows[l->count++] = (struct landing_row){.at = l->arena.size,
                                                .text_end = l->words.text.size,
@@ -219,9 +219,10 @@ static void append_frame(struct set *s, struct space *space, struct landing *l, 
 static enum err append(struct set *s, struct space *space, struct landing *l, size_t *frames, lsn_t *end,
                        range_forbidden *forbidden, void *context)
 {
+    enum { UNSYNCED_BYTES_MAX = 8 << 20 }; /* the log queues them in memory */
     const struct script *words = &l->words;
     enum err e = OK;
-    size_t i = 0;
+    size_t i = 0, synced = 0;
 
     l->bases = realloc(l->bases, words->frame_count * sizeof *l->bases);
     check(l->bases != NULL);
@@ -231,8 +232,13 @@ static enum err append(struct set *s, struct space *space, struct landing *l, si
         slot_lock(s, l, number);
         if (forbidden(context) || atomic_load(&s->following))
             e = err_set(ERR_INVALID, "the import has been cancelled");
-        for (; e == OK && i < words->frame_count && words->frames[i].slot == number; i++)
+        for (; e == OK && i < words->frame_count && words->frames[i].slot == number; i++) {
             append_frame(s, space, l, i, end);
+            if (words->frames[i].text_end - synced > UNSYNCED_BYTES_MAX) {
+                writer_check(s->journal->sync(s->journal->context, *end));
+                synced = words->frames[i].text_end;
+            }
+        }
         slot_unlock(s, l, number);
     }
     *frames = i;

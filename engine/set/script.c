@@ -3,6 +3,7 @@
  */
 #include "engine/set/script.h"
 
+#include "base/array.h"
 #include "base/check.h"
 
 #include <stdlib.h>
@@ -20,7 +21,7 @@ void script_clear(struct script *s)
 void script_free(struct script *s)
 {
     buf_free(&s->text);
-    free(s->effects);
+    array_free(s->effects);
     free(s->frames);
     *s = (struct script){0};
 }
@@ -29,8 +30,7 @@ static struct journal_effect *add(struct script *s, struct journal_effect effect
 {
     if (s->effect_count == s->effect_capacity) {
         s->effect_capacity = s->effect_capacity != 0 ? s->effect_capacity * 2 : 256;
-        s->effects = realloc(s->effects, s->effect_capacity * sizeof *s->effects);
-        check(s->effects != NULL);
+        s->effects = array_grow(s->effects, s->effect_capacity, sizeof *s->effects);
     }
     s->effects[s->effect_count] = effect;
     return &s->effects[s->effect_count++];

@@ -16,6 +16,8 @@ enum err lcs_length(struct slice a, struct slice b, uint64_t *length)
 
     if (too_big(a, b))
         return ERR_TOO_BIG;
+    if (a.size < b.size) /* the row is for the shorter string */
+        return lcs_length(b, a, length);
     row = calloc(b.size + 1, sizeof *row);
     if (row == NULL)
         return ERR_NO_MEMORY;

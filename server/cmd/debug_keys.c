@@ -11,6 +11,7 @@
 
 #include "base/check.h"
 #include "base/hash.h"
+#include "engine/set/bounds.h"
 #include "engine/set/set.h"
 #include "engine/set/usage.h"
 #include "engine/type/keyspace.h"
@@ -52,10 +53,12 @@ static enum err txn_open(struct call *c, struct txn *t, unsigned db, struct slic
 
 static void txn_close(struct call *c, struct txn *t)
 {
-    if (t != c->executor->txn)
+    if (t != c->executor->txn) {
         txn_end(t);
-    else
-        txn_command_end(t, (struct slice){0}, NULL, 0);
+        return;
+    }
+    txn_command_end(t, (struct slice){0}, NULL, 0);
+    txn_release_loaded(t);
 }
 
 static void txn_drop(struct call *c, struct txn *t)

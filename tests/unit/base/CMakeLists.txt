@@ -1,3 +1,4 @@
+unit_test(array SOURCES test_array.c USES base)
 unit_test(machine SOURCES test_machine.c USES base)
 unit_test(num SOURCES test_num.c USES base)
 unit_test(placement SOURCES test_placement.c USES base)
