@@ -79,7 +79,7 @@ static enum err move(struct call *c, enum list_end from, enum list_end to, size_
     enum err e;
 
     TRY(arg_timeout(c, timeout_at, &timeout_ms));
-    c->null_bulk = true;
+    c->null_bulk = c->wait.first_key_only = true;
     e = first_list(c, 1, 1, &o);
     if (e == ERR_NOT_FOUND)
         return call_block(c, timeout_ms);

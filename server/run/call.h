@@ -23,6 +23,7 @@ struct wait_request {
     const struct slice *argv; /* in place of its words, as many; NULL: as they came. May lie in call.scratch */
     struct slice group;       /* who asks with the same command and group finds nothing either, if this one did not */
     bool alone;               /* what others find says nothing about this one */
+    bool first_key_only;      /* the other key is a destination, whose changes cannot end the wait */
     msec_t retry_ms;          /* it also runs again at this Unix time, without a write to its keys; 0: never */
 };
 

@@ -165,6 +165,7 @@ static enum executed run_locked(struct executor *x, struct session *s, const str
             read_ahead_elements(x, s, command, argv, argc, &(struct txn_preloaded){0});
     } else if (keys_everywhere(command, argv, argc, node_is_cluster(x->node))) {
         execute_keys_begin(x);
+        execute_keys_add(x, command, argv, argc);
         execute_slots_all(x);
     } else {
         execute_keys_begin(x);

@@ -192,6 +192,8 @@ void waiting_add(struct waiting *w, struct session *s, const struct slice *argv,
         pthread_mutex_unlock(&w->lock);
         return;
     }
+    if (how->first_key_only)
+        key_count = 1;
     waiter = calloc(1, sizeof *waiter + key_count * sizeof waiter->entries[0]);
     check(waiter != NULL);
     waiter->session = s;
@@ -209,8 +211,11 @@ void waiting_add(struct waiting *w, struct session *s, const struct slice *argv,
     pthread_mutex_lock(&w->lock);
     for (size_t i = 0; i < key_count; i++) {
         struct queue *q = queue_get(w, keys[i]);
-        struct entry *e = &waiter->entries[waiter->entry_count++];
+        struct entry *e;
 
+        if (q->last != NULL && q->last->waiter == waiter) /* the command repeats the key */
+            continue;
+        e = &waiter->entries[waiter->entry_count++];
         *e = (struct entry){.waiter = waiter, .queue = q, .previous = q->last};
         *(q->last != NULL ? &q->last->next : &q->first) = e;
         q->last = e;

@@ -237,6 +237,7 @@ static enum err prepare_keys(struct run *run, struct interpreter *it, const stru
 
     execute_keys_begin(x);
     if (keys_everywhere(command, argv, argc, node_is_cluster(x->node))) {
+        execute_keys_add(x, command, argv, argc);
         execute_slots_all(x);
     } else if (command->single_key > 0) {
         x->keys[0] = argv[command->single_key];
