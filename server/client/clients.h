@@ -39,6 +39,7 @@ enum client_flag {
     CLIENT_FLAG_BROKEN_REDIRECT = 1 << 15, /* its invalidations were for a client that has gone */
     CLIENT_FLAG_LAST_REPLY = 1 << 16,      /* to be closed when it has its reply */
     CLIENT_FLAG_CAPA_REDIRECT = 1 << 17,
+    CLIENT_FLAG_SERVED = 1 << 18,          /* it is blocked, and a reply with tracked keys is on its way to its worker */
 };
 
 /* How the wait of a blocked client ends. */

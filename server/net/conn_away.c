@@ -201,7 +201,7 @@ void conn_delivered(struct conn *c, struct buf *reply)
         conn_push_behind(c);
     }
     conn_untimed(c);
-    client_set_flag(c->client, CLIENT_FLAG_BLOCKED | CLIENT_FLAG_UNBLOCKED, false);
+    client_set_flag(c->client, CLIENT_FLAG_BLOCKED | CLIENT_FLAG_UNBLOCKED | CLIENT_FLAG_SERVED, false);
     atomic_fetch_sub(&c->worker->clients->blocked, 1);
     resume(c);
 }

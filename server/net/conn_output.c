@@ -195,7 +195,8 @@ int client_protocol(const struct client *client)
 void client_append(struct client *client, struct slice head, struct slice rest, bool own, uint32_t era)
 {
     struct conn *c = client->conn;
-    bool away = c != NULL && (c->state == CONN_AWAY || (own && c->state == CONN_BLOCKED));
+    bool follows_reply = own || (LOAD(client->flags) & CLIENT_FLAG_SERVED) != 0;
+    bool away = c != NULL && (c->state == CONN_AWAY || (follows_reply && c->state == CONN_BLOCKED));
     struct buf *to;
     size_t at, limit;
 

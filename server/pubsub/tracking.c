@@ -73,6 +73,8 @@ static void on_read(void *context, struct session *s, struct slice key)
     if ((flags & TRACKING_BCAST) != 0 || ((flags & TRACKING_OPTIN) != 0 && !s->caching) ||
         ((flags & TRACKING_OPTOUT) != 0 && s->caching))
         return;
+    if (s->waiter != NULL)
+        client_set_flag(s->client, CLIENT_FLAG_SERVED, true);
     tracking_remember(context, who, key);
 }
 
