@@ -26,6 +26,11 @@ static pthread_mutex_t *lock_of(struct set *s, uint32_t hash)
     return &s->watch_locks[hash % WATCH_BUCKETS % WATCH_LOCKS];
 }
 
+uint64_t txn_position_scope(const struct txn *t)
+{
+    return t->set->histories << 32 | set_uid(t->set, t->db);
+}
+
 struct key_watch *key_watch_new(struct txn *t, struct slice key)
 {
     struct set *s = t->set;

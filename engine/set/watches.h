@@ -12,6 +12,9 @@
 struct key_watch;
 struct txn;
 
+/* The keys of one RDB file share a position. So positions compare only while this number stays the same. t must hold a slot. */
+uint64_t txn_position_scope(const struct txn *t);
+
 /* Watches a key of the transaction's database; its slot must be locked by t. The name is copied. */
 struct key_watch *key_watch_new(struct txn *t, struct slice key);
 

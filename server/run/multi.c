@@ -130,7 +130,7 @@ enum err multi_watch(struct multi *m, struct txn *t, struct slice key)
     w = &m->watches[m->watch_count++];
     m->watch_bytes += sizeof *m->watches + key.size;
     *w = (struct multi_watch){.db = db, .last_change = o != NULL ? o->last_change : 0, .missing = o == NULL ? key_watch_new(t, key) : NULL,
-                              .key_size = key.size, .key = malloc(key.size + 1)};
+                              .scope = txn_position_scope(t), .key_size = key.size, .key = malloc(key.size + 1)};
     check(w->key != NULL);
     memcpy(w->key, key.data, key.size);
     txn_release_loaded(t);
@@ -156,7 +156,7 @@ enum err multi_touched(const struct multi *m, struct txn *t, bool *touched)
         if (w->missing != NULL)
             *touched = o != NULL || key_watch_touched(w->missing);
         else
-            *touched = o == NULL || o->last_change != w->last_change;
+            *touched = o == NULL || o->last_change != w->last_change || txn_position_scope(t) != w->scope;
         txn_release_loaded(t);
     }
     txn_select(t, db);

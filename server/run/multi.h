@@ -29,6 +29,7 @@ struct multi_word {
 struct multi_watch {
     unsigned db;
     lsn_t last_change;         /* of a key that existed at WATCH */
+    uint64_t scope;            /* of that position */
     struct key_watch *missing; /* owned; NULL: the key existed */
     size_t key_size;
     uint8_t *key; /* owned */
