@@ -72,6 +72,25 @@ static enum routing_verdict ask_ledger(struct node *n, const struct cluster_map 
     return state == LEDGER_LEAVING ? ROUTING_SERVE : ROUTING_MOVED;
 }
 
+/* EXEC also locks the slots of its watched keys. They may be other slots, as long as no other node can have changed those keys. */
+static bool crosses_slots(const struct gate *g, const struct cluster_map *map, struct routing_request request)
+{
+    const slot_t own = request.slot;
+    uint16_t node;
+
+    for (size_t i = 1; i < g->key_count; i++)
+        if (hash_slot(g->keys[i]) != own)
+            return true;
+    for (size_t i = 0; i < g->slot_count; i++) {
+        request.slot = g->slots[i];
+        if (request.slot != own &&
+            (routing_decide(map, &request, &node) != ROUTING_SERVE || busy_has_slot(node_busy(g->session->node), request.slot) ||
+             ask_ledger(g->session->node, map, request.slot, &node) != ROUTING_SERVE))
+            return true;
+    }
+    return false;
+}
+
 unsigned route_client(const struct session *s)
 {
     return (s->tls ? ANNOUNCE_TLS : 0u) | (s->ipv6 ? ANNOUNCE_IPV6 : 0u);
@@ -104,10 +123,10 @@ enum err route_gate(void *context, const struct gate *g)
     if (g->session->arrival != NULL)
         return migration->gate(migration->context, g);
     request.slot = g->slot_count == 1 ? g->slots[0] : hash_slot(g->keys[0]);
-    request.other_slot = g->slot_count > 1;
     if (request.migrate && migration->has_slot(migration->context, request.slot))
         return gate_refuse(g, "TRYAGAIN the slot is being moved as a whole (CLUSTER GETSLOTMIGRATIONS)");
     map = cluster_service_map(service);
+    request.other_slot = g->slot_count > 1 && crosses_slots(g, map, request);
     verdict = routing_decide(map, &request, &node);
     if (verdict == ROUTING_LOOK_UP) {
         if (g->txn == NULL) { /* what MULTI queues is asked again, with its slot locked */
