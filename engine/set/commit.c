@@ -371,9 +371,12 @@ static lsn_t append_and_release(struct txn *t, bool rows, struct stamp *where)
     const struct events_part all = {.events_end = t->events.count, .touched_end = t->touched_count};
     bool releases = __builtin_expect((t->listens | t->events.count) != 0, 0) && events_any(t, &all);
     struct slice text;
-    bool local = txn_frame(t, &text), counts = t->unshown.keys != 0;
+    bool local = txn_frame(t, &text), counts;
     lsn_t end;
 
+    if (__builtin_expect(t->uncommitted.size > 0, 0)) /* the rest joins it, so that DBSIZE sees both at once */
+        txn_show_counts(t);
+    counts = t->unshown.keys != 0;
     atomic_store(&t->active_since, s->journal->tail(s->journal->context) + 1);
     if (rows)
         gate_read(t);
@@ -384,8 +387,8 @@ static lsn_t append_and_release(struct txn *t, bool rows, struct stamp *where)
     where->base = s->journal->append(s->journal->context, t->effects, t->effect_count, text, local ? &t->translated : &t->text);
     if (counts)
         txn_counts_end(t);
-    else if (t->unshown.space != NULL)
-        txn_show_counts(t);
+    else if (t->unshown.space != NULL || t->uncommitted.size > 0)
+        txn_counts_settle(t);
     if (releases)
         events_release(t, &all, true);
     end = where->base + (t->options.follow ? t->stream.size : text.size);

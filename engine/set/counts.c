@@ -69,7 +69,7 @@ void txn_count(struct txn *t, struct space *space, slot_t number, int keys, int 
     t->unshown.expires += expires;
 }
 
-void txn_show_counts(struct txn *t)
+static void add_to_totals(struct txn *t)
 {
     if (t->unshown.keys != 0)
         atomic_fetch_add_explicit(&t->unshown.space->keys, (uint64_t)t->unshown.keys, memory_order_relaxed);
@@ -101,8 +101,50 @@ void txn_counts_end(struct txn *t)
 {
     struct space *space = t->unshown.space;
 
-    txn_show_counts(t);
+    add_to_totals(t);
     atomic_fetch_sub(&space->count_writers, 1);
+}
+
+/* An element of txn.uncommitted. */
+struct uncommitted {
+    struct space *space;
+    uint64_t keys;
+};
+
+static struct uncommitted *uncommitted_in(struct txn *t, struct space *space)
+{
+    for (size_t at = 0;; at += sizeof(struct uncommitted)) {
+        struct uncommitted *u;
+
+        if (at == t->uncommitted.size)
+            buf_append(&t->uncommitted, &(struct uncommitted){.space = space}, sizeof *u);
+        u = (void *)(t->uncommitted.data + at);
+        if (u->space == space)
+            return u;
+    }
+}
+
+void txn_show_counts(struct txn *t)
+{
+    if (t->unshown.keys == 0) {
+        add_to_totals(t);
+        return;
+    }
+    uncommitted_in(t, t->unshown.space)->keys += (uint64_t)t->unshown.keys;
+    txn_counts_begin(t);
+    atomic_fetch_add(&t->unshown.space->uncommitted_keys, (uint64_t)t->unshown.keys);
+    txn_counts_end(t);
+}
+
+void txn_counts_settle(struct txn *t)
+{
+    const struct uncommitted *all = (const void *)t->uncommitted.data;
+
+    add_to_totals(t);
+    for (size_t i = 0; i < t->uncommitted.size / sizeof *all; i++)
+        atomic_fetch_sub(&all[i].space->uncommitted_keys, all[i].keys);
+    if (all != NULL)
+        buf_free(&t->uncommitted);
 }
 
 bool counts_read(struct set *s, unsigned db, bool may_wait, uint64_t *out)
@@ -117,7 +159,7 @@ bool counts_read(struct set *s, unsigned db, bool may_wait, uint64_t *out)
     for (unsigned spins = 0; !(quiet = atomic_load(&space->count_writers) == 0) && (may_wait || spins < READ_SPINS); spins++)
         if (spins >= READ_SPINS)
             sched_yield();
-    *out = set_keys_shown(s, db);
+    *out = set_keys_shown(s, db) - atomic_load(&space->uncommitted_keys);
     atomic_fetch_sub(&space->count_readers, 1);
     return quiet;
 }

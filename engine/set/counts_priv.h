@@ -16,6 +16,9 @@ void txn_count(struct txn *t, struct space *space, slot_t number, int keys, int 
 /* Around the append of a frame that changes t->unshown.keys, so that DBSIZE sees the frame and its count as one step. */
 void txn_counts_begin(struct txn *t);
 void txn_counts_end(struct txn *t);
+
+/* All that the transaction has changed counts from now on, also for the DBSIZE of other clients. */
+void txn_counts_settle(struct txn *t);
 /* As set_keys_shown, at a position of the log. False: a transaction is being logged, and the caller may not wait. */
 bool counts_read(struct set *s, unsigned db, bool may_wait, uint64_t *out) WARN_UNUSED;
 

@@ -67,6 +67,7 @@ static inline unsigned slot_bits_next(struct slot_bits *b, unsigned i)
 struct space {          /* One logical database */
     struct slot *slots; /* SLOTS of them; pages that were never written take no memory */
     atomic_uint_fast64_t keys, expires;
+    atomic_uint_fast64_t uncommitted_keys;            /* what open transactions have added to `keys`, modulo 2^64 */
     atomic_uint count_writers, count_readers;         /* they exclude each other: txn_counts_begin */
     atomic_uint_fast64_t hidden_keys, hidden_expires; /* of them, in slots that are hidden: set_hide */
     atomic_uint uid;                                  /* of its family in the store */

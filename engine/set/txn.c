@@ -9,6 +9,7 @@
 #include "base/clock.h"
 #include "base/hash.h"
 #include "engine/set/bounds.h"
+#include "engine/set/counts_priv.h"
 #include "engine/set/frame_limit.h"
 #include "engine/set/incomplete.h"
 #include "engine/set/key_index.h"
@@ -146,8 +147,8 @@ void txn_leave(struct txn *t)
 void txn_end(struct txn *t)
 {
     check(!t->gate_held && !t->lent && t->replacement_count == 0);
-    if (__builtin_expect(t->unshown.space != NULL, 0)) /* it did not commit */
-        txn_show_counts(t);
+    if (__builtin_expect(t->unshown.space != NULL || t->uncommitted.size > 0, 0)) /* it did not commit */
+        txn_counts_settle(t);
     open_here -= t->open;
     t->open = false;
     locks_release(t);

@@ -21,6 +21,8 @@
 #include "engine/set/set_priv.h"
 
 #include "base/check.h"
+#include "engine/set/bounds.h"
+#include "engine/set/counts_priv.h"
 #include "engine/set/txn_priv.h"
 
 #include <stdlib.h>
@@ -100,7 +102,7 @@ void txn_lane_frame(struct txn *t, struct slice stream, unsigned db)
     *f = (struct lane_frame){.effects = t->frame_effects, .stream = stream, .text_at = t->translated.size, .base = NOT_APPENDED};
     f->local = txn_frame(t, &text);
     if (t->unshown.space != NULL)
-        txn_show_counts(t);
+        txn_counts_settle(t);
     f->text_size = text.size;
     f->effect_count = t->effect_count - f->effects;
     f->touched = t->frame_touched;
