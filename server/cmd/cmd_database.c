@@ -11,6 +11,7 @@
 #include "base/check.h"
 #include "base/glob.h"
 #include "base/log.h"
+#include "engine/set/journal.h"
 #include "engine/set/set.h"
 #include "server/acl/acl.h"
 #include "server/client/clients.h"
@@ -19,6 +20,7 @@
 #include "server/migration/move.h"
 #include "server/node/node.h"
 #include "server/pubsub/tracking.h"
+#include "server/run/busy.h"
 #include "server/run/execute.h"
 #include "server/run/session.h"
 
@@ -127,24 +129,62 @@ static bool is_overtaken(void *call)
     return call_is_overtaken(call);
 }
 
+struct flush {
+    struct call *call;
+    unsigned first, count;
+    uint64_t keys;
+    bool meets_hand_over;
+    uint64_t generation;
+};
+
+/* With all slots locked. A flush would miss the keys that the target of a hand-over has already. EXEC has waited for that at its start. */
+static bool flush_must_wait(void *flush)
+{
+    struct flush *f = flush;
+    struct call *c = f->call;
+    bool may_be_held = !c->session->is_primary && (c->session->in_script || !c->session->in_exec);
+
+    f->meets_hand_over = may_be_held && busy_meets_slots(node_busy(c->node), &f->generation);
+    if (f->meets_hand_over || (!txn_is_open(c->executor->txn) && call_is_overtaken(c)))
+        return true;
+    for (unsigned db = f->first; db < f->first + f->count; db++)
+        f->keys += set_keys(node_set(c->node), db);
+    if (f->keys > 0 && node_cluster(c->node) != NULL)
+        moves_note_flush(node_moves(c->node));
+    return false;
+}
+
+static enum err flush_inside(struct flush *f)
+{
+    struct txn *t = f->call->executor->txn;
+
+    txn_show_counts(t);
+    if (flush_must_wait(f))
+        return reply_error(f->call, "TRYAGAIN A slot is being handed over between this node and another");
+    for (unsigned db = f->first; db < f->first + f->count; db++)
+        txn_flush_db(t, db, f->call->raw);
+    return OK;
+}
+
+static enum err flush_alone(struct flush *f)
+{
+    struct executor *x = f->call->executor;
+    lsn_t end = 0;
+    enum err e = set_flush_dbs(node_set(x->node), f->first, f->count, &(struct set_veto){flush_must_wait, f}, &end);
+
+    if (f->meets_hand_over)
+        x->held = execute_hold(x, f->generation) == EXECUTE_HELD;
+    return e;
+}
+
 static enum err flush(struct call *c, unsigned first, unsigned count, uint64_t *out_keys)
 {
-    uint64_t keys = 0;
-    lsn_t end = 0;
+    const struct journal *journal = node_journal(c->node);
+    struct flush f = {.call = c, .first = first, .count = count};
 
-    txn_show_counts(c->executor->txn);
-    for (unsigned db = first; db < first + count; db++)
-        keys += set_keys(node_set(c->node), db);
-    *out_keys = keys;
-    if (keys == 0)
-        return OK;
-    if (node_cluster(c->node) != NULL)
-        moves_note_flush(node_moves(c->node));
-    for (unsigned db = first; db < first + count && txn_is_open(c->executor->txn); db++)
-        txn_flush_db(c->executor->txn, db, c->raw);
-    if (!txn_is_open(c->executor->txn))
-        TRY(set_flush_dbs(node_set(c->node), first, count, &(struct set_veto){is_overtaken, c}, &end));
-    call_wait_for(c, end);
+    TRY(txn_is_open(c->executor->txn) ? flush_inside(&f) : flush_alone(&f));
+    *out_keys = f.keys;
+    call_wait_for(c, journal->tail(journal->context)); /* if nothing was left to flush, WAIT covers the earlier deletions */
     execute_serve_all(c->executor, c->session); /* XREADGROUP hears that its group is gone */
     return OK;
 }

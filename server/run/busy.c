@@ -197,6 +197,19 @@ bool busy_meets(struct busy *b, unsigned db, const struct slice *keys, size_t co
     return met;
 }
 
+bool busy_meets_slots(struct busy *b, uint64_t *generation)
+{
+    static const uint8_t none[sizeof b->slots];
+    bool met;
+
+    pthread_mutex_lock(&b->lock);
+    met = memcmp(b->slots, none, sizeof none) != 0;
+    b->refused |= met;
+    *generation = b->generation;
+    pthread_mutex_unlock(&b->lock);
+    return met;
+}
+
 bool busy_release(struct busy *b, unsigned db, const struct slice *keys, size_t count)
 {
     bool refused;

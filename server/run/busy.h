@@ -69,6 +69,9 @@ bool busy_slot_closed(struct busy *b, slot_t slot);
 /* As busy_meets, for a command that only reads: whether one of the keys is in a closed slot. */
 bool busy_meets_closed(struct busy *b, const struct slice *keys, size_t count, uint64_t *generation);
 
+/* As busy_meets, for a command that empties all slots: whether any whole slot is marked. */
+bool busy_meets_slots(struct busy *b, uint64_t *generation);
+
 /* Whether the whole slot is marked. */
 bool busy_has_slot(struct busy *b, slot_t slot);
 

@@ -307,7 +307,9 @@ static enum err begin(struct executor *x, struct call *c, const struct exec *pla
         e = gates(x, c, m);
     if (e == OK)
         e = take_ticket(c, m);
-    if (e == OK && !*touched && busy_any(x->node->busy) && execute_meets_busy(x, s, c->command, multi_may_write(m), &generation)) {
+    if (e == OK && !*touched && busy_any(x->node->busy) &&
+        (execute_meets_busy(x, s, c->command, multi_may_write(m), &generation) ||
+         (plan->options.stops_writer && busy_meets_slots(x->node->busy, &generation)))) {
         execute_abandon(x);
         x->held = execute_hold(x, generation) == EXECUTE_HELD;
         return ERR_BUSY;
