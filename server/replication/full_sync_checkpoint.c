@@ -48,6 +48,7 @@ static void held_free(struct repl *r, struct held *h)
     if (h->hold >= 0)
         wal_hold_drop(r->wal, h->hold);
     buf_free(&h->manifest);
+    buf_free(&h->libraries);
     free(h->file_bytes);
     free(h->file_names);
     free(h);
@@ -73,6 +74,7 @@ static enum err take_files(struct helds *all, struct held *h)
 {
     struct repl *r = all->repl;
     struct set_checkpoint c = {0};
+    struct library_set *libraries;
     struct history history;
 
     (void)mkdir(all->dir, 0755);
@@ -94,7 +96,9 @@ static enum err take_files(struct helds *all, struct held *h)
     log_event(LOG_NOTICE, "copy_checkpoint_taken id=%.8s position=%llu files=%zu bytes=%llu paused_us=%llu", h->id,
               (unsigned long long)h->lsn, h->files, (unsigned long long)h->bytes, (unsigned long long)c.pause_us);
     set_checkpoint_free(&c);
-    libraries_announce(r->node); /* files hold keys only */
+    libraries = libraries_ref(r->node);
+    libraries_list(libraries, &h->libraries);
+    libraries_unref(libraries);
     return OK;
 }
 

@@ -23,6 +23,7 @@ struct held { /* constant but for `damaged` and the last group */
     char dir[VFS_PATH_MAX];
     lsn_t lsn;
     struct buf manifest;
+    struct buf libraries; /* of functions, at the position or a little later */
     uint64_t *file_bytes; /* by number */
     uint64_t *file_names; /* likewise: <name>.sst in the store */
     size_t files;

@@ -1,7 +1,7 @@
 /*
  * full_sync_files.c - a whole copy by files, sent: a checkpoint's files in frames, while writes go on.
  *
- *   WAITS --turn--> held_get --> COPIES: "+FULLRESYNC", "$FILES:id", MANIFEST, CHUNK ..., END --first ACK--> ONLINE
+ *   WAITS --turn--> held_get --> COPIES: "+FULLRESYNC", "$FILES:id", MANIFEST, CHUNK ..., LIBRARIES ..., END --first ACK--> ONLINE
  *
  * (1) The checkpoint, and with it the log from its position, is held until the replica is online or gone.
  * (2) Nobody gets more than REPL_COPY_PENDING_MAX ahead of its socket; a copy that is not taken for repl-timeout ends.
@@ -28,6 +28,7 @@
 #include "server/client/clients.h"
 #include "server/replication/full_sync_checkpoint.h"
 #include "server/replication/repl_priv.h"
+#include "server/script/library.h"
 
 enum { CHUNK_BYTES = 512 << 10, TURN_MS = 100, REFUSED_MS = 1000, LINGER_MS = 10 };
 
@@ -124,6 +125,18 @@ static enum err send_file(struct job *j, uint32_t number, uint64_t from, struct 
     return e;
 }
 
+static enum err send_libraries(struct job *j, struct buf *bytes)
+{
+    const struct buf *all = &j->held->libraries;
+
+    for (size_t at = 0; at < all->size; at += CHUNK_BYTES) {
+        struct slice piece = slice_of(all->data + at, all->size - at < CHUNK_BYTES ? all->size - at : CHUNK_BYTES);
+
+        TRY(send_frame(j, bytes, &(struct copy_frame){.kind = COPY_LIBRARIES, .payload = piece}));
+    }
+    return OK;
+}
+
 /* Where to begin: the place that the replica told, if it is one of this checkpoint. */
 static struct copy_place place_of(struct job *j, const struct copy_place *told)
 {
@@ -165,6 +178,8 @@ static enum err ship_files(struct job *j, const struct copy_place *told)
     e = send_frame(j, &bytes, &(struct copy_frame){.kind = COPY_MANIFEST, .payload = buf_slice(&j->held->manifest)});
     for (uint32_t i = place.file; i < j->held->files && e == OK; i++)
         e = send_file(j, i, i == place.file ? place.offset : 0, &bytes);
+    if (e == OK && j->replica->capa_libraries)
+        e = send_libraries(j, &bytes);
     if (e == OK) {
         pthread_mutex_lock(&r->list_lock);
         j->replica->wants_ack = true;
@@ -219,6 +234,18 @@ static void refuse(struct job *j, enum err e)
     pthread_mutex_unlock(&r->list_lock);
 }
 
+/* An older replica takes the function libraries from the stream, where only a master can put them. */
+static enum err take_checkpoint(struct job *j, const struct copy_place *told)
+{
+    TRY(held_get(j->ship->helds, told, j->replica->sync.copy_least, &j->held));
+    if (!j->replica->capa_libraries)
+        libraries_announce(j->ship->repl->node);
+    if (j->replica->capa_libraries || j->held->libraries.size == 0 || !node_is_replica(j->ship->repl->node))
+        return OK;
+    held_put(j->ship->helds, j->held);
+    return err_set(ERR_INVALID, "an older version takes function libraries from another replica only in an RDB file");
+}
+
 static void *job_run(void *context)
 {
     struct job *j = context;
@@ -230,7 +257,7 @@ static void *job_run(void *context)
     pthread_mutex_lock(&r->list_lock);
     told = p->place;
     pthread_mutex_unlock(&r->list_lock);
-    e = held_get(j->ship->helds, &told, p->sync.copy_least, &j->held);
+    e = take_checkpoint(j, &told);
     if (e != OK) {
         refuse(j, e);
     } else {

@@ -61,7 +61,7 @@ enum err copy_frame_parse(struct slice bytes, struct copy_frame *out, size_t *us
         return err_set(ERR_CORRUPT, "a message of the full sync has an invalid header");
     f = (struct copy_frame){.kind = (enum copy_kind)head[4], .file = (uint32_t)get(head + 12, 4), .offset = get(head + 16, 8)};
     f.payload = slice_of(head + COPY_HEAD_BYTES, get(head + 8, 4));
-    if (f.kind < COPY_MANIFEST || f.kind > COPY_END || get(head + 5, 3) != 0 || f.payload.size > COPY_PAYLOAD_MAX ||
+    if (f.kind < COPY_MANIFEST || f.kind > COPY_LIBRARIES || get(head + 5, 3) != 0 || f.payload.size > COPY_PAYLOAD_MAX ||
         (f.kind == COPY_CHUNK && (f.payload.size == 0 || f.payload.size > COPY_CHUNK_MAX)) ||
         (f.kind == COPY_END && f.payload.size != 0))
         return err_set(ERR_CORRUPT, "a message of the full sync has the unexpected type %d or size %zu", f.kind, f.payload.size);
@@ -76,7 +76,7 @@ enum err copy_frame_parse(struct slice bytes, struct copy_frame *out, size_t *us
 
 /* ---- The manifest ---- */
 
-/* Format 2 adds function libraries, which follow a copy in the stream: its files are those of format 1. */
+/* Format 2 adds function libraries, which travel apart from the files: its files are those of format 1. */
 static unsigned manifest_version(unsigned format)
 {
     return format < STORE_FORMAT_ORDERED ? 1 : format;

@@ -18,7 +18,8 @@
  *    16   8  limit of ids                            2  1 level      16  8 smallest sequence number
  *    24   8  bytes of all files                      3  5 zero       24  8 largest sequence number
  *
- * CHUNKs follow in order, without gaps, from the place that the receiver asked for; then END.
+ * CHUNKs follow in order, without gaps, from the place that the receiver asked for. A receiver that has named COPY_LIBRARIES_CAPA then
+ * gets the function libraries as an RDB file has them, cut into LIBRARIES frames. END is the last frame.
  */
 #ifndef CAIRN_SERVER_REPLICATION_FULL_SYNC_FRAME_H
 #define CAIRN_SERVER_REPLICATION_FULL_SYNC_FRAME_H
@@ -32,12 +33,14 @@ enum { COPY_ID_BYTES = 40, COPY_HEAD_BYTES = 40, COPY_CHUNK_MAX = 1 << 20, COPY_
 /* REPLCONF capa of a node that takes copies in this form, and the option that tells where it stopped. */
 #define COPY_CAPA "cairn-files-1"
 #define COPY_FORMAT_CAPA "cairn-format-5" /* it reads that format of the store; a replica that does not say so reads up to 4 */
+#define COPY_LIBRARIES_CAPA "cairn-functions"
 #define COPY_PLACE "cairn-copy"
 
 enum copy_kind { /* On the wire: never renumber. */
     COPY_MANIFEST = 1,
     COPY_CHUNK = 2,
     COPY_END = 3,
+    COPY_LIBRARIES = 4,
 };
 
 struct copy_frame {

@@ -53,7 +53,9 @@ struct load {
     char mark[MARK_BYTES];
     int selected;          /* in the stream at lsn; -1: none */
     msec_t told_ms;
-    struct buf libraries; /* of functions, in an RDB file; those of a copy by files follow in the stream */
+    struct buf libraries; /* of functions; an older master that sends files puts them into the stream instead */
+    struct library_set *compiled; /* NULL: the present libraries stay */
+    bool libraries_refused;
     struct rdb_left_out left_out;
     struct slot_imports imports; /* that a Redis or Valkey master is running */
 };
@@ -234,7 +236,7 @@ static enum err fill_stage(struct load *l)
 
     TRY(framing(l));
     if (l->by_files)
-        return receive_run(r->receive, l->wire, l->id, l->lsn, &l->selected);
+        return receive_run(r->receive, l->wire, l->id, l->lsn, &l->selected, &l->libraries);
     receive_discard(r->receive);
     return l->by_rewind ? repl_rewind_receive(l->wire, l->lsn, &l->selected) : receive_rdb(l);
 }
@@ -277,14 +279,30 @@ static void notify_clients(struct node *n)
         waiting_reroute(node_waiting(n), every_slot, NULL);
 }
 
-static enum err reset_log(void *context)
+static enum err stage_libraries(struct load *l)
 {
-    struct load *l = context;
+    struct node *n = l->wire->repl->node;
 
-    return wal_reset(l->wire->repl->wal, l->replid, l->lsn, l->selected);
+    l->libraries_refused = !l->by_rewind && libraries_compile(n, &l->libraries, &l->compiled) != OK;
+    if (l->libraries_refused)
+        log_event(LOG_WARNING, "primary_copy_functions_refused error=\"%s\"", err_text());
+    return libraries_stage(n, l->compiled);
 }
 
-/* The keys are in place: the function libraries and the master's slot imports follow. */
+/* The stage is decided, and all commands are stopped. repl_load_resume does the same after a crash. */
+static enum err on_decided(void *context)
+{
+    struct load *l = context;
+    struct repl *r = l->wire->repl;
+
+    TRY(libraries_commit_stage(node_store(r->node)));
+    if (l->compiled != NULL)
+        libraries_adopt(r->node, l->compiled, true);
+    l->compiled = NULL;
+    return wal_reset(r->wal, l->replid, l->lsn, l->selected);
+}
+
+/* The keys are in place: the master's slot imports follow. */
 static void take_the_rest(struct load *l)
 {
     struct repl *r = l->wire->repl;
@@ -294,10 +312,8 @@ static void take_the_rest(struct load *l)
     l->imports = before;
     if (before.jobs.size > 0 || r->imports.jobs.size > 0)
         repl_imports_changed(r);
-    if (libraries_replace(r->node, &l->libraries) == OK)
-        return;
-    log_event(LOG_WARNING, "primary_copy_functions_refused error=\"%s\"", err_text());
-    repl_unapplied_note(r, SLICE_LITERAL("FUNCTION"), SLICE_LITERAL("a library of the master does not load here"));
+    if (l->libraries_refused)
+        repl_unapplied_note(r, SLICE_LITERAL("FUNCTION"), SLICE_LITERAL("a library of the master does not load here"));
 }
 
 enum err repl_load_run(struct repl_wire *w, const char *replid, lsn_t lsn)
@@ -312,14 +328,17 @@ enum err repl_load_run(struct repl_wire *w, const char *replid, lsn_t lsn)
     TRY(set_stage_clear(set));
     e = fill_stage(&l);
     if (e == OK)
+        e = stage_libraries(&l);
+    if (e == OK)
         e = selected_save(&l);
     if (e == OK)
-        e = set_stage_commit(set, replid, lsn, reset_log, &l);
+        e = set_stage_commit(set, replid, lsn, on_decided, &l);
     if (e == OK)
         repl_rewind_committed(w->repl, l.by_rewind);
     if (e == OK && !l.by_rewind)
         take_the_rest(&l);
     buf_free(&l.libraries);
+    libraries_unref(l.compiled);
     slot_imports_fini(&l.imports);
     if (e != OK) {
         snprintf(text, sizeof text, "%s", err_text());
@@ -346,6 +365,7 @@ enum err repl_load_resume(struct wal *wal, struct store *store)
     if (!pending)
         return OK;
     TRY(selected_load(store, id, lsn, &selected));
+    TRY(libraries_commit_stage(store));
     wal_history(wal, &h);
     if (strcmp(h.replid, id) != 0 || h.first != lsn)
         TRY(wal_reset(wal, id, lsn, selected));

@@ -51,6 +51,7 @@ struct receive {
     uint64_t total;
     /* Of this link */
     struct repl_wire *wire;
+    struct buf *libraries;
     bool described, whole, useless; /* the last: what there is of the copy */
     msec_t told_ms;
     /* Any thread */
@@ -313,6 +314,10 @@ static enum err take(struct receive *v, const struct copy_frame *f, lsn_t lsn)
         return err_set(ERR_CORRUPT, "the messages of the full sync are out of order");
     if (f->kind == COPY_CHUNK)
         return chunk(v, f);
+    if (f->kind == COPY_LIBRARIES) {
+        buf_append_slice(v->libraries, f->payload);
+        return v->libraries->starved ? err_set(ERR_NO_SPACE, "the disk has no room for the function libraries") : OK;
+    }
     if (f->kind == COPY_MANIFEST) {
         TRY(manifest(v, f->payload, lsn));
         atomic_store(&v->repl->copy_bytes, v->at.have);
@@ -448,7 +453,7 @@ static enum err place(struct receive *v)
     return err_context(e, "the files of the copy are of no use here");
 }
 
-enum err receive_run(struct receive *v, struct repl_wire *w, const char *id, lsn_t lsn, int *selected)
+enum err receive_run(struct receive *v, struct repl_wire *w, const char *id, lsn_t lsn, int *selected, struct buf *libraries)
 {
     enum err e;
 
@@ -461,6 +466,7 @@ enum err receive_run(struct receive *v, struct repl_wire *w, const char *id, lsn
                   (unsigned long long)v->at.offset, (unsigned long long)v->at.have, (unsigned long long)v->total);
     }
     v->wire = w;
+    v->libraries = libraries;
     v->described = v->whole = v->useless = false;
     v->told_ms = clock_steady_ms();
     atomic_fetch_add(&v->barren, 1);

@@ -29,7 +29,7 @@ bool receive_place(const struct receive *v, struct copy_place *out);
  * selected in the stream at lsn; -1: none. ERR_CORRUPT, ERR_IO, ERR_CLOSED: the link is over. What the primary offers
  * and this node cannot use is not asked for again (receive_wanted).
  */
-enum err receive_run(struct receive *v, struct repl_wire *w, const char *id, lsn_t lsn, int *selected) WARN_UNUSED;
+enum err receive_run(struct receive *v, struct repl_wire *w, const char *id, lsn_t lsn, int *selected, struct buf *libraries) WARN_UNUSED;
 
 /* Nobody will go on with it. */
 void receive_discard(struct receive *v);

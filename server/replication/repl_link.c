@@ -34,6 +34,7 @@
 #include "server/replication/repl_priv.h"
 #include "server/replication/repl_rewind.h"
 #include "server/replication/repl_unapplied.h"
+#include "server/script/library.h"
 
 /* The newest Valkey whose RDB format is read here. To a replica that names none, Valkey 9 cannot send hashes with expiring fields. */
 #define VALKEY_VERSION "9.0.0"
@@ -106,7 +107,8 @@ static enum err introduce(struct repl_wire *w, struct buf *request)
         WORDS_STR(request, "REPLCONF", "capa", "eof", "capa", "psync2");
         return repl_wire_ask(w, request, &line);
     }
-    WORDS_STR(request, "REPLCONF", "capa", "eof", "capa", "psync2", "capa", COPY_CAPA, "capa", COPY_FORMAT_CAPA); /* Redis ignores ours */
+    WORDS_STR(request, "REPLCONF", "capa", "eof", "capa", "psync2", "capa", COPY_CAPA, "capa", COPY_FORMAT_CAPA, "capa",
+              COPY_LIBRARIES_CAPA); /* Redis ignores ours */
     TRY(repl_wire_ask(w, request, &line));
     if (!receive_place(w->repl->receive, &place))
         return OK;
@@ -206,6 +208,8 @@ static enum err talk(struct repl_wire *w)
     enum err e;
 
     atomic_store(&r->link_state, REPL_LINK_HANDSHAKE);
+    if (libraries_are_unconfirmed(r->node))
+        r->needs_full_sync = true;
     WORDS_STR(&request, "PING");
     e = repl_wire_ask(w, &request, &line);
     if (e == OK && !begins(line, "+") && !begins(line, "-NOAUTH") && !begins(line, "-NOPERM") &&

@@ -71,6 +71,7 @@ struct replica {
     struct rewind_request *rewind; /* owned; until PSYNC, and only for the connection's worker */
     bool capa_files;       /* it takes files: full_sync_frame.h */
     bool capa_format;      /* of the latest format, too */
+    bool capa_libraries;   /* and the function libraries with them */
     bool no_files;         /* but cannot have them now */
     struct copy_place place; /* of an unfinished copy that it has */
     bool wants_ack;        /* a copy was sent, the stream begins with its first ACK */

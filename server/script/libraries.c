@@ -8,6 +8,9 @@
  * After a crash in between the next start finds the 0 and tells replicas again: what it says is the whole state, so that may happen twice.
  * A replica keeps the row alone; the command comes with its primary's stream. The row is durable before the command is in the log, so
  * after a crash the command comes again. That must not be an error, which would stop the replica.
+ *
+ * Recovery repeats the commands in the log too, because the row of a restored backup is older than its archived log. Commands that are
+ * repeated, or that a full sync already includes, lead to the same libraries in the end.
  */
 #include "server/script/library_priv.h"
 
@@ -25,8 +28,6 @@
 #include "persistence/rdb/rdb_output.h"
 #include "server/node/node.h"
 #include "server/run/execute.h"
-
-static const struct slice row = SLICE_LITERAL("functions");
 
 /* ---- Sets ---- */
 
@@ -134,6 +135,17 @@ static size_t place_of(struct library *const *list, size_t count, struct slice n
     return i;
 }
 
+static struct library_set *set_without(const struct library_set *old, size_t at)
+{
+    struct library **list = list_copy(old, 0);
+    struct library_set *set = NULL;
+
+    library_unref(list[at]);
+    memmove(list + at, list + at + 1, (old->count - at - 1) * sizeof *list);
+    check(set_new(list, old->count - 1, &set) == OK);
+    return set;
+}
+
 /* ---- The form of FUNCTION DUMP ---- */
 
 enum err libraries_source(void *context, size_t index, struct slice *source)
@@ -146,7 +158,7 @@ enum err libraries_source(void *context, size_t index, struct slice *source)
     return OK;
 }
 
-static void put_source(struct buf *out, struct slice source)
+void libraries_collect(struct buf *out, struct slice source)
 {
     struct rdb_output rdb;
 
@@ -157,12 +169,17 @@ static void put_source(struct buf *out, struct slice source)
     rdb_output_fini(&rdb);
 }
 
+void libraries_list(const struct library_set *set, struct buf *out)
+{
+    for (size_t i = 0; i < set->count; i++)
+        libraries_collect(out, buf_slice(&set->libraries[i]->code));
+}
+
 static void dump(const struct library_set *set, struct buf *out)
 {
     size_t from = out->size;
 
-    for (size_t i = 0; i < set->count; i++)
-        put_source(out, buf_slice(&set->libraries[i]->code));
+    libraries_list(set, out);
     rdb_payload_finish(out, from);
 }
 
@@ -208,9 +225,18 @@ static enum err undump(struct scripts *s, struct slice payload, bool is_from_cli
     return OK;
 }
 
+enum err libraries_parse(struct node *n, struct slice payload, struct library_set **out)
+{
+    struct library **list = NULL;
+    size_t count = 0;
+
+    TRY(undump(node_scripts(n), payload, false, &list, &count));
+    return set_new(list, count, out);
+}
+
 /* ---- Changes; under the lock ---- */
 
-static enum err save(struct node *n, const struct library_set *set, bool confirmed)
+enum err libraries_save(struct node *n, struct slice row, const struct library_set *set, bool confirmed)
 {
     struct buf value = {0};
     enum err e;
@@ -230,7 +256,7 @@ static enum err confirm(struct node *n, const struct library_set *set)
     const struct journal *journal = node_journal(n);
 
     TRY(journal->sync(journal->context, journal->tail(journal->context)));
-    return save(n, set, true);
+    return libraries_save(n, LIBRARIES_ROW, set, true);
 }
 
 static lsn_t publish(struct node *n, struct slice text)
@@ -278,16 +304,16 @@ static enum err check_admitted(struct call *c)
     return x->held ? ERR_BUSY : ERR_REPLIED;
 }
 
-/* text: the command for replicas; empty: the whole state. c NULL: replicas hear of it elsewhere. */
+/* text: the command for replicas; empty: the whole state. */
 static enum err change(struct node *n, struct call *c, struct library_set *take_set, struct slice text)
 {
     struct libraries *l = node_scripts(n)->libraries;
-    bool own = c != NULL && !c->session->is_primary;
+    bool own = !c->session->is_primary;
     struct buf state = {0};
     enum err e = own ? check_admitted(c) : OK;
 
     if (e == OK)
-        e = save(n, take_set, !own);
+        e = libraries_save(n, LIBRARIES_ROW, take_set, !own && !atomic_load(&l->unconfirmed));
     if (e != OK) {
         libraries_unref(take_set);
         return e;
@@ -329,6 +355,21 @@ static enum err answer(struct call *c, enum err e)
     if (e == OK || e == ERR_BUSY || e == ERR_REPLIED || e == ERR_IO || e == ERR_NO_SPACE || e == ERR_CORRUPT)
         return e;
     return reply_error(c, "%s", err_text());
+}
+
+/*
+ * For a command that may be repeated on a later state. A library that has one of the added functions was loaded after that command, so its
+ * own command is going to follow, unless a crash has kept it out of the log.
+ */
+static void drop_rivals(struct libraries *l, const struct library *added)
+{
+    for (size_t i = 0; i < added->count && !atomic_load(&l->unconfirmed); i++) {
+        const struct function *wanted = &added->functions[i];
+        const struct function *const *found = bsearch(&wanted, l->set->functions, l->set->function_count, sizeof wanted, by_name);
+
+        if (found != NULL && strcmp((*found)->library->name, added->name) != 0)
+            take_place(l, set_without(l->set, place_of(l->set->libraries, l->set->count, slice_str((*found)->library->name))));
+    }
 }
 
 static enum err put(struct call *c, struct library *take_library, bool replace)
@@ -386,8 +427,10 @@ enum err function_load(struct call *c, struct slice code, bool replace)
     char name[NAME_ROOM];
     enum err e;
 
-    if (replace && is_there(c->node, code, name)) /* applications load theirs at each start */
+    if (replace && is_there(c->node, code, name)) { /* applications load theirs at each start */
+        call_wait_for(c, node_journal(c->node)->tail(node_journal(c->node)->context)); /* WAIT covers the earlier load */
         return reply_bulk_str(c, name);
+    }
     it = interpreter_new(node_scripts(c->node));
     it->has_load_timeout = !c->session->is_primary;
     e = library_read(it, code, &library);
@@ -396,6 +439,8 @@ enum err function_load(struct call *c, struct slice code, bool replace)
         return answer(c, e);
     snprintf(name, sizeof name, "%s", library->name);
     change_begin(c);
+    if (c->session->is_primary)
+        drop_rivals(node_scripts(c->node)->libraries, library);
     e = put(c, library, replace || c->session->is_primary);
     change_end(c);
     return e == OK ? reply_bulk_str(c, name) : answer(c, e);
@@ -404,8 +449,6 @@ enum err function_load(struct call *c, struct slice code, bool replace)
 enum err function_delete(struct call *c, struct slice name)
 {
     struct libraries *l = node_scripts(c->node)->libraries;
-    struct library **list;
-    struct library_set *set;
     struct buf text = {0};
     size_t at, count;
     enum err e;
@@ -417,13 +460,8 @@ enum err function_delete(struct call *c, struct slice name)
         change_end(c);
         return c->session->is_primary ? reply_ok(c) : reply_error(c, "ERR Library not found");
     }
-    list = list_copy(l->set, 0);
-    library_unref(list[at]);
-    memmove(list + at, list + at + 1, (count - at - 1) * sizeof *list);
-    e = set_new(list, count - 1, &set);
     WORDS(&text, SLICE_LITERAL("FUNCTION"), SLICE_LITERAL("DELETE"), name);
-    if (e == OK)
-        e = change(c->node, c, set, buf_slice(&text));
+    e = change(c->node, c, set_without(l->set, at), buf_slice(&text));
     change_end(c);
     buf_free(&text);
     return e == OK ? reply_ok(c) : answer(c, e);
@@ -495,6 +533,8 @@ enum err function_restore(struct call *c, struct slice payload, enum restore_pol
     if ((e = undump(node_scripts(c->node), payload, !c->session->is_primary, &added, &count)) != OK)
         return answer(c, e);
     change_begin(c);
+    for (size_t i = 0; i < count && c->session->is_primary && policy != RESTORE_FLUSH; i++)
+        drop_rivals(l, added[i]);
     e = merge(policy == RESTORE_FLUSH ? &none : l->set, added, count, policy, &set);
     if (e == OK)
         e = change(c->node, c, set, (struct slice){0});
@@ -504,31 +544,19 @@ enum err function_restore(struct call *c, struct slice payload, enum restore_pol
 
 /* ---- Copies, and the start ---- */
 
-void libraries_collect(struct buf *list, struct slice source)
-{
-    put_source(list, source);
-}
-
-enum err libraries_replace(struct node *n, struct buf *list)
+void libraries_adopt(struct node *n, struct library_set *take_set, bool confirmed)
 {
     struct libraries *l = node_scripts(n)->libraries;
-    struct library **added = NULL;
-    struct library_set *set;
-    size_t count = 0;
 
-    rdb_payload_finish(list, 0);
-    TRY(undump(node_scripts(n), buf_slice(list), false, &added, &count));
-    TRY(set_new(added, count, &set));
     pthread_mutex_lock(&l->lock);
-    if (l->set->count == 0 && count == 0) { /* the usual case: nothing to write */
-        libraries_unref(set);
-        pthread_mutex_unlock(&l->lock);
-        return OK;
-    }
-    if (change(n, NULL, set, (struct slice){0}) != OK)
-        log_event(LOG_WARNING, "functions: cannot save the libraries: error=\"%s\"", err_text());
+    atomic_store(&l->unconfirmed, !confirmed);
+    take_place(l, take_set);
     pthread_mutex_unlock(&l->lock);
-    return OK;
+}
+
+bool libraries_are_unconfirmed(struct node *n)
+{
+    return atomic_load_explicit(&node_scripts(n)->libraries->unconfirmed, memory_order_relaxed);
 }
 
 void libraries_announce(struct node *n)
@@ -544,51 +572,13 @@ void libraries_announce(struct node *n)
     buf_free(&text);
 }
 
-static void *open_set(struct node *n)
-{
-    return libraries_ref(n);
-}
-
-static void close_set(void *set)
-{
-    libraries_unref(set);
-}
-
-enum err libraries_open(struct node *n)
-{
-    static const struct node_functions functions = {open_set, libraries_source, close_set, script_may_write, script_may_flush};
-    struct libraries *l = node_scripts(n)->libraries;
-    struct store_value value = {0};
-    struct library **list = NULL;
-    struct library_set *set;
-    size_t count = 0;
-    enum err e = store_meta_get(node_store(n), row, &value);
-
-    node_set_functions(n, &functions);
-    if (e == ERR_NOT_FOUND)
-        return OK;
-    TRY(e);
-    if (value.bytes.size < 1 + RDB_FOOTER_BYTES)
-        e = err_set(ERR_CORRUPT, "the store's row of functions has %zu bytes", value.bytes.size);
-    if (e == OK)
-        e = undump(node_scripts(n), slice_of(value.bytes.data + 1, value.bytes.size - 1), false, &list, &count);
-    if (e == OK)
-        e = set_new(list, count, &set);
-    if (e == OK) {
-        atomic_store(&l->unconfirmed, value.bytes.data[0] == 0);
-        take_place(l, set);
-    }
-    store_value_free(&value);
-    return e == OK ? OK : err_context(e, "functions");
-}
-
 void libraries_tick(void *node, msec_t now_ms)
 {
     struct node *n = node;
     struct libraries *l = node_scripts(n)->libraries;
 
     (void)now_ms;
-    if (!atomic_load_explicit(&l->unconfirmed, memory_order_relaxed) || node_loading(n, NULL))
+    if (!libraries_are_unconfirmed(n) || node_loading(n, NULL) || node_is_replica(n))
         return;
     libraries_announce(n);
     pthread_mutex_lock(&l->lock);

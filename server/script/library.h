@@ -14,6 +14,7 @@
 struct call;
 struct node;
 struct library_set;
+struct store;
 
 enum { LIBRARY_BYTES_MAX = 64 << 20, LIBRARIES_MAX = 10000 }; /* of one library's text; of libraries */
 
@@ -40,6 +41,21 @@ enum err libraries_source(void *set, size_t index, struct slice *source);
 /* A copy arrives: the text of each library is added to `list` (empty at first); then they take the place of all that were there. */
 void libraries_collect(struct buf *list, struct slice source);
 enum err libraries_replace(struct node *n, struct buf *list) WARN_UNUSED;
+
+/* Appends the list that libraries_collect would make of the set. */
+void libraries_list(const struct library_set *set, struct buf *out);
+
+/*
+ * The steps of libraries_replace for a full sync, in this order. The last two follow the decision of the stage, and a start that finds that
+ * decision calls libraries_commit_stage. Staging NULL keeps the present libraries.
+ */
+enum err libraries_compile(struct node *n, struct buf *list, struct library_set **out) WARN_UNUSED;
+enum err libraries_stage(struct node *n, const struct library_set *set) WARN_UNUSED;
+enum err libraries_commit_stage(struct store *store) WARN_UNUSED;
+void libraries_adopt(struct node *n, struct library_set *take_set, bool confirmed);
+
+/* Whether a crash may have kept the last change out of the log. A master logs it again, and a replica needs a full sync. */
+bool libraries_are_unconfirmed(struct node *n);
 
 /* Puts all libraries into the stream: to a replica whose copy went without them. On a primary, after the copy's position. */
 void libraries_announce(struct node *n);

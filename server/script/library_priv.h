@@ -41,6 +41,12 @@ struct libraries {
     atomic_bool unconfirmed;   /* replicas may lack the last change */
 };
 
+#define LIBRARIES_ROW SLICE_LITERAL("functions")
+
+/* libraries.c: compiles a verified payload of FUNCTION DUMP; writes a set durably into a row of the store. */
+enum err libraries_parse(struct node *n, struct slice payload, struct library_set **out) WARN_UNUSED;
+enum err libraries_save(struct node *n, struct slice row, const struct library_set *set, bool confirmed) WARN_UNUSED;
+
 /* registering.c: runs the text in an interpreter; what it registers is the library's. ERR_INVALID with the text for the client. */
 enum err library_read(struct interpreter *it, struct slice code, struct library **out) WARN_UNUSED;
 void library_unref(struct library *l);
