@@ -55,7 +55,7 @@ static enum err effect_redo(struct replay *r, const struct recovery_effect *effe
 
     r->figures.effects++;
     if (effect->kind == JOURNAL_MARK)
-        return OK;
+        return o->mark != NULL ? o->mark(o->context, effect) : OK;
     if (effect->db >= o->databases)
         return err_set(ERR_CORRUPT, "the log uses database %u, but the directive \"databases\" is %u", effect->db, o->databases);
     if (effect->lsn < r->floors[effect->db] && effect->kind != JOURNAL_SWAP) {

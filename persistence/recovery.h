@@ -39,6 +39,8 @@ struct recovery_options {
     void (*count)(void *context, unsigned db, slot_t slot, lsn_t lsn, int64_t keys, int64_t expires);
     /* Redoes it. Called for every kind but MARK. An error ends the recovery. */
     enum err (*apply)(void *context, const struct recovery_effect *effect);
+    /* The same for every MARK from the lowest floor on; NULL: not wanted. */
+    enum err (*mark)(void *context, const struct recovery_effect *effect);
     /* At the beginning, now and then, and at the end; NULL: not wanted. */
     void (*progress)(void *context, lsn_t position, lsn_t end);
 };

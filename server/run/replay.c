@@ -352,6 +352,58 @@ bool replay_is_move(const struct recovery_effect *effect)
     return begins_with(effect, SLICE_LITERAL("*3\r\n$4\r\nMOVE\r\n")) || begins_with(effect, SLICE_LITERAL("*2\r\n$5\r\nTOUCH\r\n"));
 }
 
+/* The marks of a replica of Redis hold its whole stream, so most must be ruled out without parsing them. */
+static bool mentions_function(struct slice text)
+{
+    static const char head[] = "\n$8\r\n", name[] = "function";
+
+    for (const uint8_t *at = text.data, *end = at + text.size; (at = memmem(at, (size_t)(end - at), head, strlen(head))) != NULL;) {
+        at += strlen(head);
+        if ((size_t)(end - at) > strlen(name) && slice_is(slice_of(at, strlen(name)), name))
+            return true;
+    }
+    return false;
+}
+
+static enum err redo_functions(struct replay *r)
+{
+    struct resp_request request;
+    const char *error = NULL;
+
+    for (size_t at = 0; at < r->text.size; at += request.used) {
+        const struct command *command;
+        const struct slice *argv;
+        enum err e;
+
+        r->words.count = 0;
+        if (resp_parse(&r->parser, r->text.data + at, r->text.size - at, &r->words, &request, &error) != RESP_REQUEST)
+            return err_set(ERR_CORRUPT, "no RESP array");
+        if (request.argc == 0 || !slice_is(r->words.words[request.first], "function"))
+            continue;
+        argv = r->words.words + request.first;
+        command = registry_resolve(r->node->registry, argv, request.argc, NULL);
+        if (command == NULL || (command->flags & FACT_WRITE) == 0 || !command_arity_fits(command, request.argc))
+            continue;
+        if (is_trouble(e = run(r, command, argv, request.argc))) /* the replica has reported any other error when it logged the command */
+            return e;
+    }
+    return OK;
+}
+
+enum err replay_apply_mark(struct node *n, const struct recovery_effect *effect)
+{
+    struct replay *r;
+    enum err e;
+
+    if (!mentions_function(effect->text))
+        return OK;
+    r = replay_new(n);
+    buf_append_slice(&r->text, effect->text);
+    e = redo_functions(r);
+    check(replay_end(r) == OK); /* it has met no key */
+    return e;
+}
+
 /* Gives each suspect to the one of the first `owners` that redoes its slot. */
 static void suspects_share(struct replay *const *all, size_t count, size_t owners)
 {
@@ -386,8 +438,8 @@ enum err replay_end(struct replay *r)
         e = err_set(ERR_CORRUPT, "the replay could not determine the state of key \"%.*s\" in database %u from position %llu on",
                     (int)(r->suspects->key_size < 128 ? r->suspects->key_size : 128), (const char *)r->suspects->key,
                     r->suspects->db, (unsigned long long)r->suspects->lsn);
-    for (unsigned db = 0; db < SET_DATABASES_MAX && r->suspects != NULL; db++)
-        suspects_clear(r, db, (struct slice){0});
+    while (r->suspects != NULL)
+        suspects_clear(r, r->suspects->db, (struct slice){0});
     session_fini(&r->session);
     executor_fini(&r->x);
     resp_fini(&r->parser);

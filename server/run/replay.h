@@ -39,6 +39,8 @@ enum err replay_apply_together(struct replay *const *all, size_t count, const st
                                size_t effect_count) WARN_UNUSED;
 /* An effect about whole databases, while none of `all` is at work. */
 enum err replay_apply_range(struct replay *const *all, size_t count, const struct recovery_effect *effect) WARN_UNUSED;
+/* Repeats the FUNCTION commands of a mark, which may be a whole transaction of another server. Their result is durable at once. */
+enum err replay_apply_mark(struct node *n, const struct recovery_effect *effect) WARN_UNUSED;
 enum err replay_end(struct replay *r) WARN_UNUSED; /* ERR_CORRUPT: a key is suspect. Frees r in any case. */
 
 #endif

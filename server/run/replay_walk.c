@@ -344,6 +344,13 @@ static enum err apply(void *context, const struct recovery_effect *effect)
     return replay_apply_range(w->all, w->count, effect);
 }
 
+static enum err mark(void *context, const struct recovery_effect *effect)
+{
+    const struct walk *w = context;
+
+    return replay_apply_mark(w->node, effect);
+}
+
 static lsn_t floor_of(void *context, unsigned db)
 {
     const struct walk *w = context;
@@ -427,7 +434,7 @@ enum err replay_run(struct node *n, struct recovery_figures *figures)
 {
     struct walk w = {.node = n, .count = lanes_wanted(n)};
     const struct recovery_options options = {.databases = SET_DATABASES_MAX, .context = &w, .floor = floor_of, .apply = apply,
-                                             .progress = progress};
+                                             .mark = mark, .progress = progress};
     enum err e;
 
     lanes_start(&w);
