@@ -82,6 +82,7 @@ static enum err take_files(struct helds *all, struct held *h)
         return err_set(errno == ENOSPC ? ERR_NO_SPACE : ERR_IO, "%s: %s", h->dir, strerror(errno));
     wal_history(r->wal, &history);
     memcpy(h->replid, history.replid, sizeof h->replid);
+    h->generation = history.generation;
     h->hold = wal_hold(r->wal, wal_tail(r->wal));
     if (h->hold < 0)
         return err_set(ERR_IO, "too many backups, replicas or migrations are reading the log");
@@ -145,7 +146,7 @@ static bool is_usable(struct repl *r, const struct held *h)
     struct history history;
 
     wal_history(r->wal, &history);
-    return strcmp(history.replid, h->replid) == 0 && !atomic_load(&h->damaged);
+    return strcmp(history.replid, h->replid) == 0 && history.generation == h->generation && !atomic_load(&h->damaged);
 }
 
 static bool is_young(struct repl *r, const struct held *h)

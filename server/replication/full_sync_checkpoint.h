@@ -22,6 +22,7 @@ struct held { /* constant but for `damaged` and the last group */
     char replid[HISTORY_ID_BYTES + 1]; /* of the history that the position is on */
     char dir[VFS_PATH_MAX];
     lsn_t lsn;
+    uint32_t generation;  /* of the log, which a full sync of this node begins anew under the same replid */
     struct buf manifest;
     struct buf libraries; /* of functions, at the position or a little later */
     uint64_t *file_bytes; /* by number */
