@@ -161,6 +161,7 @@ static void announce(struct job *j)
     pthread_mutex_lock(&r->list_lock); /* no more newlines from here on */
     p->state = REPLICA_COPIES;
     p->from = p->sent = p->acked = j->held->lsn;
+    repl_hold_begin(r, p);
     pthread_mutex_unlock(&r->list_lock);
     client_push(p->client, slice_of(text, (size_t)n));
 }

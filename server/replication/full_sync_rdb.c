@@ -4,7 +4,7 @@
  *
  * (1) One copy at a time; replicas that wait when it begins share it, as far as they take the same dialect and framing: "$EOF:mark"
  *     for those that said so, a file with its length first for the others.
- * (2) The log is held from the view's position until the last of them is online, so the stream goes on where the file ends.
+ * (2) The log is held from the view's position (full_sync_hold.c), so the stream goes on where the file ends.
  * (3) Behind the mark nothing is sent until the replica's first ACK: a real replica does not find the mark otherwise.
  * (4) The slowest of the group sets the pace: nobody gets more than REPL_COPY_PENDING_MAX ahead of its socket.
  */
@@ -212,6 +212,7 @@ static void states_set(struct copy *c, lsn_t lsn)
         c->group[i]->state = REPLICA_COPIES;
         c->group[i]->from = c->group[i]->sent = lsn;
         c->group[i]->acked = lsn;
+        repl_hold_begin(c->repl, c->group[i]);
     }
     pthread_mutex_unlock(&c->repl->list_lock);
 }

@@ -279,6 +279,7 @@ enum err repl_open(struct node *n, bool lossless, struct repl **out)
     r->link_fd = r->feed_wake = -1;
     r->down_since_ms = clock_steady_ms();
     atomic_init(&r->whole, true);
+    r->backlog_hold = -1;
     atomic_init(&r->copy_total, -1);
     pthread_mutex_init(&r->role_lock, NULL);
     pthread_mutex_init(&r->publish_lock, NULL);

@@ -314,6 +314,9 @@ void repl_feed_tick(struct repl *r, msec_t now_ms)
     msec_t period_ms = atomic_load(&r->settings.ping_ms);
     bool ping = false;
 
+    pthread_mutex_lock(&r->list_lock);
+    repl_hold_update(r);
+    pthread_mutex_unlock(&r->list_lock);
     if (atomic_load(&r->listed) == 0) {
         atomic_store(&r->good, 0);
         r->pinged_ms = now_ms; /* the period begins with the first replica */

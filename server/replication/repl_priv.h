@@ -79,6 +79,11 @@ struct replica {
     lsn_t acked, fsynced;
     msec_t acked_ms;
     struct sync_feed sync;
+    struct {               /* full_sync_hold.c */
+        bool held;
+        lsn_t from;
+        uint64_t first_lag;
+    } backlog;
     /* Feed thread only, once ONLINE */
     lsn_t from;            /* set before it becomes ONLINE: what it has */
     struct wal_reader *reader;
@@ -157,6 +162,12 @@ struct repl {
     struct replica *replicas; /* listed ones */
     struct replica *strays;   /* REPLCONF was said, PSYNC not yet */
     struct ack_wait *waits;   /* repl_wait.c: clients in WAIT and WAITAOF */
+    int backlog_hold;         /* full_sync_hold.c; -1: none */
+    struct {                  /* replicas whose link broke while they were catching up */
+        lsn_t from;
+        uint64_t first_lag;
+        msec_t until_ms;
+    } departed;
     msec_t pinged_ms;
     msec_t kept_alive_ms;
 
@@ -219,6 +230,11 @@ enum err repl_lost_ask(struct repl_wire *w, struct repl_peer_history *out) WARN_
 /* Before a whole copy. An error: nothing may be thrown away. */
 enum err repl_lost_save(struct repl *r, const struct repl_peer_history *primary) WARN_UNUSED;
 void repl_lost_info(struct repl *r, struct buf *out);
+
+/* ---- full_sync_hold.c; under list_lock ---- */
+/* The replica is going to need the log from p->from on. */
+void repl_hold_begin(struct repl *r, struct replica *p);
+void repl_hold_update(struct repl *r);
 
 /* ---- full_sync_rdb.c ---- */
 void repl_copy_start(struct repl *r);

@@ -247,6 +247,7 @@ static enum err send_begin(struct job *j, const struct history *h)
     pthread_mutex_lock(&r->list_lock); /* no more newlines from here on */
     p->state = REPLICA_COPIES;
     p->from = p->sent = j->lsn;
+    repl_hold_begin(r, p);
     pthread_mutex_unlock(&r->list_lock);
     j->announced = true;
     buf_append_format(&j->out, "+FULLRESYNC %s %llu\r\n" REWIND_LINE "\r\n", h->replid, (unsigned long long)j->lsn);

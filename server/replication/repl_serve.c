@@ -66,6 +66,7 @@ void repl_session_end(void *context, struct session *s)
     pthread_mutex_lock(&r->list_lock);
     if (p->listed) {
         p->gone = true;
+        repl_hold_update(r);
     } else {
         unlink_from(&r->strays, p);
         client_unref(p->client);
@@ -235,6 +236,8 @@ static void list(struct repl *r, struct session *s, struct replica *p, enum repl
     p->acked_ms = clock_steady_ms();
     p->next = r->replicas;
     r->replicas = p;
+    if (state == REPLICA_ONLINE)
+        repl_hold_begin(r, p);
     atomic_fetch_add(&r->listed, 1);
     pthread_cond_broadcast(&r->copy_wanted);
     pthread_mutex_unlock(&r->list_lock);

@@ -362,6 +362,7 @@ enum err repl_stream_run(struct repl_wire *w)
     TRY(repl_source_note(r));
     TRY(repl_unapplied_check(r)); /* a full sync may have left something out */
     r->needs_full_sync = false;
+    w->idle_from_ms = clock_steady_ms(); /* installing a full sync was not the master's silence */
     applier_init(&st.a, r, 2);
     st.ahead = &st.aheads[0];
     st.coming = &st.aheads[1];
