@@ -33,12 +33,21 @@ uint64_t frame_limit_effects(uint64_t count, uint64_t name_bytes)
     return __builtin_mul_overflow(count, name_bytes + FRAME_LIMIT_EFFECT_BYTES, &bytes) || bytes > ESTIMATE_MAX ? ESTIMATE_MAX : bytes;
 }
 
-enum err txn_frame_check(const struct txn *t, uint64_t bytes)
+enum err txn_frame_check(struct txn *t, uint64_t bytes)
 {
     if (bytes <= txn_frame_room(t))
         return OK;
+    t->frame_refused = true;
     return err_set(ERR_INVALID, "the changes would take about %" PRIu64 " MB in the log, and one transaction may write %" PRIu64 " MB",
                    (t->text.size + bytes) >> 20, limit_of(t) >> 20);
+}
+
+bool txn_take_frame_refusal(struct txn *t)
+{
+    bool refused = t->frame_refused;
+
+    t->frame_refused = false;
+    return refused;
 }
 
 void set_frame_limit(struct set *s, uint64_t bytes)

@@ -10,6 +10,7 @@
 
 #include "base/err.h"
 
+#include <stdbool.h>
 #include <stdint.h>
 
 struct set;
@@ -27,7 +28,10 @@ uint64_t txn_frame_room(const struct txn *t);
 uint64_t frame_limit_effects(uint64_t count, uint64_t name_bytes);
 
 /* ERR_INVALID, with a text for the client: the transaction has no room for so many more bytes. */
-enum err txn_frame_check(const struct txn *t, uint64_t bytes) WARN_UNUSED;
+enum err txn_frame_check(struct txn *t, uint64_t bytes) WARN_UNUSED;
+
+/* Whether that check has failed since the last call. */
+bool txn_take_frame_refusal(struct txn *t);
 
 /* Lowers the limit, for tests. 0 restores it. */
 void set_frame_limit(struct set *s, uint64_t bytes);

@@ -60,6 +60,8 @@ void repl_report(struct repl *r, struct cluster_replication *out);
 /* This master has lost data (cluster/stepdown.h). It refuses its replicas meanwhile, so that they keep theirs. Cheap; NULL is fine. */
 void repl_set_data_lost(struct repl *r, bool lost);
 bool repl_data_lost(const struct repl *r);
+/* This replica has applied only a part of a transaction that was too large, and waits for a full sync. Any thread. */
+bool repl_lacks_change(struct repl *r);
 /* Tells the core once this position is applied. */
 void repl_want_offset(struct repl *r, uint64_t offset);
 

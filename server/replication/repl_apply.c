@@ -11,6 +11,7 @@
 
 #include "base/log.h"
 #include "base/num.h"
+#include "engine/set/frame_limit.h"
 #include "engine/set/set.h"
 #include "engine/set/txn.h"
 #include "server/client/clients.h"
@@ -47,6 +48,13 @@ void applier_refuse(struct applier *a, struct slice name, struct slice reason)
                   (int)(name.size < 64 ? name.size : 64), (const char *)name.data,
                   (unsigned long long)wal_tail(a->repl->wal), (unsigned long long)count, (int)reason.size,
                   (const char *)reason.data);
+}
+
+void applier_give_up(struct applier *a, const char *reason)
+{
+    log_event(LOG_WARNING, "stream_change_too_large position=%llu reason=\"%s\": asking the master for a full sync",
+              (unsigned long long)wal_tail(a->repl->wal), reason);
+    repl_unapplied_note_too_large(a->repl);
 }
 
 static bool every_slot(void *context, slot_t slot)
@@ -89,7 +97,9 @@ enum err applier_run_raw(struct applier *a, const struct command *command, const
         log_event(LOG_WARNING, "stream_apply_failed command=%s error=\"%s\"", command->name, err_text());
         abort(); /* the log goes on from the last frame */
     }
-    if (e != OK && !(with_txn && repl_damage_has_skipped(a->repl)))
+    if (e != OK && txn_take_frame_refusal(a->x.txn) && !a->repl->master_is_cairn)
+        applier_give_up(a, err_text());
+    else if (e != OK && !(with_txn && repl_damage_has_skipped(a->repl)))
         applier_refuse(a, slice_str(command->name), a->out.size > 2 ? slice_of(a->out.data, a->out.size - 2) : slice_str(err_name(e)));
     buf_reset(&a->out);
     buf_reset(&a->x.scratch);

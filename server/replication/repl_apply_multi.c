@@ -8,11 +8,14 @@
  * (3) A frame has to fit into memory. If it would delete more than DELETIONS_MAX keys in that way, nothing is applied and the replica asks
  *     for a full sync. So it does if the frame might exceed its limit: for a Redis or Valkey master it holds the stream's bytes and this
  *     node's own effects. A Cairn master's transaction was one frame already.
+ * (4) The size of a result, and of the values that a transaction changes, shows only while it runs. Beyond the limits for clients the
+ *     transaction ends there, against rule (1). The replica then takes a full sync, and cannot be elected until it has one.
  */
 #include <stdlib.h>
 #include <string.h>
 
 #include "base/log.h"
+#include "engine/set/bounds.h"
 #include "engine/set/frame_limit.h"
 #include "engine/set/set.h"
 #include "engine/set/txn.h"
@@ -20,6 +23,7 @@
 #include "server/replication/repl_damage.h"
 #include "server/replication/repl_priv.h"
 #include "server/replication/slot_keys.h"
+#include "server/run/oversize.h"
 #include "server/run/resp.h"
 
 enum { DELETIONS_MAX = 100000 };
@@ -199,6 +203,7 @@ static void apply_command(struct applier *a, const struct step *s)
         empty_all_but_largest_database(a);
     (void)applier_run_raw(a, s->command, s->argv, s->argc, s->raw, has_keys);
     txn_command_end(a->x.txn, s->raw, s->argv, s->argc);
+    txn_release_loaded(a->x.txn);
 }
 
 static void apply_step(struct applier *a, const struct step *s)
@@ -247,10 +252,13 @@ void applier_together(struct applier *a, const struct stream_transaction *t, str
         if (is_function(&s))
             (void)applier_run_raw(a, s.command, s.argv, s.argc, s.raw, false);
     }
-    for (size_t i = 0; i < t->count; i++) {
+    for (size_t i = 0; i < t->count && !repl_lacks_change(a->repl); i++) {
         const struct step s = step_at(a, t, i);
 
-        apply_step(a, &s);
+        if (!a->repl->master_is_cairn && oversize_exceeds(a->repl->node, txn_held_bytes(a->x.txn)))
+            applier_give_up(a, "the values that the transaction changes do not fit into memory");
+        else
+            apply_step(a, &s);
     }
     applier_commit(a, raw);
     execute_keys_begin(&a->x); /* frees a long list of keys */

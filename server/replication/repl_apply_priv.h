@@ -12,6 +12,8 @@ enum err applier_run_raw(struct applier *a, const struct command *command, const
 
 /* Records a write that this node cannot apply (repl_unapplied.h). */
 void applier_refuse(struct applier *a, struct slice name, struct slice reason);
+/* The change turns out too large while it is applied. Its rest is left out, and a full sync follows. */
+void applier_give_up(struct applier *a, const char *reason);
 /* The same for a write to the selected database, if this node does not have it. */
 void applier_refuse_database(struct applier *a);
 

@@ -192,6 +192,7 @@ static enum err copy_all(struct repl_wire *w, const char *replid, lsn_t offset, 
     r->copies_unfit = e == OK ? 0 : r->copies_unfit + (e == ERR_INVALID);
     TRY(e);
     TRY(repl_damage_replaced(r));
+    TRY(repl_unapplied_replaced(r));
     if (primary->known && strcmp(primary->history.replid, replid) == 0) /* it may have changed since it was asked */
         TRY(wal_history_inherit(r->wal, &primary->history));
     return repl_stream_run(w);

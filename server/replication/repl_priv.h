@@ -149,6 +149,7 @@ struct repl {
     atomic_bool restarted;    /* it started as a replica with data, and neither a stream nor a full sync has begun since */
     atomic_bool keeps_data;   /* the master has come back without its data */
     atomic_bool data_lost;    /* repl_set_data_lost */
+    atomic_bool lacks_change; /* repl_lacks_change */
     _Atomic uint64_t copy_bytes;   /* received of the copy under way */
     _Atomic int64_t copy_total;    /* -1 unknown */
     _Atomic uint64_t input_bytes, output_bytes;

@@ -280,7 +280,7 @@ static enum err step(struct stream *st)
         applier_one(&st->a, a->words.words + q->first, q->argc, q->raw, plan);
     }
     w->in_at = end;
-    return st->repl->needs_full_sync ? err_set(ERR_RANGE, "a change of the master is too large to apply at once; a full sync follows") : OK;
+    return OK;
 }
 
 /* ---- Acknowledging ---- */
@@ -334,6 +334,8 @@ static enum err follow(struct stream *st)
 
         if (atomic_load_explicit(&st->repl->not_applied, memory_order_relaxed) != not_applied)
             TRY(repl_unapplied_check(st->repl));
+        if (st->repl->needs_full_sync || repl_lacks_change(st->repl))
+            return err_set(ERR_RANGE, "a change of the master is too large to apply at once; a full sync follows");
         if (node_pubsub(st->repl->node) != NULL)
             pubsub_catch_up(node_pubsub(st->repl->node));
         if (e == OK)

@@ -2,9 +2,11 @@
  * repl_unapplied.c - the file `unapplied` in the data directory: the replication id whose stream lacks a write here, a blank, the reason.
  *
  * The file counts only while the log has that id. A promotion gives the node a new one, so that its next master sends a full sync.
+ * The file `needs-full-sync` has only the id, and counts in the same way.
  */
 #include "server/replication/repl_unapplied.h"
 
+#include <errno.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -18,6 +20,7 @@
 #include "server/replication/repl_rewind.h"
 
 #define UNAPPLIED_FILE "unapplied"
+#define TOO_LARGE_FILE "needs-full-sync"
 
 enum { NAME_BYTES_MAX = 24, REASON_BYTES_MAX = 60, FILE_BYTES_MAX = 256 };
 
@@ -55,6 +58,52 @@ void repl_unapplied_note(struct repl *r, struct slice name, struct slice reason)
     }
 }
 
+void repl_unapplied_note_too_large(struct repl *r)
+{
+    struct history h;
+    enum err e;
+
+    repl_rewind_forbid(r);
+    atomic_store(&r->lacks_change, true);
+    atomic_store(&r->whole, false);
+    wal_history(r->wal, &h);
+    pthread_mutex_lock(&r->source_lock);
+    e = atomic_file_write(vfs_posix(), node_dir(r->node), TOO_LARGE_FILE, slice_str(h.replid));
+    pthread_mutex_unlock(&r->source_lock);
+    if (e != OK) {
+        log_event(LOG_WARNING, "stream_apply_failed command=exec error=\"%s\"", err_text());
+        abort(); /* the log ends before the transaction, which comes again */
+    }
+}
+
+bool repl_lacks_change(struct repl *r)
+{
+    return atomic_load_explicit(&r->lacks_change, memory_order_relaxed) && node_is_replica(r->node);
+}
+
+enum err repl_unapplied_replaced(struct repl *r)
+{
+    char path[VFS_PATH_MAX];
+
+    vfs_path(path, node_dir(r->node), TOO_LARGE_FILE);
+    return unlink(path) == 0 || errno == ENOENT ? OK : err_set(ERR_IO, "cannot remove %s: %s", path, strerror(errno));
+}
+
+static enum err check_too_large(struct repl *r, const char *replid)
+{
+    struct buf id = {0};
+    enum err e = atomic_file_read(vfs_posix(), node_dir(r->node), TOO_LARGE_FILE, FILE_BYTES_MAX, &id);
+
+    atomic_store(&r->lacks_change, e == OK && slice_equal(buf_slice(&id), slice_str(replid)));
+    if (atomic_load(&r->lacks_change)) {
+        atomic_store(&r->restarted, false);
+        r->needs_full_sync = true;
+        atomic_store(&r->whole, false);
+    }
+    buf_free(&id);
+    return e == ERR_NOT_FOUND ? OK : e;
+}
+
 enum err repl_unapplied_check(struct repl *r)
 {
     char path[VFS_PATH_MAX];
@@ -73,5 +122,5 @@ enum err repl_unapplied_check(struct repl *r)
             e = err_set(ERR_IO, "cannot remove %s", path);
     }
     buf_free(&text);
-    return e == ERR_NOT_FOUND ? OK : e;
+    return e == OK || e == ERR_NOT_FOUND ? check_too_large(r, h.replid) : e;
 }

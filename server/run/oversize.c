@@ -44,20 +44,27 @@ uint64_t oversize_limit(uint64_t machine_bytes, uint64_t maxmemory_bytes)
     return limit_for(spare_bytes(machine_bytes, maxmemory_bytes));
 }
 
-/* Whoever follows a master or loads a file cannot refuse. The machine is asked once: a script would ask for each of its commands. */
-uint64_t oversize_spare_bytes(const struct call *c)
+/* The machine is asked once: a script would ask for each of its commands. */
+static uint64_t spare_of_node(struct node *n)
 {
-    struct node *n = c->node;
-    uint64_t machine_bytes;
+    uint64_t machine_bytes = atomic_load(&n->machine_bytes);
 
-    if (c->session->is_primary || c->session->arrival != NULL)
-        return UINT64_MAX;
-    machine_bytes = atomic_load(&n->machine_bytes);
     if (machine_bytes == 0) {
         machine_bytes = machine_here().memory_bytes;
         atomic_store(&n->machine_bytes, machine_bytes);
     }
     return spare_bytes(machine_bytes, atomic_load(&n->memory_total));
+}
+
+/* Whoever follows a master or loads a file cannot refuse. */
+uint64_t oversize_spare_bytes(const struct call *c)
+{
+    return c->session->is_primary || c->session->arrival != NULL ? UINT64_MAX : spare_of_node(c->node);
+}
+
+bool oversize_exceeds(struct node *n, uint64_t held_bytes)
+{
+    return held_bytes > OVERSIZE_FROM_BYTES && held_bytes > limit_for(spare_of_node(n));
 }
 
 void oversize_assume_machine(struct node *n, uint64_t memory_bytes)
@@ -113,7 +120,7 @@ static uint64_t log_bytes(const struct call *c, uint64_t text)
 
 static enum err check_words(struct call *c)
 {
-    const struct txn *t = c->executor->txn;
+    struct txn *t = c->executor->txn;
     uint64_t text = 0;
 
     for (size_t i = 0; i < c->argc; i++)

@@ -18,6 +18,9 @@ uint64_t oversize_limit(uint64_t machine_bytes, uint64_t maxmemory_bytes);
 /* The memory that the changes of this call may take, with all their copies. UINT64_MAX: the caller cannot refuse anything. */
 uint64_t oversize_spare_bytes(const struct call *c);
 
+/* Whether a transaction that holds so much is beyond that limit on this node. */
+bool oversize_exceeds(struct node *n, uint64_t held_bytes);
+
 /* For tests: from now on the limits go by a machine with so much memory, or by the real one again if it is 0. */
 void oversize_assume_machine(struct node *n, uint64_t memory_bytes);
 

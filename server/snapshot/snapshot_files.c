@@ -14,6 +14,7 @@
 #include "persistence/wal.h"
 #include "persistence/wal_reader.h"
 #include "server/node/node.h"
+#include "server/replication/repl.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -287,6 +288,8 @@ enum err snapshot_files_list(struct node *n, struct snapshot_files *f)
 
     if (f->files != NULL)
         return OK;
+    if (repl_lacks_change(node_replication(n)))
+        return err_set(ERR_INVALID, "this replica lacks a part of a transaction: back it up after its full sync");
     TRY(write_log(n, f));
     wal_hold_drop(node_wal(n), f->hold);
     f->hold = -1;
