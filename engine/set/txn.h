@@ -377,6 +377,7 @@ void txn_lane_begin(struct txn *t, const struct txn_options *options);
 void txn_lane_slot(struct txn *t, slot_t slot); /* of the next command */
 /* After its txn_command_end, also if it changed nothing: the next frame of this lane. As txn_follow. */
 void txn_lane_frame(struct txn *t, struct slice stream, unsigned db);
+bool txn_lane_is_full(const struct txn *t, size_t lanes); /* it holds its share of the memory for one transaction */
 void txn_lane_land(struct txn *t); /* when all frames of the wave are in the log */
 void txn_lane_end(struct txn *t);  /* after it; needs nothing of the wave any more */
 

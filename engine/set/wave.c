@@ -52,7 +52,7 @@ lsn_t txn_wave_append(struct txn *w, struct txn *lane, size_t i)
     if (releases)
         events_lock(w->set);
     f->base = journal->append(journal->context, lane->effects + f->effects, f->effect_count, text, NULL);
-    w->frame_bytes += text.size;
+    w->frame_bytes += text.size + (i == 0 ? lane->claimed_bytes : 0); /* how long txn_end may wait for the writer */
     if (releases)
         events_release(lane, &part, true);
     return f->base + f->stream.size;
@@ -111,6 +111,11 @@ void txn_lane_frame(struct txn *t, struct slice stream, unsigned db)
     f->events_end = t->events.count;
     t->frame_effects = t->effect_count;
     t->frame_touched = t->touched_count;
+}
+
+bool txn_lane_is_full(const struct txn *t, size_t lanes)
+{
+    return t->loaded_bytes + t->changed_bytes + t->translated.size > txn_work_bytes(t) / lanes;
 }
 
 void txn_lane_land(struct txn *t)

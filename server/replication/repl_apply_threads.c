@@ -11,6 +11,8 @@
  *
  * (1) What a lane reads of a wave is written before `given`; what the link thread reads of a lane, before `executed`.
  * (2) Who waits looks a while, then sleeps: with fewer cores than threads looking only takes time from those who are waited for.
+ * (3) A wave holds all values that it changes. When one lane has too many, all stop. The wave then ends after the last command that any
+ *     of them has run, and the link thread runs the ones before it that were left out.
  */
 #include "server/replication/repl_apply_threads.h"
 
@@ -90,6 +92,7 @@ struct lane {
     const struct resp_request *requests[WAVE_COMMANDS_MAX];
     struct plan plans[WAVE_COMMANDS_MAX];
     size_t count;
+    size_t done;     /* of `count`: the lane's until `executed`, then the link thread's */
     size_t appended; /* Link thread only */
 
     _Alignas(64) struct progress given; /* link thread to lane */
@@ -103,6 +106,7 @@ struct repl_lanes {
     int looks;
     uint64_t waves;
     bool stopping; /* written before `given` */
+    atomic_bool is_full;
     struct wave wave;
     struct txn_options options;
     uint64_t slot_bits[SLOT_WORDS]; /* zero between waves */
@@ -110,6 +114,20 @@ struct repl_lanes {
     _Alignas(64) struct progress appended; /* link thread to all lanes */
     struct lane lanes[];
 };
+
+static void lane_run_next(struct lane *lane)
+{
+    struct applier *a = &lane->applier;
+    const struct wave *wave = &lane->lanes->wave;
+    const struct resp_request *q = lane->requests[lane->done];
+    const struct plan *plan = &lane->plans[lane->done++];
+    const struct slice *argv = wave->words + q->first;
+
+    txn_lane_slot(a->x.txn, plan->slot);
+    (void)applier_run(a, plan->command, argv, q->argc, wave->db, true);
+    txn_command_end(a->x.txn, q->raw, argv, q->argc);
+    txn_lane_frame(a->x.txn, q->raw, wave->db);
+}
 
 static void lane_run_wave(struct lane *lane)
 {
@@ -121,14 +139,10 @@ static void lane_run_wave(struct lane *lane)
         execute_prefetch(&a->x, wave->db, lane->plans, lane->count, true);
     a->x.now_ms = l->options.now_ms;
     txn_lane_begin(a->x.txn, &l->options);
-    for (size_t i = 0; i < lane->count; i++) {
-        const struct resp_request *q = lane->requests[i];
-        const struct slice *argv = wave->words + q->first;
-
-        txn_lane_slot(a->x.txn, lane->plans[i].slot);
-        (void)applier_run(a, lane->plans[i].command, argv, q->argc, wave->db, true);
-        txn_command_end(a->x.txn, q->raw, argv, q->argc);
-        txn_lane_frame(a->x.txn, q->raw, wave->db);
+    while (lane->done < lane->count && !atomic_load_explicit(&l->is_full, memory_order_relaxed)) {
+        lane_run_next(lane);
+        if (txn_lane_is_full(a->x.txn, l->count))
+            atomic_store_explicit(&l->is_full, true, memory_order_relaxed);
     }
 }
 
@@ -249,8 +263,9 @@ void repl_lanes_begin(struct repl_lanes *l, const struct wave *wave)
     l->wave = *wave;
     l->options = (struct txn_options){.now_ms = node_now(l->repl->node), .db = wave->db, .may_wait = true, .follow = true};
     l->waves++;
+    atomic_store_explicit(&l->is_full, false, memory_order_relaxed);
     for (size_t i = 0; i < l->count; i++)
-        l->lanes[i].count = l->lanes[i].appended = 0;
+        l->lanes[i].count = l->lanes[i].done = l->lanes[i].appended = 0;
     for (size_t i = 0; i < wave->count; i++) {
         struct lane *lane = &l->lanes[wave->plans[i].slot % l->count];
 
@@ -264,7 +279,21 @@ void repl_lanes_begin(struct repl_lanes *l, const struct wave *wave)
             progress_set(&l->lanes[i].given, l->waves);
 }
 
-void repl_lanes_finish(struct repl_lanes *l)
+/* Rule (3). The lanes wait meanwhile. */
+static void cut_wave(struct repl_lanes *l)
+{
+    const struct resp_request *last = l->wave.requests;
+
+    for (const struct lane *lane = l->lanes; lane < l->lanes + l->count; lane++)
+        if (lane->done > 0 && lane->requests[lane->done - 1] > last)
+            last = lane->requests[lane->done - 1];
+    for (struct lane *lane = l->lanes; lane < l->lanes + l->count; lane++)
+        while (lane->done < lane->count && lane->requests[lane->done] < last)
+            lane_run_next(lane);
+    l->wave.count = (size_t)(last - l->wave.requests) + 1;
+}
+
+size_t repl_lanes_finish(struct repl_lanes *l)
 {
     const struct wave *wave = &l->wave;
     struct txn *owner = l->x->txn;
@@ -272,6 +301,8 @@ void repl_lanes_finish(struct repl_lanes *l)
     for (size_t i = 0; i < l->count; i++)
         if (l->lanes[i].count > 0)
             progress_await(&l->lanes[i].executed, l->waves, l->looks);
+    if (atomic_load_explicit(&l->is_full, memory_order_relaxed))
+        cut_wave(l);
     for (size_t i = 0; i < wave->count; i++) {
         struct lane *lane = &l->lanes[wave->plans[i].slot % l->count];
 
@@ -285,4 +316,5 @@ void repl_lanes_finish(struct repl_lanes *l)
     txn_end(owner);
     atomic_fetch_add_explicit(&l->repl->waves, 1, memory_order_relaxed);
     atomic_fetch_add_explicit(&l->repl->wave_commands, wave->count, memory_order_relaxed);
+    return wave->count;
 }

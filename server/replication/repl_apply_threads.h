@@ -42,6 +42,6 @@ bool repl_lanes_want(const struct repl_lanes *l, const struct wave *wave);
 /* Locks the slots and gives the wave to the lanes; all of it stays valid until repl_lanes_finish, which returns when it is applied and
  * nothing is locked any more. Nothing else is applied between the two. */
 void repl_lanes_begin(struct repl_lanes *l, const struct wave *wave);
-void repl_lanes_finish(struct repl_lanes *l);
+size_t repl_lanes_finish(struct repl_lanes *l); /* returns how many of the first commands were applied, at least one */
 
 #endif

@@ -186,11 +186,10 @@ static void apply_wave(struct stream *st, const struct wave *wave, size_t bytes)
 
     client_note_command(st->a.listed, wave->plans[wave->count - 1].command);
     repl_lanes_begin(st->lanes, wave);
-    a->next += wave->count;
-    if (a->next == a->count)
+    if (a->next + wave->count == a->count && st->coming->count == 0)
         (void)!parse_ahead(st, st->coming, w->in_at + bytes);
-    repl_lanes_finish(st->lanes);
-    w->in_at += bytes;
+    for (size_t applied = repl_lanes_finish(st->lanes); applied > 0; applied--)
+        w->in_at += a->requests[a->next++].used;
 }
 
 /* Between transactions. True: a wave was applied; else it is known up to where this thread goes on by itself. */
