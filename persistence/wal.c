@@ -21,6 +21,7 @@
 enum {
     SYNC_FILES_MAX = 32,              /* by one round of a sync */
     BUFFER_KEPT_MAX = 32 << 20,       /* a buffer that grew beyond this is given back after its write */
+    PENDING_BYTES_MAX = 8 << 20,      /* wal_write_if_long */
     SELECT_TEXT_MAX = 40,
 };
 
@@ -483,6 +484,11 @@ lsn_t wal_durable(const struct wal *wal)
 uint64_t wal_pending_bytes(const struct wal *wal)
 {
     return atomic_load_explicit(&wal->pending_bytes, memory_order_relaxed);
+}
+
+enum err wal_write_if_long(struct wal *wal)
+{
+    return wal_pending_bytes(wal) > PENDING_BYTES_MAX ? wal_write(wal) : OK;
 }
 
 bool wal_space_low(const struct wal *wal)

@@ -22,7 +22,6 @@
 
 enum {
     READ_BYTES = 1 << 20,
-    PENDING_BYTES_MAX = 8 << 20,
     PROGRESS_COMMANDS = 16384,
     CLOCK_MS = 1, /* when no time has come yet */
 };
@@ -124,7 +123,7 @@ static enum err run_own(struct player *p, const struct slice *argv, size_t argc)
     p->x.now_ms = CLOCK_MS;
     if (execute(&p->x, &p->session, argv, argc, (struct slice){0}, NULL, &p->out) != EXECUTE_DONE || p->out.data[0] == '-')
         return err_set(ERR_IO, "cannot delete the keys of a slot: %.*s", (int)p->out.size, (const char *)p->out.data);
-    return wal_pending_bytes(p->node->wal) > PENDING_BYTES_MAX ? wal_write(p->node->wal) : OK;
+    return wal_write_if_long(p->node->wal);
 }
 
 static enum err delete_key(void *context, struct slice key)
@@ -185,8 +184,7 @@ static enum err run(struct player *p, size_t at, const struct resp_request *requ
     if (execute(&p->x, &p->session, argv, request->argc, (struct slice){0}, NULL, &p->out) != EXECUTE_DONE)
         return bad(p, at, "a command that waits: ", argv[0]);
     TRY(judge_reply(p, at, argv, request->argc));
-    if (wal_pending_bytes(p->node->wal) > PENDING_BYTES_MAX)
-        TRY(wal_write(p->node->wal));
+    TRY(wal_write_if_long(p->node->wal));
     if (++p->import->commands % PROGRESS_COMMANDS == 0)
         return import_progress(p->import, p->import->keys, p->offset + at);
     return OK;

@@ -234,7 +234,7 @@ static size_t process(struct conn *c, uint8_t *data, size_t size)
             worker_go_on_later(w, c);
             break;
         }
-        if (wal_pending_bytes(w->node->wal) > LOG_PENDING_BYTES && wal_write(w->node->wal) != OK)
+        if (wal_write_if_long(w->node->wal) != OK)
             abort();
     }
     if (c->state != CONN_BLOCKED && c->state != CONN_AWAY)

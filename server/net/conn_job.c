@@ -7,6 +7,7 @@
 #include "server/net/conn_priv.h"
 
 #include <stddef.h>
+#include <stdlib.h>
 #include <string.h>
 
 #include "engine/set/permit.h"
@@ -110,6 +111,8 @@ static void followers_execute(struct conn *c, struct executor *x, const struct f
             break;
         if (c->job_era == 0 && commit_gate_is_on(c->worker->gate)) /* that reply must not wait for the commit of later ones */
             break;
+        if (wal_write_if_long(node_wal(x->node)) != OK)
+            abort();
         result = execute(x, &c->session, f->words.words + r->first, r->argc, r->raw, &f->plans[i], &c->job_reply);
         if (result == EXECUTE_AWAY || result == EXECUTE_HELD) /* nothing happened: the worker's turn */
             break;

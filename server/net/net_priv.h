@@ -35,7 +35,6 @@ enum {
     OUTPUT_MARKS_MAX = 4,          /* log positions that a connection's output waits for: conn_held.c */
     SPARE_BUFFERS = 64,
     SPARE_BYTES_MAX = 2 << 20, /* of a worker's empty output buffers: large ones too, for growing one anew costs page faults */
-    LOG_PENDING_BYTES = 16 << 20,  /* a long turn hands its log bytes over from time to time */
     SLICE_NS = 2000000,            /* behind it a connection's further requests wait for the other connections' */
 };
 

@@ -337,6 +337,7 @@ static enum err follow(struct stream *st)
             return err_set(ERR_RANGE, "a change of the master is too large to apply at once; a full sync follows");
         if (node_pubsub(st->repl->node) != NULL)
             pubsub_catch_up(node_pubsub(st->repl->node));
+        TRY(wal_write_if_long(st->repl->wal)); /* a short command of Redis may log a whole value here */
         if (e == OK)
             continue;
         TRY(settle(st));
