@@ -248,6 +248,8 @@ enum err debug_populate(struct call *c) /* DEBUG POPULATE count [prefix] [size] 
     struct txn *t;
     enum err e = OK;
 
+    if (node_is_replica(c->node))
+        return reply_error(c, "READONLY You can't write against a read only replica.");
     if (!num_parse_i64(c->argv[2], &count) || count < 0 || count > POPULATE_MAX)
         return reply_error(c, "ERR value is out of range, must be positive");
     if (c->argc > 4 && (!num_parse_i64(c->argv[4], &size) || size < 0 || size > (int64_t)STRING_BYTES_MAX))
