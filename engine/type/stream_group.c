@@ -223,7 +223,7 @@ int64_t stream_position_of(const struct stream_head *head, uint64_t count, struc
         return (int64_t)head->added;
     if (last > 0 || order > 0 || has_holes(head, first))
         return STREAM_READ_UNKNOWN;
-    return (int64_t)(head->added - count) + (order == 0);
+    return (int64_t)(head->added - count + (order == 0));
 }
 
 enum err stream_group_advance(struct txn *t, struct obj *o, struct stream_group *g, const struct stream_id *ids, size_t count)
@@ -237,7 +237,7 @@ enum err stream_group_advance(struct txn *t, struct obj *o, struct stream_group 
         TRY(stream_edge(t, o, false, &first));
     for (size_t i = 0; i < count; i++) {
         if (g->row.read != STREAM_READ_UNKNOWN && stream_id_compare(g->row.last, first) >= 0 && !has_holes(&head, g->row.last))
-            g->row.read++;
+            g->row.read = (int64_t)((uint64_t)g->row.read + 1); /* it wraps, as in Redis */
         else
             g->row.read = stream_position_of(&head, obj_count(o), first, ids[i]);
         g->row.last = ids[i];
@@ -259,7 +259,7 @@ enum err stream_group_lag(struct txn *t, struct obj *o, const struct stream_grou
         read = (int64_t)(head.added - obj_count(o));
     else if (read == STREAM_READ_UNKNOWN || has_holes(&head, g->row.last))
         read = stream_position_of(&head, obj_count(o), first, g->row.last);
-    *out = read == STREAM_READ_UNKNOWN ? STREAM_LAG_UNKNOWN : (int64_t)head.added - read;
+    *out = read == STREAM_READ_UNKNOWN ? STREAM_LAG_UNKNOWN : (int64_t)(head.added - (uint64_t)read);
     return OK;
 }
 

@@ -203,7 +203,7 @@ static enum err read_pending(struct rdb_input *in, uint64_t count, struct buf *o
         TRY(get_raw_id(in, &p.id));
         TRY(rdb_get_u64(in, (uint64_t *)&p.row.delivered_ms));
         TRY(rdb_get_length(in, &p.row.deliveries));
-        if (i > 0 && stream_id_compare(p.id, last) <= 0)
+        if (stream_id_compare(p.id, last) <= 0)
             return rdb_bad(in, "pending ids of a stream do not ascend");
         last = p.id;
         buf_append(out, &p, sizeof p);

@@ -394,7 +394,8 @@ static enum err xsetid(struct call *c) /* XSETID key last-id [ENTRIESADDED n] [M
 {
     struct stream_id last, deleted = {0}, top;
     struct stream_head head;
-    int64_t added = -1;
+    bool is_strict = !session_rebuilds(c->session), has_added = false;
+    int64_t added = 0;
     struct obj *o;
     enum err e;
 
@@ -402,11 +403,12 @@ static enum err xsetid(struct call *c) /* XSETID key last-id [ENTRIESADDED n] [M
     for (size_t i = 3; i < c->argc; i += 2) {
         if (i + 1 < c->argc && slice_is(c->argv[i], "ENTRIESADDED")) {
             TRY(arg_i64(c, i + 1, &added));
-            if (added < 0)
+            has_added = true;
+            if (added < 0 && is_strict)
                 return reply_error(c, "ERR entries_added must be positive");
         } else if (i + 1 < c->argc && slice_is(c->argv[i], "MAXDELETEDID")) {
             TRY(arg_stream_id(c, i + 1, 0, &deleted));
-            if (stream_id_compare(last, deleted) < 0)
+            if (stream_id_compare(last, deleted) < 0 && is_strict)
                 return reply_error(c, "ERR The ID specified in XSETID is smaller than the provided max_deleted_entry_id");
         } else {
             return reply_syntax(c);
@@ -416,17 +418,17 @@ static enum err xsetid(struct call *c) /* XSETID key last-id [ENTRIESADDED n] [M
     if (e != OK)
         return e == ERR_NOT_FOUND ? ERR_NO_KEY : e;
     head = stream_head_get(o);
-    if (stream_id_compare(last, head.deleted) < 0 && !cmd_stream_from_log(c)) /* Redis 7.0 allows it */
+    if (stream_id_compare(last, head.deleted) < 0 && is_strict) /* Redis 7.0 allows it */
         return reply_error(c, "ERR The ID specified in XSETID is smaller than current max_deleted_entry_id");
     if (obj_count(o) > 0) {
         TRY(stream_edge(c->txn, o, true, &top));
         if (stream_id_compare(last, top) < 0)
             return reply_error(c, "ERR The ID specified in XSETID is smaller than the target stream top item");
-        if (added >= 0 && (uint64_t)added < obj_count(o))
+        if (has_added && (uint64_t)added < obj_count(o) && is_strict)
             return reply_error(c, "ERR The entries_added specified in XSETID is smaller than the target stream length");
     }
     head.last = last;
-    if (added >= 0)
+    if (has_added)
         head.added = (uint64_t)added;
     if (!stream_id_is_zero(deleted))
         head.deleted = deleted;

@@ -53,11 +53,14 @@ static void settle_times(struct call *c, struct claim *m)
 static void log_claim(struct call *c, const struct claim *m, struct stream_id id, const struct stream_pending_row *row)
 {
     char text[STREAM_ID_TEXT], last[STREAM_ID_TEXT], time[NUM_TEXT_MAX], count[NUM_TEXT_MAX];
+    const struct slice words[] = {
+        SLICE_LITERAL("XCLAIM"), obj_key(m->o), m->g.name, m->consumer.name, SLICE_LITERAL("0"), stream_id_format(text, id),
+        SLICE_LITERAL("TIME"), slice_of(time, num_format_i64(time, row->delivered_ms)),
+        SLICE_LITERAL("RETRYCOUNT"), slice_of(count, num_format_i64(count, (int64_t)row->deliveries)),
+        SLICE_LITERAL("FORCE"), SLICE_LITERAL("JUSTID"), SLICE_LITERAL("LASTID"), stream_id_format(last, m->g.row.last),
+        SLICE_LITERAL("FORCE")}; /* only with force_deleted */
 
-    TXN_EFFECT(c->txn, m->o, SLICE_LITERAL("XCLAIM"), obj_key(m->o), m->g.name, m->consumer.name, SLICE_LITERAL("0"),
-               stream_id_format(text, id), SLICE_LITERAL("TIME"), slice_of(time, num_format_i64(time, row->delivered_ms)),
-               SLICE_LITERAL("RETRYCOUNT"), slice_of(count, num_format_i64(count, (int64_t)row->deliveries)), SLICE_LITERAL("FORCE"),
-               SLICE_LITERAL("JUSTID"), SLICE_LITERAL("LASTID"), stream_id_format(last, m->g.row.last));
+    txn_effect(c->txn, m->o, words, sizeof words / sizeof *words - !m->force_deleted);
 }
 
 /* Each entry is an effect that repeats the names. The others create the consumer, and give the group's last ID and the consumer's times. */
@@ -167,7 +170,7 @@ static enum err look(struct call *c, struct claim *m, struct stream_id id, struc
     e = stream_get(c->txn, m->o, id, &run);
     if (e != OK && e != ERR_NOT_FOUND)
         return e;
-    *exists = e == OK || m->force_deleted;
+    *exists = e == OK || (m->force_deleted && !stream_id_is_zero(id));
     return OK;
 }
 

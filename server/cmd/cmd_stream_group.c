@@ -59,7 +59,7 @@ static enum err read_words(struct call *c, bool creates, struct group_words *w)
             w->makes_stream = true;
         } else if (slice_is(c->argv[i], "ENTRIESREAD") && i + 1 < c->argc) {
             TRY(arg_i64(c, ++i, &w->read));
-            if (w->read < 0 && w->read != STREAM_READ_UNKNOWN)
+            if (w->read < 0 && w->read != STREAM_READ_UNKNOWN && !session_rebuilds(c->session))
                 return reply_error(c, "ERR value for ENTRIESREAD must be positive or -1");
         } else {
             return reply_stream_usage(c, "XGROUP");

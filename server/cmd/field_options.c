@@ -7,9 +7,11 @@
 #include "server/cmd/args.h"
 #include "server/cmd/ttl_base.h"
 #include "server/run/registry.h"
+#include "server/run/session.h"
 
 enum {
     TIME_MS_MAX_BITS = 46, /* Redis keeps a field's time in so many */
+    STORED_TIME_BITS = 52, /* Valkey allows later times, which are kept as far as a double is exact */
     SHOWN_BYTES_MAX = 128,
 };
 
@@ -47,12 +49,12 @@ enum err field_list_parse(struct call *c, struct fields *out)
 
 enum err field_time_parse(struct call *c, size_t word, int64_t unit_ms, msec_t base_ms, msec_t *out)
 {
-    int64_t ms;
+    int64_t ms, ms_max = session_rebuilds(c->session) ? (INT64_C(1) << STORED_TIME_BITS) - 1 : (INT64_C(1) << TIME_MS_MAX_BITS) - 2;
 
     TRY(arg_i64(c, word, &ms));
     if (ms < 0)
         return reply_error(c, "ERR invalid expire time, must be >= 0");
-    if (__builtin_mul_overflow(ms, unit_ms, &ms) || ms > (INT64_C(1) << TIME_MS_MAX_BITS) - 2 - base_ms)
+    if (__builtin_mul_overflow(ms, unit_ms, &ms) || ms > ms_max - base_ms)
         return reply_error(c, "ERR invalid expire time in '%s' command", c->command->name);
     *out = ms + base_ms != 0 ? ms + base_ms : 1;
     return OK;

@@ -87,4 +87,10 @@ static inline unsigned session_db(const struct session *s)
     return s->db;
 }
 
+/* Whether its commands rebuild data that exists: from a log, a master or the source of a slot migration. Any stored state must pass. */
+static inline bool session_rebuilds(const struct session *s)
+{
+    return s->is_primary || s->is_loader || s->arrival != NULL;
+}
+
 #endif
