@@ -33,6 +33,8 @@
 enum {
     CHUNK_BYTES = 256 << 10,
     ROWS_BYTES = 512 << 10,   /* of a frame of rows */
+    PACE_BYTES = 2 << 20,     /* of commands; then the target waits for its replicas */
+    ALIVE_MS = 1000,          /* the target gives up a source that is silent for a minute */
     STEP_MS = 30000,          /* a connection, a write, an answer but that of FINISH */
     CLEAR_MS = 60000,         /* for the target to drop old keys of the slots */
     LAG_BYTES = 64 << 10,     /* of the log; less than that is sent while writes wait */
@@ -53,35 +55,32 @@ static enum err wanted(struct depart *d)
 
 /* ---- Sending ---- */
 
-/* Sleeps as slot-migration-max-mb-per-sec asks. */
-static enum err keep_rate(struct depart *d)
-{
-    for (;;) {
-        int64_t most = config_int(node_config(d->node), "slot-migration-max-mb-per-sec");
-        msec_t spent = clock_steady_ms() - d->begun_ms, due;
-
-        TRY(wanted(d));
-        if (most <= 0)
-            return OK;
-        due = (msec_t)(atomic_load(&d->v->bytes) * 1000 / ((uint64_t)most << 20));
-        if (due <= spent)
-            return OK;
-        clock_nap_ms(due - spent < 100 ? due - spent : 100);
-    }
-}
-
 static enum err target_error(struct slice line)
 {
     return err_set(ERR_PROTOCOL, "the target answered '%.*s'", (int)(line.size < 160 ? line.size : 160),
                    (const char *)line.data);
 }
 
-static enum err send_out(struct depart *d)
+static bool is_alive_due(const struct depart *d)
 {
+    return clock_steady_ms() - d->alive_ms >= ALIVE_MS;
+}
+
+static enum err write_out(struct depart *d)
+{
+    bool alive_due = is_alive_due(d);
     struct slice line;
     enum err e;
 
     TRY(wanted(d));
+    if (alive_due)
+        d->alive_ms = clock_steady_ms();
+    d->unpaced += d->out.size;
+    if (d->may_pace && (d->unpaced >= PACE_BYTES || alive_due) && !d->marked) {
+        WORDS_STR(&d->out, "CLUSTER", "SYNCSLOTS", "PACE");
+        d->unanswered++;
+        d->unpaced = 0;
+    }
     if (d->out.size > 0) {
         TRY(remote_write(d->to, buf_slice(&d->out), STEP_MS));
         atomic_fetch_add(&d->v->bytes, d->out.size);
@@ -90,8 +89,32 @@ static enum err send_out(struct depart *d)
     while ((e = remote_line(d->to, 0, &line)) == OK)
         if (d->unanswered-- == 0 || line.size == 0 || line.data[0] != '+')
             return target_error(line);
-    if (e != ERR_AGAIN)
-        return e;
+    return e == ERR_AGAIN ? OK : e;
+}
+
+/* Sleeps as slot-migration-max-mb-per-sec asks. A new limit applies to the bytes from then on. */
+static enum err keep_rate(struct depart *d)
+{
+    for (;;) {
+        int64_t most = config_int(node_config(d->node), "slot-migration-max-mb-per-sec");
+        msec_t spent, due;
+
+        if (most != d->rate.most)
+            d->rate = (struct depart_rate){.most = most, .since_ms = clock_steady_ms(), .bytes_before = atomic_load(&d->v->bytes)};
+        if (most <= 0)
+            return OK;
+        spent = clock_steady_ms() - d->rate.since_ms;
+        due = (msec_t)((atomic_load(&d->v->bytes) - d->rate.bytes_before) * 1000 / ((uint64_t)most << 20));
+        if (due <= spent)
+            return OK;
+        clock_nap_ms(due - spent < 100 ? due - spent : 100);
+        TRY(write_out(d));
+    }
+}
+
+static enum err send_out(struct depart *d)
+{
+    TRY(write_out(d));
     return d->marked ? OK : keep_rate(d);
 }
 
@@ -210,6 +233,18 @@ void request_end(struct request *r, struct buf *out)
     buf_free(&r->words);
 }
 
+/* Older targets refuse it, and after ESTABLISH any refusal ends the migration. */
+static enum err probe_pace(struct depart *d)
+{
+    char answer[128] = "";
+    enum err e;
+
+    WORDS_STR(&d->out, "CLUSTER", "SYNCSLOTS", "PACE");
+    e = depart_ask(d, d->to, &d->out, STEP_MS, answer);
+    d->may_pace = e == OK;
+    return answer[0] == '-' ? OK : e;
+}
+
 static enum err establish(struct depart *d)
 {
     msec_t until = clock_steady_ms() + CLEAR_MS;
@@ -217,6 +252,7 @@ static enum err establish(struct depart *d)
 
     moves_own_shard(d->m, shard);
     TRY(depart_dial(d, STEP_MS, &d->to));
+    TRY(probe_pace(d));
     for (;;) {
         struct request r = request_begin("ESTABLISH");
         enum err e;
@@ -257,6 +293,7 @@ static void end_rows(struct depart *d)
     WORDS(&d->out, SLICE_LITERAL("CLUSTER"), SLICE_LITERAL("SYNCSLOTS"), SLICE_LITERAL("ROWS"), buf_slice(&d->rows));
     buf_clear(&d->rows);
     d->row_count = 0;
+    d->unpaced = 0;
     d->unanswered++;
 }
 
@@ -304,7 +341,8 @@ static enum err send_view(struct depart *d)
     for (size_t i = 0; i < v->slot_count; i++)
         total += set_view_slot_keys(d->view, 0, v->slots[i]);
     atomic_store(&v->keys_total, total);
-    d->begun_ms = clock_steady_ms();
+    d->alive_ms = clock_steady_ms();
+    TRY(keep_rate(d)); /* starts its clock */
     for (size_t i = 0; i < v->slot_count; i++) {
         slot_t first = v->slots[i];
 
@@ -338,7 +376,7 @@ static enum err take_frame(struct depart *d, const struct frame *f)
             return err_set(ERR_INVALID, "the database was flushed during the migration");
         }
     d->at = f->end;
-    return d->out.size >= CHUNK_BYTES ? send_out(d) : OK;
+    return d->out.size >= CHUNK_BYTES || is_alive_due(d) ? send_out(d) : OK; /* a long log may have nothing about these slots */
 }
 
 /* Sends what the log has about the slots, through `end` at least. */

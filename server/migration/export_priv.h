@@ -22,10 +22,17 @@ struct depart {
     struct wal_reader *reader;
     struct buf out, rows; /* rows: of a frame in the making */
     uint32_t row_count;
-    unsigned unanswered;  /* frames */
+    unsigned unanswered;  /* ROWS and PACE */
+    bool may_pace;        /* the target knows PACE */
+    size_t unpaced;       /* bytes sent since the last ROWS or PACE */
     lsn_t at;        /* everything up to here was sent or is about other slots */
     int hold;        /* on the log; -1: none */
-    msec_t begun_ms; /* of the sending, for the rate */
+    msec_t alive_ms;      /* when a PACE was last due by the clock */
+    struct depart_rate {  /* the present limit, and when it began */
+        int64_t most;
+        msec_t since_ms;
+        uint64_t bytes_before;
+    } rate;
     bool marked, finish_sent, tls;
     char host[64], port[8];
 };

@@ -200,6 +200,7 @@ enum err moves_gate(struct moves *m, const struct gate *g)
     (void)m;
     if (!atomic_load(&v->live))
         return gate_refuse(g, "ERR the migration was given up here");
+    atomic_store(&v->acked_ms, clock_steady_ms());
     for (size_t i = 0; i < g->slot_count; i++)
         if (!move_has(v, g->slots[i]))
             return gate_refuse(g, "ERR slot %u is not of this migration", g->slots[i]);
@@ -208,7 +209,7 @@ enum err moves_gate(struct moves *m, const struct gate *g)
     return OK;
 }
 
-/* ---- ROWS frame, BARRIER, FINISH epoch [slot keys ...], QUERY name target a b [a b ...] ---- */
+/* ---- ROWS frame, PACE, BARRIER, FINISH epoch [slot keys ...], QUERY name target a b [a b ...] ---- */
 
 static struct move *of_session(struct call *c)
 {
@@ -226,6 +227,21 @@ static enum err spoiled(struct call *c, struct move *v)
     return reply_error(c, "ERR %s", err_text());
 }
 
+/* Waits until the replicas have what came before the previous PACE. Outside a migration the answer only says that PACE is known. */
+static enum err pace(struct moves *m, struct call *c)
+{
+    struct move *v = of_session(c);
+
+    if (v == NULL)
+        return reply_ok(c);
+    if (!repl_all_have(node_replication(m->node), v->paced, clock_steady_ms() + MOVE_REPLICAS_MS)) {
+        (void)err_set(ERR_AGAIN, "a replica of the target lags behind");
+        return spoiled(c, v);
+    }
+    v->paced = c->session->last_write;
+    return reply_ok(c);
+}
+
 static enum err barrier(struct moves *m, struct call *c)
 {
     struct move *v = of_session(c);
@@ -235,7 +251,7 @@ static enum err barrier(struct moves *m, struct call *c)
         return reply_error(c, "ERR no migration on this connection");
     if (arrive_land(v) != OK)
         return spoiled(c, v);
-    TRY(arrive_settle(m, c));
+    TRY(arrive_settle(m, c, MOVE_REPLICAS_MS));
     if (!v->synchronous)
         (void)move_reserved(m, 0, &asked); /* so that FINISH need not wait for it */
     return reply_ok(c);
@@ -321,6 +337,8 @@ enum err arrive_sync(struct moves *m, struct call *c)
         return establish(m, c);
     if (slice_is(c->argv[2], "barrier"))
         return barrier(m, c);
+    if (slice_is(c->argv[2], "pace"))
+        return pace(m, c);
     if (slice_is(c->argv[2], "rows"))
         return rows(c);
     if (slice_is(c->argv[2], "finish"))

@@ -23,21 +23,21 @@
 #include "server/run/session.h"
 
 enum {
-    REPLICAS_MS = 2000,
+    REPLICAS_MS = 2000, /* short, because writes wait during FINISH */
     RESERVE_MS = 2000, /* a claim waits so long for the one before it, and for its epoch */
     CONFIRM_MS = 1000, /* FINISH waits so long for a majority; the keeper waits on */
 };
 
 /* ---- Waiting ---- */
 
-enum err arrive_settle(struct moves *m, struct call *c)
+enum err arrive_settle(struct moves *m, struct call *c, msec_t replicas_ms)
 {
     const struct journal *journal = node_journal(m->node);
     struct repl *repl = node_replication(m->node);
     lsn_t tail = journal->tail(journal->context);
 
     TRY(journal->sync(journal->context, tail));
-    if (!repl_all_have(repl, tail, clock_steady_ms() + REPLICAS_MS))
+    if (!repl_all_have(repl, tail, clock_steady_ms() + replicas_ms))
         return reply_error(c, "ERR a replica of the target lags behind");
     return OK;
 }
@@ -222,7 +222,7 @@ enum err arrive_finish(struct moves *m, struct call *c, struct move *v)
     if (e == OK && v->synchronous)
         return arrive_decide(m, c, v);
     if (e == OK)
-        e = arrive_settle(m, c);
+        e = arrive_settle(m, c, REPLICAS_MS);
     if (e == OK)
         return claim(m, c, v, (uint64_t)epoch);
     atomic_store(&v->live, false); /* the source is told so: it will not come back to it */

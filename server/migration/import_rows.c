@@ -23,7 +23,7 @@
 #include "server/node/node.h"
 #include "server/replication/repl.h"
 
-enum { PIECE_BYTES = 2 << 20, REPLICAS_MS = 20000 };
+enum { PIECE_BYTES = 2 << 20 };
 
 struct lander {
     struct move *v;
@@ -60,7 +60,7 @@ static enum err land(struct move *v, struct landing *piece, lsn_t *landed)
         return err_set(ERR_NO_SPACE, "the target's disk is nearly full");
     TRY(range_land(node_set(n), piece, landed, must_not, v));
     atomic_fetch_add(&v->keys, landing_keys(piece));
-    if (before != 0 && !repl_all_have(node_replication(n), before, clock_steady_ms() + REPLICAS_MS))
+    if (before != 0 && !repl_all_have(node_replication(n), before, clock_steady_ms() + MOVE_REPLICAS_MS))
         return err_set(ERR_AGAIN, "a replica of the target lags behind");
     return OK;
 }

@@ -84,13 +84,14 @@ struct move {
     atomic_bool flushed;    /* target: FLUSHALL ran since */
     atomic_bool holding;    /* target: writes wait at the slots' marks, until the claim is settled */
     _Atomic msec_t acked_ms;
+    _Atomic lsn_t paced; /* target: the end of what had arrived at the last PACE */
     _Atomic msec_t doubt_ms; /* source, synchronous: since when it has been asking for the outcome; 0: it has not */
     _Atomic uint64_t keys, keys_total, bytes; /* sent or received; source: total in the snapshot */
     _Atomic uint64_t pause_us, view_pause_us;
 };
 
 /* How often replicas are told again what they must know when they lead: one that came by a whole copy has not heard it. */
-enum { MARK_MS = 1000 };
+enum { MARK_MS = 1000, MOVE_REPLICAS_MS = 20000 /* the target waits so long for its replicas to take a piece */ };
 
 struct moves {
     struct node *node;
@@ -225,7 +226,7 @@ void arrive_tick(struct moves *m, msec_t now_ms);
 
 /* ---- import_finish.c ---- */
 /* Everything that came is on stable storage, and every replica that is online has it. Else ERR_REPLIED, or an error of the log. */
-enum err arrive_settle(struct moves *m, struct call *c) WARN_UNUSED;
+enum err arrive_settle(struct moves *m, struct call *c, msec_t replicas_ms) WARN_UNUSED;
 /* FINISH of a live job: claims its slots, or gives it up. */
 enum err arrive_finish(struct moves *m, struct call *c, struct move *v) WARN_UNUSED;
 /* Under the cluster service's lock. False if the job is no longer live; otherwise the keeper does not give it up from now on. */
