@@ -47,6 +47,13 @@ void conn_note(struct conn *c)
         evict_if_large(c, LOAD(client->multi_bytes) + conn_output_pending(c));
 }
 
+/* The source of a slot migration sends values that are stored already, so the limits for clients do not apply to it. */
+static void take_limits(struct conn *c)
+{
+    c->is_unlimited = c->session.arrival != NULL;
+    c->parser.bulk_bytes_max = c->is_unlimited ? UINT32_MAX : c->worker->limits.bulk_bytes_max;
+}
+
 static void note_query(struct conn *c)
 {
     STORE(c->client->query_bytes, c->query.size - c->query_at);
@@ -124,7 +131,7 @@ static size_t parse_batch(struct conn *c, uint8_t *data, size_t size, const char
     size_t count = 0, at = 0, max = c->session.authenticated ? BATCH_MAX : 1;
 
     c->parser.authenticated = c->session.authenticated;
-    c->parser.bulk_bytes_max = w->limits.bulk_bytes_max;
+    take_limits(c);
     w->words.count = 0;
     while (count < max && at < BATCH_BYTES) {
         struct resp_request *r = &w->requests[count];
@@ -163,7 +170,7 @@ bool conn_foresee(struct conn *c, uint8_t *data, size_t got, struct plan *plan)
         return false;
     w->words.count = 0;
     c->parser.authenticated = true;
-    c->parser.bulk_bytes_max = w->limits.bulk_bytes_max;
+    take_limits(c);
     if (resp_parse(&c->parser, data, got, &w->words, &r, &error) != RESP_REQUEST) {
         resp_rewind(&c->parser);
         return false;
@@ -397,7 +404,7 @@ void conn_readable(struct conn *c)
     }
     count_received(c, (size_t)got);
     c->query.size += (size_t)got;
-    if (c->query.size - c->query_at > w->limits.query_bytes_max) {
+    if (c->query.size - c->query_at > w->limits.query_bytes_max && !c->is_unlimited) {
         log_event(LOG_WARNING, "client closed: id=%llu addr=%s reason=query-buffer-limit", (unsigned long long)c->client->id,
                   c->client->address);
         atomic_fetch_add(&w->clients->query_limit_closes, 1);

@@ -59,6 +59,7 @@ struct conn {
     enum conn_state { CONN_READY, CONN_AWAY, CONN_BLOCKED, CONN_HELD } state;
     struct session session;
     struct resp_parser parser;
+    bool is_unlimited; /* as the session was when the parser last ran */
     struct buf query; /* what was read and not executed */
     size_t query_at;
     /* A request under way (AWAY) or put off (HELD): its words point into query. */

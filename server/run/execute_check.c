@@ -70,6 +70,8 @@ enum err execute_permit(struct executor *x, struct session *s, const struct comm
 
     if (session_may_all(s) || n->permit == NULL || s->is_primary)
         return OK;
+    if (s->arrival != NULL && strcmp(command->name, "pfcount") == 0) /* the only effect that is not in @write */
+        return OK;
     return n->permit(n->permit_context, &g) == OK ? OK : ERR_REPLIED;
 }
 
@@ -180,10 +182,16 @@ static bool allowed_while_loading(const struct command *command)
 
 enum refusal { NOT_REFUSED, UNKNOWN, WRONG_ARITY, NO_LOGIN, LOADING, NOT_IN_MULTI, BY_PERMISSION /* if the user lacks one */ };
 
+/* Effects have the commands' own names, whatever rename-command says. The source of a slot migration sends those about keys. */
+static bool knows_own_names(const struct session *s, const struct command *command)
+{
+    return s->client == NULL || (s->arrival != NULL && command->facts->spec_count > 0 && (command->how & COMMAND_ROAMS) == 0);
+}
+
 static enum refusal refusal_of(struct executor *x, struct session *s, const struct command *command, const struct slice *argv,
                                size_t argc)
 {
-    if (__builtin_expect(command == NULL || (s->client != NULL && !command_is_known_as(command, argv[0])), 0))
+    if (__builtin_expect(command == NULL || (!command_is_known_as(command, argv[0]) && !knows_own_names(s, command)), 0))
         return UNKNOWN;
     if (__builtin_expect(!command_arity_fits(command, argc) || command->run == NULL, 0))
         return WRONG_ARITY;
