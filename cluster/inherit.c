@@ -4,6 +4,7 @@
 #include "cluster/inherit.h"
 
 #include "cluster/action.h"
+#include "cluster/arrival.h"
 #include "cluster/node.h"
 #include "cluster/ranges.h"
 #include "cluster/slots.h"
@@ -95,8 +96,10 @@ static void set_migrating(struct cluster *c, unsigned slot, struct node *to)
 
 static void set_importing(struct cluster *c, unsigned slot, struct node *from)
 {
-    if (from != NULL)
-        slots_set_dropping(c, (slot_t)slot, false); /* the master keeps what it has of a slot that it lost */
+    if (from != NULL) { /* the master keeps what it has of a slot that it lost, or whose import as a whole has failed */
+        slots_set_dropping(c, (slot_t)slot, false);
+        arrival_set(c, (slot_t)slot, false);
+    }
     set(c, &c->inherit.importing[slot], &c->inherit.importing_count, from);
 }
 

@@ -132,8 +132,8 @@ static void report(struct cluster_service *s)
     struct cluster_replication r;
 
     if (node_is_replica(s->node)) {
+        report_open(s); /* first: keys that MIGRATE has brought are no sign of a claim */
         report_arriving(s);
-        report_open(s);
     }
     do {
         repl_report(s->repl, &r);

@@ -355,6 +355,7 @@ static void *keeper_run(void *context)
         if (mark)
             (void)moves_tell_replicas(m, false);
         moves_tell_open(m);
+        moves_tell_no_arrivals(m);
         start_ledger_thread(m);
         if (atomic_load(&m->active) > atomic_load(&m->arriving) && now - archived_ms >= ARCHIVE_MS) {
             archived_ms = now;
@@ -393,6 +394,7 @@ struct moves *moves_new(struct node *n, struct cluster_service *service)
     m->node = n;
     m->service = service;
     pthread_mutex_init(&m->lock, NULL);
+    pthread_mutex_init(&m->telling, NULL);
     thread_cond_init(&m->wake);
     thread_cond_init(&m->ledger_wake);
     cluster_service_set_migration(service, &(struct cluster_migration){.context = m, .gate = ask_gate, .has_slot = ask_slot,
@@ -436,6 +438,7 @@ void moves_free(struct moves *m)
     }
     pthread_cond_destroy(&m->wake);
     pthread_cond_destroy(&m->ledger_wake);
+    pthread_mutex_destroy(&m->telling);
     pthread_mutex_destroy(&m->lock);
     buf_free(&m->open_said);
     free(m);

@@ -112,6 +112,10 @@ struct moves {
     struct buf open_said;
     bool open_told;
     msec_t open_ms;
+    uint64_t copies_seen; /* repl_copies_finished */
+
+    pthread_mutex_t telling;   /* keeps the marks of arriving slots in order; before the cluster service's lock */
+    atomic_bool arrivals_due;  /* a restart or a full sync may have kept the end of an import from a replica */
 
     atomic_uint taken[SLOTS]; /* jobs that have the slot: 0 or 1 */
     atomic_uint active;       /* not ended */
@@ -189,6 +193,8 @@ void moves_ledger_wake(struct moves *m);
 const char *move_state_name(enum move_state state);
 /* Tells the replicas which slots are arriving now; always: also if nothing is. False: the log takes nothing now. */
 bool moves_tell_replicas(struct moves *m, bool always);
+/* Tells them once that no slots are arriving, if that is so and they may have missed it. */
+void moves_tell_no_arrivals(struct moves *m);
 /* "0-5 7" */
 void move_ranges(const struct move *v, char separator, struct buf *out);
 

@@ -52,9 +52,10 @@ static void add_dropping(void *context, struct cluster *core)
             bits[s / 8] = (uint8_t)(bits[s / 8] | 1u << s % 8);
 }
 
-bool moves_tell_replicas(struct moves *m, bool always)
+static const uint8_t none[SLOTS / 8];
+
+static bool tell_arrivals(struct moves *m, bool always)
 {
-    static const uint8_t none[SLOTS / 8];
     uint8_t bits[SLOTS / 8] = {0};
     struct buf ranges = {0};
     bool any, told;
@@ -83,6 +84,32 @@ bool moves_tell_replicas(struct moves *m, bool always)
     return told;
 }
 
+bool moves_tell_replicas(struct moves *m, bool always)
+{
+    bool told;
+
+    pthread_mutex_lock(&m->telling);
+    told = tell_arrivals(m, always);
+    pthread_mutex_unlock(&m->telling);
+    return told;
+}
+
+void moves_tell_no_arrivals(struct moves *m)
+{
+    uint8_t dropping[SLOTS / 8] = {0};
+
+    if (!cluster_service_started(m->service) || !atomic_exchange(&m->arrivals_due, false)) /* the start begins the drops */
+        return;
+    pthread_mutex_lock(&m->telling);
+    if (atomic_load(&m->arriving) == 0) { /* else the import's own marks follow */
+        cluster_service_read(m->service, add_dropping, dropping);
+        if (memcmp(dropping, none, sizeof none) != 0 ||
+            !repl_tell_mark(node_replication(m->node), REPL_MARK_ARRIVING, (struct slice){0}, true))
+            atomic_store(&m->arrivals_due, !node_is_replica(m->node));
+    }
+    pthread_mutex_unlock(&m->telling);
+}
+
 /* What has changed is said in any case, so that the log holds it; the same again only to replicas that listen. */
 static void tell_open(void *context, struct cluster *core)
 {
@@ -91,17 +118,23 @@ static void tell_open(void *context, struct cluster *core)
     struct buf text = {0};
     msec_t now = clock_steady_ms();
     bool news, due;
+    uint64_t copies;
 
     if (r == NULL || node_is_replica(m->node) || !cluster_print_open(core, &text)) {
         m->open_told = false;
         buf_clear(&m->open_said);
         return;
     }
+    copies = repl_copies_finished(r);
+    m->open_told &= copies == m->copies_seen; /* a full sync skips marks */
+    m->copies_seen = copies;
     news = !slice_equal(buf_slice(&text), buf_slice(&m->open_said));
     due = !m->open_told || (text.size > 0 && now - m->open_ms >= MARK_MS);
     if ((news || due) && repl_tell_mark(r, REPL_MARK_OPEN, buf_slice(&text), news)) {
         buf_clear(&m->open_said);
         buf_append_slice(&m->open_said, buf_slice(&text));
+        if (!m->open_told)
+            atomic_store(&m->arrivals_due, true);
         m->open_told = true;
         m->open_ms = now;
     }

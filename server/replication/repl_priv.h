@@ -153,7 +153,7 @@ struct repl {
     _Atomic uint64_t copy_bytes;   /* received of the copy under way */
     _Atomic int64_t copy_total;    /* -1 unknown */
     _Atomic uint64_t input_bytes, output_bytes;
-    _Atomic uint64_t sync_full, sync_partial_ok, sync_partial_err;
+    _Atomic uint64_t sync_full, sync_partial_ok, sync_partial_err, copies_finished;
     _Atomic lsn_t wanted;     /* repl_want_offset; 0: nothing */
     _Atomic uint64_t waves, wave_commands; /* applied by lanes */
     _Atomic uint64_t not_applied; /* commands of the stream that this node does not know or refuses */

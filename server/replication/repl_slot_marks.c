@@ -73,6 +73,11 @@ bool repl_tell_mark(struct repl *r, enum repl_mark which, struct slice mark, boo
     return may;
 }
 
+uint64_t repl_copies_finished(struct repl *r)
+{
+    return atomic_load(&r->copies_finished);
+}
+
 static void note_mark(struct repl *r, int which, struct slice text)
 {
     pthread_mutex_lock(&r->link_lock);
