@@ -25,6 +25,7 @@
 #include "base/log.h"
 #include "base/words.h"
 #include "engine/set/bounds.h"
+#include "engine/set/journal.h"
 #include "persistence/rdb/rdb_object.h"
 #include "server/client/clients.h"
 #include "server/cluster/cluster_service.h"
@@ -32,6 +33,7 @@
 #include "server/cmd/migrate_stream.h"
 #include "server/conf/config.h"
 #include "server/net/remote.h"
+#include "server/node/commit_gate.h"
 #include "server/node/node.h"
 #include "server/replication/repl.h"
 #include "server/run/busy.h"
@@ -469,6 +471,16 @@ static enum err forget_acknowledged(struct migrate *m)
     return e;
 }
 
+/* In a synchronous shard no other server may see a value that a failover could still undo. A transaction cannot wait for itself. */
+static bool await_commit(struct migrate *m)
+{
+    struct commit_gate *gate = node_commit_gate(m->c->node);
+    const struct journal *journal = node_journal(m->c->node);
+    struct commit_ticket ticket = {m->c->session->era, journal->tail(journal->context)};
+
+    return m->inside || !commit_gate_is_on(gate) || commit_gate_await_ticket(gate, ticket, clock_steady_ms() + m->timeout_ms) == OK;
+}
+
 static enum err send_keys(struct migrate *m)
 {
     while (m->trouble == NULL) {
@@ -485,7 +497,10 @@ static enum err send_keys(struct migrate *m)
             continue;
         }
         m->any = true;
-        transfer(m);
+        if (await_commit(m))
+            transfer(m);
+        else
+            m->trouble = "waiting for the in-sync copies";
         migrate_stream_close(m->large);
         m->large = NULL;
         e = forget_acknowledged(m);

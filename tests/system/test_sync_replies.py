@@ -387,3 +387,17 @@ def _() -> None:
             replica.resume()
             clients.check_released()
             equal(plain(remote.read()), [b"message", b"from-master", b"done"])
+
+
+@test("MIGRATE sends a value only after it is committed")
+def _() -> None:
+    with shard() as (master, replica), Server() as target, master.connect() as writer, master.connect() as c, target.connect() as there:
+        request = ("MIGRATE", "127.0.0.1", target.port, "k", 0)
+        replica.pause()
+        writer.send("SET", "k", "new")
+        wait_until(lambda: "db0" in master.info("keyspace"), 30, "the write has run")
+        c.send(*request, 200)
+        wait_until(lambda: "cmdstat_migrate" in master.info("commandstats"), 30, "MIGRATE has ended")
+        equal(there.must("GET", "k"), None)
+        replica.resume()
+        equal([c.read()[1][:5], c.must(*request, 30000), there.must("GET", "k")], [b"IOERR", b"OK", b"new"])
