@@ -35,8 +35,8 @@ static void ask(struct repl *r, struct repl_catch_up *state)
     const struct slice text = SLICE_LITERAL("*3\r\n$8\r\nREPLCONF\r\n$6\r\nGETACK\r\n$1\r\n*\r\n");
     const struct journal_effect effect = {.bytes = (uint32_t)text.size, .slot = SLOT_NODE, .kind = JOURNAL_MARK};
 
-    state->seen = wal_append(r->wal, &effect, 1, text);
-    state->target = state->seen - text.size;
+    state->target = wal_append(r->wal, &effect, 1, text);
+    state->seen = state->target + text.size;
     state->asked = true;
 }
 
