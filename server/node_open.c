@@ -212,6 +212,7 @@ static enum err rename_commands(struct node *n)
 
 enum err node_recover(struct node *n, const struct options *o)
 {
+    n->is_first_start = false;
     TRY(recover(n));
     if (n->cluster)
         TRY(open_cluster(n, o));
@@ -258,6 +259,7 @@ static void remotes_on_tick(void *context, msec_t now_ms)
 enum err node_prepare(const struct options *o, struct node **out)
 {
     struct node *n = calloc(1, sizeof *n);
+    char text[512];
     struct rng rng;
     uint64_t seed;
     enum err e;
@@ -322,8 +324,9 @@ enum err node_prepare(const struct options *o, struct node **out)
     *out = n;
     return OK;
 fail:
+    snprintf(text, sizeof text, "%s", err_text());
     node_close(n, false);
-    return e;
+    return err_set(e, "%s", text);
 }
 
 void node_close(struct node *n, bool drain)
@@ -348,6 +351,8 @@ void node_close(struct node *n, bool drain)
     wal_close(n->wal);
     if (n->store != NULL)
         store_close(n->store);
+    if (n->is_first_start && n->set != NULL)
+        import_undo_first_start(n);
     import_free(n->import);
     if (n->busy != NULL)
         busy_fini(n->busy);

@@ -87,6 +87,7 @@ enum err import_prepare(struct node *n, struct import **out)
     if (e != ERR_NOT_FOUND)
         return err_context(e, "import");
     import_note(n, NULL);
+    n->is_first_start = import_store_is_empty(n->dir);
     return interrupted ? import_mark_remove(n) : OK;
 }
 

@@ -33,6 +33,12 @@ enum err import_rest(struct import *i, struct node *n) WARN_UNUSED;
 /* Keys that the RDB part brought, and those that it left out because their time had passed. */
 void import_figures(const struct import *i, uint64_t *keys, uint64_t *expired);
 
+/*
+ * Removes the empty log and store of a first start that has served nobody, after they are closed. That start often fails because Redis
+ * still has the port, and the next one must import what Redis saves when it stops.
+ */
+void import_undo_first_start(struct node *n);
+
 void import_free(struct import *i);
 
 #endif

@@ -121,6 +121,31 @@ static enum err drop_data(const char *dir)
     return vfs_posix()->sync_dir(vfs_posix()->context, log);
 }
 
+static enum err find_file(void *context, const char *path, const char *name)
+{
+    (void)context;
+    (void)path;
+    return strcmp(name, "lost+found") == 0 ? OK : ERR_EXISTS;
+}
+
+bool import_store_is_empty(const char *dir)
+{
+    char store[VFS_PATH_MAX];
+    enum err e;
+
+    vfs_path(store, dir, "store");
+    e = folder_list(store, NULL, find_file);
+    return e == OK || e == ERR_NOT_FOUND;
+}
+
+/* The mark lets the next start finish the work after a crash. */
+void import_undo_first_start(struct node *n)
+{
+    if (atomic_file_write(vfs_posix(), n->dir, IMPORT_MARK, (struct slice){0}) != OK || drop_data(n->dir) != OK ||
+        import_mark_remove(n) != OK)
+        log_event(LOG_WARNING, "import: cannot remove the empty database of this failed start: error=\"%s\"", err_text());
+}
+
 /* ---- The mark ---- */
 
 enum err import_mark_remove(struct node *n)

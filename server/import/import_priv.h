@@ -41,6 +41,8 @@ enum err import_find(struct import *i, struct node *n) WARN_UNUSED;
 
 /* Whether the folder holds data of Cairn. */
 enum err import_folder_has_data(const char *dir, bool *out) WARN_UNUSED;
+/* Whether store/ has no files at all. An error counts as no. */
+bool import_store_is_empty(const char *dir);
 /* Throws away what an interrupted import left; *interrupted: there was one. */
 enum err import_resume(struct node *n, bool *interrupted) WARN_UNUSED;
 enum err import_mark_remove(struct node *n) WARN_UNUSED;

@@ -59,6 +59,7 @@ struct node {
     struct integrity *integrity;
     bool log_lossless; /* as the log was found */
     struct import *import; /* what is taken over from Redis at the first start; NULL: nothing */
+    bool is_first_start; /* the directory had no data and nothing to import, and recovery has not begun */
     int lock_fd; /* of the data directory */
     bool spools; /* it has opened the spool (base/spool.h) */
     unsigned databases;

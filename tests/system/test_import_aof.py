@@ -2,6 +2,7 @@
 import contextlib
 import os
 import random
+import subprocess
 import time
 from typing import Any, Callable
 
@@ -105,3 +106,14 @@ def add_random_test(name: str, start: Callable[..., Server], kind: Any) -> None:
 add_random_test("Redis 7", redis, Commands)
 add_random_test("Redis 8", peers.redis8, NewerCommands)
 add_random_test("Valkey 9", peers.valkey9, Commands)
+
+
+@test("a first start that fails because Redis still has the port does not keep the next one from importing")
+def _() -> None:
+    with redis(appendonly="no") as old, old.connect() as c:
+        new = Server(folder=old.folder, port=old.port)
+        equal(subprocess.run(new.command_line(), capture_output=True, timeout=60, check=False).returncode, 1)
+        c.pipeline([("SET", "k", "v"), ("SAVE",)])
+        old.stop()
+        with new, new.connect() as imported:
+            equal(imported.must("GET", "k"), b"v")
