@@ -47,6 +47,11 @@ static inline int slice_compare(struct slice a, struct slice b)
     return (a.size > b.size) - (a.size < b.size);
 }
 
+static inline bool slice_contains(struct slice s, const char *part)
+{
+    return s.size > 0 && memmem(s.data, s.size, part, strlen(part)) != NULL;
+}
+
 /* ASCII case-insensitive comparison with a C string, as Redis compares option words. */
 static inline bool slice_is(struct slice s, const char *word)
 {

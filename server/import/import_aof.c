@@ -73,17 +73,12 @@ static size_t line_bytes(struct slice text)
     return end == NULL ? 0 : (size_t)(end - text.data) + 1;
 }
 
-static bool mentions(struct slice error, const char *text)
-{
-    return memmem(error.data, error.size, text, strlen(text)) != NULL;
-}
-
 /* A command may need a key that was left out. But after a failed SELECT, the next commands would change another database. */
 static enum err judge_error(struct player *p, size_t at, const struct slice *argv, size_t argc, struct slice error)
 {
     char what[80];
 
-    if (p->import->unknown.count > 0 && !mentions(error, "DB index") && !mentions(error, "in cluster mode")) {
+    if (p->import->unknown.count > 0 && !slice_contains(error, "DB index") && !slice_contains(error, "in cluster mode")) {
         import_unknown(p->import, p->session.db, argc > 1 ? argv[1] : (struct slice){0}, "command without its key", p->offset + at);
         return OK;
     }

@@ -158,11 +158,6 @@ static bool is_unrelated(struct repl *r, const struct repl_peer_history *master)
     return master->known && !history_branch(&own, wal_tail(r->wal), &master->history, master->tail, &branch);
 }
 
-static bool contains(struct slice text, const char *part)
-{
-    return text.size > 0 && memmem(text.data, text.size, part, strlen(part)) != NULL;
-}
-
 static enum err refusal_load(struct repl *r)
 {
     struct buf id = {0};
@@ -187,11 +182,11 @@ static enum err came_back_empty(struct repl_wire *w, const struct repl_peer_hist
     if (*empty)
         return OK;
     e = repl_ask_info(w, "persistence", &info);
-    if (e == OK && contains(info, "\nloading:1")) /* it has no keys yet */
+    if (e == OK && slice_contains(info, "\nloading:1")) /* it has no keys yet */
         return err_set(ERR_IO, "the master is loading its data");
     if (e == OK)
         e = repl_ask_info(w, "keyspace", &info);
-    *empty = e == OK && !contains(info, ":keys=");
+    *empty = e == OK && !slice_contains(info, ":keys=");
     return e == ERR_NOT_FOUND ? OK : e;
 }
 
