@@ -69,7 +69,10 @@ enum err snapshot_files_take(struct node *n, struct snapshot_files *f)
     vfs_path(path, f->dir, "store");
     TRY(make_dir(path));
     TRY(hold_log(n, f));
-    return set_image_take(node_set(n), path, &f->floor);
+    TRY(set_image_take(node_set(n), path, &f->floor));
+    if (store_is_incomplete(node_store(n))) /* no checksum shows that */
+        return err_set(ERR_CORRUPT, "this node has skipped a change because of a damaged file: back up another node, or repair this one");
+    return OK;
 }
 
 /* ---- The log ---- */

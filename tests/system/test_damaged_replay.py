@@ -9,6 +9,7 @@ from harness.big_keys import CHECK, fill_commands, pour
 from harness.runner import equal, test, true
 from harness.seed import seed
 from harness.server import Server, wait_until
+from harness.snapshots import Repository
 from test_damage import OPTIONS, field, fill, flip, must, salvage, scrub
 
 SEED = seed(67)
@@ -99,11 +100,13 @@ def _() -> None:
             for words in (("SAVE",), ("MIGRATE", "127.0.0.1", other.port, "h", 0, 5000), ("EVAL", "redis.call('HLEN', 'h')", 1, "h")):
                 equal(c.command(*words)[0], "-", str(words))
             equal([reply[0] for reply in c.pipeline([("MULTI",), ("SET", "a", 1), ("HLEN", "h"), ("EXEC",)])[3][1]], ["+", "-"])
+        true("skipped a change" in Repository().backup(node, status=1), "a backup is refused")
         equal([must(other, "DBSIZE"), node.stop()], [0, 0])
         done = subprocess.run([CHECK, "store", node.folder], capture_output=True, text=True, timeout=120, check=False)
         true(done.returncode == 1 and "was skipped" in done.stderr, done.stderr)
         node.start()
         equal([salvage(node, "REPAIR")[0], field(node, "damaged"), must(node, "KEYS", "*")], [{"h"}, "0", [b"a"]])
+        Repository().backup(node)
 
 
 @test("a key that lacks a change can be overwritten and deleted")
