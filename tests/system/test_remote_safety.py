@@ -1,5 +1,6 @@
 """cairn-snapshot push and pull never destroy the backups or the archived log of the other side."""
 import os
+import shutil
 from typing import Optional
 
 from harness.runner import equal, test, true
@@ -55,10 +56,27 @@ def _() -> None:
             new.run("backup", where, status=status)
             true("would remove every backup" in new.run("push", "--delete", bucket.path, status=1), "the cause")
             equal(mock.objects, wanted)
+        new.run("push", bucket.path)
+        new.run("push", bucket.path)
+        true("would remove every backup" in new.run("push", "--delete", bucket.path, status=1), "after a plain push")
         new.run("pull", bucket.path, first=True)
         new.run("prune", "--keep-last=1")
         new.run("push", "--delete", bucket.path)
         equal(bucket.names(), new.names())
+
+
+@test("a copy of a repository goes on with push --delete after it has pruned the backups that it was copied with")
+def _() -> None:
+    with Mock() as mock, Server() as node:
+        bucket, first, copy = mock.repository(), local(mock), local(mock)
+        first.backup(node)
+        first.run("push", bucket.path)
+        shutil.copytree(first.path, copy.path, copy_function=shutil.copy, dirs_exist_ok=True)
+        for _ in range(3):
+            copy.backup(node)
+            copy.run("prune", "--keep-last=2")
+            copy.run("push", "--delete", bucket.path)
+            equal(bucket.names(), copy.names())
 
 
 @test("a push --delete that fails at any request leaves a whole backup in the bucket")

@@ -256,30 +256,50 @@ static enum err delete_pruned(struct remote *r)
     return OK;
 }
 
+/* The repository now counts as old as the oldest backup of the listing. If this fails, check_may_delete is stricter. */
+static void backdate(const struct remote *r, const struct objects *listing)
+{
+    char path[VFS_PATH_MAX];
+    struct tm utc = {0};
+    struct stat mark;
+    size_t i = 0;
+
+    while (i < listing->count && strptime(listing->all[i].name, "snapshots/%Y%m%d-%H%M%S", &utc) == NULL)
+        i++;
+    vfs_path(path, repository_path(r->repository), REPOSITORY_MARK);
+    if (i < listing->count && stat(path, &mark) == 0 && timegm(&utc) <= mark.st_mtime)
+        (void)utime(path, &(struct utimbuf){.actime = mark.st_atime, .modtime = timegm(&utc)});
+}
+
 /*
- * A backup job creates a new repository when its disk was replaced or is not mounted. The bucket then has the only copy of the earlier
- * backups. Having no backup in common is not enough to tell: that is also so after "prune --keep-last 1".
+ * A backup job creates a new repository when its disk was replaced or is not mounted. The bucket then has the only copy of the backups
+ * that are older than the repository. If the repository has one of those, it is a copy of the earlier one and takes over its age.
  */
 static enum err check_may_delete(const struct remote *r)
 {
-    const struct object *newest = NULL;
     char path[VFS_PATH_MAX], created[MANIFEST_NAME_MAX];
+    bool has_older = false;
     struct stat mark;
 
-    for (size_t i = 0; i < r->there.count; i++) {
-        if (r->there.all[i].kind != KIND_MANIFEST)
-            continue;
-        newest = &r->there.all[i];
-        if (find(&r->here, newest) != NULL)
-            return OK;
-    }
     vfs_path(path, repository_path(r->repository), REPOSITORY_MARK);
     TRY(folder_stat(path, &mark));
     manifest_name_of((msec_t)mark.st_mtim.tv_sec * 1000 + mark.st_mtim.tv_nsec / 1000000, created);
-    if (newest == NULL || strcmp(created, strchr(newest->name, '/') + 1) <= 0)
+    for (size_t i = 0; i < r->there.count; i++) {
+        const struct object *o = &r->there.all[i];
+
+        if (o->kind != KIND_MANIFEST || strcmp(created, strchr(o->name, '/') + 1) <= 0)
+            continue;
+        has_older = true;
+        if (find(&r->here, o) != NULL) {
+            backdate(r, &r->there);
+            return OK;
+        }
+    }
+    if (!has_older || !delete_others)
         return OK;
-    return err_set(ERR_INVALID, "--delete would remove every backup in %s, and %s was created after them. Pull them first, or push "
-                                "to another location", repository_s3.url, repository_path(r->repository));
+    return err_set(ERR_INVALID, "--delete would remove every backup in %s that was made before %s was created. Pull them first, or push "
+                                "to another location. If they may go, give %s an earlier date with touch -d", repository_s3.url,
+                   repository_path(r->repository), path);
 }
 
 /* Two repositories in one place would be of no use to either. */
@@ -304,8 +324,7 @@ static enum err push(struct remote *r)
 {
     TRY(push_mark(r));
     TRY(list_here(r));
-    if (delete_others)
-        TRY(check_may_delete(r));
+    TRY(check_may_delete(r));
     r->earlier = r->here;
     r->here = (struct objects){0};
     for (size_t i = 0; i < r->earlier.count; i++) {
@@ -341,21 +360,6 @@ static enum err pull_one(struct remote *r, const struct object *o)
     return e;
 }
 
-/* The repository now counts as old as the oldest backup that it has pulled (check_may_delete). If this fails, that check is stricter. */
-static void backdate(const struct remote *r)
-{
-    char path[VFS_PATH_MAX];
-    struct tm utc = {0};
-    struct stat mark;
-    size_t i = 0;
-
-    while (i < r->earlier.count && strptime(r->earlier.all[i].name, "snapshots/%Y%m%d-%H%M%S", &utc) == NULL)
-        i++;
-    vfs_path(path, repository_path(r->repository), REPOSITORY_MARK);
-    if (i < r->earlier.count && stat(path, &mark) == 0 && timegm(&utc) <= mark.st_mtime)
-        (void)utime(path, &(struct utimbuf){.actime = mark.st_atime, .modtime = timegm(&utc)});
-}
-
 static enum err pull(struct remote *r)
 {
     r->earlier = r->there;
@@ -366,7 +370,7 @@ static enum err pull(struct remote *r)
     TRY(list_there(r));
     TRY(list_here(r));
     TRY(copy_all(r, &r->there, &r->here, pull_one));
-    backdate(r);
+    backdate(r, &r->earlier);
     return OK;
 }
 
