@@ -24,6 +24,7 @@ struct slot_record {
     struct archive_change base_change; /* the last one that went into the base */
     struct archive_changes pending;
     size_t added; /* so many of them are in notes that are being saved */
+    bool has_open; /* keys may be moving one by one, and a restore needs the logs of both nodes */
     bool news, has_slots, has_peers; /* has_peers: `peers` has been filled in, if only with nobody */
 };
 
@@ -112,6 +113,7 @@ void slot_record_map(struct slot_record *r, const struct cluster_map *map, uint6
     memcpy(r->now, states, sizeof states);
     emptied = r->has_slots && any == 0;
     r->has_slots = any != 0;
+    r->has_open = memchr(states, ARCHIVE_SLOT_MIGRATING, SLOTS) != NULL || memchr(states, ARCHIVE_SLOT_IMPORTING, SLOTS) != NULL;
     pthread_mutex_unlock(&r->lock);
     if (emptied)
         slot_record_hurry(r);
@@ -139,7 +141,7 @@ bool slot_record_has_news(struct slot_record *r)
     bool news;
 
     pthread_mutex_lock(&r->lock);
-    news = r->news;
+    news = r->news || r->has_open;
     pthread_mutex_unlock(&r->lock);
     return news;
 }

@@ -25,7 +25,7 @@ void slot_record_map(struct slot_record *r, const struct cluster_map *map, uint6
 void slot_record_hurry(struct slot_record *r);
 void slot_record_on_hurry(struct slot_record *r, void (*wake)(void *context), void *context); /* before the cluster starts */
 
-/* Whether something has changed since the last call of slot_record_add_to or slot_record_forget. */
+/* Whether a slot is open, or something has changed since the last call of slot_record_add_to or slot_record_forget. */
 bool slot_record_has_news(struct slot_record *r);
 
 /*

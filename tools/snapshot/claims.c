@@ -28,6 +28,7 @@ struct claim {
     msec_t since_ms, until_ms;
     uint64_t epoch;
     uint8_t state;
+    bool inherited; /* the run began with it, so it may be outdated whatever since_ms says */
     bool unsure; /* the state changed at an unknown time around the moment */
 };
 
@@ -38,6 +39,7 @@ struct claims {
     msec_t time_ms;
     struct claim best[SLOTS];
     bool importer_ended[SLOTS]; /* a run that was importing the slot ends before the moment */
+    uint8_t importers[SLOTS];   /* how many result.importers has; one more than fit: too many */
     struct slot_owners result;
 };
 
@@ -85,13 +87,18 @@ static bool reaches(const struct claims *c, msec_t until_ms)
     return until_ms >= c->time_ms;
 }
 
+/* As after CLUSTER ADDSLOTS for a lost master, which raises no epoch. */
+static bool succeeds(const struct claims *c, const struct claim *later, const struct claim *ended)
+{
+    return !reaches(c, ended->until_ms) && later->since_ms > ended->until_ms && later->history != ended->history &&
+           (c->time_ms == INT64_MAX ? !later->inherited : reaches(c, later->until_ms));
+}
+
 static bool beats(const struct claims *c, const struct claim *a, const struct claim *b)
 {
-    if (b->history == CATALOG_NONE || b->run == NULL)
+    if (b->history == CATALOG_NONE || b->run == NULL || succeeds(c, a, b))
         return true;
-    if (!reaches(c, b->until_ms) && a->since_ms > b->until_ms && a->history != b->history && reaches(c, a->until_ms))
-        return true; /* as after CLUSTER ADDSLOTS for a lost master, which raises no epoch */
-    if (!reaches(c, a->until_ms) && b->since_ms > a->until_ms && a->history != b->history && reaches(c, b->until_ms))
+    if (succeeds(c, b, a))
         return false;
     return a->epoch != b->epoch ? a->epoch > b->epoch : a->until_ms > b->until_ms;
 }
@@ -99,8 +106,9 @@ static bool beats(const struct claims *c, const struct claim *a, const struct cl
 static void backup_claims(struct claims *c, const struct catalog_backup *b)
 {
     memset(c->importer_ended, 0, sizeof c->importer_ended);
+    memset(c->importers, 0, sizeof c->importers);
     for (unsigned slot = 0; slot < SLOTS; slot++)
-        c->best[slot].history = c->result.importer[slot] = CATALOG_NONE;
+        c->best[slot].history = CATALOG_NONE;
     for (size_t i = 0; i < b->manifest.count; i++) {
         bool owned[SLOTS];
 
@@ -109,6 +117,20 @@ static void backup_claims(struct claims *c, const struct catalog_backup *b)
             if (owned[slot])
                 c->best[slot] = (struct claim){.history = b->histories[i], .until_ms = b->manifest.time_ms, .state = ARCHIVE_SLOT_OWNED};
     }
+}
+
+/* Runs come in the order of their age, so a promoted replica takes the place of its master. */
+static void importer_add(struct claims *c, unsigned slot, size_t history)
+{
+    uint8_t i = 0;
+    lsn_t end;
+
+    while (i < c->importers[slot] && i < SLOT_IMPORTERS_MAX && !catalog_descends(c->catalog, history, c->result.importers[i][slot], &end))
+        i++;
+    if (i < SLOT_IMPORTERS_MAX)
+        c->result.importers[i][slot] = history;
+    if (i == c->importers[slot])
+        c->importers[slot]++;
 }
 
 static void run_claims(struct claims *c, const struct catalog_run *r, const struct cursor *at)
@@ -124,12 +146,13 @@ static void run_claims(struct claims *c, const struct catalog_run *r, const stru
             continue;
         if (last->state == ARCHIVE_SLOT_IMPORTING) {
             if (alive)
-                c->result.importer[slot] = r->history;
+                importer_add(c, slot, r->history);
             else
                 c->importer_ended[slot] = true;
             continue;
         }
         claim.since_ms = last->time_ms;
+        claim.inherited = last->time_ms == changes->all[0].time_ms && last->time_ms <= r->notes.started_ms + PROMOTION_MS_MAX;
         claim.epoch = last->epoch;
         claim.state = last->state;
         if (beats(c, &claim, &c->best[slot]))
@@ -175,18 +198,53 @@ static bool lived_on(const struct claims *c, const struct claim *claim)
     return false;
 }
 
+/* Whether a successor of that claim's master has given the slot away after the claim's archive ends. */
+static bool was_given_up(const struct claims *c, const struct claim *claim, unsigned slot)
+{
+    lsn_t end;
+
+    for (size_t i = 0; i < c->catalog->run_count; i++) {
+        const struct catalog_run *r = &c->catalog->runs[i];
+        uint32_t last = c->cursors[i].last != NULL ? c->cursors[i].last[slot] : 0;
+
+        if (last > 0 && r->notes.changes.all[last - 1].state == ARCHIVE_SLOT_NONE && r->notes.started_ms >= claim->until_ms &&
+            catalog_descends(c->catalog, r->history, claim->history, &end))
+            return true;
+    }
+    return false;
+}
+
+/* Without a moment, each archive ends at its own time. An importer that had ended before the move began counts only if no other does. */
+static void importers_settle(struct claims *c, unsigned slot)
+{
+    const struct claim *best = &c->best[slot];
+    bool is_open = best->history != CATALOG_NONE && best->state == ARCHIVE_SLOT_MIGRATING;
+    size_t count = !is_open ? 0 : c->importers[slot] < SLOT_IMPORTERS_MAX ? c->importers[slot] : SLOT_IMPORTERS_MAX;
+    msec_t reached_ms[SLOT_IMPORTERS_MAX] = {0}, latest_ms = 0;
+
+    for (size_t i = 0; i < count; i++) {
+        reached_ms[i] = c->catalog->histories[c->result.importers[i][slot]].last_run->run.reached_ms;
+        latest_ms = reached_ms[i] > latest_ms ? reached_ms[i] : latest_ms;
+    }
+    for (size_t i = 0; i < SLOT_IMPORTERS_MAX; i++)
+        if (i >= count || (reached_ms[i] < best->since_ms && reached_ms[i] < latest_ms))
+            c->result.importers[i][slot] = CATALOG_NONE;
+    if (count > 0 && !best->inherited && latest_ms < best->since_ms) /* no key has left before that */
+        latest_ms = best->since_ms - 1;
+    c->result.owner_until_ms[slot] = count > 0 && c->time_ms == INT64_MAX && latest_ms < best->until_ms ? latest_ms : INT64_MAX;
+}
+
 static enum err slot_settle(struct claims *c, unsigned slot, enum sources_failure *failure)
 {
     const struct claim *best = &c->best[slot];
     char time[PROGRESS_TEXT_MAX];
 
     c->result.owner[slot] = best->history;
-    if (best->history == CATALOG_NONE || best->state != ARCHIVE_SLOT_MIGRATING)
-        c->result.importer[slot] = CATALOG_NONE;
+    importers_settle(c, slot);
     if (best->history == CATALOG_NONE)
         return OK;
     *failure = SOURCES_NO_OWNER;
-    if (!reaches(c, best->until_ms) && (c->time_ms != INT64_MAX || best->run == NULL)) {
+    if (!reaches(c, best->until_ms) && (c->time_ms != INT64_MAX || best->run == NULL || was_given_up(c, best, slot))) {
         if (lived_on(c, best))
             return err_set(ERR_NOT_FOUND, "slot %u had moved to a master whose log of that time is not archived: set "
                                           "archive-repository on all nodes", slot);
@@ -199,7 +257,9 @@ static enum err slot_settle(struct claims *c, unsigned slot, enum sources_failur
     if (best->unsure)
         return err_set(ERR_NOT_FOUND, "slot %u changed its owner around that time, and its master stopped before it had archived when",
                        slot);
-    if (best->state != ARCHIVE_SLOT_MIGRATING || c->result.importer[slot] != CATALOG_NONE)
+    if (best->state == ARCHIVE_SLOT_MIGRATING && c->importers[slot] > SLOT_IMPORTERS_MAX)
+        return err_set(ERR_NOT_FOUND, "slot %u was being moved key by key to more than %d masters", slot, SLOT_IMPORTERS_MAX);
+    if (best->state != ARCHIVE_SLOT_MIGRATING || c->importers[slot] > 0)
         return OK;
     if (c->importer_ended[slot])
         *failure = SOURCES_NOT_YET;

@@ -6,10 +6,13 @@
 
 #include "tools/snapshot/sources.h"
 
+enum { SLOT_IMPORTERS_MAX = 4 }; /* each interrupted resharding may leave one */
+
 /* Histories, by slot; CATALOG_NONE: none. */
 struct slot_owners {
     size_t owner[SLOTS];
-    size_t importer[SLOTS]; /* it has those keys of the slot that were moved already */
+    size_t importers[SLOT_IMPORTERS_MAX][SLOTS]; /* they have those keys of the slot that were moved already */
+    msec_t owner_until_ms[SLOTS];                /* the owner's later log deletes keys that an importer has not archived; INT64_MAX: no */
 };
 
 struct claims;

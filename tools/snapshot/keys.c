@@ -159,6 +159,10 @@ static enum err source_copy(const struct keys_copy *c, const struct keys_from *f
     struct helper *h;
     enum err e;
 
+    if (from->only != NULL && s != from->only && !(s->ends_early && s->history == from->only->history))
+        return OK;
+    if (s->ends_early)
+        copy.functions = NULL;
     memcpy(slots, s->slots, sizeof slots);
     copy.slots = s->cluster ? slots : NULL;
     TRY(helper_open_node(&data, dir, &h));

@@ -27,6 +27,7 @@ struct keys_from {
     const struct repository *repository;
     const char *program;    /* as in helper.h */
     struct sources sources; /* borrowed */
+    const struct source *only; /* one master among them; NULL: all */
 };
 enum err keys_copy_sources(const struct keys_copy *c, const struct keys_from *from) WARN_UNUSED;
 

@@ -382,9 +382,14 @@ static enum err moment_find(struct planning *p)
     e = find_all(p, &plan->until, &plan->sources);
     if (e == ERR_NOT_FOUND && p->o->node > 0 && p->o->node <= plan->backup->count && !slots_were_given_up(p))
         return one_node_find(p); /* what is missing may concern only other nodes */
-    for (size_t i = 0; e == OK && plan->until.time_ms == INT64_MAX && i < plan->sources.count; i++)
-        printf("the log was archived until %s UTC\n",
-               progress_moment(p->c->histories[plan->sources.all[i].history].last_run->run.reached_ms, time));
+    for (size_t i = 0; e == OK && plan->until.time_ms == INT64_MAX && i < plan->sources.count; i++) {
+        const struct source *s = &plan->sources.all[i];
+
+        if (s->ends_early)
+            printf("slots that were being moved key by key are restored as of %s UTC\n", progress_moment(s->until.time_ms, time));
+        else
+            printf("the log was archived until %s UTC\n", progress_moment(p->c->histories[s->history].last_run->run.reached_ms, time));
+    }
     return e;
 }
 

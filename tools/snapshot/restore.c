@@ -24,7 +24,7 @@ static enum err restore_keys(const struct repository *r, const struct plan *plan
     if (node_number > (long)plan->sources.count)
         return err_set(ERR_INVALID, "backup %s has %zu nodes", plan->backup->name, plan->sources.count);
     if (node_number > 0)
-        from.sources = (struct sources){.all = plan->sources.all + node_number - 1, .count = 1};
+        from.only = &plan->sources.all[node_number - 1];
     TRY(target_open(&asked, &c.to));
     if (strcmp(key_pattern, "*") == 0) {
         c.functions = &functions;

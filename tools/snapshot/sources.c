@@ -162,21 +162,26 @@ struct gathering {
     const struct catalog_backup *backup;
     const struct until *until;
     struct sources *out;
+    const msec_t *owner_until_ms;
     size_t left[SLOTS]; /* by slot: the history that has it, until that has become a source */
 };
 
-static enum err gather_one(struct gathering *g, size_t history, bool importing)
+static enum err gather_one(struct gathering *g, size_t history, bool importing, msec_t until_ms)
 {
     struct source *s = sources_add(g->out, &g->backup->manifest, base_of(g->finder->catalog, g->backup, history));
+    struct until until = *g->until;
 
     for (unsigned slot = 0; slot < SLOTS; slot++) {
-        s->slots[slot] = g->left[slot] == history;
-        if (s->slots[slot])
+        s->slots[slot] = g->left[slot] == history && (importing || g->owner_until_ms[slot] == until_ms);
+        if (s->slots[slot] || (g->left[slot] == history && until_ms == INT64_MAX))
             g->left[slot] = CATALOG_NONE;
     }
     s->slots_known = true;
     s->importing = importing;
-    return source_aim(g->finder, s, history, g->until);
+    s->ends_early = until_ms != INT64_MAX;
+    if (s->ends_early)
+        until.time_ms = until_ms;
+    return source_aim(g->finder, s, history, &until);
 }
 
 /* node: only the successors of this node of the backup; CATALOG_NONE: all. */
@@ -190,7 +195,7 @@ static enum err gather(struct gathering *g, size_t node, bool importing)
         if (history == CATALOG_NONE || history == passed)
             continue;
         if (node == CATALOG_NONE || catalog_continues(g->finder->catalog, history, g->backup, node))
-            TRY(gather_one(g, history, importing));
+            TRY(gather_one(g, history, importing, INT64_MAX));
         passed = history;
     }
     return OK;
@@ -202,12 +207,20 @@ static enum err find_by_slots(struct source_finder *f, const struct catalog_back
     const struct slot_owners *owners;
 
     TRY(claims_at(f->claims, b, u->time_ms, &owners, &f->failure));
+    g.owner_until_ms = owners->owner_until_ms;
     memcpy(g.left, owners->owner, sizeof g.left);
     for (size_t node = 0; node < b->manifest.count; node++)
         TRY(gather(&g, node, false));
     TRY(gather(&g, CATALOG_NONE, false));
-    memcpy(g.left, owners->importer, sizeof g.left);
-    return gather(&g, CATALOG_NONE, true);
+    for (size_t i = 0; i < SLOT_IMPORTERS_MAX; i++) {
+        memcpy(g.left, owners->importers[i], sizeof g.left);
+        TRY(gather(&g, CATALOG_NONE, true));
+    }
+    memcpy(g.left, owners->owner, sizeof g.left);
+    for (unsigned slot = 0; slot < SLOTS; slot++)
+        if (g.left[slot] != CATALOG_NONE && g.owner_until_ms[slot] != INT64_MAX)
+            TRY(gather_one(&g, g.left[slot], false, g.owner_until_ms[slot]));
+    return OK;
 }
 
 bool sources_know_slots(const struct source_finder *f, const struct catalog_backup *b)
