@@ -79,6 +79,48 @@ static void choose_in_series(struct prune *p, size_t newest)
     }
 }
 
+static bool is_base_of(const struct catalog *c, const struct catalog_backup *b, size_t history)
+{
+    for (size_t node = 0; node < b->manifest.count; node++)
+        if (catalog_continues(c, history, b, node))
+            return true;
+    return false;
+}
+
+static bool gains_slots_after(const struct catalog_run *r, msec_t time_ms)
+{
+    for (size_t i = r->notes.changes.count; i-- > 0 && r->notes.changes.all[i].time_ms >= time_ms;)
+        if (r->notes.changes.all[i].state != ARCHIVE_SLOT_NONE)
+            return true;
+    return false;
+}
+
+/* A master that had no slots at the time of a backup is not in it. If it got some later, its log continues an earlier backup. */
+static void keep_base(struct prune *p, size_t kept, size_t history)
+{
+    size_t base = CATALOG_NONE;
+
+    for (size_t i = 0; i <= kept; i++)
+        if (is_base_of(p->catalog, &p->catalog->backups[i], history) && (base == CATALOG_NONE || !p->stays[base]))
+            base = i;
+    if (base != CATALOG_NONE)
+        p->stays[base] = true;
+}
+
+/* In ascending order, so that a backup which stays only as a base keeps no other. */
+static void keep_bases(struct prune *p)
+{
+    const struct catalog *c = p->catalog;
+
+    for (size_t i = 0; i < c->backup_count; i++) {
+        const struct catalog_backup *b = &c->backups[i];
+
+        for (const struct catalog_run *r = c->runs; p->stays[i] && !b->partial && r != c->runs + c->run_count; r++)
+            if (c->histories[r->history].owner == b->owner && gains_slots_after(r, b->manifest.time_ms) && !is_base_of(c, b, r->history))
+                keep_base(p, i, r->history);
+    }
+}
+
 static void choose(struct prune *p)
 {
     const struct catalog *c = p->catalog;
@@ -177,6 +219,7 @@ static enum err decide(struct prune *p)
     if (c->backup_count == 0 && files > 0)
         return err_set(ERR_NOT_FOUND, "the repository has files but lists no backup: take a backup first");
     choose(p);
+    keep_bases(p);
     for (size_t i = 0; i < c->backup_count; i++)
         if (p->stays[i])
             TRY(use_files(p, &c->backups[i].manifest));
