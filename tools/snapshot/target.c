@@ -15,17 +15,20 @@
 #include <stdlib.h>
 
 enum { HOST_MAX = 300, NODES_MAX = 1024, REDIRECTIONS_MAX = 60, TRY_AGAIN_MS = 200, NO_NODE = UINT16_MAX };
+enum { IDLE_MS = 500 };            /* less than the shortest `timeout` that a server can have */
 enum { BULK_LIMIT_MIN = 1 << 20 }; /* the least proto-max-bulk-len that a server can have */
 
 struct target_node {
     char host[HOST_MAX], port[8];
     struct link *link;
+    msec_t used_ms;
     struct buf requests; /* of the batch */
 };
 
 struct target {
     struct link_options options; /* strings are borrowed */
     bool cluster;
+    uint64_t db;
     struct target_node nodes[NODES_MAX];
     size_t count;
     uint16_t owner[SLOTS];       /* index of a node */
@@ -51,6 +54,45 @@ static enum err node_find(struct target *t, const char *host, const char *port, 
     TRY(link_open_other(&t->options, host, port, &n->link));
     *out = t->count++;
     return OK;
+}
+
+static enum err send_select(struct target *t)
+{
+    char number[24];
+    struct answer r;
+
+    snprintf(number, sizeof number, "%" PRIu64, t->db);
+    TRY(link_ask(t->nodes[0].link, &r, "SELECT", number));
+    answer_free(&r);
+    return OK;
+}
+
+/* A link is idle while a backup is opened or other nodes are filled, and the node may have closed it. No reply may be outstanding. */
+static enum err node_revive(struct target *t, struct target_node *n)
+{
+    bool was_idle = clock_steady_ms() - n->used_ms >= IDLE_MS;
+    struct answer r;
+    enum err e;
+
+    n->used_ms = clock_steady_ms();
+    if (!was_idle)
+        return OK;
+    if ((e = link_ask(n->link, &r, "PING")) == OK)
+        answer_free(&r);
+    if (e == OK || e == ERR_INVALID) /* the user may lack the permission */
+        return OK;
+    link_close(n->link);
+    n->link = NULL;
+    if (t->cluster)
+        return link_open_other(&t->options, n->host, n->port, &n->link);
+    TRY(link_open(&t->options, &n->link));
+    return send_select(t);
+}
+
+static enum err node_send(struct target *t, size_t node, const struct buf *requests)
+{
+    TRY(node_revive(t, &t->nodes[node]));
+    return link_send(t->nodes[node].link, requests);
 }
 
 /* CLUSTER SLOTS: [first, last, [host, port, ...], ...] */
@@ -127,15 +169,11 @@ void target_figures(const struct target *t, struct target_figures *out)
 
 enum err target_select(struct target *t, uint64_t db)
 {
-    char number[24];
-    struct answer r;
-
     if (t->cluster)
         return db == 0 ? OK : err_set(ERR_INVALID, "there are keys in database %" PRIu64 ", and a cluster has database 0 only", db);
-    snprintf(number, sizeof number, "%" PRIu64, db);
-    TRY(link_ask(t->nodes[0].link, &r, "SELECT", number));
-    answer_free(&r);
-    return OK;
+    TRY(node_revive(t, &t->nodes[0]));
+    t->db = db;
+    return send_select(t);
 }
 
 /* ---- Keys ---- */
@@ -216,7 +254,7 @@ static enum err put_alone(struct target *t, const struct target_key *k, bool rep
         if (asking)
             WORDS_STR(&bytes, "ASKING");
         request(&bytes, k, replace);
-        e = link_send(t->nodes[node].link, &bytes);
+        e = node_send(t, node, &bytes);
         buf_free(&bytes);
         if (e == OK && asking && (e = link_read(t->nodes[node].link, &r)) == OK)
             answer_free(&r);
@@ -238,6 +276,7 @@ enum err target_is_empty(struct target *t, bool *out)
     for (size_t i = 0; i < t->count && *out; i++) {
         struct answer r;
 
+        TRY(node_revive(t, &t->nodes[i]));
         TRY(link_ask(t->nodes[i].link, &r, "INFO", "keyspace"));
         *out = strstr(answer_text(&r), ":keys=") == NULL;
         answer_free(&r);
@@ -264,7 +303,7 @@ enum err target_load(struct target *t, slot_t slot, uint64_t db, struct slice fr
     words_add(&request, SLICE_LITERAL("LOAD"));
     words_add_number(&request, (int64_t)db);
     words_add(&request, frame);
-    e = link_send(t->nodes[node].link, &request);
+    e = node_send(t, node, &request);
     buf_free(&request);
     TRY(e);
     TRY(link_read_any(t->nodes[node].link, &r));
@@ -311,7 +350,7 @@ static enum err batch_send(struct target *t, const struct target_key *keys, size
         request(&t->nodes[b->nodes[i]].requests, &keys[i], replace);
     }
     for (size_t i = 0; i < t->count; i++) {
-        enum err e = t->nodes[i].requests.size > 0 ? link_send(t->nodes[i].link, &t->nodes[i].requests) : OK;
+        enum err e = t->nodes[i].requests.size > 0 ? node_send(t, i, &t->nodes[i].requests) : OK;
 
         buf_clear(&t->nodes[i].requests);
         TRY(e);

@@ -1,0 +1,139 @@
+"""Restores of clusters whose slots were half moved, given to a survivor or moved back, and into nodes that close idle connections."""
+import os
+import pathlib
+
+from harness.cluster import Cluster
+from harness.moving import finished, start
+from harness.runner import equal, test, true
+from harness.server import Server, temporary_folder, wait_until
+from harness.snapshots import Repository, archived, archiving
+from test_migration_overtaken import must
+from test_moves_edges import SLOT, add_replica
+from test_restore_cluster import KEYS, restored_content
+
+
+def open_slot(cluster: Cluster, source: Server, target: Server) -> None:
+    must(target, "CLUSTER", "SETSLOT", SLOT, "IMPORTING", cluster.id_of(source))
+    must(source, "CLUSTER", "SETSLOT", SLOT, "MIGRATING", cluster.id_of(target))
+
+
+def move_slots(cluster: Cluster, source: Server, target: Server, first: int, last: int) -> None:
+    start(cluster, source, target, (first, last))
+    equal(finished(source)["state"], "success")
+
+
+@test("a restore takes the keys of a slot from both masters to which it was half moved")
+def _() -> None:
+    repository = Repository()
+    with Cluster(3, **archiving(repository)) as cluster:
+        source = cluster.nodes[0]
+        must(source, "MSET", "{b}0", 0, "{b}1", 1, "{b}2", 2)
+        repository.backup(source)
+        for i in (1, 2):
+            open_slot(cluster, source, cluster.nodes[i])
+            must(source, "MIGRATE", "127.0.0.1", cluster.nodes[i].port, f"{{b}}{i}", 0, 30000)
+        archived(*cluster.nodes)
+    for until in ("latest", "all"):
+        equal(sorted(restored_content(repository, f"--until={until}")), [b"{b}0", b"{b}1", b"{b}2"], until)
+
+
+@test("--until all keeps a key that was moved after the last round of its target's archive")
+def _() -> None:
+    repository = Repository()
+    with Cluster(3, **archiving(repository)) as cluster:
+        source, target, _ = cluster.nodes
+        must(source, "SET", "{b}", 1)
+        repository.backup(source)
+        archived(target)
+        must(target, "CONFIG", "SET", "archive-interval", 3600)
+        open_slot(cluster, source, target)
+        archived(*cluster.nodes)
+        must(target, "CONFIG", "SET", "archive-repository", "")
+        archived(source)
+        must(source, "MIGRATE", "127.0.0.1", target.port, "{b}", 0, 30000)
+        must(source, "SET", "f", "a later write to another slot")
+        archived(source)
+    equal(sorted(restored_content(repository, "--until=all")), [b"f", b"{b}"])
+    parts = []
+    for number in (1, 2, 3):
+        with Server() as node:
+            repository.run("restore", "--keys=*", "--until=all", f"--node={number}", f"--port={node.port}", "latest")
+            parts.append(sorted(must(node, "KEYS", "*")))
+    equal(sorted(parts), [[], [], [b"f", b"{b}"]], "each node by itself")
+
+
+@test("--until all takes the slots of a lost master from the node that has got them by ADDSLOTS")
+def _() -> None:
+    repository = Repository()
+    with Cluster(3, **archiving(repository)) as cluster:
+        repository.backup(cluster.nodes[0])
+        lost = cluster.nodes[2]
+        move_slots(cluster, cluster.nodes[0], lost, SLOT, SLOT)   # this gives it the highest epoch
+        cluster.wait_ok()
+        must(lost, "SET", "{b}old", 1)
+        archived(*cluster.nodes)
+        name = cluster.id_of(lost)
+        cluster.nodes.pop().__exit__()
+        for node in cluster.nodes:
+            must(node, "CLUSTER", "FORGET", name)
+        must(cluster.nodes[0], "CLUSTER", "ADDSLOTSRANGE", SLOT, SLOT, 10923, 16383)
+        cluster.wait_ok()
+        must(cluster.nodes[0], "SET", "{b}new", 1)
+        archived(*cluster.nodes)
+    equal(list(restored_content(repository, "--until=all")), [b"{b}new"])
+
+
+@test("--until all is refused if slots have moved to a master that does not archive after a failover")
+def _() -> None:
+    repository = Repository()
+    with Cluster(3, **archiving(repository)) as cluster:
+        old, target, _ = cluster.nodes
+        new = add_replica(cluster, old, **archiving(repository))
+        repository.backup(old)
+        archived(*cluster.nodes[:3])
+        must(target, "CONFIG", "SET", "archive-repository", "")
+        cluster.nodes.pop(0).__exit__()
+        must(new, "CLUSTER", "FAILOVER", "TAKEOVER")
+        wait_until(lambda: all(min(cluster.slot_map(node))[2] == new.port for node in cluster.nodes), 30, "all know the new master")
+        archived(new)
+        move_slots(cluster, new, target, SLOT, SLOT)
+        archived(new)
+    text = repository.run("export", "--until=all", "latest", os.path.join(temporary_folder(), "dump.rdb"), status=1)
+    true(f"slot {SLOT} had moved" in text, text)
+
+
+@test("prune keeps the backup of a master that the newest one lacks and that has slots again")
+def _() -> None:
+    repository = Repository()
+    with Cluster(3, cluster_allow_replica_migration="no", **archiving(repository)) as cluster:
+        emptied, other, _ = cluster.nodes
+        for _ in range(2):
+            repository.backup(other)
+        move_slots(cluster, emptied, other, 0, 5460)
+        cluster.wait_ok()
+        repository.backup(other)
+        move_slots(cluster, other, emptied, SLOT, SLOT)
+        archived(*cluster.nodes)
+        names = repository.names()
+        repository.run("prune", "--keep-last=1")
+        equal(repository.names(), names[1:])
+        cluster.wait_ok()
+        repository.backup(other)
+        repository.run("prune", "--keep-last=1")
+        equal(len(repository.names()), 1)
+
+
+@test("a restore reconnects to nodes that have closed its idle connections")
+def _() -> None:
+    repository, slow = Repository(), pathlib.Path(temporary_folder(), "slow-server")
+    with Server() as source:
+        must(source, "MSET", *(word for key in KEYS for word in (key, key)))
+        repository.backup(source)
+    slow.write_text(f'#!/bin/sh\nsleep 7\nexec "{source.binary}" "$@"\n')
+    slow.chmod(0o755)
+    with Cluster(3) as cluster, Server() as single:
+        for nodes in (cluster.nodes, [single]):
+            for node in nodes:
+                must(node, "CONFIG", "SET", "timeout", 5)
+            repository.run("restore", "--into-empty", f"--server={slow}", f"--port={nodes[0].port}", "latest")
+            equal(sum(must(node, "DBSIZE") for node in nodes), len(KEYS))
