@@ -1,4 +1,5 @@
 """cairn-cluster connects as redis-cli does: with TLS, client certificates and passwords. It never reports a failure as success."""
+import contextlib
 import os
 import socket
 import subprocess
@@ -6,6 +7,8 @@ import threading
 
 from harness.certificates import certificate, cli_words
 from harness.cluster import Cluster
+from harness.one_shard import make_shard
+from harness.proxy import Proxy
 from harness.runner import equal, skip, test, true
 from harness.server import ROOT, Server, free_port, subject_is_redis, temporary_folder, wait_until
 
@@ -105,3 +108,25 @@ def _() -> None:
     nodes = b"".join(b"%040d 127.0.0.1:%d@0 master - 0 0 1 connected %d\n" % (i, port, i) for i, port in enumerate(ports))
     text = run_on_reply("cancel", b"$%d\r\n%s\r\n" % (len(nodes), nodes))
     equal([f":{port}: " in text for port in ports], [True, True], text)
+
+
+@test("cairn-cluster verify keeps a replica's view in use while it waits for the master's checksums")
+def _() -> None:
+    def calls() -> int:
+        return int(replica.info("commandstats")["cmdstat_integrity|view"].split(",")[0].split("=")[1])
+
+    class Delaying(Proxy):
+        def from_client(self, so_far: int, data: bytearray, sink: socket.socket) -> bytearray:
+            if b"SUMS" in data:
+                before = calls()
+                with contextlib.suppress(AssertionError):
+                    wait_until(lambda: calls() >= before + 2, 10, "the view is touched")
+                touches.append(calls() - before)
+            return data
+
+    touches: list[int] = []
+    with Cluster(2, create=False) as cluster, Delaying(cluster.nodes[0].port) as proxy, cluster.nodes[0].connect() as c:
+        make_shard(cluster, lambda _: c.must("CONFIG", "SET", "cluster-announce-port", proxy.port))
+        replica = cluster.nodes[1]
+        tool("verify", replica.address)
+        true(min(touches) >= 2, str(touches))
