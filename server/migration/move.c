@@ -395,6 +395,7 @@ struct moves *moves_new(struct node *n, struct cluster_service *service)
     m->service = service;
     pthread_mutex_init(&m->lock, NULL);
     pthread_mutex_init(&m->telling, NULL);
+    repl_on_skipped_marks(node_replication(n), moves_repeat_marks, m);
     thread_cond_init(&m->wake);
     thread_cond_init(&m->ledger_wake);
     cluster_service_set_migration(service, &(struct cluster_migration){.context = m, .gate = ask_gate, .has_slot = ask_slot,

@@ -112,7 +112,6 @@ struct moves {
     struct buf open_said;
     bool open_told;
     msec_t open_ms;
-    uint64_t copies_seen; /* repl_copies_finished */
 
     pthread_mutex_t telling;   /* keeps the marks of arriving slots in order; before the cluster service's lock */
     atomic_bool arrivals_due;  /* a restart or a full sync may have kept the end of an import from a replica */
@@ -195,6 +194,8 @@ const char *move_state_name(enum move_state state);
 bool moves_tell_replicas(struct moves *m, bool always);
 /* Tells them once that no slots are arriving, if that is so and they may have missed it. */
 void moves_tell_no_arrivals(struct moves *m);
+/* For a replica that skips the earlier marks. If the log takes nothing now, the background thread tries again. */
+void moves_repeat_marks(void *moves);
 /* "0-5 7" */
 void move_ranges(const struct move *v, char separator, struct buf *out);
 

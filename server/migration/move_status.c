@@ -118,16 +118,12 @@ static void tell_open(void *context, struct cluster *core)
     struct buf text = {0};
     msec_t now = clock_steady_ms();
     bool news, due;
-    uint64_t copies;
 
     if (r == NULL || node_is_replica(m->node) || !cluster_print_open(core, &text)) {
         m->open_told = false;
         buf_clear(&m->open_said);
         return;
     }
-    copies = repl_copies_finished(r);
-    m->open_told &= copies == m->copies_seen; /* a full sync skips marks */
-    m->copies_seen = copies;
     news = !slice_equal(buf_slice(&text), buf_slice(&m->open_said));
     due = !m->open_told || (text.size > 0 && now - m->open_ms >= MARK_MS);
     if ((news || due) && repl_tell_mark(r, REPL_MARK_OPEN, buf_slice(&text), news)) {
@@ -144,6 +140,22 @@ static void tell_open(void *context, struct cluster *core)
 void moves_tell_open(struct moves *m)
 {
     cluster_service_read(m->service, tell_open, m);
+}
+
+static void tell_open_again(void *context, struct cluster *core)
+{
+    struct moves *m = context;
+
+    m->open_told = false;
+    tell_open(m, core);
+}
+
+void moves_repeat_marks(void *moves)
+{
+    struct moves *m = moves;
+
+    cluster_service_read(m->service, tell_open_again, m);
+    moves_tell_no_arrivals(m);
 }
 
 static void put_text(struct call *c, const char *name, const char *text)

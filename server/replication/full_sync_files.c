@@ -175,6 +175,7 @@ static enum err ship_files(struct job *j, const struct copy_place *told)
 
     log_event(LOG_NOTICE, "copy_begins address=%s id=%.8s file=%u offset=%llu of_files=%zu", client_address(j->replica->client),
               j->held->id, place.file, (unsigned long long)place.offset, j->held->files);
+    repl_repeat_marks(r);
     announce(j);
     e = send_frame(j, &bytes, &(struct copy_frame){.kind = COPY_MANIFEST, .payload = buf_slice(&j->held->manifest)});
     for (uint32_t i = place.file; i < j->held->files && e == OK; i++)

@@ -246,6 +246,7 @@ static enum err copy_run(struct copy *c, struct set_view *view)
     char head[64];
 
     wal_history(c->repl->wal, &h);
+    repl_repeat_marks(c->repl);
     states_set(c, lsn);
     announce(c, &h, lsn);
     if (!c->by_eof) {

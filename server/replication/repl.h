@@ -133,8 +133,8 @@ enum repl_mark {
 };
 /* needed: also if no replica listens now; one that comes back later finds it in the log. False: nothing was said. */
 bool repl_tell_mark(struct repl *r, enum repl_mark which, struct slice text, bool needed) WARN_UNUSED;
-/* Counts the replicas that have come online by a full sync or a rewind, and so have not seen the marks before it. */
-uint64_t repl_copies_finished(struct repl *r);
+/* `repeat` is called when a full sync or a rewind begins, which skips earlier marks. Set it before repl_start. */
+void repl_on_skipped_marks(struct repl *r, void (*repeat)(void *context), void *context);
 /* On a replica: replaces *text by what the primary said last; false: nothing since. Outside bytes. */
 bool repl_take_mark(struct repl *r, enum repl_mark which, struct buf *text) WARN_UNUSED;
 /* The link thread: the message of a PING in the stream. */

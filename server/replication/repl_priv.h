@@ -105,6 +105,8 @@ struct repl {
     struct repl_verify *verify;
     struct repl_ledger *ledger;
     struct repl_sync *sync;
+    void (*repeat_marks)(void *context); /* NULL outside a cluster */
+    void *repeat_marks_context;
     msec_t ask_copy_ms; /* the main thread's: repl_damage_tick */
     int tail_hold;      /* the main thread's: repl_lost_tick; -1: none */
     size_t cores_lanes; /* repl-apply-threads 0 */
@@ -153,7 +155,7 @@ struct repl {
     _Atomic uint64_t copy_bytes;   /* received of the copy under way */
     _Atomic int64_t copy_total;    /* -1 unknown */
     _Atomic uint64_t input_bytes, output_bytes;
-    _Atomic uint64_t sync_full, sync_partial_ok, sync_partial_err, copies_finished;
+    _Atomic uint64_t sync_full, sync_partial_ok, sync_partial_err;
     _Atomic lsn_t wanted;     /* repl_want_offset; 0: nothing */
     _Atomic uint64_t waves, wave_commands; /* applied by lanes */
     _Atomic uint64_t not_applied; /* commands of the stream that this node does not know or refuses */
@@ -290,6 +292,10 @@ size_t repl_apply_threads(struct repl *r);
 /* ---- full_sync_load.c ---- */
 /* Receives a whole copy that is replid's at lsn and puts it into the place of the data. *db: selected in the stream. */
 enum err repl_load_run(struct repl_wire *w, const char *replid, lsn_t lsn) WARN_UNUSED;
+
+/* ---- repl_slot_marks.c ---- */
+/* A full sync or a rewind has got its position, and skips the marks before it. No lock may be held. */
+void repl_repeat_marks(struct repl *r);
 
 /* ---- repl_slot_marks.c; for the link thread ---- */
 /* Before PSYNC: reads r->imports from its file. */

@@ -244,6 +244,7 @@ static enum err send_begin(struct job *j, const struct history *h)
     struct replica *p = j->replica;
     const int selected = repl_selected_at(r, j->lsn);
 
+    repl_repeat_marks(r);
     pthread_mutex_lock(&r->list_lock); /* no more newlines from here on */
     p->state = REPLICA_COPIES;
     p->from = p->sent = j->lsn;

@@ -130,7 +130,6 @@ static void acknowledge(struct repl *r, struct session *s, const struct repl_ack
         p->fsynced = ack->fsynced;
     p->acked_ms = clock_steady_ms();
     if (p->wants_ack) {
-        atomic_fetch_add(&r->copies_finished, 1);
         p->wants_ack = false;
         p->state = REPLICA_ONLINE;
         repl_feed_wake(r);

@@ -73,9 +73,16 @@ bool repl_tell_mark(struct repl *r, enum repl_mark which, struct slice mark, boo
     return may;
 }
 
-uint64_t repl_copies_finished(struct repl *r)
+void repl_on_skipped_marks(struct repl *r, void (*repeat)(void *context), void *context)
 {
-    return atomic_load(&r->copies_finished);
+    r->repeat_marks = repeat;
+    r->repeat_marks_context = context;
+}
+
+void repl_repeat_marks(struct repl *r)
+{
+    if (r->repeat_marks != NULL)
+        r->repeat_marks(r->repeat_marks_context);
 }
 
 static void note_mark(struct repl *r, int which, struct slice text)
