@@ -22,7 +22,7 @@ enum { GROWTH_PART = 256 }; /* of maxmemory. A glance asks the allocator only af
  */
 static int64_t memory_excess(struct node *n, uint64_t objects)
 {
-    uint64_t total = atomic_load(&n->memory_total), ceiling = memory_split_ceiling(total), pages, coming;
+    uint64_t total = node_memory_total(n), ceiling = memory_split_ceiling(total), pages, coming;
     struct memory_figures f;
 
     if ((objects < node_objects_share(n) / 4 && spool_figures().file_bytes == 0) || !memory_allocator_figures(&f)) {
@@ -50,7 +50,7 @@ bool memory_watch_is_urgent(struct memory_watch *w, struct node *n)
 void memory_watch_glance(struct memory_watch *w, struct node *n)
 {
     uint64_t bytes = machine_resident().anonymous_bytes;
-    bool has_grown = bytes > w->anonymous_bytes + atomic_load(&n->memory_total) / GROWTH_PART;
+    bool has_grown = bytes > w->anonymous_bytes + node_memory_total(n) / GROWTH_PART;
 
     if (has_grown || bytes < w->anonymous_bytes)
         w->anonymous_bytes = bytes;
@@ -65,7 +65,7 @@ void memory_watch_loading(struct node *n)
 
 void memory_watch_budget(struct node *n)
 {
-    bool is_tight = memory_split_is_tight(atomic_load(&n->memory_total));
+    bool is_tight = memory_split_is_tight(node_memory_total(n));
     struct memory_use use = {.cache_unused = is_tight ? 0 : store_cache_unused(node_store(n)),
                              .unread = clients_unread_bytes(node_clients(n))};
     struct set_figures set;

@@ -107,11 +107,12 @@ static void end_held(struct syncer *s, bool all)
     commit_gate_look(s->node->commit_gate, &view);
     for (size_t left = atomic_load(&s->holding); left > 0; left--) {
         const struct held *h = (const void *)spool_queue_front(&s->held).data;
+        enum commit_verdict verdict = commit_view_judge(&view, h->ticket);
 
-        if (!all && commit_view_judge(&view, h->ticket) == COMMIT_HOLD)
+        if (!all && verdict == COMMIT_HOLD)
             break;
         pthread_mutex_unlock(&s->lock);
-        if (commit_view_judge(&view, h->ticket) == COMMIT_RELEASE)
+        if (verdict == COMMIT_RELEASE)
             h->send(s->node, slice_of(h->bytes, h->channel_size), slice_of(h->bytes + h->channel_size, h->text_size));
         pthread_mutex_lock(&s->lock);
         spool_queue_pop(&s->held, held_bytes(h->channel_size + h->text_size));

@@ -53,7 +53,7 @@ static uint64_t spare_of_node(struct node *n)
         machine_bytes = machine_here().memory_bytes;
         atomic_store(&n->machine_bytes, machine_bytes);
     }
-    return spare_bytes(machine_bytes, atomic_load(&n->memory_total));
+    return spare_bytes(machine_bytes, node_memory_total(n));
 }
 
 /* Whoever follows a master or loads a file cannot refuse. */

@@ -305,8 +305,9 @@ static enum err check_admitted(struct call *c)
 }
 
 /* text: the command for replicas; empty: the whole state. */
-static enum err change(struct node *n, struct call *c, struct library_set *take_set, struct slice text)
+static enum err change(struct call *c, struct library_set *take_set, struct slice text)
 {
+    struct node *n = c->node;
     struct libraries *l = node_scripts(n)->libraries;
     bool own = !c->session->is_primary;
     struct buf state = {0};
@@ -395,7 +396,7 @@ static enum err put(struct call *c, struct library *take_library, bool replace)
     list[at] = take_library;
     TRY(set_new(list, at < count ? count : count + 1, &set));
     WORDS(&text, SLICE_LITERAL("FUNCTION"), SLICE_LITERAL("LOAD"), SLICE_LITERAL("REPLACE"), buf_slice(&take_library->code));
-    e = change(c->node, c, set, buf_slice(&text));
+    e = change(c, set, buf_slice(&text));
     buf_free(&text);
     return e;
 }
@@ -461,7 +462,7 @@ enum err function_delete(struct call *c, struct slice name)
         return c->session->is_primary ? reply_ok(c) : reply_error(c, "ERR Library not found");
     }
     WORDS(&text, SLICE_LITERAL("FUNCTION"), SLICE_LITERAL("DELETE"), name);
-    e = change(c->node, c, set_without(l->set, at), buf_slice(&text));
+    e = change(c, set_without(l->set, at), buf_slice(&text));
     change_end(c);
     buf_free(&text);
     return e == OK ? reply_ok(c) : answer(c, e);
@@ -474,7 +475,7 @@ enum err function_flush(struct call *c)
 
     change_begin(c);
     if (e == OK)
-        e = change(c->node, c, set, SLICE_LITERAL("*2\r\n$8\r\nFUNCTION\r\n$5\r\nFLUSH\r\n"));
+        e = change(c, set, SLICE_LITERAL("*2\r\n$8\r\nFUNCTION\r\n$5\r\nFLUSH\r\n"));
     change_end(c);
     return e == OK ? reply_ok(c) : answer(c, e);
 }
@@ -537,7 +538,7 @@ enum err function_restore(struct call *c, struct slice payload, enum restore_pol
         drop_rivals(l, added[i]);
     e = merge(policy == RESTORE_FLUSH ? &none : l->set, added, count, policy, &set);
     if (e == OK)
-        e = change(c->node, c, set, (struct slice){0});
+        e = change(c, set, (struct slice){0});
     change_end(c);
     return e == OK ? reply_ok(c) : answer(c, e);
 }
