@@ -91,7 +91,10 @@ struct move {
 };
 
 /* How often replicas are told again what they must know when they lead: one that came by a whole copy has not heard it. */
-enum { MARK_MS = 1000, MOVE_REPLICAS_MS = 20000 /* the target waits so long for its replicas to take a piece */ };
+enum { MARK_MS = 1000 };
+
+/* How long the target waits for its replicas to acknowledge a part of the import. */
+enum { MOVE_REPLICAS_MS = 20000 };
 
 struct moves {
     struct node *node;

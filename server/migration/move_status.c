@@ -98,7 +98,8 @@ void moves_tell_no_arrivals(struct moves *m)
 {
     uint8_t dropping[SLOTS / 8] = {0};
 
-    if (!cluster_service_started(m->service) || !atomic_exchange(&m->arrivals_due, false)) /* the start begins the drops */
+    /* Before the cluster service starts, the slots of an interrupted import are not yet marked for deletion. */
+    if (!cluster_service_started(m->service) || !atomic_exchange(&m->arrivals_due, false))
         return;
     pthread_mutex_lock(&m->telling);
     if (atomic_load(&m->arriving) == 0) { /* else the import's own marks follow */

@@ -3,7 +3,7 @@
  *
  * What SCRIPT LOAD brought stays until SCRIPT FLUSH. What EVAL brought makes room, oldest first, when there is too much of it:
  * programs that build every script anew would fill the memory. Interpreters drop what they compiled when `generation` changes: after
- * a flush, and whenever half of the allowed bytes have made room.
+ * a flush, and whenever the evicted scripts add up to half of the limit.
  */
 #include "server/script/script_priv.h"
 
