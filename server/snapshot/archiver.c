@@ -41,6 +41,7 @@ struct archiver {
     char began_replid[HISTORY_ID_BYTES + 1]; /* the history that began_ms is about */
     char start_replid[HISTORY_ID_BYTES + 1]; /* the history at the start, until this process has added to its archive */
     lsn_t start_tail;
+    msec_t start_tail_ms; /* the time of the frame that ends at start_tail, once this process has read it */
     char foreign[HISTORY_ID_BYTES + 1]; /* a history whose archive is not this log's; "": none */
     msec_t tried_ms;
     /* Under lock */
@@ -313,6 +314,8 @@ static enum err part_read(struct archiver *a, struct wal_reader *r, lsn_t to, st
         buf_append_slice(frames, f.bytes);
         part->time_ms = f.head.time_ms;
         part->end = f.end;
+        if (f.end == a->start_tail)
+            a->start_tail_ms = f.head.time_ms;
     }
     part->frames = buf_slice(frames);
     return OK;
@@ -357,6 +360,18 @@ static enum err find_repository(struct archiver *a, const char *path)
     return e;
 }
 
+/* The time until which the run is complete. A master must not vouch for a time in which its replica may have taken writes. */
+static msec_t complete_until(const struct archiver *a, msec_t round_ms)
+{
+    msec_t sure_ms;
+
+    if (!slot_record_in_doubt(record_of(a), &sure_ms) || sure_ms > round_ms)
+        return round_ms;
+    if (sure_ms == 0)
+        sure_ms = a->start_tail_ms;
+    return sure_ms > a->run.reached_ms ? sure_ms : a->run.reached_ms;
+}
+
 static enum err round_run(struct archiver *a, const char *path)
 {
     struct wal *wal = node_wal(a->node);
@@ -376,7 +391,7 @@ static enum err round_run(struct archiver *a, const char *path)
     if (e == OK)
         e = notes_save(a, &a->run);
     if (e == OK) {
-        a->run.reached_ms = now_ms;
+        a->run.reached_ms = complete_until(a, now_ms);
         e = archive_save(a->place.vfs, a->place.dir, &a->run);
     }
     if (e != OK) { /* the next round looks at what the repository has, and the log */
@@ -497,6 +512,7 @@ static void tick(void *context, msec_t now_ms)
     struct archiver *a = context;
     struct buf path = {0};
 
+    slot_record_tick(record_of(a), config_int(node_config(a->node), "cluster-node-timeout"));
     if (!a->running && config_string(node_config(a->node), "archive-repository", &path)[0] != '\0')
         a->running = thread_start(&a->thread, "archiver", run, a) == OK; /* else the next tick tries again */
     buf_free(&path);

@@ -7,12 +7,14 @@
 #include "server/snapshot/slot_record.h"
 
 #include "base/check.h"
+#include "base/clock.h"
 #include "cluster/routing.h"
 
 #include <pthread.h>
 #include <stdlib.h>
 
 enum { PENDING_MAX = ARCHIVE_CHANGES_MAX / 4 };
+enum { CATCH_UP_MS = 2000 }; /* the time that a process needs after a stall to hear of a failover */
 
 struct slot_record {
     void (*wake)(void *context); /* set once; NULL: there is no archiver */
@@ -26,6 +28,10 @@ struct slot_record {
     size_t added; /* so many of them are in notes that are being saved */
     bool has_open; /* keys may be moving one by one, and a restore needs the logs of both nodes */
     bool news, has_slots, has_peers; /* has_peers: `peers` has been filled in, if only with nobody */
+    bool replaceable; /* it has slots, and the cluster has replicas */
+    bool cut_off;     /* it is replaceable and sees the cluster as down, or has become a replica while it was in doubt */
+    msec_t sure_ms;   /* when it was last known not to have been replaced; 0: not since the start */
+    msec_t ticked_ms, stall_ms, catches_up_until_ms;
 };
 
 struct slot_record *slot_record_new(void)
@@ -65,6 +71,56 @@ static void fold_pending(struct slot_record *r, size_t count)
     r->added = 0;
 }
 
+/* ---- Whether a replica may have taken over ---- */
+
+/* Notices a stall and moves sure_ms forward. Unix time is used because the steady clock stops while a machine is suspended. */
+static bool doubt_update(struct slot_record *r, msec_t now_ms)
+{
+    if (r->replaceable && r->stall_ms > 0 && now_ms - r->ticked_ms > r->stall_ms)
+        r->catches_up_until_ms = now_ms + CATCH_UP_MS;
+    if (r->cut_off || (now_ms < r->catches_up_until_ms && now_ms + CATCH_UP_MS >= r->catches_up_until_ms))
+        return true;
+    r->sure_ms = now_ms;
+    return false;
+}
+
+static void doubt_take_map(struct slot_record *r, const struct cluster_map *map, bool has_slots, msec_t now_ms)
+{
+    bool is_first = r->node[0] == '\0', was_in_doubt = is_first || doubt_update(r, now_ms);
+
+    if (!is_first && has_slots && !r->has_slots)
+        r->sure_ms = now_ms;
+    r->replaceable = false;
+    for (size_t i = 0; i < map->node_count && has_slots; i++)
+        r->replaceable |= map->nodes[i].replica;
+    /* The replica that has taken over may be known as a master before its slots are. */
+    r->cut_off = map->replica ? was_in_doubt : has_slots && !map->ok && (r->replaceable || r->cut_off);
+    r->news |= was_in_doubt && !r->cut_off;
+}
+
+void slot_record_tick(struct slot_record *r, msec_t stall_ms)
+{
+    msec_t now_ms;
+
+    pthread_mutex_lock(&r->lock);
+    now_ms = clock_ms(CLOCK_REALTIME);
+    (void)doubt_update(r, now_ms);
+    r->ticked_ms = now_ms;
+    r->stall_ms = stall_ms > CATCH_UP_MS ? stall_ms : CATCH_UP_MS;
+    pthread_mutex_unlock(&r->lock);
+}
+
+bool slot_record_in_doubt(struct slot_record *r, msec_t *sure_ms)
+{
+    bool in_doubt;
+
+    pthread_mutex_lock(&r->lock);
+    in_doubt = doubt_update(r, clock_ms(CLOCK_REALTIME));
+    *sure_ms = r->sure_ms;
+    pthread_mutex_unlock(&r->lock);
+    return in_doubt;
+}
+
 /* ---- From the cluster ---- */
 
 static uint8_t state_of(const struct cluster_map *map, unsigned slot)
@@ -96,6 +152,7 @@ void slot_record_map(struct slot_record *r, const struct cluster_map *map, uint6
         any |= states[slot] = state_of(map, slot);
     pthread_mutex_lock(&r->lock);
     when.from_ms = when.time_ms = vfs_posix()->now_ms(vfs_posix()->context);
+    doubt_take_map(r, map, any != 0, clock_ms(CLOCK_REALTIME));
     if (r->node[0] == '\0') { /* the first map is the result of changes that happened before this start */
         memcpy(r->base, states, sizeof states);
         memcpy(r->now, states, sizeof states);

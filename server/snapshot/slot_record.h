@@ -25,6 +25,15 @@ void slot_record_map(struct slot_record *r, const struct cluster_map *map, uint6
 void slot_record_hurry(struct slot_record *r);
 void slot_record_on_hurry(struct slot_record *r, void (*wake)(void *context), void *context); /* before the cluster starts */
 
+/* Called regularly. A pause of more than stall_ms between two calls is long enough for a failover. */
+void slot_record_tick(struct slot_record *r, msec_t stall_ms);
+
+/*
+ * Whether a replica may have taken over without this master knowing it, as after a restart, a stall or a network partition. Its log then
+ * describes its slots only until *sure_ms, which is 0 if it has been in doubt since its start.
+ */
+bool slot_record_in_doubt(struct slot_record *r, msec_t *sure_ms);
+
 /* Whether a slot is open, or something has changed since the last call of slot_record_add_to or slot_record_forget. */
 bool slot_record_has_news(struct slot_record *r);
 

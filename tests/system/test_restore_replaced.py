@@ -1,0 +1,78 @@
+"""The archive of a master that was away does not cover the time in which its replica took the writes."""
+import os
+
+from harness.cluster import Cluster
+from harness.runner import equal, test, true
+from harness.server import temporary_folder, wait_until
+from harness.snapshots import Repository, archived, archiving
+from test_migration_overtaken import must
+from test_moves_edges import add_replica
+from test_restore_cluster import now, restored_content
+
+
+def replace_master(killed: bool, replica_archives: bool) -> None:
+    repository = Repository()
+    with Cluster(3, **archiving(repository)) as cluster:
+        old, *others = cluster.nodes
+        new = add_replica(cluster, old, **(archiving(repository) if replica_archives else {}))
+        repository.backup(old)
+        archived(old)
+        with old.connect() as c:
+            c.must("SET", "{b}1", 1)
+            before = now()
+            c.must("SET", "{b}2", 1)
+            equal(c.must("WAIT", 1, 30000), 1)
+        (old.kill if killed else old.pause)()
+        wait_until(lambda: new.info("replication")["role"] == "master", 60, "the replica takes over")
+        with new.connect() as c:
+            wait_until(lambda: c.command("SET", "{b}3", 1)[0] == "+", 30, "it takes writes")
+        meanwhile = now()
+        if killed:
+            for node in (new, *others):     # nobody can tell the old master the news before it has archived
+                node.pause()
+            archived(old.start())
+            for node in (new, *others):
+                node.resume()
+        else:
+            old.resume()
+        wait_until(lambda: old.info("replication")["role"] == "slave", 60, "the old master steps down")
+        cluster.wait_ok()
+        archived(*others, *([new] if replica_archives else []))
+    if killed or replica_archives:
+        equal(list(restored_content(repository, f"--until={before}")), [b"{b}1"])
+    if replica_archives:
+        equal(sorted(restored_content(repository, f"--until={meanwhile}")), [b"{b}1", b"{b}2", b"{b}3"])
+    else:
+        text = repository.run("export", f"--until={meanwhile}", "latest", os.path.join(temporary_folder(), "dump.rdb"), status=1)
+        true("the log of the master of slot 0 is archived until" in text, text)
+
+
+@test("a restore to the downtime of a killed master is refused if its successor does not archive")
+def _() -> None:
+    replace_master(killed=True, replica_archives=False)
+
+
+@test("a restore to the downtime of a stalled master is refused if its successor does not archive")
+def _() -> None:
+    replace_master(killed=False, replica_archives=False)
+
+
+@test("a restore to the downtime of a master takes the writes of its successor")
+def _() -> None:
+    replace_master(killed=True, replica_archives=True)
+
+
+@test("the downtime of a master that was not replaced can be restored")
+def _() -> None:
+    repository = Repository()
+    with Cluster(3, **archiving(repository)) as cluster:
+        master = cluster.nodes[0]
+        add_replica(cluster, master, cluster_replica_no_failover="yes")
+        repository.backup(master)
+        must(master, "SET", "{b}", 1)
+        master.kill()
+        meanwhile = now()
+        master.start()
+        cluster.wait_ok()
+        archived(*cluster.nodes[:3])
+    equal(list(restored_content(repository, f"--until={meanwhile}")), [b"{b}"])
