@@ -52,7 +52,7 @@ static const struct rank_entry *choose(struct descent *d, const struct rank_node
     return entry;
 }
 
-/* A node that disagrees with the count above it is as good as none: the tree is then built anew. */
+/* A node that disagrees with the count above it is as good as none. A wrong root is replaced by the next build. */
 static enum err descend(const struct rank_tree *tree, struct descent *d)
 {
     uint64_t number = 0;

@@ -17,6 +17,7 @@
 #include "engine/set/hints.h"
 #include "engine/set/key_index.h"
 #include "engine/set/rename_priv.h"
+#include "engine/set/repair_revived.h"
 #include "engine/set/rows_priv.h"
 #include "engine/set/set_priv.h"
 #include "engine/set/txn_priv.h"
@@ -90,10 +91,12 @@ static enum err read_rows(struct repair *r, struct obj *o, enum row_kind kind)
     enum err e;
 
     row_id_start(&r->lower, o->slot, kind, obj_big_get(o).id);
+    if (!salvage_gap_has_prefix(r->gap, buf_slice(&r->lower)))
+        return OK;
     TRY(cursor_open_prefix(r->set->store, family_of(r->txn, o), STORE_DISK_ONCE, buf_slice(&r->lower), &c));
     if (slice_compare(buf_slice(&r->gap->first), buf_slice(&r->lower)) > 0)
         cursor_seek(c, buf_slice(&r->gap->first));
-    else if (in_gap(r, buf_slice(&r->lower)))
+    else
         cursor_first(c);
     while (cursor_valid(c) && in_gap(r, cursor_key(c)))
         cursor_next(c);
@@ -109,7 +112,7 @@ static enum err read_key(struct repair *r, struct slice key, struct obj **o)
     if ((*o)->form != OBJ_BIG || r->gap == NULL)
         return OK;
     TRY(read_rows(r, *o, ROW_ELEMENT));
-    return read_rows(r, *o, ROW_SCORE);
+    return obj_rows((*o)->type) == OBJ_ROWS_SCORED ? read_rows(r, *o, ROW_SCORE) : OK;
 }
 
 static enum err look_at(struct repair *r, struct slice key)
@@ -306,7 +309,8 @@ static enum err recount_gap(struct repair *r)
     enum err e = drain_space(r->set, space, space->floor, true);
 
     for (unsigned slot = r->first_slot; slot < r->slots_end && e == OK; slot++)
-        e = recount_slot(r, space, (slot_t)slot, hints);
+        if ((e = repair_revived_delete(r->set, space, (slot_t)slot, r->gap)) == OK)
+            e = recount_slot(r, space, (slot_t)slot, hints);
     for (unsigned slot = 0; slot < SLOTS && slot_of(&r->gap->last) >= SLOTS; slot++) /* the count rows themselves were in the gap */
         save_counts(space, (slot_t)slot);
     if (e == OK)

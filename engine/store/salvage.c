@@ -154,6 +154,13 @@ void salvage_end(struct salvage *v)
     holes_remove_all();
 }
 
+bool salvage_gap_has_prefix(const struct salvage_gap *gap, struct slice prefix)
+{
+    struct slice first = slice_of(gap->first.data, gap->first.size < prefix.size ? gap->first.size : prefix.size);
+
+    return slice_compare(first, prefix) <= 0 && slice_compare(prefix, buf_slice(&gap->last)) <= 0;
+}
+
 bool salvage_skip_damage(bool on)
 {
     return holes_show(on);

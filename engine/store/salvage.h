@@ -28,6 +28,9 @@ struct salvage_gap {
     struct buf keys; /* row keys that were made out in the blocks, some perhaps wrongly: size u32, bytes; size u32, bytes ... */
 };
 
+/* Whether a row that begins with these bytes can lie in the gap. */
+bool salvage_gap_has_prefix(const struct salvage_gap *gap, struct slice prefix);
+
 struct salvage {
     struct salvage_gap *gaps;
     size_t blocks;
