@@ -34,7 +34,7 @@ struct walk {
     check_found *found;
     void *context;
     unsigned slot;
-    struct id_rows *ids; /* of the slot, ascending */
+    struct id_rows *ids; /* of the slot: one for each kind of row that an id has */
     size_t count, capacity;
     struct buf open;     /* struct id_rows: rows without a key in their slot, and keys whose rows lie in another slot */
 };
@@ -46,23 +46,29 @@ static int by_id(const void *a, const void *b)
     return (x->id > y->id) - (x->id < y->id);
 }
 
-/* Elements bring their ids in ascending order; the others look theirs up. */
+/* The rows of one kind and id follow each other. */
 static struct id_rows *id_get(struct walk *w, uint64_t id)
 {
-    struct id_rows wanted = {.id = id, .slot = w->slot};
-    struct id_rows *at = w->count > 0 ? bsearch(&wanted, w->ids, w->count, sizeof *w->ids, by_id) : NULL;
-
-    if (at != NULL)
-        return at;
+    if (w->count > 0 && w->ids[w->count - 1].id == id)
+        return &w->ids[w->count - 1];
     if (w->count == w->capacity) {
         w->capacity = w->capacity != 0 ? w->capacity * 2 : 64;
         w->ids = realloc(w->ids, w->capacity * sizeof *w->ids);
         check(w->ids != NULL);
     }
-    w->ids[w->count++] = wanted;
-    if (w->count > 1 && w->ids[w->count - 2].id > id)
-        qsort(w->ids, w->count, sizeof *w->ids, by_id);
-    return bsearch(&wanted, w->ids, w->count, sizeof *w->ids, by_id);
+    w->ids[w->count] = (struct id_rows){.id = id, .slot = w->slot};
+    return &w->ids[w->count++];
+}
+
+static struct id_rows id_join(const struct id_rows *a, const struct id_rows *b)
+{
+    struct id_rows both = a->named ? *a : *b;
+
+    both.elements = a->elements + b->elements;
+    both.scores = a->scores + b->scores;
+    both.ranked = a->ranked + b->ranked;
+    both.garbage = a->garbage || b->garbage;
+    return both;
 }
 
 /* Whether a BIG value of this type, whose record counts so many, may have these rows. */
@@ -104,8 +110,12 @@ static void id_end(struct walk *w, const struct id_rows *i)
 
 static void slot_end(struct walk *w)
 {
+    if (w->count > 1)
+        qsort(w->ids, w->count, sizeof *w->ids, by_id);
     for (size_t i = 0; i < w->count; i++) {
-        if (w->ids[i].named || w->ids[i].garbage)
+        if (i + 1 < w->count && w->ids[i + 1].id == w->ids[i].id)
+            w->ids[i + 1] = id_join(&w->ids[i], &w->ids[i + 1]);
+        else if (w->ids[i].named || w->ids[i].garbage)
             id_end(w, &w->ids[i]);
         else
             buf_append(&w->open, &w->ids[i], sizeof *w->ids);
@@ -123,15 +133,8 @@ static void open_end(struct walk *w)
     for (size_t i = 0; i < count; i++) {
         struct id_rows one = all[i];
 
-        if (i + 1 < count && all[i + 1].id == one.id && all[i + 1].slot == one.slot && all[i + 1].named != one.named) {
-            const struct id_rows *rows = one.named ? &all[i + 1] : &all[i];
-
-            one = one.named ? one : all[i + 1];
-            one.elements = rows->elements;
-            one.scores = rows->scores;
-            one.ranked = rows->ranked;
-            i++;
-        }
+        if (i + 1 < count && all[i + 1].id == one.id && all[i + 1].slot == one.slot && all[i + 1].named != one.named)
+            one = id_join(&one, &all[++i]);
         id_end(w, &one);
     }
 }
