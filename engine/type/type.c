@@ -3,6 +3,7 @@
  */
 #include "engine/type/type.h"
 
+#include "engine/type/element_walk.h"
 #include "engine/type/packed.h"
 
 static const struct type *const types[] = {
@@ -48,7 +49,7 @@ enum err value_digest(struct txn *t, struct obj *o, struct buf *scratch, const s
 enum err value_rows_memory(struct txn *t, struct obj *o, uint64_t samples, uint64_t *bytes)
 {
     enum obj_rows kind = obj_rows(o->type);
-    uint64_t seen = 0, sum = 0, rows = obj_count(o);
+    uint64_t seen = 0, covered = 0, sum = 0, rows = obj_count(o);
     struct txn_cursor cursor;
     enum err e = OK;
 
@@ -57,6 +58,8 @@ enum err value_rows_memory(struct txn *t, struct obj *o, uint64_t samples, uint6
         return OK;
     if (kind == OBJ_ROWS_CHUNKS)
         rows = (obj_count(o) + OBJ_CHUNK_BYTES - 1) / OBJ_CHUNK_BYTES;
+    if (elements_too_many(t, samples == 0 || samples > rows ? rows : samples))
+        return ERR_COLD;
     if (kind == OBJ_ROWS_CHUNKS || kind == OBJ_ROWS_INDEXED)
         TRY(txn_indexes(t, o, 0, false, &cursor));
     else if (kind == OBJ_ROWS_ORDERED)
@@ -66,12 +69,13 @@ enum err value_rows_memory(struct txn *t, struct obj *o, uint64_t samples, uint6
     while ((samples == 0 || seen < samples) && (e = txn_cursor_next(&cursor)) == OK) {
         sum += cursor.name.size + cursor.value.size;
         seen++;
+        covered = kind == OBJ_ROWS_CHUNKS ? cursor.index + 1 : seen; /* chunks of zeros have no rows */
     }
     txn_cursor_close(&cursor);
     if (e != OK && e != ERR_NOT_FOUND)
         return e;
-    *bytes = e == ERR_NOT_FOUND || seen == 0 ? sum : sum * (rows > seen ? rows : seen) / seen;
-    if (kind == OBJ_ROWS_SCORED)
+    *bytes = e == ERR_NOT_FOUND || seen == 0 ? sum : (uint64_t)((double)sum * (double)(rows > covered ? rows : covered) / (double)covered);
+    if (o->type == OBJ_ZSET)
         *bytes *= 2; /* by member and by score */
     return OK;
 }
