@@ -31,7 +31,8 @@
 enum { UNUSED_MS = 60000, PAGE_MS = 200, PAGE_KEYS = 10000, PAGE_BYTES = 4 << 20 };
 
 struct repl_verify {
-    pthread_mutex_t lock;  /* of everything here; before slot locks */
+    atomic_uint replacing; /* threads that wait for the lock to replace the view */
+    pthread_mutex_t lock;  /* of everything below; before slot locks */
     struct set_view *view; /* NULL: there is none */
     int64_t id;
     msec_t used_ms;
@@ -63,12 +64,19 @@ static void sum_add_pair(void *sum, struct slice left, struct slice right)
 }
 
 /* Times are left out: a consumer that only looks for new entries is seen by the master alone. */
-static void sum_group_part(uint64_t *sum, const struct value_part *part)
+static void sum_stream_state(uint64_t *sum, const struct value_part *part)
 {
     struct stream_group_row group;
     struct stream_pending_row pending;
+    struct stream_part_head whole;
 
-    if (part->kind == STREAM_PART_GROUP && part->value.size == sizeof group) {
+    if (part->kind == STREAM_PART_HEAD && part->value.size == sizeof whole) {
+        memcpy(&whole, part->value.data, sizeof whole);
+        sum_mix(sum, slice_of(&whole.head.last, sizeof whole.head.last));
+        sum_mix(sum, slice_of(&whole.head.deleted, sizeof whole.head.deleted));
+        sum_mix(sum, slice_of(&whole.head.added, sizeof whole.head.added));
+        sum_mix(sum, slice_of(&whole.count, sizeof whole.count));
+    } else if (part->kind == STREAM_PART_GROUP && part->value.size == sizeof group) {
         memcpy(&group, part->value.data, sizeof group);
         sum_mix(sum, part->name);
         sum_mix(sum, slice_of(&group.last, sizeof group.last));
@@ -94,12 +102,16 @@ static enum err key_sum(struct repl_verify *v, const struct set_view_key *key, u
 
     TRY(value_walk_key(v->view, key, &w));
     while ((e = value_next(&w, &part)) == OK) {
+        if (atomic_load_explicit(&v->replacing, memory_order_relaxed) > 0) {
+            e = err_set(ERR_INVALID, "the view is being replaced by another one");
+            break;
+        }
         if (w.type->pieces)
             hash_run_add(v->pieces, part.name);
         else
             w.type->digest(&sink, &part);
         if (key->type == OBJ_STREAM)
-            sum_group_part(&words[2], &part);
+            sum_stream_state(&words[2], &part);
         if (key->type == OBJ_HASH_TIMED && !isinf(part.score))
             sum_add_pair(&words[2], part.name, slice_of(&part.score, sizeof part.score));
     }
@@ -117,6 +129,14 @@ static void view_close(struct repl_verify *v)
     set_view_close(v->view);
     v->view = NULL;
     v->walk = WALK_NONE;
+}
+
+/* Interrupts the sum of a large key, for which replication must not wait. */
+static void lock_to_replace(struct repl_verify *v)
+{
+    atomic_fetch_add(&v->replacing, 1);
+    pthread_mutex_lock(&v->lock);
+    atomic_fetch_sub(&v->replacing, 1);
 }
 
 struct marking {
@@ -174,7 +194,7 @@ void repl_verify_note_ping(struct repl *r, struct slice message)
     if (message.size <= size || memcmp(message.data, MARK_PREFIX, size) != 0 ||
         !num_parse_i64(slice_of(message.data + size, message.size - size), &id))
         return;
-    pthread_mutex_lock(&v->lock);
+    lock_to_replace(v);
     view_close(v);
     v->id = id;
     if (set_view_open(node_set(r->node), &v->view) != OK)
