@@ -340,6 +340,9 @@ msec_t cluster_writes_until(const struct cluster *c);
 /* This master has lost data that a replica may still have. It serves no keys and no replicas until that is settled (stepdown.h). */
 bool cluster_data_lost(const struct cluster *c);
 
+/* This node serves no keys and may have missed a failover, because it has just started or the majority does not hear it. */
+bool cluster_is_unheard(const struct cluster *c);
+
 /* Whether this master reaches a replica that may be elected, and enough masters to elect it. */
 bool cluster_can_step_down(const struct cluster *c);
 

@@ -105,6 +105,11 @@ bool state_is_heard(const struct cluster *c)
     return !in_minority(c) && (c->minority_time == 0 || c->now - c->minority_time >= rejoin_ms(c));
 }
 
+bool cluster_is_unheard(const struct cluster *c)
+{
+    return !c->ok && (c->ok_from == 0 || c->now < c->ok_from || !state_is_heard(c) || cluster_data_lost(c));
+}
+
 bool state_update(struct cluster *c)
 {
     bool minority = in_minority(c), new = is_new(c), master = node_is_master(c->myself);

@@ -19,6 +19,7 @@
 #include "server/cluster/map_board.h"
 #include "server/cluster/slot_drop.h"
 #include "server/cluster/write_hold.h"
+#include "server/conf/config.h"
 #include "server/node/node.h"
 #include "server/pubsub/pubsub.h"
 #include "server/pubsub/tracking.h"
@@ -87,6 +88,13 @@ void cluster_obey_subscribers(struct cluster_service *s)
     map_leave(s->board);
 }
 
+void cluster_obey_contact(struct cluster_service *s)
+{
+    if (node_snapshots(s->node) != NULL)
+        slot_record_contact(snapshots_slot_record(node_snapshots(s->node)), cluster_is_unheard(s->core),
+                            config_int(node_config(s->node), "cluster-node-timeout"));
+}
+
 /* A restore needs to know which slots this node had at any moment. */
 static void record_slots(struct cluster_service *s, const struct cluster_map *map)
 {
@@ -99,6 +107,8 @@ static void record_slots(struct cluster_service *s, const struct cluster_map *ma
         slot++;
     if (slot < SLOTS)
         (void)cluster_slot_owner(s->core, (slot_t)slot, &epoch);
+    if (!map->replica)
+        cluster_obey_contact(s);
     slot_record_map(snapshots_slot_record(node_snapshots(s->node)), map, epoch);
 }
 

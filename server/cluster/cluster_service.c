@@ -188,8 +188,10 @@ void cluster_service_step(struct cluster_service *s, const struct cluster_event 
         report(s);
     s->saves_next = event->type == CLUSTER_EVENT_TICK;
     todo = step_core(s, event);
-    if (event->type == CLUSTER_EVENT_TICK)
+    if (event->type == CLUSTER_EVENT_TICK) {
         note_lease(s);
+        cluster_obey_contact(s);
+    }
     if (s->saves_next && s->unsaved.size > 0)
         cluster_obey_save(s, buf_slice(&s->unsaved));
     if (reply != NULL) {

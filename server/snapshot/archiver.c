@@ -400,7 +400,7 @@ static enum err round_run(struct archiver *a, const char *path)
     }
     note_saved(a, &a->run);
     pthread_mutex_lock(&a->lock);
-    a->reached_ms = now_ms;
+    a->reached_ms = a->run.reached_ms;
     pthread_mutex_unlock(&a->lock);
     return OK;
 }
@@ -512,7 +512,6 @@ static void tick(void *context, msec_t now_ms)
     struct archiver *a = context;
     struct buf path = {0};
 
-    slot_record_tick(record_of(a), config_int(node_config(a->node), "cluster-node-timeout"));
     if (!a->running && config_string(node_config(a->node), "archive-repository", &path)[0] != '\0')
         a->running = thread_start(&a->thread, "archiver", run, a) == OK; /* else the next tick tries again */
     buf_free(&path);

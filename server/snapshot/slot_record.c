@@ -29,7 +29,8 @@ struct slot_record {
     bool has_open; /* keys may be moving one by one, and a restore needs the logs of both nodes */
     bool news, has_slots, has_peers; /* has_peers: `peers` has been filled in, if only with nobody */
     bool replaceable; /* it has slots, and the cluster has replicas */
-    bool cut_off;     /* it is replaceable and sees the cluster as down, or has become a replica while it was in doubt */
+    bool unheard;     /* cluster_is_unheard */
+    bool replaced;    /* it has become a replica while it was in doubt */
     msec_t sure_ms;   /* when it was last known not to have been replaced; 0: not since the start */
     msec_t ticked_ms, stall_ms, catches_up_until_ms;
 };
@@ -78,7 +79,9 @@ static bool doubt_update(struct slot_record *r, msec_t now_ms)
 {
     if (r->replaceable && r->stall_ms > 0 && now_ms - r->ticked_ms > r->stall_ms)
         r->catches_up_until_ms = now_ms + CATCH_UP_MS;
-    if (r->cut_off || (now_ms < r->catches_up_until_ms && now_ms + CATCH_UP_MS >= r->catches_up_until_ms))
+    if (r->node[0] == '\0' || r->replaced || (r->replaceable && r->unheard))
+        return true;
+    if (now_ms < r->catches_up_until_ms && now_ms + CATCH_UP_MS >= r->catches_up_until_ms) /* unless the clock was set back */
         return true;
     r->sure_ms = now_ms;
     return false;
@@ -86,25 +89,22 @@ static bool doubt_update(struct slot_record *r, msec_t now_ms)
 
 static void doubt_take_map(struct slot_record *r, const struct cluster_map *map, bool has_slots, msec_t now_ms)
 {
-    bool is_first = r->node[0] == '\0', was_in_doubt = is_first || doubt_update(r, now_ms);
-
-    if (!is_first && has_slots && !r->has_slots)
-        r->sure_ms = now_ms;
-    r->replaceable = false;
+    r->replaced &= map->replica;
+    r->replaced = doubt_update(r, now_ms) && map->replica;
+    r->replaceable &= has_slots && r->unheard; /* the replica that has taken over may be known as a master before its slots are */
     for (size_t i = 0; i < map->node_count && has_slots; i++)
         r->replaceable |= map->nodes[i].replica;
-    /* The replica that has taken over may be known as a master before its slots are. */
-    r->cut_off = map->replica ? was_in_doubt : has_slots && !map->ok && (r->replaceable || r->cut_off);
-    r->news |= was_in_doubt && !r->cut_off;
 }
 
-void slot_record_tick(struct slot_record *r, msec_t stall_ms)
+void slot_record_contact(struct slot_record *r, bool unheard, msec_t stall_ms)
 {
     msec_t now_ms;
 
     pthread_mutex_lock(&r->lock);
     now_ms = clock_ms(CLOCK_REALTIME);
     (void)doubt_update(r, now_ms);
+    r->news |= r->replaceable && r->unheard && !unheard;
+    r->unheard = unheard;
     r->ticked_ms = now_ms;
     r->stall_ms = stall_ms > CATCH_UP_MS ? stall_ms : CATCH_UP_MS;
     pthread_mutex_unlock(&r->lock);
@@ -115,7 +115,7 @@ bool slot_record_in_doubt(struct slot_record *r, msec_t *sure_ms)
     bool in_doubt;
 
     pthread_mutex_lock(&r->lock);
-    in_doubt = doubt_update(r, clock_ms(CLOCK_REALTIME));
+    in_doubt = r->node[0] != '\0' && doubt_update(r, clock_ms(CLOCK_REALTIME));
     *sure_ms = r->sure_ms;
     pthread_mutex_unlock(&r->lock);
     return in_doubt;

@@ -25,8 +25,8 @@ void slot_record_map(struct slot_record *r, const struct cluster_map *map, uint6
 void slot_record_hurry(struct slot_record *r);
 void slot_record_on_hurry(struct slot_record *r, void (*wake)(void *context), void *context); /* before the cluster starts */
 
-/* Called regularly. A pause of more than stall_ms between two calls is long enough for a failover. */
-void slot_record_tick(struct slot_record *r, msec_t stall_ms);
+/* Reports cluster_is_unheard at each tick, and before each map of a master. A pause of stall_ms is long enough for a failover. */
+void slot_record_contact(struct slot_record *r, bool unheard, msec_t stall_ms);
 
 /*
  * Whether a replica may have taken over without this master knowing it, as after a restart, a stall or a network partition. Its log then

@@ -30,7 +30,9 @@ def replace_master(killed: bool, replica_archives: bool) -> None:
         if killed:
             for node in (new, *others):     # nobody can tell the old master the news before it has archived
                 node.pause()
-            archived(old.start())
+            old.start()
+            wait_until(lambda: (info := old.info("archive"))["archive_lag_bytes"] == "0" and info["archive_lag_seconds"] != "-1", 30,
+                       "it archives its log")
             for node in (new, *others):
                 node.resume()
         else:
@@ -76,3 +78,16 @@ def _() -> None:
         cluster.wait_ok()
         archived(*cluster.nodes[:3])
     equal(list(restored_content(repository, f"--until={meanwhile}")), [b"{b}"])
+
+
+@test("the archive of a master goes on while another shard is lost")
+def _() -> None:
+    repository = Repository()
+    with Cluster(3, **archiving(repository)) as cluster:
+        master, _, lost = cluster.nodes
+        repository.backup(master)
+        add_replica(cluster, master)
+        cluster.nodes.remove(lost)
+        lost.__exit__()
+        wait_until(lambda: cluster.info(master)["cluster_state"] == "fail", 60, "the cluster is down")
+        archived(master)
