@@ -470,7 +470,7 @@ enum err rows_down(struct txn *t, struct obj *o)
 {
     struct elements *e = obj_elements(o);
     struct touched *entry;
-    bool gate_held = t->gate_held;
+    bool gate_held;
 
     rows_land(t);
     if (e == NULL || (!e->flying && e->change_count == 0))
@@ -491,6 +491,7 @@ enum err rows_down(struct txn *t, struct obj *o)
         rows_land(t);
         return OK;
     }
+    gate_held = t->gate_held; /* for rows of this transaction, including those that have landed just above */
     write_through(t, set_space(t->set, o->db), o);
     rows_land(t);
     if (!gate_held)

@@ -228,6 +228,16 @@ enum err set_drain(struct set *s)
     return e;
 }
 
+enum err set_flush_memtables(struct set *s)
+{
+    enum err e;
+
+    pthread_mutex_lock(&s->pass);
+    e = writer_flush(s);
+    pthread_mutex_unlock(&s->pass);
+    return e;
+}
+
 enum err set_flush_memtable(struct set *s, unsigned db)
 {
     enum err e = OK;

@@ -116,6 +116,8 @@ void set_prefetch(struct set *s, unsigned db, const struct set_wanted *keys, siz
 
 /* Everything changed so far is in the store's SSTs and the floor is beyond it (SAVE, a clean stop, checkpoint). */
 enum err set_drain(struct set *s) WARN_UNUSED;
+/* The memtables become files, once no open transaction has rows in them. */
+enum err set_flush_memtables(struct set *s) WARN_UNUSED;
 /* For tests: the memtable of one database becomes a file, as if a crash had interrupted the flush of all. */
 enum err set_flush_memtable(struct set *s, unsigned db) WARN_UNUSED;
 

@@ -18,11 +18,8 @@ enum { LOOK_MS = 50, REST_PART = 3, REST_MS_MAX = 60000 };
 
 static void thin_out(struct set *s)
 {
-    enum err e;
+    enum err e = set_flush_memtables(s); /* the deletions may still be in them */
 
-    pthread_mutex_lock(&s->pass);
-    e = writer_flush(s); /* the deletions may still be in memtables */
-    pthread_mutex_unlock(&s->pass);
     if (e == OK)
         e = store_thin_out(s->store);
     if (e != OK && e != ERR_AGAIN) /* the next walk reports it again */

@@ -10,6 +10,7 @@
 
 #include "base/check.h"
 #include "base/log.h"
+#include "base/spool.h"
 #include "engine/store/damage_rocksdb.h"
 #include "engine/store/manifest.h"
 #include "engine/store/store_priv.h"
@@ -270,6 +271,8 @@ bool damage_on_background_error(void *store, const struct damage_rocksdb_error *
     if (d->background_error[0] == '\0')
         snprintf(d->background_error, sizeof d->background_error, "%s", text);
     pthread_mutex_unlock(&d->lock);
+    if (error->stopped_by_full_disk)
+        atomic_store(&d->stopped_by_full_disk, true);
     if (error->needs_restart)
         atomic_store(&d->needs_restart, true);
     return false;
@@ -294,7 +297,9 @@ enum err damage_background_error(struct store *s)
 
 enum err store_fatal_error(struct store *s)
 {
-    return atomic_load(&s->damage.needs_restart) ? damage_background_error(s) : OK;
+    bool ends = atomic_load(&s->damage.needs_restart) || (atomic_load(&s->damage.stopped_by_full_disk) && spool_disk_has(0));
+
+    return ends ? damage_background_error(s) : OK;
 }
 
 bool store_take_failed_read(void)

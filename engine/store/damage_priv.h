@@ -30,6 +30,7 @@ struct damage {
     atomic_bool compaction_failed; /* on a damaged file; RocksDB goes on */
     atomic_bool background_failed; /* in any other way; RocksDB has stopped writing */
     atomic_bool needs_restart;     /* and will not write again, even if the disk recovers */
+    atomic_bool stopped_by_full_disk; /* the same, but the node serves reads until the disk has room */
 };
 
 void damage_init(struct damage *d);

@@ -39,10 +39,20 @@ public:
     {
         const std::string text = error->ToString();
         const damage_rocksdb_error report = {text.c_str(), reason == rocksdb::BackgroundErrorReason::kCompaction,
-                                             error->IsIOError() && error->severity() >= rocksdb::Status::Severity::kFatalError};
+                                             error->IsIOError() && error->severity() >= rocksdb::Status::Severity::kFatalError,
+                                             error->IsNoSpace() && error->severity() == rocksdb::Status::Severity::kHardError};
 
         if (listener(context, &report))
             *error = rocksdb::Status::OK();
+        else if (report.stopped_by_full_disk)
+            *error = rocksdb::Status(*error, rocksdb::Status::Severity::kFatalError);
+    }
+
+    /* RocksDB would resume by flushing the memtables, which may hold rows of transactions that are not in the log yet. */
+    void OnErrorRecoveryBegin(rocksdb::BackgroundErrorReason, rocksdb::Status error, bool *auto_recovery) override
+    {
+        if (error.severity() >= rocksdb::Status::Severity::kHardError)
+            *auto_recovery = false;
     }
 
 private:

@@ -18,7 +18,8 @@ extern "C" {
 struct damage_rocksdb_error {
     const char *text;
     bool of_compaction;
-    bool needs_restart; /* an I/O error from which RocksDB does not recover by itself, as it does from a full disk */
+    bool needs_restart;        /* an I/O error after which RocksDB never writes again */
+    bool stopped_by_full_disk; /* the same, but a restart helps only once the disk has room */
 };
 
 /* Called on RocksDB's threads for each background error. True: RocksDB tries again later, instead of refusing all further writes. */

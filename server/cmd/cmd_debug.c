@@ -161,8 +161,7 @@ static enum err debug_flush_store(struct call *c) /* DEBUG FLUSH-STORE [db]: mem
     int64_t db;
 
     if (c->argc == 2) {
-        TRY(store_flush_begin(node_store(c->node)));
-        TRY(store_flush_await(node_store(c->node)));
+        TRY(set_flush_memtables(node_set(c->node)));
     } else if (num_parse_i64(c->argv[2], &db) && db >= 0 && db < node_databases(c->node)) {
         TRY(set_flush_memtable(node_set(c->node), (unsigned)db));
     } else {
