@@ -92,7 +92,7 @@ static void pick_object(struct set *s, struct flight *f, slot_t number, struct o
         row_garbage(&f->key, number, stale);
         buf_clear(&f->record);
         flight_add_row(f, false);
-        set_garbage_add(s, &(struct garbage){f->space->uid, number, stale});
+        buf_append(&f->garbage, &(struct garbage){f->space->uid, number, stale}, sizeof(struct garbage));
     }
     flight_add_record(f, o);
     o->state = (uint8_t)((o->state | STATE_FLYING | STATE_HELD) & ~(STATE_SURE | STATE_AGAIN));

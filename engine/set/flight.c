@@ -46,6 +46,7 @@ void flight_rest(struct flight *f)
     buf_free(&f->arena);
     buf_free(&f->key);
     buf_free(&f->record);
+    buf_free(&f->garbage);
     free(f->rows);
     free(f->objects);
     free(f->elements);

@@ -44,6 +44,7 @@ struct flight {
     size_t elements_count, elements_capacity, elements_rowed;
     struct rank_change *sort; /* scratch */
     size_t sort_capacity;
+    struct buf garbage;  /* struct garbage: the reaper gets these ids once the records that replace them have landed */
     lsn_t last;          /* the journal must be synced through it first */
     struct batch *batch; /* count rows and the floor */
     bool unordered;      /* some rows lie outside the slot that they were picked with (row_id_moved) */

@@ -159,7 +159,11 @@ enum err flight_land(struct set *s, struct flight *f)
 
     TRY(s->journal->sync(s->journal->context, f->last));
     e = is_worth_a_file(s, f) ? land_by_ingest(s, f) : ERR_AGAIN;
-    return e == ERR_AGAIN ? land_by_batch(s, f) : e;
+    TRY(e == ERR_AGAIN ? land_by_batch(s, f) : e);
+    for (size_t i = 0; i < f->garbage.size / sizeof(struct garbage); i++)
+        set_garbage_add(s, (const struct garbage *)f->garbage.data + i);
+    buf_clear(&f->garbage);
+    return OK;
 }
 
 /* ---- Settling ---- */

@@ -21,7 +21,6 @@ struct parcel {
     uint64_t number;       /* ascending in the list */
     struct flight *flight;
     struct buf slots;      /* slot_t: those that are not settled yet */
-    struct buf garbage;    /* struct garbage */
     bool landed;
 };
 
@@ -48,7 +47,8 @@ void parcel_post(struct set *s, struct flight *f, struct buf *slots, struct buf 
     struct parcel *p = calloc(1, sizeof *p), **end;
 
     check(p != NULL);
-    *p = (struct parcel){.flight = f, .slots = *slots, .garbage = *garbage};
+    *p = (struct parcel){.flight = f, .slots = *slots};
+    f->garbage = *garbage;
     *slots = *garbage = (struct buf){0};
     pthread_mutex_lock(&s->parcels.lock);
     p->number = ++s->parcels.posted;
@@ -82,12 +82,8 @@ static void land_through(struct set *s, uint64_t last)
 
     pthread_mutex_lock(&s->parcels.landing);
     while ((p = next_to_land(s, last)) != NULL) {
-        const struct garbage *garbage = (const struct garbage *)p->garbage.data;
-
         flight_finish(s, p->flight, 0);
         writer_check(flight_land(s, p->flight));
-        for (size_t i = 0; i < p->garbage.size / sizeof *garbage; i++)
-            set_garbage_add(s, &garbage[i]);
         pthread_mutex_lock(&s->parcels.lock);
         p->landed = true;
         pthread_mutex_unlock(&s->parcels.lock);
@@ -123,7 +119,6 @@ static void settle_through(struct set *s, slot_t number, uint64_t last)
         atomic_fetch_sub(&s->parcels.count, 1);
         flight_free(p->flight);
         buf_free(&p->slots);
-        buf_free(&p->garbage);
         free(p);
     }
     pthread_mutex_unlock(&s->parcels.lock);
