@@ -201,6 +201,10 @@ void early_look(struct txn *t, struct obj *o)
 
 void txn_write_early(struct txn *t, struct obj *o)
 {
+    const struct transfer *transfer = transfer_of(t->set, o);
+
+    if (transfer != NULL && !transfer->captured) /* its changes precede the MOVE, and the commit writes them to the old database */
+        return;
     if (t->changed_bytes >= t->early_at_bytes && obj_elements(o) != NULL && is_due(t, o) && touched_last(t, o) != NULL)
         early_look(t, o);
 }
