@@ -200,6 +200,7 @@ static void ranks_batch(struct txn *t, struct family *f, const struct obj *o)
 
     rank_tree_follow(&tree, obj_elements(o), obj_count(o), &rows);
     rank_rows_batch(buf_slice(&rows), f, t->batch);
+    t->held_bytes += rows.size; /* the memtable keeps each version of a node until the transaction ends */
     buf_free(&rows);
 }
 
