@@ -8,6 +8,7 @@
  */
 #include "engine/set/set_priv.h"
 
+#include "base/array.h"
 #include "base/check.h"
 #include "base/words.h"
 #include "engine/set/bounds.h"
@@ -305,29 +306,44 @@ bool txn_lands_own_rows(const struct txn *t)
     return rows;
 }
 
+static int by_place(const void *a, const void *b)
+{
+    const struct touched *x = *(struct touched *const *)a, *y = *(struct touched *const *)b;
+
+    if (x->space != y->space)
+        return (uintptr_t)x->space < (uintptr_t)y->space ? -1 : 1;
+    return x->slot != y->slot ? x->slot - y->slot : ((uintptr_t)x->o > (uintptr_t)y->o) - ((uintptr_t)x->o < (uintptr_t)y->o);
+}
+
+size_t touched_distinct(struct buf *list)
+{
+    struct touched **all = (struct touched **)(void *)list->data;
+    size_t count = list->size / sizeof(struct touched *), kept = 0;
+
+    if (count > 1)
+        array_sort((void *)all, count, sizeof(struct touched *), by_place);
+    for (size_t i = 0; i < count; i++)
+        if (kept == 0 || all[kept - 1]->o != all[i]->o)
+            all[kept++] = all[i];
+    return kept;
+}
+
 /* Records that must land with their rows, and the rows. */
 void txn_settle(struct txn *t)
 {
-    bool through = false;
+    struct buf through = {0};
 
     if (t->renames)
         rename_commit(t);
     for (size_t i = 0; i < t->touched_count; i++)
-        through |= t->touched[i].through;
-    if (through) {
-        for (size_t i = 0; i < t->touched_count; i++) {
-            if (!t->touched[i].through)
-                continue;
-            for (size_t k = i + 1; k < t->touched_count; k++)
-                if (t->touched[k].o == t->touched[i].o) {
-                    t->touched[k].through = true; /* the last entry speaks for the object */
-                    t->touched[i].through = false;
-                    break;
-                }
-            if (t->touched[i].through)
-                write_through(t, t->touched[i].space, t->touched[i].o);
-        }
+        if (t->touched[i].through)
+            buf_append(&through, (const void *)&(struct touched *){&t->touched[i]}, sizeof(struct touched *));
+    for (size_t i = 0, count = touched_distinct(&through); i < count; i++) {
+        const struct touched *entry = ((struct touched **)(void *)through.data)[i];
+
+        write_through(t, entry->space, entry->o);
     }
+    buf_free(&through);
     if (batch_count(t->batch) > 0)
         rows_write(t);
     for (size_t i = 0; i < t->garbage_count; i++) /* only now: the reaper may start at once */

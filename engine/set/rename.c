@@ -5,7 +5,7 @@
  * Replay cannot rebuild the target from these effects, so (docs/internals/log-and-recovery.md R13):
  *
  * (1) The records of all keys that a transaction renames reach the store in one step, with their changed elements. The store never has two
- *     records with one id, and never loses both. Few changes are written through; many are left to the writer as a parcel.
+ *     records with one id, and never loses both. Few changes are written through; many are usually left to a parcel.
  * (2) The same step notes the position in a row "renamed" of the target's slot. Up to there, replay reads a record before it overwrites it.
  * (3) Rows that the store already has keep their slot, which the id then names (row_id_moved). A row "crossed" says that the database has
  *     such keys, for those who would otherwise treat a slot as one range of rows.
@@ -20,6 +20,7 @@
 #include "engine/set/writer_priv.h"
 
 enum { THROUGH_BYTES_MAX = 256 << 10 }; /* of changed elements that a commit writes itself */
+enum { PARCEL_KEYS_MAX = 4096 };        /* a parcel is searched once for each of its slots */
 
 /* ---- The command ---- */
 
@@ -174,17 +175,14 @@ static void step_collect(struct step *step)
 {
     for (size_t i = 0; i < step->t->touched_count; i++) {
         struct touched *entry = &step->t->touched[i];
-        bool known = !entry->renamed;
 
-        for (size_t k = 0; k < step->count && !known; k++)
-            known = step_entry(step, k)->o == entry->o;
-        if (known)
+        if (!entry->renamed)
             continue;
         buf_append(&step->entries, &entry, sizeof(struct touched *));
-        step->count++;
         if (entry->o->last_change > step->lsn)
             step->lsn = entry->o->last_change;
     }
+    step->count = touched_distinct(&step->entries);
 }
 
 /* A parcel is written later than the transaction's other rows, so there must be none. It holds rows of one database. */
@@ -193,7 +191,7 @@ static bool wants_parcel(const struct step *step)
     const struct txn *t = step->t;
     size_t bytes = 0;
 
-    if (step->count == 0 || t->options.replay || t->lent || t->stops_writer || txn_lands_own_rows(t))
+    if (step->count == 0 || step->count > PARCEL_KEYS_MAX || t->options.replay || t->lent || t->stops_writer || txn_lands_own_rows(t))
         return false;
     for (size_t i = 0; i < step->count; i++) {
         const struct touched *entry = step_entry(step, i);
@@ -218,8 +216,7 @@ static void put_notes(struct step *step)
         struct family *family = set_family(t->set, entry->space);
         bool noted = t->options.replay && rename_follows(t->set, entry->space, entry->slot, step->lsn);
 
-        for (size_t k = 0; k < i && !noted; k++)
-            noted = step_entry(step, k)->space == entry->space && step_entry(step, k)->slot == entry->slot;
+        noted |= i > 0 && step_entry(step, i - 1)->space == entry->space && step_entry(step, i - 1)->slot == entry->slot;
         row_node(&t->row, "renamed", entry->slot);
         if (!noted)
             step_put(step, family, buf_slice(&t->row), slice_of(&step->lsn, sizeof step->lsn));

@@ -189,6 +189,8 @@ void txn_stamp(struct txn *t, const struct stamp *where);
 bool txn_lands_rows(const struct txn *t);
 bool txn_lands_own_rows(const struct txn *t); /* apart from what rename_commit adds */
 void txn_settle(struct txn *t);
+/* Sorts a list of pointers to entries of `touched` by database and slot, and keeps one for each object. Returns how many are left. */
+size_t touched_distinct(struct buf *list);
 void txn_account(struct txn *t);
 /* commit.c: adds an effect about a whole database, or a mark; the text is a RESP array */
 void txn_node_effect(struct txn *t, enum journal_kind kind, unsigned db, struct slice text);
