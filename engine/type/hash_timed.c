@@ -13,7 +13,7 @@
 #include "engine/type/hash.h"
 #include "engine/type/packed.h"
 
-enum { REWRITTEN_MAX = 512 }; /* fields of a hash that is rewritten when the first one gets a time */
+enum { REWRITTEN_MAX = 512, REWRITTEN_BYTES_MAX = 256 << 10 }; /* the fields of a hash that is rewritten when the first one gets a time */
 
 static double time_of(msec_t expire_ms)
 {
@@ -166,7 +166,7 @@ enum err hash_make_timed(struct txn *t, struct obj *o)
 
     if (hash_is_timed(o))
         return OK;
-    if (o->form != OBJ_BIG || obj_count(o) <= REWRITTEN_MAX)
+    if (o->form != OBJ_BIG || (obj_count(o) <= REWRITTEN_MAX && obj_big_get(o).first <= OBJ_BIG_FIRST + REWRITTEN_BYTES_MAX))
         return rewrite(t, o);
     check(getrandom(&tag, sizeof tag, 0) == sizeof tag); /* the transaction's generator is predictable in replay */
     return txn_make_timed(t, o, slice_of(&tag, sizeof tag));
