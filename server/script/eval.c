@@ -3,6 +3,7 @@
  */
 #include "server/script/library_priv.h"
 
+#include "engine/set/maxdata.h"
 #include "server/client/monitor.h"
 #include "server/node/node.h"
 #include "server/run/facts.h"
@@ -44,8 +45,12 @@ enum err script_check_flags(struct call *c, unsigned flags, bool read_only)
     if (read_only && (flags & SCRIPT_NO_WRITES) == 0)
         return reply_error(c, "ERR Can not execute a script with write flag using *_ro command.");
     TRY(check_state(c, flags));
-    if (node_memory_short(c->node) && (flags & (SCRIPT_ALLOW_OOM | SCRIPT_NO_WRITES)) == 0 && !c->session->is_primary)
+    if ((flags & (SCRIPT_ALLOW_OOM | SCRIPT_NO_WRITES)) != 0 || c->session->is_primary)
+        return OK;
+    if (node_memory_short(c->node))
         return reply_error(c, "OOM allow-oom flag is not set on the script, can not run it when used memory > 'maxmemory'");
+    if (set_overfull(node_set(c->node)) && !set_can_evict(node_set(c->node)))
+        return reply_error(c, "OOM allow-oom flag is not set on the script, can not run it when used data > 'maxdata'");
     return OK;
 }
 
