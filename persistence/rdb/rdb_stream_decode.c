@@ -5,6 +5,7 @@
  * (2) What is pending comes twice, by group with times, by consumer without: the first is kept while the group is read.
  * (3) Whatever stream_type.c relies on is checked here: ids ascend, names of groups and consumers are distinct, each pending entry has
  *     one consumer or is released, counts are true.
+ * (4) A pending ID of 0-0 is left out. Earlier versions of Cairn could make one, but it names no entry, and no command can rebuild it.
  */
 #include <stdlib.h>
 
@@ -20,7 +21,7 @@
 
 struct node {
     struct rdb_blob blob;
-    struct stream_id master, first, last; /* first, last: of all entries so far; last: deleted ones, too */
+    struct stream_id master, first, last; /* first, last: of the live entries so far */
     struct buf fields;             /* packed names of the master entry */
     uint64_t field_count, entries; /* entries: of all nodes */
 };
@@ -49,7 +50,7 @@ static enum err read_master(struct node *n, int64_t *live, int64_t *deleted)
     TRY(blob_number(&n->blob, live));
     TRY(blob_number(&n->blob, deleted));
     TRY(blob_number(&n->blob, &fields));
-    if (*live <= 0 || *deleted < 0 || fields < 0)
+    if (*live < 0 || *deleted < 0 || fields < 0)
         return err_set(ERR_CORRUPT, "a stream node has an invalid number of entries (%lld)", (long long)*live);
     buf_clear(&n->fields);
     n->field_count = (uint64_t)fields;
@@ -102,13 +103,13 @@ static enum err read_entry(struct rdb_decoding *d, struct node *n, int64_t *live
     TRY(blob_number(&n->blob, &said));
     if (said != elements)
         return err_set(ERR_CORRUPT, "a stream entry does not have its declared size");
-    if (stream_id_compare(id, n->last) <= 0)
-        return err_set(ERR_CORRUPT, "a stream's ids do not ascend");
-    n->last = id;
-    if (flags & RDB_ENTRY_DELETED) {
+    if (flags & RDB_ENTRY_DELETED) { /* after XSETID, its ID may be higher than those that follow */
         --*deleted;
         return OK;
     }
+    if (stream_id_compare(id, n->last) <= 0)
+        return err_set(ERR_CORRUPT, "a stream's ids do not ascend");
+    n->last = id;
     --*live;
     if (n->entries++ == 0)
         n->first = id;
@@ -203,7 +204,7 @@ static enum err read_pending(struct rdb_input *in, uint64_t count, struct buf *o
         TRY(get_raw_id(in, &p.id));
         TRY(rdb_get_u64(in, (uint64_t *)&p.row.delivered_ms));
         TRY(rdb_get_length(in, &p.row.deliveries));
-        if (stream_id_compare(p.id, last) <= 0)
+        if (i > 0 && stream_id_compare(p.id, last) <= 0)
             return rdb_bad(in, "pending ids of a stream do not ascend");
         last = p.id;
         buf_append(out, &p, sizeof p);
@@ -216,19 +217,33 @@ static int by_id(const void *a, const void *b)
     return stream_id_compare(((const struct pending *)a)->id, ((const struct pending *)b)->id);
 }
 
-static enum err give_pending(struct rdb_decoding *d, unsigned kind, uint64_t count, const struct buf *pending)
+static enum err take_pending(struct rdb_decoding *d, const struct buf *pending, struct pending *out)
 {
-    for (uint64_t i = 0; i < count; i++) {
-        struct stream_name name = {.size = 0};
-        struct pending wanted = {0}, *p;
+    struct pending *p;
 
-        TRY(get_raw_id(d->in, &wanted.id));
-        p = pending->size == 0 ? NULL : bsearch(&wanted, pending->data, pending->size / sizeof *p, sizeof *p, by_id);
-        if (p == NULL || p->taken)
-            return rdb_bad(d->in, "a pending entry of a consumer that its group does not have");
-        p->taken = 1;
-        stream_name_id(&name, p->id);
-        TRY(rdb_part(d, &(struct value_part){.kind = kind, .name = stream_name_slice(&name), .value = slice_of(&p->row, sizeof p->row)}));
+    TRY(get_raw_id(d->in, &out->id));
+    p = pending->size == 0 ? NULL : bsearch(out, pending->data, pending->size / sizeof *p, sizeof *p, by_id);
+    if (p == NULL || p->taken)
+        return rdb_bad(d->in, "a pending entry of a consumer that its group does not have");
+    p->taken = 1;
+    *out = *p;
+    return OK;
+}
+
+/* `first` has been taken already. Rule (4). */
+static enum err give_pending(struct rdb_decoding *d, unsigned kind, uint64_t count, const struct buf *pending, struct pending first)
+{
+    struct pending p = first;
+
+    for (uint64_t i = stream_id_is_zero(first.id); i < count; i++) {
+        struct stream_name name = {.size = 0};
+
+        if (i > 0)
+            TRY(take_pending(d, pending, &p));
+        if (stream_id_is_zero(p.id))
+            return rdb_bad(d->in, "pending ids of a consumer do not ascend");
+        stream_name_id(&name, p.id);
+        TRY(rdb_part(d, &(struct value_part){.kind = kind, .name = stream_name_slice(&name), .value = slice_of(&p.row, sizeof p.row)}));
     }
     return OK;
 }
@@ -248,6 +263,8 @@ static enum err read_consumer(struct rdb_decoding *d, const struct rdb_format *f
                               uint64_t *left)
 {
     struct stream_consumer_row row;
+    struct pending first = {0};
+    uint64_t count;
     struct slice name;
 
     TRY(read_name(d, names, &name));
@@ -255,12 +272,15 @@ static enum err read_consumer(struct rdb_decoding *d, const struct rdb_format *f
     row.active_ms = row.seen_ms;
     if (version_of(f) > 2)
         TRY(rdb_get_u64(d->in, (uint64_t *)&row.active_ms));
-    TRY(rdb_get_length(d->in, &row.pending));
-    if (row.pending > *left)
+    TRY(rdb_get_length(d->in, &count));
+    if (count > *left)
         return rdb_bad(d->in, "a consumer has more pending entries than its group");
-    *left -= row.pending;
+    *left -= count;
+    if (count > 0)
+        TRY(take_pending(d, pending, &first));
+    row.pending = count - (count > 0 && stream_id_is_zero(first.id));
     TRY(rdb_part(d, &(struct value_part){.kind = STREAM_PART_CONSUMER, .name = name, .value = slice_of(&row, sizeof row)}));
-    return give_pending(d, STREAM_PART_PENDING, row.pending, pending);
+    return give_pending(d, STREAM_PART_PENDING, count, pending, first);
 }
 
 struct group_reader {
@@ -274,6 +294,7 @@ struct group_reader {
 static enum err read_group(struct rdb_decoding *d, struct group_reader *r)
 {
     struct stream_group_row row = {0};
+    struct pending first = {0};
     uint64_t read, left, count;
     struct slice name;
 
@@ -284,15 +305,15 @@ static enum err read_group(struct rdb_decoding *d, struct group_reader *r)
         TRY(rdb_get_length(d->in, &read));
         row.read = (int64_t)read;
     }
-    TRY(rdb_get_length(d->in, &row.pending));
-    TRY(read_pending(d->in, row.pending, &r->pending));
+    TRY(rdb_get_length(d->in, &left));
+    TRY(read_pending(d->in, left, &r->pending));
+    row.pending = left - (left > 0 && by_id(r->pending.data, &first) == 0);
     TRY(rdb_get_length(d->in, &count));
     if (count > UINT32_MAX)
         return rdb_bad(d->in, "a group of too many consumers");
     row.consumers = row.next_consumer = (uint32_t)count;
     TRY(rdb_part(d, &(struct value_part){.kind = STREAM_PART_GROUP, .name = name, .value = slice_of(&row, sizeof row)}));
     rdb_names_clear(&r->consumers);
-    left = row.pending;
     for (uint64_t i = 0; i < count; i++)
         TRY(read_consumer(d, r->format, &r->consumers, &r->pending, &left));
     count = 0;
@@ -300,7 +321,9 @@ static enum err read_group(struct rdb_decoding *d, struct group_reader *r)
         TRY(rdb_get_length(d->in, &count));
     if (count != left)
         return rdb_bad(d->in, "a pending entry without a consumer");
-    return give_pending(d, STREAM_PART_RELEASED, count, &r->pending);
+    if (count > 0)
+        TRY(take_pending(d, &r->pending, &first));
+    return give_pending(d, STREAM_PART_RELEASED, count, &r->pending, first);
 }
 
 /* ---- Reading idempotent producers ---- */

@@ -3,6 +3,7 @@
  */
 #include "server/cmd/cmd_stream_group.h"
 
+#include "base/clock.h"
 #include "engine/set/bounds.h"
 #include "server/cmd/cmd_stream_priv.h"
 #include "server/cmd/help.h"
@@ -162,6 +163,10 @@ static enum err xgroup_destroy(struct call *c) /* XGROUP DESTROY key group */
 void cmd_stream_consumer_create(struct call *c, struct obj *o, struct stream_group *g, struct slice name, struct stream_consumer *out)
 {
     stream_consumer_create(c->txn, o, g, name, out);
+    if (c->session->is_loader) { /* an import runs with its clock at 1970, so that nothing expires */
+        out->row.seen_ms = clock_ms(CLOCK_REALTIME);
+        stream_consumer_save(c->txn, o, g, out);
+    }
     stream_group_save(c->txn, o, g);
     if (!txn_is_replay(c->txn))
         TXN_EFFECT(c->txn, o, SLICE_LITERAL("XGROUP"), SLICE_LITERAL("CREATECONSUMER"), obj_key(o), g->name, name);

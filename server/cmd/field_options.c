@@ -54,6 +54,8 @@ enum err field_time_parse(struct call *c, size_t word, int64_t unit_ms, msec_t b
     TRY(arg_i64(c, word, &ms));
     if (ms < 0)
         return reply_error(c, "ERR invalid expire time, must be >= 0");
+    if (session_rebuilds(c->session) && ms > (ms_max - base_ms) / unit_ms)
+        ms = (ms_max - base_ms) / unit_ms;
     if (__builtin_mul_overflow(ms, unit_ms, &ms) || ms > ms_max - base_ms)
         return reply_error(c, "ERR invalid expire time in '%s' command", c->command->name);
     *out = ms + base_ms != 0 ? ms + base_ms : 1;
