@@ -6,6 +6,8 @@
 #ifndef CAIRN_PERSISTENCE_RDB_RDB_H
 #define CAIRN_PERSISTENCE_RDB_RDB_H
 
+#include <stdbool.h>
+
 #include <stdint.h>
 
 enum {
@@ -15,10 +17,29 @@ enum {
 };
 
 /*
- * Redis 7.4 and Valkey 9 each have their own type for a hash with expiring fields, and neither reads the other's. All other values are
- * written alike for both. The numbers are the indexes of the words of the directive rdb-format.
+ * Redis 7.4 and Valkey 9 each have their own type for a hash with expiring fields, and neither reads the other's. Both also changed the
+ * listpack entries of three sizes, in Redis 8.8 and Valkey 9.1 (rdb_blob.h). Everything else is written alike for all. The numbers are the
+ * indexes of the words of the directive rdb-format.
  */
-enum rdb_dialect { RDB_FOR_REDIS, RDB_FOR_VALKEY };
+enum rdb_dialect { RDB_FOR_REDIS, RDB_FOR_VALKEY, RDB_FOR_REDIS_8_6, RDB_FOR_VALKEY_9_0 };
+
+static inline bool rdb_dialect_is_valkey(enum rdb_dialect d)
+{
+    return d == RDB_FOR_VALKEY || d == RDB_FOR_VALKEY_9_0;
+}
+
+static inline bool rdb_dialect_is_older(enum rdb_dialect d)
+{
+    return d == RDB_FOR_REDIS_8_6 || d == RDB_FOR_VALKEY_9_0;
+}
+
+/* The dialect of the same age for Valkey or for Redis. */
+static inline enum rdb_dialect rdb_dialect_for(enum rdb_dialect d, bool valkey)
+{
+    if (rdb_dialect_is_older(d))
+        return valkey ? RDB_FOR_VALKEY_9_0 : RDB_FOR_REDIS_8_6;
+    return valkey ? RDB_FOR_VALKEY : RDB_FOR_REDIS;
+}
 
 enum rdb_opcode {
     RDB_KEY_META = 243,    /* Redis 8.6: data that modules have attached to the next key */

@@ -102,10 +102,8 @@ static unsigned back_bytes(size_t size)
     return size < 128 ? 1 : size < 16384 ? 2 : size < 2097152 ? 3 : size < 268435456 ? 4 : 5;
 }
 
-static bool back_fits(const uint8_t *p, size_t size)
+static bool back_fits(const uint8_t *p, size_t size, unsigned n)
 {
-    unsigned n = back_bytes(size);
-
     for (unsigned i = 0; i < n; i++)
         if (p[i] != ((size >> 7 * (n - 1 - i) & 127) | (i > 0 ? 128 : 0)))
             return false;
@@ -155,17 +153,19 @@ static enum err listpack_next(struct rdb_blob *b)
 {
     size_t head, size;
     uint64_t data;
+    unsigned back;
 
     if (b->at == b->bytes.size - 1)
         return b->count == COUNT_UNKNOWN || b->entries == b->count ? ERR_NOT_FOUND : bad(b, "another count");
     if (!listpack_head(b, &head, &data) || !has(b, head + data))
         return bad(b, "an entry does not fit");
     size = head + (size_t)data;
-    if (!has(b, (uint64_t)size + back_bytes(size) + 1) || !back_fits(b->bytes.data + b->at + size, size))
+    back = back_bytes(size) + (rdb_listpack_has_two_forms(data) && has(b, size + 1) && b->bytes.data[b->at + size] == 0);
+    if (!has(b, (uint64_t)size + back + 1) || !back_fits(b->bytes.data + b->at + size, size, back))
         return bad(b, "an entry's back length does not fit");
     if (!b->is_number)
         set_text(b, b->at + head, (size_t)data);
-    b->at += size + back_bytes(size);
+    b->at += size + back;
     b->entries++;
     return OK;
 }

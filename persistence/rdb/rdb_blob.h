@@ -23,6 +23,15 @@ struct rdb_blob {
     char text[NUM_TEXT_MAX];
 };
 
+/*
+ * A listpack entry ends with its own size, the back length. For strings of these sizes, Redis up to 8.6 and Valkey up to 9.0 put a zero
+ * byte before it, and later versions do not. Each of them misreads the other form, and may crash. Cairn reads both.
+ */
+static inline bool rdb_listpack_has_two_forms(uint64_t string_bytes)
+{
+    return string_bytes == 16378 || string_bytes == 2097146 || string_bytes == 268435450;
+}
+
 /* ERR_CORRUPT (with text): the head does not fit the bytes. */
 enum err rdb_blob_open(struct rdb_blob *b, enum rdb_blob_form form, struct slice bytes) WARN_UNUSED;
 

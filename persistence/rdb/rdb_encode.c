@@ -41,12 +41,14 @@ enum err rdb_value_of(struct value_walk *w, enum rdb_dialect dialect, struct rdb
         return e;
     *out = (struct rdb_value){.type = e == OK ? w->type->id : OBJ_HASH, .dialect = dialect, .marks = w->marks, .count = w->count,
                               .context = w, .next = next_part};
+    if (out->type == OBJ_STREAM && w->value.size >= sizeof(struct obj_big))
+        memcpy(&out->entry_bytes, w->value.data + offsetof(struct obj_big, spare), sizeof out->entry_bytes);
     return OK;
 }
 
 unsigned rdb_encode_type(const struct rdb_value *v)
 {
-    return v->type == OBJ_HASH_TIMED && v->dialect == RDB_FOR_VALKEY ? RDB_HASH_VALKEY : rdb_format_for(v->type, v->marks);
+    return v->type == OBJ_HASH_TIMED && rdb_dialect_is_valkey(v->dialect) ? RDB_HASH_VALKEY : rdb_format_for(v->type, v->marks);
 }
 
 unsigned rdb_encode_version(const struct rdb_value *v)

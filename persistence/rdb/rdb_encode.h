@@ -17,6 +17,7 @@ struct rdb_value {
     enum rdb_dialect dialect;
     uint8_t marks;  /* enum obj_mark: of collections, whether the compact form fits */
     uint64_t count; /* parts that will come; of a string its bytes */
+    uint64_t entry_bytes; /* of all entries of a stream */
     void *context;
     /* The next part, borrowed until the one after it; ERR_NOT_FOUND: the end. Of a sorted set in its order, unless it is LARGE. */
     enum err (*next)(void *context, struct value_part *part);

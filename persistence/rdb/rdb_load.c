@@ -188,6 +188,8 @@ static enum err load_key(struct load *l, struct rdb_reader *r, const struct rdb_
     buf_append_slice(&l->name, item->name);
     e = rdb_reader_value(r, &sink);
     if (e == OK)
+        e = rdb_names_finish(&l->names);
+    if (e == OK)
         e = close_txn(l);
     if (e != OK) {
         abort_txn(l);

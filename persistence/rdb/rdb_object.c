@@ -5,12 +5,15 @@
 
 #include <stdlib.h>
 
+#include "base/array.h"
 #include "base/check.h"
 #include "base/hash.h"
 #include "engine/set/bounds.h"
 #include "engine/type/filter.h"
+#include "engine/type/packed.h"
 #include "engine/type/type.h"
 #include "persistence/rdb/rdb.h"
+#include "persistence/rdb/rdb_blob.h"
 #include "persistence/rdb/rdb_encode.h"
 #include "persistence/rdb/rdb_input.h"
 #include "persistence/rdb/rdb_module.h"
@@ -64,7 +67,7 @@ void rdb_names_free(struct rdb_names *n)
 
 void rdb_names_clear(struct rdb_names *n)
 {
-    if (n->capacity > 4096)
+    if (n->capacity > 4096 || n->is_list)
         rdb_names_free(n);
     else if (n->count > 0)
         memset(n->cells.data, 0, n->cells.size);
@@ -115,13 +118,46 @@ bool rdb_names_add(struct rdb_names *n, struct slice name)
     return true;
 }
 
+/* Random writes to a spooled table are slow. Its empty cells stay in the list as zeros. */
+static bool names_note(struct rdb_names *n, struct slice name)
+{
+    if (n->cells.place != BUF_SPOOLED && !n->is_list)
+        return rdb_names_add(n, name);
+    n->is_list = true;
+    buf_append(&n->cells, &(uint64_t){hash_sum(name)}, sizeof(uint64_t));
+    return true;
+}
+
+static int by_sum(const void *a, const void *b)
+{
+    uint64_t x = *(const uint64_t *)a, y = *(const uint64_t *)b;
+
+    return (x > y) - (x < y);
+}
+
+enum err rdb_names_finish(struct rdb_names *n)
+{
+    uint64_t *sums = (uint64_t *)(void *)n->cells.data;
+    size_t count = n->cells.size / sizeof *sums;
+    enum err e = OK;
+
+    if (!n->is_list)
+        return OK;
+    array_sort(sums, count, sizeof *sums, by_sum);
+    for (size_t i = 1; i < count && e == OK; i++)
+        if (sums[i] != 0 && sums[i] == sums[i - 1])
+            e = err_set(ERR_CORRUPT, "duplicate field or member");
+    rdb_names_free(n);
+    return e;
+}
+
 /* ---- Building ---- */
 
 enum err rdb_build_part(struct value_build *b, struct rdb_names *names, const struct value_part *part)
 {
     const struct type *type = type_of(b->o->type);
 
-    if (names != NULL && type->distinct && !rdb_names_add(names, part->name))
+    if (names != NULL && type->distinct && !names_note(names, part->name))
         return err_set(ERR_CORRUPT, "duplicate field or member");
     txn_write_early(b->txn, b->o);
     return txn_loose_is_full(b->txn) ? ERR_NO_MEMORY : type->build(b, part);
@@ -170,6 +206,11 @@ static void note_sizes(struct checker *c, const struct value_part *part)
         c->sizes.name_bytes = part->name.size;
     if (value_bytes > c->sizes.value_bytes)
         c->sizes.value_bytes = value_bytes;
+    if (c->type->id == OBJ_STREAM && part->kind == 0)
+        for (struct packed p = packed_begin(part->value); packed_next(&p);)
+            c->sizes.has_two_forms |= rdb_listpack_has_two_forms(p.entry.size);
+    else if (!c->type->pieces)
+        c->sizes.has_two_forms |= rdb_listpack_has_two_forms(part->name.size) || rdb_listpack_has_two_forms(part->value.size);
 }
 
 static enum err check_part(void *context, const struct value_part *part)
@@ -178,7 +219,7 @@ static enum err check_part(void *context, const struct value_part *part)
 
     c->count++;
     note_sizes(c, part);
-    if (!c->type->distinct || rdb_names_add(&c->names, part->name))
+    if (!c->type->distinct || names_note(&c->names, part->name))
         return OK;
     return err_set(ERR_CORRUPT, "duplicate field or member");
 }
@@ -206,9 +247,9 @@ static unsigned payload_type(struct slice payload)
     return rdb_module_type(&in, &type) == OK ? type : RDB_MODULE_2;
 }
 
-enum rdb_portability rdb_payload_portability(struct slice payload)
+enum rdb_portability rdb_payload_portability(struct slice payload, const struct rdb_payload_sizes *sizes)
 {
-    if (payload_type(payload) > RDB_STREAM_LISTPACKS_2) /* the last type of Redis 7.0 */
+    if (sizes->has_two_forms || payload_type(payload) > RDB_STREAM_LISTPACKS_2) /* the last type of Redis 7.0 */
         return RDB_NEWER_TYPE;
     return payload_version(payload) > RDB_VERSION ? RDB_NEWER_FOOTER : RDB_PORTABLE;
 }
@@ -227,6 +268,8 @@ enum err rdb_payload_check(struct slice payload, struct rdb_payload_sizes *sizes
     e = rdb_decode(&in, payload_type(payload), &sink);
     if (e == OK && c.count == 0)
         e = err_set(ERR_CORRUPT, "a collection is empty");
+    if (e == OK)
+        e = rdb_names_finish(&c.names);
     rdb_names_free(&c.names);
     rdb_input_fini(&in);
     if (e == OK)

@@ -29,6 +29,7 @@ enum err rdb_payload_verify(struct slice payload) WARN_UNUSED;
 struct rdb_payload_sizes {
     uint64_t name_bytes;  /* of its longest field, member, consumer group or consumer */
     uint64_t value_bytes; /* of its longest value of a field, list element or stream entry */
+    bool has_two_forms;   /* an element has a size that versions of Redis encode differently (rdb_blob.h) */
 };
 
 /*
@@ -53,7 +54,7 @@ enum rdb_portability {
     RDB_NEWER_FOOTER, /* only its version is too new */
     RDB_NEWER_TYPE,   /* some of them do not know its encoding */
 };
-enum rdb_portability rdb_payload_portability(struct slice payload);
+enum rdb_portability rdb_payload_portability(struct slice payload, const struct rdb_payload_sizes *sizes);
 
 /* ---- A sink that builds an object ---- */
 
@@ -62,6 +63,7 @@ struct rdb_names {
     struct buf cells; /* uint64_t; spooled if they do not fit into memory */
     size_t capacity, count;
     bool has_zero;
+    bool is_list; /* `cells` is no table any more, and only rdb_names_finish finds duplicates */
 };
 /* False: it was there. */
 bool rdb_names_add(struct rdb_names *n, struct slice name);
@@ -73,5 +75,7 @@ void rdb_names_free(struct rdb_names *n);
  * if `names` is given (ERR_CORRUPT), else by the caller before.
  */
 enum err rdb_build_part(struct value_build *b, struct rdb_names *names, const struct value_part *part) WARN_UNUSED;
+/* After the last part: checks the names that were too many to be checked as they came. */
+enum err rdb_names_finish(struct rdb_names *n) WARN_UNUSED;
 
 #endif

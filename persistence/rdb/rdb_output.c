@@ -196,6 +196,17 @@ void rdb_listpack_add(struct buf *pack, struct slice entry)
     back(pack, start);
 }
 
+/* The back length 7F FF ... becomes 00 FF FF ... */
+void rdb_listpack_make_older(struct buf *pack)
+{
+    size_t first = pack->size - 1;
+
+    while (pack->data[first] == 0xFF)
+        first--;
+    pack->data[first] = 0;
+    buf_append_byte(pack, 0xFF);
+}
+
 void rdb_listpack_add_score(struct buf *pack, double score)
 {
     char text[NUM_TEXT_MAX];

@@ -50,6 +50,7 @@ void rdb_put_string(struct rdb_output *out, struct slice text);
 
 void rdb_listpack_begin(struct buf *pack);
 void rdb_listpack_add(struct buf *pack, struct slice entry); /* a canonical number is kept as one */
+void rdb_listpack_make_older(struct buf *pack);              /* of the last entry, which has two forms (rdb_blob.h) */
 void rdb_listpack_add_score(struct buf *pack, double score);
 void rdb_listpack_end(struct buf *pack, uint64_t entries);
 

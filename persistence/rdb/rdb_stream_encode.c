@@ -1,22 +1,30 @@
 /*
  * rdb_stream_encode.c - writes a stream in version 2 of its layout (rdb_stream.h), which Redis 7.0 and everything later reads.
  *
- * One node is in memory at a time. The number of nodes comes first, so all nodes but the last have the same number of entries.
+ * One node is in memory at a time. The number of nodes comes first, so it includes spare nodes for those that long entries end
+ * early. The last entries get a node each until the number is reached.
  */
+#include "base/log.h"
 #include "engine/type/packed.h"
 #include "engine/type/stream_group.h"
 #include "engine/type/stream_part.h"
+#include "persistence/rdb/rdb_blob.h"
 #include "persistence/rdb/rdb_format.h"
 #include "persistence/rdb/rdb_stream.h"
 
-enum { NODE_ENTRIES = 100, NODE_BYTES = 4096 };
+#include <stdatomic.h>
+
+enum { NODE_ENTRIES = 100, NODE_BYTES = 4096, NODE_BYTES_MAX = 8 << 20 };
 
 struct writer {
     const struct rdb_value *v;
     struct rdb_output *out;
     struct value_part part;
     struct buf pack, master; /* master: the first run of the node */
-    uint64_t seen, elements, per_node, left; /* left: in the node */
+    uint64_t seen, per_node, nodes_left;
+    uint64_t entries, elements, bytes; /* of the node */
+    size_t entries_at;                 /* the byte of `pack` that holds its number of entries */
+    bool has_two_forms;
     struct stream_id id, first; /* of the master entry; of the first one */
 };
 
@@ -32,6 +40,9 @@ static void add_text(struct writer *w, struct slice text)
 {
     rdb_listpack_add(&w->pack, text);
     w->elements++;
+    w->has_two_forms |= rdb_listpack_has_two_forms(text.size);
+    if (rdb_listpack_has_two_forms(text.size) && rdb_dialect_is_older(w->v->dialect))
+        rdb_listpack_make_older(&w->pack);
 }
 
 static int64_t field_count(struct slice run)
@@ -57,27 +68,41 @@ static bool same_fields(struct slice a, struct slice b)
     return !packed_next(&q);
 }
 
+static void begin_nodes(struct writer *w)
+{
+    w->per_node = w->part.value.size > NODE_BYTES ? 1 : NODE_ENTRIES;
+    w->nodes_left = (w->v->count + w->per_node - 1) / w->per_node + w->v->entry_bytes / NODE_BYTES_MAX;
+    if (w->nodes_left > w->v->count)
+        w->nodes_left = w->v->count;
+    w->first = stream_id_of_name(w->part.name);
+    rdb_put_length(w->out, w->nodes_left);
+}
+
+static bool node_is_complete(const struct writer *w)
+{
+    uint64_t left = w->v->count - w->seen;
+
+    return w->entries == w->per_node || left == w->nodes_left || (w->bytes >= NODE_BYTES_MAX && left <= w->nodes_left * w->per_node);
+}
+
 static void begin_node(struct writer *w)
 {
     struct stream_name name = {.size = 0};
     struct packed p;
 
     if (w->seen == 0)
-        w->per_node = w->part.value.size > NODE_BYTES ? 1 : NODE_ENTRIES;
-    if (w->seen == 0)
-        rdb_put_length(w->out, (w->v->count + w->per_node - 1) / w->per_node);
-    w->left = w->v->count - w->seen < w->per_node ? w->v->count - w->seen : w->per_node;
+        begin_nodes(w);
+    w->nodes_left--;
     w->id = stream_id_of_name(w->part.name);
-    if (w->seen == 0)
-        w->first = w->id;
     stream_name_id(&name, w->id);
     rdb_put_string(w->out, stream_name_slice(&name));
     buf_clear(&w->master);
     buf_append_slice(&w->master, w->part.value);
     buf_clear(&w->pack);
     rdb_listpack_begin(&w->pack);
-    w->elements = 0;
-    add_number(w, (int64_t)w->left);
+    w->elements = w->bytes = 0;
+    w->entries_at = w->pack.size;
+    add_number(w, 0);
     add_number(w, 0);
     add_number(w, field_count(w->part.value));
     for (p = packed_begin(w->part.value); packed_next(&p); (void)packed_next(&p))
@@ -95,7 +120,7 @@ static enum err write_entry(struct writer *w)
 
     if (w->seen == w->v->count)
         return err_set(ERR_CORRUPT, "a stream has more entries than its record says");
-    if (w->left == 0)
+    if (w->entries == 0)
         begin_node(w);
     same = same_fields(run, buf_slice(&w->master));
     add_number(w, same ? RDB_ENTRY_SAME_FIELDS : 0);
@@ -111,8 +136,13 @@ static enum err write_entry(struct writer *w)
     }
     add_number(w, same ? fields + 3 : 2 * fields + 4);
     w->seen++;
-    if (--w->left > 0)
+    w->bytes += run.size;
+    w->pack.data[w->entries_at] = (uint8_t)++w->entries;
+    if (w->pack.size >= UINT32_MAX)
+        return err_set(ERR_INVALID, "a stream has entries that are too long for the RDB format");
+    if (!node_is_complete(w))
         return OK;
+    w->entries = 0;
     rdb_listpack_end(&w->pack, w->elements);
     rdb_put_string(w->out, buf_slice(&w->pack));
     return rdb_output_flush_some(w->out);
@@ -129,6 +159,15 @@ static void put_raw_id(struct rdb_output *out, struct slice name)
     buf_append(&out->buf, name.data + name.size - 16, 16);
 }
 
+static void warn_of_two_forms(void)
+{
+    static atomic_bool warned;
+
+    if (!atomic_exchange(&warned, true))
+        log_event(LOG_WARNING, "rdb_stream_needs_format: a stream was written that Redis up to 8.6 and Valkey up to 9.0 misread. For "
+                               "those versions, set rdb-format to redis-8.6 or valkey-9.0");
+}
+
 static enum err write_head(struct writer *w)
 {
     struct stream_part_head head;
@@ -136,6 +175,8 @@ static enum err write_head(struct writer *w)
     memcpy(&head, w->part.value.data, sizeof head);
     if (w->seen != w->v->count)
         return err_set(ERR_CORRUPT, "a stream has fewer entries than its record says");
+    if (w->has_two_forms && !rdb_dialect_is_older(w->v->dialect))
+        warn_of_two_forms();
     if (w->seen == 0)
         rdb_put_length(w->out, 0); /* nodes */
     rdb_put_length(w->out, head.count);

@@ -24,7 +24,7 @@ enum err rdb_writer_open(const struct rdb_writer_options *options, struct rdb_wr
         return ERR_NO_MEMORY;
     rdb_output_init(&w->out, options->push, options->context, options->compress);
     w->no_checksum = options->no_checksum;
-    if (options->dialect == RDB_FOR_VALKEY)
+    if (rdb_dialect_is_valkey(options->dialect))
         snprintf(magic, sizeof magic, "VALKEY%03d", RDB_VERSION_VALKEY);
     else
         snprintf(magic, sizeof magic, "REDIS%04d", RDB_VERSION);

@@ -6,7 +6,8 @@
  * only for as long as it takes to put it into its place and into the log.
  *
  * Logged as RESTORE key time payload REPLACE ABSTTL, which gives the key its whole state whatever it was before. A replica may be
- * any Redis from 7.0 on or Valkey, so a payload in a newer encoding is converted first, or logged as commands.
+ * any Redis from 7.0 on or Valkey, so a payload in a newer encoding is converted first, or logged as commands. Where no
+ * encoding suits them all (rdb_blob.h), rdb-format decides.
  */
 #include "server/cmd/cmd_dump.h"
 
@@ -31,18 +32,22 @@ enum {
     EFFECT_WORDS = 256,       /* room for what stands around key and payload in the effect */
 };
 
+static enum rdb_dialect dialect_of(const struct call *c, const struct obj *o)
+{
+    if (o->type != OBJ_HASH_TIMED && o->type != OBJ_STREAM) /* no other payload depends on it */
+        return RDB_FOR_REDIS;
+    return (enum rdb_dialect)config_int(node_config(c->node), "rdb-format");
+}
+
 static enum err dump(struct call *c) /* DUMP key */
 {
-    enum rdb_dialect dialect = RDB_FOR_REDIS;
     struct obj *o;
     enum err e = txn_read(c->txn, c->argv[1], OBJ_ANY, &o);
 
     if (e == ERR_NOT_FOUND)
         return reply_null(c);
     TRY(e);
-    if (o->type == OBJ_HASH_TIMED) /* no other payload depends on it */
-        dialect = (enum rdb_dialect)config_int(node_config(c->node), "rdb-format");
-    TRY(rdb_object_dump(c->txn, o, dialect, c->scratch));
+    TRY(rdb_object_dump(c->txn, o, dialect_of(c, o), c->scratch));
     return reply_bulk(c, buf_slice(c->scratch));
 }
 
@@ -92,22 +97,18 @@ static enum err expiry_parse(struct call *c, bool absolute, msec_t *out)
  * The most that log_restore writes for a checked payload. A compressed payload may grow a hundredfold when it is logged as commands. The
  * converted payload of a stream is no larger than its commands.
  */
-static uint64_t log_bytes(struct slice key, struct slice payload)
+static uint64_t log_bytes(struct slice key, struct slice payload, const struct rdb_payload_sizes *sizes)
 {
     uint64_t bytes = 0;
 
-    if (rdb_payload_portability(payload) == RDB_NEWER_TYPE && rdb_payload_measure(payload, key, &bytes) != OK)
+    if (rdb_payload_portability(payload, sizes) == RDB_NEWER_TYPE && rdb_payload_measure(payload, key, &bytes) != OK)
         return UINT32_MAX;
     return bytes + payload.size + frame_limit_effects(3, key.size);
 }
 
-static enum err payload_inspect(struct slice payload, struct element_sizes *out)
+static struct element_sizes longest_of(const struct rdb_payload_sizes *sizes)
 {
-    struct rdb_payload_sizes sizes;
-
-    TRY(rdb_payload_check(payload, &sizes));
-    *out = (struct element_sizes){.name_bytes = sizes.name_bytes, .value_bytes = sizes.value_bytes};
-    return OK;
+    return (struct element_sizes){.name_bytes = sizes->name_bytes, .value_bytes = sizes->value_bytes};
 }
 
 /* ---- Before the slot is locked ---- */
@@ -116,7 +117,7 @@ struct restore_prepared {
     struct prepared base;
     struct slice payload; /* which one this is about */
     enum err verified, checked;
-    struct element_sizes sizes;
+    struct rdb_payload_sizes sizes;
     uint64_t log_bytes;
     struct obj *loose;    /* the value; NULL: it is built in place */
 };
@@ -149,6 +150,7 @@ static void build_loose(struct call *c, struct restore_prepared *p, enum obj_typ
 static enum err restore_prepare(struct call *c)
 {
     struct restore_prepared *p;
+    struct element_sizes longest;
     enum obj_type type;
 
     if (c->argv[3].size <= PAYLOAD_QUICK)
@@ -158,10 +160,11 @@ static enum err restore_prepare(struct call *c)
     *p = (struct restore_prepared){.base.free = prepared_free, .payload = c->argv[3]};
     c->executor->prepared = &p->base;
     p->verified = rdb_payload_verify(p->payload);
-    p->checked = p->verified == OK ? payload_inspect(p->payload, &p->sizes) : ERR_INVALID;
+    p->checked = p->verified == OK ? rdb_payload_check(p->payload, &p->sizes) : ERR_INVALID;
     if (p->checked == OK)
-        p->log_bytes = log_bytes(c->argv[1], p->payload);
-    if (p->checked == OK && element_limit_allows(c, &p->sizes) && rdb_payload_type(p->payload, &type) == OK &&
+        p->log_bytes = log_bytes(c->argv[1], p->payload, &p->sizes);
+    longest = longest_of(&p->sizes);
+    if (p->checked == OK && element_limit_allows(c, &longest) && rdb_payload_type(p->payload, &type) == OK &&
         obj_rows(type) != OBJ_ROWS_CHUNKS)
         build_loose(c, p, type);
     if (p->checked == OK)
@@ -179,21 +182,23 @@ static struct restore_prepared *prepared_of(const struct call *c)
 
 /* ---- RESTORE ---- */
 
-static enum err payload_check(struct call *c)
+static enum err payload_check(struct call *c, struct rdb_payload_sizes *sizes)
 {
     const struct restore_prepared *p = prepared_of(c);
-    struct element_sizes sizes = p != NULL ? p->sizes : (struct element_sizes){0};
+    struct element_sizes longest;
     enum err e;
 
+    *sizes = p != NULL ? p->sizes : (struct rdb_payload_sizes){0};
     if (p == NULL && c->argv[3].size > PAYLOAD_QUICK && !txn_may_wait(c->txn))
         return ERR_COLD;
     if ((p != NULL ? p->verified : rdb_payload_verify(c->argv[3])) != OK)
         return reply_error(c, "ERR DUMP payload version or checksum are wrong");
-    e = p != NULL ? p->checked : payload_inspect(c->argv[3], &sizes);
-    if (e == ERR_INVALID && payload_inspect(c->argv[3], &sizes) == ERR_INVALID) /* for its text, which stands at the beginning */
+    e = p != NULL ? p->checked : rdb_payload_check(c->argv[3], sizes);
+    if (e == ERR_INVALID && rdb_payload_check(c->argv[3], sizes) == ERR_INVALID) /* for its text, which stands at the beginning */
         return reply_error(c, "ERR Bad data format: key '%.*s': %s", (int)(c->argv[1].size < 128 ? c->argv[1].size : 128),
                            (const char *)c->argv[1].data, err_text());
-    return e == OK ? element_limit_check(c, &sizes) : reply_error(c, "ERR Bad data format");
+    longest = longest_of(sizes);
+    return e == OK ? element_limit_check(c, &longest) : reply_error(c, "ERR Bad data format");
 }
 
 static void log_payload(struct call *c, struct obj *o, struct slice payload)
@@ -221,7 +226,7 @@ static enum err log_stream(struct call *c, struct obj *o)
     bool has_producers = false;
 
     buf_clear(c->scratch);
-    TRY(rdb_object_dump(c->txn, o, RDB_FOR_REDIS, c->scratch));
+    TRY(rdb_object_dump(c->txn, o, dialect_of(c, o), c->scratch));
     log_payload(c, o, buf_slice(c->scratch));
     TRY(stream_log_beyond_payload(c->txn, o, &has_producers));
     if (has_producers) /* a replica that cannot read this one keeps the stream without them */
@@ -229,10 +234,10 @@ static enum err log_stream(struct call *c, struct obj *o)
     return OK;
 }
 
-static enum err log_restore(struct call *c, struct obj *o)
+static enum err log_restore(struct call *c, struct obj *o, const struct rdb_payload_sizes *sizes)
 {
     struct slice payload = c->argv[3];
-    enum rdb_portability portability = txn_is_replay(c->txn) ? RDB_PORTABLE : rdb_payload_portability(payload);
+    enum rdb_portability portability = txn_is_replay(c->txn) ? RDB_PORTABLE : rdb_payload_portability(payload, sizes);
 
     if (portability == RDB_NEWER_TYPE)
         return o->type == OBJ_STREAM ? log_stream(c, o) : log_commands(c, o);
@@ -248,6 +253,7 @@ static enum err log_restore(struct call *c, struct obj *o)
 
 static enum err restore(struct call *c) /* RESTORE key ttl payload [REPLACE] [ABSTTL] [IDLETIME seconds] [FREQ n] */
 {
+    struct rdb_payload_sizes sizes;
     struct restore_options options;
     struct restore_prepared *p;
     enum obj_type type;
@@ -264,11 +270,11 @@ static enum err restore(struct call *c) /* RESTORE key ttl payload [REPLACE] [AB
     if (e != OK && e != ERR_NOT_FOUND && (e != ERR_CORRUPT || !options.replace))
         return e;
     TRY(expiry_parse(c, options.absolute, &expire_ms));
-    TRY(payload_check(c));
+    TRY(payload_check(c, &sizes));
     TRY(rdb_payload_type(c->argv[3], &type));
     p = prepared_of(c);
     if (!txn_is_replay(c->txn))
-        TRY(txn_frame_check(c->txn, p != NULL ? p->log_bytes : log_bytes(c->argv[1], c->argv[3])));
+        TRY(txn_frame_check(c->txn, p != NULL ? p->log_bytes : log_bytes(c->argv[1], c->argv[3], &sizes)));
     if (e == ERR_CORRUPT)
         o = txn_stand_in(c->txn, c->argv[1]);
     if (expire_ms != 0 && expire_ms <= txn_now(c->txn) && !txn_is_replay(c->txn)) {
@@ -289,7 +295,7 @@ static enum err restore(struct call *c) /* RESTORE key ttl payload [REPLACE] [AB
     if (expire_ms != 0)
         txn_expire(c->txn, o, expire_ms);
     o->usage = usage_given((uint32_t)(txn_now(c->txn) / 1000), options.idle_s, options.freq);
-    TRY(log_restore(c, o));
+    TRY(log_restore(c, o, &sizes));
     return reply_ok(c);
 }
 

@@ -518,7 +518,7 @@ static enum err run(struct migrate *m)
     m->dialect = (enum rdb_dialect)config_int(node_config(c->node), "rdb-format");
     TRY(send_keys(m));
     if (m->unread.size > 0) {
-        m->dialect = m->dialect == RDB_FOR_REDIS ? RDB_FOR_VALKEY : RDB_FOR_REDIS;
+        m->dialect = rdb_dialect_for(m->dialect, !rdb_dialect_is_valkey(m->dialect));
         m->second_dialect = true;
         m->keys = (const struct slice *)(const void *)m->unread.data;
         m->key_count = m->unread.size / sizeof *m->keys;

@@ -28,7 +28,7 @@ static const char *const pubsub_words[] = {"allchannels", "resetchannels", NULL}
 static const char *const facility_words[] = {"user",   "local0", "local1", "local2", "local3",
                                              "local4", "local5", "local6", "local7", NULL};
 static const char *const engine_words[] = {"auto", "epoll", "io_uring", NULL};
-static const char *const format_words[] = {"redis", "valkey", NULL}; /* enum rdb_dialect */
+static const char *const format_words[] = {"redis", "valkey", "redis-8.6", "valkey-9.0", NULL}; /* enum rdb_dialect */
 static const char *const version_words[] = {"7.2.4", "7.4.0", NULL};
 static const char *const propagation_words[] = {"ignore", "panic", "panic-on-replicas", NULL};
 
@@ -278,7 +278,7 @@ const struct option option_table[] = {
     B("rdbcompression", NULL, 0, "yes", "Compress strings in RDB files."),
     B("rdbchecksum", NULL, IMM, "yes", "End RDB files with a checksum."),
     E("rdb-format", NULL, 0, "redis", format_words,
-      "Whether RDB files and `DUMP` encode hashes with expiring fields for Redis 7.4 or for Valkey 9."),
+      "Which server is to read RDB files and `DUMP` payloads. A version includes the earlier ones, and also applies to replicas."),
     S("import", NULL, IMM | OPTION_HIDDEN, "",
       "An RDB file, append-only file or append-only directory to import into an empty data directory at startup."),
     B("import-skip-unknown", NULL, IMM, "no", "Skip and count the keys that Cairn cannot import, instead of refusing to start."),

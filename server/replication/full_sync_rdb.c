@@ -288,12 +288,12 @@ static void copy(struct copy *c)
 
 /* ---- The thread ---- */
 
-/* A replica gets what it can read. For redis-cli --rdb, which does not say who will read the file, rdb-format decides. */
+/* A replica says whether it reads Valkey's types. rdb-format decides the rest, and everything for redis-cli --rdb. */
 static enum rdb_dialect dialect_for(struct repl *r, const struct replica *p)
 {
-    if (p->reads_valkey)
-        return RDB_FOR_VALKEY;
-    return p->rdb_only ? (enum rdb_dialect)config_int(node_config(r->node), "rdb-format") : RDB_FOR_REDIS;
+    enum rdb_dialect configured = (enum rdb_dialect)config_int(node_config(r->node), "rdb-format");
+
+    return p->rdb_only && !p->reads_valkey ? configured : rdb_dialect_for(configured, p->reads_valkey);
 }
 
 /* Under list_lock: those that wait and take what the first of them takes. */

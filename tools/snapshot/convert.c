@@ -119,8 +119,9 @@ static enum err export(const char **words, size_t count)
     enum err e;
 
     (void)count;
-    if (strcmp(format, "redis") != 0 && strcmp(format, "valkey") != 0)
-        return err_set(ERR_INVALID, "--format %s: the format must be redis or valkey", format);
+    if (strcmp(format, "redis") != 0 && strcmp(format, "valkey") != 0 && strcmp(format, "redis-8.6") != 0 &&
+        strcmp(format, "valkey-9.0") != 0)
+        return err_set(ERR_INVALID, "--format %s: the format must be redis, valkey, redis-8.6 or valkey-9.0", format);
     TRY(until_merge(&until_text, before_text));
     o.until = until_text;
     TRY(repository_open(words[0], REPOSITORY_READ, &r));
@@ -151,7 +152,7 @@ int part_export(int argc, char **argv)
         OWNER_ROW(&owner_name),
         PLAN_ADDED_ROW(&added_masters),
         {"--format", NULL, OPTION_TEXT, &format, "WORD",
-         "redis (the default), or valkey if Valkey 9 is to read hashes with expiring fields"},
+         "redis (the default) or valkey; redis-8.6 or valkey-9.0 for those and earlier versions"},
         {"--server", NULL, OPTION_TEXT, &server_program, "FILE",
          "the cairn-server that reads the backup (default: the one next to this program)"},
     };
