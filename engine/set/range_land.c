@@ -324,7 +324,7 @@ static enum err by_file(struct file *f, struct landing *l, size_t frames, lsn_t 
     uint64_t bytes;
     enum err e;
 
-    snprintf(path, sizeof path, "%s/land.sst", store_path(s->store));
+    snprintf(path, sizeof path, "%s/drain-land.sst", store_path(s->store));
     unlink(path);
     TRY(sst_open_lasting(s->store, path, &f->sst));
     e = put_rows(f, l, frames);

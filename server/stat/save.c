@@ -50,6 +50,28 @@ struct save {
     uint64_t count, frames, pause_us;
 };
 
+/* False: the name is too long. */
+static bool temporary_path(struct node *n, const char *file, char path[VFS_PATH_MAX])
+{
+    char name[VFS_PATH_MAX];
+
+    if (snprintf(name, sizeof name, "temp-%s", file) >= (int)sizeof name)
+        return false;
+    vfs_path(path, node_dir(n), name);
+    return true;
+}
+
+/* What a save left when the process was killed may be as large as the data. */
+static void temporary_remove(struct node *n)
+{
+    char path[VFS_PATH_MAX];
+    struct buf text = {0};
+
+    if (temporary_path(n, config_string(node_config(n), "dbfilename", &text), path))
+        (void)unlink(path);
+    buf_free(&text);
+}
+
 struct save *save_new(struct node *n)
 {
     struct save *s = calloc(1, sizeof *s);
@@ -61,6 +83,7 @@ struct save *save_new(struct node *n)
     s->ok = true;
     s->last_ms = node_started_ms(n);
     s->duration_ms = -1;
+    temporary_remove(n);
     return s;
 }
 
@@ -186,17 +209,16 @@ static enum err begin_replacing(struct save *s)
 static enum err write_file(struct save *s, struct set_view *view, struct rdb_save_figures *figures)
 {
     struct buf text = {0};
-    char path[VFS_PATH_MAX], temporary[VFS_PATH_MAX], name[VFS_PATH_MAX];
+    char path[VFS_PATH_MAX], temporary[VFS_PATH_MAX];
     const char *file = config_string(node_config(s->node), "dbfilename", &text);
     enum err e;
     int fd;
 
     vfs_path(path, node_dir(s->node), file);
-    if (snprintf(name, sizeof name, "temp-%s", file) >= (int)sizeof name) {
+    if (!temporary_path(s->node, file, temporary)) {
         buf_free(&text);
         return err_set(ERR_INVALID, "the file's name is too long");
     }
-    vfs_path(temporary, node_dir(s->node), name);
     fd = open(temporary, O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, 0644);
     if (fd < 0) {
         buf_free(&text);
