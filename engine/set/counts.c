@@ -11,6 +11,7 @@
 
 #include "base/check.h"
 #include "engine/key/row.h"
+#include "engine/set/hints.h"
 #include "engine/set/txn_priv.h"
 
 enum { COUNT_ROW_BYTES = 24, READ_SPINS = 2000 };
@@ -240,8 +241,10 @@ enum err counts_load(struct set *s, unsigned db)
         slot->keys = words[0];
         slot->expires = words[1];
         slot->counts_at = words[2];
-        if (may_expire(s, (int64_t)slot->keys, (int64_t)slot->expires))
+        if (may_expire(s, (int64_t)slot->keys, (int64_t)slot->expires)) {
             slot_expires(space, &slot->cold_expire_ms, 1); /* unknown: the keeper looks */
+            hints_count(space, (slot_t)number, HINTS_UNKNOWN);
+        }
         atomic_fetch_add(&space->keys, slot->keys);
         atomic_fetch_add(&space->expires, slot->expires);
         pthread_mutex_lock(&s->locks[number]);

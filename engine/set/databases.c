@@ -41,6 +41,16 @@ static struct space *space_new(unsigned uid)
     return space;
 }
 
+bool set_space_is_visible(struct set *s, const struct space *space)
+{
+    const struct space *next;
+
+    for (unsigned turn = 0, db; (next = set_space_next(s, &turn, &db)) != NULL;)
+        if (next == space)
+            return db < SET_DATABASES_MAX;
+    return false;
+}
+
 void space_empty(struct space *space)
 {
     /* The pages are gone, and read as zero. */

@@ -20,6 +20,7 @@
 #include "engine/key/row.h"
 #include "engine/set/counts_priv.h"
 #include "engine/set/hints.h"
+#include "engine/set/reclaim_priv.h"
 #include "engine/set/rename_priv.h"
 #include "engine/set/rows_priv.h"
 #include "engine/set/transfer.h"
@@ -236,7 +237,7 @@ static enum err land_piece(struct set *s, struct flight *f, bool locked)
             flight_settle_one(s, &f->elements[k]);
         for (; i < end; i++) {
             if (f->objects[i].hint_ms != 0)
-                hints_added(&f->space->slots[number], f->objects[i].hint_ms);
+                hints_added(f->space, number, f->objects[i].hint_ms);
             settle_object(s, &f->space->slots[number], f->objects[i].o);
         }
         if (!locked)
@@ -344,6 +345,8 @@ enum err drain_space(struct set *s, struct space *space, lsn_t floor, bool locke
         buf_append(&f->record, &space->floor, sizeof space->floor);
         batch_put(f->batch, family, buf_slice(&f->key), buf_slice(&f->record));
         e = store_write(s->store, f->batch);
+        if (atomic_load(&space->shrunk_is_loaded))
+            reclaim_save(s, space);
     }
     batch_reset_small(f->batch);
     return e;

@@ -9,6 +9,7 @@
  *
  * The same thread does the two other jobs that read all keys: weighing them (weight.c) and indexing them (key_index_fill.c).
  */
+#include "engine/set/hints.h"
 #include "engine/set/maxdata.h"
 #include "engine/set/set_priv.h"
 
@@ -66,7 +67,7 @@ static enum outcome delete_candidate(struct txn *t, const struct candidate *c, s
     return EVICTED;
 }
 
-/* Hints are otherwise removed when they come due. Until then, each sample would begin with the same stale ones. */
+/* Otherwise each sample would begin with the same stale hints until they come due or are pruned. */
 static void remove_hint(struct txn *t, const struct candidate *c, struct slice key)
 {
     struct batch *b = batch_new();
@@ -75,6 +76,7 @@ static void remove_hint(struct txn *t, const struct candidate *c, struct slice k
     batch_delete(b, set_family(t->set, t->space), buf_slice(&t->row));
     if (store_write(t->set->store, b) != OK)
         log_event(LOG_WARNING, "evictor: expiry hint in slot %u: %s", c->slot, err_text());
+    hints_uncount_one(&t->space->slots[c->slot]);
     batch_free(b);
 }
 

@@ -4,7 +4,7 @@
  * (1) A slot's next_expire_ms (memory) and cold_expire_ms (store only) are lower bounds, but for (6), and the database's expire_ms is
  *     one of all of them: what has nothing due is passed over without a lock.
  * (2) An expiry hint in the store says that a key may expire then; the key record decides. Hints are removed when they come due,
- *     behind the frame that removes the key.
+ *     after the frame that removes the key, or earlier by hint_pruner.c.
  * (3) A walk over hints begins where the last one ended (hint_ms), not among the removed ones.
  * (4) A slot is locked for some thousand cells of its table at a time, however many keys it has.
  * (5) A walk over a table finds next_expire_ms anew, so it must meet every object. It pauses only at an empty cell: removals move
@@ -190,11 +190,12 @@ static enum err expire_cold(struct txn *t, struct space *space, slot_t number, m
         }
         row_expiry(&t->row, number, hint.ms, hint.key);
         batch_delete(stale, f, buf_slice(&t->row));
+        hints_uncount_one(slot);
         if (due_ms != 0) {
             row_expiry(&t->row, number, due_ms, hint.key);
             batch_put(stale, f, buf_slice(&t->row), (struct slice){0});
             slot_expires(space, &slot->next_expire_ms, due_ms);
-            hints_added(slot, due_ms);
+            hints_added(space, number, due_ms);
         }
     }
     hints_end(t->set, slot);

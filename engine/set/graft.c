@@ -232,7 +232,7 @@ static void count(struct graft *g, struct space *space, slot_t number, int64_t k
     set_count(g->set, space, number, keys, expires);
     if (due_ms != 0) {
         slot_expires(space, &space->slots[number].cold_expire_ms, due_ms);
-        hints_added(&space->slots[number], due_ms);
+        hints_added(space, number, due_ms);
     }
     pthread_mutex_unlock(&g->set->locks[number]);
 }
@@ -242,7 +242,7 @@ void graft_count(struct graft *g, unsigned db, slot_t slot, int64_t keys, int64_
     count(g, set_space_make(g->set, SET_DATABASES_MAX + db), slot, keys, expires, 0);
 }
 
-/* g->key is the key's row. Its expiry hint may stay: a hint without a key is dropped when it is due. */
+/* g->key is the key's row. Its expiry hint may stay: a hint without a key is dropped later. */
 static enum err remove_old(struct graft *g, struct space *space)
 {
     struct store_value value = {0};

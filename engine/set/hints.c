@@ -161,8 +161,27 @@ void hints_forget(struct set *s, struct slot *slot)
     slot->hints = NULL;
 }
 
-void hints_added(struct slot *slot, msec_t ms)
+void hints_count(struct space *space, slot_t number, uint64_t more)
 {
+    uint64_t count = atomic_load_explicit(&space->slots[number].hint_count, memory_order_relaxed) + more;
+
+    atomic_store_explicit(&space->slots[number].hint_count, count < HINTS_UNKNOWN ? (uint32_t)count : HINTS_UNKNOWN, memory_order_relaxed);
+    slot_bits_set(&space->hinted, number);
+}
+
+void hints_uncount_one(struct slot *slot)
+{
+    uint32_t count = atomic_load_explicit(&slot->hint_count, memory_order_relaxed);
+
+    atomic_store_explicit(&slot->hint_count, count - (count > 0), memory_order_relaxed);
+}
+
+void hints_added(struct space *space, slot_t number, msec_t ms)
+{
+    struct slot *slot = &space->slots[number];
+
+    hints_count(space, number, 1);
+    slot->hints_unchanged = false;
     if (ms < slot->hint_ms)
         slot->hint_ms = ms;
     if (slot->hints != NULL && ms <= slot->hints->until_ms) {

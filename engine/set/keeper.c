@@ -3,7 +3,7 @@
  * rank counts of older sorted sets (rank_build.c), eviction after the budget fell (sweep.c).
  *
  * A cycle uses a fifth of the thread's time. While more expires than that is enough for, expiry takes three quarters: keys that come
- * faster than they go would fill the disk. Eviction adds up to SWEEP_US to a cycle.
+ * faster than they go would fill the disk. The same holds for the reaper. Eviction adds up to SWEEP_US to a cycle.
  */
 #include "engine/set/set_priv.h"
 
@@ -18,7 +18,6 @@ enum {
     IDLE_CYCLE_US = 1000, /* a shorter cycle had no work left over */
     EXPIRE_US = 5000,
     EXPIRE_BEHIND_US = 60000,
-    REAP_US = 5000,
     SWEEP_US = 10000,
     RANK_BUILD_US = 10000,
     TTL_CYCLES = 5,        /* so often are the time to live and the store looked at */
@@ -103,7 +102,7 @@ static void backlog_look(struct set *s, struct backlog *b, bool caught_up)
 void *keeper_run(void *set)
 {
     struct set *s = set;
-    struct reaper reaper = {0};
+    struct reaper reaper = {.caught_up_ms = clock_steady_ms()};
     struct expiry expiry = {0};
     struct backlog backlog = {0};
     struct quiet quiet = {0};
@@ -125,7 +124,7 @@ void *keeper_run(void *set)
         }
         if (atomic_exchange(&s->garbage_wanted, false))
             reaper_find(s);
-        reaper_cycle(s, &reaper, clock_us(CLOCK_MONOTONIC) + REAP_US);
+        reaper_cycle(s, &reaper);
         rank_build_cycle(s, clock_us(CLOCK_MONOTONIC) + RANK_BUILD_US);
         sweep_cycle(s, clock_us(CLOCK_MONOTONIC) + SWEEP_US);
         idle = quiet_look(&quiet, s) && atomic_load(&s->sweep_cycles) == 0 && clock_us(CLOCK_MONOTONIC) - began_us < IDLE_CYCLE_US;

@@ -88,18 +88,27 @@ bool set_pressed(struct set *s)
 {
     if (__builtin_expect(!atomic_load_explicit(&s->pressed, memory_order_relaxed), 1))
         return false;
-    if (atomic_load(&s->delay_us) != 0 || is_full(s))
+    if (atomic_load(&s->delay_us) != 0 || atomic_load(&s->element_delay_us) != 0 || is_full(s))
         return true;
     atomic_store(&s->pressed, false);
     return false;
 }
 
+static unsigned elements_delay_us(const struct txn *t)
+{
+    uint64_t us = t->changed_count * atomic_load_explicit(&t->set->element_delay_us, memory_order_relaxed);
+
+    return us / 1000 < STALL_MS_MAX ? (unsigned)us : STALL_MS_MAX * 1000;
+}
+
 void pressure_wait(struct txn *t)
 {
     struct set *s = t->set;
-    unsigned delay = atomic_load_explicit(&s->delay_us, memory_order_relaxed);
+    unsigned delay = atomic_load_explicit(&s->delay_us, memory_order_relaxed) + elements_delay_us(t);
     bool full = is_full(s);
 
+    if (t->changed_count > 0 && atomic_load_explicit(&s->elements_changed, memory_order_relaxed) > 0)
+        atomic_fetch_add_explicit(&s->elements_changed, t->changed_count, memory_order_relaxed);
     if (__builtin_expect(delay == 0 && !full, 1))
         return;
     if (full)

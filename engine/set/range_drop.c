@@ -19,6 +19,7 @@
 #include "engine/key/record.h"
 #include "engine/key/row.h"
 #include "engine/set/counts_priv.h"
+#include "engine/set/reclaim_priv.h"
 #include "engine/set/rename_priv.h"
 #include "engine/set/script.h"
 #include "engine/set/set_priv.h"
@@ -202,6 +203,7 @@ static enum err drop_locked(struct drop *d, lsn_t *end)
         }
         writer_check(delete_rows(d));
         pthread_rwlock_unlock(&s->gate);
+        reclaim_owe(s, d->space, d->first, d->last);
         report_names(d);
     }
     for (unsigned i = d->first; i <= d->last && d->keys > 0; i++) {
@@ -305,6 +307,8 @@ enum err range_compact(struct set *s, unsigned db, slot_t first, slot_t last, ui
     pthread_mutex_unlock(&s->pass);
     while (e == OK && !c.done && !s->stopping)
         e = compact_when_free(s, &c);
+    if (e == OK && c.done)
+        reclaim_settle(s, &c);
     compaction_fini(&c);
     after = store_property(s->store, "rocksdb.live-sst-files-size");
     *freed = before > after ? before - after : 0;

@@ -369,7 +369,7 @@ static void settle_slots(struct set *s, struct space *space, const struct landin
             weight_unknown(s, slot);
         if (r->expire_ms != 0) {
             slot_expires(space, &slot->cold_expire_ms, r->expire_ms);
-            hints_added(slot, r->expire_ms);
+            hints_added(space, r->slot, r->expire_ms);
         }
         slot_unlock(s, l, r->slot);
     }

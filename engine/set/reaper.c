@@ -6,6 +6,7 @@
  *     becomes garbage (write_through).
  * (3) It goes on where it stopped. A walk from the start would pass over everything that it has removed and that no compaction has
  *     forgotten yet: of a million rows that was 12 s of processor time.
+ * (4) Rows are written faster than they are deleted. So it takes more time when it falls behind, and then slows down those who write rows.
  */
 #include "engine/set/reaper_priv.h"
 
@@ -14,10 +15,20 @@
 #include "base/log.h"
 #include "engine/key/row.h"
 #include "engine/set/transfer.h"
+#include "engine/set/writer_priv.h"
 
 #include <stdlib.h>
 
-enum { REAP_ROWS_MAX = 256 }; /* under one hold of a slot lock */
+enum {
+    REAP_ROWS_MAX = 256, /* under one hold of a slot lock */
+    CYCLE_US = 5000,
+    CYCLE_BEHIND_US = 60000,
+    BEHIND_MS = 2000, /* for which more than one id has been waiting */
+    DELAYS_AFTER_MS = 10000,
+    ELEMENT_ROWS_MAX = 2,
+    PACE_MS = 1000,
+    ELEMENT_DELAY_US_MAX = 64,
+};
 
 void set_garbage_add(struct set *s, const struct garbage *g)
 {
@@ -31,14 +42,19 @@ void set_garbage_add(struct set *s, const struct garbage *g)
     pthread_mutex_unlock(&s->garbage_lock);
 }
 
-bool reaper_is_busy(struct set *s)
+size_t reaper_backlog(struct set *s)
 {
-    bool busy;
+    size_t count;
 
     pthread_mutex_lock(&s->garbage_lock);
-    busy = s->garbage_count > 0;
+    count = s->garbage_count;
     pthread_mutex_unlock(&s->garbage_lock);
-    return busy;
+    return count;
+}
+
+bool reaper_is_busy(struct set *s)
+{
+    return reaper_backlog(s) > 0;
 }
 
 void set_garbage_forget(struct set *s, unsigned uid)
@@ -53,7 +69,7 @@ void set_garbage_forget(struct set *s, unsigned uid)
     pthread_mutex_unlock(&s->garbage_lock);
 }
 
-/* Removes some rows of a kind of the id, from r->behind on; *done when none was left. The slot is locked: the family stays. */
+/* Removes some rows of a kind of the id, from r->behind on; *done when none was left. A slot is locked: the family stays. */
 static enum err reap_kind(struct set *s, struct family *f, struct reaper *r, enum row_kind kind, struct batch *b, bool *done)
 {
     struct buf prefix = {0};
@@ -82,15 +98,31 @@ static enum err reap_kind(struct set *s, struct family *f, struct reaper *r, enu
     return e;
 }
 
+/*
+ * The first step waits for the id's own slot, whose holder may still be writing the record that replaces it. After that any slot's lock
+ * will do, and the own one may be held all the time by commands that make more garbage.
+ */
+static pthread_mutex_t *lock_for_step(struct set *s, const struct reaper *r)
+{
+    pthread_mutex_t *lock = &s->locks[r->of.slot];
+
+    if (pthread_mutex_trylock(lock) == 0)
+        return lock;
+    if (r->behind.size > 0)
+        lock = &s->locks[(r->of.slot + 1) % SLOTS];
+    pthread_mutex_lock(lock);
+    return lock;
+}
+
 static enum err reap_some(struct set *s, struct reaper *r, bool *done)
 {
     const struct garbage *g = &r->of;
     struct family *f;
     struct batch *b = batch_new();
     struct buf row = {0};
+    pthread_mutex_t *lock = lock_for_step(s, r);
     enum err e = OK;
 
-    pthread_mutex_lock(&s->locks[g->slot]);
     f = store_family(s->store, g->uid);
     if (f != NULL && store_family_born(f) != r->born) { /* another database: it may have an id of this number too */
         r->born = store_family_born(f);
@@ -109,7 +141,9 @@ static enum err reap_some(struct set *s, struct reaper *r, bool *done)
     }
     if (e == OK && batch_count(b) > 0)
         e = store_write(s->store, b);
-    pthread_mutex_unlock(&s->locks[g->slot]);
+    pthread_mutex_unlock(lock);
+    writer_count_unflushed(s, b);
+    r->rows += batch_count(b);
     batch_free(b);
     buf_free(&row);
     return e;
@@ -137,11 +171,13 @@ static bool reap_pick(struct set *s, struct reaper *r)
 
 static void reap_done(struct set *s, struct reaper *r)
 {
+    struct garbage rows = r->of;
     struct space *space;
 
+    row_id_resolve(&rows.slot, &rows.id);
     for (unsigned turn = 0, db; (space = set_space_next(s, &turn, &db)) != NULL;)
         if (atomic_load(&space->uid) == r->of.uid)
-            reclaim_note(space, r->of.slot, -(int64_t)r->bytes);
+            reclaim_note(space, rows.slot, -(int64_t)r->bytes);
     r->bytes = 0;
     pthread_mutex_lock(&s->garbage_lock);
     for (size_t i = 0; i < s->garbage_count; i++)
@@ -154,9 +190,37 @@ static void reap_done(struct set *s, struct reaper *r)
     buf_clear(&r->behind);
 }
 
-void reaper_cycle(struct set *s, struct reaper *r, int64_t until_us)
+/* Rule (4). The backlog also grows behind one huge key, which is no reason to delay a few writes. Returns the time for this cycle. */
+static int64_t pace(struct set *s, struct reaper *r)
 {
-    while (clock_us(CLOCK_MONOTONIC) < until_us && reap_pick(s, r)) {
+    msec_t now_ms = clock_steady_ms();
+    size_t backlog = reaper_backlog(s);
+    uint64_t changed = atomic_load(&s->elements_changed);
+    unsigned delay_us = atomic_load(&s->element_delay_us);
+
+    if (backlog <= 1)
+        r->caught_up_ms = now_ms;
+    if (now_ms - r->caught_up_ms < DELAYS_AFTER_MS) {
+        r->backlog_allowed = backlog;
+        r->rows = 0;
+        if (changed != 0)
+            atomic_store(&s->elements_changed, 0);
+    } else if (changed == 0) {
+        atomic_store(&s->elements_changed, 1);
+    }
+    if (now_ms - r->paced_ms >= PACE_MS) {
+        r->paced_ms = now_ms;
+        delay_us = backlog > r->backlog_allowed && ELEMENT_ROWS_MAX * changed > r->rows ? 2 * delay_us + 1 : delay_us / 2;
+        atomic_store(&s->element_delay_us, delay_us < ELEMENT_DELAY_US_MAX ? delay_us : ELEMENT_DELAY_US_MAX);
+    }
+    return now_ms - r->caught_up_ms > BEHIND_MS ? CYCLE_BEHIND_US : CYCLE_US;
+}
+
+void reaper_cycle(struct set *s, struct reaper *r)
+{
+    int64_t until_us = clock_us(CLOCK_MONOTONIC) + pace(s, r);
+
+    while (clock_us(CLOCK_MONOTONIC) < until_us && !writer_must_flush(s) && reap_pick(s, r)) {
         bool done = false;
         enum err e = reap_some(s, r, &done);
 

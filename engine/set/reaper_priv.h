@@ -11,10 +11,14 @@ struct reaper { /* what the keeper is at */
     lsn_t born;        /* of the family */
     uint64_t bytes;    /* of the rows that it has removed of this one */
     struct buf behind; /* the last row that it has removed of this one */
+    msec_t caught_up_ms, paced_ms;
+    size_t backlog_allowed; /* when it fell behind */
+    uint64_t rows;          /* that it has removed since then */
 };
 
 void reaper_find(struct set *s); /* what an earlier life left */
+size_t reaper_backlog(struct set *s); /* ids that still have rows */
 bool reaper_is_busy(struct set *s);
-void reaper_cycle(struct set *s, struct reaper *r, int64_t until_us);
+void reaper_cycle(struct set *s, struct reaper *r);
 
 #endif

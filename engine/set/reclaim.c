@@ -9,6 +9,7 @@
 
 #include "base/clock.h"
 #include "base/log.h"
+#include "engine/set/hint_pruner.h"
 #include "engine/set/reaper_priv.h"
 
 #include <stdlib.h>
@@ -132,6 +133,7 @@ static void finish(struct set *s, struct reclaim *r, enum compact_result result)
         log_event(LOG_NOTICE, "compaction_done status=%s freed_bytes=%lld", result == COMPACT_OK ? "ok" : "cancelled",
                   (long long)(r->freed_bytes > 0 ? r->freed_bytes : 0));
     publish(s, r, result == COMPACT_OK ? 100 : 0, result);
+    hint_pruner_cancel(s);
     reclaim_fini(r);
 }
 
@@ -139,6 +141,8 @@ static enum err begin(struct set *s, struct reclaim *r)
 {
     publish(s, r, 0, COMPACT_NONE);
     if (r->requested && reaper_is_busy(s) && r->reaper_looks++ < REAPER_LOOKS_MAX) /* it is still deleting the rows of collections */
+        return ERR_AGAIN;
+    if (hint_pruner_is_requested(s))
         return ERR_AGAIN;
     TRY(set_drain(s));
     for (size_t i = 0; i < r->count; i++)
@@ -159,6 +163,7 @@ static enum err advance(struct set *s, struct reclaim *r)
     r->freed_bytes += part->compaction.freed_bytes;
     left = r->bytes_later - part->bytes + compaction_bytes_left(s->store, &part->compaction);
     if (part->compaction.done) {
+        reclaim_settle(s, &part->compaction);
         r->bytes_later -= part->bytes;
         r->at++;
     }
@@ -180,6 +185,7 @@ void reclaim_step(struct set *s, struct reclaim *r)
         reclaim_fini(r);
         r->requested = true;
         plan_all(s, r);
+        hint_pruner_request(s);
     }
     if (!cancel && r->at < r->count)
         e = r->begun ? advance(s, r) : begin(s, r);

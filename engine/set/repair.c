@@ -284,7 +284,7 @@ static enum err recount_slot(struct repair *r, struct space *space, slot_t numbe
         row_expiry(&r->lower, number, due_ms, row.name);
         if (due_ms != 0 && (record.type == OBJ_HASH_TIMED || in_gap(r, buf_slice(&r->lower)))) {
             batch_put(hints, set_family(r->set, space), buf_slice(&r->lower), (struct slice){0});
-            hints_added(slot, due_ms);
+            hints_added(space, number, due_ms);
             slot_expires(space, &slot->cold_expire_ms, due_ms);
         }
         if (batch_bytes(hints) > HINT_BATCH_BYTES_MAX) {

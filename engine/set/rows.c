@@ -26,7 +26,8 @@
 
 enum {
     DOWN_BYTES_MAX = 256 << 10,
-    MEMTABLE_ROW_BYTES = 24, /* what a row takes there beyond its size in a batch */
+    SHORT_MEMBER_BYTES = 32,
+    STREAM_ROW_BYTES = 32,
 };
 
 void gate_read(struct txn *t)
@@ -68,7 +69,7 @@ void gate_done(struct txn *t)
 void rows_write(struct txn *t)
 {
     writer_check(store_write(t->set->store, t->batch));
-    atomic_fetch_add(&t->set->unflushed_bytes, batch_bytes(t->batch) + batch_count(t->batch) * MEMTABLE_ROW_BYTES);
+    writer_count_unflushed(t->set, t->batch);
     batch_reset_small(t->batch);
 }
 
@@ -134,6 +135,7 @@ static void element_changed(struct txn *t, struct obj *o, size_t bytes)
 {
     struct elements *e = obj_elements(o);
 
+    t->changed_count++;
     t->changed_bytes += sizeof(struct element) + bytes;
     if (bytes > t->longest_changed)
         t->longest_changed = bytes;
@@ -257,7 +259,7 @@ void write_through(struct txn *t, struct space *space, struct obj *o)
         batch_put(t->batch, f, buf_slice(&t->row), buf_slice(&t->record));
         if (obj_due_ms(o) != 0) {
             row_expiry(&t->row, o->slot, obj_due_ms(o), obj_key(o));
-            hints_added(slot, obj_due_ms(o));
+            hints_added(space, o->slot, obj_due_ms(o));
             batch_put(t->batch, f, buf_slice(&t->row), (struct slice){0});
         }
         if (obj_elements(o) != NULL)
@@ -318,6 +320,15 @@ static uint32_t hash_of(const struct obj *o, struct slice name)
     return obj_rows(o->type) == OBJ_ROWS_ORDERED ? ordered_hash(name) : hash_name(name);
 }
 
+/* Touches o, and counts bytes that its weight leaves out towards the next compaction. */
+static void touch_unweighed(struct txn *t, struct obj *o, int64_t growth)
+{
+    struct space *space = touch(t, o)->space;
+
+    if (growth != 0 && space != NULL)
+        reclaim_note_key(space, o, growth);
+}
+
 enum err txn_element_get(struct txn *t, struct obj *o, struct slice name, struct slice *value)
 {
     return element_find(t, o, hash_of(o, name), name, value);
@@ -325,14 +336,14 @@ enum err txn_element_get(struct txn *t, struct obj *o, struct slice name, struct
 
 void txn_element_put(struct txn *t, struct obj *o, struct slice name, struct slice value)
 {
-    (void)touch(t, o);
+    touch_unweighed(t, o, o->type == OBJ_STREAM ? STREAM_ROW_BYTES : 0);
     elements_put(elements_of(o), hash_of(o, name), name, value, NULL);
     element_changed(t, o, name.size + value.size);
 }
 
 void txn_element_delete(struct txn *t, struct obj *o, struct slice name)
 {
-    (void)touch(t, o);
+    touch_unweighed(t, o, o->type == OBJ_STREAM ? -STREAM_ROW_BYTES : 0);
     elements_remove(elements_of(o), hash_of(o, name), name, NULL);
     element_changed(t, o, name.size);
 }
@@ -359,16 +370,22 @@ void txn_ordered_drop(struct txn *t, struct obj *o, struct slice from, struct sl
 
 /* ---- Members of sorted sets ---- */
 
+/* A member is in two rows, and weighs the same whatever its length. */
+static int64_t unweighed_bytes(struct slice member)
+{
+    return member.size > SHORT_MEMBER_BYTES ? 2 * (int64_t)(member.size - SHORT_MEMBER_BYTES) : 0;
+}
+
 void txn_member_put(struct txn *t, struct obj *o, struct slice member, double score, const double *old)
 {
-    (void)touch(t, o);
+    touch_unweighed(t, o, old == NULL ? unweighed_bytes(member) : 0);
     elements_put(elements_of(o), hash_name(member), member, slice_of(&score, sizeof score), old);
     element_changed(t, o, member.size);
 }
 
 void txn_member_delete(struct txn *t, struct obj *o, struct slice member, double old)
 {
-    (void)touch(t, o);
+    touch_unweighed(t, o, -unweighed_bytes(member));
     elements_remove(elements_of(o), hash_name(member), member, &old);
     element_changed(t, o, member.size);
 }

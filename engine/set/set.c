@@ -9,6 +9,7 @@
 #include "base/thread.h"
 #include "engine/key/row.h"
 #include "engine/set/rank_tree.h"
+#include "engine/set/reaper_priv.h"
 #include "engine/set/rename_priv.h"
 #include "engine/set/transfer.h"
 #include "engine/set/txn_priv.h"
@@ -322,6 +323,8 @@ void set_figures(struct set *s, struct set_figures *out)
         .freed_later = atomic_load(&s->freed_later),
         .drains = atomic_load(&s->drains),
         .drained_objects = atomic_load(&s->drained),
+        .hints_pruned = atomic_load(&s->hints_pruned),
+        .garbage_keys = reaper_backlog(s),
         .drain_ingests = atomic_load(&s->drain_ingests),
         .drain_batches = atomic_load(&s->drain_batches),
         .index_bytes = positive(atomic_load(&s->key_index.bytes)),

@@ -160,7 +160,8 @@ enum err set_replay_range(struct set *s, unsigned kind, unsigned db, unsigned ot
 
 struct set_figures {
     uint64_t bytes, dirty_bytes, objects, budget_bytes;
-    uint64_t hits, misses, loads, evictions, expired, drains, drained_objects, drain_ingests, drain_batches;
+    uint64_t hits, misses, loads, evictions, expired, drains, drained_objects, drain_ingests, drain_batches, hints_pruned;
+    uint64_t garbage_keys; /* deleted, but their elements are still in the store */
     uint64_t freed_later;        /* large values whose memory or rows were left to be freed after the command */
     uint64_t index_bytes;        /* of the indexes of cold keys (key_index.h); not part of bytes or budget_bytes */
     uint64_t index_hits, index_misses; /* overwrites of cold keys that needed no read; look-ups for one that found no entry */

@@ -82,7 +82,7 @@ struct set {
     atomic_int_fast64_t bytes, dirty_bytes, objects;
     atomic_int_fast64_t dirty_grace; /* what replay left dirty: nobody waits for that to drain; 0: it has */
     atomic_uint_fast64_t hits, misses, loads, evictions, expired, drains, drained, drain_ingests, drain_batches, stalls, delayed;
-    atomic_uint_fast64_t freed_later, early_writes;
+    atomic_uint_fast64_t freed_later, early_writes, hints_pruned;
     atomic_uint_fast64_t share_bytes; /* what set_budget gave: budget_bytes, and the indexes of cold keys */
     struct {
         struct siphash secret; /* set once */
@@ -112,8 +112,8 @@ struct set {
     atomic_bool compact_wanted; /* of some space */
     atomic_uint replacing; /* odd while an open transaction has flushed or swapped a database */
     atomic_uint_fast64_t piece_capacity; /* of the buffer that the writer has kept from its last piece */
-    atomic_bool batch_unflushed;         /* a flight has landed in a memtable since the last flush */
-    atomic_uint_fast64_t unflushed_bytes; /* that transactions have written to the memtables since the last flush began */
+    atomic_bool batch_unflushed;         /* the writer has put rows into a memtable since the last flush */
+    atomic_uint_fast64_t unflushed_bytes; /* writer_count_unflushed, since the last flush began */
     atomic_uint eviction_hand;
     atomic_uint unfinished_at;   /* one more than the hand's place at a collection whose pass is under way, or 0 (sweep.c) */
     atomic_bool by_region;       /* set_evict_by_region */
@@ -129,6 +129,8 @@ struct set {
     _Atomic msec_t expire_hold_ms; /* no expiry before it */
     atomic_bool pressed;           /* writers should wait: pressure.c */
     atomic_uint delay_us;          /* of each change, while compaction is behind */
+    atomic_uint element_delay_us; /* the same for each changed element, while the reaper is behind */
+    atomic_uint_fast64_t elements_changed; /* 1 + how many were changed since the reaper fell behind; 0: it is not behind */
     atomic_bool still[SLOTS];      /* no key of the slot goes because of its time: set_still */
     atomic_uint still_count;
     atomic_bool hidden[SLOTS];     /* its keys are not listed: set_hide. Changed with the slot locked */
@@ -174,7 +176,8 @@ struct set {
     uint64_t passes_wanted, passes_done;
     bool in_air;               /* records are picked that are not in the store yet */
     _Atomic bool stopping;
-    bool writing, started;
+    bool writing;
+    atomic_bool started;
     enum err drain_error;
     pthread_t writer, keeper, thinner, evictor;
 
@@ -183,6 +186,7 @@ struct set {
         bool start, cancel;   /* an operator's wish that the thinner has not fulfilled yet */
         struct compact_figures figures;
     } compact;
+    atomic_uint hint_prune_request; /* hint_pruner_request; 0: none is open */
 
     pthread_mutex_t garbage_lock;
     struct garbage *garbage; /* Under garbage_lock */
@@ -348,6 +352,10 @@ void *keeper_run(void *set);
 
 /* reclaim_due.c: the data of a slot has grown by so many bytes, or has shrunk. Needs no lock. */
 void reclaim_note(struct space *space, slot_t number, int64_t growth);
+void reclaim_note_key(struct space *space, const struct obj *o, int64_t growth); /* for the slot that has its rows */
+
+/* databases.c, with `pass` held: false if a full sync has put the database aside */
+bool set_space_is_visible(struct set *s, const struct space *space);
 
 /* thinner.c */
 void *thinner_run(void *set);

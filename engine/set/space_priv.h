@@ -30,6 +30,9 @@ struct slot { /* Ordinary commands use only the first cache line, up to `hand` *
     msec_t hint_ms;                /* the store has no expiry hint before it */
     struct hints *hints;           /* read ahead (hints.h); NULL: none */
     lsn_t renamed_before;          /* in replay: every rename into it that the store has lies before; 0: not read yet (rename.c) */
+    msec_t field_hint_ms;          /* the latest hint at which eviction has found a hash field instead of a key (sample.c) */
+    _Atomic uint32_t hint_count;   /* an estimate of its expiry hints in the store; it needs no lock (hint_pruner.c) */
+    bool hints_unchanged;          /* no hint was added since the pruner set this */
     uint8_t crowding;              /* of its keys in the store, for RANDOMKEY (draw.h) */
 };
 
@@ -77,8 +80,11 @@ struct space {          /* One logical database */
     struct slot_bits changed;   /* slots with something that is not in the store: dirty objects, unsaved counts */
     struct slot_bits loaded;    /* slots with objects or hints in memory */
     struct slot_bits indexed;   /* slots that have had an index of cold keys */
+    struct slot_bits hinted;    /* slots whose hint_count may be above 0 */
     atomic_bool compact_wanted; /* all its rows were deleted as one range: the thinner gives their space back */
     atomic_uint_fast64_t shrunk[COMPACTION_RANGES]; /* bytes by which ranges of slots have shrunk: reclaim_due.c */
+    atomic_bool owed[COMPACTION_RANGES];            /* a compaction of the range is due or under way: reclaim_saved.c */
+    atomic_bool shrunk_is_saved, shrunk_is_loaded;
     atomic_uint_fast64_t replayed_deletions;        /* of keys whose size replay did not know */
     _Atomic msec_t average_ttl_ms;                  /* of keys with an expiry; what the keeper saw; 0: nothing yet */
 };

@@ -141,6 +141,8 @@ static enum err commit(struct set *s, const char *id, lsn_t lsn, set_stage_reset
     writer_check(set_order_save(s));
     writer_check(store_meta_put(s->store, STAGE_ROW, (struct slice){0}));
     spaces_swap(s);
+    for (unsigned turn = 0, db; set_space_next(s, &turn, &db) != NULL;)
+        atomic_store(&set_space(s, db)->shrunk_is_loaded, false);
     atomic_store(&s->weighs, false); /* the evictor begins anew */
     atomic_store(&s->garbage_wanted, true); /* the reaper looks for what is deleted in the new databases */
     atomic_store(&s->floor, lsn + 1);

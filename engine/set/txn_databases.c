@@ -14,6 +14,7 @@
 
 #include "base/clock.h"
 #include "engine/set/counts_priv.h"
+#include "engine/set/reclaim_priv.h"
 #include "engine/set/rename_priv.h"
 #include "engine/set/transfer.h"
 #include "engine/set/txn_priv.h"
@@ -77,6 +78,7 @@ static void delete_all_rows(struct txn *t, struct space *space)
         row_successor(&t->row2);
         batch_delete_range(t->batch, family, buf_slice(&t->row), buf_slice(&t->row2));
         t->deleted_range = true;
+        reclaim_owe(t->set, space, 0, SLOTS - 1);
         atomic_store(&space->compact_wanted, true);
         atomic_store(&t->set->compact_wanted, true);
     }

@@ -122,6 +122,7 @@ struct txn {
     size_t passing_touched; /* touched_count when the first of them was loaded */
     size_t passing_text;    /* text.size at that time */
     size_t changed_bytes;   /* of elements since txn_begin */
+    size_t changed_count;   /* their number */
     size_t longest_changed; /* bytes of the longest among them */
     size_t early_at_bytes;  /* from so many on, each change asks early_look */
     size_t held_bytes;      /* of changed elements and outputs that are still in memory */

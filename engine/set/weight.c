@@ -122,8 +122,8 @@ void weigh_change(struct txn *t, const struct touched *entry)
     if (delta == 0)
         return;
     obj_weight_set(o, after);
-    if (delta > 0 || !makes_room(t))
-        reclaim_note(entry->space, entry->slot, delta);
+    if (!entry->renamed && (delta > 0 || !makes_room(t))) /* a rename frees no rows but those that the reaper counts */
+        reclaim_note_key(entry->space, o, delta);
     if (!atomic_load_explicit(&t->set->weighs, memory_order_relaxed) || entry->db >= SET_DATABASES_MAX ||
         o->hash >= HASHES - slot->unweighed)
         return;

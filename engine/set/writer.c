@@ -1,5 +1,6 @@
 /*
- * writer.c - the thread that has changed objects drained (drain.c), flushes the memtables and moves the floor.
+ * writer.c - the thread that has changed objects drained (drain.c), flushes the memtables and moves the floor. Between its passes it
+ * prunes expiry hints (hint_pruner.c).
  *
  * (1) The store never runs ahead of the journal: a record lands only after the journal is synced through it, and
  *     memtables are switched only under the gate, with the journal synced through its tail.
@@ -14,6 +15,7 @@
 #include "base/clock.h"
 #include "base/log.h"
 #include "base/thread.h"
+#include "engine/set/hint_pruner.h"
 #include "engine/set/quiet.h"
 #include "engine/set/rename_priv.h"
 #include "engine/set/transfer.h"
@@ -32,6 +34,7 @@ enum {
     OVERFULL_PART = 32,   /* of the budget, by which it is exceeded when eviction does not find enough */
     REST_MS = 1000, /* without a pass */
     LOOK_MS = 20, /* between two looks whether a pass is due */
+    MEMTABLE_ROW_BYTES = 24, /* what a row takes there beyond its size in a batch */
 };
 
 /* ---- Floor, flush ---- */
@@ -71,11 +74,19 @@ enum err writer_flush(struct set *s)
     return e == OK ? store_flush_await(s->store) : e;
 }
 
+void writer_count_unflushed(struct set *s, struct batch *b)
+{
+    atomic_fetch_add(&s->unflushed_bytes, batch_bytes(b) + batch_count(b) * MEMTABLE_ROW_BYTES);
+}
+
+bool writer_must_flush(struct set *s)
+{
+    return atomic_load(&s->unflushed_bytes) > flight_memtable_bytes_max(s);
+}
+
 static bool memtables_are_full(struct set *s)
 {
-    uint64_t most = flight_memtable_bytes_max(s);
-
-    return atomic_load(&s->unflushed_bytes) > most || store_memtable_bytes(s->store) > most;
+    return writer_must_flush(s) || store_memtable_bytes(s->store) > flight_memtable_bytes_max(s);
 }
 
 static bool flush_due(struct set *s, lsn_t floor)
@@ -206,7 +217,7 @@ static bool pass_due(struct set *s, uint64_t idle_ms, unsigned quiet_looks)
     if (atomic_load(&s->replaying) == 0 && tail > floor && tail - floor > atomic_load(&s->log_bytes_max))
         return true;
     /* Rows that transactions have written are not dirty objects, and RocksDB never flushes them by itself. */
-    if (quiet_looks % QUIET_LOOKS == 0 && memtables_are_full(s))
+    if (quiet_looks % QUIET_LOOKS == 0 ? memtables_are_full(s) : writer_must_flush(s))
         return true;
     return idle_ms >= IDLE_DRAIN_MS && atomic_load(&s->dirty_bytes) > 0 && needs_room(s, quiet_looks >= QUIET_LOOKS);
 }
@@ -222,6 +233,13 @@ static void rest(struct set *s)
     pthread_mutex_lock(&s->wake_lock);
 }
 
+static void idle_add(struct set *s, uint64_t *idle_ms, msec_t more_ms)
+{
+    if (*idle_ms < REST_MS && *idle_ms + (uint64_t)more_ms >= REST_MS)
+        rest(s);
+    *idle_ms += (uint64_t)more_ms;
+}
+
 /* Parcels are written at once, without a pass over everything else. An error is met again by the next pass. */
 static bool deliver(struct set *s)
 {
@@ -235,10 +253,17 @@ static bool deliver(struct set *s)
     return e == OK;
 }
 
+static bool may_prune(struct set *s)
+{
+    return s->started && s->passes_wanted <= s->passes_done && atomic_load(&s->replaying) == 0 && atomic_load(&s->parcels.count) == 0;
+}
+
 void *writer_run(void *set)
 {
     struct set *s = set;
     struct quiet quiet = {0};
+    struct hint_pruner pruner = {0};
+    msec_t prunes_until_ms = 0; /* even if the next pass is due, the pruner gets as much time as the last one took */
     enum pass_kind kind = PASS_FLOOR;
     uint64_t idle_ms = 0;
     unsigned quiet_looks = 0;
@@ -248,6 +273,7 @@ void *writer_run(void *set)
         bool resting = quiet_look(&quiet, s) && idle_ms >= REST_MS;
         bool due, asked;
         uint64_t wanted;
+        msec_t began_ms;
         enum err e;
 
         writer_check(store_fatal_error(s->store)); /* a replica that waits for a full sync has no pass that would notice it */
@@ -261,6 +287,14 @@ void *writer_run(void *set)
             if (!due)
                 continue;
         }
+        if ((!due || clock_steady_ms() < prunes_until_ms) && may_prune(s) && hint_pruner_is_due(s, &pruner)) {
+            pthread_mutex_unlock(&s->wake_lock);
+            began_ms = clock_steady_ms();
+            hint_pruner_step(s, &pruner);
+            pthread_mutex_lock(&s->wake_lock);
+            idle_add(s, &idle_ms, clock_steady_ms() - began_ms);
+            continue;
+        }
         if (!due && atomic_load(&s->parcels.count) > 0) {
             if (deliver(s))
                 continue;
@@ -268,16 +302,16 @@ void *writer_run(void *set)
             msec_t look_ms = resting ? QUIET_NAP_MS : LOOK_MS;
 
             (void)thread_wait_until(&s->wake, &s->wake_lock, clock_steady_ms() + look_ms);
-            idle_ms += (uint64_t)look_ms;
-            if (idle_ms == REST_MS)
-                rest(s);
+            idle_add(s, &idle_ms, look_ms);
             continue;
         }
         wanted = s->passes_wanted;
         asked = wanted > s->passes_done;
         pthread_mutex_unlock(&s->wake_lock);
         kind = asked ? PASS_DURABLE : kind_due(s, kind);
+        began_ms = clock_steady_ms();
         e = pass(s, kind, asked);
+        prunes_until_ms = 2 * clock_steady_ms() - began_ms;
         idle_ms = 0;
         pthread_mutex_lock(&s->wake_lock);
         if (e != OK)
@@ -288,5 +322,6 @@ void *writer_run(void *set)
         pthread_cond_broadcast(&s->landed);
     }
     pthread_mutex_unlock(&s->wake_lock);
+    hint_pruner_fini(&pruner);
     return NULL;
 }

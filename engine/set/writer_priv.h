@@ -35,4 +35,8 @@ static inline int64_t dirty_limit(struct set *s)
     return (int64_t)(most < half && atomic_load_explicit(&s->replaying, memory_order_relaxed) == 0 ? most : half);
 }
 
+/* Counts a batch that was written to the memtables, and tells whether such batches have filled them. */
+void writer_count_unflushed(struct set *s, struct batch *b);
+bool writer_must_flush(struct set *s);
+
 #endif

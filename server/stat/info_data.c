@@ -204,6 +204,7 @@ static void working_set(const struct set_figures *s, const struct set_data *d, s
     info_number(out, "set_key_index_building", s->index_building);
     info_number(out, "set_drains", s->drains);
     info_number(out, "set_drained_objects", s->drained_objects);
+    info_number(out, "set_hints_pruned", s->hints_pruned);
     info_number(out, "set_drain_ingests", s->drain_ingests);
     info_number(out, "set_drain_batches", s->drain_batches);
     info_number(out, "set_stalls", s->stalls);

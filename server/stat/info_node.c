@@ -217,7 +217,7 @@ void info_memory(struct node *n, struct buf *out)
     info_number(out, "mem_aof_buffer", p.log_buffer);
     LINE(out, "mem_allocator:%s", p.allocator.exact ? "jemalloc" : "libc");
     info_number(out, "active_defrag_running", 0);
-    info_number(out, "lazyfree_pending_objects", 0);
+    info_number(out, "lazyfree_pending_objects", w.set.garbage_keys);
     info_number(out, "lazyfreed_objects", w.set.freed_later);
 }
 
