@@ -50,7 +50,16 @@ struct evictor {
 
 /* ---- One key ---- */
 
-enum outcome { KEPT, EVICTED, HINT_IS_STALE };
+enum outcome { KEPT, EVICTED, HINT_IS_STALE, HINT_IS_PASSED };
+
+/* The hint must stay, so later samples look beyond it (rule 4 of sample.c). */
+static enum outcome pass_field_hint(struct slot *slot, msec_t hint_ms)
+{
+    if (hint_ms <= slot->field_hint_ms)
+        return KEPT;
+    slot->field_hint_ms = hint_ms;
+    return HINT_IS_PASSED;
+}
 
 static enum outcome delete_candidate(struct txn *t, const struct candidate *c, struct slice key, enum set_policy policy)
 {
@@ -61,6 +70,8 @@ static enum outcome delete_candidate(struct txn *t, const struct candidate *c, s
         return e == ERR_NOT_FOUND && c->hint_ms != 0 ? HINT_IS_STALE : KEPT;
     if (c->hint_ms != 0 && c->hint_ms != o->expire_ms && o->type != OBJ_HASH_TIMED)
         return HINT_IS_STALE;
+    if (c->hint_ms != 0 && sample_is_field_hint(policy, o, c->hint_ms))
+        return pass_field_hint(&t->space->slots[c->slot], c->hint_ms);
     if (o->expire_ms == 0 && policy_is_volatile(policy))
         return KEPT;
     txn_delete(t, o);
@@ -98,7 +109,7 @@ static enum outcome evict_next(struct evictor *v, msec_t now_ms, bool is_left_ov
     txn_command_end(t, (struct slice){0}, NULL, 0);
     if (txn_commit(t, &end) != OK)
         log_event(LOG_WARNING, "evictor: cannot commit: %s", err_text());
-    else if (outcome != KEPT && c->hint_ms != 0)
+    else if ((outcome == EVICTED || outcome == HINT_IS_STALE) && c->hint_ms != 0)
         remove_hint(t, c, key);
     weight_pass_on(t);
     txn_end(t);

@@ -5,6 +5,8 @@
  *     offers some from a random place, with keys in memory and cold keys in their true proportion.
  * (2) The store is read with no slot locked, so a candidate may be gone by the time it is evicted.
  * (3) A cold key's time of use comes from the slot's index (key_index.h).
+ * (4) The first hints of a slot may all be those of hash fields, which tell nothing about the expiry of their keys. Such a slot also offers
+ *     the hints after them, and some records.
  */
 #include "engine/set/sample.h"
 
@@ -34,6 +36,7 @@ struct visit {
     enum row_kind kind;
     bool whole;     /* else from a random hash on */
     msec_t hint_ms; /* hints are read from this time on */
+    msec_t field_hint_ms; /* rule (4) applies to the hints up to this time; 0: it does not */
 };
 
 static uint64_t rank_of(struct sample *v, uint32_t usage, msec_t expire_ms)
@@ -124,6 +127,7 @@ static enum err plan_rows(struct sample *v, struct visit *at)
                                                                                                                               : ROW_KEY;
     at->whole = slot->keys <= v->slot_keys;
     at->hint_ms = slot->hint_ms != NEVER_MS ? slot->hint_ms : 0;
+    at->field_hint_ms = at->kind == ROW_EXPIRY && slot->field_hint_ms > v->now_ms ? slot->field_hint_ms : 0;
     return e;
 }
 
@@ -138,10 +142,12 @@ static void rank_rows(struct sample *v, const struct visit *at, size_t first)
         struct slice key = sample_key(v, &c);
         const struct obj *o = table_find(&slot->table, hash_name(key), key);
 
-        if (o != NULL && at->kind == ROW_KEY)
+        if (o != NULL && (at->kind == ROW_KEY || (c.hint_ms <= at->field_hint_ms && sample_is_field_hint(v->policy, o, c.hint_ms))))
             continue;
         c.usage = o != NULL ? o->usage : key_index_usage(v->set, slot, key);
         c.rank = rank_of(v, c.usage, c.hint_ms);
+        if (at->kind == ROW_KEY) /* offer_rows has put the record's time there */
+            c.hint_ms = 0;
         v->list[kept++] = c;
     }
     v->count = kept;
@@ -173,7 +179,7 @@ static enum err offer_rows(struct sample *v, const struct visit *at, unsigned *l
         if (at->kind == ROW_KEY)
             TRY(record_decode(cursor_value(c), &record));
         if (at->kind == ROW_EXPIRY || record.expire_ms != 0 || !policy_is_volatile(v->policy))
-            offer(v, at, row.name)->hint_ms = row.expire_ms;
+            offer(v, at, row.name)->hint_ms = at->kind == ROW_KEY ? record.expire_ms : row.expire_ms;
     }
     return cursor_valid(c) ? OK : cursor_end(c);
 }
@@ -204,12 +210,33 @@ static bool may_lose_keys(struct sample *v, const struct visit *at)
            !atomic_load(&s->still[at->number]) && !atomic_load(&s->hidden[at->number]);
 }
 
+static enum err offer_cold_keys(struct sample *v, struct visit *at)
+{
+    size_t first = v->count;
+    enum err e = read_rows(v, at);
+
+    at->reused = false;
+    if (v->count > first) {
+        pthread_mutex_lock(&v->set->locks[at->number]);
+        rank_rows(v, at, first);
+        pthread_mutex_unlock(&v->set->locks[at->number]);
+    }
+    return e;
+}
+
+static enum err offer_beyond_field_hints(struct sample *v, struct visit *at)
+{
+    at->hint_ms = at->field_hint_ms + 1;
+    TRY(offer_cold_keys(v, at));
+    at->kind = ROW_KEY;
+    return offer_cold_keys(v, at);
+}
+
 static void look_at(struct sample *v, struct visit *at)
 {
     pthread_mutex_t *lock = &v->set->locks[at->number];
     const struct slot *slot = &at->space->slots[at->number];
     enum err e = OK;
-    size_t first;
 
     pthread_mutex_lock(lock);
     if (may_lose_keys(v, at)) {
@@ -219,16 +246,12 @@ static void look_at(struct sample *v, struct visit *at)
         v->partial |= slot->keys > 4 * (uint64_t)v->slot_keys && (at->cursor == NULL || at->kind == ROW_KEY);
     }
     pthread_mutex_unlock(lock);
-    first = v->count;
     if (e == OK && at->cursor != NULL)
-        e = read_rows(v, at);
+        e = offer_cold_keys(v, at);
+    if (e == OK && at->field_hint_ms != 0)
+        e = offer_beyond_field_hints(v, at);
     if (e != OK)
         log_event(LOG_WARNING, "evictor: cannot evict keys from slot %u: %s", at->number, err_text());
-    if (v->count == first)
-        return;
-    pthread_mutex_lock(lock);
-    rank_rows(v, at, first);
-    pthread_mutex_unlock(lock);
 }
 
 /* Goes on through slots and databases until it has seen enough, at most once around. */

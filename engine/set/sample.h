@@ -48,6 +48,12 @@ static inline bool policy_is_volatile(enum set_policy policy)
     return policy <= SET_VOLATILE_TTL;
 }
 
+/* Whether the hint is that of a field of o, and so no reason for the policy to evict o. */
+static inline bool sample_is_field_hint(enum set_policy policy, const struct obj *o, msec_t hint_ms)
+{
+    return o->type == OBJ_HASH_TIMED && hint_ms != o->expire_ms && (o->expire_ms == 0 || policy == SET_VOLATILE_TTL);
+}
+
 /*
  * Replaces the list with about `enough` times `width` candidates. It is empty only if no slot has a key that the policy may evict.
  * A wider sample takes more keys from each slot. That needs fewer seeks for each key, and pays if many keys are to be evicted.
