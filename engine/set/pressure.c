@@ -6,6 +6,7 @@
  * (2) Only a thread that may wait does so, and with no slot locked. A worker serves readers too: its next commands that write go to a
  *     thread of the pool (set_pressed).
  * (3) The delay begins small, long before there is trouble, and doubles with each half of the files that begin a compaction.
+ * (4) Expiry (keeper.c) and the reaper (reaper.c) add delays of their own when they cannot keep up.
  */
 #include "engine/set/set_priv.h"
 

@@ -198,8 +198,6 @@ static int64_t pace(struct set *s, struct reaper *r)
     uint64_t changed = atomic_load(&s->elements_changed);
     unsigned delay_us = atomic_load(&s->element_delay_us);
 
-    if (backlog <= 1)
-        r->caught_up_ms = now_ms;
     if (now_ms - r->caught_up_ms < DELAYS_AFTER_MS) {
         r->backlog_allowed = backlog;
         r->rows = 0;
@@ -230,6 +228,8 @@ void reaper_cycle(struct set *s, struct reaper *r)
         if (e != OK || done)
             reap_done(s, r);
     }
+    if (reaper_backlog(s) <= 1)
+        r->caught_up_ms = clock_steady_ms();
 }
 
 /*

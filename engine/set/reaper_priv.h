@@ -16,7 +16,7 @@ struct reaper { /* what the keeper is at */
     uint64_t rows;          /* that it has removed since then */
 };
 
-void reaper_find(struct set *s); /* what an earlier life left */
+void reaper_find(struct set *s);      /* what an earlier life left */
 size_t reaper_backlog(struct set *s); /* ids that still have rows */
 bool reaper_is_busy(struct set *s);
 void reaper_cycle(struct set *s, struct reaper *r);
