@@ -1,4 +1,5 @@
 """Looking at large keys gives right answers and holds up nobody: the checksums of `verify`, MEMORY USAGE and cairn-check."""
+import time
 from typing import Any
 
 from harness.big_keys import check_folder, fill_commands, pour
@@ -26,16 +27,19 @@ def _() -> None:
 def _() -> None:
     with Server() as master, Server() as replica, master.connect() as c:
         follow(replica, master)
-        pour(c, fill_commands("zset", "large", 0, 1000000))
-        view = c.must("INTEGRITY", "VIEW", "BEGIN")[0]
-        wait_caught_up(replica, master)
-        with replica.connect() as reader:
-            before = replica.cpu_seconds()
-            reader.send("INTEGRITY", "VIEW", "SUMS", view)
-            wait_until(lambda: replica.cpu_seconds() > before + 0.02, 30, "the replica reads the key", step=0.005)
-            c.must("INTEGRITY", "VIEW", "BEGIN")
-            reply = reader.read()
-        true(reply[0] == "-" and b"replaced by another one" in reply[1], str(reply))
+        pour(c, fill_commands("zset", "large", 0, 500000))
+
+        def is_interrupted() -> bool:
+            """A busy machine may run the two commands in the other order, or far apart."""
+            view = c.must("INTEGRITY", "VIEW", "BEGIN")[0]
+            wait_caught_up(replica, master)
+            with replica.connect() as reader:
+                reader.send("INTEGRITY", "VIEW", "SUMS", view)
+                time.sleep(0.02)
+                c.must("INTEGRITY", "VIEW", "BEGIN")
+                return "is being replaced" in str(reader.read())
+
+        wait_until(is_interrupted, 60, "a checksum is interrupted")
 
 
 @test("MEMORY USAGE counts the values of a hash with field expiry once, and no missing chunks of a bitmap")

@@ -14,7 +14,7 @@ def replace_master(killed: bool, replica_archives: bool) -> None:
     repository = Repository()
     with Cluster(3, **archiving(repository)) as cluster:
         old, *others = cluster.nodes
-        new = add_replica(cluster, old, **(archiving(repository) if replica_archives else {}))
+        new = add_replica(cluster, old, cluster_node_timeout=3000, **(archiving(repository) if replica_archives else {}))
         repository.backup(old)
         archived(old)
         with old.connect() as c:
