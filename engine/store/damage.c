@@ -297,7 +297,7 @@ enum err damage_background_error(struct store *s)
 
 enum err store_fatal_error(struct store *s)
 {
-    bool ends = atomic_load(&s->damage.needs_restart) || (atomic_load(&s->damage.stopped_by_full_disk) && spool_disk_has(0));
+    bool ends = atomic_load(&s->damage.needs_restart) || (atomic_load(&s->damage.stopped_by_full_disk) && spool_disk_has(1 << 20));
 
     return ends ? damage_background_error(s) : OK;
 }

@@ -32,7 +32,7 @@ struct store_damage {
 };
 void store_damage(struct store *s, struct store_damage *out);
 
-/* ERR_IO: after an error of the disk, RocksDB refuses all writes until the store is opened again. Cheap. */
+/* ERR_IO: after an error of the disk, RocksDB refuses all writes until the store is opened again. OK while the disk is full. */
 enum err store_fatal_error(struct store *s) WARN_UNUSED;
 
 /* Whether a read of this thread has failed on a file's bytes since the last call. */
