@@ -60,8 +60,10 @@ void space_empty(struct space *space)
         atomic_store(&space->loaded.words[i], 0);
         atomic_store(&space->indexed.words[i], 0);
     }
-    for (unsigned i = 0; i < COMPACTION_RANGES; i++)
+    for (unsigned i = 0; i < COMPACTION_RANGES; i++) {
         atomic_store(&space->shrunk[i], 0);
+        atomic_store(&space->owed[i], false);
+    }
     atomic_store(&space->replayed_deletions, 0);
     atomic_store(&space->keys, 0);
     atomic_store(&space->expires, 0);

@@ -132,6 +132,8 @@ static void finish(struct set *s, struct reclaim *r, enum compact_result result)
     else
         log_event(LOG_NOTICE, "compaction_done status=%s freed_bytes=%lld", result == COMPACT_OK ? "ok" : "cancelled",
                   (long long)(r->freed_bytes > 0 ? r->freed_bytes : 0));
+    for (size_t i = r->at; i < r->count && result == COMPACT_CANCELLED; i++)
+        reclaim_settle(s, &r->parts[i].compaction);
     publish(s, r, result == COMPACT_OK ? 100 : 0, result);
     hint_pruner_cancel(s);
     reclaim_fini(r);

@@ -7,6 +7,7 @@
 #include "engine/set/reclaim_priv.h"
 
 #include "base/log.h"
+#include "engine/set/writer_priv.h"
 
 void reclaim_save(struct set *s, struct space *space)
 {
@@ -62,6 +63,7 @@ void reclaim_owe(struct set *s, struct space *space, slot_t first, slot_t last)
 void reclaim_settle(struct set *s, const struct compaction *done)
 {
     struct space *space;
+    bool was_saved = false;
 
     pthread_mutex_lock(&s->pass);
     for (unsigned turn = 0, db; (space = set_space_next(s, &turn, &db)) != NULL;) {
@@ -70,7 +72,10 @@ void reclaim_settle(struct set *s, const struct compaction *done)
         for (unsigned i = 0; i < COMPACTION_RANGES; i++)
             if (done->wanted[i] || (done->first_slot < (i + 1) * COMPACTION_RANGE_SLOTS && done->end_slot > i * COMPACTION_RANGE_SLOTS))
                 atomic_store(&space->owed[i], false);
+        was_saved = atomic_load(&space->shrunk_is_saved);
         reclaim_save(s, space);
     }
+    if (was_saved && writer_flush(s) != OK) /* otherwise a crash of a quiet node would repeat the compaction */
+        log_event(LOG_WARNING, "store: cannot save the end of a compaction: %s", err_text());
     pthread_mutex_unlock(&s->pass);
 }

@@ -27,7 +27,6 @@
 enum {
     DOWN_BYTES_MAX = 256 << 10,
     SHORT_MEMBER_BYTES = 32,
-    STREAM_ROW_BYTES = 32,
 };
 
 void gate_read(struct txn *t)
@@ -320,13 +319,10 @@ static uint32_t hash_of(const struct obj *o, struct slice name)
     return obj_rows(o->type) == OBJ_ROWS_ORDERED ? ordered_hash(name) : hash_name(name);
 }
 
-/* Touches o, and counts bytes that its weight leaves out towards the next compaction. */
-static void touch_unweighed(struct txn *t, struct obj *o, int64_t growth)
+void txn_note_unweighed(struct txn *t, struct obj *o, int64_t growth)
 {
-    struct space *space = touch(t, o)->space;
-
-    if (growth != 0 && space != NULL)
-        reclaim_note_key(space, o, growth);
+    if (growth != 0 && set_space(t->set, o->db) != NULL)
+        reclaim_note_key(set_space(t->set, o->db), o, growth);
 }
 
 enum err txn_element_get(struct txn *t, struct obj *o, struct slice name, struct slice *value)
@@ -336,14 +332,14 @@ enum err txn_element_get(struct txn *t, struct obj *o, struct slice name, struct
 
 void txn_element_put(struct txn *t, struct obj *o, struct slice name, struct slice value)
 {
-    touch_unweighed(t, o, o->type == OBJ_STREAM ? STREAM_ROW_BYTES : 0);
+    (void)touch(t, o);
     elements_put(elements_of(o), hash_of(o, name), name, value, NULL);
     element_changed(t, o, name.size + value.size);
 }
 
 void txn_element_delete(struct txn *t, struct obj *o, struct slice name)
 {
-    touch_unweighed(t, o, o->type == OBJ_STREAM ? -STREAM_ROW_BYTES : 0);
+    (void)touch(t, o);
     elements_remove(elements_of(o), hash_of(o, name), name, NULL);
     element_changed(t, o, name.size);
 }
@@ -378,14 +374,16 @@ static int64_t unweighed_bytes(struct slice member)
 
 void txn_member_put(struct txn *t, struct obj *o, struct slice member, double score, const double *old)
 {
-    touch_unweighed(t, o, old == NULL ? unweighed_bytes(member) : 0);
+    (void)touch(t, o);
+    txn_note_unweighed(t, o, old == NULL ? unweighed_bytes(member) : 0);
     elements_put(elements_of(o), hash_name(member), member, slice_of(&score, sizeof score), old);
     element_changed(t, o, member.size);
 }
 
 void txn_member_delete(struct txn *t, struct obj *o, struct slice member, double old)
 {
-    touch_unweighed(t, o, -unweighed_bytes(member));
+    (void)touch(t, o);
+    txn_note_unweighed(t, o, -unweighed_bytes(member));
     elements_remove(elements_of(o), hash_name(member), member, &old);
     element_changed(t, o, member.size);
 }

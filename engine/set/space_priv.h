@@ -85,8 +85,8 @@ struct space {          /* One logical database */
     atomic_uint_fast64_t shrunk[COMPACTION_RANGES]; /* bytes by which ranges of slots have shrunk: reclaim_due.c */
     atomic_bool owed[COMPACTION_RANGES];            /* a compaction of the range is due or under way: reclaim_saved.c */
     atomic_bool shrunk_is_saved, shrunk_is_loaded;
-    atomic_uint_fast64_t replayed_deletions;        /* of keys whose size replay did not know */
-    _Atomic msec_t average_ttl_ms;                  /* of keys with an expiry; what the keeper saw; 0: nothing yet */
+    atomic_uint_fast64_t replayed_deletions; /* of keys whose size replay did not know */
+    _Atomic msec_t average_ttl_ms;           /* of keys with an expiry; what the keeper saw; 0: nothing yet */
 };
 
 /* With the slot locked: something in it is not in the store. */

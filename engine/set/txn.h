@@ -112,6 +112,8 @@ enum err txn_make_big(struct txn *t, struct obj *o) WARN_UNUSED;
 enum err txn_element_get(struct txn *t, struct obj *o, struct slice name, struct slice *value) WARN_UNUSED;
 void txn_element_put(struct txn *t, struct obj *o, struct slice name, struct slice value);
 void txn_element_delete(struct txn *t, struct obj *o, struct slice name);
+/* The rows of o have grown or shrunk by bytes that its weight leaves out. They count towards the next compaction. */
+void txn_note_unweighed(struct txn *t, struct obj *o, int64_t growth);
 
 /* Indexed elements (lists, chunks of strings and filters). Those of a string are never deleted, or walked in reverse. */
 enum err txn_index_get(struct txn *t, struct obj *o, uint64_t index, struct slice *value) WARN_UNUSED;

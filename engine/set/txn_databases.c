@@ -62,7 +62,8 @@ static void land_batch(struct txn *t)
     batch_reset_small(t->batch);
 }
 
-static void delete_all_rows(struct txn *t, struct space *space)
+/* Returns whether they were deleted as a range. */
+static bool delete_all_rows(struct txn *t, struct space *space)
 {
     struct family *family = set_family(t->set, space);
     bool few = false;
@@ -77,17 +78,19 @@ static void delete_all_rows(struct txn *t, struct space *space)
         counts_row(&t->row2, SLOTS - 1);
         row_successor(&t->row2);
         batch_delete_range(t->batch, family, buf_slice(&t->row), buf_slice(&t->row2));
+        few = false;
         t->deleted_range = true;
-        reclaim_owe(t->set, space, 0, SLOTS - 1);
         atomic_store(&space->compact_wanted, true);
         atomic_store(&t->set->compact_wanted, true);
     }
     land_batch(t);
+    return !few;
 }
 
 void txn_flush_db(struct txn *t, unsigned db, struct slice command)
 {
     struct space *space = set_space(t->set, db);
+    bool as_range;
 
     txn_show_counts(t);
     if (space == NULL || atomic_load(&space->keys) == 0)
@@ -95,8 +98,10 @@ void txn_flush_db(struct txn *t, unsigned db, struct slice command)
     (void)replacement_add(t, (struct replacement){.kind = JOURNAL_FLUSH, .a = db, .command = command},
                           SLICE_LITERAL("*1\r\n$7\r\nFLUSHDB\r\n"));
     forget_touched(t, space);
-    delete_all_rows(t, space);
+    as_range = delete_all_rows(t, space);
     set_forget_all(t->set, space, space->counts_at);
+    if (as_range)
+        reclaim_owe(t->set, space, 0, SLOTS - 1);
 }
 
 /* ---- SWAPDB ---- */

@@ -199,6 +199,7 @@ enum err stream_group_destroy(struct txn *t, struct obj *o, const struct stream_
     head.groups--;
     number_put(t, o, group_names(), g->name, NULL);
     TRY(stream_rows_remove(t, o, all));
+    stream_pending_weigh(t, o, -(int64_t)g->row.pending);
     stream_head_set(t, o, &head);
     return OK;
 }
@@ -361,6 +362,7 @@ enum err stream_consumer_destroy(struct txn *t, struct obj *o, struct stream_gro
     if (e != OK && e != ERR_NOT_FOUND)
         return e;
     g->row.pending -= c->row.pending;
+    stream_pending_weigh(t, o, -(int64_t)c->row.pending);
     g->row.consumers--;
     number_put(t, o, consumer_names(g), c->name, NULL);
     return stream_rows_remove(t, o, rows);

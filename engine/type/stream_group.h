@@ -132,4 +132,7 @@ enum err stream_pending_begin(struct txn *t, struct obj *o, const struct stream_
 enum err stream_pending_next(struct stream_pending_walk *w) WARN_UNUSED;
 void stream_pending_end(struct stream_pending_walk *w);
 
+/* Pending entries have come or gone. The weight of the stream leaves them out, but their space counts towards a compaction. */
+void stream_pending_weigh(struct txn *t, struct obj *o, int64_t more);
+
 #endif

@@ -42,14 +42,23 @@ static enum err leave(struct txn *t, struct obj *o, const struct stream_group *g
     return OK;
 }
 
+void stream_pending_weigh(struct txn *t, struct obj *o, int64_t more)
+{
+    enum { PENDING_BYTES = 64 }; /* of its two rows in a file, about */
+
+    txn_note_unweighed(t, o, more * PENDING_BYTES);
+}
+
 enum err stream_pending_put(struct txn *t, struct obj *o, struct stream_group *g, struct stream_consumer *c, struct stream_id id,
                             const struct stream_pending_row *old, int64_t delivered_ms, uint64_t deliveries)
 {
     struct stream_pending_row row = {.delivered_ms = delivered_ms, .deliveries = deliveries, .consumer = c->number};
     struct stream_name name = stream_pending_name(g->number, id), own = stream_own_name(g->number, c->number, id);
 
-    if (old == NULL)
+    if (old == NULL) {
         g->row.pending++;
+        stream_pending_weigh(t, o, 1);
+    }
     if (old != NULL && old->consumer != c->number)
         TRY(leave(t, o, g, id, old->consumer));
     if (old == NULL || old->consumer != c->number)
@@ -67,6 +76,7 @@ enum err stream_pending_remove(struct txn *t, struct obj *o, struct stream_group
     TRY(leave(t, o, g, id, old->consumer));
     txn_element_delete(t, o, stream_name_slice(&name));
     g->row.pending--;
+    stream_pending_weigh(t, o, -1);
     return OK;
 }
 
