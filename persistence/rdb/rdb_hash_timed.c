@@ -14,7 +14,6 @@
 enum { TIMED_LEAST = 1 }; /* written: any that is not above the others will do */
 
 #define STORED_MS_MAX (0x1p52 - 1)
-#define REDIS_MS_MAX (0x1p48 - 1) /* Redis refuses later times than this one in the year 10,889 */
 
 /* A time in ms is kept as a double, and ends at about the year 144,000. 0: never. */
 static enum err time_take(struct rdb_decoding *d, uint64_t ms, struct value_part *part)
@@ -134,7 +133,7 @@ enum err rdb_encode_hash_timed(const struct rdb_value *v, const struct rdb_forma
     rdb_put_length(out, v->count);
     while ((e = v->next(v->context, &x)) == OK) {
         seen++;
-        rdb_put_length(out, isinf(x.score) ? 0 : (uint64_t)fmin(x.score, REDIS_MS_MAX) - TIMED_LEAST + 1);
+        rdb_put_length(out, isinf(x.score) ? 0 : (uint64_t)x.score - TIMED_LEAST + 1);
         rdb_put_string(out, x.name);
         rdb_put_string(out, x.value);
         TRY(rdb_output_flush_some(out));

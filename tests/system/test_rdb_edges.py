@@ -87,16 +87,16 @@ def _() -> None:
         equal(must(node.restart(kill=True), "XPENDING", "copy", "group"), [1, b"3-0", b"3-0", [[b"reader", b"1"]]])
 
 
-@test("the farthest field expiry of Valkey is shortened to what Cairn and Redis can keep")
+@test("the farthest field expiry of Valkey is shortened to what Cairn can keep, and then copied exactly")
 def _() -> None:
-    with valkey9(repl_diskless_sync_delay=0) as source, Server() as replica, Server() as node, redis8() as target:
+    with valkey9(repl_diskless_sync_delay=0) as source, Server() as replica, Server() as node, Server() as target:
         follow(replica, source)
         must(source, "HSET", "hash", "f", "v")
         must(source, "HPEXPIREAT", "hash", 2**53 - 1, "FIELDS", 1, "f")
         wait_caught_up(replica, source)
         copy(source, node, "hash")
         copy(node, target, "hash")
-        equal([must(n, "HPEXPIRETIME", "hash", "FIELDS", 1, "f")[0] for n in (replica, node, target)], [2**52 - 1, 2**52 - 1, 2**48 - 1])
+        equal([must(n, "HPEXPIRETIME", "hash", "FIELDS", 1, "f")[0] for n in (replica, node, target)], [2**52 - 1] * 3)
 
 
 @test("a consumer from an imported append-only file has not been idle since 1970")
