@@ -50,8 +50,9 @@ def _() -> None:
 @test("a script with flags is refused at maxdata before it changes anything")
 def _() -> None:
     body = "\nredis.call('DEL', KEYS[1]) return redis.call('SET', KEYS[1], 2)"
-    with cairn(maxdata="100kb") as node, node.connect() as c:
+    with cairn() as node, node.connect() as c:
         c.must("MSET", "key", 1, "long", bytes(200000))
+        c.must("CONFIG", "SET", "maxdata", "100kb")
         wait_until(lambda: c.command("SET", "x", 1)[0] == "-", 30, "writes are refused")
         true(c.command("EVAL", "#!lua" + body, 1, "key")[1].startswith(b"OOM"), "without allow-oom")
         equal(c.must("GET", "key"), b"1")
