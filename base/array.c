@@ -88,6 +88,13 @@ void array_sort(void *items, size_t count, size_t item_bytes, int (*compare)(con
         }
 }
 
+int array_compare_u64(const void *a, const void *b)
+{
+    uint64_t x = *(const uint64_t *)a, y = *(const uint64_t *)b;
+
+    return (x > y) - (x < y);
+}
+
 void array_free(void *array)
 {
     struct buf b = owner_of(array);

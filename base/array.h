@@ -23,6 +23,9 @@ bool array_is_worth_keeping(const void *array); /* as buf_is_worth_keeping; acce
 /* qsort for items that may be spooled, in an array or in a struct buf. Its scratch space is spooled too, unlike that of the C library. */
 void array_sort(void *items, size_t count, size_t item_bytes, int (*compare)(const void *, const void *));
 
+/* Orders items of the type uint64_t, for sorting and for bsearch. */
+int array_compare_u64(const void *a, const void *b);
+
 void array_free(void *array); /* accepts NULL */
 
 #endif

@@ -8,6 +8,7 @@
  */
 #include "engine/set/hint_pruner.h"
 
+#include "base/array.h"
 #include "base/clock.h"
 #include "base/log.h"
 #include "engine/key/record.h"
@@ -55,16 +56,9 @@ static uint64_t sum_of(struct slice key, msec_t due_ms)
     return hash_sum(key) + (uint64_t)due_ms;
 }
 
-static int by_sum(const void *a, const void *b)
-{
-    uint64_t x = *(const uint64_t *)a, y = *(const uint64_t *)b;
-
-    return (x > y) - (x < y);
-}
-
 static bool has_sum(const struct visit *v, uint64_t sum)
 {
-    return v->sums.size > 0 && bsearch(&sum, v->sums.data, v->sums.size / sizeof sum, sizeof sum, by_sum) != NULL;
+    return v->sums.size > 0 && bsearch(&sum, v->sums.data, v->sums.size / sizeof sum, sizeof sum, array_compare_u64) != NULL;
 }
 
 /* Clears v->walks if the records are too many or too large. */
@@ -91,7 +85,7 @@ static enum err records_walk(struct visit *v)
         e = cursor_end(c);
     cursor_close(c);
     if (v->sums.size > 0)
-        qsort(v->sums.data, v->sums.size / sizeof(uint64_t), sizeof(uint64_t), by_sum);
+        qsort(v->sums.data, v->sums.size / sizeof(uint64_t), sizeof(uint64_t), array_compare_u64);
     return e;
 }
 

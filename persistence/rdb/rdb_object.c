@@ -128,13 +128,6 @@ static bool names_note(struct rdb_names *n, struct slice name)
     return true;
 }
 
-static int by_sum(const void *a, const void *b)
-{
-    uint64_t x = *(const uint64_t *)a, y = *(const uint64_t *)b;
-
-    return (x > y) - (x < y);
-}
-
 enum err rdb_names_finish(struct rdb_names *n)
 {
     uint64_t *sums = (uint64_t *)(void *)n->cells.data;
@@ -143,7 +136,7 @@ enum err rdb_names_finish(struct rdb_names *n)
 
     if (!n->is_list)
         return OK;
-    array_sort(sums, count, sizeof *sums, by_sum);
+    array_sort(sums, count, sizeof *sums, array_compare_u64);
     for (size_t i = 1; i < count && e == OK; i++)
         if (sums[i] != 0 && sums[i] == sums[i - 1])
             e = err_set(ERR_CORRUPT, "duplicate field or member");
