@@ -6,7 +6,7 @@
  *     becomes garbage (write_through).
  * (3) It goes on where it stopped. A walk from the start would pass over everything that it has removed and that no compaction has
  *     forgotten yet: of a million rows that was 12 s of processor time.
- * (4) Rows are written faster than they are deleted. So it takes more time when it falls behind, and then slows down those who write rows.
+ * (4) Clients can write rows faster than the reaper deletes them. If it falls behind, it first works longer and then delays such writes.
  */
 #include "engine/set/reaper_priv.h"
 

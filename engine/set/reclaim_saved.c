@@ -2,7 +2,7 @@
  * reclaim_saved.c - keeps the amount of deleted data of a database across a restart or a full sync, in its row "shrunk".
  *
  * The row has a u64 for each range of slots: its deleted bytes, or UINT64_MAX if its compaction is due or under way. It exists only while
- * there is much to compact. It is only advice, so versions that do not know it lose nothing but that.
+ * there is much to compact. No data depends on it, so earlier versions can ignore it.
  */
 #include "engine/set/reclaim_priv.h"
 
