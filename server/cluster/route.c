@@ -91,6 +91,13 @@ static bool crosses_slots(const struct gate *g, const struct cluster_map *map, s
     return false;
 }
 
+/* Of a script that crosses slots, the first slot that it may write to is noted. */
+static void note_right(struct slot_right *a, const struct routing_request *r)
+{
+    if (!a->writes && !r->keys_looked_up && !r->migrate && !r->shard_channel)
+        *a = (struct slot_right){.reads = true, .writes = r->write, .slot = r->slot};
+}
+
 unsigned route_client(const struct session *s)
 {
     return (s->tls ? ANNOUNCE_TLS : 0u) | (s->ipv6 ? ANNOUNCE_IPV6 : 0u);
@@ -110,6 +117,8 @@ enum err route_gate(void *context, const struct gate *g)
     enum routing_verdict verdict;
     char text[ROUTING_TEXT_MAX];
     uint16_t node = ROUTING_NOBODY;
+    struct busy *busy = node_busy(g->session->node);
+    bool was_marked;
     enum err e = OK;
 
     if (g->key_count == 0 || g->session->is_primary)
@@ -118,6 +127,8 @@ enum err route_gate(void *context, const struct gate *g)
         return gate_refuse(g, "CLUSTERDOWN This master has lost data and waits for a replica to take over");
     if (request.write && g->txn != NULL && txn_can_restart(g->txn) && cluster_service_writes_held(service))
         return ERR_BUSY; /* it came past the pause: it is run again, and waits there. The pause waits for a script that has written */
+    if (g->session->in_script && !request.migrate && slot_right_covers(g->right, g->slots, g->slot_count, request.write))
+        return OK;
     if (request.write && !cluster_service_may_write(service))
         return gate_refuse(g, "CLUSTERDOWN The cluster is down");
     if (g->session->arrival != NULL)
@@ -125,6 +136,7 @@ enum err route_gate(void *context, const struct gate *g)
     request.slot = g->slot_count == 1 ? g->slots[0] : hash_slot(g->keys[0]);
     if (request.migrate && migration->has_slot(migration->context, request.slot))
         return gate_refuse(g, "TRYAGAIN the slot is being moved as a whole (CLUSTER GETSLOTMIGRATIONS)");
+    was_marked = busy_any(busy) && busy_has_slot(busy, request.slot);
     map = cluster_service_map(service);
     request.other_slot = g->slot_count > 1 && crosses_slots(g, map, request);
     verdict = routing_decide(map, &request, &node);
@@ -146,5 +158,7 @@ enum err route_gate(void *context, const struct gate *g)
         return gate_refuse(g, "%s", text);
     }
     cluster_service_map_done(service);
+    if (e == OK && g->txn != NULL && !was_marked)
+        note_right(g->right, &request);
     return e;
 }

@@ -182,19 +182,29 @@ bool busy_release_slots(struct busy *b, const slot_t *slots, size_t count)
     return refused;
 }
 
-bool busy_meets(struct busy *b, unsigned db, const struct slice *keys, size_t count, uint64_t *generation)
+static bool meets(struct busy *b, unsigned db, const struct slice *keys, size_t count, bool with_slots, uint64_t *generation)
 {
     bool met;
 
     pthread_mutex_lock(&b->lock);
     met = count == 0 && atomic_load(&b->count) > 0;
     for (size_t i = 0; i < count && !met; i++)
-        met = slot_marked(b, hash_slot(keys[i])) || *find(b, db, keys[i], hash_name(keys[i])) != NULL;
+        met = (with_slots && slot_marked(b, hash_slot(keys[i]))) || *find(b, db, keys[i], hash_name(keys[i])) != NULL;
     if (met)
         b->refused = true;
     *generation = b->generation;
     pthread_mutex_unlock(&b->lock);
     return met;
+}
+
+bool busy_meets(struct busy *b, unsigned db, const struct slice *keys, size_t count, uint64_t *generation)
+{
+    return meets(b, db, keys, count, true, generation);
+}
+
+bool busy_meets_keys(struct busy *b, unsigned db, const struct slice *keys, size_t count, uint64_t *generation)
+{
+    return meets(b, db, keys, count, false, generation);
 }
 
 bool busy_meets_slots(struct busy *b, uint64_t *generation)

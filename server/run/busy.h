@@ -52,6 +52,9 @@ bool busy_mark(struct busy *b, unsigned db, struct slice key);
 /* Whether one of the keys is marked in `db`, which may be BUSY_ANY_DB; no keys: whether any is. *generation is for busy_wait. */
 bool busy_meets(struct busy *b, unsigned db, const struct slice *keys, size_t count, uint64_t *generation);
 
+/* As busy_meets, for a writer that has held its slot since before the slot was marked: only the marks of single keys count. */
+bool busy_meets_keys(struct busy *b, unsigned db, const struct slice *keys, size_t count, uint64_t *generation);
+
 /* Takes the marks away; each key must be marked by the caller. True: somebody has met a mark, and is to be tried again. */
 bool busy_release(struct busy *b, unsigned db, const struct slice *keys, size_t count);
 

@@ -91,6 +91,8 @@ bool execute_meets_busy(struct executor *x, const struct session *s, const struc
 
     if (s->is_primary)
         return false;
+    if (s->in_script && slot_right_covers(&x->right, x->slots, x->slot_count, writes))
+        return writes && busy_meets_keys(b, db, x->keys, x->key_count, generation);
     return writes ? busy_meets(b, db, x->keys, x->key_count, generation) : busy_meets_closed(b, x->keys, x->key_count, generation);
 }
 

@@ -12,6 +12,7 @@
 #include "base/buf.h"
 #include "base/types.h"
 #include "server/run/call.h"
+#include "server/run/gate.h"
 #include "server/run/keys.h"
 #include "server/run/registry.h"
 #include "server/run/session.h"
@@ -42,6 +43,7 @@ enum { TENTATIVE_CALLS_MAX = 64 }; /* more than that are counted at once */
 struct executor {
     struct node *node;
     struct txn *txn;
+    struct slot_right right;
     struct stats_shard *stats;
     bool may_wait;
     unsigned near;     /* as in struct txn_options, for the next commands */

@@ -33,7 +33,7 @@ static struct gate gate_of(struct executor *x, struct session *s, const struct c
 {
     return (struct gate){.session = s, .command = command, .argc = argc, .argv = argv, .keys = x->keys,
                          .key_count = x->key_count, .slots = x->slots, .slot_count = x->slot_count, .txn = txn,
-                         .reply = reply};
+                         .right = &x->right, .reply = reply};
 }
 
 enum err execute_route(struct executor *x, struct session *s, const struct command *command, const struct slice *argv,

@@ -244,6 +244,7 @@ void execute_commit(struct executor *x, struct session *s)
         abort();
     }
     txn_end(x->txn);
+    x->right = (struct slot_right){0};
     if (__builtin_expect(x->tentative_count > 0, 0))
         count_tentative(x);
     if (end > x->end)
@@ -257,6 +258,7 @@ void execute_discard(struct executor *x, struct session *s)
     if (txn_permit_wanted(x->txn) != PERMIT_NONE)
         s->permit_wanted = (uint8_t)txn_permit_wanted(x->txn);
     txn_end(x->txn);
+    x->right = (struct slot_right){0};
     x->tentative_count = 0;
 }
 

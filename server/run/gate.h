@@ -13,6 +13,20 @@ struct command;
 struct txn;
 struct reply;
 
+/*
+ * The slot for which the open transaction was routed to this node, whichever of its keys exist, before any hand-over of it began. A script
+ * keeps that right to its end, as every other command does: whoever takes the slot away waits for its lock.
+ */
+struct slot_right {
+    bool reads, writes; /* both false: there is none */
+    slot_t slot;
+};
+
+static inline bool slot_right_covers(const struct slot_right *a, const slot_t *slots, size_t count, bool writes)
+{
+    return (writes ? a->writes : a->reads) && count == 1 && slots[0] == a->slot;
+}
+
 /* A command about to run, or to be queued by MULTI. keys and slots are borrowed for the call. */
 struct gate {
     struct session *session;
@@ -24,6 +38,7 @@ struct gate {
     const slot_t *slots;        /* ascending, no doubles */
     size_t slot_count;
     struct txn *txn;            /* not NULL: the slots are locked and keys may be looked up */
+    struct slot_right *right;   /* of txn; the route reads and sets it */
     struct reply *reply;
 };
 
