@@ -369,6 +369,8 @@ static enum err take_frame(struct depart *d, const struct frame *f)
         case JOURNAL_KEY:
             if (effect.db == 0 && effect.slot < SLOTS && move_has(d->v, effect.slot))
                 buf_append_slice(&d->out, walk.text);
+            if (d->out.size >= CHUNK_BYTES) /* a frame may be larger than the memory */
+                TRY(send_out(d));
             break;
         case JOURNAL_MARK:
             break;
@@ -376,7 +378,7 @@ static enum err take_frame(struct depart *d, const struct frame *f)
             return err_set(ERR_INVALID, "the database was flushed during the migration");
         }
     d->at = f->end;
-    return d->out.size >= CHUNK_BYTES || is_alive_due(d) ? send_out(d) : OK; /* a long log may have nothing about these slots */
+    return is_alive_due(d) ? send_out(d) : OK; /* a long log may have nothing about these slots */
 }
 
 /* Sends what the log has about the slots, through `end` at least. */
@@ -408,6 +410,7 @@ static enum err catch_up(struct depart *d)
     struct wal *wal = node_wal(d->node);
 
     for (int i = 0; i < ROUNDS_MAX; i++) {
+        depart_pass_slots(d); /* otherwise writes to all slots would wait for a long command, and until its result is sent */
         TRY(depart_send_log(d, wal_tail(wal)));
         TRY(barrier(d));
         TRY(wanted(d));

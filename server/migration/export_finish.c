@@ -28,8 +28,7 @@ enum {
     UNHEARD_TIMEOUTS = 3, /* x node timeout: for the news of a claim */
 };
 
-/* Returns when every command that holds one of the slots now has ended. */
-static void pass_slots(struct depart *d)
+void depart_pass_slots(struct depart *d)
 {
     const struct txn_options options = {.now_ms = node_now(d->node), .may_wait = true, .keep_expired = true};
     struct move *v = d->v;
@@ -51,7 +50,7 @@ void depart_mark(struct depart *d)
         set_still(node_set(d->node), v->slots[i], true);
     busy_mark_slots(node_busy(d->node), v->slots, v->slot_count);
     d->marked = true;
-    pass_slots(d);
+    depart_pass_slots(d);
 }
 
 void depart_unmark(struct depart *d)
@@ -61,7 +60,7 @@ void depart_unmark(struct depart *d)
     if (!d->marked)
         return;
     d->marked = false;
-    pass_slots(d); /* a command that was routed by the old map must still meet the mark */
+    depart_pass_slots(d); /* a command that was routed by the old map must still meet the mark */
     for (size_t i = 0; i < v->slot_count; i++)
         set_still(node_set(d->node), v->slots[i], false);
     if (busy_release_slots(node_busy(d->node), v->slots, v->slot_count)) {

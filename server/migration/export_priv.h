@@ -59,6 +59,8 @@ enum err depart_send_log(struct depart *d, lsn_t end) WARN_UNUSED;
 /* ---- export_finish.c ---- */
 /* Writes wait until it is known who owns the slots. OK: the target does. */
 enum err depart_hand_over(struct depart *d) WARN_UNUSED;
+/* Returns when every command that holds one of the slots now has ended. */
+void depart_pass_slots(struct depart *d);
 /* After depart_mark no write to the slots is running or can start. depart_unmark lets the commands that waited go on. */
 void depart_mark(struct depart *d);
 void depart_unmark(struct depart *d);
