@@ -211,12 +211,28 @@ void conn_open(struct worker *w, int fd, unsigned flags, void *tls)
     conn_watch(c);
 }
 
+/*
+ * As in Redis, a client that gives up during CLIENT PAUSE is closed, and its request is not run. A request that is held for another reason,
+ * or only briefly, is run as if it had not waited.
+ */
+static bool has_left_pause(const struct conn *c, msec_t now_ms)
+{
+    enum { BRIEF_MS = 1000 };
+
+    return c->state == CONN_HELD && now_ms - LOAD(c->client->active_ms) > BRIEF_MS &&
+           clients_paused(c->worker->clients) != CLIENT_PAUSE_NONE && client_has_left(c->client);
+}
+
 void conn_cron(struct conn *c, msec_t now_ms)
 {
     const struct worker *w = c->worker;
 
     if (c->dead)
         return;
+    if (has_left_pause(c, now_ms)) {
+        conn_close(c);
+        return;
+    }
     if (conn_output_pending(c) > 0 && conn_enforce_limit(c))
         return;
     if ((c->choked || c->unread != 0) && conn_unread_tick(c))
