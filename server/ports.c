@@ -27,24 +27,28 @@ struct ports {
     struct workers *workers;
     struct listener *listener; /* NULL: binding has failed */
     struct buf bind;           /* the setting that it was made for */
-    struct tls_context **tls;  /* all that were in use: connections may live longer than a change */
-    size_t tls_count;
+    struct tls_context *tls;   /* for new connections; NULL: none */
     /* Under lock */
     pthread_mutex_t lock;
     pthread_cond_t answered;
     uv_async_t ask;
     bool asked, closed;
     const char *refusal; /* NULL: the change was made */
-    /* Any thread */
-    const struct tls_context *_Atomic tls_in_use; /* the last of `tls`; NULL: none */
+    /* Under certificates_lock, which is a leaf */
+    pthread_mutex_t certificates_lock;
+    struct tls_certificate certificates[TLS_ROLES];
 };
 
-static void keep_tls(struct ports *p, struct tls_context *tls)
+static void use_tls(struct ports *p, struct tls_context *take_tls)
 {
-    p->tls = realloc(p->tls, (p->tls_count + 1) * sizeof *p->tls);
-    check(p->tls != NULL);
-    p->tls[p->tls_count++] = tls;
-    atomic_store(&p->tls_in_use, tls);
+    if (p->listener != NULL)
+        listener_tls(p->listener, take_tls);
+    tls_context_free(p->tls);
+    p->tls = take_tls;
+    pthread_mutex_lock(&p->certificates_lock);
+    for (enum tls_role role = TLS_SERVER; role < TLS_ROLES; role++)
+        p->certificates[role] = *tls_context_certificate(p->tls, role);
+    pthread_mutex_unlock(&p->certificates_lock);
 }
 
 /* INFO tls, with the fields of Valkey 9.1. A certificate that has expired shows 0 seconds. */
@@ -52,15 +56,16 @@ static void info_tls(void *ports, struct buf *out)
 {
     static const char *const roles[TLS_ROLES] = {"server", "client", "ca"};
     struct ports *p = ports;
-    const struct tls_context *tls = atomic_load(&p->tls_in_use);
 
+    pthread_mutex_lock(&p->certificates_lock);
     for (enum tls_role role = TLS_SERVER; role < TLS_ROLES; role++) {
-        const struct tls_certificate certificate = tls != NULL ? *tls_context_certificate(tls, role) : (struct tls_certificate){0};
+        const struct tls_certificate certificate = p->certificates[role];
         int64_t left_s = certificate.expires_s - node_now(p->node) / 1000;
 
         buf_append_format(out, "tls_%s_cert_serial:%s\r\n", roles[role], certificate.serial[0] != '\0' ? certificate.serial : "none");
         buf_append_format(out, "tls_%s_cert_expires_in_seconds:%lld\r\n", roles[role], (long long)(left_s > 0 ? left_s : 0));
     }
+    pthread_mutex_unlock(&p->certificates_lock);
 }
 
 static enum err listen_as_set(struct ports *p)
@@ -73,7 +78,7 @@ static enum err listen_as_set(struct ports *p)
     options = (struct listener_options){
         .node = p->node, .workers = p->workers, .loop = p->ask.loop, .bind = o.bind, .bind_count = o.bind_count, .port = o.port,
         .tls_port = o.tls_port, .backlog = o.backlog, .unix_path = o.unix_path, .unix_group = o.unix_group,
-        .unix_permissions = o.unix_permissions, .tls = p->tls_count > 0 ? p->tls[p->tls_count - 1] : NULL};
+        .unix_permissions = o.unix_permissions, .tls = p->tls};
     e = listener_open(&options, &p->listener);
     if (e == OK) {
         atomic_store(&p->node->port, o.port);
@@ -145,11 +150,8 @@ void ports_tick(struct ports *p)
 {
     struct tls_context *tls = atomic_exchange(&p->node->tls_next, NULL);
 
-    if (tls == NULL)
-        return;
-    keep_tls(p, tls);
-    if (p->listener != NULL)
-        listener_tls(p->listener, tls);
+    if (tls != NULL)
+        use_tls(p, tls);
 }
 
 /* ---- Life ---- */
@@ -162,6 +164,7 @@ struct ports *ports_new(struct node *n, struct uv_loop_s *loop)
     p->ask.data = p;
     p->node = n;
     pthread_mutex_init(&p->lock, NULL);
+    pthread_mutex_init(&p->certificates_lock, NULL);
     pthread_cond_init(&p->answered, NULL);
     watch_section_add(n->watch, "tls", info_tls, p);
     config_on_change(n->config, "port", setting_changed, p);
@@ -176,7 +179,7 @@ enum err ports_open(struct ports *p, struct workers *workers)
     p->workers = workers;
     if (node_tls_port(p->node) != 0) {
         TRY(tls_context_from_settings(p->node->config, &tls));
-        keep_tls(p, tls);
+        use_tls(p, tls);
     }
     return listen_as_set(p);
 }
@@ -195,11 +198,10 @@ void ports_close(struct ports *p)
 void ports_free(struct ports *p)
 {
     node_tls_replace(p->node, NULL);
-    for (size_t i = 0; i < p->tls_count; i++)
-        tls_context_free(p->tls[i]);
-    free(p->tls);
+    tls_context_free(p->tls);
     buf_free(&p->bind);
     pthread_cond_destroy(&p->answered);
     pthread_mutex_destroy(&p->lock);
+    pthread_mutex_destroy(&p->certificates_lock);
     free(p);
 }

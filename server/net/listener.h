@@ -33,7 +33,7 @@ struct listener_options {
 /* ERR_IO with a text: an address cannot be bound. */
 enum err listener_open(const struct listener_options *options, struct listener **out) WARN_UNUSED;
 
-/* New connections use it; the caller keeps the old one as long as connections made with it live. */
+/* New connections use it. The old one may be freed, because its connections hold their own references to what they need. */
 void listener_tls(struct listener *l, struct tls_context *tls);
 
 /* Protected mode: the peer is another machine, and the default user has no password. */
