@@ -170,7 +170,8 @@ static void publish_at_commit(struct txn *t, const struct publication *message)
     p->words[1] = slice_of(memcpy(p->bytes, channel.data, channel.size), channel.size);
     p->words[2] = slice_of(memcpy(p->bytes + channel.size, text.data, text.size), text.size);
     p->marked = !p->local && !node_is_cluster(p->node) && repl != NULL && repl_takes_messages(repl);
-    if (p->marked)
+    /* A replica whose effects differed from its master's would log both, which may not fit into one frame. */
+    if (p->marked || (p->local && !node_loading(p->node, NULL)))
         txn_mark(t, p->words, 3);
     txn_add_output(t, &p->output);
     txn_hold(t, sizeof *p + channel.size + text.size);
