@@ -15,6 +15,7 @@
 #include "base/array.h"
 #include "base/clock.h"
 #include "base/log.h"
+#include "base/spool.h"
 #include "base/words.h"
 #include "server/client/clients.h"
 #include "server/pubsub/pubsub.h"
@@ -23,6 +24,7 @@
 #include "server/replication/repl_priv.h"
 #include "server/replication/repl_unapplied.h"
 #include "server/run/execute.h"
+#include "server/run/oversize.h"
 #include "server/run/resp.h"
 
 enum {
@@ -320,6 +322,15 @@ static enum err acknowledge(struct stream *st)
     return repl_wire_send(w, buf_slice(&st->ack));
 }
 
+/* A change that is being received is copied twice when it is applied. Without disk space those copies would be in memory. */
+static enum err check_room(const struct stream *st, uint64_t received)
+{
+    if (!oversize_exceeds(st->repl->node, 2 * received) || spool_disk_has(2 * received))
+        return OK;
+    return err_set(ERR_NO_SPACE, "a change of the master has more than %llu MB, and fits neither the memory nor the disk",
+                   (unsigned long long)(received >> 20));
+}
+
 static enum err follow(struct stream *st)
 {
     struct repl_wire *w = st->wire;
@@ -347,6 +358,7 @@ static enum err follow(struct stream *st)
         if (news || st->a.ack_now || clock_steady_ms() - st->acked_ms >= ACK_MS)
             TRY(acknowledge(st));
         had = w->in.size - w->in_at;
+        TRY(check_room(st, had));
         e = repl_wire_fill_until(w, st->acked_ms + ACK_MS);
         if (e != OK && e != ERR_AGAIN)
             return e;
