@@ -46,7 +46,7 @@ struct file {
 };
 
 static struct {
-    atomic_uint_fast64_t budget, reserve;
+    atomic_uint_fast64_t budget, reserve, spare;
     atomic_uint_fast64_t memory_bytes, file_bytes, spooled;
     atomic_uint descriptors;
     _Atomic msec_t warned_ms;
@@ -449,6 +449,19 @@ void spool_grow(struct buf *b, size_t need, size_t wanted)
         b->starved = true;
     if (!in_file)
         grow_in_memory(b, wanted);
+}
+
+void spool_set_spare(uint64_t bytes)
+{
+    atomic_store(&spool.spare, bytes);
+}
+
+/* A starved file moves into memory when it grows further. */
+enum err spool_check(const struct buf *b)
+{
+    if (!b->starved || atomic_load(&spool.memory_bytes) + b->capacity - counted_bytes(b) <= atomic_load(&spool.spare))
+        return OK;
+    return err_set(ERR_INVALID, "the result is too large for the memory, and it cannot be spooled to disk");
 }
 
 bool spool_make_file(struct buf *out, size_t capacity)

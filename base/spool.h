@@ -28,6 +28,13 @@ void spool_set_reserve(uint64_t bytes);
 /* Whether so many more bytes fit on the disk beside the reserve. True if the spool is not open. */
 bool spool_disk_has(uint64_t bytes);
 
+/*
+ * Without disk space, large buffers may take `bytes` of memory in all. Whoever fills a buffer that can be given up calls spool_check after
+ * reserving room in it, or now and then. ERR_INVALID, with a text for a client: it is starved, and that memory does not suffice.
+ */
+void spool_set_spare(uint64_t bytes);
+enum err spool_check(const struct buf *b) WARN_UNUSED;
+
 /* Starts reading a part of a spooled buffer from disk, without waiting for it. */
 void spool_prefetch(const struct buf *b, size_t at, size_t size);
 

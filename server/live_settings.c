@@ -26,6 +26,7 @@
 #include "server/node/node_priv.h"
 #include "server/pubsub/pubsub.h"
 #include "server/pubsub/tracking.h"
+#include "server/run/oversize.h"
 #include "server/run/slot_usage.h"
 #include "server/start_settings.h"
 #include "server/stat/memory.h"
@@ -84,6 +85,7 @@ static enum err memory(void *context, struct config *c)
     spool_block_set_limit(memory_split_anonymous_max(m.total));
     memory_keep_free_pages(memory_split_keeps_free_pages(m.total));
     atomic_store(&((struct node *)context)->memory_total, m.total);
+    oversize_limit_spool(context);
     node_set_objects_share(context, m.set);
     memory_watch_budget(context);
     note_memory(context, c);
@@ -297,6 +299,7 @@ void settings_watch(struct node *n, struct config *c)
     };
 
     set_string_max(node_set(n), (uint64_t)config_int(c, "proto-max-bulk-len"));
+    oversize_limit_spool(n);
     (void)data(n, c);
     (void)slot_stats(n, c);
     (void)streams(n, c);

@@ -13,12 +13,13 @@ struct json_printer {
     struct buf *out;
     struct slice indent, newline, space;
     unsigned level;
+    bool is_reply;
 };
 
-/* Printing stops when `out` is longer than JSON_TEXT_MAX. */
+/* Printing stops when `out` is longer than JSON_TEXT_MAX, or when a reply fits neither the memory nor the disk. */
 static inline bool json_print_is_full(const struct json_printer *p)
 {
-    return p->out->size > JSON_TEXT_MAX;
+    return p->out->size > JSON_TEXT_MAX || (p->is_reply && p->out->starved);
 }
 
 void json_print(struct json_printer *p, const uint8_t *v);

@@ -177,6 +177,11 @@ enum err txn_result_text_check(struct txn *t, uint64_t text_bytes)
     return txn_permit(t, text_bytes);
 }
 
+enum err txn_buffer_check(const struct txn *t, const struct buf *b)
+{
+    return !b->starved || txn_is_replay(t) || t->command_changed ? OK : spool_check(b);
+}
+
 void txn_hold(struct txn *t, size_t bytes)
 {
     t->held_bytes += bytes;

@@ -30,6 +30,9 @@ enum err txn_result_check(struct txn *t, struct slice key, uint64_t count, uint6
 /* The same for a result whose effects are known to take `text_bytes`. */
 enum err txn_result_text_check(struct txn *t, uint64_t text_bytes) WARN_UNUSED;
 
+/* spool_check for a command's buffer. A replica, and a command that has already changed something, cannot refuse. */
+enum err txn_buffer_check(const struct txn *t, const struct buf *b) WARN_UNUSED;
+
 /*
  * Lets the changed elements of o go to the store if the transaction has changed too many for the memory. No walk over o may be open, and
  * nothing borrowed from its elements may be used afterwards. Only streams need this call: for other types every change includes it.

@@ -4,6 +4,7 @@
 #include "engine/type/bitmap.h"
 
 #include "base/check.h"
+#include "engine/set/bounds.h"
 #include "engine/type/string.h"
 
 enum { FIELD_BYTES_MAX = 9 }; /* 64 bits that begin inside a byte */
@@ -218,15 +219,25 @@ static enum err combine_one(struct txn *t, enum bitmap_operation operation, stru
     return e == ERR_NOT_FOUND ? OK : e;
 }
 
+/* `b` is empty. */
+static enum err fill_with(struct txn *t, struct buf *b, uint8_t byte, size_t size)
+{
+    uint8_t *bytes = buf_reserve(b, size);
+
+    TRY(txn_buffer_check(t, b));
+    memset(bytes, byte, size);
+    b->size = size;
+    return OK;
+}
+
 /* Bits that are in exactly one value; `out` is all zeros. */
 static enum err combine_one_of(struct txn *t, struct obj *const *values, size_t count, struct buf *out)
 {
     struct buf value = {0}, more = {0}; /* more: bits that have been met again */
-    enum err e = OK;
+    enum err e = fill_with(t, &value, 0, out->size);
 
-    memset(buf_reserve(&value, out->size), 0, out->size);
-    memset(buf_reserve(&more, out->size), 0, out->size);
-    value.size = more.size = out->size;
+    if (e == OK)
+        e = fill_with(t, &more, 0, out->size);
     for (size_t i = 0; i < count && e == OK; i++) {
         memset(value.data, 0, value.size);
         e = combine_one(t, BITMAP_OR, values[i], &value);
@@ -235,7 +246,8 @@ static enum err combine_one_of(struct txn *t, struct obj *const *values, size_t 
             out->data[k] |= value.data[k];
         }
     }
-    apply(BITMAP_DIFF1, out->data, more.data, out->size);
+    if (e == OK)
+        apply(BITMAP_DIFF1, out->data, more.data, out->size);
     buf_free(&value);
     buf_free(&more);
     return e;
@@ -253,9 +265,7 @@ enum err bitmap_combine(struct txn *t, enum bitmap_operation operation, struct o
     buf_clear(out);
     if (size == 0)
         return OK;
-    buf_reserve(out, size);
-    memset(out->data, operation == BITMAP_AND || operation == BITMAP_NOT ? 0xff : 0, size);
-    out->size = size;
+    TRY(fill_with(t, out, operation == BITMAP_AND || operation == BITMAP_NOT ? 0xff : 0, size));
     if (operation == BITMAP_ONE)
         return combine_one_of(t, values, count, out);
     if (operation >= BITMAP_DIFF) { /* the others together, then the first over them */

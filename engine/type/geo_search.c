@@ -6,6 +6,7 @@
 #include <math.h>
 #include <stdlib.h>
 
+#include "engine/set/bounds.h"
 #include "engine/type/element_list.h"
 #include "engine/type/zset.h"
 #include "engine/type/zset_range.h"
@@ -226,6 +227,13 @@ static bool lies_in(const struct geo_area *a, struct geo_point p, double *distan
     return a->shape != GEO_CIRCLE || *distance <= a->radius * a->unit;
 }
 
+static enum err check_room(struct txn *t, const struct geo_result *r)
+{
+    TRY(txn_buffer_check(t, &r->found_bytes));
+    TRY(txn_buffer_check(t, &r->names));
+    return txn_permit(t, r->found_bytes.size + r->names.size);
+}
+
 static enum err search_square(struct txn *t, struct obj *o, struct geo_square s, const struct geo_area *a, uint64_t enough,
                               struct geo_result *r)
 {
@@ -238,7 +246,7 @@ static enum err search_square(struct txn *t, struct obj *o, struct geo_square s,
     range.min = (double)low;
     range.max = (double)high;
     TRY(zset_range_begin(t, o, &range, &w));
-    while ((e = zset_range_next(&w)) == OK && (e = txn_permit(t, r->found_bytes.size + r->names.size)) == OK) {
+    while ((e = zset_range_next(&w)) == OK && (e = check_room(t, r)) == OK) {
         struct geo_found found = {.point = geo_point_of(w.walk.score), .score = w.walk.score};
 
         if (lies_in(a, found.point, &found.distance))

@@ -101,6 +101,8 @@ enum err string_big_range(struct txn *t, struct obj *o, uint64_t from, uint64_t 
                           struct slice *out)
 {
     buf_clear(scratch);
+    (void)buf_reserve(scratch, size);
+    TRY(txn_buffer_check(t, scratch));
     TRY(string_big_copy(t, o, from, size, scratch));
     *out = buf_slice(scratch);
     return OK;

@@ -40,6 +40,7 @@ enum err rdb_object_dump(struct txn *t, struct obj *o, enum rdb_dialect dialect,
     TRY(value_walk_object(t, o, &w));
     TRY(rdb_value_of(&w, dialect, &v));
     rdb_output_init(&bytes, NULL, NULL, true);
+    bytes.txn = t;
     bytes.buf.numerous = out->numerous;
     rdb_put_byte(&bytes, (uint8_t)rdb_encode_type(&v));
     e = rdb_encode(&v, &bytes);

@@ -9,6 +9,7 @@
 #include "base/check.h"
 #include "base/hash.h"
 #include "base/num.h"
+#include "engine/set/bounds.h"
 
 enum {
     RUN_BYTES = 64 << 10,
@@ -45,6 +46,8 @@ enum err rdb_output_flush(struct rdb_output *out)
 
 enum err rdb_output_flush_some(struct rdb_output *out)
 {
+    if (out->txn != NULL)
+        return txn_buffer_check(out->txn, &out->buf);
     return out->buf.size >= RUN_BYTES ? rdb_output_flush(out) : OK;
 }
 

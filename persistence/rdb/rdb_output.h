@@ -12,7 +12,10 @@
 /* Takes the bytes, which are borrowed for the call. An error ends the writing. */
 typedef enum err rdb_push(void *context, struct slice bytes);
 
+struct txn;
+
 struct rdb_output {
+    const struct txn *txn; /* of a command that collects all bytes in `buf`, and is refused if they do not fit; or NULL */
     struct buf buf;    /* not handed on yet; with push NULL: everything */
     bool compress;     /* LZF for long strings (rdbcompression) */
     uint64_t offset;   /* bytes handed on */

@@ -110,7 +110,7 @@ static enum err get(struct json_call *j) /* JSON.GET key [INDENT text] [NEWLINE 
 {
     struct getting g; /* its many paths are not zeroed */
 
-    g.printer = (struct json_printer){.out = j->c->scratch};
+    g.printer = (struct json_printer){.out = j->c->scratch, .is_reply = true};
     g.format = JSON_FORMAT_STRING;
     g.count = 0;
     TRY(get_options(j->c, &g));
@@ -134,7 +134,7 @@ static enum err mget(struct json_call *j) /* JSON.MGET key [key ...] path */
 
     (void)reply_array(c, c->argc - 2);
     for (size_t i = 1; i + 1 < c->argc; i++) {
-        struct json_printer p = {.out = c->scratch};
+        struct json_printer p = {.out = c->scratch, .is_reply = true};
         enum err e = json_call_read(j, c->argv[i]);
 
         if (e != OK && e != ERR_WRONG_TYPE)

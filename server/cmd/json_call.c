@@ -118,13 +118,17 @@ enum err json_reply_check(const struct call *c, size_t mark)
 
 enum err json_reply_printed(struct call *c, const struct json_printer *p)
 {
+    if (p->out->starved) { /* the reply is then replaced with an error, and the command goes on */
+        c->reply->out->starved = true;
+        return OK;
+    }
     return json_print_is_full(p) ? reply_too_large() : reply_bulk(c, buf_slice(p->out));
 }
 
 /* NOLINTNEXTLINE(misc-no-recursion): JSON_DEPTH_MAX bounds it */
 enum err json_reply_value(struct call *c, const uint8_t *v, enum json_format format, const struct json_printer *layout)
 {
-    struct json_printer p = layout != NULL ? *layout : (struct json_printer){0};
+    struct json_printer p = layout != NULL ? *layout : (struct json_printer){.is_reply = true};
 
     if (format < JSON_FORMAT_EXPAND1 || (format == JSON_FORMAT_EXPAND1 && json_kind(v) >= JSON_STRING)) {
         p.out = c->scratch;

@@ -4,6 +4,7 @@
 #include "server/run/oversize.h"
 
 #include "base/machine.h"
+#include "base/spool.h"
 #include "engine/set/bounds.h"
 #include "engine/set/frame_limit.h"
 #include "engine/type/effect_run.h"
@@ -16,6 +17,7 @@
 
 enum {
     COPIES = 2,           /* of a changed key: the object, and the writer's copy of it */
+    RESULT_COPIES = 3,    /* of a result: where it is made, the scratch buffer, and the reply or the log */
     KEY_BYTES = 128,      /* what a changed key takes beside its name and value */
     WORD_TEXT_BYTES = 16, /* around a word in the log */
     KEY_TEXT_BYTES = 32,  /* of a short effect, beside its key */
@@ -67,9 +69,15 @@ bool oversize_exceeds(struct node *n, uint64_t held_bytes)
     return held_bytes > OVERSIZE_FROM_BYTES && held_bytes > limit_for(spare_of_node(n));
 }
 
+void oversize_limit_spool(struct node *n)
+{
+    spool_set_spare(spare_of_node(n) / RESULT_COPIES);
+}
+
 void oversize_assume_machine(struct node *n, uint64_t memory_bytes)
 {
     atomic_store(&n->machine_bytes, memory_bytes);
+    oversize_limit_spool(n);
 }
 
 static bool exceeds(const struct call *c, uint64_t bytes, uint64_t *limit)

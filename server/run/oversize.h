@@ -33,4 +33,10 @@ enum { OVERSIZE_REQUEST_BYTES = 64 << 10 };
 /* For any other command, before it runs: OK, ERR_REPLIED, or ERR_INVALID with a text for the client. */
 enum err oversize_check_command(struct call *c) WARN_UNUSED;
 
+/* The same limit, for a command that has changed nothing yet, and has found that its values will grow by so much beyond its words. */
+enum err oversize_check_growth(struct call *c, uint64_t more_bytes) WARN_UNUSED;
+
+/* Gives a part of the spare memory to buffers that find no disk space (spool_check). Call it when maxmemory has changed. */
+void oversize_limit_spool(struct node *n);
+
 #endif

@@ -8,6 +8,7 @@
 #include <stdio.h>
 
 #include "base/num.h"
+#include "base/spool.h"
 #include "base/words.h"
 #include "server/run/call.h"
 
@@ -61,6 +62,8 @@ enum err reply_int(struct call *c, int64_t value)
 
 enum err reply_bulk(struct call *c, struct slice value)
 {
+    if (__builtin_expect(value.size >= SPOOL_LARGE_BYTES, 0) && !c->reply->out->starved) /* finds out before the copy whether it fits */
+        (void)buf_reserve(c->reply->out, value.size + NUM_TEXT_MAX);
     if (__builtin_expect(!c->reply->out->starved, 1)) /* execute_inside replaces a starved reply with an error */
         words_add(c->reply->out, value);
     return OK;
@@ -74,7 +77,7 @@ struct buf *reply_bulk_begin(struct call *c, size_t size)
         return NULL;
     buf_append_format(out, "$%zu\r\n", size);
     (void)buf_reserve(out, size + 2);
-    return out;
+    return out->starved ? NULL : out;
 }
 
 enum err reply_bulk_end(struct call *c)
