@@ -80,6 +80,8 @@ static bool matches_pattern(struct search *s, const uint8_t *subject, const uint
 
     if (json_kind(subject) != JSON_STRING || json_kind(pattern) != JSON_STRING)
         return false;
+    if (json_string(pattern).size > JSON_PATH_BYTES_MAX) /* from the document; PCRE2 would take 20 times its size, and then reject it */
+        return false;
     if (s->pattern != pattern)
         pattern_compile(s, pattern);
     if (s->compiled == NULL)
