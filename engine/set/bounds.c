@@ -202,7 +202,25 @@ uint64_t txn_held_key_bytes(const struct txn *t, size_t effect_bytes)
 {
     uint64_t bytes = t->text.size + t->effect_count * effect_bytes;
 
-    return bytes > t->changed_bytes ? bytes - t->changed_bytes : 0;
+    bytes = bytes > t->changed_bytes ? bytes - t->changed_bytes : 0;
+    return t->value_growth > (int64_t)bytes ? (uint64_t)t->value_growth : bytes;
+}
+
+size_t txn_change_count(const struct txn *t)
+{
+    return t->touched_count;
+}
+
+void txn_note_growth(struct txn *t, size_t first_change)
+{
+    for (size_t i = first_change; i < t->touched_count; i++) {
+        struct obj *o = t->touched[i].o;
+
+        if (o->form == OBJ_BIG)
+            continue;
+        t->value_growth += (int64_t)obj_memory(o) - (int64_t)obj_charged(o);
+        obj_charge(t, o);
+    }
 }
 
 bool txn_loose_is_full(const struct txn *t)

@@ -53,8 +53,12 @@ bool txn_string_write_early(struct txn *t, struct obj *o, struct slice value);
 uint64_t txn_held_bytes(const struct txn *t);
 void txn_hold(struct txn *t, size_t bytes);
 
-/* About how much memory the other changes so far hold. Each counts effect_bytes more than its text. */
+/* About how much memory the other changes so far hold: their text and effect_bytes for each, or their noted growth if that is more. */
 uint64_t txn_held_key_bytes(const struct txn *t, size_t effect_bytes);
+
+/* After a command of EXEC or a script, with txn_change_count from before it. A value may grow by far more than is logged, as in SETBIT. */
+size_t txn_change_count(const struct txn *t);
+void txn_note_growth(struct txn *t, size_t first_change);
 
 /* Whether the loose object that t builds (txn_loose) has outgrown the memory. Such a value must be built in its key's place instead. */
 bool txn_loose_is_full(const struct txn *t);

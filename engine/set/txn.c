@@ -87,6 +87,7 @@ void txn_start(struct txn *t, const struct txn_options *options)
     t->replay_lsn = 0;
     t->size_hint = t->marks = 0;
     t->loaded_bytes = t->passing.size = t->changed_bytes = t->changed_count = t->held_bytes = t->long_read_bytes = t->frame_bytes = 0;
+    t->value_growth = 0;
     t->longest_changed = t->claimed_bytes = 0;
     t->passing_bytes_max = UINT64_MAX;
     t->early_at_bytes = TXN_WORK_BYTES_MIN;

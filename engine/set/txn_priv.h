@@ -125,6 +125,7 @@ struct txn {
     size_t changed_count;   /* their number */
     size_t longest_changed; /* bytes of the longest among them */
     size_t early_at_bytes;  /* from so many on, each change asks early_look */
+    int64_t value_growth;   /* in bytes; txn_note_growth */
     size_t held_bytes;      /* of changed elements and outputs that are still in memory */
     size_t long_read_bytes; /* of the long blocks that it has read: permit.c */
     size_t claimed_bytes;   /* the most that it has named to txn_permit */

@@ -4,6 +4,7 @@
 #include "server/cmd/cmd_json_set.h"
 
 #include "server/cmd/json_call.h"
+#include "server/run/oversize.h"
 
 enum condition { ALWAYS, IF_ABSENT, IF_PRESENT };
 
@@ -87,6 +88,7 @@ static enum err put_apply(struct json_call *j, const struct putting *p, const ch
     *done = p->creates || j->edits.count > 0;
     if (!p->creates)
         return json_call_apply(j, event);
+    TRY(txn_permit(j->c->txn, p->value.size));
     txn_size_hint(j->c->txn, p->value.size);
     j->o = txn_create(j->c->txn, p->key, OBJ_JSON);
     obj_value_set(j->o, slice_of(run_bytes(j, p->value), p->value.size));
@@ -134,6 +136,24 @@ static enum err merge(struct json_call *j) /* JSON.MERGE key path value */
     return put(j, true);
 }
 
+static enum err mset_check(struct json_call *j)
+{
+    struct call *c = j->c;
+    uint64_t growth = 0;
+
+    for (size_t i = 1; i < c->argc; i += 3) {
+        struct putting p = {.key = c->argv[i], .path = c->argv[i + 1], .text = c->argv[i + 2]};
+        size_t counted, planned;
+
+        TRY(put_plan(j, &p));
+        counted = p.text.size + (j->o != NULL ? j->o->value_size : 0);
+        planned = p.creates ? p.value.size : j->edits.size;
+        growth += planned > counted ? planned - counted : 0;
+    }
+    TRY(oversize_check_growth(c, growth));
+    return txn_permit(c->txn, growth);
+}
+
 /* All are checked against the documents as they are. One that an earlier one of the same key has made impossible is left out. */
 static enum err mset(struct json_call *j) /* JSON.MSET key path value [key path value ...] */
 {
@@ -142,8 +162,7 @@ static enum err mset(struct json_call *j) /* JSON.MSET key path value [key path 
 
     if (c->argc % 3 != 1)
         return reply_arity(c);
-    for (size_t i = 1; i < c->argc; i += 3)
-        TRY(put_plan(j, &(struct putting){.key = c->argv[i], .path = c->argv[i + 1], .text = c->argv[i + 2]}));
+    TRY(mset_check(j));
     for (size_t i = 1; i < c->argc; i += 3) {
         struct putting p = {.key = c->argv[i], .path = c->argv[i + 1], .text = c->argv[i + 2]};
         enum err e = put_plan(j, &p);

@@ -83,6 +83,7 @@ enum err json_call_apply(struct json_call *j, const char *event)
     if (j->edits.count == 0)
         return OK;
     TRY(json_edits_settle(&j->edits, json_call_document(j)));
+    TRY(txn_permit(j->c->txn, j->edits.size));
     json_edits_apply(&j->edits, obj_value_reserve(o, j->edits.size > o->value_size ? j->edits.size : o->value_size));
     o->value_size = (uint32_t)j->edits.size;
     txn_changed(j->c->txn, o);

@@ -174,7 +174,8 @@ enum err execute_inside(struct executor *x, struct session *s, const struct comm
     struct call c = {.command = command, .argc = argc, .argv = argv, .raw = raw, .txn = x->txn, .reply = &reply,
                      .session = s, .node = x->node, .scratch = &x->scratch, .executor = x};
     uint64_t began = x->clock_ns != 0 ? x->clock_ns : stats_clock_ns();
-    size_t mark = out->size;
+    bool is_inner = s->in_exec || s->in_script;
+    size_t mark = out->size, first_change = is_inner ? txn_change_count(x->txn) : 0;
     enum err e;
 
     if ((command->how & COMMAND_NO_TXN) != 0)
@@ -187,8 +188,7 @@ enum err execute_inside(struct executor *x, struct session *s, const struct comm
     }
     buf_clear(&x->scratch);
     out->starved = false;
-    e = __builtin_expect(s->in_script || s->in_exec || x->key_count > 1 || raw.size > OVERSIZE_REQUEST_BYTES, 0)
-            ? oversize_check_command(&c) : OK;
+    e = __builtin_expect(is_inner || x->key_count > 1 || raw.size > OVERSIZE_REQUEST_BYTES, 0) ? oversize_check_command(&c) : OK;
     if (e == OK)
         e = command->run(&c);
     if (__builtin_expect(out->starved, 0))
@@ -221,6 +221,8 @@ enum err execute_inside(struct executor *x, struct session *s, const struct comm
         log_command(x, &c);
     if ((s->in_exec || s->in_script || x->key_count > 1) && txn_is_open(x->txn))
         txn_release_loaded(x->txn);
+    if (is_inner && c.txn != NULL)
+        txn_note_growth(x->txn, first_change);
     if (__builtin_expect(s->tracking != NULL, 0) && c.txn != NULL)
         report_read(x, s, command, argv, argc);
     if (c.wait_for > x->end)

@@ -161,18 +161,24 @@ static uint64_t held_bytes(const struct call *c)
     return bytes > queued ? bytes - queued : 0;
 }
 
-enum err oversize_check_command(struct call *c)
+enum err oversize_check_growth(struct call *c, uint64_t more_bytes)
 {
     const char *what = c->session->in_script ? "script" : c->session->in_exec ? "transaction" : "command";
-    uint64_t spare = oversize_spare_bytes(c), bytes, limit;
+    uint64_t bytes = held_bytes(c) + more_bytes, limit;
+
+    if (!exceeds(c, bytes, &limit))
+        return OK;
+    return reply_error(c, "OOM the %s needs about %" PRIu64 " MB of memory for its changes, and the limit is %" PRIu64 " MB. Split it up",
+                       what, bytes >> 20, limit >> 20);
+}
+
+enum err oversize_check_command(struct call *c)
+{
+    uint64_t spare = oversize_spare_bytes(c);
 
     if (c->txn != NULL || command_may_write(c->command)) /* PUBLISH is logged too */
         TRY(check_words(c));
     if (c->txn != NULL && spare != UINT64_MAX)
         txn_limit_loaded(c->txn, limit_for(spare));
-    bytes = held_bytes(c);
-    if (!exceeds(c, bytes, &limit))
-        return OK;
-    return reply_error(c, "OOM the %s needs about %" PRIu64 " MB of memory for its changes, and the limit is %" PRIu64 " MB. Split it up",
-                       what, bytes >> 20, limit >> 20);
+    return oversize_check_growth(c, 0);
 }
