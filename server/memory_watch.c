@@ -16,7 +16,8 @@
 enum { GROWTH_PART = 256 }; /* of maxmemory. A glance asks the allocator only after so much growth, because that costs more */
 
 /*
- * By how much the allocator's pages, with the buffers that the writer is about to take, exceed their ceiling; negative: so much is left.
+ * By how much the allocator's pages exceed their ceiling; negative: so much is left. The buffers that the writer is about to take, and the
+ * tables of further databases, count too.
  * Near the ceiling it also has pages emptied, and returns free ones to the system. A node with few objects is not measured, because
  * evicting them would gain nothing.
  */
@@ -30,7 +31,7 @@ static int64_t memory_excess(struct node *n, uint64_t objects)
         return INT64_MIN;
     }
     pages = f.active < f.resident ? f.active : f.resident; /* pages that were never written take no memory */
-    coming = set_writer_needs(node_set(n));
+    coming = set_writer_needs(node_set(n)) + set_further_databases_bytes(node_set(n));
     set_evict_by_region(node_set(n), memory_split_lacks_pages(total, pages + coming, f.allocated + coming));
     if (f.resident_allocator + coming > ceiling)
         (void)memory_release();

@@ -51,6 +51,23 @@ bool set_space_is_visible(struct set *s, const struct space *space)
     return false;
 }
 
+/* Each key may have touched another page of its database's table. */
+uint64_t set_further_databases_bytes(struct set *s)
+{
+    enum { PAGE_BYTES = 4096 };
+    uint64_t sum = 0, largest = 0;
+    struct space *space;
+
+    for (unsigned turn = 0, db; (space = set_space_next(s, &turn, &db)) != NULL;) {
+        int64_t keys = (int64_t)atomic_load(&space->keys);
+        uint64_t bytes = keys <= 0 ? 0 : keys < SLOTS_BYTES / PAGE_BYTES ? (uint64_t)keys * PAGE_BYTES : SLOTS_BYTES;
+
+        sum += bytes;
+        largest = bytes > largest ? bytes : largest;
+    }
+    return sum - largest;
+}
+
 void space_empty(struct space *space)
 {
     /* The pages are gone, and read as zero. */

@@ -184,6 +184,9 @@ void set_slot_disk_bytes(struct set *s, unsigned db, slot_t first, size_t count,
 /* Any thread. If objects take more, they are evicted in the background. */
 void set_budget(struct set *s, uint64_t budget_bytes);
 
+/* About how much memory the tables of slots take in all databases but the largest. It does not come from the allocator. */
+uint64_t set_further_databases_bytes(struct set *s);
+
 /* About how much memory the writer will allocate at once for its next pass, beyond what it holds already. */
 uint64_t set_writer_needs(struct set *s);
 
