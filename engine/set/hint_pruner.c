@@ -311,13 +311,17 @@ void hint_pruner_step(struct set *s, struct hint_pruner *p)
         if (e == ERR_BUSY && (p->next.size > 0 || p->request != 0))
             break;
         p->wants_round |= e == ERR_BUSY;
-        if (e != OK && e != ERR_BUSY && e != ERR_NOT_FOUND)
+        if (e != OK && e != ERR_BUSY && e != ERR_NOT_FOUND) {
             log_event(LOG_WARNING, "expiry_hints_not_pruned slot=%u error=\"%s\"", p->slot, err_text());
+            p->has_failed = true;
+        }
         visit_end(p, p->counted);
     }
     pthread_mutex_unlock(&s->pass);
-    if (!p->in_round && p->request != 0)
+    if (!p->in_round && p->request != 0) {
+        atomic_store(&s->hint_prune_failed, p->has_failed || store_is_damaged(s->store));
         atomic_compare_exchange_strong(&s->hint_prune_request, &p->request, 0);
+    }
     batch_free(v.batch);
     buf_free(&v.sums);
     buf_free(&v.row);
@@ -370,6 +374,11 @@ void hint_pruner_request(struct set *s)
 bool hint_pruner_is_requested(struct set *s)
 {
     return atomic_load(&s->hint_prune_request) != 0;
+}
+
+enum err hint_pruner_result(struct set *s)
+{
+    return atomic_load(&s->hint_prune_failed) ? err_set(ERR_IO, "a part of the expiry index could not be read") : OK;
 }
 
 void hint_pruner_cancel(struct set *s)

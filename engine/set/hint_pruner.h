@@ -14,7 +14,7 @@ struct hint_pruner { /* All zero at first. */
     msec_t looked_ms;
     uint64_t writes; /* at that time: the log's length plus the writer's passes */
     bool is_busy;    /* much is being written, so slots collect more stale hints before they are visited */
-    bool wants_round, in_round;
+    bool wants_round, in_round, has_failed;
     unsigned request; /* that this round answers; 0: none */
     unsigned turn;    /* of set_space_next */
     struct space *space;
@@ -35,5 +35,8 @@ void hint_pruner_fini(struct hint_pruner *p);
 void hint_pruner_request(struct set *s);
 bool hint_pruner_is_requested(struct set *s);
 void hint_pruner_cancel(struct set *s);
+
+/* When that round is over. ERR_IO: it has left a slot out. */
+enum err hint_pruner_result(struct set *s) WARN_UNUSED;
 
 #endif

@@ -191,6 +191,8 @@ void reclaim_step(struct set *s, struct reclaim *r)
     }
     if (!cancel && r->at < r->count)
         e = r->begun ? advance(s, r) : begin(s, r);
+    if (e == OK && r->requested && r->begun && r->at == r->count)
+        e = hint_pruner_result(s);
     if (e == ERR_AGAIN)
         clock_nap_ms(AGAIN_MS);
     else if (cancel || e != OK || r->at == r->count)

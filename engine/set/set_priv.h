@@ -186,6 +186,7 @@ struct set {
         bool start, cancel;   /* an operator's wish that the thinner has not fulfilled yet */
         struct compact_figures figures;
     } compact;
+    atomic_bool hint_prune_failed;  /* the last requested round has left a slot out */
     atomic_uint hint_prune_request; /* hint_pruner_request; 0: none is open */
 
     pthread_mutex_t garbage_lock;
