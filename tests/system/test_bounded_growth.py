@@ -105,3 +105,18 @@ def _() -> None:
         equal(c.must("WAIT", 1, 30000), 1)
         true(int(replica.info()["wal_write_bytes"]) - before < 1.1 * MB, "the size of the replica's log")
         equal(must(replica.restart(kill=True), "STRLEN", "k"), MB)
+
+
+@test("a result that follows a flush in its transaction is refused if the memory cannot hold it")
+def _() -> None:
+    with Watched() as node, node.client() as c:
+        fill(c, "list", "list")
+        pour(c, (SMALL_MACHINE, ("SETBIT", "bits", 800 * MB, 1), ("RPUSH", "short", 1)))
+        for words in (("COPY", "list", "list", "DB", 1), ("MOVE", "list", 1), ("COPY", "bits", "bits", "DB", 1)):
+            pour(c, (("SELECT", 1), ("MSET", *range(60000)), ("DEBUG", "DRAIN")))
+            pour(c, (("MULTI",), ("FLUSHDB",), ("SELECT", 0), words, ("COPY", "short", "short", "DB", 1)))
+            replies = c.command("EXEC")[1]
+            check_refused(replies[2], b"OOM after a flush")
+            equal(replies[3], (":", 1))
+            node.check_peak(words)
+        equal(c.must("MOVE", "list", 1), 1)
