@@ -23,6 +23,7 @@
 #include "base/spool.h"
 #include "base/spool_block.h"
 #include "base/spool_medium.h"
+#include "engine/set/hint_filter.h"
 #include "engine/set/set.h"
 #include "engine/store/store.h"
 #include "engine/type/hash_timed.h"
@@ -96,7 +97,7 @@ static enum err open_data(struct node *n, const struct options *o)
     struct wal_options wal = wal_options_default();
     struct wal_found found = {0};
     struct wal_figures log;
-    struct store_options store = {.path = store_dir, .max_open_files = o->store_files};
+    struct store_options store = {.path = store_dir, .max_open_files = o->store_files, .filter = &hint_filter};
     struct set_options set = {.journal = &n->journal, .databases = n->databases, .log_bytes_max = o->log_bytes_max};
     struct memory_split memory = memory_split_here(o->maxmemory);
 

@@ -14,6 +14,8 @@ enum {
     INGEST_BYTES_MIN = 1 << 20,
     INGEST_BYTES_MAX = 8 << 20,
     SMALL_FILE_BYTES_MIN = 256 << 10,
+    HINTS_PART = 16, /* of the rows; fewer hints cost little */
+    PATH_BYTES = 4096,
 };
 
 /* ---- Rows from several slots' ranges ---- */
@@ -100,20 +102,17 @@ static bool is_worth_a_file(struct set *s, const struct flight *f)
     return f->bytes >= (f->of_large_pass && least < INGEST_BYTES_MAX ? SMALL_FILE_BYTES_MIN : least);
 }
 
-static enum err land_by_ingest(struct set *s, struct flight *f)
+static enum err write_file(struct set *s, struct flight *f, size_t first, size_t end, char path[PATH_BYTES])
 {
     static atomic_uint files;
-    char path[4096];
     struct sst *w = NULL;
     uint64_t bytes = 0;
     enum err e = OK;
 
-    if (f->unordered)
-        order_rows(f);
-    (void)snprintf(path, sizeof path, "%s/drain-%u.sst", store_path(s->store), atomic_fetch_add(&files, 1));
+    (void)snprintf(path, PATH_BYTES, "%s/drain-%u.sst", store_path(s->store), atomic_fetch_add(&files, 1));
     unlink(path);
     TRY(sst_open(s->store, path, &w));
-    for (size_t i = 0; i < f->row_count && e == OK; i++) {
+    for (size_t i = first; i < end && e == OK; i++) {
         struct slice key, value;
         bool tomb;
 
@@ -123,8 +122,41 @@ static enum err land_by_ingest(struct set *s, struct flight *f)
     if (e == OK)
         e = sst_finish(w, &bytes);
     sst_free(w);
-    if (e == OK && (e = store_ingest(s->store, set_family(s, f->space), path)) != OK)
-        unlink(path);
+    return e;
+}
+
+/*
+ * RocksDB puts a file into the deepest level that it can, so the first passes of a new database would lie below level 1 for ever. That
+ * saves some compaction, but it disables hint_filter.c, which saves much more if keys expire.
+ */
+static bool belongs_in_level0(struct set *s, const struct flight *f)
+{
+    size_t hints = 0;
+
+    if (!store_is_empty_below(s->store, set_family(s, f->space), 0))
+        return false;
+    for (size_t i = 0; i < f->object_count; i++)
+        hints += f->objects[i].hint_ms != 0;
+    return hints > f->row_count / HINTS_PART;
+}
+
+/* A second file that repeats the last row keeps the first one in level 0. */
+static enum err land_by_ingest(struct set *s, struct flight *f)
+{
+    char path[PATH_BYTES], repeated[PATH_BYTES];
+    const char *const paths[] = {path, repeated};
+    size_t count = belongs_in_level0(s, f) ? 2 : 1;
+    enum err e = OK;
+
+    if (f->unordered)
+        order_rows(f);
+    TRY(write_file(s, f, 0, f->row_count, path));
+    if (count == 2)
+        e = write_file(s, f, f->row_count - 1, f->row_count, repeated);
+    if (e == OK)
+        e = store_ingest_all(s->store, set_family(s, f->space), paths, count);
+    for (size_t i = 0; i < count && e != OK; i++)
+        unlink(paths[i]);
     if (e == OK)
         atomic_fetch_add(&s->drain_ingests, 1);
     return e;

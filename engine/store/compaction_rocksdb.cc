@@ -68,6 +68,7 @@ class Cutters : public rocksdb::SstPartitionerFactory
 extern "C" void compaction_rocksdb_prepare(rocksdb_options_t *options)
 {
     options->rep.sst_partitioner_factory = std::make_shared<Cutters>();
+    options->rep.periodic_compaction_seconds = 0; /* with a compaction filter, the default rewrites every file once a month */
 }
 
 extern "C" char *compaction_rocksdb_run(rocksdb_t *db, rocksdb_column_family_handle_t *family, const compaction_rocksdb_job *job,

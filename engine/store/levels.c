@@ -96,13 +96,30 @@ void levels_configure(const struct levels *l, rocksdb_options_t *options)
 /* ---- Level 0 follows level 1 ---- */
 
 /* RocksDB has this one as text only. */
-uint64_t levels_files_at_0(struct store *s, const struct family *f)
+static uint64_t files_at(struct store *s, const struct family *f, const char *property)
 {
-    char *text = rocksdb_property_value_cf(s->db, f->handle, LEVEL0_PROPERTY);
+    char *text = rocksdb_property_value_cf(s->db, f->handle, property);
     uint64_t files = text != NULL ? strtoull(text, NULL, 10) : 0;
 
     rocksdb_free(text);
     return files;
+}
+
+uint64_t levels_files_at_0(struct store *s, const struct family *f)
+{
+    return files_at(s, f, LEVEL0_PROPERTY);
+}
+
+bool store_is_empty_below(struct store *s, const struct family *f, int level)
+{
+    while (++level < STORE_LEVELS) {
+        char property[48];
+
+        (void)snprintf(property, sizeof property, "rocksdb.num-files-at-level%d", level);
+        if (files_at(s, f, property) > 0)
+            return false;
+    }
+    return true;
 }
 
 /* So many files make a compaction begin. */
@@ -192,14 +209,18 @@ static void choose_threads(struct store *s)
 
 void levels_balance(struct store *s)
 {
+    bool is_shallow = true;
+
     for (unsigned uid = 0; uid < atomic_load(&s->families_end); uid++) {
         struct family *f = family_use(s, uid);
 
         if (f == NULL)
             continue;
         follow(s, f);
+        is_shallow = is_shallow && (atomic_load(&f->level0_seen) == 0 || store_is_empty_below(s, f, 1));
         family_unuse(s, f);
     }
+    atomic_store(&s->levels.is_shallow, is_shallow);
     choose_threads(s);
 }
 

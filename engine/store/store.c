@@ -98,6 +98,7 @@ static rocksdb_options_t *options_make(struct store *s, const struct store_optio
     rocksdb_options_set_create_if_missing(options, !o->read_only);
     file_system_install(options);
     compaction_rocksdb_prepare(options);
+    row_filter_install(s, options);
     rocksdb_options_set_write_buffer_size(options, BUFFER_BYTES);
     rocksdb_options_set_max_total_wal_size(options, 1 << 20); /* its unused log must not reserve disk space for a whole write buffer */
     rocksdb_options_set_max_write_buffer_number(options, BUFFERS_MAX);
@@ -145,6 +146,7 @@ enum err store_open(const struct store_options *options, struct store **out)
     pthread_mutex_init(&s->lock, NULL);
     damage_init(&s->damage);
     s->path = strdup(options->path);
+    s->filter = options->filter;
     s->read_only = options->read_only;
     s->machine_bytes = options->machine_bytes;
     s->direct_files = (unsigned)direct_files(options);

@@ -17,6 +17,8 @@ struct family; /* one column family: one generation of one logical database */
 struct batch;
 struct cursor;
 
+struct row_filter;
+
 struct store_options {
     const char *path;
     uint64_t block_cache_bytes;  /* for blocks, indexes and filters together */
@@ -27,6 +29,7 @@ struct store_options {
     int background_jobs;         /* flush and compaction threads; 0: by cores */
     int max_open_files;          /* -1: all stay open */
     bool read_only;              /* changes nothing on disk; ERR_NOT_FOUND without a database. Only reads are allowed */
+    const struct row_filter *filter; /* NULL: none */
 };
 
 /*
@@ -194,7 +197,7 @@ void sst_free(struct sst *w);
 
 /* Moves the file in; durable when it returns. ERR_AGAIN if it overlaps a memtable (flush first). */
 enum err store_ingest(struct store *s, struct family *f, const char *path) WARN_UNUSED;
-/* The same for several files that do not overlap each other: all of them, or none. */
+/* The same for several files: all of them, or none. If they overlap each other, they go to level 0. */
 enum err store_ingest_all(struct store *s, struct family *f, const char *const *paths, size_t count) WARN_UNUSED;
 /* Flushes one family's memtable and waits for the file. The caller's log must be synced through everything in it. */
 enum err store_flush_family(struct store *s, struct family *f) WARN_UNUSED;
@@ -243,6 +246,7 @@ struct store_level {
     uint64_t files, bytes;
 };
 void store_levels(struct store *s, struct store_level out[STORE_LEVELS]);
+bool store_is_empty_below(struct store *s, const struct family *f, int level); /* no deeper level has a file */
 
 /* What the rows of [bounds[i], bounds[i + 1]) take in files, for count ranges one behind the other; an estimate. */
 void store_range_bytes(struct store *s, unsigned uid, const struct slice *bounds, size_t count, uint64_t *bytes);

@@ -37,6 +37,7 @@ struct levels { /* levels.c */
     atomic_uint threads;   /* what RocksDB was told last */
     /* Buffers: of each file that a compaction reads, of each file that is written, and of all files that a long walk reads */
     size_t read_bytes, write_bytes, scan_bytes;
+    atomic_bool is_shallow; /* at the last flush, no family with files in level 0 had any below level 1 */
 };
 
 struct store {
@@ -48,6 +49,7 @@ struct store {
     rocksdb_options_t *lean_options; /* of families that are usually small: family_options */
     rocksdb_cache_t *cache;
     rocksdb_readoptions_t *read[STORE_TIERS];
+    const struct row_filter *filter;
     struct levels levels;
     uint64_t machine_bytes; /* when the files are larger, */
     unsigned direct_files;  /* so many of them may be opened for direct reads */
@@ -110,5 +112,8 @@ void metadata_init(struct store *s, uint64_t share); /* makes the block cache */
 bool metadata_partitioned(const void *store);
 bool metadata_needs_cache(const struct store *s); /* files may have partitions, which reads must keep in the block cache */
 void metadata_balance(struct store *s); /* after the files or the share have changed */
+
+/* row_filter.c */
+void row_filter_install(struct store *s, rocksdb_options_t *options);
 
 #endif

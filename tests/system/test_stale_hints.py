@@ -1,6 +1,7 @@
 """The expiry hints of keys that are gone or have another time give their space back, and the others stay."""
 import random
 
+from harness.bad_sector import BadSector
 from harness.big_keys import check_folder
 from harness.replicas import follow, wait_caught_up
 from harness.runner import equal, test, true
@@ -89,3 +90,37 @@ def _() -> None:
         must(replica, "REPLICAOF", "NO", "ONE")
         for node in (master.restart(kill=True), replica):
             wait_until(lambda: must(node, "DBSIZE") == 0, 60, f"all keys expire (seed {SEED})")
+
+
+@test("a compaction of level 0 drops stale hints by itself, and keeps one for each key that expires")
+def _() -> None:
+    """Each slot has too few stale hints for the pruner. The slot of {big} has more records than the filter remembers."""
+    rng = random.Random(SEED)
+    with cairn(maxmemory="64mb") as node, node.connect() as c:
+        pour(c, [("SET", i, "v" * 500, "EX", MONTH) for i in range(30000)] + [("SET", f"{{big}}{i}", 1, "EX", MONTH) for i in range(40000)])
+        for i in range(100):
+            pour(c, [("HSETEX", f"h{i}", "EX", MONTH, "FIELDS", 1, "f", "v"), ("EXPIRE", f"h{i}", 2 * MONTH)])
+        to_disk(node)
+        pour(c, [("EXPIRE", i, rng.choice([MONTH // 2, 2 * MONTH])) for i in range(20000)])
+        for turn in range(30):
+            c.must("MSET", *range(-1000 - turn * 2, 0))
+            c.must("DEBUG", "DRAIN")
+        wait_until(lambda: int(node.info()["store_level0_files"]) < 12, 60, "level 0 is compacted")
+        expiring = c.must("DBSIZE") - c.must("EXISTS", *range(-2000, 0))
+        true(pruned(node) < 5000, "the pruner had little to do")
+        true(hints_after_stop(node) < expiring + 8000, f"the hints after the compaction (seed {SEED})")
+        compact(node.start())
+        equal(hints_after_stop(node), expiring)
+
+
+@test("COMPACT reports a failure if it could not read the hints")
+def _() -> None:
+    disk = BadSector()
+    with cairn(env=disk.env) as node, node.connect() as c:
+        pour(c, [("SET", i, "v", "EX", MONTH) for i in range(1000)])
+        compact(node)
+        c.must("DEBUG", "EVICT-BLOCKS")
+        disk.fail_once(5)
+        c.must("COMPACT")
+        wait_until(lambda: "compaction_failed" in node.log_tail(20), 60, "the compaction fails")
+        compact(node)
