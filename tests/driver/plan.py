@@ -24,7 +24,7 @@ UNIT_ENVIRONMENT = {"CK_DEFAULT_TIMEOUT": "60", "CK_TIMEOUT_MULTIPLIER": "4", "A
                     "UBSAN_OPTIONS": "print_stacktrace=1", "TSAN_OPTIONS": TSAN_OPTIONS}
 UNIT_LONGEST = ("scan", "stage_kill", "sweep", "keyspace", "order", "checkpoint", "admin", "crash", "crash_elements")   # they start first
 
-IO_ENGINE_TESTS = ["protocol", "limits", "connections", "faults", "pipelines"]
+IO_ENGINE_TESTS = ["protocol", "^limits:", "output_limits", "connections", "^faults:", "pipelines"]
 KILL_TEST = "kill -9 loses nothing acknowledged with appendfsync everysec"
 MOVE_TEST = "clients of several workers move and change their keys"
 PERMIT_TEST = "deferred commands, transactions and scripts take effect exactly once"

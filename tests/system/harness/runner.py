@@ -86,7 +86,8 @@ def _run_one(each):
 
 
 def _matches(pattern, each):
-    return pattern == each.group or fnmatch.fnmatch(f"{each.group}: {each.name}".lower(), f"*{pattern.lower()}*")
+    """A "^" stands for the beginning, so "^faults:" leaves out the group file_faults."""
+    return pattern == each.group or fnmatch.fnmatch(f"^{each.group}: {each.name}".lower(), f"*{pattern.lower()}*")
 
 
 def run(patterns, ports, use_ports, list_only=False, alone=None):
