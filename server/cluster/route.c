@@ -118,7 +118,7 @@ enum err route_gate(void *context, const struct gate *g)
     char text[ROUTING_TEXT_MAX];
     uint16_t node = ROUTING_NOBODY;
     struct busy *busy = node_busy(g->session->node);
-    bool was_marked;
+    bool has_right, was_marked;
     enum err e = OK;
 
     if (g->key_count == 0 || g->session->is_primary)
@@ -127,7 +127,9 @@ enum err route_gate(void *context, const struct gate *g)
         return gate_refuse(g, "CLUSTERDOWN This master has lost data and waits for a replica to take over");
     if (request.write && g->txn != NULL && txn_can_restart(g->txn) && cluster_service_writes_held(service))
         return ERR_BUSY; /* it came past the pause: it is run again, and waits there. The pause waits for a script that has written */
-    if (g->session->in_script && !request.migrate && slot_right_covers(g->right, g->slots, g->slot_count, request.write))
+    has_right = g->session->in_script && g->txn != NULL && !request.migrate &&
+                slot_right_covers(g->right, g->slots, g->slot_count, request.write);
+    if (has_right && !(request.write && txn_can_restart(g->txn))) /* the first write is routed: the script may have run for long */
         return OK;
     if (request.write && !cluster_service_may_write(service))
         return gate_refuse(g, "CLUSTERDOWN The cluster is down");
@@ -155,7 +157,7 @@ enum err route_gate(void *context, const struct gate *g)
     if (e == OK && verdict != ROUTING_SERVE) {
         (void)routing_error(map, verdict, request.slot, node, route_client(g->session), text);
         cluster_service_map_done(service);
-        return gate_refuse(g, "%s", text);
+        return has_right ? ERR_BUSY : gate_refuse(g, "%s", text); /* the script begins anew, and is redirected as a whole */
     }
     cluster_service_map_done(service);
     if (e == OK && g->txn != NULL && !was_marked)

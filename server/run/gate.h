@@ -15,7 +15,7 @@ struct reply;
 
 /*
  * The slot for which the open transaction was routed to this node, whichever of its keys exist, before any hand-over of it began. A script
- * keeps that right to its end, as every other command does: whoever takes the slot away waits for its lock.
+ * that has written keeps that right to its end, as every other command does: whoever takes the slot away waits for its lock.
  */
 struct slot_right {
     bool reads, writes; /* both false: there is none */

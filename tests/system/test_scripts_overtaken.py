@@ -42,6 +42,17 @@ def _() -> None:
         must(cluster.nodes[0], "CLUSTER", "DELSLOTS", 1)
 
 
+@test("a script that has not written when its slot begins to move is redirected as a whole")
+def _() -> None:
+    script = "redis.log(redis.LOG_WARNING, 'begun') for i = 1, 500000000 do end redis.call('INCR', KEYS[1])"
+    with Cluster(3, **OPTIONS) as cluster, cluster.nodes[0].connect(timeout=200) as c:
+        source, target, _ = cluster.nodes
+        c.send("EVAL", script, 1, KEYS[0])
+        wait_until(lambda: "begun" in source.log_tail(20), 30, "the script runs", step=0.005)
+        open_slot(cluster, source, target, SLOT)
+        equal(c.read(), ("-", f"ASK {SLOT} {target.address}".encode()))
+
+
 @test("the hand-over of a slot divides no script, alone or in MULTI")
 def _() -> None:
     script = ("EVAL", TRANSFER, 2, *KEYS, 300000)
@@ -53,6 +64,7 @@ def _() -> None:
                 start(cluster, source, target, (SLOT, SLOT))
                 while (reply := c.pipeline(commands)[-1])[0] != "-":
                     done += 1
+                    true(done % 1000 > 0 or state(source) != "failed", "the migration has failed")
                     true(plain(reply) in (done, [done]), str(reply))
             true(reply[1].startswith((b"MOVED", b"EXECABORT")), str(reply))
             equal(finished(source)["state"], "success")
