@@ -218,6 +218,8 @@ void txn_note_growth(struct txn *t, size_t first_change)
 
         if (o->form == OBJ_BIG)
             continue;
+        if ((o->state & STATE_TOMB) != 0)
+            obj_value_set(o, (struct slice){0});
         t->value_growth += (int64_t)obj_memory(o) - (int64_t)obj_charged(o);
         obj_charge(t, o);
     }

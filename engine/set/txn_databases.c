@@ -50,6 +50,8 @@ static void forget_touched(struct txn *t, const struct space *space)
         if (t->touched[i].space != space)
             t->touched[kept++] = t->touched[i];
     t->touched_count = t->unbound = t->events.touched = kept;
+    if (kept == 0)
+        t->value_growth = 0;
     buf_clear(&t->passing); /* some of them are freed with their database */
 }
 

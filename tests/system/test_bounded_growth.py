@@ -26,12 +26,13 @@ def _() -> None:
             node.check_peak(words)
 
 
-@test("a script that grows documents is stopped, but one that reuses a temporary key is not")
+@test("a script that grows documents is stopped, but one that removes its temporary keys is not")
 def _() -> None:
     grow = "for i = 1, 300 do redis.call('JSON.SET', i, '$', ARGV[1]) redis.call('JSON.SET', i, '$[*]', ARGV[2]) end"
     with Watched() as node, node.client() as c:
         c.must(*SMALL_MACHINE)
-        c.must("EVAL", "for i = 1, 1000 do redis.call('SETBIT', 't', 2000000, 1) redis.call('DEL', 't') end", 0)
+        for removal in ("'DEL', i", "'FLUSHDB'"):
+            c.must("EVAL", f"for i = 1, 300 do redis.call('SETBIT', i, 2000000, 1) redis.call({removal}) end", 0)
         check_refused(c.command("EVAL", grow, 0, ZEROS, '"' + "x" * 1000 + '"'), b"OOM the script")
         node.check_peak("the script")
 
