@@ -1,4 +1,5 @@
 """Events that repeat throughout the life of a node leave nothing behind."""
+import pathlib
 import ssl
 
 from harness.certificates import certificate
@@ -24,20 +25,21 @@ def _() -> None:
 @test("reloading the certificates frees the old ones, and their connections go on")
 def _() -> None:
     tls, port = certificate(tls_auth_clients="no"), free_port()
+    large = certificate()
+    chain = pathlib.Path(large["tls_cert_file"])
+    chain.write_text(chain.read_text() * 150)       # more than 1 MB in memory
     trust = ssl.create_default_context(cafile=tls["tls_ca_cert_file"])
     trust.check_hostname = False
 
     def reload_often() -> int:
-        for _ in range(10):
-            c.must("CONFIG", "SET", "tls-ca-cert-file", "/etc/ssl/certs/ca-certificates.crt")       # more than 1 MB in memory
-            wait_until(lambda: node.info("tls")["tls_ca_cert_serial"] != serial, 30, "the large file is in use")
-            c.must("CONFIG", "SET", "tls-ca-cert-file", tls["tls_ca_cert_file"])
-            wait_until(lambda: node.info("tls")["tls_ca_cert_serial"] == serial, 30, "the small file is in use")
+        for files in [large, tls] * 10:
+            serial = node.info("tls")["tls_server_cert_serial"]
+            c.must("CONFIG", "SET", "tls-cert-file", files["tls_cert_file"], "tls-key-file", files["tls_key_file"])
+            wait_until(lambda: node.info("tls")["tls_server_cert_serial"] != serial, 30, "the new files are in use")
         return int(node.info("memory")["allocator_allocated"])
 
     with Server(tls_port=port, **tls) as node, Connection(port) as c:
         c.socket = trust.wrap_socket(c.socket)
-        serial = node.info("tls")["tls_ca_cert_serial"]
         before = reload_often()
         growth = reload_often() - before
         true(growth < 6 << 20, f"{growth} bytes more")
