@@ -117,7 +117,6 @@ enum err route_gate(void *context, const struct gate *g)
     enum routing_verdict verdict;
     char text[ROUTING_TEXT_MAX];
     uint16_t node = ROUTING_NOBODY;
-    struct busy *busy = node_busy(g->session->node);
     bool has_right, was_marked;
     enum err e = OK;
 
@@ -138,7 +137,7 @@ enum err route_gate(void *context, const struct gate *g)
     request.slot = g->slot_count == 1 ? g->slots[0] : hash_slot(g->keys[0]);
     if (request.migrate && migration->has_slot(migration->context, request.slot))
         return gate_refuse(g, "TRYAGAIN the slot is being moved as a whole (CLUSTER GETSLOTMIGRATIONS)");
-    was_marked = busy_any(busy) && busy_has_slot(busy, request.slot);
+    was_marked = busy_has_slot(node_busy(g->session->node), request.slot);
     map = cluster_service_map(service);
     request.other_slot = g->slot_count > 1 && crosses_slots(g, map, request);
     verdict = routing_decide(map, &request, &node);

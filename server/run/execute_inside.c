@@ -219,7 +219,7 @@ enum err execute_inside(struct executor *x, struct session *s, const struct comm
     }
     if (c.txn != NULL)
         log_command(x, &c);
-    if ((s->in_exec || s->in_script || x->key_count > 1) && txn_is_open(x->txn))
+    if ((is_inner || x->key_count > 1) && txn_is_open(x->txn))
         txn_release_loaded(x->txn);
     if (is_inner && c.txn != NULL)
         txn_note_growth(x->txn, first_change);
