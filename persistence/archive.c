@@ -167,7 +167,22 @@ enum err archive_begin(struct vfs *vfs, const char *dir, const struct archive_ru
     return archive_save(vfs, dir, r);
 }
 
-enum err archive_resume(struct vfs *vfs, const char *dir, const struct archive_run *r)
+enum err archive_uploaded(struct vfs *vfs, const char *dir, const struct archive_run *r, lsn_t *out)
+{
+    char folder[VFS_PATH_MAX];
+    struct segment_dir d;
+
+    archive_path(r, dir, folder);
+    TRY(segment_dir_read(vfs, folder, ARCHIVE_GENERATION, false, &d));
+    *out = r->reached;
+    for (size_t i = 0; i < d.count; i++)
+        if (d.first[i] == r->reached) /* segments are added in order and removed from the end, so those that follow have no gap */
+            *out = d.first[d.count - 1];
+    segment_dir_free(&d);
+    return OK;
+}
+
+enum err archive_resume(struct vfs *vfs, const char *dir, struct archive_run *r, lsn_t from)
 {
     char folder[VFS_PATH_MAX], name[SEGMENT_NAME_MAX], path[VFS_PATH_MAX];
     struct segment_dir d;
@@ -175,12 +190,13 @@ enum err archive_resume(struct vfs *vfs, const char *dir, const struct archive_r
 
     archive_path(r, dir, folder);
     TRY(segment_dir_read(vfs, folder, ARCHIVE_GENERATION, true, &d));
-    for (size_t i = d.count; i-- > 0 && d.first[i] >= r->reached && e == OK;) {
+    for (size_t i = d.count; from == r->reached && i-- > 0 && d.first[i] >= from && e == OK;) {
         segment_name(name, ARCHIVE_GENERATION, d.first[i]);
         vfs_path(path, folder, name);
         e = vfs->unlink(vfs->context, path);
     }
     segment_dir_free(&d);
+    r->reached = from;
     return e;
 }
 
@@ -190,18 +206,12 @@ enum err archive_add(struct vfs *vfs, const char *dir, struct archive_run *r, co
         .first = r->reached, .history = part->history, .time_ms = part->time_ms, .db = SEGMENT_DB_NONE};
     const struct segment_seal_head head = {.first = r->reached, .end = part->end, .time_ms = part->time_ms};
     char name[SEGMENT_NAME_MAX], path[VFS_PATH_MAX];
-    struct buf raw = {0};
     uint64_t bytes;
-    enum err e;
 
-    segment_head_write(buf_reserve(&raw, SEGMENT_HEADER_BYTES + part->frames.size), &raw_head);
-    raw.size = SEGMENT_HEADER_BYTES;
-    buf_append_slice(&raw, part->frames);
+    segment_head_write(part->segment->data, &raw_head);
     archive_path(r, dir, path);
     segment_name(name, ARCHIVE_GENERATION, r->reached);
-    e = seal_write(vfs, path, name, buf_slice(&raw), &head, &bytes);
-    buf_free(&raw);
-    if (e == OK)
-        r->reached = part->end;
-    return e;
+    TRY(seal_write(vfs, path, name, buf_slice(part->segment), &head, &bytes));
+    r->reached = part->end;
+    return OK;
 }

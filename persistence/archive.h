@@ -39,14 +39,20 @@ enum err archive_runs(struct vfs *vfs, const char *dir, struct archive_run **out
 /* Makes the folder of a run that begins. */
 enum err archive_begin(struct vfs *vfs, const char *dir, const struct archive_run *r, const struct history *h) WARN_UNUSED;
 
-/* Goes on with a run: removes segments that a node wrote and did not live to count. */
-enum err archive_resume(struct vfs *vfs, const char *dir, const struct archive_run *r) WARN_UNUSED;
+/* An interrupted round leaves segments that the run's text does not count. *out: where the last of them begins; r->reached without any. */
+enum err archive_uploaded(struct vfs *vfs, const char *dir, const struct archive_run *r, lsn_t *out) WARN_UNUSED;
+
+/*
+ * Goes on with a run. If `from` is r->reached, the uncounted segments are removed. Otherwise it is the result of archive_uploaded: they
+ * stay, r->reached moves there, and the next part replaces the last of them.
+ */
+enum err archive_resume(struct vfs *vfs, const char *dir, struct archive_run *r, lsn_t from) WARN_UNUSED;
 
 /* Adds frames that are contiguous from r->reached on, which moves to `end`. */
 struct archive_part {
-    struct slice frames;
-    uint64_t history; /* of the first */
-    msec_t time_ms;   /* of the last */
+    struct buf *segment; /* room for a header of SEGMENT_HEADER_BYTES, and then the frames */
+    uint64_t history;    /* of the first */
+    msec_t time_ms;      /* of the last */
     lsn_t end;
 };
 enum err archive_add(struct vfs *vfs, const char *dir, struct archive_run *r, const struct archive_part *part) WARN_UNUSED;

@@ -9,12 +9,15 @@
 #include "base/check.h"
 #include "base/clock.h"
 #include "base/log.h"
+#include "base/spool.h"
 #include "base/thread.h"
 #include "persistence/archive_notes.h"
+#include "persistence/segment.h"
 #include "persistence/wal.h"
 #include "persistence/wal_reader.h"
 #include "server/conf/config.h"
 #include "server/node/node.h"
+#include "server/snapshot/archive_hold.h"
 #include "server/snapshot/archive_place.h"
 #include "server/snapshot/origin.h"
 #include "server/snapshot/slot_record.h"
@@ -50,8 +53,7 @@ struct archiver {
     bool running, hurried;
     bool finishing, finished; /* the last round is wanted; it is over */
     atomic_bool stopping; /* requests to object storage read it without the lock */
-    int hold; /* of the log, at `position`; -1: none */
-    lsn_t position;
+    struct archive_hold hold;
     lsn_t saved; /* how far a restore can read the archive: a segment counts only once the run's metadata includes it */
     msec_t began_ms;   /* unix time since which this master has had a repository; 0: it has nothing to archive */
     msec_t reached_ms; /* unix time; 0: nothing archived yet */
@@ -72,9 +74,7 @@ static void rest(struct archiver *a)
     a->run.replid[0] = '\0';
     a->tried_ms = 0;
     pthread_mutex_lock(&a->lock);
-    if (a->hold >= 0)
-        wal_hold_drop(node_wal(a->node), a->hold);
-    a->hold = -1;
+    archive_hold_forget(&a->hold);
     a->began_ms = a->reached_ms = 0;
     a->saved = 0;
     a->error[0] = '\0';
@@ -84,11 +84,14 @@ static void rest(struct archiver *a)
 static void hold_at(struct archiver *a, lsn_t position)
 {
     pthread_mutex_lock(&a->lock);
-    if (a->hold < 0)
-        a->hold = wal_hold(node_wal(a->node), position);
-    else
-        wal_hold_move(node_wal(a->node), a->hold, position);
-    a->position = position;
+    archive_hold_place(&a->hold, position);
+    pthread_mutex_unlock(&a->lock);
+}
+
+static void note_uploaded(struct archiver *a, lsn_t position)
+{
+    pthread_mutex_lock(&a->lock);
+    a->hold.uploaded = position;
     pthread_mutex_unlock(&a->lock);
 }
 
@@ -109,20 +112,24 @@ static uint64_t log_after(const struct archiver *a, lsn_t position)
     return tail > position ? tail - position : 0;
 }
 
-/* On the main thread: the other one may be waiting for a disk that does not answer. */
-static void limit_hold(void *context, msec_t now_ms)
+static bool has_repository(const struct archiver *a)
 {
-    struct archiver *a = context;
-    struct wal *wal = node_wal(a->node);
-    uint64_t most = (uint64_t)config_int(node_config(a->node), "archive-lag-max");
+    struct buf path = {0};
+    bool has = config_string(node_config(a->node), "archive-repository", &path)[0] != '\0';
 
-    (void)now_ms;
+    buf_free(&path);
+    return has;
+}
+
+/* On the main thread: the other one may be waiting for a disk that does not answer. */
+static void limit_hold(struct archiver *a)
+{
+    struct archive_hold_rules rules = {.lag_max = (uint64_t)config_int(node_config(a->node), "archive-lag-max"),
+                                       .archives = has_repository(a) && !node_is_replica(a->node)};
+
     pthread_mutex_lock(&a->lock);
-    if (a->hold >= 0 && (log_after(a, a->position) > most || wal_space_low(wal))) {
-        log_event(LOG_WARNING, "archive_log_released position=%" PRIu64 " behind=%" PRIu64, a->position, log_after(a, a->position));
-        wal_hold_drop(wal, a->hold);
-        a->hold = -1;
-    }
+    rules.failing = a->error[0] != '\0';
+    archive_hold_tick(&a->hold, &rules);
     pthread_mutex_unlock(&a->lock);
 }
 
@@ -245,12 +252,47 @@ static enum err refuse_foreign(struct archiver *a, const struct history *h)
                                 "gets a new ID, and take a backup", h->replid);
 }
 
+static bool is_foreign(const struct archiver *a, const struct history *h, lsn_t archived)
+{
+    return strcmp(h->replid, a->start_replid) == 0 && archived > a->start_tail;
+}
+
+/* run: only its beginning is set. */
+static enum err run_begin(struct archiver *a, const struct history *h, struct archive_run *run)
+{
+    memcpy(run->replid, h->replid, sizeof run->replid);
+    run->reached = run->begun;
+    run->reached_ms = run->begun_ms;
+    TRY(archive_begin(a->place.vfs, a->place.dir, run, h));
+    note_saved(a, run);
+    return OK;
+}
+
+/* run: the last one of this history. What an interrupted round has uploaded is kept, or a long backlog might never be caught up. */
+static enum err run_continue(struct archiver *a, const struct history *h, struct archive_run *run)
+{
+    lsn_t uploaded;
+
+    if (is_foreign(a, h, run->reached))
+        return refuse_foreign(a, h);
+    TRY(archive_uploaded(a->place.vfs, a->place.dir, run, &uploaded));
+    if (is_foreign(a, h, uploaded) || uploaded > wal_tail(node_wal(a->node)))
+        uploaded = run->reached;
+    note_uploaded(a, uploaded);
+    if (log_has(a, run->reached) || log_has(a, uploaded)) {
+        note_saved(a, run);
+        return archive_resume(a->place.vfs, a->place.dir, run, uploaded);
+    }
+    begin_at_first(a, run);
+    note_gap(a, run->reached, run->begun);
+    return run_begin(a, h, run);
+}
+
 static enum err run_take(struct archiver *a, const struct history *h)
 {
-    struct archive_run *runs, run = {.begun = 0}, last = {.begun = 0};
+    struct archive_run *runs, run = {.begun = 0};
     size_t count;
-    bool known, goes_on;
-    enum err e;
+    bool known;
 
     a->run.replid[0] = '\0';
     if (strcmp(a->foreign, h->replid) == 0)
@@ -258,33 +300,15 @@ static enum err run_take(struct archiver *a, const struct history *h)
     history_notice(a, h);
     TRY(origin_record(a->node));
     TRY(archive_runs(a->place.vfs, a->place.dir, &runs, &count));
-    known = reached_of(runs, count, h->replid, &last);
-    if (known && strcmp(h->replid, a->start_replid) == 0 && last.reached > a->start_tail) {
-        free(runs);
-        return refuse_foreign(a, h);
-    }
-    goes_on = known && log_has(a, last.reached);
-    if (goes_on)
-        run = last;
-    else if (known)
-        begin_at_first(a, &run);
-    else
+    known = reached_of(runs, count, h->replid, &run);
+    if (!known) {
+        note_uploaded(a, 0);
         begin(a, runs, count, h, &run);
-    free(runs);
-    if (goes_on) {
-        e = archive_resume(a->place.vfs, a->place.dir, &run);
-    } else {
-        if (known)
-            note_gap(a, last.reached, run.begun);
-        memcpy(run.replid, h->replid, sizeof run.replid);
-        run.reached = run.begun;
-        run.reached_ms = run.begun_ms;
-        e = archive_begin(a->place.vfs, a->place.dir, &run, h);
     }
-    TRY(e);
+    free(runs);
+    TRY(known ? run_continue(a, h, &run) : run_begin(a, h, &run));
     TRY(notes_open(a, &run));
     a->start_replid[0] = '\0';
-    note_saved(a, &run);
     a->run = run;
     a->generation = h->generation;
     return OK;
@@ -304,20 +328,24 @@ static bool is_same_log(const struct archiver *a)
 static enum err part_read(struct archiver *a, struct wal_reader *r, lsn_t to, struct buf *frames, struct archive_part *part)
 {
     buf_clear(frames);
-    *part = (struct archive_part){.end = a->run.reached};
+    (void)buf_reserve(frames, SEGMENT_HEADER_BYTES);
+    frames->size = SEGMENT_HEADER_BYTES;
+    *part = (struct archive_part){.segment = frames, .end = a->run.reached};
     while (part->end < to && frames->size < PART_BYTES) {
         struct frame f;
 
         TRY(wal_reader_next(r, &f));
-        if (frames->size == 0)
+        if (frames->size == SEGMENT_HEADER_BYTES)
             part->history = f.head.history;
+        (void)buf_reserve(frames, f.bytes.size);
+        if (f.bytes.size > PART_BYTES && spool_check(frames) != OK)
+            return err_set(ERR_IO, "the node's disk has no room for a temporary copy of a change of %zu bytes", f.bytes.size);
         buf_append_slice(frames, f.bytes);
         part->time_ms = f.head.time_ms;
         part->end = f.end;
         if (f.end == a->start_tail)
             a->start_tail_ms = f.head.time_ms;
     }
-    part->frames = buf_slice(frames);
     return OK;
 }
 
@@ -331,6 +359,7 @@ static enum err ship(struct archiver *a, lsn_t to)
         return OK;
     TRY(wal_reader_open(node_wal(a->node), a->run.reached, &r));
     while (a->run.reached < to && e == OK) {
+        lsn_t first = a->run.reached;
         struct archive_part part;
 
         e = part_read(a, r, to, &frames, &part);
@@ -339,7 +368,7 @@ static enum err ship(struct archiver *a, lsn_t to)
         if (e == OK)
             e = archive_add(a->place.vfs, a->place.dir, &a->run, &part);
         if (e == OK)
-            hold_at(a, a->run.reached);
+            note_uploaded(a, first);
     }
     wal_reader_close(r);
     buf_free(&frames);
@@ -414,7 +443,7 @@ static void report(struct archiver *a, enum err e)
     if (strcmp(text, a->error) != 0 && e != OK)
         log_event(LOG_WARNING, "archive_failed error=\"%s\"", text);
     else if (a->error[0] != '\0' && e == OK)
-        log_event(LOG_NOTICE, "archive_works_again position=%" PRIu64, a->position);
+        log_event(LOG_NOTICE, "archive_works_again position=%" PRIu64, a->saved);
     memcpy(a->error, text, sizeof text);
     pthread_mutex_unlock(&a->lock);
 }
@@ -493,11 +522,9 @@ static void *run(void *context)
 static void section(void *context, struct buf *out)
 {
     struct archiver *a = context;
-    struct buf path = {0};
-    bool on = config_string(node_config(a->node), "archive-repository", &path)[0] != '\0';
+    bool on = has_repository(a);
     msec_t since_ms;
 
-    buf_free(&path);
     pthread_mutex_lock(&a->lock);
     since_ms = a->reached_ms > 0 ? a->reached_ms : a->began_ms; /* an archive that has never worked is late too */
     buf_append_format(out, "archive_enabled:%d\r\narchive_lag_seconds:%lld\r\narchive_lag_bytes:%" PRIu64 "\r\n", on,
@@ -510,14 +537,12 @@ static void section(void *context, struct buf *out)
 static void tick(void *context, msec_t now_ms)
 {
     struct archiver *a = context;
-    struct buf path = {0};
 
-    if (!a->running && config_string(node_config(a->node), "archive-repository", &path)[0] != '\0')
+    (void)now_ms;
+    if (!a->running && has_repository(a))
         a->running = thread_start(&a->thread, "archiver", run, a) == OK; /* else the next tick tries again */
-    buf_free(&path);
-    if (a->running)
-        limit_hold(a, now_ms);
-    else
+    limit_hold(a);
+    if (!a->running)
         slot_record_forget(record_of(a));
 }
 
@@ -542,9 +567,10 @@ struct archiver *archiver_new(struct node *n)
     a->start_tail = wal_tail(node_wal(n));
     a->node = n;
     archive_place_init(&a->place, &a->stopping);
-    a->hold = -1;
     pthread_mutex_init(&a->lock, NULL);
     thread_cond_init(&a->wake);
+    archive_hold_init(&a->hold, node_wal(n));
+    limit_hold(a); /* before recovery lets the log go */
     watch_section_add(node_watch(n), "archive", section, a);
     node_add_tick(n, tick, a);
     slot_record_on_hurry(record_of(a), hurry, a);
@@ -581,7 +607,7 @@ void archiver_free(struct archiver *a)
     pthread_mutex_unlock(&a->lock);
     if (a->running)
         pthread_join(a->thread, NULL);
-    rest(a);
+    /* The hold ends with the log. If it were released here, the rest of the shutdown could delete what the next start has to archive. */
     archive_place_fini(&a->place);
     archive_notes_free(&a->notes);
     pthread_mutex_destroy(&a->lock);

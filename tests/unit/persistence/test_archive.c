@@ -56,15 +56,17 @@ static void frame(lsn_t start, struct buf *out)
 
 static enum err add(struct vfs *vfs, struct archive_run *r)
 {
-    struct buf bytes = {0};
-    struct archive_part part = {.history = history_number(REPLID), .time_ms = 5500, .end = r->reached + TEXT_BYTES};
+    struct buf bytes = {0}, segment = {0};
+    struct archive_part part = {.segment = &segment, .history = history_number(REPLID), .time_ms = 5500, .end = r->reached + TEXT_BYTES};
     enum err e;
 
     frame(r->reached, &bytes);
-    part.frames = buf_slice(&bytes);
+    buf_append(&segment, (uint8_t[SEGMENT_HEADER_BYTES]){0}, SEGMENT_HEADER_BYTES);
+    buf_append_slice(&segment, buf_slice(&bytes));
     e = archive_add(vfs, "log", r, &part);
     if (e == OK)
         e = archive_save(vfs, "log", r);
+    buf_free(&segment);
     buf_free(&bytes);
     return e;
 }
@@ -106,7 +108,7 @@ START_TEST(archive__holds_what_it_says_after_a_failure_of_any_call)
         ck_assert_int_eq(archive_runs(&f->vfs, "log", &runs, &count), OK);
         ck_assert_uint_eq(count, 1);
         ck_assert_uint_ge(frames(&f->vfs, &runs[0]), written);
-        ck_assert_int_eq(archive_resume(&f->vfs, "log", &runs[0]), OK);
+        ck_assert_int_eq(archive_resume(&f->vfs, "log", &runs[0], runs[0].reached), OK);
         written = frames(&f->vfs, &runs[0]);
         ck_assert_int_eq(add(&f->vfs, &runs[0]), OK);
         ck_assert_uint_eq(frames(&f->vfs, &runs[0]), written + 1);
