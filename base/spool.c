@@ -248,21 +248,28 @@ static int file_create(int dir)
     return fd;
 }
 
-/* An empty file that is not listed yet; NULL with errno set. */
-static struct file *file_new(void)
+int spool_descriptor(void)
 {
-    struct file *f;
     int dir, fd, error;
 
     pthread_mutex_lock(&spool.lock);
     dir = spool.users > 0 ? fcntl(spool.dir, F_DUPFD_CLOEXEC, 0) : -1;
     pthread_mutex_unlock(&spool.lock);
     if (dir < 0)
-        return NULL;
+        return -1;
     fd = file_create(dir);
     error = errno;
     close(dir);
     errno = error;
+    return fd;
+}
+
+/* An empty file that is not listed yet; NULL with errno set. */
+static struct file *file_new(void)
+{
+    int fd = spool_descriptor();
+    struct file *f;
+
     if (fd < 0)
         return NULL;
     f = calloc(1, sizeof *f);

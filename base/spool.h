@@ -51,6 +51,9 @@ bool spool_make_file(struct buf *out, size_t capacity) WARN_UNUSED;
 /* Frees such a buffer on this thread, which may wait for the disk. Unlike buf_free, it lets no released files pile up. */
 void spool_free_file(struct buf *b);
 
+/* The descriptor of an empty, unlinked file in the spool's directory, for the caller to close. -1 if that cannot be made. */
+int spool_descriptor(void);
+
 /* For buf.c: gives a large buffer a capacity of at least `need`, or `wanted` if it stays in memory; releases one. */
 void spool_grow(struct buf *b, size_t need, size_t wanted);
 void spool_release(struct buf *b);

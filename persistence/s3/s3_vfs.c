@@ -1,9 +1,10 @@
 /*
- * s3_vfs.c - handles are descriptors of files in memory, so the system's vfs does everything that takes a handle.
+ * s3_vfs.c - handles are descriptors of temporary files, so the system's vfs does nearly everything that takes a handle.
  */
 #include "persistence/s3/s3_vfs.h"
 
 #include "base/check.h"
+#include "base/spool.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -11,6 +12,9 @@
 #include <stdlib.h>
 #include <sys/mman.h>
 #include <unistd.h>
+
+/* Objects of this size pass through memory if the disk is full, so that archiving goes on. */
+enum { ORDINARY_BYTES = 40 << 20 };
 
 struct s3_vfs {
     struct vfs vfs;
@@ -55,7 +59,9 @@ static enum err object_open(void *context, const char *path, enum vfs_mode mode,
 
     if (mode == VFS_WRITE)
         return err_set(ERR_INVALID, "%s is an S3 object and can only be written as a whole", path);
-    file = memfd_create("object", MFD_CLOEXEC);
+    file = spool_disk_has(ORDINARY_BYTES) ? spool_descriptor() : -1;
+    if (file < 0)
+        file = memfd_create("object", MFD_CLOEXEC);
     if (file < 0)
         return err_set(ERR_IO, "%s: %s", path, strerror(errno));
     e = mode == VFS_READ ? s3_get(v->s3, name_of(v, path), file, &sum) : keep_created(v, path, file);
@@ -64,6 +70,22 @@ static enum err object_open(void *context, const char *path, enum vfs_mode mode,
     else
         close(file);
     return e;
+}
+
+static enum err object_write(void *context, int handle, struct slice bytes, uint64_t offset)
+{
+    const struct s3_vfs *v = context;
+
+    if (offset + bytes.size > ORDINARY_BYTES && !spool_disk_has(bytes.size))
+        return err_set(ERR_IO, "the local disk has no room for a temporary copy of %s", v->created_path);
+    return vfs_posix()->write_at(vfs_posix()->context, handle, bytes, offset);
+}
+
+/* An object becomes durable by its upload. */
+static enum err object_sync(void *context, int handle)
+{
+    (void)context, (void)handle;
+    return OK;
 }
 
 static enum err object_rename(void *context, const char *from, const char *to)
@@ -133,6 +155,8 @@ enum err s3_vfs_open(const struct s3_options *o, struct vfs **out)
     *v = (struct s3_vfs){.vfs = *vfs_posix(), .s3 = s3, .url_size = strlen(o->url), .created = -1};
     v->vfs.context = v;
     v->vfs.open = object_open;
+    v->vfs.write_at = object_write;
+    v->vfs.sync = object_sync;
     v->vfs.rename = object_rename;
     v->vfs.unlink = object_unlink;
     v->vfs.list = folder_list;

@@ -5,6 +5,7 @@
 
 #include "base/check.h"
 #include "base/hash.h"
+#include "base/spool.h"
 #include "tools/snapshot/archived.h"
 #include "tools/snapshot/drill.h"
 #include "tools/snapshot/inner_sums.h"
@@ -145,7 +146,16 @@ static enum err read_file(struct verify *v, const struct repository_file *f, int
     return e;
 }
 
-/* inner_path: the file's path in a data folder, if it has checksums of its own. Decrypted bytes stay in memory. */
+/* Decrypted bytes stay in memory, unless a large key or transaction has made the file unusually large. */
+static int decrypted_open(const struct repository_file *f)
+{
+    const uint64_t memory_max = 160 << 20;
+    int fd = f->bytes > memory_max && spool_disk_has(f->bytes) ? spool_descriptor() : -1;
+
+    return fd >= 0 ? fd : memfd_create("decrypted", MFD_CLOEXEC);
+}
+
+/* inner_path: the file's path in a data folder, if it has checksums of its own. */
 static enum err verify_file(struct verify *v, const struct repository_file *f, const char *inner_path)
 {
     char path[VFS_PATH_MAX];
@@ -155,7 +165,7 @@ static enum err verify_file(struct verify *v, const struct repository_file *f, c
     repository_file_path(v->repository, f, path);
     if (e != OK)
         return err_context(e, "%s", path);
-    if (inner_path != NULL && repository_key(v->repository) != NULL && (plain_fd = memfd_create("decrypted", MFD_CLOEXEC)) < 0)
+    if (inner_path != NULL && repository_key(v->repository) != NULL && (plain_fd = decrypted_open(f)) < 0)
         e = repository_failed("the memory for a decrypted file");
     if (e == OK)
         e = read_file(v, f, fd, plain_fd, path);
