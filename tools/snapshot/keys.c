@@ -13,7 +13,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-enum { BATCH = 64 }; /* of DUMP: values may be large */
+enum { BATCH = 64, BATCH_BYTES = 4 << 20 };
 
 _Static_assert(BATCH <= (int)TARGET_BATCH_MAX, "a batch is sent as one");
 
@@ -49,10 +49,45 @@ static enum err batch_copy(const struct keys_copy *c, const struct answer *names
     return e;
 }
 
+/* A key that has expired gets 0. */
+static enum err sizes_estimate(struct link *from, const struct answer *names, size_t count, int64_t sizes[BATCH])
+{
+    struct buf requests = {0};
+    enum err e;
+
+    for (size_t i = 0; i < count; i++)
+        WORDS(&requests, SLICE_LITERAL("MEMORY"), SLICE_LITERAL("USAGE"), buf_slice(&names[i].text));
+    e = link_send(from, &requests);
+    buf_free(&requests);
+    TRY(e);
+    for (size_t i = 0; i < count; i++) {
+        struct answer r;
+
+        TRY(link_read(from, &r));
+        sizes[i] = r.number > 0 ? r.number : 0;
+        answer_free(&r);
+    }
+    return OK;
+}
+
+/* All values of a batch are held at once, so large ones get smaller batches. */
+static enum err batches_copy(const struct keys_copy *c, const struct answer *names, size_t count)
+{
+    int64_t sizes[BATCH];
+
+    TRY(sizes_estimate(c->from, names, count, sizes));
+    for (size_t first = 0, end = 0; first < count; first = end) {
+        for (int64_t bytes = 0; end < count && bytes < BATCH_BYTES; end++)
+            bytes += sizes[end];
+        TRY(batch_copy(c, names + first, end - first));
+    }
+    return OK;
+}
+
 enum err keys_copy_named(const struct keys_copy *c, const struct answer *names, size_t count)
 {
     for (size_t i = 0; i < count; i += BATCH)
-        TRY(batch_copy(c, names + i, count - i < BATCH ? count - i : BATCH));
+        TRY(batches_copy(c, names + i, count - i < BATCH ? count - i : BATCH));
     return OK;
 }
 
