@@ -214,12 +214,50 @@ static bool was_given_up(const struct claims *c, const struct claim *claim, unsi
     return false;
 }
 
-/* Without a moment, each archive ends at its own time. An importer that had ended before the move began counts only if no other does. */
-static void importers_settle(struct claims *c, unsigned slot)
+static bool is_continued(const struct catalog *all, const struct catalog_run *r)
+{
+    lsn_t end;
+
+    for (size_t i = 0; i < all->run_count; i++)
+        if (all->runs[i].run.reached_ms > r->run.reached_ms && catalog_descends(all, all->runs[i].history, r->history, &end))
+            return true;
+    return false;
+}
+
+/* Whether the owner has ended a move that this importer still has open. redis-cli --cluster fix would bring its keys back. */
+static bool is_left_importing(const struct claims *c, unsigned slot, size_t history)
 {
     const struct claim *best = &c->best[slot];
-    bool is_open = best->history != CATALOG_NONE && best->state == ARCHIVE_SLOT_MIGRATING;
-    size_t count = !is_open ? 0 : c->importers[slot] < SLOT_IMPORTERS_MAX ? c->importers[slot] : SLOT_IMPORTERS_MAX;
+    lsn_t end;
+
+    if (catalog_descends(c->catalog, best->history, history, &end))
+        return false;
+    for (size_t i = 0; i < c->catalog->run_count; i++) {
+        const struct catalog_run *r = &c->catalog->runs[i];
+        uint32_t last = r->history == history && c->cursors[i].last != NULL ? c->cursors[i].last[slot] : 0;
+        const struct archive_change *change = last > 0 ? &r->notes.changes.all[last - 1] : NULL;
+
+        if (change == NULL || change->state != ARCHIVE_SLOT_IMPORTING || change->time_ms > best->since_ms)
+            continue;
+        if (c->time_ms == INT64_MAX ? r->run.reached_ms >= best->since_ms && !is_continued(c->catalog, r) : reaches(c, r->run.reached_ms))
+            return true;
+    }
+    return false;
+}
+
+static void closed_slot_settle(struct claims *c, unsigned slot)
+{
+    for (size_t i = 0; i < SLOT_IMPORTERS_MAX; i++)
+        if (i >= c->importers[slot] || c->best[slot].history == CATALOG_NONE || !is_left_importing(c, slot, c->result.importers[i][slot]))
+            c->result.importers[i][slot] = CATALOG_NONE;
+    c->result.owner_until_ms[slot] = INT64_MAX;
+}
+
+/* Without a moment, each archive ends at its own time. An importer that had ended before the move began counts only if no other does. */
+static void open_slot_settle(struct claims *c, unsigned slot)
+{
+    const struct claim *best = &c->best[slot];
+    size_t count = c->importers[slot] < SLOT_IMPORTERS_MAX ? c->importers[slot] : SLOT_IMPORTERS_MAX;
     msec_t reached_ms[SLOT_IMPORTERS_MAX] = {0}, latest_ms = 0;
 
     for (size_t i = 0; i < count; i++) {
@@ -240,7 +278,10 @@ static enum err slot_settle(struct claims *c, unsigned slot, enum sources_failur
     char time[PROGRESS_TEXT_MAX];
 
     c->result.owner[slot] = best->history;
-    importers_settle(c, slot);
+    if (best->history != CATALOG_NONE && best->state == ARCHIVE_SLOT_MIGRATING)
+        open_slot_settle(c, slot);
+    else
+        closed_slot_settle(c, slot);
     if (best->history == CATALOG_NONE)
         return OK;
     *failure = SOURCES_NO_OWNER;
