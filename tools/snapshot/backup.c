@@ -57,12 +57,33 @@ static enum err add_node(struct backup *b, struct link *take_l)
     return b->manifest.cluster ? nodes_self(take_l, n->id, &n->slots) : OK;
 }
 
+/* A master without slots is not backed up and need not be reachable. But it has keys if it is importing its first slot. */
+static enum err check_not_importing(const struct cluster_master *m)
+{
+    char id[MANIFEST_NODE_ID_BYTES + 1];
+    struct buf slots = {0};
+    struct link *l;
+    enum err e;
+
+    if (link_open_other(&asked, m->host, m->port, &l) != OK)
+        return OK;
+    e = nodes_self(l, id, &slots);
+    buf_free(&slots);
+    link_close(l);
+    return e == ERR_BUSY ? e : OK;
+}
+
 static enum err connect_masters(struct backup *b, struct link *seed)
 {
     struct cluster_masters m;
-    enum err e = nodes_masters(seed, &asked, &m);
+    enum err e = nodes_all_masters(seed, &asked, &m);
 
     TRY(e);
+    for (size_t i = 0; i < m.count && e == OK; i++)
+        e = m.masters[i].has_slots ? OK : check_not_importing(&m.masters[i]);
+    nodes_free(&m);
+    TRY(e);
+    TRY(nodes_masters(seed, &asked, &m));
     for (size_t i = 0; i < m.count && e == OK; i++) {
         struct link *l;
 

@@ -80,7 +80,7 @@ static enum err node_take(const struct line *line, const struct choice *c, struc
     if (m->count == MANIFEST_NODES_MAX || !address_parse(line->fields[1], c->asked, &m->masters[m->count]))
         return err_set(ERR_PROTOCOL, "CLUSTER NODES contains an invalid address: %.100s", line->fields[1]);
     snprintf(m->masters[m->count].id, sizeof m->masters->id, "%s", line->fields[0]);
-    m->count++;
+    m->masters[m->count++].has_slots = has_slots;
     return OK;
 }
 

@@ -10,6 +10,7 @@
 struct cluster_master {
     char host[MANIFEST_ADDRESS_MAX], port[8];
     char id[MANIFEST_NODE_ID_BYTES + 1];
+    bool has_slots;
 };
 
 struct cluster_masters {
