@@ -238,7 +238,7 @@ void conn_cron(struct conn *c, msec_t now_ms)
     if ((c->choked || c->unread != 0) && conn_unread_tick(c))
         return;
     if (w->limits.timeout_s > 0 && c->state == CONN_READY && conn_kind(c) == CLIENT_NORMAL && !c->session.is_monitor &&
-        !c->counted_held && now_ms - LOAD(c->client->active_ms) > w->limits.timeout_s * 1000) {
+        c->session.snapshot == NULL && !c->counted_held && now_ms - LOAD(c->client->active_ms) > w->limits.timeout_s * 1000) {
         log_event(LOG_VERBOSE, "client closed: id=%llu reason=idle", (unsigned long long)c->client->id);
         conn_close(c);
     }

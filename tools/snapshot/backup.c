@@ -32,7 +32,7 @@ struct backup {
     struct manifest manifest;
     struct link **links;   /* by node: from where its files are copied */
     struct link **masters; /* by node: the same links, or with --from-replicas those to their masters */
-    size_t count;
+    size_t count, copied; /* nodes */
     msec_t spoken_ms;
     int64_t paused_us;
 };
@@ -215,7 +215,7 @@ static enum err take(struct backup *b)
 
 /* ---- The files ---- */
 
-/* Nodes close connections that are silent for long ("timeout"), and with them their snapshots. */
+/* Firewalls and nodes of earlier versions close connections that are silent for long, and that would end their snapshots. */
 static enum err keep_alive(void *context)
 {
     struct backup *b = context;
@@ -227,10 +227,12 @@ static enum err keep_alive(void *context)
     for (size_t i = 0; i < b->count; i++) {
         struct answer r;
 
-        TRY(link_ask(b->links[i], &r, "PING"));
-        answer_free(&r);
-        if (b->masters[i] != b->links[i] && link_ask(b->masters[i], &r, "PING") == OK) /* only for the report at the end */
+        if (i >= b->copied) {
+            TRY(link_ask(b->links[i], &r, "PING"));
             answer_free(&r);
+        }
+        if ((i < b->copied || b->masters[i] != b->links[i]) && link_ask(b->masters[i], &r, "PING") == OK)
+            answer_free(&r); /* this connection is only needed for the report at the end */
     }
     return OK;
 }
@@ -260,6 +262,7 @@ static enum err copy(struct backup *b)
     for (size_t i = 0; i < b->count; i++) {
         TRY(fetch_files(f, b->links[i], &b->manifest.nodes[i]));
         TRY(end(b->links[i]));
+        b->copied++;
     }
     return OK;
 }
