@@ -37,6 +37,36 @@ def _() -> None:
         equal(sorted(restored_content(repository, f"--until={until}")), [b"{b}0", b"{b}1", b"{b}2"], until)
 
 
+@test("a restore takes the keys that an abandoned move has left on its target, until that closes the slot too")
+def _() -> None:
+    repository = Repository()
+    with Cluster(3, **archiving(repository)) as cluster:
+        source, target, _ = cluster.nodes
+        must(source, "MSET", "{b}0", 0, "{b}1", 1)
+        repository.backup(source)
+        open_slot(cluster, source, target)
+        must(source, "MIGRATE", "127.0.0.1", target.port, "{b}1", 0, 30000)
+        for node, keys in ((source, [b"{b}0", b"{b}1"]), (target, [b"{b}0"])):
+            must(node, "CLUSTER", "SETSLOT", SLOT, "STABLE")
+            archived(*cluster.nodes)
+            for until in ("latest", "all"):
+                equal(sorted(restored_content(repository, f"--until={until}")), keys, until)
+
+
+@test("a backup is refused while a master without slots imports one, but not because such a master is down")
+def _() -> None:
+    repository = Repository()
+    with Cluster(3, cluster_allow_replica_migration="no") as cluster:
+        emptied, other, _ = cluster.nodes
+        move_slots(cluster, emptied, other, 0, 5460)
+        cluster.wait_ok()
+        with emptied.connect() as c:
+            wait_until(lambda: c.command("CLUSTER", "SETSLOT", SLOT, "IMPORTING", cluster.id_of(other))[0] == "+", 30, "the slot opens")
+        true("key by key" in repository.backup(other, status=1), "the reason")
+        emptied.kill()
+        repository.backup(other)
+
+
 @test("--until all keeps a key that was moved after the last round of its target's archive")
 def _() -> None:
     repository = Repository()
@@ -102,7 +132,7 @@ def _() -> None:
     true(f"slot {SLOT} had moved" in text, text)
 
 
-@test("prune keeps the backup of a master that the newest one lacks and that has slots again")
+@test("prune keeps the backup of a master that the newest one lacks and that may get slots again")
 def _() -> None:
     repository = Repository()
     with Cluster(3, cluster_allow_replica_migration="no", **archiving(repository)) as cluster:
@@ -112,9 +142,11 @@ def _() -> None:
         move_slots(cluster, emptied, other, 0, 5460)
         cluster.wait_ok()
         repository.backup(other)
-        move_slots(cluster, other, emptied, SLOT, SLOT)
         archived(*cluster.nodes)
         names = repository.names()
+        repository.run("prune", "--keep-last=1")
+        move_slots(cluster, other, emptied, SLOT, SLOT)
+        archived(*cluster.nodes)
         repository.run("prune", "--keep-last=1")
         equal(repository.names(), names[1:])
         cluster.wait_ok()

@@ -128,7 +128,8 @@ enum err archived_prune(const struct catalog *c, struct archived_pruned *io)
     for (size_t i = 0; i < c->run_count; i++) {
         const struct catalog_run *r = &c->runs[i];
         size_t owner = c->histories[r->history].owner;
-        const struct catalog_backup *oldest = oldest_kept(c, owner, io->stays);
+        const bool *stays = io->needs_base[owners_root(c, r->history)] ? io->stays : io->chosen;
+        const struct catalog_backup *oldest = oldest_kept(c, owner, stays);
         char path[VFS_PATH_MAX];
 
         if (io->only != CATALOG_NONE && owner != io->only)
@@ -137,7 +138,7 @@ enum err archived_prune(const struct catalog *c, struct archived_pruned *io)
         if (io->all || (oldest != NULL && r->run.reached_ms < oldest->manifest.time_ms - MARGIN_MS))
             TRY(run_remove(c, path, io));
         else if (oldest != NULL)
-            TRY(run_shorten(c, path, oldest->manifest.time_ms - MARGIN_MS, first_needed(c, r->history, io->stays), io));
+            TRY(run_shorten(c, path, oldest->manifest.time_ms - MARGIN_MS, first_needed(c, r->history, stays), io));
     }
     return OK;
 }

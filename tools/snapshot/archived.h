@@ -12,10 +12,12 @@ enum err archived_verify(const struct catalog *c, const struct catalog_run *run,
 
 /* Deletes what no restore from the backups that stay can need. */
 struct archived_pruned {
-    const bool *stays; /* by backup of the catalog */
-    size_t only;       /* an owner; CATALOG_NONE: all */
-    bool all;          /* that owner's whole log goes */
-    bool dry_run;      /* only count */
+    const bool *chosen;     /* by backup of the catalog: a rule keeps it */
+    const bool *stays;      /* the same, and those that stay as the base of a master which a chosen backup lacks */
+    const bool *needs_base; /* by root history (owners_root): it is such a master, so its log is kept from that base on */
+    size_t only;            /* an owner; CATALOG_NONE: all */
+    bool all;               /* that owner's whole log goes */
+    bool dry_run;           /* only count */
     uint64_t files, bytes;
 };
 enum err archived_prune(const struct catalog *c, struct archived_pruned *io) WARN_UNUSED;

@@ -18,7 +18,7 @@
 #include <stdlib.h>
 #include <time.h>
 
-enum { RULES = 6 };
+enum { RULES = 6, LATE_ROUNDS = 10 };
 
 static long keep[RULES];
 static bool dry_run, delete_all;
@@ -32,6 +32,7 @@ struct prune {
     struct catalog *catalog;
     size_t only; /* an owner; CATALOG_NONE: all */
     bool *stays; /* by backup */
+    bool *chosen, *needs_base; /* as in struct archived_pruned */
     char (*used)[MANIFEST_ID_BYTES + 1]; /* ids of files that are named by what stays; sorted */
     size_t used_count, used_room;
     uint64_t files, bytes;
@@ -95,7 +96,20 @@ static bool gains_slots_after(const struct catalog_run *r, msec_t time_ms)
     return false;
 }
 
-/* A master that had no slots at the time of a backup is not in it. If it got some later, its log continues an earlier backup. */
+/* A master without slots that was still archiving around the time of a backup. */
+static bool may_gain_slots(const struct catalog_run *r, const struct catalog_backup *b)
+{
+    uint8_t states[SLOTS] = {ARCHIVE_SLOT_NONE};
+
+    if (!b->manifest.cluster || !r->noted || r->notes.stepped_down ||
+        r->run.reached_ms + (msec_t)r->notes.interval_s * 1000 * LATE_ROUNDS < b->manifest.time_ms)
+        return false;
+    for (size_t i = 0; i < r->notes.changes.count; i++)
+        archive_change_apply(&r->notes.changes.all[i], states);
+    return memchr(states, ARCHIVE_SLOT_OWNED, sizeof states) == NULL;
+}
+
+/* A master that had no slots at the time of a backup is not in it. If it gets some later, its log continues an earlier backup. */
 static void keep_base(struct prune *p, size_t kept, size_t history)
 {
     size_t base = CATALOG_NONE;
@@ -104,7 +118,7 @@ static void keep_base(struct prune *p, size_t kept, size_t history)
         if (is_base_of(p->catalog, &p->catalog->backups[i], history) && (base == CATALOG_NONE || !p->stays[base]))
             base = i;
     if (base != CATALOG_NONE)
-        p->stays[base] = true;
+        p->stays[base] = p->needs_base[owners_root(p->catalog, history)] = true;
 }
 
 /* In ascending order, so that a backup which stays only as a base keeps no other. */
@@ -116,7 +130,8 @@ static void keep_bases(struct prune *p)
         const struct catalog_backup *b = &c->backups[i];
 
         for (const struct catalog_run *r = c->runs; p->stays[i] && !b->partial && r != c->runs + c->run_count; r++)
-            if (c->histories[r->history].owner == b->owner && gains_slots_after(r, b->manifest.time_ms) && !is_base_of(c, b, r->history))
+            if (c->histories[r->history].owner == b->owner && !is_base_of(c, b, r->history) &&
+                (gains_slots_after(r, b->manifest.time_ms) || may_gain_slots(r, b)))
                 keep_base(p, i, r->history);
     }
 }
@@ -184,7 +199,8 @@ static enum err sweep(struct prune *p)
 
 static enum err sweep_log(struct prune *p)
 {
-    struct archived_pruned log = {.stays = p->stays, .only = p->only, .all = delete_all, .dry_run = dry_run};
+    struct archived_pruned log = {
+        .stays = p->stays, .chosen = p->chosen, .needs_base = p->needs_base, .only = p->only, .all = delete_all, .dry_run = dry_run};
 
     TRY(archived_prune(p->catalog, &log));
     p->files += log.files;
@@ -219,6 +235,7 @@ static enum err decide(struct prune *p)
     if (c->backup_count == 0 && files > 0)
         return err_set(ERR_NOT_FOUND, "the repository has files but lists no backup: take a backup first");
     choose(p);
+    memcpy(p->chosen, p->stays, c->backup_count * sizeof *p->chosen);
     keep_bases(p);
     for (size_t i = 0; i < c->backup_count; i++)
         if (p->stays[i])
@@ -234,7 +251,9 @@ static enum err prune_all(struct prune *p)
     if (owner_name != NULL)
         TRY(owners_find(c, owner_name, &p->only));
     p->stays = calloc(c->backup_count + 1, sizeof *p->stays);
-    check(p->stays != NULL);
+    p->chosen = calloc(c->backup_count + 1, sizeof *p->chosen);
+    p->needs_base = calloc(c->history_count + 1, sizeof *p->needs_base);
+    check(p->stays != NULL && p->chosen != NULL && p->needs_base != NULL);
     e = decide(p);
     if (e != OK)
         return err_context(e, "nothing was deleted (cairn-snapshot verify shows the details)");
@@ -272,6 +291,8 @@ static enum err prune(const char **words, size_t count)
         e = uploads_prune(p.repository, dry_run);
     catalog_free(p.catalog);
     free(p.stays);
+    free(p.chosen);
+    free(p.needs_base);
     free(p.used);
     repository_close(p.repository);
     return e;
