@@ -32,19 +32,57 @@ enum err archived_verify(const struct catalog *c, const struct catalog_run *run,
 
 /* ---- Pruning ---- */
 
-/* True: it was older, and is gone or would be. */
-static enum err segment_prune(const struct segment_dir *d, size_t i, msec_t before_ms, struct archived_pruned *io, bool *old)
-{
-    char path[VFS_PATH_MAX];
-    struct segment s;
+struct freed {
+    lsn_t last; /* the first position of the last segment that goes */
+    uint64_t bytes;
+};
 
-    TRY(segment_dir_open(d, i, &s));
-    *old = s.sealed && s.sealed_time_ms < before_ms;
-    io->files += *old;
-    io->bytes += *old ? s.file_bytes : 0;
-    vfs_path(path, d->path, s.name);
-    segment_close(&s);
-    return !*old || io->dry_run ? OK : d->vfs->unlink(d->vfs->context, path);
+static void freed_add(void *context, const char *path, uint64_t bytes)
+{
+    const char *slash = strrchr(path, '/'), *name = slash != NULL ? slash + 1 : path;
+    struct freed *freed = context;
+    uint32_t generation;
+    lsn_t first;
+
+    if (segment_name_parse(name, &generation, &first) && generation == ARCHIVE_GENERATION && first <= freed->last)
+        freed->bytes += bytes;
+}
+
+/* Removes the first segments without opening them, which would download or decrypt each. */
+static enum err segments_remove(const struct catalog *c, const struct segment_dir *d, size_t count, struct archived_pruned *io)
+{
+    char name[SEGMENT_NAME_MAX], path[VFS_PATH_MAX];
+    struct freed freed = {.bytes = 0};
+
+    if (count == 0)
+        return OK;
+    freed.last = d->first[count - 1];
+    TRY(repository_sizes(c->repository, d->path, freed_add, &freed));
+    io->files += count;
+    io->bytes += freed.bytes;
+    for (size_t i = 0; i < count && !io->dry_run; i++) {
+        segment_name(name, ARCHIVE_GENERATION, d->first[i]);
+        vfs_path(path, d->path, name);
+        TRY(d->vfs->unlink(d->vfs->context, path));
+    }
+    return OK;
+}
+
+/* Lowers *count to the number of segments that end before a time. */
+static enum err count_older(const struct segment_dir *d, msec_t before_ms, size_t *count)
+{
+    for (size_t older = 0; older < *count;) {
+        size_t middle = older + (*count - older) / 2;
+        struct segment s;
+
+        TRY(segment_dir_open(d, middle, &s));
+        if (s.sealed && s.sealed_time_ms < before_ms)
+            older = middle + 1;
+        else
+            *count = middle;
+        segment_close(&s);
+    }
+    return OK;
 }
 
 /* The run's text goes first, so that an interruption leaves files that nobody reads rather than a damaged run. */
@@ -53,15 +91,13 @@ static enum err run_remove(const struct catalog *c, const char *path, struct arc
     static const char *const rest[] = {HISTORY_FILE, ARCHIVE_NOTES_FILE};
     char file[VFS_PATH_MAX];
     struct segment_dir d;
-    enum err e = OK;
-    bool old;
+    enum err e;
 
     snprintf(file, sizeof file, "%.4000s.run", path);
     if (!io->dry_run)
         TRY(c->vfs->unlink(c->vfs->context, file));
     TRY(segment_dir_read(c->vfs, path, ARCHIVE_GENERATION, false, &d));
-    for (size_t i = 0; i < d.count && e == OK; i++)
-        e = segment_prune(&d, i, INT64_MAX, io, &old);
+    e = segments_remove(c, &d, d.count, io);
     segment_dir_free(&d);
     if (e != OK || io->dry_run)
         return e;
@@ -78,12 +114,15 @@ static enum err run_remove(const struct catalog *c, const char *path, struct arc
 static enum err run_shorten(const struct catalog *c, const char *path, msec_t before_ms, lsn_t needed, struct archived_pruned *io)
 {
     struct segment_dir d;
-    enum err e = OK;
-    bool old = true;
+    size_t count = 0;
+    enum err e;
 
     TRY(segment_dir_read(c->vfs, path, ARCHIVE_GENERATION, false, &d));
-    for (size_t i = 0; i + 1 < d.count && d.first[i + 1] <= needed && old && e == OK; i++)
-        e = segment_prune(&d, i, before_ms, io, &old);
+    while (count + 1 < d.count && d.first[count + 1] <= needed)
+        count++;
+    e = count_older(&d, before_ms, &count);
+    if (e == OK)
+        e = segments_remove(c, &d, count, io);
     segment_dir_free(&d);
     return e;
 }

@@ -81,6 +81,14 @@ static enum err bucket_draft(struct repository *r, struct repository_draft *out)
     return OK;
 }
 
+static enum err bucket_sizes(const struct repository *r, const char *name, repository_size *each, void *context)
+{
+    char folder[VFS_PATH_MAX];
+
+    vfs_path(folder, name, "");
+    return s3_list(service(r), folder, false, each, context);
+}
+
 static enum err bucket_read(const struct repository *r, const char *name, int *fd)
 {
     struct repository_draft d;
@@ -117,6 +125,7 @@ const struct medium medium_bucket = {
     .lock = bucket_lock,
     .still_locked = bucket_still_locked,
     .index = bucket_index,
+    .sizes = bucket_sizes,
     .read = bucket_read,
     .draft = bucket_draft,
     .keep = bucket_keep,

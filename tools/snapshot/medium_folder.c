@@ -92,6 +92,11 @@ static enum err folder_index(struct repository *r)
     return folder_list_files(r->path, "files", FOLDER_SKIP_BROKEN_LINKS, r, index_file);
 }
 
+static enum err folder_sizes(const struct repository *r, const char *name, repository_size *each, void *context)
+{
+    return folder_list_files(r->path, name, FOLDER_SKIP_BROKEN_LINKS, context, each);
+}
+
 static enum err folder_read(const struct repository *r, const char *name, int *fd)
 {
     char path[VFS_PATH_MAX];
@@ -140,6 +145,7 @@ const struct medium medium_folder = {
     .lock = folder_lock,
     .still_locked = folder_still_locked,
     .index = folder_index,
+    .sizes = folder_sizes,
     .read = folder_read,
     .draft = folder_draft,
     .keep = folder_keep,

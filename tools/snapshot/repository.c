@@ -229,6 +229,11 @@ void repository_file_path(const struct repository *r, const struct repository_fi
     inside(r, repository_file_name(f, name), out);
 }
 
+enum err repository_sizes(const struct repository *r, const char *folder, repository_size *each, void *context)
+{
+    return r->medium->sizes(r, folder + strlen(r->path) + 1, each, context);
+}
+
 enum err repository_file_open(const struct repository *r, const struct repository_file *f, int *fd)
 {
     char name[REPOSITORY_NAME_MAX];

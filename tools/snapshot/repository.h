@@ -49,6 +49,10 @@ struct vfs *repository_vfs(const struct repository *r);       /* for its manifes
 struct slice repository_mark(const struct repository *r);
 bool repository_is_plain_folder(const struct repository *r); /* a server can open its files where they are */
 
+/* Calls `each` with a relative path and the stored size of every file in a folder, whose path begins with that of the repository. */
+typedef void repository_size(void *context, const char *name, uint64_t bytes);
+enum err repository_sizes(const struct repository *r, const char *folder, repository_size *each, void *context) WARN_UNUSED;
+
 /* ---- Files ---- */
 
 struct repository_file {

@@ -32,6 +32,7 @@ struct medium {
     enum err (*lock)(struct repository *r);
     enum err (*still_locked)(struct repository *r);
     enum err (*index)(struct repository *r); /* repository_index for each file */
+    enum err (*sizes)(const struct repository *r, const char *name, repository_size *each, void *context);
     enum err (*read)(const struct repository *r, const char *name, int *fd);
     enum err (*draft)(struct repository *r, struct repository_draft *out);
     enum err (*keep)(struct repository *r, const struct repository_draft *d, const char *name);
