@@ -76,7 +76,6 @@ struct migrate {
     struct buf out, head, payload; /* all RESTOREs; what goes in front of them; scratch */
     struct migrate_stream *large; /* the only item of the batch; NULL: there is none */
     bool is_large;                /* the only item is to become one */
-    msec_t ttl;                   /* of it */
     char error[256]; /* the first one that the target replied; "": none */
     const char *trouble; /* which step failed; NULL: none */
     uint64_t epoch; /* of the database when the batch was read */
@@ -274,8 +273,7 @@ static enum err gather(struct migrate *m)
             m->marked[m->marked_count++] = key;
         if (txn_is_large(o) && !m->inside) {
             m->is_large = true;
-            m->ttl = ttl_of(m, o);
-            m->items[m->item_count++] = (struct item){.key = key, .has_dialect = o->type == OBJ_HASH_TIMED};
+            m->items[m->item_count++] = (struct item){.key = key};
         } else if ((e = put_restore(m, o, key)) != OK) {
             break;
         }
@@ -306,6 +304,8 @@ static enum err open_large(struct migrate *m)
 {
     enum err e = migrate_stream_open(node_set(m->c->node), m->c->session->db, m->items[0].key, m->dialect, &m->large);
 
+    if (e == OK)
+        m->items[0].has_dialect = migrate_stream_has_dialect(m->large);
     if (e == ERR_BUSY)
         return put_whole(m);
     if (e != ERR_NOT_FOUND)
@@ -359,7 +359,7 @@ static enum err send_batch(struct migrate *m, struct remote *to)
 {
     TRY(remote_write(to, buf_slice(&m->head), m->timeout_ms));
     if (m->large != NULL)
-        return migrate_stream_send(m->large, command_of(m), m->ttl, m->replace, to, m->timeout_ms);
+        return migrate_stream_send(m->large, command_of(m), m->replace, to, m->timeout_ms);
     return remote_write(to, buf_slice(&m->out), m->timeout_ms);
 }
 

@@ -9,6 +9,7 @@
 
 #include "base/buf.h"
 #include "base/check.h"
+#include "base/clock.h"
 #include "base/words.h"
 #include "engine/set/view.h"
 #include "persistence/rdb/rdb_encode.h"
@@ -19,6 +20,8 @@ struct migrate_stream {
     slot_t slot;
     enum rdb_dialect dialect;
     uint64_t bytes;   /* of the payload */
+    msec_t expire_ms; /* from the view, like the type: with COPY, a client may have replaced the key since the command saw it */
+    enum obj_type type;
 };
 
 struct sink {
@@ -45,6 +48,8 @@ static enum err walk(struct migrate_stream *s, struct sink *sink, uint64_t *byte
 
     set_view_seek(s->view, 0, s->slot, s->slot);
     TRY(set_view_next(s->view, &key));
+    s->expire_ms = key.expire_ms;
+    s->type = key.type;
     TRY(value_walk_key(s->view, &key, &rows));
     TRY(rdb_value_of(&rows, s->dialect, &value));
     rdb_output_init(&out, push, sink, true);
@@ -92,8 +97,14 @@ void migrate_stream_close(struct migrate_stream *s)
     free(s);
 }
 
-static enum err send_head(struct migrate_stream *s, const char *command, msec_t ttl, bool replace, struct sink *sink)
+bool migrate_stream_has_dialect(const struct migrate_stream *s)
 {
+    return s->type == OBJ_HASH_TIMED;
+}
+
+static enum err send_head(struct migrate_stream *s, const char *command, bool replace, struct sink *sink)
+{
+    msec_t now_ms = clock_ms(CLOCK_REALTIME), ttl = s->expire_ms == 0 ? 0 : s->expire_ms > now_ms ? s->expire_ms - now_ms : 1;
     struct buf head = {0};
     enum err e;
 
@@ -107,13 +118,12 @@ static enum err send_head(struct migrate_stream *s, const char *command, msec_t 
     return e;
 }
 
-enum err migrate_stream_send(struct migrate_stream *s, const char *command, msec_t ttl, bool replace, struct remote *to,
-                             msec_t timeout_ms)
+enum err migrate_stream_send(struct migrate_stream *s, const char *command, bool replace, struct remote *to, msec_t timeout_ms)
 {
     struct sink sink = {to, timeout_ms};
     uint64_t bytes;
 
-    TRY(send_head(s, command, ttl, replace, &sink));
+    TRY(send_head(s, command, replace, &sink));
     TRY(walk(s, &sink, &bytes));
     check(bytes == s->bytes);
     return push(&sink, slice_str(replace ? "\r\n$7\r\nREPLACE\r\n" : "\r\n"));

@@ -21,8 +21,10 @@ enum err migrate_stream_open(struct set *set, unsigned db, struct slice key, enu
                              struct migrate_stream **out) WARN_UNUSED;
 void migrate_stream_close(struct migrate_stream *s); /* NULL is fine */
 
+/* Whether the payload would differ in another dialect. */
+bool migrate_stream_has_dialect(const struct migrate_stream *s);
+
 /* Sends `command` (RESTORE or RESTORE-ASKING), key, ttl, payload and perhaps REPLACE. Can be repeated on another connection. */
-enum err migrate_stream_send(struct migrate_stream *s, const char *command, msec_t ttl, bool replace, struct remote *to,
-                             msec_t timeout_ms) WARN_UNUSED;
+enum err migrate_stream_send(struct migrate_stream *s, const char *command, bool replace, struct remote *to, msec_t timeout_ms) WARN_UNUSED;
 
 #endif

@@ -1,7 +1,9 @@
 """MIGRATE holds no lock while it waits for the target. Whatever happens meanwhile, it deletes only the value that the target has."""
 import contextlib
+import time
 from typing import Any, Iterator
 
+from harness.big_keys import fill_commands, pour
 from harness.cluster import Cluster
 from harness.one_shard import make_shard
 from harness.proxy import Proxy
@@ -74,6 +76,20 @@ def _() -> None:
                 equal(must(source, "GET", "k"), b"old")
             true(c.read()[0] != "-", last)
             equal(must(source, "GET", "k"), b"new")
+
+
+@test("MIGRATE COPY of a large key that is being replaced sends a value with its own expiry time")
+def _() -> None:
+    with Server() as source, Server() as target, source.connect() as c, source.connect() as other:
+        for delay in (0.001, 0.004, 0.016):
+            c.must("DEL", "key")
+            pour(c, fill_commands("hash", "key", 0, 60000))
+            c.must("EXPIRE", "key", 1000)
+            c.send("MIGRATE", "127.0.0.1", target.port, "key", 0, 30000, "COPY", "REPLACE")
+            time.sleep(delay)
+            other.must("SET", "key", "persistent")
+            equal(c.read(), ("+", b"OK"))
+            equal(must(target, "TTL", "key") > 0, must(target, "TYPE", "key") == b"hash", "only the hash expires")
 
 
 @test("MIGRATE to a port that does not speak RESP keeps the key")
