@@ -17,12 +17,12 @@
 #include "server/node/commit_gate.h"
 #include "server/node/node.h"
 
-enum { QUEUE_BYTES_MAX = 256 << 20 };
+enum { QUEUE_BYTES_MAX = 256 << 20, LONG_TEXT_BYTES = 16 << 10 };
 
-/* A record in the queue of a worker. One write may invalidate many keys for many clients, so their texts are part of the records. */
+/* A record in the queue of a worker. One write may invalidate many keys for many clients, so short texts are part of the records. */
 struct delivery {
-    struct message *message; /* a reference; NULL: the other fields describe a text for one client */
-    struct client *to;       /* a reference */
+    struct message *message; /* a reference; NULL: the text is in this record */
+    struct client *to;       /* a reference; NULL: the message is for subscribers, and the other fields are unused */
     enum direct what;
     bool own;
     era_t era;
@@ -127,32 +127,56 @@ static void remove_first(struct spool_queue *deliveries)
 
     if (d->message != NULL)
         message_unref(d->message);
-    else
-        client_unref(d->to);
+    client_unref(d->to);
     spool_queue_pop(deliveries, delivery_bytes(d));
+}
+
+/* Under the queue's lock. size: what it adds to the queue's texts. False if the queue is full. */
+static bool queue_push(struct queue *q, const struct delivery *head, const uint8_t *text, size_t size)
+{
+    struct message *m = head->message;
+    struct delivery *d;
+
+    if ((m == NULL || !m->gone) && q->bytes + size > QUEUE_BYTES_MAX) {
+        q->lost = true;
+        return false;
+    }
+    d = spool_queue_push(&q->deliveries, delivery_bytes(head));
+    *d = *head;
+    if (text != NULL)
+        memcpy(d->text, text, d->size);
+    if (m != NULL)
+        atomic_fetch_add_explicit(&m->references, 1, memory_order_relaxed);
+    if (d->to != NULL)
+        (void)client_ref(d->to);
+    q->bytes += size;
+    return true;
+}
+
+/* The same for a long text. All clients that track a prefix get the same list of keys, one after the other, and share one copy of it. */
+static void queue_push_long(struct queue *q, struct delivery d, struct slice text)
+{
+    d.size = 0;
+    d.message = q->long_text;
+    if (d.message != NULL && slice_equal(buf_slice(&d.message->bytes), text)) {
+        (void)queue_push(q, &d, NULL, sizeof d);
+        return;
+    }
+    d.message = message_new();
+    buf_append_slice(&d.message->bytes, text);
+    q->long_text = queue_push(q, &d, NULL, text.size) ? d.message : NULL;
+    message_unref(d.message);
 }
 
 static void queue_add(struct pubsub *p, size_t worker, const struct delivery *head, const uint8_t *text)
 {
     struct queue *q = &p->queues[worker];
-    struct message *m = head->message;
-    size_t size = m != NULL ? m->bytes.size : head->size;
 
     pthread_mutex_lock(&q->lock);
-    if ((m != NULL && m->gone) || q->bytes + size <= QUEUE_BYTES_MAX) {
-        struct delivery *d = spool_queue_push(&q->deliveries, delivery_bytes(head));
-
-        *d = *head;
-        if (text != NULL)
-            memcpy(d->text, text, d->size);
-        if (m != NULL)
-            atomic_fetch_add_explicit(&m->references, 1, memory_order_relaxed);
-        else
-            (void)client_ref(d->to);
-        q->bytes += size;
-    } else {
-        q->lost = true;
-    }
+    if (head->size >= LONG_TEXT_BYTES)
+        queue_push_long(q, *head, slice_of(text, head->size));
+    else
+        (void)queue_push(q, head, text, head->message != NULL ? head->message->bytes.size : head->size);
     pthread_mutex_unlock(&q->lock);
     clients_deliver(node_clients(p->node), worker);
 }
@@ -252,7 +276,8 @@ void delivery_direct(struct pubsub *p, struct client *to, enum direct what, stru
 static void deliver_direct(const struct delivery *d)
 {
     bool pushes = client_protocol(d->to) == 3;
-    struct slice head = SLICE_LITERAL("*2\r\n$10\r\ninvalidate\r\n"), rest = slice_of(d->text, d->size);
+    struct slice head = SLICE_LITERAL("*2\r\n$10\r\ninvalidate\r\n");
+    struct slice rest = d->message != NULL ? buf_slice(&d->message->bytes) : slice_of(d->text, d->size);
 
     if (!pushes && (d->what != DIRECT_REDIRECTED || !client_is_subscribed(d->to)))
         return;
@@ -331,10 +356,11 @@ static void on_deliver(void *context, size_t worker)
     lost = q->lost;
     q->deliveries = (struct spool_queue){0};
     q->bytes = 0;
+    q->long_text = NULL;
     q->lost = false;
     pthread_mutex_unlock(&q->lock);
     for (const struct delivery *d; (d = first_of(&taken)) != NULL; remove_first(&taken)) {
-        if (d->message == NULL)
+        if (d->to != NULL)
             deliver_direct(d);
         else if (d->message->gone)
             dismiss(p, worker, d->message->matches[0].channel);

@@ -64,6 +64,7 @@ struct queue { /* of a worker */
     pthread_mutex_t lock; /* a leaf */
     struct spool_queue deliveries;
     size_t bytes; /* of their texts */
+    struct message *long_text; /* the last long text for single clients, borrowed from a delivery; NULL: none */
     bool lost; /* it was longer than QUEUE_BYTES_MAX */
 };
 

@@ -134,3 +134,18 @@ def _() -> None:
         for i in range(300):
             c.pipeline([("EVAL", "return #'%020000d'" % i, 0), ("EVAL", "return 8", 0)])
             equal(c.must("SCRIPT", "EXISTS", hashlib.sha1(b"return 8").hexdigest()), [1], "a script that has just run")
+
+
+@test("many clients that track all keys hear of one large write, and no subscriber is closed")
+def _() -> None:
+    keys = [b"%01000d" % i for i in range(1000)]
+    with Watched(workers=1) as node, subscriber(node) as listener, node.client() as c, contextlib.ExitStack() as stack:
+        trackers = [stack.enter_context(node.connect(protocol=3)) for _ in range(280)]      # together they get more than 256 MB
+        for tracker in trackers:
+            tracker.must("CLIENT", "TRACKING", "ON", "BCAST")
+        c.must("MSET", *(word for key in keys for word in (key, 1)))
+        for tracker in trackers:
+            true(plain(tracker.read()) == [b"invalidate", keys], "the list of keys")
+        c.must("PUBLISH", "news", 0)
+        expect_in_order(listener, 1, 1)
+        node.check_peak("MSET")
