@@ -64,7 +64,7 @@ static enum err context_fill(SSL_CTX *c, const struct tls_options *o, bool clien
     const char *key = client && given(o->client_key_file) ? o->client_key_file : o->key_file;
     const char *password = client && given(o->client_key_file) ? o->client_key_password : o->key_password;
 
-    SSL_CTX_set_mode(c, SSL_MODE_ENABLE_PARTIAL_WRITE | SSL_MODE_ACCEPT_MOVING_WRITE_BUFFER);
+    SSL_CTX_set_mode(c, SSL_MODE_ENABLE_PARTIAL_WRITE | SSL_MODE_ACCEPT_MOVING_WRITE_BUFFER | SSL_MODE_RELEASE_BUFFERS);
     set_protocols(c, o->protocols);
     SSL_CTX_set_default_passwd_cb(c, give_password);
     SSL_CTX_set_default_passwd_cb_userdata(c, (void *)(uintptr_t)password);
