@@ -65,6 +65,8 @@ bool monitor_active(const struct clients *c)
 /* A word between double quotes, with escapes for what is not printable. */
 static void quote(struct buf *out, struct slice word)
 {
+    static const char digits[] = "0123456789abcdef";
+
     buf_append_byte(out, '"');
     for (size_t i = 0; i < word.size; i++) {
         uint8_t byte = word.data[i];
@@ -83,7 +85,7 @@ static void quote(struct buf *out, struct slice word)
             if (byte >= ' ' && byte <= '~')
                 buf_append_byte(out, byte);
             else
-                buf_append_format(out, "\\x%02x", byte);
+                buf_append(out, (char[]){'\\', 'x', digits[byte >> 4], digits[byte & 15]}, 4);
         }
     }
     buf_append_byte(out, '"');
