@@ -126,7 +126,7 @@ void txn_command_end(struct txn *t, struct slice raw, const struct slice *words,
     if (LISTENED(t))
         events_command(t);
     if (t->slot_count == 1 && t->space != NULL && !t->options.follow)
-        t->space->slots[t->slots[0]].commands++;
+        slot_add_command(&t->space->slots[t->slots[0]]);
     if (__builtin_expect(t->changed_bytes >= t->early_at_bytes, 0) && t->touched_count > 0)
         txn_write_early(t, t->touched[t->touched_count - 1].o);
     t->command_changed = false;

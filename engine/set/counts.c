@@ -42,7 +42,7 @@ void set_count(struct set *s, struct space *space, slot_t number, int64_t keys, 
 {
     struct slot *slot = &space->slots[number];
 
-    slot->keys += (uint64_t)keys;
+    slot_add_keys(slot, keys);
     slot->expires += (uint64_t)expires;
     atomic_fetch_add_explicit(&space->keys, (uint64_t)keys, memory_order_relaxed);
     if (expires != 0)
@@ -63,7 +63,7 @@ void txn_count(struct txn *t, struct space *space, slot_t number, int keys, int 
     }
     if (t->unshown.space != space)
         txn_show_counts(t);
-    space->slots[number].keys += (uint64_t)(int64_t)keys;
+    slot_add_keys(&space->slots[number], keys);
     space->slots[number].expires += (uint64_t)(int64_t)expires;
     t->unshown.space = space;
     t->unshown.keys += keys;

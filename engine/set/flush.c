@@ -297,9 +297,12 @@ void set_between_transactions(struct set *s, void *context, void (*run)(void *co
 
 void set_follow(struct set *s, bool follow)
 {
-    set_stop_world(s);
-    s->role_changes += atomic_exchange(&s->following, follow) != follow;
-    set_go_on(s);
+    if (follow)
+        set_stop_world(s);
+    atomic_fetch_add(&s->role_changes, atomic_load(&s->following) != follow);
+    atomic_store(&s->following, follow);
+    if (follow)
+        set_go_on(s);
 }
 
 enum err set_follow_flush(struct set *s, unsigned first, unsigned count, struct slice stream, unsigned db, lsn_t *end)

@@ -73,6 +73,14 @@ void slot_visit(struct set *s, slot_t slot)
         pthread_mutex_lock(&s->locks[slot]);
 }
 
+bool slot_visit_within(struct set *s, slot_t slot, msec_t patience_ms)
+{
+    for (msec_t waited_ms = 0; held_whole != s && !slot_lock_soon(s, slot); waited_ms += LOOK_MS)
+        if (waited_ms >= patience_ms)
+            return false;
+    return true;
+}
+
 void slot_leave(struct set *s, slot_t slot)
 {
     if (held_whole != s)

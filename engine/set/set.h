@@ -171,12 +171,15 @@ struct set_figures {
 };
 void set_figures(struct set *s, struct set_figures *out);
 
-/* Exact. commands: of clients, about keys of this slot alone; since the database was last emptied, modulo 2^32. */
+/*
+ * It does not wait for the slot, so it may see a part of a running transaction.
+ * commands: of clients, about keys of this slot alone; since the database was last emptied, modulo 2^32.
+ */
 struct set_slot_figures {
     uint64_t keys, commands;
 };
 void set_slot_figures(struct set *s, unsigned db, slot_t slot, struct set_slot_figures *out);
-/* What the objects of a slot that are in memory take there. Looks at each of them. */
+/* What the objects of a slot that are in memory take there. Looks at each of them, or repeats its last result if the slot is busy. */
 uint64_t set_slot_memory_bytes(struct set *s, unsigned db, slot_t slot);
 /* For slots from `first` on, what they take on disk: an estimate, without what is in memory only. Reads indexes of files. */
 void set_slot_disk_bytes(struct set *s, unsigned db, slot_t first, size_t count, uint64_t *bytes);
@@ -198,7 +201,8 @@ void set_evict_by_region(struct set *s, bool on);
 
 /*
  * Following a primary: nothing is removed because of its time, and the journal gets only what transactions with
- * options.follow and the two calls below give it. When set_follow returns, no transaction that began before is under way.
+ * options.follow and the two calls below give it. When following begins, set_follow waits for the transactions under way.
+ * When it ends, the caller has stopped the stream, and set_follow does not wait: a long read must not hold up a failover.
  */
 void set_follow(struct set *s, bool follow);
 

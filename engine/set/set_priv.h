@@ -120,7 +120,7 @@ struct set {
     atomic_uint by_region_since; /* where the hand was when that began */
     atomic_uint sweep_cycles; /* sweep_cycle stops after this many more cycles that free nothing */
     atomic_bool expire_enabled, importing;
-    uint32_t role_changes; /* of `following`; changed with all slots locked */
+    atomic_uint role_changes; /* of `following` */
     struct set_listener listener;
     atomic_uint listens;   /* enum event_class, EVENTS_CHANGES, EVENTS_LOST: what is reported */
     atomic_bool following; /* the journal is another node's stream: set_follow */
@@ -137,6 +137,7 @@ struct set {
     atomic_uint hidden_count;
 
     atomic_uchar occupied[SLOTS]; /* by whom it is locked: txn_occupy */
+    _Atomic uint64_t slot_memory_bytes[SLOTS]; /* the last results of set_slot_memory_bytes */
     atomic_uchar roam_occupied;
     atomic_uint roam_waits;  /* its owner waits for a slot */
 
@@ -295,6 +296,7 @@ bool lock_try(pthread_mutex_t *lock, int spins);
 
 /* locks.c: lock and unlock of one slot, for code that a transaction with all slots may call as well */
 void slot_visit(struct set *s, slot_t slot);
+bool slot_visit_within(struct set *s, slot_t slot, msec_t patience_ms) WARN_UNUSED; /* false: it is still locked by another */
 void slot_leave(struct set *s, slot_t slot);
 
 /* load.c: objects from records; accounting */

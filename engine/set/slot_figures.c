@@ -6,6 +6,8 @@
 #include "engine/key/row.h"
 #include "engine/set/set_priv.h"
 
+enum { PATIENCE_MS = 100 };
+
 void set_slot_figures(struct set *s, unsigned db, slot_t number, struct set_slot_figures *out)
 {
     struct space *space = set_space(s, db);
@@ -13,10 +15,8 @@ void set_slot_figures(struct set *s, unsigned db, slot_t number, struct set_slot
     *out = (struct set_slot_figures){0};
     if (space == NULL)
         return;
-    slot_visit(s, number);
-    out->keys = space->slots[number].keys;
-    out->commands = space->slots[number].commands;
-    slot_leave(s, number);
+    out->keys = atomic_load(&space->slots[number].keys);
+    out->commands = atomic_load(&space->slots[number].commands);
 }
 
 uint64_t set_slot_memory_bytes(struct set *s, unsigned db, slot_t number)
@@ -24,7 +24,8 @@ uint64_t set_slot_memory_bytes(struct set *s, unsigned db, slot_t number)
     const struct space *space;
     uint64_t bytes = 0;
 
-    slot_visit(s, number);
+    if (!slot_visit_within(s, number, PATIENCE_MS))
+        return atomic_load(&s->slot_memory_bytes[number]);
     space = set_space(s, db);
     for (uint32_t i = 0; space != NULL && i < space->slots[number].table.capacity; i++) {
         const struct obj *o = table_at(&space->slots[number].table, i);
@@ -32,6 +33,7 @@ uint64_t set_slot_memory_bytes(struct set *s, unsigned db, slot_t number)
         if (o != NULL)
             bytes += obj_memory(o) + (obj_elements(o) != NULL ? obj_elements(o)->bytes : 0);
     }
+    atomic_store(&s->slot_memory_bytes[number], bytes);
     slot_leave(s, number);
     return bytes;
 }

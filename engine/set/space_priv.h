@@ -15,10 +15,11 @@
 /* Under the slot's lock. All zero is an empty slot: a database has memory for those that it uses (databases.c). */
 struct slot { /* Ordinary commands use only the first cache line, up to `hand` */
     _Alignas(CACHE_LINE_BYTES) struct table table;
-    uint64_t keys, expires;        /* of all keys, in memory or not */
+    _Atomic uint64_t keys;         /* in memory or not; changed under the lock, but read without it too, like `commands` */
+    uint64_t expires;              /* those of them that have an expiry time */
     struct key_index *index;       /* of its cold keys (key_index.h); NULL: none */
     uint32_t live;                 /* objects in memory that are no tombstones; == keys: the slot is complete */
-    uint32_t commands;             /* that clients sent for it; begins anew at 2^32 */
+    _Atomic uint32_t commands;     /* that clients sent for it; begins anew at 2^32 */
     uint32_t cold_s;               /* no cold key was used after it, unless the index says so (usage.h); 0: none has left memory */
     uint32_t hand;                 /* the line of the table where eviction goes on (sweep.c) */
     uint64_t weight;               /* bytes of the keys that are weighed, */
@@ -35,6 +36,17 @@ struct slot { /* Ordinary commands use only the first cache line, up to `hand` *
     bool hints_unchanged;          /* no hint was added since the pruner set this */
     uint8_t crowding;              /* of its keys in the store, for RANDOMKEY (draw.h) */
 };
+
+/* Only the owner of the slot's lock writes, so these need no atomic addition, which would cost more. */
+static inline void slot_add_keys(struct slot *slot, int64_t keys)
+{
+    atomic_store_explicit(&slot->keys, atomic_load_explicit(&slot->keys, memory_order_relaxed) + (uint64_t)keys, memory_order_relaxed);
+}
+
+static inline void slot_add_command(struct slot *slot)
+{
+    atomic_store_explicit(&slot->commands, atomic_load_explicit(&slot->commands, memory_order_relaxed) + 1, memory_order_relaxed);
+}
 
 /* A bit for each slot. Set and cleared with the slot locked, read by anybody. */
 struct slot_bits {

@@ -176,7 +176,7 @@ unsigned txn_db(const struct txn *t)
 
 uint64_t txn_database_epoch(const struct txn *t)
 {
-    return (uint64_t)t->set->role_changes << 32 | set_uid(t->set, t->db);
+    return (uint64_t)atomic_load(&t->set->role_changes) << 32 | set_uid(t->set, t->db);
 }
 
 /* Most commands never ask, and so never pay for the clock. Remembering the answer does not change what the caller sees of t. */

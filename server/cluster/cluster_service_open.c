@@ -94,12 +94,19 @@ static enum err lock_files(struct cluster_service *s)
     return OK;
 }
 
-/* It waits for the slot, whose owner may want to read the core meanwhile. */
+/*
+ * The bus is silent meanwhile, so this does not wait for a long command on a slot that has keys. It does wait for an empty slot, which
+ * may be about to get its first key. The slot's owner may want to read the core during that wait.
+ */
 static uint64_t count_keys(void *context, slot_t slot)
 {
     struct cluster_service *s = context;
+    struct set_slot_figures now;
     uint64_t keys;
 
+    set_slot_figures(node_set(s->node), 0, slot, &now);
+    if (now.keys > 0)
+        return now.keys;
     if (s->stepping)
         pthread_mutex_unlock(&s->core_lock);
     keys = set_slot_keys(node_set(s->node), 0, slot);

@@ -95,10 +95,12 @@ static size_t metrics_shown(const struct call *c)
 
 static void figures_read(const struct call *c, slot_t slot, struct slot_figures *out)
 {
+    struct set_slot_figures held;
     struct slot_cost cost;
 
+    set_slot_figures(node_set(c->node), 0, slot, &held);
     slot_usage_get(node_slot_usage(c->node), slot, &cost);
-    *out = (struct slot_figures){slot, {set_slot_keys(node_set(c->node), 0, slot), cost.cpu_ns / 1000, cost.bytes_in, cost.bytes_out}};
+    *out = (struct slot_figures){slot, {held.keys, cost.cpu_ns / 1000, cost.bytes_in, cost.bytes_out}};
 }
 
 /* It walks the slots' objects. */
