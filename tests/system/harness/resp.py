@@ -104,8 +104,18 @@ class Connection:
         return bytes(data[:count])
 
     def read(self):
-        line = self.line()
-        kind, rest = chr(line[0]), line[1:]
+        """Tests spend much of their time here, so a line and a string that have arrived already are taken without further calls."""
+        buffer, at = self.buffer, self.at
+        end = buffer.find(b"\r\n", at)
+        if end < 0:
+            line = self.line()
+            kind, rest = chr(line[0]), line[1:]
+        else:
+            kind, rest = chr(buffer[at]), buffer[at + 1:end]
+            self.at = at = end + 2
+            if kind == "$" and at <= (end := at + int(rest)) <= len(buffer) - 2:
+                self.at = end + 2
+                return kind, buffer[at:end]
         if kind in "+-,#(":
             return kind, rest
         if kind == ":":
@@ -120,7 +130,7 @@ class Connection:
             return (kind, None) if count < 0 else (kind, [self.read() for _ in range(count)])
         if kind in "%|":
             return kind, [self.read() for _ in range(2 * int(rest))]
-        raise AssertionError(f"not a reply: {line!r}")
+        raise AssertionError(f"not a reply: {kind!r} {rest!r}")
 
     def closed_by_server(self, seconds=5.0):
         """True when the server closes the connection within the time; what it still sends is read away."""
@@ -146,7 +156,8 @@ def to_bytes(word):
 def encode(words):
     parts = [b"*%d\r\n" % len(words)]
     for word in words:
-        word = to_bytes(word)
+        if type(word) is not bytes:
+            word = word.encode() if type(word) is str else b"%d" % word if type(word) is int else to_bytes(word)
         parts.append(b"$%d\r\n%s\r\n" % (len(word), word))
     return b"".join(parts)
 
