@@ -5,7 +5,7 @@
  *   finish (no lock)        makes rows of elements, sorts the slot's rows
  *   sync                    the journal, through the largest change copied
  *   land (no lock)          one sorted file by ingest when the piece is large, else one memtable batch
- *   settle (slot locked)    an object not changed meanwhile is clean; a tombstone is gone
+ *   settle (slot locked)    an object not changed meanwhile is clean; a tombstone is gone (settle.c)
  *
  * (1) A transaction that waits for a flight to land may hold slot locks: the writer therefore waits for a slot only
  *     some milliseconds while something is in the air.
@@ -19,10 +19,10 @@
 #include "engine/key/record.h"
 #include "engine/key/row.h"
 #include "engine/set/counts_priv.h"
-#include "engine/set/hints.h"
 #include "engine/set/reclaim_priv.h"
 #include "engine/set/rename_priv.h"
 #include "engine/set/rows_priv.h"
+#include "engine/set/settle.h"
 #include "engine/set/transfer.h"
 #include "engine/set/writer_priv.h"
 
@@ -34,9 +34,7 @@ enum {
     PIECES = 16,         /* of what may be dirty, between these bounds */
     LOCK_TRIES = 5,      /* a millisecond each: a worker may have been preempted with the slot locked */
     AHEAD = 16,          /* objects that are prefetched */
-    STEP_OBJECTS = 4096, /* about so many are picked or settled under one hold of a slot's lock */
     STEP_CELLS = 1024,
-    STEP_PAUSE_US = 50, /* a mutex that is taken again at once would never get to those who wait for it */
     RESTARTS_MAX = 8,   /* of a slot whose table is resized between two steps; then the rest is one step */
 };
 
@@ -83,7 +81,7 @@ static void pick_object(struct set *s, struct flight *f, slot_t number, struct o
     uint64_t stale;
 
     if (transfer_of(s, o) != NULL) { /* it stays dirty until its rows are copied */
-        s->transfers.hold_floor = true;
+        s->hold_floor = true;
         slot_changed(f->space, number);
         return;
     }
@@ -200,49 +198,17 @@ static void in_air_set(struct set *s, bool in_air)
     pthread_mutex_unlock(&s->wake_lock);
 }
 
-static void settle_object(struct set *s, struct slot *slot, struct obj *o)
-{
-    o->state &= ~STATE_HELD;
-    if (!(o->state & STATE_FLYING))
-        return; /* written through meanwhile: it is dirty again */
-    o->state &= ~STATE_FLYING;
-    if (o->state & STATE_AGAIN) {
-        o->state &= ~STATE_AGAIN;
-        return;
-    }
-    obj_clean(s, slot, o);
-    if (o->state & STATE_TOMB)
-        obj_forget(s, slot, o);
-}
-
 /* Puts the piece into the store and settles its objects. */
 static enum err land_piece(struct set *s, struct flight *f, bool locked)
 {
-    if (f->object_count == 0)
+    if (f->object_count == 0) {
+        in_air_set(s, false);
         return OK;
+    }
     atomic_store(&s->piece_capacity, f->arena.capacity);
     TRY(flight_land(s, f));
     in_air_set(s, false);
-    for (size_t i = 0, k = 0; i < f->object_count;) {
-        slot_t number = f->objects[i].slot;
-        size_t end = i;
-
-        if (!locked && i > 0 && f->objects[i - 1].slot == number)
-            clock_nap_us(STEP_PAUSE_US);
-        for (; end < f->object_count && f->objects[end].slot == number && end - i < STEP_OBJECTS; end++)
-            obj_prefetch(f->objects[end].o);
-        if (!locked)
-            pthread_mutex_lock(&s->locks[number]);
-        for (; k < f->elements_count && f->elements[k].slot == number; k++)
-            flight_settle_one(s, &f->elements[k]);
-        for (; i < end; i++) {
-            if (f->objects[i].hint_ms != 0)
-                hints_added(f->space, number, f->objects[i].hint_ms);
-            settle_object(s, &f->space->slots[number], f->objects[i].o);
-        }
-        if (!locked)
-            pthread_mutex_unlock(&s->locks[number]);
-    }
+    settle_flight(s, f, locked);
     atomic_fetch_add(&s->drained, f->object_count);
     flight_clear(f);
     atomic_store(&s->piece_capacity, f->arena.capacity);
@@ -289,6 +255,15 @@ uint64_t set_writer_needs(struct set *s)
     return lacking > 0 ? (uint64_t)lacking * 3 / 2 : 0; /* half as much again for the list of rows and the file's buffers */
 }
 
+/* The slot's changes stay in memory, so the log must keep them. */
+static enum err leave_out(struct set *s, struct flight *f, slot_t number)
+{
+    slot_changed(f->space, number);
+    s->hold_floor = true;
+    f->busy_slot = number;
+    return OK;
+}
+
 /* Adds the slot's dirty objects to the flight, and lands each piece that gets full. */
 static enum err drain_slot(struct set *s, struct flight *f, slot_t number, bool locked)
 {
@@ -298,10 +273,14 @@ static enum err drain_slot(struct set *s, struct flight *f, slot_t number, bool 
     for (bool more = true; more;) {
         if (!locked && !lock_slot_soon(s, number)) { /* rule (1) */
             flight_finish(s, f, first);
+            if (f->gives_way && long_hold_is(s, number))
+                return leave_out(s, f, number);
             TRY(land_piece(s, f, false));
             first = f->row_count;
-            pthread_mutex_lock(&s->locks[number]);
+            if (!slot_lock_or_give_way(s, number, f->gives_way))
+                return leave_out(s, f, number);
         }
+        settle_aside(s, number);
         if (p.at == 0)
             slot_bits_clear(&f->space->changed, number);
         more = has_unsaved(&f->space->slots[number]);
@@ -335,10 +314,8 @@ enum err drain_space(struct set *s, struct space *space, lsn_t floor, bool locke
         e = drain_slot(s, f, (slot_t)number, locked);
     if (e == OK)
         e = land_piece(s, f, locked);
-    if (e == OK)
-        in_air_set(s, false);
     if (e == OK && !f->without_counts) {
-        if (space->floor < floor && !s->transfers.hold_floor) /* a family's floor never falls: below it may be another database */
+        if (space->floor < floor && !s->hold_floor) /* a family's floor never falls: below it may be another database */
             space->floor = floor;
         row_node(&f->key, "floor", 0);
         buf_clear(&f->record);

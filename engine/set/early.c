@@ -14,6 +14,7 @@
 #include "engine/set/bounds.h"
 #include "engine/set/flight.h"
 #include "engine/set/rename_priv.h"
+#include "engine/set/settle.h"
 #include "engine/set/sorted_files.h"
 #include "engine/set/transfer.h"
 
@@ -77,10 +78,8 @@ static enum err move_to_new_id(struct txn *t, struct sorted_files *f, struct obj
 static void await_flight(struct txn *t, const struct obj *o)
 {
     parcels_deliver(t->set, o->slot);
-    if (!obj_elements(o)->flying)
-        return;
-    wait_landed(t->set);
-    flight_settle_elements(t->set, t->set->flight, o->slot);
+    if (obj_elements(o)->flying)
+        settle_elements_now(t->set, o->slot);
 }
 
 /* One file for each kind of row: a file across kinds would overlap the slot's records in the memtable. */

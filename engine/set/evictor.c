@@ -50,7 +50,7 @@ struct evictor {
 
 /* ---- One key ---- */
 
-enum outcome { KEPT, EVICTED, HINT_IS_STALE, HINT_IS_PASSED };
+enum outcome { KEPT, EVICTED, HINT_IS_STALE, HINT_IS_PASSED, SLOT_IS_BUSY };
 
 /* The hint must stay, so later samples look beyond it (rule 4 of sample.c). */
 static enum outcome pass_field_hint(struct slot *slot, msec_t hint_ms)
@@ -94,7 +94,7 @@ static void remove_hint(struct txn *t, const struct candidate *c, struct slice k
 static enum outcome evict_next(struct evictor *v, msec_t now_ms, bool is_left_over)
 {
     const struct candidate *c = &v->sample.list[v->next++];
-    const struct txn_options options = {.now_ms = now_ms, .db = c->db, .may_wait = true};
+    const struct txn_options options = {.now_ms = now_ms, .db = c->db, .may_wait = true, .skips_long = true};
     struct slice key = sample_key(&v->sample, c);
     enum outcome outcome = KEPT;
     struct set *s = v->set;
@@ -102,7 +102,7 @@ static enum outcome evict_next(struct evictor *v, msec_t now_ms, bool is_left_ov
     lsn_t end;
 
     if (txn_begin(t, &c->slot, 1, &options) != OK)
-        return KEPT;
+        return SLOT_IS_BUSY;
     if (t->space != NULL && !atomic_load(&s->still[c->slot]) && set_may_remove_keys(s) &&
         !(is_left_over && sample_was_used(&v->sample, c, t->space)))
         outcome = delete_candidate(t, c, key, v->sample.policy);

@@ -218,7 +218,7 @@ static bool is_due(_Atomic msec_t *bound, msec_t now_ms)
 static bool expire_some(struct set *s, struct space *space, unsigned db, slot_t number, struct cells *c, msec_t now_ms)
 {
     struct txn *t = s->keeper_txn;
-    struct txn_options options = {.now_ms = now_ms, .db = db, .may_wait = true, .no_touch = true};
+    struct txn_options options = {.now_ms = now_ms, .db = db, .may_wait = true, .no_touch = true, .skips_long = true};
     struct slot *slot = &space->slots[number];
     struct batch *stale = NULL;
     enum err e = OK;

@@ -50,6 +50,8 @@ struct flight {
     bool unordered;      /* some rows lie outside the slot that they were picked with (row_id_moved) */
     bool without_counts; /* this pass leaves the count rows and the floor to a later one */
     bool of_large_pass;  /* the pass began by flushing the memtables, and the next one will probably do so too */
+    bool gives_way;      /* the pass does not wait for slots that are held for long */
+    unsigned busy_slot;  /* the last slot that it has left out for that reason; SLOTS: none */
 };
 
 struct flight *flight_new(void);

@@ -13,6 +13,7 @@
 #include "engine/set/set_priv.h"
 
 #include "base/check.h"
+#include "base/clock.h"
 #include "base/log.h"
 #include "base/words.h"
 #include "engine/key/row.h"
@@ -29,37 +30,58 @@
 
 enum { FLUSH_ROWS_MAX = 1000 }; /* that are deleted one by one */
 
-void set_lock_all(struct set *s)
+static void unlock_below(struct set *s, unsigned end)
+{
+    while (end-- > 0) {
+        long_hold_clear(s, (slot_t)end);
+        pthread_mutex_unlock(&s->locks[end]);
+    }
+}
+
+/* Locks all slots and returns SLOTS. Or, if it gives way, returns one that is held for long, with none locked. */
+static unsigned lock_all(struct set *s, bool gives_way)
 {
     for (unsigned i = 0; i < SLOTS;) {
-        if (slot_lock_next(s, (slot_t)i)) {
+        if (slot_lock_soon(s, (slot_t)i)) {
             i++;
             continue;
         }
-        while (i > 0)
-            pthread_mutex_unlock(&s->locks[--i]);
-        slot_lock_yield(s);
+        long_hold_note(s, (slot_t)i);
+        if (gives_way && long_hold_is(s, (slot_t)i)) {
+            unlock_below(s, i);
+            return i;
+        }
+        if (atomic_load(&s->roam_waits) > 0) { /* locks.c, rule (1) */
+            unlock_below(s, i);
+            i = 0;
+            slot_lock_yield(s);
+        }
     }
-    parcels_deliver_locked(s);
-    transfers_complete(s, true);
+    return SLOTS;
 }
 
-void set_unlock_all(struct set *s)
+int64_t set_stop_world(struct set *s)
 {
-    for (unsigned i = SLOTS; i-- > 0;)
-        pthread_mutex_unlock(&s->locks[i]);
-}
+    for (unsigned round = 0;; round++) {
+        int64_t began_us;
+        unsigned held;
 
-void set_stop_world(struct set *s)
-{
-    pthread_mutex_lock(&s->pass);
-    transfers_complete(s, false); /* while commands go on */
-    set_lock_all(s);
+        pthread_mutex_lock(&s->pass);
+        transfers_complete(s, false); /* while commands go on */
+        began_us = clock_us(CLOCK_MONOTONIC);
+        if ((held = lock_all(s, round < LONG_HOLD_ROUNDS)) == SLOTS) {
+            parcels_deliver_locked(s);
+            transfers_complete(s, true);
+            return began_us;
+        }
+        pthread_mutex_unlock(&s->pass);
+        long_hold_await(s, (slot_t)held);
+    }
 }
 
 void set_go_on(struct set *s)
 {
-    set_unlock_all(s);
+    unlock_below(s, SLOTS);
     pthread_mutex_unlock(&s->pass);
 }
 

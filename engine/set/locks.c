@@ -5,7 +5,8 @@
  *     While it does, everybody who waits with slots locked lets go of them (slot_lock_next).
  * (2) `roam` and `pass` are waited for with no slot locked. A transaction that needs one of them after it has changed something waits
  *     for PATIENCE_MS at most, because their owner may be waiting for its slots.
- * (3) Whoever keeps slots for long says so (txn_occupy). Clients do not wait for such a slot: txn_begin tells them.
+ * (3) Whoever keeps slots for long says so (txn_occupy). Clients do not wait for such a slot: txn_begin tells them. Other long
+ *     holders are noticed by those who wait for them (long_hold.h).
  * (4) A thread whose transaction holds every slot may call what walks over slots: slot_visit then locks nothing.
  */
 #include "engine/set/set_priv.h"
@@ -69,8 +70,15 @@ void slot_lock_yield(struct set *s)
 
 void slot_visit(struct set *s, slot_t slot)
 {
-    if (held_whole != s)
+    if (held_whole == s || lock_try(&s->locks[slot], LOCK_SPINS))
+        return;
+    if (long_hold_is(s, slot) || !lock_for_a_moment(&s->locks[slot])) {
+        long_hold_note(s, slot);
+        atomic_fetch_add(&s->long_holds.visitors, 1);
         pthread_mutex_lock(&s->locks[slot]);
+        atomic_fetch_sub(&s->long_holds.visitors, 1);
+        long_hold_clear(s, slot);
+    }
 }
 
 bool slot_visit_within(struct set *s, slot_t slot, msec_t patience_ms)
@@ -105,38 +113,83 @@ static void stops_writer_set(struct txn *t, bool stops)
 
 /* ---- In order ---- */
 
-/* OK; ERR_BUSY: let go of the others and begin anew; ERR_AGAIN: t->blocked says for how long it has been occupied. */
-static enum err lock_one(struct txn *t, pthread_mutex_t *lock, const atomic_uchar *occupied, bool alone, const struct txn_options *options)
+/* ERR_AGAIN: t->blocked says for how long it has been occupied. ERR_BUSY: this thread may not wait. */
+static enum err may_wait_for(struct txn *t, const atomic_uchar *occupied, const struct txn_options *options)
+{
+    t->blocked = options->yields ? atomic_load_explicit(occupied, memory_order_relaxed) : 0;
+    if (t->blocked != 0)
+        return ERR_AGAIN;
+    return options->may_wait ? OK : ERR_BUSY;
+}
+
+/* With no slot locked. */
+static enum err lock_alone(struct txn *t, pthread_mutex_t *lock, const atomic_uchar *occupied, const struct txn_options *options)
+{
+    if (lock_try(lock, options->may_wait ? 1 : LOCK_SPINS))
+        return OK;
+    do
+        TRY(may_wait_for(t, occupied, options));
+    while (!lock_for_a_moment(lock));
+    return OK;
+}
+
+/* The same for a slot that is held for long. Some clients do wait for it, because those that are held back may miss every gap. */
+static enum err lock_long(struct txn *t, slot_t slot, const struct txn_options *options)
+{
+    struct set *s = t->set;
+    bool is_crowded = options->yields && atomic_fetch_add(&s->long_holds.clients, 1) >= LONG_HOLD_WAITERS;
+    enum err e = ERR_AGAIN;
+
+    if (is_crowded || options->skips_long)
+        t->blocked = TXN_OCCUPIES;
+    else if ((e = lock_alone(t, &s->locks[slot], &s->occupied[slot], options)) == OK)
+        long_hold_clear(s, slot);
+    if (options->yields)
+        atomic_fetch_sub(&s->long_holds.clients, 1);
+    return e;
+}
+
+/* A first try has failed. Errors as in may_wait_for, and ERR_BUSY also asks the caller to let go of its other slots. */
+static enum err lock_slowly(struct txn *t, slot_t slot, bool alone, bool gives_way, const struct txn_options *options)
 {
     struct set *s = t->set;
 
-    if (lock_try(lock, options->may_wait ? 1 : LOCK_SPINS))
-        return OK;
     for (;;) {
-        t->blocked = options->yields ? atomic_load_explicit(occupied, memory_order_relaxed) : 0;
-        if (t->blocked != 0)
-            return ERR_AGAIN;
-        if (!options->may_wait || (!alone && atomic_load(&s->roam_waits) > 0))
+        TRY(may_wait_for(t, &s->occupied[slot], options));
+        if (gives_way && long_hold_is(s, slot))
+            return alone ? lock_long(t, slot, options) : ERR_BUSY;
+        if (!alone && atomic_load(&s->roam_waits) > 0)
             return ERR_BUSY;
-        if (lock_for_a_moment(lock))
-            return OK;
+        if (lock_for_a_moment(&s->locks[slot]))
+            break;
+        long_hold_note(s, slot);
     }
+    long_hold_clear(s, slot);
+    return OK;
 }
 
-static enum err lock_all(struct txn *t, const slot_t *slots, size_t count, const struct txn_options *options)
+/* After an error no slot is locked. *rounds counts the long holds that it has waited for in that state. */
+static enum err lock_all(struct txn *t, const slot_t *slots, size_t count, const struct txn_options *options, unsigned *rounds)
 {
     struct set *s = t->set;
 
     for (size_t i = 0; i < count; i++) {
+        slot_t slot = slots[i];
         enum err e;
 
-        check(i == 0 || slots[i - 1] < slots[i]);
-        e = lock_one(t, &s->locks[slots[i]], &s->occupied[slots[i]], i == 0, options);
-        if (__builtin_expect(e != OK, 0)) {
-            while (i-- > 0)
-                pthread_mutex_unlock(&s->locks[slots[i]]);
-            return e;
+        check(i == 0 || slots[i - 1] < slot);
+        if (__builtin_expect(lock_try(&s->locks[slot], options->may_wait ? 1 : LOCK_SPINS), 1))
+            continue;
+        if ((e = lock_slowly(t, slot, i == 0, *rounds < LONG_HOLD_ROUNDS, options)) == OK)
+            continue;
+        while (i-- > 0)
+            pthread_mutex_unlock(&s->locks[slots[i]]);
+        if (e == ERR_BUSY && long_hold_is(s, slot)) {
+            TRY(lock_long(t, slot, options));
+            pthread_mutex_unlock(&s->locks[slot]);
+            ++*rounds;
         }
+        return e;
     }
     return OK;
 }
@@ -144,6 +197,7 @@ static enum err lock_all(struct txn *t, const slot_t *slots, size_t count, const
 enum err locks_take(struct txn *t, const slot_t *slots, size_t count, const struct txn_options *options)
 {
     struct set *s = t->set;
+    unsigned rounds = 0;
     enum err e;
 
     slots_reserve(t, options->all_slots ? SLOTS : count);
@@ -153,7 +207,7 @@ enum err locks_take(struct txn *t, const slot_t *slots, size_t count, const stru
         slots = t->slots;
     }
     if (__builtin_expect(options->roams, 0)) {
-        TRY(lock_one(t, &s->roam, &s->roam_occupied, true, options));
+        TRY(lock_alone(t, &s->roam, &s->roam_occupied, options));
         t->roams = true;
     }
     if (__builtin_expect(options->stops_writer, 0)) {
@@ -162,7 +216,7 @@ enum err locks_take(struct txn *t, const slot_t *slots, size_t count, const stru
         stops_writer_set(t, true);
         transfers_complete(s, false);
     }
-    while (__builtin_expect((e = lock_all(t, slots, count, options)) != OK, 0)) {
+    while (__builtin_expect((e = lock_all(t, slots, count, options, &rounds)) != OK, 0)) {
         if (e == ERR_AGAIN || !options->may_wait) {
             locks_release(t);
             return e;
@@ -190,8 +244,11 @@ void locks_release(struct txn *t)
         txn_occupy(t, 0);
     if (__builtin_expect(t->slot_count == SLOTS, 0))
         held_whole = NULL;
-    for (size_t i = t->slot_count; i-- > 0;)
+    for (size_t i = t->slot_count; i-- > 0;) {
+        if (__builtin_expect(atomic_load_explicit(&s->long_holds.awaited, memory_order_relaxed) != 0, 0))
+            long_hold_clear(s, t->slots[i]);
         pthread_mutex_unlock(&s->locks[t->slots[i]]);
+    }
     t->slot_count = 0;
     if (__builtin_expect(t->stops_writer, 0)) {
         stops_writer_set(t, false);

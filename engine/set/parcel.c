@@ -169,11 +169,12 @@ enum err parcels_deliver_all(struct set *s)
     pthread_mutex_lock(&s->parcels.lock);
     last = s->parcels.posted;
     pthread_mutex_unlock(&s->parcels.lock);
-    if (atomic_load(&s->dirty_bytes) >= (int64_t)flight_ingest_bytes_min(s)) /* a file cannot be ingested over rows in the memtable */
-        TRY(writer_flush(s));
+    if (next_to_land(s, last) != NULL && atomic_load(&s->dirty_bytes) >= (int64_t)flight_ingest_bytes_min(s))
+        TRY(writer_flush(s)); /* a file cannot be ingested over rows in the memtable */
     land_through(s, last);
     for (slot_t number; first_slot(s, last, &number);) {
-        pthread_mutex_lock(&s->locks[number]);
+        if (!slot_lock_or_give_way(s, number, true)) /* the next call, or the pick of each slot, settles the rest */
+            break;
         settle_through(s, number, last);
         pthread_mutex_unlock(&s->locks[number]);
     }

@@ -151,7 +151,7 @@ static void unlock_first(struct set *s, const struct landing *l, size_t rows)
             pthread_mutex_unlock(&s->locks[l->rows[i].slot]);
 }
 
-/* As set_lock_all. */
+/* All at once, under rule (1) of locks.c. */
 static void lock_slots(struct set *s, const struct landing *l)
 {
     for (size_t i = 0; i < l->count;) {

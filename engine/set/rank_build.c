@@ -96,13 +96,17 @@ static enum err step_locked(struct txn *t, struct slice key, uint64_t most, bool
 /* Returns whether the request is finished. */
 static bool step(struct set *s, const struct request *r)
 {
-    const struct txn_options options = {.now_ms = clock_ms(CLOCK_REALTIME), .db = r->db, .may_wait = true, .keep_expired = true};
+    const struct txn_options options = {
+        .now_ms = clock_ms(CLOCK_REALTIME), .db = r->db, .may_wait = true, .keep_expired = true, .skips_long = true};
     slot_t slot = hash_slot(buf_slice(&r->key));
     int64_t began_us = clock_us(CLOCK_MONOTONIC), rows;
     bool done = true;
     enum err e = txn_begin(s->keeper_txn, &slot, 1, &options);
 
-    check(e == OK); /* it may wait */
+    if (e != OK) { /* a long command has the slot */
+        clock_nap_ms(1);
+        return false;
+    }
     rows = STEP_ROWS + (clock_us(CLOCK_MONOTONIC) - began_us) * ROWS_PER_US_WAITED;
     e = step_locked(s->keeper_txn, buf_slice(&r->key), rows < STEP_ROWS_MAX ? (uint64_t)rows : STEP_ROWS_MAX, &done);
     txn_end(s->keeper_txn);

@@ -15,6 +15,7 @@
 #include "engine/set/flight.h"
 #include "engine/set/rename_priv.h"
 #include "engine/set/rows_priv.h"
+#include "engine/set/settle.h"
 #include "engine/set/transfer.h"
 #include "engine/set/txn_priv.h"
 #include "engine/set/writer_priv.h"
@@ -40,10 +41,8 @@ enum err rename_prepare(struct txn *t, struct obj *o)
     if (!txn_may_wait(t))
         return ERR_COLD;
     parcels_deliver(t->set, o->slot);
-    if (e->flying) {
-        wait_landed(t->set);
-        flight_settle_elements(t->set, t->set->flight, o->slot); /* the writer cannot reuse its flight before it has had this slot */
-    }
+    if (e->flying)
+        settle_elements_now(t->set, o->slot);
     check(!e->flying);
     return OK;
 }

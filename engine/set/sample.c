@@ -216,10 +216,11 @@ static enum err offer_cold_keys(struct sample *v, struct visit *at)
     enum err e = read_rows(v, at);
 
     at->reused = false;
-    if (v->count > first) {
-        pthread_mutex_lock(&v->set->locks[at->number]);
+    if (v->count > first && slot_lock_or_give_way(v->set, at->number, v->gives_way)) {
         rank_rows(v, at, first);
         pthread_mutex_unlock(&v->set->locks[at->number]);
+    } else {
+        v->count = first;
     }
     return e;
 }
@@ -238,7 +239,8 @@ static void look_at(struct sample *v, struct visit *at)
     const struct slot *slot = &at->space->slots[at->number];
     enum err e = OK;
 
-    pthread_mutex_lock(lock);
+    if (!slot_lock_or_give_way(v->set, at->number, v->gives_way))
+        return;
     if (may_lose_keys(v, at)) {
         offer_objects(v, at);
         if (slot->live != slot->keys)
@@ -287,12 +289,13 @@ void sample_take(struct sample *v, enum set_policy policy, size_t enough, unsign
     v->policy = policy;
     v->pace = usage_pace_of(v->set);
     v->now_ms = clock_ms(CLOCK_REALTIME);
-    v->partial = true;
+    v->partial = v->gives_way = true;
     for (size_t turns = 0; v->partial && v->count < enough && turns <= enough / v->slot_keys; turns++) { /* few slots: several places */
         v->partial = false;
         look_around(v, enough);
     }
     if (v->count == 0) { /* writers are refused if nothing is found, so look everywhere first */
+        v->gives_way = false;
         sample_rest(v);
         look_around(v, enough);
     }

@@ -39,6 +39,7 @@ struct sample { /* All zero but for set and rng at first. */
     struct usage_pace pace;
     unsigned slot_keys;                           /* that one slot offers */
     bool partial;                                 /* a slot has offered only a few of its keys */
+    bool gives_way;                               /* slots that are held for long are passed over */
     unsigned slot;                                /* where the next sample begins */
     struct sample_cursor cursors[SAMPLE_CURSORS]; /* by database */
 };

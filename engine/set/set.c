@@ -137,6 +137,7 @@ enum err set_open(const struct set_options *options, struct set **out)
     thread_cond_init(&s->rested);
     pthread_cond_init(&s->landed, NULL);
     s->flight = flight_new();
+    pthread_mutex_init(&s->aside.lock, NULL);
     check(s->spaces != NULL && s->made != NULL && s->listed != NULL && s->uids != NULL && s->replay_floors != NULL);
     if ((e = ids_load(s)) != OK || (e = databases_load(s)) != OK || (e = transfers_load(s)) != OK ||
         (s->keeper_txn = txn_new(s, 1)) == NULL || (s->evictor_txn = txn_new(s, 2)) == NULL) {

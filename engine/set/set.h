@@ -172,6 +172,13 @@ struct set_figures {
 void set_figures(struct set *s, struct set_figures *out);
 
 /*
+ * Around a client's command that calls set_scan or the like, on a thread that may wait. False: so many of them are waiting for slots that
+ * further ones would use up the threads, and the client has to try again later.
+ */
+bool set_walk_begin(struct set *s) WARN_UNUSED;
+void set_walk_end(struct set *s);
+
+/*
  * It does not wait for the slot, so it may see a part of a running transaction.
  * commands: of clients, about keys of this slot alone; since the database was last emptied, modulo 2^32.
  */

@@ -17,6 +17,7 @@
 #include "engine/set/elements.h"
 #include "engine/set/events.h"
 #include "engine/set/journal.h"
+#include "engine/set/long_hold.h"
 #include "engine/set/maxdata.h"
 #include "engine/set/obj_priv.h"
 #include "engine/set/permit_priv.h"
@@ -138,6 +139,7 @@ struct set {
 
     atomic_uchar occupied[SLOTS]; /* by whom it is locked: txn_occupy */
     _Atomic uint64_t slot_memory_bytes[SLOTS]; /* the last results of set_slot_memory_bytes */
+    struct long_holds long_holds;
     atomic_uchar roam_occupied;
     atomic_uint roam_waits;  /* its owner waits for a slot */
 
@@ -147,6 +149,11 @@ struct set {
 
     pthread_mutex_t pass; /* one drain at a time */
     struct flight *flight; /* Under pass */
+    bool hold_floor;       /* Under pass: this pass has left out a busy slot, or the target of a transfer */
+    struct {                  /* settle.h */
+        pthread_mutex_t lock; /* comes after the slots */
+        struct aside *first;  /* changed under both that and pass */
+    } aside;
 
     struct { /* parcel.c */
         pthread_mutex_t landing; /* one parcel lands at a time */
@@ -162,7 +169,6 @@ struct set {
         atomic_uint count, targets; /* of the list, and of those in it that have a target */
         atomic_bool barred;         /* a transaction that may flush or swap databases is open: no new ones */
         atomic_uint hold;           /* enum move_hold */
-        bool hold_floor;            /* under pass: this pass has left out a target */
     } transfers;
     struct rank_queue *rank_queue; /* sorted sets that wait for their rank counts (rank_build.c) */
 
@@ -197,10 +203,8 @@ struct set {
 };
 
 /* flush.c */
-void set_stop_world(struct set *s); /* the pass lock, then all slots */
+int64_t set_stop_world(struct set *s); /* the pass lock, then all slots. Returns when commands began to wait, in monotonic microseconds */
 void set_go_on(struct set *s);
-void set_lock_all(struct set *s); /* every slot, with pass held */
-void set_unlock_all(struct set *s);
 /* All objects of a slot leave memory, whatever the store has of them; counts stay. pass is held, so nothing flies. */
 void set_forget_slot(struct set *s, struct slot *slot);
 void set_forget_all(struct set *s, struct space *space, lsn_t at);

@@ -258,6 +258,7 @@ struct txn_options {
     bool stops_writer; /* it may flush or swap databases, see txn_stop_writer. Needs may_wait */
     bool may_roam;     /* it may call txn_roam: until then its reads leave expired keys, as their removal is a change */
     bool yields;       /* it does not wait for slots that are occupied, see txn_occupy */
+    bool skips_long;   /* background work that can be left for later: ERR_AGAIN if a slot is held for long (long_hold.h) */
     struct permit_options permits;
     uint32_t hash;     /* hash_name of: */
     struct slice key;  /* the key that it will look up, in the same bytes; empty: not known */
@@ -339,7 +340,8 @@ void txn_mark(struct txn *t, const struct slice *words, size_t count);
 
 /*
  * Says that this transaction keeps its slots for long: `how`, from 1 up, until its end. txn_begin with options.yields then does not wait
- * for them but gives ERR_AGAIN, and txn_occupied tells what was said. Nothing was changed.
+ * for them but gives ERR_AGAIN, and txn_occupied tells what was said. Nothing was changed. A slot that is held for long (long_hold.h)
+ * counts as TXN_OCCUPIES once enough clients are waiting.
  */
 void txn_occupy(struct txn *t, unsigned how);
 unsigned txn_occupied(const struct txn *t);

@@ -116,15 +116,12 @@ enum err set_view_open_marked(struct set *s, struct set_view **out, set_view_sto
     v->done = true;
     e = set_drain_most(s);
     if (e == OK) {
-        pthread_mutex_lock(&s->pass);
-        began = clock_us(CLOCK_MONOTONIC);
-        set_lock_all(s);
+        began = set_stop_world(s);
         e = open_all(s, v);
         if (e == OK && stopped != NULL)
             stopped(context);
-        set_unlock_all(s);
+        set_go_on(s);
         v->pause_us = clock_us(CLOCK_MONOTONIC) - began;
-        pthread_mutex_unlock(&s->pass);
     }
     if (e != OK) {
         set_view_close(v);

@@ -8,6 +8,8 @@
  *     visit, lowered to the oldest frame in the making at that time. It goes into a batch after the last piece and never falls.
  * (3) New keys change the counts of nearly all slots, and with little memory these rows would outnumber the objects of a pass. So a pass
  *     that follows closely on the last saved floor writes neither counts nor floor, and its slots stay marked as changed.
+ * (4) A pass leaves out a slot that is held for long, and then keeps the floor. It is repeated when that slot is free. Until then, other
+ *     slots are written whenever memory requires it.
  */
 #include "engine/set/flight.h"
 
@@ -18,6 +20,7 @@
 #include "engine/set/hint_pruner.h"
 #include "engine/set/quiet.h"
 #include "engine/set/rename_priv.h"
+#include "engine/set/settle.h"
 #include "engine/set/transfer.h"
 #include "engine/set/txn_priv.h"
 #include "engine/set/writer_priv.h"
@@ -34,6 +37,7 @@ enum {
     OVERFULL_PART = 32,   /* of the budget, by which it is exceeded when eviction does not find enough */
     REST_MS = 1000, /* without a pass */
     LOOK_MS = 20, /* between two looks whether a pass is due */
+    BUSY_LOOK_MS = 100, /* the same while a slot is held for long */
     MEMTABLE_ROW_BYTES = 24, /* what a row takes there beyond its size in a batch */
 };
 
@@ -138,9 +142,9 @@ static enum err pass_held(struct set *s, enum pass_kind kind, bool locked)
         if (slot_bits_next(&space->changed, 0) < SLOTS)
             e = drain_space(s, space, floor, locked);
     s->flight->without_counts = s->flight->of_large_pass = false;
-    if (s->transfers.hold_floor)
+    if (s->hold_floor)
         floor = atomic_load(&s->floor);
-    s->transfers.hold_floor = false;
+    s->hold_floor = false;
     if (e == OK && (kind == PASS_DURABLE || flush_due(s, floor)))
         e = kind == PASS_OBJECTS ? writer_flush(s) : floor_raise(s, floor);
     if (atomic_load(&s->dirty_bytes) <= dirty_limit(s))
@@ -154,14 +158,67 @@ enum err writer_pass_held(struct set *s, bool flush_always, bool locked)
     return pass_held(s, flush_always ? PASS_DURABLE : PASS_FLOOR, locked);
 }
 
-static enum err pass(struct set *s, enum pass_kind kind, bool with_transfers)
+/* *busy: a slot that was left out or could not be settled; SLOTS: none. */
+static enum err pass_giving_way(struct set *s, enum pass_kind kind, unsigned *busy)
 {
     enum err e;
+
+    s->flight->gives_way = true;
+    s->flight->busy_slot = SLOTS;
+    e = pass_held(s, kind, false);
+    s->flight->gives_way = false;
+    *busy = settle_aside_slot(s) < SLOTS ? settle_aside_slot(s) : s->flight->busy_slot;
+    return e;
+}
+
+/* Waits a moment for the slot, and returns whether it was free. Others may have `pass` meanwhile, unless objects are set aside. */
+static bool look_at_busy(struct set *s, slot_t busy)
+{
+    bool keeps_pass = settle_aside_slot(s) < SLOTS, was_free;
+
+    if (!keeps_pass)
+        pthread_mutex_unlock(&s->pass);
+    if ((was_free = slot_visit_within(s, busy, BUSY_LOOK_MS))) {
+        long_hold_clear(s, busy);
+        if (keeps_pass)
+            settle_aside(s, busy);
+        slot_leave(s, busy);
+    }
+    if (!keeps_pass)
+        pthread_mutex_lock(&s->pass);
+    return was_free;
+}
+
+/* Rule (4). *is_complete: it has left nothing out. Otherwise the slot that was in its way has been released since. */
+static enum err pass_round(struct set *s, enum pass_kind kind, bool *is_complete)
+{
+    unsigned busy, other;
+
+    TRY(pass_giving_way(s, kind, &busy));
+    *is_complete = busy == SLOTS;
+    while (!*is_complete && !look_at_busy(s, (slot_t)busy))
+        if (atomic_load(&s->dirty_bytes) > dirty_limit(s) || memtables_are_full(s))
+            TRY(pass_giving_way(s, PASS_OBJECTS, &other));
+    return OK;
+}
+
+static enum err pass(struct set *s, enum pass_kind kind, bool with_transfers)
+{
+    bool is_complete = false;
+    enum err e = OK;
 
     pthread_mutex_lock(&s->pass);
     if (with_transfers)
         transfers_complete(s, false);
-    e = pass_held(s, kind, false);
+    for (unsigned round = 0; round < LONG_HOLD_ROUNDS && e == OK && !is_complete; round++)
+        e = pass_round(s, kind, &is_complete);
+    for (unsigned slot; (slot = settle_aside_slot(s)) < SLOTS;) {
+        pthread_mutex_lock(&s->locks[slot]);
+        settle_aside(s, (slot_t)slot);
+        pthread_mutex_unlock(&s->locks[slot]);
+    }
+    if (e == OK && !is_complete)
+        e = pass_held(s, kind, false);
     pthread_mutex_unlock(&s->pass);
     return e;
 }
@@ -249,6 +306,8 @@ static bool deliver(struct set *s)
     pthread_mutex_lock(&s->pass);
     e = parcels_deliver_all(s);
     pthread_mutex_unlock(&s->pass);
+    if (atomic_load(&s->parcels.count) > 0) /* a slot may be held for long, and others need `pass` too */
+        clock_nap_ms(1);
     pthread_mutex_lock(&s->wake_lock);
     return e == OK;
 }

@@ -220,7 +220,7 @@ static enum err cluster_slot_stats(struct call *c)
 }
 
 static const struct command_binding rows[] = {
-    {"cluster|countkeysinslot", cluster_countkeysinslot, COMMAND_NO_TXN | COMMAND_WALKS},
+    {"cluster|countkeysinslot", cluster_countkeysinslot, COMMAND_NO_TXN | COMMAND_SLOW | COMMAND_WALKS},
     {"cluster|getkeysinslot", cluster_getkeysinslot, COMMAND_NO_TXN | COMMAND_SLOW | COMMAND_WALKS},
     {"cluster|keyslot", cluster_keyslot, QUICK},
     {"cluster|slot-stats", cluster_slot_stats, WAITS | COMMAND_WALKS},

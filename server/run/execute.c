@@ -297,6 +297,18 @@ static enum executed run_without_txn(struct executor *x, struct session *s, cons
     return EXECUTE_DONE;
 }
 
+static enum executed run_walk(struct executor *x, struct session *s, const struct command *command, const struct slice *argv, size_t argc,
+                              struct slice raw, struct buf *out)
+{
+    enum executed result;
+
+    if (!set_walk_begin(node_set(x->node)))
+        return EXECUTE_HELD;
+    result = run_without_txn(x, s, command, argv, argc, raw, out);
+    set_walk_end(node_set(x->node));
+    return result;
+}
+
 /* The gates for a command that MULTI queues. Only where its slot moves they need a look at its keys. */
 static enum err queue_gates(struct executor *x, struct session *s, const struct command *command, const struct slice *argv,
                             size_t argc, struct reply *reply)
@@ -520,7 +532,9 @@ enum executed execute(struct executor *x, struct session *s, const struct slice 
         settle(s, command, out, mark);
         return EXECUTE_DONE;
     }
-    if ((command->how & COMMAND_NO_TXN) != 0)
+    if ((command->how & COMMAND_WALKS) != 0 && x->may_wait && s->client != NULL)
+        result = run_walk(x, s, command, argv, argc, raw, out);
+    else if ((command->how & COMMAND_NO_TXN) != 0)
         result = run_without_txn(x, s, command, argv, argc, raw, out);
     else if (!x->may_wait && ((command->how & COMMAND_SLOW) != 0 || is_piece(s, raw)))
         result = EXECUTE_AWAY;

@@ -1,16 +1,22 @@
-"""A command that keeps one slot for a long time stops neither failovers, nor the cluster bus, nor monitoring."""
+"""A command that keeps one slot for a long time stops neither the clients of other slots, nor the background work, nor monitoring."""
 import contextlib
+import socket
+import time
 from typing import Any, Iterator
 
+from harness.big_keys import check_folder
+from harness.bounded import Watched
 from harness.cluster import Cluster, take_all_slots
 from harness.http import get, with_port
 from harness.one_shard import make_shard
+from harness.resp import plain
 from harness.runner import equal, test, true
-from harness.server import Server, wait_until
+from harness.server import Server, free_port, wait_until
 from test_migration_overtaken import must
 
 OPTIONS: dict[str, Any] = {"lua_time_limit": 100, "cluster_node_timeout": 120000}
 KEY, SLOT = "b", 3300
+LOWER, HIGHER = "f", "a"        # their slots are 3168 and 15495
 
 
 @contextlib.contextmanager
@@ -22,6 +28,90 @@ def long_read(node: Server) -> Iterator[None]:
         yield
         wait_until(lambda: other.command("SCRIPT", "KILL")[0] == "+", 30, "the script can be killed")
         true(b"killed" in c.read()[1], "the script has run until now")
+
+
+@contextlib.contextmanager
+def long_command(node: Server) -> Iterator[None]:
+    """Unlike a script, it does not announce that it takes long: MIGRATE in a transaction keeps the slot until its target answers."""
+    port = free_port()
+    with socket.create_server(("127.0.0.1", port)) as target, node.connect() as c:
+        target.settimeout(30)
+        c.pipeline([("SET", KEY, "value"), ("MULTI",), ("MIGRATE", "127.0.0.1", port, KEY, 0, 600000, "COPY")])
+        c.send("EXEC")
+        with target.accept()[0] as link:
+            yield
+            if node.process is not None and node.process.poll() is None:
+                link.sendall(b"+OK\r\n+OK\r\n")
+                equal(plain(c.read()), [b"OK"])
+
+
+@test("clients that wait for a long command leave the threads and the other slots free, and each is served once afterwards")
+def _() -> None:
+    requests = [("INCR", "{b}count"), ("MGET", LOWER, KEY), ("SCAN", 0), ("KEYS", "none")] * 40
+    with Server() as node, contextlib.ExitStack() as stack:
+        clients = [stack.enter_context(node.connect()) for _ in requests]
+        with long_command(node):
+            for c, words in zip(clients, requests):
+                c.send(*words)
+            wait_until(lambda: int(node.info("clients")["blocked_clients"]) >= 72, 30, "all but eight transactions are held back")
+            equal(must(node, "INCR", LOWER), 1)
+        replies = [c.read() for c in clients]
+        equal([reply for reply in replies if reply[0] == "-"], [])
+        equal(sorted(reply[1] for reply in replies[::4]), list(range(1, 41)))
+
+
+@test("COUNTKEYSINSLOT of a busy slot does not stop its worker")
+def _() -> None:
+    with Server(cluster=True, workers=1, **OPTIONS) as node, node.connect() as c:
+        take_all_slots(c)
+        with long_read(node):
+            c.send("CLUSTER", "COUNTKEYSINSLOT", SLOT)
+            equal(must(node, "INCR", LOWER), 1)
+        equal(c.read(), (":", 0))
+
+
+@test("other slots are served and their keys expire while SWAPDB waits for a long command")
+def _() -> None:
+    with Server() as node, node.connect() as c:
+        must(node, "SET", "{b}expires", 1, "PX", 500)
+        with long_command(node):
+            c.send("SWAPDB", 1, 2)
+            time.sleep(1)
+            for key in (LOWER, HIGHER):
+                must(node, "SET", key, 1, "PX", 1)
+            wait_until(lambda: int(node.info("stats")["expired_keys"]) >= 2, 30, "the keys expire")
+        equal(c.read(), ("+", b"OK"))
+
+
+@test("writes to other slots reach the disk during a long command, and kill -9 loses nothing of its slot")
+def _() -> None:
+    count, value = 12000, b"v" * 4000
+    with Watched(wal_floor_bytes_max="1mb", wal_retention_bytes=0, wal_segment_bytes="1mb") as node:
+        with long_command(node), node.connect() as c:
+            for at in range(0, count, 50):
+                c.pipeline([("SET", f"{{{(LOWER, HIGHER)[i % 2]}}}{i}", value) for i in range(at, at + 50)])
+            true(int(node.info("cairn")["set_drained_objects"]) > count // 2, "most keys have been written")
+            node.check_peak("SET")
+            node.kill()
+        node.start()
+        equal((must(node, "GET", KEY), must(node, "DBSIZE")), (b"value", count + 1))
+        node.stop()
+        check_folder(node)
+
+
+@test("a full cache evicts from other slots during a long command")
+def _() -> None:
+    with Server(maxdata="4mb", maxmemory_policy="allkeys-random") as node, node.connect() as c:
+        def write(first: int) -> None:
+            equal(set(c.pipeline([("SET", f"{{{HIGHER}}}{i}", "v" * 4000) for i in range(first, first + 2000)])), {("+", b"OK")})
+
+        write(0)
+        wait_until(lambda: must(node, "DBSIZE") < 1050, 30, "eviction has begun")
+        c.must("CONFIG", "SET", "maxmemory-policy", "noeviction", "maxdata", "8mb")
+        with long_command(node):
+            c.must("CONFIG", "SET", "maxmemory-policy", "allkeys-random", "maxdata", "4mb")
+            write(2000)
+            wait_until(lambda: int(node.info("stats")["evicted_keys"]) > 2900, 30, "eviction goes on")
 
 
 @test("a replica becomes master and takes writes while a long read holds one of its slots")

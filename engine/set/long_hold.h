@@ -1,0 +1,46 @@
+/*
+ * long_hold.h - notices that one command keeps a slot for long, as it does for a large key, so that the rest of the node can go on.
+ *
+ * The holder does nothing for this. The first thread that has to wait notes the time, and the end of a transaction clears that note. So a
+ * slot that many short commands compete for is not held for long. See docs/internals/transactions.md, "Long commands".
+ */
+#ifndef CAIRN_ENGINE_SET_LONG_HOLD_H
+#define CAIRN_ENGINE_SET_LONG_HOLD_H
+
+#include <stdatomic.h>
+#include <stdbool.h>
+
+#include "base/err.h"
+#include "base/types.h"
+
+enum {
+    LONG_HOLD_MS = 500,
+    LONG_HOLD_ROUNDS = 3,  /* work that must finish gives way so often, and then waits: long commands may follow each other for ever */
+    LONG_HOLD_WAITERS = 8, /* so many transactions of clients, and so many walks, wait on threads of the pool; the others are held back */
+};
+
+struct set;
+
+struct long_holds {
+    atomic_uint awaited;              /* slots that have a time below */
+    atomic_uint clients;              /* transactions of clients that wait for a long hold */
+    atomic_uint visitors;             /* threads that wait in slot_visit */
+    atomic_uint walks;                /* between set_walk_begin and set_walk_end */
+    _Atomic msec_t awaited_ms[SLOTS]; /* on the steady clock; 0: nobody has waited for the present holder */
+};
+
+/* The caller has waited for the slot in vain. */
+void long_hold_note(struct set *s, slot_t slot);
+
+/* The caller has just got the slot, or is about to release it. */
+void long_hold_clear(struct set *s, slot_t slot);
+
+bool long_hold_is(struct set *s, slot_t slot);
+
+/* Locks the slot. With gives_way, it returns false instead as soon as the slot is known to be held for long. */
+bool slot_lock_or_give_way(struct set *s, slot_t slot, bool gives_way) WARN_UNUSED;
+
+/* Waits until the present holder has released the slot. The caller holds no slot. */
+void long_hold_await(struct set *s, slot_t slot);
+
+#endif
