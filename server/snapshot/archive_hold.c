@@ -30,7 +30,7 @@ void archive_hold_place(struct archive_hold *h, lsn_t position)
 void archive_hold_forget(struct archive_hold *h)
 {
     h->placed = false;
-    h->uploaded = 0;
+    h->uploaded = h->uploaded_end = 0;
 }
 
 static void release(struct archive_hold *h)
@@ -68,7 +68,7 @@ void archive_hold_tick(struct archive_hold *h, const struct archive_hold_rules *
             move_to(h, oldest);
         else
             release(h);
-    } else if (has_room && h->position < oldest && h->uploaded >= oldest) {
+    } else if (has_room && h->position < oldest && h->uploaded_end >= oldest) {
         move_to(h, h->uploaded);
     } else if (h->hold >= 0 && (!has_room || h->position < oldest)) {
         log_event(LOG_WARNING, "archive_log_released position=%" PRIu64 " behind=%" PRIu64, h->position,

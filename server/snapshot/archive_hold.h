@@ -13,7 +13,7 @@ struct archive_hold {
     int hold;    /* of the log, at `position`; -1: none */
     bool placed; /* false: the repository has not been read yet, so any part of the log may be missing in it */
     lsn_t position;
-    lsn_t uploaded; /* an interrupted round can go on from here, unless the log's history changes */
+    lsn_t uploaded, uploaded_end; /* the last uploaded part: an interrupted round can go on with it, unless the log's history changes */
     lsn_t seen_tail;
     uint64_t burst_bytes; /* the most that the log has grown between two ticks; it counts until `position` reaches burst_end */
     lsn_t burst_end;

@@ -88,10 +88,13 @@ static void hold_at(struct archiver *a, lsn_t position)
     pthread_mutex_unlock(&a->lock);
 }
 
-static void note_uploaded(struct archiver *a, lsn_t position)
+/* end: the same as `first` if it is not known. */
+static void note_uploaded(struct archiver *a, lsn_t first, lsn_t end)
 {
     pthread_mutex_lock(&a->lock);
-    a->hold.uploaded = position;
+    if (first != a->hold.uploaded || end != first)
+        a->hold.uploaded_end = end;
+    a->hold.uploaded = first;
     pthread_mutex_unlock(&a->lock);
 }
 
@@ -278,7 +281,7 @@ static enum err run_continue(struct archiver *a, const struct history *h, struct
     TRY(archive_uploaded(a->place.vfs, a->place.dir, run, &uploaded));
     if (is_foreign(a, h, uploaded) || uploaded > wal_tail(node_wal(a->node)))
         uploaded = run->reached;
-    note_uploaded(a, uploaded);
+    note_uploaded(a, uploaded, uploaded);
     if (log_has(a, run->reached) || log_has(a, uploaded)) {
         note_saved(a, run);
         return archive_resume(a->place.vfs, a->place.dir, run, uploaded);
@@ -302,7 +305,7 @@ static enum err run_take(struct archiver *a, const struct history *h)
     TRY(archive_runs(a->place.vfs, a->place.dir, &runs, &count));
     known = reached_of(runs, count, h->replid, &run);
     if (!known) {
-        note_uploaded(a, 0);
+        note_uploaded(a, 0, 0);
         begin(a, runs, count, h, &run);
     }
     free(runs);
@@ -368,7 +371,7 @@ static enum err ship(struct archiver *a, lsn_t to)
         if (e == OK)
             e = archive_add(a->place.vfs, a->place.dir, &a->run, &part);
         if (e == OK)
-            note_uploaded(a, first);
+            note_uploaded(a, first, part.end);
     }
     wal_reader_close(r);
     buf_free(&frames);
