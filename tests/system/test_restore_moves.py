@@ -37,7 +37,7 @@ def _() -> None:
         equal(sorted(restored_content(repository, f"--until={until}")), [b"{b}0", b"{b}1", b"{b}2"], until)
 
 
-@test("a restore takes the keys that an abandoned move has left on its target, until that closes the slot too")
+@test("a restore warns of keys that an abandoned move has left on its target, and takes them if it is asked to")
 def _() -> None:
     repository = Repository()
     with Cluster(3, **archiving(repository)) as cluster:
@@ -50,7 +50,10 @@ def _() -> None:
             must(node, "CLUSTER", "SETSLOT", SLOT, "STABLE")
             archived(*cluster.nodes)
             for until in ("latest", "all"):
-                equal(sorted(restored_content(repository, f"--until={until}")), keys, until)
+                equal(sorted(restored_content(repository, f"--until={until}", "--abandoned-moves")), keys, until)
+            equal(sorted(restored_content(repository, "--until=latest")), [b"{b}0"], "what clients saw")
+            text = repository.run("restore", "--until=latest", "--node=1", "latest", temporary_folder())
+            equal(f"slot {SLOT} had been abandoned" in text, node is source, text)
 
 
 @test("a backup is refused while a master without slots imports one, but not because such a master is down")

@@ -278,7 +278,8 @@ static enum err slot_settle(struct claims *c, unsigned slot, enum sources_failur
     char time[PROGRESS_TEXT_MAX];
 
     c->result.owner[slot] = best->history;
-    if (best->history != CATALOG_NONE && best->state == ARCHIVE_SLOT_MIGRATING)
+    c->result.is_open[slot] = best->history != CATALOG_NONE && best->state == ARCHIVE_SLOT_MIGRATING;
+    if (c->result.is_open[slot])
         open_slot_settle(c, slot);
     else
         closed_slot_settle(c, slot);

@@ -12,6 +12,7 @@ enum { SLOT_IMPORTERS_MAX = 4 }; /* each interrupted resharding may leave one */
 struct slot_owners {
     size_t owner[SLOTS];
     size_t importers[SLOT_IMPORTERS_MAX][SLOTS]; /* they have those keys of the slot that were moved already */
+    bool is_open[SLOTS];                         /* false: the owner has given up the move to these importers */
     msec_t owner_until_ms[SLOTS];                /* the owner's later log deletes keys that an importer has not archived; INT64_MAX: no */
 };
 

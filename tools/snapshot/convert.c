@@ -22,7 +22,7 @@
 
 static const char *server_program, *until_text, *before_text, *owner_name, *format = "redis";
 static struct link_options asked;
-static bool key_replace, added_masters, skip_unknown;
+static bool key_replace, added_masters, abandoned_moves, skip_unknown;
 
 /* ---- export ---- */
 
@@ -110,7 +110,7 @@ static enum err open_empty(char dir[VFS_PATH_MAX], struct helper **out)
 
 static enum err export(const char **words, size_t count)
 {
-    struct plan_options o = {.name = words[1], .owner = owner_name, .added_masters = added_masters};
+    struct plan_options o = {.name = words[1], .owner = owner_name, .added_masters = added_masters, .abandoned_moves = abandoned_moves};
     struct helper_data d = {.program = server_program};
     char dir[VFS_PATH_MAX];
     struct repository *r;
@@ -151,6 +151,7 @@ int part_export(int argc, char **argv)
         UNTIL_BEFORE_ROW(&before_text),
         OWNER_ROW(&owner_name),
         PLAN_ADDED_ROW(&added_masters),
+        PLAN_ABANDONED_ROW(&abandoned_moves),
         {"--format", NULL, OPTION_TEXT, &format, "WORD",
          "redis (the default) or valkey; redis-8.6 or valkey-9.0 for those and earlier versions"},
         {"--server", NULL, OPTION_TEXT, &server_program, "FILE",

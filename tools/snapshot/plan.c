@@ -478,6 +478,17 @@ static enum err make(const struct repository *r, const struct plan_options *o, s
     return choose_patiently(r, o, plan);
 }
 
+/* Clients could not see these keys, and may have deleted them on the owner since. So the operator decides whether they come back. */
+static void abandoned_leave_out(struct sources *s)
+{
+    for (; s->count > 0 && s->all[s->count - 1].abandoned; s->count--) {
+        const bool *slots = s->all[s->count - 1].slots;
+
+        fprintf(stderr, "cairn-snapshot: warning: a key-by-key move of slot %td had been abandoned. Keys that it had left on its target "
+                        "are included only with --abandoned-moves\n", (const bool *)memchr(slots, true, SLOTS) - slots);
+    }
+}
+
 enum err plan_make(const struct repository *r, const struct plan_options *o, struct plan *out)
 {
     enum err e;
@@ -486,6 +497,8 @@ enum err plan_make(const struct repository *r, const struct plan_options *o, str
     e = make(r, o, out);
     if (e != OK)
         plan_free(out);
+    else if (!o->abandoned_moves)
+        abandoned_leave_out(&out->sources);
     return e;
 }
 

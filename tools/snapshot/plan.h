@@ -9,6 +9,8 @@
 
 #define PLAN_ADDED_ROW(flag) \
     {"--added-masters", NULL, OPTION_FLAG, flag, NULL, "for a log that older versions archived: also the masters that the backup lacks"}
+#define PLAN_ABANDONED_ROW(flag) \
+    {"--abandoned-moves", NULL, OPTION_FLAG, flag, NULL, "with --until: also the keys that an abandoned slot move had left on its target"}
 
 struct plan_options {
     const char *name;                  /* of a backup, or "latest" */
@@ -16,7 +18,7 @@ struct plan_options {
     const char *owner;                 /* NULL: the backup's, or the target's, or the only one */
     const struct link_options *target; /* the running node that is restored into; NULL: none */
     size_t node;                       /* 1 to N: only this master is restored; 0: all */
-    bool added_masters;
+    bool added_masters, abandoned_moves;
 };
 
 struct plan {

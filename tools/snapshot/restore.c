@@ -8,7 +8,7 @@
 
 static long node_number, replicas;
 static const char *node_addresses, *key_pattern, *server_program, *until_text, *before_text, *owner_name;
-static bool key_replace, added_masters, into_empty;
+static bool key_replace, added_masters, abandoned_moves, into_empty;
 static uint64_t rate_max;
 static struct link_options asked;
 
@@ -66,7 +66,7 @@ static enum err words_check(size_t count)
 static enum err run(const char **words, size_t count)
 {
     struct plan_options o = {.name = words[1], .owner = owner_name, .node = (size_t)node_number,
-                             .added_masters = added_masters};
+                             .added_masters = added_masters, .abandoned_moves = abandoned_moves};
     struct repository *r;
     struct plan plan;
     enum err e;
@@ -102,6 +102,7 @@ int part_restore(int argc, char **argv)
                                                             "all"},
         UNTIL_BEFORE_ROW(&before_text),
         PLAN_ADDED_ROW(&added_masters),
+        PLAN_ABANDONED_ROW(&abandoned_moves),
         {"--rate", NULL, OPTION_BYTES, &rate_max, "BYTES", "limit the bytes written per second, for example 20mb (default: no limit)"},
         {"--into-empty", NULL, OPTION_FLAG, &into_empty, NULL, "restore everything into a running node or cluster, which must be empty"},
         {"--keys", NULL, OPTION_TEXT, &key_pattern, "PATTERN",

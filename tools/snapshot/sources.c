@@ -163,6 +163,7 @@ struct gathering {
     const struct until *until;
     struct sources *out;
     const msec_t *owner_until_ms;
+    bool abandoned;
     size_t left[SLOTS]; /* by slot: the history that has it, until that has become a source */
 };
 
@@ -170,6 +171,7 @@ static enum err gather_one(struct gathering *g, size_t history, bool importing, 
 {
     struct source *s = sources_add(g->out, &g->backup->manifest, base_of(g->finder->catalog, g->backup, history));
     struct until until = *g->until;
+    enum err e;
 
     for (unsigned slot = 0; slot < SLOTS; slot++) {
         s->slots[slot] = g->left[slot] == history && (importing || g->owner_until_ms[slot] == until_ms);
@@ -181,7 +183,9 @@ static enum err gather_one(struct gathering *g, size_t history, bool importing, 
     s->ends_early = until_ms != INT64_MAX;
     if (s->ends_early)
         until.time_ms = until_ms;
-    return source_aim(g->finder, s, history, &until);
+    s->abandoned = g->abandoned;
+    e = source_aim(g->finder, s, history, &until);
+    return s->abandoned ? OK : e;
 }
 
 /* node: only the successors of this node of the backup; CATALOG_NONE: all. */
@@ -201,6 +205,16 @@ static enum err gather(struct gathering *g, size_t node, bool importing)
     return OK;
 }
 
+static enum err gather_importers(struct gathering *g, const struct slot_owners *owners)
+{
+    for (size_t i = 0; i < SLOT_IMPORTERS_MAX; i++) {
+        for (unsigned slot = 0; slot < SLOTS; slot++)
+            g->left[slot] = owners->is_open[slot] != g->abandoned ? owners->importers[i][slot] : CATALOG_NONE;
+        TRY(gather(g, CATALOG_NONE, true));
+    }
+    return OK;
+}
+
 static enum err find_by_slots(struct source_finder *f, const struct catalog_backup *b, const struct until *u, struct sources *out)
 {
     struct gathering g = {.finder = f, .backup = b, .until = u, .out = out};
@@ -212,15 +226,13 @@ static enum err find_by_slots(struct source_finder *f, const struct catalog_back
     for (size_t node = 0; node < b->manifest.count; node++)
         TRY(gather(&g, node, false));
     TRY(gather(&g, CATALOG_NONE, false));
-    for (size_t i = 0; i < SLOT_IMPORTERS_MAX; i++) {
-        memcpy(g.left, owners->importers[i], sizeof g.left);
-        TRY(gather(&g, CATALOG_NONE, true));
-    }
+    TRY(gather_importers(&g, owners));
     memcpy(g.left, owners->owner, sizeof g.left);
     for (unsigned slot = 0; slot < SLOTS; slot++)
         if (g.left[slot] != CATALOG_NONE && g.owner_until_ms[slot] != INT64_MAX)
             TRY(gather_one(&g, g.left[slot], false, g.owner_until_ms[slot]));
-    return OK;
+    g.abandoned = true;
+    return gather_importers(&g, owners);
 }
 
 bool sources_know_slots(const struct source_finder *f, const struct catalog_backup *b)

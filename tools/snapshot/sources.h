@@ -18,6 +18,7 @@ struct source {
     bool slots[SLOTS];
     bool slots_known; /* false: they are those of the backup, and others may have moved to it since */
     bool importing;   /* its slots were being moved to it key by key; another source has the rest of their keys, and comes first */
+    bool abandoned;   /* importing, but the owner had given up the move. Such sources are the last, and their log may be incomplete */
     bool ends_early;  /* it has the open slots of an earlier source with the same history, as far as their importer has archived */
 };
 
