@@ -25,7 +25,7 @@
 #include <sys/resource.h>
 #include <time.h>
 
-enum { KEEP_ALIVE_MS = 10000, CATCH_UP_MS_MAX = 60000, PAUSED_CATCH_UP_MS_MAX = 2000, NICE = 10 };
+enum { KEEP_ALIVE_MS = 10000, CATCH_UP_MS_MAX = 60000, PAUSED_CATCH_UP_MS_MAX = 2000, EMPTY_MASTER_S_MAX = 5, NICE = 10 };
 
 struct backup {
     struct fetch fetch;
@@ -62,12 +62,16 @@ static enum err check_not_importing(const struct cluster_master *m)
 {
     char id[MANIFEST_NODE_ID_BYTES + 1];
     struct buf slots = {0};
-    struct link *l;
+    struct link_options brief = asked;
+    struct link *l = NULL;
     enum err e;
 
-    if (link_open_other(&asked, m->host, m->port, &l) != OK)
-        return OK;
-    e = nodes_self(l, id, &slots);
+    if (brief.timeout_s <= 0 || brief.timeout_s > EMPTY_MASTER_S_MAX)
+        brief.timeout_s = EMPTY_MASTER_S_MAX;
+    if ((e = link_open_other(&brief, m->host, m->port, &l)) == OK)
+        e = nodes_self(l, id, &slots);
+    if (e != OK && e != ERR_BUSY)
+        fprintf(stderr, "cairn-snapshot backup: warning: cannot check whether a master without slots has keys: %s\n", err_text());
     buf_free(&slots);
     link_close(l);
     return e == ERR_BUSY ? e : OK;
