@@ -5,6 +5,7 @@ import signal
 
 from harness import s3
 from harness.runner import equal, test, true
+from harness.s3_mock import Mock
 from harness.server import Server, wait_until
 from harness.snapshots import Repository, digest, fill, flipped, need_tool
 
@@ -85,8 +86,12 @@ def _() -> None:
         true("holds no repository" in repository.run("pull", PLACE, status=1, first=True), "nothing is there")
         true("not s3://BUCKET/FOLDER" in repository.run("push", "/some/folder", status=1), "no address")
         with flipped(max(repository.files(), key=os.path.getsize), random.Random(1)):
-            repository.run("push", PLACE)
+            true("is damaged in the source" in repository.run("push", PLACE, status=1), "a damaged file")
+    with Mock() as mock:
         copy = Repository()
-        copy.environment = storage.environment
+        copy.environment = repository.environment = mock.environment
+        repository.run("push", PLACE)
+        name = next(name for name, content in mock.objects.items() if "/files/" in name and content)
+        mock.objects[name] = bytes([mock.objects[name][0] ^ 1]) + mock.objects[name][1:]
         true("is damaged in the object storage" in copy.run("pull", PLACE, status=1, first=True), "a damaged object")
         equal(copy.names(), [])

@@ -90,7 +90,8 @@ def _() -> None:
         repository.run("prune", "--keep-last=1")
         before, mock.requests = dict(mock.objects), []
         repository.run("push", "--delete", bucket.path)
-        requests = len(mock.requests)
+        requests = len(mock.requests) - 1
+        true("/locks/" in mock.requests[-1].name, "the last request only removes the lock, which would also expire")
         equal(bucket.names(), repository.names())
         for served in range(requests):
             mock.objects, mock.requests = dict(before), []

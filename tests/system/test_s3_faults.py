@@ -1,5 +1,6 @@
 """An S3 service that misbehaves in the ways that Amazon documents: every response is complete or is retried, and nothing is left behind."""
 import dataclasses
+import hashlib
 import os
 import signal
 import threading
@@ -12,7 +13,7 @@ from harness.server import Server, wait_until
 from harness.snapshots import Repository, digest, fill, need_tool
 
 Fault = Callable[[Mock, Request], Response]
-LARGE = "files/ab/" + "ab" * 16 + "." + "0" * 16
+LARGE = "files/ab/" + "ab" * 16 + ".0e63dedd4583f197"        # the name ends with XXH3 of the content
 
 
 def changed(change: Callable[[bytes], bytes]) -> Fault:
@@ -70,9 +71,9 @@ def three_backups(mock: Mock) -> Repository:
 
 
 def folder_with_a_large_file(mock: Mock) -> tuple[Repository, bytes]:
-    """A local repository whose one file needs two parts. push does not look into it."""
+    """A local repository whose one file needs two parts."""
     need_tool()
-    folder, content = Repository(), os.urandom(1 << 20) * 16 + b"end"
+    folder, content = Repository(), hashlib.shake_128(b"large").digest(1 << 20) * 16 + b"end"
     folder.environment = dict(mock.environment)
     os.makedirs(os.path.dirname(os.path.join(folder.path, LARGE)))
     for name, data in (("cairn-repository", b"cairn-repository 1\n"), (LARGE, content)):

@@ -13,9 +13,11 @@
 
 #include "base/check.h"
 #include "base/folder.h"
+#include "base/hash.h"
 #include "persistence/archive_notes.h"
 #include "persistence/atomic_file.h"
 #include "persistence/segment.h"
+#include "tools/snapshot/bucket_lock.h"
 #include "tools/snapshot/interrupt.h"
 #include "tools/snapshot/progress.h"
 #include "tools/snapshot/repository.h"
@@ -27,7 +29,7 @@
 #include <unistd.h>
 #include <utime.h>
 
-enum { NAME_BYTES = 160, RUN_BYTES_MAX = 1 << 16 };
+enum { NAME_BYTES = 160, RUN_BYTES_MAX = 1 << 16, READ_BYTES = 1 << 16 };
 
 /* In the order in which they are sent. */
 enum kind {
@@ -55,10 +57,11 @@ struct objects {
 struct remote {
     struct repository *repository;
     struct s3 *s3;
+    struct bucket_lock *lock; /* of a push */
     struct progress progress;
     struct objects here, there;
     struct objects earlier; /* the first listing of the source */
-    uint64_t copied, same, deleted;
+    uint64_t copied, same, deleted, damaged;
 };
 
 static bool delete_others;
@@ -130,9 +133,10 @@ static const struct object *find(const struct objects *o, const struct object *k
     return o->count > 0 ? bsearch(key, o->all, o->count, sizeof *o->all, by_order) : NULL;
 }
 
-/* The name of the last segment of the run to which the object belongs; "" if there is none. Such names sort by their position. */
-static const char *last_segment(const struct objects *side, const struct object *of_run)
+/* The last segment of the run to which the object belongs. Such names sort by their position, and the name is "" if there is none. */
+static const struct object *last_segment(const struct objects *side, const struct object *of_run)
 {
+    static const struct object none;
     const size_t prefix = strlen(ARCHIVE_FOLDER "/") + ARCHIVE_NAME_BYTES;
     struct object after = {.kind = KIND_SEGMENT};
     size_t low = 0, high = side->count;
@@ -146,19 +150,41 @@ static const char *last_segment(const struct objects *side, const struct object 
         else
             high = middle;
     }
-    return low > 0 && strncmp(side->all[low - 1].name, after.name, prefix) == 0 ? side->all[low - 1].name : "";
+    return low > 0 && strncmp(side->all[low - 1].name, after.name, prefix) == 0 ? &side->all[low - 1] : &none;
 }
 
-/* The files of a run that change are copied every time, unless the other side has more of that run and is going to keep it. */
+/* A node may replace the last segment of its run by a longer one. */
+static bool has_less_of_run(const struct objects *from, const struct objects *to, const struct object *o)
+{
+    const struct object *ours = last_segment(from, o), *theirs = last_segment(to, o);
+    int order = strcmp(ours->name, theirs->name);
+
+    return order < 0 || (order == 0 && ours->bytes < theirs->bytes);
+}
+
+static bool may_change(const struct objects *side, const struct object *o)
+{
+    return o->kind == KIND_RUN || o->kind == KIND_HISTORY || (o->kind == KIND_SEGMENT && strcmp(last_segment(side, o)->name, o->name) == 0);
+}
+
+/* The files of a run that change are copied, unless the other side has more of that run and is going to keep it. */
 static bool needs_copy(const struct objects *from, const struct objects *to, const struct object *o)
 {
     const struct object *there = find(to, o);
 
     if (there == NULL)
         return true;
-    if (o->kind != KIND_RUN && o->kind != KIND_HISTORY)
-        return there->bytes != o->bytes;
-    return delete_others || strcmp(last_segment(from, o), last_segment(to, o)) >= 0;
+    if (o->kind != KIND_RUN && o->kind != KIND_HISTORY && there->bytes == o->bytes)
+        return false;
+    return !may_change(from, o) || delete_others || !has_less_of_run(from, to, o);
+}
+
+/* For the objects that have no checksum in their name. */
+static bool is_truncated(const struct objects *from, const struct objects *to, const struct object *o)
+{
+    const struct object *there = find(to, o);
+
+    return o->kind != KIND_FILE && there != NULL && o->bytes < there->bytes && !may_change(from, o) && !may_change(to, o);
 }
 
 static void objects_free(struct objects *o)
@@ -204,19 +230,41 @@ static bool names_others(const struct object *o)
     return o->kind >= KIND_RUN;
 }
 
+/* It must not replace a good copy, nor keep newer backups from being copied. */
+static void pass_over_damaged(struct remote *r, const struct object *o)
+{
+    fprintf(stderr, "cairn-snapshot: %s is damaged in the source, and is not copied\n", o->name);
+    r->damaged++;
+}
+
+/* Only the content of a segment says where it ends, and that may be encrypted. */
+static void warn_of_gaps(const struct objects *from, const struct objects *to)
+{
+    for (size_t i = 0; i < from->count && !delete_others; i++) {
+        const struct object *o = &from->all[i], *last = o->kind == KIND_RUN ? last_segment(to, o) : NULL;
+
+        if (last != NULL && last->name[0] != '\0' && find(from, last) == NULL && !has_less_of_run(from, to, o))
+            fprintf(stderr, "cairn-snapshot: warning: the source has pruned the log up to and including %s, so the copy may have a gap "
+                            "after it: copy more often than prune deletes\n", last->name);
+    }
+}
+
 /* Copies the objects of a listing of the source that name other objects, or those that do not. */
 static enum err copy_part(struct remote *r, const struct objects *from, const struct objects *to, bool naming, copy_object *copy)
 {
     for (size_t i = 0; i < from->count; i++) {
         const struct object *o = &from->all[i];
-        bool needed = needs_copy(from, to, o);
 
         if (names_others(o) != naming)
             continue;
-        if (needed)
+        if (!needs_copy(from, to, o)) {
+            r->same++;
+        } else if (is_truncated(from, to, o)) {
+            pass_over_damaged(r, o);
+        } else {
             TRY(copy(r, o));
-        r->copied += needed;
-        r->same += !needed;
+            r->copied++;
+        }
     }
     return OK;
 }
@@ -226,19 +274,50 @@ static enum err copy_all(struct remote *r, const struct objects *from, const str
     for (size_t i = 0; i < from->count; i++)
         r->progress.total += needs_copy(from, to, &from->all[i]) ? from->all[i].bytes : 0;
     TRY(copy_part(r, from, to, false, copy));
-    return copy_part(r, &r->earlier, to, true, copy);
+    TRY(copy_part(r, &r->earlier, to, true, copy));
+    warn_of_gaps(from, to);
+    if (r->damaged > 0)
+        return err_set(ERR_CORRUPT, "the source has %" PRIu64 " damaged files: run cairn-snapshot verify on it", r->damaged);
+    return OK;
 }
 
 /* ---- Push ---- */
 
+static enum err file_sum(const char *path, uint64_t *out)
+{
+    FILE *file = fopen(path, "re");
+    uint8_t block[READ_BYTES];
+    struct hash_run *sum;
+    enum err e;
+
+    if (file == NULL)
+        return repository_failed(path);
+    sum = hash_run_new();
+    while (!feof(file) && !ferror(file))
+        hash_run_add(sum, slice_of(block, fread(block, 1, sizeof block, file)));
+    e = ferror(file) ? repository_failed(path) : OK;
+    *out = hash_run_end(sum);
+    hash_run_free(sum);
+    (void)fclose(file);
+    return e;
+}
+
 static enum err push_one(struct remote *r, const struct object *o)
 {
+    struct repository_file f = {.sum = 0};
     char path[VFS_PATH_MAX];
+    uint64_t sum = 0;
 
+    TRY(bucket_lock_check(r->lock));
     if (o->kind == KIND_RUN)
         return s3_put_bytes(r->s3, o->name, buf_slice(&o->text));
     vfs_path(path, repository_path(r->repository), o->name);
-    return s3_put_path(r->s3, o->name, path);
+    if (o->kind == KIND_FILE && repository_file_parse(o->name, &f))
+        TRY(file_sum(path, &sum));
+    if (sum == f.sum)
+        return s3_put_path(r->s3, o->name, path);
+    pass_over_damaged(r, o);
+    return OK;
 }
 
 /* An object is deleted before those that it names, so an interruption leaves nothing incomplete. Old segments go before newer ones. */
@@ -405,7 +484,9 @@ static enum err run(const char *repository, enum repository_use use, enum err (*
     o.moved = count_moved;
     o.context = &r.progress;
     TRY(s3_open(&o, &r.s3));
-    e = list_there(&r);
+    e = copy == push ? bucket_lock_take(&repository_s3, false, &r.lock) : OK; /* prune would delete files whose manifest is yet to come */
+    if (e == OK)
+        e = list_there(&r);
     if (e == OK)
         e = open_here(&r, repository, use);
     progress_begin(&r.progress);
@@ -419,6 +500,7 @@ static enum err run(const char *repository, enum repository_use use, enum err (*
     objects_free(&r.there);
     objects_free(&r.earlier);
     repository_close(r.repository);
+    bucket_lock_release(r.lock);
     s3_close(r.s3);
     return e;
 }
