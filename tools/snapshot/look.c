@@ -89,6 +89,7 @@ struct verify {
     struct repository *repository;
     struct catalog *catalog;
     struct progress progress;
+    struct buf vanished; /* struct repository_file: they were listed, but could not be found when their turn came */
     uint64_t findings;
     uint64_t failed_drills;
     uint64_t open_gaps; /* they last until now, and no backup has ended them */
@@ -200,10 +201,57 @@ static void verify_files(struct verify *v)
     for (size_t i = 0; i < v->catalog->backup_count; i++)
         if (v->catalog->backups[i].damage == NULL)
             inner_paths_note(v, &v->catalog->backups[i].manifest, files, inner_paths);
-    for (size_t i = 0; i < count; i++)
-        if (verify_file(v, &files[i], inner_paths[i]) != OK)
+    for (size_t i = 0; i < count; i++) {
+        enum err e = verify_file(v, &files[i], inner_paths[i]);
+
+        if (e == ERR_NOT_FOUND && s3_is_url(repository_path(v->repository)))
+            buf_append(&v->vanished, &files[i], sizeof files[i]);
+        else if (e != OK)
             found(v, err_text());
+    }
     free(inner_paths);
+}
+
+static enum err verify_open(struct verify *v, const char *path)
+{
+    TRY(repository_open(path, REPOSITORY_READ, &v->repository));
+    drill.repository = v->repository;
+    return catalog_read(v->repository, &v->catalog);
+}
+
+static void verify_close(struct verify *v)
+{
+    catalog_free(v->catalog);
+    repository_close(v->repository);
+    v->catalog = NULL;
+    v->repository = NULL;
+}
+
+/* A reader of a bucket has no lock, so prune may have run while the files were read. The rest is then checked against a new listing. */
+static enum err follow_prune(struct verify *v, const char *path)
+{
+    const struct repository_file *vanished = (const void *)v->vanished.data;
+    struct repository_names names;
+    bool pruned;
+
+    if (!s3_is_url(path))
+        return OK;
+    TRY(repository_names(v->repository, &names));
+    pruned = v->vanished.size > 0 || names.count < v->catalog->backup_count;
+    for (size_t i = 0; i < v->catalog->backup_count && !pruned; i++)
+        pruned = strcmp(names.names[i], v->catalog->backups[i].name) != 0;
+    repository_names_free(&names);
+    if (!pruned)
+        return OK;
+    verify_close(v);
+    TRY(verify_open(v, path));
+    for (size_t i = 0; i < v->vanished.size / sizeof *vanished; i++) {
+        const struct repository_file *listed = repository_find(v->repository, vanished[i].id);
+
+        if (listed != NULL && verify_file(v, listed, NULL) != OK)
+            found(v, err_text());
+    }
+    return OK;
 }
 
 static void verify_manifest(struct verify *v, const struct manifest *m)
@@ -225,7 +273,6 @@ static void verify_contents(struct verify *v)
 {
     const struct catalog *c = v->catalog;
 
-    verify_files(v);
     for (const struct catalog_backup *b = c->backups; b < c->backups + c->backup_count; b++) {
         if (b->damage != NULL) {
             (void)err_set(ERR_CORRUPT, "backup %s cannot be restored: %s", b->name, b->damage);
@@ -305,7 +352,6 @@ static enum err verify_all(struct verify *v, const char *name)
 
     if (owner_name != NULL)
         TRY(owners_find(c, owner_name, &only));
-    progress_begin(&v->progress);
     verify_contents(v);
     seconds = progress_end(&v->progress);
     for (size_t i = 0; i < c->owner_count; i++) {
@@ -337,13 +383,18 @@ static enum err verify(const char **words, size_t count)
     TRY(until_merge(&until_text, before_text));
     if (!restore && (count > 1 || until_text != NULL || drill.scratch != NULL))
         return err_set(ERR_INVALID, "a backup's name, --until, --before and --scratch need --restore");
-    TRY(repository_open(words[0], REPOSITORY_READ, &v.repository));
-    drill.repository = v.repository;
-    e = catalog_read(v.repository, &v.catalog);
+    e = verify_open(&v, words[0]);
+    if (e == OK && owner_name != NULL) /* before the long part */
+        e = owners_find(v.catalog, owner_name, &(size_t){0});
+    if (e == OK) {
+        progress_begin(&v.progress);
+        verify_files(&v);
+        e = follow_prune(&v, words[0]);
+    }
     if (e == OK)
         e = verify_all(&v, count > 1 ? words[1] : "latest");
-    catalog_free(v.catalog);
-    repository_close(v.repository);
+    verify_close(&v);
+    buf_free(&v.vanished);
     return e;
 }
 
