@@ -49,7 +49,7 @@ static enum err make_folder(const char *parent, const char *name, char dir[VFS_P
 
 enum err helper_folder_in(const char *parent, char dir[VFS_PATH_MAX])
 {
-    return make_folder(parent, "cairn-snapshot-XXXXXX", dir);
+    return scratch_make(parent, dir, VFS_PATH_MAX);
 }
 
 enum err helper_folder(const char *parent, char dir[VFS_PATH_MAX])
