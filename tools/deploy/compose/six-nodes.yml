@@ -11,6 +11,7 @@ x-node: &node
   pull_policy: never
   restart: unless-stopped
   stop_grace_period: 60s
+  mem_limit: 1g   # maxmemory defaults to half of this; without a limit, each node would take half of the host's memory
 
 services:
   node0:
