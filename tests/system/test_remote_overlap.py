@@ -61,15 +61,29 @@ def _() -> None:
         with Server(**archiving(folder)) as node:
             fill(node, 1)
             folder.backup(node)
-            archive_rounds(node, 2)
+            archive_rounds(node, 1)
             folder.run("push", bucket.path)
-            older = [max(folder.files(), key=os.path.getsize), segments(folder)[0], *glob.glob(folder.path + "/snapshots/*")]
+            older = [max(folder.files(), key=os.path.getsize), segments(folder)[-1], *glob.glob(folder.path + "/snapshots/*")]
+            archive_rounds(node, 1)
             folder.backup(node)
         for path in older:
             os.truncate(path, 20)
         true("3 damaged files" in folder.run("push", "--delete", bucket.path, status=1), "the reason")
         bucket.run("verify")
         equal(len(bucket.names()), 2)
+
+
+@test("push sends no backup that needs a damaged file, but the others")
+def _() -> None:
+    with Mock() as mock, Server() as node:
+        folder, bucket = folder_and_bucket(mock)
+        folder.backup(node)
+        fill(node, 1)
+        folder.backup(node)
+        os.truncate(max(folder.files(), key=os.path.getsize), 20)
+        folder.run("push", bucket.path, status=1)
+        equal(bucket.names(), folder.names()[:1])
+        bucket.run("verify")
 
 
 @test("push warns if the log has been pruned beyond what the bucket has")

@@ -62,6 +62,7 @@ struct remote {
     struct objects here, there;
     struct objects earlier; /* the first listing of the source */
     uint64_t copied, same, deleted, damaged;
+    struct buf lacking; /* struct repository_file: those that are damaged here and not in the bucket */
 };
 
 static bool delete_others;
@@ -184,7 +185,7 @@ static bool is_truncated(const struct objects *from, const struct objects *to, c
 {
     const struct object *there = find(to, o);
 
-    return o->kind != KIND_FILE && there != NULL && o->bytes < there->bytes && !may_change(from, o) && !may_change(to, o);
+    return o->kind != KIND_FILE && there != NULL && o->bytes < there->bytes && !may_change(from, o);
 }
 
 static void objects_free(struct objects *o)
@@ -230,10 +231,10 @@ static bool names_others(const struct object *o)
     return o->kind >= KIND_RUN;
 }
 
-/* It must not replace a good copy, nor keep newer backups from being copied. */
-static void pass_over_damaged(struct remote *r, const struct object *o)
+/* A damaged file must not replace a good copy, nor keep other backups from being copied. */
+static void pass_over(struct remote *r, const struct object *o, const char *reason)
 {
-    fprintf(stderr, "cairn-snapshot: %s is damaged in the source, and is not copied\n", o->name);
+    fprintf(stderr, "cairn-snapshot: %s %s, and is not copied\n", o->name, reason);
     r->damaged++;
 }
 
@@ -260,7 +261,7 @@ static enum err copy_part(struct remote *r, const struct objects *from, const st
         if (!needs_copy(from, to, o)) {
             r->same++;
         } else if (is_truncated(from, to, o)) {
-            pass_over_damaged(r, o);
+            pass_over(r, o, "is shorter in the source than its copy");
         } else {
             TRY(copy(r, o));
             r->copied++;
@@ -302,22 +303,53 @@ static enum err file_sum(const char *path, uint64_t *out)
     return e;
 }
 
+static enum err push_file(struct remote *r, const struct object *o, const char *path)
+{
+    struct repository_file f;
+    uint64_t sum = 0;
+
+    check(repository_file_parse(o->name, &f));
+    TRY(file_sum(path, &sum));
+    if (sum == f.sum)
+        return s3_put_path(r->s3, o->name, path);
+    pass_over(r, o, "is damaged in the source");
+    if (find(&r->there, o) == NULL)
+        buf_append(&r->lacking, &f, sizeof f);
+    return OK;
+}
+
+/* An encrypted manifest cannot be read here, so it may name any file. */
+static bool may_lack_file(const struct remote *r, const struct object *manifest)
+{
+    const struct repository_file *lacking = (const void *)r->lacking.data;
+    bool lacks = false;
+    struct manifest m;
+
+    if (r->lacking.size == 0)
+        return false;
+    if (repository_load(r->repository, strchr(manifest->name, '/') + 1, &m) != OK)
+        return true;
+    for (const struct manifest_node *n = m.nodes; n < m.nodes + m.count; n++)
+        for (size_t i = 0; i < n->count; i++)
+            for (size_t k = 0; k < r->lacking.size / sizeof *lacking; k++)
+                lacks |= strcmp(n->files[i].id, lacking[k].id) == 0;
+    manifest_free(&m);
+    return lacks;
+}
+
 static enum err push_one(struct remote *r, const struct object *o)
 {
-    struct repository_file f = {.sum = 0};
     char path[VFS_PATH_MAX];
-    uint64_t sum = 0;
 
     TRY(bucket_lock_check(r->lock));
     if (o->kind == KIND_RUN)
         return s3_put_bytes(r->s3, o->name, buf_slice(&o->text));
+    if (o->kind == KIND_MANIFEST && may_lack_file(r, o)) {
+        pass_over(r, o, "may need a damaged file");
+        return OK;
+    }
     vfs_path(path, repository_path(r->repository), o->name);
-    if (o->kind == KIND_FILE && repository_file_parse(o->name, &f))
-        TRY(file_sum(path, &sum));
-    if (sum == f.sum)
-        return s3_put_path(r->s3, o->name, path);
-    pass_over_damaged(r, o);
-    return OK;
+    return o->kind == KIND_FILE ? push_file(r, o, path) : s3_put_path(r->s3, o->name, path);
 }
 
 /* An object is deleted before those that it names, so an interruption leaves nothing incomplete. Old segments go before newer ones. */
@@ -499,6 +531,7 @@ static enum err run(const char *repository, enum repository_use use, enum err (*
     objects_free(&r.here);
     objects_free(&r.there);
     objects_free(&r.earlier);
+    buf_free(&r.lacking);
     repository_close(r.repository);
     bucket_lock_release(r.lock);
     s3_close(r.s3);
