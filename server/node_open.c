@@ -306,6 +306,7 @@ enum err node_prepare(const struct options *o, struct node **out)
     if ((e = libraries_open(n)) != OK)
         goto fail;
     node_add_tick(n, scripts_tick, n);
+    set_client_threads(n->set, (unsigned)o->pool_threads);
     set_on_fields(n->set, hash_expire_due);
     settings_watch(n, o->config);
     node_add_admit(n, space_gate, n);

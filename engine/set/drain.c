@@ -31,11 +31,11 @@ enum {
     PIECE_BYTES_SMALL = 15 << 20,
     PIECE_BYTES_MIN = 31 << 20,
     PIECE_BYTES_MAX = 62 << 20,
-    PIECES = 16,         /* of what may be dirty, between these bounds */
-    LOCK_TRIES = 5,      /* a millisecond each: a worker may have been preempted with the slot locked */
-    AHEAD = 16,          /* objects that are prefetched */
+    PIECES = 16,    /* of what may be dirty, between these bounds */
+    LOCK_TRIES = 5, /* a millisecond each: a worker may have been preempted with the slot locked */
+    AHEAD = 16,     /* objects that are prefetched */
     STEP_CELLS = 1024,
-    RESTARTS_MAX = 8,   /* of a slot whose table is resized between two steps; then the rest is one step */
+    RESTARTS_MAX = 8, /* of a slot whose table is resized between two steps; then the rest is one step */
 };
 
 /* ---- Dirty objects (slot locked) ---- */

@@ -224,8 +224,11 @@ static bool expire_some(struct set *s, struct space *space, unsigned db, slot_t 
     enum err e = OK;
     lsn_t end;
 
-    if (txn_begin(t, &number, 1, &options) != OK)
+    if (txn_begin(t, &number, 1, &options) != OK) {
+        if (c->begun) /* rule (5): the walk has to begin again */
+            slot_expires(space, &slot->next_expire_ms, 1);
         return false;
+    }
     /* Since the cycle began, there may have been a SWAPDB, a migration of the slot, a REPLICAOF or a pause of writes. */
     if (t->space != space || atomic_load(&s->still[number]) || !set_may_remove_keys(s)) {
         slot_expires(space, &slot->next_expire_ms, 1);

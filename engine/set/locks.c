@@ -111,6 +111,20 @@ static void stops_writer_set(struct txn *t, bool stops)
     atomic_store(&t->set->transfers.barred, stops);
 }
 
+/* With no slot locked. */
+static void writer_stop(struct txn *t)
+{
+    pthread_mutex_lock(&t->set->pass);
+    stops_writer_set(t, true);
+    transfers_complete(t->set, false);
+}
+
+static void writer_resume(struct txn *t)
+{
+    stops_writer_set(t, false);
+    pthread_mutex_unlock(&t->set->pass);
+}
+
 /* ---- In order ---- */
 
 /* ERR_AGAIN: t->blocked says for how long it has been occupied. ERR_BUSY: this thread may not wait. */
@@ -137,7 +151,7 @@ static enum err lock_alone(struct txn *t, pthread_mutex_t *lock, const atomic_uc
 static enum err lock_long(struct txn *t, slot_t slot, const struct txn_options *options)
 {
     struct set *s = t->set;
-    bool is_crowded = options->yields && atomic_fetch_add(&s->long_holds.clients, 1) >= LONG_HOLD_WAITERS;
+    bool is_crowded = options->yields && atomic_fetch_add(&s->long_holds.clients, 1) >= long_hold_waiters_max(s);
     enum err e = ERR_AGAIN;
 
     if (is_crowded || options->skips_long)
@@ -147,6 +161,18 @@ static enum err lock_long(struct txn *t, slot_t slot, const struct txn_options *
     if (options->yields)
         atomic_fetch_sub(&s->long_holds.clients, 1);
     return e;
+}
+
+/* Waits until that slot has been free, and lets the writer work meanwhile. */
+static enum err await_long(struct txn *t, slot_t slot, const struct txn_options *options)
+{
+    if (options->stops_writer)
+        writer_resume(t);
+    TRY(lock_long(t, slot, options));
+    pthread_mutex_unlock(&t->set->locks[slot]);
+    if (options->stops_writer)
+        writer_stop(t);
+    return OK;
 }
 
 /* A first try has failed. Errors as in may_wait_for, and ERR_BUSY also asks the caller to let go of its other slots. */
@@ -180,13 +206,12 @@ static enum err lock_all(struct txn *t, const slot_t *slots, size_t count, const
         check(i == 0 || slots[i - 1] < slot);
         if (__builtin_expect(lock_try(&s->locks[slot], options->may_wait ? 1 : LOCK_SPINS), 1))
             continue;
-        if ((e = lock_slowly(t, slot, i == 0, *rounds < LONG_HOLD_ROUNDS, options)) == OK)
+        if ((e = lock_slowly(t, slot, i == 0 && !options->stops_writer, *rounds < LONG_HOLD_ROUNDS, options)) == OK)
             continue;
         while (i-- > 0)
             pthread_mutex_unlock(&s->locks[slots[i]]);
         if (e == ERR_BUSY && long_hold_is(s, slot)) {
-            TRY(lock_long(t, slot, options));
-            pthread_mutex_unlock(&s->locks[slot]);
+            TRY(await_long(t, slot, options));
             ++*rounds;
         }
         return e;
@@ -212,9 +237,7 @@ enum err locks_take(struct txn *t, const slot_t *slots, size_t count, const stru
     }
     if (__builtin_expect(options->stops_writer, 0)) {
         check(options->may_wait);
-        pthread_mutex_lock(&s->pass);
-        stops_writer_set(t, true);
-        transfers_complete(s, false);
+        writer_stop(t);
     }
     while (__builtin_expect((e = lock_all(t, slots, count, options, &rounds)) != OK, 0)) {
         if (e == ERR_AGAIN || !options->may_wait) {
@@ -250,10 +273,8 @@ void locks_release(struct txn *t)
         pthread_mutex_unlock(&s->locks[t->slots[i]]);
     }
     t->slot_count = 0;
-    if (__builtin_expect(t->stops_writer, 0)) {
-        stops_writer_set(t, false);
-        pthread_mutex_unlock(&s->pass);
-    }
+    if (__builtin_expect(t->stops_writer, 0))
+        writer_resume(t);
     if (t->roams)
         pthread_mutex_unlock(&s->roam);
     t->roams = false;

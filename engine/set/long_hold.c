@@ -6,7 +6,7 @@
 #include "base/clock.h"
 #include "engine/set/set_priv.h"
 
-enum { WALKS_MAX = LONG_HOLD_WAITERS * 3 / 2, WALK_LOOK_US = 500 };
+enum { WAITING_PART = 4, WALK_LOOK_US = 500 };
 
 void long_hold_note(struct set *s, slot_t slot)
 {
@@ -49,13 +49,26 @@ void long_hold_await(struct set *s, slot_t slot)
     pthread_mutex_unlock(&s->locks[slot]);
 }
 
+void set_client_threads(struct set *s, unsigned count)
+{
+    atomic_store(&s->long_holds.threads, count);
+}
+
+unsigned long_hold_waiters_max(struct set *s)
+{
+    unsigned part = atomic_load(&s->long_holds.threads) / WAITING_PART;
+
+    return part > 0 ? part : 1;
+}
+
 /* A walk cannot be given up half way. So their number is limited before it is known whether they will have to wait. */
 bool set_walk_begin(struct set *s)
 {
     struct long_holds *h = &s->long_holds;
+    unsigned most = long_hold_waiters_max(s);
 
-    while (atomic_load(&h->visitors) < LONG_HOLD_WAITERS) {
-        if (atomic_fetch_add(&h->walks, 1) < WALKS_MAX)
+    while (atomic_load(&h->visitors) < most) {
+        if (atomic_fetch_add(&h->walks, 1) < most + most / 2)
             return true;
         set_walk_end(s);
         clock_nap_us(WALK_LOOK_US);

@@ -15,13 +15,13 @@
 
 enum {
     LONG_HOLD_MS = 500,
-    LONG_HOLD_ROUNDS = 3,  /* work that must finish gives way so often, and then waits: long commands may follow each other for ever */
-    LONG_HOLD_WAITERS = 8, /* so many transactions of clients, and so many walks, wait on threads of the pool; the others are held back */
+    LONG_HOLD_ROUNDS = 3, /* work that must finish gives way so often, and then waits: long commands may follow each other for ever */
 };
 
 struct set;
 
 struct long_holds {
+    atomic_uint threads;              /* set_client_threads */
     atomic_uint awaited;              /* slots that have a time below */
     atomic_uint clients;              /* transactions of clients that wait for a long hold */
     atomic_uint visitors;             /* threads that wait in slot_visit */
@@ -36,6 +36,9 @@ void long_hold_note(struct set *s, slot_t slot);
 void long_hold_clear(struct set *s, slot_t slot);
 
 bool long_hold_is(struct set *s, slot_t slot);
+
+/* So many transactions of clients, and so many walks, may wait on a thread. The others are held back. */
+unsigned long_hold_waiters_max(struct set *s);
 
 /* Locks the slot. With gives_way, it returns false instead as soon as the slot is known to be held for long. */
 bool slot_lock_or_give_way(struct set *s, slot_t slot, bool gives_way) WARN_UNUSED;

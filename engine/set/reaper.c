@@ -100,29 +100,37 @@ static enum err reap_kind(struct set *s, struct family *f, struct reaper *r, enu
 
 /*
  * The first step waits for the id's own slot, whose holder may still be writing the record that replaces it. After that any slot's lock
- * will do, and the own one may be held all the time by commands that make more garbage.
+ * will do, and the own one may be held all the time by commands that make more garbage. NULL: it gives way to a long command.
  */
-static pthread_mutex_t *lock_for_step(struct set *s, const struct reaper *r)
+static pthread_mutex_t *lock_for_step(struct set *s, struct reaper *r)
 {
-    pthread_mutex_t *lock = &s->locks[r->of.slot];
+    slot_t slot = r->of.slot;
+    msec_t hold_ms;
 
-    if (pthread_mutex_trylock(lock) == 0)
-        return lock;
+    if (pthread_mutex_trylock(&s->locks[slot]) == 0)
+        return &s->locks[slot];
     if (r->behind.size > 0)
-        lock = &s->locks[(r->of.slot + 1) % SLOTS];
-    pthread_mutex_lock(lock);
-    return lock;
+        slot = (slot_t)((slot + 1) % SLOTS);
+    if (slot_lock_or_give_way(s, slot, r->long_holds < LONG_HOLD_ROUNDS))
+        return &s->locks[slot];
+    hold_ms = atomic_load(&s->long_holds.awaited_ms[slot]);
+    r->long_holds += hold_ms > r->long_hold_ms;
+    r->long_hold_ms = hold_ms > r->long_hold_ms ? hold_ms : r->long_hold_ms;
+    return NULL;
 }
 
 static enum err reap_some(struct set *s, struct reaper *r, bool *done)
 {
     const struct garbage *g = &r->of;
     struct family *f;
-    struct batch *b = batch_new();
+    struct batch *b;
     struct buf row = {0};
     pthread_mutex_t *lock = lock_for_step(s, r);
     enum err e = OK;
 
+    if (lock == NULL)
+        return OK;
+    b = batch_new();
     f = store_family(s->store, g->uid);
     if (f != NULL && store_family_born(f) != r->born) { /* another database: it may have an id of this number too */
         r->born = store_family_born(f);
@@ -230,6 +238,8 @@ void reaper_cycle(struct set *s, struct reaper *r)
     }
     if (reaper_backlog(s) <= 1)
         r->caught_up_ms = clock_steady_ms();
+    if (!reaper_is_busy(s))
+        r->long_holds = 0;
 }
 
 /*

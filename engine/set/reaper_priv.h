@@ -14,6 +14,8 @@ struct reaper { /* what the keeper is at */
     msec_t caught_up_ms, paced_ms;
     size_t backlog_allowed; /* when it fell behind */
     uint64_t rows;          /* that it has removed since then */
+    unsigned long_holds;    /* to which it has given way since its list was last empty */
+    msec_t long_hold_ms;    /* the time of the latest, which tells them apart */
 };
 
 void reaper_find(struct set *s);      /* what an earlier life left */

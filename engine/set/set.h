@@ -171,6 +171,9 @@ struct set_figures {
 };
 void set_figures(struct set *s, struct set_figures *out);
 
+/* The number of threads on which commands of clients may wait. Only a part of them is used to wait for long commands. */
+void set_client_threads(struct set *s, unsigned count);
+
 /*
  * Around a client's command that calls set_scan or the like, on a thread that may wait. False: so many of them are waiting for slots that
  * further ones would use up the threads, and the client has to try again later.

@@ -112,6 +112,19 @@ void settle_aside(struct set *s, slot_t slot)
     free(a);
 }
 
+void settle_aside_of_free_slots(struct set *s)
+{
+    for (const struct aside *a = s->aside.first; a != NULL;) {
+        slot_t slot = a->part.slot;
+
+        a = a->next;
+        if (slot_lock_soon(s, slot)) {
+            settle_aside(s, slot);
+            pthread_mutex_unlock(&s->locks[slot]);
+        }
+    }
+}
+
 void settle_elements_now(struct set *s, slot_t slot)
 {
     const struct aside *a;

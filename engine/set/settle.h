@@ -23,6 +23,9 @@ unsigned settle_aside_slot(const struct set *s);
 /* Under pass and the slot's lock: settles what was set aside of it, if anything. */
 void settle_aside(struct set *s, slot_t slot);
 
+/* Under pass, with no slot locked. */
+void settle_aside_of_free_slots(struct set *s);
+
 /* For a transaction that holds the slot and has found flying elements in it: waits until they have landed, and settles them. */
 void settle_elements_now(struct set *s, slot_t slot);
 

@@ -107,15 +107,16 @@ static inline void slot_changed(struct space *space, slot_t number)
     slot_bits_set(&space->changed, number);
 }
 
-/* With the slot locked: something expires then. `bound` is one of the slot's two. */
+/* With the slot locked, or on the keeper's thread: something expires then. `bound` is one of the slot's two. */
 static inline void slot_expires(struct space *space, _Atomic msec_t *bound, msec_t ms)
 {
     msec_t before = atomic_load_explicit(bound, memory_order_relaxed), all;
 
-    if (before != 0 && before <= ms)
-        return;
-    atomic_store(bound, ms); /* expiry.c clears expire_ms and then reads the bounds: one of the two sides must see the other */
-    all = atomic_load(&space->expire_ms);
+    do {
+        if (before != 0 && before <= ms)
+            return;
+    } while (!atomic_compare_exchange_weak(bound, &before, ms));
+    all = atomic_load(&space->expire_ms); /* expiry.c clears it and then reads the bounds: one of the two sides must see the other */
     while ((all == 0 || ms < all) && !atomic_compare_exchange_weak(&space->expire_ms, &all, ms))
         continue;
 }

@@ -199,15 +199,13 @@ static bool is_passed(const struct transfer *x, const void *floor)
     return x->owner == NULL && x->target == NULL && x->position < *(const lsn_t *)floor;
 }
 
-/* Moves the recovery position to the end of the log, or to the replay position, and releases the transfers that it has passed. */
-static enum err release_all(struct set *s, bool locked)
+/* A durable pass has just moved the recovery position: releases the transfers that lie before it. */
+static enum err release_passed(struct set *s)
 {
+    lsn_t floor = atomic_load(&s->floor);
     struct transfer *x;
-    lsn_t floor;
     enum err e = OK;
 
-    TRY(writer_pass_held(s, true, locked));
-    floor = atomic_load(&s->floor);
     while (e == OK && (x = first_that(s, true, is_passed, &floor)) != NULL) {
         e = release(s, x);
         transfer_free(x);
@@ -244,8 +242,8 @@ enum err transfers_step(struct set *s)
     pthread_mutex_lock(&s->pass);
     if ((x = first_that(s, false, needs_copy, NULL)) != NULL)
         e = transfer_advance(s, x, false);
-    else if (atomic_load(&s->replaying) == 0 && transfers_exist(s))
-        e = release_all(s, false);
+    else if (atomic_load(&s->replaying) == 0 && transfers_exist(s) && (e = writer_pass_in_rounds(s)) == OK)
+        e = release_passed(s);
     pthread_mutex_unlock(&s->pass);
     return e;
 }
@@ -259,7 +257,8 @@ static enum err complete(struct set *s, bool locked)
         parcels_deliver_locked(s);
     for (struct transfer *x; (x = first_that(s, false, needs_copy, NULL)) != NULL;)
         TRY(transfer_advance(s, x, locked));
-    return release_all(s, locked);
+    TRY(writer_pass_held(s, true, locked));
+    return release_passed(s);
 }
 
 void transfers_complete(struct set *s, bool locked)

@@ -174,8 +174,10 @@ static enum err pass_giving_way(struct set *s, enum pass_kind kind, unsigned *bu
 /* Waits a moment for the slot, and returns whether it was free. Others may have `pass` meanwhile, unless objects are set aside. */
 static bool look_at_busy(struct set *s, slot_t busy)
 {
-    bool keeps_pass = settle_aside_slot(s) < SLOTS, was_free;
+    bool keeps_pass, was_free;
 
+    settle_aside_of_free_slots(s);
+    keeps_pass = settle_aside_slot(s) < SLOTS;
     if (!keeps_pass)
         pthread_mutex_unlock(&s->pass);
     if ((was_free = slot_visit_within(s, busy, BUSY_LOOK_MS))) {
@@ -202,14 +204,11 @@ static enum err pass_round(struct set *s, enum pass_kind kind, bool *is_complete
     return OK;
 }
 
-static enum err pass(struct set *s, enum pass_kind kind, bool with_transfers)
+static enum err pass_in_rounds(struct set *s, enum pass_kind kind)
 {
     bool is_complete = false;
     enum err e = OK;
 
-    pthread_mutex_lock(&s->pass);
-    if (with_transfers)
-        transfers_complete(s, false);
     for (unsigned round = 0; round < LONG_HOLD_ROUNDS && e == OK && !is_complete; round++)
         e = pass_round(s, kind, &is_complete);
     for (unsigned slot; (slot = settle_aside_slot(s)) < SLOTS;) {
@@ -217,8 +216,22 @@ static enum err pass(struct set *s, enum pass_kind kind, bool with_transfers)
         settle_aside(s, (slot_t)slot);
         pthread_mutex_unlock(&s->locks[slot]);
     }
-    if (e == OK && !is_complete)
-        e = pass_held(s, kind, false);
+    return e == OK && !is_complete ? pass_held(s, kind, false) : e;
+}
+
+enum err writer_pass_in_rounds(struct set *s)
+{
+    return pass_in_rounds(s, PASS_DURABLE);
+}
+
+static enum err pass(struct set *s, enum pass_kind kind, bool with_transfers)
+{
+    enum err e;
+
+    pthread_mutex_lock(&s->pass);
+    if (with_transfers)
+        transfers_complete(s, false);
+    e = pass_in_rounds(s, kind);
     pthread_mutex_unlock(&s->pass);
     return e;
 }

@@ -20,7 +20,8 @@ struct flight *flight_new(void);
 void flight_free(struct flight *f);
 enum err writer_pass(struct set *s, bool flush_always);
 enum err writer_pass_held(struct set *s, bool flush_always, bool locked); /* with pass held; it does not wait for transfers */
-void writer_check(enum err e);                                            /* ends the process if the store has refused a write */
+enum err writer_pass_in_rounds(struct set *s); /* the same with a flush, but it may release pass while a slot is held for long */
+void writer_check(enum err e);                 /* ends the process if the store has refused a write */
 enum err writer_flush(struct set *s);
 
 /*

@@ -74,6 +74,6 @@ static enum err clusterscan(struct call *c) /* CLUSTERSCAN cursor [MATCH pattern
 }
 
 static const struct command_binding rows[] = {
-    {"clusterscan", clusterscan, WAITS | COMMAND_WALKS},
+    {"clusterscan", clusterscan, WAITS | COMMAND_WALKS | COMMAND_WALKS_ALL},
 };
 const struct command_table cmd_clusterscan_table = COMMAND_TABLE(rows);

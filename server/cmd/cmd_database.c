@@ -244,8 +244,8 @@ static enum err swapdb(struct call *c) /* SWAPDB index1 index2 */
 
 static const struct command_binding rows[] = {
     {"dbsize", dbsize, COMMAND_NO_TXN | COMMAND_ALONE},
-    {"keys", keys, COMMAND_NO_TXN | COMMAND_SLOW | COMMAND_WALKS},
-    {"randomkey", randomkey, COMMAND_NO_TXN | COMMAND_SLOW | COMMAND_WALKS},
+    {"keys", keys, COMMAND_NO_TXN | COMMAND_SLOW | COMMAND_WALKS | COMMAND_WALKS_ALL},
+    {"randomkey", randomkey, COMMAND_NO_TXN | COMMAND_SLOW | COMMAND_WALKS | COMMAND_WALKS_ALL},
     {"flushdb", flushdb, COMMAND_NO_TXN | COMMAND_SLOW | COMMAND_FLUSHES},
     {"flushall", flushall, COMMAND_NO_TXN | COMMAND_SLOW | COMMAND_FLUSHES},
     {"swapdb", swapdb, COMMAND_NO_TXN | COMMAND_SLOW | COMMAND_FLUSHES},

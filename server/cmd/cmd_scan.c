@@ -131,6 +131,6 @@ static enum err scan(struct call *c) /* SCAN cursor [MATCH pattern] [COUNT count
 static const struct command_binding rows[] = {
     {"hscan", hscan, 0},
     {"sscan", sscan, 0},
-    {"scan", scan, COMMAND_NO_TXN | COMMAND_SLOW | COMMAND_WALKS},
+    {"scan", scan, COMMAND_NO_TXN | COMMAND_SLOW | COMMAND_WALKS | COMMAND_WALKS_ALL},
 };
 const struct command_table cmd_scan_table = COMMAND_TABLE(rows);

@@ -18,6 +18,7 @@ enum { /* How the executor runs it, beyond what the facts say. */
     COMMAND_SLOW = 2,    /* may take long or wait for the disk: always run on a pool thread (KEYS, SCAN, SAVE) */
     COMMAND_CONNECTION = 4, /* changes the connection itself; run by server/run directly (MULTI, EXEC, AUTH, HELLO, QUIT) */
     COMMAND_WALKS = 2048,  /* NO_TXN, and lists or counts keys of any slot (KEYS, SCAN): inside EXEC it runs with every slot locked */
+    COMMAND_WALKS_ALL = 131072, /* WALKS, and may have to wait for any slot, so only some run at once (set_walk_begin) */
     COMMAND_ALL_SLOTS = 16, /* in a transaction that holds every slot */
     COMMAND_ALONE = 32,     /* NO_TXN, and inside EXEC it runs with the slots locked: it waits neither for a slot nor for
                              * a lock whose owner may do so */

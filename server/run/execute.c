@@ -532,7 +532,7 @@ enum executed execute(struct executor *x, struct session *s, const struct slice 
         settle(s, command, out, mark);
         return EXECUTE_DONE;
     }
-    if ((command->how & COMMAND_WALKS) != 0 && x->may_wait && s->client != NULL)
+    if ((command->how & COMMAND_WALKS_ALL) != 0 && x->may_wait && s->client != NULL)
         result = run_walk(x, s, command, argv, argc, raw, out);
     else if ((command->how & COMMAND_NO_TXN) != 0)
         result = run_without_txn(x, s, command, argv, argc, raw, out);

@@ -4,7 +4,7 @@ import socket
 import time
 from typing import Any, Iterator
 
-from harness.big_keys import check_folder
+from harness.big_keys import check_folder, fill_commands, pour
 from harness.bounded import Watched
 from harness.cluster import Cluster, take_all_slots
 from harness.http import get, with_port
@@ -97,6 +97,39 @@ def _() -> None:
         equal((must(node, "GET", KEY), must(node, "DBSIZE")), (b"value", count + 1))
         node.stop()
         check_folder(node)
+
+
+@test("neither MOVE of a large key nor FLUSHDB in a transaction stops the writer during a long command")
+def _() -> None:
+    for requests in ([("MOVE", HIGHER, 1)], [("SELECT", 1), ("MULTI",), ("FLUSHDB",), ("EXEC",)]):
+        with Server(maxmemory="16mb") as node, node.connect() as c, node.connect() as other:
+            pour(c, fill_commands("hash", HIGHER, 0, 60000))
+            c.must("SAVE")
+            with long_command(node):
+                for words in requests:
+                    other.send(*words)
+                time.sleep(1)
+                pour(c, (("SET", f"{{{LOWER}}}{i}", "v" * 4000) for i in range(3000)))
+                wait_until(lambda: int(node.info("cairn")["set_drained_objects"]) > 1000, 30, "the keys are written")
+            true(all(other.read()[0] != "-" for _ in requests), requests)
+
+
+@test("expiry goes on in a slot after a long command has interrupted it, and elsewhere while deleted rows wait for that slot")
+def _() -> None:
+    with Server(enable_debug_command="yes") as node, node.connect() as c:
+        c.must("DEBUG", "SET-ACTIVE-EXPIRE", 0)
+        pour(c, fill_commands("hash", "{b}deleted", 0, 20000))
+        c.must("SAVE")
+        c.must("EVAL", "for i = 1, 100000 do redis.call('SET', '{b}' .. i, 1, 'PX', 1) end", 1, KEY)
+        c.must("DEBUG", "SET-ACTIVE-EXPIRE", 1)
+        wait_until(lambda: node.info("stats")["expired_keys"] != "0", 30, "expiry has begun", step=0.002)
+        c.must("DEL", "{b}deleted")
+        with long_command(node):
+            time.sleep(1)
+            before = node.info("stats")["expired_keys"]
+            c.must("SET", HIGHER, 1, "PX", 1)
+            wait_until(lambda: node.info("stats")["expired_keys"] != before, 30, "the key in another slot expires")
+        wait_until(lambda: c.must("DBSIZE") == 1, 30, "all keys expire")
 
 
 @test("a full cache evicts from other slots during a long command")
