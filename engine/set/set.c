@@ -304,6 +304,17 @@ uint64_t set_slot_keys(struct set *s, unsigned db, slot_t slot)
     return keys;
 }
 
+bool set_slot_keys_soon(struct set *s, unsigned db, slot_t slot, uint64_t *out)
+{
+    const struct space *space = set_space(s, db);
+
+    if (!slot_visit_within(s, slot, 0))
+        return false;
+    *out = space != NULL ? space->slots[slot].keys : 0;
+    slot_leave(s, slot);
+    return true;
+}
+
 static uint64_t positive(int64_t v)
 {
     return v > 0 ? (uint64_t)v : 0;

@@ -46,6 +46,7 @@ uint64_t set_keys(struct set *s, unsigned db);            /* exact, O(1), hidden
 uint64_t set_expires(struct set *s, unsigned db);
 msec_t set_average_ttl(struct set *s, unsigned db); /* of keys with an expiry, from samples in memory; 0: unknown */
 uint64_t set_slot_keys(struct set *s, unsigned db, slot_t slot); /* exact, O(1): COUNTKEYSINSLOT */
+bool set_slot_keys_soon(struct set *s, unsigned db, slot_t slot, uint64_t *out) WARN_UNUSED; /* for workers; false: the slot is busy */
 
 /*
  * The keys of a hidden slot are there for who names them or the slot, but not for who walks over all slots: set_scan of all,

@@ -12,6 +12,7 @@
 #include "server/cluster/cluster_service.h"
 #include "server/cmd/args.h"
 #include "server/cmd/cmd_cluster_priv.h"
+#include "server/run/execute.h"
 #include "server/run/slot_usage.h"
 
 /* ---- One slot ---- */
@@ -24,6 +25,7 @@ static enum err cluster_keyslot(struct call *c)
 
 static enum err cluster_countkeysinslot(struct call *c)
 {
+    uint64_t keys;
     int64_t slot;
 
     NEEDS_CLUSTER(c);
@@ -31,7 +33,11 @@ static enum err cluster_countkeysinslot(struct call *c)
         return ERR_NOT_INTEGER;
     if (slot < 0 || slot >= SLOTS)
         return reply_error(c, "ERR Invalid slot");
-    return reply_int(c, (int64_t)set_slot_keys(node_set(c->node), 0, (slot_t)slot));
+    if (c->executor->may_wait)
+        keys = set_slot_keys(node_set(c->node), 0, (slot_t)slot);
+    else if (!set_slot_keys_soon(node_set(c->node), 0, (slot_t)slot, &keys))
+        return ERR_BUSY;
+    return reply_int(c, (int64_t)keys);
 }
 
 struct taker {
@@ -220,7 +226,7 @@ static enum err cluster_slot_stats(struct call *c)
 }
 
 static const struct command_binding rows[] = {
-    {"cluster|countkeysinslot", cluster_countkeysinslot, COMMAND_NO_TXN | COMMAND_SLOW | COMMAND_WALKS},
+    {"cluster|countkeysinslot", cluster_countkeysinslot, COMMAND_NO_TXN | COMMAND_WALKS},
     {"cluster|getkeysinslot", cluster_getkeysinslot, COMMAND_NO_TXN | COMMAND_SLOW | COMMAND_WALKS},
     {"cluster|keyslot", cluster_keyslot, QUICK},
     {"cluster|slot-stats", cluster_slot_stats, WAITS | COMMAND_WALKS},
