@@ -96,6 +96,15 @@ static bool gains_slots_after(const struct catalog_run *r, msec_t time_ms)
     return false;
 }
 
+/* The archiver may not have noticed that its node stepped down before that began another history. */
+static bool is_last_of_node(const struct catalog *c, const struct catalog_run *r)
+{
+    for (const struct catalog_run *other = c->runs; other != c->runs + c->run_count; other++)
+        if (other->run.reached_ms > r->run.reached_ms && strcmp(other->notes.node, r->notes.node) == 0)
+            return false;
+    return true;
+}
+
 /* A master without slots that was still archiving around the time of a backup. */
 static bool may_gain_slots(const struct catalog_run *r, const struct catalog_backup *b)
 {
@@ -131,7 +140,7 @@ static void keep_bases(struct prune *p)
 
         for (const struct catalog_run *r = c->runs; p->stays[i] && !b->partial && r != c->runs + c->run_count; r++)
             if (c->histories[r->history].owner == b->owner && !is_base_of(c, b, r->history) &&
-                (gains_slots_after(r, b->manifest.time_ms) || may_gain_slots(r, b)))
+                (gains_slots_after(r, b->manifest.time_ms) || (may_gain_slots(r, b) && is_last_of_node(c, r))))
                 keep_base(p, i, r->history);
     }
 }
