@@ -75,7 +75,8 @@ def _():
                 ([("MULTI",), *each(120, lambda i: ("HSTRLEN", "hash", i)), ("EXEC",)], [[5000] * 60]),
                 ([("HSET", "hash", *joined(180, lambda i: (i, "new")))], [0]),
                 ([("SMISMEMBER", "set", *each(0, value))], [[1] * 60]),
-                (each(60, lambda i: ("SREM", "set", value(i))), [1] * 60),
+                (each(240, lambda i: ("HDEL", "hash", i)), [1] * 60),       # a pipeline must be short enough to arrive at once
+                ([("SREM", "set", *each(60, value))], [60]),
                 ([("ZMSCORE", "zset", *each(0, value))], [each(0, lambda i: b"%d" % i)]),
                 ([("ZADD", "zset", "CH", *joined(60, lambda i: (-1, value(i))))], [60]),
                 ([("ZADD", "zset", "XX", "CH", *joined(120, lambda i: (-1, value(i))))], [60])):
