@@ -69,10 +69,10 @@ static bool wait_settled(struct moves *m, msec_t at_most_ms)
 }
 
 /* Until a claim may be made, as far as epochs go: if not in time, may_claim says no. */
-static void wait_reserved(struct move *v, uint64_t above)
+static void wait_reserved(struct move *v, uint64_t above, msec_t end)
 {
     struct moves *m = v->moves;
-    msec_t end = clock_steady_ms() + RESERVE_MS, asked = 0;
+    msec_t asked = 0;
 
     while (!move_reserved(m, above, &asked) || !is_settled(m)) {
         if (clock_steady_ms() >= end || moves_stopping(m) || !atomic_load(&v->live))
@@ -151,6 +151,7 @@ static enum err compare(struct call *c, struct move *v)
 struct claim {
     struct move *v;
     uint64_t epoch; /* of the source */
+    bool is_early;  /* refused because another claim is still open, or has used the reserved epoch */
 };
 
 bool arrive_take_up(struct move *v)
@@ -167,27 +168,39 @@ bool arrive_take_up(struct move *v)
 /* True: it is claimed, before anything else happens to the core. */
 static bool may_claim(void *context, struct cluster *core)
 {
-    const struct claim *claim = context;
+    struct claim *claim = context;
     struct cluster_service *service = claim->v->moves->service;
     const struct handover h = move_handover(claim->v);
 
-    return !cluster_service_writes_held(service) && cluster_service_may_write(service) && handover_reserved(core, claim->epoch) &&
+    claim->is_early = !handover_reserved(core, claim->epoch) || !handover_is_settled(core);
+    return !claim->is_early && !cluster_service_writes_held(service) && cluster_service_may_write(service) &&
            handover_may_claim(core, &h) && arrive_take_up(claim->v);
 }
 
-static enum err claim(struct moves *m, struct call *c, struct move *v, uint64_t epoch)
+/* Jobs that finish together wait for the same epoch. One of them takes it, and the others wait again. */
+static bool claim_in_turn(struct moves *m, struct move *v, uint64_t epoch)
 {
     struct claim claim = {.v = v, .epoch = epoch};
     const struct cluster_event event = {.type = CLUSTER_EVENT_CLAIM, .slots = v->slots, .slot_count = v->slot_count,
                                         .epoch_above = epoch};
+    msec_t end = clock_steady_ms() + RESERVE_MS;
 
-    wait_reserved(v, epoch);
-    busy_mark_slots(node_busy(m->node), v->slots, v->slot_count);
-    if (!cluster_service_step_if(m->service, may_claim, &claim, &event)) {
+    do {
+        wait_reserved(v, epoch, end);
+        move_step_delay(v, MOVE_STEP_RESERVED);
+        busy_mark_slots(node_busy(m->node), v->slots, v->slot_count);
+        if (cluster_service_step_if(m->service, may_claim, &claim, &event))
+            return true;
         if (busy_release_slots(node_busy(m->node), v->slots, v->slot_count))
             clients_retry_held(node_clients(m->node));
+    } while (claim.is_early && clock_steady_ms() < end && !moves_stopping(m) && atomic_load(&v->live));
+    return false;
+}
+
+static enum err claim(struct moves *m, struct call *c, struct move *v, uint64_t epoch)
+{
+    if (!claim_in_turn(m, v, epoch))
         return reply_error(c, "ERR the slots are no longer the source's, or this node no master that may take them now");
-    }
     c->session->arrival = NULL;
     move_set_state(v, MOVE_CONFIRMING, NULL);
     atomic_store(&v->holding, true);

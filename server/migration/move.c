@@ -242,14 +242,15 @@ bool moves_stopping(struct moves *m)
     return is;
 }
 
-static const char *const step_names[MOVE_STEPS] = {"", "starting", "snapshot", "streaming", "leaving", "finish", "claiming", "claimed"};
+static const char *const step_names[MOVE_STEPS] = {
+    "", "starting", "snapshot", "streaming", "leaving", "finish", "reserved", "claiming", "claimed"};
 
 void move_step_delay(struct move *v, enum move_step step)
 {
     struct moves *m = v->moves;
     const enum move_step delayed = atomic_load(&m->delayed_step);
 
-    if (delayed != MOVE_STEP_ANY && delayed != step)
+    if (delayed != step && (delayed != MOVE_STEP_ANY || step == MOVE_STEP_RESERVED))
         return;
     if (delayed == step)
         log_event(LOG_NOTICE, "slot_migration_delayed name=%s step=%s", v->name, step_names[step]);

@@ -38,6 +38,7 @@ enum move_step {
     MOVE_STEP_STREAMING,
     MOVE_STEP_LEAVING, /* source, synchronous: "leaving" is committed, and FINISH is not sent */
     MOVE_STEP_FINISH,  /* target: FINISH has come */
+    MOVE_STEP_RESERVED, /* target: an epoch is reserved for the claim. It has a deadline, so MOVE_STEP_ANY leaves it out */
     MOVE_STEP_CLAIMING, /* target, synchronous: the keys are committed, and "claimed" is not written */
     MOVE_STEP_CLAIMED, /* target: FINISH is not answered */
     MOVE_STEPS,

@@ -189,3 +189,13 @@ def _() -> None:
             with node.connect() as there:
                 there.must("READONLY")
                 equal(there.must("XINFO", "STREAM", "{b}", "FULL", "COUNT", 3)[-1], wanted[-1], "the groups")
+
+
+@test("two migrations that have reserved the same epoch on their target both succeed")
+def _() -> None:
+    with Cluster(3, **OPTIONS) as cluster:
+        first, second, target = cluster.nodes
+        must(target, "DEBUG", "SLOT-MIGRATION-DELAY", 300, "reserved")
+        start(cluster, first, target, (0, 10))
+        start(cluster, second, target, (6000, 6010))
+        equal([finished(source)["state"] for source in (first, second)], ["success"] * 2)
