@@ -73,6 +73,19 @@ def _() -> None:
         equal(len(bucket.names()), 2)
 
 
+@test("push --delete does not replace the last segment by a truncated one")
+def _() -> None:
+    with Mock() as mock:
+        folder, bucket = folder_and_bucket(mock)
+        with Server(**archiving(folder)) as node:
+            folder.backup(node)
+            archive_rounds(node, 1)
+        folder.run("push", bucket.path)
+        os.truncate(segments(folder)[-1], 20)
+        folder.run("push", "--delete", bucket.path, status=1)
+        bucket.run("verify")
+
+
 @test("push sends no backup that needs a damaged file, but the others")
 def _() -> None:
     with Mock() as mock, Server() as node:

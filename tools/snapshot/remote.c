@@ -181,11 +181,11 @@ static bool needs_copy(const struct objects *from, const struct objects *to, con
 }
 
 /* For the objects that have no checksum in their name. */
-static bool is_truncated(const struct objects *from, const struct objects *to, const struct object *o)
+static bool is_truncated(const struct objects *to, const struct object *o)
 {
     const struct object *there = find(to, o);
 
-    return o->kind != KIND_FILE && there != NULL && o->bytes < there->bytes && !may_change(from, o);
+    return (o->kind == KIND_SEGMENT || o->kind == KIND_MANIFEST) && there != NULL && o->bytes < there->bytes;
 }
 
 static void objects_free(struct objects *o)
@@ -260,7 +260,7 @@ static enum err copy_part(struct remote *r, const struct objects *from, const st
             continue;
         if (!needs_copy(from, to, o)) {
             r->same++;
-        } else if (is_truncated(from, to, o)) {
+        } else if (is_truncated(to, o)) {
             pass_over(r, o, "is shorter in the source than its copy");
         } else {
             TRY(copy(r, o));
