@@ -157,6 +157,24 @@ def _() -> None:
         true("status:damaged" in bucket.run("verify", status=1), "the loss is found")
 
 
+@test("verify reads the files of a backup that has replaced a pruned one meanwhile")
+def _() -> None:
+    def replace_by_damaged(request: Request) -> None:
+        if request.operation == "GetObject" and "/files/" in request.name:
+            mock.fault = lambda _: None
+            fill(node, 1)
+            bucket.backup(node)
+            bucket.run("prune", "--keep-last=1")
+            largest = max(mock.objects, key=lambda name: len(mock.objects[name]))
+            mock.objects[largest] = bytes(len(mock.objects[largest]))
+
+    with Mock() as mock, Server() as node:
+        bucket = mock.repository()
+        bucket.backup(node)
+        mock.fault = replace_by_damaged
+        true("status:damaged" in bucket.run("verify", status=1), "the damage is found")
+
+
 @test("a test restore removes the data that a killed one has left, unless that is still in use")
 def _() -> None:
     repository, scratch, killer = Repository(), temporary_folder(), pathlib.Path(temporary_folder(), "server")

@@ -89,7 +89,8 @@ struct verify {
     struct repository *repository;
     struct catalog *catalog;
     struct progress progress;
-    struct buf vanished; /* struct repository_file: they were listed, but could not be found when their turn came */
+    struct buf read; /* struct repository_file, sorted by id: the files of the first listing that have been read */
+    bool vanished;   /* another one of them could not be found when its turn came */
     uint64_t findings;
     uint64_t failed_drills;
     uint64_t open_gaps; /* they last until now, and no backup has ended them */
@@ -190,8 +191,22 @@ static void inner_paths_note(const struct verify *v, const struct manifest *m, c
         }
 }
 
-/* Every file that is there, whether a backup names it or not. */
-static void verify_files(struct verify *v)
+static int by_id(const void *a, const void *b)
+{
+    const struct repository_file *left = a, *right = b;
+
+    return strcmp(left->id, right->id);
+}
+
+static bool was_read(const struct verify *v, const struct repository_file *f)
+{
+    const struct repository_file *known = v->read.size > 0 ? bsearch(f, v->read.data, v->read.size / sizeof *f, sizeof *f, by_id) : NULL;
+
+    return known != NULL && known->sum == f->sum;
+}
+
+/* Every file that is there, whether a backup names it or not. Of a second listing, only those that have not been read yet. */
+static void verify_files(struct verify *v, bool is_first_listing)
 {
     size_t count;
     const struct repository_file *files = repository_files(v->repository, &count);
@@ -202,11 +217,15 @@ static void verify_files(struct verify *v)
         if (v->catalog->backups[i].damage == NULL)
             inner_paths_note(v, &v->catalog->backups[i].manifest, files, inner_paths);
     for (size_t i = 0; i < count; i++) {
-        enum err e = verify_file(v, &files[i], inner_paths[i]);
+        enum err e = is_first_listing || !was_read(v, &files[i]) ? verify_file(v, &files[i], inner_paths[i]) : OK;
 
-        if (e == ERR_NOT_FOUND && s3_is_url(repository_path(v->repository)))
-            buf_append(&v->vanished, &files[i], sizeof files[i]);
-        else if (e != OK)
+        if (is_first_listing && e == ERR_NOT_FOUND && s3_is_url(repository_path(v->repository))) {
+            v->vanished = true;
+            continue;
+        }
+        if (is_first_listing)
+            buf_append(&v->read, &files[i], sizeof files[i]);
+        if (e != OK)
             found(v, err_text());
     }
     free(inner_paths);
@@ -230,14 +249,13 @@ static void verify_close(struct verify *v)
 /* A reader of a bucket has no lock, so prune may have run while the files were read. The rest is then checked against a new listing. */
 static enum err follow_prune(struct verify *v, const char *path)
 {
-    const struct repository_file *vanished = (const void *)v->vanished.data;
     struct repository_names names;
     bool pruned;
 
     if (!s3_is_url(path))
         return OK;
     TRY(repository_names(v->repository, &names));
-    pruned = v->vanished.size > 0 || names.count < v->catalog->backup_count;
+    pruned = v->vanished || names.count < v->catalog->backup_count;
     for (size_t i = 0; i < v->catalog->backup_count && !pruned; i++)
         pruned = strcmp(names.names[i], v->catalog->backups[i].name) != 0;
     repository_names_free(&names);
@@ -245,12 +263,7 @@ static enum err follow_prune(struct verify *v, const char *path)
         return OK;
     verify_close(v);
     TRY(verify_open(v, path));
-    for (size_t i = 0; i < v->vanished.size / sizeof *vanished; i++) {
-        const struct repository_file *listed = repository_find(v->repository, vanished[i].id);
-
-        if (listed != NULL && verify_file(v, listed, NULL) != OK)
-            found(v, err_text());
-    }
+    verify_files(v, false);
     return OK;
 }
 
@@ -388,13 +401,13 @@ static enum err verify(const char **words, size_t count)
         e = owners_find(v.catalog, owner_name, &(size_t){0});
     if (e == OK) {
         progress_begin(&v.progress);
-        verify_files(&v);
+        verify_files(&v, true);
         e = follow_prune(&v, words[0]);
     }
     if (e == OK)
         e = verify_all(&v, count > 1 ? words[1] : "latest");
     verify_close(&v);
-    buf_free(&v.vanished);
+    buf_free(&v.read);
     return e;
 }
 
