@@ -79,7 +79,7 @@ enum err drill_run(const struct drill *d, const struct plan_options *what)
 
     TRY(plan_make(d->repository, what, &plan));
     for (size_t i = 0; i < plan.sources.count && e == OK; i++) {
-        e = helper_folder_in(d->scratch != NULL ? d->scratch : scratch_folder(), dir);
+        e = scratch_make(d->scratch != NULL ? d->scratch : scratch_folder(), dir, sizeof dir);
         if (e != OK)
             break;
         e = node_drill(d, &plan, i, dir);

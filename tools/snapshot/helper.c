@@ -40,23 +40,11 @@ struct helper {
 
 /* ---- Folders ---- */
 
-static enum err make_folder(const char *parent, const char *name, char dir[VFS_PATH_MAX])
-{
-    if (snprintf(dir, VFS_PATH_MAX, "%s/%s", parent, name) >= VFS_PATH_MAX)
-        return err_set(ERR_INVALID, "the path is too long");
-    return mkdtemp(dir) != NULL ? OK : repository_failed(dir);
-}
-
-enum err helper_folder_in(const char *parent, char dir[VFS_PATH_MAX])
-{
-    return scratch_make(parent, dir, VFS_PATH_MAX);
-}
-
 enum err helper_folder(const char *parent, char dir[VFS_PATH_MAX])
 {
-    if (parent != NULL && make_folder(parent, "open-XXXXXX", dir) == OK)
+    if (parent != NULL && snprintf(dir, VFS_PATH_MAX, "%s/open-XXXXXX", parent) < VFS_PATH_MAX && mkdtemp(dir) != NULL)
         return OK;
-    return helper_folder_in(scratch_folder(), dir);
+    return scratch_make(scratch_folder(), dir, VFS_PATH_MAX);
 }
 
 /* ---- The program ---- */

@@ -42,7 +42,5 @@ enum err helper_open_node(const struct helper_data *d, char dir[VFS_PATH_MAX], s
 
 /* An empty folder that nobody else uses: in `parent`, or in TMPDIR. */
 enum err helper_folder(const char *parent, char dir[VFS_PATH_MAX]) WARN_UNUSED;
-/* The same, in `parent` only. */
-enum err helper_folder_in(const char *parent, char dir[VFS_PATH_MAX]) WARN_UNUSED;
 
 #endif
