@@ -231,20 +231,26 @@ void message_send_published(struct cluster *c, struct link *l)
     buf_free(&l->published);
 }
 
-void message_send_update(struct cluster *c, struct node *to, const struct node *subject)
+void message_send_slots(struct cluster *c, struct node *to, const struct node *subject, const uint8_t *slots)
 {
-    uint8_t claimed[SLOT_BYTES];
-    struct codec_update body = {.config_epoch = subject->config_epoch, .slots = claimed};
+    struct codec_update body = {.config_epoch = subject->config_epoch, .slots = slots};
     struct buf b = {0};
 
     if (!node_reachable(to) || subject->open_count > 0) /* it yields to what we do not know: it speaks for itself (claim.h) */
         return;
-    for (size_t i = 0; i < SLOT_BYTES; i++) /* a mark belongs to the owner, so no other node's bit is cut */
-        claimed[i] = (uint8_t)(subject->slots[i] & ~c->unclaimed[i]);
     memcpy(body.id, subject->id, sizeof body.id);
     begin(c, &b, CODEC_UPDATE, 0, NULL);
     codec_write_update(&b, &body);
     send_on(c, to->out, CODEC_UPDATE, end(c, &b, 0, 0));
+}
+
+void message_send_update(struct cluster *c, struct node *to, const struct node *subject)
+{
+    uint8_t claimed[SLOT_BYTES];
+
+    for (size_t i = 0; i < SLOT_BYTES; i++) /* a mark belongs to the owner, so no other node's bit is cut */
+        claimed[i] = (uint8_t)(subject->slots[i] & ~c->unclaimed[i]);
+    message_send_slots(c, to, subject, claimed);
 }
 
 void message_send_vote(struct cluster *c, struct node *to, const uint8_t *ballots)

@@ -29,6 +29,8 @@ void message_send_published(struct cluster *c, struct link *l);
 
 /* Tells `to` who owns subject's slots, and with which epoch. */
 void message_send_update(struct cluster *c, struct node *to, const struct node *subject);
+/* The same UPDATE, but it names these slots instead of those that the subject is known to claim. */
+void message_send_slots(struct cluster *c, struct node *to, const struct node *subject, const uint8_t *slots);
 
 /* A vote, AUTH_ACK. ballots: CODEC_SLOTS_SIZE bytes of ballot_write; NULL: none. */
 void message_send_vote(struct cluster *c, struct node *to, const uint8_t *ballots);

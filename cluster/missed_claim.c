@@ -7,10 +7,24 @@
 #include "cluster/node.h"
 #include "cluster/sync_shard.h"
 
-static bool lacks_slots(const struct cluster *c, const struct node *master, const struct codec_header *h)
+/*
+ * The slots to report. Those that the master's last message left out count too, because a SETSLOT may have overtaken that message. But
+ * a candidate adopts the slots that come with a new epoch without asking anybody, so it hears of the doubtful ones at its next request.
+ * A synchronous shard has its ledger for these.
+ */
+static void reported_slots(const struct cluster *c, const struct node *candidate, const struct codec_header *h, uint8_t *out)
+{
+    const struct node *master = candidate->master;
+    bool with_doubtful = master->config_epoch == h->config_epoch && !candidate->sync.capable;
+
+    for (unsigned byte = 0; byte < SLOT_BYTES; byte++)
+        out[byte] = with_doubtful ? master->slots[byte] : (uint8_t)(master->slots[byte] & ~c->unclaimed[byte]);
+}
+
+static bool lacks_slots(const uint8_t *slots, const struct codec_header *h)
 {
     for (unsigned byte = 0; byte < SLOT_BYTES; byte++)
-        if ((master->slots[byte] & ~c->unclaimed[byte] & ~h->slots[byte]) != 0)
+        if ((slots[byte] & ~h->slots[byte]) != 0)
             return true;
     return false;
 }
@@ -39,25 +53,27 @@ static bool claims_lost_slots(const struct cluster *c, const struct node *master
     return false;
 }
 
-static bool needs_update(const struct cluster *c, const struct node *candidate, const struct codec_header *h)
+static bool needs_update(const struct cluster *c, const struct node *candidate, const struct codec_header *h, const uint8_t *slots)
 {
     const struct node *master = candidate->master;
-    bool lacks_epoch;
+    bool lacks_epoch = master->config_epoch > h->config_epoch;
 
-    if (master == NULL || master->config_epoch < h->config_epoch)
-        return false;
-    lacks_epoch = master->config_epoch > h->config_epoch;
     if (lacks_epoch && candidate->sync.capable) /* a member of a synchronous shard has every committed write */
         return true;
     if (!node_is_voter(c->myself) || !node_is_master(master))
         return false;
-    return (lacks_slots(c, master, h) ? may_get_slots(master, h) : lacks_epoch) && !claims_lost_slots(c, master, h);
+    return (lacks_slots(slots, h) ? may_get_slots(master, h) : lacks_epoch) && !claims_lost_slots(c, master, h);
 }
 
 void missed_claim_on_request(struct cluster *c, struct node *candidate, const struct codec_header *h)
 {
-    if (needs_update(c, candidate, h))
-        message_send_update(c, candidate, candidate->master);
+    uint8_t slots[SLOT_BYTES];
+
+    if (candidate->master == NULL || candidate->master->config_epoch < h->config_epoch)
+        return;
+    reported_slots(c, candidate, h, slots);
+    if (needs_update(c, candidate, h, slots))
+        message_send_slots(c, candidate, candidate->master, slots);
 }
 
 void missed_claim_on_update(struct cluster *c, const struct node *subject, const struct codec_update *update)

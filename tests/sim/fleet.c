@@ -68,6 +68,7 @@ struct fleet *fleet_new(const struct fleet_options *o)
     struct world_options w = {.nodes = o->nodes,
                               .node_timeout_ms = o->node_timeout_ms,
                               .replication = true,
+                              .lazy_setslot = o->lazy_setslot,
                               .clock_offset_max_ms = 400,
                               .network = {.delay_max_ms = 2},
                               .first_conf = o->formed ? first_conf : NULL,

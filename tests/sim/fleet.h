@@ -16,6 +16,7 @@ struct fleet_options {
     msec_t node_timeout_ms;
     unsigned redis_percent; /* of the nodes keep Redis' schedule and have none of Cairn's features */
     bool formed;            /* the nodes start with a nodes.conf that describes the whole layout; otherwise they start empty */
+    bool lazy_setslot;      /* as a server has it unless appendfsync is always */
     bool verbose;
 };
 

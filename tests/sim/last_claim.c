@@ -8,7 +8,7 @@
 
 #include <stdio.h>
 
-enum { MASTERS = 3, NODES = 6, NODE_TIMEOUT_MS = 2000, WARM_UP_MS = 2600, CHANGES_MAX = 4, SPREAD_MS = 150 };
+enum { MASTERS = 3, NODES = 6, NODE_TIMEOUT_MS = 2000, WARM_UP_MS = 2600, CHANGES_MAX = 4, SPREAD_MS = 150, RESHARD_SLOTS = 3 };
 enum change { NEW_EPOCH, IMPORT, EXPORT, CHANGE_KINDS };
 
 struct move {
@@ -53,6 +53,20 @@ static unsigned change_claim(struct fleet *f, unsigned victim, struct move moves
     return count;
 }
 
+/* The commands for the last slot can overtake the target's message about the slot before it. Returns the number of moves. */
+static unsigned reshard(struct fleet *f, unsigned target, struct move moves[RESHARD_SLOTS])
+{
+    unsigned source = (target + 1) % MASTERS;
+
+    moves[0] = move_slot(f, source, target, CHANGES_MAX);
+    fleet_run(f, SPREAD_MS); /* the first slot may bring a new epoch */
+    moves[1] = move_slot(f, source, target, CHANGES_MAX + 1);
+    while (world_node(f->world, target)->core->pong_ticks > 0)
+        fleet_run(f, 1);
+    moves[2] = move_slot(f, source, target, CHANGES_MAX + 2);
+    return RESHARD_SLOTS;
+}
+
 static void check_owner(struct fleet *f, unsigned slot, unsigned owner)
 {
     for (unsigned node = 0; node < NODES; node++) {
@@ -65,16 +79,23 @@ static void check_owner(struct fleet *f, unsigned slot, unsigned owner)
 
 struct failover_result last_claim_history(const struct failover_options *o)
 {
-    struct fleet *f = fleet_new(&(struct fleet_options){
-        .seed = o->seed, .nodes = NODES, .masters = MASTERS, .node_timeout_ms = NODE_TIMEOUT_MS, .formed = true, .verbose = o->verbose});
+    struct fleet *f = fleet_new(&(struct fleet_options){.seed = o->seed,
+                                                        .nodes = NODES,
+                                                        .masters = MASTERS,
+                                                        .node_timeout_ms = NODE_TIMEOUT_MS,
+                                                        .formed = true,
+                                                        .verbose = o->verbose,
+                                                        .lazy_setslot = o->seed % 4 != 0});
     unsigned victim = (unsigned)rng_below(&f->rng, MASTERS), replica = victim + MASTERS, count;
-    struct move moves[CHANGES_MAX];
+    struct move moves[CHANGES_MAX + RESHARD_SLOTS];
     struct failover_result result;
 
     fleet_run(f, WARM_UP_MS + (msec_t)rng_below(&f->rng, NODE_TIMEOUT_MS));
     world_network(f->world)->cut[victim * NODES + replica] = true;
     count = change_claim(f, victim, moves);
     fleet_run(f, (msec_t)rng_below(&f->rng, NODE_TIMEOUT_MS));
+    if (rng_below(&f->rng, 2) == 0)
+        count += reshard(f, victim, moves + count);
     f->away[victim] = true;
     world_lose(f->world, victim, WORLD_KILLED);
     (void)fleet_wait(f, "the failover after a missed claim", fleet_serves);

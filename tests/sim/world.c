@@ -197,6 +197,7 @@ static void start(struct world *w, struct sim_node *n)
     world_address(n->index, options.config.announce_ip, &port);
     options.config.port = (uint16_t)port;
     options.config.node_timeout_ms = w->options.node_timeout_ms;
+    options.config.lazy_setslot = w->options.lazy_setslot;
     if (w->options.configure != NULL)
         w->options.configure(w->observer.context, n->index, &options);
     e = cluster_new(&options, &n->core);

@@ -19,6 +19,7 @@ struct world_options {
     unsigned nodes;
     msec_t node_timeout_ms;
     bool replication;      /* cores may become replicas */
+    bool lazy_setslot;     /* see struct cluster_config */
     unsigned planted_bugs; /* CLUSTER_BUG_* */
     unsigned crash_per_million_actions;
     msec_t down_max_ms; /* a crashed node comes back within this time */
