@@ -244,6 +244,21 @@ bool cluster_print_open(const struct cluster *c, struct buf *out)
     return node_is_master(c->myself);
 }
 
+bool cluster_must_catch_up(const struct cluster *c)
+{
+    enum { SUSPECT_TIMEOUTS = 2 }; /* if the master has not failed by then, only this node's bus link to it is cut */
+    const struct node *master = c->myself->master;
+    bool is_suspect;
+
+    if (master == NULL || !c->repl_link_up)
+        return false;
+    if (c->manual.end != 0)
+        return true;
+    /* It begins before the master counts as failed, so that the last writes are applied by the time of the election. */
+    is_suspect = node_is_silent(c, master) && c->now - master->ping_sent < SUSPECT_TIMEOUTS * c->config.node_timeout_ms;
+    return !c->config.replica_no_failover && (is_suspect || node_is(master, NODE_FAIL));
+}
+
 bool cluster_slot_is_open(const struct cluster *c, slot_t slot)
 {
     return c->migrating[slot] != NULL || c->importing[slot] != NULL;

@@ -363,6 +363,9 @@ const char *cluster_slot_owner(const struct cluster *c, slot_t slot, uint64_t *e
 /* Appends the slots that SETSLOT opened at this master, for its replicas (CLUSTER_EVENT_INHERIT); false: it is none. */
 bool cluster_print_open(const struct cluster *c, struct buf *out);
 
+/* Whether this replica may soon replace its master, whose stream it is still applying. */
+bool cluster_must_catch_up(const struct cluster *c);
+
 /* Whether SETSLOT has opened the slot: it moves key by key. */
 bool cluster_slot_is_open(const struct cluster *c, slot_t slot);
 

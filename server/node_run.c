@@ -10,6 +10,7 @@
 #include "base/clock.h"
 #include "base/log.h"
 #include "base/thread.h"
+#include "engine/set/recall.h"
 #include "server/cluster/cluster_service.h"
 #include "server/conf/config.h"
 #include "server/http/http.h"
@@ -219,6 +220,7 @@ enum err node_run(struct node *n, const struct options *o, node_ready *listening
     http_stop(http);
     n->wake = NULL;
     scripts_stop(n, (atomic_load(&n->shutdown) & SHUTDOWN_NOSAVE) != 0);
+    recall_for_good(node_set(n));
     moves_stop(node_moves(n));
     repl_stop(n->repl);
     if (workers != NULL)

@@ -12,6 +12,7 @@
 #include "base/check.h"
 #include "engine/key/row.h"
 #include "engine/set/hints.h"
+#include "engine/set/recall.h"
 #include "engine/set/txn_priv.h"
 
 enum { COUNT_ROW_BYTES = 24, READ_SPINS = 2000 };
@@ -28,7 +29,11 @@ void set_hide(struct set *s, slot_t number, bool hidden)
 {
     struct space *space;
 
-    pthread_mutex_lock(&s->locks[number]);
+    if (!slot_lock_or_give_way(s, number, true)) { /* the cluster bus is silent while its thread waits here */
+        recall_begin(s);
+        (void)!slot_lock_or_give_way(s, number, false);
+        recall_end(s);
+    }
     if (atomic_load(&s->hidden[number]) != hidden) {
         atomic_store(&s->hidden[number], hidden);
         atomic_fetch_add(&s->hidden_count, hidden ? 1u : -1u);

@@ -147,6 +147,19 @@ static enum err lock_alone(struct txn *t, pthread_mutex_t *lock, const atomic_uc
     return OK;
 }
 
+/* The same for a slot. Its holder may change meanwhile, so the wait is noted again and again. */
+static enum err lock_slot_alone(struct txn *t, slot_t slot, const struct txn_options *options)
+{
+    for (;;) {
+        TRY(may_wait_for(t, &t->set->occupied[slot], options));
+        if (lock_for_a_moment(&t->set->locks[slot]))
+            break;
+        long_hold_note(t->set, slot);
+    }
+    long_hold_clear(t->set, slot);
+    return OK;
+}
+
 /* The same for a slot that is held for long. Some clients do wait for it, because those that are held back may miss every gap. */
 static enum err lock_long(struct txn *t, slot_t slot, const struct txn_options *options)
 {
@@ -156,8 +169,8 @@ static enum err lock_long(struct txn *t, slot_t slot, const struct txn_options *
 
     if (is_crowded || options->skips_long)
         t->blocked = TXN_OCCUPIES;
-    else if ((e = lock_alone(t, &s->locks[slot], &s->occupied[slot], options)) == OK)
-        long_hold_clear(s, slot);
+    else
+        e = lock_slot_alone(t, slot, options);
     if (options->yields)
         atomic_fetch_sub(&s->long_holds.clients, 1);
     return e;
@@ -330,7 +343,9 @@ static void roam_wait(struct txn *t, slot_t slot)
 
         if (theirs > t->occupies)
             txn_occupy(t, theirs);
+        long_hold_note(s, slot);
     }
+    long_hold_clear(s, slot);
     atomic_fetch_sub(&s->roam_waits, 1);
     if (t->occupies != own)
         txn_occupy(t, own);

@@ -44,8 +44,7 @@ bool slot_lock_or_give_way(struct set *s, slot_t slot, bool gives_way)
 
 void long_hold_await(struct set *s, slot_t slot)
 {
-    pthread_mutex_lock(&s->locks[slot]);
-    long_hold_clear(s, slot);
+    (void)!slot_lock_or_give_way(s, slot, false);
     pthread_mutex_unlock(&s->locks[slot]);
 }
 

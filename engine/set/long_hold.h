@@ -26,6 +26,8 @@ struct long_holds {
     atomic_uint clients;              /* transactions of clients that wait for a long hold */
     atomic_uint visitors;             /* threads that wait in slot_visit */
     atomic_uint walks;                /* between set_walk_begin and set_walk_end */
+    atomic_uint recalls;              /* between recall_begin and recall_end */
+    atomic_bool recalls_all;          /* recall_for_good */
     _Atomic msec_t awaited_ms[SLOTS]; /* on the steady clock; 0: nobody has waited for the present holder */
 };
 

@@ -80,7 +80,7 @@ void txn_start(struct txn *t, const struct txn_options *options)
     if (atomic_load_explicit(&t->set->following, memory_order_relaxed)) /* the primary says when a key goes */
         t->options.keep_expired = true;
     t->stream = (struct slice){0};
-    t->changed = t->command_changed = t->lent = t->is_surplus = false;
+    t->changed = t->command_changed = t->lent = t->is_surplus = t->recalled = false;
     t->touched_count = t->unbound = t->effect_count = t->command_effects = 0;
     t->frame_effects = t->frame_touched = t->frame_count = 0;
     t->text.size = t->translated.size = 0;

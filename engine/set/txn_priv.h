@@ -72,6 +72,7 @@ struct txn {
     bool gate_held;
     uint8_t permit, permit_wanted; /* enum permit: the one that it holds, and the one for which it was deferred */
     bool is_surplus;               /* it found no permit free, and has waited with its slots locked or gone ahead */
+    bool recalled;                 /* recall_has_stopped */
     bool roams;                    /* holds set->roam */
     bool stops_writer;             /* holds set->pass */
     unsigned occupies, blocked;    /* txn_occupy, txn_occupied */

@@ -10,6 +10,7 @@
 
 #include "base/check.h"
 #include "engine/key/row.h"
+#include "engine/set/recall.h"
 #include "engine/set/rows_priv.h"
 
 enum { LARGE_BYTES = 1 << 20, LARGE_COUNT = 5000 };
@@ -219,6 +220,9 @@ enum err txn_cursor_next(struct txn_cursor *c)
     struct cursor *cursor = c->iterator;
     struct row row;
 
+    /* A command that writes may count on its walk once it is on a thread that may wait. */
+    if (c->txn->options.may_wait && !c->txn->options.permits.writes)
+        TRY(recall_check(c->txn));
     if (c->order != NULL)
         return order_walk_next(c);
     if (c->kind == WALK_ALL)

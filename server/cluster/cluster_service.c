@@ -17,6 +17,7 @@
 #include "cluster/ledger_rules.h"
 #include "cluster/report.h"
 #include "cluster/sync.h"
+#include "engine/set/recall.h"
 #include "engine/set/txn.h"
 #include "persistence/wal.h"
 #include "server/client/clients.h"
@@ -153,6 +154,18 @@ static void note_lease(struct cluster_service *s)
     atomic_store(&s->writes_until_ms, until == INT64_MAX ? until : until - s->wall_start_ms + s->monotonic_start_ms);
 }
 
+/* Under lock. A long read must not keep a replica from applying the last writes of the master that it is about to replace. */
+static void recall_for_failover(struct cluster_service *s)
+{
+    bool wanted = cluster_must_catch_up(s->core);
+
+    if (wanted && !s->recalls)
+        recall_begin(node_set(s->node));
+    else if (!wanted && s->recalls)
+        recall_end(node_set(s->node));
+    s->recalls = wanted;
+}
+
 /* Under lock: applies the settings that a transaction has left, unless newer ones follow anyway. */
 static void take_put_off(struct cluster_service *s, bool outdated)
 {
@@ -190,6 +203,7 @@ void cluster_service_step(struct cluster_service *s, const struct cluster_event 
     todo = step_core(s, event);
     if (event->type == CLUSTER_EVENT_TICK) {
         note_lease(s);
+        recall_for_failover(s);
         cluster_obey_contact(s);
     }
     if (s->saves_next && s->unsaved.size > 0)

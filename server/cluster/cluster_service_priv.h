@@ -41,6 +41,7 @@ struct cluster_service {
     bool hides;                     /* Under lock: a bit of hidden is set */
     uint8_t hidden[SLOTS / 8];      /* Under lock: slots whose keys are not listed, as another shard's */
     bool held;                      /* Under lock: the hold on writes is complete, the log's end is final */
+    bool recalls;                   /* Under lock: it has begun a recall, so that this replica can catch up */
     bool leaving;                   /* Under lock: cluster_service_step_down */
     uint64_t promise;               /* Under lock: of the last view of synchronous replication */
     bool promise_rose;              /* Under lock: since the last report; a candidate waits for the next one */

@@ -9,6 +9,7 @@
 #include "base/check.h"
 #include "base/clock.h"
 #include "base/thread.h"
+#include "engine/set/recall.h"
 #include "engine/set/set.h"
 #include "engine/set/txn.h"
 #include "persistence/wal.h"
@@ -130,7 +131,8 @@ void write_hold_begin(struct write_hold *h, msec_t until_ms)
 {
     until_ms = clients_hold_writes(node_clients(h->node), until_ms);
     set_expire_hold(node_set(h->node), until_ms);
-    atomic_store(&h->active, true);
+    if (!atomic_exchange(&h->active, true))
+        recall_begin(node_set(h->node));
     pthread_mutex_lock(&h->lock);
     h->wanted = true;
     pthread_cond_signal(&h->wake);
@@ -141,6 +143,7 @@ void write_hold_end(struct write_hold *h)
 {
     if (!atomic_exchange(&h->active, false))
         return;
+    recall_end(node_set(h->node));
     set_expire_hold(node_set(h->node), clients_hold_writes(node_clients(h->node), 0));
 }
 

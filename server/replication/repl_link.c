@@ -24,6 +24,7 @@
 #include "base/log.h"
 #include "base/thread.h"
 #include "base/words.h"
+#include "engine/set/recall.h"
 #include "server/client/peer.h"
 #include "server/conf/config.h"
 #include "server/net/login.h"
@@ -455,8 +456,10 @@ void repl_link_halt(struct repl *r)
     if (r->link_fd >= 0)
         shutdown(r->link_fd, SHUT_RDWR);
     pthread_cond_broadcast(&r->link_changed);
+    recall_begin(node_set(r->node)); /* the link may be waiting for the slot of a long read */
     while (r->link_busy)
         pthread_cond_wait(&r->link_changed, &r->link_lock);
+    recall_end(node_set(r->node));
     pthread_mutex_unlock(&r->link_lock);
 }
 

@@ -19,6 +19,7 @@
 #include "base/clock.h"
 #include "base/log.h"
 #include "base/num.h"
+#include "engine/set/recall.h"
 #include "engine/set/set.h"
 #include "server/client/clients.h"
 #include "server/conf/config.h"
@@ -42,7 +43,9 @@ enum err repl_role_follow(struct repl *r)
     node_set_replica(r->node, true);
     pthread_mutex_lock(&r->publish_lock); /* a message that is being written is in the log before the first foreign byte */
     pthread_mutex_unlock(&r->publish_lock);
+    recall_begin(node_set(r->node));
     set_follow(node_set(r->node), true);
+    recall_end(node_set(r->node));
     wal_follow(r->wal, true);
     repl_sync_set_role(r, true);
     atomic_store(&r->whole, false);
@@ -392,7 +395,9 @@ static void step_down_if_still(void *context)
 /* Under role_lock. False: the log has grown beyond that position, and the node is still the master. */
 static bool step_down_at(struct repl *r, lsn_t acknowledged)
 {
+    recall_begin(node_set(r->node));
     set_between_transactions(node_set(r->node), &(struct step_down){r, acknowledged}, step_down_if_still);
+    recall_end(node_set(r->node));
     if (!node_is_replica(r->node))
         return false;
     atomic_store(&r->failover_state, FAILOVER_RUNS);

@@ -6,6 +6,7 @@
  *
  * Its parts: execute_keys.c, execute_check.c, execute_inside.c. The common case, one command with one key, allocates nothing.
  */
+#include "engine/set/recall.h"
 #include "server/run/busy.h"
 #include "server/run/execute_priv.h"
 
@@ -229,7 +230,7 @@ static enum executed run_script(struct executor *x, struct session *s, const str
     x->stops_writer = false;
     if (x->node->clients == NULL || !monitor_active(x->node->clients))
         result = run_locked(x, s, plan, argv, argc, raw, out, false);
-    if (result == EXECUTE_AWAY && s->permit_wanted > x->reserved)
+    if (result == EXECUTE_AWAY && (s->permit_wanted > x->reserved || s->recalled))
         return result;
     if (result == EXECUTE_AWAY) {
         stopped_writer = x->stops_writer;
@@ -513,7 +514,9 @@ enum executed execute(struct executor *x, struct session *s, const struct slice 
     }
     if (__builtin_expect(s->client != NULL, 1)) {
         client_note_command(s->client, command);
-        if (__builtin_expect(held(x, s, command, argv, argc), 0))
+        if (__builtin_expect(s->recalled, 0))
+            s->recalled = recall_is_on(node_set(x->node));
+        if (__builtin_expect(s->recalled || held(x, s, command, argv, argc), 0))
             return EXECUTE_HELD;
     }
     if (__builtin_expect(s->multi.open, 0) && (command->how & COMMAND_NOT_QUEUED) == 0) {

@@ -11,6 +11,7 @@
 #include "base/hash.h"
 #include "base/log.h"
 #include "engine/set/bounds.h"
+#include "engine/set/recall.h"
 #include "engine/set/txn.h"
 #include "server/client/clients.h"
 #include "server/client/monitor.h"
@@ -259,6 +260,7 @@ void execute_discard(struct executor *x, struct session *s)
 {
     if (txn_permit_wanted(x->txn) != PERMIT_NONE)
         s->permit_wanted = (uint8_t)txn_permit_wanted(x->txn);
+    s->recalled = recall_has_stopped(x->txn);
     txn_end(x->txn);
     x->right = (struct slot_right){0};
     x->tentative_count = 0;

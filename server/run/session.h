@@ -53,6 +53,7 @@ struct session {
     lsn_t last_write;        /* log position behind this client's last change (WAIT) */
     uint32_t era;            /* of the ticket that its last reply needs (server/node/commit_gate.h); 0: the reply shows no data */
     uint8_t permit_wanted;   /* enum permit: the running request was deferred for it (engine/set/permit.h) */
+    bool recalled;           /* the running request has given up its slots, and waits for the end of the recall (engine/set/recall.h) */
     uint64_t random_scripts; /* how many of its scripts have drawn random numbers: server/script/random.c */
     struct multi multi;
     struct waiter *waiter;   /* server/run/waiting.c: the session waits for keys */

@@ -16,6 +16,7 @@
 #include "base/clock.h"
 #include "base/log.h"
 #include "engine/set/journal.h"
+#include "engine/set/recall.h"
 #include "server/conf/config.h"
 #include "server/node/node.h"
 #include "server/script/continuation.h"
@@ -147,6 +148,8 @@ static void look(lua_State *lua, lua_Debug *where)
     txn = run->call->executor->txn;
     if (!txn_may_wait(txn))
         run_stop(lua, run, ERR_BUSY); /* a worker has other clients, too */
+    if (recall_check(txn) != OK)
+        run_stop(lua, run, ERR_BUSY);
     show(it, run);
     if (busy && !it->shown_busy && run->slot_count == 0) {
         it->shown_busy = true;

@@ -1,0 +1,31 @@
+/*
+ * recall.h - takes slots back from long reads when a failover needs them.
+ *
+ * During a recall, a client's transaction gives up with ERR_BUSY if it has changed nothing and one of its slots is held for long
+ * (long_hold.h). The executor keeps that request until the recall is over and then runs it again, so the client only notices the delay.
+ */
+#ifndef CAIRN_ENGINE_SET_RECALL_H
+#define CAIRN_ENGINE_SET_RECALL_H
+
+#include <stdbool.h>
+
+#include "base/err.h"
+
+struct set;
+struct txn;
+
+/* Any thread may call these. They do not wait, and recalls may overlap. */
+void recall_begin(struct set *s);
+void recall_end(struct set *s);
+bool recall_is_on(struct set *s);
+
+/* Begins the recall of a shutdown. It never ends, and also stops the reads that nobody waits for. */
+void recall_for_good(struct set *s);
+
+/* Long work calls this between its steps. ERR_BUSY: end the transaction without a commit. */
+enum err recall_check(struct txn *t) WARN_UNUSED;
+
+/* Whether recall_check has stopped the running transaction. */
+bool recall_has_stopped(const struct txn *t);
+
+#endif
