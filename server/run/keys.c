@@ -69,19 +69,31 @@ static enum err find_keynum(const struct key_spec *spec, size_t begin, const str
     return OK;
 }
 
-/* Where the keyword's keys begin; 0 if the word is absent. */
+/* How many names follow this option of GEORADIUS or XREADGROUP. A name may be spelled like a keyword. */
+static size_t names_after(struct slice option)
+{
+    if (slice_is(option, "group"))
+        return 2;
+    return slice_is(option, "store") || slice_is(option, "storedist") ? 1 : 0;
+}
+
+/*
+ * Where the keyword's keys begin; 0 if the word is absent. This must agree with the command's parser, which would otherwise use a key whose
+ * slot is not locked: the first STREAMS ends the options, and the last STORE counts.
+ */
 static size_t keyword_begin(const struct key_spec *spec, const struct slice *argv, size_t argc)
 {
-    if (spec->position >= 0) {
-        for (size_t i = (size_t)spec->position; i + 1 < argc; i++)
-            if (slice_is(argv[i], spec->keyword))
-                return i + 1;
-    } else if ((size_t)-spec->position <= argc) {
-        for (size_t i = argc - (size_t)-spec->position; i > 0; i--)
-            if (slice_is(argv[i], spec->keyword))
-                return i + 1;
+    bool ends_options = spec->last < 0;
+    size_t begin = 0;
+
+    for (size_t i = ends_options ? 1 : (size_t)spec->position; i + 1 < argc; i += 1 + names_after(argv[i])) {
+        if (!slice_is(argv[i], spec->keyword))
+            continue;
+        begin = i + 1;
+        if (ends_options)
+            break;
     }
-    return 0;
+    return begin;
 }
 
 /* SORT key [...] STORE destination: the last STORE counts. */
