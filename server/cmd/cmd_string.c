@@ -147,7 +147,7 @@ static enum err set_with_options(struct call *c)
     else if (e != OK && e != ERR_NOT_FOUND)
         return e;
     holds = o != NULL ? (options.flags & OPTION_NX) == 0 : (options.flags & OPTION_XX) == 0;
-    if ((options.flags & OPTIONS_IF) != 0)
+    if (holds && (options.flags & OPTIONS_IF) != 0)
         TRY(string_condition(c, o, &options, &holds));
     gets = (options.flags & OPTION_GET) != 0;
     if (gets)

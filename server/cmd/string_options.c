@@ -16,8 +16,8 @@ static const struct option {
     const char *word;
     unsigned flag, excludes; /* an option may be given twice, and the last value counts */
 } rows[] = {
-    {"NX", OPTION_NX, OPTIONS_CONDITION},
-    {"XX", OPTION_XX, OPTIONS_CONDITION},
+    {"NX", OPTION_NX, OPTION_XX}, /* Redis accepts these two after an IF option, and replicates the command as it came */
+    {"XX", OPTION_XX, OPTION_NX},
     {"IFEQ", OPTION_IFEQ, OPTIONS_CONDITION},
     {"IFNE", OPTION_IFNE, OPTIONS_CONDITION},
     {"IFDEQ", OPTION_IFDEQ, OPTIONS_CONDITION},
