@@ -271,8 +271,8 @@ static enum err load(struct job *j, struct slice key)
         return ERR_WRONG_TYPE;
     if (elements_too_many(j->txn, obj_count(o)))
         return ERR_COLD;
-    j->sorted = !options->has_by || sort_pattern_varies(options->by);
-    j->by_pattern = options->has_by && j->sorted;
+    j->sorted = !options->unsorted;
+    j->by_pattern = j->sorted && options->by.size > 0;
     j->by_bytes = options->alpha;
     if (!j->sorted && o->type == OBJ_SET && options->deterministic)
         j->sorted = j->by_bytes = true;

@@ -12,8 +12,8 @@
 #include "engine/set/txn.h"
 
 struct sort_options {
-    bool has_by;
-    struct slice by;            /* a pattern without * : the natural order is kept */
+    bool unsorted;              /* some BY had a pattern without *: the natural order is kept */
+    struct slice by;            /* the last pattern; empty without BY */
     const struct slice *gets;   /* patterns; "#" is the element itself */
     size_t get_count;           /* 0: the element itself */
     int64_t offset, limit;      /* limit < 0: to the end */

@@ -44,7 +44,7 @@ static enum err check_slot(struct call *c, const char *option, struct slice patt
 
 static enum err parse_by(struct call *c, size_t i, struct request *r)
 {
-    r->options.has_by = true;
+    r->options.unsorted |= !sort_pattern_varies(c->argv[i]);
     r->options.by = c->argv[i];
     if (sort_pattern_varies(c->argv[i]))
         TRY(check_slot(c, "BY", c->argv[i]));

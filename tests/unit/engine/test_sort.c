@@ -153,14 +153,14 @@ START_TEST(sort__by_other_keys_and_by_fields)
     field_of(K("h1"), "f", "c");
     field_of(K("h2"), "f", "b");
     field_of(K("h3"), "f", "a");
-    ck_assert_str_eq(SORTED(K("l"), .has_by = true, .by = S(K("w*"))), "3 2 1"); /* w3 is absent: 0 */
-    ck_assert_str_eq(SORTED(K("l"), .has_by = true, .by = S(K("h*->f")), .alpha = true), "3 2 1");
-    ck_assert_str_eq(SORTED(K("l"), .has_by = true, .by = S(K("h*->none")), .alpha = true), "1 2 3");
-    ck_assert_str_eq(SORTED(K("l"), .has_by = true, .by = S("nosort")), "1 2 3");
-    ck_assert_str_eq(SORTED(K("l"), .has_by = true, .by = S("nosort"), .descending = true), "3 2 1");
-    ck_assert_str_eq(sorted(K("l"), (struct sort_options){.has_by = true, .by = S("x"), .offset = 1, .limit = 1}), "2");
-    ck_assert_str_eq(sorted(K("l"), (struct sort_options){.has_by = true, .by = S("x"), .offset = 3, .limit = 1}), "");
-    ck_assert_str_eq(sorted(K("l"), (struct sort_options){.has_by = true, .by = S("x"), .offset = 1, .limit = 5,
+    ck_assert_str_eq(SORTED(K("l"), .by = S(K("w*"))), "3 2 1"); /* w3 is absent: 0 */
+    ck_assert_str_eq(SORTED(K("l"), .by = S(K("h*->f")), .alpha = true), "3 2 1");
+    ck_assert_str_eq(SORTED(K("l"), .by = S(K("h*->none")), .alpha = true), "1 2 3");
+    ck_assert_str_eq(SORTED(K("l"), .unsorted = true, .by = S("nosort")), "1 2 3");
+    ck_assert_str_eq(SORTED(K("l"), .unsorted = true, .by = S("nosort"), .descending = true), "3 2 1");
+    ck_assert_str_eq(sorted(K("l"), (struct sort_options){.unsorted = true, .by = S("x"), .offset = 1, .limit = 1}), "2");
+    ck_assert_str_eq(sorted(K("l"), (struct sort_options){.unsorted = true, .by = S("x"), .offset = 3, .limit = 1}), "");
+    ck_assert_str_eq(sorted(K("l"), (struct sort_options){.unsorted = true, .by = S("x"), .offset = 1, .limit = 5,
                                                           .descending = true}), "2 1");
 }
 END_TEST
@@ -180,8 +180,8 @@ END_TEST
 START_TEST(sort__an_unordered_set_is_sorted_when_it_must_be_the_same_everywhere)
 {
     set_of(K("s"), "c a b");
-    ck_assert_str_eq(SORTED(K("s"), .has_by = true, .by = S("nosort"), .deterministic = true), "a b c");
-    ck_assert_str_eq(SORTED(K("s"), .has_by = true, .by = S("nosort"), .deterministic = true, .descending = true), "c b a");
+    ck_assert_str_eq(SORTED(K("s"), .unsorted = true, .by = S("nosort"), .deterministic = true), "a b c");
+    ck_assert_str_eq(SORTED(K("s"), .unsorted = true, .by = S("nosort"), .deterministic = true, .descending = true), "c b a");
 }
 END_TEST
 
@@ -190,8 +190,8 @@ START_TEST(sort__a_set_has_no_order_that_descending_could_turn_round)
     char up[100];
 
     set_of(K("s"), "c a b d");
-    snprintf(up, sizeof up, "%s", SORTED(K("s"), .has_by = true, .by = S("nosort")));
-    ck_assert_str_eq(SORTED(K("s"), .has_by = true, .by = S("nosort"), .descending = true), up);
+    snprintf(up, sizeof up, "%s", SORTED(K("s"), .unsorted = true, .by = S("nosort")));
+    ck_assert_str_eq(SORTED(K("s"), .unsorted = true, .by = S("nosort"), .descending = true), up);
 }
 END_TEST
 
