@@ -69,29 +69,59 @@ static void note_keys(const struct call *c, struct element_sizes *sizes)
     key_places_free(&keys);
 }
 
-/* All words of XADD make one entry. The other commands that write a stream may create a group or a consumer. */
-static void note_stream_words(const struct call *c, struct element_sizes *sizes)
+static bool is_command(const struct call *c, const char *name)
 {
-    static const char *const naming[] = {"XREADGROUP", "XCLAIM", "XAUTOCLAIM", "XIDMPRECORD"};
-    bool is_entry = slice_is(c->argv[0], "XADD"), has_names = !is_entry && (c->command->flags & FACT_DENYOOM) != 0;
+    return slice_is(slice_str(c->command->name), name);
+}
 
-    for (size_t i = 0; i < sizeof naming / sizeof *naming; i++)
-        has_names |= slice_is(c->argv[0], naming[i]);
-    for (size_t i = 2; i < c->argc; i++) {
-        if (is_entry)
-            sizes->value_bytes += c->argv[i].size;
-        if (has_names || (is_entry && (slice_is(c->argv[i - 1], "IDMPAUTO") || slice_is(c->argv[i - 1], "IDMP"))))
-            note(&sizes->name_bytes, c->argv[i].size);
+/* All words of XADD make one entry. The words after IDMP or IDMPAUTO are names if the id "*" follows, which that option needs. */
+static void note_entry(const struct call *c, struct element_sizes *sizes)
+{
+    uint64_t longest = 0;
+
+    for (size_t i = 2; i < c->argc; i++)
+        sizes->value_bytes += c->argv[i].size;
+    for (size_t i = 2; i + 2 < c->argc; i++) {
+        size_t names = slice_is(c->argv[i], "IDMP") ? 2 : slice_is(c->argv[i], "IDMPAUTO") ? 1 : 0;
+
+        if (slice_is(c->argv[i], "*")) {
+            note(&sizes->name_bytes, longest);
+            return;
+        }
+        for (; names > 0; names--)
+            note(&longest, c->argv[++i].size);
     }
 }
 
-/* Options are short, so they may count as anything. The commands that add to a hash end with pairs of a field and its value. */
+/* The other commands that write a stream may create a group or a consumer. */
+static void note_stream_words(const struct call *c, struct element_sizes *sizes)
+{
+    static const char *const naming[] = {"XREADGROUP", "XCLAIM", "XAUTOCLAIM", "XIDMPRECORD"};
+    bool has_names = (c->command->flags & FACT_DENYOOM) != 0;
+
+    for (size_t i = 0; i < sizeof naming / sizeof *naming; i++)
+        has_names |= is_command(c, naming[i]);
+    for (size_t i = 2; i < c->argc && has_names; i++)
+        note(&sizes->name_bytes, c->argv[i].size);
+}
+
+/* 1 if the fields have odd indexes, else 0. Commands that add to a hash end with pairs, but options may follow those of HSETEX. */
+static size_t field_parity(const struct call *c)
+{
+    for (size_t i = 2; i < c->argc && is_command(c, "HSETEX"); i++)
+        if (slice_is(c->argv[i], "FIELDS"))
+            return i % 2;
+    return c->argc % 2;
+}
+
+/* Options are short, so they may count as anything. */
 static void note_elements(const struct call *c, struct element_sizes *sizes)
 {
     uint64_t categories = c->command->facts->categories;
+    size_t parity = field_parity(c);
 
     for (size_t i = 2; i < c->argc; i++) {
-        bool is_field = (categories & CATEGORY_HASH) != 0 && (c->argc - i) % 2 == 0;
+        bool is_field = (categories & CATEGORY_HASH) != 0 && i % 2 == parity;
 
         if (is_field || (categories & (CATEGORY_SET | CATEGORY_SORTEDSET | CATEGORY_GEO)) != 0)
             note(&sizes->name_bytes, c->argv[i].size);
@@ -107,7 +137,9 @@ struct element_sizes element_sizes_of(const struct call *c)
     if ((c->command->flags & FACT_WRITE) == 0)
         return sizes;
     note_keys(c, &sizes);
-    if ((c->command->facts->categories & CATEGORY_STREAM) != 0)
+    if (is_command(c, "XADD"))
+        note_entry(c, &sizes);
+    else if ((c->command->facts->categories & CATEGORY_STREAM) != 0)
         note_stream_words(c, &sizes);
     else if ((c->command->flags & FACT_DENYOOM) != 0)
         note_elements(c, &sizes);

@@ -27,13 +27,15 @@ def with_name(name: bytes) -> list[tuple[Any, ...]]:
             ("ZINCRBY", "k", 1, name), ("GEOADD", "k", 1, 1, name), ("HSET", "k", "f", "v", name, "v"), ("HINCRBY", "k", name, 1),
             ("HSETEX", "k", "EX", 100, "FIELDS", 1, name, "v"), ("XGROUP", "CREATE", "stream", name, 0),
             ("XGROUP", "CREATECONSUMER", "stream", "g", name), ("XREADGROUP", "GROUP", "g", name, "STREAMS", "stream", ">"),
-            ("XAUTOCLAIM", "stream", "g", name, 0, 0), ("XADD", "k", "IDMPAUTO", name, "*", "f", "v")]
+            ("XAUTOCLAIM", "stream", "g", name, 0, 0), ("XADD", "k", "IDMPAUTO", name, "*", "f", "v"),
+            ("XADD", "k", "IDMP", "producer", name, "*", "f", "v"), ("HSETEX", "k", "FIELDS", 1, name, "v", "FNX")]
 
 
 def with_value(value: bytes) -> list[tuple[Any, ...]]:
     half = len(value) // 2
     return [("HSET", "k", "f", value), ("HSETEX", "k", "FIELDS", 1, "f", value), ("RPUSH", "k", "short", value),
-            ("XADD", "k", "*", "f", value[:half], "g", value[half:])]
+            ("XADD", "k", "*", "f", value[:half], "g", value[half:]), ("XADD", "k", "*", "idmp", value[2:]),
+            ("HSETEX", "k", "FIELDS", 1, "f", value, "KEEPTTL")]
 
 
 def refused(reply: tuple[str, Any], limit: int, words: tuple[Any, ...]) -> None:
