@@ -136,38 +136,56 @@ static enum err merge(struct json_call *j) /* JSON.MERGE key path value */
     return put(j, true);
 }
 
-static enum err mset_check(struct json_call *j)
+/* The bytes that a planned change takes beyond its text and the old document. */
+static uint64_t growth_of(const struct json_call *j, const struct putting *p)
+{
+    size_t counted = p->text.size + (j->o != NULL ? j->o->value_size : 0), planned = p->creates ? p->value.size : j->edits.size;
+
+    return planned > counted ? planned - counted : 0;
+}
+
+static enum err mset_check(struct json_call *j, uint64_t *growth)
 {
     struct call *c = j->c;
-    uint64_t growth = 0;
 
     for (size_t i = 1; i < c->argc; i += 3) {
         struct putting p = {.key = c->argv[i], .path = c->argv[i + 1], .text = c->argv[i + 2]};
-        size_t counted, planned;
 
         TRY(put_plan(j, &p));
-        counted = p.text.size + (j->o != NULL ? j->o->value_size : 0);
-        planned = p.creates ? p.value.size : j->edits.size;
-        growth += planned > counted ? planned - counted : 0;
+        *growth += growth_of(j, &p);
     }
-    TRY(oversize_check_growth(c, growth));
-    return txn_permit(c->txn, growth);
+    TRY(oversize_check_growth(c, *growth));
+    return txn_permit(c->txn, *growth);
+}
+
+/* An earlier change of the same key has given a path more matches than mset_check could see. */
+static enum err mset_check_again(struct call *c, uint64_t growth, size_t done)
+{
+    size_t mark = reply_mark(c);
+
+    if (oversize_check_growth(c, growth) == OK)
+        return OK;
+    c->reply->out->size = mark;
+    return reply_error(c, "OOM the documents would outgrow the memory. Only the first %zu changes were made", done);
 }
 
 /* All are checked against the documents as they are. One that an earlier one of the same key has made impossible is left out. */
 static enum err mset(struct json_call *j) /* JSON.MSET key path value [key path value ...] */
 {
     struct call *c = j->c;
+    uint64_t checked = 0, growth = 0;
     bool all = true;
 
     if (c->argc % 3 != 1)
         return reply_arity(c);
-    TRY(mset_check(j));
+    TRY(mset_check(j, &checked));
     for (size_t i = 1; i < c->argc; i += 3) {
         struct putting p = {.key = c->argv[i], .path = c->argv[i + 1], .text = c->argv[i + 2]};
         enum err e = put_plan(j, &p);
         bool done = false;
 
+        if (e == OK && (growth += growth_of(j, &p)) > checked)
+            TRY(mset_check_again(c, growth, i / 3));
         if (e != ERR_INVALID)
             TRY(e == OK ? put_apply(j, &p, "json.mset", &done) : e);
         if (done)

@@ -45,6 +45,15 @@ def _() -> None:
         equal(c.must("JSON.GET", 0), ZEROS.encode())
 
 
+@test("JSON.MSET stops with an error if changes of the same keys multiply each other beyond the memory")
+def _() -> None:
+    with Watched() as node, node.client() as c:
+        pour(c, (SMALL_MACHINE, *(("JSON.SET", i, "$", "[0]") for i in range(100))))
+        words = [word for i in range(100) for word in (i, "$", ZEROS, i, "$[*]", '"' + "x" * 2000 + '"')]
+        check_refused(c.command("JSON.MSET", *words), b"Only the first")
+        node.check_peak("JSON.MSET")
+
+
 @test("short writes that make large documents take turns")
 def _() -> None:
     with Watched() as node:
