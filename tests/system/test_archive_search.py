@@ -217,3 +217,16 @@ def _() -> None:
         repository.environment = clock.env
         text = repository.run("restore", "--until=now", "latest", temporary_folder(), status=1)
         true("--until latest" in text and "waiting" not in text, text)
+
+
+@test("the search finds the RENAME of a large key under both names")
+def _() -> None:
+    need_tool()
+    repository = Repository()
+    with Server(**archiving(repository)) as node, node.connect() as c:
+        c.must("SADD", "old", *(f"member{i:020}" for i in range(20000)))
+        repository.backup(node)
+        c.must("RENAME", "old", "new")
+        archived(node)
+    for name in ("old", "new"):
+        true("RENAME old new" in commands(repository, f"--keys={name}"), name)

@@ -105,13 +105,15 @@ void entry_filter_expand(const char *commands, struct buf *effects, struct buf *
     buf_append_byte(effects, '\0');
 }
 
-/* The key is the first argument, or the second one after a subcommand. */
+/* The key is the first argument, or the second one after a subcommand. RENAME has two keys. */
 static bool key_matches(const char *pattern, struct slice command, struct slice arguments)
 {
     struct slice key;
 
-    if (slice_is(command, "XGROUP") && !word_take(&arguments, &key))
+    if ((slice_is(command, "XGROUP") || slice_is(command, "PFDEBUG")) && !word_take(&arguments, &key))
         return false;
+    if (slice_is(command, "RENAME") && word_take(&arguments, &key) && glob_match(slice_str(pattern), key, false))
+        return true;
     return word_take(&arguments, &key) && glob_match(slice_str(pattern), key, false);
 }
 
