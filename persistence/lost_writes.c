@@ -193,7 +193,8 @@ static enum err frame_put(struct output *o, const struct frame *f)
 
     if (commands == 0)
         return OK;
-    if (o->written + o->chunk.size + f->text.size + 64 > o->bytes_max) {
+    o->commands += commands;
+    if (o->cut || o->written + o->chunk.size + f->text.size + 64 > o->bytes_max) {
         o->cut = true;
         return OK;
     }
@@ -203,7 +204,6 @@ static enum err frame_put(struct output *o, const struct frame *f)
     }
     buf_append_slice(&o->chunk, f->text);
     o->db = frame_last_db(f);
-    o->commands += commands;
     o->of_databases += frame_of_databases(f);
     return o->chunk.size >= CHUNK_BYTES ? output_flush(o) : OK;
 }
@@ -213,7 +213,7 @@ static enum err frames_put(struct output *o, struct wal_reader *reader)
     struct frame f;
     enum err e = OK;
 
-    while (!o->cut && (e = wal_reader_next(reader, &f)) == OK)
+    while ((e = wal_reader_next(reader, &f)) == OK)
         TRY(frame_put(o, &f));
     if (e != OK && e != ERR_NOT_FOUND)
         return e;

@@ -113,7 +113,8 @@ START_TEST(a_bound__cuts_a_file_and_removes_the_oldest)
     ck_assert_int_eq(lost_writes_save(&f->vfs, wal, "data", 0, 1000, &first), OK);
     ck_assert(first.cut);
     ck_assert_uint_le(first.bytes, 1000);
-    ck_assert_uint_ge(first.commands, 4);
+    ck_assert_uint_ge(first.bytes, 400);
+    ck_assert_uint_eq(first.commands, 20);
     f->now_ms += 2000;
     help_set(wal, 0, 99, 100, NULL);
     ck_assert_int_eq(lost_writes_save(&f->vfs, wal, "data", 0, 1000, &second), OK);
@@ -159,6 +160,25 @@ START_TEST(a_failure__leaves_no_half_file)
 }
 END_TEST
 
+START_TEST(a_first_write_beyond_the_bound__is_reported_with_those_after_it)
+{
+    struct fake *f = fake_new(1);
+    struct help_fatal fatal = {0};
+    struct wal *wal = a_log(f, &fatal);
+    struct lost_writes saved;
+    struct lost_writes_sum sum;
+
+    help_set(wal, 0, 0, 2000, NULL);
+    help_set(wal, 0, 1, 10, NULL);
+    ck_assert_int_eq(lost_writes_save(&f->vfs, wal, "data", 0, 1000, &saved), OK);
+    ck_assert(saved.cut && saved.bytes == 0);
+    ck_assert_int_eq(lost_writes_sum(&f->vfs, "data", &sum), OK);
+    ck_assert_uint_eq(sum.commands, 2);
+    wal_close(wal);
+    fake_free(f);
+}
+END_TEST
+
 int main(void)
 {
     TCase *tests = tcase_create("all");
@@ -167,5 +187,6 @@ int main(void)
     tcase_add_test(tests, the_file__has_the_commands_behind_the_branch_and_their_databases);
     tcase_add_test(tests, a_bound__cuts_a_file_and_removes_the_oldest);
     tcase_add_test(tests, a_failure__leaves_no_half_file);
+    tcase_add_test(tests, a_first_write_beyond_the_bound__is_reported_with_those_after_it);
     return suite_run("lost_writes", tests);
 }
