@@ -270,6 +270,16 @@ static enum err save(struct vfs *vfs, struct wal_reader *reader, const char *dir
     return e == OK ? OK : err_set(e, "saving lost writes: %s", text);
 }
 
+/* The id under which the log's last byte was written. A master gets a new id at each start after a crash, even if it writes nothing. */
+static const char *last_writer(const struct history *h, lsn_t tail)
+{
+    const char *replid = h->replid;
+
+    for (uint32_t i = 0; i < h->ancestors_count && h->ancestors[i].end >= tail; i++)
+        replid = h->ancestors[i].replid;
+    return replid;
+}
+
 enum err lost_writes_save(struct vfs *vfs, struct wal *wal, const char *dir, lsn_t from, uint64_t bytes_max,
                           struct lost_writes *out)
 {
@@ -284,7 +294,7 @@ enum err lost_writes_save(struct vfs *vfs, struct wal *wal, const char *dir, lsn
 
     wal_history(wal, &h);
     wal_figures(wal, &w);
-    range_text(range, h.replid, from, w.tail);
+    range_text(range, last_writer(&h, w.tail), from, w.tail);
     found.late = from < w.first;
     l.range = range;
     e = list(&l);

@@ -179,6 +179,23 @@ START_TEST(a_first_write_beyond_the_bound__is_reported_with_those_after_it)
 }
 END_TEST
 
+START_TEST(a_new_history_without_writes__finds_the_earlier_file)
+{
+    struct fake *f = fake_new(1);
+    struct help_fatal fatal = {0};
+    struct wal *wal = a_log(f, &fatal);
+    struct lost_writes first, second;
+
+    help_set(wal, 0, 0, 10, NULL);
+    ck_assert_int_eq(lost_writes_save(&f->vfs, wal, "data", 0, 1000, &first), OK);
+    ck_assert_int_eq(wal_history_fork(wal, 7), OK);
+    ck_assert_int_eq(lost_writes_save(&f->vfs, wal, "data", 0, 1000, &second), OK);
+    ck_assert_str_eq(second.name, first.name);
+    wal_close(wal);
+    fake_free(f);
+}
+END_TEST
+
 int main(void)
 {
     TCase *tests = tcase_create("all");
@@ -188,5 +205,6 @@ int main(void)
     tcase_add_test(tests, a_bound__cuts_a_file_and_removes_the_oldest);
     tcase_add_test(tests, a_failure__leaves_no_half_file);
     tcase_add_test(tests, a_first_write_beyond_the_bound__is_reported_with_those_after_it);
+    tcase_add_test(tests, a_new_history_without_writes__finds_the_earlier_file);
     return suite_run("lost_writes", tests);
 }
