@@ -12,6 +12,7 @@
 #include "engine/set/quiet.h"
 #include "engine/set/rank_tree.h"
 #include "engine/set/reaper_priv.h"
+#include "engine/store/files.h"
 
 enum {
     CYCLE_MS = 20,
@@ -125,6 +126,7 @@ void *keeper_run(void *set)
         if (atomic_exchange(&s->garbage_wanted, false))
             reaper_find(s);
         reaper_cycle(s, &reaper);
+        store_files_tidy(s->store);
         rank_build_cycle(s, clock_us(CLOCK_MONOTONIC) + RANK_BUILD_US);
         sweep_cycle(s, clock_us(CLOCK_MONOTONIC) + SWEEP_US);
         idle = quiet_look(&quiet, s) && atomic_load(&s->sweep_cycles) == 0 && clock_us(CLOCK_MONOTONIC) - began_us < IDLE_CYCLE_US;

@@ -268,6 +268,7 @@ enum err store_family_drop(struct store *s, struct family *f)
     char *error = NULL;
 
     rocksdb_drop_column_family(s->db, f->handle, &error);
+    atomic_store(&s->orphans.possible, true);
     pthread_mutex_lock(&s->lock);
     f->gone = true;
     release(s, f);

@@ -8,6 +8,7 @@
 #include "engine/store/files.h"
 
 #include "base/check.h"
+#include "base/clock.h"
 #include "engine/store/files_rocksdb.h"
 #include "engine/store/store_priv.h"
 
@@ -19,7 +20,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-enum { COPY_BLOCK_BYTES = 1 << 20 };
+enum { COPY_BLOCK_BYTES = 1 << 20, TIDY_PAUSE_MS_MIN = 2000, TIDY_PAUSE_MS_MAX = 1 << 20 };
 
 void store_files_free(struct store_files *list)
 {
@@ -49,6 +50,28 @@ void store_files_keep(struct store *s)
 enum err store_files_release(struct store *s)
 {
     return store_error(files_rocksdb_delete_again(s->db), "delete files again");
+}
+
+/*
+ * RocksDB finds such files only when it searches the whole directory, which it does every six hours and whenever deletions are enabled
+ * again. It spares the files that are newer than the start of any running job, so the search is repeated while jobs run.
+ */
+void store_files_tidy(struct store *s)
+{
+    msec_t now_ms = clock_steady_ms();
+    bool has_jobs;
+
+    if (s->orphans.pause_ms != TIDY_PAUSE_MS_MIN && atomic_exchange(&s->orphans.possible, false)) {
+        s->orphans.pause_ms = TIDY_PAUSE_MS_MIN;
+        s->orphans.due_ms = now_ms + TIDY_PAUSE_MS_MIN;
+    }
+    if (s->orphans.due_ms == 0 || now_ms < s->orphans.due_ms || store_fatal_error(s) != OK)
+        return;
+    has_jobs = store_property(s, "rocksdb.num-running-compactions") + store_property(s, "rocksdb.num-running-flushes") > 0;
+    store_files_keep(s);
+    (void)!store_files_release(s);
+    s->orphans.pause_ms *= 2;
+    s->orphans.due_ms = has_jobs && s->orphans.pause_ms <= TIDY_PAUSE_MS_MAX ? now_ms + s->orphans.pause_ms : 0;
 }
 
 /* ---- Listing ---- */

@@ -43,6 +43,9 @@ void store_files_free(struct store_files *list);
 void store_files_keep(struct store *s);
 enum err store_files_release(struct store *s) WARN_UNUSED;
 
+/* Deletes what a compaction had written when its family was dropped. One thread calls this regularly; most calls do nothing. */
+void store_files_tidy(struct store *s);
+
 /* The files that a family consists of now. The caller frees the list. */
 enum err store_files_list(struct store *s, struct family *f, struct store_files *out) WARN_UNUSED;
 

@@ -70,6 +70,10 @@ struct store {
     atomic_uint format;
     uint64_t filters_in_vain; /* level0.c: when files were merged last; one thread's */
     struct damage damage;
+    struct {
+        atomic_bool possible;    /* a family has been dropped since the last look */
+        msec_t due_ms, pause_ms; /* one thread's; due_ms is 0 if no search is planned */
+    } orphans;                   /* store_files_tidy */
 };
 
 /* dense.c */

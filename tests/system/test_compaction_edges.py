@@ -79,3 +79,14 @@ def _() -> None:
         node.kill()
         pathlib.Path(node.folder, "temp-dump.rdb").write_bytes(b"REDIS")
         equal(list(pathlib.Path(node.start().folder).glob("temp-*")), [])
+
+
+@test("FLUSHALL also frees the files that a compaction had written when it was interrupted")
+def _() -> None:
+    with cairn() as node, node.connect() as c:
+        pour(c, [("SET", i, value) for i, value in enumerate(values())])
+        to_disk(node, c)
+        # A real interruption depends on timing. What it leaves is a file with a used number that the manifest does not list.
+        pathlib.Path(node.folder, "store", "000001.sst").write_bytes(bytes(4 * MB))
+        c.must("FLUSHALL")
+        await_shrinking(node, "the compaction's files")
