@@ -205,18 +205,19 @@ static void line_write(void *context, struct slice name, const struct rules *r)
 enum err acl_save(struct acl *a)
 {
     struct buf text = {0};
-    char *dir;
-    const char *name = path_split(a->file, &dir);
+    char *dir, *target = realpath(a->file, NULL); /* a symbolic link stays one */
+    const char *path = target != NULL ? target : a->file, *name = path_split(path, &dir);
     enum err e;
 
     pthread_mutex_lock(&a->saving);
     acl_each(a, line_write, &text);
-    config_mode_keep(a->file);
+    config_mode_keep(path);
     if ((e = atomic_file_write(vfs_posix(), dir, name, buf_slice(&text))) != OK)
         log_event(LOG_WARNING, "acl: cannot save the users: file=%s error=\"%s\"", a->file, err_text());
     pthread_mutex_unlock(&a->saving);
     buf_free(&text);
     free(dir);
+    free(target);
     return e;
 }
 

@@ -295,3 +295,16 @@ def _():
         for node in c.nodes:
             with node.connect() as each:
                 equal(each.must("ACL", "LOG"), [])
+
+
+@test("ACL SAVE writes through a symbolic link")
+def _():
+    folder = temporary_folder()
+    target, link = os.path.join(folder, "users.acl"), os.path.join(folder, "link")
+    open(target, "w").close()
+    os.symlink(target, link)
+    with Server(aclfile=link) as server, server.connect() as c:
+        c.must("ACL", "SETUSER", "added")
+        c.must("ACL", "SAVE")
+    with open(target) as f:
+        true("user added" in f.read() and os.path.islink(link), "the target has the user")
