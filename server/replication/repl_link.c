@@ -95,6 +95,8 @@ static enum err introduce(struct repl_wire *w, struct buf *request)
     snprintf(port, sizeof port, "%d", announced != 0 ? (int)announced : own != 0 ? own : node_port(n));
     WORDS_STR(request, "REPLCONF", "listening-port", port);
     e = repl_wire_ask(w, request, &line); /* an error is an older primary: it goes without */
+    if (e == OK && begins(line, "-NOPERM")) /* the same answer to every ACK would land in the stream */
+        return refused("REPLCONF", line);
     config_string(node_config(n), "replica-announce-ip", &ip);
     if (e == OK && ip.size > 0 && ip.data[0] != '\0') {
         WORDS_STR(request, "REPLCONF", "ip-address", (char *)ip.data);

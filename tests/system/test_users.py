@@ -308,3 +308,10 @@ def _():
         c.must("ACL", "SAVE")
     with open(target) as f:
         true("user added" in f.read() and os.path.islink(link), "the target has the user")
+
+
+@test("a replica whose user may not run REPLCONF names that cause")
+def _():
+    with Server(user="link on >pw +@all -replconf".split()) as primary, \
+            Server(masteruser="link", masterauth="pw", replicaof=["127.0.0.1", primary.port]) as replica:
+        wait_until(lambda: "NOPERM" in replica.info("replication").get("master_link_last_error", ""), what="the error")
