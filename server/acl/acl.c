@@ -51,6 +51,8 @@ static void publish_rules(struct acl *a, struct acl_user *u, struct rules *take_
 {
     struct rules *before = atomic_load(&u->rules);
 
+    if (caller != NULL && caller->user == u) /* a transaction sees its own change */
+        caller->pin = SESSION_PIN_NONE;
     if (!rules_allow_everything(take_rules))
         atomic_store(&u->everything, false);
     atomic_store(&u->rules, take_rules);
@@ -214,6 +216,7 @@ static void session_forget(struct session *s)
     acl_user_unref(s->user);
     s->rules = s->user = NULL;
     s->may_all = NULL;
+    s->pin = SESSION_PIN_NONE;
 }
 
 /* Under the lock. */
@@ -302,8 +305,11 @@ static const struct rules *session_rules(struct acl *a, struct session *s)
 {
     struct acl_user *u = s->user;
 
-    if (a == NULL || u == NULL || session_may_all(s) || s->is_primary)
+    if (a == NULL || u == NULL || session_runs_unchecked(s) || s->is_primary)
         return NULL;
+    if (session_is_pinned(s))
+        return s->rules;
+    session_pin(s, SESSION_PIN_RULES);
     if (__builtin_expect(s->rules != atomic_load_explicit(&u->rules, memory_order_acquire), 0)) {
         pthread_mutex_lock(&a->lock);
         rules_unref(s->rules);

@@ -502,6 +502,7 @@ enum executed execute(struct executor *x, struct session *s, const struct slice 
     }
     command = plan->command;
     s->era = 0;
+    s->pin = SESSION_PIN_NONE;
     if (__builtin_expect(!execute_check(x, s, command, argv, argc, out), 0)) {
         settle(s, command, out, mark);
         return EXECUTE_DONE;

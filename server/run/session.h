@@ -25,6 +25,9 @@ struct session_arrival {
 
 enum session_reply { SESSION_REPLY_ON, SESSION_REPLY_OFF, SESSION_REPLY_SKIP_NEXT, SESSION_REPLY_SKIP };
 
+/* The permissions that the running EXEC or script keeps to its end. Half of it would be refused if a change of the user applied at once. */
+enum session_pin { SESSION_PIN_NONE, SESSION_PIN_ALL, SESSION_PIN_RULES };
+
 struct session {
     struct node *node;
     struct client *client;
@@ -44,6 +47,7 @@ struct session {
     bool is_loader;          /* and is_primary: an append-only file at the first start; what it does is logged */
     bool in_exec;            /* a command of an EXEC runs right now */
     bool in_script;
+    uint8_t pin;             /* enum session_pin; it counts only inside EXEC or a script */
     enum session_reply reply;
     bool caching;            /* CLIENT CACHING was said for the next command that is no CLIENT command */
     bool pushed;             /* what the command wrote is no reply, and CLIENT REPLY does not hold it back */
@@ -78,6 +82,28 @@ void session_reset(struct session *s);
 static inline bool session_may_all(const struct session *s)
 {
     return s->may_all != NULL && atomic_load_explicit(s->may_all, memory_order_relaxed);
+}
+
+static inline bool session_is_pinned(const struct session *s)
+{
+    return s->pin != SESSION_PIN_NONE && (s->in_exec || s->in_script);
+}
+
+/* Call this after a look at the user's present permissions. */
+static inline void session_pin(struct session *s, enum session_pin pin)
+{
+    s->pin = (uint8_t)(s->in_exec || s->in_script ? pin : SESSION_PIN_NONE);
+}
+
+/* As session_may_all, but the first answer inside an EXEC or a script holds to its end. */
+static inline bool session_runs_unchecked(struct session *s)
+{
+    if (session_is_pinned(s))
+        return s->pin == SESSION_PIN_ALL;
+    if (!session_may_all(s))
+        return false;
+    session_pin(s, SESSION_PIN_ALL);
+    return true;
 }
 
 /* False: it has to log in first. One that came when there was a password need not when there is none any more. */

@@ -1,0 +1,55 @@
+"""What other clients change on the node during an EXEC or a script does not make its second half fail."""
+import contextlib
+import itertools
+import socket
+from typing import Any, Iterator
+
+from harness.resp import Connection, ConnectionLost
+from harness.runner import equal, test
+from harness.server import Server, free_port
+from test_migration_overtaken import must
+
+Words = tuple[Any, ...]
+FROM, TO, GATE = "{b}from", "{b}to", "{b}gate"
+CREDIT = ("INCRBY", TO, 10)
+WHOLE_SCRIPT = ("redis.call('DECRBY', KEYS[1], 10) redis.call(unpack(ARGV)) redis.call('GET', KEYS[2]) "
+                "return redis.call('INCRBY', KEYS[2], 10)")
+
+
+@contextlib.contextmanager
+def half_done(c: Connection, credit: Words | None) -> Iterator[None]:
+    """Moves 10 from one key to another, by EXEC or else by a script. A MIGRATE in between waits until the block has ended."""
+    port = free_port()
+    pause = ("MIGRATE", "127.0.0.1", port, GATE, 0, 600000, "COPY")
+    c.must("MSET", FROM, 100, TO, 0, GATE, "")
+    with socket.create_server(("127.0.0.1", port)) as target:
+        target.settimeout(30)
+        if credit is None:
+            c.send("EVAL", WHOLE_SCRIPT, 3, FROM, TO, GATE, *pause)
+        else:
+            c.pipeline([("MULTI",), ("DECRBY", FROM, 10), pause, credit])
+            c.send("EXEC")
+        with target.accept()[0] as link:
+            yield
+            link.sendall(b"+OK\r\n+OK\r\n")
+            with contextlib.suppress(ConnectionLost):
+                c.read()
+
+
+def check_whole(node: Server, what: Any) -> None:
+    equal(must(node, "MGET", FROM, TO), [b"90", b"10"], str(what))
+
+
+@test("a running EXEC or script keeps its permissions when its user is changed or deleted")
+def _() -> None:
+    changes = (("ACL", "DELUSER", "app"), ("ACL", "SETUSER", "app", "resetkeys"))
+    with Server(lua_time_limit=600000) as node:
+        for keys, credit, change in itertools.product(("~*", "~{b}*"), (CREDIT, None), changes):
+            must(node, "ACL", "SETUSER", "app", "reset", "on", ">pw", keys, "&*", "+@all")
+            with node.connect() as c:
+                c.must("AUTH", "app", "pw")
+                with half_done(c, credit):
+                    must(node, *change)
+                check_whole(node, (keys, credit, change))
+                if change[1] == "SETUSER":
+                    equal(c.command("EVAL", "return redis.call('GET', ARGV[1])", 0, TO)[0], "-", "the next script")
