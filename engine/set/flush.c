@@ -327,6 +327,11 @@ void set_follow(struct set *s, bool follow)
         set_go_on(s);
 }
 
+bool set_is_following(struct set *s)
+{
+    return atomic_load(&s->following);
+}
+
 enum err set_follow_flush(struct set *s, unsigned first, unsigned count, struct slice stream, unsigned db, lsn_t *end)
 {
     const struct slice words = SLICE_LITERAL("*1\r\n$7\r\nFLUSHDB\r\n");

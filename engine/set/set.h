@@ -216,6 +216,7 @@ void set_evict_by_region(struct set *s, bool on);
  * When it ends, the caller has stopped the stream, and set_follow does not wait: a long read must not hold up a failover.
  */
 void set_follow(struct set *s, bool follow);
+bool set_is_following(struct set *s); /* it cannot become true while the caller holds a slot */
 
 /* FLUSHDB or FLUSHALL of a primary's stream: databases first .. first + count - 1 are emptied. stream: the bytes; db:
  * selected behind them. */

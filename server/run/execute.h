@@ -79,6 +79,18 @@ void executor_fini(struct executor *x);
 /* What scripts tell txn_occupy: clients that need their slots are held at first, then refused. */
 enum { SCRIPT_OCCUPIES = 1, SCRIPT_BUSY = 2, FUNCTION_BUSY = 3 };
 
+/*
+ * The commands of a script are not known when its EXEC is admitted. So EXEC notes which kinds of command the node allows at its start,
+ * and execute_admit lets those pass to its end. `reply` is only used as scratch space.
+ */
+enum admitted { ADMITTED_NOTHING, ADMITTED_READS, ADMITTED_WRITES, ADMITTED_GROWTH }; /* each includes those before it */
+void execute_note_admitted(struct executor *x, struct session *s, const struct command *exec, struct reply *reply);
+
+static inline bool execute_was_admitted(const struct session *s, enum admitted kind)
+{
+    return s->in_exec && s->admitted >= kind;
+}
+
 /* Statistics of a refused command; NULL: of one that does not exist. */
 void execute_count_refusal(struct executor *x, const struct command *command, const struct reply *reply);
 

@@ -75,18 +75,40 @@ enum err execute_permit(struct executor *x, struct session *s, const struct comm
     return n->permit(n->permit_context, &g) == OK ? OK : ERR_REPLIED;
 }
 
+static enum admitted kind_of(const struct command *command)
+{
+    if ((command->flags & FACT_DENYOOM) != 0)
+        return ADMITTED_GROWTH;
+    return (command->flags & FACT_WRITE) != 0 ? ADMITTED_WRITES : ADMITTED_READS;
+}
+
 enum err execute_admit(struct executor *x, struct session *s, const struct command *command, const struct slice *argv,
                        size_t argc, struct reply *reply)
 {
     struct node *n = x->node;
     struct gate g;
 
-    if (n->admits == 0 || s->is_primary)
+    if (n->admits == 0 || s->is_primary || execute_was_admitted(s, kind_of(command)))
         return OK;
     g = gate_of(x, s, command, argv, argc, NULL, reply);
     for (size_t i = 0; i < n->admits; i++)
         TRY(n->admit[i].gate(n->admit[i].context, &g));
     return OK;
+}
+
+void execute_note_admitted(struct executor *x, struct session *s, const struct command *exec, struct reply *reply)
+{
+    static const unsigned flags[] = {[ADMITTED_READS] = 0, [ADMITTED_WRITES] = FACT_WRITE, [ADMITTED_GROWTH] = FACT_WRITE | FACT_DENYOOM};
+    struct reply scratch = *reply;
+    struct command as = *exec;
+    size_t mark = reply->out->size;
+
+    for (s->admitted = ADMITTED_GROWTH; s->admitted > ADMITTED_NOTHING; s->admitted--) {
+        as.flags = flags[s->admitted];
+        if (execute_admit(x, s, &as, NULL, 0, &scratch) == OK)
+            break;
+    }
+    reply->out->size = mark;
 }
 
 enum err execute_take_ticket(struct session *s, struct reply *reply)

@@ -47,6 +47,7 @@ struct session {
     bool is_loader;          /* and is_primary: an append-only file at the first start; what it does is logged */
     bool in_exec;            /* a command of an EXEC runs right now */
     bool in_script;
+    uint8_t admitted;        /* enum admitted (execute.h): what the node allowed when the running EXEC began */
     uint8_t pin;             /* enum session_pin; it counts only inside EXEC or a script */
     enum session_reply reply;
     bool caching;            /* CLIENT CACHING was said for the next command that is no CLIENT command */

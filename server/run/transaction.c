@@ -159,7 +159,8 @@ static enum err gates(struct executor *x, struct call *c, struct multi *m)
 
     if (e != OK)
         return e == ERR_REPLIED ? execute_misrouted(s, c->reply, mark) : e;
-    for (size_t i = 0; i < m->count; i++) {
+    execute_note_admitted(x, s, c->command, c->reply);
+    for (size_t i = 0; i < m->count && s->admitted != ADMITTED_GROWTH; i++) {
         e = execute_admit(x, s, m->commands[i].command, words_of(x, m, i), m->commands[i].argc, c->reply);
         if (e == ERR_REPLIED && slice_equal(errors_code(slice_of(c->reply->out->data + mark, c->reply->out->size - mark)),
                                             SLICE_LITERAL("REDIRECT")))

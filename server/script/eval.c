@@ -45,7 +45,7 @@ enum err script_check_flags(struct call *c, unsigned flags, bool read_only)
     if (read_only && (flags & SCRIPT_NO_WRITES) == 0)
         return reply_error(c, "ERR Can not execute a script with write flag using *_ro command.");
     TRY(check_state(c, flags));
-    if ((flags & (SCRIPT_ALLOW_OOM | SCRIPT_NO_WRITES)) != 0 || c->session->is_primary)
+    if ((flags & (SCRIPT_ALLOW_OOM | SCRIPT_NO_WRITES)) != 0 || c->session->is_primary || execute_was_admitted(c->session, ADMITTED_GROWTH))
         return OK;
     if (node_memory_short(c->node))
         return reply_error(c, "OOM allow-oom flag is not set on the script, can not run it when used memory > 'maxmemory'");

@@ -12,6 +12,7 @@
 
 #include "base/check.h"
 #include "base/hash.h"
+#include "engine/set/set.h"
 #include "server/acl/acl.h"
 #include "server/node/node.h"
 #include "server/run/busy.h"
@@ -127,7 +128,7 @@ static enum err check_state(struct run *run, const struct command *command, cons
     struct command as;
     enum err e;
 
-    if (run->wrote && command_may_write(command))
+    if (run->wrote)
         return OK;
     if ((run->flags & SCRIPT_ALLOW_OOM) != 0) {
         as = *command;
@@ -312,12 +313,23 @@ static bool may_write(struct run *run, struct interpreter *it)
     return run->wrote;
 }
 
+/* The node has begun to become a replica during this EXEC. That change waits for a transaction that holds a slot. */
+static enum err check_demoted(struct executor *x, struct reply *reply)
+{
+    size_t held;
+
+    (void)txn_slots(x->txn, &held);
+    return held > 0 && !set_is_following(node_set(x->node)) ? OK : refuse(reply, "READONLY You can't write against a read only replica.");
+}
+
 /* A failover does not wait for a script that holds no slot yet. A write without keys, such as FLUSHALL, passes no gate of the cluster. */
 static enum err check_first_write(struct run *run, const struct command *command, const struct slice *argv, size_t argc,
                                   struct reply *reply)
 {
     struct executor *x = run->call->executor;
 
+    if (node_is_replica(x->node) && execute_was_admitted(run->call->session, ADMITTED_WRITES) && !run->call->session->is_primary)
+        return check_demoted(x, reply);
     if (node_is_replica(x->node))
         return check_state(run, command, argv, argc, reply);
     return x->key_count == 0 && txn_can_restart(x->txn) && call_is_overtaken(run->call) ? ERR_BUSY : OK;

@@ -6,12 +6,15 @@ from typing import Any, Iterator
 
 from harness.resp import Connection, ConnectionLost
 from harness.runner import equal, test
-from harness.server import Server, free_port
+from harness.server import Server, free_port, wait_until
 from test_migration_overtaken import must
 
 Words = tuple[Any, ...]
 FROM, TO, GATE = "{b}from", "{b}to", "{b}gate"
 CREDIT = ("INCRBY", TO, 10)
+SCRIPT = "return redis.call('INCRBY', KEYS[1], 10)"
+LIBRARY = "#!lua name=bank\nredis.register_function('credit', function(keys) return redis.call('INCRBY', keys[1], %d) end)"
+BY_SCRIPT, BY_FUNCTION = ("EVAL", SCRIPT, 1, TO), ("FCALL", "credit", 1, TO)
 WHOLE_SCRIPT = ("redis.call('DECRBY', KEYS[1], 10) redis.call(unpack(ARGV)) redis.call('GET', KEYS[2]) "
                 "return redis.call('INCRBY', KEYS[2], 10)")
 
@@ -53,3 +56,28 @@ def _() -> None:
                 check_whole(node, (keys, credit, change))
                 if change[1] == "SETUSER":
                     equal(c.command("EVAL", "return redis.call('GET', ARGV[1])", 0, TO)[0], "-", "the next script")
+
+
+@test("a script in a running EXEC may write although the node has begun to refuse writes")
+def _() -> None:
+    with Server() as node, node.connect() as c:
+        c.must("FUNCTION", "LOAD", LIBRARY % 10)
+        for credit, directive in itertools.product((BY_SCRIPT, BY_FUNCTION), ("min-replicas-to-write", "maxmemory")):
+            with half_done(c, credit):
+                must(node, "CONFIG", "SET", directive, 1)
+            check_whole(node, (credit, directive))
+            equal(c.pipeline([("MULTI",), credit, ("EXEC",)])[-1][1][0][0], "-", "the next transaction")
+            must(node, "CONFIG", "SET", directive, 0)
+
+
+@test("REPLICAOF waits for the second half of a transaction")
+def _() -> None:
+    with Server(replica_serve_stale_data="no", lua_time_limit=600000) as node, Server(requirepass="unknown") as master:
+        for credit in (BY_SCRIPT, None):
+            with node.connect() as c, node.connect() as admin, node.connect() as other:
+                with half_done(c, credit):
+                    admin.send("REPLICAOF", "127.0.0.1", master.port)
+                    wait_until(lambda: other.command("GET", "elsewhere")[0] == "-", 30, "the node refuses reads")
+                equal(admin.read(), ("+", b"OK"))
+                admin.must("REPLICAOF", "NO", "ONE")
+            check_whole(node, credit)
