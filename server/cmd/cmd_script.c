@@ -6,6 +6,7 @@
 #include "server/cmd/help.h"
 #include "server/node/node.h"
 #include "server/run/call.h"
+#include "server/script/pin.h"
 #include "server/script/script.h"
 
 static enum err eval(struct call *c) /* EVAL script numkeys [key ...] [arg ...] */
@@ -51,6 +52,7 @@ static enum err flush(struct call *c) /* SCRIPT FLUSH [ASYNC|SYNC] */
     if (c->argc > 3 || (c->argc == 3 && !slice_is(c->argv[2], "ASYNC") && !slice_is(c->argv[2], "SYNC")))
         return reply_error(c, "ERR SCRIPT FLUSH only support SYNC|ASYNC option");
     script_flush(node_scripts(c->node));
+    pin_note_flush(c->executor);
     return reply_ok(c);
 }
 

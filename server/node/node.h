@@ -93,6 +93,9 @@ void node_set_route(struct node *n, node_gate *route, void *context);
 typedef void node_exec_guard(void *context, bool begin);
 void node_set_exec_guard(struct node *n, node_exec_guard *guard, void *context);
 
+struct executor;
+struct multi;
+
 /* The function libraries, which RDB files hold beside the keys (server/script/library.h): a set of now, its texts by index
  * (ERR_NOT_FOUND: no more), its end. Constant. */
 struct node_functions {
@@ -103,6 +106,9 @@ struct node_functions {
     bool (*may_write)(struct node *n, const struct command *command, const struct slice *argv, size_t argc);
     /* Do its script or its arguments name FLUSHDB, FLUSHALL or SWAPDB? */
     bool (*may_flush)(struct node *n, const struct command *command, const struct slice *argv, size_t argc);
+    /* Around an EXEC that has scripts: server/script/pin.h. */
+    void (*pin)(struct executor *x, const struct multi *m);
+    void (*unpin)(struct executor *x);
 };
 void node_set_functions(struct node *n, const struct node_functions *f);
 const struct node_functions *node_functions(const struct node *n); /* NULL: there are none (tests) */

@@ -46,14 +46,17 @@ void multi_queue(struct multi *m, const struct command *command, const struct sl
     }
 }
 
+struct slice multi_word(const struct multi *m, size_t i, size_t word)
+{
+    const struct multi_word *place = &m->words[m->commands[i].words_at + word];
+
+    return slice_of(m->bytes.data + place->at, place->size);
+}
+
 void multi_words(const struct multi *m, size_t i, struct slice *argv)
 {
-    const struct multi_command *queued = &m->commands[i];
-
-    for (size_t j = 0; j < queued->argc; j++) {
-        const struct multi_word *word = &m->words[queued->words_at + j];
-        argv[j] = slice_of(m->bytes.data + word->at, word->size);
-    }
+    for (size_t j = 0; j < m->commands[i].argc; j++)
+        argv[j] = multi_word(m, i, j);
 }
 
 struct slice multi_raw(const struct multi *m, size_t i)

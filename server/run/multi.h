@@ -58,6 +58,7 @@ bool multi_may_write(const struct multi *m);
 
 /* The words of the i-th command into argv (room for its argc); borrowed from the queue until it changes. */
 void multi_words(const struct multi *m, size_t i, struct slice *argv);
+struct slice multi_word(const struct multi *m, size_t i, size_t word);
 struct slice multi_raw(const struct multi *m, size_t i);
 
 /* Ends the transaction: not open, not failed, empty; and watches nothing if `unwatch`. */

@@ -323,6 +323,7 @@ static enum err begin(struct executor *x, struct call *c, const struct exec *pla
 /* OK: it is committed, or a watched key has changed. */
 static enum err run_transaction(struct executor *x, struct call *c, struct exec *plan, bool *touched)
 {
+    const struct node_functions *scripts = plan->options.roams ? x->node->functions : NULL; /* it roams if it has scripts */
     uint64_t random_scripts = c->session->random_scripts;
     enum err e;
 
@@ -332,7 +333,12 @@ static enum err run_transaction(struct executor *x, struct call *c, struct exec 
         return reply_null_array(c);
     }
     c->session->in_exec = true;
-    if ((e = run_inside(x, c, plan)) == OK)
+    if (scripts != NULL)
+        scripts->pin(x, &c->session->multi);
+    e = run_inside(x, c, plan);
+    if (scripts != NULL)
+        scripts->unpin(x);
+    if (e == OK)
         execute_commit(x, c->session);
     else
         execute_discard(x, c->session);

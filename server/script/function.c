@@ -76,10 +76,9 @@ static void read_all(struct interpreter *it)
     }
 }
 
-const struct function *function_find(struct interpreter *it, struct slice name, int *callback)
+void functions_refresh(struct interpreter *it)
 {
     uint64_t generation = atomic_load_explicit(&it->scripts->libraries->generation, memory_order_acquire);
-    size_t at;
 
     if (it->libraries == NULL || it->library_generation != generation) {
         forget(it);
@@ -87,6 +86,14 @@ const struct function *function_find(struct interpreter *it, struct slice name, 
         it->libraries = libraries_ref(it->scripts->node);
         read_all(it);
     }
+}
+
+const struct function *function_find(struct interpreter *it, struct slice name, int *callback)
+{
+    size_t at;
+
+    if (!it->pins_functions)
+        functions_refresh(it);
     at = place_of(it->libraries, name);
     if (at == it->libraries->function_count || it->callbacks[at] == LUA_NOREF)
         return NULL;

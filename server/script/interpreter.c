@@ -319,15 +319,20 @@ static void list_clear(struct interpreter *it)
     *l = (struct compiled_list){0};
 }
 
-/* What was compiled before the last SCRIPT FLUSH is gone. */
-static struct compiled_list *current_list(struct interpreter *it)
+void compiled_refresh(struct interpreter *it)
 {
     uint64_t generation = cache_generation(it->scripts->cache);
 
-    if (it->generation != generation) {
+    if (it->generation != generation || it->compiled.count > COMPILED_MAX) {
         list_clear(it);
         it->generation = generation;
     }
+}
+
+static struct compiled_list *current_list(struct interpreter *it)
+{
+    if (!it->pins_scripts)
+        compiled_refresh(it);
     return &it->compiled;
 }
 
@@ -376,7 +381,7 @@ enum err compiled_add(struct interpreter *it, struct script *take_script, const 
         script_unref(take_script);
         return e;
     }
-    if (l->count == COMPILED_MAX)
+    if (l->count >= (it->pins_scripts ? 2 * COMPILED_MAX : COMPILED_MAX))
         list_clear(it);
     if (l->count == l->capacity)
         list_grow(l);

@@ -28,6 +28,7 @@
 #include "persistence/rdb/rdb_output.h"
 #include "server/node/node.h"
 #include "server/run/execute.h"
+#include "server/script/pin.h"
 
 /* ---- Sets ---- */
 
@@ -347,6 +348,7 @@ static void change_begin(struct call *c)
 static void change_end(struct call *c)
 {
     pthread_mutex_unlock(&node_scripts(c->node)->libraries->lock);
+    pin_note_libraries(c->executor);
     if (needs_slot(c) && txn_is_open(c->executor->txn))
         execute_abandon(c->executor);
 }

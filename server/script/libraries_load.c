@@ -10,6 +10,7 @@
 #include "persistence/rdb/rdb.h"
 #include "persistence/rdb/rdb_object.h"
 #include "server/node/node.h"
+#include "server/script/pin.h"
 
 #define STAGED_ROW SLICE_LITERAL("stage-functions")
 
@@ -81,7 +82,9 @@ static void close_set(void *set)
 
 enum err libraries_open(struct node *n)
 {
-    static const struct node_functions functions = {open_set, libraries_source, close_set, script_may_write, script_may_flush};
+    static const struct node_functions functions = {
+        open_set, libraries_source, close_set, script_may_write, script_may_flush, pin_begin, pin_end,
+    };
     struct store_value value = {0};
     struct library_set *set = NULL;
     enum err e = store_meta_get(node_store(n), LIBRARIES_ROW, &value);

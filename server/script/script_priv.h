@@ -146,6 +146,7 @@ struct interpreter {
     struct library_set *libraries;  /* whose functions it has; NULL: none yet */
     int *callbacks;                 /* of its functions, in the registry */
     uint64_t library_generation;
+    bool pins_scripts, pins_functions; /* pin.h */
     struct library *registering;    /* a library's text runs; NULL: none does */
     bool has_load_timeout;          /* it reads libraries that a client offers. One that was accepted must load however slow that is */
     struct run *run;      /* NULL: no script runs */
@@ -181,6 +182,8 @@ struct interpreter *interpreter_of(struct executor *x);
 struct interpreter *interpreter_new(struct scripts *s);
 void interpreter_free(struct interpreter *it);
 void functions_forget(struct interpreter *it);
+void functions_refresh(struct interpreter *it); /* reads the libraries again if they have changed */
+void compiled_refresh(struct interpreter *it);  /* drops the compiled scripts after SCRIPT FLUSH, or if they are too many */
 
 static inline struct interpreter *interpreter_from(lua_State *lua)
 {

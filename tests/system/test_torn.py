@@ -81,3 +81,24 @@ def _() -> None:
                 equal(admin.read(), ("+", b"OK"))
                 admin.must("REPLICAOF", "NO", "ONE")
             check_whole(node, credit)
+
+
+@test("a running EXEC keeps the scripts and functions that another client flushes or replaces")
+def _() -> None:
+    with Server() as node, node.connect() as c:
+        by_sha = ("EVALSHA", c.must("SCRIPT", "LOAD", SCRIPT), 1, TO)
+        for credit, change in ((by_sha, ("SCRIPT", "FLUSH")), (BY_FUNCTION, ("FUNCTION", "FLUSH")),
+                               (BY_FUNCTION, ("FUNCTION", "LOAD", "REPLACE", LIBRARY % 20))):
+            c.must("FUNCTION", "LOAD", "REPLACE", LIBRARY % 10)
+            with half_done(c, credit):
+                must(node, *change)
+            check_whole(node, change)
+
+
+@test("an EXEC sees its own changes of scripts and functions")
+def _() -> None:
+    with Server() as node, node.connect() as c:
+        by_sha = ("EVALSHA", c.must("SCRIPT", "LOAD", SCRIPT), 1, TO)
+        replies = c.pipeline([("MULTI",), by_sha, ("SCRIPT", "FLUSH"), by_sha, ("SCRIPT", "LOAD", SCRIPT), by_sha,
+                              ("FUNCTION", "LOAD", LIBRARY % 1), BY_FUNCTION, ("FUNCTION", "FLUSH"), BY_FUNCTION, ("EXEC",)])[-1][1]
+        equal([value if kind == ":" else kind for kind, value in replies[::2]], [10, "-", 20, 21, "-"])
