@@ -219,8 +219,8 @@ enum err node_run(struct node *n, const struct options *o, node_ready *listening
     commit_gate_stop(n->commit_gate);
     http_stop(http);
     n->wake = NULL;
-    scripts_stop(n, (atomic_load(&n->shutdown) & SHUTDOWN_NOSAVE) != 0);
     recall_for_good(node_set(n));
+    scripts_stop(n, (atomic_load(&n->shutdown) & SHUTDOWN_NOSAVE) != 0);
     moves_stop(node_moves(n));
     repl_stop(n->repl);
     if (workers != NULL)

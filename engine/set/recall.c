@@ -33,13 +33,21 @@ static bool can_run_again(const struct txn *t)
     return t->open && t->options.may_wait && t->options.permits.applies && !t->options.permits.runs_once && txn_can_restart(t);
 }
 
+enum err recall_check_final(struct txn *t)
+{
+    if (!atomic_load(&t->set->long_holds.recalls_all) || !txn_can_restart(t))
+        return OK;
+    t->recalled = true;
+    return ERR_BUSY;
+}
+
 enum err recall_check(struct txn *t)
 {
     const struct long_holds *h = &t->set->long_holds;
 
     if (!recall_is_on(t->set) || !can_run_again(t))
         return OK;
-    t->recalled |= atomic_load(&h->recalls_all);
+    TRY(recall_check_final(t));
     for (size_t i = 0; i < t->slot_count && !t->recalled && atomic_load(&h->awaited) != 0; i++)
         t->recalled = long_hold_is(t->set, t->slots[i]);
     return t->recalled ? ERR_BUSY : OK;

@@ -25,7 +25,10 @@ void recall_for_good(struct set *s);
 /* Long work calls this between its steps. ERR_BUSY: end the transaction without a commit. */
 enum err recall_check(struct txn *t) WARN_UNUSED;
 
-/* Whether recall_check has stopped the running transaction. */
+/* For a transaction that could not run twice: the same, but only at a shutdown, after which nothing runs again. */
+enum err recall_check_final(struct txn *t) WARN_UNUSED;
+
+/* Whether a check has stopped the running transaction. */
 bool recall_has_stopped(const struct txn *t);
 
 #endif

@@ -37,6 +37,7 @@ void pin_begin(struct executor *x, const struct multi *m)
 {
     struct interpreter *it = interpreter_of(x);
 
+    atomic_store(&it->in_writing_exec, multi_may_write(m));
     it->pins_scripts = true;
     do /* a flush may come between two of the scripts */
         compiled_refresh(it);
@@ -51,6 +52,7 @@ void pin_end(struct executor *x)
     struct interpreter *it = interpreter_of(x);
 
     it->pins_scripts = it->pins_functions = false;
+    atomic_store(&it->in_writing_exec, false);
 }
 
 /* A running script still uses what was compiled. It gets here only if DEBUG has allowed it all commands. */

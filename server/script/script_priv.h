@@ -157,6 +157,7 @@ struct interpreter {
     const char *stack;            /* where the thread's was then */
     size_t stack_bytes_peak;      /* that the script has used from there */
     size_t library_stack_bytes;   /* that the text of a library may use */
+    atomic_bool in_writing_exec;  /* the rest of that transaction would be committed if the script were killed */
     atomic_int fate;              /* enum fate */
     size_t shown_count;           /* Under the scripts' lock, as the rest: words in `shown`; 0: it has not run for long */
     struct buf shown;

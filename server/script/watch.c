@@ -148,7 +148,7 @@ static void look(lua_State *lua, lua_Debug *where)
     txn = run->call->executor->txn;
     if (!txn_may_wait(txn))
         run_stop(lua, run, ERR_BUSY); /* a worker has other clients, too */
-    if (recall_check(txn) != OK)
+    if (recall_check(txn) != OK || (run->call->session->in_exec && recall_check_final(txn) != OK))
         run_stop(lua, run, ERR_BUSY);
     show(it, run);
     if (busy && !it->shown_busy && run->slot_count == 0) {
@@ -336,7 +336,10 @@ static bool end_all(struct scripts *s)
         if (atomic_load(&it->since_us) == 0)
             continue;
         any = true;
-        (void)end(it);
+        if (atomic_load(&it->in_writing_exec))
+            wake(it); /* the recall ends the whole transaction if it has changed nothing */
+        else
+            (void)end(it);
     }
     pthread_mutex_unlock(&s->lock);
     return any;

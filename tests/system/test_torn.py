@@ -102,3 +102,17 @@ def _() -> None:
         replies = c.pipeline([("MULTI",), by_sha, ("SCRIPT", "FLUSH"), by_sha, ("SCRIPT", "LOAD", SCRIPT), by_sha,
                               ("FUNCTION", "LOAD", LIBRARY % 1), BY_FUNCTION, ("FUNCTION", "FLUSH"), BY_FUNCTION, ("EXEC",)])[-1][1]
         equal([value if kind == ":" else kind for kind, value in replies[::2]], [10, "-", 20, 21, "-"])
+
+
+@test("a shutdown during a script of an EXEC commits none of that transaction")
+def _() -> None:
+    endless, debit = ("EVAL", "while true do end", 1, TO), ("DECRBY", FROM, 10)
+    for queue in ([debit, endless], [endless, debit]):
+        with Server() as node, node.connect() as c, node.connect() as admin:
+            c.must("SET", FROM, 100)
+            c.pipeline([("MULTI",), *queue])
+            c.send("EXEC")
+            wait_until(lambda: admin.must("FUNCTION", "STATS")[1] is not None, 30, "the script runs")
+            admin.send("SHUTDOWN", "NOSAVE")
+            node.wait_end()
+            equal(must(node.start(), "GET", FROM), b"100", str(queue))
