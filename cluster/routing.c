@@ -127,7 +127,7 @@ enum routing_verdict routing_decide(const struct cluster_map *map, const struct 
         return ROUTING_UNBOUND;
     if (r->other_slot)
         return ROUTING_CROSS_SLOT;
-    if (!map->ok && (verdict = decide_down(map, r)) != ROUTING_SERVE)
+    if (!map->ok && !r->finishes && (verdict = decide_down(map, r)) != ROUTING_SERVE)
         return verdict;
     if (r->migrate && (migrating || importing))
         return ROUTING_SERVE;

@@ -61,6 +61,7 @@ struct routing_request {
     bool readonly;       /* the connection is in READONLY mode */
     bool migrate;        /* the command is MIGRATE */
     bool shard_channel;  /* SPUBLISH, SSUBSCRIBE, SUNSUBSCRIBE */
+    bool finishes;       /* a call of a script that has written to this slot: it goes on if the cluster is down */
     bool keys_looked_up; /* the two below are filled in */
     unsigned keys_distinct;
     unsigned keys_missing;

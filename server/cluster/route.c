@@ -94,8 +94,12 @@ static bool crosses_slots(const struct gate *g, const struct cluster_map *map, s
 /* Of a script that crosses slots, the first slot that it may write to is noted. */
 static void note_right(struct slot_right *a, const struct routing_request *r)
 {
-    if (!a->writes && !r->keys_looked_up && !r->migrate && !r->shard_channel)
+    if (a->writes || r->migrate || r->shard_channel)
+        return;
+    if (!r->keys_looked_up)
         *a = (struct slot_right){.reads = true, .writes = r->write, .slot = r->slot};
+    else if (r->write && !a->reads)
+        *a = (struct slot_right){.while_down = true, .slot = r->slot};
 }
 
 unsigned route_client(const struct session *s)
@@ -130,7 +134,9 @@ enum err route_gate(void *context, const struct gate *g)
                 slot_right_covers(g->right, g->slots, g->slot_count, request.write);
     if (has_right && !(request.write && txn_can_restart(g->txn))) /* the first write is routed: the script may have run for long */
         return OK;
-    if (request.write && !cluster_service_may_write(service))
+    request.finishes = g->txn != NULL && g->right->while_down && g->slots[0] == g->right->slot && !txn_can_restart(g->txn) &&
+                       g->session->in_script && !request.migrate;
+    if (request.write && !request.finishes && !cluster_service_may_write(service))
         return gate_refuse(g, "CLUSTERDOWN The cluster is down");
     if (g->session->arrival != NULL)
         return migration->gate(migration->context, g);

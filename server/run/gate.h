@@ -19,6 +19,7 @@ struct reply;
  */
 struct slot_right {
     bool reads, writes; /* both false: there is none */
+    bool while_down;    /* the slot is moving key by key: calls are still routed by their keys, but not refused if the cluster goes down */
     slot_t slot;
 };
 

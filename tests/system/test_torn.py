@@ -4,6 +4,7 @@ import itertools
 import socket
 from typing import Any, Iterator
 
+from harness.cluster import Cluster
 from harness.resp import Connection, ConnectionLost
 from harness.runner import equal, test
 from harness.server import Server, free_port, wait_until
@@ -15,7 +16,8 @@ CREDIT = ("INCRBY", TO, 10)
 SCRIPT = "return redis.call('INCRBY', KEYS[1], 10)"
 LIBRARY = "#!lua name=bank\nredis.register_function('credit', function(keys) return redis.call('INCRBY', keys[1], %d) end)"
 BY_SCRIPT, BY_FUNCTION = ("EVAL", SCRIPT, 1, TO), ("FCALL", "credit", 1, TO)
-WHOLE_SCRIPT = ("redis.call('DECRBY', KEYS[1], 10) redis.call(unpack(ARGV)) redis.call('GET', KEYS[2]) "
+# INFO makes a script or transaction leave its worker, which the test's other connections need.
+WHOLE_SCRIPT = ("redis.call('INFO', 'server') redis.call('DECRBY', KEYS[1], 10) redis.call(unpack(ARGV)) redis.call('GET', KEYS[2]) "
                 "return redis.call('INCRBY', KEYS[2], 10)")
 
 
@@ -107,7 +109,7 @@ def _() -> None:
 @test("a shutdown during a script of an EXEC commits none of that transaction")
 def _() -> None:
     endless, debit = ("EVAL", "while true do end", 1, TO), ("DECRBY", FROM, 10)
-    for queue in ([debit, endless], [endless, debit]):
+    for queue in ([("INFO", "server"), debit, endless], [endless, debit]):
         with Server() as node, node.connect() as c, node.connect() as admin:
             c.must("SET", FROM, 100)
             c.pipeline([("MULTI",), *queue])
@@ -116,3 +118,19 @@ def _() -> None:
             admin.send("SHUTDOWN", "NOSAVE")
             node.wait_end()
             equal(must(node.start(), "GET", FROM), b"100", str(queue))
+
+
+@test("a transaction on a slot that is moving key by key ends whole when the cluster goes down")
+def _() -> None:
+    with Cluster(3, lua_time_limit=600000) as cluster:
+        node = cluster.owner_of(TO)
+        slot, target = must(node, "CLUSTER", "KEYSLOT", TO), next(other for other in cluster.nodes if other is not node)
+        must(node, "MSET", FROM, 0, TO, 0, GATE, "")
+        must(node, "CLUSTER", "SETSLOT", slot, "MIGRATING", cluster.id_of(target))
+        for credit in (BY_SCRIPT, None):
+            with node.connect() as c, half_done(c, credit):
+                must(node, "CLUSTER", "DELSLOTS", slot + 1)
+                wait_until(lambda: cluster.info(node)["cluster_state"] == "fail", 30, "the cluster is down")
+            must(node, "CLUSTER", "ADDSLOTS", slot + 1)
+            cluster.wait_ok()
+            check_whole(node, credit)
