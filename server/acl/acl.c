@@ -353,10 +353,8 @@ static enum err refuse(const struct gate *g, enum denial why, struct slice user)
     return gate_refuse(g, why == DENIED_KEY ? "NOPERM No permissions to access a key" : "NOPERM No permissions to access a channel");
 }
 
-static enum err permit(void *context, const struct gate *g)
+static enum err permit_by(struct acl *a, const struct gate *g, const struct rules *r)
 {
-    struct acl *a = context;
-    const struct rules *r = session_rules(a, g->session);
     struct denial_entry entry = {0};
     enum denial why;
     size_t at;
@@ -367,6 +365,23 @@ static enum err permit(void *context, const struct gate *g)
                                   .object = why == DENIED_COMMAND ? slice_str(g->command->name) : g->argv[at]};
     note_denial(a, g->session, &entry, g->command);
     return refuse(g, why, entry.user);
+}
+
+static enum err permit(void *context, const struct gate *g)
+{
+    struct acl *a = context;
+    struct acl_user *u = g->session->user;
+    struct rules *present;
+    enum err e;
+
+    if (!g->outlasts || u == NULL)
+        return permit_by(a, g, session_rules(a, g->session));
+    pthread_mutex_lock(&a->lock);
+    present = rules_ref(atomic_load(&u->rules));
+    pthread_mutex_unlock(&a->lock);
+    e = permit_by(a, g, present);
+    rules_unref(present);
+    return e;
 }
 
 bool acl_allows(struct acl *a, struct session *s, const struct command *command, const struct slice *argv, size_t argc)

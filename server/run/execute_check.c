@@ -68,7 +68,8 @@ enum err execute_permit(struct executor *x, struct session *s, const struct comm
     struct node *n = x->node;
     struct gate g = {.session = s, .command = command, .argc = argc, .argv = argv, .reply = reply};
 
-    if (session_runs_unchecked(s) || n->permit == NULL || s->is_primary)
+    g.outlasts = s->in_exec && (command->flags & (FACT_PUBSUB | FACT_NOSCRIPT)) == (FACT_PUBSUB | FACT_NOSCRIPT);
+    if ((g.outlasts ? session_may_all(s) : session_runs_unchecked(s)) || n->permit == NULL || s->is_primary)
         return OK;
     if (s->arrival != NULL && strcmp(command->name, "pfcount") == 0) /* the only effect that is not in @write */
         return OK;

@@ -41,6 +41,7 @@ struct gate {
     struct txn *txn;            /* not NULL: the slots are locked and keys may be looked up */
     struct slot_right *right;   /* of txn; the route reads and sets it */
     struct reply *reply;
+    bool outlasts;              /* for permit: a subscription inside EXEC, which needs the present permissions and not the pinned ones */
 };
 
 /* Writes "-text" and returns ERR_REPLIED. text carries its code ("MOVED 1 h:p"). */

@@ -134,3 +134,11 @@ def _() -> None:
             must(node, "CLUSTER", "ADDSLOTS", slot + 1)
             cluster.wait_ok()
             check_whole(node, credit)
+
+
+@test("a running EXEC cannot subscribe to a channel that its user has just lost")
+def _() -> None:
+    with Server() as node, node.connect() as c:
+        with half_done(c, ("SUBSCRIBE", "news")):
+            must(node, "ACL", "SETUSER", "default", "resetchannels")
+        equal(must(node, "PUBSUB", "CHANNELS"), [])
