@@ -67,15 +67,13 @@ static void finish(struct call *c, struct obj *o, const char *event, const struc
 
 /* ---- HEXPIRE ---- */
 
-static bool holds(enum field_condition condition, msec_t now, msec_t new)
+static bool holds(unsigned conditions, msec_t now, msec_t new)
 {
-    switch (condition) {
-    case FIELD_IF_NONE: return now == 0;
-    case FIELD_IF_SOME: return now != 0;
-    case FIELD_IF_GREATER: return now != 0 && new > now;
-    case FIELD_IF_LESS: return now == 0 || new < now;
-    default: return true;
-    }
+    unsigned met = now == 0 ? FIELD_IF_NONE | FIELD_IF_LESS : FIELD_IF_SOME;
+
+    if (now != 0 && new != now)
+        met |= new > now ? FIELD_IF_GREATER : FIELD_IF_LESS;
+    return (conditions & ~met) == 0;
 }
 
 enum { NO_FIELD = -2, NOT_SET = 0, SET = 1, DELETED = 2 }; /* Redis' replies */
@@ -83,7 +81,7 @@ enum { NO_FIELD = -2, NOT_SET = 0, SET = 1, DELETED = 2 }; /* Redis' replies */
 struct expiry {
     struct buf changed, removed;
     msec_t expire_ms;
-    enum field_condition condition;
+    unsigned conditions;
 };
 
 static enum err expire_field(struct call *c, struct obj *o, struct slice field, struct expiry *x, int *result)
@@ -95,7 +93,7 @@ static enum err expire_field(struct call *c, struct obj *o, struct slice field, 
     if (e != OK)
         return e == ERR_NOT_FOUND ? OK : e;
     *result = NOT_SET;
-    if (!holds(x->condition, f.expire_ms, x->expire_ms))
+    if (!holds(x->conditions, f.expire_ms, x->expire_ms))
         return OK;
     if (x->expire_ms <= txn_now(c->txn) && !txn_is_replay(c->txn)) {
         bool removed;
@@ -130,7 +128,7 @@ static enum err hexpire_by(struct call *c, int64_t unit_ms, msec_t base_ms)
         return e;
     TRY(field_time_parse(c, 2, unit_ms, base_ms, &x.expire_ms));
     TRY(field_options_parse(c, FIELD_HEXPIRE, &options));
-    x.condition = options.condition;
+    x.conditions = options.conditions;
     fields = options.fields;
     if (o != NULL)
         TRY(look_ahead(c, o, &fields, 1));
@@ -300,7 +298,7 @@ static enum err hgetdel(struct call *c) /* HGETDEL key FIELDS numfields field [f
 
 static enum err hgetex(struct call *c) /* HGETEX key [EX s|PX ms|EXAT s|PXAT ms|PERSIST] FIELDS numfields field [field ...] */
 {
-    struct expiry x = {.condition = FIELD_ALWAYS};
+    struct expiry x = {0};
     struct field_options options;
     size_t mark = reply_mark(c);
     bool persists;
@@ -347,12 +345,12 @@ static enum err hgetex(struct call *c) /* HGETEX key [EX s|PX ms|EXAT s|PXAT ms|
 
 /* ---- HSETEX ---- */
 
-/* Whether FNX or FXX lets the command go on. */
+/* Whether the conditions let the command go on. */
 static enum err setting_holds(struct call *c, struct obj *o, const struct field_options *s, bool *holds_)
 {
     size_t found = 0;
 
-    for (size_t i = 0; o != NULL && i < s->fields.count && s->condition != FIELD_ALWAYS; i++) {
+    for (size_t i = 0; o != NULL && i < s->fields.count && (s->conditions & (FIELD_IF_NONE | FIELD_IF_SOME)) != 0; i++) {
         struct hash_field f;
         enum err e = hash_field_get(c->txn, o, s->fields.words[2 * i], &f);
 
@@ -360,7 +358,8 @@ static enum err setting_holds(struct call *c, struct obj *o, const struct field_
             return e;
         found += e == OK;
     }
-    *holds_ = found == (s->condition == FIELD_IF_SOME ? s->fields.count : 0);
+    *holds_ = found == ((s->conditions & FIELD_IF_SOME) != 0 ? s->fields.count : 0) &&
+              (s->conditions & (o != NULL ? FIELD_IF_NO_KEY : FIELD_IF_KEY)) == 0;
     return OK;
 }
 
@@ -435,7 +434,7 @@ static enum err set_past(struct call *c, struct obj *o, const struct field_optio
     return e == OK ? reply_int(c, 1) : e;
 }
 
-/* HSETEX key [FNX|FXX] [EX s|PX ms|EXAT s|PXAT ms|KEEPTTL] FIELDS numfields field value [field value ...] */
+/* HSETEX key [NX|XX] [FNX|FXX] [EX s|PX ms|EXAT s|PXAT ms|KEEPTTL] FIELDS numfields field value [field value ...] */
 static enum err hsetex(struct call *c)
 {
     struct obj *o = NULL;

@@ -13,18 +13,19 @@ enum {
     TIME_MS_MAX_BITS = 46, /* Redis keeps a field's time in so many */
     STORED_TIME_BITS = 52, /* Valkey allows later times, which are kept as far as a double is exact */
     SHOWN_BYTES_MAX = 128,
+    CONDITION_BITS = 6,
 };
 
 static const struct grammar {
     size_t first, step;  /* the first option's word; words for each field */
     const char *instead; /* NULL: the time is no option */
-    const char *conditions[FIELD_CONDITIONS];
+    const char *conditions[CONDITION_BITS]; /* the word for each bit of enum field_condition, or NULL */
     const char *two_conditions, *bad_count;
 } grammars[] = {
-    [FIELD_HEXPIRE] = {3, 1, NULL, {NULL, "NX", "XX", "GT", "LT"}, "Multiple condition flags specified",
+    [FIELD_HEXPIRE] = {3, 1, NULL, {"NX", "XX", "GT", "LT"}, "Multiple condition flags specified",
                        "Parameter `numFields` should be greater than 0"},
     [FIELD_HGETEX] = {2, 1, "PERSIST", {NULL}, NULL, "invalid number of fields"},
-    [FIELD_HSETEX] = {2, 2, "KEEPTTL", {NULL, "FNX", "FXX"}, "Only one of FXX or FNX arguments can be specified",
+    [FIELD_HSETEX] = {2, 2, "KEEPTTL", {"FNX", "FXX", NULL, NULL, "NX", "XX"}, "Only one of FXX or FNX arguments can be specified",
                       "invalid number of fields"},
 };
 
@@ -38,7 +39,7 @@ enum err field_list_parse(struct call *c, struct fields *out)
 {
     int64_t count;
 
-    if (!slice_is(c->argv[2], "FIELDS"))
+    if (!slice_is(c->argv[2], "FIELDS") && !session_rebuilds(c->session)) /* Valkey takes any word there */
         return reply_error(c, "ERR Mandatory argument FIELDS is missing or not at the right position");
     TRY(arg_at_least(c, 3, 1, "Number of fields must be a positive integer", &count));
     if ((uint64_t)count != c->argc - 4)
@@ -86,6 +87,8 @@ static enum err parse_fields(struct call *c, const struct grammar *g, size_t *at
 /* unit NULL: the word that stands instead. */
 static enum err parse_time(struct call *c, const struct grammar *g, const struct unit *unit, size_t *at, struct field_options *o)
 {
+    if (unit == NULL && o->instead && session_rebuilds(c->session)) /* Valkey lets that word be repeated */
+        return OK;
     if (o->expire_ms != 0 || o->instead)
         return reply_error(c, "ERR Only one of EX, PX, EXAT, PXAT or %s arguments can be specified", g->instead);
     o->instead = unit == NULL;
@@ -107,24 +110,33 @@ static enum err parse_option(struct call *c, const struct grammar *g, size_t *at
     for (size_t i = 0; g->instead != NULL && i < sizeof units / sizeof *units; i++)
         if (slice_is(word, units[i].word))
             return parse_time(c, g, &units[i], at, o);
-    for (enum field_condition i = FIELD_IF_NONE; i < FIELD_CONDITIONS && g->conditions[i] != NULL; i++) {
-        if (!slice_is(word, g->conditions[i]))
+    for (unsigned bit = 0; bit < CONDITION_BITS; bit++) {
+        if (g->conditions[bit] == NULL || !slice_is(word, g->conditions[bit]))
             continue;
-        o->condition = o->condition == FIELD_ALWAYS || o->condition == i ? i : FIELD_CONDITIONS; /* two: refused at the end */
+        o->conditions |= 1u << bit;
         return OK;
     }
     return reply_error(c, "ERR unknown argument: %.*s", (int)(word.size < SHOWN_BYTES_MAX ? word.size : SHOWN_BYTES_MAX),
                        (const char *)word.data);
 }
 
+/* Redis allows one condition. Valkey also allows XX with GT or LT, and replicates the command in that form. */
+static enum err check_conditions(struct call *c, const struct grammar *g, unsigned given)
+{
+    if (((given & FIELD_IF_NONE) != 0 && (given & (FIELD_IF_SOME | FIELD_IF_GREATER | FIELD_IF_LESS)) != 0) ||
+        ((given & FIELD_IF_GREATER) != 0 && (given & FIELD_IF_LESS) != 0))
+        return reply_error(c, "ERR %s", g->two_conditions);
+    return (given & FIELD_IF_NO_KEY) != 0 && (given & FIELD_IF_KEY) != 0 ? ERR_SYNTAX : OK;
+}
+
 enum err field_options_parse(struct call *c, enum field_command command, struct field_options *out)
 {
     const struct grammar *g = &grammars[command];
 
-    *out = (struct field_options){.condition = FIELD_ALWAYS};
+    *out = (struct field_options){0};
     for (size_t at = g->first; at < c->argc;)
         TRY(parse_option(c, g, &at, out));
     if (out->fields.count == 0)
         return reply_error(c, "ERR missing FIELDS argument");
-    return out->condition != FIELD_CONDITIONS ? OK : reply_error(c, "ERR %s", g->two_conditions);
+    return check_conditions(c, g, out->conditions);
 }

@@ -11,12 +11,18 @@ struct fields {
     size_t count;
 };
 
-/* About a field's present time; in HSETEX about whether the fields exist. */
-enum field_condition { FIELD_ALWAYS, FIELD_IF_NONE, FIELD_IF_SOME, FIELD_IF_GREATER, FIELD_IF_LESS, FIELD_CONDITIONS };
+enum field_condition {      /* bits; all that are given must hold */
+    FIELD_IF_NONE = 1 << 0, /* about a field's present time; in HSETEX about whether the fields exist */
+    FIELD_IF_SOME = 1 << 1,
+    FIELD_IF_GREATER = 1 << 2,
+    FIELD_IF_LESS = 1 << 3,
+    FIELD_IF_NO_KEY = 1 << 4, /* NX and XX of Valkey's HSETEX */
+    FIELD_IF_KEY = 1 << 5,
+};
 
 struct field_options {
     struct fields fields;
-    enum field_condition condition;
+    unsigned conditions;
     msec_t expire_ms; /* 0: none was given */
     bool instead;     /* the word that stands in place of a time: PERSIST of HGETEX, KEEPTTL of HSETEX */
 };
