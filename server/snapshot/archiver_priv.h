@@ -1,0 +1,71 @@
+/*
+ * archiver_priv.h - the archiver's state, for archiver.c and archiver_run.c.
+ */
+#ifndef CAIRN_SERVER_SNAPSHOT_ARCHIVER_PRIV_H
+#define CAIRN_SERVER_SNAPSHOT_ARCHIVER_PRIV_H
+
+#include "persistence/archive_notes.h"
+#include "persistence/wal.h"
+#include "server/node/node.h"
+#include "server/snapshot/archive_hold.h"
+#include "server/snapshot/archive_place.h"
+#include "server/snapshot/slot_record.h"
+#include "server/snapshot/snapshots.h"
+
+#include <pthread.h>
+#include <stdatomic.h>
+
+enum { ERROR_BYTES = 256 };
+
+struct archiver {
+    struct node *node;
+    pthread_t thread;
+    /* The thread's own */
+    struct archive_place place;
+    struct archive_run run;     /* replid "": none */
+    uint32_t generation;        /* of the log that it continues */
+    struct archive_notes notes; /* of the run */
+    bool notes_saved;
+    char began_replid[HISTORY_ID_BYTES + 1]; /* the history that began_ms is about */
+    char start_replid[HISTORY_ID_BYTES + 1]; /* the history at the start, until this process has added to its archive */
+    lsn_t start_tail;
+    msec_t start_tail_ms;               /* the time of the frame that ends at start_tail, once this process has read it */
+    char foreign[HISTORY_ID_BYTES + 1]; /* a history whose archive is not this log's; "": none */
+    msec_t tried_ms;
+    /* Under lock */
+    pthread_mutex_t lock;
+    pthread_cond_t wake;
+    bool running, hurried;
+    bool finishing, finished; /* the last round is wanted; it is over */
+    atomic_bool stopping;     /* requests to object storage read it without the lock */
+    struct archive_hold hold;
+    lsn_t saved;       /* how far a restore can read the archive: a segment counts only once the run's metadata includes it */
+    msec_t began_ms;   /* unix time since which this master has had a repository; 0: it has nothing to archive */
+    msec_t reached_ms; /* unix time; 0: nothing archived yet */
+    uint64_t gaps;
+    char error[ERROR_BYTES]; /* of the last try; "": it worked */
+};
+
+static inline struct slot_record *record_of(const struct archiver *a)
+{
+    return snapshots_slot_record(node_snapshots(a->node));
+}
+
+/* ---- archiver_run.c; on the archiver's thread ---- */
+
+/* Continues the repository's last run of this history, or begins one. After an error the archiver has no run. */
+enum err archiver_take_run(struct archiver *a, const struct history *h) WARN_UNUSED;
+
+/* Call this before each round. It notices a change of the log's history. */
+void archiver_notice_history(struct archiver *a, const struct history *h);
+
+/* Saves the run's notes if they have changed. */
+enum err archiver_save_notes(struct archiver *a, const struct archive_run *run) WARN_UNUSED;
+
+/* A segment is in the repository. `end` is the same as `first` if it is not known. */
+void archiver_note_uploaded(struct archiver *a, lsn_t first, lsn_t end);
+
+/* The repository's metadata of the run has just been read or written. */
+void archiver_note_saved(struct archiver *a, const struct archive_run *run);
+
+#endif

@@ -1,0 +1,221 @@
+/*
+ * archiver_run.c - finds the run of the archive that the log continues, and keeps its notes.
+ *
+ * A new history (a promotion, a start after a power cut) begins a new run where the archive of the one before it ends.
+ */
+#include "server/snapshot/archiver_priv.h"
+
+#include "base/clock.h"
+#include "base/log.h"
+#include "server/conf/config.h"
+#include "server/snapshot/origin.h"
+
+#include <inttypes.h>
+#include <stdlib.h>
+
+static void hold_at(struct archiver *a, lsn_t position)
+{
+    pthread_mutex_lock(&a->lock);
+    archive_hold_place(&a->hold, position);
+    pthread_mutex_unlock(&a->lock);
+}
+
+void archiver_note_uploaded(struct archiver *a, lsn_t first, lsn_t end)
+{
+    pthread_mutex_lock(&a->lock);
+    if (first != a->hold.uploaded || end != first)
+        a->hold.uploaded_end = end;
+    a->hold.uploaded = first;
+    pthread_mutex_unlock(&a->lock);
+}
+
+void archiver_note_saved(struct archiver *a, const struct archive_run *run)
+{
+    hold_at(a, run->reached);
+    pthread_mutex_lock(&a->lock);
+    a->saved = run->reached;
+    pthread_mutex_unlock(&a->lock);
+}
+
+/* ---- Where to go on ---- */
+
+static bool log_has(struct archiver *a, lsn_t position)
+{
+    struct wal_figures f;
+
+    hold_at(a, position);
+    wal_figures(node_wal(a->node), &f);
+    return position >= f.first && position <= f.tail;
+}
+
+/* How far the archive of a history is; false: it has nothing of it. */
+static bool reached_of(const struct archive_run *runs, size_t count, const char *replid, struct archive_run *out)
+{
+    bool found = false;
+
+    for (size_t i = 0; i < count; i++)
+        if (strcmp(runs[i].replid, replid) == 0 && (!found || runs[i].reached > out->reached)) {
+            *out = runs[i];
+            found = true;
+        }
+    return found;
+}
+
+/* Everything that the log still has, for the sake of backups that were taken a moment ago. */
+static void begin_at_first(struct archiver *a, struct archive_run *r)
+{
+    struct wal_figures f;
+
+    do { /* until it was not cut meanwhile */
+        wal_figures(node_wal(a->node), &f);
+        r->begun = f.first;
+        r->begun_ms = f.first_ms;
+    } while (!log_has(a, r->begun));
+}
+
+/* Where the archive of this log's past ends, if the log still reaches that. */
+static void begin(struct archiver *a, const struct archive_run *runs, size_t count, const struct history *h, struct archive_run *r)
+{
+    struct archive_run last;
+
+    for (uint32_t i = 0; i < h->ancestors_count; i++)
+        if (reached_of(runs, count, h->ancestors[i].replid, &last)) {
+            r->begun = last.reached < h->ancestors[i].end ? last.reached : h->ancestors[i].end;
+            r->begun_ms = last.reached_ms;
+            if (log_has(a, r->begun))
+                return;
+            break;
+        }
+    begin_at_first(a, r);
+}
+
+/* The archive has something of this history already, but the log no longer goes on from there. */
+static void note_gap(struct archiver *a, lsn_t from, lsn_t to)
+{
+    log_event(LOG_WARNING, "archive_gap from=%" PRIu64 " to=%" PRIu64 ": take a backup", from, to);
+    pthread_mutex_lock(&a->lock);
+    a->gaps++;
+    pthread_mutex_unlock(&a->lock);
+}
+
+/* ---- The run's notes ---- */
+
+/*
+ * The node may have been a replica and become a master again while this thread was not looking. The slots that it had before must not get
+ * into the notes of its new history, which may continue another master's data.
+ */
+void archiver_notice_history(struct archiver *a, const struct history *h)
+{
+    bool other = strcmp(a->began_replid, h->replid) != 0, missed;
+
+    memcpy(a->began_replid, h->replid, sizeof a->began_replid);
+    pthread_mutex_lock(&a->lock);
+    missed = other && a->began_ms != 0;
+    if (other || a->began_ms == 0)
+        a->began_ms = clock_ms(CLOCK_REALTIME);
+    pthread_mutex_unlock(&a->lock);
+    if (missed)
+        slot_record_forget(record_of(a));
+}
+
+static enum err notes_open(struct archiver *a, const struct archive_run *run)
+{
+    enum err e;
+
+    archive_notes_free(&a->notes);
+    e = archive_notes_load(a->place.vfs, a->place.dir, run, &a->notes);
+    a->notes_saved = e == OK && !a->notes.stepped_down;
+    a->notes.stepped_down = false;
+    if (e == ERR_NOT_FOUND)
+        a->notes.started_ms = a->began_ms;
+    return e == ERR_NOT_FOUND ? OK : e;
+}
+
+enum err archiver_save_notes(struct archiver *a, const struct archive_run *run)
+{
+    uint32_t interval_s = (uint32_t)config_int(node_config(a->node), "archive-interval");
+
+    a->notes_saved = a->notes_saved && a->notes.interval_s == interval_s;
+    a->notes.interval_s = interval_s;
+    if (slot_record_add_to(record_of(a), &a->notes, run->reached_ms) || !a->notes_saved)
+        TRY(archive_notes_save(a->place.vfs, a->place.dir, run, &a->notes));
+    a->notes_saved = true;
+    slot_record_saved(record_of(a));
+    return OK;
+}
+
+/* ---- The run ---- */
+
+/* The log was cut, or the disk is a snapshot of another node's. Going on later, when this log is long enough, would mix two histories. */
+static enum err refuse_foreign(struct archiver *a, const struct history *h)
+{
+    if (strcmp(a->foreign, h->replid) != 0)
+        TRY(origin_disown(a->node, a->start_tail));
+    memcpy(a->foreign, h->replid, sizeof a->foreign);
+    return err_set(ERR_INVALID,
+                   "the archive contains writes of replication ID %.8s that this node lacks: restart the node so that it "
+                   "gets a new ID, and take a backup",
+                   h->replid);
+}
+
+static bool is_foreign(const struct archiver *a, const struct history *h, lsn_t archived)
+{
+    return strcmp(h->replid, a->start_replid) == 0 && archived > a->start_tail;
+}
+
+/* run: only its beginning is set. */
+static enum err run_begin(struct archiver *a, const struct history *h, struct archive_run *run)
+{
+    memcpy(run->replid, h->replid, sizeof run->replid);
+    run->reached = run->begun;
+    run->reached_ms = run->begun_ms;
+    TRY(archive_begin(a->place.vfs, a->place.dir, run, h));
+    archiver_note_saved(a, run);
+    return OK;
+}
+
+/* run: the last one of this history. What an interrupted round has uploaded is kept, or a long backlog might never be caught up. */
+static enum err run_continue(struct archiver *a, const struct history *h, struct archive_run *run)
+{
+    lsn_t uploaded;
+
+    if (is_foreign(a, h, run->reached))
+        return refuse_foreign(a, h);
+    TRY(archive_uploaded(a->place.vfs, a->place.dir, run, &uploaded));
+    if (is_foreign(a, h, uploaded) || uploaded > wal_tail(node_wal(a->node)))
+        uploaded = run->reached;
+    archiver_note_uploaded(a, uploaded, uploaded);
+    if (log_has(a, run->reached) || log_has(a, uploaded)) {
+        archiver_note_saved(a, run);
+        return archive_resume(a->place.vfs, a->place.dir, run, uploaded);
+    }
+    begin_at_first(a, run);
+    note_gap(a, run->reached, run->begun);
+    return run_begin(a, h, run);
+}
+
+enum err archiver_take_run(struct archiver *a, const struct history *h)
+{
+    struct archive_run *runs, run = {.begun = 0};
+    size_t count;
+    bool known;
+
+    a->run.replid[0] = '\0';
+    if (strcmp(a->foreign, h->replid) == 0)
+        return refuse_foreign(a, h);
+    archiver_notice_history(a, h);
+    TRY(origin_record(a->node));
+    TRY(archive_runs(a->place.vfs, a->place.dir, &runs, &count));
+    known = reached_of(runs, count, h->replid, &run);
+    if (!known) {
+        archiver_note_uploaded(a, 0, 0);
+        begin(a, runs, count, h, &run);
+    }
+    free(runs);
+    TRY(known ? run_continue(a, h, &run) : run_begin(a, h, &run));
+    TRY(notes_open(a, &run));
+    a->start_replid[0] = '\0';
+    a->run = run;
+    a->generation = h->generation;
+    return OK;
+}
