@@ -75,8 +75,8 @@ enum err cmd_scan_elements(struct call *c, enum obj_type type)
     if (e == ERR_NOT_FOUND)
         return page_reply(&p, 0);
     TRY(e);
-    TRY(scan_page_begin(c, 3, type == OBJ_HASH ? SCAN_TAKES_NOVALUES : 0, &p));
-    p.scores = type == OBJ_ZSET;
+    TRY(scan_page_begin(c, 3, type == OBJ_HASH ? SCAN_TAKES_NOVALUES : type == OBJ_ZSET ? SCAN_TAKES_NOSCORES : 0, &p));
+    p.scores = type == OBJ_ZSET && !p.no_values;
     p.no_values |= type == OBJ_SET;
     TRY(element_scan(c->txn, o, cursor, p.count, element_each, &p, &next));
     return page_reply(&p, next);

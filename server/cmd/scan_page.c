@@ -27,7 +27,8 @@ enum err scan_page_begin(struct call *c, size_t first, unsigned takes, struct sc
                 p->pattern.data = NULL;
         } else if (slice_is(c->argv[i], "TYPE") && more && (takes & SCAN_TAKES_TYPE) != 0) {
             p->type = c->argv[++i];
-        } else if (slice_is(c->argv[i], "NOVALUES") && (takes & SCAN_TAKES_NOVALUES) != 0) {
+        } else if ((slice_is(c->argv[i], "NOVALUES") && (takes & SCAN_TAKES_NOVALUES) != 0) ||
+                   (slice_is(c->argv[i], "NOSCORES") && (takes & SCAN_TAKES_NOSCORES) != 0)) {
             p->no_values = true;
         } else if (slice_is(c->argv[i], "SLOT") && more && (takes & SCAN_TAKES_SLOT) != 0) {
             if (p->slot != SLOTS)

@@ -7,7 +7,7 @@
 #include "engine/set/obj.h"
 #include "server/run/call.h"
 
-enum { SCAN_TAKES_TYPE = 1, SCAN_TAKES_NOVALUES = 2, SCAN_TAKES_SLOT = 4 }; /* options beside MATCH and COUNT */
+enum { SCAN_TAKES_TYPE = 1, SCAN_TAKES_NOVALUES = 2, SCAN_TAKES_SLOT = 4, SCAN_TAKES_NOSCORES = 8 }; /* options beside MATCH and COUNT */
 
 struct scan_page {
     struct call *call;

@@ -249,3 +249,10 @@ def _():
         c.pipeline([("XADD", "s", i, "f", "v") for i in (1, 2, 3)])
         equal(show(waiting.read()), '[["s", [["1-0", ["f", "v"]]]]]')
         expect(c, [("XDEL s 3", ":1"), ("XREAD COUNT 5 STREAMS s none + +", '[["s", [["2-0", ["f", "v"]]]]]')])
+
+
+@test("ZSCAN with NOSCORES returns only the members")
+def _():
+    with Server() as server, server.connect() as c:
+        c.must("ZADD", "z", 1, "a", 2, "b")
+        equal(c.must("ZSCAN", "z", 0, "NOSCORES", "MATCH", "b"), [b"0", [b"b"]])
