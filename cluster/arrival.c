@@ -14,6 +14,7 @@
 
 #include "cluster/action.h"
 #include "cluster/claim.h"
+#include "cluster/inherit.h"
 #include "cluster/ledger_rules.h"
 #include "cluster/node.h"
 #include "cluster/slots.h"
@@ -51,12 +52,13 @@ void arrival_found(struct cluster *c)
     check(master != NULL);
     for (unsigned s = 0; s < SLOTS; s++) {
         const struct node *owner = c->owner[s];
-        bool is_free = owner == NULL || (owner != master && slots_unclaimed(c, (slot_t)s));
+        bool was_taken = inherit_was_taken(c, (slot_t)s);
+        bool is_free = was_taken || owner == NULL || (owner != master && slots_unclaimed(c, (slot_t)s));
 
         if (!is_free || bit_get(c->arriving, s) || bit_get(c->dropping, s) || c->inherit.migrating[s] != NULL ||
             c->inherit.importing[s] != NULL || ledger_slot_state(c, (slot_t)s) != LEDGER_PLAIN)
             continue;
-        if (!bit_get(c->election.reported_slots, s) && (owner == NULL || cluster_slot_keys(c, (slot_t)s) == 0))
+        if (!was_taken && !bit_get(c->election.reported_slots, s) && (owner == NULL || cluster_slot_keys(c, (slot_t)s) == 0))
             continue;
         claim_in_doubt(c, (slot_t)s);
         if (cluster_slot_keys(c, (slot_t)s) == 0) /* a report may be outdated, so this claim is open whatever its basis */
@@ -64,7 +66,7 @@ void arrival_found(struct cluster *c)
         count++;
     }
     if (count > 0)
-        action_log(c, LOG_NOTICE, "The former master had imported %u slots that their owners have given up. Claiming these slots", count);
+        action_log(c, LOG_NOTICE, "The former master had imported %u slots that this node did not know of. Claiming these slots", count);
 }
 
 static void abandon(struct cluster *c, slot_t slot)

@@ -22,7 +22,8 @@ void arrival_abandon_all(struct cluster *c);
 
 /*
  * A replica is about to take over from its master. It also claims the slots that the master had taken without the replica hearing of it.
- * These are slots that nobody claims, and of which it has keys or a voter's report (missed_claim.h).
+ * These are slots that nobody claims, and of which it has keys or a voter's report (missed_claim.h), and those that the master's stream
+ * has named as taken (inherit.h).
  */
 void arrival_found(struct cluster *c);
 

@@ -253,6 +253,8 @@ struct cluster {
     struct {                       /* replica: the marks of its master: inherit.h */
         struct node *migrating[SLOTS], *importing[SLOTS];
         unsigned migrating_count, importing_count;
+        uint8_t taken[SLOT_BYTES];
+        uint64_t taken_epoch;
     } inherit;
     uint8_t claimed[SLOT_BYTES];   /* their owner has them by an open claim: claim.h */
     uint64_t claim_number; /* of this node's last one */

@@ -3,6 +3,7 @@
  */
 #include "cluster/inherit.h"
 
+#include "base/num.h"
 #include "cluster/action.h"
 #include "cluster/arrival.h"
 #include "cluster/node.h"
@@ -10,6 +11,8 @@
 #include "cluster/slots.h"
 
 enum { MIGRATING = '>', IMPORTING = '<' };
+
+#define TAKEN_PREFIX "taken-" /* no node has such an id, so older replicas skip the part */
 
 static void print(struct node *const marks[SLOTS], unsigned count, char arrow, struct buf *out)
 {
@@ -32,10 +35,32 @@ static void print(struct node *const marks[SLOTS], unsigned count, char arrow, s
     }
 }
 
+static void print_taken(const struct cluster *c, struct buf *out)
+{
+    uint8_t bits[SLOT_BYTES] = {0};
+    size_t start = out->size;
+    bool any = false;
+
+    for (unsigned s = 0; s < SLOTS && c->imported_count > 0; s++)
+        if (c->imported[s] != NULL && !bit_get(c->handed, s)) {
+            bit_set(bits, s);
+            any = true;
+        }
+    if (!any)
+        return;
+    buf_append_format(out, TAKEN_PREFIX "%llu", (unsigned long long)c->myself->config_epoch);
+    while (out->size - start < CLUSTER_ID_SIZE)
+        buf_append_byte(out, '-');
+    buf_append_byte(out, IMPORTING);
+    ranges_print(bits, out);
+    buf_append_byte(out, ';');
+}
+
 void inherit_print_own(const struct cluster *c, struct buf *out)
 {
     print(c->migrating, c->migrating_count, MIGRATING, out);
     print(c->importing, c->importing_count, IMPORTING, out);
+    print_taken(c, out);
 }
 
 void inherit_print(const struct cluster *c, struct buf *out)
@@ -103,6 +128,25 @@ static void set_importing(struct cluster *c, unsigned slot, struct node *from)
     set(c, &c->inherit.importing[slot], &c->inherit.importing_count, from);
 }
 
+static void read_taken(struct cluster *c, const struct part *part)
+{
+    const size_t skip = sizeof TAKEN_PREFIX - 1;
+    const uint8_t *digits = part->id.data + skip, *end = memchr(digits, '-', CLUSTER_ID_SIZE - skip);
+    uint64_t epoch;
+
+    if (memcmp(part->id.data, TAKEN_PREFIX, skip) != 0 || end == NULL || !num_parse_u64(slice_of(digits, (size_t)(end - digits)), &epoch))
+        return;
+    c->inherit.taken_epoch = epoch;
+    memcpy(c->inherit.taken, part->bits, SLOT_BYTES);
+}
+
+bool inherit_was_taken(const struct cluster *c, slot_t slot)
+{
+    const struct node *owner = c->owner[slot];
+
+    return bit_get(c->inherit.taken, slot) && owner != NULL && owner != c->myself->master && owner->config_epoch < c->inherit.taken_epoch;
+}
+
 bool inherit_read(struct cluster *c, struct slice text)
 {
     uint8_t out[SLOT_BYTES] = {0}, in[SLOT_BYTES] = {0};
@@ -110,9 +154,11 @@ bool inherit_read(struct cluster *c, struct slice text)
 
     if (!makes_sense(text))
         return false;
+    memset(c->inherit.taken, 0, SLOT_BYTES);
     while (text.size > 0 && next(&text, &part)) {
         struct node *n = node_find_slice(c, part.id);
 
+        read_taken(c, &part);
         for (unsigned s = 0; s < SLOTS && n != NULL && n != c->myself; s++) {
             if (!bit_get(part.bits, s))
                 continue;

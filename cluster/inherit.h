@@ -7,6 +7,8 @@
  * nodes.conf of a replica remembers them ("masterOpen", which Redis skips).
  *
  * As text: parts of target>slots; or source<slots; with the node's id and slots as in ranges.h. Empty: none.
+ * One more part names the slots whose import SETSLOT NODE has ended, until the source gives them up: the master may die before it has
+ * claimed them on the bus. In place of an id it has "taken-" and the master's config epoch, padded with dashes.
  */
 #ifndef CAIRN_CLUSTER_INHERIT_H
 #define CAIRN_CLUSTER_INHERIT_H
@@ -24,6 +26,9 @@ void inherit_print(const struct cluster *c, struct buf *out);
  * dropped at a promotion. False: this is not such a text, and nothing has changed. Outside bytes.
  */
 bool inherit_read(struct cluster *c, struct slice text) WARN_UNUSED;
+
+/* Whether the master has taken the slot by SETSLOT NODE, with an epoch that beats the owner whom this replica still knows. */
+bool inherit_was_taken(const struct cluster *c, slot_t slot);
 
 /* The node leaves the table. */
 void inherit_forget_node(struct cluster *c, const struct node *n);

@@ -2,7 +2,7 @@
 from harness.cluster import Cluster
 from harness.runner import equal, skip, test
 from harness.server import Server, subject_is_redis, wait_until
-from harness.shards import TIMEOUT_MS, fill, pairs, read_back, ready, six, sync
+from harness.shards import TIMEOUT_MS, fill, pairs, read_back, ready, role, six, sync
 
 MOVED_SLOTS = 100
 
@@ -52,3 +52,24 @@ def _() -> None:
         cluster.cli("--cluster", "reshard", master.address, "--cluster-from", cluster.id_of(source), "--cluster-to", cluster.id_of(master),
                     "--cluster-slots", MOVED_SLOTS, "--cluster-yes")
         kill_and_check(cluster, master, replica)
+
+
+@test("a master that dies directly after SETSLOT NODE, which no other node gets, is replaced for that slot and returns as a replica",
+      seconds=180)
+def _() -> None:
+    with quiet_cluster() as cluster:
+        ready(cluster)
+        fill(cluster)
+        source = cluster.owner_of("key:0")
+        master, replica = next(pair for pair in pairs(cluster) if pair[0] is not source)
+        with master.connect() as to, source.connect() as away:
+            to.must("CLUSTER", "BUMPEPOCH")     # a new epoch at the end of the import would be announced at once
+            cluster.wait_ok()
+            slot = to.must("CLUSTER", "KEYSLOT", "key:0")
+            to.must("CLUSTER", "SETSLOT", slot, "IMPORTING", cluster.id_of(source))
+            away.must("CLUSTER", "SETSLOT", slot, "MIGRATING", cluster.id_of(master))
+            away.must("MIGRATE", "127.0.0.1", master.port, "", 0, 30000, "KEYS", *away.must("CLUSTER", "GETKEYSINSLOT", slot, 100))
+            to.must("CLUSTER", "SETSLOT", slot, "NODE", cluster.id_of(master))
+        kill_and_check(cluster, master, replica)
+        master.start()
+        wait_until(lambda: role(master) == "slave", 30, "the former master follows its replica")

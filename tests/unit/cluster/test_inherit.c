@@ -131,6 +131,35 @@ START_TEST(inherit__what_a_master_says_is_what_its_replica_reads)
 }
 END_TEST
 
+START_TEST(inherit__a_slot_that_the_master_took_is_claimed_unless_it_has_moved_on)
+{
+    struct lab l;
+    struct buf text = {0};
+
+    lab_open(&l);
+    (void)lab_peer(&l, 0, 'b', 5, 6000, 6099);
+    ck_assert_str_eq(lab_reply(&l, CLUSTER_CMD_SETSLOT, "6000 importing " B40), "OK");
+    buf_append_format(&text, "6000 node %s%c", l.core->myself->id, '\0');
+    ck_assert_str_eq(lab_reply(&l, CLUSTER_CMD_SETSLOT, (char *)text.data), "OK");
+    buf_clear(&text);
+    ck_assert(cluster_print_open(l.core, &text));
+    buf_append_byte(&text, '\0');
+    for (int moved_on = 0; moved_on < 2; moved_on++) {
+        struct shard s;
+
+        scene_open_shard(&s);
+        told(&s.l, (char *)text.data);
+        if (moved_on)
+            claim(&s, 6000);
+        scene_take_over(&s);
+        ck_assert_ptr_eq(s.l.core->owner[6000], moved_on ? lab_node(&s.l, s.b) : s.l.core->myself);
+        lab_close(&s.l);
+    }
+    buf_free(&text);
+    lab_close(&l);
+}
+END_TEST
+
 /* The slot is imported here from a, whose replica r takes over. */
 START_TEST(update_rule__marks_follow_a_failover_of_the_other_side)
 {
@@ -183,6 +212,7 @@ int main(void)
     tcase_add_test(tests, inherit__marks_end_when_the_master_says_so);
     tcase_add_test(tests, inherit__marks_survive_a_restart_of_the_replica);
     tcase_add_test(tests, inherit__what_a_master_says_is_what_its_replica_reads);
+    tcase_add_test(tests, inherit__a_slot_that_the_master_took_is_claimed_unless_it_has_moved_on);
     tcase_add_test(tests, update_rule__marks_follow_a_failover_of_the_other_side);
     tcase_add_test(tests, ranges__other_text_is_refused);
     return suite_run("inherit", tests);
