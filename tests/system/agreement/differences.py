@@ -28,8 +28,10 @@ def not_replayable(name: str, words: list[bytes], place: Place, mode: Mode) -> s
         return "A call that overlaps a change of the libraries can use the old ones and still follow the change in the log."
     if name == "SCRIPT|FLUSH":
         return "The script cache is not logged, so the log does not say which EVALSHA came first."
-    if name in ("CLUSTERSCAN", "DELIFEQ", "CLUSTER|FLUSHSLOT") or b"BYPOLYGON" in words:
+    if name in ("CLUSTERSCAN", "DELIFEQ", "CLUSTER|FLUSHSLOT") or {b"BYPOLYGON", b"NOSCORES"} & set(words):
         return "It is a command or an option of Valkey."
+    if name == "HSETEX" and words[2] in (b"NX", b"XX"):
+        return "It is an option of Valkey. test_field_conditions.py compares it with that server."
     if name == "XREADGROUP" and b"CLAIM" in words:
         return "Idle times, and the order of entries delivered in the same millisecond, depend on the clock (test_stream_claim.py)."
     if b"BLOCK" in words and place is Place.ALONE and (name == "XREADGROUP" or {b"$", b"+"} & set(words)):
