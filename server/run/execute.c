@@ -6,7 +6,6 @@
  *
  * Its parts: execute_keys.c, execute_check.c, execute_inside.c. The common case, one command with one key, allocates nothing.
  */
-#include "engine/set/recall.h"
 #include "server/run/busy.h"
 #include "server/run/execute_priv.h"
 
@@ -17,6 +16,7 @@
 #include "base/check.h"
 #include "base/hash.h"
 #include "engine/set/maxdata.h"
+#include "engine/set/recall.h"
 #include "engine/set/set.h"
 #include "engine/set/txn.h"
 #include "server/client/clients.h"
