@@ -22,7 +22,7 @@ WHOLE_SCRIPT = ("redis.call('INFO', 'server') redis.call('DECRBY', KEYS[1], 10) 
 
 
 @contextlib.contextmanager
-def half_done(c: Connection, credit: Words | None) -> Iterator[None]:
+def half_done(node: Server, c: Connection, credit: Words | None) -> Iterator[None]:
     """Moves 10 from one key to another, by EXEC or else by a script. A MIGRATE in between waits until the block has ended."""
     port = free_port()
     pause = ("MIGRATE", "127.0.0.1", port, GATE, 0, 600000, "COPY")
@@ -37,8 +37,10 @@ def half_done(c: Connection, credit: Words | None) -> Iterator[None]:
         with target.accept()[0] as link:
             yield
             link.sendall(b"+OK\r\n+OK\r\n")
-            with contextlib.suppress(ConnectionLost):
+            try:
                 c.read()
+            except ConnectionLost:      # the link must stay open until MIGRATE has its answer, so wait for the slot instead
+                must(node, "EXISTS", GATE)
 
 
 def check_whole(node: Server, what: Any) -> None:
@@ -53,7 +55,7 @@ def _() -> None:
             must(node, "ACL", "SETUSER", "app", "reset", "on", ">pw", keys, "&*", "+@all")
             with node.connect() as c:
                 c.must("AUTH", "app", "pw")
-                with half_done(c, credit):
+                with half_done(node, c, credit):
                     must(node, *change)
                 check_whole(node, (keys, credit, change))
                 if change[1] == "SETUSER":
@@ -65,7 +67,7 @@ def _() -> None:
     with Server() as node, node.connect() as c:
         c.must("FUNCTION", "LOAD", LIBRARY % 10)
         for credit, directive in itertools.product((BY_SCRIPT, BY_FUNCTION), ("min-replicas-to-write", "maxmemory")):
-            with half_done(c, credit):
+            with half_done(node, c, credit):
                 must(node, "CONFIG", "SET", directive, 1)
             check_whole(node, (credit, directive))
             equal(c.pipeline([("MULTI",), credit, ("EXEC",)])[-1][1][0][0], "-", "the next transaction")
@@ -77,7 +79,7 @@ def _() -> None:
     with Server(replica_serve_stale_data="no", lua_time_limit=600000) as node, Server(requirepass="unknown") as master:
         for credit in (BY_SCRIPT, None):
             with node.connect() as c, node.connect() as admin, node.connect() as other:
-                with half_done(c, credit):
+                with half_done(node, c, credit):
                     admin.send("REPLICAOF", "127.0.0.1", master.port)
                     wait_until(lambda: other.command("GET", "elsewhere")[0] == "-", 30, "the node refuses reads")
                 equal(admin.read(), ("+", b"OK"))
@@ -92,7 +94,7 @@ def _() -> None:
         for credit, change in ((by_sha, ("SCRIPT", "FLUSH")), (BY_FUNCTION, ("FUNCTION", "FLUSH")),
                                (BY_FUNCTION, ("FUNCTION", "LOAD", "REPLACE", LIBRARY % 20))):
             c.must("FUNCTION", "LOAD", "REPLACE", LIBRARY % 10)
-            with half_done(c, credit):
+            with half_done(node, c, credit):
                 must(node, *change)
             check_whole(node, change)
 
@@ -128,7 +130,7 @@ def _() -> None:
         must(node, "MSET", FROM, 0, TO, 0, GATE, "")
         must(node, "CLUSTER", "SETSLOT", slot, "MIGRATING", cluster.id_of(target))
         for credit in (BY_SCRIPT, None):
-            with node.connect() as c, half_done(c, credit):
+            with node.connect() as c, half_done(node, c, credit):
                 must(node, "CLUSTER", "DELSLOTS", slot + 1)
                 wait_until(lambda: cluster.info(node)["cluster_state"] == "fail", 30, "the cluster is down")
             must(node, "CLUSTER", "ADDSLOTS", slot + 1)
@@ -139,6 +141,6 @@ def _() -> None:
 @test("a running EXEC cannot subscribe to a channel that its user has just lost")
 def _() -> None:
     with Server() as node, node.connect() as c:
-        with half_done(c, ("SUBSCRIBE", "news")):
+        with half_done(node, c, ("SUBSCRIBE", "news")):
             must(node, "ACL", "SETUSER", "default", "resetchannels")
         equal(must(node, "PUBSUB", "CHANNELS"), [])
