@@ -165,7 +165,7 @@ static enum err mset_check_again(struct call *c, uint64_t growth, size_t done)
 
     if (oversize_check_growth(c, growth) == OK)
         return OK;
-    c->reply->out->size = mark;
+    (void)reply_take_back(c, mark, ERR_NO_MEMORY); /* that error would not say that some changes were made */
     return reply_error(c, "OOM the documents would outgrow the memory. Only the first %zu changes were made", done);
 }
 
