@@ -220,7 +220,7 @@ enum err txn_cursor_next(struct txn_cursor *c)
     struct cursor *cursor = c->iterator;
     struct row row;
 
-    /* A command that writes may count on its walk once it is on a thread that may wait. */
+    /* Only reads are recalled here. On a pool thread, a write command does not expect its walk to be interrupted. */
     if (c->txn->options.may_wait && !c->txn->options.permits.writes)
         TRY(recall_check(c->txn));
     if (c->order != NULL)

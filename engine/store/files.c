@@ -53,8 +53,9 @@ enum err store_files_release(struct store *s)
 }
 
 /*
- * RocksDB finds such files only when it searches the whole directory, which it does every six hours and whenever deletions are enabled
- * again. It spares the files that are newer than the start of any running job, so the search is repeated while jobs run.
+ * RocksDB finds the output of an interrupted compaction only when it searches the whole directory. It does that every six hours, and
+ * whenever deletions are enabled again. It spares the files that are newer than the start of any running job, so the search is repeated
+ * while jobs run.
  */
 void store_files_tidy(struct store *s)
 {

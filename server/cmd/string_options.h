@@ -25,7 +25,7 @@ enum string_option {
     OPTION_IFDEQ = 2048, /* or has that digest */
     OPTION_IFDNE = 4096,
     OPTIONS_IF = OPTION_IFEQ | OPTION_IFNE | OPTION_IFDEQ | OPTION_IFDNE,
-    OPTIONS_CONDITION = OPTION_NX | OPTION_XX | OPTIONS_IF, /* at most one of these */
+    OPTIONS_CONDITION = OPTION_NX | OPTION_XX | OPTIONS_IF, /* an IF option may not follow another one of these */
     OPTIONS_EXPIRE = OPTION_EX | OPTION_PX | OPTION_EXAT | OPTION_PXAT,
     OPTIONS_TIME = OPTIONS_EXPIRE | OPTION_KEEPTTL | OPTION_PERSIST, /* and of these */
 };

@@ -55,7 +55,7 @@ void pin_end(struct executor *x)
     atomic_store(&it->in_writing_exec, false);
 }
 
-/* A running script still uses what was compiled. It gets here only if DEBUG has allowed it all commands. */
+/* NULL while a script runs, because it still uses its compiled code. DEBUG can allow a script to flush scripts or functions. */
 static struct interpreter *idle_interpreter(struct executor *x)
 {
     return x->interpreter != NULL && interpreter_of(x)->run == NULL ? interpreter_of(x) : NULL;
