@@ -112,6 +112,18 @@ void txn_mark(struct txn *t, const struct slice *words, size_t count)
     t->marks++;
 }
 
+void txn_change_outside(struct txn *t, struct slice command, void *context, txn_save *save)
+{
+    check(!t->options.replay && (t->save == NULL || t->save == save));
+    t->changed = true;
+    t->save = save;
+    t->save_context = context;
+    if (t->options.follow)
+        return;
+    txn_node_effect(t, JOURNAL_MARK, t->db, command);
+    t->marks++;
+}
+
 void txn_command_end(struct txn *t, struct slice raw, const struct slice *words, size_t count_)
 {
     if (t->command_changed && t->command_effects == 0 && !t->options.replay) {
@@ -413,6 +425,15 @@ static lsn_t append_and_release(struct txn *t, bool rows, struct stamp *where)
     return end;
 }
 
+static enum err save_outside(struct txn *t, lsn_t end)
+{
+    txn_save *save = t->save;
+
+    t->save = NULL;
+    TRY(t->set->journal->sync(t->set->journal->context, end));
+    return save(t->save_context);
+}
+
 enum err txn_commit(struct txn *t, lsn_t *end)
 {
     bool rows;
@@ -441,6 +462,8 @@ enum err txn_commit(struct txn *t, lsn_t *end)
     if (rows)
         txn_settle(t);
     gate_done(t);
+    if (__builtin_expect(t->save != NULL, 0))
+        TRY(save_outside(t, *end));
     atomic_store_explicit(&t->active_since, 0, memory_order_release);
     txn_account(t);
     if (__builtin_expect(t->replacement_count > 0, 0))

@@ -12,6 +12,7 @@
 #include "base/check.h"
 #include "base/placement.h"
 #include "engine/set/region.h"
+#include "engine/set/score_window.h"
 
 #include <math.h>
 #include <stdlib.h>
@@ -234,6 +235,10 @@ static void release(struct elements *e)
     for (size_t i = 0; i < e->dead_count; i++)
         free(e->dead[i]);
     order_free(e->order);
+    for (size_t i = 0; e->windows != NULL && i < SCORE_WINDOWS_MAX; i++)
+        elements_window_drop(e, i);
+    free(e->windows);
+    free(e->notes);
     free(e->segments);
     free(e->changes);
     free(e->dead);
@@ -422,6 +427,14 @@ void elements_order_drop(struct elements *e)
     order_free(e->order);
     e->order = NULL;
     elements_order_weigh(e);
+}
+
+void elements_window_drop(struct elements *e, size_t index)
+{
+    if (e->windows->all[index] != NULL)
+        e->bytes -= e->windows->all[index]->bytes;
+    score_window_free(e->windows->all[index]);
+    e->windows->all[index] = NULL;
 }
 
 /* ---- Putting, removing ---- */

@@ -26,6 +26,8 @@
 #include "engine/set/obj.h"
 #include "engine/set/order.h"
 
+struct score_windows;
+
 struct element {
     uint32_t hash;       /* hash_name(name); of an index: mixed from it; of a stream: ordered_hash(name) */
     uint32_t name_size;
@@ -95,6 +97,8 @@ struct elements {
     uint64_t order_hand;      /* ordered: rank at which forgetting goes on */
     size_t order_bytes;       /* its part of bytes */
     bool order_used;          /* since the eviction hand last passed */
+    struct score_windows *windows; /* scored; NULL: it has never had one */
+    void *notes;              /* txn_notes */
     struct elements_pass pass;
     size_t bytes;             /* of everything */
     size_t change_bytes;      /* of what is active */
@@ -174,6 +178,8 @@ struct element *elements_remember(struct elements *e, uint32_t hash, struct slic
 struct order *elements_order(struct elements *e);
 void elements_order_drop(struct elements *e);
 void elements_order_weigh(struct elements *e); /* the order has changed: so has what it weighs */
+
+void elements_window_drop(struct elements *e, size_t index); /* if e->windows has one there */
 
 /* The writer: takes the changes (there must be some); says that they have landed. */
 void elements_take(struct elements *e, struct elements_flight *f);

@@ -7,6 +7,7 @@
 #include "engine/set/elements.h"
 
 #include "engine/set/region.h"
+#include "engine/set/score_window.h"
 
 enum {
     STEP_SEGMENTS = 16,
@@ -38,6 +39,16 @@ static void trim_segment(struct elements *e, const struct segment *s, enum eleme
     }
 }
 
+static void trim_windows(struct elements *e, enum elements_victims victims)
+{
+    for (size_t i = 0; e->windows != NULL && i < SCORE_WINDOWS_MAX; i++) {
+        if (victims == VICTIMS_OF_PASS && e->windows->all[i] != NULL && e->windows->all[i]->was_used)
+            e->windows->all[i]->was_used = false;
+        else
+            elements_window_drop(e, i);
+    }
+}
+
 void elements_trim_all(struct elements *e)
 {
     if (e->ordered) {
@@ -46,6 +57,7 @@ void elements_trim_all(struct elements *e)
         return;
     }
     elements_order_drop(e);
+    trim_windows(e, VICTIMS_ALL);
     for (uint32_t i = 0; i < e->segment_count; i++)
         trim_segment(e, &e->segments[i], VICTIMS_ALL);
 }
@@ -85,6 +97,7 @@ bool elements_trim_step(struct elements *e, uint64_t choice, size_t enough, size
     if (pass->left == 0 || (pass->choice == BY_CLOCK) != (choice == BY_CLOCK)) {
         pass->choice = choice;
         pass->left = e->ordered ? e->order->count : e->segment_count;
+        trim_windows(e, VICTIMS_OF_PASS);
     }
     if (order_keeps_members(e, order_max))
         pass->left = 0;

@@ -323,6 +323,7 @@ void set_follow(struct set *s, bool follow)
         set_stop_world(s);
     atomic_fetch_add(&s->role_changes, atomic_load(&s->following) != follow);
     atomic_store(&s->following, follow);
+    atomic_store(&s->maxdata.overfull, true); /* a replica may have more than its maxdata; whoever asks finds out */
     if (follow)
         set_go_on(s);
 }

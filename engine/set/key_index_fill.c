@@ -10,6 +10,7 @@
  * (3) Overwrites that miss the index keep dozens of threads busy. A single indexing thread would get little CPU time and disk bandwidth.
  *     So a step reads several runs of slots in threads of their own, enough to do about as much work as those overwrites. No slot is in
  *     two runs at once, and all threads of a step have ended before the next step begins.
+ * (4) A slot that a long command holds is left to a later round, because the thread that takes the steps also evicts.
  */
 #include "engine/set/key_index.h"
 
@@ -112,7 +113,10 @@ static enum err fill_part(struct run *r, slot_t number)
     enum err e;
 
     TRY(read_part(r, r->cursor));
-    pthread_mutex_lock(&s->locks[number]);
+    if (!slot_lock_or_give_way(s, number, true)) {
+        buf_clear(&r->next);
+        return OK;
+    }
     e = set_space(s, r->db) == r->space && slot->index != NULL ? OK : ERR_NOT_FOUND;
     if (e == OK && !slot->index->filling)
         e = read_part_locked(r, number);
@@ -131,7 +135,8 @@ static uint64_t prepare(struct run *r, slot_t number)
     struct slot *slot = &r->space->slots[number];
     uint64_t cold = 0;
 
-    pthread_mutex_lock(&s->locks[number]);
+    if (!slot_lock_or_give_way(s, number, true))
+        return 0;
     if (set_space(s, r->db) == r->space && !key_index_is_complete(s, slot) && key_index_make(s, r->space, number) != NULL) {
         cold = slot->keys > slot->live ? slot->keys - slot->live : 0;
         slot->index->filling = true;
@@ -158,15 +163,15 @@ static void plan_run(struct run *r, unsigned limit, uint64_t keys_max)
 
 static enum err open_cursor(struct run *r)
 {
-    pthread_mutex_t *lock = &r->set->locks[r->range->slot];
     enum err e = ERR_NOT_FOUND;
+    slot_t locked;
 
     row_slot(&r->from, r->range->slot);
     row_slot(&r->to, r->range->end);
-    pthread_mutex_lock(lock); /* the family stays meanwhile, and the cursor keeps what it saw */
+    locked = slot_lock_any(r->set); /* the family stays meanwhile, and the cursor keeps what it saw */
     if (set_space(r->set, r->db) == r->space)
         e = cursor_open(r->set->store, set_family(r->set, r->space), STORE_SCAN, buf_slice(&r->from), buf_slice(&r->to), &r->cursor);
-    pthread_mutex_unlock(lock);
+    pthread_mutex_unlock(&r->set->locks[locked]);
     return e;
 }
 
@@ -328,7 +333,8 @@ static void shrink(struct set *s)
         for (unsigned i = 0; (i = slot_bits_next(&space->indexed, i)) < SLOTS; i++) {
             if (atomic_load(&s->key_index.bytes) <= key_index_bytes_max(s))
                 return;
-            pthread_mutex_lock(&s->locks[i]);
+            if (!slot_lock_or_give_way(s, (slot_t)i, true))
+                continue;
             key_index_drop(s, &space->slots[i]);
             pthread_mutex_unlock(&s->locks[i]);
         }

@@ -42,6 +42,15 @@ bool slot_lock_or_give_way(struct set *s, slot_t slot, bool gives_way)
     return true;
 }
 
+slot_t slot_lock_any(struct set *s)
+{
+    slot_t slot = 0;
+
+    while (!slot_lock_soon(s, slot))
+        slot = (slot_t)((slot + 1) % SLOTS);
+    return slot;
+}
+
 void long_hold_await(struct set *s, slot_t slot)
 {
     (void)!slot_lock_or_give_way(s, slot, false);

@@ -45,6 +45,9 @@ unsigned long_hold_waiters_max(struct set *s);
 /* Locks the slot. With gives_way, it returns false instead as soon as the slot is known to be held for long. */
 bool slot_lock_or_give_way(struct set *s, slot_t slot, bool gives_way) WARN_UNUSED;
 
+/* Locks a slot that is free soon, and returns it. Any slot keeps the databases and their column families from being replaced. */
+slot_t slot_lock_any(struct set *s) WARN_UNUSED;
+
 /* Waits until the present holder has released the slot. The caller holds no slot. */
 void long_hold_await(struct set *s, slot_t slot);
 

@@ -142,6 +142,14 @@ struct order_place order_at(const struct order *o, uint64_t rank)
 {
     struct order_place place = {0};
 
+    if (rank > o->count / 2) {
+        uint64_t before = o->count;
+
+        for (place.block = o->block_count; before > rank;)
+            before -= o->sizes[--place.block];
+        place.at = (uint32_t)(rank - before);
+        return place;
+    }
     while (place.block < o->block_count && rank >= o->sizes[place.block])
         rank -= o->sizes[place.block++];
     place.at = (uint32_t)rank;
@@ -152,6 +160,12 @@ uint64_t order_rank(const struct order *o, struct order_place place)
 {
     uint64_t rank = place.at;
 
+    if (place.block > o->block_count / 2) {
+        rank += o->count;
+        for (uint32_t i = place.block; i < o->block_count; i++)
+            rank -= o->sizes[i];
+        return rank;
+    }
     for (uint32_t i = 0; i < place.block; i++)
         rank += o->sizes[i];
     return rank;

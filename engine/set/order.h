@@ -3,7 +3,7 @@
  *
  * That of a sorted set exists only while all members are in memory and somebody asks for them in order; a stream always has one.
  * Entries lie in blocks, in order; a place is a binary search over blocks and one inside; a rank adds up the sizes of the blocks
- * before, side by side in memory: 1 M members are some 10,000 blocks, a microsecond or two.
+ * from the nearer end, side by side in memory: 1 M members are some 10,000 blocks, a microsecond or two.
  * Guarded by the slot's lock. Elements are borrowed: whoever replaces or frees one tells the order first.
  */
 #ifndef CAIRN_ENGINE_SET_ORDER_H

@@ -255,14 +255,18 @@ static enum err key_of_slot(struct set *set, struct space *space, slot_t number,
     return e;
 }
 
-/* The slot of the key with that rank among all keys; the last slot if keys have gone meanwhile. */
-static slot_t slot_of_rank(struct set *s, unsigned db, uint64_t rank)
+/* The slot of the key with that rank among all keys; the last slot if keys have gone meanwhile. `locks` waits for open transactions. */
+static slot_t slot_of_rank(struct set *s, unsigned db, uint64_t rank, bool locks)
 {
+    const struct space *space = set_space(s, db);
     unsigned number = 0;
 
-    for (; number < SLOTS - 1; number++) {
-        uint64_t here = atomic_load(&s->hidden[number]) ? 0 : set_slot_keys(s, db, (slot_t)number);
+    for (; space != NULL && number < SLOTS - 1; number++) {
+        uint64_t here;
 
+        if (atomic_load(&s->hidden[number]))
+            continue;
+        here = locks ? set_slot_keys(s, db, (slot_t)number) : atomic_load(&space->slots[number].keys);
         if (rank < here)
             break;
         rank -= here;
@@ -284,7 +288,7 @@ enum err set_random_key(struct set *s, unsigned db, uint64_t random, struct buf 
 
         if (keys == 0)
             break;
-        number = slot_of_rank(s, db, rng_below(&rng, keys));
+        number = slot_of_rank(s, db, rng_below(&rng, keys), i > 0);
         slot_visit(s, number);
         if ((space = set_space(s, db)) != NULL && space->slots[number].keys > 0 && !atomic_load(&s->hidden[number]))
             e = key_of_slot(s, space, number, &rng, key);

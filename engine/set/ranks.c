@@ -3,7 +3,8 @@
  *
  * The order in memory is made when it is first asked for, in O(n log n), and kept up with every change from then on, until its memory is
  * needed. It needs all members in memory, which a set that has grown up there has. Another set is fetched if it is small: at once if there
- * is room, and otherwise, at the cost of other objects, when its queries on disk have taken as long as fetching does.
+ * is room, and otherwise, at the cost of other objects, when its queries on disk have taken as long as fetching does. Reads at its ends
+ * are cheap without that (windows.c), so only the second rule applies to them.
  */
 #include "engine/set/set_priv.h"
 
@@ -17,7 +18,6 @@ enum {
     SMALL = 4096,       /* a larger set keeps no client waiting while its order is made */
     FETCH_MAX = 32768,  /* elements that are kept because somebody has read all of them */
     RANKED_MAX = 1 << 18, /* members that are fetched because they are often read in order */
-    QUERY_ROWS = 256,   /* a query of the counts on disk takes as long as fetching so many members */
     NEAR_END = 32,      /* such a rank is reached sooner by a walk */
     MEMBER_BYTES = 128, /* about, in memory */
 };
@@ -72,9 +72,20 @@ enum err elements_fetch(struct txn *t, struct obj *o)
     return fetch(t, o);
 }
 
+void order_note_read(struct obj *o, uint64_t rows)
+{
+    if (o->type == OBJ_ZSET)
+        elements_of(o)->rank_cost += rows;
+}
+
+static bool is_read_often(const struct obj *o)
+{
+    return obj_elements(o) != NULL && obj_elements(o)->rank_cost >= obj_count(o);
+}
+
 static bool order_pays(struct txn *t, const struct obj *o, const struct elements *e)
 {
-    bool often = e->rank_cost >= obj_count(o);
+    bool often = is_read_often(o);
 
     if (e->complete)
         return fits(t, obj_count(o) * sizeof(struct order_entry) * 2, often);
@@ -119,11 +130,8 @@ enum err order_walk(struct txn *t, struct obj *o, double score, struct slice mem
 {
     struct order *order = NULL;
     struct order_place place, over;
-    enum err e = order_of(t, o, obj_elements(o) != NULL && obj_elements(o)->rank_cost >= obj_count(o), &order);
 
-    if (e == ERR_NOT_FOUND && o->type == OBJ_ZSET) /* a walk in the store also passes over the rows that were removed */
-        elements_of(o)->rank_cost += QUERY_ROWS;
-    TRY(e);
+    TRY(order_of(t, o, is_read_often(o), &order));
     place = over = order_find(order, score, member);
     if (reverse && member.size != SIZE_MAX) { /* backwards from the member itself, if it is there */
         const struct order_entry *entry = order_next(order, &over, false);
@@ -152,7 +160,7 @@ static enum err tree_ready(struct txn *t, struct obj *o, struct rank_tree *tree)
 static enum err tree_asked(struct txn *t, struct obj *o, enum err e)
 {
     if (e == OK || e == ERR_NOT_FOUND)
-        elements_of(o)->rank_cost += QUERY_ROWS;
+        elements_of(o)->rank_cost += ORDER_QUERY_ROWS;
     if (e == ERR_NOT_FOUND && o->type == OBJ_ZSET && obj_count(o) > RANK_TREE_MEMBERS_MIN)
         rank_build_request(t->set, o);
     return e;
@@ -171,24 +179,23 @@ static enum err tree_scores_at(struct txn *t, struct obj *o, uint64_t rank, bool
 
 enum err txn_scores_at(struct txn *t, struct obj *o, uint64_t rank, bool reverse, struct txn_cursor *c)
 {
+    bool is_near_end = rank < NEAR_END || obj_count(o) - rank <= NEAR_END;
     struct order *order = NULL;
-    enum err e = order_of(t, o, true, &order);
+    enum err e = order_of(t, o, !is_near_end || is_read_often(o), &order);
 
     check(rank < obj_count(o));
     if (e == OK)
         begin(t, order, order_at(order, rank + reverse), reverse, c);
-    if (e != ERR_NOT_FOUND)
-        return e;
-    if (rank >= NEAR_END && obj_count(o) - rank > NEAR_END)
-        return tree_asked(t, o, tree_scores_at(t, o, rank, reverse, c));
-    elements_of(o)->rank_cost += NEAR_END;
-    return ERR_NOT_FOUND;
+    if (e == ERR_NOT_FOUND)
+        e = windows_walk_at(t, o, rank, reverse, c);
+    return e == ERR_NOT_FOUND && !is_near_end ? tree_asked(t, o, tree_scores_at(t, o, rank, reverse, c)) : e;
 }
 
 static enum err tree_score_rank(struct txn *t, struct obj *o, double score, struct slice member, uint64_t *below)
 {
     bool last = member.size == SIZE_MAX;
     uint64_t sortable = __builtin_bswap64(row_sortable(score) + last); /* after every member of a score: before the next score */
+    uint64_t deleted_before = store_deleted_passed();
     struct rank_tree tree;
 
     TRY(tree_ready(t, o, &tree));
@@ -196,7 +203,8 @@ static enum err tree_score_rank(struct txn *t, struct obj *o, double score, stru
     buf_append(&t->row, &sortable, sizeof sortable);
     if (!last)
         buf_append_slice(&t->row, member);
-    return rank_tree_below(&tree, obj_count(o), buf_slice(&t->row), below);
+    TRY(rank_tree_below(&tree, obj_count(o), buf_slice(&t->row), below));
+    return windows_note_rank(t, o, score, member, (struct found_rank){*below, store_deleted_passed() - deleted_before});
 }
 
 enum err txn_score_rank(struct txn *t, struct obj *o, double score, struct slice member, uint64_t *below)
@@ -206,6 +214,8 @@ enum err txn_score_rank(struct txn *t, struct obj *o, double score, struct slice
 
     if (e == OK)
         *below = order_rank(order, order_find(order, score, member));
+    if (e == ERR_NOT_FOUND)
+        e = windows_rank(o, score, member, below);
     return e == ERR_NOT_FOUND ? tree_asked(t, o, tree_score_rank(t, o, score, member, below)) : e;
 }
 

@@ -23,6 +23,7 @@
 #include "engine/set/writer_priv.h"
 
 #include <math.h>
+#include <stdlib.h>
 
 enum {
     DOWN_BYTES_MAX = 256 << 10,
@@ -124,6 +125,24 @@ struct elements *elements_of(struct obj *o)
     if (obj_elements(o) == NULL)
         obj_elements_set(o, elements_new(o->type, false));
     return obj_elements(o);
+}
+
+void *txn_notes(const struct obj *o)
+{
+    return obj_elements(o) != NULL ? obj_elements(o)->notes : NULL;
+}
+
+void *txn_notes_make(struct txn *t, struct obj *o, size_t bytes)
+{
+    struct elements *e = elements_of(o);
+
+    if (e->notes == NULL) {
+        e->notes = calloc(1, bytes);
+        check(e->notes != NULL);
+        e->bytes += bytes;
+        obj_charge(t, o);
+    }
+    return e->notes;
 }
 
 /*
@@ -377,6 +396,7 @@ void txn_member_put(struct txn *t, struct obj *o, struct slice member, double sc
     (void)touch(t, o);
     txn_note_unweighed(t, o, old == NULL ? unweighed_bytes(member) : 0);
     elements_put(elements_of(o), hash_name(member), member, slice_of(&score, sizeof score), old);
+    windows_follow(t, o, member, old, &score);
     element_changed(t, o, member.size);
 }
 
@@ -385,6 +405,7 @@ void txn_member_delete(struct txn *t, struct obj *o, struct slice member, double
     (void)touch(t, o);
     txn_note_unweighed(t, o, -unweighed_bytes(member));
     elements_remove(elements_of(o), hash_name(member), member, &old);
+    windows_follow(t, o, member, &old, NULL);
     element_changed(t, o, member.size);
 }
 
@@ -420,8 +441,11 @@ static struct elements *fields_of(struct txn *t, struct obj *o, const double **o
 void txn_field_put(struct txn *t, struct obj *o, struct slice field, struct slice value, const double *old)
 {
     struct elements *e = fields_of(t, o, &old);
+    double time;
 
+    memcpy(&time, value.data, sizeof time);
     elements_put(e, hash_name(field), field, value, old);
+    windows_follow(t, o, field, old, e->sparse && isinf(time) ? NULL : &time);
     element_changed(t, o, field.size + value.size);
 }
 
@@ -431,6 +455,7 @@ void txn_field_delete(struct txn *t, struct obj *o, struct slice field, double t
     struct elements *e = fields_of(t, o, &old);
 
     elements_remove(e, hash_name(field), field, old);
+    windows_follow(t, o, field, old, NULL);
     element_changed(t, o, field.size);
 }
 

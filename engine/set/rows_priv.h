@@ -12,7 +12,27 @@ static inline bool obj_has_rows(const struct obj *o)
     return !(o->state & STATE_SURE);
 }
 
-enum { WALK_NAMES, WALK_INDEXES, WALK_SCORES, WALK_ALL, WALK_LIST, WALK_CHUNKS, WALK_ORDERED }; /* txn_cursor.kind */
+/* txn_cursor.kind */
+enum { WALK_NAMES, WALK_INDEXES, WALK_SCORES, WALK_ALL, WALK_LIST, WALK_CHUNKS, WALK_ORDERED, WALK_WINDOW };
+
+/* walks.c: txn_scores in the store, whatever the memory has */
+enum err store_scores(struct txn *t, struct obj *o, double score, struct slice member, bool reverse, struct txn_cursor *c) WARN_UNUSED;
+
+/* windows.c: txn_scores, txn_scores_at and txn_score_rank from a window. ERR_NOT_FOUND: no window has that place. */
+enum err windows_walk(struct txn *t, struct obj *o, double score, struct slice member, bool reverse, struct txn_cursor *c) WARN_UNUSED;
+enum err windows_walk_at(struct txn *t, struct obj *o, uint64_t rank, bool reverse, struct txn_cursor *c) WARN_UNUSED;
+enum err windows_rank(struct obj *o, double score, struct slice member, uint64_t *below) WARN_UNUSED;
+enum err windows_walk_next(struct txn_cursor *c) WARN_UNUSED;
+/* A walk in the store has been opened at that place. It then has c->o set, and reports each step. */
+void windows_watch(struct txn_cursor *c, struct obj *o, double score, struct slice member);
+void windows_note_step(struct txn_cursor *c);
+/* The store has told how many members lie below that place, and has passed over so many deleted rows for it. */
+struct found_rank {
+    uint64_t below, deleted_rows;
+};
+enum err windows_note_rank(struct txn *t, struct obj *o, double score, struct slice member, struct found_rank found) WARN_UNUSED;
+/* Every change of a row by score must be reported here. A score is NULL if the element had no such row, or has none now. */
+void windows_follow(struct txn *t, struct obj *o, struct slice name, const double *old_score, const double *new_score);
 
 /* ordered_walk.c */
 enum err ordered_walk_next(struct txn_cursor *c);
@@ -39,6 +59,9 @@ enum err elements_fetch(struct txn *t, struct obj *o);
 /* ranks.c: a walk by score in memory; ERR_NOT_FOUND: the store must be walked */
 enum err order_walk(struct txn *t, struct obj *o, double score, struct slice member, bool reverse, struct txn_cursor *c);
 enum err order_walk_next(struct txn_cursor *c);
+/* ranks.c: a read by score in the store has taken as long as fetching so many members. Such reads pay for fetching the set. */
+enum { ORDER_QUERY_ROWS = 256 };
+void order_note_read(struct obj *o, uint64_t rows);
 
 /* For a BLIND object about to be written: the id of the BIG record that the store has, 0 if none. Clears BLIND. */
 uint64_t blind_resolve(struct set *s, struct space *space, struct obj *o, struct buf *scratch);

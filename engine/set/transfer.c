@@ -241,7 +241,7 @@ enum err transfers_step(struct set *s)
 
     pthread_mutex_lock(&s->pass);
     if ((x = first_that(s, false, needs_copy, NULL)) != NULL)
-        e = transfer_advance(s, x, false);
+        e = transfer_advance(s, x, TRANSFER_GIVES_WAY);
     else if (atomic_load(&s->replaying) == 0 && transfers_exist(s) && (e = writer_pass_in_rounds(s)) == OK)
         e = release_passed(s);
     pthread_mutex_unlock(&s->pass);
@@ -256,7 +256,7 @@ static enum err complete(struct set *s, bool locked)
     if (locked)
         parcels_deliver_locked(s);
     for (struct transfer *x; (x = first_that(s, false, needs_copy, NULL)) != NULL;)
-        TRY(transfer_advance(s, x, locked));
+        TRY(transfer_advance(s, x, locked ? TRANSFER_HAS_SLOT : TRANSFER_WAITS));
     TRY(writer_pass_held(s, true, locked));
     return release_passed(s);
 }

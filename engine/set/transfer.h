@@ -89,8 +89,14 @@ void transfers_forget(struct set *s, const struct space *from);
 
 /* ---- transfer_copy.c ---- */
 
+enum transfer_locking {
+    TRANSFER_HAS_SLOT,
+    TRANSFER_WAITS,
+    TRANSFER_GIVES_WAY, /* if a long command holds the slot, the switch is left to a later call */
+};
+
 /* With `pass` held: copies a piece, and switches if it was the last. Gives the key up if its rows are damaged. */
-enum err transfer_advance(struct set *s, struct transfer *x, bool locked) WARN_UNUSED;
+enum err transfer_advance(struct set *s, struct transfer *x, enum transfer_locking locking) WARN_UNUSED;
 
 /* ---- move.c ---- */
 

@@ -94,9 +94,9 @@ static enum err give_up(struct set *s, struct transfer *x)
     return OK;
 }
 
-enum err transfer_advance(struct set *s, struct transfer *x, bool locked)
+enum err transfer_advance(struct set *s, struct transfer *x, enum transfer_locking locking)
 {
-    bool done = false, damaged;
+    bool locked = locking == TRANSFER_HAS_SLOT, done = false, damaged;
     enum err e;
 
     if (!locked)
@@ -105,8 +105,8 @@ enum err transfer_advance(struct set *s, struct transfer *x, bool locked)
     damaged = e == ERR_CORRUPT && store_take_failed_read();
     if (!damaged && (e != OK || !done))
         return e;
-    if (!locked)
-        pthread_mutex_lock(&s->locks[x->slot]);
+    if (!locked && !slot_lock_or_give_way(s, x->slot, locking == TRANSFER_GIVES_WAY))
+        return OK;
     parcels_deliver(s, x->slot);
     e = OK;
     if (x->target != NULL && damaged)

@@ -108,6 +108,13 @@ enum err txn_format_counted(struct txn *t) WARN_UNUSED; /* the same for a layout
 /* PACKED (or PLAIN) to BIG: the object gets an id and no elements; first take out what the value held. */
 enum err txn_make_big(struct txn *t, struct obj *o) WARN_UNUSED;
 
+/*
+ * Memory in which the type of a BIG object caches what it has found out. It may be gone after any change or transaction. txn_notes returns
+ * NULL if there is none, and txn_notes_make then makes it, filled with zeros. A type always asks for the same size.
+ */
+void *txn_notes(const struct obj *o);
+void *txn_notes_make(struct txn *t, struct obj *o, size_t bytes);
+
 /* Named elements (hash fields, set members, sorted-set members). *value borrows until the next call of a txn_ row function. */
 enum err txn_element_get(struct txn *t, struct obj *o, struct slice name, struct slice *value) WARN_UNUSED;
 void txn_element_put(struct txn *t, struct obj *o, struct slice name, struct slice value);
@@ -172,6 +179,9 @@ struct txn_cursor {
     bool touching;      /* nothing lies between the last element and the place */
     struct slice queue; /* the prefix of txn_ordered_at_queue, or empty */
     uint32_t kept;      /* elements that it has brought into memory */
+    size_t window;      /* the one that it walks (windows.c) */
+    double from_score;  /* with `last`: where a walk by score in the store began */
+    bool may_get_window; /* at that place, if it passes over many deleted rows */
 };
 
 /* From the first name whose hash is at or beyond from_hash. */
@@ -180,6 +190,7 @@ enum err txn_elements(struct txn *t, struct obj *o, uint32_t from_hash, struct t
 enum err txn_elements_all(struct txn *t, struct obj *o, struct txn_cursor *c) WARN_UNUSED;
 enum err txn_element_random(struct txn *t, struct obj *o, struct slice *name, struct slice *value) WARN_UNUSED;
 bool txn_in_memory(const struct obj *o); /* all elements of it */
+bool txn_has_order(const struct obj *o); /* and they are sorted there */
 bool txn_is_large(const struct obj *o);  /* about a megabyte or more, as far as is known without reading it */
 /* From `index` on; reverse: from `index` downwards. */
 enum err txn_indexes(struct txn *t, struct obj *o, uint64_t index, bool reverse, struct txn_cursor *c) WARN_UNUSED;
@@ -188,6 +199,12 @@ enum err txn_indexes(struct txn *t, struct obj *o, uint64_t index, bool reverse,
 enum err txn_scores(struct txn *t, struct obj *o, double score, struct slice member, bool reverse,
                     struct txn_cursor *c) WARN_UNUSED;
 #define TXN_MEMBER_LAST ((struct slice){NULL, SIZE_MAX}) /* behind every member of that score */
+
+/*
+ * Says that an end of the collection is being read, and that no row lies beyond (score, member) there. The rows near that end are then kept
+ * in memory (score_window.h). If fewer than `rows` of them are there, some more are read now.
+ */
+enum err txn_scores_keep_end(struct txn *t, struct obj *o, double score, struct slice member, bool high, uint64_t rows) WARN_UNUSED;
 
 /* From the member of a rank (0: the lowest) on; and how many members lie in front of (score, member). Both know it from
  * memory, which they may fill for it, or from counts on disk. ERR_NOT_FOUND: the set must be walked. */
@@ -337,6 +354,13 @@ void txn_swap_db(struct txn *t, unsigned a, unsigned b, struct slice command);
  * and writes no frame if it changes nothing else.
  */
 void txn_mark(struct txn *t, const struct slice *words, size_t count);
+
+/*
+ * Adds a command that has changed something outside the databases to the frame; with options.follow the stream has it already. The commit
+ * calls `save` once, when the frame is durable and recovery would still repeat it. An error of `save` fails the commit.
+ */
+typedef enum err txn_save(void *context);
+void txn_change_outside(struct txn *t, struct slice command, void *context, txn_save *save);
 
 /*
  * Says that this transaction keeps its slots for long: `how`, from 1 up, until its end. txn_begin with options.yields then does not wait

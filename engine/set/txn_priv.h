@@ -97,8 +97,10 @@ struct txn {
     } unshown;
     struct buf uncommitted; /* its part of each space's uncommitted_keys (counts.c) */
     bool frame_refused;     /* txn_take_frame_refusal */
-    size_t marks;           /* effects from txn_mark */
-    unsigned listens;       /* 0: nobody does, and events holds only outputs */
+    size_t marks;           /* effects from txn_mark and txn_change_outside */
+    txn_save *save;         /* of txn_change_outside; NULL: none */
+    void *save_context;
+    unsigned listens; /* 0: nobody does, and events holds only outputs */
     struct txn_events events;
     struct buf touched_bytes, effect_bytes; /* hold the next two arrays, which have an entry for each effect */
     struct touched *touched;

@@ -149,11 +149,22 @@ static enum err list_next(struct txn_cursor *c)
 
 enum err txn_scores(struct txn *t, struct obj *o, double score, struct slice member, bool reverse, struct txn_cursor *c)
 {
-    bool last = member.size == SIZE_MAX;
     enum err e = order_walk(t, o, score, member, reverse, c);
 
+    if (e == ERR_NOT_FOUND)
+        e = windows_walk(t, o, score, member, reverse, c);
     if (e != ERR_NOT_FOUND)
         return e;
+    order_note_read(o, ORDER_QUERY_ROWS);
+    TRY(store_scores(t, o, score, member, reverse, c));
+    windows_watch(c, o, score, member);
+    return OK;
+}
+
+enum err store_scores(struct txn *t, struct obj *o, double score, struct slice member, bool reverse, struct txn_cursor *c)
+{
+    bool last = member.size == SIZE_MAX;
+
     TRY(rows_down(t, o));
     row_score(&t->row, o->slot, obj_big_get(o).id, score, last ? (struct slice){0} : member);
     if (last)
@@ -166,6 +177,11 @@ enum err txn_scores(struct txn *t, struct obj *o, double score, struct slice mem
 bool txn_in_memory(const struct obj *o)
 {
     return o->form == OBJ_BIG && obj_elements(o) != NULL && obj_elements(o)->complete;
+}
+
+bool txn_has_order(const struct obj *o)
+{
+    return txn_in_memory(o) && obj_elements(o)->order != NULL;
 }
 
 bool txn_is_large(const struct obj *o)
@@ -233,6 +249,8 @@ enum err txn_cursor_next(struct txn_cursor *c)
         return chunks_next(c);
     if (c->kind == WALK_ORDERED)
         return ordered_walk_next(c);
+    if (c->kind == WALK_WINDOW)
+        return windows_walk_next(c);
     if (c->started) {
         if (c->reverse)
             cursor_back(cursor);
@@ -240,6 +258,8 @@ enum err txn_cursor_next(struct txn_cursor *c)
             cursor_next(cursor);
     }
     c->started = true;
+    if (c->kind == WALK_SCORES && c->o != NULL)
+        windows_note_step(c);
     if (!cursor_valid(cursor))
         return cursor_error(cursor);
     TRY(c->kind == WALK_INDEXES ? row_parse_index(cursor_key(cursor), &row) : row_parse(cursor_key(cursor), &row));

@@ -253,7 +253,10 @@ void weigh_some(struct set *s, struct weighing *w, int64_t until_us)
                     w->turn--; /* this one again */
                     return;
                 }
-                pthread_mutex_lock(&s->locks[w->slot]);
+                if (!slot_lock_or_give_way(s, (slot_t)w->slot, true)) { /* eviction goes on by the weight of the other slots */
+                    atomic_store(&s->maxdata.again, true);
+                    break;
+                }
                 more = set_space(s, db) == space;
                 if (!more)
                     atomic_store(&s->maxdata.again, true);

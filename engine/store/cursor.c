@@ -19,7 +19,10 @@
 
 #include <stdlib.h>
 
-enum { DELETED_MANY = 5000 };
+enum {
+    DELETED_MANY = 5000,       /* so many deleted rows in a walk are worth a compaction */
+    DELETED_QUICK_MAX = 10000, /* a walk that may not wait gives up after so many */
+};
 
 struct cursor {
     rocksdb_iterator_t *iterator;
@@ -29,6 +32,9 @@ struct cursor {
     unsigned uid;
     uint64_t deleted; /* rows that this thread had passed over when the walk was opened; STORE_SCAN: does not matter */
     struct read_watch watch;
+    struct buf start; /* of the first seek */
+    unsigned seeks;
+    bool went_up, went_down;
 };
 
 enum err cursor_open(struct store *s, struct family *f, enum store_tier tier, struct slice lower, struct slice upper,
@@ -45,6 +51,8 @@ enum err cursor_open(struct store *s, struct family *f, enum store_tier tier, st
     c->watch.buffers = tier == STORE_SCAN ? scan_buffers_new(s->levels.scan_bytes) : NULL;
     if (tier == STORE_SCAN || tier == STORE_DISK_ONCE)
         rocksdb_readoptions_set_fill_cache(c->read, metadata_needs_cache(s));
+    if (tier == STORE_CACHED)
+        rocksdb_readoptions_set_max_skippable_internal_keys(c->read, DELETED_QUICK_MAX);
     rocksdb_readoptions_set_iterate_lower_bound(c->read, (const char *)c->lower.data, c->lower.size);
     rocksdb_readoptions_set_iterate_upper_bound(c->read, (const char *)c->upper.data, c->upper.size);
     c->store = s;
@@ -76,59 +84,95 @@ void cursor_announce_long_reads(struct cursor *c, void *context, void (*announce
     c->watch.context = context;
 }
 
+uint64_t store_deleted_passed(void)
+{
+    return files_rocksdb_deleted_passed();
+}
+
+/* Another thread may have opened it: then this is a wrong guess, which costs a compaction at most. */
+bool cursor_has_passed_deleted(const struct cursor *c, uint64_t rows)
+{
+    return c->deleted != UINT64_MAX && files_rocksdb_deleted_passed() > c->deleted + rows;
+}
+
+/* The bounds may be those of a huge collection. So only the part that was walked is compacted, as far as that is known. */
+static void report_deleted(struct cursor *c)
+{
+    struct slice from = buf_slice(&c->lower), to = buf_slice(&c->upper);
+
+    if (c->watch.refuses && cursor_error(c) == ERR_COLD) /* the walk is repeated, and only then shows where those rows end */
+        return;
+    if (c->seeks == 1 && c->went_up != c->went_down) {
+        *(c->went_up ? &from : &to) = buf_slice(&c->start);
+        if (rocksdb_iter_valid(c->iterator))
+            *(c->went_up ? &to : &from) = cursor_key(c);
+    }
+    dense_add(c->store, c->uid, from, to);
+}
+
 void cursor_close(struct cursor *c)
 {
     if (c == NULL)
         return;
-    /* Another thread may have opened it: then this is a wrong guess, which costs a compaction at most. */
-    if (c->deleted != UINT64_MAX && files_rocksdb_deleted_passed() > c->deleted + DELETED_MANY)
-        dense_add(c->store, c->uid, buf_slice(&c->lower), buf_slice(&c->upper));
+    if (cursor_has_passed_deleted(c, DELETED_MANY))
+        report_deleted(c);
     rocksdb_iter_destroy(c->iterator);
     rocksdb_readoptions_destroy(c->read);
     buf_free(&c->lower);
     buf_free(&c->upper);
+    buf_free(&c->start);
     read_watch_fini(&c->watch);
     free(c);
 }
 
 /* Returns false if the cursor has failed. Its iterator may be incomplete then, and must not be moved. */
-static bool begin_move(struct cursor *c)
+static bool begin_move(struct cursor *c, bool down)
 {
+    if (c->watch.refuses && c->watch.failure == NULL && cursor_has_passed_deleted(c, DELETED_QUICK_MAX))
+        c->watch.failure = strdup("Result incomplete: too many deleted rows"); /* RocksDB's limit is for a single move */
+    *(down ? &c->went_down : &c->went_up) = true;
     read_watch_set(&c->watch);
     return c->watch.failure == NULL;
 }
 
+static bool begin_seek(struct cursor *c, struct slice key, bool down)
+{
+    if (c->seeks++ == 0)
+        buf_append_slice(&c->start, key);
+    return begin_move(c, down);
+}
+
 void cursor_first(struct cursor *c)
 {
-    if (begin_move(c))
+    if (begin_seek(c, buf_slice(&c->lower), false))
         rocksdb_iter_seek_to_first(c->iterator); /* which heeds the lower bound */
     read_watch_set(NULL);
 }
 
 void cursor_seek(struct cursor *c, struct slice key)
 {
-    if (begin_move(c))
+    if (begin_seek(c, key, false))
         rocksdb_iter_seek(c->iterator, (const char *)key.data, key.size);
     read_watch_set(NULL);
 }
 
 void cursor_seek_back(struct cursor *c, struct slice key)
 {
-    if (begin_move(c))
+    if (begin_seek(c, key, true))
         rocksdb_iter_seek_for_prev(c->iterator, (const char *)key.data, key.size);
     read_watch_set(NULL);
 }
 
 void cursor_next(struct cursor *c)
 {
-    if (begin_move(c))
+    if (begin_move(c, false))
         rocksdb_iter_next(c->iterator);
     read_watch_set(NULL);
 }
 
 void cursor_back(struct cursor *c)
 {
-    if (begin_move(c))
+    if (begin_move(c, true))
         rocksdb_iter_prev(c->iterator);
     read_watch_set(NULL);
 }

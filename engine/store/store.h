@@ -166,6 +166,8 @@ struct slice cursor_key(const struct cursor *c); /* both borrow until the next m
 struct slice cursor_value(const struct cursor *c);
 enum err cursor_error(const struct cursor *c);
 enum err cursor_end(const struct cursor *c) WARN_UNUSED; /* behind a walk: OK if it went on to its end, else what stopped it */
+bool cursor_has_passed_deleted(const struct cursor *c, uint64_t rows); /* more than so many deleted rows since it was opened, roughly */
+uint64_t store_deleted_passed(void);                                   /* by all cursors of this thread so far */
 
 /* ---- Writing ---- */
 

@@ -6,7 +6,7 @@
 #include "engine/type/element_walk.h"
 #include "engine/type/hash_timed.h"
 
-static enum err scan_packed(struct txn *t, struct obj *o, element_scan_each *each, void *context)
+static enum err scan_all(struct txn *t, struct obj *o, element_scan_each *each, void *context)
 {
     struct element_walk w;
     enum err e;
@@ -28,9 +28,13 @@ enum err element_scan(struct txn *t, struct obj *o, uint64_t cursor, uint64_t co
 
     *next = 0;
     if (o->form != OBJ_BIG)
-        return scan_packed(t, o, each, context);
+        return scan_all(t, o, each, context);
     if (cursor > UINT32_MAX)
         return OK;
+    if (elements_too_many(t, count < obj_count(o) ? count : obj_count(o)))
+        return ERR_COLD;
+    if (cursor == 0 && count >= obj_count(o) && txn_in_memory(o))
+        return scan_all(t, o, each, context);
     TRY(txn_elements(t, o, (uint32_t)cursor, &c));
     while ((e = txn_cursor_next(&c)) == OK) {
         if (given >= count && c.hash != last) {

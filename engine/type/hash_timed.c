@@ -249,6 +249,7 @@ static enum err find_due(struct txn *t, struct obj *o, size_t most, struct buf *
     enum err e;
 
     *next = 0;
+    TRY(txn_scores_keep_end(t, o, -INFINITY, (struct slice){0}, false, 0));
     TRY(txn_scores(t, o, -INFINITY, (struct slice){0}, false, &c));
     while ((e = txn_cursor_next(&c)) == OK) {
         if (isinf(c.score))

@@ -342,13 +342,19 @@ enum err list_remove(struct txn *t, struct obj *o, struct slice element, int64_t
     return e;
 }
 
-/* The listpack bytes of elements [from, to). */
+/* The listpack bytes of elements [from, to). A few are looked up, because a walk in the store would first write the changed ones. */
 static enum err measure(struct txn *t, struct obj *o, uint64_t from, uint64_t to, uint64_t *bytes)
 {
+    enum { LOOKED_UP_MAX = 8 };
     struct list_walk w;
     enum err e = OK;
 
-    *bytes = 0;
+    for (*bytes = 0; from < to && to - from <= LOOKED_UP_MAX; from++) {
+        struct slice element;
+
+        TRY(list_get(t, o, from, &element));
+        *bytes += list_big_bytes(element);
+    }
     if (from == to)
         return OK;
     TRY(list_walk_begin(t, o, from, false, &w));

@@ -16,6 +16,7 @@
 #include "engine/type/hash.h"
 #include "engine/type/list.h"
 #include "engine/type/string.h"
+#include "engine/type/zset_walk.h"
 
 enum {
     NUMBER_TEXT_MAX = 512,
@@ -93,7 +94,7 @@ static bool number_of(struct slice text, double *out)
     copy[text.size] = '\0';
     errno = 0;
     *out = strtod(copy, &end);
-    return *end == '\0' && errno != ERANGE && !isnan(*out);
+    return *end == '\0' && (errno != ERANGE || fpclassify(*out) == FP_SUBNORMAL) && !isnan(*out);
 }
 
 /* *weight is borrowed until the next call. */
@@ -208,15 +209,15 @@ static enum err load_list_part(struct job *j, struct obj *o)
 /* By score; a PACKED sorted set has that order itself. */
 static enum err load_scores_part(struct job *j, struct obj *o)
 {
-    bool down = j->options->descending;
-    struct txn_cursor c;
+    struct zset_walk w;
     enum err e = OK;
 
-    TRY(txn_scores(j->txn, o, down ? INFINITY : -INFINITY, down ? TXN_MEMBER_LAST : (struct slice){0}, down, &c));
-    for (uint64_t i = 0; j->items.count < j->want && (e = txn_cursor_next(&c)) == OK; i++)
-        if (i >= j->skip && (e = item_add(j, c.name)) != OK)
-            break;
-    txn_cursor_close(&c);
+    if (j->skip >= obj_count(o))
+        return OK;
+    TRY(zset_walk_rank(j->txn, o, j->skip, j->options->descending, &w));
+    while (j->items.count < j->want && (e = zset_walk_next(&w)) == OK && (e = item_add(j, w.member)) == OK)
+        continue;
+    zset_walk_end(&w);
     return e == ERR_NOT_FOUND ? OK : e;
 }
 

@@ -5,6 +5,7 @@
 
 #include "base/check.h"
 #include "engine/set/bounds.h"
+#include "engine/type/element_walk.h"
 #include "engine/type/stream_priv.h"
 
 #include <stdlib.h>
@@ -384,7 +385,7 @@ enum err stream_groups_begin(struct txn *t, struct obj *o, struct stream_names *
 
 enum err stream_consumers_begin(struct txn *t, struct obj *o, const struct stream_group *g, struct stream_names *w)
 {
-    return names_begin(t, o, consumer_names(g), w);
+    return elements_too_many(t, g->row.consumers) ? ERR_COLD : names_begin(t, o, consumer_names(g), w);
 }
 
 enum err stream_names_next(struct stream_names *w)

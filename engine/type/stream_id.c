@@ -3,6 +3,9 @@
  */
 #include "engine/type/stream_id.h"
 
+#include <errno.h>
+#include <stdlib.h>
+
 #include "base/num.h"
 
 enum { TEXT_MAX = 127 };
@@ -31,25 +34,32 @@ bool stream_id_previous(struct stream_id *id)
     return true;
 }
 
-/* As Redis reads it: zeros in front are fine. */
+/* Redis falls back to strtoull, so it accepts leading spaces, zeros and signs. It refuses only a negative number in its usual form. */
 static bool parse_number(struct slice text, uint64_t *out)
 {
-    uint64_t n = 0;
+    char copy[TEXT_MAX + 1], *end;
+    int64_t negative;
 
-    if (text.size == 0 || text.size > TEXT_MAX)
+    if (num_parse_u64(text, out))
+        return true;
+    if (text.size == 0 || text.size > TEXT_MAX || num_parse_i64(text, &negative))
         return false;
-    for (size_t i = 0; i < text.size; i++) {
-        unsigned digit = (unsigned)text.data[i] - '0';
-
-        if (digit > 9 || __builtin_mul_overflow(n, 10, &n) || __builtin_add_overflow(n, digit, &n))
-            return false;
-    }
-    *out = n;
-    return true;
+    memcpy(copy, text.data, text.size);
+    copy[text.size] = '\0';
+    errno = 0;
+    *out = strtoull(copy, &end, 10);
+    return errno == 0 && *end == '\0';
 }
 
-bool stream_id_parse(struct slice text, uint64_t missing_seq, struct stream_id *out)
+/* Redis reads an ID as a C string, and its replicas get the ID as the client wrote it. */
+static struct slice before_zero_byte(struct slice text)
 {
+    return text.size > 0 ? slice_of(text.data, strnlen((const char *)text.data, text.size)) : text;
+}
+
+bool stream_id_parse(struct slice word, uint64_t missing_seq, struct stream_id *out)
+{
+    struct slice text = before_zero_byte(word);
     const uint8_t *dash = text.size > 0 ? memchr(text.data, '-', text.size) : NULL;
     struct stream_id id = {0, missing_seq};
 
@@ -64,9 +74,12 @@ bool stream_id_parse(struct slice text, uint64_t missing_seq, struct stream_id *
     return true;
 }
 
-bool stream_id_parse_any_seq(struct slice text, uint64_t *ms)
+bool stream_id_parse_any_seq(struct slice word, uint64_t *ms)
 {
-    return text.size > 2 && memcmp(text.data + text.size - 2, "-*", 2) == 0 && parse_number(slice_of(text.data, text.size - 2), ms);
+    struct slice text = before_zero_byte(word);
+
+    return text.size > 2 && text.data[text.size - 1] == '*' && memchr(text.data, '-', text.size) == text.data + text.size - 2 &&
+           parse_number(slice_of(text.data, text.size - 2), ms);
 }
 
 struct slice stream_id_format(char out[STREAM_ID_TEXT], struct stream_id id)

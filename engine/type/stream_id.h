@@ -31,10 +31,10 @@ bool stream_id_next(struct stream_id *id);
 bool stream_id_previous(struct stream_id *id);
 
 /* "ms-seq", or "ms" alone: then seq is missing_seq. */
-bool stream_id_parse(struct slice text, uint64_t missing_seq, struct stream_id *out);
+bool stream_id_parse(struct slice word, uint64_t missing_seq, struct stream_id *out);
 
 /* "ms-*" */
-bool stream_id_parse_any_seq(struct slice text, uint64_t *ms);
+bool stream_id_parse_any_seq(struct slice word, uint64_t *ms);
 
 struct slice stream_id_format(char out[STREAM_ID_TEXT], struct stream_id id);
 

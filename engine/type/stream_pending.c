@@ -3,6 +3,8 @@
  */
 #include "engine/type/stream_group.h"
 
+#include "engine/type/stream_idle.h"
+
 static enum err row_get(struct slice value, struct stream_pending_row *out)
 {
     if (value.size != sizeof *out)
@@ -63,6 +65,7 @@ enum err stream_pending_put(struct txn *t, struct obj *o, struct stream_group *g
         TRY(leave(t, o, g, id, old->consumer));
     if (old == NULL || old->consumer != c->number)
         c->row.pending++;
+    stream_idle_note_delivery(o, g, delivered_ms);
     txn_element_put(t, o, stream_name_slice(&name), slice_of(&row, sizeof row));
     txn_element_put(t, o, stream_name_slice(&own), slice_of(&row, sizeof row));
     return OK;

@@ -46,9 +46,8 @@ enum err stream_refs_needed(struct txn *t, struct obj *o, const struct stream_re
     struct stream_pending_row row;
 
     *out = true;
-    for (size_t i = 0; i < r->count; i++)
-        if (stream_id_compare(r->groups[i].row.last, id) < 0)
-            return OK;
+    if (stream_id_compare(stream_refs_delivered(r), id) < 0)
+        return OK;
     for (size_t i = 0; i < r->count; i++) {
         enum err e = stream_pending_get(t, o, &r->groups[i], id, &row);
 
@@ -56,6 +55,52 @@ enum err stream_refs_needed(struct txn *t, struct obj *o, const struct stream_re
             return e;
     }
     *out = false;
+    return OK;
+}
+
+struct stream_id stream_refs_delivered(const struct stream_refs *r)
+{
+    struct stream_id least = STREAM_ID_MAX;
+
+    for (size_t i = 0; i < r->count; i++)
+        if (stream_id_compare(r->groups[i].row.last, least) < 0)
+            least = r->groups[i].row.last;
+    return least;
+}
+
+uint64_t stream_refs_pending(const struct stream_refs *r)
+{
+    uint64_t pending = 0;
+
+    for (size_t i = 0; i < r->count; i++)
+        pending += r->groups[i].row.pending;
+    return pending;
+}
+
+static enum err pass_pending_of(struct txn *t, struct obj *o, const struct stream_group *g, struct stream_id to, struct stream_id *last)
+{
+    struct stream_id from = *last;
+    struct stream_pending_walk pending;
+    struct stream_walk entries;
+    enum err e;
+
+    if (g->row.pending == 0 || !stream_id_next(&from))
+        return OK;
+    TRY(stream_walk_begin(t, o, from, to, false, &entries));
+    if ((e = stream_pending_begin(t, o, g, NULL, from, false, &pending)) == OK) {
+        while ((e = stream_walk_next(&entries)) == OK && (e = stream_pending_next(&pending)) == OK &&
+               stream_id_compare(entries.id, pending.id) == 0)
+            *last = entries.id;
+        stream_pending_end(&pending);
+    }
+    stream_walk_end(&entries);
+    return e == ERR_NOT_FOUND ? OK : e;
+}
+
+enum err stream_refs_pass_pending(struct txn *t, struct obj *o, const struct stream_refs *r, struct stream_id to, struct stream_id *last)
+{
+    for (size_t i = 0; i < r->count; i++)
+        TRY(pass_pending_of(t, o, &r->groups[i], to, last));
     return OK;
 }
 

@@ -21,6 +21,13 @@ void stream_refs_end(struct stream_refs *r);
 /* Whether a group needs the entry, be it there or not. */
 enum err stream_refs_needed(struct txn *t, struct obj *o, const struct stream_refs *r, struct stream_id id, bool *out) WARN_UNUSED;
 
+/* The last ID that all groups have got. Every later entry is needed. */
+struct stream_id stream_refs_delivered(const struct stream_refs *r);
+uint64_t stream_refs_pending(const struct stream_refs *r); /* in all groups together */
+/* Moves *last on while the entries after it are pending, but not beyond `to`. That is much quicker than asking about each. */
+enum err stream_refs_pass_pending(struct txn *t, struct obj *o, const struct stream_refs *r, struct stream_id to,
+                                  struct stream_id *last) WARN_UNUSED;
+
 /* Nothing of it is pending any more; logged as XACK. */
 enum err stream_refs_remove(struct txn *t, struct obj *o, struct stream_refs *r, struct stream_id id) WARN_UNUSED;
 /* The most that stream_refs_remove logs for so many entries. */

@@ -102,6 +102,19 @@ static enum err acks_check(struct txn *t, struct obj *o, const struct stream_tri
     return e;
 }
 
+/* If ACKED has to keep an entry that it would remove, it may pass over all pending entries in search of another. */
+static enum err search_check(struct txn *t, struct obj *o, struct stream_id id)
+{
+    struct stream_refs refs;
+    bool needed = false;
+    enum err e = stream_refs_begin(t, o, &refs);
+
+    if (e == OK && elements_too_many(t, stream_refs_pending(&refs)))
+        e = stream_refs_needed(t, o, &refs, id, &needed);
+    stream_refs_end(&refs);
+    return e == OK && needed ? ERR_COLD : e;
+}
+
 enum err stream_trim_warm(struct txn *t, struct obj *o, const struct stream_trim *trim, uint64_t more)
 {
     struct stream_walk w;
@@ -121,6 +134,8 @@ enum err stream_trim_warm(struct txn *t, struct obj *o, const struct stream_trim
     if (e == OK && trim->by == STREAM_TRIM_MINID && elements_too_many(t, n) && stream_id_compare(w.id, trim->id_min) < 0)
         e = ERR_COLD;
     stream_walk_end(&w);
+    if (e == OK && trim->by == STREAM_TRIM_MAXLEN && trim->refs == STREAM_REFS_ACKED && elements_too_many(t, obj_count(o)))
+        e = search_check(t, o, w.id);
     return e == ERR_NOT_FOUND ? OK : e;
 }
 
@@ -366,11 +381,17 @@ static enum err trim_by_refs(struct txn *t, struct obj *o, const struct stream_t
         if (!stream_id_previous(&to))
             goto end;
     }
+    if (trim->refs == STREAM_REFS_ACKED && stream_id_compare(stream_refs_delivered(&refs), to) < 0)
+        to = stream_refs_delivered(&refs);
     while (e == OK && !trimmed(o, trim, *removed)) {
+        uint64_t removed_before = *removed;
+
         if ((e = oldest_read(t, o, from, to, &piece)) != OK || piece.count == 0)
             break;
         e = remove_piece(t, o, trim, &refs, &piece, removed);
         from = piece.ids[piece.count - 1];
+        if (e == OK && *removed == removed_before)
+            e = stream_refs_pass_pending(t, o, &refs, to, &from);
         if (!stream_id_next(&from))
             break;
     }

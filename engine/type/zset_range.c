@@ -130,26 +130,35 @@ static enum err begin_by_rank(struct txn *t, struct obj *o, struct zset_range_wa
     return OK;
 }
 
-/* Begins at (score, member), as zset_walk_from does, or right after the offset. Leaves the walk closed if nothing is left there. */
-static enum err begin_at(struct txn *t, struct obj *o, double score, struct slice member, struct zset_range_walk *w)
+static bool has_far_offset(const struct obj *o, const struct zset_range_walk *w)
 {
-    bool reverse = w->range->reverse;
-    uint64_t rank = 0;
-    enum err e = o->form == OBJ_BIG && w->skip > OFFSET_WALKED_MAX ? txn_score_rank(t, o, score, member, &rank) : ERR_NOT_FOUND;
+    return o->form == OBJ_BIG && w->skip > OFFSET_WALKED_MAX;
+}
 
-    if (e == ERR_NOT_FOUND) {
-        TRY(zset_walk_from(t, o, score, member, reverse, &w->walk));
-        w->open = true;
-        return OK;
-    }
-    TRY(e);
-    rank = (reverse ? obj_count(o) - rank : rank) + w->skip;
+/* `below` members lie below the start of the range. Leaves the walk closed if nothing is left after the offset. */
+static enum err begin_after_offset(struct txn *t, struct obj *o, uint64_t below, struct zset_range_walk *w)
+{
+    uint64_t rank = (w->range->reverse ? obj_count(o) - below : below) + w->skip;
+
     w->skip = 0;
     if (rank >= obj_count(o)) {
         w->left = 0;
         return OK;
     }
-    TRY(zset_walk_rank(t, o, rank, reverse, &w->walk));
+    TRY(zset_walk_rank(t, o, rank, w->range->reverse, &w->walk));
+    w->open = true;
+    return OK;
+}
+
+/* Begins at (score, member), as zset_walk_from does, or right after the offset. */
+static enum err begin_at(struct txn *t, struct obj *o, double score, struct slice member, struct zset_range_walk *w)
+{
+    uint64_t below = 0;
+    enum err e = has_far_offset(o, w) ? zset_walk_count_below(t, o, score, member, &below) : ERR_NOT_FOUND;
+
+    if (e != ERR_NOT_FOUND)
+        return e == OK ? begin_after_offset(t, o, below, w) : e;
+    TRY(zset_walk_from(t, o, score, member, w->range->reverse, &w->walk));
     w->open = true;
     return OK;
 }
@@ -194,18 +203,43 @@ static enum err look_at_ends(struct txn *t, struct obj *o, const struct zset_ran
     return OK;
 }
 
+/* How many members lie before a bound of a range by name, in a set whose members all have this score. after: the bound itself too. */
+static enum err lex_rank(struct txn *t, struct obj *o, double score, struct slice bound, bool after, uint64_t *below)
+{
+    struct buf name = {0};
+    enum err e;
+
+    if (bound.data == NULL) {
+        *below = bound.size == 0 ? 0 : obj_count(o);
+        return OK;
+    }
+    buf_append_slice(&name, bound);
+    buf_append_byte(&name, 0); /* the next name that there can be */
+    e = zset_walk_count_below(t, o, score, slice_of(name.data, bound.size + after), below);
+    buf_free(&name);
+    return e;
+}
+
 static enum err begin_by_lex(struct txn *t, struct obj *o, struct zset_range_walk *w)
 {
     const struct zset_range *r = w->range;
     const struct zset_lex *start = r->reverse ? &r->to : &r->from;
     bool equal = false, nothing = nothing_by_lex(r);
+    bool is_unbounded = r->from.member.data == NULL && r->to.member.data == NULL;
     double score = 0;
 
-    if (!nothing && (r->from.member.data != NULL || r->to.member.data != NULL))
+    if (!nothing && !is_unbounded)
         TRY(look_at_ends(t, o, r, &score, &equal, &nothing));
     if (nothing) {
         w->left = 0;
         return OK;
+    }
+    if ((equal || is_unbounded) && has_far_offset(o, w)) {
+        uint64_t below = 0;
+        enum err e = lex_rank(t, o, score, start->member, start->exclusive != r->reverse, &below);
+
+        if (e != ERR_NOT_FOUND)
+            return e == OK ? begin_after_offset(t, o, below, w) : e;
     }
     if (equal && start->member.data != NULL)
         TRY(zset_walk_from(t, o, score, start->member, r->reverse, &w->walk));
@@ -277,27 +311,10 @@ static enum err count_by_score(struct txn *t, struct obj *o, const struct zset_r
     *count = 0;
     if (nothing_by_score(r))
         return OK;
-    TRY(txn_score_rank(t, o, r->min, r->min_exclusive ? TXN_MEMBER_LAST : (struct slice){0}, &low));
-    TRY(txn_score_rank(t, o, r->max, r->max_exclusive ? (struct slice){0} : TXN_MEMBER_LAST, &high));
+    TRY(zset_walk_count_below(t, o, r->min, r->min_exclusive ? TXN_MEMBER_LAST : (struct slice){0}, &low));
+    TRY(zset_walk_count_below(t, o, r->max, r->max_exclusive ? (struct slice){0} : TXN_MEMBER_LAST, &high));
     *count = high - low;
     return OK;
-}
-
-/* How many members lie before a bound of a range by name, in a set whose members all have this score. after: the bound itself too. */
-static enum err lex_rank(struct txn *t, struct obj *o, double score, struct slice bound, bool after, uint64_t *below)
-{
-    struct buf name = {0};
-    enum err e;
-
-    if (bound.data == NULL) {
-        *below = bound.size == 0 ? 0 : obj_count(o);
-        return OK;
-    }
-    buf_append_slice(&name, bound);
-    buf_append_byte(&name, 0); /* the next name that there can be */
-    e = txn_score_rank(t, o, score, slice_of(name.data, bound.size + after), below);
-    buf_free(&name);
-    return e;
 }
 
 static enum err count_by_lex(struct txn *t, struct obj *o, const struct zset_range *r, uint64_t *count)

@@ -9,7 +9,11 @@
 
 #include <math.h>
 
-enum { DOWN_COST = 5 }; /* a step downwards in the store costs about as much as so many upwards */
+enum {
+    DOWN_COST = 5,    /* a step downwards in the store costs about as much as so many upwards */
+    KEPT_RANKS = 512, /* a rank that is so near to an end has the members up to it kept in memory, */
+    KEPT_PART = 16,   /* if they are at most that part of the set */
+};
 
 static void init(struct zset_walk *w, struct txn *t, struct obj *o, bool reverse)
 {
@@ -89,12 +93,43 @@ static enum err packed_step(struct zset_walk *w)
 
 /* ---- BIG ---- */
 
+/* No member lies beyond *score and *member. The latter borrows from the object until its ends are renewed. */
+static void end_of(struct txn *t, struct obj *o, bool high, double *score, struct slice *member)
+{
+    *score = high ? INFINITY : -INFINITY;
+    *member = high ? TXN_MEMBER_LAST : (struct slice){0};
+    zset_ends_renew(t, o);
+    zset_ends_narrow(o, high, score, member);
+}
+
+static enum err keep_if_near_end(struct txn *t, struct obj *o, uint64_t below)
+{
+    bool high = below >= obj_count(o) / 2;
+    uint64_t rows = (high ? obj_count(o) - below : below) + 1;
+    struct slice member;
+    double score;
+
+    if (rows > KEPT_RANKS || rows > obj_count(o) / KEPT_PART || txn_has_order(o))
+        return OK;
+    end_of(t, o, high, &score, &member);
+    return txn_scores_keep_end(t, o, score, member, high, rows);
+}
+
 static enum err big_from(struct txn *t, struct obj *o, double score, struct slice member, bool reverse,
                          struct txn_cursor *c)
 {
-    zset_ends_renew(t, o);
-    zset_ends_narrow(o, reverse, &score, &member);
-    return txn_scores(t, o, score, member, reverse, c);
+    struct slice end_member;
+    double end_score;
+    int order;
+
+    end_of(t, o, reverse, &end_score, &end_member);
+    order = zset_order(score, member, end_score, end_member);
+    if (!reverse && order > 0 && score == 0) /* applications whose scores are times write 0 for "from the start" */
+        TRY(txn_scores_keep_end(t, o, end_score, end_member, false, 1));
+    if (reverse ? order < 0 : order > 0)
+        return txn_scores(t, o, score, member, reverse, c);
+    TRY(txn_scores_keep_end(t, o, end_score, end_member, reverse, 0));
+    return txn_scores(t, o, end_score, end_member, reverse, c);
 }
 
 static enum err big_first(struct txn *t, struct obj *o, bool reverse, struct txn_cursor *c)
@@ -164,6 +199,8 @@ enum err zset_walk_rank(struct txn *t, struct obj *o, uint64_t rank, bool revers
     if (!w->big)
         return packed_rank(w, rank);
     e = txn_scores_at(t, o, reverse ? behind : rank, reverse, &w->cursor);
+    if (e == OK && (e = keep_if_near_end(t, o, reverse ? behind : rank)) != OK)
+        txn_cursor_close(&w->cursor);
     if (e != ERR_NOT_FOUND)
         return e;
     near = reverse ? rank * DOWN_COST <= behind : rank <= behind * DOWN_COST;
@@ -243,6 +280,12 @@ static enum err big_rank_of(struct txn *t, struct obj *o, double score, struct s
     return e == ERR_NOT_FOUND ? err_set(ERR_CORRUPT, "a member of a sorted set is not in its order") : e;
 }
 
+enum err zset_walk_count_below(struct txn *t, struct obj *o, double score, struct slice member, uint64_t *below)
+{
+    TRY(txn_score_rank(t, o, score, member, below));
+    return keep_if_near_end(t, o, *below);
+}
+
 enum err zset_walk_rank_of(struct txn *t, struct obj *o, double score, struct slice member, bool reverse,
                            uint64_t *rank)
 {
@@ -251,7 +294,7 @@ enum err zset_walk_rank_of(struct txn *t, struct obj *o, double score, struct sl
     if (o->form != OBJ_BIG) {
         below = packed_rank_of(o, member);
     } else {
-        enum err e = txn_score_rank(t, o, score, member, &below);
+        enum err e = zset_walk_count_below(t, o, score, member, &below);
 
         if (e == ERR_NOT_FOUND)
             e = big_rank_of(t, o, score, member, &below);

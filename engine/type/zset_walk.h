@@ -7,7 +7,7 @@
  *     zset_walk_end(&w);
  *     if (e != ERR_NOT_FOUND) return e;                                    (ERR_NOT_FOUND is the end)
  *
- * A PACKED object must not change while it is walked; a BIG one may: the walk sees it as it was at the beginning.
+ * The object must not change while it is walked.
  * A walk that gets long (ELEMENTS_QUICK) where waiting is not allowed answers ERR_COLD, at its beginning when that is
  * known then, else at a later step.
  * Cost of a beginning: PACKED O(bytes of the run); BIG one seek, and for zset_walk_rank O(log n). Only a set whose
@@ -50,6 +50,9 @@ enum err zset_walk_rank(struct txn *t, struct obj *o, uint64_t rank, bool revers
 
 enum err zset_walk_next(struct zset_walk *w) WARN_UNUSED;
 void zset_walk_end(struct zset_walk *w);
+
+/* How many pairs of a BIG set lie before that place. ERR_NOT_FOUND: only a walk can tell. */
+enum err zset_walk_count_below(struct txn *t, struct obj *o, double score, struct slice member, uint64_t *below) WARN_UNUSED;
 
 /* The rank of a pair that is in the set. It costs as much as zset_walk_rank. */
 enum err zset_walk_rank_of(struct txn *t, struct obj *o, double score, struct slice member, bool reverse,

@@ -8,6 +8,7 @@
 #include <stdatomic.h>
 
 #include "engine/type/packed.h"
+#include "engine/type/stream_idle.h"
 #include "server/cmd/cmd_stream_priv.h"
 #include "server/conf/config.h"
 #include "server/node/node.h"
@@ -427,6 +428,7 @@ static enum err xsetid(struct call *c) /* XSETID key last-id [ENTRIESADDED n] [M
         if (has_added && (uint64_t)added < obj_count(o) && is_strict)
             return reply_error(c, "ERR The entries_added specified in XSETID is smaller than the target stream length");
     }
+    stream_idle_forget(o);
     head.last = last;
     if (has_added)
         head.added = (uint64_t)added;

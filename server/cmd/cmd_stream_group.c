@@ -291,6 +291,7 @@ static enum err reply_edge(struct call *c, struct obj *o, const struct stream_gr
 static enum err summary(struct call *c, struct obj *o, const struct stream_group *g)
 {
     size_t mark = reply_mark(c), array, shown = 0;
+    uint64_t counted = 0;
     struct stream_names w;
     enum err e;
 
@@ -306,11 +307,12 @@ static enum err summary(struct call *c, struct obj *o, const struct stream_group
     array = reply_defer(c);
     if ((e = stream_consumers_begin(c->txn, o, g, &w)) != OK)
         return reply_take_back(c, mark, e);
-    while ((e = stream_names_next(&w)) == OK) {
+    while (counted < g->row.pending && (e = stream_names_next(&w)) == OK) {
         struct stream_consumer consumer;
 
         if ((e = stream_consumer_at(c->txn, o, g, w.number, &consumer)) != OK)
             break;
+        counted += consumer.row.pending;
         if (consumer.row.pending == 0 || stream_consumer_is_nobody(&consumer))
             continue;
         shown++;
@@ -319,7 +321,7 @@ static enum err summary(struct call *c, struct obj *o, const struct stream_group
         (void)reply_bulk_int(c, (int64_t)consumer.row.pending);
     }
     stream_names_end(&w);
-    if (e != ERR_NOT_FOUND)
+    if (e != OK && e != ERR_NOT_FOUND)
         return reply_take_back(c, mark, e);
     reply_defer_array(c, array, shown);
     return OK;

@@ -70,6 +70,15 @@ def _() -> None:
         equal(c.read(), (":", 0))
 
 
+@test("RANDOMKEY does not wait for a busy slot that it does not choose")
+def _() -> None:
+    with Server(cluster=True, **OPTIONS) as node, node.connect() as c:
+        take_all_slots(c)
+        c.must("SET", HIGHER, 1)
+        with long_read(node):
+            equal(must(node, "RANDOMKEY"), HIGHER.encode())
+
+
 @test("other slots are served and their keys expire while SWAPDB waits for a long command")
 def _() -> None:
     with Server() as node, node.connect() as c:
@@ -114,6 +123,35 @@ def _() -> None:
             true(all(other.read()[0] != "-" for _ in requests), requests)
 
 
+@test("the writer goes on during a long command in the slot of a key whose MOVE is being copied")
+def _() -> None:
+    with Server(maxmemory="16mb", enable_debug_command="yes") as node, node.connect() as c:
+        pour(c, fill_commands("hash", "{b}moved", 0, 60000))
+        pour(c, (("SAVE",), ("DEBUG", "HOLD-MOVES", "copy"), ("MOVE", "{b}moved", 1)))
+        with long_command(node):
+            c.must("DEBUG", "HOLD-MOVES", "nothing")
+            time.sleep(1)
+            pour(c, (("SET", f"{{{LOWER}}}{i}", "v" * 4000) for i in range(3000)))
+            wait_until(lambda: int(node.info("cairn")["set_drained_objects"]) > 1000, 30, "the keys are written")
+        with node.restart(kill=True).connect() as again:
+            again.must("SELECT", 1)
+            equal(len(again.must("HKEYS", "{b}moved")), 60000)
+        node.stop()
+        check_folder(node)
+
+
+@test("the index of cold keys is rebuilt for the other slots during a long command")
+def _() -> None:
+    with Server() as node:
+        must(node, "MSET", *(word for tag in (KEY, HIGHER) for i in range(1000) for word in (f"{{{tag}}}{i}", "old")))
+        with long_command(node.restart()), node.connect() as c:
+            pour(c, (("SET", f"{{{HIGHER}}}{i}", "new") for i in range(100)))
+            wait_until(lambda: int(node.info("cairn")["set_key_index_bytes"]) > 0 and node.info("cairn")["set_key_index_building"] == "0",
+                       30, "the index is built")
+        must(node, "MSET", *(word for tag in (KEY, HIGHER) for i in range(1100) for word in (f"{{{tag}}}{i}", "new")))
+        equal(must(node, "DBSIZE"), 2201)
+
+
 @test("expiry goes on in a slot after a long command has interrupted it, and elsewhere while deleted rows wait for that slot")
 def _() -> None:
     with Server(enable_debug_command="yes") as node, node.connect() as c:
@@ -145,6 +183,22 @@ def _() -> None:
             c.must("CONFIG", "SET", "maxmemory-policy", "allkeys-random", "maxdata", "4mb")
             write(2000)
             wait_until(lambda: int(node.info("stats")["evicted_keys"]) > 2900, 30, "eviction goes on")
+
+
+@test("the keys of later slots are counted for maxdata during a long command, and those of its own slot afterwards")
+def _() -> None:
+    def used() -> int:
+        return int(node.info("cairn")["data_bytes"])
+
+    with Server() as node:
+        with node.connect() as c:                         # the lower slot takes so long to count that the command begins meanwhile
+            pour(c, (("MSET", *(word for i in range(1000) for word in (f"{{{LOWER}}}{n}:{i}", ""))) for n in range(300)))
+            pour(c, (("SETRANGE", key, 100 << 20, "end") for key in ("{b}long", HIGHER)))
+        must(node.restart(), "CONFIG", "SET", "maxdata", "1gb")
+        wait_until(lambda: used() > 0, 30, "the counting has begun")
+        with long_command(node):
+            wait_until(lambda: used() > 100 << 20, 30, "the higher slot is counted")
+        wait_until(lambda: used() > 200 << 20, 30, "all slots are counted")
 
 
 @test("a replica becomes master and takes writes while a long read holds one of its slots")

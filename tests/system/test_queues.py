@@ -17,12 +17,12 @@ def blocks_read(server: Server) -> int:
 
 
 @contextlib.contextmanager
-def stream_on_disk() -> Iterator[tuple[Server, Connection]]:
+def stream_on_disk(entries: int = ENTRIES, **options: Any) -> Iterator[tuple[Server, Connection]]:
     """All entries are pending for the consumer c of the group g."""
     if subject_is_redis():
         skip("Redis keeps all data in memory")
-    with Server(enable_debug_command="yes") as server, server.connect() as c:
-        pour(c, fill_commands("stream", "s", 0, ENTRIES))
+    with Server(enable_debug_command="yes", **options) as server, server.connect() as c:
+        pour(c, fill_commands("stream", "s", 0, entries))
         c.must("XGROUP", "CREATE", "s", "g", 0)
         c.must("XREADGROUP", "GROUP", "g", "c", "STREAMS", "s", ">")
         c.must("DEBUG", "RELOAD")
@@ -108,3 +108,57 @@ def _() -> None:
                     equal([c.must(scan, "k", 0, "COUNT", 1)[1][0], c.must(remove, "k", name)], [name, 1])
             pour(c, fill_commands(kind, "k", 0, ENTRIES))
             equal(c.must(scan, "k", 0, "COUNT", ENTRIES)[1][::words], names)
+
+
+@test("XREADGROUP with CLAIM does not read a long pending list again while nothing is idle, but finds what is made idle")
+def _() -> None:
+    def claimed(idle_ms: int, *options: Any) -> list[bytes]:
+        reply = c.must("XREADGROUP", "GROUP", "g", "d", "COUNT", 1, *options, "CLAIM", idle_ms, "STREAMS", "s", ">")
+        return [entry[0] for entry in reply[0][1]] if reply else []
+
+    hour = 3600000
+    with stream_on_disk(50 * ENTRIES, maxmemory="16mb") as (server, c):
+        with few_blocks(server, c, "XREADGROUP", 50):
+            equal([claimed(hour) for _ in range(ROUNDS)], [[]] * ROUNDS)
+        for words in (("XCLAIM", "s", "g", "c", 0, 7, "IDLE", hour), ("XNACK", "s", "g", "FAIL", "IDS", 1, 7),
+                      ("XCLAIM", "s", "g", "c", 0, 7, "IDLE", hour - 300)):
+            c.must(*words)
+            equal([claimed(hour, "BLOCK", 0), claimed(hour)], [[b"7-0"], []], str(words))
+        equal(claimed(1), [b"1-0"])
+        pour(c, (("XCLAIM", "s", "g", "c", 0, 7, "IDLE", hour), ("XTRIM", "s", "MAXLEN", 0)))
+        equal(claimed(hour), [])
+        c.must("XSETID", "s", 1)
+        equal(claimed(hour), [])
+        c.must("XADD", "s", 7, "added", "again")
+        equal(claimed(hour), [b"7-0"])
+
+
+@test("a trim with ACKED does not search the unread entries, and finds the acknowledged ones among many pending")
+def _() -> None:
+    with stream_on_disk(20 * ENTRIES, maxmemory="16mb") as (server, c):
+        c.must("XGROUP", "CREATE", "s", "late", 0)
+        with few_blocks(server, c, "XTRIM", 20):
+            equal([c.must("XTRIM", "s", "MAXLEN", 10, "ACKED") for _ in range(ROUNDS)], [0] * ROUNDS)
+        c.must("XREADGROUP", "GROUP", "late", "c", "COUNT", 9000, "STREAMS", "s", ">")
+        c.must("XDEL", "s", 700)
+        c.must("XACK", "s", "g", 257, 2000, 3000, 9000, 9001)
+        c.must("XACK", "s", "late", 257, 2500, 3000, 9000)
+        equal(c.must("XTRIM", "s", "MAXLEN", 10, "ACKED"), 3)
+        equal([ms for ms in (257, 2000, 2500, 3000, 9000, 9001) if c.must("XRANGE", "s", ms, ms)], [2000, 2500, 9001])
+
+
+@test("trimming a capped list and scanning a whole hash that is in memory do not write them to the store each time")
+def _() -> None:
+    def memtable_bytes() -> int:
+        return int(server.info("cairn")["store_memtable_bytes"])
+
+    if subject_is_redis():
+        skip("Redis keeps all data in memory")
+    with Server(enable_debug_command="yes") as server, server.connect() as c:
+        pour(c, (*fill_commands("list", "l", 0, ENTRIES), ("DEBUG", "RELOAD"), *fill_commands("hash", "h", 0, 200)))
+        before, value = memtable_bytes(), b"v" * 20000
+        for _ in range(ROUNDS):
+            pour(c, (("LPUSH", "l", value), ("LTRIM", "l", 0, ENTRIES - 1), ("HSET", "h", "f0", value)))
+            cursor, page = c.must("HSCAN", "h", 0, "COUNT", 1000)
+            equal([cursor, len(set(page[::2])), value in page, c.must("LLEN", "l")], [b"0", 200, True, ENTRIES])
+        true(memtable_bytes() - before < ROUNDS * len(value) // 2, f"{memtable_bytes() - before} bytes were written")

@@ -9,6 +9,7 @@ from harness.resp import Connection
 from harness.runner import equal, skip, test, true
 from harness.seed import seed
 from harness.server import Server, subject_is_redis, wait_until
+from test_queues import blocks_read
 
 SEED = seed(26)
 ROUNDS = int(os.environ.get("CAIRN_RANK_ROUNDS", "24"))
@@ -37,8 +38,11 @@ def queries(rng: random.Random, reference: Connection, key: str, by_name: bool) 
                     ("ZCOUNT", key, score, "+inf"), ("ZCOUNT", key, "-inf", score), ("ZCOUNT", key, score, text),
                     ("ZRANGEBYSCORE", key, score, rng.choice(("+inf", 15000)), "LIMIT", offset, 3),
                     ("ZREVRANGEBYSCORE", key, score, rng.choice(("-inf", 5000)), "LIMIT", offset, 3))
+        yield from (("SORT", key, "BY", "nosort", order, "LIMIT", offset, 3) for order in ("ASC", "DESC"))
         if by_name:
             yield from (("ZLEXCOUNT", key, name, "+"), ("ZLEXCOUNT", key, "-", name), ("ZLEXCOUNT", key, "[" + "p" * 70 + "3", name))
+            yield from (("ZRANGEBYLEX", key, start, end, "LIMIT", offset, 3) for start, end in (("-", "+"), (name, "+"), ("-", name)))
+            yield from (("ZREVRANGEBYLEX", key, start, end, "LIMIT", offset, 3) for start, end in (("+", "-"), (name, "-"), ("+", name)))
 
 
 def same_replies(server: Server, reference: Server, commands: list[Command]) -> None:
@@ -93,6 +97,18 @@ def _() -> None:
 @test("ranks and ZLEXCOUNT are those of Redis when all members have one score and a long common prefix", seconds=600)
 def _() -> None:
     random_history(SEED + 1, True)
+
+
+@test("a far offset in ZRANGEBYLEX and SORT is not walked")
+def _() -> None:
+    need_cairn()
+    with Server(**OPTIONS) as server, server.connect() as c:
+        pour(c, (("ZADD", "z", *(word for i in range(n, n + 1000) for word in (0, f"{i:05}" * 10))) for n in range(0, 30000, 1000)))
+        c.must("DEBUG", "RELOAD")
+        for line in ("ZRANGEBYLEX z - +", "ZRANGEBYLEX z [0 +", "SORT z BY nosort"):
+            before = blocks_read(server)
+            equal(c.must(*line.split(), "LIMIT", 25000, 1), [b"25000" * 10])
+            true(blocks_read(server) - before < 150, f"{line} has read {blocks_read(server) - before} blocks")
 
 
 @test("a sorted set loses its rank counts when it becomes small, and gets new ones when it grows again")

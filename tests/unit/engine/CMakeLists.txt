@@ -45,7 +45,7 @@ set(server ${CMAKE_SOURCE_DIR}/server)
 add_library(engine_runner STATIC runner.c ${server}/run/reply.c ${server}/run/errors.c ${server}/cmd/cmd_bitmap.c
     ${server}/cmd/cmd_hash.c ${server}/cmd/cmd_keys.c ${server}/cmd/cmd_lcs.c ${server}/cmd/cmd_list.c ${server}/cmd/cmd_random.c
     ${server}/cmd/cmd_scan.c ${server}/cmd/cmd_set.c ${server}/cmd/cmd_sort.c ${server}/cmd/cmd_string.c
-    ${server}/cmd/scan_page.c ${server}/cmd/string_options.c ${server}/run/interrupted.c
+    ${server}/cmd/scan_page.c ${server}/cmd/string_options.c ${server}/cmd/portable_numbers.c ${server}/run/interrupted.c
     ${server}/cmd/cmd_zset.c ${server}/cmd/cmd_zset_algebra.c ${server}/cmd/cmd_zset_pop.c ${server}/cmd/cmd_zset_range.c)
 target_link_libraries(engine_runner PUBLIC engine_harness cairn_engine_type)
 add_library(cairn_engine_runner ALIAS engine_runner)

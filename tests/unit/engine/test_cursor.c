@@ -130,6 +130,39 @@ START_TEST(cursor__a_walk_that_would_need_the_disk_does_not_end_well)
 }
 END_TEST
 
+/* The first run has all deleted rows in one place, so that a single move meets them. In the second they add up over many moves. */
+START_TEST(cursor__only_a_walk_that_may_wait_passes_many_deleted_rows)
+{
+    enum { ROWS = 30000 };
+    const int kept_every = _i == 0 ? ROWS : 100;
+    struct batch *b = batch_new();
+    struct cursor *c = NULL;
+    struct place p;
+    enum err end;
+    char key[16];
+
+    place_open(&p);
+    for (int i = 1; i <= ROWS; i++) {
+        snprintf(key, sizeof key, "a%06d", i);
+        batch_put(b, p.family, slice_str(key), SLICE_LITERAL("v"));
+        if (i % kept_every != 0)
+            batch_delete(b, p.family, slice_str(key));
+    }
+    ck_assert(store_write(p.store, b) == OK);
+    batch_free(b);
+    ck_assert(cursor_open_prefix(p.store, p.family, STORE_CACHED, SLICE_LITERAL("a"), &c) == OK);
+    for (cursor_first(c); cursor_valid(c); cursor_next(c))
+        ck_assert(!slice_equal(cursor_key(c), slice_str(key)));
+    ck_assert(cursor_end(c) == ERR_COLD);
+    cursor_close(c);
+    ck_assert(!store_is_dense(p.store));
+    ck_assert_int_eq(count(&p, SLICE_LITERAL("a"), &end), ROWS / kept_every);
+    ck_assert(end == OK);
+    ck_assert(store_is_dense(p.store));
+    place_close(&p);
+}
+END_TEST
+
 int main(void)
 {
     TCase *tests = tcase_create("cursor");
@@ -138,5 +171,6 @@ int main(void)
     tcase_add_test(tests, cursor__a_walk_over_a_prefix_sees_its_rows_and_no_others);
     tcase_add_test(tests, cursor__a_walk_that_was_left_early_has_no_error);
     tcase_add_test(tests, cursor__a_walk_that_would_need_the_disk_does_not_end_well);
+    tcase_add_loop_test(tests, cursor__only_a_walk_that_may_wait_passes_many_deleted_rows, 0, 2);
     return suite_run("cursor", tests);
 }

@@ -281,16 +281,26 @@ START_TEST(zset__a_queue_passes_its_removed_rows_once_although_the_first_try_met
 }
 END_TEST
 
-START_TEST(zset__a_small_queue_that_is_read_often_comes_into_memory)
+static bool is_in_memory(void)
 {
     struct obj *o = NULL;
+    bool is;
 
+    ck_assert_int_eq(txn_read(harness_begin(h, "z", NULL), slice_str("z"), OBJ_ZSET, &o), OK);
+    is = txn_in_memory(o);
+    harness_end(h);
+    return is;
+}
+
+START_TEST(zset__a_small_queue_comes_into_memory_when_more_than_its_end_is_read_often)
+{
     serve_queue();
     for (int i = 0; i < 30; i++)
         IS("*1 $7 job2000", "ZRANGEBYSCORE z -inf 5000 LIMIT 0 1");
-    ck_assert_int_eq(txn_read(harness_begin(h, "z", NULL), slice_str("z"), OBJ_ZSET, &o), OK);
-    ck_assert(txn_in_memory(o));
-    harness_end(h);
+    ck_assert(!is_in_memory());
+    for (int i = 0; i < 30; i++)
+        IS("*1 $7 job4000", "ZRANGEBYSCORE z 4000 5000 LIMIT 0 1");
+    ck_assert(is_in_memory());
 }
 END_TEST
 
@@ -409,7 +419,7 @@ int main(void)
     tcase_add_test(c, zset__union_of_infinities_and_weight_zero_gives_zero);
     tcase_add_test(c, zset__taking_from_either_end_of_a_big_one_gives_the_order_and_then_nothing);
     tcase_add_test(c, zset__a_queue_passes_its_removed_rows_once_although_the_first_try_met_the_disk);
-    tcase_add_test(c, zset__a_small_queue_that_is_read_often_comes_into_memory);
+    tcase_add_test(c, zset__a_small_queue_comes_into_memory_when_more_than_its_end_is_read_often);
     tcase_add_test(c, zset__a_big_one_whose_scores_changed_often_is_written_anew_and_stays_the_same);
     tcase_add_test(c, zset__a_big_one_that_has_shrunk_is_packed_again_and_keeps_its_expiry_and_encoding);
     tcase_add_test(c, zset__replies_have_the_shapes_of_either_protocol);
