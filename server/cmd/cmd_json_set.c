@@ -3,6 +3,7 @@
  */
 #include "server/cmd/cmd_json_set.h"
 
+#include "base/array.h"
 #include "server/cmd/json_call.h"
 #include "server/run/oversize.h"
 
@@ -136,56 +137,90 @@ static enum err merge(struct json_call *j) /* JSON.MERGE key path value */
     return put(j, true);
 }
 
-/* The bytes that a planned change takes beyond its text and the old document. */
-static uint64_t growth_of(const struct json_call *j, const struct putting *p)
-{
-    size_t counted = p->text.size + (j->o != NULL ? j->o->value_size : 0), planned = p->creates ? p->value.size : j->edits.size;
+/* ---- JSON.MSET ---- */
 
-    return planned > counted ? planned - counted : 0;
+struct mset_change {
+    const struct slice *words; /* the key, the path and the value */
+    uint64_t growth;           /* the bytes that it takes beyond its text and the old document */
+};
+
+static int compare_by_key_and_position(const void *a, const void *b)
+{
+    const struct mset_change *x = a, *y = b;
+    int order = slice_compare(x->words[0], y->words[0]);
+
+    return order != 0 ? order : (x->words > y->words) - (x->words < y->words);
 }
 
-static enum err mset_check(struct json_call *j, uint64_t *growth)
+static enum err mset_plan(struct json_call *j, struct mset_change *change)
 {
-    struct call *c = j->c;
+    struct putting p = {.key = change->words[0], .path = change->words[1], .text = change->words[2]};
+    size_t counted, planned;
 
-    for (size_t i = 1; i < c->argc; i += 3) {
-        struct putting p = {.key = c->argv[i], .path = c->argv[i + 1], .text = c->argv[i + 2]};
+    change->growth = 0;
+    TRY(put_plan(j, &p));
+    counted = p.text.size + (j->o != NULL ? json_bytes(json_call_document(j)).size : 0);
+    planned = p.creates ? p.value.size : j->edits.size;
+    change->growth = planned > counted ? planned - counted : 0;
+    return OK;
+}
 
-        TRY(put_plan(j, &p));
-        *growth += growth_of(j, &p);
+/* A change can give the path of a later one more matches. So several changes of one key are tried on a draft to learn their growth. */
+static enum err mset_rehearse(struct json_call *j, struct mset_change *changes, size_t count, uint64_t *growth)
+{
+    for (size_t i = 0; i < count; i++) {
+        bool has_next = i + 1 < count && slice_equal(changes[i].words[0], changes[i + 1].words[0]);
+        enum err e = has_next || j->draft.size > 0 ? mset_plan(j, &changes[i]) : OK;
+
+        if (e != OK && e != ERR_INVALID)
+            return e;
+        *growth += changes[i].growth;
+        if (!has_next) {
+            buf_free(&j->draft);
+        } else if (e == OK) {
+            TRY(oversize_check_growth(j->c, *growth));
+            json_call_apply_to_draft(j);
+        }
     }
-    TRY(oversize_check_growth(c, *growth));
-    return txn_permit(c->txn, *growth);
+    return OK;
 }
 
-/* An earlier change of the same key has given a path more matches than mset_check could see. */
-static enum err mset_check_again(struct call *c, uint64_t growth, size_t done)
+static enum err mset_check(struct json_call *j)
 {
-    size_t mark = reply_mark(c);
+    size_t count = j->c->argc / 3;
+    struct mset_change *changes = array_grow(NULL, count, sizeof *changes);
+    uint64_t growth = 0;
+    enum err e = OK;
 
-    if (oversize_check_growth(c, growth) == OK)
-        return OK;
-    (void)reply_take_back(c, mark, ERR_NO_MEMORY); /* that error would not say that some changes were made */
-    return reply_error(c, "OOM the documents would outgrow the memory. Only the first %zu changes were made", done);
+    for (size_t i = 0; i < count && e == OK; i++) {
+        changes[i].words = &j->c->argv[1 + 3 * i];
+        e = mset_plan(j, &changes[i]);
+    }
+    if (e == OK) {
+        array_sort(changes, count, sizeof *changes, compare_by_key_and_position);
+        e = mset_rehearse(j, changes, count, &growth);
+    }
+    array_free(changes);
+    buf_free(&j->draft);
+    TRY(e);
+    TRY(oversize_check_growth(j->c, growth));
+    return txn_permit(j->c->txn, growth);
 }
 
 /* All are checked against the documents as they are. One that an earlier one of the same key has made impossible is left out. */
 static enum err mset(struct json_call *j) /* JSON.MSET key path value [key path value ...] */
 {
     struct call *c = j->c;
-    uint64_t checked = 0, growth = 0;
     bool all = true;
 
     if (c->argc % 3 != 1)
         return reply_arity(c);
-    TRY(mset_check(j, &checked));
+    TRY(mset_check(j));
     for (size_t i = 1; i < c->argc; i += 3) {
         struct putting p = {.key = c->argv[i], .path = c->argv[i + 1], .text = c->argv[i + 2]};
         enum err e = put_plan(j, &p);
         bool done = false;
 
-        if (e == OK && (growth += growth_of(j, &p)) > checked)
-            TRY(mset_check_again(c, growth, i / 3));
         if (e != ERR_INVALID)
             TRY(e == OK ? put_apply(j, &p, "json.mset", &done) : e);
         if (done)

@@ -91,6 +91,18 @@ enum err json_call_apply(struct json_call *j, const char *event)
     return OK;
 }
 
+void json_call_apply_to_draft(struct json_call *j)
+{
+    if (j->edits.count == 0)
+        return;
+    if (j->draft.size == 0)
+        buf_append_slice(&j->draft, obj_value(j->o));
+    if (j->edits.size > j->draft.size)
+        (void)buf_reserve(&j->draft, j->edits.size - j->draft.size);
+    json_edits_apply(&j->edits, j->draft.data);
+    j->draft.size = j->edits.size;
+}
+
 /* ---- Replies ---- */
 
 enum err json_format_parse(const struct call *c, struct slice word, enum json_format *out)

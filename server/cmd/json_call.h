@@ -17,6 +17,7 @@ struct json_call {
     struct json_path path;
     struct buf matches;
     struct json_edits edits;
+    struct buf draft; /* if it is not empty, it stands in for the document of `o`, so that changes can be tried out */
 };
 
 /*
@@ -51,9 +52,12 @@ enum err json_call_check_depth(unsigned around, unsigned depth) WARN_UNUSED;
 /* Applies the changes, if there are any, and reports them as a keyspace event. */
 enum err json_call_apply(struct json_call *j, const char *event) WARN_UNUSED;
 
+/* Applies the settled changes to j->draft instead of the key. The caller frees the draft before it turns to another key. */
+void json_call_apply_to_draft(struct json_call *j);
+
 static inline const uint8_t *json_call_document(const struct json_call *j)
 {
-    return obj_bytes(j->o);
+    return j->draft.size > 0 ? j->draft.data : obj_bytes(j->o);
 }
 
 static inline size_t json_call_count(const struct json_call *j)

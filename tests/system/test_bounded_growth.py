@@ -45,12 +45,15 @@ def _() -> None:
         equal(c.must("JSON.GET", 0), ZEROS.encode())
 
 
-@test("JSON.MSET stops with an error if changes of the same keys multiply each other beyond the memory")
+@test("JSON.MSET is refused before any change if changes of the same keys multiply each other beyond the memory")
 def _() -> None:
     with Watched() as node, node.client() as c:
         pour(c, (SMALL_MACHINE, *(("JSON.SET", i, "$", "[0]") for i in range(100))))
         words = [word for i in range(100) for word in (i, "$", ZEROS, i, "$[*]", '"' + "x" * 2000 + '"')]
-        check_refused(c.command("JSON.MSET", *words), b"Only the first")
+        check_refused(c.command("JSON.MSET", *words), b"OOM")
+        equal(c.must("JSON.MGET", *range(100), "."), [b"[0]"] * 100)
+        c.must("JSON.MSET", 0, "$", "[1,2]", 1, "$[0]", "4", 0, "$[*]", "[]", 0, "$[0]", "3")
+        equal(c.must("JSON.MGET", 0, 1, "."), [b"[3,[]]", b"[4]"])
         node.check_peak("JSON.MSET")
 
 
