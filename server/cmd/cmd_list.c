@@ -398,7 +398,7 @@ static enum err linsert(struct call *c) /* LINSERT key BEFORE|AFTER pivot elemen
 
 static enum err lrem(struct call *c) /* LREM key count element */
 {
-    uint64_t removed;
+    uint64_t before, removed;
     int64_t count;
     struct obj *o;
     enum err e;
@@ -409,7 +409,10 @@ static enum err lrem(struct call *c) /* LREM key count element */
         return reply_int(c, 0);
     if (e != OK)
         return e;
+    before = list_length(o);
     TRY(list_remove(c->txn, o, c->argv[3], count, &removed));
+    if (count == INT64_MIN && removed > 0 && removed < before) /* Redis 8 and Valkey refuse that count, also as replicas */
+        TXN_EFFECT(c->txn, o, SLICE_LITERAL("LREM"), c->argv[1], SLICE_LITERAL("-9223372036854775807"), c->argv[3]);
     return reply_int(c, (int64_t)removed);
 }
 

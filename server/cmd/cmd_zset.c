@@ -8,6 +8,7 @@
 #include "engine/type/zset_walk.h"
 #include "server/cmd/args.h"
 #include "server/cmd/cmd_scan.h"
+#include "server/cmd/portable_numbers.h"
 
 /* The sorted set, or NULL in *out when the key is absent. */
 static enum err find(struct call *c, struct obj **out)
@@ -139,6 +140,9 @@ enum err cmd_zset_add(struct call *c, const struct cmd_zset_pairs *pairs)
         added += change == ZSET_ADDED;
         updated += change == ZSET_UPDATED;
     }
+    if (added + updated > 0)
+        portable_numbers_log(c, o, (struct number_places){.first = c->argc - pairs->count * pairs->step, .step = pairs->step,
+                                                          .count = pairs->step - 1});
     return reply_int(c, pairs->changed ? added + updated : added);
 }
 

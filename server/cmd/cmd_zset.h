@@ -13,7 +13,7 @@
 
 struct call;
 
-/* Members to add to the set that argv[1] names. */
+/* Members to add to the set that argv[1] names. The request ends with them, and each follows the numbers that give its score. */
 struct cmd_zset_pairs {
     unsigned conditions; /* enum zset_condition, without ZSET_INCREMENT */
     bool changed;        /* the reply counts changed ones too */

@@ -6,6 +6,7 @@
 #include "engine/type/zset.h"
 #include "engine/type/zset_range.h"
 #include "server/cmd/args.h"
+#include "server/cmd/portable_numbers.h"
 
 /* ---- Words ---- */
 
@@ -207,16 +208,19 @@ static enum err zlexcount(struct call *c) /* ZLEXCOUNT key min max */
 static enum err remove_range(struct call *c, enum zset_by by)
 {
     struct zset_range r = {.by = by, .limit = -1};
-    uint64_t removed = 0;
+    uint64_t before, removed = 0;
     struct obj *o;
     enum err e;
 
     TRY(ends_parse(c, 2, 3, &r));
     e = txn_write(c->txn, c->argv[1], OBJ_ZSET, &o);
-    if (e == OK)
-        e = zset_range_take(c->txn, o, &r, NULL, NULL, &removed);
-    if (e != OK && e != ERR_NOT_FOUND)
-        return e;
+    if (e == ERR_NOT_FOUND)
+        return reply_int(c, 0);
+    TRY(e);
+    before = obj_count(o);
+    TRY(zset_range_take(c->txn, o, &r, NULL, NULL, &removed));
+    if (by == ZSET_BY_SCORE && removed > 0 && removed < before)
+        portable_numbers_log(c, o, (struct number_places){.first = 2, .step = 2, .count = 2});
     return reply_int(c, (int64_t)removed);
 }
 

@@ -50,7 +50,7 @@ enum err field_list_parse(struct call *c, struct fields *out)
 
 enum err field_time_parse(struct call *c, size_t word, int64_t unit_ms, msec_t base_ms, msec_t *out)
 {
-    int64_t ms, ms_max = session_rebuilds(c->session) ? (INT64_C(1) << STORED_TIME_BITS) - 1 : (INT64_C(1) << TIME_MS_MAX_BITS) - 2;
+    int64_t ms, ms_max = session_rebuilds(c->session) ? (INT64_C(1) << STORED_TIME_BITS) - 1 : (INT64_C(1) << TIME_MS_MAX_BITS) - 1;
 
     TRY(arg_i64(c, word, &ms));
     if (ms < 0)
@@ -87,9 +87,9 @@ static enum err parse_fields(struct call *c, const struct grammar *g, size_t *at
 /* unit NULL: the word that stands instead. */
 static enum err parse_time(struct call *c, const struct grammar *g, const struct unit *unit, size_t *at, struct field_options *o)
 {
-    if (unit == NULL && o->instead && session_rebuilds(c->session)) /* Valkey lets that word be repeated */
-        return OK;
-    if (o->expire_ms != 0 || o->instead)
+    bool repeats = unit == NULL ? o->instead : o->expire_ms != 0; /* Valkey allows that, and the last time counts */
+
+    if ((o->expire_ms != 0 || o->instead) && !(repeats && session_rebuilds(c->session)))
         return reply_error(c, "ERR Only one of EX, PX, EXAT, PXAT or %s arguments can be specified", g->instead);
     o->instead = unit == NULL;
     if (unit == NULL)

@@ -11,6 +11,7 @@
 #include "engine/type/string.h"
 #include "server/cmd/args.h"
 #include "server/cmd/ttl_base.h"
+#include "server/run/session.h"
 
 static const struct option {
     const char *word;
@@ -39,6 +40,8 @@ enum err string_options_parse(const struct call *c, size_t from, unsigned allowe
         for (size_t k = 0; k < sizeof rows / sizeof *rows; k++)
             if ((rows[k].flag & allowed) != 0 && slice_is(c->argv[i], rows[k].word))
                 found = &rows[k];
+        if (found != NULL && found->flag == OPTION_PXAT && session_rebuilds(c->session))
+            out->flags &= ~(unsigned)OPTIONS_EXPIRE; /* Redis and Valkey replicate MSETEX ... EX 1 EX 2 as EX 1 PXAT time */
         if (found == NULL || (out->flags & found->excludes & ~found->flag) != 0)
             return ERR_SYNTAX;
         if ((found->flag & (OPTIONS_EXPIRE | OPTIONS_IF)) != 0) {

@@ -2,7 +2,7 @@
 import itertools
 from typing import Any
 
-from harness.peers import valkey9
+from harness.peers import redis8, valkey9
 from harness.replicas import follow, wait_caught_up
 from harness.runner import equal, test
 from harness.server import Server
@@ -13,7 +13,8 @@ COMMANDS = [*(f"HEXPIREAT {WHEN + shift} {words} FIELDS 2 plain timed"
               for shift, words in itertools.product((-1, 0, 1), ("XX GT", "XX LT", "LT XX", "NX GT", "GT LT"))),
             *(f"HSETEX {of_key} {of_fields} FIELDS 1 {field} changed"
               for of_key, of_fields, field in itertools.product(("NX", "XX", "NX XX"), ("", "FNX", "FXX"), ("timed", "new")))]
-MALFORMED = ["HPERSIST FIELD 1 timed", "HSETEX KEEPTTL KEEPTTL FIELDS 1 timed changed"]     # Valkey accepts and replicates them
+MALFORMED = ["HPERSIST FIELD 1 timed", "HSETEX KEEPTTL KEEPTTL FIELDS 1 timed changed",     # Valkey accepts and replicates them
+             "HSETEX EX 9000 EX 99000 FIELDS 1 timed changed", f"HSETEX PXAT {WHEN}000 PXAT {WHEN + 5}000 FIELDS 1 timed changed"]
 
 
 def run(node: Server, commands: list[str]) -> list[Any]:
@@ -32,7 +33,7 @@ def run(node: Server, commands: list[str]) -> list[Any]:
 
 def contents(node: Server) -> dict[bytes, Any]:
     fields = ("plain", "timed", "new")
-    return {key: (must(node, "HMGET", key, *fields), must(node, "HEXPIRETIME", key, "FIELDS", 3, *fields))
+    return {key: (must(node, "HMGET", key, *fields), must(node, "HPEXPIRETIME", key, "FIELDS", 3, *fields))
             for key in must(node, "KEYS", "*")}
 
 
@@ -51,3 +52,19 @@ def _() -> None:
         run(valkey, COMMANDS + MALFORMED)
         wait_caught_up(replica, valkey)
         equal(contents(replica.restart(kill=True)), contents(valkey))
+
+
+@test("a replica of Valkey takes the last of two expiries in MSETEX")
+def _() -> None:
+    with valkey9(repl_diskless_sync_delay=0) as valkey, Server() as replica:
+        follow(replica, valkey)
+        must(valkey, "MSETEX", 1, "key", "value", "EX", 9000, "EX", 99000)
+        wait_caught_up(replica, valkey)
+        equal(must(replica.restart(kill=True), "PEXPIRETIME", "key"), must(valkey, "PEXPIRETIME", "key"))
+
+
+@test("the latest expiry of a field is that of Redis")
+def _() -> None:
+    commands = [f"HPEXPIREAT {2**46 - less} FIELDS 1 plain" for less in (0, 1, 2)]
+    with redis8() as redis, Server() as node:
+        equal(run(node, commands), run(redis, commands))

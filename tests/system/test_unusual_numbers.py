@@ -1,0 +1,46 @@
+"""Numbers in unusual forms reach the replica, whether Cairn is the master of Valkey or its replica."""
+from typing import Any, Sequence
+
+from harness.peers import valkey9
+from harness.replicas import follow, wait_caught_up
+from harness.runner import equal, test
+from harness.server import Server
+from test_migration_overtaken import must
+
+IDS = ["+1", " 1", "1- 1", "1-+1", "1--0", "1--1", "1--01", "1\0x", "1-2\0", "\t+3-*", " -3-*", "3-*\0", "1 ", " ", "\0", "-0", "1-",
+       "18446744073709551616"]
+OF_VALKEY = [*(("XADD", key, text, "field", "value") for key, text in enumerate(IDS)), ("XDEL", 0, "+1"),
+             ("RPUSH", "list", "1", "1e-320"), ("SORT", "list", "STORE", "sorted")]
+OF_REDIS = [("ZADD", "scores", "CH", "0x10", "0x10", 1, "a", 2, "b", "0X1.8p1", "c", 4, "d", "0x" + "0" * 400 + "5", "e"),
+            ("ZREMRANGEBYSCORE", "scores", "( 1", "0x2"), ("ZREMRANGEBYSCORE", "scores", "4\0junk", "(0x5"),
+            ("ZADD", "emptied", 1, "a"), ("ZREMRANGEBYSCORE", "emptied", 0, "0x1"),
+            ("GEOADD", "places", "NX", 1, "0x2", "x", "0x3", 4, "y"),
+            ("RPUSH", "list", "a", "b", "a"), ("LREM", "list", -2**63, "a"), ("RPUSH", "gone", "a"), ("LREM", "gone", -2**63, "a")]
+READS: dict[bytes, Sequence[Any]] = {b"stream": ("XRANGE", "-", "+"), b"list": ("LRANGE", 0, -1), b"zset": ("ZRANGE", 0, -1, "WITHSCORES")}
+
+
+def contents(node: Server) -> dict[bytes, Any]:
+    reads = {key: READS[must(node, "TYPE", key)] for key in must(node, "KEYS", "*")}
+    return {key: must(node, read[0], key, *read[1:]) for key, read in reads.items()}
+
+
+@test("clients and a Valkey master may write stream IDs with signs and spaces, and sort subnormal numbers")
+def _() -> None:
+    with valkey9(repl_diskless_sync_delay=0) as valkey, Server() as node, valkey.connect() as theirs:
+        with node.connect() as ours:
+            replies = ours.pipeline(OF_VALKEY)
+        follow(node, valkey)
+        equal(replies, theirs.pipeline(OF_VALKEY))
+        wait_caught_up(node, valkey)
+        equal(contents(node.restart(kill=True)), contents(valkey))
+
+
+@test("a Valkey replica gets the writes whose numbers only Redis accepts, and so does recovery")
+def _() -> None:
+    with valkey9() as valkey, Server() as node:
+        follow(valkey, node)
+        equal([must(node, *words) for words in OF_REDIS], [6, 1, 1, 1, 1, 2, 3, 2, 1, 1])
+        wait_caught_up(valkey, node)
+        expected = contents(node)
+        equal(contents(valkey), expected)
+        equal(contents(node.restart(kill=True)), expected)
