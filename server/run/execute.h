@@ -32,13 +32,14 @@ struct plan {
     bool ahead;                    /* so they are, of its first key: it is fetched ahead */
 };
 
-/* A command that has run inside an EXEC or a script which may still restart. It is counted when that is settled. */
+/* Calls that have run inside an EXEC or a script which may still restart. They are counted when that is settled. */
 struct tentative_call {
     size_t command;
-    uint64_t spent_ns;
+    uint64_t spent_ns; /* by all of them together */
     bool failed;
+    uint32_t calls;
 };
-enum { TENTATIVE_CALLS_MAX = 64 }; /* more than that are counted at once */
+enum { TENTATIVE_CALLS_MAX = 128 }; /* calls that find no room are counted at once */
 
 struct executor {
     struct node *node;

@@ -69,16 +69,37 @@ static void account_keys(struct executor *x, const struct call *c, uint64_t spen
 static void count_tentative(struct executor *x)
 {
     for (const struct tentative_call *c = x->tentative; c < x->tentative + x->tentative_count; c++)
-        stats_record(x->stats, c->command, c->spent_ns, c->failed ? STATS_FAILED : STATS_DONE);
+        for (uint32_t i = 0; i < c->calls; i++)
+            stats_record(x->stats, c->command, c->spent_ns / c->calls, c->failed ? STATS_FAILED : STATS_DONE);
     x->tentative_count = 0;
+}
+
+/*
+ * Returns false if there is no room. In the second half of a worker's list, the calls of one command share an entry. A pool thread does
+ * not do that, because a script may run there for minutes, and the statistics should show its calls meanwhile.
+ */
+static bool keep_tentative(struct executor *x, struct tentative_call call)
+{
+    for (size_t i = TENTATIVE_CALLS_MAX / 2; i < x->tentative_count && !x->may_wait; i++) {
+        struct tentative_call *same = &x->tentative[i];
+
+        if (same->command == call.command && same->failed == call.failed) {
+            same->spent_ns += call.spent_ns;
+            same->calls++;
+            return true;
+        }
+    }
+    if (x->tentative_count == TENTATIVE_CALLS_MAX)
+        return false;
+    x->tentative[x->tentative_count++] = call;
+    return true;
 }
 
 static void count_call(struct executor *x, const struct session *s, struct tentative_call call)
 {
-    if (__builtin_expect(s->in_exec || s->in_script, 0) && x->tentative_count < TENTATIVE_CALLS_MAX && txn_is_open(x->txn) &&
-        txn_can_restart(x->txn))
-        x->tentative[x->tentative_count++] = call;
-    else
+    bool may_restart = __builtin_expect(s->in_exec || s->in_script, 0) && txn_is_open(x->txn) && txn_can_restart(x->txn);
+
+    if (!may_restart || !keep_tentative(x, call))
         stats_record(x->stats, call.command, call.spent_ns, call.failed ? STATS_FAILED : STATS_DONE);
 }
 
@@ -96,7 +117,7 @@ static void account(struct executor *x, const struct call *call, uint64_t began_
     uint64_t bytes = cost.request_bytes > cost.reply_bytes ? cost.request_bytes : cost.reply_bytes;
 
     x->clock_ns = now;
-    count_call(x, s, (struct tentative_call){command->index, spent, reply->error_at != SIZE_MAX});
+    count_call(x, s, (struct tentative_call){command->index, spent, reply->error_at != SIZE_MAX, 1});
     if (__builtin_expect(reply->error_at != SIZE_MAX && !reply->counted, 0))
         stats_error(n->stats, errors_code(slice_of(reply->out->data + reply->error_at,
                                                    reply->out->size - reply->error_at)));

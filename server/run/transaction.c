@@ -12,7 +12,9 @@
 #include "base/array.h"
 #include "base/check.h"
 #include "base/hash.h"
+#include "engine/set/long_hold.h"
 #include "engine/set/maxdata.h"
+#include "engine/set/recall.h"
 #include "engine/set/set.h"
 #include "engine/set/txn.h"
 #include "server/client/monitor.h"
@@ -29,7 +31,8 @@
 
 /* What the queue needs, and where it stands. */
 struct exec {
-    bool plain;      /* a thread that must not wait may try: a restart would repeat nothing that anybody has seen */
+    bool plain;      /* a restart would repeat nothing that anybody has seen */
+    bool needs_pool; /* it is not plain, or it may lock all slots */
     bool configures; /* it has CONFIG SET or CONFIG REWRITE */
     struct txn_options options;
     size_t inside;      /* the commands before this one run in the transaction, unless they are put off */
@@ -46,7 +49,7 @@ static bool is_plain(const struct command *c)
 {
     static const char *const repeatable[] = {"ping", "select", "echo", "publish", "spublish"};
 
-    if ((c->how & (COMMAND_NO_TXN | COMMAND_SLOW | COMMAND_ALL_SLOTS)) == 0)
+    if ((c->how & (COMMAND_NO_TXN | COMMAND_SLOW)) == 0)
         return true;
     for (size_t i = 0; i < sizeof repeatable / sizeof *repeatable; i++)
         if (strcmp(c->name, repeatable[i]) == 0)
@@ -86,6 +89,7 @@ static struct exec exec_plan(struct executor *x, const struct session *s)
             plan.configures |= strcmp(c->name, "config|set") == 0 || strcmp(c->name, "config|rewrite") == 0;
         }
         plan.plain &= is_plain(c);
+        plan.needs_pool |= (c->how & COMMAND_ALL_SLOTS) != 0;
         plan.options.roams |= (c->how & COMMAND_ROAMS) != 0;
         plan.options.all_slots |= needs == INSIDE_ALL_SLOTS || needs == INSIDE_NO_WRITER;
         plan.options.stops_writer |= needs == INSIDE_NO_WRITER;
@@ -95,6 +99,7 @@ static struct exec exec_plan(struct executor *x, const struct session *s)
             plan.inside = i;
     }
     plan.plain &= !plan.options.stops_writer;
+    plan.needs_pool |= !plan.plain;
     if (plan.plain)
         plan.options.permits = execute_admission(x, s, multi_may_write(m));
     plan.configures &= x->node->config != NULL;
@@ -179,10 +184,19 @@ static bool is_permitted(struct call *c, const struct multi_command *queued, con
     return false;
 }
 
+/* Many short reads add up. Such a transaction leaves its worker unless most of it is done. On a pool thread it can be recalled. */
+static enum err check_long_read(struct executor *x, uint64_t began_ns, bool is_mostly_done)
+{
+    if (!x->may_wait && !is_mostly_done && x->clock_ns > began_ns + LONG_HOLD_MS * UINT64_C(1000000) && txn_can_restart(x->txn))
+        return ERR_COLD;
+    return recall_check(x->txn);
+}
+
 static enum err run_inside(struct executor *x, struct call *c, struct exec *plan)
 {
     struct session *s = c->session;
     struct multi *m = &s->multi;
+    uint64_t began_ns = stats_clock_ns();
     unsigned db = s->db;
 
     if (plan->options.permits.writes)
@@ -201,7 +215,9 @@ static enum err run_inside(struct executor *x, struct call *c, struct exec *plan
             buf_append(&plan->put_off, &(struct put_off){i, out->size, s->db, s->protocol}, sizeof(struct put_off));
             continue;
         }
-        e = execute_inside(x, s, queued->command, argv, queued->argc, multi_raw(m, i), out);
+        e = i > 0 && plan->plain ? check_long_read(x, began_ns, i > plan->inside / 2) : OK;
+        if (e == OK)
+            e = execute_inside(x, s, queued->command, argv, queued->argc, multi_raw(m, i), out);
         if (e == ERR_COLD || e == ERR_BUSY) { /* nothing has been changed yet */
             s->db = db;
             return e;
@@ -367,7 +383,7 @@ enum err transaction_exec(struct call *c)
         return ERR_REPLIED;
     }
     plan = exec_plan(x, s);
-    if (!x->may_wait && (!plan.plain || (multi_may_write(m) && set_pressed(node_set(x->node)))))
+    if (!x->may_wait && (plan.needs_pool || (multi_may_write(m) && set_pressed(node_set(x->node)))))
         return ERR_COLD;
     if (__builtin_expect(set_overfull(node_set(x->node)), 0) && multi_may_write(m) && !s->is_primary) {
         if (!x->may_wait)

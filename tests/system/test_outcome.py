@@ -34,6 +34,21 @@ def is_silent(c: Connection) -> bool:
     return not select.select([c.socket], [], [], 0.2)[0]
 
 
+@test("the commands of a long transaction or script that starts again for a key on disk are counted once")
+def _() -> None:
+    script = "for i = 1, 500 do redis.call('GET', KEYS[1]) redis.call('TTL', KEYS[1]) end return redis.call('GET', KEYS[2])"
+    with Server() as server:
+        for last in ("warm", "cold"):
+            for request in ([("MULTI",), *[("GET", "warm"), ("TTL", "warm")] * 500, ("GET", last), ("EXEC",)],
+                            [("EVAL", script, 2, "warm", last)]):
+                with server.connect() as c:
+                    c.must("SET", "cold", "v" * 10000)
+                with server.restart().connect() as c:
+                    c.pipeline([("SET", "warm", 1), *request])
+                counts = server.info("commandstats")
+                equal([counts[f"cmdstat_{name}"].split(",")[0] for name in ("get", "ttl")], ["calls=501", "calls=500"], request[0][0])
+
+
 # ---- Messages ----
 
 @test("a script or transaction that publishes and then meets a key on disk or a held lock publishes once")

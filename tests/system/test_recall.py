@@ -8,7 +8,7 @@ from harness.one_shard import make_shard
 from harness.replicas import wait_caught_up, wait_linked
 from harness.resp import Connection, plain
 from harness.runner import equal, test, true
-from harness.server import Server, wait_until
+from harness.server import Server, free_port, wait_until
 from harness.shards import fail_over, pairs, ready, role, six
 from test_migration_overtaken import must
 
@@ -121,3 +121,19 @@ def _() -> None:
         with reading(node, "transaction"):
             equal(node.stop(), 0)
         equal(must(node.start(), "SCARD", KEY), MEMBERS)
+
+
+@test("transactions of SORT_RO, SSCAN, LCS or many short reads hold up neither their worker nor REPLICAOF")
+def _() -> None:
+    for words in (("SORT_RO", KEY, "ALPHA", "LIMIT", 0, 1), ("SSCAN", KEY, 0, "MATCH", "none", "COUNT", MEMBERS),
+                  ("LCS", "{b}long", "{b}long", "LEN"), ("LCS", "{b}short", "{b}short", "LEN")):
+        with Server(workers=1) as node, node.connect() as c:
+            if KEY in words:
+                fill(node)
+            c.must("MSET", "{b}long", "ab" * 2000, "{b}short", "ab" * 1000)
+            c.must("MULTI")
+            pour(c, [words] * WALKS)
+            c.send("EXEC")
+            wait_until(lambda: int(node.info("stats")["keyspace_hits"]) > 4, 30, "the read runs")
+            must(node, "REPLICAOF", "127.0.0.1", free_port())
+            equal([role(node), node.stop()], ["slave", 0])
