@@ -38,7 +38,11 @@ enum {
     STEP_MS = 30000,          /* a connection, a write, an answer but that of FINISH */
     CLEAR_MS = 60000,         /* for the target to drop old keys of the slots */
     LAG_BYTES = 64 << 10,     /* of the log; less than that is sent while writes wait */
-    ROUNDS_MAX = 50,
+    ROUNDS_MAX = 50,          /* of sending the log; after them the rest is sent while writes wait, if a round is short */
+    LONG_ROUND_MS = 5000,
+    LOST_ROUNDS_MAX = 3,      /* long rounds after which the backlog was no smaller, since one has last halved it */
+    LOST_PERIODS_MAX = 6,     /* in a row within one round, each of LONG_ROUND_MS, in which the backlog has grown */
+    PIECE_BYTES = 1 << 20,    /* of the log; after each, what has been sent is released */
     RETRY_MS = 200,
 };
 
@@ -359,6 +363,11 @@ static enum err send_view(struct depart *d)
 
 /* ---- The log ---- */
 
+static bool is_moving(const struct depart *d, const struct journal_effect *effect)
+{
+    return journal_kind_of(effect) == JOURNAL_KEY && effect->db == 0 && effect->slot < SLOTS && move_has(d->v, effect->slot);
+}
+
 static enum err take_frame(struct depart *d, const struct frame *f)
 {
     struct frame_walk walk = frame_walk_begin(f);
@@ -367,8 +376,10 @@ static enum err take_frame(struct depart *d, const struct frame *f)
     while (frame_walk_next(&walk, &effect))
         switch (journal_kind_of(&effect)) {
         case JOURNAL_KEY:
-            if (effect.db == 0 && effect.slot < SLOTS && move_has(d->v, effect.slot))
+            if (is_moving(d, &effect)) {
                 buf_append_slice(&d->out, walk.text);
+                d->taken += walk.text.size;
+            }
             if (d->out.size >= CHUNK_BYTES) /* a frame may be larger than the memory */
                 TRY(send_out(d));
             break;
@@ -405,19 +416,96 @@ enum err depart_send_log(struct depart *d, lsn_t end)
     return send_out(d);
 }
 
+static enum err cannot_catch_up(void)
+{
+    return err_set(ERR_BUSY, "the slots are written faster than they can be sent: move fewer at once, or raise the rate limit");
+}
+
+/* How far the log and its sending had come at some moment. */
+struct standing {
+    lsn_t tail, backlog;
+    uint64_t taken;
+};
+
+static struct standing standing_now(const struct depart *d)
+{
+    lsn_t tail = wal_tail(node_wal(d->node));
+
+    return (struct standing){.tail = tail, .backlog = tail - d->at, .taken = d->taken};
+}
+
+/* Fails if more has been written to the moving slots since then than was sent. The backlog also counts the writes to other slots. */
+static enum err check_not_outrun(struct depart *d, struct standing then)
+{
+    const lsn_t end = wal_written(node_wal(d->node));
+    struct frame f = {.end = then.tail};
+    struct wal_reader *reader;
+    uint64_t written = 0;
+    enum err e = OK;
+
+    TRY(wal_reader_open(node_wal(d->node), then.tail, &reader));
+    while (f.end < end && (e = wal_reader_next(reader, &f)) == OK) {
+        struct frame_walk walk = frame_walk_begin(&f);
+        struct journal_effect effect;
+
+        while (frame_walk_next(&walk, &effect))
+            written += is_moving(d, &effect) ? walk.text.size : 0;
+    }
+    wal_reader_close(reader);
+    return e == OK && written > d->taken - then.taken ? cannot_catch_up() : e;
+}
+
+/* Sends the log as far as it goes now. That may take hours, so it gives up if the backlog has doubled and keeps growing. */
+static enum err send_round(struct depart *d)
+{
+    const struct standing first = standing_now(d);
+    struct standing last = first, before_growth = first;
+    msec_t looked_ms = clock_steady_ms();
+    unsigned lost = 0;
+
+    do {
+        struct standing now;
+
+        TRY(depart_send_log(d, d->at + PIECE_BYTES < first.tail ? d->at + PIECE_BYTES : first.tail));
+        if (clock_steady_ms() - looked_ms <= LONG_ROUND_MS)
+            continue;
+        now = standing_now(d);
+        lost = now.backlog > last.backlog ? lost + 1 : 0;
+        if (lost == LOST_PERIODS_MAX && now.backlog > 2 * first.backlog)
+            TRY(check_not_outrun(d, before_growth));
+        if ((lost %= LOST_PERIODS_MAX) == 0)
+            before_growth = now;
+        last = now;
+        looked_ms = clock_steady_ms();
+    } while (d->at < first.tail);
+    return OK;
+}
+
+/* If the clients write faster than the link carries, each round is longer than the last, and the log that it holds grows without end. */
 static enum err catch_up(struct depart *d)
 {
     struct wal *wal = node_wal(d->node);
 
-    for (int i = 0; i < ROUNDS_MAX; i++) {
+    for (unsigned round = 1, lost = 0; lost < LOST_ROUNDS_MAX; round++) {
+        lsn_t from = d->at, backlog;
+        msec_t began_ms;
+        bool is_long;
+
         depart_pass_slots(d); /* otherwise writes to all slots would wait for a long command, and until its result is sent */
-        TRY(depart_send_log(d, wal_tail(wal)));
+        began_ms = clock_steady_ms();
+        TRY(send_round(d));
         TRY(barrier(d));
         TRY(wanted(d));
-        if (i > 0 && wal_tail(wal) - d->at < LAG_BYTES)
+        is_long = clock_steady_ms() - began_ms > LONG_ROUND_MS;
+        backlog = wal_tail(wal) - d->at;
+        if ((round > 1 && backlog < LAG_BYTES) || (round >= ROUNDS_MAX && !is_long))
             return OK;
+        if (backlog < (d->at - from) / 2)
+            lost = 0;
+        else if (is_long && backlog >= d->at - from)
+            lost++;
     }
-    return OK; /* the writers are as fast as this: the rest is sent while they wait */
+    return cannot_catch_up();
 }
 
 /* ---- The thread ---- */

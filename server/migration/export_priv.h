@@ -26,6 +26,7 @@ struct depart {
     bool may_pace;        /* the target knows PACE */
     size_t unpaced;       /* bytes sent since the last ROWS or PACE */
     lsn_t at;        /* everything up to here was sent or is about other slots */
+    uint64_t taken;  /* bytes of the effects from the log that were about the moving slots */
     int hold;        /* on the log; -1: none */
     msec_t alive_ms;      /* when a PACE was last due by the clock */
     struct depart_rate {  /* the present limit, and when it began */

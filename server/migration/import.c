@@ -59,6 +59,12 @@ static void give_up(struct move *v)
     move_set_state(v, MOVE_FAILED, v->message[0] != '\0' ? NULL : "the source gave up");
 }
 
+/* One long element is one request, which can take any time to arrive. */
+static bool is_silent(struct move *v, msec_t now_ms)
+{
+    return now_ms - atomic_load(&v->acked_ms) > SILENT_MS && now_ms - atomic_load(&v->arrival.heard_ms) > SILENT_MS;
+}
+
 void arrive_tick(struct moves *m, msec_t now_ms)
 {
     arrive_end_claimed(m);
@@ -69,7 +75,7 @@ void arrive_tick(struct moves *m, msec_t now_ms)
         for (struct move *v = m->list; v != NULL; v = v->next) {
             if (!v->import || move_ended(v->state))
                 continue;
-            if (node_is_replica(m->node) || now_ms - atomic_load(&v->acked_ms) > SILENT_MS)
+            if (node_is_replica(m->node) || is_silent(v, now_ms))
                 atomic_store(&v->live, false);
             if (!atomic_load(&v->live) && v->state == MOVE_RECEIVING && !v->claiming) {
                 v->state = MOVE_DROPPING;

@@ -34,6 +34,8 @@ void conn_note(struct conn *c)
     const struct session *s = &c->session;
 
     STORE(client->active_ms, c->worker->steady_ms);
+    if (__builtin_expect(s->arrival != NULL, 0))
+        STORE(s->arrival->heard_ms, c->worker->steady_ms);
     STORE(client->db, s->db);
     STORE(client->protocol, (unsigned)s->protocol);
     STORE(client->multi, s->multi.open ? (int)s->multi.count : -1);

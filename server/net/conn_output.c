@@ -112,6 +112,7 @@ void conn_sent(struct conn *c, size_t bytes)
     c->out_at += bytes;
     c->sendable -= bytes;
     atomic_fetch_add_explicit(&c->worker->clients->sent, bytes, memory_order_relaxed);
+    STORE(c->client->active_ms, c->worker->steady_ms); /* as in Redis, a client that receives a long reply is not idle */
     STORE(c->client->sent, LOAD(c->client->sent) + bytes);
 }
 

@@ -13,13 +13,14 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/ioctl.h>
 #include <sys/socket.h>
 #include <unistd.h>
 
 #include "base/check.h"
 #include "base/clock.h"
 
-enum { READ_BYTES = 16 << 10, LINE_BYTES_MAX = 64 << 10 };
+enum { READ_BYTES = 16 << 10, LINE_BYTES_MAX = 64 << 10, LOOK_MS = 50 };
 
 struct remotes {
     /* Set once */
@@ -73,14 +74,23 @@ void remotes_free(struct remotes *r)
 
 /* ---- Connecting ---- */
 
+/* The bytes that the kernel has taken, and the other side has not acknowledged yet. */
+static int queued_bytes(int fd)
+{
+    int bytes = 0;
+
+    return ioctl(fd, TIOCOUTQ, &bytes) == 0 ? bytes : 0;
+}
+
+/* The timeout counts time without progress. On a slow link, the kernel's queue alone can take longer than that to drain. */
 static enum err wait_for(int fd, short events, msec_t timeout_ms)
 {
     struct pollfd p = {.fd = fd, .events = events};
     msec_t until = clock_ms(CLOCK_MONOTONIC) + timeout_ms;
 
-    for (;;) {
+    for (int queued = 0;;) {
         msec_t left = until - clock_ms(CLOCK_MONOTONIC);
-        int n = poll(&p, 1, left <= 0 ? 0 : left > 1000000 ? 1000000 : (int)left);
+        int queued_before = queued, n = poll(&p, 1, left <= 0 ? 0 : left > LOOK_MS ? LOOK_MS : (int)left);
 
         if (n > 0)
             return OK;
@@ -88,6 +98,9 @@ static enum err wait_for(int fd, short events, msec_t timeout_ms)
             return err_set(ERR_IO, "%s", strerror(errno));
         if (n == 0 && left <= 0)
             return err_set(ERR_AGAIN, "timeout");
+        queued = queued_bytes(fd);
+        if (queued < queued_before)
+            until = clock_ms(CLOCK_MONOTONIC) + timeout_ms;
     }
 }
 

@@ -21,6 +21,7 @@ struct command;
 struct session_arrival {
     void (*lost)(struct session_arrival *a); /* the session ends, or says RESET; no lock is held */
     bool incomplete;                         /* a command on the connection has failed */
+    _Atomic msec_t heard_ms;                 /* when it was last active, if only with a part of a request; on the steady clock */
 };
 
 enum session_reply { SESSION_REPLY_ON, SESSION_REPLY_OFF, SESSION_REPLY_SKIP_NEXT, SESSION_REPLY_SKIP };

@@ -17,6 +17,7 @@ class Proxy:
         cut_after   the link is cut before more, once
         mute        it is read and thrown away
     What the client says:
+        upload_rate so many bytes a second; 0: any
         hold_after  so many bytes are passed on, the rest waits
     shut: both directions wait. passed and given: bytes that came from the server and that went to it, over all links.
     """
@@ -24,6 +25,7 @@ class Proxy:
     def __init__(self, port):
         self.target, self.links, self.passed, self.given = port, 0, 0, 0
         self.rate, self.alter_at, self.cut_after, self.hold_after = 0, None, None, None
+        self.upload_rate = 0
         self.mute = self.shut = self.closed = False
         self.listener = socket.create_server(("127.0.0.1", 0))
         self.port = self.listener.getsockname()[1]
@@ -71,6 +73,8 @@ class Proxy:
             data = data[first:]
             while self.hold_after is not None and not self.closed:
                 time.sleep(0.02)
+        if self.upload_rate:
+            time.sleep(len(data) / self.upload_rate)
         self.given += len(data)
         return None if self.closed else data
 
