@@ -130,3 +130,28 @@ def _() -> None:
         replica = cluster.nodes[1]
         tool("verify", replica.address)
         true(min(touches) >= 2, str(touches))
+
+
+@test("cairn-cluster fails at a node outside the cluster, while slots are on their way elsewhere, and before a dead master is marked")
+def _() -> None:
+    if subject_is_redis():
+        skip("the tool moves whole slots")
+    with Server(cluster=True) as stranger:
+        true("no master owns the slots 0-16383" in tool("status", stranger.address), "the warning")
+        for command in ("verify", "rebalance", "cancel"):
+            true("is it a member" in tool(command, stranger.address, status=1), command)
+    with Cluster(3) as cluster, cluster.nodes[0].connect() as c, cluster.nodes[1].connect() as target:
+        first = cluster.nodes[0].address
+        c.must("CONFIG", "SET", "slot-migration-max-mb-per-sec", 1)
+        for i in range(600):
+            c.must("SET", f"{{b}}{i}", os.urandom(100_000))
+        c.must("CLUSTER", "MIGRATESLOTS", "SLOTSRANGE", 3300, 3300, "NODE", target.must("CLUSTER", "MYID"))
+        true("still running" in tool("rebalance", first, status=1), "a new plan")
+        true("still running" in tool("move", first, "--to", first, "--range", "3299-3301", status=1), "a move back")
+        tool("move", first, "--to", first, "--range", "0-9")
+        tool("cancel", first)
+        for node in cluster.nodes[1:]:
+            node.kill()
+        for command in ("verify", "rebalance"):
+            text = tool(command, first, status=1)
+            true(any(node.address in text.partition("cairn-cluster:")[2] for node in cluster.nodes[1:]), text)
