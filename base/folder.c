@@ -10,6 +10,7 @@
 #include <limits.h>
 #include <stdio.h>
 #include <string.h>
+#include <sys/file.h>
 #include <unistd.h>
 
 enum { ERROR_TEXT_BYTES = 512 };
@@ -77,6 +78,16 @@ enum err folder_list(const char *folder, void *context, folder_entry *each)
     return e;
 }
 
+enum err folder_list_if_any(const char *path, void *context, folder_entry *each)
+{
+    struct stat about;
+    enum err e = folder_stat(path, &about);
+
+    if (e != OK)
+        return e == ERR_NOT_FOUND ? OK : e;
+    return S_ISDIR(about.st_mode) ? folder_list(path, context, each) : OK;
+}
+
 struct file_walk {
     size_t prefix_size;
     enum folder_links links;
@@ -136,6 +147,20 @@ enum err folder_sync_name(const char *path)
     if (fd >= 0 || errno != EACCES)
         return sync_and_close(fd, parent, true);
     sync(); /* a folder that may be written but not read cannot be synced by itself */
+    return OK;
+}
+
+enum err folder_try_lock(const char *path, int *fd)
+{
+    int opened = open(path, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+
+    if (opened < 0)
+        return failed("cannot open", path);
+    if (flock(opened, LOCK_EX | LOCK_NB) != 0 && errno == EWOULDBLOCK) {
+        close(opened);
+        return err_set(ERR_AGAIN, "another process uses the directory %s", path);
+    }
+    *fd = opened;
     return OK;
 }
 

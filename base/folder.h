@@ -22,6 +22,9 @@ enum err folder_has(const char *folder, const char *name, bool *out) WARN_UNUSED
 typedef enum err folder_entry(void *context, const char *path, const char *name);
 enum err folder_list(const char *folder, void *context, folder_entry *each) WARN_UNUSED;
 
+/* The same, but a path that is missing or is not a folder has no entries. */
+enum err folder_list_if_any(const char *path, void *context, folder_entry *each) WARN_UNUSED;
+
 /*
  * Calls `each` for every regular file in and below folder/inside, with its name relative to `folder`. Symbolic links are followed.
  * What is missing, or disappears meanwhile, has no files. A link whose target is missing may lead to a disk that is not mounted.
@@ -32,6 +35,12 @@ enum err folder_list_files(const char *folder, const char *inside, enum folder_l
 
 /* Creates the folder unless it exists. A new folder survives a power cut. */
 enum err folder_make(const char *path, mode_t mode) WARN_UNUSED;
+
+/*
+ * Locks the folder itself until *fd is closed. ERR_AGAIN: another process has that lock. On a file system that cannot lock folders, this
+ * succeeds without a lock.
+ */
+enum err folder_try_lock(const char *path, int *fd) WARN_UNUSED;
 
 /* Syncs the folder that holds `path`, so that the creation, renaming or removal of that name survives a power cut. */
 enum err folder_sync_name(const char *path) WARN_UNUSED;

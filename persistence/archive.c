@@ -167,6 +167,49 @@ enum err archive_begin(struct vfs *vfs, const char *dir, const struct archive_ru
     return archive_save(vfs, dir, r);
 }
 
+enum err archive_has_history(struct vfs *vfs, const char *dir, const struct archive_run *r, bool *out)
+{
+    char folder[VFS_PATH_MAX];
+    struct buf text = {0};
+    struct history h;
+    enum err e;
+
+    archive_path(r, dir, folder);
+    e = atomic_file_read(vfs, folder, HISTORY_FILE, HISTORY_FILE_BYTES_MAX, &text);
+    if (e == OK)
+        e = history_parse(buf_slice(&text), &h);
+    buf_free(&text);
+    if (e != OK && e != ERR_NOT_FOUND && e != ERR_CORRUPT)
+        return e;
+    *out = e == OK;
+    return OK;
+}
+
+enum err archive_repair(struct vfs *vfs, const char *dir, const struct archive_run *r, const struct history *h)
+{
+    char name[ARCHIVE_NAME_BYTES + 8], path[VFS_PATH_MAX];
+    bool has_history = false, has_segments;
+    struct segment_dir d;
+    enum err e;
+
+    TRY(archive_has_history(vfs, dir, r, &has_history));
+    if (has_history)
+        return OK;
+    archive_path(r, dir, path);
+    e = segment_dir_read(vfs, path, ARCHIVE_GENERATION, false, &d);
+    has_segments = e == OK && d.count > 0;
+    if (e == OK)
+        segment_dir_free(&d);
+    else if (e != ERR_NOT_FOUND)
+        return e;
+    if (has_segments || r->reached == r->begun)
+        return archive_begin(vfs, dir, r, h);
+    run_name(r, SUFFIX, name);
+    vfs_path(path, dir, name);
+    TRY(vfs->unlink(vfs->context, path));
+    return ERR_NOT_FOUND;
+}
+
 enum err archive_uploaded(struct vfs *vfs, const char *dir, const struct archive_run *r, lsn_t *out)
 {
     char folder[VFS_PATH_MAX];

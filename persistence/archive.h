@@ -39,6 +39,12 @@ enum err archive_runs(struct vfs *vfs, const char *dir, struct archive_run **out
 /* Makes the folder of a run that begins. */
 enum err archive_begin(struct vfs *vfs, const char *dir, const struct archive_run *r, const struct history *h) WARN_UNUSED;
 
+/* Whether the run's folder still has a valid history file. Somebody may have removed the run, or that file, while its node was running. */
+enum err archive_has_history(struct vfs *vfs, const char *dir, const struct archive_run *r, bool *out) WARN_UNUSED;
+
+/* Writes a run's history file again if that is necessary. ERR_NOT_FOUND: its segments are gone too, and its text is removed. */
+enum err archive_repair(struct vfs *vfs, const char *dir, const struct archive_run *r, const struct history *h) WARN_UNUSED;
+
 /* An interrupted round leaves segments that the run's text does not count. *out: where the last of them begins; r->reached without any. */
 enum err archive_uploaded(struct vfs *vfs, const char *dir, const struct archive_run *r, lsn_t *out) WARN_UNUSED;
 

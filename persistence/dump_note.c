@@ -88,17 +88,29 @@ enum dump_origin dump_origin(const char *dir, const char *name)
     return found;
 }
 
-bool dump_was_imported(const char *dir, const char *name)
+/* Whether a file of this name was imported, whatever has become of it. */
+static bool has_import_note(const char *dir, const char *name)
 {
-    bool found = dump_origin(dir, name) == DUMP_IMPORTED;
+    bool found = false;
     struct buf text = {0};
-    struct stat now;
 
-    if (!found && !file_stat(dir, name, &now) && notes_read(dir, &text) == OK)
+    if (notes_read(dir, &text) == OK)
         for (const char *line = (const char *)text.data, *end; (end = strchr(line, '\n')) != NULL && !found; line = end + 1)
             found = line_origin(line, (size_t)(end - line), name, NULL) == DUMP_IMPORTED;
     buf_free(&text);
     return found;
+}
+
+bool dump_was_imported(const char *dir, const char *name)
+{
+    struct stat now;
+
+    return dump_origin(dir, name) == DUMP_IMPORTED || (!file_stat(dir, name, &now) && has_import_note(dir, name));
+}
+
+bool dump_changed_since_import(const char *dir, const char *name)
+{
+    return has_import_note(dir, name) && !dump_was_imported(dir, name);
 }
 
 enum err dump_note(const char *dir, const char *name, enum dump_origin origin)

@@ -31,6 +31,9 @@ enum dump_origin dump_origin(const char *dir, const char *name);
 /* Whether its data were taken over; also when the file is not there any more. */
 bool dump_was_imported(const char *dir, const char *name);
 
+/* Whether its data were taken over, and the file has been changed since. */
+bool dump_changed_since_import(const char *dir, const char *name);
+
 /* Remembers the file as it is now. NULL: only makes the notes. */
 enum err dump_note(const char *dir, const char *name, enum dump_origin origin) WARN_UNUSED;
 

@@ -87,6 +87,14 @@ bool history_branch(const struct history *own, lsn_t own_tail, const struct hist
     return false;
 }
 
+bool history_is_of_this_boot(struct vfs *vfs, const struct history *h)
+{
+    char boot[VFS_BOOT_MAX];
+
+    vfs->boot(vfs->context, boot);
+    return boot[0] != '\0' && strcmp(boot, h->boot) == 0;
+}
+
 void history_format(const struct history *h, struct buf *out)
 {
     size_t start = out->size;

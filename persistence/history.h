@@ -56,6 +56,9 @@ bool history_holds(const struct history *h, const char *replid, lsn_t processed,
  */
 bool history_branch(const struct history *own, lsn_t own_tail, const struct history *other, lsn_t other_tail, lsn_t *out);
 
+/* Whether the machine has not restarted since the log was last opened. */
+bool history_is_of_this_boot(struct vfs *vfs, const struct history *h);
+
 /* The file's text, and back. ERR_CORRUPT: not such a text. */
 void history_format(const struct history *h, struct buf *out);
 enum err history_parse(struct slice text, struct history *out) WARN_UNUSED;

@@ -167,7 +167,19 @@ static uint64_t frame_of_databases(const struct frame *f)
     return found;
 }
 
-/* How many commands of the frame change something, and the database of the first. */
+/* Changes of function libraries are marks. */
+static uint64_t frame_of_libraries(const struct frame *f)
+{
+    struct frame_walk at = frame_walk_begin(f);
+    struct journal_effect e;
+    uint64_t found = 0;
+
+    while (frame_walk_next(&at, &e))
+        found += journal_kind_of(&e) == JOURNAL_MARK && slice_contains(at.text, "\r\n$8\r\nFUNCTION\r\n");
+    return found;
+}
+
+/* How many commands of the frame change keys, and the database of the first. */
 static uint64_t frame_commands(const struct frame *f, int *db)
 {
     uint64_t own = 0, local = 0;
@@ -186,8 +198,8 @@ static uint64_t frame_commands(const struct frame *f, int *db)
 
 static enum err frame_put(struct output *o, const struct frame *f)
 {
-    int db = DB_NONE;
-    uint64_t commands = frame_commands(f, &db);
+    int db = frame_last_db(f);
+    uint64_t of_libraries = frame_of_libraries(f), commands = frame_commands(f, &db) + of_libraries;
     char number[16];
     int n;
 
@@ -204,7 +216,7 @@ static enum err frame_put(struct output *o, const struct frame *f)
     }
     buf_append_slice(&o->chunk, f->text);
     o->db = frame_last_db(f);
-    o->of_databases += frame_of_databases(f);
+    o->of_databases += frame_of_databases(f) + of_libraries;
     return o->chunk.size >= CHUNK_BYTES ? output_flush(o) : OK;
 }
 

@@ -24,7 +24,7 @@ struct lost_writes {
     char name[LOST_WRITES_NAME_MAX]; /* "": nothing to save */
     uint64_t commands;               /* that were lost, including those that were cut off */
     uint64_t bytes;                  /* of the file */
-    uint64_t of_databases;           /* in it: FLUSHDB (FLUSHALL is one for each database) and SWAPDB. 0 for a file that was found */
+    uint64_t of_databases;           /* in it: FLUSHDB (FLUSHALL is one for each database), SWAPDB, FUNCTION. 0 if it was found */
     bool cut;                        /* there was more than bytes_max: the last commands are missing */
     bool late;                       /* the log no longer reaches back to `from`: the first commands are missing */
 };

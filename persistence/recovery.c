@@ -22,13 +22,17 @@ struct replay {
     struct recovery_figures figures;
 };
 
-static enum err floors_read(struct replay *r, lsn_t first, lsn_t end)
+/* An effect has the position of its end. So if segments before `first` are lost, the one at `first` is lost with them. */
+static enum err floors_read(struct replay *r, lsn_t first, lsn_t end, bool start_is_lost)
 {
     lsn_t lowest = UINT64_MAX;
 
     for (unsigned db = 0; db < r->options->databases; db++) {
         lsn_t floor = r->options->floor(r->options->context, db);
 
+        if (start_is_lost && floor <= first)
+            return err_set(ERR_CORRUPT, "database %u needs the log from position %" PRIu64 ", but no segment holds it: put the deleted "
+                                        "segments back, or use a replica or a backup", db, floor);
         if (floor != 0 && floor < first)
             return err_set(ERR_CORRUPT,
                            "database %u needs the log from position %" PRIu64 ", but it begins at %" PRIu64
@@ -122,11 +126,13 @@ static enum err run(struct replay *r, struct wal *wal)
 {
     struct wal_reader *reader;
     struct wal_figures log;
+    struct history history;
     enum err e;
 
     wal_figures(wal, &log);
     r->end = log.tail;
-    TRY(floors_read(r, log.first, log.tail));
+    wal_history(wal, &history);
+    TRY(floors_read(r, log.first, log.tail, history.first < log.first));
     if (r->figures.from > r->end)
         r->figures.from = r->end;
     r->figures.to = r->figures.from;

@@ -158,9 +158,22 @@ static void drop_notes(struct state_file *f)
     f->end = 0;
 }
 
+/* Whether somebody has removed or edited the file. If it merely cannot be read now, it is taken to be as it was saved. */
+static bool was_disturbed(const struct state_file *f)
+{
+    struct buf now = {0};
+    enum err e = atomic_file_read(f->vfs, f->dir, f->name, f->saved.size, &now);
+    bool differs = e == OK ? !slice_equal(buf_slice(&now), buf_slice(&f->saved)) : e == ERR_NOT_FOUND || e == ERR_TOO_BIG;
+
+    if (e != OK)
+        err_clear();
+    buf_free(&now);
+    return differs;
+}
+
 enum err state_file_save(struct state_file *f, struct slice text)
 {
-    if (!f->saved_known || !slice_equal(buf_slice(&f->saved), text)) {
+    if (!f->saved_known || !slice_equal(buf_slice(&f->saved), text) || was_disturbed(f)) {
         TRY(atomic_file_write(f->vfs, f->dir, f->name, text));
         remember(f, text);
     }

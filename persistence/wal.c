@@ -13,6 +13,7 @@
  */
 #include "base/check.h"
 #include "base/log.h"
+#include "persistence/newest_segment.h"
 #include "persistence/wal_priv.h"
 
 #include <stdio.h>
@@ -233,12 +234,14 @@ enum err wal_segment_begin(struct wal *wal, lsn_t first, uint64_t history, uint1
     struct segment_head head = {.first = first, .history = history, .db = db};
     char name[SEGMENT_NAME_MAX], path[VFS_PATH_MAX];
     uint8_t bytes[SEGMENT_HEADER_BYTES];
+    uint32_t generation;
     enum err e;
 
     TRY(wal_room_cut(wal));
     pthread_mutex_lock(&wal->files_lock);
-    segment_name(name, wal->history.generation, first);
+    generation = wal->history.generation;
     pthread_mutex_unlock(&wal->files_lock);
+    segment_name(name, generation, first);
     head.time_ms = segment.time_ms = segment.begun_ms = wal->vfs->now_ms(wal->vfs->context);
     vfs_path(path, wal->dir, name);
     segment_head_write(bytes, &head);
@@ -248,6 +251,7 @@ enum err wal_segment_begin(struct wal *wal, lsn_t first, uint64_t history, uint1
         wal->vfs->close(wal->vfs->context, segment.handle);
         return err_context(e, "%s", path);
     }
+    newest_segment_note(wal->vfs, wal->dir, NEWEST_WRITTEN, generation, first);
     pthread_mutex_lock(&wal->files_lock);
     wal_segment_add(wal, &segment);
     wal->dir_dirty = true;
@@ -347,6 +351,7 @@ enum err wal_write(struct wal *wal)
 
 struct sync_round {
     lsn_t target;
+    uint32_t generation;
     bool dir;
     size_t count;
     struct {
@@ -360,6 +365,7 @@ static void round_begin(struct wal *wal, struct sync_round *round)
 {
     round->count = 0;
     pthread_mutex_lock(&wal->files_lock);
+    round->generation = wal->history.generation;
     round->dir = wal->dir_dirty;
     wal->dir_dirty = false;
     for (size_t i = 0; i < wal->segments_count && round->count < SYNC_FILES_MAX; i++) {
@@ -380,7 +386,11 @@ static enum err round_run(struct wal *wal, const struct sync_round *round)
 {
     for (size_t i = 0; i < round->count; i++)
         TRY(wal->vfs->sync(wal->vfs->context, round->files[i].handle));
-    return round->dir ? wal->vfs->sync_dir(wal->vfs->context, wal->dir) : OK;
+    if (round->dir)
+        TRY(wal->vfs->sync_dir(wal->vfs->context, wal->dir));
+    if (round->dir || round->count > 1) /* a segment is new */
+        newest_segment_note(wal->vfs, wal->dir, NEWEST_DURABLE, round->generation, round->files[round->count - 1].first);
+    return OK;
 }
 
 static void round_end(struct wal *wal, const struct sync_round *round)

@@ -35,6 +35,8 @@ struct wal_options {
     enum wal_fsync fsync;
     bool foreground;         /* no threads: the caller calls wal_keep (tests, tools) */
     bool accept_damage;      /* cuts at the first damage whatever lies behind it: an operator's decision (cairn-check) */
+    bool accept_lost_start;  /* the first segments may be missing; recovery then fails if the store needs them */
+    bool must_exist;         /* no new log is begun */
     uint64_t seed;           /* of the first history's id */
     /* Called when the log can no longer be written; default: logs the text and aborts. */
     void (*fatal)(void *context, enum err e, const char *text);
@@ -46,7 +48,7 @@ struct wal_options wal_options_default(void);
 
 /* What the start found. */
 struct wal_found {
-    bool lossless;           /* a clean stop, or the machine has not restarted since: nothing that was written is lost */
+    bool lossless;           /* nothing that was written is lost: there was no power cut, and no damage was cut off */
     uint64_t torn_bytes;     /* cut from the end */
     lsn_t torn_position;     /* where, if torn_bytes > 0 */
 };
@@ -145,6 +147,8 @@ void wal_hold_drop(struct wal *wal, int hold);
 
 /* One round of sealing and retention; the background thread does this by itself. */
 void wal_keep(struct wal *wal);
+void wal_drop_unneeded(struct wal *wal); /* only the retention */
+void wal_stop_sealing(struct wal *wal);  /* before a stop, which should not wait for it */
 
 /* ---- Damage in an open log ---- */
 
@@ -157,6 +161,9 @@ bool wal_take_suspicion(struct wal *wal);
  * next segment begins.
  */
 enum err wal_give_up(struct wal *wal, lsn_t position, lsn_t *end) WARN_UNUSED;
+
+/* Gives up the segments whose files are gone or too short. It looks at the current one, and at up to `most` of the others in turn. */
+enum err wal_check_presence(struct wal *wal, size_t most) WARN_UNUSED;
 
 /* The end of the damaged segments that are still there; 0: there are none. */
 lsn_t wal_damaged_end(struct wal *wal);

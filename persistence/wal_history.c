@@ -6,6 +6,7 @@
 #include "base/check.h"
 #include "base/log.h"
 #include "base/rng.h"
+#include "persistence/newest_segment.h"
 #include "persistence/wal_priv.h"
 
 #include <inttypes.h>
@@ -142,6 +143,8 @@ static enum err reset_locked(struct wal *wal, const char *replid, lsn_t lsn, uin
         e = wal->vfs->sync_dir(wal->vfs->context, wal->dir);
     if (e == OK)
         e = history_save(wal->vfs, wal->dir, &h);
+    if (e == OK)
+        newest_segment_note(wal->vfs, wal->dir, NEWEST_DURABLE, h.generation, lsn);
     if (e != OK) /* either log may be the one that the next start finds */
         return wal_fail(wal, e);
     pthread_mutex_lock(&wal->files_lock);

@@ -10,6 +10,7 @@
 #include "base/log.h"
 #include "base/rng.h"
 #include "base/thread.h"
+#include "persistence/newest_segment.h"
 #include "persistence/seal.h"
 #include "persistence/wal_priv.h"
 
@@ -18,7 +19,7 @@
 #include <time.h>
 #include <unistd.h>
 
-enum { PAUSE_MS = 1000 };
+enum { PAUSE_MS = 1000, PRESENCE_SEGMENTS = 8 };
 
 /* ---- Free space ---- */
 
@@ -82,14 +83,9 @@ static void seal_mark(struct wal *wal, lsn_t first, bool sealed, uint64_t bytes)
     pthread_mutex_unlock(&wal->files_lock);
 }
 
-static bool is_stopping(struct wal *wal)
+void wal_stop_sealing(struct wal *wal)
 {
-    bool stopping;
-
-    pthread_mutex_lock(&wal->files_lock);
-    stopping = wal->stopping;
-    pthread_mutex_unlock(&wal->files_lock);
-    return stopping;
+    atomic_store(&wal->seals_no_more, true);
 }
 
 /* Not fatal: the raw file is still there. False: no use to go on now. */
@@ -100,7 +96,7 @@ static bool seal_one(struct wal *wal)
     uint64_t bytes;
     enum err e;
 
-    if (is_stopping(wal) || atomic_load(&wal->failed) || !seal_pick(wal, &s))
+    if (atomic_load(&wal->seals_no_more) || atomic_load(&wal->failed) || !seal_pick(wal, &s))
         return false;
     segment_name(name, wal->history.generation, s.first);
     if (!s.synced && wal_sync_to(wal, s.end) != OK) /* a sealed segment is a durable one, also under appendfsync no */
@@ -167,18 +163,25 @@ static bool drop_one(struct wal *wal)
     wal->segments_count--;
     memmove(wal->segments, wal->segments + 1, wal->segments_count * sizeof *wal->segments);
     pthread_mutex_unlock(&wal->files_lock);
-    if (wal->vfs->unlink(wal->vfs->context, path) != OK)
+    if ((e = wal->vfs->unlink(wal->vfs->context, path)) != OK && e != ERR_NOT_FOUND)
         log_event(LOG_WARNING, "log_unlink_failed file=%s %s", path, err_text());
     if (wal_space_low(wal))
         wal_space_ask(wal);
     return true;
 }
 
-void wal_keep(struct wal *wal)
+void wal_drop_unneeded(struct wal *wal)
 {
     pthread_mutex_lock(&wal->keep_lock);
-    while (drop_one(wal)) /* first: what goes needs no compression */
+    while (drop_one(wal))
         continue;
+    pthread_mutex_unlock(&wal->keep_lock);
+}
+
+void wal_keep(struct wal *wal)
+{
+    wal_drop_unneeded(wal); /* first: what goes needs no compression */
+    pthread_mutex_lock(&wal->keep_lock);
     while (seal_one(wal))
         continue;
     while (drop_one(wal))
@@ -281,9 +284,27 @@ static bool pause_for(struct wal *wal, const bool *flag)
     return go_on;
 }
 
+/* Returns the position that is noted now. */
+static lsn_t note_synced(struct wal *wal, lsn_t noted)
+{
+    struct history history;
+    lsn_t durable;
+
+    if (wal_durable(wal) == noted)
+        return noted;
+    pthread_mutex_lock(&wal->sync_lock); /* wal_reset changes generation and position under it */
+    wal_history(wal, &history);
+    durable = wal_durable(wal);
+    pthread_mutex_unlock(&wal->sync_lock);
+    if (!atomic_load(&wal->failed)) /* a failed reset has changed only the generation */
+        newest_segment_note(wal->vfs, wal->dir, NEWEST_SYNCED, history.generation, durable);
+    return durable;
+}
+
 static void *syncer_run(void *context)
 {
     struct wal *wal = context;
+    lsn_t noted = 0;
 
     while (pause_for(wal, NULL)) {
         lsn_t tail = wal_tail(wal);
@@ -291,6 +312,7 @@ static void *syncer_run(void *context)
 
         if (e != OK)
             break; /* the hook was told */
+        noted = note_synced(wal, noted);
         wal_space_ask(wal);
     }
     return NULL;
@@ -302,8 +324,11 @@ static void *keeper_run(void *context)
 
     if (setpriority(PRIO_PROCESS, (id_t)gettid(), 10) != 0)
         log_event(LOG_VERBOSE, "log_keeper_priority_unchanged");
-    while (pause_for(wal, &wal->rotated))
+    while (pause_for(wal, &wal->rotated)) {
+        if (wal_check_presence(wal, PRESENCE_SEGMENTS) != OK)
+            log_event(LOG_WARNING, "log_damaged error=\"%s\"", err_text());
         wal_keep(wal);
+    }
     return NULL;
 }
 
@@ -329,6 +354,7 @@ void wal_threads_stop(struct wal *wal)
 {
     if (!wal->threads)
         return;
+    wal_stop_sealing(wal);
     pthread_mutex_lock(&wal->files_lock);
     wal->stopping = true;
     pthread_cond_broadcast(&wal->wake);

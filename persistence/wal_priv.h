@@ -1,5 +1,5 @@
 /*
- * wal_priv.h - the log's state, shared by wal.c (append, write, sync), wal_open.c and wal_keep.c.
+ * wal_priv.h - the log's state, shared by wal.c (append, write, sync), wal_open.c, wal_scan.c and wal_keep.c.
  *
  * Lock order: keep_lock, sync_lock, write_lock, then one of append_lock and files_lock (leaves).
  * A segment's handle is closed only under sync_lock; segments leave the list only under keep_lock.
@@ -61,6 +61,7 @@ struct wal {
     _Atomic lsn_t damaged_end;   /* segments that begin before it are deleted as soon as recovery does not need them */
     _Atomic bool suspect;        /* a reader or the sealing has met bad bytes */
     _Atomic bool failed;
+    _Atomic bool seals_no_more;
     _Atomic bool space_low;
     _Atomic uint64_t space_reserve;
     _Atomic int64_t space_left;  /* above the reserve: as last asked, less what was written since */
@@ -94,6 +95,7 @@ struct wal {
 
     /* Under keep_lock */
     pthread_mutex_t keep_lock;
+    size_t presence_turn; /* which of the older segments wal_check_presence looks at next */
 };
 
 /* The log is of no use any more: tells the hook once. Returns e. */
@@ -125,7 +127,7 @@ struct wal_segment *wal_segment_add(struct wal *wal, const struct wal_segment *s
 /* Where the log begins now. */
 lsn_t wal_trimmed(struct wal *wal);
 
-/* wal_open.c: reads the directory into the list. */
+/* wal_scan.c: reads the directory into the list. */
 enum err wal_scan(struct wal *wal, struct wal_found *found) WARN_UNUSED;
 
 /*

@@ -2,24 +2,30 @@
  * check_log.c - reads a log directory from its beginning (or a position) to its end, and says what it is.
  *
  * Only reads, except with --fix, which does what a start does and additionally accepts the loss of whatever lies behind
- * the first damage. Never run --fix on the log of a running server.
+ * the first damage.
  */
 #include "tools/check_log.h"
 
+#include "base/check.h"
+#include "base/folder.h"
 #include "base/num.h"
 #include "persistence/copy_id.h"
 #include "persistence/inexact.h"
 #include "persistence/history.h"
+#include "persistence/newest_segment.h"
 #include "persistence/segment_dir.h"
 #include "persistence/vfs.h"
 #include "persistence/wal.h"
 #include "persistence/wal_reader.h"
+#include "tools/check_lock.h"
 
 #include <ctype.h>
+#include <errno.h>
 #include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
-#include <time.h>
+#include <sys/random.h>
+#include <unistd.h>
 
 enum { WORD_PRINTED_MAX = 128, COMMANDS_MAX = 256, COMMAND_MAX = 24, KINDS = JOURNAL_KIND_LAST + 1 };
 
@@ -240,6 +246,30 @@ static enum err walk(const struct arguments *a, struct wal_reader *r, struct tot
     return e;
 }
 
+/* Whether a walk that has ended at `end` has reached the segment at `newest`. That one may have no frames yet. */
+static enum err check_newest(const char *dir, uint32_t generation, lsn_t newest, lsn_t end)
+{
+    char name[SEGMENT_NAME_MAX];
+    struct segment segment;
+    enum err e;
+
+    if (end != newest)
+        return end > newest ? OK : newest_segment_lost(dir, generation, newest);
+    segment_name(name, generation, newest);
+    if ((e = segment_open(vfs_posix(), dir, name, &segment)) == OK)
+        segment_close(&segment);
+    return e == ERR_NOT_FOUND || e == ERR_CORRUPT ? newest_segment_lost(dir, generation, newest) : e;
+}
+
+static enum err check_end(const char *dir, uint32_t generation, const struct newest_segment *newest, lsn_t end)
+{
+    if (newest->is_known)
+        TRY(check_newest(dir, generation, newest->first, end));
+    if (end < newest->synced)
+        return err_set(ERR_CORRUPT, "the log ends at position %" PRIu64 ", but it was synced up to %" PRIu64, end, newest->synced);
+    return OK;
+}
+
 /* ---- Reporting ---- */
 
 static void print_stats(const struct totals *t)
@@ -296,18 +326,42 @@ static int failed(void)
     return 1;
 }
 
+static enum err give_file(void *context, const char *path, const char *name)
+{
+    const struct stat *owner = context;
+    struct stat about;
+
+    (void)name;
+    if (lstat(path, &about) != 0 || !S_ISREG(about.st_mode) || about.st_uid != 0 || about.st_nlink > 1)
+        return OK;
+    return lchown(path, owner->st_uid, owner->st_gid) == 0 ? OK : err_set(ERR_IO, "%s: %s", path, strerror(errno));
+}
+
+/* The server could not write to a segment that root has created. */
+static enum err give_files_to_owner(const char *dir)
+{
+    struct stat owner;
+
+    TRY(folder_stat(dir, &owner));
+    return geteuid() == 0 && owner.st_uid != 0 ? folder_list(dir, &owner, give_file) : OK;
+}
+
 static int fix(const struct arguments *a)
 {
     struct wal_options options = wal_options_default();
     struct wal_found found;
+    struct history before = {.clean = false}, after;
     struct segment_dir there;
     struct wal *wal;
 
-    options.accept_damage = options.foreground = true;
-    options.seed = (uint64_t)time(NULL);
+    if (check_lock_log(a->dir) != OK)
+        return failed();
+    options.accept_damage = options.accept_lost_start = options.foreground = true;
+    check(getrandom(&options.seed, sizeof options.seed, 0) == sizeof options.seed);
+    (void)!history_load(vfs_posix(), a->dir, &before); /* wal_open reports damage of that file */
     if (segment_dir_read(vfs_posix(), a->dir, 0, false, &there) != OK)
         return failed();
-    if (there.count == 0) { /* opening would begin a new log here */
+    if (there.count == 0 && !before.clean) { /* nothing says where it ended */
         fprintf(stderr, "cairn-check: %s: there is no log\n", a->dir);
         return 1;
     }
@@ -317,8 +371,11 @@ static int fix(const struct arguments *a)
         wal_open(vfs_posix(), a->dir, &options, &found, &wal) != OK)
         return failed();
     printf("end:%" PRIu64 "\ncut_bytes:%" PRIu64 "\n", wal_tail(wal), found.torn_bytes);
+    wal_history(wal, &after);
+    if (strcmp(before.replid, after.replid) != 0)
+        fprintf(stderr, "cairn-check: the log has a new replication ID, and earlier backups cannot be continued with it: take a backup\n");
     wal_close(wal);
-    return 0;
+    return give_files_to_owner(a->dir) == OK ? 0 : failed();
 }
 
 int check_log(int argc, char **argv)
@@ -327,6 +384,7 @@ int check_log(int argc, char **argv)
     struct history h = {.generation = 0};
     struct arguments a;
     struct wal_reader *r;
+    struct newest_segment newest = {0};
     enum err e;
     int status;
 
@@ -340,11 +398,15 @@ int check_log(int argc, char **argv)
         return fix(&a);
     }
     e = history_load(vfs_posix(), a.dir, &h);
+    if (e == OK) /* before the segments are listed, because a server may be adding one */
+        e = newest_segment_read(vfs_posix(), a.dir, &h, &newest);
     if ((e != OK && e != ERR_NOT_FOUND) || wal_reader_open_dir(vfs_posix(), a.dir, a.from, &r) != OK) {
         free(t);
         return failed();
     }
     e = walk(&a, r, t);
+    if ((e == ERR_NOT_FOUND || e == ERR_AGAIN) && check_end(a.dir, h.generation, &newest, t->end) != OK)
+        e = ERR_CORRUPT;
     if (a.print && (e == OK || e == ERR_NOT_FOUND)) {
         status = 0;
     } else {

@@ -17,14 +17,13 @@
 #include "persistence/history.h"
 #include "persistence/vfs.h"
 #include "persistence/wal_reader.h"
+#include "tools/check_lock.h"
 #include "tools/check_rows.h"
 
-#include <fcntl.h>
 #include <inttypes.h>
 #include <stdarg.h>
 #include <stdio.h>
 #include <stdlib.h>
-#include <sys/file.h>
 #include <unistd.h>
 
 enum { DATABASES_MAX = 16384, FINDINGS_PRINTED = 20, CACHE_BYTES = 64 << 20 };
@@ -280,19 +279,6 @@ static void compare(struct checked *c)
 
 /* ---- All of it ---- */
 
-/* The lock stays until the process ends. */
-static enum err lock(const char *dir)
-{
-    char path[VFS_PATH_MAX];
-    int fd;
-
-    vfs_path(path, dir, "cairn.lock");
-    fd = open(path, O_RDONLY | O_CLOEXEC);
-    if (fd < 0)
-        return OK; /* a copy may be without it */
-    return flock(fd, LOCK_SH | LOCK_NB) == 0 ? OK : err_set(ERR_IO, "a server uses the directory %s: stop it first", dir);
-}
-
 static enum err run(struct checked *c, const char *dir)
 {
     char path[VFS_PATH_MAX];
@@ -301,7 +287,7 @@ static enum err run(struct checked *c, const char *dir)
     enum err e;
 
     vfs_path(path, dir, "store");
-    TRY(lock(dir));
+    TRY(check_lock_directory(dir));
     TRY(store_open(&options, &c->store));
     e = rows_read(c);
     if (e == OK)

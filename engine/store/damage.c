@@ -9,6 +9,7 @@
 #include "engine/store/damage_priv.h"
 
 #include "base/check.h"
+#include "base/folder.h"
 #include "base/log.h"
 #include "base/spool.h"
 #include "engine/store/damage_rocksdb.h"
@@ -414,6 +415,37 @@ enum err store_check_manifest(const char *dir)
 {
     TRY(outcome(damage_rocksdb_verify_manifest(dir)));
     return manifest_check(dir);
+}
+
+enum err store_check_presence(struct store *s)
+{
+    struct store_live_file *files;
+    size_t count = store_live_files(s, &files), lost = 0;
+
+    for (size_t i = 0; i < count; i++) {
+        char path[STORE_PATH_BYTES];
+        struct stat file;
+        enum err e;
+
+        damage_path(s, files[i].number, path);
+        e = folder_stat(path, &file);
+        if (e == ERR_NOT_FOUND || (e == OK && (uint64_t)file.st_size < files[i].bytes))
+            lost += store_check_file(s, &(struct store_check){.number = files[i].number}) == ERR_CORRUPT;
+    }
+    free(files);
+    return lost == 0 ? OK : err_set(ERR_CORRUPT, "%zu files of %s were deleted or truncated", lost, s->path);
+}
+
+enum err store_check_own_manifest(struct store *s)
+{
+    enum { TRIES = 3 }; /* RocksDB may be writing or replacing it */
+    enum err e = manifest_check(s->path);
+
+    for (int i = 1; i < TRIES && e != OK; i++)
+        e = manifest_check(s->path);
+    if (e != ERR_CORRUPT && e != ERR_NOT_FOUND)
+        return e;
+    return err_context(ERR_CORRUPT, "the manifest of %s is missing or damaged", s->path);
 }
 
 /* ---- Figures ---- */

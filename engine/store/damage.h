@@ -83,6 +83,13 @@ void store_check_suspects(struct store *s, void *context, store_pace *pace);
 enum err store_check_sorted_file(const char *path) WARN_UNUSED;
 enum err store_check_manifest(const char *dir) WARN_UNUSED;
 
+/*
+ * An open store goes on with files that somebody has deleted, but it could not be opened again. Both return ERR_CORRUPT in that case.
+ * The first records each sorted file that is missing or too short as damaged, and reads no others. The second may return ERR_IO.
+ */
+enum err store_check_presence(struct store *s) WARN_UNUSED;
+enum err store_check_own_manifest(struct store *s) WARN_UNUSED;
+
 /* Forgets the damaged files that have left the store. */
 enum err store_damage_refresh(struct store *s) WARN_UNUSED;
 

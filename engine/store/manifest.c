@@ -94,6 +94,8 @@ static enum err check_records(const char *path)
         manifest_scan_block(&scan, slice_of(block, fread(block, 1, sizeof block, file)));
     if (ferror(file))
         e = cannot_read(path);
+    else if (ftell(file) == 0)
+        e = err_set(ERR_CORRUPT, "%s is empty", path);
     else if (scan.damaged)
         e = err_set(ERR_CORRUPT, "%s has a damaged record near offset %" PRIu64, path, scan.offset);
     (void)fclose(file);

@@ -34,6 +34,11 @@ uint64_t encrypted_size(uint64_t bytes)
     return ENCRYPTED_HEADER_BYTES + bytes + blocks * ENCRYPTED_TAG_BYTES;
 }
 
+bool encrypted_has_header(struct slice content)
+{
+    return content.size >= encrypted_size(0) && memcmp(content.data, MAGIC, sizeof MAGIC - 1) == 0;
+}
+
 struct encrypted_run *encrypted_begin(const struct key *key, const char *name, enum encrypted_way way)
 {
     size_t size = strlen(name) + 1;

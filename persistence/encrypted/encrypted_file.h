@@ -21,6 +21,9 @@ enum encrypted_way { ENCRYPT, DECRYPT };
 /* How large a file of so many bytes becomes. */
 uint64_t encrypted_size(uint64_t bytes);
 
+/* Whether the content begins as an encrypted file does, and is long enough for one. Without the key, no more can be checked. */
+bool encrypted_has_header(struct slice content);
+
 struct encrypted_run;
 
 /* The key is copied. */

@@ -5,6 +5,7 @@ foreach(name frame state_file wal_faults wal_threads recovery lost_writes archiv
     unit_test(${name} SOURCES test_${name}.c fake_vfs.c wal_help.c USES persistence)
 endforeach()
 unit_test(encrypted SOURCES test_encrypted.c fake_vfs.c USES persistence persistence_encrypted)
-unit_test(check_log SOURCES test_check_log.c wal_help.c ${CMAKE_SOURCE_DIR}/tools/check_log.c USES persistence)
+unit_test(check_log SOURCES test_check_log.c wal_help.c ${CMAKE_SOURCE_DIR}/tools/check_log.c ${CMAKE_SOURCE_DIR}/tools/check_lock.c
+    USES persistence)
 unit_test(rdb SOURCES test_rdb.c USES persistence_rdb)
 unit_test(s3 SOURCES test_s3.c USES persistence_s3)

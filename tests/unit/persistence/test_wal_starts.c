@@ -261,6 +261,64 @@ START_TEST(wal_reader__tells_a_torn_end_from_damage_in_a_directory)
 }
 END_TEST
 
+/* Leaves a log whose newest segment is emptied. The file that names it has reached the disk, as it may at any time. */
+static void lose_newest_segment(bool is_synced, bool restarts)
+{
+    size_t count;
+    int handle;
+
+    open_log();
+    fill_slowly(20);
+    for (count = fake_count(disk, ".log"); fake_count(disk, ".log") == count;)
+        fill(1);
+    if (is_synced)
+        ck_assert_int_eq(wal_sync_to(wal, wal_tail(wal)), OK);
+    ck_assert_int_eq(disk->vfs.open(disk, "d/newest-segment", VFS_WRITE, &handle), OK);
+    ck_assert_int_eq(disk->vfs.sync(disk, handle), OK);
+    ck_assert_int_eq(disk->vfs.sync_dir(disk, "d"), OK);
+    kill_log();
+    if (restarts)
+        fake_power_cut(disk, FAKE_CUT_DROP);
+    fake_bytes(disk, fake_path(disk, ".log", count))->size = 0;
+}
+
+START_TEST(wal__refuses_an_empty_newest_segment_unless_a_power_cut_explains_it)
+{
+    bool is_synced = _i & 1, restarts = _i & 2;
+
+    lose_newest_segment(is_synced, restarts);
+    if (is_synced || !restarts) {
+        ck_assert_int_eq(wal_open(&disk->vfs, "d", &options, &found, &wal), ERR_CORRUPT);
+        ck_assert_msg(strstr(err_text(), "newest segment") != NULL, "%s", err_text());
+        options.accept_damage = true;
+    }
+    open_log();
+    options.accept_damage = false;
+    kill_log();
+    fake_power_cut(disk, FAKE_CUT_DROP);
+    open_log();
+}
+END_TEST
+
+START_TEST(wal__opens_whatever_has_happened_to_the_note_of_its_newest_segment)
+{
+    enum { FILE_BYTES = 48 };
+
+    open_log();
+    help_select(&expected, 0);
+    fill_slowly(20);
+    for (size_t bit = 0; bit < (size_t)8 * FILE_BYTES; bit++) {
+        kill_log();
+        fake_bytes(disk, "d/newest-segment")->data[bit / 8] ^= (uint8_t)(1 << bit % 8);
+        open_log();
+        kill_log();
+        fake_bytes(disk, "d/newest-segment")->size = bit / 8;
+        open_log();
+    }
+    reads_back(0);
+}
+END_TEST
+
 START_TEST(wal__refuses_to_unseal_damage)
 {
     options.raw_bytes = 0;
@@ -346,6 +404,8 @@ int main(void)
     tcase_add_test(tests, wal__cuts_at_damage_when_told_to);
     tcase_add_test(tests, wal__never_takes_a_read_error_for_an_end);
     tcase_add_test(tests, wal_reader__tells_a_torn_end_from_damage_in_a_directory);
+    tcase_add_loop_test(tests, wal__refuses_an_empty_newest_segment_unless_a_power_cut_explains_it, 0, 4);
+    tcase_add_test(tests, wal__opens_whatever_has_happened_to_the_note_of_its_newest_segment);
     tcase_add_test(tests, wal__refuses_to_unseal_damage);
     tcase_add_test(tests, wal__what_a_failed_sync_left_in_memory_only_is_on_disk_after_the_next_start);
     tcase_add_test(tests, wal__a_start_writes_a_long_unsynced_tail_again_in_few_calls);

@@ -9,6 +9,7 @@
 #include "tests/unit/suite.h"
 
 #include <check.h>
+#include <fnmatch.h>
 #include <pthread.h>
 #include <stdatomic.h>
 #include <stdio.h>
@@ -181,7 +182,7 @@ static atomic_uint created_by_writers;
 static enum err slow_open(void *context, const char *path, enum vfs_mode mode, int *handle)
 {
     if (strstr(path, "next.tmp") == NULL) {
-        created_by_writers += mode == VFS_CREATE && strcmp(strrchr(path, '.'), ".log") == 0;
+        created_by_writers += mode == VFS_CREATE && fnmatch("*.log", path, 0) == 0;
         return vfs_posix()->open(context, path, mode, handle);
     }
     pthread_mutex_lock(&spare_gate);
