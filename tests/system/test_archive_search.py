@@ -8,6 +8,7 @@ from typing import NamedTuple
 
 from harness.clock import Clock
 from harness.cluster import Cluster, wait_for_replicas
+from harness.replicas import follow, wait_caught_up
 from harness.runner import equal, test, true
 from harness.s3_mock import Mock
 from harness.server import Server, temporary_folder, wait_until
@@ -230,3 +231,26 @@ def _() -> None:
         archived(node)
     for name in ("old", "new"):
         true("RENAME old new" in commands(repository, f"--keys={name}"), name)
+
+
+@test("log sorts in the changes that a promoted replica made before it began to archive, and says when pruned log is not searched")
+def _() -> None:
+    repository = Repository()
+    with Server(**archiving(repository)) as old, Server() as new, old.connect() as first, new.connect() as second:
+        follow(new, old)
+        repository.backup(old)
+        first.must("SET", "a", 1)
+        wait_caught_up(new, old)
+        second.pipeline([("REPLICAOF", "NO", "ONE"), ("SET", "b", 2)])
+        archived(old)
+        first.must("SET", "c", 3)
+        archived(old)
+        second.must("CONFIG", "SET", "archive-repository", repository.path, "archive-interval", 1)
+        archived(new)
+        history = old.info("replication")["master_replid"]
+    lines = search(repository, "--keys=[bc]")
+    equal([line.command for line in lines], ["SET b 2", "SET c 3"])
+    equal(commands(repository, "--keys=[bc]", f"--until={lines[0].time}"), ["SET b 2"])
+    true("no longer in the archive" not in repository.run("log"), "the whole log is there")
+    os.unlink(min(glob.glob(f"{repository.path}/log/{history}*/*.log")))
+    true("no longer in the archive" in repository.run("log"), "its beginning is gone")

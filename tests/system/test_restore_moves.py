@@ -172,3 +172,20 @@ def _() -> None:
                 must(node, "CONFIG", "SET", "timeout", 5)
             repository.run("restore", "--into-empty", f"--server={slow}", f"--port={nodes[0].port}", "latest")
             equal(sum(must(node, "DBSIZE") for node in nodes), len(KEYS))
+
+
+@test("--until all is refused if the notes of a master give it a slot whose keys are not in its archived log yet")
+def _() -> None:
+    repository = Repository()
+    with Cluster(3, **archiving(repository)) as cluster:
+        source, target, _ = cluster.nodes
+        must(source, "SET", "{b}0", 0)
+        repository.backup(source)
+        archived(*cluster.nodes)
+        texts = {path: path.read_bytes() for path in pathlib.Path(repository.path).glob("log/*.run")}
+        move_slots(cluster, source, target, SLOT, SLOT)
+        archived(*cluster.nodes)
+    for path, text in texts.items():                      # as in a copy that push has made during the move
+        path.write_bytes(text)
+    true("use --until latest" in repository.run("verify", "--restore", "--until=all", status=1), "the advice")
+    equal(sorted(restored_content(repository, "--until=latest")), [b"{b}0"])

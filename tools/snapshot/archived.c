@@ -85,29 +85,38 @@ static enum err count_older(const struct segment_dir *d, msec_t before_ms, size_
     return OK;
 }
 
-/* The run's text goes first, so that an interruption leaves files that nobody reads rather than a damaged run. */
+static enum err part_remove(const struct catalog *c, const char *path, const char *suffix)
+{
+    char file[VFS_PATH_MAX];
+    enum err e;
+
+    snprintf(file, sizeof file, "%.4000s%s", path, suffix);
+    e = c->vfs->unlink(c->vfs->context, file);
+    return e == ERR_NOT_FOUND ? OK : e;
+}
+
+/*
+ * The .run file is deleted first, so that an interruption leaves unused files rather than a damaged run. The notes are deleted next,
+ * because notes without a .run file count as damage (lost_run.h). The history is deleted last, because a running master checks it.
+ */
 static enum err run_remove(const struct catalog *c, const char *path, struct archived_pruned *io)
 {
-    static const char *const rest[] = {HISTORY_FILE, ARCHIVE_NOTES_FILE};
-    char file[VFS_PATH_MAX];
     struct segment_dir d;
     enum err e;
 
-    snprintf(file, sizeof file, "%.4000s.run", path);
-    if (!io->dry_run)
-        TRY(c->vfs->unlink(c->vfs->context, file));
+    if (!io->dry_run) {
+        TRY(part_remove(c, path, ".run"));
+        TRY(part_remove(c, path, "/" ARCHIVE_NOTES_FILE));
+    }
     TRY(segment_dir_read(c->vfs, path, ARCHIVE_GENERATION, false, &d));
     e = segments_remove(c, &d, d.count, io);
     segment_dir_free(&d);
     if (e != OK || io->dry_run)
         return e;
-    for (size_t i = 0; i < sizeof rest / sizeof *rest && s3_is_url(path) && (e == OK || e == ERR_NOT_FOUND); i++) {
-        vfs_path(file, path, rest[i]);
-        e = c->vfs->unlink(c->vfs->context, file);
-    }
-    if (!s3_is_url(path))
-        folder_remove(path);
-    return e == ERR_NOT_FOUND ? OK : e;
+    if (s3_is_url(path))
+        return part_remove(c, path, "/" HISTORY_FILE);
+    folder_remove(path);
+    return OK;
 }
 
 /* The last segment stays: it shows where the run goes on. */

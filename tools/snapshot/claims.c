@@ -214,6 +214,20 @@ static bool was_given_up(const struct claims *c, const struct claim *claim, unsi
     return false;
 }
 
+/* Whether the master got the slot only after its archived log ends. Notes are saved and copied apart from the log, and may be ahead. */
+static bool is_ahead_of_log(const struct claim *claim, unsigned slot)
+{
+    if (claim->run == NULL || claim->inherited || claim->since_ms <= claim->until_ms)
+        return false;
+    for (size_t i = claim->run->notes.changes.count; i-- > 0;) {
+        const struct archive_change *change = &claim->run->notes.changes.all[i];
+
+        if (change->first <= slot && slot <= change->last && change->time_ms <= claim->until_ms)
+            return change->state == ARCHIVE_SLOT_NONE || change->state == ARCHIVE_SLOT_IMPORTING;
+    }
+    return true;
+}
+
 static bool is_continued(const struct catalog *all, const struct catalog_run *r)
 {
     lsn_t end;
@@ -296,6 +310,8 @@ static enum err slot_settle(struct claims *c, unsigned slot, enum sources_failur
         return err_set(ERR_NOT_FOUND, "the log of the master of slot %u is archived until %s UTC only", slot,
                        progress_moment(best->until_ms, time));
     }
+    if (is_ahead_of_log(best, slot))
+        return err_set(ERR_NOT_FOUND, "slot %u moved to a master whose archived log ends before it had the keys: use --until latest", slot);
     if (best->unsure)
         return err_set(ERR_NOT_FOUND, "slot %u changed its owner around that time, and its master stopped before it had archived when",
                        slot);

@@ -13,9 +13,11 @@
 
 #include <errno.h>
 #include <fcntl.h>
+#include <fnmatch.h>
 #include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
+#include <sys/file.h>
 #include <unistd.h>
 
 #define DUMP_NAME "dump.rdb"
@@ -38,26 +40,64 @@ static enum err copy_out(int in, int out, const char *path)
     return n == 0 && fsync(out) == 0 ? OK : repository_failed(path);
 }
 
-/* Under its name when it is whole. */
-static enum err place_file(const char *from, const char *to)
+/* The file that the export is going to replace or create, which is the target if `named` is a symbolic link. */
+static enum err resolve_output(const char *repository, const char *named, char out[VFS_PATH_MAX])
 {
-    char part[VFS_PATH_MAX];
-    int in, out;
-    enum err e;
+    char root[VFS_PATH_MAX];
+    struct stat about;
 
-    if (snprintf(part, sizeof part, "%s.unfinished", to) >= (int)sizeof part)
-        return err_set(ERR_INVALID, "the path is too long");
-    in = open(from, O_RDONLY | O_CLOEXEC);
-    out = open(part, O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, 0600);
-    e = in < 0 || out < 0 ? repository_failed(in < 0 ? from : part) : copy_out(in, out, part);
+    if (lstat(named, &about) != 0)
+        return snprintf(out, VFS_PATH_MAX, "%s", named) < VFS_PATH_MAX ? OK : err_set(ERR_INVALID, "the path is too long");
+    if (stat(named, &about) != 0 || !S_ISREG(about.st_mode))
+        return err_set(ERR_INVALID, "%s is not a regular file", named);
+    if (realpath(named, out) == NULL)
+        return repository_failed(named);
+    if (fnmatch("*.rdb", out, 0) != 0 && realpath(repository, root) != NULL && strncmp(out, root, strlen(root)) == 0 &&
+        out[strlen(root)] == '/')
+        return err_set(ERR_INVALID, "%s may belong to the repository: name another file", named);
+    return OK;
+}
+
+/* Empties and locks the temporary file, which an interrupted export may have left. Another export may be writing it, or has renamed it. */
+static enum err claim(int fd, const char *part)
+{
+    struct stat opened, named;
+
+    if ((flock(fd, LOCK_EX | LOCK_NB) != 0 && errno == EWOULDBLOCK) || fstat(fd, &opened) != 0 || stat(part, &named) != 0 ||
+        opened.st_ino != named.st_ino)
+        return err_set(ERR_EXISTS, "another export is writing %s", part);
+    return ftruncate(fd, 0) == 0 ? OK : repository_failed(part);
+}
+
+static enum err fill_and_rename(const char *from, int out, const char *part, const char *to)
+{
+    int in = open(from, O_RDONLY | O_CLOEXEC);
+    enum err e = in < 0 ? repository_failed(from) : copy_out(in, out, part);
+
     if (in >= 0)
         close(in);
-    if (out >= 0 && close(out) != 0 && e == OK)
-        e = repository_failed(part);
     if (e == OK && rename(part, to) != 0)
         e = repository_failed(to);
     if (e != OK)
         (void)unlink(part);
+    return e;
+}
+
+/* Under its name when it is whole. */
+static enum err place_file(const char *from, const char *to)
+{
+    char part[VFS_PATH_MAX];
+    int out;
+    enum err e;
+
+    if (snprintf(part, sizeof part, "%s.unfinished", to) >= (int)sizeof part)
+        return err_set(ERR_INVALID, "the path is too long");
+    if ((out = open(part, O_WRONLY | O_CREAT | O_CLOEXEC, 0600)) < 0)
+        return repository_failed(part);
+    if ((e = claim(out, part)) == OK)
+        e = fill_and_rename(from, out, part, to);
+    if (close(out) != 0 && e == OK)
+        e = repository_failed(to);
     return e == OK ? folder_sync_name(to) : e;
 }
 
@@ -83,10 +123,11 @@ static enum err gather(const struct repository *r, const struct plan *plan, cons
 
 static enum err export_all(const struct repository *r, const struct plan *plan, struct helper *h, const char *dir, const char *to)
 {
-    char path[VFS_PATH_MAX];
+    char path[VFS_PATH_MAX], output[VFS_PATH_MAX];
     struct answer reply;
     uint64_t keys;
 
+    TRY(resolve_output(repository_path(r), to, output));
     if (plan->backup->cluster)
         TRY(gather(r, plan, h));
     TRY(keys_count(helper_link(h), &keys));
@@ -95,7 +136,7 @@ static enum err export_all(const struct repository *r, const struct plan *plan, 
     TRY(link_ask(helper_link(h), &reply, "SAVE"));
     answer_free(&reply);
     vfs_path(path, dir, DUMP_NAME);
-    TRY(place_file(path, to));
+    TRY(place_file(path, output));
     printf("%s: %" PRIu64 " keys in %s\n", plan->backup->name, keys, to);
     return OK;
 }

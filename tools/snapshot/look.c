@@ -9,6 +9,7 @@
 #include "tools/snapshot/archived.h"
 #include "tools/snapshot/drill.h"
 #include "tools/snapshot/inner_sums.h"
+#include "tools/snapshot/lost_run.h"
 #include "tools/snapshot/ranges.h"
 #include "tools/snapshot/report.h"
 
@@ -296,6 +297,8 @@ static void verify_contents(struct verify *v)
     }
     if (c->log_damage != NULL)
         found(v, c->log_damage);
+    else if (lost_run_check(c, CATALOG_NONE) != OK)
+        found(v, err_text());
     for (size_t i = 0; i < c->run_count; i++)
         if (archived_verify(c, &c->runs[i], &v->progress) != OK)
             found(v, err_text());

@@ -86,7 +86,7 @@ static enum err bucket_sizes(const struct repository *r, const char *name, repos
     char folder[VFS_PATH_MAX];
 
     vfs_path(folder, name, "");
-    return s3_list(service(r), folder, false, each, context);
+    return s3_list(service(r), folder, true, each, context);
 }
 
 static enum err bucket_read(const struct repository *r, const char *name, int *fd)

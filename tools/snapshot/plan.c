@@ -6,6 +6,7 @@
 #include "base/check.h"
 #include "base/clock.h"
 #include "persistence/frame.h"
+#include "tools/snapshot/lost_run.h"
 #include "tools/snapshot/progress.h"
 #include "tools/snapshot/recent.h"
 #include "tools/snapshot/way.h"
@@ -419,6 +420,8 @@ static enum err choose(struct planning *p)
     }
     if (p->c->log_damage != NULL)
         return err_set(ERR_CORRUPT, "the archived log is damaged (%s): restore a backup without --until", p->c->log_damage);
+    if (p->plan->until.time_ms == INT64_MAX && p->plan->until.position == UINT64_MAX && (e = lost_run_check(p->c, p->owner)) != OK)
+        return err_context(e, "name a time that \"cairn-snapshot list\" shows");
     TRY(entry_check(p));
     TRY(rivals_check(p));
     p->finder = source_finder_new(p->c, p->owner);

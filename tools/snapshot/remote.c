@@ -9,14 +9,14 @@
  *
  * What is encrypted stays so, and no key is needed. The mark that names the key goes first; a repository without a key sends none.
  */
+#include "persistence/archive.h"
+#include "tools/snapshot/copy_check.h"
 #include "tools/snapshot/parts.h"
 
 #include "base/check.h"
 #include "base/folder.h"
 #include "base/hash.h"
-#include "persistence/archive_notes.h"
 #include "persistence/atomic_file.h"
-#include "persistence/segment.h"
 #include "tools/snapshot/bucket_lock.h"
 #include "tools/snapshot/interrupt.h"
 #include "tools/snapshot/progress.h"
@@ -29,149 +29,43 @@
 #include <unistd.h>
 #include <utime.h>
 
-enum { NAME_BYTES = 160, RUN_BYTES_MAX = 1 << 16, READ_BYTES = 1 << 16 };
-
-/* In the order in which they are sent. */
-enum kind {
-    KIND_FILE,     /* files/<2>/<id>.<sum> */
-    KIND_SEGMENT,  /* log/<run>/<segment> */
-    KIND_HISTORY,  /* log/<run>/history and log/<run>/notes, which changes */
-    KIND_RUN,      /* log/<run>.run, which changes */
-    KIND_MANIFEST, /* snapshots/<name> */
-    KIND_NONE,
-};
-
-struct object {
-    char name[NAME_BYTES];
-    enum kind kind;
-    uint64_t bytes;
-    struct buf text; /* of a run, once it has been read */
-};
-
-struct objects {
-    struct object *all;
-    size_t count;
-    bool marked; /* there is a mark */
-};
+enum { RUN_BYTES_MAX = 1 << 16, READ_BYTES = 1 << 16 };
 
 struct remote {
     struct repository *repository;
     struct s3 *s3;
     struct bucket_lock *lock; /* of a push */
     struct progress progress;
-    struct objects here, there;
-    struct objects earlier; /* the first listing of the source */
+    struct listing here, there;
+    struct listing earlier; /* the first listing of the source */
     uint64_t copied, same, deleted, damaged;
-    struct buf lacking; /* struct repository_file: those that are damaged here and not in the bucket */
+    struct copy_sides sides;
 };
 
 static bool delete_others;
 static uint64_t rate_max;
 
-/* ---- Names: those of the other side are outside bytes ---- */
-
-static enum kind kind_of_log(const char *name)
-{
-    const char *inside = strchr(name, '/');
-    size_t run = inside != NULL ? (size_t)(inside - name) : strlen(name);
-    uint32_t generation;
-    lsn_t first;
-
-    if (run < ARCHIVE_NAME_BYTES || strspn(name, "0123456789abcdef-") < ARCHIVE_NAME_BYTES)
-        return KIND_NONE;
-    if (inside == NULL)
-        return strcmp(name + ARCHIVE_NAME_BYTES, ".run") == 0 ? KIND_RUN : KIND_NONE;
-    if (run != ARCHIVE_NAME_BYTES)
-        return KIND_NONE;
-    if (strcmp(inside + 1, HISTORY_FILE) == 0 || strcmp(inside + 1, ARCHIVE_NOTES_FILE) == 0)
-        return KIND_HISTORY;
-    return segment_name_parse(inside + 1, &generation, &first) ? KIND_SEGMENT : KIND_NONE;
-}
-
-static enum kind kind_of(const char *name)
-{
-    struct repository_file f;
-
-    if (strncmp(name, "files/", 6) == 0)
-        return repository_file_parse(name, &f) ? KIND_FILE : KIND_NONE;
-    if (strncmp(name, "log/", 4) == 0)
-        return kind_of_log(name + 4);
-    if (strncmp(name, "snapshots/", 10) == 0 && manifest_name_valid(name + 10) && strstr(name, ".tmp") == NULL)
-        return KIND_MANIFEST;
-    return KIND_NONE;
-}
-
-static void object_add(void *context, const char *name, uint64_t bytes)
-{
-    struct objects *o = context;
-    enum kind kind = strlen(name) < NAME_BYTES ? kind_of(name) : KIND_NONE;
-
-    o->marked = o->marked || strcmp(name, REPOSITORY_MARK) == 0;
-    if (kind == KIND_NONE)
-        return;
-    if ((o->count & (o->count - 1)) == 0) /* room for a power of two */
-        o->all = realloc(o->all, (o->count == 0 ? 1 : 2 * o->count) * sizeof *o->all);
-    check(o->all != NULL);
-    o->all[o->count] = (struct object){.kind = kind, .bytes = bytes};
-    memcpy(o->all[o->count++].name, name, strlen(name) + 1);
-}
-
-static int by_order(const void *a, const void *b)
-{
-    const struct object *left = a, *right = b;
-
-    return left->kind != right->kind ? (int)left->kind - (int)right->kind : strcmp(left->name, right->name);
-}
-
-static void sort(struct objects *o)
-{
-    if (o->count > 0)
-        qsort(o->all, o->count, sizeof *o->all, by_order);
-}
-
-static const struct object *find(const struct objects *o, const struct object *key)
-{
-    return o->count > 0 ? bsearch(key, o->all, o->count, sizeof *o->all, by_order) : NULL;
-}
-
-/* The last segment of the run to which the object belongs. Such names sort by their position, and the name is "" if there is none. */
-static const struct object *last_segment(const struct objects *side, const struct object *of_run)
-{
-    static const struct object none;
-    const size_t prefix = strlen(ARCHIVE_FOLDER "/") + ARCHIVE_NAME_BYTES;
-    struct object after = {.kind = KIND_SEGMENT};
-    size_t low = 0, high = side->count;
-
-    snprintf(after.name, sizeof after.name, "%.*s/~", (int)prefix, of_run->name);
-    while (low < high) {
-        size_t middle = low + (high - low) / 2;
-
-        if (by_order(&side->all[middle], &after) < 0)
-            low = middle + 1;
-        else
-            high = middle;
-    }
-    return low > 0 && strncmp(side->all[low - 1].name, after.name, prefix) == 0 ? &side->all[low - 1] : &none;
-}
+/* ---- The two sides ---- */
 
 /* A node may replace the last segment of its run by a longer one. */
-static bool has_less_of_run(const struct objects *from, const struct objects *to, const struct object *o)
+static bool has_less_of_run(const struct listing *from, const struct listing *to, const struct object *o)
 {
-    const struct object *ours = last_segment(from, o), *theirs = last_segment(to, o);
+    const struct object *ours = listing_last_segment(from, o), *theirs = listing_last_segment(to, o);
     int order = strcmp(ours->name, theirs->name);
 
     return order < 0 || (order == 0 && ours->bytes < theirs->bytes);
 }
 
-static bool may_change(const struct objects *side, const struct object *o)
+static bool may_change(const struct listing *side, const struct object *o)
 {
-    return o->kind == KIND_RUN || o->kind == KIND_HISTORY || (o->kind == KIND_SEGMENT && strcmp(last_segment(side, o)->name, o->name) == 0);
+    return o->kind == KIND_RUN || o->kind == KIND_HISTORY ||
+           (o->kind == KIND_SEGMENT && strcmp(listing_last_segment(side, o)->name, o->name) == 0);
 }
 
 /* The files of a run that change are copied, unless the other side has more of that run and is going to keep it. */
-static bool needs_copy(const struct objects *from, const struct objects *to, const struct object *o)
+static bool needs_copy(const struct listing *from, const struct listing *to, const struct object *o)
 {
-    const struct object *there = find(to, o);
+    const struct object *there = listing_find(to, o);
 
     if (there == NULL)
         return true;
@@ -181,18 +75,11 @@ static bool needs_copy(const struct objects *from, const struct objects *to, con
 }
 
 /* For the objects that have no checksum in their name. */
-static bool is_truncated(const struct objects *to, const struct object *o)
+static bool is_truncated(const struct listing *to, const struct object *o)
 {
-    const struct object *there = find(to, o);
+    const struct object *there = listing_find(to, o);
 
     return (o->kind == KIND_SEGMENT || o->kind == KIND_MANIFEST) && there != NULL && o->bytes < there->bytes;
-}
-
-static void objects_free(struct objects *o)
-{
-    for (size_t i = 0; i < o->count; i++)
-        buf_free(&o->all[i].text);
-    free(o->all);
 }
 
 static enum err list_here(struct remote *r)
@@ -200,15 +87,15 @@ static enum err list_here(struct remote *r)
     static const char *const folders[] = {"snapshots", ARCHIVE_FOLDER, "files"};
 
     for (size_t i = 0; i < sizeof folders / sizeof *folders; i++)
-        TRY(folder_list_files(repository_path(r->repository), folders[i], FOLDER_REFUSE_BROKEN_LINKS, &r->here, object_add));
-    sort(&r->here);
+        TRY(folder_list_files(repository_path(r->repository), folders[i], FOLDER_REFUSE_BROKEN_LINKS, &r->here, listing_add));
+    listing_sort(&r->here);
     return OK;
 }
 
 static enum err list_there(struct remote *r)
 {
-    TRY(s3_list(r->s3, "", true, object_add, &r->there));
-    sort(&r->there);
+    TRY(s3_list(r->s3, "", true, listing_add, &r->there));
+    listing_sort(&r->there);
     return OK;
 }
 
@@ -224,7 +111,7 @@ static enum err mark_there(struct remote *r, struct buf *out)
 
 /* ---- Copying ---- */
 
-typedef enum err copy_object(struct remote *r, const struct object *o);
+typedef enum err copy_object(struct remote *r, struct object *o);
 
 static bool names_others(const struct object *o)
 {
@@ -232,29 +119,47 @@ static bool names_others(const struct object *o)
 }
 
 /* A damaged file must not replace a good copy, nor keep other backups from being copied. */
-static void pass_over(struct remote *r, const struct object *o, const char *reason)
+static void pass_over(struct remote *r, struct object *o, const char *reason)
 {
     fprintf(stderr, "cairn-snapshot: %s %s, and is not copied\n", o->name, reason);
+    o->refused = true;
     r->damaged++;
 }
 
+/* Sets o->refused if the object is a text that must not be copied. `path` is a local file with its content, which a run has in o->text. */
+static enum err check_text(struct remote *r, struct object *o, const char *path)
+{
+    const char *folder = repository_path(r->repository), *objection;
+    struct buf content = {0};
+    enum err e = OK;
+
+    if (o->kind == KIND_FILE || o->kind == KIND_SEGMENT)
+        return OK;
+    if (o->kind != KIND_RUN)
+        e = atomic_file_read(vfs_posix(), folder, path + strlen(folder) + 1, MANIFEST_BYTES_MAX, &content);
+    if (e == OK && (objection = copy_objection(&r->sides, o, buf_slice(o->kind == KIND_RUN ? &o->text : &content))) != NULL)
+        pass_over(r, o, objection);
+    buf_free(&content);
+    return e;
+}
+
 /* Only the content of a segment says where it ends, and that may be encrypted. */
-static void warn_of_gaps(const struct objects *from, const struct objects *to)
+static void warn_of_gaps(const struct listing *from, const struct listing *to)
 {
     for (size_t i = 0; i < from->count && !delete_others; i++) {
-        const struct object *o = &from->all[i], *last = o->kind == KIND_RUN ? last_segment(to, o) : NULL;
+        const struct object *o = &from->all[i], *last = o->kind == KIND_RUN ? listing_last_segment(to, o) : NULL;
 
-        if (last != NULL && last->name[0] != '\0' && find(from, last) == NULL && !has_less_of_run(from, to, o))
+        if (last != NULL && last->name[0] != '\0' && listing_find(from, last) == NULL && !has_less_of_run(from, to, o))
             fprintf(stderr, "cairn-snapshot: warning: the source has pruned the log up to and including %s, so the copy may have a gap "
                             "after it: copy more often than prune deletes\n", last->name);
     }
 }
 
 /* Copies the objects of a listing of the source that name other objects, or those that do not. */
-static enum err copy_part(struct remote *r, const struct objects *from, const struct objects *to, bool naming, copy_object *copy)
+static enum err copy_part(struct remote *r, struct listing *from, const struct listing *to, bool naming, copy_object *copy)
 {
     for (size_t i = 0; i < from->count; i++) {
-        const struct object *o = &from->all[i];
+        struct object *o = &from->all[i];
 
         if (names_others(o) != naming)
             continue;
@@ -270,8 +175,12 @@ static enum err copy_part(struct remote *r, const struct objects *from, const st
     return OK;
 }
 
-static enum err copy_all(struct remote *r, const struct objects *from, const struct objects *to, copy_object *copy)
+static enum err copy_all(struct remote *r, struct listing *from, const struct listing *to, copy_object *copy)
 {
+    char key_id[KEY_ID_CHARS + 1];
+
+    TRY(mark_parse(repository_path(r->repository), repository_mark(r->repository), key_id));
+    r->sides = (struct copy_sides){.from = from, .to = to, .runs = &r->earlier, .encrypted = key_id[0] != '\0'};
     for (size_t i = 0; i < from->count; i++)
         r->progress.total += needs_copy(from, to, &from->all[i]) ? from->all[i].bytes : 0;
     TRY(copy_part(r, from, to, false, copy));
@@ -303,7 +212,7 @@ static enum err file_sum(const char *path, uint64_t *out)
     return e;
 }
 
-static enum err push_file(struct remote *r, const struct object *o, const char *path)
+static enum err push_file(struct remote *r, struct object *o, const char *path)
 {
     struct repository_file f;
     uint64_t sum = 0;
@@ -313,53 +222,48 @@ static enum err push_file(struct remote *r, const struct object *o, const char *
     if (sum == f.sum)
         return s3_put_path(r->s3, o->name, path);
     pass_over(r, o, "is damaged in the source");
-    if (find(&r->there, o) == NULL)
-        buf_append(&r->lacking, &f, sizeof f);
     return OK;
 }
 
-/* An encrypted manifest cannot be read here, so it may name any file. */
-static bool may_lack_file(const struct remote *r, const struct object *manifest)
-{
-    const struct repository_file *lacking = (const void *)r->lacking.data;
-    bool lacks = false;
-    struct manifest m;
-
-    if (r->lacking.size == 0)
-        return false;
-    if (repository_load(r->repository, strchr(manifest->name, '/') + 1, &m) != OK)
-        return true;
-    for (const struct manifest_node *n = m.nodes; n < m.nodes + m.count; n++)
-        for (size_t i = 0; i < n->count; i++)
-            for (size_t k = 0; k < r->lacking.size / sizeof *lacking; k++)
-                lacks |= strcmp(n->files[i].id, lacking[k].id) == 0;
-    manifest_free(&m);
-    return lacks;
-}
-
-static enum err push_one(struct remote *r, const struct object *o)
+static enum err push_one(struct remote *r, struct object *o)
 {
     char path[VFS_PATH_MAX];
 
     TRY(bucket_lock_check(r->lock));
+    vfs_path(path, repository_path(r->repository), o->name);
+    TRY(check_text(r, o, path));
+    if (o->refused)
+        return OK;
     if (o->kind == KIND_RUN)
         return s3_put_bytes(r->s3, o->name, buf_slice(&o->text));
-    if (o->kind == KIND_MANIFEST && may_lack_file(r, o)) {
-        pass_over(r, o, "may need a damaged file");
-        return OK;
-    }
-    vfs_path(path, repository_path(r->repository), o->name);
     return o->kind == KIND_FILE ? push_file(r, o, path) : s3_put_path(r->s3, o->name, path);
+}
+
+/*
+ * Encrypted manifests do not show which files are needed. But prune deletes no backup while a file that stays in use is missing. So files
+ * are deleted only together with a backup.
+ */
+static bool may_delete_files(const struct remote *r)
+{
+    if (!r->sides.encrypted || copy_has_surplus(&r->sides, KIND_MANIFEST) || !copy_has_surplus(&r->sides, KIND_FILE))
+        return true;
+    fprintf(stderr, "cairn-snapshot: warning: the source lacks files that the bucket has, although no backup was pruned. They stay in "
+                    "the bucket until a backup is pruned. Run cairn-snapshot verify on the source\n");
+    return false;
 }
 
 /* An object is deleted before those that it names, so an interruption leaves nothing incomplete. Old segments go before newer ones. */
 static enum err delete_pruned(struct remote *r)
 {
-    for (int kind = KIND_MANIFEST; kind >= KIND_FILE; kind--)
+    enum err e = copy_check_losses(&r->sides, r->repository);
+
+    if (e != OK)
+        return err_context(e, "nothing was deleted");
+    for (int kind = KIND_MANIFEST, last = may_delete_files(r) ? KIND_FILE : KIND_SEGMENT; kind >= last; kind--)
         for (size_t i = 0; i < r->there.count; i++) {
             const struct object *o = &r->there.all[i];
 
-            if ((int)o->kind != kind || find(&r->here, o) != NULL)
+            if ((int)o->kind != kind || listing_find(&r->here, o) != NULL)
                 continue;
             TRY(s3_delete(r->s3, o->name));
             r->deleted++;
@@ -368,7 +272,7 @@ static enum err delete_pruned(struct remote *r)
 }
 
 /* The repository now counts as old as the oldest backup of the listing. If this fails, check_may_delete is stricter. */
-static void backdate(const struct remote *r, const struct objects *listing)
+static void backdate(const struct remote *r, const struct listing *listing)
 {
     char path[VFS_PATH_MAX];
     struct tm utc = {0};
@@ -401,7 +305,7 @@ static enum err check_may_delete(const struct remote *r)
         if (o->kind != KIND_MANIFEST || strcmp(created, strchr(o->name, '/') + 1) <= 0)
             continue;
         has_older = true;
-        if (find(&r->here, o) != NULL) {
+        if (listing_find(&r->here, o) != NULL) {
             backdate(r, &r->there);
             return OK;
         }
@@ -437,7 +341,7 @@ static enum err push(struct remote *r)
     TRY(list_here(r));
     TRY(check_may_delete(r));
     r->earlier = r->here;
-    r->here = (struct objects){0};
+    r->here = (struct listing){0};
     for (size_t i = 0; i < r->earlier.count; i++) {
         struct object *o = &r->earlier.all[i];
 
@@ -451,7 +355,7 @@ static enum err push(struct remote *r)
 
 /* ---- Pull ---- */
 
-static enum err pull_one(struct remote *r, const struct object *o)
+static enum err pull_one(struct remote *r, struct object *o)
 {
     struct repository_draft draft;
     struct repository_file f;
@@ -464,8 +368,10 @@ static enum err pull_one(struct remote *r, const struct object *o)
     else
         e = s3_get(r->s3, o->name, draft.fd, &sum);
     if (e == OK && o->kind == KIND_FILE && repository_file_parse(o->name, &f) && f.sum != sum)
-        e = err_set(ERR_CORRUPT, "%s is damaged in the object storage", o->name);
+        pass_over(r, o, "is damaged in the object storage");
     if (e == OK)
+        e = check_text(r, o, draft.path);
+    if (e == OK && !o->refused)
         e = repository_draft_keep(r->repository, &draft, o->name);
     repository_draft_end(&draft);
     return e;
@@ -474,7 +380,7 @@ static enum err pull_one(struct remote *r, const struct object *o)
 static enum err pull(struct remote *r)
 {
     r->earlier = r->there;
-    r->there = (struct objects){0};
+    r->there = (struct listing){0};
     for (size_t i = 0; i < r->earlier.count; i++)
         if (r->earlier.all[i].kind == KIND_RUN)
             TRY(s3_get_bytes(r->s3, r->earlier.all[i].name, &r->earlier.all[i].text));
@@ -528,10 +434,9 @@ static enum err run(const char *repository, enum repository_use use, enum err (*
     if (e == OK)
         printf("%" PRIu64 " files copied (%s) in %.1f s, %" PRIu64 " were there already, %" PRIu64 " deleted\n", r.copied,
                progress_bytes(r.progress.done, size), seconds, r.same, r.deleted);
-    objects_free(&r.here);
-    objects_free(&r.there);
-    objects_free(&r.earlier);
-    buf_free(&r.lacking);
+    listing_free(&r.here);
+    listing_free(&r.there);
+    listing_free(&r.earlier);
     repository_close(r.repository);
     bucket_lock_release(r.lock);
     s3_close(r.s3);

@@ -16,7 +16,7 @@
 const char *repository_key_file;
 struct s3_options repository_s3;
 
-enum { MANIFEST_BYTES_MAX = 1 << 30, FILE_NAME_BYTES = MANIFEST_ID_BYTES + 1 + 16 };
+enum { FILE_NAME_BYTES = MANIFEST_ID_BYTES + 1 + 16 };
 
 bool repository_is_plain_folder(const struct repository *r)
 {

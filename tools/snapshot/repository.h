@@ -49,7 +49,7 @@ struct vfs *repository_vfs(const struct repository *r);       /* for its manifes
 struct slice repository_mark(const struct repository *r);
 bool repository_is_plain_folder(const struct repository *r); /* a server can open its files where they are */
 
-/* Calls `each` with a relative path and the stored size of every file in a folder, whose path begins with that of the repository. */
+/* Calls `each` with a relative path and the stored size of every file in or below a folder, whose path begins with the repository's. */
 typedef void repository_size(void *context, const char *name, uint64_t bytes);
 enum err repository_sizes(const struct repository *r, const char *folder, repository_size *each, void *context) WARN_UNUSED;
 
@@ -90,6 +90,8 @@ void repository_draft_end(const struct repository_draft *d);
 enum err repository_file_remove(struct repository *r, const struct repository_file *f) WARN_UNUSED;
 
 /* ---- Manifests ---- */
+
+enum { MANIFEST_BYTES_MAX = 1 << 30 };
 
 struct repository_names {
     char (*names)[MANIFEST_NAME_MAX]; /* the oldest first */

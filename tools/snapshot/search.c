@@ -10,6 +10,7 @@
 #include "base/clock.h"
 #include "persistence/wal_reader.h"
 #include "tools/snapshot/entry.h"
+#include "tools/snapshot/lost_run.h"
 #include "tools/snapshot/moment.h"
 #include "tools/snapshot/owners.h"
 
@@ -25,12 +26,19 @@ struct cursor {
     struct frame frame; /* the next one to look at */
 };
 
+/* A run that has changes in or after the searched time. */
+struct start {
+    const struct catalog_run *run;
+    msec_t time_ms; /* none of its frames that matter is earlier */
+};
+
 struct search {
     const struct catalog *catalog;
     size_t owner; /* CATALOG_NONE: all */
     struct entry_filter filter;
     msec_t since_ms, until_ms;
-    size_t next_run; /* the first one that was not opened yet */
+    struct start *starts;           /* by time */
+    size_t start_count, next_start; /* the next one has not been opened yet */
     struct cursor *open;
     size_t open_count;
     struct buf line;
@@ -88,21 +96,59 @@ static bool is_wanted(const struct search *s, const struct catalog_run *r)
     return s->owner == CATALOG_NONE || s->catalog->histories[r->history].owner == s->owner;
 }
 
+static bool lower_to_first_time(void *time_ms, const struct frame *f)
+{
+    if (f->head.time_ms < *(msec_t *)time_ms)
+        *(msec_t *)time_ms = f->head.time_ms;
+    return false;
+}
+
+static int by_time(const void *a, const void *b)
+{
+    const struct start *left = a, *right = b;
+
+    if (left->time_ms != right->time_ms)
+        return left->time_ms < right->time_ms ? -1 : 1;
+    return (left->run > right->run) - (left->run < right->run);
+}
+
+/* A new master's run says that it begins when the old master's ends. It has earlier frames if the two ran side by side for a while. */
+static void starts_find(struct search *s)
+{
+    const struct catalog *c = s->catalog;
+
+    for (const struct catalog_run *r = c->runs; r < c->runs + c->run_count; r++) {
+        struct start start = {r, r->run.begun_ms};
+        enum err e = OK;
+
+        if (!is_wanted(s, r) || r->first >= r->run.reached || r->run.reached_ms < s->since_ms)
+            continue;
+        if (start.time_ms > s->since_ms && c->histories[r->history].parent != CATALOG_NONE)
+            e = catalog_frames(c, r, r->first, lower_to_first_time, &start.time_ms);
+        if (e == OK)
+            s->starts[s->start_count++] = start;
+        else
+            unreadable(s, r, e);
+    }
+    qsort(s->starts, s->start_count, sizeof *s->starts, by_time);
+}
+
 static enum err run_open(struct search *s, const struct catalog_run *r)
 {
     struct cursor c = {.run = r};
-    char path[VFS_PATH_MAX];
+    char path[VFS_PATH_MAX], time[MOMENT_TEXT_MAX];
     lsn_t start;
     enum err e;
 
-    if (!is_wanted(s, r) || r->first >= r->run.reached || r->run.reached_ms < s->since_ms)
-        return OK;
     archive_path(&r->run, s->catalog->log_dir, path);
     TRY(start_find(s, r, path, &start));
     if (start >= r->run.reached)
         return OK;
     TRY(wal_reader_open_dir(s->catalog->vfs, path, start, &c.reader));
     e = wal_reader_next(c.reader, &c.frame);
+    if (e == OK && start == r->first && start > r->run.begun && c.frame.head.time_ms > s->since_ms)
+        fprintf(stderr, "changes of history %.8s before %s are no longer in the archive\n", r->run.replid,
+                moment_format(c.frame.head.time_ms, time));
     if (e == OK)
         s->open[s->open_count++] = c;
     else
@@ -131,19 +177,19 @@ static void cursor_advance(struct search *s, struct cursor *c)
 static struct cursor *earliest(struct search *s)
 {
     for (;;) {
-        const struct catalog_run *next = s->next_run < s->catalog->run_count ? &s->catalog->runs[s->next_run] : NULL;
+        const struct start *next = s->next_start < s->start_count ? &s->starts[s->next_start] : NULL;
         struct cursor *best = NULL;
         enum err e;
 
         for (struct cursor *c = s->open; c < s->open + s->open_count; c++)
             if (best == NULL || c->frame.head.time_ms < best->frame.head.time_ms)
                 best = c;
-        if (next == NULL || next->run.begun_ms > s->until_ms || (best != NULL && next->run.begun_ms > best->frame.head.time_ms))
+        if (next == NULL || next->time_ms > s->until_ms || (best != NULL && next->time_ms > best->frame.head.time_ms))
             return best;
-        s->next_run++;
-        e = run_open(s, next);
+        s->next_start++;
+        e = run_open(s, next->run);
         if (e != OK)
-            unreadable(s, next, e);
+            unreadable(s, next->run, e);
     }
 }
 
@@ -259,6 +305,7 @@ static enum err search_all(struct search *s)
         return err_set(ERR_CORRUPT, "entries may be missing, because the archived log is damaged (%s)", s->catalog->log_damage);
     if (s->unreadable > 0)
         return err_set(ERR_CORRUPT, "entries may be missing, because parts of the archived log could not be read");
+    TRY(lost_run_check(s->catalog, s->owner));
     if (s->found == 0)
         fprintf(stderr, "no entry matches. \"cairn-snapshot list\" shows which times are archived\n");
     coverage_print(s);
@@ -297,11 +344,14 @@ static enum err search_catalog(struct search *s)
             (void)fwrite(notes.data, 1, notes.size, stderr);
     }
     s->open = reallocarray(NULL, s->catalog->run_count + 1, sizeof *s->open);
-    check(s->open != NULL);
+    s->starts = reallocarray(NULL, s->catalog->run_count + 1, sizeof *s->starts);
+    check(s->open != NULL && s->starts != NULL);
+    starts_find(s);
     e = search_all(s);
     while (s->open_count > 0)
         cursor_close(s, s->open);
     free(s->open);
+    free(s->starts);
     buf_free(&s->line);
     buf_free(&effects);
     buf_free(&notes);

@@ -1,0 +1,238 @@
+/*
+ * copy_check.c - whether an object is fit to be copied, and whether the source has pruned or lost what it lacks.
+ */
+#include "tools/snapshot/copy_check.h"
+
+#include "persistence/archive_notes.h"
+#include "persistence/segment.h"
+#include "tools/snapshot/catalog.h"
+
+static const char damaged[] = "is damaged in the source";
+
+static const char *base_name(const struct object *o)
+{
+    return strrchr(o->name, '/') + 1;
+}
+
+static lsn_t first_position(const struct object *segment)
+{
+    uint32_t generation;
+    lsn_t first = 0;
+
+    (void)segment_name_parse(base_name(segment), &generation, &first); /* a listing has only valid names */
+    return first;
+}
+
+static const struct object *find_file(const struct listing *side, const struct manifest_file *listed)
+{
+    struct repository_file f = {.sum = listed->sum};
+    struct object key = {.kind = KIND_FILE};
+
+    memcpy(f.id, listed->id, sizeof f.id);
+    (void)repository_file_name(&f, key.name);
+    return listing_find(side, &key);
+}
+
+/* ---- What may be copied ---- */
+
+static bool has_arrived(const struct object *in_source, const struct object *in_destination)
+{
+    return in_destination != NULL || (in_source != NULL && !in_source->refused);
+}
+
+/* A manifest that is encrypted or has a later format may name any file. */
+static const char *unreadable_manifest_objection(const struct copy_sides *sides)
+{
+    for (size_t i = 0; i < sides->from->count; i++) {
+        const struct object *o = &sides->from->all[i];
+
+        if (o->kind == KIND_FILE && o->refused && listing_find(sides->to, o) == NULL)
+            return "may need a damaged file";
+    }
+    return NULL;
+}
+
+static const char *manifest_objection(const struct copy_sides *sides, struct slice content)
+{
+    bool is_whole = true;
+    struct manifest m;
+    enum err e = sides->encrypted ? ERR_INVALID : manifest_parse(content, &m);
+
+    if (e != OK)
+        return e == ERR_CORRUPT ? damaged : unreadable_manifest_objection(sides);
+    for (const struct manifest_node *n = m.nodes; n < m.nodes + m.count; n++)
+        for (size_t i = 0; i < n->count; i++)
+            is_whole &= has_arrived(find_file(sides->from, &n->files[i]), find_file(sides->to, &n->files[i]));
+    manifest_free(&m);
+    return is_whole ? NULL : "needs a file that is damaged or missing";
+}
+
+/* With older notes, the run would vouch for a time whose changes of slots are not known. */
+static const char *run_objection(const struct copy_sides *sides, const struct object *o)
+{
+    const struct object *notes = listing_of_run(sides->from, o, "/" ARCHIVE_NOTES_FILE);
+
+    if (!has_arrived(listing_of_run(sides->from, o, "/" HISTORY_FILE), listing_of_run(sides->to, o, "/" HISTORY_FILE)))
+        return "needs a history file that is damaged or missing";
+    if (notes != NULL ? notes->refused : listing_of_run(sides->to, o, "/" ARCHIVE_NOTES_FILE) != NULL)
+        return "needs notes that are damaged or missing";
+    return NULL;
+}
+
+static enum err parse_part_of_run(const struct object *o, struct slice content)
+{
+    struct archive_notes notes;
+    struct archive_run run;
+    struct history history;
+
+    if (o->kind == KIND_RUN)
+        return archive_parse(content, base_name(o), &run);
+    if (strcmp(base_name(o), HISTORY_FILE) == 0)
+        return history_parse(content, &history);
+    TRY(archive_notes_parse(content, &notes));
+    archive_notes_free(&notes);
+    return OK;
+}
+
+/* The history of a run never changes, and its text only grows while the run does. Notes may become shorter. */
+static bool looks_truncated(const struct copy_sides *sides, const struct object *o, struct slice content)
+{
+    const struct object *copy = listing_find(sides->to, o);
+
+    return copy != NULL && content.size < copy->bytes && strcmp(base_name(o), ARCHIVE_NOTES_FILE) != 0 &&
+           strcmp(listing_last_segment(sides->from, o)->name, listing_last_segment(sides->to, o)->name) >= 0;
+}
+
+const char *copy_objection(const struct copy_sides *sides, const struct object *o, struct slice content)
+{
+    if (sides->encrypted && (!encrypted_has_header(content) || looks_truncated(sides, o, content)))
+        return damaged;
+    if (o->kind == KIND_MANIFEST)
+        return manifest_objection(sides, content);
+    if (!sides->encrypted && parse_part_of_run(o, content) == ERR_CORRUPT)
+        return damaged;
+    return o->kind == KIND_RUN ? run_objection(sides, o) : NULL;
+}
+
+/* ---- What may be deleted ---- */
+
+bool copy_has_surplus(const struct copy_sides *sides, enum kind kind)
+{
+    for (size_t i = 0; i < sides->to->count; i++)
+        if (sides->to->all[i].kind == kind && listing_find(sides->from, &sides->to->all[i]) == NULL)
+            return true;
+    return false;
+}
+
+static enum err lost(const struct object *o)
+{
+    return err_set(ERR_CORRUPT, "the source lacks %s, which prune would have kept. If verify finds the source damaged, pull repairs it",
+                   o->name);
+}
+
+/* Whether the source's segment reaches beyond `position`, because its node has archived that part of the log again in larger pieces. */
+static bool is_covered(const struct copy_sides *sides, const struct repository *source, const struct object *segment, lsn_t position)
+{
+    const struct object *copy = listing_find(sides->to, segment);
+    char folder[VFS_PATH_MAX];
+    struct segment opened;
+    bool covers;
+
+    if (sides->encrypted)
+        return copy == NULL || copy->bytes < segment->bytes;
+    vfs_path(folder, repository_path(source), segment->name);
+    *strrchr(folder, '/') = '\0';
+    if (segment_open(repository_vfs(source), folder, base_name(segment), &opened) != OK)
+        return false;
+    covers = opened.sealed_end > position;
+    segment_close(&opened);
+    return covers;
+}
+
+/* Prune removes only the first segments of a run, and never the last one. A node may remove those that its run does not count yet. */
+static bool is_lost_segment(const struct copy_sides *sides, const struct repository *source, const struct object *text,
+                            const struct object *o)
+{
+    const struct object *before = listing_segment_before(sides->from, o);
+    struct archive_run run;
+    lsn_t first = first_position(o);
+
+    if (archive_parse(buf_slice(&text->text), base_name(text), &run) == OK && first >= run.reached)
+        return false;
+    return before->name[0] != '\0' ? !is_covered(sides, source, before, first) : listing_last_segment(sides->from, o)->name[0] == '\0';
+}
+
+static bool is_lost_part_of_run(const struct copy_sides *sides, const struct repository *source, const struct object *o)
+{
+    const struct object *text = listing_of_run(sides->runs, o, ".run");
+
+    if (o->kind == KIND_RUN)
+        return listing_of_run(sides->from, o, "/" ARCHIVE_NOTES_FILE) != NULL; /* prune removes them directly after the text */
+    return text != NULL && (o->kind == KIND_HISTORY || is_lost_segment(sides, source, text, o));
+}
+
+static enum err check_files_of(const struct copy_sides *sides, const struct repository *source, const struct object *manifest)
+{
+    const struct object *only_copy = NULL;
+    struct manifest m;
+
+    TRY(repository_load(source, base_name(manifest), &m));
+    for (const struct manifest_node *n = m.nodes; n < m.nodes + m.count; n++)
+        for (size_t i = 0; i < n->count && only_copy == NULL; i++)
+            if (find_file(sides->from, &n->files[i]) == NULL)
+                only_copy = find_file(sides->to, &n->files[i]);
+    manifest_free(&m);
+    return only_copy != NULL ? lost(only_copy) : OK;
+}
+
+static bool follows_newest_backup(const struct catalog *c, const struct object *segment)
+{
+    const char *replid = strchr(segment->name, '/') + 1;
+    lsn_t first = first_position(segment);
+
+    for (size_t owner = 0; owner < c->owner_count; owner++) {
+        const struct catalog_backup *b = c->owners[owner].newest;
+
+        for (size_t node = 0; b != NULL && node < b->manifest.count; node++)
+            if (first >= b->manifest.nodes[node].position && memcmp(c->histories[b->histories[node]].replid, replid, HISTORY_ID_BYTES) == 0)
+                return true;
+    }
+    return false;
+}
+
+/* Prune removes whole runs and the first segments of others, but never the log that follows an owner's newest backup. */
+static enum err check_beginnings(const struct copy_sides *sides, const struct repository *source)
+{
+    struct catalog *c;
+    enum err e = OK;
+
+    TRY(catalog_read(source, &c));
+    for (size_t i = 0; i < sides->to->count && e == OK; i++) {
+        const struct object *o = &sides->to->all[i];
+
+        if (o->kind == KIND_SEGMENT && listing_find(sides->from, o) == NULL && listing_segment_before(sides->from, o)->name[0] == '\0' &&
+            follows_newest_backup(c, o))
+            e = lost(o);
+    }
+    catalog_free(c);
+    return e;
+}
+
+enum err copy_check_losses(const struct copy_sides *sides, const struct repository *source)
+{
+    for (size_t i = 0; i < sides->to->count; i++) {
+        const struct object *o = &sides->to->all[i];
+
+        if (o->kind != KIND_FILE && o->kind != KIND_MANIFEST && listing_find(sides->from, o) == NULL &&
+            is_lost_part_of_run(sides, source, o))
+            return lost(o);
+    }
+    if (!sides->encrypted && copy_has_surplus(sides, KIND_SEGMENT))
+        TRY(check_beginnings(sides, source));
+    if (sides->encrypted || !copy_has_surplus(sides, KIND_FILE))
+        return OK;
+    for (size_t i = 0; i < sides->from->count; i++)
+        if (sides->from->all[i].kind == KIND_MANIFEST)
+            TRY(check_files_of(sides, source, &sides->from->all[i]));
+    return OK;
+}

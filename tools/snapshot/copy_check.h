@@ -1,0 +1,30 @@
+/*
+ * copy_check.h - keeps push and pull from spreading damage of the source to the destination, which may have the only good copy.
+ *
+ * Neither command has the key of an encrypted repository. The checks then rely on names, sizes and the headers of the files.
+ */
+#ifndef CAIRN_TOOLS_SNAPSHOT_COPY_CHECK_H
+#define CAIRN_TOOLS_SNAPSHOT_COPY_CHECK_H
+
+#include "tools/snapshot/listing.h"
+#include "tools/snapshot/repository.h"
+
+struct copy_sides {
+    const struct listing *from, *to; /* `to` was listed before anything was copied */
+    const struct listing *runs;      /* the listing of the source that has the texts of its runs */
+    bool encrypted;
+};
+
+/*
+ * Why a manifest, or the text, history or notes of a run, must not be copied with this content. NULL: it may be. The objects of all
+ * earlier kinds must have been copied or refused.
+ */
+const char *copy_objection(const struct copy_sides *sides, const struct object *o, struct slice content);
+
+/* ERR_CORRUPT: the source lacks an object of the destination that prune cannot have deleted. */
+enum err copy_check_losses(const struct copy_sides *sides, const struct repository *source) WARN_UNUSED;
+
+/* Whether the destination has an object of that kind which the source lacks. */
+bool copy_has_surplus(const struct copy_sides *sides, enum kind kind);
+
+#endif

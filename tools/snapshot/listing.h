@@ -1,0 +1,52 @@
+/*
+ * listing.h - the names and sizes of the files of a repository, in a folder or a bucket, as push and pull compare them.
+ */
+#ifndef CAIRN_TOOLS_SNAPSHOT_LISTING_H
+#define CAIRN_TOOLS_SNAPSHOT_LISTING_H
+
+#include "base/buf.h"
+
+enum { OBJECT_NAME_BYTES = 160 };
+
+/* In the order in which they are sent. */
+enum kind {
+    KIND_FILE,     /* files/<2>/<id>.<sum> */
+    KIND_SEGMENT,  /* log/<run>/<segment> */
+    KIND_HISTORY,  /* log/<run>/history and log/<run>/notes, which changes */
+    KIND_RUN,      /* log/<run>.run, which changes */
+    KIND_MANIFEST, /* snapshots/<name> */
+    KIND_NONE,
+};
+
+struct object {
+    char name[OBJECT_NAME_BYTES];
+    enum kind kind;
+    uint64_t bytes;
+    struct buf text; /* of a run, once it has been read */
+    bool refused;    /* it is damaged or incomplete, and was not copied */
+};
+
+struct listing {
+    struct object *all;
+    size_t count;
+    bool marked; /* there is a mark */
+};
+
+/* `context` is a listing, which must be sorted after its last name. Names that do not belong to a repository are ignored. */
+void listing_add(void *context, const char *name, uint64_t bytes);
+void listing_sort(struct listing *o);
+void listing_free(struct listing *o);
+
+/* The object with the kind and name of `key`, or NULL. */
+const struct object *listing_find(const struct listing *o, const struct object *key);
+
+/* The last segment of the run to which the object belongs. Such names sort by their position, and the name is "" if there is none. */
+const struct object *listing_last_segment(const struct listing *side, const struct object *of_run);
+
+/* The last segment of the same run that sorts before `segment`. Its name is "" if there is none. */
+const struct object *listing_segment_before(const struct listing *side, const struct object *segment);
+
+/* The file of the same run whose name ends with `suffix`, such as ".run" or "/history", or NULL. */
+const struct object *listing_of_run(const struct listing *side, const struct object *of_run, const char *suffix);
+
+#endif
