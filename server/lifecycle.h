@@ -21,8 +21,8 @@ enum err node_recover(struct node *n, const struct options *o) WARN_UNUSED;
 
 /* Both parts, for tests. */
 enum err node_open(const struct options *o, struct node **out) WARN_UNUSED;
-/* drain: everything goes to the store, so that the next start has nothing to replay. Accepts NULL. */
-void node_close(struct node *n, bool drain);
+/* drain: everything goes to the store, so that the next start has nothing to replay. Accepts NULL. False: needed files are lost. */
+bool node_close(struct node *n, bool drain);
 
 /* Recovers, if that was not done yet, with the port open, and serves until node_shutdown. ready is called once clients
  * are served. */

@@ -28,6 +28,7 @@
 #include "server/pubsub/tracking.h"
 #include "server/run/oversize.h"
 #include "server/run/slot_usage.h"
+#include "server/script/script.h"
 #include "server/start_settings.h"
 #include "server/stat/memory.h"
 
@@ -40,15 +41,29 @@ static enum err logging(void *context, struct config *c)
     return OK;
 }
 
-static enum err limits(void *context, struct config *c)
+/* All zeros unless maxclients has been raised. */
+static struct files_split files_for(struct node *n, const struct client_limits *l)
 {
-    struct client_limits l = options_limits(c), before = clients_limits(node_clients(context));
-    struct files_split files = l.maxclients > before.maxclients ? files_split_here(l.maxclients) : (struct files_split){0};
+    return l->maxclients > clients_limits(node_clients(n)).maxclients ? files_split_here(l->maxclients) : (struct files_split){0};
+}
+
+static enum err enough_files(void *context, struct config *c)
+{
+    struct client_limits l = options_limits(c);
+    struct files_split files = files_for(context, &l);
 
     if (files.clients < l.maxclients && files.limit != 0)
         return err_set(ERR_INVALID, "The operating system is not able to handle the specified number of clients, try with %llu",
                        (unsigned long long)files.clients);
-    l.files_last = files.limit != 0 ? files.last : before.files_last;
+    return OK;
+}
+
+static enum err limits(void *context, struct config *c)
+{
+    struct client_limits l = options_limits(c);
+    struct files_split files = files_for(context, &l);
+
+    l.files_last = files.limit != 0 ? files.last : clients_limits(node_clients(context)).files_last;
     clients_limits_set(node_clients(context), &l);
     set_string_max(node_set(context), l.bulk_bytes_max);
     (void)clients_evict(node_clients(context));
@@ -121,6 +136,16 @@ static enum err data(void *context, struct config *c)
     return OK;
 }
 
+static enum err scripts(void *context, struct config *c)
+{
+    struct node *n = context;
+
+    (void)c;
+    if (n->is_recovered)
+        scripts_configure(n);
+    return OK;
+}
+
 static enum err streams(void *context, struct config *c)
 {
     node_set_stream_node_entries(context, (uint64_t)config_int(c, "stream-node-max-entries"));
@@ -140,14 +165,20 @@ static enum err append_only(void *context, struct config *c)
     return config_bool(c, "appendonly") ? OK : err_set(ERR_INVALID, "the write-ahead log cannot be turned off");
 }
 
+/* Unlike node_cluster, this returns the service as soon as it has read its settings. */
+static struct cluster_service *cluster_of(const struct node *n)
+{
+    return n->is_recovered ? n->cluster_service : NULL;
+}
+
 static enum err cluster(void *context, struct config *c)
 {
     struct cluster_config config;
 
-    if (node_cluster(context) == NULL)
+    if (cluster_of(context) == NULL)
         return OK;
     options_cluster(c, &config);
-    cluster_service_configure(node_cluster(context), &config, (uint64_t)config_int(c, "cluster-link-sendbuf-limit"));
+    cluster_service_configure(cluster_of(context), &config, (uint64_t)config_int(c, "cluster-link-sendbuf-limit"));
     return OK;
 }
 
@@ -155,8 +186,8 @@ static enum err source(void *context, struct config *c)
 {
     struct buf text = {0};
 
-    if (node_cluster(context) != NULL)
-        cluster_service_set_source(node_cluster(context), config_string(c, "bind-source-addr", &text));
+    if (cluster_of(context) != NULL)
+        cluster_service_set_source(cluster_of(context), config_string(c, "bind-source-addr", &text));
     buf_free(&text);
     return OK;
 }
@@ -170,9 +201,9 @@ static enum err fsync_policy(void *context, struct config *c)
 /* The bus has its port and its links; the others reach it as they did. */
 static enum err tls_cluster(void *context, struct config *c)
 {
-    struct cluster_service *s = node_cluster(context);
+    const struct node *n = context;
 
-    if (s != NULL && cluster_service_speaks_tls(s) != config_bool(c, "tls-cluster"))
+    if (n->cluster && n->tls_cluster != config_bool(c, "tls-cluster"))
         return err_set(ERR_INVALID, "a cluster node must be restarted to change this directive");
     return OK;
 }
@@ -180,24 +211,25 @@ static enum err tls_cluster(void *context, struct config *c)
 /* Certificates are read again; connections that exist keep theirs. */
 static enum err tls(void *context, struct config *c)
 {
-    struct cluster_service *s = node_cluster(context);
-    bool of_bus = s != NULL && cluster_service_speaks_tls(s);
-    struct tls_context *tls_new = NULL, *tls_bus = NULL;
-    enum err e;
+    struct cluster_service *s = cluster_of(context);
+    bool has_port = node_tls_port(context) != 0, connects = config_bool(c, "tls-replication") || config_bool(c, "tls-cluster");
+    bool of_bus = s != NULL && config_bool(c, "tls-cluster");
+    struct tls_context *loaded = NULL, *for_bus = NULL;
 
-    if (node_tls_port(context) == 0)
+    if (!has_port && !(connects && tls_settings_were_loaded(node_tls(context)))) /* the files may be named one by one */
         return OK;
-    e = tls_context_from_settings(c, &tls_new);
-    if (e == OK && of_bus)
-        e = tls_context_from_settings(c, &tls_bus);
-    if (e != OK) {
-        tls_context_free(tls_new);
+    /* The bus needs a context of its own. Otherwise a client could resume its session there, without a certificate. */
+    if (tls_settings_load(node_tls(context), &loaded) != OK || (of_bus && tls_settings_load(node_tls(context), &for_bus) != OK)) {
+        tls_context_free(loaded);
         log_event(LOG_WARNING, "TLS settings refused: error=\"%s\"", err_text());
         return err_set(ERR_INVALID, "Unable to update TLS configuration. Check server logs.");
     }
-    node_tls_replace(context, tls_new);
+    if (has_port)
+        node_tls_replace(context, loaded);
+    else
+        tls_context_free(loaded);
     if (of_bus)
-        cluster_service_set_tls(s, tls_bus);
+        cluster_service_set_tls(s, for_bus);
     return OK;
 }
 
@@ -224,78 +256,83 @@ void settings_watch(struct node *n, struct config *c)
 {
     static const struct {
         const char *name;
+        enum config_stage stage;
         config_changed *fn;
     } table[] = {
-        {"loglevel", logging},
-        {"log-format", logging},
-        {"log-timestamp-format", logging},
-        {"notify-keyspace-events", notifications},
-        {"tracking-table-max-keys", tracking_keys},
-        {"maxclients", limits},
-        {"client-query-buffer-limit", limits},
-        {"proto-max-bulk-len", limits},
-        {"maxmemory-clients", limits},
-        {"maxmemory", limits},
-        {"timeout", limits},
-        {"tcp-keepalive", limits},
-        {"protected-mode", limits},
-        {"client-output-buffer-limit", limits},
-        {"appendfsync", fsync_policy},
-        {"appendonly", append_only},
-        {"wal-retention-bytes", retention},
-        {"wal-retention-seconds", retention},
-        {"repl-backlog-size", retention},
-        {"disk-free-min", free_space},
-        {"maxmemory", memory},
-        {"cluster-slot-stats-enabled", slot_stats},
-        {"maxdata", data},
-        {"maxmemory-policy", data},
-        {"maxmemory-samples", data},
-        {"lfu-log-factor", data},
-        {"lfu-decay-time", data},
-        {"stream-node-max-entries", streams},
-        {"tls-cluster", tls_cluster},
-        {"tls-replication", cluster},
-        {"tls-cert-file", tls},
-        {"tls-key-file", tls},
-        {"tls-key-file-pass", tls},
-        {"tls-client-cert-file", tls},
-        {"tls-client-key-file", tls},
-        {"tls-client-key-file-pass", tls},
-        {"tls-ca-cert-file", tls},
-        {"tls-ca-cert-dir", tls},
-        {"tls-auth-clients", tls},
-        {"tls-protocols", tls},
-        {"tls-ciphers", tls},
-        {"tls-ciphersuites", tls},
-        {"tls-prefer-server-ciphers", tls},
-        {"tls-session-caching", tls},
-        {"tls-session-cache-size", tls},
-        {"tls-session-cache-timeout", tls},
-        {"bind-source-addr", source},
-        {"cluster-node-timeout", cluster},
-        {"cluster-announce-ip", cluster},
-        {"cluster-announce-port", cluster},
-        {"cluster-announce-tls-port", cluster},
-        {"cluster-announce-bus-port", cluster},
-        {"cluster-announce-hostname", cluster},
-        {"cluster-announce-human-nodename", cluster},
-        {"cluster-announce-client-ipv4", cluster},
-        {"cluster-announce-client-ipv6", cluster},
-        {"cluster-announce-client-port", cluster},
-        {"cluster-announce-client-tls-port", cluster},
-        {"availability-zone", cluster},
-        {"cluster-preferred-endpoint-type", cluster},
-        {"cluster-replica-validity-factor", cluster},
-        {"cluster-migration-barrier", cluster},
-        {"cluster-allow-replica-migration", cluster},
-        {"cluster-require-full-coverage", cluster},
-        {"cluster-replica-no-failover", cluster},
-        {"cluster-allow-reads-when-down", cluster},
-        {"cluster-allow-pubsubshard-when-down", cluster},
-        {"cluster-link-sendbuf-limit", cluster},
-        {"sync-replication", cluster},
-        {"sync-min-copies", cluster},
+        {"loglevel", CONFIG_APPLY, logging},
+        {"log-format", CONFIG_APPLY, logging},
+        {"log-timestamp-format", CONFIG_APPLY, logging},
+        {"notify-keyspace-events", CONFIG_APPLY, notifications},
+        {"tracking-table-max-keys", CONFIG_APPLY, tracking_keys},
+        {"maxclients", CONFIG_CHECK, enough_files},
+        {"maxclients", CONFIG_APPLY, limits},
+        {"client-query-buffer-limit", CONFIG_APPLY, limits},
+        {"proto-max-bulk-len", CONFIG_APPLY, limits},
+        {"maxmemory-clients", CONFIG_APPLY, limits},
+        {"maxmemory", CONFIG_APPLY, limits},
+        {"timeout", CONFIG_APPLY, limits},
+        {"tcp-keepalive", CONFIG_APPLY, limits},
+        {"protected-mode", CONFIG_APPLY, limits},
+        {"client-output-buffer-limit", CONFIG_APPLY, limits},
+        {"appendfsync", CONFIG_APPLY, fsync_policy},
+        {"appendonly", CONFIG_CHECK, append_only},
+        {"wal-retention-bytes", CONFIG_APPLY, retention},
+        {"wal-retention-seconds", CONFIG_APPLY, retention},
+        {"repl-backlog-size", CONFIG_APPLY, retention},
+        {"disk-free-min", CONFIG_APPLY, free_space},
+        {"maxmemory", CONFIG_APPLY, memory},
+        {"maxmemory", CONFIG_APPLY, scripts},
+        {"lua-time-limit", CONFIG_APPLY, scripts},
+        {"cluster-slot-stats-enabled", CONFIG_APPLY, slot_stats},
+        {"maxdata", CONFIG_APPLY, data},
+        {"maxmemory-policy", CONFIG_APPLY, data},
+        {"maxmemory-samples", CONFIG_APPLY, data},
+        {"lfu-log-factor", CONFIG_APPLY, data},
+        {"lfu-decay-time", CONFIG_APPLY, data},
+        {"stream-node-max-entries", CONFIG_APPLY, streams},
+        {"tls-cluster", CONFIG_CHECK, tls_cluster},
+        {"tls-replication", CONFIG_APPLY, cluster},
+        {"tls-cert-file", CONFIG_TRY, tls},
+        {"tls-key-file", CONFIG_TRY, tls},
+        {"tls-key-file-pass", CONFIG_TRY, tls},
+        {"tls-client-cert-file", CONFIG_TRY, tls},
+        {"tls-client-key-file", CONFIG_TRY, tls},
+        {"tls-client-key-file-pass", CONFIG_TRY, tls},
+        {"tls-ca-cert-file", CONFIG_TRY, tls},
+        {"tls-ca-cert-dir", CONFIG_TRY, tls},
+        {"tls-auth-clients", CONFIG_TRY, tls},
+        {"tls-protocols", CONFIG_TRY, tls},
+        {"tls-ciphers", CONFIG_TRY, tls},
+        {"tls-ciphersuites", CONFIG_TRY, tls},
+        {"tls-prefer-server-ciphers", CONFIG_TRY, tls},
+        {"tls-session-caching", CONFIG_TRY, tls},
+        {"tls-session-cache-size", CONFIG_TRY, tls},
+        {"tls-session-cache-timeout", CONFIG_TRY, tls},
+        {"bind-source-addr", CONFIG_APPLY, source},
+        {"repl-ping-replica-period", CONFIG_APPLY, cluster},
+        {"cluster-node-timeout", CONFIG_APPLY, cluster},
+        {"cluster-announce-ip", CONFIG_APPLY, cluster},
+        {"cluster-announce-port", CONFIG_APPLY, cluster},
+        {"cluster-announce-tls-port", CONFIG_APPLY, cluster},
+        {"cluster-announce-bus-port", CONFIG_APPLY, cluster},
+        {"cluster-announce-hostname", CONFIG_APPLY, cluster},
+        {"cluster-announce-human-nodename", CONFIG_APPLY, cluster},
+        {"cluster-announce-client-ipv4", CONFIG_APPLY, cluster},
+        {"cluster-announce-client-ipv6", CONFIG_APPLY, cluster},
+        {"cluster-announce-client-port", CONFIG_APPLY, cluster},
+        {"cluster-announce-client-tls-port", CONFIG_APPLY, cluster},
+        {"availability-zone", CONFIG_APPLY, cluster},
+        {"cluster-preferred-endpoint-type", CONFIG_APPLY, cluster},
+        {"cluster-replica-validity-factor", CONFIG_APPLY, cluster},
+        {"cluster-migration-barrier", CONFIG_APPLY, cluster},
+        {"cluster-allow-replica-migration", CONFIG_APPLY, cluster},
+        {"cluster-require-full-coverage", CONFIG_APPLY, cluster},
+        {"cluster-replica-no-failover", CONFIG_APPLY, cluster},
+        {"cluster-allow-reads-when-down", CONFIG_APPLY, cluster},
+        {"cluster-allow-pubsubshard-when-down", CONFIG_APPLY, cluster},
+        {"cluster-link-sendbuf-limit", CONFIG_APPLY, cluster},
+        {"sync-replication", CONFIG_APPLY, cluster},
+        {"sync-min-copies", CONFIG_APPLY, cluster},
     };
 
     set_string_max(node_set(n), (uint64_t)config_int(c, "proto-max-bulk-len"));
@@ -305,5 +342,5 @@ void settings_watch(struct node *n, struct config *c)
     (void)streams(n, c);
     node_add_tick(n, memory_tick, n);
     for (size_t i = 0; i < sizeof table / sizeof *table; i++)
-        config_on_change(c, table[i].name, table[i].fn, n);
+        config_on_change(c, table[i].name, table[i].stage, table[i].fn, n);
 }

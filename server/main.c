@@ -165,6 +165,7 @@ static int serve(struct options *o)
 {
     struct node *node = NULL;
     unsigned how;
+    bool is_whole;
     enum err e;
 
     if (o->daemonize)
@@ -193,11 +194,11 @@ static int serve(struct options *o)
         supervise_notify("STOPPING=1");
         supervise_work_begin("Writing changes to the database", SUPERVISE_EVERY_MS);
     }
-    node_close(node, (how & SHUTDOWN_NOSAVE) == 0);
+    is_whole = node_close(node, (how & SHUTDOWN_NOSAVE) == 0);
     supervise_work_end();
     pid_file_remove(pid_file_of(o));
     log_event(LOG_NOTICE, "Cairn is now ready to exit, bye bye...");
-    return 0;
+    return is_whole ? 0 : 1;
 }
 
 int main(int argc, char **argv)

@@ -69,6 +69,16 @@
 
 enum { LOCK_TRIES = 100, LOCK_PAUSE_US = 50000 };
 
+/* This lock still holds when somebody has deleted cairn.lock, taking it for a leftover. */
+static enum err lock_log(struct node *n, const char *log_dir)
+{
+    enum err e;
+
+    for (int tries = 0; (e = folder_try_lock(log_dir, &n->log_lock_fd)) == ERR_AGAIN && tries < LOCK_TRIES; tries++)
+        usleep(LOCK_PAUSE_US);
+    return e;
+}
+
 static enum err lock_directory(struct node *n)
 {
     char path[VFS_PATH_MAX];
@@ -88,7 +98,8 @@ static enum err lock_directory(struct node *n)
     TRY(folder_has(n->dir, "restore.unfinished", &unfinished)); /* tools/snapshot/place.c */
     if (unfinished)
         return err_set(ERR_INVALID, "a restore to %s was interrupted: run cairn-snapshot restore again", n->dir);
-    return OK;
+    vfs_path(path, n->dir, "log");
+    return lock_log(n, path) == ERR_AGAIN ? ERR_AGAIN : OK; /* open_data creates a missing folder, and reports other errors */
 }
 
 static enum err open_data(struct node *n, const struct options *o)
@@ -96,7 +107,7 @@ static enum err open_data(struct node *n, const struct options *o)
     char log_dir[VFS_PATH_MAX], store_dir[VFS_PATH_MAX];
     struct wal_options wal = wal_options_default();
     struct wal_found found = {0};
-    struct wal_figures log;
+    struct history history;
     struct store_options store = {.path = store_dir, .max_open_files = o->store_files, .filter = &hint_filter};
     struct set_options set = {.journal = &n->journal, .databases = n->databases, .log_bytes_max = o->log_bytes_max};
     struct memory_split memory = memory_split_here(o->maxmemory);
@@ -104,6 +115,8 @@ static enum err open_data(struct node *n, const struct options *o)
     vfs_path(log_dir, n->dir, "log");
     vfs_path(store_dir, n->dir, "store");
     TRY(vfs_posix()->make_dir(vfs_posix()->context, log_dir));
+    if (n->log_lock_fd < 0)
+        TRY(lock_log(n, log_dir));
     TRY(spool_open(n->dir));
     n->spools = true;
     spool_set_budget(memory.clients);
@@ -116,6 +129,8 @@ static enum err open_data(struct node *n, const struct options *o)
     wal.retain_bytes = o->retain_bytes;
     wal.retain_ms = o->retain_ms;
     wal.space_reserve = o->disk_free_min;
+    wal.accept_lost_start = true;
+    TRY(folder_has(n->dir, "store/CURRENT", &wal.must_exist));
     check(getrandom(&wal.seed, sizeof wal.seed, 0) == sizeof wal.seed);
     TRY(wal_open(vfs_posix(), log_dir, &wal, &found, &n->wal));
     if (found.torn_bytes > 0)
@@ -132,8 +147,8 @@ static enum err open_data(struct node *n, const struct options *o)
     store.memory_bytes = memory.total;
     TRY(store_open(&store, &n->store));
     TRY(repl_load_resume(n->wal, n->store));
-    wal_figures(n->wal, &log);
-    set.log_first = log.first;
+    wal_history(n->wal, &history);
+    set.log_first = history.first;
     set.store = n->store;
     set.budget_bytes = memory.set;
     node_set_objects_share(n, memory.set);
@@ -180,12 +195,12 @@ static enum err recover(struct node *n)
 
 static enum err open_cluster(struct node *n, const struct options *o)
 {
-    const struct cluster_service_options cluster = {
-        .node = n, .config = o->cluster_config, .dir = n->dir, .config_file = o->cluster_config_file,
-        .addresses = o->bind, .address_count = o->bind_count, .send_buffer_max = o->cluster_send_buffer_max};
-
+    struct cluster_service_options cluster = {
+        .node = n, .dir = n->dir, .config_file = o->cluster_config_file, .addresses = o->bind, .address_count = o->bind_count,
+        .send_buffer_max = (uint64_t)config_int(n->config, "cluster-link-sendbuf-limit")};
     struct buf source = {0};
 
+    options_cluster(n->config, &cluster.config);
     TRY(cluster_service_open(&cluster, &n->cluster_service));
     cluster_service_set_source(n->cluster_service, config_string(n->config, "bind-source-addr", &source));
     buf_free(&source);
@@ -213,11 +228,16 @@ static enum err rename_commands(struct node *n)
 
 enum err node_recover(struct node *n, const struct options *o)
 {
+    enum err e;
+
     n->is_first_start = false;
     TRY(recover(n));
-    if (n->cluster)
-        TRY(open_cluster(n, o));
-    return OK;
+    config_hold(n->config); /* CONFIG SET works during loading: an earlier one is read here, and a later one finds these parts */
+    scripts_configure(n);
+    e = n->cluster ? open_cluster(n, o) : OK;
+    n->is_recovered = e == OK;
+    config_release(n->config);
+    return e;
 }
 
 enum err node_open(const struct options *o, struct node **out)
@@ -248,7 +268,7 @@ static uint64_t remotes_gauge(void *context)
 
 static enum err remotes_tls(void *context, struct tls_context **out)
 {
-    return tls_context_from_settings(node_config(context), out);
+    return tls_settings_load_or_last(node_tls(context), out);
 }
 
 static void remotes_on_tick(void *context, msec_t now_ms)
@@ -269,12 +289,13 @@ enum err node_prepare(const struct options *o, struct node **out)
     check(getrandom(&seed, sizeof seed, 0) == sizeof seed);
     rng_seed(&rng, seed);
     rng_hex(&rng, n->run_id, 40);
-    n->lock_fd = -1;
+    n->lock_fd = n->log_lock_fd = -1;
     n->dir = strdup(o->dir);
     n->config = o->config;
     n->config_file = strdup(o->config_file);
     n->databases = o->databases;
     n->cluster = o->cluster;
+    n->tls_cluster = config_bool(n->config, "tls-cluster");
     n->port = o->port;
     n->tls_port = o->tls_port;
     n->started_ms = clock_steady_ms();
@@ -290,6 +311,7 @@ enum err node_prepare(const struct options *o, struct node **out)
     n->busy = calloc(1, sizeof *n->busy);
     check(n->busy != NULL);
     busy_init(n->busy);
+    n->tls = tls_settings_new(n->config);
     n->remotes = remotes_new(remotes_tls, n);
     node_add_tick(n, remotes_on_tick, n->remotes);
     n->waiting = waiting_new(n, workers_deliver);
@@ -331,10 +353,12 @@ fail:
     return err_set(e, "%s", text);
 }
 
-void node_close(struct node *n, bool drain)
+bool node_close(struct node *n, bool drain)
 {
+    bool is_whole = true;
+
     if (n == NULL)
-        return;
+        return true;
     pool_free(n->pool);
     watch_free(n->watch);
     moves_stop(n->moves);
@@ -346,6 +370,10 @@ void node_close(struct node *n, bool drain)
     repl_close(n->repl);
     if (n->set != NULL && drain && !node_loading(n, NULL) && set_drain(n->set) != OK)
         log_event(LOG_WARNING, "drain failed; no data is lost, and the next start replays the log: error=\"%s\"", err_text());
+    if (n->set != NULL && !node_loading(n, NULL) && integrity_before_close(n) != OK) {
+        log_event(LOG_WARNING, "files_lost_at_stop error=\"%s\": the next start may fail", err_text());
+        is_whole = false;
+    }
     if (n->set != NULL)
         set_close(n->set);
     pubsub_free(n->pubsub); /* the set reports what expires up to its end */
@@ -360,6 +388,7 @@ void node_close(struct node *n, bool drain)
         busy_fini(n->busy);
     free(n->busy);
     remotes_free(n->remotes);
+    tls_settings_free(n->tls);
     waiting_free(n->waiting);
     scripts_free(n->scripts);
     acl_free(n->acl);
@@ -370,9 +399,12 @@ void node_close(struct node *n, bool drain)
     registry_free(n->registry);
     if (n->spools)
         spool_close();
+    if (n->log_lock_fd >= 0)
+        close(n->log_lock_fd);
     if (n->lock_fd >= 0)
         close(n->lock_fd);
     free(n->dir);
     free(n->config_file);
     free(n);
+    return is_whole;
 }

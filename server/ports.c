@@ -41,9 +41,7 @@ struct ports {
 
 static void use_tls(struct ports *p, struct tls_context *take_tls)
 {
-    if (p->listener != NULL)
-        listener_tls(p->listener, take_tls);
-    tls_context_free(p->tls);
+    tls_context_free(p->tls); /* open connections hold their own references to what they need */
     p->tls = take_tls;
     pthread_mutex_lock(&p->certificates_lock);
     for (enum tls_role role = TLS_SERVER; role < TLS_ROLES; role++)
@@ -68,6 +66,14 @@ static void info_tls(void *ports, struct buf *out)
     pthread_mutex_unlock(&p->certificates_lock);
 }
 
+static struct tls_context *newest_tls(void *ports)
+{
+    struct ports *p = ports;
+
+    ports_tick(p);
+    return p->tls;
+}
+
 static enum err listen_as_set(struct ports *p)
 {
     struct listener_options options;
@@ -78,7 +84,7 @@ static enum err listen_as_set(struct ports *p)
     options = (struct listener_options){
         .node = p->node, .workers = p->workers, .loop = p->ask.loop, .bind = o.bind, .bind_count = o.bind_count, .port = o.port,
         .tls_port = o.tls_port, .backlog = o.backlog, .unix_path = o.unix_path, .unix_group = o.unix_group,
-        .unix_permissions = o.unix_permissions, .tls = p->tls};
+        .unix_permissions = o.unix_permissions, .tls = newest_tls, .tls_owner = p};
     e = listener_open(&options, &p->listener);
     if (e == OK) {
         atomic_store(&p->node->port, o.port);
@@ -167,8 +173,8 @@ struct ports *ports_new(struct node *n, struct uv_loop_s *loop)
     pthread_mutex_init(&p->certificates_lock, NULL);
     pthread_cond_init(&p->answered, NULL);
     watch_section_add(n->watch, "tls", info_tls, p);
-    config_on_change(n->config, "port", setting_changed, p);
-    config_on_change(n->config, "bind", setting_changed, p);
+    config_on_change(n->config, "port", CONFIG_TRY, setting_changed, p);
+    config_on_change(n->config, "bind", CONFIG_TRY, setting_changed, p);
     return p;
 }
 
@@ -178,7 +184,7 @@ enum err ports_open(struct ports *p, struct workers *workers)
 
     p->workers = workers;
     if (node_tls_port(p->node) != 0) {
-        TRY(tls_context_from_settings(p->node->config, &tls));
+        TRY(tls_settings_load(node_tls(p->node), &tls));
         use_tls(p, tls);
     }
     return listen_as_set(p);

@@ -204,11 +204,9 @@ void options_from(struct options *o, struct config *c)
     o->log_file = text(o, "logfile");
     o->cluster = config_bool(c, "cluster-enabled");
     o->cluster_config_file = text(o, "cluster-config-file");
-    o->cluster_send_buffer_max = (uint64_t)config_int(c, "cluster-link-sendbuf-limit");
     for (size_t i = 0; i < count && o->bind_count < OPTIONS_BIND_MAX; i++)
         o->bind[o->bind_count++] = keep(o, strdup(words[i]));
     config_words_free(words, count);
-    options_cluster(c, &o->cluster_config);
 }
 
 void options_fini(struct options *o)

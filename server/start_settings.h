@@ -39,8 +39,6 @@ struct options {
     const char *log_file;
     bool cluster;
     const char *cluster_config_file;
-    struct cluster_config cluster_config;
-    uint64_t cluster_send_buffer_max;
     char *owned[OPTIONS_TEXTS_MAX]; /* what the texts above point to */
     size_t owned_count;
 };

@@ -149,18 +149,20 @@ static void requirepass_take(struct acl *a, struct rules *r)
     buf_free(&password);
 }
 
+/* As in Redis, repeating the value does not replace passwords that were set with ACL rules. */
 static enum err on_requirepass(void *context, struct config *c)
 {
     struct acl *a = context;
     struct acl_user *u;
-    struct rules *r;
 
-    (void)c;
     pthread_mutex_lock(&a->lock);
     u = users_find(&a->users, ACL_DEFAULT_USER);
-    r = rules_copy(atomic_load(&u->rules));
-    requirepass_take(a, r);
-    publish_rules(a, u, r, NULL);
+    if (config_differs(c, "requirepass") || rules_need_no_password(atomic_load(&u->rules))) {
+        struct rules *r = rules_copy(atomic_load(&u->rules));
+
+        requirepass_take(a, r);
+        publish_rules(a, u, r, NULL);
+    }
     pthread_mutex_unlock(&a->lock);
     return OK;
 }
@@ -461,15 +463,16 @@ static uint64_t denied_channel(void *context)
 /* ---- Life ---- */
 
 /* CONFIG REWRITE */
-static void on_rewrite(void *context, struct buf *out)
+static enum err on_rewrite(void *context, struct slice included, struct buf *out)
 {
     struct acl *a = context;
     struct rules *standard = rules_new_default();
+    enum err e;
 
     requirepass_take(a, standard);
-    if (a->file == NULL)
-        acl_settings_write(a, standard, out);
+    e = a->file == NULL ? acl_settings_write(a, standard, included, out) : OK;
     rules_unref(standard);
+    return e;
 }
 
 /* requirepass is for those who have one user: where another password holds, it should not be believed in. */
@@ -523,7 +526,7 @@ enum err acl_open(struct node *n, struct acl **out)
         return e;
     }
     if (node_config(n) != NULL) {
-        config_on_change(node_config(n), "requirepass", on_requirepass, a);
+        config_on_change(node_config(n), "requirepass", CONFIG_APPLY, on_requirepass, a);
         config_on_rewrite(node_config(n), "user", on_rewrite, a);
     }
     node_set_authentication(n, on_authenticate, on_default_user, a);

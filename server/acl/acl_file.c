@@ -9,12 +9,11 @@
 
 #include "base/check.h"
 #include "base/log.h"
-#include "persistence/atomic_file.h"
-#include "persistence/vfs.h"
 #include "server/acl/acl_priv.h"
 #include "server/conf/config.h"
 #include "server/conf/shape.h"
 #include "server/conf/text.h"
+#include "server/conf/user_file.h"
 #include "server/node/node.h"
 
 enum { WHY_BYTES_MAX = 700 }; /* an error reply has to hold it */
@@ -160,24 +159,11 @@ enum err acl_file_parse(const char *name, struct slice bytes, bool all_channels,
     return ERR_INVALID;
 }
 
-/* "users.acl" is in the folder "."; name is borrowed from path, dir is the caller's. */
-static const char *path_split(const char *path, char **dir)
-{
-    const char *slash = strrchr(path, '/');
-
-    *dir = slash == NULL ? strdup(".") : slash == path ? strdup("/") : strndup(path, (size_t)(slash - path));
-    check(*dir != NULL);
-    return slash == NULL ? path : slash + 1;
-}
-
 enum err acl_file_read(const struct acl *a, bool all_channels, struct users *out, struct buf *why)
 {
-    char *dir;
-    const char *name = path_split(a->file, &dir);
     struct buf bytes = {0};
-    enum err e = atomic_file_read(vfs_posix(), dir, name, ACL_FILE_BYTES_MAX, &bytes);
+    enum err e = user_file_read(a->file, ACL_FILE_BYTES_MAX, &bytes);
 
-    free(dir);
     if (e == OK) {
         e = acl_file_parse(a->file, buf_slice(&bytes), all_channels, out, why);
     } else {
@@ -205,19 +191,14 @@ static void line_write(void *context, struct slice name, const struct rules *r)
 enum err acl_save(struct acl *a)
 {
     struct buf text = {0};
-    char *dir, *target = realpath(a->file, NULL); /* a symbolic link stays one */
-    const char *path = target != NULL ? target : a->file, *name = path_split(path, &dir);
     enum err e;
 
     pthread_mutex_lock(&a->saving);
     acl_each(a, line_write, &text);
-    config_mode_keep(path);
-    if ((e = atomic_file_write(vfs_posix(), dir, name, buf_slice(&text))) != OK)
+    if ((e = user_file_replace(a->file, buf_slice(&text))) != OK)
         log_event(LOG_WARNING, "acl: cannot save the users: file=%s error=\"%s\"", a->file, err_text());
     pthread_mutex_unlock(&a->saving);
     buf_free(&text);
-    free(dir);
-    free(target);
     return e;
 }
 
@@ -244,13 +225,14 @@ static enum err setting_read(struct users *t, char *const *words, size_t count, 
     return e == OK ? OK : err_context(ERR_INVALID, "user %.128s", words[0]);
 }
 
-enum err acl_settings_read(struct acl *a, bool all_channels, struct users *out)
+static enum err settings_parse(struct slice lines, bool all_channels, struct users *out)
 {
     struct buf text = {0};
     char *rest = NULL;
     enum err e = OK;
 
-    (void)config_string(node_config(a->node), "user", &text);
+    buf_append_slice(&text, lines);
+    buf_append_byte(&text, 0);
     for (char *line = strtok_r((char *)text.data, "\n", &rest); line != NULL && e == OK; line = strtok_r(NULL, "\n", &rest)) {
         char **words = NULL;
         size_t count = 0;
@@ -264,7 +246,17 @@ enum err acl_settings_read(struct acl *a, bool all_channels, struct users *out)
     return e;
 }
 
+enum err acl_settings_read(struct acl *a, bool all_channels, struct users *out)
+{
+    struct buf text = {0};
+    enum err e = settings_parse(slice_str(config_string(node_config(a->node), "user", &text)), all_channels, out);
+
+    buf_free(&text);
+    return e;
+}
+
 struct settings {
+    struct users included;
     struct buf *out;
     struct slice standard;
 };
@@ -274,6 +266,8 @@ static void setting_write(void *context, struct slice name, const struct rules *
     const struct settings *s = context;
     struct buf text = {0};
 
+    if (users_find(&s->included, name) != NULL)
+        return;
     rules_text(r, &text);
     if (!slice_equal(name, ACL_DEFAULT_USER) || !slice_equal(buf_slice(&text), s->standard)) {
         buf_append_str(s->out, "user");
@@ -289,13 +283,37 @@ static void setting_write(void *context, struct slice name, const struct rules *
     buf_free(&text);
 }
 
-void acl_settings_write(struct acl *a, const struct rules *standard, struct buf *out)
+static enum err check_unchanged(struct acl *a, const struct acl_user *included)
+{
+    struct slice name = acl_user_name(included);
+    struct rules *r = acl_find(a, name);
+    struct buf then = {0}, now = {0};
+    bool is_same;
+
+    rules_text(atomic_load(&included->rules), &then);
+    if (r != NULL) {
+        rules_text(r, &now);
+        rules_unref(r);
+    }
+    is_same = slice_equal(buf_slice(&then), buf_slice(&now));
+    buf_free(&then);
+    buf_free(&now);
+    return is_same ? OK : err_set(ERR_INVALID, "the user %.*s differs from its line in an included file: edit that file yourself",
+                                  (int)(name.size < 128 ? name.size : 128), (const char *)name.data);
+}
+
+enum err acl_settings_write(struct acl *a, const struct rules *standard, struct slice included, struct buf *out)
 {
     struct buf text = {0};
     struct settings s = {.out = out};
+    enum err e = settings_parse(included, acl_channels_default(a), &s.included);
 
     rules_text(standard, &text);
     s.standard = buf_slice(&text);
     acl_each(a, setting_write, &s);
+    for (size_t i = 0; i < s.included.count && e == OK; i++)
+        e = check_unchanged(a, s.included.all[i]);
+    users_free(&s.included);
     buf_free(&text);
+    return e;
 }

@@ -62,8 +62,11 @@ enum err acl_file_read(const struct acl *a, bool all_channels, struct users *out
 
 /* The users' own settings: the lines of `user`. */
 enum err acl_settings_read(struct acl *a, bool all_channels, struct users *out) WARN_UNUSED;
-/* Lines for CONFIG REWRITE. standard: the default user's rules without a line. */
-void acl_settings_write(struct acl *a, const struct rules *standard, struct buf *out);
+/*
+ * Lines for CONFIG REWRITE, without the users of included files. standard: the default user's rules without a line. ERR_INVALID: an
+ * included user has been changed or deleted. The lines are complete even then.
+ */
+enum err acl_settings_write(struct acl *a, const struct rules *standard, struct slice included, struct buf *out) WARN_UNUSED;
 
 bool acl_channels_default(const struct acl *a);
 

@@ -358,7 +358,7 @@ void cluster_service_set_source(struct cluster_service *s, const char *address)
 void cluster_service_configure(struct cluster_service *s, const struct cluster_config *config, uint64_t send_buffer_max)
 {
     bus_set_send_buffer_max(s->bus, send_buffer_max);
-    if (!txn_open_in_this_thread()) {
+    if (!txn_open_in_this_thread() && !node_loading(s->node, NULL)) {
         cluster_service_step(s, &(struct cluster_event){.type = CLUSTER_EVENT_CONFIG, .config = config}, NULL, NULL);
         return;
     }
@@ -368,11 +368,6 @@ void cluster_service_configure(struct cluster_service *s, const struct cluster_c
     check(s->put_off != NULL);
     *s->put_off = *config;
     pthread_mutex_unlock(&s->core_lock);
-}
-
-bool cluster_service_speaks_tls(const struct cluster_service *s)
-{
-    return s->speaks_tls;
 }
 
 void cluster_service_set_tls(struct cluster_service *s, struct tls_context *take_tls)

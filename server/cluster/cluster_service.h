@@ -89,11 +89,10 @@ bool cluster_service_may_write(const struct cluster_service *s);
 
 /* bind-source-addr, for links to come. */
 void cluster_service_set_source(struct cluster_service *s, const char *address);
-/* CONFIG SET of a cluster-* directive. */
+/* CONFIG SET of a cluster-* directive. Inside a transaction and during loading, it applies at the next tick. */
 void cluster_service_configure(struct cluster_service *s, const struct cluster_config *config, uint64_t send_buffer_max);
 
-/* The bus speaks TLS (tls-cluster at the start). With other certificates: for links to come. */
-bool cluster_service_speaks_tls(const struct cluster_service *s);
+/* With tls-cluster: new links of the bus use these certificates. */
 void cluster_service_set_tls(struct cluster_service *s, struct tls_context *take_tls);
 
 /* A message of this node's clients, to the other nodes, or to those of its shard. At once; slots may be locked. */

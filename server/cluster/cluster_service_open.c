@@ -175,7 +175,7 @@ static enum err bus_make(struct cluster_service *s, const struct cluster_service
     if (s->speaks_tls && options->config.tls_port == 0)
         return err_set(ERR_INVALID, "tls-cluster needs a tls-port, from which the bus port is derived");
     if (s->speaks_tls)
-        TRY(tls_context_from_settings(node_config(s->node), &bus.take_tls));
+        TRY(tls_settings_load(node_tls(s->node), &bus.take_tls));
     return bus_open(&bus, &s->bus);
 }
 

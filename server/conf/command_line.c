@@ -11,8 +11,13 @@
 
 static void file_remember(struct config *c, const char *path)
 {
+    char *here = path[0] != '/' ? getcwd(NULL, 0) : NULL;
+
     free(c->file);
+    free(c->named);
     c->file = realpath(path, NULL);
+    check(asprintf(&c->named, "%s%s%s", here != NULL ? here : "", here != NULL ? "/" : "", path) >= 0);
+    free(here);
 }
 
 /* A value that begins with -- as well, because no option has that name: --masterauth --x7 */
@@ -32,7 +37,7 @@ static enum err read_option(struct config *c, int argc, char **argv, int *used)
 {
     char **words = NULL, *equals;
     struct buf line = {0};
-    size_t count = 0;
+    size_t count = 0, option;
     enum err e;
     int end = 1;
 
@@ -56,6 +61,8 @@ static enum err read_option(struct config *c, int argc, char **argv, int *used)
         e = config_include(c, words[1], 0);
     else
         e = config_apply(c, slice_str(count > 0 ? words[0] : ""), words + 1, count > 0 ? count - 1 : 0);
+    if (e == OK && count > 0 && (option = option_find(slice_str(words[0]))) != SIZE_MAX)
+        atomic_store(&c->values[option].changed, true);
     if (e == ERR_INVALID && strncmp(err_text(), "***", 3) != 0) {
         buf_append_str(&line, count > 0 ? words[0] : "--");
         for (size_t i = 1; i < count; i++)

@@ -205,8 +205,10 @@ void config_free(struct config *c)
 {
     if (c == NULL)
         return;
-    for (size_t i = 0; i < option_count; i++)
+    for (size_t i = 0; i < option_count; i++) {
         buf_free(&c->values[i].text);
+        buf_free(&c->values[i].included);
+    }
     while (c->listeners != NULL) {
         struct listener *l = c->listeners;
 
@@ -214,6 +216,7 @@ void config_free(struct config *c)
         free(l);
     }
     free(c->file);
+    free(c->named);
     buf_free(&c->notes);
     pthread_mutex_destroy(&c->change);
     pthread_mutex_destroy(&c->lock);
@@ -295,15 +298,20 @@ const char *config_file(const struct config *c)
 
 /* ---- Changing ---- */
 
-void config_on_change(struct config *c, const char *name, config_changed *fn, void *context)
+void config_on_change(struct config *c, const char *name, enum config_stage stage, config_changed *fn, void *context)
 {
     struct listener *l = malloc(sizeof *l), **last = &c->listeners;
 
     check(l != NULL);
-    *l = (struct listener){config_index(name), fn, context, NULL};
-    while (*last != NULL)
+    while (*last != NULL && (*last)->stage <= stage)
         last = &(*last)->next;
+    *l = (struct listener){config_index(name), stage, fn, context, *last};
     *last = l;
+}
+
+bool config_differs(const struct config *c, const char *name)
+{
+    return c->values[config_index(name)].differs;
 }
 
 static bool concerns(const struct listener *l, const struct config_change *changes, size_t count, size_t *which)
@@ -326,13 +334,15 @@ static bool was_told(const struct config *c, const struct listener *l, const str
     return false;
 }
 
-static enum err tell(struct config *c, const struct config_change *changes, size_t count, size_t *failed)
+/* *last is the last listener that was told. */
+static enum err tell(struct config *c, const struct config_change *changes, size_t count, size_t *failed, const struct listener **last)
 {
     size_t which;
 
     for (const struct listener *l = c->listeners; l != NULL; l = l->next)
         if (concerns(l, changes, count, &which) && !was_told(c, l, changes, count)) {
             *failed = which;
+            *last = l;
             TRY(l->fn(l->context, c));
         }
     return OK;
@@ -376,6 +386,7 @@ static void store_all(struct config *c, const struct config_change *changes, siz
     for (size_t i = 0; i < count; i++) {
         value_store(c, changes[i].option, buf_slice(&drafts[i].text), drafts[i].number);
         atomic_store(&c->values[changes[i].option].set, true);
+        c->values[changes[i].option].differs = !slice_equal(buf_slice(&drafts[i].text), buf_slice(&drafts[i].before));
     }
     pthread_mutex_unlock(&c->lock);
 }
@@ -390,18 +401,21 @@ static void restore_all(struct config *c, const struct config_change *changes, s
     pthread_mutex_unlock(&c->lock);
 }
 
-/* Somebody cannot live with the change: everything as it was, and all are told so. */
+/* Restores the old values, and tells the listeners that have seen the new ones, up to the one that has refused them. */
 static enum err take_back(struct config *c, const struct config_change *changes, size_t count,
-                          const struct draft *drafts, enum err e)
+                          const struct draft *drafts, const struct listener *last, enum err e)
 {
     char why[256];
-    size_t ignored;
+    size_t which;
 
     snprintf(why, sizeof why, "%s", err_text());
+    check(last->stage != CONFIG_APPLY);
     restore_all(c, changes, count, drafts);
-    if (tell(c, changes, count, &ignored) != OK)
-        log_event(LOG_WARNING, "a setting could not be restored: option=%s error=\"%s\"",
-                  option_table[changes[ignored].option].name, err_text());
+    for (const struct listener *l = c->listeners; l != last->next; l = l->next)
+        if (l->stage != CONFIG_CHECK && concerns(l, changes, count, &which) && !was_told(c, l, changes, count) &&
+            l->fn(l->context, c) != OK)
+            log_event(LOG_WARNING, "a setting could not be restored: option=%s error=\"%s\"",
+                      option_table[changes[which].option].name, err_text());
     return err_set(e, "%s", why);
 }
 
@@ -418,9 +432,11 @@ enum err config_set(struct config *c, const struct config_change *changes, size_
         e = prepare(c, changes, i, may_protected, &drafts[i]);
     }
     if (e == OK) {
+        const struct listener *last = NULL;
+
         store_all(c, changes, count, drafts);
-        if ((e = tell(c, changes, count, failed)) != OK)
-            e = take_back(c, changes, count, drafts, e);
+        if ((e = tell(c, changes, count, failed, &last)) != OK)
+            e = take_back(c, changes, count, drafts, last, e);
     }
     for (size_t i = 0; i < count && e == OK; i++) {
         atomic_store(&c->values[changes[i].option].changed, true);

@@ -130,15 +130,25 @@ struct config_change {
 
 /*
  * All or nothing. *failed is the index of the change that was refused; err_text says why ("argument must be a memory
- * value", "can't set immutable config" ...). Change callbacks run afterwards, in the order of registration; one that
- * answers an error takes the whole change back. may_protected: the caller may change OPTION_PROTECTED ones.
+ * value", "can't set immutable config" ...). Change callbacks run afterwards, by stage and then in the order of registration;
+ * one that answers an error takes the whole change back. may_protected: the caller may change OPTION_PROTECTED ones.
  */
 enum err config_set(struct config *c, const struct config_change *changes, size_t count, bool may_protected,
                     size_t *failed) WARN_UNUSED;
 
+/* After a failure, the callbacks that have already run are called again with the old values. */
+enum config_stage {
+    CONFIG_CHECK,  /* may refuse, and changes nothing */
+    CONFIG_TRY,    /* may fail; the call with the old values undoes it */
+    CONFIG_RECORD, /* may fail, and cannot be undone after a success, so there is only one such callback */
+    CONFIG_APPLY,  /* does not fail */
+};
+
 typedef enum err config_changed(void *context, struct config *c);
 /* Before the first config_set. fn is called once per config_set, however many of its options changed. */
-void config_on_change(struct config *c, const char *name, config_changed *fn, void *context);
+void config_on_change(struct config *c, const char *name, enum config_stage stage, config_changed *fn, void *context);
+/* In a callback of that option: false if it was set to the value that it had. */
+bool config_differs(const struct config *c, const char *name);
 
 /* CONFIG REWRITE: the file with changed lines replaced and missing ones added; comments and order stay. */
 enum err config_rewrite(struct config *c) WARN_UNUSED;
@@ -148,12 +158,12 @@ void config_note_change(struct config *c, const char *name);
 /*
  * An OPTION_MANY option whose lines change while the server runs: CONFIG REWRITE puts those that fn appends (whole ones, "user a on\n")
  * in the place of the file's. One option; before the first config_rewrite.
+ *
+ * `included` has the values that came from included files, one on each line. Those files are not rewritten. If fn returns an error because
+ * of that, the main file is still written, and config_rewrite then fails with that error.
  */
-typedef void config_lines(void *context, struct buf *out);
+typedef enum err config_lines(void *context, struct slice included, struct buf *out);
 void config_on_rewrite(struct config *c, const char *name, config_lines *fn, void *context);
-
-/* Before atomic_file_write replaces the file: what is written gets its mode and owner before it has any content. */
-void config_mode_keep(const char *file);
 
 /* All options as Markdown tables by subject: name, default, bounds, whether CONFIG SET changes it, help. */
 void config_help(struct buf *out);

@@ -11,13 +11,16 @@
 
 struct value {
     struct buf text; /* Under lock: canonical */
+    struct buf included; /* Set once: of an OPTION_MANY option, the lines of `text` that came from included files */
     atomic_int_fast64_t number;
     atomic_bool set; /* by a file, the command line or CONFIG SET */
-    atomic_bool changed; /* while the server runs */
+    bool differs; /* Under change: the last config_set of this option gave it another value */
+    atomic_bool changed; /* after the files were read: by the command line, or while the server runs */
 };
 
 struct listener {
     size_t option;
+    enum config_stage stage;
     config_changed *fn;
     void *context;
     struct listener *next;
@@ -31,6 +34,8 @@ struct config {
     config_lines *lines;        /* NULL: none */
     void *lines_context;
     char *file;                 /* Set once: absolute, or NULL */
+    char *named;                /* Set once: the same without following symbolic links */
+    int depth;                  /* While loading: of the include that is being read */
     struct buf notes;           /* While loading: lines for the log, which is not open yet */
     int64_t bus_port_offset, bus_port; /* While loading: TOML's; the port that it gave. 0: not said */
     bool tls_enabled, tls_disabled; /* While loading: what TOML said; both false: nothing */

@@ -182,6 +182,8 @@ enum err config_apply(struct config *c, struct slice name, char **words, size_t 
         value_store(c, option, buf_slice(&text), number);
         pthread_mutex_unlock(&c->lock);
         atomic_store(&c->values[option].set, true);
+        if (c->depth > 0 && (option_table[option].flags & OPTION_MANY) != 0)
+            buf_append(&c->values[option].included, text.data + old.size, text.size - old.size);
     }
     config_words_free(parts, part_count);
     buf_free(&old);
@@ -229,6 +231,25 @@ static int stops_at(const char *folder, int error)
     return error != ENOENT && error != ENOTDIR && strstr(folder, "lost+found") == NULL;
 }
 
+/* Redis changes its working directory when it reads `dir`, so its files may name later includes from there. */
+static int glob_below_dir(struct config *c, const char *pattern, glob_t *found)
+{
+    struct buf dir = {0}, whole = {0};
+    int result;
+
+    for (const char *at = config_string(c, "dir", &dir); *at != '\0'; at++) {
+        if (strchr("*?[\\", *at) != NULL)
+            buf_append_byte(&whole, '\\');
+        buf_append_byte(&whole, (uint8_t)*at);
+    }
+    buf_append_format(&whole, "%s/%s", whole.size > 0 ? "" : ".", pattern);
+    buf_append_byte(&whole, 0);
+    result = glob((const char *)whole.data, 0, stops_at, found);
+    buf_free(&dir);
+    buf_free(&whole);
+    return result;
+}
+
 /* A pattern that matches nothing includes nothing, as in Redis. A folder that cannot be read may hold the password, so it is an error. */
 enum err config_include(struct config *c, const char *pattern, int depth)
 {
@@ -238,10 +259,17 @@ enum err config_include(struct config *c, const char *pattern, int depth)
 
     if (depth >= INCLUDE_DEPTH_MAX)
         return err_set(ERR_INVALID, "includes are nested too deeply");
-    if ((result = glob(pattern, 0, stops_at, &found)) == GLOB_ABORTED)
+    result = glob(pattern, 0, stops_at, &found);
+    if (result == GLOB_NOMATCH && pattern[0] != '/')
+        result = glob_below_dir(c, pattern, &found);
+    if (result == GLOB_ABORTED)
         return ERR_IO;
-    if (result != 0)
-        return strpbrk(pattern, "*?[") != NULL ? OK : config_read_path(c, pattern, depth + 1);
+    if (result != 0 && strpbrk(pattern, "*?[") == NULL)
+        return config_read_path(c, pattern, depth + 1);
+    if (result != 0) {
+        config_note(c, "include %s matches no file", pattern);
+        return OK;
+    }
     for (size_t i = 0; i < found.gl_pathc && e == OK; i++)
         e = config_read_path(c, found.gl_pathv[i], depth + 1);
     globfree(&found);
@@ -402,11 +430,14 @@ enum err config_read_path(struct config *c, const char *path, int depth)
 {
     struct buf bytes = {0}, text = {0};
     enum err e = file_read(path, &bytes);
+    int outer_depth = c->depth;
 
+    c->depth = depth;
     if (e == OK && ends_in(path, ".toml"))
         e = config_read_toml(c, path, buf_slice(&bytes));
     else if (e == OK && (e = config_text_of(c, path, buf_slice(&bytes), &text)) == OK)
         e = read_text(c, path, buf_slice(&text), depth);
+    c->depth = outer_depth;
     buf_free(&bytes);
     buf_free(&text);
     return e;

@@ -145,7 +145,7 @@ enum err certificates_new(struct config *c, struct certificates **out)
     pthread_mutex_init(&all->lock, NULL);
     all->current = first;
     for (size_t i = 0; i < sizeof settings / sizeof settings[0]; i++)
-        config_on_change(c, settings[i], reload, all);
+        config_on_change(c, settings[i], CONFIG_TRY, reload, all);
     *out = all;
     return OK;
 }

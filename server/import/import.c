@@ -5,6 +5,7 @@
 
 #include <errno.h>
 #include <fcntl.h>
+#include <fnmatch.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -80,6 +81,7 @@ enum err import_prepare(struct node *n, struct import **out)
     if (e == OK || e == ERR_NOT_FOUND)
         import_report_aside(n, e == OK ? i : NULL);
     if (e == OK && (e = atomic_file_write(vfs_posix(), n->dir, IMPORT_MARK, slice_str(i->files[0].path))) == OK) {
+        import_note_leftover(n, i->files[0].path);
         *out = i;
         return OK;
     }
@@ -139,14 +141,20 @@ static enum err on_progress(void *context, uint64_t keys, uint64_t bytes)
     return import_progress(context, keys, bytes);
 }
 
-/* The position that all keys of the RDB part get: a mark of its own in the log, which is empty. */
+/*
+ * The position that all keys of the RDB part get: a mark of its own in the log, which is empty. The log then begins after the mark, as
+ * after a full sync. A log that begins at 0 would seem to hold all data, and a start would rebuild a lost store from it.
+ */
 static enum err mark_position(struct node *n, lsn_t *lsn)
 {
     static const char ping[] = "*1\r\n$4\r\nPING\r\n";
     const struct journal_effect effect = {.bytes = sizeof ping - 1, .slot = SLOT_NODE, .kind = JOURNAL_MARK};
+    struct history history;
 
     *lsn = n->journal.append(n->journal.context, &effect, 1, slice_of(ping, sizeof ping - 1), NULL) + sizeof ping - 1;
-    return n->journal.sync(n->journal.context, *lsn);
+    TRY(n->journal.sync(n->journal.context, *lsn));
+    wal_history(n->wal, &history);
+    return wal_reset(n->wal, history.replid, *lsn, -1);
 }
 
 /* A base may be an append-only file itself, and an append-only file may begin with an RDB part. */
@@ -239,6 +247,8 @@ enum err import_base(struct import *i, struct node *n)
     e = begins_as_rdb(&i->files[0], &rdb);
     if (e == OK && !rdb && i->count == 1 && i->files[0].base)
         e = err_set(ERR_CORRUPT, "offset 0: neither an RDB file nor an append-only file (*.aof)");
+    if (e == OK && !rdb && fnmatch("*.base.rdb", i->files[0].path, 0) == 0) /* an empty one would pass as a file without commands */
+        e = err_set(ERR_CORRUPT, "offset 0: not an RDB file");
     if (e == OK && rdb)
         e = load_base(i, n, &i->files[0]);
     return e == OK || e == ERR_CLOSED ? e : err_context(e, "import of %s", i->files[0].path);

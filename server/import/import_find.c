@@ -13,6 +13,7 @@
 
 #include "base/check.h"
 #include "base/folder.h"
+#include "base/log.h"
 #include "base/num.h"
 #include "persistence/atomic_file.h"
 #include "persistence/vfs.h"
@@ -192,8 +193,6 @@ static bool dump_first(const struct node *n, const struct found *f)
     return is_later(f->dump_file.st_mtim, f->append_time);
 }
 
-/* ---- Named on purpose ---- */
-
 struct manifests {
     char first[256];
     unsigned count;
@@ -208,6 +207,54 @@ static enum err count_manifest(void *context, const char *path, const char *name
         snprintf(m->first, sizeof m->first, "%s", name);
     return OK;
 }
+
+static enum err find_orphan(void *context, const char *path, const char *name)
+{
+    struct stat about;
+
+    (void)context;
+    if (fnmatch("temp-*", name, 0) == 0 || fnmatch("*.@(base.rdb|base.aof|incr.aof)", name, FNM_EXTMATCH) != 0)
+        return OK;
+    TRY(file_stat(path, &about));
+    return about.st_size > 0 ? ERR_EXISTS : OK;
+}
+
+/* Append-only files that have lost their manifest cannot be read. A dump stands in for them only if it is newer. */
+static enum err check_orphans(struct node *n, const struct found *f)
+{
+    struct manifests m = {.count = 0};
+    struct timespec latest = {0};
+    enum err e;
+
+    if (config_is_set(n->config, "appendonly") && !config_bool(n->config, "appendonly"))
+        return OK;
+    TRY(folder_list_if_any(f->manifest_dir, &m, count_manifest));
+    if (m.count > 0)
+        return OK;
+    if ((e = folder_list_if_any(f->manifest_dir, NULL, find_orphan)) != ERR_EXISTS)
+        return e;
+    TRY(folder_list(f->manifest_dir, &latest, note_latest_time));
+    if (f->dump_file.st_size == 0 || is_later(latest, f->dump_file.st_mtim))
+        return err_set(ERR_CORRUPT, "%s has data files but no manifest: copy it again, or remove it", f->manifest_dir);
+    log_event(LOG_WARNING, "import: %s has no manifest, and is not read", f->manifest_dir);
+    return OK;
+}
+
+/* Nothing can be imported. ERR_NOT_FOUND, unless the dump is what a failed copy has left. */
+static enum err check_empty_dump(struct node *n, const struct found *f)
+{
+    bool appends = config_is_set(n->config, "appendonly") && config_bool(n->config, "appendonly");
+    struct stat about;
+
+    if (!S_ISREG(f->dump_file.st_mode) && (lstat(f->dump, &about) != 0 || stat(f->dump, &about) == 0))
+        return ERR_NOT_FOUND;
+    if (S_ISREG(f->dump_file.st_mode) && !appends) /* Redis refuses it too */
+        return err_set(ERR_CORRUPT, "%s is empty: copy it again, or remove it to start empty", f->dump);
+    log_event(LOG_WARNING, "import: %s is empty or links to a missing file, so this node starts without data", f->dump);
+    return ERR_NOT_FOUND;
+}
+
+/* ---- Named on purpose ---- */
 
 /* An append-only folder has one manifest. */
 static enum err named_dir(struct import *i, const char *path)
@@ -264,8 +311,9 @@ enum err import_find(struct import *i, struct node *n)
             return OK;
         }
     }
+    TRY(check_orphans(n, &f));
     if (f.dump_file.st_size == 0)
-        return ERR_NOT_FOUND;
+        return check_empty_dump(n, &f);
     file_add(i, f.dump, &f.dump_file, true);
     return OK;
 }

@@ -39,19 +39,19 @@ static bool is_there(const char *dir, const char *name)
 
 /* ---- Cairn's own ---- */
 
-static bool is_segment(const char *name)
+static bool is_log_file(const char *name)
 {
     uint32_t generation;
     lsn_t first;
 
-    return segment_name_parse(name, &generation, &first);
+    return segment_name_parse(name, &generation, &first) || strcmp(name, "history") == 0;
 }
 
-static enum err find_segment(void *context, const char *path, const char *name)
+static enum err find_log_file(void *context, const char *path, const char *name)
 {
     (void)context;
     (void)path;
-    return is_segment(name) ? ERR_EXISTS : OK;
+    return is_log_file(name) ? ERR_EXISTS : OK;
 }
 
 enum err import_folder_has_data(const char *dir, bool *out)
@@ -62,7 +62,7 @@ enum err import_folder_has_data(const char *dir, bool *out)
 
     vfs_path(log, dir, "log");
     if ((e = folder_stat(log, &about)) == OK && S_ISDIR(about.st_mode))
-        e = folder_list(log, NULL, find_segment);
+        e = folder_list(log, NULL, find_log_file);
     if (e == OK || e == ERR_NOT_FOUND)
         return folder_has(dir, "store/CURRENT", out);
     if (e != ERR_EXISTS)
@@ -88,7 +88,7 @@ static enum err remove_store_file(void *context, const char *path, const char *n
 static enum err remove_log_file(void *context, const char *path, const char *name)
 {
     (void)context;
-    return is_segment(name) || strcmp(name, "history") == 0 ? remove_file(path) : OK;
+    return is_log_file(name) ? remove_file(path) : OK;
 }
 
 /* CURRENT goes last, so that the next start recognises what a crash leaves. The folder stays: it may be a mount point or a link. */
@@ -286,19 +286,31 @@ static void note_found(struct node *n, const char *name)
         log_event(LOG_WARNING, "import: cannot record the import: file=%s error=\"%s\"", name, err_text());
 }
 
+/* The name under which the dump notes record a file. */
+static const char *noted_name(const struct node *n, const char *path)
+{
+    return is_inside(n->dir, path) ? path + strlen(n->dir) + 1 : path;
+}
+
+void import_note_leftover(struct node *n, const char *path)
+{
+    enum dump_origin origin = dump_origin(n->dir, noted_name(n, path));
+
+    n->imports_leftover = origin == DUMP_WRITTEN || origin == DUMP_IMPORTED;
+    if (n->imports_leftover)
+        log_event(LOG_WARNING, "import: this directory has had data before, and %s may be older than that", path);
+}
+
 void import_note(struct node *n, const struct import *i)
 {
     struct buf text = {0};
-    size_t size = strlen(n->dir);
 
     if (!dump_notes_exist(n->dir) && dump_note(n->dir, NULL, DUMP_FOUND) != OK)
         log_event(LOG_WARNING, "import: cannot read the record of earlier imports: error=\"%s\"", err_text());
     each_named(n, note_found);
     for (size_t f = 0; i != NULL && f < i->count; f++) {
-        const char *path = i->files[f].path;
+        const char *path = noted_name(n, i->files[f].path);
 
-        if (is_inside(n->dir, path))
-            path += size + 1;
         if (dump_note(n->dir, path, DUMP_IMPORTED) != OK)
             log_event(LOG_WARNING, "import: cannot record the import: file=%s error=\"%s\"", path, err_text());
     }
@@ -317,17 +329,54 @@ static void report_unknown(struct node *n, const char *name)
                                "cairn-server --dir NEW-FOLDER --import %s", path, path);
 }
 
+static enum err find_changed(void *node, const char *path, const char *name)
+{
+    const struct node *n = node;
+
+    (void)name;
+    return dump_changed_since_import(n->dir, noted_name(n, path)) ? ERR_EXISTS : OK;
+}
+
+/* The path names an append-only directory or its manifest. Neither changes when commands are appended to one of the files. */
+static bool has_changed_files(struct node *n, const char *path)
+{
+    char dir[VFS_PATH_MAX];
+    enum err e;
+
+    snprintf(dir, sizeof dir, "%s", path);
+    if (fnmatch("*/?*.manifest", dir, 0) == 0)
+        *strrchr(dir, '/') = '\0';
+    e = folder_list_if_any(dir, n, find_changed);
+    if (e != OK && e != ERR_EXISTS) /* a node that has its data must not depend on the old source */
+        log_event(LOG_WARNING, "import: cannot tell whether %s has changed: error=\"%s\"", dir, err_text());
+    return e == ERR_EXISTS;
+}
+
+static void report_changed_files(struct node *n)
+{
+    struct buf name = {0};
+    char dir[VFS_PATH_MAX];
+
+    vfs_path(dir, n->dir, config_string(n->config, "appenddirname", &name));
+    buf_free(&name);
+    if (has_changed_files(n, dir))
+        log_event(LOG_WARNING, "%s has changed since it was imported, and is not read again. To load it: "
+                               "cairn-server --dir NEW-FOLDER --import %s", dir, dir);
+}
+
 enum err import_not_needed(struct node *n)
 {
     struct buf text = {0};
     const char *path = config_string(n->config, "import", &text);
     enum err e = OK;
 
-    if (path[0] != '\0' && !dump_was_imported(n->dir, path))
+    if (path[0] != '\0' && (!dump_was_imported(n->dir, path) || has_changed_files(n, path)))
         e = err_set(ERR_INVALID, "%s has data already, so %s is not imported: choose a new directory with --dir, or start without --import",
                     n->dir, path);
     else if (path[0] != '\0')
         log_event(LOG_NOTICE, "import: %s was imported by an earlier start", path);
+    else
+        report_changed_files(n);
     buf_free(&text);
     if (e == OK && !dump_notes_exist(n->dir)) /* of a version that kept none: nobody knows what is whose */
         import_note(n, NULL);

@@ -50,6 +50,8 @@ enum err import_mark_remove(struct node *n) WARN_UNUSED;
 void import_report_aside(struct node *n, const struct import *i);
 /* Remembers the dumps that are there, and the ones that were imported. */
 void import_note(struct node *n, const struct import *i);
+/* Sets node_imports_leftover and warns if the directory has saved or imported this file before: its lost data may have been newer. */
+void import_note_leftover(struct node *n, const char *path);
 /* The folder has data: logs the dumps that somebody put there since. ERR_INVALID: --import names one that is not in these data. */
 enum err import_not_needed(struct node *n) WARN_UNUSED;
 

@@ -25,7 +25,7 @@
 
 #define SCRUB_ROW SLICE_LITERAL("scrub")
 
-enum { LOOK_MS = 50, TIDY_MS = 1000 };
+enum { LOOK_MS = 50, TIDY_MS = 1000, PRESENCE_MS = 60000 };
 
 static const char *const result_names[] = {"none", "ok", "damaged", "failed"};
 
@@ -103,13 +103,17 @@ static void tick(void *context, msec_t now_ms)
     (void)now_ms;
     if (wal_take_suspicion(node_wal(i->node)))
         atomic_store(&i->log_suspect, true);
+    if (clock_steady_ms() - i->presence_asked_ms >= PRESENCE_MS) {
+        i->presence_asked_ms = clock_steady_ms();
+        atomic_store(&i->presence_wanted, true);
+    }
     if (interval_s > 0 && now_s() - atomic_load(&i->due_from_s) >= interval_s)
         (void)integrity_scrub_start(i);
     if (i->running && atomic_exchange(&i->thread_done, false)) {
         pthread_join(i->thread, NULL);
         i->running = false;
     }
-    if (!i->running && (atomic_load(&i->scrub) != SCRUB_IDLE || atomic_load(&i->log_suspect) ||
+    if (!i->running && (atomic_load(&i->scrub) != SCRUB_IDLE || atomic_load(&i->log_suspect) || atomic_load(&i->presence_wanted) ||
                         store_has_suspects(node_store(i->node)) || integrity_is_damaged(i->node)))
         i->running = thread_start(&i->thread, "scrub", run, i) == OK; /* else the next tick tries again */
 }
@@ -151,8 +155,9 @@ static void section(void *context, struct buf *out)
     struct store_damage d;
 
     store_damage(node_store(i->node), &d);
+    d.files += atomic_load(&i->manifest_damaged);
     buf_append_format(out, "damaged:%d\r\ndamaged_store_files:%" PRIu64 "\r\ndamaged_log:%d\r\ndamage_skipped_changes:%d\r\n",
-                      integrity_is_damaged(i->node), d.files, wal_damaged_end(node_wal(i->node)) > 0, d.incomplete);
+                      integrity_is_damaged(i->node) || d.files > 0, d.files, wal_damaged_end(node_wal(i->node)) > 0, d.incomplete);
     buf_append_format(out, "damaged_files_found:%" PRIu64 "\r\ndamage_failed_reads:%" PRIu64 "\r\ndamage_last_error:%s\r\n",
                       d.found + atomic_load(&i->log_found), d.failed_reads, d.last_error);
     buf_append_format(out, "scrub_in_progress:%d\r\nscrub_done_bytes:%" PRIu64 "\r\nscrub_total_bytes:%" PRIu64 "\r\n", running,
@@ -186,10 +191,28 @@ struct integrity *integrity_new(struct node *n)
 
     check(i != NULL);
     i->node = n;
+    i->presence_asked_ms = clock_steady_ms();
     schedule_load(i);
     watch_section_add(node_watch(n), "integrity", section, i);
     node_add_tick(n, tick, i);
     return i;
+}
+
+enum err integrity_before_close(struct node *n)
+{
+    struct wal *wal = node_wal(n);
+
+    wal_stop_sealing(wal);
+    TRY(wal_write(wal));
+    TRY(wal_check_presence(wal, SIZE_MAX));
+    if (wal_damaged_end(wal) > 0) {
+        TRY(set_drain(node_set(n)));
+        wal_drop_unneeded(wal);
+    }
+    if (wal_damaged_end(wal) > 0)
+        return err_set(ERR_CORRUPT, "the damaged segments of the log could not be removed");
+    TRY(store_check_presence(node_store(n)));
+    return store_check_own_manifest(node_store(n));
 }
 
 void integrity_free(struct integrity *i)

@@ -21,6 +21,9 @@ struct node;
 struct integrity *integrity_new(struct node *n);
 void integrity_free(struct integrity *i); /* store and log are still open; accepts NULL */
 
+/* After the last write: removes damaged and lost segments from the log. It fails if files that the next start needs are gone. */
+enum err integrity_before_close(struct node *n) WARN_UNUSED;
+
 /* Whether a file of the store or of the log is damaged now. */
 bool integrity_is_damaged(struct node *n);
 

@@ -7,6 +7,7 @@
 #include <pthread.h>
 #include <stdatomic.h>
 
+#include "base/types.h"
 #include "server/integrity/integrity.h"
 
 enum scrub_state { SCRUB_IDLE, SCRUB_RUNNING, SCRUB_CANCELLED };
@@ -17,10 +18,11 @@ struct integrity {
     /* The main thread's */
     pthread_t thread;
     bool running;
+    msec_t presence_asked_ms;
     /* The thread's */
     int64_t paced_until_us; /* CLOCK_MONOTONIC */
     /* Any thread */
-    atomic_bool stopping, thread_done, log_suspect, salvaging;
+    atomic_bool stopping, thread_done, log_suspect, salvaging, presence_wanted, manifest_damaged;
     atomic_int scrub, result;             /* enum scrub_state; enum scrub_result of the last one */
     _Atomic int64_t due_from_s;           /* unix time from which scrub-interval counts */
     _Atomic int64_t finished_s;           /* unix time of the last scrub that read everything; 0: none */

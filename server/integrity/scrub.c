@@ -133,8 +133,24 @@ static enum err check_log(struct integrity *i, store_pace *pace)
 
 /* ---- Both ---- */
 
+static enum err check_manifest(struct integrity *i)
+{
+    enum err e = store_check_own_manifest(node_store(i->node));
+
+    if (e != OK && e != ERR_CORRUPT) /* the cause may pass, as a lack of descriptors does */
+        return e;
+    atomic_store(&i->manifest_damaged, e != OK);
+    if (e != OK)
+        log_event(LOG_WARNING, "store_manifest_damaged error=\"%s\": fail over or SAVE before this node stops", err_text());
+    return e;
+}
+
 void scrub_suspects(struct integrity *i)
 {
+    if (atomic_exchange(&i->presence_wanted, false)) {
+        (void)!store_check_presence(node_store(i->node)); /* it logs and records what it finds */
+        (void)check_manifest(i);
+    }
     scrub_store_suspects(i);
     if (atomic_exchange(&i->log_suspect, false))
         (void)worse(SCRUB_CLEAN, check_log(i, full_speed));
@@ -146,7 +162,7 @@ enum scrub_result scrub_all(struct integrity *i)
     struct store_live_file *files;
     struct wal_figures log;
     size_t count = store_live_files(store, &files);
-    enum scrub_result result = SCRUB_CLEAN;
+    enum scrub_result result = worse(SCRUB_CLEAN, check_manifest(i));
     uint64_t total, done = 0;
 
     wal_figures(node_wal(i->node), &log);

@@ -39,7 +39,7 @@ struct socket {
 };
 
 struct listener {
-    struct listener_options options; /* Set once, but tls */
+    struct listener_options options; /* Set once */
     struct socket sockets[SOCKETS_MAX];
     size_t count;
     uv_timer_t retry; /* runs while nothing is accepted */
@@ -89,7 +89,7 @@ static void accepted(struct socket *socket, int fd)
                       "protected-mode no' over a loopback connection or start the server with '--protected-mode no'.\r\n");
         return;
     }
-    if ((socket->flags & CLIENT_FLAG_TLS) != 0 && (tls = tls_accept(l->options.tls, fd)) == NULL) {
+    if ((socket->flags & CLIENT_FLAG_TLS) != 0 && (tls = tls_accept(l->options.tls(l->options.tls_owner), fd)) == NULL) {
         close(fd);
         return;
     }
@@ -270,8 +270,7 @@ enum err listener_open(const struct listener_options *options, struct listener *
     if (options->port != 0)
         e = bind_port(l, options->port, 0);
     if (e == OK && options->tls_port != 0)
-        e = options->tls == NULL ? err_set(ERR_INVALID, "tls-port needs certificates")
-                                 : bind_port(l, options->tls_port, CLIENT_FLAG_TLS);
+        e = bind_port(l, options->tls_port, CLIENT_FLAG_TLS);
     if (e == OK && options->unix_path != NULL && options->unix_path[0] != '\0')
         e = bind_unix(l, options->unix_path);
     if (e == OK && l->count == 0)
@@ -287,11 +286,6 @@ enum err listener_open(const struct listener_options *options, struct listener *
     l->options.unix_path = NULL;
     *out = l;
     return OK;
-}
-
-void listener_tls(struct listener *l, struct tls_context *tls)
-{
-    l->options.tls = tls;
 }
 
 static void handle_closed(struct listener *l)

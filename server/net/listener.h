@@ -27,14 +27,12 @@ struct listener_options {
     const char *unix_path;   /* NULL or "": none */
     const char *unix_group;  /* NULL or "": the process's own; a name or a number */
     unsigned unix_permissions; /* 0: as the umask says */
-    struct tls_context *tls; /* for tls_port; outlives the listener or is replaced by listener_tls */
+    struct tls_context *(*tls)(void *context); /* asked for each connection to tls_port; the result is borrowed */
+    void *tls_owner;                           /* its context */
 };
 
 /* ERR_IO with a text: an address cannot be bound. */
 enum err listener_open(const struct listener_options *options, struct listener **out) WARN_UNUSED;
-
-/* New connections use it. The old one may be freed, because its connections hold their own references to what they need. */
-void listener_tls(struct listener *l, struct tls_context *tls);
 
 /* Protected mode: the peer is another machine, and the default user has no password. */
 bool listener_keeps_out(struct node *n, int fd);

@@ -7,6 +7,7 @@
 #include <limits.h>
 #include <openssl/err.h>
 #include <openssl/ssl.h>
+#include <stdatomic.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -14,6 +15,7 @@
 #include "server/net/tls_certificate.h"
 
 struct tls_context {
+    atomic_uint other_owners;
     SSL_CTX *server, *client;
     struct tls_certificate certificates[TLS_ROLES];
 };
@@ -44,7 +46,7 @@ static int give_password(char *out, int size, int writing, void *context)
     return length;
 }
 
-static void set_protocols(SSL_CTX *c, const char *protocols)
+static enum err set_protocols(SSL_CTX *c, const char *protocols)
 {
     long off = SSL_OP_NO_SSLv3 | SSL_OP_NO_TLSv1 | SSL_OP_NO_TLSv1_1;
 
@@ -55,7 +57,10 @@ static void set_protocols(SSL_CTX *c, const char *protocols)
         off |= strcasestr(protocols, "TLSv1.1") == NULL ? SSL_OP_NO_TLSv1_1 : 0;
         off |= SSL_OP_NO_TLSv1;
     }
+    if ((~off & (SSL_OP_NO_TLSv1_1 | SSL_OP_NO_TLSv1_2 | SSL_OP_NO_TLSv1_3)) == 0)
+        return err_set(ERR_INVALID, "tls-protocols names none of TLSv1.1, TLSv1.2 and TLSv1.3");
     SSL_CTX_set_options(c, (uint64_t)off);
+    return OK;
 }
 
 static enum err context_fill(SSL_CTX *c, const struct tls_options *o, bool client)
@@ -65,12 +70,13 @@ static enum err context_fill(SSL_CTX *c, const struct tls_options *o, bool clien
     const char *password = client && given(o->client_key_file) ? o->client_key_password : o->key_password;
 
     SSL_CTX_set_mode(c, SSL_MODE_ENABLE_PARTIAL_WRITE | SSL_MODE_ACCEPT_MOVING_WRITE_BUFFER | SSL_MODE_RELEASE_BUFFERS);
-    set_protocols(c, o->protocols);
+    TRY(set_protocols(c, o->protocols));
     SSL_CTX_set_default_passwd_cb(c, give_password);
     SSL_CTX_set_default_passwd_cb_userdata(c, (void *)(uintptr_t)password);
     if (given(cert) && SSL_CTX_use_certificate_chain_file(c, cert) != 1)
         return failed("cannot use certificate", cert);
-    if (given(key) && SSL_CTX_use_PrivateKey_file(c, key, SSL_FILETYPE_PEM) != 1)
+    /* Loading a key compares it only with a certificate of the same algorithm. */
+    if (given(key) && (SSL_CTX_use_PrivateKey_file(c, key, SSL_FILETYPE_PEM) != 1 || SSL_CTX_check_private_key(c) != 1))
         return failed("cannot use private key", key);
     if ((given(o->ca_file) || given(o->ca_dir)) &&
         SSL_CTX_load_verify_locations(c, given(o->ca_file) ? o->ca_file : NULL, given(o->ca_dir) ? o->ca_dir : NULL) != 1)
@@ -137,9 +143,15 @@ enum err tls_context_new(const struct tls_options *o, struct tls_context **out)
     return OK;
 }
 
+struct tls_context *tls_context_share(struct tls_context *c)
+{
+    atomic_fetch_add(&c->other_owners, 1);
+    return c;
+}
+
 void tls_context_free(struct tls_context *c)
 {
-    if (c == NULL)
+    if (c == NULL || atomic_fetch_sub(&c->other_owners, 1) > 0)
         return;
     SSL_CTX_free(c->server);
     SSL_CTX_free(c->client);

@@ -22,6 +22,7 @@ struct tls_context; /* shared by all connections; replaced as a whole on reload 
 
 /* ERR_INVALID with a text: a file cannot be used. */
 enum err tls_context_new(const struct tls_options *options, struct tls_context **out) WARN_UNUSED;
+struct tls_context *tls_context_share(struct tls_context *c); /* each owner frees it */
 void tls_context_free(struct tls_context *c);
 
 enum tls_role { TLS_SERVER, TLS_CLIENT, TLS_CA, TLS_ROLES };

@@ -3,11 +3,44 @@
  */
 #include "server/net/tls_settings.h"
 
+#include <pthread.h>
+#include <stdatomic.h>
+#include <stdlib.h>
+
 #include "base/buf.h"
+#include "base/check.h"
+#include "base/log.h"
 #include "server/conf/config.h"
 #include "server/net/tls.h"
 
-enum err tls_context_from_settings(struct config *c, struct tls_context **out)
+struct tls_settings {
+    struct config *config;
+    atomic_bool trusts_any;   /* as of the last load */
+    pthread_mutex_t lock;     /* a leaf */
+    struct tls_context *last; /* NULL: none */
+    bool has_warned;          /* since `last` was made */
+};
+
+struct tls_settings *tls_settings_new(struct config *c)
+{
+    struct tls_settings *s = calloc(1, sizeof *s);
+
+    check(s != NULL);
+    s->config = c;
+    pthread_mutex_init(&s->lock, NULL);
+    return s;
+}
+
+void tls_settings_free(struct tls_settings *s)
+{
+    if (s == NULL)
+        return;
+    tls_context_free(s->last);
+    pthread_mutex_destroy(&s->lock);
+    free(s);
+}
+
+static enum err read_files(struct config *c, struct tls_context **out)
 {
     struct tls_options o = {.prefer_server_ciphers = config_bool(c, "tls-prefer-server-ciphers"),
                             .session_caching = config_bool(c, "tls-session-caching"),
@@ -39,4 +72,55 @@ enum err tls_context_from_settings(struct config *c, struct tls_context **out)
     for (size_t i = 0; i < COUNT; i++)
         buf_free(&owned[i]);
     return e;
+}
+
+static bool trusts_any_node(struct config *c)
+{
+    struct buf text = {0};
+    bool has_ca = config_string(c, "tls-ca-cert-file", &text)[0] != '\0' || config_string(c, "tls-ca-cert-dir", &text)[0] != '\0';
+
+    buf_free(&text);
+    return !has_ca && (config_bool(c, "tls-replication") || config_bool(c, "tls-cluster"));
+}
+
+enum err tls_settings_load(struct tls_settings *s, struct tls_context **out)
+{
+    bool trusts_any = trusts_any_node(s->config);
+
+    TRY(read_files(s->config, out));
+    if (!atomic_exchange(&s->trusts_any, trusts_any) && trusts_any)
+        log_event(LOG_WARNING, "tls_without_ca: the certificates of other nodes are not verified. Set tls-ca-cert-file");
+    pthread_mutex_lock(&s->lock);
+    tls_context_free(s->last);
+    s->last = tls_context_share(*out);
+    s->has_warned = false;
+    pthread_mutex_unlock(&s->lock);
+    return OK;
+}
+
+enum err tls_settings_load_or_last(struct tls_settings *s, struct tls_context **out)
+{
+    enum err e = tls_settings_load(s, out);
+    bool warns;
+
+    if (e == OK || !tls_settings_were_loaded(s))
+        return e;
+    pthread_mutex_lock(&s->lock);
+    *out = tls_context_share(s->last);
+    warns = !s->has_warned;
+    s->has_warned = true;
+    pthread_mutex_unlock(&s->lock);
+    if (warns)
+        log_event(LOG_WARNING, "tls_files_unusable error=\"%s\": connecting with the certificates that were loaded before", err_text());
+    return OK;
+}
+
+bool tls_settings_were_loaded(struct tls_settings *s)
+{
+    bool were_loaded;
+
+    pthread_mutex_lock(&s->lock);
+    were_loaded = s->last != NULL;
+    pthread_mutex_unlock(&s->lock);
+    return were_loaded;
 }

@@ -4,12 +4,24 @@
 #ifndef CAIRN_SERVER_NET_TLS_SETTINGS_H
 #define CAIRN_SERVER_NET_TLS_SETTINGS_H
 
+#include <stdbool.h>
+
 #include "base/err.h"
 
 struct config;
 struct tls_context;
+struct tls_settings; /* remembers the last context that could be made; any thread */
+
+struct tls_settings *tls_settings_new(struct config *c);
+void tls_settings_free(struct tls_settings *s);
 
 /* From the settings and the files they name, as they are now; the caller's. For connections in both directions. ERR_INVALID with a text. */
-enum err tls_context_from_settings(struct config *c, struct tls_context **out) WARN_UNUSED;
+enum err tls_settings_load(struct tls_settings *s, struct tls_context **out) WARN_UNUSED;
+
+/* The same for one outgoing connection. While the files cannot be used, as in the middle of a renewal, it gives the last good context. */
+enum err tls_settings_load_or_last(struct tls_settings *s, struct tls_context **out) WARN_UNUSED;
+
+/* Whether a load has ever succeeded. */
+bool tls_settings_were_loaded(struct tls_settings *s);
 
 #endif

@@ -110,6 +110,11 @@ struct busy *node_busy(struct node *n)
     return n->busy;
 }
 
+struct tls_settings *node_tls(struct node *n)
+{
+    return n->tls;
+}
+
 struct remotes *node_remotes(struct node *n)
 {
     return n->remotes;
@@ -148,6 +153,11 @@ int node_tls_port(const struct node *n)
 const char *node_dir(const struct node *n)
 {
     return n->dir;
+}
+
+bool node_imports_leftover(const struct node *n)
+{
+    return n->imports_leftover;
 }
 
 const char *node_config_file(const struct node *n)

@@ -23,6 +23,7 @@ struct pool;
 struct waiting;
 struct busy;
 struct remotes;
+struct tls_settings;
 struct watch;
 struct scripts;
 struct stats;
@@ -49,6 +50,7 @@ struct stats *node_stats(struct node *n);
 struct pool *node_pool(struct node *n);
 struct waiting *node_waiting(struct node *n);     /* server/run/waiting.h: clients that wait for keys */
 struct busy *node_busy(struct node *n);           /* server/run/busy.h: keys and slots on their way to another server */
+struct tls_settings *node_tls(struct node *n);    /* server/net/tls_settings.h */
 struct remotes *node_remotes(struct node *n);     /* server/net/remote.h: connections to other servers, kept */
 struct watch *node_watch(struct node *n);         /* slow log, latency events, rates: server/stat */
 
@@ -195,6 +197,8 @@ bool node_loading(const struct node *n, struct node_loading *out); /* out may be
 /* What the start took over from Redis (server/import.h): keys of an RDB part, and those left out because their time had passed. Not
  * while it loads. */
 void node_imported(const struct node *n, uint64_t *keys, uint64_t *expired);
+/* Whether this start has found the log and the store gone, and imports a file that the directory had saved or imported before. */
+bool node_imports_leftover(const struct node *n);
 
 enum shutdown_how {
     SHUTDOWN_DEFAULT = 0,

@@ -49,6 +49,7 @@ struct node {
     struct watch *watch;
     struct scripts *scripts;
     struct remotes *remotes;
+    struct tls_settings *tls;
     struct cluster_service *cluster_service;
     struct moves *moves;
     struct acl *acl;
@@ -59,11 +60,14 @@ struct node {
     struct integrity *integrity;
     bool log_lossless; /* as the log was found */
     struct import *import; /* what is taken over from Redis at the first start; NULL: nothing */
+    bool imports_leftover; /* node_imports_leftover */
     bool is_first_start; /* the directory had no data and nothing to import, and recovery has not begun */
-    int lock_fd; /* of the data directory */
+    int lock_fd, log_lock_fd; /* of the data directory, and of the log's */
     bool spools; /* it has opened the spool (base/spool.h) */
     unsigned databases;
     bool cluster;
+    bool tls_cluster;  /* the directive as it was at the start */
+    bool is_recovered; /* Under config_hold. The node may still be `loading`, but cluster_service is set */
     atomic_int port; /* CONFIG SET may change it */
     int tls_port;
     char *dir, *config_file;

@@ -50,6 +50,9 @@ static enum err settings_read(void *context, struct config *c)
     atomic_store(&s->priority, config_int(c, "replica-priority"));
     atomic_store(&s->serve_stale, config_bool(c, "replica-serve-stale-data"));
     atomic_store(&s->announced, config_bool(c, "replica-announced"));
+    pthread_mutex_lock(&r->list_lock);
+    repl_count_good(r, clock_steady_ms());
+    pthread_mutex_unlock(&r->list_lock);
     return OK;
 }
 
@@ -89,9 +92,9 @@ static void settings_open(struct repl *r)
 
     (void)settings_read(r, c);
     read_only_settle(r, c);
-    config_on_change(c, "replica-read-only", read_only, r);
+    config_on_change(c, "replica-read-only", CONFIG_CHECK, read_only, r);
     for (size_t i = 0; i < sizeof names / sizeof *names; i++)
-        config_on_change(c, names[i], settings_read, r);
+        config_on_change(c, names[i], CONFIG_APPLY, settings_read, r);
 }
 
 size_t repl_apply_threads(struct repl *r)
@@ -116,10 +119,7 @@ static enum err redirect(struct repl *r, const struct gate *g)
     if (s->in_script || node_is_cluster(r->node) || (g->command->flags & (s->readonly ? FACT_WRITE : FACT_WRITE | FACT_READONLY)) == 0 ||
         atomic_load(&r->failover_state) != FAILOVER_NONE)
         return OK;
-    pthread_mutex_lock(&r->link_lock);
-    memcpy(host, r->host, sizeof host);
-    port = r->port;
-    pthread_mutex_unlock(&r->link_lock);
+    port = repl_master_address(r, host);
     return host[0] != '\0' ? gate_refuse(g, "REDIRECT %s:%d", host, port) : OK;
 }
 

@@ -206,7 +206,7 @@ static bool special(struct applier *a, const struct command *command, const stru
     else if (strcmp(command->name, "ping") == 0)
         repl_imports_tidy(a->repl);
     else if (strcmp(command->name, "multi") != 0 && strcmp(command->name, "exec") != 0)
-        (void)applier_run(a, command, argv, argc, applier_has_database(a) ? a->db : 0, false); /* PUBLISH, FUNCTION LOAD ... */
+        (void)applier_run(a, command, argv, argc, applier_has_database(a) ? a->db : 0, false); /* PUBLISH ... */
     mark(a, raw);
     return true;
 }
@@ -245,7 +245,7 @@ void applier_one(struct applier *a, const struct slice *argv, size_t argc, struc
 
     if (command != NULL)
         client_note_command(a->listed, command);
-    if (!plan->single && slot_command_is(argv, argc)) {
+    if (!plan->single && (slot_command_is(argv, argc) || slice_is(argv[0], "function"))) {
         applier_together(a, &(struct stream_transaction){argv, &(struct resp_request){.argc = argc, .raw = raw}, 1}, raw);
         return;
     }

@@ -1,7 +1,7 @@
 /*
  * repl_apply_multi.c - a transaction of the master's stream, or a command about whole slots, applied as one frame.
  *
- * (1) Readers, and a restart after a crash, see all changes of keys in the frame or none. Function libraries are stored outside the log.
+ * (1) Readers, and a restart after a crash, see all changes of keys in the frame or none. After a crash that holds for libraries too.
  *     They change first, with the slots locked, and once more if the master repeats the transaction.
  * (2) A frame can empty only one database for each command of the stream. So FLUSHALL deletes the keys of all databases but the largest one
  *     by one, as TRIMSLOTS deletes those of its slots.
@@ -214,7 +214,9 @@ static void apply_step(struct applier *a, const struct step *s)
         applier_refuse(a, s->argv[0], SLICE_LITERAL("unknown command"));
     else if (is_named(s, "replconf"))
         a->ack_now = true;
-    else if (!is_function(s) && !is_named(s, "ping"))
+    else if (is_function(s)) /* it has run already. Effects that differ from the master's would be logged in addition to them */
+        txn_mark(a->x.txn, s->argv, s->argc);
+    else if (!is_named(s, "ping"))
         apply_command(a, s);
 }
 

@@ -275,14 +275,19 @@ void repl_publish(struct repl *r, const struct slice *words, size_t count)
     buf_free(&text);
 }
 
-/*
- * Under list_lock: closes who is silent for too long; keeps those that wait for a copy from giving up. Returns how many are good:
- * the lag that INFO tells, in whole seconds, is at most min-replicas-max-lag.
- */
-static size_t look_after(struct repl *r, msec_t now_ms, bool keepalive)
+/* A replica is good if the lag that INFO tells, in whole seconds, is at most min-replicas-max-lag. */
+void repl_count_good(struct repl *r, msec_t now_ms)
 {
     size_t good = 0;
 
+    for (const struct replica *p = r->replicas; p != NULL; p = p->next)
+        good += !p->gone && p->state == REPLICA_ONLINE && now_ms - p->acked_ms < atomic_load(&r->settings.max_lag_ms) + 1000;
+    atomic_store(&r->good, good);
+}
+
+/* Under list_lock: closes who is silent for too long; keeps those that wait for a copy from giving up. */
+static void look_after(struct repl *r, msec_t now_ms, bool keepalive)
+{
     for (struct replica *p = r->replicas; p != NULL; p = p->next) {
         if (p->gone)
             continue;
@@ -292,9 +297,7 @@ static size_t look_after(struct repl *r, msec_t now_ms, bool keepalive)
         }
         if (p->state == REPLICA_WAITS && keepalive)
             client_push(p->client, SLICE_LITERAL("\n"));
-        good += p->state == REPLICA_ONLINE && now_ms - p->acked_ms < atomic_load(&r->settings.max_lag_ms) + 1000;
     }
-    return good;
 }
 
 /*
@@ -316,14 +319,14 @@ void repl_feed_tick(struct repl *r, msec_t now_ms)
 
     pthread_mutex_lock(&r->list_lock);
     repl_hold_update(r);
+    repl_count_good(r, now_ms);
     pthread_mutex_unlock(&r->list_lock);
     if (atomic_load(&r->listed) == 0) {
-        atomic_store(&r->good, 0);
         r->pinged_ms = now_ms; /* the period begins with the first replica */
         return;
     }
     pthread_mutex_lock(&r->list_lock);
-    atomic_store(&r->good, look_after(r, now_ms, now_ms / KEEPALIVE_MS != r->kept_alive_ms / KEEPALIVE_MS));
+    look_after(r, now_ms, now_ms / KEEPALIVE_MS != r->kept_alive_ms / KEEPALIVE_MS);
     r->kept_alive_ms = now_ms;
     if (now_ms - r->pinged_ms >= period_ms) {
         ping = somebody_hears(r, now_ms);

@@ -13,11 +13,13 @@
 #include "base/log.h"
 #include "base/words.h"
 #include "persistence/atomic_file.h"
+#include "persistence/marker.h"
 #include "persistence/vfs.h"
 #include "server/replication/repl_priv.h"
 #include "server/replication/repl_unapplied.h"
 
 #define LEDGER_FILE "slot-ledger"
+#define MARKER_FILE "has-slot-ledger" /* in the log's directory, so that it goes where the data goes */
 #define PREFIX "cairn-slots "
 
 struct repl_ledger {
@@ -89,6 +91,31 @@ static void install(struct repl_ledger *l, struct slice text, struct ledger *tak
     pthread_mutex_unlock(&l->lock);
 }
 
+/* The ledger has been saved already, so a failure here is only logged. */
+static void set_marker(struct repl *r)
+{
+    char log_dir[VFS_PATH_MAX];
+
+    vfs_path(log_dir, node_dir(r->node), "log");
+    if (marker_set(vfs_posix(), log_dir, MARKER_FILE, "This node needs the file " LEDGER_FILE " to start as a master.\n") != OK)
+        log_event(LOG_WARNING, "sync_marker_failed error=\"%s\"", err_text());
+}
+
+/* A replica gets the ledger from its master. A master without it could give back slots for which it has acknowledged writes. */
+static enum err start_without_file(struct repl *r)
+{
+    char log_dir[VFS_PATH_MAX];
+    enum err e;
+
+    if (node_is_replica(r->node))
+        return OK;
+    vfs_path(log_dir, node_dir(r->node), "log");
+    if ((e = marker_find(vfs_posix(), log_dir, MARKER_FILE)) != OK)
+        return e == ERR_NOT_FOUND ? OK : e;
+    return err_set(ERR_CORRUPT, "%s/slot-ledger is missing. Copy it from another member of the shard. If none has it, delete log/%s",
+                   node_dir(r->node), MARKER_FILE);
+}
+
 static void save(struct repl *r, struct slice text)
 {
     struct repl_ledger *l = r->ledger;
@@ -97,10 +124,13 @@ static void save(struct repl *r, struct slice text)
     pthread_mutex_lock(&l->lock);
     same = slice_equal(text, buf_slice(&l->text));
     pthread_mutex_unlock(&l->lock);
-    if (same || atomic_file_write(vfs_posix(), node_dir(r->node), LEDGER_FILE, text) == OK)
+    if (same)
         return;
-    log_event(LOG_WARNING, "cluster: cannot save " LEDGER_FILE ": %s. Stopping, because other nodes would rely on it.", err_text());
-    abort();
+    if (atomic_file_write(vfs_posix(), node_dir(r->node), LEDGER_FILE, text) != OK) {
+        log_event(LOG_WARNING, "cluster: cannot save " LEDGER_FILE ": %s. Stopping, because other nodes would rely on it.", err_text());
+        abort();
+    }
+    set_marker(r);
 }
 
 enum err repl_ledger_read(struct repl *r)
@@ -115,7 +145,9 @@ enum err repl_ledger_read(struct repl *r)
         e = err_set(ERR_CORRUPT, "%s/slot-ledger is damaged, or of a later version. Copy it from another member of the shard",
                     node_dir(r->node));
     buf_free(&text);
-    return e == ERR_NOT_FOUND ? OK : e;
+    if (e == OK) /* older versions did not set it */
+        set_marker(r);
+    return e == ERR_NOT_FOUND ? start_without_file(r) : e;
 }
 
 bool repl_ledger_take(struct repl *r, struct buf *text)

@@ -131,6 +131,13 @@ static bool hands_over(struct repl *r)
     return failover;
 }
 
+static void end_handover(struct repl *r)
+{
+    pthread_mutex_lock(&r->link_lock);
+    r->failover_psync = false;
+    pthread_mutex_unlock(&r->link_lock);
+}
+
 static enum err psync(struct repl_wire *w, const struct repl_peer_history *primary, struct buf *request, struct slice *line)
 {
     struct repl *r = w->repl;
@@ -159,9 +166,8 @@ static enum err psync(struct repl_wire *w, const struct repl_peer_history *prima
     }
     words_append(request, words, count);
     TRY(repl_wire_ask(w, request, line));
-    pthread_mutex_lock(&r->link_lock);
-    r->failover_psync = false;
-    pthread_mutex_unlock(&r->link_lock);
+    if (begins(*line, "+"))
+        end_handover(r);
     return OK;
 }
 
@@ -201,16 +207,52 @@ static enum err copy_all(struct repl_wire *w, const char *replid, lsn_t offset, 
     return repl_stream_run(w);
 }
 
+/* Whether the target, or a master that it follows now, has continued this node's history. */
+static bool has_successor(struct repl *r, const struct repl_peer_history *target)
+{
+    struct history own;
+
+    wal_history(r->wal, &own);
+    return strcmp(target->history.replid, own.replid) != 0 && history_holds(&target->history, own.replid, 0, target->tail);
+}
+
+/*
+ * A refusal does not prove that nobody has taken over, because the reply to an earlier attempt may have been lost. So this node follows
+ * a successor, and takes its role back only if INFO shows none. It asks again if it may not read INFO, or if the target has saved a new
+ * term and failed after that: then only the target can commit writes.
+ */
+static enum err failover_refused(struct repl_wire *w, struct slice line)
+{
+    struct repl *r = w->repl;
+    struct repl_peer_history target;
+    char answer[200]; /* the next reply overwrites the line */
+    bool has_new_term;
+
+    snprintf(answer, sizeof answer, "%.*s", (int)line.size, (const char *)line.data);
+    TRY(repl_lost_ask(w, &target));
+    has_new_term = target.sync_term > repl_sync_known_term(r);
+    if (target.known ? has_successor(r, &target) : strstr(answer, "can't be sent to a") != NULL) {
+        end_handover(r);
+    } else if (target.known && !has_new_term) {
+        log_event(LOG_WARNING, "failover_refused answer=\"%s\"", answer);
+        atomic_store(&r->failover_refused, true);
+    }
+    return refused("PSYNC FAILOVER", slice_str(answer));
+}
+
 static enum err talk(struct repl_wire *w)
 {
     struct repl *r = w->repl;
     struct repl_peer_history primary = {0};
     char replid[HISTORY_ID_BYTES + 1] = "";
     struct buf request = {0};
+    bool failover = hands_over(r);
     lsn_t offset = 0;
     struct slice line;
     enum err e;
 
+    if (atomic_load(&r->failover_refused))
+        return err_set(ERR_INVALID, "the target has refused FAILOVER, and this node is taking its role back");
     atomic_store(&r->link_state, REPL_LINK_HANDSHAKE);
     if (libraries_are_unconfirmed(r->node))
         r->needs_full_sync = true;
@@ -229,7 +271,7 @@ static enum err talk(struct repl_wire *w)
         r->master_is_cairn = primary.is_cairn;
         e = repl_source_check(w, &primary);
     }
-    if (e == OK && !hands_over(r))
+    if (e == OK && !failover)
         e = repl_sync_announce(w, &primary);
     if (e == OK)
         e = repl_imports_recall(r, primary.is_cairn);
@@ -245,7 +287,7 @@ static enum err talk(struct repl_wire *w)
         return copy_all(w, replid, offset, &primary);
     if (begins(line, "-" REPL_DATA_LOST))
         repl_source_lost_data(r);
-    return refused("PSYNC", line);
+    return failover ? failover_refused(w, line) : refused("PSYNC", line);
 }
 
 /* ---- The thread ---- */
@@ -324,7 +366,7 @@ static enum err secure(struct repl_wire *w)
 {
     if (!config_bool(node_config(w->repl->node), "tls-replication"))
         return OK;
-    TRY(tls_context_from_settings(node_config(w->repl->node), &w->tls_context));
+    TRY(tls_settings_load_or_last(node_tls(w->repl->node), &w->tls_context));
     w->tls = tls_connect(w->tls_context, w->fd);
     return w->tls != NULL ? OK : err_set(ERR_NO_MEMORY, "cannot set up TLS");
 }

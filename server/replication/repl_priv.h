@@ -147,7 +147,8 @@ struct repl {
     /* Any thread */
     _Atomic int link_state;   /* enum repl_link_state */
     atomic_bool whole;        /* the data is a complete copy of the primary's history */
-    atomic_bool started_empty; /* this process began as a master without any data */
+    atomic_bool started_empty; /* this process began as a master without any data, or with the following marker */
+    atomic_bool is_marked_empty; /* log/started-empty exists */
     atomic_bool restarted;    /* it started as a replica with data, and neither a stream nor a full sync has begun since */
     atomic_bool keeps_data;   /* the master has come back without its data */
     atomic_bool data_lost;    /* repl_set_data_lost */
@@ -192,6 +193,8 @@ struct repl {
 
     /* FAILOVER; under role_lock */
     _Atomic int failover_state; /* enum repl_failover_state */
+    atomic_bool failover_refused; /* set by the link, which then rests until the tick has taken the role back */
+    msec_t failover_retry_ms;     /* when to try that again after a failure */
     char failover_host[REPL_HOST_MAX];
     int failover_port;          /* 0: any replica */
     bool failover_force;
@@ -209,6 +212,7 @@ void repl_feed_wake(struct repl *r);
 void repl_mark(struct repl *r, struct slice text);
 /* About ten times a second: pings, timeouts, figures. */
 void repl_feed_tick(struct repl *r, msec_t now_ms);
+void repl_count_good(struct repl *r, msec_t now_ms); /* under list_lock: updates the count for min-replicas-to-write */
 
 /* ---- repl_serve.c ---- */
 void repl_session_end(void *repl, struct session *s);
@@ -322,6 +326,8 @@ bool repl_source_is_master(struct repl *r);
 enum err repl_source_check(struct repl_wire *w, const struct repl_peer_history *master) WARN_UNUSED;
 /* The master has answered REPL_DATA_LOST. */
 void repl_source_lost_data(struct repl *r);
+/* Another node has this node's history now, so a later start no longer counts as that of a master that came back empty. */
+void repl_source_shared(struct repl *r);
 
 /* ---- repl_role.c ---- */
 /* Under role_lock: the parts of a change of role without the link. */
@@ -329,6 +335,7 @@ enum err repl_role_follow(struct repl *r) WARN_UNUSED;
 enum err repl_role_lead(struct repl *r) WARN_UNUSED;
 /* Outside a cluster: makes this server the master and the only member of its in-sync set. Takes role_lock. */
 enum err repl_role_reset(struct repl *r) WARN_UNUSED;
+int repl_master_address(struct repl *r, char host[REPL_HOST_MAX]); /* returns the port; the host is "" if there is no master */
 void repl_failover_tick(struct repl *r, msec_t now_ms);
 const char *repl_failover_name(const struct repl *r);
 /* PSYNC ... FAILOVER of the primary: it hands over. ERR_REPLIED. */

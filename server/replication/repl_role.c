@@ -6,7 +6,7 @@
  * begins a new history before anybody can write (repl.c).
  *
  *   FAILOVER:  NONE --command, writes paused--> WAITS --replica has everything--> RUNS --+CONTINUE--> NONE
- *                ^                                | ABORT, timeout                 | ABORT
+ *                ^                                | ABORT, timeout                 | ABORT, the replica refuses
  *                '--------------------------------'--------------------------------'
  */
 #include <stdio.h>
@@ -27,7 +27,7 @@
 #include "server/replication/repl_priv.h"
 #include "server/run/call.h"
 
-enum { FAILOVER_PAUSE_MS = 24 * 3600 * 1000 };
+enum { FAILOVER_PAUSE_MS = 24 * 3600 * 1000, FAILOVER_RETRY_MS = 5000 };
 
 enum repl_link_state repl_link_state(struct repl *r)
 {
@@ -36,10 +36,9 @@ enum repl_link_state repl_link_state(struct repl *r)
 
 /* ---- Roles ---- */
 
-/* Under role_lock. From here on only the primary's stream goes into the log. */
-enum err repl_role_follow(struct repl *r)
+/* Under role_lock, after repl_source_save. From here on only the primary's stream goes into the log. */
+static void follow(struct repl *r)
 {
-    TRY(repl_source_save(r));
     node_set_replica(r->node, true);
     pthread_mutex_lock(&r->publish_lock); /* a message that is being written is in the log before the first foreign byte */
     pthread_mutex_unlock(&r->publish_lock);
@@ -51,6 +50,12 @@ enum err repl_role_follow(struct repl *r)
     atomic_store(&r->whole, false);
     if (node_clients(r->node) != NULL)
         clients_unblock_all(node_clients(r->node));
+}
+
+enum err repl_role_follow(struct repl *r)
+{
+    TRY(repl_source_save(r));
+    follow(r);
     return OK;
 }
 
@@ -132,13 +137,31 @@ enum err repl_become_replica(struct repl *r, const char *host, int port, bool *a
     return e;
 }
 
-/* Under role_lock. */
+int repl_master_address(struct repl *r, char host[REPL_HOST_MAX])
+{
+    int port;
+
+    pthread_mutex_lock(&r->link_lock);
+    memcpy(host, r->host, REPL_HOST_MAX);
+    port = r->port;
+    pthread_mutex_unlock(&r->link_lock);
+    return port;
+}
+
+/* Under role_lock. After a failure the node follows its master as before. */
 static enum err lead(struct repl *r)
 {
+    char host[REPL_HOST_MAX];
+    int port = repl_master_address(r, host);
+    enum err e;
+
     if (!node_is_replica(r->node))
         return OK;
     aim(r, "", 0, false);
-    TRY(repl_role_lead(r));
+    if ((e = repl_role_lead(r)) != OK) {
+        aim(r, host, port, atomic_load(&r->failover_state) == FAILOVER_RUNS);
+        return e;
+    }
     pthread_mutex_lock(&r->link_lock);
     pthread_cond_broadcast(&r->link_changed); /* half a copy is of no use any more */
     pthread_mutex_unlock(&r->link_lock);
@@ -158,10 +181,7 @@ enum err repl_role_reset(struct repl *r)
     enum err e;
 
     pthread_mutex_lock(&r->role_lock);
-    pthread_mutex_lock(&r->link_lock);
-    memcpy(host, r->host, sizeof host);
-    port = r->port;
-    pthread_mutex_unlock(&r->link_lock);
+    port = repl_master_address(r, host);
     if (node_is_replica(r->node))
         aim(r, "", 0, false);
     repl_sync_outwait_leases(r); /* the former master may serve reads until then */
@@ -235,6 +255,9 @@ bool repl_is_failing_over(const struct repl *r)
 
 static void failover_end(struct repl *r)
 {
+    if (!node_is_replica(r->node))
+        repl_source_remove(r);
+    atomic_store(&r->failover_refused, false);
     atomic_store(&r->failover_state, FAILOVER_NONE);
     set_expire_hold(node_set(r->node), clients_hold_writes(node_clients(r->node), 0));
 }
@@ -324,6 +347,7 @@ static enum err failover_begin(struct repl *r, struct call *c, const struct fail
     msec_t now = clock_steady_ms();
 
     TRY(failover_check(r, c, f));
+    TRY(repl_source_save(r)); /* now a full disk can still be reported to the client */
     snprintf(r->failover_host, sizeof r->failover_host, "%s", f->host);
     r->failover_port = f->has_target ? (int)f->port : 0;
     r->failover_force = f->force;
@@ -345,9 +369,7 @@ enum err repl_failover(struct repl *r, struct call *c)
     if (f.abort) {
         if (atomic_load(&r->failover_state) == FAILOVER_NONE) {
             e = reply_error(c, "ERR No failover in progress.");
-        } else {
-            if (atomic_load(&r->failover_state) == FAILOVER_RUNS)
-                must(lead(r), "aborting a failover");
+        } else if ((e = lead(r)) == OK) {
             failover_end(r);
             e = reply_ok(c);
         }
@@ -398,11 +420,7 @@ static bool step_down_at(struct repl *r, lsn_t acknowledged)
     recall_begin(node_set(r->node));
     set_between_transactions(node_set(r->node), &(struct step_down){r, acknowledged}, step_down_if_still);
     recall_end(node_set(r->node));
-    if (!node_is_replica(r->node))
-        return false;
-    atomic_store(&r->failover_state, FAILOVER_RUNS);
-    must(repl_role_follow(r), "failing over");
-    return true;
+    return node_is_replica(r->node);
 }
 
 static void waits_tick(struct repl *r, msec_t now_ms)
@@ -414,11 +432,22 @@ static void waits_tick(struct repl *r, msec_t now_ms)
 
     if (caught_up(r, ip, &port, forced) && (forced || step_down_at(r, tail))) {
         atomic_store(&r->failover_state, FAILOVER_RUNS);
+        follow(r);
         must(follow_address(r, ip, port, true), "failing over");
     } else if (late) {
         log_event(LOG_WARNING, "failover_timed_out");
         failover_end(r);
     }
+}
+
+static void take_role_back(struct repl *r, msec_t now_ms)
+{
+    if (lead(r) == OK) {
+        failover_end(r);
+        return;
+    }
+    log_event(LOG_WARNING, "failover_abort_failed error=\"%s\"", err_text());
+    r->failover_retry_ms = now_ms + FAILOVER_RETRY_MS;
 }
 
 void repl_failover_tick(struct repl *r, msec_t now_ms)
@@ -430,6 +459,8 @@ void repl_failover_tick(struct repl *r, msec_t now_ms)
         waits_tick(r, now_ms);
     } else if (atomic_load(&r->failover_state) == FAILOVER_RUNS && repl_link_state(r) == REPL_LINK_CONNECTED) {
         failover_end(r);
+    } else if (atomic_load(&r->failover_refused) && now_ms >= r->failover_retry_ms) {
+        take_role_back(r, now_ms);
     }
     pthread_mutex_unlock(&r->role_lock);
 }

@@ -66,6 +66,7 @@ void repl_session_end(void *context, struct session *s)
     pthread_mutex_lock(&r->list_lock);
     if (p->listed) {
         p->gone = true;
+        repl_count_good(r, clock_steady_ms());
         repl_hold_update(r);
     } else {
         unlink_from(&r->strays, p);
@@ -145,8 +146,10 @@ static bool silent_option(struct repl *r, struct call *c)
 
     if (c->argc < 3 || !(slice_is(c->argv[1], "ack") || slice_is(c->argv[1], "getack"))) /* GETACK: of a primary's stream only */
         return false;
-    if (repl_text_ack(c->argv, c->argc, &ack) && c->session->is_replica)
+    if (repl_text_ack(c->argv, c->argc, &ack) && c->session->is_replica) {
+        repl_source_shared(r);
         acknowledge(r, c->session, &ack);
+    }
     return true;
 }
 

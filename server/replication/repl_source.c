@@ -9,6 +9,9 @@
  * Older versions wrote only the first line and read none. Outside a cluster the configured master then counts as the source.
  *
  * The file `refused-master` has the replication ID of a master that came back empty, for as long as this replica refuses to follow it.
+ *
+ * The marker `log/started-empty` exists from a master's start without data until it has a replica or becomes one. Its former replicas
+ * may connect only after it has taken writes and has been restarted.
  */
 #include <stdio.h>
 #include <string.h>
@@ -17,12 +20,14 @@
 #include "base/log.h"
 #include "engine/set/set.h"
 #include "persistence/atomic_file.h"
+#include "persistence/marker.h"
 #include "persistence/vfs.h"
 #include "server/conf/config.h"
 #include "server/replication/repl_priv.h"
 
 #define ROLE_FILE "replica"
 #define REFUSED_FILE "refused-master"
+#define EMPTY_FILE "started-empty"
 #define HEAD "this log follows another node\nsource "
 
 /* ---- The file ---- */
@@ -104,6 +109,7 @@ enum err repl_source_note(struct repl *r)
     bool changed;
 
     refusal_end(r);
+    repl_source_shared(r);
     pthread_mutex_lock(&r->link_lock);
     name_master(r, master);
     changed = r->host[0] != '\0' && strcmp(master, r->source) != 0; /* no host: the link is being halted */
@@ -146,7 +152,27 @@ static bool has_keys(struct repl *r)
 
 void repl_source_start(struct repl *r)
 {
-    atomic_store(&r->started_empty, !node_is_replica(r->node) && wal_tail(r->wal) == 0 && !has_keys(r));
+    bool had_no_data = (wal_tail(r->wal) == 0 && !has_keys(r)) || node_imports_leftover(r->node);
+    bool is_master = !node_is_replica(r->node);
+    char log_dir[VFS_PATH_MAX];
+
+    vfs_path(log_dir, node_dir(r->node), "log");
+    if (is_master && had_no_data && !node_is_cluster(r->node) &&
+        marker_set(vfs_posix(), log_dir, EMPTY_FILE, "This master started without data and has had no replica since.\n") != OK)
+        log_event(LOG_WARNING, "cannot record that this master started without data: %s", err_text());
+    atomic_store(&r->is_marked_empty, marker_find(vfs_posix(), log_dir, EMPTY_FILE) != ERR_NOT_FOUND);
+    atomic_store(&r->started_empty, is_master && (had_no_data || atomic_load(&r->is_marked_empty)));
+}
+
+void repl_source_shared(struct repl *r)
+{
+    char log_dir[VFS_PATH_MAX];
+
+    if (!atomic_load(&r->is_marked_empty) || !atomic_exchange(&r->is_marked_empty, false))
+        return;
+    vfs_path(log_dir, node_dir(r->node), "log");
+    if (marker_clear(vfs_posix(), log_dir, EMPTY_FILE) != OK)
+        log_event(LOG_WARNING, "cannot remove the record that this master started without data: %s", err_text());
 }
 
 static bool is_unrelated(struct repl *r, const struct repl_peer_history *master)

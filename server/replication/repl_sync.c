@@ -103,6 +103,16 @@ bool repl_sync_is_settled(struct repl *r)
     return commit_gate_mode(r->sync->gate) != COMMIT_MASTER || commit_gate_position(r->sync->gate) >= wal_tail(r->wal);
 }
 
+uint64_t repl_sync_known_term(struct repl *r)
+{
+    uint64_t term;
+
+    pthread_mutex_lock(&r->sync->lock);
+    term = r->sync->view.record.term;
+    pthread_mutex_unlock(&r->sync->lock);
+    return term;
+}
+
 /* ---- The keeper ---- */
 
 void repl_sync_set_keeper(struct repl *r, const struct sync_keeper *keeper)
@@ -254,7 +264,7 @@ enum err repl_sync_open(struct repl *r)
     }
     TRY(settings_read(s, node_config(r->node)));
     for (size_t i = 0; i < sizeof names / sizeof *names; i++)
-        config_on_change(node_config(r->node), names[i], settings_read, s);
+        config_on_change(node_config(r->node), names[i], CONFIG_RECORD, settings_read, s);
     return OK;
 }
 

@@ -37,6 +37,9 @@ void repl_sync_apply(struct repl *r, const struct sync_view *view);
 /* False on a synchronous master whose log has an uncommitted end. A planned failover waits for that, so that no reply is lost. */
 bool repl_sync_is_settled(struct repl *r);
 
+/* The newest term that this node knows of. */
+uint64_t repl_sync_known_term(struct repl *r);
+
 /* For commands on a thread that may wait, with no slot locked. ERR_INVALID with a text: refused. */
 enum err repl_sync_turn_off(struct repl *r) WARN_UNUSED; /* CONFIG SET sync-replication no. In a cluster, OK: the change has begun */
 enum err repl_sync_reset(struct repl *r) WARN_UNUSED;    /* SYNCSET RESET. OK: this node leads, and the new record is on disk */

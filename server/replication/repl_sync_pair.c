@@ -3,6 +3,8 @@
  *
  * (1) A change is durable before it is applied or answered. If it cannot be saved, it does not happen.
  * (2) A server that never uses the mode gets neither that file nor a copy id.
+ * (3) The marker `log/synchronous` shows that the file was there with the mode on. Without the file, a master would begin a new set, and
+ *     acknowledge writes alone.
  */
 #include <stdlib.h>
 #include <sys/random.h>
@@ -12,17 +14,20 @@
 #include "base/rng.h"
 #include "persistence/atomic_file.h"
 #include "persistence/copy_id.h"
+#include "persistence/marker.h"
 #include "persistence/vfs.h"
 #include "server/conf/config.h"
 #include "server/replication/repl_priv.h"
 #include "server/replication/sync_pair.h"
 
 #define PAIR_FILE "syncset"
+#define MARKER_FILE "synchronous"
 
 struct repl_pair {
     struct repl *repl;
     pthread_mutex_t lock; /* after the role lock and the lock of the settings */
     struct sync_pair state;
+    uint64_t taken_term; /* Under lock: saved for a FAILOVER that has not made this node the master yet; else 0 */
 };
 
 static uint64_t random_number(void)
@@ -56,6 +61,21 @@ static enum err identify(struct repl_pair *p)
     return copy_id_get(vfs_posix(), log_dir, random_number(), &p->state.self.copy);
 }
 
+/* The file has been saved already, so a failure here does not undo the change. */
+static void update_marker(struct repl_pair *p, bool is_on)
+{
+    char log_dir[VFS_PATH_MAX];
+    enum err e;
+
+    vfs_path(log_dir, node_dir(p->repl->node), "log");
+    if (is_on)
+        e = marker_set(vfs_posix(), log_dir, MARKER_FILE, "This server needs the file " PAIR_FILE " to start as a master.\n");
+    else
+        e = marker_clear(vfs_posix(), log_dir, MARKER_FILE);
+    if (e != OK)
+        log_event(LOG_WARNING, "sync_marker_failed error=\"%s\"", err_text());
+}
+
 static enum err save(struct repl_pair *p, const struct sync_pair *next)
 {
     struct buf before = {0}, after = {0};
@@ -82,6 +102,8 @@ static enum err adopt(struct repl_pair *p, const struct sync_pair *next)
 
     if (save(p, next) != OK)
         return err_context(ERR_INVALID, "cannot save the file " PAIR_FILE);
+    if (sync_pair_is_on(next) != sync_pair_is_on(&p->state))
+        update_marker(p, sync_pair_is_on(next));
     p->state = *next;
     sync_pair_view(&p->state, &view);
     repl_sync_apply(p->repl, &view);
@@ -129,8 +151,10 @@ enum err repl_pair_take_over(struct repl_pair *p)
 
     pthread_mutex_lock(&p->lock);
     next = p->state;
-    refusal = sync_pair_take_over(&next);
+    refusal = p->taken_term != 0 && p->taken_term == next.record.term ? NULL : sync_pair_take_over(&next);
     e = refusal != NULL ? err_set(ERR_INVALID, "%s", refusal) : adopt(p, &next);
+    if (e == OK)
+        p->taken_term = next.record.term;
     pthread_mutex_unlock(&p->lock);
     return e;
 }
@@ -164,6 +188,7 @@ void repl_pair_set_role(struct repl_pair *p, bool is_replica)
 {
     pthread_mutex_lock(&p->lock);
     p->state.is_master = !is_replica;
+    p->taken_term = 0;
     if (adopt(p, &p->state) != OK || follow_directive(p) != OK) {
         log_event(LOG_WARNING, "sync_record_failed error=\"%s\"", err_text());
         abort(); /* the new master would acknowledge writes without the promise that its configuration makes */
@@ -172,6 +197,23 @@ void repl_pair_set_role(struct repl_pair *p, bool is_replica)
 }
 
 /* ---- Life ---- */
+
+static enum err start_without_file(struct repl_pair *p)
+{
+    const char *dir = node_dir(p->repl->node);
+    char log_dir[VFS_PATH_MAX];
+    enum err e;
+
+    vfs_path(log_dir, dir, "log");
+    if ((e = marker_find(vfs_posix(), log_dir, MARKER_FILE)) != OK)
+        return e == ERR_NOT_FOUND ? OK : e;
+    if (!p->state.is_master)
+        return marker_clear(vfs_posix(), log_dir, MARKER_FILE);
+    return err_set(ERR_CORRUPT,
+                   "%s/syncset is missing. Put it back, or start this server as a replica of another member of the in-sync set. "
+                   "If it is the only survivor, delete log/" MARKER_FILE,
+                   dir);
+}
 
 static enum err load(struct repl_pair *p)
 {
@@ -186,7 +228,8 @@ static enum err load(struct repl_pair *p)
                     dir);
     buf_free(&text);
     if (e != OK)
-        return e == ERR_NOT_FOUND ? OK : e;
+        return e == ERR_NOT_FOUND ? start_without_file(p) : e;
+    update_marker(p, sync_pair_is_on(&p->state));
     TRY(identify(p));
     if (p->state.is_master && sync_pair_is_on(&p->state) && !sync_pair_has_term(&p->state))
         log_event(LOG_WARNING,

@@ -160,6 +160,8 @@ bool repl_text_history(struct slice info, struct repl_peer_history *out)
     out->started_empty = field(info, "started_empty", &text) && slice_is(text, "1");
     out->damaged = field(info, "copies_blocked_by_damage", &text) && slice_is(text, "1");
     out->synchronous = field(info, "sync_state", &text) && !slice_is(text, "off");
+    if (field(info, "sync_term", &text) && num_parse_i64(text, &number) && number > 0)
+        out->sync_term = (uint64_t)number;
     out->known = true;
     return true;
 }

@@ -27,6 +27,7 @@ struct repl_peer_history {
     bool damaged;       /* it gives no full sync */
     bool started_empty; /* a Cairn master whose process began without data */
     bool synchronous;   /* its sync_state is not off */
+    uint64_t sync_term; /* 0: it has none */
     lsn_t tail;
     struct history history;
 };

@@ -52,7 +52,9 @@ static size_t place_of(const struct library_set *set, struct slice name)
 static void read_all(struct interpreter *it)
 {
     struct library_set *set = it->libraries;
+    size_t memory_max = atomic_load(&it->scripts->memory_max);
 
+    it->library_failed_under = 0;
     it->callbacks = calloc(set->function_count + 1, sizeof *it->callbacks);
     check(it->callbacks != NULL);
     for (size_t i = 0; i < set->function_count; i++)
@@ -62,6 +64,7 @@ static void read_all(struct interpreter *it)
 
         if (library_read(it, buf_slice(&set->libraries[i]->code), &l) != OK) { /* it could be read when it was loaded */
             log_event(LOG_WARNING, "functions: cannot load a library: library=%s error=\"%s\"", set->libraries[i]->name, err_text());
+            it->library_failed_under = memory_max;
             continue;
         }
         for (size_t k = 0; k < l->count; k++) {
@@ -74,14 +77,17 @@ static void read_all(struct interpreter *it)
         }
         library_unref(l);
     }
+    it->library_bytes = libraries_lua_bytes(set);
 }
 
 void functions_refresh(struct interpreter *it)
 {
     uint64_t generation = atomic_load_explicit(&it->scripts->libraries->generation, memory_order_acquire);
+    bool has_more_memory = it->library_failed_under != 0 && it->library_failed_under < atomic_load(&it->scripts->memory_max);
 
-    if (it->libraries == NULL || it->library_generation != generation) {
+    if (it->libraries == NULL || it->library_generation != generation || has_more_memory) {
         forget(it);
+        interpreter_drop_libraries(it);
         it->library_generation = generation;
         it->libraries = libraries_ref(it->scripts->node);
         read_all(it);
@@ -95,7 +101,7 @@ const struct function *function_find(struct interpreter *it, struct slice name, 
     if (!it->pins_functions)
         functions_refresh(it);
     at = place_of(it->libraries, name);
-    if (at == it->libraries->function_count || it->callbacks[at] == LUA_NOREF)
+    if (at == it->libraries->function_count)
         return NULL;
     *callback = it->callbacks[at];
     return it->libraries->functions[at];
@@ -149,6 +155,8 @@ enum err function_call(struct call *c, bool read_only)
     TRY(script_monitor(c));
     if ((f = function_find(it, c->argv[1], &callback)) == NULL)
         return reply_error(c, "ERR Function not found");
+    if (callback == LUA_NOREF)
+        return reply_error(c, "ERR not enough memory to load the library of this function: raise maxmemory, and check the server log");
     TRY(count_keys(c, &keys));
     TRY(script_check_flags(c, f->flags, read_only));
     if (!txn_may_wait(c->txn) && !is_trusted(&f->library->quick, f->library->loops))

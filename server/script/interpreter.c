@@ -37,7 +37,7 @@ void interpreter_reserve(struct interpreter *it, lua_State *lua, size_t more)
 
 static bool needs_collection(const struct interpreter *it, size_t bytes)
 {
-    return bytes > memory_max(it) && bytes > it->collect_at;
+    return bytes > it->library_bytes + memory_max(it) && bytes > it->collect_at;
 }
 
 void interpreter_collect(struct interpreter *it, lua_State *lua)
@@ -85,6 +85,15 @@ static void collect_all(struct interpreter *it, size_t spare)
     it->live_bytes = it->bytes;
 }
 
+void interpreter_drop_libraries(struct interpreter *it)
+{
+    if (it->library_bytes > it->bytes / 16) {
+        lua_gc(it->lua, LUA_GCCOLLECT, 0);
+        it->live_bytes = it->bytes;
+    }
+    it->library_bytes = 0;
+}
+
 /* Lua's collector works only while a script runs, and lets the memory double between two cycles. */
 void interpreter_tidy(struct interpreter *it)
 {
@@ -105,7 +114,7 @@ void interpreter_tidy(struct interpreter *it)
 /* Whether the running script may have so many more bytes. */
 static bool may_grow(const struct interpreter *it, size_t more)
 {
-    if (more > 2 * memory_max(it) || it->bytes + more > 2 * memory_max(it))
+    if (more > 2 * memory_max(it) || it->bytes + more > it->library_bytes + 2 * memory_max(it))
         return false;
     if (needs_collection(it, it->bytes + more) || it->bytes + more > it->permit_at)
         watch_interrupt();

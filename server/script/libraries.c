@@ -1,16 +1,5 @@
 /*
- * libraries.c - the libraries of the server: one set at a time, in the store and in the stream.
- *
- * The store's row "functions": a byte, 1 if replicas know of it, then all libraries as FUNCTION DUMP has them. A change is
- *
- *     row (0, new) -> command into the log, for replicas, and synced -> row (1, new) -> reply
- *
- * After a crash in between the next start finds the 0 and tells replicas again: what it says is the whole state, so that may happen twice.
- * A replica keeps the row alone; the command comes with its primary's stream. The row is durable before the command is in the log, so
- * after a crash the command comes again. That must not be an error, which would stop the replica.
- *
- * Recovery repeats the commands in the log too, because the row of a restored backup is older than its archived log. Commands that are
- * repeated, or that a full sync already includes, lead to the same libraries in the end.
+ * libraries.c - sets of function libraries, their form in FUNCTION DUMP, and the commands that make a new set from the present one.
  */
 #include "server/script/library_priv.h"
 
@@ -18,17 +7,14 @@
 #include <stdlib.h>
 
 #include "base/check.h"
-#include "base/log.h"
 #include "base/words.h"
 #include "engine/set/journal.h"
-#include "engine/store/store.h"
 #include "persistence/rdb/rdb.h"
 #include "persistence/rdb/rdb_input.h"
 #include "persistence/rdb/rdb_object.h"
 #include "persistence/rdb/rdb_output.h"
 #include "server/node/node.h"
 #include "server/run/execute.h"
-#include "server/script/pin.h"
 
 /* ---- Sets ---- */
 
@@ -107,6 +93,15 @@ struct library_set *libraries_ref(struct node *n)
     return set;
 }
 
+size_t libraries_lua_bytes(const struct library_set *set)
+{
+    size_t bytes = 0;
+
+    for (size_t i = 0; i < set->count; i++)
+        bytes += set->libraries[i]->lua_bytes;
+    return bytes;
+}
+
 /* A copy of the list, with references, and room for `more`. */
 static struct library **list_copy(const struct library_set *set, size_t more)
 {
@@ -176,7 +171,7 @@ void libraries_list(const struct library_set *set, struct buf *out)
         libraries_collect(out, buf_slice(&set->libraries[i]->code));
 }
 
-static void dump(const struct library_set *set, struct buf *out)
+void libraries_dump(const struct library_set *set, struct buf *out)
 {
     size_t from = out->size;
 
@@ -203,7 +198,7 @@ static enum err undump(struct scripts *s, struct slice payload, bool is_from_cli
         e = rdb_get_byte(&in, &kind);
         if (e == OK && kind != RDB_FUNCTION2)
             e = err_set(ERR_INVALID, "ERR given type is not a function");
-        if (e == OK && count == LIBRARIES_MAX)
+        if (e == OK && is_from_client && count == LIBRARIES_MAX)
             e = err_set(ERR_INVALID, "ERR Too many libraries");
         if (e == OK && rdb_get_string(&in, &scratch, &source) != OK)
             e = err_set(ERR_INVALID, "ERR Failed loading library data");
@@ -235,123 +230,7 @@ enum err libraries_parse(struct node *n, struct slice payload, struct library_se
     return set_new(list, count, out);
 }
 
-/* ---- Changes; under the lock ---- */
-
-enum err libraries_save(struct node *n, struct slice row, const struct library_set *set, bool confirmed)
-{
-    struct buf value = {0};
-    enum err e;
-
-    if (set->count > 0)
-        TRY(store_format_raise(node_store(n), STORE_FORMAT_LIBRARIES)); /* a version without functions would forget them */
-    buf_append_byte(&value, confirmed);
-    dump(set, &value);
-    e = store_meta_put(node_store(n), row, buf_slice(&value));
-    buf_free(&value);
-    return e;
-}
-
-/* The command must be on disk first. Else a power cut could take it from the log, and the next start would not repeat it. */
-static enum err confirm(struct node *n, const struct library_set *set)
-{
-    const struct journal *journal = node_journal(n);
-
-    TRY(journal->sync(journal->context, journal->tail(journal->context)));
-    return libraries_save(n, LIBRARIES_ROW, set, true);
-}
-
-static lsn_t publish(struct node *n, struct slice text)
-{
-    struct journal_effect effect = {.bytes = (uint32_t)text.size, .slot = SLOT_NODE, .kind = JOURNAL_MARK};
-
-    return node_journal(n)->append(node_journal(n)->context, &effect, 1, text, NULL) + text.size;
-}
-
-/* "FUNCTION RESTORE payload FLUSH": the whole state. */
-static void whole_state(const struct library_set *set, struct buf *out)
-{
-    struct buf payload = {0};
-
-    dump(set, &payload);
-    WORDS(out, SLICE_LITERAL("FUNCTION"), SLICE_LITERAL("RESTORE"), buf_slice(&payload), SLICE_LITERAL("FLUSH"));
-    buf_free(&payload);
-}
-
-static void take_place(struct libraries *l, struct library_set *take_set)
-{
-    struct library_set *old = l->set;
-
-    l->set = take_set;
-    atomic_fetch_add_explicit(&l->generation, 1, memory_order_release);
-    libraries_unref(old);
-}
-
-/* A failover waits for the writes that hold a slot. So a client's change holds one, unless its transaction already does. */
-static bool needs_slot(const struct call *c)
-{
-    return !c->session->is_primary && !c->session->in_exec && !c->session->in_script;
-}
-
-/* ERR_BUSY: the command must start again. */
-static enum err check_admitted(struct call *c)
-{
-    struct executor *x = c->executor;
-
-    if (!needs_slot(c))
-        return OK;
-    if (txn_is_open(x->txn))
-        return call_is_overtaken(c) ? ERR_BUSY : OK;
-    x->held = !execute_refuse_busy(x, c->reply); /* a long script has the slot */
-    return x->held ? ERR_BUSY : ERR_REPLIED;
-}
-
-/* text: the command for replicas; empty: the whole state. */
-static enum err change(struct call *c, struct library_set *take_set, struct slice text)
-{
-    struct node *n = c->node;
-    struct libraries *l = node_scripts(n)->libraries;
-    bool own = !c->session->is_primary;
-    struct buf state = {0};
-    enum err e = own ? check_admitted(c) : OK;
-
-    if (e == OK)
-        e = libraries_save(n, LIBRARIES_ROW, take_set, !own && !atomic_load(&l->unconfirmed));
-    if (e != OK) {
-        libraries_unref(take_set);
-        return e;
-    }
-    if (own) {
-        if (text.size == 0)
-            whole_state(take_set, &state);
-        call_wait_for(c, publish(n, text.size > 0 ? text : buf_slice(&state)));
-        buf_free(&state);
-        if (confirm(n, take_set) != OK) {
-            log_event(LOG_WARNING, "functions: cannot save the libraries: error=\"%s\"", err_text());
-            atomic_store(&l->unconfirmed, true);
-        }
-    }
-    take_place(l, take_set);
-    return OK;
-}
-
 /* ---- Commands ---- */
-
-static void change_begin(struct call *c)
-{
-    const struct txn_options options = {.now_ms = node_now(c->node), .may_wait = true, .yields = c->session->client != NULL};
-
-    if (needs_slot(c))
-        (void)!txn_begin(c->executor->txn, &(slot_t){0}, 1, &options); /* check_admitted notices a failure */
-    pthread_mutex_lock(&node_scripts(c->node)->libraries->lock);
-}
-
-static void change_end(struct call *c)
-{
-    pthread_mutex_unlock(&node_scripts(c->node)->libraries->lock);
-    pin_note_libraries(c->executor);
-    if (needs_slot(c) && txn_is_open(c->executor->txn))
-        execute_abandon(c->executor);
-}
 
 static enum err answer(struct call *c, enum err e)
 {
@@ -371,7 +250,7 @@ static void drop_rivals(struct libraries *l, const struct library *added)
         const struct function *const *found = bsearch(&wanted, l->set->functions, l->set->function_count, sizeof wanted, by_name);
 
         if (found != NULL && strcmp((*found)->library->name, added->name) != 0)
-            take_place(l, set_without(l->set, place_of(l->set->libraries, l->set->count, slice_str((*found)->library->name))));
+            libraries_install(l, set_without(l->set, place_of(l->set->libraries, l->set->count, slice_str((*found)->library->name))));
     }
 }
 
@@ -384,11 +263,8 @@ static enum err put(struct call *c, struct library *take_library, bool replace)
     size_t count = l->set->count, at = place_of(list, count, slice_str(take_library->name));
     enum err e = OK;
 
-    if (at < count && !replace)
+    if (at < count && !replace) {
         e = err_set(ERR_EXISTS, "ERR Library '%s' already exists", take_library->name);
-    else if (at == LIBRARIES_MAX)
-        e = err_set(ERR_INVALID, "ERR Too many libraries");
-    if (e != OK) {
         library_unref(take_library);
         list_free(list, count);
         return e;
@@ -398,28 +274,29 @@ static enum err put(struct call *c, struct library *take_library, bool replace)
     list[at] = take_library;
     TRY(set_new(list, at < count ? count : count + 1, &set));
     WORDS(&text, SLICE_LITERAL("FUNCTION"), SLICE_LITERAL("LOAD"), SLICE_LITERAL("REPLACE"), buf_slice(&take_library->code));
-    e = change(c, set, buf_slice(&text));
+    e = libraries_change(c, set, buf_slice(&text));
     buf_free(&text);
     return e;
 }
 
 enum { NAME_ROOM = 512 }; /* of what FUNCTION LOAD answers */
 
-/* Whether a library has this text already; then its name. */
+/* Whether a library has this text already, and the log has that; then its name. */
 static bool is_there(struct node *n, struct slice code, char name[NAME_ROOM])
 {
-    struct library_set *set = libraries_ref(n);
+    struct libraries *l = node_scripts(n)->libraries;
     struct header header;
-    bool found = false;
+    bool found;
+    size_t at;
 
-    if (header_parse(code, true, &header) == OK) {
-        size_t at = place_of(set->libraries, set->count, slice_str(header.name));
-
-        found = at < set->count && slice_equal(buf_slice(&set->libraries[at]->code), code);
-        snprintf(name, NAME_ROOM, "%s", header.name);
-        free(header.name);
-    }
-    libraries_unref(set);
+    if (header_parse(code, true, &header) != OK)
+        return false;
+    pthread_mutex_lock(&l->lock);
+    at = place_of(l->set->libraries, l->set->count, slice_str(header.name));
+    found = !l->is_uncommitted && at < l->set->count && slice_equal(buf_slice(&l->set->libraries[at]->code), code);
+    pthread_mutex_unlock(&l->lock);
+    snprintf(name, NAME_ROOM, "%s", header.name);
+    free(header.name);
     return found;
 }
 
@@ -441,11 +318,11 @@ enum err function_load(struct call *c, struct slice code, bool replace)
     if (e != OK)
         return answer(c, e);
     snprintf(name, sizeof name, "%s", library->name);
-    change_begin(c);
+    libraries_lock(c);
     if (c->session->is_primary)
         drop_rivals(node_scripts(c->node)->libraries, library);
     e = put(c, library, replace || c->session->is_primary);
-    change_end(c);
+    libraries_unlock(c);
     return e == OK ? reply_bulk_str(c, name) : answer(c, e);
 }
 
@@ -456,16 +333,16 @@ enum err function_delete(struct call *c, struct slice name)
     size_t at, count;
     enum err e;
 
-    change_begin(c);
+    libraries_lock(c);
     count = l->set->count;
     at = place_of(l->set->libraries, count, name);
     if (at == count) {
-        change_end(c);
+        libraries_unlock(c);
         return c->session->is_primary ? reply_ok(c) : reply_error(c, "ERR Library not found");
     }
     WORDS(&text, SLICE_LITERAL("FUNCTION"), SLICE_LITERAL("DELETE"), name);
-    e = change(c, set_without(l->set, at), buf_slice(&text));
-    change_end(c);
+    e = libraries_change(c, set_without(l->set, at), buf_slice(&text));
+    libraries_unlock(c);
     buf_free(&text);
     return e == OK ? reply_ok(c) : answer(c, e);
 }
@@ -475,10 +352,10 @@ enum err function_flush(struct call *c)
     struct library_set *set;
     enum err e = set_new(NULL, 0, &set);
 
-    change_begin(c);
+    libraries_lock(c);
     if (e == OK)
-        e = change(c, set, SLICE_LITERAL("*2\r\n$8\r\nFUNCTION\r\n$5\r\nFLUSH\r\n"));
-    change_end(c);
+        e = libraries_change(c, set, SLICE_LITERAL("*2\r\n$8\r\nFUNCTION\r\n$5\r\nFLUSH\r\n"));
+    libraries_unlock(c);
     return e == OK ? reply_ok(c) : answer(c, e);
 }
 
@@ -488,7 +365,7 @@ enum err function_dump(struct call *c)
     struct buf payload = {0};
     enum err e;
 
-    dump(set, &payload);
+    libraries_dump(set, &payload);
     libraries_unref(set);
     e = reply_bulk(c, buf_slice(&payload));
     buf_free(&payload);
@@ -535,57 +412,12 @@ enum err function_restore(struct call *c, struct slice payload, enum restore_pol
         return reply_error(c, "ERR DUMP payload version or checksum are wrong");
     if ((e = undump(node_scripts(c->node), payload, !c->session->is_primary, &added, &count)) != OK)
         return answer(c, e);
-    change_begin(c);
+    libraries_lock(c);
     for (size_t i = 0; i < count && c->session->is_primary && policy != RESTORE_FLUSH; i++)
         drop_rivals(l, added[i]);
     e = merge(policy == RESTORE_FLUSH ? &none : l->set, added, count, policy, &set);
     if (e == OK)
-        e = change(c, set, (struct slice){0});
-    change_end(c);
+        e = libraries_change(c, set, (struct slice){0});
+    libraries_unlock(c);
     return e == OK ? reply_ok(c) : answer(c, e);
-}
-
-/* ---- Copies, and the start ---- */
-
-void libraries_adopt(struct node *n, struct library_set *take_set, bool confirmed)
-{
-    struct libraries *l = node_scripts(n)->libraries;
-
-    pthread_mutex_lock(&l->lock);
-    atomic_store(&l->unconfirmed, !confirmed);
-    take_place(l, take_set);
-    pthread_mutex_unlock(&l->lock);
-}
-
-bool libraries_are_unconfirmed(struct node *n)
-{
-    return atomic_load_explicit(&node_scripts(n)->libraries->unconfirmed, memory_order_relaxed);
-}
-
-void libraries_announce(struct node *n)
-{
-    struct libraries *l = node_scripts(n)->libraries;
-    struct buf text = {0};
-
-    pthread_mutex_lock(&l->lock);
-    whole_state(l->set, &text);
-    if (!node_is_replica(n) && (l->set->count > 0 || atomic_load(&l->unconfirmed)))
-        (void)publish(n, buf_slice(&text));
-    pthread_mutex_unlock(&l->lock);
-    buf_free(&text);
-}
-
-void libraries_tick(void *node, msec_t now_ms)
-{
-    struct node *n = node;
-    struct libraries *l = node_scripts(n)->libraries;
-
-    (void)now_ms;
-    if (!libraries_are_unconfirmed(n) || node_loading(n, NULL) || node_is_replica(n))
-        return;
-    libraries_announce(n);
-    pthread_mutex_lock(&l->lock);
-    if (confirm(n, l->set) == OK)
-        atomic_store(&l->unconfirmed, false);
-    pthread_mutex_unlock(&l->lock);
 }

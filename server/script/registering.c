@@ -201,12 +201,23 @@ static enum err run_text(struct interpreter *it, struct library *l)
     return e;
 }
 
+/* A collection takes time for all libraries so far, so garbage is counted if it is little beside them. */
+static size_t bytes_kept(struct interpreter *it, size_t before)
+{
+    if (it->bytes > before + before / 16)
+        lua_gc(it->lua, LUA_GCCOLLECT, 0);
+    return it->bytes > before ? it->bytes - before : 0;
+}
+
 enum err library_read(struct interpreter *it, struct slice code, struct library **out)
 {
     struct header header;
     struct library *l;
+    size_t before = it->bytes;
     enum err e;
 
+    if (!it->has_load_timeout) /* it was accepted, so the other libraries must not keep it from loading */
+        it->library_bytes = before;
     if (code.size > LIBRARY_BYTES_MAX)
         return err_set(ERR_INVALID, "ERR The library is longer than %d bytes", LIBRARY_BYTES_MAX);
     TRY(header_parse(code, true, &header));
@@ -231,6 +242,7 @@ enum err library_read(struct interpreter *it, struct slice code, struct library 
         library_unref(l);
         return e;
     }
+    l->lua_bytes = bytes_kept(it, before);
     *out = l;
     return OK;
 }

@@ -23,6 +23,12 @@ struct scripts *scripts_new(struct node *n);
 void scripts_free(struct scripts *s);
 void scripts_report(struct node *n); /* INFO shows their figures from now on */
 
+/*
+ * Takes the limits from the configuration: once after recovery, and then after each change. Recovery loads what was accepted earlier,
+ * perhaps under a higher maxmemory, so it is limited only by the machine's memory.
+ */
+void scripts_configure(struct node *n);
+
 /* EVAL, EVALSHA and their _RO forms; by_sha: argv[1] is one. Whole commands: argv[2] is the number of keys. */
 enum err script_eval(struct call *c, bool by_sha, bool read_only);
 

@@ -92,8 +92,6 @@ struct scripts {
     atomic_bool warned_of_base; /* lenient.c */
 };
 
-void scripts_note_memory(struct scripts *s, int64_t maxmemory); /* 0: none is set */
-
 struct compiled {
     struct script *script;
     uint64_t body_hash;
@@ -132,6 +130,7 @@ struct interpreter {
     size_t live_bytes;    /* the least that it has had between scripts since its last full collection there */
     size_t began_bytes;   /* when the running script began */
     size_t permit_at;     /* bytes at which the running script next asks for a permit; SIZE_MAX: none runs */
+    size_t library_bytes; /* the part of its memory that the limit leaves out */
     bool bounded;         /* a script runs, so the memory limit holds */
     uint64_t generation;  /* of the cache that `compiled` stems from */
     struct compiled_list compiled;
@@ -146,6 +145,7 @@ struct interpreter {
     struct library_set *libraries;  /* whose functions it has; NULL: none yet */
     int *callbacks;                 /* of its functions, in the registry */
     uint64_t library_generation;
+    size_t library_failed_under;    /* the memory limit under which a library could not be read; 0 if all were */
     bool pins_scripts, pins_functions; /* pin.h */
     struct library *registering;    /* a library's text runs; NULL: none does */
     bool has_load_timeout;          /* it reads libraries that a client offers. One that was accepted must load however slow that is */
@@ -207,6 +207,8 @@ void interpreter_permit_begin(struct interpreter *it);
 void interpreter_permit(struct interpreter *it, lua_State *lua, size_t more);
 /* After a script: releases the memory of a large one. */
 void interpreter_tidy(struct interpreter *it);
+/* After functions_forget: collects the libraries' memory if it matters, because it would count towards the next script. */
+void interpreter_drop_libraries(struct interpreter *it);
 
 /* A field of the table at a negative index, without metamethods: what runs outside of lua_pcall must not raise an error. */
 static inline void push_field(lua_State *lua, int index, const char *name)

@@ -1,6 +1,7 @@
 /*
  * scripts.c - all of the server's scripts and interpreters, and what INFO says of them.
  */
+#include "server/conf/config.h"
 #include "server/script/library_priv.h"
 
 #include <stdlib.h>
@@ -12,7 +13,8 @@
 #include "server/node/node.h"
 #include "server/stat/watch.h"
 
-void scripts_note_memory(struct scripts *s, int64_t maxmemory)
+/* maxmemory is 0 if none is set. */
+static void limit_memory(struct scripts *s, int64_t maxmemory)
 {
     uint64_t total = maxmemory > 0 ? (uint64_t)maxmemory : s->machine_bytes / 2;
 
@@ -30,12 +32,20 @@ struct scripts *scripts_new(struct node *n)
     s->machine_bytes = machine_here().memory_bytes;
     check(getrandom(&s->random_secret, sizeof s->random_secret, 0) == sizeof s->random_secret);
     s->cache = cache_new();
-    scripts_note_memory(s, 0);
+    limit_memory(s, 0);
     s->libraries = libraries_new();
     pthread_mutex_init(&s->lock, NULL);
     watch_open();
     depth_open();
     return s;
+}
+
+void scripts_configure(struct node *n)
+{
+    struct scripts *s = node_scripts(n);
+
+    atomic_store_explicit(&s->threshold_ms, config_int(node_config(n), "busy-reply-threshold"), memory_order_relaxed);
+    limit_memory(s, config_int(node_config(n), "maxmemory"));
 }
 
 void scripts_free(struct scripts *s)

@@ -17,7 +17,6 @@
 #include "base/log.h"
 #include "engine/set/journal.h"
 #include "engine/set/recall.h"
-#include "server/conf/config.h"
 #include "server/node/node.h"
 #include "server/script/continuation.h"
 
@@ -210,13 +209,8 @@ static void wake(struct interpreter *it)
 void scripts_tick(void *node, msec_t now_ms)
 {
     struct scripts *s = node_scripts(node);
-    struct config *config = node_config(node);
 
     libraries_tick(node, now_ms);
-    if (config != NULL) {
-        atomic_store_explicit(&s->threshold_ms, config_int(config, "busy-reply-threshold"), memory_order_relaxed);
-        scripts_note_memory(s, config_int(config, "maxmemory"));
-    }
     pthread_mutex_lock(&s->lock);
     for (struct interpreter *it = s->interpreters; it != NULL; it = it->next)
         if (atomic_load_explicit(&it->since_us, memory_order_acquire) != 0 && age_ms(it) >= LOOK_MS)

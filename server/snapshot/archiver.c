@@ -29,7 +29,7 @@ enum { PART_BYTES = 16 << 20, LOOK_MS = 1000 };
 /* There is nothing to archive now. */
 static void rest(struct archiver *a)
 {
-    a->run.replid[0] = '\0';
+    a->run.replid[0] = a->saved_run.replid[0] = '\0';
     a->tried_ms = 0;
     pthread_mutex_lock(&a->lock);
     archive_hold_forget(&a->hold);
@@ -138,7 +138,7 @@ static enum err find_repository(struct archiver *a, const char *path)
 
     buf_free(&key_file);
     if (a->place.changed)
-        a->run.replid[0] = '\0';
+        a->run.replid[0] = a->saved_run.replid[0] = '\0';
     a->place.changed = false;
     return e;
 }
@@ -164,6 +164,7 @@ static enum err round_run(struct archiver *a, const char *path)
     enum err e;
 
     TRY(find_repository(a, path));
+    TRY(archiver_notice_loss(a));
     wal_history(wal, &h);
     if (!is_same_log(a)) /* the role changes before the history does, and a master's history is not its replica's to archive */
         TRY(node_is_replica(a->node) ? ERR_AGAIN : archiver_take_run(a, &h));
@@ -259,7 +260,7 @@ static void *run(void *context)
 
         a->hurried = false;
         pthread_mutex_unlock(&a->lock);
-        look(a, last);
+        look(a, atomic_exchange(&a->reconfigured, false) || last);
         pthread_mutex_lock(&a->lock);
         a->finished = last;
         if (last)
@@ -310,6 +311,16 @@ static void hurry(void *context)
     pthread_mutex_unlock(&a->lock);
 }
 
+static enum err on_setting(void *context, struct config *c)
+{
+    struct archiver *a = context;
+
+    (void)c;
+    atomic_store(&a->reconfigured, true);
+    hurry(a);
+    return OK;
+}
+
 struct archiver *archiver_new(struct node *n)
 {
     struct archiver *a = calloc(1, sizeof *a);
@@ -327,6 +338,8 @@ struct archiver *archiver_new(struct node *n)
     limit_hold(a); /* before recovery lets the log go */
     watch_section_add(node_watch(n), "archive", section, a);
     node_add_tick(n, tick, a);
+    config_on_change(node_config(n), "archive-repository", CONFIG_APPLY, on_setting, a);
+    config_on_change(node_config(n), "archive-key-file", CONFIG_APPLY, on_setting, a);
     slot_record_on_hurry(record_of(a), hurry, a);
     return a;
 }

@@ -26,6 +26,7 @@ struct archiver {
     uint32_t generation;        /* of the log that it continues */
     struct archive_notes notes; /* of the run */
     bool notes_saved;
+    struct archive_run saved_run;            /* the text that this repository had last; replid "": none */
     char began_replid[HISTORY_ID_BYTES + 1]; /* the history that began_ms is about */
     char start_replid[HISTORY_ID_BYTES + 1]; /* the history at the start, until this process has added to its archive */
     lsn_t start_tail;
@@ -38,6 +39,7 @@ struct archiver {
     bool running, hurried;
     bool finishing, finished; /* the last round is wanted; it is over */
     atomic_bool stopping;     /* requests to object storage read it without the lock */
+    atomic_bool reconfigured; /* the repository or its key was set since the last look; needs no lock */
     struct archive_hold hold;
     lsn_t saved;       /* how far a restore can read the archive: a segment counts only once the run's metadata includes it */
     msec_t began_ms;   /* unix time since which this master has had a repository; 0: it has nothing to archive */
@@ -55,6 +57,12 @@ static inline struct slot_record *record_of(const struct archiver *a)
 
 /* Continues the repository's last run of this history, or begins one. After an error the archiver has no run. */
 enum err archiver_take_run(struct archiver *a, const struct history *h) WARN_UNUSED;
+
+/*
+ * Gives up the run if it was removed from the repository, because its next text would name files that do not exist. If only its notes are
+ * lost or outdated there, they are saved again.
+ */
+enum err archiver_notice_loss(struct archiver *a) WARN_UNUSED;
 
 /* Call this before each round. It notices a change of the log's history. */
 void archiver_notice_history(struct archiver *a, const struct history *h);

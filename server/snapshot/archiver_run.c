@@ -31,6 +31,7 @@ void archiver_note_uploaded(struct archiver *a, lsn_t first, lsn_t end)
 
 void archiver_note_saved(struct archiver *a, const struct archive_run *run)
 {
+    a->saved_run = *run;
     hold_at(a, run->reached);
     pthread_mutex_lock(&a->lock);
     a->saved = run->reached;
@@ -89,7 +90,7 @@ static void begin(struct archiver *a, const struct archive_run *runs, size_t cou
     begin_at_first(a, r);
 }
 
-/* The archive has something of this history already, but the log no longer goes on from there. */
+/* The archive lacks this part of the history. */
 static void note_gap(struct archiver *a, lsn_t from, lsn_t to)
 {
     log_event(LOG_WARNING, "archive_gap from=%" PRIu64 " to=%" PRIu64 ": take a backup", from, to);
@@ -163,24 +164,48 @@ static bool is_foreign(const struct archiver *a, const struct history *h, lsn_t 
     return strcmp(h->replid, a->start_replid) == 0 && archived > a->start_tail;
 }
 
-/* run: only its beginning is set. */
+/* run: only its beginning is set. Its folder has segments already if the text of an earlier run with this name was lost. */
 static enum err run_begin(struct archiver *a, const struct history *h, struct archive_run *run)
 {
+    lsn_t uploaded = run->begun;
+    enum err e;
+
     memcpy(run->replid, h->replid, sizeof run->replid);
     run->reached = run->begun;
     run->reached_ms = run->begun_ms;
+    if ((e = archive_uploaded(a->place.vfs, a->place.dir, run, &uploaded)) != OK && e != ERR_NOT_FOUND)
+        return e;
+    if (uploaded > run->begun && is_foreign(a, h, uploaded + 1)) /* the last segment begins there, and is not empty */
+        return refuse_foreign(a, h);
     TRY(archive_begin(a->place.vfs, a->place.dir, run, h));
     archiver_note_saved(a, run);
-    return OK;
+    archiver_note_uploaded(a, uploaded, uploaded);
+    return archive_resume(a->place.vfs, a->place.dir, run, uploaded);
+}
+
+/* The new run must not get the name of the removed one, whose segments may still be in a copy of the repository. */
+static enum err run_replace(struct archiver *a, const struct history *h, struct archive_run *run)
+{
+    lsn_t lost_from = run->begun;
+
+    run->begun = run->reached;
+    run->begun_ms = run->reached_ms;
+    if (!log_has(a, run->begun))
+        begin_at_first(a, run);
+    note_gap(a, lost_from, run->begun);
+    return run_begin(a, h, run);
 }
 
 /* run: the last one of this history. What an interrupted round has uploaded is kept, or a long backlog might never be caught up. */
 static enum err run_continue(struct archiver *a, const struct history *h, struct archive_run *run)
 {
     lsn_t uploaded;
+    enum err e;
 
     if (is_foreign(a, h, run->reached))
         return refuse_foreign(a, h);
+    if ((e = archive_repair(a->place.vfs, a->place.dir, run, h)) != OK)
+        return e == ERR_NOT_FOUND ? run_replace(a, h, run) : e;
     TRY(archive_uploaded(a->place.vfs, a->place.dir, run, &uploaded));
     if (is_foreign(a, h, uploaded) || uploaded > wal_tail(node_wal(a->node)))
         uploaded = run->reached;
@@ -192,6 +217,22 @@ static enum err run_continue(struct archiver *a, const struct history *h, struct
     begin_at_first(a, run);
     note_gap(a, run->reached, run->begun);
     return run_begin(a, h, run);
+}
+
+enum err archiver_notice_loss(struct archiver *a)
+{
+    struct archive_notes there = {0};
+    bool has_history = false;
+
+    if (a->run.replid[0] == '\0')
+        return OK;
+    TRY(archive_has_history(a->place.vfs, a->place.dir, &a->run, &has_history));
+    if (!has_history)
+        a->run.replid[0] = '\0';
+    else if (archive_notes_load(a->place.vfs, a->place.dir, &a->run, &there) != OK || there.changes.count != a->notes.changes.count)
+        a->notes_saved = false;
+    archive_notes_free(&there);
+    return OK;
 }
 
 enum err archiver_take_run(struct archiver *a, const struct history *h)
@@ -207,7 +248,10 @@ enum err archiver_take_run(struct archiver *a, const struct history *h)
     TRY(origin_record(a->node));
     TRY(archive_runs(a->place.vfs, a->place.dir, &runs, &count));
     known = reached_of(runs, count, h->replid, &run);
-    if (!known) {
+    if (!known && strcmp(a->saved_run.replid, h->replid) == 0) { /* its text has been removed */
+        run = a->saved_run;
+        known = true;
+    } else if (!known) {
         archiver_note_uploaded(a, 0, 0);
         begin(a, runs, count, h, &run);
     }

@@ -258,6 +258,8 @@ static enum err list_entry(void *context, const char *path, const char *name)
         return OK;
     if (stat(path, &s) != 0 || snprintf(file.path, sizeof file.path, "%s/%s", l->folder, name) >= (int)sizeof file.path)
         return failed(path);
+    if (s.st_size == 0 && (ends_with(name, ".sst") || ends_with(name, ".log"))) /* nobody reads it, so file_check would not see it */
+        return err_set(ERR_CORRUPT, "the node's file %s is damaged: it is empty", file.path);
     file.bytes = (uint64_t)s.st_size;
     identify(l->files, &file, l->store, &s);
     file_add(l->files, &file);

@@ -223,10 +223,10 @@ struct watch *watch_new(struct node *n)
     if (c != NULL) {
         check(thresholds(w, c) == OK);
         for (size_t i = 0; i < SLOWLOG_TYPES; i++) {
-            config_on_change(c, log_settings[i].from, thresholds, w);
-            config_on_change(c, log_settings[i].entries_max, thresholds, w);
+            config_on_change(c, log_settings[i].from, CONFIG_APPLY, thresholds, w);
+            config_on_change(c, log_settings[i].entries_max, CONFIG_APPLY, thresholds, w);
         }
-        config_on_change(c, "latency-monitor-threshold", thresholds, w);
+        config_on_change(c, "latency-monitor-threshold", CONFIG_APPLY, thresholds, w);
     }
     return w;
 }

@@ -78,6 +78,17 @@ def _() -> None:
         true(kept < 2000 * ELEMENT_BYTES, f"the interpreters keep {kept} bytes")
 
 
+@test("the memory limit of scripts follows maxmemory from the first command on, and as soon as CONFIG SET has replied")
+def _() -> None:
+    large = ("EVAL", "return #string.rep('x', 70e6)", 0)
+    with Watched(maxmemory="16mb") as server, server.connect() as c:
+        refused = c.command(*large)
+        true(refused[0] == "-" and b"not enough memory" in refused[1], f"the first reply is {refused}")
+        for _ in range(2):
+            equal(c.pipeline([("CONFIG", "SET", "maxmemory", "2gb"), large])[1], (":", 70_000_000))
+            equal(c.pipeline([("CONFIG", "SET", "maxmemory", "16mb"), large])[1], refused)
+
+
 # ---- Taking turns ----
 
 @contextlib.contextmanager

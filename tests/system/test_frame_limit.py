@@ -1,4 +1,5 @@
 """One transaction is one frame of the log, which holds less than 4 GB. A command that would exceed that is refused and changes nothing."""
+import pathlib
 from collections.abc import Sequence
 from typing import Any
 
@@ -175,3 +176,20 @@ def _() -> None:
         is_refused(c, "XCLAIM", "s", "g", "c" * (1 << 20), 0, *ids, "FORCE")
         is_refused(c, "COPY", "s", "k" * (1 << 20))
         equal(c.must("XLEN", "s"), 5000)
+
+
+@test("FUNCTION inside EXEC counts towards the frame, and a replica logs that transaction only once")
+def _() -> None:
+    code = f"#!lua name=a\nredis.register_function('a', function() end) --{VALUE}"
+    with server() as node, server() as replica, node.connect() as c, replica.connect() as r:
+        follow(replica, node)
+        c.must("FUNCTION", "LOAD", code)
+        c.must("DEBUG", "FRAME-LIMIT", 1100000)
+        with server() as other, other.connect() as o:
+            restore = ("FUNCTION", "RESTORE", o.must("FUNCTION", "DUMP"))        # it adds nothing, but logs all libraries
+        replies = c.pipeline([("MULTI",), ("SELECT", 1), ("SET", "k", VALUE), *[restore] * 7, ("EXEC",)])[-1][1]
+        equal([reply[0] == "-" and REFUSAL in reply[1] for reply in replies], [False] * 6 + [True] * 3)
+        wait_caught_up(replica, node)
+        equal([r.must("DEBUG", "DIGEST"), replica.stop()], [c.must("DEBUG", "DIGEST"), 0])
+        size = sum(path.stat().st_size for path in pathlib.Path(replica.folder).glob("log/*.log"))
+        true(size < offset(node) + len(VALUE) // 2, f"the replica's log has {size} bytes")

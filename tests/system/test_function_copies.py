@@ -163,3 +163,98 @@ def _() -> None:
         for _ in range(2):
             node.restart(kill=True)
             equal([must(node, "FCALL", function, 0) for function in "fg"], [b"b", b"a"])
+
+
+def add_transaction_test(victim: str, first: tuple[str, ...]) -> None:
+    @test(f"a {victim} that crashes at any sync of a transaction with {first[0]} keeps keys and libraries in step", seconds=300)
+    def _() -> None:
+        queue = [("MULTI",), ("FUNCTION", "DELETE", "b"), first, ("SET", "version", 2), ("FUNCTION", "LOAD", "REPLACE", library("a", 2)),
+                 ("FUNCTION", "LOAD", library("b", 2)), ("EXEC",)]
+        for sync in itertools.count(1):
+            with Doomed() as doomed, Server() as other:
+                master, replica = (doomed, other) if victim == "master" else (other, doomed)
+                must(master, "MSET", "version", 1, *range(4000))
+                for name in "ab":
+                    must(master, "FUNCTION", "LOAD", library(name, 1))
+                follow(replica, master)
+                wait_caught_up(replica, master)
+                doomed.die_at_sync(sync)
+                answered = False
+                with contextlib.suppress(ConnectionLost, OSError), master.connect() as c:
+                    c.pipeline(queue)
+                    wait_until(lambda: must(replica, "GET", "version") == b"2", 30, "the replica has the transaction")
+                    answered = True
+                doomed.end()
+                must(other, "REPLICAOF", "NO", "ONE")
+                for node in (doomed.start(), other):
+                    version = 2 if answered else int(must(node, "GET", "version"))
+                    equal([must(node, "FCALL", name, 0) for name in "ab"], [version, version], f"after sync {sync}")
+            if answered:
+                break
+
+
+for crashing in ("master", "replica"):
+    for command in (("INCR", "n"), ("FLUSHALL",)):
+        add_transaction_test(crashing, command)
+
+
+@test("a replica that has crashed in FUNCTION LOAD and becomes the master has the same libraries as its own replica")
+def _() -> None:
+    for sync in range(1, 9):
+        with Server() as master, Doomed() as middle, Server() as last:
+            follow(middle, master)
+            follow(last, middle)
+            middle.pause()
+            for name in "abcdefgh":
+                must(master, "FUNCTION", "LOAD", library(name, 1))
+            middle.die_at_sync(sync)
+            middle.resume()
+            middle.wait_end()
+            middle.end()
+            must(middle.start(), "SET", "promoted", 1)
+            wait_until(lambda: must(last, "EXISTS", "promoted"), 30, "the replica follows again")
+            equal(listed(last), listed(middle), f"after sync {sync}")
+
+
+@test("libraries are refused when together they need too much memory, and those that were accepted work on a smaller replica")
+def _() -> None:
+    def load_large(name: str) -> object:
+        code = library(name, "#t").replace("\n", f"\nlocal s, t = 'x', {{}} for i = 1, 20 do s = s .. s end "
+                                                 f"for i = 1, 28 do t[i] = s .. '{name}' .. i end\n")
+        while b"timeout" in (reply := c.command("FUNCTION", "LOAD", code)[1]):      # a busy machine may take more than half a second
+            pass
+        return reply
+
+    with Server(maxmemory="320mb", workers=1) as master, Server(maxmemory="256mb", workers=1) as replica, master.connect() as c:
+        equal([load_large(name) for name in "abcdef"],
+              [b"a", b"b", b"c", b"d", b"e", b"ERR The libraries together would need more than 160 MB of memory"])
+        follow(replica, master)
+        for node in (master, replica):
+            with node.connect() as each:
+                equal([each.must("FCALL", name, 0) for name in "abcde"], [28] * 5)
+                equal(each.must("EVAL", "return #string.rep('x', 20000000)", 0), 20000000)
+        with replica.connect() as r:
+            c.must("FUNCTION", "FLUSH")
+            wait_caught_up(replica, master)
+            equal([r.command("FCALL", "a", 0), r.command("EVAL", "return 1", 0)], [("-", b"ERR Function not found"), (":", 1)])
+
+
+@test("FUNCTION RESTORE does not add libraries beyond the limit of their number")
+def _() -> None:
+    with redis() as source, source.connect() as s, Server() as node, node.connect() as c:
+        s.pipeline([("FUNCTION", "LOAD", library(f"f{i}", i)) for i in range(10000)])
+        c.must("FUNCTION", "LOAD", library("first", 1))
+        equal(c.command("FUNCTION", "RESTORE", s.must("FUNCTION", "DUMP")), ("-", b"ERR Too many libraries"))
+        c.must("FUNCTION", "RESTORE", s.must("FUNCTION", "DUMP"), "FLUSH")
+        equal(c.command("FUNCTION", "LOAD", library("first", 1)), ("-", b"ERR Too many libraries"))
+        equal(must(node.restart(), "FCALL", "f9999", 0), 9999)
+
+
+@test("a library that a running transaction has loaded is not acknowledged to another client")
+def _() -> None:
+    load = ("FUNCTION", "LOAD", "REPLACE", library("f", 1))
+    with Server(busy_reply_threshold=1000) as node, node.connect() as first, node.connect() as second:
+        for words in (("MULTI",), load, ("EVAL", "while true do end", 0), ("EXEC",)):
+            first.send(*words)
+        wait_until(lambda: second.command("FUNCTION", "LIST") != ("*", []), 30, "the transaction has loaded it")
+        equal(second.command(*load)[1][:4], b"BUSY")

@@ -255,3 +255,18 @@ def _():
 def fields_of(node):
     with node.connect() as c:
         return fields(c.must("INFO", "replication"))
+
+
+@test("changes of libraries that only the old master had are in the file and named in the log", seconds=120)
+def _() -> None:
+    needs("replication")
+    if subject_is_redis():
+        return
+    load = ("FUNCTION", "LOAD", "#!lua name=a\nredis.register_function('a', function() end)")
+    with Server() as old, Server() as new:
+        split(old, new, lambda c: c.pipeline([("MULTI",), ("FUNCTION", "FLUSH"), ("SET", "k", 1), ("EXEC",), load]))
+        old.restart(kill=True, replicaof=["127.0.0.1", new.port])
+        wait_until(lambda: old.info("replication").get("master_link_status") == "up", 60, "the link")
+        equal([w[1:3] for w in commands_of(old, files(old)[0]) if len(w) > 2],
+              [[b"FUNCTION", b"FLUSH"], [b"SET", b"k"], [b"FUNCTION", b"LOAD"]])
+        true(" of_databases=2" in old.log_tail(200), "the log counts them")

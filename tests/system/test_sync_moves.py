@@ -239,6 +239,23 @@ def _() -> None:
         true(" stale=3-5 " in ledger(source.replica), ledger(source.replica))
 
 
+@test("a master does not start without its ledger, and starts with a copy of its replica's", seconds=240)
+def _() -> None:
+    with SyncCluster() as c:
+        c.settle()
+        source, target = c.shard_of(SLOT), c.other_shard(SLOT)
+        move(c, source.master, target.master, MOVING)
+        c.settle()
+        master, replica = target.master, target.replica
+        master.kill()
+        os.remove(os.path.join(master.folder, "slot-ledger"))
+        master.spawn()
+        true(master.wait_end() != 0 and "slot-ledger is missing" in master.log_tail(), master.log_tail())
+        shutil.copy(os.path.join(replica.folder, "slot-ledger"), master.folder)
+        master.start()
+        c.settle()
+
+
 @test("slots that have moved between synchronous shards move to and from an asynchronous one as before", seconds=240)
 def _() -> None:
     with SyncCluster() as c:

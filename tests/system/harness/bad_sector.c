@@ -61,6 +61,8 @@ static bool fails(int fd, off_t offset)
         return !is_thread("scrub") && is_sorted_file(fd) && ++state->reads % period == 0;
     if (!is_thread("worker") && !is_thread("pool") && !is_thread("long"))
         return false;
+    if (!is_sorted_file(fd)) /* these threads also read the log, whenever a replica connects */
+        return false;
     if (--state->reads_left == 0)
         state->bad_block = block;
     return state->bad_block == block;

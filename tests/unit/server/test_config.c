@@ -261,8 +261,8 @@ START_TEST(set__listeners_hear_once_and_may_refuse)
     };
     size_t failed = 99;
 
-    config_on_change(c, "timeout", listen_timeout, &l);
-    config_on_change(c, "maxclients", listen_timeout, &l);
+    config_on_change(c, "timeout", CONFIG_TRY, listen_timeout, &l);
+    config_on_change(c, "maxclients", CONFIG_TRY, listen_timeout, &l);
     ck_assert_int_eq(setting_change(c, "hz", "11"), OK);
     ck_assert_int_eq(l.calls, 0);
     ck_assert_int_eq(config_set(c, changes, 3, false, &failed), OK);

@@ -1,0 +1,63 @@
+"""Certificates are half replaced, or TLS settings mistyped, while a node runs. It keeps what works, and refuses what would not."""
+import contextlib
+import os
+import shutil
+import socket
+import ssl
+import subprocess
+
+from harness.certificates import certificate
+from harness.runner import equal, test, true
+from harness.server import Server, free_port, temporary_folder, wait_until
+from test_migration_overtaken import must
+from test_ranks import need_cairn
+
+
+def is_refused(node: Server, name: str, value: str) -> bool:
+    with node.connect() as c:
+        return b"Unable to update TLS configuration" in c.command("CONFIG", "SET", name, value)[1]
+
+
+@test("a replica reconnects and MIGRATE works while the key file is wrong or missing")
+def _() -> None:
+    need_cairn()
+    tls, port, target_port = certificate(tls_replication="yes", tls_cluster="yes"), free_port(), free_port()
+    with Server(tls_port=port, **tls) as master, Server(replicaof=["127.0.0.1", port], **tls) as replica, \
+            Server(tls_port=target_port, **tls) as target:
+        wait_until(lambda: replica.info("replication")["master_link_status"] == "up", 60, "the replica is online")
+        for key, damage in (("wrong", lambda path: shutil.copy(certificate()["tls_key_file"], path)), ("missing", os.unlink)):
+            damage(tls["tls_key_file"])
+            equal([is_refused(node, "tls-cert-file", tls["tls_cert_file"]) for node in (master, replica)], [True, True], key)
+            equal(must(master, "CLIENT", "KILL", "TYPE", "replica"), 1)
+            must(master, "SET", key, 1)
+            wait_until(lambda: must(replica, "EXISTS", key), 30, "the replica is back")
+            must(master, "MIGRATE", "127.0.0.1", target_port, key, 0, 10000)
+        equal([must(target, "DBSIZE"), replica.log_tail(99).count("tls_files_unusable")], [2, 1])
+
+
+@test("a key of another algorithm and a list without any TLS version are refused, and replication without a CA causes a warning")
+def _() -> None:
+    need_cairn()
+    with Server(tls_port=free_port(), **certificate(tls_replication="yes", tls_auth_clients="no")) as node:
+        key = os.path.join(temporary_folder(), "ec.pem")
+        subprocess.run(["openssl", "ecparam", "-genkey", "-name", "prime256v1", "-out", key], check=True, timeout=60)
+        true(is_refused(node, "tls-key-file", key), "the key")
+        equal([is_refused(node, "tls-protocols", text) for text in ("TLS1.3", "TLSv1", "tlsv1.3", "")], [True, True, False, False])
+        true("tls_without_ca" not in node.log_tail(99), "there is a CA")
+        must(node, "CONFIG", "SET", "tls-ca-cert-file", "")
+        true("tls_without_ca" in node.log_tail(99), "the warning")
+
+
+@test("after a reload, the bus does not resume the session of a client that has no certificate")
+def _() -> None:
+    need_cairn()
+    port, client = free_port(), ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
+    client.check_hostname, client.verify_mode, client.maximum_version = False, ssl.CERT_NONE, ssl.TLSVersion.TLSv1_2
+    with Server(cluster=True, tls_port=port, **certificate(tls_cluster="yes", tls_auth_clients="no")) as node:
+        serial = node.info("tls")["tls_server_cert_serial"]
+        must(node, "CONFIG", "SET", *(word for name, path in certificate().items() for word in (name.replace("_", "-"), path)))
+        wait_until(lambda: node.info("tls")["tls_server_cert_serial"] != serial, 30, "the new certificate is in use")
+        with client.wrap_socket(socket.create_connection(("127.0.0.1", port), 30)) as first, \
+                socket.create_connection(("127.0.0.1", port + 10000), 30) as bus, contextlib.suppress(ssl.SSLError, ConnectionError):
+            client.wrap_socket(bus, session=first.session).close()
+            raise AssertionError("the bus has accepted the client")
