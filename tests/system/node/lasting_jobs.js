@@ -26,9 +26,17 @@ async function until(condition, what) {
     assert(Date.now() < end, `this did not come true: ${what}`);
 }
 
+// The state of a job that was lost is "unknown".
+async function describe(queue, id) {
+  const job = await queue.getJob(id);
+
+  return {id, state: await queue.getJobState(id), failedReason: job && job.failedReason};
+}
+
 async function main() {
   const added = new Set(), completed = new Set(), repeated = [];
-  const queue = new Queue('work', options());
+  // If ioredis runs out of redirections while it reports a completion, BullMQ counts that as a failed attempt of the job.
+  const queue = new Queue('work', {...options(), defaultJobOptions: {attempts: 1000}});
   const worker = new Worker('work', async (job) => {
     if (completed.has(job.id)) repeated.push(job.id);
     await pause(5);
@@ -65,7 +73,8 @@ async function main() {
     return stored;
   }, 'the queue is empty');
   stored = new Set(stored);
-  assert.deepStrictEqual([...added].filter((id) => !stored.has(id)), [], 'acknowledged jobs were lost');
+  const missing = await Promise.all([...added].filter((id) => !stored.has(id)).map((id) => describe(queue, id)));
+  assert.deepStrictEqual(missing, [], 'acknowledged jobs were not completed');
   assert.deepStrictEqual(repeated, [], 'completed jobs ran again');
   console.log(`${added.size} jobs`);
 }
