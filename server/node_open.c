@@ -70,11 +70,11 @@
 enum { LOCK_TRIES = 100, LOCK_PAUSE_US = 50000 };
 
 /* This lock still holds when somebody has deleted cairn.lock, taking it for a leftover. */
-static enum err lock_log(struct node *n, const char *log_dir)
+static enum err lock_log(struct node *n)
 {
     enum err e;
 
-    for (int tries = 0; (e = folder_try_lock(log_dir, &n->log_lock_fd)) == ERR_AGAIN && tries < LOCK_TRIES; tries++)
+    for (int tries = 0; (e = folder_try_lock(n->log_dir, &n->log_lock_fd)) == ERR_AGAIN && tries < LOCK_TRIES; tries++)
         usleep(LOCK_PAUSE_US);
     return e;
 }
@@ -98,13 +98,12 @@ static enum err lock_directory(struct node *n)
     TRY(folder_has(n->dir, "restore.unfinished", &unfinished)); /* tools/snapshot/place.c */
     if (unfinished)
         return err_set(ERR_INVALID, "a restore to %s was interrupted: run cairn-snapshot restore again", n->dir);
-    vfs_path(path, n->dir, "log");
-    return lock_log(n, path) == ERR_AGAIN ? ERR_AGAIN : OK; /* open_data creates a missing folder, and reports other errors */
+    return lock_log(n) == ERR_AGAIN ? ERR_AGAIN : OK; /* open_data creates a missing folder, and reports other errors */
 }
 
 static enum err open_data(struct node *n, const struct options *o)
 {
-    char log_dir[VFS_PATH_MAX], store_dir[VFS_PATH_MAX];
+    char store_dir[VFS_PATH_MAX];
     struct wal_options wal = wal_options_default();
     struct wal_found found = {0};
     struct history history;
@@ -112,11 +111,10 @@ static enum err open_data(struct node *n, const struct options *o)
     struct set_options set = {.journal = &n->journal, .databases = n->databases, .log_bytes_max = o->log_bytes_max};
     struct memory_split memory = memory_split_here(o->maxmemory);
 
-    vfs_path(log_dir, n->dir, "log");
     vfs_path(store_dir, n->dir, "store");
-    TRY(vfs_posix()->make_dir(vfs_posix()->context, log_dir));
+    TRY(vfs_posix()->make_dir(vfs_posix()->context, n->log_dir));
     if (n->log_lock_fd < 0)
-        TRY(lock_log(n, log_dir));
+        TRY(lock_log(n));
     TRY(spool_open(n->dir));
     n->spools = true;
     spool_set_budget(memory.clients);
@@ -132,7 +130,7 @@ static enum err open_data(struct node *n, const struct options *o)
     wal.accept_lost_start = true;
     TRY(folder_has(n->dir, "store/CURRENT", &wal.must_exist));
     check(getrandom(&wal.seed, sizeof wal.seed, 0) == sizeof wal.seed);
-    TRY(wal_open(vfs_posix(), log_dir, &wal, &found, &n->wal));
+    TRY(wal_open(vfs_posix(), n->log_dir, &wal, &found, &n->wal));
     if (found.torn_bytes > 0)
         log_event(LOG_WARNING, "log: torn tail cut: position=%llu bytes=%llu", (unsigned long long)found.torn_position,
                   (unsigned long long)found.torn_bytes);
@@ -291,6 +289,7 @@ enum err node_prepare(const struct options *o, struct node **out)
     rng_hex(&rng, n->run_id, 40);
     n->lock_fd = n->log_lock_fd = -1;
     n->dir = strdup(o->dir);
+    check(asprintf(&n->log_dir, "%s/log", o->dir) >= 0);
     n->config = o->config;
     n->config_file = strdup(o->config_file);
     n->databases = o->databases;
@@ -404,6 +403,7 @@ bool node_close(struct node *n, bool drain)
     if (n->lock_fd >= 0)
         close(n->lock_fd);
     free(n->dir);
+    free(n->log_dir);
     free(n->config_file);
     free(n);
     return is_whole;

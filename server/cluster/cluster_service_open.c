@@ -117,13 +117,11 @@ static uint64_t count_keys(void *context, slot_t slot)
 
 static enum err copy_id_open(struct cluster_service *s, struct cluster_options *core)
 {
-    char log_dir[VFS_PATH_MAX];
     uint64_t random;
 
     check(getrandom(&random, sizeof random, 0) == sizeof random);
-    vfs_path(log_dir, node_dir(s->node), "log");
     core->no_history = wal_tail(node_wal(s->node)) == 0 && set_keys(node_set(s->node), 0) == 0; /* an import is not logged */
-    return copy_id_get(vfs_posix(), log_dir, random, &core->copy_id);
+    return copy_id_get(vfs_posix(), node_log_dir(s->node), random, &core->copy_id);
 }
 
 static enum err core_open(struct cluster_service *s, const struct cluster_service_options *options)

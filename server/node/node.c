@@ -155,6 +155,11 @@ const char *node_dir(const struct node *n)
     return n->dir;
 }
 
+const char *node_log_dir(const struct node *n)
+{
+    return n->log_dir;
+}
+
 bool node_imports_leftover(const struct node *n)
 {
     return n->imports_leftover;

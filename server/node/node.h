@@ -68,6 +68,7 @@ bool node_is_cluster(const struct node *n);       /* cluster-enabled yes */
 int node_port(const struct node *n);              /* client port, TCP; 0: none */
 int node_tls_port(const struct node *n);
 const char *node_dir(const struct node *n);       /* data directory */
+const char *node_log_dir(const struct node *n);   /* the directory of the log, inside it */
 const char *node_config_file(const struct node *n); /* "" without one */
 const char *node_run_id(const struct node *n);    /* 40 hex characters, new with every start */
 msec_t node_started_ms(const struct node *n); /* clock_steady_ms() */

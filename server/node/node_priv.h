@@ -70,7 +70,7 @@ struct node {
     bool is_recovered; /* Under config_hold. The node may still be `loading`, but cluster_service is set */
     atomic_int port; /* CONFIG SET may change it */
     int tls_port;
-    char *dir, *config_file;
+    char *dir, *log_dir, *config_file;
     char run_id[41];
     msec_t started_ms;
     size_t workers;

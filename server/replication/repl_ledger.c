@@ -94,23 +94,20 @@ static void install(struct repl_ledger *l, struct slice text, struct ledger *tak
 /* The ledger has been saved already, so a failure here is only logged. */
 static void set_marker(struct repl *r)
 {
-    char log_dir[VFS_PATH_MAX];
+    const char *text = "This node needs the file " LEDGER_FILE " to start as a master.\n";
 
-    vfs_path(log_dir, node_dir(r->node), "log");
-    if (marker_set(vfs_posix(), log_dir, MARKER_FILE, "This node needs the file " LEDGER_FILE " to start as a master.\n") != OK)
+    if (marker_set(vfs_posix(), node_log_dir(r->node), MARKER_FILE, text) != OK)
         log_event(LOG_WARNING, "sync_marker_failed error=\"%s\"", err_text());
 }
 
 /* A replica gets the ledger from its master. A master without it could give back slots for which it has acknowledged writes. */
 static enum err start_without_file(struct repl *r)
 {
-    char log_dir[VFS_PATH_MAX];
     enum err e;
 
     if (node_is_replica(r->node))
         return OK;
-    vfs_path(log_dir, node_dir(r->node), "log");
-    if ((e = marker_find(vfs_posix(), log_dir, MARKER_FILE)) != OK)
+    if ((e = marker_find(vfs_posix(), node_log_dir(r->node), MARKER_FILE)) != OK)
         return e == ERR_NOT_FOUND ? OK : e;
     return err_set(ERR_CORRUPT, "%s/slot-ledger is missing. Copy it from another member of the shard. If none has it, delete log/%s",
                    node_dir(r->node), MARKER_FILE);

@@ -45,7 +45,7 @@ enum { ATTEMPTS_MAX = 3, REQUEST_BYTES = 64 << 10, TEXT_BYTES = 512 };
 
 struct rewinder {
     /* Set once */
-    char dir[VFS_PATH_MAX], log_dir[VFS_PATH_MAX];
+    char dir[VFS_PATH_MAX];
     /* The link thread's: since the master last changed, or the data was last replaced */
     unsigned generation, attempts;
     char failure[TEXT_BYTES]; /* of the last attempt */
@@ -65,7 +65,6 @@ void repl_rewind_open(struct repl *r)
 
     check(v != NULL);
     vfs_path(v->dir, node_dir(r->node), "rewind");
-    vfs_path(v->log_dir, node_dir(r->node), "log");
     folder_remove_own(v->dir, store_files_is_numbered);
     r->rewinder = v;
 }
@@ -88,7 +87,7 @@ void repl_rewind_forbid(struct repl *r)
     enum err e;
 
     pthread_mutex_lock(&r->source_lock);
-    e = inexact_note(vfs_posix(), r->rewinder->log_dir);
+    e = inexact_note(vfs_posix(), node_log_dir(r->node));
     pthread_mutex_unlock(&r->source_lock);
     if (e != OK) {
         log_event(LOG_WARNING, "rewind_note_failed error=\"%s\"", err_text());
@@ -100,7 +99,7 @@ enum err repl_rewind_check_data(struct repl *r)
 {
     if (store_data_is_damaged(node_store(r->node)))
         return err_set(ERR_INVALID, "the data is damaged");
-    if (inexact_is_noted(vfs_posix(), r->rewinder->log_dir))
+    if (inexact_is_noted(vfs_posix(), node_log_dir(r->node)))
         return err_set(ERR_INVALID, "the data may differ from the log, because a write was not applied or the log was cut");
     return OK;
 }
@@ -495,6 +494,6 @@ void repl_rewind_committed(struct repl *r, bool rewound)
     }
     if (v->needed)
         atomic_fetch_add(&v->fallbacks, 1);
-    if (inexact_clear(vfs_posix(), v->log_dir) != OK)
+    if (inexact_clear(vfs_posix(), node_log_dir(r->node)) != OK)
         log_event(LOG_WARNING, "rewind_note_failed error=\"%s\"", err_text());
 }

@@ -154,9 +154,8 @@ void repl_source_start(struct repl *r)
 {
     bool had_no_data = (wal_tail(r->wal) == 0 && !has_keys(r)) || node_imports_leftover(r->node);
     bool is_master = !node_is_replica(r->node);
-    char log_dir[VFS_PATH_MAX];
+    const char *log_dir = node_log_dir(r->node);
 
-    vfs_path(log_dir, node_dir(r->node), "log");
     if (is_master && had_no_data && !node_is_cluster(r->node) &&
         marker_set(vfs_posix(), log_dir, EMPTY_FILE, "This master started without data and has had no replica since.\n") != OK)
         log_event(LOG_WARNING, "cannot record that this master started without data: %s", err_text());
@@ -166,12 +165,9 @@ void repl_source_start(struct repl *r)
 
 void repl_source_shared(struct repl *r)
 {
-    char log_dir[VFS_PATH_MAX];
-
     if (!atomic_load(&r->is_marked_empty) || !atomic_exchange(&r->is_marked_empty, false))
         return;
-    vfs_path(log_dir, node_dir(r->node), "log");
-    if (marker_clear(vfs_posix(), log_dir, EMPTY_FILE) != OK)
+    if (marker_clear(vfs_posix(), node_log_dir(r->node), EMPTY_FILE) != OK)
         log_event(LOG_WARNING, "cannot remove the record that this master started without data: %s", err_text());
 }
 

@@ -51,23 +51,19 @@ static void random_id(char out[SYNC_ID_SIZE + 1])
 
 static enum err identify(struct repl_pair *p)
 {
-    char log_dir[VFS_PATH_MAX];
-
     if (p->state.self.node[0] == '\0')
         random_id(p->state.self.node);
     if (p->state.self.copy != 0)
         return OK;
-    vfs_path(log_dir, node_dir(p->repl->node), "log");
-    return copy_id_get(vfs_posix(), log_dir, random_number(), &p->state.self.copy);
+    return copy_id_get(vfs_posix(), node_log_dir(p->repl->node), random_number(), &p->state.self.copy);
 }
 
 /* The file has been saved already, so a failure here does not undo the change. */
 static void update_marker(struct repl_pair *p, bool is_on)
 {
-    char log_dir[VFS_PATH_MAX];
+    const char *log_dir = node_log_dir(p->repl->node);
     enum err e;
 
-    vfs_path(log_dir, node_dir(p->repl->node), "log");
     if (is_on)
         e = marker_set(vfs_posix(), log_dir, MARKER_FILE, "This server needs the file " PAIR_FILE " to start as a master.\n");
     else
@@ -201,10 +197,9 @@ void repl_pair_set_role(struct repl_pair *p, bool is_replica)
 static enum err start_without_file(struct repl_pair *p)
 {
     const char *dir = node_dir(p->repl->node);
-    char log_dir[VFS_PATH_MAX];
+    const char *log_dir = node_log_dir(p->repl->node);
     enum err e;
 
-    vfs_path(log_dir, dir, "log");
     if ((e = marker_find(vfs_posix(), log_dir, MARKER_FILE)) != OK)
         return e == ERR_NOT_FOUND ? OK : e;
     if (!p->state.is_master)

@@ -58,12 +58,11 @@ static enum err home_compare(const char *dir, struct buf *now, bool *same)
 
 enum err origin_record(struct node *n)
 {
-    char dir[VFS_PATH_MAX];
+    const char *dir = node_log_dir(n);
     struct buf now = {0};
     bool same = false;
     enum err e;
 
-    vfs_path(dir, node_dir(n), "log");
     e = home_compare(dir, &now, &same);
     if ((e == OK && !same) || e == ERR_NOT_FOUND)
         e = atomic_file_write(vfs_posix(), dir, HOME_FILE, buf_slice(&now));
@@ -73,11 +72,10 @@ enum err origin_record(struct node *n)
 
 enum err origin_disown(struct node *n, lsn_t common)
 {
-    char dir[VFS_PATH_MAX], text[64];
+    char text[64];
 
-    vfs_path(dir, node_dir(n), "log");
     snprintf(text, sizeof text, DISOWNED "%" PRIu64, common);
-    return atomic_file_write(vfs_posix(), dir, HOME_FILE, slice_str(text));
+    return atomic_file_write(vfs_posix(), node_log_dir(n), HOME_FILE, slice_str(text));
 }
 
 /* What this node wrote after that position is no part of the old history, although it bore its id. */
@@ -128,12 +126,12 @@ enum err origin_reset(struct node *n)
 enum err origin_check(struct node *n)
 {
     struct vfs *vfs = vfs_posix();
-    char dir[VFS_PATH_MAX], mark[VFS_PATH_MAX];
+    const char *dir = node_log_dir(n);
+    char mark[VFS_PATH_MAX];
     struct buf now = {0};
     bool same = false, restored;
     enum err e;
 
-    vfs_path(dir, node_dir(n), "log");
     vfs_path(mark, dir, RESTORED_FILE);
     TRY(folder_has(dir, RESTORED_FILE, &restored));
     if (restored) {
