@@ -31,7 +31,7 @@ enum err newest_segment_forget(struct vfs *vfs, const char *dir)
 }
 
 /* The file is opened each time, so that it comes back with the next segment if somebody has deleted it. */
-void newest_segment_note(struct vfs *vfs, const char *dir, enum newest_state state, uint32_t generation, lsn_t position)
+static enum err write_record(struct vfs *vfs, const char *dir, enum newest_state state, uint32_t generation, lsn_t position)
 {
     struct newest_record r = {.generation = generation, .position = position};
     char path[VFS_PATH_MAX];
@@ -42,15 +42,25 @@ void newest_segment_note(struct vfs *vfs, const char *dir, enum newest_state sta
     vfs_path(path, dir, NEWEST_FILE);
     e = vfs->open(vfs->context, path, VFS_WRITE, &handle);
     if (e == ERR_NOT_FOUND && state == NEWEST_SYNCED)
-        return;
+        return OK;
     if (e == ERR_NOT_FOUND)
         e = vfs->open(vfs->context, path, VFS_CREATE, &handle);
     if (e == OK) {
         e = vfs->write_at(vfs->context, handle, slice_of(&r, sizeof r), state * sizeof r);
         vfs->close(vfs->context, handle);
     }
-    if (e != OK)
-        log_event(LOG_WARNING, "log_newest_segment_not_noted file=%s error=\"%s\"", path, err_text());
+    return e;
+}
+
+void newest_segment_note(struct vfs *vfs, const char *dir, enum newest_state state, uint32_t generation, lsn_t position)
+{
+    if (write_record(vfs, dir, state, generation, position) != OK)
+        log_event(LOG_WARNING, "log_newest_segment_not_noted dir=%s error=\"%s\"", dir, err_text());
+}
+
+enum err newest_segment_note_synced(struct vfs *vfs, const char *dir, uint32_t generation, lsn_t position)
+{
+    return write_record(vfs, dir, NEWEST_SYNCED, generation, position);
 }
 
 static enum err read_record(struct vfs *vfs, int handle, enum newest_state state, uint32_t generation, lsn_t *position)

@@ -16,7 +16,7 @@
 enum newest_state {
     NEWEST_WRITTEN, /* the kernel has the segment's name and header, so they are there until the machine restarts */
     NEWEST_DURABLE,
-    NEWEST_SYNCED, /* all frames before the position are durable; it is noted once a second */
+    NEWEST_SYNCED, /* all frames before the position are durable */
 };
 
 /* For a log that may now end at an earlier segment than before. It is durable after the next sync of the directory. */
@@ -24,6 +24,9 @@ enum err newest_segment_forget(struct vfs *vfs, const char *dir) WARN_UNUSED;
 
 /* One thread at a time for each state. A failure is logged, and does not harm the log. */
 void newest_segment_note(struct vfs *vfs, const char *dir, enum newest_state state, uint32_t generation, lsn_t position);
+
+/* The same for NEWEST_SYNCED after each sync. The caller reports a failure, which may repeat thousands of times a second. */
+enum err newest_segment_note_synced(struct vfs *vfs, const char *dir, uint32_t generation, lsn_t position) WARN_UNUSED;
 
 struct newest_segment {
     bool is_known; /* whether `first` is */

@@ -364,6 +364,7 @@ struct sync_round {
 static void round_begin(struct wal *wal, struct sync_round *round)
 {
     round->count = 0;
+    round->target = wal_durable(wal);
     pthread_mutex_lock(&wal->files_lock);
     round->generation = wal->history.generation;
     round->dir = wal->dir_dirty;
@@ -424,6 +425,16 @@ static void count_sync(struct wal *wal, uint64_t us)
         atomic_store(&wal->sync_us_max, us);
 }
 
+/* This comes before the sync is reported, so that a start notices the loss of any write that was acknowledged as durable. */
+static void note_synced(struct wal *wal, const struct sync_round *round)
+{
+    enum err e = newest_segment_note_synced(wal->vfs, wal->dir, round->generation, round->target);
+
+    if (e != OK && !wal->cannot_note_sync)
+        log_event(LOG_WARNING, "log_newest_segment_not_noted dir=%s error=\"%s\"", wal->dir, err_text());
+    wal->cannot_note_sync = e != OK;
+}
+
 /* Under sync_lock. */
 static enum err sync_once(struct wal *wal)
 {
@@ -437,6 +448,7 @@ static enum err sync_once(struct wal *wal)
     if (e != OK)
         return wal_fail(wal, e);
     round_end(wal, &round);
+    note_synced(wal, &round);
     count_sync(wal, wal->vfs->monotonic_us(wal->vfs->context) - begun_us);
     atomic_store_explicit(&wal->durable, round.target, memory_order_release);
     return OK;

@@ -10,7 +10,6 @@
 #include "base/log.h"
 #include "base/rng.h"
 #include "base/thread.h"
-#include "persistence/newest_segment.h"
 #include "persistence/seal.h"
 #include "persistence/wal_priv.h"
 
@@ -284,27 +283,9 @@ static bool pause_for(struct wal *wal, const bool *flag)
     return go_on;
 }
 
-/* Returns the position that is noted now. */
-static lsn_t note_synced(struct wal *wal, lsn_t noted)
-{
-    struct history history;
-    lsn_t durable;
-
-    if (wal_durable(wal) == noted)
-        return noted;
-    pthread_mutex_lock(&wal->sync_lock); /* wal_reset changes generation and position under it */
-    wal_history(wal, &history);
-    durable = wal_durable(wal);
-    pthread_mutex_unlock(&wal->sync_lock);
-    if (!atomic_load(&wal->failed)) /* a failed reset has changed only the generation */
-        newest_segment_note(wal->vfs, wal->dir, NEWEST_SYNCED, history.generation, durable);
-    return durable;
-}
-
 static void *syncer_run(void *context)
 {
     struct wal *wal = context;
-    lsn_t noted = 0;
 
     while (pause_for(wal, NULL)) {
         lsn_t tail = wal_tail(wal);
@@ -312,7 +293,6 @@ static void *syncer_run(void *context)
 
         if (e != OK)
             break; /* the hook was told */
-        noted = note_synced(wal, noted);
         wal_space_ask(wal);
     }
     return NULL;

@@ -80,6 +80,7 @@ struct wal {
 
     /* sync_lock: only one sync at a time */
     pthread_mutex_t sync_lock;
+    bool cannot_note_sync;   /* the last attempt to note the synced position has failed */
 
     /* Under files_lock */
     pthread_mutex_t files_lock;

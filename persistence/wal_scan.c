@@ -482,6 +482,7 @@ static enum err scan_directory(struct scan *s, struct wal_found *found)
         TRY(scan_existing(s, found));
     TRY(newest_segment_forget(wal->vfs, wal->dir));
     newest_segment_note(wal->vfs, wal->dir, NEWEST_DURABLE, wal->history.generation, wal_current_segment(wal).first);
+    newest_segment_note(wal->vfs, wal->dir, NEWEST_SYNCED, wal->history.generation, s->position);
     return history_save(wal->vfs, wal->dir, &wal->history);
 }
 

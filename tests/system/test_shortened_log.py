@@ -7,7 +7,7 @@ from harness.dump import scan_all
 from harness.one_shard import make_shard
 from harness.replicas import follow, wait_caught_up
 from harness.resp import encode
-from harness.runner import equal, test
+from harness.runner import equal, test, true
 from harness.server import Server, redis, wait_until
 from test_empty_master import CHECK, KEYS, fill, replication, shard, wait_healed
 
@@ -105,3 +105,12 @@ def _() -> None:
             equal(check_log(node), 0)
             equal(replication(node.start(), "master_replid2" if follows else "master_replid"), before)
             equal(pathlib.Path(node.folder, "log", "inexact").exists(), False, "a loss was recorded")
+
+
+@test("with appendfsync always, the loss of a single acknowledged write is noticed although the crash followed at once")
+def _() -> None:
+    with Server(appendfsync="always") as node:
+        write(node, "late", 6)
+        node.kill()
+        lose_end(node, "shortened")
+        true("log_end_lost" in node.start().log_tail(99), "the warning")

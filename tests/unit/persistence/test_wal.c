@@ -275,7 +275,7 @@ START_TEST(wal__syncs_once_for_all_that_is_written)
     ck_assert_uint_eq(wal_durable(wal), b);
     ck_assert_int_eq(wal_sync_to(wal, b), OK);
     ck_assert_uint_eq(disk->syncs, syncs + 1);
-    ck_assert_uint_eq(disk->writes, writes + 1);
+    ck_assert_uint_eq(disk->writes, writes + 2); /* both frames, and the note of the synced position */
 }
 END_TEST
 
