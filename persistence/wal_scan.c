@@ -23,6 +23,7 @@
 #include "base/rng.h"
 #include "persistence/copy_id.h"
 #include "persistence/inexact.h"
+#include "persistence/lost_end.h"
 #include "persistence/marker.h"
 #include "persistence/newest_segment.h"
 #include "persistence/segment_dir.h"
@@ -444,6 +445,7 @@ static enum err record_loss(const struct scan *s)
               s->position);
     TRY(copy_id_drop(wal->vfs, wal->dir));
     TRY(inexact_note(wal->vfs, wal->dir));
+    TRY(lost_end_save(wal->vfs, wal->dir, wal->history.replid, s->position));
     return marker_set(wal->vfs, wal->dir, POWER_CUT_FILE, "");
 }
 

@@ -207,7 +207,7 @@ const struct option option_table[] = {
     B("replica-serve-stale-data", "slave-serve-stale-data", 0, "yes", "Let a replica answer reads while its link to the master is down."),
     B("replica-skip-unapplied", NULL, 0, "no",
       "Skip and acknowledge a write from the master that this replica cannot apply. With `no`, replication stops there."),
-    B("replica-follow-empty-master", NULL, 0, "no", "Let a replica discard its data when its master comes back empty, as Redis does."),
+    B("replica-follow-empty-master", NULL, 0, "no", "Let a replica discard its data when its master has lost data, as Redis does."),
     B("replica-read-only", "slave-read-only", 0, "yes",
       "Replicas are always read-only. `no` is accepted only in a cluster, where it changes nothing."),
     I("replica-priority", "slave-priority", 0, "100", 0, INT32_MAX,

@@ -296,6 +296,8 @@ enum err repl_open(struct node *n, bool lossless, struct repl **out)
     r->receive = receive_open(r);
     repl_rewind_open(r);
     repl_rewind_serve_open(r);
+    if (lost_end_load(vfs_posix(), node_log_dir(n), &r->lost_end) != OK)
+        log_event(LOG_WARNING, "replicas will not learn that this log has lost its end: %s", err_text());
     e = history_open(r, lossless);
     if (e == OK && !lossless)
         e = wal_loss_handled(r->wal);

@@ -133,6 +133,7 @@ void repl_info(void *context, struct buf *out)
     ship_lines(r, out);
     LINE(out, "master_failover_state:%s", repl_failover_name(r));
     LINE(out, "started_empty:%d", atomic_load(&r->started_empty));
+    LINE(out, "log_end_lost_offset:%lld", lost_end_is_on(&r->lost_end, &h, w.tail) ? (long long)r->lost_end.position : -1);
     LINE(out, "data_loss_detected:%d", repl_data_lost(r) || (replica && atomic_load(&r->keeps_data)));
     LINE(out, "master_replid:%.40s", h.replid);
     LINE(out, "master_replid2:%.40s",

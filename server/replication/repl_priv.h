@@ -17,6 +17,7 @@
 #include <stdatomic.h>
 
 #include "persistence/history.h"
+#include "persistence/lost_end.h"
 #include "persistence/lost_writes.h"
 #include "persistence/wal.h"
 #include "server/node/node.h"
@@ -144,13 +145,15 @@ struct repl {
         struct buf text;
     } marks[REPL_MARKS];      /* what the primary said last */
 
+    struct lost_end lost_end; /* Set once */
+
     /* Any thread */
     _Atomic int link_state;   /* enum repl_link_state */
     atomic_bool whole;        /* the data is a complete copy of the primary's history */
     atomic_bool started_empty; /* this process began as a master without any data, or with the following marker */
     atomic_bool is_marked_empty; /* log/started-empty exists */
     atomic_bool restarted;    /* it started as a replica with data, and neither a stream nor a full sync has begun since */
-    atomic_bool keeps_data;   /* the master has come back without its data */
+    atomic_bool keeps_data;   /* the master has come back without its data, or a part of it */
     atomic_bool data_lost;    /* repl_set_data_lost */
     atomic_bool lacks_change; /* repl_lacks_change */
     _Atomic uint64_t copy_bytes;   /* received of the copy under way */

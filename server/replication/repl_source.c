@@ -1,5 +1,5 @@
 /*
- * repl_source.c - whose copy a replica's data is, and keeping that data when the master comes back without it.
+ * repl_source.c - whose copy a replica's data is, and keeping that data when the master comes back without it or a part of it.
  *
  * The file `replica` in the data directory exists while the log follows another node. Its second line names the source of the data:
  *
@@ -28,6 +28,7 @@
 #define ROLE_FILE "replica"
 #define REFUSED_FILE "refused-master"
 #define EMPTY_FILE "started-empty"
+#define REMEDY "REPLICAOF NO ONE makes it the master; REPLICAOF host port discards the data"
 #define HEAD "this log follows another node\nsource "
 
 /* ---- The file ---- */
@@ -212,23 +213,39 @@ static enum err came_back_empty(struct repl_wire *w, const struct repl_peer_hist
     return e == ERR_NOT_FOUND ? OK : e;
 }
 
-enum err repl_source_check(struct repl_wire *w, const struct repl_peer_history *master)
+static enum err refuse_empty_master(struct repl *r, const struct repl_peer_history *master)
 {
-    struct repl *r = w->repl;
-    bool empty = false;
-
-    if (node_is_cluster(r->node)) /* there the master notices it */
-        return OK;
-    if (!config_bool(node_config(r->node), "replica-follow-empty-master") && repl_source_is_master(r) && is_unrelated(r, master) &&
-        has_keys(r))
-        TRY(came_back_empty(w, master, &empty));
-    atomic_store(&r->keeps_data, empty);
-    if (!empty)
-        return OK;
     if (strcmp(r->refused_replid, master->history.replid) != 0 &&
         atomic_file_write(vfs_posix(), node_dir(r->node), REFUSED_FILE, slice_str(master->history.replid)) != OK)
         log_event(LOG_WARNING, "replica: cannot record that the master came back empty: %s", err_text());
     memcpy(r->refused_replid, master->history.replid, sizeof r->refused_replid);
-    return err_set(ERR_INVALID, "the master came back empty, with an unrelated history, so this replica keeps its data. "
-                                "REPLICAOF NO ONE makes it the master; REPLICAOF host port discards the data");
+    return err_set(ERR_INVALID, "the master came back empty, with an unrelated history, so this replica keeps its data. " REMEDY);
+}
+
+/* Whether this log goes on where the master's has lost its end. In a synchronous pair, the in-sync set decides instead. */
+static bool has_what_master_lost(struct repl *r, const struct repl_peer_history *master)
+{
+    lsn_t tail = wal_tail(r->wal), branch;
+    struct history own;
+
+    wal_history(r->wal, &own);
+    return master->has_lost_end && !master->synchronous && history_branch(&own, tail, &master->history, master->tail, &branch) &&
+           branch < tail && branch <= master->lost_end;
+}
+
+enum err repl_source_check(struct repl_wire *w, const struct repl_peer_history *master)
+{
+    struct repl *r = w->repl;
+    bool is_protected, is_shortened, is_empty = false;
+
+    if (node_is_cluster(r->node)) /* there the master notices it */
+        return OK;
+    is_protected = !config_bool(node_config(r->node), "replica-follow-empty-master") && repl_source_is_master(r);
+    is_shortened = is_protected && has_what_master_lost(r, master);
+    if (is_protected && is_unrelated(r, master) && has_keys(r))
+        TRY(came_back_empty(w, master, &is_empty));
+    atomic_store(&r->keeps_data, is_shortened || is_empty);
+    if (is_shortened)
+        return err_set(ERR_INVALID, "the master has lost the end of its log, so this replica keeps its data. " REMEDY);
+    return is_empty ? refuse_empty_master(r, master) : OK;
 }

@@ -158,6 +158,7 @@ bool repl_text_history(struct slice info, struct repl_peer_history *out)
     }
     out->is_cairn = field(info, "repl_backlog_seconds", &text); /* no Redis says that */
     out->started_empty = field(info, "started_empty", &text) && slice_is(text, "1");
+    out->has_lost_end = field(info, "log_end_lost_offset", &text) && offset_take(text, &out->lost_end);
     out->damaged = field(info, "copies_blocked_by_damage", &text) && slice_is(text, "1");
     out->synchronous = field(info, "sync_state", &text) && !slice_is(text, "off");
     if (field(info, "sync_term", &text) && num_parse_i64(text, &number) && number > 0)

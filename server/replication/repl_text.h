@@ -26,9 +26,10 @@ struct repl_peer_history {
     bool is_cairn;
     bool damaged;       /* it gives no full sync */
     bool started_empty; /* a Cairn master whose process began without data */
+    bool has_lost_end;  /* its log has lost synced writes after lost_end */
     bool synchronous;   /* its sync_state is not off */
     uint64_t sync_term; /* 0: it has none */
-    lsn_t tail;
+    lsn_t tail, lost_end;
     struct history history;
 };
 bool repl_text_history(struct slice info, struct repl_peer_history *out); /* false: no such text; then *out is not known */

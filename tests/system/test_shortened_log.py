@@ -5,11 +5,12 @@ import subprocess
 
 from harness.dump import scan_all
 from harness.one_shard import make_shard
-from harness.replicas import follow, wait_caught_up
+from harness.replicas import follow, wait_caught_up, wait_linked
 from harness.resp import encode
 from harness.runner import equal, test, true
 from harness.server import Server, redis, wait_until
 from test_empty_master import CHECK, KEYS, fill, replication, shard, wait_healed
+from test_migration_overtaken import must
 
 LATE = 10
 
@@ -56,7 +57,36 @@ def lose_end(node: Server, how: str) -> None:
         equal(check_log(node, "--fix"), 0)
 
 
+def lose_replicated_writes(master: Server, replica: Server, how: str) -> None:
+    """The master starts again without the writes from late005 on, and takes others, before the replica can connect."""
+    follow(replica, master)
+    write(master, "late", LATE)
+    wait_caught_up(replica, master)
+    replica.pause()
+    wait_until_noted(master)
+    master.kill()
+    lose_end(master, how)
+    write(master.start(), "more", 2 * LATE)
+
+
+def wait_refusing(replica: Server) -> None:
+    wait_until(lambda: "lost the end of its log" in replication(replica, "master_link_last_error"), 30, "the replica refuses its master")
+    equal([len(keys(replica)), replication(replica, "data_loss_detected")], [LATE, "1"])
+
+
 def add_tests(how: str) -> None:
+    @test(f"a replica keeps the writes that are missing from its master's {how} log, also across restarts, and can take over")
+    def _() -> None:
+        with Server() as master, Server(replicaof=["127.0.0.1", master.port]) as replica:
+            lose_replicated_writes(master, replica, how)
+            replica.resume()
+            wait_refusing(replica)
+            master.restart(kill=True)
+            wait_refusing(replica.restart(kill=True))
+            must(replica, "REPLICAOF", "NO", "ONE")
+            follow(master, replica)
+            equal(keys(master), [b"late%03d" % i for i in range(LATE)])
+
     @test(f"a Redis replica does not resume at its old offset from a master whose log was {how} and has grown again")
     def _() -> None:
         with Server(repl_ping_replica_period=3600) as master, redis() as replica:     # a Cairn replica sends a checksum of its log
@@ -114,3 +144,33 @@ def _() -> None:
         node.kill()
         lose_end(node, "shortened")
         true("log_end_lost" in node.start().log_tail(99), "the warning")
+
+
+@test("a replica gives up the writes that its master has lost after REPLICAOF or with replica-follow-empty-master")
+def _() -> None:
+    for is_configured in (False, True):
+        with Server() as master, Server() as replica:
+            lose_replicated_writes(master, replica, "shortened")
+            replica.resume()
+            wait_refusing(replica)
+            must(replica, *(("CONFIG", "SET", "replica-follow-empty-master", "yes") if is_configured else
+                            ("REPLICAOF", "127.0.0.1", master.port)))
+            wait_linked(replica)
+            write(master.restart(kill=True), "then", 1)
+            wait_caught_up(replica, master)
+            equal([keys(replica), replication(replica, "data_loss_detected")], [keys(master), "0"])
+
+
+@test("a replica that never had the lost writes goes on following its master")
+def _() -> None:
+    with Server(repl_ping_replica_period=3600) as master, Server(replicaof=["127.0.0.1", master.port]) as replica:
+        write(master, "early", 1)
+        wait_caught_up(replica, master)
+        replica.stop()
+        write(master, "late", LATE)
+        wait_until_noted(master)
+        master.kill()
+        lose_end(master, "shortened")
+        true(int(replication(master.start(), "log_end_lost_offset")) > 0, "the master reports the loss")
+        wait_caught_up(replica.start(), master)
+        equal([keys(replica), replication(replica, "log_end_lost_offset")], [keys(master), "-1"])

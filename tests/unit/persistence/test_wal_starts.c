@@ -8,6 +8,7 @@
 #include <stdlib.h>
 
 #include "base/hash.h"
+#include "persistence/lost_end.h"
 #include "persistence/segment.h"
 #include "tests/unit/suite.h"
 
@@ -319,6 +320,33 @@ START_TEST(wal__opens_whatever_has_happened_to_the_note_of_its_newest_segment)
 }
 END_TEST
 
+START_TEST(wal__records_where_it_has_lost_synced_frames)
+{
+    struct lost_end lost;
+    struct history history;
+    lsn_t kept;
+    size_t size;
+
+    open_log();
+    help_select(&expected, 0);
+    fill(5);
+    kept = wal_tail(wal);
+    size = fake_bytes(disk, fake_path(disk, ".log", 0))->size;
+    ck_assert_int_eq(wal_sync_to(wal, help_set(wal, 0, 99, 30, NULL)), OK);
+    ck_assert(lost_end_load(&disk->vfs, "d", &lost) == OK && lost.replid[0] == '\0');
+    kill_log();
+    fake_bytes(disk, fake_path(disk, ".log", 0))->size = size;
+    open_log();
+    wal_history(wal, &history);
+    ck_assert_int_eq(lost_end_load(&disk->vfs, "d", &lost), OK);
+    ck_assert(!found.lossless && lost.position == kept && lost_end_is_on(&lost, &history, kept));
+    history.replid[0] ^= 1;
+    ck_assert(!lost_end_is_on(&lost, &history, kept));
+    while (fake_bytes(disk, "d/lost-end")->size-- > 1)
+        ck_assert_int_eq(lost_end_load(&disk->vfs, "d", &lost), ERR_CORRUPT);
+}
+END_TEST
+
 START_TEST(wal__refuses_to_unseal_damage)
 {
     options.raw_bytes = 0;
@@ -406,6 +434,7 @@ int main(void)
     tcase_add_test(tests, wal_reader__tells_a_torn_end_from_damage_in_a_directory);
     tcase_add_loop_test(tests, wal__refuses_an_empty_newest_segment_unless_a_power_cut_explains_it, 0, 4);
     tcase_add_test(tests, wal__opens_whatever_has_happened_to_the_note_of_its_newest_segment);
+    tcase_add_test(tests, wal__records_where_it_has_lost_synced_frames);
     tcase_add_test(tests, wal__refuses_to_unseal_damage);
     tcase_add_test(tests, wal__what_a_failed_sync_left_in_memory_only_is_on_disk_after_the_next_start);
     tcase_add_test(tests, wal__a_start_writes_a_long_unsynced_tail_again_in_few_calls);
