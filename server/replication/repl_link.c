@@ -231,6 +231,8 @@ static enum err failover_refused(struct repl_wire *w, struct slice line)
     snprintf(answer, sizeof answer, "%.*s", (int)line.size, (const char *)line.data);
     TRY(repl_lost_ask(w, &target));
     has_new_term = target.sync_term > repl_sync_known_term(r);
+    if (has_new_term)
+        atomic_store(&r->failover_has_term, true);
     if (target.known ? has_successor(r, &target) : strstr(answer, "can't be sent to a") != NULL) {
         end_handover(r);
     } else if (target.known && !has_new_term) {

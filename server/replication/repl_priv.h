@@ -197,6 +197,7 @@ struct repl {
     /* FAILOVER; under role_lock */
     _Atomic int failover_state; /* enum repl_failover_state */
     atomic_bool failover_refused; /* set by the link, which then rests until the tick has taken the role back */
+    atomic_bool failover_has_term; /* set by the link: a synchronous target has saved its new term, and then failed */
     msec_t failover_retry_ms;     /* when to try that again after a failure */
     char failover_host[REPL_HOST_MAX];
     int failover_port;          /* 0: any replica */

@@ -107,6 +107,23 @@ static void aim(struct repl *r, const char *host, int port, bool failover)
     pthread_mutex_unlock(&r->link_lock);
 }
 
+/* Under role_lock. A failover that was left running would pause the writes of the new role. */
+static enum err check_not_failing_over(const struct repl *r)
+{
+    return repl_is_failing_over(r) ? err_set(ERR_INVALID, "REPLICAOF not allowed while failing over.") : OK;
+}
+
+/* Under role_lock. */
+static void failover_end(struct repl *r)
+{
+    if (!node_is_replica(r->node))
+        repl_source_remove(r);
+    atomic_store(&r->failover_refused, false);
+    atomic_store(&r->failover_has_term, false);
+    atomic_store(&r->failover_state, FAILOVER_NONE);
+    set_expire_hold(node_set(r->node), clients_hold_writes(node_clients(r->node), 0));
+}
+
 /* Under role_lock. */
 static enum err follow_address(struct repl *r, const char *host, int port, bool failover)
 {
@@ -119,11 +136,15 @@ static enum err follow_address(struct repl *r, const char *host, int port, bool 
 
 enum err repl_become_replica(struct repl *r, const char *host, int port, bool *already)
 {
-    enum err e = OK;
+    enum err e;
 
     if (strlen(host) >= REPL_HOST_MAX)
         return err_set(ERR_INVALID, "the host name is too long");
     pthread_mutex_lock(&r->role_lock);
+    if ((e = check_not_failing_over(r)) != OK) {
+        pthread_mutex_unlock(&r->role_lock);
+        return e;
+    }
     pthread_mutex_lock(&r->link_lock);
     *already = node_is_replica(r->node) && r->port == port && strcmp(r->host, host) == 0;
     pthread_mutex_unlock(&r->link_lock);
@@ -174,14 +195,13 @@ static bool is_synchronous_pair(const struct repl *r)
     return r->sync->pair != NULL && atomic_load(&r->sync->on);
 }
 
-enum err repl_role_reset(struct repl *r)
+/* Under role_lock. */
+static enum err reset(struct repl *r)
 {
     char host[REPL_HOST_MAX];
-    int port;
+    int port = repl_master_address(r, host);
     enum err e;
 
-    pthread_mutex_lock(&r->role_lock);
-    port = repl_master_address(r, host);
     if (node_is_replica(r->node))
         aim(r, "", 0, false);
     repl_sync_outwait_leases(r); /* the former master may serve reads until then */
@@ -189,7 +209,17 @@ enum err repl_role_reset(struct repl *r)
     if (e == OK)
         e = lead(r);
     else if (node_is_replica(r->node)) /* it is still a member, and its master waits for it */
-        aim(r, host, port, false);
+        aim(r, host, port, atomic_load(&r->failover_state) == FAILOVER_RUNS);
+    return e;
+}
+
+enum err repl_role_reset(struct repl *r)
+{
+    enum err e;
+
+    pthread_mutex_lock(&r->role_lock);
+    if ((e = reset(r)) == OK && repl_is_failing_over(r))
+        failover_end(r);
     pthread_mutex_unlock(&r->role_lock);
     return e;
 }
@@ -198,10 +228,9 @@ enum err repl_become_primary(struct repl *r)
 {
     enum err e;
 
-    if (is_synchronous_pair(r) && commit_gate_mode(r->sync->gate) != COMMIT_MASTER)
-        return repl_role_reset(r);
     pthread_mutex_lock(&r->role_lock);
-    e = lead(r);
+    if ((e = check_not_failing_over(r)) == OK)
+        e = is_synchronous_pair(r) && commit_gate_mode(r->sync->gate) != COMMIT_MASTER ? reset(r) : lead(r);
     pthread_mutex_unlock(&r->role_lock);
     return e;
 }
@@ -251,15 +280,6 @@ const char *repl_failover_name(const struct repl *r)
 bool repl_is_failing_over(const struct repl *r)
 {
     return atomic_load(&r->failover_state) != FAILOVER_NONE;
-}
-
-static void failover_end(struct repl *r)
-{
-    if (!node_is_replica(r->node))
-        repl_source_remove(r);
-    atomic_store(&r->failover_refused, false);
-    atomic_store(&r->failover_state, FAILOVER_NONE);
-    set_expire_hold(node_set(r->node), clients_hold_writes(node_clients(r->node), 0));
 }
 
 static bool is_target(struct repl *r, const struct replica *p)
@@ -369,6 +389,9 @@ enum err repl_failover(struct repl *r, struct call *c)
     if (f.abort) {
         if (atomic_load(&r->failover_state) == FAILOVER_NONE) {
             e = reply_error(c, "ERR No failover in progress.");
+        } else if (atomic_load(&r->failover_has_term)) {
+            e = reply_error(c, "ERR The target has a newer term, so this server could not commit writes. Repair the target, or use "
+                               "SYNCSET RESET");
         } else if ((e = lead(r)) == OK) {
             failover_end(r);
             e = reply_ok(c);

@@ -6,7 +6,7 @@ from collections.abc import Iterator
 from harness.failing_call import FailingCall
 from harness.replicas import follow, wait_caught_up
 from harness.runner import equal, test, true
-from harness.server import Server, wait_until
+from harness.server import Server, redis, wait_until
 from test_empty_master import replication
 from test_migration_overtaken import must
 
@@ -86,6 +86,40 @@ def _() -> None:
         with held_failover(master):
             equal(c.command("FAILOVER", "ABORT")[0], "-")
         check_roles(replica, master)
+
+
+@test("REPLICAOF is refused during a FAILOVER, whose pause of writes would otherwise never end")
+def _() -> None:
+    for make in (Server, redis):
+        with make() as master, make() as replica, master.connect() as c:
+            follow(replica, master)
+            wait_caught_up(replica, master)
+            replica.pause()
+            must(master, "SET", "before", 1)
+            must(master, "FAILOVER")
+            for words in (("NO", "ONE"), ("127.0.0.1", replica.port)):
+                equal(c.command("REPLICAOF", *words), ("-", b"ERR REPLICAOF not allowed while failing over."))
+            replica.resume()
+            wait_until(lambda: replication(master, "master_failover_state") == "no-failover", 30, "the failover ends")
+            equal([replication(master, "role"), must(replica, "INCR", "before")], ["slave", 2])
+
+
+@test("FAILOVER ABORT is refused once a synchronous target has its new term, and SYNCSET RESET ends that failover")
+def _() -> None:
+    with Server(sync_replication="yes") as master, Server(sync_replication="yes") as replica, master.connect() as c:
+        follow(replica, master)
+        wait_until(lambda: replication(replica, "sync_is_member") == "1", 30, "the replica is in sync")
+        must(master, "SET", "before", 1)
+        os.mkdir(obstacle := f"{replica.folder}/log/history.tmp")
+        must(master, "FAILOVER")
+        wait_until(lambda: "PSYNC FAILOVER" in replication(master, "master_link_last_error"), 30, "the target fails")
+        true(b"newer term" in c.command("FAILOVER", "ABORT")[1], "the error names the cause")
+        must(master, "CONFIG", "SET", "masteruser", "unknown", "masterauth", "wrong")
+        wait_until(lambda: "AUTH" in replication(master, "master_link_last_error"), 30, "the target is no longer asked")
+        os.rmdir(obstacle)
+        must(master, "SYNCSET", "RESET")
+        equal(replication(master, "master_failover_state"), "no-failover")
+        check_roles(master, replica)
 
 
 @test("a master whose FAILOVER is refused follows a target that has continued its history, and never one with other data")
