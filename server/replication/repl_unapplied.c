@@ -3,17 +3,19 @@
  *
  * The file counts only while the log has that id. A promotion gives the node a new one, so that its next master sends a full sync.
  * The file `needs-full-sync` has only the id, and counts in the same way.
+ *
+ * Either file comes with `log/lacks-write`, which also has the id. If somebody deletes or empties the other file to get the replica going,
+ * that one still makes it take a full sync instead of continuing without the write.
  */
 #include "server/replication/repl_unapplied.h"
 
-#include <errno.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-#include <unistd.h>
 
 #include "base/log.h"
 #include "persistence/atomic_file.h"
+#include "persistence/marker.h"
 #include "persistence/vfs.h"
 #include "server/conf/config.h"
 #include "server/replication/repl_priv.h"
@@ -21,6 +23,7 @@
 
 #define UNAPPLIED_FILE "unapplied"
 #define TOO_LARGE_FILE "needs-full-sync"
+#define LACKS_FILE "lacks-write"
 
 enum { NAME_BYTES_MAX = 24, REASON_BYTES_MAX = 60, FILE_BYTES_MAX = 256 };
 
@@ -32,6 +35,13 @@ static bool skips(const struct repl *r)
 static enum err read_file(const struct repl *r, struct buf *text)
 {
     return atomic_file_read(vfs_posix(), node_dir(r->node), UNAPPLIED_FILE, FILE_BYTES_MAX, text);
+}
+
+/* Under source_lock. */
+static enum err write_files(const struct repl *r, const char *name, const char *text, const char *replid)
+{
+    TRY(atomic_file_write(vfs_posix(), node_dir(r->node), name, slice_str(text)));
+    return atomic_file_write(vfs_posix(), node_log_dir(r->node), LACKS_FILE, slice_str(replid));
 }
 
 void repl_unapplied_note(struct repl *r, struct slice name, struct slice reason)
@@ -49,7 +59,7 @@ void repl_unapplied_note(struct repl *r, struct slice name, struct slice reason)
     snprintf(text, sizeof text, "%s %.*s (%.*s)", h.replid, name_size, (const char *)name.data,
              (int)(reason.size < REASON_BYTES_MAX ? reason.size : REASON_BYTES_MAX), (const char *)reason.data);
     pthread_mutex_lock(&r->source_lock);
-    e = read_file(r, &first) == OK ? OK : atomic_file_write(vfs_posix(), node_dir(r->node), UNAPPLIED_FILE, slice_str(text));
+    e = read_file(r, &first) == OK ? OK : write_files(r, UNAPPLIED_FILE, text, h.replid);
     pthread_mutex_unlock(&r->source_lock);
     buf_free(&first);
     if (e != OK) {
@@ -68,7 +78,7 @@ void repl_unapplied_note_too_large(struct repl *r)
     atomic_store(&r->whole, false);
     wal_history(r->wal, &h);
     pthread_mutex_lock(&r->source_lock);
-    e = atomic_file_write(vfs_posix(), node_dir(r->node), TOO_LARGE_FILE, slice_str(h.replid));
+    e = write_files(r, TOO_LARGE_FILE, h.replid, h.replid);
     pthread_mutex_unlock(&r->source_lock);
     if (e != OK) {
         log_event(LOG_WARNING, "stream_apply_failed command=exec error=\"%s\"", err_text());
@@ -83,44 +93,59 @@ bool repl_lacks_change(struct repl *r)
 
 enum err repl_unapplied_replaced(struct repl *r)
 {
-    char path[VFS_PATH_MAX];
-
-    vfs_path(path, node_dir(r->node), TOO_LARGE_FILE);
-    return unlink(path) == 0 || errno == ENOENT ? OK : err_set(ERR_IO, "cannot remove %s: %s", path, strerror(errno));
+    TRY(marker_clear(vfs_posix(), node_log_dir(r->node), LACKS_FILE));
+    return marker_clear(vfs_posix(), node_dir(r->node), TOO_LARGE_FILE);
 }
 
-static enum err check_too_large(struct repl *r, const char *replid)
+/* Sets *found if the file has that id. */
+static enum err look_for_id(const char *dir, const char *name, const char *replid, bool *found)
 {
     struct buf id = {0};
-    enum err e = atomic_file_read(vfs_posix(), node_dir(r->node), TOO_LARGE_FILE, FILE_BYTES_MAX, &id);
+    enum err e = atomic_file_read(vfs_posix(), dir, name, FILE_BYTES_MAX, &id);
 
-    atomic_store(&r->lacks_change, e == OK && slice_equal(buf_slice(&id), slice_str(replid)));
-    if (atomic_load(&r->lacks_change)) {
-        atomic_store(&r->restarted, false);
-        r->needs_full_sync = true;
-        atomic_store(&r->whole, false);
-    }
+    *found |= e == OK && slice_equal(buf_slice(&id), slice_str(replid));
     buf_free(&id);
     return e == ERR_NOT_FOUND ? OK : e;
 }
 
+static enum err check_needs_full_sync(struct repl *r, const char *replid)
+{
+    bool lacks_change = false;
+
+    TRY(look_for_id(node_dir(r->node), TOO_LARGE_FILE, replid, &lacks_change));
+    TRY(look_for_id(node_log_dir(r->node), LACKS_FILE, replid, &lacks_change));
+    atomic_store(&r->lacks_change, lacks_change);
+    if (lacks_change) {
+        atomic_store(&r->restarted, false);
+        r->needs_full_sync = true;
+        atomic_store(&r->whole, false);
+    }
+    return OK;
+}
+
+/* The file is out of date or unreadable, or the operator has chosen to skip the write. */
+static enum err remove_file(struct repl *r, bool is_skipped)
+{
+    repl_rewind_forbid(r); /* an older version may have written the file */
+    if (is_skipped)
+        TRY(marker_clear(vfs_posix(), node_log_dir(r->node), LACKS_FILE));
+    return marker_clear(vfs_posix(), node_dir(r->node), UNAPPLIED_FILE);
+}
+
 enum err repl_unapplied_check(struct repl *r)
 {
-    char path[VFS_PATH_MAX];
     struct buf text = {0};
     struct history h;
     enum err e = read_file(r, &text);
+    bool counts;
 
     wal_history(r->wal, &h);
-    if (e == OK && !skips(r) && text.size > HISTORY_ID_BYTES && memcmp(text.data, h.replid, HISTORY_ID_BYTES) == 0) {
+    counts = e == OK && text.size > HISTORY_ID_BYTES && memcmp(text.data, h.replid, HISTORY_ID_BYTES) == 0;
+    if (counts && !skips(r))
         e = err_set(ERR_INVALID, "stopped, because a write of the master could not be applied:%.*s; see replica-skip-unapplied",
                     (int)(text.size - HISTORY_ID_BYTES), (const char *)text.data + HISTORY_ID_BYTES);
-    } else if (e == OK) {
-        repl_rewind_forbid(r); /* an older version may have written the file */
-        vfs_path(path, node_dir(r->node), UNAPPLIED_FILE);
-        if (unlink(path) != 0)
-            e = err_set(ERR_IO, "cannot remove %s", path);
-    }
+    else if (e == OK)
+        e = remove_file(r, counts);
     buf_free(&text);
-    return e == OK || e == ERR_NOT_FOUND ? check_too_large(r, h.replid) : e;
+    return e == OK || e == ERR_NOT_FOUND ? check_needs_full_sync(r, h.replid) : e;
 }

@@ -88,7 +88,7 @@ def _() -> None:
             equal(syncs(middle)[0], 2)
 
 
-@test("a result of a Redis master that does not fit into a frame comes by a full sync, also across a crash")
+@test("a result of a Redis master that does not fit into a frame comes by a full sync, also after a crash and without the marker")
 def _() -> None:
     with redis(repl_diskless_sync_delay=0) as master, master.connect() as c:
         c.must("SADD", "source", *("%0100d" % i for i in range(20000)))
@@ -102,6 +102,8 @@ def _() -> None:
             c.pipeline([("MULTI",), ("SUNIONSTORE", "result", "source"), ("DEL", "source"), ("EXEC",)])
             wait_until(lambda: node.info("replication")["master_link_status"] == "down", 30, "the replica gives up")
             equal(must(node, "EXISTS", "source"), 1)
+            node.restart(kill=True)
+            os.unlink(node.folder + "/needs-full-sync")
             node.restart(kill=True)
             c.must("CONFIG", "SET", "repl-diskless-sync-delay", 0)
             wait_linked(node)
