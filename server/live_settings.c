@@ -215,11 +215,13 @@ static enum err tls(void *context, struct config *c)
     bool has_port = node_tls_port(context) != 0, connects = config_bool(c, "tls-replication") || config_bool(c, "tls-cluster");
     bool of_bus = s != NULL && config_bool(c, "tls-cluster");
     struct tls_context *loaded = NULL, *for_bus = NULL;
+    enum err e;
 
     if (!has_port && !(connects && tls_settings_were_loaded(node_tls(context)))) /* the files may be named one by one */
         return OK;
+    e = has_port ? tls_settings_load_for_port(node_tls(context), &loaded) : tls_settings_load(node_tls(context), &loaded);
     /* The bus needs a context of its own. Otherwise a client could resume its session there, without a certificate. */
-    if (tls_settings_load(node_tls(context), &loaded) != OK || (of_bus && tls_settings_load(node_tls(context), &for_bus) != OK)) {
+    if (e != OK || (of_bus && tls_settings_load(node_tls(context), &for_bus) != OK)) {
         tls_context_free(loaded);
         log_event(LOG_WARNING, "TLS settings refused: error=\"%s\"", err_text());
         return err_set(ERR_INVALID, "Unable to update TLS configuration. Check server logs.");

@@ -184,7 +184,7 @@ enum err ports_open(struct ports *p, struct workers *workers)
 
     p->workers = workers;
     if (node_tls_port(p->node) != 0) {
-        TRY(tls_settings_load(node_tls(p->node), &tls));
+        TRY(tls_settings_load_for_port(node_tls(p->node), &tls));
         use_tls(p, tls);
     }
     return listen_as_set(p);

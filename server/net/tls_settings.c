@@ -12,10 +12,12 @@
 #include "base/log.h"
 #include "server/conf/config.h"
 #include "server/net/tls.h"
+#include "server/net/tls_probe.h"
 
 struct tls_settings {
     struct config *config;
     atomic_bool trusts_any;   /* as of the last load */
+    atomic_bool port_works;   /* as of the last load for the port */
     pthread_mutex_t lock;     /* a leaf */
     struct tls_context *last; /* NULL: none */
     bool has_warned;          /* since `last` was made */
@@ -83,18 +85,41 @@ static bool trusts_any_node(struct config *c)
     return !has_ca && (config_bool(c, "tls-replication") || config_bool(c, "tls-cluster"));
 }
 
-enum err tls_settings_load(struct tls_settings *s, struct tls_context **out)
+static void remember(struct tls_settings *s, struct tls_context *loaded)
 {
     bool trusts_any = trusts_any_node(s->config);
 
-    TRY(read_files(s->config, out));
     if (!atomic_exchange(&s->trusts_any, trusts_any) && trusts_any)
         log_event(LOG_WARNING, "tls_without_ca: the certificates of other nodes are not verified. Set tls-ca-cert-file");
     pthread_mutex_lock(&s->lock);
     tls_context_free(s->last);
-    s->last = tls_context_share(*out);
+    s->last = tls_context_share(loaded);
     s->has_warned = false;
     pthread_mutex_unlock(&s->lock);
+}
+
+enum err tls_settings_load(struct tls_settings *s, struct tls_context **out)
+{
+    TRY(read_files(s->config, out));
+    remember(s, *out);
+    return OK;
+}
+
+enum err tls_settings_load_for_port(struct tls_settings *s, struct tls_context **out)
+{
+    struct tls_context *loaded;
+    enum err e;
+
+    TRY(read_files(s->config, &loaded));
+    if ((e = tls_probe(loaded)) != OK && atomic_load(&s->port_works)) {
+        tls_context_free(loaded);
+        return e;
+    }
+    if (e != OK)
+        log_event(LOG_WARNING, "tls_settings_unusable error=\"%s\"", err_text());
+    atomic_store(&s->port_works, e == OK);
+    remember(s, loaded);
+    *out = loaded;
     return OK;
 }
 

@@ -18,6 +18,12 @@ void tls_settings_free(struct tls_settings *s);
 /* From the settings and the files they name, as they are now; the caller's. For connections in both directions. ERR_INVALID with a text. */
 enum err tls_settings_load(struct tls_settings *s, struct tls_context **out) WARN_UNUSED;
 
+/*
+ * The same for tls-port. Settings with which no client could connect are refused if they would replace settings that worked. Otherwise,
+ * as at the start, they cause a warning.
+ */
+enum err tls_settings_load_for_port(struct tls_settings *s, struct tls_context **out) WARN_UNUSED;
+
 /* The same for one outgoing connection. While the files cannot be used, as in the middle of a renewal, it gives the last good context. */
 enum err tls_settings_load_or_last(struct tls_settings *s, struct tls_context **out) WARN_UNUSED;
 

@@ -6,7 +6,7 @@ import socket
 import ssl
 import subprocess
 
-from harness.certificates import certificate
+from harness.certificates import certificate, cli_words
 from harness.runner import equal, test, true
 from harness.server import Server, free_port, temporary_folder, wait_until
 from test_migration_overtaken import must
@@ -61,3 +61,29 @@ def _() -> None:
                 socket.create_connection(("127.0.0.1", port + 10000), 30) as bus, contextlib.suppress(ssl.SSLError, ConnectionError):
             client.wrap_socket(bus, session=first.session).close()
             raise AssertionError("the bus has accepted the client")
+
+
+def expired_copy(tls: dict[str, str]) -> str:
+    """A certificate for the same key that was valid until yesterday."""
+    path = os.path.join(temporary_folder(), "expired.pem")
+    subprocess.run(["openssl", "x509", "-in", tls["tls_cert_file"], "-signkey", tls["tls_key_file"], "-days", "-1", "-out", path],
+                   check=True, capture_output=True, timeout=60)
+    return path
+
+
+@test("an expired certificate and ciphers that do not fit the key are refused while the old settings work, and cause a warning at a start")
+def _() -> None:
+    need_cairn()
+    tls = certificate(tls_protocols="TLSv1.2")
+    changes = (("tls-cert-file", expired_copy(tls), "has expired"), ("tls-ciphers", "ECDHE-ECDSA-AES128-GCM-SHA256", "no shared cipher"))
+    with Server(tls_port=(port := free_port()), **tls) as node:
+        for name, value, cause in changes:
+            true(is_refused(node, name, value) and cause in node.log_tail(9), name)
+        equal([is_refused(node, "tls-ciphers", "AES128-SHA"), is_refused(node, "tls-protocols", "TLSv1.3"),
+               is_refused(node, "tls-ciphersuites", "TLS_AES_128_CCM_SHA256"), is_refused(node, "tls-ciphersuites", "")], [False] * 4)
+        ping = subprocess.run(["redis-cli", "-p", str(port), *cli_words(tls), "PING"], capture_output=True, check=True, timeout=60)
+        equal([ping.stdout, "tls_settings_unusable" in node.log_tail(99)], [b"PONG\n", False])
+    for name, value, cause in changes:
+        with Server(tls_port=free_port(), **{**tls, name.replace("-", "_"): value}) as node:
+            true("tls_settings_unusable" in node.log_tail(99) and cause in node.log_tail(99), name)
+            equal(is_refused(node, "tls-session-caching", "no"), False, "a change that makes nothing worse")
