@@ -5,6 +5,7 @@
 
 #include "engine/store/heap_rocksdb.h"
 #include "engine/store/holes.h"
+#include "engine/store/info_log_rocksdb.h"
 #include "engine/store/manifest_rocksdb.h"
 #include "engine/store/read_watch.h"
 #include "engine/store/rocksdb_structs.h"
@@ -164,6 +165,12 @@ class Files : public rocksdb::FileSystemWrapper
         const rocksdb::IOStatus status = FileSystemWrapper::NewWritableFile(name, options, out, debug);
 
         return status.ok() && import_files_left > 0 ? sync_folder_of(name, debug) : status; /* a copy, where there are no links */
+    }
+
+    rocksdb::IOStatus NewLogger(const std::string &name, const rocksdb::IOOptions &, std::shared_ptr<rocksdb::Logger> *out,
+                                rocksdb::IODebugContext *) override
+    {
+        return info_log_open(name, out);
     }
 
     rocksdb::IOStatus LinkFile(const std::string &from, const std::string &to, const rocksdb::IOOptions &options,

@@ -312,3 +312,15 @@ def _() -> None:
         for words in ((TOOL, "list", repository.path), (CHECK, "store", node.folder)):
             done = subprocess.run(words, stdout=full, stderr=subprocess.PIPE, text=True, timeout=60, check=False)
             equal((done.returncode, "standard output" in done.stderr), (1, True), done.stderr)
+
+
+@test("a failed write to RocksDB's LOG costs only that line")
+def _() -> None:
+    disk = FailingCall("ENOSPC", "*write* */store/LOG")
+    disk.call = 1
+    with disk.failing(), node_on(disk) as node:
+        before = write(node.start(), "hash")
+        with open(node.folder + "/store/LOG") as f:
+            true(f.read().endswith("\n"), "a later warning was written")
+        equal(digest(node.restart()), before)
+    true(disk.failed, "a call has failed")
