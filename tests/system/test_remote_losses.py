@@ -49,7 +49,8 @@ def _() -> None:
     with Mock() as mock:
         for folder, place in pushed(mock):
             wanted, files, log = dict(mock.objects), folder.files(), segments(folder)
-            for lost in (files[:1], files, log[-2:-1], log[-1:], log, *([path] for path in metadata(folder))):
+            texts = [*metadata(folder), *glob.glob(f"{folder.path}/snapshots/*")]
+            for lost in (files[:1], files, log[-2:-1], log[-1:], log, *([path] for path in texts)):
                 for path in lost:
                     os.unlink(path)
                 can_tell = lost[0] not in files or not isinstance(folder, Encrypted)
@@ -140,3 +141,21 @@ def _() -> None:
         for damage in (lambda: os.unlink(segments(folder)[0]), lambda: shutil.rmtree(folder.path + "/log")):
             damage()
             true("the source lacks" in folder.run("push", "--delete", bucket.path, status=1) and mock.objects == wanted, "it is kept")
+
+
+@test("push --delete tells a lost manifest from pruned ones, and deletes it once prune has removed its files")
+def _() -> None:
+    with Mock() as mock, Server() as node:
+        folder, bucket = folder_and_bucket(mock)
+        for _round in range(3):
+            fill(node, 1)
+            folder.backup(node)
+        folder.run("push", bucket.path)
+        folder.run("prune", "--keep-last=2")
+        wanted, lost = dict(mock.objects), folder.names()[-1]
+        os.unlink(f"{folder.path}/snapshots/{lost}")
+        true(f"lacks snapshots/{lost}" in folder.run("push", "--delete", bucket.path, status=1), "the error names the manifest")
+        true(mock.objects == wanted, "nothing was deleted")
+        folder.run("prune", "--keep-last=2")
+        folder.run("push", "--delete", bucket.path)
+        equal(bucket.names(), folder.names())

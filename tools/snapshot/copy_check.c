@@ -236,3 +236,28 @@ enum err copy_check_losses(const struct copy_sides *sides, const struct reposito
             TRY(check_files_of(sides, source, &sides->from->all[i]));
     return OK;
 }
+
+/* Every backup has files that no other one names. A manifest that cannot be read may name any file of the destination. */
+static bool has_files_of(const struct copy_sides *sides, struct slice content)
+{
+    bool has_all = true;
+    struct manifest m;
+
+    if (sides->encrypted || manifest_parse(content, &m) != OK)
+        return !copy_has_surplus(sides, KIND_FILE);
+    for (const struct manifest_node *n = m.nodes; n < m.nodes + m.count; n++)
+        for (size_t i = 0; i < n->count; i++)
+            has_all &= find_file(sides->from, &n->files[i]) != NULL;
+    manifest_free(&m);
+    return has_all;
+}
+
+enum err copy_check_pruned(const struct copy_sides *sides, const struct object *manifest, struct slice content)
+{
+    if (!has_files_of(sides, content))
+        return OK;
+    return err_set(ERR_CORRUPT,
+                   "the source lacks %s, but has the files of that backup. If it is lost, pull brings it back. If it was "
+                   "deleted on purpose, run prune first",
+                   manifest->name);
+}

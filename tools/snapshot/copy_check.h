@@ -24,6 +24,12 @@ const char *copy_objection(const struct copy_sides *sides, const struct object *
 /* ERR_CORRUPT: the source lacks an object of the destination that prune cannot have deleted. */
 enum err copy_check_losses(const struct copy_sides *sides, const struct repository *source) WARN_UNUSED;
 
+/*
+ * The source lacks this manifest of the destination. ERR_CORRUPT: it still has all files of that backup, so prune has not deleted it.
+ * If `content` is empty, as for an encrypted repository, a lost manifest is noticed only when no other backup was pruned.
+ */
+enum err copy_check_pruned(const struct copy_sides *sides, const struct object *manifest, struct slice content) WARN_UNUSED;
+
 /* Whether the destination has an object of that kind which the source lacks. */
 bool copy_has_surplus(const struct copy_sides *sides, enum kind kind);
 
