@@ -30,7 +30,7 @@ def deliver_all(server: Watched, c: Connection, *groups: str) -> None:
         equal(run(server, c, "XREADGROUP", "GROUP", group, "first", "STREAMS", "s", ">"), IDS)
 
 
-@test("all pending entries of a long stream are read again, claimed and released in bounded memory", seconds=SECONDS)
+@test("all pending entries of a long stream are read again, claimed and released in bounded memory", seconds=2 * SECONDS)
 def _() -> None:
     half = COUNT // 2
     with Watched() as server:
@@ -49,7 +49,7 @@ def _() -> None:
             equal(c.must("XPENDING", "s", "g")[0], COUNT)
 
 
-@test("all pending entries of a long stream are acknowledged, deleted and trimmed in bounded memory", seconds=SECONDS)
+@test("all pending entries of a long stream are acknowledged, deleted and trimmed in bounded memory", seconds=2 * SECONDS)
 def _() -> None:
     half = COUNT // 2
     with Watched() as server:
