@@ -23,7 +23,7 @@ bool lost_end_parse(struct slice text, struct lost_end *out);
 /* A missing file is not an error. ERR_CORRUPT: it has another content. */
 enum err lost_end_load(struct vfs *vfs, const char *dir, struct lost_end *out) WARN_UNUSED;
 
-/* Whether the loss lies on this history. It no longer does after a full sync from an unrelated master. */
+/* Whether this history includes the position of the loss. That ends with a full sync from an unrelated master. */
 bool lost_end_is_on(const struct lost_end *lost, const struct history *h, lsn_t tail);
 
 #endif

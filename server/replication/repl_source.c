@@ -222,7 +222,7 @@ static enum err refuse_empty_master(struct repl *r, const struct repl_peer_histo
     return err_set(ERR_INVALID, "the master came back empty, with an unrelated history, so this replica keeps its data. " REMEDY);
 }
 
-/* Whether this log goes on where the master's has lost its end. In a synchronous pair, the in-sync set decides instead. */
+/* Whether this replica has writes that the master has lost from its log. In a synchronous pair, the in-sync set decides instead. */
 static bool has_what_master_lost(struct repl *r, const struct repl_peer_history *master)
 {
     lsn_t tail = wal_tail(r->wal), branch;
