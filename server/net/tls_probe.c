@@ -4,7 +4,6 @@
 #include "server/net/tls_probe.h"
 
 #include "base/check.h"
-#include "server/net/tls.h"
 
 #include <openssl/err.h>
 #include <openssl/ssl.h>
@@ -52,13 +51,19 @@ static enum err shake_hands(SSL *client, SSL *server)
                    reason != NULL ? reason : "the handshake does not end");
 }
 
+bool tls_probe_has_expired(const struct tls_context *c, enum tls_role role)
+{
+    const struct tls_certificate *certificate = tls_context_certificate(c, role);
+
+    return certificate->serial[0] != '\0' && certificate->expires_s <= time(NULL);
+}
+
 enum err tls_probe(struct tls_context *c)
 {
-    const struct tls_certificate *certificate = tls_context_certificate(c, TLS_SERVER);
     SSL *server, *client;
     enum err e;
 
-    if (certificate->serial[0] != '\0' && certificate->expires_s <= time(NULL))
+    if (tls_probe_has_expired(c, TLS_SERVER))
         return err_set(ERR_INVALID, "the certificate of tls-cert-file has expired");
     server = tls_in_memory(c, true);
     client = client_new();

@@ -98,9 +98,38 @@ static void remember(struct tls_settings *s, struct tls_context *loaded)
     pthread_mutex_unlock(&s->lock);
 }
 
+static bool replaces_valid_by_expired(struct tls_settings *s, const struct tls_context *loaded, enum tls_role role)
+{
+    bool had_valid;
+
+    pthread_mutex_lock(&s->lock);
+    had_valid = s->last != NULL && !tls_probe_has_expired(s->last, role);
+    pthread_mutex_unlock(&s->lock);
+    return had_valid && tls_probe_has_expired(loaded, role);
+}
+
+/* Other nodes would reject an expired certificate, so it does not replace one that is still valid. */
+static enum err read_unless_expired(struct tls_settings *s, struct tls_context **out)
+{
+    struct tls_context *loaded;
+    const char *directive;
+
+    TRY(read_files(s->config, &loaded));
+    if (replaces_valid_by_expired(s, loaded, TLS_SERVER)) {
+        directive = "tls-cert-file";
+    } else if (replaces_valid_by_expired(s, loaded, TLS_CLIENT)) {
+        directive = "tls-client-cert-file";
+    } else {
+        *out = loaded;
+        return OK;
+    }
+    tls_context_free(loaded);
+    return err_set(ERR_INVALID, "the certificate of %s has expired", directive);
+}
+
 enum err tls_settings_load(struct tls_settings *s, struct tls_context **out)
 {
-    TRY(read_files(s->config, out));
+    TRY(read_unless_expired(s, out));
     remember(s, *out);
     return OK;
 }
@@ -110,7 +139,7 @@ enum err tls_settings_load_for_port(struct tls_settings *s, struct tls_context *
     struct tls_context *loaded;
     enum err e;
 
-    TRY(read_files(s->config, &loaded));
+    TRY(read_unless_expired(s, &loaded));
     if ((e = tls_probe(loaded)) != OK && atomic_load(&s->port_works)) {
         tls_context_free(loaded);
         return e;

@@ -15,7 +15,10 @@ struct tls_settings; /* remembers the last context that could be made; any threa
 struct tls_settings *tls_settings_new(struct config *c);
 void tls_settings_free(struct tls_settings *s);
 
-/* From the settings and the files they name, as they are now; the caller's. For connections in both directions. ERR_INVALID with a text. */
+/*
+ * From the settings and the files they name, as they are now; the caller's. For connections in both directions. ERR_INVALID with a text,
+ * also if an expired certificate would replace a valid one.
+ */
 enum err tls_settings_load(struct tls_settings *s, struct tls_context **out) WARN_UNUSED;
 
 /*

@@ -87,3 +87,21 @@ def _() -> None:
         with Server(tls_port=free_port(), **{**tls, name.replace("-", "_"): value}) as node:
             true("tls_settings_unusable" in node.log_tail(99) and cause in node.log_tail(99), name)
             equal(is_refused(node, "tls-session-caching", "no"), False, "a change that makes nothing worse")
+
+
+@test("a replica reconnects with the certificate that it had when its file is replaced by an expired one")
+def _() -> None:
+    need_cairn()
+    tls, port = certificate(tls_replication="yes"), free_port()
+    with Server(tls_port=port, **tls) as master:
+        for directive in ("tls-cert-file", "tls-client-cert-file"):
+            path = shutil.copy(tls["tls_cert_file"], temporary_folder())
+            own = {directive.replace("-", "_"): path, directive.replace("-", "_").replace("cert", "key"): tls["tls_key_file"]}
+            with Server(replicaof=["127.0.0.1", port], **{**tls, **own}) as replica:
+                wait_until(lambda: replica.info("replication")["master_link_status"] == "up", 60, "the replica is online")
+                shutil.copy(expired_copy(tls), path)
+                true(is_refused(replica, directive, path) and f"{directive} has expired" in replica.log_tail(9), directive)
+                must(master, "CLIENT", "KILL", "TYPE", "replica")
+                must(master, "SET", directive, 1)
+                wait_until(lambda key=directive: must(replica, "EXISTS", key), 30, "the replica is back")
+                true("tls_files_unusable" in replica.log_tail(99), "the warning")
