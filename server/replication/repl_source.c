@@ -6,7 +6,8 @@
  *   this log follows another node
  *   source <node id, or host:port outside a cluster, or nothing>
  *
- * Older versions wrote only the first line and read none. Outside a cluster the configured master then counts as the source.
+ * Older versions wrote only the first line and read none. Outside a cluster the configured master then counts as the source. The same
+ * holds if the file was deleted, which the marker `log/follows-master` shows.
  *
  * The file `refused-master` has the replication ID of a master that came back empty, for as long as this replica refuses to follow it.
  *
@@ -26,6 +27,7 @@
 #include "server/replication/repl_priv.h"
 
 #define ROLE_FILE "replica"
+#define FOLLOWS_FILE "follows-master"
 #define REFUSED_FILE "refused-master"
 #define EMPTY_FILE "started-empty"
 #define REMEDY "REPLICAOF NO ONE makes it the master; REPLICAOF host port discards the data"
@@ -48,6 +50,8 @@ bool repl_source_load(struct repl *r)
     struct buf text = {0};
     enum err e = atomic_file_read(vfs_posix(), node_dir(r->node), ROLE_FILE, head + REPL_SOURCE_MAX, &text);
 
+    if (e == ERR_NOT_FOUND && marker_find(vfs_posix(), node_log_dir(r->node), FOLLOWS_FILE) == OK)
+        e = OK;
     if (e == OK && text.size > head && memcmp(text.data, HEAD, head) == 0)
         snprintf(r->source, sizeof r->source, "%.*s", (int)(text.size - head - 1), (const char *)text.data + head);
     else if (e != ERR_NOT_FOUND)
@@ -66,6 +70,8 @@ enum err repl_source_save(struct repl *r)
     snprintf(text, sizeof text, HEAD "%s\n", r->source);
     pthread_mutex_unlock(&r->link_lock);
     e = atomic_file_write(vfs_posix(), node_dir(r->node), ROLE_FILE, slice_str(text));
+    if (e == OK)
+        e = marker_set(vfs_posix(), node_log_dir(r->node), FOLLOWS_FILE, "This log follows the log of a master.\n");
     pthread_mutex_unlock(&r->source_lock);
     return e;
 }
@@ -92,6 +98,8 @@ void repl_source_remove(struct repl *r)
 
     clear(r);
     refusal_end(r);
+    vfs_path(path, node_log_dir(r->node), FOLLOWS_FILE);
+    (void)unlink(path);
     vfs_path(path, node_dir(r->node), ROLE_FILE);
     (void)unlink(path); /* absent is fine; left over only means one more history than needed */
     if (slot_imports_save(&(struct slot_imports){0}, node_dir(r->node)) != OK) /* the imports of the former master have ended */
