@@ -165,14 +165,17 @@ static enum err mset_plan(struct json_call *j, struct mset_change *change)
     return OK;
 }
 
-/* A change can give the path of a later one more matches. So several changes of one key are tried on a draft to learn their growth. */
+/*
+ * A change can give the path of a later one more matches, or make it fail. So several changes of one key are tried on a draft first.
+ * A replica cannot refuse the command: it leaves out a change that fails, as its RedisJSON master has done.
+ */
 static enum err mset_rehearse(struct json_call *j, struct mset_change *changes, size_t count, uint64_t *growth)
 {
     for (size_t i = 0; i < count; i++) {
         bool has_next = i + 1 < count && slice_equal(changes[i].words[0], changes[i + 1].words[0]);
         enum err e = has_next || j->draft.size > 0 ? mset_plan(j, &changes[i]) : OK;
 
-        if (e != OK && e != ERR_INVALID)
+        if (e != OK && (e != ERR_INVALID || !txn_is_replay(j->c->txn)))
             return e;
         *growth += changes[i].growth;
         if (!has_next) {
@@ -207,7 +210,7 @@ static enum err mset_check(struct json_call *j)
     return txn_permit(j->c->txn, growth);
 }
 
-/* All are checked against the documents as they are. One that an earlier one of the same key has made impossible is left out. */
+/* Every error is found before the first change. As in JSON.SET, a path that selects nothing is no error, and makes the reply null. */
 static enum err mset(struct json_call *j) /* JSON.MSET key path value [key path value ...] */
 {
     struct call *c = j->c;

@@ -141,6 +141,24 @@ def _() -> None:
         equal(dump.differences(before, dump.dump(c)), [])
 
 
+@test("JSON.MSET changes nothing if one of its changes makes a later one fail, also in a transaction or script")
+def _() -> None:
+    many, deep = json.dumps([0] * 1000), "[" * 100 + "]" * 100
+    with Server() as server, server.connect() as c:
+        c.must("JSON.MSET", "d", "$", '{"a":[1,2]}', "other", "$", "1")
+        before = dump.dump(c)
+        for changes, complaint in [
+                (("d", "$.a", many, "d", "$.a[*]", json.dumps("x" * 70000)), "larger than 64 MB"),
+                (("d", "$.a", deep, "d", "$.a..*", deep), "recursion limit"),
+                (("d", "$.a", "[]", "d", "$.a[1]", "3", "d", "$.b", "1"), "out of range")]:
+            words = ("JSON.MSET", "other", "$", "2", *changes, "new", "$", "3")
+            replies = [c.command(*words), c.pipeline([("MULTI",), words, ("EXEC",)])[-1][1][0],
+                       c.command("EVAL", "return redis.call(unpack(ARGV))", 0, *words)]
+            true(all(kind == "-" and complaint.encode() in text for kind, text in replies), f"{complaint}: {replies}")
+        equal(dump.differences(before, dump.dump(c)), [])
+        play(c, [("JSON.MSET d $ {} d $.a.b 1 other $ 2", "nil"), ("JSON.GET other", '"2"')])
+
+
 def random_value(rng: random.Random, depth: int) -> Any:
     kind = rng.randrange(7 if depth > 0 else 4)
     if kind < 4:
