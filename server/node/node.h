@@ -110,7 +110,7 @@ struct node_functions {
     /* Do its script or its arguments name FLUSHDB, FLUSHALL or SWAPDB? */
     bool (*may_flush)(struct node *n, const struct command *command, const struct slice *argv, size_t argc);
     /* Around an EXEC that has scripts: server/script/pin.h. */
-    void (*pin)(struct executor *x, const struct multi *m);
+    enum err (*pin)(struct executor *x, const struct multi *m);
     void (*unpin)(struct executor *x);
 };
 void node_set_functions(struct node *n, const struct node_functions *f);

@@ -333,6 +333,17 @@ static bool may_write(struct executor *x, const struct command *command, const s
                                                                  : command_may_write(command);
 }
 
+/* A function may have been replaced since its FCALL was queued. The flags of a script belong to its text, and so cannot change. */
+static void refresh_function_flags(struct executor *x, struct multi *m)
+{
+    for (size_t i = 0; i < m->count; i++) {
+        struct multi_command *queued = &m->commands[i];
+
+        if ((queued->command->how & COMMAND_ROAMS) != 0 && strcmp(queued->command->name, "fcall") == 0)
+            queued->may_write = may_write(x, queued->command, (const struct slice[]){multi_word(m, i, 0), multi_word(m, i, 1)}, 2);
+    }
+}
+
 /* Between MULTI and EXEC: the command is queued or refused, or needs a thread that may wait. */
 static enum executed queue(struct executor *x, struct session *s, const struct command *command, const struct slice *argv,
                            size_t argc, struct slice raw, struct buf *out)
@@ -513,6 +524,8 @@ enum executed execute(struct executor *x, struct session *s, const struct slice 
         x->slots = malloc(x->slot_capacity * sizeof *x->slots);
         check(x->slots != NULL);
     }
+    if (__builtin_expect(s->multi.open, 0) && (command->how & COMMAND_NOT_QUEUED) != 0 && strcmp(command->name, "exec") == 0)
+        refresh_function_flags(x, &s->multi);
     if (__builtin_expect(s->client != NULL, 1)) {
         client_note_command(s->client, command);
         if (__builtin_expect(s->recalled, 0))

@@ -348,9 +348,11 @@ static enum err run_transaction(struct executor *x, struct call *c, struct exec 
         execute_abandon(x);
         return reply_null_array(c);
     }
+    if (scripts != NULL && (e = scripts->pin(x, &c->session->multi)) != OK) {
+        execute_abandon(x);
+        return e;
+    }
     c->session->in_exec = true;
-    if (scripts != NULL)
-        scripts->pin(x, &c->session->multi);
     e = run_inside(x, c, plan);
     if (scripts != NULL)
         scripts->unpin(x);

@@ -33,7 +33,21 @@ static bool compile_all(struct interpreter *it, const struct multi *m)
     return found_all;
 }
 
-void pin_begin(struct executor *x, const struct multi *m)
+static bool calls_writing_function(struct interpreter *it, const struct multi *m)
+{
+    for (size_t i = 0; i < m->count; i++) {
+        const struct function *f;
+        int callback;
+
+        if (!has_prefix(&m->commands[i], "fcall") || (m->commands[i].command->flags & FACT_READONLY) != 0)
+            continue;
+        if ((f = function_find(it, multi_word(m, i, 1), &callback)) != NULL && (f->flags & SCRIPT_NO_WRITES) == 0)
+            return true;
+    }
+    return false;
+}
+
+enum err pin_begin(struct executor *x, const struct multi *m)
 {
     struct interpreter *it = interpreter_of(x);
 
@@ -45,6 +59,10 @@ void pin_begin(struct executor *x, const struct multi *m)
     for (size_t i = 0; i < m->count && !it->pins_functions; i++)
         it->pins_functions = has_prefix(&m->commands[i], "fcall");
     pin_note_libraries(x);
+    if (multi_may_write(m) || !calls_writing_function(it, m))
+        return OK;
+    pin_end(x);
+    return ERR_BUSY;
 }
 
 void pin_end(struct executor *x)

@@ -7,10 +7,16 @@
 #ifndef CAIRN_SERVER_SCRIPT_PIN_H
 #define CAIRN_SERVER_SCRIPT_PIN_H
 
+#include "base/err.h"
+
 struct executor;
 struct multi;
 
-void pin_begin(struct executor *x, const struct multi *m);
+/*
+ * ERR_BUSY: the transaction was admitted as one that only reads, but one of its functions has since been replaced by one that may write.
+ * Nothing is pinned then, and EXEC must start again.
+ */
+enum err pin_begin(struct executor *x, const struct multi *m) WARN_UNUSED;
 void pin_end(struct executor *x);
 
 /* A transaction does see its own changes. Call these after SCRIPT FLUSH and after a change of the libraries, with no lock of those held. */

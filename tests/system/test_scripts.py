@@ -276,6 +276,26 @@ def _() -> None:
         equal(plain(b.read()), b"OK")
 
 
+@test("EXEC goes by the flags that its functions have when it runs, not when they were queued")
+def _() -> None:
+    library = "#!lua name=l\nredis.register_function{function_name='f', callback=function(keys) return redis.call(%s) end, flags={%s}}"
+    reads, writes = library % ("'EXISTS', keys[1]", "'no-writes'"), library % ("'INCR', keys[1]", "")
+    with Server() as s, s.connect() as a, s.connect() as b:
+        for queued, replaced in ((writes, reads), (reads, writes)):
+            a.must("CLIENT", "UNPAUSE")
+            a.must("FUNCTION", "LOAD", "REPLACE", queued)
+            b.pipeline([("MULTI",), ("FCALL", "f", 1, "k")])
+            a.must("FUNCTION", "LOAD", "REPLACE", replaced)
+            a.must("CLIENT", "PAUSE", 600000, "WRITE")
+            b.send("EXEC")
+            if replaced == reads:
+                equal(plain(b.read()), [0])
+        time.sleep(0.3)
+        equal(a.must("EXISTS", "k"), 0, "keys written during the pause")
+        a.must("CLIENT", "UNPAUSE")
+        equal(plain(b.read()), [1])
+
+
 @test("INFO counts scripts, functions and their memory")
 def _() -> None:
     with Server() as s, s.connect() as c:
