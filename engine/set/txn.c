@@ -94,6 +94,7 @@ void txn_start(struct txn *t, const struct txn_options *options)
     t->permit_wanted = PERMIT_NONE;
     t->listens = 0;
     t->events.rule = NULL;
+    txn_refresh_string_max(t);
     txn_select(t, options->db);
 }
 
@@ -256,7 +257,12 @@ enum err lookup_ended(struct txn *t, enum store_tier tier, enum err e)
 
 uint64_t txn_string_max(const struct txn *t)
 {
-    return atomic_load_explicit(&t->set->string_bytes_max, memory_order_relaxed);
+    return t->string_bytes_max;
+}
+
+void txn_refresh_string_max(struct txn *t)
+{
+    t->string_bytes_max = atomic_load_explicit(&t->set->string_bytes_max, memory_order_relaxed);
 }
 
 void txn_size_hint(struct txn *t, size_t value_bytes)

@@ -89,8 +89,9 @@ uint64_t txn_database_epoch(const struct txn *t);
 msec_t txn_now(const struct txn *t);
 struct rng *txn_rng(struct txn *t);
 
-/* The longest string that a command may make, bytes. */
+/* The longest string that a command may make, bytes. It stays as it was at txn_begin, or at the last txn_refresh_string_max. */
 uint64_t txn_string_max(const struct txn *t);
+void txn_refresh_string_max(struct txn *t);
 
 /* The logical database, and a change of it inside EXEC (SELECT). */
 unsigned txn_db(const struct txn *t);

@@ -77,6 +77,7 @@ struct txn {
     bool stops_writer;             /* holds set->pass */
     unsigned occupies, blocked;    /* txn_occupy, txn_occupied */
     bool failed;                   /* a write to the store failed: fatal */
+    uint64_t string_bytes_max;     /* txn_string_max */
     lsn_t replay_lsn;
     struct slice stream; /* of a primary: txn_follow */
     unsigned stream_db;

@@ -209,6 +209,8 @@ static enum err run_inside(struct executor *x, struct call *c, struct exec *plan
         enum err e;
 
         txn_select(x->txn, s->db);
+        if (plan->configures) /* it holds the settings' lock, so any change is its own */
+            txn_refresh_string_max(x->txn);
         if (!is_permitted(c, queued, argv))
             continue;
         if (inside_needs(queued->command, argv, queued->argc) == INSIDE_APART) {

@@ -1,9 +1,10 @@
 """MULTI and scripts stay atomic whatever commands they contain: for other clients, on a replica, and through crashes."""
+import contextlib
 import pathlib
 import random
 import threading
 import time
-from collections.abc import Callable
+from collections.abc import Callable, Iterator
 
 from harness import dump
 from harness.cluster import Cluster, take_all_slots
@@ -17,6 +18,7 @@ from test_power import PoweredServer
 
 Words = list[object]
 DEBUG = {"enable_debug_command": "yes"}
+NEVER_BUSY = {"lua_time_limit": 600000}
 DATABASES, MARKER_DB = (0, 1, 2), 5
 
 
@@ -43,6 +45,23 @@ def while_reading(server: Server, read: Callable[[Connection], object], work: Ca
                 seen.add(read(c))
     side_by_side(3, run)
     return seen
+
+
+@contextlib.contextmanager
+def in_the_middle(server: Server, before: list[Words], after: list[Words]) -> Iterator[list]:
+    """A transaction stands still between its two parts. The list has the replies of the second part when the block has ended."""
+    wait = "redis.log(redis.LOG_WARNING, ARGV[1]) while redis.call('PUBSUB', 'NUMSUB', ARGV[1])[2] == 0 do end"
+    channel = f"middle-{time.monotonic_ns()}"
+    replies: list = []
+    with server.connect() as c, server.connect() as release:
+        c.pipeline([["MULTI"], *before, ["EVAL", wait, 0, channel], *after])
+        c.send("EXEC")
+        wait_until(lambda: channel in server.log_tail(), 30, "the transaction is in its middle")
+        try:
+            yield replies
+        finally:
+            release.must("SUBSCRIBE", channel)
+        replies += plain(c.read())[len(before) + 1:]
 
 
 # ---- Other clients ----
@@ -145,6 +164,17 @@ def _() -> None:
         server.restart(kill=True)
         with server.connect() as again:
             equal(sorted(again.must("KEYS", "*")), [b"a", b"key:0", b"key:1", b"key:2"])
+
+
+@test("a transaction keeps its proto-max-bulk-len when another client changes it, and follows its own change")
+def _() -> None:
+    far = 2 << 20
+    with Server(**NEVER_BUSY) as server, server.connect() as c:
+        with in_the_middle(server, [["SETRANGE", "a", far, "x"]], [["SETRANGE", "b", far, "x"]]) as replies:
+            c.must("CONFIG", "SET", "proto-max-bulk-len", "1mb")
+        equal(replies, [far + 1])
+        equal(transaction(c, ["APPEND", "a", "x"], ["CONFIG", "SET", "proto-max-bulk-len", "3mb"], ["APPEND", "a", "x"]),
+              [("-", b"ERR string exceeds maximum allowed size (proto-max-bulk-len)"), b"OK", far + 2])
 
 
 @test("a script may change the cluster before it uses a key, and is refused afterwards")
