@@ -286,6 +286,8 @@ enum err set_random_key(struct set *s, unsigned db, uint64_t random, struct buf 
         struct space *space;
         slot_t number;
 
+        if (!txn_open_in_this_thread()) /* another transaction may have emptied the database only for a moment */
+            TRY(set_keys_committed(s, db, true, &keys));
         if (keys == 0)
             break;
         number = slot_of_rank(s, db, rng_below(&rng, keys), i > 0);

@@ -101,6 +101,18 @@ def _() -> None:
         true(b"db0:keys=2," in replies[5] and b"db1:keys=1," in replies[5], str(replies[5]))
 
 
+@test("RANDOMKEY does not see a database that is empty only in the middle of another client's transaction")
+def _() -> None:
+    emptying: list[list[Words]] = [[["FLUSHDB"]], [["SWAPDB", 0, 1]], [["DEL", "k"], ["SELECT", 2], ["SET", "k", 1], ["SELECT", 0]]]
+    with Server(**NEVER_BUSY) as server, server.connect() as c:
+        c.must("SET", "k", 1)
+        for commands in emptying:
+            with in_the_middle(server, commands, [["RANDOMKEY"], ["SET", "k", 1], ["RANDOMKEY"]]) as replies:
+                c.send("RANDOMKEY")
+                time.sleep(0.1)
+            equal([plain(c.read()), *replies], [b"k", None, b"OK", b"k"], str(commands))
+
+
 def count_around(server: Server, inner: list[Words], in_scripts: list[Words]) -> None:
     """Four clients add 1 with a command about the whole node between their read and their write."""
     script = "local n = redis.call('GET', KEYS[1]) redis.call(unpack(ARGV)) return redis.call('SET', KEYS[1], n + 1)"
