@@ -253,10 +253,15 @@ uint32_t key_index_random_usage(struct set *s, const struct slot *slot, struct r
 
 /* ---- Overwriting ---- */
 
-/* A string that may have expired must be read, because its expiry is an effect and an event of its own. */
-static bool may_have_expired(const struct txn *t, const struct slot *slot)
+/*
+ * A string that may have expired must be read, because its expiry is an effect and an event of its own. A replica needs the time only for
+ * WATCH, to which the deletion of an expired key is no change.
+ */
+static bool needs_expiry_time(const struct txn *t, const struct slot *slot, struct slice key)
 {
-    return !txn_is_replay(t) && atomic_load_explicit(&slot->cold_expire_ms, memory_order_relaxed) <= txn_now(t);
+    if (txn_is_replay(t))
+        return watches_may_have(t->set, hash_name(key));
+    return atomic_load_explicit(&slot->cold_expire_ms, memory_order_relaxed) <= txn_now(t);
 }
 
 /* Whether the key, which is not in the table, is absent or can be stood in for. Notes when a better index would have helped. */
@@ -269,7 +274,7 @@ static enum key_state state_for_overwrite(struct txn *t, const struct slot *slot
         state = KEY_UNKNOWN;
     if (state == KEY_UNKNOWN)
         atomic_fetch_add_explicit(&s->key_index.misses, 1, memory_order_relaxed);
-    if (state == KEY_COLD && ((f->facts & FACTS_SIZE) == 0 || ((f->facts & FACTS_EXPIRES) != 0 && may_have_expired(t, slot))))
+    if (state == KEY_COLD && ((f->facts & FACTS_SIZE) == 0 || ((f->facts & FACTS_EXPIRES) != 0 && needs_expiry_time(t, slot, key))))
         return KEY_UNKNOWN;
     return state;
 }

@@ -213,9 +213,14 @@ enum err flush_few_rows(struct set *s, struct space *space, struct batch *batch,
 
 /* watches.c: o was created or deleted */
 void watches_touch(struct set *s, const struct obj *o);
+/* False: no missing key with that hash_name is watched. */
+static inline bool watches_may_have(struct set *s, uint32_t hash)
+{
+    return atomic_load_explicit(&s->watches[hash % WATCH_BUCKETS], memory_order_relaxed) != NULL;
+}
 static inline void watches_note(struct set *s, const struct obj *o)
 {
-    if (__builtin_expect(atomic_load_explicit(&s->watches[o->hash % WATCH_BUCKETS], memory_order_relaxed) != NULL, 0))
+    if (__builtin_expect(watches_may_have(s, o->hash), 0))
         watches_touch(s, o);
 }
 

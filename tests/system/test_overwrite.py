@@ -3,6 +3,7 @@ import random
 import time
 from typing import Any, Sequence
 
+from harness.replicas import follow, wait_caught_up
 from harness.resp import Connection, plain
 from harness.runner import equal, skip, test, true
 from harness.seed import seed_of
@@ -39,6 +40,20 @@ def counts(server: Server) -> str:
 def weight(server: Server) -> int:
     wait_until(lambda: figure(server, "data_weighed") == 1, 30, "the data set is weighed")
     return figure(server, "data_bytes")
+
+
+@test("on a replica, WATCH takes the removal of a cold key that had already expired for no change")
+def _() -> None:
+    with cairn() as server, cairn() as replica, server.connect() as c, replica.connect() as r:
+        follow(replica, server)
+        pour(c, [("DEBUG", "SET-ACTIVE-EXPIRE", 0), ("SET", "k", 1, "PX", 50)])
+        wait_caught_up(replica, server)
+        wait_until(lambda: r.must("EXISTS", "k") == 0, 30, "the key has expired")
+        r.must("WATCH", "k")
+        cool(r)
+        equal([r.must("DBSIZE"), c.must("EXISTS", "k")], [1, 0])
+        wait_until(lambda: r.must("DBSIZE") == 0, 30, "the master's DEL has arrived")
+        equal(plain(r.pipeline([("MULTI",), ("EXISTS", "k"), ("EXEC",)])[-1]), [0])
 
 
 @test("overwrites of cold strings read nothing, also in transactions and scripts and on a replica")
