@@ -33,10 +33,15 @@ uint64_t frame_limit_effects(uint64_t count, uint64_t name_bytes)
     return __builtin_mul_overflow(count, name_bytes + FRAME_LIMIT_EFFECT_BYTES, &bytes) || bytes > ESTIMATE_MAX ? ESTIMATE_MAX : bytes;
 }
 
+/* No file can be ingested under the range deletion of a FLUSHDB, so nothing is written early (early.c) in that database. */
+static bool has_flushed_selected(const struct txn *t)
+{
+    return t->deleted_range && t->space != NULL && t->space->deleted_range;
+}
+
 enum err txn_frame_check(struct txn *t, uint64_t bytes)
 {
-    /* No file can be ingested under the range deletion of a FLUSHDB, so nothing is written early (early.c). */
-    if (t->deleted_range && !txn_is_replay(t) && t->held_bytes + bytes > t->passing_bytes_max)
+    if (has_flushed_selected(t) && !txn_is_replay(t) && t->held_bytes + bytes > t->passing_bytes_max)
         return err_set(ERR_INVALID, "OOM after a flush, the results of a transaction must fit into %" PRIu64 " MB of memory. Split it up",
                        t->passing_bytes_max >> 20);
     if (bytes <= txn_frame_room(t))

@@ -27,7 +27,10 @@ uint64_t txn_frame_room(const struct txn *t);
 /* The most that `count` effects take if each repeats `name_bytes` of key, group and similar names. It does not overflow when added up. */
 uint64_t frame_limit_effects(uint64_t count, uint64_t name_bytes);
 
-/* ERR_INVALID, with a text for the client: the frame, or after a FLUSHDB the memory, has no room for so many more bytes. */
+/*
+ * ERR_INVALID, with a text for the client: the frame has no room for so many more bytes. After a FLUSHDB of the selected database, they
+ * must also fit into the memory.
+ */
 enum err txn_frame_check(struct txn *t, uint64_t bytes) WARN_UNUSED;
 
 /* Whether that check has failed since the last call. */

@@ -93,6 +93,7 @@ struct space {          /* One logical database */
     struct slot_bits loaded;    /* slots with objects or hints in memory */
     struct slot_bits indexed;   /* slots that have had an index of cold keys */
     struct slot_bits hinted;    /* slots whose hint_count may be above 0 */
+    bool deleted_range;         /* by the open transaction that holds all slots: txn_flush_db */
     atomic_bool compact_wanted; /* all its rows were deleted as one range: the thinner gives their space back */
     atomic_uint_fast64_t shrunk[COMPACTION_RANGES]; /* bytes by which ranges of slots have shrunk: reclaim_due.c */
     atomic_bool owed[COMPACTION_RANGES];            /* a compaction of the range is due or under way: reclaim_saved.c */

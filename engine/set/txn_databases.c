@@ -81,7 +81,7 @@ static bool delete_all_rows(struct txn *t, struct space *space)
         row_successor(&t->row2);
         batch_delete_range(t->batch, family, buf_slice(&t->row), buf_slice(&t->row2));
         few = false;
-        t->deleted_range = true;
+        t->deleted_range = space->deleted_range = true;
         atomic_store(&space->compact_wanted, true);
         atomic_store(&t->set->compact_wanted, true);
     }
@@ -150,6 +150,7 @@ void replacements_place(struct txn *t, lsn_t base)
 enum err replacements_finish(struct txn *t)
 {
     const struct journal *journal = t->set->journal;
+    struct space *space;
     enum err e = OK;
 
     for (size_t i = 0; i < t->replacement_count && e == OK; i++)
@@ -157,6 +158,8 @@ enum err replacements_finish(struct txn *t)
             e = swap_on_disk(t->set, &t->replacements[i]);
     if (e == OK && t->deleted_range) /* no file could be ingested into that database, which the copy of a transfer relies on */
         e = writer_flush(t->set);
+    for (unsigned i = 0, db; (space = set_space_next(t->set, &i, &db)) != NULL;)
+        space->deleted_range = false;
     t->deleted_range = false;
     t->replacement_count = 0;
     atomic_fetch_add(&t->set->replacing, 1);

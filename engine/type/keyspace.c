@@ -113,6 +113,18 @@ static enum err target_find(struct txn *t, unsigned db, struct slice key, struct
     return OK;
 }
 
+/* The limits are those of the target's database. */
+static enum err target_check(struct txn *t, struct obj *from, unsigned db, struct slice key)
+{
+    unsigned before = txn_db(t);
+    enum err e;
+
+    txn_select(t, db);
+    e = value_copy_check(t, from, key);
+    txn_select(t, before);
+    return e;
+}
+
 /* Makes key the same as `from`; `old` is what it was. */
 static enum err target_build(struct txn *t, struct obj *from, unsigned db, struct slice key, struct obj *old)
 {
@@ -173,7 +185,7 @@ enum err keyspace_copy(struct txn *t, struct slice from, struct slice to, unsign
     TRY(target_find(t, to_db, to, &old));
     if (old != NULL && !replace)
         return OK;
-    TRY(value_copy_check(t, source, to));
+    TRY(target_check(t, source, to_db, to));
     *done = true;
     return target_build(t, source, to_db, to, old);
 }
@@ -193,7 +205,7 @@ enum err keyspace_move(struct txn *t, struct slice key, unsigned to_db, bool *do
     if (txn_moves_in_place(t, source)) {
         TRY(txn_move(t, source, to_db));
     } else {
-        TRY(value_copy_check(t, source, key));
+        TRY(target_check(t, source, to_db, key));
         TRY(target_build(t, source, to_db, key, NULL));
         txn_delete(t, source);
     }

@@ -2,7 +2,7 @@
 from typing import Any
 
 from harness.big_keys import pour
-from harness.bounded import MB, Watched, element, fill
+from harness.bounded import COUNT, MB, Watched, element, fill
 from harness.replicas import follow, wait_caught_up
 from harness.runner import equal, side_by_side, test, true
 from harness.server import Server, wait_until
@@ -133,3 +133,19 @@ def _() -> None:
             equal(replies[3], (":", 1))
             node.check_peak(words)
         equal(c.must("MOVE", "list", 1), 1)
+
+
+@test("a flush does not limit the results that its transaction stores in other databases")
+def _() -> None:
+    with Watched() as node, node.client() as c:
+        fill(c, "list", "list")
+        pour(c, (SMALL_MACHINE, ("SELECT", 1), ("MSET", *range(60000)), ("DEBUG", "DRAIN")))
+        pour(c, (("MULTI",), ("FLUSHDB",), ("SWAPDB", 1, 2), ("SELECT", 0), ("COPY", "list", "list", "DB", 2),
+                 ("COPY", "list", "list", "DB", 1)))
+        replies = c.command("EXEC")[1]
+        check_refused(replies[3], b"OOM after a flush")
+        equal(replies[4], (":", 1))
+        node.check_peak("COPY")
+        with node.restart(kill=True).client() as again:
+            equal([again.must("SELECT", 1), again.must("LLEN", "list"), again.must("DBSIZE")], [b"OK", COUNT, 1])
+        node.check_peak("the recovery")
