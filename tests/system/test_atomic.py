@@ -189,6 +189,23 @@ def _() -> None:
               [("-", b"ERR string exceeds maximum allowed size (proto-max-bulk-len)"), b"OK", far + 2])
 
 
+@test("an EXEC that waits for a key while its function becomes one that writes starts again, and is paused as a write")
+def _() -> None:
+    library = "#!lua name=l\nredis.register_function{function_name='f', callback=function(keys) return redis.call(%s) end, flags={%s}}"
+    with Server(**NEVER_BUSY) as server, server.connect() as c, server.connect() as waiting:
+        c.must("FUNCTION", "LOAD", library % ("'EXISTS', keys[1]", "'no-writes'"))
+        waiting.pipeline([("MULTI",), ("FCALL", "f", 1, "k")])
+        with in_the_middle(server, [["EXISTS", "k"]], []):
+            waiting.send("EXEC")
+            time.sleep(0.1)
+            c.must("FUNCTION", "LOAD", "REPLACE", library % ("'INCR', keys[1]", ""))
+            c.must("CLIENT", "PAUSE", 600000, "WRITE")
+        time.sleep(0.3)
+        equal(c.must("EXISTS", "k"), 0, "keys written during the pause")
+        c.must("CLIENT", "UNPAUSE")
+        equal(plain(waiting.read()), [1])
+
+
 @test("a script may change the cluster before it uses a key, and is refused afterwards")
 def _() -> None:
     with Server(cluster=True) as server, server.connect() as c:
