@@ -68,6 +68,14 @@ bool catalog_continues(const struct catalog *c, size_t history, const struct cat
     return catalog_descends(c, history, b->histories[node], &end) && b->manifest.nodes[node].position <= end;
 }
 
+const struct manifest_node *catalog_base_in(const struct catalog *c, size_t history, const struct catalog_backup *b)
+{
+    for (size_t node = 0; b->damage == NULL && node < b->manifest.count; node++)
+        if (catalog_continues(c, history, b, node))
+            return &b->manifest.nodes[node];
+    return NULL;
+}
+
 /*
  * A replica notes a new history at the position where it heard of it, which may be before the real fork, and it may skip a history. So the
  * latest position wins, and of equal ones the word of the history's own master.

@@ -87,6 +87,9 @@ bool catalog_descends(const struct catalog *c, size_t history, size_t ancestor, 
 /* Whether the log of `history` continues that of this node of a backup. */
 bool catalog_continues(const struct catalog *c, size_t history, const struct catalog_backup *b, size_t node);
 
+/* The first node of a backup that the log of `history` continues; NULL: none, or the backup is damaged. */
+const struct manifest_node *catalog_base_in(const struct catalog *c, size_t history, const struct catalog_backup *b);
+
 /*
  * Calls `visit` for the frames of a run from a position on, until it returns false. ERR_CORRUPT: the run ends before its text says.
  */

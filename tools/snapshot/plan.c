@@ -76,9 +76,8 @@ static enum err owner_choose(struct planning *p)
 static bool is_continued_by(const struct catalog *c, const struct catalog_backup *b, size_t owner)
 {
     for (size_t i = 0; i < c->history_count; i++)
-        for (size_t node = 0; c->histories[i].owner == owner && node < b->manifest.count; node++)
-            if (catalog_continues(c, i, b, node))
-                return true;
+        if (c->histories[i].owner == owner && catalog_base_in(c, i, b) != NULL)
+            return true;
     return false;
 }
 

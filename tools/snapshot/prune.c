@@ -80,14 +80,6 @@ static void choose_in_series(struct prune *p, size_t newest)
     }
 }
 
-static bool is_base_of(const struct catalog *c, const struct catalog_backup *b, size_t history)
-{
-    for (size_t node = 0; node < b->manifest.count; node++)
-        if (catalog_continues(c, history, b, node))
-            return true;
-    return false;
-}
-
 static bool gains_slots_after(const struct catalog_run *r, msec_t time_ms)
 {
     for (size_t i = r->notes.changes.count; i-- > 0 && r->notes.changes.all[i].time_ms >= time_ms;)
@@ -124,7 +116,7 @@ static void keep_base(struct prune *p, size_t kept, size_t history)
     size_t base = CATALOG_NONE;
 
     for (size_t i = 0; i <= kept; i++)
-        if (is_base_of(p->catalog, &p->catalog->backups[i], history) && (base == CATALOG_NONE || !p->stays[base]))
+        if (catalog_base_in(p->catalog, history, &p->catalog->backups[i]) != NULL && (base == CATALOG_NONE || !p->stays[base]))
             base = i;
     if (base != CATALOG_NONE)
         p->stays[base] = p->needs_base[owners_root(p->catalog, history)] = true;
@@ -139,7 +131,7 @@ static void keep_bases(struct prune *p)
         const struct catalog_backup *b = &c->backups[i];
 
         for (const struct catalog_run *r = c->runs; p->stays[i] && !b->partial && r != c->runs + c->run_count; r++)
-            if (c->histories[r->history].owner == b->owner && !is_base_of(c, b, r->history) &&
+            if (c->histories[r->history].owner == b->owner && catalog_base_in(c, r->history, b) == NULL &&
                 (gains_slots_after(r, b->manifest.time_ms) || (may_gain_slots(r, b) && is_last_of_node(c, r))))
                 keep_base(p, i, r->history);
     }

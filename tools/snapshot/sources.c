@@ -26,7 +26,7 @@ struct source *sources_add(struct sources *s, const struct manifest *m, const st
 
     if ((s->count & (s->count - 1)) == 0) /* room for a power of two */
         s->all = realloc(s->all, (s->count == 0 ? 1 : 2 * s->count) * sizeof *s->all);
-    check(s->all != NULL);
+    check(s->all != NULL && m->nodes != NULL);
     added = &s->all[s->count++];
     *added = (struct source){.node = node, .databases = (node != NULL ? node : m->nodes)->databases, .cluster = m->cluster};
     if (node != NULL)
@@ -150,11 +150,11 @@ enum err sources_find_node(struct source_finder *f, const struct catalog_backup 
 /* A master that had no slots at the time of the backup is not in it, but it may be in an earlier one. */
 static const struct manifest_node *base_of(const struct catalog *c, const struct catalog_backup *newest, size_t history)
 {
-    for (size_t i = (size_t)(newest - c->backups) + 1; i-- > 0;)
-        for (size_t node = 0; c->backups[i].damage == NULL && node < c->backups[i].manifest.count; node++)
-            if (catalog_continues(c, history, &c->backups[i], node))
-                return &c->backups[i].manifest.nodes[node];
-    return NULL;
+    const struct manifest_node *base = NULL;
+
+    for (size_t i = (size_t)(newest - c->backups) + 1; i-- > 0 && base == NULL;)
+        base = catalog_base_in(c, history, &c->backups[i]);
+    return base;
 }
 
 struct gathering {
