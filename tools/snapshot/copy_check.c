@@ -33,12 +33,34 @@ static const struct object *find_file(const struct listing *side, const struct m
     return listing_find(side, &key);
 }
 
-/* ---- What may be copied ---- */
-
-static bool has_arrived(const struct object *in_source, const struct object *in_destination)
+/* The first file of a backup whose objects on the two sides pass a test, or NULL. A side that lacks the file gives the test NULL. */
+static const struct manifest_file *first_file(const struct copy_sides *sides, const struct manifest *m,
+                                              bool (*test)(const struct object *in_source, const struct object *in_destination))
 {
-    return in_destination != NULL || (in_source != NULL && !in_source->refused);
+    for (const struct manifest_node *n = m->nodes; n < m->nodes + m->count; n++)
+        for (const struct manifest_file *f = n->files; f < n->files + n->count; f++)
+            if (test(find_file(sides->from, f), find_file(sides->to, f)))
+                return f;
+    return NULL;
 }
+
+static bool has_not_arrived(const struct object *in_source, const struct object *in_destination)
+{
+    return in_destination == NULL && (in_source == NULL || in_source->refused);
+}
+
+static bool is_only_in_destination(const struct object *in_source, const struct object *in_destination)
+{
+    return in_source == NULL && in_destination != NULL;
+}
+
+static bool is_not_in_source(const struct object *in_source, const struct object *in_destination)
+{
+    (void)in_destination;
+    return in_source == NULL;
+}
+
+/* ---- What may be copied ---- */
 
 /* A manifest that is encrypted or has a later format may name any file. */
 static const char *unreadable_manifest_objection(const struct copy_sides *sides)
@@ -54,15 +76,13 @@ static const char *unreadable_manifest_objection(const struct copy_sides *sides)
 
 static const char *manifest_objection(const struct copy_sides *sides, struct slice content)
 {
-    bool is_whole = true;
+    bool is_whole;
     struct manifest m;
     enum err e = sides->encrypted ? ERR_INVALID : manifest_parse(content, &m);
 
     if (e != OK)
         return e == ERR_CORRUPT ? damaged : unreadable_manifest_objection(sides);
-    for (const struct manifest_node *n = m.nodes; n < m.nodes + m.count; n++)
-        for (size_t i = 0; i < n->count; i++)
-            is_whole &= has_arrived(find_file(sides->from, &n->files[i]), find_file(sides->to, &n->files[i]));
+    is_whole = first_file(sides, &m, has_not_arrived) == NULL;
     manifest_free(&m);
     return is_whole ? NULL : "needs a file that is damaged or missing";
 }
@@ -72,7 +92,7 @@ static const char *run_objection(const struct copy_sides *sides, const struct ob
 {
     const struct object *notes = listing_of_run(sides->from, o, "/" ARCHIVE_NOTES_FILE);
 
-    if (!has_arrived(listing_of_run(sides->from, o, "/" HISTORY_FILE), listing_of_run(sides->to, o, "/" HISTORY_FILE)))
+    if (has_not_arrived(listing_of_run(sides->from, o, "/" HISTORY_FILE), listing_of_run(sides->to, o, "/" HISTORY_FILE)))
         return "needs a history file that is damaged or missing";
     if (notes != NULL ? notes->refused : listing_of_run(sides->to, o, "/" ARCHIVE_NOTES_FILE) != NULL)
         return "needs notes that are damaged or missing";
@@ -173,16 +193,15 @@ static bool is_lost_part_of_run(const struct copy_sides *sides, const struct rep
 
 static enum err check_files_of(const struct copy_sides *sides, const struct repository *source, const struct object *manifest)
 {
-    const struct object *only_copy = NULL;
+    const struct manifest_file *only_copy;
     struct manifest m;
+    enum err e;
 
     TRY(repository_load(source, base_name(manifest), &m));
-    for (const struct manifest_node *n = m.nodes; n < m.nodes + m.count; n++)
-        for (size_t i = 0; i < n->count && only_copy == NULL; i++)
-            if (find_file(sides->from, &n->files[i]) == NULL)
-                only_copy = find_file(sides->to, &n->files[i]);
+    only_copy = first_file(sides, &m, is_only_in_destination);
+    e = only_copy != NULL ? lost(find_file(sides->to, only_copy)) : OK;
     manifest_free(&m);
-    return only_copy != NULL ? lost(only_copy) : OK;
+    return e;
 }
 
 static bool follows_newest_backup(const struct catalog *c, const struct object *segment)
@@ -240,14 +259,12 @@ enum err copy_check_losses(const struct copy_sides *sides, const struct reposito
 /* Every backup has files that no other one names. A manifest that cannot be read may name any file of the destination. */
 static bool has_files_of(const struct copy_sides *sides, struct slice content)
 {
-    bool has_all = true;
+    bool has_all;
     struct manifest m;
 
     if (sides->encrypted || manifest_parse(content, &m) != OK)
         return !copy_has_surplus(sides, KIND_FILE);
-    for (const struct manifest_node *n = m.nodes; n < m.nodes + m.count; n++)
-        for (size_t i = 0; i < n->count; i++)
-            has_all &= find_file(sides->from, &n->files[i]) != NULL;
+    has_all = first_file(sides, &m, is_not_in_source) == NULL;
     manifest_free(&m);
     return has_all;
 }
