@@ -4,23 +4,18 @@
 #include "tools/snapshot/parts.h"
 
 #include "base/check.h"
-#include "base/hash.h"
-#include "base/spool.h"
 #include "tools/snapshot/archived.h"
 #include "tools/snapshot/drill.h"
+#include "tools/snapshot/file_check.h"
 #include "tools/snapshot/inner_sums.h"
 #include "tools/snapshot/lost_run.h"
 #include "tools/snapshot/ranges.h"
 #include "tools/snapshot/report.h"
 
-#include <errno.h>
-#include <fcntl.h>
 #include <inttypes.h>
 #include <stdlib.h>
-#include <sys/mman.h>
-#include <unistd.h>
 
-enum { BLOCK_BYTES = 1 << 20, NEW_OWNER_MS = 10000, LATE_MS = 15 * 60 * 1000 };
+enum { NEW_OWNER_MS = 10000, LATE_MS = 15 * 60 * 1000 };
 
 static const char *owner_name;
 
@@ -103,84 +98,6 @@ static void found(struct verify *v, const char *what)
     fprintf(stderr, "cairn-snapshot verify: %s\n", what);
 }
 
-/* Whether a block, or with n 0 the end, is what somebody with the key has written. */
-static enum err open_block(struct encrypted_run *run, struct slice bytes, struct buf *plain)
-{
-    buf_clear(plain);
-    if (run == NULL)
-        return OK;
-    return bytes.size > 0 ? encrypted_add(run, bytes, plain) : encrypted_end(run, plain);
-}
-
-/* plain_fd gets the decrypted bytes, unless it is -1. */
-static enum err read_file(struct verify *v, const struct repository_file *f, int fd, int plain_fd, const char *path)
-{
-    const struct key *key = repository_key(v->repository);
-    struct encrypted_run *encrypted = key != NULL ? encrypted_begin(key, f->id, DECRYPT) : NULL;
-    struct hash_run *run = hash_run_new();
-    uint8_t *block = malloc(BLOCK_BYTES);
-    struct buf plain = {0};
-    enum err e = OK;
-    ssize_t n;
-
-    check(block != NULL);
-    (void)posix_fadvise(fd, 0, 0, POSIX_FADV_SEQUENTIAL);
-    do {
-        n = read(fd, block, BLOCK_BYTES);
-        if (n < 0) {
-            e = repository_failed(path);
-            break;
-        }
-        hash_run_add(run, slice_of(block, (size_t)n));
-        if (e == OK)
-            e = open_block(encrypted, slice_of(block, (size_t)n), &plain);
-        if (e == OK && plain_fd >= 0 && write(plain_fd, plain.data, plain.size) != (ssize_t)plain.size)
-            e = repository_failed("the memory for a decrypted file");
-        progress_add(&v->progress, (uint64_t)n);
-    } while (n > 0);
-    if (e != OK)
-        e = err_context(e, "%s", path);
-    else if (hash_run_end(run) != f->sum)
-        e = err_set(ERR_CORRUPT, "%s is damaged: its checksum does not match", path);
-    hash_run_free(run);
-    encrypted_free(encrypted);
-    buf_free(&plain);
-    free(block);
-    return e;
-}
-
-/* Decrypted bytes stay in memory, unless a large key or transaction has made the file unusually large. */
-static int decrypted_open(const struct repository_file *f)
-{
-    const uint64_t memory_max = 160 << 20;
-    int fd = f->bytes > memory_max && spool_disk_has(f->bytes) ? spool_descriptor() : -1;
-
-    return fd >= 0 ? fd : memfd_create("decrypted", MFD_CLOEXEC);
-}
-
-/* inner_path: the file's path in a data folder, if it has checksums of its own. */
-static enum err verify_file(struct verify *v, const struct repository_file *f, const char *inner_path)
-{
-    char path[VFS_PATH_MAX];
-    int fd = -1, plain_fd = -1;
-    enum err e = repository_file_open(v->repository, f, &fd);
-
-    repository_file_path(v->repository, f, path);
-    if (e != OK)
-        return err_context(e, "%s", path);
-    if (inner_path != NULL && repository_key(v->repository) != NULL && (plain_fd = decrypted_open(f)) < 0)
-        e = repository_failed("the memory for a decrypted file");
-    if (e == OK)
-        e = read_file(v, f, fd, plain_fd, path);
-    if (e == OK && inner_path != NULL && (e = inner_sums_check(inner_path, plain_fd >= 0 ? plain_fd : fd)) != OK)
-        e = err_context(e, "%s", path);
-    (void)posix_fadvise(fd, 0, 0, POSIX_FADV_DONTNEED); /* it was read for this only */
-    close(fd);
-    if (plain_fd >= 0)
-        close(plain_fd);
-    return e;
-}
-
 static void inner_paths_note(const struct verify *v, const struct manifest *m, const struct repository_file *files, const char **paths)
 {
     for (const struct manifest_node *n = m->nodes; n < m->nodes + m->count; n++)
@@ -209,6 +126,7 @@ static bool was_read(const struct verify *v, const struct repository_file *f)
 /* Every file that is there, whether a backup names it or not. Of a second listing, only those that have not been read yet. */
 static void verify_files(struct verify *v, bool is_first_listing)
 {
+    const struct file_check reading = {.repository = v->repository, .progress = &v->progress};
     size_t count;
     const struct repository_file *files = repository_files(v->repository, &count);
     const char **inner_paths = calloc(count + 1, sizeof *inner_paths);
@@ -218,7 +136,7 @@ static void verify_files(struct verify *v, bool is_first_listing)
         if (v->catalog->backups[i].damage == NULL)
             inner_paths_note(v, &v->catalog->backups[i].manifest, files, inner_paths);
     for (size_t i = 0; i < count; i++) {
-        enum err e = is_first_listing || !was_read(v, &files[i]) ? verify_file(v, &files[i], inner_paths[i]) : OK;
+        enum err e = is_first_listing || !was_read(v, &files[i]) ? file_check(&reading, &files[i], inner_paths[i]) : OK;
 
         if (is_first_listing && e == ERR_NOT_FOUND && s3_is_url(repository_path(v->repository))) {
             v->vanished = true;
