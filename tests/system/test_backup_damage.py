@@ -5,9 +5,11 @@ import random
 import re
 
 from harness.runner import equal, test, true
+from harness.s3_mock import Mock
 from harness.seed import seed
 from harness.server import Server, temporary_folder, wait_until
 from harness.snapshots import Repository, archived, archiving, digest, fill, need_tool
+from test_encrypted import Encrypted
 
 SEED = seed(53)
 
@@ -80,3 +82,41 @@ def _() -> None:
     true("status:gap" in repository.run("verify", status=1), "the log after the backup is missing")
     true(re.search(r"^  gap ", repository.run("list"), re.M), "list shows it too")
     true("gap" in repository.run("restore", "--until=latest", "latest", scratch, status=1), "and a restore refuses")
+
+
+@test("prune deletes nothing if a byte has changed in a file that only the remaining backup has")
+def _() -> None:
+    for repository in (Repository(), Encrypted()):
+        with Server() as node:
+            for _round in range(2):
+                older = repository.files()
+                fill(node, 1)
+                repository.backup(node)
+        names, files = repository.names(), repository.files()
+        for path in (path for path in files if path not in older and os.path.getsize(path) > 0):
+            flip(path, os.path.getsize(path) - 1)
+            true("nothing was deleted" in repository.run("prune", "--keep-last=1", status=1), path)
+            flip(path, os.path.getsize(path) - 1)
+            equal((repository.names(), repository.files()), (names, files))
+        repository.run("prune", "--keep-last=1")
+        equal(repository.names(), names[1:])
+
+
+@test("prune downloads a remaining backup only if it replaces another one, and not the files that the two share")
+def _() -> None:
+    def downloads(rule: str) -> set[str]:
+        mock.requests = []
+        bucket.run("prune", rule)
+        return {r.name for r in mock.requests if r.operation == "GetObject" and r.name in large}
+
+    with Mock() as mock, Server() as node:
+        bucket = mock.repository()
+        fill(node, 1)
+        bucket.backup(node.restart())
+        shared = set(mock.objects)
+        fill(node, 1, "other")
+        bucket.backup(node)
+        large = {name for name, content in mock.objects.items() if len(content) > 500000}
+        equal(downloads("--keep-last=2"), set())
+        equal(downloads("--keep-last=1"), large - shared)
+        true(large & shared & set(mock.objects), "the backups share a large file")

@@ -4,13 +4,15 @@
  * Going back from the newest backup, a rule "N daily" keeps the newest one of each of the last N days that have any; so with the others.
  * A backup stays if a rule keeps it. The rules apply to each server or cluster separately, and to the backups of each single shard.
  *
- * Nothing is deleted unless the whole repository could be read and the backups that stay have all their files. Manifests go first, then
- * the files that none of the rest names, then the log.
+ * Nothing is deleted unless the whole repository could be read, the backups that stay have all their files, and no intact backup would be
+ * replaced by a damaged one. Manifests go first, then the files that none of the rest names, then the log.
  */
 #include "tools/snapshot/parts.h"
 
 #include "base/check.h"
 #include "tools/snapshot/archived.h"
+#include "tools/snapshot/file_check.h"
+#include "tools/snapshot/inner_sums.h"
 #include "tools/snapshot/owners.h"
 #include "tools/snapshot/uploads.h"
 
@@ -209,6 +211,76 @@ static enum err sweep_log(struct prune *p)
     return OK;
 }
 
+/* ---- The backups that replace the deleted ones ---- */
+
+/* Counts a backup for each of its files that all `earlier` backups had too. `counts` is indexed like repository_files. */
+static void count_files(const struct prune *p, const struct manifest *m, size_t earlier, size_t *counts)
+{
+    const struct repository_file *files = repository_files(p->repository, &(size_t){0});
+
+    for (const struct manifest_node *n = m->nodes; n < m->nodes + m->count; n++)
+        for (const struct manifest_file *f = n->files; f < n->files + n->count; f++) {
+            const struct repository_file *there = repository_find_listed(p->repository, f);
+
+            if (there != NULL && counts[there - files] == earlier)
+                counts[there - files]++;
+        }
+}
+
+/* Reads the files of a backup that are in fewer than `replaced` of the backups that it replaces. */
+static enum err check_own_files(const struct file_check *reading, const struct manifest *m, size_t replaced, const size_t *counts)
+{
+    const struct repository_file *files = repository_files(reading->repository, &(size_t){0});
+
+    for (const struct manifest_node *n = m->nodes; n < m->nodes + m->count; n++)
+        for (const struct manifest_file *f = n->files; f < n->files + n->count; f++) {
+            const struct repository_file *there = repository_find_listed(reading->repository, f); /* use_files has found it */
+
+            if (counts[there - files] < replaced)
+                TRY(file_check(reading, there, inner_sums_exist(f->path) ? f->path : NULL));
+        }
+    return OK;
+}
+
+/*
+ * A chosen backup replaces those of its series since the previous chosen one. If any of them is intact, it must be intact too. A file that
+ * all of them share with it cannot make a difference and is not read, so a regular prune reads about as much as a backup copies.
+ */
+static enum err check_replacement(const struct prune *p, size_t chosen, const struct file_check *reading)
+{
+    const struct catalog_backup *backups = p->catalog->backups;
+    size_t files, replaced = 0, *counts;
+    enum err e;
+
+    (void)repository_files(p->repository, &files);
+    counts = calloc(files + 1, sizeof *counts);
+    check(counts != NULL);
+    for (size_t i = chosen; i-- > 0;) {
+        if (!same_series(p->catalog, &backups[i], &backups[chosen]))
+            continue;
+        if (p->chosen[i])
+            break;
+        count_files(p, &backups[i].manifest, replaced++, counts);
+    }
+    e = check_own_files(reading, &backups[chosen].manifest, replaced, counts);
+    free(counts);
+    return e == OK ? OK : err_context(e, "backup %s cannot replace older ones", backups[chosen].name);
+}
+
+static enum err check_replacements(const struct prune *p)
+{
+    struct progress progress = {.what = "reading"};
+    const struct file_check reading = {.repository = p->repository, .progress = &progress};
+    enum err e = OK;
+
+    progress_begin(&progress);
+    for (size_t i = 0; i < p->catalog->backup_count && e == OK; i++)
+        if (p->chosen[i])
+            e = check_replacement(p, i, &reading);
+    (void)progress_end(&progress);
+    return e;
+}
+
 /* ---- All of it ---- */
 
 /* A backup that the listing has missed would lose its files, so a second listing must agree with the first. */
@@ -241,7 +313,7 @@ static enum err decide(struct prune *p)
     for (size_t i = 0; i < c->backup_count; i++)
         if (p->stays[i])
             TRY(use_files(p, &c->backups[i].manifest));
-    return OK;
+    return check_replacements(p);
 }
 
 static enum err prune_all(struct prune *p)

@@ -374,6 +374,7 @@ enum err repository_remove(struct repository *r, const char *name)
 {
     char path[VFS_PATH_MAX], file[VFS_PATH_MAX];
 
+    TRY(r->medium->still_locked(r));
     inside(r, "snapshots", path);
     vfs_path(file, path, name);
     TRY(r->bare->unlink(r->bare->context, file));
