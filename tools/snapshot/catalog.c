@@ -111,19 +111,11 @@ static void history_seen(struct catalog_history *h, msec_t first_ms, msec_t last
 
 static enum err history_decode(const struct repository *r, const char *id, struct slice bytes, struct history *out)
 {
-    struct encrypted_run *run;
     struct buf plain = {0};
-    enum err e;
+    enum err e = repository_decrypt(r, id, bytes, &plain);
 
-    if (repository_key(r) == NULL)
-        return history_parse(bytes, out);
-    run = encrypted_begin(repository_key(r), id, DECRYPT);
-    e = encrypted_add(run, bytes, &plain);
-    if (e == OK)
-        e = encrypted_end(run, &plain);
     if (e == OK)
         e = history_parse(buf_slice(&plain), out);
-    encrypted_free(run);
     buf_free(&plain);
     return e;
 }

@@ -33,6 +33,42 @@ static const struct object *find_file(const struct listing *side, const struct m
     return listing_find(side, &key);
 }
 
+enum err copy_decrypt(const struct copy_sides *sides, const struct object *o, struct slice stored, struct buf *out)
+{
+    const char *name = o->name;
+    struct repository_file f;
+
+    if (sides->opaque)
+        return ERR_INVALID;
+    if (repository_file_parse(o->name, &f))
+        name = f.id;
+    else if (o->kind == KIND_HISTORY) /* encrypted_vfs.h: only the last folder is part of the name */
+        name = strchr(name, '/') + 1;
+    return repository_decrypt(sides->folder, name, stored, out);
+}
+
+enum err copy_parse_run(const struct copy_sides *sides, const struct object *o, struct archive_run *out)
+{
+    struct buf text = {0};
+    enum err e = copy_decrypt(sides, o, buf_slice(&o->text), &text);
+
+    if (e == OK)
+        e = archive_parse(buf_slice(&text), base_name(o), out);
+    buf_free(&text);
+    return e;
+}
+
+static enum err parse_manifest(const struct copy_sides *sides, const struct object *o, struct slice stored, struct manifest *out)
+{
+    struct buf text = {0};
+    enum err e = copy_decrypt(sides, o, stored, &text);
+
+    if (e == OK)
+        e = manifest_parse(buf_slice(&text), out);
+    buf_free(&text);
+    return e;
+}
+
 /* The first file of a backup whose objects on the two sides pass a test, or NULL. A side that lacks the file gives the test NULL. */
 static const struct manifest_file *first_file(const struct copy_sides *sides, const struct manifest *m,
                                               bool (*test)(const struct object *in_source, const struct object *in_destination))
@@ -62,7 +98,7 @@ static bool is_not_in_source(const struct object *in_source, const struct object
 
 /* ---- What may be copied ---- */
 
-/* A manifest that is encrypted or has a later format may name any file. */
+/* A manifest that is opaque or has a later format may name any file. */
 static const char *unreadable_manifest_objection(const struct copy_sides *sides)
 {
     for (size_t i = 0; i < sides->from->count; i++) {
@@ -74,11 +110,11 @@ static const char *unreadable_manifest_objection(const struct copy_sides *sides)
     return NULL;
 }
 
-static const char *manifest_objection(const struct copy_sides *sides, struct slice content)
+static const char *manifest_objection(const struct copy_sides *sides, const struct object *o, struct slice content)
 {
     bool is_whole;
     struct manifest m;
-    enum err e = sides->encrypted ? ERR_INVALID : manifest_parse(content, &m);
+    enum err e = parse_manifest(sides, o, content, &m);
 
     if (e != OK)
         return e == ERR_CORRUPT ? damaged : unreadable_manifest_objection(sides);
@@ -125,11 +161,18 @@ static bool looks_truncated(const struct copy_sides *sides, const struct object 
 
 const char *copy_objection(const struct copy_sides *sides, const struct object *o, struct slice content)
 {
-    if (sides->encrypted && (!encrypted_has_header(content) || looks_truncated(sides, o, content)))
+    struct buf text = {0};
+    enum err e;
+
+    if (sides->opaque && (!encrypted_has_header(content) || looks_truncated(sides, o, content)))
         return damaged;
     if (o->kind == KIND_MANIFEST)
-        return manifest_objection(sides, content);
-    if (!sides->encrypted && parse_part_of_run(o, content) == ERR_CORRUPT)
+        return manifest_objection(sides, o, content);
+    e = copy_decrypt(sides, o, content, &text);
+    if (e == OK)
+        e = parse_part_of_run(o, buf_slice(&text));
+    buf_free(&text);
+    if (e == ERR_CORRUPT)
         return damaged;
     return o->kind == KIND_RUN ? run_objection(sides, o) : NULL;
 }
@@ -158,7 +201,7 @@ static bool is_covered(const struct copy_sides *sides, const struct repository *
     struct segment opened;
     bool covers;
 
-    if (sides->encrypted)
+    if (sides->opaque)
         return copy == NULL || copy->bytes < segment->bytes;
     vfs_path(folder, repository_path(source), segment->name);
     *strrchr(folder, '/') = '\0';
@@ -177,7 +220,7 @@ static bool is_lost_segment(const struct copy_sides *sides, const struct reposit
     struct archive_run run;
     lsn_t first = first_position(o);
 
-    if (archive_parse(buf_slice(&text->text), base_name(text), &run) == OK && first >= run.reached)
+    if (copy_parse_run(sides, text, &run) == OK && first >= run.reached)
         return false;
     return before->name[0] != '\0' ? !is_covered(sides, source, before, first) : listing_last_segment(sides->from, o)->name[0] == '\0';
 }
@@ -246,9 +289,9 @@ enum err copy_check_losses(const struct copy_sides *sides, const struct reposito
             is_lost_part_of_run(sides, source, o))
             return lost(o);
     }
-    if (!sides->encrypted && copy_has_surplus(sides, KIND_SEGMENT))
+    if (!sides->opaque && copy_has_surplus(sides, KIND_SEGMENT))
         TRY(check_beginnings(sides, source));
-    if (sides->encrypted || !copy_has_surplus(sides, KIND_FILE))
+    if (sides->opaque || !copy_has_surplus(sides, KIND_FILE))
         return OK;
     for (size_t i = 0; i < sides->from->count; i++)
         if (sides->from->all[i].kind == KIND_MANIFEST)
@@ -257,12 +300,12 @@ enum err copy_check_losses(const struct copy_sides *sides, const struct reposito
 }
 
 /* Every backup has files that no other one names. A manifest that cannot be read may name any file of the destination. */
-static bool has_files_of(const struct copy_sides *sides, struct slice content)
+static bool has_files_of(const struct copy_sides *sides, const struct object *manifest, struct slice content)
 {
     bool has_all;
     struct manifest m;
 
-    if (sides->encrypted || manifest_parse(content, &m) != OK)
+    if (parse_manifest(sides, manifest, content, &m) != OK)
         return !copy_has_surplus(sides, KIND_FILE);
     has_all = first_file(sides, &m, is_not_in_source) == NULL;
     manifest_free(&m);
@@ -271,7 +314,7 @@ static bool has_files_of(const struct copy_sides *sides, struct slice content)
 
 enum err copy_check_pruned(const struct copy_sides *sides, const struct object *manifest, struct slice content)
 {
-    if (!has_files_of(sides, content))
+    if (!has_files_of(sides, manifest, content))
         return OK;
     return err_set(ERR_CORRUPT,
                    "the source lacks %s, but has the files of that backup. If it is lost, pull brings it back. If it was "

@@ -1,19 +1,27 @@
 /*
  * copy_check.h - keeps push and pull from spreading damage of the source to the destination, which may have the only good copy.
  *
- * Neither command has the key of an encrypted repository. The checks then rely on names, sizes and the headers of the files.
+ * The key of an encrypted repository is optional. Without it, the checks rely on names, sizes and the headers of the files.
  */
 #ifndef CAIRN_TOOLS_SNAPSHOT_COPY_CHECK_H
 #define CAIRN_TOOLS_SNAPSHOT_COPY_CHECK_H
 
+#include "persistence/archive.h"
 #include "tools/snapshot/listing.h"
 #include "tools/snapshot/repository.h"
 
 struct copy_sides {
     const struct listing *from, *to; /* `to` was listed before anything was copied */
     const struct listing *runs;      /* the listing of the source that has the texts of its runs */
-    bool encrypted;
+    const struct repository *folder; /* the local side */
+    bool opaque;                     /* encrypted, and no key was named */
 };
+
+/* Appends the readable content of an object other than a segment. ERR_INVALID: the sides are opaque. ERR_CORRUPT: it was altered. */
+enum err copy_decrypt(const struct copy_sides *sides, const struct object *o, struct slice stored, struct buf *out) WARN_UNUSED;
+
+/* Parses o->text of a run, with the errors of copy_decrypt and archive_parse. */
+enum err copy_parse_run(const struct copy_sides *sides, const struct object *o, struct archive_run *out) WARN_UNUSED;
 
 /*
  * Why a manifest, or the text, history or notes of a run, must not be copied with this content. NULL: it may be. The objects of all
@@ -26,7 +34,7 @@ enum err copy_check_losses(const struct copy_sides *sides, const struct reposito
 
 /*
  * The source lacks this manifest of the destination. ERR_CORRUPT: it still has all files of that backup, so prune has not deleted it.
- * If `content` is empty, as for an encrypted repository, a lost manifest is noticed only when no other backup was pruned.
+ * If `content` is empty or opaque, a lost manifest is noticed only when no other backup was pruned.
  */
 enum err copy_check_pruned(const struct copy_sides *sides, const struct object *manifest, struct slice content) WARN_UNUSED;
 

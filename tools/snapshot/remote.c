@@ -7,7 +7,7 @@
  * Backups and archiving may go on at the source. So it is listed twice: manifests and runs are those of the first listing, the runs are
  * read at once, and the second listing then has all files and segments that they name.
  *
- * What is encrypted stays so, and no key is needed. The mark that names the key goes first; a repository without a key sends none.
+ * What is encrypted stays so, and a key only adds checks. The mark that names the key goes first; a repository without a key sends none.
  */
 #include "persistence/archive.h"
 #include "tools/snapshot/copy_check.h"
@@ -180,7 +180,8 @@ static enum err copy_all(struct remote *r, struct listing *from, const struct li
     char key_id[KEY_ID_CHARS + 1];
 
     TRY(mark_parse(repository_path(r->repository), repository_mark(r->repository), key_id));
-    r->sides = (struct copy_sides){.from = from, .to = to, .runs = &r->earlier, .encrypted = key_id[0] != '\0'};
+    r->sides = (struct copy_sides){.from = from, .to = to, .runs = &r->earlier, .folder = r->repository};
+    r->sides.opaque = key_id[0] != '\0' && repository_key(r->repository) == NULL;
     for (size_t i = 0; i < from->count; i++)
         r->progress.total += needs_copy(from, to, &from->all[i]) ? from->all[i].bytes : 0;
     TRY(copy_part(r, from, to, false, copy));
@@ -240,12 +241,12 @@ static enum err push_one(struct remote *r, struct object *o)
 }
 
 /*
- * Encrypted manifests do not show which files are needed. But prune deletes no backup while a file that stays in use is missing. So files
+ * Opaque manifests do not show which files are needed. But prune deletes no backup while a file that stays in use is missing. So files
  * are deleted only together with a backup.
  */
 static bool may_delete_files(const struct remote *r)
 {
-    if (!r->sides.encrypted || copy_has_surplus(&r->sides, KIND_MANIFEST) || !copy_has_surplus(&r->sides, KIND_FILE))
+    if (!r->sides.opaque || copy_has_surplus(&r->sides, KIND_MANIFEST) || !copy_has_surplus(&r->sides, KIND_FILE))
         return true;
     fprintf(stderr, "cairn-snapshot: warning: the source lacks files that the bucket has, although no backup was pruned. They stay in "
                     "the bucket until a backup is pruned. Run cairn-snapshot verify on the source\n");
@@ -263,7 +264,7 @@ static enum err check_manifests_pruned(struct remote *r)
         if (o->kind != KIND_MANIFEST || listing_find(&r->here, o) != NULL)
             continue;
         buf_clear(&content);
-        if (!r->sides.encrypted && o->bytes <= CHECKED_MANIFEST_BYTES_MAX)
+        if (!r->sides.opaque && o->bytes <= CHECKED_MANIFEST_BYTES_MAX)
             e = s3_get_bytes(r->s3, o->name, &content);
         if (e == OK)
             e = copy_check_pruned(&r->sides, o, buf_slice(&content));
@@ -480,8 +481,8 @@ static enum err run_pull(const char **words, size_t count)
     return run(words[1], REPOSITORY_ADD, pull);
 }
 
-#define REMOTE_ROWS     \
-    REPOSITORY_S3_ROWS, \
+#define REMOTE_ROWS  \
+    REPOSITORY_ROWS, \
     {"--rate", NULL, OPTION_BYTES, &rate_max, "BYTES", "limit the bytes copied per second, for example 20mb (default: no limit)"}
 
 int part_push(int argc, char **argv)

@@ -48,6 +48,23 @@ uint64_t repository_file_bytes(const struct repository *r, uint64_t bytes)
     return r->encrypted ? encrypted_size(bytes) : bytes;
 }
 
+enum err repository_decrypt(const struct repository *r, const char *name, struct slice stored, struct buf *out)
+{
+    struct encrypted_run *run;
+    enum err e;
+
+    if (!r->encrypted) {
+        buf_append_slice(out, stored);
+        return OK;
+    }
+    run = encrypted_begin(&r->key, name, DECRYPT);
+    e = encrypted_add(run, stored, out);
+    if (e == OK)
+        e = encrypted_end(run, out);
+    encrypted_free(run);
+    return e;
+}
+
 static enum err repository_full(const char *path)
 {
     return err_set(ERR_NO_SPACE, "%s: the disk is full: free some space, then run the command again", path);
@@ -117,18 +134,22 @@ static enum err open_sealed(struct repository *r, enum repository_use use, struc
 {
     char id[KEY_ID_CHARS + 1];
     enum err e = r->medium->mark_read(r);
+    bool fresh = e == ERR_NOT_FOUND && use == REPOSITORY_ADD && mark.size > 0;
 
-    if (e == ERR_NOT_FOUND && use == REPOSITORY_ADD && mark.size > 0) {
+    if (e != OK && !fresh)
+        return e;
+    if (fresh)
         buf_append_slice(&r->mark, mark);
-        TRY(mark_parse(r->path, mark, id));
-        return make(r);
-    }
-    TRY(e);
     TRY(mark_parse(r->path, buf_slice(&r->mark), id));
     if (mark.size > 0 && !slice_equal(mark, buf_slice(&r->mark)))
         return err_set(ERR_INVALID, "%s is not a copy of that repository: only one of them is encrypted, or they have different keys",
                        r->path);
-    return OK;
+    TRY(key_find(r, false));
+    if (r->encrypted) {
+        TRY(mark_check(r->path, buf_slice(&r->mark), &r->key));
+        r->vfs = encrypted_vfs_new(r->bare, &r->key);
+    }
+    return fresh ? make(r) : OK;
 }
 
 /* ---- Files ---- */

@@ -40,14 +40,20 @@ extern struct s3_options repository_s3;
  */
 enum err repository_open(const char *path, enum repository_use use, struct repository **out) WARN_UNUSED;
 
-/* For who only copies files. mark: of the other copy, which this one must have, too; empty: anything, and nothing is made. */
+/*
+ * For a command that only copies files, so the key is optional. mark: of the other copy, which this one must have, too; empty: anything,
+ * and nothing is made.
+ */
 enum err repository_open_sealed(const char *path, enum repository_use use, struct slice mark, struct repository **out) WARN_UNUSED;
 void repository_close(struct repository *r); /* accepts NULL */
 const char *repository_path(const struct repository *r);
-const struct key *repository_key(const struct repository *r); /* NULL: it is not encrypted, or was opened sealed */
+const struct key *repository_key(const struct repository *r); /* NULL: it is not encrypted, or no key was named */
 struct vfs *repository_vfs(const struct repository *r);       /* for its manifests and the archived log */
 struct slice repository_mark(const struct repository *r);
 bool repository_is_plain_folder(const struct repository *r); /* a server can open its files where they are */
+
+/* Appends the content of a stored file, decrypted if there is a key. name: as in encrypted_file.h. ERR_CORRUPT: it was altered. */
+enum err repository_decrypt(const struct repository *r, const char *name, struct slice stored, struct buf *out) WARN_UNUSED;
 
 /* Calls `each` with a relative path and the stored size of every file in or below a folder, whose path begins with the repository's. */
 typedef void repository_size(void *context, const char *name, uint64_t bytes);
