@@ -143,19 +143,42 @@ def _() -> None:
             true("the source lacks" in folder.run("push", "--delete", bucket.path, status=1) and mock.objects == wanted, "it is kept")
 
 
-@test("push --delete tells a lost manifest from pruned ones, and deletes it once prune has removed its files")
+@test("push --delete tells a lost manifest from pruned ones, and deletes it once prune has removed its files and a newer backup exists")
+def _() -> None:
+    encrypted = Encrypted()
+    for folder, key in ((Repository(), []), (encrypted, [f"--key-file={encrypted.key}"])):
+        with Mock() as mock, Server() as node, Server() as other:
+            folder.environment, place = dict(mock.environment), mock.repository().path
+            for server in (node, node, node, other):
+                fill(server, 1)
+                folder.backup(server)
+            folder.run("push", place)
+            folder.run("prune", "--keep-last=2")
+            wanted, lost = dict(mock.objects), folder.names()[-2]
+            os.unlink(f"{folder.path}/snapshots/{lost}")
+            for reason in ("has the files of that backup", "no newer backup"):
+                text = folder.run("push", "--delete", *key, place, status=1)
+                true(f"lacks snapshots/{lost}" in text and reason in text, text)
+                true(mock.objects == wanted, "nothing was deleted")
+                folder.run("prune", "--keep-last=2")
+            folder.backup(node)
+            folder.run("push", "--delete", *key, place)
+            folder.run("prune", "--all", f"--owner={node.address}")
+            folder.run("push", "--delete", *key, place)
+            equal([os.path.basename(name) for name in mock.objects if "/snapshots/" in name], folder.names())
+
+
+@test("push --delete without the key keeps the newest backup if its manifest is lost, although another one was pruned")
 def _() -> None:
     with Mock() as mock, Server() as node:
-        folder, bucket = folder_and_bucket(mock)
+        folder, place = Encrypted(), mock.repository().path
+        folder.environment = dict(mock.environment)
         for _round in range(3):
             fill(node, 1)
             folder.backup(node)
-        folder.run("push", bucket.path)
+        folder.run("push", place)
         folder.run("prune", "--keep-last=2")
         wanted, lost = dict(mock.objects), folder.names()[-1]
         os.unlink(f"{folder.path}/snapshots/{lost}")
-        true(f"lacks snapshots/{lost}" in folder.run("push", "--delete", bucket.path, status=1), "the error names the manifest")
+        true(f"lacks snapshots/{lost}" in folder.run("push", "--delete", place, status=1), "the error names the manifest")
         true(mock.objects == wanted, "nothing was deleted")
-        folder.run("prune", "--keep-last=2")
-        folder.run("push", "--delete", bucket.path)
-        equal(bucket.names(), folder.names())

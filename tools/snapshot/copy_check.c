@@ -5,7 +5,9 @@
 
 #include "persistence/archive_notes.h"
 #include "persistence/segment.h"
-#include "tools/snapshot/catalog.h"
+#include "tools/snapshot/owners.h"
+
+enum { CHECKED_MANIFEST_BYTES_MAX = 32 << 20 };
 
 static const char damaged[] = "is damaged in the source";
 
@@ -194,7 +196,7 @@ static enum err lost(const struct object *o)
 }
 
 /* Whether the source's segment reaches beyond `position`, because its node has archived that part of the log again in larger pieces. */
-static bool is_covered(const struct copy_sides *sides, const struct repository *source, const struct object *segment, lsn_t position)
+static bool is_covered(const struct copy_sides *sides, const struct object *segment, lsn_t position)
 {
     const struct object *copy = listing_find(sides->to, segment);
     char folder[VFS_PATH_MAX];
@@ -203,9 +205,9 @@ static bool is_covered(const struct copy_sides *sides, const struct repository *
 
     if (sides->opaque)
         return copy == NULL || copy->bytes < segment->bytes;
-    vfs_path(folder, repository_path(source), segment->name);
+    vfs_path(folder, repository_path(sides->folder), segment->name);
     *strrchr(folder, '/') = '\0';
-    if (segment_open(repository_vfs(source), folder, base_name(segment), &opened) != OK)
+    if (segment_open(repository_vfs(sides->folder), folder, base_name(segment), &opened) != OK)
         return false;
     covers = opened.sealed_end > position;
     segment_close(&opened);
@@ -213,8 +215,7 @@ static bool is_covered(const struct copy_sides *sides, const struct repository *
 }
 
 /* Prune removes only the first segments of a run, and never the last one. A node may remove those that its run does not count yet. */
-static bool is_lost_segment(const struct copy_sides *sides, const struct repository *source, const struct object *text,
-                            const struct object *o)
+static bool is_lost_segment(const struct copy_sides *sides, const struct object *text, const struct object *o)
 {
     const struct object *before = listing_segment_before(sides->from, o);
     struct archive_run run;
@@ -222,25 +223,25 @@ static bool is_lost_segment(const struct copy_sides *sides, const struct reposit
 
     if (copy_parse_run(sides, text, &run) == OK && first >= run.reached)
         return false;
-    return before->name[0] != '\0' ? !is_covered(sides, source, before, first) : listing_last_segment(sides->from, o)->name[0] == '\0';
+    return before->name[0] != '\0' ? !is_covered(sides, before, first) : listing_last_segment(sides->from, o)->name[0] == '\0';
 }
 
-static bool is_lost_part_of_run(const struct copy_sides *sides, const struct repository *source, const struct object *o)
+static bool is_lost_part_of_run(const struct copy_sides *sides, const struct object *o)
 {
     const struct object *text = listing_of_run(sides->runs, o, ".run");
 
     if (o->kind == KIND_RUN)
         return listing_of_run(sides->from, o, "/" ARCHIVE_NOTES_FILE) != NULL; /* prune removes them directly after the text */
-    return text != NULL && (o->kind == KIND_HISTORY || is_lost_segment(sides, source, text, o));
+    return text != NULL && (o->kind == KIND_HISTORY || is_lost_segment(sides, text, o));
 }
 
-static enum err check_files_of(const struct copy_sides *sides, const struct repository *source, const struct object *manifest)
+static enum err check_files_of(const struct copy_sides *sides, const struct object *manifest)
 {
     const struct manifest_file *only_copy;
     struct manifest m;
     enum err e;
 
-    TRY(repository_load(source, base_name(manifest), &m));
+    TRY(repository_load(sides->folder, base_name(manifest), &m));
     only_copy = first_file(sides, &m, is_only_in_destination);
     e = only_copy != NULL ? lost(find_file(sides->to, only_copy)) : OK;
     manifest_free(&m);
@@ -263,61 +264,105 @@ static bool follows_newest_backup(const struct catalog *c, const struct object *
 }
 
 /* Prune removes whole runs and the first segments of others, but never the log that follows an owner's newest backup. */
-static enum err check_beginnings(const struct copy_sides *sides, const struct repository *source)
+static bool is_lost_beginning(const struct copy_sides *sides, const struct catalog *c, const struct object *segment)
 {
-    struct catalog *c;
-    enum err e = OK;
-
-    TRY(catalog_read(source, &c));
-    for (size_t i = 0; i < sides->to->count && e == OK; i++) {
-        const struct object *o = &sides->to->all[i];
-
-        if (o->kind == KIND_SEGMENT && listing_find(sides->from, o) == NULL && listing_segment_before(sides->from, o)->name[0] == '\0' &&
-            follows_newest_backup(c, o))
-            e = lost(o);
-    }
-    catalog_free(c);
-    return e;
+    return listing_segment_before(sides->from, segment)->name[0] == '\0' && follows_newest_backup(c, segment);
 }
 
-enum err copy_check_losses(const struct copy_sides *sides, const struct repository *source)
+static enum err lost_with_files(const struct object *manifest)
 {
-    for (size_t i = 0; i < sides->to->count; i++) {
-        const struct object *o = &sides->to->all[i];
-
-        if (o->kind != KIND_FILE && o->kind != KIND_MANIFEST && listing_find(sides->from, o) == NULL &&
-            is_lost_part_of_run(sides, source, o))
-            return lost(o);
-    }
-    if (!sides->opaque && copy_has_surplus(sides, KIND_SEGMENT))
-        TRY(check_beginnings(sides, source));
-    if (sides->opaque || !copy_has_surplus(sides, KIND_FILE))
-        return OK;
-    for (size_t i = 0; i < sides->from->count; i++)
-        if (sides->from->all[i].kind == KIND_MANIFEST)
-            TRY(check_files_of(sides, source, &sides->from->all[i]));
-    return OK;
-}
-
-/* Every backup has files that no other one names. A manifest that cannot be read may name any file of the destination. */
-static bool has_files_of(const struct copy_sides *sides, const struct object *manifest, struct slice content)
-{
-    bool has_all;
-    struct manifest m;
-
-    if (parse_manifest(sides, manifest, content, &m) != OK)
-        return !copy_has_surplus(sides, KIND_FILE);
-    has_all = first_file(sides, &m, is_not_in_source) == NULL;
-    manifest_free(&m);
-    return has_all;
-}
-
-enum err copy_check_pruned(const struct copy_sides *sides, const struct object *manifest, struct slice content)
-{
-    if (!has_files_of(sides, manifest, content))
-        return OK;
     return err_set(ERR_CORRUPT,
                    "the source lacks %s, but has the files of that backup. If it is lost, pull brings it back. If it was "
                    "deleted on purpose, run prune first",
                    manifest->name);
+}
+
+static enum err lost_as_newest(const struct object *manifest)
+{
+    return err_set(ERR_CORRUPT,
+                   "the source lacks %s, and has no newer backup in its place. If it is lost, pull brings it back. If it was "
+                   "deleted on purpose, take a backup first",
+                   manifest->name);
+}
+
+/* A manifest that cannot be read may name any file of the destination, and belong to any owner. */
+static enum err check_unreadable_pruned(const struct copy_sides *sides, const struct object *manifest)
+{
+    const struct object *last = sides->from->count > 0 ? &sides->from->all[sides->from->count - 1] : NULL; /* manifests sort last */
+
+    if (!copy_has_surplus(sides, KIND_FILE))
+        return lost_with_files(manifest);
+    return last != NULL && last->kind == KIND_MANIFEST && strcmp(last->name, manifest->name) < 0 ? lost_as_newest(manifest) : OK;
+}
+
+/* Finds the source's owner of a backup in the bucket. *out stays as it is if the backup's history file is missing or damaged there. */
+static enum err owner_in_bucket(const struct copy_sides *sides, struct s3 *bucket, const struct catalog *c, const struct manifest *m,
+                                size_t *out)
+{
+    const struct object *file = NULL;
+    struct buf stored = {0}, text = {0};
+    struct history h;
+    enum err e;
+
+    for (size_t i = 0; i < m->nodes[0].count; i++)
+        if (strcmp(m->nodes[0].files[i].path, "log/" HISTORY_FILE) == 0)
+            file = find_file(sides->to, &m->nodes[0].files[i]);
+    if (file == NULL)
+        return OK;
+    e = s3_get_bytes(bucket, file->name, &stored);
+    if (e == OK && copy_decrypt(sides, file, buf_slice(&stored), &text) == OK && history_parse(buf_slice(&text), &h) == OK)
+        *out = owners_of_history(c, &h);
+    buf_free(&stored);
+    buf_free(&text);
+    return e;
+}
+
+/*
+ * Every backup has files that no other one names, and prune deletes them with it. Prune deletes the newest backup of an owner only together
+ * with all others of that owner.
+ */
+static enum err check_pruned(const struct copy_sides *sides, struct s3 *bucket, const struct catalog *c, const struct object *manifest)
+{
+    size_t owner = CATALOG_NONE;
+    struct buf stored = {0};
+    struct manifest m;
+    enum err e = manifest->bytes <= CHECKED_MANIFEST_BYTES_MAX ? s3_get_bytes(bucket, manifest->name, &stored) : OK;
+    bool is_readable = e == OK && parse_manifest(sides, manifest, buf_slice(&stored), &m) == OK;
+
+    buf_free(&stored);
+    if (!is_readable)
+        return e == OK ? check_unreadable_pruned(sides, manifest) : e;
+    e = first_file(sides, &m, is_not_in_source) == NULL ? lost_with_files(manifest) : owner_in_bucket(sides, bucket, c, &m, &owner);
+    manifest_free(&m);
+    if (owner != CATALOG_NONE && c->owners[owner].newest != NULL && strcmp(c->owners[owner].newest->name, base_name(manifest)) < 0)
+        return lost_as_newest(manifest);
+    return e;
+}
+
+/* o: an object that only the bucket has. c: the source's catalog; NULL if the sides are opaque. */
+static enum err check_surplus(const struct copy_sides *sides, struct s3 *bucket, const struct catalog *c, const struct object *o)
+{
+    if (o->kind == KIND_MANIFEST)
+        return c != NULL ? check_pruned(sides, bucket, c, o) : check_unreadable_pruned(sides, o);
+    if (is_lost_part_of_run(sides, o) || (c != NULL && o->kind == KIND_SEGMENT && is_lost_beginning(sides, c, o)))
+        return lost(o);
+    return OK;
+}
+
+enum err copy_check_losses(const struct copy_sides *sides, struct s3 *bucket)
+{
+    bool lacks_files = !sides->opaque && copy_has_surplus(sides, KIND_FILE);
+    struct catalog *c = NULL;
+    enum err e = OK;
+
+    for (size_t i = 0; i < sides->from->count && lacks_files; i++)
+        if (sides->from->all[i].kind == KIND_MANIFEST)
+            TRY(check_files_of(sides, &sides->from->all[i]));
+    if (!sides->opaque && (copy_has_surplus(sides, KIND_SEGMENT) || copy_has_surplus(sides, KIND_MANIFEST)))
+        TRY(catalog_read(sides->folder, &c));
+    for (size_t i = 0; i < sides->to->count && e == OK; i++)
+        if (sides->to->all[i].kind != KIND_FILE && listing_find(sides->from, &sides->to->all[i]) == NULL)
+            e = check_surplus(sides, bucket, c, &sides->to->all[i]);
+    catalog_free(c);
+    return e;
 }

@@ -29,14 +29,8 @@ enum err copy_parse_run(const struct copy_sides *sides, const struct object *o, 
  */
 const char *copy_objection(const struct copy_sides *sides, const struct object *o, struct slice content);
 
-/* ERR_CORRUPT: the source lacks an object of the destination that prune cannot have deleted. */
-enum err copy_check_losses(const struct copy_sides *sides, const struct repository *source) WARN_UNUSED;
-
-/*
- * The source lacks this manifest of the destination. ERR_CORRUPT: it still has all files of that backup, so prune has not deleted it.
- * If `content` is empty or opaque, a lost manifest is noticed only when no other backup was pruned.
- */
-enum err copy_check_pruned(const struct copy_sides *sides, const struct object *manifest, struct slice content) WARN_UNUSED;
+/* For push. ERR_CORRUPT: the folder lacks an object of the bucket that prune cannot have deleted. */
+enum err copy_check_losses(const struct copy_sides *sides, struct s3 *bucket) WARN_UNUSED;
 
 /* Whether the destination has an object of that kind which the source lacks. */
 bool copy_has_surplus(const struct copy_sides *sides, enum kind kind);

@@ -3,8 +3,8 @@
  */
 #include "tools/snapshot/lost_run.h"
 
-#include "persistence/restored.h"
 #include "persistence/segment_dir.h"
+#include "tools/snapshot/owners.h"
 
 #include <stdio.h>
 
@@ -34,21 +34,6 @@ static bool is_in_catalog(const struct catalog *c, const char *folder)
             return true;
     }
     return false;
-}
-
-/* That of the history itself, or of its nearest ancestor that has one. A restored copy does not belong to its original. */
-static size_t owner_of(const struct catalog *c, const struct history *h)
-{
-    for (uint32_t i = 0; i <= h->ancestors_count; i++) {
-        const char *replid = i == 0 ? h->replid : h->ancestors[i - 1].replid;
-        size_t known = catalog_history_find(c, replid);
-
-        if (known != CATALOG_NONE && c->histories[known].owner != CATALOG_NONE)
-            return c->histories[known].owner;
-        if (restored_is_marked(replid) || restored_is_marked_reset(replid))
-            break;
-    }
-    return CATALOG_NONE;
 }
 
 /* ERR_NOT_FOUND: the folder has no segments. */
@@ -87,7 +72,7 @@ static enum err check_folder(const struct catalog *c, const char *folder, size_t
     enum err e;
 
     TRY(history_load(c->vfs, folder, &h));
-    owner = owner_of(c, &h);
+    owner = owners_of_history(c, &h);
     if (wanted != CATALOG_NONE && owner != wanted)
         return OK;
     TRY(last_change(c, folder, &last_ms));

@@ -385,6 +385,20 @@ enum err owners_find(const struct catalog *c, const char *name, size_t *out)
                    found == 0 ? "no server or cluster of this repository" : "more than one server or cluster");
 }
 
+size_t owners_of_history(const struct catalog *c, const struct history *h)
+{
+    for (uint32_t i = 0; i <= h->ancestors_count; i++) {
+        const char *replid = i == 0 ? h->replid : h->ancestors[i - 1].replid;
+        size_t known = catalog_history_find(c, replid);
+
+        if (known != CATALOG_NONE && c->histories[known].owner != CATALOG_NONE)
+            return c->histories[known].owner;
+        if (restored_is_marked(replid) || restored_is_marked_reset(replid))
+            break;
+    }
+    return CATALOG_NONE;
+}
+
 /* Takes the replication id at `text`. False: the search is over, because the id is known or begins with a restore or a reset. */
 static bool is_unknown(const struct catalog *c, const char *text, size_t *owner)
 {

@@ -18,6 +18,9 @@ size_t owners_root(const struct catalog *c, size_t history);
 /* By its id, or the beginning of one of its replication ids, or an address in its backups. The error lists the owners. */
 enum err owners_find(const struct catalog *c, const char *name, size_t *out) WARN_UNUSED;
 
+/* The owner of a history, or of its nearest ancestor that has one; CATALOG_NONE: none. A restored copy does not belong to its original. */
+size_t owners_of_history(const struct catalog *c, const struct history *h);
+
 /* The owner that a running node belongs to; *out is CATALOG_NONE if the repository does not know it. */
 enum err owners_of_node(const struct catalog *c, const struct link_options *node, size_t *out) WARN_UNUSED;
 

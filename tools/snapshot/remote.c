@@ -29,7 +29,7 @@
 #include <unistd.h>
 #include <utime.h>
 
-enum { RUN_BYTES_MAX = 1 << 16, READ_BYTES = 1 << 16, CHECKED_MANIFEST_BYTES_MAX = 32 << 20 };
+enum { RUN_BYTES_MAX = 1 << 16, READ_BYTES = 1 << 16 };
 
 struct remote {
     struct repository *repository;
@@ -253,33 +253,11 @@ static bool may_delete_files(const struct remote *r)
     return false;
 }
 
-static enum err check_manifests_pruned(struct remote *r)
-{
-    struct buf content = {0};
-    enum err e = OK;
-
-    for (size_t i = 0; i < r->there.count && e == OK; i++) {
-        const struct object *o = &r->there.all[i];
-
-        if (o->kind != KIND_MANIFEST || listing_find(&r->here, o) != NULL)
-            continue;
-        buf_clear(&content);
-        if (!r->sides.opaque && o->bytes <= CHECKED_MANIFEST_BYTES_MAX)
-            e = s3_get_bytes(r->s3, o->name, &content);
-        if (e == OK)
-            e = copy_check_pruned(&r->sides, o, buf_slice(&content));
-    }
-    buf_free(&content);
-    return e;
-}
-
 /* An object is deleted before those that it names, so an interruption leaves nothing incomplete. Old segments go before newer ones. */
 static enum err delete_pruned(struct remote *r)
 {
-    enum err e = copy_check_losses(&r->sides, r->repository);
+    enum err e = copy_check_losses(&r->sides, r->s3);
 
-    if (e == OK)
-        e = check_manifests_pruned(r);
     if (e != OK)
         return err_context(e, "nothing was deleted");
     for (int kind = KIND_MANIFEST, last = may_delete_files(r) ? KIND_FILE : KIND_SEGMENT; kind >= last; kind--)
