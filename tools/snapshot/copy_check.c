@@ -16,15 +16,6 @@ static const char *base_name(const struct object *o)
     return strrchr(o->name, '/') + 1;
 }
 
-static lsn_t first_position(const struct object *segment)
-{
-    uint32_t generation;
-    lsn_t first = 0;
-
-    (void)segment_name_parse(base_name(segment), &generation, &first); /* a listing has only valid names */
-    return first;
-}
-
 static const struct object *find_file(const struct listing *side, const struct manifest_file *listed)
 {
     struct repository_file f = {.sum = listed->sum};
@@ -219,7 +210,7 @@ static bool is_lost_segment(const struct copy_sides *sides, const struct object 
 {
     const struct object *before = listing_segment_before(sides->from, o);
     struct archive_run run;
-    lsn_t first = first_position(o);
+    lsn_t first = listing_position(o);
 
     if (copy_parse_run(sides, text, &run) == OK && first >= run.reached)
         return false;
@@ -251,7 +242,7 @@ static enum err check_files_of(const struct copy_sides *sides, const struct obje
 static bool follows_newest_backup(const struct catalog *c, const struct object *segment)
 {
     const char *replid = strchr(segment->name, '/') + 1;
-    lsn_t first = first_position(segment);
+    lsn_t first = listing_position(segment);
 
     for (size_t owner = 0; owner < c->owner_count; owner++) {
         const struct catalog_backup *b = c->owners[owner].newest;

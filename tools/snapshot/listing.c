@@ -77,19 +77,27 @@ const struct object *listing_find(const struct listing *o, const struct object *
     return o->count > 0 ? bsearch(key, o->all, o->count, sizeof *o->all, by_order) : NULL;
 }
 
-const struct object *listing_segment_before(const struct listing *side, const struct object *segment)
+/* The index of the first object that does not sort before `key`. */
+static size_t lower_bound(const struct listing *side, const struct object *key)
 {
-    static const struct object none;
     size_t low = 0, high = side->count;
 
     while (low < high) {
         size_t middle = low + (high - low) / 2;
 
-        if (by_order(&side->all[middle], segment) < 0)
+        if (by_order(&side->all[middle], key) < 0)
             low = middle + 1;
         else
             high = middle;
     }
+    return low;
+}
+
+const struct object *listing_segment_before(const struct listing *side, const struct object *segment)
+{
+    static const struct object none;
+    size_t low = lower_bound(side, segment);
+
     return low > 0 && strncmp(side->all[low - 1].name, segment->name, RUN_PREFIX_BYTES) == 0 ? &side->all[low - 1] : &none;
 }
 
@@ -108,6 +116,25 @@ const struct object *listing_of_run(const struct listing *side, const struct obj
     snprintf(key.name, sizeof key.name, "%.*s%s", RUN_PREFIX_BYTES, of_run->name, suffix);
     key.kind = kind_of(key.name);
     return listing_find(side, &key);
+}
+
+void listing_refuse_run(struct listing *side, const struct object *of_run)
+{
+    struct object key;
+
+    snprintf(key.name, sizeof key.name, "%.*s", RUN_PREFIX_BYTES, of_run->name);
+    for (key.kind = KIND_SEGMENT; key.kind <= KIND_RUN; key.kind++)
+        for (size_t i = lower_bound(side, &key); i < side->count && strncmp(side->all[i].name, key.name, RUN_PREFIX_BYTES) == 0; i++)
+            side->all[i].refused = true;
+}
+
+lsn_t listing_position(const struct object *segment)
+{
+    uint32_t generation;
+    lsn_t first = 0;
+
+    (void)segment_name_parse(strrchr(segment->name, '/') + 1, &generation, &first); /* a listing has only valid names */
+    return first;
 }
 
 void listing_free(struct listing *o)

@@ -5,6 +5,7 @@
 #define CAIRN_TOOLS_SNAPSHOT_LISTING_H
 
 #include "base/buf.h"
+#include "base/types.h"
 
 enum { OBJECT_NAME_BYTES = 160 };
 
@@ -48,5 +49,11 @@ const struct object *listing_segment_before(const struct listing *side, const st
 
 /* The file of the same run whose name ends with `suffix`, such as ".run" or "/history", or NULL. */
 const struct object *listing_of_run(const struct listing *side, const struct object *of_run, const char *suffix);
+
+/* Marks all files of the run to which the object belongs as refused. */
+void listing_refuse_run(struct listing *side, const struct object *of_run);
+
+/* The position at which a segment begins. */
+lsn_t listing_position(const struct object *segment);
 
 #endif

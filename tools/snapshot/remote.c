@@ -11,6 +11,7 @@
  */
 #include "persistence/archive.h"
 #include "tools/snapshot/copy_check.h"
+#include "tools/snapshot/copy_run.h"
 #include "tools/snapshot/parts.h"
 
 #include "base/check.h"
@@ -38,7 +39,7 @@ struct remote {
     struct progress progress;
     struct listing here, there;
     struct listing earlier; /* the first listing of the source */
-    uint64_t copied, same, deleted, damaged;
+    uint64_t copied, same, deleted, damaged, conflicts;
     struct copy_sides sides;
 };
 
@@ -47,15 +48,6 @@ static uint64_t rate_max;
 
 /* ---- The two sides ---- */
 
-/* A node may replace the last segment of its run by a longer one. */
-static bool has_less_of_run(const struct listing *from, const struct listing *to, const struct object *o)
-{
-    const struct object *ours = listing_last_segment(from, o), *theirs = listing_last_segment(to, o);
-    int order = strcmp(ours->name, theirs->name);
-
-    return order < 0 || (order == 0 && ours->bytes < theirs->bytes);
-}
-
 static bool may_change(const struct listing *side, const struct object *o)
 {
     return o->kind == KIND_RUN || o->kind == KIND_HISTORY ||
@@ -63,15 +55,15 @@ static bool may_change(const struct listing *side, const struct object *o)
 }
 
 /* The files of a run that change are copied, unless the other side has more of that run and is going to keep it. */
-static bool needs_copy(const struct listing *from, const struct listing *to, const struct object *o)
+static bool needs_copy(const struct copy_sides *sides, const struct object *o)
 {
-    const struct object *there = listing_find(to, o);
+    const struct object *there = listing_find(sides->to, o);
 
     if (there == NULL)
         return true;
     if (o->kind != KIND_RUN && o->kind != KIND_HISTORY && there->bytes == o->bytes)
         return false;
-    return !may_change(from, o) || delete_others || !has_less_of_run(from, to, o);
+    return !may_change(sides->from, o) || delete_others || !copy_run_is_older(sides, o);
 }
 
 /* For the objects that have no checksum in their name. */
@@ -96,6 +88,20 @@ static enum err list_there(struct remote *r)
 {
     TRY(s3_list(r->s3, "", true, listing_add, &r->there));
     listing_sort(&r->there);
+    return OK;
+}
+
+/* Reads the texts of the runs in a listing of the folder or of the bucket. */
+static enum err read_runs(struct remote *r, struct listing *side, bool of_folder)
+{
+    for (size_t i = 0; i < side->count; i++) {
+        struct object *o = &side->all[i];
+
+        if (o->kind != KIND_RUN || o->bytes > RUN_BYTES_MAX) /* an empty text counts as damaged */
+            continue;
+        TRY(of_folder ? atomic_file_read(vfs_posix(), repository_path(r->repository), o->name, RUN_BYTES_MAX, &o->text)
+                      : s3_get_bytes(r->s3, o->name, &o->text));
+    }
     return OK;
 }
 
@@ -139,19 +145,43 @@ static enum err check_text(struct remote *r, struct object *o, const char *path)
         e = atomic_file_read(vfs_posix(), folder, path + strlen(folder) + 1, MANIFEST_BYTES_MAX, &content);
     if (e == OK && (objection = copy_objection(&r->sides, o, buf_slice(o->kind == KIND_RUN ? &o->text : &content))) != NULL)
         pass_over(r, o, objection);
+    if (e == OK && !o->refused && !delete_others && copy_run_has_stale_notes(&r->sides, o, buf_slice(&content))) {
+        fprintf(stderr, "cairn-snapshot: %s is older than the destination's log and may lack moves of slots, so it is not copied. To go "
+                        "back to the older state of that run, delete its .run file in the destination too\n", o->name);
+        o->refused = true;
+        r->conflicts++;
+    }
     buf_free(&content);
     return e;
 }
 
 /* Only the content of a segment says where it ends, and that may be encrypted. */
-static void warn_of_gaps(const struct listing *from, const struct listing *to)
+static void warn_of_gaps(const struct copy_sides *sides)
 {
+    const struct listing *from = sides->from, *to = sides->to;
+
     for (size_t i = 0; i < from->count && !delete_others; i++) {
         const struct object *o = &from->all[i], *last = o->kind == KIND_RUN ? listing_last_segment(to, o) : NULL;
 
-        if (last != NULL && last->name[0] != '\0' && listing_find(from, last) == NULL && !has_less_of_run(from, to, o))
+        if (last != NULL && last->name[0] != '\0' && listing_find(from, last) == NULL && !copy_run_has_less(sides, o))
             fprintf(stderr, "cairn-snapshot: warning: the source has pruned the log up to and including %s, so the copy may have a gap "
                             "after it: copy more often than prune deletes\n", last->name);
+    }
+}
+
+/* Nothing of such a run is copied, because a folder with the segments of both sides cannot be read. */
+static void pass_over_recut_runs(struct remote *r, struct listing *from)
+{
+    for (size_t i = 0; i < r->earlier.count && !delete_others; i++) {
+        struct object *o = &r->earlier.all[i];
+
+        if (o->kind != KIND_RUN || !copy_run_is_recut(&r->sides, o))
+            continue;
+        fprintf(stderr, "cairn-snapshot: the two sides have the log of %s in other pieces, so it is not copied. Its node has archived it "
+                        "again, or a segment is truncated. Delete that run on the side that verify finds damaged or older\n", o->name);
+        listing_refuse_run(from, o);
+        o->refused = true;
+        r->conflicts++;
     }
 }
 
@@ -161,9 +191,9 @@ static enum err copy_part(struct remote *r, struct listing *from, const struct l
     for (size_t i = 0; i < from->count; i++) {
         struct object *o = &from->all[i];
 
-        if (names_others(o) != naming)
+        if (names_others(o) != naming || o->refused)
             continue;
-        if (!needs_copy(from, to, o)) {
+        if (!needs_copy(&r->sides, o)) {
             r->same++;
         } else if (is_truncated(to, o)) {
             pass_over(r, o, "is shorter in the source than its copy");
@@ -182,13 +212,16 @@ static enum err copy_all(struct remote *r, struct listing *from, const struct li
     TRY(mark_parse(repository_path(r->repository), repository_mark(r->repository), key_id));
     r->sides = (struct copy_sides){.from = from, .to = to, .runs = &r->earlier, .folder = r->repository};
     r->sides.opaque = key_id[0] != '\0' && repository_key(r->repository) == NULL;
+    pass_over_recut_runs(r, from);
     for (size_t i = 0; i < from->count; i++)
-        r->progress.total += needs_copy(from, to, &from->all[i]) ? from->all[i].bytes : 0;
+        r->progress.total += needs_copy(&r->sides, &from->all[i]) ? from->all[i].bytes : 0;
     TRY(copy_part(r, from, to, false, copy));
     TRY(copy_part(r, &r->earlier, to, true, copy));
-    warn_of_gaps(from, to);
+    warn_of_gaps(&r->sides);
     if (r->damaged > 0)
         return err_set(ERR_CORRUPT, "the source has %" PRIu64 " damaged files: run cairn-snapshot verify on it", r->damaged);
+    if (r->conflicts > 0)
+        return err_set(ERR_CORRUPT, "%" PRIu64 " parts of the archived log were not copied, for the reasons above", r->conflicts);
     return OK;
 }
 
@@ -343,13 +376,10 @@ static enum err push(struct remote *r)
     TRY(check_may_delete(r));
     r->earlier = r->here;
     r->here = (struct listing){0};
-    for (size_t i = 0; i < r->earlier.count; i++) {
-        struct object *o = &r->earlier.all[i];
-
-        if (o->kind == KIND_RUN)
-            TRY(atomic_file_read(vfs_posix(), repository_path(r->repository), o->name, RUN_BYTES_MAX, &o->text));
-    }
+    TRY(read_runs(r, &r->earlier, true));
     TRY(list_here(r));
+    if (!delete_others)
+        TRY(read_runs(r, &r->there, false));
     TRY(copy_all(r, &r->here, &r->there, push_one));
     return delete_others ? delete_pruned(r) : OK;
 }
@@ -382,11 +412,10 @@ static enum err pull(struct remote *r)
 {
     r->earlier = r->there;
     r->there = (struct listing){0};
-    for (size_t i = 0; i < r->earlier.count; i++)
-        if (r->earlier.all[i].kind == KIND_RUN)
-            TRY(s3_get_bytes(r->s3, r->earlier.all[i].name, &r->earlier.all[i].text));
+    TRY(read_runs(r, &r->earlier, false));
     TRY(list_there(r));
     TRY(list_here(r));
+    TRY(read_runs(r, &r->here, true));
     TRY(copy_all(r, &r->there, &r->here, pull_one));
     backdate(r, &r->earlier);
     return OK;
