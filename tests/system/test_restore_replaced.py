@@ -1,9 +1,12 @@
 """The archive of a master that was away does not cover the time in which its replica took the writes."""
+import glob
 import os
+import pathlib
 
 from harness.cluster import Cluster
+from harness.replicas import follow, wait_caught_up
 from harness.runner import equal, test, true
-from harness.server import temporary_folder, wait_until
+from harness.server import Server, temporary_folder, wait_until
 from harness.snapshots import Repository, archived, archiving
 from test_migration_overtaken import must
 from test_moves_edges import add_replica
@@ -91,3 +94,29 @@ def _() -> None:
         lost.__exit__()
         wait_until(lambda: cluster.info(master)["cluster_state"] == "fail", 60, "the cluster is down")
         archived(master)
+
+
+@test("outside a cluster, the downtime of a master that steps down afterwards is restored only from its successor's archive")
+def _() -> None:
+    for successor_archives in (False, True):
+        repository = Repository()
+        with Server(**archiving(repository)) as old, Server(**(archiving(repository) if successor_archives else {})) as new:
+            follow(new, old)
+            repository.backup(old)
+            before = now()
+            must(old, "SET", "a", 1)
+            wait_caught_up(new, old)
+            old.kill()
+            must(new, "REPLICAOF", "NO", "ONE")
+            must(new, "SET", "b", 1)
+            meanwhile = now()
+            archived(old.start(), *([new] if successor_archives else []))
+            (notes,) = map(pathlib.Path, glob.glob(f"{repository.path}/log/{old.info('replication')['master_replid']}*/notes"))
+            follow(old, new)
+            wait_until(lambda: "stepped-down yes" in notes.read_text(), 30, "the old master notes that it has stepped down")
+        equal(list(restored_content(repository, f"--until={before}")), [])
+        if successor_archives:
+            equal(sorted(restored_content(repository, f"--until={meanwhile}")), [b"a", b"b"])
+        else:
+            true("is archived until" in repository.run("restore", f"--until={meanwhile}", "latest", temporary_folder(), status=1), "why")
+            equal(list(restored_content(repository, "--until=latest")), [b"a"])

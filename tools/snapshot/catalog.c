@@ -252,6 +252,52 @@ static void runs_read(struct catalog *c)
     free(runs);
 }
 
+static bool has_archived_successor(const struct catalog *c, size_t history)
+{
+    for (size_t i = 0; i < c->run_count; i++)
+        if (c->histories[c->runs[i].history].parent == history && c->runs[i].first <= c->histories[c->runs[i].history].fork)
+            return true;
+    return false;
+}
+
+/* The time of a run's last frame. It stays as it is if the run has none. */
+static enum err last_frame_time(const struct catalog *c, const struct catalog_run *r, msec_t *time_ms)
+{
+    char path[VFS_PATH_MAX];
+    struct segment_dir d;
+    struct segment last;
+    enum err e = OK;
+
+    archive_path(&r->run, c->log_dir, path);
+    TRY(segment_dir_read(c->vfs, path, ARCHIVE_GENERATION, false, &d));
+    if (d.count > 0 && (e = segment_dir_open(&d, d.count - 1, &last)) == OK) {
+        *time_ms = last.sealed_time_ms;
+        segment_close(&last);
+    }
+    segment_dir_free(&d);
+    return e;
+}
+
+/*
+ * Outside a cluster, a master cannot know that its replica has been promoted, so it declares even its downtime as archived. If it has
+ * stepped down and no successor's archive tells when that took over, it counts as the master only until its last write or ping.
+ */
+static void replaced_runs_shorten(struct catalog *c)
+{
+    for (size_t i = 0; i < c->run_count; i++) {
+        struct catalog_run *r = &c->runs[i];
+        msec_t sure_ms = r->run.begun_ms;
+
+        r->shortened = r->notes.stepped_down && r->notes.node[0] == '\0' && !has_archived_successor(c, r->history);
+        if (!r->shortened)
+            continue;
+        if (last_frame_time(c, r, &sure_ms) == ERR_IO && c->log_damage == NULL) /* damage spoils only the restores that need the segment */
+            c->log_damage = error_copy();
+        if (sure_ms < r->run.reached_ms)
+            r->run.reached_ms = sure_ms;
+    }
+}
+
 bool catalog_archives(const struct catalog *c, size_t owner)
 {
     for (size_t i = 0; i < c->run_count; i++)
@@ -306,6 +352,7 @@ enum err catalog_read(const struct repository *r, struct catalog **out)
     runs_read(c);
     if (owners_assign(c) != OK && c->log_damage == NULL)
         c->log_damage = error_copy();
+    replaced_runs_shorten(c);
     *out = c;
     return OK;
 }

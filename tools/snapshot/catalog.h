@@ -31,8 +31,9 @@ struct catalog_history {
 struct catalog_run {
     struct archive_run run;
     size_t history;
-    lsn_t first; /* where its segments begin; after a prune that is later than run.begun */
-    bool noted;  /* false: an older version wrote it, and there are no notes */
+    lsn_t first;    /* where its segments begin; after a prune that is later than run.begun */
+    bool noted;     /* false: an older version wrote it, and there are no notes */
+    bool shortened; /* its master may have been replaced unnoticed, so run.reached_ms is the time of its last frame */
     struct archive_notes notes;
 };
 

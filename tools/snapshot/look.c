@@ -227,9 +227,14 @@ static bool is_usual_end(const struct catalog *c, size_t owner, const struct ran
 {
     msec_t interval_ms = 0;
 
-    for (size_t i = 0; i < c->run_count; i++)
-        if (c->histories[c->runs[i].history].owner == owner && c->runs[i].notes.interval_s * INT64_C(1000) > interval_ms)
-            interval_ms = c->runs[i].notes.interval_s * INT64_C(1000);
+    for (const struct catalog_run *run = c->runs; run != c->runs + c->run_count; run++) {
+        if (c->histories[run->history].owner != owner)
+            continue;
+        if (run->shortened && r->failure == SOURCES_NOT_YET && c->histories[run->history].seen_ms == r->to_ms)
+            return true; /* its master has stepped down, and all its writes can be restored */
+        if (run->notes.interval_s * INT64_C(1000) > interval_ms)
+            interval_ms = run->notes.interval_s * INT64_C(1000);
+    }
     if (r->failure == SOURCES_NOT_YET)
         return r->to_ms - r->from_ms < interval_ms + LATE_MS;
     return r->failure == SOURCES_NO_OWNER && r->to_ms - r->from_ms < NEW_OWNER_MS;
