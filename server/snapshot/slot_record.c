@@ -26,6 +26,8 @@ struct slot_record {
     struct archive_change base_change; /* the last one that went into the base */
     struct archive_changes pending;
     size_t added; /* so many of them are in notes that are being saved */
+    bool unnoted[SLOTS]; /* a change of the slot has gone into the base without being saved */
+    bool unnoted_added;  /* all of those are in notes that are being saved */
     bool has_open; /* keys may be moving one by one, and a restore needs the logs of both nodes */
     bool news, has_slots, has_peers; /* has_peers: `peers` has been filled in, if only with nobody */
     bool replaceable; /* it has slots, and the cluster has replicas */
@@ -70,6 +72,15 @@ static void fold_pending(struct slot_record *r, size_t count)
 {
     fold(&r->pending, count, r->base, &r->base_change);
     r->added = 0;
+}
+
+/* A slot that has left and come back is the same in the base as in the notes, so the slots of the dropped changes are remembered. */
+static void drop_pending(struct slot_record *r)
+{
+    for (size_t i = 0; i < r->pending.count; i++)
+        memset(r->unnoted + r->pending.all[i].first, true, (size_t)r->pending.all[i].last - r->pending.all[i].first + 1);
+    r->unnoted_added = false;
+    fold_pending(r, r->pending.count);
 }
 
 /* ---- Whether a replica may have taken over ---- */
@@ -162,7 +173,7 @@ void slot_record_map(struct slot_record *r, const struct cluster_map *map, uint6
     if (any != 0) /* a node that is removed forgets its peers, but its log still belongs to their cluster */
         peers_take(r, map);
     if (r->pending.count > PENDING_MAX)
-        fold_pending(r, r->pending.count);
+        drop_pending(r);
     before = r->pending.count;
     if (memcmp(r->now, states, sizeof states) != 0)
         archive_changes_diff(&r->pending, r->now, states, &when);
@@ -250,6 +261,10 @@ bool slot_record_add_to(struct slot_record *r, struct archive_notes *notes, msec
     pthread_mutex_lock(&r->lock);
     when = r->base_change;
     when.from_ms = known_ms < when.time_ms ? known_ms : when.time_ms;
+    for (unsigned slot = 0; slot < SLOTS; slot++)
+        if (r->unnoted[slot] && noted[slot] != ARCHIVE_SLOT_NONE)
+            noted[slot] = ARCHIVE_SLOT_STATES; /* differs from every state */
+    r->unnoted_added = true;
     archive_changes_diff(c, noted, r->base, &when);
     for (r->added = 0; r->added < r->pending.count; r->added++)
         archive_changes_add(c, &r->pending.all[r->added]);
@@ -263,13 +278,15 @@ void slot_record_saved(struct slot_record *r)
 {
     pthread_mutex_lock(&r->lock);
     fold_pending(r, r->added);
+    if (r->unnoted_added)
+        memset(r->unnoted, false, sizeof r->unnoted);
     pthread_mutex_unlock(&r->lock);
 }
 
 void slot_record_forget(struct slot_record *r)
 {
     pthread_mutex_lock(&r->lock);
-    fold_pending(r, r->pending.count);
+    drop_pending(r);
     r->news = false;
     pthread_mutex_unlock(&r->lock);
 }

@@ -1,6 +1,7 @@
 """Restores of clusters whose slots were half moved, given to a survivor or moved back, and into nodes that close idle connections."""
 import os
 import pathlib
+import time
 
 from harness.cluster import Cluster
 from harness.moving import finished, start
@@ -9,7 +10,7 @@ from harness.server import Server, temporary_folder, wait_until
 from harness.snapshots import Repository, archived, archiving
 from test_migration_overtaken import must
 from test_moves_edges import SLOT, add_replica
-from test_restore_cluster import KEYS, restored_content
+from test_restore_cluster import KEYS, now, restored_content
 
 
 def open_slot(cluster: Cluster, source: Server, target: Server) -> None:
@@ -189,3 +190,30 @@ def _() -> None:
         path.write_bytes(text)
     true("use --until latest" in repository.run("verify", "--restore", "--until=all", status=1), "the advice")
     equal(sorted(restored_content(repository, "--until=latest")), [b"{b}0"])
+
+
+@test("a restore does not omit the keys of a slot that moved away and back while neither master archived")
+def _() -> None:
+    repository = Repository()
+    with Cluster(3, **archiving(repository)) as cluster:
+        source, target, _ = cluster.nodes
+        must(source, "SET", "{b}", 1)
+        repository.backup(source)
+        before = now()
+        archived(*cluster.nodes)
+        for node in (source, target):
+            must(node, "CONFIG", "SET", "archive-repository", "")
+        move_slots(cluster, source, target, SLOT, SLOT)
+        cluster.wait_ok()
+        meanwhile = now()
+        move_slots(cluster, target, source, SLOT, SLOT)
+        cluster.wait_ok()
+        time.sleep(1.2)                                      # the archiver drops the recorded changes once a second
+        for node in (source, target):
+            must(node, "CONFIG", "SET", "archive-repository", repository.path)
+        archived(*cluster.nodes)
+    for moment in (before, "latest"):
+        equal(list(restored_content(repository, f"--until={moment}")), [b"{b}"])
+    with Server() as one:
+        text = repository.start("restore", "--into-empty", f"--port={one.port}", f"--until={meanwhile}", "latest").communicate(timeout=60)
+        true(f"slot {SLOT} " in text[1] or must(one, "GET", "{b}") == b"1", text)
