@@ -13,7 +13,6 @@
  */
 #include "engine/set/flight.h"
 
-#include "base/check.h"
 #include "base/clock.h"
 #include "base/log.h"
 #include "base/thread.h"
@@ -28,6 +27,7 @@
 
 #include <stdlib.h>
 #include <time.h>
+#include <unistd.h>
 
 enum {
     FLOOR_PASSES = 4,           /* the floor is saved when the log has grown by so many times what may be dirty, */
@@ -243,9 +243,10 @@ enum err writer_pass(struct set *s, bool flush_always)
 
 void writer_check(enum err e)
 {
-    if (e != OK)
-        log_event(LOG_WARNING, "writer: cannot drain to the store: %s", err_text());
-    check(e == OK); /* the log has everything: end, and replay it after the cause is gone */
+    if (e == OK)
+        return;
+    log_event(LOG_WARNING, "writer: cannot drain to the store: %s; the server exits, and the next start recovers from the log", err_text());
+    _exit(EXIT_FAILURE); /* other threads are running, so no exit handler may */
 }
 
 /* ---- The thread ---- */

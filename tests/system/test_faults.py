@@ -279,7 +279,7 @@ def _():
                         raise AssertionError("the drain ended well")
                     except ConnectionLost:
                         pass
-            true(server.wait_end() != 0, "it ended as if all were well")
+            equal(server.wait_end(), 1, "the exit status")
             true("cannot drain to the store" in server.log_tail(200), server.log_tail())
             os.rename(away, store)
             server.start()
@@ -295,5 +295,5 @@ def _():
     with Server() as server, server.connect() as c:
         os.rename(os.path.join(server.folder, "store"), os.path.join(server.folder, "away"))
         c.send("INTEGRITY", "SCRUB")                     # it writes the time of its end to the store
-        true(server.wait_end() != 0, "it ended as if all were well")
+        equal(server.wait_end(), 1, "the exit status")
         true("cannot drain to the store" in server.log_tail(200), server.log_tail())
