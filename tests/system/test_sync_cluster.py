@@ -1,5 +1,7 @@
 """Synchronous shards in a real cluster: each row of the table of failures, planned failovers, and turning the mode on and off."""
 import contextlib
+import itertools
+import os
 import pathlib
 import re
 import shutil
@@ -87,6 +89,33 @@ def restarts() -> None:
                 s.swap()
             s.wait_whole()
             true(int(field(s.master, "sync_term")) > term, "the term has risen")
+
+
+@test("a member that has lost the end of its log gets the acknowledged writes back, also if the other member was killed too")
+def shortened_log() -> None:
+    with shard() as s:
+        for turn, (role, kills_both) in enumerate(itertools.product(("master", "replica"), (False, True))):
+            victim, key = getattr(s, role), f"{{{s.key}}}{turn}"
+            lost = [f"turn{turn}-write{i}" for i in range(10)]
+            for value in lost:
+                true(ask(s.master, "RPUSH", key, value).isdigit(), "the write is acknowledged")
+            killed = [s.replica, s.master] if kills_both else [victim]
+            if kills_both:
+                s.master.pause()                                     # or it would drop the replica from the set
+            for node in killed:
+                node.kill()
+            segment = max(pathlib.Path(victim.folder, "log").glob("*.log"))
+            os.truncate(segment, segment.read_bytes().index(lost[-1].encode()))
+            for node in killed:
+                node.start()
+            s.client.wait_for_progress()
+            if field(s.master, "role") != "master":
+                s.swap()
+            s.wait_whole()
+            for node in (s.master, s.replica):
+                with node.connect() as c:
+                    c.must("READONLY")
+                    equal(c.must("LRANGE", key, 0, -1), [value.encode() for value in lost], f"after the {role}'s loss in turn {turn}")
 
 
 @test("a dropped replica is never promoted: the shard waits for its master, or for SYNCSET RESET")
