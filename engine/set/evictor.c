@@ -165,21 +165,34 @@ static bool evict_left_over(struct evictor *v, enum set_policy policy)
     return true;
 }
 
+/* Begins with a new sample. Returns false if it has found nothing to do. */
+static bool evict_chosen(struct evictor *v, unsigned samples, bool behind)
+{
+    bool progress = false;
+
+    v->chosen = count_chosen(v, samples, behind);
+    for (v->next = 0; v->next < v->sample.count && (v->next < v->chosen || !progress) && is_wanted(v->set);)
+        progress |= evict_next(v, v->sample.now_ms, false) != KEPT;
+    return progress || !is_wanted(v->set);
+}
+
 /* One round. The evictor is behind when half of the free margin is used up. False: nothing was found that may go. */
 static bool evict_round(struct evictor *v)
 {
     struct set *s = v->set;
     enum set_policy policy = (enum set_policy)atomic_load(&s->maxdata.policy);
     unsigned samples = atomic_load(&s->maxdata.samples);
-    bool progress = false, behind = data_bytes(s) > (most(s) + atomic_load(&s->maxdata.bytes)) / 2;
+    bool behind = data_bytes(s) > (most(s) + atomic_load(&s->maxdata.bytes)) / 2;
 
     if (policy == SET_NOEVICTION || evict_left_over(v, policy))
         return true;
     sample_take(&v->sample, policy, (size_t)samples * LOOKED_PER_SAMPLE, behind || policy_is_lru(policy) ? WIDTH_LARGE : 1);
-    v->chosen = count_chosen(v, samples, behind);
-    for (v->next = 0; v->next < v->sample.count && (v->next < v->chosen || !progress) && is_wanted(s);)
-        progress |= evict_next(v, v->sample.now_ms, false) != KEPT;
-    return progress || !is_wanted(s);
+    if (evict_chosen(v, samples, behind))
+        return true;
+    if (!v->sample.passed_hints)
+        return false;
+    sample_search(&v->sample, policy, (size_t)samples * LOOKED_PER_SAMPLE, WIDTH_LARGE);
+    return evict_chosen(v, samples, behind);
 }
 
 /* Returns how long to pause afterwards. */

@@ -6,7 +6,8 @@
  * (2) The store is read with no slot locked, so a candidate may be gone by the time it is evicted.
  * (3) A cold key's time of use comes from the slot's index (key_index.h).
  * (4) The first hints of a slot may all be those of hash fields, which tell nothing about the expiry of their keys. Such a slot also offers
- *     the hints after them, and some records.
+ *     the hints after them, and some records. A key whose hint lies between those of fields is found only by its record, so before writes
+ *     are refused, a search reads on until it has records that expire.
  */
 #include "engine/set/sample.h"
 
@@ -37,6 +38,7 @@ struct visit {
     bool whole;     /* else from a random hash on */
     msec_t hint_ms; /* hints are read from this time on */
     msec_t field_hint_ms; /* rule (4) applies to the hints up to this time; 0: it does not */
+    bool searches;        /* records that do not expire are not counted */
 };
 
 static uint64_t rank_of(struct sample *v, uint32_t usage, msec_t expire_ms)
@@ -164,22 +166,26 @@ static void advance(struct sample *v, const struct visit *at)
     cursor_seek(at->cursor, buf_slice(&v->row));
 }
 
-/* Reads at most *left rows of the slot. */
+/* Reads rows of the slot until it has counted *left of them. */
 static enum err offer_rows(struct sample *v, const struct visit *at, unsigned *left)
 {
     struct cursor *c = at->cursor;
 
-    for (; *left > 0 && cursor_valid(c); cursor_next(c), --*left) {
+    for (; *left > 0 && cursor_valid(c); cursor_next(c)) {
         struct record record = {0};
         struct row row;
+        bool suits;
 
         TRY(row_parse(cursor_key(c), &row));
         if (row.slot != at->number || row.kind != at->kind)
             break;
         if (at->kind == ROW_KEY)
             TRY(record_decode(cursor_value(c), &record));
-        if (at->kind == ROW_EXPIRY || record.expire_ms != 0 || !policy_is_volatile(v->policy))
+        suits = at->kind == ROW_EXPIRY || record.expire_ms != 0 || !policy_is_volatile(v->policy);
+        if (suits)
             offer(v, at, row.name)->hint_ms = at->kind == ROW_KEY ? record.expire_ms : row.expire_ms;
+        if (suits || !at->searches)
+            --*left;
     }
     return cursor_valid(c) ? OK : cursor_end(c);
 }
@@ -230,6 +236,8 @@ static enum err offer_beyond_field_hints(struct sample *v, struct visit *at)
     at->hint_ms = at->field_hint_ms + 1;
     TRY(offer_cold_keys(v, at));
     at->kind = ROW_KEY;
+    at->searches = v->searches;
+    v->passed_hints = true;
     return offer_cold_keys(v, at);
 }
 
@@ -290,6 +298,7 @@ void sample_take(struct sample *v, enum set_policy policy, size_t enough, unsign
     v->pace = usage_pace_of(v->set);
     v->now_ms = clock_ms(CLOCK_REALTIME);
     v->partial = v->gives_way = true;
+    v->passed_hints = false;
     for (size_t turns = 0; v->partial && v->count < enough && turns <= enough / v->slot_keys; turns++) { /* few slots: several places */
         v->partial = false;
         look_around(v, enough);
@@ -301,6 +310,14 @@ void sample_take(struct sample *v, enum set_policy policy, size_t enough, unsign
     }
     if (v->count > 0)
         qsort(v->list, v->count, sizeof *v->list, by_rank);
+}
+
+void sample_search(struct sample *v, enum set_policy policy, size_t enough, unsigned width)
+{
+    sample_rest(v);
+    v->searches = true;
+    sample_take(v, policy, enough, width);
+    v->searches = false;
 }
 
 bool sample_was_used(const struct sample *v, const struct candidate *c, const struct space *space)

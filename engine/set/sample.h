@@ -31,6 +31,7 @@ struct sample { /* All zero but for set and rng at first. */
     size_t count;
     enum set_policy policy;
     msec_t now_ms; /* when it was taken */
+    bool passed_hints; /* it has skipped the hints of hash fields, and so maybe those of keys between them */
     bool empty[SLOTS]; /* had no candidate since sample_rest: with few hash tags, locking all slots would take most of the time */
 
     /* Private */
@@ -40,6 +41,7 @@ struct sample { /* All zero but for set and rng at first. */
     unsigned slot_keys;                           /* that one slot offers */
     bool partial;                                 /* a slot has offered only a few of its keys */
     bool gives_way;                               /* slots that are held for long are passed over */
+    bool searches;                                /* sample_search is running */
     unsigned slot;                                /* where the next sample begins */
     struct sample_cursor cursors[SAMPLE_CURSORS]; /* by database */
 };
@@ -56,10 +58,14 @@ static inline bool sample_is_field_hint(enum set_policy policy, const struct obj
 }
 
 /*
- * Replaces the list with about `enough` times `width` candidates. It is empty only if no slot has a key that the policy may evict.
+ * Replaces the list with about `enough` times `width` candidates. Unless `passed_hints` is set, it is empty only if no slot has a key
+ * that the policy may evict.
  * A wider sample takes more keys from each slot. That needs fewer seeks for each key, and pays if many keys are to be evicted.
  */
 void sample_take(struct sample *v, enum set_policy policy, size_t enough, unsigned width);
+
+/* The same, but it also finds the keys between the hints of hash fields. It may read all records of the slots that have such hints. */
+void sample_search(struct sample *v, enum set_policy policy, size_t enough, unsigned width);
 
 static inline struct slice sample_key(const struct sample *v, const struct candidate *c)
 {

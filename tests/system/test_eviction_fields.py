@@ -21,6 +21,19 @@ def _() -> None:
             equal(c.must("EXISTS", *hashes), 1000)
 
 
+@test("no write is refused while a large slot has a cold key that expires between many hash fields")
+def _() -> None:
+    with cairn(maxdata="100mb", maxmemory_policy="volatile-lru") as node, node.connect() as c:
+        pour(c, [("SET", f"{{tag}}stays{i}", "v") for i in range(30000)])
+        pour(c, [("HSETEX", f"{{tag}}hash{i}", "EX", 3600 + i, "FIELDS", 1, "f", "v") for i in range(1000)])
+        pour(c, [("SET", f"{{tag}}{i}", "v" * 50000, "EX", 4000 + 20 * i) for i in range(20)])
+        to_disk(node)
+        wait_until(lambda: node.info("cairn")["data_weighed"] == "1", 30, "the keys are measured")
+        c.must("CONFIG", "SET", "maxdata", int(node.info("cairn")["data_bytes"]) - 15 * 50000)
+        equal(c.command("SET", "x", 1), ("+", b"OK"))
+        equal(c.must("EXISTS", *(f"{{tag}}hash{i}" for i in range(1000))), 1000)
+
+
 @test("volatile-ttl ranks a cold hash by its own expiry time, not by that of a field")
 def _() -> None:
     with cairn(maxdata="100mb", maxmemory_policy="volatile-ttl") as node, node.connect() as c:
