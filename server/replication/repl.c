@@ -123,6 +123,17 @@ static enum err redirect(struct repl *r, const struct gate *g)
     return host[0] != '\0' ? gate_refuse(g, "REDIRECT %s:%d", host, port) : OK;
 }
 
+/*
+ * The link thread notes a missing change before it unlocks the slots, so no reader sees the keys as they are left. PING is answered,
+ * because a health check must not restart the node during its full sync.
+ */
+static enum err refuse_if_incomplete(struct repl *r, const struct gate *g)
+{
+    if (__builtin_expect(!repl_lacks_change(r) && !repl_damage_has_skipped(r), 1) || strcmp(g->command->name, "ping") == 0)
+        return OK;
+    return gate_refuse(g, "MASTERDOWN This replica lacks a change of its master and waits for a full sync");
+}
+
 static enum err gate(void *context, const struct gate *g)
 {
     struct repl *r = context;
@@ -140,10 +151,11 @@ static enum err gate(void *context, const struct gate *g)
         TRY(redirect(r, g));
     if (write)
         return gate_refuse(g, "READONLY You can't write against a read only replica.");
-    if ((g->command->flags & FACT_STALE) == 0 && !atomic_load_explicit(&r->settings.serve_stale, memory_order_relaxed) &&
-        repl_link_state(r) != REPL_LINK_CONNECTED)
+    if ((g->command->flags & FACT_STALE) != 0)
+        return OK;
+    if (!atomic_load_explicit(&r->settings.serve_stale, memory_order_relaxed) && repl_link_state(r) != REPL_LINK_CONNECTED)
         return gate_refuse(g, "MASTERDOWN Link with MASTER is down and replica-serve-stale-data is set to 'no'.");
-    return OK;
+    return refuse_if_incomplete(r, g);
 }
 
 /* ---- Figures ---- */

@@ -9,7 +9,7 @@
  *     for a full sync. So it does if the frame might exceed its limit: for a Redis or Valkey master it holds the stream's bytes and this
  *     node's own effects. A Cairn master's transaction was one frame already.
  * (4) The size of a result, and of the values that a transaction changes, shows only while it runs. Beyond the limits for clients the
- *     transaction ends there, against rule (1). The replica then takes a full sync, and cannot be elected until it has one.
+ *     transaction ends there. The replica then takes a full sync. Until it has one, it refuses reads and cannot be elected.
  */
 #include <stdlib.h>
 #include <string.h>

@@ -2,7 +2,8 @@
  * repl_damage.h - replication on a node with damaged files.
  *
  * A damaged replica asks for a full sync, unless its master is damaged too. Until the copy is in place it follows the stream, and skips the
- * changes that need an unreadable row. A damaged node gives no full sync, but replicas that have a copy go on following it.
+ * changes that need an unreadable row. After the first such change it refuses reads. A damaged node gives no full sync, but replicas that
+ * have a copy go on following it.
  */
 #ifndef CAIRN_SERVER_REPLICATION_REPL_DAMAGE_H
 #define CAIRN_SERVER_REPLICATION_REPL_DAMAGE_H

@@ -25,6 +25,7 @@
 #include "persistence/vfs.h"
 #include "server/conf/config.h"
 #include "server/replication/repl_priv.h"
+#include "server/replication/repl_unapplied.h"
 
 #define ROLE_FILE "replica"
 #define FOLLOWS_FILE "follows-master"
@@ -165,6 +166,8 @@ void repl_source_start(struct repl *r)
     bool is_master = !node_is_replica(r->node);
     const char *log_dir = node_log_dir(r->node);
 
+    if (!is_master)
+        repl_unapplied_start(r);
     if (is_master && had_no_data && !node_is_cluster(r->node) &&
         marker_set(vfs_posix(), log_dir, EMPTY_FILE, "This master started without data and has had no replica since.\n") != OK)
         log_event(LOG_WARNING, "cannot record that this master started without data: %s", err_text());

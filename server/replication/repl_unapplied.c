@@ -123,6 +123,20 @@ static enum err check_needs_full_sync(struct repl *r, const char *replid)
     return OK;
 }
 
+void repl_unapplied_start(struct repl *r)
+{
+    struct history h;
+    bool found = false;
+
+    wal_history(r->wal, &h);
+    if (look_for_id(node_dir(r->node), TOO_LARGE_FILE, h.replid, &found) != OK)
+        found = true;
+    if (!found && marker_find(vfs_posix(), node_dir(r->node), UNAPPLIED_FILE) == ERR_NOT_FOUND &&
+        look_for_id(node_log_dir(r->node), LACKS_FILE, h.replid, &found) != OK)
+        found = true;
+    atomic_store(&r->lacks_change, found);
+}
+
 /* The file is out of date or unreadable, or the operator has chosen to skip the write. */
 static enum err remove_file(struct repl *r, bool is_skipped)
 {

@@ -14,7 +14,7 @@ from harness.cluster import Cluster
 from harness.library import shared_library
 from harness.one_shard import make_shard
 from harness.proxy import Proxy
-from harness.replicas import Writer, follow, wait_caught_up, wait_linked
+from harness.replicas import Writer, check_refuses_reads, follow, wait_caught_up, wait_linked
 from harness.resp import plain
 from harness.runner import equal, test, true
 from harness.seed import seed
@@ -346,6 +346,25 @@ def _() -> None:
         must(second, "APPEND", "key8", "x")
         wait_until(lambda: int(field(second, "sync_full")) >= 2, 30, "the replica asks for a full sync")
         wait_whole(first, second)
+
+
+@test("a replica that has skipped a change refuses reads until its full sync, also after a restart")
+def _() -> None:
+    with Server(**OPTIONS) as master, Server(replicaof=["127.0.0.1", master.port], **OPTIONS) as replica:
+        wait_linked(replica)
+        fill(master)
+        must(master, "HSET", "large", *(word for key in KEYS for word in (key, value_of("field-" + key))))
+        wait_caught_up(replica, master)
+        damage(master, "key8")
+        equal(scrub(master), "damaged")         # so it gives no full sync
+        damage(replica, "field-key7")
+        wait_linked(replica)
+        must(master, "HSET", "large", "key7", "new", "key2000", "new")
+        wait_field(replica, "damage_skipped_changes", "1")
+        with replica.connect() as c:
+            equal(c.command("HGET", "large", "key2000")[1][:10], b"MASTERDOWN")
+        check_refuses_reads(replica, "key7")
+        check_refuses_reads(replica.restart(kill=True), "key7")
 
 
 @test("a damaged replica is not erased by a master that has lost its disk")

@@ -5,10 +5,11 @@ import time
 
 from harness.big_keys import pour
 from harness.bounded import MB, Watched
+from harness.in_sync import ask
 from harness.library import shared_library
 from harness.peers import valkey9
 from harness.proxy import Proxy
-from harness.replicas import follow, offset, syncs, wait_caught_up, wait_linked
+from harness.replicas import check_refuses_reads, follow, offset, syncs, wait_caught_up, wait_linked
 from harness.runner import equal, test
 from harness.server import Server, redis, temporary_folder, wait_until
 from harness.snapshots import digest
@@ -96,15 +97,15 @@ def _() -> None:
             wait_linked(node)
             must(node, "DEBUG", "FRAME-LIMIT", 1100000)
             c.must("COPY", "source", "copy")
-            wait_until(lambda: must(node, "SCARD", "copy") == 20000, 30, "the copy arrives")
+            wait_until(lambda: ask(node, "SCARD", "copy") == "20000", 30, "the copy arrives")
             wait_linked(node)
             c.must("CONFIG", "SET", "repl-diskless-sync-delay", 3600)
-            c.pipeline([("MULTI",), ("SUNIONSTORE", "result", "source"), ("DEL", "source"), ("EXEC",)])
+            c.pipeline([("MULTI",), ("SET", "first", 1), ("SUNIONSTORE", "result", "source"), ("DEL", "source"), ("EXEC",)])
             wait_until(lambda: node.info("replication")["master_link_status"] == "down", 30, "the replica gives up")
-            equal(must(node, "EXISTS", "source"), 1)
-            node.restart(kill=True)
+            check_refuses_reads(node, "first")
+            check_refuses_reads(node.restart(kill=True), "first")
             os.unlink(node.folder + "/needs-full-sync")
-            node.restart(kill=True)
+            check_refuses_reads(node.restart(kill=True), "first")
             c.must("CONFIG", "SET", "repl-diskless-sync-delay", 0)
             wait_linked(node)
             equal([must(node, "SCARD", "result"), must(node, "EXISTS", "source")], [20000, 0])

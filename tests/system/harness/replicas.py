@@ -6,8 +6,8 @@ import time
 from harness import dump
 from harness.random_commands import Commands
 from harness.resp import ConnectionLost
-from harness.runner import true
-from harness.server import wait_until
+from harness.runner import equal, true
+from harness.server import Server, wait_until
 
 DATABASES = (0, 3)
 
@@ -117,3 +117,13 @@ def write_for(server, seconds, seed):
 def syncs(server):
     stats = server.info("stats")
     return int(stats["sync_full"]), int(stats["sync_partial_ok"])
+
+
+def check_refuses_reads(replica: Server, key: str) -> None:
+    """The replica lacks a change of its master, so it shows no data. It still answers a health check."""
+    with replica.connect() as c:
+        for words in (("GET", key), ("KEYS", "*"), ("SCAN", 0), ("DBSIZE",), ("EVAL", "return redis.call('GET', KEYS[1])", 1, key),
+                      ("SAVE",)):
+            kind, text = c.command(*words)
+            true(kind == "-" and text.startswith(b"MASTERDOWN This replica lacks a change"), f"{words[0]} has answered {text!r}")
+        equal([reply[0] for reply in c.pipeline([("MULTI",), ("GET", key), ("EXEC",), ("PING",)])], ["+", "-", "-", "+"])
