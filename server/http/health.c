@@ -10,14 +10,15 @@
 
 enum { UNAVAILABLE = 503 };
 
-/* A replica has no data to show before its first full sync is in place. */
+/* A replica has no data to show before its first full sync is in place, or while it lacks a change. */
 static bool is_whole(struct node *n)
 {
-    struct cluster_replication r = {.whole = true};
+    struct cluster_replication r;
 
-    if (node_is_replica(n) && node_replication(n) != NULL)
-        repl_report(node_replication(n), &r);
-    return r.whole;
+    if (!node_is_replica(n) || node_replication(n) == NULL)
+        return true;
+    repl_report(node_replication(n), &r);
+    return r.whole && !repl_is_incomplete(node_replication(n));
 }
 
 /* Why the node takes no commands; NULL: it does. */

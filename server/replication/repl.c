@@ -123,13 +123,18 @@ static enum err redirect(struct repl *r, const struct gate *g)
     return host[0] != '\0' ? gate_refuse(g, "REDIRECT %s:%d", host, port) : OK;
 }
 
+bool repl_is_incomplete(struct repl *r)
+{
+    return repl_lacks_change(r) || repl_damage_has_skipped(r);
+}
+
 /*
  * The link thread notes a missing change before it unlocks the slots, so no reader sees the keys as they are left. PING is answered,
  * because a health check must not restart the node during its full sync.
  */
 static enum err refuse_if_incomplete(struct repl *r, const struct gate *g)
 {
-    if (__builtin_expect(!repl_lacks_change(r) && !repl_damage_has_skipped(r), 1) || strcmp(g->command->name, "ping") == 0)
+    if (__builtin_expect(!repl_is_incomplete(r), 1) || strcmp(g->command->name, "ping") == 0)
         return OK;
     return gate_refuse(g, "MASTERDOWN This replica lacks a change of its master and waits for a full sync");
 }

@@ -62,6 +62,8 @@ void repl_set_data_lost(struct repl *r, bool lost);
 bool repl_data_lost(const struct repl *r);
 /* This replica has applied only a part of a transaction that was too large, and waits for a full sync. Any thread. */
 bool repl_lacks_change(struct repl *r);
+/* This replica refuses reads, because it lacks such a change or has skipped one for damage. Any thread. */
+bool repl_is_incomplete(struct repl *r);
 /* Tells the core once this position is applied. */
 void repl_want_offset(struct repl *r, uint64_t offset);
 

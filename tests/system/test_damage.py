@@ -348,9 +348,9 @@ def _() -> None:
         wait_whole(first, second)
 
 
-@test("a replica that has skipped a change refuses reads until its full sync, also after a restart")
+@test("a replica that has skipped a change refuses reads and is not ready until its full sync, also after a restart")
 def _() -> None:
-    with Server(**OPTIONS) as master, Server(replicaof=["127.0.0.1", master.port], **OPTIONS) as replica:
+    with Server(**OPTIONS) as master, Server(replicaof=["127.0.0.1", master.port], **http.with_port(**OPTIONS)) as replica:
         wait_linked(replica)
         fill(master)
         must(master, "HSET", "large", *(word for key in KEYS for word in (key, value_of("field-" + key))))
@@ -364,6 +364,7 @@ def _() -> None:
         with replica.connect() as c:
             equal(c.command("HGET", "large", "key2000")[1][:10], b"MASTERDOWN")
         check_refuses_reads(replica, "key7")
+        equal(http.get(replica, "/health/ready"), (503, "syncing\n"))
         check_refuses_reads(replica.restart(kill=True), "key7")
 
 
