@@ -48,17 +48,23 @@ static enum err find_group(struct call *c, struct obj **o, struct stream_group *
 
 struct group_words {
     bool makes_stream, last_id; /* last_id: "$" */
+    bool unportable;            /* Redis and Valkey refuse the request as it came, also as replicas */
     struct stream_id id;
     int64_t read;
 };
 
 static enum err read_words(struct call *c, bool creates, struct group_words *w)
 {
+    bool has_read = false;
+
     *w = (struct group_words){.read = STREAM_READ_UNKNOWN};
     for (size_t i = 5; i < c->argc; i++) {
         if (creates && slice_is(c->argv[i], "MKSTREAM")) {
+            w->unportable |= w->makes_stream;
             w->makes_stream = true;
         } else if (slice_is(c->argv[i], "ENTRIESREAD") && i + 1 < c->argc) {
+            w->unportable |= has_read;
+            has_read = true;
             TRY(arg_i64(c, ++i, &w->read));
             if (w->read < 0 && w->read != STREAM_READ_UNKNOWN && !session_rebuilds(c->session))
                 return reply_error(c, "ERR value for ENTRIESREAD must be positive or -1");
@@ -72,8 +78,10 @@ static enum err read_words(struct call *c, bool creates, struct group_words *w)
 
 static enum err read_id(struct call *c, const struct obj *o, struct group_words *w)
 {
-    if (slice_equal(c->argv[4], SLICE_LITERAL("-")) || slice_equal(c->argv[4], SLICE_LITERAL("+")))
+    if (slice_equal(c->argv[4], SLICE_LITERAL("-")) || slice_equal(c->argv[4], SLICE_LITERAL("+"))) {
+        w->unportable = true;
         return cmd_stream_bound(c, 4, true, &w->id);
+    }
     if (!w->last_id)
         return arg_stream_id(c, 4, 0, &w->id);
     if (o != NULL)
@@ -92,14 +100,15 @@ static int64_t entries_read(const struct call *c, const struct obj *o, const str
     return w->read >= 0 && (uint64_t)w->read > added && !txn_is_replay(c->txn) ? (int64_t)added : w->read;
 }
 
-static void log_lowered(struct call *c, struct obj *o, const struct group_words *w)
+/* Logs the result in place of a request that would not give it on every replica. */
+static void log_result(struct call *c, struct obj *o, const struct group_words *w)
 {
     char id[STREAM_ID_TEXT], read[NUM_TEXT_MAX];
     const struct slice words[] = {SLICE_LITERAL("XGROUP"), c->argv[1], c->argv[2], c->argv[3], stream_id_format(id, w->id),
                                   SLICE_LITERAL("ENTRIESREAD"), slice_of(read, num_format_i64(read, entries_read(c, o, w))),
                                   SLICE_LITERAL("MKSTREAM")};
 
-    if (entries_read(c, o, w) != w->read)
+    if (w->unportable || entries_read(c, o, w) != w->read)
         txn_effect(c->txn, o, words, w->makes_stream ? 8 : 7);
 }
 
@@ -125,7 +134,7 @@ static enum err xgroup_create(struct call *c) /* XGROUP CREATE key group id|$ [M
         TRY(stream_create(c->txn, c->argv[2], &o));
     }
     stream_group_create(c->txn, o, c->argv[3], w.id, entries_read(c, o, &w));
-    log_lowered(c, o, &w);
+    log_result(c, o, &w);
     return reply_ok(c);
 }
 
@@ -141,7 +150,7 @@ static enum err xgroup_setid(struct call *c) /* XGROUP SETID key group id|$ [ENT
     g.row.last = w.id;
     g.row.read = entries_read(c, o, &w);
     stream_group_save(c->txn, o, &g);
-    log_lowered(c, o, &w);
+    log_result(c, o, &w);
     return reply_ok(c);
 }
 

@@ -1,7 +1,8 @@
-"""Numbers in unusual forms reach the replica, whether Cairn is the master of Valkey or its replica."""
-from typing import Any, Sequence
+"""Numbers and options in unusual forms reach the replica, whether Cairn is the master of Redis or Valkey or their replica."""
+from typing import Any
 
-from harness.peers import valkey9
+from harness import dump
+from harness.peers import redis8, valkey9
 from harness.replicas import follow, wait_caught_up
 from harness.runner import equal, test
 from harness.server import Server
@@ -16,12 +17,32 @@ OF_REDIS = [("ZADD", "scores", "CH", "0x10", "0x10", 1, "a", 2, "b", "0X1.8p1", 
             ("ZADD", "emptied", 1, "a"), ("ZREMRANGEBYSCORE", "emptied", 0, "0x1"),
             ("GEOADD", "places", "NX", 1, "0x2", "x", "0x3", 4, "y"),
             ("RPUSH", "list", "a", "b", "a"), ("LREM", "list", -2**63, "a"), ("RPUSH", "gone", "a"), ("LREM", "gone", -2**63, "a")]
-READS: dict[bytes, Sequence[Any]] = {b"stream": ("XRANGE", "-", "+"), b"list": ("LRANGE", 0, -1), b"zset": ("ZRANGE", 0, -1, "WITHSCORES")}
+GROUPS = """XGROUP CREATE s first - MKSTREAM | XADD s 1 f v | XADD s 2 f v | XGROUP CREATE s last + ENTRIESREAD 1
+    | XGROUP CREATE s twice 1 ENTRIESREAD 2 ENTRIESREAD 1 | XGROUP CREATE new g $ MKSTREAM ENTRIESREAD 0 MKSTREAM
+    | XGROUP CREATE s moved 0 | XGROUP SETID s moved $ ENTRIESREAD 1 ENTRIESREAD 2"""
 
 
 def contents(node: Server) -> dict[bytes, Any]:
-    reads = {key: READS[must(node, "TYPE", key)] for key in must(node, "KEYS", "*")}
-    return {key: must(node, read[0], key, *read[1:]) for key, read in reads.items()}
+    with node.connect() as c:
+        return dict(dump.dump(c))
+
+
+def write(master: Server, requests: str) -> None:
+    with master.connect() as c:
+        for request in requests.split("|"):
+            c.must(*request.split())
+
+
+def check_replicas_of_cairn(requests: str) -> None:
+    with Server() as node, redis8(appendonly="no") as redis, valkey9(appendonly="no") as valkey:
+        for replica in (redis, valkey):
+            follow(replica, node)
+        write(node, requests)
+        expected = contents(node)
+        for replica in (redis, valkey):
+            wait_caught_up(replica, node)
+            equal(dump.differences(contents(replica), expected), [], replica.binary)
+        equal(dump.differences(contents(node.restart(kill=True)), expected), [], "after recovery")
 
 
 @test("clients and a Valkey master may write stream IDs with signs and spaces, and sort subnormal numbers")
@@ -44,3 +65,8 @@ def _() -> None:
         expected = contents(node)
         equal(contents(valkey), expected)
         equal(contents(node.restart(kill=True)), expected)
+
+
+@test("Redis and Valkey replicas get the groups that were created at - or +, or with repeated options")
+def _() -> None:
+    check_replicas_of_cairn(GROUPS)
