@@ -10,6 +10,7 @@
 #include <math.h>
 #include <stdlib.h>
 
+#include "base/keyword.h"
 #include "engine/set/bounds.h"
 #include "engine/type/element_list.h"
 #include "engine/type/element_walk.h"
@@ -316,7 +317,7 @@ static enum err answer(struct job *j, struct slice element, struct sort_result *
         struct slice pattern = j->options->gets[i];
         enum err e;
 
-        if (slice_equal(pattern, SLICE_LITERAL("#"))) {
+        if (keyword_is(pattern, "#")) {
             word_found(out, element);
             continue;
         }

@@ -6,6 +6,7 @@
 #include <errno.h>
 #include <stdlib.h>
 
+#include "base/keyword.h"
 #include "base/num.h"
 
 enum { TEXT_MAX = 127 };
@@ -52,14 +53,9 @@ static bool parse_number(struct slice text, uint64_t *out)
 }
 
 /* Redis reads an ID as a C string, and its replicas get the ID as the client wrote it. */
-static struct slice before_zero_byte(struct slice text)
-{
-    return text.size > 0 ? slice_of(text.data, strnlen((const char *)text.data, text.size)) : text;
-}
-
 bool stream_id_parse(struct slice word, uint64_t missing_seq, struct stream_id *out)
 {
-    struct slice text = before_zero_byte(word);
+    struct slice text = keyword_text(word);
     const uint8_t *dash = text.size > 0 ? memchr(text.data, '-', text.size) : NULL;
     struct stream_id id = {0, missing_seq};
 
@@ -76,7 +72,7 @@ bool stream_id_parse(struct slice word, uint64_t missing_seq, struct stream_id *
 
 bool stream_id_parse_any_seq(struct slice word, uint64_t *ms)
 {
-    struct slice text = before_zero_byte(word);
+    struct slice text = keyword_text(word);
 
     return text.size > 2 && text.data[text.size - 1] == '*' && memchr(text.data, '-', text.size) == text.data + text.size - 2 &&
            parse_number(slice_of(text.data, text.size - 2), ms);

@@ -6,6 +6,7 @@
 #include <math.h>
 #include <stdlib.h>
 
+#include "base/keyword.h"
 #include "engine/type/zset.h"
 #include "engine/type/zset_ends.h"
 
@@ -44,7 +45,7 @@ bool zset_range_parse_lex(struct slice word, struct zset_lex *out)
     switch (word.data[0]) {
     case '-':
     case '+':
-        if (word.size != 1)
+        if (keyword_text(word).size != 1)
             return false;
         *out = (struct zset_lex){.member = {NULL, word.data[0] == '-' ? 0 : SIZE_MAX}};
         return true;

@@ -5,6 +5,7 @@
 #define CAIRN_SERVER_CMD_ARGS_H
 
 #include "base/err.h"
+#include "base/keyword.h"
 #include "base/num.h"
 #include "server/run/call.h"
 
@@ -77,17 +78,18 @@ static inline enum err arg_mpop(struct call *c, size_t at, const char *one, cons
 {
     int64_t keys;
 
+    *out = (struct mpop){0};
     TRY(arg_at_least(c, at, 1, "numkeys should be greater than 0", &keys));
     if ((uint64_t)keys > c->argc - at - 2)
         return reply_syntax(c);
     *out = (struct mpop){.first = at + 1, .keys = (size_t)keys, .count = 1};
     at += 1 + (size_t)keys;
-    out->second = slice_is(c->argv[at], two);
-    if (!out->second && !slice_is(c->argv[at], one))
+    out->second = keyword_is(c->argv[at], two);
+    if (!out->second && !keyword_is(c->argv[at], one))
         return reply_syntax(c);
     if (++at == c->argc)
         return OK;
-    if (at + 1 == c->argc || !slice_is(c->argv[at], "COUNT"))
+    if (at + 1 == c->argc || !keyword_is(c->argv[at], "COUNT"))
         return reply_syntax(c);
     TRY(arg_at_least(c, at + 1, 1, "count should be greater than 0", &out->count));
     return at + 2 == c->argc ? OK : reply_syntax(c);

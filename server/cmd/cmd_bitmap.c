@@ -3,6 +3,7 @@
  */
 #include "server/cmd/cmd_bitmap.h"
 
+#include "base/check.h"
 #include "engine/set/frame_limit.h"
 #include "engine/type/bitmap.h"
 #include "engine/type/string.h"
@@ -85,8 +86,8 @@ static enum err range_parse(struct call *c, size_t at, struct range *out)
         TRY(arg_i64(c, at + 1, &out->end));
     out->end_given = c->argc > at + 1;
     if (c->argc > at + 2) {
-        out->bits = slice_is(c->argv[at + 2], "BIT");
-        if (!out->bits && !slice_is(c->argv[at + 2], "BYTE"))
+        out->bits = keyword_is(c->argv[at + 2], "BIT");
+        if (!out->bits && !keyword_is(c->argv[at + 2], "BYTE"))
             return ERR_SYNTAX;
     }
     return OK;
@@ -205,7 +206,7 @@ static enum err bitop(struct call *c) /* BITOP AND|OR|XOR|NOT|DIFF|DIFF1|ANDOR|O
     struct buf more = {0};
     enum err e;
 
-    while (operation < BITMAP_OPERATIONS && !slice_is(c->argv[1], names[operation]))
+    while (operation < BITMAP_OPERATIONS && !keyword_is(c->argv[1], names[operation]))
         operation++;
     if (operation == BITMAP_OPERATIONS)
         return ERR_SYNTAX;
@@ -252,20 +253,20 @@ static enum err field_parse(struct call *c, size_t *at, struct field_op *op, boo
     size_t left = c->argc - *at - 1;
 
     *is_op = true;
-    if (slice_is(verb, "GET") && left >= 2) {
+    if (keyword_is(verb, "GET") && left >= 2) {
         op->verb = FIELD_GET;
-    } else if (slice_is(verb, "SET") && left >= 3) {
+    } else if (keyword_is(verb, "SET") && left >= 3) {
         op->verb = FIELD_SET;
-    } else if (slice_is(verb, "INCRBY") && left >= 3) {
+    } else if (keyword_is(verb, "INCRBY") && left >= 3) {
         op->verb = FIELD_INCRBY;
-    } else if (slice_is(verb, "OVERFLOW") && left >= 1) {
+    } else if (keyword_is(verb, "OVERFLOW") && left >= 1) {
         struct slice rule = c->argv[*at + 1];
 
-        if (slice_is(rule, "WRAP"))
+        if (keyword_is(rule, "WRAP"))
             op->overflow = BITMAP_WRAP;
-        else if (slice_is(rule, "SAT"))
+        else if (keyword_is(rule, "SAT"))
             op->overflow = BITMAP_SATURATE;
-        else if (slice_is(rule, "FAIL"))
+        else if (keyword_is(rule, "FAIL"))
             op->overflow = BITMAP_FAIL;
         else
             return reply_error(c, "ERR Invalid OVERFLOW type specified");
@@ -291,6 +292,7 @@ static enum err field_run(struct call *c, struct obj *o, const struct field_op *
     TRY(bitmap_field_get(c->txn, o, op->field, &old));
     if (op->verb == FIELD_GET)
         return reply_int(c, old);
+    check(o != NULL); /* a request with a write has created the key */
     if (op->verb == FIELD_SET)
         held = bitmap_field_add(op->field, op->value, 0, op->overflow, &value);
     else

@@ -101,7 +101,7 @@ static enum err randomkey(struct call *c) /* RANDOMKEY */
 /* [ASYNC|SYNC]: a flush is quick here and done when the reply comes. */
 static enum err flush_options(struct call *c)
 {
-    bool fine = c->argc == 1 || (c->argc == 2 && (slice_is(c->argv[1], "ASYNC") || slice_is(c->argv[1], "SYNC")));
+    bool fine = c->argc == 1 || (c->argc == 2 && (keyword_is(c->argv[1], "ASYNC") || keyword_is(c->argv[1], "SYNC")));
 
     return fine ? OK : reply_syntax(c);
 }

@@ -60,15 +60,15 @@ static enum err options_parse(struct call *c, struct restore_options *o)
 {
     *o = (struct restore_options){.idle_s = -1, .freq = -1};
     for (size_t i = 4; i < c->argc; i++) {
-        if (slice_is(c->argv[i], "REPLACE")) {
+        if (keyword_is(c->argv[i], "REPLACE")) {
             o->replace = true;
-        } else if (slice_is(c->argv[i], "ABSTTL")) {
+        } else if (keyword_is(c->argv[i], "ABSTTL")) {
             o->absolute = true;
-        } else if (slice_is(c->argv[i], "IDLETIME") && i + 1 < c->argc && o->freq == -1) {
+        } else if (keyword_is(c->argv[i], "IDLETIME") && i + 1 < c->argc && o->freq == -1) {
             TRY(arg_i64(c, ++i, &o->idle_s));
             if (o->idle_s < 0)
                 return reply_error(c, "ERR Invalid IDLETIME value, must be >= 0");
-        } else if (slice_is(c->argv[i], "FREQ") && i + 1 < c->argc && o->idle_s == -1) {
+        } else if (keyword_is(c->argv[i], "FREQ") && i + 1 < c->argc && o->idle_s == -1) {
             TRY(arg_i64(c, ++i, &o->freq));
             if (o->freq < 0 || o->freq > 255)
                 return reply_error(c, "ERR Invalid FREQ value, must be >= 0 and <= 255");

@@ -34,7 +34,7 @@ static enum err load(struct call *c) /* FUNCTION LOAD [REPLACE] function-code */
     bool replace = false;
 
     for (size_t i = 2; i + 1 < c->argc; i++) {
-        if (!slice_is(c->argv[i], "REPLACE"))
+        if (!keyword_is(c->argv[i], "REPLACE"))
             return reply_error(c, "ERR Unknown option given: %.*s", (int)c->argv[i].size, (const char *)c->argv[i].data);
         replace = true;
     }
@@ -47,9 +47,9 @@ static enum err list(struct call *c) /* FUNCTION LIST [LIBRARYNAME pattern] [WIT
     bool with_code = false;
 
     for (size_t i = 2; i < c->argc; i++) {
-        if (!with_code && slice_is(c->argv[i], "WITHCODE")) {
+        if (!with_code && keyword_is(c->argv[i], "WITHCODE")) {
             with_code = true;
-        } else if (pattern.data == NULL && slice_is(c->argv[i], "LIBRARYNAME")) {
+        } else if (pattern.data == NULL && keyword_is(c->argv[i], "LIBRARYNAME")) {
             if (++i == c->argc)
                 return reply_error(c, "ERR library name argument was not given");
             pattern = c->argv[i];
@@ -66,11 +66,11 @@ static enum err restore(struct call *c) /* FUNCTION RESTORE payload [FLUSH|APPEN
 
     if (c->argc > 4)
         return wrong_arguments(c);
-    if (c->argc == 4 && slice_is(c->argv[3], "FLUSH"))
+    if (c->argc == 4 && keyword_is(c->argv[3], "FLUSH"))
         policy = RESTORE_FLUSH;
-    else if (c->argc == 4 && slice_is(c->argv[3], "REPLACE"))
+    else if (c->argc == 4 && keyword_is(c->argv[3], "REPLACE"))
         policy = RESTORE_REPLACE;
-    else if (c->argc == 4 && !slice_is(c->argv[3], "APPEND"))
+    else if (c->argc == 4 && !keyword_is(c->argv[3], "APPEND"))
         return reply_error(c, "ERR Wrong restore policy given, value should be either FLUSH, APPEND or REPLACE.");
     return function_restore(c, c->argv[2], policy);
 }
@@ -84,7 +84,7 @@ static enum err flush(struct call *c) /* FUNCTION FLUSH [ASYNC|SYNC] */
 {
     if (c->argc > 3)
         return wrong_arguments(c);
-    if (c->argc == 3 && !slice_is(c->argv[2], "ASYNC") && !slice_is(c->argv[2], "SYNC"))
+    if (c->argc == 3 && !keyword_is(c->argv[2], "ASYNC") && !keyword_is(c->argv[2], "SYNC"))
         return reply_error(c, "ERR FUNCTION FLUSH only supports SYNC|ASYNC option");
     return function_flush(c);
 }

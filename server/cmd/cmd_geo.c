@@ -29,7 +29,7 @@ enum err cmd_geo_unit(struct call *c, size_t at, double *out)
     } units[] = {{"m", 1}, {"km", 1000}, {"ft", 0.3048}, {"mi", 1609.34}};
 
     for (size_t i = 0; i < sizeof units / sizeof *units; i++)
-        if (slice_is(c->argv[at], units[i].name)) {
+        if (keyword_is(c->argv[at], units[i].name)) {
             *out = units[i].metres;
             return OK;
         }
@@ -61,11 +61,11 @@ static enum err geoadd(struct call *c) /* GEOADD key [NX|XX] [CH] longitude lati
     size_t at = 2;
 
     for (; at < c->argc; at++) {
-        if (slice_is(c->argv[at], "NX"))
+        if (keyword_is(c->argv[at], "NX"))
             pairs.conditions |= ZSET_IF_ABSENT;
-        else if (slice_is(c->argv[at], "XX"))
+        else if (keyword_is(c->argv[at], "XX"))
             pairs.conditions |= ZSET_IF_PRESENT;
-        else if (slice_is(c->argv[at], "CH"))
+        else if (keyword_is(c->argv[at], "CH"))
             pairs.changed = true;
         else
             break;

@@ -96,7 +96,7 @@ static enum err area_parse(struct call *c, struct obj *o, size_t *at, struct que
     struct slice word = c->argv[*at];
     size_t more = c->argc - *at - 1, i = *at + 1;
 
-    if (slice_is(word, "BYPOLYGON") && more >= 2 && !q->has_centre && (!q->has_shape || q->area.shape == GEO_POLYGON)) {
+    if (keyword_is(word, "BYPOLYGON") && more >= 2 && !q->has_centre && (!q->has_shape || q->area.shape == GEO_POLYGON)) {
         q->has_shape = true;
         TRY(polygon_parse(c, i, &q->area));
         *at += 1 + 2 * q->area.vertex_count;
@@ -104,22 +104,22 @@ static enum err area_parse(struct call *c, struct obj *o, size_t *at, struct que
     }
     if (q->area.shape == GEO_POLYGON)
         return reply_syntax(c);
-    if (slice_is(word, "FROMMEMBER") && more >= 1 && (!q->has_centre || q->from_member)) {
+    if (keyword_is(word, "FROMMEMBER") && more >= 1 && (!q->has_centre || q->from_member)) {
         q->has_centre = q->from_member = true;
         *at += 1;
         return o != NULL ? member_point(c, o, i, &q->area.centre) : OK;
     }
-    if (slice_is(word, "FROMLONLAT") && more >= 2 && !q->from_member) {
+    if (keyword_is(word, "FROMLONLAT") && more >= 2 && !q->from_member) {
         q->has_centre = true;
         *at += 2;
         return cmd_geo_point(c, i, &q->area.centre);
     }
-    if (slice_is(word, "BYRADIUS") && more >= 2 && (!q->has_shape || q->area.shape == GEO_CIRCLE)) {
+    if (keyword_is(word, "BYRADIUS") && more >= 2 && (!q->has_shape || q->area.shape == GEO_CIRCLE)) {
         q->has_shape = true;
         *at += 2;
         return radius_parse(c, i, &q->area);
     }
-    if (slice_is(word, "BYBOX") && more >= 3 && (!q->has_shape || q->area.shape == GEO_BOX)) {
+    if (keyword_is(word, "BYBOX") && more >= 3 && (!q->has_shape || q->area.shape == GEO_BOX)) {
         q->has_shape = true;
         *at += 3;
         return box_parse(c, i, &q->area);
@@ -129,16 +129,16 @@ static enum err area_parse(struct call *c, struct obj *o, size_t *at, struct que
 
 static bool flag_parse(struct slice word, struct query *q)
 {
-    if (slice_is(word, "WITHDIST"))
+    if (keyword_is(word, "WITHDIST"))
         q->with |= WITH_DISTANCE;
-    else if (slice_is(word, "WITHHASH"))
+    else if (keyword_is(word, "WITHHASH"))
         q->with |= WITH_HASH;
-    else if (slice_is(word, "WITHCOORD"))
+    else if (keyword_is(word, "WITHCOORD"))
         q->with |= WITH_POINT;
-    else if (slice_is(word, "ANY"))
+    else if (keyword_is(word, "ANY"))
         q->any = true;
-    else if (slice_is(word, "ASC") || slice_is(word, "DESC"))
-        q->ordered = true, q->farthest = word.size == 4;
+    else if (keyword_is(word, "ASC") || keyword_is(word, "DESC"))
+        q->ordered = true, q->farthest = keyword_is(word, "DESC");
     else
         return false;
     return true;
@@ -152,14 +152,14 @@ static enum err options_parse(struct call *c, const struct form *form, struct ob
 
         if (flag_parse(word, q))
             continue;
-        if (slice_is(word, "COUNT") && !last) {
+        if (keyword_is(word, "COUNT") && !last) {
             TRY(arg_i64(c, ++i, &q->count));
             if (q->count <= 0)
                 return reply_error(c, "ERR COUNT must be > 0");
-        } else if (form->may_store && !last && (slice_is(word, "STORE") || slice_is(word, "STOREDIST"))) {
-            q->store_distance = word.size > 5;
+        } else if (form->may_store && !last && (keyword_is(word, "STORE") || keyword_is(word, "STOREDIST"))) {
+            q->store_distance = keyword_is(word, "STOREDIST");
             q->store = ++i;
-        } else if (form->stores && slice_is(word, "STOREDIST")) {
+        } else if (form->stores && keyword_is(word, "STOREDIST")) {
             q->store_distance = true;
         } else if (form->older) {
             return reply_syntax(c);

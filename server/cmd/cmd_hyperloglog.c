@@ -163,13 +163,13 @@ static enum err pfdebug(struct call *c) /* PFDEBUG GETREG|DECODE|ENCODING|TODENS
         return reply_error(c, "ERR The specified key does not exist");
     TRY(e);
     TRY(hyperloglog_check(c->txn, o));
-    if (slice_is(what, "GETREG"))
+    if (keyword_is(what, "GETREG"))
         return debug_registers(c, o);
-    if (slice_is(what, "DECODE"))
+    if (keyword_is(what, "DECODE"))
         return debug_decode(c, o);
-    if (slice_is(what, "ENCODING"))
+    if (keyword_is(what, "ENCODING"))
         return reply_status(c, hyperloglog_is_dense(o) ? "dense" : "sparse");
-    if (!slice_is(what, "TODENSE"))
+    if (!keyword_is(what, "TODENSE"))
         return reply_error(c, "ERR Unknown PFDEBUG subcommand '%.*s'", (int)(what.size < 128 ? what.size : 128), (const char *)what.data);
     if (hyperloglog_is_dense(o))
         return reply_int(c, 0);

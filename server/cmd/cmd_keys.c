@@ -93,13 +93,13 @@ static enum err conditions_parse(struct call *c, unsigned *out)
     unsigned conditions = 0;
 
     for (size_t i = 3; i < c->argc; i++) {
-        if (slice_is(c->argv[i], "NX"))
+        if (keyword_is(c->argv[i], "NX"))
             conditions |= EXPIRE_IF_NONE;
-        else if (slice_is(c->argv[i], "XX"))
+        else if (keyword_is(c->argv[i], "XX"))
             conditions |= EXPIRE_IF_SOME;
-        else if (slice_is(c->argv[i], "GT"))
+        else if (keyword_is(c->argv[i], "GT"))
             conditions |= EXPIRE_IF_GREATER;
-        else if (slice_is(c->argv[i], "LT"))
+        else if (keyword_is(c->argv[i], "LT"))
             conditions |= EXPIRE_IF_LESS;
         else
             return reply_error(c, "ERR Unsupported option %.*s", (int)(c->argv[i].size < 128 ? c->argv[i].size : 128),
@@ -230,9 +230,9 @@ static enum err copy(struct call *c) /* COPY source destination [DB destination-
     bool replace = false, done;
 
     for (size_t i = 3; i < c->argc; i++) {
-        if (slice_is(c->argv[i], "REPLACE"))
+        if (keyword_is(c->argv[i], "REPLACE"))
             replace = true;
-        else if (slice_is(c->argv[i], "DB") && i + 1 < c->argc)
+        else if (keyword_is(c->argv[i], "DB") && i + 1 < c->argc)
             TRY(database_parse(c, ++i, &db));
         else
             return reply_syntax(c);

@@ -11,9 +11,9 @@
 
 bool cmd_list_end(struct slice word, enum list_end *out)
 {
-    if (slice_is(word, "LEFT"))
+    if (keyword_is(word, "LEFT"))
         *out = LIST_HEAD;
-    else if (slice_is(word, "RIGHT"))
+    else if (keyword_is(word, "RIGHT"))
         *out = LIST_TAIL;
     else
         return false;
@@ -268,7 +268,7 @@ static enum err lpos_parse(struct call *c, struct lpos_options *out)
     for (size_t i = 3; i < c->argc; i += 2) {
         if (i + 1 == c->argc)
             return ERR_SYNTAX;
-        if (slice_is(c->argv[i], "RANK")) {
+        if (keyword_is(c->argv[i], "RANK")) {
             TRY(arg_i64(c, i + 1, &out->rank));
             if (out->rank == INT64_MIN)
                 return reply_error(c, "ERR value is out of range, value must between %lld and %lld",
@@ -276,10 +276,10 @@ static enum err lpos_parse(struct call *c, struct lpos_options *out)
             if (out->rank == 0)
                 return reply_error(c, "ERR RANK can't be zero: use 1 to start from the first match, 2 from the second "
                                       "... or use negative to start from the end of the list");
-        } else if (slice_is(c->argv[i], "COUNT")) {
+        } else if (keyword_is(c->argv[i], "COUNT")) {
             TRY(arg_at_least(c, i + 1, 0, "COUNT can't be negative", &out->count));
             out->many = true;
-        } else if (slice_is(c->argv[i], "MAXLEN")) {
+        } else if (keyword_is(c->argv[i], "MAXLEN")) {
             TRY(arg_at_least(c, i + 1, 0, "MAXLEN can't be negative", &out->maxlen));
         } else {
             return ERR_SYNTAX;
@@ -375,12 +375,12 @@ static enum err pivot_find(struct call *c, struct obj *o, struct slice pivot, ui
 
 static enum err linsert(struct call *c) /* LINSERT key BEFORE|AFTER pivot element */
 {
-    bool after = slice_is(c->argv[2], "AFTER");
+    bool after = keyword_is(c->argv[2], "AFTER");
     uint64_t index;
     struct obj *o;
     enum err e;
 
-    if (!after && !slice_is(c->argv[2], "BEFORE"))
+    if (!after && !keyword_is(c->argv[2], "BEFORE"))
         return ERR_SYNTAX;
     e = txn_write(c->txn, c->argv[1], OBJ_LIST, &o);
     if (e == ERR_NOT_FOUND)

@@ -228,7 +228,7 @@ static enum err sintercard(struct call *c) /* SINTERCARD numkeys key [key ...] [
     if ((uint64_t)keys > c->argc - 2)
         return reply_error(c, "ERR Number of keys can't be greater than number of args");
     for (size_t i = 2 + (size_t)keys; i < c->argc; i += 2) {
-        if (!slice_is(c->argv[i], "LIMIT") || i + 1 == c->argc)
+        if (!keyword_is(c->argv[i], "LIMIT") || i + 1 == c->argc)
             return reply_syntax(c);
         TRY(arg_at_least(c, i + 1, 0, "LIMIT can't be negative", &limit));
     }

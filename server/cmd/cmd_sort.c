@@ -55,7 +55,7 @@ static enum err parse_by(struct call *c, size_t i, struct request *r)
 
 static enum err parse_get(struct call *c, size_t i, struct request *r)
 {
-    if (!slice_equal(c->argv[i], SLICE_LITERAL("#")))
+    if (!keyword_is(c->argv[i], "#"))
         TRY(check_slot(c, "GET", c->argv[i]));
     if (!may_follow_patterns(c))
         return reply_error(c, "ERR GET option of SORT denied due to insufficient ACL permissions.");
@@ -74,21 +74,21 @@ static enum err parse(struct call *c, bool may_store, struct request *r)
         size_t left = c->argc - i - 1;
         struct slice word = c->argv[i];
 
-        if (slice_is(word, "ASC")) {
+        if (keyword_is(word, "ASC")) {
             r->options.descending = false;
-        } else if (slice_is(word, "DESC")) {
+        } else if (keyword_is(word, "DESC")) {
             r->options.descending = true;
-        } else if (slice_is(word, "ALPHA")) {
+        } else if (keyword_is(word, "ALPHA")) {
             r->options.alpha = true;
-        } else if (slice_is(word, "LIMIT") && left >= 2) {
+        } else if (keyword_is(word, "LIMIT") && left >= 2) {
             TRY(arg_i64(c, i + 1, &r->options.offset));
             TRY(arg_i64(c, i + 2, &r->options.limit));
             i += 2;
-        } else if (slice_is(word, "STORE") && left >= 1 && may_store) {
+        } else if (keyword_is(word, "STORE") && left >= 1 && may_store) {
             r->store = c->argv[++i];
-        } else if (slice_is(word, "BY") && left >= 1) {
+        } else if (keyword_is(word, "BY") && left >= 1) {
             TRY(parse_by(c, ++i, r));
-        } else if (slice_is(word, "GET") && left >= 1) {
+        } else if (keyword_is(word, "GET") && left >= 1) {
             TRY(parse_get(c, ++i, r));
         } else {
             return reply_syntax(c);

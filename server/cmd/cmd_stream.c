@@ -95,7 +95,7 @@ bool cmd_stream_rule(struct slice word, enum stream_refs_rule *out)
         [STREAM_REFS_KEEP] = "KEEPREF", [STREAM_REFS_DELETE] = "DELREF", [STREAM_REFS_ACKED] = "ACKED"};
 
     for (size_t i = 0; i < sizeof words / sizeof *words; i++)
-        if (slice_is(word, words[i])) {
+        if (keyword_is(word, words[i])) {
             *out = (enum stream_refs_rule)i;
             return true;
         }
@@ -109,7 +109,7 @@ static enum err read_threshold(struct call *c, size_t *i, struct add *a, bool le
 
     if (a->trim.by != STREAM_TRIM_NONE)
         return reply_error(c, "ERR syntax error, MAXLEN and MINID options at the same time are not compatible");
-    if (at + 1 < c->argc && (slice_is(c->argv[at], "~") || slice_is(c->argv[at], "=")))
+    if (at + 1 < c->argc && (keyword_is(c->argv[at], "~") || keyword_is(c->argv[at], "=")))
         a->trim.approximate = c->argv[at++].data[0] == '~';
     a->trim.by = length ? STREAM_TRIM_MAXLEN : STREAM_TRIM_MINID;
     *i = at;
@@ -125,7 +125,7 @@ static enum err read_threshold(struct call *c, size_t *i, struct add *a, bool le
 static enum err read_id(struct call *c, size_t i, struct add *a)
 {
     a->id_at = i;
-    if (slice_equal(c->argv[i], SLICE_LITERAL("*")))
+    if (keyword_is(c->argv[i], "*"))
         return OK;
     a->how = ID_GIVEN;
     if (stream_id_parse_any_seq(c->argv[i], &a->id.ms)) {
@@ -175,9 +175,9 @@ static enum err read_add(struct call *c, bool adds, struct add *a)
     for (; i < c->argc && a->id_at == 0; i++) {
         bool more = i + 1 < c->argc;
 
-        if (more && (slice_is(c->argv[i], "MAXLEN") || slice_is(c->argv[i], "MINID"))) {
-            TRY(read_threshold(c, &i, a, slice_is(c->argv[i], "MAXLEN")));
-        } else if (more && slice_is(c->argv[i], "LIMIT")) {
+        if (more && (keyword_is(c->argv[i], "MAXLEN") || keyword_is(c->argv[i], "MINID"))) {
+            TRY(read_threshold(c, &i, a, keyword_is(c->argv[i], "MAXLEN")));
+        } else if (more && keyword_is(c->argv[i], "LIMIT")) {
             TRY(arg_i64(c, ++i, &number));
             if (number < 0)
                 return reply_error(c, "ERR The LIMIT argument must be >= 0.");
@@ -185,9 +185,9 @@ static enum err read_add(struct call *c, bool adds, struct add *a)
             a->trim.limit = (uint64_t)number;
         } else if (!a->ruled && cmd_stream_rule(c->argv[i], &a->trim.refs)) {
             a->ruled = true;
-        } else if (adds && slice_is(c->argv[i], "NOMKSTREAM")) {
+        } else if (adds && keyword_is(c->argv[i], "NOMKSTREAM")) {
             a->makes_no_stream = true;
-        } else if (adds && ((more && slice_is(c->argv[i], "IDMPAUTO")) || (i + 2 < c->argc && slice_is(c->argv[i], "IDMP")))) {
+        } else if (adds && ((more && keyword_is(c->argv[i], "IDMPAUTO")) || (i + 2 < c->argc && keyword_is(c->argv[i], "IDMP")))) {
             TRY(cmd_stream_idmp_parse(c, &i, &a->message));
         } else if (adds) {
             TRY(read_id(c, i, a));
@@ -402,12 +402,12 @@ static enum err xsetid(struct call *c) /* XSETID key last-id [ENTRIESADDED n] [M
 
     TRY(arg_stream_id(c, 2, 0, &last));
     for (size_t i = 3; i < c->argc; i += 2) {
-        if (i + 1 < c->argc && slice_is(c->argv[i], "ENTRIESADDED")) {
+        if (i + 1 < c->argc && keyword_is(c->argv[i], "ENTRIESADDED")) {
             TRY(arg_i64(c, i + 1, &added));
             has_added = true;
             if (added < 0 && is_strict)
                 return reply_error(c, "ERR entries_added must be positive");
-        } else if (i + 1 < c->argc && slice_is(c->argv[i], "MAXDELETEDID")) {
+        } else if (i + 1 < c->argc && keyword_is(c->argv[i], "MAXDELETEDID")) {
             TRY(arg_stream_id(c, i + 1, 0, &deleted));
             if (stream_id_compare(last, deleted) < 0 && is_strict)
                 return reply_error(c, "ERR The ID specified in XSETID is smaller than the provided max_deleted_entry_id");
@@ -455,7 +455,7 @@ enum err cmd_stream_bound(struct call *c, size_t i, bool start, struct stream_id
     struct slice text = c->argv[i];
     bool beyond = text.size > 0 && text.data[0] == '(';
 
-    if (text.size == 1 && (text.data[0] == '-' || text.data[0] == '+')) {
+    if (keyword_is(text, "-") || keyword_is(text, "+")) {
         *out = text.data[0] == '-' ? (struct stream_id){0} : STREAM_ID_MAX;
         return OK;
     }
@@ -478,7 +478,7 @@ static enum err range(struct call *c, bool reverse)
     TRY(cmd_stream_bound(c, reverse ? 3 : 2, true, &from));
     TRY(cmd_stream_bound(c, reverse ? 2 : 3, false, &to));
     for (size_t i = 4; i < c->argc; i += 2) {
-        if (i + 1 == c->argc || !slice_is(c->argv[i], "COUNT"))
+        if (i + 1 == c->argc || !keyword_is(c->argv[i], "COUNT"))
             return reply_syntax(c);
         TRY(arg_i64(c, i + 1, &count));
         if (count < 0)

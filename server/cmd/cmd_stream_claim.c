@@ -132,21 +132,21 @@ static enum err read_options(struct call *c, size_t i, struct claim *m)
     for (; i < c->argc; i++) {
         bool more = i + 1 < c->argc;
 
-        if (slice_is(c->argv[i], "FORCE")) {
+        if (keyword_is(c->argv[i], "FORCE")) {
             m->force_deleted = m->force; /* said twice: by the commands that make a value (stream_type.c) */
             m->force = true;
-        } else if (slice_is(c->argv[i], "JUSTID")) {
+        } else if (keyword_is(c->argv[i], "JUSTID")) {
             m->just_id = true;
-        } else if (slice_is(c->argv[i], "IDLE") && more) {
+        } else if (keyword_is(c->argv[i], "IDLE") && more) {
             TRY(arg_at_least(c, ++i, INT64_MIN, "Invalid IDLE option argument for XCLAIM", &number));
             m->delivered_ms = now - number;
-        } else if (slice_is(c->argv[i], "TIME") && more) {
+        } else if (keyword_is(c->argv[i], "TIME") && more) {
             m->time_before = m->delivered_ms;
             m->times++;
             TRY(arg_at_least(c, ++i, INT64_MIN, "Invalid TIME option argument for XCLAIM", &m->delivered_ms));
-        } else if (slice_is(c->argv[i], "RETRYCOUNT") && more) {
+        } else if (keyword_is(c->argv[i], "RETRYCOUNT") && more) {
             TRY(arg_at_least(c, ++i, INT64_MIN, "Invalid RETRYCOUNT option argument for XCLAIM", &m->deliveries));
-        } else if (slice_is(c->argv[i], "LASTID") && more) {
+        } else if (keyword_is(c->argv[i], "LASTID") && more) {
             TRY(arg_stream_id(c, ++i, 0, &m->last));
             m->has_last = true;
         } else {
@@ -316,10 +316,10 @@ static enum err xautoclaim(struct call *c) /* XAUTOCLAIM key group consumer min-
     TRY(arg_at_least(c, 4, INT64_MIN, "Invalid min-idle-time argument for XAUTOCLAIM", &m.idle_min_ms));
     TRY(cmd_stream_bound(c, 5, true, &from));
     for (size_t i = 6; i < c->argc; i++) {
-        if (slice_is(c->argv[i], "COUNT") && i + 1 < c->argc) {
+        if (keyword_is(c->argv[i], "COUNT") && i + 1 < c->argc) {
             if (!num_parse_i64(c->argv[++i], &count) || count < 1 || count > INT64_MAX / (int64_t)sizeof(struct candidate))
                 return reply_error(c, "ERR COUNT must be > 0");
-        } else if (slice_is(c->argv[i], "JUSTID")) {
+        } else if (keyword_is(c->argv[i], "JUSTID")) {
             m.just_id = true;
         } else {
             return reply_syntax(c);

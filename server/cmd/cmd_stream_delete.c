@@ -31,7 +31,7 @@ static enum err read_words(struct call *c, size_t at, struct deletion *d)
             at++;
             continue;
         }
-        if (!slice_is(c->argv[at], "IDS") || at + 1 == c->argc)
+        if (!keyword_is(c->argv[at], "IDS") || at + 1 == c->argc)
             return reply_syntax(c);
         TRY(arg_at_least(c, at + 1, 1, "Number of IDs must be a positive integer", &count));
         if ((uint64_t)count > c->argc - at - 2)

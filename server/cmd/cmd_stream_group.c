@@ -59,10 +59,10 @@ static enum err read_words(struct call *c, bool creates, struct group_words *w)
 
     *w = (struct group_words){.read = STREAM_READ_UNKNOWN};
     for (size_t i = 5; i < c->argc; i++) {
-        if (creates && slice_is(c->argv[i], "MKSTREAM")) {
+        if (creates && keyword_is(c->argv[i], "MKSTREAM")) {
             w->unportable |= w->makes_stream;
             w->makes_stream = true;
-        } else if (slice_is(c->argv[i], "ENTRIESREAD") && i + 1 < c->argc) {
+        } else if (keyword_is(c->argv[i], "ENTRIESREAD") && i + 1 < c->argc) {
             w->unportable |= has_read;
             has_read = true;
             TRY(arg_i64(c, ++i, &w->read));
@@ -72,13 +72,13 @@ static enum err read_words(struct call *c, bool creates, struct group_words *w)
             return reply_stream_usage(c, "XGROUP");
         }
     }
-    w->last_id = slice_equal(c->argv[4], SLICE_LITERAL("$"));
+    w->last_id = keyword_is(c->argv[4], "$");
     return OK;
 }
 
 static enum err read_id(struct call *c, const struct obj *o, struct group_words *w)
 {
-    if (slice_equal(c->argv[4], SLICE_LITERAL("-")) || slice_equal(c->argv[4], SLICE_LITERAL("+"))) {
+    if (keyword_is(c->argv[4], "-") || keyword_is(c->argv[4], "+")) {
         w->unportable = true;
         return cmd_stream_bound(c, 4, true, &w->id);
     }
@@ -347,7 +347,7 @@ static enum err read_pending(struct call *c, struct pending_words *w)
     size_t at = 3;
 
     *w = (struct pending_words){0};
-    if (slice_is(c->argv[at], "IDLE")) {
+    if (keyword_is(c->argv[at], "IDLE")) {
         if (c->argc < 8)
             return reply_syntax(c);
         TRY(arg_i64(c, at + 1, &w->idle_ms));

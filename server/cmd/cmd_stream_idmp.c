@@ -48,7 +48,7 @@ static void log_record(struct call *c, struct obj *o, const struct stream_idmp_r
 
 enum err cmd_stream_idmp_parse(struct call *c, size_t *i, struct idempotent *m)
 {
-    bool automatic = slice_is(c->argv[*i], "IDMPAUTO");
+    bool automatic = keyword_is(c->argv[*i], "IDMPAUTO");
 
     if (m->given)
         return reply_error(c, "ERR syntax error, IDMP/IDMPAUTO specified multiple times");
@@ -125,9 +125,9 @@ static enum err xcfgset(struct call *c) /* XCFGSET key [IDMP-DURATION seconds] [
 
     TRY(find_stream(c, &o));
     for (size_t i = 2; i < c->argc; i += 2) {
-        bool duration = slice_is(c->argv[i], "IDMP-DURATION");
+        bool duration = keyword_is(c->argv[i], "IDMP-DURATION");
 
-        if (i + 1 == c->argc || (!duration && !slice_is(c->argv[i], "IDMP-MAXSIZE")))
+        if (i + 1 == c->argc || (!duration && !keyword_is(c->argv[i], "IDMP-MAXSIZE")))
             return reply_syntax(c);
         TRY(read_setting(c, i + 1, duration, duration ? &duration_s : &size_max));
     }

@@ -21,24 +21,24 @@ static enum err read_words(struct call *c, struct release *r)
     int64_t count;
 
     *r = (struct release){.deliveries = -1};
-    r->mode = slice_is(c->argv[3], "SILENT") ? SILENT : slice_is(c->argv[3], "FATAL") ? FATAL : FAIL;
-    if (r->mode == FAIL && !slice_is(c->argv[3], "FAIL"))
+    r->mode = keyword_is(c->argv[3], "SILENT") ? SILENT : keyword_is(c->argv[3], "FATAL") ? FATAL : FAIL;
+    if (r->mode == FAIL && !keyword_is(c->argv[3], "FAIL"))
         return reply_error(c, "ERR mode must be SILENT, FAIL, or FATAL");
     for (size_t i = 4; i < c->argc; i++) {
         bool more = i + 1 < c->argc;
 
-        if (more && slice_is(c->argv[i], "IDS")) {
+        if (more && keyword_is(c->argv[i], "IDS")) {
             TRY(arg_at_least(c, ++i, 1, "numids must be a positive integer", &count));
             if ((uint64_t)count >= c->argc - i)
                 return reply_error(c, "ERR number of IDs doesn't match numids");
             r->first = i + 1;
             r->count = (size_t)count;
             i += r->count;
-        } else if (more && slice_is(c->argv[i], "RETRYCOUNT")) {
+        } else if (more && keyword_is(c->argv[i], "RETRYCOUNT")) {
             TRY(arg_i64(c, ++i, &r->deliveries));
             if (r->deliveries < 0)
                 return reply_error(c, "ERR Invalid RETRYCOUNT value, must be >= 0");
-        } else if (slice_is(c->argv[i], "FORCE")) {
+        } else if (keyword_is(c->argv[i], "FORCE")) {
             r->force = true;
         } else {
             return reply_error(c, "ERR Unrecognized XNACK option '%.*s'", (int)c->argv[i].size, (const char *)c->argv[i].data);

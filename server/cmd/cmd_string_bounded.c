@@ -30,10 +30,10 @@ struct request {
 
 static unsigned expire_option(struct slice word)
 {
-    return slice_is(word, "EX")     ? OPTION_EX
-           : slice_is(word, "PX")   ? OPTION_PX
-           : slice_is(word, "EXAT") ? OPTION_EXAT
-           : slice_is(word, "PXAT") ? OPTION_PXAT
+    return keyword_is(word, "EX")     ? OPTION_EX
+           : keyword_is(word, "PX")   ? OPTION_PX
+           : keyword_is(word, "EXAT") ? OPTION_EXAT
+           : keyword_is(word, "PXAT") ? OPTION_PXAT
                                     : 0;
 }
 
@@ -50,21 +50,21 @@ static enum err parse_options(struct call *c, struct request *r)
         struct slice word = c->argv[i];
         bool more = i + 1 < c->argc;
 
-        if (more && !r->has_increment && (slice_is(word, "BYINT") || slice_is(word, "BYFLOAT"))) {
+        if (more && !r->has_increment && (keyword_is(word, "BYINT") || keyword_is(word, "BYFLOAT"))) {
             r->has_increment = true;
-            r->is_float = slice_is(word, "BYFLOAT");
+            r->is_float = keyword_is(word, "BYFLOAT");
             TRY(parse_number(c, ++i, "Increment", r->is_float, &r->by));
             if (isinf(r->by.real))
                 return reply_error(c, "ERR BYFLOAT increment cannot be Infinity");
-        } else if (more && r->lower_at == 0 && slice_is(word, "LBOUND")) {
+        } else if (more && r->lower_at == 0 && keyword_is(word, "LBOUND")) {
             r->lower_at = ++i;
-        } else if (more && r->upper_at == 0 && slice_is(word, "UBOUND")) {
+        } else if (more && r->upper_at == 0 && keyword_is(word, "UBOUND")) {
             r->upper_at = ++i;
-        } else if (!r->saturate && slice_is(word, "SATURATE")) {
+        } else if (!r->saturate && keyword_is(word, "SATURATE")) {
             r->saturate = true;
-        } else if (!r->expire_if_none && r->time_option != OPTION_PERSIST && slice_is(word, "ENX")) {
+        } else if (!r->expire_if_none && r->time_option != OPTION_PERSIST && keyword_is(word, "ENX")) {
             r->expire_if_none = true;
-        } else if (r->time_option == 0 && !r->expire_if_none && slice_is(word, "PERSIST")) {
+        } else if (r->time_option == 0 && !r->expire_if_none && keyword_is(word, "PERSIST")) {
             r->time_option = OPTION_PERSIST;
         } else if (more && r->time_option == 0 && expire_option(word) != 0) {
             r->time_option = expire_option(word);

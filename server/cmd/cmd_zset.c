@@ -33,15 +33,15 @@ struct zadd_options {
 
 static unsigned condition_of(struct slice word)
 {
-    if (slice_is(word, "NX"))
+    if (keyword_is(word, "NX"))
         return ZSET_IF_ABSENT;
-    if (slice_is(word, "XX"))
+    if (keyword_is(word, "XX"))
         return ZSET_IF_PRESENT;
-    if (slice_is(word, "GT"))
+    if (keyword_is(word, "GT"))
         return ZSET_IF_GREATER;
-    if (slice_is(word, "LT"))
+    if (keyword_is(word, "LT"))
         return ZSET_IF_LESS;
-    return slice_is(word, "INCR") ? ZSET_INCREMENT : 0;
+    return keyword_is(word, "INCR") ? ZSET_INCREMENT : 0;
 }
 
 static enum err zadd_parse(struct call *c, struct zadd_options *out)
@@ -50,10 +50,10 @@ static enum err zadd_parse(struct call *c, struct zadd_options *out)
     size_t i = 2;
 
     out->changed = false;
-    for (; i < c->argc && c->argv[i].size <= 4; i++) { /* no option is longer */
+    for (; i < c->argc && c->argv[i].size > 0 && c->argv[i].data[0] >= 'A'; i++) { /* a digit or a sign begins a score */
         unsigned one = condition_of(c->argv[i]);
 
-        if (one == 0 && !slice_is(c->argv[i], "CH"))
+        if (one == 0 && !keyword_is(c->argv[i], "CH"))
             break;
         all |= one;
         out->changed |= one == 0;
@@ -234,7 +234,7 @@ static enum err rank(struct call *c, bool reverse)
 
     if (c->argc > 4)
         return reply_arity(c);
-    if (with_score && !slice_is(c->argv[3], "WITHSCORE"))
+    if (with_score && !keyword_is(c->argv[3], "WITHSCORE"))
         return reply_syntax(c);
     e = txn_read(c->txn, c->argv[1], OBJ_ZSET, &o);
     if (e == OK)

@@ -50,13 +50,13 @@ static enum err weights_parse(struct call *c, size_t at, struct options *out)
 
 static bool aggregate_parse(struct slice word, enum zset_aggregate *out)
 {
-    if (slice_is(word, "SUM"))
+    if (keyword_is(word, "SUM"))
         *out = ZSET_SUM;
-    else if (slice_is(word, "MIN"))
+    else if (keyword_is(word, "MIN"))
         *out = ZSET_MIN;
-    else if (slice_is(word, "MAX"))
+    else if (keyword_is(word, "MAX"))
         *out = ZSET_MAX;
-    else if (slice_is(word, "COUNT"))
+    else if (keyword_is(word, "COUNT"))
         *out = ZSET_COUNT;
     else
         return false;
@@ -73,17 +73,17 @@ static enum err options_parse(struct call *c, const struct form *form, struct op
     while (i < c->argc) {
         size_t left = c->argc - i;
 
-        if (weighs && left > out->count && slice_is(c->argv[i], "WEIGHTS")) {
+        if (weighs && left > out->count && keyword_is(c->argv[i], "WEIGHTS")) {
             TRY(weights_parse(c, i + 1, out));
             i += 1 + out->count;
-        } else if (weighs && left >= 2 && slice_is(c->argv[i], "AGGREGATE")) {
+        } else if (weighs && left >= 2 && keyword_is(c->argv[i], "AGGREGATE")) {
             if (!aggregate_parse(c->argv[i + 1], &out->aggregate))
                 return reply_syntax(c);
             i += 2;
-        } else if (!form->store && form->operation != CARDINALITY && slice_is(c->argv[i], "WITHSCORES")) {
+        } else if (!form->store && form->operation != CARDINALITY && keyword_is(c->argv[i], "WITHSCORES")) {
             out->with_scores = true;
             i++;
-        } else if (form->operation == CARDINALITY && left >= 2 && slice_is(c->argv[i], "LIMIT")) {
+        } else if (form->operation == CARDINALITY && left >= 2 && keyword_is(c->argv[i], "LIMIT")) {
             TRY(arg_at_least(c, i + 1, 0, "LIMIT can't be negative", &out->limit));
             i += 2;
         } else {

@@ -53,19 +53,19 @@ static enum err options_parse(struct call *c, const struct range_form *form, str
     for (size_t i = form->key + 3; i < c->argc; i++) {
         struct slice word = c->argv[i];
 
-        if (!form->store && slice_is(word, "WITHSCORES")) {
+        if (!form->store && keyword_is(word, "WITHSCORES")) {
             out->with_scores = true;
-        } else if (slice_is(word, "LIMIT") && i + 2 < c->argc) {
+        } else if (keyword_is(word, "LIMIT") && i + 2 < c->argc) {
             TRY(arg_i64(c, i + 1, &r->offset));
             TRY(arg_i64(c, i + 2, &r->limit));
             i += 2;
-        } else if (direction_open && slice_is(word, "REV")) {
+        } else if (direction_open && keyword_is(word, "REV")) {
             direction_open = false;
             r->reverse = true;
-        } else if (by_open && slice_is(word, "BYLEX")) {
+        } else if (by_open && keyword_is(word, "BYLEX")) {
             by_open = false;
             r->by = ZSET_BY_LEX;
-        } else if (by_open && slice_is(word, "BYSCORE")) {
+        } else if (by_open && keyword_is(word, "BYSCORE")) {
             by_open = false;
             r->by = ZSET_BY_SCORE;
         } else {

@@ -39,7 +39,7 @@ enum err field_list_parse(struct call *c, struct fields *out)
 {
     int64_t count;
 
-    if (!slice_is(c->argv[2], "FIELDS") && !session_rebuilds(c->session)) /* Valkey takes any word there */
+    if (!keyword_is(c->argv[2], "FIELDS") && !session_rebuilds(c->session)) /* Valkey takes any word there */
         return reply_error(c, "ERR Mandatory argument FIELDS is missing or not at the right position");
     TRY(arg_at_least(c, 3, 1, "Number of fields must be a positive integer", &count));
     if ((uint64_t)count != c->argc - 4)
@@ -103,15 +103,15 @@ static enum err parse_option(struct call *c, const struct grammar *g, size_t *at
 {
     struct slice word = c->argv[(*at)++];
 
-    if (slice_is(word, "FIELDS"))
+    if (keyword_is(word, "FIELDS"))
         return parse_fields(c, g, at, &o->fields);
-    if (g->instead != NULL && slice_is(word, g->instead))
+    if (g->instead != NULL && keyword_is(word, g->instead))
         return parse_time(c, g, NULL, at, o);
     for (size_t i = 0; g->instead != NULL && i < sizeof units / sizeof *units; i++)
-        if (slice_is(word, units[i].word))
+        if (keyword_is(word, units[i].word))
             return parse_time(c, g, &units[i], at, o);
     for (unsigned bit = 0; bit < CONDITION_BITS; bit++) {
-        if (g->conditions[bit] == NULL || !slice_is(word, g->conditions[bit]))
+        if (g->conditions[bit] == NULL || !keyword_is(word, g->conditions[bit]))
             continue;
         o->conditions |= 1u << bit;
         return OK;

@@ -27,27 +27,27 @@ enum err stream_read_options_parse(struct call *c, bool grouped, struct stream_r
         size_t more = c->argc - i - 1;
         int64_t number;
 
-        if (slice_is(c->argv[i], "BLOCK") && more > 0) {
+        if (keyword_is(c->argv[i], "BLOCK") && more > 0) {
             TRY(arg_at_least(c, ++i, INT64_MIN, "timeout is not an integer or out of range", &number));
             if (number < 0)
                 return reply_error(c, "ERR timeout is negative");
             r->blocks = true;
             r->block_ms = number;
-        } else if (slice_is(c->argv[i], "COUNT") && more > 0) {
+        } else if (keyword_is(c->argv[i], "COUNT") && more > 0) {
             TRY(arg_i64(c, ++i, &number));
             r->count = number > 0 ? (uint64_t)number : 0;
-        } else if (slice_is(c->argv[i], "STREAMS") && more > 0) {
+        } else if (keyword_is(c->argv[i], "STREAMS") && more > 0) {
             TRY(read_streams(c, i, r));
-        } else if (slice_is(c->argv[i], "GROUP") && more > 1) {
+        } else if (keyword_is(c->argv[i], "GROUP") && more > 1) {
             if (!grouped)
                 return reply_error(c, "ERR The GROUP option is only supported by XREADGROUP. You called XREAD instead.");
             r->group_at = i + 1;
             i += 2;
-        } else if (slice_is(c->argv[i], "NOACK")) {
+        } else if (keyword_is(c->argv[i], "NOACK")) {
             if (!grouped)
                 return reply_error(c, "ERR The NOACK option is only supported by XREADGROUP. You called XREAD instead.");
             r->noack = true;
-        } else if (slice_is(c->argv[i], "CLAIM") && more > 0) {
+        } else if (keyword_is(c->argv[i], "CLAIM") && more > 0) {
             if (!grouped)
                 return reply_error(c, "ERR The CLAIM option is only supported by XREADGROUP. You called XREAD instead.");
             TRY(arg_at_least(c, ++i, INT64_MIN, "min-idle-time is not an integer or out of range", &r->claim_idle_ms));

@@ -38,7 +38,7 @@ enum err string_options_parse(const struct call *c, size_t from, unsigned allowe
         const struct option *found = NULL;
 
         for (size_t k = 0; k < sizeof rows / sizeof *rows; k++)
-            if ((rows[k].flag & allowed) != 0 && slice_is(c->argv[i], rows[k].word))
+            if ((rows[k].flag & allowed) != 0 && keyword_is(c->argv[i], rows[k].word))
                 found = &rows[k];
         if (found != NULL && found->flag == OPTION_PXAT && session_rebuilds(c->session))
             out->flags &= ~(unsigned)OPTIONS_EXPIRE; /* Redis and Valkey replicate MSETEX ... EX 1 EX 2 as EX 1 PXAT time */

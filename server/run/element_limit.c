@@ -3,6 +3,7 @@
  */
 #include "server/run/element_limit.h"
 
+#include "base/keyword.h"
 #include "server/run/keys.h"
 #include "server/run/oversize.h"
 #include "server/run/reply.h"
@@ -82,9 +83,9 @@ static void note_entry(const struct call *c, struct element_sizes *sizes)
     for (size_t i = 2; i < c->argc; i++)
         sizes->value_bytes += c->argv[i].size;
     for (size_t i = 2; i + 2 < c->argc; i++) {
-        size_t names = slice_is(c->argv[i], "IDMP") ? 2 : slice_is(c->argv[i], "IDMPAUTO") ? 1 : 0;
+        size_t names = keyword_is(c->argv[i], "IDMP") ? 2 : keyword_is(c->argv[i], "IDMPAUTO") ? 1 : 0;
 
-        if (slice_is(c->argv[i], "*")) {
+        if (keyword_is(c->argv[i], "*")) {
             note(&sizes->name_bytes, longest);
             return;
         }
@@ -109,7 +110,7 @@ static void note_stream_words(const struct call *c, struct element_sizes *sizes)
 static size_t field_parity(const struct call *c)
 {
     for (size_t i = 2; i < c->argc && is_command(c, "HSETEX"); i++)
-        if (slice_is(c->argv[i], "FIELDS"))
+        if (keyword_is(c->argv[i], "FIELDS"))
             return i % 2;
     return c->argc % 2;
 }

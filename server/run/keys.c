@@ -8,6 +8,7 @@
 
 #include "base/array.h"
 #include "base/check.h"
+#include "base/keyword.h"
 #include "base/num.h"
 
 static void add(struct key_places *k, size_t index, unsigned flags)
@@ -72,9 +73,9 @@ static enum err find_keynum(const struct key_spec *spec, size_t begin, const str
 /* How many names follow this option of GEORADIUS or XREADGROUP. A name may be spelled like a keyword. */
 static size_t names_after(struct slice option)
 {
-    if (slice_is(option, "group"))
+    if (keyword_is(option, "group"))
         return 2;
-    return slice_is(option, "store") || slice_is(option, "storedist") ? 1 : 0;
+    return keyword_is(option, "store") || keyword_is(option, "storedist") ? 1 : 0;
 }
 
 /*
@@ -87,7 +88,7 @@ static size_t keyword_begin(const struct key_spec *spec, const struct slice *arg
     size_t begin = 0;
 
     for (size_t i = ends_options ? 1 : (size_t)spec->position; i + 1 < argc; i += 1 + names_after(argv[i])) {
-        if (!slice_is(argv[i], spec->keyword))
+        if (!keyword_is(argv[i], spec->keyword))
             continue;
         begin = i + 1;
         if (ends_options)
@@ -102,11 +103,11 @@ static void sort_store(const struct slice *argv, size_t argc, struct key_places 
     size_t store = 0;
 
     for (size_t i = 2; i < argc; i++) {
-        if (slice_is(argv[i], "limit"))
+        if (keyword_is(argv[i], "limit"))
             i += 2;
-        else if (slice_is(argv[i], "get") || slice_is(argv[i], "by"))
+        else if (keyword_is(argv[i], "get") || keyword_is(argv[i], "by"))
             i += 1;
-        else if (slice_is(argv[i], "store") && i + 1 < argc)
+        else if (keyword_is(argv[i], "store") && i + 1 < argc)
             store = ++i;
     }
     if (store != 0)
@@ -180,15 +181,15 @@ unsigned keys_flags(const struct command *command, const struct slice *argv, siz
     flags &= ~(unsigned)KEY_VARIABLE_FLAGS;
     if (strcmp(command->name, "set") == 0) {
         for (size_t i = 3; i < argc; i++)
-            if (slice_is(argv[i], "get"))
+            if (keyword_is(argv[i], "get"))
                 return KEY_RW | KEY_ACCESS | KEY_UPDATE;
         return KEY_OW | KEY_UPDATE;
     }
     if (strcmp(command->name, "bitfield") == 0) {
         for (size_t i = 2; i < argc; i++) {
-            if (slice_is(argv[i], "set") || slice_is(argv[i], "incrby"))
+            if (keyword_is(argv[i], "set") || keyword_is(argv[i], "incrby"))
                 return KEY_RW | KEY_ACCESS | KEY_UPDATE;
-            i += slice_is(argv[i], "get") ? 2 : 1; /* type and offset, or the word of OVERFLOW */
+            i += keyword_is(argv[i], "get") ? 2 : 1; /* type and offset, or the word of OVERFLOW */
         }
         return KEY_RO | KEY_ACCESS;
     }
@@ -202,7 +203,7 @@ bool keys_everywhere(const struct command *c, const struct slice *argv, size_t a
     if (strcmp(c->name, "sort") != 0 && strcmp(c->name, "sort_ro") != 0)
         return true;
     for (size_t i = 2; i + 1 < argc && !cluster; i++)
-        if ((slice_is(argv[i], "by") || slice_is(argv[i], "get")) && argv[i + 1].size > 0 &&
+        if ((keyword_is(argv[i], "by") || keyword_is(argv[i], "get")) && argv[i + 1].size > 0 &&
             memchr(argv[i + 1].data, '*', argv[i + 1].size) != NULL)
             return true;
     return false;

@@ -6,9 +6,10 @@ from harness.server import Server
 from test_migration_overtaken import must
 
 STORES = [f"{search} {options}".split() for search in ("GEORADIUS places 1 1 5 km", "GEORADIUSBYMEMBER places m 5 km")
-          for options in ("STORE places STORE target", "STOREDIST places STOREDIST target", "STOREDIST store STORE target")]
+          for options in ("STORE places STORE target", "STOREDIST places STOREDIST target", "STOREDIST store STORE target",
+                          "STORE places STORE\0 target")]
 READS = [f"XREADGROUP {options} STREAMS target >".split()
-         for options in ("COUNT 1 GROUP streams c", "NOACK GROUP g streams", "GROUP g c GROUP streams c")]
+         for options in ("COUNT 1 GROUP streams c", "NOACK GROUP g streams", "GROUP g c GROUP streams c", "GROUP\0 streams c")]
 
 
 @test("GEORADIUS stores into its last destination, and the node recovers from kill -9 afterwards")

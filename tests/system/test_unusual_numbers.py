@@ -20,6 +20,16 @@ OF_REDIS = [("ZADD", "scores", "CH", "0x10", "0x10", 1, "a", 2, "b", "0X1.8p1", 
 GROUPS = """XGROUP CREATE s first - MKSTREAM | XADD s 1 f v | XADD s 2 f v | XGROUP CREATE s last + ENTRIESREAD 1
     | XGROUP CREATE s twice 1 ENTRIESREAD 2 ENTRIESREAD 1 | XGROUP CREATE new g $ MKSTREAM ENTRIESREAD 0 MKSTREAM
     | XGROUP CREATE s moved 0 | XGROUP SETID s moved $ ENTRIESREAD 1 ENTRIESREAD 2"""
+# Each % is a zero byte.
+TERMINATED = """SET s 1 NX% | SET s 2 XX%x PXAT% 4102444800000 | SET s 3 KEEPTTL% | SET s 4 IFEQ% 3 | PEXPIREAT s 4102444800001 NX%
+    | MSETEX 1 m v NX% | BITFIELD b OVERFLOW% SAT% INCRBY% u8 0 300 | BITOP NOT% not s | COPY s copy DB% 0 REPLACE%
+    | RPUSH l 3 1 2 | LINSERT l BEFORE% 1 4 | LMOVE l moved LEFT% RIGHT% | SET w1 one | SORT l GET% w* GET% #% DESC% STORE% sorted
+    | ZADD z NX% CH% 0 a 0 b 0 c | ZREMRANGEBYLEX z -% [a | ZRANGESTORE range z +% -% BYLEX% REV% LIMIT% 0 1
+    | ZUNIONSTORE union 1 z WEIGHTS% 2 AGGREGATE% MAX% | GEOADD g CH% 1 1 a 1.01 1 b | GEORADIUS g 1 1 5 km% STORE% near
+    | GEOSEARCHSTORE found g FROMMEMBER% a BYRADIUS% 5 km% DESC% COUNT% 1 | ZADD z INCR% 1 c
+    | HSETEX h FNX% FIELDS% 1 f v | HPEXPIREAT h 4102444800000 NX% FIELDS% 1 f
+    | XADD x 1 f v | XADD x 2 f v | XADD x NOMKSTREAM% MAXLEN% =% 2 3 f v | XTRIM x MINID% 3 | XSETID x 4 ENTRIESADDED% 4
+    | XGROUP CREATE x g $% ENTRIESREAD% 1 | XGROUP SETID x g -% | XREADGROUP GROUP% g c STREAMS% x >""".replace("%", "\0")
 
 
 def contents(node: Server) -> dict[bytes, Any]:
@@ -43,6 +53,16 @@ def check_replicas_of_cairn(requests: str) -> None:
             wait_caught_up(replica, node)
             equal(dump.differences(contents(replica), expected), [], replica.binary)
         equal(dump.differences(contents(node.restart(kill=True)), expected), [], "after recovery")
+
+
+def check_cairn_as_replica(master: Server, requests: str) -> None:
+    with master, Server() as node:
+        must(master, "CONFIG", "SET", "repl-diskless-sync-delay", 0)
+        follow(node, master)
+        write(master, requests)
+        wait_caught_up(node, master)
+        equal(dump.differences(contents(node), contents(master)), [], master.binary)
+        equal(dump.differences(contents(node.restart(kill=True)), contents(master)), [], "after recovery")
 
 
 @test("clients and a Valkey master may write stream IDs with signs and spaces, and sort subnormal numbers")
@@ -70,3 +90,10 @@ def _() -> None:
 @test("Redis and Valkey replicas get the groups that were created at - or +, or with repeated options")
 def _() -> None:
     check_replicas_of_cairn(GROUPS)
+
+
+@test("options that end with a zero byte replicate from Redis and Valkey, and to them")
+def _() -> None:
+    for start in (redis8, valkey9):
+        check_cairn_as_replica(start(), TERMINATED)
+    check_replicas_of_cairn(TERMINATED)
