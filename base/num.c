@@ -9,6 +9,8 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "base/check.h"
+
 bool num_parse_u64(struct slice text, uint64_t *out)
 {
     uint64_t value = 0;
@@ -46,14 +48,12 @@ bool num_parse_i64(struct slice text, int64_t *out)
     return true;
 }
 
-/* strtod wants a terminator; a number longer than this is not a number anybody meant. */
-static bool terminated(struct slice text, char *out, size_t out_size)
+/* False for what strtod would accept although it is no number: an empty text, leading space, a zero byte. */
+static bool may_be_number(struct slice text)
 {
-    if (text.size == 0 || text.size >= out_size || text.data[0] == ' ' || (text.data[0] >= '\t' && text.data[0] <= '\r'))
+    if (text.size == 0 || text.data[0] == ' ' || (text.data[0] >= '\t' && text.data[0] <= '\r'))
         return false;
-    memcpy(out, text.data, text.size);
-    out[text.size] = '\0';
-    return memchr(out, '\0', text.size) == NULL;
+    return memchr(text.data, '\0', text.size) == NULL;
 }
 
 /* Up to 15 digits, perhaps with a point. They and the power of ten are exact as doubles, so the division rounds as strtod does. */
@@ -80,18 +80,33 @@ static bool parse_short_decimal(struct slice text, double *out)
     return count > 0;
 }
 
+enum num_reading num_read_double(struct slice text, double *out)
+{
+    char small[512], *copy = text.size < sizeof small ? small : malloc(text.size + 1), *end;
+    enum num_reading reading = NUM_IN_RANGE;
+
+    check(copy != NULL);
+    if (text.size > 0)
+        memcpy(copy, text.data, text.size);
+    copy[text.size] = '\0';
+    errno = 0;
+    *out = strtod(copy, &end);
+    if (*end != '\0' || isnan(*out))
+        reading = NUM_INVALID;
+    else if (errno == ERANGE && (*out == 0 || isinf(*out)))
+        reading = NUM_OUT_OF_RANGE;
+    if (copy != small)
+        free(copy);
+    return reading;
+}
+
 bool num_parse_double(struct slice text, double *out)
 {
-    char copy[512], *end;
     double value;
 
     if (parse_short_decimal(text, out))
         return true;
-    if (!terminated(text, copy, sizeof copy))
-        return false;
-    errno = 0;
-    value = strtod(copy, &end);
-    if (*end != '\0' || isnan(value) || (errno == ERANGE && (value == HUGE_VAL || value == -HUGE_VAL || value == 0)))
+    if (!may_be_number(text) || num_read_double(text, &value) != NUM_IN_RANGE)
         return false;
     *out = value;
     return true;
@@ -102,8 +117,10 @@ bool num_parse_long_double(struct slice text, long double *out)
     char copy[NUM_LONG_TEXT_MAX], *end;
     long double value;
 
-    if (!terminated(text, copy, sizeof copy))
+    if (text.size >= sizeof copy || !may_be_number(text))
         return false;
+    memcpy(copy, text.data, text.size);
+    copy[text.size] = '\0';
     errno = 0;
     value = strtold(copy, &end);
     if (*end != '\0' || isnan(value) || (errno == ERANGE && (value == HUGE_VALL || value == -HUGE_VALL || value == 0)))

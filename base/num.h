@@ -16,6 +16,11 @@ bool num_parse_u64(struct slice text, uint64_t *out);
 bool num_parse_double(struct slice text, double *out);
 bool num_parse_long_double(struct slice text, long double *out);
 
+enum num_reading { NUM_INVALID, NUM_OUT_OF_RANGE /* rounded to zero or to infinity */, NUM_IN_RANGE };
+
+/* What strtod reads up to the end or a zero byte, at any length: also leading space and an empty text (0), but no NaN. Always sets *out. */
+enum num_reading num_read_double(struct slice text, double *out);
+
 /* Each writes without a terminator and returns the length. */
 size_t num_format_i64(char out[NUM_TEXT_MAX], int64_t value);
 size_t num_format_u64(char out[NUM_TEXT_MAX], uint64_t value);

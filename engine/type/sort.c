@@ -6,11 +6,10 @@
  */
 #include "engine/type/sort.h"
 
-#include <errno.h>
-#include <math.h>
 #include <stdlib.h>
 
 #include "base/keyword.h"
+#include "base/num.h"
 #include "engine/set/bounds.h"
 #include "engine/type/element_list.h"
 #include "engine/type/element_walk.h"
@@ -20,7 +19,6 @@
 #include "engine/type/zset_walk.h"
 
 enum {
-    NUMBER_TEXT_MAX = 512,
     PRUNE_BYTES = 256 << 10, /* from here on, elements that LIMIT can no longer let through are dropped */
 };
 
@@ -83,19 +81,12 @@ static enum err look_up(struct job *j, struct slice pattern, struct slice elemen
     return o->type == OBJ_STRING ? string_get(j->txn, o, &j->scratch, value) : ERR_NOT_FOUND;
 }
 
-/* As strtod reads it: blanks in front and an empty text (0) are accepted. */
-static bool number_of(struct slice text, double *out)
+/* A master has accepted the number, and servers differ in which numbers they find out of range. */
+static bool number_of(const struct job *j, struct slice text, double *out)
 {
-    char copy[NUMBER_TEXT_MAX], *end;
+    enum num_reading reading = num_read_double(text, out);
 
-    if (text.size >= sizeof copy)
-        return false;
-    if (text.size > 0)
-        memcpy(copy, text.data, text.size);
-    copy[text.size] = '\0';
-    errno = 0;
-    *out = strtod(copy, &end);
-    return *end == '\0' && (errno != ERANGE || fpclassify(*out) == FP_SUBNORMAL) && !isnan(*out);
+    return reading == NUM_IN_RANGE || (reading == NUM_OUT_OF_RANGE && j->options->from_master);
 }
 
 /* *weight is borrowed until the next call. */
@@ -109,7 +100,7 @@ static enum err weigh(struct job *j, struct slice element, struct slice *weight)
         return e;
     buf_clear(&j->weight);
     if (!j->by_bytes) {
-        if (e == OK && !number_of(by, &score))
+        if (e == OK && !number_of(j, by, &score))
             return ERR_NOT_FLOAT;
         buf_append(&j->weight, &score, sizeof score);
     } else if (j->by_pattern && e == OK) {

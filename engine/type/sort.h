@@ -19,6 +19,7 @@ struct sort_options {
     int64_t offset, limit;      /* limit < 0: to the end */
     bool descending, alpha;
     bool deterministic;         /* an unordered set is sorted all the same: for STORE and scripts */
+    bool from_master;           /* a master has run the command: weights and patterns are read as it did */
 };
 
 /* Words in order, owned: max(1, get_count) of them for each element. Zeroed is empty. */

@@ -7,11 +7,11 @@
 #include <stdlib.h>
 
 #include "base/keyword.h"
+#include "base/num.h"
 #include "engine/type/zset.h"
 #include "engine/type/zset_ends.h"
 
 enum {
-    SCORE_WORD_MAX = 400,
     OFFSET_WALKED_MAX = 256, /* a larger LIMIT offset is passed by rank */
 };
 
@@ -20,19 +20,12 @@ enum {
 /* What strtod reads up to the end or a zero byte, as in Redis: leading space, hex and overflow to infinity too, no NaN. */
 bool zset_range_parse_score(struct slice word, double *value, bool *exclusive)
 {
-    char copy[SCORE_WORD_MAX], *end;
     double number;
 
     *exclusive = word.size > 0 && word.data[0] == '(';
     if (*exclusive)
         word = slice_of(word.data + 1, word.size - 1);
-    if (word.size >= sizeof copy)
-        return false;
-    if (word.size > 0)
-        memcpy(copy, word.data, word.size);
-    copy[word.size] = '\0';
-    number = strtod(copy, &end);
-    if (*end != '\0' || isnan(number))
+    if (num_read_double(word, &number) == NUM_INVALID)
         return false;
     *value = number;
     return true;

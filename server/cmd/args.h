@@ -8,11 +8,18 @@
 #include "base/keyword.h"
 #include "base/num.h"
 #include "server/run/call.h"
+#include "server/run/session.h"
 
 /* ERR_NOT_INTEGER if the word is none. */
 static inline enum err arg_i64(const struct call *c, size_t i, int64_t *out)
 {
     return num_parse_i64(c->argv[i], out) ? OK : ERR_NOT_INTEGER;
+}
+
+/* A score, a weight or a coordinate. Redis 8 accepts and replicates some numbers that are so small that they are read as zero. */
+static inline bool arg_double(const struct call *c, struct slice word, double *out)
+{
+    return num_parse_double(word, out) || (session_rebuilds(c->session) && num_read_double(word, out) == NUM_OUT_OF_RANGE);
 }
 
 /* An integer of at least `least`, else the error reply `text`, also for what is no integer. */

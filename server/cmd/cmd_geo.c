@@ -14,7 +14,7 @@
 
 enum err cmd_geo_point(struct call *c, size_t at, struct geo_point *out)
 {
-    if (!num_parse_double(c->argv[at], &out->longitude) || !num_parse_double(c->argv[at + 1], &out->latitude))
+    if (!arg_double(c, c->argv[at], &out->longitude) || !arg_double(c, c->argv[at + 1], &out->latitude))
         return ERR_NOT_FLOAT;
     if (!geo_valid(*out))
         return reply_error(c, "ERR invalid longitude,latitude pair %f,%f", out->longitude, out->latitude);

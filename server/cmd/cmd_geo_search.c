@@ -48,7 +48,7 @@ static enum err member_point(struct call *c, struct obj *o, size_t at, struct ge
 
 static enum err radius_parse(struct call *c, size_t at, struct geo_area *out)
 {
-    if (!num_parse_double(c->argv[at], &out->radius))
+    if (!arg_double(c, c->argv[at], &out->radius))
         return reply_error(c, "ERR need numeric radius");
     if (out->radius < 0)
         return reply_error(c, "ERR radius cannot be negative");
@@ -58,9 +58,9 @@ static enum err radius_parse(struct call *c, size_t at, struct geo_area *out)
 
 static enum err box_parse(struct call *c, size_t at, struct geo_area *out)
 {
-    if (!num_parse_double(c->argv[at], &out->width))
+    if (!arg_double(c, c->argv[at], &out->width))
         return reply_error(c, "ERR need numeric width");
-    if (!num_parse_double(c->argv[at + 1], &out->height))
+    if (!arg_double(c, c->argv[at + 1], &out->height))
         return reply_error(c, "ERR need numeric height");
     if (out->width < 0 || out->height < 0)
         return reply_error(c, "ERR height or width cannot be negative");

@@ -129,7 +129,7 @@ static enum err answer(struct call *c, const struct request *r, const struct sor
 
 static enum err run(struct call *c, bool may_store)
 {
-    struct request r = {.options = {.limit = -1}};
+    struct request r = {.options = {.limit = -1, .from_master = session_rebuilds(c->session)}};
     struct sort_result result = {0};
     enum err e = parse(c, may_store, &r);
 

@@ -93,7 +93,7 @@ static enum err increment(struct call *c, unsigned conditions, struct slice by, 
     struct obj *o;
     enum err e;
 
-    if (!num_parse_double(by, &score))
+    if (!arg_double(c, by, &score))
         return ERR_NOT_FLOAT;
     TRY(find_for_update(c, conditions, &o));
     if (o == NULL)
@@ -117,7 +117,7 @@ static enum err scores_parse(struct call *c, const struct zadd_options *options,
     double *scores = (double *)(void *)buf_reserve(c->scratch, options->pairs * sizeof *scores);
 
     for (size_t i = 0; i < options->pairs; i++)
-        if (!num_parse_double(c->argv[options->first + 2 * i], &scores[i]))
+        if (!arg_double(c, c->argv[options->first + 2 * i], &scores[i]))
             return ERR_NOT_FLOAT;
     *out = scores;
     return OK;

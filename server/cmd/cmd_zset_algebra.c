@@ -43,7 +43,7 @@ static enum err keys_parse(struct call *c, const struct form *form, struct optio
 static enum err weights_parse(struct call *c, size_t at, struct options *out)
 {
     for (size_t i = 0; i < out->count; i++)
-        if (!num_parse_double(c->argv[at + i], &out->operands[i].weight))
+        if (!arg_double(c, c->argv[at + i], &out->operands[i].weight))
             return reply_error(c, "ERR weight value is not a float");
     return OK;
 }

@@ -10,14 +10,17 @@
 #include "engine/type/zset_range.h"
 #include "server/run/registry.h"
 
-enum { BOUND_TEXT_MAX = 1 + NUM_TEXT_MAX };
+enum {
+    BOUND_TEXT_MAX = 1 + NUM_TEXT_MAX,
+    PORTABLE_TEXT_MAX = 399, /* older versions of Cairn read no longer bound */
+};
 
 static bool is_portable(struct slice number)
 {
     for (size_t i = 0; i < number.size; i++)
         if (number.data[i] <= ' ' || number.data[i] == 'x' || number.data[i] == 'X')
             return false;
-    return true;
+    return number.size <= PORTABLE_TEXT_MAX;
 }
 
 static struct slice in_decimal(char out[BOUND_TEXT_MAX], struct slice number)

@@ -30,6 +30,12 @@ TERMINATED = """SET s 1 NX% | SET s 2 XX%x PXAT% 4102444800000 | SET s 3 KEEPTTL
     | HSETEX h FNX% FIELDS% 1 f v | HPEXPIREAT h 4102444800000 NX% FIELDS% 1 f
     | XADD x 1 f v | XADD x 2 f v | XADD x NOMKSTREAM% MAXLEN% =% 2 3 f v | XTRIM x MINID% 3 | XSETID x 4 ENTRIESADDED% 4
     | XGROUP CREATE x g $% ENTRIESREAD% 1 | XGROUP SETID x g -% | XREADGROUP GROUP% g c STREAMS% x >""".replace("%", "\0")
+ZEROS = "0" * 6000
+LONG = f"""ZADD z {ZEROS}1 a 2.{ZEROS} b 3 c | ZINCRBY z 1.5{ZEROS} c | ZREMRANGEBYSCORE z (1.{ZEROS} {ZEROS}2
+    | ZRANGESTORE range z 0 {ZEROS}1 BYSCORE | ZUNIONSTORE union 1 z WEIGHTS {ZEROS}2 | GEOADD g 1.{ZEROS} 1 a
+    | GEORADIUS g {ZEROS}1 1 {ZEROS}5 km STORE near | RPUSH l 3 2.{ZEROS} 1 | SORT l STORE sorted"""
+TINY = """ZADD z 2e-324 a 1 b | ZUNIONSTORE union 1 z WEIGHTS 2e-324 | GEOADD g 0 0 a | GEORADIUS g 2e-324 0 5 km STORE near
+    | RPUSH l 1 2e-324 -1 | SORT l STORE sorted"""
 
 
 def contents(node: Server) -> dict[bytes, Any]:
@@ -97,3 +103,11 @@ def _() -> None:
     for start in (redis8, valkey9):
         check_cairn_as_replica(start(), TERMINATED)
     check_replicas_of_cairn(TERMINATED)
+
+
+@test("numbers with thousands of digits replicate in both directions, and those that Redis reads as zero from Redis")
+def _() -> None:
+    check_cairn_as_replica(redis8(), LONG)
+    check_cairn_as_replica(redis8(), TINY)
+    check_cairn_as_replica(valkey9(), LONG)
+    check_replicas_of_cairn(LONG)
