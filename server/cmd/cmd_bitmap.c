@@ -17,12 +17,16 @@ enum { BITOP_SOURCES_INLINE = 16 };
 static enum err offset_parse(struct call *c, struct slice word, unsigned width, uint64_t *out)
 {
     bool multiplied = width != 0 && word.size > 0 && word.data[0] == '#';
-    uint64_t offset;
+    uint64_t offset = 0;
+    int64_t number;
+    bool valid;
 
     if (multiplied)
         word = slice_of(word.data + 1, word.size - 1);
-    if (!num_parse_u64(word, &offset) || (multiplied && __builtin_mul_overflow(offset, width, &offset)) ||
-        offset > INT64_MAX || (offset / 8 >= txn_string_max(c->txn) && !txn_is_replay(c->txn)))
+    valid = num_parse_i64(word, &number);
+    if (valid && __builtin_mul_overflow(number, multiplied ? width : 1, &offset))
+        valid = session_rebuilds(c->session); /* Redis and Valkey let the product wrap around */
+    if (!valid || offset > INT64_MAX || (offset / 8 >= txn_string_max(c->txn) && !txn_is_replay(c->txn)))
         return reply_error(c, "ERR bit offset is not an integer or out of range");
     *out = offset;
     return OK;
@@ -237,6 +241,8 @@ static enum err type_parse(struct call *c, struct slice word, struct bitmap_fiel
     bool is_signed = word.size > 0 && word.data[0] == 'i';
     uint64_t bits;
 
+    if (session_rebuilds(c->session)) /* Redis reads a C string; Valkey does not, so clients may not send one */
+        word = keyword_text(word);
     if (word.size < 2 || (!is_signed && word.data[0] != 'u') ||
         !num_parse_u64(slice_of(word.data + 1, word.size - 1), &bits) || bits < 1 || bits > (is_signed ? 64 : 63))
         return reply_error(c, "ERR Invalid bitfield type. Use something like i16 u8. Note that u64 is not supported "

@@ -349,6 +349,8 @@ static enum err lset(struct call *c) /* LSET key index element */
     if (e != OK)
         return e;
     TRY(arg_i64(c, 2, &index));
+    if (session_rebuilds(c->session) && list_length(o) <= INT32_MAX) /* in a short list, Redis and Valkey use only the low 32 bits */
+        index = (int32_t)index;
     if (index < 0)
         index += (int64_t)list_length(o);
     if (index < 0 || (uint64_t)index >= list_length(o))

@@ -75,13 +75,27 @@ static enum err parse_fields(struct call *c, const struct grammar *g, size_t *at
         return reply_error(c, "ERR FIELDS requires at least numfields and one field argument");
     if (*at == c->argc)
         return reply_arity(c);
-    if (!num_parse_i64(c->argv[(*at)++], &count) || count < 1 || count > INT32_MAX)
+    if (!num_parse_i64(c->argv[(*at)++], &count))
+        count = 0;
+    if (g->step == 2 && session_rebuilds(c->session)) /* Valkey checks only twice the count, which wraps around */
+        count &= INT64_MAX;
+    if (count < 1 || count > INT32_MAX)
         return reply_error(c, "ERR %s", g->bad_count);
     if ((size_t)count * g->step > c->argc - *at)
         return reply_error(c, "ERR wrong number of arguments");
     *out = (struct fields){c->argv + *at, (size_t)count};
     *at += out->count * g->step;
     return OK;
+}
+
+/* Whether another time is among the options from this word up to FIELDS. */
+static bool time_follows(const struct call *c, size_t at)
+{
+    for (; at < c->argc && !keyword_is(c->argv[at], "FIELDS"); at++)
+        for (size_t i = 0; i < sizeof units / sizeof *units; i++)
+            if (keyword_is(c->argv[at], units[i].word))
+                return true;
+    return false;
 }
 
 /* unit NULL: the word that stands instead. */
@@ -96,6 +110,10 @@ static enum err parse_time(struct call *c, const struct grammar *g, const struct
         return OK;
     if (*at == c->argc)
         return reply_error(c, "ERR missing expire time");
+    if (session_rebuilds(c->session) && time_follows(c, *at + 1)) { /* Valkey does not even look at this one */
+        ++*at;
+        return OK;
+    }
     return field_time_parse(c, (*at)++, unit->ms, unit->relative ? ttl_base(c) : 0, &o->expire_ms);
 }
 

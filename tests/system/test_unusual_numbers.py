@@ -36,6 +36,8 @@ LONG = f"""ZADD z {ZEROS}1 a 2.{ZEROS} b 3 c | ZINCRBY z 1.5{ZEROS} c | ZREMRANG
     | GEORADIUS g {ZEROS}1 1 {ZEROS}5 km STORE near | RPUSH l 3 2.{ZEROS} 1 | SORT l STORE sorted"""
 TINY = """ZADD z 2e-324 a 1 b | ZUNIONSTORE union 1 z WEIGHTS 2e-324 | GEOADD g 0 0 a | GEORADIUS g 2e-324 0 5 km STORE near
     | RPUSH l 1 2e-324 -1 | SORT l STORE sorted"""
+WRAPPING = f"""RPUSH l a b c | LSET l {2**32 + 1} one | LSET l {2**63 - 1} last | LSET l {-2**63} first
+    | BITFIELD b SET u8 #{2**62} 1 SET u8 #{1 - 2**63} 2"""
 
 
 def contents(node: Server) -> dict[bytes, Any]:
@@ -111,3 +113,9 @@ def _() -> None:
     check_cairn_as_replica(redis8(), TINY)
     check_cairn_as_replica(valkey9(), LONG)
     check_replicas_of_cairn(LONG)
+
+
+@test("a replica applies the arguments that its master has accepted only because it does not check them")
+def _() -> None:
+    check_cairn_as_replica(redis8(), f"{WRAPPING} | BITFIELD type SET u8\0 0 1")
+    check_cairn_as_replica(valkey9(), f"{WRAPPING} | HSETEX h FIELDS {1 - 2**63} f v | HSETEX h EX never FNX EX 1000 FIELDS 1 g v")
