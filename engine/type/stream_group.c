@@ -348,6 +348,7 @@ enum err stream_consumer_destroy(struct txn *t, struct obj *o, struct stream_gro
     do { /* what is pending goes from the group's rows; the consumer's own follow in one */
         n = 0;
         TRY(stream_pending_begin(t, o, g, c, from, false, &w));
+        w.skips_released = false;
         while (n < REMOVE_PIECE && (e = stream_pending_next(&w)) == OK)
             ids[n++] = w.id;
         stream_pending_end(&w);

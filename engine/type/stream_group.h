@@ -109,6 +109,16 @@ static inline bool stream_consumer_is_nobody(const struct stream_consumer *c)
     return c->name.size == 0 && c->row.seen_ms == 0;
 }
 
+/* A client may use the empty name too. That consumer is seen, and the released entries share its rows without being its own. */
+static inline bool stream_pending_is_released(const struct stream_consumer *holder, const struct stream_pending_row *row)
+{
+    return holder->name.size == 0 && row->delivered_ms == 0;
+}
+
+/* How many entries are pending for the consumer, without released ones. For the empty name it reads them all. */
+enum err stream_pending_count(struct txn *t, struct obj *o, const struct stream_group *g, const struct stream_consumer *c,
+                              uint64_t *out) WARN_UNUSED;
+
 /* A released entry has the time 0, and is idle for as long as anybody may ask. */
 static inline bool stream_pending_is_idle(const struct stream_pending_row *row, msec_t now_ms, int64_t idle_min_ms)
 {
@@ -119,10 +129,11 @@ static inline bool stream_pending_is_idle(const struct stream_pending_row *row, 
 enum err stream_pending_release(struct txn *t, struct obj *o, struct stream_group *g, struct stream_id id,
                                 const struct stream_pending_row *old, uint64_t deliveries, struct stream_consumer *nobody) WARN_UNUSED;
 
-/* What is pending of a group, or (consumer not NULL) of one consumer, from an id on. */
+/* What is pending of a group, or (consumer not NULL) of one consumer, from an id on. Released entries belong to no consumer. */
 struct stream_pending_walk {
     struct stream_id id;
-    struct stream_pending_row row; /* the rest is private */
+    struct stream_pending_row row;
+    bool skips_released; /* may be cleared after stream_pending_begin; the rest is private */
     struct stream_name from;
     size_t prefix;
     struct txn_cursor cursor;

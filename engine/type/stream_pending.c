@@ -110,6 +110,7 @@ enum err stream_pending_begin(struct txn *t, struct obj *o, const struct stream_
 
     w->from = consumer != NULL ? stream_own_name(g->number, consumer->number, from) : stream_pending_name(g->number, from);
     w->prefix = w->from.size - 16u;
+    w->skips_released = consumer != NULL && consumer->name.size == 0;
     TRY(txn_ordered(t, o, stream_name_slice(&w->from), reverse, &w->cursor));
     if (reverse ? stream_id_compare(from, STREAM_ID_MAX) == 0 : stream_id_compare(from, least) <= 0)
         txn_ordered_at_queue(&w->cursor, w->prefix, false);
@@ -120,14 +121,37 @@ enum err stream_pending_next(struct stream_pending_walk *w)
 {
     const struct txn_cursor *c = &w->cursor;
 
-    TRY(txn_cursor_next(&w->cursor));
-    if (c->name.size != w->from.size || memcmp(c->name.data, w->from.bytes, w->prefix) != 0)
-        return ERR_NOT_FOUND;
-    w->id = stream_id_of_name(c->name);
-    return row_get(c->value, &w->row);
+    do {
+        TRY(txn_cursor_next(&w->cursor));
+        if (c->name.size != w->from.size || memcmp(c->name.data, w->from.bytes, w->prefix) != 0)
+            return ERR_NOT_FOUND;
+        w->id = stream_id_of_name(c->name);
+        TRY(row_get(c->value, &w->row));
+    } while (w->skips_released && w->row.delivered_ms == 0);
+    return OK;
 }
 
 void stream_pending_end(struct stream_pending_walk *w)
 {
     txn_cursor_close(&w->cursor);
+}
+
+enum err stream_pending_count(struct txn *t, struct obj *o, const struct stream_group *g, const struct stream_consumer *c, uint64_t *out)
+{
+    struct stream_pending_walk w;
+    uint64_t count = 0;
+    enum err e;
+
+    if (c->name.size > 0 || stream_consumer_is_nobody(c)) {
+        *out = c->name.size > 0 ? c->row.pending : 0;
+        return OK;
+    }
+    TRY(stream_pending_begin(t, o, g, c, (struct stream_id){0}, false, &w));
+    while ((e = stream_pending_next(&w)) == OK)
+        count++;
+    stream_pending_end(&w);
+    if (e != ERR_NOT_FOUND)
+        return e;
+    *out = count;
+    return OK;
 }

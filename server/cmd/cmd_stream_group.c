@@ -5,6 +5,8 @@
 
 #include "base/clock.h"
 #include "engine/set/bounds.h"
+#include "engine/set/frame_limit.h"
+#include "engine/type/stream_refs.h"
 #include "server/cmd/cmd_stream_priv.h"
 #include "server/cmd/help.h"
 
@@ -169,11 +171,17 @@ static enum err xgroup_destroy(struct call *c) /* XGROUP DESTROY key group */
     return reply_int(c, 1);
 }
 
+/* An import runs with its clock at 1970, so that nothing expires. */
+static msec_t creation_time(const struct call *c)
+{
+    return c->session->is_loader ? clock_ms(CLOCK_REALTIME) : txn_now(c->txn);
+}
+
 void cmd_stream_consumer_create(struct call *c, struct obj *o, struct stream_group *g, struct slice name, struct stream_consumer *out)
 {
     stream_consumer_create(c->txn, o, g, name, out);
-    if (c->session->is_loader) { /* an import runs with its clock at 1970, so that nothing expires */
-        out->row.seen_ms = clock_ms(CLOCK_REALTIME);
+    if (c->session->is_loader) {
+        out->row.seen_ms = creation_time(c);
         stream_consumer_save(c->txn, o, g, out);
     }
     stream_group_save(c->txn, o, g);
@@ -190,14 +198,42 @@ static enum err xgroup_createconsumer(struct call *c) /* XGROUP CREATECONSUMER k
 
     TRY(find_group(c, &o, &g));
     e = stream_consumer_find(c->txn, o, &g, c->argv[4], &consumer);
-    if (e == OK)
-        return reply_int(c, 0);
-    if (e != ERR_NOT_FOUND)
-        return e;
-    cmd_stream_consumer_create(c, o, &g, c->argv[4], &consumer);
+    if (e == ERR_NOT_FOUND) {
+        cmd_stream_consumer_create(c, o, &g, c->argv[4], &consumer);
+    } else if (e == OK && stream_consumer_is_nobody(&consumer)) {
+        consumer.row.seen_ms = creation_time(c);
+        stream_consumer_save(c->txn, o, &g, &consumer);
+    } else {
+        return e == OK ? reply_int(c, 0) : e;
+    }
     if (!txn_is_replay(c->txn))
         stream_consumer_log(c->txn, o, &g, &consumer);
     return reply_int(c, 1);
+}
+
+/* Deletes the consumer with the empty name, but not the released entries: it loses its own entries, and then stands for nobody. */
+static enum err delete_unnamed(struct call *c, struct obj *o, struct stream_group *g, struct stream_consumer *consumer, uint64_t own)
+{
+    struct stream_pending_walk w;
+    bool removed;
+    enum err e;
+
+    TRY(txn_frame_check(c->txn, frame_limit_effects(own + 1, o->key_size + g->name.size)));
+    TRY(stream_pending_begin(c->txn, o, g, consumer, (struct stream_id){0}, false, &w));
+    while ((e = stream_pending_next(&w)) == OK)
+        buf_append(c->scratch, &w.id, sizeof w.id);
+    stream_pending_end(&w);
+    if (e != ERR_NOT_FOUND)
+        return e;
+    for (size_t i = 0; i < c->scratch->size / sizeof w.id; i++) {
+        TRY(stream_refs_ack(c->txn, o, g, ((const struct stream_id *)(const void *)c->scratch->data)[i], &removed));
+        consumer->row.pending -= removed;
+        txn_write_early(c->txn, o);
+    }
+    consumer->row.seen_ms = 0;
+    consumer->row.active_ms = -1;
+    stream_consumer_log(c->txn, o, g, consumer);
+    return reply_int(c, (int64_t)own);
 }
 
 static enum err xgroup_delconsumer(struct call *c) /* XGROUP DELCONSUMER key group consumer */
@@ -212,6 +248,15 @@ static enum err xgroup_delconsumer(struct call *c) /* XGROUP DELCONSUMER key gro
     if (e == ERR_NOT_FOUND)
         return reply_int(c, 0);
     TRY(e);
+    if (!txn_is_replay(c->txn)) { /* in the logs of older versions, this command also deletes the released entries */
+        uint64_t own;
+
+        if (stream_consumer_is_nobody(&consumer))
+            return reply_int(c, 0);
+        TRY(stream_pending_count(c->txn, o, &g, &consumer, &own));
+        if (own < consumer.row.pending)
+            return delete_unnamed(c, o, &g, &consumer, own);
+    }
     TRY(stream_consumer_destroy(c->txn, o, &g, &consumer));
     stream_group_save(c->txn, o, &g);
     return reply_int(c, (int64_t)consumer.row.pending);
@@ -318,16 +363,18 @@ static enum err summary(struct call *c, struct obj *o, const struct stream_group
         return reply_take_back(c, mark, e);
     while (counted < g->row.pending && (e = stream_names_next(&w)) == OK) {
         struct stream_consumer consumer;
+        uint64_t own;
 
-        if ((e = stream_consumer_at(c->txn, o, g, w.number, &consumer)) != OK)
+        if ((e = stream_consumer_at(c->txn, o, g, w.number, &consumer)) != OK ||
+            (e = stream_pending_count(c->txn, o, g, &consumer, &own)) != OK)
             break;
         counted += consumer.row.pending;
-        if (consumer.row.pending == 0 || stream_consumer_is_nobody(&consumer))
+        if (own == 0)
             continue;
         shown++;
         (void)reply_array(c, 2);
         (void)reply_bulk(c, consumer.name);
-        (void)reply_bulk_int(c, (int64_t)consumer.row.pending);
+        (void)reply_bulk_int(c, (int64_t)own);
     }
     stream_names_end(&w);
     if (e != OK && e != ERR_NOT_FOUND)
@@ -390,7 +437,7 @@ static enum err list(struct call *c, struct obj *o, const struct stream_group *g
         (void)reply_array(c, 4);
         reply_stream_id(c, w.id);
         (void)reply_bulk(c, consumer.name);
-        (void)reply_int(c, stream_consumer_is_nobody(&consumer) ? -1 : idle < 0 ? 0 : idle);
+        (void)reply_int(c, stream_pending_is_released(&consumer, &w.row) ? -1 : idle < 0 ? 0 : idle);
         (void)reply_int(c, (int64_t)w.row.deliveries);
     }
     stream_pending_end(&w);

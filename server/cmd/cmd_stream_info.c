@@ -185,15 +185,17 @@ static enum err full_consumers(struct call *c, struct obj *o, const struct strea
     (void)reply_array(c, list.size / sizeof(uint32_t));
     for (size_t i = 0; i < list.size / sizeof(uint32_t) && e == OK; i++) {
         struct stream_consumer consumer;
+        uint64_t pending;
 
-        if ((e = stream_consumer_at(c->txn, o, g, ((const uint32_t *)(const void *)list.data)[i], &consumer)) != OK)
+        if ((e = stream_consumer_at(c->txn, o, g, ((const uint32_t *)(const void *)list.data)[i], &consumer)) != OK ||
+            (e = stream_pending_count(c->txn, o, g, &consumer, &pending)) != OK)
             break;
         (void)reply_map(c, 5);
         (void)reply_bulk_str(c, "name");
         (void)reply_bulk(c, consumer.name);
         field_int(c, "seen-time", consumer.row.seen_ms);
         field_int(c, "active-time", consumer.row.active_ms);
-        field_int(c, "pel-count", (int64_t)consumer.row.pending);
+        field_int(c, "pel-count", (int64_t)pending);
         (void)reply_bulk_str(c, "pending");
         e = pending_of_consumer(c, o, g, &consumer, count);
     }
@@ -309,12 +311,14 @@ static enum err list_consumers(struct call *c, struct obj *o, const struct strea
     (void)reply_array(c, list->size / sizeof(uint32_t));
     for (size_t i = 0; i < list->size / sizeof(uint32_t); i++) {
         struct stream_consumer consumer;
+        uint64_t pending;
 
         TRY(stream_consumer_at(c->txn, o, g, ((const uint32_t *)(const void *)list->data)[i], &consumer));
+        TRY(stream_pending_count(c->txn, o, g, &consumer, &pending));
         (void)reply_map(c, 4);
         (void)reply_bulk_str(c, "name");
         (void)reply_bulk(c, consumer.name);
-        field_int(c, "pending", (int64_t)consumer.row.pending);
+        field_int(c, "pending", (int64_t)pending);
         field_int(c, "idle", since(c, consumer.row.seen_ms));
         field_int(c, "inactive", since(c, consumer.row.active_ms));
     }

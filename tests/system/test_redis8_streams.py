@@ -190,3 +190,31 @@ def _() -> None:
         for line in lines:
             equal(c.command(*line.split()), r.command(*line.split()), line)
         equal(*([row[3] for row in plain(each.command("XPENDING", "s", "g", "-", "+", 9))] for each in (c, r)))
+
+
+@test("a consumer with the empty name neither gets nor deletes the entries that XNACK has released")
+def _() -> None:
+    lines = [
+        *(f"XADD s {i} f v" for i in range(1, 7)), "XGROUP CREATE s g 0", "XREADGROUP GROUP g c COUNT 3 STREAMS s >",
+        "XNACK s g FAIL IDS 2 1 2", "XGROUP DELCONSUMER s g ''", "XGROUP CREATECONSUMER s g ''", "XGROUP CREATECONSUMER s g ''",
+        "XREADGROUP GROUP g '' STREAMS s 0", "XPENDING s g - + 9 ''", "XREADGROUP GROUP g '' COUNT 2 STREAMS s >", "XNACK s g FAIL IDS 1 4",
+        "XREADGROUP GROUP g '' COUNT 1 STREAMS s 0", "XCLAIM s g '' 0 2", "XGROUP DELCONSUMER s g ''",
+        "XPENDING s g IDLE 99999999 - + 9",
+        "XREADGROUP GROUP g '' STREAMS s 0", "XAUTOCLAIM s g c 99999999 0", "XGROUP DELCONSUMER s g ''",
+    ]
+
+    def state(c: Connection) -> list[Any]:
+        groups = c.must("XINFO", "GROUPS", "s")
+        return [dump.dump(c), groups, groups and c.must("XPENDING", "s", "g"),
+                groups and [consumer[:4] for consumer in c.must("XINFO", "CONSUMERS", "s", "g")]]
+
+    with Server() as server, Server() as replica, redis8(appendonly="no") as reference, reference.connect() as r:
+        follow(replica, server)
+        with server.connect() as c, replica.connect() as copy:
+            for line in lines:
+                words = [word.strip("'") for word in line.split()]
+                equal(c.command(*words), r.command(*words), line)
+                wait_caught_up(replica, server)
+                equal([state(c), state(copy)], [state(r)] * 2, line)
+        with server.restart(kill=True).connect() as c:
+            equal(state(c), state(r))
