@@ -43,9 +43,17 @@ void sort_result_free(struct sort_result *r)
     *r = (struct sort_result){0};
 }
 
-bool sort_pattern_varies(struct slice pattern)
+/* The part of a pattern in which * and -> count. Redis and Valkey search only up to a zero byte. */
+static struct slice searched(const struct sort_options *options, struct slice pattern)
 {
-    return pattern.size > 0 && memchr(pattern.data, '*', pattern.size) != NULL;
+    return options->from_master ? keyword_text(pattern) : pattern;
+}
+
+bool sort_pattern_varies(const struct sort_options *options, struct slice pattern)
+{
+    struct slice text = searched(options, pattern);
+
+    return text.size > 0 && memchr(text.data, '*', text.size) != NULL;
 }
 
 /* ---- Other keys ---- */
@@ -56,7 +64,8 @@ bool sort_pattern_varies(struct slice pattern)
  */
 static enum err look_up(struct job *j, struct slice pattern, struct slice element, struct slice *value)
 {
-    const uint8_t *star = pattern.size > 0 ? memchr(pattern.data, '*', pattern.size) : NULL, *arrow = NULL;
+    struct slice text = searched(j->options, pattern);
+    const uint8_t *star = text.size > 0 ? memchr(text.data, '*', text.size) : NULL, *arrow = NULL;
     size_t head, tail;
     struct slice field = {0};
     struct obj *o;
@@ -66,8 +75,8 @@ static enum err look_up(struct job *j, struct slice pattern, struct slice elemen
     head = (size_t)(star - pattern.data);
     tail = pattern.size - head - 1;
     if (tail > 2)
-        arrow = memmem(star + 1, tail, "->", 2);
-    if (arrow != NULL && arrow + 2 < pattern.data + pattern.size) {
+        arrow = memmem(star + 1, text.size - head - 1, "->", 2);
+    if (arrow != NULL && arrow + 2 < text.data + text.size) {
         field = slice_of(arrow + 2, (size_t)(pattern.data + pattern.size - arrow - 2));
         tail = (size_t)(arrow - star - 1);
     }

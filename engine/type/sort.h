@@ -54,6 +54,6 @@ enum err sort_run(struct txn *t, struct slice key, const struct sort_options *op
 enum err sort_store(struct txn *t, struct slice key, const struct sort_result *result) WARN_UNUSED;
 
 /* Whether a BY pattern makes sorting necessary at all. */
-bool sort_pattern_varies(struct slice pattern);
+bool sort_pattern_varies(const struct sort_options *options, struct slice pattern);
 
 #endif

@@ -44,11 +44,13 @@ static enum err check_slot(struct call *c, const char *option, struct slice patt
 
 static enum err parse_by(struct call *c, size_t i, struct request *r)
 {
-    r->options.unsorted |= !sort_pattern_varies(c->argv[i]);
+    bool varies = sort_pattern_varies(&r->options, c->argv[i]);
+
+    r->options.unsorted |= !varies;
     r->options.by = c->argv[i];
-    if (sort_pattern_varies(c->argv[i]))
+    if (varies)
         TRY(check_slot(c, "BY", c->argv[i]));
-    if (sort_pattern_varies(c->argv[i]) && !may_follow_patterns(c))
+    if (varies && !may_follow_patterns(c))
         return reply_error(c, "ERR BY option of SORT denied due to insufficient ACL permissions.");
     return OK;
 }

@@ -119,3 +119,9 @@ def _() -> None:
 def _() -> None:
     check_cairn_as_replica(redis8(), f"{WRAPPING} | BITFIELD type SET u8\0 0 1")
     check_cairn_as_replica(valkey9(), f"{WRAPPING} | HSETEX h FIELDS {1 - 2**63} f v | HSETEX h EX never FNX EX 1000 FIELDS 1 g v")
+
+
+@test("a replica reads a SORT pattern with a zero byte as its master did")
+def _() -> None:
+    check_cairn_as_replica(redis8(), """RPUSH l 1 2 | MSET w\0001 9 w\0002 5 | HSET h1\0 f v
+        | SORT l BY w\0* GET # GET w\0* GET h*\0->f STORE sorted""")
