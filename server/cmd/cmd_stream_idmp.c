@@ -1,7 +1,7 @@
 /*
  * cmd_stream_idmp.c - idempotent producers: the options IDMP and IDMPAUTO of XADD, XCFGSET and XIDMPRECORD.
  *
- * A new message is logged as a plain XADD and an XIDMPRECORD, so that a replica which knows nothing of this still gets the entry. Before a
+ * A new message is logged as a plain XADD and an XIDMPRECORD, in one transaction; a replica without that command gets neither. Before a
  * stream's first record its settings are logged as XCFGSET, because they come from directives. A duplicate is logged as the XIDMPRECORD
  * of the record that it met, which a replay counts and Redis ignores.
  */
