@@ -82,9 +82,12 @@ static bool parse_short_decimal(struct slice text, double *out)
 
 enum num_reading num_read_double(struct slice text, double *out)
 {
-    char small[512], *copy = text.size < sizeof small ? small : malloc(text.size + 1), *end;
+    char small[512], *copy, *end;
     enum num_reading reading = NUM_IN_RANGE;
 
+    if (text.size > NUM_READ_TEXT_MAX)
+        return NUM_INVALID;
+    copy = text.size < sizeof small ? small : malloc(text.size + 1);
     check(copy != NULL);
     if (text.size > 0)
         memcpy(copy, text.data, text.size);

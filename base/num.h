@@ -6,7 +6,7 @@
 
 #include "base/slice.h"
 
-enum { NUM_TEXT_MAX = 64, NUM_LONG_TEXT_MAX = 5120 };
+enum { NUM_TEXT_MAX = 64, NUM_LONG_TEXT_MAX = 5120, NUM_READ_TEXT_MAX = 1 << 20 };
 
 /* Canonical decimal only ("12", "-1"; not "007", "+1", "-0", " 1"); false if it is not one or overflows. */
 bool num_parse_i64(struct slice text, int64_t *out);
@@ -18,7 +18,10 @@ bool num_parse_long_double(struct slice text, long double *out);
 
 enum num_reading { NUM_INVALID, NUM_OUT_OF_RANGE /* rounded to zero or to infinity */, NUM_IN_RANGE };
 
-/* What strtod reads up to the end or a zero byte, at any length: also leading space and an empty text (0), but no NaN. Always sets *out. */
+/*
+ * What strtod reads up to the end or a zero byte: also leading space and an empty text (0), but no NaN. The text is copied, so it may have
+ * at most NUM_READ_TEXT_MAX bytes.
+ */
 enum num_reading num_read_double(struct slice text, double *out);
 
 /* Each writes without a terminator and returns the length. */

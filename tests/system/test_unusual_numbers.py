@@ -125,3 +125,12 @@ def _() -> None:
 def _() -> None:
     check_cairn_as_replica(redis8(), """RPUSH l 1 2 | MSET w\0001 9 w\0002 5 | HSET h1\0 f v
         | SORT l BY w\0* GET # GET w\0* GET h*\0->f STORE sorted""")
+
+
+@test("a floating-point number may have 1 MB, and a longer one is refused")
+def _() -> None:
+    longest = "1".rjust(1 << 20, "0")
+    with Server() as node, node.connect() as c:
+        equal([c.must("ZADD", "z", longest, "a"), c.must("ZCOUNT", "z", longest, 1)], [1, 1])
+        equal([c.command("ZADD", "z", "0" + longest, "b"), c.command("ZCOUNT", "z", "0" + longest, 1)],
+              [("-", b"ERR value is not a valid float"), ("-", b"ERR min or max is not a float")])
