@@ -129,8 +129,8 @@ bool repl_is_incomplete(struct repl *r)
 }
 
 /*
- * The link thread notes a missing change before it unlocks the slots, so no reader sees the keys as they are left. PING is answered,
- * because a health check must not restart the node during its full sync.
+ * The link thread records a missing change before it unlocks the slots, so no client reads the partly changed keys. PING is still answered,
+ * because a failed health check could restart the node during its full sync.
  */
 static enum err refuse_if_incomplete(struct repl *r, const struct gate *g)
 {
