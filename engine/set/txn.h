@@ -397,12 +397,16 @@ void txn_follow(struct txn *t, struct slice stream, unsigned db);
  * begun a transaction with all their slots; a lane has a transaction of its own, and the slots that no other lane has. options of
  * both: follow, may_wait. Until txn_lane_land the lane's frames borrow the stream's bytes.
  */
+size_t txn_wave_commands_max(const struct txn *w); /* the memory holds so many, even if each makes a long string */
 void txn_wave_begin(struct txn *w);
 /* Puts frame i of a lane into the log, when all lanes have executed all; returns its end. Frames of all lanes in the stream's order. */
 lsn_t txn_wave_append(struct txn *w, struct txn *lane, size_t i);
 void txn_wave_end(struct txn *w); /* when all lanes have landed; then txn_end */
 
 void txn_lane_begin(struct txn *t, const struct txn_options *options);
+/* Before the lane's first command: whether a key may be in the store only, and loading it. A failure is left to the key's command. */
+bool txn_lane_lacks(const struct txn *t, slot_t slot, uint32_t hash, struct slice key);
+size_t txn_lane_load(struct txn *t, slot_t slot, struct slice key); /* returns the memory that it has taken */
 void txn_lane_slot(struct txn *t, slot_t slot); /* of the next command */
 /* After its txn_command_end, also if it changed nothing: the next frame of this lane. As txn_follow. */
 void txn_lane_frame(struct txn *t, struct slice stream, unsigned db);

@@ -4,8 +4,8 @@
  *   owner                                        lanes, each a thread with its own transaction
  *   txn_begin(w)         locks all slots, ascending
  *   txn_wave_begin(w)    active_since, the gate
- *                                                txn_lane_begin; of each command: txn_lane_slot, run, txn_command_end,
- *                                                txn_lane_frame
+ *                                                txn_lane_begin, txn_lane_load; of each command: txn_lane_slot, run,
+ *                                                txn_command_end, txn_lane_frame
  *   txn_wave_append      frame by frame with its events, in the stream's order, when every lane has executed its commands
  *                                                txn_lane_land: positions, dirty marks, rows
  *   txn_wave_end, txn_end                        txn_lane_end, at any time
@@ -16,7 +16,7 @@
  * (3) active_since is the owner's, from before the first frame until all have landed: the floor stays below the wave.
  * (4) The gate is the owner's too: a lane that took it by itself while another one holds it would wait for the writer that waits
  *     for the other one, which waits for the wave. No memtable becomes a file while rows wait for their frames.
- * (5) Lanes wait for the store and for what is in the air, never for each other or for a lock of a slot.
+ * (5) A lane's commands wait for the store and for what is in the air, never for another lane or for a lock of a slot.
  */
 #include "engine/set/set_priv.h"
 
@@ -30,6 +30,11 @@
 #define NOT_APPENDED UINT64_MAX
 
 /* ---- The owner ---- */
+
+size_t txn_wave_commands_max(const struct txn *w)
+{
+    return 2 * txn_work_bytes(w) / OBJ_STRING_PLAIN_MAX;
+}
 
 void txn_wave_begin(struct txn *w)
 {
@@ -77,6 +82,24 @@ void txn_lane_begin(struct txn *t, const struct txn_options *options)
     }
     txn_start(t, options);
     t->lent = t->gate_held = true;
+}
+
+bool txn_lane_lacks(const struct txn *t, slot_t slot, uint32_t hash, struct slice key)
+{
+    const struct slot *its = t->space != NULL ? &t->space->slots[slot] : NULL;
+
+    return its != NULL && its->live != its->keys && table_find(&its->table, hash, key) == NULL;
+}
+
+size_t txn_lane_load(struct txn *t, slot_t slot, struct slice key)
+{
+    struct txn_preloaded done = {0};
+    struct obj *o;
+
+    check(t->lent && t->frame_count == 0 && t->space != NULL);
+    if (preload_key(t, slot, key, STORE_DISK_ONCE, &o, &done) != OK)
+        err_clear();
+    return done.bytes;
 }
 
 void txn_lane_slot(struct txn *t, slot_t slot)

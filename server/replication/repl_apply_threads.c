@@ -3,7 +3,8 @@
  *
  *   link thread                                  lane
  *   begin     slots locked, given = wave   --->
- *             (parses ahead)                     runs its commands, executed = wave
+ *             (parses ahead)                     loads its keys; the last lane: loaded = wave
+ *                                                runs its commands, executed = wave
  *   finish    all executed; frames appended <---
  *             appended = wave              --->
  *                                                lands them, landed = wave
@@ -11,8 +12,10 @@
  *
  * (1) What a lane reads of a wave is written before `given`; what the link thread reads of a lane, before `executed`.
  * (2) Who waits looks a while, then sleeps: with fewer cores than threads looking only takes time from those who are waited for.
- * (3) A wave holds all values that it changes. When one lane has too many, all stop. The wave then ends after the last command that any
- *     of them has run, and the link thread runs the ones before it that were left out.
+ * (3) A wave holds all values that it changes, and a command that has run cannot be taken back. So no command runs before all lanes have
+ *     loaded their keys. A lane stops loading when it has its share of the memory, and the wave ends before its next command.
+ * (4) The elements that commands read and change are not known beforehand. When one lane has too many, all stop. The wave then ends after
+ *     the last command that any of them has run, and the link thread runs the ones before it that were left out.
  */
 #include "server/replication/repl_apply_threads.h"
 
@@ -26,10 +29,12 @@
 #include "base/machine.h"
 #include "base/spin.h"
 #include "base/thread.h"
+#include "engine/set/bounds.h"
 #include "engine/set/set.h"
 #include "engine/set/txn.h"
 #include "server/replication/repl_apply.h"
 #include "server/replication/repl_priv.h"
+#include "server/run/read_ahead.h"
 
 enum { LOOKS = 400, SLOT_WORDS = SLOTS / 64 };
 
@@ -92,6 +97,7 @@ struct lane {
     const struct resp_request *requests[WAVE_COMMANDS_MAX];
     struct plan plans[WAVE_COMMANDS_MAX];
     size_t count;
+    size_t ready;    /* of `count`, whose keys are in memory: the lane writes it before `loaded` */
     size_t done;     /* of `count`: the lane's until `executed`, then the link thread's */
     size_t appended; /* Link thread only */
 
@@ -111,6 +117,9 @@ struct repl_lanes {
     struct txn_options options;
     uint64_t slot_bits[SLOT_WORDS]; /* zero between waves */
     slot_t slots[WAVE_COMMANDS_MAX];
+    _Alignas(64) atomic_size_t loading;    /* lanes that are not ready yet */
+    size_t ready;                          /* of the wave's commands: the last of those lanes writes it before `loaded` */
+    struct progress loaded;                /* that lane to the others */
     _Alignas(64) struct progress appended; /* link thread to all lanes */
     struct lane lanes[];
 };
@@ -129,17 +138,61 @@ static void lane_run_next(struct lane *lane)
     txn_lane_frame(a->x.txn, q->raw, wave->db);
 }
 
+/* Rule (3). A request that overwrites its key does not keep the old value, and mostly does not read it. */
+static void lane_load(struct lane *lane)
+{
+    struct txn *t = lane->applier.x.txn;
+    size_t bytes = 0, share = txn_work_bytes(t) / lane->lanes->count, i;
+
+    for (i = 0; i < lane->count && bytes <= share; i++) {
+        const struct plan *plan = &lane->plans[i];
+        const struct slice *argv = lane->lanes->wave.words + lane->requests[i]->first;
+        struct slice key = argv[plan->command->single_key];
+
+        if (txn_lane_lacks(t, plan->slot, plan->hash, key) && !read_ahead_overwrites(plan->command, argv, lane->requests[i]->argc))
+            bytes += txn_lane_load(t, plan->slot, key);
+    }
+    lane->ready = i;
+}
+
+/* How many of the wave's first commands are ready. That is at least one, because each lane loads its first key in any case. */
+static size_t count_ready(const struct repl_lanes *l)
+{
+    const struct resp_request *end = l->wave.requests + l->wave.count;
+
+    for (const struct lane *lane = l->lanes; lane < l->lanes + l->count; lane++)
+        if (lane->ready < lane->count && lane->requests[lane->ready] < end)
+            end = lane->requests[lane->ready];
+    return (size_t)(end - l->wave.requests);
+}
+
+/* Waits until all lanes have loaded their keys. Returns the first request that is no longer part of the wave. */
+static const struct resp_request *lane_await_others(struct lane *lane)
+{
+    struct repl_lanes *l = lane->lanes;
+
+    if (atomic_fetch_sub(&l->loading, 1) == 1) {
+        l->ready = count_ready(l);
+        progress_set(&l->loaded, lane->waves);
+    }
+    progress_await(&l->loaded, lane->waves, l->looks);
+    return l->wave.requests + l->ready;
+}
+
 static void lane_run_wave(struct lane *lane)
 {
     struct repl_lanes *l = lane->lanes;
     struct applier *a = &lane->applier;
     const struct wave *wave = &l->wave;
+    const struct resp_request *end;
 
     if (lane->count > 1)
         execute_prefetch(&a->x, wave->db, lane->plans, lane->count, true);
     a->x.now_ms = l->options.now_ms;
     txn_lane_begin(a->x.txn, &l->options);
-    while (lane->done < lane->count && !atomic_load_explicit(&l->is_full, memory_order_relaxed)) {
+    lane_load(lane);
+    end = lane_await_others(lane);
+    while (lane->done < lane->count && lane->requests[lane->done] < end && !atomic_load_explicit(&l->is_full, memory_order_relaxed)) {
         lane_run_next(lane);
         if (txn_lane_is_full(a->x.txn, l->count))
             atomic_store_explicit(&l->is_full, true, memory_order_relaxed);
@@ -176,6 +229,7 @@ struct repl_lanes *repl_lanes_new(struct repl *repl, struct executor *x, size_t 
     l->x = x;
     l->count = count;
     l->looks = machine_here().cores > count ? LOOKS : 1;
+    progress_init(&l->loaded);
     progress_init(&l->appended);
     for (size_t i = 0; i < count; i++) {
         struct lane *lane = &l->lanes[i];
@@ -207,6 +261,7 @@ void repl_lanes_free(struct repl_lanes *l)
         progress_fini(&lane->executed);
         progress_fini(&lane->landed);
     }
+    progress_fini(&l->loaded);
     progress_fini(&l->appended);
     free(l);
 }
@@ -257,7 +312,7 @@ static size_t slots_of(struct repl_lanes *l, const struct wave *wave)
 
 void repl_lanes_begin(struct repl_lanes *l, const struct wave *wave)
 {
-    size_t slots = slots_of(l, wave);
+    size_t slots = slots_of(l, wave), busy = 0;
 
     check(wave->count <= WAVE_COMMANDS_MAX);
     l->wave = *wave;
@@ -265,13 +320,15 @@ void repl_lanes_begin(struct repl_lanes *l, const struct wave *wave)
     l->waves++;
     atomic_store_explicit(&l->is_full, false, memory_order_relaxed);
     for (size_t i = 0; i < l->count; i++)
-        l->lanes[i].count = l->lanes[i].done = l->lanes[i].appended = 0;
+        l->lanes[i].count = l->lanes[i].ready = l->lanes[i].done = l->lanes[i].appended = 0;
     for (size_t i = 0; i < wave->count; i++) {
         struct lane *lane = &l->lanes[wave->plans[i].slot % l->count];
 
+        busy += lane->count == 0;
         lane->requests[lane->count] = &wave->requests[i];
         lane->plans[lane->count++] = wave->plans[i];
     }
+    atomic_store(&l->loading, busy);
     check(txn_begin(l->x->txn, l->slots, slots, &l->options) == OK); /* it may wait */
     txn_wave_begin(l->x->txn);
     for (size_t i = 0; i < l->count; i++)
@@ -279,7 +336,7 @@ void repl_lanes_begin(struct repl_lanes *l, const struct wave *wave)
             progress_set(&l->lanes[i].given, l->waves);
 }
 
-/* Rule (3). The lanes wait meanwhile. */
+/* Rule (4). The lanes wait meanwhile. */
 static void cut_wave(struct repl_lanes *l)
 {
     const struct resp_request *last = l->wave.requests;
@@ -301,6 +358,7 @@ size_t repl_lanes_finish(struct repl_lanes *l)
     for (size_t i = 0; i < l->count; i++)
         if (l->lanes[i].count > 0)
             progress_await(&l->lanes[i].executed, l->waves, l->looks);
+    l->wave.count = l->ready;
     if (atomic_load_explicit(&l->is_full, memory_order_relaxed))
         cut_wave(l);
     for (size_t i = 0; i < wave->count; i++) {

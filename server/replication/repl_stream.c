@@ -173,9 +173,10 @@ static struct wave wave_at_front(const struct stream *st, size_t *bytes)
 {
     const struct ahead *a = st->ahead;
     struct wave wave = {.words = a->words.words, .requests = a->requests + a->next, .plans = a->plans + a->next, .db = st->a.db};
+    size_t most = txn_wave_commands_max(st->a.x.txn);
 
     *bytes = 0;
-    while (a->next + wave.count < a->count && *bytes <= WAVE_BYTES_MAX &&
+    while (a->next + wave.count < a->count && wave.count < most && *bytes <= WAVE_BYTES_MAX &&
            fits_wave(&wave.requests[wave.count], &wave.plans[wave.count]))
         *bytes += wave.requests[wave.count++].used;
     return wave;

@@ -80,6 +80,11 @@ static size_t overwrite_step(const struct command *command, const struct slice *
     return strcmp(name, "del") == 0 || strcmp(name, "unlink") == 0;
 }
 
+bool read_ahead_overwrites(const struct command *command, const struct slice *argv, size_t argc)
+{
+    return overwrite_step(command, argv, argc) > 0;
+}
+
 bool read_ahead_is_useful(struct executor *x, const struct session *s, const struct command *command, const struct slice *argv,
                           size_t argc)
 {

@@ -12,6 +12,9 @@
 /* Does nothing for a single key. */
 void read_ahead_keys(struct executor *x, const struct session *s, const struct slice *keys, size_t count);
 
+/* Whether the request replaces or deletes its keys whatever they held, as a plain SET does. */
+bool read_ahead_overwrites(const struct command *command, const struct slice *argv, size_t argc);
+
 /* False for a SET, MSET or DEL that can do without the old values of all its keys: reading them ahead would be wasted. */
 bool read_ahead_is_useful(struct executor *x, const struct session *s, const struct command *command, const struct slice *argv,
                           size_t argc);

@@ -1,4 +1,5 @@
 """Replicas keep up when the log is trimmed during their full sync, and when a Redis or Valkey master exceeds a limit of Cairn."""
+import binascii
 import os
 import pathlib
 import time
@@ -10,7 +11,7 @@ from harness.library import shared_library
 from harness.peers import valkey9
 from harness.proxy import Proxy
 from harness.replicas import check_refuses_reads, follow, offset, syncs, wait_caught_up, wait_linked
-from harness.runner import equal, test
+from harness.runner import equal, test, true
 from harness.server import Server, redis, temporary_folder, wait_until
 from harness.snapshots import digest
 from test_migration_overtaken import must
@@ -161,6 +162,30 @@ def _() -> None:
         replica.check_peak("JSON.NUMINCRBY")
         replica.restart(kill=True)
         equal(digest(replica), digest(master))
+
+
+def add_uneven_batch_test(what: str, prepare: tuple[object, ...], change: tuple[object, ...], count: int) -> None:
+    """All long values belong to one apply thread. The others finish their short commands long before it has filled the memory."""
+    @test(f"a replica stays within its memory when one of its apply threads {what}", seconds=300)
+    def _() -> None:
+        names = [f"key{i}" for i in range(8 * count)]
+        long = [name for name in names if binascii.crc_hqx(name.encode(), 0) % 4 == 0][:count]
+        short = [name for name in names if binascii.crc_hqx(name.encode(), 0) % 4 != 0][:count // 2]
+        with Server(enable_debug_command="yes") as master, Watched(repl_apply_threads=4) as replica, master.connect() as c:
+            pour(c, ((prepare[0], key, *prepare[1:]) for key in long))
+            follow(replica, master)
+            replica.pause()
+            pour(c, (words for i, key in enumerate(short) for words in
+                     ((change[0], long[2 * i], *change[1:]), (change[0], long[2 * i + 1], *change[1:]), ("INCR", key))))
+            replica.resume()
+            wait_caught_up(replica, master)
+            replica.check_peak(change[0])
+            true(int(replica.info("replication")["slave_apply_wave_commands"]) > 0, "the apply threads were used")
+            equal(digest(replica), digest(master))
+
+
+add_uneven_batch_test("changes long values on disk", ("JSON.SET", "$", '{"n":1,"text":"%01000000d"}' % 0), ("JSON.NUMINCRBY", "$.n", 1), 110)
+add_uneven_batch_test("makes short strings long", ("SET", "v"), ("SETRANGE", 260000, "v"), 400)
 
 
 def add_stream_test(what: str, *lines: str) -> None:
