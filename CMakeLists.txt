@@ -1,6 +1,6 @@
 # Cairn: one binary, built from rooms. A room is a folder with an explicit list of sources and of the rooms it may use.
 cmake_minimum_required(VERSION 3.25)
-project(cairn VERSION 0.6.14 LANGUAGES C CXX)
+project(cairn VERSION 0.6.15 LANGUAGES C CXX)
 
 set(CMAKE_C_STANDARD 11)
 set(CMAKE_C_EXTENSIONS ON)
