@@ -1,6 +1,9 @@
 # Cairn: one binary, built from rooms. A room is a folder with an explicit list of sources and of the rooms it may use.
 cmake_minimum_required(VERSION 3.25)
-project(cairn VERSION 0.6.15 LANGUAGES C CXX)
+file(STRINGS base/version.h version_line REGEX "define CAIRN_VERSION ")
+string(REGEX MATCH "[0-9.]+" version "${version_line}")
+project(cairn VERSION ${version} LANGUAGES C CXX)
+set_property(DIRECTORY APPEND PROPERTY CMAKE_CONFIGURE_DEPENDS base/version.h)
 
 set(CMAKE_C_STANDARD 11)
 set(CMAKE_C_EXTENSIONS ON)

@@ -26,7 +26,7 @@ target_compile_options(cairn_flags INTERFACE
     $<$<COMPILE_LANGUAGE:C>:-Wall -Wextra $<$<BOOL:${CAIRN_WERROR}>:-Werror> -Wshadow -Wstrict-prototypes -Wmissing-prototypes -Wvla>
     -fno-omit-frame-pointer)
 target_include_directories(cairn_flags INTERFACE ${CMAKE_SOURCE_DIR} ${CMAKE_BINARY_DIR}/generated)
-target_compile_definitions(cairn_flags INTERFACE _GNU_SOURCE CAIRN_VERSION="${PROJECT_VERSION}")
+target_compile_definitions(cairn_flags INTERFACE _GNU_SOURCE)
 if(CAIRN_CHECK_SLOW)
     target_compile_definitions(cairn_flags INTERFACE CAIRN_CHECK_SLOW)
 endif()

@@ -12,6 +12,7 @@
 #include "base/folder.h"
 #include "base/log.h"
 #include "base/syslog.h"
+#include "base/version.h"
 #include "server/allocator.h"
 #include "server/conf/config.h"
 #include "server/files.h"

@@ -1,6 +1,7 @@
 /*
  * cairn_check.c - cairn-check: looks at a node's files while no server has them open. One line of the table per part.
  */
+#include "base/version.h"
 #include "tools/check_log.h"
 #include "tools/check_store.h"
 #include "tools/output.h"

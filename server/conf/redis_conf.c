@@ -11,6 +11,7 @@
 #include <stdlib.h>
 
 #include "base/check.h"
+#include "base/version.h"
 #include "server/conf/shape.h"
 #include "server/conf/text.h"
 

@@ -19,6 +19,7 @@
 
 #include "base/check.h"
 #include "base/log.h"
+#include "base/version.h"
 #include "server/client/peer.h"
 #include "server/conf/config.h"
 #include "server/http/access.h"

@@ -8,6 +8,7 @@
 #include <unistd.h>
 
 #include "base/clock.h"
+#include "base/version.h"
 #include "engine/set/set.h"
 #include "server/client/clients.h"
 #include "server/conf/config.h"

@@ -3,6 +3,7 @@
  */
 #include "tools/snapshot/parts.h"
 
+#include "base/version.h"
 #include "tools/output.h"
 #include "tools/scratch.h"
 

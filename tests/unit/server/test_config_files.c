@@ -1,6 +1,7 @@
 /*
  * test_config_files.c - settings in files: redis.conf and TOML, the command line, REWRITE.
  */
+#include "base/version.h"
 #include "tests/unit/server/config_harness.h"
 #include "tests/unit/suite.h"
 
