@@ -184,7 +184,8 @@ def add_uneven_batch_test(what: str, prepare: tuple[object, ...], change: tuple[
             equal(digest(replica), digest(master))
 
 
-add_uneven_batch_test("changes long values on disk", ("JSON.SET", "$", '{"n":1,"text":"%01000000d"}' % 0), ("JSON.NUMINCRBY", "$.n", 1), 110)
+add_uneven_batch_test("changes long values on disk", ("JSON.SET", "$", '{"n":1,"text":"%01000000d"}' % 0),
+                      ("JSON.NUMINCRBY", "$.n", 1), 110)
 add_uneven_batch_test("makes short strings long", ("SET", "v"), ("SETRANGE", 260000, "v"), 400)
 
 
