@@ -37,6 +37,7 @@ enum {
     OVERFULL_PART = 32,   /* of the budget, by which it is exceeded when eviction does not find enough */
     REST_MS = 1000, /* without a pass */
     LOOK_MS = 20, /* between two looks whether a pass is due */
+    EMPTY_PASS_REST_MS = 5,
     BUSY_LOOK_MS = 100, /* the same while a slot is held for long */
     MEMTABLE_ROW_BYTES = 24, /* what a row takes there beyond its size in a batch */
 };
@@ -331,6 +332,13 @@ static bool may_prune(struct set *s)
     return s->started && s->passes_wanted <= s->passes_done && atomic_load(&s->replaying) == 0 && atomic_load(&s->parcels.count) == 0;
 }
 
+/* The changes of a long transaction make a pass due, but cannot be written before its commit. The commit wakes the writer if need be. */
+static void rest_after_empty_pass(struct set *s)
+{
+    if (s->passes_wanted <= s->passes_done && !s->stopping)
+        (void)thread_wait_until(&s->wake, &s->wake_lock, clock_steady_ms() + EMPTY_PASS_REST_MS);
+}
+
 void *writer_run(void *set)
 {
     struct set *s = set;
@@ -345,7 +353,7 @@ void *writer_run(void *set)
     while (!s->stopping) {
         bool resting = quiet_look(&quiet, s) && idle_ms >= REST_MS;
         bool due, asked;
-        uint64_t wanted;
+        uint64_t wanted, drained;
         msec_t began_ms;
         enum err e;
 
@@ -382,6 +390,7 @@ void *writer_run(void *set)
         asked = wanted > s->passes_done;
         pthread_mutex_unlock(&s->wake_lock);
         kind = asked ? PASS_DURABLE : kind_due(s, kind);
+        drained = atomic_load(&s->drained);
         began_ms = clock_steady_ms();
         e = pass(s, kind, asked);
         prunes_until_ms = 2 * clock_steady_ms() - began_ms;
@@ -393,6 +402,8 @@ void *writer_run(void *set)
         if (wanted > s->passes_done)
             s->passes_done = wanted;
         pthread_cond_broadcast(&s->landed);
+        if (atomic_load(&s->drained) == drained)
+            rest_after_empty_pass(s);
     }
     pthread_mutex_unlock(&s->wake_lock);
     hint_pruner_fini(&pruner);

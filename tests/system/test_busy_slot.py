@@ -108,6 +108,23 @@ def _() -> None:
         check_folder(node)
 
 
+@test("the writer rests while the only changes are those of a long transaction")
+def _() -> None:
+    keys = [f"hash{i}" for i in range(40)]
+    script = """for _, key in ipairs(KEYS) do redis.call('HSET', key, 0, ARGV[1]) redis.call('HGET', key, 1) end
+                redis.log(redis.LOG_WARNING, 'written') while true do end"""
+    with Server(maxmemory="16mb", enable_debug_command="yes", lua_time_limit=600000) as node, node.connect() as c:
+        pour(c, [("HSET", key, *(word for field in range(500) for word in (field, "old"))) for key in keys])
+        pour(c, [("DEBUG", "DRAIN"), ("DEBUG", "EVICT")])
+        c.send("EVAL", script, len(keys), *keys, "v" * 100000)
+        wait_until(lambda: "written" in node.log_tail(20), 30, "the script has written")
+        began, before = time.monotonic(), int(node.info()["set_drains"])
+        wait_until(lambda: int(node.info()["set_drains"]) > before + 20, 30, "the script's changes have made passes due")
+        passes, seconds = int(node.info()["set_drains"]) - before, time.monotonic() - began
+        node.kill()
+        true(passes < 10 + 300 * seconds, f"{passes} passes in {seconds:.2f} seconds")
+
+
 @test("neither MOVE of a large key nor FLUSHDB in a transaction stops the writer during a long command")
 def _() -> None:
     for requests in ([("MOVE", HIGHER, 1)], [("SELECT", 1), ("MULTI",), ("FLUSHDB",), ("EXEC",)]):
