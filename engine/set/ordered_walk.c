@@ -10,6 +10,7 @@
 
 #include "base/check.h"
 #include "engine/key/row.h"
+#include "engine/set/ordered_peek.h"
 #include "engine/set/rows_priv.h"
 #include "engine/set/txn_priv.h"
 
@@ -175,6 +176,23 @@ static enum err next_row(struct txn_cursor *c)
     if (c->touching)
         ordered_join(e, c->place);
     return el != NULL ? give_element(c, el) : ERR_NOT_FOUND;
+}
+
+bool ordered_peek(const struct obj *o, struct slice from, struct slice *name, struct slice *value)
+{
+    const struct elements *e = obj_elements(o);
+    const struct order_entry *entry;
+    struct order_place place;
+
+    if (e == NULL)
+        return false;
+    place = ordered_find(e, from);
+    if ((entry = order_next(e->order, &place, false)) == NULL)
+        return false;
+    entry->element->referenced = 1;
+    *name = element_name(entry->element);
+    *value = element_value(entry->element);
+    return true;
 }
 
 /* ---- The ends of queues. These reads only save time later, so their errors are not reported. ---- */

@@ -101,12 +101,12 @@ enum err stream_delete(struct txn *t, struct obj *o, const struct stream_id *ids
     enum err e;
 
     *removed = 0;
-    for (size_t i = 0; i < count && !txn_has_changes(t); i++) { /* before anything is changed */
+    /* Everything is read before the first change. The spans come first, because a transaction keeps only so much in memory. */
+    for (size_t i = 1; i < count && !txn_has_changes(t); i++)
+        TRY(stream_span_warm(t, o, ids[i]));
+    for (size_t i = 0; i < count && !txn_has_changes(t); i++)
         if ((e = stream_get(t, o, ids[i], &run)) != OK && e != ERR_NOT_FOUND)
             return e;
-        if (e == OK && i > 0)
-            TRY(stream_span_warm(t, o, ids[i]));
-    }
     for (size_t i = 0; i < count; i++) {
         e = stream_get(t, o, ids[i], &run);
         if (e == ERR_NOT_FOUND)

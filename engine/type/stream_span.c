@@ -3,6 +3,7 @@
  */
 #include "engine/type/stream_span.h"
 
+#include "engine/set/ordered_peek.h"
 #include "engine/type/stream_priv.h"
 
 enum {
@@ -43,16 +44,32 @@ static void span_put(struct txn *t, struct obj *o, uint64_t generation, const st
         txn_element_delete(t, o, stream_name_slice(&name));
 }
 
+static bool is_of_generation(struct slice name, const struct stream_name *from)
+{
+    return name.size == from->size && memcmp(name.data, from->bytes, GENERATION_END) == 0;
+}
+
 /* The next span of a walk that was opened at `from`. ERR_NOT_FOUND: its generation has no more. */
 static enum err span_next(struct txn_cursor *c, const struct stream_name *from, struct stream_span *out)
 {
     TRY(txn_cursor_next(c));
-    if (c->name.size != from->size || memcmp(c->name.data, from->bytes, GENERATION_END) != 0)
+    if (!is_of_generation(c->name, from))
         return ERR_NOT_FOUND;
     if (c->value.size != sizeof *out)
         return err_set(ERR_CORRUPT, "a span of a stream has %zu bytes", c->value.size);
     memcpy(out, c->value.data, sizeof *out);
     return OK;
+}
+
+/* Spans do not overlap, so one in memory that contains the ID is the right one. A walk would have to ask the store for earlier ones. */
+static bool span_is_in_memory(const struct obj *o, const struct stream_name *from, struct stream_id id, struct stream_span *out)
+{
+    struct slice name, value;
+
+    if (!ordered_peek(o, stream_name_slice(from), &name, &value) || !is_of_generation(name, from) || value.size != sizeof *out)
+        return false;
+    memcpy(out, value.data, sizeof *out);
+    return stream_id_compare(out->first, id) <= 0;
 }
 
 /* The first closed span that ends at the ID or after it. */
@@ -62,6 +79,8 @@ static enum err span_find(struct txn *t, struct obj *o, uint64_t generation, str
     struct txn_cursor c;
     enum err e;
 
+    if (span_is_in_memory(o, &from, id, out))
+        return OK;
     TRY(txn_ordered(t, o, stream_name_slice(&from), false, &c));
     e = span_next(&c, &from, out);
     txn_cursor_close(&c);
