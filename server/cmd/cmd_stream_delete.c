@@ -12,6 +12,7 @@
 #include "server/cmd/cmd_stream_priv.h"
 
 enum outcome { NO_ID = -1, DELETED = 1, STILL_NEEDED = 2 }; /* the reply for each id */
+enum { QUICK_IDS = 16 }; /* the entries are read between the changes, when a worker can no longer pass the command to the pool */
 
 struct deletion {
     enum stream_refs_rule rule;
@@ -128,6 +129,8 @@ static enum err delete(struct call *c, size_t at, bool acks)
         e = stream_group_find(c->txn, o, c->argv[2], &own);
     if (e != OK)
         return e == ERR_NOT_FOUND ? reply_none(c, d.count) : e;
+    if (d.count > QUICK_IDS && !txn_in_memory(o) && !txn_may_wait(c->txn))
+        return ERR_COLD;
     for (size_t i = 0; i < d.count; i++) {
         struct stream_id id;
 
