@@ -537,3 +537,9 @@ struct element *elements_remember(struct elements *e, uint32_t hash, struct slic
     table_insert(e, el);
     return el;
 }
+
+void elements_remember_absent(struct elements *e, uint32_t hash, struct slice name)
+{
+    check(!e->ordered);
+    elements_remember(e, hash, name, (struct slice){0})->tomb = 1;
+}

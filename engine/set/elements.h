@@ -5,8 +5,8 @@
  *   active   changed since the writer last took the changes: in `changes`, once each
  *   flying   taken by the writer, not settled yet: its bytes stay as they are; a change makes a new element of it
  *
- * A removed element that the store may have stays as a tomb until its removal has landed. While the table is complete,
- * what is not in it does not exist. Which of the three an element is, its generation tells:
+ * A removed element that the store may have stays as a tomb until its removal has landed. A clean tomb notes that the store lacks a
+ * name. While the table is complete, what is not in it does not exist. Which of the three an element is, its generation tells:
  *
  *   0 .. landed: clean      .. generation - 1: flying      == generation: active
  *
@@ -173,6 +173,8 @@ void elements_note(struct elements *e, struct element *el, struct slice value);
 
 /* An element as the store has it, which must not be in the table. */
 struct element *elements_remember(struct elements *e, uint32_t hash, struct slice name, struct slice value);
+/* The same for a name that the store lacks. Not for streams. */
+void elements_remember_absent(struct elements *e, uint32_t hash, struct slice name);
 
 /* The order of a complete sorted set, made if it is not there; and away with it. */
 struct order *elements_order(struct elements *e);

@@ -31,8 +31,8 @@ static void trim_segment(struct elements *e, const struct segment *s, enum eleme
         struct element *el = element_of_cell(s->cells[i]);
 
         if (el != NULL && element_is_given_up(e, el, victims)) {
+            e->complete = e->complete && el->tomb;
             elements_forget(e, el); /* may move another into this cell */
-            e->complete = false;
         } else {
             i++;
         }

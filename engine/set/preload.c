@@ -4,22 +4,32 @@
  * The slots stay locked from the look into their tables until the objects are there, so the records are the current ones. Locks are
  * tried, never waited for. Whatever goes wrong is left to the command, which looks its key up as always.
  *
- * This runs before a command is admitted, so it leaves alone what no command may look at: hidden slots, and everything during replay.
+ * The txn_ functions run before a command is admitted, so they leave alone what no command may look at: hidden slots, and everything
+ * during replay.
  */
-#include "engine/set/set_priv.h"
+#include "engine/set/preload.h"
 
 #include "base/hash.h"
 #include "engine/key/row.h"
 #include "engine/set/key_index.h"
 #include "engine/set/rows_priv.h"
+#include "engine/set/set_priv.h"
+#include "engine/set/weight_priv.h"
 
-enum { ROW_BYTES_MAX = 512 << 10 };
+#include <stdlib.h>
+
+enum {
+    ROW_BYTES_MAX = 512 << 10,
+    BATCHED_MIN = 4,                  /* fewer names are looked up one by one */
+    BATCHED_ELEMENT_BYTES_MAX = 1024, /* on average; a batch holds all its values at once, and asks for no permit */
+    SORTED_MAX = 8192,                /* names that are sorted together */
+};
 
 /* Rows for one call of the store. Their keys lie one after the other in t->row2. */
 struct rows {
     size_t count;
-    size_t whose[TXN_PRELOAD_MAX]; /* of each: its index among the caller's keys or names */
-    struct store_lookup lookups[TXN_PRELOAD_MAX];
+    size_t whose[STORE_LOOKUPS_MAX]; /* of each: its index among the caller's keys or names */
+    struct store_lookup lookups[STORE_LOOKUPS_MAX];
 };
 
 /* Adds t->row. */
@@ -38,13 +48,13 @@ static bool is_kept(const struct store_lookup *lookup)
     return lookup->result == OK && lookup->value.bytes.size <= ROW_BYTES_MAX;
 }
 
-static void rows_look_up(struct txn *t, struct rows *r, struct txn_preloaded *out)
+static void rows_look_up(struct txn *t, struct family *f, struct rows *r, struct txn_preloaded *out)
 {
     if (r->count == 0)
         return;
     for (size_t i = 0, at = 0; i < r->count; at += r->lookups[i++].key.size)
         r->lookups[i].key.data = t->row2.data + at;
-    store_get_near(t->set->store, set_family(t->set, t->space), r->lookups, r->count);
+    store_get_near(t->set->store, f, r->lookups, r->count);
     for (size_t i = 0; i < r->count; i++) {
         out->absent += r->lookups[i].result == ERR_NOT_FOUND;
         out->cold += r->lookups[i].result == ERR_COLD;
@@ -122,7 +132,7 @@ static void load_missing(struct txn *t, const struct wanted *w, size_t count, st
     struct rows r = {0};
 
     add_missing(t, w, count, &r);
-    rows_look_up(t, &r, out);
+    rows_look_up(t, set_family(t->set, t->space), &r, out);
     for (size_t i = 0; i < r.count; i++) {
         const struct wanted *key = &w[r.whose[i]];
         struct obj *o;
@@ -168,7 +178,7 @@ void preload_start_reads(struct txn *t, slot_t number, const struct slice *keys,
         for (; some < TXN_PRELOAD_MAX && at < count; at++)
             w[some++] = (struct wanted){.key = keys[at], .hash = hash_name(keys[at]), .slot = number, .ours = true};
         add_missing(t, w, some, &r);
-        rows_look_up(t, &r, &(struct txn_preloaded){0});
+        rows_look_up(t, set_family(t->set, t->space), &r, &(struct txn_preloaded){0});
         for (size_t i = 0; i < r.count; i++)
             store_value_free(&r.lookups[i].value);
     }
@@ -176,45 +186,62 @@ void preload_start_reads(struct txn *t, slot_t number, const struct slice *keys,
 
 /* ---- Elements ---- */
 
-/* The key's object, if it has elements by name that may be in the store only. */
-static struct obj *find_collection(struct txn *t, slot_t number, struct slice key, struct txn_preloaded *out)
-{
-    struct obj *o = NULL;
+/* An element that a request names. */
+struct named {
+    struct slice name;
+    uint32_t hash;
+};
 
-    if (preload_key(t, number, key, STORE_DISK_ONCE, &o, out) != OK)
-        return NULL;
-    if ((o->state & STATE_TOMB) != 0 || o->form != OBJ_BIG || (obj_rows(o->type) != OBJ_ROWS_NAMED && obj_rows(o->type) != OBJ_ROWS_SCORED))
-        return NULL;
-    return elements_of(o)->complete ? NULL : o;
+/* Whether the object has elements by name that may be in the store only. */
+static bool has_cold_elements(const struct obj *o)
+{
+    return (o->state & STATE_TOMB) == 0 && o->form == OBJ_BIG && !txn_in_memory(o) &&
+           (obj_rows(o->type) == OBJ_ROWS_NAMED || obj_rows(o->type) == OBJ_ROWS_SCORED);
 }
 
-static bool is_repeated(const struct slice *names, size_t i)
+static int by_row(const void *a, const void *b)
 {
-    for (size_t k = 0; k < i; k++)
-        if (slice_equal(names[k], names[i]))
-            return true;
-    return false;
+    const struct named *x = a, *y = b;
+
+    return x->hash != y->hash ? (x->hash > y->hash) - (x->hash < y->hash) : slice_compare(x->name, y->name);
 }
 
-static void load_elements(struct txn *t, struct obj *o, const struct slice *names, size_t count, struct txn_preloaded *out)
+/* Lists the names of which memory knows nothing, in the order of their rows. Returns how many there are. */
+static size_t list_unknown(struct obj *o, const struct slice *names, size_t count, size_t step, struct named *out)
 {
-    uint32_t hashes[TXN_PRELOAD_MAX];
+    size_t unknown = 0;
+
+    for (size_t i = 0; i < count; i++) {
+        out[unknown] = (struct named){names[i * step], hash_name(names[i * step])};
+        unknown += elements_find(elements_of(o), out[unknown].hash, out[unknown].name) == NULL;
+    }
+    qsort(out, unknown, sizeof *out, by_row);
+    return unknown;
+}
+
+/* `list` is a part of what list_unknown gave. A repeated name follows itself there, perhaps from the end of the part before. */
+static void load_elements(struct txn *t, struct obj *o, const struct named *list, size_t count, struct txn_preloaded *out)
+{
+    struct elements *e = obj_elements(o);
     struct rows r = {0};
 
     for (size_t i = 0; i < count; i++) {
-        hashes[i] = hash_name(names[i]);
-        if (elements_find(obj_elements(o), hashes[i], names[i]) != NULL || is_repeated(names, i))
+        if ((i > 0 && by_row(&list[i - 1], &list[i]) == 0) || elements_find(e, list[i].hash, list[i].name) != NULL)
             continue;
-        row_element(&t->row, o->slot, obj_big_get(o).id, hashes[i], names[i]);
+        row_element(&t->row, o->slot, obj_big_get(o).id, list[i].hash, list[i].name);
         rows_add(t, &r, i);
     }
-    rows_look_up(t, &r, out);
+    rows_look_up(t, family_of(t, o), &r, out);
     for (size_t i = 0; i < r.count; i++) {
-        struct slice name = names[r.whose[i]], value = r.lookups[i].value.bytes;
+        const struct named *named = &list[r.whose[i]];
+        struct slice value = r.lookups[i].value.bytes;
 
         if (is_kept(&r.lookups[i])) {
-            elements_remember(obj_elements(o), hashes[r.whose[i]], name, value)->referenced = 1;
-            out->bytes += sizeof(struct element) + name.size + value.size;
+            (void)elements_remember(e, named->hash, named->name, value);
+            out->bytes += sizeof(struct element) + named->name.size + value.size;
+        } else if (r.lookups[i].result == ERR_NOT_FOUND && named->name.size <= ROW_BYTES_MAX) {
+            elements_remember_absent(e, named->hash, named->name);
+            out->bytes += sizeof(struct element) + named->name.size;
         }
         store_value_free(&r.lookups[i].value);
     }
@@ -225,15 +252,67 @@ void txn_preload_elements(struct txn *t, unsigned db, struct slice key, const st
 {
     struct set *s = t->set;
     slot_t number = hash_slot(key);
-    struct obj *o;
+    struct named list[TXN_PRELOAD_MAX];
+    struct obj *o = NULL;
 
     check(count > 0 && count <= TXN_PRELOAD_MAX && t->slot_count == 0);
     out->named += count;
     if (atomic_load(&s->replaying) != 0 || pthread_mutex_trylock(&s->locks[number]) != 0)
         return;
     txn_select(t, db);
-    if (t->space != NULL && !atomic_load(&s->hidden[number]) && (o = find_collection(t, number, key, out)) != NULL)
-        load_elements(t, o, names, count, out);
+    if (t->space != NULL && !atomic_load(&s->hidden[number]) && preload_key(t, number, key, STORE_DISK_ONCE, &o, out) == OK &&
+        has_cold_elements(o))
+        load_elements(t, o, list, list_unknown(o, names, count, 1, list), out);
     pthread_mutex_unlock(&s->locks[number]);
     evict_some(t);
+}
+
+/* ---- Elements, inside a transaction ---- */
+
+/* Returns whether the transaction has room for more. */
+static bool load_in_batches(struct txn *t, struct obj *o, const struct named *list, size_t count)
+{
+    for (size_t at = 0; at < count; at += STORE_LOOKUPS_MAX) {
+        struct txn_preloaded done = {0};
+
+        load_elements(t, o, list + at, count - at < STORE_LOOKUPS_MAX ? count - at : STORE_LOOKUPS_MAX, &done);
+        if (!bounds_may_keep(t, done.bytes) || done.bytes > ROW_BYTES_MAX)
+            return false;
+    }
+    return true;
+}
+
+/* Neighbouring rows share their files, filters and index blocks, so a sorted batch costs a fraction of single look-ups. */
+void preload_named(struct txn *t, struct obj *o, const struct slice *names, size_t count, size_t step)
+{
+    struct named *list;
+    bool has_room = true;
+
+    if (count < BATCHED_MIN || !txn_may_wait(t) || !has_cold_elements(o) || !bounds_may_keep(t, 0) ||
+        weight_bytes(o) > obj_count(o) * BATCHED_ELEMENT_BYTES_MAX)
+        return;
+    list = malloc((count < SORTED_MAX ? count : SORTED_MAX) * sizeof *list);
+    check(list != NULL);
+    for (size_t at = 0; at < count && has_room; at += SORTED_MAX) {
+        size_t unknown = list_unknown(o, names + at * step, count - at < SORTED_MAX ? count - at : SORTED_MAX, step, list);
+
+        has_room = load_in_batches(t, o, list, unknown);
+    }
+    free(list);
+}
+
+enum err preload_element(struct txn *t, struct obj *o, struct slice name)
+{
+    struct slice value;
+    enum err e = txn_element_get(t, o, name, &value);
+    uint32_t hash;
+
+    if (e != ERR_NOT_FOUND || !has_cold_elements(o))
+        return e == ERR_NOT_FOUND ? OK : e;
+    hash = hash_name(name);
+    if (elements_find(obj_elements(o), hash, name) == NULL && bounds_may_keep(t, sizeof(struct element) + name.size)) {
+        elements_remember_absent(obj_elements(o), hash, name);
+        obj_charge(t, o);
+    }
+    return OK;
 }

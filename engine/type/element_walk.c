@@ -4,6 +4,7 @@
 #include "engine/type/element_walk.h"
 
 #include "base/buf.h"
+#include "engine/set/preload.h"
 #include "engine/type/hash_timed.h"
 
 bool element_shown(const struct txn *t, const struct obj *o, struct slice *value)
@@ -123,14 +124,10 @@ void element_shrink(struct txn *t, struct obj *o)
 
 enum err element_warm(struct txn *t, struct obj *o, const struct slice *names, size_t count, size_t step)
 {
-    if (o->form != OBJ_BIG || count < 2 || txn_has_changes(t))
+    if (o->form != OBJ_BIG || count < 2 || txn_in_memory(o))
         return OK;
-    for (size_t i = 0; i < count; i++) {
-        struct slice value;
-        enum err e = txn_element_get(t, o, names[i * step], &value);
-
-        if (e != OK && e != ERR_NOT_FOUND)
-            return e;
-    }
+    preload_named(t, o, names, count, step);
+    for (size_t i = 0; i < count && !txn_has_changes(t); i++)
+        TRY(preload_element(t, o, names[i * step]));
     return OK;
 }

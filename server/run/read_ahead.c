@@ -22,7 +22,7 @@ static bool is_allowed(const struct executor *x, const struct session *s)
     return x->may_wait && s->client != NULL && s->authenticated && !s->is_primary && s->arrival == NULL;
 }
 
-/* An absent key or element is looked up twice for nothing, so stop when most are absent. */
+/* Stops when most are absent: their filters answer without the disk, so the command finds that out faster. */
 static bool pays(const struct txn_preloaded *done)
 {
     return done->named < NAMED_MAX && done->bytes < BYTES_MAX && done->absent <= done->named / 2 + ABSENT_FREE;

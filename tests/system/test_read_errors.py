@@ -75,7 +75,7 @@ def fill_commands(key: str) -> Iterator[Command]:
 COMMANDS = {
     "hashes": """HSET hash @900 a @1 b @70 c @150 d | HMSET hash @1 a @70 b @150 c | HSETNX hash @1 a | HDEL hash @1 @70 @150 @199
         | HINCRBY hash @1 5 | HINCRBYFLOAT hash @1 0.5 | HGETALL hash | HMGET hash @1 @70 @150 | HEXISTS hash @1 | HSTRLEN hash @1
-        | HSCAN hash 0 COUNT 500 | ?HRANDFIELD hash 3 | HGETDEL hash FIELDS 3 @1 @70 @150""",
+        | HSCAN hash 0 COUNT 500 | ?HRANDFIELD hash 3 | HGETDEL hash FIELDS 3 @1 @70 @150 | HDEL hash @1 @900 @70 @1 @150 @901""",
     "hashes with expiring fields": f"""HPEXPIREAT hash {FUTURE_MS} FIELDS 3 @1 @70 @150 | HPEXPIREAT timed 1 FIELDS 3 @1 @70 @150
         | HPEXPIREAT timed {FUTURE_MS + 1} FIELDS 3 @1 @70 @150 | HPERSIST timed FIELDS 3 @2 @70 @150 | HSET timed @1 a @70 b @150 c
         | HDEL timed @1 @70 @150 | HSETEX timed PXAT {FUTURE_MS} FIELDS 3 @1 a @70 b @150 c | HSETEX hash FIELDS 3 @1 a @70 b @150 c
