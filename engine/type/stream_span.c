@@ -117,7 +117,8 @@ enum err stream_span_warm(struct txn *t, struct obj *o, struct stream_id id)
     struct stream_span span;
     enum err e;
 
-    if (txn_in_memory(o) || !open_get(o, &open) || stream_id_compare(id, open.span.first) >= 0)
+    if (txn_in_memory(o) || !open_get(o, &open) || stream_id_compare(id, open.span.first) >= 0 ||
+        stream_id_compare(id, stream_head_get(o).first) < 0)
         return OK;
     e = span_find(t, o, open.generation, id, &span);
     return e == ERR_NOT_FOUND ? OK : e;
