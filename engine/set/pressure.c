@@ -13,6 +13,7 @@
 #include "base/clock.h"
 #include "engine/set/flight.h"
 #include "engine/set/txn_priv.h"
+#include "engine/set/write_delay.h"
 #include "engine/set/writer_priv.h"
 
 enum {
@@ -39,6 +40,8 @@ void pressure_measure(struct set *s, unsigned least_us)
         delay = DELAY_US_MAX;
     if (delay < least_us) /* expiry is behind (keeper.c) */
         delay = least_us;
+    if (delay != 0)
+        atomic_store(&s->exempt_bytes, WRITE_DELAY_EXEMPT_BYTES);
     if (delay != atomic_load_explicit(&s->delay_us, memory_order_relaxed))
         atomic_store(&s->delay_us, delay);
 }
@@ -75,12 +78,18 @@ static bool must_stall(const struct txn *t)
     return atomic_load_explicit(&t->set->dirty_bytes, memory_order_relaxed) > dirty_most(t->set) + extra || awaits_flush(t->set);
 }
 
+/* An edit of a JSON document logs little, but the whole document must be written. Only claimed_bytes shows its size. */
+static size_t written_bytes(const struct txn *t)
+{
+    size_t bytes = t->frame_bytes > t->changed_bytes ? t->frame_bytes : t->changed_bytes;
+
+    return bytes > t->claimed_bytes ? bytes : t->claimed_bytes;
+}
+
 /* The wait is limited, because a long script may hold up the writer. A large change waits longer, or a slow disk would fill the memory. */
 static size_t stall_ms_max(const struct txn *t)
 {
-    size_t bytes = t->frame_bytes > t->changed_bytes ? t->frame_bytes : t->changed_bytes;
-    /* An edit of a JSON document logs little, but the whole document must be written. Only claimed_bytes shows its size. */
-    size_t ms = STALL_MS + (bytes > t->claimed_bytes ? bytes : t->claimed_bytes) / STALL_BYTES_PER_MS;
+    size_t ms = STALL_MS + written_bytes(t) / STALL_BYTES_PER_MS;
 
     return ms < STALL_MS_MAX ? ms : STALL_MS_MAX;
 }
@@ -102,15 +111,31 @@ static unsigned elements_delay_us(const struct txn *t)
     return us / 1000 < STALL_MS_MAX ? (unsigned)us : STALL_MS_MAX * 1000;
 }
 
+static void delay_write(struct txn *t, unsigned unit_us)
+{
+    struct set *s = t->set;
+    unsigned delay = write_delay_us(unit_us, (struct write_size){written_bytes(t), t->changed_count}, &s->exempt_bytes);
+
+    delay = (delay + elements_delay_us(t)) / (t->options.follow ? FOLLOW_PART : 1);
+    if (delay == 0)
+        return;
+    atomic_fetch_add_explicit(&s->delayed, 1, memory_order_relaxed);
+    t->owed_us += delay;
+    if (t->owed_us >= NAP_US_MIN) {
+        clock_nap_us(t->owed_us);
+        t->owed_us = 0;
+    }
+}
+
 void pressure_wait(struct txn *t)
 {
     struct set *s = t->set;
-    unsigned delay = atomic_load_explicit(&s->delay_us, memory_order_relaxed) + elements_delay_us(t);
+    unsigned unit_us = atomic_load_explicit(&s->delay_us, memory_order_relaxed);
     bool full = is_full(s);
 
     if (t->changed_count > 0 && atomic_load_explicit(&s->elements_changed, memory_order_relaxed) > 0)
         atomic_fetch_add_explicit(&s->elements_changed, t->changed_count, memory_order_relaxed);
-    if (__builtin_expect(delay == 0 && !full, 1))
+    if (__builtin_expect(unit_us == 0 && elements_delay_us(t) == 0 && !full, 1))
         return;
     if (full)
         set_wake_writer(s);
@@ -118,16 +143,8 @@ void pressure_wait(struct txn *t)
         atomic_store(&s->pressed, true);
     if (!t->options.may_wait)
         return;
-    if (t->options.follow)
-        delay /= FOLLOW_PART;
-    if (delay > 0 && t != s->keeper_txn && t != s->evictor_txn) { /* they make room */
-        atomic_fetch_add_explicit(&s->delayed, 1, memory_order_relaxed);
-        t->owed_us += delay;
-        if (t->owed_us >= NAP_US_MIN) {
-            clock_nap_us(t->owed_us);
-            t->owed_us = 0;
-        }
-    }
+    if (t != s->keeper_txn && t != s->evictor_txn) /* they make room */
+        delay_write(t, unit_us);
     for (size_t i = 0; i < stall_ms_max(t) && must_stall(t); i++) {
         atomic_fetch_add_explicit(&s->stalls, 1, memory_order_relaxed);
         clock_nap_ms(1);

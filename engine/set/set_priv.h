@@ -129,7 +129,8 @@ struct set {
     atomic_uint_fast64_t frame_bytes_max; /* 0: FRAME_LIMIT_BYTES */
     _Atomic msec_t expire_hold_ms; /* no expiry before it */
     atomic_bool pressed;           /* writers should wait: pressure.c */
-    atomic_uint delay_us;          /* of each change, while compaction is behind */
+    atomic_uint delay_us;          /* of a small change, while compaction is behind */
+    atomic_size_t exempt_bytes;    /* that may still be written without that delay, until it is next measured (write_delay.h) */
     atomic_uint element_delay_us; /* the same for each changed element, while the reaper is behind */
     atomic_uint_fast64_t elements_changed; /* 1 + how many were changed since the reaper fell behind; 0: it is not behind */
     atomic_bool still[SLOTS];      /* no key of the slot goes because of its time: set_still */
