@@ -37,8 +37,8 @@ enum {
     OVERFULL_PART = 32,   /* of the budget, by which it is exceeded when eviction does not find enough */
     REST_MS = 1000, /* without a pass */
     LOOK_MS = 20, /* between two looks whether a pass is due */
-    EMPTY_PASS_REST_MS = 5,
     BUSY_LOOK_MS = 100, /* the same while a slot is held for long */
+    EMPTY_PASS_REST_MS = 5,
     MEMTABLE_ROW_BYTES = 24, /* what a row takes there beyond its size in a batch */
 };
 
