@@ -15,7 +15,10 @@ static bool is_exempt(size_t bytes, atomic_size_t *exempt_bytes)
 {
     size_t left = atomic_load_explicit(exempt_bytes, memory_order_relaxed), cost = bytes > EXEMPT_BYTES_MIN ? bytes : EXEMPT_BYTES_MIN;
 
-    return cost <= left && atomic_compare_exchange_strong(exempt_bytes, &left, left - cost);
+    while (cost <= left)
+        if (atomic_compare_exchange_weak(exempt_bytes, &left, left - cost))
+            return true;
+    return false;
 }
 
 unsigned write_delay_us(unsigned unit_us, struct write_size size, atomic_size_t *exempt_bytes)
