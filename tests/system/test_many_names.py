@@ -94,6 +94,17 @@ def _() -> None:
         equal((c.must("ZADD", "zset", -1, 1, -2, 3), c.must("ZRANK", "zset", 1), c.must("ZCARD", "zset")), (2, 1, len(present) + 2))
 
 
+@test("names that were looked up in vain are not migrated, copied or renamed with their collection")
+def _() -> None:
+    present, missing = list(range(0, 2000, 2)), list(range(1, 6000, 2))
+    with cairn() as source, cairn() as target, source.connect() as c, target.connect() as on_target:
+        pour(c, [("SADD", "set", *present), *COOL, ("SREM", "set", *missing), ("COPY", "set", "copy"), ("RENAME", "set", "renamed"),
+                 ("MIGRATE", "127.0.0.1", target.port, "renamed", 0, 30000, "COPY")])
+        for connection, key in ((c, "copy"), (c, "renamed"), (on_target, "renamed")):
+            equal(sorted(map(int, connection.must("SMEMBERS", key))), present, key)
+            equal(connection.must("SADD", key, *present, *missing), len(missing), key)
+
+
 @test("the elements of a moved key are found in batches before its rows are copied")
 def _() -> None:
     names = list(range(40000))
