@@ -206,7 +206,7 @@ static int by_row(const void *a, const void *b)
     return x->hash != y->hash ? (x->hash > y->hash) - (x->hash < y->hash) : slice_compare(x->name, y->name);
 }
 
-/* Lists the names of which memory knows nothing, in the order of their rows. Returns how many there are. */
+/* Lists the names that are not in the object's table, in the order of their rows. Returns how many there are. */
 static size_t list_unknown(struct obj *o, const struct slice *names, size_t count, size_t step, struct named *out)
 {
     size_t unknown = 0;
@@ -219,7 +219,7 @@ static size_t list_unknown(struct obj *o, const struct slice *names, size_t coun
     return unknown;
 }
 
-/* `list` is a part of what list_unknown gave. A repeated name follows itself there, perhaps from the end of the part before. */
+/* `list` is sorted, so duplicates are adjacent. An earlier batch may have loaded a name already. */
 static void load_elements(struct txn *t, struct obj *o, const struct named *list, size_t count, struct txn_preloaded *out)
 {
     struct elements *e = obj_elements(o);

@@ -12,7 +12,8 @@
 #include "server/cmd/cmd_stream_priv.h"
 
 enum outcome { NO_ID = -1, DELETED = 1, STILL_NEEDED = 2 }; /* the reply for each id */
-enum { QUICK_IDS = 16 }; /* the entries are read between the changes, when a worker can no longer pass the command to the pool */
+/* A command with more IDs runs in the pool, because a worker cannot pass it on once it has deleted the first entry. */
+enum { QUICK_IDS = 16 };
 
 struct deletion {
     enum stream_refs_rule rule;

@@ -138,7 +138,7 @@ const struct metric metrics_own[] = {
     C("set_drains", "set_drains", 1, "Flushes of changed keys to the database."),
     C("set_drained_objects", "set_drained_objects", 1, "Changed keys flushed to the database."),
     C("write_stalls_seconds", "set_stalls", MS, "Time for which writes were stalled because the disk could not keep up."),
-    G("write_delay_seconds", "set_write_delay_usec", US, "Current delay of each write because compaction is behind."),
+    G("write_delay_seconds", "set_write_delay_usec", US, "Current delay of a small write because compaction is behind."),
     C("delayed_writes", "set_delayed_writes", 1, "Writes that were delayed because compaction was behind."),
     C("permit_waits", "set_permit_waits", 1, "Large commands that were queued for their turn."),
     G("spool_file_bytes", "spool_file_bytes", 1, "Size of the temporary files that hold what does not fit into memory."),
