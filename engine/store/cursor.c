@@ -53,6 +53,8 @@ enum err cursor_open(struct store *s, struct family *f, enum store_tier tier, st
         rocksdb_readoptions_set_fill_cache(c->read, metadata_needs_cache(s));
     if (tier == STORE_CACHED)
         rocksdb_readoptions_set_max_skippable_internal_keys(c->read, DELETED_QUICK_MAX);
+    /* Otherwise cursor_close, which often runs with slots locked, would delete the files that compactions have replaced meanwhile. */
+    rocksdb_readoptions_set_background_purge_on_iterator_cleanup(c->read, 1);
     rocksdb_readoptions_set_iterate_lower_bound(c->read, (const char *)c->lower.data, c->lower.size);
     rocksdb_readoptions_set_iterate_upper_bound(c->read, (const char *)c->upper.data, c->upper.size);
     c->store = s;

@@ -3,16 +3,33 @@
  */
 #include "tests/unit/suite.h"
 
+#include "base/clock.h"
 #include "base/rng.h"
 #include "engine/key/row.h"
 #include "engine/store/compaction.h"
 #include "engine/store/store.h"
+
+#include <fcntl.h>
+#include <stdatomic.h>
+#include <unistd.h>
 
 enum { UID = 1, FILES = 16, ROWS = 4096, VALUE_BYTES = 400, FILE_BYTES = ROWS / FILES * VALUE_BYTES, KEPT_EVERY = 64 };
 
 static char dir[64];
 static struct store *store;
 static struct buf key;
+static atomic_uint files_deleted;
+static _Thread_local unsigned files_deleted_here;
+
+/* Stands in for the C library's function, also in RocksDB, and counts the sorted files. */
+int unlink(const char *name)
+{
+    if (strstr(name, ".sst") != NULL) {
+        files_deleted_here++;
+        atomic_fetch_add(&files_deleted, 1);
+    }
+    return unlinkat(AT_FDCWD, name, 0);
+}
 
 static struct slice key_of(unsigned row)
 {
@@ -114,6 +131,22 @@ START_TEST(compaction__leaves_the_files_of_other_ranges_alone)
 }
 END_TEST
 
+START_TEST(compaction__files_that_a_cursor_has_kept_are_deleted_in_the_background)
+{
+    struct cursor *c = NULL;
+    unsigned before;
+
+    ck_assert_int_eq(cursor_open(store, store_family(store, UID), STORE_DISK, SLICE_LITERAL("\0"), SLICE_LITERAL("\xff"), &c), OK);
+    (void)compact(COMPACTION_RANGES);
+    before = atomic_load(&files_deleted);
+    files_deleted_here = 0;
+    cursor_close(c);
+    ck_assert_uint_eq(files_deleted_here, 0);
+    while (atomic_load(&files_deleted) < before + FILES) /* until the test's time limit */
+        clock_nap_ms(1);
+}
+END_TEST
+
 int main(void)
 {
     TCase *tests = tcase_create("all");
@@ -121,5 +154,6 @@ int main(void)
     tcase_add_checked_fixture(tests, setup, teardown);
     tcase_add_test(tests, compaction__frees_all_deleted_rows_in_steps_of_a_few_files);
     tcase_add_test(tests, compaction__leaves_the_files_of_other_ranges_alone);
+    tcase_add_test(tests, compaction__files_that_a_cursor_has_kept_are_deleted_in_the_background);
     return suite_run("compaction", tests);
 }
