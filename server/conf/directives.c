@@ -206,7 +206,8 @@ const struct option option_table[] = {
       "The most keys that a former master fetches to undo its lost writes, instead of taking a full sync. 0 disables rewinds."),
     B("replica-serve-stale-data", "slave-serve-stale-data", 0, "yes", "Let a replica answer reads while its link to the master is down."),
     B("replica-skip-unapplied", NULL, 0, "no",
-      "Skip and acknowledge a write from the master that this replica cannot apply. With `no`, replication stops there."),
+      "Skip and acknowledge a write from the master that this replica cannot apply. With `no`, replication stops there. `yes` also allows "
+      "promoting a replica that lacks a change."),
     B("replica-follow-empty-master", NULL, 0, "no", "Let a replica discard its data when its master has lost data, as Redis does."),
     B("replica-read-only", "slave-read-only", 0, "yes",
       "Replicas are always read-only. `no` is accepted only in a cluster, where it changes nothing."),

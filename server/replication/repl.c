@@ -25,6 +25,7 @@
 #include "server/replication/repl_ledger.h"
 #include "server/replication/repl_priv.h"
 #include "server/replication/repl_rewind.h"
+#include "server/replication/repl_unapplied.h"
 #include "server/replication/repl_verify.h"
 #include "server/run/facts.h"
 #include "server/run/gate.h"
@@ -276,8 +277,12 @@ static enum err history_open(struct repl *r, bool lossless)
     atomic_store(&r->restarted, was_replica && wal_tail(r->wal) > 0);
     if (has_primary || (was_replica && node_is_cluster(r->node)))
         return repl_role_follow(r);
-    if (was_replica)
+    if (was_replica) {
+        repl_unapplied_start(r);
+        if ((e = repl_unapplied_check_promotion(r)) != OK)
+            return err_context(e, "cannot start without replicaof");
         return repl_role_lead(r);
+    }
     if (!lossless && wal_tail(r->wal) > 0) {
         check(getrandom(&random, sizeof random, 0) == sizeof random);
         e = wal_history_fork(r->wal, random);

@@ -25,6 +25,7 @@
 #include "server/conf/config.h"
 #include "server/node/commit_gate.h"
 #include "server/replication/repl_priv.h"
+#include "server/replication/repl_unapplied.h"
 #include "server/run/call.h"
 
 enum { FAILOVER_PAUSE_MS = 24 * 3600 * 1000, FAILOVER_RETRY_MS = 5000 };
@@ -72,6 +73,7 @@ enum err repl_role_lead(struct repl *r)
     set_follow(node_set(r->node), false);
     node_set_replica(r->node, false);
     atomic_store(&r->whole, true);
+    atomic_store(&r->lacks_change, false); /* it belonged to the former history */
     repl_drop_replicas(r); /* they come again and hear of the new history */
     return OK;
 }
@@ -169,6 +171,15 @@ int repl_master_address(struct repl *r, char host[REPL_HOST_MAX])
     return port;
 }
 
+/*
+ * Under role_lock. Commands ask before they stop the link, so that a refusal does not interrupt the full sync. A master that hands over
+ * may always take its role back.
+ */
+static enum err check_may_lead(struct repl *r)
+{
+    return node_is_replica(r->node) && !repl_is_failing_over(r) ? repl_unapplied_check_promotion(r) : OK;
+}
+
 /* Under role_lock. After a failure the node follows its master as before. */
 static enum err lead(struct repl *r)
 {
@@ -179,7 +190,7 @@ static enum err lead(struct repl *r)
     if (!node_is_replica(r->node))
         return OK;
     aim(r, "", 0, false);
-    if ((e = repl_role_lead(r)) != OK) {
+    if ((e = check_may_lead(r)) != OK || (e = repl_role_lead(r)) != OK) { /* the link may have skipped a change just now */
         aim(r, host, port, atomic_load(&r->failover_state) == FAILOVER_RUNS);
         return e;
     }
@@ -218,7 +229,7 @@ enum err repl_role_reset(struct repl *r)
     enum err e;
 
     pthread_mutex_lock(&r->role_lock);
-    if ((e = reset(r)) == OK && repl_is_failing_over(r))
+    if ((e = check_may_lead(r)) == OK && (e = reset(r)) == OK && repl_is_failing_over(r))
         failover_end(r);
     pthread_mutex_unlock(&r->role_lock);
     return e;
@@ -229,7 +240,7 @@ enum err repl_become_primary(struct repl *r)
     enum err e;
 
     pthread_mutex_lock(&r->role_lock);
-    if ((e = check_not_failing_over(r)) == OK)
+    if ((e = check_not_failing_over(r)) == OK && (e = check_may_lead(r)) == OK)
         e = is_synchronous_pair(r) && commit_gate_mode(r->sync->gate) != COMMIT_MASTER ? reset(r) : lead(r);
     pthread_mutex_unlock(&r->role_lock);
     return e;
@@ -491,7 +502,7 @@ void repl_failover_tick(struct repl *r, msec_t now_ms)
 enum err repl_take_over(struct repl *r, struct call *c, struct slice replid)
 {
     struct history h;
-    enum err e = OK;
+    enum err e;
 
     if (!node_is_replica(r->node))
         return reply_error(c, "ERR PSYNC FAILOVER can't be sent to a master.");
@@ -501,7 +512,7 @@ enum err repl_take_over(struct repl *r, struct call *c, struct slice replid)
     if (node_is_cluster(r->node) && atomic_load(&r->sync->on))
         return reply_error(c, "ERR PSYNC FAILOVER is not allowed in a synchronous shard. Use CLUSTER FAILOVER instead.");
     pthread_mutex_lock(&r->role_lock);
-    if (is_synchronous_pair(r))
+    if ((e = check_may_lead(r)) == OK && is_synchronous_pair(r))
         e = repl_pair_take_over(r->sync->pair);
     if (e == OK)
         e = lead(r);

@@ -18,6 +18,7 @@
 #include "persistence/marker.h"
 #include "persistence/vfs.h"
 #include "server/conf/config.h"
+#include "server/replication/repl_damage.h"
 #include "server/replication/repl_priv.h"
 #include "server/replication/repl_rewind.h"
 
@@ -89,6 +90,14 @@ void repl_unapplied_note_too_large(struct repl *r)
 bool repl_lacks_change(struct repl *r)
 {
     return atomic_load_explicit(&r->lacks_change, memory_order_relaxed) && node_is_replica(r->node);
+}
+
+enum err repl_unapplied_check_promotion(struct repl *r)
+{
+    if (node_is_cluster(r->node) || skips(r) || (!atomic_load(&r->lacks_change) && !repl_damage_has_skipped(r)))
+        return OK;
+    return err_set(ERR_INVALID, "this replica lacks a change of its master, so some keys may be outdated or partly changed. Let it take a "
+                                "full sync, or set replica-skip-unapplied yes to make it a master as it is");
 }
 
 enum err repl_unapplied_replaced(struct repl *r)

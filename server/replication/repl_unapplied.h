@@ -21,6 +21,12 @@ void repl_unapplied_start(struct repl *r);
 /* A full sync has replaced the data. */
 enum err repl_unapplied_replaced(struct repl *r) WARN_UNUSED;
 
+/*
+ * ERR_INVALID, with the text for operators: the data lacks a change, so the node must not become a master unless replica-skip-unapplied
+ * allows it. In a cluster the election decides that instead. Any thread.
+ */
+enum err repl_unapplied_check_promotion(struct repl *r) WARN_UNUSED;
+
 /* ERR_INVALID, with the text for operators: the node must neither acknowledge nor continue its master's stream. For the link thread. */
 enum err repl_unapplied_check(struct repl *r) WARN_UNUSED;
 

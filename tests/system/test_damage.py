@@ -14,7 +14,7 @@ from harness.cluster import Cluster
 from harness.library import shared_library
 from harness.one_shard import make_shard
 from harness.proxy import Proxy
-from harness.replicas import Writer, check_refuses_reads, follow, wait_caught_up, wait_linked
+from harness.replicas import Writer, check_promoted_only_on_demand, check_refuses_reads, follow, wait_caught_up, wait_linked
 from harness.resp import plain
 from harness.runner import equal, test, true
 from harness.seed import seed
@@ -348,7 +348,7 @@ def _() -> None:
         wait_whole(first, second)
 
 
-@test("a replica that has skipped a change refuses reads and is not ready until its full sync, also after a restart")
+@test("a replica that has skipped a change refuses reads and promotion and is not ready until its full sync, also after a restart")
 def _() -> None:
     with Server(**OPTIONS) as master, Server(replicaof=["127.0.0.1", master.port], **http.with_port(**OPTIONS)) as replica:
         wait_linked(replica)
@@ -366,6 +366,11 @@ def _() -> None:
         check_refuses_reads(replica, "key7")
         equal(http.get(replica, "/health/ready"), (503, "syncing\n"))
         check_refuses_reads(replica.restart(kill=True), "key7")
+        wait_caught_up(replica, master)
+        must(master, "FAILOVER")
+        wait_until(lambda: "failover_refused" in master.log_tail(), 30, "the replica refuses to take over")
+        wait_field(master, "role", "master")
+        check_promoted_only_on_demand(replica)
 
 
 @test("a damaged replica is not erased by a master that has lost its disk")

@@ -10,7 +10,7 @@ from harness.in_sync import ask
 from harness.library import shared_library
 from harness.peers import valkey9
 from harness.proxy import Proxy
-from harness.replicas import check_refuses_reads, follow, offset, syncs, wait_caught_up, wait_linked
+from harness.replicas import check_promoted_only_on_demand, check_refuses_reads, follow, offset, syncs, wait_caught_up, wait_linked
 from harness.runner import equal, test, true
 from harness.server import Server, redis, temporary_folder, wait_until
 from harness.snapshots import digest
@@ -111,6 +111,38 @@ def _() -> None:
             wait_linked(node)
             equal([must(node, "SCARD", "result"), must(node, "EXISTS", "source")], [20000, 0])
             equal([syncs(master)[1], os.path.exists(node.folder + "/needs-full-sync")], [0, False])
+
+
+def give_up_halfway(master: Server, node: Server) -> None:
+    """Leaves the replica with only the first write of a transaction, and without a full sync."""
+    with master.connect() as c:
+        c.must("SADD", "source", *("%0100d" % i for i in range(20000)))
+        follow(node, master)
+        must(node, "DEBUG", "FRAME-LIMIT", 1100000)
+        c.must("CONFIG", "SET", "repl-diskless-sync-delay", 3600)
+        c.pipeline([("MULTI",), ("SET", "first", 1), ("SUNIONSTORE", "result", "source"), ("SET", "last", 1), ("EXEC",)])
+    wait_until(lambda: node.info("replication")["master_link_status"] == "down", 30, "the replica gives up")
+
+
+@test("a replica with half of a transaction is promoted only if replica-skip-unapplied allows it")
+def _() -> None:
+    with redis(repl_diskless_sync_delay=0) as master, Server(enable_debug_command="yes") as node:
+        give_up_halfway(master, node)
+        check_promoted_only_on_demand(node)
+        equal(must(node.restart(kill=True), "MGET", "first", "last"), [b"1", None])
+
+
+@test("a replica with half of a transaction starts as a master only if replica-skip-unapplied allows it")
+def _() -> None:
+    with redis(repl_diskless_sync_delay=0) as master, Server(enable_debug_command="yes") as node:
+        give_up_halfway(master, node)
+        node.kill()
+        for _attempt in range(2):
+            node.spawn()
+            equal(node.wait_end(), 1)
+            true("cannot start without replicaof: this replica lacks a change" in node.log_tail(2), node.log_tail())
+        node.options["replica_skip_unapplied"] = "yes"
+        equal([node.start().info("replication")["role"], must(node, "MGET", "first", "last")], ["master", [b"1", None]])
 
 
 @test("a transaction of a Redis master that reads or changes many long values stays within the replica's memory", seconds=300)

@@ -127,3 +127,14 @@ def check_refuses_reads(replica: Server, key: str) -> None:
             kind, text = c.command(*words)
             true(kind == "-" and text.startswith(b"MASTERDOWN This replica lacks a change"), f"{words[0]} has answered {text!r}")
         equal([reply[0] for reply in c.pipeline([("MULTI",), ("GET", key), ("EXEC",), ("PING",)])], ["+", "-", "-", "+"])
+
+
+def check_promoted_only_on_demand(replica: Server) -> None:
+    """The replica lacks a change of its master. It is a master afterwards."""
+    with replica.connect() as c:
+        kind, text = c.command("REPLICAOF", "NO", "ONE")
+        true(kind == "-" and b"this replica lacks a change" in text, f"REPLICAOF NO ONE has answered {text!r}")
+        equal([replica.info("replication")[name] for name in ("role", "slave_priority")], ["slave", "0"])
+        c.must("CONFIG", "SET", "replica-skip-unapplied", "yes")
+        c.must("REPLICAOF", "NO", "ONE")
+        equal(replica.info("replication")["role"], "master")
