@@ -222,6 +222,11 @@ enum key_state key_index_find(struct set *s, const struct slot *slot, struct sli
     return has_all(slot) ? KEY_ABSENT : KEY_UNKNOWN;
 }
 
+bool key_index_is_plain_string(const struct fingerprint *f)
+{
+    return (f->facts & FACTS_SIZE) != 0;
+}
+
 bool key_index_excludes(struct set *s, const struct slot *slot, struct slice key)
 {
     struct fingerprint f;
@@ -274,7 +279,7 @@ static enum key_state state_for_overwrite(struct txn *t, const struct slot *slot
         state = KEY_UNKNOWN;
     if (state == KEY_UNKNOWN)
         atomic_fetch_add_explicit(&s->key_index.misses, 1, memory_order_relaxed);
-    if (state == KEY_COLD && ((f->facts & FACTS_SIZE) == 0 || ((f->facts & FACTS_EXPIRES) != 0 && needs_expiry_time(t, slot, key))))
+    if (state == KEY_COLD && (!key_index_is_plain_string(f) || ((f->facts & FACTS_EXPIRES) != 0 && needs_expiry_time(t, slot, key))))
         return KEY_UNKNOWN;
     return state;
 }

@@ -80,7 +80,7 @@ void txn_start(struct txn *t, const struct txn_options *options)
     if (atomic_load_explicit(&t->set->following, memory_order_relaxed)) /* the primary says when a key goes */
         t->options.keep_expired = true;
     t->stream = (struct slice){0};
-    t->changed = t->command_changed = t->lent = t->is_surplus = t->recalled = false;
+    t->changed = t->command_changed = t->loaded_late = t->lent = t->is_surplus = t->recalled = false;
     t->touched_count = t->unbound = t->effect_count = t->command_effects = 0;
     t->frame_effects = t->frame_touched = t->frame_count = 0;
     t->text.size = t->translated.size = 0;
@@ -317,6 +317,7 @@ static enum err find(struct txn *t, slot_t number, uint32_t hash, struct slice k
             return ERR_NOT_FOUND;
         TRY(load(t, number, hash, key, &o));
         load_admit(t, o);
+        t->loaded_late |= t->changed || t->roams;
         TRY(bounds_loaded(t, o));
     }
     if (__builtin_expect(o->marks & OBJ_MARK_INCOMPLETE, 0) && !(o->state & STATE_TOMB) && !t->options.replay && !expired(t, o))
@@ -325,6 +326,11 @@ static enum err find(struct txn *t, slot_t number, uint32_t hash, struct slice k
         move_found(t, o);
     *out = o;
     return OK;
+}
+
+enum err lookup_key(struct txn *t, struct slice key, struct obj **out)
+{
+    return find(t, txn_slot(t, key), txn_hash(t, key), key, out);
 }
 
 static enum err find_live(struct txn *t, struct slice key, enum obj_type type, struct obj **out)

@@ -69,6 +69,7 @@ struct txn {
     bool open;
     bool changed; /* since txn_begin */
     bool command_changed;
+    bool loaded_late; /* txn_has_loaded_late */
     bool gate_held;
     uint8_t permit, permit_wanted; /* enum permit: the one that it holds, and the one for which it was deferred */
     bool is_surplus;               /* it found no permit free, and has waited with its slots locked or gone ahead */
@@ -228,6 +229,8 @@ static inline uint32_t txn_hash(const struct txn *t, struct slice key)
 /* txn.c: how far a look-up in the store may go; ERR_COLD: it is left to a thread that may wait. once: the caller keeps the value */
 enum err lookup_tier(struct txn *t, bool once, enum store_tier *out) WARN_UNUSED;
 enum err lookup_ended(struct txn *t, enum store_tier tier, enum err e); /* returns e */
+/* The key's object, even if it is a tombstone or has expired. It is loaded if need be. */
+enum err lookup_key(struct txn *t, struct slice key, struct obj **out) WARN_UNUSED;
 
 /* bounds.c */
 bool bounds_may_keep(struct txn *t, size_t bytes); /* counts what was read from the store; false: do not cache it */

@@ -20,6 +20,7 @@
 #include "server/client/monitor.h"
 #include "server/conf/config.h"
 #include "server/node/node_priv.h"
+#include "server/run/after_write.h"
 #include "server/run/busy.h"
 #include "server/run/errors.h"
 #include "server/run/execute_priv.h"
@@ -76,6 +77,7 @@ static struct exec exec_plan(struct executor *x, const struct session *s)
                         .inside = m->count};
 
     plan.options.yields = true;
+    plan.options.near = x->near;
     for (size_t i = 0; i < m->count; i++) {
         const struct command *c = m->commands[i].command;
         enum inside needs = INSIDE_KEYS;
@@ -192,23 +194,42 @@ static enum err check_long_read(struct executor *x, uint64_t began_ns, bool is_m
     return recall_check(x->txn);
 }
 
+/* Before the first write on a worker, which is the command at `index`. ERR_COLD: the later ones would keep it waiting for the disk. */
+static enum err check_after_write(struct executor *x, const struct multi *m, size_t index, size_t end)
+{
+    struct after_write later = {0};
+
+    for (size_t i = index + 1; i < end; i++)
+        TRY(after_write_add(&later, x, m->commands[i].command, words_of(x, m, i), m->commands[i].argc));
+    return OK;
+}
+
 static enum err run_inside(struct executor *x, struct call *c, struct exec *plan)
 {
     struct session *s = c->session;
     struct multi *m = &s->multi;
     uint64_t began_ns = stats_clock_ns();
     unsigned db = s->db;
+    bool is_checked = false;
 
     if (plan->options.permits.writes)
         TRY(txn_permit(x->txn, m->bytes.size));
     (void)reply_array(c, m->count);
     for (size_t i = 0; i < plan->inside; i++) {
         const struct multi_command *queued = &m->commands[i];
-        const struct slice *argv = words_of(x, m, i);
+        const struct slice *argv;
         struct buf *out = c->reply->out;
         enum err e;
 
         txn_select(x->txn, s->db);
+        if (!is_checked && queued->may_write && !txn_may_wait(x->txn)) {
+            is_checked = true;
+            if (check_after_write(x, m, i, plan->inside) != OK) {
+                s->db = db;
+                return ERR_COLD;
+            }
+        }
+        argv = words_of(x, m, i);
         if (plan->configures) /* it holds the settings' lock, so any change is its own */
             txn_refresh_string_max(x->txn);
         if (!is_permitted(c, queued, argv))

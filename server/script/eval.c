@@ -128,17 +128,14 @@ enum err script_eval(struct call *c, bool by_sha, bool read_only)
     struct interpreter *it = interpreter_of(c->executor);
     const struct compiled *compiled = NULL;
     struct run run = {.call = c, .protocol = 2};
-    struct script *script;
     char name[SCRIPT_SHA + 1];
     size_t keys = 0;
-    enum err e;
 
     TRY(script_count_keys(c, &keys));
     TRY(script_monitor(c));
     TRY(find(c, it, by_sha, &compiled));
     TRY(script_check_flags(c, compiled->flags, read_only));
-    if (!txn_may_wait(c->txn) && !is_trusted(&compiled->script->quick, compiled->loops))
-        return ERR_COLD;
+    TRY(habits_check_start(&run, &compiled->script->habits, compiled->loops));
     run.reach = compiled->reach;
     run.flags = compiled->flags;
     TRY(run_prepare(&run, keys));
@@ -147,15 +144,7 @@ enum err script_eval(struct call *c, bool by_sha, bool read_only)
     run.read_only = read_only || (compiled->flags & SCRIPT_NO_WRITES) != 0;
     sandbox_set_arguments(it, c->argv + 3, c->argc - 3, keys);
     lua_rawgeti(it->lua, LUA_REGISTRYINDEX, compiled->function);
-    if (!compiled->loops)
-        return run_function(it, &run, 0);
-    run.is_timed = true;
-    script = compiled->script;
-    atomic_fetch_add_explicit(&script->references, 1, memory_order_relaxed);
-    e = run_function(it, &run, 0);
-    note_time(&script->quick, run.is_slow);
-    script_unref(script);
-    return e;
+    return run_function(it, &run, 0);
 }
 
 enum err script_load(struct call *c, struct slice body)

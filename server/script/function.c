@@ -143,6 +143,12 @@ static enum err count_keys(struct call *c, size_t *out)
     return OK;
 }
 
+/* Sets hand out their functions as constants, but the habits change. */
+static struct habits *habits_of(const struct function *f)
+{
+    return &f->library->functions[f - f->library->functions].habits;
+}
+
 enum err function_call(struct call *c, bool read_only)
 {
     struct interpreter *it = interpreter_of(c->executor);
@@ -150,7 +156,6 @@ enum err function_call(struct call *c, bool read_only)
     const struct function *f;
     size_t keys = 0;
     int callback = 0;
-    enum err e;
 
     TRY(script_monitor(c));
     if ((f = function_find(it, c->argv[1], &callback)) == NULL)
@@ -159,21 +164,16 @@ enum err function_call(struct call *c, bool read_only)
         return reply_error(c, "ERR not enough memory to load the library of this function: raise maxmemory, and check the server log");
     TRY(count_keys(c, &keys));
     TRY(script_check_flags(c, f->flags, read_only));
-    if (!txn_may_wait(c->txn) && !is_trusted(&f->library->quick, f->library->loops))
-        return ERR_COLD;
+    TRY(habits_check_start(&run, habits_of(f), f->library->loops));
     run.reach = f->library->reach;
     run.flags = f->flags;
-    run.is_timed = f->library->loops;
     TRY(run_prepare(&run, keys));
     run.name = f->name;
     run.read_only = read_only || (f->flags & SCRIPT_NO_WRITES) != 0;
     lua_rawgeti(it->lua, LUA_REGISTRYINDEX, callback);
     vm_push_words(it->lua, c->argv + 3, keys);
     vm_push_words(it->lua, c->argv + 3 + keys, c->argc - 3 - keys);
-    e = run_function(it, &run, 2);
-    if (run.is_timed)
-        note_time(&f->library->quick, run.is_slow);
-    return e;
+    return run_function(it, &run, 2);
 }
 
 /* ---- FUNCTION LIST ---- */

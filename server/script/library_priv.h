@@ -12,9 +12,10 @@ struct function {
     unsigned flags;
     struct library *library;
     int callback;             /* in the registry of the interpreter that registered it */
+    struct habits habits;
 };
 
-/* Constant once made, and shared by sets. */
+/* Constant once made, but for the habits of its functions. Sets share it. */
 struct library {
     atomic_uint references;
     char *name;
@@ -24,7 +25,6 @@ struct library {
     size_t lua_bytes; /* about what it keeps in an interpreter once it is loaded */
     bool loops;
     unsigned reach; /* reach_of_text */
-    atomic_uint quick; /* is_trusted */
 };
 
 struct library_set {

@@ -205,6 +205,7 @@ enum err run_function(struct interpreter *it, struct run *run, int arguments)
     failed = lua_pcall(lua, arguments, 1, base);
     it->bounded = false;
     watch_end(it);
+    habits_note(run);
     c->session->protocol = lent.protocol;
     if (run->stop == OK) {
         if (failed != 0)

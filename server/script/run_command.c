@@ -343,6 +343,8 @@ static enum err run_inside(struct run *run, struct interpreter *it, const struct
     enum err e = check_allowed(run, command, argv, argc, &reply);
     enum inside needs = e == OK ? inside_needs(command, argv, argc) : INSIDE_KEYS;
 
+    if (e == OK && needs != INSIDE_APART && (command->flags & FACT_WRITE) != 0 && !run->wrote)
+        TRY(habits_check_first_write(run)); /* before it takes the right to roam, for which other scripts would wait meanwhile */
     if (needs == INSIDE_APART)
         e = run_apart(run, it, command, argv, argc, &reply);
     else if (e == OK && (e = prepare_keys(run, it, command, argv, argc, &reply)) == OK && (command->how & COMMAND_NO_TXN) != 0)
@@ -368,6 +370,7 @@ enum err run_prepare(struct run *run, size_t keys)
     bool cluster = node_is_cluster(c->node), one_slot = cluster && (run->flags & (SCRIPT_PLAIN | SCRIPT_CROSS_SLOTS)) == 0;
 
     (void)txn_now(c->txn); /* time stands still from here on */
+    run->key_count = keys;
     run->reach |= reach_of_arguments(c->argv, c->argc);
     run->roams = !cluster || (run->reach & REACH_ALL_SLOTS) != 0 || (!one_slot && (run->reach & REACH_OTHER_KEYS) != 0);
     run->own_slot = one_slot && keys > 0 ? hash_slot(c->argv[3]) : SLOTS;

@@ -14,6 +14,7 @@
 #include "base/types.h"
 #include "server/run/execute.h"
 #include "server/script/blocks.h"
+#include "server/script/habits.h"
 #include "server/script/script.h"
 
 enum {
@@ -35,10 +36,10 @@ enum script_flag { /* of a header: #!lua flags=... */
 
 /* ---- cache.c: the bodies, by SHA1; any thread ---- */
 
-struct script { /* constant once it is in the cache, but for the first two */
+struct script { /* constant once it is in the cache, but for the first three */
     atomic_uint references;
     atomic_bool evicted; /* the cache has dropped it, but interpreters may still have it */
-    atomic_uint quick; /* how often it was over soon: is_trusted */
+    struct habits habits;
     char sha[SCRIPT_SHA + 1]; /* lower case */
     bool flushes;             /* its text has REACH_FLUSH */
     size_t size;
@@ -272,7 +273,10 @@ struct run {
     struct scripts *scripts;
     const char *name;      /* sha or function, for errors */
     unsigned flags;
-    bool read_only, is_function, is_timed;
+    bool read_only, is_function;
+    struct habits *habits;
+    bool loops, has_large_key; /* the reasons for which habits.c has it timed */
+    size_t key_count;          /* the declared keys */
     unsigned reach;        /* of its text and its arguments */
     bool roams;            /* it takes the right to roam before its first write */
     bool used_data;        /* so a command that has to run apart would divide it */
@@ -280,7 +284,7 @@ struct run {
     int protocol;          /* redis.setresp */
     bool wrote, killed; /* what its thread knows of its fate */
     bool has_random;       /* it has drawn a random number, or set the seed */
-    bool is_slow;          /* it took QUICK_MS or more; measured only if is_timed */
+    bool is_slow;          /* it took HABITS_SLOW_MS or more, if it is timed */
     uint64_t random;       /* the state of its generator */
     const slot_t *slots;   /* of the declared keys */
     size_t reply_end;      /* how far the reply may go in its buffer */
@@ -322,27 +326,6 @@ void watch_interrupt(void);      /* this thread's script calls the hook before i
 void watch_look(lua_State *lua); /* for a loop in C: does the hook's work if it is due */
 void watch_begin(struct interpreter *it);
 void watch_end(struct interpreter *it);
-
-/*
- * A script with a loop may go on for ever, and what has written cannot leave its thread. So it runs on pool threads until it was over soon
- * a few times; then workers run it, too.
- */
-enum { QUICK_RUNS = 3, QUICK_MS = 5 };
-
-static inline bool is_trusted(const atomic_uint *quick, bool loops)
-{
-    return !loops || atomic_load_explicit(quick, memory_order_relaxed) >= QUICK_RUNS;
-}
-
-static inline void note_time(atomic_uint *quick, bool is_slow)
-{
-    unsigned runs = atomic_load_explicit(quick, memory_order_relaxed);
-
-    if (is_slow)
-        atomic_store_explicit(quick, 0, memory_order_relaxed);
-    else if (runs < QUICK_RUNS)
-        atomic_store_explicit(quick, runs + 1, memory_order_relaxed);
-}
 
 /* ---- eval.c ---- */
 

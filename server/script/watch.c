@@ -182,8 +182,8 @@ void watch_begin(struct interpreter *it)
 
 void watch_end(struct interpreter *it)
 {
-    if (it->run != NULL && it->run->is_timed)
-        it->run->is_slow = age_ms(it) >= QUICK_MS;
+    if (it->run != NULL && (it->run->loops || it->run->has_large_key))
+        it->run->is_slow = age_ms(it) >= HABITS_SLOW_MS;
     atomic_store_explicit(&it->since_us, 0, memory_order_release);
     running = NULL;
     if (it->shown_busy)

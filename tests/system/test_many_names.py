@@ -1,5 +1,4 @@
 """Commands that name many elements of a collection on disk. They look them up in batches, and memory notes the names that are missing."""
-import glob
 import random
 from typing import Iterator
 
@@ -137,14 +136,6 @@ def _() -> None:
                 equal(c.must("XRANGE", "s", first, first + 1999), [])
 
 
-def read_calls_of_worker(server: Server) -> int:
-    for task in glob.glob(f"/proc/{server.pid}/task/*"):
-        with open(f"{task}/comm") as name, open(f"{task}/io") as io:
-            if name.read() == "worker-0\n":
-                return int(dict(line.split(": ") for line in io)["syscr"])
-    raise AssertionError("the server has no thread worker-0")
-
-
 @test("XDELEX and XACKDEL of many entries on disk do not keep their worker from its other clients")
 def _() -> None:
     with cairn(workers="1") as server, server.connect(timeout=120) as c:
@@ -152,7 +143,7 @@ def _() -> None:
         c.must("XREADGROUP", "GROUP", "g", "c", "STREAMS", "s", ">")
         for first, words in ((100, ("XDELEX", "s")), (1000, ("XACKDEL", "s", "g"))):
             pour(c, [*COOL, (*words, "IDS", 1, first - 1), ("XRANGE", "s", first, first)])     # the first entry needs no disk
-            before = read_calls_of_worker(server)
+            before = server.read_calls_of_worker()
             equal(c.must(*words, "IDS", 500, *range(first, first + 500)), [1] * 500)
-            calls = read_calls_of_worker(server) - before
+            calls = server.read_calls_of_worker() - before
             true(calls < 50, f"the worker made {calls} reads for {words[0]}")

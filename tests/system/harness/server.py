@@ -6,6 +6,7 @@ REDIS_SERVER names the real Redis that runs beside it. CAIRN_TEST_PORTS=FROM-TO 
 port the one 10000 above is used too, as the cluster bus. CAIRN_IO_ENGINE is the directive io-engine of the servers under test.
 """
 import atexit
+import contextlib
 import os
 import shutil
 import signal
@@ -271,6 +272,15 @@ class Server:
         with open(f"/proc/{self.pid}/stat") as f:
             fields = f.read().rsplit(")", 1)[1].split()
         return (int(fields[11]) + int(fields[12])) / os.sysconf("SC_CLK_TCK")
+
+    def read_calls_of_worker(self) -> int:
+        """How many system calls for reading its first worker has made. Those that read sockets with recv or io_uring do not count."""
+        for task in os.listdir(f"/proc/{self.pid}/task"):
+            with contextlib.suppress(FileNotFoundError, ProcessLookupError):       # a thread may end meanwhile
+                with open(f"/proc/{self.pid}/task/{task}/comm") as name, open(f"/proc/{self.pid}/task/{task}/io") as io:
+                    if name.read() == "worker-0\n":
+                        return int(dict(line.split(": ") for line in io)["syscr"])
+        raise AssertionError("the server has no thread worker-0")
 
     def disk_bytes(self):
         total = 0
