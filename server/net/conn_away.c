@@ -7,12 +7,15 @@
  */
 #include "engine/set/set.h"
 #include "base/array.h"
+#include "base/num.h"
 #include "engine/set/txn.h"
 #include "server/client/clients.h"
 #include "server/net/conn_priv.h"
 
 #include "server/node/node_priv.h"
 #include "server/run/read_ahead.h"
+
+#include <string.h>
 
 /* ---- Going ---- */
 
@@ -37,11 +40,25 @@ static bool will_wait(struct conn *c, const struct command *command)
     return command != NULL && (command_may_write(command) || c->session.multi.open) && set_pressed(node_set(c->worker->node));
 }
 
-/* Whether a block of the disk is probably all that it lacks. Several keys, elements or requests are read ahead by their own job instead. */
+/* It names one key and at most one element, or no more keys than one look-up of the store takes. */
+static bool is_small(const struct conn *c, const struct command *command)
+{
+    int64_t keys;
+
+    if ((command->how & COMMAND_ROAMS) != 0)
+        return c->argc > 2 && num_parse_i64(c->argv[2], &keys) && keys > 0 && keys <= TXN_PRELOAD_MAX;
+    if (strcmp(command->name, "exec") == 0)
+        return c->session.multi.count <= TXN_PRELOAD_MAX;
+    if (command->single_key > 0)
+        return read_ahead_name_count(command, c->argc) <= 1;
+    return command->facts->spec_count > 0 && (command->how & COMMAND_NO_TXN) == 0 && !takes_elements(command) &&
+           c->argc <= 1 + TXN_PRELOAD_MAX;
+}
+
+/* Whether a block of the disk is probably all that it lacks. Many keys, elements or requests are read ahead by their own job instead. */
 static bool lacks_a_block(const struct conn *c, const struct command *command)
 {
-    return txn_meets_disk(c->worker->x.txn) && !c->tried && command->single_key > 0 &&
-           read_ahead_name_count(command, c->argc) <= 1 && c->query_at + c->request_used == c->query.size;
+    return txn_meets_disk(c->worker->x.txn) && !c->tried && c->query_at + c->request_used == c->query.size && is_small(c, command);
 }
 
 static enum pool_kind kind_of(struct conn *c, const struct command *command)
@@ -57,10 +74,12 @@ static enum pool_kind kind_of(struct conn *c, const struct command *command)
 
 void conn_submit(struct conn *c)
 {
-    enum pool_kind kind = kind_of(c, registry_resolve(c->worker->node->registry, c->argv, c->argc, NULL));
+    const struct command *command = registry_resolve(c->worker->node->registry, c->argv, c->argc, NULL);
+    enum pool_kind kind = kind_of(c, command);
 
     c->state = CONN_AWAY;
     c->job.run = kind == POOL_READ ? conn_job_try_group : conn_job_run;
+    c->only_loads = kind == POOL_READ && command->single_key == 0;
     c->tried |= kind == POOL_READ;
     c->worker->reads_queued |= kind == POOL_READ;
     c->worker->away_count++;
@@ -140,9 +159,54 @@ static void take_job_reply(struct conn *c)
     buf_reset(&c->job_reply);
 }
 
+/* Runs the kept request on the worker once more. */
+static void run_again(struct conn *c)
+{
+    bool was_held = c->state == CONN_HELD;
+    enum executed result;
+    size_t from;
+
+    c->state = CONN_READY; /* one that was held still counts as blocked, because most tries end with its being held again */
+    c->worker->x.clock_ns = 0;
+    conn_output_take(c);
+    from = c->out.size;
+    result = execute(&c->worker->x, &c->session, c->argv, c->argc, c->raw, NULL, &c->out);
+    if (was_held && result != EXECUTE_HELD)
+        conn_unhold(c);
+    switch (result) {
+    case EXECUTE_DONE:
+        conn_held_note(c, c->session.era, from);
+        request_over(c);
+        resume(c);
+        return;
+    case EXECUTE_BLOCKED:
+        request_over(c);
+        conn_block(c, c->worker->x.block_ms);
+        break;
+    case EXECUTE_AWAY:
+        conn_submit(c);
+        break;
+    case EXECUTE_HELD:
+        if (was_held)
+            c->state = CONN_HELD;
+        else
+            conn_hold(c);
+        break;
+    }
+    conn_watch(c);
+}
+
 void conn_away_done(struct conn *c)
 {
     c->worker->away_count--;
+    if (c->only_loads && !c->dead) {
+        conn_output_take(c);
+        conn_push_behind(c); /* the request has read nothing yet */
+        if (conn_wants_flush(c))
+            worker_flush_later(c->worker, c);
+        run_again(c);
+        return;
+    }
     if (c->job_result == EXECUTE_AWAY) { /* it needs more than a block; or a key that was being moved away is free again */
         conn_submit(c);
         return;
@@ -221,33 +285,6 @@ void conn_unblock(struct conn *c, enum waiting_end how)
 
 void conn_retry(struct conn *c)
 {
-    size_t from = c->out.size;
-    enum executed result;
-
-    if (c->state != CONN_HELD)
-        return;
-    c->state = CONN_READY; /* it still counts as blocked, because most tries end with its being held again */
-    c->worker->x.clock_ns = 0;
-    conn_output_take(c);
-    result = execute(&c->worker->x, &c->session, c->argv, c->argc, c->raw, NULL, &c->out);
-    if (result != EXECUTE_HELD)
-        conn_unhold(c);
-    switch (result) {
-    case EXECUTE_DONE:
-        conn_held_note(c, c->session.era, from);
-        request_over(c);
-        resume(c);
-        return;
-    case EXECUTE_BLOCKED:
-        request_over(c);
-        conn_block(c, c->worker->x.block_ms);
-        break;
-    case EXECUTE_AWAY:
-        conn_submit(c);
-        break;
-    case EXECUTE_HELD:
-        c->state = CONN_HELD;
-        break;
-    }
-    conn_watch(c);
+    if (c->state == CONN_HELD)
+        run_again(c);
 }

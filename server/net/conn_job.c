@@ -13,7 +13,7 @@
 #include "engine/set/permit.h"
 #include "engine/store/store.h"
 #include "persistence/wal.h"
-#include "server/node/node.h"
+#include "server/node/node_priv.h"
 #include "server/run/read_ahead.h"
 
 enum { GROUP_ROUNDS = 7 }; /* filter, index and data of a key, the same of its element, and a round to use the last one */
@@ -164,11 +164,19 @@ void conn_job_run(struct pool_job *job, struct executor *x)
 
 /* ---- A group ---- */
 
-/* Returns whether it lacks a block that is about to be read, and so deserves a further try. */
+/*
+ * Returns whether it lacks a block that is about to be read, and so deserves a further try. A request with several keys only has them
+ * loaded here. It would hold all its slots during each look-up, and clients that share one of them would need a thread each.
+ */
 static bool try_request(struct conn *c, struct executor *x)
 {
     x->clock_ns = 0; /* the tries of others are not part of its duration */
-    execute_request(c, x);
+    if (c->only_loads) {
+        read_ahead_gathered(x, &c->session, registry_resolve(x->node->registry, c->argv, c->argc, NULL), c->argv, c->argc);
+        c->job_result = EXECUTE_AWAY;
+    } else {
+        execute_request(c, x);
+    }
     return store_gather_wanted() && c->job_result == EXECUTE_AWAY;
 }
 

@@ -97,6 +97,7 @@ struct conn {
     struct message away_done; /* posted by the pool thread; never freed by itself */
     bool sent_more;           /* it did not wait for its reply: stop reading until it comes */
     bool tried;               /* the request has been in a POOL_READ group */
+    bool only_loads;          /* that group loads its keys, and the worker then runs it */
     struct buf job_reply;
     enum executed job_result;
     msec_t job_block_ms;

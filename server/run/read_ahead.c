@@ -15,6 +15,7 @@ enum {
     FIRST_NAME = 2,       /* after the command and its key */
     GATHER_KEYS_MAX = 80, /* covers a pipeline. Longer lists only start their reads, so all are under way at once */
     GATHER_ROUNDS = 3,    /* filter, index, data */
+    QUEUED_WORDS_MAX = 64,
 };
 
 static bool is_allowed(const struct executor *x, const struct session *s)
@@ -61,6 +62,46 @@ void read_ahead_keys(struct executor *x, const struct session *s, const struct s
         return;
     cold = x->met_disk && count <= GATHER_KEYS_MAX ? gather(x, s->db, keys, count) : preload(x, s->db, keys, count);
     x->met_disk = cold > count / 2;
+}
+
+struct few_keys {
+    unsigned db;
+    size_t count;
+    struct slice keys[TXN_PRELOAD_MAX];
+};
+
+static void add_keys(struct few_keys *few, struct executor *x, const struct command *command, const struct slice *argv, size_t argc)
+{
+    const struct txn_options options = {.now_ms = x->now_ms, .db = few->db};
+    bool overwrites = read_ahead_overwrites(command, argv, argc);
+
+    if ((command->how & COMMAND_NO_TXN) != 0)
+        return;
+    (void)keys_find(command, argv, argc, &x->places);
+    for (size_t i = 0; i < x->places.count && few->count < TXN_PRELOAD_MAX; i++) {
+        struct slice key = argv[key_places_at(&x->places, i)->index];
+
+        if (!overwrites || txn_overwrite_would_read(x->txn, &options, key))
+            few->keys[few->count++] = key;
+    }
+}
+
+void read_ahead_gathered(struct executor *x, const struct session *s, const struct command *command, const struct slice *argv, size_t argc)
+{
+    struct few_keys few = {.db = s->db};
+
+    add_keys(&few, x, command, argv, argc);
+    for (size_t i = 0; s->multi.open && i < s->multi.count; i++) {
+        const struct multi_command *queued = &s->multi.commands[i];
+        struct slice words[QUEUED_WORDS_MAX];
+
+        if (queued->argc > QUEUED_WORDS_MAX)
+            continue;
+        multi_words(&s->multi, i, words);
+        add_keys(&few, x, queued->command, words, queued->argc);
+    }
+    if (few.count > 0)
+        txn_preload(x->txn, s->db, few.keys, few.count, &(struct txn_preloaded){0});
 }
 
 /* The distance between the keys of a request that overwrites them whatever they held; 0 for any other request. */

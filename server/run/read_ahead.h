@@ -12,6 +12,12 @@
 /* Does nothing for a single key. */
 void read_ahead_keys(struct executor *x, const struct session *s, const struct slice *keys, size_t count);
 
+/*
+ * For a thread that gathers reads (store_gather_begin), even if it must not wait: loads the keys of a request whose blocks are there, and asks
+ * for the other blocks. The keys of EXEC are those of its queue. Keys beyond the first TXN_PRELOAD_MAX are left out.
+ */
+void read_ahead_gathered(struct executor *x, const struct session *s, const struct command *command, const struct slice *argv, size_t argc);
+
 /* Whether the request replaces or deletes its keys whatever they held, as a plain SET does. */
 bool read_ahead_overwrites(const struct command *command, const struct slice *argv, size_t argc);
 

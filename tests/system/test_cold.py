@@ -2,7 +2,7 @@
 import contextlib
 
 from harness.page_cache import PageCache
-from harness.resp import encode, plain
+from harness.resp import Connection, encode, plain
 from harness.runner import equal, skip, test, true
 from harness.server import Server, subject_is_redis, wait_until
 
@@ -142,3 +142,61 @@ def _():
         equal(waiting.must("GET", "key:399"), value(399))
         for c in connections[1::2]:
             c.close()
+
+
+def write_and_read(i: int) -> list[list[tuple[object, ...]]]:
+    """Two ways to count a request, publish its number and then read a key of its own. The value is the last item of the last reply."""
+    return [[("MULTI",), ("INCR", "count"), ("PUBLISH", "news", i), ("GET", f"key:{i}"), ("EXEC",)],
+            [("EVAL", "redis.call('INCR', KEYS[1]) redis.call('PUBLISH', 'news', ARGV[1]) return {redis.call('GET', KEYS[2])}",
+              2, "count", f"key:{i}", i)]]
+
+
+def leave_look_ups_to_pool(server: Server, connections: list[Connection]) -> None:
+    """After so many reads from the disk, the worker no longer tries them itself."""
+    numbers = range(KEYS - len(connections), KEYS)
+    in_one_turn(server, connections, [("GET", f"key:{i}") for i in numbers])
+    equal([plain(c.read()) for c in connections], [value(i) for i in numbers])
+
+
+def pipelines_in_one_turn(server: Server, connections: list[Connection], pipelines: list[list[tuple[object, ...]]]) -> None:
+    server.in_one_turn(connections, [b"".join(map(encode, commands)) for commands in pipelines])
+
+
+@test("clients with one short transaction, script or MGET each share a thread for their reads, and each request runs once")
+def _() -> None:
+    with on_disk() as (server, cache):
+        connections = [server.connect() for _ in range(60)]
+        leave_look_ups_to_pool(server, connections)
+        for kind in range(3):
+            numbers = range(60 * kind, 60 * kind + 60)
+            pipelines = [[*write_and_read(i), [("MGET", "count", f"key:{i}")]][kind] for i in numbers]
+            cache.empty()
+            pipelines_in_one_turn(server, connections, pipelines)
+            equal([[plain(c.read()) for _ in pipelines[0]][-1][-1] for c in connections], [value(i) for i in numbers])
+            most, not_started = cache.reads()
+            true(most >= 16 and not_started < 20, f"{pipelines[0][0][0]}: {most} at once, {not_started} one by one")
+        equal(connections[0].must("GET", "count"), b"120")
+        for c in connections:
+            c.close()
+
+
+@test("transactions and scripts whose keys are being read obey a pause that begins meanwhile, and their clients miss no message")
+def _() -> None:
+    with on_disk() as (server, _cache), server.connect() as admin:
+        connections = [server.connect(protocol=3) for _ in range(60)]
+        leave_look_ups_to_pool(server, connections)
+        for c in connections:
+            c.command("SUBSCRIBE", "news")
+        pipelines = [write_and_read(i)[i % 2] for i in range(60)]
+        pipelines_in_one_turn(server, [*connections, admin], [*pipelines, [("PUBLISH", "news", 60), ("CLIENT", "PAUSE", 600000, "WRITE")]])
+        equal([plain(admin.read()), plain(admin.read())], [60, b"OK"])
+        done = int(admin.must("GET", "count") or 0)
+        wait_until(lambda: server.info("clients")["blocked_clients"] == str(60 - done), 30, "the other requests are held")
+        equal(int(admin.must("GET", "count") or 0), done)
+        admin.must("CLIENT", "UNPAUSE")
+        for i, c in enumerate(connections):
+            items = [c.read() for _ in range(61 + len(pipelines[i]))]
+            equal(sorted(int(plain(item)[2]) for item in items if item[0] == ">"), list(range(61)))
+            equal([plain(item) for item in items if item[0] != ">"][-1][-1], value(i))
+            c.close()
+        equal([admin.must("GET", "count"), server.info("clients")["blocked_clients"]], [b"60", "0"])
