@@ -171,6 +171,11 @@ int repl_master_address(struct repl *r, char host[REPL_HOST_MAX])
     return port;
 }
 
+static bool is_synchronous_pair(const struct repl *r)
+{
+    return r->sync->pair != NULL && atomic_load(&r->sync->on);
+}
+
 /*
  * Under role_lock. Commands ask before they stop the link, so that a refusal does not interrupt the full sync. A master that hands over
  * may always take its role back.
@@ -190,7 +195,9 @@ static enum err lead(struct repl *r)
     if (!node_is_replica(r->node))
         return OK;
     aim(r, "", 0, false);
-    if ((e = check_may_lead(r)) != OK || (e = repl_role_lead(r)) != OK) { /* the link may have skipped a change just now */
+    /* The link may have skipped a change just now. A synchronous server has already changed its set or its term, and cannot go back. */
+    e = is_synchronous_pair(r) ? OK : check_may_lead(r);
+    if (e != OK || (e = repl_role_lead(r)) != OK) {
         aim(r, host, port, atomic_load(&r->failover_state) == FAILOVER_RUNS);
         return e;
     }
@@ -199,11 +206,6 @@ static enum err lead(struct repl *r)
     pthread_mutex_unlock(&r->link_lock);
     log_event(LOG_NOTICE, "primary_now position=%llu", (unsigned long long)wal_tail(r->wal));
     return OK;
-}
-
-static bool is_synchronous_pair(const struct repl *r)
-{
-    return r->sync->pair != NULL && atomic_load(&r->sync->on);
 }
 
 /* Under role_lock. */
@@ -216,7 +218,8 @@ static enum err reset(struct repl *r)
     if (node_is_replica(r->node))
         aim(r, "", 0, false);
     repl_sync_outwait_leases(r); /* the former master may serve reads until then */
-    e = repl_sync_ask(r->sync, &(struct sync_event){.type = SYNC_EVENT_RESET});
+    if ((e = check_may_lead(r)) == OK)
+        e = repl_sync_ask(r->sync, &(struct sync_event){.type = SYNC_EVENT_RESET});
     if (e == OK)
         e = lead(r);
     else if (node_is_replica(r->node)) /* it is still a member, and its master waits for it */

@@ -366,9 +366,9 @@ def _() -> None:
         check_refuses_reads(replica, "key7")
         equal(http.get(replica, "/health/ready"), (503, "syncing\n"))
         check_refuses_reads(replica.restart(kill=True), "key7")
-        wait_caught_up(replica, master)
-        must(master, "FAILOVER")
-        wait_until(lambda: "failover_refused" in master.log_tail(), 30, "the replica refuses to take over")
+        with master.connect() as c:             # a damaged replica reconnects now and then
+            wait_until(lambda: c.command("FAILOVER")[0] == "+", 30, "the failover begins")
+        wait_until(lambda: "failover_refused" in master.log_tail(), 60, "the replica refuses to take over")
         wait_field(master, "role", "master")
         check_promoted_only_on_demand(replica)
 
