@@ -338,9 +338,10 @@ void compiled_refresh(struct interpreter *it)
     }
 }
 
+/* A running script still uses its entry. DEBUG can allow it to flush and load scripts. */
 static struct compiled_list *current_list(struct interpreter *it)
 {
-    if (!it->pins_scripts)
+    if (!it->pins_scripts && it->run == NULL)
         compiled_refresh(it);
     return &it->compiled;
 }
@@ -390,7 +391,7 @@ enum err compiled_add(struct interpreter *it, struct script *take_script, const 
         script_unref(take_script);
         return e;
     }
-    if (l->count >= (it->pins_scripts ? 2 * COMPILED_MAX : COMPILED_MAX))
+    if (it->run == NULL && l->count >= (it->pins_scripts ? 2 * COMPILED_MAX : COMPILED_MAX))
         list_clear(it);
     if (l->count == l->capacity)
         list_grow(l);
