@@ -58,7 +58,9 @@ static bool is_small(const struct conn *c, const struct command *command)
 /* Whether a block of the disk is probably all that it lacks. Many keys, elements or requests are read ahead by their own job instead. */
 static bool lacks_a_block(const struct conn *c, const struct command *command)
 {
-    return txn_meets_disk(c->worker->x.txn) && !c->tried && c->query_at + c->request_used == c->query.size && is_small(c, command);
+    if (c->tried || c->session.ran_long)
+        return false;
+    return txn_meets_disk(c->worker->x.txn) && c->query_at + c->request_used == c->query.size && is_small(c, command);
 }
 
 static enum pool_kind kind_of(struct conn *c, const struct command *command)
@@ -115,7 +117,7 @@ static void request_over(struct conn *c)
         c->argv = NULL;
         c->argv_capacity = 0;
     }
-    c->tried = false;
+    c->tried = c->session.ran_long = false;
     c->session.permit_wanted = PERMIT_NONE;
     c->raw = (struct slice){0};
     if (c->query_at == c->query.size) {

@@ -166,7 +166,7 @@ void conn_job_run(struct pool_job *job, struct executor *x)
 
 /*
  * Returns whether it lacks a block that is about to be read, and so deserves a further try. A request with several keys only has them
- * loaded here. It would hold all its slots during each look-up, and clients that share one of them would need a thread each.
+ * loaded here. If it ran here, it would compete with the worker for the slots that clients share, and each loser would need a thread.
  */
 static bool try_request(struct conn *c, struct executor *x)
 {

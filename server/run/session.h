@@ -60,6 +60,7 @@ struct session {
     uint32_t era;            /* of the ticket that its last reply needs (server/node/commit_gate.h); 0: the reply shows no data */
     uint8_t permit_wanted;   /* enum permit: the running request was deferred for it (engine/set/permit.h) */
     bool recalled;           /* the running request has given up its slots, and waits for the end of the recall (engine/set/recall.h) */
+    bool ran_long;           /* its request has left the worker because it took too long, so it must not return there */
     uint64_t random_scripts; /* how many of its scripts have drawn random numbers: server/script/random.c */
     struct multi multi;
     struct waiter *waiter;   /* server/run/waiting.c: the session waits for keys */

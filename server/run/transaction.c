@@ -187,10 +187,12 @@ static bool is_permitted(struct call *c, const struct multi_command *queued, con
 }
 
 /* Many short reads add up. Such a transaction leaves its worker unless most of it is done. On a pool thread it can be recalled. */
-static enum err check_long_read(struct executor *x, uint64_t began_ns, bool is_mostly_done)
+static enum err check_long_read(struct executor *x, struct session *s, uint64_t began_ns, bool is_mostly_done)
 {
-    if (!x->may_wait && !is_mostly_done && x->clock_ns > began_ns + LONG_HOLD_MS * UINT64_C(1000000) && txn_can_restart(x->txn))
+    if (!x->may_wait && !is_mostly_done && x->clock_ns > began_ns + LONG_HOLD_MS * UINT64_C(1000000) && txn_can_restart(x->txn)) {
+        s->ran_long = true;
         return ERR_COLD;
+    }
     return recall_check(x->txn);
 }
 
@@ -238,7 +240,7 @@ static enum err run_inside(struct executor *x, struct call *c, struct exec *plan
             buf_append(&plan->put_off, &(struct put_off){i, out->size, s->db, s->protocol}, sizeof(struct put_off));
             continue;
         }
-        e = i > 0 && plan->plain ? check_long_read(x, began_ns, i > plan->inside / 2) : OK;
+        e = i > 0 && plan->plain ? check_long_read(x, s, began_ns, i > plan->inside / 2) : OK;
         if (e == OK)
             e = execute_inside(x, s, queued->command, argv, queued->argc, multi_raw(m, i), out);
         if (e == ERR_COLD || e == ERR_BUSY) { /* nothing has been changed yet */

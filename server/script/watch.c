@@ -145,8 +145,10 @@ static void look(lua_State *lua, lua_Debug *where)
     if (age_ms(it) < LOOK_MS)
         return;
     txn = run->call->executor->txn;
-    if (!txn_may_wait(txn))
-        run_stop(lua, run, ERR_BUSY); /* a worker has other clients, too */
+    if (!txn_may_wait(txn)) { /* a worker has other clients, too */
+        run->call->session->ran_long = true;
+        run_stop(lua, run, ERR_BUSY);
+    }
     if (recall_check(txn) != OK || (run->call->session->in_exec && recall_check_final(txn) != OK))
         run_stop(lua, run, ERR_BUSY);
     show(it, run);
