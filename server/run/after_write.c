@@ -20,15 +20,21 @@ struct request {
     size_t argc;
 };
 
-/* Redis calls a command fast if its time depends only on its arguments. For a few of them, one argument is a count. */
+/* The commands that Redis calls fast although they read a whole string, or as many elements as a count says. */
+static const struct {
+    const char *name;
+    size_t argc_min;
+} fast_walks[] = {
+    {"get", 2},  {"getdel", 2}, {"getex", 2},      {"getset", 3},  {"lpop", 3},
+    {"rpop", 3}, {"spop", 3},   {"xautoclaim", 6}, {"zpopmax", 3}, {"zpopmin", 3},
+};
+
 static bool may_walk(const struct request *r)
 {
-    static const char *const counting[] = {"lpop", "rpop", "spop", "xautoclaim", "zpopmax", "zpopmin"};
-
     if ((r->command->flags & FACT_FAST) == 0)
         return true;
-    for (size_t i = 0; r->argc > 2 && i < sizeof counting / sizeof *counting; i++)
-        if (strcmp(r->command->name, counting[i]) == 0)
+    for (size_t i = 0; i < sizeof fast_walks / sizeof *fast_walks; i++)
+        if (r->argc >= fast_walks[i].argc_min && strcmp(r->command->name, fast_walks[i].name) == 0)
             return true;
     return false;
 }

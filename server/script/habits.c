@@ -2,8 +2,8 @@
  * habits.c - decides from a script's declared keys and its earlier runs.
  *
  * Only its record shows that a key is large, so a new script has the records of its keys loaded before it writes. That is wasted on keys
- * that do not exist or are only overwritten. So it is continued only for a script that has had to load a key after a write, or while it
- * kept other scripts waiting for the right to roam.
+ * that do not exist or are only overwritten. So it is continued only for a script that has been slow with a large key, or has
+ * loaded a key too late (txn_has_loaded_late).
  */
 #include "server/script/habits.h"
 
@@ -35,7 +35,7 @@ static bool should_load(const struct habits *h, enum residence where)
 {
     if (where != RESIDENCE_UNKNOWN && where != RESIDENCE_STRING)
         return false;
-    return atomic_load_explicit(&h->loads_late, memory_order_relaxed) || (where == RESIDENCE_UNKNOWN && !is_trusted(&h->writing_runs));
+    return atomic_load_explicit(&h->loads_first, memory_order_relaxed) || (where == RESIDENCE_UNKNOWN && !is_trusted(&h->writing_runs));
 }
 
 /* Any other error is left to the command that uses the key, if there is one. */
@@ -77,6 +77,7 @@ static void note_time(const struct run *run, atomic_uint *quick_runs)
 void habits_note(const struct run *run)
 {
     struct habits *h = run->habits;
+    bool needs_keys_first = (run->has_large_key && run->is_slow) || (run->wrote && txn_has_loaded_late(run->call->txn));
 
     if (run->loops)
         note_time(run, &h->quick_runs);
@@ -84,6 +85,6 @@ void habits_note(const struct run *run)
         note_time(run, &h->quick_runs_on_large);
     if (run->wrote && run->stop == OK)
         count_run(&h->writing_runs);
-    if (run->wrote && txn_has_loaded_late(run->call->txn) && !atomic_load_explicit(&h->loads_late, memory_order_relaxed))
-        atomic_store_explicit(&h->loads_late, true, memory_order_relaxed);
+    if (needs_keys_first && !atomic_load_explicit(&h->loads_first, memory_order_relaxed))
+        atomic_store_explicit(&h->loads_first, true, memory_order_relaxed);
 }

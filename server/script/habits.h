@@ -21,7 +21,7 @@ struct habits { /* all zero for a new script; the counts stop at a small number 
     atomic_uint writing_runs;
     atomic_uint quick_runs;          /* in a row, of a script with a loop */
     atomic_uint quick_runs_on_large; /* in a row, of those with a large key */
-    atomic_bool loads_late;          /* txn_has_loaded_late was true after one of its runs */
+    atomic_bool loads_first;         /* the records of its keys are always loaded before its first write */
 };
 
 /* Before the script begins. ERR_COLD: it belongs on a pool thread. */

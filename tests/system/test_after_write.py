@@ -10,7 +10,7 @@ from harness.snapshots import digest
 
 ELEMENTS = 60000
 KEYS = [f"k{i}" for i in range(40)]
-COOL: list[Command] = [("DEBUG", "DRAIN"), ("DEBUG", "EVICT")]
+COOL: list[Command] = [("DEBUG", "DRAIN"), ("DEBUG", "EVICT"), ("DEBUG", "EVICT-BLOCKS")]
 FEW_READS = 15      # a worker tries four look-ups in the page cache, and reads the signals of other threads
 WALKS: dict[str, Command] = {"hash": ("HVALS", "hash"), "set": ("SUNION", "set"), "zset": ("ZRANGE", "zset", 0, -1),
                              "list": ("LRANGE", "list", 0, -1), "stream": ("XRANGE", "stream", "-", "+")}
@@ -61,7 +61,8 @@ def _() -> None:
                 pour(c, [*COOL, *known, ("SET", "count", 0)])
                 equal(len(must_spare_worker(server, c, ("INCR", "count"), walk)), ELEMENTS)
                 equal(c.must("GET", "count"), b"1")
-        pour(c, [*COOL, ("EXISTS", "set", "stream", "list", "count")])
+        pour(c, [*fill_commands("string", "string", 0, ELEMENTS), *COOL, ("EXISTS", "set", "stream", "list", "string", "count")])
+        equal(len(must_spare_worker(server, c, ("INCR", "count"), ("GET", "string"))), 100 * ELEMENTS)
         equal(len(must_spare_worker(server, c, ("INCR", "count"), ("SPOP", "set", 2000))), 2000)
         equal(len(must_spare_worker(server, c, ("INCR", "count"), ("LPOP", "list", 30000))), 30000)
         equal(must_spare_worker(server, c, ("INCR", "count"), ("XDELEX", "stream", "IDS", 200, *range(100, 20100, 100))), [1] * 200)
