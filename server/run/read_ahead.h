@@ -13,8 +13,8 @@
 void read_ahead_keys(struct executor *x, const struct session *s, const struct slice *keys, size_t count);
 
 /*
- * For a thread that gathers reads (store_gather_begin), even if it must not wait: loads the keys of a request whose blocks are there, and asks
- * for the other blocks. The keys of EXEC are those of its queue. Keys beyond the first TXN_PRELOAD_MAX are left out.
+ * For a thread that gathers reads (store_gather_begin), even if it must not wait. Loads those keys of a request whose blocks have been
+ * read, and asks for the other blocks. The keys of EXEC are those of its queue. Keys beyond the first TXN_PRELOAD_MAX are left out.
  */
 void read_ahead_gathered(struct executor *x, const struct session *s, const struct command *command, const struct slice *argv, size_t argc);
 
