@@ -80,7 +80,7 @@ struct obj *txn_create(struct txn *t, struct slice key, enum obj_type type)
         o = obj_new(hash, key, t->size_hint);
         o->slot = number;
         o->db = (uint16_t)t->db;
-        o->state = t->options.replay ? 0 : STATE_SURE; /* find() has just asked the store */
+        o->state = t->options.replay ? 0 : STATE_SURE; /* lookup_key has just asked the store */
         slot_add(t->set, t->space, number, o);
     }
     t->size_hint = 0;

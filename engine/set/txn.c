@@ -301,10 +301,11 @@ static bool expired(const struct txn *t, const struct obj *o)
     return o->expire_ms != 0 && o->expire_ms <= txn_now(t) && !txn_is_replay(t);
 }
 
-/* The object of a key, tombstones included; NULL with ERR_NOT_FOUND if memory and store have none. */
-static enum err find(struct txn *t, slot_t number, uint32_t hash, struct slice key, struct obj **out)
+enum err lookup_key(struct txn *t, struct slice key, struct obj **out)
 {
     struct set *s = t->set;
+    slot_t number = txn_slot(t, key);
+    uint32_t hash = txn_hash(t, key);
     struct slot *slot;
     struct obj *o;
 
@@ -328,16 +329,11 @@ static enum err find(struct txn *t, slot_t number, uint32_t hash, struct slice k
     return OK;
 }
 
-enum err lookup_key(struct txn *t, struct slice key, struct obj **out)
-{
-    return find(t, txn_slot(t, key), txn_hash(t, key), key, out);
-}
-
 static enum err find_live(struct txn *t, struct slice key, enum obj_type type, struct obj **out)
 {
     struct obj *o = NULL;
 
-    TRY(find(t, txn_slot(t, key), txn_hash(t, key), key, &o));
+    TRY(lookup_key(t, key, &o));
     if (o->state & STATE_TOMB)
         return ERR_NOT_FOUND;
     o->state |= STATE_REFERENCED;
@@ -413,7 +409,7 @@ enum err txn_read(struct txn *t, struct slice key, enum obj_type type, struct ob
 enum err txn_peek(struct txn *t, struct slice key, struct obj **out)
 {
     struct obj *o = NULL;
-    enum err e = find(t, txn_slot(t, key), txn_hash(t, key), key, &o);
+    enum err e = lookup_key(t, key, &o);
 
     if (e == OK && o->state & STATE_TOMB) {
         e = ERR_NOT_FOUND;
@@ -479,7 +475,7 @@ enum err txn_write_or_create(struct txn *t, struct slice key, enum obj_type type
 enum err set_replay_needed(struct txn *t, struct slice key, lsn_t lsn, bool *needed)
 {
     struct obj *o = NULL;
-    enum err e = find(t, txn_slot(t, key), txn_hash(t, key), key, &o);
+    enum err e = lookup_key(t, key, &o);
 
     if (e != OK && e != ERR_NOT_FOUND)
         return e;

@@ -229,7 +229,7 @@ static inline uint32_t txn_hash(const struct txn *t, struct slice key)
 /* txn.c: how far a look-up in the store may go; ERR_COLD: it is left to a thread that may wait. once: the caller keeps the value */
 enum err lookup_tier(struct txn *t, bool once, enum store_tier *out) WARN_UNUSED;
 enum err lookup_ended(struct txn *t, enum store_tier tier, enum err e); /* returns e */
-/* The key's object, even if it is a tombstone or has expired. It is loaded if need be. */
+/* The key's object, even if it is a tombstone or has expired. It is loaded if need be. ERR_NOT_FOUND: there is none. */
 enum err lookup_key(struct txn *t, struct slice key, struct obj **out) WARN_UNUSED;
 
 /* bounds.c */
