@@ -1,7 +1,7 @@
 /*
- * execute_keys.c - the keys that a command names and the slots to lock for them, in the executor's two lists.
+ * execute_keys.c - the executor's lists: the words of a queued command, the keys that a command names, and the slots to lock for them.
  */
-#include "server/run/execute.h"
+#include "server/run/execute_priv.h"
 
 #include <stdlib.h>
 
@@ -62,6 +62,16 @@ void execute_keys_add(struct executor *x, const struct command *command, const s
         x->keys[x->key_count++] = key;
         execute_slot_add(x, hash_slot(key));
     }
+}
+
+const struct slice *execute_words(struct executor *x, const struct multi *m, size_t i)
+{
+    if (m->commands[i].argc > x->word_capacity) {
+        x->word_capacity = 2 * m->commands[i].argc;
+        x->words = array_grow(x->words, x->word_capacity, sizeof *x->words);
+    }
+    multi_words(m, i, x->words);
+    return x->words;
 }
 
 static int slot_order(const void *a, const void *b)

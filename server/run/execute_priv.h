@@ -20,6 +20,9 @@ enum err execute_gates(struct executor *x, struct session *s, const struct comma
 /* The command was refused with the error in the reply: counted; an open MULTI fails. command: NULL if there is none. */
 void execute_rejected(struct executor *x, struct session *s, const struct command *command, const struct reply *reply);
 
+/* The words of the i-th queued command. They are valid until the next call. */
+const struct slice *execute_words(struct executor *x, const struct multi *m, size_t i);
+
 /* What a RESP2 client with subscriptions may still say. */
 bool execute_allowed_when_subscribed(const struct command *c);
 

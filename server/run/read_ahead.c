@@ -5,6 +5,7 @@
 
 #include "engine/set/overwrite.h"
 #include "engine/store/store.h"
+#include "server/run/execute_priv.h"
 
 #include <string.h>
 
@@ -15,7 +16,6 @@ enum {
     FIRST_NAME = 2,       /* after the command and its key */
     GATHER_KEYS_MAX = 80, /* covers a pipeline. Longer lists only start their reads, so all are under way at once */
     GATHER_ROUNDS = 3,    /* filter, index, data */
-    QUEUED_WORDS_MAX = 64,
 };
 
 static bool is_allowed(const struct executor *x, const struct session *s)
@@ -91,15 +91,8 @@ void read_ahead_gathered(struct executor *x, const struct session *s, const stru
     struct few_keys few = {.db = s->db};
 
     add_keys(&few, x, command, argv, argc);
-    for (size_t i = 0; s->multi.open && i < s->multi.count; i++) {
-        const struct multi_command *queued = &s->multi.commands[i];
-        struct slice words[QUEUED_WORDS_MAX];
-
-        if (queued->argc > QUEUED_WORDS_MAX)
-            continue;
-        multi_words(&s->multi, i, words);
-        add_keys(&few, x, queued->command, words, queued->argc);
-    }
+    for (size_t i = 0; s->multi.open && i < s->multi.count; i++)
+        add_keys(&few, x, s->multi.commands[i].command, execute_words(x, &s->multi, i), s->multi.commands[i].argc);
     if (few.count > 0)
         txn_preload(x->txn, s->db, few.keys, few.count, &(struct txn_preloaded){0});
 }

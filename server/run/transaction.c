@@ -9,7 +9,6 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "base/array.h"
 #include "base/check.h"
 #include "base/hash.h"
 #include "engine/set/long_hold.h"
@@ -58,16 +57,6 @@ static bool is_plain(const struct command *c)
     return false;
 }
 
-static const struct slice *words_of(struct executor *x, const struct multi *m, size_t i)
-{
-    if (m->commands[i].argc > x->word_capacity) {
-        x->word_capacity = 2 * m->commands[i].argc;
-        x->words = array_grow(x->words, x->word_capacity, sizeof *x->words);
-    }
-    multi_words(m, i, x->words);
-    return x->words;
-}
-
 /* The transaction ends at the first command that must run apart and is followed by none that uses data. */
 static struct exec exec_plan(struct executor *x, const struct session *s)
 {
@@ -83,7 +72,7 @@ static struct exec exec_plan(struct executor *x, const struct session *s)
         enum inside needs = INSIDE_KEYS;
 
         if ((c->how & (COMMAND_NO_TXN | COMMAND_ROAMS)) != 0) {
-            const struct slice *argv = words_of(x, m, i);
+            const struct slice *argv = execute_words(x, m, i);
 
             needs = inside_needs(c, argv, m->commands[i].argc);
             plan.options.stops_writer |= (c->how & COMMAND_ROAMS) != 0 && scripts != NULL &&
@@ -116,7 +105,7 @@ static void collect(struct executor *x, const struct multi *m)
     execute_keys_begin(x);
     for (size_t i = 0; i < m->count; i++) {
         const struct multi_command *queued = &m->commands[i];
-        const struct slice *words = words_of(x, m, i);
+        const struct slice *words = execute_words(x, m, i);
 
         all = all || keys_everywhere(queued->command, words, queued->argc, node_is_cluster(x->node));
         execute_keys_add(x, queued->command, words, queued->argc);
@@ -168,7 +157,7 @@ static enum err gates(struct executor *x, struct call *c, struct multi *m)
         return e == ERR_REPLIED ? execute_misrouted(s, c->reply, mark) : e;
     execute_note_admitted(x, s, c->command, c->reply);
     for (size_t i = 0; i < m->count && s->admitted != ADMITTED_GROWTH; i++) {
-        e = execute_admit(x, s, m->commands[i].command, words_of(x, m, i), m->commands[i].argc, c->reply);
+        e = execute_admit(x, s, m->commands[i].command, execute_words(x, m, i), m->commands[i].argc, c->reply);
         if (e == ERR_REPLIED && slice_equal(errors_code(slice_of(c->reply->out->data + mark, c->reply->out->size - mark)),
                                             SLICE_LITERAL("REDIRECT")))
             return e; /* like MOVED, it is the reply of EXEC itself */
@@ -202,7 +191,7 @@ static enum err check_after_write(struct executor *x, const struct multi *m, siz
     struct after_write later = {0};
 
     for (size_t i = index + 1; i < end; i++)
-        TRY(after_write_add(&later, x, m->commands[i].command, words_of(x, m, i), m->commands[i].argc));
+        TRY(after_write_add(&later, x, m->commands[i].command, execute_words(x, m, i), m->commands[i].argc));
     return OK;
 }
 
@@ -231,7 +220,7 @@ static enum err run_inside(struct executor *x, struct call *c, struct exec *plan
                 return ERR_COLD;
             }
         }
-        argv = words_of(x, m, i);
+        argv = execute_words(x, m, i);
         if (plan->configures) /* it holds the settings' lock, so any change is its own */
             txn_refresh_string_max(x->txn);
         if (!is_permitted(c, queued, argv))
@@ -268,7 +257,7 @@ static void run_put_off(struct executor *x, struct call *c, const struct exec *p
 
         s->db = list[i].db;
         s->protocol = list[i].protocol;
-        inside_run_apart(x, s, queued->command, words_of(x, &s->multi, list[i].index), queued->argc, out);
+        inside_run_apart(x, s, queued->command, execute_words(x, &s->multi, list[i].index), queued->argc, out);
         if (to > from)
             buf_append(out, rest.data + from, to - from);
     }
@@ -299,7 +288,7 @@ static void run_after_commit(struct executor *x, struct call *c, const struct ex
     if (plan->put_off.size > 0)
         run_put_off(x, c, plan);
     for (size_t i = plan->inside; i < m->count; i++) {
-        const struct slice *argv = words_of(x, m, i);
+        const struct slice *argv = execute_words(x, m, i);
 
         if (is_permitted(c, &m->commands[i], argv))
             inside_run_apart(x, c->session, m->commands[i].command, argv, m->commands[i].argc, c->reply->out);
@@ -317,12 +306,12 @@ static void read_ahead(struct executor *x, struct session *s)
     bool useful = m->count == 0 || m->watch_count > 0;
 
     for (size_t i = 0; i < m->count && x->may_wait && !useful; i++)
-        useful = read_ahead_is_useful(x, s, m->commands[i].command, words_of(x, m, i), m->commands[i].argc);
+        useful = read_ahead_is_useful(x, s, m->commands[i].command, execute_words(x, m, i), m->commands[i].argc);
     if (useful)
         read_ahead_keys(x, s, x->keys, x->key_count);
     for (size_t i = 0; i < m->count && x->may_wait; i++)
         if (read_ahead_name_count(m->commands[i].command, m->commands[i].argc) > 0)
-            read_ahead_elements(x, s, m->commands[i].command, words_of(x, m, i), m->commands[i].argc, &done);
+            read_ahead_elements(x, s, m->commands[i].command, execute_words(x, m, i), m->commands[i].argc, &done);
 }
 
 /* Locks the slots and makes the checks. OK with the transaction open; otherwise EXEC's result. *touched: a watched key has changed. */
