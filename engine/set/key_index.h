@@ -34,7 +34,7 @@ enum key_state {
 };
 enum key_state key_index_find(struct set *s, const struct slot *slot, struct slice key, struct fingerprint *out);
 
-/* Whether the entry of a cold key is that of a string that its record holds whole. */
+/* Whether the cold key is a short string, whose value is stored in its record. */
 bool key_index_is_plain_string(const struct fingerprint *f);
 
 /* Whether the key, which is not in the slot's table, surely does not exist. */

@@ -8,7 +8,7 @@
 
 #include "server/run/execute.h"
 
-/* How many reads of the store a worker may spend on one such decision and on the commands that it then keeps. */
+/* A transaction that may need more reads of the store than this, including those of the check, runs on a pool thread. */
 enum { AFTER_WRITE_READS_MAX = 16 };
 
 struct after_write { /* all zero before the first command */
