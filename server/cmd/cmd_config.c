@@ -16,6 +16,7 @@
 #include "server/run/session.h"
 #include "server/run/slot_usage.h"
 #include "server/run/stats.h"
+#include "server/script/script.h"
 #include "server/stat/watch.h"
 
 enum { CHANGES_MAX = 256 };
@@ -131,6 +132,7 @@ static enum err config_resetstat(struct call *c) /* CONFIG RESETSTAT */
     stats_reset(node_stats(c->node));
     clients_figures_reset(node_clients(c->node));
     watch_reset(node_watch(c->node));
+    scripts_reset_figures(node_scripts(c->node));
     slot_usage_reset(node_slot_usage(c->node));
     return reply_ok(c);
 }

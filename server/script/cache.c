@@ -1,9 +1,11 @@
 /*
  * cache.c - the bodies of scripts by their SHA1, for EVALSHA.
  *
- * What SCRIPT LOAD brought stays until SCRIPT FLUSH. What EVAL brought makes room, oldest first, when there is too much of it:
- * programs that build every script anew would fill the memory. Interpreters drop what they compiled when `generation` changes: after
+ * What SCRIPT LOAD brought stays until SCRIPT FLUSH. What EVAL brought makes room, least recently used first, when there is too much of
+ * it: programs that build every script anew would fill the memory. Interpreters drop what they compiled when `generation` changes: after
  * a flush, and whenever the evicted scripts add up to half of the limit.
+ *
+ * Only the first use of a script after each addition to the cache takes the lock, so a steady set of scripts runs without it.
  */
 #include "server/script/script_priv.h"
 
@@ -28,7 +30,8 @@ struct cache {
     size_t count, evaluated, bytes;
     size_t evaluated_bytes, evicted_bytes; /* the latter in this generation */
     atomic_size_t evaluated_bytes_max;
-    atomic_uint_fast64_t generation;
+    uint64_t flushed_generation;           /* the one that the last flush began */
+    atomic_uint_fast64_t generation, additions, evictions;
 };
 
 void script_sha(struct slice body, char out[SCRIPT_SHA + 1])
@@ -93,6 +96,18 @@ static void unlink_age(struct cache *c, struct entry *e)
     c->evaluated_bytes -= e->script->size;
 }
 
+static void link_newest(struct cache *c, struct entry *e)
+{
+    if (e->kept)
+        return;
+    e->newer = NULL;
+    e->older = c->newest;
+    *(e->older != NULL ? &e->older->newer : &c->oldest) = e;
+    c->newest = e;
+    c->evaluated++;
+    c->evaluated_bytes += e->script->size;
+}
+
 static void drop(struct cache *c, struct entry **at)
 {
     struct entry *e = *at;
@@ -101,8 +116,8 @@ static void drop(struct cache *c, struct entry **at)
     *at = e->next;
     unlink_age(c, e);
     c->count--;
+    atomic_store(&e->script->used_at, 0);
     c->bytes -= e->script->size;
-    atomic_store(&e->script->evicted, true);
     script_unref(e->script);
     free(e);
 }
@@ -127,13 +142,8 @@ static struct entry *add(struct cache *c, struct entry **at, struct slice body, 
     *at = e;
     c->count++;
     c->bytes += body.size;
-    if (!kept) {
-        e->older = c->newest;
-        *(e->older != NULL ? &e->older->newer : &c->oldest) = e;
-        c->newest = e;
-        c->evaluated++;
-        c->evaluated_bytes += body.size;
-    }
+    link_newest(c, e);
+    atomic_fetch_add(&c->additions, 1);
     return e;
 }
 
@@ -143,6 +153,7 @@ static void make_room(struct cache *c)
     size_t bytes_max = atomic_load_explicit(&c->evaluated_bytes_max, memory_order_relaxed);
 
     while (c->evaluated > EVALUATED_MAX || (c->evaluated > 1 && c->evaluated_bytes > bytes_max)) {
+        atomic_fetch_add(&c->evictions, 1);
         c->evicted_bytes += c->oldest->script->size;
         drop(c, place_of(c, c->oldest->script->sha));
     }
@@ -211,17 +222,46 @@ struct script *cache_add(struct cache *c, struct slice body, bool kept)
     return found;
 }
 
+void cache_note_use(struct cache *c, struct script *s, uint64_t generation)
+{
+    struct entry **at;
+
+    if (atomic_load_explicit(&s->used_at, memory_order_relaxed) == atomic_load_explicit(&c->additions, memory_order_relaxed))
+        return;
+    pthread_mutex_lock(&c->lock);
+    at = place_of(c, s->sha);
+    if (*at != NULL) {
+        unlink_age(c, *at);
+        link_newest(c, *at);
+    } else if (generation >= c->flushed_generation) {
+        (void)add(c, at, slice_of(s->body, s->size), s->sha, false);
+        make_room(c);
+    }
+    atomic_store(&s->used_at, atomic_load(&c->additions));
+    pthread_mutex_unlock(&c->lock);
+}
+
 void cache_flush(struct cache *c)
 {
     pthread_mutex_lock(&c->lock);
     drop_all(c);
-    atomic_fetch_add(&c->generation, 1);
+    c->flushed_generation = atomic_fetch_add(&c->generation, 1) + 1;
     pthread_mutex_unlock(&c->lock);
 }
 
 uint64_t cache_generation(const struct cache *c)
 {
     return atomic_load_explicit(&c->generation, memory_order_acquire);
+}
+
+uint64_t cache_evictions(const struct cache *c)
+{
+    return atomic_load(&c->evictions);
+}
+
+void cache_reset_evictions(struct cache *c)
+{
+    atomic_store(&c->evictions, 0);
 }
 
 void cache_figures(struct cache *c, size_t *count, size_t *bytes)

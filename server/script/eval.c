@@ -111,8 +111,6 @@ static enum err find(struct call *c, struct interpreter *it, bool by_sha, const 
     enum err e;
 
     *out = by_sha ? compiled_by_sha(it, word) : compiled_by_body(it, word);
-    if (*out != NULL && !by_sha && atomic_load_explicit(&(*out)->script->evicted, memory_order_relaxed))
-        script_unref(cache_add(it->scripts->cache, word, false));
     if (*out != NULL)
         return OK;
     if (!by_sha)
@@ -134,6 +132,7 @@ enum err script_eval(struct call *c, bool by_sha, bool read_only)
     TRY(script_count_keys(c, &keys));
     TRY(script_monitor(c));
     TRY(find(c, it, by_sha, &compiled));
+    cache_note_use(it->scripts->cache, compiled->script, by_sha ? it->generation : UINT64_MAX); /* EVAL also adds it after a flush */
     TRY(script_check_flags(c, compiled->flags, read_only));
     TRY(habits_check_start(&run, &compiled->script->habits, compiled->loops));
     run.reach = compiled->reach;

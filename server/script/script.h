@@ -22,6 +22,7 @@ enum { SCRIPT_SHA = 40 }; /* hex digits */
 struct scripts *scripts_new(struct node *n);
 void scripts_free(struct scripts *s);
 void scripts_report(struct node *n); /* INFO shows their figures from now on */
+void scripts_reset_figures(struct scripts *s);
 
 /*
  * Takes the limits from the configuration: once after recovery, and then after each change. Recovery loads what was accepted earlier,

@@ -38,7 +38,7 @@ enum script_flag { /* of a header: #!lua flags=... */
 
 struct script { /* constant once it is in the cache, but for the first three */
     atomic_uint references;
-    atomic_bool evicted; /* the cache has dropped it, but interpreters may still have it */
+    atomic_uint_fast64_t used_at; /* how many scripts the cache had added when it last noted a use of this one */
     struct habits habits;
     char sha[SCRIPT_SHA + 1]; /* lower case */
     bool flushes;             /* its text has REACH_FLUSH */
@@ -56,10 +56,14 @@ void cache_free(struct cache *c);
 struct script *cache_find(struct cache *c, struct slice sha);
 /* The cache has it from now on; a reference. kept: until the next flush; else it may have to make room for newer ones. */
 struct script *cache_add(struct cache *c, struct slice body, bool kept);
+/* An interpreter is about to run the script, which it found under that generation. A script that was evicted meanwhile comes back. */
+void cache_note_use(struct cache *c, struct script *s, uint64_t generation);
 void cache_set_evaluated_max(struct cache *c, size_t bytes); /* of the scripts that are not kept */
 void cache_flush(struct cache *c);
 uint64_t cache_generation(const struct cache *c); /* changes when the interpreters should drop what they have compiled */
 void cache_figures(struct cache *c, size_t *count, size_t *bytes);
+uint64_t cache_evictions(const struct cache *c);
+void cache_reset_evictions(struct cache *c);
 
 /* ---- header.c ---- */
 

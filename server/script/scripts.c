@@ -116,6 +116,16 @@ static uint64_t cached_bytes(void *scripts)
     return bytes;
 }
 
+static uint64_t evicted_count(void *scripts)
+{
+    return cache_evictions(((struct scripts *)scripts)->cache);
+}
+
+void scripts_reset_figures(struct scripts *s)
+{
+    cache_reset_evictions(s->cache);
+}
+
 static uint64_t library_count(void *scripts)
 {
     size_t libraries, functions;
@@ -140,6 +150,7 @@ void scripts_report(struct node *n)
     watch_gauge_add(w, "used_memory_lua", interpreter_bytes, s);
     watch_gauge_add(w, "used_memory_scripts_eval", cached_bytes, s);
     watch_gauge_add(w, "number_of_cached_scripts", cached_count, s);
+    watch_gauge_add(w, "evicted_scripts", evicted_count, s);
     watch_gauge_add(w, "number_of_libraries", library_count, s);
     watch_gauge_add(w, "number_of_functions", function_count, s);
 }

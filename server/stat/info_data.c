@@ -160,6 +160,7 @@ void info_stats(struct node *n, struct buf *out)
     gauges(n, (const char *const[]){"sync_full", "sync_partial_ok", "sync_partial_err", NULL}, out);
     expiry(n, &w, out);
     info_number(out, "evicted_clients", f.evicted);
+    gauges(n, (const char *const[]){"evicted_scripts", NULL}, out);
     gauges(n,
            (const char *const[]){"pubsub_channels", "pubsub_patterns", "pubsubshard_channels", "latest_fork_usec",
                                  "total_forks", "migrate_cached_sockets", "slave_expires_tracked_keys",

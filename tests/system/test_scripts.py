@@ -1,4 +1,5 @@
 """Scripts beside other clients: what waits for a long one, what ends it, what a crash leaves of it."""
+import hashlib
 import threading
 import time
 
@@ -310,3 +311,28 @@ def _() -> None:
         true(int(found["used_memory_lua"]) > 10000, "used_memory_lua")
         c.must("SCRIPT", "FLUSH")
         equal(s.info("memory")["number_of_cached_scripts"], "0")
+
+
+@test("the script cache evicts the least recently used scripts, and counts them")
+def _() -> None:
+    texts = ["return 'by EVALSHA'", "return 'by EVAL'", "return 'inside MULTI'", "return 'unused'"]
+    shas = [hashlib.sha1(text.encode()).hexdigest() for text in texts]
+    with Server() as s, s.connect() as c, s.connect() as other:
+        c.pipeline([("EVAL", text, 0) for text in texts])
+        for first in range(0, 10400, 400):
+            other.pipeline([("EVAL", f"return {i}", 0) for i in range(first, first + 400)])
+            equal(other.must("SCRIPT", "EXISTS", *shas[:3]), [1, 1, 1], f"after {first + 400} other scripts")
+            c.pipeline([("EVALSHA", shas[0], 0), ("EVAL", texts[1], 0), ("MULTI",), ("EVALSHA_RO", shas[2], 0), ("EXEC",)])
+        equal(c.must("SCRIPT", "EXISTS", shas[3]), [0])
+        equal(int(s.info("stats")["evicted_scripts"]) + int(s.info("memory")["number_of_cached_scripts"]), 10404)
+        c.must("CONFIG", "RESETSTAT")
+        equal(s.info("stats")["evicted_scripts"], "0")
+
+
+@test("WAITAOF in a script or function returns its counts without waiting")
+def _() -> None:
+    body = "redis.call('SET', 'k', 1) return redis.call('WAITAOF', 1, 1, 0)"
+    with Server() as s, s.connect() as c:
+        c.must("FUNCTION", "LOAD", f"#!lua name=waits\nredis.register_function('wait', function() {body} end)")
+        for words in (("EVAL", body, 1, "k"), ("FCALL", "wait", 1, "k")):
+            true(c.must(*words) in ([0, 0], [1, 0]), words[0])
