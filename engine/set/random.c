@@ -14,6 +14,7 @@ enum {
     CELL_TRIES = 400,
     SLOT_TRIES = 100,           /* the chosen slot may be emptied before it is locked */
     SEEK_ROWS = 20,             /* a seek costs about as much as reading so many rows */
+    CANDIDATES_MIN = 64,        /* a scan for a live key chooses among so many, if there are as many */
     FETCH_BYTES_MAX = 4 << 20,
 };
 
@@ -297,4 +298,46 @@ enum err set_random_key(struct set *s, unsigned db, uint64_t random, struct buf 
         slot_leave(s, number);
     }
     return e;
+}
+
+/* ---- Live keys among expired ones ---- */
+
+struct candidates {
+    struct rng rng;
+    uint64_t count;
+    uint64_t end; /* the cursor at which the scan stops */
+    struct buf *chosen;
+};
+
+/* Reservoir sampling: all candidates are equally likely to remain. */
+static void consider(void *context, const struct obj *o)
+{
+    struct candidates *c = context;
+
+    if (set_scan_cursor_of(obj_key(o)) < c->end && rng_below(&c->rng, ++c->count) == 0) {
+        buf_clear(c->chosen);
+        buf_append_slice(c->chosen, obj_key(o));
+    }
+}
+
+static enum err scan_candidates(struct set *s, unsigned db, uint64_t cursor, msec_t now_ms, struct candidates *c)
+{
+    while (c->count < CANDIDATES_MIN && cursor < c->end) {
+        TRY(set_scan(s, db, SLOTS, cursor, CANDIDATES_MIN, now_ms, consider, c, &cursor));
+        if (cursor == 0)
+            break;
+    }
+    return OK;
+}
+
+enum err set_random_live_key(struct set *s, unsigned db, uint64_t random, msec_t now_ms, struct buf *key)
+{
+    struct candidates c = {.end = UINT64_MAX, .chosen = key};
+    uint64_t start = set_scan_cursor_of(buf_slice(key));
+
+    rng_seed(&c.rng, random);
+    TRY(scan_candidates(s, db, start, now_ms, &c));
+    c.end = start;
+    TRY(scan_candidates(s, db, 0, now_ms, &c));
+    return c.count > 0 ? OK : ERR_NOT_FOUND;
 }

@@ -22,12 +22,19 @@ enum {
     CURSOR_HASH_BITS = 17,
     CURSOR_REST = (1 << (32 - CURSOR_HASH_BITS)) - 1,
     PAGES_MAX = 512,
+    ORDERED_PAGE_KEYS = 1 << 16, /* these two apply to one call that lists a whole slot */
+    ORDERED_PAGES_MAX = 16,
     PAGE_BYTES_MAX = 4 << 20, /* of the copies that a page makes of keys in the store */
 };
 
+struct page_key {
+    struct obj *o;
+    uint32_t hash;
+    bool owned; /* a copy of a record; else it is borrowed from memory */
+};
+
 struct page {
-    struct obj **objects; /* borrowed from memory, or owned copies */
-    bool *owned;
+    struct page_key *keys;
     size_t count, capacity;
     uint32_t last_hash; /* UINT32_MAX: it reaches the slot's end */
 };
@@ -36,21 +43,18 @@ static void page_add(struct page *p, struct obj *o, bool owned)
 {
     if (p->count == p->capacity) {
         p->capacity = p->capacity != 0 ? p->capacity * 2 : 64;
-        p->objects = realloc(p->objects, p->capacity * sizeof *p->objects);
-        p->owned = realloc(p->owned, p->capacity * sizeof *p->owned);
-        check(p->objects != NULL && p->owned != NULL);
+        p->keys = realloc(p->keys, p->capacity * sizeof *p->keys);
+        check(p->keys != NULL);
     }
-    p->objects[p->count] = o;
-    p->owned[p->count++] = owned;
+    p->keys[p->count++] = (struct page_key){o, o->hash, owned};
 }
 
 static void page_fini(struct page *p)
 {
     for (size_t i = 0; i < p->count; i++)
-        if (p->owned[i])
-            obj_free(p->objects[i]);
-    free(p->objects);
-    free(p->owned);
+        if (p->keys[i].owned)
+            obj_free(p->keys[i].o);
+    free(p->keys);
 }
 
 enum err slot_rows_open(struct set *s, struct space *space, slot_t number, enum row_kind kind, enum store_tier tier,
@@ -107,9 +111,9 @@ done:
 
 static int by_hash(const void *a, const void *b)
 {
-    const struct obj *x = *(struct obj *const *)a, *y = *(struct obj *const *)b;
+    const struct page_key *x = a, *y = b;
 
-    return (x->hash > y->hash) - (x->hash < y->hash);
+    return x->hash < y->hash ? -1 : x->hash > y->hash ? 1 : slice_compare(obj_key(x->o), obj_key(y->o));
 }
 
 /*
@@ -198,8 +202,8 @@ static enum err page_read(struct set *s, struct space *space, slot_t number, uin
     for (uint32_t i = 0; i < slot->table.capacity; i++)
         if (cell_wanted(&slot->table, i, from, p->last_hash) && is_live(table_at(&slot->table, i), from, p->last_hash))
             page_add(p, table_at(&slot->table, i), false);
-    if (complete && p->count > 0)
-        qsort(p->objects, p->count, sizeof *p->objects, by_hash); /* none is owned: no flags to carry along */
+    if (p->count > 0 && !p->keys[p->count - 1].owned) /* the store's keys alone are sorted already */
+        qsort(p->keys, p->count, sizeof *p->keys, by_hash);
     return OK;
 }
 
@@ -214,6 +218,11 @@ static size_t page_keys(const struct slot *slot, uint32_t from, size_t count)
     size_t least = slot->table.used / PAGES_MAX;
 
     return from != 0 && count < least ? least : count;
+}
+
+uint64_t set_scan_cursor_of(struct slice key)
+{
+    return (uint64_t)hash_slot(key) << CURSOR_HASH_BITS | hash_name(key) >> (32 - CURSOR_HASH_BITS);
 }
 
 enum err set_scan(struct set *s, unsigned db, unsigned only, uint64_t cursor, size_t count, msec_t now_ms, set_each *each,
@@ -236,9 +245,9 @@ enum err set_scan(struct set *s, unsigned db, unsigned only, uint64_t cursor, si
         if (space != NULL && space->slots[number].keys > 0 && (only < SLOTS || !atomic_load(&s->hidden[number])))
             e = page_read(s, space, (slot_t)number, from, page_keys(&space->slots[number], from, count - given), &p);
         for (size_t i = 0; e == OK && i < p.count; i++) {
-            if (has_expired(p.objects[i], now_ms))
+            if (has_expired(p.keys[i].o, now_ms))
                 continue;
-            each(context, p.objects[i]);
+            each(context, p.keys[i].o);
             given++;
         }
         slot_leave(s, (slot_t)number);
@@ -308,11 +317,41 @@ static enum err some_in_store(struct some *some, uint64_t from, uint64_t end)
 
         e = page_store(some->set, some->space, some->number, (uint32_t)from, some->left, &p);
         for (size_t i = 0; e == OK && i < p.count && some->left > 0; i++, some->left--)
-            some->each(some->context, p.objects[i]);
+            some->each(some->context, p.keys[i].o);
         from = (uint64_t)p.last_hash + 1;
         page_fini(&p);
     }
     return e;
+}
+
+/* All keys, in the order of a scan. */
+static enum err some_in_order(struct some *some)
+{
+    enum err e = OK;
+
+    for (uint64_t from = 0; e == OK && from <= UINT32_MAX && some->left > 0;) {
+        struct page p = {0};
+        size_t count = ORDERED_PAGE_KEYS + some->left / ORDERED_PAGES_MAX;
+
+        e = page_read(some->set, some->space, some->number, (uint32_t)from, count, &p);
+        for (size_t i = 0; e == OK && i < p.count; i++)
+            some->each(some->context, p.keys[i].o);
+        from = (uint64_t)p.last_hash + 1;
+        page_fini(&p);
+    }
+    return e;
+}
+
+/* The keys that are cheapest to find. Callers delete what they get, so the start varies; or each call would pass over the deleted keys. */
+static enum err some_nearest(struct some *some)
+{
+    const struct slot *slot = &some->space->slots[some->number];
+    uint32_t from = hash_name(slice_of(&slot->keys, sizeof slot->keys));
+
+    some_in_memory(some, from);
+    from &= ~(uint32_t)CURSOR_REST;
+    TRY(some_in_store(some, from, (uint64_t)UINT32_MAX + 1));
+    return some_in_store(some, 0, from);
 }
 
 enum err set_slot_some(struct set *s, unsigned db, slot_t number, size_t count, set_each *each, void *context)
@@ -323,14 +362,9 @@ enum err set_slot_some(struct set *s, unsigned db, slot_t number, size_t count, 
     slot_visit(s, number);
     if ((some.space = set_space(s, db)) != NULL) {
         const struct slot *slot = &some.space->slots[number];
-        /* Callers delete what they get. Vary the start, or each call would pass over all keys deleted so far. */
-        uint32_t from = count < slot->keys ? hash_name(slice_of(&slot->keys, sizeof slot->keys)) : 0;
 
         some.left = count < slot->keys ? count : slot->keys;
-        some_in_memory(&some, from);
-        from &= ~(uint32_t)CURSOR_REST;
-        if ((e = some_in_store(&some, from, (uint64_t)UINT32_MAX + 1)) == OK)
-            e = some_in_store(&some, 0, from);
+        e = count < slot->keys ? some_nearest(&some) : some_in_order(&some);
     }
     slot_leave(s, number);
     return e;

@@ -72,12 +72,19 @@ enum err set_keys_committed(struct set *s, unsigned db, bool may_wait, uint64_t 
 typedef void set_each(void *context, const struct obj *o);
 enum err set_scan(struct set *s, unsigned db, unsigned slot, uint64_t cursor, size_t count, msec_t now_ms,
                   set_each *each, void *context, uint64_t *next) WARN_UNUSED;
+uint64_t set_scan_cursor_of(struct slice key); /* of a scan over all slots that begins at this key, or just before it */
 
 /* Any `count` keys of a slot, or all that it has; expired ones too. The same ones while nothing changes. `each` as for set_scan. */
 enum err set_slot_some(struct set *s, unsigned db, slot_t slot, size_t count, set_each *each, void *context) WARN_UNUSED;
 
 /* Any key, nearly uniform; it may have expired. ERR_NOT_FOUND if there is none. */
 enum err set_random_key(struct set *s, unsigned db, uint64_t random, struct buf *key) WARN_UNUSED;
+
+/*
+ * For a database in which nearly all keys have expired: replaces *key, a result of set_random_key, with one that has not. It scans from
+ * there on, at worst over all keys. ERR_NOT_FOUND if there is none.
+ */
+enum err set_random_live_key(struct set *s, unsigned db, uint64_t random, msec_t now_ms, struct buf *key) WARN_UNUSED;
 
 /* A last check of a caller that has waited for all slots. It runs while they are locked. */
 struct set_veto {

@@ -74,26 +74,34 @@ static enum err keys(struct call *c) /* KEYS pattern */
     return OK;
 }
 
-static enum err randomkey(struct call *c) /* RANDOMKEY */
+/* Leaves the key in c->scratch. ERR_NOT_FOUND: there is none. */
+static enum err draw_live_key(struct call *c)
 {
-    enum { TRIES = 100 }; /* many keys may have expired without being removed yet */
+    enum { DRAWS_MAX = 100 }; /* many keys may have expired without being removed yet */
+    unsigned db = session_db(c->session);
+    struct rng rng;
+    uint64_t seed;
 
-    for (int i = 0; i < TRIES; i++) {
-        uint64_t random;
+    check(getrandom(&seed, sizeof seed, 0) == sizeof seed);
+    rng_seed(&rng, seed);
+    for (int i = 0; i < DRAWS_MAX; i++) {
         enum err e;
 
-        check(getrandom(&random, sizeof random, 0) == sizeof random);
-        e = set_random_key(node_set(c->node), session_db(c->session), random, c->scratch);
-        if (e == ERR_NOT_FOUND)
-            return reply_null(c);
-        TRY(e);
-        e = execute_expire(c->executor, session_db(c->session), buf_slice(c->scratch));
-        if (e == OK)
-            return reply_bulk(c, buf_slice(c->scratch));
-        if (e != ERR_NOT_FOUND)
+        TRY(set_random_key(node_set(c->node), db, rng_next(&rng), c->scratch));
+        if ((e = execute_expire(c->executor, db, buf_slice(c->scratch))) != ERR_NOT_FOUND)
             return e;
     }
-    return reply_null(c);
+    return set_random_live_key(node_set(c->node), db, rng_next(&rng), execute_now(c->executor), c->scratch);
+}
+
+static enum err randomkey(struct call *c) /* RANDOMKEY */
+{
+    enum err e = draw_live_key(c);
+
+    if (e == ERR_NOT_FOUND)
+        return reply_null(c);
+    TRY(e);
+    return reply_bulk(c, buf_slice(c->scratch));
 }
 
 /* ---- Emptying, swapping ---- */
