@@ -4,4 +4,4 @@ room(engine_set
     USES base engine_key engine_store)
 target_sources(cairn_engine_set PRIVATE fingerprints.c key_index.c key_index_fill.c hint_filter.c hint_pruner.c sample.c lru.c reclaim.c reclaim_due.c reclaim_saved.c)
 target_sources(cairn_engine_set PRIVATE bounds.c drain.c early.c frame_limit.c permit.c sorted_files.c)
-target_sources(cairn_engine_set PRIVATE move.c recall.c repair_revived.c residence.c transfer.c transfer_copy.c write_delay.c)
+target_sources(cairn_engine_set PRIVATE move.c recall.c repair_revived.c residence.c sequence.c sorted_walk.c transfer.c transfer_copy.c write_delay.c)

@@ -238,6 +238,7 @@ static void release(struct elements *e)
     for (size_t i = 0; e->windows != NULL && i < SCORE_WINDOWS_MAX; i++)
         elements_window_drop(e, i);
     free(e->windows);
+    free(e->sorted);
     free(e->notes);
     free(e->segments);
     free(e->changes);
@@ -286,8 +287,19 @@ void element_free(struct elements *e, struct element *el)
         free(el);
 }
 
+void elements_sorted_drop(struct elements *e)
+{
+    if (e->sorted == NULL)
+        return;
+    e->bytes -= e->sorted->bytes;
+    free(e->sorted);
+    e->sorted = NULL;
+}
+
 void elements_forget(struct elements *e, struct element *el)
 {
+    if (!el->tomb)
+        elements_sorted_drop(e);
     table_take_out(e, el);
     element_free(e, el);
 }
@@ -443,6 +455,7 @@ void elements_window_drop(struct elements *e, size_t index)
 static void change(struct elements *e, struct element *before, struct element *el, const double *old)
 {
     e->changed++;
+    elements_sorted_drop(e);
     el->has_score = e->scored && !el->tomb && !(e->sparse && isinf(score_of(el)));
     order_leave(e, before);
     inherit(e, el, before, old);
@@ -479,6 +492,8 @@ void elements_put(struct elements *e, uint32_t hash, struct slice name, struct s
     struct element *before = elements_find(e, hash, name);
 
     if (before != NULL && active(e, before) && !before->tomb && before->value_size == value.size && !e->sparse) {
+        if (e->scored) /* only scores and times can affect the order */
+            elements_sorted_drop(e);
         order_leave(e, before);
         if (value.size > 0)
             memmove(before->bytes + before->name_size, value.data, value.size);

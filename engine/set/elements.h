@@ -25,6 +25,7 @@
 #include "base/types.h"
 #include "engine/set/obj.h"
 #include "engine/set/order.h"
+#include "engine/set/sequence.h"
 
 struct score_windows;
 
@@ -68,6 +69,13 @@ struct elements_pass {
     bool has_ended;  /* and the hand has not left the object yet (sweep.c) */
 };
 
+/* All live elements of a complete table, in the order of the last sorted walk (sorted_walk.c). */
+struct elements_sorted {
+    sequence_key *key;
+    size_t count, bytes;
+    const struct element *list[];
+};
+
 struct elements {
     struct segment *segments; /* linear hashing: the table grows by one segment at a time */
     uint32_t segment_count, segment_capacity, segment_mask, hand;
@@ -98,6 +106,7 @@ struct elements {
     size_t order_bytes;       /* its part of bytes */
     bool order_used;          /* since the eviction hand last passed */
     struct score_windows *windows; /* scored; NULL: it has never had one */
+    struct elements_sorted *sorted; /* NULL: there has been no such walk since the last change */
     void *notes;              /* txn_notes */
     struct elements_pass pass;
     size_t bytes;             /* of everything */
@@ -181,6 +190,7 @@ struct order *elements_order(struct elements *e);
 void elements_order_drop(struct elements *e);
 void elements_order_weigh(struct elements *e); /* the order has changed: so has what it weighs */
 
+void elements_sorted_drop(struct elements *e);
 void elements_window_drop(struct elements *e, size_t index); /* if e->windows has one there */
 
 /* The writer: takes the changes (there must be some); says that they have landed. */

@@ -187,8 +187,9 @@ void obj_big_set(struct obj *o, const struct obj_big *big);
  */
 static inline struct slice obj_timed_tag(struct slice value)
 {
-    return value.size > sizeof(struct obj_big) ? slice_of(value.data + sizeof(struct obj_big), value.size - sizeof(struct obj_big))
-                                               : (struct slice){0};
+    bool has_tag = value.size == sizeof(struct obj_big) + sizeof(uint64_t); /* a small hash has its order of insertion there */
+
+    return has_tag ? slice_of(value.data + sizeof(struct obj_big), sizeof(uint64_t)) : (struct slice){0};
 }
 
 static inline bool obj_is_sparse(const struct obj *o)

@@ -305,7 +305,9 @@ enum err txn_format(struct txn *t, enum obj_type type)
 {
     if (type == OBJ_JSON || type == OBJ_BLOOM || type == OBJ_CUCKOO)
         return txn_raise_format(t, STORE_FORMAT_MODULES);
-    return txn_raise_format(t, obj_rows(type) == OBJ_ROWS_ORDERED ? STORE_FORMAT_ORDERED : type == OBJ_HASH_TIMED ? STORE_FORMAT_TIMED : 1);
+    if (type == OBJ_HASH_TIMED)
+        return txn_raise_format(t, STORE_FORMAT_FIELD_ORDER);
+    return txn_raise_format(t, obj_rows(type) == OBJ_ROWS_ORDERED ? STORE_FORMAT_ORDERED : 1);
 }
 
 enum err txn_format_counted(struct txn *t)
@@ -415,7 +417,7 @@ enum err txn_make_timed(struct txn *t, struct obj *o, struct slice tag)
 {
     struct obj_big big = obj_big_get(o);
 
-    check(o->type == OBJ_HASH && tag.size > 0);
+    check(o->type == OBJ_HASH && tag.size == sizeof(uint64_t));
     TRY(txn_raise_format(t, STORE_FORMAT_COUNTED));
     big.spare = 0;
     obj_big_set(o, &big);

@@ -13,7 +13,7 @@ static inline bool obj_has_rows(const struct obj *o)
 }
 
 /* txn_cursor.kind */
-enum { WALK_NAMES, WALK_INDEXES, WALK_SCORES, WALK_ALL, WALK_LIST, WALK_CHUNKS, WALK_ORDERED, WALK_WINDOW };
+enum { WALK_NAMES, WALK_INDEXES, WALK_SCORES, WALK_ALL, WALK_LIST, WALK_CHUNKS, WALK_ORDERED, WALK_WINDOW, WALK_SORTED };
 
 /* walks.c: txn_scores in the store, whatever the memory has */
 enum err store_scores(struct txn *t, struct obj *o, double score, struct slice member, bool reverse, struct txn_cursor *c) WARN_UNUSED;
@@ -33,6 +33,9 @@ struct found_rank {
 enum err windows_note_rank(struct txn *t, struct obj *o, double score, struct slice member, struct found_rank found) WARN_UNUSED;
 /* Every change of a row by score must be reported here. A score is NULL if the element had no such row, or has none now. */
 void windows_follow(struct txn *t, struct obj *o, struct slice name, const double *old_score, const double *new_score);
+
+/* sorted_walk.c */
+enum err sorted_walk_next(struct txn_cursor *c) WARN_UNUSED;
 
 /* ordered_walk.c */
 enum err ordered_walk_next(struct txn_cursor *c);

@@ -27,6 +27,7 @@
 #include "engine/set/obj.h"
 #include "engine/set/order.h"
 #include "engine/set/permit.h"
+#include "engine/set/sequence.h"
 
 struct txn;
 struct set;
@@ -173,6 +174,7 @@ struct txn_cursor {
     bool reverse, started;
     struct obj *o;
     const struct order *order; /* a walk in memory */
+    struct sequence *sequence; /* owned by a sorted walk */
     struct order_place place;
     uint64_t version;
     struct slice last;  /* ordered: the last name, or where the walk begins */
@@ -187,6 +189,8 @@ struct txn_cursor {
 
 /* From the first name whose hash is at or beyond from_hash. */
 enum err txn_elements(struct txn *t, struct obj *o, uint32_t from_hash, struct txn_cursor *c) WARN_UNUSED;
+/* All, sorted by `key`, and the object must not change meanwhile. Only a small collection may have another key than NULL, the hash. */
+enum err txn_elements_sorted(struct txn *t, struct obj *o, void *context, sequence_key *key, struct txn_cursor *c) WARN_UNUSED;
 /* All, in no order; any one (ERR_NOT_FOUND: not all are in memory), which borrows until the next call. */
 enum err txn_elements_all(struct txn *t, struct obj *o, struct txn_cursor *c) WARN_UNUSED;
 enum err txn_element_random(struct txn *t, struct obj *o, struct slice *name, struct slice *value) WARN_UNUSED;

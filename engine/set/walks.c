@@ -241,6 +241,8 @@ enum err txn_cursor_next(struct txn_cursor *c)
         TRY(recall_check(c->txn));
     if (c->order != NULL)
         return order_walk_next(c);
+    if (c->kind == WALK_SORTED)
+        return sorted_walk_next(c);
     if (c->kind == WALK_ALL)
         return all_next(c);
     if (c->kind == WALK_LIST)
@@ -275,6 +277,9 @@ void txn_cursor_close(struct txn_cursor *c)
 {
     if (c->kind == WALK_ORDERED)
         ordered_walk_close(c);
+    if (c->kind == WALK_SORTED)
+        sequence_free(c->sequence);
+    c->sequence = NULL;
     cursor_close(c->iterator);
     c->iterator = NULL;
 }

@@ -5,6 +5,7 @@ room(engine_type
         cuckoo.c
         effect_run.c
         element_list.c
+        element_order.c
         element_sample.c
         element_scan.c
         element_walk.c
@@ -16,6 +17,8 @@ room(engine_type
         hash_type.c hash_timed.c hash_timed_type.c
         hyperloglog.c
         hyperloglog_sparse.c
+        insertion_order.c
+        intset.c
         json_type.c
         keyspace.c
         lcs.c
@@ -26,6 +29,7 @@ room(engine_type
         list_walk.c
         name_set.c
         packed.c
+        placeholder.c
         set_algebra.c
         set_type.c
         sets.c

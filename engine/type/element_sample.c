@@ -38,7 +38,7 @@ static enum err count_shown(struct txn *t, struct obj *o, uint64_t *count)
     *count = obj_count(o);
     if (!hides_fields(t, o))
         return OK;
-    TRY(element_walk_begin(t, o, &w));
+    TRY(element_walk_begin_unordered(t, o, &w));
     for (*count = 0; (e = element_walk_next(&w)) == OK;)
         ++*count;
     element_walk_end(&w);
@@ -50,7 +50,7 @@ static enum err random_packed(struct txn *t, struct obj *o, struct slice *name, 
     uint64_t skip = rng_below(txn_rng(t), obj_count(o));
     struct element_walk w;
 
-    TRY(element_walk_begin(t, o, &w));
+    TRY(element_walk_begin_unordered(t, o, &w));
     do {
         TRY(element_walk_next(&w));
     } while (skip-- > 0);
@@ -122,7 +122,7 @@ static enum err walk_distinct(struct txn *t, struct obj *o, uint64_t count, uint
     struct element_walk w;
     enum err e = OK;
 
-    TRY(element_walk_begin(t, o, &w));
+    TRY(count < left ? element_walk_begin_unordered(t, o, &w) : element_walk_begin(t, o, &w));
     while (count > 0 && left > 0 && (e = element_walk_next(&w)) == OK) {
         if (rng_below(txn_rng(t), left) < count) {
             element_list_add(l, w.name, w.value);
@@ -160,7 +160,7 @@ static enum err walk_repeats(struct txn *t, struct obj *o, uint64_t count, uint6
     uint64_t walked = 0;
     enum err e = OK;
 
-    TRY(element_walk_begin(t, o, &w));
+    TRY(element_walk_begin_unordered(t, o, &w));
     while (positions.left > 0 && e == OK && (e = element_list_check(t, l)) == OK) {
         uint64_t position = position_next(t, &positions);
 

@@ -1,8 +1,9 @@
 /*
  * element_scan.h - one page of HSCAN, SSCAN, ZSCAN: stateless, exact, valid for as long as the key lives.
  *
- * A PACKED object is one page. In a BIG one a cursor is the hash of the name to go on with: elements are ordered by it,
- * so an element present during the whole scan is given exactly once. All elements of one hash are in one page.
+ * The pages together have the collection's one order (element_order.h). A PACKED object is one page, and so is any that Redis would
+ * keep as a listpack or intset. The others are ordered by the hashes of their names. A cursor is the upper 24 bits of the hash to go on
+ * with, so it fits an int, and an element that is present during the whole scan is given exactly once.
  */
 #ifndef CAIRN_ENGINE_TYPE_ELEMENT_SCAN_H
 #define CAIRN_ENGINE_TYPE_ELEMENT_SCAN_H

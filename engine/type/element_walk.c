@@ -4,8 +4,11 @@
 #include "engine/type/element_walk.h"
 
 #include "base/buf.h"
+#include "base/hash.h"
 #include "engine/set/preload.h"
+#include "engine/type/element_order.h"
 #include "engine/type/hash_timed.h"
+#include "engine/type/intset.h"
 
 bool element_shown(const struct txn *t, const struct obj *o, struct slice *value)
 {
@@ -17,16 +20,43 @@ bool element_shown(const struct txn *t, const struct obj *o, struct slice *value
     return true;
 }
 
-enum err element_walk_begin(struct txn *t, struct obj *o, struct element_walk *w)
+static enum err begin(struct txn *t, struct obj *o, struct element_walk *w)
 {
     w->pairs = element_has_value(o);
     w->big = o->form == OBJ_BIG;
     w->timed = hash_is_timed(o) ? o : NULL;
     w->value = (struct slice){0};
-    if (w->big)
-        return elements_too_many(t, obj_count(o)) ? ERR_COLD : txn_elements_all(t, o, &w->cursor);
+    w->sorted = NULL;
     w->packed = packed_begin(obj_value(o));
+    return w->big && elements_too_many(t, obj_count(o)) ? ERR_COLD : OK;
+}
+
+enum err element_walk_begin_unordered(struct txn *t, struct obj *o, struct element_walk *w)
+{
+    TRY(begin(t, o, w));
+    return w->big ? txn_elements_all(t, o, &w->cursor) : OK;
+}
+
+static enum err sort(struct txn *t, struct obj *o, struct element_walk *w)
+{
+    const struct element_order_options options = {
+        .type = (enum obj_type)o->type, .marks = o->marks, .count = obj_count(o), .record = obj_value(o), .use = ORDER_FOR_REPLY};
+    struct element_order_context context;
+    sequence_key *key = element_order_key(&options, &context);
+
+    if (w->big)
+        return txn_elements_sorted(t, o, &context, key, &w->cursor);
+    w->sorted = sequence_new();
+    while (packed_next(&w->packed))
+        sequence_add_copy(w->sorted, hash_name(w->packed.entry), w->packed.entry, (struct slice){0});
+    sequence_sort(w->sorted, &context, key);
     return OK;
+}
+
+enum err element_walk_begin(struct txn *t, struct obj *o, struct element_walk *w)
+{
+    TRY(begin(t, o, w));
+    return w->big || (intset_is(o->type, o->marks) && !intset_is_sorted(obj_value(o))) ? sort(t, o, w) : OK;
 }
 
 enum err element_walk_next(struct element_walk *w)
@@ -39,6 +69,8 @@ enum err element_walk_next(struct element_walk *w)
         } while (w->timed != NULL && !element_shown(w->cursor.txn, w->timed, &w->value));
         return OK;
     }
+    if (w->sorted != NULL)
+        return sequence_next(w->sorted, &w->name, &w->value) ? OK : ERR_NOT_FOUND;
     if (!packed_next(&w->packed))
         return ERR_NOT_FOUND;
     w->name = w->packed.entry;
@@ -54,6 +86,8 @@ void element_walk_end(struct element_walk *w)
 {
     if (w->big)
         txn_cursor_close(&w->cursor);
+    sequence_free(w->sorted);
+    w->sorted = NULL;
 }
 
 enum err element_make_big(struct txn *t, struct obj *o)
@@ -65,6 +99,8 @@ enum err element_make_big(struct txn *t, struct obj *o)
 
     buf_append_slice(&run, obj_value(o));
     e = txn_make_big(t, o);
+    if (e == OK)
+        insertion_order_begin(o);
     p = packed_begin(buf_slice(&run));
     while (e == OK && packed_next(&p)) {
         struct slice name = p.entry, value = {0};
@@ -72,6 +108,7 @@ enum err element_make_big(struct txn *t, struct obj *o)
         if (element_has_value(o) && packed_next(&p))
             value = p.entry;
         txn_element_put(t, o, name, value);
+        insertion_order_append(o, name);
         element_weigh(o, name.size + value.size, 0);
     }
     obj_count_set(o, count);

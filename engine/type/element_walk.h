@@ -1,9 +1,8 @@
 /*
  * element_walk.h - all named elements of a hash, a set or a sorted set, whichever form it has.
  *
- * value is empty for sets; for sorted sets it is the score, 8 bytes, little-endian double. PACKED gives the order of
- * the run, BIG the order of the rows (hash of the name, then name). The object must not change while it is PACKED and
- * walked; a BIG one may.
+ * value is empty for sets; for sorted sets it is the score, 8 bytes, little-endian double. The elements come in the collection's one
+ * order (element_order.h). The object must not change while it is walked.
  *
  * A long walk (ELEMENTS_QUICK) where waiting is not allowed answers ERR_COLD when it begins.
  *
@@ -28,10 +27,13 @@ struct element_walk {
     bool pairs, big;         /* the rest is private */
     const struct obj *timed; /* the object, if it is a hash whose fields expire */
     struct packed packed;
+    struct sequence *sorted; /* replaces the run of an intset that is stored in another order */
     struct txn_cursor cursor;
 };
 
 enum err element_walk_begin(struct txn *t, struct obj *o, struct element_walk *w) WARN_UNUSED;
+/* A cheaper walk for results that do not depend on the order. */
+enum err element_walk_begin_unordered(struct txn *t, struct obj *o, struct element_walk *w) WARN_UNUSED;
 enum err element_walk_next(struct element_walk *w) WARN_UNUSED;
 void element_walk_end(struct element_walk *w);
 
@@ -65,7 +67,7 @@ static inline void element_weigh(struct obj *o, size_t come, size_t gone)
     obj_big_set(o, &big);
 }
 
-/* PACKED to BIG for hashes and sets: every entry becomes a row; the count stays. */
+/* PACKED to BIG for hashes and sets: every entry becomes a row; the count stays. Update the marks first. */
 enum err element_make_big(struct txn *t, struct obj *o) WARN_UNUSED;
 
 /*

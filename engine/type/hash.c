@@ -11,6 +11,7 @@
 
 #include "engine/type/element_walk.h"
 #include "engine/type/hash_timed.h"
+#include "engine/type/insertion_order.h"
 #include "engine/type/packed.h"
 
 const char *hash_encoding(const struct obj *o)
@@ -110,6 +111,8 @@ enum err hash_set(struct txn *t, struct obj *o, struct slice field, struct slice
     txn_element_put(t, o, field, value);
     obj_count_add(o, *created);
     mark(o, field, value);
+    if (*created)
+        insertion_order_append(o, field);
     txn_changed(t, o);
     return OK;
 }
@@ -145,6 +148,7 @@ enum err hash_remove(struct txn *t, struct obj *o, struct slice field, bool *rem
         if (e != OK)
             return e == ERR_NOT_FOUND ? OK : e;
         element_weigh(o, 0, field.size + old.size);
+        insertion_order_remove(o, field);
         txn_element_delete(t, o, field);
     } else {
         if (!find(o, field, &name, &place))

@@ -11,6 +11,7 @@
 #include "engine/type/effect_run.h"
 #include "engine/type/element_walk.h"
 #include "engine/type/hash.h"
+#include "engine/type/insertion_order.h"
 #include "engine/type/packed.h"
 
 enum { REWRITTEN_MAX = 512, REWRITTEN_BYTES_MAX = 256 << 10 }; /* the fields of a hash that is rewritten when the first one gets a time */
@@ -64,6 +65,7 @@ enum err hash_field_get(struct txn *t, struct obj *o, struct slice field, struct
 static void remove(struct txn *t, struct obj *o, struct slice field, const struct hash_field *f)
 {
     element_weigh(o, 0, field.size + f->value.size);
+    insertion_order_remove(o, field);
     txn_field_delete(t, o, field, time_of(f->expire_ms));
     obj_count_subtract(o, 1);
     txn_changed(t, o);
@@ -98,6 +100,10 @@ enum err hash_field_put(struct txn *t, struct obj *o, struct slice field, const 
     obj_count_add(o, *created);
     if (obj_count(o) > HASH_LISTPACK_ENTRIES_MAX || field.size > HASH_LISTPACK_VALUE_MAX || value->value.size > HASH_LISTPACK_VALUE_MAX)
         o->marks |= OBJ_MARK_LARGE;
+    if (*created)
+        insertion_order_append(o, field);
+    else if (value->expire_ms != old.expire_ms)
+        insertion_order_move_last(o, field);
     txn_changed(t, o);
     return OK;
 }
@@ -141,20 +147,23 @@ static enum err rewrite(struct txn *t, struct obj *o)
     element_walk_end(&w);
     if (e == ERR_NOT_FOUND) {
         txn_reset(t, o, OBJ_HASH_TIMED);
+        o->marks = marks;
         e = txn_make_big(t, o);
     }
+    if (e == OK)
+        insertion_order_begin(o);
     p = packed_begin(buf_slice(&run));
     while (e == OK && packed_next(&p)) {
         struct slice name = p.entry;
 
         check(packed_next(&p));
         put(t, o, name, &(struct hash_field){.value = p.entry}, NULL);
+        insertion_order_append(o, name);
         element_weigh(o, name.size + p.entry.size, 0);
     }
     buf_free(&run);
     TRY(e);
     obj_count_set(o, count);
-    o->marks = marks;
     if (expire_ms != 0)
         txn_expire(t, o, expire_ms);
     return OK;
@@ -183,6 +192,8 @@ enum err hash_field_expire(struct txn *t, struct obj *o, struct slice field, mse
     old = time_of(f.expire_ms);
     buf_append_slice(&value, f.value);
     put(t, o, field, &(struct hash_field){buf_slice(&value), expire_ms}, &old);
+    if (expire_ms != 0 || f.expire_ms != 0)
+        insertion_order_move_last(o, field);
     buf_free(&value);
     txn_changed(t, o);
     return OK;

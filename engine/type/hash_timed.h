@@ -30,6 +30,13 @@ struct hash_field {
     msec_t expire_ms;   /* 0: never */
 };
 
+/* A value_part.kind. Such a field comes after earlier parts with the same expiry time; otherwise it comes before them, as with HEXPIRE. */
+enum { HASH_PART_IN_REPLY_ORDER = 1 };
+
+/* OK: a field of the hash expires. ERR_NOT_FOUND: none does. The walk must not have started, and is not moved. */
+struct value_walk;
+enum err hash_find_expiring_field(const struct value_walk *hash) WARN_UNUSED;
+
 /* A row's value taken apart; false: it is damaged. record: the value of the hash's record (obj_value). */
 bool hash_field_split(struct slice record, struct slice row, struct hash_field *out);
 

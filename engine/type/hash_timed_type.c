@@ -7,6 +7,7 @@
 #include "engine/type/element_walk.h"
 #include "engine/type/hash.h"
 #include "engine/type/hash_timed.h"
+#include "engine/type/insertion_order.h"
 #include "engine/type/type.h"
 #include "engine/type/value_copy.h"
 
@@ -31,14 +32,30 @@ static enum err next(struct value_walk *w, struct value_part *part)
     return OK;
 }
 
+enum err hash_find_expiring_field(const struct value_walk *hash)
+{
+    struct value_walk w = *hash;
+    struct value_part field = {0};
+    enum err e;
+
+    w.any_order = true;
+    while ((e = value_next(&w, &field)) == OK && isinf(field.score))
+        continue;
+    value_walk_end(&w);
+    return e;
+}
+
 static enum err build(struct value_build *b, const struct value_part *part)
 {
     const struct hash_field f = {part->value, isinf(part->score) ? 0 : (msec_t)part->score};
     bool created;
 
     if (b->o->form != OBJ_BIG)
-        TRY(txn_make_big(b->txn, b->o));
-    return hash_field_put(b->txn, b->o, part->name, &f, &created);
+        TRY(element_make_big(b->txn, b->o));
+    TRY(hash_field_put(b->txn, b->o, part->name, &f, &created));
+    if (part->kind == HASH_PART_IN_REPLY_ORDER && f.expire_ms != 0)
+        insertion_order_move_first(b->o, part->name);
+    return OK;
 }
 
 static void command(struct effect_run *run, const struct value_part *part)

@@ -3,6 +3,7 @@
  */
 #include "engine/type/element_walk.h"
 #include "engine/type/hash.h"
+#include "engine/type/insertion_order.h"
 #include "engine/type/packed.h"
 #include "engine/type/type.h"
 #include "engine/type/value_copy.h"
@@ -32,6 +33,7 @@ static enum err build(struct value_build *b, const struct value_part *part)
         o->marks |= OBJ_MARK_LARGE;
     if (o->form == OBJ_BIG) {
         txn_element_put(b->txn, o, part->name, part->value);
+        insertion_order_append(o, part->name);
         element_weigh(o, part->name.size + part->value.size, 0);
         return OK;
     }

@@ -7,6 +7,7 @@
 
 #include "base/check.h"
 #include "engine/type/element_walk.h"
+#include "engine/type/intset.h"
 #include "engine/type/sets.h"
 #include "engine/type/tally.h"
 
@@ -83,7 +84,7 @@ static enum err intersect(struct txn *t, struct operands *s, uint64_t limit, str
     if (s->any_absent)
         return OK;
     qsort(s->sets, s->count, sizeof *s->sets, by_count);
-    TRY(element_walk_begin(t, s->sets[0], &w));
+    TRY(out != NULL ? element_walk_begin(t, s->sets[0], &w) : element_walk_begin_unordered(t, s->sets[0], &w));
     while ((limit == 0 || n < limit) && (e = element_walk_next(&w)) == OK) {
         bool has = true;
 
@@ -111,7 +112,7 @@ static enum err tally_set(struct txn *t, struct obj *o, bool add, struct tally *
     struct element_walk w;
     enum err e;
 
-    TRY(element_walk_begin(t, o, &w));
+    TRY(add ? element_walk_begin(t, o, &w) : element_walk_begin_unordered(t, o, &w));
     while ((e = element_walk_next(&w)) == OK && (e = add ? tally_add(y, w.name, 0) : tally_remove(y, w.name)) == OK)
         continue;
     element_walk_end(&w);
@@ -190,6 +191,9 @@ enum err set_algebra(struct txn *t, enum set_operation operation, const struct s
         e = merge(t, &s, true, out);
     else
         e = subtract(t, &s, out);
+    /* Redis collects a union or a difference in a new set, which is an intset up to the first member that is not an integer. */
+    if (e == OK && operation != SET_INTERSECT && out->count <= SETS_INTSET_ENTRIES_MAX)
+        intset_sort_leading(out, intset_count_leading(out));
     operands_fini(&s);
     return e;
 }

@@ -1,14 +1,9 @@
 /*
  * set_type.c - the row of sets. The parts are the members.
  */
-#include "base/num.h"
-#include "engine/type/element_walk.h"
-#include "engine/type/packed.h"
 #include "engine/type/sets.h"
 #include "engine/type/type.h"
 #include "engine/type/value_copy.h"
-
-enum { INTEGER_TEXT_MAX = 20 };
 
 static enum err next(struct value_walk *w, struct value_part *part)
 {
@@ -24,26 +19,7 @@ static enum err next(struct value_walk *w, struct value_part *part)
 
 static enum err build(struct value_build *b, const struct value_part *part)
 {
-    struct obj *o = b->o;
-    struct slice member = part->name;
-    int64_t number;
-
-    obj_count_add(o, 1);
-    if (member.size > INTEGER_TEXT_MAX || !num_parse_i64(member, &number)) {
-        o->marks |= OBJ_MARK_MIXED;
-        if (member.size > SETS_LISTPACK_VALUE_MAX)
-            o->marks |= OBJ_MARK_LARGE;
-    }
-    if (obj_count(o) > (o->marks & OBJ_MARK_MIXED ? SETS_LISTPACK_ENTRIES_MAX : SETS_INTSET_ENTRIES_MAX))
-        o->marks |= OBJ_MARK_LARGE;
-    if (o->form == OBJ_BIG) {
-        txn_element_put(b->txn, o, member, (struct slice){0});
-        element_weigh(o, member.size, 0);
-        return OK;
-    }
-    packed_append(o, member);
-    txn_changed(b->txn, o);
-    return element_outgrown(o) ? element_make_big(b->txn, o) : OK;
+    return sets_append(b->txn, b->o, part->name);
 }
 
 static void command(struct effect_run *run, const struct value_part *part)

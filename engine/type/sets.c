@@ -7,12 +7,14 @@
  */
 #include "engine/type/sets.h"
 
-#include "base/num.h"
 #include "engine/set/bounds.h"
 #include "engine/set/frame_limit.h"
 #include "engine/type/effect_run.h"
 #include "engine/type/element_walk.h"
+#include "engine/type/insertion_order.h"
+#include "engine/type/intset.h"
 #include "engine/type/packed.h"
+#include "engine/type/value_copy.h"
 
 const char *sets_encoding(const struct obj *o)
 {
@@ -43,19 +45,12 @@ enum err sets_has(struct txn *t, struct obj *o, struct slice member, bool *has)
     return OK;
 }
 
-static bool is_integer(struct slice member)
-{
-    int64_t number;
-
-    return member.size <= 20 && num_parse_i64(member, &number);
-}
-
 /* After `member` came in and was counted. */
 static void mark(struct obj *o, struct slice member)
 {
     if ((o->marks & (OBJ_MARK_MIXED | OBJ_MARK_LARGE)) == (OBJ_MARK_MIXED | OBJ_MARK_LARGE))
         return;
-    if (!is_integer(member)) {
+    if (!intset_accepts(member)) {
         o->marks |= OBJ_MARK_MIXED;
         if (member.size > SETS_LISTPACK_VALUE_MAX)
             o->marks |= OBJ_MARK_LARGE;
@@ -65,45 +60,108 @@ static void mark(struct obj *o, struct slice member)
 }
 
 /* Redis chooses by the number of words before it knows how many are new. */
-static void mark_for(struct obj *o, struct slice first, size_t count)
+static bool is_too_many(const struct obj *o, struct slice first, size_t count)
 {
-    bool mixed = o->marks & OBJ_MARK_MIXED || (obj_count(o) == 0 && !is_integer(first));
+    bool mixed = o->marks & OBJ_MARK_MIXED || (obj_count(o) == 0 && !intset_accepts(first));
 
-    if (count > (mixed ? SETS_LISTPACK_ENTRIES_MAX : SETS_INTSET_ENTRIES_MAX))
-        o->marks |= OBJ_MARK_LARGE;
+    return count > (mixed ? SETS_LISTPACK_ENTRIES_MAX : SETS_INTSET_ENTRIES_MAX);
+}
+
+/* `at` is the place in a PACKED set. */
+static enum err insert(struct txn *t, struct obj *o, size_t at, struct slice member)
+{
+    obj_count_add(o, 1);
+    mark(o, member);
+    if (o->form != OBJ_BIG) {
+        packed_insert(o, at, member);
+        txn_changed(t, o);
+        return element_outgrown(o) ? element_make_big(t, o) : OK;
+    }
+    txn_element_put(t, o, member, (struct slice){0});
+    element_weigh(o, member.size, 0);
+    if (obj_count(o) > SETS_LISTPACK_ENTRIES_MAX)
+        insertion_order_drop(o);
+    else
+        insertion_order_append(o, member);
+    txn_changed(t, o);
+    return OK;
+}
+
+enum err sets_append(struct txn *t, struct obj *o, struct slice member)
+{
+    return insert(t, o, o->value_size, member);
+}
+
+/* An intset is about to get another encoding, and its ascending order becomes the order of insertion. A failure changes nothing. */
+static enum err leave_intset(struct txn *t, struct obj *o)
+{
+    struct element_walk w;
+    struct buf run = {0};
+    enum err e;
+
+    if (obj_count(o) == 0 || obj_count(o) >= SETS_LISTPACK_ENTRIES_MAX)
+        return OK;
+    TRY(element_walk_begin(t, o, &w));
+    while ((e = element_walk_next(&w)) == OK)
+        packed_write(&run, w.name);
+    element_walk_end(&w);
+    if (e == ERR_NOT_FOUND && o->form != OBJ_BIG) {
+        obj_value_set(o, buf_slice(&run));
+    } else if (e == ERR_NOT_FOUND) {
+        insertion_order_begin(o);
+        for (struct packed p = packed_begin(buf_slice(&run)); packed_next(&p);)
+            insertion_order_append(o, p.entry);
+    }
+    buf_free(&run);
+    return e == ERR_NOT_FOUND ? OK : e;
 }
 
 enum err sets_add(struct txn *t, struct obj *o, struct slice member, bool *added)
 {
-    bool has;
+    bool is_intset = intset_is(o->type, o->marks), has = false;
+    size_t at = o->value_size;
 
-    TRY(sets_has(t, o, member, &has));
+    if (is_intset && !intset_accepts(member))
+        TRY(leave_intset(t, o));
+    else if (is_intset && o->form != OBJ_BIG)
+        has = intset_find(obj_value(o), member, &at);
+    else
+        TRY(sets_has(t, o, member, &has));
     *added = !has;
-    if (has)
+    return has ? OK : insert(t, o, at, member);
+}
+
+/* Reads what leave_intset will need for these new members, so that a disk error is noticed before the command changes anything. */
+static enum err warm_intset(struct txn *t, struct obj *o, const struct slice *members, size_t count)
+{
+    struct element_walk w;
+    size_t i = 0;
+
+    if (o->form != OBJ_BIG || !intset_is(o->type, o->marks) || obj_count(o) >= SETS_LISTPACK_ENTRIES_MAX)
         return OK;
-    obj_count_add(o, 1);
-    mark(o, member);
-    if (o->form == OBJ_BIG) {
-        txn_element_put(t, o, member, (struct slice){0});
-        element_weigh(o, member.size, 0);
-    } else {
-        packed_append(o, member);
-    }
-    txn_changed(t, o);
-    return o->form != OBJ_BIG && element_outgrown(o) ? element_make_big(t, o) : OK;
+    while (i < count && intset_accepts(members[i]))
+        i++;
+    if (i == count)
+        return OK;
+    TRY(element_walk_begin(t, o, &w));
+    element_walk_end(&w);
+    return OK;
 }
 
 enum err sets_add_many(struct txn *t, struct obj *o, const struct slice *members, size_t count, uint64_t *added)
 {
+    bool becomes_large = is_too_many(o, members[0], count);
     uint64_t n = 0;
 
     TRY(element_warm(t, o, members, count, 1));
-    mark_for(o, members[0], count);
+    TRY(warm_intset(t, o, members, count));
     for (size_t i = 0; i < count; i++) {
         bool one = false;
 
         TRY(sets_add(t, o, members[i], &one));
         n += one;
+        if (one && becomes_large) /* a command that adds nothing is not logged, so it must not change the order */
+            o->marks |= OBJ_MARK_LARGE;
     }
     *added = n;
     return OK;
@@ -119,6 +177,7 @@ static enum err remove_one(struct txn *t, struct obj *o, struct slice member, bo
         TRY(sets_has(t, o, member, &has));
         if (!has)
             return OK;
+        insertion_order_remove(o, member);
         txn_element_delete(t, o, member);
         element_weigh(o, 0, member.size);
     } else {
@@ -210,8 +269,10 @@ enum err sets_move(struct txn *t, struct slice source, struct slice destination,
     if (e != OK && e != ERR_NOT_FOUND)
         return e;
     TRY(sets_has(t, from, member, &has));
-    if (has && to != NULL && to != from)
+    if (has && to != NULL && to != from) {
         TRY(sets_has(t, to, member, &had));
+        TRY(warm_intset(t, to, &member, 1));
+    }
     *moved = has;
     if (!has || from == to)
         return OK;
@@ -235,22 +296,11 @@ enum err sets_move(struct txn *t, struct slice source, struct slice destination,
 /* An empty set becomes these members; they are distinct, so nothing needs to be looked up. */
 static enum err fill(struct txn *t, struct obj *o, const struct element_list *members)
 {
-    if (members->count > OBJ_PACKED_ENTRIES_MAX || members->bytes.size > OBJ_PACKED_BYTES_MAX)
+    if (members->count > OBJ_PACKED_ENTRIES_MAX)
         TRY(txn_make_big(t, o));
-    for (size_t i = 0; i < members->count; i++) {
-        struct slice member = element_list_name(members, i);
-
-        obj_count_add(o, 1);
-        mark(o, member);
-        if (o->form == OBJ_BIG) {
-            txn_element_put(t, o, member, (struct slice){0});
-            element_weigh(o, member.size, 0);
-        } else {
-            packed_append(o, member);
-        }
-    }
-    txn_changed(t, o);
-    return o->form != OBJ_BIG && element_outgrown(o) ? element_make_big(t, o) : OK;
+    for (size_t i = 0; i < members->count; i++)
+        TRY(sets_append(t, o, element_list_name(members, i)));
+    return OK;
 }
 
 enum err sets_store(struct txn *t, struct slice key, const struct element_list *members)
@@ -269,6 +319,8 @@ enum err sets_store(struct txn *t, struct slice key, const struct element_list *
         return OK;
     o = txn_create(t, key, OBJ_SET);
     TRY(fill(t, o, members));
+    if (o->form != OBJ_BIG || (o->marks & OBJ_MARK_LARGE) == 0) /* SADD alone may not reproduce its order */
+        return value_copy_effects(t, o, o);
     effect_run_begin(&run, t, o, "SADD");
     for (size_t i = 0; i < members->count; i++)
         effect_run_add(&run, element_list_name(members, i));

@@ -28,6 +28,9 @@ enum err sets_add(struct txn *t, struct obj *o, struct slice member, bool *added
 enum err sets_add_many(struct txn *t, struct obj *o, const struct slice *members, size_t count,
                        uint64_t *added) WARN_UNUSED;
 
+/* Adds a member that the set does not have. A set that is built this way keeps the given order, unless it ends up as an intset. */
+enum err sets_append(struct txn *t, struct obj *o, struct slice member) WARN_UNUSED;
+
 /* Removes these members; *removed counts those that were there. If none is left the key is deleted and o is gone. */
 enum err sets_remove(struct txn *t, struct obj *o, const struct slice *members, size_t count,
                      uint64_t *removed) WARN_UNUSED;

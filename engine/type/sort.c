@@ -239,7 +239,7 @@ static enum err load_elements(struct job *j, struct obj *o)
     struct element_walk w;
     enum err e;
 
-    TRY(element_walk_begin(j->txn, o, &w));
+    TRY(j->sorted && !j->by_pattern ? element_walk_begin_unordered(j->txn, o, &w) : element_walk_begin(j->txn, o, &w));
     while ((e = element_walk_next(&w)) == OK && (e = item_add(j, w.name)) == OK)
         continue;
     element_walk_end(&w);

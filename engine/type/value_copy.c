@@ -7,6 +7,9 @@
 #include "engine/set/bounds.h"
 #include "engine/set/frame_limit.h"
 #include "engine/set/txn.h"
+#include "engine/type/element_order.h"
+#include "engine/type/hash_timed.h"
+#include "engine/type/placeholder.h"
 #include "engine/type/string.h"
 #include "engine/type/type.h"
 
@@ -23,6 +26,7 @@ static enum err walk(struct txn *t, struct obj *from, struct value_build *build,
 {
     const struct type *type = type_of(from->type);
     struct value_part part = {0};
+    struct placeholder placeholder;
     struct value_walk w;
     uint64_t bytes = 0;
     enum err e;
@@ -30,17 +34,19 @@ static enum err walk(struct txn *t, struct obj *from, struct value_build *build,
     if (type->copy_commands != NULL && build == NULL)
         return type->copy_commands(run, t, from);
     TRY(value_walk_object(t, from, &w));
-    w.any_order = true;
+    w.any_order = w.count > ELEMENT_COMPACT_MAX;
+    TRY(placeholder_add(&w, run, &placeholder));
     while ((e = value_next(&w, &part)) == OK) {
         bytes += part.name.size + part.value.size;
         if ((e = txn_permit(t, bytes)) != OK) /* a copy that has to be deferred need not be measured to its end */
             break;
-        if (build != NULL && (e = type->build(build, &part)) != OK)
+        if (build != NULL && (e = type_of(build->o->type)->build(build, &part)) != OK)
             break;
         if (build != NULL)
             txn_write_early(t, build->o);
         if (type->copy_commands == NULL)
             type->command(run, &part);
+        placeholder_remove(&placeholder, run);
     }
     value_walk_end(&w);
     if (e != ERR_NOT_FOUND)
@@ -50,7 +56,8 @@ static enum err walk(struct txn *t, struct obj *from, struct value_build *build,
 
 enum err value_copy_check(struct txn *t, struct obj *o, struct slice to)
 {
-    uint64_t bytes = frame_limit_effects(2 * (uint64_t)o->value_size + 2, to.size); /* each byte may be an element with two effects */
+    /* Each byte may be an element with two effects. */
+    uint64_t bytes = frame_limit_effects(2 * (uint64_t)o->value_size + 2 + PLACEHOLDER_EFFECTS, to.size);
     struct effect_run run;
     enum err e;
 
@@ -92,13 +99,30 @@ static enum err make_big(struct txn *t, const struct obj *from, struct obj *to)
     return OK;
 }
 
+/* A small collection grows from nothing, as it does on a replica and in a replay. It then has the same form and order everywhere. */
+static enum err begin_small(struct txn *t, struct obj *from, struct obj *to)
+{
+    struct value_walk w;
+    enum err e;
+
+    if (!hash_is_timed(from))
+        return OK;
+    TRY(value_walk_object(t, from, &w));
+    if ((e = hash_find_expiring_field(&w)) != ERR_NOT_FOUND)
+        return e;
+    txn_reset(t, to, OBJ_HASH);
+    return OK;
+}
+
 enum err value_copy_parts(struct txn *t, struct obj *from, struct obj *to)
 {
     struct value_build build = {.txn = t, .o = to};
     struct effect_run run;
     enum err e;
 
-    if (from->form == OBJ_BIG)
+    if (from->form == OBJ_BIG && type_of(from->type)->distinct && obj_count(from) <= ELEMENT_COMPACT_MAX)
+        TRY(begin_small(t, from, to));
+    else if (from->form == OBJ_BIG)
         TRY(make_big(t, from, to));
     else
         obj_value_set(to, obj_value(from));

@@ -3,6 +3,8 @@
  */
 #include "engine/type/value_walk.h"
 
+#include "base/hash.h"
+#include "engine/type/element_order.h"
 #include "engine/type/element_walk.h"
 #include "engine/type/packed.h"
 #include "engine/type/type.h"
@@ -57,18 +59,37 @@ void value_walk_end(struct value_walk *w)
     if (w->open)
         txn_cursor_close(&w->cursor);
     w->open = false;
+    sequence_free(w->sorted);
+    w->sorted = NULL;
 }
 
 /* ---- Rows ---- */
 
+static enum err sort_view_rows(struct value_walk *w, void *context, sequence_key *key)
+{
+    enum err e;
+
+    w->sorted = sequence_new();
+    while ((e = set_view_row(w->view, &w->row)) == OK)
+        sequence_add_copy(w->sorted, hash_name(w->row.name), w->row.name, w->row.value);
+    sequence_sort(w->sorted, context, key);
+    return e == ERR_NOT_FOUND ? OK : e;
+}
+
 enum err value_rows_named(struct value_walk *w)
 {
+    const struct element_order_options options = {
+        .type = w->type->id, .marks = w->marks, .count = w->count, .record = w->value, .use = ORDER_FOR_REBUILD};
+    struct element_order_context context;
+    sequence_key *key = element_order_key(&options, &context);
+
     value_walk_end(w);
-    if (w->txn != NULL)
-        TRY(txn_elements_all(w->txn, w->o, &w->cursor));
-    else
+    if (w->txn == NULL) {
         set_view_rows(w->view, w->view_key, ROW_ELEMENT);
-    w->open = w->txn != NULL;
+        return key == NULL || w->any_order ? OK : sort_view_rows(w, &context, key);
+    }
+    TRY(w->any_order ? txn_elements_all(w->txn, w->o, &w->cursor) : txn_elements_sorted(w->txn, w->o, &context, key, &w->cursor));
+    w->open = true;
     return OK;
 }
 
@@ -107,6 +128,8 @@ enum err value_rows_ordered(struct value_walk *w)
 
 enum err value_row(struct value_walk *w)
 {
+    if (w->sorted != NULL)
+        return sequence_next(w->sorted, &w->row.name, &w->row.value) ? OK : ERR_NOT_FOUND;
     if (w->txn == NULL)
         return set_view_row(w->view, &w->row);
     TRY(txn_cursor_next(&w->cursor));

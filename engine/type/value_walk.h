@@ -58,6 +58,7 @@ struct value_walk {
     struct set_view *view;
     const struct set_view_key *view_key;
     struct txn_cursor cursor;
+    struct sequence *sorted; /* the rows of a view, if they have another order than by hash */
     bool open;
 };
 
@@ -73,7 +74,7 @@ void value_walk_end(struct value_walk *w);
 /* ---- For the steps of a type: the rows of a BIG value ---- */
 
 /* Begin with one of these; a second call begins anew. */
-enum err value_rows_named(struct value_walk *w) WARN_UNUSED;                   /* in no order */
+enum err value_rows_named(struct value_walk *w) WARN_UNUSED;                   /* as element_order.h says, unless any_order is set */
 enum err value_rows_indexed(struct value_walk *w, uint64_t first) WARN_UNUSED; /* ascending; first: the lowest that there can be */
 /* Ascending by score and member. No member is below this place (-INFINITY and an empty member: nothing is known). */
 enum err value_rows_scored(struct value_walk *w, double score, struct slice member) WARN_UNUSED;

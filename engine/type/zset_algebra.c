@@ -131,7 +131,7 @@ static enum err intersect(struct txn *t, struct zset_operand *operands, size_t c
     order_by_size(operands, count);
     if (operands[0].o == NULL)
         return OK;
-    TRY(element_walk_begin(t, operands[0].o, &w));
+    TRY(element_walk_begin_unordered(t, operands[0].o, &w));
     while ((limit == 0 || n < limit) && (e = element_walk_next(&w)) == OK) {
         double score;
 
@@ -184,7 +184,7 @@ static enum err tally_operand(struct txn *t, const struct zset_operand *s, enum 
 
     if (s->o == NULL)
         return OK;
-    TRY(element_walk_begin(t, s->o, &w));
+    TRY(element_walk_begin_unordered(t, s->o, &w));
     while ((e = element_walk_next(&w)) == OK) {
         e = add ? tally_add(y, w.name, number_or_zero(weighted(score_at(&w), s, aggregate))) : tally_remove(y, w.name);
         if (e != OK)
@@ -242,7 +242,7 @@ static enum err subtract_by_probing(struct txn *t, struct zset_operand *operands
     struct element_walk w;
     enum err e;
 
-    TRY(element_walk_begin(t, operands[0].o, &w));
+    TRY(element_walk_begin_unordered(t, operands[0].o, &w));
     while ((e = element_walk_next(&w)) == OK) {
         bool in;
 

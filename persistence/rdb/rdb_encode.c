@@ -3,11 +3,11 @@
  */
 #include "persistence/rdb/rdb_encode.h"
 
-#include <math.h>
 #include <stdlib.h>
 
 #include "base/check.h"
 #include "base/num.h"
+#include "engine/type/hash_timed.h"
 #include "engine/type/type.h"
 #include "persistence/rdb/rdb_format.h"
 
@@ -20,22 +20,9 @@ static enum err next_part(void *context, struct value_part *part)
     return w->type->next(w, part);
 }
 
-/* OK: a field of the hash expires. ERR_NOT_FOUND: none does. */
-static enum err find_expiring_field(const struct value_walk *hash)
-{
-    struct value_walk w = *hash;
-    struct value_part field = {0};
-    enum err e;
-
-    while ((e = value_next(&w, &field)) == OK && isinf(field.score))
-        continue;
-    value_walk_end(&w);
-    return e;
-}
-
 enum err rdb_value_of(struct value_walk *w, enum rdb_dialect dialect, struct rdb_value *out)
 {
-    enum err e = w->type->id == OBJ_HASH_TIMED ? find_expiring_field(w) : OK;
+    enum err e = w->type->id == OBJ_HASH_TIMED ? hash_find_expiring_field(w) : OK;
 
     if (e != OK && e != ERR_NOT_FOUND)
         return e;

@@ -7,6 +7,7 @@
  */
 #include <math.h>
 
+#include "engine/type/hash_timed.h"
 #include "engine/type/value_walk.h"
 #include "persistence/rdb/rdb_blob.h"
 #include "persistence/rdb/rdb_format.h"
@@ -84,7 +85,7 @@ enum err rdb_decode_hash_valkey(struct rdb_decoding *d, const struct rdb_format 
 
 static enum err triples(struct rdb_decoding *d, struct slice bytes)
 {
-    struct value_part part = {0};
+    struct value_part part = {.kind = HASH_PART_IN_REPLY_ORDER};
     struct rdb_blob b;
     enum err e;
 

@@ -53,7 +53,9 @@ static enum err write_db(struct rdb_writer *w, struct set_view *view, unsigned d
 
         TRY(value_walk_key(view, &key, &walk));
         TRY(rdb_value_of(&walk, o->dialect, &value));
-        TRY(rdb_writer_key(w, key.name, key.expire_ms, &value));
+        e = rdb_writer_key(w, key.name, key.expire_ms, &value);
+        value_walk_end(&walk);
+        TRY(e);
         if (++*done % PROGRESS_KEYS == 0 && o->progress != NULL && o->progress(o->progress_context, *done))
             return err_set(ERR_CLOSED, "stopped");
     }

@@ -15,6 +15,7 @@
 #include "engine/set/frame_limit.h"
 #include "engine/set/repair.h"
 #include "engine/set/usage.h"
+#include "engine/type/placeholder.h"
 #include "engine/type/stream_part.h"
 #include "engine/type/value_copy.h"
 #include "persistence/rdb/rdb_object.h"
@@ -103,7 +104,7 @@ static uint64_t log_bytes(struct slice key, struct slice payload, const struct r
 
     if (rdb_payload_portability(payload, sizes) == RDB_NEWER_TYPE && rdb_payload_measure(payload, key, &bytes) != OK)
         return UINT32_MAX;
-    return bytes + payload.size + frame_limit_effects(3, key.size);
+    return bytes + payload.size + frame_limit_effects(3 + PLACEHOLDER_EFFECTS, key.size);
 }
 
 static struct element_sizes longest_of(const struct rdb_payload_sizes *sizes)

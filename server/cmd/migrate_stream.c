@@ -55,6 +55,7 @@ static enum err walk(struct migrate_stream *s, struct sink *sink, uint64_t *byte
     rdb_output_init(&out, push, sink, true);
     rdb_put_byte(&out, (uint8_t)rdb_encode_type(&value));
     e = rdb_encode(&value, &out);
+    value_walk_end(&rows);
     if (e == OK) {
         rdb_put_byte(&out, (uint8_t)rdb_encode_version(&value));
         rdb_put_byte(&out, (uint8_t)(rdb_encode_version(&value) >> 8));

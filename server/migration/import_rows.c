@@ -187,27 +187,9 @@ enum err arrive_land(struct move *v)
     return e;
 }
 
-static enum err never_flush(void *context, struct buf *out)
-{
-    (void)context;
-    (void)out;
-    return OK;
-}
-
-/* The key as effects: the command that makes it, and its expiry. */
 enum err arrive_put_down(struct landing *l, const struct set_view_key *key)
 {
-    struct script *words = landing_words(l);
-    struct set_view_key lasting = *key;
-    size_t at = script_key(words, key->slot);
-
-    lasting.expire_ms = 0;
-    TRY(move_words_key(NULL, &lasting, &words->text, never_flush, NULL));
-    at = script_effect(words, at, 1, 0);
-    if (key->expire_ms != 0) {
-        move_words_expiry(&words->text, key->name, key->expire_ms);
-        (void)script_effect(words, at, 0, 1);
-    }
+    TRY(move_effects_key(key, landing_words(l)));
     return landing_add(l, key->slot, key->row, key->record, key->expire_ms);
 }
 

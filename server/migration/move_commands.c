@@ -8,13 +8,15 @@
 
 #include "base/num.h"
 #include "base/words.h"
+#include "engine/set/script.h"
 #include "engine/set/view.h"
+#include "engine/type/placeholder.h"
 #include "engine/type/type.h"
 #include "server/migration/move_priv.h"
 
 enum { PIECE_BYTES = 32 << 10, PIECE_WORDS = 512 };
 
-void move_words_expiry(struct buf *out, struct slice name, msec_t expire_ms)
+static void add_expiry(struct buf *out, struct slice name, msec_t expire_ms)
 {
     words_head(out, 3);
     words_add(out, SLICE_LITERAL("PEXPIREAT"));
@@ -31,29 +33,64 @@ static void emit(void *context, const struct slice *words, size_t count)
         words_add(out, words[i]);
 }
 
-static enum err parts(struct value_walk *w, struct buf *out, move_flush *flush, void *context)
+/* Ends the walk and the run. `flush` may be NULL. */
+static enum err parts(struct value_walk *w, struct effect_run *run, struct buf *out, move_flush *flush, void *context)
 {
     struct value_part part = {0};
-    struct effect_run run;
-    enum err e;
+    struct placeholder placeholder;
+    enum err e = placeholder_add(w, run, &placeholder);
 
-    effect_run_open(&run, w->key, PIECE_WORDS, PIECE_BYTES, emit, out);
-    while ((e = value_next(w, &part)) == OK) {
-        w->type->command(&run, &part);
-        if (out->size >= 8 * PIECE_BYTES && (e = flush(context, out)) != OK)
-            break;
+    while (e == OK && (e = value_next(w, &part)) == OK) {
+        w->type->command(run, &part);
+        placeholder_remove(&placeholder, run);
+        if (flush != NULL && out->size >= 8 * PIECE_BYTES)
+            e = flush(context, out);
     }
-    effect_run_end(&run);
+    value_walk_end(w);
+    effect_run_end(run);
     return e == ERR_NOT_FOUND ? OK : e;
 }
 
 enum err move_words_key(struct set_view *view, const struct set_view_key *key, struct buf *out, move_flush *flush, void *context)
 {
+    struct effect_run run;
     struct value_walk w;
 
     TRY(value_walk_key(view, key, &w));
-    TRY(parts(&w, out, flush, context));
+    effect_run_open(&run, w.key, PIECE_WORDS, PIECE_BYTES, emit, out);
+    TRY(parts(&w, &run, out, flush, context));
     if (key->expire_ms != 0)
-        move_words_expiry(out, key->name, key->expire_ms);
+        add_expiry(out, key->name, key->expire_ms);
+    return OK;
+}
+
+struct effects {
+    struct script *script;
+    size_t at;
+    int new_keys; /* only the first effect creates the key */
+};
+
+static void emit_effect(void *context, const struct slice *words, size_t count)
+{
+    struct effects *x = context;
+
+    emit(&x->script->text, words, count);
+    x->at = script_effect(x->script, x->at, x->new_keys, 0);
+    x->new_keys = 0;
+}
+
+enum err move_effects_key(const struct set_view_key *key, struct script *out)
+{
+    struct effects x = {.script = out, .at = script_key(out, key->slot), .new_keys = 1};
+    struct effect_run run;
+    struct value_walk w;
+
+    TRY(value_walk_key(NULL, key, &w));
+    effect_run_open(&run, w.key, PIECE_WORDS, PIECE_BYTES, emit_effect, &x);
+    TRY(parts(&w, &run, &out->text, NULL, NULL));
+    if (key->expire_ms != 0) {
+        add_expiry(&out->text, key->name, key->expire_ms);
+        (void)script_effect(out, x.at, 0, 1);
+    }
     return OK;
 }

@@ -258,9 +258,11 @@ enum err arrive_abandon(struct moves *m, struct call *c) WARN_UNUSED;
 struct set_view;
 struct set_view_key;
 /* Appends commands that make the key; a large one is handed to `flush` now and then. */
-void move_words_expiry(struct buf *out, struct slice name, msec_t expire_ms);
 typedef enum err move_flush(void *context, struct buf *out);
 enum err move_words_key(struct set_view *view, const struct set_view_key *key, struct buf *out, move_flush *flush,
                         void *context) WARN_UNUSED;
+/* The same commands as effects for the log, for a key that has come as one row. */
+struct script;
+enum err move_effects_key(const struct set_view_key *key, struct script *out) WARN_UNUSED;
 
 #endif

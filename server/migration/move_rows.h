@@ -39,7 +39,7 @@ enum err move_rows_next(struct move_rows *r, struct slice *key, struct slice *va
  * A row as a key: a record that is all of its value, sound enough to be read by anybody. ERR_CORRUPT if it is something else;
  * the slot is what the row says, and the name's.
  */
-enum { MOVE_ROWS_PACKED_BYTES = 8 << 10, MOVE_ROWS_PACKED_ELEMENTS = 255 }; /* one command makes it */
+enum { MOVE_ROWS_PACKED_BYTES = 8 << 10, MOVE_ROWS_PACKED_ELEMENTS = 255 }; /* its elements fit one command */
 bool move_rows_suits(const struct set_view_key *key); /* the key can go as a row: it is small */
 enum err move_rows_key(struct slice row, struct slice record, struct set_view_key *out) WARN_UNUSED;
 

@@ -288,7 +288,8 @@ static void *job_run(void *context)
 
 bool ship_takes(const struct repl *r, const struct replica *p)
 {
-    bool readable = p->capa_format || store_format(node_store(r->node)) < STORE_FORMAT_COUNTED;
+    unsigned format_max = p->capa_format_7 ? STORE_FORMAT_FIELD_ORDER : p->capa_format ? STORE_FORMAT_COUNTED : STORE_FORMAT_TIMED;
+    bool readable = store_format_of_values(node_store(r->node)) <= format_max;
 
     return p->capa_files && readable && !p->no_files && !p->rdb_only && !p->no_keys &&
            atomic_load_explicit(&r->settings.copy_files, memory_order_relaxed);

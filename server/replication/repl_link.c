@@ -111,7 +111,7 @@ static enum err introduce(struct repl_wire *w, struct buf *request)
         return repl_wire_ask(w, request, &line);
     }
     WORDS_STR(request, "REPLCONF", "capa", "eof", "capa", "psync2", "capa", COPY_CAPA, "capa", COPY_FORMAT_CAPA, "capa",
-              COPY_LIBRARIES_CAPA); /* Redis ignores ours */
+              COPY_FORMAT_7_CAPA, "capa", COPY_LIBRARIES_CAPA); /* Redis ignores ours */
     TRY(repl_wire_ask(w, request, &line));
     if (!receive_place(w->repl->receive, &place))
         return OK;

@@ -71,7 +71,8 @@ struct replica {
     bool in_copy;          /* full_sync_rdb.c, full_sync_files.c or repl_rewind_serve.c works for it */
     struct rewind_request *rewind; /* owned; until PSYNC, and only for the connection's worker */
     bool capa_files;       /* it takes files: full_sync_frame.h */
-    bool capa_format;      /* of the latest format, too */
+    bool capa_format;      /* of format 5, too */
+    bool capa_format_7;
     bool capa_libraries;   /* and the function libraries with them */
     bool no_files;         /* but cannot have them now */
     struct copy_place place; /* of an unfinished copy that it has */

@@ -2,11 +2,12 @@
  * fuzz_rows.c - hostile bytes as rows of slots that another node sends: frames, rows, records.
  *
  * The input is used three ways: as a frame; as rows of a frame with a right sum, of which one bit is altered where the input says so;
- * and as (name size, record size, name, record) of keys whose rows are right. What is accepted must be put into exactly one command.
+ * and as (name size, record size, name, record) of keys whose rows are right. Each effect of an accepted key must be one command.
  */
 #include "base/check.h"
 #include "base/hash.h"
 #include "engine/key/row.h"
+#include "engine/set/script.h"
 #include "server/migration/move_priv.h"
 #include "server/migration/move_rows.h"
 
@@ -14,13 +15,6 @@
 #include <string.h>
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
-
-static enum err never_flush(void *context, struct buf *out)
-{
-    (void)context;
-    (void)out;
-    return OK;
-}
 
 /* The text is one request, whole. */
 static void is_one_command(struct slice text)
@@ -43,16 +37,18 @@ static void is_one_command(struct slice text)
 static void key_of(struct slice row, struct slice record)
 {
     struct set_view_key key;
-    struct buf text = {0};
+    struct script script = {0};
 
     if (move_rows_key(row, record, &key) != OK)
         return;
     check(key.slot == hash_slot(key.name) && move_rows_suits(&key));
-    key.expire_ms = 0;
-    check(move_words_key(NULL, &key, &text, never_flush, NULL) == OK);
-    buf_append_byte(&text, 0); /* strtoul */
-    is_one_command(slice_of(text.data, text.size - 1));
-    buf_free(&text);
+    check(move_effects_key(&key, &script) == OK);
+    buf_append_byte(&script.text, 0); /* strtoul */
+    for (size_t i = 0, at = 0; i < script.effect_count; at += script.effects[i++].bytes)
+        if (script.effects[i].kind == JOURNAL_KEY)
+            is_one_command(slice_of(script.text.data + at, script.effects[i].bytes));
+    check(script.frame_count == 1 && script.frames[0].keys == 1);
+    script_free(&script);
 }
 
 static enum err frame(struct slice bytes)
