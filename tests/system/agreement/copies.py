@@ -46,17 +46,22 @@ def _saved(server: Server) -> str:
     return folder
 
 
+def _unordered(server: Server, stage: Stage) -> State:
+    """An RDB file does not keep the encodings, on which the orders depend."""
+    return state.without(state.read(server, stage.mode), "order")
+
+
 def rdb_file_in_redis(stage: Stage, wanted: State) -> None:
     """That Redis has no modules. If there are keys of their types, a Cairn loads the file first, and writes it again without them."""
-    folder, wanted = _saved(stage.master), state.without(wanted, "slot count")
+    folder, wanted = _saved(stage.master), state.without(wanted, "slot count", "order")
     of_modules = [(db, key) for (aspect, db, key), value in wanted.items() if aspect == "key" and value[0] in dump.MODULE_TYPES]
     if of_modules:
         with Server(folder=folder) as cairn, cairn.connect() as c:
-            state.check_equal(wanted, state.read(cairn, stage.mode), "The master and its RDB file in Cairn")
+            state.check_equal(wanted, _unordered(cairn, stage), "The master and its RDB file in Cairn")
             c.pipeline([words for db, key in of_modules for words in (("SELECT", db), ("DEL", key))])
-            folder, wanted = _saved(cairn), state.read(cairn, stage.mode)
+            folder, wanted = _saved(cairn), _unordered(cairn, stage)
     with peers.redis8(folder=folder, appendonly="no") as redis:
-        state.check_equal(wanted, state.read(redis, stage.mode), "The master and its RDB file in Redis")
+        state.check_equal(wanted, _unordered(redis, stage), "The master and its RDB file in Redis")
 
 
 def moved_slots(stage: Stage, wanted: State) -> None:

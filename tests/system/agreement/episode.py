@@ -84,6 +84,8 @@ class Episode:
             wanted = stage.read_master(chosen.tags)
             state.check_equal(wanted, stage.read_replica(chosen.tags), "The master and its replica")
             self.counts["cached values compared"] += cache.check()
+        evicted = self.rng.choice((stage.master, stage.replica, stage.replica))  # The master should often keep changes in its log only.
+        self.counts["orders compared after eviction"] += state.check_orders_after_eviction(evicted, wanted)
         if self.reference:
             self.reference.replay(clients, frames, first)
             self.reference.check_state(wanted, chosen.tags)

@@ -53,4 +53,5 @@ class Reference:
                 value = [*value[:-1], {field: ttl(at) for field, at in value[-1].items()}]
             return kind, value, ttl(deadline)
 
-        return {name: entry(*value) if name[0] == "key" else value for name, value in state.without(found, "delivery times").items()}
+        found = state.without(found, "delivery times", "order")
+        return {name: entry(*value) if name[0] == "key" else value for name, value in found.items()}

@@ -6,7 +6,7 @@ from typing import Any
 
 from agreement.arguments import slot_of
 from agreement.theme import TAGS, Mode
-from harness import dump
+from harness import dump, orders
 from harness.resp import Connection, plain
 from harness.server import Server
 
@@ -37,6 +37,8 @@ def _read_keys(c: Connection, db: int, keys: list[bytes], state: State) -> None:
     for (key, entry), length in zip(content.items(), lengths):
         state["key", db, key] = dump.comparable(entry)
         state["length", db, key] = plain(length)
+        if entry[0] in orders.SCANS:
+            state["order", db, key] = orders.read(c, entry[0], key).names
         if entry[0] == b"stream":
             state["lags", db, key], state["delivery times", db, key] = _stream_details(c, key)
 
@@ -63,6 +65,20 @@ def read(server: Server, mode: Mode, tags: list[str] | None = None) -> State:
 
 def without(state: State, *aspects: str) -> State:
     return {name: value for name, value in state.items() if name[0] not in aspects}
+
+
+def check_orders_after_eviction(server: Server, state: State) -> int:
+    """Every command that lists a collection must still give the order in `state`, which is this server's. Returns how many were read."""
+    found = [(db, key, names) for (aspect, db, key), names in state.items() if aspect == "order"]
+    with server.connect(timeout=120) as c:
+        if server.cluster:
+            c.must("READONLY")
+        orders.evict(c)
+        for db, key, names in found:
+            c.must("SELECT", db)
+            if wrong := orders.deviations(c, state["key", db, key][0], key, orders.Order(c.must("OBJECT", "ENCODING", key), names)):
+                raise Disagreement(f"After eviction, {key.decode()} (db {db}) has another order in: {', '.join(wrong)}.", [key])
+    return len(found)
 
 
 def stale_count(state: State) -> Disagreement | None:
