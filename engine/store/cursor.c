@@ -8,6 +8,7 @@
  * (2) A walk that may not read has its reads refused by the file system, because the errors of RocksDB's read tier are dropped too.
  * (3) An error is final for the cursor. RocksDB does not read a failed block again, so a later move would not notice it.
  */
+#include "engine/store/defaults_rocksdb.h"
 #include "engine/store/files_rocksdb.h"
 #include "engine/store/read_watch.h"
 #include "engine/store/scan_buffers.h"
@@ -46,7 +47,7 @@ enum err cursor_open(struct store *s, struct family *f, enum store_tier tier, st
         return ERR_NO_MEMORY;
     buf_append_slice(&c->lower, lower);
     buf_append_slice(&c->upper, upper);
-    c->read = rocksdb_readoptions_create();
+    c->read = defaults_rocksdb_read();
     c->watch.refuses = tier == STORE_CACHED;
     c->watch.buffers = tier == STORE_SCAN ? scan_buffers_new(s->levels.scan_bytes) : NULL;
     if (tier == STORE_SCAN || tier == STORE_DISK_ONCE)

@@ -2,7 +2,7 @@
  * files.c - keeping, listing, linking and importing the files of families.
  *
  * Hazards (RocksDB 7.8): an import opens every file as if it had no sequence number of its own, so files that an ingest
- * has written one into are refused (files_rocksdb_leave_seqno); the bounds of a file are read from its rows, so range
+ * has written one into are refused (defaults_rocksdb_ingest); the bounds of a file are read from its rows, so range
  * deletions beyond them would be lost (store_files.ranges).
  */
 #include "engine/store/files.h"

@@ -142,11 +142,6 @@ extern "C" char *files_rocksdb_delete_again(rocksdb_t *db)
 #endif
 }
 
-extern "C" void files_rocksdb_leave_seqno(rocksdb_ingestexternalfileoptions_t *options)
-{
-    options->rep.write_global_seqno = false;
-}
-
 extern "C" rocksdb_sstfilewriter_t *files_rocksdb_sst_writer(const rocksdb_options_t *options)
 {
     const rocksdb::EnvOptions writing(options->rep); /* with bytes_per_sync, so that reads do not wait behind a whole file */

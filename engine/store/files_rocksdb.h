@@ -46,9 +46,6 @@ char *files_rocksdb_import(rocksdb_t *db, const rocksdb_options_t *options, cons
 /* Undoes one rocksdb_disable_file_deletions; the C API's call has other parameters from RocksDB 9 on. */
 char *files_rocksdb_delete_again(rocksdb_t *db);
 
-/* Ingested files keep the bytes they were written with: else they cannot be imported elsewhere. */
-void files_rocksdb_leave_seqno(rocksdb_ingestexternalfileoptions_t *options);
-
 /* A writer of sorted files that leaves them in the page cache. That of the C API drops each megabyte as soon as it is written. */
 rocksdb_sstfilewriter_t *files_rocksdb_sst_writer(const rocksdb_options_t *options);
 

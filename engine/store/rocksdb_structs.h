@@ -13,9 +13,12 @@
 #include <rocksdb/db.h>
 #include <rocksdb/options.h>
 #include <rocksdb/sst_file_writer.h>
+#include <rocksdb/table.h>
 #include <rocksdb/version.h>
 
 #include <cstring>
+
+#define ROCKSDB_AT_LEAST(major, minor) (ROCKSDB_MAJOR * 100 + ROCKSDB_MINOR >= (major)*100 + (minor))
 
 struct rocksdb_t {
     rocksdb::DB *rep;
@@ -23,6 +26,10 @@ struct rocksdb_t {
 
 struct rocksdb_options_t {
     rocksdb::Options rep;
+};
+
+struct rocksdb_block_based_table_options_t {
+    rocksdb::BlockBasedTableOptions rep;
 };
 
 struct rocksdb_flushoptions_t {
@@ -39,7 +46,7 @@ struct rocksdb_sstfilewriter_t {
 
 struct rocksdb_column_family_handle_t {
     rocksdb::ColumnFamilyHandle *rep;
-#if ROCKSDB_MAJOR > 9 || (ROCKSDB_MAJOR == 9 && ROCKSDB_MINOR >= 4)
+#if ROCKSDB_AT_LEAST(9, 4)
     bool immortal;
 #endif
 };

@@ -4,6 +4,7 @@
 #include "engine/store/snapshot.h"
 
 #include "base/check.h"
+#include "engine/store/defaults_rocksdb.h"
 #include "engine/store/store_priv.h"
 
 #include <stdlib.h>
@@ -19,7 +20,7 @@ struct store_snapshot *store_snapshot_open(struct store *s)
     struct store_snapshot *snapshot = malloc(sizeof *snapshot);
 
     check(snapshot != NULL);
-    *snapshot = (struct store_snapshot){.store = s, .snapshot = rocksdb_create_snapshot(s->db), .read = rocksdb_readoptions_create()};
+    *snapshot = (struct store_snapshot){.store = s, .snapshot = rocksdb_create_snapshot(s->db), .read = defaults_rocksdb_read()};
     rocksdb_readoptions_set_snapshot(snapshot->read, snapshot->snapshot);
     return snapshot;
 }

@@ -9,6 +9,7 @@
 #include "base/spool.h"
 #include "engine/store/compaction_rocksdb.h"
 #include "engine/store/damage_rocksdb.h"
+#include "engine/store/defaults_rocksdb.h"
 #include "engine/store/file_system_rocksdb.h"
 #include "engine/store/files_rocksdb.h"
 #include "engine/store/heap_rocksdb.h"
@@ -75,7 +76,7 @@ static int direct_files(const struct store_options *o)
 
 static void table_options_set(rocksdb_options_t *options, rocksdb_cache_t *cache)
 {
-    rocksdb_block_based_table_options_t *table = rocksdb_block_based_options_create();
+    rocksdb_block_based_table_options_t *table = defaults_rocksdb_table();
 
     rocksdb_block_based_options_set_block_size(table, BLOCK_BYTES);
     rocksdb_block_based_options_set_block_cache(table, cache);
@@ -83,7 +84,6 @@ static void table_options_set(rocksdb_options_t *options, rocksdb_cache_t *cache
     rocksdb_block_based_options_set_index_block_restart_interval(table, INDEX_RESTART);
     rocksdb_block_based_options_set_cache_index_and_filter_blocks(table, 0); /* partitions of them are cached all the same */
     rocksdb_block_based_options_set_metadata_block_size(table, BLOCK_BYTES);
-    rocksdb_block_based_options_set_format_version(table, 5);
     rocksdb_options_set_block_based_table_factory(options, table);
     rocksdb_block_based_options_destroy(table);
 }
@@ -93,7 +93,7 @@ static rocksdb_options_t *options_make(struct store *s, const struct store_optio
     static const int compression[7] = {rocksdb_no_compression,  rocksdb_lz4_compression, rocksdb_lz4_compression,
                                        rocksdb_lz4_compression, rocksdb_lz4_compression, rocksdb_lz4_compression,
                                        rocksdb_lz4_compression};
-    rocksdb_options_t *options = rocksdb_options_create();
+    rocksdb_options_t *options = defaults_rocksdb_options();
 
     rocksdb_options_set_create_if_missing(options, !o->read_only);
     file_system_install(options);
@@ -162,7 +162,7 @@ enum err store_open(const struct store_options *options, struct store **out)
     for (int tier = STORE_CACHED; tier < STORE_TIERS; tier++) {
         static const int rocksdb_tier[STORE_TIERS] = {[STORE_CACHED] = 1, [STORE_PERSISTED] = 2}; /* kBlockCacheTier, kPersistedTier */
 
-        s->read[tier] = rocksdb_readoptions_create();
+        s->read[tier] = defaults_rocksdb_read();
         rocksdb_readoptions_set_read_tier(s->read[tier], rocksdb_tier[tier]);
     }
     rocksdb_readoptions_set_fill_cache(s->read[STORE_DISK_ONCE], 0);
@@ -173,10 +173,9 @@ enum err store_open(const struct store_options *options, struct store **out)
     rocksdb_flushoptions_set_wait(s->flush, 0);
     files_rocksdb_flush_at_once(s->flush);
     s->env_options = rocksdb_envoptions_create();
-    s->ingest = rocksdb_ingestexternalfileoptions_create();
+    s->ingest = defaults_rocksdb_ingest();
     rocksdb_ingestexternalfileoptions_set_move_files(s->ingest, 1);
     rocksdb_ingestexternalfileoptions_set_allow_blocking_flush(s->ingest, 0);
-    files_rocksdb_leave_seqno(s->ingest);
     if ((e = family_open_all(s)) != OK || (!s->read_only && (e = damage_load(s)) != OK)) {
         store_close(s);
         return e;
