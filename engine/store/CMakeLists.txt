@@ -1,7 +1,7 @@
 room(engine_store SOURCES store.c family.c cursor.c dense.c levels.c level0.c metadata.c sst.c table_file.c files.c files_rocksdb.cc
     image.c damage.c damage_rocksdb.cc holes.c block_keys.c salvage.c compaction.c compaction_rocksdb.cc snapshot.c direct_read.c
     manifest.c manifest_rocksdb.cc read_watch.c row_filter.c scan_buffers.c file_system_rocksdb.cc heap_rocksdb.cc
-    info_log_rocksdb.cc defaults_rocksdb.cc
+    info_log_rocksdb.cc defaults_rocksdb.cc file_order.c
     USES base engine_key LIBRARIES rocksdb)
 target_link_options(cairn_engine_store INTERFACE LINKER:--wrap=malloc_usable_size) # see heap_rocksdb.cc
 target_compile_features(cairn_engine_store PRIVATE ${ROCKSDB_CXX_STANDARD})

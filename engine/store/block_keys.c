@@ -11,6 +11,7 @@
 
 #include "base/buf.h"
 #include "base/check.h"
+#include "engine/store/varint.h"
 
 #include <lz4.h>
 #include <stdlib.h>
@@ -22,20 +23,6 @@ struct sink {
     void *context;
     size_t room; /* for the bytes of all keys: each may repeat the whole of the one before */
 };
-
-static bool varint_take(struct slice *rest, uint32_t *out)
-{
-    *out = 0;
-    for (unsigned shift = 0; shift < 32 && rest->size > 0; shift += 7) {
-        uint8_t byte = rest->data[0];
-
-        *rest = slice_of(rest->data + 1, rest->size - 1);
-        *out |= (uint32_t)(byte & 0x7F) << shift;
-        if (byte < 0x80)
-            return true;
-    }
-    return false;
-}
 
 static void entries_read(struct slice rest, size_t most, struct sink *sink)
 {

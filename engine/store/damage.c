@@ -414,7 +414,7 @@ enum err store_check_sorted_file(const char *path)
 enum err store_check_manifest(const char *dir)
 {
     TRY(outcome(damage_rocksdb_verify_manifest(dir)));
-    return manifest_check(dir);
+    return manifest_check(dir, NULL);
 }
 
 enum err store_check_presence(struct store *s)
@@ -439,10 +439,10 @@ enum err store_check_presence(struct store *s)
 enum err store_check_own_manifest(struct store *s)
 {
     enum { TRIES = 3 }; /* RocksDB may be writing or replacing it */
-    enum err e = manifest_check(s->path);
+    enum err e = manifest_check(s->path, NULL);
 
     for (int i = 1; i < TRIES && e != OK; i++)
-        e = manifest_check(s->path);
+        e = manifest_check(s->path, NULL);
     if (e != ERR_CORRUPT && e != ERR_NOT_FOUND)
         return e;
     return err_context(ERR_CORRUPT, "the manifest of %s is missing or damaged", s->path);

@@ -10,6 +10,7 @@
 
 #include "base/check.h"
 #include "base/log.h"
+#include "engine/store/files_rocksdb.h"
 #include "engine/store/manifest.h"
 
 #include <stdio.h>
@@ -138,8 +139,13 @@ enum err store_format_raise(struct store *s, unsigned format)
 static enum err names_list(struct store *s, char ***names, size_t *count)
 {
     char *error = NULL;
-    enum err e = manifest_check(s->path);
+    struct file_order order = {0};
+    enum err e = manifest_check(s->path, files_rocksdb_has_epochs() ? NULL : &order);
 
+    if (e == OK && file_order_needs_epochs(&order))
+        e = err_set(ERR_INVALID, "a later version of RocksDB wrote it, and this one would read its files in the wrong order: see "
+                                 "\"Change the version of RocksDB\" in install.md");
+    file_order_fini(&order);
     if (e == ERR_NOT_FOUND)
         return s->read_only ? err_set(e, "%s: there is no database", s->path) : OK;
     if (e != OK)

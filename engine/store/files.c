@@ -9,6 +9,7 @@
 
 #include "base/check.h"
 #include "base/clock.h"
+#include "engine/store/file_order.h"
 #include "engine/store/files_rocksdb.h"
 #include "engine/store/store_priv.h"
 
@@ -183,7 +184,7 @@ enum err store_files_link(struct store *s, const struct store_files *list, const
 
 /* ---- Importing ---- */
 
-enum err store_files_import(struct store *s, const struct store_files_import *how, struct family **old)
+static enum err import(struct store *s, const struct store_files_import *how, struct family **old)
 {
     const struct store_files *list = how->list;
     struct files_rocksdb *files = calloc(list->count, sizeof *files);
@@ -209,4 +210,11 @@ enum err store_files_import(struct store *s, const struct store_files_import *ho
     if (e == OK)
         *old = family_put(s, handle, how->uid, how->born);
     return e;
+}
+
+enum err store_files_import(struct store *s, const struct store_files_import *how, struct family **old)
+{
+    if (!files_rocksdb_has_epochs() && file_order_list_needs_epochs(how->list))
+        return err_set(ERR_INVALID, "only RocksDB 7.10 or later can read these files in the right order");
+    return import(s, how, old);
 }

@@ -1,7 +1,7 @@
 /*
  * files.h - a family's sorted files: kept while they are linked into a folder, and put into another store as a family.
  *
- * A family whose memtable is empty is its files; with their levels and sequence numbers they are the same family in any
+ * A family whose memtable is empty is its files; with their order, levels and sequence numbers they are the same family in any
  * store of the same options. So a whole copy of a database costs hard links and bytes, not keys.
  *
  * RocksDB's C API has no such calls; files_rocksdb.cc makes the two from its C++ headers.
@@ -33,7 +33,7 @@ struct store_file {
 };
 
 struct store_files {
-    struct store_file *files; /* owned */
+    struct store_file *files; /* owned; level by level, and the newest first in level 0 */
     size_t count;
     bool ranges; /* a file holds range deletions: such files cannot become a family elsewhere (RocksDB 7.8) */
 };
@@ -64,7 +64,8 @@ bool store_files_is_numbered(const char *path, const char *name);
 /*
  * Creates a generation that consists of the files dir/<first>.sst ... and makes it the uid's current one; the old one, if any,
  * goes to *old (store_family_drop). The files must be durable; they are moved. After a crash the generation is there with all
- * files, or empty, or not at all. ERR_CORRUPT, ERR_IO: it is not there, the files may be or not.
+ * files, or empty, or not at all. ERR_CORRUPT, ERR_IO: it is not there, the files may be or not. ERR_INVALID: this version of
+ * RocksDB cannot keep the order of the files (file_order.h), and nothing has changed.
  */
 struct store_files_import {
     unsigned uid;

@@ -97,6 +97,11 @@ extern "C" char *files_rocksdb_identity(rocksdb_t *db, files_rocksdb_name *each,
     return text_of(status);
 }
 
+extern "C" bool files_rocksdb_has_epochs(void)
+{
+    return ROCKSDB_AT_LEAST(7, 10);
+}
+
 extern "C" char *files_rocksdb_import(rocksdb_t *db, const rocksdb_options_t *options, const char *name, const char *dir,
                                       const struct files_rocksdb *files, size_t count,
                                       rocksdb_column_family_handle_t **out)
@@ -118,6 +123,9 @@ extern "C" char *files_rocksdb_import(rocksdb_t *db, const rocksdb_options_t *op
         file.size = files[i].bytes;
         file.smallest_seqno = files[i].smallest_seqno;
         file.largest_seqno = files[i].largest_seqno;
+#if ROCKSDB_AT_LEAST(7, 10)
+        file.epoch_number = count - i; /* only the order of these numbers matters */
+#endif
         metadata.files.push_back(file);
     }
     file_system_expect_import(count);

@@ -22,7 +22,7 @@ struct files_rocksdb {
 };
 typedef void files_rocksdb_each(void *context, const struct files_rocksdb *file);
 
-/* Every live file of the family, level by level; *ranges: one of them holds range deletions. */
+/* Every live file of the family, level by level, and the newest first in level 0; *ranges: one of them holds range deletions. */
 char *files_rocksdb_list(rocksdb_t *db, rocksdb_column_family_handle_t *family, files_rocksdb_each *each, void *context,
                          bool *ranges);
 
@@ -39,7 +39,10 @@ char *files_rocksdb_live(rocksdb_t *db, files_rocksdb_name *each, void *context,
 /* The database's identity, appended by each. */
 char *files_rocksdb_identity(rocksdb_t *db, files_rocksdb_name *each, void *context);
 
-/* A new family that consists of these files in the folder; they are moved. */
+/* Whether this version of RocksDB orders level 0 by epoch numbers (file_order.h). */
+bool files_rocksdb_has_epochs(void);
+
+/* A new family that consists of these files in the folder, which are in the order of files_rocksdb_list. They are moved. */
 char *files_rocksdb_import(rocksdb_t *db, const rocksdb_options_t *options, const char *name, const char *dir,
                            const struct files_rocksdb *files, size_t count, rocksdb_column_family_handle_t **out);
 

@@ -2,7 +2,8 @@
  * manifest.c - see manifest.h.
  *
  * A record has a masked CRC32C of its type and payload (u32), the payload's size (u16), the type (u8) and the payload. No record crosses
- * the end of a block. RocksDB verifies the checksums of the records that it reads, so they are needed here only behind a bad header.
+ * the end of a block. RocksDB verifies the checksums of the records that it reads, so they are needed here only behind a bad header,
+ * and for the records whose content is used. A long record is split into fragments, which the types tell apart.
  */
 #include "engine/store/manifest.h"
 
@@ -16,6 +17,7 @@
 #include <string.h>
 
 enum { SIZE_AT = 4, TYPE_AT = 6, HEADER_BYTES = 7, TYPE_MIN = 1, TYPE_MAX = 4 };
+enum { TYPE_WHOLE = 1, TYPE_FIRST = 2, TYPE_LAST = 4 };
 
 /* ---- Records ---- */
 
@@ -56,6 +58,21 @@ static bool is_record_with_bad_header(struct slice rest)
     return false;
 }
 
+static void fragment_add(struct manifest_scan *scan, struct slice fragment)
+{
+    uint8_t type = fragment.data[TYPE_AT];
+
+    if (!checksum_matches(fragment, type)) { /* RocksDB reads no further either */
+        scan->order = NULL;
+        return;
+    }
+    if (type == TYPE_WHOLE || type == TYPE_FIRST)
+        buf_clear(&scan->record);
+    buf_append(&scan->record, fragment.data + HEADER_BYTES, fragment.size - HEADER_BYTES);
+    if (type == TYPE_WHOLE || type == TYPE_LAST)
+        file_order_apply(scan->order, buf_slice(&scan->record));
+}
+
 void manifest_scan_block(struct manifest_scan *scan, struct slice block)
 {
     for (size_t at = 0; at + HEADER_BYTES <= block.size && !scan->damaged;) {
@@ -67,6 +84,8 @@ void manifest_scan_block(struct manifest_scan *scan, struct slice block)
             scan->broken = true;
             scan->offset += at;
             scan->damaged = is_record_with_bad_header(slice_of(block.data + at, block.size - at));
+        } else if (scan->order != NULL) {
+            fragment_add(scan, slice_of(block.data + at, size));
         }
         at += scan->broken ? 1 : size;
     }
@@ -81,9 +100,9 @@ static enum err cannot_read(const char *path)
     return err_set(errno == ENOENT ? ERR_CORRUPT : ERR_IO, "cannot read %s: %s", path, strerror(errno));
 }
 
-static enum err check_records(const char *path)
+static enum err check_records(const char *path, struct file_order *order)
 {
-    struct manifest_scan scan = {0};
+    struct manifest_scan scan = {.order = order};
     uint8_t block[MANIFEST_BLOCK_BYTES];
     FILE *file = fopen(path, "re");
     enum err e = OK;
@@ -98,6 +117,7 @@ static enum err check_records(const char *path)
         e = err_set(ERR_CORRUPT, "%s is empty", path);
     else if (scan.damaged)
         e = err_set(ERR_CORRUPT, "%s has a damaged record near offset %" PRIu64, path, scan.offset);
+    buf_free(&scan.record);
     (void)fclose(file);
     return e;
 }
@@ -118,7 +138,7 @@ static enum err check_is_new(const char *dir)
     return e == OK ? ERR_NOT_FOUND : e;
 }
 
-enum err manifest_check(const char *dir)
+enum err manifest_check(const char *dir, struct file_order *order)
 {
     char path[STORE_PATH_BYTES], name[STORE_FILE_NAME_BYTES] = "";
     FILE *current;
@@ -134,5 +154,5 @@ enum err manifest_check(const char *dir)
     (void)fclose(current);
     TRY(e);
     (void)snprintf(path, sizeof path, "%s/%.*s", dir, (int)strlen(name) - 1, name);
-    return check_records(path);
+    return check_records(path, order);
 }

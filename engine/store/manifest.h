@@ -10,11 +10,15 @@
 
 #include "base/err.h"
 #include "base/slice.h"
+#include "engine/store/file_order.h"
 
 #include <stdbool.h>
 
-/* ERR_NOT_FOUND: the folder holds no database yet. ERR_CORRUPT: it must not be opened. A tail that a crash has torn is OK. */
-enum err manifest_check(const char *dir) WARN_UNUSED;
+/*
+ * ERR_NOT_FOUND: the folder holds no database yet. ERR_CORRUPT: it must not be opened. A tail that a crash has torn is OK.
+ * Unless `order` is NULL, the intact records are applied to it.
+ */
+enum err manifest_check(const char *dir, struct file_order *order) WARN_UNUSED;
 
 enum { MANIFEST_BLOCK_BYTES = 32768 };
 
@@ -22,9 +26,11 @@ struct manifest_scan {
     uint64_t offset; /* where the sequence of records has broken off, or how far it has come */
     bool broken;
     bool damaged; /* a complete record lies behind that place */
+    struct file_order *order; /* receives the records; may be NULL */
+    struct buf record;        /* the fragments so far, if there is an `order`; the caller frees it */
 };
 
-/* Takes the blocks of a manifest in order. Only the last one may be short. The scan starts as all zeros. */
+/* Takes the blocks of a manifest in order. Only the last one may be short. The scan starts as all zeros, apart from `order`. */
 void manifest_scan_block(struct manifest_scan *scan, struct slice block);
 
 #endif

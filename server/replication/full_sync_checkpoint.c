@@ -21,6 +21,7 @@
 #include "base/log.h"
 #include "base/rng.h"
 #include "engine/store/damage.h"
+#include "engine/store/file_order.h"
 #include "server/replication/repl_priv.h"
 #include "server/script/library.h"
 
@@ -70,6 +71,15 @@ static void describe(struct held *h, const struct set_checkpoint *c, int selecte
         }
 }
 
+/* A replica with an earlier version of Cairn or of RocksDB could not keep the order of such files. */
+static bool needs_epochs(const struct set_checkpoint *c)
+{
+    for (size_t i = 0; i < c->count; i++)
+        if (file_order_list_needs_epochs(&c->dbs[i].list))
+            return true;
+    return false;
+}
+
 static enum err take_files(struct helds *all, struct held *h)
 {
     struct repl *r = all->repl;
@@ -92,6 +102,10 @@ static enum err take_files(struct helds *all, struct held *h)
     if (store_is_incomplete(node_store(r->node))) { /* the copy of a MOVE has just met damage, which no checksum of these files shows */
         set_checkpoint_free(&c);
         return err_set(ERR_CORRUPT, "a change was skipped because of a damaged file");
+    }
+    if (needs_epochs(&c)) {
+        set_checkpoint_free(&c);
+        return err_set(ERR_INVALID, "not every replica could read the files of level 0 in the right order");
     }
     describe(h, &c, repl_selected_at(r, c.lsn));
     log_event(LOG_NOTICE, "copy_checkpoint_taken id=%.8s position=%llu files=%zu bytes=%llu paused_us=%llu", h->id,
