@@ -64,7 +64,8 @@ static bool is_ip_address(const char *host)
 static enum err base_format(const char *endpoint, const char *bucket, bool virtual_hosted, struct s3_address *a)
 {
     const char *separator = strstr(endpoint, "://"), *host = separator != NULL ? separator + 3 : endpoint;
-    int scheme_size = (int)(host - endpoint), host_size = (int)strlen(host), size;
+    const char *scheme = strncasecmp(endpoint, "https://", 8) == 0 ? "https" : "http";
+    int host_size = (int)strlen(host), size;
 
     if (host_size > 0 && host[host_size - 1] == '/')
         host_size--;
@@ -73,10 +74,11 @@ static enum err base_format(const char *endpoint, const char *bucket, bool virtu
     if (virtual_hosted && (!fits_in_host_name(bucket) || is_ip_address(host)))
         return err_set(ERR_INVALID, "virtual-hosted addressing is not possible, because %s.%.*s is not a host name: use path addressing",
                        bucket, (int)strcspn(host, ":/"), host);
+    a->lacks_scheme = separator == NULL;
     if (virtual_hosted)
-        size = snprintf(a->base, sizeof a->base, "%.*s%s.%.*s/", scheme_size, endpoint, bucket, host_size, host);
+        size = snprintf(a->base, sizeof a->base, "%s://%s.%.*s/", scheme, bucket, host_size, host);
     else
-        size = snprintf(a->base, sizeof a->base, "%.*s/%s/", scheme_size + host_size, endpoint, bucket);
+        size = snprintf(a->base, sizeof a->base, "%s://%.*s/%s/", scheme, host_size, host, bucket);
     return size < (int)sizeof a->base ? OK : err_set(ERR_INVALID, "the URL of the endpoint is too long");
 }
 

@@ -14,6 +14,7 @@ struct s3_address {
     char prefix[512];         /* "" or "some/folder/" */
     char region[64];
     char ca_bundle[PATH_MAX]; /* "": the system's certificates */
+    bool lacks_scheme;        /* the endpoint has none, which means plain HTTP */
     int attempts;             /* of each request */
 };
 

@@ -49,7 +49,7 @@ enum err s3_request_send(struct s3 *s, struct s3_request *r) WARN_UNUSED;
 void s3_request_fini(struct s3_request *r);
 /* The <Code> of the last response's error, or "". */
 const char *s3_request_code(const struct s3_request *r);
-/* Libcurl signs the query as it stands, so parameters must be added in alphabetical order. */
+/* The query is signed as it stands, so parameters must be added in alphabetical order. */
 void s3_query_add(struct s3_request *r, const char *name, const char *value);
 
 /* s3.c */

@@ -1,21 +1,16 @@
 /*
- * s3_request.c - one request to S3's REST interface: sent by libcurl, which signs it (Signature Version 4), judged, and retried.
+ * s3_request.c - one request to S3's REST interface: signed, sent by libcurl, judged, and retried.
  *
  * (1) Status 200 alone proves nothing. S3 sends it before it has done the work, and then may send an error or drop the connection.
  * (2) Every request is idempotent or harmless to repeat, so whatever may be temporary is retried.
- * (3) Every body is sent with its SHA-256, which is signed, and with its MD5, which buckets with Object Lock require.
- *
- * No header is switched off ("Expect:"): libcurl 7.88 would sign it and not send it.
  */
 #include "persistence/s3/s3_priv.h"
 
-#include "base/check.h"
 #include "base/clock.h"
+#include "persistence/s3/s3_signature.h"
 
 #include <ctype.h>
 #include <errno.h>
-#include <openssl/evp.h>
-#include <openssl/sha.h>
 #include <stdio.h>
 #include <unistd.h>
 
@@ -152,56 +147,27 @@ static size_t on_header(char *text, size_t size, size_t count, void *transfer)
 
 /* ---- One attempt ---- */
 
-static void header_add(struct curl_slist **list, const char *name, const char *value)
+/* Sets the URL, and returns the headers that are signed for it. */
+static enum err url_set(struct s3 *s, const struct s3_request *r, struct curl_slist **headers)
 {
-    struct buf line = {0};
-
-    buf_append_format(&line, "%s: %s%c", name, value, '\0');
-    *list = curl_slist_append(*list, (const char *)line.data);
-    check(*list != NULL);
-    buf_free(&line);
-}
-
-static struct curl_slist *headers_new(const struct s3 *s, const struct s3_request *r)
-{
-    struct curl_slist *list = NULL;
-    uint8_t sum[EVP_MAX_MD_SIZE];
-    char text[2 * SHA256_DIGEST_LENGTH + 1];
-    unsigned size;
-
-    SHA256(r->body.data, r->body.size, sum);
-    for (size_t i = 0; i < SHA256_DIGEST_LENGTH; i++)
-        snprintf(text + 2 * i, 3, "%02x", sum[i]);
-    header_add(&list, "x-amz-content-sha256", text);
-    if (strcmp(r->method, "PUT") == 0 && EVP_Digest(r->body.data, r->body.size, sum, &size, EVP_md5(), NULL) == 1) { /* not in FIPS mode */
-        EVP_EncodeBlock((uint8_t *)text, sum, (int)size);
-        header_add(&list, "Content-MD5", text);
-    }
-    if (s->credentials.keys.token[0] != '\0')
-        header_add(&list, "x-amz-security-token", s->credentials.keys.token);
-    header_add(&list, "Content-Type", "application/octet-stream");
-    return list;
-}
-
-static void url_set(struct s3 *s, const struct s3_request *r)
-{
+    struct s3_signing signing = {
+        .method = r->method, .body = r->body, .region = s->address.region, .keys = &s->credentials.keys, .now = time(NULL)};
     struct buf url = {0};
+    enum err e;
 
-    buf_append_format(&url, "%s%s%s", s->address.base, r->name != NULL ? s->address.prefix : "", r->name != NULL ? r->name : "");
+    buf_append_format(&url, "%s%s", s->address.base, r->name != NULL ? s->address.prefix : "");
+    s3_append_escaped(&url, r->name != NULL ? r->name : "", "/");
     buf_append_slice(&url, buf_slice(&r->query));
     buf_append_byte(&url, '\0');
-    curl_easy_setopt(s->curl, CURLOPT_URL, (const char *)url.data);
+    signing.url = (const char *)url.data;
+    curl_easy_setopt(s->curl, CURLOPT_URL, signing.url);
+    e = s3_signature_headers(&signing, headers);
     buf_free(&url);
+    return e;
 }
 
 static void connection_set(struct s3 *s)
 {
-    char provider[sizeof s->address.region + 16];
-
-    snprintf(provider, sizeof provider, "aws:amz:%s:s3", s->address.region);
-    curl_easy_setopt(s->curl, CURLOPT_AWS_SIGV4, provider);
-    curl_easy_setopt(s->curl, CURLOPT_USERNAME, s->credentials.keys.id);
-    curl_easy_setopt(s->curl, CURLOPT_PASSWORD, s->credentials.keys.secret);
     curl_easy_setopt(s->curl, CURLOPT_PROTOCOLS_STR, "http,https");
     curl_easy_setopt(s->curl, CURLOPT_NOSIGNAL, 1L);
     curl_easy_setopt(s->curl, CURLOPT_CONNECTTIMEOUT, (long)STALL_SECONDS);
@@ -213,14 +179,12 @@ static void connection_set(struct s3 *s)
     }
 }
 
-static CURLcode perform(struct transfer *t)
+static CURLcode perform(struct transfer *t, struct curl_slist *take_headers)
 {
     struct s3_request *r = t->request;
-    struct curl_slist *list = headers_new(t->s3, r);
     CURL *curl = t->s3->curl;
     CURLcode code;
 
-    url_set(t->s3, r);
     connection_set(t->s3);
     curl_easy_setopt(curl, CURLOPT_CUSTOMREQUEST, r->method);
     if (strcmp(r->method, "PUT") == 0) {
@@ -232,7 +196,7 @@ static CURLcode perform(struct transfer *t)
         curl_easy_setopt(curl, CURLOPT_POSTFIELDS, r->body.size > 0 ? (const char *)r->body.data : "");
         curl_easy_setopt(curl, CURLOPT_POSTFIELDSIZE_LARGE, (curl_off_t)r->body.size);
     }
-    curl_easy_setopt(curl, CURLOPT_HTTPHEADER, list);
+    curl_easy_setopt(curl, CURLOPT_HTTPHEADER, take_headers);
     curl_easy_setopt(curl, CURLOPT_WRITEFUNCTION, on_body);
     curl_easy_setopt(curl, CURLOPT_WRITEDATA, t);
     curl_easy_setopt(curl, CURLOPT_HEADERFUNCTION, on_header);
@@ -244,7 +208,7 @@ static CURLcode perform(struct transfer *t)
     code = curl_easy_perform(curl);
     curl_easy_getinfo(curl, CURLINFO_RESPONSE_CODE, &r->status);
     curl_easy_reset(curl); /* keeps the connection, and forgets the pointers to this transfer */
-    curl_slist_free_all(list);
+    curl_slist_free_all(take_headers);
     return code;
 }
 
@@ -378,6 +342,7 @@ static enum err judge(struct transfer *t, enum verdict *verdict)
 
 static enum err attempt(struct transfer *t, enum verdict *verdict)
 {
+    struct curl_slist *headers = NULL;
     CURLcode code;
 
     *verdict = VERDICT_FINAL;
@@ -385,7 +350,8 @@ static enum err attempt(struct transfer *t, enum verdict *verdict)
     if (must_stop(t))
         return err_set(ERR_CLOSED, "the request was cancelled");
     TRY(s3_credentials_update(&t->s3->credentials, t->s3->options.cancelled));
-    code = perform(t);
+    TRY(url_set(t->s3, t->request, &headers));
+    code = perform(t, headers);
     TRY(t->failed);
     if (code == CURLE_ABORTED_BY_CALLBACK)
         return err_set(ERR_CLOSED, "the request was cancelled");
@@ -448,9 +414,6 @@ void s3_request_fini(struct s3_request *r)
 
 void s3_query_add(struct s3_request *r, const char *name, const char *value)
 {
-    char *escaped = curl_easy_escape(NULL, value, 0);
-
-    check(escaped != NULL);
-    buf_append_format(&r->query, "%c%s=%s", r->query.size == 0 ? '?' : '&', name, escaped);
-    curl_free(escaped);
+    buf_append_format(&r->query, "%c%s=", r->query.size == 0 ? '?' : '&', name);
+    s3_append_escaped(&r->query, value, "");
 }
