@@ -210,7 +210,7 @@ class Files : public rocksdb::FileSystemWrapper
  */
 void prevent_double_free(const rocksdb::ReadOptions &read)
 {
-#if ROCKSDB_MAJOR < 10
+#if !ROCKSDB_AT_LEAST(9, 5)
     const_cast<rocksdb::ReadOptions &>(read).ignore_range_deletions = true;
 #else
     (void)read;
