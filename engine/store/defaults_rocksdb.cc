@@ -85,5 +85,8 @@ extern "C" rocksdb_ingestexternalfileoptions_t *defaults_rocksdb_ingest(void)
     options->rep.snapshot_consistency = true;
     options->rep.allow_global_seqno = true;
     options->rep.write_global_seqno = false; /* a file that an ingest has changed cannot be imported elsewhere */
+#if ROCKSDB_AT_LEAST(9, 8)
+    options->rep.fill_cache = false; /* the blocks that give a new file its key range would only displace others */
+#endif
     return options;
 }
