@@ -4,9 +4,11 @@
 #include "persistence/s3/s3_priv.h"
 
 #include "base/check.h"
+#include "base/log.h"
 
 #include <errno.h>
 #include <fcntl.h>
+#include <stdio.h>
 #include <stdlib.h>
 #include <sys/stat.h>
 #include <unistd.h>
@@ -128,6 +130,21 @@ enum err s3_get_bytes(struct s3 *s, const char *name, struct buf *out)
 
 /* ---- Life ---- */
 
+/* A process opens several clients for the same endpoint, and warns once. */
+static void warn_of_plain_http(const struct s3_options *o)
+{
+    static const char text[] = "the S3 endpoint has no scheme, so the connection is not encrypted. Begin it with https://, "
+                               "or with http:// to silence this warning";
+    static atomic_bool has_warned;
+
+    if (atomic_exchange(&has_warned, true))
+        return;
+    if (o->warns_in_log)
+        log_event(LOG_WARNING, "archive: %s", text);
+    else
+        fprintf(stderr, "warning: %s\n", text);
+}
+
 static enum err configure(struct s3 *s, const struct s3_options *o)
 {
     struct s3_profile profile;
@@ -138,6 +155,8 @@ static enum err configure(struct s3 *s, const struct s3_options *o)
     TRY(s3_profile_load(&profile));
     e = s3_address_resolve(o, &profile, &s->address);
     s3_profile_free(&profile);
+    if (e == OK && s->address.lacks_scheme)
+        warn_of_plain_http(o);
     return e == OK ? s3_credentials_update(&s->credentials, o->cancelled) : e;
 }
 

@@ -25,6 +25,7 @@ struct s3_options {
     atomic_int *writing;          /* counts the puts and deletes in progress, including their clean-up; may be NULL */
     void (*moved)(void *context, uint64_t bytes); /* of objects, in either direction; may be NULL */
     void *context;
+    bool warns_in_log; /* instead of on standard error */
 };
 
 static inline bool s3_is_url(const char *text)

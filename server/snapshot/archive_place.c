@@ -56,7 +56,7 @@ static enum err medium_use(struct archive_place *p, const char *path)
         return OK;
     archive_place_fini(p);
     if (s3_is_url(path))
-        TRY(s3_vfs_open(&(struct s3_options){.url = path, .cancelled = p->cancelled}, &p->medium));
+        TRY(s3_vfs_open(&(struct s3_options){.url = path, .cancelled = p->cancelled, .warns_in_log = true}, &p->medium));
     p->vfs = p->medium;
     memcpy(p->dir, dir, sizeof p->dir);
     return OK;

@@ -124,6 +124,18 @@ def _() -> None:
         equal(used_with(mock, AWS_ENDPOINT_URL=named)[2], "backups.localhost")
 
 
+@test("an endpoint without a scheme means plain HTTP, of which the tool and the server warn once")
+def _() -> None:
+    with Mock() as mock:
+        repository = mock.repository(AWS_ENDPOINT_URL=mock.url.removeprefix("http://"))
+        with Server(env=repository.environment, **archiving(repository)) as node:
+            equal(repository.backup(node).count("not encrypted"), 1)
+            await_round(mock, s3.KEY)
+            equal(node.log_tail(1000).count("not encrypted"), 1)
+        true("not encrypted" in mock.repository().run("list", f"--endpoint=localhost:{mock.port}", "--addressing=virtual"), "the option")
+        true("not encrypted" not in mock.repository().run("list"), "http:// is the operator's choice")
+
+
 @test("AWS_CA_BUNDLE and ca_bundle name the certificates to trust, and any other certificate is refused")
 def _() -> None:
     cert, key = (os.path.join(temporary_folder(), name) for name in ("cert.pem", "key.pem"))
