@@ -157,7 +157,9 @@ static enum err configure(struct s3 *s, const struct s3_options *o)
     s3_profile_free(&profile);
     if (e == OK && s->address.lacks_scheme)
         warn_of_plain_http(o);
-    return e == OK ? s3_credentials_update(&s->credentials, o->cancelled) : e;
+    s->credentials.address = &s->address;
+    s->credentials.cancelled = o->cancelled;
+    return e == OK ? s3_credentials_update(&s->credentials) : e;
 }
 
 enum err s3_open(const struct s3_options *o, struct s3 **out)

@@ -82,6 +82,22 @@ static enum err base_format(const char *endpoint, const char *bucket, bool virtu
     return size < (int)sizeof a->base ? OK : err_set(ERR_INVALID, "the URL of the endpoint is too long");
 }
 
+static const char *amazon_domain(const char *region)
+{
+    return strncmp(region, "cn-", 3) == 0 ? "amazonaws.com.cn" : "amazonaws.com";
+}
+
+static void sts_resolve(const struct s3_profile *p, struct s3_address *a)
+{
+    const char *endpoint = FIRST_OF(s3_environment("AWS_ENDPOINT_URL_STS"), s3_environment("AWS_ENDPOINT_URL"),
+                                    s3_section_get(&p->services, "sts.endpoint_url"), s3_profile_get(p, "endpoint_url"));
+
+    if (endpoint == NULL)
+        snprintf(a->sts, sizeof a->sts, "https://sts.%s.%s", a->region, amazon_domain(a->region));
+    else if (snprintf(a->sts, sizeof a->sts, "%s", endpoint) >= (int)sizeof a->sts)
+        a->sts[0] = '\0';
+}
+
 static enum err base_resolve(const struct s3_options *o, const struct s3_profile *p, const char *bucket, struct s3_address *a)
 {
     const char *endpoint = FIRST_OF(o->endpoint, s3_environment("AWS_ENDPOINT_URL_S3"), s3_environment("AWS_ENDPOINT_URL"),
@@ -98,7 +114,7 @@ static enum err base_resolve(const struct s3_options *o, const struct s3_profile
         return base_format(endpoint, bucket, virtual_hosted, a);
     if (strcmp(style, "auto") == 0) /* Amazon's wildcard certificate does not match a bucket name with dots */
         virtual_hosted = fits_in_host_name(bucket) && strchr(bucket, '.') == NULL;
-    snprintf(amazon, sizeof amazon, "https://s3.%s.amazonaws.com%s", a->region, strncmp(a->region, "cn-", 3) == 0 ? ".cn" : "");
+    snprintf(amazon, sizeof amazon, "https://s3.%s.%s", a->region, amazon_domain(a->region));
     return base_format(amazon, bucket, virtual_hosted, a);
 }
 
@@ -121,6 +137,7 @@ enum err s3_address_resolve(const struct s3_options *o, const struct s3_profile 
         return err_set(ERR_INVALID, "AWS_MAX_ATTEMPTS or max_attempts is '%s', but must be from 1 to %d", attempts, ATTEMPTS_MAX);
     a.attempts = (int)number;
     TRY(base_resolve(o, profile, bucket, &a));
+    sts_resolve(profile, &a);
     *out = a;
     return OK;
 }

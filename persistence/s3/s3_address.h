@@ -12,6 +12,7 @@
 struct s3_address {
     char base[1024];          /* "https://host/bucket/" or "https://bucket.host/" */
     char prefix[512];         /* "" or "some/folder/" */
+    char sts[1024];           /* the endpoint that exchanges a web identity for credentials; "" if it is too long */
     char region[64];
     char ca_bundle[PATH_MAX]; /* "": the system's certificates */
     bool lacks_scheme;        /* the endpoint has none, which means plain HTTP */

@@ -51,6 +51,8 @@ void s3_request_fini(struct s3_request *r);
 const char *s3_request_code(const struct s3_request *r);
 /* The query is signed as it stands, so parameters must be added in alphabetical order. */
 void s3_query_add(struct s3_request *r, const char *name, const char *value);
+/* Sets what all connections share: the protocols, the timeouts and the certificates to trust. */
+void s3_connection_set(CURL *curl, const struct s3_address *a);
 
 /* s3.c */
 enum err s3_file_failed(const char *name); /* from errno */

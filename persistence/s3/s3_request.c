@@ -166,16 +166,16 @@ static enum err url_set(struct s3 *s, const struct s3_request *r, struct curl_sl
     return e;
 }
 
-static void connection_set(struct s3 *s)
+void s3_connection_set(CURL *curl, const struct s3_address *a)
 {
-    curl_easy_setopt(s->curl, CURLOPT_PROTOCOLS_STR, "http,https");
-    curl_easy_setopt(s->curl, CURLOPT_NOSIGNAL, 1L);
-    curl_easy_setopt(s->curl, CURLOPT_CONNECTTIMEOUT, (long)STALL_SECONDS);
-    curl_easy_setopt(s->curl, CURLOPT_LOW_SPEED_LIMIT, 1L);
-    curl_easy_setopt(s->curl, CURLOPT_LOW_SPEED_TIME, (long)STALL_SECONDS);
-    if (s->address.ca_bundle[0] != '\0') { /* it replaces the system's certificates */
-        curl_easy_setopt(s->curl, CURLOPT_CAINFO, s->address.ca_bundle);
-        curl_easy_setopt(s->curl, CURLOPT_CAPATH, (const char *)NULL);
+    curl_easy_setopt(curl, CURLOPT_PROTOCOLS_STR, "http,https");
+    curl_easy_setopt(curl, CURLOPT_NOSIGNAL, 1L);
+    curl_easy_setopt(curl, CURLOPT_CONNECTTIMEOUT, (long)STALL_SECONDS);
+    curl_easy_setopt(curl, CURLOPT_LOW_SPEED_LIMIT, 1L);
+    curl_easy_setopt(curl, CURLOPT_LOW_SPEED_TIME, (long)STALL_SECONDS);
+    if (a->ca_bundle[0] != '\0') { /* it replaces the system's certificates */
+        curl_easy_setopt(curl, CURLOPT_CAINFO, a->ca_bundle);
+        curl_easy_setopt(curl, CURLOPT_CAPATH, (const char *)NULL);
     }
 }
 
@@ -185,7 +185,7 @@ static CURLcode perform(struct transfer *t, struct curl_slist *take_headers)
     CURL *curl = t->s3->curl;
     CURLcode code;
 
-    connection_set(t->s3);
+    s3_connection_set(curl, &t->s3->address);
     curl_easy_setopt(curl, CURLOPT_CUSTOMREQUEST, r->method);
     if (strcmp(r->method, "PUT") == 0) {
         curl_easy_setopt(curl, CURLOPT_UPLOAD, 1L);
@@ -349,7 +349,7 @@ static enum err attempt(struct transfer *t, enum verdict *verdict)
     TRY(rewind_transfer(t));
     if (must_stop(t))
         return err_set(ERR_CLOSED, "the request was cancelled");
-    TRY(s3_credentials_update(&t->s3->credentials, t->s3->options.cancelled));
+    TRY(s3_credentials_update(&t->s3->credentials));
     TRY(url_set(t->s3, t->request, &headers));
     code = perform(t, headers);
     TRY(t->failed);
@@ -377,7 +377,7 @@ static enum err replace_keys(struct s3 *s, enum err rejection)
     enum err e;
 
     snprintf(text, sizeof text, "%s", err_text());
-    e = s3_credentials_replace(&s->credentials, s->options.cancelled);
+    e = s3_credentials_replace(&s->credentials);
     if (e == OK)
         return OK;
     return e == ERR_EXISTS ? err_set(rejection, "%s", text) : err_context(rejection, "%s; renewal failed", text);

@@ -28,12 +28,17 @@ static const char *const field_names[S3_FIELDS] = {
     [S3_SIZE] = "Size",
     [S3_UPLOAD_ID] = "UploadId",
     [S3_INITIATED] = "Initiated",
+    [S3_ACCESS_KEY_ID] = "AccessKeyId",
+    [S3_SECRET_ACCESS_KEY] = "SecretAccessKey",
+    [S3_SESSION_TOKEN] = "SessionToken",
+    [S3_EXPIRATION] = "Expiration",
 };
 
 struct parser {
     XML_Parser expat;
     struct s3_document document;
     int depth;     /* 1 inside the root element */
+    bool is_flat;  /* see s3_xml_parse_flat */
     bool in_entry; /* the open element at depth 2 is an entry */
     char **field;  /* where the text of the open element goes; NULL: nowhere */
     struct buf text;
@@ -85,6 +90,8 @@ static void on_start(void *parser, const char *qualified, const char **attribute
         refuse(p, "elements are nested too deeply");
     else if (p->depth == 1)
         snprintf(d->root, sizeof d->root, "%s", name);
+    else if (p->is_flat)
+        field_begin(p, &d->top, name);
     else if (p->depth == 2 && strcmp(name, "Error") == 0)
         refuse(p, "it contains an <Error> element");
     else if (p->depth == 2 && (strcmp(name, "Contents") == 0 || strcmp(name, "Upload") == 0))
@@ -128,9 +135,9 @@ static void on_doctype(void *parser, const char *name, const char *system_id, co
     refuse(parser, "it has a document type declaration");
 }
 
-enum err s3_xml_parse(struct slice text, struct s3_document *out)
+static enum err parse(struct slice text, bool is_flat, struct s3_document *out)
 {
-    struct parser p = {.expat = XML_ParserCreate(NULL)};
+    struct parser p = {.expat = XML_ParserCreate(NULL), .is_flat = is_flat};
     enum err e = OK;
 
     check(p.expat != NULL && text.size <= INT_MAX);
@@ -151,6 +158,16 @@ enum err s3_xml_parse(struct slice text, struct s3_document *out)
     else
         s3_document_free(&p.document);
     return e;
+}
+
+enum err s3_xml_parse(struct slice text, struct s3_document *out)
+{
+    return parse(text, false, out);
+}
+
+enum err s3_xml_parse_flat(struct slice text, struct s3_document *out)
+{
+    return parse(text, true, out);
 }
 
 static void record_free(struct s3_record *r)

@@ -21,6 +21,10 @@ enum s3_field {
     S3_SIZE,
     S3_UPLOAD_ID,
     S3_INITIATED,
+    S3_ACCESS_KEY_ID,
+    S3_SECRET_ACCESS_KEY,
+    S3_SESSION_TOKEN,
+    S3_EXPIRATION,
     S3_FIELDS,
 };
 
@@ -42,6 +46,8 @@ struct s3_document {
 
 /* ERR_PROTOCOL unless `text` is one well-formed document, complete to its last tag. The caller frees *out after OK. */
 enum err s3_xml_parse(struct slice text, struct s3_document *out) WARN_UNUSED;
+/* The same for the responses of STS, which nest their fields: those of every depth go to `top`. */
+enum err s3_xml_parse_flat(struct slice text, struct s3_document *out) WARN_UNUSED;
 void s3_document_free(struct s3_document *d); /* leaves it empty */
 
 /* Check that a page of ListObjectsV2 or ListMultipartUploads has every field that its reader uses. ERR_PROTOCOL says what it lacks. */

@@ -1,5 +1,5 @@
 /*
- * fuzz_s3.c - whatever the S3 client reads: XML responses, the shared AWS files, the output of a credential_process, and times.
+ * fuzz_s3.c - whatever the S3 client reads: XML responses, the shared AWS files, credentials from any source, and times.
  *
  * Low bytes stand for whole words, so that the fuzzer gets past the syntax.
  */
@@ -63,7 +63,8 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
         buf_append_slice(&text, data[i] < sizeof words / sizeof *words ? slice_str(words[data[i]]) : slice_of(data + i, 1));
     read_response(buf_slice(&text));
     read_profile(buf_slice(&text));
-    if (s3_keys_parse(buf_slice(&text), &keys) == OK)
+    if (s3_keys_parse(buf_slice(&text), &keys) == OK || s3_keys_parse_agent(buf_slice(&text), &keys) == OK ||
+        s3_keys_parse_sts(buf_slice(&text), &keys) == OK)
         check(keys.id[0] != '\0' && strpbrk(keys.token, "\r\n") == NULL);
     buf_append_byte(&text, '\0');
     (void)timestamp_parse((const char *)text.data, &time_ms);

@@ -3,6 +3,8 @@
  */
 #include "persistence/s3/s3_address.h"
 #include "persistence/s3/s3_credentials.h"
+#include "persistence/s3/s3_role.h"
+#include "persistence/s3/s3_signature.h"
 #include "persistence/s3/s3_xml.h"
 #include "tests/unit/suite.h"
 
@@ -170,6 +172,41 @@ START_TEST(address__puts_the_bucket_into_the_host_name_where_that_works)
 }
 END_TEST
 
+/* The example "Get Bucket (List Objects)" of Amazon's description of Signature Version 4. A default port is not signed. */
+START_TEST(signature__is_that_of_the_published_example)
+{
+    static const struct s3_keys keys = {.id = "EXAMPLE", .secret = "wJalrXUtnFEMI/K7MDENG/bPxRfiCYEXAMPLEKEY"};
+    const struct s3_signing signing = {.method = "GET", .url = "https://examplebucket.s3.amazonaws.com:443/?max-keys=2&prefix=J",
+                                       .region = "us-east-1", .keys = &keys, .now = 1369353600};
+    struct curl_slist *headers, *last;
+
+    ck_assert_int_eq(s3_signature_headers(&signing, &headers), OK);
+    for (last = headers; last->next != NULL;)
+        last = last->next;
+    ck_assert_str_eq(strrchr(last->data, '=') + 1, "34b48302e7b5fa45bde8084f4b7868a86f0a534bc59db6670ed5711ef69dc6f7");
+    curl_slist_free_all(headers);
+}
+END_TEST
+
+START_TEST(signature__escapes_all_but_the_unreserved_characters)
+{
+    struct buf text = {0};
+
+    s3_append_escaped(&text, "aZ0-._~+ /=&%*\xc3\xa4", "");
+    ck_assert(slice_equal(buf_slice(&text), slice_str("aZ0-._~%2B%20%2F%3D%26%25%2A%C3%A4")));
+    buf_free(&text);
+}
+END_TEST
+
+START_TEST(role__allows_plain_http_only_for_a_local_agent)
+{
+    ck_assert(s3_role_is_agent_url("http://127.0.0.2:80/a") && s3_role_is_agent_url("http://[::1]/a"));
+    ck_assert(s3_role_is_agent_url("https://agent.invalid/a"));
+    ck_assert(!s3_role_is_agent_url("http://agent.invalid/a") && !s3_role_is_agent_url("http://127.0.0.1.invalid/a"));
+    ck_assert(!s3_role_is_agent_url("http://localhost@agent.invalid/a") && !s3_role_is_agent_url("localhost/a"));
+}
+END_TEST
+
 int main(void)
 {
     TCase *tests = tcase_create("s3");
@@ -182,5 +219,8 @@ int main(void)
     tcase_add_test(tests, keys__refuse_output_that_is_incomplete_or_would_add_a_header);
     tcase_add_test(tests, address__prefers_the_services_section_to_the_endpoint_of_the_profile);
     tcase_add_test(tests, address__puts_the_bucket_into_the_host_name_where_that_works);
+    tcase_add_test(tests, signature__is_that_of_the_published_example);
+    tcase_add_test(tests, signature__escapes_all_but_the_unreserved_characters);
+    tcase_add_test(tests, role__allows_plain_http_only_for_a_local_agent);
     return suite_run("s3", tests);
 }
