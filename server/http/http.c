@@ -25,14 +25,14 @@
 #include "server/http/access.h"
 #include "server/http/answer.h"
 #include "server/http/certificates.h"
+#include "server/http/connections.h"
 #include "server/http/slots.h"
 #include "server/net/listener.h"
 #include "server/node/node.h"
 
 enum {
-    CONNECTIONS_MAX = 32,
     IDLE_SECONDS = 75, /* between two scrapes a connection stays open */
-    BACKLOG = 64,
+    BACKLOG = 256,
     BODY_BYTES_MAX = 1 << 20,
 };
 
@@ -46,11 +46,18 @@ struct http {
     struct MHD_Daemon *daemon;
     struct slot_sizes *sizes;
     struct certificates *certificates; /* NULL without metrics-tls */
+    struct http_connections *connections;
+};
+
+/* What libmicrohttpd keeps for us with each connection. */
+struct session {
+    struct http_connection *connection;
+    struct credentials *credentials; /* NULL without metrics-tls */
 };
 
 static http_page index_page;
 
-enum access { OPEN, GUARDED, COMMANDS /* POST; GUARDED for who sends no user */ };
+enum access { PROBE /* OPEN, and never refused for load */, OPEN, GUARDED, COMMANDS /* POST; GUARDED for who sends no user */ };
 static const struct route {
     const char *path;
     enum access access;
@@ -59,9 +66,9 @@ static const struct route {
     const char *help;
 } routes[] = {
     {"/", OPEN, false, index_page, "this list"},
-    {"/health", OPEN, false, http_health, "state of the node and its cluster; 503 unless it serves"},
-    {"/health/live", OPEN, false, http_live, "200 as long as the process runs"},
-    {"/health/ready", OPEN, false, http_ready, "200 when the node has its data and takes commands, else 503"},
+    {"/health", PROBE, false, http_health, "state of the node and its cluster; 503 unless it serves"},
+    {"/health/live", PROBE, false, http_live, "200 as long as the process runs"},
+    {"/health/ready", PROBE, false, http_ready, "200 when the node has its data and takes commands, else 503"},
     {"/metrics", GUARDED, false, http_metrics, "for Prometheus"},
     {"/metrics/slots", GUARDED, false, http_slots, "keys, bytes and commands of each slot, for Prometheus"},
     {"/redis-cluster/info", GUARDED, false, http_cluster_info, "state and size of the cluster, JSON"},
@@ -159,8 +166,13 @@ static void fill_in(const struct http *h, struct MHD_Connection *c, const char *
     bool posts = strcmp(method, MHD_HTTP_METHOD_POST) == 0;
     bool gets = strcmp(method, MHD_HTTP_METHOD_GET) == 0 || strcmp(method, MHD_HTTP_METHOD_HEAD) == 0;
     bool takes = route != NULL && route->access == COMMANDS;
+    const struct session *session = MHD_get_connection_info(c, MHD_CONNECTION_INFO_SOCKET_CONTEXT)->socket_context;
     unsigned refused;
 
+    if (!http_connections_begin_page(h->connections, session->connection, route != NULL && route->access == PROBE)) {
+        http_refuse(a, MHD_HTTP_SERVICE_UNAVAILABLE, "Too many requests are running. Try again later.");
+        return;
+    }
     a->allow = takes ? "POST" : "GET, HEAD";
     if (route == NULL)
         http_refuse(a, MHD_HTTP_NOT_FOUND, "There is no such page; / lists them.");
@@ -172,6 +184,7 @@ static void fill_in(const struct http *h, struct MHD_Connection *c, const char *
         http_refuse(a, refused, access_refusal_text(refused));
     else
         route->page(&r, a);
+    http_connections_end_page(h->connections, session->connection);
 }
 
 static void body_free(void *body)
@@ -307,21 +320,28 @@ static void on_event(void *context, const char *format, va_list arguments)
 }
 
 /* Runs before the connection's handshake, and when the connection has ended. */
-static void on_tls_connection(void *context, struct MHD_Connection *c, void **credentials, enum MHD_ConnectionNotificationCode code)
+static void on_connection(void *context, struct MHD_Connection *c, void **state, enum MHD_ConnectionNotificationCode code)
 {
     const struct http *h = context;
+    struct session *s = *state;
 
     if (code == MHD_CONNECTION_NOTIFY_STARTED) {
         const union MHD_ConnectionInfo *tls = MHD_get_connection_info(c, MHD_CONNECTION_INFO_GNUTLS_SESSION);
 
-        *credentials = tls != NULL ? certificates_apply(h->certificates, tls->tls_session) : NULL;
-    } else {
-        credentials_unref(*credentials);
-        *credentials = NULL;
+        s = malloc(sizeof *s);
+        check(s != NULL);
+        s->credentials = tls != NULL ? certificates_apply(h->certificates, tls->tls_session) : NULL;
+        s->connection = http_connections_add(h->connections, MHD_get_connection_info(c, MHD_CONNECTION_INFO_CONNECTION_FD)->connect_fd);
+        *state = s;
+    } else if (s != NULL) {
+        http_connections_remove(h->connections, s->connection);
+        credentials_unref(s->credentials);
+        free(s);
+        *state = NULL;
     }
 }
 
-/* libmicrohttpd does not start without a source of certificates. This one has none: each session gets its own from on_tls_connection. */
+/* libmicrohttpd does not start without a source of certificates. This one has none: each session gets its own from on_connection. */
 static int no_certificate(gnutls_session_t session, const gnutls_datum_t *authorities, int authority_count,
                           const gnutls_pk_algorithm_t *algorithms, int algorithm_count, gnutls_pcert_st **chain, unsigned *chain_length,
                           gnutls_privkey_t *key)
@@ -338,9 +358,7 @@ static enum err start(struct http *h, int fd)
     struct config *c = node_config(h->node);
     unsigned flags = MHD_USE_INTERNAL_POLLING_THREAD | MHD_USE_THREAD_PER_CONNECTION | MHD_USE_POLL | MHD_USE_ITC | MHD_USE_ERROR_LOG;
     struct MHD_OptionItem plain[] = {{MHD_OPTION_END, 0, NULL}};
-    struct MHD_OptionItem tls[] = {{MHD_OPTION_HTTPS_CERT_CALLBACK, 0, (void *)no_certificate},
-                                   {MHD_OPTION_NOTIFY_CONNECTION, (intptr_t)on_tls_connection, h},
-                                   {MHD_OPTION_END, 0, NULL}};
+    struct MHD_OptionItem tls[] = {{MHD_OPTION_HTTPS_CERT_CALLBACK, 0, (void *)no_certificate}, {MHD_OPTION_END, 0, NULL}};
 
     if (config_bool(c, "metrics-tls")) {
         TRY(certificates_new(c, &h->certificates));
@@ -348,8 +366,8 @@ static enum err start(struct http *h, int fd)
     }
     h->daemon = MHD_start_daemon(flags, 0, NULL, NULL, on_request, h, MHD_OPTION_EXTERNAL_LOGGER, on_event, NULL,
                                  MHD_OPTION_NOTIFY_COMPLETED, on_end, NULL, MHD_OPTION_LISTEN_SOCKET, fd, MHD_OPTION_CONNECTION_LIMIT,
-                                 (unsigned)CONNECTIONS_MAX, MHD_OPTION_CONNECTION_TIMEOUT, (unsigned)IDLE_SECONDS, MHD_OPTION_ARRAY,
-                                 h->certificates != NULL ? tls : plain, MHD_OPTION_END);
+                                 (unsigned)HTTP_SOCKETS_MAX, MHD_OPTION_CONNECTION_TIMEOUT, (unsigned)IDLE_SECONDS, MHD_OPTION_ARRAY,
+                                 h->certificates != NULL ? tls : plain, MHD_OPTION_NOTIFY_CONNECTION, on_connection, h, MHD_OPTION_END);
     return h->daemon != NULL ? OK : err_set(ERR_INVALID, "cannot start the HTTP server of the metrics port");
 }
 
@@ -379,6 +397,7 @@ enum err http_open(struct node *n, struct workers *workers, struct http **out)
     check(h != NULL);
     h->node = n;
     h->sizes = slot_sizes_new();
+    h->connections = http_connections_new();
     h->workers = workers;
     if ((e = start(h, fd)) != OK) {
         close(fd);
@@ -400,6 +419,7 @@ void http_free(struct http *h)
     if (h == NULL)
         return;
     certificates_free(h->certificates);
+    http_connections_free(h->connections);
     slot_sizes_free(h->sizes);
     free(h);
 }
