@@ -1,7 +1,7 @@
 /*
  * spool.c - large buffers as mappings of unlinked files.
  *
- * (1) Disk space is allocated before it is mapped, so a full disk never causes SIGBUS.
+ * (1) Disk space is allocated before it is mapped, and a buffer continues in memory if a write needs more all the same (spool_map.h).
  * (2) No append fails. A buffer that gets no file stays in memory, and is marked as starved if it alone exceeds the budget.
  * (3) Mapped pages are page cache, which the kernel reclaims when it must. They still count as resident, so the thread "spool-trim" unmaps
  *     them as they accumulate. That loses nothing: the next access finds the page in the cache or reads it again.
@@ -16,6 +16,7 @@
 #include "base/clock.h"
 #include "base/log.h"
 #include "base/machine.h"
+#include "base/spool_map.h"
 #include "base/thread.h"
 
 #include <errno.h>
@@ -41,8 +42,7 @@ static const char LOW_SPACE[] = "the free disk space is below disk-free-min";
 struct file {
     struct file *next;
     int fd; /* -1: it cannot be extended */
-    uint8_t *map;
-    size_t bytes;
+    struct spool_map map;
 };
 
 static struct {
@@ -50,15 +50,24 @@ static struct {
     atomic_uint_fast64_t memory_bytes, file_bytes, spooled;
     atomic_uint descriptors;
     _Atomic msec_t warned_ms;
+    atomic_bool has_rescued; /* and that has not been logged yet */
 
-    pthread_mutex_t lock; /* guards the rest, and the `map` and `bytes` of listed files; a leaf */
+    pthread_mutex_t lock; /* guards the rest, and the `map` of listed files; a leaf, under which no mapping is touched */
     pthread_cond_t changed;
     unsigned users;
     int dir; /* valid while there are users */
     struct file *live, *released;
     bool running, stopping;
     pthread_t trimmer, closer;
-} spool = {.budget = UINT64_MAX, .lock = PTHREAD_MUTEX_INITIALIZER, .changed = PTHREAD_COND_INITIALIZER};
+} spool = {.budget = UINT64_MAX, .lock = PTHREAD_ERRORCHECK_MUTEX_INITIALIZER_NP, .changed = PTHREAD_COND_INITIALIZER};
+
+static void warn(const char *reason)
+{
+    msec_t now_ms = clock_steady_ms(), last_ms = atomic_load(&spool.warned_ms);
+
+    if ((last_ms == 0 || now_ms - last_ms >= WARN_MS) && atomic_compare_exchange_strong(&spool.warned_ms, &last_ms, now_ms))
+        log_event(LOG_WARNING, "spool_failed error=\"%s\"", reason);
+}
 
 /* ---- The threads ---- */
 
@@ -85,6 +94,8 @@ static void *trim_run(void *unused)
         }
         pthread_mutex_unlock(&spool.lock);
         clock_nap_ms(TRIM_MS);
+        if (atomic_exchange(&spool.has_rescued, false))
+            warn("the disk has refused a write, so a buffer continues in memory");
         mapped = mapped_bytes(statm);
         pthread_mutex_lock(&spool.lock);
         if (mapped != UINT64_MAX && mapped < least + TRIM_BYTES) {
@@ -92,7 +103,7 @@ static void *trim_run(void *unused)
             continue;
         }
         for (struct file *f = spool.live; f != NULL; f = f->next)
-            (void)madvise(f->map, f->bytes, MADV_DONTNEED);
+            spool_map_trim(&f->map);
         least = mapped != UINT64_MAX ? mapped_bytes(statm) : 0;
     }
     pthread_mutex_unlock(&spool.lock);
@@ -112,10 +123,9 @@ static void file_drop_descriptor(struct file *f)
 
 static void file_free(struct file *f)
 {
-    if (f->map != NULL)
-        munmap(f->map, f->bytes);
+    spool_map_close(&f->map);
     file_drop_descriptor(f);
-    atomic_fetch_sub(&spool.file_bytes, f->bytes);
+    atomic_fetch_sub(&spool.file_bytes, f->map.bytes);
     free(f);
 }
 
@@ -149,14 +159,51 @@ static void threads_wake(void)
     pthread_cond_broadcast(&spool.changed);
 }
 
+/* ---- A write that the disk refuses ---- */
+
+/* It runs in the handler of SIGBUS. A thread that holds the lock has faulted elsewhere, and fails to lock it again. */
+static bool rescue(const void *address)
+{
+    bool is_rescued = false;
+
+    if (pthread_mutex_lock(&spool.lock) != 0)
+        return false;
+    for (struct file *f = spool.live; f != NULL; f = f->next)
+        if ((uintptr_t)address - (uintptr_t)f->map.data < f->map.bytes)
+            is_rescued = spool_map_make_private(&f->map);
+    pthread_mutex_unlock(&spool.lock);
+    if (is_rescued)
+        atomic_store(&spool.has_rescued, true);
+    return is_rescued;
+}
+
+static void handle_faults(void)
+{
+    spool_map_handle_faults(rescue);
+}
+
+bool spool_can_retry(const void *to, size_t size)
+{
+    size_t page = (size_t)sysconf(_SC_PAGESIZE);
+
+    if (errno != EFAULT || size == 0 || !rescue(to))
+        return false;
+    /* A page that the disk cannot read ends the process here, as it would anywhere. The caller would otherwise retry for ever. */
+    for (size_t at = 0; at < size; at += page - ((uintptr_t)to + at) % page)
+        (void)((const volatile uint8_t *)to)[at];
+    return true;
+}
+
 /* ---- Settings ---- */
 
 enum err spool_open(const char *dir)
 {
+    static pthread_once_t once = PTHREAD_ONCE_INIT;
     int fd = open(dir, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
 
     if (fd < 0)
         return err_set(ERR_IO, "cannot open the directory %s: %s", dir, strerror(errno));
+    pthread_once(&once, handle_faults);
     pthread_mutex_lock(&spool.lock);
     if (spool.users++ > 0)
         close(spool.dir);
@@ -224,14 +271,6 @@ bool spool_disk_has(uint64_t bytes)
     return leaves(disk_free(), bytes, atomic_load(&spool.reserve));
 }
 
-static void warn(const char *reason)
-{
-    msec_t now_ms = clock_steady_ms(), last_ms = atomic_load(&spool.warned_ms);
-
-    if ((last_ms == 0 || now_ms - last_ms >= WARN_MS) && atomic_compare_exchange_strong(&spool.warned_ms, &last_ms, now_ms))
-        log_event(LOG_WARNING, "spool_failed error=\"%s\"", reason);
-}
-
 /* An unlinked file, or -1. */
 static int file_create(int dir)
 {
@@ -272,6 +311,7 @@ static struct file *file_new(void)
 
     if (fd < 0)
         return NULL;
+    spool_map_prepare_file(fd);
     f = calloc(1, sizeof *f);
     check(f != NULL);
     f->fd = fd;
@@ -279,30 +319,31 @@ static struct file *file_new(void)
     return f;
 }
 
+static bool can_extend(const struct file *f)
+{
+    return f->fd >= 0 && spool_map_is_shared(&f->map);
+}
+
 /* Makes the file larger and maps it anew. On failure it sets errno and leaves the old mapping. */
 static bool file_extend(struct file *f, size_t bytes)
 {
-    uint8_t *old = f->map, *map;
-    size_t old_bytes = f->bytes;
+    struct spool_map old = f->map, map;
 
     do
-        errno = posix_fallocate(f->fd, (off_t)old_bytes, (off_t)(bytes - old_bytes));
+        errno = posix_fallocate(f->fd, (off_t)old.bytes, (off_t)(bytes - old.bytes));
     while (errno == EINTR);
-    if (errno != 0 || (map = mmap(NULL, bytes, PROT_READ | PROT_WRITE, MAP_SHARED, f->fd, 0)) == MAP_FAILED)
+    if (errno != 0 || !spool_map_open(f->fd, bytes, &map))
         return false;
-    (void)madvise(map, bytes, MADV_DONTDUMP);
     pthread_mutex_lock(&spool.lock);
     f->map = map;
-    f->bytes = bytes;
-    if (old == NULL) {
+    if (old.data == NULL) {
         f->next = spool.live;
         spool.live = f;
         threads_wake();
     }
     pthread_mutex_unlock(&spool.lock);
-    if (old != NULL)
-        munmap(old, old_bytes);
-    atomic_fetch_add(&spool.file_bytes, bytes - old_bytes);
+    spool_map_close(&old);
+    atomic_fetch_add(&spool.file_bytes, bytes - old.bytes);
     return true;
 }
 
@@ -324,7 +365,7 @@ static struct file **link_of(const struct buf *b)
 {
     struct file **link = &spool.live;
 
-    while (*link != NULL && (*link)->map != b->data)
+    while (*link != NULL && (*link)->map.data != b->data)
         link = &(*link)->next;
     check(*link != NULL);
     return link;
@@ -356,7 +397,7 @@ static void file_release(const struct buf *b)
 {
     struct file *f = file_unlist(b);
 
-    (void)madvise(f->map, f->bytes, MADV_DONTNEED); /* unmapping a file without a descriptor would close it here */
+    (void)madvise(f->map.data, f->map.bytes, MADV_DONTNEED); /* unmapping a file without a descriptor would close it here */
     pthread_mutex_lock(&spool.lock);
     if (spool.running && !spool.stopping) {
         f->next = spool.released;
@@ -407,7 +448,7 @@ static bool grow_in_own_file(struct buf *b, size_t capacity)
         warn(strerror(errno));
         return false;
     }
-    b->data = f->map;
+    b->data = f->map.data;
     b->capacity = capacity;
     return true;
 }
@@ -421,7 +462,7 @@ static bool grow_in_new_file(struct buf *b, size_t capacity)
     if (atomic_load(&spool.descriptors) > DESCRIPTORS_MAX && capacity <= COPIED_BYTES_MAX)
         file_drop_descriptor(f);
     atomic_fetch_add(&spool.spooled, b->place != BUF_SPOOLED && b->place != BUF_IN_SLAB);
-    buf_move(b, f->map, capacity, BUF_SPOOLED);
+    buf_move(b, f->map.data, capacity, BUF_SPOOLED);
     return true;
 }
 
@@ -439,7 +480,7 @@ static bool is_open(void)
 void spool_grow(struct buf *b, size_t need, size_t wanted)
 {
     uint64_t budget = atomic_load(&spool.budget), reserve = atomic_load(&spool.reserve), free_bytes;
-    bool extends = buf_is_spooled(b) && file_of(b)->fd >= 0, is_copied = buf_is_spooled(b) && !extends;
+    bool extends = buf_is_spooled(b) && can_extend(file_of(b)), is_copied = buf_is_spooled(b) && !extends;
     size_t capacity = is_copied ? wanted : need + (need / 4 < STEP_BYTES_MAX ? need / 4 : STEP_BYTES_MAX);
     size_t more = capacity - (extends ? b->capacity : 0);
     bool in_file;
@@ -485,7 +526,7 @@ bool spool_make_file(struct buf *out, size_t capacity)
     if (f == NULL)
         return false;
     file_drop_descriptor(f);
-    *out = (struct buf){.data = f->map, .capacity = capacity, .place = BUF_SPOOLED};
+    *out = (struct buf){.data = f->map.data, .capacity = capacity, .place = BUF_SPOOLED};
     return true;
 }
 

@@ -35,6 +35,12 @@ bool spool_disk_has(uint64_t bytes);
 void spool_set_spare(uint64_t bytes);
 enum err spool_check(const struct buf *b) WARN_UNUSED;
 
+/*
+ * A system call that reads into a spooled buffer fails with EFAULT if the disk refuses the write. Call this with the errno of a failed
+ * read. It returns true if that was the cause. The buffer then continues in memory, and the caller repeats the read.
+ */
+bool spool_can_retry(const void *to, size_t size);
+
 /* Starts reading a part of a spooled buffer from disk, without waiting for it. */
 void spool_prefetch(const struct buf *b, size_t at, size_t size);
 

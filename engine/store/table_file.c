@@ -13,6 +13,7 @@
 #include "engine/store/table_file.h"
 
 #include "base/check.h"
+#include "base/spool.h"
 #include "engine/store/direct_read.h"
 #include "engine/store/store.h"
 
@@ -123,7 +124,7 @@ static ssize_t read_now(const struct table_file *f, uint64_t offset, size_t size
             break;
         if (n > 0)
             got += (size_t)n;
-        else if (errno != EINTR)
+        else if (errno != EINTR && !spool_can_retry(rest.iov_base, rest.iov_len))
             return !may_wait && (errno == EAGAIN || errno == EOPNOTSUPP) ? TABLE_FILE_COLD : TABLE_FILE_FAILED;
     }
     return (ssize_t)got;

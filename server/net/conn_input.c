@@ -15,6 +15,7 @@
 #include "base/array.h"
 #include "base/check.h"
 #include "base/log.h"
+#include "base/spool.h"
 #include "persistence/wal.h"
 #include "server/net/tls.h"
 #include "server/node/node_priv.h"
@@ -311,7 +312,7 @@ static ssize_t read_some(struct conn *c, uint8_t *to, size_t room)
     do
         got = c->tls != NULL ? tls_read(c->tls, to, room, &c->tls_wants_read, &c->tls_wants_write)
                              : recv(c->fd, to, room, 0); /* it costs less than read, as send does than write */
-    while (got < 0 && errno == EINTR);
+    while (got < 0 && (errno == EINTR || spool_can_retry(to, room)));
     return got;
 }
 

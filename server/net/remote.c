@@ -19,6 +19,7 @@
 
 #include "base/check.h"
 #include "base/clock.h"
+#include "base/spool.h"
 
 enum { READ_BYTES = 16 << 10, LINE_BYTES_MAX = 64 << 10, LOOK_MS = 50 };
 
@@ -292,8 +293,10 @@ static ssize_t get(struct remote *c, uint8_t *to, size_t size, short *events)
     ssize_t n;
 
     *events = POLLIN;
-    if (c->tls == NULL)
-        return recv(c->fd, to, size, 0);
+    if (c->tls == NULL) {
+        n = recv(c->fd, to, size, 0);
+        return n < 0 && spool_can_retry(to, size) ? recv(c->fd, to, size, 0) : n;
+    }
     n = tls_read(c->tls, to, size, &wants_read, &wants_write);
     *events = wants_write ? POLLOUT : POLLIN;
     return n;

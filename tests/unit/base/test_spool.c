@@ -6,9 +6,12 @@
 #include "base/spool_block.h"
 #include "tests/unit/suite.h"
 
+#include <errno.h>
+#include <signal.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <sys/resource.h>
+#include <sys/syscall.h>
 #include <unistd.h>
 
 enum { MB = 1 << 20, BUDGET = 4 * MB };
@@ -173,6 +176,48 @@ START_TEST(block__is_told_from_other_pointers_up_to_the_largest_number_of_blocks
 }
 END_TEST
 
+/* The signal with which the kernel refuses a write to a mapped page. */
+static void fault_at(void *address)
+{
+    siginfo_t info = {.si_signo = SIGBUS, .si_code = BUS_ADRERR};
+
+    info.si_addr = address;
+    ck_assert_int_eq(syscall(SYS_rt_tgsigqueueinfo, getpid(), gettid(), SIGBUS, &info), 0);
+}
+
+/* Had the later writes gone to memory while the file was trimmed or extended as before, they would be lost. */
+START_TEST(spool__a_buffer_keeps_its_bytes_after_the_disk_has_refused_a_write)
+{
+    struct buf b = {0}, other = {0};
+
+    (void)buf_reserve(&b, (size_t)8 * MB);
+    fill_to(&b, MB);
+    fault_at(b.data + b.size);
+    fault_at(b.data + b.size);
+    fill_to(&b, (size_t)8 * MB);
+    fill_to(&other, (size_t)16 * MB);
+    fill_to(&b, (size_t)12 * MB);
+    ck_assert(buf_is_spooled(&b) && holds_from(&b, 0));
+    buf_free(&b);
+    buf_free(&other);
+}
+END_TEST
+
+START_TEST(spool__a_read_is_retried_only_after_a_fault_in_a_spooled_buffer)
+{
+    struct buf b = {0};
+
+    fill_to(&b, (size_t)8 * MB);
+    errno = EIO;
+    ck_assert(!spool_can_retry(b.data, b.size));
+    errno = EFAULT;
+    ck_assert(!spool_can_retry(dir, sizeof dir));
+    errno = EFAULT;
+    ck_assert(spool_can_retry(b.data + 1, b.capacity - 1) && holds_from(&b, 0));
+    buf_free(&b);
+}
+END_TEST
+
 int main(void)
 {
     TCase *tests = tcase_create("spool");
@@ -184,6 +229,8 @@ int main(void)
     tcase_add_test(tests, spool__more_buffers_than_descriptors_move_to_files_and_grow);
     tcase_add_test(tests, spool__a_small_rest_returns_to_memory);
     tcase_add_test(tests, spool__without_disk_space_a_buffer_is_starved_but_loses_nothing);
+    tcase_add_test(tests, spool__a_buffer_keeps_its_bytes_after_the_disk_has_refused_a_write);
+    tcase_add_test(tests, spool__a_read_is_retried_only_after_a_fault_in_a_spooled_buffer);
     tcase_add_test(tests, spool__a_resident_buffer_stays_in_memory);
     tcase_add_test(tests, block__is_spooled_only_beyond_the_limit_or_if_it_is_very_long);
     tcase_add_test(tests, block__is_told_from_other_pointers_up_to_the_largest_number_of_blocks);
