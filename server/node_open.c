@@ -63,7 +63,6 @@
 #include "server/start_settings.h"
 #include "server/stat/memory.h"
 #include "server/stat/watch.h"
-#include "server/tables.h"
 
 /* ---- Opening ---- */
 
@@ -206,24 +205,6 @@ static enum err open_cluster(struct node *n, const struct options *o)
     return OK;
 }
 
-/* rename-command NAME NEW-NAME: pairs of words. */
-static enum err rename_commands(struct node *n)
-{
-    char **words = NULL;
-    size_t count = config_words(n->config, "rename-command", &words);
-    enum err e = OK;
-
-    for (size_t i = 0; i + 1 < count && e == OK; i += 2) {
-        e = registry_rename(n->registry, slice_str(words[i]), slice_str(words[i + 1]));
-        if (e == ERR_NOT_FOUND)
-            e = err_set(ERR_INVALID, "rename-command: no such command '%s'", words[i]);
-        else if (e == ERR_EXISTS)
-            e = err_set(ERR_INVALID, "rename-command: target command name already exists: '%s'", words[i + 1]);
-    }
-    config_words_free(words, count);
-    return e;
-}
-
 enum err node_recover(struct node *n, const struct options *o)
 {
     enum err e;
@@ -315,9 +296,7 @@ enum err node_prepare(const struct options *o, struct node **out)
     node_add_tick(n, remotes_on_tick, n->remotes);
     n->waiting = waiting_new(n, workers_deliver);
     n->scripts = scripts_new(n);
-    if ((e = registry_new(command_tables, command_tables_count, &n->registry)) != OK)
-        goto fail;
-    if ((e = rename_commands(n)) != OK)
+    if ((e = options_registry(n->config, &n->registry)) != OK)
         goto fail;
     n->stats = stats_new(registry_count(n->registry));
     if ((e = lock_directory(n)) != OK || (e = import_prepare(n, &n->import)) != OK ||

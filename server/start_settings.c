@@ -13,6 +13,8 @@
 #include "cluster/announce.h"
 #include "server/conf/config.h"
 #include "server/memory_split.h"
+#include "server/run/registry.h"
+#include "server/tables.h"
 
 /* A text that the options own. */
 static const char *keep(struct options *o, char *text)
@@ -168,6 +170,37 @@ uint64_t options_retention(struct config *c)
     uint64_t own = (uint64_t)config_int(c, "wal-retention-bytes"), backlog = (uint64_t)config_int(c, "repl-backlog-size");
 
     return backlog > backlog_default && backlog > own ? backlog : own;
+}
+
+/* rename-command NAME NEW-NAME: pairs of words. */
+static enum err rename_commands(struct config *c, struct registry *registry)
+{
+    char **words = NULL;
+    size_t count = config_words(c, "rename-command", &words);
+    enum err e = OK;
+
+    for (size_t i = 0; i + 1 < count && e == OK; i += 2) {
+        e = registry_rename(registry, slice_str(words[i]), slice_str(words[i + 1]));
+        if (e == ERR_NOT_FOUND)
+            e = err_set(ERR_INVALID, "rename-command: no such command '%s'", words[i]);
+        else if (e == ERR_EXISTS)
+            e = err_set(ERR_INVALID, "rename-command: target command name already exists: '%s'", words[i + 1]);
+    }
+    config_words_free(words, count);
+    return e;
+}
+
+enum err options_registry(struct config *c, struct registry **out)
+{
+    struct registry *registry;
+    enum err e;
+
+    TRY(registry_new(command_tables, command_tables_count, &registry));
+    if ((e = rename_commands(c, registry)) == OK)
+        *out = registry;
+    else
+        registry_free(registry);
+    return e;
 }
 
 void options_from(struct options *o, struct config *c)

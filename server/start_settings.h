@@ -10,6 +10,7 @@
 #include "server/client/clients.h"
 
 struct config;
+struct registry;
 
 enum { OPTIONS_BIND_MAX = 16, OPTIONS_TEXTS_MAX = 64 };
 
@@ -53,6 +54,9 @@ void options_cluster(struct config *c, struct cluster_config *out);
 enum wal_fsync options_fsync(struct config *c);
 /* Bytes of log that are kept for replicas: Cairn's own setting, or a repl-backlog-size that somebody has made larger. */
 uint64_t options_retention(struct config *c);
+
+/* All commands, with the names that rename-command gives them. The caller frees the registry. */
+enum err options_registry(struct config *c, struct registry **out) WARN_UNUSED;
 
 /* Applies loglevel, log-format and log-timestamp-format. */
 void options_log(struct config *c);
