@@ -35,6 +35,7 @@ enum option_flag {
     OPTION_UNLISTED = 64,  /* CONFIG GET tells it by its whole name only */
     OPTION_BYTES = 256,    /* a text that may hold zero bytes: passwords */
     OPTION_IDLE = 128,     /* kept and given back, without effect: another value than the default is reported in the log (report.c) */
+    OPTION_SECRET = 512,   /* its value is left out of the slow log and of messages */
 };
 
 /*

@@ -37,6 +37,7 @@ struct config {
     char *named;                /* Set once: the same without following symbolic links */
     int depth;                  /* While loading: of the include that is being read */
     struct buf notes;           /* While loading: lines for the log, which is not open yet */
+    unsigned noted_modules;     /* While loading: a bit for each module whose settings have a note (modules.c) */
     int64_t bus_port_offset, bus_port; /* While loading: TOML's; the port that it gave. 0: not said */
     bool tls_enabled, tls_disabled; /* While loading: what TOML said; both false: nothing */
     struct value values[];      /* by option */

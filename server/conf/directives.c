@@ -4,6 +4,7 @@
  * Directives that work are grouped by subject, and help.c names the first row of each group. The help text is the manual's description.
  * The numbers of enums are indexes of their words, which stand in the order in which Redis' error messages name them.
  */
+#include "server/conf/modules.h"
 #include "server/conf/shape.h"
 
 #define MB INT64_C(1048576)
@@ -29,6 +30,7 @@ static const char *const facility_words[] = {"user",   "local0", "local1", "loca
                                              "local4", "local5", "local6", "local7", NULL};
 static const char *const engine_words[] = {"auto", "epoll", "io_uring", NULL};
 static const char *const format_words[] = {"redis", "valkey", "redis-8.6", "valkey-9.0", NULL}; /* enum rdb_dialect */
+static const char *const json_words[] = {"auto", "redis", "redis-stack", "valkey", NULL};      /* enum json_dialect */
 static const char *const version_words[] = {"7.2.4", "7.4.0", NULL};
 static const char *const propagation_words[] = {"ignore", "panic", "panic-on-replicas", NULL};
 
@@ -131,7 +133,8 @@ const struct option option_table[] = {
     Z("shutdown-on-sigterm", OPTION_LIST, 0, "default", shape_shutdown,
       "The options of `SHUTDOWN` that apply on SIGTERM: `save`, `nosave`, `now`, `force` or `failover`."),
     Z("shutdown-on-sigint", OPTION_LIST, 0, "default", shape_shutdown, "The options of `SHUTDOWN` that apply on SIGINT."),
-    Z("loadmodule", OPTION_LIST, MANY, "", shape_refused, "Always refused, because Cairn cannot load modules."),
+    L("loadmodule", NULL, MANY, "",
+      "Cairn loads no modules. The lines for JSON, filters, search and time series cause a warning, and any other is refused."),
     /* Durability and disk */
     S("dir", NULL, OPTION_PROTECTED | IMM, ".", "The data directory. It is created if it does not exist."),
     B("appendonly", NULL, 0, "yes",
@@ -179,6 +182,19 @@ const struct option option_table[] = {
       "The approximate size of the blocks that `MAXLEN ~` and `MINID ~` remove. 0 means no limit."),
     I("stream-node-max-entries", NULL, 0, "100", 0, ANY,
       "The number of entries in the blocks that `MAXLEN ~` and `MINID ~` remove. By default, one trim removes at most 100 blocks."),
+    Z("bf-error-rate", OPTION_STRING, 0, "0.01", modules_shape_error_rate,
+      "The default error rate of a new Bloom filter, between 0 and 1. A rate above 0.25 is lowered to it."),
+    I("bf-initial-size", NULL, 0, "100", 1, 1 << 30, "The default capacity of a new Bloom filter."),
+    I("bf-expansion-factor", NULL, 0, "2", 0, 32768, "The default `EXPANSION` of a new Bloom filter. With 0 the filter does not grow."),
+    I("cf-bucket-size", NULL, 0, "2", 1, 255, "The default `BUCKETSIZE` of a new cuckoo filter."),
+    I("cf-initial-size", NULL, 0, "1024", 2, 1 << 30,
+      "The default capacity of a new cuckoo filter. It must be at least twice `cf-bucket-size`."),
+    I("cf-max-iterations", NULL, 0, "20", 1, 65535, "The default `MAXITERATIONS` of a new cuckoo filter."),
+    I("cf-expansion-factor", NULL, 0, "1", 0, 32768, "The default `EXPANSION` of a new cuckoo filter. With 0 the filter does not grow."),
+    I("cf-max-expansions", NULL, 0, "32", 1, 65536,
+      "A cuckoo filter with this many layers accepts no more items. No filter grows beyond 1024 layers."),
+    E("json-source-dialect", NULL, 0, "auto", json_words,
+      "The JSON module of a Redis or Valkey master, or of the server that wrote an imported append-only file. `auto` detects it."),
     I("lua-time-limit", "busy-reply-threshold", 0, "5000", 0, ANY,
       "Milliseconds after which a running script makes the commands that wait for it fail with `BUSY`."),
     /* Replication */
@@ -383,7 +399,7 @@ const struct option option_table[] = {
     I("repl-diskless-sync-max-replicas", NULL, ACC, "0", 0, INT32_MAX, "A full sync starts without a delay."),
     E("repl-diskless-load", NULL, ACC, "disabled", diskless_words, "It does not apply to Cairn."),
     B("io-threads-do-reads", NULL, IMM | ACC, "no", "It does not apply to Cairn."),
-    /* Redis 7.4 to 8.8, Valkey 8 and 9: accepted, so that their configuration files work */
+    /* Redis 7.4 to 8.10, Valkey 8 and 9: accepted, so that their configuration files work */
     B("hide-user-data-from-log", NULL, OTHER, "yes", "The server log never contains values."),
     I("max-new-connections-per-cycle", NULL, OTHER, "10", 1, 1000, "It does not apply to Cairn."),
     I("max-new-tls-connections-per-cycle", NULL, OTHER, "1", 1, 1000, "It does not apply to Cairn."),
@@ -439,6 +455,14 @@ const struct option option_table[] = {
     I("slowlog-entry-max-argc", NULL, OTHER_IDLE, "32", 0, ANY, "An entry of the slow log always keeps up to 32 arguments."),
     M("slowlog-entry-max-string-len", NULL, OTHER_IDLE, "128", 0, ANY, "The slow log always cuts arguments after 128 bytes."),
     B("vset-force-single-threaded-execution", NULL, OTHER, "no", "It does not apply to Cairn."),
+    I("hash-min-template-entries", NULL, OTHER, "0", 0, ANY, "Cairn stores compact hashes as ordinary hashes."),
+    I("hash-max-template-entries", NULL, OTHER, "0", 0, ANY, "Cairn stores compact hashes as ordinary hashes."),
+    I("hash-rdb-load-min-template-entries", NULL, OTHER, "0", 0, ANY, "Cairn stores compact hashes as ordinary hashes."),
+    I("hash-rdb-load-max-template-entries", NULL, OTHER, "0", 0, ANY, "Cairn stores compact hashes as ordinary hashes."),
+    I("hash-rdb-load-template-disassembly-threshold", NULL, OTHER, "0", 0, ANY, "Cairn stores compact hashes as ordinary hashes."),
+    S("backupdirname", NULL, OTHER_IDLE, "backupdir", "Cairn does not have the `BACKUP` command of Redis. Use `cairn-snapshot`."),
+    I("backup-sealed-ttl", NULL, OTHER_IDLE, "0", 0, ANY, "Cairn does not have the `BACKUP` command of Redis. Use `cairn-snapshot`."),
+    B("cluster-bus-port-protected-mode", NULL, OTHER_IDLE, "no", "A cluster node starts with or without `tls-cluster`."),
     /* Redis 6 and earlier: Redis 7 rejects or ignores these too */
     S("list-max-ziplist-entries", NULL, GONE, "", "It is obsolete in Redis too."),
     S("list-max-ziplist-value", NULL, GONE, "", "It is obsolete in Redis too."),

@@ -12,6 +12,7 @@
 
 #include "base/check.h"
 #include "base/version.h"
+#include "server/conf/modules.h"
 #include "server/conf/shape.h"
 #include "server/conf/text.h"
 
@@ -171,19 +172,22 @@ enum err config_apply(struct config *c, struct slice name, char **words, size_t 
     enum err e;
 
     if (option == SIZE_MAX)
-        return err_set(ERR_INVALID, "Bad directive or wrong number of arguments");
+        return modules_ignore_setting(c, name) ? OK : err_set(ERR_INVALID, "Bad directive or wrong number of arguments");
     if (count == 1 && option_table[option].type == OPTION_LIST && words[0][0] == '\0')
         count = 0; /* bind "" */
     TRY(words_part(&option_table[option], words, count, &parts, &part_count));
     if (adds(c, option))
         config_text(c, option, &old);
-    e = value_take(&option_table[option], buf_slice(&old), parts, part_count, &text, &number);
+    if (slice_is(name, "loadmodule"))
+        e = modules_load(c, parts, part_count);
+    else
+        e = value_take(&option_table[option], buf_slice(&old), parts, part_count, &text, &number);
     if (e == OK) {
         pthread_mutex_lock(&c->lock);
         value_store(c, option, buf_slice(&text), number);
         pthread_mutex_unlock(&c->lock);
         atomic_store(&c->values[option].set, true);
-        if (c->depth > 0 && (option_table[option].flags & OPTION_MANY) != 0)
+        if (c->depth > 0 && (option_table[option].flags & OPTION_MANY) != 0 && text.size > 0)
             buf_append(&c->values[option].included, text.data + old.size, text.size - old.size);
     }
     config_words_free(parts, part_count);

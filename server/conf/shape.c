@@ -216,15 +216,6 @@ enum err shape_renamed(struct slice old, char *const *words, size_t count, struc
     return OK;
 }
 
-enum err shape_refused(struct slice old, char *const *words, size_t count, struct buf *text, int64_t *number)
-{
-    (void)old;
-    (void)words;
-    (void)text;
-    *number = 0;
-    return count == 0 ? OK : invalid("Modules are not supported");
-}
-
 enum err shape_save(struct slice old, char *const *words, size_t count, struct buf *text, int64_t *number)
 {
     *number = 0;

@@ -12,7 +12,6 @@ option_shape shape_output_limits;     /* class hard soft seconds, any number of 
 option_shape shape_memory_or_percent; /* number: bytes, or minus the percent */
 option_shape shape_hz;                /* clamped */
 option_shape shape_renamed;           /* one more line: a name and a new one */
-option_shape shape_refused;
 option_shape shape_save;       /* pairs of seconds and changes; behind those of `old`; "" is none */
 option_shape shape_file_name;  /* no path */
 option_shape shape_shutdown;   /* words of SHUTDOWN */
