@@ -14,8 +14,8 @@ room(server_cmd
         cmd_acl.c
         cmd_admin.c
         cmd_bitmap.c
-        cmd_bloom.c cmd_cuckoo.c cmd_filter_chunks.c
-        cmd_json_get.c cmd_json_set.c cmd_json_update.c json_call.c portable_numbers.c
+        cmd_bloom.c cmd_cuckoo.c cmd_filter_chunks.c filter_call.c
+        cmd_json_get.c cmd_json_set.c cmd_json_update.c json_call.c json_valkey.c portable_numbers.c
         cmd_client.c client_filter.c
         cmd_cluster.c
         cmd_cluster_flush.c

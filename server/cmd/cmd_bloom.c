@@ -5,6 +5,9 @@
 
 #include "engine/type/bloom.h"
 #include "server/cmd/args.h"
+#include "server/cmd/filter_call.h"
+#include "server/conf/modules.h"
+#include "server/run/session.h"
 
 #include <inttypes.h>
 
@@ -14,9 +17,13 @@ enum {
     SIZE_BASE = 32, /* BF.INFO SIZE counts these beside the bits, as RedisBloom does */
     SIZE_PER_LAYER = 64,
 };
-#define ERROR_RATE_MAX 0.25 /* a higher one is lowered to it */
 
-static const struct bloom_shape usual = {.capacity = 100, .error_rate = 0.01, .expansion = 2, .scales = true};
+static struct bloom_shape shape_of(const struct dialect *defaults)
+{
+    return (struct bloom_shape){.capacity = (uint64_t)defaults->filters[BF_INITIAL_SIZE], .error_rate = defaults->filters[BF_ERROR_RATE],
+                                .expansion = (uint32_t)defaults->filters[BF_EXPANSION_FACTOR],
+                                .scales = defaults->filters[BF_EXPANSION_FACTOR] > 0};
+}
 
 static enum err create(struct call *c, const struct bloom_shape *shape, struct obj **out)
 {
@@ -44,6 +51,8 @@ static enum err reserve_options(struct call *c, struct bloom_shape *shape)
             shape->scales = false;
             continue;
         }
+        if (!slice_is(c->argv[i], "EXPANSION") && session_rebuilds(c->session))
+            continue; /* RedisBloom ignores unknown words, and replicates them */
         if (!slice_is(c->argv[i], "EXPANSION"))
             return reply_syntax(c);
         if (++i == c->argc)
@@ -63,7 +72,8 @@ static enum err reserve_options(struct call *c, struct bloom_shape *shape)
 
 static enum err reserve(struct call *c) /* BF.RESERVE key error_rate capacity [EXPANSION expansion] [NONSCALING] */
 {
-    struct bloom_shape shape = usual;
+    const struct dialect defaults = filter_call_defaults(c);
+    struct bloom_shape shape = shape_of(&defaults);
     int64_t capacity;
     struct obj *o;
     enum err e;
@@ -72,19 +82,19 @@ static enum err reserve(struct call *c) /* BF.RESERVE key error_rate capacity [E
         return reply_arity(c);
     if (!num_parse_double(c->argv[2], &shape.error_rate))
         return reply_error(c, "ERR bad error rate");
-    if (shape.error_rate <= 0 || shape.error_rate >= 1)
+    if (!modules_parse_error_rate(c->argv[2], &shape.error_rate))
         return reply_error(c, "ERR error rate must be in the range (0.000000, 1.000000)");
     if (!num_parse_i64(c->argv[3], &capacity))
         return reply_error(c, "ERR bad capacity");
     if (capacity < 1 || capacity > CAPACITY_MAX)
         return reply_error(c, "ERR capacity must be in the range [1, %d]", CAPACITY_MAX);
     shape.capacity = (uint64_t)capacity;
-    shape.error_rate = shape.error_rate < ERROR_RATE_MAX ? shape.error_rate : ERROR_RATE_MAX;
     TRY(reserve_options(c, &shape));
     e = txn_write(c->txn, c->argv[1], OBJ_BLOOM, &o);
     if (e != ERR_NOT_FOUND)
         return e == OK ? reply_error(c, "ERR item exists") : e;
     TRY(create(c, &shape, &o));
+    (void)filter_call_created(c, o, &defaults);
     return reply_ok(c);
 }
 
@@ -103,53 +113,64 @@ static enum err add_each(struct call *c, struct obj *o, size_t first, size_t *en
 }
 
 /* shape: of the filter that is made if there is none; NULL: that is an error. */
-static enum err add_items(struct call *c, const struct bloom_shape *shape, size_t first, bool several)
+static enum err add_items(struct call *c, const struct dialect *defaults, const struct bloom_shape *shape, size_t first, bool several)
 {
-    size_t mark = reply_mark(c), header, end;
+    size_t mark = reply_mark(c), header = 0, end;
     struct obj *o = NULL;
     enum err e = txn_write(c->txn, c->argv[1], OBJ_BLOOM, &o);
+    bool has_effect = false;
 
-    if (e == ERR_NOT_FOUND)
+    if (e == ERR_NOT_FOUND) {
         e = shape != NULL ? create(c, shape, &o) : reply_error(c, "ERR not found");
+        has_effect = e == OK && filter_call_created(c, o, defaults);
+    }
     for (size_t i = first; e == OK && i < c->argc; i++)
         e = bloom_warm(c->txn, o, c->argv[i]);
     TRY(e);
-    if (!several)
-        return add_each(c, o, first, &end);
-    header = reply_defer(c);
+    several |= session_rebuilds(c->session); /* RedisBloom also replicates a BF.ADD that has found the filter full, so it must not fail */
+    if (several)
+        header = reply_defer(c);
     e = add_each(c, o, first, &end);
     if (e != OK && e != ERR_REPLIED)
         return reply_take_back(c, mark, e);
-    reply_defer_array(c, header, end - first + (e != OK));
-    if (e != OK && txn_has_changes(c->txn)) /* the log gets no command that fails */
+    if (several)
+        reply_defer_array(c, header, end - first + (e != OK));
+    if (end > first && (has_effect || (e != OK && txn_has_changes(c->txn)))) /* the log gets no command that fails */
         call_log_first_words(c, o, end);
-    return OK;
+    return several ? OK : e;
+}
+
+static enum err add_with_defaults(struct call *c, bool several)
+{
+    const struct dialect defaults = filter_call_defaults(c);
+    const struct bloom_shape shape = shape_of(&defaults);
+
+    return add_items(c, &defaults, &shape, 2, several);
 }
 
 static enum err add(struct call *c) /* BF.ADD key item */
 {
-    return add_items(c, &usual, 2, false);
+    return add_with_defaults(c, false);
 }
 
 static enum err madd(struct call *c) /* BF.MADD key item [item ...] */
 {
-    return add_items(c, &usual, 2, true);
+    return add_with_defaults(c, true);
 }
 
 static enum err insert_number(struct call *c, size_t option, struct bloom_shape *shape)
 {
-    struct slice name = c->argv[option];
+    bool is_error = filter_call_is_option(c, option, "ERROR", 2), is_capacity = filter_call_is_option(c, option, "CAPACITY", 1);
     int64_t n = -1;
 
-    if (!slice_is(name, "ERROR") && !slice_is(name, "CAPACITY") && !slice_is(name, "EXPANSION"))
+    if (!is_error && !is_capacity && !filter_call_is_option(c, option, "EXPANSION", 1))
         return reply_error(c, "Unknown argument received");
     if (option + 1 == c->argc)
         return reply_arity(c);
-    if (slice_is(name, "ERROR")) {
-        if (!num_parse_double(c->argv[option + 1], &shape->error_rate) || shape->error_rate <= 0 || shape->error_rate >= 1)
+    if (is_error) {
+        if (!modules_parse_error_rate(c->argv[option + 1], &shape->error_rate))
             return reply_error(c, "Bad error rate");
-        shape->error_rate = shape->error_rate < ERROR_RATE_MAX ? shape->error_rate : ERROR_RATE_MAX;
-    } else if (slice_is(name, "CAPACITY")) {
+    } else if (is_capacity) {
         if (!num_parse_i64(c->argv[option + 1], &n) || n < 1 || n > CAPACITY_MAX)
             return reply_error(c, "Bad capacity");
         shape->capacity = (uint64_t)n;
@@ -163,20 +184,21 @@ static enum err insert_number(struct call *c, size_t option, struct bloom_shape 
 
 static enum err insert(struct call *c) /* BF.INSERT key [CAPACITY n] [ERROR rate] [EXPANSION n] [NOCREATE] [NONSCALING] ITEMS item ... */
 {
-    struct bloom_shape shape = usual;
+    const struct dialect defaults = filter_call_defaults(c);
+    struct bloom_shape shape = shape_of(&defaults);
     bool creates = true;
     size_t i = 2;
 
-    for (; i < c->argc && !slice_is(c->argv[i], "ITEMS"); i++) {
-        if (slice_is(c->argv[i], "NOCREATE"))
+    for (; i < c->argc && !filter_call_is_option(c, i, "ITEMS", 1); i++) {
+        if (filter_call_is_option(c, i, "NOCREATE", 3))
             creates = false;
-        else if (slice_is(c->argv[i], "NONSCALING"))
+        else if (filter_call_is_option(c, i, "NONSCALING", 1))
             shape.scales = false;
         else
             TRY(insert_number(c, i++, &shape));
     }
     shape.scales &= shape.expansion > 0;
-    return i + 1 < c->argc ? add_items(c, creates ? &shape : NULL, i + 1, true) : reply_arity(c);
+    return i + 1 < c->argc ? add_items(c, &defaults, creates ? &shape : NULL, i + 1, true) : reply_arity(c);
 }
 
 /* ---- Reading ---- */

@@ -5,21 +5,42 @@
 
 #include "engine/type/cuckoo.h"
 #include "server/cmd/args.h"
+#include "server/cmd/filter_call.h"
+#include "server/conf/config.h"
+#include "server/node/node.h"
+#include "server/run/session.h"
 
 #include <inttypes.h>
 
 enum {
     CAPACITY_MAX = 1 << 30,
-    EXPANSIONS_MAX = 32, /* a filter with so many layers takes no more items */
-    SIZE_BASE = 40,      /* the size in CF.INFO counts these beside the buckets, as RedisBloom does */
+    SIZE_BASE = 40, /* the size in CF.INFO counts these beside the buckets, as RedisBloom does */
     SIZE_PER_LAYER = 16,
 };
 
-static const struct cuckoo_shape usual = {.capacity = 1024, .bucket_size = 2, .iterations = 20, .expansion = 1};
+static struct cuckoo_shape shape_of(const struct dialect *defaults)
+{
+    const double *d = defaults->filters;
+
+    return (struct cuckoo_shape){.capacity = (uint64_t)d[CF_INITIAL_SIZE], .bucket_size = (uint16_t)d[CF_BUCKET_SIZE],
+                                 .iterations = (uint16_t)d[CF_MAX_ITERATIONS], .expansion = (uint16_t)d[CF_EXPANSION_FACTOR]};
+}
+
+/* A command from a master or from a log has passed the limit that applied to it then. */
+static enum err check_expansions(struct call *c, uint64_t layers)
+{
+    static _Thread_local size_t option = SIZE_MAX;
+
+    if (option == SIZE_MAX)
+        option = option_find(SLICE_LITERAL("cf-max-expansions"));
+    if (session_rebuilds(c->session) || layers < (uint64_t)config_int_at(node_config(c->node), option))
+        return OK;
+    return reply_error(c, "Maximum expansions reached");
+}
 
 static enum err create(struct call *c, const struct cuckoo_shape *shape, struct obj **out)
 {
-    enum err e = cuckoo_create(c->txn, c->argv[1], shape, out);
+    enum err e = shape->capacity / 2 < shape->bucket_size ? ERR_TOO_BIG : cuckoo_create(c->txn, c->argv[1], shape, out);
 
     return e == ERR_TOO_BIG ? reply_error(c, "ERR Could not create filter") : e;
 }
@@ -47,12 +68,13 @@ static enum err reserve_option(struct call *c, size_t option, struct cuckoo_shap
         *options[i].field = (uint16_t)n;
         return OK;
     }
-    return reply_syntax(c);
+    return session_rebuilds(c->session) ? OK : reply_syntax(c); /* RedisBloom ignores unknown words, and replicates them */
 }
 
 static enum err reserve(struct call *c) /* CF.RESERVE key capacity [BUCKETSIZE n] [MAXITERATIONS n] [EXPANSION n] */
 {
-    struct cuckoo_shape shape = usual;
+    const struct dialect defaults = filter_call_defaults(c);
+    struct cuckoo_shape shape = shape_of(&defaults);
     int64_t capacity;
     struct obj *o;
     enum err e;
@@ -70,13 +92,14 @@ static enum err reserve(struct call *c) /* CF.RESERVE key capacity [BUCKETSIZE n
     if (e != ERR_NOT_FOUND)
         return e == OK ? reply_error(c, "ERR item exists") : e;
     TRY(create(c, &shape, &o));
+    (void)filter_call_created(c, o, &defaults);
     return reply_ok(c);
 }
 
 struct adding {
-    const struct cuckoo_shape *shape; /* of the filter that is made if there is none; NULL: that is an error */
-    size_t first;                     /* the word of the first item */
-    bool several, only_new;
+    uint64_t capacity; /* of the filter that is made if there is none; 0: the default */
+    size_t first;      /* the word of the first item */
+    bool several, only_new, must_exist;
 };
 
 /* added: as for cuckoo_add. */
@@ -96,19 +119,13 @@ static enum err add_one(struct call *c, struct obj *o, const struct adding *a, s
     return reply_int(c, *added ? 1 : count > 0 ? 0 : -1);
 }
 
-static enum err add_items(struct call *c, const struct adding *a)
+static enum err add_each(struct call *c, struct obj *o, const struct adding *a)
 {
     size_t mark = reply_mark(c);
-    struct obj *o = NULL;
-    enum err e = txn_write(c->txn, c->argv[1], OBJ_CUCKOO, &o);
     uint64_t count;
     bool added;
+    enum err e;
 
-    if (e == ERR_NOT_FOUND)
-        e = a->shape != NULL ? create(c, a->shape, &o) : reply_error(c, "ERR not found");
-    TRY(e);
-    if (cuckoo_head_of(filter_head(o)).layers >= EXPANSIONS_MAX)
-        return reply_error(c, "Maximum expansions reached");
     if (!a->several)
         return add_one(c, o, a, c->argv[a->first], &added);
     for (size_t i = a->first; i < c->argc && !txn_in_memory(o) && !txn_may_wait(c->txn); i++)
@@ -125,37 +142,67 @@ static enum err add_items(struct call *c, const struct adding *a)
     return OK;
 }
 
+static enum err create_and_add(struct call *c, const struct adding *a)
+{
+    const struct dialect defaults = filter_call_defaults(c);
+    struct cuckoo_shape shape = shape_of(&defaults);
+    struct obj *o = NULL;
+    bool has_effect;
+
+    if (a->capacity != 0)
+        shape.capacity = a->capacity;
+    TRY(check_expansions(c, 1));
+    TRY(create(c, &shape, &o));
+    has_effect = filter_call_created(c, o, &defaults);
+    TRY(add_each(c, o, a));
+    if (has_effect)
+        call_log_first_words(c, o, c->argc);
+    return OK;
+}
+
+static enum err add_items(struct call *c, const struct adding *a)
+{
+    struct obj *o = NULL;
+    enum err e = txn_write(c->txn, c->argv[1], OBJ_CUCKOO, &o);
+
+    if (e == ERR_NOT_FOUND)
+        return a->must_exist ? reply_error(c, "ERR not found") : create_and_add(c, a);
+    TRY(e);
+    TRY(check_expansions(c, cuckoo_head_of(filter_head(o)).layers));
+    return add_each(c, o, a);
+}
+
 static enum err add(struct call *c) /* CF.ADD key item */
 {
-    return add_items(c, &(struct adding){.shape = &usual, .first = 2});
+    return add_items(c, &(struct adding){.first = 2});
 }
 
 static enum err addnx(struct call *c) /* CF.ADDNX key item */
 {
-    return add_items(c, &(struct adding){.shape = &usual, .first = 2, .only_new = true});
+    return add_items(c, &(struct adding){.first = 2, .only_new = true});
 }
 
 static enum err insert_items(struct call *c, bool only_new)
 {
-    struct cuckoo_shape shape = usual;
-    struct adding a = {.shape = &shape, .several = true, .only_new = only_new};
+    int64_t bucket_size = session_rebuilds(c->session) ? 1 : (int64_t)filter_call_defaults(c).filters[CF_BUCKET_SIZE];
+    struct adding a = {.several = true, .only_new = only_new};
     int64_t capacity;
     size_t i = 2;
 
-    for (; i < c->argc && !slice_is(c->argv[i], "ITEMS"); i++) {
-        if (slice_is(c->argv[i], "NOCREATE")) {
-            a.shape = NULL;
+    for (; i < c->argc && !filter_call_is_option(c, i, "ITEMS", 1); i++) {
+        if (filter_call_is_option(c, i, "NOCREATE", 1)) {
+            a.must_exist = true;
             continue;
         }
-        if (!slice_is(c->argv[i], "CAPACITY"))
+        if (!filter_call_is_option(c, i, "CAPACITY", 1))
             return reply_error(c, "Unknown argument received");
         if (++i == c->argc)
             return reply_arity(c);
         if (!num_parse_i64(c->argv[i], &capacity))
             return reply_error(c, "Bad capacity");
-        if (capacity / 2 < shape.bucket_size || capacity > CAPACITY_MAX)
+        if (capacity / 2 < bucket_size || capacity > CAPACITY_MAX)
             return reply_error(c, "Capacity must be in the range [cf-bucket-size * 2, %d]", CAPACITY_MAX);
-        shape.capacity = (uint64_t)capacity;
+        a.capacity = (uint64_t)capacity;
     }
     a.first = i + 1;
     return a.first < c->argc ? add_items(c, &a) : reply_arity(c);

@@ -87,16 +87,7 @@ static enum err put_plan(struct json_call *j, struct putting *p)
 static enum err put_apply(struct json_call *j, const struct putting *p, const char *event, bool *done)
 {
     *done = p->creates || j->edits.count > 0;
-    if (!p->creates)
-        return json_call_apply(j, event);
-    TRY(txn_permit(j->c->txn, p->value.size));
-    txn_size_hint(j->c->txn, p->value.size);
-    j->o = txn_create(j->c->txn, p->key, OBJ_JSON);
-    obj_value_set(j->o, slice_of(run_bytes(j, p->value), p->value.size));
-    obj_count_set(j->o, 1);
-    txn_changed(j->c->txn, j->o);
-    txn_event(j->c->txn, p->key, EVENT_MODULE, event);
-    return OK;
+    return p->creates ? json_call_create(j, p->key, p->value, event) : json_call_apply(j, event);
 }
 
 /* FPHA asks RedisJSON to store arrays of numbers with less precision. Here they keep all of it. */
@@ -235,11 +226,12 @@ static enum err mset(struct json_call *j) /* JSON.MSET key path value [key path 
 
 /* ---- Taking out ---- */
 
-/* As in RedisJSON, a document goes when its root is deleted or loses its last child. */
+/* As in RedisJSON, a document goes when its root is deleted or loses its last child. RedisJSON 2 keeps the empty document. */
 static enum err del(struct json_call *j) /* JSON.DEL key [path] */
 {
     struct call *c = j->c;
     const uint8_t *document;
+    bool is_emptied;
 
     if (c->argc > 3)
         return reply_arity(c);
@@ -255,11 +247,13 @@ static enum err del(struct json_call *j) /* JSON.DEL key [path] */
                          (struct json_run){0}, -1);
     }
     TRY(json_edits_settle(&j->edits, document));
-    if (j->path.is_root || (j->edits.count > 0 && j->edits.size == JSON_HEAD_BYTES)) {
-        txn_delete(c->txn, j->o);
-        txn_event_moved(c->txn, txn_db(c->txn), c->argv[1], EVENT_MODULE, "json.del");
+    is_emptied = j->edits.count > 0 && j->edits.size == JSON_HEAD_BYTES;
+    if (j->path.is_root || (is_emptied && j->dialect != JSON_DIALECT_REDIS_STACK)) {
+        json_call_delete(j, c->argv[1]);
     } else {
         TRY(json_call_apply(j, "json.del"));
+        if (is_emptied)
+            json_call_log_document(j);
     }
     return reply_int(c, j->path.is_root ? 1 : (int64_t)j->edits.count);
 }

@@ -4,6 +4,8 @@
 #include "server/cmd/json_call.h"
 
 #include "engine/json/parse.h"
+#include "server/run/registry.h"
+#include "server/run/session.h"
 
 enum { QUICK_BYTES = 1 << 20 }; /* a larger document or value keeps a worker too long */
 
@@ -17,10 +19,11 @@ static void forget(struct json_call *j)
 
 enum err json_call_run(struct call *c, enum err (*command)(struct json_call *j))
 {
-    struct json_call j = {.c = c};
+    struct json_call j = {.c = c, .dialect = c->session->dialect != NULL ? c->session->dialect->json : JSON_DIALECT_REDIS};
     size_t mark = reply_mark(c);
-    enum err e = command(&j);
+    enum err e = j.dialect == JSON_DIALECT_VALKEY && (c->command->flags & FACT_WRITE) != 0 ? json_valkey_write(&j) : command(&j);
 
+    c->session->dialect_notes |= DIALECT_USED_JSON;
     forget(&j);
     if (e != OK && e != ERR_REPLIED)
         (void)reply_take_back(c, mark, e);
@@ -89,6 +92,33 @@ enum err json_call_apply(struct json_call *j, const char *event)
     txn_changed(j->c->txn, o);
     txn_event(j->c->txn, obj_key(o), EVENT_MODULE, event);
     return OK;
+}
+
+enum err json_call_create(struct json_call *j, struct slice key, struct json_run value, const char *event)
+{
+    TRY(txn_permit(j->c->txn, value.size));
+    txn_size_hint(j->c->txn, value.size);
+    j->o = txn_create(j->c->txn, key, OBJ_JSON);
+    obj_value_set(j->o, slice_of(j->edits.bytes.data + value.at, value.size));
+    obj_count_set(j->o, 1);
+    txn_changed(j->c->txn, j->o);
+    txn_event(j->c->txn, key, EVENT_MODULE, event);
+    return OK;
+}
+
+void json_call_delete(struct json_call *j, struct slice key)
+{
+    txn_delete(j->c->txn, j->o);
+    txn_event_moved(j->c->txn, txn_db(j->c->txn), key, EVENT_MODULE, "json.del");
+}
+
+void json_call_log_document(struct json_call *j)
+{
+    struct buf text = {0};
+
+    json_print(&(struct json_printer){.out = &text}, obj_bytes(j->o));
+    TXN_EFFECT(j->c->txn, j->o, SLICE_LITERAL("JSON.SET"), obj_key(j->o), SLICE_LITERAL("$"), buf_slice(&text));
+    buf_free(&text);
 }
 
 void json_call_apply_to_draft(struct json_call *j)

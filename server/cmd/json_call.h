@@ -7,12 +7,14 @@
 #include "engine/json/edit.h"
 #include "engine/json/print.h"
 #include "server/cmd/args.h"
+#include "server/run/dialect.h"
 
 #define JSON_NO_KEY "ERR could not perform this operation on a key that doesn't exist"
 #define JSON_NO_PATH "ERR Path does not exist"
 
 struct json_call {
     struct call *c;
+    enum json_dialect dialect;
     struct obj *o; /* NULL: there is no such key */
     struct json_path path;
     struct buf matches;
@@ -51,6 +53,16 @@ enum err json_call_check_depth(unsigned around, unsigned depth) WARN_UNUSED;
 
 /* Applies the changes, if there are any, and reports them as a keyspace event. */
 enum err json_call_apply(struct json_call *j, const char *event) WARN_UNUSED;
+
+/* Creates the key with a value from j->edits.bytes, after txn_format. */
+enum err json_call_create(struct json_call *j, struct slice key, struct json_run value, const char *event) WARN_UNUSED;
+void json_call_delete(struct json_call *j, struct slice key);
+
+/* Logs the whole document instead of the command. */
+void json_call_log_document(struct json_call *j);
+
+/* Runs any write command as valkey-json does, and replies OK (json_valkey.c). */
+enum err json_valkey_write(struct json_call *j) WARN_UNUSED;
 
 /* Applies the settled changes to j->draft instead of the key. The caller frees the draft before it turns to another key. */
 void json_call_apply_to_draft(struct json_call *j);

@@ -179,12 +179,24 @@ static enum err on_unknown(void *context, unsigned db, struct slice name, const 
     return OK;
 }
 
+/* The file names its server but not the modules, so this assumes the JSON module that comes with that server. */
+static void note_writer(struct import *i, struct slice name, struct slice value)
+{
+    if (slice_is(name, "valkey-ver"))
+        i->json = JSON_DIALECT_VALKEY;
+    else if (slice_is(name, "redis-ver") && i->json == JSON_DIALECT_AUTO)
+        i->json = value.size > 1 && value.data[0] < '8' && value.data[1] == '.' ? JSON_DIALECT_REDIS_STACK : JSON_DIALECT_REDIS;
+    else if (slice_is(name, "aof-base") && slice_is(value, "0") && i->json == JSON_DIALECT_REDIS_STACK)
+        i->json = JSON_DIALECT_AUTO; /* a dump that was copied there, perhaps from Cairn, which also calls itself Redis 7 */
+}
+
 /* Redis does not write the end of a migration into its append-only files, so its start counts only in an RDB file that stands alone. */
 static enum err on_aux(void *context, struct slice name, struct slice value)
 {
     struct import *i = context;
     struct slot_command c;
 
+    note_writer(i, name, value);
     if (i->count > 1)
         return OK;
     slot_command_of_aux(name, value, &c);

@@ -31,6 +31,7 @@ struct player {
     struct node *node;
     struct executor x;
     struct session session;
+    struct dialect dialect;
     struct resp_parser parser;
     struct resp_words words;
     struct buf text, out;
@@ -272,6 +273,8 @@ static void player_init(struct player *p, struct import *i, struct node *n)
     executor_init(&p->x, n, seed, true);
     session_init(&p->session, n, NULL);
     p->session.is_primary = p->session.is_loader = p->session.authenticated = true;
+    p->dialect = dialect_configured(n->config, i->json);
+    p->session.dialect = &p->dialect;
     resp_init(&p->parser, UINT32_MAX);
     p->parser.authenticated = true;
 }
@@ -290,6 +293,17 @@ static enum err player_fini(struct player *p, enum err e)
     return e;
 }
 
+static void report_assumptions(const struct player *p)
+{
+    if ((p->session.dialect_notes & DIALECT_USED_JSON) != 0 && p->import->json == JSON_DIALECT_AUTO &&
+        config_int(p->node->config, "json-source-dialect") == JSON_DIALECT_AUTO)
+        log_event(LOG_WARNING, "import: the files do not name their server, so JSON commands were applied as Redis 8 applies them. For "
+                               "files of Valkey or Redis Stack, import again with json-source-dialect");
+    if ((p->session.dialect_notes & DIALECT_USED_FILTER_DEFAULTS) != 0)
+        log_event(LOG_WARNING, "import: filters were created with this node's bf-* and cf-* directives, which must be the same as on the "
+                               "server that wrote the files");
+}
+
 enum err import_aof(struct import *i, struct node *n, bool last)
 {
     struct player p;
@@ -298,6 +312,7 @@ enum err import_aof(struct import *i, struct node *n, bool last)
     player_init(&p, i, n);
     buf_append_slice(&p.text, buf_slice(&i->rest));
     e = read_all(&p);
+    report_assumptions(&p);
     return player_fini(&p, e == OK ? settle_end(&p, last) : e);
 }
 

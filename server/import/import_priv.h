@@ -9,6 +9,7 @@
 #include "base/types.h"
 #include "persistence/rdb/rdb_left_out.h"
 #include "server/replication/slot_imports.h"
+#include "server/run/dialect.h"
 
 struct node;
 
@@ -30,6 +31,7 @@ struct import {
     uint64_t keys, expired, commands;
     struct rdb_left_out unknown;      /* keys and commands that this version cannot take */
     struct slot_imports slot_imports; /* atomic migrations into the node that wrote the files */
+    enum json_dialect json;    /* of the server that wrote the RDB part; JSON_DIALECT_AUTO: not known */
     bool skip_unknown;         /* import-skip-unknown */
     msec_t began_ms, logged_ms;
 };

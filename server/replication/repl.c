@@ -312,6 +312,7 @@ enum err repl_open(struct node *n, bool lossless, struct repl **out)
     thread_cond_init(&r->copy_wanted);
     r->cores_lanes = repl_lanes_by_cores(machine_here().cores);
     settings_open(r);
+    repl_dialect_open(r);
     repl_verify_open(r);
     repl_ledger_open(r);
     r->ship = ship_open(r);

@@ -28,6 +28,7 @@ void applier_init(struct applier *a, struct repl *repl, uint64_t seed)
     executor_init(&a->x, repl->node, seed, true);
     session_init(&a->session, repl->node, NULL);
     a->session.is_primary = a->session.authenticated = true;
+    a->session.dialect = &repl->dialect.master.dialect;
 }
 
 void applier_fini(struct applier *a)
@@ -54,6 +55,13 @@ void applier_give_up(struct applier *a, const char *reason)
 {
     log_event(LOG_WARNING, "stream_change_too_large position=%llu reason=\"%s\": asking the master for a full sync",
               (unsigned long long)wal_tail(a->repl->wal), reason);
+    repl_unapplied_note_too_large(a->repl);
+}
+
+static void give_up_unclear(struct applier *a, const struct command *command)
+{
+    log_event(LOG_WARNING, "stream_change_unclear command=%s position=%llu reason=\"%s\": asking the master for a full sync", command->name,
+              (unsigned long long)wal_tail(a->repl->wal), err_text());
     repl_unapplied_note_too_large(a->repl);
 }
 
@@ -90,7 +98,10 @@ enum err applier_run_raw(struct applier *a, const struct command *command, const
     buf_clear(&a->x.scratch);
     if (with_txn)
         txn_reports(a->x.txn, command->event);
+    a->session.dialect_notes = 0;
     e = command->run(&c);
+    if ((a->session.dialect_notes & a->repl->dialect.unstable) != 0)
+        atomic_store(&a->repl->dialect.needs_check, true);
     if (e != OK && repl_damage_skips(a->repl, e))
         return e;
     if (e == ERR_IO || e == ERR_CORRUPT || e == ERR_NO_MEMORY || e == ERR_NO_SPACE) {
@@ -99,6 +110,8 @@ enum err applier_run_raw(struct applier *a, const struct command *command, const
     }
     if (e != OK && txn_take_frame_refusal(a->x.txn) && !a->repl->master_is_cairn)
         applier_give_up(a, err_text());
+    else if ((a->session.dialect_notes & DIALECT_UNCLEAR) != 0)
+        give_up_unclear(a, command);
     else if (e != OK && !(with_txn && repl_damage_has_skipped(a->repl)))
         applier_refuse(a, slice_str(command->name), a->out.size > 2 ? slice_of(a->out.data, a->out.size - 2) : slice_str(err_name(e)));
     buf_reset(&a->out);

@@ -278,6 +278,8 @@ static enum err talk(struct repl_wire *w)
     if (e == OK)
         e = repl_imports_recall(r, primary.is_cairn);
     if (e == OK)
+        e = repl_dialect_ask(w, &primary);
+    if (e == OK)
         e = repl_rewind_ask(w, &primary);
     if (e == OK)
         e = psync(w, &primary, &request, &line);

@@ -23,6 +23,7 @@
 #include "server/node/node.h"
 #include "server/replication/full_sync_frame.h"
 #include "server/replication/repl.h"
+#include "server/replication/repl_dialect.h"
 #include "server/replication/repl_sync_priv.h"
 #include "server/replication/repl_text.h"
 #include "server/replication/slot_imports.h"
@@ -147,6 +148,7 @@ struct repl {
     } marks[REPL_MARKS];      /* what the primary said last */
 
     struct lost_end lost_end; /* Set once */
+    struct repl_dialect dialect;
 
     /* Any thread */
     _Atomic int link_state;   /* enum repl_link_state */

@@ -217,6 +217,8 @@ enum err repl_replconf(struct repl *r, struct call *c)
         return reply_syntax(c);
     if (silent_option(r, c))
         return OK;
+    if (c->argc == 3 && slice_is(c->argv[1], DIALECT_OPTION))
+        return repl_dialect_answer(r, c);
     if (c->argc == 5 && slice_is(c->argv[1], "sync"))
         return repl_sync_announced(r, c, replica_of(r, c->session));
     for (size_t i = 1; i + 1 < c->argc; i += 2)

@@ -306,6 +306,7 @@ static enum err acknowledge(struct stream *st)
     lsn_t durable = wal_durable(st->repl->wal);
     msec_t lease_ms;
 
+    TRY(repl_dialect_check(st->repl));
     st->a.ack_now = false;
     st->acked_ms = clock_steady_ms();
     buf_clear(&st->ack);
@@ -346,7 +347,8 @@ static enum err follow(struct stream *st)
         if (atomic_load_explicit(&st->repl->not_applied, memory_order_relaxed) != not_applied)
             TRY(repl_unapplied_check(st->repl));
         if (st->repl->needs_full_sync || repl_lacks_change(st->repl))
-            return err_set(ERR_RANGE, "a change of the master is too large to apply at once; a full sync follows");
+            return err_set(ERR_RANGE,
+                           "a change of the master is too large to apply at once, or its result is unclear; a full sync follows");
         if (node_pubsub(st->repl->node) != NULL)
             pubsub_catch_up(node_pubsub(st->repl->node));
         TRY(wal_write_if_long(st->repl->wal)); /* a short command of Redis may log a whole value here */
@@ -377,6 +379,7 @@ enum err repl_stream_run(struct repl_wire *w)
     TRY(repl_source_note(r));
     TRY(repl_unapplied_check(r)); /* a full sync may have left something out */
     r->needs_full_sync = false;
+    TRY(repl_dialect_begin(r));
     w->idle_from_ms = clock_steady_ms(); /* installing a full sync was not the master's silence */
     applier_init(&st.a, r, 2);
     st.ahead = &st.aheads[0];
@@ -393,6 +396,7 @@ enum err repl_stream_run(struct repl_wire *w)
     atomic_store(&r->link_state, REPL_LINK_CONNECTED);
     e = follow(&st);
     repl_sync_stream_end(w);
+    repl_dialect_end(r);
     client_link_end(st.a.listed);
     repl_lanes_free(st.lanes);
     applier_fini(&st.a);

@@ -16,6 +16,7 @@
 struct client; /* the connection as others see it: server/client/clients.h */
 struct node;
 struct command;
+struct dialect;
 
 /* Embedded by whoever takes keys of other nodes' slots on a connection. */
 struct session_arrival {
@@ -61,6 +62,8 @@ struct session {
     uint8_t permit_wanted;   /* enum permit: the running request was deferred for it (engine/set/permit.h) */
     bool recalled;           /* the running request has given up its slots, and waits for the end of the recall (engine/set/recall.h) */
     bool ran_long;           /* its request has left the worker because it took too long, so it must not return there */
+    uint8_t dialect_notes;   /* enum dialect_note */
+    const struct dialect *dialect; /* of a master's stream or an imported file (dialect.h); otherwise NULL */
     uint64_t random_scripts; /* how many of its scripts have drawn random numbers: server/script/random.c */
     struct multi multi;
     struct waiter *waiter;   /* server/run/waiting.c: the session waits for keys */
