@@ -160,6 +160,8 @@ void sequence_sort(struct sequence *s, void *context, sequence_key *key)
     for (size_t i = 0; i < s->count; i++) {
         const struct element *el = s->copies.size > 0 ? (const void *)(s->copies.data + s->items[i].key) : s->items[i].element;
 
+        if (s->copies.size == 0 && i + PREFETCH_ITEMS < s->count)
+            element_prefetch(s->items[i + PREFETCH_ITEMS].element);
         if (!el->tomb)
             s->items[live++] = (struct item){key != NULL ? key(context, el->hash, element_name(el), element_value(el)) : el->hash, el};
     }

@@ -19,11 +19,13 @@ typedef uint64_t sequence_key(void *context, uint32_t hash, struct slice name, s
 struct sequence *sequence_new(void);
 void sequence_free(struct sequence *s);
 
+/* The hash is only passed on, so it may be 0 if neither the sort key nor the reader uses it. */
 void sequence_add_copy(struct sequence *s, uint32_t hash, struct slice name, struct slice value);
 
-/* Replaces the contents with the live elements in one of `parts` equal ranges of hashes. They are borrowed from the table. */
+/* Replaces the contents with the elements in one of `parts` equal ranges of hashes. They are borrowed from the table. */
 void sequence_fill(struct sequence *s, const struct elements *e, uint32_t part, uint32_t parts);
 
+/* Also removes tombs. */
 void sequence_sort(struct sequence *s, void *context, sequence_key *key);
 
 /* They return NULL or false at the end. Name and value are borrowed from the sequence or its table. */

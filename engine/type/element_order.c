@@ -3,7 +3,6 @@
  */
 #include "engine/type/element_order.h"
 
-#include "base/num.h"
 #include "engine/type/hash_timed.h"
 #include "engine/type/intset.h"
 #include "engine/type/zset.h"
@@ -14,14 +13,6 @@ enum { POSITION_BITS = 12 };
 _Static_assert(INSERTION_CELLS_MAX < 1 << POSITION_BITS, "a position shares its key with a time");
 
 #define NEVER_MS (UINT64_MAX >> POSITION_BITS)
-
-static uint64_t by_number(void *context, uint32_t hash, struct slice name, struct slice value)
-{
-    int64_t number;
-
-    (void)context, (void)hash, (void)value;
-    return num_parse_i64(name, &number) ? (uint64_t)number ^ SIGN_BIT : 0;
-}
 
 static uint64_t by_score(void *context, uint32_t hash, struct slice name, struct slice value)
 {
@@ -70,7 +61,7 @@ sequence_key *element_order_key(const struct element_order_options *o, struct el
     if (o->type == OBJ_ZSET)
         return o->count <= ZSET_LISTPACK_ENTRIES_MAX ? by_score : NULL;
     if (intset_is(o->type, o->marks))
-        return by_number;
+        return intset_sort_key;
     if (o->marks & OBJ_MARK_LARGE || !insertion_order_exists(o->record))
         return NULL;
     if (o->type == OBJ_HASH_TIMED)

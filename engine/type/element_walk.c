@@ -4,7 +4,6 @@
 #include "engine/type/element_walk.h"
 
 #include "base/buf.h"
-#include "base/hash.h"
 #include "engine/set/preload.h"
 #include "engine/type/element_order.h"
 #include "engine/type/hash_timed.h"
@@ -48,7 +47,7 @@ static enum err sort(struct txn *t, struct obj *o, struct element_walk *w)
         return txn_elements_sorted(t, o, &context, key, &w->cursor);
     w->sorted = sequence_new();
     while (packed_next(&w->packed))
-        sequence_add_copy(w->sorted, hash_name(w->packed.entry), w->packed.entry, (struct slice){0});
+        sequence_add_copy(w->sorted, 0, w->packed.entry, (struct slice){0});
     sequence_sort(w->sorted, &context, key);
     return OK;
 }

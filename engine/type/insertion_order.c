@@ -12,6 +12,7 @@ enum {
     CELL_BITS = 15,
     IS_LONG = 1 << CELL_BITS,
     LONG_CELLS = 4,
+    LONG_BYTES = LONG_CELLS * CELL_BYTES,
 };
 
 struct entry {
@@ -26,7 +27,7 @@ static struct entry short_entry(uint32_t hash)
 
 static struct entry long_entry(uint32_t hash, struct slice name)
 {
-    struct entry entry = {{(uint16_t)(hash | IS_LONG)}, sizeof entry.cells};
+    struct entry entry = {{(uint16_t)(hash | IS_LONG)}, LONG_BYTES};
     uint64_t sum = hash_sum(name);
 
     for (size_t i = 1; i < LONG_CELLS; i++, sum >>= CELL_BITS)
@@ -34,17 +35,38 @@ static struct entry long_entry(uint32_t hash, struct slice name)
     return entry;
 }
 
+static bool is_long_entry_of(const uint8_t *bytes, uint32_t hash, struct slice name)
+{
+    const struct entry entry = long_entry(hash, name);
+
+    return memcmp(bytes, entry.cells, entry.bytes) == 0;
+}
+
+static unsigned cell_read(const uint8_t *bytes)
+{
+    uint16_t cell;
+
+    memcpy(&cell, bytes, sizeof cell);
+    return cell;
+}
+
 /* ---- Editing ---- */
 
-/* Returns the entry's offset in the value, or 0 if the list lacks it. */
-static size_t find(const struct obj *o, const struct entry *entry)
+/* Returns the offset in the value of the name's long entry, or else of the short entry with its fingerprint, or else 0. */
+static size_t find(const struct obj *o, uint32_t hash, struct slice name)
 {
     const uint8_t *value = obj_bytes(o), *end = value + o->value_size;
+    size_t found = 0;
 
-    for (const uint8_t *at = value + CELLS_AT; (at = memchr(at, (uint8_t)entry->cells[0], (size_t)(end - at))) != NULL; at++)
-        if ((end - at) % CELL_BYTES == 0 && (size_t)(end - at) >= entry->bytes && memcmp(at, entry->cells, entry->bytes) == 0)
+    for (const uint8_t *at = value + CELLS_AT; at < end && (at = memchr(at, (uint8_t)hash, (size_t)(end - 1 - at))) != NULL; at++) {
+        if (cell_read(at) % IS_LONG != hash % IS_LONG || (end - at) % CELL_BYTES != 0)
+            continue;
+        if (cell_read(at) < IS_LONG)
+            found = (size_t)(at - value);
+        else if (end - at >= LONG_BYTES && is_long_entry_of(at, hash, name))
             return (size_t)(at - value);
-    return 0;
+    }
+    return found;
 }
 
 static void insert(struct obj *o, size_t at, struct slice name)
@@ -55,9 +77,7 @@ static void insert(struct obj *o, size_t at, struct slice name)
     if (!insertion_order_exists(obj_value(o)))
         return;
     hash = hash_name(name);
-    entry = short_entry(hash);
-    if (find(o, &entry) != 0)
-        entry = long_entry(hash, name);
+    entry = find(o, hash, name) == 0 ? short_entry(hash) : long_entry(hash, name);
     if (o->marks & OBJ_MARK_LARGE || o->value_size + entry.bytes > CELLS_AT + INSERTION_CELLS_MAX * CELL_BYTES)
         insertion_order_drop(o);
     else
@@ -78,20 +98,10 @@ void insertion_order_append(struct obj *o, struct slice name)
 
 void insertion_order_remove(struct obj *o, struct slice name)
 {
-    struct entry entry;
-    uint32_t hash;
-    size_t at;
+    size_t at = insertion_order_exists(obj_value(o)) ? find(o, hash_name(name), name) : 0;
 
-    if (!insertion_order_exists(obj_value(o)))
-        return;
-    hash = hash_name(name);
-    entry = long_entry(hash, name);
-    if ((at = find(o, &entry)) == 0) {
-        entry = short_entry(hash);
-        at = find(o, &entry);
-    }
     if (at != 0)
-        obj_value_splice(o, at, entry.bytes, (struct slice){0});
+        obj_value_splice(o, at, cell_read(obj_bytes(o) + at) < IS_LONG ? CELL_BYTES : LONG_BYTES, (struct slice){0});
 }
 
 void insertion_order_move_last(struct obj *o, struct slice name)
@@ -119,14 +129,6 @@ static const uint8_t *cell_bytes(const struct insertion_index *index, size_t pos
     return index->cells + position * CELL_BYTES;
 }
 
-static unsigned cell_at(const struct insertion_index *index, size_t position)
-{
-    uint16_t cell;
-
-    memcpy(&cell, cell_bytes(index, position), sizeof cell);
-    return cell;
-}
-
 void insertion_index_init(struct insertion_index *index, struct slice record)
 {
     size_t count = insertion_order_exists(record) ? (record.size - CELLS_AT) / CELL_BYTES : 0;
@@ -134,7 +136,7 @@ void insertion_index_init(struct insertion_index *index, struct slice record)
     index->cells = count > 0 ? record.data + CELLS_AT : NULL;
     memset(index->first, 0, sizeof index->first);
     for (size_t position = 0, end; position < count && position < INSERTION_CELLS_MAX; position = end) {
-        unsigned cell = cell_at(index, position);
+        unsigned cell = cell_read(cell_bytes(index, position));
 
         end = position + (cell & IS_LONG ? LONG_CELLS : 1);
         if (end > count)
@@ -149,16 +151,12 @@ unsigned insertion_index_position(const struct insertion_index *index, uint32_t 
     unsigned found = INSERTION_CELLS_MAX;
 
     for (unsigned link = index->first[hash % INSERTION_BUCKETS]; link != 0; link = index->next[link - 1]) {
-        unsigned position = link - 1, cell = cell_at(index, position);
+        unsigned position = link - 1, cell = cell_read(cell_bytes(index, position));
 
-        if (cell == hash % IS_LONG) {
+        if (cell == hash % IS_LONG)
             found = position;
-        } else if (cell == (uint16_t)(hash | IS_LONG)) {
-            const struct entry entry = long_entry(hash, name);
-
-            if (memcmp(cell_bytes(index, position), entry.cells, entry.bytes) == 0)
-                return position;
-        }
+        else if (cell == (uint16_t)(hash | IS_LONG) && is_long_entry_of(cell_bytes(index, position), hash, name))
+            return position;
     }
     return found;
 }

@@ -20,6 +20,9 @@ bool intset_accepts(struct slice member);
 /* Compares two accepted members by their numbers. */
 int intset_compare(struct slice a, struct slice b);
 
+/* A sequence_key for the same order. */
+uint64_t intset_sort_key(void *context, uint32_t hash, struct slice name, struct slice value);
+
 bool intset_is_sorted(struct slice run);
 
 /* Whether the packed run has the accepted member. If not, *at is the offset at which it belongs. */
