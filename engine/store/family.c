@@ -90,7 +90,9 @@ unsigned store_format(const struct store *s)
 
 unsigned store_format_of_values(const struct store *s)
 {
-    return store_format(s) < STORE_FORMAT_VALUES ? store_format(s) : STORE_FORMAT_VALUES;
+    unsigned format = store_format(s);
+
+    return format == STORE_FORMAT_TRANSFERS ? STORE_FORMAT_COUNTED : format;
 }
 
 /*
