@@ -39,6 +39,7 @@ foreach(call store_meta_put store_write store_family_create store_family_remove 
 endforeach()
 unit_test(table SOURCES test_table.c USES engine_set)
 unit_test(order SOURCES test_order.c USES engine_set)
+unit_test(element_order SOURCES test_element_order.c USES engine_type engine_set)
 unit_test(keyspace SOURCES test_keyspace.c USES engine_harness engine_type engine_set)
 
 # Commands without a server: the tables under test, and what of server/run a command needs to reply.
