@@ -4,7 +4,7 @@
  *   entry = size (varint, 7 bits a byte, low first) | bytes
  *
  * Hash: field, value, field, value ... in insertion order. List: elements, head first. Set: members in insertion
- * order. Sorted set: member, score (8 bytes, little-endian double), ... ascending by (score, member).
+ * order, or as intset.h says. Sorted set: member, score (8 bytes, little-endian double), ... ascending by (score, member).
  * On disk inside key records: never change. Limits: OBJ_PACKED_*; a collection beyond them becomes BIG.
  */
 #ifndef CAIRN_ENGINE_TYPE_PACKED_H
