@@ -10,8 +10,9 @@
 #include "engine/type/hash_timed.h"
 #include "engine/type/type.h"
 #include "persistence/rdb/rdb_format.h"
+#include "persistence/rdb/rdb_lzf.h"
 
-enum { INTSET_HEAD = 8, NODE_PACKED = 2, STRING_WHOLE_MAX = 1 << 20 };
+enum { INTSET_HEAD = 8, NODE_PACKED = 2, STRING_WHOLE_MAX = 1 << 20, SPARSE_STRING_MIN = 64 << 20 };
 
 static enum err next_part(void *context, struct value_part *part)
 {
@@ -27,7 +28,7 @@ enum err rdb_value_of(struct value_walk *w, enum rdb_dialect dialect, struct rdb
     if (e != OK && e != ERR_NOT_FOUND)
         return e;
     *out = (struct rdb_value){.type = e == OK ? w->type->id : OBJ_HASH, .dialect = dialect, .marks = w->marks, .count = w->count,
-                              .context = w, .next = next_part};
+                              .walk = w, .context = w, .next = next_part};
     if (out->type == OBJ_STREAM && w->value.size >= sizeof(struct obj_big))
         memcpy(&out->entry_bytes, w->value.data + offsetof(struct obj_big, spare), sizeof out->entry_bytes);
     return OK;
@@ -52,18 +53,40 @@ enum err rdb_encode_ended(const struct rdb_value *v, enum err e, uint64_t seen)
                                       (unsigned long long)v->count);
 }
 
+/* A bitmap of the largest size fits into a request only if its zeros are compressed. Shorter strings are not worth being read twice. */
+static enum err begin_long_string(const struct rdb_value *v, struct rdb_output *out, struct rdb_sparse *sparse)
+{
+    struct rdb_sparse counter = {0};
+
+    if (out->compress && v->walk != NULL && v->count >= SPARSE_STRING_MIN) {
+        struct value_walk ahead = *v->walk;
+        struct value_part x = {0};
+        enum err e;
+
+        while ((e = value_next(&ahead, &x)) == OK && (e = rdb_sparse_add(&counter, x.name)) == OK)
+            continue;
+        value_walk_end(&ahead);
+        if (e != ERR_NOT_FOUND)
+            return e;
+        rdb_sparse_end(&counter);
+    }
+    *sparse = rdb_sparse_begin(out, v->count, counter.packed_bytes);
+    return OK;
+}
+
 /* What is short is collected, for the forms of numbers and compression; what is long goes as it comes. */
 enum err rdb_encode_string(const struct rdb_value *v, const struct rdb_format *f, struct rdb_output *out)
 {
     bool whole = v->count <= STRING_WHOLE_MAX, direct = false;
     struct value_part x = {0};
+    struct rdb_sparse sparse = {0};
     struct buf text = {0};
     uint64_t seen = 0;
     enum err e;
 
     (void)f;
     if (!whole)
-        rdb_put_length(out, v->count);
+        TRY(begin_long_string(v, out, &sparse));
     while ((e = v->next(v->context, &x)) == OK) {
         seen += x.name.size;
         if (seen > v->count || direct)
@@ -73,12 +96,12 @@ enum err rdb_encode_string(const struct rdb_value *v, const struct rdb_format *f
             rdb_put_string(out, x.name);
         } else if (whole) {
             buf_append_slice(&text, x.name);
-        } else {
-            buf_append_slice(&out->buf, x.name);
-            if ((e = rdb_output_flush_some(out)) != OK)
-                break;
+        } else if ((e = rdb_sparse_add(&sparse, x.name)) != OK) {
+            break;
         }
     }
+    if (!whole)
+        rdb_sparse_end(&sparse);
     e = rdb_encode_ended(v, e == OK ? ERR_NOT_FOUND : e, seen);
     if (e == OK && whole && !direct)
         rdb_put_string(out, buf_slice(&text));

@@ -18,6 +18,7 @@ struct rdb_value {
     uint8_t marks;  /* enum obj_mark: of collections, whether the compact form fits */
     uint64_t count; /* parts that will come; of a string its bytes */
     uint64_t entry_bytes; /* of all entries of a stream */
+    const struct value_walk *walk; /* that `next` reads, or NULL. Before the first part, a copy of it can read the value in advance */
     void *context;
     /* The next part, borrowed until the one after it; ERR_NOT_FOUND: the end. Of a sorted set in its order, unless it is LARGE. */
     enum err (*next)(void *context, struct value_part *part);

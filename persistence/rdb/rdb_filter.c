@@ -6,19 +6,26 @@
  */
 #include "engine/type/bloom.h"
 #include "engine/type/cuckoo.h"
+#include "persistence/rdb/rdb_lzf.h"
 #include "persistence/rdb/rdb_module.h"
 
-enum { RUN_BYTES = 64 << 10, WHOLE_BYTES_MAX = 1 << 20 }; /* a smaller layer is collected, so that it can be compressed */
+enum { RUN_BYTES = 64 << 10, WHOLE_BYTES_MAX = 1 << 20 }; /* a smaller layer is collected and compressed as a whole */
 
 /* ---- Reading ---- */
 
+/* Each part lies within one chunk, and zeros are left out, as in the store. */
 static enum err give_bytes(struct rdb_decoding *d, struct filter_place *place, struct slice bytes)
 {
-    for (size_t at = 0; at < bytes.size; at += RUN_BYTES) {
-        struct slice run = slice_of(bytes.data + at, bytes.size - at < RUN_BYTES ? bytes.size - at : RUN_BYTES);
+    static const uint8_t zeros[FILTER_CHUNK_BYTES];
 
-        TRY(rdb_part(d, &(struct value_part){.kind = FILTER_PART_BYTES, .name = run, .value = slice_of(place, sizeof *place)}));
+    for (size_t at = 0; at < bytes.size;) {
+        size_t room = FILTER_CHUNK_BYTES - place->offset % FILTER_CHUNK_BYTES;
+        struct slice run = slice_of(bytes.data + at, bytes.size - at < room ? bytes.size - at : room);
+
+        if (memcmp(run.data, zeros, run.size) != 0)
+            TRY(rdb_part(d, &(struct value_part){.kind = FILTER_PART_BYTES, .name = run, .value = slice_of(place, sizeof *place)}));
         place->offset += run.size;
+        at += run.size;
     }
     return OK;
 }
@@ -121,10 +128,13 @@ enum err rdb_decode_cuckoo(struct rdb_decoding *d, const struct rdb_format *f)
 
 /* ---- Writing ---- */
 
+_Static_assert((int)CUCKOO_LAYERS_MAX <= (int)BLOOM_LAYERS_MAX, "packed_bytes has room for both kinds");
+
 struct writing {
     const struct rdb_value *value;
     struct rdb_output *out;
     struct buf head, whole;
+    uint64_t packed_bytes[BLOOM_LAYERS_MAX]; /* of each long layer, if it is compressed; 0: not measured */
     struct value_part part; /* the next bytes that are not zeros */
     struct filter_place place; /* theirs; behind the last part its layer is UINT64_MAX */
 };
@@ -139,32 +149,75 @@ static enum err part_next(struct writing *w)
     return e == ERR_NOT_FOUND ? OK : e;
 }
 
+static enum err pass_layer(struct writing *w, size_t layer, uint64_t size, struct rdb_sparse *to)
+{
+    uint64_t offset = 0;
+
+    while (w->place.layer == layer) {
+        if (w->place.offset < offset)
+            return err_set(ERR_CORRUPT, "two chunks of a filter overlap");
+        TRY(rdb_sparse_add_zeros(to, w->place.offset - offset));
+        TRY(rdb_sparse_add(to, w->part.name));
+        offset = w->place.offset + w->part.name.size;
+        TRY(part_next(w));
+    }
+    TRY(rdb_sparse_add_zeros(to, size - offset));
+    rdb_sparse_end(to);
+    return OK;
+}
+
+static enum err measure_layers(struct writing *w)
+{
+    const struct filter_kind *kind = filter_kind_of(w->value->type);
+    struct slice head;
+
+    TRY(w->value->next(w->value->context, &w->part));
+    head = w->part.name; /* it lies in the record, which outlives the walk */
+    if (kind->layer_bytes(head, kind->layers(head) - 1) <= WHOLE_BYTES_MAX) /* the last layer is the longest */
+        return OK;
+    TRY(part_next(w));
+    for (size_t layer = 0; layer < kind->layers(head); layer++) {
+        struct rdb_sparse counter = {0};
+
+        TRY(pass_layer(w, layer, kind->layer_bytes(head, layer), &counter));
+        w->packed_bytes[layer] = counter.packed_bytes;
+    }
+    return OK;
+}
+
+/* Reads the filter in advance to set packed_bytes. */
+static enum err measure(struct writing *w)
+{
+    const struct rdb_value *value = w->value;
+    struct value_walk walk = *value->walk;
+    struct rdb_value ahead = *value;
+    enum err e;
+
+    ahead.context = &walk;
+    w->value = &ahead;
+    e = measure_layers(w);
+    w->value = value;
+    value_walk_end(&walk);
+    return e;
+}
+
 static enum err put_layer(struct writing *w, size_t layer, uint64_t size)
 {
-    struct buf *to = size <= WHOLE_BYTES_MAX ? &w->whole : &w->out->buf;
+    uint8_t *bytes;
 
-    buf_clear(&w->whole);
     rdb_put_length(w->out, RDB_MODULE_STRING);
-    if (to != &w->whole)
-        rdb_put_length(w->out, size);
-    for (uint64_t offset = 0; offset < size;) {
-        uint64_t gap = (w->place.layer == layer ? w->place.offset : size) - offset;
-        size_t zeros = gap < RUN_BYTES ? gap : RUN_BYTES;
+    if (size > WHOLE_BYTES_MAX) {
+        struct rdb_sparse sparse = rdb_sparse_begin(w->out, size, w->packed_bytes[layer]);
 
-        if (zeros > 0) {
-            memset(buf_reserve(to, zeros), 0, zeros);
-            to->size += zeros;
-            offset += zeros;
-        } else {
-            buf_append_slice(to, w->part.name);
-            offset += w->part.name.size;
-            TRY(part_next(w));
-        }
-        TRY(rdb_output_flush_some(w->out));
+        return pass_layer(w, layer, size, &sparse);
     }
-    if (to == &w->whole)
-        rdb_put_string(w->out, buf_slice(to));
-    return OK;
+    bytes = memset(buf_reserve(&w->whole, size), 0, size);
+    while (w->place.layer == layer) {
+        memcpy(bytes + w->place.offset, w->part.name.data, w->part.name.size);
+        TRY(part_next(w));
+    }
+    rdb_put_string(w->out, slice_of(bytes, size));
+    return rdb_output_flush_some(w->out);
 }
 
 static void put_numbers(struct rdb_output *out, const uint64_t *numbers, size_t count)
@@ -216,6 +269,8 @@ enum err rdb_encode_filter(const struct rdb_value *v, const struct rdb_format *f
     struct writing w = {.value = v, .out = out};
     enum err e;
 
+    if (out->compress && v->walk != NULL)
+        TRY(measure(&w));
     TRY(v->next(v->context, &w.part));
     buf_append_slice(&w.head, w.part.name);
     rdb_module_put_id(out, f);

@@ -15,6 +15,7 @@
 #include "base/check.h"
 #include "base/hash.h"
 #include "base/num.h"
+#include "persistence/rdb/rdb_lzf.h"
 
 enum {
     LZF_RATIO_MAX = 264, /* the longest match: 264 bytes from 3; so no honest claim goes beyond */
@@ -40,6 +41,7 @@ void rdb_input_stream(struct rdb_input *in, rdb_pull *pull, void *context)
 void rdb_input_fini(struct rdb_input *in)
 {
     free(in->window);
+    free(in->inflater);
     *in = (struct rdb_input){0};
 }
 
@@ -188,6 +190,8 @@ enum err rdb_get_run(struct rdb_input *in, uint64_t max, struct slice *out)
 {
     size_t size;
 
+    if (in->inflater != NULL && !rdb_inflater_is_done(in->inflater))
+        return rdb_inflate(in->inflater, in, max, out);
     TRY(fill(in, 1));
     size = in->size - in->at;
     *out = slice_of(in->data + in->at, max < size ? (size_t)max : size);
@@ -218,7 +222,7 @@ static enum err get_plain(struct rdb_input *in, uint64_t length, struct buf *scr
     return OK;
 }
 
-static enum err get_lzf(struct rdb_input *in, struct buf *scratch, struct slice *out)
+static enum err get_lzf(struct rdb_input *in, size_t whole_max, struct buf *scratch, struct slice *out, uint64_t *rest)
 {
     struct buf packed = {0};
     uint64_t packed_size, size;
@@ -227,6 +231,13 @@ static enum err get_lzf(struct rdb_input *in, struct buf *scratch, struct slice 
 
     TRY(rdb_get_length(in, &packed_size));
     TRY(rdb_get_length(in, &size));
+    if (size > whole_max && size / LZF_RATIO_MAX <= packed_size) {
+        free(in->inflater);
+        in->inflater = rdb_inflater_new(packed_size, size);
+        *out = (struct slice){0};
+        *rest = size;
+        return OK;
+    }
     if (packed_size == 0 || size == 0 || packed_size > LZF_BYTES_MAX || size > LZF_BYTES_MAX ||
         size / LZF_RATIO_MAX > packed_size)
         return rdb_bad(in, "compressed data of impossible size");
@@ -278,7 +289,7 @@ enum err rdb_get_string_head(struct rdb_input *in, size_t whole_max, struct buf 
     if (form < 0)
         return get_plain(in, length, scratch, out);
     if (form == FORM_LZF)
-        return get_lzf(in, scratch, out);
+        return get_lzf(in, whole_max, scratch, out, rest);
     return form <= FORM_INT32 ? get_number(in, form, scratch, out) : rdb_bad(in, "a string of unknown form %d", form);
 }
 

@@ -18,6 +18,8 @@ typedef enum err rdb_pull(void *context, uint8_t *out, size_t room, size_t *got)
 enum { RDB_WINDOW_BYTES = 256 << 10 };
 #define RDB_STRING_BYTES_MAX ((uint64_t)1 << 32) /* longer ones are refused */
 
+struct rdb_inflater;
+
 struct rdb_input { /* private, but for whoever embeds it */
     const uint8_t *data; /* the window */
     size_t at, size;
@@ -28,6 +30,7 @@ struct rdb_input { /* private, but for whoever embeds it */
     uint8_t *window;     /* owned; NULL: memory */
     rdb_pull *pull;
     void *context;
+    struct rdb_inflater *inflater; /* owned: of the last long string, if that was compressed */
 };
 
 /* The bytes are borrowed until rdb_input_fini. */
@@ -62,13 +65,13 @@ enum err rdb_get_length(struct rdb_input *in, uint64_t *out) WARN_UNUSED;
 enum err rdb_get_string(struct rdb_input *in, struct buf *scratch, struct slice *out) WARN_UNUSED;
 
 /*
- * The same for a value that may be long: when it is a plain run of more than `whole_max` bytes, *rest says how many are
+ * The same for a value that may be long: when it has more than `whole_max` bytes, *rest says how many are
  * to be taken by rdb_get_run, *out is empty, and nothing is read ahead. Else *rest is 0.
  */
 enum err rdb_get_string_head(struct rdb_input *in, size_t whole_max, struct buf *scratch, struct slice *out,
                              uint64_t *rest) WARN_UNUSED;
 
-/* The next 1 .. max bytes of such a run, as they lie in the window; borrowed until the next call. */
+/* The next 1 .. max bytes of such a value, decompressed; borrowed until the next call. */
 enum err rdb_get_run(struct rdb_input *in, uint64_t max, struct slice *out) WARN_UNUSED;
 
 #endif

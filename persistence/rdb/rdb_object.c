@@ -9,7 +9,6 @@
 #include "base/check.h"
 #include "base/hash.h"
 #include "engine/set/bounds.h"
-#include "engine/type/filter.h"
 #include "engine/type/packed.h"
 #include "engine/type/type.h"
 #include "persistence/rdb/rdb.h"
@@ -292,22 +291,11 @@ static enum err measure_begin(void *context, enum obj_type type, uint64_t count)
     return OK;
 }
 
-/* A filter is decoded in long runs of bytes, but each of its stored chunks becomes a command. */
 static enum err measure_part(void *context, const struct value_part *part)
 {
     struct measurer *m = context;
-    bool in_chunks = (m->type->id == OBJ_BLOOM || m->type->id == OBJ_CUCKOO) && part->kind == FILTER_PART_BYTES;
-    struct value_part chunk = *part;
-    size_t at = 0;
 
-    do {
-        size_t rest = part->name.size - at;
-
-        if (in_chunks)
-            chunk.name = slice_of(part->name.data + at, rest < FILTER_CHUNK_BYTES ? rest : FILTER_CHUNK_BYTES);
-        m->type->command(&m->run, &chunk);
-        at += chunk.name.size;
-    } while (at < part->name.size);
+    m->type->command(&m->run, part);
     return OK;
 }
 
