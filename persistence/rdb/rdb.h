@@ -42,6 +42,7 @@ static inline enum rdb_dialect rdb_dialect_for(enum rdb_dialect d, bool valkey)
 }
 
 enum rdb_opcode {
+    RDB_HASH_TEMPLATE = 242, /* Redis 8.10: field names that hashes share */
     RDB_KEY_META = 243,    /* Redis 8.6: data that modules have attached to the next key */
     RDB_SLOT_IMPORT = 243, /* Valkey 9: an atomic slot migration into the node that wrote the file */
     RDB_SLOT_INFO = 244,
@@ -85,6 +86,10 @@ enum rdb_type {
     RDB_STREAM_LISTPACKS_4 = 26,  /* Redis 8.6: idempotent producers */
     RDB_STREAM_LISTPACKS_5 = 27,  /* Redis 8.8: released entries */
     RDB_ARRAY = 28,               /* Redis 8.8 */
+    RDB_HASH_TEMPLATE_LISTPACK = 29, /* these four: Redis 8.10 (rdb_hash_template.h) */
+    RDB_HASH_TEMPLATE_LISTPACK_ID = 30,
+    RDB_HASH_TEMPLATE_ARRAY = 31,
+    RDB_HASH_TEMPLATE_ARRAY_ID = 32,
     RDB_HASH_VALKEY = 278,        /* fields may expire: Valkey 9 (rdb_type_number) */
     RDB_JSON = 0x107,             /* these four are RDB_MODULE_2 with a known id (rdb_module_type) */
     RDB_JSON_CBOR = 0x207,

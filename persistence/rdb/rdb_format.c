@@ -4,6 +4,7 @@
 #include "persistence/rdb/rdb_format.h"
 
 #include "base/check.h"
+#include "persistence/rdb/rdb_hash_template.h"
 #include "persistence/rdb/rdb_module.h"
 
 static const struct rdb_format formats[] = {
@@ -35,6 +36,10 @@ static const struct rdb_format formats[] = {
     [RDB_STREAM_LISTPACKS_4] = {"stream (version 4)", OBJ_STREAM, rdb_decode_stream, NULL, 0, 0},
     [RDB_STREAM_LISTPACKS_5] = {"stream (version 5)", OBJ_STREAM, rdb_decode_stream, NULL, 0, 0},
     [RDB_ARRAY] = {.name = "array"},
+    [RDB_HASH_TEMPLATE_LISTPACK] = {"compact hash", OBJ_HASH, rdb_decode_hash_with_names, NULL, RDB_VALUE, 0},
+    [RDB_HASH_TEMPLATE_LISTPACK_ID] = {"compact hash", OBJ_HASH, rdb_decode_hash_by_id, NULL, RDB_VALUE, 0},
+    [RDB_HASH_TEMPLATE_ARRAY] = {"compact hash", OBJ_HASH, rdb_decode_hash_with_names, NULL, RDB_VALUE, 0},
+    [RDB_HASH_TEMPLATE_ARRAY_ID] = {"compact hash", OBJ_HASH, rdb_decode_hash_by_id, NULL, RDB_VALUE, 0},
     [RDB_HASH_VALKEY] = {"hash with field expiry", OBJ_HASH_TIMED, rdb_decode_hash_valkey, rdb_encode_hash_valkey, RDB_ALONE, 0},
 };
 

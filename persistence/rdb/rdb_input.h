@@ -19,6 +19,7 @@ enum { RDB_WINDOW_BYTES = 256 << 10 };
 #define RDB_STRING_BYTES_MAX ((uint64_t)1 << 32) /* longer ones are refused */
 
 struct rdb_inflater;
+struct rdb_templates;
 
 struct rdb_input { /* private, but for whoever embeds it */
     const uint8_t *data; /* the window */
@@ -31,6 +32,7 @@ struct rdb_input { /* private, but for whoever embeds it */
     rdb_pull *pull;
     void *context;
     struct rdb_inflater *inflater; /* owned: of the last long string, if that was compressed */
+    struct rdb_templates *templates; /* borrowed: those of the file (rdb_hash_template.h); NULL in a payload */
 };
 
 /* The bytes are borrowed until rdb_input_fini. */

@@ -158,6 +158,15 @@ enum err rdb_build_part(struct value_build *b, struct rdb_names *names, const st
 
 /* ---- Payloads ---- */
 
+enum { VERSION_WITH_OPTIONAL_SUM = 12 }; /* Redis 8 may leave the checksum out, as it does when it replicates HIMPORT */
+
+static unsigned payload_version(struct slice payload)
+{
+    const uint8_t *footer = payload.data + payload.size - RDB_FOOTER_BYTES;
+
+    return (unsigned)(footer[0] | footer[1] << 8);
+}
+
 enum err rdb_payload_verify(struct slice payload)
 {
     const uint8_t *footer;
@@ -167,6 +176,8 @@ enum err rdb_payload_verify(struct slice payload)
         return ERR_INVALID;
     footer = payload.data + payload.size - RDB_FOOTER_BYTES;
     memcpy(&crc, footer + 2, sizeof crc);
+    if (crc == 0 && payload_version(payload) >= VERSION_WITH_OPTIONAL_SUM && payload_version(payload) < RDB_VERSION_VALKEY)
+        return OK;
     if (crc != hash_crc64(0, slice_of(payload.data, payload.size - sizeof crc)))
         return ERR_INVALID;
     return OK;
@@ -221,13 +232,6 @@ static struct slice payload_body(struct slice payload)
 {
     check(payload.size >= RDB_FOOTER_BYTES);
     return slice_of(payload.data, payload.size - RDB_FOOTER_BYTES);
-}
-
-static unsigned payload_version(struct slice payload)
-{
-    const uint8_t *footer = payload.data + payload.size - RDB_FOOTER_BYTES;
-
-    return (unsigned)(footer[0] | footer[1] << 8);
 }
 
 /* Newer versions than RDB_VERSION are read as far as their types are known. */

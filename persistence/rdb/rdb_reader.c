@@ -8,6 +8,7 @@
 #include "base/check.h"
 #include "base/num.h"
 #include "persistence/rdb/rdb.h"
+#include "persistence/rdb/rdb_hash_template.h"
 #include "persistence/rdb/rdb_module.h"
 #include "persistence/rdb/rdb_quote.h"
 #include "persistence/rdb/rdb_skip.h"
@@ -21,6 +22,7 @@ struct rdb_reader {
     unsigned type;
     struct buf name, value; /* of the item */
     struct buf scratch;
+    struct rdb_templates templates;
 };
 
 void rdb_reader_open(const struct rdb_reader_options *options, struct rdb_reader **out)
@@ -30,6 +32,7 @@ void rdb_reader_open(const struct rdb_reader_options *options, struct rdb_reader
     check(r != NULL);
     rdb_input_stream(&r->in, options->pull, options->context);
     r->in.sums = true;
+    r->in.templates = &r->templates;
     *out = r;
 }
 
@@ -41,6 +44,7 @@ void rdb_reader_close(struct rdb_reader *r)
     buf_free(&r->name);
     buf_free(&r->value);
     buf_free(&r->scratch);
+    rdb_templates_free(&r->templates);
     free(r);
 }
 
@@ -189,6 +193,8 @@ static enum err read_attribute(struct rdb_reader *r, uint8_t opcode, struct rdb_
         return OK;
     case RDB_MODULE_AUX:
         return skip_module_aux(r);
+    case RDB_HASH_TEMPLATE:
+        return r->version < RDB_VERSION_VALKEY ? rdb_templates_read(&r->templates, &r->in) : ERR_NOT_FOUND;
     case RDB_KEY_META:
         return r->version < RDB_VERSION_VALKEY ? skip_key_meta(r) : ERR_NOT_FOUND;
     case RDB_SELECTDB:
