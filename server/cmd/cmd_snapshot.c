@@ -96,7 +96,7 @@ static const struct command_binding rows[] = {
     {"snapshot|begin", begin, COMMAND_NO_TXN | COMMAND_LONG | COMMAND_SLOW},
     {"snapshot|cut", cut, QUICK},
     {"snapshot|end", end, QUICK},
-    {"snapshot|files", files, SLOW},
+    {"snapshot|files", files, SLOW | COMMAND_LONG},
     {"snapshot|help", help, QUICK},
     {"snapshot|load", bulk_load, SLOW},
     {"snapshot|pause", pause_writes, QUICK},

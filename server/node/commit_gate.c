@@ -331,6 +331,16 @@ enum err commit_gate_await(struct commit_gate *g, lsn_t position, msec_t deadlin
     return commit_gate_await_ticket(g, (struct commit_ticket){commit_gate_era(g), position}, deadline_ms);
 }
 
+enum err commit_gate_await_copy(struct commit_gate *g, struct commit_ticket ticket, msec_t deadline_ms)
+{
+    struct commit_view view;
+
+    commit_gate_look(g, &view);
+    if (view.era == ticket.era && (view.mode == COMMIT_OFF || ticket.position <= view.safe))
+        return OK;
+    return commit_gate_await_ticket(g, ticket, deadline_ms);
+}
+
 /* ---- Settings and figures ---- */
 
 void commit_gate_set_patience(struct commit_gate *g, msec_t patience_ms)

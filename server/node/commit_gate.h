@@ -101,6 +101,12 @@ enum err commit_gate_await_ticket(struct commit_gate *g, struct commit_ticket ti
 /* The same with the current era, for a caller that makes sure in another way that the log has not been cut since its work. */
 enum err commit_gate_await(struct commit_gate *g, lsn_t position, msec_t deadline_ms) WARN_UNUSED;
 
+/*
+ * For a copy of the data, such as a backup: OK if no failover of a synchronous shard can take back anything up to the ticket's position.
+ * Unlike a reply, a copy of committed data needs no lease, so a stalled shard can be copied. The errors are those above.
+ */
+enum err commit_gate_await_copy(struct commit_gate *g, struct commit_ticket ticket, msec_t deadline_ms) WARN_UNUSED;
+
 /* The server is stopping: from now on a wait that is not over at once fails. */
 void commit_gate_stop(struct commit_gate *g);
 

@@ -13,6 +13,8 @@
 #include "persistence/segment.h"
 #include "persistence/wal_reader.h"
 #include "server/conf/config.h"
+#include "server/node/commit_gate.h"
+#include "server/replication/repl.h"
 #include "server/snapshot/archiver_priv.h"
 #include "server/stat/watch.h"
 
@@ -22,7 +24,14 @@
 #include <sys/resource.h>
 #include <unistd.h>
 
-enum { PART_BYTES = 16 << 20, LOOK_MS = 1000 };
+enum { PART_BYTES = 16 << 20, LOOK_MS = 1000, COMMIT_WAIT_MS = 1000 };
+
+/* What a round archives. */
+struct round {
+    lsn_t end;
+    lsn_t committed; /* a failover of a synchronous shard may take back the frames that end after this position */
+    msec_t time_ms;  /* no write after `end` had been acknowledged by this time */
+};
 
 /* ---- The log is kept for the repository ---- */
 
@@ -78,17 +87,22 @@ static bool is_same_log(const struct archiver *a)
     return h.generation == a->generation && strcmp(h.replid, a->run.replid) == 0;
 }
 
-/* Frames from the run's end on: up to `to`, or about PART_BYTES. */
-static enum err part_read(struct archiver *a, struct wal_reader *r, lsn_t to, struct buf *frames, struct archive_part *part)
+/* Frames from the run's end on: up to the round's end, or about PART_BYTES. The first uncommitted frame ends the round. */
+static enum err part_read(struct archiver *a, struct wal_reader *r, struct round *round, struct buf *frames, struct archive_part *part)
 {
     buf_clear(frames);
     (void)buf_reserve(frames, SEGMENT_HEADER_BYTES);
     frames->size = SEGMENT_HEADER_BYTES;
     *part = (struct archive_part){.segment = frames, .end = a->run.reached};
-    while (part->end < to && frames->size < PART_BYTES) {
+    while (part->end < round->end && frames->size < PART_BYTES) {
         struct frame f;
 
         TRY(wal_reader_next(r, &f));
+        if (f.end > round->committed) {
+            round->end = part->end;
+            round->time_ms = f.head.time_ms > a->run.reached_ms ? f.head.time_ms : a->run.reached_ms;
+            break;
+        }
         if (frames->size == SEGMENT_HEADER_BYTES)
             part->history = f.head.history;
         (void)buf_reserve(frames, f.bytes.size);
@@ -103,24 +117,25 @@ static enum err part_read(struct archiver *a, struct wal_reader *r, lsn_t to, st
     return OK;
 }
 
-static enum err ship(struct archiver *a, lsn_t to)
+static enum err ship(struct archiver *a, struct round *round)
 {
     struct wal_reader *r;
     struct buf frames = {0};
     enum err e = OK;
 
-    if (a->run.reached >= to)
+    if (a->run.reached >= round->end)
         return OK;
     TRY(wal_reader_open(node_wal(a->node), a->run.reached, &r));
-    while (a->run.reached < to && e == OK) {
+    while (a->run.reached < round->end && e == OK) {
         lsn_t first = a->run.reached;
         struct archive_part part;
 
-        e = part_read(a, r, to, &frames, &part);
+        e = part_read(a, r, round, &frames, &part);
         if (e == OK && !is_same_log(a))
             e = ERR_AGAIN;
-        if (e == OK)
-            e = archive_add(a->place.vfs, a->place.dir, &a->run, &part);
+        if (e != OK || part.end == first)
+            break;
+        e = archive_add(a->place.vfs, a->place.dir, &a->run, &part);
         if (e == OK)
             archiver_note_uploaded(a, first, part.end);
     }
@@ -155,27 +170,41 @@ static msec_t complete_until(const struct archiver *a, msec_t round_ms)
     return sure_ms > a->run.reached_ms ? sure_ms : a->run.reached_ms;
 }
 
+/* A healthy shard commits the end of its log in a moment. Otherwise the rest is left to a later round. */
+static lsn_t await_committed(const struct archiver *a, lsn_t tail)
+{
+    struct commit_gate *gate = node_commit_gate(a->node);
+
+    if (commit_gate_await_copy(gate, (struct commit_ticket){commit_gate_era(gate), tail}, clock_steady_ms() + COMMIT_WAIT_MS) == OK)
+        return tail;
+    err_clear();
+    return commit_gate_position(gate);
+}
+
 static enum err round_run(struct archiver *a, const char *path)
 {
     struct wal *wal = node_wal(a->node);
     msec_t now_ms = clock_ms(CLOCK_REALTIME);
-    lsn_t tail = wal_tail(wal);
+    struct round round = {.end = wal_tail(wal), .time_ms = now_ms};
     struct history h;
     enum err e;
 
+    if (node_is_cluster(a->node) && repl_data_lost(node_replication(a->node))) /* a restore would take its log for the shard's */
+        return err_set(ERR_INVALID, "this master has lost data, and archives nothing while it waits for a replica to take over");
     TRY(find_repository(a, path));
     TRY(archiver_notice_loss(a));
     wal_history(wal, &h);
     if (!is_same_log(a)) /* the role changes before the history does, and a master's history is not its replica's to archive */
         TRY(node_is_replica(a->node) ? ERR_AGAIN : archiver_take_run(a, &h));
-    TRY(wal_sync_to(wal, tail)); /* what a power cut may take back is not archived */
-    e = ship(a, tail);
+    TRY(wal_sync_to(wal, round.end)); /* what a power cut may take back is not archived */
+    round.committed = await_committed(a, round.end);
+    e = ship(a, &round);
     if (e == OK && !is_same_log(a))
         e = ERR_AGAIN;
     if (e == OK)
         e = archiver_save_notes(a, &a->run);
     if (e == OK) {
-        a->run.reached_ms = complete_until(a, now_ms);
+        a->run.reached_ms = complete_until(a, round.time_ms);
         e = archive_save(a->place.vfs, a->place.dir, &a->run);
     }
     if (e != OK) { /* the next round looks at what the repository has, and the log */

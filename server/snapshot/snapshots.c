@@ -13,9 +13,12 @@
 #include "base/log.h"
 #include "base/num.h"
 #include "base/thread.h"
+#include "cluster/cluster.h"
 #include "persistence/wal.h"
 #include "server/client/clients.h"
+#include "server/node/commit_gate.h"
 #include "server/node/node.h"
+#include "server/replication/repl.h"
 #include "server/run/call.h"
 #include "server/run/session.h"
 #include "server/snapshot/slot_record.h"
@@ -31,10 +34,14 @@
 
 #define FOLDER_PREFIX "cairn-temporary-"
 
+enum { COMMIT_WAIT_MS = 5000 };
+
 struct snapshot {
     struct snapshot *next; /* of those that are over */
     struct snapshot_files files;
     msec_t taken_ms;
+    era_t era;           /* of the commit gate, before the files were taken */
+    uint32_t generation; /* of the log, at the same time */
 };
 
 struct snapshots {
@@ -99,6 +106,52 @@ static void on_session_end(void *context, struct session *session)
     let_go(context, session);
 }
 
+/* ---- Whether a snapshot is fit for a backup ---- */
+
+static uint32_t log_generation(struct node *n)
+{
+    struct history h;
+
+    wal_history(node_wal(n), &h);
+    return h.generation;
+}
+
+/* A backup names the slots of the node's shard, so the data must be that shard's. */
+static enum err check_has_shard_data(struct node *n)
+{
+    struct cluster_replication state;
+
+    if (!node_is_cluster(n))
+        return OK;
+    if (repl_data_lost(node_replication(n)))
+        return err_set(ERR_INVALID, "this master has lost data: back up when a replica has taken over");
+    repl_report(node_replication(n), &state);
+    if (node_is_replica(n) && !state.link_up && !state.whole && !state.restarted)
+        return err_set(ERR_INVALID, "this replica has not received its master's data yet: wait for master_link_status:up");
+    return OK;
+}
+
+/* In a cluster a master needs its lease too. Without one it may have been replaced, and lack acknowledged writes. */
+static enum err await_commit(struct node *n, const struct snapshot *s)
+{
+    const struct commit_ticket ticket = {s->era, s->files.cut};
+    struct commit_gate *gate = node_commit_gate(n);
+    msec_t deadline_ms = clock_steady_ms() + COMMIT_WAIT_MS;
+    enum err e = node_is_cluster(n) && commit_gate_is_on(gate) ? commit_gate_await_ticket(gate, ticket, deadline_ms)
+                                                               : commit_gate_await_copy(gate, ticket, deadline_ms);
+
+    return e == OK ? OK : err_context(e, "its data is not known to be committed (see sync_state in INFO replication)");
+}
+
+/* Call this after the log has been copied. */
+static enum err confirm(struct node *n, const struct snapshot *s)
+{
+    if (log_generation(n) != s->generation)
+        return err_set(ERR_IO, "the node's data was replaced by a full sync or a rewind during the snapshot");
+    TRY(check_has_shard_data(n));
+    return await_commit(n, s);
+}
+
 /* ---- Subcommands ---- */
 
 static enum err none(struct call *c)
@@ -134,6 +187,8 @@ enum err snapshot_begin(struct snapshots *all, struct call *c)
     check(s != NULL);
     s->files.hold = -1;
     s->taken_ms = clock_steady_ms();
+    s->era = commit_gate_era(node_commit_gate(all->node));
+    s->generation = log_generation(all->node);
     c->session->snapshot = s;
     (void)mkdir(all->dir, 0700);
     if (snprintf(s->files.dir, sizeof s->files.dir, "%s/" FOLDER_PREFIX "%u", all->dir, atomic_fetch_add(&all->number, 1)) >=
@@ -179,7 +234,7 @@ enum err snapshot_files(struct snapshots *all, struct call *c)
         return none(c);
     if (s->files.cut == 0)
         s->files.cut = wal_tail(node_wal(all->node));
-    if (snapshot_files_list(all->node, &s->files) != OK)
+    if (snapshot_files_list(all->node, &s->files) != OK || confirm(all->node, s) != OK)
         return refuse(all, c, "files");
     (void)reply_map(c, 3);
     (void)reply_bulk_str(c, "position");

@@ -24,6 +24,7 @@
 #include "persistence/vfs.h"
 #include "persistence/wal.h"
 #include "server/conf/config.h"
+#include "server/node/commit_gate.h"
 #include "server/node/node.h"
 #include "server/run/pool.h"
 #include "server/stat/memory.h"
@@ -31,6 +32,7 @@
 #define REDIS_VERSION "7.2.4"
 
 enum { SYNC_BYTES = 32 << 20 }; /* so that the last sync has little left to do */
+enum { COMMIT_WAIT_MS = 5000 };
 
 struct save {
     struct node *node; /* Set once */
@@ -264,6 +266,7 @@ static enum err work(struct save *s)
 {
     struct rdb_save_figures figures = {0};
     struct set_view *view = NULL;
+    struct commit_ticket ticket = {.era = commit_gate_era(node_commit_gate(s->node))};
     uint64_t frames, pause_us = 0;
     enum err e = make_checkpoint(s);
     bool cancelled;
@@ -271,10 +274,13 @@ static enum err work(struct save *s)
     frames = frames_now(s->node);
     if (e == OK)
         e = set_view_open(node_set(s->node), &view);
+    ticket.position = wal_tail(node_wal(s->node));
     pthread_mutex_lock(&s->lock);
     s->opening = false;
     pthread_cond_broadcast(&s->opened);
     pthread_mutex_unlock(&s->lock);
+    if (e == OK && commit_gate_await_copy(node_commit_gate(s->node), ticket, clock_steady_ms() + COMMIT_WAIT_MS) != OK)
+        e = err_context(ERR_IO, "the data is not known to be committed");
     if (e == OK) {
         pause_us = set_view_pause_us(view);
         total_keys(s, view);
