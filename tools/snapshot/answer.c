@@ -164,3 +164,13 @@ enum err answer_read(struct answer_source *s, struct answer *out)
     *out = r;
     return OK;
 }
+
+const char *answer_info(const struct answer *r, const char *name)
+{
+    size_t size = strlen(name);
+
+    for (const char *line = answer_text(r); (line = strchr(line, '\n')) != NULL;)
+        if (strncmp(++line, name, size) == 0 && line[size] == ':')
+            return line + size + 1;
+    return "";
+}

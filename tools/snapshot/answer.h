@@ -40,4 +40,7 @@ static inline const char *answer_text(const struct answer *r) /* "" of what has 
 /* The value behind a name in an array of pairs; NULL: there is none. */
 const struct answer *answer_field(const struct answer *r, const char *name);
 
+/* The text after "name:" in a reply to INFO, up to the end of the reply; "" if there is no such field. */
+const char *answer_info(const struct answer *r, const char *name);
+
 #endif

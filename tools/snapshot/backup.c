@@ -15,7 +15,7 @@
 #include "base/check.h"
 #include "base/clock.h"
 #include "tools/snapshot/fetch.h"
-#include "tools/snapshot/nodes.h"
+#include "tools/snapshot/identity.h"
 #include "tools/snapshot/pause.h"
 #include "tools/snapshot/replicas.h"
 #include "tools/snapshot/report.h"
@@ -68,7 +68,7 @@ static enum err check_not_importing(const struct cluster_master *m)
 
     if (brief.timeout_s <= 0 || brief.timeout_s > EMPTY_MASTER_S_MAX)
         brief.timeout_s = EMPTY_MASTER_S_MAX;
-    if ((e = link_open_other(&brief, m->host, m->port, &l)) == OK)
+    if ((e = identity_connect(&brief, m, &l)) == OK)
         e = nodes_self(l, id, &slots);
     if (e != OK && e != ERR_BUSY)
         fprintf(stderr, "cairn-snapshot backup: warning: cannot check whether a master without slots has keys: %s\n", err_text());
@@ -91,9 +91,11 @@ static enum err connect_masters(struct backup *b, struct link *seed)
     for (size_t i = 0; i < m.count && e == OK; i++) {
         struct link *l;
 
-        e = link_open_other(&asked, m.masters[i].host, m.masters[i].port, &l);
+        e = identity_connect(&asked, &m.masters[i], &l);
         if (e == OK)
             e = add_node(b, l);
+        if (e == OK && strcmp(b->manifest.nodes[i].id, m.masters[i].id) != 0)
+            e = err_set(ERR_BUSY, "%s is no longer a master: run the backup again", link_address(l));
         if (e == OK && from_replicas)
             e = replicas_choose(l, m.masters[i].id, &asked, &b->links[i]);
     }
@@ -208,13 +210,54 @@ static enum err coverage_check(struct backup *b)
     return OK;
 }
 
+/* The greatest configuration epoch with which each slot is claimed, according to any of the masters. */
+struct slot_epochs {
+    const struct manifest *manifest;
+    uint64_t of_backup[SLOTS], of_others[SLOTS];
+};
+
+static enum err epochs_add(void *slot_epochs, const struct nodes_row *row)
+{
+    struct slot_epochs *all = slot_epochs;
+    uint64_t *epochs = row->myself ? all->of_backup : all->of_others;
+    bool owned[SLOTS];
+
+    if (row->slots[0] == '\0')
+        return OK;
+    for (size_t i = 0; i < all->manifest->count && !row->myself; i++)
+        if (strcmp(all->manifest->nodes[i].id, row->id) == 0)
+            return OK; /* it speaks for itself */
+    memset(owned, 0, sizeof owned);
+    manifest_slots_add(row->slots, owned);
+    for (unsigned slot = 0; slot < SLOTS; slot++)
+        if (owned[slot] && row->epoch > epochs[slot])
+            epochs[slot] = row->epoch;
+    return OK;
+}
+
+/* A master that is cut off from its cluster does not know that it has been replaced, but the other masters do. */
+static enum err successors_check(struct backup *b)
+{
+    struct slot_epochs epochs = {.manifest = &b->manifest};
+
+    for (size_t i = 0; i < b->count; i++)
+        TRY(nodes_each(b->masters[i], &epochs, epochs_add));
+    for (unsigned slot = 0; slot < SLOTS; slot++)
+        if (epochs.of_others[slot] > epochs.of_backup[slot])
+            return err_set(ERR_BUSY, "the master of slot %u has been replaced: run the backup again, through another node", slot);
+    return OK;
+}
+
 static enum err take(struct backup *b)
 {
     TRY(ALL(b, links, "SNAPSHOT", "BEGIN"));
     TRY(cut(b));
     b->manifest.time_ms = clock_ms(CLOCK_REALTIME);
     TRY(slots_check(b));
-    return b->manifest.cluster && !one_node ? coverage_check(b) : OK;
+    if (!b->manifest.cluster || one_node)
+        return OK;
+    TRY(coverage_check(b));
+    return successors_check(b);
 }
 
 /* ---- The files ---- */

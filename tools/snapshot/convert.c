@@ -114,9 +114,9 @@ static enum err gather(const struct repository *r, const struct plan *plan, cons
     progress_begin(&progress);
     e = keys_copy_sources(&c, &from);
     (void)progress_end(&progress);
-    target_close(c.to);
     if (e == OK)
-        e = functions_load(&functions, &to, true);
+        e = functions_load(&functions, c.to, true);
+    target_close(c.to);
     functions_free(&functions);
     return e;
 }
@@ -226,7 +226,7 @@ static enum err import_all(struct helper *h)
     printf("%" PRIu64 " keys imported in %.1f s, %" PRIu64 " were there and stay%s\n", done.restored, progress_end(&progress), done.kept,
            done.kept > 0 ? " (--replace overwrites them)" : "");
     if (e == OK)
-        e = functions_load(&functions, &asked, key_replace);
+        e = functions_load(&functions, c.to, key_replace);
     functions_free(&functions);
     target_close(c.to);
     return e;

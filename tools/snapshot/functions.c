@@ -4,7 +4,6 @@
 #include "tools/snapshot/functions.h"
 
 #include "base/check.h"
-#include "tools/snapshot/nodes.h"
 
 #include <stdio.h>
 #include <stdlib.h>
@@ -92,40 +91,25 @@ static enum err node_load(const struct functions *f, struct link *l, bool replac
     return e;
 }
 
-static enum err cluster_load(const struct functions *f, struct link *seed, const struct link_options *target, bool replace)
+struct loading {
+    const struct functions *functions;
+    bool replace;
+};
+
+static enum err master_load(void *loading, struct link *master)
 {
-    struct cluster_masters m;
-    enum err e = OK;
+    const struct loading *l = loading;
 
-    TRY(nodes_all_masters(seed, target, &m));
-    for (size_t i = 0; i < m.count && e == OK; i++) {
-        struct link *l = NULL;
-
-        e = link_open_other(target, m.masters[i].host, m.masters[i].port, &l);
-        if (e == OK)
-            e = node_load(f, l, replace);
-        link_close(l);
-    }
-    nodes_free(&m);
-    return e;
+    return node_load(l->functions, master, l->replace);
 }
 
-enum err functions_load(const struct functions *f, const struct link_options *target, bool replace)
+enum err functions_load(const struct functions *f, struct target *to, bool replace)
 {
-    struct link *seed;
-    bool cluster;
-    enum err e;
-
     if (f->count == 0)
         return OK;
-    TRY(link_open(target, &seed));
-    e = nodes_in_cluster(seed, &cluster);
-    if (e == OK)
-        e = cluster ? cluster_load(f, seed, target, replace) : node_load(f, seed, replace);
-    link_close(seed);
-    if (e == OK)
-        printf("%zu function %s\n", f->count, f->count == 1 ? "library" : "libraries");
-    return e;
+    TRY(target_each_master(to, &(struct loading){f, replace}, master_load));
+    printf("%zu function %s\n", f->count, f->count == 1 ? "library" : "libraries");
+    return OK;
 }
 
 void functions_free(struct functions *f)

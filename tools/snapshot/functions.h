@@ -4,7 +4,7 @@
 #ifndef CAIRN_TOOLS_SNAPSHOT_FUNCTIONS_H
 #define CAIRN_TOOLS_SNAPSHOT_FUNCTIONS_H
 
-#include "tools/snapshot/link.h"
+#include "tools/snapshot/target.h"
 
 /* Zeroed is empty. */
 struct functions {
@@ -20,9 +20,9 @@ enum err functions_collect(struct functions *f, struct link *from) WARN_UNUSED;
 
 /*
  * Loads them on the node, or on all masters of its cluster, and prints how many. A library that is there with other code is overwritten
- * if `replace` is set, and otherwise stays, with a warning. Without libraries it does not even connect.
+ * if `replace` is set, and otherwise stays, with a warning.
  */
-enum err functions_load(const struct functions *f, const struct link_options *target, bool replace) WARN_UNUSED;
+enum err functions_load(const struct functions *f, struct target *to, bool replace) WARN_UNUSED;
 
 void functions_free(struct functions *f);
 

@@ -9,8 +9,8 @@
 
 #include "base/folder.h"
 #include "tools/snapshot/dump_file.h"
+#include "tools/snapshot/identity.h"
 #include "tools/snapshot/inspect_settings.h"
-#include "tools/snapshot/nodes.h"
 
 #include <inttypes.h>
 #include <stdlib.h>
@@ -242,7 +242,7 @@ static enum err inspect_masters(const struct inspection *seed)
 
     TRY(nodes_all_masters(seed->source, &asked, &all));
     for (size_t k = 0; k < all.count && e == OK; k++) {
-        e = link_open_other(&asked, all.masters[k].host, all.masters[k].port, &i.source);
+        e = identity_connect(&asked, &all.masters[k], &i.source);
         if (e != OK)
             break;
         e = inspect_node(&i);

@@ -4,6 +4,7 @@
 #include "tools/snapshot/nodes.h"
 
 #include "base/check.h"
+#include "persistence/history.h"
 
 #include <stdio.h>
 #include <stdlib.h>
@@ -177,17 +178,36 @@ enum err nodes_self(struct link *l, char id[MANIFEST_NODE_ID_BYTES + 1], struct 
     return e;
 }
 
+static enum err add_slots(void *assigned, const struct nodes_row *row)
+{
+    manifest_slots_add(row->slots, assigned);
+    return OK;
+}
+
 enum err nodes_assigned(struct link *l, bool assigned[SLOTS])
+{
+    memset(assigned, 0, SLOTS * sizeof *assigned);
+    return nodes_each(l, assigned, add_slots);
+}
+
+enum err nodes_each(struct link *l, void *context, enum err (*visit)(void *context, const struct nodes_row *row))
 {
     struct line line;
     struct answer r;
+    enum err e = OK;
     char *text;
 
     TRY(link_ask(l, &r, "CLUSTER", "NODES"));
-    memset(assigned, 0, SLOTS * sizeof *assigned);
     text = (char *)r.text.data;
-    while (text != NULL && line_next(&text, &line))
-        manifest_slots_add(line.slots, assigned);
+    while (e == OK && text != NULL && line_next(&text, &line)) {
+        const char *flags = line.fields[2];
+        const struct nodes_row row = {.id = line.fields[0], .address = line.fields[1], .master = line.fields[3], .slots = line.slots,
+                                      .epoch = strtoull(line.fields[6], NULL, 10), .myself = has_flag(flags, "myself"),
+                                      .silent = has_flag(flags, "fail") || has_flag(flags, "fail?") || has_flag(flags, "noaddr")};
+
+        e = history_id_valid(row.id) ? visit(context, &row)
+                                     : err_set(ERR_PROTOCOL, "%s: CLUSTER NODES contains an invalid node ID", link_address(l));
+    }
     answer_free(&r);
-    return OK;
+    return e;
 }

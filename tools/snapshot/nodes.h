@@ -18,6 +18,18 @@ struct cluster_masters {
     size_t count;
 };
 
+/* A line of CLUSTER NODES. The texts are borrowed. */
+struct nodes_row {
+    const char *id, *address, *slots;
+    const char *master; /* its id; "-" for a master */
+    uint64_t epoch;
+    bool myself;
+    bool silent; /* it has failed, is suspected to, or has lost its address */
+};
+
+/* Calls `visit` for each node that this one knows, until that returns an error. */
+enum err nodes_each(struct link *l, void *context, enum err (*visit)(void *context, const struct nodes_row *row)) WARN_UNUSED;
+
 /* Is the node one of a cluster? */
 enum err nodes_in_cluster(struct link *l, bool *out) WARN_UNUSED;
 

@@ -4,7 +4,7 @@
 #include "tools/snapshot/replicas.h"
 
 #include "base/clock.h"
-#include "tools/snapshot/nodes.h"
+#include "tools/snapshot/identity.h"
 
 #include <stdio.h>
 #include <stdlib.h>
@@ -17,23 +17,16 @@ struct replication {
     bool replica, link_up, syncing;
 };
 
-static const char *field(const struct answer *r, const char *name)
-{
-    const char *at = strstr(answer_text(r), name);
-
-    return at != NULL ? at + strlen(name) : "";
-}
-
 static enum err replication_read(struct link *l, struct replication *out)
 {
     struct answer r;
 
     TRY(link_ask(l, &r, "INFO", "replication"));
-    snprintf(out->replid, sizeof out->replid, "%s", field(&r, "\nmaster_replid:"));
-    out->offset = strtoull(field(&r, "\nmaster_repl_offset:"), NULL, 10);
+    snprintf(out->replid, sizeof out->replid, "%s", answer_info(&r, "master_replid"));
+    out->offset = strtoull(answer_info(&r, "master_repl_offset"), NULL, 10);
     out->replica = strstr(answer_text(&r), "\nrole:slave") != NULL;
     out->link_up = strstr(answer_text(&r), "\nmaster_link_status:up") != NULL;
-    out->syncing = field(&r, "\nmaster_sync_in_progress:")[0] == '1';
+    out->syncing = answer_info(&r, "master_sync_in_progress")[0] == '1';
     answer_free(&r);
     return OK;
 }
@@ -64,7 +57,7 @@ enum err replicas_choose(struct link *master, const char *master_id, const struc
     for (size_t i = 0; i < all.count; i++) {
         struct link *l = NULL;
 
-        if (link_open_other(asked, all.masters[i].host, all.masters[i].port, &l) != OK || replication_read(l, &state) != OK) {
+        if (identity_connect(asked, &all.masters[i], &l) != OK || replication_read(l, &state) != OK) {
             fprintf(stderr, "warning: %s\n", err_text());
         } else if (state.link_up && strcmp(state.replid, own.replid) == 0 && (best == NULL || state.offset > best_offset)) {
             struct link *worse = best;

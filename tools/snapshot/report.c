@@ -4,7 +4,7 @@
 #include "tools/snapshot/report.h"
 
 #include "base/check.h"
-#include "tools/snapshot/nodes.h"
+#include "tools/snapshot/identity.h"
 
 #include <inttypes.h>
 #include <stdio.h>
@@ -58,7 +58,7 @@ static enum err add_masters(struct known *k, struct link *seed, const struct lin
     for (size_t i = 0; i < m.count && e == OK && k->count < REPORTED_MAX; i++) {
         struct link *l;
 
-        e = link_open_other(asked, m.masters[i].host, m.masters[i].port, &l);
+        e = identity_connect(asked, &m.masters[i], &l);
         if (e == OK)
             e = add(k, l, true);
     }

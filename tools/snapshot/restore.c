@@ -41,7 +41,7 @@ static enum err restore_keys(const struct repository *r, const struct plan *plan
     printf("%s: %llu keys restored in %.1f s, %llu were there and stay%s\n", plan->backup->name, (unsigned long long)done.restored,
            progress_end(&progress), (unsigned long long)done.kept, done.kept > 0 ? " (--replace overwrites them)" : "");
     if (e == OK)
-        e = functions_load(&functions, &asked, key_replace || into_empty);
+        e = functions_load(&functions, c.to, key_replace || into_empty);
     functions_free(&functions);
     target_close(c.to);
     return e;

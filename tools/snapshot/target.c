@@ -8,7 +8,7 @@
 #include "base/check.h"
 #include "base/clock.h"
 #include "base/hash.h"
-#include "tools/snapshot/nodes.h"
+#include "tools/snapshot/identity.h"
 
 #include <inttypes.h>
 #include <stdio.h>
@@ -19,7 +19,7 @@ enum { IDLE_MS = 500 };            /* less than the shortest `timeout` that a se
 enum { BULK_LIMIT_MIN = 1 << 20 }; /* the least proto-max-bulk-len that a server can have */
 
 struct target_node {
-    char host[HOST_MAX], port[8];
+    struct cluster_master peer; /* in a cluster */
     struct link *link;
     msec_t used_ms;
     struct buf requests; /* of the batch */
@@ -28,6 +28,7 @@ struct target_node {
 struct target {
     struct link_options options; /* strings are borrowed */
     bool cluster;
+    struct server_identity server; /* outside a cluster */
     uint64_t db;
     struct target_node nodes[NODES_MAX];
     size_t count;
@@ -37,21 +38,31 @@ struct target {
 
 /* ---- Nodes ---- */
 
-static enum err node_find(struct target *t, const char *host, const char *port, size_t *out)
+/* A new node is confirmed by its `id`, or if that is not known, by the `referrer` that has redirected a key to it. */
+struct node_address {
+    const char *host, *port, *id;
+    struct link *referrer;
+};
+
+static enum err node_find(struct target *t, const struct node_address *a, size_t *out)
 {
     struct target_node *n;
 
-    for (size_t i = 0; i < t->count; i++)
-        if (strcmp(t->nodes[i].host, host) == 0 && strcmp(t->nodes[i].port, port) == 0) {
+    for (size_t i = 0; i < t->count; i++) {
+        const struct cluster_master *known = &t->nodes[i].peer;
+
+        if (strcmp(known->host, a->host) == 0 && strcmp(known->port, a->port) == 0 && (a->id == NULL || strcmp(known->id, a->id) == 0)) {
             *out = i;
             return OK;
         }
-    if (t->count == NODES_MAX || strlen(host) >= HOST_MAX || strlen(port) >= sizeof n->port)
-        return err_set(ERR_INVALID, "the cluster redirects to more than %d nodes, or to an invalid address: %.100s", NODES_MAX, host);
+    }
+    if (t->count == NODES_MAX || strlen(a->host) >= sizeof n->peer.host || strlen(a->port) >= sizeof n->peer.port)
+        return err_set(ERR_INVALID, "the cluster redirects to more than %d nodes, or to an invalid address: %.100s", NODES_MAX, a->host);
     n = &t->nodes[t->count];
-    snprintf(n->host, sizeof n->host, "%s", host);
-    snprintf(n->port, sizeof n->port, "%s", port);
-    TRY(link_open_other(&t->options, host, port, &n->link));
+    snprintf(n->peer.host, sizeof n->peer.host, "%s", a->host);
+    snprintf(n->peer.port, sizeof n->peer.port, "%s", a->port);
+    snprintf(n->peer.id, sizeof n->peer.id, "%s", a->id != NULL ? a->id : "");
+    TRY(a->id != NULL ? identity_connect(&t->options, &n->peer, &n->link) : identity_follow(&t->options, a->referrer, &n->peer, &n->link));
     *out = t->count++;
     return OK;
 }
@@ -84,8 +95,9 @@ static enum err node_revive(struct target *t, struct target_node *n)
     link_close(n->link);
     n->link = NULL;
     if (t->cluster)
-        return link_open_other(&t->options, n->host, n->port, &n->link);
+        return identity_connect(&t->options, &n->peer, &n->link);
     TRY(link_open(&t->options, &n->link));
+    TRY(identity_confirm_server(n->link, &t->server));
     return send_select(t);
 }
 
@@ -95,17 +107,20 @@ static enum err node_send(struct target *t, size_t node, const struct buf *reque
     return link_send(t->nodes[node].link, requests);
 }
 
-/* CLUSTER SLOTS: [first, last, [host, port, ...], ...] */
+/* CLUSTER SLOTS: [first, last, [host, port, id, ...], ...] */
 static enum err range_take(struct target *t, const struct answer *r)
 {
     const struct answer *master = r->kind == ANSWER_ARRAY && r->count > 2 ? &r->items[2] : NULL;
     char port[24];
+    struct node_address a = {.port = port};
     size_t node;
 
     if (master == NULL || master->kind != ANSWER_ARRAY || master->count < 2 || r->items[0].number < 0 || r->items[1].number >= SLOTS)
         return err_set(ERR_PROTOCOL, "unexpected reply to CLUSTER SLOTS");
     snprintf(port, sizeof port, "%lld", (long long)master->items[1].number);
-    TRY(node_find(t, answer_text(&master->items[0])[0] != '\0' ? answer_text(&master->items[0]) : t->options.host, port, &node));
+    a.host = answer_text(&master->items[0])[0] != '\0' ? answer_text(&master->items[0]) : t->options.host;
+    a.id = master->count > 2 ? answer_text(&master->items[2]) : "";
+    TRY(node_find(t, &a, &node));
     for (int64_t s = r->items[0].number; s <= r->items[1].number; s++)
         t->owner[s] = (uint16_t)node;
     return OK;
@@ -142,6 +157,8 @@ enum err target_open(const struct link_options *o, struct target **out)
     } else {
         t->nodes[0].link = seed; /* owner is 0 everywhere */
         t->count = 1;
+        if (e == OK)
+            e = identity_confirm_server(seed, &t->server);
     }
     if (e != OK) {
         target_close(t);
@@ -165,6 +182,29 @@ void target_close(struct target *t)
 void target_figures(const struct target *t, struct target_figures *out)
 {
     *out = t->figures;
+}
+
+enum err target_each_master(struct target *t, void *context, enum err (*visit)(void *context, struct link *master))
+{
+    struct cluster_masters all;
+    enum err e = OK;
+
+    if (t->count == 0)
+        return err_set(ERR_INVALID, "no node of the cluster has slots");
+    TRY(node_revive(t, &t->nodes[0]));
+    if (!t->cluster)
+        return visit(context, t->nodes[0].link);
+    TRY(nodes_all_masters(t->nodes[0].link, &t->options, &all));
+    for (size_t i = 0; i < all.count && e == OK; i++) {
+        struct link *l = NULL;
+
+        e = identity_connect(&t->options, &all.masters[i], &l);
+        if (e == OK)
+            e = visit(context, l);
+        link_close(l);
+    }
+    nodes_free(&all);
+    return e;
 }
 
 enum err target_select(struct target *t, uint64_t db)
@@ -230,7 +270,9 @@ static enum err follow(struct target *t, const char *text, size_t *node, bool *a
     if (host == NULL || colon == NULL || colon < host)
         return err_set(ERR_PROTOCOL, "a node replied: %.100s", text);
     *colon = '\0';
-    return node_find(t, host[1] != '\0' ? host + 1 : t->options.host, colon + 1, node);
+    TRY(node_revive(t, &t->nodes[*node]));
+    return node_find(t, &(struct node_address){.host = host[1] != '\0' ? host + 1 : t->options.host, .port = colon + 1,
+                                               .referrer = t->nodes[*node].link}, node);
 }
 
 static enum err put_alone(struct target *t, const struct target_key *k, bool replace, const char *why)

@@ -12,6 +12,9 @@ struct target;
 enum err target_open(const struct link_options *o, struct target **out) WARN_UNUSED;
 void target_close(struct target *t); /* accepts NULL */
 
+/* Calls `visit` with a connection to the server, or to each master of the cluster including those without slots, until it fails. */
+enum err target_each_master(struct target *t, void *context, enum err (*visit)(void *context, struct link *master)) WARN_UNUSED;
+
 /* Database db from here on; a cluster has 0 only. */
 enum err target_select(struct target *t, uint64_t db) WARN_UNUSED;
 
