@@ -60,6 +60,10 @@ static enum err segments_remove(const struct catalog *c, const struct segment_di
     TRY(repository_sizes(c->repository, d->path, freed_add, &freed));
     io->files += count;
     io->bytes += freed.bytes;
+    segment_name(name, ARCHIVE_GENERATION, freed.last);
+    vfs_path(path, d->path + strlen(repository_path(c->repository)) + 1, name);
+    pruned_add(io->record, path);
+    TRY(pruned_save_if_room(io->record));
     for (size_t i = 0; i < count && !io->dry_run; i++) {
         segment_name(name, ARCHIVE_GENERATION, d->first[i]);
         vfs_path(path, d->path, name);

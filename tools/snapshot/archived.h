@@ -6,6 +6,7 @@
 
 #include "tools/snapshot/catalog.h"
 #include "tools/snapshot/progress.h"
+#include "tools/snapshot/pruned.h"
 
 /* Reads all frames of a run. */
 enum err archived_verify(const struct catalog *c, const struct catalog_run *run, struct progress *progress) WARN_UNUSED;
@@ -18,6 +19,7 @@ struct archived_pruned {
     size_t only;            /* an owner; CATALOG_NONE: all */
     bool all;               /* that owner's whole log goes */
     bool dry_run;           /* only count */
+    struct pruned *record;
     uint64_t files, bytes;
 };
 enum err archived_prune(const struct catalog *c, struct archived_pruned *io) WARN_UNUSED;

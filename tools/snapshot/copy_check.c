@@ -5,9 +5,8 @@
 
 #include "persistence/archive_notes.h"
 #include "persistence/segment.h"
-#include "tools/snapshot/owners.h"
-
-enum { CHECKED_MANIFEST_BYTES_MAX = 32 << 20 };
+#include "tools/snapshot/catalog.h"
+#include "tools/snapshot/pruned.h"
 
 static const char damaged[] = "is damaged in the source";
 
@@ -81,12 +80,6 @@ static bool has_not_arrived(const struct object *in_source, const struct object 
 static bool is_only_in_destination(const struct object *in_source, const struct object *in_destination)
 {
     return in_source == NULL && in_destination != NULL;
-}
-
-static bool is_not_in_source(const struct object *in_source, const struct object *in_destination)
-{
-    (void)in_destination;
-    return in_source == NULL;
 }
 
 /* ---- What may be copied ---- */
@@ -239,121 +232,64 @@ static enum err check_files_of(const struct copy_sides *sides, const struct obje
     return e;
 }
 
-static bool follows_newest_backup(const struct catalog *c, const struct object *segment)
+/* Whether the segments of a run that the source lacks all end before the oldest backup of their owner, so that no restore needs them. */
+static bool precedes_backups(const struct catalog *c, const struct object *segment)
 {
-    const char *replid = strchr(segment->name, '/') + 1;
-    lsn_t first = listing_position(segment);
+    char path[VFS_PATH_MAX];
 
-    for (size_t owner = 0; owner < c->owner_count; owner++) {
-        const struct catalog_backup *b = c->owners[owner].newest;
+    for (const struct catalog_run *r = c->runs; r < c->runs + c->run_count; r++) {
+        archive_path(&r->run, ARCHIVE_FOLDER, path);
+        if (strncmp(path, segment->name, strlen(path)) != 0)
+            continue;
+        for (const struct catalog_backup *b = c->backups; b < c->backups + c->backup_count; b++)
+            if (b->owner == c->histories[r->history].owner) {
+                const struct manifest_node *base = catalog_base_in(c, r->history, b);
 
-        for (size_t node = 0; b != NULL && node < b->manifest.count; node++)
-            if (first >= b->manifest.nodes[node].position && memcmp(c->histories[b->histories[node]].replid, replid, HISTORY_ID_BYTES) == 0)
-                return true;
+                return base != NULL && r->first <= base->position;
+            }
     }
     return false;
 }
 
-/* Prune removes whole runs and the first segments of others, but never the log that follows an owner's newest backup. */
-static bool is_lost_beginning(const struct copy_sides *sides, const struct catalog *c, const struct object *segment)
+/* Prune deletes backups, and the first segments of a run or all of them. Only its record shows whether it has done so. */
+static enum err check_pruned(const struct copy_sides *sides, const struct pruned *record, struct catalog **c, const struct object *o)
 {
-    return listing_segment_before(sides->from, segment)->name[0] == '\0' && follows_newest_backup(c, segment);
-}
+    bool is_beginning = o->kind == KIND_SEGMENT && listing_segment_before(sides->from, o)->name[0] == '\0';
 
-static enum err lost_with_files(const struct object *manifest)
-{
-    return err_set(ERR_CORRUPT,
-                   "the source lacks %s, but has the files of that backup. If it is lost, pull brings it back. If it was "
-                   "deleted on purpose, run prune first",
-                   manifest->name);
-}
-
-static enum err lost_as_newest(const struct object *manifest)
-{
-    return err_set(ERR_CORRUPT,
-                   "the source lacks %s, and has no newer backup in its place. If it is lost, pull brings it back. If it was "
-                   "deleted on purpose, take a backup first",
-                   manifest->name);
-}
-
-/* A manifest that cannot be read may name any file of the destination, and belong to any owner. */
-static enum err check_unreadable_pruned(const struct copy_sides *sides, const struct object *manifest)
-{
-    const struct object *last = sides->from->count > 0 ? &sides->from->all[sides->from->count - 1] : NULL; /* manifests sort last */
-
-    if (!copy_has_surplus(sides, KIND_FILE))
-        return lost_with_files(manifest);
-    return last != NULL && last->kind == KIND_MANIFEST && strcmp(last->name, manifest->name) < 0 ? lost_as_newest(manifest) : OK;
-}
-
-/* Finds the source's owner of a backup in the bucket. *out stays as it is if the backup's history file is missing or damaged there. */
-static enum err owner_in_bucket(const struct copy_sides *sides, struct s3 *bucket, const struct catalog *c, const struct manifest *m,
-                                size_t *out)
-{
-    const struct object *file = NULL;
-    struct buf stored = {0}, text = {0};
-    struct history h;
-    enum err e;
-
-    for (size_t i = 0; i < m->nodes[0].count; i++)
-        if (strcmp(m->nodes[0].files[i].path, "log/" HISTORY_FILE) == 0)
-            file = find_file(sides->to, &m->nodes[0].files[i]);
-    if (file == NULL)
+    if ((o->kind != KIND_MANIFEST && !is_beginning) || pruned_has(record, o->name))
         return OK;
-    e = s3_get_bytes(bucket, file->name, &stored);
-    if (e == OK && copy_decrypt(sides, file, buf_slice(&stored), &text) == OK && history_parse(buf_slice(&text), &h) == OK)
-        *out = owners_of_history(c, &h);
-    buf_free(&stored);
-    buf_free(&text);
-    return e;
+    if (is_beginning && !sides->opaque) {
+        if (*c == NULL)
+            TRY(catalog_read(sides->folder, c));
+        if (precedes_backups(*c, o))
+            return OK;
+    }
+    return err_set(ERR_CORRUPT, "the source lacks %s, and prune has no record of deleting it. If it is lost, pull brings it back. If it "
+                                "was deleted by hand or by an earlier version, add --assume-pruned", o->name);
 }
 
-/*
- * Every backup has files that no other one names, and prune deletes them with it. Prune deletes the newest backup of an owner only together
- * with all others of that owner.
- */
-static enum err check_pruned(const struct copy_sides *sides, struct s3 *bucket, const struct catalog *c, const struct object *manifest)
-{
-    size_t owner = CATALOG_NONE;
-    struct buf stored = {0};
-    struct manifest m;
-    enum err e = manifest->bytes <= CHECKED_MANIFEST_BYTES_MAX ? s3_get_bytes(bucket, manifest->name, &stored) : OK;
-    bool is_readable = e == OK && parse_manifest(sides, manifest, buf_slice(&stored), &m) == OK;
-
-    buf_free(&stored);
-    if (!is_readable)
-        return e == OK ? check_unreadable_pruned(sides, manifest) : e;
-    e = first_file(sides, &m, is_not_in_source) == NULL ? lost_with_files(manifest) : owner_in_bucket(sides, bucket, c, &m, &owner);
-    manifest_free(&m);
-    if (owner != CATALOG_NONE && c->owners[owner].newest != NULL && strcmp(c->owners[owner].newest->name, base_name(manifest)) < 0)
-        return lost_as_newest(manifest);
-    return e;
-}
-
-/* o: an object that only the bucket has. c: the source's catalog; NULL if the sides are opaque. */
-static enum err check_surplus(const struct copy_sides *sides, struct s3 *bucket, const struct catalog *c, const struct object *o)
-{
-    if (o->kind == KIND_MANIFEST)
-        return c != NULL ? check_pruned(sides, bucket, c, o) : check_unreadable_pruned(sides, o);
-    if (is_lost_part_of_run(sides, o) || (c != NULL && o->kind == KIND_SEGMENT && is_lost_beginning(sides, c, o)))
-        return lost(o);
-    return OK;
-}
-
-enum err copy_check_losses(const struct copy_sides *sides, struct s3 *bucket)
+enum err copy_check_losses(const struct copy_sides *sides, bool assume_pruned)
 {
     bool lacks_files = !sides->opaque && copy_has_surplus(sides, KIND_FILE);
-    struct catalog *c = NULL;
-    enum err e = OK;
+    struct catalog *c = NULL; /* of the source; it is read when it is first needed */
+    struct pruned record;
+    enum err e;
 
     for (size_t i = 0; i < sides->from->count && lacks_files; i++)
         if (sides->from->all[i].kind == KIND_MANIFEST)
             TRY(check_files_of(sides, &sides->from->all[i]));
-    if (!sides->opaque && (copy_has_surplus(sides, KIND_SEGMENT) || copy_has_surplus(sides, KIND_MANIFEST)))
-        TRY(catalog_read(sides->folder, &c));
-    for (size_t i = 0; i < sides->to->count && e == OK; i++)
-        if (sides->to->all[i].kind != KIND_FILE && listing_find(sides->from, &sides->to->all[i]) == NULL)
-            e = check_surplus(sides, bucket, c, &sides->to->all[i]);
+    e = pruned_load(repository_path(sides->folder), &record);
+    for (size_t i = 0; i < sides->to->count && e == OK; i++) {
+        const struct object *o = &sides->to->all[i];
+
+        if (o->kind == KIND_FILE || listing_find(sides->from, o) != NULL)
+            continue;
+        if (o->kind != KIND_MANIFEST && is_lost_part_of_run(sides, o))
+            e = lost(o);
+        else if (!assume_pruned)
+            e = check_pruned(sides, &record, &c, o);
+    }
+    pruned_fini(&record);
     catalog_free(c);
     return e;
 }

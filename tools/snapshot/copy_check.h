@@ -29,8 +29,11 @@ enum err copy_parse_run(const struct copy_sides *sides, const struct object *o, 
  */
 const char *copy_objection(const struct copy_sides *sides, const struct object *o, struct slice content);
 
-/* For push. ERR_CORRUPT: the folder lacks an object of the bucket that prune cannot have deleted. */
-enum err copy_check_losses(const struct copy_sides *sides, struct s3 *bucket) WARN_UNUSED;
+/*
+ * For push. ERR_CORRUPT: the folder lacks an object of the bucket that prune has not deleted. With `assume_pruned`, it is enough that prune
+ * could have deleted it.
+ */
+enum err copy_check_losses(const struct copy_sides *sides, bool assume_pruned) WARN_UNUSED;
 
 /* Whether the destination has an object of that kind which the source lacks. */
 bool copy_has_surplus(const struct copy_sides *sides, enum kind kind);

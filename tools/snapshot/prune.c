@@ -37,6 +37,7 @@ struct prune {
     bool *chosen, *needs_base; /* as in struct archived_pruned */
     char (*used)[MANIFEST_ID_BYTES + 1]; /* ids of files that are named by what stays; sorted */
     size_t used_count, used_room;
+    struct pruned record;
     uint64_t files, bytes;
 };
 
@@ -202,8 +203,8 @@ static enum err sweep(struct prune *p)
 
 static enum err sweep_log(struct prune *p)
 {
-    struct archived_pruned log = {
-        .stays = p->stays, .chosen = p->chosen, .needs_base = p->needs_base, .only = p->only, .all = delete_all, .dry_run = dry_run};
+    struct archived_pruned log = {.stays = p->stays, .chosen = p->chosen, .needs_base = p->needs_base, .only = p->only, .all = delete_all,
+                                  .dry_run = dry_run, .record = &p->record};
 
     TRY(archived_prune(p->catalog, &log));
     p->files += log.files;
@@ -316,6 +317,23 @@ static enum err decide(struct prune *p)
     return check_replacements(p);
 }
 
+/* Only a folder can be pushed, so a bucket needs no record. */
+static enum err record_backups(struct prune *p)
+{
+    const char *folder = repository_path(p->repository);
+    char name[VFS_PATH_MAX];
+
+    TRY(pruned_load(dry_run || s3_is_url(folder) ? NULL : folder, &p->record));
+    for (size_t i = 0; i < p->catalog->backup_count; i++) {
+        vfs_path(name, "snapshots", p->catalog->backups[i].name);
+        if (p->stays[i]) /* it may have been pruned before, and pulled back */
+            pruned_remove(&p->record, name);
+        else
+            pruned_add(&p->record, name);
+    }
+    return pruned_save_if_room(&p->record);
+}
+
 static enum err prune_all(struct prune *p)
 {
     const struct catalog *c = p->catalog;
@@ -330,6 +348,7 @@ static enum err prune_all(struct prune *p)
     e = decide(p);
     if (e != OK)
         return err_context(e, "nothing was deleted (cairn-snapshot verify shows the details)");
+    TRY(record_backups(p));
     for (size_t i = 0; i < c->backup_count; i++) {
         printf("%s %s of %s\n", p->stays[i] ? "keep  " : dry_run ? "would delete" : "delete", c->backups[i].name,
                c->owners[c->backups[i].owner].id);
@@ -337,7 +356,8 @@ static enum err prune_all(struct prune *p)
             TRY(repository_remove(p->repository, c->backups[i].name));
     }
     TRY(sweep(p));
-    return sweep_log(p);
+    TRY(sweep_log(p));
+    return pruned_save(&p->record);
 }
 
 static enum err prune(const char **words, size_t count)
@@ -363,6 +383,7 @@ static enum err prune(const char **words, size_t count)
     if (e == OK)
         e = uploads_prune(p.repository, dry_run);
     catalog_free(p.catalog);
+    pruned_fini(&p.record);
     free(p.stays);
     free(p.chosen);
     free(p.needs_base);

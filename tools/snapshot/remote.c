@@ -43,7 +43,7 @@ struct remote {
     struct copy_sides sides;
 };
 
-static bool delete_others;
+static bool delete_others, assume_pruned;
 static uint64_t rate_max;
 
 /* ---- The two sides ---- */
@@ -289,7 +289,7 @@ static bool may_delete_files(const struct remote *r)
 /* An object is deleted before those that it names, so an interruption leaves nothing incomplete. Old segments go before newer ones. */
 static enum err delete_pruned(struct remote *r)
 {
-    enum err e = copy_check_losses(&r->sides, r->s3);
+    enum err e = copy_check_losses(&r->sides, assume_pruned);
 
     if (e != OK)
         return err_context(e, "nothing was deleted");
@@ -497,6 +497,8 @@ int part_push(int argc, char **argv)
     static const struct option_row rows[] = {
         REMOTE_ROWS,
         {"--delete", NULL, OPTION_FLAG, &delete_others, NULL, "also delete the objects of files that prune has deleted from REPOSITORY"},
+        {"--assume-pruned", NULL, OPTION_FLAG, &assume_pruned, NULL,
+         "with --delete: also the backups and old log that were deleted by hand or by an earlier version"},
     };
     static const struct command_words c = {
         .usage = "push [OPTIONS] REPOSITORY s3://BUCKET/FOLDER",
