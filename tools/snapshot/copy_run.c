@@ -1,5 +1,6 @@
 /*
- * copy_run.c - segments are compared by name and size. The texts add the time, which also advances while a master writes nothing.
+ * copy_run.c - both copies have the same writes (copy_fork.h), so the names and sizes of their segments show which has more.
+ * The texts add the time, which also advances while a master writes nothing.
  */
 #include "tools/snapshot/copy_run.h"
 
@@ -25,6 +26,15 @@ bool copy_run_has_less(const struct copy_sides *sides, const struct object *o)
     int order = strcmp(ours->name, theirs->name);
 
     return order < 0 || (order == 0 && ours->bytes < theirs->bytes);
+}
+
+bool copy_run_ends_earlier(const struct copy_sides *sides, const struct object *o)
+{
+    struct archive_run ours, theirs;
+
+    if (text_of(sides, sides->runs, o, &ours) && text_of(sides, sides->to, o, &theirs))
+        return ours.reached < theirs.reached;
+    return copy_run_has_less(sides, o);
 }
 
 bool copy_run_is_older(const struct copy_sides *sides, const struct object *o)

@@ -11,6 +11,9 @@
 /* Whether the source's segments end before those of the destination. This needs no texts. */
 bool copy_run_has_less(const struct copy_sides *sides, const struct object *o);
 
+/* Whether the source's run ends at an earlier position than the destination's, in whatever pieces they have it. */
+bool copy_run_ends_earlier(const struct copy_sides *sides, const struct object *o);
+
 /* Whether the source's version of this object may be older than the destination's text of the run. */
 bool copy_run_is_older(const struct copy_sides *sides, const struct object *o);
 

@@ -15,6 +15,7 @@
 #include "persistence/wal_reader.h"
 #include "tools/snapshot/destination.h"
 #include "tools/snapshot/file_writer.h"
+#include "tools/snapshot/seam.h"
 #include "tools/snapshot/way.h"
 
 #include <errno.h>
@@ -176,6 +177,8 @@ static enum err fill(struct placing *g)
     vfs_path(path, g->inside, "log");
     if (s->node != NULL)
         TRY(log_check(s->node, path));
+    if (s->node != NULL && s->until.wanted)
+        TRY(seam_check(s, path));
     if (s->until.wanted)
         TRY(way_write(s, path, g->p->slots));
     TRY(atomic_file_write(vfs_posix(), path, RESTORED_FILE, SLICE_LITERAL("The first start begins a new history.\n")));

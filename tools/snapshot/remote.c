@@ -11,6 +11,7 @@
  */
 #include "persistence/archive.h"
 #include "tools/snapshot/copy_check.h"
+#include "tools/snapshot/copy_fork.h"
 #include "tools/snapshot/copy_run.h"
 #include "tools/snapshot/parts.h"
 
@@ -63,7 +64,7 @@ static bool needs_copy(const struct copy_sides *sides, const struct object *o)
         return true;
     if (o->kind != KIND_RUN && o->kind != KIND_HISTORY && there->bytes == o->bytes)
         return false;
-    return !may_change(sides->from, o) || delete_others || !copy_run_is_older(sides, o);
+    return !may_change(sides->from, o) || !copy_run_is_older(sides, o) || (delete_others && copy_run_has_less(sides, o));
 }
 
 /* For the objects that have no checksum in their name. */
@@ -169,16 +170,26 @@ static void warn_of_gaps(const struct copy_sides *sides)
     }
 }
 
-/* Nothing of such a run is copied, because a folder with the segments of both sides cannot be read. */
-static void pass_over_recut_runs(struct remote *r, struct listing *from)
+/* A folder with the segments of both sides of a recut run cannot be read. With --delete, the source's run replaces the other one. */
+static bool report_conflict(const struct copy_sides *sides, const struct object *run)
 {
-    for (size_t i = 0; i < r->earlier.count && !delete_others; i++) {
+    if (delete_others && copy_run_ends_earlier(sides, run))
+        fprintf(stderr, "cairn-snapshot: the source lacks the end of %s, so it is not copied. Pull brings that end back\n", run->name);
+    else if (!delete_others && copy_run_is_recut(sides, run))
+        fprintf(stderr, "cairn-snapshot: the two sides have the log of %s in other pieces, so it is not copied. Its node has archived it "
+                        "again, or a segment is truncated. Delete that run on the side that verify finds damaged or older\n", run->name);
+    else
+        return false;
+    return true;
+}
+
+static void pass_over_conflicting_runs(struct remote *r, struct listing *from)
+{
+    for (size_t i = 0; i < r->earlier.count; i++) {
         struct object *o = &r->earlier.all[i];
 
-        if (o->kind != KIND_RUN || !copy_run_is_recut(&r->sides, o))
+        if (o->kind != KIND_RUN || !report_conflict(&r->sides, o))
             continue;
-        fprintf(stderr, "cairn-snapshot: the two sides have the log of %s in other pieces, so it is not copied. Its node has archived it "
-                        "again, or a segment is truncated. Delete that run on the side that verify finds damaged or older\n", o->name);
         listing_refuse_run(from, o);
         o->refused = true;
         r->conflicts++;
@@ -212,7 +223,8 @@ static enum err copy_all(struct remote *r, struct listing *from, const struct li
     TRY(mark_parse(repository_path(r->repository), repository_mark(r->repository), key_id));
     r->sides = (struct copy_sides){.from = from, .to = to, .runs = &r->earlier, .folder = r->repository};
     r->sides.opaque = key_id[0] != '\0' && repository_key(r->repository) == NULL;
-    pass_over_recut_runs(r, from);
+    TRY(copy_fork_check(&r->sides, &r->here, &r->there));
+    pass_over_conflicting_runs(r, from);
     for (size_t i = 0; i < from->count; i++)
         r->progress.total += needs_copy(&r->sides, &from->all[i]) ? from->all[i].bytes : 0;
     TRY(copy_part(r, from, to, false, copy));
@@ -378,8 +390,7 @@ static enum err push(struct remote *r)
     r->here = (struct listing){0};
     TRY(read_runs(r, &r->earlier, true));
     TRY(list_here(r));
-    if (!delete_others)
-        TRY(read_runs(r, &r->there, false));
+    TRY(read_runs(r, &r->there, false));
     TRY(copy_all(r, &r->here, &r->there, push_one));
     return delete_others ? delete_pruned(r) : OK;
 }
