@@ -306,6 +306,38 @@ bool catalog_archives(const struct catalog *c, size_t owner)
     return false;
 }
 
+/* By bisection, because every look at a segment in a bucket is a download. */
+enum err catalog_position_at(const struct catalog *c, const struct catalog_run *r, msec_t time_ms, lsn_t *out)
+{
+    char path[VFS_PATH_MAX];
+    struct segment_dir dir;
+    size_t low = 0, high;
+    enum err e = OK;
+
+    *out = r->first;
+    if (time_ms <= r->run.begun_ms)
+        return OK;
+    archive_path(&r->run, c->log_dir, path);
+    TRY(segment_dir_read(c->vfs, path, ARCHIVE_GENERATION, false, &dir));
+    for (high = dir.count > 0 ? dir.count - 1 : 0; low < high && e == OK;) {
+        size_t middle = low + (high - low) / 2;
+        struct segment segment;
+
+        e = segment_dir_open(&dir, middle, &segment);
+        if (e != OK)
+            break;
+        if (segment.sealed && segment.sealed_time_ms < time_ms)
+            low = middle + 1;
+        else
+            high = middle;
+        segment_close(&segment);
+    }
+    if (e == OK && low > 0)
+        *out = dir.first[low];
+    segment_dir_free(&dir);
+    return e;
+}
+
 enum err catalog_frames(const struct catalog *c, const struct catalog_run *r, lsn_t from,
                         bool (*visit)(void *context, const struct frame *f), void *context)
 {

@@ -91,6 +91,9 @@ bool catalog_continues(const struct catalog *c, size_t history, const struct cat
 /* The first node of a backup that the log of `history` continues; NULL: none, or the backup is damaged. */
 const struct manifest_node *catalog_base_in(const struct catalog *c, size_t history, const struct catalog_backup *b);
 
+/* Finds the beginning of the first segment of a run that may have a frame of that time or later. */
+enum err catalog_position_at(const struct catalog *c, const struct catalog_run *r, msec_t time_ms, lsn_t *out) WARN_UNUSED;
+
 /*
  * Calls `visit` for the frames of a run from a position on, until it returns false. ERR_CORRUPT: the run ends before its text says.
  */

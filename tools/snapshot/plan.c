@@ -14,8 +14,6 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-enum { WAIT_MS_MAX = 5 * 60 * 1000, LOOK_MS = 500 }; /* for the archive to reach a recent moment */
-
 struct planning {
     const struct plan_options *o;
     struct plan *plan;
@@ -427,6 +425,8 @@ static enum err choose(struct planning *p)
     e = moment_find(p);
     p->too_early = e == ERR_NOT_FOUND && sources_failure(p->finder) == SOURCES_NOT_YET;
     source_finder_free(p->finder);
+    if (e == OK && p->plan->until.before_flush && p->plan->backup->cluster)
+        recent_warn_of_flushes(p->c, p->owner, &p->plan->until);
     if (e != ERR_NOT_FOUND)
         return e;
     snprintf(text, sizeof text, "%s", err_text());
@@ -445,23 +445,18 @@ static enum err read_and_choose(const struct repository *r, struct planning *p)
 /* Running masters archive only every so often, so "now" is never there at once. */
 static enum err choose_patiently(const struct repository *r, const struct plan_options *o, struct plan *plan)
 {
-    msec_t last_ms = clock_ms(CLOCK_REALTIME) + WAIT_MS_MAX;
+    msec_t last_ms = clock_ms(CLOCK_REALTIME) + RECENT_WAIT_MS_MAX;
 
     for (bool first = true;; first = false) {
         struct planning p = {.o = o, .plan = plan};
         enum err e = read_and_choose(r, &p);
-        msec_t next_ms, now_ms = clock_ms(CLOCK_REALTIME);
 
         if (e != ERR_NOT_FOUND || !plan->until.may_wait || !p.too_early)
             return e;
-        next_ms = recent_next_round(p.c, p.owner, plan->until.time_ms);
-        if (next_ms == 0 || next_ms > last_ms || now_ms > last_ms)
+        if (!recent_wait(recent_next_round(p.c, p.owner, plan->until.time_ms), last_ms, first))
             return err_context(e, "that moment is not archived (--until latest restores everything that is archived)");
-        if (first)
-            fprintf(stderr, "waiting for the archive to reach that moment\n");
         plan_free(plan);
         *plan = (struct plan){.until = plan->until};
-        clock_nap_ms(next_ms > now_ms ? next_ms - now_ms + LOOK_MS : LOOK_MS);
     }
 }
 

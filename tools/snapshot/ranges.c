@@ -69,7 +69,35 @@ static void range_add(struct ranges *r, const struct range *next, const char *ga
     }
 }
 
-void ranges_find(const struct catalog *c, size_t owner, struct ranges *out)
+/* Adds an interval to the ranges, according to its first moment. b: the backup before it; NULL: none. */
+typedef void interval_add(struct source_finder *f, const struct catalog_backup *b, bool is_backup, struct range *next, struct ranges *out);
+
+static void add_restorable(struct source_finder *f, const struct catalog_backup *b, bool is_backup, struct range *next, struct ranges *out)
+{
+    const struct until u = {.wanted = true, .time_ms = next->from_ms, .position = UINT64_MAX};
+    struct sources sources = {.count = 0};
+    bool restorable;
+
+    if (b == NULL)
+        return;
+    restorable = is_backup || sources_find(f, b, &u, &sources) == OK;
+    next->failure = sources_failure(f);
+    range_add(out, next, restorable ? NULL : err_text());
+    sources_free(&sources);
+}
+
+static void add_archived(struct source_finder *f, const struct catalog_backup *b, bool is_backup, struct range *next, struct ranges *out)
+{
+    bool archived;
+
+    if (is_backup) /* a backup covers its own moment, but that says nothing about the log */
+        return;
+    archived = sources_check_archived(f, b, next->from_ms) == OK;
+    next->failure = sources_failure(f);
+    range_add(out, next, archived ? NULL : err_text());
+}
+
+static void intervals_add(const struct catalog *c, size_t owner, struct ranges *out, interval_add *add)
 {
     struct source_finder *finder = source_finder_new(c, owner);
     struct buf collected = {0};
@@ -80,20 +108,26 @@ void ranges_find(const struct catalog *c, size_t owner, struct ranges *out)
     moments = (const msec_t *)collected.data;
     for (size_t i = 0; i + 1 < collected.size / sizeof *moments && moments[i] <= c->owners[owner].seen_ms; i++) {
         const struct until u = {.wanted = true, .time_ms = moments[i], .position = UINT64_MAX};
-        const struct catalog_backup *b = moments[i] < moments[i + 1] ? plan_backup_before(c, owner, &u, 0) : NULL;
         struct range next = {.from_ms = moments[i], .to_ms = moments[i + 1] - 1};
-        struct sources sources = {.count = 0};
-        bool restorable;
+        const struct catalog_backup *b;
 
-        if (b == NULL)
+        if (next.from_ms > next.to_ms)
             continue;
-        restorable = (b->owner == owner && b->manifest.time_ms == u.time_ms) || sources_find(finder, b, &u, &sources) == OK;
-        next.failure = sources_failure(finder);
-        range_add(out, &next, restorable ? NULL : err_text());
-        sources_free(&sources);
+        b = plan_backup_before(c, owner, &u, 0);
+        add(finder, b, b != NULL && b->owner == owner && b->manifest.time_ms == u.time_ms, &next, out);
     }
     buf_free(&collected);
     source_finder_free(finder);
+}
+
+void ranges_find(const struct catalog *c, size_t owner, struct ranges *out)
+{
+    intervals_add(c, owner, out, add_restorable);
+}
+
+void ranges_find_archived(const struct catalog *c, size_t owner, struct ranges *out)
+{
+    intervals_add(c, owner, out, add_archived);
 }
 
 void ranges_free(struct ranges *r)

@@ -19,6 +19,10 @@ struct ranges {
 };
 
 void ranges_find(const struct catalog *c, size_t owner, struct ranges *out);
+
+/* The same for the question whether every master of a cluster has archived a time, whether or not a backup leads there. */
+void ranges_find_archived(const struct catalog *c, size_t owner, struct ranges *out);
+
 void ranges_free(struct ranges *r);
 
 #endif

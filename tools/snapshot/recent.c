@@ -10,16 +10,27 @@
 
 #include <stdio.h>
 
-enum { OVERDUE_MS = 15000, INTERVAL_S_OF_OLDER_VERSIONS = 60 };
+enum { OVERDUE_MS = 15000, INTERVAL_S_OF_OLDER_VERSIONS = 60, LOOK_MS = 500, FLUSHES_APART_MS_MAX = 60000 };
 
 /* ---- The entry ---- */
 
 struct lookup {
     struct moment_entry entry;
-    bool found;
+    bool found, flushes;
     msec_t time_ms;
     struct buf command; /* the first one of the frame */
 };
+
+static bool has_flush(const struct frame *f)
+{
+    for (uint32_t i = 0; i < f->effects; i++) {
+        struct journal_effect effect = frame_effect(f, i);
+
+        if (journal_kind_of(&effect) == JOURNAL_FLUSH)
+            return true;
+    }
+    return false;
+}
 
 static bool look_at(void *lookup, const struct frame *f)
 {
@@ -30,6 +41,7 @@ static bool look_at(void *lookup, const struct frame *f)
 
     l->found = f->head.start == l->entry.position && moment_entry_of(f->head.history, 0).history == l->entry.history;
     l->time_ms = f->head.time_ms;
+    l->flushes = has_flush(f);
     while (l->found && l->command.size == 0 && frame_walk_next(&walk, &effect))
         if (entry_matches(&any, &effect, walk.text))
             entry_format(walk.text, false, &l->command);
@@ -81,6 +93,7 @@ enum err recent_entry_find(const struct catalog *c, struct until *u, size_t *own
         printf("--before %s is the change at %s UTC: %s\n", moment_entry_format(l.entry, entry), progress_moment(l.time_ms, time),
                (const char *)l.command.data);
         u->time_ms = l.time_ms - 1;
+        u->before_flush = l.flushes;
     }
     buf_free(&l.command);
     return e;
@@ -92,6 +105,33 @@ bool recent_entry_is_in(const struct catalog *c, const struct catalog_backup *b,
         if (b->manifest.nodes[node].position > entry.position && recent_leads_through(c, b->histories[node], entry))
             return true;
     return false;
+}
+
+static bool warn_of_flush(void *until_ms, const struct frame *f)
+{
+    msec_t earlier_ms = *(msec_t *)until_ms + 1 - f->head.time_ms;
+    char entry[MOMENT_TEXT_MAX];
+
+    if (earlier_ms > 0 && earlier_ms <= FLUSHES_APART_MS_MAX && has_flush(f))
+        fprintf(stderr, "warning: another master was flushed %lld ms before that entry, so its keys are not restored. To get them, use "
+                        "--before %s\n", (long long)earlier_ms,
+                moment_entry_format(moment_entry_of(f->head.history, f->head.start), entry));
+    return earlier_ms > 0;
+}
+
+void recent_warn_of_flushes(const struct catalog *c, size_t owner, const struct until *u)
+{
+    msec_t until_ms = u->time_ms, since_ms = until_ms - FLUSHES_APART_MS_MAX;
+
+    for (const struct catalog_run *r = c->runs; r < c->runs + c->run_count; r++) {
+        lsn_t start;
+
+        if (c->histories[r->history].owner != owner || r->run.reached_ms < since_ms || r->run.begun_ms > until_ms ||
+            recent_leads_through(c, r->history, u->entry))
+            continue;
+        if (catalog_position_at(c, r, since_ms, &start) != OK || catalog_frames(c, r, start, warn_of_flush, &until_ms) != OK)
+            fprintf(stderr, "warning: cannot check whether another master was flushed before that entry: %s\n", err_text());
+    }
 }
 
 /* ---- The end of the log ---- */
@@ -111,4 +151,16 @@ msec_t recent_next_round(const struct catalog *c, size_t owner, msec_t time_ms)
             next_ms = due_ms;
     }
     return next_ms;
+}
+
+bool recent_wait(msec_t round_ms, msec_t deadline_ms, bool first)
+{
+    msec_t now_ms = clock_ms(CLOCK_REALTIME);
+
+    if (round_ms == 0 || round_ms > deadline_ms || now_ms > deadline_ms)
+        return false;
+    if (first)
+        fprintf(stderr, "waiting for the archive to reach that moment\n");
+    clock_nap_ms(round_ms > now_ms ? round_ms - now_ms + LOOK_MS : LOOK_MS);
+    return true;
 }

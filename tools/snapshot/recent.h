@@ -16,9 +16,19 @@ bool recent_leads_through(const struct catalog *c, size_t history, struct moment
 bool recent_entry_is_in(const struct catalog *c, const struct catalog_backup *b, struct moment_entry entry);
 
 /*
+ * Clients flush a cluster one master after the other, and a search may have found only the later flushes. This prints a warning for each
+ * flush of another master shortly before the entry.
+ */
+void recent_warn_of_flushes(const struct catalog *c, size_t owner, const struct until *u);
+
+/*
  * Returns the time at which the archive of this owner should get closer to `time_ms`; 0 if it is there already, or no master that lags
  * behind it still seems to be archiving.
  */
 msec_t recent_next_round(const struct catalog *c, size_t owner, msec_t time_ms);
+
+/* Sleeps until just after that round, and says so the first time. False: there is no such round before the deadline, in Unix time. */
+enum { RECENT_WAIT_MS_MAX = 5 * 60 * 1000 };
+bool recent_wait(msec_t round_ms, msec_t deadline_ms, bool first);
 
 #endif

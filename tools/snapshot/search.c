@@ -9,10 +9,12 @@
 #include "base/check.h"
 #include "base/clock.h"
 #include "persistence/wal_reader.h"
+#include "tools/snapshot/coverage.h"
 #include "tools/snapshot/entry.h"
 #include "tools/snapshot/lost_run.h"
 #include "tools/snapshot/moment.h"
 #include "tools/snapshot/owners.h"
+#include "tools/snapshot/recent.h"
 
 #include <errno.h>
 #include <inttypes.h>
@@ -48,7 +50,7 @@ struct search {
 
 static const char *commands, *key_pattern, *since_text, *until_text, *owner_name;
 static long database = -1, limit;
-static bool whole;
+static bool whole, waits;
 
 /* ---- Runs ---- */
 
@@ -59,36 +61,6 @@ static void unreadable(struct search *s, const struct catalog_run *r, enum err e
     archive_path(&r->run, s->catalog->log_dir, path);
     fprintf(stderr, "cairn-snapshot log: %s: %s\n", path, e == ERR_NOT_FOUND ? "segments of the archived log are missing" : err_text());
     s->unreadable++;
-}
-
-/* Finds the first segment that has a frame of since_ms or later, by bisection: every look at a segment in a bucket is a download. */
-static enum err start_find(const struct search *s, const struct catalog_run *r, const char *path, lsn_t *out)
-{
-    struct segment_dir dir;
-    size_t low = 0, high;
-    enum err e = OK;
-
-    *out = r->first;
-    if (s->since_ms <= r->run.begun_ms)
-        return OK;
-    TRY(segment_dir_read(s->catalog->vfs, path, ARCHIVE_GENERATION, false, &dir));
-    for (high = dir.count > 0 ? dir.count - 1 : 0; low < high && e == OK;) {
-        size_t middle = low + (high - low) / 2;
-        struct segment segment;
-
-        e = segment_dir_open(&dir, middle, &segment);
-        if (e != OK)
-            break;
-        if (segment.sealed && segment.sealed_time_ms < s->since_ms)
-            low = middle + 1;
-        else
-            high = middle;
-        segment_close(&segment);
-    }
-    if (e == OK && low > 0)
-        *out = dir.first[low];
-    segment_dir_free(&dir);
-    return e;
 }
 
 static bool is_wanted(const struct search *s, const struct catalog_run *r)
@@ -141,7 +113,7 @@ static enum err run_open(struct search *s, const struct catalog_run *r)
     enum err e;
 
     archive_path(&r->run, s->catalog->log_dir, path);
-    TRY(start_find(s, r, path, &start));
+    TRY(catalog_position_at(s->catalog, r, s->since_ms, &start));
     if (start >= r->run.reached)
         return OK;
     TRY(wal_reader_open_dir(s->catalog->vfs, path, start, &c.reader));
@@ -219,6 +191,8 @@ static void effect_print(struct search *s, const struct cursor *c, const struct 
 
     if (s->found++ == 0)
         printf("%-26s%-22s%-10s%-4s%s\n", "TIME", "ENTRY", "OWNER", "DB", "COMMAND");
+    if (has_enough(s))
+        s->until_ms = c->frame.head.time_ms;
     buf_clear(&s->line);
     entry_format(text, whole, &s->line);
     printf("%-25s %-21s %-9s %-3u ", moment_format(c->frame.head.time_ms, time),
@@ -245,47 +219,15 @@ static void frame_search(struct search *s, const struct cursor *c)
     }
 }
 
-/* The run after which the archive lacks a part of the log that leads to `r`; NULL: there is no such gap. */
-static const struct catalog_run *before_gap(const struct catalog *c, const struct catalog_run *r)
+static struct coverage coverage_of(const struct search *s)
 {
-    const struct catalog_run *last = NULL;
-
-    for (const struct catalog_run *earlier = c->runs; earlier < r; earlier++) {
-        lsn_t end;
-
-        if (c->histories[earlier->history].owner != c->histories[r->history].owner ||
-            !catalog_descends(c, r->history, earlier->history, &end))
-            continue;
-        if (earlier->run.reached >= r->run.begun && end >= r->run.begun)
-            return NULL;
-        last = earlier;
-    }
-    return last;
-}
-
-/* Says where in the searched time a change would not have been found. */
-static void coverage_print(const struct search *s)
-{
-    char from[MOMENT_TEXT_MAX], to[MOMENT_TEXT_MAX];
-    msec_t last_ms = 0;
-
-    for (const struct catalog_run *r = s->catalog->runs; r < s->catalog->runs + s->catalog->run_count; r++) {
-        const struct catalog_run *before = is_wanted(s, r) ? before_gap(s->catalog, r) : NULL;
-
-        if (before != NULL && before->run.reached_ms <= s->until_ms && r->run.begun_ms >= s->since_ms)
-            fprintf(stderr, "warning: the archive has a gap from %s to %s, so changes of that time may be missing\n",
-                    moment_format(before->run.reached_ms, from), moment_format(r->run.begun_ms, to));
-        if (is_wanted(s, r) && r->run.reached_ms > last_ms)
-            last_ms = r->run.reached_ms;
-    }
-    if (has_enough(s))
-        fprintf(stderr, "the search has stopped at --limit %ld\n", limit);
-    else if (last_ms > 0 && last_ms < s->until_ms)
-        fprintf(stderr, "the archive ends at %s\n", moment_format(last_ms, to));
+    return (struct coverage){.catalog = s->catalog, .owner = s->owner, .since_ms = s->since_ms, .until_ms = s->until_ms};
 }
 
 static enum err search_all(struct search *s)
 {
+    struct coverage searched;
+
     for (struct cursor *c; !has_enough(s) && s->output_error == 0 && (c = earliest(s)) != NULL;) {
         if (c->frame.head.time_ms > s->until_ms) {
             cursor_close(s, c);
@@ -308,8 +250,11 @@ static enum err search_all(struct search *s)
     TRY(lost_run_check(s->catalog, s->owner));
     if (s->found == 0)
         fprintf(stderr, "no entry matches. \"cairn-snapshot list\" shows which times are archived\n");
-    coverage_print(s);
-    return OK;
+    if (has_enough(s))
+        fprintf(stderr, "the search has stopped at --limit %ld\n", limit);
+    searched = coverage_of(s);
+    coverage_print(&searched);
+    return waits ? coverage_check(&searched) : OK;
 }
 
 /* ---- The command ---- */
@@ -333,10 +278,6 @@ static enum err search_catalog(struct search *s)
     struct buf effects = {0}, notes = {0};
     enum err e;
 
-    if (s->catalog->run_count == 0 && s->catalog->log_damage == NULL)
-        return err_set(ERR_NOT_FOUND, "the repository holds no archived log: set archive-repository on the nodes");
-    if (owner_name != NULL)
-        TRY(owners_find(s->catalog, owner_name, &s->owner));
     if (commands != NULL) {
         entry_filter_expand(commands, &effects, &notes);
         s->filter.commands = (const char *)effects.data;
@@ -358,6 +299,30 @@ static enum err search_catalog(struct search *s)
     return e;
 }
 
+/* With --wait, reads the catalog again until the running masters have archived the searched time. The caller frees it in any case. */
+static enum err catalog_await(const struct repository *r, struct search *s, struct catalog **catalog)
+{
+    msec_t now_ms = clock_ms(CLOCK_REALTIME);
+
+    if (waits && s->until_ms > now_ms)
+        s->until_ms = now_ms;
+    for (bool first = true;; first = false) {
+        struct coverage wanted;
+
+        TRY(catalog_read(r, catalog));
+        s->catalog = *catalog;
+        if (s->catalog->run_count == 0 && s->catalog->log_damage == NULL)
+            return err_set(ERR_NOT_FOUND, "the repository holds no archived log: set archive-repository on the nodes");
+        if (owner_name != NULL)
+            TRY(owners_find(s->catalog, owner_name, &s->owner));
+        wanted = coverage_of(s);
+        if (!waits || !recent_wait(coverage_next_round(&wanted), now_ms + RECENT_WAIT_MS_MAX, first))
+            return OK;
+        catalog_free(*catalog);
+        *catalog = NULL;
+    }
+}
+
 static enum err run(const char **words, size_t count)
 {
     struct search s = {.owner = CATALOG_NONE, .filter = {.keys = key_pattern, .db = database}, .until_ms = INT64_MAX};
@@ -371,8 +336,7 @@ static enum err run(const char **words, size_t count)
     if (s.since_ms > s.until_ms)
         return err_set(ERR_INVALID, "--since is later than --until");
     TRY(repository_open(words[0], REPOSITORY_READ, &r));
-    e = catalog_read(r, &catalog);
-    s.catalog = catalog;
+    e = catalog_await(r, &s, &catalog);
     if (e == OK)
         e = search_catalog(&s);
     catalog_free(catalog);
@@ -390,6 +354,7 @@ int part_log(int argc, char **argv)
         {"--until", "--to", OPTION_TEXT, &until_text, "TIME", "stop at this time"},
         OWNER_ROW(&owner_name),
         {"--limit", NULL, OPTION_NUMBER, &limit, "N", "stop after N lines"},
+        {"--wait", NULL, OPTION_FLAG, &waits, NULL, "wait until all masters have archived the searched time, and fail if only some have"},
         {"--full", NULL, OPTION_FLAG, &whole, NULL, "do not shorten long commands"},
         REPOSITORY_ROWS,
     };

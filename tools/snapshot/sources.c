@@ -261,3 +261,18 @@ enum err sources_find(struct source_finder *f, const struct catalog_backup *b, c
         sources_free(out);
     return e;
 }
+
+enum err sources_check_archived(struct source_finder *f, const struct catalog_backup *b, msec_t time_ms)
+{
+    static const struct catalog_backup none;
+    const struct slot_owners *owners;
+    struct sources sources;
+
+    if (b == NULL || b->partial)
+        return claims_at(f->claims, &none, time_ms, &owners, &f->failure);
+    if (sources_know_slots(f, b))
+        return claims_at(f->claims, b, time_ms, &owners, &f->failure);
+    TRY(sources_find(f, b, &(struct until){.wanted = true, .time_ms = time_ms, .position = UINT64_MAX}, &sources));
+    sources_free(&sources);
+    return OK;
+}

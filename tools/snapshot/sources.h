@@ -54,6 +54,9 @@ enum sources_failure sources_failure(const struct source_finder *f);
 enum err sources_find_node(struct source_finder *f, const struct catalog_backup *b, size_t node, const struct until *u,
                            struct sources *out) WARN_UNUSED;
 
+/* Whether the archive of every master of a cluster reaches a moment, with the errors of sources_find. b: NULL if there is no backup. */
+enum err sources_check_archived(struct source_finder *f, const struct catalog_backup *b, msec_t time_ms) WARN_UNUSED;
+
 /* Whether the archive says which node had which slot after this backup. Older versions did not record that. */
 bool sources_know_slots(const struct source_finder *f, const struct catalog_backup *b);
 

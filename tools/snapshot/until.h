@@ -18,6 +18,7 @@ struct until {
     bool may_wait;     /* the moment may be so recent that the archive has yet to reach it */
     /* --before ENTRY: the log that has the entry ends exactly before it, and all others at time_ms, which recent.h sets */
     bool before_entry;
+    bool before_flush; /* that entry empties a database */
     struct moment_entry entry;
 };
 
