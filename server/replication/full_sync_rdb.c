@@ -28,17 +28,19 @@
 #include "persistence/wal_reader.h"
 #include "server/client/clients.h"
 #include "server/conf/config.h"
+#include "server/node/commit_gate.h"
 #include "server/replication/full_sync_files.h"
 #include "server/replication/repl_priv.h"
 #include "server/script/library.h"
 
-enum { MARK_BYTES = 40, FILE_CHUNK = 256 << 10, GATHER_MS = 100 };
+enum { MARK_BYTES = 40, FILE_CHUNK = 256 << 10, GATHER_MS = 100, COMMIT_WAIT_MS = 5000 };
 
 struct copy {
     struct repl *repl;
     struct replica *group[REPL_COPY_GROUP_MAX];
     size_t count;
     bool by_eof, no_keys;
+    bool is_backup; /* as for redis-cli --rdb: no stream follows, so the file may hold only committed writes */
     enum rdb_dialect dialect;
     int file;      /* the spool of a copy with its length; -1 */
     char path[VFS_PATH_MAX];
@@ -264,6 +266,8 @@ static void copy(struct copy *c)
     struct repl *r = c->repl;
     struct set_view *view = NULL;
     int hold = wal_hold(r->wal, wal_tail(r->wal));
+    struct commit_gate *gate = node_commit_gate(r->node);
+    era_t era = commit_gate_era(gate);
     uint64_t random;
     struct rng rng;
     enum err e;
@@ -274,6 +278,8 @@ static void copy(struct copy *c)
     if (!node_is_replica(r->node))
         wal_select_again(r->wal);
     e = set_view_open(node_set(r->node), &view);
+    if (e == OK && c->is_backup)
+        e = commit_gate_await_copy(gate, (struct commit_ticket){era, set_view_lsn(view)}, clock_steady_ms() + COMMIT_WAIT_MS);
     if (e == OK)
         e = copy_run(c, view);
     set_view_close(view);
@@ -301,10 +307,12 @@ static void gather(struct copy *c)
 {
     for (struct replica *p = c->repl->replicas; p != NULL && c->count < REPL_COPY_GROUP_MAX; p = p->next) {
         if (p->gone || p->in_copy || p->state != REPLICA_WAITS || ship_takes(c->repl, p) ||
-            (c->count > 0 && (p->capa_eof != c->by_eof || p->no_keys != c->no_keys || dialect_for(c->repl, p) != c->dialect)))
+            (c->count > 0 && (p->capa_eof != c->by_eof || p->no_keys != c->no_keys || p->rdb_only != c->is_backup ||
+                              dialect_for(c->repl, p) != c->dialect)))
             continue;
         c->by_eof = p->capa_eof;
         c->no_keys = p->no_keys;
+        c->is_backup = p->rdb_only;
         c->dialect = dialect_for(c->repl, p);
         p->in_copy = true;
         c->group[c->count++] = p;
