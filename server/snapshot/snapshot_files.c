@@ -10,9 +10,12 @@
 #include "engine/set/set.h"
 #include "engine/store/damage.h"
 #include "engine/store/image.h"
+#include "persistence/atomic_file.h"
 #include "persistence/segment_dir.h"
 #include "persistence/wal.h"
 #include "persistence/wal_reader.h"
+#include "server/conf/config.h"
+#include "server/node/commit_gate.h"
 #include "server/node/node.h"
 #include "server/replication/repl.h"
 
@@ -185,6 +188,16 @@ static enum err write_history(struct log_copy *c, const struct history *of, lsn_
     return history_save(vfs_posix(), c->dir, &h);
 }
 
+/* The mode belongs to the shard, and may be on although this node's directive is not. */
+static enum err write_settings(struct node *n, const char *dir)
+{
+    char text[128];
+
+    snprintf(text, sizeof text, "sync-replication %s\nsync-min-copies %d\n", commit_gate_is_on(node_commit_gate(n)) ? "yes" : "no",
+             (int)config_int(node_config(n), "sync-min-copies"));
+    return atomic_file_write(vfs_posix(), dir, "settings", slice_str(text));
+}
+
 static enum err write_log(struct node *n, struct snapshot_files *f)
 {
     lsn_t from = f->floor > 0 ? f->floor - 1 : 0, first = 0;
@@ -203,7 +216,7 @@ static enum err write_log(struct node *n, struct snapshot_files *f)
     if (e == OK)
         e = write_history(&c, &h, first);
     segment_dir_free(&c.segments);
-    return e;
+    return e == OK ? write_settings(n, c.dir) : e;
 }
 
 /* ---- Listing ---- */

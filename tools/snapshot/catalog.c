@@ -11,7 +11,6 @@
 #include <inttypes.h>
 #include <search.h>
 #include <stdlib.h>
-#include <unistd.h>
 
 /* ---- The tree of histories ---- */
 
@@ -109,34 +108,14 @@ static void history_seen(struct catalog_history *h, msec_t first_ms, msec_t last
 
 /* ---- Backups ---- */
 
-static enum err history_decode(const struct repository *r, const char *id, struct slice bytes, struct history *out)
-{
-    struct buf plain = {0};
-    enum err e = repository_decrypt(r, id, bytes, &plain);
-
-    if (e == OK)
-        e = history_parse(buf_slice(&plain), out);
-    buf_free(&plain);
-    return e;
-}
-
 static enum err history_of_node(const struct repository *r, const struct manifest_node *n, struct history *out)
 {
-    const struct repository_file *f = NULL;
-    uint8_t bytes[HISTORY_FILE_BYTES_MAX];
-    ssize_t size;
-    int fd;
-    enum err e;
+    struct buf text = {0};
+    enum err e = repository_read_small(r, n, "log/" HISTORY_FILE, &text);
 
-    for (size_t i = 0; i < n->count; i++)
-        if (strcmp(n->files[i].path, "log/" HISTORY_FILE) == 0)
-            f = repository_find_listed(r, &n->files[i]);
-    if (f == NULL)
-        return err_set(ERR_CORRUPT, "the repository lacks the file log/" HISTORY_FILE " of %s", n->address);
-    TRY(repository_file_open(r, f, &fd));
-    size = read(fd, bytes, sizeof bytes);
-    e = size < 0 ? repository_failed(f->id) : history_decode(r, f->id, slice_of(bytes, (size_t)size), out);
-    close(fd);
+    if (e == OK)
+        e = history_parse(buf_slice(&text), out);
+    buf_free(&text);
     return e;
 }
 

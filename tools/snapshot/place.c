@@ -173,7 +173,8 @@ static enum err fill(struct placing *g)
         TRY(make_folder(g, path));
     }
     for (size_t i = 0; s->node != NULL && i < s->node->count; i++)
-        TRY(put_file(g, &s->node->files[i]));
+        if (strcmp(s->node->files[i].path, SETTINGS_PATH) != 0)
+            TRY(put_file(g, &s->node->files[i]));
     vfs_path(path, g->inside, "log");
     if (s->node != NULL)
         TRY(log_check(s->node, path));

@@ -4,6 +4,7 @@
 #include "tools/snapshot/repository_priv.h"
 
 #include "base/check.h"
+#include "base/hash.h"
 #include "persistence/atomic_file.h"
 #include "persistence/encrypted/encrypted_vfs.h"
 
@@ -16,7 +17,7 @@
 const char *repository_key_file;
 struct s3_options repository_s3;
 
-enum { FILE_NAME_BYTES = MANIFEST_ID_BYTES + 1 + 16 };
+enum { FILE_NAME_BYTES = MANIFEST_ID_BYTES + 1 + 16, SMALL_BYTES_MAX = 16 << 10 };
 
 bool repository_is_plain_folder(const struct repository *r)
 {
@@ -260,6 +261,30 @@ enum err repository_file_open(const struct repository *r, const struct repositor
     char name[REPOSITORY_NAME_MAX];
 
     return r->medium->read(r, repository_file_name(f, name), fd);
+}
+
+enum err repository_read_small(const struct repository *r, const struct manifest_node *n, const char *path, struct buf *out)
+{
+    const struct repository_file *f;
+    uint8_t bytes[SMALL_BYTES_MAX];
+    size_t i = 0;
+    ssize_t size;
+    int fd;
+    enum err e;
+
+    while (i < n->count && strcmp(n->files[i].path, path) != 0)
+        i++;
+    f = i < n->count ? repository_find_listed(r, &n->files[i]) : NULL;
+    if (f == NULL)
+        return err_set(i < n->count ? ERR_CORRUPT : ERR_NOT_FOUND, "the repository lacks the file %s of %s", path, n->address);
+    if ((e = repository_file_open(r, f, &fd)) != OK)
+        return e == ERR_NOT_FOUND ? ERR_CORRUPT : e;
+    if ((size = read(fd, bytes, sizeof bytes)) < 0)
+        e = repository_failed(f->id);
+    else if (hash_sum(slice_of(bytes, (size_t)size)) != f->sum)
+        e = err_set(ERR_CORRUPT, "the file %s of %s (%s) is damaged", path, n->address, f->id);
+    close(fd);
+    return e == OK ? repository_decrypt(r, f->id, slice_of(bytes, (size_t)size), out) : e;
 }
 
 enum err repository_draft_begin(struct repository *r, struct repository_draft *out)

@@ -78,6 +78,9 @@ void repository_file_path(const struct repository *r, const struct repository_fi
 /* For reading, from its beginning; the caller closes it. */
 enum err repository_file_open(const struct repository *r, const struct repository_file *f, int *fd) WARN_UNUSED;
 
+/* Appends a file of a node that has at most 16 KB, checked and decrypted. ERR_NOT_FOUND: the manifest does not list that path. */
+enum err repository_read_small(const struct repository *r, const struct manifest_node *n, const char *path, struct buf *out) WARN_UNUSED;
+
 /* "files/<2>/<id>.<sum>", below the repository, and back. */
 enum { REPOSITORY_NAME_MAX = 80 };
 const char *repository_file_name(const struct repository_file *f, char out[REPOSITORY_NAME_MAX]);

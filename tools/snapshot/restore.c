@@ -12,6 +12,31 @@ static bool key_replace, added_masters, abandoned_moves, into_empty;
 static uint64_t rate_max;
 static struct link_options asked;
 
+static enum err warn_if_asynchronous(void *context, struct link *master)
+{
+    struct answer info;
+    const char *state;
+
+    (void)context;
+    TRY(link_ask(master, &info, "INFO", "replication"));
+    state = answer_info(&info, "sync_state");
+    if (state[0] == '\0' || strncmp(state, "off", 3) == 0)
+        fprintf(stderr, "warning: the backup was taken with sync-replication yes, but %s replicates asynchronously\n",
+                link_address(master));
+    answer_free(&info);
+    return OK;
+}
+
+static void modes_compare(const struct sources *sources, struct target *to)
+{
+    bool synchronous = false;
+
+    for (size_t i = 0; i < sources->count; i++)
+        synchronous = synchronous || sources->all[i].settings.synchronous;
+    if (synchronous && target_each_master(to, NULL, warn_if_asynchronous) != OK)
+        fprintf(stderr, "warning: the backup was taken with sync-replication yes, and the target's mode is not known: %s\n", err_text());
+}
+
 static enum err restore_keys(const struct repository *r, const struct plan *plan)
 {
     struct progress progress = {.what = "restoring", .unit = "keys"};
@@ -42,6 +67,8 @@ static enum err restore_keys(const struct repository *r, const struct plan *plan
            progress_end(&progress), (unsigned long long)done.kept, done.kept > 0 ? " (--replace overwrites them)" : "");
     if (e == OK)
         e = functions_load(&functions, c.to, key_replace || into_empty);
+    if (e == OK && c.functions != NULL)
+        modes_compare(&plan->sources, c.to);
     functions_free(&functions);
     target_close(c.to);
     return e;
@@ -63,6 +90,15 @@ static enum err words_check(size_t count)
     return OK;
 }
 
+static enum err restore_plan(const struct repository *r, struct plan *plan, const char *dir)
+{
+    const struct restore_folders folders = {.repository = r, .plan = plan, .dir = dir, .node = (size_t)node_number,
+                                            .addresses = node_addresses, .replicas = (size_t)replicas, .rate_max = rate_max};
+
+    TRY(sources_read_settings(&plan->sources, r));
+    return key_pattern != NULL ? restore_keys(r, plan) : restore_folders(&folders);
+}
+
 static enum err run(const char **words, size_t count)
 {
     struct plan_options o = {.name = words[1], .owner = owner_name, .node = (size_t)node_number,
@@ -78,10 +114,7 @@ static enum err run(const char **words, size_t count)
     TRY(repository_open(words[0], REPOSITORY_READ, &r));
     e = plan_make(r, &o, &plan);
     if (e == OK) {
-        e = key_pattern != NULL ? restore_keys(r, &plan)
-                                : restore_folders(&(struct restore_folders){.repository = r, .plan = &plan, .dir = words[2],
-                                                                            .node = (size_t)node_number, .addresses = node_addresses,
-                                                                            .replicas = (size_t)replicas, .rate_max = rate_max});
+        e = restore_plan(r, &plan, count == 3 ? words[2] : NULL);
         plan_free(&plan);
     }
     repository_close(r);

@@ -40,6 +40,27 @@ void sources_free(struct sources *s)
     *s = (struct sources){.count = 0};
 }
 
+enum err sources_read_settings(struct sources *s, const struct repository *r)
+{
+    struct settings of_added = {.known = false};
+
+    for (size_t i = 0; i < s->count; i++) {
+        struct buf text = {0};
+        enum err e = s->all[i].node != NULL ? repository_read_small(r, s->all[i].node, SETTINGS_PATH, &text) : ERR_NOT_FOUND;
+
+        s->all[i].settings = settings_parse(buf_slice(&text));
+        buf_free(&text);
+        if (e != OK && e != ERR_NOT_FOUND)
+            return e;
+        if (s->all[i].settings.synchronous)
+            of_added = s->all[i].settings;
+    }
+    for (size_t i = 0; i < s->count; i++)
+        if (s->all[i].node == NULL)
+            s->all[i].settings = of_added;
+    return OK;
+}
+
 struct source_finder *source_finder_new(const struct catalog *c, size_t owner)
 {
     struct source_finder *f = malloc(sizeof *f);

@@ -6,11 +6,13 @@
 #define CAIRN_TOOLS_SNAPSHOT_SOURCES_H
 
 #include "tools/snapshot/catalog.h"
+#include "tools/snapshot/settings.h"
 #include "tools/snapshot/until.h"
 
 struct source {
     const struct manifest_node *node; /* NULL: it began empty after the backup, and its whole log is archived */
     uint64_t databases;
+    struct settings settings;         /* after sources_read_settings */
     struct until until;               /* zeroed: the backup as it is */
     const struct catalog *catalog;    /* with until */
     size_t history;                   /* with until */
@@ -30,6 +32,9 @@ struct sources {
 /* Adds a source with the node's own slots. It is valid until the next one is added. node: NULL for none. */
 struct source *sources_add(struct sources *s, const struct manifest *m, const struct manifest_node *node);
 void sources_free(struct sources *s); /* leaves it empty */
+
+/* A master that is in no backup counts as synchronous if any other one was. */
+enum err sources_read_settings(struct sources *s, const struct repository *r) WARN_UNUSED;
 
 /* Why a moment cannot be restored. */
 enum sources_failure {

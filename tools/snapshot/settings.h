@@ -1,0 +1,24 @@
+/*
+ * settings.h - the directives that a node had at the time of a backup, as far as its guarantees depend on them.
+ *
+ * They are a file of the backup, which is not restored. Backups of earlier versions lack it. Unknown lines are ignored.
+ *
+ *   sync-replication yes|no
+ *   sync-min-copies <number>
+ */
+#ifndef CAIRN_TOOLS_SNAPSHOT_SETTINGS_H
+#define CAIRN_TOOLS_SNAPSHOT_SETTINGS_H
+
+#include "base/slice.h"
+
+#define SETTINGS_PATH "log/settings"
+
+/* Zeroed: the backup does not record them. */
+struct settings {
+    bool known, synchronous;
+    uint64_t min_copies;
+};
+
+struct settings settings_parse(struct slice text);
+
+#endif
