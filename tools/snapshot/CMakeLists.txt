@@ -6,7 +6,7 @@ add_executable(cairn-snapshot cairn_snapshot.c options.c link.c link_url.c answe
     backup.c nodes.c identity.c pause.c replicas.c fetch.c report.c
     catalog.c owners.c peers.c moment.c until.c recent.c plan.c sources.c claims.c way.c ranges.c
     list.c search.c coverage.c entry.c look.c file_check.c inner_sums.c drill.c prune.c pruned.c archived.c lost_run.c
-    restore.c restore_folders.c layout.c place.c settings.c
+    restore.c restore_folders.c layout.c place.c settings.c steps.c rejoin.c
     convert.c helper.c keys.c slots.c functions.c target.c)
 target_link_libraries(cairn-snapshot PRIVATE cairn_persistence cairn_persistence_encrypted cairn_persistence_s3 cairn_engine_store
     cairn_flags PkgConfig::OPENSSL)

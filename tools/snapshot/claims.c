@@ -10,6 +10,7 @@
 #include "tools/snapshot/claims.h"
 
 #include "base/check.h"
+#include "persistence/restored.h"
 #include "tools/snapshot/progress.h"
 
 #include <stdlib.h>
@@ -29,6 +30,7 @@ struct claim {
     uint64_t epoch;
     uint8_t state;
     bool inherited; /* the run began with it, so it may be outdated whatever since_ms says */
+    bool restored;  /* its history began with a restore */
     bool unsure; /* the state changed at an unknown time around the moment */
 };
 
@@ -87,11 +89,13 @@ static bool reaches(const struct claims *c, msec_t until_ms)
     return until_ms >= c->time_ms;
 }
 
-/* As after CLUSTER ADDSLOTS for a lost master, which raises no epoch. */
+/* As after CLUSTER ADDSLOTS for a lost master, or the restore of its shard. Neither raises an epoch. */
 static bool succeeds(const struct claims *c, const struct claim *later, const struct claim *ended)
 {
+    bool is_deliberate = !later->inherited || later->restored;
+
     return !reaches(c, ended->until_ms) && later->since_ms > ended->until_ms && later->history != ended->history &&
-           (c->time_ms == INT64_MAX ? !later->inherited : reaches(c, later->until_ms));
+           (c->time_ms == INT64_MAX ? is_deliberate : reaches(c, later->until_ms));
 }
 
 static bool beats(const struct claims *c, const struct claim *a, const struct claim *b)
@@ -136,11 +140,11 @@ static void importer_add(struct claims *c, unsigned slot, size_t history)
 static void run_claims(struct claims *c, const struct catalog_run *r, const struct cursor *at)
 {
     const struct archive_changes *changes = &r->notes.changes;
-    bool alive = reaches(c, r->run.reached_ms) || c->time_ms == INT64_MAX;
+    bool alive = reaches(c, r->run.reached_ms) || c->time_ms == INT64_MAX, restored = restored_is_marked(r->run.replid);
 
     for (unsigned slot = 0; slot < SLOTS; slot++) {
         const struct archive_change *last = at->last[slot] > 0 ? &changes->all[at->last[slot] - 1] : NULL;
-        struct claim claim = {.run = r, .history = r->history, .until_ms = r->run.reached_ms};
+        struct claim claim = {.run = r, .history = r->history, .until_ms = r->run.reached_ms, .restored = restored};
 
         if (last == NULL || last->state == ARCHIVE_SLOT_NONE)
             continue;

@@ -9,6 +9,7 @@
 #include "base/rng.h"
 
 #include <netdb.h>
+#include <stdio.h>
 #include <stdlib.h>
 #include <sys/random.h>
 
@@ -141,6 +142,14 @@ void layout_free(struct layout *l)
     l->nodes = NULL;
 }
 
+void layout_folder(const struct layout *l, size_t node, const char *parent, char out[VFS_PATH_MAX])
+{
+    char name[INET6_ADDRSTRLEN + 16];
+
+    snprintf(name, sizeof name, "%s-%d", l->nodes[node].ip, l->nodes[node].port);
+    vfs_path(out, parent, name);
+}
+
 /* ---- nodes.conf ---- */
 
 /* Writes `first` before the first range and `separator` before the others. */
@@ -165,11 +174,12 @@ void layout_nodes_conf(const struct layout *l, size_t node, struct buf *out)
     check(masters > 0);
     for (size_t i = 0; i < l->count; i++) {
         const struct layout_node *n = &l->nodes[i];
+        size_t epoch = n->ip[0] != '\0' ? i % masters + 1 : 0; /* a lone node must not take slots from the cluster that it meets */
 
         if (i != node && n->ip[0] == '\0')
             continue;
         buf_append_format(out, "%s %s:%d@%d %s%s %s 0 0 %zu connected", n->id, n->ip, n->port, n->bus_port, i == node ? "myself," : "",
-                          i < masters ? "master" : "slave", i < masters ? "-" : l->nodes[i % masters].id, i % masters + 1);
+                          i < masters ? "master" : "slave", i < masters ? "-" : l->nodes[i % masters].id, epoch);
         if (i < masters)
             ranges_format(l->masters->all[i].slots, true, " ", " ", out);
         buf_append_str(out, "\n");

@@ -30,6 +30,9 @@ struct layout_options {
 enum err layout_make(const struct sources *masters, const struct layout_options *o, struct layout *out) WARN_UNUSED;
 void layout_free(struct layout *l);
 
+/* The folder of a node among those of a whole cluster. */
+void layout_folder(const struct layout *l, size_t node, const char *parent, char out[VFS_PATH_MAX]);
+
 void layout_nodes_conf(const struct layout *l, size_t node, struct buf *out);
 
 /* The options of cairn-server that put the node at its address, with a space before each. */

@@ -42,8 +42,7 @@ static bool has_flag(const char *flags, const char *flag)
     return false;
 }
 
-/* "host:port@bus,name". A node that does not know its own address is where it was asked. */
-static bool address_parse(const char *text, const struct link_options *asked, struct cluster_master *out)
+bool nodes_address_parse(const char *text, const struct link_options *asked, struct cluster_master *out)
 {
     const char *at = strchr(text, '@'), *colon = at;
 
@@ -78,7 +77,7 @@ static enum err node_take(const struct line *line, const struct choice *c, struc
         return err_set(ERR_INVALID, "node %s has failed and owns the slots %.80s: a backup would miss them", line->fields[1], line->slots);
     m->masters = realloc(m->masters, (m->count + 1) * sizeof *m->masters);
     check(m->masters != NULL);
-    if (m->count == MANIFEST_NODES_MAX || !address_parse(line->fields[1], c->asked, &m->masters[m->count]))
+    if (m->count == MANIFEST_NODES_MAX || !nodes_address_parse(line->fields[1], c->asked, &m->masters[m->count]))
         return err_set(ERR_PROTOCOL, "CLUSTER NODES contains an invalid address: %.100s", line->fields[1]);
     snprintf(m->masters[m->count].id, sizeof m->masters->id, "%s", line->fields[0]);
     m->masters[m->count++].has_slots = has_slots;

@@ -30,6 +30,9 @@ struct nodes_row {
 /* Calls `visit` for each node that this one knows, until that returns an error. */
 enum err nodes_each(struct link *l, void *context, enum err (*visit)(void *context, const struct nodes_row *row)) WARN_UNUSED;
 
+/* "host:port@bus,name". A node that does not know its own address is where it was asked. */
+bool nodes_address_parse(const char *text, const struct link_options *asked, struct cluster_master *out);
+
 /* Is the node one of a cluster? */
 enum err nodes_in_cluster(struct link *l, bool *out) WARN_UNUSED;
 

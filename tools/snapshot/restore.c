@@ -8,7 +8,7 @@
 
 static long node_number, replicas;
 static const char *node_addresses, *key_pattern, *server_program, *until_text, *before_text, *owner_name;
-static bool key_replace, added_masters, abandoned_moves, into_empty;
+static bool key_replace, added_masters, abandoned_moves, into_empty, rejoins;
 static uint64_t rate_max;
 static struct link_options asked;
 
@@ -85,6 +85,8 @@ static enum err words_check(size_t count)
                        into_empty ? "--into-empty" : "--keys");
     if (key_pattern == NULL && count < 3)
         return err_set(ERR_INVALID, "specify a directory, or restore into a running node with --into-empty or --keys");
+    if (rejoins && (key_pattern != NULL || node_addresses != NULL))
+        return err_set(ERR_INVALID, "--rejoin makes the data directory of one master: leave out --keys, --into-empty and --nodes");
     if (added_masters && key_pattern == NULL)
         return err_set(ERR_INVALID, "--added-masters needs --keys: restore with --keys '*' into an empty cluster");
     return OK;
@@ -92,11 +94,23 @@ static enum err words_check(size_t count)
 
 static enum err restore_plan(const struct repository *r, struct plan *plan, const char *dir)
 {
-    const struct restore_folders folders = {.repository = r, .plan = plan, .dir = dir, .node = (size_t)node_number,
-                                            .addresses = node_addresses, .replicas = (size_t)replicas, .rate_max = rate_max};
+    struct restore_folders folders = {.repository = r, .plan = plan, .dir = dir, .node = (size_t)node_number, .addresses = node_addresses,
+                                      .replicas = (size_t)replicas, .rate_max = rate_max};
+    struct rejoin rejoin;
+    enum err e;
 
     TRY(sources_read_settings(&plan->sources, r));
-    return key_pattern != NULL ? restore_keys(r, plan) : restore_folders(&folders);
+    if (key_pattern != NULL)
+        return restore_keys(r, plan);
+    if (!rejoins)
+        return restore_folders(&folders);
+    e = rejoin_plan(&asked, &plan->sources, folders.node, &rejoin);
+    folders.node = rejoin.source + 1;
+    folders.rejoin = &rejoin;
+    if (e == OK)
+        e = restore_folders(&folders);
+    rejoin_fini(&rejoin);
+    return e;
 }
 
 static enum err run(const char **words, size_t count)
@@ -110,7 +124,7 @@ static enum err run(const char **words, size_t count)
     TRY(words_check(count));
     TRY(until_merge(&until_text, before_text));
     o.until = until_text;
-    o.target = key_pattern != NULL ? &asked : NULL;
+    o.target = key_pattern != NULL || rejoins ? &asked : NULL;
     TRY(repository_open(words[0], REPOSITORY_READ, &r));
     e = plan_make(r, &o, &plan);
     if (e == OK) {
@@ -128,6 +142,7 @@ int part_restore(int argc, char **argv)
                                                                 "IP:PORT[@CLUSTER-PORT],..."},
         {"--replicas", NULL, OPTION_NUMBER, &replicas, "N", "the number of replicas for each master in --nodes (default: 0)"},
         {"--node", NULL, OPTION_NUMBER, &node_number, "N", "restore only this node of a cluster, as numbered by \"show\""},
+        {"--rejoin", NULL, OPTION_FLAG, &rejoins, NULL, "restore the shard that the running cluster at --host and --port has lost"},
         OWNER_ROW(&owner_name),
         REPOSITORY_ROWS,
         {"--until", NULL, OPTION_TEXT, &until_text, "TIME", "apply the archived log up to this point: '2026-12-31 23:59:59' (UTC), "

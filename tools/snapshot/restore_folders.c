@@ -10,6 +10,7 @@
 #include "tools/snapshot/destination.h"
 #include "tools/snapshot/layout.h"
 #include "tools/snapshot/place.h"
+#include "tools/snapshot/steps.h"
 
 #include <errno.h>
 #include <stdio.h>
@@ -57,21 +58,6 @@ static enum err node_place(struct restoring *r, size_t node, const char *dir)
     return e;
 }
 
-static void start_print(const struct restoring *r, size_t node, const char *dir)
-{
-    const struct sources *masters = &r->f->plan->sources;
-    uint64_t databases = masters->all[node % masters->count].databases;
-    struct buf line = {0};
-
-    buf_append_format(&line, "cairn-server --dir %s", dir);
-    if (r->layout.count > 0)
-        layout_server_options(&r->layout, node, &line);
-    if (databases != 16)
-        buf_append_format(&line, " --databases %llu", (unsigned long long)databases);
-    printf("%.*s\n", (int)line.size, (const char *)line.data);
-    buf_free(&line);
-}
-
 static void figures_print(struct restoring *r)
 {
     char size[PROGRESS_TEXT_MAX], rate[PROGRESS_TEXT_MAX];
@@ -98,22 +84,11 @@ static enum err one_restore(struct restoring *r, size_t node)
     printf("%s: node %zu (%s) ", plan->backup->name, node + 1,
            node >= plan->sources.count ? "a replica" : s->node != NULL ? s->node->address : "added after the backup");
     figures_print(r);
-    printf("start it with: ");
-    start_print(r, node, r->f->dir);
-    if (r->layout.count > 1 && r->f->addresses == NULL)
-        printf("then let the restored nodes meet: redis-cli -p PORT CLUSTER MEET HOST PORT-OF-ANOTHER\n");
+    steps_print_node(r->f, &r->layout, node);
     return OK;
 }
 
 /* ---- A whole cluster ---- */
-
-static void node_folder(const struct restoring *r, size_t node, const char *parent, char out[VFS_PATH_MAX])
-{
-    char name[INET6_ADDRSTRLEN + 16];
-
-    snprintf(name, sizeof name, "%s-%d", r->layout.nodes[node].ip, r->layout.nodes[node].port);
-    vfs_path(out, parent, name);
-}
 
 static enum err all_fill(struct restoring *r, const char *inside)
 {
@@ -123,14 +98,14 @@ static enum err all_fill(struct restoring *r, const char *inside)
     if (stat(r->f->dir, &owner) != 0 || mkdir(inside, 0755) != 0)
         return repository_failed(inside);
     for (size_t i = 0; i < r->layout.count; i++) {
-        node_folder(r, i, inside, from);
+        layout_folder(&r->layout, i, inside, from);
         if (mkdir(from, 0755) != 0 || (geteuid() == 0 && chown(from, owner.st_uid, owner.st_gid) != 0))
             return repository_failed(from);
         TRY(node_place(r, i, from));
     }
     for (size_t i = 0; i < r->layout.count; i++) {
-        node_folder(r, i, inside, from);
-        node_folder(r, i, r->f->dir, to);
+        layout_folder(&r->layout, i, inside, from);
+        layout_folder(&r->layout, i, r->f->dir, to);
         if (rename(from, to) != 0)
             return repository_failed(to);
     }
@@ -140,7 +115,7 @@ static enum err all_fill(struct restoring *r, const char *inside)
 static enum err all_restore(struct restoring *r)
 {
     const struct sources *masters = &r->f->plan->sources;
-    char inside[VFS_PATH_MAX], path[VFS_PATH_MAX];
+    char inside[VFS_PATH_MAX];
     enum err e;
 
     if (strlen(r->f->dir) >= VFS_PATH_MAX - 512)
@@ -157,11 +132,7 @@ static enum err all_restore(struct restoring *r)
     (void)progress_end(&r->progress);
     printf("%s: %zu masters and %zu replicas ", r->f->plan->backup->name, masters->count, r->layout.count - masters->count);
     figures_print(r);
-    printf("start each on the machine that its folder is named after:\n");
-    for (size_t i = 0; i < r->layout.count; i++) {
-        node_folder(r, i, r->f->dir, path);
-        start_print(r, i, path);
-    }
+    steps_print_cluster(r->f, &r->layout);
     return OK;
 }
 

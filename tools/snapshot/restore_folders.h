@@ -5,6 +5,7 @@
 #define CAIRN_TOOLS_SNAPSHOT_RESTORE_FOLDERS_H
 
 #include "tools/snapshot/plan.h"
+#include "tools/snapshot/rejoin.h"
 
 struct restore_folders {
     const struct repository *repository;
@@ -14,6 +15,7 @@ struct restore_folders {
     const char *addresses; /* as in layout.h */
     size_t replicas;
     uint64_t rate_max;
+    const struct rejoin *rejoin; /* what the running cluster has said; NULL: it was not asked */
 };
 
 /* Prints how each node is started. After a failure none of the folders holds data. */
