@@ -103,8 +103,13 @@ static void ids_make(struct layout *l, const struct layout_options *o)
     struct rng rng;
     uint64_t seed;
 
-    if (o->seed != NULL && o->addresses != NULL) {
-        buf_append_format(&text, "%s %s", o->seed, o->addresses);
+    if (o->addresses != NULL) {
+        buf_append_str(&text, o->seed);
+        for (const struct layout_node *n = l->nodes; n < l->nodes + l->count; n++) { /* however the addresses were spelled */
+            buf_append_format(&text, "%c%s:%d", n == l->nodes ? ' ' : ',', n->ip, n->port);
+            if (n->bus_port != n->port + BUS_PORT_OFFSET)
+                buf_append_format(&text, "@%d", n->bus_port);
+        }
         seed = hash_sum(buf_slice(&text));
         buf_free(&text);
     } else {
@@ -127,8 +132,8 @@ enum err layout_make(const struct sources *masters, const struct layout_options 
     l.count = masters->count * (o->replicas + 1);
     l.nodes = calloc(l.count, sizeof *l.nodes);
     check(l.nodes != NULL);
-    ids_make(&l, o);
     e = o->addresses != NULL ? addresses_parse(&l, o) : OK;
+    ids_make(&l, o);
     if (e != OK)
         layout_free(&l);
     else

@@ -24,7 +24,7 @@ struct layout {
 struct layout_options {
     const char *addresses; /* "IP:PORT[@BUS-PORT],..."; NULL: not known, so no node knows another */
     size_t replicas;       /* for each master */
-    const char *seed;      /* the ids depend only on this text and the addresses; NULL: they are random */
+    const char *seed;      /* the ids depend only on this text and the addresses; without addresses they are random */
 };
 
 enum err layout_make(const struct sources *masters, const struct layout_options *o, struct layout *out) WARN_UNUSED;

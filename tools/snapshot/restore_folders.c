@@ -13,10 +13,13 @@
 #include "tools/snapshot/steps.h"
 
 #include <errno.h>
+#include <libgen.h>
 #include <stdio.h>
 #include <unistd.h>
 
 #define UNFINISHED "restore.unfinished"
+
+enum { NODES_CONF_BYTES_MAX = 16 << 20 };
 
 struct restoring {
     const struct restore_folders *f;
@@ -73,11 +76,37 @@ static void total_add(struct restoring *r, const struct source *s)
         r->progress.total += s->node->files[i].bytes;
 }
 
+/* If the folders of the other nodes are beside this one, they must know its id. Otherwise they would form two clusters. */
+static enum err neighbours_check(const struct restoring *r, size_t node)
+{
+    char copy[VFS_PATH_MAX - 512], path[VFS_PATH_MAX];
+    const char *parent;
+
+    if (snprintf(copy, sizeof copy, "%s", r->f->dir) >= (int)sizeof copy)
+        return err_set(ERR_INVALID, "the path is too long");
+    parent = dirname(copy);
+    for (size_t i = 0; i < r->layout.count; i++) {
+        struct buf conf = {0};
+        bool is_stranger;
+
+        layout_folder(&r->layout, i, parent, path);
+        is_stranger = i != node && atomic_file_read(vfs_posix(), path, "nodes.conf", NODES_CONF_BYTES_MAX, &conf) == OK &&
+                      !slice_contains(buf_slice(&conf), r->layout.nodes[node].id);
+        buf_free(&conf);
+        if (is_stranger)
+            return err_set(ERR_INVALID, "%s was restored from another backup, with other --nodes or by an earlier version, so the two "
+                                        "nodes would not form one cluster: use the same backup and addresses, or restore all nodes", path);
+    }
+    return OK;
+}
+
 static enum err one_restore(struct restoring *r, size_t node)
 {
     const struct plan *plan = r->f->plan;
     const struct source *s = &plan->sources.all[node % plan->sources.count];
 
+    if (r->f->addresses != NULL)
+        TRY(neighbours_check(r, node));
     total_add(r, s);
     TRY(node_place(r, node, r->f->dir));
     (void)progress_end(&r->progress);
@@ -138,12 +167,11 @@ static enum err all_restore(struct restoring *r)
 
 /* ---- Which ---- */
 
-/* Commands that restore the nodes one by one must arrive at the same ids. */
+/* Every command for the same backup and addresses arrives at the same ids, whether it restores all nodes or one. */
 static enum err cluster_lay_out(struct restoring *r)
 {
     const struct restore_folders *f = r->f;
-    const struct layout_options o = {.addresses = f->addresses, .replicas = f->replicas,
-                                     .seed = f->node > 0 ? f->plan->backup->name : NULL};
+    const struct layout_options o = {.addresses = f->addresses, .replicas = f->replicas, .seed = f->plan->backup->name};
 
     for (size_t i = 0; i < f->plan->sources.count; i++)
         if (f->plan->sources.all[i].importing)
