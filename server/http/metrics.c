@@ -107,6 +107,7 @@ const struct metric metrics_own[] = {
     C("slots_dropped", "slots_dropped", 1, "Slots whose keys were deleted after a migration to another node."),
     C("slots_dropped_keys", "slots_dropped_keys", 1, "Keys deleted after their slots were migrated to another node."),
     /* Backups */
+    G("archive_enabled", "archive_enabled", 1, "1 if archive-repository is set."),
     G("archive_lag_seconds", "archive_lag_seconds", 1, "Time by which the log archive lags behind, or -1 if this node does not archive."),
     G("archive_lag_bytes", "archive_lag_bytes", 1, "Amount of log that has not been archived yet."),
     C("archive_gaps", "archive_gaps", 1, "Gaps in the log archive."),

@@ -8,11 +8,15 @@ from harness.runner import equal, test
 from harness.server import temporary_folder
 
 
+def labelled(name: str) -> str:
+    """A series belongs to the default node unless it names its instance."""
+    return name if "instance=" in name else (name.replace("}", ",") if "{" in name else name + "{") + 'cluster="main",instance="node"}'
+
+
 def expect(alert: str, series: dict[str, str], firing: dict[int, bool]) -> None:
     """`series` has one node's values in promtool's notation, one for each minute. `firing` says whether the alert fires at some minutes."""
     needs_prometheus()
-    inputs = [{"series": (name.replace("}", ",") if "{" in name else name + "{") + 'cluster="main",instance="node"}', "values": values}
-              for name, values in series.items()]
+    inputs = [{"series": labelled(name), "values": values} for name, values in series.items()]
     checks = [{"expr": f'count(ALERTS{{alertname="{alert}",alertstate="firing"}}) or vector(0)', "eval_time": f"{minute}m",
                "exp_samples": [{"labels": "{}", "value": int(fires)}]} for minute, fires in firing.items()]
     path = os.path.join(temporary_folder(), "test.yml")
@@ -38,3 +42,12 @@ def _() -> None:
            {19: False, 30: True})
     expect("CairnSyncStillStarting", {**master, 'cairn_sync_state{state="starting"}': "1x20 0x20"}, {3: False, 10: True, 30: False})
     expect("CairnShardStalled", {'cairn_node_info{role="slave"}': "1x40", 'cairn_sync_state{state="stalled"}': "1x40"}, {10: False})
+
+
+@test("alerts fire for a node without an archive in a cluster that has or had one, and for a gap in the archive")
+def _() -> None:
+    for cluster, fires in (("main", True), ("another", False)):
+        series = {"cairn_archive_enabled": "0x20 1x20", f'cairn_archive_enabled{{cluster="{cluster}",instance="old"}}': "1x40"}
+        expect("CairnArchiveMissing", series, {2: False, 10: fires, 25: False})
+    expect("CairnArchiveMissing", {"cairn_archive_enabled": "1x20 0x20"}, {10: False, 30: True})
+    expect("CairnArchiveGap", {"cairn_archive_gaps_total": "0x20 1x90"}, {19: False, 23: True, 100: False})

@@ -121,6 +121,23 @@ groups:
           summary: "The log of {{ $labels.instance }} has not been archived for {{ $value | humanizeDuration }}"
           runbook: docs/monitoring.md#cairnarchivelate
 
+      # Replicas count too, because they may become masters. The rule looks back a day, so that it also fires when a restart of all
+      # nodes has undone a CONFIG SET.
+      - alert: CairnArchiveMissing
+        expr: cairn_archive_enabled == 0 and on (cluster) max_over_time(cairn_archive_enabled[1d]) == 1
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} has no archive-repository: as a master it ends point-in-time recovery for {{ $labels.cluster }}"
+          runbook: docs/monitoring.md#cairnarchivemissing
+
+      - alert: CairnArchiveGap
+        expr: increase(cairn_archive_gaps_total[1h]) > 0
+        labels: {severity: warning}
+        annotations:
+          summary: "The archive of {{ $labels.instance }} has a gap: later moments cannot be restored until the next backup"
+          runbook: docs/monitoring.md#cairnarchivegap
+
       - alert: CairnMasterWithoutReplica
         expr: >
           cairn_replicas_connected == 0

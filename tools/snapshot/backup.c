@@ -328,6 +328,31 @@ static void report(struct backup *b, double seconds)
         printf("writes were paused for %.1f ms\n", (double)b->paused_us / 1000);
 }
 
+static enum err archives(struct link *master, bool *out)
+{
+    struct answer info;
+
+    TRY(link_ask(master, &info, "INFO", "archive"));
+    *out = answer_info(&info, "archive_enabled")[0] == '1';
+    answer_free(&info);
+    return OK;
+}
+
+static enum err warn_of_missing_archives(const struct backup *b)
+{
+    bool any = false, own;
+
+    for (size_t i = 0; i < b->count && b->count > 1 && !any; i++)
+        TRY(archives(b->masters[i], &any));
+    for (size_t i = 0; i < b->count && any; i++) {
+        TRY(archives(b->masters[i], &own));
+        if (!own)
+            fprintf(stderr, "cairn-snapshot backup: warning: %s has no archive-repository, unlike other masters, so the cluster has no "
+                            "point-in-time recovery\n", link_address(b->masters[i]));
+    }
+    return OK;
+}
+
 static enum err run(const char **words, size_t count)
 {
     struct backup b = {.count = 0};
@@ -338,6 +363,8 @@ static enum err run(const char **words, size_t count)
     (void)setpriority(PRIO_PROCESS, 0, NICE); /* it may run beside a node */
     TRY(repository_open(words[0], REPOSITORY_ADD, &b.fetch.repository));
     e = connect_all(&b);
+    if (e == OK)
+        e = warn_of_missing_archives(&b);
     if (e == OK)
         e = take(&b);
     if (e == OK) {
