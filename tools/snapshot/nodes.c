@@ -80,6 +80,7 @@ static enum err node_take(const struct line *line, const struct choice *c, struc
     if (m->count == MANIFEST_NODES_MAX || !nodes_address_parse(line->fields[1], c->asked, &m->masters[m->count]))
         return err_set(ERR_PROTOCOL, "CLUSTER NODES contains an invalid address: %.100s", line->fields[1]);
     snprintf(m->masters[m->count].id, sizeof m->masters->id, "%s", line->fields[0]);
+    m->masters[m->count].first_slot = has_slots ? (unsigned)strtoul(line->slots, NULL, 10) : SLOTS;
     m->masters[m->count++].has_slots = has_slots;
     return OK;
 }
@@ -116,9 +117,19 @@ static enum err nodes_choose(struct link *l, const struct choice *c, struct clus
     return e;
 }
 
+static int by_first_slot(const void *a, const void *b)
+{
+    const struct cluster_master *left = a, *right = b;
+
+    return (left->first_slot > right->first_slot) - (left->first_slot < right->first_slot);
+}
+
 enum err nodes_masters(struct link *l, const struct link_options *asked, struct cluster_masters *out)
 {
-    return nodes_choose(l, &(struct choice){.asked = asked}, out);
+    TRY(nodes_choose(l, &(struct choice){.asked = asked}, out));
+    if (out->count > 1)
+        qsort(out->masters, out->count, sizeof *out->masters, by_first_slot);
+    return OK;
 }
 
 enum err nodes_all_masters(struct link *l, const struct link_options *asked, struct cluster_masters *out)

@@ -11,6 +11,7 @@ struct cluster_master {
     char host[MANIFEST_ADDRESS_MAX], port[8];
     char id[MANIFEST_NODE_ID_BYTES + 1];
     bool has_slots;
+    unsigned first_slot;
 };
 
 struct cluster_masters {
@@ -36,7 +37,7 @@ bool nodes_address_parse(const char *text, const struct link_options *asked, str
 /* Is the node one of a cluster? */
 enum err nodes_in_cluster(struct link *l, bool *out) WARN_UNUSED;
 
-/* ERR_INVALID: no cluster; or slots belong to a node that has failed. */
+/* In the order of their slots, whichever node is asked. ERR_INVALID: no cluster; or slots belong to a node that has failed. */
 enum err nodes_masters(struct link *l, const struct link_options *asked, struct cluster_masters *out) WARN_UNUSED;
 /* Also those without slots, unless they have failed. */
 enum err nodes_all_masters(struct link *l, const struct link_options *asked, struct cluster_masters *out) WARN_UNUSED;
