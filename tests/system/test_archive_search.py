@@ -8,6 +8,7 @@ from typing import NamedTuple
 
 from harness.clock import Clock
 from harness.cluster import Cluster, wait_for_replicas
+from harness.in_sync import ask
 from harness.replicas import follow, wait_caught_up
 from harness.runner import equal, test, true
 from harness.s3_mock import Mock
@@ -254,3 +255,37 @@ def _() -> None:
     true("no longer in the archive" not in repository.run("log"), "the whole log is there")
     os.unlink(min(glob.glob(f"{repository.path}/log/{history}*/*.log")))
     true("no longer in the archive" in repository.run("log"), "its beginning is gone")
+
+
+@test("log says which time a master has not archived and can wait for it, and --before warns of that master's earlier flush")
+def _() -> None:
+    need_tool()
+    repository = Repository()
+    with Cluster(3) as cluster:
+        slow, others = cluster.nodes[0], cluster.nodes[1:]
+        for node in cluster.nodes:
+            ask(node, "SET", cluster.tags_of(node)[0], 1)
+        repository.backup(slow)
+        for node in others:
+            ask(node, "CONFIG", "SET", "archive-interval", 1, "archive-repository", repository.path)
+        archived(*others)
+        true("no log of the master of slot 0" in (text := repository.run("log")), text)
+        ask(slow, "CONFIG", "SET", "archive-interval", 3600, "archive-repository", repository.path)
+        wait_until(lambda: "is archived until" in repository.run("log"), 60, "its first round")
+        for node in cluster.nodes:
+            ask(node, "FLUSHALL")
+            archived(others[0])
+        archived(others[1])
+        found = search(repository, "--command=FLUSHALL")
+        equal(len(found), 2)
+        for option, status in (("--full", 0), ("--limit=1", 0), ("--wait", 1)):
+            text = repository.run("log", "--command=FLUSHALL", option, status=status)
+            true("search is incomplete" in text and re.findall(r"archive ends at (\S+)", text)[0] < found[0].time, text)
+        ask(slow, "CONFIG", "SET", "archive-interval", 1)
+        archived(slow)
+        ask(slow, "SET", "{b}recent", 1)
+        equal(commands(repository, "--wait", "--command=SET")[-1], "SET {b}recent 1")
+        first = search(repository, "--command=FLUSHALL")[0]
+        for line, keys in ((found[0], 2), (first, 3)):
+            text = repository.run("restore", f"--before={line.entry}", "--keys=t*", "--replace", f"--port={slow.port}", "latest")
+            equal((f"use --before {first.entry}" in text, f" {keys} keys restored" in text), (keys == 2, True), text)

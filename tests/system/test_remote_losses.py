@@ -2,9 +2,12 @@
 import contextlib
 import glob
 import os
+import pathlib
 import shutil
 from typing import Iterator
 
+from harness.clock import Clock
+from harness.disk import own_disk
 from harness.runner import equal, test, true
 from harness.s3_mock import Mock
 from harness.server import Server
@@ -62,23 +65,33 @@ def _() -> None:
             folder.run("verify")
 
 
-@test("push --delete follows a prune of backups, of the first segments and of a whole run")
+@test("push --delete follows a prune of backups, of the first segments and of a whole run, but not their loss")
 def _() -> None:
-    with Mock() as mock, Server() as node:
-        for folder, place in pushed(mock):
+    encrypted = Encrypted()
+    for folder, key_file in ((Repository(), ""), (encrypted, encrypted.key)):
+        with Mock() as mock, Clock() as clock:
             def check_push() -> None:
                 true(" 0 deleted" not in folder.run("push", "--delete", place), "something is deleted")
                 equal([name for name in mock.objects if not os.path.exists(f"{folder.path}/{name.split('/', 1)[1]}")], [])
 
-            for _round in range(2):
-                fill(node, 1)
+            clock.set(-7200)                              # prune keeps the log of the hour before a backup
+            folder.environment, place = dict(mock.environment), mock.repository().path
+            with Server(env=clock.env, **archiving(folder), archive_key_file=key_file) as node:
                 folder.backup(node)
+                for _round in range(3):
+                    must(node, "INCR", "rounds")
+                    node.restart()
+                clock.set(0)
+                folder.backup(node)
+                node.stop()
             folder.run("push", place)
-            folder.run("prune", "--keep-last=1")
-            check_push()
             os.unlink(segments(folder)[0])
+            true("prune has no record" in folder.run("push", "--delete", place, status=1), "the older backup needs that segment")
+            folder.run("pull", place, first=True)
+            folder.run("prune", "--keep-last=1")
+            equal(len(segments(folder)), 1)
             check_push()
-            shutil.rmtree(folder.path + "/log")
+            folder.run("prune", "--all", f"--owner={node.address}")
             check_push()
 
 
@@ -143,29 +156,46 @@ def _() -> None:
             true("the source lacks" in folder.run("push", "--delete", bucket.path, status=1) and mock.objects == wanted, "it is kept")
 
 
-@test("push --delete tells a lost manifest from pruned ones, and deletes it once prune has removed its files and a newer backup exists")
+@test("push --delete keeps a lost backup after prune has removed its files, and trusts no damaged record")
 def _() -> None:
-    encrypted = Encrypted()
-    for folder, key in ((Repository(), []), (encrypted, [f"--key-file={encrypted.key}"])):
-        with Mock() as mock, Server() as node, Server() as other:
-            folder.environment, place = dict(mock.environment), mock.repository().path
-            for server in (node, node, node, other):
-                fill(server, 1)
-                folder.backup(server)
-            folder.run("push", place)
-            folder.run("prune", "--keep-last=2")
-            wanted, lost = dict(mock.objects), folder.names()[-2]
-            os.unlink(f"{folder.path}/snapshots/{lost}")
-            for reason in ("has the files of that backup", "no newer backup"):
-                text = folder.run("push", "--delete", *key, place, status=1)
-                true(f"lacks snapshots/{lost}" in text and reason in text, text)
+    for folder in (Repository(), Encrypted()):
+        with Mock() as mock, Server() as node:
+            def check_kept(name: str) -> None:
+                true(f"lacks snapshots/{name}" in (text := folder.run("push", "--delete", place, status=1)), text)
                 true(mock.objects == wanted, "nothing was deleted")
-                folder.run("prune", "--keep-last=2")
+
+            folder.environment, place = dict(mock.environment), mock.repository().path
+            for _round in range(4):
+                must(node, "INCR", "rounds")
+                folder.backup(node)
+            folder.run("push", place)
+            wanted, names = dict(mock.objects), folder.names()
+            folder.run("prune", "--keep-last=1", "--dry-run")
+            os.unlink(f"{folder.path}/snapshots/{names[1]}")
+            folder.run("prune", "--keep-last=2")
+            check_kept(names[1])
+            record = pathlib.Path(folder.path, "pruned")
+            record.write_text(record.read_text().replace("sum ", f"snapshots/{names[1]}\nsum "))
+            check_kept(names[0])
+            folder.run("push", "--delete", "--assume-pruned", place)
+            equal([os.path.basename(name) for name in mock.objects if "/snapshots/" in name], names[2:])
+
+
+@test("prune on a full disk frees space, and records what it has deleted")
+def _() -> None:
+    with Mock() as mock, Server() as node, own_disk(16) as disk:
+        folder, bucket = folder_and_bucket(mock)
+        folder.path = disk + "/backups"
+        for _round in range(2):
+            fill(node, 1)
             folder.backup(node)
-            folder.run("push", "--delete", *key, place)
-            folder.run("prune", "--all", f"--owner={node.address}")
-            folder.run("push", "--delete", *key, place)
-            equal([os.path.basename(name) for name in mock.objects if "/snapshots/" in name], folder.names())
+        folder.run("push", bucket.path)
+        with contextlib.suppress(OSError), open(disk + "/filler", "wb", buffering=0) as filler:
+            while True:
+                filler.write(bytes(1024))
+        folder.run("prune", "--keep-last=1")
+        folder.run("push", "--delete", bucket.path)
+        equal(len(bucket.names()), 1)
 
 
 @test("push --delete without the key keeps the newest backup if its manifest is lost, although another one was pruned")

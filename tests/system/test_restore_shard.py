@@ -1,0 +1,127 @@
+"""Single shards and single folders of a cluster are restored by the steps that the tool prints."""
+import shlex
+import shutil
+
+from harness import dump
+from harness.cluster import Cluster, cli
+from harness.in_sync import ask, wait_field, wait_in_sync
+from harness.runner import equal, test, true
+from harness.server import Server, free_port, temporary_folder, wait_until
+from harness.snapshots import Repository, archived, archiving, need_tool
+from test_restore_cluster import KEYS, content, everywhere, restored_content
+
+
+def printed_commands(text: str) -> list[list[str]]:
+    return [shlex.split(line) for line in text.splitlines() if line.startswith("    ")]
+
+
+def server_of(words: list[str], **options: object) -> Server:
+    """The server that a printed command starts, with the test's settings in place of the configuration file."""
+    arguments = words[words.index("/etc/cairn/node.conf") + 1:]
+    return Server(folder=arguments[1], arguments=arguments, cluster=True, **options)
+
+
+def follow_steps(cluster: Cluster, text: str, **options: object) -> Server:
+    seed, port = cluster.nodes[0], free_port()
+    blanks = {"NEW-HOST": "127.0.0.1", "NEW-PORT": port, "HOST:PORT": seed.address, "IP:PORT": seed.address, "IP": "127.0.0.1",
+              "PORT": seed.port, "CLUSTER-PORT": seed.port + 10000}
+    for words in printed_commands(text):
+        if words[0] == "runuser":
+            cluster.nodes.append(server_of(words, port=port, **options).start())
+        if "check" in words:
+            cluster.wait_ok()
+        if words[0] == "redis-cli":
+            cli(*[blanks.get(word, word) for word in words[1:]])
+    return cluster.nodes[-1]
+
+
+def lose(cluster: Cluster, node: Server) -> None:
+    name = cluster.id_of(node)
+    node.kill()
+    cluster.nodes.remove(node)
+    wait_until(lambda: cluster.table(cluster.nodes[0])[name]["flags"] & {"fail", "fail?"}, 30, "the loss is noticed")
+
+
+def add_replica(cluster: Cluster, master: Server, **options: object) -> Server:
+    replica = cluster.add_server(**options)
+    ask(replica, "CLUSTER", "MEET", "127.0.0.1", master.port)
+    cluster.wait_ok()
+    equal(ask(replica, "CLUSTER", "REPLICATE", cluster.id_of(master)), "OK")
+    wait_field(replica, "master_link_status", "up")
+    return replica
+
+
+@test("a lost synchronous shard with the greatest epoch returns by the printed steps, and the cluster's archive goes on", seconds=240)
+def _() -> None:
+    need_tool()
+    repository = Repository()
+    with Cluster(3, sync_replication="yes", **archiving(repository)) as cluster:
+        lost = cluster.nodes[1]
+        ask(lost, "CLUSTER", "BUMPEPOCH")
+        for node in cluster.nodes:
+            wait_in_sync(node)
+        repository.backup(lost)
+        everywhere(cluster.nodes, [("SET", key, "archived") for key in KEYS])
+        archived(*cluster.nodes)
+        wanted = content(cluster.nodes)
+        lose(cluster, lost)
+        text = repository.run("restore", "--node=2", "--until=all", "latest", temporary_folder())
+        restored = follow_steps(cluster, text, **archiving(repository))
+        wait_in_sync(restored, add_replica(cluster, restored))
+        equal(dump.differences(wanted, content(cluster.nodes)), [])
+        everywhere(cluster.nodes, [("SET", key, "later") for key in KEYS])
+        archived(*cluster.nodes[:3])
+        for until in ("latest", "all"):
+            equal(dump.differences(content(cluster.nodes), restored_content(repository, f"--until={until}")), [], until)
+
+
+@test("restore --rejoin finds a lost shard after a failover, leaves out its moved slots, and refuses while it has a node", seconds=240)
+def _() -> None:
+    need_tool()
+    repository = Repository()
+    with Cluster(3) as cluster:
+        seed, old = cluster.nodes[0], cluster.nodes[2]
+        words = ["restore", "--rejoin", f"--port={seed.port}", "latest", temporary_folder()]
+        everywhere(cluster.nodes, [("SET", key, "backed up") for key in KEYS])
+        repository.backup(seed)
+        true("has a working master" in repository.run(*words, status=1), "nothing is lost")
+        equal(ask(old, "CLUSTER", "MIGRATESLOTS", "SLOTSRANGE", 15384, 16383, "NODE", cluster.id_of(seed)), "OK")
+        wait_until(lambda: cluster.agree() and cluster.owner(16383) is seed, 60, "the slots have moved")
+        everywhere([seed], [("SET", key, "later") for key in KEYS])
+        new = add_replica(cluster, old)
+        wait_until(lambda: ask(new, "CLUSTER", "FAILOVER", "TAKEOVER") == "OK", 30, "the failover")
+        wait_until(lambda: cluster.agree() and cluster.table(seed)[cluster.id_of(old)]["master"] == cluster.id_of(new), 60, "the new roles")
+        ask(old, "CONFIG", "SET", "cluster-replica-no-failover", "yes")
+        wanted = content(cluster.nodes)
+        lose(cluster, new)
+        true("of the lost master is running" in repository.run(*words, status=1), "the replica may take over")
+        lose(cluster, old)
+        true("1000 slots of node 3" in (text := repository.run(*words)), text)
+        follow_steps(cluster, text)
+        equal(len(cluster.table(seed)), 3)
+        equal(dump.differences(wanted, content(cluster.nodes)), [])
+        repository.backup(seed)
+
+
+@test("a folder that is restored again belongs to the same cluster, or is refused")
+def _() -> None:
+    need_tool()
+    repository, parent, ports = Repository(), temporary_folder() + "/it's here", [free_port() for _ in range(3)]
+    with Cluster(3) as cluster:
+        everywhere(cluster.nodes, [("SET", key, key) for key in KEYS])
+        wanted = content(cluster.nodes)
+        repository.backup(cluster.nodes[0])
+        ask(cluster.nodes[0], "CONFIG", "SET", "archive-repository", repository.path)
+        equal(repository.backup(cluster.nodes[0]).count("has no archive-repository"), 2)
+    first, second = repository.names()
+    steps = printed_commands(repository.run("restore", "--nodes=" + ",".join(f"127.0.0.1:{port}" for port in ports), first, parent))
+    again = Cluster(0, create=False)
+    again.nodes = [server_of(words, port=port) for words, port in zip(steps[1::2], ports)]
+    equal(steps[::2], [["chown", "-R", "cairn:cairn", node.folder] for node in again.nodes])
+    shutil.rmtree(folder := again.nodes[1].folder)
+    respelled = "--nodes=" + ",".join(f"localhost:{port}@{port + 10000}" for port in ports)
+    true("would not form one cluster" in repository.run("restore", respelled, "--node=2", second, folder, status=1), "another backup")
+    repository.run("restore", respelled, "--node=2", first, folder)
+    with again:
+        again.wait_ok()
+        equal(dump.differences(wanted, content(again.nodes)), [])
