@@ -61,6 +61,7 @@ enum err modules_load(struct config *c, char **words, size_t count)
 
         if (directive == NULL || i + 1 == count)
             return err_set(ERR_INVALID, "the module's arguments must be INITIAL_SIZE, ERROR_RATE or CF_MAX_EXPANSIONS, each with a value");
+        c->values[config_index(directive)].is_module_argument = true;
         if (!config_is_set(c, directive)) /* as in Redis, the directive wins wherever it stands */
             TRY(config_apply(c, slice_str(directive), &words[i + 1], 1));
     }

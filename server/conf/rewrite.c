@@ -174,7 +174,7 @@ static bool needs_line(struct config *c, size_t option, bool has_include)
         return false;
     if (option == config_index("dir")) /* the next start may have another working directory */
         return true;
-    if (has_include && atomic_load(&c->values[option].changed))
+    if ((has_include || c->values[option].is_module_argument) && atomic_load(&c->values[option].changed))
         return true;
     return atomic_load(&c->values[option].set) && !config_is_default(c, option);
 }
