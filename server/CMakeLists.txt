@@ -51,7 +51,7 @@ string(REPLACE ";" "," rooms "${rooms}")
 set(CAIRN_ROOMS "$<LINK_GROUP:RESCAN,${rooms}>" CACHE INTERNAL "all rooms, for whoever links a whole server")
 
 # The composition, without main: also for tests that need a whole node.
-add_library(cairn_server_whole STATIC start_settings.c live_settings.c space.c node_open.c node_run.c node_stop.c ports.c memory_split.c memory_watch.c files.c ${CMAKE_BINARY_DIR}/generated/server/tables.c)
+add_library(cairn_server_whole STATIC start_settings.c start_check.c live_settings.c space.c node_open.c node_run.c node_stop.c ports.c memory_split.c memory_watch.c files.c ${CMAKE_BINARY_DIR}/generated/server/tables.c)
 target_link_libraries(cairn_server_whole PUBLIC cairn_flags ${CAIRN_ROOMS})
 
 add_executable(cairn_server main.c supervise.c allocator.c pin_code.c)

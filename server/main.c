@@ -19,6 +19,7 @@
 #include "server/lifecycle.h"
 #include "server/node/node_priv.h"
 #include "server/pin_code.h"
+#include "server/start_check.h"
 #include "server/start_settings.h"
 #include "server/supervise.h"
 
@@ -202,6 +203,19 @@ static int serve(struct options *o)
     return is_whole ? 0 : 1;
 }
 
+static int check_settings(struct config *config)
+{
+    struct options o;
+    enum err e;
+
+    config_report(config);
+    options_from(&o, config);
+    if ((e = share_files(&o)) != OK || (e = start_check(&o)) != OK)
+        fprintf(stderr, "cairn-server: a start would fail: %s\n", err_text());
+    options_fini(&o);
+    return e == OK ? 0 : 1;
+}
+
 int main(int argc, char **argv)
 {
     struct config *config;
@@ -231,9 +245,9 @@ int main(int argc, char **argv)
         return 1;
     }
     if (only_check) {
-        config_report(config);
+        code = check_settings(config);
         config_free(config);
-        return 0;
+        return code;
     }
     options_log(config);
     options_from(&o, config);

@@ -183,7 +183,7 @@ enum err acl_load(struct acl *a, struct session *caller, struct buf *why)
 {
     struct users now = {0};
 
-    TRY(acl_file_read(a, acl_channels_default(a), &now, why));
+    TRY(acl_file_read(a->file, acl_channels_default(a), &now, why));
     TRY(default_add(a, &now));
     pthread_mutex_lock(&a->lock);
     for (size_t i = 0; i < a->users.count; i++) {
@@ -488,23 +488,41 @@ static void warn_of_requirepass(const struct acl *a)
     buf_free(&password);
 }
 
+static enum err users_of_settings(struct config *c, struct users *out)
+{
+    bool all_channels = config_int(c, "acl-pubsub-default") == PUBSUB_ALL_CHANNELS;
+    struct buf why = {0}, text = {0};
+    const char *file = config_string(c, "aclfile", &text);
+    enum err e = acl_settings_read(c, all_channels, out);
+
+    if (e == OK && file[0] != '\0' && out->count > 0)
+        e = err_set(ERR_INVALID, "users are defined both in the configuration and in an aclfile: use only one of the two");
+    if (e == OK && file[0] != '\0' && acl_file_read(file, all_channels, out, &why) != OK)
+        e = err_set(ERR_INVALID, "%.*s", (int)why.size, (const char *)why.data);
+    buf_free(&why);
+    buf_free(&text);
+    return e;
+}
+
+enum err acl_check_settings(struct config *c)
+{
+    struct users users = {0};
+    enum err e = users_of_settings(c, &users);
+
+    users_free(&users);
+    return e;
+}
+
 static enum err users_open(struct acl *a)
 {
-    struct buf why = {0}, file = {0};
-    enum err e = OK;
+    struct buf file = {0};
 
     if (node_config(a->node) != NULL) {
         if (config_string(node_config(a->node), "aclfile", &file)[0] != '\0')
             a->file = strdup((const char *)file.data);
         buf_free(&file);
-        e = acl_settings_read(a, acl_channels_default(a), &a->users);
-        if (e == OK && a->file != NULL && a->users.count > 0)
-            e = err_set(ERR_INVALID, "users are defined both in the configuration and in an aclfile: use only one of the two");
-        if (e == OK && a->file != NULL && acl_file_read(a, acl_channels_default(a), &a->users, &why) != OK)
-            e = err_set(ERR_INVALID, "%.*s", (int)why.size, (const char *)why.data);
-        buf_free(&why);
+        TRY(users_of_settings(node_config(a->node), &a->users));
     }
-    TRY(e);
     TRY(default_add(a, &a->users));
     if (node_config(a->node) != NULL)
         warn_of_requirepass(a);

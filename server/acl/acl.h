@@ -13,6 +13,7 @@
 
 struct acl;
 struct acl_user;
+struct config;
 struct node;
 struct session;
 struct denials;
@@ -24,6 +25,8 @@ enum { ACL_NAME_BYTES_MAX = 1024, ACL_USERS_MAX = 100000, ACL_FILE_BYTES_MAX = 6
  * authentication, figures for INFO. ERR_INVALID with a text: the settings or the file have a mistake; the server must not start.
  */
 enum err acl_open(struct node *n, struct acl **out) WARN_UNUSED;
+/* Reads the users in the same way, with the same errors, and keeps nothing. */
+enum err acl_check_settings(struct config *c) WARN_UNUSED;
 void acl_free(struct acl *a); /* no session is left; accepts NULL */
 
 /* ---- Changing ---- */

@@ -159,15 +159,15 @@ enum err acl_file_parse(const char *name, struct slice bytes, bool all_channels,
     return ERR_INVALID;
 }
 
-enum err acl_file_read(const struct acl *a, bool all_channels, struct users *out, struct buf *why)
+enum err acl_file_read(const char *file, bool all_channels, struct users *out, struct buf *why)
 {
     struct buf bytes = {0};
-    enum err e = user_file_read(a->file, ACL_FILE_BYTES_MAX, &bytes);
+    enum err e = user_file_read(file, ACL_FILE_BYTES_MAX, &bytes);
 
     if (e == OK) {
-        e = acl_file_parse(a->file, buf_slice(&bytes), all_channels, out, why);
+        e = acl_file_parse(file, buf_slice(&bytes), all_channels, out, why);
     } else {
-        buf_append_format(why, "Error loading ACLs, opening file '%s': %s", a->file,
+        buf_append_format(why, "Error loading ACLs, opening file '%s': %s", file,
                           e == ERR_NOT_FOUND ? "No such file or directory" : e == ERR_TOO_BIG ? "it has more than 64 MB" : err_text());
         e = ERR_INVALID;
     }
@@ -246,10 +246,10 @@ static enum err settings_parse(struct slice lines, bool all_channels, struct use
     return e;
 }
 
-enum err acl_settings_read(struct acl *a, bool all_channels, struct users *out)
+enum err acl_settings_read(struct config *c, bool all_channels, struct users *out)
 {
     struct buf text = {0};
-    enum err e = settings_parse(slice_str(config_string(node_config(a->node), "user", &text)), all_channels, out);
+    enum err e = settings_parse(slice_str(config_string(c, "user", &text)), all_channels, out);
 
     buf_free(&text);
     return e;

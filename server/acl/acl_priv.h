@@ -58,10 +58,10 @@ enum err acl_name_check(struct slice name) WARN_UNUSED;
 /* The users of such a file's text. ERR_INVALID: why has all that is wrong, with the file's name and the lines. */
 enum err acl_file_parse(const char *name, struct slice text, bool all_channels, struct users *out, struct buf *why) WARN_UNUSED;
 /* What the file says now. */
-enum err acl_file_read(const struct acl *a, bool all_channels, struct users *out, struct buf *why) WARN_UNUSED;
+enum err acl_file_read(const char *file, bool all_channels, struct users *out, struct buf *why) WARN_UNUSED;
 
 /* The users' own settings: the lines of `user`. */
-enum err acl_settings_read(struct acl *a, bool all_channels, struct users *out) WARN_UNUSED;
+enum err acl_settings_read(struct config *c, bool all_channels, struct users *out) WARN_UNUSED;
 /*
  * Lines for CONFIG REWRITE, without the users of included files. standard: the default user's rules without a line. ERR_INVALID: an
  * included user has been changed or deleted. The lines are complete even then.

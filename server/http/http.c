@@ -372,7 +372,7 @@ static enum err start(struct http *h, int fd)
 }
 
 /* metrics-port alone is enough to ask for it. */
-static int wanted_port(struct config *c)
+int http_port(struct config *c)
 {
     bool wanted = config_is_set(c, "metrics-enabled") ? config_bool(c, "metrics-enabled") : config_is_set(c, "metrics-port");
 
@@ -382,7 +382,7 @@ static int wanted_port(struct config *c)
 enum err http_open(struct node *n, struct workers *workers, struct http **out)
 {
     struct config *c = node_config(n);
-    int port = c != NULL ? wanted_port(c) : 0, fd = -1;
+    int port = c != NULL ? http_port(c) : 0, fd = -1;
     struct buf address = {0};
     struct http *h;
     enum err e;

@@ -8,9 +8,13 @@
 
 #include "base/err.h"
 
+struct config;
 struct http;
 struct node;
 struct workers;
+
+/* The port that the settings ask for, or 0. */
+int http_port(struct config *c);
 
 /* Listens as the metrics- settings say; *out is NULL if they ask for no port. ERR_IO, ERR_INVALID with a text. */
 enum err http_open(struct node *n, struct workers *workers, struct http **out) WARN_UNUSED;

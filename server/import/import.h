@@ -16,6 +16,7 @@
 
 #include "base/err.h"
 
+struct config;
 struct import;
 struct node;
 
@@ -23,6 +24,9 @@ struct node;
 
 /* Before the log and the store are opened. *out NULL: there is nothing to import. */
 enum err import_prepare(struct node *n, struct import **out) WARN_UNUSED;
+
+/* Whether a start in that folder would find the files that the directive `import` names. Their contents are not checked. */
+enum err import_check_settings(struct config *c, const char *dir) WARN_UNUSED;
 
 /* The RDB part: after replay (of an empty log), before set_start. Accepts NULL, as the others do. */
 enum err import_base(struct import *i, struct node *n) WARN_UNUSED;

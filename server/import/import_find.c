@@ -18,6 +18,7 @@
 #include "persistence/atomic_file.h"
 #include "persistence/vfs.h"
 #include "server/conf/config.h"
+#include "server/import/import.h"
 #include "server/import/import_priv.h"
 #include "server/node/node_priv.h"
 
@@ -316,4 +317,21 @@ enum err import_find(struct import *i, struct node *n)
         return check_empty_dump(n, &f);
     file_add(i, f.dump, &f.dump_file, true);
     return OK;
+}
+
+enum err import_check_settings(struct config *c, const char *dir)
+{
+    struct import *i = calloc(1, sizeof *i);
+    struct buf text = {0};
+    const char *path = config_string(c, "import", &text);
+    bool has_data = false;
+    enum err e = import_folder_has_data(dir, &has_data);
+
+    check(i != NULL);
+    i->fd = -1;
+    if (e == OK && !has_data && path[0] != '\0')
+        e = named(i, path);
+    import_free(i);
+    buf_free(&text);
+    return e;
 }

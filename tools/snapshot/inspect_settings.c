@@ -59,7 +59,7 @@ static const char *text_of(struct buf *b)
     return (const char *)b->data;
 }
 
-/* *output: what the server printed. */
+/* *output: what the server printed. The files, addresses and limits of the inspected machine are parsed, and then overridden. */
 static enum err run_check(const char *program, const char *dir, bool *accepted, struct buf *output)
 {
     char found[VFS_PATH_MAX], settings[VFS_PATH_MAX], printed[VFS_PATH_MAX];
@@ -74,7 +74,9 @@ static enum err run_check(const char *program, const char *dir, bool *accepted, 
         int out = open(printed, O_WRONLY | O_CREAT | O_TRUNC, 0600);
 
         if (out >= 0 && dup2(out, STDOUT_FILENO) >= 0 && dup2(out, STDERR_FILENO) >= 0)
-            execlp(found, found, "--check-config", settings, (char *)NULL);
+            execlp(found, found, "--check-config", settings, "--dir", dir, "--logfile", "", "--aclfile", "", "--import", "", "--bind", "",
+                   "--unixsocket", "inspected.sock", "--unixsocketgroup", "", "--tls-port", "0", "--cluster-enabled", "no",
+                   "--metrics-enabled", "no", "--maxclients", "1", (char *)NULL);
         _exit(1);
     }
     if (child < 0 || waitpid(child, &status, 0) != child)
