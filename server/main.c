@@ -15,6 +15,7 @@
 #include "base/version.h"
 #include "server/allocator.h"
 #include "server/conf/config.h"
+#include "server/conf/secret.h"
 #include "server/files.h"
 #include "server/lifecycle.h"
 #include "server/node/node_priv.h"
@@ -244,6 +245,7 @@ int main(int argc, char **argv)
         config_free(config);
         return 1;
     }
+    secret_erase_arguments(argc, argv);
     if (only_check) {
         code = check_settings(config);
         config_free(config);

@@ -13,6 +13,7 @@
 #include "base/check.h"
 #include "base/version.h"
 #include "server/conf/modules.h"
+#include "server/conf/secret.h"
 #include "server/conf/shape.h"
 #include "server/conf/text.h"
 
@@ -199,11 +200,12 @@ enum err config_apply(struct config *c, struct slice name, char **words, size_t 
 enum err config_fatal(const char *where, struct slice line)
 {
     const char *lookalike = text_lookalike(line, NULL);
+    size_t visible = secret_visible_bytes(line);
     char why[320];
 
     snprintf(why, sizeof why, "%s", err_text());
-    return err_set(ERR_INVALID, "*** FATAL CONFIG FILE ERROR (Cairn %s) ***\nReading %s\n>>> '%.*s'\n%s%s%s", CAIRN_VERSION,
-                   where, (int)(line.size > 120 ? 120 : line.size), (const char *)line.data, why,
+    return err_set(ERR_INVALID, "*** FATAL CONFIG FILE ERROR (Cairn %s) ***\nReading %s\n>>> '%.*s%s'\n%s%s%s", CAIRN_VERSION,
+                   where, (int)(visible > 120 ? 120 : visible), (const char *)line.data, visible < line.size ? " (redacted)" : "", why,
                    lookalike != NULL ? "\nThe line holds " : "", lookalike != NULL ? lookalike : "");
 }
 

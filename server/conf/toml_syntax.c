@@ -223,8 +223,7 @@ static enum err bare(struct toml *t)
         e = number(t, start, size);
     if (e != ERR_NOT_FOUND)
         return e;
-    return err_set(ERR_INVALID, "'%.*s' is not a valid value: strings need quotes, and booleans are true or false",
-                   (int)(size < 60 ? size : 60), start);
+    return err_set(ERR_INVALID, "this is not a valid value: strings need quotes, and booleans are true or false");
 }
 
 /* ---- Structure ---- */

@@ -3,17 +3,14 @@
  */
 #include "server/run/redact.h"
 
+#include "server/conf/config.h"
+#include "server/conf/secret.h"
 #include "server/run/registry.h"
 
-static bool is_secret_option(struct slice name)
+/* A refused CONFIG SET is logged too. Its words may be out of step, or it may have a misspelled name before a password. */
+static bool is_secret_setting(const struct slice *argv, size_t i)
 {
-    static const char *const names[] = {"requirepass", "masterauth", "masteruser", "tls-key-file-pass",
-                                        "tls-client-key-file-pass"};
-
-    for (size_t i = 0; i < sizeof names / sizeof names[0]; i++)
-        if (slice_is(name, names[i]))
-            return true;
-    return false;
+    return i >= 3 && (secret_is_directive(argv[i - 1]) || (i % 2 == 1 && option_find(argv[i - 1]) == SIZE_MAX));
 }
 
 enum kind { NOTHING, ALL_ARGUMENTS, ALL_BEHIND_THE_SUBCOMMAND, AFTER_AUTH, CONFIG_VALUES };
@@ -26,6 +23,9 @@ static enum kind kind_of(const char *name)
     } table[] = {{"auth", ALL_ARGUMENTS},
                  {"hello", AFTER_AUTH},
                  {"migrate", AFTER_AUTH},
+                 {"command|getkeys", AFTER_AUTH}, /* cluster clients ask for the keys of a MIGRATE */
+                 {"command|getkeysandflags", AFTER_AUTH},
+                 {"acl|dryrun", ALL_BEHIND_THE_SUBCOMMAND},
                  {"acl|setuser", ALL_BEHIND_THE_SUBCOMMAND},
                  {"config|set", CONFIG_VALUES},
                  {"acl|getuser", ALL_BEHIND_THE_SUBCOMMAND},
@@ -46,7 +46,7 @@ static bool is_secret(enum kind kind, const struct command *command, const struc
     case NOTHING: return false;
     case ALL_ARGUMENTS: return i >= 1;
     case ALL_BEHIND_THE_SUBCOMMAND: return i >= 2;
-    case CONFIG_VALUES: return i >= 3 && i % 2 == 1 && is_secret_option(argv[i - 1]);
+    case CONFIG_VALUES: return is_secret_setting(argv, i);
     case AFTER_AUTH:
         return (i >= 2 && (slice_is(argv[i - 1], "auth") || slice_is(argv[i - 1], "auth2"))) ||
                (i >= 3 && (slice_is(argv[i - 2], "auth2") || (two && slice_is(argv[i - 2], "auth"))));

@@ -28,7 +28,8 @@ static bool ends_with(const char *text, const char *end)
 static bool is_checked(const char *name)
 {
     return name[strspn(name, "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789-_.")] == '\0' &&
-           strcasecmp(name, "include") != 0 && !ends_with(name, "pass") && !ends_with(name, "password") && !ends_with(name, "auth");
+           strcasecmp(name, "include") != 0 && !ends_with(name, "pass") && !ends_with(name, "password") && !ends_with(name, "auth") &&
+           !ends_with(name, "token");
 }
 
 /* Line i + 1 has setting i, or is empty. */

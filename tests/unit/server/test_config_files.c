@@ -147,13 +147,13 @@ START_TEST(redis_conf__a_bad_line_is_named)
              FATAL "x.conf, at line 1\n>>> 'loglevel x'\nargument(s) must be one of the following: debug, "
                    "verbose, notice, warning, nothing");
     stops_at("requirepass \"a",
-             FATAL "x.conf, at line 1\n>>> 'requirepass \"a'\nUnbalanced quotes in configuration line");
+             FATAL "x.conf, at line 1\n>>> 'requirepass (redacted)'\nUnbalanced quotes in configuration line");
     stops_at("requirepass \"a\"b",
-             FATAL "x.conf, at line 1\n>>> 'requirepass \"a\"b'\nUnbalanced quotes in configuration "
+             FATAL "x.conf, at line 1\n>>> 'requirepass (redacted)'\nUnbalanced quotes in configuration "
                    "line");
     stops_at("loadmodule x.so", FATAL "x.conf, at line 1\n>>> 'loadmodule x.so'\nModules are not supported");
     stops_at("rename-command GET",
-             FATAL "x.conf, at line 1\n>>> 'rename-command GET'\nBad directive or wrong number of "
+             FATAL "x.conf, at line 1\n>>> 'rename-command (redacted)'\nBad directive or wrong number of "
                    "arguments");
     stops_at("replicaof a", FATAL "x.conf, at line 1\n>>> 'replicaof a'\nwrong number of arguments");
 }

@@ -145,7 +145,8 @@ START_TEST(toml_has_numbers_of_several_bases)
     refused(config_read_toml, BYTES("timeout = 030\n"), "begin with 0");
     refused(config_read_toml, BYTES("timeout = 1__0\n"), "not a valid value");
     refused(config_read_toml, BYTES("timeout = 2024-01-01\n"), "not a valid value");
-    refused(config_read_toml, BYTES("daemonize = True\n"), "'True' is not a valid value: strings need quotes, and booleans");
+    refused(config_read_toml, BYTES("daemonize = True\n"),
+            "daemonize = True'\nthis is not a valid value: strings need quotes, and booleans");
 }
 END_TEST
 
