@@ -171,6 +171,7 @@ static enum err ask(struct inquiry *q)
 /* HELLO lists the modules and needs no permission. This node's directives stand in for the settings that the master does not show. */
 static enum err ask_for_modules(struct inquiry *q)
 {
+    struct dialect shown = dialect_standard;
     struct dialect_modules modules;
 
     WORDS_STR(&q->request, "HELLO", "2");
@@ -179,13 +180,17 @@ static enum err ask_for_modules(struct inquiry *q)
     modules = dialect_read_modules(q->reply);
     q->found.has_modules = modules.json != JSON_DIALECT_AUTO || modules.has_filters;
     q->found.dialect = dialect_configured(node_config(q->repl->node), modules.json);
+    shown.json = q->found.dialect.json;
     if (modules.has_filters) {
-        (void)dialect_read_filters(q->reply, &q->found.dialect);
+        dialect_read_filters(q->reply, &q->found.dialect); /* RedisBloom 2 has only the arguments of its loadmodule line */
+        dialect_read_filters(q->reply, &shown);
         WORDS_STR(&q->request, "CONFIG", "GET", "[bc]f-*");
         TRY(ask(q));
         q->hides_settings = reply_begins(q, "-");
-        (void)dialect_read_filters(q->reply, &q->found.dialect);
+        dialect_read_filters(q->reply, &shown);
     }
+    if (q->lists_modules && !q->hides_settings)
+        q->found.dialect = shown;
     if (q->lists_modules) /* a module that is missing now can be loaded later */
         q->unstable = (q->hides_settings ? 0 : DIALECT_USED_FILTER_DEFAULTS) | (modules.json == JSON_DIALECT_AUTO ? DIALECT_USED_JSON : 0);
     return OK;

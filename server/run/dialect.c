@@ -148,17 +148,14 @@ struct dialect_modules dialect_read_modules(struct slice reply)
     return found;
 }
 
-size_t dialect_read_filters(struct slice reply, struct dialect *d)
+void dialect_read_filters(struct slice reply, struct dialect *d)
 {
-    size_t found = 0;
-
     while (reply.size > 0) {
         struct slice name = take_value(&reply);
         const char *directive = modules_directive_of_argument(name);
 
         for (size_t i = 0; i < FILTER_DEFAULTS; i++)
             if (slice_is(directive != NULL ? slice_str(directive) : name, directives[i]))
-                found += set_filter_default(d, i, take_value(&reply));
+                (void)set_filter_default(d, i, take_value(&reply));
     }
-    return found;
 }

@@ -64,7 +64,7 @@ struct dialect_modules {
 };
 struct dialect_modules dialect_read_modules(struct slice reply);
 
-/* Takes the filter defaults from a reply to CONFIG GET, or from the modules' arguments in one to HELLO. Returns how many it has found. */
-size_t dialect_read_filters(struct slice reply, struct dialect *d);
+/* Takes the filter defaults from a reply to CONFIG GET, or from the modules' arguments in one to HELLO. */
+void dialect_read_filters(struct slice reply, struct dialect *d);
 
 #endif
