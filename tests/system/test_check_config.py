@@ -4,7 +4,7 @@ import pathlib
 import subprocess
 
 from harness.runner import equal, test, true
-from harness.server import SUBJECT, DidNotStart, Server, free_port, temporary_folder
+from harness.server import SUBJECT, Server, free_port, temporary_folder
 
 # Lines are separated by semicolons. The data folder is FOLDER/data, and does not exist yet.
 REFUSED = [
@@ -49,11 +49,7 @@ def _() -> None:
     for lines in REFUSED:
         server = FromFile(lines, *ports)
         equal(server.check(), 1, f"the check of {lines}")
-        try:
-            with server:
-                true(False, f"the start is refused: {lines}")
-        except DidNotStart:
-            pass
+        equal(subprocess.run(server.command_line(), capture_output=True, timeout=60, check=False).returncode, 1, f"the start with {lines}")
 
 
 @test("--check-config accepts the settings that a start accepts, also while that server runs")

@@ -187,11 +187,13 @@ def random_write(rng: random.Random, key: int) -> tuple[Any, ...]:
     def path() -> str:
         return rng.choice(("$", "$", "")) + "".join(rng.choices(STEPS, k=rng.choice((0, 1, 1, 2, 2, 3))))
 
-    where, value, number, index = path(), json.dumps(random_value(rng, 1)), rng.choice(SCALARS[:10]), rng.randrange(-3, 4)
+    where, number, index = path(), rng.choice(SCALARS[:10]), rng.randrange(-3, 4)
+    value = json.dumps(random_value(rng, 0 if ".." in where else 1))     # a full sync would hide the other writes of its turn
     writes: list[tuple[Any, ...]] = [("SET", value), ("SET", value, rng.choice(("NX", "XX"))), ("MSET", value, key, path(), 1), ("DEL",),
                                      ("TOGGLE",), ("STRAPPEND", '"y"'), ("NUMINCRBY", number), ("NUMMULTBY", number)]
     if ".." not in where:                                     # with nested matches, these use freed memory in valkey-json
-        writes += [("CLEAR",), ("ARRAPPEND", value, 1), ("ARRINSERT", 0, value), ("ARRPOP", index), ("ARRTRIM", index, rng.randrange(-2, 4))]
+        writes += [("CLEAR",), ("ARRAPPEND", value, 1), ("ARRINSERT", 0, value), ("ARRPOP", index),
+                   ("ARRTRIM", index, rng.randrange(-2, 4))]
     name, *words = rng.choice(writes)
     return (f"JSON.{name}", key, where, *words)
 
@@ -213,7 +215,7 @@ def compare_random_writes() -> None:
                     here, there = (json.loads(value) if isinstance(value, bytes) else value for _, value in replies)
                     equal(here, there, f"{writes[key]} on {setting[key][3]}")
         print(f"      {offset(master)} bytes, {syncs(master)[0]} full syncs")
-        true(syncs(master)[0] < 100, "most turns need no full sync")
+        true(syncs(master)[0] < 30, "most turns need no full sync")
 
 
 if VALKEY_JSON:
