@@ -90,15 +90,13 @@ static void on_start(void *parser, const char *qualified, const char **attribute
         refuse(p, "elements are nested too deeply");
     else if (p->depth == 1)
         snprintf(d->root, sizeof d->root, "%s", name);
-    else if (p->is_flat)
-        field_begin(p, &d->top, name);
-    else if (p->depth == 2 && strcmp(name, "Error") == 0)
+    else if (p->depth == 2 && !p->is_flat && strcmp(name, "Error") == 0)
         refuse(p, "it contains an <Error> element");
     else if (p->depth == 2 && (strcmp(name, "Contents") == 0 || strcmp(name, "Upload") == 0))
         entry_begin(p);
     else if (p->depth == 2 && strcmp(name, "CommonPrefixes") == 0)
         d->common_prefixes++;
-    else if (p->depth == 2)
+    else if (p->depth == 2 || p->is_flat)
         field_begin(p, &d->top, name);
     else if (p->depth == 3 && p->in_entry)
         field_begin(p, &d->entries[d->count - 1], name);
