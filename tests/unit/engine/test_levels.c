@@ -3,6 +3,7 @@
  */
 #include "base/clock.h"
 #include "base/rng.h"
+#include "engine/store/files_rocksdb.h"
 #include "engine/store/store_priv.h"
 #include "tests/unit/suite.h"
 
@@ -89,9 +90,9 @@ static void compaction_begins_at(unsigned files)
     ck_assert_int_eq(level(0).files, files - 1);
     ck_assert_int_eq(store_behind(store), (files - 1) * 100 / files);
     flush_a_file();
-    for (int ms = 0; ms < WAIT_MS_MAX && level(0).files > 0; ms++)
+    for (int ms = 0; ms < WAIT_MS_MAX && level(0).files >= files; ms++)
         clock_nap_ms(1);
-    ck_assert_int_eq(level(0).files, 0);
+    ck_assert_int_le(level(0).files, files_rocksdb_has_epochs()); /* later versions merge a tiny level 0 into one file of that level */
 }
 
 START_TEST(level_0__stays_small_with_little_data_and_much_memory)
