@@ -32,6 +32,7 @@
 #include "server/cmd/args.h"
 #include "server/cmd/migrate_stream.h"
 #include "server/conf/config.h"
+#include "server/migration/move_target.h"
 #include "server/net/remote.h"
 #include "server/node/commit_gate.h"
 #include "server/node/node.h"
@@ -80,6 +81,7 @@ struct migrate {
     const char *trouble; /* which step failed; NULL: none */
     uint64_t epoch; /* of the database when the batch was read */
     bool any;
+    bool met_stranger; /* move_target.h */
     bool inside; /* a transaction, which holds the slots */
 };
 
@@ -388,16 +390,44 @@ static bool is_unread(struct migrate *m, const struct item *item, struct slice l
     return true;
 }
 
+static enum err read_greeting(struct migrate *m, struct remote *to, size_t lines, bool *refused)
+{
+    struct slice line;
+
+    for (size_t i = 0; i < lines; i++) {
+        TRY(remote_line(to, m->timeout_ms, &line));
+        *refused = is_error(m, line) || *refused;
+    }
+    to->db = *refused ? -1 : m->db;
+    return OK;
+}
+
+/* Once for each connection, before the first key of a migrating slot is sent on it. */
+static enum err check_target(struct migrate *m, struct remote *to)
+{
+    struct cluster_service *cluster = node_cluster(m->c->node);
+    bool refused = false;
+    size_t lines;
+    enum err e;
+
+    if (to->is_checked || !move_target_is_meant(cluster, hash_slot(m->items[0].key), to))
+        return OK;
+    put_greeting(m, to, &lines);
+    TRY(remote_write(to, buf_slice(&m->head), m->timeout_ms));
+    TRY(read_greeting(m, to, lines, &refused));
+    e = move_target_check(cluster, to, m->timeout_ms);
+    m->met_stranger = e == ERR_INVALID;
+    if (e == ERR_BUSY && m->error[0] == '\0')
+        snprintf(m->error, sizeof m->error, "%s", err_text());
+    return e;
+}
+
 static enum err read_replies(struct migrate *m, struct remote *to, size_t greeting_lines)
 {
     bool refused = false;
     struct slice line;
 
-    for (size_t i = 0; i < greeting_lines; i++) {
-        TRY(remote_line(to, m->timeout_ms, &line));
-        refused = is_error(m, line) || refused;
-    }
-    to->db = refused ? -1 : m->db;
+    TRY(read_greeting(m, to, greeting_lines, &refused));
     for (size_t i = 0; i < m->item_count; i++) {
         TRY(remote_line(to, m->timeout_ms, &line));
         if (!m->copy && !begins_with(line, "+OK") && !begins_with(line, "-")) /* such as a web server at a mistyped port */
@@ -419,10 +449,11 @@ static enum err exchange(struct migrate *m, bool fresh)
         m->trouble = e == ERR_AGAIN || tls ? "connecting to the client" : "writing to target instance";
         return ERR_AGAIN;
     }
+    e = check_target(m, to);
     put_greeting(m, to, &lines);
-    if ((e = send_batch(m, to)) != OK)
+    if (e == OK && (e = send_batch(m, to)) != OK)
         m->trouble = "writing to target instance";
-    else if ((e = read_replies(m, to, lines)) != OK)
+    else if (e != OK || (e = read_replies(m, to, lines)) != OK)
         m->trouble = "reading to target instance";
     remote_give(remotes, to, e == OK);
     return e;
@@ -527,6 +558,8 @@ static enum err run(struct migrate *m)
     }
     if (!m->any)
         return reply_status(c, "NOKEY");
+    if (m->met_stranger)
+        return reply_error(c, "ERR The server at that address is not the node to which this slot is migrating");
     if (m->error[0] != '\0')
         return reply_error(c, "ERR Target instance replied with error: %s", m->error);
     if (m->trouble != NULL)

@@ -11,9 +11,11 @@
 #include <string.h>
 
 #include "base/clock.h"
+#include "base/words.h"
 #include "persistence/wal.h"
 #include "server/cluster/cluster_service.h"
 #include "server/migration/export_priv.h"
+#include "server/net/node_id.h"
 #include "server/net/remote.h"
 #include "server/node/node.h"
 #include "server/run/busy.h"
@@ -58,12 +60,44 @@ static void read_foreign(void *context, struct cluster *core)
     p->foreign = ledger_peer_is_foreign(core, p->node);
 }
 
+/* Versions before 0.7.0 refuse SHARD with the target's id, and so does any other server that may have taken over the address. */
+static enum err ask_shard(struct depart *d, struct remote *to, struct buf *request, char answer[ANSWER_MAX])
+{
+    char id[NODE_ID_BYTES + 1];
+    enum err e;
+
+    WORDS_STR(request, "CLUSTER", "SYNCSLOTS", "SHARD", d->peer);
+    e = depart_ask(d, to, request, PROBE_MS, answer);
+    if (strncmp(answer, "-ERR ", 5) != 0)
+        return e;
+    answer[0] = '\0';
+    if ((e = node_id_ask(to, PROBE_MS, id)) != OK && e != ERR_NOT_FOUND)
+        return e;
+    if (e == OK && strcmp(id, d->peer) != 0)
+        return err_set(ERR_INVALID, "another node answers at the target's address");
+    WORDS_STR(request, "CLUSTER", "SYNCSLOTS", "SHARD");
+    return depart_ask(d, to, request, PROBE_MS, answer);
+}
+
+static enum err probe_target(struct move *v, char answer[ANSWER_MAX])
+{
+    struct depart d = {.m = v->moves, .node = v->moves->node, .peer = v->target};
+    struct buf request = {0};
+    struct remote *to;
+    enum err e;
+
+    TRY(depart_dial(&d, PROBE_MS, &to));
+    e = ask_shard(&d, to, &request, answer);
+    remote_give(node_remotes(d.node), to, false);
+    buf_free(&request);
+    return e;
+}
+
 enum err depart_probe(struct move *v)
 {
     static const char yes[] = "+SYNC ";
     struct probe p = {.node = v->target};
-    char answer[ANSWER_MAX];
-    struct request r;
+    char answer[ANSWER_MAX] = "";
     enum err e;
 
     if (!moves_synchronous(v->moves))
@@ -71,8 +105,7 @@ enum err depart_probe(struct move *v)
     cluster_service_read(v->moves->service, read_foreign, &p);
     if (p.foreign)
         return OK;
-    r = request_begin("SHARD");
-    e = call_node(v->moves, v->target, &r, PROBE_MS, answer);
+    e = probe_target(v, answer);
     if (strcmp(answer, "+ASYNC") == 0 || strncmp(answer, "-ERR ", 5) == 0) /* older versions do not know the request */
         return OK;
     if (e == OK && (strncmp(answer, yes, sizeof yes - 1) != 0 || !move_parse_id(slice_str(answer + sizeof yes - 1), v->peer)))

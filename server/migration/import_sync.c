@@ -71,14 +71,25 @@ enum err arrive_decide(struct moves *m, struct call *c, struct move *v)
     return e == OK ? reply_ok(c) : reply_error(c, "TRYAGAIN this node has stopped leading its shard");
 }
 
-/* ---- SHARD ---- */
+/* ---- SHARD [target-id] ---- */
+
+static bool is_myself(struct moves *m, struct slice id)
+{
+    const struct cluster_map *map = cluster_service_map(m->service);
+    const bool same = slice_equal(id, slice_str(map->nodes[map->myself].id));
+
+    cluster_service_map_done(m->service);
+    return same;
+}
 
 enum err arrive_shard(struct moves *m, struct call *c)
 {
     char answer[sizeof "SYNC " + CLUSTER_ID_SIZE] = "SYNC ";
 
-    if (c->argc != 3)
+    if (c->argc > 4)
         return reply_arity(c);
+    if (c->argc == 4 && !is_myself(m, c->argv[3]))
+        return reply_error(c, "WRONGNODE Another node answers at the target's address"); /* ERR would mean an older version */
     if (!moves_synchronous(m))
         return reply_status(c, "ASYNC");
     moves_own_shard(m, answer + strlen(answer));

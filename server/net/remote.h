@@ -28,6 +28,7 @@ struct remote {
     void *tls;        /* NULL: plain text */
     int64_t db;       /* selected there; -1: not known */
     bool used_before; /* it was kept since an earlier use */
+    bool is_checked;  /* its user has checked which node answers on it */
     msec_t idle_since_ms;
     struct buf in;    /* read and not taken */
     size_t in_at;

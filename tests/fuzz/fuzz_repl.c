@@ -6,6 +6,7 @@
 #include <string.h>
 
 #include "base/check.h"
+#include "server/net/node_id.h"
 #include "server/replication/sync_pair.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
@@ -73,6 +74,18 @@ static void syncset_file(struct slice text)
     buf_free(&printed);
 }
 
+static enum err take_line(void *context, struct slice *line)
+{
+    struct slice *rest = context;
+    const uint8_t *end = memchr(rest->data, '\n', rest->size);
+
+    if (end == NULL)
+        return ERR_IO;
+    *line = slice_of(rest->data, (size_t)(end - rest->data));
+    *rest = slice_of(end + 1, rest->size - line->size - 1);
+    return OK;
+}
+
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
     char replid[HISTORY_ID_BYTES + 1];
@@ -82,7 +95,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     if (size < 1)
         return 0;
     text = slice_of(data + 1, size - 1);
-    switch (data[0] % 6) {
+    switch (data[0] % 7) {
     case 0:
         if (repl_text_continue(text, replid))
             check(replid[0] == '\0' || history_id_valid(replid));
@@ -102,6 +115,10 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
         break;
     case 5:
         syncset_file(text);
+        break;
+    case 6:
+        if (node_id_read(replid, &text, take_line) == OK)
+            check(strlen(replid) <= NODE_ID_BYTES);
         break;
     }
     return 0;
