@@ -18,6 +18,7 @@
 #include "cluster/cron.h"
 #include "cluster/election.h"
 #include "cluster/epoch.h"
+#include "cluster/handshake.h"
 #include "cluster/inherit.h"
 #include "cluster/ledger_rules.h"
 #include "cluster/link.h"
@@ -362,11 +363,17 @@ static void replication(struct cluster *c, const struct cluster_replication *r)
     doubtful = r->master != NULL && !c->repl_whole && !r->link_up && witness_knows_of_set(c, master->shard_id) && !sync_is_active(c);
     if (r->whole && !doubtful && !c->repl_whole && r->master != NULL)
         cluster_tell_all(c, NEWS_TICKS); /* from now on its offset counts, and clients may read there */
+    if (r->whole && c->changed_shard) {
+        c->changed_shard = false;
+        cluster_changed(c);
+        cluster_map_changed(c);
+    }
     c->repl_offset = r->offset;
     c->repl_whole = r->whole && !doubtful;
     c->repl_restarted = r->restarted && !doubtful;
     c->repl_link_up = r->link_up;
     c->repl_heard = c->now - r->age_ms;
+    handshake_probe_master(c, r->probe);
     manual_on_replication(c, r);
     stepdown_on_replication(c, r);
 }

@@ -209,13 +209,14 @@ struct cluster_replication {
                          * as that data is another history's; true when the new set is in place, durably.
                          * A node that is not whole is never elected, not even by FAILOVER TAKEOVER, unless it is a member of an
                          * in-sync set (sync.h), or is: */
-    bool restarted;     /* replica: it had a complete copy of this master when it started, and has not reached the master since */
+    bool restarted;     /* replica: it has a copy of its shard's data of unknown age, as after a restart; an operator may promote it */
     bool link_up;       /* replica: streaming from the master (not connecting, not receiving a snapshot) */
     msec_t age_ms;      /* replica: link up: since the last byte from the master; down: since it went down */
     bool paused;        /* master: the pause of CLUSTER_PAUSE is in force, no command that began before it still runs,
                          * and `offset` is the end: nothing is written before the pause ends */
     bool damaged;       /* some of the data cannot be read: a master hands over, and a replica is elected only by an operator */
     bool leaving;       /* master: it is about to stop, and hands over first */
+    uint64_t probe;     /* replica: a new number asks whether the master is at its address now (cluster_probe_answered); 0: none */
 
     /* Synchronous replication (sync.h). These are read in every report, also in one about another master. */
     uint64_t promise;     /* of the last view that the driver has obeyed: it grants no more leases in a term below this */
@@ -339,6 +340,12 @@ msec_t cluster_writes_until(const struct cluster *c);
 
 /* This master has lost data that a replica may still have. It serves no keys and no replicas until that is settled (stepdown.h). */
 bool cluster_data_lost(const struct cluster *c);
+
+/* At the start, the data in place was not the copy that nodes.conf belongs to. */
+bool cluster_found_other_copy(const struct cluster *c);
+
+/* The master has answered, at the address of the last CLUSTER_REPLICATE, a PING that was sent after the probe was first reported. */
+bool cluster_probe_answered(const struct cluster *c);
 
 /* This node serves no keys and may have missed a failover, because it has just started or the majority does not hear it. */
 bool cluster_is_unheard(const struct cluster *c);

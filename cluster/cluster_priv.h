@@ -205,10 +205,19 @@ struct manual {
 struct stepdown {
     uint64_t copy_id;       /* as nodes.conf has it; 0: none */
     uint64_t found_copy_id; /* of the data in place */
+    bool found_other_copy;
     bool lost, damaged, leaving;
     msec_t ask_at;     /* the next request to a replica */
     unsigned asked;    /* requests so far */
     msec_t all_up_at;  /* lost: since when every replica answers; 0: not all do */
+};
+
+/* handshake.c: whether a replica and its master know each other. */
+struct master_contact {
+    uint64_t probe; /* as last reported */
+    msec_t probe_at;
+    msec_t one_way_since; /* the master answers, but has no link of its own to this node; 0: it has one, or does not answer */
+    bool is_unknown;      /* that has lasted so long that the master evidently does not know this node */
 };
 
 struct cluster {
@@ -279,6 +288,8 @@ struct cluster {
 
     struct own_election election;
     struct manual manual;
+    bool changed_shard; /* this replica has come from another shard, and has no copy of its new one yet */
+    struct master_contact contact;
     struct stepdown stepdown;
     struct sync_core sync;
 

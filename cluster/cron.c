@@ -99,6 +99,7 @@ void cron_tick(struct cluster *c)
     for (size_t i = 1; i < c->node_count; i++)
         tend_node(c, c->nodes[i]);
     pace_watch_master(c);
+    handshake_watch_master(c);
     handshake_follow_address(c);
     claim_tick(c);
     manual_tick(c);

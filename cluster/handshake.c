@@ -9,7 +9,8 @@
  *
  * Each side has a handshake of its own, and ours can complete while the peer's expires or never begins. The peer then answers our PINGs as
  * those of a stranger, and nobody in its cluster learns of us. So MEET is repeated until the peer shows that it knows this node. It is
- * never repeated after that, or a node could return to a cluster that has forgotten it.
+ * never repeated after that, or a node could return to a cluster that has forgotten it. nodes.conf lists the unfinished MEETs,
+ * so they go on after a restart.
  */
 #include "cluster/handshake.h"
 
@@ -21,7 +22,9 @@
 
 #include <stdlib.h>
 
-enum { OWN_ADDRESS_MS = 1000 };
+#define MEET_VARIABLE "meet-" /* and a node id. Its value is a number, so Redis and older versions skip it */
+
+enum { OWN_ADDRESS_MS = 1000, LONG_AGO = 1 };
 
 bool handshake_start(struct cluster *c, const char *ip, uint16_t base, uint16_t second, uint16_t bus, bool meet)
 {
@@ -161,10 +164,12 @@ bool handshake_expire(struct cluster *c, struct node *n)
 /* ---- A MEET that only one side has completed ---- */
 
 /* A handshake sends one message on its link. A second one comes only from a node that has completed its handshake. */
-void handshake_on_inbound(struct link *l, struct node *sender)
+void handshake_on_inbound(struct cluster *c, struct link *l, struct node *sender)
 {
-    if (++l->messages > 1 && sender != NULL)
+    if (++l->messages > 1 && sender != NULL && sender->meet_sent != 0) {
         sender->meet_sent = 0;
+        cluster_changed(c);
+    }
 }
 
 void handshake_repeat_meet(struct cluster *c, struct node *n)
@@ -177,6 +182,77 @@ void handshake_repeat_meet(struct cluster *c, struct node *n)
                n->port);
     n->meet_sent = c->now;
     message_send_ping(c, n->out, CODEC_MEET);
+}
+
+void handshake_print_meets(const struct cluster *c, struct buf *out)
+{
+    for (size_t i = 1; i < c->node_count; i++)
+        if (c->nodes[i]->meet_sent != 0 && !node_is(c->nodes[i], NODE_HANDSHAKE))
+            buf_append_format(out, " " MEET_VARIABLE "%.40s 1", c->nodes[i]->id);
+}
+
+void handshake_load_meet(struct cluster *c, struct slice name)
+{
+    const size_t prefix = strlen(MEET_VARIABLE);
+    char id[CLUSTER_ID_SIZE + 1] = "";
+    struct node *n;
+
+    if (name.size != prefix + CLUSTER_ID_SIZE || memcmp(name.data, MEET_VARIABLE, prefix) != 0)
+        return;
+    memcpy(id, name.data + prefix, CLUSTER_ID_SIZE);
+    if (codec_id_valid(id) && (n = node_find(c, id)) != NULL)
+        n->meet_sent = LONG_AGO;
+}
+
+/* ---- A replica and its master ---- */
+
+static bool answers(const struct node *n)
+{
+    return n != NULL && n->out != NULL && n->out->pongs > 0 && !node_is(n, NODE_PFAIL | NODE_FAIL);
+}
+
+/* A node answers the PINGs of a stranger too, but connects only to nodes that it knows. */
+void handshake_watch_master(struct cluster *c)
+{
+    const struct node *master = c->myself->master;
+    struct master_contact *k = &c->contact;
+    bool is_unknown = false;
+
+    if (!answers(master) || master->in != NULL)
+        k->one_way_since = 0;
+    else if (k->one_way_since == 0)
+        k->one_way_since = c->now;
+    else
+        is_unknown = c->now - k->one_way_since > (master->meet_sent != 0 ? HANDSHAKE_MIN_MS : handshake_limit(c));
+    if (is_unknown == k->is_unknown)
+        return;
+    k->is_unknown = is_unknown;
+    cluster_map_changed(c);
+    if (is_unknown)
+        action_log(c, LOG_WARNING, "Master %.40s does not know this replica, or cannot reach its bus port. Check the firewall, and use "
+                                   "CLUSTER MEET if this node has been forgotten", master->id);
+}
+
+/* A link under the master's host name proves nothing about its address, until the master has connected and reported that. */
+bool cluster_probe_answered(const struct cluster *c)
+{
+    const struct node *master = c->myself->master;
+
+    return c->contact.probe != 0 && answers(master) && master->heard_us > c->contact.probe_at &&
+           (!master->dialled_name || master->in != NULL);
+}
+
+void handshake_probe_master(struct cluster *c, uint64_t probe)
+{
+    const struct node *master = c->myself->master;
+    struct master_contact *k = &c->contact;
+
+    if (probe != k->probe) {
+        k->probe = probe;
+        k->probe_at = c->now;
+    }
+    if (probe != 0 && c->now > k->probe_at && answers(master) && master->ping_sent == 0 && master->heard_us <= k->probe_at)
+        message_send_ping(c, master->out, CODEC_PING);
 }
 
 /* ---- The blacklist ---- */

@@ -29,10 +29,20 @@ void handshake_follow_address(struct cluster *c);
 bool handshake_expire(struct cluster *c, struct node *n);
 
 /* Any message on an inbound link. It may show that the sender knows this node. `sender` is NULL if it is not known here. */
-void handshake_on_inbound(struct link *l, struct node *sender);
+void handshake_on_inbound(struct cluster *c, struct link *l, struct node *sender);
 
 /* Cron: sends MEET again to a node that was met and has not shown since then that it knows this node. */
 void handshake_repeat_meet(struct cluster *c, struct node *n);
+
+/* The variables of nodes.conf that name those nodes. Loading ignores any other name. */
+void handshake_print_meets(const struct cluster *c, struct buf *out);
+void handshake_load_meet(struct cluster *c, struct slice name);
+
+/* Cron: notices that this replica's master does not know it. */
+void handshake_watch_master(struct cluster *c);
+
+/* The probe of the driver's report. */
+void handshake_probe_master(struct cluster *c, uint64_t probe);
 
 /* The blacklist of FORGET. */
 bool handshake_forgotten(struct cluster *c, const char *id);

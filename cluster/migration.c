@@ -99,6 +99,8 @@ void migration_tick(struct cluster *c)
     target = orphan(c);
     if (target == NULL || target == me->master || !c->ok || !chosen(c) || !sync_role_may_migrate(c))
         return;
+    if (!c->repl_link_up) /* it may be keeping data that its master has lost */
+        return;
     action_log(c, LOG_NOTICE, "Migrating to orphaned master %.40s", target->id);
     role_follow(c, target);
 }

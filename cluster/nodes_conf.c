@@ -7,7 +7,7 @@
  *       [departingSlots first-last,...]
  *       [masterOpen id>first-last,...;id<...;]
  *       [claimedSlots first-last,... claimBasis N] [ballots master:candidate:epoch,...] [lostSince N] [copyId N]
- *       [syncSalt N] [syncRecords promise/record,...]
+ *       [syncSalt N] [syncRecords promise/record,...] [changedShard 1] [meet-id 1]...
  *
  * (1) What is printed loads to the same nodes, slots, marks, epochs and vote.
  *     The bracketed ones are ours; Redis skips variables that it does not know.
@@ -21,6 +21,7 @@
 #include "cluster/ballot.h"
 #include "cluster/claim.h"
 #include "cluster/codec.h"
+#include "cluster/handshake.h"
 #include "cluster/inherit.h"
 #include "cluster/node.h"
 #include "cluster/ranges.h"
@@ -139,6 +140,8 @@ void nodes_conf_print(const struct cluster *c, struct buf *out)
         buf_append_format(out, " lostSince %llu", (unsigned long long)c->lost_since);
     if (c->stepdown.copy_id != 0)
         buf_append_format(out, " copyId %llu", (unsigned long long)c->stepdown.copy_id);
+    if (c->changed_shard)
+        buf_append_str(out, " changedShard 1");
     if (c->dropping_count > 0)
         print_bits("droppingSlots", c->dropping, out);
     if (c->arriving_count > 0 && (c->planted_bugs & CLUSTER_BUG_ARRIVAL_NOT_MARKED) == 0)
@@ -153,6 +156,7 @@ void nodes_conf_print(const struct cluster *c, struct buf *out)
         print_bits("claimedSlots", open, out);
         buf_append_format(out, " claimBasis %llu", (unsigned long long)claim_holder(c)->claim_basis);
     }
+    handshake_print_meets(c, out);
     ballot_print(c, out);
     witness_print(c, out);
     buf_append_byte(out, '\n');
@@ -508,6 +512,10 @@ static enum err load_vars(struct cluster *c, struct slice rest)
             c->stepdown.copy_id = value;
         } else if (slice_equal(name, SLICE_LITERAL("syncSalt"))) {
             c->sync.salt = value;
+        } else if (slice_equal(name, SLICE_LITERAL("changedShard"))) {
+            c->changed_shard = value != 0;
+        } else {
+            handshake_load_meet(c, name);
         }
     }
     return OK;

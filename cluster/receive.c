@@ -390,7 +390,7 @@ void receive(struct cluster *c, link_t link, struct slice bytes)
     if (link_is_inbound(l)) {
         if (in.sender != NULL)
             link_tie(c, l, in.sender);
-        handshake_on_inbound(l, in.sender);
+        handshake_on_inbound(c, l, in.sender);
         if (in.h.type == CODEC_PING || in.h.type == CODEC_MEET) {
             bool known = in.sender != NULL || memcmp(in.h.sender, c->myself->id, CLUSTER_ID_SIZE) == 0;
 

@@ -16,6 +16,7 @@ void role_follow(struct cluster *c, struct node *master)
 {
     check(master != c->myself && c->replication);
     sync_role_on_follow(c, master);
+    c->changed_shard |= !node_same_shard(master, c->myself);
     manual_reset(c);
     election_cancel(c);
     slots_clear_marks(c);
@@ -44,6 +45,7 @@ void role_promote(struct cluster *c)
         return;
     node_make_master(c, c->myself);
     election_cancel(c);
+    c->changed_shard = false;
     c->promote_due = true;
     c->replicate_due = false;
     c->state_due = true;

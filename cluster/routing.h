@@ -27,6 +27,8 @@ struct cluster_map {
     uint64_t version; /* grows with every snapshot of one core */
     bool ok;          /* cluster_state */
     bool replica;     /* this node is a replica of nodes[my_master] */
+    bool unknown_to_master; /* that master does not know this replica, which therefore could not take over */
+    bool changed_shard;     /* any data of this replica is still that of its former shard */
     bool reads_when_down;
     bool pubsubshard_when_down;
     enum cluster_endpoint preferred_endpoint;

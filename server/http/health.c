@@ -31,7 +31,7 @@ static const char *why_not_ready(struct node *n)
     return is_whole(n) ? NULL : "syncing";
 }
 
-static bool cluster_is_up(struct node *n)
+static bool cluster_is_up(struct node *n, bool *is_unknown)
 {
     struct cluster_service *s = node_cluster(n);
     const struct cluster_map *map;
@@ -41,6 +41,7 @@ static bool cluster_is_up(struct node *n)
         return !node_is_cluster(n);
     map = cluster_service_map(s);
     ok = map != NULL && map->ok;
+    *is_unknown = map != NULL && map->unknown_to_master;
     cluster_service_map_done(s);
     return ok;
 }
@@ -48,11 +49,12 @@ static bool cluster_is_up(struct node *n)
 void http_health(const struct http_request *r, struct http_answer *a)
 {
     const char *why = why_not_ready(r->node);
-    bool up = why != NULL || cluster_is_up(r->node), damaged = integrity_is_damaged(r->node);
-    const char *status = why != NULL ? why : damaged ? "damaged" : up ? "ok" : "cluster down";
+    bool is_unknown = false;
+    bool up = why != NULL || cluster_is_up(r->node, &is_unknown), damaged = integrity_is_damaged(r->node);
+    const char *status = why != NULL ? why : damaged ? "damaged" : !up ? "cluster down" : is_unknown ? "unknown to master" : "ok";
 
     a->type = HTTP_JSON;
-    a->status = why != NULL || damaged || !up ? UNAVAILABLE : a->status;
+    a->status = why != NULL || damaged || !up || is_unknown ? UNAVAILABLE : a->status;
     buf_append_format(&a->body, "{\"status\": \"%s\", \"role\": \"%s\"", status, node_is_replica(r->node) ? "slave" : "master");
     if (node_is_cluster(r->node))
         buf_append_format(&a->body, ", \"cluster_state\": \"%s\"", why == NULL && up ? "ok" : "fail");

@@ -125,6 +125,55 @@ START_TEST(meet__is_repeated_until_the_peer_has_completed_its_own_handshake)
 }
 END_TEST
 
+START_TEST(meet__is_repeated_after_a_restart_only_if_it_was_unfinished)
+{
+    const bool is_finished = _i == 1;
+    struct lab l, again = {.now = LAB_START};
+    struct peer p;
+
+    meet_one_sided(&l, &p);
+    lab_ticks(&l, CLUSTER_TICK_MS);
+    if (is_finished) {
+        connect_back(&l, &p);
+        lab_say(&l, &p, CODEC_PONG);
+        lab_ticks(&l, CLUSTER_TICK_MS);
+    }
+    buf_append_byte(&l.persisted, 0);
+    lab_open_with(&again, (const char *)l.persisted.data, true);
+    lab_ticks(&again, CLUSTER_TICK_MS);
+    p.out = lab_node(&again, &p)->out->id;
+    lab_step(&again, &(struct cluster_event){.type = CLUSTER_EVENT_LINK_UP, .link = p.out});
+    lab_pong(&again, &p);
+    ck_assert_uint_eq(meets_in(&again, &p, 1), is_finished ? 0 : 1);
+    lab_close(&again);
+    lab_close(&l);
+}
+END_TEST
+
+START_TEST(probe__is_answered_only_by_a_pong_to_a_later_ping)
+{
+    struct cluster_replication r = {0};
+    struct peer *master;
+    struct lab l = {.now = LAB_START};
+
+    lab_open_with(&l, "", true);
+    master = lab_peer(&l, 0, 'a', 1, 0, 9);
+    ck_assert_str_eq(lab_reply(&l, CLUSTER_CMD_REPLICATE, master->id), "OK");
+    r.master = master->id;
+    for (r.probe = 1; r.probe <= 2; r.probe++) {
+        lab_step(&l, &(struct cluster_event){.type = CLUSTER_EVENT_REPLICATION, .replication = &r});
+        l.now++;
+        lab_pong(&l, master);
+        ck_assert(!cluster_probe_answered(l.core));
+        lab_step(&l, &(struct cluster_event){.type = CLUSTER_EVENT_REPLICATION, .replication = &r});
+        ck_assert_ptr_nonnull(lab_sent(&l, CODEC_PING, 0));
+        lab_pong(&l, master);
+        ck_assert(cluster_probe_answered(l.core));
+    }
+    lab_close(&l);
+}
+END_TEST
+
 START_TEST(meet__is_not_repeated_to_a_peer_that_has_forgotten_this_node)
 {
     struct lab l;
@@ -528,6 +577,8 @@ int main(void)
     tcase_add_test(tests, handshake__ends_without_trace_when_nobody_answers);
     tcase_add_test(tests, meet__from_an_unknown_node_is_answered_and_starts_a_handshake_back);
     tcase_add_test(tests, meet__is_repeated_until_the_peer_has_completed_its_own_handshake);
+    tcase_add_loop_test(tests, meet__is_repeated_after_a_restart_only_if_it_was_unfinished, 0, 2);
+    tcase_add_test(tests, probe__is_answered_only_by_a_pong_to_a_later_ping);
     tcase_add_test(tests, meet__is_not_repeated_to_a_peer_that_has_forgotten_this_node);
     tcase_add_test(tests, meet__is_not_repeated_on_a_new_link_before_the_same_node_has_answered_there);
     tcase_add_test(tests, ping__from_an_unknown_node_is_answered_but_changes_nothing);
