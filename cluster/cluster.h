@@ -256,6 +256,7 @@ enum cluster_action_type {
                         * nodes.conf remembers it, START says it again, and the slot may not come back here */
     CLUSTER_FLUSH_DATA, /* RESET of a replica: drop all keys */
     CLUSTER_LEFT,      /* RESET is complete: the node is an empty master that knows no other node */
+    CLUSTER_LOSS_ACCEPTED, /* an operator has given up the data that this master lost: let its replicas know, durably. Before PERSIST */
     CLUSTER_DELIVER,   /* channel, bytes, sharded: a PUBLISH from another node for this node's subscribers. offset: if it is from this
                         * replica's master, where that one's stream stood; else 0 */
     /*

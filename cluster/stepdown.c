@@ -119,9 +119,15 @@ void stepdown_open(struct cluster *c, const struct cluster_options *options)
     if (options->copy_id == 0 || options->copy_id == s->copy_id)
         return;
     /* The nodes.conf of an older version or of a restored backup has no id. Then only an empty log is suspect. */
-    s->lost = (s->copy_id != 0 || options->no_history) && node_is_voter(c->myself) && c->myself->replica_count > 0;
+    s->found_other_copy = s->copy_id != 0 || (options->no_history && node_is_voter(c->myself));
+    s->lost = s->found_other_copy && node_is_voter(c->myself) && c->myself->replica_count > 0;
     if (!s->lost)
         adopt_copy(c);
+}
+
+bool cluster_found_other_copy(const struct cluster *c)
+{
+    return c->stepdown.found_other_copy;
 }
 
 bool cluster_data_lost(const struct cluster *c)
@@ -134,6 +140,7 @@ bool stepdown_accept_loss(struct cluster *c)
     if (!cluster_data_lost(c))
         return false;
     action_log(c, LOG_WARNING, "Serving my slots with the data that is left (user request). Replicas will copy it.");
+    action_add(c, CLUSTER_LOSS_ACCEPTED);
     adopt_copy(c);
     return true;
 }

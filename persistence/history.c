@@ -10,7 +10,7 @@
 
 #include <stdio.h>
 
-enum { FORMAT = 1, SUM_LINE_BYTES = 21 /* "sum ", 16 digits, the line's end */ };
+enum { FORMAT_WITHOUT_CONTROL = 1, FORMAT = 2, SUM_LINE_BYTES = 21 /* "sum ", 16 digits, the line's end */ };
 
 static bool hex_digits(const char *text, size_t count)
 {
@@ -99,8 +99,8 @@ void history_format(const struct history *h, struct buf *out)
 {
     size_t start = out->size;
 
-    buf_append_format(out, "cairn-history %d\nreplid %s\ngeneration %u\nfirst %llu\nboot %s\n", FORMAT, h->replid,
-                      h->generation, (unsigned long long)h->first, h->boot);
+    buf_append_format(out, "cairn-history %d\nreplid %s\ngeneration %u\nfirst %llu\nboot %s\n",
+                      h->has_control ? FORMAT : FORMAT_WITHOUT_CONTROL, h->replid, h->generation, (unsigned long long)h->first, h->boot);
     if (h->clean)
         buf_append_format(out, "clean %llu\n", (unsigned long long)h->clean_end);
     for (uint32_t i = 0; i < h->ancestors_count; i++)
@@ -208,6 +208,7 @@ enum err history_parse(struct slice text, struct history *out)
         return err_set(ERR_CORRUPT, "the history file does not begin with its version");
     if (format > FORMAT)
         return err_later_format("the log's history file", format, FORMAT);
+    h.has_control = format > FORMAT_WITHOUT_CONTROL;
     while (line_take(&rest, &line))
         if (!line_read(line, &h))
             return err_set(ERR_CORRUPT, "the line '%.*s' of the history file is malformed", (int)(line.size < 80 ? line.size : 80),

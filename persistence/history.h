@@ -2,7 +2,7 @@
  * history.h - which history the log tells: the replication id, its ancestors, and what a start must know about the
  * last stop. Kept in the small text file `history` beside the segments, replaced atomically:
  *
- *   cairn-history 1
+ *   cairn-history <format>      2 if the directory has a control file (control.h), else 1, as in backups and archives
  *   replid <40 hex>             the current history
  *   generation <n>              segments of another generation are left over from an interrupted wal_reset
  *   first <position>            the log begins at or before this: an absent segment beyond it is damage
@@ -32,6 +32,7 @@ struct history {
     uint32_t generation;
     uint32_t ancestors_count;
     lsn_t first;
+    bool has_control; /* format 2; false in what wal_history returns */
     bool clean;
     lsn_t clean_end;
     char boot[VFS_BOOT_MAX];

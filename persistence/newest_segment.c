@@ -9,7 +9,6 @@
 
 #include "base/hash.h"
 #include "base/log.h"
-#include "persistence/marker.h"
 #include "persistence/segment.h"
 
 #include <inttypes.h>
@@ -27,7 +26,12 @@ static uint64_t sum_of(const struct newest_record *r)
 
 enum err newest_segment_forget(struct vfs *vfs, const char *dir)
 {
-    return marker_clear(vfs, dir, NEWEST_FILE);
+    char path[VFS_PATH_MAX];
+    enum err e;
+
+    vfs_path(path, dir, NEWEST_FILE);
+    e = vfs->unlink(vfs->context, path);
+    return e == ERR_NOT_FOUND ? OK : e;
 }
 
 /* The file is opened each time, so that it comes back with the next segment if somebody has deleted it. */

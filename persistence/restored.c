@@ -10,40 +10,69 @@
 
 enum { MARK_DIGITS = 10, RANDOM_DIGITS = HISTORY_ID_BYTES - MARK_DIGITS };
 
-static void mark(char replid[HISTORY_ID_BYTES + 1], bool reset)
+/* Each mark is the checksum XOR one of these masks; never change them. */
+#define RESTORE UINT64_C(0)
+#define RESET UINT64_MAX
+#define LOSS UINT64_C(0x5555555555555555)
+#define LOSS_ACCEPTED UINT64_C(0xAAAAAAAAAAAAAAAA)
+
+static void mark(char replid[HISTORY_ID_BYTES + 1], uint64_t mask)
 {
     uint64_t sum = hash_sum(slice_of(replid, RANDOM_DIGITS));
     char digits[17];
 
-    snprintf(digits, sizeof digits, "%016" PRIx64, reset ? ~sum : sum);
+    snprintf(digits, sizeof digits, "%016" PRIx64, sum ^ mask);
     memcpy(replid + RANDOM_DIGITS, digits, MARK_DIGITS);
 }
 
-static bool is_marked(const char replid[HISTORY_ID_BYTES + 1], bool reset)
+static bool is_marked(const char replid[HISTORY_ID_BYTES + 1], uint64_t mask)
 {
     char marked[HISTORY_ID_BYTES + 1];
 
     memcpy(marked, replid, sizeof marked);
-    mark(marked, reset);
+    mark(marked, mask);
     return memcmp(marked, replid, HISTORY_ID_BYTES) == 0;
 }
 
 void restored_mark(char replid[HISTORY_ID_BYTES + 1])
 {
-    mark(replid, false);
+    mark(replid, RESTORE);
 }
 
 bool restored_is_marked(const char replid[HISTORY_ID_BYTES + 1])
 {
-    return is_marked(replid, false);
+    return is_marked(replid, RESTORE);
 }
 
 void restored_mark_reset(char replid[HISTORY_ID_BYTES + 1])
 {
-    mark(replid, true);
+    mark(replid, RESET);
 }
 
 bool restored_is_marked_reset(const char replid[HISTORY_ID_BYTES + 1])
 {
-    return is_marked(replid, true);
+    return is_marked(replid, RESET);
+}
+
+void restored_mark_loss(char replid[HISTORY_ID_BYTES + 1])
+{
+    mark(replid, LOSS);
+}
+
+void restored_mark_loss_accepted(char replid[HISTORY_ID_BYTES + 1])
+{
+    mark(replid, LOSS_ACCEPTED);
+}
+
+enum restored_loss restored_last_loss(const struct history *h)
+{
+    for (uint32_t i = 0; i <= h->ancestors_count; i++) {
+        const char *replid = i == 0 ? h->replid : h->ancestors[i - 1].replid;
+
+        if (is_marked(replid, LOSS))
+            return RESTORED_LOSS;
+        if (is_marked(replid, LOSS_ACCEPTED) || is_marked(replid, RESTORE))
+            return RESTORED_LOSS_ACCEPTED;
+    }
+    return RESTORED_NO_LOSS;
 }

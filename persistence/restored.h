@@ -1,10 +1,13 @@
 /*
- * restored.h - tells a history that began with a restore or a reset from one that began with a failover.
+ * restored.h - tells a history that began with a restore, a reset or a loss of data from one that began with a failover.
  *
  * Both continue an older history, but a restored copy is another server: it must never be mistaken for the successor of the original.
  * cairn-snapshot leaves the file RESTORED_FILE in the restored log folder, and the first start then begins a history whose replication id
  * ends with a checksum of its other digits. The mark travels wherever the id does: to replicas, into backups and into the archive.
  * A history that begins with CLUSTER RESET has another mark, because the node may join another cluster afterwards.
+ *
+ * A cluster node that starts without data that it had begins a history with a third mark, and one with a fourth if an operator accepts
+ * that loss. A replica that still has the data learns of the loss from these marks, even after restarts and failovers.
  */
 #ifndef CAIRN_PERSISTENCE_RESTORED_H
 #define CAIRN_PERSISTENCE_RESTORED_H
@@ -19,5 +22,12 @@ bool restored_is_marked(const char replid[HISTORY_ID_BYTES + 1]);
 
 void restored_mark_reset(char replid[HISTORY_ID_BYTES + 1]);
 bool restored_is_marked_reset(const char replid[HISTORY_ID_BYTES + 1]);
+
+void restored_mark_loss(char replid[HISTORY_ID_BYTES + 1]);
+void restored_mark_loss_accepted(char replid[HISTORY_ID_BYTES + 1]);
+
+/* By the newest mark among the ids of a history. A restore counts as accepting a loss. */
+enum restored_loss { RESTORED_NO_LOSS, RESTORED_LOSS, RESTORED_LOSS_ACCEPTED };
+enum restored_loss restored_last_loss(const struct history *h);
 
 #endif

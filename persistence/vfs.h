@@ -35,6 +35,7 @@ struct vfs {
     enum err (*sync)(void *context, int handle); /* fdatasync */
     enum err (*truncate)(void *context, int handle, uint64_t size);
     void (*allocate)(void *context, int handle, uint64_t size); /* a hint: blocks for what will be appended. May be NULL */
+    void (*no_copy_on_write)(void *context, int handle); /* a hint for an empty file: overwriting it needs no space. May be NULL */
     enum err (*size)(void *context, int handle, uint64_t *size);
     enum err (*rename)(void *context, const char *from, const char *to); /* replaces `to` atomically */
     enum err (*unlink)(void *context, const char *path);

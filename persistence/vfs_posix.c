@@ -9,7 +9,9 @@
 #include <dirent.h>
 #include <errno.h>
 #include <fcntl.h>
+#include <linux/fs.h>
 #include <stdio.h>
+#include <sys/ioctl.h>
 #include <sys/stat.h>
 #include <sys/statvfs.h>
 #include <time.h>
@@ -99,6 +101,18 @@ static void posix_allocate(void *context, int handle, uint64_t size)
 {
     (void)context;
     (void)fallocate(handle, FALLOC_FL_KEEP_SIZE, 0, (off_t)size);
+}
+
+/* Only btrfs has this attribute; other file systems refuse it. */
+static void posix_no_copy_on_write(void *context, int handle)
+{
+    int flags = 0;
+
+    (void)context;
+    if (ioctl(handle, FS_IOC_GETFLAGS, &flags) != 0)
+        return;
+    flags = (flags | FS_NOCOW_FL) & ~(FS_COMPR_FL | FS_NOCOMP_FL);
+    (void)ioctl(handle, FS_IOC_SETFLAGS, &flags);
 }
 
 static enum err posix_size(void *context, int handle, uint64_t *size)
@@ -221,6 +235,7 @@ struct vfs *vfs_posix(void)
         .sync = posix_sync,
         .truncate = posix_truncate,
         .allocate = posix_allocate,
+        .no_copy_on_write = posix_no_copy_on_write,
         .size = posix_size,
         .rename = posix_rename,
         .unlink = posix_unlink,

@@ -20,6 +20,7 @@
 #include "engine/set/journal.h"
 #include "persistence/history.h"
 
+struct control;
 struct vfs;
 struct wal;
 
@@ -37,7 +38,7 @@ struct wal_options {
     bool accept_damage;      /* cuts at the first damage whatever lies behind it: an operator's decision (cairn-check) */
     bool accept_lost_start;  /* the first segments may be missing; recovery then fails if the store needs them */
     bool must_exist;         /* no new log is begun */
-    uint64_t seed;           /* of the first history's id */
+    uint64_t seed;           /* of the first history's id, and of new ids in the control file */
     /* Called when the log can no longer be written; default: logs the text and aborts. */
     void (*fatal)(void *context, enum err e, const char *text);
     void *fatal_context;
@@ -64,6 +65,9 @@ enum err wal_open(struct vfs *vfs, const char *dir, const struct wal_options *op
 
 /* Call this once after an open that was not lossless, when the history has been forked or need not be. Until then no open is lossless. */
 enum err wal_loss_handled(struct wal *wal) WARN_UNUSED;
+
+/* The control file of the log's directory (control.h). It is open as long as the log is. */
+struct control *wal_control(struct wal *wal);
 
 /* Writes, syncs, marks the clean stop, stops the threads. Accepts NULL. No other call may be in progress. */
 void wal_close(struct wal *wal);

@@ -21,7 +21,7 @@ void wal_history(struct wal *wal, struct history *out)
 /* Under keep_lock: retention writes the history file too. */
 static enum err history_put(struct wal *wal, const struct history *h)
 {
-    TRY(history_save(wal->vfs, wal->dir, h));
+    TRY(wal_history_save(wal, h));
     pthread_mutex_lock(&wal->files_lock);
     wal->history = *h;
     pthread_mutex_unlock(&wal->files_lock);
@@ -142,7 +142,7 @@ static enum err reset_locked(struct wal *wal, const char *replid, lsn_t lsn, uin
     if (e == OK)
         e = wal->vfs->sync_dir(wal->vfs->context, wal->dir);
     if (e == OK)
-        e = history_save(wal->vfs, wal->dir, &h);
+        e = wal_history_save(wal, &h);
     if (e == OK)
         newest_segment_note(wal->vfs, wal->dir, NEWEST_DURABLE, h.generation, lsn);
     if (e != OK) /* either log may be the one that the next start finds */

@@ -152,7 +152,7 @@ static bool drop_one(struct wal *wal)
     h.first = next;
     segment_name(name, h.generation, s.first);
     vfs_path(path, wal->dir, name);
-    e = history_save(wal->vfs, wal->dir, &h);
+    e = wal_history_save(wal, &h);
     if (e != OK) {
         log_event(LOG_WARNING, "log_retention_failed dir=%s error=%s %s", wal->dir, err_name(e), err_text());
         return false;

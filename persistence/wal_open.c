@@ -4,6 +4,7 @@
 #include "base/check.h"
 #include "base/log.h"
 #include "base/thread.h"
+#include "persistence/control.h"
 #include "persistence/wal_priv.h"
 
 #include <stdlib.h>
@@ -42,6 +43,7 @@ static void wal_free(struct wal *wal)
     for (size_t i = 0; i < wal->segments_count; i++)
         if (wal->segments[i].handle >= 0)
             wal->vfs->close(wal->vfs->context, wal->segments[i].handle);
+    control_close(wal->control);
     free(wal->segments);
     wal_queue_free(&wal->pending);
     wal_queue_free(&wal->writing);
@@ -105,7 +107,7 @@ void wal_close(struct wal *wal)
     if (e == OK) {
         wal->history.clean = true;
         wal->history.clean_end = wal_tail(wal);
-        e = history_save(wal->vfs, wal->dir, &wal->history);
+        e = wal_history_save(wal, &wal->history);
     }
     if (e != OK)
         log_event(LOG_WARNING, "log_close_failed dir=%s error=%s %s", wal->dir, err_name(e), err_text());

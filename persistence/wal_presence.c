@@ -2,8 +2,10 @@
  * wal_presence.c - notices segments that somebody has deleted, emptied or replaced while the log is open.
  *
  * Writes to such a file still succeed, but the next start would not find them. The segment is given up like a damaged one.
+ * The control file is checked at the same times, and is simply written again.
  */
 #include "base/log.h"
+#include "persistence/control.h"
 #include "persistence/wal_priv.h"
 
 #include <inttypes.h>
@@ -84,5 +86,5 @@ enum err wal_check_presence(struct wal *wal, size_t most)
     for (size_t i = 0; i < older && i < most && e == OK; i++)
         e = check_segment(wal, wal->presence_turn++ % older);
     pthread_mutex_unlock(&wal->keep_lock);
-    return e;
+    return e == OK ? control_repair(wal->control) : e;
 }

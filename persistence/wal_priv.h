@@ -38,6 +38,8 @@ struct wal {
     struct vfs *vfs;
     char *dir;
     struct wal_options options;
+    struct control *control;
+    bool has_control; /* the history file is saved in the format that says so */
     pthread_t syncer, keeper;
     bool threads;
     _Atomic(wal_written_hook *) written_hook;
@@ -136,6 +138,14 @@ enum err wal_scan(struct wal *wal, struct wal_found *found) WARN_UNUSED;
  * have been durable. To be synced by the caller.
  */
 enum err wal_rewrite(struct wal *wal, const char *name, const struct wal_segment *segment, int handle, lsn_t synced) WARN_UNUSED;
+
+/* wal_control.c */
+enum err wal_control_create(struct wal *wal) WARN_UNUSED; /* for a new log */
+/* For an existing log, while wal->history is still as the last run left it. has_history: that came from a file. */
+enum err wal_control_open(struct wal *wal, bool has_history) WARN_UNUSED;
+/* Records what this start has found, and completes found->lossless. lost_end: synced writes after it are gone; NULL: none are. */
+enum err wal_control_note_start(struct wal *wal, const lsn_t *lost_end, struct wal_found *found) WARN_UNUSED;
+enum err wal_history_save(struct wal *wal, const struct history *h) WARN_UNUSED;
 
 /* wal_keep.c */
 enum err wal_threads_start(struct wal *wal) WARN_UNUSED;

@@ -21,10 +21,6 @@
 #include "base/check.h"
 #include "base/log.h"
 #include "base/rng.h"
-#include "persistence/copy_id.h"
-#include "persistence/inexact.h"
-#include "persistence/lost_end.h"
-#include "persistence/marker.h"
 #include "persistence/newest_segment.h"
 #include "persistence/segment_dir.h"
 #include "persistence/wal_priv.h"
@@ -32,12 +28,11 @@
 #include <inttypes.h>
 #include <stdio.h>
 
-#define POWER_CUT_FILE "power-cut" /* it is empty */
-
 /* Where the walk through the segments stands. */
 struct scan {
     struct wal *wal;
     struct segment_dir dir;
+    bool has_history;      /* the history file was there */
     bool clean, same_boot; /* of the last stop */
     lsn_t clean_end;
     struct newest_segment newest;
@@ -359,7 +354,7 @@ static enum err go_on_without_start(struct scan *s)
     h->clean = true;
     h->clean_end = old.clean_end;
     s->db = SEGMENT_DB_NONE;
-    return history_save(wal->vfs, wal->dir, h);
+    return wal_history_save(wal, h);
 }
 
 /* Reads the history file and the list of segments; they must agree. *fresh: there is no log yet. */
@@ -371,6 +366,9 @@ static enum err directory_read(struct scan *s, bool *fresh)
 
     if (e != OK && e != ERR_NOT_FOUND)
         return e;
+    s->has_history = known;
+    wal->has_control = wal->history.has_control;
+    wal->history.has_control = false;
     TRY(segment_dir_read(wal->vfs, wal->dir, known ? wal->history.generation : 0, true, &s->dir));
     *fresh = !known && s->dir.count == 0;
     if (*fresh && wal->options.must_exist)
@@ -393,16 +391,14 @@ static enum err directory_read(struct scan *s, bool *fresh)
     return OK;
 }
 
-static void history_reopen(struct scan *s, struct wal_found *found)
+static void read_last_stop(struct scan *s, struct wal_found *found)
 {
-    struct history *h = &s->wal->history;
+    const struct history *h = &s->wal->history;
 
     s->clean = h->clean;
     s->clean_end = h->clean_end;
     s->same_boot = history_is_of_this_boot(s->wal->vfs, h);
     found->lossless = s->clean || s->same_boot;
-    s->wal->vfs->boot(s->wal->vfs->context, h->boot);
-    h->clean = false;
 }
 
 static enum err begin_fresh(struct scan *s)
@@ -412,61 +408,35 @@ static enum err begin_fresh(struct scan *s)
 
     s->db = SEGMENT_DB_NONE;
     s->history = history_number(wal->history.replid);
-    wal->vfs->boot(wal->vfs->context, wal->history.boot);
-    TRY(copy_id_drop(wal->vfs, wal->dir)); /* these two may have outlived the log that they stood for */
+    TRY(wal_control_create(wal)); /* these two files may have outlived the log that they stood for */
     TRY(newest_segment_forget(wal->vfs, wal->dir));
     vfs_path(parent, wal->dir, "..");
     TRY(wal->vfs->sync_dir(wal->vfs->context, parent));
     return take_over(s); /* the segment before the history: a history without a segment is damage */
 }
 
-/* This open records the current boot. If the start then fails, only this file tells the next one that the log may have lost its end. */
-static enum err power_cut_remember(struct wal *wal, struct wal_found *found)
-{
-    enum err e = marker_find(wal->vfs, wal->dir, POWER_CUT_FILE);
-
-    if (e == ERR_NOT_FOUND)
-        return found->lossless ? OK : marker_set(wal->vfs, wal->dir, POWER_CUT_FILE, "");
-    found->lossless = false;
-    return e;
-}
-
-enum err wal_loss_handled(struct wal *wal)
-{
-    return marker_clear(wal->vfs, wal->dir, POWER_CUT_FILE);
-}
-
-/* This comes before the cut, which removes the evidence. */
-static enum err record_loss(const struct scan *s)
-{
-    struct wal *wal = s->wal;
-
-    log_event(LOG_WARNING, "log_end_lost dir=%s position=%" PRIu64 ": later writes are missing, which a crash does not explain", wal->dir,
-              s->position);
-    TRY(copy_id_drop(wal->vfs, wal->dir));
-    TRY(inexact_note(wal->vfs, wal->dir));
-    TRY(lost_end_save(wal->vfs, wal->dir, wal->history.replid, s->position));
-    return marker_set(wal->vfs, wal->dir, POWER_CUT_FILE, "");
-}
-
 static enum err scan_existing(struct scan *s, struct wal_found *found)
 {
     struct segment_behind behind = {0};
     enum err damage;
+    bool has_lost_end;
 
     TRY(newest_segment_read(s->wal->vfs, s->wal->dir, &s->wal->history, &s->newest));
-    history_reopen(s, found);
+    read_last_stop(s, found);
     TRY(walk(s));
     if (s->bad)
         TRY(segment_dir_behind(&s->dir, s->bad_index, s->bad_offset + 1, s->position, &behind));
     damage = judge(s, &behind);
     if (damage != OK && !s->wal->options.accept_damage)
         return damage;
-    if (damage != OK || s->position < s->newest.synced)
-        TRY(record_loss(s));
+    has_lost_end = damage != OK || s->position < s->newest.synced;
+    TRY(wal_control_open(s->wal, s->has_history));
+    if (has_lost_end)
+        log_event(LOG_WARNING, "log_end_lost dir=%s position=%" PRIu64 ": later writes are missing, which a crash does not explain",
+                  s->wal->dir, s->position);
+    TRY(wal_control_note_start(s->wal, has_lost_end ? &s->position : NULL, found)); /* before the cut, which removes the evidence */
     if (s->bad)
         TRY(cut(s, &behind, found));
-    TRY(power_cut_remember(s->wal, found));
     return take_over(s);
 }
 
@@ -485,7 +455,9 @@ static enum err scan_directory(struct scan *s, struct wal_found *found)
     TRY(newest_segment_forget(wal->vfs, wal->dir));
     newest_segment_note(wal->vfs, wal->dir, NEWEST_DURABLE, wal->history.generation, wal_current_segment(wal).first);
     newest_segment_note(wal->vfs, wal->dir, NEWEST_SYNCED, wal->history.generation, s->position);
-    return history_save(wal->vfs, wal->dir, &wal->history);
+    wal->vfs->boot(wal->vfs->context, wal->history.boot);
+    wal->history.clean = false;
+    return wal_history_save(wal, &wal->history);
 }
 
 enum err wal_scan(struct wal *wal, struct wal_found *found)

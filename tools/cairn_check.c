@@ -2,6 +2,7 @@
  * cairn_check.c - cairn-check: looks at a node's files while no server has them open. One line of the table per part.
  */
 #include "base/version.h"
+#include "tools/check_control.h"
 #include "tools/check_log.h"
 #include "tools/check_store.h"
 #include "tools/output.h"
@@ -17,6 +18,7 @@ static const struct part {
 } parts[] = {
     {"log", &check_log_usage, check_log},
     {"store", &check_store_usage, check_store},
+    {"control", &check_control_usage, check_control},
 };
 
 enum { PARTS = sizeof parts / sizeof parts[0] };
@@ -26,7 +28,7 @@ static int usage(FILE *out, int status)
     fputs("usage: cairn-check COMMAND [OPTIONS] DIR\n\nChecks the files of a node that is not running.\n\n", out);
     for (size_t i = 0; i < PARTS; i++)
         fputs(*parts[i].usage, out);
-    fputs("\nDIR is the node's data directory for store, and its subdirectory log for log.\n"
+    fputs("\nDIR is the node's data directory for store and control, and its subdirectory log for log.\n"
           "The exit status is 0 if no problem was found, 1 otherwise, and 2 for a usage error.\n", out);
     return status;
 }

@@ -9,8 +9,7 @@
 #include "base/check.h"
 #include "base/folder.h"
 #include "base/num.h"
-#include "persistence/copy_id.h"
-#include "persistence/inexact.h"
+#include "persistence/control.h"
 #include "persistence/history.h"
 #include "persistence/newest_segment.h"
 #include "persistence/segment_dir.h"
@@ -366,9 +365,7 @@ static int fix(const struct arguments *a)
         return 1;
     }
     segment_dir_free(&there);
-    /* A cluster master that starts with a new copy id lets a replica with more data take over. */
-    if (copy_id_drop(vfs_posix(), a->dir) != OK || inexact_note(vfs_posix(), a->dir) != OK ||
-        wal_open(vfs_posix(), a->dir, &options, &found, &wal) != OK)
+    if (wal_open(vfs_posix(), a->dir, &options, &found, &wal) != OK)
         return failed();
     printf("end:%" PRIu64 "\ncut_bytes:%" PRIu64 "\n", wal_tail(wal), found.torn_bytes);
     wal_history(wal, &after);
@@ -376,6 +373,19 @@ static int fix(const struct arguments *a)
         fprintf(stderr, "cairn-check: the log has a new replication ID, and earlier backups cannot be continued with it: take a backup\n");
     wal_close(wal);
     return give_files_to_owner(a->dir) == OK ? 0 : failed();
+}
+
+/* Returns `end`, with its text, if the control file is intact. */
+static enum err check_control_file(const char *dir, enum err end)
+{
+    struct control_state state;
+    char text[512];
+    enum err e;
+
+    snprintf(text, sizeof text, "%s", err_text());
+    if ((e = control_read(vfs_posix(), dir, &state)) == OK)
+        return err_set(end, "%s", text);
+    return e == ERR_NOT_FOUND ? ERR_CORRUPT : e;
 }
 
 int check_log(int argc, char **argv)
@@ -407,6 +417,8 @@ int check_log(int argc, char **argv)
     e = walk(&a, r, t);
     if ((e == ERR_NOT_FOUND || e == ERR_AGAIN) && check_end(a.dir, h.generation, &newest, t->end) != OK)
         e = ERR_CORRUPT;
+    if ((e == ERR_NOT_FOUND || e == ERR_AGAIN) && !a.print && h.has_control)
+        e = check_control_file(a.dir, e);
     if (a.print && (e == OK || e == ERR_NOT_FOUND)) {
         status = 0;
     } else {

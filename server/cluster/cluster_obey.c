@@ -112,6 +112,20 @@ static void record_slots(struct cluster_service *s, const struct cluster_map *ma
     slot_record_map(snapshots_slot_record(node_snapshots(s->node)), map, epoch);
 }
 
+static void update_replication(struct cluster_service *s, const struct cluster_map *map)
+{
+    struct repl_cluster_view view = {.data_lost = cluster_data_lost(s->core)};
+    struct set_slot_figures figures = {0};
+
+    memcpy(view.node_id, cluster_my_id(s->core), sizeof view.node_id);
+    for (unsigned slot = 0; slot < SLOTS && map->replica && !map->changed_shard && figures.keys == 0; slot++)
+        if (routing_in_my_shard(map, (slot_t)slot))
+            set_slot_figures(node_set(s->node), 0, (slot_t)slot, &figures);
+    view.has_keys_of_shard = figures.keys > 0;
+    view.master_has_failed = map->my_master != ROUTING_NOBODY && map->nodes[map->my_master].failed;
+    repl_set_cluster_view(s->repl, &view);
+}
+
 void cluster_obey_publish(struct cluster_service *s)
 {
     struct cluster_map *map = malloc(sizeof *map);
@@ -119,7 +133,7 @@ void cluster_obey_publish(struct cluster_service *s)
     check(map != NULL);
     cluster_map(s->core, map);
     if (s->repl != NULL)
-        repl_set_data_lost(s->repl, cluster_data_lost(s->core));
+        update_replication(s, map);
     record_slots(s, map);
     hide(s);
     map_publish(s->board, map);
@@ -146,6 +160,14 @@ static void history_end(struct cluster_service *s)
         abort();
     }
     repl_drop_replicas(s->repl);
+}
+
+static void accept_loss(struct cluster_service *s)
+{
+    if (origin_accept_loss(s->node) == OK)
+        return;
+    log_event(LOG_WARNING, "cluster: cannot create a new replication ID after CLUSTER FAILOVER TAKEOVER: %s. Stopping.", err_text());
+    abort();
 }
 
 /* A message of this replica's master waits for the data that was written before it, as long as the stream flows. */
@@ -186,6 +208,9 @@ static void obey(struct cluster_service *s, const struct cluster_action *a)
         break;
     case CLUSTER_LEFT:
         history_end(s);
+        break;
+    case CLUSTER_LOSS_ACCEPTED:
+        accept_loss(s);
         break;
     case CLUSTER_PAUSE:
         s->held = false;

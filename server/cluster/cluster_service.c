@@ -144,6 +144,8 @@ static void report(struct cluster_service *s)
         s->reported = r.offset;
         (void)step_core(s, &(struct cluster_event){.type = CLUSTER_EVENT_REPLICATION, .replication = &r});
     } while (s->promise_rose);
+    if (r.probe != 0 && cluster_probe_answered(s->core))
+        repl_probe_answered(s->repl, r.probe);
 }
 
 /* Under lock. */

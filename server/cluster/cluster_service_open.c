@@ -16,7 +16,7 @@
 #include "base/log.h"
 #include "engine/set/journal.h"
 #include "engine/set/set.h"
-#include "persistence/copy_id.h"
+#include "persistence/control.h"
 #include "persistence/state_file.h"
 #include "persistence/vfs.h"
 #include "persistence/wal.h"
@@ -30,6 +30,7 @@
 #include "server/net/tls_settings.h"
 #include "server/node/node.h"
 #include "server/replication/repl_ledger.h"
+#include "server/snapshot/origin.h"
 
 enum { NODES_CONF_BYTES_MAX = 64 << 20 };
 
@@ -115,15 +116,6 @@ static uint64_t count_keys(void *context, slot_t slot)
     return keys;
 }
 
-static enum err copy_id_open(struct cluster_service *s, struct cluster_options *core)
-{
-    uint64_t random;
-
-    check(getrandom(&random, sizeof random, 0) == sizeof random);
-    core->no_history = wal_tail(node_wal(s->node)) == 0 && set_keys(node_set(s->node), 0) == 0; /* an import is not logged */
-    return copy_id_get(vfs_posix(), node_log_dir(s->node), random, &core->copy_id);
-}
-
 static enum err core_open(struct cluster_service *s, const struct cluster_service_options *options)
 {
     struct cluster_options core = {.config = options->config, .keys = {count_keys, s}, .replication = s->repl != NULL};
@@ -131,7 +123,8 @@ static enum err core_open(struct cluster_service *s, const struct cluster_servic
     bool noted = false;
     enum err e;
 
-    TRY(copy_id_open(s, &core));
+    core.copy_id = control_get(wal_control(node_wal(s->node))).copy_id;
+    core.no_history = wal_tail(node_wal(s->node)) == 0 && set_keys(node_set(s->node), 0) == 0; /* an import is not logged */
     if (s->repl != NULL)
         TRY(repl_ledger_read(s->repl));
     s->file = state_file_new(vfs_posix(), s->dir, s->config_file);
@@ -146,7 +139,7 @@ static enum err core_open(struct cluster_service *s, const struct cluster_servic
             (void)err_context(e, "%s/%s", s->dir, s->config_file);
     }
     buf_free(&conf);
-    return e;
+    return e == OK && cluster_found_other_copy(s->core) ? origin_note_loss(s->node) : e; /* before nodes.conf forgets the old copy */
 }
 
 static void init_lock(struct cluster_service *s)

@@ -25,7 +25,6 @@
 #include "server/replication/repl_ledger.h"
 #include "server/replication/repl_priv.h"
 #include "server/replication/repl_rewind.h"
-#include "server/replication/repl_unapplied.h"
 #include "server/replication/repl_verify.h"
 #include "server/run/facts.h"
 #include "server/run/gate.h"
@@ -51,6 +50,8 @@ static enum err settings_read(void *context, struct config *c)
     atomic_store(&s->priority, config_int(c, "replica-priority"));
     atomic_store(&s->serve_stale, config_bool(c, "replica-serve-stale-data"));
     atomic_store(&s->announced, config_bool(c, "replica-announced"));
+    atomic_store(&s->skips_unapplied, config_bool(c, "replica-skip-unapplied"));
+    atomic_store(&s->follows_empty_master, config_bool(c, "replica-follow-empty-master"));
     pthread_mutex_lock(&r->list_lock);
     repl_count_good(r, clock_steady_ms());
     pthread_mutex_unlock(&r->list_lock);
@@ -88,7 +89,7 @@ static void settings_open(struct repl *r)
     static const char *const names[] = {"repl-timeout", "repl-ping-replica-period", "min-replicas-to-write",
                                         "min-replicas-max-lag", "replica-priority", "replica-serve-stale-data",
                                         "replica-announced", "repl-copies-max", "repl-copy-files", "repl-copy-hold-seconds",
-                                        "repl-apply-threads"};
+                                        "repl-apply-threads", "replica-skip-unapplied", "replica-follow-empty-master"};
     struct config *c = node_config(r->node);
 
     (void)settings_read(r, c);
@@ -124,9 +125,10 @@ static enum err redirect(struct repl *r, const struct gate *g)
     return host[0] != '\0' ? gate_refuse(g, "REDIRECT %s:%d", host, port) : OK;
 }
 
+/* Every read on a replica asks this, so the verdict and its lock are needed only if a change is missing. */
 bool repl_is_incomplete(struct repl *r)
 {
-    return repl_lacks_change(r) || repl_damage_has_skipped(r);
+    return (repl_lacks_change(r) || repl_damage_has_skipped(r)) && !repl_verdict(r).may_serve;
 }
 
 /*
@@ -208,25 +210,22 @@ static void figures_open(struct repl *r)
 void repl_report(struct repl *r, struct cluster_replication *out)
 {
     msec_t now = clock_steady_ms();
+    struct copy_verdict verdict;
 
     pthread_mutex_lock(&r->link_lock);
+    verdict = repl_verdict_locked(r);
     *out = (struct cluster_replication){
         .offset = wal_tail(r->wal),
-        .whole = atomic_load(&r->whole),
-        .restarted = atomic_load(&r->restarted) && r->source[0] != '\0' && strcmp(r->source, r->primary_id) == 0,
-        .damaged = store_is_damaged(node_store(r->node)) && !atomic_load(&r->keeps_data), /* a damaged copy is better than none */
+        .whole = verdict.is_complete,
+        .restarted = !verdict.is_complete && verdict.lead == COPY_LEAD_BY_OPERATOR,
+        .damaged = store_is_damaged(node_store(r->node)) && verdict.lead != COPY_LEAD_YES,
+        .probe = atomic_load(&r->probe),
         .link_up = repl_link_state(r) == REPL_LINK_CONNECTED,
     };
     out->master = r->primary_id[0] != '\0' ? r->primary_id : NULL;
     out->age_ms = !out->link_up ? now - r->down_since_ms : now > r->last_io_ms ? now - r->last_io_ms : 0;
     pthread_mutex_unlock(&r->link_lock);
     repl_sync_report(r, out);
-}
-
-void repl_set_data_lost(struct repl *r, bool lost)
-{
-    if (r != NULL)
-        atomic_store(&r->data_lost, lost);
 }
 
 bool repl_data_lost(const struct repl *r)
@@ -273,13 +272,12 @@ static enum err history_open(struct repl *r, bool lossless)
         atomic_store(&r->link_state, REPL_LINK_CONNECT);
     }
     config_words_free(words, count);
-    was_replica = repl_source_load(r);
-    atomic_store(&r->restarted, was_replica && wal_tail(r->wal) > 0);
+    TRY(repl_copy_load(r));
+    was_replica = control_get(r->control).follows;
     if (has_primary || (was_replica && node_is_cluster(r->node)))
         return repl_role_follow(r);
     if (was_replica) {
-        repl_unapplied_start(r);
-        if ((e = repl_unapplied_check_promotion(r)) != OK)
+        if ((e = repl_check_promotion(r)) != OK)
             return err_context(e, "cannot start without replicaof");
         return repl_role_lead(r);
     }
@@ -298,14 +296,13 @@ enum err repl_open(struct node *n, bool lossless, struct repl **out)
     check(r != NULL);
     r->node = n;
     r->wal = node_wal(n);
+    r->control = wal_control(r->wal);
     r->link_fd = r->feed_wake = -1;
     r->down_since_ms = clock_steady_ms();
-    atomic_init(&r->whole, true);
     r->backlog_hold = -1;
     atomic_init(&r->copy_total, -1);
     pthread_mutex_init(&r->role_lock, NULL);
     pthread_mutex_init(&r->publish_lock, NULL);
-    pthread_mutex_init(&r->source_lock, NULL);
     pthread_mutex_init(&r->link_lock, NULL);
     pthread_mutex_init(&r->list_lock, NULL);
     thread_cond_init(&r->link_changed);
@@ -319,8 +316,6 @@ enum err repl_open(struct node *n, bool lossless, struct repl **out)
     r->receive = receive_open(r);
     repl_rewind_open(r);
     repl_rewind_serve_open(r);
-    if (lost_end_load(vfs_posix(), node_log_dir(n), &r->lost_end) != OK)
-        log_event(LOG_WARNING, "replicas will not learn that this log has lost its end: %s", err_text());
     e = history_open(r, lossless);
     if (e == OK && !lossless)
         e = wal_loss_handled(r->wal);
@@ -381,7 +376,6 @@ void repl_close(struct repl *r)
     repl_rewind_serve_close(r);
     pthread_mutex_destroy(&r->role_lock);
     pthread_mutex_destroy(&r->publish_lock);
-    pthread_mutex_destroy(&r->source_lock);
     pthread_mutex_destroy(&r->link_lock);
     pthread_mutex_destroy(&r->list_lock);
     pthread_cond_destroy(&r->link_changed);

@@ -57,8 +57,18 @@ void repl_promote(struct repl *r);
 void repl_drop_replicas(struct repl *r);
 /* Whose data this is, how far, and whether it is whole. Takes one short lock. */
 void repl_report(struct repl *r, struct cluster_replication *out);
-/* This master has lost data (cluster/stepdown.h). It refuses its replicas meanwhile, so that they keep theirs. Cheap; NULL is fine. */
-void repl_set_data_lost(struct repl *r, bool lost);
+/* The master has answered the probe of that report. */
+void repl_probe_answered(struct repl *r, uint64_t probe);
+
+/* What replication must know of the cluster. It is set with every new map, before a change of the master. */
+struct repl_cluster_view {
+    char node_id[41];
+    bool data_lost;          /* this master has lost data (cluster/stepdown.h), and refuses its replicas so that they keep theirs */
+    bool has_keys_of_shard;  /* this replica has keys in its master's slots, and has not brought them from another shard */
+    bool master_has_failed;
+};
+void repl_set_cluster_view(struct repl *r, const struct repl_cluster_view *view);
+/* Cheap; NULL is fine. */
 bool repl_data_lost(const struct repl *r);
 /* This replica has applied only a part of a transaction that was too large, and waits for a full sync. Any thread. */
 bool repl_lacks_change(struct repl *r);

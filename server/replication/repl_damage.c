@@ -25,13 +25,15 @@ void repl_damage_tick(struct repl *r, msec_t now_ms)
     pthread_mutex_unlock(&r->link_lock);
 }
 
-bool repl_damage_wants_copy(struct repl *r, const struct repl_peer_history *master)
+bool repl_damage_wants_copy(struct repl *r)
 {
+    const bool may_discard = repl_verdict(r).may_discard;
+
     if (!store_data_is_damaged(node_store(r->node)))
         return false;
     log_event(LOG_WARNING, "replica_damaged: %s",
-              master->damaged ? "the master is damaged too, so this replica keeps its data" : "asking the master for a full sync");
-    return !master->damaged;
+              may_discard ? "asking the master for a full sync" : "the master is damaged too, so this replica keeps its data");
+    return may_discard;
 }
 
 enum err repl_damage_replaced(struct repl *r)

@@ -15,15 +15,14 @@
 #include "base/types.h"
 
 struct repl;
-struct repl_peer_history;
 
 #define REPL_DAMAGED "NOMASTERLINK This node has damaged files and gives no full sync until they are repaired"
 
 /* Ends the link of a damaged replica now and then, so that the next handshake can ask for a full sync. */
 void repl_damage_tick(struct repl *r, msec_t now_ms);
 
-/* In the handshake. */
-bool repl_damage_wants_copy(struct repl *r, const struct repl_peer_history *master);
+/* In the handshake, after repl_peer_check. */
+bool repl_damage_wants_copy(struct repl *r);
 
 /* After a full sync has replaced the data. */
 enum err repl_damage_replaced(struct repl *r) WARN_UNUSED;

@@ -116,6 +116,22 @@ static void ship_lines(struct repl *r, struct buf *out)
     LINE(out, "copy_checkpoint_bytes:%llu", (unsigned long long)f.checkpoint_bytes);
 }
 
+/* What a replica must know before it follows this node: repl_peer.c. */
+static void state_lines(struct repl *r, const struct history *h, lsn_t tail, struct buf *out)
+{
+    const struct control_state state = control_get(r->control);
+    const bool has_lost_end = history_holds(h, state.lost_end_replid, state.lost_end_position, tail);
+
+    LINE(out, "started_empty:%d", atomic_load(&r->started_empty));
+    LINE(out, "log_end_lost_offset:%lld", has_lost_end ? (long long)state.lost_end_position : -1);
+    LINE(out, "data_loss_detected:%d", repl_data_lost(r) || repl_verdict(r).keeps_data);
+    LINE(out, "directory_id:%llu", (unsigned long long)state.directory_id);
+    pthread_mutex_lock(&r->link_lock);
+    if (r->copy.cluster.node_id[0] != '\0')
+        LINE(out, "node_id:%s", r->copy.cluster.node_id);
+    pthread_mutex_unlock(&r->link_lock);
+}
+
 void repl_info(void *context, struct buf *out)
 {
     struct repl *r = context;
@@ -132,9 +148,7 @@ void repl_info(void *context, struct buf *out)
     replicas_lines(r, now, out);
     ship_lines(r, out);
     LINE(out, "master_failover_state:%s", repl_failover_name(r));
-    LINE(out, "started_empty:%d", atomic_load(&r->started_empty));
-    LINE(out, "log_end_lost_offset:%lld", lost_end_is_on(&r->lost_end, &h, w.tail) ? (long long)r->lost_end.position : -1);
-    LINE(out, "data_loss_detected:%d", repl_data_lost(r) || (replica && atomic_load(&r->keeps_data)));
+    state_lines(r, &h, w.tail, out);
     LINE(out, "master_replid:%.40s", h.replid);
     LINE(out, "master_replid2:%.40s",
          h.ancestors_count > 0 ? h.ancestors[0].replid : "0000000000000000000000000000000000000000");

@@ -13,13 +13,12 @@
 #include "base/log.h"
 #include "base/words.h"
 #include "persistence/atomic_file.h"
-#include "persistence/marker.h"
+#include "persistence/control.h"
 #include "persistence/vfs.h"
 #include "server/replication/repl_priv.h"
 #include "server/replication/repl_unapplied.h"
 
 #define LEDGER_FILE "slot-ledger"
-#define MARKER_FILE "has-slot-ledger" /* in the log's directory, so that it goes where the data goes */
 #define PREFIX "cairn-slots "
 
 struct repl_ledger {
@@ -92,25 +91,22 @@ static void install(struct repl_ledger *l, struct slice text, struct ledger *tak
 }
 
 /* The ledger has been saved already, so a failure here is only logged. */
-static void set_marker(struct repl *r)
+static void require_file(struct repl *r)
 {
-    const char *text = "This node needs the file " LEDGER_FILE " to start as a master.\n";
-
-    if (marker_set(vfs_posix(), node_log_dir(r->node), MARKER_FILE, text) != OK)
+    control_edit(r->control)->needs_slot_ledger = true;
+    if (control_commit(r->control) != OK)
         log_event(LOG_WARNING, "sync_marker_failed error=\"%s\"", err_text());
 }
 
 /* A replica gets the ledger from its master. A master without it could give back slots for which it has acknowledged writes. */
 static enum err start_without_file(struct repl *r)
 {
-    enum err e;
-
-    if (node_is_replica(r->node))
+    if (node_is_replica(r->node) || !control_get(r->control).needs_slot_ledger)
         return OK;
-    if ((e = marker_find(vfs_posix(), node_log_dir(r->node), MARKER_FILE)) != OK)
-        return e == ERR_NOT_FOUND ? OK : e;
-    return err_set(ERR_CORRUPT, "%s/slot-ledger is missing. Copy it from another member of the shard. If none has it, delete log/%s",
-                   node_dir(r->node), MARKER_FILE);
+    return err_set(ERR_CORRUPT,
+                   "%s/slot-ledger is missing. Copy it from another member of the shard. If none has it, run: "
+                   "cairn-check control --forget slot-ledger",
+                   node_dir(r->node));
 }
 
 static void save(struct repl *r, struct slice text)
@@ -127,7 +123,7 @@ static void save(struct repl *r, struct slice text)
         log_event(LOG_WARNING, "cluster: cannot save " LEDGER_FILE ": %s. Stopping, because other nodes would rely on it.", err_text());
         abort();
     }
-    set_marker(r);
+    require_file(r);
 }
 
 enum err repl_ledger_read(struct repl *r)
@@ -143,7 +139,7 @@ enum err repl_ledger_read(struct repl *r)
                     node_dir(r->node));
     buf_free(&text);
     if (e == OK) /* older versions did not set it */
-        set_marker(r);
+        require_file(r);
     return e == ERR_NOT_FOUND ? start_without_file(r) : e;
 }
 

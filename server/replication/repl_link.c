@@ -152,7 +152,7 @@ static enum err psync(struct repl_wire *w, const struct repl_peer_history *prima
     wal_history(r->wal, &h);
     snprintf(offset, sizeof offset, "%llu", (unsigned long long)end + 1);
     words[count++] = SLICE_LITERAL("PSYNC");
-    fresh = !failover && (r->needs_full_sync || repl_damage_wants_copy(r, primary));
+    fresh = !failover && (r->needs_full_sync || repl_damage_wants_copy(r));
     words[count++] = slice_str(fresh ? "?" : h.replid);
     words[count++] = slice_str(fresh ? "-1" : offset);
     if (failover)
@@ -191,10 +191,11 @@ static enum err copy_all(struct repl_wire *w, const char *replid, lsn_t offset, 
     struct repl *r = w->repl;
     enum err e;
 
+    if (!repl_verdict(r).may_discard)
+        return err_set(ERR_AGAIN, "the master's state has changed during the handshake");
     log_event(LOG_NOTICE, "primary_copy_begins replid=%s offset=%llu", replid, (unsigned long long)offset);
     atomic_store(&r->link_state, REPL_LINK_SYNC);
-    atomic_store(&r->restarted, false);
-    atomic_store(&r->whole, false);
+    repl_copy_set_confirmed(r, false);
     repl_drop_replicas(r);
     TRY(repl_lost_save(r, primary));
     e = repl_load_run(w, replid, offset);
@@ -271,7 +272,7 @@ static enum err talk(struct repl_wire *w)
         e = repl_lost_ask(w, &primary);
     if (e == OK) {
         r->master_is_cairn = primary.is_cairn;
-        e = repl_source_check(w, &primary);
+        e = repl_peer_check(w, &primary);
     }
     if (e == OK && !failover)
         e = repl_sync_announce(w, &primary);
@@ -290,7 +291,7 @@ static enum err talk(struct repl_wire *w)
     if (repl_text_fullresync(line, replid, &offset))
         return copy_all(w, replid, offset, &primary);
     if (begins(line, "-" REPL_DATA_LOST))
-        repl_source_lost_data(r);
+        repl_peer_lost_data(w);
     return failover ? failover_refused(w, line) : refused("PSYNC", line);
 }
 

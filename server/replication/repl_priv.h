@@ -16,11 +16,12 @@
 #include <pthread.h>
 #include <stdatomic.h>
 
+#include "persistence/control.h"
 #include "persistence/history.h"
-#include "persistence/lost_end.h"
 #include "persistence/lost_writes.h"
 #include "persistence/wal.h"
 #include "server/node/node.h"
+#include "server/replication/copy_rules.h"
 #include "server/replication/full_sync_frame.h"
 #include "server/replication/repl.h"
 #include "server/replication/repl_dialect.h"
@@ -97,12 +98,13 @@ struct replica {
 /* The settings, read again when they change. */
 struct repl_settings {
     _Atomic int64_t timeout_ms, ping_ms, min_replicas, max_lag_ms, priority, copies_max, copy_hold_ms, apply_threads;
-    atomic_bool serve_stale, announced, copy_files;
+    atomic_bool serve_stale, announced, copy_files, skips_unapplied, follows_empty_master;
 };
 
 struct repl {
     struct node *node; /* Set once */
     struct wal *wal;
+    struct control *control; /* an update begins before link_lock is taken */
     struct repl_settings settings;
     bool started;
     struct repl_verify *verify;
@@ -117,7 +119,6 @@ struct repl {
     /* The role: who changes it, and who appends PING or GETACK, holds role_lock */
     pthread_mutex_t role_lock;
     pthread_mutex_t publish_lock; /* around the append of a message, which holds nothing else: a leaf */
-    pthread_mutex_t source_lock;  /* around writing the file of repl_source.c; before link_lock */
     char primary_id[HISTORY_ID_BYTES + 1]; /* of the cluster node; "" */
 
     /* Under link_lock; short */
@@ -130,8 +131,15 @@ struct repl {
     int link_fd;              /* -1; to shut it down */
     bool stopping;
     msec_t down_since_ms, last_io_ms;
-    char source[REPL_SOURCE_MAX]; /* repl_source.c: the master that the data is a copy of; "": none, or it may be replaced */
-    char refused_replid[HISTORY_ID_BYTES + 1]; /* the link thread's: the history of a master that came back empty */
+    struct {                  /* repl_copy_state.c */
+        bool is_confirmed;
+        bool has_peer;        /* a server has answered at the master's address, and neither a stream nor a full sync has begun since */
+        struct copy_peer peer;
+        bool had_keys;        /* this node, when that server answered */
+        struct repl_cluster_view cluster;
+    } copy;
+    char refused_replid[HISTORY_ID_BYTES + 1]; /* the link thread's: as in the control file, even if that could not be written */
+    uint64_t probes;          /* the link thread's: the number of its last probe */
     bool failover_psync;      /* the next PSYNC says FAILOVER */
     char link_error[REPL_ERROR_MAX]; /* why the last link ended; one line */
     unsigned copies_unfit;    /* the link thread's: copies in a row that hold what is not taken here */
@@ -147,18 +155,14 @@ struct repl {
         struct buf text;
     } marks[REPL_MARKS];      /* what the primary said last */
 
-    struct lost_end lost_end; /* Set once */
     struct repl_dialect dialect;
 
     /* Any thread */
     _Atomic int link_state;   /* enum repl_link_state */
-    atomic_bool whole;        /* the data is a complete copy of the primary's history */
-    atomic_bool started_empty; /* this process began as a master without any data, or with the following marker */
-    atomic_bool is_marked_empty; /* log/started-empty exists */
-    atomic_bool restarted;    /* it started as a replica with data, and neither a stream nor a full sync has begun since */
-    atomic_bool keeps_data;   /* the master has come back without its data, or a part of it */
-    atomic_bool data_lost;    /* repl_set_data_lost */
-    atomic_bool lacks_change; /* repl_lacks_change */
+    atomic_bool started_empty; /* for INFO: as the control file had it at the start, or this process began as a master without data */
+    atomic_bool data_lost;    /* as in copy.cluster, for commands to read without a lock */
+    atomic_bool lacks_change; /* as in the control file, likewise */
+    _Atomic uint64_t probe;   /* the link thread waits for the master to answer it on the cluster bus; 0: none */
     _Atomic uint64_t copy_bytes;   /* received of the copy under way */
     _Atomic int64_t copy_total;    /* -1 unknown */
     _Atomic uint64_t input_bytes, output_bytes;
@@ -279,6 +283,8 @@ struct repl_wire {
     size_t in_at;
     msec_t idle_from_ms; /* when the last byte came */
     struct sync_link sync;
+    struct copy_peer peer; /* after repl_peer_check */
+    uint64_t peer_directory_id;
 };
 /* Waits for the events of poll(2). ERR_AGAIN: until_ms has come. Any other error has a text, and ends the link. */
 enum err repl_wire_wait(struct repl_wire *w, short events, msec_t until_ms) WARN_UNUSED;
@@ -316,25 +322,34 @@ void repl_imports_changed(struct repl *r);
 /* Forgets failed imports whose keys the master has deleted. */
 void repl_imports_tidy(struct repl *r);
 
-/* ---- repl_source.c ---- */
-/* At the start: reads the file. Returns whether the log was following another node when the process ended. */
-bool repl_source_load(struct repl *r);
-/* Durably: the log follows another node. */
-enum err repl_source_save(struct repl *r) WARN_UNUSED;
-/* The log is this node's own again. */
-void repl_source_remove(struct repl *r);
+/* ---- repl_copy_state.c ---- */
+struct copy_verdict repl_verdict(struct repl *r);
+struct copy_verdict repl_verdict_locked(struct repl *r); /* under link_lock */
+/* The link thread: this server answers at the master's address. Later verdicts take it into account too. */
+struct copy_verdict repl_verdict_on_peer(struct repl *r, const struct copy_peer *peer);
+/* ERR_INVALID, with a text for operators: this replica must not become a master. */
+enum err repl_check_promotion(struct repl *r) WARN_UNUSED;
+/* At the start, when the configured master is known. */
+enum err repl_copy_load(struct repl *r) WARN_UNUSED;
+/* Durably: the log follows another node, or is this node's own again. */
+enum err repl_copy_follow(struct repl *r) WARN_UNUSED;
+enum err repl_copy_lead(struct repl *r) WARN_UNUSED;
+/* True when the stream begins. False when the node becomes a replica, and when a full sync begins. */
+void repl_copy_set_confirmed(struct repl *r, bool is_confirmed);
+/* Another node has this node's history now, so a later start no longer counts as that of a master that came back empty. */
+void repl_copy_shared(struct repl *r);
 /* The link thread, when the stream begins: the data is a copy of the present master's. */
-enum err repl_source_note(struct repl *r) WARN_UNUSED;
+enum err repl_source_note(struct repl_wire *w) WARN_UNUSED;
 /* Under role_lock: the operator has named a master, whose data may replace this node's. */
 enum err repl_source_forget(struct repl *r) WARN_UNUSED;
 /* Whether the data came from the present master, and the operator has not named that master anew since. */
 bool repl_source_is_master(struct repl *r);
-/* Before PSYNC. An error: the master has come back empty, and the data is kept. */
-enum err repl_source_check(struct repl_wire *w, const struct repl_peer_history *master) WARN_UNUSED;
-/* The master has answered REPL_DATA_LOST. */
-void repl_source_lost_data(struct repl *r);
-/* Another node has this node's history now, so a later start no longer counts as that of a master that came back empty. */
-void repl_source_shared(struct repl *r);
+
+/* ---- repl_peer.c ---- */
+/* Before anything is taken from the server or promised to it. An error: it must not be followed. */
+enum err repl_peer_check(struct repl_wire *w, const struct repl_peer_history *master) WARN_UNUSED;
+/* The master has answered PSYNC with REPL_DATA_LOST. */
+void repl_peer_lost_data(struct repl_wire *w);
 
 /* ---- repl_role.c ---- */
 /* Under role_lock: the parts of a change of role without the link. */

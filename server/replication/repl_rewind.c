@@ -30,7 +30,7 @@
 #include "engine/set/stage.h"
 #include "engine/store/damage.h"
 #include "engine/store/store.h"
-#include "persistence/inexact.h"
+#include "persistence/control.h"
 #include "persistence/restored.h"
 #include "server/conf/config.h"
 #include "server/replication/full_sync_checkpoint.h"
@@ -82,24 +82,11 @@ void repl_rewind_info(struct repl *r, struct buf *out)
                       (unsigned long long)atomic_load(&v->keys), (unsigned long long)atomic_load(&v->fallbacks));
 }
 
-void repl_rewind_forbid(struct repl *r)
-{
-    enum err e;
-
-    pthread_mutex_lock(&r->source_lock);
-    e = inexact_note(vfs_posix(), node_log_dir(r->node));
-    pthread_mutex_unlock(&r->source_lock);
-    if (e != OK) {
-        log_event(LOG_WARNING, "rewind_note_failed error=\"%s\"", err_text());
-        abort(); /* the log ends before the write, which comes again */
-    }
-}
-
 enum err repl_rewind_check_data(struct repl *r)
 {
     if (store_data_is_damaged(node_store(r->node)))
         return err_set(ERR_INVALID, "the data is damaged");
-    if (inexact_is_noted(vfs_posix(), node_log_dir(r->node)))
+    if (control_get(r->control).inexact)
         return err_set(ERR_INVALID, "the data may differ from the log, because a write was not applied or the log was cut");
     return OK;
 }
@@ -494,6 +481,7 @@ void repl_rewind_committed(struct repl *r, bool rewound)
     }
     if (v->needed)
         atomic_fetch_add(&v->fallbacks, 1);
-    if (inexact_clear(vfs_posix(), node_log_dir(r->node)) != OK)
+    control_edit(r->control)->inexact = false;
+    if (control_commit(r->control) != OK)
         log_event(LOG_WARNING, "rewind_note_failed error=\"%s\"", err_text());
 }

@@ -40,8 +40,6 @@ void repl_rewind_committed(struct repl *r, bool rewound);
 
 /* Any thread. */
 void repl_rewind_info(struct repl *r, struct buf *out);
-/* Any thread: records durably that the data lacks a write that the log has. Ends the process if the disk fails. */
-void repl_rewind_forbid(struct repl *r);
 /* Any thread. ERR_INVALID, with the reason: the data may not be what the log says. */
 enum err repl_rewind_check_data(struct repl *r) WARN_UNUSED;
 

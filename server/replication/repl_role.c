@@ -1,8 +1,8 @@
 /*
  * repl_role.c - becoming a replica, becoming a primary, and handing over (FAILOVER).
  *
- * While a node follows another one, its log is that one's stream: a small file (repl_source.c) says so from before
- * the first foreign byte until a history of its own has begun. A start that finds the file and is no replica any more
+ * While a node follows another one, its log is that one's stream: the control file says so from before
+ * the first foreign byte until a history of its own has begun. A start that finds that and is no replica any more
  * begins a new history before anybody can write (repl.c).
  *
  *   FAILOVER:  NONE --command, writes paused--> WAITS --replica has everything--> RUNS --+CONTINUE--> NONE
@@ -25,7 +25,6 @@
 #include "server/conf/config.h"
 #include "server/node/commit_gate.h"
 #include "server/replication/repl_priv.h"
-#include "server/replication/repl_unapplied.h"
 #include "server/run/call.h"
 
 enum { FAILOVER_PAUSE_MS = 24 * 3600 * 1000, FAILOVER_RETRY_MS = 5000 };
@@ -37,9 +36,10 @@ enum repl_link_state repl_link_state(struct repl *r)
 
 /* ---- Roles ---- */
 
-/* Under role_lock, after repl_source_save. From here on only the primary's stream goes into the log. */
+/* Under role_lock, after repl_copy_follow. From here on only the primary's stream goes into the log. */
 static void follow(struct repl *r)
 {
+    repl_copy_set_confirmed(r, false);
     node_set_replica(r->node, true);
     pthread_mutex_lock(&r->publish_lock); /* a message that is being written is in the log before the first foreign byte */
     pthread_mutex_unlock(&r->publish_lock);
@@ -48,14 +48,13 @@ static void follow(struct repl *r)
     recall_end(node_set(r->node));
     wal_follow(r->wal, true);
     repl_sync_set_role(r, true);
-    atomic_store(&r->whole, false);
     if (node_clients(r->node) != NULL)
         clients_unblock_all(node_clients(r->node));
 }
 
 enum err repl_role_follow(struct repl *r)
 {
-    TRY(repl_source_save(r));
+    TRY(repl_copy_follow(r));
     follow(r);
     return OK;
 }
@@ -67,13 +66,11 @@ enum err repl_role_lead(struct repl *r)
 
     check(getrandom(&random, sizeof random, 0) == sizeof random);
     TRY(wal_history_fork(r->wal, random));
-    repl_source_remove(r);
+    TRY(repl_copy_lead(r));
     repl_sync_set_role(r, false);
     wal_follow(r->wal, false);
     set_follow(node_set(r->node), false);
     node_set_replica(r->node, false);
-    atomic_store(&r->whole, true);
-    atomic_store(&r->lacks_change, false); /* it belonged to the former history */
     repl_drop_replicas(r); /* they come again and hear of the new history */
     return OK;
 }
@@ -118,8 +115,8 @@ static enum err check_not_failing_over(const struct repl *r)
 /* Under role_lock. */
 static void failover_end(struct repl *r)
 {
-    if (!node_is_replica(r->node))
-        repl_source_remove(r);
+    if (!node_is_replica(r->node) && repl_copy_lead(r) != OK) /* the next start then begins one more history than it needs */
+        log_event(LOG_WARNING, "cannot record that this server is still the master: %s", err_text());
     atomic_store(&r->failover_refused, false);
     atomic_store(&r->failover_has_term, false);
     atomic_store(&r->failover_state, FAILOVER_NONE);
@@ -151,8 +148,8 @@ enum err repl_become_replica(struct repl *r, const char *host, int port, bool *a
     *already = node_is_replica(r->node) && r->port == port && strcmp(r->host, host) == 0;
     pthread_mutex_unlock(&r->link_lock);
     if (!node_is_cluster(r->node) && node_is_replica(r->node) && (!*already || repl_link_state(r) != REPL_LINK_CONNECTED)) {
+        *already = *already && !repl_verdict(r).keeps_data;
         e = repl_source_forget(r);
-        *already = *already && !atomic_load(&r->keeps_data);
     }
     if (e == OK && !*already)
         e = follow_address(r, host, port, false);
@@ -182,7 +179,7 @@ static bool is_synchronous_pair(const struct repl *r)
  */
 static enum err check_may_lead(struct repl *r)
 {
-    return node_is_replica(r->node) && !repl_is_failing_over(r) ? repl_unapplied_check_promotion(r) : OK;
+    return node_is_replica(r->node) && !repl_is_failing_over(r) ? repl_check_promotion(r) : OK;
 }
 
 /* Under role_lock. After a failure the node follows its master as before. */
@@ -265,9 +262,8 @@ void repl_follow(struct repl *r, const char *node_id, const char *ip, uint16_t p
 
     if (strcmp(r->primary_id, node_id) != 0) { /* only we write it, one at a time */
         repl_link_halt(r);
+        repl_copy_set_confirmed(r, false); /* until that node takes us as one that has its data, or gives us a copy */
         pthread_mutex_lock(&r->link_lock);
-        atomic_store(&r->keeps_data, false);
-        atomic_store(&r->whole, false); /* until that node takes us as one that has its data, or gives us a copy */
         snprintf(r->primary_id, sizeof r->primary_id, "%s", node_id);
         pthread_mutex_unlock(&r->link_lock);
     }
@@ -381,7 +377,7 @@ static enum err failover_begin(struct repl *r, struct call *c, const struct fail
     msec_t now = clock_steady_ms();
 
     TRY(failover_check(r, c, f));
-    TRY(repl_source_save(r)); /* now a full disk can still be reported to the client */
+    TRY(repl_copy_follow(r)); /* now a full disk can still be reported to the client */
     snprintf(r->failover_host, sizeof r->failover_host, "%s", f->host);
     r->failover_port = f->has_target ? (int)f->port : 0;
     r->failover_force = f->force;

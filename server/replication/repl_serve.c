@@ -119,8 +119,10 @@ static void acknowledge(struct repl *r, struct session *s, const struct repl_ack
 
     if (p == NULL)
         return;
-    if (!p->has_acked) /* before anything counts this acknowledgement */
+    if (!p->has_acked) { /* before anything counts this acknowledgement */
+        repl_copy_shared(r);
         repl_ledger_repeat(r);
+    }
     p->has_acked = true;
     if (p->sync.term != 0)
         repl_sync_acknowledged(r, p, ack);
@@ -146,10 +148,8 @@ static bool silent_option(struct repl *r, struct call *c)
 
     if (c->argc < 3 || !(slice_is(c->argv[1], "ack") || slice_is(c->argv[1], "getack"))) /* GETACK: of a primary's stream only */
         return false;
-    if (repl_text_ack(c->argv, c->argc, &ack) && c->session->is_replica) {
-        repl_source_shared(r);
+    if (repl_text_ack(c->argv, c->argc, &ack) && c->session->is_replica)
         acknowledge(r, c->session, &ack);
-    }
     return true;
 }
 

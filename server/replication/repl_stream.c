@@ -376,7 +376,7 @@ enum err repl_stream_run(struct repl_wire *w)
     struct stream st = {.repl = r, .wire = w};
     enum err e;
 
-    TRY(repl_source_note(r));
+    TRY(repl_source_note(w));
     TRY(repl_unapplied_check(r)); /* a full sync may have left something out */
     r->needs_full_sync = false;
     TRY(repl_dialect_begin(r));
@@ -390,8 +390,7 @@ enum err repl_stream_run(struct repl_wire *w)
     st.parser.authenticated = st.again.authenticated = true;
     if (!wal_selected(r->wal, &st.a.db))
         st.a.db = 0;
-    atomic_store(&r->whole, true);
-    atomic_store(&r->restarted, false);
+    repl_copy_set_confirmed(r, true);
     repl_sync_stream_begin(w);
     atomic_store(&r->link_state, REPL_LINK_CONNECTED);
     e = follow(&st);

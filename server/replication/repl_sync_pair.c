@@ -2,8 +2,8 @@
  * repl_sync_pair.c - the keeper of the record outside a cluster: the rules of sync_pair.h, and the file `syncset` in the data directory.
  *
  * (1) A change is durable before it is applied or answered. If it cannot be saved, it does not happen.
- * (2) A server that never uses the mode gets neither that file nor a copy id.
- * (3) The marker `log/synchronous` shows that the file was there with the mode on. Without the file, a master would begin a new set, and
+ * (2) A server that never uses the mode does not get that file.
+ * (3) The control file records that the file was there with the mode on. Without the file, a master would begin a new set, and
  *     acknowledge writes alone.
  */
 #include <stdlib.h>
@@ -13,15 +13,13 @@
 #include "base/log.h"
 #include "base/rng.h"
 #include "persistence/atomic_file.h"
-#include "persistence/copy_id.h"
-#include "persistence/marker.h"
+#include "persistence/control.h"
 #include "persistence/vfs.h"
 #include "server/conf/config.h"
 #include "server/replication/repl_priv.h"
 #include "server/replication/sync_pair.h"
 
 #define PAIR_FILE "syncset"
-#define MARKER_FILE "synchronous"
 
 struct repl_pair {
     struct repl *repl;
@@ -49,26 +47,18 @@ static void random_id(char out[SYNC_ID_SIZE + 1])
 
 /* ---- Under the lock ---- */
 
-static enum err identify(struct repl_pair *p)
+static void identify(struct repl_pair *p)
 {
     if (p->state.self.node[0] == '\0')
         random_id(p->state.self.node);
-    if (p->state.self.copy != 0)
-        return OK;
-    return copy_id_get(vfs_posix(), node_log_dir(p->repl->node), random_number(), &p->state.self.copy);
+    p->state.self.copy = control_get(p->repl->control).copy_id;
 }
 
 /* The file has been saved already, so a failure here does not undo the change. */
-static void update_marker(struct repl_pair *p, bool is_on)
+static void require_file(struct repl_pair *p, bool is_on)
 {
-    const char *log_dir = node_log_dir(p->repl->node);
-    enum err e;
-
-    if (is_on)
-        e = marker_set(vfs_posix(), log_dir, MARKER_FILE, "This server needs the file " PAIR_FILE " to start as a master.\n");
-    else
-        e = marker_clear(vfs_posix(), log_dir, MARKER_FILE);
-    if (e != OK)
+    control_edit(p->repl->control)->needs_syncset = is_on;
+    if (control_commit(p->repl->control) != OK)
         log_event(LOG_WARNING, "sync_marker_failed error=\"%s\"", err_text());
 }
 
@@ -99,7 +89,7 @@ static enum err adopt(struct repl_pair *p, const struct sync_pair *next)
     if (save(p, next) != OK)
         return err_context(ERR_INVALID, "cannot save the file " PAIR_FILE);
     if (sync_pair_is_on(next) != sync_pair_is_on(&p->state))
-        update_marker(p, sync_pair_is_on(next));
+        require_file(p, sync_pair_is_on(next));
     p->state = *next;
     sync_pair_view(&p->state, &view);
     repl_sync_apply(p->repl, &view);
@@ -114,7 +104,7 @@ static enum err follow_directive(struct repl_pair *p)
 
     if (!p->state.is_master || sync_pair_is_on(&p->state) || !atomic_load(&p->repl->sync->wanted))
         return OK;
-    TRY(identify(p));
+    identify(p);
     next = p->state;
     random_id(shard);
     sync_pair_turn_on(&next, shard, random_number() >> 2);
@@ -160,8 +150,8 @@ enum err repl_pair_identify(struct repl_pair *p)
     enum err e;
 
     pthread_mutex_lock(&p->lock);
-    if ((e = identify(p)) == OK)
-        e = adopt(p, &p->state);
+    identify(p);
+    e = adopt(p, &p->state);
     pthread_mutex_unlock(&p->lock);
     return e;
 }
@@ -196,18 +186,13 @@ void repl_pair_set_role(struct repl_pair *p, bool is_replica)
 
 static enum err start_without_file(struct repl_pair *p)
 {
-    const char *dir = node_dir(p->repl->node);
-    const char *log_dir = node_log_dir(p->repl->node);
-    enum err e;
-
-    if ((e = marker_find(vfs_posix(), log_dir, MARKER_FILE)) != OK)
-        return e == ERR_NOT_FOUND ? OK : e;
-    if (!p->state.is_master)
-        return marker_clear(vfs_posix(), log_dir, MARKER_FILE);
-    return err_set(ERR_CORRUPT,
-                   "%s/syncset is missing. Put it back, or start this server as a replica of another member of the in-sync set. "
-                   "If it is the only survivor, delete log/" MARKER_FILE,
-                   dir);
+    if (p->state.is_master && control_get(p->repl->control).needs_syncset)
+        return err_set(ERR_CORRUPT,
+                       "%s/syncset is missing. Put it back, or start this server as a replica of another member of the in-sync set. "
+                       "If it is the only survivor, run: cairn-check control --forget syncset",
+                       node_dir(p->repl->node));
+    require_file(p, false);
+    return OK;
 }
 
 static enum err load(struct repl_pair *p)
@@ -224,8 +209,8 @@ static enum err load(struct repl_pair *p)
     buf_free(&text);
     if (e != OK)
         return e == ERR_NOT_FOUND ? start_without_file(p) : e;
-    update_marker(p, sync_pair_is_on(&p->state));
-    TRY(identify(p));
+    require_file(p, sync_pair_is_on(&p->state));
+    identify(p);
     if (p->state.is_master && sync_pair_is_on(&p->state) && !sync_pair_has_term(&p->state))
         log_event(LOG_WARNING,
                   "sync_no_term: this server was a replica or has lost data, so it serves no keys. Make it a replica of the "

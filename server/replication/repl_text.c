@@ -163,6 +163,12 @@ bool repl_text_history(struct slice info, struct repl_peer_history *out)
     out->synchronous = field(info, "sync_state", &text) && !slice_is(text, "off");
     if (field(info, "sync_term", &text) && num_parse_i64(text, &number) && number > 0)
         out->sync_term = (uint64_t)number;
+    out->awaits_takeover =
+        field(info, "data_loss_detected", &text) && slice_is(text, "1") && field(info, "role", &text) && slice_is(text, "master");
+    if (field(info, "node_id", &text) && !id_take(text, out->node_id))
+        out->node_id[0] = '\0';
+    if (field(info, "directory_id", &text) && num_parse_i64(text, &number) && number > 0)
+        out->directory_id = (uint64_t)number;
     out->known = true;
     return true;
 }

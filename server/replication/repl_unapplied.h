@@ -16,16 +16,8 @@ void repl_unapplied_note(struct repl *r, struct slice name, struct slice reason)
 
 /* The same for a change that is too large to apply from the stream. A full sync brings it, so repl_unapplied_check asks for one. */
 void repl_unapplied_note_too_large(struct repl *r);
-/* Before the first client is served: finds out whether an earlier run left such a change out. An unreadable file counts as yes. */
-void repl_unapplied_start(struct repl *r);
 /* A full sync has replaced the data. */
 enum err repl_unapplied_replaced(struct repl *r) WARN_UNUSED;
-
-/*
- * ERR_INVALID, with the text for operators: the data lacks a change, so the node must not become a master unless replica-skip-unapplied
- * allows it. In a cluster the election decides that instead. Any thread.
- */
-enum err repl_unapplied_check_promotion(struct repl *r) WARN_UNUSED;
 
 /* ERR_INVALID, with the text for operators: the node must neither acknowledge nor continue its master's stream. For the link thread. */
 enum err repl_unapplied_check(struct repl *r) WARN_UNUSED;

@@ -1,6 +1,6 @@
 /*
- * origin.c - two small files in the log folder. `restored` is left by cairn-snapshot (persistence/restored.h). `home` holds the host's
- * name and the identity of the folder, which differ in a copy; or the position that origin_disown was given.
+ * origin.c - see origin.h. cairn-snapshot leaves the file `restored` (persistence/restored.h). The field `home` of the control file holds
+ * the host's name and the identity of the folder, which differ in a copy; or the position that origin_disown was given.
  *
  * A folder that was merely moved looks like a copy. That is harmless: replicas continue without a full sync, and the repository treats the
  * new history as a successor unless the old one goes on beside it. A replica takes its master's history, so it needs none of its own.
@@ -11,7 +11,7 @@
 #include "base/folder.h"
 #include "base/num.h"
 #include "base/rng.h"
-#include "persistence/atomic_file.h"
+#include "persistence/control.h"
 #include "persistence/restored.h"
 #include "persistence/wal.h"
 #include "server/node/node.h"
@@ -25,12 +25,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#define HOME_FILE "home"
-#define DISOWNED "disowned at "
-
-enum { HOME_BYTES_MAX = 1024 };
-
-static enum err home_now(const char *dir, struct buf *out)
+static enum err home_now(const char *dir, char out[CONTROL_TEXT_MAX])
 {
     char host[HOST_NAME_MAX + 1] = "";
     struct statx s;
@@ -38,61 +33,43 @@ static enum err home_now(const char *dir, struct buf *out)
     if (statx(AT_FDCWD, dir, 0, STATX_INO | STATX_BTIME, &s) != 0)
         return err_set(ERR_IO, "%s: %s", dir, strerror(errno));
     (void)gethostname(host, sizeof host - 1);
-    buf_append_format(out, "%s %llu %lld\n", host, (unsigned long long)s.stx_ino,
-                      (s.stx_mask & STATX_BTIME) != 0 ? (long long)s.stx_btime.tv_sec : 0);
+    snprintf(out, CONTROL_TEXT_MAX, "%s %llu %lld", host, (unsigned long long)s.stx_ino,
+             (s.stx_mask & STATX_BTIME) != 0 ? (long long)s.stx_btime.tv_sec : 0);
     return OK;
 }
 
-/* ERR_NOT_FOUND: no home is recorded. */
-static enum err home_compare(const char *dir, struct buf *now, bool *same)
+static enum err home_save(struct node *n, const char *home)
 {
-    struct buf recorded = {0};
-    enum err e;
+    struct control *control = wal_control(node_wal(n));
 
-    TRY(home_now(dir, now));
-    e = atomic_file_read(vfs_posix(), dir, HOME_FILE, HOME_BYTES_MAX, &recorded);
-    *same = e == OK && slice_equal(buf_slice(now), buf_slice(&recorded));
-    buf_free(&recorded);
-    return e == ERR_TOO_BIG ? OK : e;
+    snprintf(control_edit(control)->home, CONTROL_TEXT_MAX, "%s", home);
+    return control_commit(control);
 }
 
 enum err origin_record(struct node *n)
 {
-    const char *dir = node_log_dir(n);
-    struct buf now = {0};
-    bool same = false;
-    enum err e;
+    char home[CONTROL_TEXT_MAX];
 
-    e = home_compare(dir, &now, &same);
-    if ((e == OK && !same) || e == ERR_NOT_FOUND)
-        e = atomic_file_write(vfs_posix(), dir, HOME_FILE, buf_slice(&now));
-    buf_free(&now);
-    return e;
+    TRY(home_now(node_log_dir(n), home));
+    return home_save(n, home);
 }
 
 enum err origin_disown(struct node *n, lsn_t common)
 {
     char text[64];
 
-    snprintf(text, sizeof text, DISOWNED "%" PRIu64, common);
-    return atomic_file_write(vfs_posix(), node_log_dir(n), HOME_FILE, slice_str(text));
+    snprintf(text, sizeof text, CONTROL_DISOWNED "%" PRIu64, common);
+    return home_save(n, text);
 }
 
 /* What this node wrote after that position is no part of the old history, although it bore its id. */
-static enum err ancestors_end(struct node *n, const char *dir)
+static enum err ancestors_end(struct node *n, const char *home)
 {
-    const size_t prefix = strlen(DISOWNED);
-    struct buf text = {0};
+    const size_t prefix = strlen(CONTROL_DISOWNED);
     struct history h;
     lsn_t common;
-    enum err e = atomic_file_read(vfs_posix(), dir, HOME_FILE, HOME_BYTES_MAX, &text);
-    bool disowned = e == OK && text.size > prefix && memcmp(text.data, DISOWNED, prefix) == 0 &&
-                    num_parse_u64(slice_of(text.data + prefix, text.size - prefix), &common);
 
-    buf_free(&text);
-    if (e == ERR_IO)
-        return e;
-    if (!disowned || node_is_replica(n))
+    if (strncmp(home, CONTROL_DISOWNED, prefix) != 0 || !num_parse_u64(slice_str(home + prefix), &common) || node_is_replica(n))
         return OK;
     wal_history(node_wal(n), &h);
     for (uint32_t i = 0; i < h.ancestors_count; i++)
@@ -123,14 +100,28 @@ enum err origin_reset(struct node *n)
     return history_begin(n, restored_mark_reset);
 }
 
+enum err origin_note_loss(struct node *n)
+{
+    struct history h;
+
+    wal_history(node_wal(n), &h);
+    if (restored_is_marked(h.replid) || restored_last_loss(&h) == RESTORED_LOSS) /* an operator has put it there, or it is marked already */
+        return OK;
+    return history_begin(n, restored_mark_loss);
+}
+
+enum err origin_accept_loss(struct node *n)
+{
+    return history_begin(n, restored_mark_loss_accepted);
+}
+
 enum err origin_check(struct node *n)
 {
     struct vfs *vfs = vfs_posix();
     const char *dir = node_log_dir(n);
-    char mark[VFS_PATH_MAX];
-    struct buf now = {0};
-    bool same = false, restored;
-    enum err e;
+    const struct control_state state = control_get(wal_control(node_wal(n)));
+    char mark[VFS_PATH_MAX], home[CONTROL_TEXT_MAX];
+    bool restored;
 
     vfs_path(mark, dir, RESTORED_FILE);
     TRY(folder_has(dir, RESTORED_FILE, &restored));
@@ -139,11 +130,12 @@ enum err origin_check(struct node *n)
         TRY(vfs->unlink(vfs->context, mark));
         return vfs->sync_dir(vfs->context, dir);
     }
-    e = home_compare(dir, &now, &same);
-    buf_free(&now);
-    if (e != OK || same)
-        return e == ERR_NOT_FOUND ? OK : e;
+    if (state.home[0] == '\0')
+        return OK;
+    TRY(home_now(dir, home));
+    if (strcmp(home, state.home) == 0)
+        return OK;
     TRY(history_begin(n, NULL));
-    TRY(ancestors_end(n, dir));
-    return origin_record(n);
+    TRY(ancestors_end(n, state.home));
+    return home_save(n, home);
 }

@@ -15,6 +15,10 @@ enum err origin_check(struct node *n) WARN_UNUSED;
 /* After CLUSTER RESET: what the node writes from now on no longer belongs to the cluster that it has left. */
 enum err origin_reset(struct node *n) WARN_UNUSED;
 
+/* At the start of a cluster node whose data is not the copy that nodes.conf names, and when an operator accepts that. */
+enum err origin_note_loss(struct node *n) WARN_UNUSED;
+enum err origin_accept_loss(struct node *n) WARN_UNUSED;
+
 /* Before the node archives: records where the log folder is, so that a later start notices a copy of it. */
 enum err origin_record(struct node *n) WARN_UNUSED;
 

@@ -16,7 +16,6 @@
 #include "persistence/archive.h"
 #include "persistence/frame.h"
 #include "persistence/history.h"
-#include "persistence/lost_end.h"
 #include "persistence/seal.h"
 #include "persistence/segment.h"
 #include "persistence/wal.h"
@@ -168,7 +167,6 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     struct slice rest = slice_of(data + 1, size - 1);
     struct buf made = {0};
     struct history h;
-    struct lost_end lost;
     struct frame f;
 
     log_level_set(LOG_NOTHING);
@@ -195,8 +193,6 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
         break;
     case 4:
         if (history_parse(rest, &h) == OK && !history_id_valid(h.replid))
-            abort();
-        if (lost_end_parse(rest, &lost) && !history_id_valid(lost.replid))
             abort();
         break;
     case 5: try_archive(rest); break;

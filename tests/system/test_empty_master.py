@@ -128,6 +128,8 @@ def _() -> None:
             equal(c.command("CLUSTER", "FAILOVER", "TAKEOVER")[0], "-", "a second time")
         master.restart(kill=True)
         equal(replication(master, "data_loss_detected"), "0")
+        wait_linked(replica.start())
+        equal(keys_of(replica), 0, "the replica copies what the operator has chosen")
 
 
 @test("a replica that restarts while its master is gone for good takes over with its data when an operator says so")
@@ -227,24 +229,3 @@ def _() -> None:
                          ("CONFIG", "SET", "replica-follow-empty-master", "yes")))
             wait_linked(replica)
             equal((keys_of(replica), replication(replica, "data_loss_detected")), (1, "0"))
-
-
-@test("a replica whose file `replica` was deleted still keeps its data, and begins a history of its own as a master")
-def _() -> None:
-    with Server(repl_diskless_sync_delay=0) as master, Server(replicaof=["127.0.0.1", master.port]) as replica:
-        fill(master)
-        wait_until(lambda: keys_of(replica) == KEYS and replication(replica, "master_link_status") == "up", 30, "the first copy")
-        shared_id = replication(master, "master_replid")
-        replica.stop()
-        os.unlink(os.path.join(replica.folder, "replica"))
-        master.kill()
-        wipe(master)
-        master.start()
-        wait_refusal(replica.start())
-        replica.stop()
-        os.unlink(os.path.join(replica.folder, "replica"))
-        with Server(folder=replica.folder) as promoted:
-            own_id = replication(promoted, "master_replid")
-            equal([keys_of(promoted), own_id == shared_id, replication(promoted, "master_replid2")], [KEYS, False, shared_id])
-            promoted.restart()
-            equal(replication(promoted, "master_replid"), own_id, "the next start continues that history")

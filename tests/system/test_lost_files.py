@@ -7,6 +7,7 @@ import time
 from typing import Any
 
 from harness.big_keys import CHECK, check_folder
+from harness.control import control, control_state
 from harness.in_sync import wait_in_sync
 from harness.replicas import follow, wait_caught_up
 from harness.runner import equal, skip, test, true
@@ -232,7 +233,8 @@ def _() -> None:
         replica.kill()
         shell(replica, "rm syncset")
         equal(replica.start().info("replication")["role"], "slave")
-        shell(master, "rm syncset log/synchronous")
+        shell(master, "rm syncset")
+        control(master, "--forget", "syncset")
         wait_in_sync(master.start(), replica)
         equal(must(master, "DBSIZE"), KEYS)
 
@@ -254,12 +256,11 @@ def _() -> None:
 def _() -> None:
     need_cairn()
     with Server(cluster=True) as node:
-        path = pathlib.Path(node.folder, "log/copy-id")
-        before = path.read_text()
+        before = control_state(node)["copy_id"]
         node.stop()
         shell(node, "rm -r store log/history log/*.log")
         node.start()
-        true(path.read_text() != before, "the node would pass for a copy that still has its data")
+        true(control_state(node)["copy_id"] != before, "the node would pass for a copy that still has its data")
 
 
 @test("a manifest that cannot be read fails the scrub and the stop")

@@ -1,11 +1,11 @@
 """Replicas keep up when the log is trimmed during their full sync, and when a Redis or Valkey master exceeds a limit of Cairn."""
 import binascii
-import os
 import pathlib
 import time
 
 from harness.big_keys import pour
 from harness.bounded import MB, Watched
+from harness.control import control, control_state
 from harness.in_sync import ask
 from harness.library import shared_library
 from harness.peers import valkey9
@@ -105,12 +105,13 @@ def _() -> None:
             wait_until(lambda: node.info("replication")["master_link_status"] == "down", 30, "the replica gives up")
             check_refuses_reads(node, "first")
             check_refuses_reads(node.restart(kill=True), "first")
-            os.unlink(node.folder + "/needs-full-sync")
-            check_refuses_reads(node.restart(kill=True), "first")
+            node.kill()
+            control(node, "--forget", "unapplied")
+            check_refuses_reads(node.start(), "first")
             c.must("CONFIG", "SET", "repl-diskless-sync-delay", 0)
             wait_linked(node)
             equal([must(node, "SCARD", "result"), must(node, "EXISTS", "source")], [20000, 0])
-            equal([syncs(master)[1], os.path.exists(node.folder + "/needs-full-sync")], [0, False])
+            equal([syncs(master)[1], control_state(node)["lacks_change"]], [0, "0"])
 
 
 def give_up_halfway(master: Server, node: Server) -> None:

@@ -3,6 +3,7 @@ import contextlib
 import os
 from collections.abc import Iterator
 
+from harness.control import control_state
 from harness.failing_call import FailingCall
 from harness.replicas import follow, wait_caught_up
 from harness.runner import equal, test, true
@@ -13,8 +14,8 @@ from test_migration_overtaken import must
 
 @contextlib.contextmanager
 def failing_pair(file: str, synchronous: str = "no") -> Iterator[tuple[Server, Server]]:
-    """The next attempt to replace the file fails."""
-    disk = FailingCall("ENOSPC", f"rename */{file}*")
+    """The next attempt to change the file fails."""
+    disk = FailingCall("ENOSPC", f"pwrite* */{file}" if file.endswith("control") else f"rename */{file}*")
     for name in ("master", "replica"):
         os.mkdir(f"{disk.folder}/{name}")
     with Server(folder=f"{disk.folder}/master", env=disk.env, sync_replication=synchronous) as master, \
@@ -24,6 +25,7 @@ def failing_pair(file: str, synchronous: str = "no") -> Iterator[tuple[Server, S
             wait_until(lambda: replication(replica, "sync_is_member") == "1", 30, "the replica is in sync")
         must(master, "SET", "before", 1)
         wait_caught_up(replica, master)
+        wait_until(lambda: control_state(master)["started_empty"] == "0", 30, "the master has recorded its first replica")
         disk.call = 1
         with disk.failing():
             yield master, replica
@@ -34,7 +36,7 @@ def check_roles(master: Server, replica: Server) -> None:
     must(master, "SET", "after", 1)
     wait_caught_up(replica, master)
     equal([replication(replica, "role"), replica.info("keyspace")], ["slave", master.info("keyspace")])
-    equal([must(master, "DBSIZE"), os.path.exists(f"{master.folder}/replica")], [2, False])
+    equal([must(master, "DBSIZE"), control_state(master)["follows"]], [2, "0"])
 
 
 def fail_over(master: Server) -> None:
@@ -141,24 +143,14 @@ def _() -> None:
 
 @test("a master that cannot save its new role refuses FAILOVER")
 def _() -> None:
-    with failing_pair("master/replica") as (master, replica), master.connect() as c:
+    with failing_pair("master/log/control") as (master, replica), master.connect() as c:
         true(b"The disk is full" in c.command("FAILOVER")[1], "the error names the cause")
         check_roles(master, replica)
 
 
 @test("a replica that has to refuse REPLICAOF NO ONE keeps following its master")
 def _() -> None:
-    for file, synchronous in (("replica/log/history", "no"), ("replica/syncset", "yes")):
+    for file, synchronous in (("replica/log/control", "no"), ("replica/log/history", "no"), ("replica/syncset", "yes")):
         with failing_pair(file, synchronous) as (master, replica), replica.connect() as c:
             equal(c.command("REPLICAOF", "NO", "ONE")[0], "-", file)
             check_roles(master, replica)
-
-
-@test("a master records that it started without data even if the disk has no room for the text of that marker")
-def _() -> None:
-    disk = FailingCall("ENOSPC", "pwrite* */started-empty*")
-    disk.call = 1
-    with disk.failing(), Server(folder=disk.folder, env=disk.env) as master:
-        must(master, "SET", "k", 1)
-        equal(replication(master.restart(), "started_empty"), "1")
-    true(disk.failed, "a call has failed")

@@ -3,6 +3,7 @@ import pathlib
 import struct
 import subprocess
 
+from harness.control import control_state
 from harness.dump import scan_all
 from harness.one_shard import make_shard
 from harness.replicas import follow, wait_caught_up, wait_linked
@@ -134,7 +135,7 @@ def _() -> None:
             node.kill()
             equal(check_log(node), 0)
             equal(replication(node.start(), "master_replid2" if follows else "master_replid"), before)
-            equal(pathlib.Path(node.folder, "log", "inexact").exists(), False, "a loss was recorded")
+            equal(control_state(node)["inexact"], "0", "a loss was recorded")
 
 
 @test("with appendfsync always, the loss of a single acknowledged write is noticed although the crash followed at once")

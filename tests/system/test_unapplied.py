@@ -1,6 +1,5 @@
 """A replica never acknowledges a write that it could not apply."""
-import os
-
+from harness.control import control, control_state
 from harness.peers import redis8
 from harness.replicas import syncs, wait_caught_up, wait_linked
 from harness.runner import equal, test, true
@@ -54,19 +53,17 @@ def _() -> None:
             equal([r.must("GET", "whole"), r.must("DBSIZE")], [command.encode(), 1])
 
 
-@test("a replica whose file unapplied is deleted or emptied takes a full sync instead of continuing without the write")
+@test("a replica that is told to forget the write at which it has stopped takes a full sync instead of continuing without it")
 def _() -> None:
-    with redis8(appendonly="no", repl_diskless_sync_delay=0) as master, master.connect() as m:
-        for damage in (os.unlink, lambda path: os.truncate(path, 0)):
-            m.pipeline([("SELECT", 5), ("FLUSHALL",), ("SELECT", 0)])
-            with Server(replicaof=["127.0.0.1", master.port], databases=2) as replica:
-                wait_linked(replica)
-                m.pipeline([("SET", "k", "v"), ("MOVE", "k", 5)])
-                wait_stopped(replica, "move")
-                replica.kill()
-                damage(f"{replica.folder}/unapplied")
-                for _ in range(2):
-                    replica.restart(databases=16)
-                    wait_linked(replica)
-                    wait_caught_up(replica, master)
-                    equal([list(replica.info("keyspace")), os.path.exists(f"{replica.folder}/log/lacks-write")], [["db5"], False])
+    with redis8(appendonly="no", repl_diskless_sync_delay=0) as master, master.connect() as m, \
+            Server(replicaof=["127.0.0.1", master.port], databases=2) as replica:
+        wait_linked(replica)
+        m.pipeline([("SET", "k", "v"), ("MOVE", "k", 5)])
+        wait_stopped(replica, "move")
+        replica.kill()
+        control(replica, "--forget", "unapplied")
+        for _ in range(2):
+            replica.restart(databases=16)
+            wait_linked(replica)
+            wait_caught_up(replica, master)
+            equal([list(replica.info("keyspace")), control_state(replica)["lacks_change"]], [["db5"], "0"])

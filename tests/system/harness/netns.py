@@ -168,6 +168,11 @@ class Network:
             for match in (("dport", str(b.port + 10000)), ("sport", str(a.port + 10000))):
                 _run("ip", "rule", action, "to", b.host, "ipproto", "tcp", *match, "blackhole", inside=a.namespace.pid)
 
+    def close_bus_port(self, source: NetworkServer, target: NetworkServer, action: str = "add") -> None:
+        """The source cannot connect to the target's bus port, but answers the target. The action "del" takes that back."""
+        _run("ip", "rule", action, "to", target.host, "ipproto", "tcp", "dport", str(target.port + 10000), "blackhole",
+             inside=source.namespace.pid)
+
     def join(self, one, other):
         for a, b in ((one, other), (other, one)):
             _run("ip", "route", "del", "blackhole", f"{b.host}/32", inside=a.namespace.pid)

@@ -1,7 +1,7 @@
 foreach(name wal wal_room wal_starts wal_retention)
     unit_test(${name} SOURCES test_${name}.c wal_fixture.c fake_vfs.c wal_help.c USES persistence)
 endforeach()
-foreach(name frame state_file wal_faults wal_threads recovery lost_writes archive)
+foreach(name frame control state_file wal_faults wal_threads recovery lost_writes archive)
     unit_test(${name} SOURCES test_${name}.c fake_vfs.c wal_help.c USES persistence)
 endforeach()
 unit_test(encrypted SOURCES test_encrypted.c fake_vfs.c USES persistence persistence_encrypted)

@@ -221,13 +221,13 @@ END_TEST
 
 START_TEST(history__of_a_later_version_is_refused_by_name)
 {
-    static const char lines[] = "cairn-history 2\nsomething new\n";
+    static const char lines[] = "cairn-history 3\nsomething new\n";
     struct history back;
     struct buf text = {0};
 
     buf_append_format(&text, "%ssum %016llx\n", lines, (unsigned long long)hash_sum(slice_str(lines)));
     ck_assert_int_eq(history_parse(buf_slice(&text), &back), ERR_INVALID);
-    ck_assert_ptr_nonnull(strstr(err_text(), "the log's history file has format 2, and this program reads formats up to 1"));
+    ck_assert_ptr_nonnull(strstr(err_text(), "the log's history file has format 3, and this program reads formats up to 2"));
     buf_free(&text);
 }
 END_TEST

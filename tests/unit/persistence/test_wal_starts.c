@@ -8,7 +8,7 @@
 #include <stdlib.h>
 
 #include "base/hash.h"
-#include "persistence/lost_end.h"
+#include "persistence/control.h"
 #include "persistence/segment.h"
 #include "tests/unit/suite.h"
 
@@ -322,7 +322,7 @@ END_TEST
 
 START_TEST(wal__records_where_it_has_lost_synced_frames)
 {
-    struct lost_end lost;
+    struct control_state before, after;
     struct history history;
     lsn_t kept;
     size_t size;
@@ -333,17 +333,15 @@ START_TEST(wal__records_where_it_has_lost_synced_frames)
     kept = wal_tail(wal);
     size = fake_bytes(disk, fake_path(disk, ".log", 0))->size;
     ck_assert_int_eq(wal_sync_to(wal, help_set(wal, 0, 99, 30, NULL)), OK);
-    ck_assert(lost_end_load(&disk->vfs, "d", &lost) == OK && lost.replid[0] == '\0');
+    ck_assert(control_read(&disk->vfs, "d", &before) == OK && before.lost_end_replid[0] == '\0');
     kill_log();
     fake_bytes(disk, fake_path(disk, ".log", 0))->size = size;
     open_log();
     wal_history(wal, &history);
-    ck_assert_int_eq(lost_end_load(&disk->vfs, "d", &lost), OK);
-    ck_assert(!found.lossless && lost.position == kept && lost_end_is_on(&lost, &history, kept));
-    history.replid[0] ^= 1;
-    ck_assert(!lost_end_is_on(&lost, &history, kept));
-    while (fake_bytes(disk, "d/lost-end")->size-- > 1)
-        ck_assert_int_eq(lost_end_load(&disk->vfs, "d", &lost), ERR_CORRUPT);
+    ck_assert_int_eq(control_read(&disk->vfs, "d", &after), OK);
+    ck_assert(!found.lossless && after.lost_end_position == kept && after.inexact);
+    ck_assert_str_eq(after.lost_end_replid, history.replid);
+    ck_assert(after.copy_id != before.copy_id && after.directory_id == before.directory_id);
 }
 END_TEST
 

@@ -15,6 +15,7 @@ unit_test(commit_gate SOURCES test_commit_gate.c ../persistence/wal_fixture.c ..
     USES server_node persistence)
 unit_test(copy_frame SOURCES test_copy_frame.c ${CMAKE_SOURCE_DIR}/server/replication/full_sync_frame.c
     ${CMAKE_SOURCE_DIR}/server/replication/full_sync_note.c USES engine_set)
+unit_test(copy_rules SOURCES test_copy_rules.c ${CMAKE_SOURCE_DIR}/server/replication/copy_rules.c USES base)
 unit_test(sync_peers SOURCES test_sync_peers.c ${CMAKE_SOURCE_DIR}/server/replication/sync_peers.c USES cluster)
 unit_test(sync_pair SOURCES test_sync_pair.c ${CMAKE_SOURCE_DIR}/server/replication/sync_pair.c USES cluster)
 unit_test(tls_pipe SOURCES test_tls_pipe.c USES server_whole)

@@ -1,0 +1,243 @@
+/*
+ * repl_copy_state.c - the state of this node's copy of the data: its changes, and the verdict of copy_rules.h on it.
+ *
+ * What must survive a restart is in the control file (persistence/control_state.h), and the rest is in r->copy.
+ */
+#include <stdio.h>
+#include <string.h>
+
+#include "base/log.h"
+#include "engine/set/set.h"
+#include "engine/store/damage.h"
+#include "server/replication/repl_priv.h"
+
+_Static_assert((int)REPL_SOURCE_MAX <= (int)CONTROL_TEXT_MAX, "the control file holds the name of any master");
+
+/* ---- The verdict ---- */
+
+/* Under link_lock, or before the threads start. */
+static void name_master(const struct repl *r, char out[REPL_SOURCE_MAX])
+{
+    if (node_is_cluster(r->node))
+        snprintf(out, REPL_SOURCE_MAX, "%s", r->primary_id);
+    else
+        snprintf(out, REPL_SOURCE_MAX, "%s:%u", r->host, (unsigned)(uint16_t)r->port);
+}
+
+/* Under link_lock. */
+static bool is_from_master(const struct repl *r)
+{
+    const struct control_state state = control_get(r->control);
+    char master[REPL_SOURCE_MAX];
+
+    name_master(r, master);
+    return state.source[0] != '\0' && strcmp(master, state.source) == 0;
+}
+
+bool repl_source_is_master(struct repl *r)
+{
+    bool same;
+
+    pthread_mutex_lock(&r->link_lock);
+    same = is_from_master(r);
+    pthread_mutex_unlock(&r->link_lock);
+    return same;
+}
+
+static bool has_keys(struct repl *r)
+{
+    for (unsigned db = 0; db < node_databases(r->node); db++)
+        if (set_keys(node_set(r->node), db) > 0)
+            return true;
+    return false;
+}
+
+/* Under link_lock. A full sync at position 0 can bring keys, because an import is not logged. */
+static enum copy_source source_of(struct repl *r)
+{
+    if (is_from_master(r) && (wal_tail(r->wal) > 0 || r->copy.had_keys))
+        return COPY_FROM_MASTER;
+    return r->copy.cluster.has_keys_of_shard ? COPY_FROM_SHARD : COPY_FROM_ELSEWHERE;
+}
+
+/* Under link_lock. */
+static enum copy_phase phase_of(struct repl *r)
+{
+    if (!node_is_replica(r->node))
+        return repl_data_lost(r) ? COPY_MASTER_LOST : COPY_MASTER;
+    if (r->copy.is_confirmed)
+        return COPY_CONFIRMED;
+    return repl_link_state(r) == REPL_LINK_SYNC ? COPY_REPLACING : COPY_UNCONFIRMED;
+}
+
+static enum copy_setup setup_of(const struct repl *r)
+{
+    if (!node_is_cluster(r->node))
+        return COPY_STANDALONE;
+    return atomic_load(&r->sync->on) ? COPY_SYNC_SHARD : COPY_CLUSTER;
+}
+
+static enum copy_damage damage_of(const struct store *store)
+{
+    if (store_is_incomplete(store))
+        return COPY_DAMAGE_SKIPPED_CHANGE;
+    return store_is_damaged(store) ? COPY_DAMAGED : COPY_INTACT;
+}
+
+/* Under link_lock. */
+static struct copy_state state_of(struct repl *r)
+{
+    return (struct copy_state){
+        .setup = setup_of(r),
+        .phase = phase_of(r),
+        .source = source_of(r),
+        .damage = damage_of(node_store(r->node)),
+        .has_keys = r->copy.had_keys,
+        .lacks_change = atomic_load(&r->lacks_change),
+        .master_has_failed = r->copy.cluster.master_has_failed,
+        .skips_unapplied = atomic_load(&r->settings.skips_unapplied),
+        .follows_empty_master = atomic_load(&r->settings.follows_empty_master),
+    };
+}
+
+struct copy_verdict repl_verdict_locked(struct repl *r)
+{
+    const struct copy_state state = state_of(r);
+
+    return copy_decide(&state, r->copy.has_peer ? &r->copy.peer : NULL);
+}
+
+struct copy_verdict repl_verdict(struct repl *r)
+{
+    struct copy_verdict verdict;
+
+    pthread_mutex_lock(&r->link_lock);
+    verdict = repl_verdict_locked(r);
+    pthread_mutex_unlock(&r->link_lock);
+    return verdict;
+}
+
+struct copy_verdict repl_verdict_on_peer(struct repl *r, const struct copy_peer *peer)
+{
+    const bool had_keys = has_keys(r);
+    struct copy_verdict verdict;
+
+    pthread_mutex_lock(&r->link_lock);
+    r->copy.had_keys = had_keys;
+    r->copy.has_peer = true;
+    r->copy.peer = *peer;
+    verdict = repl_verdict_locked(r);
+    r->copy.is_confirmed = verdict.is_complete;
+    pthread_mutex_unlock(&r->link_lock);
+    return verdict;
+}
+
+enum err repl_check_promotion(struct repl *r)
+{
+    struct copy_state state;
+
+    if (node_is_cluster(r->node)) /* the core has decided, from repl_report */
+        return OK;
+    pthread_mutex_lock(&r->link_lock);
+    state = state_of(r);
+    pthread_mutex_unlock(&r->link_lock);
+    state.phase = COPY_UNCONFIRMED; /* also at a start, when a former replica has no role yet */
+    if (copy_decide(&state, NULL).lead != COPY_LEAD_NEVER)
+        return OK;
+    return err_set(ERR_INVALID,
+                   "this replica lacks a change of its master, so some keys may be outdated or partly changed. Let it take a "
+                   "full sync, or set replica-skip-unapplied yes to make it a master as it is");
+}
+
+/* ---- Changes ---- */
+
+void repl_set_cluster_view(struct repl *r, const struct repl_cluster_view *view)
+{
+    pthread_mutex_lock(&r->link_lock);
+    r->copy.cluster = *view;
+    atomic_store(&r->data_lost, view->data_lost);
+    pthread_mutex_unlock(&r->link_lock);
+}
+
+void repl_copy_set_confirmed(struct repl *r, bool is_confirmed)
+{
+    pthread_mutex_lock(&r->link_lock);
+    r->copy.is_confirmed = is_confirmed;
+    r->copy.has_peer = false;
+    pthread_mutex_unlock(&r->link_lock);
+}
+
+enum err repl_copy_load(struct repl *r)
+{
+    struct control_state *state = control_edit(r->control);
+
+    atomic_store(&r->lacks_change, state->follows && state->lacks_change);
+    if (strcmp(state->source, CONTROL_SOURCE_UNKNOWN) == 0)
+        name_master(r, state->source);
+    return control_commit(r->control);
+}
+
+/* Its former replicas may connect only after this master has taken writes and has been restarted, so the fact is saved. */
+void repl_source_start(struct repl *r)
+{
+    const bool had_no_data = (wal_tail(r->wal) == 0 && !has_keys(r)) || node_imports_leftover(r->node);
+    struct control_state *state;
+
+    if (node_is_replica(r->node))
+        return;
+    state = control_edit(r->control);
+    atomic_store(&r->started_empty, had_no_data || state->started_empty);
+    state->started_empty |= had_no_data && !node_is_cluster(r->node);
+    if (control_commit(r->control) != OK)
+        log_event(LOG_WARNING, "cannot record that this master started without data: %s", err_text());
+}
+
+void repl_copy_shared(struct repl *r)
+{
+    if (!control_get(r->control).started_empty)
+        return;
+    control_edit(r->control)->started_empty = false;
+    if (control_commit(r->control) != OK)
+        log_event(LOG_WARNING, "cannot remove the record that this master started without data: %s", err_text());
+}
+
+enum err repl_copy_follow(struct repl *r)
+{
+    control_edit(r->control)->follows = true;
+    return control_commit(r->control);
+}
+
+enum err repl_copy_lead(struct repl *r)
+{
+    struct control_state *state = control_edit(r->control);
+
+    state->follows = state->lacks_change = state->needs_full_sync = false;
+    state->source[0] = state->refused_replid[0] = state->unapplied[0] = '\0';
+    state->source_directory_id = 0;
+    TRY(control_commit(r->control));
+    atomic_store(&r->lacks_change, false);
+    if (slot_imports_save(&(struct slot_imports){0}, node_dir(r->node)) != OK) /* the imports of the former master have ended */
+        log_event(LOG_WARNING, "slot_imports_left_behind error=\"%s\"", err_text());
+    return OK;
+}
+
+enum err repl_source_forget(struct repl *r)
+{
+    control_edit(r->control)->source[0] = '\0';
+    return control_commit(r->control);
+}
+
+enum err repl_source_note(struct repl_wire *w)
+{
+    struct repl *r = w->repl;
+    struct control_state *state = control_edit(r->control);
+
+    state->refused_replid[0] = '\0';
+    state->started_empty = false;
+    state->source_directory_id = w->peer_directory_id;
+    pthread_mutex_lock(&r->link_lock);
+    if (r->host[0] != '\0' || r->primary_id[0] != '\0') /* else the link is being halted */
+        name_master(r, state->source);
+    pthread_mutex_unlock(&r->link_lock);
+    return control_commit(r->control);
+}
