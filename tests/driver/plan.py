@@ -62,6 +62,8 @@ SIMULATIONS = [
       for outage in ("minority", "machine", "zone")],
     ("a candidate that loses and leaves its shard blocks no later election", "--lost-election --seeds 1..100"),
     ("a replica that has missed its master's last claim takes over all its slots", "--last-claim --seeds 1..500"),
+    ("nodes that return empty or exchange their addresses erase no last copy", "--last-copy --seeds 1..400"),
+    *[(f"the simulator finds planted bug {bug} of a replica", f"--last-copy --seeds 1..2000 --plant {bug}") for bug in (1, 2, 4)],
     ("a second planned failover during the first keeps the promises", "--failover --seed 7004238"),
     ("a master that dies after its last message keeps the promises", "--failover --seed 7037235"),
     *[(f"the simulator finds planted bug {bug}", f"--seeds 1..400 --plant {bug}") for bug in (1, 2, 4, 8)],

@@ -3,6 +3,7 @@ add_executable(sim main.c run.c creating.c operator.c failover.c fleet.c large.c
 target_sources(sim PRIVATE sync/admin.c sync/faults.c sync/history.c sync/journal.c sync/ledger.c sync/master.c sync/oracle.c sync/plants.c
                sync/replica.c sync/scene.c sync/server.c sync/wire.c ${CMAKE_SOURCE_DIR}/server/replication/sync_peers.c)
 target_sources(sim PRIVATE last_claim.c lost_election.c sync/cargo.c sync/mover.c)
+target_sources(sim PRIVATE last_copy.c ${CMAKE_SOURCE_DIR}/server/replication/copy_rules.c)
 target_link_libraries(sim PRIVATE cairn_cluster cairn_flags allocator)
 set_target_properties(sim PROPERTIES RUNTIME_OUTPUT_DIRECTORY ${CMAKE_BINARY_DIR}/sim)
 add_test(NAME sim COMMAND sim --seeds 1..300)
@@ -17,6 +18,7 @@ foreach(outage minority machine zone)
 endforeach()
 add_test(NAME sim_lost_election COMMAND sim --lost-election --seeds 1..100)
 add_test(NAME sim_last_claim COMMAND sim --last-claim --seeds 1..500)
+add_test(NAME sim_last_copy COMMAND sim --last-copy --seeds 1..400)
 add_test(NAME sim_large COMMAND sim --large --nodes 120)
 add_test(NAME sim_moving COMMAND sim --moving --seeds 1..1500 --all-cells)
 # Rare faults of the core, by their seeds, and slots that are left to an operator (docs/internals/cluster.md, known limits).

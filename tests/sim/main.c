@@ -17,6 +17,7 @@
  *                                   the same when several masters die together
  *     sim --lost-election --seeds 1..99  a candidate loses and leaves its shard, and the next election needs every vote
  *     sim --last-claim --seeds 1..99  a master dies before its replica hears of its new epoch or slots
+ *     sim --last-copy --seeds 1..99  nodes return empty and exchange their addresses; --plant takes the bits of last_copy.h
  *     sim --large [--nodes N] [--timeout MS]  1000 nodes: creation, traffic at rest, the loss of 100 masters, a partition
  */
 #include "creating.h"
@@ -24,6 +25,7 @@
 #include "jobs_fault.h"
 #include "large.h"
 #include "last_claim.h"
+#include "last_copy.h"
 #include "lost_election.h"
 #include "moving.h"
 #include "outage.h"
@@ -39,7 +41,7 @@ struct arguments {
     char **words; /* the command line */
     struct failover_options options; /* those of run_options are among them */
     unsigned long long first, last;
-    bool failover, moving, creating, large, last_claim, lost_election, sync, new_masters, all_cells;
+    bool failover, moving, creating, large, last_claim, last_copy, lost_election, sync, new_masters, all_cells;
     const struct plant *plant; /* of --sync */
     const char *plant_name;    /* as it was given; NULL: nothing is planted */
     bool keep_going;           /* after a violation */
@@ -65,7 +67,7 @@ struct totals {
 static int usage(void)
 {
     fprintf(stderr, "usage: sim [--failover | --moving [--all-cells] | --sync [--moving] [--new-masters] | --creating | --measure |\n"
-                    "            --large | --last-claim | --lost-election | --lose minority|machine|zone]\n"
+                    "            --large | --last-claim | --last-copy | --lost-election | --lose minority|machine|zone]\n"
                     "           [--seed N | --seeds N..M] [--nodes N] [--seconds N] [--plant BITS|NAME] [--keep-going]\n"
                     "           [--timeout MS] [--replicas N] [--redis PERCENT] [--crashes N] [--limit TIMEOUTS] [--verbose] [--watch SLOT]\n");
     return 2;
@@ -121,6 +123,8 @@ static bool parse(struct arguments *a, int argc, char **argv)
             a->failover = a->large = true;
         else if (strcmp(argv[i], "--last-claim") == 0)
             a->failover = a->last_claim = true;
+        else if (strcmp(argv[i], "--last-copy") == 0)
+            a->failover = a->last_copy = true;
         else if (strcmp(argv[i], "--lost-election") == 0)
             a->failover = a->lost_election = true;
         else if (strcmp(argv[i], "--all-cells") == 0)
@@ -249,6 +253,7 @@ static bool history(const struct arguments *a, unsigned long long seed, struct t
     } else if (a->failover) {
         f = a->large                   ? large_history(&fo)
             : a->last_claim            ? last_claim_history(&fo)
+            : a->last_copy             ? last_copy_history(&fo)
             : a->lost_election         ? lost_election_history(&fo)
             : a->outage != OUTAGE_NONE ? outage_history(&fo, a->outage)
                                        : failover_history(&fo);
@@ -321,7 +326,7 @@ static bool print_totals(const struct arguments *a, struct totals *t, double sec
     }
     printf("%llu votes, %llu promotions (%llu planned), %llu partial and %llu full synchronisations, in %.1f s\n", t->votes,
            t->promotions, t->planned, t->partial, t->full, seconds);
-    if (a->large)
+    if (a->large || a->last_copy)
         return true;
     if (n == 0) {
         printf("agreement at most %.1f s after healing\n", (double)t->settled_max_ms / 1000);

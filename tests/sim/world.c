@@ -31,6 +31,28 @@ unsigned world_node_at(const char *ip)
     return high * 250 + low - 1;
 }
 
+unsigned world_node_with(const struct world *w, const char *ip)
+{
+    const unsigned address = world_node_at(ip);
+    unsigned node = address;
+
+    check(address < w->options.nodes);
+    while (w->nodes[node].address != address) /* the addresses are a permutation, so this comes back to the beginning */
+        node = w->nodes[node].address;
+    return node;
+}
+
+void world_exchange_addresses(struct world *w, unsigned a, unsigned b)
+{
+    const unsigned address = w->nodes[a].address;
+
+    check(w->nodes[a].core == NULL && w->nodes[b].core == NULL);
+    if (w->options.verbose)
+        printf("%8lld nodes %u and %u exchange their addresses\n", (long long)w->now, a, b);
+    w->nodes[a].address = w->nodes[b].address;
+    w->nodes[b].address = address;
+}
+
 static msec_t local_now(const struct world *w, const struct sim_node *n)
 {
     return (msec_t)START_S * 1000 + w->now + n->clock_offset_ms + w->now * n->clock_drift_ppm / 1000000;
@@ -194,7 +216,7 @@ static void start(struct world *w, struct sim_node *n)
     enum err e;
 
     cluster_config_default(&options.config);
-    world_address(n->index, options.config.announce_ip, &port);
+    world_address(n->address, options.config.announce_ip, &port);
     options.config.port = (uint16_t)port;
     options.config.node_timeout_ms = w->options.node_timeout_ms;
     options.config.lazy_setslot = w->options.lazy_setslot;
@@ -247,7 +269,7 @@ struct world *world_new(const struct world_options *options, const struct world_
     for (unsigned i = 0; i < options->nodes; i++) {
         struct sim_node *n = &w->nodes[i];
 
-        n->index = i;
+        n->index = n->address = i;
         n->world = w;
         if (options->first_conf != NULL)
             options->first_conf(observer->context, i, &n->durable);
@@ -357,8 +379,8 @@ static void on_arrive(struct world *w, struct event *e)
     conn->side[1].open = true;
     links_add(n, link, conn);
     links_schedule(w, EVENT_UP, conn, 0, w->now + network_delay(&w->network));
-    world_address(n->index, local_ip, &port);
-    world_address(conn->side[0].node, peer_ip, &port);
+    world_address(n->address, local_ip, &port);
+    world_address(w->nodes[conn->side[0].node].address, peer_ip, &port);
     step(w, n, &(struct cluster_event){.type = CLUSTER_EVENT_LINK_ACCEPTED, .link = link, .local_ip = local_ip,
                                        .peer_ip = peer_ip}, NULL);
 }

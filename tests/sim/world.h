@@ -39,6 +39,7 @@ struct world_end {
 
 struct sim_node {
     unsigned index;
+    unsigned address; /* it has the address with which the node of this index began */
     char id[CLUSTER_ID_SIZE + 1]; /* "" until it has started */
     struct world *world;
     struct cluster *core; /* NULL: down */
@@ -100,6 +101,10 @@ struct world_reply world_ask(struct world *w, unsigned node, const struct cluste
 /* Where to MEET a node, and which node has an address. */
 void world_address(unsigned node, char ip[CLUSTER_IP_SIZE], unsigned *port);
 unsigned world_node_at(const char *ip);
+
+/* Two nodes that are down exchange their addresses. The two functions above go on describing the beginning. */
+void world_exchange_addresses(struct world *w, unsigned a, unsigned b);
+unsigned world_node_with(const struct world *w, const char *ip);
 
 /* Lets a replica ask every peer for a vote, as if it ran an election (FORCEACK). */
 void world_ask_for_votes(struct world *w, unsigned node);

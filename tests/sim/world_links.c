@@ -96,7 +96,7 @@ void links_end(struct world *w, struct conn *conn, int side, bool silent)
 
 void links_connect(struct world *w, struct sim_node *n, const struct cluster_action *a)
 {
-    unsigned target = world_node_at(a->text);
+    unsigned target = world_node_with(w, a->text);
     struct conn *conn = calloc(1, sizeof *conn);
     msec_t at;
 

@@ -9,6 +9,7 @@ import random
 from collections.abc import Callable, Iterable, Iterator
 
 from harness.netns import Network
+from harness.replicas import offset
 from harness.runner import equal, test, true
 from harness.seed import seed_of
 from harness.server import wait_until
@@ -18,13 +19,13 @@ from history.clients import Workload
 from history.faults import Faults, Round
 from history.stage import Stage
 
-ROUNDS_PER_CLUSTER = 23
+ROUNDS_PER_CLUSTER = 24
 
 
 @contextlib.contextmanager
-def cluster(seed: int, synchronous: bool) -> Iterator[tuple[Faults, Workload]]:
+def cluster(seed: int, synchronous: bool, **options: object) -> Iterator[tuple[Faults, Workload]]:
     rng = random.Random(seed)
-    with Network(6) as network, Stage(network, rng, synchronous) as stage:
+    with Network(6) as network, Stage(network, rng, synchronous, **options) as stage:
         workload = Workload(stage.nodes, stage.spread_tags(2), seed)
         try:
             yield Faults(stage, workload.tags, rng, workload.hurry), workload
@@ -85,6 +86,40 @@ def _() -> None:
     with cluster(seed_of(1), synchronous=True) as (faults, workload):
         master_dies_while_its_replica_is_cut_off(faults, workload)
         no_anomalies(faults, workload)
+
+
+def replicated_appends(stage: Stage, workload: Workload) -> set[tuple[str, str]]:
+    """The keys and values of the appends that have been acknowledged so far. When it returns, the replicas have them too."""
+    appends = {(o.key, str(o.value)) for o in list(workload.history)
+               if o.action is records.Action.APPEND and o.outcome is records.Outcome.OK}
+    for master, replica in stage.shards:
+        end = offset(master)
+        wait_until(lambda: offset(replica) >= end, 60, "the replica catches up")
+    return appends
+
+
+def missing_appends(stage: Stage, appends: set[tuple[str, str]]) -> set[tuple[str, str]]:
+    found: set[tuple[str, str]] = set()
+    keys = sorted({key for key, _ in appends})
+    for master, _ in stage.shards:
+        with master.connect() as c:
+            for key, (kind, elements) in zip(keys, c.pipeline([("LRANGE", key, 0, -1) for key in keys])):
+                found.update((key, element.decode()) for _, element in (elements if kind == "*" else []))
+    return appends - found
+
+
+@test("without synchronous replication, masters that return empty or exchange their addresses lose no replicated write", seconds=300)
+def _() -> None:
+    with cluster(seed_of(1), synchronous=False, cluster_node_timeout=4000) as (faults, workload), workload:
+        stage = faults.stage
+        for fault in (lambda: faults.wipe_folder(at_once=True), faults.exchange_addresses, lambda: faults.wipe_data(at_once=True)):
+            before = workload.count()
+            wait_until(lambda: workload.count() > before + 200, 60, "the clients write")
+            appends = replicated_appends(stage, workload)
+            appends -= missing_appends(stage, appends)        # an earlier fault may have taken them before they were replicated
+            fault()
+            true(len(appends) > 0, "there is something to lose")
+            equal(missing_appends(stage, appends), set())
 
 
 def play(seed: int, rounds: Callable[[Faults], Iterable[Round]]) -> None:

@@ -33,7 +33,7 @@ class Faults:
 
     def rounds(self) -> Iterator[Round]:
         """Every kind of round comes once, in random order, before any is repeated."""
-        kinds: list[Round] = [self.wipe_data, self.wipe_folder, self.migrate_slot, self.migrate_slot, self.reshard]
+        kinds: list[Round] = [self.wipe_data, self.wipe_folder, self.exchange_addresses, self.migrate_slot, self.migrate_slot, self.reshard]
         kinds += [self.alone(fault) for fault in self.simple] + [self.overlap] * 5
         while True:
             yield from self.rng.sample(kinds, len(kinds))
@@ -57,6 +57,9 @@ class Faults:
     def victim(self) -> Node:
         master, replica = self.rng.choice(self.stage.shards)
         return master if self.rng.random() < 0.7 else replica
+
+    def master(self) -> Node:
+        return self.rng.choice(self.stage.shards)[0]
 
     def others(self, node: Node) -> list[Node]:
         return [other for other in self.stage.nodes if other is not node]
@@ -180,24 +183,25 @@ class Faults:
         outgoing = self.rng.random() < 0.5
         return self.stage.port_blocked([(node, other) if outgoing else (other, node) for other in self.others(node)], bus=True)
 
-    # ---- Lost disks ----
+    # ---- Lost disks and addresses. With at_once, a master returns before it can have been failed over ----
 
-    def wipe_data(self) -> None:
+    def wipe_data(self, at_once: bool = False) -> None:
         """The node keeps its nodes.conf, and so its identity and role, but returns without any data."""
         self.stage.settle()
-        node = self.victim()
-        if self.kill_and_wipe(node, "wipe_data", keep=("nodes.conf",)):
+        node = self.master() if at_once else self.victim()
+        if self.kill_and_wipe(node, "wipe_data", keep=("nodes.conf",)) and not at_once:
             self.hold()
         node.start()
         self.stage.settle()
 
-    def wipe_folder(self) -> None:
+    def wipe_folder(self, at_once: bool = False) -> None:
         """The node returns at the same address as a stranger, and replaces its former self as the manual describes."""
         self.stage.settle()
-        node = self.victim()
+        node = self.master() if at_once else self.victim()
         partner, old_id = self.stage.partner(node), self.stage.id_of(node)
         wiped = self.kill_and_wipe(node, "wipe_folder")
-        self.hold()
+        if not at_once:
+            self.hold()
         node.start()
         if wiped:
             partner_id = self.stage.id_of(partner)
@@ -206,6 +210,20 @@ class Faults:
                 other.ask("CLUSTER", "FORGET", old_id)
             node.ask("CLUSTER", "MEET", partner.host, partner.port)
             wait_until(lambda: node.ask("CLUSTER", "REPLICATE", partner_id)[0] == "+", 60, "the new node becomes a replica", 0.2)
+        self.stage.settle()
+
+    def exchange_addresses(self) -> None:
+        """Two masters restart at each other's address. One is back first, so the other's replica meets it before it learns the news."""
+        self.stage.settle()
+        first, second = (master for master, _ in self.rng.sample(self.stage.shards, 2))
+        self.note("exchange_addresses", f"{first.host} {second.host}")
+        self.hurry()
+        first.kill()
+        second.kill()
+        first.exchange_data(second)
+        first.start()
+        time.sleep(self.rng.uniform(1, 2) * NODE_TIMEOUT)
+        second.start()
         self.stage.settle()
 
     def kill_and_wipe(self, node: Node, name: str, keep: tuple[str, ...] = ()) -> bool:

@@ -67,6 +67,15 @@ class Node(NetworkServer):
             if entry.name not in keep:
                 shutil.rmtree(entry.path) if entry.is_dir() else os.remove(entry.path)
 
+    def exchange_data(self, other: "Node") -> None:
+        """Both nodes are down. Each gets the other's data and identity, and keeps its address."""
+        aside = self.folder + ".aside"
+        for node in (self, other):
+            os.remove(node.configuration_file())
+        for source, target in ((self.folder, aside), (other.folder, self.folder), (aside, other.folder)):
+            os.rename(source, target)
+        self.boots, other.boots = other.boots, self.boots
+
     def ask(self, *words: Any) -> tuple[str, Any]:
         """The reply, or an error reply if the node does not answer."""
         try:
@@ -90,11 +99,11 @@ def _shared_view(nodes: str) -> list[tuple[str, ...]]:
 class Stage(Cluster):
     """It takes the first six namespaces of the network. If the block fails, the folder stays and its name is printed."""
 
-    def __init__(self, network: Network, rng: random.Random, synchronous: bool) -> None:
+    def __init__(self, network: Network, rng: random.Random, synchronous: bool, **more: Any) -> None:
         super().__init__(0, replicas=1)
         self.network, self.synchronous, self.cli = network, synchronous, network.cli
         self.folder = temporary_folder("cairn-history")
-        options = {**OPTIONS, **(SYNC_OPTIONS if synchronous else {})}
+        options = {**OPTIONS, **(SYNC_OPTIONS if synchronous else {}), **more}
         self.nodes: list[Node] = [Node(space, f"10.99.0.{i}", f"{self.folder}/node{i}", random.Random(rng.random()), **options)
                                   for i, space in enumerate(network.spaces[:6], 1)]
         network.nodes = self.nodes
