@@ -6,6 +6,7 @@ if(CAIRN_FUZZ)
 endif()
 
 fuzzer(log SOURCES fuzz_log.c ../unit/persistence/fake_vfs.c USES persistence)
+fuzzer(control SOURCES fuzz_control.c ../unit/persistence/fake_vfs.c USES persistence)
 fuzzer(archive_notes SOURCES fuzz_archive_notes.c USES persistence)
 fuzzer(resp SOURCES fuzz_resp.c USES server_run)
 fuzzer(resp_scan SOURCES fuzz_resp_scan.c USES server_run)
