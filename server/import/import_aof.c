@@ -297,11 +297,11 @@ static void report_assumptions(const struct player *p)
 {
     if ((p->session.dialect_notes & DIALECT_USED_JSON) != 0 && p->import->json == JSON_DIALECT_AUTO &&
         config_int(p->node->config, "json-source-dialect") == JSON_DIALECT_AUTO)
-        log_event(LOG_WARNING, "import: the files do not name their server, so JSON commands were applied as Redis 8 applies them. For "
-                               "files of Valkey or Redis Stack, import again with json-source-dialect");
+        log_event(LOG_WARNING, "import_assumes_json_dialect: the files do not name their server, so JSON commands were applied as in "
+                               "Redis 8. For files of Valkey or Redis Stack, import again with json-source-dialect");
     if ((p->session.dialect_notes & DIALECT_USED_FILTER_DEFAULTS) != 0)
-        log_event(LOG_WARNING, "import: filters were created with this node's bf-* and cf-* directives, which must be the same as on the "
-                               "server that wrote the files");
+        log_event(LOG_WARNING, "import_assumes_filter_defaults: filters were created with this node's bf-* and cf-* directives, which must "
+                               "be the same as on the server that wrote the files");
 }
 
 enum err import_aof(struct import *i, struct node *n, bool last)
