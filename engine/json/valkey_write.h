@@ -25,7 +25,7 @@ struct valkey_equivalent {
 };
 
 /*
- * Collects the edits of a request that valkey-json has accepted. Creating and deleting the key are left to the caller. All errors have a text.
+ * Collects the edits of a request that valkey-json has accepted. The caller creates and deletes keys. All errors have a text.
  *   ERR_NOT_FOUND   valkey-json would have refused the request for this document.
  *   ERR_SYNTAX      The result in valkey-json cannot be determined.
  *   ERR_INVALID     Cairn cannot hold the result.

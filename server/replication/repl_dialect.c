@@ -1,8 +1,8 @@
 /*
  * repl_dialect.c - learning, saving and passing on the dialect of the stream.
  *
- * The file `log/dialect` has 16 hex digits of XXH3, and then the text of a span. It exists only on nodes whose stream has come from a server
- * with modules. A promotion need not change it, because the span ends where its replication ID ends.
+ * The file `log/dialect` has 16 hex digits of XXH3, and then the text of a span. It exists only on nodes whose stream has come from a
+ * server with modules. A promotion need not change it, because the span ends where its replication ID ends.
  */
 #include "server/replication/repl_dialect.h"
 
