@@ -89,7 +89,7 @@ enum err dump_file_open(struct dump_file *d, const char *path, const char *progr
         e = read_left_out(d->dir, f);
     if (e == OK && helper_has_logged(d->server, "import: skipped the truncated end"))
         fprintf(stderr, "warning: %s ends within a command or transaction, which is left out. Check that it was copied whole\n", path);
-    if (e == OK && helper_has_logged(&d->server, "import_assumes_"))
+    if (e == OK && helper_has_logged(d->server, "import_assumes_"))
         fprintf(stderr,
                 "warning: the JSON or filter commands in %s were applied with default settings. If the server had other bf-* or cf-* "
                 "settings, or another JSON module than Redis 8, import an RDB file instead\n",
