@@ -5,6 +5,7 @@
 
 #include "base/check.h"
 #include "base/folder.h"
+#include "base/spool.h"
 
 #include <dirent.h>
 #include <errno.h>
@@ -56,7 +57,7 @@ static enum err posix_read_at(void *context, int handle, void *buffer, size_t si
     while (done < size) {
         ssize_t n = pread(handle, (uint8_t *)buffer + done, size - done, (off_t)(offset + done));
 
-        if (n < 0 && errno == EINTR)
+        if (n < 0 && (errno == EINTR || spool_can_retry((uint8_t *)buffer + done, size - done)))
             continue;
         if (n < 0)
             return failed("read", NULL);
