@@ -79,6 +79,17 @@ static size_t on_send(char *to, size_t size, size_t count, void *transfer)
     return n;
 }
 
+/* Libcurl sends a request again if a reused connection turns out to be closed. Version 8.14 fails all later uploads if it cannot. */
+static int on_seek(void *transfer, curl_off_t offset, int origin)
+{
+    struct transfer *t = transfer;
+
+    if (origin != SEEK_SET || (uint64_t)offset > t->request->body.size)
+        return CURL_SEEKFUNC_FAIL;
+    t->sent = (size_t)offset;
+    return CURL_SEEKFUNC_OK;
+}
+
 static size_t on_body(char *from, size_t size, size_t count, void *transfer)
 {
     struct transfer *t = transfer;
@@ -192,6 +203,8 @@ static CURLcode perform(struct transfer *t, struct curl_slist *take_headers)
         curl_easy_setopt(curl, CURLOPT_INFILESIZE_LARGE, (curl_off_t)r->body.size);
         curl_easy_setopt(curl, CURLOPT_READFUNCTION, on_send);
         curl_easy_setopt(curl, CURLOPT_READDATA, t);
+        curl_easy_setopt(curl, CURLOPT_SEEKFUNCTION, on_seek);
+        curl_easy_setopt(curl, CURLOPT_SEEKDATA, t);
     } else if (strcmp(r->method, "POST") == 0) {
         curl_easy_setopt(curl, CURLOPT_POSTFIELDS, r->body.size > 0 ? (const char *)r->body.data : "");
         curl_easy_setopt(curl, CURLOPT_POSTFIELDSIZE_LARGE, (curl_off_t)r->body.size);
