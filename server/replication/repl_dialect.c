@@ -11,7 +11,6 @@
 
 #include "base/hash.h"
 #include "base/log.h"
-#include "base/num.h"
 #include "base/words.h"
 #include "persistence/atomic_file.h"
 #include "server/conf/config.h"
@@ -24,32 +23,9 @@
 
 #define DIALECT_FILE "dialect"
 
-enum { SUM_DIGITS = 16, SPAN_BYTES_MAX = 512, REPLY_BYTES_MAX = 1 << 20, INQUIRY_TIMEOUT_MS = 1000 };
+enum { SUM_DIGITS = 16, REPLY_BYTES_MAX = 1 << 20, INQUIRY_TIMEOUT_MS = 1000 };
 
 /* ---- The span of this node's log ---- */
-
-static void format_span(const struct dialect_span *s, struct buf *out)
-{
-    buf_append_format(out, "%s %" PRIu64 " %d ", s->replid, (uint64_t)s->since, s->has_modules);
-    dialect_format(&s->dialect, out);
-}
-
-bool repl_dialect_parse(struct slice text, struct dialect_span *out)
-{
-    char line[SPAN_BYTES_MAX] = "", since[21], has_modules[2];
-    struct dialect_span s = {0};
-    int used = 0;
-
-    if (text.size == 0 || text.size >= sizeof line)
-        return false;
-    memcpy(line, text.data, text.size);
-    if (sscanf(line, "%40s %20s %1[01] %n", s.replid, since, has_modules, &used) != 3 || !history_id_valid(s.replid) ||
-        !num_parse_u64(slice_str(since), &s.since) || !dialect_parse(slice_str(line + used), &s.dialect))
-        return false;
-    s.has_modules = has_modules[0] == '1';
-    *out = s;
-    return true;
-}
 
 /* The span that the end of the log lies in. */
 static struct dialect_span current_span(struct repl *r)
@@ -79,13 +55,13 @@ static bool parse_file(struct slice file, struct dialect_span *out)
         return false;
     text = slice_of(file.data + SUM_DIGITS + 1, file.size - SUM_DIGITS - 1);
     snprintf(sum, sizeof sum, "%016" PRIx64, hash_sum(text));
-    return memcmp(sum, file.data, SUM_DIGITS) == 0 && repl_dialect_parse(text, out);
+    return memcmp(sum, file.data, SUM_DIGITS) == 0 && dialect_span_parse(text, out);
 }
 
 void repl_dialect_open(struct repl *r)
 {
     struct buf file = {0};
-    enum err e = atomic_file_read(vfs_posix(), node_log_dir(r->node), DIALECT_FILE, SPAN_BYTES_MAX, &file);
+    enum err e = atomic_file_read(vfs_posix(), node_log_dir(r->node), DIALECT_FILE, DIALECT_SPAN_BYTES_MAX, &file);
 
     if (e != ERR_NOT_FOUND && (e != OK || !parse_file(buf_slice(&file), &r->dialect.saved))) {
         log_event(LOG_WARNING, "log/" DIALECT_FILE " cannot be read, so replicas that are behind this node will take a full sync");
@@ -101,7 +77,7 @@ static enum err save(struct repl *r, const struct dialect_span *s)
     struct buf text = {0}, file = {0};
     enum err e;
 
-    format_span(s, &text);
+    dialect_span_format(s, &text);
     buf_append_format(&file, "%016" PRIx64 " ", hash_sum(buf_slice(&text)));
     buf_append_slice(&file, buf_slice(&text));
     e = atomic_file_write(vfs_posix(), node_log_dir(r->node), DIALECT_FILE, buf_slice(&file));
@@ -121,7 +97,7 @@ enum err repl_dialect_answer(struct repl *r, struct call *c)
     if (node_is_replica(r->node) && repl_link_state(r) != REPL_LINK_CONNECTED)
         return reply_status(c, "UNKNOWN");
     s = current_span(r);
-    format_span(&s, c->scratch);
+    dialect_span_format(&s, c->scratch);
     buf_append_byte(c->scratch, '\0');
     return reply_status(c, (const char *)c->scratch->data);
 }
@@ -203,7 +179,7 @@ static enum err ask_in_handshake(struct inquiry *q, const struct repl_peer_histo
         TRY(ask(q));
         if (reply_begins(q, "+UNKNOWN"))
             return ERR_BUSY;
-        if (reply_begins(q, "+") && repl_dialect_parse(slice_of(q->reply.data + 1, q->reply.size - strlen("+\r\n")), &q->found))
+        if (reply_begins(q, "+") && dialect_span_parse(slice_of(q->reply.data + 1, q->reply.size - strlen("+\r\n")), &q->found))
             return OK;
         if (master->is_cairn) /* an older version refuses the option, and knows only the standard dialect */
             return reply_begins(q, "-") ? OK : err_set(ERR_PROTOCOL, "the master's stream has a dialect that this version does not know");

@@ -9,8 +9,7 @@
 
 #include <stdatomic.h>
 
-#include "persistence/history.h"
-#include "server/run/dialect.h"
+#include "server/replication/dialect_span.h"
 
 #define DIALECT_OPTION "cairn-dialect" /* of REPLCONF */
 
@@ -19,14 +18,6 @@ struct remote;
 struct repl;
 struct repl_peer_history;
 struct repl_wire;
-
-/* The stream of one replication ID has this dialect from a position on. */
-struct dialect_span {
-    char replid[HISTORY_ID_BYTES + 1];
-    lsn_t since;
-    bool has_modules; /* it comes from a Redis or Valkey with a JSON or filter module */
-    struct dialect dialect;
-};
 
 struct repl_dialect {
     struct dialect_span saved; /* Under link_lock: that of this node's log. Its replid is empty if there is no file */
@@ -54,8 +45,5 @@ enum err repl_dialect_check(struct repl *r) WARN_UNUSED;
 
 /* Replies to REPLCONF cairn-dialect. */
 enum err repl_dialect_answer(struct repl *r, struct call *c) WARN_UNUSED;
-
-/* "REPLID SINCE HAS-MODULES DIALECT". Returns false and leaves *out unchanged if it is not such a text. */
-bool repl_dialect_parse(struct slice text, struct dialect_span *out);
 
 #endif

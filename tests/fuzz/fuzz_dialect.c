@@ -2,7 +2,7 @@
  * fuzz_dialect.c - any bytes as a master's reply about its modules, and as the text of a span. What is accepted can be saved and read back.
  */
 #include "base/check.h"
-#include "server/replication/repl_dialect.h"
+#include "server/replication/dialect_span.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 
@@ -12,7 +12,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     struct dialect again;
     struct buf text = {0};
 
-    check(!repl_dialect_parse(slice_of(data, size), &span) || history_id_valid(span.replid));
+    check(!dialect_span_parse(slice_of(data, size), &span) || history_id_valid(span.replid));
     check(dialect_read_modules(slice_of(data, size)).json <= JSON_DIALECT_VALKEY);
     dialect_read_filters(slice_of(data, size), &span.dialect);
     dialect_format(&span.dialect, &text);
