@@ -191,14 +191,18 @@ static enum err ask_in_handshake(struct inquiry *q, const struct repl_peer_histo
     return OK;
 }
 
-/* Whether the bytes that follow this node's log may have another dialect than the master's present one. */
+/*
+ * Whether this node may have applied bytes in the wrong dialect, or would do so now. A change within one replication ID is noticed only
+ * after the fact, so it also counts if this node has caught up.
+ */
 static bool has_missed_change(struct repl *r)
 {
     const struct dialect_span *master = &r->dialect.master, own = current_span(r);
+    bool differs = !dialect_same(&own.dialect, &master->dialect);
 
     if (master->replid[0] != '\0') /* only Cairn knows where its dialect begins */
-        return wal_tail(r->wal) < master->since;
-    return own.has_modules && !dialect_same(&own.dialect, &master->dialect);
+        return wal_tail(r->wal) < master->since || (differs && strcmp(own.replid, master->replid) == 0);
+    return differs && own.has_modules;
 }
 
 enum err repl_dialect_ask(struct repl_wire *w, const struct repl_peer_history *master)

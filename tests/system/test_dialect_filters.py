@@ -121,3 +121,15 @@ def _() -> None:
         with imported(master) as node, node.connect() as c:
             equal(dumps(node, keys), dumps(model, keys))
             expect(c, [("BF.ADD b1 y", "-ERR non scaling filter is full")])
+
+
+@test("the replica of a replica also gives up a filter that it has created with outdated settings")
+def _() -> None:
+    with redis_with_filters(repl_ping_replica_period=3600) as master, Server() as replica, Server() as chained:
+        follow(replica, master)
+        follow(chained, replica)
+        write(master, [("CONFIG", "SET", "bf-initial-size", 500), ("BF.ADD", "b", "x")])
+        wait_until(lambda: syncs(replica)[0] == 2, what="the second full sync of the chained replica")
+        wait_linked(chained)
+        with replica.connect() as a, chained.connect() as b:
+            equal(b.must("DUMP", "b"), a.must("DUMP", "b"))
