@@ -73,6 +73,8 @@ static enum err log_in(struct repl_wire *w, struct buf *request)
     if (!login_request(node_config(w->repl->node), request))
         return OK;
     e = repl_wire_ask(w, request, &line);
+    if (e == OK && begins(line, "-ERR unknown command")) /* the rest of this error repeats the password */
+        line.size = strlen("-ERR unknown command");
     return e == OK && !begins(line, "+") ? refused("Unable to AUTH to MASTER", line) : e; /* Redis' words, for who looks for them */
 }
 

@@ -3,7 +3,7 @@ import pathlib
 import subprocess
 
 from harness.runner import equal, test, true
-from harness.server import SUBJECT, Server, temporary_folder
+from harness.server import SUBJECT, Server, temporary_folder, wait_until
 
 WORD = "xyzzy"
 
@@ -40,3 +40,10 @@ def _() -> None:
         shown = pathlib.Path(f"/proc/{server.pid}/cmdline").read_text()
         true(WORD not in shown and server.folder in shown, shown)
         equal(c.must("CONFIG", "GET", "masterauth")[1].decode(), WORD)
+
+
+@test("a replica does not repeat its password from the error of a master without AUTH")
+def _() -> None:
+    with Server(rename_command=["auth", ""]) as master, Server(masterauth=WORD, replicaof=["127.0.0.1", master.port]) as node:
+        wait_until(lambda: "unknown command" in str(node.info("replication")), what="the error of the link")
+        true(WORD not in str(node.info("replication")) + node.log_tail(100), node.log_tail(100))
