@@ -249,7 +249,7 @@ enum err compaction_step(struct store *s, struct compaction *c)
         c->done = true;
         e = OK;
     }
-    family_unuse(s, f);
+    family_unuse(f);
     files_free(&all);
     if (c->done)
         metadata_balance(s);
@@ -274,7 +274,7 @@ uint64_t compaction_bytes_left(struct store *s, const struct compaction *c)
     if (f == NULL)
         return 0;
     compaction_rocksdb_list(s->db, f->handle, files_add, &all);
-    family_unuse(s, f);
+    family_unuse(f);
     below = level_below(&all, c->level);
     for (size_t i = 0; i < all.count; i++) {
         const struct file *file = &all.list[i];
@@ -297,7 +297,7 @@ struct compaction_rows compaction_count_rows(struct store *s, unsigned uid)
     if (f == NULL)
         return out;
     text = rocksdb_property_value_cf(s->db, f->handle, "rocksdb.aggregated-table-properties");
-    family_unuse(s, f);
+    family_unuse(f);
     out.deletions = store_number_after(text, "# deletions=");
     out.rows = store_number_after(text, "# entries=") - out.deletions;
     rocksdb_free(text);

@@ -30,7 +30,7 @@ struct cursor {
     rocksdb_readoptions_t *read;
     struct buf lower, upper;
     struct store *store;
-    unsigned uid;
+    struct family *family; /* it may be dropped meanwhile, but the seeks of RocksDB 9 use its handle */
     uint64_t deleted; /* rows that this thread had passed over when the walk was opened; STORE_SCAN: does not matter */
     struct read_watch watch;
     struct buf start; /* of the first seek */
@@ -59,7 +59,8 @@ enum err cursor_open(struct store *s, struct family *f, enum store_tier tier, st
     rocksdb_readoptions_set_iterate_lower_bound(c->read, (const char *)c->lower.data, c->lower.size);
     rocksdb_readoptions_set_iterate_upper_bound(c->read, (const char *)c->upper.data, c->upper.size);
     c->store = s;
-    c->uid = f->uid;
+    c->family = f;
+    atomic_fetch_add(&f->users, 1);
     c->deleted = tier == STORE_SCAN || s->read_only ? UINT64_MAX : files_rocksdb_deleted_passed();
     read_watch_set(&c->watch); /* the files of level 0 are opened now */
     c->iterator = rocksdb_create_iterator_cf(s->db, c->read, f->handle);
@@ -110,7 +111,7 @@ static void report_deleted(struct cursor *c)
         if (rocksdb_iter_valid(c->iterator))
             *(c->went_up ? &to : &from) = cursor_key(c);
     }
-    dense_add(c->store, c->uid, from, to);
+    dense_add(c->store, c->family->uid, from, to);
 }
 
 void cursor_close(struct cursor *c)
@@ -119,6 +120,7 @@ void cursor_close(struct cursor *c)
         return;
     if (cursor_has_passed_deleted(c, DELETED_MANY))
         report_deleted(c);
+    family_unuse(c->family); /* first, so that the iterator has the files of a dropped family deleted in the background */
     rocksdb_iter_destroy(c->iterator);
     rocksdb_readoptions_destroy(c->read);
     buf_free(&c->lower);

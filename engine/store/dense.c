@@ -64,13 +64,13 @@ enum err store_thin_out(struct store *s)
         d = s->dense[0];
         s->dense[0] = s->dense[--s->dense_count];
         if ((f = atomic_load(&s->families[d.uid])) != NULL)
-            f->users++;
+            atomic_fetch_add(&f->users, 1);
     }
     pthread_mutex_unlock(&s->lock);
     if (f != NULL) {
         e = store_error(files_rocksdb_compact(s->db, f->handle, (const char *)d.from.data, d.from.size, (const char *)d.to.data, d.to.size),
                         "compact");
-        family_unuse(s, f);
+        family_unuse(f);
     }
     buf_free(&d.from);
     buf_free(&d.to);

@@ -39,6 +39,7 @@ static struct family *family_new(rocksdb_column_family_handle_t *handle, unsigne
     f->handle = handle;
     f->uid = uid;
     f->born = born;
+    atomic_init(&f->users, 1);
     return f;
 }
 
@@ -252,23 +253,12 @@ enum err store_family_create(struct store *s, unsigned uid, lsn_t born, struct f
     return OK;
 }
 
-/* Lets the lock go; frees a generation that is gone and has no user. */
-static void release(struct store *s, struct family *f)
+void family_unuse(struct family *f)
 {
-    bool last = f->gone && f->users == 0;
-
-    pthread_mutex_unlock(&s->lock);
-    if (!last)
+    if (atomic_fetch_sub(&f->users, 1) > 1)
         return;
     rocksdb_column_family_handle_destroy(f->handle);
     free(f);
-}
-
-void family_unuse(struct store *s, struct family *f)
-{
-    pthread_mutex_lock(&s->lock);
-    f->users--;
-    release(s, f);
 }
 
 enum err store_family_drop(struct store *s, struct family *f)
@@ -277,9 +267,7 @@ enum err store_family_drop(struct store *s, struct family *f)
 
     rocksdb_drop_column_family(s->db, f->handle, &error);
     atomic_store(&s->orphans.possible, true);
-    pthread_mutex_lock(&s->lock);
-    f->gone = true;
-    release(s, f);
+    family_unuse(f);
     return store_error(error, "drop a family");
 }
 
@@ -290,7 +278,7 @@ struct family *family_use(struct store *s, unsigned uid)
     check(uid < FAMILY_UIDS_MAX);
     pthread_mutex_lock(&s->lock);
     if ((f = atomic_load(&s->families[uid])) != NULL)
-        f->users++;
+        atomic_fetch_add(&f->users, 1);
     pthread_mutex_unlock(&s->lock);
     return f;
 }
@@ -310,7 +298,7 @@ void store_range_bytes(struct store *s, unsigned uid, const struct slice *bounds
     if (f != NULL) {
         rocksdb_approximate_sizes_cf(s->db, f->handle, (int)count, keys, sizes, keys + 1, sizes + 1, bytes, &error);
         rocksdb_free(error); /* then they are 0 */
-        family_unuse(s, f);
+        family_unuse(f);
     }
     free(keys);
     free(sizes);
@@ -322,7 +310,9 @@ enum err store_family_remove(struct store *s, unsigned uid)
     enum err e = OK;
 
     check(uid < FAMILY_UIDS_MAX);
+    pthread_mutex_lock(&s->lock); /* whoever finds a family under the lock may use it until unlocking */
     old = atomic_exchange(&s->families[uid], NULL);
+    pthread_mutex_unlock(&s->lock);
     if (old != NULL && (e = store_family_drop(s, old)) != OK) /* it may come back, as in family_creation_error */
         damage_require_restart(s, err_text());
     return e;

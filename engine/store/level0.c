@@ -67,7 +67,7 @@ enum err store_merge(struct store *s)
             continue;
         if (merge_bytes(s, f) > 0)
             e = store_error(files_rocksdb_merge(s->db, f->handle), "merge");
-        family_unuse(s, f);
+        family_unuse(f);
     }
     files_rocksdb_counts(s->options, &c);
     s->filters_in_vain = c.filters_in_vain;

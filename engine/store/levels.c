@@ -218,7 +218,7 @@ void levels_balance(struct store *s)
             continue;
         follow(s, f);
         is_shallow = is_shallow && (atomic_load(&f->level0_seen) == 0 || store_is_empty_below(s, f, 1));
-        family_unuse(s, f);
+        family_unuse(f);
     }
     atomic_store(&s->levels.is_shallow, is_shallow);
     choose_threads(s);

@@ -185,7 +185,7 @@ static enum err rewrite(struct store *s, uint64_t number)
     f = place.has_uid ? family_use(s, place.uid) : NULL;
     e = store_error(damage_rocksdb_rewrite(s->db, f != NULL ? f->handle : s->meta, path, place.level > 0 ? place.level : 1), path);
     if (f != NULL)
-        family_unuse(s, f);
+        family_unuse(f);
     damage_place_free(&place);
     if (e != OK && !damage_locate(s, number, &place)) /* RocksDB was quicker */
         e = OK;

@@ -18,8 +18,7 @@ struct family {
     rocksdb_column_family_handle_t *handle;
     unsigned uid;
     lsn_t born;
-    unsigned users; /* under the store's lock: store_compact */
-    bool gone;      /* under the store's lock: dropped; the last user frees it */
+    atomic_uint users; /* the store until it drops the family, each cursor, and each family_use; the last one frees it */
     atomic_uint level0_trigger, file_bytes; /* levels.c; 0: as it was opened */
     atomic_uint level0_seen;                /* its files there after the previous flush */
 };
@@ -91,7 +90,7 @@ uint64_t store_number_after(const char *text, const char *name); /* in the text 
 /* The current generation, which is not freed before family_unuse; NULL: there is none. */
 struct family *family_use(struct store *s, unsigned uid);
 /* Undoes users++; frees a generation that was dropped meanwhile. */
-void family_unuse(struct store *s, struct family *f);
+void family_unuse(struct family *f);
 
 /* Turns RocksDB's error string (freed) into an enum err with its text; OK for NULL. */
 enum err store_error(char *text, const char *doing);

@@ -110,6 +110,18 @@ START_TEST(cursor__gives_each_row_once_across_files)
 }
 END_TEST
 
+START_TEST(cursor__seeks_in_a_family_that_was_dropped_meanwhile)
+{
+    struct cursor *c;
+
+    ck_assert_int_eq(cursor_open_prefix(store, store_family(store, 1), STORE_DISK, SLICE_LITERAL("0"), &c), OK);
+    ck_assert_int_eq(store_family_remove(store, 1), OK);
+    cursor_seek_back(c, SLICE_LITERAL("0007"));
+    ck_assert(cursor_valid(c) && slice_equal(cursor_key(c), SLICE_LITERAL("0007")));
+    cursor_close(c);
+}
+END_TEST
+
 START_TEST(cursor__is_cold_where_the_next_file_is_not_cached)
 {
     walk(STORE_CACHED, _i, 0, ERR_COLD);
@@ -172,5 +184,6 @@ int main(void)
     tcase_add_loop_test(tests, cursor__is_cold_where_the_next_file_is_not_cached, 0, 2);
     tcase_add_loop_test(tests, cursor__reports_that_the_next_file_cannot_be_read, 0, 2);
     tcase_add_test(tests, cursor__does_not_take_an_older_kind_of_checksum_for_damage);
+    tcase_add_test(tests, cursor__seeks_in_a_family_that_was_dropped_meanwhile);
     return suite_run("store_boundary", tests);
 }
