@@ -21,7 +21,8 @@ fuzzer(rewind SOURCES fuzz_rewind.c ../../server/replication/rewind_message.c ..
 fuzzer(arriving SOURCES fuzz_arriving.c ../../server/cluster/slot_ranges.c USES base)
 fuzzer(inherit SOURCES fuzz_inherit.c USES cluster)
 fuzzer(ledger SOURCES fuzz_ledger.c USES cluster)
-fuzzer(snapshot SOURCES fuzz_snapshot.c ../../tools/snapshot/manifest.c ../../tools/snapshot/answer.c USES base)
+fuzzer(snapshot SOURCES fuzz_snapshot.c ../../tools/snapshot/manifest.c ../../tools/snapshot/answer.c ../../tools/snapshot/pruned.c
+    ../../tools/snapshot/settings.c USES base persistence)
 fuzzer(encrypted SOURCES fuzz_encrypted.c USES persistence_encrypted)
 fuzzer(block_keys SOURCES fuzz_block_keys.c USES engine_store)
 fuzzer(store_manifest SOURCES fuzz_store_manifest.c ../../engine/store/manifest.c ../../engine/store/file_order.c USES base)

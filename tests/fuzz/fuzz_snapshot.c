@@ -1,5 +1,5 @@
 /*
- * fuzz_snapshot.c - any bytes as the manifest of a backup, and as a server's reply to cairn-snapshot.
+ * fuzz_snapshot.c - any bytes as the manifest or the settings of a backup, as the record of prune, and as a server's reply.
  *
  * The sum over a manifest is made to fit, else nothing would get past it. What is read prints to a text that is read the same.
  */
@@ -7,6 +7,8 @@
 #include "base/hash.h"
 #include "tools/snapshot/answer.h"
 #include "tools/snapshot/manifest.h"
+#include "tools/snapshot/pruned.h"
+#include "tools/snapshot/settings.h"
 
 #include <inttypes.h>
 
@@ -33,6 +35,26 @@ static void manifest(struct slice lines)
     buf_free(&second);
 }
 
+static void pruned(struct slice lines)
+{
+    static const char *const names[] = {"snapshots/a", "log/run/5.log"};
+    struct buf text = {0};
+    struct pruned p;
+
+    buf_append_slice(&text, lines);
+    buf_append_format(&text, "sum %016" PRIx64 "\n", hash_sum(buf_slice(&text)));
+    (void)pruned_parse(buf_slice(&text), &p);
+    for (size_t i = 0; i < sizeof names / sizeof *names; i++) {
+        pruned_remove(&p, names[i]);
+        check(!pruned_has(&p, names[i]));
+        pruned_add(&p, names[i]);
+        check(pruned_has(&p, names[i]));
+    }
+    check(pruned_has(&p, "log/run/4.log") && !pruned_has(&p, "log/run/6.log"));
+    pruned_fini(&p);
+    buf_free(&text);
+}
+
 static enum err more(void *context, struct buf *in)
 {
     struct slice *rest = context;
@@ -53,10 +75,14 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 
     if (size > 0 && data[0] == 'c') {
         manifest(rest);
+        pruned(rest);
         return 0;
     }
-    while (answer_read(&s, &r) == OK)
+    (void)settings_parse(rest);
+    while (answer_read(&s, &r) == OK) {
+        (void)answer_info(&r, "role");
         answer_free(&r);
+    }
     buf_free(&s.in);
     return 0;
 }
