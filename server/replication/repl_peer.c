@@ -13,6 +13,7 @@
 #include "base/clock.h"
 #include "base/log.h"
 #include "persistence/restored.h"
+#include "persistence/wal_reader.h"
 #include "server/net/node_id.h"
 #include "server/replication/repl_priv.h"
 
@@ -101,6 +102,41 @@ static enum copy_loss loss_of(const struct repl *r, const struct repl_peer_histo
     if (master->awaits_takeover && !master->synchronous && !atomic_load(&r->sync->on))
         return COPY_LOSS_PENDING;
     return by_mark[restored_last_loss(&master->history)];
+}
+
+/* False if only pings and the like follow that position. */
+static bool may_have_writes_after(struct repl *r, lsn_t position)
+{
+    const lsn_t tail = wal_tail(r->wal);
+    struct wal_reader *reader = NULL;
+    bool found = position < tail && (wal_write_to(r->wal, tail) != OK || wal_reader_open(r->wal, position, &reader) != OK);
+
+    for (struct frame f = {.end = position}; !found && f.end < tail;) {
+        found = wal_reader_next(reader, &f) != OK;
+        for (uint32_t i = 0; !found && i < f.effects; i++)
+            found = frame_effect(&f, i).kind != JOURNAL_MARK;
+    }
+    wal_reader_close(reader);
+    return found;
+}
+
+/* A folder of a restored cluster that is restored once more has the same node ID, but lacks the writes since the first restore. */
+static bool was_restored_again(struct repl *r, const struct repl_peer_history *master)
+{
+    const struct history *h = &master->history;
+    lsn_t tail = wal_tail(r->wal), branch;
+    bool restored = false;
+    struct history own;
+
+    wal_history(r->wal, &own);
+    for (uint32_t i = 0; i <= h->ancestors_count && !restored; i++) {
+        const char *replid = i == 0 ? h->replid : h->ancestors[i - 1].replid;
+
+        if (history_holds(&own, replid, 0, tail))
+            return false;
+        restored = restored_is_marked(replid);
+    }
+    return restored && history_branch(&own, tail, h, master->tail, &branch) && may_have_writes_after(r, branch);
 }
 
 /* Redis takes a new replication ID after an hour without replicas too, but then its offset does not go back. */
@@ -192,6 +228,11 @@ enum err repl_peer_check(struct repl_wire *w, const struct repl_peer_history *ma
     };
     if (node_is_cluster(r->node))
         TRY(identify(w, master, &w->peer.node));
+    if (w->peer.node == COPY_MATCH_SAME && w->peer.history == COPY_HISTORY_SHARED && w->peer.loss != COPY_LOSS_PENDING &&
+        repl_source_is_master(r) && was_restored_again(r, master)) {
+        w->peer.history = COPY_HISTORY_SHORTENED;
+        w->peer.loss = COPY_LOSS_UNSETTLED;
+    }
     if (w->peer.history == COPY_HISTORY_UNRELATED && may_have_data_of_master(r))
         TRY(ask_about_keys(w, master, &w->peer));
     follow = repl_verdict_on_peer(r, &w->peer).follow;

@@ -3,8 +3,9 @@ import shlex
 import shutil
 
 from harness import dump
-from harness.cluster import Cluster, cli
-from harness.in_sync import ask, wait_field, wait_in_sync
+from harness.cluster import Cluster, cli, take_all_slots
+from harness.in_sync import ask, field, wait_field, wait_in_sync
+from harness.replicas import offset, wait_caught_up
 from harness.runner import equal, test, true
 from harness.server import Server, free_port, temporary_folder, wait_until
 from harness.snapshots import Repository, archived, archiving, need_tool
@@ -125,3 +126,38 @@ def _() -> None:
     with again:
         again.wait_ok()
         equal(dump.differences(wanted, content(again.nodes)), [])
+
+
+@test("a replica follows a master whose folder was restored again only if that loses no write")
+def _() -> None:
+    need_tool()
+    repository, cluster = Repository(), Cluster(2, create=False, repl_ping_replica_period=1)
+    with Server(cluster=True) as node, node.connect() as c:
+        take_all_slots(c)
+        c.must("SET", "key", "backed up")
+        repository.backup(node)
+    master, replica = cluster.nodes
+    words = ["restore", f"--nodes={master.address},{replica.address}", "--replicas=1", "latest"]
+
+    def restore_master() -> None:
+        master.kill()
+        shutil.rmtree(master.folder)
+        repository.run(*words, "--node=1", master.folder)
+        master.start()
+
+    for number, node in enumerate(cluster.nodes, 1):
+        repository.run(*words, f"--node={number}", node.folder)
+    with cluster:
+        wait_field(replica, "master_link_status", "up")
+        position = offset(replica)
+        wait_until(lambda: offset(replica) > position, 30, "a ping")
+        restore_master()
+        wait_field(replica, "master_replid", field(master, "master_replid"))
+        wait_until(lambda: ask(master, "SET", "key", "later") == "OK", 30, "the master takes writes")
+        wait_caught_up(replica, master)
+        restore_master()
+        wait_until(lambda: "keeps its data" in field(replica, "master_link_last_error"), 30, "the replica refuses")
+        wait_until(lambda: ask(master, "SET", "key", "discarded") == "OK", 30, "the restored master takes a write")
+        equal(ask(replica, "CLUSTER", "FAILOVER", "FORCE"), "OK")
+        wait_until(lambda: ask(replica, "GET", "key") == "later", 30, "the replica serves the write")
+        wait_field(master, "master_link_status", "up")
