@@ -264,8 +264,10 @@ static enum err check_pruned(const struct copy_sides *sides, const struct pruned
         if (precedes_backups(*c, o))
             return OK;
     }
-    return err_set(ERR_CORRUPT, "the source lacks %s, and prune has no record of deleting it. If it is lost, pull brings it back. If it "
-                                "was deleted by hand or by an earlier version, add --assume-pruned", o->name);
+    return err_set(ERR_CORRUPT,
+                   "the source lacks %s, and prune has no record of deleting it. If it is lost, pull brings it back. If it "
+                   "was deleted by hand or by an earlier version, add --assume-pruned",
+                   o->name);
 }
 
 enum err copy_check_losses(const struct copy_sides *sides, bool assume_pruned)

@@ -97,6 +97,12 @@ static enum err run_compare(const struct side sides[2], const struct object *run
     return OK;
 }
 
+static bool headers_differ(struct slice a, struct slice b)
+{
+    return a.size > 0 && b.size > 0 && encrypted_has_header(a) && encrypted_has_header(b) &&
+           memcmp(a.data, b.data, ENCRYPTED_HEADER_BYTES) != 0;
+}
+
 /* Without the key, the last segment that both sides have must be the same file. Its header shows that, because it has a random salt. */
 static enum err run_compare_opaque(const struct side sides[2], const struct object *run, bool *differ)
 {
@@ -108,8 +114,7 @@ static enum err run_compare_opaque(const struct side sides[2], const struct obje
         segment = listing_segment_before(sides[0].listing, segment);
     for (int i = 0; i < 2 && exists(segment) && e == OK; i++)
         e = atomic_file_read(sides[i].vfs, sides[i].path, segment->name, SEGMENT_RAW_BYTES_MAX, &files[i]);
-    *differ = e == OK && encrypted_has_header(buf_slice(&files[0])) && encrypted_has_header(buf_slice(&files[1])) &&
-              !slice_equal(slice_of(files[0].data, ENCRYPTED_HEADER_BYTES), slice_of(files[1].data, ENCRYPTED_HEADER_BYTES));
+    *differ = e == OK && headers_differ(buf_slice(&files[0]), buf_slice(&files[1]));
     buf_free(&files[0]);
     buf_free(&files[1]);
     return e;

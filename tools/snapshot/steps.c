@@ -148,7 +148,7 @@ void steps_print_node(const struct restore_folders *f, const struct layout *l, s
             "This node has the ID %s. It forms a cluster only with nodes that were restored from\n"
             "backup %s with the same --nodes. If they are running, their CLUSTER NODES must list that ID. If its shard has\n"
             "taken writes since, do not start it, because it lacks them: add an empty replica instead.\n"
-               "To replace a lost shard of any other cluster, use --rejoin in place of --nodes.\n",
+            "To replace a lost shard of any other cluster, use --rejoin in place of --nodes.\n",
             l->nodes[node].id, f->plan->backup->name);
     printf("Make the server's user the owner of the files, and start the node with its configuration file:\n");
     start_print(f, l, node, f->dir);
