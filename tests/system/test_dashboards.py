@@ -77,8 +77,10 @@ def _():
             with node.connect() as c:
                 c.must("SAVE")
         repository.backup(cluster.nodes[0])
-        with cluster.nodes[1].connect() as c:
-            c.must("CONFIG", "SET", "archive-repository", repository.path)
+        for node in cluster.nodes:
+            with node.connect() as c:
+                c.must("CONFIG", "SET", "archive-repository", repository.path)
+                c.must("CONFIG", "REWRITE")
 
         def empty():
             load(cluster.nodes[0])
