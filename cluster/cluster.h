@@ -342,7 +342,7 @@ msec_t cluster_writes_until(const struct cluster *c);
 /* This master has lost data that a replica may still have. It serves no keys and no replicas until that is settled (stepdown.h). */
 bool cluster_data_lost(const struct cluster *c);
 
-/* At the start, the data in place was not the copy that nodes.conf belongs to. */
+/* At the start, the data in place was not the copy that nodes.conf belongs to. False for a replica that still has a log to continue. */
 bool cluster_found_other_copy(const struct cluster *c);
 
 /* The master has answered, at the address of the last CLUSTER_REPLICATE, a PING that was sent after the probe was first reported. */

@@ -119,7 +119,10 @@ void stepdown_open(struct cluster *c, const struct cluster_options *options)
     if (options->copy_id == 0 || options->copy_id == s->copy_id)
         return;
     /* The nodes.conf of an older version or of a restored backup has no id. Then only an empty log is suspect. */
-    s->found_other_copy = s->copy_id != 0 || (options->no_history && node_is_voter(c->myself));
+    if (s->copy_id != 0)
+        s->found_other_copy = node_is_master(c->myself) || options->no_history;
+    else
+        s->found_other_copy = node_is_voter(c->myself) && options->no_history;
     s->lost = s->found_other_copy && node_is_voter(c->myself) && c->myself->replica_count > 0;
     if (!s->lost)
         adopt_copy(c);

@@ -166,8 +166,18 @@ static void accept_loss(struct cluster_service *s)
 {
     if (origin_accept_loss(s->node) == OK)
         return;
-    log_event(LOG_WARNING, "cluster: cannot create a new replication ID after CLUSTER FAILOVER TAKEOVER: %s. Stopping.", err_text());
+    log_event(LOG_WARNING, "cluster: cannot create a new replication ID after a loss of data: %s. Stopping.", err_text());
     abort();
+}
+
+/* Promoting a replica that has refused its master's data is a choice between the two copies, which the former master must accept. */
+static void promote(struct cluster_service *s)
+{
+    const bool is_chosen = repl_refuses_data_of_master(s->repl);
+
+    repl_promote(s->repl);
+    if (is_chosen)
+        accept_loss(s);
 }
 
 /* A message of this replica's master waits for the data that was written before it, as long as the stream flows. */
@@ -229,7 +239,7 @@ static void obey(struct cluster_service *s, const struct cluster_action *a)
         repl_follow(s->repl, a->node, a->text, a->port);
         break;
     case CLUSTER_PROMOTE:
-        repl_promote(s->repl);
+        promote(s);
         break;
     case CLUSTER_OFFSET_WANTED:
         repl_want_offset(s->repl, a->offset);

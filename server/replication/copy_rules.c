@@ -22,7 +22,7 @@ static enum copy_follow judge_data(const struct copy_state *own, const struct co
         return COPY_REFUSE_EMPTY;
     if (admits_loss && peer->directory != COPY_MATCH_SAME) /* in the same directory, cairn-check has begun a new log for the old keys */
         return COPY_REFUSE_EMPTY;
-    return !in_cluster && peer->directory == COPY_MATCH_OTHER ? COPY_REFUSE_OTHER_SERVER : COPY_FOLLOW;
+    return own->source == COPY_FROM_MASTER && peer->directory == COPY_MATCH_OTHER ? COPY_REFUSE_OTHER_SERVER : COPY_FOLLOW;
 }
 
 static enum copy_follow judge_peer(const struct copy_state *own, const struct copy_peer *peer)

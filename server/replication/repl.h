@@ -68,6 +68,8 @@ struct repl_cluster_view {
     bool master_has_failed;
 };
 void repl_set_cluster_view(struct repl *r, const struct repl_cluster_view *view);
+/* This replica keeps data that its master has lost, and that master serves without it. */
+bool repl_refuses_data_of_master(struct repl *r);
 /* Cheap; NULL is fine. */
 bool repl_data_lost(const struct repl *r);
 /* This replica has applied only a part of a transaction that was too large, and waits for a full sync. Any thread. */

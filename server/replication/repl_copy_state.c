@@ -44,12 +44,13 @@ bool repl_source_is_master(struct repl *r)
     return same;
 }
 
-static bool has_keys(struct repl *r)
+uint64_t repl_key_count(struct repl *r)
 {
+    uint64_t keys = 0;
+
     for (unsigned db = 0; db < node_databases(r->node); db++)
-        if (set_keys(node_set(r->node), db) > 0)
-            return true;
-    return false;
+        keys += set_keys(node_set(r->node), db);
+    return keys;
 }
 
 /* Under link_lock. A full sync at position 0 can bring keys, because an import is not logged. */
@@ -119,7 +120,7 @@ struct copy_verdict repl_verdict(struct repl *r)
 
 struct copy_verdict repl_verdict_on_peer(struct repl *r, const struct copy_peer *peer)
 {
-    const bool had_keys = has_keys(r);
+    const bool had_keys = repl_key_count(r) > 0;
     struct copy_verdict verdict;
 
     pthread_mutex_lock(&r->link_lock);
@@ -130,6 +131,13 @@ struct copy_verdict repl_verdict_on_peer(struct repl *r, const struct copy_peer 
     r->copy.is_confirmed = verdict.is_complete;
     pthread_mutex_unlock(&r->link_lock);
     return verdict;
+}
+
+bool repl_refuses_data_of_master(struct repl *r)
+{
+    const enum copy_follow follow = repl_verdict(r).follow;
+
+    return follow == COPY_REFUSE_EMPTY || follow == COPY_REFUSE_SHORTENED || follow == COPY_REFUSE_OTHER_SERVER;
 }
 
 enum err repl_check_promotion(struct repl *r)
@@ -180,7 +188,7 @@ enum err repl_copy_load(struct repl *r)
 /* Its former replicas may connect only after this master has taken writes and has been restarted, so the fact is saved. */
 void repl_source_start(struct repl *r)
 {
-    const bool had_no_data = (wal_tail(r->wal) == 0 && !has_keys(r)) || node_imports_leftover(r->node);
+    const bool had_no_data = (wal_tail(r->wal) == 0 && repl_key_count(r) == 0) || node_imports_leftover(r->node);
     struct control_state *state;
 
     if (node_is_replica(r->node))
@@ -234,6 +242,7 @@ enum err repl_source_note(struct repl_wire *w)
 
     state->refused_replid[0] = '\0';
     state->started_empty = false;
+    atomic_store(&r->started_empty, false);
     state->source_directory_id = w->peer_directory_id;
     pthread_mutex_lock(&r->link_lock);
     if (r->host[0] != '\0' || r->primary_id[0] != '\0') /* else the link is being halted */

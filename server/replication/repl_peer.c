@@ -139,26 +139,27 @@ static bool was_restored_again(struct repl *r, const struct repl_peer_history *m
     return restored && history_branch(&own, tail, h, master->tail, &branch) && may_have_writes_after(r, branch);
 }
 
-/* Redis takes a new replication ID after an hour without replicas too, but then its offset does not go back. */
-static bool redis_started_empty(struct repl *r, const struct repl_peer_history *master, struct slice persistence)
-{
-    return !master->is_cairn && master->tail < wal_tail(r->wal) && slice_contains(persistence, "\naof_enabled:0\r") &&
-           slice_contains(persistence, "\nrdb_last_load_keys_loaded:0\r");
-}
-
+/*
+ * Redis does not say whether it started empty. It has restarted if its offset has gone back, and it reports how many keys it has loaded
+ * from an RDB file. The keys that an append-only file has added are not reported, so then most keys must be missing as well.
+ */
 static enum err ask_about_keys(struct repl_wire *w, const struct repl_peer_history *master, struct copy_peer *peer)
 {
+    bool has_loaded_no_rdb, has_aof;
     struct slice info;
-    enum err e = repl_ask_info(w, "persistence", &info);
+    uint64_t keys;
 
-    if (e == OK && slice_contains(info, "\nloading:1")) /* it has no keys yet */
+    TRY(repl_ask_info(w, "persistence", &info));
+    if (slice_contains(info, "\nloading:1")) /* it has no keys yet */
         return err_set(ERR_IO, "the master is loading its data");
-    if (e == OK) {
-        peer->started_empty |= redis_started_empty(w->repl, master, info);
-        e = repl_ask_info(w, "keyspace", &info);
-    }
-    peer->is_empty |= e == OK && !slice_contains(info, ":keys=");
-    return e == ERR_NOT_FOUND ? OK : e;
+    has_loaded_no_rdb = slice_contains(info, "\nrdb_last_load_keys_loaded:0\r");
+    has_aof = !slice_contains(info, "\naof_enabled:0\r");
+    TRY(repl_ask_info(w, "keyspace", &info));
+    keys = repl_text_keys(info);
+    peer->is_empty |= keys == 0;
+    if (!master->is_cairn && master->tail < wal_tail(w->repl->wal) && has_loaded_no_rdb)
+        peer->started_empty = !has_aof || keys < repl_key_count(w->repl) / 2;
+    return OK;
 }
 
 /* Saves two requests where their answers could not matter, as in the first sync of a replica. */
@@ -216,6 +217,7 @@ enum err repl_peer_check(struct repl_wire *w, const struct repl_peer_history *ma
     const struct control_state own = control_get(r->control);
     const char *refused = r->refused_replid[0] != '\0' ? r->refused_replid : own.refused_replid;
     enum copy_follow follow;
+    enum err e = OK;
 
     w->peer_directory_id = master->directory_id;
     w->peer = (struct copy_peer){
@@ -234,7 +236,9 @@ enum err repl_peer_check(struct repl_wire *w, const struct repl_peer_history *ma
         w->peer.loss = COPY_LOSS_UNSETTLED;
     }
     if (w->peer.history == COPY_HISTORY_UNRELATED && may_have_data_of_master(r))
-        TRY(ask_about_keys(w, master, &w->peer));
+        e = ask_about_keys(w, master, &w->peer);
+    if (e != OK && e != ERR_NOT_FOUND) /* it may refuse these sections of INFO */
+        return e;
     follow = repl_verdict_on_peer(r, &w->peer).follow;
     if (follow == COPY_REFUSE_EMPTY)
         remember_empty_master(r, master);

@@ -329,6 +329,7 @@ struct copy_verdict repl_verdict_locked(struct repl *r); /* under link_lock */
 struct copy_verdict repl_verdict_on_peer(struct repl *r, const struct copy_peer *peer);
 /* ERR_INVALID, with a text for operators: this replica must not become a master. */
 enum err repl_check_promotion(struct repl *r) WARN_UNUSED;
+uint64_t repl_key_count(struct repl *r); /* in all databases */
 /* At the start, when the configured master is known. */
 enum err repl_copy_load(struct repl *r) WARN_UNUSED;
 /* Durably: the log follows another node, or is this node's own again. */

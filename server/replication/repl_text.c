@@ -172,3 +172,18 @@ bool repl_text_history(struct slice info, struct repl_peer_history *out)
     out->known = true;
     return true;
 }
+
+uint64_t repl_text_keys(struct slice info)
+{
+    static const char name[] = ":keys=";
+    uint64_t sum = 0, count;
+    const uint8_t *at;
+
+    while (info.size > 0 && (at = memmem(info.data, info.size, name, strlen(name))) != NULL) {
+        info = behind(info, (size_t)(at - info.data) + strlen(name));
+        at = memchr(info.data, ',', info.size);
+        if (at == NULL || !num_parse_u64(slice_of(info.data, (size_t)(at - info.data)), &count) || __builtin_add_overflow(sum, count, &sum))
+            return UINT64_MAX;
+    }
+    return sum;
+}

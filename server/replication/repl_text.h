@@ -37,6 +37,9 @@ struct repl_peer_history {
 };
 bool repl_text_history(struct slice info, struct repl_peer_history *out); /* false: no such text; then *out is not known */
 
+/* The number of keys in all databases of INFO keyspace. A count that cannot be read is taken for a large one. */
+uint64_t repl_text_keys(struct slice info);
+
 /* "REPLCONF ACK <offset> [FACK <offset> [BEAT <n> LEASE <ms>]]" as words. False: it is something else, or no number. */
 struct repl_ack {
     lsn_t acked, fsynced;

@@ -79,20 +79,23 @@ static enum err ancestors_end(struct node *n, const char *home)
 }
 
 /* mark: a function of persistence/restored.h, or NULL. */
-static enum err history_begin(struct node *n, void (*mark)(char *replid))
+static enum err history_fork_marked(struct node *n, void (*mark)(char *replid))
 {
     char replid[HISTORY_ID_BYTES + 1] = "";
     struct rng rng;
     uint64_t seed;
 
-    if (node_is_replica(n))
-        return OK;
     check(getrandom(&seed, sizeof seed, 0) == sizeof seed);
     rng_seed(&rng, seed);
     rng_hex(&rng, replid, HISTORY_ID_BYTES);
     if (mark != NULL)
         mark(replid);
     return wal_history_adopt(node_wal(n), replid);
+}
+
+static enum err history_begin(struct node *n, void (*mark)(char *replid))
+{
+    return node_is_replica(n) ? OK : history_fork_marked(n, mark);
 }
 
 enum err origin_reset(struct node *n)
@@ -105,9 +108,10 @@ enum err origin_note_loss(struct node *n)
     struct history h;
 
     wal_history(node_wal(n), &h);
-    if (restored_is_marked(h.replid) || restored_last_loss(&h) == RESTORED_LOSS) /* an operator has put it there, or it is marked already */
+    if (restored_is_marked(h.replid) && h.ancestors[0].end == wal_tail(node_wal(n))) /* an operator has just restored it */
         return OK;
-    return history_begin(n, restored_mark_loss);
+    /* The volume may be a replica's although nodes.conf is a master's, so the role does not count here. */
+    return restored_last_loss(&h) == RESTORED_LOSS ? OK : history_fork_marked(n, restored_mark_loss);
 }
 
 enum err origin_accept_loss(struct node *n)

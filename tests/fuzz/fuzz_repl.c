@@ -17,6 +17,7 @@ static void history(struct slice text)
     struct history own = {.replid = "0123456789012345678901234567890123456789"};
     lsn_t branch;
 
+    check(repl_text_keys(text) == 0 || slice_contains(text, ":keys="));
     check(repl_text_history(text, &h) == h.known);
     if (!h.known)
         return;

@@ -1,6 +1,7 @@
 """An address is not an identity: replication and slot migration deal only with the node that they mean, and erase no last copy."""
 import contextlib
 import os
+import pathlib
 import shutil
 from collections.abc import Iterator
 
@@ -26,6 +27,20 @@ def replaced(node: Server, binary: str, cluster: bool, **options: object) -> Ite
     node.kill()
     with Server(binary, port=node.port, cluster=cluster, repl_diskless_sync_delay=0, **options) as stranger:
         yield stranger
+
+
+def return_empty_and_write(master: Server) -> None:
+    master.kill()
+    wipe(master)
+    with master.start().connect() as c:
+        wait_until(lambda: c.command("SET", "new", 1)[0] == "+", 30, "the master accepts writes")
+
+
+def force_failover(replica: Server, master: Server) -> None:
+    """The master votes only for a node that it knows as its replica, and sends its vote on its own link."""
+    wait_until(lambda: len(must(replica, "CLUSTER", "LINKS")) == 2 and b" slave" in must(master, "CLUSTER", "NODES"), 30,
+               "the master is in touch with its replica")
+    must(replica, "CLUSTER", "FAILOVER", "FORCE")
 
 
 def shard_of(binary: str, **options: object) -> Cluster:
@@ -74,34 +89,34 @@ def _() -> None:
 
 @test("a cluster replica keeps its data when a Redis master returns with its node id and with only new keys, and can take over")
 def _() -> None:
-    with shard_of(REDIS, appendonly="no") as cluster:
-        master, replica = cluster.nodes
-        make_shard(cluster, lambda _: None)
-        fill(master)
-        wait_caught_up(replica, master)
-        replica.kill()
-        with master.restart(kill=True).connect() as c:
-            wait_until(lambda: c.command("SET", "new", 1)[0] == "+", 30, "the master accepts writes")
-        wait_refusal(replica.start())
-        must(replica, "CLUSTER", "FAILOVER", "FORCE")
-        wait_healed(replica, master)
+    for appendonly in ("no", "yes"):
+        with shard_of(REDIS, appendonly=appendonly) as cluster:
+            master, replica = cluster.nodes
+            make_shard(cluster, lambda _: None)
+            fill(master)
+            wait_caught_up(replica, master)
+            replica.kill()
+            return_empty_and_write(master)
+            wait_refusal(replica.start())
+            force_failover(replica, master)
+            wait_healed(replica, master)
 
 
 @test("a former master keeps the last copy when its successor has lost its disk, has taken writes and has restarted")
 def _() -> None:
     with shard() as cluster:
         former, successor = cluster.nodes
+        former.kill()                                     # an earlier loss, whose mark stays in the history of the good copy
+        wipe(former)
+        former.start()
         make_shard(cluster, fill)
         former.kill()
         must(successor, "CLUSTER", "FAILOVER", "TAKEOVER")
-        successor.kill()
-        wipe(successor)
-        with successor.start().connect() as c:
-            wait_until(lambda: c.command("SET", "new", 1)[0] == "+", 30, "it knows of no replica, and serves")
+        return_empty_and_write(successor)                 # it knows of no replica
         successor.restart(kill=True)
         wait_refusal(former.start())
         wait_refusal(former.restart(kill=True))
-        must(former, "CLUSTER", "FAILOVER", "FORCE")
+        force_failover(former, successor)
         wait_healed(former, successor)
 
 
@@ -127,6 +142,7 @@ def _() -> None:
             wait_caught_up(replica, master)
             with Server() as its_replica, other.connect() as c:
                 follow(its_replica, other)
+                fill(other)
                 equal(c.pipeline([("SET", "other", 1), ("WAIT", 1, 25000)])[1], (":", 1))
             other.stop()
             with replaced(master, other.binary, False, folder=other.folder) as stranger:
@@ -134,7 +150,7 @@ def _() -> None:
                 wait_error(replica.restart(kill=True), "another server answers")
                 equal(keys_of(replica), KEYS)
                 follow(replica, stranger)
-                equal(keys_of(replica), 1)
+                equal(keys_of(replica), KEYS + 1)
 
 
 @test("outside a cluster, a replica follows a promoted replica that has taken over the master's address")
@@ -201,14 +217,29 @@ def _() -> None:
 
 @test("a replica keeps its data when its master starts on the volume of another server, however far that log goes")
 def _() -> None:
-    with shard() as cluster, Server() as other:
-        master, replica = cluster.nodes
-        make_shard(cluster, fill)
-        must(other, "SET", "other", "x" * 1000000)
-        other.stop()
-        master.kill()
-        wipe(master)
-        for name in ("log", "store"):
-            shutil.move(os.path.join(other.folder, name), master.folder)
-        master.start()
-        wait_refusal(replica)
+    for was_replica in (False, True):
+        with shard() as cluster, Server() as other:
+            master, replica = cluster.nodes
+            make_shard(cluster, fill)
+            pathlib.Path(other.folder, "log", "restored").touch()         # a restore of long ago is no decision about this shard
+            must(other.restart(), "SET", "other", "x" * 1000000)
+            if was_replica:
+                must(other, "REPLICAOF", "127.0.0.1", free_port())
+            other.stop()
+            master.kill()
+            wipe(master)
+            for name in ("log", "store"):
+                shutil.move(os.path.join(other.folder, name), master.folder)
+            master.start()
+            wait_refusal(replica)
+
+
+@test("a chained replica follows when an operator gives its master other data")
+def _() -> None:
+    with Server() as first, Server() as second, Server() as middle, Server() as last:
+        fill(first)
+        must(second, "SET", "other", 1)
+        follow(middle, first)
+        follow(last, middle)
+        follow(middle, second)
+        wait_until(lambda: keys_of(last) == 1, 30, "the last replica has the new data")

@@ -95,8 +95,8 @@ static bool is_overruled(const struct copy_state *own, const struct copy_peer *p
 
 static bool shows_loss(const struct copy_state *own, const struct copy_peer *peer)
 {
-    const bool is_replaced =
-        in_cluster(own) ? peer->loss == COPY_LOSS_UNSETTLED && peer->directory != COPY_MATCH_SAME : peer->directory == COPY_MATCH_OTHER;
+    const bool is_replaced = (in_cluster(own) && peer->loss == COPY_LOSS_UNSETTLED && peer->directory != COPY_MATCH_SAME) ||
+                             (own->source == COPY_FROM_MASTER && peer->directory == COPY_MATCH_OTHER);
 
     if (peer->history == COPY_HISTORY_SHORTENED)
         return !in_cluster(own) || peer->loss == COPY_LOSS_UNSETTLED;
