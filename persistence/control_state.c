@@ -30,6 +30,7 @@ static const struct field {
     {FIELD(source), TEXT},
     {FIELD(source_directory_id), NUMBER},
     {FIELD(refused_replid), TEXT},
+    {FIELD(dialect), TEXT},
     {FIELD(started_empty), FLAG},
     {FIELD(power_cut), FLAG},
     {FIELD(lost_end_replid), TEXT},

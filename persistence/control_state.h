@@ -13,7 +13,7 @@
 
 #include "persistence/history.h"
 
-enum { CONTROL_BLOCK_BYTES = 4096, CONTROL_TEXT_MAX = 264 };
+enum { CONTROL_BLOCK_BYTES = 4096, CONTROL_TEXT_MAX = 264, CONTROL_DIALECT_MAX = 512 };
 
 /* As the `source`: the master that the configuration names counts as the source. */
 #define CONTROL_SOURCE_UNKNOWN "?"
@@ -32,6 +32,7 @@ struct control_state {
     char source[CONTROL_TEXT_MAX];             /* the master that the data came from: a node id or host:port; "": it may be replaced */
     uint64_t source_directory_id;              /* 0: that master has not reported one */
     char refused_replid[HISTORY_ID_BYTES + 1]; /* the history of a master that came back empty */
+    char dialect[CONTROL_DIALECT_MAX];         /* of the stream (server/replication/dialect_span.h); "": the standard one */
     bool started_empty;                        /* this master started without data and has had no replica since */
 
     /* What the data may lack */

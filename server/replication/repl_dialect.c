@@ -1,18 +1,15 @@
 /*
  * repl_dialect.c - learning, saving and passing on the dialect of the stream.
  *
- * The file `log/dialect` has 16 hex digits of XXH3, and then the text of a span. It exists only on nodes whose stream has come from a
- * server with modules. A promotion need not change it, because the span ends where its replication ID ends.
+ * The control file has the span of a node whose stream has come from a server with modules. A promotion need not change it, because the
+ * span ends where its replication ID ends.
  */
 #include "server/replication/repl_dialect.h"
 
-#include <inttypes.h>
 #include <stdio.h>
 
-#include "base/hash.h"
 #include "base/log.h"
 #include "base/words.h"
-#include "persistence/atomic_file.h"
 #include "server/conf/config.h"
 #include "server/net/login.h"
 #include "server/net/remote.h"
@@ -21,9 +18,9 @@
 #include "server/run/call.h"
 #include "server/run/resp_scan.h"
 
-#define DIALECT_FILE "dialect"
+_Static_assert((int)DIALECT_SPAN_BYTES_MAX <= (int)CONTROL_DIALECT_MAX, "the control file holds any span");
 
-enum { SUM_DIGITS = 16, REPLY_BYTES_MAX = 1 << 20, INQUIRY_TIMEOUT_MS = 1000 };
+enum { REPLY_BYTES_MAX = 1 << 20, INQUIRY_TIMEOUT_MS = 1000 };
 
 /* ---- The span of this node's log ---- */
 
@@ -46,44 +43,27 @@ static struct dialect_span current_span(struct repl *r)
     return now;
 }
 
-static bool parse_file(struct slice file, struct dialect_span *out)
-{
-    char sum[SUM_DIGITS + 1];
-    struct slice text;
-
-    if (file.size <= SUM_DIGITS)
-        return false;
-    text = slice_of(file.data + SUM_DIGITS + 1, file.size - SUM_DIGITS - 1);
-    snprintf(sum, sizeof sum, "%016" PRIx64, hash_sum(text));
-    return memcmp(sum, file.data, SUM_DIGITS) == 0 && dialect_span_parse(text, out);
-}
-
+/* A control file that cairn-check has rebuilt does not know the dialect. */
 void repl_dialect_open(struct repl *r)
 {
-    struct buf file = {0};
-    enum err e = atomic_file_read(vfs_posix(), node_log_dir(r->node), DIALECT_FILE, DIALECT_SPAN_BYTES_MAX, &file);
+    const struct control_state state = control_get(r->control);
 
-    if (e != ERR_NOT_FOUND && (e != OK || !parse_file(buf_slice(&file), &r->dialect.saved))) {
-        log_event(LOG_WARNING, "log/" DIALECT_FILE " cannot be read, so replicas that are behind this node will take a full sync");
+    if (state.needs_full_sync || (state.dialect[0] != '\0' && !dialect_span_parse(slice_str(state.dialect), &r->dialect.saved))) {
+        log_event(LOG_WARNING, "the dialect of this node's log is not known, so replicas that are behind it will take a full sync");
         r->dialect.saved = current_span(r);
         r->dialect.saved.since = wal_tail(r->wal);
         r->dialect.saved.has_modules = true;
     }
-    buf_free(&file);
 }
 
 static enum err save(struct repl *r, const struct dialect_span *s)
 {
-    struct buf text = {0}, file = {0};
-    enum err e;
+    struct buf text = {0};
 
     dialect_span_format(s, &text);
-    buf_append_format(&file, "%016" PRIx64 " ", hash_sum(buf_slice(&text)));
-    buf_append_slice(&file, buf_slice(&text));
-    e = atomic_file_write(vfs_posix(), node_log_dir(r->node), DIALECT_FILE, buf_slice(&file));
+    snprintf(control_edit(r->control)->dialect, CONTROL_DIALECT_MAX, "%.*s", (int)text.size, (const char *)text.data);
     buf_free(&text);
-    buf_free(&file);
-    TRY(e);
+    TRY(control_commit(r->control));
     pthread_mutex_lock(&r->link_lock);
     r->dialect.saved = *s;
     pthread_mutex_unlock(&r->link_lock);
