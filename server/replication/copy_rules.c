@@ -11,6 +11,9 @@ static enum copy_follow judge_data(const struct copy_state *own, const struct co
     const bool in_cluster = own->setup != COPY_STANDALONE;
     const bool admits_loss = in_cluster && peer->loss == COPY_LOSS_UNSETTLED;
 
+    /* A restore gives cluster nodes new ids. So this master's directory was restored a second time, which undoes the writes since. */
+    if (in_cluster && peer->history == COPY_HISTORY_RESTORED && own->source == COPY_FROM_MASTER)
+        return COPY_REFUSE_RESTORED;
     if (in_cluster && peer->loss == COPY_LOSS_ACCEPTED)
         return COPY_FOLLOW;
     if (peer->history == COPY_HISTORY_SHORTENED && (admits_loss || !in_cluster))
@@ -41,7 +44,7 @@ static enum copy_follow judge_peer(const struct copy_state *own, const struct co
 /* A master that has lost data cannot confirm this copy, which is the best that the shard has. */
 static bool outranks(const struct copy_state *own, const struct copy_peer *master)
 {
-    const bool is_comparable = master->history == COPY_HISTORY_SHARED || master->history == COPY_HISTORY_SHORTENED || master->is_empty;
+    const bool is_comparable = (master->history != COPY_HISTORY_UNKNOWN && master->history != COPY_HISTORY_UNRELATED) || master->is_empty;
 
     return own->source == COPY_FROM_MASTER || (own->source == COPY_FROM_SHARD && is_comparable);
 }

@@ -52,6 +52,7 @@ enum copy_history {
     COPY_HISTORY_UNKNOWN, /* the peer refuses INFO */
     COPY_HISTORY_SHARED,
     COPY_HISTORY_SHORTENED, /* it is shared, but the peer has lost synced writes that this node has */
+    COPY_HISTORY_RESTORED,  /* it is shared, but the peer was restored from a backup that lacks writes of this node */
     COPY_HISTORY_UNRELATED,
     COPY_HISTORIES
 };
@@ -86,6 +87,7 @@ enum copy_follow {
     COPY_REFUSE_PENDING_LOSS,
     COPY_REFUSE_EMPTY,
     COPY_REFUSE_SHORTENED,
+    COPY_REFUSE_RESTORED,
 };
 
 struct copy_verdict {

@@ -76,34 +76,6 @@ static enum copy_match compare_directory(const struct control_state *own, const 
 
 /* ---- Data ---- */
 
-static enum copy_history compare_history(struct repl *r, const struct repl_peer_history *master)
-{
-    lsn_t tail = wal_tail(r->wal), branch;
-    struct history own;
-
-    if (!master->known)
-        return COPY_HISTORY_UNKNOWN;
-    wal_history(r->wal, &own);
-    if (!history_branch(&own, tail, &master->history, master->tail, &branch))
-        return COPY_HISTORY_UNRELATED;
-    if (!master->has_lost_end || master->synchronous || branch >= tail) /* in a synchronous shard, the in-sync set decides */
-        return COPY_HISTORY_SHARED;
-    /* An earlier branch may be an earlier loss of the same master. With another master it is a failover. */
-    if (branch == master->lost_end || (branch < master->lost_end && repl_source_is_master(r)))
-        return COPY_HISTORY_SHORTENED;
-    return COPY_HISTORY_SHARED;
-}
-
-static enum copy_loss loss_of(const struct repl *r, const struct repl_peer_history *master)
-{
-    static const enum copy_loss by_mark[] = {
-        [RESTORED_NO_LOSS] = COPY_LOSS_NONE, [RESTORED_LOSS] = COPY_LOSS_UNSETTLED, [RESTORED_LOSS_ACCEPTED] = COPY_LOSS_ACCEPTED};
-
-    if (master->awaits_takeover && !master->synchronous && !atomic_load(&r->sync->on))
-        return COPY_LOSS_PENDING;
-    return by_mark[restored_last_loss(&master->history)];
-}
-
 /* False if only pings and the like follow that position. */
 static bool may_have_writes_after(struct repl *r, lsn_t position)
 {
@@ -120,23 +92,48 @@ static bool may_have_writes_after(struct repl *r, lsn_t position)
     return found;
 }
 
-/* A folder of a restored cluster that is restored once more has the same node ID, but lacks the writes since the first restore. */
-static bool was_restored_again(struct repl *r, const struct repl_peer_history *master)
+/* Whether the master's history has begun with a restore since it parted from this node's. */
+static bool was_restored_since(const struct history *own, const struct history *master)
 {
-    const struct history *h = &master->history;
+    for (uint32_t i = 0; i <= master->ancestors_count; i++) {
+        const char *replid = i == 0 ? master->replid : master->ancestors[i - 1].replid;
+
+        if (history_holds(own, replid, 0, 0))
+            return false;
+        if (restored_is_marked(replid))
+            return true;
+    }
+    return false;
+}
+
+static enum copy_history compare_history(struct repl *r, const struct repl_peer_history *master)
+{
     lsn_t tail = wal_tail(r->wal), branch;
-    bool restored = false;
     struct history own;
 
+    if (!master->known)
+        return COPY_HISTORY_UNKNOWN;
     wal_history(r->wal, &own);
-    for (uint32_t i = 0; i <= h->ancestors_count && !restored; i++) {
-        const char *replid = i == 0 ? h->replid : h->ancestors[i - 1].replid;
+    if (!history_branch(&own, tail, &master->history, master->tail, &branch))
+        return COPY_HISTORY_UNRELATED;
+    if (node_is_cluster(r->node) && was_restored_since(&own, &master->history) && may_have_writes_after(r, branch))
+        return COPY_HISTORY_RESTORED;
+    if (!master->has_lost_end || master->synchronous || branch >= tail) /* in a synchronous shard, the in-sync set decides */
+        return COPY_HISTORY_SHARED;
+    /* An earlier branch may be an earlier loss of the same master. With another master it is a failover. */
+    if (branch == master->lost_end || (branch < master->lost_end && repl_source_is_master(r)))
+        return COPY_HISTORY_SHORTENED;
+    return COPY_HISTORY_SHARED;
+}
 
-        if (history_holds(&own, replid, 0, tail))
-            return false;
-        restored = restored_is_marked(replid);
-    }
-    return restored && history_branch(&own, tail, h, master->tail, &branch) && may_have_writes_after(r, branch);
+static enum copy_loss loss_of(const struct repl *r, const struct repl_peer_history *master)
+{
+    static const enum copy_loss by_mark[] = {
+        [RESTORED_NO_LOSS] = COPY_LOSS_NONE, [RESTORED_LOSS] = COPY_LOSS_UNSETTLED, [RESTORED_LOSS_ACCEPTED] = COPY_LOSS_ACCEPTED};
+
+    if (master->awaits_takeover && !master->synchronous && !atomic_load(&r->sync->on))
+        return COPY_LOSS_PENDING;
+    return by_mark[restored_last_loss(&master->history)];
 }
 
 /*
@@ -196,6 +193,8 @@ static enum err refuse(const struct repl *r, enum copy_follow why)
         return err_set(ERR_INVALID, "the master has lost data and waits for a replica to take over");
     case COPY_REFUSE_EMPTY:
         return err_set(ERR_INVALID, "the master came back empty, with an unrelated history" KEEPS "%s", remedy);
+    case COPY_REFUSE_RESTORED:
+        return err_set(ERR_INVALID, "the master was restored from an older backup" KEEPS "%s", remedy);
     case COPY_REFUSE_SHORTENED:
         return err_set(ERR_INVALID, "the master has lost the end of its log" KEEPS "%s", remedy);
     }
@@ -230,11 +229,6 @@ enum err repl_peer_check(struct repl_wire *w, const struct repl_peer_history *ma
     };
     if (node_is_cluster(r->node))
         TRY(identify(w, master, &w->peer.node));
-    if (w->peer.node == COPY_MATCH_SAME && w->peer.history == COPY_HISTORY_SHARED && w->peer.loss != COPY_LOSS_PENDING &&
-        repl_source_is_master(r) && was_restored_again(r, master)) {
-        w->peer.history = COPY_HISTORY_SHORTENED;
-        w->peer.loss = COPY_LOSS_UNSETTLED;
-    }
     if (w->peer.history == COPY_HISTORY_UNRELATED && may_have_data_of_master(r))
         e = ask_about_keys(w, master, &w->peer);
     if (e != OK && e != ERR_NOT_FOUND) /* it may refuse these sections of INFO */

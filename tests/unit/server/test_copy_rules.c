@@ -86,11 +86,16 @@ static bool meets_its_master(const struct copy_state *own, const struct copy_pee
     return is_replica(own) && peer != NULL && (!in_cluster(own) || peer->node == COPY_MATCH_SAME);
 }
 
+static bool was_restored_again(const struct copy_state *own, const struct copy_peer *peer)
+{
+    return in_cluster(own) && own->source == COPY_FROM_MASTER && peer->history == COPY_HISTORY_RESTORED;
+}
+
 /* An operator or the in-sync set has decided that the master's data counts. */
 static bool is_overruled(const struct copy_state *own, const struct copy_peer *peer)
 {
     return own->source == COPY_FROM_ELSEWHERE || own->follows_empty_master || own->setup == COPY_SYNC_SHARD ||
-           (in_cluster(own) && peer->loss == COPY_LOSS_ACCEPTED);
+           (in_cluster(own) && peer->loss == COPY_LOSS_ACCEPTED && !was_restored_again(own, peer));
 }
 
 static bool shows_loss(const struct copy_state *own, const struct copy_peer *peer)
@@ -98,6 +103,8 @@ static bool shows_loss(const struct copy_state *own, const struct copy_peer *pee
     const bool is_replaced = (in_cluster(own) && peer->loss == COPY_LOSS_UNSETTLED && peer->directory != COPY_MATCH_SAME) ||
                              (own->source == COPY_FROM_MASTER && peer->directory == COPY_MATCH_OTHER);
 
+    if (was_restored_again(own, peer))
+        return true;
     if (peer->history == COPY_HISTORY_SHORTENED)
         return !in_cluster(own) || peer->loss == COPY_LOSS_UNSETTLED;
     return peer->history == COPY_HISTORY_UNRELATED && own->has_keys &&
