@@ -163,7 +163,7 @@ def _():
         ours, theirs = set(server.info()), set(peer.info())
     since_redis_7_0 = re.compile(r"(cmdstat|latency_percentiles_usec|errorstat|acl_access_denied|eventloop|instantaneous_eventloop|aof)_.*|"
                                  r"listener\d+|availability_zone|tls_\w+_cert_\w+|pubsub_clients|total_blocking_keys(_on_nokey)?|"
-                                 r"client_(query|output)_buffer_limit_disconnections")
+                                 r"client_(query|output)_buffer_limit_disconnections|evicted_scripts")
     page = manual.text_of("docs/monitoring.md")
     equal([f for f in sorted(ours - theirs) if not since_redis_7_0.fullmatch(f) and f"`{f}`" not in page], [])
 
