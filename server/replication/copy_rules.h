@@ -52,7 +52,7 @@ enum copy_history {
     COPY_HISTORY_UNKNOWN, /* the peer refuses INFO */
     COPY_HISTORY_SHARED,
     COPY_HISTORY_SHORTENED, /* it is shared, but the peer has lost synced writes that this node has */
-    COPY_HISTORY_RESTORED,  /* it is shared, but the peer was restored from a backup that lacks writes of this node */
+    COPY_HISTORY_RESTORED,  /* it is shared, but the peer was restored from a backup that ends before this node's log */
     COPY_HISTORY_UNRELATED,
     COPY_HISTORIES
 };

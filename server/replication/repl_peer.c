@@ -13,7 +13,6 @@
 #include "base/clock.h"
 #include "base/log.h"
 #include "persistence/restored.h"
-#include "persistence/wal_reader.h"
 #include "server/net/node_id.h"
 #include "server/replication/repl_priv.h"
 
@@ -76,22 +75,6 @@ static enum copy_match compare_directory(const struct control_state *own, const 
 
 /* ---- Data ---- */
 
-/* False if only pings and the like follow that position. */
-static bool may_have_writes_after(struct repl *r, lsn_t position)
-{
-    const lsn_t tail = wal_tail(r->wal);
-    struct wal_reader *reader = NULL;
-    bool found = position < tail && (wal_write_to(r->wal, tail) != OK || wal_reader_open(r->wal, position, &reader) != OK);
-
-    for (struct frame f = {.end = position}; !found && f.end < tail;) {
-        found = wal_reader_next(reader, &f) != OK;
-        for (uint32_t i = 0; !found && i < f.effects; i++)
-            found = frame_effect(&f, i).kind != JOURNAL_MARK;
-    }
-    wal_reader_close(reader);
-    return found;
-}
-
 /* Whether the master's history has begun with a restore since it parted from this node's. */
 static bool was_restored_since(const struct history *own, const struct history *master)
 {
@@ -116,7 +99,7 @@ static enum copy_history compare_history(struct repl *r, const struct repl_peer_
     wal_history(r->wal, &own);
     if (!history_branch(&own, tail, &master->history, master->tail, &branch))
         return COPY_HISTORY_UNRELATED;
-    if (node_is_cluster(r->node) && was_restored_since(&own, &master->history) && may_have_writes_after(r, branch))
+    if (node_is_cluster(r->node) && branch < tail && was_restored_since(&own, &master->history))
         return COPY_HISTORY_RESTORED;
     if (!master->has_lost_end || master->synchronous || branch >= tail) /* in a synchronous shard, the in-sync set decides */
         return COPY_HISTORY_SHARED;

@@ -128,7 +128,7 @@ def _() -> None:
         equal(dump.differences(wanted, content(again.nodes)), [])
 
 
-@test("a replica follows a master whose folder was restored again only if that loses no write")
+@test("a replica follows a master whose folder was restored again only if the operator says so")
 def _() -> None:
     need_tool()
     repository, cluster = Repository(), Cluster(2, create=False, repl_ping_replica_period=1)
@@ -152,7 +152,11 @@ def _() -> None:
         position = offset(replica)
         wait_until(lambda: offset(replica) > position, 30, "a ping")
         restore_master()
+        wait_until(lambda: "was restored" in field(replica, "master_link_last_error"), 30, "the replica refuses")
+        equal(ask(replica, "CONFIG", "SET", "replica-follow-empty-master", "yes"), "OK")
         wait_field(replica, "master_replid", field(master, "master_replid"))
+        wait_field(replica, "master_link_status", "up")
+        equal(ask(replica, "CONFIG", "SET", "replica-follow-empty-master", "no"), "OK")
         wait_until(lambda: ask(master, "SET", "key", "later") == "OK", 30, "the master takes writes")
         wait_caught_up(replica, master)
         restore_master()
