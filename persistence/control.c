@@ -10,6 +10,8 @@
 #include <pthread.h>
 #include <stdlib.h>
 
+#define REMEDY "It records whether this node's data is complete. To create a new one, run: cairn-check log --fix"
+
 enum { BLOCKS = 2 };
 
 struct control {
@@ -71,9 +73,10 @@ static enum err load(struct vfs *vfs, const char *dir, struct found *out)
 
     vfs_path(path, dir, CONTROL_FILE);
     e = read_file(vfs, path, out);
-    if (e == ERR_NOT_FOUND || e == ERR_CORRUPT)
-        return err_set(e, "%s is %s. It records whether this node's data is complete. To create a new one, run: cairn-check log --fix",
-                       path, e == ERR_CORRUPT ? "damaged" : "missing");
+    if (e == ERR_NOT_FOUND)
+        return err_set(e, "%s/control is missing. " REMEDY, dir);
+    if (e == ERR_CORRUPT)
+        return err_set(e, "%s/control is damaged. " REMEDY, dir);
     return e == OK ? OK : err_context(e, "%s", path);
 }
 
