@@ -6,6 +6,7 @@
  */
 #include "engine/type/bloom.h"
 #include "engine/type/cuckoo.h"
+#include "engine/type/element_walk.h"
 #include "persistence/rdb/rdb_lzf.h"
 #include "persistence/rdb/rdb_module.h"
 
@@ -170,11 +171,15 @@ static enum err measure_layers(struct writing *w)
 {
     const struct filter_kind *kind = filter_kind_of(w->value->type);
     struct slice head;
+    uint64_t longest;
 
     TRY(w->value->next(w->value->context, &w->part));
     head = w->part.name; /* it lies in the record, which outlives the walk */
-    if (kind->layer_bytes(head, kind->layers(head) - 1) <= WHOLE_BYTES_MAX) /* the last layer is the longest */
+    longest = kind->layer_bytes(head, kind->layers(head) - 1);
+    if (longest <= WHOLE_BYTES_MAX)
         return OK;
+    if (w->out->txn != NULL && elements_too_many(w->out->txn, longest / FILTER_CHUNK_BYTES)) /* zeros take time, but have no rows */
+        return ERR_COLD;
     TRY(part_next(w));
     for (size_t layer = 0; layer < kind->layers(head); layer++) {
         struct rdb_sparse counter = {0};

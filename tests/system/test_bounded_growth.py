@@ -76,10 +76,11 @@ def _() -> None:
 @test("reads whose intermediate results fit neither the memory nor the disk are refused in time")
 def _() -> None:
     with Watched() as node, node.client() as c:
-        pour(c, (SMALL_MACHINE, ("BF.RESERVE", "filter", 0.001, 100000000), ("JSON.SET", "json", "$", ZEROS),
+        pour(c, (SMALL_MACHINE, ("BF.RESERVE", "filter", 1e-30, 1 << 30), ("JSON.SET", "json", "$", ZEROS),
+                 ("SETRANGE", "plain", 63 * MB, "x"),          # DUMP compresses the zeros of a longer string, and of a filter
                  ("SETBIT", "bits", 1600 * MB, 1), *(("GEOADD", "places", 1, 1, element(i)) for i in range(8000))))
         pour(c, (("DEBUG", "DRAIN"), FULL_DISK))
-        for words in (("DUMP", "filter"), ("DUMP", "bits"), ("JSON.GET", "json", "INDENT", " " * 200000), ("LCS", "bits", "bits", "LEN"),
+        for words in (("DUMP", "filter"), ("DUMP", "plain"), ("JSON.GET", "json", "INDENT", " " * 200000), ("LCS", "bits", "bits", "LEN"),
                       ("GET", "bits"), ("GETRANGE", "bits", 1, -1), ("GEOSEARCH", "places", "FROMLONLAT", 1, 1, "BYRADIUS", 1, "km")):
             check_refused(c.command(*words), b"cannot be spooled")
             node.check_peak(words[:2])
