@@ -1,4 +1,5 @@
 """Single shards and single folders of a cluster are restored by the steps that the tool prints."""
+import os
 import shlex
 import shutil
 
@@ -102,6 +103,26 @@ def _() -> None:
         equal(len(cluster.table(seed)), 3)
         equal(dump.differences(wanted, content(cluster.nodes)), [])
         repository.backup(seed)
+
+
+@test("restore --rejoin takes the backup of another cluster only with --owner, and knows its own cluster after all IDs have changed")
+def _() -> None:
+    need_tool()
+    repository = Repository()
+    with Server(cluster=True) as own, own.connect() as c, Server(cluster=True) as stranger:
+        take_all_slots(c)
+        c.must("SET", "key", "value")
+        repository.backup(own)
+        owner, names = field(own, "master_replid")[:8], ["latest", *repository.names()]
+        for name in names:
+            words = ["restore", "--rejoin", f"--port={stranger.port}", name, temporary_folder()]
+            true("is of another cluster" in (text := repository.run(*words, status=1)), text)
+            repository.run(*words, f"--owner={owner}")
+        own.stop()
+        os.unlink(own.folder + "/nodes.conf")
+        own.start()
+        for name in names:
+            repository.run("restore", "--rejoin", f"--port={own.port}", name, temporary_folder())
 
 
 @test("a folder that is restored again belongs to the same cluster, or is refused")

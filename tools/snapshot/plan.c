@@ -411,6 +411,7 @@ static enum err choose(struct planning *p)
 
     TRY(backup_choose(p));
     p->plan->backup = &p->backup->manifest;
+    p->plan->owner = p->owner;
     if (!p->plan->until.wanted) {
         as_it_is(p->plan);
         return OK;
@@ -490,13 +491,28 @@ enum err plan_make(const struct repository *r, const struct plan_options *o, str
 {
     enum err e;
 
-    *out = (struct plan){.backup = NULL};
+    *out = (struct plan){.owner = CATALOG_NONE};
     e = make(r, o, out);
     if (e != OK)
         plan_free(out);
     else if (!o->abandoned_moves)
         abandoned_leave_out(&out->sources);
     return e;
+}
+
+enum err plan_is_of_node(const struct repository *r, struct plan *p, const struct link_options *node, bool *out)
+{
+    size_t owner;
+
+    if (p->catalog == NULL) {
+        TRY(catalog_read(r, &p->catalog));
+        for (const struct catalog_backup *b = p->catalog->backups; b < p->catalog->backups + p->catalog->backup_count; b++)
+            if (b->damage == NULL && strcmp(b->name, p->backup->name) == 0)
+                p->owner = b->owner;
+    }
+    TRY(owners_of_node(p->catalog, node, &owner));
+    *out = owner != CATALOG_NONE && owner == p->owner;
+    return OK;
 }
 
 void plan_free(struct plan *p)

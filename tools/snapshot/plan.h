@@ -27,12 +27,16 @@ struct plan {
     struct until until; /* "latest" has become a time */
     /* Private */
     struct catalog *catalog;
+    size_t owner; /* in the catalog, if that was read */
     struct manifest named;
 };
 
 /* Prints the moment that it chose for "latest". After OK the caller frees the plan, which must not be moved. */
 enum err plan_make(const struct repository *r, const struct plan_options *o, struct plan *out) WARN_UNUSED;
 void plan_free(struct plan *p);
+
+/* Whether the repository knows a running node as one of the server or cluster that the plan restores. */
+enum err plan_is_of_node(const struct repository *r, struct plan *p, const struct link_options *node, bool *out) WARN_UNUSED;
 
 /* The newest backup not after the moment that a restore of this owner can begin with, of the whole cluster if possible; NULL: none. */
 const struct catalog_backup *plan_backup_before(const struct catalog *c, size_t owner, const struct until *u, size_t node);

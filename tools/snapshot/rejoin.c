@@ -9,6 +9,44 @@
 
 #include <stdio.h>
 
+/* ---- Whether it is the backup's cluster ---- */
+
+struct comparison {
+    const struct manifest *backup;
+    bool is_same;
+};
+
+static enum err note_shared_node(void *comparison, const struct nodes_row *row)
+{
+    struct comparison *c = comparison;
+
+    for (size_t i = 0; i < c->backup->count; i++)
+        c->is_same = c->is_same || strcmp(c->backup->nodes[i].id, row->id) == 0;
+    return OK;
+}
+
+enum err rejoin_check_cluster(const struct link_options *cluster, const struct repository *r, struct plan *plan)
+{
+    struct comparison c = {.backup = plan->backup};
+    struct link *l;
+    enum err e;
+
+    TRY(link_open(cluster, &l));
+    e = nodes_each(l, &c, note_shared_node);
+    link_close(l);
+    TRY(e);
+    if (!c.is_same)
+        TRY(plan_is_of_node(r, plan, cluster, &c.is_same));
+    if (c.is_same)
+        return OK;
+    return err_set(ERR_INVALID,
+                   "backup %s is of another cluster, so nothing was restored. To use it anyway, add --owner with the ID that "
+                   "\"cairn-snapshot list\" shows",
+                   plan->backup->name);
+}
+
+/* ---- Which master is lost ---- */
+
 struct survey {
     struct rejoin *out;
     const struct link_options *asked;

@@ -5,7 +5,7 @@
 #define CAIRN_TOOLS_SNAPSHOT_REJOIN_H
 
 #include "tools/snapshot/link.h"
-#include "tools/snapshot/sources.h"
+#include "tools/snapshot/plan.h"
 
 /* Zeroed is empty. */
 struct rejoin {
@@ -13,6 +13,9 @@ struct rejoin {
     struct buf lost_ids;                                   /* the nodes to forget: IDs of MANIFEST_NODE_ID_BYTES each, without separators */
     char host[MANIFEST_ADDRESS_MAX], port[8], bus_port[8]; /* of the node that was asked */
 };
+
+/* Fails unless the plan restores the cluster that runs there: that knows a node of the backup, or has the same owner. */
+enum err rejoin_check_cluster(const struct link_options *cluster, const struct repository *r, struct plan *plan) WARN_UNUSED;
 
 /*
  * node: the master to restore, from 1; 0: the only one with slots that the cluster does not serve. Slots that working masters own now are

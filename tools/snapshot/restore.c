@@ -104,6 +104,8 @@ static enum err restore_plan(const struct repository *r, struct plan *plan, cons
         return restore_keys(r, plan);
     if (!rejoins)
         return restore_folders(&folders);
+    if (owner_name == NULL && plan->backup->cluster)
+        TRY(rejoin_check_cluster(&asked, r, plan));
     e = rejoin_plan(&asked, &plan->sources, folders.node, &rejoin);
     folders.node = rejoin.source + 1;
     folders.rejoin = &rejoin;
