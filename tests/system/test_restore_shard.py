@@ -1,5 +1,6 @@
 """Single shards and single folders of a cluster are restored by the steps that the tool prints."""
 import os
+import re
 import shlex
 import shutil
 
@@ -147,6 +148,24 @@ def _() -> None:
     with again:
         again.wait_ok()
         equal(dump.differences(wanted, content(again.nodes)), [])
+
+
+@test("a folder is not restored to another moment than the folders beside it")
+def _() -> None:
+    need_tool()
+    repository, parent, ports = Repository(), temporary_folder(), [free_port() for _ in range(3)]
+    with Cluster(3, **archiving(repository)) as cluster:
+        repository.backup(cluster.nodes[0])
+        everywhere(cluster.nodes, [("SET", key, "archived") for key in KEYS])
+        archived(*cluster.nodes)
+    words = ["restore", "--nodes=" + ",".join(f"127.0.0.1:{port}" for port in ports), "latest"]
+    repository.run(*words, "--until=latest", parent)
+    shutil.rmtree(folder := f"{parent}/127.0.0.1-{ports[1]}")
+    for options in ([], ["--until=all"]):
+        true("different moments" in (text := repository.run(*words, *options, "--node=2", folder, status=1)), text)
+    with Server(folder=f"{parent}/127.0.0.1-{ports[0]}", port=ports[0], cluster=True):
+        text = repository.run(*words, "--until=" + re.findall(r"with --until (\S+),", text)[0], "--node=2", folder)
+    equal(text.count("cannot check"), 1, text)
 
 
 @test("a replica follows a master whose folder was restored again only if the operator says so")

@@ -27,8 +27,9 @@
 #include <unistd.h>
 
 #define UNFINISHED "restore.unfinished" /* as in server/node_open.c */
+#define NOTE_START "The first start begins a new history.\nRestored "
 
-enum { BLOCK_BYTES = 256 << 10 };
+enum { BLOCK_BYTES = 256 << 10, NOTE_BYTES_MAX = sizeof NOTE_START + UNTIL_TEXT_MAX };
 
 static const char *const parts[] = {"log", "nodes.conf", "store"}; /* in the order in which they are renamed */
 
@@ -165,7 +166,7 @@ static enum err fill(struct placing *g)
 {
     static const char *const folders[] = {"log", "store"};
     const struct source *s = g->p->source;
-    char path[VFS_PATH_MAX];
+    char path[VFS_PATH_MAX], note[NOTE_BYTES_MAX], moment[UNTIL_TEXT_MAX];
 
     TRY(make_folder(g, g->inside));
     for (size_t i = 0; i < sizeof folders / sizeof *folders; i++) {
@@ -182,7 +183,8 @@ static enum err fill(struct placing *g)
         TRY(seam_check(s, path));
     if (s->until.wanted)
         TRY(way_write(s, path, g->p->slots));
-    TRY(atomic_file_write(vfs_posix(), path, RESTORED_FILE, SLICE_LITERAL("The first start begins a new history.\n")));
+    snprintf(note, sizeof note, NOTE_START "%s\n", until_describe(&s->until, moment));
+    TRY(atomic_file_write(vfs_posix(), path, RESTORED_FILE, slice_str(note)));
     return geteuid() != 0 ? OK : destination_give(path, &g->owner);
 }
 
@@ -276,4 +278,17 @@ enum err place_node(const struct place *p, const char *dir)
     free(g.block);
     buf_free(&g.plain);
     return e;
+}
+
+bool place_read_moment(const char *dir, char out[UNTIL_TEXT_MAX])
+{
+    const size_t start = strlen(NOTE_START);
+    struct buf note = {0};
+    bool found = atomic_file_read(vfs_posix(), dir, "log/" RESTORED_FILE, NOTE_BYTES_MAX, &note) == OK && note.size > start &&
+                 memcmp(note.data, NOTE_START, start) == 0;
+
+    if (found)
+        snprintf(out, UNTIL_TEXT_MAX, "%.*s", (int)(note.size - start - 1), (const char *)note.data + start);
+    buf_free(&note);
+    return found;
 }

@@ -23,4 +23,7 @@ struct place {
  */
 enum err place_node(const struct place *p, const char *dir) WARN_UNUSED;
 
+/* The moment that a folder was restored to, as until_describe gives it. False: it is not known, as after the folder's first start. */
+bool place_read_moment(const char *dir, char out[UNTIL_TEXT_MAX]);
+
 #endif

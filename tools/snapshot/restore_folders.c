@@ -76,10 +76,23 @@ static void total_add(struct restoring *r, const struct source *s)
         r->progress.total += s->node->files[i].bytes;
 }
 
+static enum err moment_check(const struct source *own, const char *neighbour)
+{
+    char ours[UNTIL_TEXT_MAX], theirs[UNTIL_TEXT_MAX];
+
+    if (!place_read_moment(neighbour, theirs))
+        fprintf(stderr, "warning: cannot check that %s holds the same moment. It may have been started since its restore\n", neighbour);
+    else if (strcmp(until_describe(&own->until, ours), theirs) != 0)
+        return err_set(ERR_INVALID, "%s was restored %s, so the two nodes would hold different moments: restore this one in the same "
+                                    "way, or restore all nodes", neighbour, theirs);
+    return OK;
+}
+
 /* If the folders of the other nodes are beside this one, they must know its id. Otherwise they would form two clusters. */
 static enum err neighbours_check(const struct restoring *r, size_t node)
 {
     char copy[VFS_PATH_MAX - 512], path[VFS_PATH_MAX];
+    const struct sources *masters = &r->f->plan->sources;
     const char *parent;
 
     if (snprintf(copy, sizeof copy, "%s", r->f->dir) >= (int)sizeof copy)
@@ -87,15 +100,17 @@ static enum err neighbours_check(const struct restoring *r, size_t node)
     parent = dirname(copy);
     for (size_t i = 0; i < r->layout.count; i++) {
         struct buf conf = {0};
-        bool is_stranger;
+        bool is_there, is_stranger;
 
         layout_folder(&r->layout, i, parent, path);
-        is_stranger = i != node && atomic_file_read(vfs_posix(), path, "nodes.conf", NODES_CONF_BYTES_MAX, &conf) == OK &&
-                      !slice_contains(buf_slice(&conf), r->layout.nodes[node].id);
+        is_there = i != node && atomic_file_read(vfs_posix(), path, "nodes.conf", NODES_CONF_BYTES_MAX, &conf) == OK;
+        is_stranger = is_there && !slice_contains(buf_slice(&conf), r->layout.nodes[node].id);
         buf_free(&conf);
         if (is_stranger)
             return err_set(ERR_INVALID, "%s was restored from another backup, with other --nodes or by an earlier version, so the two "
                                         "nodes would not form one cluster: use the same backup and addresses, or restore all nodes", path);
+        if (is_there && i < masters->count && node < masters->count) /* the folder of a replica has no data */
+            TRY(moment_check(&masters->all[node], path));
     }
     return OK;
 }

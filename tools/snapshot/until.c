@@ -53,6 +53,21 @@ enum err until_parse(const char *text, struct until *out)
     return OK;
 }
 
+const char *until_describe(const struct until *u, char out[UNTIL_TEXT_MAX])
+{
+    char text[MOMENT_TEXT_MAX];
+
+    if (!u->wanted)
+        snprintf(out, UNTIL_TEXT_MAX, "without --until");
+    else if (u->before_entry)
+        snprintf(out, UNTIL_TEXT_MAX, "with --before %s", moment_entry_format(u->entry, text));
+    else if (u->position != UINT64_MAX) /* each node has positions of its own */
+        snprintf(out, UNTIL_TEXT_MAX, "with --until and a position");
+    else
+        snprintf(out, UNTIL_TEXT_MAX, "with --until %s", u->time_ms == INT64_MAX ? "all" : moment_format(u->time_ms, text));
+    return out;
+}
+
 bool until_excludes(const struct until *u, const struct frame *f, lsn_t end)
 {
     if (u->before_entry && moment_entry_of(f->head.history, end).history == u->entry.history)

@@ -31,6 +31,10 @@ enum err until_merge(const char **until_text, const char *before_text) WARN_UNUS
 /* A time (moment.h), a position, "latest" or "all". Prints how it has read a time. */
 enum err until_parse(const char *text, struct until *out) WARN_UNUSED;
 
+/* The option that leads to this moment, as in "with --until all". The text is the same for all nodes of a cluster. */
+enum { UNTIL_TEXT_MAX = MOMENT_TEXT_MAX + 32 };
+const char *until_describe(const struct until *u, char out[UNTIL_TEXT_MAX]);
+
 /* Whether the restore ends before this frame, of which it would take the part up to `end`. */
 bool until_excludes(const struct until *u, const struct frame *f, lsn_t end);
 
