@@ -7,7 +7,7 @@ from pathlib import Path
 from typing import NamedTuple
 
 from harness.clock import Clock
-from harness.cluster import Cluster, wait_for_replicas
+from harness.cluster import Cluster, take_all_slots, wait_for_replicas
 from harness.in_sync import ask
 from harness.replicas import follow, wait_caught_up
 from harness.runner import equal, test, true
@@ -289,3 +289,19 @@ def _() -> None:
         for line, keys in ((found[0], 2), (first, 3)):
             text = repository.run("restore", f"--before={line.entry}", "--keys=t*", "--replace", f"--port={slow.port}", "latest")
             equal((f"use --before {first.entry}" in text, f" {keys} keys restored" in text), (keys == 2, True), text)
+
+
+@test("log --wait fails if the archive of a single server or of a whole cluster ends before the searched time does")
+def _() -> None:
+    need_tool()
+    for cluster in (False, True):
+        repository = Repository()
+        with Server(cluster=cluster) as node, node.connect() as c:
+            if cluster:
+                take_all_slots(c)
+            repository.backup(node)
+            c.must("CONFIG", "SET", "archive-interval", 3600, "archive-repository", repository.path)
+            wait_until(lambda: "archive ends at" in repository.start("log").communicate(timeout=60)[1], 60, "the first round")
+            c.must("CONFIG", "SET", "archive-repository", "")
+        true("entries may be missing" in (text := repository.run("log", "--wait", status=1)), text)
+        repository.run("log", "--wait", "--until=" + re.findall(r"archive ends at (\S+)", text)[0])

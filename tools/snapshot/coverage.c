@@ -115,18 +115,24 @@ msec_t coverage_next_round(const struct coverage *c)
     return first_ms;
 }
 
+static bool is_covered(const struct coverage *c, size_t owner)
+{
+    struct ranges ranges;
+    bool covered = archive_end(c->catalog, owner, &ranges) >= c->until_ms;
+
+    for (size_t i = 0; i < ranges.count; i++)
+        covered = covered && !is_missed(c, &ranges.all[i]);
+    ranges_free(&ranges);
+    return covered;
+}
+
 enum err coverage_check(const struct coverage *c)
 {
-    bool missed = false;
+    bool has_choice = c->owner == CATALOG_NONE && c->catalog->owner_count > 1;
 
-    for (size_t owner = 0; owner < c->catalog->owner_count && !missed; owner++) {
-        struct ranges ranges = {.count = 0};
-
-        if (is_wanted(c, owner))
-            (void)archive_end(c->catalog, owner, &ranges);
-        for (size_t i = 0; i < ranges.count; i++)
-            missed = missed || is_missed(c, &ranges.all[i]);
-        ranges_free(&ranges);
-    }
-    return missed ? err_set(ERR_NOT_FOUND, "entries may be missing, because not all masters have archived the searched time") : OK;
+    for (size_t owner = 0; owner < c->catalog->owner_count; owner++)
+        if (is_wanted(c, owner) ? !is_covered(c, owner) : owner == c->owner)
+            return err_set(ERR_NOT_FOUND, "entries may be missing, because not all masters of %s have archived the searched time%s",
+                           c->catalog->owners[owner].id, has_choice ? ". Use --owner to search only one server or cluster" : "");
+    return OK;
 }

@@ -20,7 +20,7 @@ void coverage_print(const struct coverage *c);
 /* Returns the time at which an archive that ends before until_ms should grow; 0 if none is expected to. */
 msec_t coverage_next_round(const struct coverage *c);
 
-/* ERR_NOT_FOUND: a part of the time has been archived by only some masters of a cluster. */
+/* ERR_NOT_FOUND: an archive ends before until_ms, or only some masters of a cluster have archived a part of the time. */
 enum err coverage_check(const struct coverage *c) WARN_UNUSED;
 
 #endif

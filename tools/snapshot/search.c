@@ -354,7 +354,7 @@ int part_log(int argc, char **argv)
         {"--until", "--to", OPTION_TEXT, &until_text, "TIME", "stop at this time"},
         OWNER_ROW(&owner_name),
         {"--limit", NULL, OPTION_NUMBER, &limit, "N", "stop after N lines"},
-        {"--wait", NULL, OPTION_FLAG, &waits, NULL, "wait until all masters have archived the searched time, and fail if only some have"},
+        {"--wait", NULL, OPTION_FLAG, &waits, NULL, "wait until all masters have archived the searched time, and fail if they do not"},
         {"--full", NULL, OPTION_FLAG, &whole, NULL, "do not shorten long commands"},
         REPOSITORY_ROWS,
     };
