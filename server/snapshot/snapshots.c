@@ -131,25 +131,25 @@ static enum err check_has_shard_data(struct node *n)
     return OK;
 }
 
-/* In a cluster a master needs its lease too. Without one it may have been replaced, and lack acknowledged writes. */
+/* This needs no lease, so the last copy of a shard can be backed up. The tool asks the other masters whether it has been replaced. */
 static enum err await_commit(struct node *n, const struct snapshot *s)
 {
     const struct commit_ticket ticket = {s->era, s->files.cut};
-    struct commit_gate *gate = node_commit_gate(n);
-    msec_t deadline_ms = clock_steady_ms() + COMMIT_WAIT_MS;
-    enum err e = node_is_cluster(n) && commit_gate_is_on(gate) ? commit_gate_await_ticket(gate, ticket, deadline_ms)
-                                                               : commit_gate_await_copy(gate, ticket, deadline_ms);
+    enum err e = commit_gate_await_copy(node_commit_gate(n), ticket, clock_steady_ms() + COMMIT_WAIT_MS);
 
-    return e == OK ? OK : err_context(e, "its data is not known to be committed (see sync_state in INFO replication)");
+    if (e == OK)
+        return OK;
+    return err_context(e, "its data is not known to be committed (see sync_state in INFO replication; cairn-snapshot backup "
+                          "--allow-uncommitted copies it anyway)");
 }
 
 /* Call this after the log has been copied. */
-static enum err confirm(struct node *n, const struct snapshot *s)
+static enum err confirm(struct node *n, const struct snapshot *s, bool allow_uncommitted)
 {
     if (log_generation(n) != s->generation)
         return err_set(ERR_IO, "the node's data was replaced by a full sync or a rewind during the snapshot");
     TRY(check_has_shard_data(n));
-    return await_commit(n, s);
+    return allow_uncommitted ? OK : await_commit(n, s);
 }
 
 /* ---- Subcommands ---- */
@@ -229,12 +229,15 @@ static void reply_files(struct call *c, const struct snapshot_files *f)
 enum err snapshot_files(struct snapshots *all, struct call *c)
 {
     struct snapshot *s = c->session->snapshot;
+    bool allow_uncommitted = c->argc == 3 && slice_is(c->argv[2], "UNCOMMITTED");
 
+    if (c->argc > 2 && !allow_uncommitted)
+        return reply_syntax(c);
     if (s == NULL)
         return none(c);
     if (s->files.cut == 0)
         s->files.cut = wal_tail(node_wal(all->node));
-    if (snapshot_files_list(all->node, &s->files) != OK || confirm(all->node, s) != OK)
+    if (snapshot_files_list(all->node, &s->files) != OK || confirm(all->node, s, allow_uncommitted) != OK)
         return refuse(all, c, "files");
     (void)reply_map(c, 3);
     (void)reply_bulk_str(c, "position");

@@ -14,6 +14,7 @@ from harness.proxy import Proxy
 from harness.runner import equal, test, true
 from harness.server import SUBJECT, Server, free_port, temporary_folder, wait_until
 from harness.snapshots import Repository, need_tool
+from test_empty_master import fill, shard, wipe
 
 IDLE_S = 0.6        # the tool checks a connection that it has not used for half a second
 
@@ -134,6 +135,22 @@ def _() -> None:
             true("has lost its master" in repository.backup(replica, "--one-node"), "a warning")
         wait_until(lambda: ask(replica, "CLUSTER", "REPLICATE", cluster.id_of(other)) == "OK", 30, "the replica changes its shard")
         true("has not received its master's data" in repository.backup(replica, "--one-node", status=1), "the reason")
+
+
+@test("a cluster master that has lost its data refuses a backup")
+def _() -> None:
+    need_tool()
+    repository = Repository()
+    with shard() as cluster:
+        master, replica = cluster.nodes
+        make_shard(cluster, fill)
+        replica.kill()
+        master.kill()
+        wipe(master)
+        wait_field(master.start(), "data_loss_detected", 1)
+        for options in ([], ["--one-node"], ["--allow-uncommitted"]):
+            true("this master has lost data" in (text := repository.backup(master, *options, status=1)), text)
+    equal(repository.names(), [])
 
 
 @test("a backup through a master that has not heard of its replacement fails")

@@ -2,7 +2,9 @@
 import os
 import subprocess
 
+from harness.cluster import Cluster
 from harness.in_sync import PATIENT_MS, ask, wait_field, wait_in_sync
+from harness.one_shard import make_shard
 from harness.runner import equal, test, true
 from harness.server import Server, temporary_folder, wait_until
 from harness.snapshots import Repository, archived, archiving, need_tool
@@ -26,7 +28,7 @@ def _() -> None:
         backup = repository.start("backup", f"--port={master.port}")
         download = subprocess.Popen(["redis-cli", "-p", str(master.port), "--rdb", file], stderr=subprocess.DEVNULL)
         true("not known to be committed" in (text := ask(master, "SAVE")), text)
-        true("not known to be committed" in (text := backup.communicate(timeout=60)[1]), text)
+        true("--allow-uncommitted" in (text := backup.communicate(timeout=60)[1]), text)
         equal((backup.returncode, download.wait(60), len(repository.names())), (1, 1, 1))
         wait_until(lambda: "SET key" in repository.start("log").communicate(timeout=60)[0], 60, "a round of archiving")
         equal(commands(repository), ["SET key committed"])
@@ -36,6 +38,29 @@ def _() -> None:
         repository.backup(replica)
     with repository.restore() as restored:
         equal(ask(restored, "GET", "key"), "pending")
+
+
+@test("the last copy of a synchronous shard is backed up: an idle master as it is, and a restarted replica with --allow-uncommitted")
+def _() -> None:
+    need_tool()
+    repository = Repository()
+    with Cluster(2, create=False, cluster_node_timeout=2000, **SYNC) as cluster:
+        master, replica = cluster.nodes
+        make_shard(cluster, wait_in_sync)
+        wait_in_sync(master, replica)
+        equal(ask(master, "SET", "key", "committed"), "OK")
+        equal(ask(master, "CONFIG", "SET", "sync-min-copies", 2, "sync-replica-timeout", 1500), "OK")  # longer than the lease
+        replica.kill()
+        wait_field(master, "sync_state", "stalled")
+        true("has stalled" in (text := repository.backup(master, "--one-node")), text)
+        equal(ask(master, "SNAPSHOT", "FILES", "OTHER"), "-ERR syntax error")
+        master.kill()
+        repository.backup(replica.start(), "--one-node", "--allow-uncommitted")
+    equal(len(repository.names()), 2)
+    with Server() as target:
+        for name in repository.names():
+            repository.run("restore", "--keys=key", f"--port={target.port}", name)
+            equal(ask(target, "GETDEL", "key"), "committed")
 
 
 @test("a restore names the settings of a synchronous server, and warns of an asynchronous target")

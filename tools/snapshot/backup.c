@@ -39,7 +39,7 @@ struct backup {
 
 static struct link_options asked;
 static uint64_t rate_max = 50 << 20; /* what two cores do beside clients that want all of them */
-static bool one_node, no_pause, from_replicas;
+static bool one_node, no_pause, from_replicas, allow_uncommitted;
 
 /* ---- Nodes ---- */
 
@@ -298,7 +298,7 @@ static enum err copy(struct backup *b)
     struct fetch *f = &b->fetch;
 
     for (size_t i = 0; i < b->count; i++) {
-        TRY(fetch_list(b->links[i], &b->manifest.nodes[i]));
+        TRY(fetch_list(b->links[i], allow_uncommitted, &b->manifest.nodes[i]));
         f->progress.total += fetch_missing(f, &b->manifest.nodes[i]);
     }
     f->progress.what = "copying";
@@ -402,6 +402,8 @@ int part_backup(int argc, char **argv)
          "in a cluster, back up a replica of each master instead of the master"},
         {"--no-pause", NULL, OPTION_FLAG, &no_pause, NULL,
          "do not pause writes; the nodes' snapshots may then differ by some milliseconds"},
+        {"--allow-uncommitted", NULL, OPTION_FLAG, &allow_uncommitted, NULL,
+         "back up a stalled synchronous shard, including writes that may never be committed"},
     };
     static const struct command_words c = {
         .usage = "backup [OPTIONS] REPOSITORY",

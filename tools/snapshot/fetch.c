@@ -35,13 +35,25 @@ static bool file_take(struct manifest_node *n, const struct answer *r)
     return true;
 }
 
-enum err fetch_list(struct link *l, struct manifest_node *n)
+/* Versions before 0.7.0 do not know UNCOMMITTED, and never wait for a commit. */
+static enum err list_ask(struct link *l, bool allow_uncommitted, struct answer *out)
+{
+    if (allow_uncommitted) {
+        enum err e = link_ask(l, out, "SNAPSHOT", "FILES", "UNCOMMITTED");
+
+        if (e == OK || strstr(err_text(), "wrong number of arguments") == NULL)
+            return e;
+    }
+    return link_ask(l, out, "SNAPSHOT", "FILES");
+}
+
+enum err fetch_list(struct link *l, bool allow_uncommitted, struct manifest_node *n)
 {
     const struct answer *position, *databases, *files;
     struct answer r;
     enum err e = OK;
 
-    TRY(link_ask(l, &r, "SNAPSHOT", "FILES"));
+    TRY(list_ask(l, allow_uncommitted, &r));
     position = answer_field(&r, "position");
     databases = answer_field(&r, "databases");
     files = answer_field(&r, "files");

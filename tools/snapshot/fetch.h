@@ -17,7 +17,7 @@ struct fetch {
 };
 
 /* Asks for the list, which fills the node's position, databases and files, without their sums. */
-enum err fetch_list(struct link *l, struct manifest_node *n) WARN_UNUSED;
+enum err fetch_list(struct link *l, bool allow_uncommitted, struct manifest_node *n) WARN_UNUSED;
 
 /* How much of it the repository lacks. */
 uint64_t fetch_missing(const struct fetch *f, const struct manifest_node *n);

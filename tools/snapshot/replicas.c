@@ -14,7 +14,7 @@ enum { LOOK_MS = 1 };
 struct replication {
     char replid[MANIFEST_NODE_ID_BYTES + 1];
     uint64_t offset;
-    bool replica, link_up, syncing;
+    bool replica, link_up, syncing, stalled;
 };
 
 static enum err replication_read(struct link *l, struct replication *out)
@@ -27,6 +27,7 @@ static enum err replication_read(struct link *l, struct replication *out)
     out->replica = strstr(answer_text(&r), "\nrole:slave") != NULL;
     out->link_up = strstr(answer_text(&r), "\nmaster_link_status:up") != NULL;
     out->syncing = answer_info(&r, "master_sync_in_progress")[0] == '1';
+    out->stalled = strstr(answer_text(&r), "\nsync_state:stalled") != NULL;
     answer_free(&r);
     return OK;
 }
@@ -36,6 +37,9 @@ enum err replicas_check(struct link *node)
     struct replication state;
 
     TRY(replication_read(node, &state));
+    if (state.stalled)
+        fprintf(stderr, "warning: %s has stalled: if a replica has taken over, the backup lacks the writes since then\n",
+                link_address(node));
     if (!state.replica || state.link_up)
         return OK;
     if (state.syncing || state.offset == 0)
