@@ -120,7 +120,7 @@ static enum stop_phase catch_up(struct stop *s)
     if (!replicas_waited_for(s))
         return STOP_CATCHING_UP;
     if (is_asked(s, SHUTDOWN_SAVE) && !is_asked(s, SHUTDOWN_NOSAVE)) {
-        enum err e = save_now(watch_save(s->node->watch));
+        enum err e = save_before_stop(watch_save(s->node->watch));
 
         if (e == ERR_AGAIN && !is_asked(s, SHUTDOWN_FORCE)) /* BGSAVE is running */
             return STOP_CATCHING_UP;

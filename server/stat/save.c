@@ -32,7 +32,7 @@
 #define REDIS_VERSION "7.2.4"
 
 enum { SYNC_BYTES = 32 << 20 }; /* so that the last sync has little left to do */
-enum { COMMIT_WAIT_MS = 5000 };
+enum { COMMIT_WAIT_MS = 5000, STOP_COMMIT_WAIT_MS = 500 }; /* a stop has already waited for the replicas */
 
 struct save {
     struct node *node; /* Set once */
@@ -262,7 +262,19 @@ static void total_keys(struct save *s, struct set_view *view)
     atomic_store(&s->keys_total, total);
 }
 
-static enum err work(struct save *s)
+static enum err await_commit(struct save *s, struct commit_ticket ticket, bool for_stop)
+{
+    msec_t deadline_ms = clock_steady_ms() + (for_stop ? STOP_COMMIT_WAIT_MS : COMMIT_WAIT_MS);
+
+    if (commit_gate_await_copy(node_commit_gate(s->node), ticket, deadline_ms) == OK)
+        return OK;
+    if (!for_stop)
+        return err_context(ERR_IO, "the data is not known to be committed");
+    log_event(LOG_WARNING, "save: the RDB file may contain writes that were never committed");
+    return OK;
+}
+
+static enum err work(struct save *s, bool for_stop)
 {
     struct rdb_save_figures figures = {0};
     struct set_view *view = NULL;
@@ -279,8 +291,8 @@ static enum err work(struct save *s)
     s->opening = false;
     pthread_cond_broadcast(&s->opened);
     pthread_mutex_unlock(&s->lock);
-    if (e == OK && commit_gate_await_copy(node_commit_gate(s->node), ticket, clock_steady_ms() + COMMIT_WAIT_MS) != OK)
-        e = err_context(ERR_IO, "the data is not known to be committed");
+    if (e == OK)
+        e = await_commit(s, ticket, for_stop);
     if (e == OK) {
         pause_us = set_view_pause_us(view);
         total_keys(s, view);
@@ -333,7 +345,7 @@ static bool begin(struct save *s, bool background, pthread_t *old, bool *join)
     return free_now;
 }
 
-enum err save_now(struct save *s)
+static enum err run_in_foreground(struct save *s, bool for_stop)
 {
     pthread_t old;
     bool join;
@@ -342,12 +354,22 @@ enum err save_now(struct save *s)
         return ERR_AGAIN;
     if (join)
         pthread_join(old, NULL);
-    return work(s);
+    return work(s, for_stop);
+}
+
+enum err save_now(struct save *s)
+{
+    return run_in_foreground(s, false);
+}
+
+enum err save_before_stop(struct save *s)
+{
+    return run_in_foreground(s, true);
 }
 
 static void *run(void *context)
 {
-    if (work(context) == OK)
+    if (work(context, false) == OK)
         log_event(LOG_NOTICE, "Background saving terminated with success");
     return NULL;
 }

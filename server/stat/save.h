@@ -24,6 +24,9 @@ void save_free(struct save *s); /* a save that is under way is stopped; no check
 /* Waits for the disk. ERR_AGAIN: one is under way already. */
 enum err save_now(struct save *s) WARN_UNUSED;
 
+/* The same for a stop, which a stalled synchronous shard must not prevent: uncommitted writes cause a warning and are saved too. */
+enum err save_before_stop(struct save *s) WARN_UNUSED;
+
 /* Returns at once; a thread of its own does it. ERR_AGAIN as above. */
 enum err save_in_background(struct save *s) WARN_UNUSED;
 

@@ -63,6 +63,24 @@ def _() -> None:
             equal(ask(target, "GETDEL", "key"), "committed")
 
 
+@test("a master with an uncommitted write stops when it is told to save first, and warns that its RDB file has that write")
+def _() -> None:
+    for by_signal in (True, False):
+        with Server(**SYNC, sync_min_copies=2, shutdown_on_sigterm="save", shutdown_timeout=0) as master, \
+                Server(**SYNC, replicaof=["127.0.0.1", master.port]) as replica, master.connect() as writer, master.connect() as operator:
+            wait_in_sync(master, replica)
+            replica.pause()
+            writer.send("SET", "key", "pending")
+            wait_field(master, "sync_held_clients", 1)
+            if not by_signal:
+                operator.send("SHUTDOWN", "SAVE")
+            equal(master.stop() if by_signal else master.wait_end(), 0)
+            replica.kill()
+            true("never committed" in (text := master.log_tail(100)), text)
+            with Server(arguments=["--import", master.folder + "/dump.rdb"]) as imported:
+                equal(ask(imported, "GET", "key"), "pending")
+
+
 @test("a restore names the settings of a synchronous server, and warns of an asynchronous target")
 def _() -> None:
     need_tool()
