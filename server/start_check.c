@@ -34,6 +34,8 @@ static enum err check_writable(const char *directive, const char *path, int new_
     struct stat found;
     int result;
 
+    if (path[0] == '\0' || path[strlen(path) - 1] == '/')
+        return err_set(ERR_INVALID, "%s \"%s\" is not the name of a file", directive, path);
     if (stat(path, &found) == 0 && S_ISDIR(found.st_mode))
         return err_set(ERR_IO, "%s %s is a directory", directive, path);
     snprintf(copy, sizeof copy, "%s", path);

@@ -5,7 +5,6 @@
 
 #include <errno.h>
 #include <fcntl.h>
-#include <fnmatch.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -157,20 +156,6 @@ static enum err mark_position(struct node *n, lsn_t *lsn)
     return wal_reset(n->wal, history.replid, *lsn, -1);
 }
 
-/* A base may be an append-only file itself, and an append-only file may begin with an RDB part. */
-static enum err begins_as_rdb(const struct import_file *f, bool *rdb)
-{
-    char magic[5] = {0};
-    FILE *file = fopen(f->path, "rb");
-
-    if (file == NULL)
-        return err_set(ERR_IO, "cannot open %s: %s", f->path, strerror(errno));
-    *rdb = fread(magic, 1, sizeof magic, file) == sizeof magic &&
-           (memcmp(magic, "REDIS", 5) == 0 || memcmp(magic, "VALKE", 5) == 0);
-    fclose(file);
-    return OK;
-}
-
 static enum err on_unknown(void *context, unsigned db, struct slice name, const char *type)
 {
     struct import *i = context;
@@ -256,11 +241,7 @@ enum err import_base(struct import *i, struct node *n)
     i->began_ms = i->logged_ms = clock_steady_ms();
     log_event(LOG_NOTICE, "import: begins: file=%s files=%zu bytes=%llu", i->files[0].path, i->count,
               (unsigned long long)i->total);
-    e = begins_as_rdb(&i->files[0], &rdb);
-    if (e == OK && !rdb && i->count == 1 && i->files[0].base)
-        e = err_set(ERR_CORRUPT, "offset 0: neither an RDB file nor an append-only file (*.aof)");
-    if (e == OK && !rdb && fnmatch("*.base.rdb", i->files[0].path, 0) == 0) /* an empty one would pass as a file without commands */
-        e = err_set(ERR_CORRUPT, "offset 0: not an RDB file");
+    e = import_first_is_rdb(i, &rdb);
     if (e == OK && rdb)
         e = load_base(i, n, &i->files[0]);
     return e == OK || e == ERR_CLOSED ? e : err_context(e, "import of %s", i->files[0].path);

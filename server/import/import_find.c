@@ -319,18 +319,42 @@ enum err import_find(struct import *i, struct node *n)
     return OK;
 }
 
+/* ---- The kind of file ---- */
+
+/* A base may be an append-only file itself, and an append-only file may begin with an RDB part. */
+enum err import_first_is_rdb(const struct import *i, bool *out)
+{
+    const struct import_file *f = &i->files[0];
+    char magic[5] = {0};
+    FILE *file = fopen(f->path, "rb");
+    bool rdb;
+
+    if (file == NULL)
+        return err_set(ERR_IO, "cannot open %s: %s", f->path, strerror(errno));
+    rdb = fread(magic, 1, sizeof magic, file) == sizeof magic && (memcmp(magic, "REDIS", 5) == 0 || memcmp(magic, "VALKE", 5) == 0);
+    fclose(file);
+    if (!rdb && ((i->count == 1 && f->base) || (magic[0] != '\0' && magic[0] != '*' && magic[0] != '#')))
+        return err_set(ERR_CORRUPT, "offset 0: neither an RDB file nor an append-only file (*.aof)");
+    if (!rdb && fnmatch("*.base.rdb", f->path, 0) == 0) /* an empty one would pass as a file without commands */
+        return err_set(ERR_CORRUPT, "offset 0: not an RDB file");
+    *out = rdb;
+    return OK;
+}
+
 enum err import_check_settings(struct config *c, const char *dir)
 {
     struct import *i = calloc(1, sizeof *i);
     struct buf text = {0};
     const char *path = config_string(c, "import", &text);
-    bool has_data = false;
+    bool has_data = false, rdb;
     enum err e = import_folder_has_data(dir, &has_data);
 
     check(i != NULL);
     i->fd = -1;
     if (e == OK && !has_data && path[0] != '\0')
         e = named(i, path);
+    if (e == OK && i->count > 0 && (e = import_first_is_rdb(i, &rdb)) != OK)
+        e = err_context(e, "import of %s", i->files[0].path);
     import_free(i);
     buf_free(&text);
     return e;

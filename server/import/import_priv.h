@@ -38,6 +38,8 @@ struct import {
 
 /* import_find.c: fills i->files. ERR_NOT_FOUND: there is nothing; others: named on purpose and not there, a damaged manifest. */
 enum err import_find(struct import *i, struct node *n) WARN_UNUSED;
+/* Whether the first file begins with RDB data. ERR_CORRUPT: it does not, and cannot be an append-only file either. */
+enum err import_first_is_rdb(const struct import *i, bool *out) WARN_UNUSED;
 
 /* ---- server/import/import_folder.c ---- */
 

@@ -15,8 +15,11 @@ REFUSED = [
     "tls-port OTHER", "tls-port OTHER;tls-cert-file ../good.acl;tls-key-file ../good.acl", "metrics-port OWN",
     "metrics-port OTHER;metrics-tls yes", "cluster-enabled yes;tls-cluster yes", "cluster-enabled yes;cluster-port OWN",
     "cluster-enabled yes;cluster-config-file a/b/nodes.conf", "cluster-enabled yes;bind localhost",
+    'cluster-enabled yes;cluster-config-file ""', "cluster-enabled yes;cluster-config-file a/", "logfile a/",
+    "import FOLDER/good.acl", "import FOLDER/bad.aof",
     "loadmodule other.so", "loadmodule redisbloom.so INITIAL_SIZE", "bf-error-rate 2", "bf-nosuch 1"]
 ACCEPTED = [
+    "import FOLDER/good.aof",
     "aclfile ../good.acl;logfile FOLDER/data/log.txt;unixsocket s;rename-command get fetch;metrics-port OTHER",
     "cluster-enabled yes;cluster-config-file a/nodes.conf;bind 127.0.0.1 -127.0.0.1", "tls-cert-file missing;tls-cluster yes;pidfile a/b"]
 
@@ -31,6 +34,8 @@ class FromFile(Server):
         self.file.write_text(text.replace("OWN", str(port)).replace("OTHER", str(other_port)).replace("FOLDER", self.folder))
         pathlib.Path(self.folder, "good.acl").write_text("user app on nopass +get\n")
         pathlib.Path(self.folder, "bad.acl").write_text("user app on nopass +gte\n")
+        pathlib.Path(self.folder, "good.aof").write_bytes(b"*2\r\n$4\r\nINCR\r\n$1\r\nn\r\n")
+        pathlib.Path(self.folder, "bad.aof").write_text("no commands\n")
 
     def command_line(self) -> list[str]:
         return [SUBJECT, str(self.file)]
