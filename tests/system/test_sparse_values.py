@@ -1,4 +1,5 @@
 """Filters and bitmaps that consist mostly of zeros are compressed in payloads and files, and are read in pieces."""
+import os
 import random
 
 from harness import peers
@@ -44,3 +45,15 @@ def _() -> None:
         theirs.must("SET", "text", mixed)
         ours.must("RESTORE", "text", 0, theirs.must("DUMP", "text"))
         true(ours.must("GET", "text") == mixed, "the strings are the same")
+
+
+@test("with rdbcompression no, an RDB file holds filters uncompressed, as a downgrade needs")
+def _() -> None:
+    with Server() as server, server.connect() as c:
+        for words in (("BF.RESERVE", "k", 0.001, 5_000_000), ("CF.RESERVE", "k", 8 << 20)):
+            c.must(*words)
+            for setting in ("yes", "no"):
+                c.must("CONFIG", "SET", "rdbcompression", setting)
+                c.must("SAVE")
+                equal(os.path.getsize(server.folder + "/dump.rdb") > 8 << 20, setting == "no", f"{words[0]} with {setting}")
+            c.must("DEL", "k")
