@@ -20,7 +20,7 @@ def log_files(folder):
             path = os.path.join(base, name)
             inside = os.path.relpath(path, folder)
             if ("wal" in inside or "log/" in inside or ".aof" in inside) and "MANIFEST" not in name \
-                    and not name.endswith((".manifest", ".rdb", ".sst")) and os.path.getsize(path) > 1000:
+                    and not name.endswith((".manifest", ".rdb", ".sst", "control")) and os.path.getsize(path) > 1000:
                 found.append(path)
     return sorted(found)
 
