@@ -23,15 +23,18 @@ static const struct field {
     size_t offset, size;
     enum kind kind;
 } fields[] = {
+    /* Identity */
     {FIELD(directory_id), NUMBER},
     {FIELD(copy_id), NUMBER},
     {FIELD(home), TEXT},
+    /* The role */
     {FIELD(follows), FLAG},
     {FIELD(source), TEXT},
     {FIELD(source_directory_id), NUMBER},
     {FIELD(refused_replid), TEXT},
     {FIELD(dialect), TEXT},
     {FIELD(started_empty), FLAG},
+    /* What the data may lack */
     {FIELD(power_cut), FLAG},
     {FIELD(lost_end_replid), TEXT},
     {FIELD(lost_end_position), NUMBER},
@@ -39,6 +42,7 @@ static const struct field {
     {FIELD(lacks_change), FLAG},
     {FIELD(needs_full_sync), FLAG},
     {FIELD(unapplied), TEXT},
+    /* Files that are needed */
     {FIELD(needs_syncset), FLAG},
     {FIELD(needs_slot_ledger), FLAG},
 };
