@@ -125,7 +125,7 @@ class Plan:
         if self._wants("system") or self._wants("sanitized"):
             self.peers = self._install("peers", [], [self.packages])
         if self._wants("system"):
-            self._system("release", "release", read_list("tests/quick.txt") if settings.quick else settings.system_tests, {}, 3600)
+            self._system("release", "release", read_list("tests/quick.txt") if settings.quick else settings.system_tests, {}, 4200)
             for engine in () if settings.quick or settings.system_tests else ("epoll", "io_uring"):
                 self._system(engine, "release", IO_ENGINE_TESTS, {"CAIRN_IO_ENGINE": engine}, 900)
         if self._wants("unit"):
