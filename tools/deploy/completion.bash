@@ -17,9 +17,12 @@ _cairn_server() {
 
 _cairn_check() {
     local word=${COMP_WORDS[COMP_CWORD]}
-    if [ "$COMP_CWORD" -eq 1 ]; then mapfile -t COMPREPLY < <(compgen -W "log store" -- "$word")
+    if [ "$COMP_CWORD" -eq 1 ]; then mapfile -t COMPREPLY < <(compgen -W "log store control" -- "$word")
+    elif [ "${COMP_WORDS[COMP_CWORD - 1]}" = --forget ]; then
+        mapfile -t COMPREPLY < <(compgen -W "unapplied syncset slot-ledger" -- "$word")
     elif [[ $word != -* ]]; then mapfile -t COMPREPLY < <(compgen -d -- "$word")
     elif [ "${COMP_WORDS[1]}" = store ]; then mapfile -t COMPREPLY < <(compgen -W "--slots" -- "$word")
+    elif [ "${COMP_WORDS[1]}" = control ]; then mapfile -t COMPREPLY < <(compgen -W "--forget --downgrade" -- "$word")
     else mapfile -t COMPREPLY < <(compgen -W "--stats --print --from --limit --fix" -- "$word")
     fi
 }
