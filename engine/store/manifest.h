@@ -25,7 +25,7 @@ enum { MANIFEST_BLOCK_BYTES = 32768 };
 struct manifest_scan {
     uint64_t offset; /* where the sequence of records has broken off, or how far it has come */
     bool broken;
-    bool damaged; /* a complete record lies behind that place */
+    bool damaged;             /* a complete record lies behind that place */
     struct file_order *order; /* receives the records; may be NULL */
     struct buf record;        /* the fragments so far, if there is an `order`; the caller frees it */
 };
