@@ -1,8 +1,53 @@
 room(cluster
-    SOURCES cluster.c action.c announce.c
-            arrival.c ballot.c claim.c codec.c command.c command_reply.c command_slots.c cron.c dial.c election.c epoch.c failure.c
-            gossip.c handover.c handshake.c inherit.c ledger.c ledger_map.c ledger_rules.c
-            link.c manual.c message.c missed_claim.c migration.c node.c nodes_conf.c pace.c ranges.c receive.c report.c role.c
-            roster.c round.c routing.c slots.c state.c stepdown.c sync_driver.c sync_role.c sync_shard.c syncset.c term.c turn.c update.c
-            vote.c witness.c witness_choice.c
+    SOURCES
+        model/action.c
+        model/announce.c
+        model/codec.c
+        model/epoch.c
+        model/ledger.c
+        model/node.c
+        model/nodes_conf.c
+        model/ranges.c
+        model/slots.c
+        model/syncset.c
+        bus/dial.c
+        bus/gossip.c
+        bus/handshake.c
+        bus/link.c
+        bus/message.c
+        bus/pace.c
+        failover/ballot.c
+        failover/election.c
+        failover/failure.c
+        failover/manual.c
+        failover/migration.c
+        failover/role.c
+        failover/state.c
+        failover/stepdown.c
+        failover/turn.c
+        failover/vote.c
+        ownership/arrival.c
+        ownership/claim.c
+        ownership/handover.c
+        ownership/inherit.c
+        ownership/missed_claim.c
+        ownership/update.c
+        sync/ledger_map.c
+        sync/ledger_rules.c
+        sync/roster.c
+        sync/round.c
+        sync/sync_driver.c
+        sync/sync_role.c
+        sync/sync_shard.c
+        sync/term.c
+        sync/witness.c
+        sync/witness_choice.c
+        cluster.c
+        command.c
+        command_reply.c
+        command_slots.c
+        cron.c
+        receive.c
+        report.c
+        routing.c
     USES base)

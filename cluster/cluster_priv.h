@@ -9,8 +9,8 @@
 #include "base/log.h"
 #include "base/rng.h"
 #include "cluster/cluster.h"
-#include "cluster/codec.h"
-#include "cluster/sync_state.h"
+#include "cluster/model/codec.h"
+#include "cluster/sync/sync_state.h"
 
 /* Epochs in a file or a message beyond these are damage: there must be room to go on counting. */
 #define EPOCH_MAX (UINT64_MAX / 2)

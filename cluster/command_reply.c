@@ -3,8 +3,8 @@
  */
 #include "cluster/command_reply.h"
 
-#include "cluster/action.h"
-#include "cluster/node.h"
+#include "cluster/model/action.h"
+#include "cluster/model/node.h"
 
 #include <stdarg.h>
 #include <stdio.h>

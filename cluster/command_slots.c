@@ -8,12 +8,12 @@
 #include "cluster/command_slots.h"
 
 #include "base/num.h"
-#include "cluster/action.h"
-#include "cluster/epoch.h"
-#include "cluster/node.h"
-#include "cluster/role.h"
-#include "cluster/slots.h"
-#include "cluster/sync_role.h"
+#include "cluster/failover/role.h"
+#include "cluster/model/action.h"
+#include "cluster/model/epoch.h"
+#include "cluster/model/node.h"
+#include "cluster/model/slots.h"
+#include "cluster/sync/sync_role.h"
 
 static bool parse_slot(struct cluster *c, struct slice word, slot_t *out)
 {

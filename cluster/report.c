@@ -3,12 +3,12 @@
  */
 #include "cluster/report.h"
 
-#include "cluster/announce.h"
 #include "cluster/cluster_priv.h"
-#include "cluster/codec.h"
-#include "cluster/node.h"
-#include "cluster/nodes_conf.h"
-#include "cluster/slots.h"
+#include "cluster/model/announce.h"
+#include "cluster/model/codec.h"
+#include "cluster/model/node.h"
+#include "cluster/model/nodes_conf.h"
+#include "cluster/model/slots.h"
 
 #include <stdlib.h>
 

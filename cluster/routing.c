@@ -3,10 +3,10 @@
  */
 #include "cluster/routing.h"
 
-#include "cluster/announce.h"
 #include "cluster/cluster_priv.h"
-#include "cluster/node.h"
-#include "cluster/sync_shard.h"
+#include "cluster/model/announce.h"
+#include "cluster/model/node.h"
+#include "cluster/sync/sync_shard.h"
 
 #include <stdio.h>
 #include <stdlib.h>

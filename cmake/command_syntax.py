@@ -189,7 +189,7 @@ def main():
                 label, ", ".join("{%s, %s}" % (quote(v), quote(t[0].upper() + t[1:])) for v, t in changes)))
         table.append("    {%s, %s, %s, %d, %s, %d}," % (quote(name), quote(complexity), arguments, len(nodes), label,
                                                        len(changes)))
-    out = ["/* Made by cmake/command_syntax.py from server/cmd/syntax.tsv. */", '#include "server/cmd/syntax.h"', "",
+    out = ["/* Made by cmake/command_syntax.py from server/cmd/syntax.tsv. */", '#include "server/cmd/common/syntax.h"', "",
            "#include <stddef.h>", ""] + emitter.out
     out += ["", "const struct command_syntax command_syntax[] = {"] + table + ["};"]
     out.append("const size_t command_syntax_count = %d;" % len(table))

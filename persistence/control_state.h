@@ -32,7 +32,7 @@ struct control_state {
     char source[CONTROL_TEXT_MAX];             /* the master that the data came from: a node id or host:port; "": it may be replaced */
     uint64_t source_directory_id;              /* 0: that master has not reported one */
     char refused_replid[HISTORY_ID_BYTES + 1]; /* the history of a master that came back empty */
-    char dialect[CONTROL_DIALECT_MAX];         /* of the stream (server/replication/dialect_span.h); "": the standard one */
+    char dialect[CONTROL_DIALECT_MAX];         /* of the stream (server/replication/wire/dialect_span.h); "": the standard one */
     bool started_empty;                        /* this master started without data and has had no replica since */
 
     /* What the data may lack */

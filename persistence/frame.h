@@ -31,7 +31,7 @@
 #include "base/err.h"
 #include "base/slice.h"
 #include "base/types.h"
-#include "engine/set/journal.h"
+#include "engine/set/slot/journal.h"
 
 enum { FRAME_HEADER_BYTES = 48, FRAME_EFFECT_BYTES = 20 };
 #define FRAME_MAGIC UINT32_C(0x4D524643) /* "CFRM" */

@@ -13,7 +13,7 @@
 #include "base/err.h"
 #include "base/slice.h"
 #include "base/types.h"
-#include "engine/set/journal.h"
+#include "engine/set/slot/journal.h"
 
 struct wal;
 

@@ -17,7 +17,7 @@
 #include "base/err.h"
 #include "base/slice.h"
 #include "base/types.h"
-#include "engine/set/journal.h"
+#include "engine/set/slot/journal.h"
 #include "persistence/history.h"
 
 struct control;

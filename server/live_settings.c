@@ -10,7 +10,7 @@
 #include "base/spool.h"
 #include "base/spool_block.h"
 #include "base/spool_medium.h"
-#include "engine/set/maxdata.h"
+#include "engine/set/cache/maxdata.h"
 #include "engine/set/set.h"
 #include "engine/store/store.h"
 #include "persistence/wal.h"

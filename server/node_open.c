@@ -23,10 +23,10 @@
 #include "base/spool.h"
 #include "base/spool_block.h"
 #include "base/spool_medium.h"
-#include "engine/set/hint_filter.h"
+#include "engine/set/maintain/hint_filter.h"
 #include "engine/set/set.h"
 #include "engine/store/store.h"
-#include "engine/type/hash_timed.h"
+#include "engine/type/hash/hash_timed.h"
 #include "persistence/recovery.h"
 #include "persistence/vfs.h"
 #include "persistence/wal.h"
@@ -94,7 +94,7 @@ static enum err lock_directory(struct node *n)
             return err_set(ERR_IO, "another process uses the directory %s", n->dir);
         usleep(LOCK_PAUSE_US);
     }
-    TRY(folder_has(n->dir, "restore.unfinished", &unfinished)); /* tools/snapshot/place.c */
+    TRY(folder_has(n->dir, "restore.unfinished", &unfinished)); /* tools/snapshot/restore/place.c */
     if (unfinished)
         return err_set(ERR_INVALID, "a restore to %s was interrupted: run cairn-snapshot restore again", n->dir);
     return lock_log(n) == ERR_AGAIN ? ERR_AGAIN : OK; /* open_data creates a missing folder, and reports other errors */

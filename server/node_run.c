@@ -10,7 +10,7 @@
 #include "base/clock.h"
 #include "base/log.h"
 #include "base/thread.h"
-#include "engine/set/recall.h"
+#include "engine/set/txn/recall.h"
 #include "server/cluster/cluster_service.h"
 #include "server/conf/config.h"
 #include "server/http/http.h"

@@ -4,7 +4,7 @@
  */
 #include "server/space.h"
 
-#include "engine/set/maxdata.h"
+#include "engine/set/cache/maxdata.h"
 #include "persistence/wal.h"
 #include "server/run/facts.h"
 #include "server/run/gate.h"

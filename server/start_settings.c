@@ -10,7 +10,7 @@
 #include "base/check.h"
 #include "base/log.h"
 #include "base/log_line.h"
-#include "cluster/announce.h"
+#include "cluster/model/announce.h"
 #include "server/conf/config.h"
 #include "server/memory_split.h"
 #include "server/run/registry.h"

@@ -13,7 +13,7 @@
 #include "engine/key/rank_node.h"
 #include "engine/key/record.h"
 #include "engine/key/row.h"
-#include "engine/set/obj.h"
+#include "engine/set/object/obj.h"
 #include "engine/store/store.h"
 
 #include <inttypes.h>

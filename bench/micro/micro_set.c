@@ -6,9 +6,9 @@
 #include "base/check.h"
 #include "base/hash.h"
 #include "base/rng.h"
-#include "engine/set/journal.h"
 #include "engine/set/set.h"
-#include "engine/set/txn.h"
+#include "engine/set/slot/journal.h"
+#include "engine/set/txn/txn.h"
 #include "engine/store/store.h"
 
 #include <pthread.h>

@@ -1,5 +1,5 @@
 /*
- * rank_node.h - the value of a row T: one node of the tree that counts the members of a sorted set (engine/set/rank_tree.h).
+ * rank_node.h - the value of a row T: one node of the tree that counts the members of a sorted set (engine/set/writer/rank_tree.h).
  *
  *   level       1 byte   0: the entries are runs of rows S; otherwise they are nodes of the level below
  *   next node   varint   in the root, node 0: the lowest node number that was never used. 0 in other nodes

@@ -2,7 +2,7 @@
  * record.h - the value of a key's row: what the key is, and all of it when it is small.
  *
  *   offset  size
- *        0     1  type (enum obj_type, engine/set/obj.h)
+ *        0     1  type (enum obj_type, engine/set/object/obj.h)
  *        1     1  form (enum obj_form) | 0x80 when an expiry follows
  *        2     1  marks
  *        3     8  last change: log position, little endian

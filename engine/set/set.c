@@ -8,12 +8,12 @@
 #include "base/log.h"
 #include "base/thread.h"
 #include "engine/key/row.h"
-#include "engine/set/rank_tree.h"
-#include "engine/set/reaper_priv.h"
-#include "engine/set/rename_priv.h"
-#include "engine/set/transfer.h"
-#include "engine/set/txn_priv.h"
-#include "engine/set/writer_priv.h"
+#include "engine/set/maintain/reaper_priv.h"
+#include "engine/set/txn/rename_priv.h"
+#include "engine/set/txn/transfer.h"
+#include "engine/set/txn/txn_priv.h"
+#include "engine/set/writer/rank_tree.h"
+#include "engine/set/writer/writer_priv.h"
 
 #include <stdlib.h>
 #include <sys/random.h>

@@ -11,7 +11,7 @@
 #include "base/buf.h"
 #include "base/err.h"
 #include "base/types.h"
-#include "engine/set/obj.h"
+#include "engine/set/object/obj.h"
 
 struct set;
 struct store;

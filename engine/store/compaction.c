@@ -10,7 +10,7 @@
 #include "engine/store/compaction.h"
 
 #include "base/check.h"
-#include "engine/store/compaction_rocksdb.h"
+#include "engine/store/rocksdb/compaction_rocksdb.h"
 #include "engine/store/store_priv.h"
 
 #include <stdlib.h>

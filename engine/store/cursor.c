@@ -8,10 +8,10 @@
  * (2) A walk that may not read has its reads refused by the file system, because the errors of RocksDB's read tier are dropped too.
  * (3) An error is final for the cursor. RocksDB does not read a failed block again, so a later move would not notice it.
  */
-#include "engine/store/defaults_rocksdb.h"
-#include "engine/store/files_rocksdb.h"
-#include "engine/store/read_watch.h"
-#include "engine/store/scan_buffers.h"
+#include "engine/store/rocksdb/defaults_rocksdb.h"
+#include "engine/store/rocksdb/files_rocksdb.h"
+#include "engine/store/rocksdb/read_watch.h"
+#include "engine/store/rocksdb/scan_buffers.h"
 #include "engine/store/store_priv.h"
 
 #include "base/buf.h"

@@ -12,8 +12,8 @@
 #include "base/folder.h"
 #include "base/log.h"
 #include "base/spool.h"
-#include "engine/store/damage_rocksdb.h"
-#include "engine/store/manifest.h"
+#include "engine/store/rocksdb/damage_rocksdb.h"
+#include "engine/store/rocksdb/manifest.h"
 #include "engine/store/store_priv.h"
 
 #include <ctype.h>

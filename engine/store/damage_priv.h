@@ -6,8 +6,8 @@
 
 #include "base/buf.h"
 #include "engine/store/damage.h"
-#include "engine/store/damage_rocksdb.h"
 #include "engine/store/files.h"
+#include "engine/store/rocksdb/damage_rocksdb.h"
 
 #include <pthread.h>
 #include <stdatomic.h>

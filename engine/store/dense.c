@@ -7,7 +7,7 @@
  * (2) The files of the range are compacted level by level down to the last one. Memtables are left alone: when they become files is
  *     the caller's to say, who flushes them before.
  */
-#include "engine/store/files_rocksdb.h"
+#include "engine/store/rocksdb/files_rocksdb.h"
 #include "engine/store/store_priv.h"
 
 #include "base/buf.h"

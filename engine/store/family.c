@@ -10,8 +10,8 @@
 
 #include "base/check.h"
 #include "base/log.h"
-#include "engine/store/files_rocksdb.h"
-#include "engine/store/manifest.h"
+#include "engine/store/rocksdb/files_rocksdb.h"
+#include "engine/store/rocksdb/manifest.h"
 
 #include <stdio.h>
 #include <stdlib.h>

@@ -7,7 +7,7 @@
 #include "engine/store/image.h"
 
 #include "base/check.h"
-#include "engine/store/files_rocksdb.h"
+#include "engine/store/rocksdb/files_rocksdb.h"
 #include "engine/store/store_priv.h"
 
 #include <errno.h>

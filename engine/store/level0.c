@@ -5,7 +5,7 @@
  * them when there are many: after a load reads would pay for ever. Here they are merged when the filters that were asked in vain since
  * the last time have taken as long as merging takes, so that both together cost at most twice what the best moment would have cost.
  */
-#include "engine/store/files_rocksdb.h"
+#include "engine/store/rocksdb/files_rocksdb.h"
 #include "engine/store/store_priv.h"
 
 enum {

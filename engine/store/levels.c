@@ -16,7 +16,7 @@
 
 #include "base/clamp.h"
 #include "base/machine.h"
-#include "engine/store/files_rocksdb.h"
+#include "engine/store/rocksdb/files_rocksdb.h"
 
 #include <stdio.h>
 #include <stdlib.h>

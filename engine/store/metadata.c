@@ -5,7 +5,7 @@
  * and cost a read two more look-ups. New files get whole ones until those take most of the share, and partitioned ones from then on.
  * Each start decides anew, by a sample of the files.
  */
-#include "engine/store/files_rocksdb.h"
+#include "engine/store/rocksdb/files_rocksdb.h"
 #include "engine/store/store_priv.h"
 
 #include <dirent.h>

@@ -5,9 +5,9 @@
 
 #include "base/check.h"
 #include "base/clock.h"
-#include "engine/store/block_keys.h"
-#include "engine/store/damage_rocksdb.h"
-#include "engine/store/holes.h"
+#include "engine/store/rocksdb/block_keys.h"
+#include "engine/store/rocksdb/damage_rocksdb.h"
+#include "engine/store/rocksdb/holes.h"
 #include "engine/store/store_priv.h"
 
 #include <fcntl.h>

@@ -4,7 +4,7 @@
 #include "engine/store/snapshot.h"
 
 #include "base/check.h"
-#include "engine/store/defaults_rocksdb.h"
+#include "engine/store/rocksdb/defaults_rocksdb.h"
 #include "engine/store/store_priv.h"
 
 #include <stdlib.h>

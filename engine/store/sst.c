@@ -7,8 +7,8 @@
 #include "engine/store/store_priv.h"
 
 #include "base/check.h"
-#include "engine/store/file_system_rocksdb.h"
-#include "engine/store/files_rocksdb.h"
+#include "engine/store/rocksdb/file_system_rocksdb.h"
+#include "engine/store/rocksdb/files_rocksdb.h"
 
 #include <dirent.h>
 #include <fnmatch.h>

@@ -7,14 +7,14 @@
  * Does not know the log, slots' meaning or objects.
  */
 #include "base/spool.h"
-#include "engine/store/compaction_rocksdb.h"
-#include "engine/store/damage_rocksdb.h"
-#include "engine/store/defaults_rocksdb.h"
-#include "engine/store/file_system_rocksdb.h"
-#include "engine/store/files_rocksdb.h"
-#include "engine/store/heap_rocksdb.h"
+#include "engine/store/rocksdb/compaction_rocksdb.h"
+#include "engine/store/rocksdb/damage_rocksdb.h"
+#include "engine/store/rocksdb/defaults_rocksdb.h"
+#include "engine/store/rocksdb/file_system_rocksdb.h"
+#include "engine/store/rocksdb/files_rocksdb.h"
+#include "engine/store/rocksdb/heap_rocksdb.h"
+#include "engine/store/rocksdb/table_file.h"
 #include "engine/store/store_priv.h"
-#include "engine/store/table_file.h"
 
 #include "base/check.h"
 #include "base/clock.h"

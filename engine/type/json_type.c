@@ -2,8 +2,8 @@
  * json_type.c - the row of JSON documents. A document is always PACKED, whatever its size, and is its own one part.
  */
 #include "engine/json/print.h"
-#include "engine/type/type.h"
-#include "engine/type/value_copy.h"
+#include "engine/type/common/type.h"
+#include "engine/type/common/value_copy.h"
 
 static const char *encoding(const struct obj *o)
 {

@@ -5,10 +5,10 @@
 
 #include "base/check.h"
 #include "base/num.h"
-#include "engine/set/move.h"
-#include "engine/set/rename.h"
-#include "engine/type/type.h"
-#include "engine/type/value_copy.h"
+#include "engine/set/txn/move.h"
+#include "engine/set/txn/rename.h"
+#include "engine/type/common/type.h"
+#include "engine/type/common/value_copy.h"
 
 enum { SHARED_INTEGERS = 10000 }; /* Redis shares the objects of 0 .. 9999 and says so in OBJECT REFCOUNT */
 

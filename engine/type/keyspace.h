@@ -9,8 +9,8 @@
 
 #include "base/err.h"
 #include "base/slice.h"
-#include "engine/set/obj.h"
-#include "engine/set/txn.h"
+#include "engine/set/object/obj.h"
+#include "engine/set/txn/txn.h"
 
 /* "string", "list", ...: what TYPE says. */
 const char *keyspace_type_name(enum obj_type type);

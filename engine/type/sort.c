@@ -10,13 +10,13 @@
 
 #include "base/keyword.h"
 #include "base/num.h"
-#include "engine/set/bounds.h"
-#include "engine/type/element_list.h"
-#include "engine/type/element_walk.h"
-#include "engine/type/hash.h"
-#include "engine/type/list.h"
-#include "engine/type/string.h"
-#include "engine/type/zset_walk.h"
+#include "engine/set/txn/bounds.h"
+#include "engine/type/common/element_list.h"
+#include "engine/type/common/element_walk.h"
+#include "engine/type/hash/hash.h"
+#include "engine/type/list/list.h"
+#include "engine/type/string/string.h"
+#include "engine/type/zset/zset_walk.h"
 
 enum {
     PRUNE_BYTES = 256 << 10, /* from here on, elements that LIMIT can no longer let through are dropped */

@@ -9,7 +9,7 @@
 #include "base/buf.h"
 #include "base/err.h"
 #include "base/slice.h"
-#include "engine/set/txn.h"
+#include "engine/set/txn/txn.h"
 
 struct sort_options {
     bool unsorted;              /* some BY had a pattern without *: the natural order is kept */

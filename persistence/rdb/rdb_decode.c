@@ -4,7 +4,7 @@
 #include "persistence/rdb/rdb_decode.h"
 
 #include "base/num.h"
-#include "engine/type/value_walk.h"
+#include "engine/type/common/value_walk.h"
 #include "persistence/rdb/rdb_format.h"
 
 enum { RUN_BYTES = 64 << 10, NODE_PLAIN = 1, NODE_PACKED = 2 };

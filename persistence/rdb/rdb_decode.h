@@ -1,5 +1,5 @@
 /*
- * rdb_decode.h - one value, from any of the encodings of Redis 1 to 7.2, as a stream of parts (engine/type/value_walk.h).
+ * rdb_decode.h - one value, from any of the encodings of Redis 1 to 7.2, as a stream of parts (engine/type/common/value_walk.h).
  *
  * rdb_format.c has the encodings that are taken. Others are refused by name.
  */
@@ -8,7 +8,7 @@
 
 #include "base/err.h"
 #include "base/slice.h"
-#include "engine/set/obj.h"
+#include "engine/set/object/obj.h"
 
 struct rdb_input;
 struct value_part;

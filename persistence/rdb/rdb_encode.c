@@ -7,8 +7,8 @@
 
 #include "base/check.h"
 #include "base/num.h"
-#include "engine/type/hash_timed.h"
-#include "engine/type/type.h"
+#include "engine/type/common/type.h"
+#include "engine/type/hash/hash_timed.h"
 #include "persistence/rdb/rdb_format.h"
 #include "persistence/rdb/rdb_lzf.h"
 

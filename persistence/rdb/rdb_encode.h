@@ -7,7 +7,7 @@
 
 #include "base/err.h"
 #include "base/slice.h"
-#include "engine/type/value_walk.h"
+#include "engine/type/common/value_walk.h"
 #include "persistence/rdb/rdb.h"
 #include "persistence/rdb/rdb_output.h"
 

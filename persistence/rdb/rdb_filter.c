@@ -4,9 +4,9 @@
  *   Bloom    items, layers, options, expansion; for each layer: capacity, error rate, hashes, bits per item, bits, bits_log2, bytes, items
  *   cuckoo   layers, buckets, items, deletes, bucket size, iterations, expansion; for each layer: buckets, bytes
  */
-#include "engine/type/bloom.h"
-#include "engine/type/cuckoo.h"
-#include "engine/type/element_walk.h"
+#include "engine/type/common/element_walk.h"
+#include "engine/type/filter/bloom.h"
+#include "engine/type/filter/cuckoo.h"
 #include "persistence/rdb/rdb_lzf.h"
 #include "persistence/rdb/rdb_module.h"
 

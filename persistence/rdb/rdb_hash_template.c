@@ -7,7 +7,7 @@
 #include <stdlib.h>
 
 #include "base/array.h"
-#include "engine/type/packed.h"
+#include "engine/type/common/packed.h"
 
 enum { NAMES_IN_LISTPACK, NAMES_AS_STRINGS }; /* never renumber */
 enum { TEMPLATES_BYTES_MAX = 1 << 30 };

@@ -17,7 +17,7 @@
 /* The templates of one file. Zeroed is empty. */
 struct rdb_templates {
     struct buf list;
-    struct buf names; /* of all templates (engine/type/packed.h) */
+    struct buf names; /* of all templates (engine/type/common/packed.h) */
     size_t sorted;    /* so many templates at the front of the list are in the order of their ids */
 };
 

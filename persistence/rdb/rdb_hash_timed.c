@@ -7,8 +7,8 @@
  */
 #include <math.h>
 
-#include "engine/type/hash_timed.h"
-#include "engine/type/value_walk.h"
+#include "engine/type/common/value_walk.h"
+#include "engine/type/hash/hash_timed.h"
 #include "persistence/rdb/rdb_blob.h"
 #include "persistence/rdb/rdb_format.h"
 

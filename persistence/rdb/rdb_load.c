@@ -7,9 +7,9 @@
 
 #include "base/check.h"
 #include "base/hash.h"
+#include "engine/set/object/usage.h"
 #include "engine/set/set.h"
-#include "engine/set/txn.h"
-#include "engine/set/usage.h"
+#include "engine/set/txn/txn.h"
 #include "persistence/rdb/rdb.h"
 #include "persistence/rdb/rdb_object.h"
 #include "persistence/rdb/rdb_reader.h"

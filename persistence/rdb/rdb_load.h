@@ -21,7 +21,7 @@ struct rdb_load_options {
     struct set *set;
     unsigned databases; /* that the file may name */
     bool only_db_0;     /* a cluster node: keys of other databases go to `unknown` */
-    unsigned first;     /* database 0 of the file is this one: the stage of engine/set/stage.h; 0: as they are named */
+    unsigned first;     /* database 0 of the file is this one: the stage of engine/set/copy/stage.h; 0: as they are named */
     lsn_t lsn;         /* > 0: the position that all keys get */
     msec_t now_ms;
     bool drop_expired; /* a primary leaves out what has expired; a replica, and the base of an AOF, keep it */

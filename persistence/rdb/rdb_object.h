@@ -9,8 +9,8 @@
 #include "base/buf.h"
 #include "base/err.h"
 #include "base/slice.h"
-#include "engine/set/txn.h"
-#include "engine/type/type.h"
+#include "engine/set/txn/txn.h"
+#include "engine/type/common/type.h"
 #include "persistence/rdb/rdb.h"
 #include "persistence/rdb/rdb_decode.h"
 

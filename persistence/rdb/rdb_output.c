@@ -9,7 +9,7 @@
 #include "base/check.h"
 #include "base/hash.h"
 #include "base/num.h"
-#include "engine/set/bounds.h"
+#include "engine/set/txn/bounds.h"
 
 enum {
     RUN_BYTES = 64 << 10,

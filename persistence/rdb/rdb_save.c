@@ -3,8 +3,8 @@
  */
 #include "persistence/rdb/rdb_save.h"
 
-#include "engine/set/view.h"
-#include "engine/type/type.h"
+#include "engine/set/copy/view.h"
+#include "engine/type/common/type.h"
 
 enum { PROGRESS_KEYS = 4096 };
 

@@ -1,5 +1,5 @@
 /*
- * rdb_save.h - a view of all databases (engine/set/view.h) as an RDB file: what SAVE writes and what a Redis replica gets.
+ * rdb_save.h - a view of all databases (engine/set/copy/view.h) as an RDB file: what SAVE writes and what a Redis replica gets.
  */
 #ifndef CAIRN_PERSISTENCE_RDB_RDB_SAVE_H
 #define CAIRN_PERSISTENCE_RDB_RDB_SAVE_H

@@ -9,10 +9,10 @@
  */
 #include <stdlib.h>
 
-#include "engine/type/packed.h"
-#include "engine/type/stream_group.h"
-#include "engine/type/stream_idmp.h"
-#include "engine/type/stream_part.h"
+#include "engine/type/common/packed.h"
+#include "engine/type/stream/stream_group.h"
+#include "engine/type/stream/stream_idmp.h"
+#include "engine/type/stream/stream_part.h"
 #include "persistence/rdb/rdb_format.h"
 #include "persistence/rdb/rdb_object.h"
 #include "persistence/rdb/rdb_stream.h"

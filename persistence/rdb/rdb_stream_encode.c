@@ -5,9 +5,9 @@
  * early. The last entries get a node each until the number is reached.
  */
 #include "base/log.h"
-#include "engine/type/packed.h"
-#include "engine/type/stream_group.h"
-#include "engine/type/stream_part.h"
+#include "engine/type/common/packed.h"
+#include "engine/type/stream/stream_group.h"
+#include "engine/type/stream/stream_part.h"
 #include "persistence/rdb/rdb_blob.h"
 #include "persistence/rdb/rdb_format.h"
 #include "persistence/rdb/rdb_stream.h"

@@ -11,7 +11,7 @@
 
 #include "base/check.h"
 #include "base/log.h"
-#include "cluster/sync.h"
+#include "cluster/sync/sync.h"
 #include "engine/set/set.h"
 #include "persistence/state_file.h"
 #include "server/cluster/bus.h"
@@ -24,7 +24,7 @@
 #include "server/pubsub/pubsub.h"
 #include "server/pubsub/tracking.h"
 #include "server/replication/repl.h"
-#include "server/replication/repl_sync.h"
+#include "server/replication/sync/repl_sync.h"
 #include "server/snapshot/origin.h"
 #include "server/snapshot/slot_record.h"
 #include "server/snapshot/snapshots.h"

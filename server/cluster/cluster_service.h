@@ -12,8 +12,8 @@
 #include "base/buf.h"
 #include "base/err.h"
 #include "cluster/cluster.h"
+#include "cluster/model/syncset.h"
 #include "cluster/routing.h"
-#include "cluster/syncset.h"
 #include "server/run/gate.h"
 
 struct cluster_service;
@@ -80,7 +80,7 @@ enum sync_state cluster_service_sync_state(const struct cluster_service *s);
 /* A planned failover holds writes back: none may begin (write_hold.h). Any thread. */
 bool cluster_service_writes_held(const struct cluster_service *s);
 
-/* While on, this master asks its replicas to take over (cluster/stepdown.h). */
+/* While on, this master asks its replicas to take over (cluster/failover/stepdown.h). */
 void cluster_service_step_down(struct cluster_service *s, bool on);
 bool cluster_service_can_step_down(struct cluster_service *s);
 

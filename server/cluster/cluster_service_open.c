@@ -14,8 +14,8 @@
 #include "base/check.h"
 #include "base/clock.h"
 #include "base/log.h"
-#include "engine/set/journal.h"
 #include "engine/set/set.h"
+#include "engine/set/slot/journal.h"
 #include "persistence/control.h"
 #include "persistence/state_file.h"
 #include "persistence/vfs.h"
@@ -29,7 +29,7 @@
 #include "server/cluster/write_hold.h"
 #include "server/net/tls_settings.h"
 #include "server/node/node.h"
-#include "server/replication/repl_ledger.h"
+#include "server/replication/state/repl_ledger.h"
 #include "server/snapshot/origin.h"
 
 enum { NODES_CONF_BYTES_MAX = 64 << 20 };

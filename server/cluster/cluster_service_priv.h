@@ -7,7 +7,7 @@
 #include <pthread.h>
 #include <stdatomic.h>
 
-#include "cluster/syncset.h"
+#include "cluster/model/syncset.h"
 #include "server/cluster/cluster_service.h"
 
 struct cluster_service {

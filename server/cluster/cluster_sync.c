@@ -6,7 +6,7 @@
 #include <string.h>
 
 #include "server/cluster/cluster_service.h"
-#include "server/replication/repl_sync.h"
+#include "server/replication/sync/repl_sync.h"
 
 static enum err step(void *service, const struct sync_event *event)
 {

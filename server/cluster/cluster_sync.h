@@ -1,5 +1,5 @@
 /*
- * cluster_sync.h - makes the cluster core the keeper of the in-sync set's record for replication (server/replication/repl_sync.h).
+ * cluster_sync.h - makes the cluster core the keeper of the in-sync set's record for replication (server/replication/sync/repl_sync.h).
  */
 #ifndef CAIRN_SERVER_CLUSTER_CLUSTER_SYNC_H
 #define CAIRN_SERVER_CLUSTER_CLUSTER_SYNC_H

@@ -4,15 +4,15 @@
 #include "server/cluster/route.h"
 
 #include "base/hash.h"
-#include "cluster/announce.h"
+#include "cluster/model/announce.h"
 #include "cluster/routing.h"
-#include "engine/set/bounds.h"
-#include "engine/set/txn.h"
+#include "engine/set/txn/bounds.h"
+#include "engine/set/txn/txn.h"
 #include "server/client/clients.h"
 #include "server/cluster/cluster_service.h"
 #include "server/node/node.h"
 #include "server/replication/repl.h"
-#include "server/replication/repl_ledger.h"
+#include "server/replication/state/repl_ledger.h"
 #include "server/run/busy.h"
 #include "server/run/facts.h"
 #include "server/run/gate.h"
@@ -59,7 +59,7 @@ static enum err look_up(const struct gate *g, struct routing_request *request)
     return OK;
 }
 
-/* The map would let this node serve the slot. The ledger of a synchronous shard may know better (cluster/ledger.h). */
+/* The map would let this node serve the slot. The ledger of a synchronous shard may know better (cluster/model/ledger.h). */
 static enum routing_verdict ask_ledger(struct node *n, const struct cluster_map *map, slot_t slot, uint16_t *node)
 {
     const enum ledger_slot state = repl_ledger_slot(node_replication(n), slot);

@@ -1,5 +1,6 @@
 /*
- * slot_drop.c - a queue of slots and the thread that empties them, in runs of neighbours (engine/set/range.h), and gives their space back.
+ * slot_drop.c - a queue of slots and the thread that empties them, in runs of neighbours (engine/set/copy/range.h), and gives their
+ * space back.
  *
  * (1) `dropped` is said only when nothing is left of the slot and that is durable. A slot whose drop failed or was stopped is not
  *     told: the core asks again at the next start.
@@ -12,11 +13,11 @@
 #include "base/clock.h"
 #include "base/log.h"
 #include "base/thread.h"
-#include "engine/set/journal.h"
-#include "engine/set/overwrite.h"
-#include "engine/set/range.h"
+#include "engine/set/copy/range.h"
 #include "engine/set/set.h"
-#include "engine/set/txn.h"
+#include "engine/set/slot/journal.h"
+#include "engine/set/txn/overwrite.h"
+#include "engine/set/txn/txn.h"
 
 #include <pthread.h>
 #include <stdlib.h>

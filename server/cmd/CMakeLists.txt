@@ -11,68 +11,83 @@ add_custom_command(OUTPUT ${syntax}
 room(server_cmd
     SOURCES
         ${syntax}
-        cmd_acl.c
-        cmd_admin.c
-        cmd_bitmap.c
-        cmd_bloom.c cmd_cuckoo.c cmd_filter_chunks.c filter_call.c
-        cmd_json_get.c cmd_json_set.c cmd_json_update.c json_call.c json_valkey.c portable_numbers.c
-        cmd_client.c client_filter.c
-        cmd_cluster.c
-        cmd_cluster_flush.c
-        cmd_cluster_slots.c
-        cmd_clusterscan.c cluster_cursor.c
-        cmd_command.c
-        cmd_compact.c
-        cmd_config.c
-        cmd_connection.c
-        cmd_database.c
-        cmd_debug.c
-        debug_keys.c
-        cmd_dump.c
-        cmd_function.c
-        cmd_geo.c
-        cmd_geo_search.c
-        cmd_hash.c
-        cmd_hash_expire.c field_options.c
-        cmd_hotkeys.c
-        cmd_hyperloglog.c
-        cmd_info.c
-        cmd_integrity.c
-        cmd_keys.c
-        cmd_lcs.c
-        cmd_list.c
-        cmd_list_blocking.c
-        cmd_migrate.c migrate_stream.c
-        cmd_monitor.c
-        cmd_scan.c scan_page.c
-        cmd_pubsub.c
-        cmd_script.c
-        cmd_random.c
-        cmd_replication.c
-        cmd_set.c
-        cmd_shutdown.c
-        cmd_snapshot.c
-        cmd_sort.c
-        cmd_stream.c
-        cmd_stream_claim.c
-        cmd_stream_delete.c
-        cmd_stream_group.c
-        cmd_stream_idmp.c
-        cmd_stream_info.c
-        cmd_stream_release.c
-        cmd_stream_read.c stream_read_options.c
-        cmd_string.c
-        cmd_string_bounded.c
-        cmd_string_if.c string_options.c
-        cmd_tracking.c
-        cmd_transaction.c
-        cmd_wait.c
-        cmd_watch.c
-        cmd_zset.c
-        cmd_zset_algebra.c
-        cmd_zset_pop.c
-        cmd_zset_range.c
-        digest.c
-        help.c
+        common/help.c
+        common/portable_numbers.c
+        common/scan_page.c
+        keys/cmd_database.c
+        keys/cmd_dump.c
+        keys/cmd_keys.c
+        keys/cmd_scan.c
+        keys/cmd_sort.c
+        string/cmd_bitmap.c
+        string/cmd_hyperloglog.c
+        string/cmd_lcs.c
+        string/cmd_string.c
+        string/cmd_string_bounded.c
+        string/cmd_string_if.c
+        string/string_options.c
+        collection/cmd_geo.c
+        collection/cmd_geo_search.c
+        collection/cmd_hash.c
+        collection/cmd_hash_expire.c
+        collection/cmd_list.c
+        collection/cmd_list_blocking.c
+        collection/cmd_random.c
+        collection/cmd_set.c
+        collection/cmd_zset.c
+        collection/cmd_zset_algebra.c
+        collection/cmd_zset_pop.c
+        collection/cmd_zset_range.c
+        collection/field_options.c
+        stream/cmd_stream.c
+        stream/cmd_stream_claim.c
+        stream/cmd_stream_delete.c
+        stream/cmd_stream_group.c
+        stream/cmd_stream_idmp.c
+        stream/cmd_stream_info.c
+        stream/cmd_stream_read.c
+        stream/cmd_stream_release.c
+        stream/stream_read_options.c
+        module/cmd_bloom.c
+        module/cmd_cuckoo.c
+        module/cmd_filter_chunks.c
+        module/cmd_json_get.c
+        module/cmd_json_set.c
+        module/cmd_json_update.c
+        module/filter_call.c
+        module/json_call.c
+        module/json_valkey.c
+        client/client_filter.c
+        client/cmd_client.c
+        client/cmd_connection.c
+        client/cmd_function.c
+        client/cmd_monitor.c
+        client/cmd_pubsub.c
+        client/cmd_script.c
+        client/cmd_tracking.c
+        client/cmd_transaction.c
+        client/cmd_wait.c
+        client/cmd_watch.c
+        cluster/cluster_cursor.c
+        cluster/cmd_cluster.c
+        cluster/cmd_cluster_flush.c
+        cluster/cmd_cluster_slots.c
+        cluster/cmd_clusterscan.c
+        cluster/cmd_migrate.c
+        cluster/cmd_replication.c
+        cluster/migrate_stream.c
+        admin/cmd_acl.c
+        admin/cmd_admin.c
+        admin/cmd_command.c
+        admin/cmd_compact.c
+        admin/cmd_config.c
+        admin/cmd_debug.c
+        admin/cmd_hotkeys.c
+        admin/cmd_info.c
+        admin/cmd_integrity.c
+        admin/cmd_shutdown.c
+        admin/cmd_snapshot.c
+        admin/debug_keys.c
+        admin/digest.c
     USES base engine_key engine_set engine_type persistence_rdb server_run server_net server_acl server_script server_snapshot
     LIBRARIES PkgConfig::OPENSSL)

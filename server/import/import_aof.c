@@ -14,7 +14,7 @@
 #include "server/conf/config.h"
 #include "server/import/import_priv.h"
 #include "server/node/node_priv.h"
-#include "server/replication/slot_keys.h"
+#include "server/replication/state/slot_keys.h"
 #include "server/run/execute.h"
 #include "server/run/registry.h"
 #include "server/run/resp.h"
@@ -110,7 +110,7 @@ static enum err judge_reply(struct player *p, size_t at, const struct slice *arg
     return OK;
 }
 
-/* ---- Commands about whole slots (server/replication/slot_command.h) ---- */
+/* ---- Commands about whole slots (server/replication/wire/slot_command.h) ---- */
 
 /* Runs a command that is not in the file. */
 static enum err run_own(struct player *p, const struct slice *argv, size_t argc)

@@ -8,7 +8,7 @@
 #include "base/err.h"
 #include "base/types.h"
 #include "persistence/rdb/rdb_left_out.h"
-#include "server/replication/slot_imports.h"
+#include "server/replication/state/slot_imports.h"
 #include "server/run/dialect.h"
 
 struct node;

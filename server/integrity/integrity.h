@@ -12,7 +12,7 @@
 #include <stdbool.h>
 
 #include "base/err.h"
-#include "engine/set/repair.h"
+#include "engine/set/maintain/repair.h"
 
 struct integrity;
 struct node;

@@ -5,9 +5,9 @@
 
 #include "base/num.h"
 #include "cluster/routing.h"
-#include "engine/set/range.h"
+#include "engine/set/copy/range.h"
+#include "engine/set/copy/view.h"
 #include "engine/set/set.h"
-#include "engine/set/view.h"
 #include "server/cluster/cluster_service.h"
 #include "server/migration/move_priv.h"
 #include "server/migration/move_rows.h"

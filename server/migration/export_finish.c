@@ -12,7 +12,7 @@
 #include "base/clock.h"
 #include "base/log.h"
 #include "engine/set/set.h"
-#include "engine/set/txn.h"
+#include "engine/set/txn/txn.h"
 #include "persistence/wal.h"
 #include "server/client/clients.h"
 #include "server/cluster/cluster_service.h"

@@ -6,7 +6,7 @@
  *     and dropped after that.
  * (3) The claim is made under the cluster service's lock, if the job lives, this node is a master that does not hand over, and
  *     the slots are still the source's; what it relies on is on stable storage, and with the replicas that are online.
- * (4) Writes to what was claimed wait until a majority of the masters has heard of it (cluster/claim.h).
+ * (4) Writes to what was claimed wait until a majority of the masters has heard of it (cluster/ownership/claim.h).
  */
 #include <stdio.h>
 #include <stdlib.h>
@@ -17,8 +17,8 @@
 #include "base/hash.h"
 #include "base/log.h"
 #include "base/num.h"
-#include "engine/set/journal.h"
 #include "engine/set/set.h"
+#include "engine/set/slot/journal.h"
 #include "server/client/clients.h"
 #include "server/cluster/cluster_service.h"
 #include "server/migration/move_priv.h"

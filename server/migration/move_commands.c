@@ -8,10 +8,10 @@
 
 #include "base/num.h"
 #include "base/words.h"
-#include "engine/set/script.h"
-#include "engine/set/view.h"
-#include "engine/type/placeholder.h"
-#include "engine/type/type.h"
+#include "engine/set/copy/script.h"
+#include "engine/set/copy/view.h"
+#include "engine/type/common/placeholder.h"
+#include "engine/type/common/type.h"
 #include "server/migration/move_priv.h"
 
 enum { PIECE_BYTES = 32 << 10, PIECE_WORDS = 512 };

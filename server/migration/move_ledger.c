@@ -1,5 +1,5 @@
 /*
- * move_ledger.c - commits the shard's ledger, and carries on with the moves that it lists (cluster/ledger_rules.h).
+ * move_ledger.c - commits the shard's ledger, and carries on with the moves that it lists (cluster/sync/ledger_rules.h).
  *
  * A master finds such moves when it is promoted or started. A leaving one becomes a job that asks the target for the outcome. For a
  * given one the target is told that it may forget it. Keys are deleted and slots claimed by the core, once the ledger is committed.
@@ -18,7 +18,7 @@
 #include "server/conf/config.h"
 #include "server/migration/move_priv.h"
 #include "server/node/node.h"
-#include "server/replication/repl_ledger.h"
+#include "server/replication/state/repl_ledger.h"
 
 enum {
     ROUND_MS = 100,

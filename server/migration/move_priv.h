@@ -7,8 +7,8 @@
 #include <pthread.h>
 #include <stdatomic.h>
 
-#include "cluster/handover.h"
-#include "cluster/ledger_rules.h"
+#include "cluster/ownership/handover.h"
+#include "cluster/sync/ledger_rules.h"
 #include "server/migration/move.h"
 #include "server/node/commit_gate.h"
 #include "server/run/session.h"
@@ -159,8 +159,8 @@ void move_set_state(struct move *v, enum move_state state, const char *message);
 /* The source is about to send FINISH. False: it was cancelled before, and must not. */
 bool move_offer(struct move *v) WARN_UNUSED;
 /*
- * Whether an epoch above is reserved for a claim (cluster/handover.h). If not, the masters are asked for one, and again once in a while
- * for who keeps asking this. *asked_ms: 0 at first, then the function's.
+ * Whether an epoch above is reserved for a claim (cluster/ownership/handover.h). If not, the masters are asked for one, and again once in
+ * a while for who keeps asking this. *asked_ms: 0 at first, then the function's.
  */
 bool move_reserved(struct moves *m, uint64_t above, msec_t *asked_ms);
 void move_step_delay(struct move *v, enum move_step step);

@@ -7,7 +7,7 @@
 
 #include "base/hash.h"
 #include "engine/key/record.h"
-#include "engine/type/type.h"
+#include "engine/type/common/type.h"
 
 struct head {
     uint64_t sum;

@@ -17,7 +17,7 @@
 #include "base/err.h"
 #include "base/slice.h"
 #include "base/types.h"
-#include "engine/set/view.h"
+#include "engine/set/copy/view.h"
 
 enum { MOVE_ROWS_HEAD_BYTES = 24, MOVE_ROWS_VERSION = 1 };
 

@@ -8,7 +8,7 @@
 #include "engine/set/set.h"
 #include "base/array.h"
 #include "base/num.h"
-#include "engine/set/txn.h"
+#include "engine/set/txn/txn.h"
 #include "server/client/clients.h"
 #include "server/net/conn_priv.h"
 

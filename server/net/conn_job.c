@@ -10,7 +10,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "engine/set/permit.h"
+#include "engine/set/txn/permit.h"
 #include "engine/store/store.h"
 #include "persistence/wal.h"
 #include "server/node/node_priv.h"

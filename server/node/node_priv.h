@@ -7,7 +7,7 @@
 
 #include <stdatomic.h>
 
-#include "engine/set/journal.h"
+#include "engine/set/slot/journal.h"
 #include "server/node/commit_gate.h"
 #include "server/node/node.h"
 

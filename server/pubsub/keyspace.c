@@ -10,8 +10,8 @@
 #include "server/pubsub/pubsub_priv.h"
 
 #include "base/check.h"
-#include "engine/set/events.h"
 #include "engine/set/set.h"
+#include "engine/set/txn/events.h"
 #include "server/conf/config.h"
 #include "server/node/node.h"
 #include "server/run/waiting.h"

@@ -29,7 +29,7 @@ bool pubsub_first(struct pubsub *p, const struct session *s, enum channel_kind k
 
 /*
  * To the subscribers of the channel, and for CHANNEL_PLAIN to those of patterns that match it: returns how many. They get messages in
- * the order of the calls. Other nodes are not told. Call it only while an output is released (engine/set/events.h): that lock gives all
+ * the order of the calls. Other nodes are not told. Call it only while an output is released (engine/set/txn/events.h): that lock gives all
  * subscribers the same order.
  */
 size_t pubsub_publish(struct pubsub *p, enum channel_kind kind, struct slice channel, struct slice text);

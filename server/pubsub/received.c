@@ -10,8 +10,8 @@
 #include "server/pubsub/pubsub_priv.h"
 
 #include "base/clock.h"
-#include "engine/set/events.h"
-#include "engine/set/journal.h"
+#include "engine/set/slot/journal.h"
+#include "engine/set/txn/events.h"
 #include "server/node/node.h"
 
 enum { WAIT_MS_MAX = 5000, BYTES_MAX = 64 << 20 };

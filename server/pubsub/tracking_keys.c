@@ -13,7 +13,7 @@
 #include "base/check.h"
 #include "base/hash.h"
 #include "base/words.h"
-#include "engine/set/txn.h"
+#include "engine/set/txn/txn.h"
 #include "server/node/node.h"
 
 enum { CELLS_MIN = 16, MEMORY_PARTS = 8, KEY_OVERHEAD_BYTES = 32 /* its cell, and the allocator's rounding */ };

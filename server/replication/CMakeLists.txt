@@ -1,10 +1,53 @@
 room(server_replication
-    SOURCES repl.c repl_text.c repl_role.c repl_serve.c repl_feed.c repl_link.c repl_stream.c repl_apply.c repl_apply_multi.c repl_apply_threads.c
-        repl_wait.c repl_catch_up.c repl_unapplied.c repl_damage.c repl_verify.c repl_lost_writes.c repl_tail_sum.c
-        repl_slot_marks.c repl_ledger.c repl_info.c repl_wire.c repl_dialect.c dialect_span.c copy_rules.c repl_copy_state.c repl_peer.c
-        full_sync_rdb.c full_sync_files.c full_sync_checkpoint.c full_sync_frame.c full_sync_note.c full_sync_hold.c full_sync_load.c
-        full_sync_receive.c full_sync_resume.c slot_command.c slot_imports.c slot_keys.c
-        repl_sync.c repl_sync_master.c repl_sync_replica.c repl_sync_pair.c sync_peers.c sync_pair.c
-        repl_rewind.c repl_rewind_serve.c rewind_keys.c rewind_log.c rewind_message.c
+    SOURCES
+        wire/dialect_span.c
+        wire/full_sync_frame.c
+        wire/full_sync_note.c
+        wire/repl_text.c
+        wire/repl_wire.c
+        wire/rewind_keys.c
+        wire/rewind_message.c
+        wire/slot_command.c
+        state/copy_rules.c
+        state/full_sync_hold.c
+        state/repl_copy_state.c
+        state/repl_damage.c
+        state/repl_dialect.c
+        state/repl_ledger.c
+        state/repl_lost_writes.c
+        state/repl_slot_marks.c
+        state/repl_tail_sum.c
+        state/repl_unapplied.c
+        state/repl_verify.c
+        state/rewind_log.c
+        state/slot_imports.c
+        state/slot_keys.c
+        sync/repl_sync.c
+        sync/repl_sync_master.c
+        sync/repl_sync_pair.c
+        sync/repl_sync_replica.c
+        sync/sync_pair.c
+        sync/sync_peers.c
+        master/full_sync_checkpoint.c
+        master/full_sync_files.c
+        master/full_sync_rdb.c
+        master/repl_catch_up.c
+        master/repl_feed.c
+        master/repl_rewind_serve.c
+        master/repl_serve.c
+        master/repl_wait.c
+        replica/full_sync_load.c
+        replica/full_sync_receive.c
+        replica/full_sync_resume.c
+        replica/repl_apply.c
+        replica/repl_apply_multi.c
+        replica/repl_apply_threads.c
+        replica/repl_link.c
+        replica/repl_peer.c
+        replica/repl_rewind.c
+        replica/repl_stream.c
+        repl.c
+        repl_info.c
+        repl_role.c
     USES base engine_set engine_type engine_key engine_store persistence persistence_rdb cluster server_conf server_node server_client server_run server_net server_stat server_script
     LIBRARIES PkgConfig::LIBUV Threads::Threads)

@@ -63,7 +63,7 @@ void repl_probe_answered(struct repl *r, uint64_t probe);
 /* What replication must know of the cluster. It is set with every new map, before a change of the master. */
 struct repl_cluster_view {
     char node_id[41];
-    bool data_lost;          /* this master has lost data (cluster/stepdown.h), and refuses its replicas so that they keep theirs */
+    bool data_lost;          /* this master has lost data (cluster/failover/stepdown.h), and refuses its replicas, which keep theirs */
     bool has_keys_of_shard;  /* this replica has keys in its master's slots, and has not brought them from another shard */
     bool master_has_failed;
 };
@@ -142,7 +142,7 @@ void repl_catch_up_report(struct repl *r, const struct repl_catch_up *state);
  */
 enum repl_mark {
     REPL_MARK_ARRIVING, /* "0-5,7-7" or empty: keys arrive there by an atomic migration; said in front of them */
-    REPL_MARK_OPEN,     /* slots that SETSLOT opened: cluster/inherit.h has the text */
+    REPL_MARK_OPEN,     /* slots that SETSLOT opened: cluster/ownership/inherit.h has the text */
     REPL_MARKS,
 };
 /* needed: also if no replica listens now; one that comes back later finds it in the log. False: nothing was said. */

@@ -7,10 +7,10 @@
 #include "engine/store/damage.h"
 #include "server/client/clients.h"
 #include "server/conf/config.h"
-#include "server/replication/full_sync_files.h"
-#include "server/replication/full_sync_receive.h"
+#include "server/replication/master/full_sync_files.h"
 #include "server/replication/repl_priv.h"
-#include "server/replication/repl_rewind.h"
+#include "server/replication/replica/full_sync_receive.h"
+#include "server/replication/replica/repl_rewind.h"
 
 #define LINE(out, ...) (buf_append_format((out), __VA_ARGS__), buf_append_str((out), "\r\n"))
 

@@ -21,13 +21,13 @@
 #include "persistence/lost_writes.h"
 #include "persistence/wal.h"
 #include "server/node/node.h"
-#include "server/replication/copy_rules.h"
-#include "server/replication/full_sync_frame.h"
 #include "server/replication/repl.h"
-#include "server/replication/repl_dialect.h"
-#include "server/replication/repl_sync_priv.h"
-#include "server/replication/repl_text.h"
-#include "server/replication/slot_imports.h"
+#include "server/replication/state/copy_rules.h"
+#include "server/replication/state/repl_dialect.h"
+#include "server/replication/state/slot_imports.h"
+#include "server/replication/sync/repl_sync_priv.h"
+#include "server/replication/wire/full_sync_frame.h"
+#include "server/replication/wire/repl_text.h"
 
 struct client;
 struct wal_reader;

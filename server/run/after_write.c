@@ -9,7 +9,7 @@
 
 #include <string.h>
 
-#include "engine/set/residence.h"
+#include "engine/set/txn/residence.h"
 #include "server/run/read_ahead.h"
 
 enum { WALK_READS = 4 }; /* of a collection that is not large */

@@ -12,7 +12,7 @@
 #include "base/err.h"
 #include "base/slice.h"
 #include "base/types.h"
-#include "engine/set/txn.h"
+#include "engine/set/txn/txn.h"
 #include "server/run/reply.h"
 
 struct session; /* the client's state: server/run/session.h */

@@ -1,7 +1,7 @@
 /*
  * command.h - commands are data: a row per command binds a name to its function and its facts.
  *
- * Each type has one table (server/cmd/cmd_hash.c: cmd_hash_table). The facts that Redis publishes about a command
+ * Each type has one table (server/cmd/collection/cmd_hash.c: cmd_hash_table). The facts that Redis publishes about a command
  * (arity, flags, key positions, categories, summary) come from server/cmd/commands.tsv, compiled in at build time.
  */
 #ifndef CAIRN_SERVER_RUN_COMMAND_H

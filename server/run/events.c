@@ -1,5 +1,5 @@
 /*
- * events.c - keyspace events by command, as Redis names them (engine/set/events.h says how a row becomes events).
+ * events.c - keyspace events by command, as Redis names them (engine/set/txn/events.h says how a row becomes events).
  *
  * Not here, because they report by txn_event: LMOVE and its kin, SMOVE (two keys), RENAME, MOVE, LMPOP, ZMPOP (the name depends on
  * words), ZADD INCR, LTRIM (also without a change).

@@ -4,7 +4,7 @@
 #ifndef CAIRN_SERVER_RUN_EVENTS_H
 #define CAIRN_SERVER_RUN_EVENTS_H
 
-#include "engine/set/events.h"
+#include "engine/set/txn/events.h"
 
 struct command_facts;
 

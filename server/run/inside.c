@@ -6,7 +6,7 @@
 #include <string.h>
 
 #include "base/check.h"
-#include "engine/set/move.h"
+#include "engine/set/txn/move.h"
 
 /* Commands whose needs depend on one of their words: on the subcommand, or on any word from there on. */
 static const struct {

@@ -2,7 +2,7 @@
 #include "server/run/interrupted.h"
 
 #include "base/log.h"
-#include "engine/set/txn.h"
+#include "engine/set/txn/txn.h"
 #include "engine/store/damage.h"
 #include "server/node/node.h"
 #include "server/run/registry.h"

@@ -7,9 +7,9 @@
 
 #include "base/array.h"
 #include "base/check.h"
-#include "engine/set/bounds.h"
-#include "engine/set/txn.h"
-#include "engine/set/watches.h"
+#include "engine/set/slot/watches.h"
+#include "engine/set/txn/bounds.h"
+#include "engine/set/txn/txn.h"
 #include "server/run/registry.h"
 
 static void *grown(void *array, size_t *capacity, size_t need, size_t item_bytes)

@@ -5,9 +5,9 @@
 
 #include "base/machine.h"
 #include "base/spool.h"
-#include "engine/set/bounds.h"
-#include "engine/set/frame_limit.h"
-#include "engine/type/effect_run.h"
+#include "engine/set/txn/bounds.h"
+#include "engine/set/txn/frame_limit.h"
+#include "engine/type/common/effect_run.h"
 #include "server/node/memory_bound.h"
 #include "server/node/node_priv.h"
 #include "server/run/element_limit.h"

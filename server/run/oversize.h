@@ -2,8 +2,8 @@
  * oversize.h - refuses transactions whose changes would not fit into the machine's memory, or into one frame of the log.
  *
  * The keys that a transaction changes stay in memory until it has committed. The exception is a collection of which it changes so
- * much that the elements are written early (engine/set/early.c). The limit goes by the machine or container, not by maxmemory: nothing is
- * refused that the process would survive.
+ * much that the elements are written early (engine/set/txn/early.c). The limit goes by the machine or container, not by maxmemory: nothing
+ * is refused that the process would survive.
  */
 #ifndef CAIRN_SERVER_RUN_OVERSIZE_H
 #define CAIRN_SERVER_RUN_OVERSIZE_H

@@ -12,7 +12,7 @@
 #include "base/check.h"
 #include "base/clock.h"
 #include "base/thread.h"
-#include "engine/set/permit.h"
+#include "engine/set/txn/permit.h"
 #include "server/node/node_priv.h"
 #include "server/run/execute.h"
 #include "server/run/stats.h"

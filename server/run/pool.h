@@ -28,7 +28,7 @@ struct pool_job {
 enum { POOL_THREADS_MIN = 2, POOL_THREADS_MAX = 128, POOL_LONG_MAX = 64, POOL_GROUP_MAX = 32 };
 enum pool_kind {
     POOL_READ, /* all have the same `run`, which is called once for a group, with its first job */
-    POOL_MEDIUM, /* this and the next: requests that were deferred for a permit, which get few threads (engine/set/permit.h) */
+    POOL_MEDIUM, /* this and the next: requests that were deferred for a permit, which get few threads (engine/set/txn/permit.h) */
     POOL_LARGE,
     POOL_QUICK,
     POOL_SLOW,

@@ -3,7 +3,7 @@
  */
 #include "server/run/read_ahead.h"
 
-#include "engine/set/overwrite.h"
+#include "engine/set/txn/overwrite.h"
 #include "engine/store/store.h"
 #include "server/run/execute_priv.h"
 

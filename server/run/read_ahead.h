@@ -6,7 +6,7 @@
 #ifndef CAIRN_SERVER_RUN_READ_AHEAD_H
 #define CAIRN_SERVER_RUN_READ_AHEAD_H
 
-#include "engine/set/txn.h"
+#include "engine/set/txn/txn.h"
 #include "server/run/execute.h"
 
 /* Does nothing for a single key. */

@@ -59,8 +59,8 @@ struct session {
     const atomic_bool *may_all; /* of the user: nothing is refused him; NULL: ask */
     lsn_t last_write;        /* log position behind this client's last change (WAIT) */
     uint32_t era;            /* of the ticket that its last reply needs (server/node/commit_gate.h); 0: the reply shows no data */
-    uint8_t permit_wanted;   /* enum permit: the running request was deferred for it (engine/set/permit.h) */
-    bool recalled;           /* the running request has given up its slots, and waits for the end of the recall (engine/set/recall.h) */
+    uint8_t permit_wanted;   /* enum permit: the running request was deferred for it (engine/set/txn/permit.h) */
+    bool recalled;           /* the running request has given up its slots, and waits for the end of the recall (engine/set/txn/recall.h) */
     bool ran_long;           /* its request has left the worker because it took too long, so it must not return there */
     uint8_t dialect_notes;   /* enum dialect_note */
     const struct dialect *dialect; /* of a master's stream or an imported file (dialect.h); otherwise NULL */

@@ -15,7 +15,7 @@
 
 #include "base/check.h"
 #include "base/hash.h"
-#include "engine/set/events.h"
+#include "engine/set/txn/events.h"
 #include "server/client/clients.h"
 #include "server/node/node_priv.h"
 #include "server/run/execute_priv.h"

@@ -5,7 +5,7 @@
  */
 #include "server/script/script_priv.h"
 
-#include "server/script/cdata.h"
+#include "server/script/vm/legacy/cdata.h"
 
 enum { HEX_DIGITS_MAX = 254 };
 

@@ -8,7 +8,7 @@
 #include <time.h>
 
 #include "base/clock.h"
-#include "server/script/continuation.h"
+#include "server/script/vm/legacy/continuation.h"
 
 void builtins_wrap(lua_State *lua, const char *name, lua_CFunction wrapper)
 {

@@ -10,9 +10,9 @@
 #include <stdlib.h>
 
 #include "base/check.h"
-#include "server/script/dialect.h"
-#include "server/script/equality.h"
-#include "server/script/lexer.h"
+#include "server/script/vm/legacy/dialect.h"
+#include "server/script/vm/legacy/equality.h"
+#include "server/script/vm/legacy/lexer.h"
 
 enum { SOURCE_BYTES_MAX = 512 << 20 };
 

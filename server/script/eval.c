@@ -3,7 +3,7 @@
  */
 #include "server/script/library_priv.h"
 
-#include "engine/set/maxdata.h"
+#include "engine/set/cache/maxdata.h"
 #include "server/client/monitor.h"
 #include "server/node/node.h"
 #include "server/run/facts.h"

@@ -7,7 +7,7 @@
  */
 #include "server/script/habits.h"
 
-#include "engine/set/residence.h"
+#include "engine/set/txn/residence.h"
 #include "server/run/after_write.h"
 #include "server/script/script_priv.h"
 

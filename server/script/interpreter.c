@@ -13,8 +13,8 @@
 #include "base/hash.h"
 #include "base/log.h"
 #include "server/node/node.h"
-#include "server/script/lexer.h"
-#include "server/script/vm.h"
+#include "server/script/vm/legacy/lexer.h"
+#include "server/script/vm/vm.h"
 
 enum {
     COMPILED_MAX = 4096, /* of one interpreter: then it begins anew */

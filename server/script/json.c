@@ -12,7 +12,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#include "server/script/continuation.h"
+#include "server/script/vm/legacy/continuation.h"
 
 /* ---- Encoding ---- */
 

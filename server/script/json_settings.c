@@ -6,7 +6,7 @@
  */
 #include "server/script/script_priv.h"
 
-#include "server/script/vm.h"
+#include "server/script/vm/vm.h"
 
 enum { SPARSE_RATIO = 2, SPARSE_SAFE = 10 };
 

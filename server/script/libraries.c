@@ -8,7 +8,7 @@
 
 #include "base/check.h"
 #include "base/words.h"
-#include "engine/set/journal.h"
+#include "engine/set/slot/journal.h"
 #include "persistence/rdb/rdb.h"
 #include "persistence/rdb/rdb_input.h"
 #include "persistence/rdb/rdb_object.h"

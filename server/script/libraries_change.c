@@ -18,8 +18,8 @@
 
 #include "base/log.h"
 #include "base/words.h"
-#include "engine/set/frame_limit.h"
-#include "engine/set/journal.h"
+#include "engine/set/slot/journal.h"
+#include "engine/set/txn/frame_limit.h"
 #include "engine/store/store.h"
 #include "server/node/node.h"
 #include "server/run/execute.h"

@@ -2,7 +2,7 @@
  * libraries_load.c - replaces all function libraries at once: at a start, in an import and in a full sync.
  *
  * The libraries of a full sync must change together with its keys. They wait in a row of their own, which is copied to the real row after
- * the stage's decision (engine/set/stage.h). A start that completes the stage copies it too.
+ * the stage's decision (engine/set/copy/stage.h). A start that completes the stage copies it too.
  */
 #include "server/script/library_priv.h"
 

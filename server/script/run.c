@@ -14,7 +14,7 @@
 #include "base/check.h"
 #include "server/node/node.h"
 #include "server/run/errors.h"
-#include "server/script/vm.h"
+#include "server/script/vm/vm.h"
 
 /* ---- Stopping ---- */
 

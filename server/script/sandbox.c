@@ -10,8 +10,8 @@
 
 #include <lualib.h>
 
-#include "server/script/cdata.h"
-#include "server/script/vm.h"
+#include "server/script/vm/legacy/cdata.h"
+#include "server/script/vm/vm.h"
 
 static const char *const kept_builtins[] = {
     "_VERSION", "assert", "coroutine", "error",  "gcinfo",       "getmetatable", "ipairs", "math",     "next",     "pairs",

@@ -1,5 +1,5 @@
 /*
- * script.h - Lua scripts as Redis runs them: what the commands of server/cmd/cmd_script.c need.
+ * script.h - Lua scripts as Redis runs them: what the commands of server/cmd/client/cmd_script.c need.
  *
  * (1) A script is one change: its commands run in the transaction of EVAL, whose slots are locked; their effects are one frame.
  * (2) An interpreter belongs to one thread at a time. Scripts of different slots run at once, in interpreters that are all alike.

@@ -205,7 +205,7 @@ void interpreter_reserve(struct interpreter *it, lua_State *lua, size_t more);
 /* Collects all garbage if the running script has passed the memory limit. */
 void interpreter_collect(struct interpreter *it, lua_State *lua);
 /*
- * A script that takes much memory needs a permit (engine/set/permit.h). The first call starts the count. The second is made before the
+ * A script that takes much memory needs a permit (engine/set/txn/permit.h). The first call starts the count. The second is made before the
  * script takes `more` bytes, and may wait, or stop the script so that it begins again later.
  */
 void interpreter_permit_begin(struct interpreter *it);

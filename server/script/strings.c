@@ -9,7 +9,7 @@
 #include <math.h>
 #include <stdio.h>
 
-#include "server/script/cdata.h"
+#include "server/script/vm/legacy/cdata.h"
 
 #define FORMAT_FLAGS "-+ #0"
 

@@ -15,10 +15,10 @@
 #include "base/check.h"
 #include "base/clock.h"
 #include "base/log.h"
-#include "engine/set/journal.h"
-#include "engine/set/recall.h"
+#include "engine/set/slot/journal.h"
+#include "engine/set/txn/recall.h"
 #include "server/node/node.h"
-#include "server/script/continuation.h"
+#include "server/script/vm/legacy/continuation.h"
 
 enum {
     LOOK_MS = 10,

@@ -6,7 +6,7 @@
 #include "base/check.h"
 #include "base/folder.h"
 #include "base/hash.h"
-#include "engine/set/image.h"
+#include "engine/set/copy/image.h"
 #include "engine/set/set.h"
 #include "engine/store/damage.h"
 #include "engine/store/image.h"

@@ -3,7 +3,7 @@
  */
 #include "base/check.h"
 #include "base/hash.h"
-#include "engine/store/block_keys.h"
+#include "engine/store/rocksdb/block_keys.h"
 
 static void on_key(void *context, struct slice key)
 {

@@ -17,12 +17,12 @@
  * The core must neither crash nor contradict itself, and its nodes.conf must load again.
  */
 #include "base/check.h"
-#include "cluster/ballot.h"
 #include "cluster/cluster_priv.h"
-#include "cluster/codec.h"
-#include "cluster/node.h"
-#include "cluster/nodes_conf.h"
-#include "cluster/sync.h"
+#include "cluster/failover/ballot.h"
+#include "cluster/model/codec.h"
+#include "cluster/model/node.h"
+#include "cluster/model/nodes_conf.h"
+#include "cluster/sync/sync.h"
 
 #include <stdlib.h>
 

@@ -1,7 +1,7 @@
 /*
  * fuzz_cluster_cursor.c - a cursor that is accepted means the same when written again; a pattern's slot has the keys that it matches.
  */
-#include "server/cmd/cluster_cursor.h"
+#include "server/cmd/cluster/cluster_cursor.h"
 
 #include "base/check.h"
 #include "base/glob.h"

@@ -5,7 +5,7 @@
  * right sums, of which one bit is altered where the input says so. What is accepted must be written back the same.
  */
 #include "base/check.h"
-#include "server/replication/full_sync_note.h"
+#include "server/replication/wire/full_sync_note.h"
 
 #include <string.h>
 

@@ -2,7 +2,7 @@
  * fuzz_dialect.c - any bytes as a master's reply about its modules, and as the text of a span. What is accepted can be saved and read back.
  */
 #include "base/check.h"
-#include "server/replication/dialect_span.h"
+#include "server/replication/wire/dialect_span.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 

@@ -3,8 +3,8 @@
  */
 #include "base/check.h"
 #include "base/hash.h"
-#include "engine/type/insertion_order.h"
-#include "engine/type/intset.h"
+#include "engine/type/common/insertion_order.h"
+#include "engine/type/common/intset.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 

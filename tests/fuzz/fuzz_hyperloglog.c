@@ -6,8 +6,8 @@
  */
 #include "base/buf.h"
 #include "base/check.h"
-#include "engine/type/hyperloglog.h"
-#include "engine/type/hyperloglog_sparse.h"
+#include "engine/type/string/hyperloglog.h"
+#include "engine/type/string/hyperloglog_sparse.h"
 
 #include <stdlib.h>
 

@@ -1,10 +1,10 @@
 /*
  * fuzz_inherit.c - what a master says of its open slots: any bytes are marks, or are refused and change nothing.
  */
-#include "cluster/inherit.h"
+#include "cluster/ownership/inherit.h"
 
 #include "base/check.h"
-#include "cluster/node.h"
+#include "cluster/model/node.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 

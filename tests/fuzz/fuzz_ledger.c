@@ -1,7 +1,7 @@
 /*
  * fuzz_ledger.c - a shard's ledger, from its file or its master: any bytes are refused, or are a ledger that prints to the same.
  */
-#include "cluster/ledger.h"
+#include "cluster/model/ledger.h"
 
 #include "base/check.h"
 

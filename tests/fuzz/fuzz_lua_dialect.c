@@ -7,9 +7,9 @@
 #include <stdlib.h>
 
 #include "base/check.h"
-#include "server/script/cdata.h"
 #include "server/script/script_priv.h"
-#include "server/script/vm.h"
+#include "server/script/vm/legacy/cdata.h"
+#include "server/script/vm/vm.h"
 
 enum { INSTRUCTIONS_MAX = 10000, MEMORY_BYTES_MAX = 16 << 20 };
 

@@ -4,7 +4,7 @@
  */
 #include "base/check.h"
 #include "cluster/cluster_priv.h"
-#include "cluster/nodes_conf.h"
+#include "cluster/model/nodes_conf.h"
 
 #include <stdlib.h>
 

@@ -3,9 +3,9 @@
  */
 #include "base/bom.h"
 #include "base/check.h"
-#include "tools/snapshot/entry.h"
-#include "tools/snapshot/link_url.h"
-#include "tools/snapshot/moment.h"
+#include "tools/snapshot/client/link_url.h"
+#include "tools/snapshot/common/moment.h"
+#include "tools/snapshot/timeline/entry.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 

@@ -3,7 +3,7 @@
  * as a value is written again, and what was written reads as the same elements.
  */
 #include "base/check.h"
-#include "engine/type/stream_part.h"
+#include "engine/type/stream/stream_part.h"
 #include "persistence/rdb/rdb.h"
 #include "persistence/rdb/rdb_encode.h"
 #include "persistence/rdb/rdb_object.h"

@@ -1,13 +1,13 @@
 /*
  * fuzz_repl.c - what a primary answers, what a replica acknowledges and asks for: the first byte says which text the rest is.
  */
-#include "server/replication/repl_text.h"
+#include "server/replication/wire/repl_text.h"
 
 #include <string.h>
 
 #include "base/check.h"
 #include "server/net/node_id.h"
-#include "server/replication/sync_pair.h"
+#include "server/replication/sync/sync_pair.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 

@@ -7,8 +7,8 @@
 #include "base/check.h"
 #include "base/hash.h"
 #include "engine/key/record.h"
-#include "server/replication/rewind_keys.h"
-#include "server/replication/rewind_message.h"
+#include "server/replication/wire/rewind_keys.h"
+#include "server/replication/wire/rewind_message.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 

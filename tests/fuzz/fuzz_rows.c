@@ -7,7 +7,7 @@
 #include "base/check.h"
 #include "base/hash.h"
 #include "engine/key/row.h"
-#include "engine/set/script.h"
+#include "engine/set/copy/script.h"
 #include "server/migration/move_priv.h"
 #include "server/migration/move_rows.h"
 

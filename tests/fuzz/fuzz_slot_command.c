@@ -1,7 +1,7 @@
 /*
  * fuzz_slot_command.c - commands about slot migrations in the stream of Redis or Valkey: one command a line, with words that end at commas.
  */
-#include "server/replication/slot_imports.h"
+#include "server/replication/state/slot_imports.h"
 
 #include "base/check.h"
 

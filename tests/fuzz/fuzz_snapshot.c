@@ -5,10 +5,10 @@
  */
 #include "base/check.h"
 #include "base/hash.h"
-#include "tools/snapshot/answer.h"
-#include "tools/snapshot/manifest.h"
-#include "tools/snapshot/pruned.h"
-#include "tools/snapshot/settings.h"
+#include "tools/snapshot/client/answer.h"
+#include "tools/snapshot/repository/manifest.h"
+#include "tools/snapshot/repository/pruned.h"
+#include "tools/snapshot/repository/settings.h"
 
 #include <inttypes.h>
 

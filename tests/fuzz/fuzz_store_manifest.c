@@ -1,7 +1,7 @@
 /*
  * fuzz_store_manifest.c - any bytes can be scanned as a manifest, and the records in front of a bad header are found in order.
  */
-#include "engine/store/manifest.h"
+#include "engine/store/rocksdb/manifest.h"
 
 #include "base/check.h"
 

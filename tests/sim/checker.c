@@ -5,8 +5,8 @@
 
 #include "base/check.h"
 #include "cluster/cluster_priv.h"
-#include "cluster/codec.h"
-#include "cluster/node.h"
+#include "cluster/model/codec.h"
+#include "cluster/model/node.h"
 
 #include <stdarg.h>
 #include <stdio.h>

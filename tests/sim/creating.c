@@ -7,7 +7,7 @@
 #include "base/check.h"
 #include "checker.h"
 #include "cluster/cluster_priv.h"
-#include "cluster/node.h"
+#include "cluster/model/node.h"
 
 #include <stdio.h>
 #include <stdlib.h>

@@ -9,8 +9,8 @@
 #include "base/check.h"
 #include "base/rng.h"
 #include "cluster/cluster_priv.h"
-#include "cluster/codec.h"
-#include "cluster/node.h"
+#include "cluster/model/codec.h"
+#include "cluster/model/node.h"
 #include "data.h"
 #include "layout.h"
 

@@ -8,7 +8,7 @@
 
 #include "base/check.h"
 #include "cluster/cluster_priv.h"
-#include "cluster/node.h"
+#include "cluster/model/node.h"
 #include "jobs_fault.h"
 
 #include <stdio.h>

@@ -5,7 +5,7 @@
 #ifndef CAIRN_TESTS_SIM_JOBS_H
 #define CAIRN_TESTS_SIM_JOBS_H
 
-#include "cluster/handover.h"
+#include "cluster/ownership/handover.h"
 #include "stock.h"
 
 enum { JOBS_MAX = 3, PACKETS_MAX = 64 };

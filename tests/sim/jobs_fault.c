@@ -4,7 +4,7 @@
 #include "jobs_fault.h"
 
 #include "cluster/cluster_priv.h"
-#include "cluster/node.h"
+#include "cluster/model/node.h"
 
 #include <stdio.h>
 

@@ -6,7 +6,7 @@
 #include "large.h"
 
 #include "cluster/cluster_priv.h"
-#include "cluster/node.h"
+#include "cluster/model/node.h"
 #include "fleet.h"
 
 #include <stdio.h>

@@ -4,9 +4,9 @@
 #include "last_copy.h"
 
 #include "checker.h"
-#include "cluster/node.h"
+#include "cluster/model/node.h"
 #include "layout.h"
-#include "server/replication/copy_rules.h"
+#include "server/replication/state/copy_rules.h"
 
 #include <stdio.h>
 #include <stdlib.h>

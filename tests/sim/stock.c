@@ -5,7 +5,7 @@
 
 #include "base/check.h"
 #include "cluster/cluster_priv.h"
-#include "cluster/node.h"
+#include "cluster/model/node.h"
 
 #include <stdio.h>
 #include <string.h>

@@ -1,4 +1,4 @@
-"""One command, transaction or script may name more keys on disk than the memory holds (engine/set/bounds.h)."""
+"""One command, transaction or script may name more keys on disk than the memory holds (engine/set/txn/bounds.h)."""
 import contextlib
 import os
 from collections.abc import Callable, Iterator

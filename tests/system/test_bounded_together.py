@@ -1,4 +1,4 @@
-"""The bound on memory holds while many large commands run at once, because they take turns (engine/set/permit.h)."""
+"""The bound on memory holds while many large commands run at once, because they take turns (engine/set/txn/permit.h)."""
 import contextlib
 import random
 from collections.abc import Callable, Iterator

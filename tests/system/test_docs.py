@@ -202,7 +202,7 @@ REFUSE_STARTS = ["server/main.c", "server/node_open.c", "server/import/import_fi
                  "server/import/import_unknown.c",
                  "server/net/listener.c", "server/net/tls.c", "server/http/http.c", "server/cluster/bus.c",
                  "server/cluster/cluster_service_open.c", "server/acl/acl.c", "server/conf/command_line.c", "persistence/recovery.c",
-                 "engine/set/databases.c"]
+                 "engine/set/slot/databases.c"]
 
 
 @test("docs/troubleshooting.md has every refusal to start")

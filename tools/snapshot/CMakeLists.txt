@@ -1,13 +1,74 @@
 # cairn-snapshot, beside the other programs.
-add_executable(cairn-snapshot cairn_snapshot.c options.c link.c link_url.c answer.c progress.c destination.c file_writer.c
-    interrupt.c ../scratch.c inspect.c inspect_settings.c findings.c dump_file.c
-    repository.c manifest.c medium_folder.c medium_bucket.c bucket_lock.c uploads.c remote.c listing.c copy_check.c copy_run.c
-    copy_fork.c seam.c
-    backup.c nodes.c identity.c pause.c replicas.c fetch.c report.c
-    catalog.c owners.c peers.c moment.c until.c recent.c plan.c sources.c claims.c way.c ranges.c
-    list.c search.c coverage.c entry.c look.c file_check.c inner_sums.c drill.c prune.c pruned.c archived.c lost_run.c
-    restore.c restore_folders.c layout.c place.c settings.c steps.c rejoin.c
-    convert.c helper.c keys.c slots.c functions.c target.c)
+add_executable(cairn-snapshot
+    common/destination.c
+    common/interrupt.c
+    common/moment.c
+    common/progress.c
+    repository/bucket_lock.c
+    repository/file_check.c
+    repository/file_writer.c
+    repository/inner_sums.c
+    repository/manifest.c
+    repository/medium_bucket.c
+    repository/medium_folder.c
+    repository/pruned.c
+    repository/repository.c
+    repository/settings.c
+    repository/uploads.c
+    client/answer.c
+    client/functions.c
+    client/identity.c
+    client/link.c
+    client/link_url.c
+    client/nodes.c
+    client/options.c
+    client/target.c
+    timeline/archived.c
+    timeline/catalog.c
+    timeline/claims.c
+    timeline/coverage.c
+    timeline/entry.c
+    timeline/lost_run.c
+    timeline/owners.c
+    timeline/peers.c
+    timeline/plan.c
+    timeline/ranges.c
+    timeline/recent.c
+    timeline/sources.c
+    timeline/until.c
+    timeline/way.c
+    restore/convert.c
+    restore/drill.c
+    restore/dump_file.c
+    restore/findings.c
+    restore/helper.c
+    restore/inspect.c
+    restore/inspect_settings.c
+    restore/keys.c
+    restore/layout.c
+    restore/place.c
+    restore/rejoin.c
+    restore/restore.c
+    restore/restore_folders.c
+    restore/slots.c
+    restore/steps.c
+    backup/backup.c
+    backup/fetch.c
+    backup/pause.c
+    backup/replicas.c
+    backup/report.c
+    maintain/copy_check.c
+    maintain/copy_fork.c
+    maintain/copy_run.c
+    maintain/list.c
+    maintain/listing.c
+    maintain/look.c
+    maintain/prune.c
+    maintain/remote.c
+    maintain/seam.c
+    maintain/search.c
+    cairn_snapshot.c
+    ../scratch.c)
 target_link_libraries(cairn-snapshot PRIVATE cairn_persistence cairn_persistence_encrypted cairn_persistence_s3 cairn_engine_store
     cairn_flags PkgConfig::OPENSSL)
 set_target_properties(cairn-snapshot PROPERTIES RUNTIME_OUTPUT_DIRECTORY ${CMAKE_BINARY_DIR}/tools)

@@ -1,7 +1,7 @@
 /*
  * cairn_snapshot.c - cairn-snapshot: backups of running nodes and clusters. A row of the table for each command.
  */
-#include "tools/snapshot/parts.h"
+#include "tools/snapshot/client/parts.h"
 
 #include "base/version.h"
 #include "tools/output.h"

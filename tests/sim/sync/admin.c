@@ -4,7 +4,7 @@
 #include "admin.h"
 
 #include "cluster/cluster_priv.h"
-#include "cluster/node.h"
+#include "cluster/model/node.h"
 #include "scene.h"
 
 #include <stdio.h>

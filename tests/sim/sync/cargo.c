@@ -5,7 +5,7 @@
 
 #include "base/check.h"
 #include "cluster/cluster_priv.h"
-#include "cluster/ledger_rules.h"
+#include "cluster/sync/ledger_rules.h"
 #include "scene.h"
 
 enum { CLIENT_ONE_IN = 4 };

@@ -54,7 +54,7 @@ void cargo_set(struct server *s, slot_t slot, struct counter value);
 /* Marks are no keys. */
 bool cargo_only_marks(const struct server *s);
 
-/* The ledger, as server/replication/repl_ledger.c keeps it: at a start, after a step, at a link's first ACK, and in the stream. */
+/* The ledger, as server/replication/state/repl_ledger.c keeps it: at a start, after a step, at a link's first ACK, and in the stream. */
 void cargo_load_ledger(struct server *s);
 void cargo_save_ledger(struct server *s);
 void cargo_repeat_ledger(struct server *s);

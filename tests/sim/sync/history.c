@@ -6,8 +6,8 @@
 #include "admin.h"
 #include "base/check.h"
 #include "cluster/cluster_priv.h"
-#include "cluster/node.h"
-#include "cluster/nodes_conf.h"
+#include "cluster/model/node.h"
+#include "cluster/model/nodes_conf.h"
 #include "scene.h"
 
 #include <stdio.h>

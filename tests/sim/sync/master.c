@@ -2,8 +2,8 @@
  * master.c - the master's end of the simulated replication links: the stream, the commit position, leases, joining and dropping.
  */
 #include "base/check.h"
-#include "cluster/node.h"
-#include "cluster/sync_shard.h"
+#include "cluster/model/node.h"
+#include "cluster/sync/sync_shard.h"
 #include "scene.h"
 #include "server.h"
 

@@ -4,8 +4,8 @@
 #include "mover.h"
 
 #include "cluster/cluster_priv.h"
-#include "cluster/ledger_rules.h"
-#include "cluster/node.h"
+#include "cluster/model/node.h"
+#include "cluster/sync/ledger_rules.h"
 #include "scene.h"
 
 #include <stdio.h>

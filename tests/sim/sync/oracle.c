@@ -3,7 +3,7 @@
  */
 #include "oracle.h"
 
-#include "cluster/node.h"
+#include "cluster/model/node.h"
 #include "scene.h"
 
 void oracle_fini(struct oracle *o)

@@ -22,7 +22,7 @@
 #define CAIRN_TESTS_SIM_SYNC_ORACLE_H
 
 #include "base/types.h"
-#include "cluster/sync.h"
+#include "cluster/sync/sync.h"
 #include "wire.h"
 
 enum { SCENE_SHARDS_MAX = 5 };

@@ -3,7 +3,7 @@
  */
 #include "plants.h"
 
-#include "cluster/sync.h"
+#include "cluster/sync/sync.h"
 
 #include <string.h>
 

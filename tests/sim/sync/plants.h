@@ -4,7 +4,7 @@
 #ifndef CAIRN_TESTS_SIM_SYNC_PLANTS_H
 #define CAIRN_TESTS_SIM_SYNC_PLANTS_H
 
-/* Bugs in the simulated server. Those in the core are SYNC_BUG_* of cluster/sync.h. */
+/* Bugs in the simulated server. Those in the core are SYNC_BUG_* of cluster/sync/sync.h. */
 enum server_bug {
     SERVER_BUG_NONE,
     SERVER_BUG_MODE_OFF, /* no bug: asynchronous replication, held to the guarantees of synchronous replication */

@@ -4,7 +4,7 @@
 #include "scene.h"
 
 #include "cluster/cluster_priv.h"
-#include "cluster/node.h"
+#include "cluster/model/node.h"
 
 #include <stdarg.h>
 #include <stdio.h>

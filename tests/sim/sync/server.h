@@ -1,5 +1,5 @@
 /*
- * server.h - a simulated server around a real cluster core: its log, its clients and its side of cluster/sync.h.
+ * server.h - a simulated server around a real cluster core: its log, its clients and its side of cluster/sync/sync.h.
  *
  * server.c has the disk, the clients and the core's actions. master.c and replica.c have the two ends of a replication link. They follow
  * server/replication/repl_sync*.c, and the master decides with the real server's table of replicas (sync_peers.h).
@@ -7,10 +7,10 @@
 #ifndef CAIRN_TESTS_SIM_SYNC_SERVER_H
 #define CAIRN_TESTS_SIM_SYNC_SERVER_H
 
-#include "cluster/sync.h"
+#include "cluster/sync/sync.h"
 #include "mover.h"
 #include "oracle.h"
-#include "server/replication/sync_peers.h"
+#include "server/replication/sync/sync_peers.h"
 #include "wire.h"
 
 enum { SERVER_TURN_MS = 10, SERVER_HELD_MAX = 32, NOBODY = -1 };

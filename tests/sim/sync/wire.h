@@ -8,7 +8,7 @@
 #define CAIRN_TESTS_SIM_SYNC_WIRE_H
 
 #include "../world.h"
-#include "cluster/syncset.h"
+#include "cluster/model/syncset.h"
 #include "journal.h"
 
 enum { SCENE_NODES_MAX = 10, PACKET_WRITES_MAX = 6 };

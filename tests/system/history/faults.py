@@ -19,7 +19,7 @@ from history.stage import NODE_TIMEOUT, POWER_CUT_STATUS, Node, Stage
 
 Fault = Callable[[Node], ContextManager[None]]
 Round = Callable[[], None]
-OWN_RECORD = re.compile(r"\*\d+/\w{40}:\w+:\d+:\d+:\w+:([\w.+]+):")      # in nodes.conf; the group is the members (cluster/syncset.h)
+OWN_RECORD = re.compile(r"\*\d+/\w{40}:\w+:\d+:\d+:\w+:([\w.+]+):")      # in nodes.conf; the group is the members (cluster/model/syncset.h)
 
 
 class Faults:

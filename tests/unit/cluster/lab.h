@@ -6,8 +6,8 @@
 
 #include "base/buf.h"
 #include "cluster/cluster_priv.h"
-#include "cluster/codec.h"
-#include "cluster/node.h"
+#include "cluster/model/codec.h"
+#include "cluster/model/node.h"
 #include "cluster/report.h"
 
 #include <check.h>

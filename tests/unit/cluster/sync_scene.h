@@ -7,7 +7,7 @@
 #ifndef CAIRN_TESTS_UNIT_CLUSTER_SYNC_SCENE_H
 #define CAIRN_TESTS_UNIT_CLUSTER_SYNC_SCENE_H
 
-#include "cluster/sync.h"
+#include "cluster/sync/sync.h"
 #include "lab.h"
 
 enum { SCENE_NODES = 5, SCENE_COPY = 7 };

@@ -3,8 +3,8 @@
  */
 #include "scene.h"
 
-#include "cluster/epoch.h"
-#include "cluster/handover.h"
+#include "cluster/model/epoch.h"
+#include "cluster/ownership/handover.h"
 #include "tests/unit/suite.h"
 
 static const slot_t slots[] = {5001, 5002};

@@ -1,7 +1,7 @@
 /*
  * test_codec.c - bus messages against bytes captured from real servers, and against bytes nobody should send.
  */
-#include "cluster/codec.h"
+#include "cluster/model/codec.h"
 #include "tests/unit/suite.h"
 
 #include <check.h>

@@ -3,9 +3,9 @@
  */
 #include "scene.h"
 
-#include "cluster/inherit.h"
-#include "cluster/nodes_conf.h"
-#include "cluster/ranges.h"
+#include "cluster/model/nodes_conf.h"
+#include "cluster/model/ranges.h"
+#include "cluster/ownership/inherit.h"
 #include "tests/unit/suite.h"
 
 #define D40 "dddddddddddddddddddddddddddddddddddddddd"

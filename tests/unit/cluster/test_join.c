@@ -1,7 +1,7 @@
 /*
  * test_join.c - MEET, handshakes, ids, addresses and forgetting.
  */
-#include "cluster/message.h"
+#include "cluster/bus/message.h"
 #include "lab.h"
 #include "tests/unit/suite.h"
 

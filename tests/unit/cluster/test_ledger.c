@@ -1,7 +1,7 @@
 /*
  * test_ledger.c - the ledger of a synchronous shard: its text, its changes, and what it makes of the slot map.
  */
-#include "cluster/ledger_rules.h"
+#include "cluster/sync/ledger_rules.h"
 #include "scene.h"
 #include "tests/unit/suite.h"
 

@@ -1,10 +1,10 @@
 /*
  * test_roster.c - the master of a term changes its record.
  */
-#include "cluster/announce.h"
-#include "cluster/slots.h"
-#include "cluster/sync_shard.h"
-#include "cluster/witness_choice.h"
+#include "cluster/model/announce.h"
+#include "cluster/model/slots.h"
+#include "cluster/sync/sync_shard.h"
+#include "cluster/sync/witness_choice.h"
 #include "sync_scene.h"
 #include "tests/unit/suite.h"
 

@@ -1,7 +1,7 @@
 /*
  * test_sync_recovery.c - a shard gets a working master again, although the cluster knows little or nothing of its last one.
  */
-#include "cluster/election.h"
+#include "cluster/failover/election.h"
 #include "sync_scene.h"
 #include "tests/unit/suite.h"
 

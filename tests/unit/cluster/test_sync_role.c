@@ -1,7 +1,7 @@
 /*
  * test_sync_role.c - the record outranks the slot map, and a node that may have lost data is no member.
  */
-#include "cluster/sync_role.h"
+#include "cluster/sync/sync_role.h"
 #include "sync_scene.h"
 #include "tests/unit/suite.h"
 

@@ -44,11 +44,12 @@ unit_test(keyspace SOURCES test_keyspace.c USES engine_harness engine_type engin
 
 # Commands without a server: the tables under test, and what of server/run a command needs to reply.
 set(server ${CMAKE_SOURCE_DIR}/server)
-add_library(engine_runner STATIC runner.c ${server}/run/reply.c ${server}/run/errors.c ${server}/cmd/cmd_bitmap.c
-    ${server}/cmd/cmd_hash.c ${server}/cmd/cmd_keys.c ${server}/cmd/cmd_lcs.c ${server}/cmd/cmd_list.c ${server}/cmd/cmd_random.c
-    ${server}/cmd/cmd_scan.c ${server}/cmd/cmd_set.c ${server}/cmd/cmd_sort.c ${server}/cmd/cmd_string.c
-    ${server}/cmd/scan_page.c ${server}/cmd/string_options.c ${server}/cmd/portable_numbers.c ${server}/run/interrupted.c
-    ${server}/cmd/cmd_zset.c ${server}/cmd/cmd_zset_algebra.c ${server}/cmd/cmd_zset_pop.c ${server}/cmd/cmd_zset_range.c)
+add_library(engine_runner STATIC runner.c ${server}/run/reply.c ${server}/run/errors.c ${server}/cmd/string/cmd_bitmap.c
+    ${server}/cmd/collection/cmd_hash.c ${server}/cmd/keys/cmd_keys.c ${server}/cmd/string/cmd_lcs.c ${server}/cmd/collection/cmd_list.c
+    ${server}/cmd/collection/cmd_random.c ${server}/cmd/keys/cmd_scan.c ${server}/cmd/collection/cmd_set.c ${server}/cmd/keys/cmd_sort.c
+    ${server}/cmd/string/cmd_string.c ${server}/cmd/common/scan_page.c ${server}/cmd/string/string_options.c
+    ${server}/cmd/common/portable_numbers.c ${server}/run/interrupted.c ${server}/cmd/collection/cmd_zset.c
+    ${server}/cmd/collection/cmd_zset_algebra.c ${server}/cmd/collection/cmd_zset_pop.c ${server}/cmd/collection/cmd_zset_range.c)
 target_link_libraries(engine_runner PUBLIC engine_harness cairn_engine_type)
 add_library(cairn_engine_runner ALIAS engine_runner)
 unit_test(list SOURCES test_list.c USES engine_runner)

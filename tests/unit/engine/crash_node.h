@@ -8,9 +8,9 @@
 #ifndef CAIRN_TESTS_UNIT_ENGINE_CRASH_NODE_H
 #define CAIRN_TESTS_UNIT_ENGINE_CRASH_NODE_H
 
-#include "engine/set/journal.h"
 #include "engine/set/set.h"
-#include "engine/set/txn.h"
+#include "engine/set/slot/journal.h"
+#include "engine/set/txn/txn.h"
 #include "persistence/recovery.h"
 
 struct crash_ledger {

@@ -6,7 +6,7 @@
 #include "base/check.h"
 #include "base/clock.h"
 #include "base/hash.h"
-#include "engine/set/journal.h"
+#include "engine/set/slot/journal.h"
 #include "engine/store/store.h"
 
 #include <pthread.h>

@@ -16,7 +16,7 @@
 #include "base/buf.h"
 #include "base/types.h"
 #include "engine/set/set.h"
-#include "engine/set/txn.h"
+#include "engine/set/txn/txn.h"
 
 #include <stddef.h>
 

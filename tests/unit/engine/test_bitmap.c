@@ -6,8 +6,8 @@
 
 #include "base/check.h"
 #include "base/rng.h"
-#include "engine/type/bitmap.h"
-#include "engine/type/string.h"
+#include "engine/type/string/bitmap.h"
+#include "engine/type/string/string.h"
 
 #include <check.h>
 #include <stdarg.h>

@@ -6,9 +6,9 @@
 
 #include "base/check.h"
 #include "base/hash.h"
-#include "engine/set/checkpoint.h"
-#include "engine/set/stage.h"
-#include "engine/set/view.h"
+#include "engine/set/copy/checkpoint.h"
+#include "engine/set/copy/stage.h"
+#include "engine/set/copy/view.h"
 
 #include <check.h>
 #include <pthread.h>

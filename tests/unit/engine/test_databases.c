@@ -10,8 +10,8 @@
 #include "base/hash.h"
 #include "engine/key/record.h"
 #include "engine/key/row.h"
-#include "engine/set/journal.h"
 #include "engine/set/set.h"
+#include "engine/set/slot/journal.h"
 #include "engine/store/store.h"
 
 #include <check.h>

@@ -3,9 +3,9 @@
  *
  * Where the system has no direct reads (an old kernel, a sandbox, tmpfs), these tests check the fallback to ordinary reads.
  */
-#include "engine/store/direct_read.h"
+#include "engine/store/rocksdb/direct_read.h"
+#include "engine/store/rocksdb/table_file.h"
 #include "engine/store/store.h"
-#include "engine/store/table_file.h"
 #include "tests/unit/suite.h"
 
 #include <dirent.h>

@@ -1,7 +1,7 @@
 /*
  * test_draw.c - draws from sorted hashes are uniform and cheap, however the hashes are spread. The generator has a fixed seed.
  */
-#include "engine/set/draw.h"
+#include "engine/set/object/draw.h"
 #include "tests/unit/suite.h"
 
 #include <math.h>

@@ -8,10 +8,10 @@
 
 #include "base/check.h"
 #include "base/rng.h"
-#include "engine/type/element_walk.h"
+#include "engine/type/common/element_walk.h"
 #include "engine/type/keyspace.h"
-#include "engine/type/list.h"
-#include "engine/type/string.h"
+#include "engine/type/list/list.h"
+#include "engine/type/string/string.h"
 
 #include <check.h>
 #include <stdio.h>

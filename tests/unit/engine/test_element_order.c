@@ -4,9 +4,9 @@
 #include "base/hash.h"
 #include "base/num.h"
 #include "base/rng.h"
-#include "engine/set/sequence.h"
-#include "engine/type/insertion_order.h"
-#include "engine/type/intset.h"
+#include "engine/set/txn/rows/sequence.h"
+#include "engine/type/common/insertion_order.h"
+#include "engine/type/common/intset.h"
 #include "tests/unit/suite.h"
 
 enum { NAMES = 512, FINGERPRINTS = 1 << 15 };

@@ -2,9 +2,9 @@
  * test_file_order.c - a copy of a store shows the newest value of a row with every version of RocksDB, or it is refused.
  */
 #include "base/clock.h"
-#include "engine/store/files_rocksdb.h"
 #include "engine/store/image.h"
-#include "engine/store/manifest.h"
+#include "engine/store/rocksdb/files_rocksdb.h"
+#include "engine/store/rocksdb/manifest.h"
 #include "engine/store/store.h"
 #include "tests/unit/suite.h"
 

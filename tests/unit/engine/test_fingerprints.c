@@ -4,7 +4,7 @@
 #include "tests/unit/suite.h"
 
 #include "base/rng.h"
-#include "engine/set/fingerprints.h"
+#include "engine/set/object/fingerprints.h"
 
 enum { KEYS = 700, STEPS = 200000 };
 

@@ -6,7 +6,7 @@
 #include "tests/unit/suite.h"
 
 #include "base/hash.h"
-#include "engine/set/stage.h"
+#include "engine/set/copy/stage.h"
 
 #include <check.h>
 #include <stdio.h>

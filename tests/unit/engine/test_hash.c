@@ -7,10 +7,10 @@
 #include "base/check.h"
 #include "base/num.h"
 #include "base/rng.h"
-#include "engine/type/element_sample.h"
-#include "engine/type/element_scan.h"
-#include "engine/type/element_walk.h"
-#include "engine/type/hash.h"
+#include "engine/type/common/element_sample.h"
+#include "engine/type/common/element_scan.h"
+#include "engine/type/common/element_walk.h"
+#include "engine/type/hash/hash.h"
 
 #include <check.h>
 #include <stdio.h>

@@ -6,11 +6,11 @@
 
 #include "base/clock.h"
 #include "base/thread.h"
-#include "engine/set/index_limit.h"
-#include "engine/set/key_index.h"
-#include "engine/set/overwrite.h"
-#include "engine/set/weight_priv.h"
-#include "engine/type/string.h"
+#include "engine/set/cache/index_limit.h"
+#include "engine/set/cache/key_index.h"
+#include "engine/set/cache/weight_priv.h"
+#include "engine/set/txn/overwrite.h"
+#include "engine/type/string/string.h"
 
 #include <stdio.h>
 

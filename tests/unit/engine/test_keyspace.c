@@ -5,13 +5,13 @@
 #include "tests/unit/suite.h"
 
 #include "base/check.h"
-#include "engine/type/element_walk.h"
-#include "engine/type/hash.h"
+#include "engine/type/common/element_walk.h"
+#include "engine/type/hash/hash.h"
 #include "engine/type/keyspace.h"
-#include "engine/type/list.h"
-#include "engine/type/sets.h"
-#include "engine/type/string.h"
-#include "engine/type/zset.h"
+#include "engine/type/list/list.h"
+#include "engine/type/sets/sets.h"
+#include "engine/type/string/string.h"
+#include "engine/type/zset/zset.h"
 
 #include <check.h>
 #include <math.h>

@@ -3,7 +3,7 @@
  */
 #include "base/clock.h"
 #include "base/rng.h"
-#include "engine/store/files_rocksdb.h"
+#include "engine/store/rocksdb/files_rocksdb.h"
 #include "engine/store/store_priv.h"
 #include "tests/unit/suite.h"
 

@@ -4,7 +4,7 @@
 #include "tests/unit/engine/runner.h"
 #include "tests/unit/suite.h"
 
-#include "engine/type/list_big.h"
+#include "engine/type/list/list_big.h"
 
 #include <check.h>
 #include <stdio.h>

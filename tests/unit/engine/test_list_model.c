@@ -8,7 +8,7 @@
 
 #include "base/check.h"
 #include "base/rng.h"
-#include "engine/type/list_big.h"
+#include "engine/type/list/list_big.h"
 
 #include <check.h>
 #include <stdio.h>

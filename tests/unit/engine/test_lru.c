@@ -3,7 +3,7 @@
  */
 #include "tests/unit/suite.h"
 
-#include "engine/set/lru.h"
+#include "engine/set/maintain/lru.h"
 
 enum { KEYS = 600, SAMPLES = 5 };
 

@@ -4,7 +4,7 @@
 #include "base/check.h"
 #include "base/hash.h"
 #include "base/rng.h"
-#include "engine/set/elements.h"
+#include "engine/set/object/elements.h"
 #include "tests/unit/suite.h"
 
 #include <check.h>

@@ -4,7 +4,7 @@
 #include "base/clock.h"
 #include "base/hash.h"
 #include "engine/set/set_priv.h"
-#include "engine/type/string.h"
+#include "engine/type/string/string.h"
 #include "tests/unit/engine/harness.h"
 #include "tests/unit/suite.h"
 

@@ -5,7 +5,7 @@
 #include "tests/unit/suite.h"
 
 #include "base/hash.h"
-#include "engine/set/key_index.h"
+#include "engine/set/cache/key_index.h"
 
 enum { KEYS = 5 };
 

@@ -9,8 +9,8 @@
 #include "base/words.h"
 #include "engine/key/record.h"
 #include "engine/key/row.h"
-#include "engine/set/range.h"
-#include "engine/set/script.h"
+#include "engine/set/copy/range.h"
+#include "engine/set/copy/script.h"
 
 #include <check.h>
 #include <stdio.h>

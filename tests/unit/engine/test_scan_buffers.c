@@ -2,7 +2,7 @@
  * test_scan_buffers.c - read-ahead gives the right bytes with few system calls.
  */
 #include "base/rng.h"
-#include "engine/store/scan_buffers.h"
+#include "engine/store/rocksdb/scan_buffers.h"
 #include "tests/unit/suite.h"
 
 #include <errno.h>

@@ -6,9 +6,9 @@
 
 #include "base/check.h"
 #include "base/rng.h"
-#include "engine/type/element_walk.h"
-#include "engine/type/set_algebra.h"
-#include "engine/type/sets.h"
+#include "engine/type/common/element_walk.h"
+#include "engine/type/sets/set_algebra.h"
+#include "engine/type/sets/sets.h"
 
 #include <check.h>
 #include <stdio.h>

@@ -6,8 +6,8 @@
 
 #include "base/clock.h"
 #include "base/thread.h"
-#include "engine/set/flight.h"
-#include "engine/type/hash.h"
+#include "engine/set/writer/flight.h"
+#include "engine/type/hash/hash.h"
 #include "engine/type/keyspace.h"
 
 enum { FIELDS = 2000, BUDGET_BYTES = 4 << 20, VALUE_BYTES = 4000, OTHER_KEYS = BUDGET_BYTES / VALUE_BYTES * 3 / 4 };

@@ -7,11 +7,11 @@
 #include "base/check.h"
 #include "base/num.h"
 #include "base/rng.h"
-#include "engine/type/hash.h"
-#include "engine/type/list.h"
-#include "engine/type/sets.h"
+#include "engine/type/hash/hash.h"
+#include "engine/type/list/list.h"
+#include "engine/type/sets/sets.h"
 #include "engine/type/sort.h"
-#include "engine/type/string.h"
+#include "engine/type/string/string.h"
 
 #include <check.h>
 #include <stdio.h>

@@ -8,9 +8,9 @@
 #include "base/check.h"
 #include "base/hash.h"
 #include "base/log.h"
+#include "engine/set/copy/stage.h"
 #include "engine/set/set.h"
-#include "engine/set/stage.h"
-#include "engine/set/txn.h"
+#include "engine/set/txn/txn.h"
 #include "engine/store/store.h"
 #include "persistence/recovery.h"
 #include "persistence/vfs.h"
@@ -210,7 +210,7 @@ static enum err apply(void *context, const struct recovery_effect *e)
     return OK;
 }
 
-/* As the server's start does it (server/replication/full_sync_load.c, repl_load_resume). */
+/* As the server's start does it (server/replication/replica/full_sync_load.c, repl_load_resume). */
 static void resume(struct node *n)
 {
     char id[STAGE_ID_BYTES + 1] = "";

@@ -7,7 +7,7 @@
 
 #include "base/clock.h"
 #include "engine/set/set_priv.h"
-#include "engine/type/hash.h"
+#include "engine/type/hash/hash.h"
 
 #include <stdio.h>
 #include <stdlib.h>

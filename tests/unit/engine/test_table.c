@@ -2,7 +2,7 @@
  * test_table.c - a slot's table against a model: its objects and their marks, while it grows, shrinks and closes holes.
  */
 #include "base/rng.h"
-#include "engine/set/table.h"
+#include "engine/set/object/table.h"
 #include "tests/unit/suite.h"
 
 #include <stdio.h>

@@ -6,7 +6,7 @@
 
 #include "base/check.h"
 #include "base/hash.h"
-#include "engine/set/view.h"
+#include "engine/set/copy/view.h"
 
 #include <check.h>
 #include <pthread.h>

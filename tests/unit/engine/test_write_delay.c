@@ -3,7 +3,7 @@
  */
 #include "tests/unit/suite.h"
 
-#include "engine/set/write_delay.h"
+#include "engine/set/writer/write_delay.h"
 
 static const struct write_size small = {.bytes = 40};
 

@@ -7,7 +7,7 @@
 #include "base/hash.h"
 #include "base/thread.h"
 #include "engine/set/set_priv.h"
-#include "engine/set/writer_priv.h"
+#include "engine/set/writer/writer_priv.h"
 
 /* The table doubles after a few more keys than these. */
 enum { KEYS = 98000, ROUNDS = 3 };

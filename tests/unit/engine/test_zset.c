@@ -1,11 +1,11 @@
 /*
  * test_zset.c - sorted sets: ranges by bytes, error texts, encodings, what is logged, set algebra, pops.
  */
-#include "engine/store/files_rocksdb.h"
+#include "engine/store/rocksdb/files_rocksdb.h"
 #include "tests/unit/engine/runner.h"
 #include "tests/unit/suite.h"
 
-#include "engine/type/zset.h"
+#include "engine/type/zset/zset.h"
 
 #include <check.h>
 #include <stdarg.h>

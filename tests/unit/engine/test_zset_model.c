@@ -6,7 +6,7 @@
 
 #include "base/num.h"
 #include "base/rng.h"
-#include "engine/type/zset.h"
+#include "engine/type/zset/zset.h"
 
 #include <check.h>
 #include <math.h>

@@ -13,11 +13,11 @@ unit_test(admin SOURCES test_admin.c USES server_whole)
 unit_test(busy SOURCES test_busy.c USES server_run)
 unit_test(commit_gate SOURCES test_commit_gate.c ../persistence/wal_fixture.c ../persistence/fake_vfs.c ../persistence/wal_help.c
     USES server_node persistence)
-unit_test(copy_frame SOURCES test_copy_frame.c ${CMAKE_SOURCE_DIR}/server/replication/full_sync_frame.c
-    ${CMAKE_SOURCE_DIR}/server/replication/full_sync_note.c USES engine_set)
-unit_test(copy_rules SOURCES test_copy_rules.c ${CMAKE_SOURCE_DIR}/server/replication/copy_rules.c USES base)
-unit_test(sync_peers SOURCES test_sync_peers.c ${CMAKE_SOURCE_DIR}/server/replication/sync_peers.c USES cluster)
-unit_test(sync_pair SOURCES test_sync_pair.c ${CMAKE_SOURCE_DIR}/server/replication/sync_pair.c USES cluster)
+unit_test(copy_frame SOURCES test_copy_frame.c ${CMAKE_SOURCE_DIR}/server/replication/wire/full_sync_frame.c
+    ${CMAKE_SOURCE_DIR}/server/replication/wire/full_sync_note.c USES engine_set)
+unit_test(copy_rules SOURCES test_copy_rules.c ${CMAKE_SOURCE_DIR}/server/replication/state/copy_rules.c USES base)
+unit_test(sync_peers SOURCES test_sync_peers.c ${CMAKE_SOURCE_DIR}/server/replication/sync/sync_peers.c USES cluster)
+unit_test(sync_pair SOURCES test_sync_pair.c ${CMAKE_SOURCE_DIR}/server/replication/sync/sync_pair.c USES cluster)
 unit_test(tls_pipe SOURCES test_tls_pipe.c USES server_whole)
 unit_test(supervise SOURCES test_supervise.c ${CMAKE_SOURCE_DIR}/server/supervise.c USES base)
 unit_test(files SOURCES test_files.c ${CMAKE_SOURCE_DIR}/server/files.c USES base)

@@ -2,7 +2,7 @@
  * test_copy_frame.c - frames and notes of a whole copy: what goes in comes out, and nothing that was altered does.
  */
 #include "engine/store/store.h"
-#include "server/replication/full_sync_note.h"
+#include "server/replication/wire/full_sync_note.h"
 #include "tests/unit/suite.h"
 
 #include <check.h>

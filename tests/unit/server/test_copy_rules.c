@@ -1,7 +1,7 @@
 /*
  * test_copy_rules.c - each test states one property of copy_decide, and checks it for every combination of the facts.
  */
-#include "server/replication/copy_rules.h"
+#include "server/replication/state/copy_rules.h"
 #include "tests/unit/suite.h"
 
 enum {

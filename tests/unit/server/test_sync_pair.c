@@ -1,7 +1,7 @@
 /*
  * test_sync_pair.c - the in-sync set outside a cluster: who has the term, and whom a member follows.
  */
-#include "server/replication/sync_pair.h"
+#include "server/replication/sync/sync_pair.h"
 #include "tests/unit/suite.h"
 
 #define SHARD "5555555555555555555555555555555555555555"

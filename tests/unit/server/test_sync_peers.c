@@ -1,7 +1,7 @@
 /*
  * test_sync_peers.c - whom a synchronous master waits for, when it asks to drop a member, and when it lets a replica join.
  */
-#include "server/replication/sync_peers.h"
+#include "server/replication/sync/sync_peers.h"
 #include "tests/unit/suite.h"
 
 enum { MS = 1000, TIMEOUT_US = 1000 * MS, LINK = 7, NO_REQUEST = -1 };

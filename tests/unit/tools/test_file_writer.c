@@ -3,8 +3,8 @@
  */
 #include "base/rng.h"
 #include "tests/unit/suite.h"
-#include "tools/snapshot/file_writer.h"
-#include "tools/snapshot/repository.h"
+#include "tools/snapshot/repository/file_writer.h"
+#include "tools/snapshot/repository/repository.h"
 
 #include <errno.h>
 #include <signal.h>

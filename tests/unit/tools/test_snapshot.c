@@ -3,8 +3,8 @@
  */
 #include "base/hash.h"
 #include "tests/unit/suite.h"
-#include "tools/snapshot/answer.h"
-#include "tools/snapshot/manifest.h"
+#include "tools/snapshot/client/answer.h"
+#include "tools/snapshot/repository/manifest.h"
 
 #include <inttypes.h>
 #include <stdio.h>

@@ -1,0 +1,236 @@
+/*
+ * stepdown.c - choosing the replica that takes over, and asking it.
+ *
+ * (1) A master that has all its data asks for a planned failover, which loses no write. One that has lost data asks for a forced one,
+ *     and only a replica whose offset is beyond its own.
+ * (2) A master that has lost data serves again only if no replica has more: it has none, or all of them answer and say so. A replica that
+ *     is down may hold the only copy, so the master waits for it, or for the operator.
+ * (3) In a synchronous shard only members are asked, and the record alone settles a loss (sync_role.c).
+ */
+#include "cluster/failover/stepdown.h"
+
+#include "cluster/bus/message.h"
+#include "cluster/failover/manual.h"
+#include "cluster/model/action.h"
+#include "cluster/model/node.h"
+#include "cluster/sync/sync_role.h"
+#include "cluster/sync/sync_shard.h"
+
+enum {
+    ASK_AGAIN_MS = 1000,
+    AFTER_FAILURE_MS = 30000, /* a planned failover that fails holds writes for seconds */
+    /* A replica that has just started reports offset 0 until it has tried to reach its master, which it does once a second. */
+    REPORT_WAIT_MIN_MS = 5000,
+};
+
+static bool is_my_replica(const struct cluster *c, const struct node *n)
+{
+    return n->master == c->myself;
+}
+
+static bool is_up(const struct node *n)
+{
+    return n->out != NULL && n->out->connected && n->out->pongs > 0 && !node_is(n, NODE_PFAIL | NODE_FAIL);
+}
+
+/* A replica that is incomplete or damaged reports offset 0. */
+static bool is_candidate(const struct cluster *c, const struct node *n)
+{
+    return is_my_replica(c, n) && is_up(n) && !node_is(n, NODE_NOFAILOVER) && n->repl_offset > 0 && sync_is_electable(c, n);
+}
+
+/* The candidate with the newest data; NULL if there is none. */
+static struct node *best_candidate(const struct cluster *c)
+{
+    struct node *best = NULL;
+
+    for (size_t i = 1; i < c->node_count; i++)
+        if (is_candidate(c, c->nodes[i]) && (best == NULL || c->nodes[i]->repl_offset > best->repl_offset))
+            best = c->nodes[i];
+    return best;
+}
+
+/* The best one first, then all in turn: a Redis or an older version does not react. */
+static struct node *next_candidate(const struct cluster *c)
+{
+    unsigned count = 0, turn;
+
+    for (size_t i = 1; i < c->node_count; i++)
+        count += is_candidate(c, c->nodes[i]);
+    if (c->stepdown.asked == 0 || count == 0)
+        return best_candidate(c);
+    turn = c->stepdown.asked % count;
+    for (size_t i = 1; i < c->node_count; i++)
+        if (is_candidate(c, c->nodes[i]) && turn-- == 0)
+            return c->nodes[i];
+    return NULL;
+}
+
+static bool reaches_quorum(const struct cluster *c)
+{
+    unsigned voters = 1;
+
+    for (size_t i = 1; i < c->node_count; i++)
+        voters += node_is_voter(c->nodes[i]) && is_up(c->nodes[i]);
+    return voters >= node_quorum(c);
+}
+
+static void ask(struct cluster *c, struct node *replica, unsigned mflags, const char *reason)
+{
+    struct stepdown *s = &c->stepdown;
+
+    if (replica == NULL || c->now < s->ask_at || !reaches_quorum(c) || !message_send_plain(c, replica, CODEC_MFSTART, mflags))
+        return;
+    s->ask_at = c->now + ASK_AGAIN_MS;
+    if ((s->asked & (s->asked + 1)) == 0) /* ever more rarely */
+        action_log(c, LOG_WARNING, "Asking replica %.40s to take over, because this master %s", replica->id, reason);
+    s->asked++;
+}
+
+bool cluster_can_step_down(const struct cluster *c)
+{
+    if (!node_is_voter(c->myself) || !reaches_quorum(c))
+        return false;
+    for (size_t i = 1; i < c->node_count; i++) { /* not only candidates: the offset of one that has just started may be on its way */
+        const struct node *n = c->nodes[i];
+
+        if (is_my_replica(c, n) && n->out != NULL && n->out->connected && !node_is(n, NODE_NOFAILOVER) && sync_is_electable(c, n))
+            return true;
+    }
+    return false;
+}
+
+/* ---- Lost data ---- */
+
+static void adopt_copy(struct cluster *c)
+{
+    c->stepdown.lost = false;
+    c->stepdown.copy_id = c->stepdown.found_copy_id;
+    c->state_due = true;
+    cluster_changed_durable(c);
+    cluster_map_changed(c);
+}
+
+void stepdown_open(struct cluster *c, const struct cluster_options *options)
+{
+    struct stepdown *s = &c->stepdown;
+
+    s->found_copy_id = options->copy_id;
+    if (options->copy_id == 0 || options->copy_id == s->copy_id)
+        return;
+    /* The nodes.conf of an older version or of a restored backup has no id. Then only an empty log is suspect. */
+    if (s->copy_id != 0)
+        s->found_other_copy = node_is_master(c->myself) || options->no_history;
+    else
+        s->found_other_copy = node_is_voter(c->myself) && options->no_history;
+    s->lost = s->found_other_copy && node_is_voter(c->myself) && c->myself->replica_count > 0;
+    if (!s->lost)
+        adopt_copy(c);
+}
+
+bool cluster_found_other_copy(const struct cluster *c)
+{
+    return c->stepdown.found_other_copy;
+}
+
+bool cluster_data_lost(const struct cluster *c)
+{
+    return c->stepdown.lost && node_is_voter(c->myself);
+}
+
+bool stepdown_accept_loss(struct cluster *c)
+{
+    if (!cluster_data_lost(c))
+        return false;
+    action_log(c, LOG_WARNING, "Serving my slots with the data that is left (user request). Replicas will copy it.");
+    action_add(c, CLUSTER_LOSS_ACCEPTED);
+    adopt_copy(c);
+    return true;
+}
+
+struct survey {
+    unsigned down, unreported, ahead; /* replicas */
+};
+
+static struct survey survey_replicas(const struct cluster *c)
+{
+    struct survey all = {0};
+
+    for (size_t i = 1; i < c->node_count; i++) {
+        const struct node *n = c->nodes[i];
+
+        if (!is_my_replica(c, n))
+            continue;
+        all.down += !is_up(n);
+        all.unreported += is_up(n) && n->repl_offset == 0;
+        all.ahead += is_up(n) && n->repl_offset > c->repl_offset;
+    }
+    return all;
+}
+
+/* Whether a replica may still turn out to have newer data than those that have reported. */
+static bool awaits_report(const struct cluster *c, msec_t since)
+{
+    msec_t wait_ms = c->config.node_timeout_ms > REPORT_WAIT_MIN_MS ? c->config.node_timeout_ms : REPORT_WAIT_MIN_MS;
+
+    return c->now - since < wait_ms;
+}
+
+static void settle_loss(struct cluster *c)
+{
+    struct stepdown *s = &c->stepdown;
+    struct survey replicas = survey_replicas(c);
+    struct node *best = best_candidate(c);
+
+    if (replicas.down > 0)
+        s->all_up_at = 0;
+    else if (s->all_up_at == 0)
+        s->all_up_at = c->now;
+    if (replicas.ahead > 0) {
+        bool all_reported = replicas.down + replicas.unreported == 0;
+
+        if (best != NULL && best->repl_offset > c->repl_offset && (all_reported || !awaits_report(c, c->myself->created)))
+            ask(c, best, CODEC_MFLAG_FORCE_ACK, "has lost data");
+    } else if (replicas.down == 0 && (replicas.unreported == 0 || !awaits_report(c, s->all_up_at))) {
+        action_log(c, LOG_WARNING, "No replica has more data than this master. Serving my slots with the data that is left.");
+        adopt_copy(c);
+    }
+}
+
+/* ---- Events ---- */
+
+void stepdown_on_replication(struct cluster *c, const struct cluster_replication *r)
+{
+    struct stepdown *s = &c->stepdown;
+
+    if (r->damaged != s->damaged)
+        cluster_tell_all(c, NEWS_TICKS); /* the offset that a replica reports changes */
+    if ((r->leaving && !s->leaving) || !node_is_voter(c->myself))
+        s->ask_at = s->asked = 0;
+    s->damaged = r->damaged;
+    s->leaving = r->leaving;
+    if (s->lost && !node_is_voter(c->myself)) {
+        adopt_copy(c);
+    } else if (s->lost) {
+        if (!sync_is_active(c))
+            settle_loss(c);
+    } else if (node_is_voter(c->myself) && (s->leaving || s->damaged)) {
+        if (c->manual.end != 0)
+            s->ask_at = c->now + (s->leaving ? 0 : AFTER_FAILURE_MS);
+        else
+            ask(c, next_candidate(c), 0, s->leaving ? "is stopping" : "has damaged files");
+    }
+}
+
+void stepdown_on_request(struct cluster *c, const struct codec_header *h)
+{
+    bool able = sync_is_active(c) ? sync_role_may_take_over(c) : c->repl_whole && !c->stepdown.damaged && !c->config.replica_no_failover;
+
+    if (!able || c->manual.end != 0)
+        return;
+    action_log(c, LOG_NOTICE, "The master has asked this replica to take over.");
+    if ((h->mflags & CODEC_MFLAG_FORCE_ACK) == 0)
+        manual_begin(c, MANUAL_PLANNED);
+    else /* A member needs only the term. Two masters that both ask to be replaced would void each other's votes for ever (ballot.h). */
+        manual_begin(c, sync_is_active(c) ? MANUAL_TAKEOVER : MANUAL_FORCE);
+}

@@ -1,0 +1,28 @@
+/*
+ * stepdown.h - a master asks one of its replicas to take over (docs/internals/cluster.md, H).
+ *
+ * It does so when it is about to stop, when its files are damaged, and when it has lost data. The request is an MFSTART message from the
+ * master to the replica, which Redis ignores.
+ *
+ * A loss shows at the start: nodes.conf remembers the id of the copy of the data that it belongs to, and the data has another one.
+ * nodes.conf keeps the old id until the matter is settled, so a restart does not make the master forget it.
+ */
+#ifndef CAIRN_CLUSTER_STEPDOWN_H
+#define CAIRN_CLUSTER_STEPDOWN_H
+
+#include "cluster/cluster_priv.h"
+#include "cluster/model/codec.h"
+
+/* After nodes.conf was loaded: compares the copy ids. */
+void stepdown_open(struct cluster *c, const struct cluster_options *options);
+
+/* The driver's report, which precedes every tick. Requests leave from here. */
+void stepdown_on_replication(struct cluster *c, const struct cluster_replication *r);
+
+/* MFSTART from this replica's master. */
+void stepdown_on_request(struct cluster *c, const struct codec_header *h);
+
+/* The operator lets a master that has lost data serve what it has. False: it has not lost any. */
+bool stepdown_accept_loss(struct cluster *c);
+
+#endif

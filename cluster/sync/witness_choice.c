@@ -1,0 +1,151 @@
+/*
+ * witness_choice.c - the choice of witnesses. No guarantee depends on it, except that a step changes one witness only.
+ *
+ * The master wants up to seven voters, itself among them. If there are fewer than three, it fills up with other nodes, and then with
+ * present witnesses that have failed. Two witnesses survive no failure, so with only two nodes the master is the only witness.
+ *
+ * Among equals it prefers a zone and an address that the list has least of, then a present witness. The rest is decided by a hash of
+ * shard and node, so that the shards of a large cluster do not all choose the same nodes.
+ */
+#include "cluster/sync/witness_choice.h"
+
+#include "base/hash.h"
+#include "cluster/model/announce.h"
+#include "cluster/model/node.h"
+#include "cluster/sync/round.h"
+#include "cluster/sync/sync_shard.h"
+
+enum { WANTED_MAX = SYNC_WITNESSES_MAX - 1, WANTED_MIN = 3 };
+
+enum tier { TIER_VOTER, TIER_OTHER, TIER_FAILED, TIER_NONE };
+
+struct choice {
+    const struct node *nodes[WANTED_MAX];
+    unsigned count;
+};
+
+/* Smaller is better, field by field. */
+struct score {
+    unsigned tier, same_zone, same_address, is_new;
+    uint64_t hash;
+};
+
+static bool is_better(const struct score *a, const struct score *b)
+{
+    if (a->tier != b->tier)
+        return a->tier < b->tier;
+    if (a->same_zone != b->same_zone)
+        return a->same_zone < b->same_zone;
+    if (a->same_address != b->same_address)
+        return a->same_address < b->same_address;
+    return a->is_new != b->is_new ? a->is_new < b->is_new : a->hash < b->hash;
+}
+
+/* A present witness keeps its place until the cluster holds it as failed. A new one must be reachable now. */
+static enum tier tier_of(const struct cluster *c, const struct node *n, bool present)
+{
+    bool downgraded = !n->sync.capable && n->out != NULL && n->out->pongs > 0;
+
+    if (present && (node_is(n, NODE_FAIL) || downgraded))
+        return TIER_FAILED;
+    if (!present && (!n->sync.capable || node_is(n, NODE_FAIL) || !round_reaches(c, n)))
+        return TIER_NONE;
+    return node_is_voter(n) ? TIER_VOTER : TIER_OTHER;
+}
+
+static bool is_chosen(const struct choice *choice, const char *id)
+{
+    for (unsigned i = 0; i < choice->count; i++)
+        if (strcmp(choice->nodes[i]->id, id) == 0)
+            return true;
+    return false;
+}
+
+static struct score score_of(const struct cluster *c, const struct sync_record *record, const struct choice *choice, const struct node *n)
+{
+    const char *zone = announce_of(n)->zone;
+    struct score s = {.is_new = !sync_record_has_witness(record, n->id)};
+
+    s.tier = tier_of(c, n, !s.is_new);
+    s.hash = hash_sum_two(slice_str(record->shard), slice_str(n->id));
+    for (unsigned i = 0; i < choice->count; i++) {
+        s.same_zone += zone[0] != '\0' && strcmp(zone, announce_of(choice->nodes[i])->zone) == 0;
+        s.same_address += strcmp(n->ip, choice->nodes[i]->ip) == 0;
+    }
+    return s;
+}
+
+static struct choice choose(const struct cluster *c, const struct sync_record *record)
+{
+    struct choice choice = {.nodes = {c->myself}, .count = 1};
+
+    while (choice.count < WANTED_MAX) {
+        struct score best = {.tier = choice.count < WANTED_MIN ? TIER_NONE : TIER_OTHER};
+        const struct node *pick = NULL;
+
+        for (size_t i = 1; i < c->node_count; i++) {
+            struct score s = score_of(c, record, &choice, c->nodes[i]);
+
+            if (is_better(&s, &best) && !is_chosen(&choice, c->nodes[i]->id)) {
+                best = s;
+                pick = c->nodes[i];
+            }
+        }
+        if (pick == NULL)
+            break;
+        choice.nodes[choice.count++] = pick;
+    }
+    if (choice.count < WANTED_MIN)
+        choice.count = 1;
+    return choice;
+}
+
+/* Takes over the new list if a majority of it would answer. */
+static bool try_list(const struct cluster *c, struct sync_record *record, const struct sync_record *next)
+{
+    if (2 * round_reachable(c, next) <= next->witness_count)
+        return false;
+    *record = *next;
+    return true;
+}
+
+static bool jump(const struct cluster *c, struct sync_record *record, const struct choice *choice)
+{
+    struct sync_record next = *record;
+
+    while (next.witness_count > 0)
+        sync_record_remove_witness(&next, record->witnesses[next.witness_count - 1]);
+    for (unsigned i = 0; i < choice->count; i++)
+        sync_record_add_witness(&next, choice->nodes[i]->id);
+    return try_list(c, record, &next);
+}
+
+enum witness_step witness_choice_step(const struct cluster *c, struct sync_record *record)
+{
+    struct choice choice = choose(c, record);
+    bool due = false;
+
+    /* Adding comes first, so that the list is never shorter than it has to be. */
+    for (unsigned i = 0; i < choice.count; i++) {
+        struct sync_record next = *record;
+
+        if (sync_record_has_witness(record, choice.nodes[i]->id))
+            continue;
+        due = true;
+        if (sync_has_bug(c, SYNC_BUG_WITNESSES_JUMP) && jump(c, record, &choice))
+            return WITNESSES_CHANGED;
+        if (sync_record_add_witness(&next, choice.nodes[i]->id) && try_list(c, record, &next))
+            return WITNESSES_CHANGED;
+    }
+    for (unsigned i = 0; i < record->witness_count; i++) {
+        struct sync_record next = *record;
+
+        if (is_chosen(&choice, record->witnesses[i]))
+            continue;
+        due = true;
+        sync_record_remove_witness(&next, record->witnesses[i]);
+        if (try_list(c, record, &next))
+            return WITNESSES_CHANGED;
+    }
+    return due ? WITNESSES_UNREACHABLE : WITNESSES_IN_PLACE;
+}

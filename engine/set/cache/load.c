@@ -1,0 +1,154 @@
+/*
+ * load.c - objects come from records and leave memory; what they weigh is accounted here.
+ *
+ * bytes and objects of the set are the sums over all tables, up to what transactions have not yet passed on.
+ */
+#include "engine/set/set_priv.h"
+
+#include "base/check.h"
+#include "base/placement.h"
+#include "engine/key/record.h"
+#include "engine/key/row.h"
+#include "engine/set/cache/weight_priv.h"
+#include "engine/set/txn/rows/rows_priv.h"
+
+#include <stdlib.h>
+
+enum { DELTA_BYTES_MAX = 64 << 10 };
+
+enum err load_decode(struct slice record, slot_t slot, uint32_t hash, struct slice key, struct obj **out)
+{
+    struct record r;
+    struct obj *o;
+
+    TRY(record_decode(record, &r));
+    o = obj_new(hash, key, r.form == OBJ_BIG ? 0 : r.value.size);
+    o->type = r.type;
+    o->form = r.form;
+    o->marks = r.marks;
+    obj_count_set(o, r.count);
+    o->expire_ms = r.expire_ms;
+    o->last_change = r.last_change;
+    o->slot = slot;
+    obj_value_set(o, r.value);
+    *out = o;
+    return OK;
+}
+
+enum err load_record(struct set *s, struct space *space, slot_t slot, uint32_t hash, struct slice key,
+                     enum store_tier tier, struct buf *scratch, struct obj **out)
+{
+    struct store_value value = {0};
+    enum err e;
+
+    row_key(scratch, slot, hash, key);
+    TRY(store_get(s->store, set_family(s, space), tier, buf_slice(scratch), &value));
+    e = load_decode(value.bytes, slot, hash, key, out);
+    store_value_free(&value);
+    return e;
+}
+
+void load_admit(struct txn *t, struct obj *o)
+{
+    struct slot *slot = &t->space->slots[o->slot];
+
+    o->db = (uint16_t)t->db;
+    o->usage = cold_usage(t->set, slot);
+    obj_weight_set(o, weight_of(o));
+    slot_add(t->set, t->space, o->slot, o);
+    slot->live++;
+    if (obj_due_ms(o) != 0)
+        slot_expires(t->space, &slot->next_expire_ms, obj_due_ms(o));
+    obj_charge(t, o);
+    atomic_fetch_add_explicit(&t->set->loads, 1, memory_order_relaxed);
+}
+
+uint64_t blind_resolve(struct set *s, struct space *space, struct obj *o, struct buf *scratch)
+{
+    struct obj *stored = NULL;
+    uint64_t id = 0;
+
+    o->state &= ~STATE_BLIND;
+    if (atomic_load_explicit(&s->no_ids, memory_order_relaxed))
+        return 0;
+    if (load_record(s, space, o->slot, o->hash, obj_key(o), STORE_DISK_ONCE, scratch, &stored) != OK)
+        return 0; /* absent, as nearly always; what cannot be read cannot be reaped either */
+    if (stored->form == OBJ_BIG)
+        id = obj_big_get(stored).id;
+    obj_free(stored);
+    return id;
+}
+
+void delta_pass_on(struct txn *t, bool now)
+{
+    if (now || t->bytes_delta > DELTA_BYTES_MAX || t->bytes_delta < -DELTA_BYTES_MAX) {
+        atomic_fetch_add_explicit(&t->set->bytes, t->bytes_delta, memory_order_relaxed);
+        atomic_fetch_add_explicit(&t->set->objects, t->objects_delta, memory_order_relaxed);
+        t->grown_bytes += t->bytes_delta > 0 ? (size_t)t->bytes_delta : 0;
+        t->bytes_delta = t->objects_delta = 0;
+    }
+}
+
+/* The dirty bytes of elements are those that changed, whatever the object's state. */
+static void elements_charge(struct txn *t, struct elements *e)
+{
+    int64_t more = (int64_t)(elements_memory(e) - e->charged), dirty = (int64_t)(elements_dirty_memory(e) - e->charged_dirty);
+
+    e->charged = elements_memory(e);
+    e->charged_dirty = elements_dirty_memory(e);
+    if (dirty != 0)
+        atomic_fetch_add_explicit(&t->set->dirty_bytes, dirty, memory_order_relaxed);
+    t->bytes_delta += more;
+    delta_pass_on(t, false);
+}
+
+struct elements *obj_take_elements(struct set *s, struct obj *o)
+{
+    struct elements *e = obj_elements(o);
+
+    if (e == NULL)
+        return NULL;
+    obj_elements_set(o, NULL);
+    atomic_fetch_sub_explicit(&s->bytes, (int64_t)e->charged, memory_order_relaxed);
+    atomic_fetch_sub_explicit(&s->dirty_bytes, (int64_t)e->charged_dirty, memory_order_relaxed);
+    e->charged = e->charged_dirty = 0;
+    return e;
+}
+
+void obj_drop_elements(struct set *s, struct obj *o)
+{
+    elements_drop(obj_take_elements(s, o));
+}
+
+void obj_charge(struct txn *t, struct obj *o)
+{
+    int64_t more = (int64_t)obj_memory(o) - (int64_t)obj_charged(o);
+
+    if (obj_elements(o) != NULL)
+        elements_charge(t, obj_elements(o));
+    if (more == 0)
+        return;
+    if (obj_charged(o) == 0)
+        t->objects_delta++;
+    obj_mark_charged(o);
+    t->bytes_delta += more;
+    if (o->state & STATE_DIRTY)
+        atomic_fetch_add_explicit(&t->set->dirty_bytes, more, memory_order_relaxed);
+    delta_pass_on(t, false);
+}
+
+void obj_forget(struct set *s, struct slot *slot, struct obj *o)
+{
+    check(!(o->state & (STATE_DIRTY | STATE_HELD)));
+    if (!(o->state & STATE_TOMB))
+        slot->live--;
+    else if (slot->index != NULL)
+        key_index_deleted(slot);
+    table_remove(&slot->table, o);
+    obj_drop_elements(s, o);
+    if (obj_charged(o) != 0) {
+        atomic_fetch_sub_explicit(&s->bytes, obj_charged(o), memory_order_relaxed);
+        atomic_fetch_sub_explicit(&s->objects, 1, memory_order_relaxed);
+    }
+    obj_free_by(o, atomic_load_explicit(&s->by_region, memory_order_relaxed) ? placement_free : free);
+}

@@ -1,0 +1,79 @@
+/*
+ * watches.c - a hash table of the missing keys that clients watch.
+ *
+ * (1) A watch is added with its key's slot locked. So a transaction that changes the key sees a bucket that is not empty, and one that
+ *     finds the bucket empty takes no lock.
+ * (2) `touched` is written and read with the key's slot locked.
+ */
+#include "engine/set/set_priv.h"
+
+#include "engine/set/txn/txn_priv.h"
+
+#include <stdlib.h>
+
+struct key_watch {
+    struct set *set;
+    struct key_watch *previous, *next; /* Under the bucket's lock */
+    uint32_t hash;
+    unsigned db;
+    bool touched;
+    size_t key_size;
+    uint8_t key[];
+};
+
+static pthread_mutex_t *lock_of(struct set *s, uint32_t hash)
+{
+    return &s->watch_locks[hash % WATCH_BUCKETS % WATCH_LOCKS];
+}
+
+uint64_t txn_position_scope(const struct txn *t)
+{
+    return t->set->histories << 32 | set_uid(t->set, t->db);
+}
+
+struct key_watch *key_watch_new(struct txn *t, struct slice key)
+{
+    struct set *s = t->set;
+    struct key_watch *w = malloc(sizeof *w + key.size);
+
+    check(w != NULL);
+    *w = (struct key_watch){.set = s, .hash = hash_name(key), .db = t->db, .key_size = key.size};
+    if (key.size > 0)
+        memcpy(w->key, key.data, key.size);
+    pthread_mutex_lock(lock_of(s, w->hash));
+    w->next = atomic_load(&s->watches[w->hash % WATCH_BUCKETS]);
+    if (w->next != NULL)
+        w->next->previous = w;
+    atomic_store(&s->watches[w->hash % WATCH_BUCKETS], w);
+    pthread_mutex_unlock(lock_of(s, w->hash));
+    return w;
+}
+
+void key_watch_free(struct key_watch *w)
+{
+    if (w == NULL)
+        return;
+    pthread_mutex_lock(lock_of(w->set, w->hash));
+    if (w->previous != NULL)
+        w->previous->next = w->next;
+    else
+        atomic_store(&w->set->watches[w->hash % WATCH_BUCKETS], w->next);
+    if (w->next != NULL)
+        w->next->previous = w->previous;
+    pthread_mutex_unlock(lock_of(w->set, w->hash));
+    free(w);
+}
+
+bool key_watch_touched(const struct key_watch *w)
+{
+    return w->touched;
+}
+
+void watches_touch(struct set *s, const struct obj *o)
+{
+    pthread_mutex_lock(lock_of(s, o->hash));
+    for (struct key_watch *w = atomic_load(&s->watches[o->hash % WATCH_BUCKETS]); w != NULL; w = w->next)
+        if (w->hash == o->hash && w->db == o->db && slice_equal(slice_of(w->key, w->key_size), obj_key(o)))
+            w->touched = true;
+    pthread_mutex_unlock(lock_of(s, o->hash));
+}

@@ -1,0 +1,396 @@
+/*
+ * flush.c - changes of a whole database: FLUSHDB and SWAPDB. Both stop the world: pass, then all slots. Inside a transaction they
+ * take another way: txn_databases.c.
+ *
+ * FLUSHDB: the frame is durable, then a new generation of the family is created (its name holds its born position),
+ * then the old one is dropped. A crash between leaves two, of which the newer counts; replay skips what is not beyond
+ * born. Of a database with few rows these are deleted instead, which costs no files; a crash before they are on disk leaves the frame
+ * to replay, and it is no harm to do it twice.
+ * SWAPDB: the frame is durable, then both databases are drained and flushed with the floor at the frame, then the
+ * new order of databases is saved with the frame's position. A crash before the save finds the old order and a frame
+ * that replay redoes; after it, nothing before the frame is replayed for either database, and the frame is skipped.
+ */
+#include "engine/set/set_priv.h"
+
+#include "base/check.h"
+#include "base/clock.h"
+#include "base/log.h"
+#include "base/words.h"
+#include "engine/key/row.h"
+#include "engine/set/cache/key_index.h"
+#include "engine/set/cache/weight_priv.h"
+#include "engine/set/slot/counts_priv.h"
+#include "engine/set/slot/hints.h"
+#include "engine/set/txn/rename_priv.h"
+#include "engine/set/txn/transfer.h"
+#include "engine/set/txn/txn_priv.h"
+#include "engine/set/writer/writer_priv.h"
+
+#include <stdlib.h>
+
+enum { FLUSH_ROWS_MAX = 1000 }; /* that are deleted one by one */
+
+static void unlock_below(struct set *s, unsigned end)
+{
+    while (end-- > 0) {
+        long_hold_clear(s, (slot_t)end);
+        pthread_mutex_unlock(&s->locks[end]);
+    }
+}
+
+/* Locks all slots and returns SLOTS. Or, if it gives way, returns one that is held for long, with none locked. */
+static unsigned lock_all(struct set *s, bool gives_way)
+{
+    for (unsigned i = 0; i < SLOTS;) {
+        if (slot_lock_soon(s, (slot_t)i)) {
+            i++;
+            continue;
+        }
+        long_hold_note(s, (slot_t)i);
+        if (gives_way && long_hold_is(s, (slot_t)i)) {
+            unlock_below(s, i);
+            return i;
+        }
+        if (atomic_load(&s->roam_waits) > 0) { /* locks.c, rule (1) */
+            unlock_below(s, i);
+            i = 0;
+            slot_lock_yield(s);
+        }
+    }
+    return SLOTS;
+}
+
+int64_t set_stop_world(struct set *s)
+{
+    for (unsigned round = 0;; round++) {
+        int64_t began_us;
+        unsigned held;
+
+        pthread_mutex_lock(&s->pass);
+        transfers_complete(s, false); /* while commands go on */
+        began_us = clock_us(CLOCK_MONOTONIC);
+        if ((held = lock_all(s, round < LONG_HOLD_ROUNDS)) == SLOTS) {
+            parcels_deliver_locked(s);
+            transfers_complete(s, true);
+            return began_us;
+        }
+        pthread_mutex_unlock(&s->pass);
+        long_hold_await(s, (slot_t)held);
+    }
+}
+
+void set_go_on(struct set *s)
+{
+    unlock_below(s, SLOTS);
+    pthread_mutex_unlock(&s->pass);
+}
+
+static lsn_t append(struct set *s, unsigned db, enum journal_kind kind, struct slice text)
+{
+    struct journal_effect effect = {.bytes = (uint32_t)text.size, .slot = SLOT_NODE, .kind = kind, .db = (uint16_t)db};
+
+    return s->journal->append(s->journal->context, &effect, 1, text, NULL) + text.size;
+}
+
+/* A frame with a primary's bytes and, as local effects, what they mean here. */
+static enum err follow_frame(struct set *s, const struct journal_effect *local, size_t count, struct slice local_text,
+                             struct slice stream, unsigned db, lsn_t *lsn)
+{
+    struct journal_effect *effects = calloc(count + 1, sizeof *effects);
+    struct buf text = {0};
+
+    check(effects != NULL);
+    effects[0] = (struct journal_effect){
+        .bytes = (uint32_t)stream.size, .slot = SLOT_NODE, .kind = JOURNAL_MARK, .db = (uint16_t)db};
+    buf_append_slice(&text, stream);
+    for (size_t i = 0; i < count; i++) {
+        effects[i + 1] = local[i];
+        buf_append_slice(&text, local_text);
+    }
+    *lsn = s->journal->append(s->journal->context, effects, count + 1, buf_slice(&text), NULL) + stream.size;
+    buf_free(&text);
+    free(effects);
+    return s->journal->sync(s->journal->context, *lsn);
+}
+
+void set_forget_slot(struct set *s, struct slot *slot)
+{
+    for (uint32_t k = 0; k < slot->table.capacity; k++) {
+        struct obj *o = table_at(&slot->table, k);
+
+        if (o == NULL)
+            continue;
+        if (o->state & STATE_DIRTY)
+            atomic_fetch_sub(&s->dirty_bytes, obj_charged(o));
+        obj_drop_elements(s, o);
+        if (obj_charged(o) != 0) {
+            atomic_fetch_sub(&s->bytes, obj_charged(o));
+            atomic_fetch_sub(&s->objects, 1);
+        }
+        obj_free(o);
+    }
+    table_free(&slot->table);
+    slot->live = 0;
+    slot->next_expire_ms = slot->cold_expire_ms = 0;
+    key_index_drop(s, slot);
+    slot->cold_s = 0;
+    hints_forget(s, slot);
+    weight_forget(s, slot);
+}
+
+void set_forget_all(struct set *s, struct space *space, lsn_t at)
+{
+    for (unsigned i = 0; (i = slot_bits_next(&space->loaded, i)) < SLOTS; i++)
+        set_forget_slot(s, &space->slots[i]);
+    for (unsigned i = 0; (i = slot_bits_next(&space->indexed, i)) < SLOTS; i++)
+        key_index_drop(s, &space->slots[i]);
+    for (unsigned i = 0; i < SLOTS && atomic_load(&s->data_bytes) != 0; i++)
+        weight_forget(s, &space->slots[i]);
+    space_empty(space);
+    space->counts_at = at;
+}
+
+/* Deletions of the rows from..to; *few: not more than FLUSH_ROWS_MAX. */
+static enum err delete_rows(struct set *s, struct space *space, struct batch *batch, struct slice from, struct slice to, bool *few)
+{
+    struct family *f = set_family(s, space);
+    struct cursor *c = NULL;
+    size_t before = batch_count(batch);
+    enum err e;
+
+    TRY(cursor_open(s->store, f, STORE_DISK, from, to, &c));
+    for (cursor_first(c); cursor_valid(c) && batch_count(batch) - before <= FLUSH_ROWS_MAX; cursor_next(c))
+        batch_delete(batch, f, cursor_key(c));
+    *few = !cursor_valid(c);
+    e = *few ? cursor_end(c) : OK;
+    cursor_close(c);
+    return e;
+}
+
+/* The rows of all slots, their counts, and the transfer rows that name some of them. */
+enum err flush_few_rows(struct set *s, struct space *space, struct batch *batch, bool *few)
+{
+    struct buf from = {0}, to = {0};
+    enum err e;
+
+    *few = atomic_load(&space->keys) <= FLUSH_ROWS_MAX;
+    if (!*few)
+        return OK;
+    row_slot(&from, 0);
+    row_slot(&to, SLOTS);
+    e = delete_rows(s, space, batch, buf_slice(&from), buf_slice(&to), few);
+    if (e == OK && *few) {
+        counts_row(&from, 0);
+        counts_row(&to, SLOTS - 1);
+        row_successor(&to);
+        e = delete_rows(s, space, batch, buf_slice(&from), buf_slice(&to), few);
+    }
+    if (e == OK && *few) {
+        row_transfer_start(&from);
+        row_transfer_start(&to);
+        row_successor(&to);
+        e = delete_rows(s, space, batch, buf_slice(&from), buf_slice(&to), few);
+    }
+    buf_free(&from);
+    buf_free(&to);
+    return e;
+}
+
+static enum err flush_space(struct set *s, struct space *space, lsn_t lsn)
+{
+    struct family *old = NULL;
+    struct batch *batch = batch_new();
+    bool few = false;
+    enum err e = flush_few_rows(s, space, batch, &few);
+
+    if (e == OK && few && batch_count(batch) > 0)
+        e = store_write(s->store, batch);
+    batch_free(batch);
+    TRY(e);
+    if (!few)
+        TRY(store_family_create(s->store, space->uid, lsn, &old));
+    set_forget_all(s, space, lsn);
+    space->floor = lsn + 1;
+    return old != NULL ? store_family_drop(s->store, old) : OK;
+}
+
+static enum err stop_world_unless(struct set *s, const struct set_veto *veto)
+{
+    set_stop_world(s);
+    if (veto == NULL || !veto->forbids(veto->context))
+        return OK;
+    set_go_on(s);
+    return ERR_BUSY;
+}
+
+enum err set_flush_dbs(struct set *s, unsigned first, unsigned count, const struct set_veto *veto, lsn_t *end)
+{
+    lsn_t *at; /* by database; 0: it has nothing */
+    enum err e = OK;
+
+    TRY(stop_world_unless(s, veto));
+    at = calloc(count, sizeof *at);
+    check(at != NULL && first + count <= SET_DATABASES_MAX);
+    *end = 0;
+    for (unsigned i = 0; i < count; i++)
+        if (set_space(s, first + i) != NULL && atomic_load(&set_space(s, first + i)->keys) > 0)
+            *end = at[i] = append(s, first + i, JOURNAL_FLUSH, SLICE_LITERAL("*1\r\n$7\r\nFLUSHDB\r\n"));
+    if (*end != 0)
+        e = s->journal->sync(s->journal->context, *end);
+    for (unsigned i = 0; i < count && e == OK; i++)
+        if (at[i] != 0)
+            e = flush_space(s, set_space(s, first + i), at[i]);
+    set_go_on(s);
+    free(at);
+    return e;
+}
+
+void swap_in_memory(struct set *s, struct replacement *r)
+{
+    r->first = set_space_make(s, r->a);
+    r->second = set_space_make(s, r->b);
+    set_space_put(s, r->a, r->second);
+    set_space_put(s, r->b, r->first);
+    space_renumber(r->second, r->a);
+    space_renumber(r->first, r->b);
+}
+
+enum err swap_on_disk(struct set *s, const struct replacement *r)
+{
+    uint16_t uid = s->uids[r->a];
+
+    /* Replay must still meet the frame itself, should the order not be saved. */
+    TRY(drain_space(s, r->first, r->lsn, true));
+    TRY(drain_space(s, r->second, r->lsn, true));
+    TRY(writer_flush(s));
+    s->uids[r->a] = s->uids[r->b];
+    s->uids[r->b] = uid;
+    s->swapped_at = r->lsn;
+    return set_order_save(s);
+}
+
+static enum err swap_spaces(struct set *s, unsigned a, unsigned b, lsn_t lsn)
+{
+    struct replacement r = {.kind = JOURNAL_SWAP, .a = a, .b = b, .lsn = lsn,
+                            .first = set_space_make(s, a), .second = set_space_make(s, b)};
+
+    TRY(swap_on_disk(s, &r));
+    swap_in_memory(s, &r);
+    return OK;
+}
+
+void swap_words(struct buf *out, unsigned a, unsigned b)
+{
+    words_head(out, 3);
+    words_add(out, SLICE_LITERAL("SWAPDB"));
+    words_add_number(out, a);
+    words_add_number(out, b);
+}
+
+enum err set_swap_db(struct set *s, unsigned a, unsigned b, const struct set_veto *veto, lsn_t *end)
+{
+    struct buf words = {0};
+    lsn_t lsn = 0;
+    enum err e;
+
+    *end = 0;
+    if (a == b)
+        return OK;
+    TRY(stop_world_unless(s, veto));
+    swap_words(&words, a, b);
+    lsn = append(s, a, JOURNAL_SWAP, buf_slice(&words));
+    e = s->journal->sync(s->journal->context, lsn);
+    if (e == OK)
+        e = swap_spaces(s, a, b, lsn);
+    set_go_on(s);
+    buf_free(&words);
+    *end = lsn;
+    return e;
+}
+
+/* ---- Following a primary ---- */
+
+void set_between_transactions(struct set *s, void *context, void (*run)(void *context))
+{
+    set_stop_world(s);
+    run(context);
+    set_go_on(s);
+}
+
+void set_follow(struct set *s, bool follow)
+{
+    if (follow)
+        set_stop_world(s);
+    atomic_fetch_add(&s->role_changes, atomic_load(&s->following) != follow);
+    atomic_store(&s->following, follow);
+    atomic_store(&s->maxdata.overfull, true); /* a replica may have more than its maxdata; whoever asks finds out */
+    if (follow)
+        set_go_on(s);
+}
+
+bool set_is_following(struct set *s)
+{
+    return atomic_load(&s->following);
+}
+
+enum err set_follow_flush(struct set *s, unsigned first, unsigned count, struct slice stream, unsigned db, lsn_t *end)
+{
+    const struct slice words = SLICE_LITERAL("*1\r\n$7\r\nFLUSHDB\r\n");
+    struct journal_effect *local = calloc(count, sizeof *local);
+    size_t kept = 0;
+    enum err e;
+
+    check(local != NULL && first + count <= s->visible);
+    set_stop_world(s);
+    for (unsigned i = first; i < first + count; i++)
+        if (set_space(s, i) != NULL)
+            local[kept++] = (struct journal_effect){.bytes = (uint32_t)words.size, .slot = SLOT_NODE,
+                                                    .kind = JOURNAL_FLUSH | JOURNAL_LOCAL, .db = (uint16_t)i};
+    e = follow_frame(s, local, kept, words, stream, db, end);
+    for (size_t i = 0; i < kept && e == OK; i++)
+        e = flush_space(s, set_space(s, local[i].db), *end);
+    set_go_on(s);
+    free(local);
+    return e;
+}
+
+enum err set_follow_swap(struct set *s, unsigned a, unsigned b, struct slice stream, unsigned db, lsn_t *end)
+{
+    struct journal_effect local = {.slot = SLOT_NODE, .kind = JOURNAL_SWAP | JOURNAL_LOCAL, .db = (uint16_t)a};
+    struct buf words = {0};
+    enum err e;
+
+    check(a < s->visible && b < s->visible && a != b);
+    swap_words(&words, a, b);
+    local.bytes = (uint32_t)words.size;
+    set_stop_world(s);
+    e = follow_frame(s, &local, 1, buf_slice(&words), stream, db, end);
+    if (e == OK)
+        e = swap_spaces(s, a, b, *end);
+    set_go_on(s);
+    buf_free(&words);
+    return e;
+}
+
+enum err set_replay_range(struct set *s, unsigned kind, unsigned db, unsigned other, lsn_t lsn)
+{
+    enum err e;
+
+    check(kind == JOURNAL_FLUSH || kind == JOURNAL_SWAP);
+    if (db >= SET_DATABASES_MAX || other >= SET_DATABASES_MAX)
+        return err_set(ERR_CORRUPT, "the log names database %u", db >= SET_DATABASES_MAX ? db : other);
+    (void)set_space_make(s, db);
+    set_stop_world(s);
+    e = transfers_complete_in_replay(s);
+    if (e == OK && kind == JOURNAL_SWAP) {
+        if (lsn > s->swapped_at)
+            e = swap_spaces(s, db, other, lsn);
+    } else if (e == OK && lsn > store_family_born(set_family(s, set_space(s, db)))) {
+        transfers_forget(s, set_space(s, db));
+        e = flush_space(s, set_space(s, db), lsn);
+        if (s->replay_floors[db] <= lsn)
+            s->replay_floors[db] = lsn + 1;
+    }
+    set_go_on(s);
+    return e;
+}

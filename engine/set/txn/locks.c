@@ -1,0 +1,439 @@
+/*
+ * locks.c - the slots' locks of a transaction: taken in ascending order, or found out on the way.
+ *
+ * (1) Whoever waits for a slot holds only lower ones, but for one transaction at a time, the owner of `roam`: it waits for any slot.
+ *     While it does, everybody who waits with slots locked lets go of them (slot_lock_next).
+ * (2) `roam` and `pass` are waited for with no slot locked. A transaction that needs one of them after it has changed something waits
+ *     for PATIENCE_MS at most, because their owner may be waiting for its slots.
+ * (3) Whoever keeps slots for long says so (txn_occupy). Clients do not wait for such a slot: txn_begin tells them. Other long
+ *     holders are noticed by those who wait for them (long_hold.h).
+ * (4) A thread whose transaction holds every slot may call what walks over slots: slot_visit then locks nothing.
+ */
+#include "engine/set/set_priv.h"
+
+#include "base/check.h"
+#include "base/clock.h"
+#include "base/spin.h"
+#include "engine/set/txn/transfer.h"
+#include "engine/set/txn/txn_priv.h"
+
+#include <stdlib.h>
+#include <string.h>
+#include <time.h>
+
+enum { LOCK_SPINS = 200, ROAM_SPINS = 2000, LOOK_MS = 1, PATIENCE_MS = 1000 };
+
+static _Thread_local const struct set *held_whole; /* this thread's transaction holds all its slots */
+
+bool lock_try(pthread_mutex_t *lock, int spins)
+{
+    for (int i = 0; i < spins; i++) {
+        if (pthread_mutex_trylock(lock) == 0)
+            return true;
+        spin_pause();
+    }
+    return false;
+}
+
+/* False after LOOK_MS. */
+static bool lock_for_a_moment(pthread_mutex_t *lock)
+{
+    struct timespec until;
+
+    clock_gettime(CLOCK_REALTIME, &until);
+    until.tv_nsec += LOOK_MS * 1000000;
+    if (until.tv_nsec >= 1000000000) {
+        until.tv_nsec -= 1000000000;
+        until.tv_sec++;
+    }
+    return pthread_mutex_timedlock(lock, &until) == 0;
+}
+
+bool slot_lock_soon(struct set *s, slot_t slot)
+{
+    return lock_try(&s->locks[slot], LOCK_SPINS) || lock_for_a_moment(&s->locks[slot]);
+}
+
+bool slot_lock_next(struct set *s, slot_t slot)
+{
+    while (!slot_lock_soon(s, slot))
+        if (atomic_load(&s->roam_waits) > 0)
+            return false;
+    return true;
+}
+
+void slot_lock_yield(struct set *s)
+{
+    while (atomic_load(&s->roam_waits) > 0)
+        clock_nap_ms(LOOK_MS);
+}
+
+void slot_visit(struct set *s, slot_t slot)
+{
+    if (held_whole == s || lock_try(&s->locks[slot], LOCK_SPINS))
+        return;
+    if (long_hold_is(s, slot) || !lock_for_a_moment(&s->locks[slot])) {
+        long_hold_note(s, slot);
+        atomic_fetch_add(&s->long_holds.visitors, 1);
+        pthread_mutex_lock(&s->locks[slot]);
+        atomic_fetch_sub(&s->long_holds.visitors, 1);
+        long_hold_clear(s, slot);
+    }
+}
+
+bool slot_visit_within(struct set *s, slot_t slot, msec_t patience_ms)
+{
+    for (msec_t waited_ms = 0; held_whole != s && !slot_lock_soon(s, slot); waited_ms += LOOK_MS)
+        if (waited_ms >= patience_ms)
+            return false;
+    return true;
+}
+
+void slot_leave(struct set *s, slot_t slot)
+{
+    if (held_whole != s)
+        pthread_mutex_unlock(&s->locks[slot]);
+}
+
+static void slots_reserve(struct txn *t, size_t count)
+{
+    if (count <= t->slot_capacity)
+        return;
+    t->slot_capacity = count > 2 * t->slot_capacity ? count : 2 * t->slot_capacity;
+    t->slots = realloc(t->slots, t->slot_capacity * sizeof *t->slots);
+    check(t->slots != NULL);
+}
+
+/* `pass` is held. */
+static void stops_writer_set(struct txn *t, bool stops)
+{
+    t->stops_writer = stops;
+    atomic_store(&t->set->transfers.barred, stops);
+}
+
+/* With no slot locked. */
+static void writer_stop(struct txn *t)
+{
+    pthread_mutex_lock(&t->set->pass);
+    stops_writer_set(t, true);
+    transfers_complete(t->set, false);
+}
+
+static void writer_resume(struct txn *t)
+{
+    stops_writer_set(t, false);
+    pthread_mutex_unlock(&t->set->pass);
+}
+
+/* ---- In order ---- */
+
+/* ERR_AGAIN: t->blocked says for how long it has been occupied. ERR_BUSY: this thread may not wait. */
+static enum err may_wait_for(struct txn *t, const atomic_uchar *occupied, const struct txn_options *options)
+{
+    t->blocked = options->yields ? atomic_load_explicit(occupied, memory_order_relaxed) : 0;
+    if (t->blocked != 0)
+        return ERR_AGAIN;
+    return options->may_wait ? OK : ERR_BUSY;
+}
+
+/* With no slot locked. */
+static enum err lock_alone(struct txn *t, pthread_mutex_t *lock, const atomic_uchar *occupied, const struct txn_options *options)
+{
+    if (lock_try(lock, options->may_wait ? 1 : LOCK_SPINS))
+        return OK;
+    do
+        TRY(may_wait_for(t, occupied, options));
+    while (!lock_for_a_moment(lock));
+    return OK;
+}
+
+/* The same for a slot. Its holder may change meanwhile, so the wait is noted again and again. */
+static enum err lock_slot_alone(struct txn *t, slot_t slot, const struct txn_options *options)
+{
+    for (;;) {
+        TRY(may_wait_for(t, &t->set->occupied[slot], options));
+        if (lock_for_a_moment(&t->set->locks[slot]))
+            break;
+        long_hold_note(t->set, slot);
+    }
+    long_hold_clear(t->set, slot);
+    return OK;
+}
+
+/* The same for a slot that is held for long. Some clients do wait for it, because those that are held back may miss every gap. */
+static enum err lock_long(struct txn *t, slot_t slot, const struct txn_options *options)
+{
+    struct set *s = t->set;
+    bool is_crowded = options->yields && atomic_fetch_add(&s->long_holds.clients, 1) >= long_hold_waiters_max(s);
+    enum err e = ERR_AGAIN;
+
+    if (is_crowded || options->skips_long)
+        t->blocked = TXN_OCCUPIES;
+    else
+        e = lock_slot_alone(t, slot, options);
+    if (options->yields)
+        atomic_fetch_sub(&s->long_holds.clients, 1);
+    return e;
+}
+
+/* Waits until that slot has been free, and lets the writer work meanwhile. */
+static enum err await_long(struct txn *t, slot_t slot, const struct txn_options *options)
+{
+    if (options->stops_writer)
+        writer_resume(t);
+    TRY(lock_long(t, slot, options));
+    pthread_mutex_unlock(&t->set->locks[slot]);
+    if (options->stops_writer)
+        writer_stop(t);
+    return OK;
+}
+
+/* A first try has failed. Errors as in may_wait_for, and ERR_BUSY also asks the caller to let go of its other slots. */
+static enum err lock_slowly(struct txn *t, slot_t slot, bool alone, bool gives_way, const struct txn_options *options)
+{
+    struct set *s = t->set;
+
+    for (;;) {
+        TRY(may_wait_for(t, &s->occupied[slot], options));
+        if (gives_way && long_hold_is(s, slot))
+            return alone ? lock_long(t, slot, options) : ERR_BUSY;
+        if (!alone && atomic_load(&s->roam_waits) > 0)
+            return ERR_BUSY;
+        if (lock_for_a_moment(&s->locks[slot]))
+            break;
+        long_hold_note(s, slot);
+    }
+    long_hold_clear(s, slot);
+    return OK;
+}
+
+/* After an error no slot is locked. *rounds counts the long holds that it has waited for in that state. */
+static enum err lock_all(struct txn *t, const slot_t *slots, size_t count, const struct txn_options *options, unsigned *rounds)
+{
+    struct set *s = t->set;
+
+    for (size_t i = 0; i < count; i++) {
+        slot_t slot = slots[i];
+        enum err e;
+
+        check(i == 0 || slots[i - 1] < slot);
+        if (__builtin_expect(lock_try(&s->locks[slot], options->may_wait ? 1 : LOCK_SPINS), 1))
+            continue;
+        if ((e = lock_slowly(t, slot, i == 0 && !options->stops_writer, *rounds < LONG_HOLD_ROUNDS, options)) == OK)
+            continue;
+        while (i-- > 0)
+            pthread_mutex_unlock(&s->locks[slots[i]]);
+        if (e == ERR_BUSY && long_hold_is(s, slot)) {
+            TRY(await_long(t, slot, options));
+            ++*rounds;
+        }
+        return e;
+    }
+    return OK;
+}
+
+enum err locks_take(struct txn *t, const slot_t *slots, size_t count, const struct txn_options *options)
+{
+    struct set *s = t->set;
+    unsigned rounds = 0;
+    enum err e;
+
+    slots_reserve(t, options->all_slots ? SLOTS : count);
+    if (__builtin_expect(options->all_slots, 0)) {
+        for (count = 0; count < SLOTS; count++)
+            t->slots[count] = (slot_t)count;
+        slots = t->slots;
+    }
+    if (__builtin_expect(options->roams, 0)) {
+        TRY(lock_alone(t, &s->roam, &s->roam_occupied, options));
+        t->roams = true;
+    }
+    if (__builtin_expect(options->stops_writer, 0)) {
+        check(options->may_wait);
+        writer_stop(t);
+    }
+    while (__builtin_expect((e = lock_all(t, slots, count, options, &rounds)) != OK, 0)) {
+        if (e == ERR_AGAIN || !options->may_wait) {
+            locks_release(t);
+            return e;
+        }
+        if (options->yields) /* it looks again, for the slot may be occupied by then */
+            clock_nap_ms(LOOK_MS);
+        else
+            slot_lock_yield(s);
+    }
+    for (size_t i = 0; i < count; i++)
+        t->slots[i] = slots[i];
+    t->slot_count = count;
+    if (__builtin_expect(count == SLOTS, 0))
+        held_whole = s;
+    if (__builtin_expect(count == SLOTS && t->stops_writer, 0)) /* those that were under way at the first call */
+        transfers_complete(s, true);
+    return OK;
+}
+
+void locks_release(struct txn *t)
+{
+    struct set *s = t->set;
+
+    if (__builtin_expect(t->occupies != 0, 0))
+        txn_occupy(t, 0);
+    if (__builtin_expect(t->slot_count == SLOTS, 0))
+        held_whole = NULL;
+    for (size_t i = t->slot_count; i-- > 0;) {
+        if (__builtin_expect(atomic_load_explicit(&s->long_holds.awaited, memory_order_relaxed) != 0, 0))
+            long_hold_clear(s, t->slots[i]);
+        pthread_mutex_unlock(&s->locks[t->slots[i]]);
+    }
+    t->slot_count = 0;
+    if (__builtin_expect(t->stops_writer, 0))
+        writer_resume(t);
+    if (t->roams)
+        pthread_mutex_unlock(&s->roam);
+    t->roams = false;
+}
+
+/* ---- On the way ---- */
+
+/* Takes a lock that stands above the slots in the lock order, although slots are locked. */
+static enum err lock_out_of_order(const struct txn *t, pthread_mutex_t *lock)
+{
+    if (lock_try(lock, ROAM_SPINS))
+        return OK;
+    if (txn_can_restart(t))
+        return ERR_BUSY;
+    for (int waited_ms = 0; waited_ms < PATIENCE_MS; waited_ms += LOOK_MS)
+        if (lock_for_a_moment(lock))
+            return OK;
+    return ERR_AGAIN;
+}
+
+enum err txn_roam(struct txn *t)
+{
+    if (t->roams)
+        return OK;
+    TRY(lock_out_of_order(t, &t->set->roam));
+    t->roams = true;
+    if (t->occupies != 0)
+        txn_occupy(t, t->occupies);
+    return OK;
+}
+
+enum err txn_stop_writer(struct txn *t)
+{
+    if (t->stops_writer)
+        return OK;
+    if (transfers_exist(t->set) && txn_can_restart(t)) /* they are completed with no slot locked */
+        return ERR_BUSY;
+    TRY(lock_out_of_order(t, &t->set->pass));
+    stops_writer_set(t, true);
+    return OK;
+}
+
+/* While the slot is occupied, so are ours: their clients are told why they wait. */
+static void roam_wait(struct txn *t, slot_t slot)
+{
+    struct set *s = t->set;
+    unsigned own = t->occupies;
+
+    permit_release(t); /* the slot's owner may be waiting for it */
+    atomic_fetch_add(&s->roam_waits, 1);
+    while (!lock_for_a_moment(&s->locks[slot])) {
+        unsigned theirs = atomic_load_explicit(&s->occupied[slot], memory_order_relaxed);
+
+        if (theirs > t->occupies)
+            txn_occupy(t, theirs);
+        long_hold_note(s, slot);
+    }
+    long_hold_clear(s, slot);
+    atomic_fetch_sub(&s->roam_waits, 1);
+    if (t->occupies != own)
+        txn_occupy(t, own);
+}
+
+/* The slot was just locked, and is the transaction's from now on. */
+static void adopt(struct txn *t, slot_t slot)
+{
+    struct set *s = t->set;
+
+    slots_reserve(t, t->slot_count + 1);
+    t->slots[t->slot_count++] = slot;
+    if (t->slot_count == SLOTS)
+        held_whole = s;
+    if (t->occupies != 0)
+        atomic_store_explicit(&s->occupied[slot], (unsigned char)t->occupies, memory_order_relaxed);
+    if (atomic_load_explicit(&s->still_count, memory_order_relaxed) > 0 && atomic_load_explicit(&s->still[slot], memory_order_relaxed))
+        t->options.keep_expired = true;
+    if (atomic_load_explicit(&s->following, memory_order_relaxed)) /* a script that held no slot may have begun on a master */
+        t->options.keep_expired = true;
+}
+
+enum err txn_cover(struct txn *t, slot_t slot)
+{
+    if (!lock_try(&t->set->locks[slot], LOCK_SPINS)) {
+        if (!t->roams && txn_can_restart(t))
+            return ERR_BUSY;
+        TRY(txn_roam(t));
+        roam_wait(t, slot);
+    }
+    adopt(t, slot);
+    return OK;
+}
+
+/* Locks all slots that are not `ours` and returns SLOTS. Or returns one that is held for long, with none of them locked. */
+static unsigned lock_others(struct set *s, const bool *ours)
+{
+    for (unsigned slot = 0; slot < SLOTS; slot++) {
+        if (ours[slot] || slot_lock_soon(s, (slot_t)slot))
+            continue;
+        for (unsigned i = 0; i < slot; i++)
+            if (!ours[i])
+                pthread_mutex_unlock(&s->locks[i]);
+        return slot;
+    }
+    return SLOTS;
+}
+
+/* A script that loops may keep its slot for ever: the wait for it must not stop the clients of all other slots. */
+enum err txn_cover_all(struct txn *t)
+{
+    bool ours[SLOTS] = {false};
+
+    if (t->slot_count == SLOTS)
+        return OK;
+    TRY(txn_roam(t));
+    for (size_t i = 0; i < t->slot_count; i++)
+        ours[t->slots[i]] = true;
+    for (unsigned held; (held = lock_others(t->set, ours)) < SLOTS; ours[held] = true) {
+        roam_wait(t, (slot_t)held);
+        adopt(t, (slot_t)held);
+    }
+    for (unsigned slot = 0; slot < SLOTS; slot++)
+        if (!ours[slot])
+            adopt(t, (slot_t)slot);
+    return OK;
+}
+
+const slot_t *txn_slots(const struct txn *t, size_t *count)
+{
+    *count = t->slot_count;
+    return t->slots;
+}
+
+/* ---- For long ---- */
+
+void txn_occupy(struct txn *t, unsigned how)
+{
+    struct set *s = t->set;
+
+    t->occupies = how;
+    for (size_t i = 0; i < t->slot_count; i++)
+        atomic_store_explicit(&s->occupied[t->slots[i]], (unsigned char)how, memory_order_relaxed);
+    if (t->roams)
+        atomic_store_explicit(&s->roam_occupied, (unsigned char)how, memory_order_relaxed);
+}
+
+unsigned txn_occupied(const struct txn *t)
+{
+    return t->blocked;
+}

@@ -1,0 +1,411 @@
+/*
+ * writer.c - the thread that has changed objects drained (drain.c), flushes the memtables and moves the floor. Between its passes it
+ * prunes expiry hints (hint_pruner.c).
+ *
+ * (1) The store never runs ahead of the journal: a record lands only after the journal is synced through it, and
+ *     memtables are switched only under the gate, with the journal synced through its tail.
+ * (2) A pass visits every slot that has changed (slot_changed). The floor it writes is the journal's tail from before its first
+ *     visit, lowered to the oldest frame in the making at that time. It goes into a batch after the last piece and never falls.
+ * (3) New keys change the counts of nearly all slots, and with little memory these rows would outnumber the objects of a pass. So a pass
+ *     that follows closely on the last saved floor writes neither counts nor floor, and its slots stay marked as changed.
+ * (4) A pass leaves out a slot that is held for long, and then keeps the floor. It is repeated when that slot is free. Until then, other
+ *     slots are written whenever memory requires it.
+ */
+#include "engine/set/writer/flight.h"
+
+#include "base/clock.h"
+#include "base/log.h"
+#include "base/thread.h"
+#include "engine/set/maintain/hint_pruner.h"
+#include "engine/set/slot/quiet.h"
+#include "engine/set/txn/rename_priv.h"
+#include "engine/set/txn/transfer.h"
+#include "engine/set/txn/txn_priv.h"
+#include "engine/set/writer/settle.h"
+#include "engine/set/writer/writer_priv.h"
+#include "engine/store/damage.h"
+
+#include <stdlib.h>
+#include <time.h>
+#include <unistd.h>
+
+enum {
+    FLOOR_PASSES = 4,           /* the floor is saved when the log has grown by so many times what may be dirty, */
+    FLOOR_BYTES_MAX = 32 << 20, /* or by this much */
+    IDLE_DRAIN_MS = 2000,
+    NEARLY_FULL_PART = 8, /* of the budget, that is still free */
+    OVERFULL_PART = 32,   /* of the budget, by which it is exceeded when eviction does not find enough */
+    REST_MS = 1000, /* without a pass */
+    LOOK_MS = 20, /* between two looks whether a pass is due */
+    BUSY_LOOK_MS = 100, /* the same while a slot is held for long */
+    EMPTY_PASS_REST_MS = 5,
+    MEMTABLE_ROW_BYTES = 24, /* what a row takes there beyond its size in a batch */
+};
+
+/* ---- Floor, flush ---- */
+
+/* Every effect below this is either in a dirty object's past or will be marked dirty before its lock is released. */
+static lsn_t floor_now(struct set *s)
+{
+    lsn_t floor = s->journal->tail(s->journal->context) + 1;
+
+    pthread_mutex_lock(&s->threads_lock);
+    for (struct txn *t = s->threads; t != NULL; t = t->next_thread) {
+        lsn_t active = atomic_load(&t->active_since);
+
+        if (active != 0 && active < floor)
+            floor = active;
+    }
+    pthread_mutex_unlock(&s->threads_lock);
+    if (s->replaying != 0 && s->replaying < floor)
+        floor = s->replaying;
+    return floor;
+}
+
+/* Switches the memtables with the journal synced through everything in them, and waits for the files. */
+enum err writer_flush(struct set *s)
+{
+    enum err e = s->journal->sync(s->journal->context, s->journal->tail(s->journal->context));
+
+    if (e != OK)
+        return e;
+    gate_write(s);
+    atomic_store(&s->batch_unflushed, false);
+    atomic_store(&s->unflushed_bytes, 0);
+    e = s->journal->sync(s->journal->context, s->journal->tail(s->journal->context));
+    if (e == OK)
+        e = store_flush_begin(s->store);
+    pthread_rwlock_unlock(&s->gate);
+    return e == OK ? store_flush_await(s->store) : e;
+}
+
+void writer_count_unflushed(struct set *s, struct batch *b)
+{
+    atomic_fetch_add(&s->unflushed_bytes, batch_bytes(b) + batch_count(b) * MEMTABLE_ROW_BYTES);
+}
+
+bool writer_must_flush(struct set *s)
+{
+    return atomic_load(&s->unflushed_bytes) > flight_memtable_bytes_max(s);
+}
+
+static bool memtables_are_full(struct set *s)
+{
+    return writer_must_flush(s) || store_memtable_bytes(s->store) > flight_memtable_bytes_max(s);
+}
+
+static bool flush_due(struct set *s, lsn_t floor)
+{
+    lsn_t persisted = atomic_load(&s->floor);
+
+    return memtables_are_full(s) || (floor > persisted && floor - persisted > atomic_load(&s->log_bytes_max) / 2);
+}
+
+/* Everything below the floor is in memtables, or on disk. */
+static enum err floor_raise(struct set *s, lsn_t floor)
+{
+    TRY(writer_flush(s));
+    if (floor == atomic_load(&s->floor))
+        return OK;
+    TRY(set_floor_save(s, floor)); /* for the databases that did not change, too */
+    atomic_store(&s->floor, floor);
+    s->journal->trim(s->journal->context, floor);
+    return OK;
+}
+
+enum pass_kind {
+    PASS_OBJECTS, /* writes the dirty objects only, rule (3) */
+    PASS_FLOOR,   /* also the counts and the floor */
+    PASS_DURABLE, /* and flushes them */
+};
+
+static enum err pass_held(struct set *s, enum pass_kind kind, bool locked)
+{
+    struct space *space;
+    lsn_t floor;
+    enum err e = OK;
+    bool large = drain_is_large(s);
+
+    /*
+     * A piece that overlaps the memtable cannot be ingested, and as a batch it takes three times its size in memory. So the rows of big
+     * collections and the small last piece of the previous pass are flushed first.
+     */
+    if (large && (store_memtable_bytes(s->store) > (1 << 20) || atomic_load(&s->batch_unflushed)))
+        e = writer_flush(s);
+    if (e == OK && !locked)
+        e = parcels_deliver_all(s);
+    floor = floor_now(s);
+    if (floor < atomic_load(&s->floor))
+        floor = atomic_load(&s->floor);
+    s->flight->without_counts = kind == PASS_OBJECTS;
+    s->flight->of_large_pass = large;
+    for (unsigned i = 0, db; e == OK && (space = set_space_next(s, &i, &db)) != NULL;)
+        if (slot_bits_next(&space->changed, 0) < SLOTS)
+            e = drain_space(s, space, floor, locked);
+    s->flight->without_counts = s->flight->of_large_pass = false;
+    if (s->hold_floor)
+        floor = atomic_load(&s->floor);
+    s->hold_floor = false;
+    if (e == OK && (kind == PASS_DURABLE || flush_due(s, floor)))
+        e = kind == PASS_OBJECTS ? writer_flush(s) : floor_raise(s, floor);
+    if (atomic_load(&s->dirty_bytes) <= dirty_limit(s))
+        atomic_store(&s->dirty_grace, 0);
+    atomic_fetch_add(&s->drains, 1);
+    return e;
+}
+
+enum err writer_pass_held(struct set *s, bool flush_always, bool locked)
+{
+    return pass_held(s, flush_always ? PASS_DURABLE : PASS_FLOOR, locked);
+}
+
+/* *busy: a slot that was left out or could not be settled; SLOTS: none. */
+static enum err pass_giving_way(struct set *s, enum pass_kind kind, unsigned *busy)
+{
+    enum err e;
+
+    s->flight->gives_way = true;
+    s->flight->busy_slot = SLOTS;
+    e = pass_held(s, kind, false);
+    s->flight->gives_way = false;
+    *busy = settle_aside_slot(s) < SLOTS ? settle_aside_slot(s) : s->flight->busy_slot;
+    return e;
+}
+
+/* Waits a moment for the slot, and returns whether it was free. Others may have `pass` meanwhile, unless objects are set aside. */
+static bool look_at_busy(struct set *s, slot_t busy)
+{
+    bool keeps_pass, was_free;
+
+    settle_aside_of_free_slots(s);
+    keeps_pass = settle_aside_slot(s) < SLOTS;
+    if (!keeps_pass)
+        pthread_mutex_unlock(&s->pass);
+    if ((was_free = slot_visit_within(s, busy, BUSY_LOOK_MS))) {
+        long_hold_clear(s, busy);
+        if (keeps_pass)
+            settle_aside(s, busy);
+        slot_leave(s, busy);
+    }
+    if (!keeps_pass)
+        pthread_mutex_lock(&s->pass);
+    return was_free;
+}
+
+/* Rule (4). *is_complete: it has left nothing out. Otherwise the slot that was in its way has been released since. */
+static enum err pass_round(struct set *s, enum pass_kind kind, bool *is_complete)
+{
+    unsigned busy, other;
+
+    TRY(pass_giving_way(s, kind, &busy));
+    *is_complete = busy == SLOTS;
+    while (!*is_complete && !look_at_busy(s, (slot_t)busy))
+        if (atomic_load(&s->dirty_bytes) > dirty_limit(s) || memtables_are_full(s))
+            TRY(pass_giving_way(s, PASS_OBJECTS, &other));
+    return OK;
+}
+
+static enum err pass_in_rounds(struct set *s, enum pass_kind kind)
+{
+    bool is_complete = false;
+    enum err e = OK;
+
+    for (unsigned round = 0; round < LONG_HOLD_ROUNDS && e == OK && !is_complete; round++)
+        e = pass_round(s, kind, &is_complete);
+    for (unsigned slot; (slot = settle_aside_slot(s)) < SLOTS;) {
+        pthread_mutex_lock(&s->locks[slot]);
+        settle_aside(s, (slot_t)slot);
+        pthread_mutex_unlock(&s->locks[slot]);
+    }
+    return e == OK && !is_complete ? pass_held(s, kind, false) : e;
+}
+
+enum err writer_pass_in_rounds(struct set *s)
+{
+    return pass_in_rounds(s, PASS_DURABLE);
+}
+
+static enum err pass(struct set *s, enum pass_kind kind, bool with_transfers)
+{
+    enum err e;
+
+    pthread_mutex_lock(&s->pass);
+    if (with_transfers)
+        transfers_complete(s, false);
+    e = pass_in_rounds(s, kind);
+    pthread_mutex_unlock(&s->pass);
+    return e;
+}
+
+enum err writer_pass(struct set *s, bool flush_always)
+{
+    return pass(s, flush_always ? PASS_DURABLE : PASS_FLOOR, true);
+}
+
+void writer_check(enum err e)
+{
+    if (e == OK)
+        return;
+    log_event(LOG_WARNING, "writer: cannot drain to the store: %s; the server exits, and the next start recovers from the log", err_text());
+    _exit(EXIT_FAILURE); /* other threads are running, so no exit handler may */
+}
+
+/* ---- The thread ---- */
+
+/* The kind of a pass that nobody has asked for. Postponed counts are flushed, so that the floor rises and the next can be postponed. */
+static enum pass_kind kind_due(struct set *s, enum pass_kind previous)
+{
+    uint64_t bytes = s->journal->tail(s->journal->context) + 1 - atomic_load(&s->floor);
+
+    if (atomic_load(&s->replaying) == 0 && bytes < FLOOR_BYTES_MAX && bytes < FLOOR_PASSES * atomic_load(&s->dirty_bytes_max) &&
+        bytes < atomic_load(&s->log_bytes_max) / 2 && !transfers_exist(s))
+        return PASS_OBJECTS;
+    return previous == PASS_OBJECTS ? PASS_DURABLE : PASS_FLOOR;
+}
+
+/*
+ * Only clean objects can make room for those that reads bring in. A quiet node does not wait until the room is needed. On a busy one,
+ * eviction keeps the objects close to their budget, a little above or below. Passes at such times would write small files, and each of
+ * these brings the next compaction as much nearer as a large one.
+ */
+static bool needs_room(struct set *s, bool quiet)
+{
+    int64_t budget = (int64_t)atomic_load(&s->budget_bytes), bytes = atomic_load(&s->bytes);
+
+    return quiet ? bytes > budget - budget / NEARLY_FULL_PART : bytes > budget + budget / OVERFULL_PART;
+}
+
+/* quiet_looks: for so many looks in a row nothing was written. The store need not be asked each time then. */
+static bool pass_due(struct set *s, uint64_t idle_ms, unsigned quiet_looks)
+{
+    lsn_t floor = atomic_load(&s->floor);
+    lsn_t tail = s->journal->tail(s->journal->context);
+
+    if (s->passes_wanted > s->passes_done)
+        return true;
+    if (atomic_load(&s->dirty_bytes) > dirty_limit(s))
+        return true;
+    /* What replay has not reached yet keeps the floor where it is, whatever is drained. */
+    if (atomic_load(&s->replaying) == 0 && tail > floor && tail - floor > atomic_load(&s->log_bytes_max))
+        return true;
+    /* Rows that transactions have written are not dirty objects, and RocksDB never flushes them by itself. */
+    if (quiet_looks % QUIET_LOOKS == 0 ? memtables_are_full(s) : writer_must_flush(s))
+        return true;
+    return idle_ms >= IDLE_DRAIN_MS && atomic_load(&s->dirty_bytes) > 0 && needs_room(s, quiet_looks >= QUIET_LOOKS);
+}
+
+/* The memory of the last pass goes back: up to 110 MB. */
+static void rest(struct set *s)
+{
+    pthread_mutex_unlock(&s->wake_lock); /* pass comes before it */
+    pthread_mutex_lock(&s->pass);
+    flight_rest(s->flight);
+    atomic_store(&s->piece_capacity, 0);
+    pthread_mutex_unlock(&s->pass);
+    pthread_mutex_lock(&s->wake_lock);
+}
+
+static void idle_add(struct set *s, uint64_t *idle_ms, msec_t more_ms)
+{
+    if (*idle_ms < REST_MS && *idle_ms + (uint64_t)more_ms >= REST_MS)
+        rest(s);
+    *idle_ms += (uint64_t)more_ms;
+}
+
+/* Parcels are written at once, without a pass over everything else. An error is met again by the next pass. */
+static bool deliver(struct set *s)
+{
+    enum err e;
+
+    pthread_mutex_unlock(&s->wake_lock);
+    pthread_mutex_lock(&s->pass);
+    e = parcels_deliver_all(s);
+    pthread_mutex_unlock(&s->pass);
+    if (atomic_load(&s->parcels.count) > 0) /* a slot may be held for long, and others need `pass` too */
+        clock_nap_ms(1);
+    pthread_mutex_lock(&s->wake_lock);
+    return e == OK;
+}
+
+static bool may_prune(struct set *s)
+{
+    return s->started && s->passes_wanted <= s->passes_done && atomic_load(&s->replaying) == 0 && atomic_load(&s->parcels.count) == 0;
+}
+
+/* The changes of a long transaction make a pass due, but cannot be written before its commit. The commit wakes the writer if need be. */
+static void rest_after_empty_pass(struct set *s)
+{
+    if (s->passes_wanted <= s->passes_done && !s->stopping)
+        (void)thread_wait_until(&s->wake, &s->wake_lock, clock_steady_ms() + EMPTY_PASS_REST_MS);
+}
+
+void *writer_run(void *set)
+{
+    struct set *s = set;
+    struct quiet quiet = {0};
+    struct hint_pruner pruner = {0};
+    msec_t prunes_until_ms = 0; /* even if the next pass is due, the pruner gets as much time as the last one took */
+    enum pass_kind kind = PASS_FLOOR;
+    uint64_t idle_ms = 0;
+    unsigned quiet_looks = 0;
+
+    pthread_mutex_lock(&s->wake_lock);
+    while (!s->stopping) {
+        bool resting = quiet_look(&quiet, s) && idle_ms >= REST_MS;
+        bool due, asked;
+        uint64_t wanted, drained;
+        msec_t began_ms;
+        enum err e;
+
+        writer_check(store_fatal_error(s->store)); /* a replica that waits for a full sync has no pass that would notice it */
+        quiet_looks = resting ? quiet_looks + 1 : 0;
+        due = pass_due(s, idle_ms, quiet_looks);
+        if (transfers_are_due(s)) { /* a piece of a copy and a pass take turns */
+            pthread_mutex_unlock(&s->wake_lock);
+            writer_check(transfers_step(s));
+            pthread_mutex_lock(&s->wake_lock);
+            idle_ms = 0;
+            if (!due)
+                continue;
+        }
+        if ((!due || clock_steady_ms() < prunes_until_ms) && may_prune(s) && hint_pruner_is_due(s, &pruner)) {
+            pthread_mutex_unlock(&s->wake_lock);
+            began_ms = clock_steady_ms();
+            hint_pruner_step(s, &pruner);
+            pthread_mutex_lock(&s->wake_lock);
+            idle_add(s, &idle_ms, clock_steady_ms() - began_ms);
+            continue;
+        }
+        if (!due && atomic_load(&s->parcels.count) > 0) {
+            if (deliver(s))
+                continue;
+        } else if (!due) {
+            msec_t look_ms = resting ? QUIET_NAP_MS : LOOK_MS;
+
+            (void)thread_wait_until(&s->wake, &s->wake_lock, clock_steady_ms() + look_ms);
+            idle_add(s, &idle_ms, look_ms);
+            continue;
+        }
+        wanted = s->passes_wanted;
+        asked = wanted > s->passes_done;
+        pthread_mutex_unlock(&s->wake_lock);
+        kind = asked ? PASS_DURABLE : kind_due(s, kind);
+        drained = atomic_load(&s->drained);
+        began_ms = clock_steady_ms();
+        e = pass(s, kind, asked);
+        prunes_until_ms = 2 * clock_steady_ms() - began_ms;
+        idle_ms = 0;
+        pthread_mutex_lock(&s->wake_lock);
+        if (e != OK)
+            s->drain_error = e;
+        writer_check(e);
+        if (wanted > s->passes_done)
+            s->passes_done = wanted;
+        pthread_cond_broadcast(&s->landed);
+        if (atomic_load(&s->drained) == drained)
+            rest_after_empty_pass(s);
+    }
+    pthread_mutex_unlock(&s->wake_lock);
+    hint_pruner_fini(&pruner);
+    return NULL;
+}

@@ -1,0 +1,528 @@
+/*
+ * repl_link.c - the connection to the primary: connecting, the handshake, what PSYNC answers, and beginning again.
+ *
+ *   CONNECT --connect--> CONNECTING --> HANDSHAKE (PING, AUTH, REPLCONF, INFO, PSYNC)
+ *      ^                                   | +CONTINUE: repl_stream_run     -> CONNECTED
+ *      |                                   | +FULLRESYNC: repl_load_run     -> SYNC, then CONNECTED
+ *      '--- pause, then again <------------'-- any error
+ *
+ * One thread does all of it with blocking calls. Whoever wants it to end changes the generation and shuts the socket down.
+ */
+#include <errno.h>
+#include <fcntl.h>
+#include <netdb.h>
+#include <poll.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/socket.h>
+#include <time.h>
+#include <unistd.h>
+
+#include "base/check.h"
+#include "base/clock.h"
+#include "base/log.h"
+#include "base/thread.h"
+#include "base/words.h"
+#include "engine/set/txn/recall.h"
+#include "server/client/peer.h"
+#include "server/conf/config.h"
+#include "server/net/login.h"
+#include "server/net/tls.h"
+#include "server/net/tls_settings.h"
+#include "server/replication/repl_priv.h"
+#include "server/replication/replica/full_sync_receive.h"
+#include "server/replication/replica/repl_rewind.h"
+#include "server/replication/state/repl_damage.h"
+#include "server/replication/state/repl_unapplied.h"
+#include "server/script/library.h"
+
+/* The newest Valkey whose RDB format is read here. To a replica that names none, Valkey 9 cannot send hashes with expiring fields. */
+#define VALKEY_VERSION "9.0.0"
+
+enum { RETRY_MS = 1000, RETRY_FIRST_MS = 50, BARREN_MAX = 6 };
+
+bool repl_link_wanted(struct repl *r, unsigned generation)
+{
+    bool wanted;
+
+    pthread_mutex_lock(&r->link_lock);
+    wanted = r->generation == generation && !r->stopping;
+    pthread_mutex_unlock(&r->link_lock);
+    return wanted;
+}
+
+/* ---- Handshake ---- */
+
+static bool begins(struct slice line, const char *text)
+{
+    return line.size >= strlen(text) && memcmp(line.data, text, strlen(text)) == 0;
+}
+
+static enum err refused(const char *what, struct slice line)
+{
+    return err_set(ERR_PROTOCOL, "%s: the primary answered '%.*s'", what, (int)(line.size < 200 ? line.size : 200),
+                   (const char *)line.data);
+}
+
+static enum err log_in(struct repl_wire *w, struct buf *request)
+{
+    struct slice line;
+    enum err e;
+
+    if (!login_request(node_config(w->repl->node), request))
+        return OK;
+    e = repl_wire_ask(w, request, &line);
+    if (e == OK && begins(line, "-ERR unknown command")) /* the rest of this error repeats the password */
+        line.size = strlen("-ERR unknown command");
+    return e == OK && !begins(line, "+") ? refused("Unable to AUTH to MASTER", line) : e; /* Redis' words, for who looks for them */
+}
+
+static bool takes_files(struct repl *r)
+{
+    return atomic_load(&r->settings.copy_files) && receive_wanted(r->receive);
+}
+
+static enum err introduce(struct repl_wire *w, struct buf *request)
+{
+    struct node *n = w->repl->node;
+    struct copy_place place;
+    struct buf ip = {0};
+    struct slice line;
+    char port[16], text[COPY_PLACE_BYTES];
+    int64_t announced = config_int(node_config(n), "replica-announce-port");
+    int own = w->tls != NULL || node_port(n) == 0 ? node_tls_port(n) : node_port(n);
+    enum err e;
+
+    snprintf(port, sizeof port, "%d", announced != 0 ? (int)announced : own != 0 ? own : node_port(n));
+    WORDS_STR(request, "REPLCONF", "listening-port", port);
+    e = repl_wire_ask(w, request, &line); /* an error is an older primary: it goes without */
+    if (e == OK && begins(line, "-NOPERM")) /* the same answer to every ACK would land in the stream */
+        return refused("REPLCONF", line);
+    config_string(node_config(n), "replica-announce-ip", &ip);
+    if (e == OK && ip.size > 0 && ip.data[0] != '\0') {
+        WORDS_STR(request, "REPLCONF", "ip-address", (char *)ip.data);
+        e = repl_wire_ask(w, request, &line);
+    }
+    buf_free(&ip);
+    TRY(e);
+    WORDS_STR(request, "REPLCONF", "version", VALKEY_VERSION); /* Redis refuses it, which does no harm */
+    TRY(repl_wire_ask(w, request, &line));
+    if (!takes_files(w->repl)) {
+        WORDS_STR(request, "REPLCONF", "capa", "eof", "capa", "psync2");
+        return repl_wire_ask(w, request, &line);
+    }
+    WORDS_STR(request, "REPLCONF", "capa", "eof", "capa", "psync2", "capa", COPY_CAPA, "capa", COPY_FORMAT_CAPA, "capa",
+              COPY_FORMAT_7_CAPA, "capa", COPY_LIBRARIES_CAPA); /* Redis ignores ours */
+    TRY(repl_wire_ask(w, request, &line));
+    if (!receive_place(w->repl->receive, &place))
+        return OK;
+    copy_place_format(&place, text);
+    WORDS_STR(request, "REPLCONF", COPY_PLACE, text);
+    return repl_wire_ask(w, request, &line);
+}
+
+/* FAILOVER: the other server is still a replica, and this PSYNC makes it the master. */
+static bool hands_over(struct repl *r)
+{
+    bool failover;
+
+    pthread_mutex_lock(&r->link_lock);
+    failover = r->failover_psync;
+    pthread_mutex_unlock(&r->link_lock);
+    return failover;
+}
+
+static void end_handover(struct repl *r)
+{
+    pthread_mutex_lock(&r->link_lock);
+    r->failover_psync = false;
+    pthread_mutex_unlock(&r->link_lock);
+}
+
+static enum err psync(struct repl_wire *w, const struct repl_peer_history *primary, struct buf *request, struct slice *line)
+{
+    struct repl *r = w->repl;
+    struct history h;
+    struct slice words[7];
+    size_t count = 0;
+    lsn_t end = wal_tail(r->wal);
+    char offset[24], from[24], sum[24];
+    struct repl_tail tail;
+    bool failover = hands_over(r), fresh;
+
+    wal_history(r->wal, &h);
+    snprintf(offset, sizeof offset, "%llu", (unsigned long long)end + 1);
+    words[count++] = SLICE_LITERAL("PSYNC");
+    fresh = !failover && (r->needs_full_sync || repl_damage_wants_copy(r));
+    words[count++] = slice_str(fresh ? "?" : h.replid);
+    words[count++] = slice_str(fresh ? "-1" : offset);
+    if (failover)
+        words[count++] = SLICE_LITERAL("FAILOVER");
+    if (primary->is_cairn && !fresh && repl_tail_take(r->wal, end, &tail) == OK) { /* without it the primary goes by id and offset */
+        snprintf(from, sizeof from, "%llu", (unsigned long long)tail.from);
+        snprintf(sum, sizeof sum, "%llu", (unsigned long long)tail.sum);
+        words[count++] = SLICE_LITERAL(REPL_TAIL);
+        words[count++] = slice_str(from);
+        words[count++] = slice_str(sum);
+    }
+    words_append(request, words, count);
+    TRY(repl_wire_ask(w, request, line));
+    if (begins(*line, "+"))
+        end_handover(r);
+    return OK;
+}
+
+static enum err go_on(struct repl_wire *w, const char *replid)
+{
+    struct repl *r = w->repl;
+    struct history h;
+
+    wal_history(r->wal, &h);
+    if (replid[0] != '\0' && strcmp(h.replid, replid) != 0) {
+        TRY(wal_history_adopt(r->wal, replid));
+        repl_drop_replicas(r); /* they hear of the new id by +CONTINUE */
+    }
+    receive_discard(r->receive);
+    log_event(LOG_NOTICE, "primary_continues offset=%llu", (unsigned long long)wal_tail(r->wal));
+    return repl_stream_run(w);
+}
+
+static enum err copy_all(struct repl_wire *w, const char *replid, lsn_t offset, const struct repl_peer_history *primary)
+{
+    struct repl *r = w->repl;
+    enum err e;
+
+    if (!repl_verdict(r).may_discard)
+        return err_set(ERR_AGAIN, "the master's state has changed during the handshake");
+    log_event(LOG_NOTICE, "primary_copy_begins replid=%s offset=%llu", replid, (unsigned long long)offset);
+    atomic_store(&r->link_state, REPL_LINK_SYNC);
+    repl_copy_set_confirmed(r, false);
+    repl_drop_replicas(r);
+    TRY(repl_lost_save(r, primary));
+    e = repl_load_run(w, replid, offset);
+    r->copies_unfit = e == OK ? 0 : r->copies_unfit + (e == ERR_INVALID);
+    TRY(e);
+    TRY(repl_damage_replaced(r));
+    TRY(repl_unapplied_replaced(r));
+    if (primary->known && strcmp(primary->history.replid, replid) == 0) /* it may have changed since it was asked */
+        TRY(wal_history_inherit(r->wal, &primary->history));
+    return repl_stream_run(w);
+}
+
+/* Whether the target, or a master that it follows now, has continued this node's history. */
+static bool has_successor(struct repl *r, const struct repl_peer_history *target)
+{
+    struct history own;
+
+    wal_history(r->wal, &own);
+    return strcmp(target->history.replid, own.replid) != 0 && history_holds(&target->history, own.replid, 0, target->tail);
+}
+
+/*
+ * A refusal does not prove that nobody has taken over, because the reply to an earlier attempt may have been lost. So this node follows
+ * a successor, and takes its role back only if INFO shows none. It asks again if it may not read INFO, or if the target has saved a new
+ * term and failed after that: then only the target can commit writes.
+ */
+static enum err failover_refused(struct repl_wire *w, struct slice line)
+{
+    struct repl *r = w->repl;
+    struct repl_peer_history target;
+    char answer[200]; /* the next reply overwrites the line */
+    bool has_new_term;
+
+    snprintf(answer, sizeof answer, "%.*s", (int)line.size, (const char *)line.data);
+    TRY(repl_lost_ask(w, &target));
+    has_new_term = target.sync_term > repl_sync_known_term(r);
+    if (has_new_term)
+        atomic_store(&r->failover_has_term, true);
+    if (target.known ? has_successor(r, &target) : strstr(answer, "can't be sent to a") != NULL) {
+        end_handover(r);
+    } else if (target.known && !has_new_term) {
+        log_event(LOG_WARNING, "failover_refused answer=\"%s\"", answer);
+        atomic_store(&r->failover_refused, true);
+    }
+    return refused("PSYNC FAILOVER", slice_str(answer));
+}
+
+static enum err talk(struct repl_wire *w)
+{
+    struct repl *r = w->repl;
+    struct repl_peer_history primary = {0};
+    char replid[HISTORY_ID_BYTES + 1] = "";
+    struct buf request = {0};
+    bool failover = hands_over(r);
+    lsn_t offset = 0;
+    struct slice line;
+    enum err e;
+
+    if (atomic_load(&r->failover_refused))
+        return err_set(ERR_INVALID, "the target has refused FAILOVER, and this node is taking its role back");
+    atomic_store(&r->link_state, REPL_LINK_HANDSHAKE);
+    if (libraries_are_unconfirmed(r->node))
+        r->needs_full_sync = true;
+    WORDS_STR(&request, "PING");
+    e = repl_wire_ask(w, &request, &line);
+    if (e == OK && !begins(line, "+") && !begins(line, "-NOAUTH") && !begins(line, "-NOPERM") &&
+        !begins(line, "-ERR operation not permitted"))
+        e = refused("PING", line);
+    if (e == OK)
+        e = log_in(w, &request);
+    if (e == OK)
+        e = introduce(w, &request);
+    if (e == OK)
+        e = repl_lost_ask(w, &primary);
+    if (e == OK) {
+        r->master_is_cairn = primary.is_cairn;
+        e = repl_peer_check(w, &primary);
+    }
+    if (e == OK && !failover)
+        e = repl_sync_announce(w, &primary);
+    if (e == OK)
+        e = repl_imports_recall(r, primary.is_cairn);
+    if (e == OK)
+        e = repl_dialect_ask(w, &primary);
+    if (e == OK)
+        e = repl_rewind_ask(w, &primary);
+    if (e == OK)
+        e = psync(w, &primary, &request, &line);
+    buf_free(&request);
+    TRY(e);
+    if (repl_text_continue(line, replid))
+        return go_on(w, replid);
+    if (repl_text_fullresync(line, replid, &offset))
+        return copy_all(w, replid, offset, &primary);
+    if (begins(line, "-" REPL_DATA_LOST))
+        repl_peer_lost_data(w);
+    return failover ? failover_refused(w, line) : refused("PSYNC", line);
+}
+
+/* ---- The thread ---- */
+
+/* The descriptor is where REPLICAOF and a stop find it, to end the wait. */
+static void link_publish(struct repl_wire *w, int fd)
+{
+    w->fd = fd;
+    pthread_mutex_lock(&w->repl->link_lock);
+    w->repl->link_fd = fd;
+    pthread_mutex_unlock(&w->repl->link_lock);
+}
+
+/* bind-source-addr. An address of the other family says nothing about this connection. */
+static bool leave_from(struct repl_wire *w, int family)
+{
+    struct addrinfo hints = {.ai_flags = AI_NUMERICHOST, .ai_socktype = SOCK_STREAM}, *source = NULL;
+    struct buf text = {0};
+    const char *address = config_string(node_config(w->repl->node), "bind-source-addr", &text);
+    bool good = true;
+
+    if (address[0] != '\0' && getaddrinfo(address, NULL, &hints, &source) == 0 && source->ai_family == family)
+        good = bind(w->fd, source->ai_addr, source->ai_addrlen) == 0;
+    if (source != NULL)
+        freeaddrinfo(source);
+    buf_free(&text);
+    return good;
+}
+
+static enum err dial_one(struct repl_wire *w, const struct addrinfo *a)
+{
+    int fd = socket(a->ai_family, SOCK_STREAM | SOCK_CLOEXEC | SOCK_NONBLOCK, 0), error = 0;
+    socklen_t size = sizeof error;
+
+    if (fd < 0)
+        return err_set(ERR_IO, "socket: %s", strerror(errno));
+    link_publish(w, fd);
+    w->idle_from_ms = clock_steady_ms();
+    if (!leave_from(w, a->ai_family))
+        return err_set(ERR_IO, "bind-source-addr: %s", strerror(errno));
+    if (connect(fd, a->ai_addr, a->ai_addrlen) != 0 && errno != EINPROGRESS)
+        return err_set(ERR_IO, "%s", strerror(errno));
+    peer_options(fd, 60);
+    TRY(repl_wire_wait(w, POLLOUT, INT64_MAX));
+    if (getsockopt(fd, SOL_SOCKET, SO_ERROR, &error, &size) != 0 || error != 0)
+        return err_set(ERR_IO, "%s", strerror(error));
+    return OK;
+}
+
+/* Every address that the name has, in the resolver's order: a master may listen on one of them only. */
+static enum err dial(struct repl_wire *w, const char *host, int port)
+{
+    struct addrinfo hints = {.ai_socktype = SOCK_STREAM}, *found = NULL;
+    char service[16];
+    enum err e = ERR_IO;
+    int why;
+
+    snprintf(service, sizeof service, "%d", port);
+    if ((why = getaddrinfo(host, service, &hints, &found)) != 0)
+        return err_set(ERR_IO, "cannot resolve %s: %s", host, gai_strerror(why));
+    for (const struct addrinfo *a = found; a != NULL && (e == ERR_IO || a == found); a = a->ai_next) {
+        if (w->fd >= 0) {
+            int old = w->fd;
+
+            link_publish(w, -1);
+            close(old);
+        }
+        e = dial_one(w, a);
+    }
+    freeaddrinfo(found);
+    return e == OK || e == ERR_CLOSED ? e : err_context(e, "connect to %s:%d", host, port);
+}
+
+/* tls-replication: the handshake happens in the first reads and writes. */
+static enum err secure(struct repl_wire *w)
+{
+    if (!config_bool(node_config(w->repl->node), "tls-replication"))
+        return OK;
+    TRY(tls_settings_load_or_last(node_tls(w->repl->node), &w->tls_context));
+    w->tls = tls_connect(w->tls_context, w->fd);
+    return w->tls != NULL ? OK : err_set(ERR_NO_MEMORY, "cannot set up TLS");
+}
+
+/* INFO's lines end where a line ends. */
+static void error_note(struct repl *r, const char *text)
+{
+    snprintf(r->link_error, sizeof r->link_error, "%s", text);
+    for (char *c = r->link_error; *c != '\0'; c++)
+        if ((unsigned char)*c < ' ' || *c == 0x7f)
+            *c = '?';
+}
+
+/* A synchronous replica tries ten times a second, so it logs a reason only once. */
+static bool is_repetition(struct repl *r)
+{
+    return atomic_load(&r->sync->on) && repl_link_state(r) < REPL_LINK_SYNC &&
+           strncmp(r->link_error, err_text(), sizeof r->link_error - 1) == 0; /* only this thread writes it */
+}
+
+static void one_link(struct repl *r, const char *host, int port, unsigned generation)
+{
+    struct repl_wire w = {.repl = r, .generation = generation, .fd = -1, .idle_from_ms = clock_steady_ms()};
+    enum err e;
+
+    atomic_store(&r->link_state, REPL_LINK_CONNECTING);
+    e = repl_unapplied_check(r);
+    if (e == OK)
+        e = dial(&w, host, port);
+    if (e == OK)
+        e = secure(&w);
+    if (e == OK)
+        e = talk(&w);
+    if (!is_repetition(r))
+        log_event(e == ERR_CLOSED ? LOG_NOTICE : LOG_WARNING, "primary_link_ended address=%s:%d reason=\"%s\"", host, port, err_text());
+    pthread_mutex_lock(&r->link_lock);
+    error_note(r, e == ERR_CLOSED ? "" : err_text());
+    r->link_fd = -1;
+    if (atomic_load(&r->link_state) == REPL_LINK_CONNECTED)
+        r->down_since_ms = clock_steady_ms();
+    atomic_store(&r->link_state, r->host[0] != '\0' ? REPL_LINK_CONNECT : REPL_LINK_NONE);
+    pthread_mutex_unlock(&r->link_lock);
+    tls_free(w.tls);
+    tls_context_free(w.tls_context);
+    if (w.fd >= 0)
+        close(w.fd);
+    buf_free(&w.in);
+    slot_imports_fini(&r->imports);
+}
+
+static void pause_ms(struct repl *r, unsigned generation, msec_t ms)
+{
+    msec_t until_ms = clock_steady_ms() + ms;
+
+    pthread_mutex_lock(&r->link_lock);
+    while (!r->stopping && r->generation == generation && thread_wait_until(&r->link_changed, &r->link_lock, until_ms))
+        ;
+    pthread_mutex_unlock(&r->link_lock);
+}
+
+/* Copies that break off before their first byte, or hold what cannot be taken, are asked for less and less often: each costs
+ * the primary a snapshot. */
+static msec_t retry_ms(struct repl *r)
+{
+    unsigned barren = receive_barren(r->receive), vain = barren > r->copies_unfit ? barren : r->copies_unfit;
+
+    if (vain == 0 && atomic_load(&r->sync->on)) /* the master commits nothing without its members */
+        return SYNC_BEAT_MS;
+    return vain < 2 ? RETRY_MS : RETRY_MS << (vain < BARREN_MAX ? vain - 1 : BARREN_MAX - 1);
+}
+
+static void *link_run(void *context)
+{
+    struct repl *r = context;
+    unsigned last = 0, tries = 0;
+    struct copy_place place;
+
+    receive_recall(r->receive);
+    pthread_mutex_lock(&r->link_lock);
+    while (!r->stopping) {
+        char host[REPL_HOST_MAX];
+        unsigned generation = r->generation;
+        int port = r->port;
+        bool was_up;
+
+        if (r->host[0] == '\0' && !node_is_replica(r->node) && receive_place(r->receive, &place)) {
+            pthread_mutex_unlock(&r->link_lock);
+            receive_discard(r->receive);
+            pthread_mutex_lock(&r->link_lock);
+            continue;
+        }
+        if (r->host[0] == '\0') {
+            pthread_cond_wait(&r->link_changed, &r->link_lock);
+            continue;
+        }
+        memcpy(host, r->host, sizeof host);
+        r->link_busy = true;
+        pthread_mutex_unlock(&r->link_lock);
+        tries = generation == last ? tries + 1 : 0;
+        if (generation != last) {
+            receive_forget_refusal(r->receive);
+            r->copies_unfit = 0;
+        }
+        last = generation;
+        one_link(r, host, port, generation);
+        pthread_mutex_lock(&r->link_lock);
+        r->link_busy = false;
+        pthread_cond_broadcast(&r->link_changed);
+        was_up = clock_steady_ms() - r->down_since_ms < RETRY_FIRST_MS;
+        if (was_up)
+            tries = 0;
+        pthread_mutex_unlock(&r->link_lock);
+        pause_ms(r, generation, tries == 0 ? RETRY_FIRST_MS : retry_ms(r));
+        pthread_mutex_lock(&r->link_lock);
+    }
+    pthread_mutex_unlock(&r->link_lock);
+    return NULL;
+}
+
+void repl_link_start(struct repl *r)
+{
+    check(thread_start(&r->link_thread, "repl-link", link_run, r) == OK);
+    r->link_running = true;
+}
+
+void repl_link_halt(struct repl *r)
+{
+    pthread_mutex_lock(&r->link_lock);
+    r->generation++;
+    r->host[0] = '\0'; /* the thread must not begin anew meanwhile */
+    if (r->link_fd >= 0)
+        shutdown(r->link_fd, SHUT_RDWR);
+    pthread_cond_broadcast(&r->link_changed);
+    recall_begin(node_set(r->node)); /* the link may be waiting for the slot of a long read */
+    while (r->link_busy)
+        pthread_cond_wait(&r->link_changed, &r->link_lock);
+    recall_end(node_set(r->node));
+    pthread_mutex_unlock(&r->link_lock);
+}
+
+void repl_link_stop(struct repl *r)
+{
+    pthread_mutex_lock(&r->link_lock);
+    r->stopping = true;
+    if (r->link_fd >= 0)
+        shutdown(r->link_fd, SHUT_RDWR);
+    pthread_cond_broadcast(&r->link_changed);
+    pthread_mutex_unlock(&r->link_lock);
+    if (r->link_running)
+        pthread_join(r->link_thread, NULL);
+    r->link_running = false;
+}

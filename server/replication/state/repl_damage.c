@@ -1,0 +1,70 @@
+/*
+ * repl_damage.c - a damaged replica replaces its data.
+ */
+#include "server/replication/state/repl_damage.h"
+
+#include <sys/socket.h>
+
+#include "base/log.h"
+#include "engine/store/damage.h"
+#include "server/replication/repl_priv.h"
+
+enum { ASK_AGAIN_MS = 10000 };
+
+void repl_damage_tick(struct repl *r, msec_t now_ms)
+{
+    if (!store_data_is_damaged(node_store(r->node))) {
+        r->ask_copy_ms = 0;
+        return;
+    }
+    pthread_mutex_lock(&r->link_lock);
+    if (now_ms >= r->ask_copy_ms && repl_link_state(r) == REPL_LINK_CONNECTED && r->link_fd >= 0) {
+        r->ask_copy_ms = now_ms + ASK_AGAIN_MS;
+        shutdown(r->link_fd, SHUT_RDWR);
+    }
+    pthread_mutex_unlock(&r->link_lock);
+}
+
+bool repl_damage_wants_copy(struct repl *r)
+{
+    const bool may_discard = repl_verdict(r).may_discard;
+
+    if (!store_data_is_damaged(node_store(r->node)))
+        return false;
+    log_event(LOG_WARNING, "replica_damaged: %s",
+              may_discard ? "asking the master for a full sync" : "the master is damaged too, so this replica keeps its data");
+    return may_discard;
+}
+
+enum err repl_damage_replaced(struct repl *r)
+{
+    TRY(store_set_incomplete(node_store(r->node), false));
+    return store_damage_refresh(node_store(r->node));
+}
+
+bool repl_damage_skips(struct repl *r, enum err e)
+{
+    struct store *store = node_store(r->node);
+
+    if ((e != ERR_CORRUPT && e != ERR_IO) || !store_take_failed_read())
+        return false;
+    if (!store_data_is_damaged(store))
+        log_event(LOG_WARNING, "damage_skips_change position=%llu error=\"%s\"", (unsigned long long)wal_tail(r->wal), err_text());
+    return store_set_incomplete(store, true) == OK;
+}
+
+bool repl_damage_has_skipped(struct repl *r)
+{
+    return store_is_incomplete(node_store(r->node));
+}
+
+size_t repl_replica_count(struct repl *r)
+{
+    size_t count = 0;
+
+    pthread_mutex_lock(&r->list_lock);
+    for (const struct replica *p = r->replicas; p != NULL; p = p->next)
+        count += !p->gone;
+    pthread_mutex_unlock(&r->list_lock);
+    return count;
+}

@@ -1,0 +1,60 @@
+/*
+ * repl_text.h - the short texts of replication, parsed: what a primary answers to PSYNC and INFO, what a replica acknowledges.
+ *
+ * Pure functions on bytes of somebody else (tests/fuzz/fuzz_repl.c). Ids come out valid: 40 hex digits.
+ */
+#ifndef CAIRN_SERVER_REPLICATION_REPL_TEXT_H
+#define CAIRN_SERVER_REPLICATION_REPL_TEXT_H
+
+#include <stdbool.h>
+
+#include "base/slice.h"
+#include "base/types.h"
+#include "cluster/model/syncset.h"
+#include "persistence/history.h"
+#include "server/replication/state/repl_tail_sum.h"
+
+/* "+CONTINUE" or "+CONTINUE <replid>"; replid "" if none is told. False: it is something else, or no id. */
+bool repl_text_continue(struct slice line, char replid[HISTORY_ID_BYTES + 1]);
+
+/* "+FULLRESYNC <replid> <offset>". */
+bool repl_text_fullresync(struct slice line, char replid[HISTORY_ID_BYTES + 1], lsn_t *offset);
+
+/* What a primary's INFO tells of its history: ids and ends only. */
+struct repl_peer_history {
+    bool known;
+    bool is_cairn;
+    bool damaged;       /* it gives no full sync */
+    bool started_empty; /* a Cairn master whose process began without data */
+    bool has_lost_end;  /* its log has lost synced writes after lost_end */
+    bool synchronous;   /* its sync_state is not off */
+    bool awaits_takeover;               /* a cluster master that has lost data */
+    char node_id[HISTORY_ID_BYTES + 1]; /* "": it does not say */
+    uint64_t directory_id;              /* 0: it does not say */
+    uint64_t sync_term; /* 0: it has none */
+    lsn_t tail, lost_end;
+    struct history history;
+};
+bool repl_text_history(struct slice info, struct repl_peer_history *out); /* false: no such text; then *out is not known */
+
+/* The number of keys in all databases of INFO keyspace. A count that cannot be read is taken for a large one. */
+uint64_t repl_text_keys(struct slice info);
+
+/* "REPLCONF ACK <offset> [FACK <offset> [BEAT <n> LEASE <ms>]]" as words. False: it is something else, or no number. */
+struct repl_ack {
+    lsn_t acked, fsynced;
+    bool has_fsynced;
+    int64_t beat, lease_ms; /* 0 on an asynchronous link */
+};
+bool repl_text_ack(const struct slice *argv, size_t argc, struct repl_ack *out);
+
+/*
+ * The answer to REPLCONF SYNC: "+SYNC <record>", "+ASYNC [<record>]", or the error of a server that does not know the option. The record's
+ * term is 0 if there is none. False: any other answer.
+ */
+bool repl_text_sync_answer(struct slice line, bool *synchronous, struct sync_record *record);
+
+/* "CAIRN-TAIL <from> <sum>" among the words behind PSYNC's id and offset. False: there is none. */
+bool repl_text_tail(const struct slice *argv, size_t argc, struct repl_tail *out);
+
+#endif

@@ -1,0 +1,43 @@
+/*
+ * options.h - a command's words: options in any order among the others, and --help from the same rows.
+ */
+#ifndef CAIRN_TOOLS_SNAPSHOT_OPTIONS_H
+#define CAIRN_TOOLS_SNAPSHOT_OPTIONS_H
+
+#include "tools/snapshot/client/link.h"
+
+#include <stdio.h>
+
+enum option_kind {
+    OPTION_FLAG,   /* bool */
+    OPTION_TEXT,   /* const char * */
+    OPTION_NUMBER, /* long, not negative */
+    OPTION_BYTES,  /* uint64_t: 100, 100kb, 10mb, 1gb */
+    OPTION_URL,    /* struct link_options: redis://... */
+};
+
+struct option_row {
+    const char *name;  /* "--port" */
+    const char *alias; /* "-p", or NULL */
+    enum option_kind kind;
+    void *value;
+    const char *word;  /* what the help calls the value; NULL: none */
+    const char *help;
+};
+
+struct command_words {
+    const char *usage;        /* "backup [OPTIONS] REPOSITORY" */
+    const char *about;        /* lines of text */
+    const struct option_row *rows;
+    size_t count;
+    struct link_options *link; /* its options are taken too; NULL: the command speaks to no node */
+    size_t least, most;       /* words that are no options */
+};
+
+/*
+ * Fills the values of the rows, and words[0 .. *found - 1]; room for c->most. ERR_CLOSED: --help was printed. ERR_SYNTAX: the text says
+ * what is wrong.
+ */
+enum err options_parse(const struct command_words *c, int argc, char **argv, const char **words, size_t *found) WARN_UNUSED;
+
+#endif

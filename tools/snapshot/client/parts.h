@@ -1,0 +1,28 @@
+/*
+ * parts.h - the commands of cairn-snapshot. argv[0] is the command's name; each returns the exit status.
+ */
+#ifndef CAIRN_TOOLS_SNAPSHOT_PARTS_H
+#define CAIRN_TOOLS_SNAPSHOT_PARTS_H
+
+#include "tools/snapshot/client/options.h"
+
+int part_backup(int argc, char **argv);
+int part_list(int argc, char **argv);
+int part_log(int argc, char **argv);
+int part_show(int argc, char **argv);
+int part_verify(int argc, char **argv);
+int part_prune(int argc, char **argv);
+int part_restore(int argc, char **argv);
+int part_export(int argc, char **argv);
+int part_import(int argc, char **argv);
+int part_inspect(int argc, char **argv);
+int part_push(int argc, char **argv);
+int part_pull(int argc, char **argv);
+
+/*
+ * What each part begins and ends with: options_parse, run, and the status for its outcome; errors go to standard error.
+ *     0 done    1 it failed    2 wrong words
+ */
+int part_run(const struct command_words *c, int argc, char **argv, enum err (*run)(const char **words, size_t count));
+
+#endif

@@ -1,0 +1,482 @@
+/*
+ * repository.c - the mark and the key, files by id, manifests by name: what is the same on every medium.
+ */
+#include "tools/snapshot/repository/repository_priv.h"
+
+#include "base/check.h"
+#include "base/hash.h"
+#include "persistence/atomic_file.h"
+#include "persistence/encrypted/encrypted_vfs.h"
+
+#include <errno.h>
+#include <inttypes.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <unistd.h>
+
+const char *repository_key_file;
+struct s3_options repository_s3;
+
+enum { FILE_NAME_BYTES = MANIFEST_ID_BYTES + 1 + 16, SMALL_BYTES_MAX = 16 << 10 };
+
+bool repository_is_plain_folder(const struct repository *r)
+{
+    return r->medium == &medium_folder && !r->encrypted;
+}
+
+const char *repository_path(const struct repository *r)
+{
+    return r->path;
+}
+
+const struct key *repository_key(const struct repository *r)
+{
+    return r->encrypted ? &r->key : NULL;
+}
+
+struct vfs *repository_vfs(const struct repository *r)
+{
+    return r->vfs;
+}
+
+struct slice repository_mark(const struct repository *r)
+{
+    return buf_slice(&r->mark);
+}
+
+uint64_t repository_file_bytes(const struct repository *r, uint64_t bytes)
+{
+    return r->encrypted ? encrypted_size(bytes) : bytes;
+}
+
+enum err repository_decrypt(const struct repository *r, const char *name, struct slice stored, struct buf *out)
+{
+    struct encrypted_run *run;
+    enum err e;
+
+    if (!r->encrypted) {
+        buf_append_slice(out, stored);
+        return OK;
+    }
+    run = encrypted_begin(&r->key, name, DECRYPT);
+    e = encrypted_add(run, stored, out);
+    if (e == OK)
+        e = encrypted_end(run, out);
+    encrypted_free(run);
+    return e;
+}
+
+static enum err repository_full(const char *path)
+{
+    return err_set(ERR_NO_SPACE, "%s: the disk is full: free some space, then run the command again", path);
+}
+
+enum err repository_failed(const char *path)
+{
+    if (errno == ENOSPC || errno == EDQUOT)
+        return repository_full(path);
+    return err_set(errno == ENOENT ? ERR_NOT_FOUND : ERR_IO, "%s: %s", path, strerror(errno));
+}
+
+static void inside(const struct repository *r, const char *name, char out[VFS_PATH_MAX])
+{
+    vfs_path(out, r->path, name);
+}
+
+/* ---- Opening ---- */
+
+static enum err make(struct repository *r)
+{
+    TRY(r->medium->make(r));
+    return atomic_file_write(r->bare, r->path, REPOSITORY_MARK, buf_slice(&r->mark));
+}
+
+enum err repository_mark_read(struct repository *r)
+{
+    enum err e = atomic_file_read(r->bare, r->path, REPOSITORY_MARK, REPOSITORY_MARK_BYTES_MAX, &r->mark);
+
+    return e == ERR_NOT_FOUND ? err_set(e, "%s: no repository is there (it has no file " REPOSITORY_MARK ")", r->path) : e;
+}
+
+/* The key of a new repository may be a new one, too. */
+static enum err key_find(struct repository *r, bool fresh)
+{
+    enum err e;
+
+    if (repository_key_file == NULL)
+        return OK;
+    e = key_load(repository_key_file, &r->key);
+    if (e == ERR_NOT_FOUND && fresh) {
+        e = key_make(repository_key_file, &r->key);
+        if (e == OK)
+            printf("created a key: %s. Keep a copy of it elsewhere: without it nothing can be restored\n", repository_key_file);
+    }
+    r->encrypted = e == OK;
+    return e;
+}
+
+static enum err open_with_key(struct repository *r, enum repository_use use)
+{
+    enum err e = r->medium->mark_read(r);
+    bool fresh = e == ERR_NOT_FOUND && use == REPOSITORY_ADD;
+
+    if (e != OK && !fresh)
+        return e;
+    TRY(key_find(r, fresh));
+    if (r->encrypted)
+        r->vfs = encrypted_vfs_new(r->bare, &r->key);
+    if (!fresh)
+        return mark_check(r->path, buf_slice(&r->mark), repository_key(r));
+    mark_format(repository_key(r), &r->mark);
+    return make(r);
+}
+
+static enum err open_sealed(struct repository *r, enum repository_use use, struct slice mark)
+{
+    char id[KEY_ID_CHARS + 1];
+    enum err e = r->medium->mark_read(r);
+    bool fresh = e == ERR_NOT_FOUND && use == REPOSITORY_ADD && mark.size > 0;
+
+    if (e != OK && !fresh)
+        return e;
+    if (fresh)
+        buf_append_slice(&r->mark, mark);
+    TRY(mark_parse(r->path, buf_slice(&r->mark), id));
+    if (mark.size > 0 && !slice_equal(mark, buf_slice(&r->mark)))
+        return err_set(ERR_INVALID, "%s is not a copy of that repository: only one of them is encrypted, or they have different keys",
+                       r->path);
+    TRY(key_find(r, false));
+    if (r->encrypted) {
+        TRY(mark_check(r->path, buf_slice(&r->mark), &r->key));
+        r->vfs = encrypted_vfs_new(r->bare, &r->key);
+    }
+    return fresh ? make(r) : OK;
+}
+
+/* ---- Files ---- */
+
+static int by_id(const void *a, const void *b)
+{
+    return strcmp(((const struct repository_file *)a)->id, ((const struct repository_file *)b)->id);
+}
+
+/* "<id>.<sum>" */
+static bool name_parse(const char *name, struct repository_file *out)
+{
+    struct repository_file f = {.sum = 0};
+
+    if (strlen(name) != FILE_NAME_BYTES || name[MANIFEST_ID_BYTES] != '.' ||
+        strspn(name + MANIFEST_ID_BYTES + 1, "0123456789abcdef") != FILE_NAME_BYTES - MANIFEST_ID_BYTES - 1)
+        return false;
+    memcpy(f.id, name, MANIFEST_ID_BYTES);
+    f.sum = strtoull(name + MANIFEST_ID_BYTES + 1, NULL, 16);
+    *out = f;
+    return manifest_id_valid(f.id);
+}
+
+/* "<2>/<id>.<sum>" */
+static bool path_parse(const char *name, struct repository_file *out)
+{
+    return strlen(name) == 3 + FILE_NAME_BYTES && name[2] == '/' && strncmp(name, name + 3, 2) == 0 && name_parse(name + 3, out);
+}
+
+bool repository_file_parse(const char *name, struct repository_file *out)
+{
+    return strncmp(name, "files/", 6) == 0 && path_parse(name + 6, out);
+}
+
+void repository_index(void *repository, const char *name, uint64_t bytes)
+{
+    struct repository *r = repository;
+    struct repository_file f;
+
+    if (!path_parse(name, &f))
+        return;
+    f.bytes = bytes;
+    if ((r->count & (r->count - 1)) == 0) { /* room for a power of two */
+        r->files = realloc(r->files, (r->count == 0 ? 1 : 2 * r->count) * sizeof *r->files);
+        check(r->files != NULL);
+    }
+    r->files[r->count++] = f;
+}
+
+static enum err index_files(struct repository *r)
+{
+    TRY(r->medium->index(r));
+    if (r->count > 0)
+        qsort(r->files, r->count, sizeof *r->files, by_id);
+    return OK;
+}
+
+const struct repository_file *repository_files(const struct repository *r, size_t *count)
+{
+    *count = r->count;
+    return r->files;
+}
+
+const struct repository_file *repository_find(const struct repository *r, const char *id)
+{
+    struct repository_file key = {.sum = 0};
+
+    if (r->count == 0 || !manifest_id_valid(id))
+        return NULL;
+    memcpy(key.id, id, sizeof key.id);
+    return bsearch(&key, r->files, r->count, sizeof *r->files, by_id);
+}
+
+const struct repository_file *repository_find_listed(const struct repository *r, const struct manifest_file *listed)
+{
+    const struct repository_file *f = repository_find(r, listed->id);
+
+    if (f == NULL)
+        return NULL;
+    while (f > r->files && strcmp(f[-1].id, listed->id) == 0)
+        f--;
+    for (; f < r->files + r->count && strcmp(f->id, listed->id) == 0; f++)
+        if (f->sum == listed->sum)
+            return f;
+    return NULL;
+}
+
+const char *repository_file_name(const struct repository_file *f, char out[REPOSITORY_NAME_MAX])
+{
+    snprintf(out, REPOSITORY_NAME_MAX, "files/%.2s/%s.%016" PRIx64, f->id, f->id, f->sum);
+    return out;
+}
+
+void repository_file_path(const struct repository *r, const struct repository_file *f, char out[VFS_PATH_MAX])
+{
+    char name[REPOSITORY_NAME_MAX];
+
+    inside(r, repository_file_name(f, name), out);
+}
+
+enum err repository_sizes(const struct repository *r, const char *folder, repository_size *each, void *context)
+{
+    return r->medium->sizes(r, folder + strlen(r->path) + 1, each, context);
+}
+
+enum err repository_file_open(const struct repository *r, const struct repository_file *f, int *fd)
+{
+    char name[REPOSITORY_NAME_MAX];
+
+    return r->medium->read(r, repository_file_name(f, name), fd);
+}
+
+enum err repository_read_small(const struct repository *r, const struct manifest_node *n, const char *path, struct buf *out)
+{
+    const struct repository_file *f;
+    uint8_t bytes[SMALL_BYTES_MAX];
+    size_t i = 0;
+    ssize_t size;
+    int fd;
+    enum err e;
+
+    while (i < n->count && strcmp(n->files[i].path, path) != 0)
+        i++;
+    f = i < n->count ? repository_find_listed(r, &n->files[i]) : NULL;
+    if (f == NULL)
+        return err_set(i < n->count ? ERR_CORRUPT : ERR_NOT_FOUND, "the repository lacks the file %s of %s", path, n->address);
+    if ((e = repository_file_open(r, f, &fd)) != OK)
+        return e == ERR_NOT_FOUND ? ERR_CORRUPT : e;
+    if ((size = read(fd, bytes, sizeof bytes)) < 0)
+        e = repository_failed(f->id);
+    else if (hash_sum(slice_of(bytes, (size_t)size)) != f->sum)
+        e = err_set(ERR_CORRUPT, "the file %s of %s (%s) is damaged", path, n->address, f->id);
+    close(fd);
+    return e == OK ? repository_decrypt(r, f->id, slice_of(bytes, (size_t)size), out) : e;
+}
+
+enum err repository_draft_begin(struct repository *r, struct repository_draft *out)
+{
+    return r->medium->draft(r, out);
+}
+
+enum err repository_draft_keep(struct repository *r, const struct repository_draft *d, const char *name)
+{
+    return r->medium->keep(r, d, name);
+}
+
+void repository_draft_end(const struct repository_draft *d)
+{
+    close(d->fd);
+    if (d->lasts)
+        (void)unlink(d->path); /* unless it was kept */
+}
+
+enum err repository_file_remove(struct repository *r, const struct repository_file *f)
+{
+    char path[VFS_PATH_MAX];
+    enum err e;
+
+    TRY(r->medium->still_locked(r));
+    repository_file_path(r, f, path);
+    e = r->bare->unlink(r->bare->context, path);
+    return e == ERR_NOT_FOUND ? OK : e;
+}
+
+/* ---- Manifests ---- */
+
+static void add_name(void *context, const char *name)
+{
+    struct repository_names *n = context;
+
+    if (!manifest_name_valid(name) || strstr(name, ".tmp") != NULL)
+        return;
+    if ((n->count & (n->count - 1)) == 0) { /* room for a power of two */
+        n->names = realloc(n->names, (n->count == 0 ? 1 : 2 * n->count) * sizeof *n->names);
+        check(n->names != NULL);
+    }
+    memcpy(n->names[n->count++], name, strlen(name) + 1);
+}
+
+static int by_name(const void *a, const void *b)
+{
+    return strcmp(a, b);
+}
+
+enum err repository_names(const struct repository *r, struct repository_names *out)
+{
+    struct repository_names n = {.count = 0};
+    char path[VFS_PATH_MAX];
+
+    inside(r, "snapshots", path);
+    TRY(r->vfs->list(r->vfs->context, path, add_name, &n));
+    if (n.count > 0)
+        qsort(n.names, n.count, sizeof *n.names, by_name);
+    *out = n;
+    return OK;
+}
+
+void repository_names_free(struct repository_names *n)
+{
+    free(n->names);
+    *n = (struct repository_names){.count = 0};
+}
+
+static enum err newest(const struct repository *r, char out[MANIFEST_NAME_MAX])
+{
+    struct repository_names n;
+    enum err e = OK;
+
+    TRY(repository_names(r, &n));
+    if (n.count > 0)
+        memcpy(out, n.names[n.count - 1], MANIFEST_NAME_MAX);
+    else
+        e = err_set(ERR_NOT_FOUND, "%s holds no backup", r->path);
+    repository_names_free(&n);
+    return e;
+}
+
+enum err repository_load(const struct repository *r, const char *name, struct manifest *out)
+{
+    char path[VFS_PATH_MAX], latest[MANIFEST_NAME_MAX];
+    struct buf text = {0};
+    enum err e;
+
+    if (strcmp(name, "latest") == 0) {
+        TRY(newest(r, latest));
+        name = latest;
+    }
+    if (!manifest_name_valid(name))
+        return err_set(ERR_NOT_FOUND, "%s is not a valid backup name", name);
+    inside(r, "snapshots", path);
+    e = atomic_file_read(r->vfs, path, name, MANIFEST_BYTES_MAX, &text);
+    if (e == ERR_NOT_FOUND)
+        return err_set(e, "%s holds no backup %s (cairn-snapshot list %s)", r->path, name, r->path);
+    if (e == OK)
+        e = manifest_parse(buf_slice(&text), out);
+    if (e == OK && strcmp(out->name, name) != 0) {
+        manifest_free(out);
+        e = err_set(ERR_CORRUPT, "it was renamed");
+    }
+    buf_free(&text);
+    return e == OK ? OK : err_context(e, "%s/%s", path, name);
+}
+
+enum err repository_save(struct repository *r, const struct manifest *m)
+{
+    char path[VFS_PATH_MAX], file[VFS_PATH_MAX];
+    struct buf text = {0};
+    enum err e;
+    int other;
+
+    TRY(r->medium->still_locked(r));
+    inside(r, "snapshots", path);
+    vfs_path(file, path, m->name);
+    e = r->bare->open(r->bare->context, file, VFS_READ, &other);
+    if (e == OK) {
+        r->bare->close(r->bare->context, other);
+        return err_set(ERR_EXISTS, "%s: another backup has that name: run it again", file);
+    }
+    manifest_format(m, &text);
+    if (e == ERR_NOT_FOUND)
+        e = atomic_file_write(r->vfs, path, m->name, buf_slice(&text));
+    buf_free(&text);
+    return e == ERR_NO_SPACE ? repository_full(path) : e;
+}
+
+enum err repository_remove(struct repository *r, const char *name)
+{
+    char path[VFS_PATH_MAX], file[VFS_PATH_MAX];
+
+    TRY(r->medium->still_locked(r));
+    inside(r, "snapshots", path);
+    vfs_path(file, path, name);
+    TRY(r->bare->unlink(r->bare->context, file));
+    return r->bare->sync_dir(r->bare->context, path);
+}
+
+/* ---- Life ---- */
+
+static enum err open_as(const char *path, enum repository_use use, const struct slice *sealed, struct repository **out)
+{
+    struct repository *r = calloc(1, sizeof *r);
+    enum err e = OK;
+
+    check(r != NULL);
+    r->lock = -1;
+    r->use = use;
+    r->medium = s3_is_url(path) ? &medium_bucket : &medium_folder;
+    if ((size_t)snprintf(r->path, sizeof r->path, "%s", path) >= sizeof r->path - 256)
+        e = err_set(ERR_INVALID, "the path is too long");
+    if (e == OK)
+        e = r->medium->open(r);
+    r->vfs = r->bare;
+    if (e == OK)
+        e = sealed != NULL ? open_sealed(r, use, *sealed) : open_with_key(r, use);
+    if (e == OK)
+        e = r->medium->lock(r);
+    if (e == OK)
+        e = index_files(r);
+    if (e != OK) {
+        repository_close(r);
+        return e;
+    }
+    *out = r;
+    return OK;
+}
+
+enum err repository_open(const char *path, enum repository_use use, struct repository **out)
+{
+    return open_as(path, use, NULL, out);
+}
+
+enum err repository_open_sealed(const char *path, enum repository_use use, struct slice mark, struct repository **out)
+{
+    if (s3_is_url(path))
+        return err_set(ERR_INVALID, "%s: either the source or the destination must be a local directory", path);
+    return open_as(path, use, &mark, out);
+}
+
+void repository_close(struct repository *r)
+{
+    if (r == NULL)
+        return;
+    if (r->vfs != r->bare)
+        encrypted_vfs_free(r->vfs);
+    r->medium->close(r);
+    buf_free(&r->mark);
+    free(r->files);
+    free(r);
+}

@@ -1,0 +1,33 @@
+/*
+ * settings.c - see settings.h. The server writes the text in server/snapshot/snapshot_files.c.
+ */
+#include "tools/snapshot/repository/settings.h"
+
+#include "base/num.h"
+
+static void line_take(struct settings *s, struct slice name, struct slice value)
+{
+    uint64_t number;
+
+    if (slice_is(name, "sync-replication")) {
+        s->synchronous = slice_is(value, "yes");
+        s->known = s->synchronous || slice_is(value, "no");
+    } else if (slice_is(name, "sync-min-copies") && num_parse_u64(value, &number)) {
+        s->min_copies = number;
+    }
+}
+
+struct settings settings_parse(struct slice text)
+{
+    struct settings s = {.known = false};
+
+    for (const uint8_t *end; text.size > 0 && (end = memchr(text.data, '\n', text.size)) != NULL;) {
+        size_t size = (size_t)(end - text.data);
+        const uint8_t *space = memchr(text.data, ' ', size);
+
+        if (space != NULL)
+            line_take(&s, slice_of(text.data, (size_t)(space - text.data)), slice_of(space + 1, (size_t)(end - space - 1)));
+        text = slice_of(end + 1, text.size - size - 1);
+    }
+    return s;
+}

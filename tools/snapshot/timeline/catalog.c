@@ -1,0 +1,397 @@
+/*
+ * catalog.c - reads the manifests, the runs and the history files, and joins the histories into one tree.
+ */
+#include "tools/snapshot/timeline/catalog.h"
+
+#include "base/check.h"
+#include "persistence/segment_dir.h"
+#include "persistence/wal_reader.h"
+#include "tools/snapshot/timeline/owners.h"
+
+#include <inttypes.h>
+#include <search.h>
+#include <stdlib.h>
+
+/* ---- The tree of histories ---- */
+
+struct index_entry {
+    char replid[HISTORY_ID_BYTES + 1]; /* first: an entry is compared as a string */
+    size_t history;
+};
+
+static int by_replid(const void *a, const void *b)
+{
+    return strcmp(a, b);
+}
+
+size_t catalog_history_find(const struct catalog *c, const char *replid)
+{
+    struct index_entry **found = tfind(replid, &c->history_index, by_replid);
+
+    return found != NULL ? (*found)->history : CATALOG_NONE;
+}
+
+static size_t history_add(struct catalog *c, const char *replid)
+{
+    size_t i = catalog_history_find(c, replid);
+    struct index_entry *entry;
+
+    if (i != CATALOG_NONE)
+        return i;
+    i = c->history_count++;
+    if ((i & (i - 1)) == 0) /* room for a power of two */
+        c->histories = realloc(c->histories, (i == 0 ? 1 : 2 * i) * sizeof *c->histories);
+    entry = malloc(sizeof *entry);
+    check(c->histories != NULL && entry != NULL);
+    c->histories[i] = (struct catalog_history){.parent = CATALOG_NONE, .owner = CATALOG_NONE};
+    memcpy(c->histories[i].replid, replid, sizeof entry->replid);
+    memcpy(entry->replid, replid, sizeof entry->replid);
+    entry->history = i;
+    check(tsearch(entry, &c->history_index, by_replid) != NULL);
+    return i;
+}
+
+bool catalog_descends(const struct catalog *c, size_t history, size_t ancestor, lsn_t *end)
+{
+    *end = UINT64_MAX;
+    for (; history != ancestor && history != CATALOG_NONE; history = c->histories[history].parent)
+        if (c->histories[history].fork < *end)
+            *end = c->histories[history].fork;
+    return history != CATALOG_NONE;
+}
+
+bool catalog_continues(const struct catalog *c, size_t history, const struct catalog_backup *b, size_t node)
+{
+    lsn_t end;
+
+    return catalog_descends(c, history, b->histories[node], &end) && b->manifest.nodes[node].position <= end;
+}
+
+const struct manifest_node *catalog_base_in(const struct catalog *c, size_t history, const struct catalog_backup *b)
+{
+    for (size_t node = 0; b->damage == NULL && node < b->manifest.count; node++)
+        if (catalog_continues(c, history, b, node))
+            return &b->manifest.nodes[node];
+    return NULL;
+}
+
+/*
+ * A replica notes a new history at the position where it heard of it, which may be before the real fork, and it may skip a history. So the
+ * latest position wins, and of equal ones the word of the history's own master.
+ */
+static size_t histories_add(struct catalog *c, const struct history *h, bool of_master)
+{
+    size_t own = history_add(c, h->replid), child = own;
+
+    for (uint32_t i = 0; i < h->ancestors_count; i++) {
+        size_t parent = history_add(c, h->ancestors[i].replid);
+        struct catalog_history *known = &c->histories[child];
+        lsn_t fork = h->ancestors[i].end, end;
+
+        if ((known->parent == CATALOG_NONE || fork > known->fork || (fork == known->fork && of_master && i == 0)) &&
+            !catalog_descends(c, parent, child, &end)) {
+            known->parent = parent;
+            known->fork = fork;
+        }
+        child = parent;
+    }
+    return own;
+}
+
+static void history_seen(struct catalog_history *h, msec_t first_ms, msec_t last_ms)
+{
+    if (h->started_ms == 0 || first_ms < h->started_ms)
+        h->started_ms = first_ms;
+    if (last_ms > h->seen_ms)
+        h->seen_ms = last_ms;
+}
+
+/* ---- Backups ---- */
+
+static enum err history_of_node(const struct repository *r, const struct manifest_node *n, struct history *out)
+{
+    struct buf text = {0};
+    enum err e = repository_read_small(r, n, "log/" HISTORY_FILE, &text);
+
+    if (e == OK)
+        e = history_parse(buf_slice(&text), out);
+    buf_free(&text);
+    return e;
+}
+
+static bool is_partial(const struct manifest *m)
+{
+    bool owned[SLOTS];
+
+    if (!m->cluster || m->count > 1)
+        return false;
+    manifest_slots(&m->nodes[0], owned);
+    return memchr(owned, false, sizeof owned) != NULL;
+}
+
+static enum err backup_read(struct catalog *c, struct catalog_backup *b)
+{
+    const struct manifest *m = &b->manifest;
+
+    TRY(repository_load(c->repository, b->name, &b->manifest));
+    b->partial = is_partial(m);
+    b->histories = calloc(m->count, sizeof *b->histories);
+    check(b->histories != NULL);
+    for (size_t i = 0; i < m->count; i++) {
+        struct history h = {.ancestors_count = 0};
+
+        TRY(history_of_node(c->repository, &m->nodes[i], &h));
+        b->histories[i] = histories_add(c, &h, false);
+    }
+    for (size_t i = 0; i < m->count; i++) {
+        struct catalog_history *h = &c->histories[b->histories[i]];
+
+        history_seen(h, m->time_ms, m->time_ms);
+        if (m->nodes[i].position > h->backed_up)
+            h->backed_up = m->nodes[i].position;
+    }
+    return OK;
+}
+
+static char *error_copy(void)
+{
+    char *text = strdup(err_text());
+
+    check(text != NULL);
+    return text;
+}
+
+static enum err backups_read(struct catalog *c)
+{
+    struct repository_names names;
+
+    TRY(repository_names(c->repository, &names));
+    c->backups = calloc(names.count + 1, sizeof *c->backups);
+    check(c->backups != NULL);
+    for (; c->backup_count < names.count; c->backup_count++) {
+        struct catalog_backup *b = &c->backups[c->backup_count];
+
+        memcpy(b->name, names.names[c->backup_count], sizeof b->name);
+        b->owner = CATALOG_NONE;
+        if (backup_read(c, b) != OK)
+            b->damage = error_copy();
+    }
+    repository_names_free(&names);
+    return OK;
+}
+
+/* ---- Runs ---- */
+
+static enum err run_read(struct catalog *c, struct catalog_run *r)
+{
+    char path[VFS_PATH_MAX];
+    struct catalog_history *own;
+    struct segment_dir segments;
+    struct history h;
+    enum err e;
+
+    archive_path(&r->run, c->log_dir, path);
+    if (history_load(c->vfs, path, &h) != OK)
+        return err_set(ERR_CORRUPT, "%s/" HISTORY_FILE " is damaged, missing or cannot be read", path);
+    TRY(segment_dir_read(c->vfs, path, ARCHIVE_GENERATION, false, &segments));
+    r->first = segments.count > 0 && segments.first[0] < r->run.reached ? segments.first[0] : r->run.reached;
+    segment_dir_free(&segments);
+    e = archive_notes_load(c->vfs, c->log_dir, &r->run, &r->notes);
+    if (e != OK && e != ERR_NOT_FOUND)
+        return e;
+    r->noted = e == OK;
+    r->history = histories_add(c, &h, true);
+    own = &c->histories[r->history];
+    history_seen(own, r->noted ? r->notes.started_ms : r->run.reached_ms, r->run.reached_ms);
+    if (own->last_run == NULL || r->run.reached_ms >= own->last_run->run.reached_ms)
+        own->last_run = r;
+    return OK;
+}
+
+static void runs_read(struct catalog *c)
+{
+    struct archive_run *runs;
+    size_t count;
+
+    if (archive_runs(c->vfs, c->log_dir, &runs, &count) != OK) {
+        c->log_damage = error_copy();
+        return;
+    }
+    c->runs = calloc(count + 1, sizeof *c->runs);
+    check(c->runs != NULL);
+    for (size_t i = 0; i < count; i++) {
+        if (runs[i].reached == runs[i].begun && runs[i].reached_ms == runs[i].begun_ms) /* its first round has not ended */
+            continue;
+        c->runs[c->run_count].run = runs[i];
+        if (run_read(c, &c->runs[c->run_count]) == OK)
+            c->run_count++;
+        else if (c->log_damage == NULL)
+            c->log_damage = error_copy();
+    }
+    free(runs);
+}
+
+static bool has_archived_successor(const struct catalog *c, size_t history)
+{
+    for (size_t i = 0; i < c->run_count; i++)
+        if (c->histories[c->runs[i].history].parent == history && c->runs[i].first <= c->histories[c->runs[i].history].fork)
+            return true;
+    return false;
+}
+
+/* The time of a run's last frame. It stays as it is if the run has none. */
+static enum err last_frame_time(const struct catalog *c, const struct catalog_run *r, msec_t *time_ms)
+{
+    char path[VFS_PATH_MAX];
+    struct segment_dir d;
+    struct segment last;
+    enum err e = OK;
+
+    archive_path(&r->run, c->log_dir, path);
+    TRY(segment_dir_read(c->vfs, path, ARCHIVE_GENERATION, false, &d));
+    if (d.count > 0 && (e = segment_dir_open(&d, d.count - 1, &last)) == OK) {
+        *time_ms = last.sealed_time_ms;
+        segment_close(&last);
+    }
+    segment_dir_free(&d);
+    return e;
+}
+
+/*
+ * Outside a cluster, a master cannot know that its replica has been promoted, so it declares even its downtime as archived. If it has
+ * stepped down and no successor's archive tells when that took over, it counts as the master only until its last write or ping.
+ */
+static void replaced_runs_shorten(struct catalog *c)
+{
+    for (size_t i = 0; i < c->run_count; i++) {
+        struct catalog_run *r = &c->runs[i];
+        msec_t sure_ms = r->run.begun_ms;
+
+        r->shortened = r->notes.stepped_down && r->notes.node[0] == '\0' && !has_archived_successor(c, r->history);
+        if (!r->shortened)
+            continue;
+        if (last_frame_time(c, r, &sure_ms) == ERR_IO && c->log_damage == NULL) /* damage spoils only the restores that need the segment */
+            c->log_damage = error_copy();
+        if (sure_ms < r->run.reached_ms)
+            r->run.reached_ms = sure_ms;
+    }
+}
+
+bool catalog_archives(const struct catalog *c, size_t owner)
+{
+    for (size_t i = 0; i < c->run_count; i++)
+        if (c->histories[c->runs[i].history].owner == owner)
+            return true;
+    return false;
+}
+
+/* By bisection, because every look at a segment in a bucket is a download. */
+enum err catalog_position_at(const struct catalog *c, const struct catalog_run *r, msec_t time_ms, lsn_t *out)
+{
+    char path[VFS_PATH_MAX];
+    struct segment_dir dir;
+    size_t low = 0, high;
+    enum err e = OK;
+
+    *out = r->first;
+    if (time_ms <= r->run.begun_ms)
+        return OK;
+    archive_path(&r->run, c->log_dir, path);
+    TRY(segment_dir_read(c->vfs, path, ARCHIVE_GENERATION, false, &dir));
+    for (high = dir.count > 0 ? dir.count - 1 : 0; low < high && e == OK;) {
+        size_t middle = low + (high - low) / 2;
+        struct segment segment;
+
+        e = segment_dir_open(&dir, middle, &segment);
+        if (e != OK)
+            break;
+        if (segment.sealed && segment.sealed_time_ms < time_ms)
+            low = middle + 1;
+        else
+            high = middle;
+        segment_close(&segment);
+    }
+    if (e == OK && low > 0)
+        *out = dir.first[low];
+    segment_dir_free(&dir);
+    return e;
+}
+
+enum err catalog_frames(const struct catalog *c, const struct catalog_run *r, lsn_t from,
+                        bool (*visit)(void *context, const struct frame *f), void *context)
+{
+    char path[VFS_PATH_MAX];
+    struct wal_reader *reader = NULL;
+    enum err e;
+
+    if (from < r->first)
+        from = r->first;
+    if (from >= r->run.reached)
+        return OK;
+    archive_path(&r->run, c->log_dir, path);
+    e = wal_reader_open_dir(c->vfs, path, from, &reader);
+    while (e == OK && from < r->run.reached) {
+        struct frame f;
+
+        e = wal_reader_next(reader, &f);
+        if (e != OK || !visit(context, &f))
+            break;
+        from = f.end;
+    }
+    wal_reader_close(reader);
+    if (e == ERR_NOT_FOUND)
+        return err_set(ERR_CORRUPT, "%s: segments of the archived log are missing after position %" PRIu64, path, from);
+    return e;
+}
+
+/* ---- Life ---- */
+
+enum err catalog_read(const struct repository *r, struct catalog **out)
+{
+    struct catalog *c = calloc(1, sizeof *c);
+    enum err e;
+
+    check(c != NULL);
+    c->repository = r;
+    c->vfs = repository_vfs(r);
+    vfs_path(c->log_dir, repository_path(r), ARCHIVE_FOLDER);
+    e = backups_read(c);
+    if (e != OK) {
+        catalog_free(c);
+        return e;
+    }
+    runs_read(c);
+    if (owners_assign(c) != OK && c->log_damage == NULL)
+        c->log_damage = error_copy();
+    replaced_runs_shorten(c);
+    *out = c;
+    return OK;
+}
+
+enum err catalog_check_whole(const struct catalog *c)
+{
+    for (size_t i = 0; i < c->backup_count; i++)
+        if (c->backups[i].damage != NULL)
+            return err_set(ERR_CORRUPT, "backup %s is damaged: %s", c->backups[i].name, c->backups[i].damage);
+    return c->log_damage == NULL ? OK : err_set(ERR_CORRUPT, "the archived log is damaged: %s", c->log_damage);
+}
+
+void catalog_free(struct catalog *c)
+{
+    if (c == NULL)
+        return;
+    for (size_t i = 0; i < c->backup_count; i++) {
+        manifest_free(&c->backups[i].manifest);
+        free(c->backups[i].histories);
+        free(c->backups[i].damage);
+    }
+    for (size_t i = 0; i < c->run_count; i++)
+        archive_notes_free(&c->runs[i].notes);
+    tdestroy(c->history_index, free);
+    free(c->backups);
+    free(c->runs);
+    free(c->histories);
+    free(c->owners);
+    free(c->log_damage);
+    free(c);
+}

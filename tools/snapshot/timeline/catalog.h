@@ -1,0 +1,104 @@
+/*
+ * catalog.h - what a repository holds, read once: backups, archived runs, the tree of replication histories, and the owner of each.
+ *
+ * An owner is one server with its replicas, or one cluster. It stays the same through restarts, failovers and reshards. A restored copy is
+ * another owner, and so is a promoted replica that ran beside its old master (owners.c).
+ *
+ * Damage does not stop the reading: it is recorded, and each command decides whether it can go on without the damaged part.
+ */
+#ifndef CAIRN_TOOLS_SNAPSHOT_CATALOG_H
+#define CAIRN_TOOLS_SNAPSHOT_CATALOG_H
+
+#include "persistence/archive_notes.h"
+#include "tools/snapshot/repository/repository.h"
+
+#define CATALOG_NONE SIZE_MAX
+
+enum { CATALOG_OWNER_ID_BYTES = 8 };
+
+struct catalog_history {
+    char replid[HISTORY_ID_BYTES + 1];
+    size_t parent; /* CATALOG_NONE: it has none, or none that is known */
+    lsn_t fork;    /* the parent's log is this history's up to here */
+    size_t owner;  /* CATALOG_NONE: only its name is known */
+    /* The first and the last time at which a backup or the archive saw it; 0: never. */
+    msec_t started_ms, seen_ms;
+    bool wrote;                         /* it has writes that its parent lacks */
+    lsn_t backed_up;                    /* the position of its latest backup */
+    const struct catalog_run *last_run; /* NULL: none of it is archived */
+};
+
+struct catalog_run {
+    struct archive_run run;
+    size_t history;
+    lsn_t first;    /* where its segments begin; after a prune that is later than run.begun */
+    bool noted;     /* false: an older version wrote it, and there are no notes */
+    bool shortened; /* its master may have been replaced unnoticed, so run.reached_ms is the time of its last frame */
+    struct archive_notes notes;
+};
+
+struct catalog_backup {
+    char name[MANIFEST_NAME_MAX];
+    char *damage; /* NULL: none. Otherwise what is wrong, and the fields below are not valid */
+    struct manifest manifest;
+    size_t *histories; /* by node */
+    size_t owner;
+    bool partial; /* of one shard of a cluster that has more */
+};
+
+enum catalog_origin { CATALOG_ORIGINAL, CATALOG_RESTORED, CATALOG_SPLIT };
+
+struct catalog_owner {
+    char id[CATALOG_OWNER_ID_BYTES + 1];
+    bool cluster;
+    bool wrote; /* false: it has only data that it took over from another owner */
+    enum catalog_origin origin;
+    size_t from;                         /* the owner that it was restored or split from; CATALOG_NONE: not known */
+    const struct catalog_backup *newest; /* NULL: it only archives */
+    msec_t started_ms, seen_ms;
+};
+
+struct catalog {
+    const struct repository *repository;
+    struct vfs *vfs;
+    char log_dir[VFS_PATH_MAX];
+    struct catalog_backup *backups; /* the oldest first */
+    struct catalog_run *runs;       /* the oldest first */
+    struct catalog_history *histories;
+    struct catalog_owner *owners;
+    size_t backup_count, run_count, history_count, owner_count;
+    char *log_damage; /* NULL: none. Otherwise why some runs are missing above */
+    void *history_index;
+};
+
+/* The repository outlives the catalog. Fails only if the backups cannot be listed. */
+enum err catalog_read(const struct repository *r, struct catalog **out) WARN_UNUSED;
+void catalog_free(struct catalog *c); /* accepts NULL */
+
+/* ERR_CORRUPT, with the first damage as its text, unless everything could be read. */
+enum err catalog_check_whole(const struct catalog *c) WARN_UNUSED;
+
+bool catalog_archives(const struct catalog *c, size_t owner); /* whether it has any archived log */
+
+size_t catalog_history_find(const struct catalog *c, const char *replid); /* CATALOG_NONE: unknown */
+
+/* Whether `ancestor` is the history itself or one before it. *end: how far its log is that of `history`; UINT64_MAX for the same one. */
+bool catalog_descends(const struct catalog *c, size_t history, size_t ancestor, lsn_t *end);
+
+/* Whether the log of `history` continues that of this node of a backup. */
+bool catalog_continues(const struct catalog *c, size_t history, const struct catalog_backup *b, size_t node);
+
+/* The first node of a backup that the log of `history` continues; NULL: none, or the backup is damaged. */
+const struct manifest_node *catalog_base_in(const struct catalog *c, size_t history, const struct catalog_backup *b);
+
+/* Finds the beginning of the first segment of a run that may have a frame of that time or later. */
+enum err catalog_position_at(const struct catalog *c, const struct catalog_run *r, msec_t time_ms, lsn_t *out) WARN_UNUSED;
+
+/*
+ * Calls `visit` for the frames of a run from a position on, until it returns false. ERR_CORRUPT: the run ends before its text says.
+ */
+struct frame;
+enum err catalog_frames(const struct catalog *c, const struct catalog_run *r, lsn_t from,
+                        bool (*visit)(void *context, const struct frame *f), void *context) WARN_UNUSED;
+
+#endif

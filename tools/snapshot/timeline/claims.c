@@ -1,0 +1,358 @@
+/*
+ * claims.c - every run claims the slots that its notes give it at the moment, and the strongest claim of each slot wins.
+ *
+ * (1) As in the cluster itself, the higher configuration epoch wins. So the keys that an old owner still has never count.
+ * (2) The claim of a run that ended before the moment stands, because that master may have taken writes afterwards. Unless another claim
+ *     beats it, the moment cannot be restored. The backup's nodes claim their slots in the same way, with the lowest epoch.
+ * (3) A promoted replica archives what its master had not. It stands in for the master between the end of that archive and its own
+ *     promotion, for the slots that are in the same state at both ends.
+ */
+#include "tools/snapshot/timeline/claims.h"
+
+#include "base/check.h"
+#include "persistence/restored.h"
+#include "tools/snapshot/common/progress.h"
+
+#include <stdlib.h>
+
+/* A run whose first slots came later than this after its start did not get them by its promotion. */
+enum { PROMOTION_MS_MAX = 10000 };
+
+struct cursor {
+    size_t next;    /* changes before this one have been applied */
+    uint32_t *last; /* by slot: 1 + the index of its last change; NULL: none was applied */
+};
+
+struct claim {
+    const struct catalog_run *run; /* NULL: of the backup */
+    size_t history;                /* CATALOG_NONE: nobody claims the slot */
+    msec_t since_ms, until_ms;
+    uint64_t epoch;
+    uint8_t state;
+    bool inherited; /* the run began with it, so it may be outdated whatever since_ms says */
+    bool restored;  /* its history began with a restore */
+    bool unsure; /* the state changed at an unknown time around the moment */
+};
+
+struct claims {
+    const struct catalog *catalog;
+    size_t owner;
+    struct cursor *cursors; /* by run */
+    msec_t time_ms;
+    struct claim best[SLOTS];
+    bool importer_ended[SLOTS]; /* a run that was importing the slot ends before the moment */
+    uint8_t importers[SLOTS];   /* how many result.importers has; one more than fit: too many */
+    struct slot_owners result;
+};
+
+struct claims *claims_new(const struct catalog *c, size_t owner)
+{
+    struct claims *all = calloc(1, sizeof *all);
+
+    check(all != NULL);
+    all->catalog = c;
+    all->owner = owner;
+    all->cursors = calloc(c->run_count + 1, sizeof *all->cursors);
+    check(all->cursors != NULL);
+    return all;
+}
+
+static void cursor_reset(struct cursor *at)
+{
+    free(at->last);
+    *at = (struct cursor){.next = 0};
+}
+
+void claims_free(struct claims *c)
+{
+    for (size_t i = 0; i < c->catalog->run_count; i++)
+        cursor_reset(&c->cursors[i]);
+    free(c->cursors);
+    free(c);
+}
+
+static void cursor_move(struct cursor *at, const struct archive_changes *changes, msec_t time_ms)
+{
+    for (; at->next < changes->count && changes->all[at->next].time_ms <= time_ms; at->next++) {
+        if (at->last == NULL)
+            at->last = calloc(SLOTS, sizeof *at->last);
+        check(at->last != NULL);
+        for (unsigned slot = changes->all[at->next].first; slot <= changes->all[at->next].last; slot++)
+            at->last[slot] = (uint32_t)at->next + 1;
+    }
+}
+
+/* ---- Claims ---- */
+
+static bool reaches(const struct claims *c, msec_t until_ms)
+{
+    return until_ms >= c->time_ms;
+}
+
+/* As after CLUSTER ADDSLOTS for a lost master, or the restore of its shard. Neither raises an epoch. */
+static bool succeeds(const struct claims *c, const struct claim *later, const struct claim *ended)
+{
+    bool is_deliberate = !later->inherited || later->restored;
+
+    return !reaches(c, ended->until_ms) && later->since_ms > ended->until_ms && later->history != ended->history &&
+           (c->time_ms == INT64_MAX ? is_deliberate : reaches(c, later->until_ms));
+}
+
+static bool beats(const struct claims *c, const struct claim *a, const struct claim *b)
+{
+    if (b->history == CATALOG_NONE || b->run == NULL || succeeds(c, a, b))
+        return true;
+    if (succeeds(c, b, a))
+        return false;
+    return a->epoch != b->epoch ? a->epoch > b->epoch : a->until_ms > b->until_ms;
+}
+
+static void backup_claims(struct claims *c, const struct catalog_backup *b)
+{
+    memset(c->importer_ended, 0, sizeof c->importer_ended);
+    memset(c->importers, 0, sizeof c->importers);
+    for (unsigned slot = 0; slot < SLOTS; slot++)
+        c->best[slot].history = CATALOG_NONE;
+    for (size_t i = 0; i < b->manifest.count; i++) {
+        bool owned[SLOTS];
+
+        manifest_slots(&b->manifest.nodes[i], owned);
+        for (unsigned slot = 0; slot < SLOTS; slot++)
+            if (owned[slot])
+                c->best[slot] = (struct claim){.history = b->histories[i], .until_ms = b->manifest.time_ms, .state = ARCHIVE_SLOT_OWNED};
+    }
+}
+
+/* Runs come in the order of their age, so a promoted replica takes the place of its master. */
+static void importer_add(struct claims *c, unsigned slot, size_t history)
+{
+    uint8_t i = 0;
+    lsn_t end;
+
+    while (i < c->importers[slot] && i < SLOT_IMPORTERS_MAX && !catalog_descends(c->catalog, history, c->result.importers[i][slot], &end))
+        i++;
+    if (i < SLOT_IMPORTERS_MAX)
+        c->result.importers[i][slot] = history;
+    if (i == c->importers[slot])
+        c->importers[slot]++;
+}
+
+static void run_claims(struct claims *c, const struct catalog_run *r, const struct cursor *at)
+{
+    const struct archive_changes *changes = &r->notes.changes;
+    bool alive = reaches(c, r->run.reached_ms) || c->time_ms == INT64_MAX, restored = restored_is_marked(r->run.replid);
+
+    for (unsigned slot = 0; slot < SLOTS; slot++) {
+        const struct archive_change *last = at->last[slot] > 0 ? &changes->all[at->last[slot] - 1] : NULL;
+        struct claim claim = {.run = r, .history = r->history, .until_ms = r->run.reached_ms, .restored = restored};
+
+        if (last == NULL || last->state == ARCHIVE_SLOT_NONE)
+            continue;
+        if (last->state == ARCHIVE_SLOT_IMPORTING) {
+            if (alive)
+                importer_add(c, slot, r->history);
+            else
+                c->importer_ended[slot] = true;
+            continue;
+        }
+        claim.since_ms = last->time_ms;
+        claim.inherited = last->time_ms == changes->all[0].time_ms && last->time_ms <= r->notes.started_ms + PROMOTION_MS_MAX;
+        claim.epoch = last->epoch;
+        claim.state = last->state;
+        if (beats(c, &claim, &c->best[slot]))
+            c->best[slot] = claim;
+    }
+    for (size_t i = at->next; i < changes->count && changes->all[i].from_ms < c->time_ms; i++)
+        for (unsigned slot = changes->all[i].first; slot <= changes->all[i].last; slot++)
+            c->best[slot].unsure |= c->best[slot].run == r;
+}
+
+/* Rule 3, for a run whose notes begin after the moment. */
+static void stand_in(struct claims *c, const struct catalog_run *r)
+{
+    const struct archive_changes *changes = &r->notes.changes;
+    lsn_t end;
+
+    if (changes->all[0].time_ms > r->notes.started_ms + PROMOTION_MS_MAX || !reaches(c, r->run.reached_ms))
+        return;
+    for (size_t i = 0; i < changes->count && changes->all[i].time_ms == changes->all[0].time_ms; i++)
+        for (unsigned slot = changes->all[i].first; slot <= changes->all[i].last; slot++) {
+            struct claim *best = &c->best[slot];
+
+            if (best->history != CATALOG_NONE && !reaches(c, best->until_ms) && best->state == changes->all[i].state &&
+                catalog_descends(c->catalog, r->history, best->history, &end))
+                *best = (struct claim){.run = r, .history = r->history, .until_ms = r->run.reached_ms, .state = best->state};
+        }
+}
+
+/* ---- The verdict ---- */
+
+/* Whether the master of that claim, or a successor, archived at the moment. Then it no longer had the slot. */
+static bool lived_on(const struct claims *c, const struct claim *claim)
+{
+    lsn_t end;
+
+    for (size_t i = 0; i < c->catalog->run_count; i++) {
+        const struct catalog_run *r = &c->catalog->runs[i];
+
+        if (c->cursors[i].next > 0 && (reaches(c, r->run.reached_ms) || c->time_ms == INT64_MAX) &&
+            catalog_descends(c->catalog, r->history, claim->history, &end))
+            return true;
+    }
+    return false;
+}
+
+/* Whether a successor of that claim's master has given the slot away after the claim's archive ends. */
+static bool was_given_up(const struct claims *c, const struct claim *claim, unsigned slot)
+{
+    lsn_t end;
+
+    for (size_t i = 0; i < c->catalog->run_count; i++) {
+        const struct catalog_run *r = &c->catalog->runs[i];
+        uint32_t last = c->cursors[i].last != NULL ? c->cursors[i].last[slot] : 0;
+
+        if (last > 0 && r->notes.changes.all[last - 1].state == ARCHIVE_SLOT_NONE && r->notes.started_ms >= claim->until_ms &&
+            catalog_descends(c->catalog, r->history, claim->history, &end))
+            return true;
+    }
+    return false;
+}
+
+/* Whether the master got the slot only after its archived log ends. Notes are saved and copied apart from the log, and may be ahead. */
+static bool is_ahead_of_log(const struct claim *claim, unsigned slot)
+{
+    if (claim->run == NULL || claim->inherited || claim->since_ms <= claim->until_ms)
+        return false;
+    for (size_t i = claim->run->notes.changes.count; i-- > 0;) {
+        const struct archive_change *change = &claim->run->notes.changes.all[i];
+
+        if (change->first <= slot && slot <= change->last && change->time_ms <= claim->until_ms)
+            return change->state == ARCHIVE_SLOT_NONE || change->state == ARCHIVE_SLOT_IMPORTING;
+    }
+    return true;
+}
+
+static bool is_continued(const struct catalog *all, const struct catalog_run *r)
+{
+    lsn_t end;
+
+    for (size_t i = 0; i < all->run_count; i++)
+        if (all->runs[i].run.reached_ms > r->run.reached_ms && catalog_descends(all, all->runs[i].history, r->history, &end))
+            return true;
+    return false;
+}
+
+/* Whether the owner has ended a move that this importer still has open. redis-cli --cluster fix would bring its keys back. */
+static bool is_left_importing(const struct claims *c, unsigned slot, size_t history)
+{
+    const struct claim *best = &c->best[slot];
+    lsn_t end;
+
+    if (catalog_descends(c->catalog, best->history, history, &end))
+        return false;
+    for (size_t i = 0; i < c->catalog->run_count; i++) {
+        const struct catalog_run *r = &c->catalog->runs[i];
+        uint32_t last = r->history == history && c->cursors[i].last != NULL ? c->cursors[i].last[slot] : 0;
+        const struct archive_change *change = last > 0 ? &r->notes.changes.all[last - 1] : NULL;
+
+        if (change == NULL || change->state != ARCHIVE_SLOT_IMPORTING || change->time_ms > best->since_ms)
+            continue;
+        if (c->time_ms == INT64_MAX ? r->run.reached_ms >= best->since_ms && !is_continued(c->catalog, r) : reaches(c, r->run.reached_ms))
+            return true;
+    }
+    return false;
+}
+
+static void closed_slot_settle(struct claims *c, unsigned slot)
+{
+    for (size_t i = 0; i < SLOT_IMPORTERS_MAX; i++)
+        if (i >= c->importers[slot] || c->best[slot].history == CATALOG_NONE || !is_left_importing(c, slot, c->result.importers[i][slot]))
+            c->result.importers[i][slot] = CATALOG_NONE;
+    c->result.owner_until_ms[slot] = INT64_MAX;
+}
+
+/* Without a moment, each archive ends at its own time. An importer that had ended before the move began counts only if no other does. */
+static void open_slot_settle(struct claims *c, unsigned slot)
+{
+    const struct claim *best = &c->best[slot];
+    size_t count = c->importers[slot] < SLOT_IMPORTERS_MAX ? c->importers[slot] : SLOT_IMPORTERS_MAX;
+    msec_t reached_ms[SLOT_IMPORTERS_MAX] = {0}, latest_ms = 0;
+
+    for (size_t i = 0; i < count; i++) {
+        reached_ms[i] = c->catalog->histories[c->result.importers[i][slot]].last_run->run.reached_ms;
+        latest_ms = reached_ms[i] > latest_ms ? reached_ms[i] : latest_ms;
+    }
+    for (size_t i = 0; i < SLOT_IMPORTERS_MAX; i++)
+        if (i >= count || (reached_ms[i] < best->since_ms && reached_ms[i] < latest_ms))
+            c->result.importers[i][slot] = CATALOG_NONE;
+    if (count > 0 && !best->inherited && latest_ms < best->since_ms) /* no key has left before that */
+        latest_ms = best->since_ms - 1;
+    c->result.owner_until_ms[slot] = count > 0 && c->time_ms == INT64_MAX && latest_ms < best->until_ms ? latest_ms : INT64_MAX;
+}
+
+static enum err slot_settle(struct claims *c, unsigned slot, enum sources_failure *failure)
+{
+    const struct claim *best = &c->best[slot];
+    char time[PROGRESS_TEXT_MAX];
+
+    c->result.owner[slot] = best->history;
+    c->result.is_open[slot] = best->history != CATALOG_NONE && best->state == ARCHIVE_SLOT_MIGRATING;
+    if (c->result.is_open[slot])
+        open_slot_settle(c, slot);
+    else
+        closed_slot_settle(c, slot);
+    if (best->history == CATALOG_NONE)
+        return OK;
+    *failure = SOURCES_NO_OWNER;
+    if (!reaches(c, best->until_ms) && (c->time_ms != INT64_MAX || best->run == NULL || was_given_up(c, best, slot))) {
+        if (lived_on(c, best))
+            return err_set(ERR_NOT_FOUND, "slot %u had moved to a master whose log of that time is not archived: set "
+                                          "archive-repository on all nodes", slot);
+        if (best->run == NULL && c->catalog->histories[best->history].last_run == NULL)
+            return err_set(ERR_NOT_FOUND, "no log of the master of slot %u was archived: set archive-repository on all nodes", slot);
+        *failure = SOURCES_NOT_YET;
+        return err_set(ERR_NOT_FOUND, "the log of the master of slot %u is archived until %s UTC only", slot,
+                       progress_moment(best->until_ms, time));
+    }
+    if (is_ahead_of_log(best, slot))
+        return err_set(ERR_NOT_FOUND, "slot %u moved to a master whose archived log ends before it had the keys: use --until latest", slot);
+    if (best->unsure)
+        return err_set(ERR_NOT_FOUND, "slot %u changed its owner around that time, and its master stopped before it had archived when",
+                       slot);
+    if (best->state == ARCHIVE_SLOT_MIGRATING && c->importers[slot] > SLOT_IMPORTERS_MAX)
+        return err_set(ERR_NOT_FOUND, "slot %u was being moved key by key to more than %d masters", slot, SLOT_IMPORTERS_MAX);
+    if (best->state != ARCHIVE_SLOT_MIGRATING || c->importers[slot] > 0)
+        return OK;
+    if (c->importer_ended[slot])
+        *failure = SOURCES_NOT_YET;
+    return err_set(ERR_NOT_FOUND, "slot %u was being moved key by key to a master whose log of that time is not archived", slot);
+}
+
+enum err claims_at(struct claims *c, const struct catalog_backup *b, msec_t time_ms, const struct slot_owners **out,
+                   enum sources_failure *failure)
+{
+    const struct catalog *all = c->catalog;
+    bool back = time_ms < c->time_ms;
+
+    c->time_ms = time_ms;
+    backup_claims(c, b);
+    for (int pass = 0; pass < 2; pass++)
+        for (size_t i = 0; i < all->run_count; i++) {
+            const struct catalog_run *r = &all->runs[i];
+            bool counts = all->histories[r->history].owner == c->owner && r->run.reached_ms >= b->manifest.time_ms;
+
+            if (pass == 0 && (back || !counts))
+                cursor_reset(&c->cursors[i]);
+            if (!counts || r->notes.changes.count == 0)
+                continue;
+            cursor_move(&c->cursors[i], &r->notes.changes, time_ms);
+            if (pass == 0 && c->cursors[i].last != NULL)
+                run_claims(c, r, &c->cursors[i]);
+            else if (pass == 1 && c->cursors[i].last == NULL)
+                stand_in(c, r);
+        }
+    for (unsigned slot = 0; slot < SLOTS; slot++)
+        TRY(slot_settle(c, slot, failure));
+    *out = &c->result;
+    return OK;
+}

@@ -1,0 +1,436 @@
+/*
+ * owners.c - groups histories into owners. Nothing has to be configured for it, and it works on repositories of every version.
+ *
+ * (1) Histories belong together if a backup holds both, or if their nodes knew each other in a cluster (peers.h).
+ * (2) A history that continues another one belongs to the same owner, unless it began with a restore or with CLUSTER RESET
+ *     (persistence/restored.h), or the two ran side by side. In doubt they are kept apart: that costs the operator an --owner, whereas a
+ *     wrong guess would cost data.
+ * (3) A node without slots has no data that a restore needs. It is added to a cluster last, so that it never connects two of them.
+ */
+#include "tools/snapshot/timeline/owners.h"
+
+#include "base/check.h"
+#include "persistence/frame.h"
+#include "persistence/restored.h"
+#include "tools/snapshot/common/progress.h"
+#include "tools/snapshot/timeline/peers.h"
+
+#include <stdio.h>
+#include <stdlib.h>
+
+struct grouping {
+    struct catalog *c;
+    size_t *group; /* by history: another one of its group, or itself */
+    size_t *beside; /* by history: the one that it ran side by side with; CATALOG_NONE */
+    enum err failure;
+};
+
+static size_t group_of(struct grouping *g, size_t history)
+{
+    while (g->group[history] != history)
+        history = g->group[history] = g->group[g->group[history]];
+    return history;
+}
+
+static void join(struct grouping *g, size_t a, size_t b)
+{
+    size_t first = group_of(g, a);
+
+    g->group[first] = group_of(g, b);
+}
+
+size_t owners_root(const struct catalog *c, size_t history)
+{
+    while (c->histories[history].parent != CATALOG_NONE && !restored_is_marked(c->histories[history].replid))
+        history = c->histories[history].parent;
+    return history;
+}
+
+/* Like owners_root, but it does not go back beyond a CLUSTER RESET. */
+static size_t root_since_reset(const struct catalog *c, size_t history)
+{
+    size_t root = owners_root(c, history);
+
+    while (history != root && !restored_is_marked_reset(c->histories[history].replid))
+        history = c->histories[history].parent;
+    return history;
+}
+
+/* ---- Clusters ---- */
+
+static void join_peers(void *grouping, size_t history, size_t other)
+{
+    join(grouping, history, other);
+}
+
+static void join_clusters(struct grouping *g)
+{
+    const struct catalog *c = g->c;
+
+    for (const struct catalog_backup *b = c->backups; b < c->backups + c->backup_count; b++)
+        for (size_t i = 0; b->damage == NULL && b->manifest.cluster && i < b->manifest.count; i++)
+            join(g, b->histories[i], b->histories[0]);
+    peers_pair(c, join_peers, g);
+}
+
+static void join_nodes_without_slots(struct grouping *g)
+{
+    const struct catalog *c = g->c;
+    bool *settled = calloc(c->history_count + 1, sizeof *settled); /* by group: it has a backup, or slots, or is no cluster */
+
+    check(settled != NULL);
+    for (const struct catalog_backup *b = c->backups; b < c->backups + c->backup_count; b++)
+        if (b->damage == NULL)
+            settled[group_of(g, b->histories[0])] = true;
+    for (const struct catalog_run *r = c->runs; r < c->runs + c->run_count; r++)
+        settled[group_of(g, r->history)] |= r->notes.changes.count > 0 || r->notes.node[0] == '\0';
+    for (const struct catalog_run *r = c->runs; r < c->runs + c->run_count; r++) {
+        size_t host;
+
+        if (settled[group_of(g, r->history)])
+            continue;
+        host = peers_host_of(c, r);
+        if (host == CATALOG_NONE)
+            host = c->histories[r->history].parent;
+        while (host != CATALOG_NONE && !settled[group_of(g, host)])
+            host = c->histories[host].parent;
+        if (host != CATALOG_NONE)
+            join(g, r->history, host);
+    }
+    free(settled);
+}
+
+/* ---- Successors ---- */
+
+struct write_search {
+    msec_t after_ms, found_ms;
+};
+
+static bool until_write(void *context, const struct frame *f)
+{
+    struct write_search *s = context;
+
+    for (uint32_t i = 0; i < f->effects && f->head.time_ms > s->after_ms; i++) {
+        struct journal_effect effect = frame_effect(f, i);
+
+        if (journal_kind_of(&effect) != JOURNAL_MARK)
+            s->found_ms = f->head.time_ms;
+    }
+    return s->found_ms == 0;
+}
+
+/*
+ * The time of a history's first archived write after a position and a time; 0 if there is none. A damaged segment counts as a write at the
+ * end of its run, so that it spoils only the restores that need it. A run without notes cannot even be placed in time then.
+ */
+static msec_t first_write(struct grouping *g, size_t history, lsn_t from, msec_t after_ms)
+{
+    struct write_search s = {.after_ms = after_ms};
+
+    for (size_t i = 0; i < g->c->run_count && s.found_ms == 0; i++) {
+        const struct catalog_run *r = &g->c->runs[i];
+        enum err e;
+
+        if (r->history != history || r->run.reached_ms <= after_ms || g->failure != OK)
+            continue;
+        e = catalog_frames(g->c, r, from, until_write, &s);
+        if (e != OK)
+            s.found_ms = r->run.reached_ms;
+        if (e == ERR_IO || !r->noted)
+            g->failure = e;
+    }
+    return s.found_ms;
+}
+
+/* The archiver notices a promotion up to a second late, so the first write may be earlier than the notes say. */
+static void starts_refine(struct grouping *g)
+{
+    for (size_t i = 0; i < g->c->history_count; i++) {
+        struct catalog_history *h = &g->c->histories[i];
+        msec_t written_ms = h->parent != CATALOG_NONE ? first_write(g, i, h->fork, 0) : 0;
+
+        h->wrote = h->parent == CATALOG_NONE || written_ms != 0 || h->backed_up > h->fork;
+        if (written_ms != 0 && written_ms < h->started_ms)
+            h->started_ms = written_ms;
+    }
+}
+
+/* The last position that two related histories have in common. */
+static lsn_t branch_of(const struct catalog *c, size_t a, size_t b)
+{
+    lsn_t of_a = UINT64_MAX, of_b = 0;
+
+    for (; a != CATALOG_NONE && !catalog_descends(c, b, a, &of_b); a = c->histories[a].parent)
+        if (c->histories[a].fork < of_a)
+            of_a = c->histories[a].fork;
+    return of_a < of_b ? of_a : of_b;
+}
+
+/*
+ * In a failover the old master may live a little longer, but it takes no more writes and soon ends or steps down. It runs side by side with
+ * the new one if it has data that the new one lacks in a backup, or if it goes on writing. Unless it has stepped down, it is enough
+ * that it has any writes that the new one lacks, or that it stays for most of the new one's life.
+ */
+static bool ran_side_by_side(struct grouping *g, size_t earlier, size_t later)
+{
+    const struct catalog_history *old = &g->c->histories[earlier], *young = &g->c->histories[later];
+    lsn_t branch = branch_of(g->c, earlier, later);
+
+    if (old->backed_up > branch)
+        return true;
+    if (old->seen_ms <= young->started_ms)
+        return false;
+    if (first_write(g, earlier, branch, young->started_ms) != 0)
+        return true;
+    if (old->last_run != NULL && old->last_run->notes.stepped_down)
+        return false;
+    return first_write(g, earlier, branch, 0) != 0 || old->seen_ms - young->started_ms > young->seen_ms - old->seen_ms;
+}
+
+/* The history that order[at] would succeed: of the server that it has most in common with, the one that started last before it. */
+static size_t predecessor_of(struct grouping *g, const size_t *order, size_t at)
+{
+    const struct catalog *c = g->c;
+    size_t own = order[at], root = root_since_reset(c, own), nearest = CATALOG_NONE, last = CATALOG_NONE;
+    lsn_t most = 0, end;
+
+    for (size_t i = 0; i < at; i++) {
+        lsn_t common;
+
+        if (root_since_reset(c, order[i]) != root)
+            continue;
+        common = branch_of(c, order[i], own);
+        if (nearest == CATALOG_NONE || common > most || (common == most && catalog_descends(c, own, order[i], &end))) {
+            nearest = order[i];
+            most = common;
+        }
+    }
+    for (size_t i = 0; i < at && nearest != CATALOG_NONE; i++)
+        if (root_since_reset(c, order[i]) == root && group_of(g, order[i]) == group_of(g, nearest))
+            last = order[i];
+    return last;
+}
+
+static int by_start(const void *a, const void *b, void *catalog)
+{
+    const struct catalog_history *all = ((const struct catalog *)catalog)->histories;
+    msec_t left = all[*(const size_t *)a].started_ms, right = all[*(const size_t *)b].started_ms;
+
+    return (left > right) - (left < right);
+}
+
+/* A replica that is removed from its cluster is reset: it begins a history, but has neither data nor slots. */
+static bool has_left_cluster(const struct catalog_history *h)
+{
+    return h->backed_up == 0 && h->last_run != NULL && h->last_run->notes.node[0] != '\0' && h->last_run->notes.changes.count == 0;
+}
+
+/* A cluster decides by itself which master goes on, even if the one that it replaced had writes that are lost. */
+static bool is_cluster_failover(const struct catalog_history *old, const struct catalog_history *young)
+{
+    return old->last_run != NULL && young->last_run != NULL && peers_knew(old->last_run, young->last_run->notes.node);
+}
+
+static void join_successors(struct grouping *g, const size_t *order, size_t count)
+{
+    for (size_t i = 0; i < count; i++) {
+        const struct catalog_history *young = &g->c->histories[order[i]];
+        size_t before = predecessor_of(g, order, i);
+
+        if (before == CATALOG_NONE || group_of(g, before) == group_of(g, order[i]))
+            continue;
+        if (!has_left_cluster(young) && !is_cluster_failover(&g->c->histories[before], young) && ran_side_by_side(g, before, order[i]))
+            g->beside[order[i]] = before;
+        else
+            join(g, order[i], before);
+    }
+}
+
+/* ---- Owners ---- */
+
+static size_t owner_above(const struct catalog *c, size_t history)
+{
+    while (history != CATALOG_NONE && c->histories[history].owner == CATALOG_NONE)
+        history = c->histories[history].parent;
+    return history != CATALOG_NONE ? c->histories[history].owner : CATALOG_NONE;
+}
+
+/* An owner is named after the history that it began with. */
+static void owner_add(struct grouping *g, size_t first)
+{
+    struct catalog *c = g->c;
+    struct catalog_owner *o = &c->owners[c->owner_count];
+    size_t root = g->beside[first] != CATALOG_NONE ? first : root_since_reset(c, first);
+
+    *o = (struct catalog_owner){.from = CATALOG_NONE, .started_ms = c->histories[first].started_ms};
+    memcpy(o->id, c->histories[root].replid, CATALOG_OWNER_ID_BYTES);
+    if (g->beside[first] != CATALOG_NONE) {
+        o->origin = CATALOG_SPLIT;
+        o->from = c->histories[g->beside[first]].owner;
+    } else if (restored_is_marked(c->histories[root].replid)) {
+        o->origin = CATALOG_RESTORED;
+        o->from = owner_above(c, c->histories[root].parent);
+    }
+    c->histories[group_of(g, first)].owner = c->owner_count++;
+}
+
+static void owners_make(struct grouping *g, const size_t *order, size_t count)
+{
+    struct catalog *c = g->c;
+
+    c->owners = calloc(count + 1, sizeof *c->owners);
+    check(c->owners != NULL);
+    for (size_t i = 0; i < count; i++) {
+        struct catalog_history *h = &c->histories[order[i]];
+        struct catalog_owner *o;
+
+        if (c->histories[group_of(g, order[i])].owner == CATALOG_NONE)
+            owner_add(g, order[i]);
+        h->owner = c->histories[group_of(g, order[i])].owner;
+        o = &c->owners[h->owner];
+        o->cluster |= h->last_run != NULL && h->last_run->notes.node[0] != '\0';
+        o->wrote |= h->wrote;
+        if (h->seen_ms > o->seen_ms)
+            o->seen_ms = h->seen_ms;
+    }
+    for (struct catalog_backup *b = c->backups; b < c->backups + c->backup_count; b++)
+        if (b->damage == NULL) {
+            b->owner = c->histories[b->histories[0]].owner;
+            c->owners[b->owner].newest = b;
+            c->owners[b->owner].cluster = b->manifest.cluster;
+        }
+}
+
+enum err owners_assign(struct catalog *c)
+{
+    struct grouping g = {.c = c};
+    size_t *order = calloc(c->history_count + 1, sizeof *order), count = 0;
+
+    g.group = calloc(c->history_count + 1, sizeof *g.group);
+    g.beside = calloc(c->history_count + 1, sizeof *g.beside);
+    check(order != NULL && g.group != NULL && g.beside != NULL);
+    for (size_t i = 0; i < c->history_count; i++) {
+        g.group[i] = i;
+        g.beside[i] = CATALOG_NONE;
+        if (c->histories[i].seen_ms != 0 || c->histories[i].last_run != NULL)
+            order[count++] = i;
+    }
+    starts_refine(&g);
+    qsort_r(order, count, sizeof *order, by_start, c);
+    join_clusters(&g);
+    join_successors(&g, order, count);
+    join_nodes_without_slots(&g);
+    owners_make(&g, order, count);
+    free(g.group);
+    free(g.beside);
+    free(order);
+    return g.failure;
+}
+
+/* ---- Names ---- */
+
+const char *owners_describe(const struct catalog *c, size_t owner, char out[OWNERS_TEXT_MAX])
+{
+    static const char *const origins[] = {"", ", restored from ", ", split off from "};
+    const struct catalog_owner *o = &c->owners[owner];
+    const char *from = o->from != CATALOG_NONE ? c->owners[o->from].id : "an earlier one";
+
+    snprintf(out, OWNERS_TEXT_MAX, "%s %s%s%s%s", o->cluster ? "cluster" : "server", o->newest != NULL ? "at " : "without a backup",
+             o->newest != NULL ? o->newest->manifest.nodes[0].address : "", origins[o->origin], o->origin != CATALOG_ORIGINAL ? from : "");
+    return out;
+}
+
+void owners_print_choices(const struct catalog *c)
+{
+    for (size_t i = 0; i < c->owner_count; i++) {
+        char text[OWNERS_TEXT_MAX], time[PROGRESS_TEXT_MAX];
+
+        if (c->owners[i].newest != NULL || c->owners[i].origin != CATALOG_ORIGINAL)
+            fprintf(stderr, "  --owner %s   %s, last seen %s UTC\n", c->owners[i].id, owners_describe(c, i, text),
+                    progress_time(c->owners[i].seen_ms, time));
+    }
+}
+
+static bool has_name(const struct catalog *c, size_t owner, const char *name)
+{
+    size_t size = strlen(name);
+
+    for (size_t i = 0; i < c->history_count && size >= CATALOG_OWNER_ID_BYTES; i++)
+        if (c->histories[i].owner == owner &&
+            (strncmp(c->histories[i].replid, name, size) == 0 || strncmp(c->histories[root_since_reset(c, i)].replid, name, size) == 0))
+            return true;
+    for (const struct catalog_backup *b = c->backups; b < c->backups + c->backup_count; b++)
+        for (size_t i = 0; b->owner == owner && i < b->manifest.count; i++)
+            if (strcmp(b->manifest.nodes[i].address, name) == 0)
+                return true;
+    return false;
+}
+
+enum err owners_find(const struct catalog *c, const char *name, size_t *out)
+{
+    size_t found = 0;
+
+    for (*out = 0; *out < c->owner_count; ++*out)
+        if (strcmp(c->owners[*out].id, name) == 0)
+            return OK;
+    for (size_t i = 0; i < c->owner_count; i++)
+        if (has_name(c, i, name)) {
+            *out = i;
+            found++;
+        }
+    if (found == 1)
+        return OK;
+    owners_print_choices(c);
+    return err_set(ERR_NOT_FOUND, "--owner %.100s names %s: use one of the ids above", name,
+                   found == 0 ? "no server or cluster of this repository" : "more than one server or cluster");
+}
+
+size_t owners_of_history(const struct catalog *c, const struct history *h)
+{
+    for (uint32_t i = 0; i <= h->ancestors_count; i++) {
+        const char *replid = i == 0 ? h->replid : h->ancestors[i - 1].replid;
+        size_t known = catalog_history_find(c, replid);
+
+        if (known != CATALOG_NONE && c->histories[known].owner != CATALOG_NONE)
+            return c->histories[known].owner;
+        if (restored_is_marked(replid) || restored_is_marked_reset(replid))
+            break;
+    }
+    return CATALOG_NONE;
+}
+
+/* Takes the replication id at `text`. False: the search is over, because the id is known or begins with a restore or a reset. */
+static bool is_unknown(const struct catalog *c, const char *text, size_t *owner)
+{
+    char replid[HISTORY_ID_BYTES + 1];
+    size_t history;
+
+    snprintf(replid, sizeof replid, "%s", text);
+    if (!history_id_valid(replid))
+        return false;
+    history = catalog_history_find(c, replid);
+    *owner = history != CATALOG_NONE ? c->histories[history].owner : CATALOG_NONE;
+    return *owner == CATALOG_NONE && !restored_is_marked(replid) && !restored_is_marked_reset(replid);
+}
+
+enum err owners_of_node(const struct catalog *c, const struct link_options *node, size_t *out)
+{
+    const char *at;
+    struct answer r;
+    struct link *l;
+    enum err e;
+
+    TRY(link_open(node, &l));
+    e = link_ask(l, &r, "INFO", "replication");
+    link_close(l);
+    TRY(e);
+    *out = CATALOG_NONE;
+    at = strstr(answer_text(&r), "master_replid:");
+    if (at != NULL && is_unknown(c, strchr(at, ':') + 1, out)) { /* "master_ancestors:ID=END,ID=END", the newest first */
+        at = strstr(answer_text(&r), "master_ancestors:");
+        for (at = at != NULL ? strchr(at, ':') : NULL; at != NULL && *at != '\r' && is_unknown(c, at + 1, out);)
+            at = strpbrk(at + 1, ",\r");
+    }
+    answer_free(&r);
+    return OK;
+}

@@ -1,0 +1,34 @@
+/*
+ * owners.h - which server or cluster each backup and each archived history belongs to, and how operators name it.
+ */
+#ifndef CAIRN_TOOLS_SNAPSHOT_OWNERS_H
+#define CAIRN_TOOLS_SNAPSHOT_OWNERS_H
+
+#include "tools/snapshot/client/link.h"
+#include "tools/snapshot/timeline/catalog.h"
+
+#define OWNER_ROW(text) {"--owner", NULL, OPTION_TEXT, text, "ID", "the server or cluster to use, as \"list\" shows it"}
+
+/* For catalog_read. Owners are assigned even if it fails to read a part of the archive. */
+enum err owners_assign(struct catalog *c) WARN_UNUSED;
+
+/* The oldest known history of the same server before this one. It identifies a shard through its failovers. */
+size_t owners_root(const struct catalog *c, size_t history);
+
+/* By its id, or the beginning of one of its replication ids, or an address in its backups. The error lists the owners. */
+enum err owners_find(const struct catalog *c, const char *name, size_t *out) WARN_UNUSED;
+
+/* The owner of a history, or of its nearest ancestor that has one; CATALOG_NONE: none. A restored copy does not belong to its original. */
+size_t owners_of_history(const struct catalog *c, const struct history *h);
+
+/* The owner that a running node belongs to; *out is CATALOG_NONE if the repository does not know it. */
+enum err owners_of_node(const struct catalog *c, const struct link_options *node, size_t *out) WARN_UNUSED;
+
+/* "cluster at 10.0.0.1:6379, restored from 0a1b2c3d" */
+enum { OWNERS_TEXT_MAX = MANIFEST_ADDRESS_MAX + 100 };
+const char *owners_describe(const struct catalog *c, size_t owner, char out[OWNERS_TEXT_MAX]);
+
+/* Writes a line for each owner to standard error, before an error that asks for --owner. */
+void owners_print_choices(const struct catalog *c);
+
+#endif

@@ -1,0 +1,523 @@
+/*
+ * plan.c - chooses the owner, then the backup, then the moment, and asks sources.c for the rest.
+ */
+#include "tools/snapshot/timeline/plan.h"
+
+#include "base/check.h"
+#include "base/clock.h"
+#include "persistence/frame.h"
+#include "tools/snapshot/common/progress.h"
+#include "tools/snapshot/timeline/lost_run.h"
+#include "tools/snapshot/timeline/recent.h"
+#include "tools/snapshot/timeline/way.h"
+
+#include <stdio.h>
+#include <stdlib.h>
+
+struct planning {
+    const struct plan_options *o;
+    struct plan *plan;
+    const struct catalog *c;
+    size_t owner;
+    size_t entry_owner; /* of the entry that --before names */
+    const struct catalog_backup *backup;
+    struct source_finder *finder;
+    bool too_early; /* the plan has failed because the archive ends before the moment */
+};
+
+/* ---- The owner ---- */
+
+/* The backup of a server that was never written to, taken only to create the repository, is not what anybody means by "latest". */
+static bool has_data(const struct catalog *c, size_t owner)
+{
+    const struct catalog_backup *b = c->owners[owner].newest;
+
+    return b != NULL && (b->manifest.cluster || b->manifest.nodes[0].position > 0 || catalog_archives(c, owner));
+}
+
+static enum err owner_choose(struct planning *p)
+{
+    const struct catalog *c = p->c;
+    size_t with_backups = 0, with_data = 0, last_with_data = CATALOG_NONE;
+
+    if (p->plan->until.before_entry) {
+        p->owner = p->entry_owner;
+        return OK;
+    }
+    for (size_t i = 0; i < c->owner_count; i++)
+        if (c->owners[i].newest != NULL) {
+            p->owner = i;
+            with_backups++;
+            with_data += has_data(c, i);
+            last_with_data = has_data(c, i) ? i : last_with_data;
+        }
+    if (with_backups == 0) {
+        TRY(catalog_check_whole(c));
+        return err_set(ERR_NOT_FOUND, "%s holds no backup", repository_path(c->repository));
+    }
+    if (with_backups == 1)
+        return OK;
+    p->owner = CATALOG_NONE;
+    if (p->o->target != NULL)
+        TRY(owners_of_node(c, p->o->target, &p->owner));
+    if (p->owner != CATALOG_NONE && c->owners[p->owner].newest != NULL)
+        return OK;
+    p->owner = last_with_data;
+    if (with_data == 1)
+        return OK;
+    owners_print_choices(c);
+    return err_set(ERR_INVALID, "the repository holds backups of %zu servers or clusters: choose one with --owner, or name a backup",
+                   with_backups);
+}
+
+/* Whether some history of the owner continues a node of the backup. */
+static bool is_continued_by(const struct catalog *c, const struct catalog_backup *b, size_t owner)
+{
+    for (size_t i = 0; i < c->history_count; i++)
+        if (c->histories[i].owner == owner && catalog_base_in(c, i, b) != NULL)
+            return true;
+    return false;
+}
+
+/*
+ * Another server may have gone on from the same data. A restored copy is known to be a mere copy if the original was seen after its start;
+ * otherwise it may have replaced the original. Of two that ran side by side after a promotion, either may be the real one,
+ * unless the promoted one has never been written to.
+ */
+static enum err rivals_check(const struct planning *p)
+{
+    const struct catalog_owner *own = &p->c->owners[p->owner];
+
+    for (size_t i = 0; i < p->c->owner_count && p->o->owner == NULL; i++) {
+        const struct catalog_owner *other = &p->c->owners[i];
+
+        if (i == p->owner || other->origin == CATALOG_ORIGINAL || other->from != p->owner || other->started_ms > p->plan->until.time_ms ||
+            (other->origin == CATALOG_RESTORED ? own->seen_ms > other->started_ms : !other->wrote))
+            continue;
+        if (p->plan->until.position != UINT64_MAX && other->origin == CATALOG_RESTORED)
+            continue;
+        owners_print_choices(p->c);
+        return err_set(ERR_INVALID, "two histories continue from that data, %s and %s: choose one with --owner", own->id,
+                       other->id);
+    }
+    return OK;
+}
+
+/* ---- The backup ---- */
+
+static bool is_before(const struct manifest *m, const struct until *u, size_t node)
+{
+    return !u->wanted || (m->time_ms <= u->time_ms && (node >= m->count || m->nodes[node].position <= u->position));
+}
+
+const struct catalog_backup *plan_backup_before(const struct catalog *c, size_t owner, const struct until *u, size_t node)
+{
+    const struct catalog_backup *partial = NULL, *inherited = NULL;
+
+    for (size_t i = c->backup_count; i-- > 0;) {
+        const struct catalog_backup *b = &c->backups[i];
+
+        if (b->damage != NULL || !is_before(&b->manifest, u, node))
+            continue;
+        if (b->owner == owner && !b->partial)
+            return b;
+        if (b->owner == owner && partial == NULL)
+            partial = b;
+        if (b->owner != owner && inherited == NULL && u->wanted && u->time_ms >= c->owners[owner].started_ms &&
+            is_continued_by(c, b, owner))
+            inherited = b;
+    }
+    return partial != NULL ? partial : inherited;
+}
+
+/* A damaged backup may be a newer one of the same owner, and backups of other shards may be what is wanted. */
+static enum err latest_check(const struct planning *p)
+{
+    const struct catalog *c = p->c;
+
+    for (const struct catalog_backup *b = c->backups; b < c->backups + c->backup_count; b++) {
+        if (b->damage != NULL && b > p->backup && !p->plan->until.wanted)
+            return err_set(ERR_CORRUPT, "the newer backup %s is damaged (%s): name %s to restore that one", b->name, b->damage,
+                           p->backup->name);
+        if (b->damage != NULL)
+            fprintf(stderr, "warning: backup %s is damaged and is not considered\n", b->name);
+        if (p->backup->partial && b->owner == p->owner && b->partial &&
+            owners_root(c, b->histories[0]) != owners_root(c, p->backup->histories[0]))
+            return err_set(ERR_INVALID, "this cluster has only backups of single shards: name the backup to use");
+    }
+    if (p->backup->partial)
+        fprintf(stderr, "warning: backup %s is of one shard, and lacks the other slots of its cluster\n", p->backup->name);
+    return OK;
+}
+
+static enum err backup_choose(struct planning *p)
+{
+    const struct catalog *c = p->c;
+    size_t node = p->o->node > 0 ? p->o->node - 1 : 0;
+
+    if (p->o->owner != NULL)
+        TRY(owners_find(c, p->o->owner, &p->owner));
+    if (strcmp(p->o->name, "latest") == 0) {
+        if (p->o->owner == NULL)
+            TRY(owner_choose(p));
+        p->backup = plan_backup_before(c, p->owner, &p->plan->until, node);
+        if (p->backup != NULL)
+            return latest_check(p);
+        TRY(catalog_check_whole(c));
+        return err_set(ERR_NOT_FOUND, "%s holds no backup %s", repository_path(c->repository),
+                       p->plan->until.wanted ? "from before that moment" : "of that owner: add --until to restore from its archived log");
+    }
+    for (p->backup = c->backups; p->backup < c->backups + c->backup_count && strcmp(p->backup->name, p->o->name) != 0;)
+        p->backup++;
+    if (p->backup == c->backups + c->backup_count)
+        return err_set(ERR_NOT_FOUND, "%s holds no backup %s (cairn-snapshot list)", repository_path(c->repository), p->o->name);
+    if (p->backup->damage != NULL)
+        return err_set(ERR_CORRUPT, "backup %s is damaged: %s", p->backup->name, p->backup->damage);
+    if (p->o->owner == NULL)
+        p->owner = p->backup->owner;
+    if (p->owner != p->backup->owner && (!p->plan->until.wanted || !is_continued_by(c, p->backup, p->owner)))
+        return err_set(ERR_INVALID, "backup %s belongs to %s", p->backup->name, c->owners[p->backup->owner].id);
+    return is_before(&p->backup->manifest, &p->plan->until, node) ? OK
+                                                                  : err_set(ERR_INVALID, "backup %s is later than that moment", p->o->name);
+}
+
+static void as_it_is(struct plan *plan)
+{
+    plan->until = (struct until){.wanted = false};
+    for (size_t i = 0; i < plan->backup->count; i++)
+        (void)sources_add(&plan->sources, plan->backup, &plan->backup->nodes[i]);
+}
+
+/* ---- Masters that joined a cluster whose archive has no notes ---- */
+
+struct key_search {
+    msec_t until_ms;
+    bool found;
+};
+
+static bool until_key(void *context, const struct frame *f)
+{
+    struct key_search *s = context;
+
+    for (uint32_t i = 0; i < f->effects && f->head.time_ms <= s->until_ms; i++)
+        s->found |= frame_effect(f, i).keys > 0;
+    return !s->found && f->head.time_ms <= s->until_ms;
+}
+
+/* *out: the last history of an owner that has no backup and no notes, and that had keys between the backup and the moment. */
+static enum err stranger_find(const struct planning *p, size_t owner, size_t *out)
+{
+    struct key_search s = {.until_ms = p->plan->until.time_ms};
+    const struct catalog *c = p->c;
+
+    *out = CATALOG_NONE;
+    if (c->owners[owner].newest != NULL || c->owners[owner].origin != CATALOG_ORIGINAL ||
+        c->owners[owner].seen_ms < p->backup->manifest.time_ms)
+        return OK;
+    for (const struct catalog_run *r = c->runs; r < c->runs + c->run_count; r++) {
+        if (c->histories[r->history].owner != owner || r->noted || r->run.begun_ms > s.until_ms)
+            continue;
+        if (!s.found)
+            TRY(catalog_frames(c, r, r->first, until_key, &s));
+        if (s.found)
+            *out = r->history;
+    }
+    return OK;
+}
+
+/* During an upgrade, only some masters of a cluster keep notes. Such a master is known to belong to it, but not which slots it had. */
+static enum err newcomers_check(const struct planning *p, const struct until *u, const struct sources *sources)
+{
+    for (const struct catalog_run *r = p->c->runs; r < p->c->runs + p->c->run_count; r++) {
+        bool known = p->c->histories[r->history].owner != p->owner || r->notes.changes.count == 0 ||
+                     r->notes.changes.all[0].from_ms > u->time_ms || r->run.reached_ms < p->backup->manifest.time_ms;
+        lsn_t end;
+
+        for (size_t i = 0; i < sources->count && !known; i++)
+            known = catalog_descends(p->c, sources->all[i].history, r->history, &end) ||
+                    catalog_descends(p->c, r->history, sources->all[i].history, &end);
+        if (!known)
+            return err_set(ERR_INVALID, "a master joined the cluster while an older version was still archiving, so the owners of its "
+                                        "slots are not known: name an earlier moment, or restore from a later backup");
+    }
+    return OK;
+}
+
+/* Only the operator knows whether such a log is of this cluster. */
+static enum err strangers_add(struct planning *p, const struct until *u, struct sources *sources)
+{
+    for (size_t i = 0; i < p->c->owner_count; i++) {
+        struct source *s;
+        size_t history;
+        bool gap;
+
+        TRY(stranger_find(p, i, &history));
+        if (history == CATALOG_NONE || (!p->o->added_masters && p->o->owner != NULL))
+            continue;
+        if (!p->o->added_masters)
+            return err_set(ERR_INVALID, "the archive has the log of a master that the backup lacks. If it joined this cluster, use "
+                                        "restore --keys or export with --added-masters; if not, add --owner %s", p->c->owners[p->owner].id);
+        s = sources_add(sources, &p->backup->manifest, NULL);
+        s->catalog = p->c;
+        s->history = history;
+        s->until = *u;
+        TRY(way_check(s, &gap));
+    }
+    return OK;
+}
+
+/* ---- The moment ---- */
+
+static enum err find_all(struct planning *p, const struct until *u, struct sources *out)
+{
+    enum err e;
+
+    TRY(sources_find(p->finder, p->backup, u, out));
+    if (!p->backup->manifest.cluster || p->backup->partial || sources_know_slots(p->finder, p->backup))
+        return OK;
+    e = newcomers_check(p, u, out);
+    if (e == OK)
+        e = strangers_add(p, u, out);
+    if (e != OK)
+        sources_free(out);
+    return e;
+}
+
+static msec_t last_end_before(const struct catalog *c, msec_t time_ms)
+{
+    msec_t last_ms = 0;
+
+    for (size_t i = 0; i < c->run_count; i++)
+        if (c->runs[i].run.reached_ms < time_ms && c->runs[i].run.reached_ms > last_ms)
+            last_ms = c->runs[i].run.reached_ms;
+    return last_ms;
+}
+
+static void latest_print(const struct plan *plan)
+{
+    const struct source *slowest = NULL;
+    char time[PROGRESS_TEXT_MAX];
+
+    for (size_t i = 0; i < plan->sources.count; i++)
+        if (plan->catalog->histories[plan->sources.all[i].history].last_run->run.reached_ms == plan->until.time_ms)
+            slowest = &plan->sources.all[i];
+    printf("the last moment that all nodes have archived is %s UTC", progress_moment(plan->until.time_ms, time));
+    if (slowest != NULL && slowest->node != NULL)
+        printf(", where the log of node %zu (%s) ends", (size_t)(slowest - plan->sources.all) + 1, slowest->node->address);
+    printf("\n"
+           "--until all restores everything that each node has archived, which is not a consistent point in time\n");
+}
+
+/* Goes back only past logs that end early. Going back past a gap would drop writes without the operator having asked for it. */
+static enum err latest_of_cluster(struct planning *p)
+{
+    struct plan *plan = p->plan;
+    struct until u = plan->until;
+
+    for (u.time_ms = last_end_before(p->c, INT64_MAX); u.time_ms > plan->backup->time_ms; u.time_ms = last_end_before(p->c, u.time_ms)) {
+        enum err e = find_all(p, &u, &plan->sources);
+
+        if (e == OK) {
+            plan->until = u;
+            latest_print(plan);
+        }
+        if (e != ERR_NOT_FOUND || sources_failure(p->finder) != SOURCES_NOT_YET)
+            return e;
+    }
+    for (size_t node = 0; node < plan->backup->count; node++) { /* each must have an archive, or "latest" promises too much */
+        enum err e = sources_find_node(p->finder, p->backup, node, &plan->until, &plan->sources);
+
+        sources_free(&plan->sources);
+        TRY(e);
+    }
+    printf("backup %s is newer than the last moment that all nodes have archived, and is restored as it is\n", plan->backup->name);
+    as_it_is(plan);
+    return OK;
+}
+
+static bool slots_were_given_up(const struct planning *p)
+{
+    for (const struct catalog_run *r = p->c->runs; r < p->c->runs + p->c->run_count; r++)
+        for (size_t i = 0; p->c->histories[r->history].owner == p->owner && i < r->notes.changes.count; i++) {
+            const struct archive_change *change = &r->notes.changes.all[i];
+
+            if (change->state != ARCHIVE_SLOT_OWNED && change->time_ms > p->plan->backup->time_ms &&
+                change->from_ms <= p->plan->until.time_ms)
+                return true;
+        }
+    return false;
+}
+
+/* Only one node goes on from the backup. The others keep their place in the list, for their slots. */
+static enum err one_node_find(struct planning *p)
+{
+    const struct manifest *m = p->plan->backup;
+
+    if (m->count > 1 && p->o->node == 0)
+        return err_set(ERR_INVALID, "a position belongs to the log of one node: name it with --node, or use a time");
+    for (size_t node = 0; node < m->count; node++)
+        if (m->count == 1 || node + 1 == p->o->node)
+            TRY(sources_find_node(p->finder, p->backup, node, &p->plan->until, &p->plan->sources));
+        else
+            (void)sources_add(&p->plan->sources, m, &m->nodes[node]);
+    return OK;
+}
+
+static enum err moment_find(struct planning *p)
+{
+    struct plan *plan = p->plan;
+    char time[PROGRESS_TEXT_MAX];
+    enum err e;
+
+    if (plan->until.position != UINT64_MAX)
+        return one_node_find(p);
+    if (plan->until.latest && plan->backup->cluster && !p->backup->partial)
+        return latest_of_cluster(p);
+    if (plan->until.time_ms == plan->backup->time_ms && p->backup->owner == p->owner && !plan->until.before_entry) {
+        as_it_is(plan);
+        return OK;
+    }
+    e = find_all(p, &plan->until, &plan->sources);
+    if (e == ERR_NOT_FOUND && p->o->node > 0 && p->o->node <= plan->backup->count && !slots_were_given_up(p))
+        return one_node_find(p); /* what is missing may concern only other nodes */
+    for (size_t i = 0; e == OK && plan->until.time_ms == INT64_MAX && i < plan->sources.count; i++) {
+        const struct source *s = &plan->sources.all[i];
+
+        if (s->ends_early)
+            printf("slots that were being moved key by key are restored as of %s UTC\n", progress_moment(s->until.time_ms, time));
+        else
+            printf("the log was archived until %s UTC\n", progress_moment(p->c->histories[s->history].last_run->run.reached_ms, time));
+    }
+    return e;
+}
+
+/* ---- All of it ---- */
+
+static enum err entry_check(const struct planning *p)
+{
+    if (!p->plan->until.before_entry)
+        return OK;
+    if (p->owner != p->entry_owner)
+        return err_set(ERR_INVALID, "that entry belongs to %s, not to %s", p->c->owners[p->entry_owner].id, p->c->owners[p->owner].id);
+    if (recent_entry_is_in(p->c, p->backup, p->plan->until.entry))
+        return err_set(ERR_INVALID, "backup %s contains that change already: name an earlier backup", p->backup->name);
+    return OK;
+}
+
+static enum err choose(struct planning *p)
+{
+    char text[512];
+    enum err e;
+
+    TRY(backup_choose(p));
+    p->plan->backup = &p->backup->manifest;
+    p->plan->owner = p->owner;
+    if (!p->plan->until.wanted) {
+        as_it_is(p->plan);
+        return OK;
+    }
+    if (p->c->log_damage != NULL)
+        return err_set(ERR_CORRUPT, "the archived log is damaged (%s): restore a backup without --until", p->c->log_damage);
+    if (p->plan->until.time_ms == INT64_MAX && p->plan->until.position == UINT64_MAX && (e = lost_run_check(p->c, p->owner)) != OK)
+        return err_context(e, "name a time that \"cairn-snapshot list\" shows");
+    TRY(entry_check(p));
+    TRY(rivals_check(p));
+    p->finder = source_finder_new(p->c, p->owner);
+    e = moment_find(p);
+    p->too_early = e == ERR_NOT_FOUND && sources_failure(p->finder) == SOURCES_NOT_YET;
+    source_finder_free(p->finder);
+    if (e == OK && p->plan->until.before_flush && p->plan->backup->cluster)
+        recent_warn_of_flushes(p->c, p->owner, &p->plan->until);
+    if (e != ERR_NOT_FOUND)
+        return e;
+    snprintf(text, sizeof text, "%s", err_text());
+    return err_set(e, "%s. \"cairn-snapshot list\" shows the times that can be restored", text);
+}
+
+static enum err read_and_choose(const struct repository *r, struct planning *p)
+{
+    TRY(catalog_read(r, &p->plan->catalog));
+    p->c = p->plan->catalog;
+    if (p->plan->until.before_entry)
+        TRY(recent_entry_find(p->c, &p->plan->until, &p->entry_owner));
+    return choose(p);
+}
+
+/* Running masters archive only every so often, so "now" is never there at once. */
+static enum err choose_patiently(const struct repository *r, const struct plan_options *o, struct plan *plan)
+{
+    msec_t last_ms = clock_ms(CLOCK_REALTIME) + RECENT_WAIT_MS_MAX;
+
+    for (bool first = true;; first = false) {
+        struct planning p = {.o = o, .plan = plan};
+        enum err e = read_and_choose(r, &p);
+
+        if (e != ERR_NOT_FOUND || !plan->until.may_wait || !p.too_early)
+            return e;
+        if (!recent_wait(recent_next_round(p.c, p.owner, plan->until.time_ms), last_ms, first))
+            return err_context(e, "that moment is not archived (--until latest restores everything that is archived)");
+        plan_free(plan);
+        *plan = (struct plan){.until = plan->until};
+    }
+}
+
+static enum err make(const struct repository *r, const struct plan_options *o, struct plan *plan)
+{
+    if (o->added_masters && o->until == NULL)
+        return err_set(ERR_INVALID, "--added-masters needs the backup of a cluster, and --until with a time, latest or all");
+    if (o->until == NULL && o->owner == NULL && strcmp(o->name, "latest") != 0) { /* this needs nothing else of the repository */
+        TRY(repository_load(r, o->name, &plan->named));
+        plan->backup = &plan->named;
+        as_it_is(plan);
+        return OK;
+    }
+    if (o->until != NULL)
+        TRY(until_parse(o->until, &plan->until));
+    return choose_patiently(r, o, plan);
+}
+
+/* Clients could not see these keys, and may have deleted them on the owner since. So the operator decides whether they come back. */
+static void abandoned_leave_out(struct sources *s)
+{
+    for (; s->count > 0 && s->all[s->count - 1].abandoned; s->count--) {
+        const bool *slots = s->all[s->count - 1].slots;
+
+        fprintf(stderr, "cairn-snapshot: warning: a key-by-key move of slot %td had been abandoned. Keys that it had left on its target "
+                        "are included only with --abandoned-moves\n", (const bool *)memchr(slots, true, SLOTS) - slots);
+    }
+}
+
+enum err plan_make(const struct repository *r, const struct plan_options *o, struct plan *out)
+{
+    enum err e;
+
+    *out = (struct plan){.owner = CATALOG_NONE};
+    e = make(r, o, out);
+    if (e != OK)
+        plan_free(out);
+    else if (!o->abandoned_moves)
+        abandoned_leave_out(&out->sources);
+    return e;
+}
+
+enum err plan_is_of_node(const struct repository *r, struct plan *p, const struct link_options *node, bool *out)
+{
+    size_t owner;
+
+    if (p->catalog == NULL) {
+        TRY(catalog_read(r, &p->catalog));
+        for (const struct catalog_backup *b = p->catalog->backups; b < p->catalog->backups + p->catalog->backup_count; b++)
+            if (b->damage == NULL && strcmp(b->name, p->backup->name) == 0)
+                p->owner = b->owner;
+    }
+    TRY(owners_of_node(p->catalog, node, &owner));
+    *out = owner != CATALOG_NONE && owner == p->owner;
+    return OK;
+}
+
+void plan_free(struct plan *p)
+{
+    sources_free(&p->sources);
+    manifest_free(&p->named);
+    catalog_free(p->catalog);
+}

@@ -1,0 +1,44 @@
+/*
+ * plan.h - turns what the operator asked for into a backup and its sources. Where that would be a guess, it refuses and lists the choices.
+ */
+#ifndef CAIRN_TOOLS_SNAPSHOT_PLAN_H
+#define CAIRN_TOOLS_SNAPSHOT_PLAN_H
+
+#include "tools/snapshot/timeline/owners.h"
+#include "tools/snapshot/timeline/sources.h"
+
+#define PLAN_ADDED_ROW(flag) \
+    {"--added-masters", NULL, OPTION_FLAG, flag, NULL, "for a log that older versions archived: also the masters that the backup lacks"}
+#define PLAN_ABANDONED_ROW(flag) \
+    {"--abandoned-moves", NULL, OPTION_FLAG, flag, NULL, "with --until: also the keys that an abandoned slot move had left on its target"}
+
+struct plan_options {
+    const char *name;                  /* of a backup, or "latest" */
+    const char *until;                 /* as until_parse takes it; NULL: the backup as it is */
+    const char *owner;                 /* NULL: the backup's, or the target's, or the only one */
+    const struct link_options *target; /* the running node that is restored into; NULL: none */
+    size_t node;                       /* 1 to N: only this master is restored; 0: all */
+    bool added_masters, abandoned_moves;
+};
+
+struct plan {
+    const struct manifest *backup;
+    struct sources sources;
+    struct until until; /* "latest" has become a time */
+    /* Private */
+    struct catalog *catalog;
+    size_t owner; /* in the catalog, if that was read */
+    struct manifest named;
+};
+
+/* Prints the moment that it chose for "latest". After OK the caller frees the plan, which must not be moved. */
+enum err plan_make(const struct repository *r, const struct plan_options *o, struct plan *out) WARN_UNUSED;
+void plan_free(struct plan *p);
+
+/* Whether the repository knows a running node as one of the server or cluster that the plan restores. */
+enum err plan_is_of_node(const struct repository *r, struct plan *p, const struct link_options *node, bool *out) WARN_UNUSED;
+
+/* The newest backup not after the moment that a restore of this owner can begin with, of the whole cluster if possible; NULL: none. */
+const struct catalog_backup *plan_backup_before(const struct catalog *c, size_t owner, const struct until *u, size_t node);
+
+#endif

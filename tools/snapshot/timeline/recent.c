@@ -1,0 +1,166 @@
+/*
+ * recent.c - a master counts as archiving until a round is overdue. Its notes say how often it archives.
+ */
+#include "tools/snapshot/timeline/recent.h"
+
+#include "base/clock.h"
+#include "persistence/frame.h"
+#include "tools/snapshot/common/progress.h"
+#include "tools/snapshot/timeline/entry.h"
+
+#include <stdio.h>
+
+enum { OVERDUE_MS = 15000, INTERVAL_S_OF_OLDER_VERSIONS = 60, LOOK_MS = 500, FLUSHES_APART_MS_MAX = 60000 };
+
+/* ---- The entry ---- */
+
+struct lookup {
+    struct moment_entry entry;
+    bool found, flushes;
+    msec_t time_ms;
+    struct buf command; /* the first one of the frame */
+};
+
+static bool has_flush(const struct frame *f)
+{
+    for (uint32_t i = 0; i < f->effects; i++) {
+        struct journal_effect effect = frame_effect(f, i);
+
+        if (journal_kind_of(&effect) == JOURNAL_FLUSH)
+            return true;
+    }
+    return false;
+}
+
+static bool look_at(void *lookup, const struct frame *f)
+{
+    const struct entry_filter any = {.db = -1};
+    struct frame_walk walk = frame_walk_begin(f);
+    struct journal_effect effect;
+    struct lookup *l = lookup;
+
+    l->found = f->head.start == l->entry.position && moment_entry_of(f->head.history, 0).history == l->entry.history;
+    l->time_ms = f->head.time_ms;
+    l->flushes = has_flush(f);
+    while (l->found && l->command.size == 0 && frame_walk_next(&walk, &effect))
+        if (entry_matches(&any, &effect, walk.text))
+            entry_format(walk.text, false, &l->command);
+    return false;
+}
+
+static bool has_written(const struct catalog_history *h, struct moment_entry entry)
+{
+    return moment_entry_of(history_number(h->replid), 0).history == entry.history;
+}
+
+bool recent_leads_through(const struct catalog *c, size_t history, struct moment_entry entry)
+{
+    for (size_t i = 0; i < c->history_count; i++) {
+        lsn_t end;
+
+        if (has_written(&c->histories[i], entry) && catalog_descends(c, history, i, &end) && entry.position < end)
+            return true;
+    }
+    return false;
+}
+
+/* own: only in the runs of the master that wrote it. Those of its successors may have copies. */
+static enum err look_up(const struct catalog *c, bool own, struct lookup *l, size_t *owner)
+{
+    for (const struct catalog_run *r = c->runs; r < c->runs + c->run_count && !l->found; r++) {
+        if (l->entry.position < r->first || l->entry.position >= r->run.reached ||
+            !(own ? has_written(&c->histories[r->history], l->entry) : recent_leads_through(c, r->history, l->entry)))
+            continue;
+        TRY(catalog_frames(c, r, l->entry.position, look_at, l));
+        *owner = c->histories[r->history].owner;
+    }
+    return OK;
+}
+
+enum err recent_entry_find(const struct catalog *c, struct until *u, size_t *owner)
+{
+    char entry[MOMENT_TEXT_MAX], time[PROGRESS_TEXT_MAX];
+    struct lookup l = {.entry = u->entry};
+    enum err e = look_up(c, true, &l, owner);
+
+    if (e == OK)
+        e = look_up(c, false, &l, owner);
+    if (e == OK && !l.found)
+        e = err_set(ERR_INVALID, "the archived log has no entry %s: \"cairn-snapshot log\" lists them",
+                    moment_entry_format(l.entry, entry));
+    if (e == OK && u->time_ms == INT64_MAX) {
+        buf_append_byte(&l.command, '\0');
+        printf("--before %s is the change at %s UTC: %s\n", moment_entry_format(l.entry, entry), progress_moment(l.time_ms, time),
+               (const char *)l.command.data);
+        u->time_ms = l.time_ms - 1;
+        u->before_flush = l.flushes;
+    }
+    buf_free(&l.command);
+    return e;
+}
+
+bool recent_entry_is_in(const struct catalog *c, const struct catalog_backup *b, struct moment_entry entry)
+{
+    for (size_t node = 0; node < b->manifest.count; node++)
+        if (b->manifest.nodes[node].position > entry.position && recent_leads_through(c, b->histories[node], entry))
+            return true;
+    return false;
+}
+
+static bool warn_of_flush(void *until_ms, const struct frame *f)
+{
+    msec_t earlier_ms = *(msec_t *)until_ms + 1 - f->head.time_ms;
+    char entry[MOMENT_TEXT_MAX];
+
+    if (earlier_ms > 0 && earlier_ms <= FLUSHES_APART_MS_MAX && has_flush(f))
+        fprintf(stderr, "warning: another master was flushed %lld ms before that entry, so its keys are not restored. To get them, use "
+                        "--before %s\n", (long long)earlier_ms,
+                moment_entry_format(moment_entry_of(f->head.history, f->head.start), entry));
+    return earlier_ms > 0;
+}
+
+void recent_warn_of_flushes(const struct catalog *c, size_t owner, const struct until *u)
+{
+    msec_t until_ms = u->time_ms, since_ms = until_ms - FLUSHES_APART_MS_MAX;
+
+    for (const struct catalog_run *r = c->runs; r < c->runs + c->run_count; r++) {
+        lsn_t start;
+
+        if (c->histories[r->history].owner != owner || r->run.reached_ms < since_ms || r->run.begun_ms > until_ms ||
+            recent_leads_through(c, r->history, u->entry))
+            continue;
+        if (catalog_position_at(c, r, since_ms, &start) != OK || catalog_frames(c, r, start, warn_of_flush, &until_ms) != OK)
+            fprintf(stderr, "warning: cannot check whether another master was flushed before that entry: %s\n", err_text());
+    }
+}
+
+/* ---- The end of the log ---- */
+
+msec_t recent_next_round(const struct catalog *c, size_t owner, msec_t time_ms)
+{
+    msec_t now_ms = clock_ms(CLOCK_REALTIME), next_ms = 0;
+
+    for (const struct catalog_history *h = c->histories; h < c->histories + c->history_count; h++) {
+        const struct catalog_run *r = h->last_run;
+        msec_t due_ms;
+
+        if (h->owner != owner || r == NULL || r->notes.stepped_down || r->run.reached_ms >= time_ms)
+            continue;
+        due_ms = r->run.reached_ms + 1000 * (msec_t)(r->notes.interval_s > 0 ? r->notes.interval_s : INTERVAL_S_OF_OLDER_VERSIONS);
+        if (now_ms < due_ms + OVERDUE_MS && (next_ms == 0 || due_ms < next_ms))
+            next_ms = due_ms;
+    }
+    return next_ms;
+}
+
+bool recent_wait(msec_t round_ms, msec_t deadline_ms, bool first)
+{
+    msec_t now_ms = clock_ms(CLOCK_REALTIME);
+
+    if (round_ms == 0 || round_ms > deadline_ms || now_ms > deadline_ms)
+        return false;
+    if (first)
+        fprintf(stderr, "waiting for the archive to reach that moment\n");
+    clock_nap_ms(round_ms > now_ms ? round_ms - now_ms + LOOK_MS : LOOK_MS);
+    return true;
+}
