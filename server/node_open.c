@@ -153,24 +153,6 @@ static enum err open_data(struct node *n, const struct options *o)
     return set_open(&set, &n->set);
 }
 
-bool node_loading(const struct node *n, struct node_loading *out)
-{
-    if (!atomic_load_explicit(&n->loading, memory_order_acquire))
-        return false;
-    if (out != NULL)
-        *out = (struct node_loading){.since_ms = atomic_load(&n->loading_since_ms),
-                                     .total = atomic_load(&n->loading_end) - atomic_load(&n->loading_from),
-                                     .done = atomic_load(&n->loading_at) - atomic_load(&n->loading_from)};
-    return true;
-}
-
-void node_imported(const struct node *n, uint64_t *keys, uint64_t *expired)
-{
-    *keys = *expired = 0;
-    if (!node_loading(n, NULL))
-        import_figures(n->import, keys, expired);
-}
-
 static enum err recover(struct node *n)
 {
     struct recovery_figures figures = {0};
@@ -186,6 +168,7 @@ static enum err recover(struct node *n)
     set_importing(n->set, n->import != NULL);
     TRY(set_start(n->set));
     TRY(import_rest(n->import, n));
+    import_figures(n->import, &n->imported_keys, &n->imported_expired);
     set_importing(n->set, false);
     return OK;
 }

@@ -370,3 +370,24 @@ bool node_is_stopping(const struct node *n)
 {
     return atomic_load(&n->shutdown) != 0;
 }
+
+/* ---- Loading ---- */
+
+bool node_loading(const struct node *n, struct node_loading *out)
+{
+    if (!atomic_load_explicit(&n->loading, memory_order_acquire))
+        return false;
+    if (out != NULL)
+        *out = (struct node_loading){.since_ms = atomic_load(&n->loading_since_ms),
+                                     .total = atomic_load(&n->loading_end) - atomic_load(&n->loading_from),
+                                     .done = atomic_load(&n->loading_at) - atomic_load(&n->loading_from)};
+    return true;
+}
+
+void node_imported(const struct node *n, uint64_t *keys, uint64_t *expired)
+{
+    bool is_loading = node_loading(n, NULL);
+
+    *keys = is_loading ? 0 : n->imported_keys;
+    *expired = is_loading ? 0 : n->imported_expired;
+}

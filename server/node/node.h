@@ -195,7 +195,7 @@ struct node_loading {
 };
 bool node_loading(const struct node *n, struct node_loading *out); /* out may be NULL */
 
-/* What the start took over from Redis (server/import.h): keys of an RDB part, and those left out because their time had passed. Not
+/* What the start took over from Redis (server/import): keys of an RDB part, and those left out because their time had passed. Not
  * while it loads. */
 void node_imported(const struct node *n, uint64_t *keys, uint64_t *expired);
 /* Whether this start has found the log and the store gone, and imports a file that the directory had saved or imported before. */

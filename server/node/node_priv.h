@@ -60,6 +60,7 @@ struct node {
     struct integrity *integrity;
     bool log_lossless; /* as the log was found */
     struct import *import; /* what is taken over from Redis at the first start; NULL: nothing */
+    uint64_t imported_keys, imported_expired; /* node_imported */
     bool imports_leftover; /* node_imports_leftover */
     bool is_first_start; /* the directory had no data and nothing to import, and recovery has not begun */
     int lock_fd, log_lock_fd; /* of the data directory, and of the log's */
