@@ -2,8 +2,7 @@
 from harness.big_keys import check_folder
 from harness.cluster import take_all_slots
 from harness.runner import equal, test, true
-from harness.server import Server
-from test_migration_overtaken import must
+from harness.server import Server, must
 
 STORES = [f"{search} {options}".split() for search in ("GEORADIUS places 1 1 5 km", "GEORADIUSBYMEMBER places m 5 km")
           for options in ("STORE places STORE target", "STOREDIST places STOREDIST target", "STOREDIST store STORE target",

@@ -9,9 +9,8 @@ from typing import Any, Optional
 
 from harness.runner import equal, test, true
 from harness.s3_mock import Mock, Request, Response, error
-from harness.server import Server, wait_until
+from harness.server import Server, must, wait_until
 from harness.snapshots import Repository, archived, archiving, digest
-from test_migration_overtaken import must
 
 MB = 1 << 20
 SHORT_LOG: dict[str, Any] = {"wal_retention_bytes": 0, "wal_floor_bytes_max": "1mb", "wal_segment_bytes": "1mb"}

@@ -4,19 +4,12 @@ import os
 import shutil
 import time
 
+from harness.pushing import archive_rounds, archiving_and_pushed, folder_and_bucket, metadata, restored_rounds, segments
 from harness.replicas import follow, wait_caught_up
 from harness.runner import equal, test, true
 from harness.s3_mock import Mock, error
-from harness.server import Server, temporary_folder, wait_until
+from harness.server import Server, must, temporary_folder, wait_until
 from harness.snapshots import Repository, archiving, utc
-from test_migration_overtaken import must
-from test_remote_losses import archiving_and_pushed, metadata
-from test_remote_overlap import archive_rounds, folder_and_bucket, segments
-
-
-def restored_rounds(repository: Repository, *options: str) -> int:
-    with repository.restore("latest", "--until=latest", *options) as restored:
-        return int(must(restored, "GET", "rounds"))
 
 
 @test("a running master whose archive is pruned completely begins a new one, and other owners can be restored")

@@ -4,7 +4,6 @@ import os
 import re
 import time
 from pathlib import Path
-from typing import NamedTuple
 
 from harness.clock import Clock
 from harness.cluster import Cluster, take_all_slots, wait_for_replicas
@@ -12,27 +11,9 @@ from harness.in_sync import ask
 from harness.replicas import follow, wait_caught_up
 from harness.runner import equal, test, true
 from harness.s3_mock import Mock
+from harness.searching import commands, search
 from harness.server import Server, temporary_folder, wait_until
 from harness.snapshots import Repository, archived, archiving, digest, fill, need_tool
-
-
-class Line(NamedTuple):
-    time: str
-    entry: str
-    owner: str
-    db: str
-    command: str
-
-
-def search(repository: Repository, *options: str) -> list[Line]:
-    process = repository.start("log", *options)
-    out, errors = process.communicate(timeout=120)
-    equal(process.returncode, 0, errors)
-    return [Line(*line.split(None, 4)) for line in out.splitlines()[1:]]
-
-
-def commands(repository: Repository, *options: str) -> list[str]:
-    return [line.command for line in search(repository, *options)]
 
 
 def value_at(repository: Repository, target: Server, option: str) -> tuple[object, str]:

@@ -9,12 +9,12 @@ from collections.abc import Callable, Iterator
 from harness import dump
 from harness.cluster import Cluster, take_all_slots
 from harness.library import shared_library
+from harness.powercut import PoweredServer
 from harness.replicas import follow, wait_caught_up, wait_linked
 from harness.resp import Connection, ConnectionLost, plain
 from harness.runner import equal, side_by_side, test, true
 from harness.seed import seed_of
 from harness.server import Server, redis, temporary_folder, wait_until
-from test_power import PoweredServer
 
 Words = list[object]
 DEBUG = {"enable_debug_command": "yes"}

@@ -8,8 +8,7 @@ from harness.runner import equal, test, true
 from harness.s3_mock import Mock
 from harness.seed import seed
 from harness.server import Server, temporary_folder, wait_until
-from harness.snapshots import Repository, archived, archiving, digest, fill, need_tool
-from test_encrypted import Encrypted
+from harness.snapshots import Encrypted, Repository, archived, archiving, digest, fill, need_tool
 
 SEED = seed(53)
 

@@ -7,6 +7,7 @@ from pathlib import Path
 from typing import Callable, Iterator
 
 from harness.cluster import Cluster, take_all_slots
+from harness.data_loss import fill, shard, wipe
 from harness.in_sync import ask, wait_field
 from harness.one_shard import make_shard
 from harness.peers import redis8, valkey9
@@ -14,7 +15,6 @@ from harness.proxy import Proxy
 from harness.runner import equal, test, true
 from harness.server import SUBJECT, Server, free_port, temporary_folder, wait_until
 from harness.snapshots import Repository, need_tool
-from test_empty_master import fill, shard, wipe
 
 IDLE_S = 0.6        # the tool checks a connection that it has not used for half a second
 

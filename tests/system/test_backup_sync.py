@@ -6,9 +6,9 @@ from harness.cluster import Cluster
 from harness.in_sync import PATIENT_MS, ask, wait_field, wait_in_sync
 from harness.one_shard import make_shard
 from harness.runner import equal, test, true
+from harness.searching import commands
 from harness.server import Server, temporary_folder, wait_until
 from harness.snapshots import Repository, archived, archiving, need_tool
-from test_archive_search import commands
 
 SYNC = {"sync_replication": "yes", "sync_replica_timeout": PATIENT_MS, "repl_ping_replica_period": 3600, "repl_diskless_sync_delay": 0}
 

@@ -5,8 +5,7 @@ from harness.big_keys import pour
 from harness.bounded import COUNT, MB, Watched, element, fill
 from harness.replicas import follow, wait_caught_up
 from harness.runner import equal, side_by_side, test, true
-from harness.server import Server, wait_until
-from test_migration_overtaken import must
+from harness.server import Server, must, wait_until
 
 SMALL_MACHINE = ("DEBUG", "MACHINE-MEMORY", 64 * MB)
 FULL_DISK = ("CONFIG", "SET", "disk-free-min", "100000gb")

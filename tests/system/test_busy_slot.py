@@ -11,8 +11,7 @@ from harness.http import get, with_port
 from harness.one_shard import make_shard
 from harness.resp import plain
 from harness.runner import equal, test, true
-from harness.server import Server, free_port, wait_until
-from test_migration_overtaken import must
+from harness.server import Server, free_port, must, wait_until
 
 OPTIONS: dict[str, Any] = {"lua_time_limit": 100, "cluster_node_timeout": 120000}
 KEY, SLOT = "b", 3300

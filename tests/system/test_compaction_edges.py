@@ -2,11 +2,11 @@
 import pathlib
 
 from harness.big_keys import fill_commands
+from harness.compacting import MB, VALUES, await_shrinking, cairn, file_bytes, pour, to_disk, values
 from harness.replicas import follow
 from harness.resp import Connection
 from harness.runner import equal, test, true
 from harness.server import Server, wait_until
-from test_compaction import MB, VALUES, await_shrinking, cairn, file_bytes, pour, to_disk, values
 
 
 def delete_long_among_short(node: Server, c: Connection) -> None:

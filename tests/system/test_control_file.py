@@ -5,14 +5,13 @@ import pathlib
 import subprocess
 
 from harness.control import control, control_state
+from harness.data_loss import CHECK, KEYS, fill, keys_of, replication, wait_refusal, wipe
 from harness.disk import own_disk
+from harness.lost_files import refusal
+from harness.released import released_server
 from harness.replicas import follow, syncs, wait_caught_up, wait_linked
 from harness.runner import equal, test, true
-from harness.server import SUBJECT, Server, wait_until
-from test_empty_master import CHECK, KEYS, fill, keys_of, replication, wait_refusal, wipe
-from test_lost_files import refusal
-from test_migration_overtaken import must
-from test_upgrade import released_server
+from harness.server import SUBJECT, Server, must, wait_until
 
 
 def path_of(node: Server) -> pathlib.Path:

@@ -6,6 +6,7 @@ import time
 
 from harness import dump
 from harness.features import needs
+from harness.full_sync import BULK, attach, bulk, figure, received
 from harness.proxy import Proxy
 from harness.replicas import DATABASES, Writer, follow, same_data, wait_caught_up, wait_linked, write_for
 from harness.resp import ConnectionLost, plain
@@ -13,25 +14,7 @@ from harness.runner import equal, test, true
 from harness.seed import seed_of
 from harness.server import Server, redis, wait_until
 
-BULK = 60                                     # MB, for copies that shall take a while
 HALF = BULK * 500000                          # bytes
-
-
-def figure(server, name):
-    return int(server.info("replication")[name])
-
-
-def bulk(server, megabytes=BULK, seed=1):
-    """Strings that do not compress."""
-    rng = random.Random(seed)
-    with server.connect() as c:
-        for i in range(megabytes):
-            c.pipeline([("SET", f"bulk:{i}:{j}", rng.randbytes(8192)) for j in range(128)])
-
-
-def attach(replica, port):
-    with replica.connect() as c:
-        c.must("REPLICAOF", "127.0.0.1", port)
 
 
 def everything(primary, seed):
@@ -130,10 +113,6 @@ def _():
         equal(figure(replica, "master_sync_resumed"), 1)
         equal(figure(primary, "copies_resumed"), 1)
         true(proxy.passed < BULK * 1600000, f"it did not begin anew: {proxy.passed} bytes")
-
-
-def received(replica):
-    return int(replica.info("replication").get("master_sync_read_bytes", 0))
 
 
 def half_a_copy(replica, proxy):

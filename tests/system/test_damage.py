@@ -7,10 +7,11 @@ import shutil
 import subprocess
 import sys
 import time
-from typing import Any, Iterator
+from typing import Iterator
 
 from harness import http
 from harness.cluster import Cluster
+from harness.damaging import KEYS, OPTIONS, field, fill, flip, must, salvage, scrub, value_of
 from harness.library import shared_library
 from harness.one_shard import make_shard
 from harness.proxy import Proxy
@@ -21,22 +22,6 @@ from harness.seed import seed
 from harness.server import ROOT, Server, wait_until
 
 SEED = seed(58)
-KEYS = [f"key{i}" for i in range(3000)]
-OPTIONS: dict[str, Any] = {"enable_debug_command": "yes", "scrub_rate": 0}
-
-
-def value_of(key: str) -> bytes:
-    return f"<{key}>".encode() + random.Random(key).randbytes(100)
-
-
-def must(node: Server, *words: object) -> Any:
-    with node.connect() as c:
-        return c.must(*words)
-
-
-def fill(node: Server) -> None:
-    with node.connect() as c:
-        c.pipeline([("SET", key, value_of(key)) for key in KEYS])
 
 
 def is_filled(node: Server) -> bool:
@@ -45,24 +30,8 @@ def is_filled(node: Server) -> bool:
     return bool(must(node, "DBSIZE") == len(KEYS))
 
 
-def field(node: Server, name: str) -> str:
-    return str(node.info().get(name))
-
-
 def wait_field(node: Server, name: str, value: str) -> None:
     wait_until(lambda: field(node, name) == value, 30, f"{name}:{value}")
-
-
-def flip(node: Server, pattern: str, text: bytes) -> None:
-    """Changes the last byte of the text, in the newest file that has it."""
-    for path in sorted(glob.glob(os.path.join(node.folder, pattern)), reverse=True):
-        with open(path, "r+b") as f:
-            at = f.read().find(text)
-            if at >= 0:
-                f.seek(at + len(text) - 1)
-                f.write(bytes([text[-1] ^ 0x55]))
-                return
-    raise AssertionError(f"no file has {text!r}")
 
 
 def damage(node: Server, *keys: str) -> None:
@@ -81,19 +50,6 @@ def unreadable(node: Server) -> list[str]:
     bad = [key for key, reply in zip(KEYS, replies) if reply[0] == "-" and reply[1].startswith(b"ERR corrupt")]
     equal([key for key, reply in zip(KEYS, replies) if key not in bad and not plain(reply).startswith(value_of(key))], [], "wrong values")
     return bad
-
-
-def scrub(node: Server) -> str:
-    before = int(field(node, "scrubs"))
-    must(node, "INTEGRITY", "SCRUB")
-    wait_until(lambda: int(field(node, "scrubs")) > before and field(node, "scrub_in_progress") == "0", 30, "the scrub ends")
-    return field(node, "scrub_last_status")
-
-
-def salvage(node: Server, *words: str) -> tuple[set[str], dict[bytes, Any]]:
-    reply = must(node, "INTEGRITY", *words)
-    figures = dict(zip(reply[::2], reply[1::2]))
-    return {name.decode() for _, name in figures[b"keys"]}, figures
 
 
 @test("a non-blocking read that returns nothing is no damage")

@@ -6,11 +6,11 @@ import subprocess
 from typing import Any
 
 from harness.big_keys import CHECK, fill_commands, pour
+from harness.damaging import OPTIONS, field, fill, flip, must, salvage, scrub
 from harness.runner import equal, test, true
 from harness.seed import seed
 from harness.server import Server, wait_until
 from harness.snapshots import Repository
-from test_damage import OPTIONS, field, fill, flip, must, salvage, scrub
 
 SEED = seed(67)
 TURNS = int(os.environ.get("CAIRN_TURNS", "3"))

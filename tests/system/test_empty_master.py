@@ -2,48 +2,14 @@
 import glob
 import os
 import re
-import shutil
 import subprocess
 
 from harness.cluster import Cluster, cli
+from harness.data_loss import CHECK, KEYS, fill, keys_of, replication, shard, wait_healed, wait_refusal, wipe
 from harness.one_shard import make_shard
 from harness.replicas import wait_caught_up, wait_linked
 from harness.runner import equal, test, true
 from harness.server import REDIS, SUBJECT, Server, redis, wait_until
-
-KEYS = 500
-CHECK = os.path.join(os.path.dirname(SUBJECT), "tools", "cairn-check")
-
-
-def fill(node: Server) -> None:
-    with node.connect() as c:
-        c.pipeline([("SET", f"key{i}", i) for i in range(KEYS)])
-
-
-def keys_of(node: Server) -> int:
-    with node.connect() as c:
-        return int(c.must("DBSIZE"))
-
-
-def replication(node: Server, field: str) -> str:
-    return str(node.info("replication").get(field))
-
-
-def wipe(node: Server) -> None:
-    for name in ("log", "store", "appendonlydir"):
-        shutil.rmtree(os.path.join(node.folder, name), ignore_errors=True)
-
-
-def wait_healed(new_master: Server, old_master: Server, keys: int = KEYS) -> None:
-    wait_until(lambda: replication(new_master, "role") == "master", 30, "the replica takes over")
-    wait_linked(old_master)
-    wait_caught_up(old_master, new_master)
-    equal((keys_of(new_master), keys_of(old_master)), (keys, keys))
-
-
-def shard(count: int = 2) -> Cluster:
-    """No node is ever marked as failed, so only the master's request leads to a failover."""
-    return Cluster(count, create=False, cluster_node_timeout=600000, cluster_allow_reads_when_down="yes")
 
 
 @test("a cluster master that lost its disk hands over to the replica with the newest data and copies from it")
@@ -200,12 +166,6 @@ def _() -> None:
         master.restart(appendonly="yes", key_load_delay=3000, loading_process_events_interval_bytes=1024)
         wait_until(lambda: replication(replica, "master_replid") == replication(master, "master_replid"), 30, "the replica follows")
         equal(keys_of(replica), KEYS)
-
-
-def wait_refusal(replica: Server) -> None:
-    wait_until(lambda: replication(replica, "data_loss_detected") == "1" and
-               "came back empty" in replication(replica, "master_link_last_error"), 30, "the replica says why it does not follow")
-    equal(keys_of(replica), KEYS)
 
 
 @test("a replica keeps its data when its master comes back empty, until REPLICAOF or the directive says otherwise")

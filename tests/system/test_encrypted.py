@@ -1,28 +1,15 @@
 """An encrypted repository of backups: everything works with its key, nothing is readable without."""
 import os
 import random
-import subprocess
 
 from harness import s3
 from harness.runner import equal, test, true
 from harness.seed import seed
 from harness.server import Server, temporary_folder, wait_until
-from harness.snapshots import Repository, copied, digest, flipped, need_tool
+from harness.snapshots import Encrypted, Repository, copied, digest, flipped, need_tool
 
 SEED = seed(31)
 SECRET = "a word that nobody else should read"
-
-
-class Encrypted(Repository):
-    """Each command names the key, but for those that only copy."""
-
-    def __init__(self) -> None:
-        super().__init__()
-        self.key = os.path.join(temporary_folder("cairn-key"), "key")
-
-    def start(self, command: str, *words: object, **how: object) -> "subprocess.Popen[str]":
-        key = [] if command in ("push", "pull") or any(str(w).startswith("--key-file") for w in words) else [f"--key-file={self.key}"]
-        return super().start(command, *key, *words, **how)  # type: ignore[arg-type]
 
 
 def fill(node: Server, count: int = 2000) -> None:

@@ -1,8 +1,8 @@
 """Eviction beside hashes with expiring fields, and scripts at maxdata."""
+from harness.compacting import cairn, pour
+from harness.on_disk import MONTH, to_disk
 from harness.runner import equal, test, true
 from harness.server import wait_until
-from test_compaction import cairn, pour
-from test_stale_hints import MONTH, to_disk
 
 
 @test("volatile policies find the cold keys that expire after many hash fields, and refuse writes when none is left")

@@ -1,58 +1,18 @@
 """A write that is under way when a planned failover begins either reaches the new master or is refused."""
-import contextlib
 import time
-from typing import Any, Iterator
 
 from harness.cluster import Cluster
+from harness.in_flight import LEAVE_WORKER, OPTIONS, WAIT, script_running, send_slow, take_over
 from harness.one_shard import make_shard
 from harness.proxy import Proxy
 from harness.replicas import follow, offset, wait_caught_up, wait_linked
-from harness.resp import Connection
-from harness.runner import equal, skip, test
-from harness.server import Server, subject_is_redis, wait_until
-from test_migration_overtaken import must
-
-OPTIONS: dict[str, Any] = {"busy_reply_threshold": 0, "repl_ping_replica_period": 3600}
-LEAVE_WORKER = "redis.call('info', 'server')"
-WAIT = "while redis.call('pubsub', 'numsub', 'go')[2] == 0 do end"
-
-
-@contextlib.contextmanager
-def script_running(node: Server, before: str, after: str, *keys: str) -> Iterator[None]:
-    """A script waits between its two parts until the block ends. It must then succeed."""
-    if subject_is_redis():
-        skip("Redis runs nothing else during a script")
-    with node.connect() as c, node.connect() as starter:
-        c.pipeline([("MULTI",), ("EVAL", f"{LEAVE_WORKER} {before} {WAIT} {after} return 1", len(keys), *keys)])
-        c.send("EXEC")
-        wait_until(lambda: "cmdstat_pubsub|numsub" in node.info("commandstats"), 30, "the script waits")
-        yield
-        starter.command("SUBSCRIBE", "go")
-        equal(c.read(), ("*", [(":", 1)]))
+from harness.runner import equal, test
+from harness.server import Server, must, wait_until
 
 
 def wait_swapped(old: Server, new: Server) -> None:
     wait_until(lambda: old.info("replication").get("master_link_status") == "up", 60, "the roles are swapped")
     wait_caught_up(old, new)
-
-
-def take_over(replica: Server) -> None:
-    """An attempt is given up after five seconds, which a busy machine may need."""
-    for look in range(600):
-        with replica.connect() as c:
-            if c.must("ROLE")[0] == b"master":
-                return
-            if look % 60 == 0:
-                c.command("CLUSTER", "FAILOVER")
-        time.sleep(0.1)
-    raise AssertionError("the replica has not taken over")
-
-
-def send_slow(node: Server, c: Connection, *words: object) -> None:
-    """Returns when the server has begun the command."""
-    client = c.must("CLIENT", "ID")
-    c.send(*words)
-    wait_until(lambda: b"cmd=client" not in must(node, "CLIENT", "LIST", "ID", client), 30, "the command has begun")
 
 
 @test("FAILOVER waits until the replica has a write that began before it")

@@ -5,8 +5,7 @@ from typing import Any
 from harness.peers import redis8, valkey9
 from harness.replicas import follow, wait_caught_up
 from harness.runner import equal, test
-from harness.server import Server
-from test_migration_overtaken import must
+from harness.server import Server, must
 
 WHEN = 4000000000
 COMMANDS = [*(f"HEXPIREAT {WHEN + shift} {words} FIELDS 2 plain timed"

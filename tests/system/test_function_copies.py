@@ -5,17 +5,15 @@ import os
 import pathlib
 import time
 
+from harness.functions import library, listed, names
 from harness.library import shared_library
 from harness.proxy import Proxy
 from harness.replicas import follow, wait_caught_up, wait_linked
 from harness.resp import ConnectionLost
-from harness.rewinding import diverge, pair, rejoin, writes
+from harness.rewinding import diverge, has_ended_or_is_linked, pair, rejoin, writes
 from harness.runner import equal, test
-from harness.server import Server, redis, temporary_folder, wait_until
+from harness.server import Server, must, redis, temporary_folder, wait_until
 from harness.snapshots import Repository, archived, archiving, utc
-from test_functions import library, listed, names
-from test_migration_overtaken import must
-from test_rewind_faults import has_ended_or_is_linked
 
 SYNC_STEP = int(os.environ.get("CAIRN_SYNC_STEP", "2"))
 

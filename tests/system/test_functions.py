@@ -2,14 +2,14 @@
 import os
 import shutil
 import subprocess
-from typing import Any
 
 from harness.cluster import Cluster, cli
+from harness.functions import library, listed, names
+from harness.powercut import PoweredServer
 from harness.replicas import follow, wait_caught_up, wait_linked
 from harness.resp import plain, show
 from harness.runner import equal, test, true
 from harness.server import REDIS_CLI, Server, redis, temporary_folder, wait_until
-from test_power import PoweredServer
 
 COUNTER = """#!lua name=counter
 local function add(key, by) return redis.call('INCRBY', key, by) end
@@ -17,21 +17,6 @@ redis.register_function('add', function(keys, args) return add(keys[1], args[1])
 redis.register_function{function_name='value', callback=function(keys) return redis.call('GET', keys[1]) end,
                         flags={'no-writes'}, description='what it is now'}
 """
-
-
-def library(name: str, result: object) -> str:
-    return (f"#!lua name={name}\n"
-            f"redis.register_function{{function_name='{name}', callback=function() return {result} end, flags={{'no-writes'}}}}")
-
-
-def listed(server: Server) -> Any:
-    with server.connect() as c:
-        found = c.must("FUNCTION", "LIST", "WITHCODE")
-    return sorted([lib[:5] + [sorted(lib[5])] + lib[6:] for lib in found])
-
-
-def names(server: Server) -> list[bytes]:
-    return [lib[1] for lib in listed(server)]
 
 
 @test("functions are there after a restart and after kill -9, in their last state")

@@ -5,9 +5,9 @@ import socket
 
 from harness import http
 from harness.certificates import certificate
+from harness.http import cairn_only
 from harness.runner import equal, test
 from harness.server import Server, wait_until
-from test_metrics_tls import cairn_only
 
 PROBES = ("/health", "/health/live", "/health/ready")
 PAGES_MAX = 32

@@ -7,14 +7,13 @@ from collections.abc import Iterator
 
 from harness import http
 from harness.cluster import Cluster, take_all_slots
+from harness.data_loss import KEYS, fill, keys_of, replication, shard, wait_healed, wait_refusal, wipe
 from harness.netns import Network
 from harness.one_shard import make_shard
 from harness.peers import program
 from harness.replicas import follow, wait_caught_up, wait_linked
 from harness.runner import equal, test, true
-from harness.server import REDIS, SUBJECT, Server, free_port, redis, wait_until
-from test_empty_master import KEYS, fill, keys_of, replication, shard, wait_healed, wait_refusal, wipe
-from test_migration_overtaken import must
+from harness.server import REDIS, SUBJECT, Server, free_port, must, redis, wait_until
 
 
 def wait_error(replica: Server, text: str) -> None:

@@ -4,10 +4,9 @@ import time
 
 from harness.big_keys import check_folder, fill_commands, pour
 from harness.bounded import Watched
+from harness.compacting import await_shrinking, cairn, to_disk, values
 from harness.runner import equal, test, true
-from harness.server import Server
-from test_compaction import await_shrinking, cairn, to_disk, values
-from test_migration_overtaken import must
+from harness.server import Server, must
 
 
 @test("a key that a killed script deleted before a rank query keeps its elements")

@@ -2,42 +2,20 @@
 import contextlib
 import os
 import pathlib
-import subprocess
 import time
 from typing import Any
 
 from harness.big_keys import CHECK, check_folder
 from harness.control import control, control_state
-from harness.in_sync import wait_in_sync
+from harness.in_sync import pair, wait_in_sync
+from harness.lost_files import KEYS, refusal, shell, write
+from harness.on_disk import need_cairn
 from harness.replicas import follow, wait_caught_up
 from harness.runner import equal, skip, test, true
-from harness.server import Server, wait_until
+from harness.server import Server, must, wait_until
 from harness.snapshots import Repository
-from test_migration_overtaken import must
-from test_ranks import need_cairn
-from test_sync_pairs import pair
 
 OPTIONS: dict[str, Any] = {"wal_segment_bytes": 65536}
-KEYS = 40
-
-
-def write(node: Server, prefix: str) -> None:
-    """The keys fill several segments."""
-    need_cairn()
-    with node.connect() as c:
-        for i in range(KEYS):
-            c.must("SET", f"{prefix}{i}", b"v" * 10000)
-
-
-def shell(node: Server, command: str) -> None:
-    subprocess.run(["sh", "-ec", command], cwd=node.folder, check=True, timeout=60)
-
-
-def refusal(node: Server) -> str:
-    done = subprocess.run(node.command_line(), cwd=node.folder, env={**os.environ, **node.env}, capture_output=True, text=True,
-                          timeout=30, check=False)
-    equal(done.returncode, 1, done.stderr)
-    return done.stderr
 
 
 @test("a stopped node starts without log segments whose changes are all in the store, after --fix if none is left")

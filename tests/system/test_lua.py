@@ -8,9 +8,8 @@ from harness import peers
 from harness.resp import Connection, show
 from harness.runner import equal, test, true
 from harness.seed import seed_of
-from harness.server import Server, wait_until
+from harness.server import SYSTEM, Server, wait_until
 
-HERE = os.path.dirname(os.path.abspath(__file__))
 
 # Only LuaJIT, the interpreter of Cairn 0.1.0, ran these. The replies are those of that version.
 OF_LUAJIT = [
@@ -47,7 +46,7 @@ WRONG_JUMPS = [
 
 
 def listed_scripts() -> list[str]:
-    with open(os.path.join(HERE, "lua", "as_redis.txt"), encoding="ascii") as f:
+    with open(os.path.join(SYSTEM, "lua", "as_redis.txt"), encoding="ascii") as f:
         return [line.rstrip("\n") for line in f if line.strip() and not line.startswith("#")]
 
 

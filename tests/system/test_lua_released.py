@@ -8,9 +8,9 @@ import random
 from harness.resp import Connection, show
 from harness.runner import equal, test, true
 from harness.seed import seed_of
-from harness.server import Server
+from harness.server import SYSTEM, Server
 
-RECORDED = os.path.join(os.path.dirname(os.path.abspath(__file__)), "lua", "as_0.1.0.txt")
+RECORDED = os.path.join(SYSTEM, "lua", "as_0.1.0.txt")
 AS_TEXT = "local function text(...) local o = {...} for i = 1, select('#', ...) do o[i] = tostring(o[i]) end " \
           "return table.concat(o, ' ') end return text(%s)"
 

@@ -5,14 +5,10 @@ import ssl
 
 from harness import http
 from harness.certificates import certificate
+from harness.http import cairn_only
 from harness.netns import Network
-from harness.runner import equal, side_by_side, skip, test, true
-from harness.server import Server, free_port, subject_is_redis
-
-
-def cairn_only() -> None:
-    if subject_is_redis():
-        skip("Redis has no HTTP port")
+from harness.runner import equal, side_by_side, test, true
+from harness.server import Server, free_port
 
 
 def presented(server: Server) -> str:

@@ -1,8 +1,8 @@
 """Wrong words and wrong states around slots that move: what this server says to them is what Redis 7.0 says."""
 import socket
-import threading
 
 from harness.cluster import Cluster
+from harness.migrate import Mover, Speaker
 from harness.moving import SLOT, as_text, open_slot, text
 from harness.proxy import Proxy
 from harness.runner import equal, skip, test, true
@@ -145,31 +145,6 @@ def locked(s, binary):
         s.ask(target, "KEYS", "*")
 
 
-class Speaker:
-    """Says its piece to everybody who says something, and hangs up."""
-
-    def __init__(self, speech):
-        self.speech, self.listener = speech, socket.create_server(("127.0.0.1", 0))
-        self.port = self.listener.getsockname()[1]
-        threading.Thread(target=self.run, daemon=True).start()
-
-    def run(self):
-        try:
-            while True:
-                link, _ = self.listener.accept()
-                with link:
-                    link.recv(65536)
-                    link.sendall(self.speech)
-        except OSError:
-            pass
-
-    def __enter__(self):
-        return self
-
-    def __exit__(self, *_):
-        self.listener.close()
-
-
 def story(binary, nobody):
     c = cluster_with_replica(binary)
     try:
@@ -191,24 +166,6 @@ def _():
     wrong = [f"{words}: {said!r}, Redis {wanted!r}" for (words, said), (_, wanted) in zip(ours, theirs) if said != wanted]
     true(not wrong, "\n".join(wrong))
     equal(len(ours), len(theirs))
-
-
-class Mover(threading.Thread):
-    """A MIGRATE, and what was said to it."""
-
-    def __init__(self, source, port, timeout_ms, *keys, host="127.0.0.1", options=()):
-        super().__init__(daemon=True)
-        self.node, self.words = source, ("MIGRATE", host, port, "", 0, timeout_ms, *options, "KEYS", *keys)
-        self.start()
-
-    def run(self):
-        with self.node.connect(timeout=120) as x:
-            self.said = as_text(x.command(*self.words))
-
-    def end(self):
-        self.join(120)
-        true(not self.is_alive(), "MIGRATE ends")
-        return self.said
 
 
 @test("MIGRATE to a port that accepts and says nothing, or stops amid its answer: IOERR, what was not acknowledged stays, others are served")

@@ -6,12 +6,12 @@ cluster are in all these states at once.
 from harness import dump
 from harness.cluster import Cluster
 from harness.moving import same, text, whole
+from harness.open_slots import (Slot, all_keys_moved, both_open, by_hand, fixes, importing_forgotten, importing_only, migrating_forgotten,
+                                migrating_only, some_keys_moved, some_keys_on_both_sides, target_told, third_imports,
+                                third_imports_and_target_does_not, third_imports_with_keys)
 from harness.runner import equal, skip, test
 from harness.server import subject_is_redis, wait_until
 from harness.shards import fail_over, role, sync
-from test_migration_fix import (Slot, all_keys_moved, both_open, by_hand, fixes, importing_forgotten, importing_only, migrating_forgotten,
-                                migrating_only, some_keys_moved, some_keys_on_both_sides, target_told, third_imports,
-                                third_imports_and_target_does_not, third_imports_with_keys)
 
 
 def claimed_too_early(s):

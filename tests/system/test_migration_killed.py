@@ -7,14 +7,13 @@ import subprocess
 import threading
 
 from harness import dump
-from harness.cluster import Cluster, cli
+from harness.cluster import TOOL, Cluster, cli
 from harness.moving import finished, healthy, moves, rows_of, same, state, text, whole
 from harness.moving_load import settled, step
+from harness.open_slots import Slot, by_hand, fixes
 from harness.proxy import Proxy
 from harness.runner import equal, test, true
 from harness.server import REDIS_CLI, wait_until
-from test_migration_fix import Slot, by_hand, fixes
-from test_moves import TOOL
 
 STEPS_MAX = 20
 

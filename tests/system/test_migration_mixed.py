@@ -7,10 +7,10 @@ from redis.crc import key_slot
 from harness import dump
 from harness.cluster import Cluster, cli
 from harness.moving import healthy, open_slot, reshard, rows_of, same, text, whole
+from harness.rdb import redis_on
 from harness.runner import equal, test, true
 from harness.server import REDIS, Server, redis, subject_is_redis, temporary_folder, wait_until
 from harness.unknown_type import unknown_type
-from test_rdb import redis_on
 
 
 def tags_between(first, last, count):

@@ -1,22 +1,16 @@
 """MIGRATE holds no lock while it waits for the target. Whatever happens meanwhile, it deletes only the value that the target has."""
 import contextlib
 import time
-from typing import Any, Iterator
+from typing import Iterator
 
 from harness.big_keys import fill_commands, pour
 from harness.cluster import Cluster
+from harness.migrate import Speaker
 from harness.one_shard import make_shard
 from harness.proxy import Proxy
 from harness.replicas import follow, wait_caught_up
 from harness.runner import equal, skip, test, true
-from harness.server import Server, subject_is_redis, wait_until
-from test_migration_errors import Speaker
-
-
-def must(node: Server, *words: object) -> Any:
-    with node.connect() as c:
-        c.command("READONLY")
-        return c.must(*words)
+from harness.server import Server, must, subject_is_redis, wait_until
 
 
 @contextlib.contextmanager

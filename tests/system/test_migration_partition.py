@@ -4,14 +4,14 @@ import os
 
 from harness import dump
 from harness.cluster import Cluster
+from harness.migrate import Mover
 from harness.moving import SLOT, open_slot, rows_of, same, text, whole
 from harness.moving_load import settled
 from harness.netns import Network
+from harness.open_slots import Slot
 from harness.runner import equal, skip, test, true
 from harness.server import subject_is_redis, wait_until
 from harness.shards import role, sync
-from test_migration_errors import Mover
-from test_migration_fix import Slot
 
 ESTABLISHED, LISTENING, TIME_WAIT = 1, 10, 6
 

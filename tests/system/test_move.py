@@ -9,6 +9,8 @@ from typing import Any, Iterator
 
 from harness import dump, peers
 from harness.big_keys import Command, check_folder, fill_commands, pour, restart
+from harness.powercut import PoweredServer
+from harness.released import released_server
 from harness.replicas import follow, offset, wait_caught_up, wait_linked
 from harness.resp import Connection
 from harness.rewinding import diverge, pair, rejoin, writes
@@ -16,8 +18,6 @@ from harness.runner import equal, skip, test, true
 from harness.seed import seed
 from harness.server import Server, subject_is_redis, wait_until
 from harness.snapshots import Repository, archived, archiving, digest, need_tool
-from test_power import PoweredServer
-from test_upgrade import released_server
 
 SEED = seed(2906)
 KILLS = int(os.environ.get("CAIRN_KILLS", "4"))

@@ -5,9 +5,9 @@ import time
 
 from redis.crc import key_slot
 
-from harness.cluster import Cluster, cli
-from harness.moving import (as_text, dropped, fill, finished, move, moves, ranges_of, replica_of, replicas_ready, same, start,
-                            state, text, whole)
+from harness.cluster import TOOL, Cluster, cli
+from harness.moving import (as_text, dropped, fill, finished, move, moves, ranges_of, replica_of, replicas_ready, same, start, state, text,
+                            whole)
 from harness.moving_load import Writers, settled, step
 from harness.runner import equal, test, true
 from harness.server import wait_until
@@ -192,9 +192,6 @@ for at in ("streaming", "handing-over"):
             def run(at=at, who=who, how=how):
                 failover(at, who, how)
             test(f"the {who} of a migration is {how} in step {at}, its replica takes over: one owner, no write lost", seconds=300)(run)
-
-
-TOOL = os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "..", "tools", "cairn-cluster")
 
 
 def tool(*words, code=0):

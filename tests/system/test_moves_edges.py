@@ -2,32 +2,18 @@
 import contextlib
 import pathlib
 import time
-from typing import Any, Iterator
+from typing import Iterator
 
 from harness.big_keys import pour
 from harness.cluster import Cluster, take_all_slots
+from harness.full_sync import SHORT_LOG, outrun_replicas
+from harness.in_flight import take_over
 from harness.moving import finished, moves, start, state
+from harness.moving_replicas import MB, OPTIONS, SLOT, add_replica
 from harness.replicas import offset, wait_caught_up, wait_linked
 from harness.resp import plain
 from harness.runner import equal, test, true
-from harness.server import Server, wait_until
-from test_failover_in_flight import take_over
-from test_migration_overtaken import must
-from test_replica_limits import SHORT_LOG, outrun_replicas
-
-OPTIONS: dict[str, Any] = {"enable_debug_command": "yes", "cluster_node_timeout": 120000}
-SLOT, MB = 3300, 1 << 20                                      # the slot of {b}, which the first node owns
-
-
-def add_replica(cluster: Cluster, master: Server, **options: Any) -> Server:
-    replica: Server = cluster.add_server(**OPTIONS | options)
-    with replica.connect() as c:
-        for node in cluster.nodes[:-1]:
-            c.must("CLUSTER", "MEET", "127.0.0.1", node.port)
-        wait_until(lambda: c.command("CLUSTER", "REPLICATE", cluster.id_of(master))[0] == "+", 30, "the replica knows its master")
-    wait_linked(replica)
-    cluster.wait_ok()
-    return replica
+from harness.server import Server, must, wait_until
 
 
 @contextlib.contextmanager

@@ -4,12 +4,12 @@ loses, and keys in the slots. The job ends with a reason, each side keeps what i
 """
 from harness.cluster import Cluster
 from harness.moving import dropped, finished, moves, ranges_of, same, start, text, whole
+from harness.moving_rows import digest, many
+from harness.open_slots import Slot, by_hand
 from harness.proxy import Proxy
 from harness.resp import encode
 from harness.runner import equal, test, true
 from harness.server import wait_until
-from test_migration_fix import Slot, by_hand
-from test_moves_rows import digest, many
 
 ROWS = encode(("CLUSTER", "SYNCSLOTS", "ROWS", ""))[:-6]   # up to the size of the frame
 AT = 5                    # the frame that it happens to: four have landed

@@ -5,8 +5,7 @@ from harness.moving_load import Writers, settled, step
 from harness.netns import Network
 from harness.runner import test, true
 from harness.server import wait_until
-from harness.shards import pairs, ready, settled as streaming
-from test_partition import six_in
+from harness.shards import pairs, ready, settled as streaming, six_in
 
 
 def cell(net, c, writers, at, cut):

@@ -1,33 +1,12 @@
 """MIGRATESLOTS: small keys travel as rows, and become rows of the target's store."""
-import os
-
 from redis.crc import key_slot
 
 from harness.cluster import Cluster
-from harness.moving import (as_text, dropped, fill, finished, move, moves, replica_of, replicas_ready, same, start, state, text,
-                            whole)
+from harness.moving import as_text, dropped, fill, finished, move, moves, replica_of, replicas_ready, same, start, state, text, whole
 from harness.moving_load import step
+from harness.moving_rows import digest, many
 from harness.runner import equal, test, true
 from harness.server import wait_until
-
-
-def many(connection, slot, count, size):
-    """Small keys of every type in one slot, some of which expire: what lands as rows. Returns their number."""
-    tag = next(b"{%d}" % i for i in range(1000000) if key_slot(b"%d" % i) == slot)
-    filler = os.urandom(size)
-    for begin in range(0, count, 1000):
-        for i in range(begin, begin + 1000):
-            words = ((b"SET", b"%s%d" % (tag, i), b"%d" % i + filler), (b"HSET", b"%sh%d" % (tag, i), b"f", b"%d" % i, b"g", filler),
-                     (b"ZADD", b"%sz%d" % (tag, i), b"%d" % i, b"m", b"-1.5", filler), (b"RPUSH", b"%sl%d" % (tag, i), b"a", filler),
-                     (b"SADD", b"%ss%d" % (tag, i), b"%d" % i, filler))[i % 5]
-            connection.send(*words)
-            if i % 3 == 0:
-                connection.send(b"PEXPIREAT", words[1], b"4102444800000")
-        for i in range(begin, begin + 1000):
-            connection.read()
-            if i % 3 == 0:
-                connection.read()
-    return count
 
 
 def shown(node):
@@ -41,11 +20,6 @@ def shown(node):
         sizes = {x.must("DBSIZE"), len(x.must("KEYS", "*")), int(told.split("=")[1]), scanned}
         true((x.must("RANDOMKEY") is None) == (sizes == {0}), "RANDOMKEY")
     return sizes
-
-
-def digest(node):
-    with node.connect(timeout=180) as x:
-        return x.must("DEBUG", "DIGEST")
 
 
 @test("rows that land are in the store, the log and the replicas: kill -9 of the target in the middle, and behind it")

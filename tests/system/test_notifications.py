@@ -8,9 +8,9 @@ from harness import script
 from harness.features import missing_for
 from harness.resp import Connection, plain
 from harness.runner import equal, test, true
-from harness.server import Server, redis, wait_until
+from harness.server import SYSTEM, Server, redis, wait_until
 
-SCRIPTS = os.path.join(os.path.dirname(os.path.abspath(__file__)), "commands")
+SCRIPTS = os.path.join(SYSTEM, "commands")
 # Without x: when a key that nobody asks for is found to have expired is a matter of chance.
 CLASSES = "KEg$lshztmn"
 

@@ -4,13 +4,12 @@ import shutil
 from typing import Any
 
 from harness.cluster import take_all_slots
+from harness.functions import library
+from harness.in_flight import OPTIONS, script_running, send_slow
 from harness.replicas import follow, wait_caught_up
 from harness.resp import Connection, plain
 from harness.runner import equal, skip, test
-from harness.server import Server, subject_is_redis, temporary_folder, wait_until
-from test_failover_in_flight import OPTIONS, script_running, send_slow
-from test_functions import library
-from test_migration_overtaken import must
+from harness.server import Server, must, subject_is_redis, temporary_folder, wait_until
 
 
 def block(node: Server, c: Connection, line: str) -> None:

@@ -5,20 +5,15 @@ import random
 import time
 
 from harness import dump
-from harness.cluster import Cluster, fields
+from harness.cluster import fields
 from harness.netns import Network
 from harness.resp import show
 from harness.runner import equal, skip, test, true
 from harness.seed import seed_of
 from harness.server import subject_is_redis, wait_until
-from harness.shards import TIMEOUT_MS, Confirmed, nothing_lost, pairs, ready, role, settled, stop_all
+from harness.shards import TIMEOUT_MS, Confirmed, nothing_lost, pairs, ready, role, settled, six_in, stop_all
 
 T = TIMEOUT_MS / 1000
-
-
-def six_in(net, **options):
-    options.setdefault("cluster_node_timeout", str(TIMEOUT_MS))
-    return Cluster(6, replicas=1, network=net, **options)
 
 
 def equal_pairs(c):

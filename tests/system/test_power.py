@@ -2,40 +2,15 @@
 import contextlib
 import os
 import random
-import shutil
-import uuid
 
 from harness.ledger import Ledger
-from harness.powercut import shim
+from harness.powercut import PoweredServer
 from harness.runner import equal, skip, test, true
 from harness.seed import seed
-from harness.server import DidNotStart, Server, subject_is_redis, temporary_folder
+from harness.server import DidNotStart, subject_is_redis
 
 SEED = seed(9)
 CUTS = int(os.environ.get("CAIRN_CUTS", "6"))
-
-
-class PoweredServer(Server):
-    """A server on a disk that forgets; cut() pulls the plug."""
-
-    def __init__(self, keep=0, **options):
-        super().__init__(**options)
-        self.fifo = os.path.join(temporary_folder(), "cut")
-        os.mkfifo(self.fifo)
-        self.keep = keep
-        self.boots = 1
-
-    def spawn(self):
-        self.env = {"LD_PRELOAD": shim(), "POWERCUT_DIR": self.folder, "POWERCUT_FIFO": self.fifo,
-                    "POWERCUT_KEEP": str(self.keep), "POWERCUT_BOOT": str(uuid.UUID(int=self.boots))}
-        super().spawn()
-
-    def cut(self):
-        with open(self.fifo, "wb", buffering=0) as f:
-            f.write(b"!")
-        self.boots += 1
-        equal(self.wait_end(), 99, "the status of a process whose power was cut")
-        shutil.rmtree(os.path.join(self.folder, ".powercut"), ignore_errors=True)
 
 
 def cut_loop(policy, seed, partly=False, lose_seconds=None, **options):

@@ -3,17 +3,13 @@ import contextlib
 from typing import Any, Callable, Iterator
 
 from harness.big_keys import fill_commands, pour
+from harness.on_disk import blocks_read
 from harness.resp import Connection
 from harness.runner import equal, skip, test, true
 from harness.server import Server, subject_is_redis
 
 ENTRIES, REMOVED, ROUNDS = 3000, 1000, 200      # more removed rows would start a compaction
 NEXT_ENTRIES = [b"%d-0" % (REMOVED + 1 + i) for i in range(ROUNDS)]
-
-
-def blocks_read(server: Server) -> int:
-    info = server.info("cairn")
-    return int(info["store_cache_hits"]) + int(info["store_cache_misses"])
 
 
 @contextlib.contextmanager

@@ -5,20 +5,14 @@ from typing import Iterator
 
 from harness import peers
 from harness.big_keys import Command, check_folder, fill_commands, fill_released, pour, released_folder
+from harness.on_disk import OPTIONS, blocks_read, need_cairn, same_replies
 from harness.resp import Connection
-from harness.runner import equal, skip, test, true
+from harness.runner import equal, test, true
 from harness.seed import seed
-from harness.server import Server, subject_is_redis, wait_until
-from test_queues import blocks_read
+from harness.server import Server, wait_until
 
 SEED = seed(26)
 ROUNDS = int(os.environ.get("CAIRN_RANK_ROUNDS", "24"))
-OPTIONS = {"maxmemory": "16mb", "enable_debug_command": "yes", "loglevel": "verbose"}
-
-
-def need_cairn() -> None:
-    if subject_is_redis():
-        skip("it looks at Cairn's files")
 
 
 def log_of(server: Server) -> str:
@@ -43,12 +37,6 @@ def queries(rng: random.Random, reference: Connection, key: str, by_name: bool) 
             yield from (("ZLEXCOUNT", key, name, "+"), ("ZLEXCOUNT", key, "-", name), ("ZLEXCOUNT", key, "[" + "p" * 70 + "3", name))
             yield from (("ZRANGEBYLEX", key, start, end, "LIMIT", offset, 3) for start, end in (("-", "+"), (name, "+"), ("-", name)))
             yield from (("ZREVRANGEBYLEX", key, start, end, "LIMIT", offset, 3) for start, end in (("+", "-"), (name, "-"), ("+", name)))
-
-
-def same_replies(server: Server, reference: Server, commands: list[Command]) -> None:
-    with server.connect() as c, reference.connect() as r:
-        for command, got, wanted in zip(commands, c.pipeline(commands), r.pipeline(commands)):
-            equal(got, wanted, str(command[:6]))
 
 
 def same_ranks(server: Server, reference: Server, rng: random.Random, key: str, by_name: bool = False) -> None:

@@ -2,12 +2,12 @@
 import os
 import random
 import shutil
-import struct
 import subprocess
 import time
 
 from harness import dump
 from harness.random_commands import Commands
+from harness.rdb import footed, redis_on
 from harness.resp import show
 from harness.runner import equal, test, true
 from harness.seed import seed_of
@@ -115,20 +115,6 @@ def _():
             equal(a.must("LRANGE", "asking", 0, -1), [b"1", b"2", b"3"])
 
 
-def crc64(data):
-    crc = 0
-    for byte in data:
-        crc ^= byte
-        for _ in range(8):
-            crc = crc >> 1 ^ (0x95AC9329AC4BC9B5 if crc & 1 else 0)
-    return crc
-
-
-def footed(body, version=10):
-    body += struct.pack("<H", version)
-    return body + struct.pack("<Q", crc64(body))
-
-
 @test("payloads with a right checksum and damaged content are refused or taken whole", seconds=180)
 def _():
     rng = random.Random(seed_of(11))
@@ -195,13 +181,6 @@ def check_rdb(path):
     if shutil.which("redis-check-rdb"):
         done = subprocess.run(["redis-check-rdb", path], capture_output=True, text=True, timeout=120)
         true(done.returncode == 0 and "RDB looks OK" in done.stdout, done.stdout[-2000:])
-
-
-def redis_on(path, **options):
-    """A real Redis that starts from a copy of this RDB file."""
-    folder = temporary_folder()
-    shutil.copy(path, os.path.join(folder, "dump.rdb"))
-    return redis(folder=folder, appendonly="no", dbfilename="dump.rdb", **options)
 
 
 @test("a real Redis loads what SAVE wrote, and has the same content", seconds=180)

@@ -4,12 +4,11 @@ import pathlib
 import struct
 
 from harness.peers import redis8, valkey9
+from harness.rdb import footed
 from harness.replicas import follow, wait_caught_up
 from harness.resp import encode
 from harness.runner import equal, test, true
-from harness.server import Server, redis, temporary_folder
-from test_migration_overtaken import must
-from test_rdb import footed
+from harness.server import Server, must, redis, temporary_folder
 
 TWO_FORMS = (16378, 2097146)
 

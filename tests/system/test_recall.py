@@ -8,9 +8,8 @@ from harness.one_shard import make_shard
 from harness.replicas import wait_caught_up, wait_linked
 from harness.resp import Connection, plain
 from harness.runner import equal, test, true
-from harness.server import Server, free_port, wait_until
+from harness.server import Server, free_port, must, wait_until
 from harness.shards import fail_over, pairs, ready, role, six
-from test_migration_overtaken import must
 
 OPTIONS: dict[str, Any] = {"lua_time_limit": 600000, "repl_ping_replica_period": 50}
 KEY, MEMBERS, WALKS = "b", 100000, 50000

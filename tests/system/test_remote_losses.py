@@ -8,13 +8,11 @@ from typing import Iterator
 
 from harness.clock import Clock
 from harness.disk import own_disk
+from harness.pushing import archive_rounds, archiving_and_pushed, folder_and_bucket, metadata, segments
 from harness.runner import equal, test, true
 from harness.s3_mock import Mock
-from harness.server import Server
-from harness.snapshots import Repository, archiving, fill
-from test_encrypted import Encrypted
-from test_migration_overtaken import must
-from test_remote_overlap import archive_rounds, folder_and_bucket, segments
+from harness.server import Server, must
+from harness.snapshots import Encrypted, Repository, archiving, fill
 
 
 def pushed(mock: Mock) -> Iterator[tuple[Repository, str]]:
@@ -29,22 +27,6 @@ def pushed(mock: Mock) -> Iterator[tuple[Repository, str]]:
             folder.backup(node)
         folder.run("push", mock.repository().path)
         yield folder, mock.repository().path
-
-
-@contextlib.contextmanager
-def archiving_and_pushed(rounds: int) -> Iterator[tuple[Mock, Server, Repository, Repository]]:
-    """A running node, its folder with a backup and so many later segments, and a bucket with a copy of them."""
-    with Mock() as mock:
-        folder, bucket = folder_and_bucket(mock)
-        with Server(**archiving(folder)) as node:
-            folder.backup(node)
-            archive_rounds(node, rounds)
-            folder.run("push", bucket.path)
-            yield mock, node, folder, bucket
-
-
-def metadata(folder: Repository) -> list[str]:
-    return [glob.glob(f"{folder.path}/log/*{suffix}")[0] for suffix in (".run", "/history", "/notes")]
 
 
 @test("push --delete keeps the copies of lost files, and pull brings them back")

@@ -4,27 +4,11 @@ import glob
 import os
 import pathlib
 
+from harness.pushing import archive_rounds, folder_and_bucket, segments
 from harness.runner import equal, test, true
 from harness.s3_mock import Mock, Request
-from harness.server import Server, temporary_folder, wait_until
+from harness.server import Server, must, temporary_folder, wait_until
 from harness.snapshots import Repository, archived, archiving, fill
-from test_migration_overtaken import must
-
-
-def folder_and_bucket(mock: Mock) -> tuple[Repository, Repository]:
-    folder, bucket = Repository(), mock.repository()
-    folder.environment = bucket.environment
-    return folder, bucket
-
-
-def segments(folder: Repository) -> list[str]:
-    return sorted(glob.glob(folder.path + "/log/*/*.log"))
-
-
-def archive_rounds(node: Server, count: int) -> None:
-    for _ in range(count):
-        must(node, "INCR", "rounds")
-        archived(node)
 
 
 @test("pull does not replace a segment by the shorter one of an interrupted round, and push replaces that one")

@@ -4,12 +4,11 @@ import shutil
 from typing import Callable
 
 from harness.in_sync import ask
+from harness.pushing import segments
 from harness.runner import equal, test, true
 from harness.s3_mock import Mock
 from harness.server import Server, temporary_folder
-from harness.snapshots import Repository, archived, archiving, need_tool
-from test_encrypted import Encrypted
-from test_remote_overlap import segments
+from harness.snapshots import Encrypted, Repository, archived, archiving, need_tool
 
 
 def disk_snapshot(*folders: str) -> Callable[[], None]:

@@ -4,17 +4,13 @@ import os
 import shutil
 
 from harness.cluster import Cluster
+from harness.moving_replicas import open_slot
+from harness.pushing import archive_rounds, archiving_and_pushed, folder_and_bucket, metadata, restored_rounds, segments
+from harness.restoring import now, restored_content
 from harness.runner import equal, test, true
 from harness.s3_mock import Mock
-from harness.server import Server
-from harness.snapshots import Repository, archived, archiving
-from test_archive_losses import restored_rounds
-from test_encrypted import Encrypted
-from test_migration_overtaken import must
-from test_remote_losses import archiving_and_pushed, metadata
-from test_remote_overlap import archive_rounds, folder_and_bucket, segments
-from test_restore_cluster import now, restored_content
-from test_restore_moves import open_slot
+from harness.server import Server, must
+from harness.snapshots import Encrypted, Repository, archived, archiving
 
 
 @test("push and pull do not mix the segments of a run with those of an earlier run of the same name")

@@ -6,9 +6,9 @@ import random
 import time
 
 from harness.big_keys import check_folder, fill_commands, pour
+from harness.damaging import OPTIONS, flip, must, salvage, scrub
 from harness.runner import equal, test, true
 from harness.server import Server, wait_until
-from test_damage import OPTIONS, flip, must, salvage, scrub
 
 HASHES = 20
 

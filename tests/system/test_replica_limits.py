@@ -6,36 +6,17 @@ import time
 from harness.big_keys import pour
 from harness.bounded import MB, Watched
 from harness.control import control, control_state
+from harness.full_sync import SHORT_LOG, outrun_replicas, write_and_flush
 from harness.in_sync import ask
 from harness.library import shared_library
 from harness.peers import valkey9
 from harness.proxy import Proxy
-from harness.replicas import check_promoted_only_on_demand, check_refuses_reads, follow, offset, syncs, wait_caught_up, wait_linked
+from harness.replicas import check_promoted_only_on_demand, check_refuses_reads, follow, syncs, wait_caught_up, wait_linked
 from harness.runner import equal, test, true
-from harness.server import Server, redis, temporary_folder, wait_until
+from harness.server import Server, must, redis, temporary_folder, wait_until
 from harness.snapshots import digest
-from test_migration_overtaken import must
 
-SHORT_LOG = {"wal_segment_bytes": 65536, "wal_retention_bytes": 0, "enable_debug_command": "yes"}
 YEAR_9999_MS = 253402300799000
-
-
-def write_and_flush(node: Server) -> None:
-    with node.connect() as c:
-        for _ in range(4):
-            for i in range(10):
-                c.must("SET", f"{{filler}}{i}", bytes(100000))
-            c.must("DEBUG", "DRAIN")
-
-
-def outrun_replicas(node: Server) -> None:
-    """Writes until the log no longer has its present end."""
-    end = offset(node)
-
-    def is_trimmed() -> bool:
-        write_and_flush(node)
-        return int(node.info("replication")["repl_backlog_first_byte_offset"]) > end + 1
-    wait_until(is_trimmed, 60, "the log is trimmed", 0.2)
 
 
 @test("the log is kept while Redis loads its full sync, and is trimmed once it has caught up")

@@ -2,54 +2,20 @@
 import glob
 import os
 import shlex
-import time
 
 from harness import dump
 from harness.cluster import Cluster, cli, wait_for_replicas
+from harness.restoring import KEYS, content, everywhere, masters, now, restored_content
 from harness.runner import equal, test, true
 from harness.server import Server, free_port, temporary_folder, wait_until
-from harness.snapshots import Chain, Repository, archived, archiving, need_tool, utc
+from harness.snapshots import Chain, Repository, archived, archiving, need_tool
 
 LIBRARY = "#!lua name=shop\nredis.register_function('hello', function() return 'hi' end)"
-KEYS = [f"key:{i}" for i in range(600)]
-APART_S = 0.02                      # the log's clock is some milliseconds coarse
-
-
-def masters(nodes: list[Server]) -> list[Server]:
-    return [node for node in nodes if node.info("replication")["role"] == "master"]
-
-
-def content(nodes: list[Server]) -> dict[bytes, object]:
-    found: dict[bytes, object] = {}
-    for node in masters(nodes):
-        with node.connect() as c:
-            found.update(dump.dump(c))
-    return found
-
-
-def everywhere(nodes: list[Server], commands: list[tuple[str, ...]]) -> None:
-    """Each master takes the commands that are its own."""
-    for node in masters(nodes):
-        with node.connect() as c:
-            c.pipeline(commands)
 
 
 def hello(node: Server) -> object:
     with node.connect() as c:
         return c.must("FCALL", "hello", 0)
-
-
-def restored_content(repository: Repository, *options: str) -> dict[bytes, object]:
-    with Server() as one:
-        repository.run("restore", "--into-empty", f"--port={one.port}", *options, "latest")
-        return content([one])
-
-
-def now() -> str:
-    time.sleep(APART_S)
-    moment = utc(time.time())
-    time.sleep(APART_S)
-    return moment
 
 
 @test("a cluster is backed up from its replicas at one moment, and one command prepares the folders of all its nodes", seconds=240)

@@ -5,17 +5,11 @@ import time
 
 from harness.cluster import Cluster
 from harness.moving import finished, start
+from harness.moving_replicas import SLOT, add_replica, open_slot
+from harness.restoring import KEYS, now, restored_content
 from harness.runner import equal, test, true
-from harness.server import Server, temporary_folder, wait_until
+from harness.server import Server, must, temporary_folder, wait_until
 from harness.snapshots import Repository, archived, archiving
-from test_migration_overtaken import must
-from test_moves_edges import SLOT, add_replica
-from test_restore_cluster import KEYS, now, restored_content
-
-
-def open_slot(cluster: Cluster, source: Server, target: Server) -> None:
-    must(target, "CLUSTER", "SETSLOT", SLOT, "IMPORTING", cluster.id_of(source))
-    must(source, "CLUSTER", "SETSLOT", SLOT, "MIGRATING", cluster.id_of(target))
 
 
 def move_slots(cluster: Cluster, source: Server, target: Server, first: int, last: int) -> None:

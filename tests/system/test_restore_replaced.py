@@ -4,13 +4,12 @@ import os
 import pathlib
 
 from harness.cluster import Cluster
+from harness.moving_replicas import add_replica
 from harness.replicas import follow, wait_caught_up
+from harness.restoring import now, restored_content
 from harness.runner import equal, test, true
-from harness.server import Server, temporary_folder, wait_until
+from harness.server import Server, must, temporary_folder, wait_until
 from harness.snapshots import Repository, archived, archiving
-from test_migration_overtaken import must
-from test_moves_edges import add_replica
-from test_restore_cluster import now, restored_content
 
 
 def replace_master(killed: bool, replica_archives: bool) -> None:

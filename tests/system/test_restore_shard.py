@@ -8,10 +8,10 @@ from harness import dump
 from harness.cluster import Cluster, cli, take_all_slots
 from harness.in_sync import ask, field, wait_field, wait_in_sync
 from harness.replicas import offset, wait_caught_up
+from harness.restoring import KEYS, content, everywhere, restored_content
 from harness.runner import equal, test, true
 from harness.server import Server, free_port, temporary_folder, wait_until
 from harness.snapshots import Repository, archived, archiving, need_tool
-from test_restore_cluster import KEYS, content, everywhere, restored_content
 
 
 def printed_commands(text: str) -> list[list[str]]:

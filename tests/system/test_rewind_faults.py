@@ -8,15 +8,15 @@ import time
 from harness import big_keys
 from harness.library import shared_library
 from harness.peers import redis8
+from harness.powercut import PoweredServer
 from harness.proxy import Proxy
 from harness.replicas import follow, syncs, wait_caught_up, wait_linked
-from harness.resp import Connection, ConnectionLost
-from harness.rewinding import OPTIONS, Writes, counters, diverge, log_of, pair, rejoin, run, writes
+from harness.resp import Connection
+from harness.rewinding import OPTIONS, Writes, counters, diverge, has_ended_or_is_linked, log_of, pair, rejoin, run, writes
 from harness.runner import equal, test, true
 from harness.seed import seed_of
 from harness.server import Server, temporary_folder, wait_until
 from harness.snapshots import digest
-from test_power import PoweredServer
 
 SYNC_STEP = int(os.environ.get("CAIRN_SYNC_STEP", "4"))       # With 1, the process is killed at every sync of a rewind.
 CUTS = int(os.environ.get("CAIRN_CUTS", "6"))
@@ -48,13 +48,6 @@ def check_old_or_new(old: Server, new: Server, before: object) -> bool:
     equal(digest(old), digest(new), "the data after the node has caught up")
     equal(counters(old)["rewinds"], int(found == before), "rewinds since the start")
     return bool(found != before)
-
-
-def has_ended_or_is_linked(server: Server) -> bool:
-    try:
-        return server.process.poll() is not None or server.info("replication")["master_link_status"] == "up"
-    except (OSError, ConnectionLost):
-        return False
 
 
 @test("a rewind leaves the old state or the new one, at whichever sync the process is killed", seconds=900)

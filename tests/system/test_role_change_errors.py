@@ -4,12 +4,11 @@ import os
 from collections.abc import Iterator
 
 from harness.control import control_state
+from harness.data_loss import replication
 from harness.failing_call import FailingCall
 from harness.replicas import follow, wait_caught_up
 from harness.runner import equal, test, true
-from harness.server import Server, redis, wait_until
-from test_empty_master import replication
-from test_migration_overtaken import must
+from harness.server import Server, must, redis, wait_until
 
 
 @contextlib.contextmanager

@@ -7,10 +7,10 @@ import urllib.parse
 from typing import Iterator
 
 from harness.runner import equal, test, true
+from harness.s3_credentials import NO_KEYS, await_round, issue, section, used_with, write
 from harness.s3_mock import Listener, Mock, element
 from harness.server import Server, free_port
 from harness.snapshots import archiving
-from test_s3_settings import NO_KEYS, await_round, issue, section, used_with, write
 
 ROLE = "arn:aws:iam::123456789012:role/back+up"
 PROOF = "hush+/= &."                      # a token is this text and the name of the key that it gets

@@ -6,10 +6,9 @@ import unittest.mock
 from typing import Iterator
 
 from harness.cluster import take_all_slots
+from harness.on_disk import need_cairn
 from harness.runner import equal, test, true
-from harness.server import SUBJECT, Server, temporary_folder
-from test_migration_overtaken import must
-from test_ranks import need_cairn
+from harness.server import SUBJECT, Server, must, temporary_folder
 
 
 @contextlib.contextmanager

@@ -6,8 +6,7 @@ from harness.cluster import Cluster
 from harness.moving import finished, open_slot, start, state
 from harness.resp import plain
 from harness.runner import equal, test, true
-from harness.server import Server, wait_until
-from test_migration_overtaken import must
+from harness.server import Server, must, wait_until
 
 OPTIONS: dict[str, Any] = {"enable_debug_command": "yes", "cluster_node_timeout": 120000, "lua_time_limit": 120000}
 SLOT, KEYS = 3300, ("{b}from", "{b}to")     # the first node owns the slot

@@ -4,13 +4,12 @@ import socket
 import ssl
 
 from harness.certificates import certificate
+from harness.on_disk import need_cairn
 from harness.replicas import follow, wait_caught_up
 from harness.resp import Connection, encode
 from harness.runner import equal, test, true
-from harness.server import Server, free_port, temporary_folder, wait_until
+from harness.server import Server, free_port, must, temporary_folder, wait_until
 from harness.snapshots import Repository
-from test_migration_overtaken import must
-from test_ranks import need_cairn
 
 
 def refuse(c: Connection, *changes: object) -> None:

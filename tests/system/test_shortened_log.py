@@ -4,14 +4,13 @@ import struct
 import subprocess
 
 from harness.control import control_state
+from harness.data_loss import CHECK, KEYS, fill, replication, shard, wait_healed
 from harness.dump import scan_all
 from harness.one_shard import make_shard
 from harness.replicas import follow, wait_caught_up, wait_linked
 from harness.resp import encode
 from harness.runner import equal, test, true
-from harness.server import Server, redis, wait_until
-from test_empty_master import CHECK, KEYS, fill, replication, shard, wait_healed
-from test_migration_overtaken import must
+from harness.server import Server, must, redis, wait_until
 
 LATE = 10
 

@@ -5,12 +5,11 @@ from typing import Any
 
 from harness.cluster import Cluster
 from harness.moving import ENDED, moves, start, state
+from harness.moving_replicas import MB, OPTIONS, SLOT
 from harness.proxy import Proxy
 from harness.resp import encode
 from harness.runner import equal, test, true
-from harness.server import Server, wait_until
-from test_migration_overtaken import must
-from test_moves_edges import MB, OPTIONS, SLOT
+from harness.server import Server, must, wait_until
 
 SMALL_BUFFER = (socket.SOL_SOCKET, socket.SO_RCVBUF, 65536)
 

@@ -3,21 +3,14 @@ import random
 
 from harness.bad_sector import BadSector
 from harness.big_keys import check_folder
+from harness.compacting import MB, await_end, await_shrinking, cairn, pour
+from harness.on_disk import MONTH, to_disk
 from harness.replicas import follow, wait_caught_up
 from harness.runner import equal, test, true
 from harness.seed import seed
-from harness.server import Server, wait_until
-from test_compaction import MB, await_end, await_shrinking, cairn, pour
-from test_migration_overtaken import must
+from harness.server import Server, must, wait_until
 
 SEED = seed(61)
-MONTH = 2592000
-
-
-def to_disk(*nodes: Server) -> None:
-    for node in nodes:
-        must(node, "DEBUG", "DRAIN")
-        must(node, "DEBUG", "EVICT")
 
 
 def compact(node: Server) -> None:

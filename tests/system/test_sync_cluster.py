@@ -11,11 +11,11 @@ from typing import Iterator
 from harness.cluster import Cluster
 from harness.in_sync import PATIENT_MS, Appender, ask, field, impatient, wait_field, wait_in_sync
 from harness.netns import Network
+from harness.released import released_server
 from harness.replicas import wait_caught_up, wait_linked
 from harness.runner import equal, test, true
 from harness.server import REDIS, SUBJECT, Server, wait_until
 from harness.shards import fail_over, pairs, ready, six
-from test_upgrade import released_server
 
 TERM_MAX = (1 << 62) - 1        # SYNC_TERM_MAX
 

@@ -4,23 +4,13 @@ import os
 import shutil
 import socket
 import time
-from typing import Iterator
 
-from harness.in_sync import PATIENT_MS, Appender, ask, field, impatient, wait_field, wait_in_sync
+from harness.in_sync import PATIENT_MS, Appender, ask, field, impatient, pair, wait_field, wait_in_sync
 from harness.proxy import Proxy
 from harness.replicas import follow, same_data, wait_caught_up, wait_linked, write_for
 from harness.runner import equal, test, true
 from harness.seed import seed_of
 from harness.server import DidNotStart, Server, redis, wait_until
-
-
-@contextlib.contextmanager
-def pair(**options: object) -> Iterator[tuple[Server, Server]]:
-    """Only the master has the directive."""
-    options["sync_replica_timeout"] = PATIENT_MS
-    with Server(sync_replication="yes", **options) as master, Server(replicaof=["127.0.0.1", master.port], **options) as replica:
-        wait_in_sync(master, replica)
-        yield master, replica
 
 
 def starts(reply: str, beginning: str) -> None:

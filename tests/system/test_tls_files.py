@@ -7,10 +7,9 @@ import ssl
 import subprocess
 
 from harness.certificates import certificate, cli_words
+from harness.on_disk import need_cairn
 from harness.runner import equal, test, true
-from harness.server import Server, free_port, temporary_folder, wait_until
-from test_migration_overtaken import must
-from test_ranks import need_cairn
+from harness.server import Server, free_port, must, temporary_folder, wait_until
 
 
 def is_refused(node: Server, name: str, value: str) -> bool:

@@ -4,11 +4,10 @@ import os
 import pathlib
 
 from harness.failing_call import FailingCall
+from harness.lost_files import KEYS, refusal, shell, write
 from harness.runner import equal, test, true
-from harness.server import Server, redis
+from harness.server import Server, must, redis
 from harness.snapshots import Repository
-from test_lost_files import KEYS, refusal, shell, write
-from test_migration_overtaken import must
 
 
 def stopped_redis() -> Server:

@@ -7,8 +7,7 @@ from typing import Any, Iterator
 from harness.cluster import Cluster
 from harness.resp import Connection, ConnectionLost
 from harness.runner import equal, test
-from harness.server import Server, free_port, wait_until
-from test_migration_overtaken import must
+from harness.server import Server, free_port, must, wait_until
 
 Words = tuple[Any, ...]
 FROM, TO, GATE = "{b}from", "{b}to", "{b}gate"

@@ -10,7 +10,7 @@ from harness.cluster import Cluster
 from harness.node import node_command
 from harness.resp import show
 from harness.runner import equal, skip, test, true
-from harness.server import Server, redis, subject_is_redis, wait_until
+from harness.server import SYSTEM, Server, redis, subject_is_redis, wait_until
 
 _servers = []
 
@@ -268,7 +268,7 @@ def _():
 
 @test("the cache of redis-py works on a node and on a cluster with the default configuration")
 def _():
-    program = [peers.program("redis-py", "python"), os.path.join(os.path.dirname(__file__), "python", "cache.py")]
+    program = [peers.program("redis-py", "python"), os.path.join(SYSTEM, "python", "cache.py")]
     with Server() as s, Cluster(3) as cluster:
         for port, kind in ((s.port, "Redis"), (cluster.nodes[0].port, "RedisCluster")):
             done = subprocess.run([*program, str(port), kind], capture_output=True, text=True, timeout=200)

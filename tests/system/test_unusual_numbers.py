@@ -5,8 +5,7 @@ from harness import dump
 from harness.peers import redis8, valkey9
 from harness.replicas import follow, wait_caught_up
 from harness.runner import equal, test
-from harness.server import Server
-from test_migration_overtaken import must
+from harness.server import Server, must
 
 IDS = ["+1", " 1", "1- 1", "1-+1", "1--0", "1--1", "1--01", "1\0x", "1-2\0", "\t+3-*", " -3-*", "3-*\0", "1 ", " ", "\0", "-0", "1-",
        "18446744073709551616"]

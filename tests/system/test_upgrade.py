@@ -2,31 +2,19 @@
 
 CAIRN_RELEASED_SERVER=PROGRAM starts from that program instead of building the commit below.
 """
-import os
-import subprocess
 from typing import Any, Iterator
 
 from harness import dump
 from harness.cluster import Cluster, wait_for_replicas
 from harness.moving import move, whole
 from harness.moving_load import Writers
+from harness.released import RELEASED, released_server
 from harness.runner import equal, skip, test, true
-from harness.server import ROOT, SUBJECT, Server, subject_is_redis, wait_until
+from harness.server import SUBJECT, Server, subject_is_redis, wait_until
 
-RELEASED = "c948a89"
 LARGE = 3000                    # elements: such a key has rows of its own in the store
 FAR_MS = 4102444800000
 LIBRARY = "#!lua name=upgrade\nredis.register_function('count', function(keys) return redis.call('INCR', keys[1]) end)"
-
-
-def released_server() -> str:
-    if program := os.environ.get("CAIRN_RELEASED_SERVER"):
-        return program
-    done = subprocess.run([os.path.join(ROOT, "tests", "released", "build"), RELEASED], capture_output=True, text=True)
-    if done.returncode == 77:
-        skip(f"the git history does not have the commit {RELEASED}")
-    equal(done.returncode, 0, done.stderr[-1500:])
-    return done.stdout.strip()
 
 
 def must(node: Server, *words: object) -> Any:

@@ -5,13 +5,12 @@ from typing import Any, Callable, Iterator
 
 from harness import peers
 from harness.big_keys import Command, check_folder, fill_commands, pour
+from harness.on_disk import OPTIONS, blocks_read, need_cairn, same_replies
 from harness.replicas import follow, wait_caught_up
 from harness.resp import Connection
 from harness.runner import equal, test, true
 from harness.seed import seed
 from harness.server import Server, wait_until
-from test_queues import blocks_read
-from test_ranks import OPTIONS, need_cairn, same_replies
 
 SEED, MEMBERS, ROUNDS = seed(31), 20000, 500
 TOP = MEMBERS - 1

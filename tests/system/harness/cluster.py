@@ -1,8 +1,11 @@
 """cluster.py - a cluster of nodes on loopback, made with redis-cli as people do."""
+import os
 import subprocess
 
 from harness.resp import ConnectionLost
-from harness.server import REDIS_CLI, Server, wait_until
+from harness.server import REDIS_CLI, ROOT, Server, wait_until
+
+TOOL = os.path.join(ROOT, "tools", "cairn-cluster")
 
 
 def cli(*words, seconds=240, stdin=None, check=True, before=()):

@@ -3,7 +3,8 @@ import http.client
 import re
 import ssl
 
-from harness.server import free_port
+from harness.runner import skip
+from harness.server import free_port, subject_is_redis
 
 _SAMPLE = re.compile(r'([a-zA-Z_:][\w:]*)(?:\{(.*)\})? (\S+)')
 _LABEL = re.compile(r'(\w+)="((?:[^"\\]|\\.)*)"(?:,|$)')
@@ -49,3 +50,8 @@ def metrics(server, path="/metrics"):
         assert (name := match.group(1)) and labels not in found.get(name, {}), f"twice: {line}"
         found.setdefault(name, {})[labels] = float(match.group(3))
     return found
+
+
+def cairn_only() -> None:
+    if subject_is_redis():
+        skip("Redis has no HTTP port")

@@ -96,3 +96,12 @@ class Appender(threading.Thread):
             found = [int(number) for number in c.must("LRANGE", self.key, 0, -1)]
         equal(found, sorted(set(found)), "the order of the list")
         equal(sorted(set(self.acknowledged) - set(found)), [], "acknowledged writes that are missing")
+
+
+@contextlib.contextmanager
+def pair(**options: object) -> Iterator[tuple[Server, Server]]:
+    """Only the master has the directive."""
+    options["sync_replica_timeout"] = PATIENT_MS
+    with Server(sync_replication="yes", **options) as master, Server(replicaof=["127.0.0.1", master.port], **options) as replica:
+        wait_in_sync(master, replica)
+        yield master, replica

@@ -1,11 +1,12 @@
-"""powercut.py - builds the library of tests/power, which makes a disk forget what was not synced."""
+"""powercut.py - servers under the library of tests/power, which makes a disk forget what was not synced."""
 import functools
 import os
 import shutil
 import subprocess
+import uuid
 
-from harness.runner import skip
-from harness.server import ROOT, temporary_folder
+from harness.runner import equal, skip
+from harness.server import ROOT, Server, temporary_folder
 
 
 @functools.cache
@@ -18,3 +19,26 @@ def shim() -> str:
     subprocess.run(["gcc", "-std=gnu11", "-O2", "-D_GNU_SOURCE", "-fPIC", "-shared", "-o", out, *sources, "-ldl", "-lpthread"],
                    check=True, timeout=120)
     return out
+
+
+class PoweredServer(Server):
+    """A server on a disk that forgets; cut() pulls the plug."""
+
+    def __init__(self, keep=0, **options):
+        super().__init__(**options)
+        self.fifo = os.path.join(temporary_folder(), "cut")
+        os.mkfifo(self.fifo)
+        self.keep = keep
+        self.boots = 1
+
+    def spawn(self):
+        self.env = {"LD_PRELOAD": shim(), "POWERCUT_DIR": self.folder, "POWERCUT_FIFO": self.fifo,
+                    "POWERCUT_KEEP": str(self.keep), "POWERCUT_BOOT": str(uuid.UUID(int=self.boots))}
+        super().spawn()
+
+    def cut(self):
+        with open(self.fifo, "wb", buffering=0) as f:
+            f.write(b"!")
+        self.boots += 1
+        equal(self.wait_end(), 99, "the status of a process whose power was cut")
+        shutil.rmtree(os.path.join(self.folder, ".powercut"), ignore_errors=True)

@@ -11,10 +11,12 @@ import subprocess
 import time
 
 from harness import dump
+from harness.runner import equal, skip
 from harness.server import ROOT, Server, free_port, temporary_folder
 
 FOLDER = os.path.join(ROOT, "tests", "released")
 DATABASES = 16
+RELEASED = "c948a89"
 
 
 def described(kind, value, expiry):
@@ -90,3 +92,13 @@ def servers(told, *names, binary=None):
     for folder in folders.values():
         renumber(folder, ports)
     return [Server(binary=binary, folder=folders[name], port=ports[told[name]["port"]], cluster=True) for name in names]
+
+
+def released_server() -> str:
+    if program := os.environ.get("CAIRN_RELEASED_SERVER"):
+        return program
+    done = subprocess.run([os.path.join(ROOT, "tests", "released", "build"), RELEASED], capture_output=True, text=True)
+    if done.returncode == 77:
+        skip(f"the git history does not have the commit {RELEASED}")
+    equal(done.returncode, 0, done.stderr[-1500:])
+    return done.stdout.strip()

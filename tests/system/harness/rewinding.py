@@ -3,7 +3,7 @@ import contextlib
 from typing import Any, Callable, Iterator, Sequence
 
 from harness.replicas import follow, wait_caught_up
-from harness.resp import Connection
+from harness.resp import Connection, ConnectionLost
 from harness.runner import equal, skip
 from harness.server import Server, subject_is_redis
 from harness.snapshots import digest
@@ -61,3 +61,10 @@ def rejoin(old: Server, new: Server, rewinds: bool = True, through: Any = None) 
 def log_of(server: Server) -> str:
     with open(server.log_path, errors="replace") as f:
         return f.read()
+
+
+def has_ended_or_is_linked(server: Server) -> bool:
+    try:
+        return server.process.poll() is not None or server.info("replication")["master_link_status"] == "up"
+    except (OSError, ConnectionLost):
+        return False

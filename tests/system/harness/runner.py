@@ -9,12 +9,18 @@ in lanes side by side (lanes.py); test(..., alone=True) is one that measures tim
 """
 import concurrent.futures
 import fnmatch
+import glob
+import importlib.util
+import os
+import re
 import signal
 import sys
 import time
 import traceback
 
 from harness import lanes
+
+_IMPORT_OF_TESTS = re.compile(r"\n *(?:from|import) [\w., ]*\btest_\w+")
 
 _tests = []
 
@@ -30,6 +36,7 @@ class TooSlow(BaseException):
 class Test:
     def __init__(self, name, group, run, seconds, alone):
         self.name, self.group, self.run, self.seconds, self.alone = name, group, run, seconds, alone
+        self.folder = ""
 
 
 def test(name, seconds=120, alone=False):
@@ -37,6 +44,22 @@ def test(name, seconds=120, alone=False):
         _tests.append(Test(name, function.__module__.replace("test_", ""), function, seconds, alone))
         return function
     return register
+
+
+def load(top):
+    """Registers the tests of all files test_<group>.py below a folder. No such file may import another, and each group exists once."""
+    for path in sorted(glob.glob(os.path.join(top, "**", "test_*.py"), recursive=True)):
+        module, known = os.path.basename(path)[:-3], len(_tests)
+        if module in sys.modules:
+            sys.exit(f"{path}: another folder has a group of this name")
+        with open(path, encoding="utf-8") as f:
+            if found := _IMPORT_OF_TESTS.search(f.read()):
+                sys.exit(f"{path}: {found[0].strip()}: test files do not import each other; move what they share to harness/")
+        spec = importlib.util.spec_from_file_location(module, path)
+        sys.modules[module] = importlib.util.module_from_spec(spec)
+        spec.loader.exec_module(sys.modules[module])
+        for each in _tests[known:]:
+            each.folder = os.path.relpath(os.path.dirname(path), top)
 
 
 def skip(why):
@@ -86,7 +109,9 @@ def _run_one(each):
 
 
 def _matches(pattern, each):
-    """A "^" stands for the beginning, so "^faults:" leaves out the group file_faults."""
+    """A "^" stands for the beginning, so "^faults:" leaves out the group file_faults. A "/" at the end marks a folder."""
+    if pattern.endswith("/"):
+        return os.path.basename(pattern[:-1]) == each.folder
     return pattern == each.group or fnmatch.fnmatch(f"^{each.group}: {each.name}".lower(), f"*{pattern.lower()}*")
 
 

@@ -14,11 +14,13 @@ import socket
 import subprocess
 import tempfile
 import time
+from typing import Any
 
 from harness.resp import Connection, ConnectionLost
 
 HERE = os.path.dirname(os.path.abspath(__file__))
-ROOT = os.path.dirname(os.path.dirname(os.path.dirname(HERE)))
+SYSTEM = os.path.dirname(HERE)
+ROOT = os.path.dirname(os.path.dirname(SYSTEM))
 REDIS = os.environ.get("REDIS_SERVER", "redis-server")
 REDIS_CLI = os.environ.get("REDIS_CLI", "redis-cli")
 SUBJECT = os.environ.get("CAIRN_SERVER", os.path.join(ROOT, "build", "release", "cairn-server"))
@@ -309,6 +311,13 @@ def beside_redis(kept):
         if name not in kept or kept[name].process.poll() is not None:
             kept[name] = start(appendonly="no" if name == "reference" else "yes").start()
     return kept["subject"], kept["reference"]
+
+
+def must(node: Server, *words: object) -> Any:
+    """Runs one command on a new connection, which may also read from a cluster's replica."""
+    with node.connect() as c:
+        c.command("READONLY")
+        return c.must(*words)
 
 
 def wait_until(condition, seconds=30.0, what="the condition", step=0.05):

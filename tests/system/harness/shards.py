@@ -226,3 +226,8 @@ def nothing_lost(c, writers):
             missing = [n for n, r in zip(w.confirmed, replies) if r != ("$", b"%d" % n)]
             true(not missing, f"{len(missing)} of {len(w.confirmed)} confirmed writes of {{{w.tag}}} are missing on "
                  f"{node.address}, the first {missing[:3]}: {replies[w.confirmed.index(missing[0])] if missing else ''}")
+
+
+def six_in(net, **options):
+    options.setdefault("cluster_node_timeout", str(TIMEOUT_MS))
+    return Cluster(6, replicas=1, network=net, **options)

@@ -152,3 +152,15 @@ class Chain(threading.Thread):
                     self.longest = max(self.longest, time.monotonic() - began)
         except (OSError, ConnectionLost):
             pass
+
+
+class Encrypted(Repository):
+    """Each command names the key, but for those that only copy."""
+
+    def __init__(self) -> None:
+        super().__init__()
+        self.key = os.path.join(temporary_folder("cairn-key"), "key")
+
+    def start(self, command: str, *words: object, **how: object) -> "subprocess.Popen[str]":
+        key = [] if command in ("push", "pull") or any(str(w).startswith("--key-file") for w in words) else [f"--key-file={self.key}"]
+        return super().start(command, *key, *words, **how)  # type: ignore[arg-type]
