@@ -1,6 +1,6 @@
 /*
  * start_check.c - commands, users and certificates are loaded by the code that a start uses. Paths and addresses are only probed.
- * tests/system/test_check_config.py compares the verdicts of the check and the start.
+ * tests/system/operations/test_check_config.py compares the verdicts of the check and the start.
  */
 #include "server/start_check.h"
 
