@@ -1,5 +1,5 @@
 /*
- * memory_bound.h - the most memory that the whole process should take for a given maxmemory, as docs/sizing.md states it.
+ * memory_bound.h - the most memory that the whole process should take for a given maxmemory, as docs/limits.md states it.
  */
 #ifndef CAIRN_SERVER_NODE_MEMORY_BOUND_H
 #define CAIRN_SERVER_NODE_MEMORY_BOUND_H
