@@ -6,6 +6,6 @@
 #ifndef CAIRN_BASE_VERSION_H
 #define CAIRN_BASE_VERSION_H
 
-#define CAIRN_VERSION "0.7.0"
+#define CAIRN_VERSION "0.7.1"
 
 #endif
