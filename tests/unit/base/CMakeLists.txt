@@ -1,4 +1,5 @@
 unit_test(array SOURCES test_array.c USES base)
+unit_test(background SOURCES test_background.c USES base)
 unit_test(machine SOURCES test_machine.c USES base)
 unit_test(num SOURCES test_num.c USES base)
 unit_test(placement SOURCES test_placement.c USES base)
