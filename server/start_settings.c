@@ -11,10 +11,10 @@
 #include "base/log.h"
 #include "base/log_line.h"
 #include "cluster/model/announce.h"
+#include "server/cmd/tables.h"
 #include "server/conf/config.h"
 #include "server/memory_split.h"
 #include "server/run/registry.h"
-#include "server/tables.h"
 
 /* A text that the options own. */
 static const char *keep(struct options *o, char *text)

@@ -67,7 +67,6 @@ room(server_cmd
         client/cmd_tracking.c
         client/cmd_transaction.c
         client/cmd_wait.c
-        client/cmd_watch.c
         cluster/cluster_cursor.c
         cluster/cmd_cluster.c
         cluster/cmd_cluster_flush.c
@@ -87,6 +86,7 @@ room(server_cmd
         admin/cmd_integrity.c
         admin/cmd_shutdown.c
         admin/cmd_snapshot.c
+        admin/cmd_watch.c
         admin/debug_keys.c
         admin/digest.c
     USES base engine_key engine_set engine_type persistence_rdb server_run server_net server_acl server_script server_snapshot

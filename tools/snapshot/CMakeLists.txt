@@ -50,6 +50,7 @@ add_executable(cairn-snapshot
     restore/rejoin.c
     restore/restore.c
     restore/restore_folders.c
+    restore/seam.c
     restore/slots.c
     restore/steps.c
     backup/backup.c
@@ -65,7 +66,6 @@ add_executable(cairn-snapshot
     maintain/look.c
     maintain/prune.c
     maintain/remote.c
-    maintain/seam.c
     maintain/search.c
     cairn_snapshot.c
     ../scratch.c)

@@ -14,8 +14,8 @@
 #include "persistence/restored.h"
 #include "persistence/wal_reader.h"
 #include "tools/snapshot/common/destination.h"
-#include "tools/snapshot/maintain/seam.h"
 #include "tools/snapshot/repository/file_writer.h"
+#include "tools/snapshot/restore/seam.h"
 #include "tools/snapshot/timeline/way.h"
 
 #include <errno.h>

@@ -1,7 +1,7 @@
 /*
  * seam.c - compares the replication stream, and not the frames, because a replica cuts the same stream into other frames than its master.
  */
-#include "tools/snapshot/maintain/seam.h"
+#include "tools/snapshot/restore/seam.h"
 
 #include "persistence/wal_reader.h"
 

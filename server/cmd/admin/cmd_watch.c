@@ -1,7 +1,7 @@
 /*
  * cmd_watch.c - SLOWLOG, COMMANDLOG and LATENCY over what server/stat remembers; MEMORY over the allocator and single keys.
  */
-#include "server/cmd/client/cmd_watch.h"
+#include "server/cmd/admin/cmd_watch.h"
 
 #include <stdio.h>
 #include <stdlib.h>
