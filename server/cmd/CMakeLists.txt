@@ -1,4 +1,3 @@
-# One line per file. cmd_x.h declares `extern const struct command_table cmd_x_table;` and is found by itself.
 find_package(Python3 REQUIRED COMPONENTS Interpreter)
 set(syntax ${CMAKE_BINARY_DIR}/generated/server/command_syntax.c)
 add_custom_command(OUTPUT ${syntax}
@@ -91,3 +90,23 @@ room(server_cmd
         admin/digest.c
     USES base engine_key engine_set engine_type persistence_rdb server_run server_net server_acl server_script server_snapshot
     LIBRARIES PkgConfig::OPENSSL)
+
+# Every cmd_SUBJECT.c defines cmd_SUBJECT_table, or the server does not link. COMMAND and INFO list the commands in the order of the tables,
+# which are sorted so that this order does not depend on the folders.
+get_target_property(tables cairn_server_cmd SOURCES)
+list(FILTER tables INCLUDE REGEX "/cmd_[^/]+\\.c$")
+list(TRANSFORM tables REPLACE "^.*/(.+)\\.c$" "\\1")
+list(SORT tables)
+list(TRANSFORM tables APPEND _table)
+list(JOIN tables ",\n    " names)
+list(JOIN tables ",\n    &" addresses)
+file(CONFIGURE OUTPUT ${CMAKE_BINARY_DIR}/generated/server/tables.c @ONLY CONTENT [[
+/* Made by server/cmd/CMakeLists.txt. */
+#include "server/cmd/tables.h"
+
+extern const struct command_table @names@;
+
+const struct command_table *const command_tables[] = {&@addresses@};
+const size_t command_tables_count = sizeof command_tables / sizeof command_tables[0];
+]])
+target_sources(cairn_server_cmd PRIVATE ${CMAKE_BINARY_DIR}/generated/server/tables.c)

@@ -1,5 +1,5 @@
 /*
- * tables.h - the list of all command tables; its body is generated from the rooms' source lists.
+ * tables.h - the tables of all commands. CMakeLists.txt generates the list from the names of the source files.
  */
 #ifndef CAIRN_SERVER_TABLES_H
 #define CAIRN_SERVER_TABLES_H

@@ -1,8 +1,6 @@
 /*
  * cmd_acl.c - ACL. Users and rules are in server/acl.
  */
-#include "server/cmd/admin/cmd_acl.h"
-
 #include <sys/random.h>
 
 #include "base/check.h"
@@ -12,6 +10,7 @@
 #include "server/cmd/common/args.h"
 #include "server/cmd/common/help.h"
 #include "server/node/node.h"
+#include "server/run/command.h"
 #include "server/run/registry.h"
 #include "server/run/session.h"
 

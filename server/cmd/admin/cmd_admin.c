@@ -2,8 +2,6 @@
  * cmd_admin.c - SAVE and BGSAVE write an RDB file (server/stat/save.h). The log needs no rewriting: BGREWRITEAOF makes a
  * checkpoint, and what that frees is the log behind it.
  */
-#include "server/cmd/admin/cmd_admin.h"
-
 #include <stdio.h>
 
 #include "base/clock.h"
@@ -12,6 +10,7 @@
 #include "server/cmd/common/help.h"
 #include "server/conf/config.h"
 #include "server/node/node.h"
+#include "server/run/command.h"
 #include "server/run/execute.h"
 #include "server/run/session.h"
 #include "server/stat/modules.h"

@@ -1,8 +1,6 @@
 /*
  * cmd_command.c - COMMAND, from the facts of server/cmd/commands.tsv.
  */
-#include "server/cmd/admin/cmd_command.h"
-
 #include <ctype.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -13,6 +11,7 @@
 #include "server/cmd/common/help.h"
 #include "server/cmd/common/syntax.h"
 #include "server/node/node.h"
+#include "server/run/command.h"
 #include "server/run/keys.h"
 #include "server/run/registry.h"
 

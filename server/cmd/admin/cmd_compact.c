@@ -1,11 +1,10 @@
 /*
  * cmd_compact.c - starts or cancels a compaction. INFO persistence shows its progress.
  */
-#include "server/cmd/admin/cmd_compact.h"
-
 #include "engine/set/maintain/reclaim.h"
 #include "server/node/node.h"
 #include "server/run/call.h"
+#include "server/run/command.h"
 
 static enum err compact(struct call *c) /* COMPACT [CANCEL] */
 {

@@ -1,8 +1,6 @@
 /*
  * cmd_config.c - CONFIG. The table, the checks and the file are in server/conf.
  */
-#include "server/cmd/admin/cmd_config.h"
-
 #include <stdlib.h>
 
 #include "base/check.h"
@@ -13,6 +11,7 @@
 #include "server/node/node.h"
 #include "server/replication/sync/repl_sync.h"
 #include "server/run/call.h"
+#include "server/run/command.h"
 #include "server/run/session.h"
 #include "server/run/slot_usage.h"
 #include "server/run/stats.h"

@@ -3,8 +3,6 @@
  *
  * The subcommands that look at keys are in debug_keys.c.
  */
-#include "server/cmd/admin/cmd_debug.h"
-
 #include <signal.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -25,6 +23,7 @@
 #include "server/conf/config.h"
 #include "server/migration/move.h"
 #include "server/node/node.h"
+#include "server/run/command.h"
 #include "server/run/execute.h"
 #include "server/run/oversize.h"
 #include "server/run/session.h"

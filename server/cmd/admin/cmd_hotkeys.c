@@ -1,13 +1,12 @@
 /*
  * cmd_hotkeys.c - HOTKEYS, with the arguments, errors and replies of Redis 8.6. server/run/hot_keys.c counts.
  */
-#include "server/cmd/admin/cmd_hotkeys.h"
-
 #include "cluster/routing.h"
 #include "server/cluster/cluster_service.h"
-#include "server/cmd/cluster/cmd_cluster_priv.h"
 #include "server/cmd/common/args.h"
 #include "server/cmd/common/help.h"
+#include "server/node/node.h"
+#include "server/run/command.h"
 #include "server/run/hot_keys.h"
 
 enum { COUNT_DEFAULT = 10, DURATION_S_MAX = 1000000 };
@@ -26,12 +25,13 @@ static const struct metric {
 /* The slots of this node's shard; all without a cluster. */
 static void own_slots(struct call *c, bool out[SLOTS])
 {
-    const struct cluster_map *map = service(c) != NULL ? cluster_service_map(service(c)) : NULL;
+    struct cluster_service *service = node_cluster(c->node);
+    const struct cluster_map *map = service != NULL ? cluster_service_map(service) : NULL;
 
     for (unsigned slot = 0; slot < SLOTS; slot++)
         out[slot] = map == NULL || routing_in_my_shard(map, (slot_t)slot);
     if (map != NULL)
-        cluster_service_map_done(service(c));
+        cluster_service_map_done(service);
 }
 
 /* ---- START: each parser moves *at past its words ---- */
@@ -69,7 +69,7 @@ static enum err parse_slots(struct call *c, size_t *at, struct hot_options *o)
     bool own[SLOTS];
     int64_t count;
 
-    if (service(c) == NULL)
+    if (node_cluster(c->node) == NULL)
         return reply_error(c, "ERR SLOTS parameter cannot be used in non-cluster mode");
     if (o->some_slots)
         return reply_error(c, "ERR SLOTS parameter already specified");
@@ -238,6 +238,8 @@ static enum err help(struct call *c)
 
     return reply_help(c, lines);
 }
+
+enum { QUICK = COMMAND_NO_TXN | COMMAND_ALONE };
 
 static const struct command_binding rows[] = {
     {"hotkeys|get", get, QUICK},

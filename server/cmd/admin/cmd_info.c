@@ -1,9 +1,8 @@
 /*
  * cmd_info.c - INFO.
  */
-#include "server/cmd/admin/cmd_info.h"
-
 #include "server/run/call.h"
+#include "server/run/command.h"
 #include "server/run/reply.h"
 #include "server/stat/info.h"
 

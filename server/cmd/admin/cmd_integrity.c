@@ -1,8 +1,6 @@
 /*
  * cmd_integrity.c - INTEGRITY SCRUB, KEYS, REPAIR and VIEW (docs/repair.md).
  */
-#include "server/cmd/admin/cmd_integrity.h"
-
 #include "base/check.h"
 #include "server/cmd/common/help.h"
 #include "server/integrity/integrity.h"
@@ -10,6 +8,7 @@
 #include "server/replication/state/repl_damage.h"
 #include "server/replication/state/repl_verify.h"
 #include "server/run/call.h"
+#include "server/run/command.h"
 #include "server/run/session.h"
 
 #include <stdlib.h>

@@ -4,13 +4,12 @@
  * The main thread carries out the stop (server/node_stop.c) while the client waits. There is no reply when it succeeds: the connection
  * ends with the server. Everything is in the log in any case. NOSAVE only leaves out the flush that spares the next start its replay.
  */
-#include "server/cmd/admin/cmd_shutdown.h"
-
 #include <stdlib.h>
 
 #include "base/check.h"
 #include "server/node/node.h"
 #include "server/run/call.h"
+#include "server/run/command.h"
 #include "server/run/parked.h"
 #include "server/run/session.h"
 

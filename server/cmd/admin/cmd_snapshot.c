@@ -1,8 +1,6 @@
 /*
  * cmd_snapshot.c - SNAPSHOT and its subcommands, bound to server/snapshot and, for keys, to server/migration.
  */
-#include "server/cmd/admin/cmd_snapshot.h"
-
 #include "base/clock.h"
 #include "base/num.h"
 #include "engine/set/set.h"
@@ -11,6 +9,7 @@
 #include "server/migration/bulk.h"
 #include "server/node/node.h"
 #include "server/run/call.h"
+#include "server/run/command.h"
 #include "server/run/session.h"
 #include "server/snapshot/snapshots.h"
 

@@ -1,8 +1,6 @@
 /*
  * cmd_watch.c - SLOWLOG, COMMANDLOG and LATENCY over what server/stat remembers; MEMORY over the allocator and single keys.
  */
-#include "server/cmd/admin/cmd_watch.h"
-
 #include <stdio.h>
 #include <stdlib.h>
 
@@ -15,6 +13,7 @@
 #include "server/cmd/common/args.h"
 #include "server/cmd/common/help.h"
 #include "server/node/node.h"
+#include "server/run/command.h"
 #include "server/run/registry.h"
 #include "server/run/stats.h"
 #include "server/stat/latency.h"

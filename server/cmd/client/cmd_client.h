@@ -9,8 +9,6 @@
 
 struct client_snapshot;
 
-extern const struct command_table cmd_client_table;
-
 /* Appends the line of CLIENT LIST, without its end. request_bytes, words: what a request under way takes beside its buffers. */
 void client_line(const struct client_snapshot *s, size_t request_bytes, size_t words, struct buf *out);
 

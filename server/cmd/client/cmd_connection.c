@@ -1,14 +1,13 @@
 /*
  * cmd_connection.c - commands about the connection itself.
  */
-#include "server/cmd/client/cmd_connection.h"
-
 #include "base/num.h"
 #include "server/acl/acl.h"
 #include "server/client/clients.h"
 #include "server/conf/config.h"
 #include "server/node/node.h"
 #include "server/run/call.h"
+#include "server/run/command.h"
 #include "server/run/execute.h"
 #include "server/run/session.h"
 #include "server/script/script.h"

@@ -1,10 +1,9 @@
 /*
  * cmd_function.c - FCALL, FCALL_RO, FUNCTION. What they do is server/script/library.h.
  */
-#include "server/cmd/client/cmd_function.h"
-
 #include "server/cmd/common/args.h"
 #include "server/cmd/common/help.h"
+#include "server/run/command.h"
 #include "server/script/library.h"
 #include "server/script/script.h"
 

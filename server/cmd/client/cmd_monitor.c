@@ -1,11 +1,10 @@
 /*
  * cmd_monitor.c - MONITOR: the connection becomes a listener to every command.
  */
-#include "server/cmd/client/cmd_monitor.h"
-
 #include "server/client/monitor.h"
 #include "server/node/node.h"
 #include "server/run/call.h"
+#include "server/run/command.h"
 #include "server/run/reply.h"
 #include "server/run/session.h"
 

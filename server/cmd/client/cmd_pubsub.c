@@ -4,8 +4,6 @@
  * A message reaches the subscribers of other nodes by the cluster bus; outside a cluster those of the replicas by the stream. Inside EXEC
  * or a script it is an output of the transaction: it is sent once, at the commit, and replicas get it in the frame with the data.
  */
-#include "server/cmd/client/cmd_pubsub.h"
-
 #include <stdlib.h>
 
 #include "base/check.h"
@@ -18,6 +16,7 @@
 #include "server/node/node.h"
 #include "server/pubsub/pubsub.h"
 #include "server/replication/repl.h"
+#include "server/run/command.h"
 #include "server/run/execute.h"
 #include "server/run/session.h"
 

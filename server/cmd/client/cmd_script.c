@@ -1,11 +1,10 @@
 /*
  * cmd_script.c - EVAL, EVALSHA, their reading forms, SCRIPT. What runs the scripts is server/script.
  */
-#include "server/cmd/client/cmd_script.h"
-
 #include "server/cmd/common/help.h"
 #include "server/node/node.h"
 #include "server/run/call.h"
+#include "server/run/command.h"
 #include "server/script/pin.h"
 #include "server/script/script.h"
 

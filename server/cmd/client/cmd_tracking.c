@@ -1,12 +1,11 @@
 /*
  * cmd_tracking.c - client side caching as clients ask for it; what it does is in server/pubsub/tracking.c.
  */
-#include "server/cmd/client/cmd_tracking.h"
-
 #include "server/cmd/common/args.h"
 #include "server/client/clients.h"
 #include "server/node/node.h"
 #include "server/pubsub/tracking.h"
+#include "server/run/command.h"
 #include "server/run/session.h"
 
 #define SWITCH_REFUSED " before disabling tracking for this client, and then re-enabling it with a different mode."

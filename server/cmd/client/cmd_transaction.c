@@ -2,9 +2,8 @@
  * cmd_transaction.c - MULTI, EXEC, DISCARD, WATCH, UNWATCH. The queue is server/run/multi.c, EXEC's work
  * server/run/transaction.c.
  */
-#include "server/cmd/client/cmd_transaction.h"
-
 #include "server/run/call.h"
+#include "server/run/command.h"
 #include "server/run/execute.h"
 #include "server/run/session.h"
 

@@ -2,11 +2,10 @@
  * cmd_wait.c - how many replicas, and whether the own disk, have this client's last change. The client blocks as for BLPOP
  * (server/replication/master/repl_wait.c); inside EXEC and scripts nobody waits.
  */
-#include "server/cmd/client/cmd_wait.h"
-
 #include "server/cmd/common/args.h"
 #include "server/node/node.h"
 #include "server/replication/repl.h"
+#include "server/run/command.h"
 #include "server/run/session.h"
 
 static enum err timeout_of(struct call *c, size_t i, msec_t *out)

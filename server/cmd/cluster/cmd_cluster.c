@@ -4,14 +4,13 @@
  * What changes the cluster goes to the core as an event; what reads it is rendered under the service's lock. Both may
  * wait for an fsync of nodes.conf, so they run on pool threads. Slots' keys are the matter of cmd_cluster_slots.c.
  */
-#include "server/cmd/cluster/cmd_cluster.h"
-
 #include "cluster/report.h"
 #include "server/client/clients.h"
 #include "server/cluster/cluster_service.h"
 #include "server/cluster/route.h"
 #include "server/cmd/cluster/cmd_cluster_priv.h"
 #include "server/migration/move.h"
+#include "server/run/command.h"
 #include "server/run/session.h"
 
 #include <stdio.h>

@@ -5,8 +5,6 @@
  *     keys in batches, so that memory stays bounded and other clients are served meanwhile.
  * (2) Inside EXEC or a script all keys go in the transaction that is open.
  */
-#include "server/cmd/cluster/cmd_cluster_flush.h"
-
 #include "engine/set/maintain/repair.h"
 #include "engine/set/set.h"
 #include "engine/set/txn/bounds.h"
@@ -15,6 +13,7 @@
 #include "server/cmd/cluster/cmd_cluster_priv.h"
 #include "server/cmd/common/args.h"
 #include "server/migration/move.h"
+#include "server/run/command.h"
 #include "server/run/execute.h"
 #include "server/run/session.h"
 

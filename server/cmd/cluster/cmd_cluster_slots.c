@@ -1,8 +1,6 @@
 /*
  * cmd_cluster_slots.c - CLUSTER about slots and the keys in them: what this node's working set holds, whoever owns the slot.
  */
-#include "server/cmd/cluster/cmd_cluster_slots.h"
-
 #include <stdlib.h>
 
 #include "base/hash.h"
@@ -12,6 +10,7 @@
 #include "server/cluster/cluster_service.h"
 #include "server/cmd/cluster/cmd_cluster_priv.h"
 #include "server/cmd/common/args.h"
+#include "server/run/command.h"
 #include "server/run/execute.h"
 #include "server/run/slot_usage.h"
 

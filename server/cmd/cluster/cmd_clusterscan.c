@@ -1,8 +1,6 @@
 /*
  * cmd_clusterscan.c - the keys of the whole cluster, slot by slot. The cursor leads the client to the node of the next one.
  */
-#include "server/cmd/cluster/cmd_clusterscan.h"
-
 #include "cluster/routing.h"
 #include "engine/set/set.h"
 #include "server/cluster/cluster_service.h"
@@ -10,6 +8,7 @@
 #include "server/cmd/cluster/cmd_cluster_priv.h"
 #include "server/cmd/common/scan_page.h"
 #include "server/node/node.h"
+#include "server/run/command.h"
 
 /* Whether all keys of the slot are on this node. */
 static bool is_whole_here(struct call *c, unsigned slot)

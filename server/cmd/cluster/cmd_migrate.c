@@ -13,8 +13,6 @@
  * (5) Redis and Valkey read different forms of a hash with expiring fields. Such hashes go in the form of rdb-format first. Those that the
  *     target cannot read go again in the other form, after all other keys. So MIGRATE needs no permission on the target but RESTORE.
  */
-#include "server/cmd/cluster/cmd_migrate.h"
-
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -38,6 +36,7 @@
 #include "server/node/node.h"
 #include "server/replication/repl.h"
 #include "server/run/busy.h"
+#include "server/run/command.h"
 #include "server/run/execute.h"
 #include "server/run/waiting.h"
 

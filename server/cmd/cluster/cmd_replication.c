@@ -1,14 +1,13 @@
 /*
  * cmd_replication.c - the commands that replicas say, and those by which operators set who replicates whom.
  */
-#include "server/cmd/cluster/cmd_replication.h"
-
 #include <stdio.h>
 
 #include "server/cmd/common/args.h"
 #include "server/node/node.h"
 #include "server/replication/repl.h"
 #include "server/replication/sync/repl_sync.h"
+#include "server/run/command.h"
 
 static enum err psync(struct call *c) /* PSYNC replicationid offset [FAILOVER] */
 {

@@ -18,6 +18,4 @@ enum err cmd_geo_unit(struct call *c, size_t at, double *out) WARN_UNUSED;
 enum err cmd_geo_reply_point(struct call *c, struct geo_point p);
 enum err cmd_geo_reply_distance(struct call *c, double distance);
 
-extern const struct command_table cmd_geo_table;
-
 #endif

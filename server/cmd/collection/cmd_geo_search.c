@@ -3,12 +3,11 @@
  *
  * Words are read in Redis' order: the key's type first, a member that is the centre when its word comes.
  */
-#include "server/cmd/collection/cmd_geo_search.h"
-
 #include "engine/type/zset/geo_search.h"
 #include "engine/type/zset/zset.h"
 #include "server/cmd/collection/cmd_geo.h"
 #include "server/cmd/common/args.h"
+#include "server/run/command.h"
 
 /* One of the commands. */
 struct form {

@@ -1,14 +1,13 @@
 /*
  * cmd_hash.c - the hash commands. They log themselves, except HINCRBYFLOAT (HSET of the result).
  */
-#include "server/cmd/collection/cmd_hash.h"
-
 #include <inttypes.h>
 #include <math.h>
 
 #include "engine/type/common/element_walk.h"
 #include "engine/type/hash/hash.h"
 #include "server/cmd/common/args.h"
+#include "server/run/command.h"
 
 /* The hash, or NULL in *out when the key is absent. */
 static enum err find(struct call *c, struct obj **out)

@@ -4,8 +4,6 @@
  * Logged by their result: HPEXPIREAT, HPERSIST, HSETEX with PXAT or HSET for the fields that were changed, HDEL for those whose new time
  * has passed already.
  */
-#include "server/cmd/collection/cmd_hash_expire.h"
-
 #include "engine/set/txn/frame_limit.h"
 #include "engine/type/common/effect_run.h"
 #include "engine/type/common/element_walk.h"
@@ -14,6 +12,7 @@
 #include "server/cmd/collection/field_options.h"
 #include "server/cmd/common/args.h"
 #include "server/cmd/common/ttl_base.h"
+#include "server/run/registry.h"
 
 /* ---- Effects ---- */
 

@@ -11,8 +11,6 @@
 
 struct mpop;
 
-extern const struct command_table cmd_list_table;
-
 /* LEFT or RIGHT; false: neither. */
 bool cmd_list_end(struct slice word, enum list_end *out);
 

@@ -4,11 +4,10 @@
  *
  * What is logged is the effect (LPOP, RPOP, LPUSH ...), never the blocking command.
  */
-#include "server/cmd/collection/cmd_list_blocking.h"
-
 #include "engine/type/list/list.h"
 #include "server/cmd/collection/cmd_list.h"
 #include "server/cmd/common/args.h"
+#include "server/run/command.h"
 
 /* The first list among the keys; ERR_NOT_FOUND. Who waits already is not disturbed by a key of another type. */
 static enum err first_list(struct call *c, size_t first, size_t count, struct obj **out)

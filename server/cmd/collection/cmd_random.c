@@ -1,11 +1,10 @@
 /*
  * cmd_random.c - random elements of a hash, a set or a sorted set, which stay where they are: key [count [WITH...]].
  */
-#include "server/cmd/collection/cmd_random.h"
-
 #include "engine/type/common/element_sample.h"
 #include "engine/type/zset/zset.h"
 #include "server/cmd/common/args.h"
+#include "server/run/command.h"
 
 /* count below 0: so many, with repeats; else distinct ones, at most as many as there are. */
 static enum err many(struct call *c, struct obj *o, int64_t count, bool with)

@@ -1,14 +1,13 @@
 /*
  * cmd_set.c - the set commands. SADD and SREM log themselves; what is random or about several keys logs what it did.
  */
-#include "server/cmd/collection/cmd_set.h"
-
 #include "engine/type/common/element_sample.h"
 #include "engine/type/common/element_walk.h"
 #include "engine/type/common/name_set.h"
 #include "engine/type/sets/set_algebra.h"
 #include "engine/type/sets/sets.h"
 #include "server/cmd/common/args.h"
+#include "server/run/command.h"
 
 /* The set, or NULL in *out when the key is absent. */
 static enum err find(struct call *c, struct obj **out)

@@ -26,6 +26,4 @@ struct cmd_zset_pairs {
 /* What ZADD does once it has read its words, for other commands that make scores. */
 enum err cmd_zset_add(struct call *c, const struct cmd_zset_pairs *pairs) WARN_UNUSED;
 
-extern const struct command_table cmd_zset_table;
-
 #endif

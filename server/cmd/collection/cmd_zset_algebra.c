@@ -1,11 +1,10 @@
 /*
  * cmd_zset_algebra.c - ZUNION, ZINTER, ZDIFF, their STORE forms and ZINTERCARD. What is stored is logged as DEL, ZADD.
  */
-#include "server/cmd/collection/cmd_zset_algebra.h"
-
 #include "engine/type/zset/zset.h"
 #include "engine/type/zset/zset_algebra.h"
 #include "server/cmd/common/args.h"
+#include "server/run/command.h"
 #include "server/run/registry.h"
 
 enum operation { UNION, INTERSECTION, DIFFERENCE, CARDINALITY };

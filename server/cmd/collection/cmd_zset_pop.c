@@ -3,11 +3,10 @@
  *
  * ZPOPMIN and ZPOPMAX log themselves, the others one of them.
  */
-#include "server/cmd/collection/cmd_zset_pop.h"
-
 #include "engine/type/zset/zset.h"
 #include "engine/type/zset/zset_range.h"
 #include "server/cmd/common/args.h"
+#include "server/run/command.h"
 
 enum end { LOWEST, HIGHEST };
 

@@ -1,12 +1,11 @@
 /*
  * cmd_zset_range.c - commands on a part of a sorted set: ZRANGE in all its forms, counting, removing, storing.
  */
-#include "server/cmd/collection/cmd_zset_range.h"
-
 #include "engine/type/zset/zset.h"
 #include "engine/type/zset/zset_range.h"
 #include "server/cmd/common/args.h"
 #include "server/cmd/common/portable_numbers.h"
+#include "server/run/command.h"
 
 /* ---- Words ---- */
 

@@ -2,8 +2,6 @@
  * cmd_database.c - commands about whole databases. They use the working set directly, which locks slots as it goes. Inside
  * EXEC or a script they work in its transaction, which holds all slots (server/run/inside.h).
  */
-#include "server/cmd/keys/cmd_database.h"
-
 #include <inttypes.h>
 #include <stdio.h>
 #include <sys/random.h>
@@ -21,6 +19,7 @@
 #include "server/node/node.h"
 #include "server/pubsub/tracking.h"
 #include "server/run/busy.h"
+#include "server/run/command.h"
 #include "server/run/execute.h"
 #include "server/run/session.h"
 

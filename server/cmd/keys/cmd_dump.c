@@ -9,8 +9,6 @@
  * any Redis from 7.0 on or Valkey, so a payload in a newer encoding is converted first, or logged as commands. Where no
  * encoding suits them all (rdb_blob.h), rdb-format decides.
  */
-#include "server/cmd/keys/cmd_dump.h"
-
 #include "base/check.h"
 #include "engine/set/maintain/repair.h"
 #include "engine/set/object/usage.h"
@@ -23,6 +21,7 @@
 #include "server/cmd/common/ttl_base.h"
 #include "server/conf/config.h"
 #include "server/node/node.h"
+#include "server/run/command.h"
 #include "server/run/element_limit.h"
 #include "server/run/execute.h"
 

@@ -1,8 +1,6 @@
 /*
  * cmd_keys.c - commands about keys of any type.
  */
-#include "server/cmd/keys/cmd_keys.h"
-
 #include "engine/set/cache/maxdata.h"
 #include "engine/set/maintain/repair.h"
 #include "engine/set/txn/bounds.h"
@@ -11,6 +9,7 @@
 #include "server/cmd/common/args.h"
 #include "server/cmd/common/ttl_base.h"
 #include "server/node/node.h"
+#include "server/run/command.h"
 #include "server/run/interrupted.h"
 #include "server/run/session.h"
 

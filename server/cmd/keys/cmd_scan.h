@@ -8,8 +8,6 @@
 #include "engine/set/object/obj.h"
 #include "server/run/command.h"
 
-extern const struct command_table cmd_scan_table;
-
 /* The whole command xSCAN key cursor [MATCH pattern] [COUNT count] for a hash, set or sorted set. */
 enum err cmd_scan_elements(struct call *c, enum obj_type type);
 

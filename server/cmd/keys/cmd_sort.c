@@ -2,8 +2,6 @@
  * cmd_sort.c - SORT key [BY pattern] [LIMIT offset count] [GET pattern [GET pattern ...]] [ASC|DESC] [ALPHA]
  * [STORE destination], and SORT_RO without STORE.
  */
-#include "server/cmd/keys/cmd_sort.h"
-
 #include <stdlib.h>
 
 #include "base/check.h"
@@ -12,6 +10,7 @@
 #include "server/acl/acl.h"
 #include "server/cmd/common/args.h"
 #include "server/node/node.h"
+#include "server/run/command.h"
 #include "server/run/element_limit.h"
 #include "server/run/session.h"
 

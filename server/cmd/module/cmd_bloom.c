@@ -1,12 +1,11 @@
 /*
  * cmd_bloom.c - Bloom filters (docs/filters.md). Options, replies and errors are those of RedisBloom.
  */
-#include "server/cmd/module/cmd_bloom.h"
-
 #include "engine/type/filter/bloom.h"
 #include "server/cmd/common/args.h"
 #include "server/cmd/module/filter_call.h"
 #include "server/conf/modules.h"
+#include "server/run/command.h"
 #include "server/run/session.h"
 
 #include <inttypes.h>

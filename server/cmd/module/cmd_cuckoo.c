@@ -1,13 +1,12 @@
 /*
  * cmd_cuckoo.c - cuckoo filters (docs/filters.md). Options, replies and errors are those of RedisBloom.
  */
-#include "server/cmd/module/cmd_cuckoo.h"
-
 #include "engine/type/filter/cuckoo.h"
 #include "server/cmd/common/args.h"
 #include "server/cmd/module/filter_call.h"
 #include "server/conf/config.h"
 #include "server/node/node.h"
+#include "server/run/command.h"
 #include "server/run/session.h"
 
 #include <inttypes.h>

@@ -3,10 +3,9 @@
  *
  * The head has the iterator 1. A piece of a layer has 1 more than the position behind it, among the bytes of all layers. 0 is the end.
  */
-#include "server/cmd/module/cmd_filter_chunks.h"
-
 #include "engine/type/filter/cuckoo.h"
 #include "server/cmd/common/args.h"
+#include "server/run/command.h"
 
 enum { HEAD_ITERATOR = 1, PIECE_BYTES = 2 << 20, QUICK_BYTES = 16 << 10 }; /* more than the last keeps a worker too long */
 

@@ -3,10 +3,9 @@
  *
  * A JSONPath is answered with something for each value that it selects, and a legacy path with something for the first.
  */
-#include "server/cmd/module/cmd_json_get.h"
-
 #include "engine/set/txn/bounds.h"
 #include "server/cmd/module/json_call.h"
+#include "server/run/command.h"
 
 /* ---- JSON.GET and JSON.MGET ---- */
 

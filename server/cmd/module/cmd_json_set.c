@@ -1,10 +1,9 @@
 /*
  * cmd_json_set.c - JSON.SET, MSET, MERGE, DEL and CLEAR (docs/json.md).
  */
-#include "server/cmd/module/cmd_json_set.h"
-
 #include "base/array.h"
 #include "server/cmd/module/json_call.h"
+#include "server/run/command.h"
 #include "server/run/oversize.h"
 
 enum condition { ALWAYS, IF_ABSENT, IF_PRESENT };

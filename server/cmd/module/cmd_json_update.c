@@ -4,10 +4,9 @@
  * A JSONPath is answered with something for each value, null if it is of another kind. A legacy path changes the same values, and is
  * answered for the last of them.
  */
-#include "server/cmd/module/cmd_json_update.h"
-
 #include "engine/json/parse.h"
 #include "server/cmd/module/json_call.h"
+#include "server/run/command.h"
 
 #include <math.h>
 

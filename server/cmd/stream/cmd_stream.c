@@ -3,8 +3,6 @@
  *
  * What is logged names the id that was given out, and trims to the length or id that was reached.
  */
-#include "server/cmd/stream/cmd_stream.h"
-
 #include <stdatomic.h>
 
 #include "engine/type/common/packed.h"
@@ -12,6 +10,7 @@
 #include "server/cmd/stream/cmd_stream_priv.h"
 #include "server/conf/config.h"
 #include "server/node/node.h"
+#include "server/run/command.h"
 
 enum {
     LIMIT_NODES = 100,  /* an approximate trim removes so many nodes at once, if not told otherwise */

@@ -4,11 +4,10 @@
  * What was taken is logged entry by entry, with its time and number of deliveries; what turned out to be deleted as XACK. The commands
  * of a log or a primary's stream are such effects already, and are logged as they came.
  */
-#include "server/cmd/stream/cmd_stream_claim.h"
-
 #include "engine/set/txn/bounds.h"
 #include "engine/set/txn/frame_limit.h"
 #include "server/cmd/stream/cmd_stream_priv.h"
+#include "server/run/command.h"
 
 enum { AUTOCLAIM_COUNT = 100, ATTEMPTS = 10 /* looked at for each that is wanted */ };
 

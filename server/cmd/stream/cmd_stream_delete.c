@@ -3,13 +3,12 @@
  *
  * Logged as XACK and XDEL, which every replica knows.
  */
-#include "server/cmd/stream/cmd_stream_delete.h"
-
 #include "engine/set/txn/bounds.h"
 #include "engine/set/txn/frame_limit.h"
 #include "engine/type/common/effect_run.h"
 #include "engine/type/stream/stream_refs.h"
 #include "server/cmd/stream/cmd_stream_priv.h"
+#include "server/run/command.h"
 
 enum outcome { NO_ID = -1, DELETED = 1, STILL_NEEDED = 2 }; /* the reply for each id */
 /* A command with more IDs runs in the pool, because a worker cannot pass it on once it has deleted the first entry. */

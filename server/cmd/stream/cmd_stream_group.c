@@ -1,14 +1,13 @@
 /*
  * cmd_stream_group.c - XGROUP, XACK and XPENDING.
  */
-#include "server/cmd/stream/cmd_stream_group.h"
-
 #include "base/clock.h"
 #include "engine/set/txn/bounds.h"
 #include "engine/set/txn/frame_limit.h"
 #include "engine/type/stream/stream_refs.h"
 #include "server/cmd/common/help.h"
 #include "server/cmd/stream/cmd_stream_priv.h"
+#include "server/run/command.h"
 
 enum err cmd_stream_find_group(struct call *c, bool writes, struct obj **o, struct stream_group *g)
 {

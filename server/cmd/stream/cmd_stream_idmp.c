@@ -5,11 +5,10 @@
  * stream's first record its settings are logged as XCFGSET, because they come from directives. A duplicate is logged as the XIDMPRECORD
  * of the record that it met, which a replay counts and Redis ignores.
  */
-#include "server/cmd/stream/cmd_stream_idmp.h"
-
 #include "server/cmd/stream/cmd_stream_priv.h"
 #include "server/conf/config.h"
 #include "server/node/node.h"
+#include "server/run/command.h"
 
 /* The settings of a stream, which may be NULL. *stored: they are the stream's own, not the directives'. */
 static enum err settings_of(struct call *c, struct obj *o, struct stream_idmp_row *out, bool *stored)

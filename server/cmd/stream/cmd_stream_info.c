@@ -1,10 +1,9 @@
 /*
  * cmd_stream_info.c - XINFO: a stream, its groups and their consumers.
  */
-#include "server/cmd/stream/cmd_stream_info.h"
-
 #include "server/cmd/common/help.h"
 #include "server/cmd/stream/cmd_stream_priv.h"
+#include "server/run/command.h"
 
 enum { FULL_COUNT = 10, NODE_ENTRIES = 100 };
 

@@ -5,14 +5,13 @@
  * What a group's consumer gets is logged as XCLAIM and XGROUP SETID: they say who has which entry since when. That holds for
  * entries that it reads again or takes with CLAIM, too.
  */
-#include "server/cmd/stream/cmd_stream_read.h"
-
 #include "base/check.h"
 #include "engine/set/txn/bounds.h"
 #include "engine/set/txn/frame_limit.h"
 #include "engine/type/stream/stream_idle.h"
 #include "server/cmd/stream/cmd_stream_priv.h"
 #include "server/cmd/stream/stream_read_options.h"
+#include "server/run/command.h"
 
 enum {
     CLAIM_WORDS_MAX = 1000,

@@ -3,11 +3,10 @@
  *
  * Logged as XCLAIM for the consumer that stands for nobody (stream_group.h), which every replica can apply.
  */
-#include "server/cmd/stream/cmd_stream_release.h"
-
 #include "engine/set/txn/bounds.h"
 #include "engine/set/txn/frame_limit.h"
 #include "server/cmd/stream/cmd_stream_priv.h"
+#include "server/run/command.h"
 
 struct release {
     enum { SILENT, FAIL, FATAL } mode; /* the delivery count falls by one, stays, or becomes the largest number */

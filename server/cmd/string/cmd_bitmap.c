@@ -1,13 +1,12 @@
 /*
  * cmd_bitmap.c - the bit commands. All but BITOP are about one key and deterministic, so they are logged as they came.
  */
-#include "server/cmd/string/cmd_bitmap.h"
-
 #include "base/check.h"
 #include "engine/set/txn/frame_limit.h"
 #include "engine/type/string/bitmap.h"
 #include "engine/type/string/string.h"
 #include "server/cmd/common/args.h"
+#include "server/run/command.h"
 
 enum { BITOP_SOURCES_INLINE = 16 };
 

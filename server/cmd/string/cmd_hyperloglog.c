@@ -1,8 +1,6 @@
 /*
  * cmd_hyperloglog.c - HyperLogLogs. PFADD and PFCOUNT log themselves, PFMERGE the value that came out.
  */
-#include "server/cmd/string/cmd_hyperloglog.h"
-
 #include <math.h>
 #include <stdatomic.h>
 #include <stdlib.h>
@@ -15,6 +13,7 @@
 #include "server/cmd/common/args.h"
 #include "server/conf/config.h"
 #include "server/node/node.h"
+#include "server/run/command.h"
 #include "server/run/session.h"
 
 /* hll-sparse-max-bytes. The option's place is looked up once. */

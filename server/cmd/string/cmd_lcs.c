@@ -1,11 +1,10 @@
 /*
  * cmd_lcs.c - LCS: the longest common subsequence of two strings.
  */
-#include "server/cmd/string/cmd_lcs.h"
-
 #include "engine/type/string/lcs.h"
 #include "engine/type/string/string.h"
 #include "server/cmd/common/args.h"
+#include "server/run/command.h"
 
 enum { CELLS_QUICK = 1 << 22 }; /* some milliseconds */
 

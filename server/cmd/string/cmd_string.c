@@ -4,14 +4,13 @@
  * Effects: a plain SET, INCR, APPEND ... are logged as they came; whatever has a relative time, options, several keys
  * or a float is logged as SET or PEXPIREAT of the result.
  */
-#include "server/cmd/string/cmd_string.h"
-
 #include "engine/set/maintain/repair.h"
 #include "engine/set/txn/bounds.h"
 #include "engine/set/txn/overwrite.h"
 #include "engine/type/string/string.h"
 #include "server/cmd/common/args.h"
 #include "server/cmd/string/string_options.h"
+#include "server/run/command.h"
 #include "server/run/interrupted.h"
 
 #include <math.h>

@@ -3,14 +3,13 @@
  *
  * It is logged as SET of the result, so replicas need not know the command. A result that is out of bounds changes nothing.
  */
-#include "server/cmd/string/cmd_string_bounded.h"
-
 #include <float.h>
 #include <math.h>
 
 #include "engine/type/string/string.h"
 #include "server/cmd/common/args.h"
 #include "server/cmd/string/string_options.h"
+#include "server/run/command.h"
 
 /* An integer or a float, as struct request says. */
 struct number {

@@ -1,8 +1,6 @@
 /*
  * cmd_string_if.c - commands of Redis 8.4 and Valkey 9 about strings: DIGEST, DELEX, DELIFEQ, MSETEX.
  */
-#include "server/cmd/string/cmd_string_if.h"
-
 #include "base/num.h"
 #include "engine/set/txn/bounds.h"
 #include "engine/set/txn/overwrite.h"
@@ -10,6 +8,7 @@
 #include "server/cmd/common/args.h"
 #include "server/cmd/string/string_options.h"
 #include "server/run/interrupted.h"
+#include "server/run/registry.h"
 
 static enum err digest(struct call *c) /* DIGEST key */
 {

@@ -7,20 +7,6 @@
 #include "base/hash.h"
 #include "base/num.h"
 #include "server/acl/acl.h"
-#include "server/cmd/collection/cmd_hash.h"
-#include "server/cmd/collection/cmd_list.h"
-#include "server/cmd/collection/cmd_random.h"
-#include "server/cmd/collection/cmd_set.h"
-#include "server/cmd/collection/cmd_zset.h"
-#include "server/cmd/collection/cmd_zset_algebra.h"
-#include "server/cmd/collection/cmd_zset_pop.h"
-#include "server/cmd/collection/cmd_zset_range.h"
-#include "server/cmd/keys/cmd_keys.h"
-#include "server/cmd/keys/cmd_scan.h"
-#include "server/cmd/keys/cmd_sort.h"
-#include "server/cmd/string/cmd_bitmap.h"
-#include "server/cmd/string/cmd_lcs.h"
-#include "server/cmd/string/cmd_string.h"
 #include "server/node/node.h"
 #include "server/run/call.h"
 #include "server/run/element_limit.h"
@@ -111,6 +97,10 @@ static enum err nothing(struct call *c)
 
 static const struct command_binding frame_rows[] = {{"multi", nothing, 0}, {"exec", nothing, 0}};
 static const struct command_table frame_table = COMMAND_TABLE(frame_rows);
+
+extern const struct command_table cmd_string_table, cmd_bitmap_table, cmd_lcs_table, cmd_list_table, cmd_hash_table, cmd_set_table,
+    cmd_keys_table, cmd_sort_table, cmd_scan_table, cmd_zset_table, cmd_zset_range_table, cmd_zset_pop_table, cmd_zset_algebra_table,
+    cmd_random_table;
 
 static const struct command_binding *find(struct slice name)
 {

@@ -12,6 +12,7 @@
 #include "server/node/node_priv.h"
 #include "server/run/execute.h"
 #include "server/run/pool.h"
+#include "server/run/registry.h"
 #include "server/start_settings.h"
 #include "server/stat/latency.h"
 #include "server/stat/slowlog.h"
@@ -404,6 +405,18 @@ START_TEST(command__finds_keys_and_their_flags)
 }
 END_TEST
 
+/* This fails if a row or a whole table was forgotten. Cairn cannot load modules. */
+START_TEST(command__every_published_one_is_in_a_table)
+{
+    for (size_t i = 0; i < command_facts_count; i++) {
+        const char *name = command_facts[i].name;
+
+        if (strcmp(name, "module|load") != 0 && strcmp(name, "module|loadex") != 0 && strcmp(name, "module|unload") != 0)
+            ck_assert_msg(registry_find(node_registry(node), slice_str(name)) != NULL, "no table has %s", name);
+    }
+}
+END_TEST
+
 START_TEST(command__describes_commands)
 {
     EXPECT("COMMAND INFO GET",
@@ -561,6 +574,7 @@ int main(void)
     tcase_add_test(tests, latency__samples_slow_commands_and_counts_all);
     tcase_add_test(tests, memory__usage_is_that_of_the_key);
     tcase_add_test(tests, command__finds_keys_and_their_flags);
+    tcase_add_test(tests, command__every_published_one_is_in_a_table);
     tcase_add_test(tests, command__describes_commands);
     tcase_add_test(tests, command__disabled_ones_are_unknown_to_clients_only);
     tcase_add_test(tests, acl__tells_about_the_default_user);
