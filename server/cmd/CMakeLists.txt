@@ -88,7 +88,8 @@ room(server_cmd
         admin/cmd_watch.c
         admin/debug_keys.c
         admin/digest.c
-    USES base engine_key engine_set engine_type persistence_rdb server_run server_net server_acl server_script server_snapshot
+    USES base engine_key engine_set engine_type persistence_rdb server_run server_net server_acl server_pubsub server_script
+        server_integrity server_replication server_snapshot server_cluster server_migration
     LIBRARIES PkgConfig::OPENSSL)
 
 # Every cmd_SUBJECT.c defines cmd_SUBJECT_table, or the server does not link. COMMAND and INFO list the commands in the order of the tables,

@@ -49,5 +49,5 @@ room(server_replication
         repl.c
         repl_info.c
         repl_role.c
-    USES base engine_set engine_type engine_key engine_store persistence persistence_rdb cluster server_conf server_node server_client server_run server_net server_stat server_script
+    USES base engine_set engine_type engine_key engine_store persistence persistence_rdb cluster server_conf server_node server_client server_run server_net server_stat server_pubsub server_script
     LIBRARIES PkgConfig::LIBUV Threads::Threads)

@@ -40,7 +40,7 @@ room(server_script
         scripts.c
         strings.c
         watch.c
-    USES base server_conf engine_set engine_key engine_store persistence_rdb server_run server_client server_node server_stat
+    USES base server_conf engine_set engine_key engine_store persistence_rdb server_run server_client server_node server_stat server_acl
     LIBRARIES lua PkgConfig::OPENSSL)
 # watch.c, vm/legacy/depth.c, vm/resume.c and vm/legacy/lenient.c
 target_link_options(cairn_server_script INTERFACE LINKER:--wrap=lua_resume,--wrap=luaD_call,--wrap=luaD_precall
