@@ -6,6 +6,7 @@ room(engine_type
         common/element_sample.c
         common/element_scan.c
         common/element_walk.c
+        common/hash_field.c
         common/insertion_order.c
         common/intset.c
         common/name_set.c
@@ -62,4 +63,5 @@ room(engine_type
         json_type.c
         keyspace.c
         sort.c
+        type_table.c
     USES base engine_key engine_set engine_json)

@@ -3,9 +3,9 @@
  */
 #include "engine/type/common/element_order.h"
 
+#include "engine/type/common/encoding_limits.h"
+#include "engine/type/common/hash_field.h"
 #include "engine/type/common/intset.h"
-#include "engine/type/hash/hash_timed.h"
-#include "engine/type/zset/zset.h"
 
 #define SIGN_BIT (UINT64_C(1) << 63)
 

@@ -9,8 +9,8 @@
 #include "engine/set/object/draw.h"
 #include "engine/set/txn/rows/random.h"
 #include "engine/type/common/element_walk.h"
+#include "engine/type/common/hash_field.h"
 #include "engine/type/common/name_set.h"
-#include "engine/type/hash/hash_timed.h"
 
 enum {
     WALK_SHARE = 20,       /* a sample of at least 1/20 of the elements is drawn in one walk if they are in memory, */

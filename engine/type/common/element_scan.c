@@ -4,8 +4,8 @@
 #include "engine/type/common/element_scan.h"
 
 #include "engine/type/common/element_walk.h"
-#include "engine/type/hash/hash_timed.h"
-#include "engine/type/zset/zset.h"
+#include "engine/type/common/encoding_limits.h"
+#include "engine/type/common/hash_field.h"
 
 enum {
     CURSOR_SHIFT = 8,

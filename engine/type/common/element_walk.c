@@ -6,8 +6,8 @@
 #include "base/buf.h"
 #include "engine/set/txn/rows/preload.h"
 #include "engine/type/common/element_order.h"
+#include "engine/type/common/hash_field.h"
 #include "engine/type/common/intset.h"
-#include "engine/type/hash/hash_timed.h"
 
 bool element_shown(const struct txn *t, const struct obj *o, struct slice *value)
 {

@@ -8,10 +8,8 @@
 
 #include "base/num.h"
 #include "engine/type/common/element_order.h"
+#include "engine/type/common/encoding_limits.h"
 #include "engine/type/common/type.h"
-#include "engine/type/hash/hash.h"
-#include "engine/type/sets/sets.h"
-#include "engine/type/zset/zset.h"
 
 #define SHORT_NAME "cairn-placeholder"
 #define LONG_NAME SHORT_NAME "-that-is-too-long-for-a-listpack-and-is-removed-at-once"

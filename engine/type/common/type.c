@@ -1,28 +1,10 @@
 /*
- * type.c - the table of data types, and what follows from a row.
+ * type.c - what follows from the row of a type.
  */
 #include "engine/type/common/type.h"
 
 #include "engine/type/common/element_walk.h"
 #include "engine/type/common/packed.h"
-
-static const struct type *const types[] = {
-    [OBJ_STRING] = &string_type,
-    [OBJ_LIST] = &list_type,
-    [OBJ_SET] = &set_type,
-    [OBJ_ZSET] = &zset_type,
-    [OBJ_HASH] = &hash_type,
-    [OBJ_STREAM] = &stream_type,
-    [OBJ_HASH_TIMED] = &hash_timed_type,
-    [OBJ_JSON] = &json_type,
-    [OBJ_BLOOM] = &bloom_type,
-    [OBJ_CUCKOO] = &cuckoo_type,
-};
-
-const struct type *type_of(unsigned type)
-{
-    return type < sizeof types / sizeof *types ? types[type] : NULL;
-}
 
 enum err value_digest(struct txn *t, struct obj *o, struct buf *scratch, const struct value_digest *d)
 {

@@ -1,5 +1,5 @@
 /*
- * type.h - the data types: one row for each, with what everybody else needs to know of it. README.md says how to add one.
+ * type.h - the data types: one row for each, with what everybody else needs to know of it. ../README.md says how to add one.
  *
  * Whoever handles values of any type (RDB, DUMP, COPY, DEBUG DIGEST, replication, slot moves, MEMORY USAGE) asks the row and
  * names no type. Only commands about one type call that type's own functions.
@@ -53,6 +53,9 @@ struct type {
     /* Optional: all commands of a copy of `from`, for a type whose commands do not follow the order of its parts. */
     enum err (*copy_commands)(struct effect_run *run, struct txn *t, struct obj *from);
 
+    /* Optional: the size of the value in the log, for a type whose `copy` logs it as one argument of one command. */
+    uint64_t (*copy_bytes)(const struct obj *from);
+
     void (*digest)(const struct value_digest *d, const struct value_part *part);
 
     /* value_copy (engine/type/common/value_copy.h); most use value_copy_parts. */
@@ -62,7 +65,7 @@ struct type {
     bool (*packed_sound)(struct slice run, uint64_t count);
 };
 
-/* NULL: no type, or one that this program does not know. */
+/* Returns the row from the table in engine/type/type_table.c. NULL: no type, or one that this program does not know. */
 const struct type *type_of(unsigned type);
 
 /* What o's value adds to *d. scratch: for what is in pieces; cleared first. */
@@ -70,10 +73,6 @@ enum err value_digest(struct txn *t, struct obj *o, struct buf *scratch, const s
 
 /* Bytes of the rows of a value, from the mean of the first `samples` rows (0: all). The object itself is not in it: obj_memory. */
 enum err value_rows_memory(struct txn *t, struct obj *o, uint64_t samples, uint64_t *bytes) WARN_UNUSED;
-
-/* ---- The rows, for type.c alone ---- */
-extern const struct type string_type, list_type, set_type, zset_type, hash_type, hash_timed_type, stream_type;
-extern const struct type json_type, bloom_type, cuckoo_type;
 
 /* Packed runs of names, or of names with a value each. */
 bool packed_names_sound(struct slice run, uint64_t count);

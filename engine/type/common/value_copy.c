@@ -8,10 +8,9 @@
 #include "engine/set/txn/frame_limit.h"
 #include "engine/set/txn/txn.h"
 #include "engine/type/common/element_order.h"
+#include "engine/type/common/hash_field.h"
 #include "engine/type/common/placeholder.h"
 #include "engine/type/common/type.h"
-#include "engine/type/hash/hash_timed.h"
-#include "engine/type/string/string.h"
 
 enum err value_copy(struct txn *t, struct obj *from, struct obj *to)
 {
@@ -68,8 +67,8 @@ enum err value_copy_check(struct txn *t, struct obj *o, struct slice to)
     e = walk(t, o, NULL, &run);
     effect_run_end(&run);
     TRY(e);
-    if (o->type == OBJ_STRING) /* it is logged as one SET */
-        bytes = string_length(o) + to.size;
+    if (type_of(o->type)->copy_bytes != NULL)
+        bytes = type_of(o->type)->copy_bytes(o) + to.size;
     return txn_result_text_check(t, bytes + frame_limit_effects(2, to.size));
 }
 

@@ -14,9 +14,7 @@
 #include "base/slice.h"
 #include "engine/set/object/obj.h"
 #include "engine/set/txn/txn.h"
-
-/* Redis' defaults of hash-max-listpack-entries and -value: beyond them OBJECT ENCODING says "hashtable". */
-enum { HASH_LISTPACK_ENTRIES_MAX = 512, HASH_LISTPACK_VALUE_MAX = 64 };
+#include "engine/type/common/encoding_limits.h"
 
 /* OBJECT ENCODING: "listpack" or "hashtable". */
 const char *hash_encoding(const struct obj *o);

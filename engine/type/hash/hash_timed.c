@@ -21,28 +21,6 @@ static double time_of(msec_t expire_ms)
     return expire_ms != 0 ? (double)expire_ms : INFINITY;
 }
 
-bool hash_field_split(struct slice record, struct slice row, struct hash_field *out)
-{
-    struct slice tag = obj_timed_tag(record);
-    double time;
-    size_t head = sizeof time + tag.size;
-
-    if (tag.size > 0 && (row.size < head || memcmp(row.data + sizeof time, tag.data, tag.size) != 0)) {
-        *out = (struct hash_field){.value = row};
-        return true;
-    }
-    if (row.size < head)
-        return false;
-    memcpy(&time, row.data, sizeof time);
-    *out = (struct hash_field){slice_of(row.data + head, row.size - head), isinf(time) ? 0 : (msec_t)time};
-    return true;
-}
-
-bool hash_field_gone(const struct txn *t, const struct hash_field *f)
-{
-    return f->expire_ms != 0 && f->expire_ms <= txn_now(t) && !txn_is_replay(t);
-}
-
 /* Also one whose time has come. */
 static enum err look_up(struct txn *t, struct obj *o, struct slice field, struct hash_field *out)
 {

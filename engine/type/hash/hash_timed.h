@@ -18,30 +18,11 @@
 #include "base/err.h"
 #include "engine/set/object/obj.h"
 #include "engine/set/txn/txn.h"
+#include "engine/type/common/hash_field.h"
 #include "engine/type/hash/hash.h"
-
-static inline bool hash_is_timed(const struct obj *o)
-{
-    return o->type == OBJ_HASH_TIMED;
-}
-
-struct hash_field {
-    struct slice value; /* borrows as hash_get's does */
-    msec_t expire_ms;   /* 0: never */
-};
 
 /* A value_part.kind. Such a field comes after earlier parts with the same expiry time; otherwise it comes before them, as with HEXPIRE. */
 enum { HASH_PART_IN_REPLY_ORDER = 1 };
-
-/* OK: a field of the hash expires. ERR_NOT_FOUND: none does. The walk must not have started, and is not moved. */
-struct value_walk;
-enum err hash_find_expiring_field(const struct value_walk *hash) WARN_UNUSED;
-
-/* A row's value taken apart; false: it is damaged. record: the value of the hash's record (obj_value). */
-bool hash_field_split(struct slice record, struct slice row, struct hash_field *out);
-
-/* Whether its time has come, for this transaction. */
-bool hash_field_gone(const struct txn *t, const struct hash_field *f);
 
 /* ERR_NOT_FOUND: no such field, or its time has come. Of a hash of either type. */
 enum err hash_field_get(struct txn *t, struct obj *o, struct slice field, struct hash_field *out) WARN_UNUSED;

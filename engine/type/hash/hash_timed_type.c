@@ -32,19 +32,6 @@ static enum err next(struct value_walk *w, struct value_part *part)
     return OK;
 }
 
-enum err hash_find_expiring_field(const struct value_walk *hash)
-{
-    struct value_walk w = *hash;
-    struct value_part field = {0};
-    enum err e;
-
-    w.any_order = true;
-    while ((e = value_next(&w, &field)) == OK && isinf(field.score))
-        continue;
-    value_walk_end(&w);
-    return e;
-}
-
 static enum err build(struct value_build *b, const struct value_part *part)
 {
     const struct hash_field f = {part->value, isinf(part->score) ? 0 : (msec_t)part->score};

@@ -14,9 +14,7 @@
 #include "engine/set/object/obj.h"
 #include "engine/set/txn/txn.h"
 #include "engine/type/common/element_sample.h"
-
-/* Redis' defaults of set-max-intset-entries, set-max-listpack-entries and -value, for OBJECT ENCODING. */
-enum { SETS_INTSET_ENTRIES_MAX = 512, SETS_LISTPACK_ENTRIES_MAX = 128, SETS_LISTPACK_VALUE_MAX = 64 };
+#include "engine/type/common/encoding_limits.h"
 
 /* OBJECT ENCODING: "intset", "listpack" or "hashtable". */
 const char *sets_encoding(const struct obj *o);

@@ -127,6 +127,7 @@ const struct type string_type = {
     .next = next,
     .build = build,
     .command = command,
+    .copy_bytes = string_length,
     .digest = digest,
     .copy = copy,
 };

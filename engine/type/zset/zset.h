@@ -18,9 +18,7 @@
 #include "engine/set/object/obj.h"
 #include "engine/set/txn/txn.h"
 #include "engine/type/common/element_sample.h"
-
-/* Redis' defaults of zset-max-listpack-entries and -value: beyond them OBJECT ENCODING says "skiplist". */
-enum { ZSET_LISTPACK_ENTRIES_MAX = 128, ZSET_LISTPACK_VALUE_MAX = 64 };
+#include "engine/type/common/encoding_limits.h"
 
 /* OBJECT ENCODING: "listpack" or "skiplist". */
 const char *zset_encoding(const struct obj *o);
