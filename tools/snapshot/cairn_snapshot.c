@@ -10,8 +10,6 @@
 #include <signal.h>
 #include <stdlib.h>
 
-enum { WORDS_MAX = 64 };
-
 static const struct part {
     const char *name;
     int (*run)(int argc, char **argv);
@@ -42,24 +40,6 @@ static int usage(FILE *out, int status)
                  "\"cairn-snapshot COMMAND --help\" lists the options of a command.\n"
                  "The exit status is 0 on success, 1 on failure, and 2 for a usage error.\n");
     return status;
-}
-
-int part_run(const struct command_words *c, int argc, char **argv, enum err (*run)(const char **words, size_t count))
-{
-    const char *words[WORDS_MAX];
-    size_t count;
-    enum err e = options_parse(c, argc, argv, words, &count);
-
-    if (e == ERR_CLOSED)
-        return 0;
-    if (e != OK) {
-        fprintf(stderr, "cairn-snapshot %s: %s\nusage: cairn-snapshot %s\n", argv[0], err_text(), c->usage);
-        return 2;
-    }
-    e = run(words, count);
-    if (e != OK)
-        fprintf(stderr, "cairn-snapshot %s: %s\n", argv[0], err_text());
-    return e == OK ? 0 : 1;
 }
 
 int main(int argc, char **argv)

@@ -6,7 +6,7 @@
 #include "base/num.h"
 #include "tools/snapshot/client/link_url.h"
 
-enum { LINK_ROWS = 17, HELP_COLUMN = 28 };
+enum { LINK_ROWS = 17, HELP_COLUMN = 28, WORDS_MAX = 64 };
 
 static void link_rows(struct link_options *l, struct option_row rows[LINK_ROWS])
 {
@@ -139,7 +139,8 @@ static enum err option_take(const struct command_words *c, const struct option_r
     return value_set(r, argv[++*i]);
 }
 
-enum err options_parse(const struct command_words *c, int argc, char **argv, const char **words, size_t *found)
+/* `words` has room for c->most. ERR_CLOSED: --help was printed. ERR_SYNTAX: the text says what is wrong. */
+static enum err options_parse(const struct command_words *c, int argc, char **argv, const char **words, size_t *found)
 {
     struct option_row link[LINK_ROWS] = {{0}};
     bool only_words = false;
@@ -165,4 +166,22 @@ enum err options_parse(const struct command_words *c, int argc, char **argv, con
         }
     }
     return *found >= c->least ? OK : err_set(ERR_SYNTAX, "arguments are missing");
+}
+
+int part_run(const struct command_words *c, int argc, char **argv, enum err (*run)(const char **words, size_t count))
+{
+    const char *words[WORDS_MAX];
+    size_t count;
+    enum err e = options_parse(c, argc, argv, words, &count);
+
+    if (e == ERR_CLOSED)
+        return 0;
+    if (e != OK) {
+        fprintf(stderr, "cairn-snapshot %s: %s\nusage: cairn-snapshot %s\n", argv[0], err_text(), c->usage);
+        return 2;
+    }
+    e = run(words, count);
+    if (e != OK)
+        fprintf(stderr, "cairn-snapshot %s: %s\n", argv[0], err_text());
+    return e == OK ? 0 : 1;
 }

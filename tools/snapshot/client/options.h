@@ -35,9 +35,9 @@ struct command_words {
 };
 
 /*
- * Fills the values of the rows, and words[0 .. *found - 1]; room for c->most. ERR_CLOSED: --help was printed. ERR_SYNTAX: the text says
- * what is wrong.
+ * Fills the values of the rows, and calls `run` with the words that are not options. Prints any error to standard error. Returns the exit
+ * status: 0 on success or after --help, 1 on failure, and 2 for a usage error.
  */
-enum err options_parse(const struct command_words *c, int argc, char **argv, const char **words, size_t *found) WARN_UNUSED;
+int part_run(const struct command_words *c, int argc, char **argv, enum err (*run)(const char **words, size_t count));
 
 #endif

@@ -19,10 +19,4 @@ int part_inspect(int argc, char **argv);
 int part_push(int argc, char **argv);
 int part_pull(int argc, char **argv);
 
-/*
- * What each part begins and ends with: options_parse, run, and the status for its outcome; errors go to standard error.
- *     0 done    1 it failed    2 wrong words
- */
-int part_run(const struct command_words *c, int argc, char **argv, enum err (*run)(const char **words, size_t count));
-
 #endif
