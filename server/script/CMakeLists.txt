@@ -16,7 +16,7 @@ room(server_script
         bit.c
         builtins.c
         cache.c
-        compile.c
+        vm/compile.c
         convert.c
         eval.c
         function.c

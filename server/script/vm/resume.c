@@ -5,7 +5,7 @@
  */
 #include "server/script/script_priv.h"
 
-#include "server/script/vm/vm_priv.h"
+#include "server/script/vm/core/vm_priv.h"
 
 struct growth {
     int slots;

@@ -18,9 +18,9 @@
 #include <string.h>
 
 #include "base/hash.h"
+#include "server/script/vm/core/vm_priv.h"
 #include "server/script/vm/legacy/cdata.h"
 #include "server/script/vm/legacy/equality.h"
-#include "server/script/vm/vm_priv.h"
 
 enum {
     WHITES = 0x03,        /* the collector's two colours for objects that it has not reached */

@@ -17,7 +17,7 @@
 #include <stdlib.h>
 
 #include "base/check.h"
-#include "server/script/vm/vm_priv.h"
+#include "server/script/vm/core/vm_priv.h"
 
 enum {
     HEADER_BYTES = 12,

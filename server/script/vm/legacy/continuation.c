@@ -14,7 +14,7 @@
 
 #include <stddef.h>
 
-#include "server/script/vm/vm_priv.h"
+#include "server/script/vm/core/vm_priv.h"
 
 /* What is left to do for a resumed coroutine. Frames are named by their numbers, because Lua moves them. */
 struct rest {

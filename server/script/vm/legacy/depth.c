@@ -14,7 +14,7 @@
 #include <unistd.h>
 
 #include "base/check.h"
-#include "server/script/vm/vm_priv.h"
+#include "server/script/vm/core/vm_priv.h"
 
 enum {
     COUNTED_CALLS = 32,

@@ -15,7 +15,7 @@
 #include <lauxlib.h>
 #include <stdlib.h>
 
-#include "server/script/vm/vm_priv.h"
+#include "server/script/vm/core/vm_priv.h"
 
 enum {
     REDIRECTED = 2, /* is added to the operand A, and to the result */

@@ -7,9 +7,9 @@
 #include <math.h>
 
 #include "base/log.h"
+#include "server/script/vm/core/vm_priv.h"
 #include "server/script/vm/legacy/cdata.h"
 #include "server/script/vm/legacy/continuation.h"
-#include "server/script/vm/vm_priv.h"
 
 /* ---- Types and numbers ---- */
 

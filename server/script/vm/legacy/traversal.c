@@ -12,8 +12,8 @@
  */
 #include "server/script/script_priv.h"
 
+#include "server/script/vm/core/vm_priv.h"
 #include "server/script/vm/legacy/continuation.h"
-#include "server/script/vm/vm_priv.h"
 
 #define LOOPING_COROUTINES "looping coroutines" /* in the registry: a weak set of those that have begun a loop */
 
