@@ -42,18 +42,12 @@ add_library(rocksdb INTERFACE)
 target_include_directories(rocksdb SYSTEM INTERFACE ${ROCKSDB_INCLUDE})
 target_link_libraries(rocksdb INTERFACE ${ROCKSDB_LIBRARY} snappy lz4 zstd bz2 z stdc++ m dl Threads::Threads)
 
-# Lua 5.1 is linked statically, so that the linker can replace some of its functions with those of server/script.
+# Lua 5.1 is linked statically, so that the linker can replace some of its functions with those of server/script/vm.
 pkg_check_modules(LUA REQUIRED lua5.1)
 find_library(LUA_LIBRARY liblua5.1.a REQUIRED)
 add_library(lua INTERFACE)
 target_include_directories(lua SYSTEM INTERFACE ${LUA_INCLUDE_DIRS})
 target_link_libraries(lua INTERFACE ${LUA_LIBRARY} m)
-target_link_options(lua INTERFACE LINKER:--wrap=luaH_set,--wrap=luaH_setnum,--wrap=luaH_setstr,--wrap=lua_setmetatable
-    LINKER:--wrap=luaS_newlstr,--wrap=luaS_resize,--wrap=luaG_ordererror,--wrap=luaT_gettmbyobj,--wrap=luaH_new)
-if(CAIRN_SANITIZE MATCHES thread)
-    target_compile_definitions(lua INTERFACE CAIRN_WRAP_LONGJMP)
-    target_link_options(lua INTERFACE LINKER:--wrap=__longjmp_chk)
-endif()
 
 # jemalloc, except under sanitizers, which bring their own allocator.
 add_library(allocator INTERFACE)

@@ -1,7 +1,6 @@
 room(server_script
     SOURCES
-        vm/resume.c
-        vm/vm.c
+        vm/core/state.c
         vm/legacy/bytecode.c
         vm/legacy/cdata.c
         vm/legacy/continuation.c
@@ -10,13 +9,16 @@ room(server_script
         vm/legacy/equality.c
         vm/legacy/hidden_arg.c
         vm/legacy/lenient.c
+        vm/legacy/lenient_string.c
         vm/legacy/lexer.c
         vm/legacy/traversal.c
+        vm/compile.c
+        vm/resume.c
+        vm/vm.c
         api.c
         bit.c
         builtins.c
         cache.c
-        vm/compile.c
         convert.c
         eval.c
         function.c
@@ -42,6 +44,14 @@ room(server_script
         watch.c
     USES base server_conf engine_set engine_key engine_store persistence_rdb server_run server_client server_node server_stat server_acl
     LIBRARIES lua PkgConfig::OPENSSL)
-# watch.c, vm/legacy/depth.c, vm/resume.c and vm/legacy/lenient.c
-target_link_options(cairn_server_script INTERFACE LINKER:--wrap=lua_resume,--wrap=luaD_call,--wrap=luaD_precall
-    LINKER:--wrap=lua_checkstack,--wrap=luaO_str2d)
+
+# The functions of Lua that vm/ replaces. The linker reads Lua's library after this one, so it is told beforehand that it needs them.
+set(replaced lua_checkstack lua_resume lua_setmetatable luaD_call luaD_precall luaG_ordererror luaH_new luaH_set luaH_setnum luaH_setstr
+    luaO_str2d luaS_newlstr luaS_resize luaT_gettmbyobj)
+if(CAIRN_SANITIZE MATCHES thread)
+    target_compile_definitions(cairn_server_script PRIVATE CAIRN_WRAP_LONGJMP)
+    list(APPEND replaced __longjmp_chk)
+endif()
+foreach(name ${replaced})
+    target_link_options(cairn_server_script INTERFACE LINKER:--wrap=${name},--undefined=__wrap_${name})
+endforeach()

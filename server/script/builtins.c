@@ -10,18 +10,6 @@
 #include "base/clock.h"
 #include "server/script/vm/legacy/continuation.h"
 
-void builtins_wrap(lua_State *lua, const char *name, lua_CFunction wrapper)
-{
-    lua_getfield(lua, -1, name);
-    lua_pushcclosure(lua, wrapper, 1);
-    lua_setfield(lua, -2, name);
-}
-
-int builtins_call_original(lua_State *lua)
-{
-    return lua_tocfunction(lua, lua_upvalueindex(1))(lua);
-}
-
 /* ---- Errors ---- */
 
 static int read_error_field(lua_State *lua)

@@ -12,7 +12,6 @@
 #include "base/log.h"
 #include "server/client/monitor.h"
 #include "server/node/node.h"
-#include "server/script/vm/vm.h"
 
 /* ---- The libraries in an interpreter ---- */
 

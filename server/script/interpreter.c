@@ -13,8 +13,8 @@
 #include "base/hash.h"
 #include "base/log.h"
 #include "server/node/node.h"
+#include "server/script/vm/legacy/depth.h"
 #include "server/script/vm/legacy/lexer.h"
-#include "server/script/vm/vm.h"
 
 enum {
     COMPILED_MAX = 4096, /* of one interpreter: then it begins anew */
@@ -100,7 +100,7 @@ void interpreter_tidy(struct interpreter *it)
     size_t spare = atomic_load_explicit(&it->scripts->spare_max, memory_order_relaxed);
 
     it->permit_at = SIZE_MAX;
-    depth_tidy(it);
+    depth_tidy(&it->vm, it->lua);
     if (it->bytes < it->live_bytes)
         it->live_bytes = it->bytes;
     if (it->bytes > 2 * it->live_bytes + spare)
@@ -123,7 +123,7 @@ static bool may_grow(const struct interpreter *it, size_t more)
 
 static void *allocate(void *context, void *old, size_t old_size, size_t size)
 {
-    struct interpreter *it = context;
+    struct interpreter *it = interpreter_around(context);
     void *p;
 
     if (size == 0) {
@@ -207,8 +207,9 @@ struct interpreter *interpreter_new(struct scripts *s)
     it->base.free = forget;
     it->scripts = s;
     it->permit_at = SIZE_MAX;
-    it->library_stack_bytes = depth_library_stack_bytes();
-    it->lua = lua_newstate(allocate, it);
+    it->vm.after_resume = watch_after_resume;
+    depth_init(&it->vm);
+    it->lua = lua_newstate(allocate, &it->vm);
     check(it->lua != NULL);
     lua_atpanic(it->lua, on_panic);
     if (lua_cpcall(it->lua, open_all, NULL) != 0) {

@@ -6,8 +6,6 @@
  */
 #include "server/script/script_priv.h"
 
-#include "server/script/vm/vm.h"
-
 enum { SPARSE_RATIO = 2, SPARSE_SAFE = 10 };
 
 static const char *const on_off[] = {"off", "on", NULL};

@@ -14,7 +14,6 @@
 #include "base/check.h"
 #include "server/node/node.h"
 #include "server/run/errors.h"
-#include "server/script/vm/vm.h"
 
 /* ---- Stopping ---- */
 

@@ -18,7 +18,6 @@
 #include "server/run/busy.h"
 #include "server/run/inside.h"
 #include "server/run/waiting.h"
-#include "server/script/vm/vm.h"
 
 /* ---- Slots ---- */
 

@@ -10,8 +10,9 @@
 
 #include <lualib.h>
 
+#include "base/log.h"
 #include "server/script/vm/legacy/cdata.h"
-#include "server/script/vm/vm.h"
+#include "server/script/vm/legacy/lenient.h"
 
 static const char *const kept_builtins[] = {
     "_VERSION", "assert", "coroutine", "error",  "gcinfo",       "getmetatable", "ipairs", "math",     "next",     "pairs",
@@ -56,6 +57,16 @@ static void make_strict(lua_State *lua)
     lua_setmetatable(lua, -2);
 }
 
+/* As in Redis, a base is ignored. Cairn 0.1.0 used it, and nothing else would tell the operator that the results have changed. */
+static int math_log(lua_State *lua)
+{
+    const struct run *run = lua_isnumber(lua, 2) ? interpreter_from(lua)->run : NULL;
+
+    if (run != NULL && !atomic_exchange(&run->scripts->warned_of_base, true))
+        log_event(LOG_WARNING, "scripts: math.log ignores its second argument, as in Redis: script=%s", run->name);
+    return vm_call_original(lua);
+}
+
 /* Lua's libraries go into the state's own table of globals, which no script gets. */
 static void open_standard_libraries(lua_State *lua)
 {
@@ -66,8 +77,10 @@ static void open_standard_libraries(lua_State *lua)
         lua_call(lua, 0, 0);
     }
     lenient_replace(lua);
+    lenient_string_replace(lua);
     traversal_replace(lua);
     lua_getglobal(lua, "math");
+    vm_wrap(lua, "log", math_log);
     random_replace(lua);
     lua_getglobal(lua, "string");
     strings_replace(lua);

@@ -16,6 +16,7 @@
 #include "server/script/blocks.h"
 #include "server/script/habits.h"
 #include "server/script/script.h"
+#include "server/script/vm/vm.h"
 
 enum {
     SCRIPT_MEMORY_LEAST = 64 << 20, SCRIPT_MEMORY_MOST = 1 << 30, /* of one interpreter, bytes: scripts->memory_max lies between them */
@@ -94,7 +95,7 @@ struct scripts {
     atomic_size_t spare_max;  /* what each of the many interpreters may keep between scripts, as garbage or in a buffer */
     atomic_uint busy_scripts, busy_functions; /* of those without declared keys */
     atomic_bool allow_all; /* scripts may call what they must not, for tests */
-    atomic_bool warned_of_base; /* lenient.c */
+    atomic_bool warned_of_base; /* sandbox.c */
 };
 
 struct compiled {
@@ -128,6 +129,7 @@ struct interpreter {
     struct scripts *scripts;
     struct interpreter *next; /* Under the scripts' lock */
     lua_State *lua;
+    struct vm vm;
     size_t bytes;
     struct blocks blocks;
     atomic_size_t bytes_shown; /* after its last script: for INFO */
@@ -145,7 +147,6 @@ struct interpreter {
     int library_environment;        /* of libraries: an empty table that takes its fields from one of the next two */
     int loading_globals, library_globals;
     int keys_name, argv_name;       /* the strings "KEYS" and "ARGV" */
-    struct object *looping_coroutines; /* traversal.c */
     bool loops;                     /* what was compiled last has a loop */
     struct library_set *libraries;  /* whose functions it has; NULL: none yet */
     int *callbacks;                 /* of its functions, in the registry */
@@ -159,9 +160,6 @@ struct interpreter {
     /* watch.c: any thread */
     atomic_int_fast64_t since_us; /* when its script began; 0: none runs */
     _Atomic pthread_t thread;     /* since then; the next script may set it while a tick reads it */
-    const char *stack;            /* where the thread's was then */
-    size_t stack_bytes_peak;      /* that the script has used from there */
-    size_t library_stack_bytes;   /* that the text of a library may use */
     atomic_bool in_writing_exec;  /* the rest of that transaction would be committed if the script were killed */
     atomic_int fate;              /* enum fate */
     size_t shown_count;           /* Under the scripts' lock, as the rest: words in `shown`; 0: it has not run for long */
@@ -191,12 +189,14 @@ void functions_forget(struct interpreter *it);
 void functions_refresh(struct interpreter *it); /* reads the libraries again if they have changed */
 void compiled_refresh(struct interpreter *it);  /* drops the compiled scripts after SCRIPT FLUSH, or if they are too many */
 
+static inline struct interpreter *interpreter_around(struct vm *vm)
+{
+    return (struct interpreter *)((char *)vm - offsetof(struct interpreter, vm));
+}
+
 static inline struct interpreter *interpreter_from(lua_State *lua)
 {
-    void *it;
-
-    (void)lua_getallocf(lua, &it);
-    return it;
+    return interpreter_around(vm_of(lua));
 }
 
 /* Room for `more` bytes in it->text; beyond memory_max an error in the script. */
@@ -231,11 +231,6 @@ const struct compiled *compiled_by_body(struct interpreter *it, struct slice bod
 /* Compiles it. ERR_INVALID with the text for the client. */
 enum err compiled_add(struct interpreter *it, struct script *take_script, const struct compiled **out) WARN_UNUSED;
 
-/* ---- compile.c ---- */
-
-/* Pushes the function, whose environment the caller must set; or pushes the error message and returns false. */
-bool compile_text(lua_State *lua, struct slice text, const char *name, bool is_loaded_by_script);
-
 /* ---- sandbox.c, and the functions that it puts in place of Lua's own ---- */
 
 void sandbox_open(struct interpreter *it);
@@ -246,29 +241,6 @@ void sandbox_set_arguments(struct interpreter *it, const struct slice *words, si
 void builtins_replace(lua_State *lua);
 void random_replace(lua_State *lua);
 void strings_replace(lua_State *lua);
-/* These change the state's own global variables and libraries. */
-void lenient_replace(lua_State *lua);
-void traversal_replace(lua_State *lua);
-
-/* Replaces a function in the table on top of the stack with one that may end with builtins_call_original. */
-void builtins_wrap(lua_State *lua, const char *name, lua_CFunction wrapper);
-/* The original runs in the wrapper's frame, so that errors have their usual name and line. */
-int builtins_call_original(lua_State *lua);
-
-/* ---- depth.c ---- */
-
-void depth_open(void); /* gives all threads that start later a stack that is large enough for scripts */
-/* How much stack the text of a library may use. It must also load at the next start, on the main thread, whose stack cannot be chosen. */
-size_t depth_library_stack_bytes(void);
-void depth_tidy(struct interpreter *it); /* after a script, on its thread: releases the memory of deep calls */
-
-bool depth_has_stack(lua_State *lua); /* whether the script has used less than its share of the thread's stack */
-void depth_check(lua_State *lua);     /* raises an error otherwise */
-void depth_before_resume(lua_State *coroutine);
-
-/* ---- resume.c ---- */
-
-void resume_keep_messages(lua_State *lua); /* so that lua_resume needs no memory for its errors */
 
 /* ---- run.c ---- */
 
@@ -325,11 +297,11 @@ bool run_must_end(lua_State *lua);
 /* ---- watch.c ---- */
 
 void watch_open(void);
-lua_State *watch_running(void);  /* this thread's script, or the coroutine that it has resumed; NULL: none */
 void watch_interrupt(void);      /* this thread's script calls the hook before its next instruction */
 void watch_look(lua_State *lua); /* for a loop in C: does the hook's work if it is due */
 void watch_begin(struct interpreter *it);
 void watch_end(struct interpreter *it);
+void watch_after_resume(lua_State *caller, lua_State *coroutine);
 
 /* ---- eval.c ---- */
 

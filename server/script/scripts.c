@@ -11,6 +11,7 @@
 #include "base/clamp.h"
 #include "base/machine.h"
 #include "server/node/node.h"
+#include "server/script/vm/legacy/depth.h"
 #include "server/stat/watch.h"
 
 /* maxmemory is 0 if none is set. */

@@ -18,7 +18,7 @@
 #include "engine/set/slot/journal.h"
 #include "engine/set/txn/recall.h"
 #include "server/node/node.h"
-#include "server/script/vm/legacy/continuation.h"
+#include "server/script/vm/legacy/depth.h"
 
 enum {
     LOOK_MS = 10,
@@ -35,22 +35,16 @@ enum { LOOK_SIGNAL = SIGSYS }; /* one of those that it delivers at once */
 enum { LOOK_SIGNAL = SIGURG }; /* ignored by default */
 #endif
 
-static _Thread_local lua_State *volatile running;    /* the script, or the coroutine that it has resumed: each has its own hook */
 static _Thread_local volatile sig_atomic_t hooking; /* the hook is being changed: the next tick comes soon */
 
 /* ---- On the script's thread ---- */
 
 static void look(lua_State *lua, lua_Debug *where);
 
-lua_State *watch_running(void)
-{
-    return running;
-}
-
 void watch_interrupt(void)
 {
-    if (running != NULL && !hooking)
-        lua_sethook(running, look, LUA_MASKCOUNT, 1);
+    if (vm_running != NULL && !hooking)
+        lua_sethook(vm_running, look, LUA_MASKCOUNT, 1);
 }
 
 static void on_signal(int number)
@@ -59,26 +53,12 @@ static void on_signal(int number)
     watch_interrupt();
 }
 
-/* The linker puts this in place of lua_resume for the coroutine library. What ends a coroutine's script also ends its caller. */
-int __real_lua_resume(lua_State *coroutine, int arguments);
-int __wrap_lua_resume(lua_State *coroutine, int arguments);
-
-int __wrap_lua_resume(lua_State *coroutine, int arguments)
+/* Each coroutine has its own hook. What ends a coroutine's script also ends its caller. */
+void watch_after_resume(lua_State *caller, lua_State *coroutine)
 {
-    lua_State *caller = running;
-    int status;
-
-    running = coroutine;
-    depth_before_resume(coroutine);
-    if (continuation_is_needed(coroutine))
-        status = continuation_resume(coroutine, arguments, depth_has_stack);
-    else
-        status = __real_lua_resume(coroutine, arguments);
-    running = caller;
     if (lua_gethookmask(coroutine) != 0) /* it ended or yielded before the hook was called */
         watch_interrupt();
     run_go_on(caller);
-    return status;
 }
 
 static void unhook(lua_State *lua)
@@ -176,9 +156,9 @@ static int64_t start_us(const struct run *run)
 void watch_begin(struct interpreter *it)
 {
     atomic_store_explicit(&it->thread, pthread_self(), memory_order_relaxed);
-    it->stack = __builtin_frame_address(0);
+    depth_begin(&it->vm, it->run == NULL);
     atomic_store_explicit(&it->fate, FATE_OPEN, memory_order_relaxed);
-    running = it->lua;
+    vm_running = it->lua;
     atomic_store_explicit(&it->since_us, start_us(it->run), memory_order_release);
 }
 
@@ -187,7 +167,7 @@ void watch_end(struct interpreter *it)
     if (it->run != NULL && (it->run->loops || it->run->has_large_key))
         it->run->is_slow = age_ms(it) >= HABITS_SLOW_MS;
     atomic_store_explicit(&it->since_us, 0, memory_order_release);
-    running = NULL;
+    vm_running = NULL;
     if (it->shown_busy)
         atomic_fetch_sub(busy_count(it), 1);
     it->shown_busy = false;

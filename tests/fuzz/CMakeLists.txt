@@ -39,12 +39,8 @@ fuzzer(users SOURCES fuzz_users.c USES server_whole)
 fuzzer(http SOURCES fuzz_http.c ../../server/http/fields.c ../../server/http/text.c USES base)
 fuzzer(cluster_cursor SOURCES fuzz_cluster_cursor.c ../../server/cmd/cluster/cluster_cursor.c USES base)
 fuzzer(s3 SOURCES fuzz_s3.c USES persistence_s3)
-set(script ${CMAKE_SOURCE_DIR}/server/script)
 if(CAIRN_FUZZ)
-    room(fuzz_script SOURCES script_library.c ${script}/bytecode.c ${script}/cdata.c ${script}/compile.c ${script}/continuation.c
-        ${script}/dialect.c ${script}/equality.c ${script}/hidden_arg.c ${script}/json.c ${script}/json_settings.c ${script}/lexer.c
-        ${script}/msgpack.c ${script}/pack.c ${script}/traversal.c ${script}/vm.c
-        USES base LIBRARIES lua)
+    room(fuzz_script SOURCES script_library.c USES server_script)
 endif()
 foreach(name lua_dialect lua_json lua_msgpack lua_struct)
     fuzzer(${name} SOURCES fuzz_${name}.c USES fuzz_script)

@@ -7,7 +7,6 @@
 #include <stdlib.h>
 
 #include "base/check.h"
-#include "server/script/script_priv.h"
 #include "server/script/vm/legacy/cdata.h"
 #include "server/script/vm/vm.h"
 
@@ -15,9 +14,14 @@ enum { INSTRUCTIONS_MAX = 10000, MEMORY_BYTES_MAX = 16 << 20 };
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 
+struct state {
+    struct vm vm;
+    size_t used;
+};
+
 static void *allocate(void *context, void *old, size_t old_size, size_t size)
 {
-    size_t *used = context;
+    size_t *used = &((struct state *)context)->used;
 
     if (size > old_size && *used + size - old_size > MEMORY_BYTES_MAX)
         return NULL;
@@ -41,8 +45,8 @@ static int find_global(lua_State *lua)
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
-    size_t used = 0;
-    lua_State *lua = lua_newstate(allocate, &used);
+    struct state state = {0};
+    lua_State *lua = lua_newstate(allocate, &state.vm);
     bool compiled;
 
     check(lua != NULL && vm_is_patched(lua));
@@ -57,6 +61,6 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
         (void)lua_pcall(lua, 0, 0, 0);
     }
     lua_close(lua);
-    check(used == 0);
+    check(state.used == 0);
     return 0;
 }

@@ -48,7 +48,7 @@ static void open_libraries(lua_State *lua)
 void script_library_run(const char *program, struct slice input)
 {
     struct interpreter it = {0};
-    lua_State *lua = lua_newstate(allocate, &it);
+    lua_State *lua = lua_newstate(allocate, &it.vm);
 
     check(lua != NULL);
     it.lua = lua;

@@ -5,7 +5,7 @@
  * (2) The name of the chunk is on the stack while the parser runs. The parser does not protect it from the collector (CVE-2025-49844).
  * (3) The text is too short to overflow the lexer's counters of lines and of "=" in long brackets (CVE-2025-46819).
  */
-#include "server/script/script_priv.h"
+#include "server/script/vm/vm.h"
 
 #include <stdlib.h>
 

@@ -2,7 +2,7 @@
  * vm.c - read-only tables, and a string hash that covers every byte.
  *
  * Redis has both as patches to its copy of Lua. Here the linker redirects some functions of the static library (--wrap, in
- * cmake/libraries.cmake).
+ * server/script/CMakeLists.txt).
  *
  * Stock Lua hashes only a sample of the bytes of a long string. Keys that differ in a few digits then collide, which takes quadratic
  * time, and pairs() returns them in another order than on Redis. Redis' hash covers all bytes, but takes four cycles for each. So a long
@@ -19,8 +19,7 @@
 
 #include "base/hash.h"
 #include "server/script/vm/core/vm_priv.h"
-#include "server/script/vm/legacy/cdata.h"
-#include "server/script/vm/legacy/equality.h"
+#include "server/script/vm/legacy/lenient.h"
 
 enum {
     WHITES = 0x03,        /* the collector's two colours for objects that it has not reached */
@@ -37,8 +36,6 @@ void *__real_luaH_setstr(lua_State *lua, struct object *table, struct string *ke
 void *__wrap_luaH_setstr(lua_State *lua, struct object *table, struct string *key);
 void *__real_luaH_setnum(lua_State *lua, struct object *table, int key);
 void *__wrap_luaH_setnum(lua_State *lua, struct object *table, int key);
-int __real_luaG_ordererror(lua_State *lua, const struct value *a, const struct value *b);
-int __wrap_luaG_ordererror(lua_State *lua, const struct value *a, const struct value *b);
 int __real_lua_setmetatable(lua_State *lua, int index);
 int __wrap_lua_setmetatable(lua_State *lua, int index);
 void __wrap_luaS_resize(lua_State *lua, int bucket_count);
@@ -167,16 +164,11 @@ static void check_writable(lua_State *lua, const struct object *table)
         luaG_runerror(lua, "Attempt to modify a readonly table");
 }
 
-/* Lua refuses the keys nil and NaN before it looks for __newindex. LuaJIT called the metamethod. */
 static __attribute__((noinline)) void *set_invalid_key(lua_State *lua, struct object *table, const struct value *key)
 {
     static const struct value absent = {.type = LUA_TNIL}; /* nothing is stored there, because the metamethod exists */
-    const struct value object = {.pointer = table, .type = LUA_TTABLE};
 
-    if (luaT_gettmbyobj(lua, &object, META_NEWINDEX)->type != LUA_TNIL && !thread_of(lua)->frame->function->closure->is_c &&
-        (table->metatable->absent_metamethods & 1 << META_NEWINDEX) == 0)
-        return (void *)&absent;
-    return __real_luaH_set(lua, table, key);
+    return lenient_accepts_invalid_key(lua, table) ? (void *)&absent : __real_luaH_set(lua, table, key);
 }
 
 /* Assignments, rawset and the table library all get the place of a value from one of these two. */
@@ -205,33 +197,6 @@ int __wrap_lua_setmetatable(lua_State *lua, int index)
     if (lua_istable(lua, index))
         check_writable(lua, table_at(lua, index));
     return __real_lua_setmetatable(lua, index);
-}
-
-/* ---- Comparisons ---- */
-
-bool vm_compare_cdata(lua_State *lua, const struct value *a, const struct value *b, int *order)
-{
-    struct thread *thread = thread_of(lua);
-    bool ordered;
-
-    *thread->top++ = *a; /* the stack has spare slots for the arguments of metamethods */
-    *thread->top++ = *b;
-    ordered = cdata_compare(lua, order);
-    thread->top -= 2;
-    return ordered;
-}
-
-/* Lua calls this for two values that it cannot order, and would take its result for that of the comparison. */
-int __wrap_luaG_ordererror(lua_State *lua, const struct value *a, const struct value *b)
-{
-    const struct thread *thread = thread_of(lua);
-    int equality = equality_evaluate(lua), order;
-
-    if (equality != 0)
-        return equality;
-    if (!vm_compare_cdata(lua, a, b, &order))
-        return __real_luaG_ordererror(lua, a, b);
-    return order < 0 || (order == 0 && !thread->frame->function->closure->is_c && decode(thread->next_instruction[-1]).opcode == OP_LE);
 }
 
 /* ---- The words of a command, without a call of Lua's API for each ---- */

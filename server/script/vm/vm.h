@@ -1,5 +1,5 @@
 /*
- * vm.h - the changes that Redis makes to Lua 5.1, applied to the system's unchanged library when the program is linked.
+ * vm.h - what scripts need beyond the public interface of Lua 5.1. The system's library is changed only when the program is linked.
  */
 #ifndef CAIRN_SERVER_SCRIPT_VM_H
 #define CAIRN_SERVER_SCRIPT_VM_H
@@ -8,6 +8,13 @@
 #include <stdbool.h>
 
 #include "base/slice.h"
+#include "server/script/vm/core/state.h"
+
+/* Pushes the function, whose environment the caller must set; or pushes the error message and returns false. */
+bool compile_text(lua_State *lua, struct slice text, const char *name, bool is_loaded_by_script);
+
+/* Keeps the texts of the errors of lua_resume in the state, so that raising one needs no memory. Call it once. */
+void resume_keep_messages(lua_State *lua);
 
 /* Any change to a read-only table, also of its metatable, raises an error. The value at the index must be a table. */
 void vm_set_readonly(lua_State *lua, int index, bool readonly);

@@ -177,12 +177,6 @@ static inline struct thread *thread_of(lua_State *lua)
     return (struct thread *)lua;
 }
 
-/* Like cdata_compare, for two values anywhere. */
-bool vm_compare_cdata(lua_State *lua, const struct value *a, const struct value *b, int *order);
-
-/* vm.c calls this before it assigns to a table that may have loops. The key is neither nil nor NaN. */
-void traversal_before_set(lua_State *lua, struct object *table, const struct value *key);
-
 typedef void protected_function(lua_State *lua, void *context);
 
 extern const struct value luaO_nilobject_; /* what luaH_get returns for a missing key */

@@ -3,7 +3,7 @@
  *
  * Only such a literal makes the first of these values, so a script that runs on Redis never meets one. dialect.c turns a literal into a
  * global variable that does not exist, and the sandbox asks cdata_push_global for it. Lua 5.1 calls no metamethod to compare values of
- * different types, so equality.c redirects == and ~=, and vm.c redirects the error of <, <=, > and >=.
+ * different types, so equality.c redirects == and ~=, and also the error of <, <=, > and >=.
  */
 #ifndef CAIRN_SERVER_SCRIPT_CDATA_H
 #define CAIRN_SERVER_SCRIPT_CDATA_H

@@ -15,13 +15,13 @@
 #include <stddef.h>
 
 #include "server/script/vm/core/vm_priv.h"
+#include "server/script/vm/legacy/depth.h"
 
 /* What is left to do for a resumed coroutine. Frames are named by their numbers, because Lua moves them. */
 struct rest {
     ptrdiff_t floor; /* the frames above this one */
     ptrdiff_t yield; /* the frame of coroutine.yield */
     int arguments;   /* of coroutine.resume, on top of the stack */
-    bool (*has_stack)(lua_State *);
 };
 
 /* ---- Frames that have called the next one ---- */
@@ -185,7 +185,7 @@ static void complete_protected(lua_State *lua, const struct rest *rest, ptrdiff_
     const struct value *called = t->frames[number + 1].function;
     struct rest inner = *rest;
 
-    if (!rest->has_stack(lua))
+    if (!depth_has_stack(lua))
         luaG_runerror(lua, "C stack overflow");
     inner.floor = number;
     t->frame = &t->frames[number]; /* Lua returns to the current frame after an error */
@@ -223,10 +223,10 @@ bool continuation_is_needed(lua_State *coroutine)
     return t->status == LUA_YIELD && (t->marks & THREAD_INTERRUPTED) != 0 && t->c_calls < LUAI_MAXCCALLS; /* else lua_resume refuses */
 }
 
-int continuation_resume(lua_State *coroutine, int arguments, bool (*has_stack)(lua_State *))
+int continuation_resume(lua_State *coroutine, int arguments)
 {
     struct thread *t = thread_of(coroutine);
-    struct rest rest = {.yield = t->frame - t->frames, .arguments = arguments, .has_stack = has_stack};
+    struct rest rest = {.yield = t->frame - t->frames, .arguments = arguments};
     int status;
 
     t->c_calls_base = t->c_calls + 1;

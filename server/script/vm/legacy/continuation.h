@@ -27,6 +27,6 @@ int continuation_yield(lua_State *lua); /* coroutine.yield */
 
 /* Whether a coroutine must be resumed with continuation_resume, which works like lua_resume. */
 bool continuation_is_needed(lua_State *coroutine);
-int continuation_resume(lua_State *coroutine, int arguments, bool (*has_stack)(lua_State *));
+int continuation_resume(lua_State *coroutine, int arguments);
 
 #endif

@@ -7,8 +7,9 @@
  *
  * Every call also needs a frame in an array, which Lua refuses to double beyond LUAI_MAXCALLS. Here it grows once more.
  */
-#include "server/script/script_priv.h"
+#include "server/script/vm/legacy/depth.h"
 
+#include <pthread.h>
 #include <sys/mman.h>
 #include <sys/resource.h>
 #include <unistd.h>
@@ -40,32 +41,33 @@ void depth_open(void)
     (void)pthread_attr_destroy(&defaults);
 }
 
-size_t depth_library_stack_bytes(void)
+/* The text of a library must also load at the next start, on the main thread, whose stack cannot be chosen. */
+void depth_init(struct vm *vm)
 {
     struct rlimit limit;
 
     check(getrlimit(RLIMIT_STACK, &limit) == 0);
-    return limit.rlim_cur / 2 < LIBRARY_STACK_BYTES_MAX ? limit.rlim_cur / 2 : LIBRARY_STACK_BYTES_MAX;
+    vm->stack.library_bytes_max = limit.rlim_cur / 2 < LIBRARY_STACK_BYTES_MAX ? limit.rlim_cur / 2 : LIBRARY_STACK_BYTES_MAX;
 }
 
 bool depth_has_stack(lua_State *lua)
 {
-    struct interpreter *it = interpreter_from(lua);
-    uintptr_t start = (uintptr_t)it->stack, here = (uintptr_t)__builtin_frame_address(0);
+    struct vm *vm = vm_of(lua);
+    uintptr_t start = (uintptr_t)vm->stack.start, here = (uintptr_t)__builtin_frame_address(0);
     size_t used = start > here ? start - here : 0;
 
-    if (used > it->stack_bytes_peak)
-        it->stack_bytes_peak = used;
-    return used < (it->run != NULL ? SCRIPT_STACK_BYTES : it->library_stack_bytes);
+    if (used > vm->stack.peak_bytes)
+        vm->stack.peak_bytes = used;
+    return used < (vm->stack.is_for_library ? vm->stack.library_bytes_max : SCRIPT_STACK_BYTES);
 }
 
-static void release_stack(const struct interpreter *it)
+static void release_stack(const struct vm *vm)
 {
     const size_t page = (size_t)sysconf(_SC_PAGESIZE);
-    const char *deepest = it->stack - it->stack_bytes_peak;
+    const char *deepest = vm->stack.start - vm->stack.peak_bytes;
 
     deepest += page - (uintptr_t)deepest % page;
-    (void)madvise((void *)deepest, (it->stack_bytes_peak - STACK_BYTES_KEEP) / page * page, MADV_DONTNEED);
+    (void)madvise((void *)deepest, (vm->stack.peak_bytes - STACK_BYTES_KEEP) / page * page, MADV_DONTNEED);
 }
 
 void depth_check(lua_State *lua)
@@ -105,15 +107,15 @@ static void prepare_frame(lua_State *lua)
         prepare_deep_frame(lua);
 }
 
-void depth_tidy(struct interpreter *it)
+void depth_tidy(struct vm *vm, lua_State *lua)
 {
-    const struct thread *t = thread_of(it->lua);
+    const struct thread *t = thread_of(lua);
 
     if (t->frame_count > LUAI_MAXCALLS / 2 && t->frame == t->frames) /* the collector would shrink neither the array nor Lua's stack */
-        luaD_reallocCI(it->lua, FRAMES_KEEP);
-    if (it->stack_bytes_peak > STACK_BYTES_KEEP)
-        release_stack(it);
-    it->stack_bytes_peak = 0;
+        luaD_reallocCI(lua, FRAMES_KEEP);
+    if (vm->stack.peak_bytes > STACK_BYTES_KEEP)
+        release_stack(vm);
+    vm->stack.peak_bytes = 0;
 }
 
 /* ---- Calls ---- */

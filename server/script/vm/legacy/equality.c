@@ -6,7 +6,7 @@
  *
  *   LOADBOOL R, skip the next     R = false
  *   ADD R B C                     never runs, and only holds the operands of the EQ
- *   LT A+2 R R                    cannot order two booleans and calls luaG_ordererror, which vm.c redirects to equality_evaluate
+ *   LT A+2 R R                    cannot order two booleans and calls luaG_ordererror, which the linker redirects to equality_evaluate
  *
  * Like EQ, LT takes the jump after it if its result equals its first operand. Lua's compiler puts only 0 or 1 there.
  */
@@ -16,6 +16,7 @@
 #include <stdlib.h>
 
 #include "server/script/vm/core/vm_priv.h"
+#include "server/script/vm/legacy/cdata.h"
 
 enum {
     REDIRECTED = 2, /* is added to the operand A, and to the result */
@@ -143,16 +144,30 @@ static const struct value *operand_of(const struct thread *t, uint32_t operand)
     return (operand & IS_CONSTANT) != 0 ? &t->frame->function->closure->prototype->constants[operand - IS_CONSTANT] : &t->base[operand];
 }
 
+/* Like cdata_compare, for two values anywhere. */
+static bool compare_cdata(lua_State *lua, const struct value *a, const struct value *b, int *order)
+{
+    struct thread *thread = thread_of(lua);
+    bool ordered;
+
+    *thread->top++ = *a; /* the stack has spare slots for the arguments of metamethods */
+    *thread->top++ = *b;
+    ordered = cdata_compare(lua, order);
+    thread->top -= 2;
+    return ordered;
+}
+
 static bool are_equal(lua_State *lua, const struct value *a, const struct value *b)
 {
     int order;
 
     if (a->type == b->type)
         return luaV_equalval(lua, a, b) != 0;
-    return (a->type == LUA_TUSERDATA || b->type == LUA_TUSERDATA) && vm_compare_cdata(lua, a, b, &order) && order == 0;
+    return (a->type == LUA_TUSERDATA || b->type == LUA_TUSERDATA) && compare_cdata(lua, a, b, &order) && order == 0;
 }
 
-int equality_evaluate(lua_State *lua)
+/* If a redirected comparison is running, does it and returns what the interpreter expects. Otherwise returns 0. */
+static int equality_evaluate(lua_State *lua)
 {
     const struct thread *t = thread_of(lua);
     struct instruction operands;
@@ -161,4 +176,20 @@ int equality_evaluate(lua_State *lua)
         return 0;
     operands = decode(t->next_instruction[-2]);
     return REDIRECTED + are_equal(lua, operand_of(t, operands.b), operand_of(t, operands.c));
+}
+
+int __real_luaG_ordererror(lua_State *lua, const struct value *a, const struct value *b);
+int __wrap_luaG_ordererror(lua_State *lua, const struct value *a, const struct value *b);
+
+/* Lua calls this for two values that it cannot order, and would take its result for that of the comparison. */
+int __wrap_luaG_ordererror(lua_State *lua, const struct value *a, const struct value *b)
+{
+    const struct thread *thread = thread_of(lua);
+    int equality = equality_evaluate(lua), order;
+
+    if (equality != 0)
+        return equality;
+    if (!compare_cdata(lua, a, b, &order))
+        return __real_luaG_ordererror(lua, a, b);
+    return order < 0 || (order == 0 && !thread->frame->function->closure->is_c && decode(thread->next_instruction[-1]).opcode == OP_LE);
 }

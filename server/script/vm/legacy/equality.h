@@ -14,7 +14,4 @@
  */
 int equality_redirect(lua_State *lua, bool is_required);
 
-/* For two values that Lua cannot order: does such a comparison if one is running, and returns what the interpreter expects. Otherwise 0. */
-int equality_evaluate(lua_State *lua);
-
 #endif

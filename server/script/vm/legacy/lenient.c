@@ -1,12 +1,11 @@
 /*
  * lenient.c - functions of Lua's standard libraries that accept what Cairn 0.1.0 accepted, where Redis raises an error.
  */
-#include "server/script/script_priv.h"
+#include "server/script/vm/legacy/lenient.h"
 
 #include <ctype.h>
 #include <math.h>
 
-#include "base/log.h"
 #include "server/script/vm/core/vm_priv.h"
 #include "server/script/vm/legacy/cdata.h"
 #include "server/script/vm/legacy/continuation.h"
@@ -25,7 +24,7 @@ static int builtin_tonumber(lua_State *lua)
     struct cdata value = cdata_at(lua, 1);
 
     if (value.kind == CDATA_NONE || luaL_optint(lua, 2, 10) != 10)
-        return builtins_call_original(lua);
+        return vm_call_original(lua);
     lua_pushnumber(lua, cdata_to_number(value));
     return 1;
 }
@@ -72,25 +71,15 @@ int __wrap_luaO_str2d(const char *text, lua_Number *out)
     if (__real_luaO_str2d(text, out))
         return true;
     if (read_binary(text, out))
-        lua = watch_running();
+        lua = vm_running;
     return lua != NULL && !is_in_tonumber(lua) && !continuation_catches(lua);
-}
-
-/* As in Redis, a base is ignored. Cairn 0.1.0 used it, and nothing else would tell the operator that the results have changed. */
-static int math_log(lua_State *lua)
-{
-    const struct run *run = lua_isnumber(lua, 2) ? interpreter_from(lua)->run : NULL;
-
-    if (run != NULL && !atomic_exchange(&run->scripts->warned_of_base, true))
-        log_event(LOG_WARNING, "scripts: math.log ignores its second argument, as in Redis: script=%s", run->name);
-    return builtins_call_original(lua);
 }
 
 /* LuaJIT wrote math.deg and math.rad in Lua as a multiplication, so they took any value that has __mul, such as a 64-bit integer. */
 static int convert_angle(lua_State *lua, lua_Number factor)
 {
     if (lua_gettop(lua) == 0 || luaL_getmetafield(lua, 1, "__mul") == 0)
-        return builtins_call_original(lua);
+        return vm_call_original(lua);
     lua_pushvalue(lua, 1);
     lua_pushnumber(lua, factor);
     lua_call(lua, 2, 1);
@@ -107,14 +96,22 @@ static int math_rad(lua_State *lua)
     return convert_angle(lua, M_PI / 180);
 }
 
-/* ---- Arguments ---- */
+/* ---- Keys and arguments ---- */
+
+bool lenient_accepts_invalid_key(lua_State *lua, const struct object *table)
+{
+    const struct value object = {.pointer = table, .type = LUA_TTABLE};
+
+    return luaT_gettmbyobj(lua, &object, META_NEWINDEX)->type != LUA_TNIL && !thread_of(lua)->frame->function->closure->is_c &&
+           (table->metatable->absent_metamethods & 1 << META_NEWINDEX) == 0;
+}
 
 static int builtin_assert(lua_State *lua)
 {
     if (lua_toboolean(lua, 1))
         return lua_gettop(lua);
     if (lua_isnoneornil(lua, 2) || lua_isstring(lua, 2))
-        return builtins_call_original(lua);
+        return vm_call_original(lua);
     lua_settop(lua, 2);
     return lua_error(lua);
 }
@@ -123,7 +120,7 @@ static int call_with_nils(lua_State *lua, int arguments)
 {
     if (lua_istable(lua, 1))
         lua_settop(lua, arguments);
-    return builtins_call_original(lua);
+    return vm_call_original(lua);
 }
 
 static int call_with_two(lua_State *lua)
@@ -141,14 +138,18 @@ static int call_with_three(lua_State *lua)
 /* Lua 5.1 starts a coroutine only with a function that is written in Lua. */
 static int coroutine_start(lua_State *lua)
 {
+    static const char text[] = "local f = ... return function(...) return f(...) end";
+
     if (lua_iscfunction(lua, 1)) {
-        if (!compile_text(lua, SLICE_LITERAL("local f = ... return function(...) return f(...) end"), "=coroutine", false))
+        lua_pushliteral(lua, "=coroutine"); /* the parser does not protect the name from the collector */
+        if (luaL_loadbuffer(lua, text, sizeof text - 1, lua_tostring(lua, -1)) != 0)
             return lua_error(lua);
+        lua_remove(lua, -2);
         lua_pushvalue(lua, 1);
         lua_call(lua, 1, 1);
         lua_replace(lua, 1);
     }
-    return builtins_call_original(lua);
+    return vm_call_original(lua);
 }
 
 static int finish_tostring(lua_State *lua, int status)
@@ -163,7 +164,7 @@ static int builtin_tostring(lua_State *lua)
     static const struct continuation after = {.finish = finish_tostring};
 
     if (!lua_istable(lua, 1) || luaL_getmetafield(lua, 1, "__tostring") == 0)
-        return builtins_call_original(lua);
+        return vm_call_original(lua);
     continuation_push(lua, &after);
     lua_insert(lua, -2);
     lua_pushvalue(lua, 1);
@@ -188,13 +189,12 @@ void lenient_replace(lua_State *lua)
         {"coroutine", "wrap", coroutine_start},
         {"coroutine", "yield", continuation_yield},
         {"math", "deg", math_deg},
-        {"math", "log", math_log},
         {"math", "rad", math_rad},
     };
 
     for (size_t i = 0; i < sizeof rows / sizeof *rows; i++) {
         lua_getglobal(lua, rows[i].library);
-        builtins_wrap(lua, rows[i].name, rows[i].function);
+        vm_wrap(lua, rows[i].name, rows[i].function);
         lua_pop(lua, 1);
     }
 }

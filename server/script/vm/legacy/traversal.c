@@ -10,7 +10,9 @@
  * (2) A list is made only when a loop is about to lose its key, so other scripts pay nothing for it.
  * (3) The collector does not run and no stack moves during an assignment, because the interpreter has pointers into the stack.
  */
-#include "server/script/script_priv.h"
+#include "server/script/vm/legacy/lenient.h"
+
+#include <string.h>
 
 #include "server/script/vm/core/vm_priv.h"
 #include "server/script/vm/legacy/continuation.h"
@@ -202,7 +204,7 @@ static void protect_loops(struct loss *loss, lua_State *lua)
 
 void traversal_before_set(lua_State *lua, struct object *table, const struct value *key)
 {
-    const struct interpreter *it = interpreter_from(lua);
+    const struct vm *vm = vm_of(lua);
     struct loss loss = {.lua = lua, .table = table};
     struct value pair[2] = {{.type = LUA_TNIL}};
     const struct table_node *home;
@@ -214,8 +216,8 @@ void traversal_before_set(lua_State *lua, struct object *table, const struct val
         loss.reused = &home->value;
     else if (!is_full(table))
         return;
-    protect_loops(&loss, it->lua);
-    while (luaH_next(lua, it->looping_coroutines, pair) != 0)
+    protect_loops(&loss, vm->looping.main);
+    while (luaH_next(lua, vm->looping.coroutines, pair) != 0)
         protect_loops(&loss, pair[0].thread);
     table->loops = loss.loops; /* without those that ended with break, return or an error */
 }
@@ -302,6 +304,7 @@ void traversal_replace(lua_State *lua)
     lua_pushliteral(lua, "k");
     lua_setfield(lua, -2, "__mode");
     lua_setmetatable(lua, -2);
-    interpreter_from(lua)->looping_coroutines = thread_of(lua)->top[-1].table;
+    vm_of(lua)->looping.main = lua;
+    vm_of(lua)->looping.coroutines = thread_of(lua)->top[-1].table;
     lua_setfield(lua, LUA_REGISTRYINDEX, LOOPING_COROUTINES);
 }
