@@ -16,6 +16,7 @@ room(engine_store
         rocksdb/read_watch.c
         rocksdb/scan_buffers.c
         rocksdb/table_file.c
+        rocksdb/texts.c
         compaction.c
         cursor.c
         damage.c

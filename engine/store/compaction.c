@@ -208,7 +208,7 @@ static enum err run(struct store *s, struct family *f, const struct files *all, 
         names[i] = first[i].name;
     error = compaction_rocksdb_run(s->db, f->handle, &job, freed_bytes);
     free(names);
-    if (error != NULL && strncmp(error, "Invalid argument", 16) == 0) { /* one of the files was replaced since they were listed */
+    if (error != NULL && texts_has_cause(error, CAUSE_INVALID)) { /* one of the files was replaced since they were listed */
         rocksdb_free(error);
         return ERR_AGAIN;
     }
@@ -291,15 +291,14 @@ uint64_t compaction_bytes_left(struct store *s, const struct compaction *c)
 struct compaction_rows compaction_count_rows(struct store *s, unsigned uid)
 {
     struct family *f = family_use(s, uid);
-    struct compaction_rows out = {0};
+    struct texts_totals totals;
     char *text;
 
     if (f == NULL)
-        return out;
+        return (struct compaction_rows){0};
     text = rocksdb_property_value_cf(s->db, f->handle, "rocksdb.aggregated-table-properties");
     family_unuse(f);
-    out.deletions = store_number_after(text, "# deletions=");
-    out.rows = store_number_after(text, "# entries=") - out.deletions;
+    totals = texts_totals(text);
     rocksdb_free(text);
-    return out;
+    return (struct compaction_rows){.rows = totals.entries - totals.deletions, .deletions = totals.deletions};
 }

@@ -134,7 +134,7 @@ void cursor_close(struct cursor *c)
 static bool begin_move(struct cursor *c, bool down)
 {
     if (c->watch.refuses && c->watch.failure == NULL && cursor_has_passed_deleted(c, DELETED_QUICK_MAX))
-        c->watch.failure = strdup("Result incomplete: too many deleted rows"); /* RocksDB's limit is for a single move */
+        c->watch.failure = strdup(TEXTS_INCOMPLETE ": too many deleted rows"); /* RocksDB's limit is for a single move */
     *(down ? &c->went_down : &c->went_up) = true;
     read_watch_set(&c->watch);
     return c->watch.failure == NULL;

@@ -51,25 +51,11 @@ static bool numbers_set(struct damage_numbers *n, uint64_t number, bool present)
     return true;
 }
 
-/* The number of the first file "<digits>.sst" in the text; 0 if there is none. */
-static uint64_t number_in(const char *text)
-{
-    for (const char *end = strstr(text, ".sst"); end != NULL; end = strstr(end + 1, ".sst")) {
-        const char *at = end;
-
-        while (at > text && isdigit((unsigned char)at[-1]))
-            at--;
-        if (at < end && (at == text || at[-1] == '/') && end[4] != '/')
-            return strtoull(at, NULL, 10);
-    }
-    return 0;
-}
-
 /* ---- The store's files ---- */
 
 void damage_path(const struct store *s, uint64_t number, char out[STORE_PATH_BYTES])
 {
-    snprintf(out, STORE_PATH_BYTES, "%s/%06" PRIu64 ".sst", s->path, number);
+    snprintf(out, STORE_PATH_BYTES, "%s/" STORE_SORTED_FORMAT, s->path, number);
 }
 
 size_t store_live_files(struct store *s, struct store_live_file **out)
@@ -80,7 +66,7 @@ size_t store_live_files(struct store *s, struct store_live_file **out)
     *out = calloc((size_t)count + 1, sizeof **out);
     check(*out != NULL);
     for (int i = 0; i < count; i++)
-        (*out)[i] = (struct store_live_file){number_in(rocksdb_livefiles_name(live, i)), rocksdb_livefiles_size(live, i)};
+        (*out)[i] = (struct store_live_file){texts_file_number(rocksdb_livefiles_name(live, i)), rocksdb_livefiles_size(live, i)};
     rocksdb_livefiles_destroy(live);
     return (size_t)count;
 }
@@ -105,7 +91,7 @@ bool damage_locate(struct store *s, uint64_t number, struct damage_place *out)
     bool found = false;
 
     for (int i = 0; i < rocksdb_livefiles_count(live) && !found; i++) {
-        found = number_in(rocksdb_livefiles_name(live, i)) == number;
+        found = texts_file_number(rocksdb_livefiles_name(live, i)) == number;
         if (found)
             place_read(live, i, out);
     }
@@ -141,7 +127,7 @@ static bool sort_out(struct store *s)
         struct damage_place place = {0};
 
         if (!damage_locate(s, d->files.at[i], &place)) {
-            log_event(LOG_NOTICE, "store_damage_gone file=%06" PRIu64 ".sst", d->files.at[i]);
+            log_event(LOG_NOTICE, "store_damage_gone file=" STORE_SORTED_FORMAT, d->files.at[i]);
             pthread_mutex_lock(&d->lock);
             changed |= numbers_set(&d->files, d->files.at[i], false);
             pthread_mutex_unlock(&d->lock);
@@ -230,15 +216,15 @@ static void error_note(struct damage *d, const char *text)
             *c = '?';
 }
 
-/* A wrong checksum, or a read that the disk refused (TableFile::Read in file_system_rocksdb.cc). */
+/* A wrong checksum, or a read that the disk refused. */
 static bool is_bad_bytes(const char *text)
 {
-    return strncmp(text, "Corruption", 10) == 0 || strncmp(text, "IO error: read ", 15) == 0;
+    return texts_has_cause(text, CAUSE_CORRUPTION) || texts_has_cause(text, CAUSE_FAILED_READ);
 }
 
 static void suspect(struct damage *d, const char *text)
 {
-    uint64_t number = number_in(text);
+    uint64_t number = texts_file_number(text);
 
     pthread_mutex_lock(&d->lock);
     d->failed_reads++;
@@ -261,7 +247,7 @@ bool damage_on_background_error(void *store, const struct damage_rocksdb_error *
 {
     struct damage *d = &((struct store *)store)->damage;
     const char *text = error->text;
-    bool go_on = error->of_compaction && is_bad_bytes(text) && number_in(text) != 0;
+    bool go_on = error->of_compaction && is_bad_bytes(text) && texts_file_number(text) != 0;
 
     atomic_store(go_on ? &d->compaction_failed : &d->background_failed, true);
     if (go_on) {
@@ -354,7 +340,7 @@ static enum err record(struct store *s, uint64_t number, const char *error)
     pthread_mutex_unlock(&d->lock);
     if (changed) {
         if (error != NULL)
-            log_event(LOG_WARNING, "store_damaged file=%06" PRIu64 ".sst error=\"%s\"", number, error);
+            log_event(LOG_WARNING, "store_damaged file=" STORE_SORTED_FORMAT " error=\"%s\"", number, error);
         (void)sort_out(s);
         e = save(s);
     }
@@ -377,7 +363,7 @@ enum err store_check_file(struct store *s, const struct store_check *check)
         e = ERR_CLOSED;
     else if (check->link == NULL && !damage_locate(s, check->number, &place))
         e = ERR_NOT_FOUND;
-    else if (!how.unreadable && strncmp(error, "Corruption", 10) != 0)
+    else if (!how.unreadable && !texts_has_cause(error, CAUSE_CORRUPTION))
         e = err_set(ERR_IO, "check %s: %s", path, error);
     else if ((e = record(s, check->number, error)) == OK)
         e = err_set(ERR_CORRUPT, "%s is damaged: %s", path, error);
@@ -400,7 +386,7 @@ void store_check_suspects(struct store *s, void *context, store_pace *pace)
 
 static enum err outcome(char *take_error)
 {
-    enum err e = take_error == NULL ? OK : err_set(strncmp(take_error, "IO error", 8) == 0 ? ERR_IO : ERR_CORRUPT, "%s", take_error);
+    enum err e = take_error == NULL ? OK : err_set(texts_has_cause(take_error, CAUSE_IO) ? ERR_IO : ERR_CORRUPT, "%s", take_error);
 
     free(take_error);
     return e;

@@ -9,7 +9,6 @@
 
 #include "base/check.h"
 #include "base/clock.h"
-#include "engine/store/rocksdb/file_order.h"
 #include "engine/store/rocksdb/files_rocksdb.h"
 #include "engine/store/store_priv.h"
 

@@ -16,6 +16,7 @@
 
 #include "base/err.h"
 #include "base/types.h"
+#include "engine/store/rocksdb/directory.h"
 
 #include <stdbool.h>
 #include <stddef.h>
@@ -23,20 +24,6 @@
 struct store;
 struct family;
 
-enum { STORE_LEVELS_MAX = 7, STORE_FILES_MAX = 1 << 20, STORE_FILE_NAME_BYTES = 32 };
-
-struct store_file {
-    char name[STORE_FILE_NAME_BYTES]; /* in the store's folder; "" of one that was received */
-    unsigned level;
-    uint64_t bytes;
-    uint64_t smallest_seqno, largest_seqno;
-};
-
-struct store_files {
-    struct store_file *files; /* owned; level by level, and the newest first in level 0 */
-    size_t count;
-    bool ranges; /* a file holds range deletions: such files cannot become a family elsewhere (RocksDB 7.8) */
-};
 void store_files_free(struct store_files *list);
 
 /* Deletes no file until as many releases. */
@@ -56,7 +43,6 @@ enum err store_files_link(struct store *s, const struct store_files *list, const
 enum err store_file_link(struct store *s, const char *name, const char *to) WARN_UNUSED;
 
 /* The path of file number n in a folder. */
-enum { STORE_PATH_BYTES = 4096 };
 void store_files_path(char out[STORE_PATH_BYTES], const char *dir, size_t number);
 /* Whether an entry of a folder has such a name. For folder_remove_own. */
 bool store_files_is_numbered(const char *path, const char *name);

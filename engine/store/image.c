@@ -8,6 +8,7 @@
 
 #include "base/check.h"
 #include "engine/store/rocksdb/files_rocksdb.h"
+#include "engine/store/rocksdb/manifest.h"
 #include "engine/store/store_priv.h"
 
 #include <errno.h>
@@ -26,21 +27,14 @@ void store_image_free(struct store_image *image)
 
 /* ---- Listing ---- */
 
-static bool ends_with(const char *name, const char *end)
-{
-    size_t size = strlen(name), tail = strlen(end);
-
-    return size >= tail && strcmp(name + size - tail, end) == 0;
-}
-
 static void take_name(void *context, const char *name)
 {
     struct store_image *image = context;
 
     check(strlen(name) < STORE_FILE_NAME_BYTES);
-    if (strncmp(name, "MANIFEST-", 9) == 0)
+    if (store_file_is_manifest(name))
         snprintf(image->manifest, sizeof image->manifest, "%s", name);
-    if (!ends_with(name, ".sst")) /* CURRENT is written anew; files of options are not kept */
+    if (!store_file_is_sorted(name)) /* CURRENT is written anew; files of options are not kept */
         return;
     if ((image->count & (image->count - 1)) == 0) { /* room for a power of two */
         image->names = realloc(image->names, (image->count == 0 ? 1 : 2 * image->count) * sizeof *image->names);
@@ -121,21 +115,6 @@ static enum err copy_manifest(struct store *s, const struct store_image *image, 
     return e;
 }
 
-static enum err write_current(const struct store_image *image, const char *dir)
-{
-    char path[STORE_PATH_BYTES];
-    FILE *f;
-    bool good;
-
-    snprintf(path, sizeof path, "%s/CURRENT", dir);
-    f = fopen(path, "we");
-    if (f == NULL)
-        return failed(path);
-    good = fprintf(f, "%s\n", image->manifest) > 0;
-    good = fclose(f) == 0 && good;
-    return good ? OK : failed(path);
-}
-
 enum err store_image_link(struct store *s, const struct store_image *image, const char *dir)
 {
     char to[STORE_PATH_BYTES];
@@ -145,5 +124,5 @@ enum err store_image_link(struct store *s, const struct store_image *image, cons
         TRY(store_file_link(s, image->names[i], to));
     }
     TRY(copy_manifest(s, image, dir));
-    return write_current(image, dir);
+    return manifest_make_current(dir, image->manifest);
 }

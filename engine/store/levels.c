@@ -130,18 +130,11 @@ static unsigned trigger_of(const struct store *s, const struct family *f)
     return trigger != 0 ? trigger : files_for(s->levels.least);
 }
 
-uint64_t store_number_after(const char *text, const char *name)
-{
-    const char *at = text != NULL ? strstr(text, name) : NULL;
-
-    return at != NULL ? strtoull(at + strlen(name), NULL, 10) : 0;
-}
-
 /* Of its keys and values, before compression. */
 static uint64_t level1_bytes(struct store *s, const struct family *f)
 {
     char *text = rocksdb_property_value_cf(s->db, f->handle, "rocksdb.aggregated-table-properties-at-level1");
-    uint64_t bytes = store_number_after(text, "raw key size=") + store_number_after(text, "raw value size=");
+    uint64_t bytes = texts_totals(text).raw_bytes;
 
     rocksdb_free(text);
     return bytes;

@@ -28,7 +28,7 @@ struct survey {
 
 static int is_table(const struct dirent *entry)
 {
-    return fnmatch("[0-9]*.sst", entry->d_name, 0) == 0;
+    return fnmatch(STORE_SORTED_PATTERN, entry->d_name, 0) == 0;
 }
 
 /* A file that cannot be read is left out of the sample: it is the remains of a crash, or opening the database reports it. */

@@ -67,19 +67,6 @@ static void read_keys(const char *path, uint64_t offset, size_t size, struct buf
     close(fd);
 }
 
-/* "block checksum mismatch: ... in PATH offset N size M" */
-static bool block_of(const char *error, uint64_t *offset, size_t *size)
-{
-    const char *at = strstr(error, ".sst offset ");
-    char *end;
-
-    if (at == NULL || strstr(error, "block checksum mismatch") == NULL)
-        return false;
-    *offset = strtoull(at + strlen(".sst offset "), &end, 10);
-    *size = strncmp(end, " size ", 6) == 0 ? strtoull(end + 6, NULL, 10) : 0;
-    return *size > 0;
-}
-
 /* Walks on from the last row. True: it stopped at a data block, which is a hole now. */
 static bool walk_on(struct store *s, struct walk *w, const char *path)
 {
@@ -91,7 +78,7 @@ static bool walk_on(struct store *s, struct walk *w, const char *path)
 
     buf_append_slice(&from, buf_slice(&w->row));
     error = damage_rocksdb_walk(s->options, path, (const char *)from.data, from.size, &data_bytes, on_row, w);
-    is_hole = error != NULL && block_of(error, &offset, &size) && offset + size <= data_bytes && holes_add(path, offset, size);
+    is_hole = error != NULL && texts_damaged_block(error, &offset, &size) && offset + size <= data_bytes && holes_add(path, offset, size);
     free(error);
     buf_free(&from);
     if (!is_hole)

@@ -103,7 +103,7 @@ enum err store_ingest_all(struct store *s, struct family *f, const char *const *
     file_system_end_intake();
     if (error == NULL)
         return OK;
-    if (strstr(error, "External file requires flush") != NULL) {
+    if (texts_has_cause(error, CAUSE_NEEDS_FLUSH)) {
         rocksdb_free(error);
         return ERR_AGAIN;
     }

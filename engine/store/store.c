@@ -43,13 +43,13 @@ enum err store_error(char *text, const char *doing)
 
     if (text == NULL)
         return OK;
-    if (strncmp(text, "Result incomplete", 17) == 0)
+    if (texts_has_cause(text, CAUSE_INCOMPLETE))
         e = ERR_COLD;
-    else if (strncmp(text, "Operation aborted", 17) == 0)
+    else if (texts_has_cause(text, CAUSE_ABORTED))
         e = ERR_AGAIN;
-    else if (strncmp(text, "Corruption", 10) == 0)
+    else if (texts_has_cause(text, CAUSE_CORRUPTION))
         e = err_set(ERR_CORRUPT, "%s: %s", doing, text);
-    else if (strstr(text, "No space left") != NULL)
+    else if (texts_has_cause(text, CAUSE_NO_SPACE))
         e = err_set(ERR_NO_SPACE, "%s: %s", doing, text);
     else
         e = err_set(ERR_IO, "%s: %s", doing, text);
@@ -121,7 +121,7 @@ static rocksdb_options_t *options_make(struct store *s, const struct store_optio
     /* A count row has a version in many files of level 0. Stepping over them costs less than a seek, which asks every file again. */
     rocksdb_options_set_max_sequential_skip_in_iterations(options, 256);
     rocksdb_options_set_stats_dump_period_sec(options, 0);
-    rocksdb_options_set_info_log_level(options, 2); /* warnings */
+    rocksdb_options_set_info_log_level(options, INFO_LOG_WARNINGS);
     rocksdb_options_set_keep_log_file_num(options, 4);
     rocksdb_options_set_max_manifest_file_size(options, 16 << 20);
     table_options_set(options, s->cache);
@@ -160,7 +160,7 @@ enum err store_open(const struct store_options *options, struct store **out)
     rocksdb_options_set_memtable_prefix_bloom_size_ratio(s->lean_options, 0);
     s->sst_options = options_make(s, options, true);
     for (int tier = STORE_CACHED; tier < STORE_TIERS; tier++) {
-        static const int rocksdb_tier[STORE_TIERS] = {[STORE_CACHED] = 1, [STORE_PERSISTED] = 2}; /* kBlockCacheTier, kPersistedTier */
+        static const int rocksdb_tier[STORE_TIERS] = {[STORE_CACHED] = READ_TIER_BLOCK_CACHE, [STORE_PERSISTED] = READ_TIER_PERSISTED};
 
         s->read[tier] = defaults_rocksdb_read();
         rocksdb_readoptions_set_read_tier(s->read[tier], rocksdb_tier[tier]);

@@ -11,6 +11,7 @@
 #include "base/err.h"
 #include "base/slice.h"
 #include "base/types.h"
+#include "engine/store/rocksdb/point_reads.h"
 
 struct store;
 struct family; /* one column family: one generation of one logical database */
@@ -119,20 +120,6 @@ struct store_lookup {
 void store_get_near(struct store *s, struct family *f, struct store_lookup *lookups, size_t count);
 
 /*
- * A STORE_NEAR look-up that the page cache cannot answer has started the disk on the missing block (Linux 5.9 and later). So one thread
- * can have many reads under way.
- *
- * Between store_gather_begin and store_gather_end this thread's STORE_NEAR look-ups read nothing: they note the block that they lack and
- * end with ERR_COLD. store_gather_read reads all noted blocks at once and waits for them. The same look-ups then find them, and may note
- * further ones. store_gather_wanted: a look-up since the last call lacked a block that the next store_gather_read will bring.
- */
-void store_gather_begin(void);
-bool store_gather_wanted(void);
-size_t store_gather_read(void); /* returns how many blocks the page cache lacked */
-void store_gather_end(void);
-bool store_is_gathering(void); /* this thread */
-
-/*
  * A walk over [lower, upper), as the rows were when it was opened; both are copied. After a seek or step,
  * cursor_valid; when it is false, cursor_error tells the end (ERR_NOT_FOUND) from ERR_COLD, ERR_IO and ERR_CORRUPT. After such an error
  * the cursor stays invalid.
@@ -154,8 +141,6 @@ enum err cursor_open_prefix(struct store *s, struct family *f, enum store_tier t
  * `announce` gets the size of each long block before it is read. It may wait, but must not call the store.
  */
 void cursor_announce_long_reads(struct cursor *c, void *context, void (*announce)(void *context, size_t bytes));
-/* The same for this thread's calls of store_get, until `announce` is NULL again. No cursor may be used meanwhile. */
-void store_announce_long_reads(void *context, void (*announce)(void *context, size_t bytes));
 void cursor_close(struct cursor *c); /* accepts NULL */
 void cursor_first(struct cursor *c); /* the first row of the walk */
 void cursor_seek(struct cursor *c, struct slice key);      /* the first row at or behind key */

@@ -6,6 +6,7 @@
 
 #include "base/buf.h"
 #include "engine/store/damage_priv.h"
+#include "engine/store/rocksdb/texts.h"
 #include "engine/store/store.h"
 
 #include <pthread.h>
@@ -85,7 +86,6 @@ void levels_init(struct levels *l, const struct store_options *o);
 void levels_configure(const struct levels *l, rocksdb_options_t *options);
 void levels_balance(struct store *s); /* after the files have changed */
 uint64_t levels_files_at_0(struct store *s, const struct family *f);
-uint64_t store_number_after(const char *text, const char *name); /* in the text of a property, which may be NULL; 0: not found */
 
 /* The current generation, which is not freed before family_unuse; NULL: there is none. */
 struct family *family_use(struct store *s, unsigned uid);

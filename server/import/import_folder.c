@@ -17,6 +17,7 @@
 
 #include "base/folder.h"
 #include "base/log.h"
+#include "engine/store/files.h"
 #include "persistence/atomic_file.h"
 #include "persistence/dump_note.h"
 #include "persistence/segment.h"
@@ -64,7 +65,7 @@ enum err import_folder_has_data(const char *dir, bool *out)
     if ((e = folder_stat(log, &about)) == OK && S_ISDIR(about.st_mode))
         e = folder_list(log, NULL, find_log_file);
     if (e == OK || e == ERR_NOT_FOUND)
-        return folder_has(dir, "store/CURRENT", out);
+        return folder_has(dir, "store/" STORE_CURRENT_FILE, out);
     if (e != ERR_EXISTS)
         return e;
     *out = true;
@@ -82,7 +83,7 @@ static enum err remove_store_file(void *context, const char *path, const char *n
 
     (void)context;
     TRY(folder_stat(path, &about));
-    return strcmp(name, "CURRENT") == 0 || S_ISDIR(about.st_mode) ? OK : remove_file(path);
+    return strcmp(name, STORE_CURRENT_FILE) == 0 || S_ISDIR(about.st_mode) ? OK : remove_file(path);
 }
 
 static enum err remove_log_file(void *context, const char *path, const char *name)
@@ -98,8 +99,8 @@ static enum err drop_store(const char *dir)
     bool is_own;
 
     vfs_path(store, dir, "store");
-    vfs_path(current, store, "CURRENT");
-    TRY(folder_has(store, "CURRENT", &is_own));
+    vfs_path(current, store, STORE_CURRENT_FILE);
+    TRY(folder_has(store, STORE_CURRENT_FILE, &is_own));
     if (!is_own)
         return OK;
     TRY(folder_list(store, NULL, remove_store_file));

@@ -174,7 +174,7 @@ static void schedule_load(struct integrity *i)
     int64_t from_s = now_s();
     struct stat identity;
 
-    snprintf(path, sizeof path, "%s/IDENTITY", store_path(store)); /* RocksDB writes it once */
+    snprintf(path, sizeof path, "%s/" STORE_IDENTITY_FILE, store_path(store)); /* RocksDB writes it once */
     if (store_meta_get(store, SCRUB_ROW, &row) == OK && row.bytes.size == sizeof from_s) {
         memcpy(&from_s, row.bytes.data, sizeof from_s);
         atomic_store(&i->finished_s, from_s);

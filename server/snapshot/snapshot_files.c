@@ -240,7 +240,8 @@ static void identify(const struct snapshot_files *f, struct snapshot_file *file,
     if (ends_with(file->path, f->copied))
         buf_append_format(&text, "%s %lld %016" PRIx64, file->path, (long long)s->st_size, f->copied_sum);
     else
-        buf_append_format(&text, "%s %s %lld %lld.%09ld", ends_with(file->path, ".sst") || ends_with(file->path, ".log") ? store : f->dir,
+        buf_append_format(&text, "%s %s %lld %lld.%09ld",
+                          store_file_is_sorted(file->path) || ends_with(file->path, ".log") ? store : f->dir,
                           file->path, (long long)s->st_size, (long long)s->st_mtim.tv_sec, s->st_mtim.tv_nsec);
     first = hash_sum(buf_slice(&text));
     buf_append_format(&text, " %" PRIx64, first);
@@ -271,7 +272,7 @@ static enum err list_entry(void *context, const char *path, const char *name)
         return OK;
     if (stat(path, &s) != 0 || snprintf(file.path, sizeof file.path, "%s/%s", l->folder, name) >= (int)sizeof file.path)
         return failed(path);
-    if (s.st_size == 0 && (ends_with(name, ".sst") || ends_with(name, ".log"))) /* nobody reads it, so file_check would not see it */
+    if (s.st_size == 0 && (store_file_is_sorted(name) || ends_with(name, ".log"))) /* nobody reads it, so file_check would not see it */
         return err_set(ERR_CORRUPT, "the node's file %s is damaged: it is empty", file.path);
     file.bytes = (uint64_t)s.st_size;
     identify(l->files, &file, l->store, &s);
@@ -360,10 +361,10 @@ static enum err file_check(const struct snapshot_files *f, const struct snapshot
 
     if (ends_with(file->path, ".log")) {
         e = segment_check(f, file);
-    } else if (ends_with(file->path, ".sst")) {
+    } else if (store_file_is_sorted(file->path)) {
         vfs_path(path, f->dir, file->path);
         e = store_check_sorted_file(path);
-    } else if (strstr(file->path, "/MANIFEST-") != NULL) {
+    } else if (store_file_is_manifest(file->path)) {
         vfs_path(path, f->dir, "store");
         e = store_check_manifest(path);
     }

@@ -12,6 +12,9 @@
 extern "C" {
 #endif
 
+/* Values of C++ enums that the C API takes as numbers: kBlockCacheTier, kPersistedTier and WARN_LEVEL. */
+enum { READ_TIER_BLOCK_CACHE = 1, READ_TIER_PERSISTED = 2, INFO_LOG_WARNINGS = 2 };
+
 /* The caller frees each result with the C API's function. */
 rocksdb_options_t *defaults_rocksdb_options(void);
 rocksdb_block_based_table_options_t *defaults_rocksdb_table(void);

@@ -9,10 +9,7 @@
 #define CAIRN_ENGINE_STORE_FILE_ORDER_H
 
 #include "base/buf.h"
-#include "engine/store/files.h"
-
-/* Whether ordering these files by sequence numbers could bring an old value back. The list is in the order of store_files_list. */
-bool file_order_list_needs_epochs(const struct store_files *list);
+#include "engine/store/rocksdb/directory.h"
 
 /* The files of level 0 that have an epoch number in a manifest. It starts as all zeros. */
 struct file_order {
@@ -23,7 +20,7 @@ void file_order_fini(struct file_order *o);
 /* Applies the next record of a manifest. It ignores the rest of a record that it cannot read, which RocksDB then reports. */
 void file_order_apply(struct file_order *o, struct slice record);
 
-/* The same question as for a list, for every family of the manifest. */
+/* Like file_order_list_needs_epochs, for every family of the manifest. */
 bool file_order_needs_epochs(const struct file_order *o);
 
 #endif

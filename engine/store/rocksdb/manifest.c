@@ -8,7 +8,6 @@
 #include "engine/store/rocksdb/manifest.h"
 
 #include "base/folder.h"
-#include "engine/store/files.h"
 
 #include <errno.h>
 #include <fnmatch.h>
@@ -126,7 +125,7 @@ static enum err find_data_file(void *context, const char *path, const char *name
 {
     (void)context;
     (void)path;
-    return fnmatch("[0-9]*.sst", name, 0) == 0 ? ERR_EXISTS : OK;
+    return fnmatch(STORE_SORTED_PATTERN, name, 0) == 0 ? ERR_EXISTS : OK;
 }
 
 static enum err check_is_new(const char *dir)
@@ -144,15 +143,30 @@ enum err manifest_check(const char *dir, struct file_order *order)
     FILE *current;
     enum err e = OK;
 
-    (void)snprintf(path, sizeof path, "%s/CURRENT", dir);
+    (void)snprintf(path, sizeof path, "%s/" STORE_CURRENT_FILE, dir);
     if ((current = fopen(path, "re")) == NULL)
         return errno == ENOENT ? check_is_new(dir) : cannot_read(path);
     if (fgets(name, sizeof name, current) == NULL && ferror(current))
         e = cannot_read(path);
-    else if (fnmatch("MANIFEST-*[0-9]\n", name, FNM_PATHNAME) != 0)
+    else if (fnmatch(STORE_MANIFEST_PREFIX "*[0-9]\n", name, FNM_PATHNAME) != 0)
         e = err_set(ERR_CORRUPT, "%s must contain the name of the MANIFEST file and a line feed", path);
     (void)fclose(current);
     TRY(e);
     (void)snprintf(path, sizeof path, "%s/%.*s", dir, (int)strlen(name) - 1, name);
     return check_records(path, order);
+}
+
+enum err manifest_make_current(const char *dir, const char *name)
+{
+    char path[STORE_PATH_BYTES];
+    FILE *current;
+
+    (void)snprintf(path, sizeof path, "%s/" STORE_CURRENT_FILE, dir);
+    if ((current = fopen(path, "we")) != NULL) {
+        bool is_written = fprintf(current, "%s\n", name) > 0;
+
+        if (fclose(current) == 0 && is_written)
+            return OK;
+    }
+    return err_set(errno == ENOSPC ? ERR_NO_SPACE : ERR_IO, "%s: %s", path, strerror(errno));
 }

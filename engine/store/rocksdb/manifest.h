@@ -20,6 +20,9 @@
  */
 enum err manifest_check(const char *dir, struct file_order *order) WARN_UNUSED;
 
+/* Writes the file CURRENT for a copy of a database whose manifest has this name. It does not sync. */
+enum err manifest_make_current(const char *dir, const char *name) WARN_UNUSED;
+
 enum { MANIFEST_BLOCK_BYTES = 32768 };
 
 struct manifest_scan {

@@ -4,8 +4,8 @@
 #include "base/check.h"
 #include "base/log.h"
 #include "engine/store/rocksdb/block_trailer.h"
+#include "engine/store/rocksdb/point_reads.h"
 #include "engine/store/rocksdb/scan_buffers.h"
-#include "engine/store/store.h"
 
 #include <inttypes.h>
 #include <stdio.h>

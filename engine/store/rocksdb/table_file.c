@@ -15,7 +15,7 @@
 #include "base/check.h"
 #include "base/spool.h"
 #include "engine/store/rocksdb/direct_read.h"
-#include "engine/store/store.h"
+#include "engine/store/rocksdb/point_reads.h"
 
 #include <errno.h>
 #include <fcntl.h>

@@ -21,7 +21,6 @@
 #include "base/log.h"
 #include "base/rng.h"
 #include "engine/store/damage.h"
-#include "engine/store/rocksdb/file_order.h"
 #include "server/replication/repl_priv.h"
 #include "server/script/library.h"
 

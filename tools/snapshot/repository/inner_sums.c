@@ -4,6 +4,7 @@
 #include "tools/snapshot/repository/inner_sums.h"
 
 #include "engine/store/damage.h"
+#include "engine/store/files.h"
 #include "persistence/segment.h"
 #include "persistence/vfs.h"
 
@@ -26,9 +27,7 @@ static bool is_segment(const char *path)
 
 bool inner_sums_exist(const char *path)
 {
-    const char *extension = strrchr(path, '.');
-
-    return is_segment(path) || (extension != NULL && strcmp(extension, ".sst") == 0);
+    return is_segment(path) || store_file_is_sorted(path);
 }
 
 /* A segment is opened by its folder and its name. Here the folder's path is that of the file itself. */

@@ -10,6 +10,7 @@
 #include "base/folder.h"
 #include "base/hash.h"
 #include "engine/store/damage.h"
+#include "engine/store/files.h"
 #include "persistence/atomic_file.h"
 #include "persistence/restored.h"
 #include "persistence/wal_reader.h"
@@ -121,8 +122,7 @@ static enum err put_file(struct placing *g, const struct manifest_file *f)
 {
     const struct repository_file *there = repository_find_listed(g->p->repository, f);
     char from[VFS_PATH_MAX], to[VFS_PATH_MAX];
-    size_t size = strlen(f->path);
-    bool sorted = size > 4 && strcmp(f->path + size - 4, ".sst") == 0;
+    bool sorted = store_file_is_sorted(f->path);
     enum err e;
 
     if (there == NULL)
