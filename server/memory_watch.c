@@ -5,7 +5,7 @@
 
 #include "base/machine.h"
 #include "base/spool.h"
-#include "engine/set/cache/index_limit.h"
+#include "engine/set/cache/memory.h"
 #include "engine/set/set.h"
 #include "engine/store/store.h"
 #include "server/client/clients.h"

@@ -13,7 +13,7 @@ room(engine_set
         slot/counts.c
         slot/databases.c
         slot/databases_old.c
-        slot/hints.c
+        cache/hints.c
         slot/long_hold.c
         slot/scan.c
         slot/watches.c
@@ -50,8 +50,8 @@ room(engine_set
         txn/recall.c
         txn/rename.c
         txn/residence.c
-        txn/transfer.c
-        txn/transfer_copy.c
+        writer/transfer.c
+        writer/transfer_copy.c
         txn/txn.c
         txn/txn_databases.c
         txn/wave.c
@@ -60,7 +60,7 @@ room(engine_set
         txn/rows/random.c
         txn/rows/ranks.c
         txn/rows/rows.c
-        txn/rows/sequence.c
+        object/sequence.c
         txn/rows/sorted_walk.c
         txn/rows/walks.c
         txn/rows/windows.c
@@ -75,14 +75,14 @@ room(engine_set
         maintain/evictor.c
         maintain/expiry.c
         maintain/hint_filter.c
-        maintain/hint_pruner.c
+        writer/hint_pruner.c
         maintain/keeper.c
         maintain/lru.c
         maintain/rank_build.c
         maintain/reaper.c
         maintain/reclaim.c
         maintain/reclaim_due.c
-        maintain/reclaim_saved.c
+        writer/reclaim_saved.c
         maintain/repair.c
         maintain/repair_revived.c
         maintain/sample.c

@@ -10,9 +10,9 @@
 #include "engine/key/row.h"
 #include "engine/set/maintain/reaper_priv.h"
 #include "engine/set/txn/rename_priv.h"
-#include "engine/set/txn/transfer.h"
 #include "engine/set/txn/txn_priv.h"
 #include "engine/set/writer/rank_tree.h"
+#include "engine/set/writer/transfer.h"
 #include "engine/set/writer/writer_priv.h"
 
 #include <stdlib.h>

@@ -8,8 +8,8 @@
 
 #include "base/placement.h"
 #include "engine/key/record.h"
-#include "engine/set/cache/index_limit.h"
-#include "engine/set/cache/weight_priv.h"
+#include "engine/set/cache/memory.h"
+#include "engine/set/cache/weight.h"
 #include "engine/set/txn/overwrite.h"
 #include "engine/set/txn/txn_priv.h"
 

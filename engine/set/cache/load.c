@@ -9,7 +9,7 @@
 #include "base/placement.h"
 #include "engine/key/record.h"
 #include "engine/key/row.h"
-#include "engine/set/cache/weight_priv.h"
+#include "engine/set/cache/weight.h"
 #include "engine/set/txn/rows/rows_priv.h"
 
 #include <stdlib.h>

@@ -14,7 +14,7 @@
 #include "base/log.h"
 #include "engine/key/record.h"
 #include "engine/key/row.h"
-#include "engine/set/cache/weight_priv.h"
+#include "engine/set/cache/weight.h"
 #include "engine/set/txn/txn_priv.h"
 
 #define HASHES (UINT64_C(1) << 32)

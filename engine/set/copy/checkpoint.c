@@ -15,7 +15,7 @@
 #include "base/clock.h"
 #include "engine/set/copy/stage.h"
 #include "engine/set/set_priv.h"
-#include "engine/set/slot/counts_priv.h"
+#include "engine/set/slot/counts.h"
 #include "engine/set/writer/writer_priv.h"
 
 #include <stdlib.h>

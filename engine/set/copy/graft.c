@@ -8,10 +8,10 @@
 #include "engine/set/copy/graft.h"
 
 #include "engine/key/record.h"
+#include "engine/set/cache/hints.h"
 #include "engine/set/copy/view.h"
 #include "engine/set/set_priv.h"
-#include "engine/set/slot/counts_priv.h"
-#include "engine/set/slot/hints.h"
+#include "engine/set/slot/counts.h"
 #include "engine/set/writer/writer_priv.h"
 #include "engine/store/snapshot.h"
 

@@ -21,7 +21,7 @@
 #include "engine/set/copy/script.h"
 #include "engine/set/maintain/reclaim_priv.h"
 #include "engine/set/set_priv.h"
-#include "engine/set/slot/counts_priv.h"
+#include "engine/set/slot/counts.h"
 #include "engine/set/txn/rename_priv.h"
 #include "engine/set/txn/txn_priv.h"
 #include "engine/set/writer/writer_priv.h"

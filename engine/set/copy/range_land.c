@@ -16,11 +16,11 @@
 #include "base/hash.h"
 #include "engine/key/record.h"
 #include "engine/key/row.h"
-#include "engine/set/cache/weight_priv.h"
+#include "engine/set/cache/hints.h"
+#include "engine/set/cache/weight.h"
 #include "engine/set/copy/script.h"
 #include "engine/set/set_priv.h"
-#include "engine/set/slot/counts_priv.h"
-#include "engine/set/slot/hints.h"
+#include "engine/set/slot/counts.h"
 #include "engine/set/writer/writer_priv.h"
 
 #include <stdio.h>

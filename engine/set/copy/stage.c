@@ -14,7 +14,7 @@
 #include "engine/key/row.h"
 #include "engine/set/set.h"
 #include "engine/set/set_priv.h"
-#include "engine/set/slot/counts_priv.h"
+#include "engine/set/slot/counts.h"
 #include "engine/set/writer/writer_priv.h"
 #include "engine/store/damage.h"
 

@@ -9,19 +9,19 @@
  *
  * The same thread does the two other jobs that read all keys: weighing them (weight.c) and indexing them (key_index_fill.c).
  */
+#include "engine/set/cache/hints.h"
 #include "engine/set/cache/maxdata.h"
 #include "engine/set/set_priv.h"
-#include "engine/set/slot/hints.h"
 
 #include "base/clock.h"
 #include "base/log.h"
 #include "engine/set/cache/key_index.h"
-#include "engine/set/cache/weight_priv.h"
+#include "engine/set/cache/weight.h"
 #include "engine/set/maintain/lru.h"
 #include "engine/set/maintain/sample.h"
-#include "engine/set/slot/quiet.h"
 #include "engine/set/txn/overwrite.h"
 #include "engine/set/txn/txn_priv.h"
+#include "engine/set/writer/quiet.h"
 
 enum {
     IDLE_MS = 50, /* between two looks, without a bound or when there was nothing to evict */

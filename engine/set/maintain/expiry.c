@@ -19,7 +19,7 @@
 #include "base/clock.h"
 #include "base/log.h"
 #include "engine/key/row.h"
-#include "engine/set/slot/hints.h"
+#include "engine/set/cache/hints.h"
 #include "engine/set/txn/incomplete.h"
 #include "engine/set/txn/txn_priv.h"
 

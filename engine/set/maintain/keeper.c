@@ -10,7 +10,7 @@
 #include "base/clock.h"
 #include "engine/set/maintain/expiry_priv.h"
 #include "engine/set/maintain/reaper_priv.h"
-#include "engine/set/slot/quiet.h"
+#include "engine/set/writer/quiet.h"
 #include "engine/set/writer/rank_tree.h"
 #include "engine/store/files.h"
 

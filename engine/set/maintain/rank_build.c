@@ -4,8 +4,8 @@
  * A query that had to walk asks for it. Each step leaves an exact tree in the memtable, so a crash loses only work.
  */
 #include "engine/set/set_priv.h"
-#include "engine/set/txn/transfer.h"
 #include "engine/set/writer/rank_tree.h"
+#include "engine/set/writer/transfer.h"
 
 #include "base/clock.h"
 #include "base/log.h"

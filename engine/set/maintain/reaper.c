@@ -14,7 +14,7 @@
 #include "base/clock.h"
 #include "base/log.h"
 #include "engine/key/row.h"
-#include "engine/set/txn/transfer.h"
+#include "engine/set/writer/transfer.h"
 #include "engine/set/writer/writer_priv.h"
 
 #include <stdlib.h>

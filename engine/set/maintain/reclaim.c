@@ -9,8 +9,8 @@
 
 #include "base/clock.h"
 #include "base/log.h"
-#include "engine/set/maintain/hint_pruner.h"
 #include "engine/set/maintain/reaper_priv.h"
+#include "engine/set/writer/hint_pruner.h"
 
 #include <stdlib.h>
 

@@ -13,11 +13,11 @@
 
 #include "base/clock.h"
 #include "engine/key/record.h"
+#include "engine/set/cache/hints.h"
 #include "engine/set/cache/key_index.h"
 #include "engine/set/maintain/repair_revived.h"
 #include "engine/set/set_priv.h"
-#include "engine/set/slot/counts_priv.h"
-#include "engine/set/slot/hints.h"
+#include "engine/set/slot/counts.h"
 #include "engine/set/txn/rename_priv.h"
 #include "engine/set/txn/rows/rows_priv.h"
 #include "engine/set/txn/txn_priv.h"

@@ -11,7 +11,7 @@
 #include "base/log.h"
 #include "engine/set/copy/range.h"
 #include "engine/set/maintain/reclaim_priv.h"
-#include "engine/set/slot/quiet.h"
+#include "engine/set/writer/quiet.h"
 #include "engine/set/writer/writer_priv.h"
 
 enum { LOOK_MS = 50, REST_PART = 3, REST_MS_MAX = 60000 };

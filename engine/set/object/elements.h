@@ -25,7 +25,7 @@
 #include "base/types.h"
 #include "engine/set/object/obj.h"
 #include "engine/set/object/order.h"
-#include "engine/set/txn/rows/sequence.h"
+#include "engine/set/object/sequence.h"
 
 struct score_windows;
 

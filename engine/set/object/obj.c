@@ -1,7 +1,7 @@
 /*
  * obj.c - an object's memory: header, key and, when it fits, the value in one allocation; else a body beside it, which it then keeps.
  */
-#include "engine/set/object/obj_priv.h"
+#include "engine/set/object/obj_state.h"
 
 #include "base/check.h"
 #include "engine/key/record.h"

@@ -5,13 +5,13 @@
  * deltas of later effects only, once a position: of local effects, which share one, the slot's first carries all (commit.c).
  * Every floor row travels with all unsaved count rows of its family.
  */
-#include "engine/set/slot/counts_priv.h"
+#include "engine/set/slot/counts.h"
 
 #include <sched.h>
 
 #include "base/check.h"
 #include "engine/key/row.h"
-#include "engine/set/slot/hints.h"
+#include "engine/set/cache/hints.h"
 #include "engine/set/txn/recall.h"
 #include "engine/set/txn/txn_priv.h"
 

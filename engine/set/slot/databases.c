@@ -17,7 +17,7 @@
 #include "base/log.h"
 #include "engine/key/row.h"
 #include "engine/set/cache/key_index.h"
-#include "engine/set/slot/counts_priv.h"
+#include "engine/set/slot/counts.h"
 #include "engine/set/writer/writer_priv.h"
 
 #include <stdlib.h>

@@ -8,12 +8,12 @@
 #include "base/check.h"
 #include "base/hash.h"
 #include "engine/key/row.h"
-#include "engine/set/slot/counts_priv.h"
+#include "engine/set/slot/counts.h"
 #include "engine/set/txn/bounds.h"
 #include "engine/set/txn/rename_priv.h"
 #include "engine/set/txn/rows/rows_priv.h"
-#include "engine/set/txn/transfer.h"
 #include "engine/set/txn/txn_priv.h"
+#include "engine/set/writer/transfer.h"
 
 #include <stdlib.h>
 

@@ -11,13 +11,13 @@
 #include "base/array.h"
 #include "base/check.h"
 #include "base/words.h"
-#include "engine/set/cache/weight_priv.h"
-#include "engine/set/slot/counts_priv.h"
+#include "engine/set/cache/weight.h"
+#include "engine/set/slot/counts.h"
 #include "engine/set/txn/bounds.h"
 #include "engine/set/txn/rename_priv.h"
 #include "engine/set/txn/rows/rows_priv.h"
-#include "engine/set/txn/transfer.h"
 #include "engine/set/txn/txn_priv.h"
+#include "engine/set/writer/transfer.h"
 #include "engine/set/writer/writer_priv.h"
 
 #include <stdio.h>

@@ -13,10 +13,10 @@
 #include "base/log.h"
 #include "engine/set/txn/bounds.h"
 #include "engine/set/txn/rename_priv.h"
-#include "engine/set/txn/transfer.h"
 #include "engine/set/writer/flight.h"
 #include "engine/set/writer/settle.h"
 #include "engine/set/writer/sorted_files.h"
+#include "engine/set/writer/transfer.h"
 
 #include "engine/set/txn/rows/rows_priv.h"
 #include "engine/set/txn/txn_priv.h"

@@ -17,13 +17,13 @@
 #include "base/log.h"
 #include "base/words.h"
 #include "engine/key/row.h"
+#include "engine/set/cache/hints.h"
 #include "engine/set/cache/key_index.h"
-#include "engine/set/cache/weight_priv.h"
-#include "engine/set/slot/counts_priv.h"
-#include "engine/set/slot/hints.h"
+#include "engine/set/cache/weight.h"
+#include "engine/set/slot/counts.h"
 #include "engine/set/txn/rename_priv.h"
-#include "engine/set/txn/transfer.h"
 #include "engine/set/txn/txn_priv.h"
+#include "engine/set/writer/transfer.h"
 #include "engine/set/writer/writer_priv.h"
 
 #include <stdlib.h>

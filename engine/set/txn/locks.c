@@ -14,8 +14,8 @@
 #include "base/check.h"
 #include "base/clock.h"
 #include "base/spin.h"
-#include "engine/set/txn/transfer.h"
 #include "engine/set/txn/txn_priv.h"
+#include "engine/set/writer/transfer.h"
 
 #include <stdlib.h>
 #include <string.h>

@@ -9,11 +9,11 @@
 #include "base/num.h"
 #include "base/spool.h"
 #include "engine/key/record.h"
-#include "engine/set/cache/weight_priv.h"
+#include "engine/set/cache/weight.h"
 #include "engine/set/txn/rename_priv.h"
 #include "engine/set/txn/rows/rows_priv.h"
-#include "engine/set/txn/transfer.h"
 #include "engine/set/writer/flight.h"
+#include "engine/set/writer/transfer.h"
 #include "engine/set/writer/writer_priv.h"
 #include "engine/store/damage.h"
 

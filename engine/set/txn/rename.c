@@ -14,10 +14,10 @@
 
 #include "engine/set/txn/rename_priv.h"
 #include "engine/set/txn/rows/rows_priv.h"
-#include "engine/set/txn/transfer.h"
 #include "engine/set/txn/txn_priv.h"
 #include "engine/set/writer/flight.h"
 #include "engine/set/writer/settle.h"
+#include "engine/set/writer/transfer.h"
 #include "engine/set/writer/writer_priv.h"
 
 enum { THROUGH_BYTES_MAX = 256 << 10 }; /* of changed elements that a commit writes itself */

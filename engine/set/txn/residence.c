@@ -4,7 +4,7 @@
 #include "engine/set/txn/residence.h"
 
 #include "engine/set/cache/key_index.h"
-#include "engine/set/cache/weight_priv.h"
+#include "engine/set/cache/weight.h"
 #include "engine/set/txn/bounds.h"
 #include "engine/set/txn/txn_priv.h"
 

@@ -9,13 +9,13 @@
 #include "base/clock.h"
 #include "base/hash.h"
 #include "engine/set/cache/key_index.h"
-#include "engine/set/cache/weight_priv.h"
-#include "engine/set/slot/counts_priv.h"
+#include "engine/set/cache/weight.h"
+#include "engine/set/slot/counts.h"
 #include "engine/set/txn/bounds.h"
 #include "engine/set/txn/frame_limit.h"
 #include "engine/set/txn/incomplete.h"
 #include "engine/set/txn/overwrite.h"
-#include "engine/set/txn/transfer.h"
+#include "engine/set/writer/transfer.h"
 
 #include <stdlib.h>
 

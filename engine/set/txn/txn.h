@@ -25,9 +25,9 @@
 #include "base/rng.h"
 #include "engine/set/object/obj.h"
 #include "engine/set/object/order.h"
+#include "engine/set/object/sequence.h"
 #include "engine/set/txn/events.h"
 #include "engine/set/txn/permit.h"
-#include "engine/set/txn/rows/sequence.h"
 
 struct txn;
 struct set;

@@ -14,10 +14,10 @@
 
 #include "base/clock.h"
 #include "engine/set/maintain/reclaim_priv.h"
-#include "engine/set/slot/counts_priv.h"
+#include "engine/set/slot/counts.h"
 #include "engine/set/txn/rename_priv.h"
-#include "engine/set/txn/transfer.h"
 #include "engine/set/txn/txn_priv.h"
+#include "engine/set/writer/transfer.h"
 #include "engine/set/writer/writer_priv.h"
 
 #include <stdlib.h>

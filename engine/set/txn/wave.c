@@ -21,7 +21,7 @@
 #include "engine/set/set_priv.h"
 
 #include "base/check.h"
-#include "engine/set/slot/counts_priv.h"
+#include "engine/set/slot/counts.h"
 #include "engine/set/txn/bounds.h"
 #include "engine/set/txn/txn_priv.h"
 

@@ -19,11 +19,11 @@
 #include "engine/key/record.h"
 #include "engine/key/row.h"
 #include "engine/set/maintain/reclaim_priv.h"
-#include "engine/set/slot/counts_priv.h"
+#include "engine/set/slot/counts.h"
 #include "engine/set/txn/rename_priv.h"
 #include "engine/set/txn/rows/rows_priv.h"
-#include "engine/set/txn/transfer.h"
 #include "engine/set/writer/settle.h"
+#include "engine/set/writer/transfer.h"
 #include "engine/set/writer/writer_priv.h"
 
 enum {

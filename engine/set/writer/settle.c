@@ -10,7 +10,7 @@
 
 #include "base/check.h"
 #include "base/clock.h"
-#include "engine/set/slot/hints.h"
+#include "engine/set/cache/hints.h"
 #include "engine/set/txn/rows/rows_priv.h"
 #include "engine/set/writer/writer_priv.h"
 

@@ -13,7 +13,7 @@
 #ifndef CAIRN_ENGINE_TYPE_ELEMENT_ORDER_H
 #define CAIRN_ENGINE_TYPE_ELEMENT_ORDER_H
 
-#include "engine/set/txn/rows/sequence.h"
+#include "engine/set/object/sequence.h"
 #include "engine/type/common/insertion_order.h"
 
 enum { ELEMENT_COMPACT_MAX = 512 }; /* a collection with more elements is always ordered by hash */

@@ -4,7 +4,7 @@
 #include "engine/type/common/intset.h"
 
 #include "base/num.h"
-#include "engine/set/txn/rows/sequence.h"
+#include "engine/set/object/sequence.h"
 #include "engine/type/common/packed.h"
 
 enum { INTEGER_TEXT_MAX = 20 };

@@ -4,7 +4,7 @@
 #include "base/hash.h"
 #include "base/num.h"
 #include "base/rng.h"
-#include "engine/set/txn/rows/sequence.h"
+#include "engine/set/object/sequence.h"
 #include "engine/type/common/insertion_order.h"
 #include "engine/type/common/intset.h"
 #include "tests/unit/suite.h"

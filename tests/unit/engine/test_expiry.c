@@ -4,9 +4,9 @@
 #include "tests/unit/engine/harness.h"
 #include "tests/unit/suite.h"
 
+#include "engine/set/cache/hints.h"
 #include "engine/set/maintain/expiry_priv.h"
 #include "engine/set/set_priv.h"
-#include "engine/set/slot/hints.h"
 
 #include <errno.h>
 #include <stdio.h>

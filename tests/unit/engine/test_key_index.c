@@ -6,9 +6,9 @@
 
 #include "base/clock.h"
 #include "base/thread.h"
-#include "engine/set/cache/index_limit.h"
 #include "engine/set/cache/key_index.h"
-#include "engine/set/cache/weight_priv.h"
+#include "engine/set/cache/memory.h"
+#include "engine/set/cache/weight.h"
 #include "engine/set/txn/overwrite.h"
 #include "engine/type/string/string.h"
 

@@ -12,7 +12,7 @@
 #include "base/hash.h"
 #include "engine/key/row.h"
 #include "engine/set/cache/key_index.h"
-#include "engine/set/cache/weight_priv.h"
+#include "engine/set/cache/weight.h"
 #include "engine/set/set_priv.h"
 #include "engine/set/txn/rows/rows_priv.h"
 

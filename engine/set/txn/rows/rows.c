@@ -15,11 +15,11 @@
 #include "base/hash.h"
 #include "base/rng.h"
 #include "engine/key/row.h"
-#include "engine/set/slot/hints.h"
+#include "engine/set/cache/hints.h"
 #include "engine/set/txn/rename_priv.h"
-#include "engine/set/txn/transfer.h"
 #include "engine/set/txn/txn_priv.h"
 #include "engine/set/writer/rank_tree.h"
+#include "engine/set/writer/transfer.h"
 #include "engine/set/writer/writer_priv.h"
 
 #include <math.h>

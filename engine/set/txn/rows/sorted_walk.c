@@ -10,8 +10,8 @@
 #include "engine/set/set_priv.h"
 
 #include "base/check.h"
+#include "engine/set/object/sequence.h"
 #include "engine/set/txn/rows/rows_priv.h"
-#include "engine/set/txn/rows/sequence.h"
 
 #include <stdlib.h>
 

@@ -6,13 +6,13 @@
  * (2) One walk over a slot's records is much cheaper than a look-up for each hint. Its result holds until a hint is added to the slot.
  * (3) The only hint of a hash with expiring fields may name another time than its record (rule 7 of expiry.c), so it is replaced.
  */
-#include "engine/set/maintain/hint_pruner.h"
+#include "engine/set/writer/hint_pruner.h"
 
 #include "base/array.h"
 #include "base/clock.h"
 #include "base/log.h"
 #include "engine/key/record.h"
-#include "engine/set/slot/hints.h"
+#include "engine/set/cache/hints.h"
 #include "engine/set/writer/writer_priv.h"
 #include "engine/store/damage.h"
 

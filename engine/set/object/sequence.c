@@ -4,7 +4,7 @@
  * A comparison sort would take several times as long as writing the reply. The keys are hashes, positions and other numbers that are
  * mostly spread evenly, so they are distributed into buckets, and an insertion sort does the little that is left.
  */
-#include "engine/set/txn/rows/sequence.h"
+#include "engine/set/object/sequence.h"
 
 #include "base/array.h"
 #include "base/check.h"

@@ -7,7 +7,7 @@
  * (4) A read that stops among hints that are due notes the next key. Very many may have the same time, and a seek to that time would
  *     pass over all that were deleted before.
  */
-#include "engine/set/slot/hints.h"
+#include "engine/set/cache/hints.h"
 
 #include "engine/set/set_priv.h"
 

@@ -9,10 +9,10 @@
 #include "engine/key/record.h"
 #include "engine/set/txn/incomplete.h"
 #include "engine/set/txn/rename_priv.h"
-#include "engine/set/txn/transfer.h"
+#include "engine/set/writer/transfer.h"
 #include "engine/store/damage.h"
 
-#include "engine/set/cache/weight_priv.h"
+#include "engine/set/cache/weight.h"
 #include "engine/set/txn/rows/rows_priv.h"
 #include "engine/set/txn/txn_priv.h"
 #include "engine/set/writer/writer_priv.h"

@@ -3,10 +3,10 @@
  *
  * Only a thread that holds `pass` removes a transfer from the list.
  */
-#include "engine/set/txn/transfer.h"
+#include "engine/set/writer/transfer.h"
 
 #include "engine/key/record.h"
-#include "engine/set/slot/counts_priv.h"
+#include "engine/set/slot/counts.h"
 #include "engine/set/txn/rename_priv.h"
 #include "engine/set/writer/writer_priv.h"
 
