@@ -9,14 +9,21 @@ room(engine_set
         object/order.c
         object/ordered.c
         object/score_window.c
+        object/sequence.c
         object/table.c
         slot/counts.c
         slot/databases.c
         slot/databases_old.c
-        cache/hints.c
+        slot/garbage.c
+        slot/ids.c
         slot/long_hold.c
+        slot/rank_queue.c
         slot/scan.c
+        slot/shared.c
+        slot/slot_lock.c
         slot/watches.c
+        cache/cache.c
+        cache/hints.c
         cache/key_index.c
         cache/key_index_fill.c
         cache/load.c
@@ -27,12 +34,16 @@ room(engine_set
         writer/drain.c
         writer/flight.c
         writer/flight_land.c
+        writer/hint_pruner.c
         writer/parcel.c
         writer/pressure.c
         writer/rank_find.c
         writer/rank_tree.c
+        writer/reclaim_saved.c
         writer/settle.c
         writer/sorted_files.c
+        writer/transfer.c
+        writer/transfer_copy.c
         writer/write_delay.c
         writer/writer.c
         txn/bounds.c
@@ -46,13 +57,13 @@ room(engine_set
         txn/locks.c
         txn/loose.c
         txn/move.c
+        txn/overwrite.c
         txn/permit.c
         txn/recall.c
         txn/rename.c
         txn/residence.c
-        writer/transfer.c
-        writer/transfer_copy.c
         txn/txn.c
+        txn/txn_counts.c
         txn/txn_databases.c
         txn/wave.c
         txn/rows/ordered_walk.c
@@ -60,7 +71,6 @@ room(engine_set
         txn/rows/random.c
         txn/rows/ranks.c
         txn/rows/rows.c
-        object/sequence.c
         txn/rows/sorted_walk.c
         txn/rows/walks.c
         txn/rows/windows.c
@@ -75,14 +85,13 @@ room(engine_set
         maintain/evictor.c
         maintain/expiry.c
         maintain/hint_filter.c
-        writer/hint_pruner.c
         maintain/keeper.c
         maintain/lru.c
+        maintain/maintain.c
         maintain/rank_build.c
         maintain/reaper.c
         maintain/reclaim.c
         maintain/reclaim_due.c
-        writer/reclaim_saved.c
         maintain/repair.c
         maintain/repair_revived.c
         maintain/sample.c

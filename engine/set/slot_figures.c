@@ -4,7 +4,8 @@
 #include <stdlib.h>
 
 #include "engine/key/row.h"
-#include "engine/set/set_priv.h"
+#include "engine/set/set.h"
+#include "engine/set/slot/shared.h"
 
 enum { PATIENCE_MS = 100 };
 

@@ -9,7 +9,8 @@
  */
 #include "engine/set/cache/hints.h"
 
-#include "engine/set/set_priv.h"
+#include "engine/set/cache/cache.h"
+#include "engine/set/slot/counts.h"
 
 #include <stdlib.h>
 
@@ -76,7 +77,7 @@ static void list_keep(struct set *s, struct space *space, slot_t number, struct 
         memcpy(h->bytes, list.data, list.size);
     space->slots[number].hints = h;
     slot_bits_set(&space->loaded, number);
-    atomic_fetch_add_explicit(&s->bytes, (int64_t)(sizeof *h + h->size), memory_order_relaxed);
+    atomic_fetch_add_explicit(&cache_of(s)->bytes, (int64_t)(sizeof *h + h->size), memory_order_relaxed);
 }
 
 /* The row where the next read begins. */
@@ -91,7 +92,7 @@ static void row_to_seek(struct buf *out, const struct slot *slot, slot_t number)
 /* The objects' budget falls while memory is short. Hints keep their part, because without them each key costs a seek. */
 static uint64_t planned_bytes(struct set *s)
 {
-    uint64_t budget = atomic_load(&s->budget_bytes), planned = 2 * (uint64_t)atomic_load(&s->key_index.bytes_max);
+    uint64_t budget = atomic_load(&cache_of(s)->budget_bytes), planned = 2 * (uint64_t)atomic_load(&cache_of(s)->key_index.bytes_max);
 
     return budget > planned ? budget : planned;
 }
@@ -156,24 +157,9 @@ void hints_forget(struct set *s, struct slot *slot)
 {
     if (slot->hints == NULL)
         return;
-    atomic_fetch_sub_explicit(&s->bytes, (int64_t)(sizeof *slot->hints + slot->hints->size), memory_order_relaxed);
+    atomic_fetch_sub_explicit(&cache_of(s)->bytes, (int64_t)(sizeof *slot->hints + slot->hints->size), memory_order_relaxed);
     free(slot->hints);
     slot->hints = NULL;
-}
-
-void hints_count(struct space *space, slot_t number, uint64_t more)
-{
-    uint64_t count = atomic_load_explicit(&space->slots[number].hint_count, memory_order_relaxed) + more;
-
-    atomic_store_explicit(&space->slots[number].hint_count, count < HINTS_UNKNOWN ? (uint32_t)count : HINTS_UNKNOWN, memory_order_relaxed);
-    slot_bits_set(&space->hinted, number);
-}
-
-void hints_uncount_one(struct slot *slot)
-{
-    uint32_t count = atomic_load_explicit(&slot->hint_count, memory_order_relaxed);
-
-    atomic_store_explicit(&slot->hint_count, count - (count > 0), memory_order_relaxed);
 }
 
 void hints_added(struct space *space, slot_t number, msec_t ms)

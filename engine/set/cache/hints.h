@@ -34,9 +34,4 @@ void hints_forget(struct set *s, struct slot *slot);
 /* A hint for that time, or several from then on, are in the store now. */
 void hints_added(struct space *space, slot_t number, msec_t ms);
 
-/* Keep the estimate by which hint_pruner.c picks slots. The first needs no lock; with HINTS_UNKNOWN it has the hints counted. */
-enum { HINTS_UNKNOWN = INT32_MAX };
-void hints_count(struct space *space, slot_t number, uint64_t more);
-void hints_uncount_one(struct slot *slot);
-
 #endif

@@ -10,8 +10,6 @@
 #include "engine/key/record.h"
 #include "engine/set/cache/memory.h"
 #include "engine/set/cache/weight.h"
-#include "engine/set/txn/overwrite.h"
-#include "engine/set/txn/txn_priv.h"
 
 #include <stdlib.h>
 
@@ -38,7 +36,7 @@ static size_t size_in_class(unsigned class)
 
 static struct fingerprint identify(const struct set *s, struct slice key)
 {
-    struct siphash hash = siphash_of(&s->key_index.secret, key);
+    struct siphash hash = siphash_of(&cache_of(s)->key_index.secret, key);
 
     return (struct fingerprint){.id = hash.low != 0 ? hash.low : 1, .more = (uint8_t)hash.high};
 }
@@ -59,23 +57,23 @@ struct fingerprint key_index_entry(struct set *s, struct slice key, const struct
 
 int64_t key_index_bytes_max(struct set *s)
 {
-    return atomic_load_explicit(&s->key_index.bytes_max, memory_order_relaxed);
+    return atomic_load_explicit(&cache_of(s)->key_index.bytes_max, memory_order_relaxed);
 }
 
 void set_index_limit(struct set *s, uint64_t bytes)
 {
-    atomic_store(&s->key_index.bytes_max, (int64_t)bytes);
+    atomic_store(&cache_of(s)->key_index.bytes_max, (int64_t)bytes);
 }
 
 static void charge(struct set *s, int64_t bytes)
 {
-    atomic_fetch_add(&s->key_index.bytes, bytes);
+    atomic_fetch_add(&cache_of(s)->key_index.bytes, bytes);
     budget_refresh(s);
 }
 
 static bool can_afford(struct set *s, size_t bytes)
 {
-    return atomic_load_explicit(&s->key_index.bytes, memory_order_relaxed) + (int64_t)bytes <= key_index_bytes_max(s);
+    return atomic_load_explicit(&cache_of(s)->key_index.bytes, memory_order_relaxed) + (int64_t)bytes <= key_index_bytes_max(s);
 }
 
 static void resize(struct set *s, struct fingerprints *table, size_t count)
@@ -100,7 +98,7 @@ bool key_index_reserve(struct set *s, struct key_index *index, size_t count)
 
 static bool needs_details(struct set *s)
 {
-    return atomic_load_explicit(&s->maxdata.bytes, memory_order_relaxed) != 0;
+    return atomic_load_explicit(&cache_of(s)->maxdata.bytes, memory_order_relaxed) != 0;
 }
 
 struct key_index *key_index_make(struct set *s, struct space *space, slot_t number)
@@ -118,13 +116,6 @@ struct key_index *key_index_make(struct set *s, struct space *space, slot_t numb
     return slot->index;
 }
 
-void key_index_free(struct key_index *index)
-{
-    if (index != NULL)
-        placement_free(index->table.cells);
-    placement_free(index);
-}
-
 void key_index_drop(struct set *s, struct slot *slot)
 {
     struct key_index *index = slot->index;
@@ -134,7 +125,8 @@ void key_index_drop(struct set *s, struct slot *slot)
     if (index->table.details && index->table.count > 0) /* their times of use are lost, and any of them may be recent */
         cold_note(slot, usage_of((uint32_t)(clock_ms(CLOCK_REALTIME) / 1000), 0));
     charge(s, -(int64_t)(sizeof *index + fingerprints_bytes(&index->table)));
-    key_index_free(index);
+    placement_free(index->table.cells);
+    placement_free(index);
     slot->index = NULL;
 }
 
@@ -227,6 +219,18 @@ bool key_index_is_plain_string(const struct fingerprint *f)
     return (f->facts & FACTS_SIZE) != 0;
 }
 
+bool key_index_expires(const struct fingerprint *f)
+{
+    return (f->facts & FACTS_EXPIRES) != 0;
+}
+
+size_t key_index_value_size(const struct fingerprint *f, size_t likely)
+{
+    unsigned class = f->facts & FACTS_SIZE;
+
+    return class == size_class(likely) ? likely : size_in_class(class);
+}
+
 bool key_index_excludes(struct set *s, const struct slot *slot, struct slice key)
 {
     struct fingerprint f;
@@ -254,85 +258,4 @@ uint32_t key_index_random_usage(struct set *s, const struct slot *slot, struct r
     check(fingerprints_near(&slot->index->table, rng_next(rng), &f, 1) == 1);
     *expires = (f.facts & FACTS_EXPIRES) != 0;
     return f.usage;
-}
-
-/* ---- Overwriting ---- */
-
-/*
- * A string that may have expired must be read, because its expiry is an effect and an event of its own. A replica needs the time only for
- * WATCH, to which the deletion of an expired key is no change.
- */
-static bool needs_expiry_time(const struct txn *t, const struct slot *slot, struct slice key)
-{
-    if (txn_is_replay(t))
-        return watches_may_have(t->set, hash_name(key));
-    return atomic_load_explicit(&slot->cold_expire_ms, memory_order_relaxed) <= txn_now(t);
-}
-
-/* Whether the key, which is not in the table, is absent or can be stood in for. Notes when a better index would have helped. */
-static enum key_state state_for_overwrite(struct txn *t, const struct slot *slot, struct slice key, struct fingerprint *f)
-{
-    struct set *s = t->set;
-    enum key_state state = key_index_find(s, slot, key, f);
-
-    if (state == KEY_COLD && !slot->index->table.details && atomic_load_explicit(&s->weighs, memory_order_relaxed))
-        state = KEY_UNKNOWN;
-    if (state == KEY_UNKNOWN)
-        atomic_fetch_add_explicit(&s->key_index.misses, 1, memory_order_relaxed);
-    if (state == KEY_COLD && (!key_index_is_plain_string(f) || ((f->facts & FACTS_EXPIRES) != 0 && needs_expiry_time(t, slot, key))))
-        return KEY_UNKNOWN;
-    return state;
-}
-
-void key_index_stand_in(struct txn *t, slot_t number, struct slice key, size_t value_size)
-{
-    struct slot *slot = &t->space->slots[number];
-    struct fingerprint f;
-    struct obj *o;
-    unsigned class;
-
-    if (state_for_overwrite(t, slot, key, &f) != KEY_COLD)
-        return;
-    class = f.facts & FACTS_SIZE;
-    if (!slot->index->table.details) /* an estimate is enough for reclaim.c */
-        f.weight = weight_of_string(key.size, class == size_class(value_size) ? value_size : size_in_class(class));
-    o = obj_new(txn_hash(t, key), key, value_size);
-    o->type = OBJ_STRING;
-    o->form = OBJ_PLAIN;
-    o->slot = number;
-    o->db = (uint16_t)t->db;
-    o->usage = cold_usage(t->set, slot);
-    o->expire_ms = (f.facts & FACTS_EXPIRES) != 0 ? NEVER_MS : 0;
-    obj_weight_set(o, f.weight);
-    slot_add(t->set, t->space, number, o);
-    slot->live++;
-    atomic_fetch_add_explicit(&t->set->key_index.hits, 1, memory_order_relaxed);
-}
-
-static bool overwrite_reads(struct txn *t, slot_t number, struct slice key)
-{
-    const struct slot *slot = t->space != NULL ? &t->space->slots[number] : NULL;
-    struct fingerprint f;
-
-    return slot != NULL && table_find(&slot->table, hash_name(key), key) == NULL && state_for_overwrite(t, slot, key, &f) == KEY_UNKNOWN;
-}
-
-bool txn_overwrite_reads(struct txn *t, struct slice key)
-{
-    return t->options.replay || overwrite_reads(t, txn_slot(t, key), key);
-}
-
-bool txn_overwrite_would_read(struct txn *t, const struct txn_options *options, struct slice key)
-{
-    struct set *s = t->set;
-    slot_t number = hash_slot(key);
-    bool reads;
-
-    check(t->slot_count == 0);
-    if (atomic_load(&s->replaying) != 0 || pthread_mutex_trylock(&s->locks[number]) != 0)
-        return false;
-    txn_start(t, options);
-    reads = overwrite_reads(t, number, key);
-    pthread_mutex_unlock(&s->locks[number]);
-    return reads;
 }

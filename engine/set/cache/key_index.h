@@ -18,7 +18,7 @@
 #include "base/buf.h"
 #include "base/clock.h"
 #include "engine/set/object/fingerprints.h"
-#include "engine/set/set_priv.h"
+#include "engine/set/cache/cache.h"
 
 struct key_index {
     struct fingerprints table; /* with details while there is a maxdata */
@@ -36,6 +36,9 @@ enum key_state key_index_find(struct set *s, const struct slot *slot, struct sli
 
 /* Whether the cold key is a short string, whose value is stored in its record. */
 bool key_index_is_plain_string(const struct fingerprint *f);
+/* An estimate of that string's length, which is `likely` if the entry does not contradict it. */
+size_t key_index_value_size(const struct fingerprint *f, size_t likely);
+bool key_index_expires(const struct fingerprint *f);
 
 /* Whether the key, which is not in the slot's table, surely does not exist. */
 bool key_index_excludes(struct set *s, const struct slot *slot, struct slice key);
@@ -54,13 +57,6 @@ void key_index_remember(struct set *s, struct space *space, const struct obj *o)
 
 /* Frees the slot's index, if it has one. */
 void key_index_drop(struct set *s, struct slot *slot);
-void key_index_free(struct key_index *index); /* without accounting, when the set is closed; accepts NULL */
-
-/*
- * Puts an object into the slot's table that stands in for a cold string, so that the string can be replaced or deleted without being read.
- * It has an empty value and room for value_size bytes. Does nothing if the index does not know enough about the key.
- */
-void key_index_stand_in(struct txn *t, slot_t number, struct slice key, size_t value_size);
 
 /* ---- For key_index_fill.c ---- */
 

@@ -20,8 +20,8 @@
 #include "engine/store/damage.h"
 
 enum {
-    MISSES_MIN = 64,              /* of overwrites, before the store is read */
-    RUN_SLOTS_MAX = 1024,         /* that share a cursor */
+    MISSES_MIN = 64,      /* of overwrites, before the store is read */
+    RUN_SLOTS_MAX = 1024, /* that share a cursor */
     RUN_KEYS_MAX = 32768,
     RUN_ROWS_MAX = 131072,        /* that a run reads in one step */
     PART_ROWS_MAX = 4096,         /* that are added under one hold of a slot's lock */
@@ -178,7 +178,8 @@ static enum err open_cursor(struct run *r)
 /* Nothing is evicted for maxdata during a step, so a step is short while writers wait for room. */
 static bool must_stop(const struct run *r)
 {
-    return r->full || r->set->stopping || r->rows_read >= (atomic_load(&r->set->maxdata.waiting) > 0 ? PART_ROWS_MAX : RUN_ROWS_MAX);
+    return r->full || r->set->stopping ||
+           r->rows_read >= (atomic_load(&cache_of(r->set)->maxdata.waiting) > 0 ? PART_ROWS_MAX : RUN_ROWS_MAX);
 }
 
 /* Leaves in the range what is still to be read. */
@@ -276,7 +277,7 @@ unsigned key_index_threads_after(struct key_index_pace step, uint64_t index_byte
 
 static bool has_room(struct set *s)
 {
-    return atomic_load(&s->key_index.bytes) < key_index_bytes_max(s) / 8 * 7;
+    return atomic_load(&cache_of(s)->key_index.bytes) < key_index_bytes_max(s) / 8 * 7;
 }
 
 void key_index_fill_fini(struct key_index_fill *fill)
@@ -289,14 +290,14 @@ static void round_end(struct set *s, struct key_index_fill *fill)
 {
     key_index_fill_fini(fill);
     *fill = (struct key_index_fill){.rest_until_ms = clock_steady_ms() + REST_MS};
-    atomic_store(&s->key_index.misses_seen, atomic_load(&s->key_index.misses));
-    atomic_store(&s->key_index.building, false);
+    atomic_store(&cache_of(s)->key_index.misses_seen, atomic_load(&cache_of(s)->key_index.misses));
+    atomic_store(&cache_of(s)->key_index.building, false);
 }
 
 void key_index_step(struct set *s, struct key_index_fill *fill)
 {
     struct run common = {.set = s}, runs[KEY_INDEX_THREADS_MAX];
-    uint64_t misses_before = atomic_load(&s->key_index.misses);
+    uint64_t misses_before = atomic_load(&cache_of(s)->key_index.misses);
     struct key_index_pace pace = {.threads = fill->threads};
     unsigned turn = fill->turn;
     bool failed = false;
@@ -312,7 +313,7 @@ void key_index_step(struct set *s, struct key_index_fill *fill)
         failed |= runs[i].result != OK;
         fill->full |= runs[i].full;
     }
-    pace.misses = atomic_load(&s->key_index.misses) - misses_before;
+    pace.misses = atomic_load(&cache_of(s)->key_index.misses) - misses_before;
     fill->threads = key_index_threads_after(pace, (uint64_t)key_index_bytes_max(s));
     if (count > 0 && !failed) /* after an error, commands read the keys themselves and report it */
         return;
@@ -331,7 +332,7 @@ static void shrink(struct set *s)
 
     for (unsigned turn = 0, db; (space = set_space_next(s, &turn, &db)) != NULL;)
         for (unsigned i = 0; (i = slot_bits_next(&space->indexed, i)) < SLOTS; i++) {
-            if (atomic_load(&s->key_index.bytes) <= key_index_bytes_max(s))
+            if (atomic_load(&cache_of(s)->key_index.bytes) <= key_index_bytes_max(s))
                 return;
             if (!slot_lock_or_give_way(s, (slot_t)i, true))
                 continue;
@@ -342,13 +343,13 @@ static void shrink(struct set *s)
 
 bool key_index_maintain(struct set *s, struct key_index_fill *fill, int64_t until_us)
 {
-    if (atomic_load(&s->key_index.bytes) > key_index_bytes_max(s) / 4 * 5)
+    if (atomic_load(&cache_of(s)->key_index.bytes) > key_index_bytes_max(s) / 4 * 5)
         shrink(s);
-    if (!fill->running && atomic_load(&s->key_index.misses) - atomic_load(&s->key_index.misses_seen) >= MISSES_MIN &&
+    if (!fill->running && atomic_load(&cache_of(s)->key_index.misses) - atomic_load(&cache_of(s)->key_index.misses_seen) >= MISSES_MIN &&
         clock_steady_ms() >= fill->rest_until_ms && has_room(s) && !store_is_damaged(s->store)) {
         fill->running = true;
         fill->threads = 1;
-        atomic_store(&s->key_index.building, true);
+        atomic_store(&cache_of(s)->key_index.building, true);
     }
     while (fill->running && !s->stopping && clock_us(CLOCK_MONOTONIC) < until_us)
         key_index_step(s, fill);

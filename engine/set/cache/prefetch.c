@@ -5,7 +5,7 @@
  * read only under the slot's lock, or they might be freed memory. The locks are tried, never waited for, and kept through all steps:
  * an atomic instruction between two prefetches would wait for the first.
  */
-#include "engine/set/set_priv.h"
+#include "engine/set/cache/cache.h"
 
 enum { PROBES_MAX = 8 };
 

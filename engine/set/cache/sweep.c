@@ -13,22 +13,21 @@
  *     often. If the slot's lock is taken, the hand goes on, and later evictions return to the collection first.
  * Keys are never deleted here: that is evictor.c.
  */
-#include "engine/set/set_priv.h"
+#include "engine/set/cache/cache.h"
 
 #include "base/clock.h"
 #include "base/hash.h"
 #include "engine/set/cache/key_index.h"
 #include "engine/set/object/region.h"
-#include "engine/set/txn/txn_priv.h"
 
 enum {
     CLEAN_LEAST_PART = 16,
     VISITS_MAX = 128, /* of slots, after one command, and one more for each VISIT_BYTES that it has added */
     VISIT_BYTES = 64,
-    TURNS_MAX = 256,  /* databases looked at for the next slot */
-    LINE_CELLS = 8,   /* a line of the processor's cache */
+    TURNS_MAX = 256, /* databases looked at for the next slot */
+    LINE_CELLS = 8,  /* a line of the processor's cache */
     QUARTERS = 4,
-    VISIT_LINES = 8,  /* while the slot is locked */
+    VISIT_LINES = 8, /* while the slot is locked */
     VISIT_CELLS = VISIT_LINES * LINE_CELLS,
     TRIM_BYTES_MAX = 64 << 10,
     FEW_ELEMENTS = 2048,
@@ -44,10 +43,10 @@ enum rest { REST_NONE, REST_OF_QUARTER, REST_OF_COLLECTION };
 
 void set_evict_by_region(struct set *s, bool on)
 {
-    if (on == atomic_load(&s->by_region))
+    if (on == atomic_load(&cache_of(s)->sweep.by_region))
         return;
-    atomic_store(&s->by_region_since, atomic_load(&s->eviction_hand));
-    atomic_store(&s->by_region, on);
+    atomic_store(&cache_of(s)->sweep.by_region_since, atomic_load(&cache_of(s)->sweep.hand));
+    atomic_store(&cache_of(s)->sweep.by_region, on);
 }
 
 /* An odd number that chooses the regions, and stays the same while the hand passes each object once. Or BY_CLOCK. */
@@ -55,10 +54,10 @@ static uint64_t choice_at(struct set *s, unsigned place)
 {
     unsigned revolution[2];
 
-    if (!atomic_load_explicit(&s->by_region, memory_order_relaxed))
+    if (!atomic_load_explicit(&cache_of(s)->sweep.by_region, memory_order_relaxed))
         return BY_CLOCK;
-    revolution[0] = atomic_load_explicit(&s->by_region_since, memory_order_relaxed);
-    revolution[1] = (place - revolution[0]) / SLOTS / QUARTERS / atomic_load(&s->made_count);
+    revolution[0] = atomic_load_explicit(&cache_of(s)->sweep.by_region_since, memory_order_relaxed);
+    revolution[1] = (place - revolution[0]) / SLOTS / QUARTERS / atomic_load(&s->databases.made_count);
     return hash_sum(slice_of(revolution, sizeof revolution)) | 1;
 }
 
@@ -103,7 +102,7 @@ static size_t uncharge(struct set *s, struct elements *e, size_t before)
     size_t trimmed = before - e->bytes;
 
     e->charged -= trimmed;
-    atomic_fetch_sub_explicit(&s->bytes, (int64_t)trimmed, memory_order_relaxed);
+    atomic_fetch_sub_explicit(&cache_of(s)->bytes, (int64_t)trimmed, memory_order_relaxed);
     return trimmed;
 }
 
@@ -119,7 +118,7 @@ static bool pass_collections(struct set *s, struct obj *const *objects, size_t c
         if (*freed >= TRIM_BYTES_MAX)
             return false;
         before = e->bytes;
-        e->pass.has_ended = elements_trim_step(e, choice, TRIM_BYTES_MAX, atomic_load(&s->budget_bytes) / 4);
+        e->pass.has_ended = elements_trim_step(e, choice, TRIM_BYTES_MAX, atomic_load(&cache_of(s)->budget_bytes) / 4);
         *freed += uncharge(s, e, before);
         if (!e->pass.has_ended)
             return false;
@@ -184,7 +183,7 @@ static size_t visit(struct set *s, struct space *space, slot_t number, uint64_t 
     }
     if (slot->table.used == 0 && slot->hints == NULL)
         slot_bits_clear(&space->loaded, number);
-    atomic_fetch_add_explicit(&s->evictions, evicted, memory_order_relaxed);
+    atomic_fetch_add_explicit(&cache_of(s)->evictions, evicted, memory_order_relaxed);
     return freed;
 }
 
@@ -192,18 +191,18 @@ static size_t visit(struct set *s, struct space *space, slot_t number, uint64_t 
 
 static struct space *space_at(struct set *s, unsigned place)
 {
-    return set_space(s, s->made[place / SLOTS % atomic_load(&s->made_count)]);
+    return set_space(s, s->databases.made[place / SLOTS % atomic_load(&s->databases.made_count)]);
 }
 
 /* Moves the hand past the next slot that has something in memory, through one database after the other. *place: the slot's. */
 static struct space *next_slot(struct set *s, unsigned *place)
 {
     for (int turns = 0; turns < TURNS_MAX; turns++) {
-        unsigned hand = atomic_load_explicit(&s->eviction_hand, memory_order_relaxed), from = hand % SLOTS;
+        unsigned hand = atomic_load_explicit(&cache_of(s)->sweep.hand, memory_order_relaxed), from = hand % SLOTS;
         struct space *space = space_at(s, hand);
         unsigned at = space != NULL ? slot_bits_next(&space->loaded, from) : SLOTS;
 
-        if (!atomic_compare_exchange_strong(&s->eviction_hand, &hand, hand - from + (at < SLOTS ? at + 1 : SLOTS)) || at == SLOTS)
+        if (!atomic_compare_exchange_strong(&cache_of(s)->sweep.hand, &hand, hand - from + (at < SLOTS ? at + 1 : SLOTS)) || at == SLOTS)
             continue;
         *place = hand - from + at;
         return space;
@@ -216,7 +215,7 @@ static void stay_at(struct set *s, unsigned place)
 {
     unsigned next = place + 1;
 
-    (void)atomic_compare_exchange_strong(&s->eviction_hand, &next, place);
+    (void)atomic_compare_exchange_strong(&cache_of(s)->sweep.hand, &next, place);
 }
 
 /* Visits the hand's next slot, unless its lock is taken. Returns false if no slot has anything in memory. */
@@ -236,14 +235,14 @@ static bool visit_next(struct set *s, size_t *freed)
     if (rest != REST_NONE)
         stay_at(s, place);
     if (rest == REST_OF_COLLECTION)
-        (void)atomic_compare_exchange_strong(&s->unfinished_at, &none, place + 1);
+        (void)atomic_compare_exchange_strong(&cache_of(s)->sweep.unfinished_at, &none, place + 1);
     return true;
 }
 
 /* Goes on with the collection whose pass is under way. Returns false if there is none, or if its slot's lock is taken. */
 static bool visit_unfinished(struct set *s, size_t *freed)
 {
-    unsigned at = atomic_load_explicit(&s->unfinished_at, memory_order_relaxed), place = at - 1;
+    unsigned at = atomic_load_explicit(&cache_of(s)->sweep.unfinished_at, memory_order_relaxed), place = at - 1;
     slot_t number = (slot_t)(place % SLOTS);
     enum rest rest = REST_NONE;
     struct space *space;
@@ -251,51 +250,50 @@ static bool visit_unfinished(struct set *s, size_t *freed)
     if (at == 0 || pthread_mutex_trylock(&s->locks[number]) != 0)
         return false;
     if ((space = space_at(s, place)) != NULL)
-        *freed += visit(s, space, number, choice_at(s, atomic_load(&s->eviction_hand)), &rest);
+        *freed += visit(s, space, number, choice_at(s, atomic_load(&cache_of(s)->sweep.hand)), &rest);
     pthread_mutex_unlock(&s->locks[number]);
     if (rest != REST_OF_COLLECTION)
-        (void)atomic_compare_exchange_strong(&s->unfinished_at, &at, 0);
+        (void)atomic_compare_exchange_strong(&cache_of(s)->sweep.unfinished_at, &at, 0);
     if (rest == REST_NONE)
-        (void)atomic_compare_exchange_strong(&s->eviction_hand, &place, place + 1); /* if it has stayed here */
+        (void)atomic_compare_exchange_strong(&cache_of(s)->sweep.hand, &place, place + 1); /* if it has stayed here */
     return true;
 }
 
 /* Else a look through many slots would find next to nothing. */
 static bool has_enough_clean(struct set *s, int64_t budget)
 {
-    return atomic_load_explicit(&s->bytes, memory_order_relaxed) - atomic_load_explicit(&s->dirty_bytes, memory_order_relaxed) >=
+    return atomic_load_explicit(&cache_of(s)->bytes, memory_order_relaxed) -
+               atomic_load_explicit(&cache_of(s)->dirty_bytes, memory_order_relaxed) >=
            budget / CLEAN_LEAST_PART;
 }
 
-void evict_some(struct txn *t)
+bool evict_some(struct account *a)
 {
-    struct set *s = t->set;
-    int64_t budget = (int64_t)atomic_load_explicit(&s->budget_bytes, memory_order_relaxed);
+    struct set *s = a->set;
+    int64_t budget = (int64_t)atomic_load_explicit(&cache_of(s)->budget_bytes, memory_order_relaxed);
     size_t freed = 0, grown;
 
-    if (atomic_load_explicit(&s->bytes, memory_order_relaxed) + t->bytes_delta <= budget) {
-        t->grown_bytes = 0;
-        return;
+    if (atomic_load_explicit(&cache_of(s)->bytes, memory_order_relaxed) + a->bytes_delta <= budget) {
+        a->grown_bytes = 0;
+        return true;
     }
-    delta_pass_on(t, true);
-    if (t == s->evictor_txn && t->grown_bytes < FREED_ENOUGH) /* else each tiny tombstone would search among all the others */
-        return;
-    grown = t->grown_bytes;
-    t->grown_bytes = 0;
-    if (!has_enough_clean(s, budget)) {
-        set_wake_writer(s);
-        return;
-    }
+    delta_pass_on(a, true);
+    if (a->role == ACCOUNT_EVICTOR && a->grown_bytes < FREED_ENOUGH) /* else each tiny tombstone would search among all the others */
+        return true;
+    grown = a->grown_bytes;
+    a->grown_bytes = 0;
+    if (!has_enough_clean(s, budget))
+        return false;
     for (size_t visits = 0; visits < VISITS_MAX + grown / VISIT_BYTES; visits++) {
         if (visits >= VISITS_MAX && !has_enough_clean(s, budget))
-            return;
+            return true;
         if (!visit_unfinished(s, &freed) && !visit_next(s, &freed))
-            return;
-        if (freed > FREED_ENOUGH + 2 * grown || (freed > FREED_LEAST && atomic_load_explicit(&s->bytes, memory_order_relaxed) <= budget))
-            return;
+            return true;
+        if (freed > FREED_ENOUGH + 2 * grown ||
+            (freed > FREED_LEAST && atomic_load_explicit(&cache_of(s)->bytes, memory_order_relaxed) <= budget))
+            return true;
     }
-    if (freed == 0)
-        set_wake_writer(s);
+    return freed > 0;
 }
 
 /* ---- A smaller budget ---- */
@@ -303,7 +301,7 @@ void evict_some(struct txn *t)
 /* Objects keep half of a share that has fallen, whatever the indexes take. */
 static uint64_t budget_now(struct set *s)
 {
-    uint64_t share = atomic_load(&s->share_bytes), indexes = (uint64_t)atomic_load(&s->key_index.bytes);
+    uint64_t share = atomic_load(&cache_of(s)->share_bytes), indexes = (uint64_t)atomic_load(&cache_of(s)->key_index.bytes);
 
     return share - (indexes < share / 2 ? indexes : share / 2);
 }
@@ -314,13 +312,13 @@ void budget_refresh(struct set *s)
 
     do {
         budget = budget_now(s);
-        atomic_store(&s->budget_bytes, budget);
+        atomic_store(&cache_of(s)->budget_bytes, budget);
     } while (budget != budget_now(s)); /* another thread's newer figure may just have been overwritten */
 }
 
 void set_budget(struct set *s, uint64_t budget_bytes)
 {
-    bool fell = atomic_exchange(&s->share_bytes, budget_bytes) > budget_bytes;
+    bool fell = atomic_exchange(&cache_of(s)->share_bytes, budget_bytes) > budget_bytes;
 
     budget_refresh(s);
     if (fell)
@@ -329,19 +327,22 @@ void set_budget(struct set *s, uint64_t budget_bytes)
 
 void sweep_wake(struct set *s)
 {
-    atomic_store(&s->sweep_cycles, VAIN_CYCLES_MAX);
+    atomic_store(&cache_of(s)->sweep.cycles, VAIN_CYCLES_MAX);
 }
 
-void sweep_cycle(struct set *s, int64_t until_us)
+bool sweep_cycle(struct account *a, int64_t until_us)
 {
-    int64_t budget = (int64_t)atomic_load(&s->budget_bytes), before = atomic_load(&s->bytes);
+    struct set *s = a->set;
+    bool found = true;
+    int64_t budget = (int64_t)atomic_load(&cache_of(s)->budget_bytes), before = atomic_load(&cache_of(s)->bytes);
 
-    if (atomic_load(&s->sweep_cycles) == 0)
-        return;
-    while (atomic_load(&s->bytes) > budget && has_enough_clean(s, budget) && clock_us(CLOCK_MONOTONIC) < until_us)
-        evict_some(s->keeper_txn);
-    if (atomic_load(&s->bytes) >= before)
-        atomic_fetch_sub(&s->sweep_cycles, 1);
+    if (atomic_load(&cache_of(s)->sweep.cycles) == 0)
+        return true;
+    while (atomic_load(&cache_of(s)->bytes) > budget && has_enough_clean(s, budget) && clock_us(CLOCK_MONOTONIC) < until_us)
+        found &= evict_some(a);
+    if (atomic_load(&cache_of(s)->bytes) >= before)
+        atomic_fetch_sub(&cache_of(s)->sweep.cycles, 1);
+    return found;
 }
 
 /* ---- Everything ---- */

@@ -7,15 +7,13 @@
  * (3) When the weighing begins, and for keys that come from another node, the keys of a slot are weighed in the order of their hashes,
  *     a part at a time. A change counts only for keys that are weighed: those whose hash lies before the last `unweighed` ones.
  */
-#include "engine/set/cache/maxdata.h"
-#include "engine/set/set_priv.h"
+#include "engine/set/cache/cache.h"
 
 #include "base/clock.h"
 #include "base/log.h"
 #include "engine/key/record.h"
 #include "engine/key/row.h"
 #include "engine/set/cache/weight.h"
-#include "engine/set/txn/txn_priv.h"
 
 #define HASHES (UINT64_C(1) << 32)
 
@@ -86,58 +84,57 @@ uint32_t weight_of_string(size_t key_size, size_t value_size)
 
 static void pass_on(struct set *s, int64_t delta)
 {
-    int64_t all = atomic_fetch_add_explicit(&s->data_bytes, delta, memory_order_relaxed) + delta;
+    int64_t all = atomic_fetch_add_explicit(&cache_of(s)->data_bytes, delta, memory_order_relaxed) + delta;
 
-    if (all > (int64_t)atomic_load_explicit(&s->maxdata.bytes, memory_order_relaxed) &&
-        !atomic_load_explicit(&s->maxdata.overfull, memory_order_relaxed))
-        atomic_store(&s->maxdata.overfull, true);
+    if (all > (int64_t)atomic_load_explicit(&cache_of(s)->maxdata.bytes, memory_order_relaxed) &&
+        !atomic_load_explicit(&cache_of(s)->maxdata.overfull, memory_order_relaxed))
+        atomic_store(&cache_of(s)->maxdata.overfull, true);
 }
 
-void weight_pass_on(struct txn *t)
+void weight_pass_on(struct account *a)
 {
-    int64_t delta = atomic_load_explicit(&t->weight_delta, memory_order_relaxed);
+    int64_t delta = atomic_load_explicit(&a->weight_delta, memory_order_relaxed);
 
-    atomic_store_explicit(&t->weight_delta, 0, memory_order_relaxed);
+    atomic_store_explicit(&a->weight_delta, 0, memory_order_relaxed);
     if (delta != 0)
-        pass_on(t->set, delta);
+        pass_on(a->set, delta);
 }
 
 /* New keys replace those that are evicted at the bound, but not in the same slots at the same time. That must not start compactions. */
-static bool makes_room(const struct txn *t)
+static bool makes_room(const struct account *a)
 {
-    uint64_t bound = atomic_load_explicit(&t->set->maxdata.bytes, memory_order_relaxed);
+    uint64_t bound = atomic_load_explicit(&cache_of(a->set)->maxdata.bytes, memory_order_relaxed);
 
-    return t == t->set->evictor_txn && data_bytes(t->set) < bound + bound / 16;
+    return a->role == ACCOUNT_EVICTOR && data_bytes(a->set) < bound + bound / 16;
 }
 
-void weigh_change(struct txn *t, const struct touched *entry)
+void weigh_change(struct account *a, struct space *space, struct obj *o, bool renamed)
 {
-    struct slot *slot = &entry->space->slots[entry->slot];
-    struct obj *o = entry->o;
+    struct slot *slot = &space->slots[o->slot];
     uint32_t before = obj_weight(o), after = weight_of(o);
     int64_t delta = (int64_t)(unpack(after) - unpack(before)), step;
 
     if (before == 0 && after == 0 && (o->state & STATE_BLIND) != 0)
-        atomic_fetch_add_explicit(&entry->space->replayed_deletions, 1, memory_order_relaxed);
+        atomic_fetch_add_explicit(&space->replayed_deletions, 1, memory_order_relaxed);
     if (delta == 0)
         return;
     obj_weight_set(o, after);
-    if (!entry->renamed && (delta > 0 || !makes_room(t))) /* a rename frees no rows but those that the reaper counts */
-        reclaim_note_key(entry->space, o, delta);
-    if (!atomic_load_explicit(&t->set->weighs, memory_order_relaxed) || entry->db >= SET_DATABASES_MAX ||
+    if (!renamed && (delta > 0 || !makes_room(a))) /* a rename frees no rows but those that the reaper counts */
+        reclaim_note_key(space, o, delta);
+    if (!atomic_load_explicit(&cache_of(a->set)->maxdata.weighs, memory_order_relaxed) || o->db >= SET_DATABASES_MAX ||
         o->hash >= HASHES - slot->unweighed)
         return;
-    step = atomic_load_explicit(&t->set->maxdata.step, memory_order_relaxed);
+    step = atomic_load_explicit(&cache_of(a->set)->maxdata.step, memory_order_relaxed);
     slot->weight += (uint64_t)delta;
-    delta += atomic_load_explicit(&t->weight_delta, memory_order_relaxed);
-    atomic_store_explicit(&t->weight_delta, delta, memory_order_relaxed);
+    delta += atomic_load_explicit(&a->weight_delta, memory_order_relaxed);
+    atomic_store_explicit(&a->weight_delta, delta, memory_order_relaxed);
     if (delta > step || delta < -step)
-        weight_pass_on(t);
+        weight_pass_on(a);
 }
 
 void weight_forget(struct set *s, struct slot *slot)
 {
-    atomic_fetch_sub_explicit(&s->data_bytes, (int64_t)slot->weight, memory_order_relaxed);
+    atomic_fetch_sub_explicit(&cache_of(s)->data_bytes, (int64_t)slot->weight, memory_order_relaxed);
     slot->weight = slot->unweighed = 0;
 }
 
@@ -147,8 +144,8 @@ void weight_unknown(struct set *s, struct slot *slot)
         return;
     weight_forget(s, slot);
     slot->unweighed = HASHES;
-    atomic_store(&s->maxdata.again, true);
-    atomic_store(&s->maxdata.unweighed, true);
+    atomic_store(&cache_of(s)->maxdata.again, true);
+    atomic_store(&cache_of(s)->maxdata.unweighed, true);
 }
 
 /* ---- Weighing what is there ---- */
@@ -208,15 +205,15 @@ static void begin(struct set *s)
 {
     struct space *space;
 
-    atomic_store(&s->maxdata.unweighed, true); /* first, or set_data would report a complete weight of 0 */
-    atomic_store(&s->weighs, true);
+    atomic_store(&cache_of(s)->maxdata.unweighed, true); /* first, or set_data would report a complete weight of 0 */
+    atomic_store(&cache_of(s)->maxdata.weighs, true);
     for (unsigned turn = 0, db; (space = set_space_next(s, &turn, &db)) != NULL;)
         for (unsigned i = 0; i < SLOTS && db < SET_DATABASES_MAX; i++) {
             pthread_mutex_lock(&s->locks[i]);
             if (space == set_space(s, db))
                 weight_unknown(s, &space->slots[i]);
             else
-                atomic_store(&s->weighs, false); /* SWAPDB: once more */
+                atomic_store(&cache_of(s)->maxdata.weighs, false); /* SWAPDB: once more */
             pthread_mutex_unlock(&s->locks[i]);
         }
 }
@@ -226,7 +223,7 @@ static void retry_later(struct set *s, struct weighing *w)
     enum { RETRY_MS = 10000 };
 
     log_event(LOG_WARNING, "evictor: cannot determine the size of slot %u: %s", w->slot, err_text());
-    atomic_store(&s->maxdata.again, true);
+    atomic_store(&cache_of(s)->maxdata.again, true);
     w->retry_ms = clock_steady_ms() + RETRY_MS;
 }
 
@@ -234,14 +231,14 @@ void weigh_some(struct set *s, struct weighing *w, int64_t until_us)
 {
     struct space *space;
 
-    if (!atomic_load(&s->weighs))
+    if (!atomic_load(&cache_of(s)->maxdata.weighs))
         begin(s);
-    if (!atomic_load(&s->maxdata.unweighed))
+    if (!atomic_load(&cache_of(s)->maxdata.unweighed))
         return;
     if (w->slot == 0 && w->turn == 0) {
         if (clock_steady_ms() < w->retry_ms)
             return;
-        atomic_store(&s->maxdata.again, false);
+        atomic_store(&cache_of(s)->maxdata.again, false);
     }
     for (; w->slot < SLOTS; w->slot++, w->turn = 0)
         for (unsigned db; (space = set_space_next(s, &w->turn, &db)) != NULL;) {
@@ -254,12 +251,12 @@ void weigh_some(struct set *s, struct weighing *w, int64_t until_us)
                     return;
                 }
                 if (!slot_lock_or_give_way(s, (slot_t)w->slot, true)) { /* eviction goes on by the weight of the other slots */
-                    atomic_store(&s->maxdata.again, true);
+                    atomic_store(&cache_of(s)->maxdata.again, true);
                     break;
                 }
                 more = set_space(s, db) == space;
                 if (!more)
-                    atomic_store(&s->maxdata.again, true);
+                    atomic_store(&cache_of(s)->maxdata.again, true);
                 more = more && space->slots[w->slot].unweighed != 0;
                 if (more)
                     e = weigh_part(s, space, (slot_t)w->slot);
@@ -269,6 +266,6 @@ void weigh_some(struct set *s, struct weighing *w, int64_t until_us)
                 retry_later(s, w);
         }
     w->slot = w->turn = 0;
-    if (!atomic_load(&s->maxdata.again))
-        atomic_store(&s->maxdata.unweighed, false);
+    if (!atomic_load(&cache_of(s)->maxdata.again))
+        atomic_store(&cache_of(s)->maxdata.unweighed, false);
 }

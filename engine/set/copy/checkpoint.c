@@ -13,10 +13,10 @@
 
 #include "base/check.h"
 #include "base/clock.h"
-#include "engine/set/copy/stage.h"
-#include "engine/set/set_priv.h"
+#include "engine/set/copy/view.h"
 #include "engine/set/slot/counts.h"
-#include "engine/set/writer/writer_priv.h"
+#include "engine/set/slot/ids.h"
+#include "engine/set/txn/internal.h"
 
 #include <stdlib.h>
 
@@ -78,11 +78,9 @@ static enum err list_all(struct set *s, struct set_checkpoint *c)
     for (unsigned db = 0; db < s->visible; db++)
         if (set_space(s, db) != NULL && atomic_load(&set_space(s, db)->keys) > 0)
             TRY(list_db(s, db, c));
-    c->lsn = s->journal->tail(s->journal->context);
+    c->lsn = set_log_tail(s);
     c->format = store_format_of_values(s->store);
-    pthread_mutex_lock(&s->ids_lock);
-    c->id_limit = s->id_limit;
-    pthread_mutex_unlock(&s->ids_lock);
+    c->id_limit = ids_limit(s->ids);
     return OK;
 }
 
@@ -154,7 +152,7 @@ static enum err place_all(struct set *s, const struct set_checkpoint *c, const c
         if (c->dbs[i].db >= s->visible)
             return err_set(ERR_INVALID, "the full sync contains database %u, but the directive \"databases\" is %u",
                            c->dbs[i].db, s->visible);
-    TRY(set_ids_pass(s, c->id_limit));
+    TRY(ids_pass(s->ids, c->id_limit));
     TRY(store_format_raise(s->store, c->format));
     for (size_t i = 0; i < c->count; i++) {
         TRY(place_db(s, &c->dbs[i], dir, first));
@@ -191,5 +189,5 @@ enum err set_checkpoint_place_own(struct set *s, const struct set_checkpoint *c,
     TRY(place_all(s, c, dir));
     for (size_t i = 0; i < c->count; i++)
         counts_copy(s, set_space(s, c->dbs[i].db), set_space(s, SET_DATABASES_MAX + c->dbs[i].db));
-    return s->journal->tail(s->journal->context) == c->lsn ? OK : err_set(ERR_INVALID, "the data has changed since its checkpoint");
+    return set_log_tail(s) == c->lsn ? OK : err_set(ERR_INVALID, "the data has changed since its checkpoint");
 }

@@ -10,9 +10,9 @@
 #include "engine/key/record.h"
 #include "engine/set/cache/hints.h"
 #include "engine/set/copy/view.h"
-#include "engine/set/set_priv.h"
 #include "engine/set/slot/counts.h"
-#include "engine/set/writer/writer_priv.h"
+#include "engine/set/slot/ids.h"
+#include "engine/set/txn/internal.h"
 #include "engine/store/snapshot.h"
 
 #include <stdlib.h>
@@ -64,7 +64,7 @@ static void take_snapshot(void *context)
     struct set *s = r->set;
 
     r->snapshot = store_snapshot_open(s->store);
-    r->histories = s->histories;
+    r->histories = s->databases.histories;
     for (unsigned db = 0; db < s->visible; db++) {
         struct space *space = set_space(s, db);
 
@@ -117,7 +117,7 @@ static enum err read_record(struct graft_reader *r, const struct source_family *
 
     pthread_mutex_lock(&s->locks[r->slot]);
     family = store_family(s->store, source->uid);
-    if (s->histories == r->histories && family != NULL && store_family_born(family) == source->born)
+    if (s->databases.histories == r->histories && family != NULL && store_family_born(family) == source->born)
         e = store_snapshot_get(r->snapshot, family, buf_slice(&r->prefix), &r->record);
     else
         e = err_set(ERR_CLOSED, "a database has been flushed or replaced");
@@ -276,7 +276,7 @@ static enum err add_new(struct graft *g, struct space *space, struct slice name,
     buf_append_slice(&g->record, bytes);
     record_set_last_change(g->record.data, last_change);
     if (record.form == OBJ_BIG) {
-        big.id = g->id = set_new_id(g->set);
+        big.id = g->id = ids_next(g->set->ids);
         memcpy(g->record.data + (record.value.data - bytes.data), &big, sizeof big);
     }
     batch_put(g->batch, g->family, buf_slice(&g->key), buf_slice(&g->record));

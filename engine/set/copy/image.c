@@ -8,7 +8,7 @@
  */
 #include "engine/set/copy/image.h"
 
-#include "engine/set/set_priv.h"
+#include "engine/set/txn/internal.h"
 #include "engine/store/image.h"
 
 enum err set_image_take(struct set *s, const char *dir, lsn_t *floor)
@@ -17,10 +17,10 @@ enum err set_image_take(struct set *s, const char *dir, lsn_t *floor)
     enum err e, released;
 
     store_files_keep(s->store);
-    pthread_mutex_lock(&s->pass);
-    *floor = atomic_load(&s->floor);
+    pass_lock(s);
+    *floor = atomic_load(&s->databases.floor);
     e = store_image_list(s->store, &image);
-    pthread_mutex_unlock(&s->pass);
+    pass_unlock(s);
     if (e == OK)
         e = store_image_link(s->store, &image, dir);
     released = store_files_release(s->store);

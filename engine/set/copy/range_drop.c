@@ -19,12 +19,10 @@
 #include "engine/key/record.h"
 #include "engine/key/row.h"
 #include "engine/set/copy/script.h"
-#include "engine/set/maintain/reclaim_priv.h"
-#include "engine/set/set_priv.h"
 #include "engine/set/slot/counts.h"
-#include "engine/set/txn/rename_priv.h"
-#include "engine/set/txn/txn_priv.h"
-#include "engine/set/writer/writer_priv.h"
+#include "engine/set/slot/garbage.h"
+#include "engine/set/txn/internal.h"
+#include "engine/set/writer/reclaim_saved.h"
 
 #include <stdlib.h>
 
@@ -181,7 +179,7 @@ static enum err delete_rows(struct drop *d)
     }
     e = store_write(d->set->store, b);
     for (size_t i = 0; i < garbage_count && e == OK; i++)
-        set_garbage_add(d->set, &garbage[i]);
+        garbage_add(d->set->garbage, &garbage[i]);
     batch_free(b);
     buf_free(&lower);
     buf_free(&upper);
@@ -194,7 +192,7 @@ static enum err drop_locked(struct drop *d, lsn_t *end)
 
     TRY(find_names(d));
     if (d->script.frame_count > 0) {
-        pthread_rwlock_rdlock(&s->gate);
+        pthread_rwlock_rdlock(&writer_of(s)->gate);
         for (size_t i = 0; i < d->script.frame_count; i++) {
             const struct script_frame *f = &d->script.frames[i];
 
@@ -202,7 +200,7 @@ static enum err drop_locked(struct drop *d, lsn_t *end)
             count_frame(d, f, *end);
         }
         writer_check(delete_rows(d));
-        pthread_rwlock_unlock(&s->gate);
+        pthread_rwlock_unlock(&writer_of(s)->gate);
         reclaim_owe(s, d->space, d->first, d->last);
         report_names(d);
     }
@@ -238,7 +236,7 @@ static slot_t lock_some(struct set *s, struct space *space, slot_t first, slot_t
 uint64_t range_drop_keys_affordable(struct set *s)
 {
     enum { KEY_BYTES = 256 }; /* a usual name and its effect, here and in the log's buffer */
-    uint64_t keys = atomic_load(&s->dirty_bytes_max) / KEY_BYTES;
+    uint64_t keys = atomic_load(&writer_of(s)->dirty_bytes_max) / KEY_BYTES;
 
     return keys < RANGE_DROP_KEYS_MAX ? RANGE_DROP_KEYS_MAX : keys > RANGE_DROP_SLOT_KEYS_MAX ? RANGE_DROP_SLOT_KEYS_MAX : keys;
 }
@@ -255,9 +253,9 @@ enum err range_drop(struct set *s, unsigned db, slot_t first, slot_t last, unsig
     *next = last + 1u;
     if (space == NULL)
         return OK;
-    pthread_mutex_lock(&s->pass);
+    pass_lock(s);
     d.last = lock_some(s, space, first, last);
-    if (forbidden(context) || atomic_load(&s->following))
+    if (forbidden(context) || atomic_load(&s->modes.following))
         e = err_set(ERR_INVALID, "this node has become a replica");
     else if (space->slots[first].keys > RANGE_DROP_SLOT_KEYS_MAX)
         e = ERR_RANGE;
@@ -265,7 +263,7 @@ enum err range_drop(struct set *s, unsigned db, slot_t first, slot_t last, unsig
         e = drop_locked(&d, end);
     for (unsigned i = first; i <= d.last; i++)
         pthread_mutex_unlock(&s->locks[i]);
-    pthread_mutex_unlock(&s->pass);
+    pass_unlock(s);
     script_free(&d.script);
     buf_free(&d.places);
     buf_free(&d.garbage);
@@ -300,11 +298,11 @@ enum err range_compact(struct set *s, unsigned db, slot_t first, slot_t last, ui
     *freed = 0;
     if (space == NULL)
         return OK;
-    pthread_mutex_lock(&s->pass);
+    pass_lock(s);
     c.uid = atomic_load(&space->uid);
     before = store_property(s->store, "rocksdb.live-sst-files-size");
     e = writer_flush(s);
-    pthread_mutex_unlock(&s->pass);
+    pass_unlock(s);
     while (e == OK && !c.done && !s->stopping)
         e = compact_when_free(s, &c);
     if (e == OK && c.done)

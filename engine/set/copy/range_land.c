@@ -13,15 +13,13 @@
 
 #include "base/array.h"
 #include "base/check.h"
-#include "base/hash.h"
 #include "engine/key/record.h"
 #include "engine/key/row.h"
 #include "engine/set/cache/hints.h"
 #include "engine/set/cache/weight.h"
 #include "engine/set/copy/script.h"
-#include "engine/set/set_priv.h"
+#include "engine/set/txn/internal.h"
 #include "engine/set/slot/counts.h"
-#include "engine/set/writer/writer_priv.h"
 
 #include <stdio.h>
 #include <stdlib.h>
@@ -230,7 +228,7 @@ static enum err append(struct set *s, struct space *space, struct landing *l, si
         slot_t number = words->frames[i].slot;
 
         slot_lock(s, l, number);
-        if (forbidden(context) || atomic_load(&s->following))
+        if (forbidden(context) || atomic_load(&s->modes.following))
             e = err_set(ERR_INVALID, "the import has been cancelled");
         for (; e == OK && i < words->frame_count && words->frames[i].slot == number; i++) {
             append_frame(s, space, l, i, end);
@@ -356,7 +354,7 @@ static enum err by_batch(struct file *f, struct landing *l, size_t frames)
 
 static void settle_slots(struct set *s, struct space *space, const struct landing *l, size_t frames)
 {
-    bool weighs = atomic_load(&s->weighs);
+    bool weighs = atomic_load(&cache_of(s)->maxdata.weighs);
 
     for (size_t i = 0; i < l->count && l->rows[i].frame < frames; i++) {
         const struct landing_row *r = &l->rows[i];
@@ -402,7 +400,7 @@ enum err range_land(struct set *s, struct landing *l, lsn_t *end, range_forbidde
         return OK;
     script_end(&l->words);
     for (int i = 0; i < DRAINS_MAX && e == ERR_BUSY; i++) {
-        pthread_mutex_lock(&s->pass);
+        pass_lock(s);
         if (l->holds)
             lock_slots(s, l);
         e = l->holds ? are_empty(space, l) : OK;
@@ -410,7 +408,7 @@ enum err range_land(struct set *s, struct landing *l, lsn_t *end, range_forbidde
             e = land(s, space, l, end, forbidden, context);
         if (l->holds)
             unlock_first(s, l, l->count);
-        pthread_mutex_unlock(&s->pass);
+        pass_unlock(s);
         if (e == ERR_BUSY)
             TRY(writer_pass(s, false));
     }

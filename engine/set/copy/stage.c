@@ -9,13 +9,10 @@
 
 #include <stdlib.h>
 
-#include "base/check.h"
 #include "base/log.h"
-#include "engine/key/row.h"
-#include "engine/set/set.h"
-#include "engine/set/set_priv.h"
 #include "engine/set/slot/counts.h"
-#include "engine/set/writer/writer_priv.h"
+#include "engine/set/slot/garbage.h"
+#include "engine/set/txn/internal.h"
 #include "engine/store/damage.h"
 
 #define STAGE_ROW SLICE_LITERAL("stage")
@@ -43,7 +40,7 @@ static enum err clear_space(struct set *s, unsigned db)
         return OK;
     if (space != NULL)
         set_forget_all(s, space, 0);
-    set_garbage_forget(s, uid); /* the family that comes may have other uses for these ids */
+    garbage_forget(s->garbage, uid); /* the family that comes may have other uses for these ids */
     TRY(store_family_remove(s->store, uid));
     if (space == NULL)
         return OK; /* set_space_make creates the family */
@@ -100,7 +97,7 @@ static enum err decide(struct set *s, const char *id, lsn_t lsn)
 
     buf_append(&row, id, STAGE_ID_BYTES);
     buf_append(&row, &lsn, sizeof lsn);
-    databases_order_row(s, lsn, s->histories + 1, true, &order); /* nothing before lsn is replayed: the last SWAPDB is there */
+    databases_order_row(s, lsn, s->databases.histories + 1, true, &order); /* nothing before lsn is replayed: the last SWAPDB is there */
     buf_append_slice(&row, buf_slice(&order));
     e = store_meta_put(s->store, STAGE_ROW, buf_slice(&row));
     buf_free(&row);
@@ -134,18 +131,18 @@ static enum err commit(struct set *s, const char *id, lsn_t lsn, set_stage_reset
     /* From here on only forwards: the next start would do the same. A row whose write has failed may still reach the disk. */
     writer_check(decide(s, id, lsn));
     writer_check(reset(context));
-    s->swapped_at = lsn;
-    s->histories++;
+    s->databases.swapped_at = lsn;
+    s->databases.histories++;
     for (unsigned db = 0; db < SET_DATABASES_MAX; db++)
-        s->uids[db] ^= SET_DATABASES_MAX;
+        s->databases.uids[db] ^= SET_DATABASES_MAX;
     writer_check(set_order_save(s));
     writer_check(store_meta_put(s->store, STAGE_ROW, (struct slice){0}));
     spaces_swap(s);
     for (unsigned turn = 0, db; set_space_next(s, &turn, &db) != NULL;)
         atomic_store(&set_space(s, db)->shrunk_is_loaded, false);
-    atomic_store(&s->weighs, false); /* the evictor begins anew */
-    atomic_store(&s->garbage_wanted, true); /* the reaper looks for what is deleted in the new databases */
-    atomic_store(&s->floor, lsn + 1);
+    atomic_store(&cache_of(s)->maxdata.weighs, false); /* the evictor begins anew */
+    atomic_store(&s->databases.garbage_wanted, true); /* the reaper looks for what is deleted in the new databases */
+    atomic_store(&s->databases.floor, lsn + 1);
     return OK;
 }
 

@@ -8,9 +8,8 @@
 #include "base/clock.h"
 #include "base/hash.h"
 #include "engine/key/record.h"
-#include "engine/set/set_priv.h"
+#include "engine/set/txn/internal.h"
 #include "engine/set/txn/incomplete.h"
-#include "engine/set/writer/writer_priv.h"
 
 #include <stdlib.h>
 
@@ -80,7 +79,7 @@ static enum err open_all(struct set *s, struct set_view *v)
         if (e == OK)
             e = open_db(s, space, &v->dbs[i]);
     }
-    v->lsn = s->journal->tail(s->journal->context);
+    v->lsn = set_log_tail(s);
     return e;
 }
 
@@ -92,10 +91,10 @@ enum err set_drain_most(struct set *s)
 {
     for (int i = 0; i < PASSES_MAX; i++) {
         TRY(writer_pass(s, false));
-        if (atomic_load(&s->dirty_bytes) < QUIET_BYTES)
+        if (atomic_load(&cache_of(s)->dirty_bytes) < QUIET_BYTES)
             break;
     }
-    return s->journal->sync(s->journal->context, s->journal->tail(s->journal->context));
+    return set_log_sync(s);
 }
 
 enum err set_view_open(struct set *s, struct set_view **out)

@@ -87,4 +87,7 @@ enum err set_view_row(struct set_view *v, struct set_view_row *row) WARN_UNUSED;
 /* The cursor over all rows of a database that set_view_row uses, for graft.c. NULL: the database is empty. */
 struct cursor *set_view_cursor(const struct set_view *v, unsigned db);
 
+/* Drains until little is dirty, while commands go on; the journal is then synced through what was there. */
+enum err set_drain_most(struct set *s);
+
 #endif

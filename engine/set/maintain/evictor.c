@@ -9,9 +9,8 @@
  *
  * The same thread does the two other jobs that read all keys: weighing them (weight.c) and indexing them (key_index_fill.c).
  */
-#include "engine/set/cache/hints.h"
 #include "engine/set/cache/maxdata.h"
-#include "engine/set/set_priv.h"
+#include "engine/set/maintain/maintain_priv.h"
 
 #include "base/clock.h"
 #include "base/log.h"
@@ -19,8 +18,8 @@
 #include "engine/set/cache/weight.h"
 #include "engine/set/maintain/lru.h"
 #include "engine/set/maintain/sample.h"
+#include "engine/set/slot/counts.h"
 #include "engine/set/txn/overwrite.h"
-#include "engine/set/txn/txn_priv.h"
 #include "engine/set/writer/quiet.h"
 
 enum {
@@ -71,7 +70,7 @@ static enum outcome delete_candidate(struct txn *t, const struct candidate *c, s
     if (c->hint_ms != 0 && c->hint_ms != o->expire_ms && o->type != OBJ_HASH_TIMED)
         return HINT_IS_STALE;
     if (c->hint_ms != 0 && sample_is_field_hint(policy, o, c->hint_ms))
-        return pass_field_hint(&t->space->slots[c->slot], c->hint_ms);
+        return pass_field_hint(&txn_space(t)->slots[c->slot], c->hint_ms);
     if (o->expire_ms == 0 && policy_is_volatile(policy))
         return KEPT;
     txn_delete(t, o);
@@ -79,16 +78,18 @@ static enum outcome delete_candidate(struct txn *t, const struct candidate *c, s
 }
 
 /* Otherwise each sample would begin with the same stale hints until they come due or are pruned. */
-static void remove_hint(struct txn *t, const struct candidate *c, struct slice key)
+static void remove_hint(struct set *s, struct txn *t, const struct candidate *c, struct slice key)
 {
     struct batch *b = batch_new();
+    struct buf row = {0};
 
-    row_expiry(&t->row, c->slot, c->hint_ms, key);
-    batch_delete(b, set_family(t->set, t->space), buf_slice(&t->row));
-    if (store_write(t->set->store, b) != OK)
+    row_expiry(&row, c->slot, c->hint_ms, key);
+    batch_delete(b, set_family(s, txn_space(t)), buf_slice(&row));
+    if (store_write(s->store, b) != OK)
         log_event(LOG_WARNING, "evictor: expiry hint in slot %u: %s", c->slot, err_text());
-    hints_uncount_one(&t->space->slots[c->slot]);
+    hints_uncount_one(&txn_space(t)->slots[c->slot]);
     batch_free(b);
+    buf_free(&row);
 }
 
 static enum outcome evict_next(struct evictor *v, msec_t now_ms, bool is_left_over)
@@ -103,17 +104,17 @@ static enum outcome evict_next(struct evictor *v, msec_t now_ms, bool is_left_ov
 
     if (txn_begin(t, &c->slot, 1, &options) != OK)
         return SLOT_IS_BUSY;
-    if (t->space != NULL && !atomic_load(&s->still[c->slot]) && set_may_remove_keys(s) &&
-        !(is_left_over && sample_was_used(&v->sample, c, t->space)))
+    if (txn_space(t) != NULL && !atomic_load(&s->modes.still[c->slot]) && set_may_remove_keys(s) &&
+        !(is_left_over && sample_was_used(&v->sample, c, txn_space(t))))
         outcome = delete_candidate(t, c, key, v->sample.policy);
     txn_command_end(t, (struct slice){0}, NULL, 0);
     if (txn_commit(t, &end) != OK)
         log_event(LOG_WARNING, "evictor: cannot commit: %s", err_text());
     else if ((outcome == EVICTED || outcome == HINT_IS_STALE) && c->hint_ms != 0)
-        remove_hint(t, c, key);
-    weight_pass_on(t);
+        remove_hint(s, t, c, key);
+    weight_pass_on(txn_account_of(t));
     txn_end(t);
-    atomic_fetch_add(&s->maxdata.evicted, outcome == EVICTED);
+    atomic_fetch_add(&cache_of(s)->maxdata.evicted, outcome == EVICTED);
     return outcome;
 }
 
@@ -122,7 +123,7 @@ static enum outcome evict_next(struct evictor *v, msec_t now_ms, bool is_left_ov
 /* maxdata, less a part of it that is no larger than `margin`. */
 static uint64_t below_bound(struct set *s, uint64_t margin)
 {
-    uint64_t bytes = atomic_load(&s->maxdata.bytes), ahead = bytes / AHEAD_PART;
+    uint64_t bytes = atomic_load(&cache_of(s)->maxdata.bytes), ahead = bytes / AHEAD_PART;
 
     return bytes - (ahead < margin ? ahead : margin);
 }
@@ -135,8 +136,8 @@ static uint64_t most(struct set *s)
 
 static bool is_wanted(struct set *s)
 {
-    return atomic_load(&s->maxdata.bytes) != 0 && set_may_remove_keys(s) && atomic_load(&s->maxdata.policy) != SET_NOEVICTION &&
-           data_bytes(s) > most(s);
+    return atomic_load(&cache_of(s)->maxdata.bytes) != 0 && set_may_remove_keys(s) &&
+           atomic_load(&cache_of(s)->maxdata.policy) != SET_NOEVICTION && data_bytes(s) > most(s);
 }
 
 /*
@@ -180,9 +181,9 @@ static bool evict_chosen(struct evictor *v, unsigned samples, bool behind)
 static bool evict_round(struct evictor *v)
 {
     struct set *s = v->set;
-    enum set_policy policy = (enum set_policy)atomic_load(&s->maxdata.policy);
-    unsigned samples = atomic_load(&s->maxdata.samples);
-    bool behind = data_bytes(s) > (most(s) + atomic_load(&s->maxdata.bytes)) / 2;
+    enum set_policy policy = (enum set_policy)atomic_load(&cache_of(s)->maxdata.policy);
+    unsigned samples = atomic_load(&cache_of(s)->maxdata.samples);
+    bool behind = data_bytes(s) > (most(s) + atomic_load(&cache_of(s)->maxdata.bytes)) / 2;
 
     if (policy == SET_NOEVICTION || evict_left_over(v, policy))
         return true;
@@ -210,28 +211,28 @@ static msec_t evict_cycle(struct evictor *v)
             maxdata_wake_writers(s);
     }
     sample_rest(&v->sample);
-    atomic_store(&s->maxdata.barren, !found);
+    atomic_store(&cache_of(s)->maxdata.barren, !found);
     maxdata_wake_writers(s);
     return !found ? IDLE_MS : is_wanted(s) ? 0 : CYCLE_MS;
 }
 
-void *evictor_run(void *set)
+void evictor_run(void *set)
 {
     struct set *s = set;
-    struct evictor v = {.set = s, .txn = s->evictor_txn, .sample = {.set = s, .rng = txn_rng(s->evictor_txn)}};
+    struct evictor v = {.set = s, .txn = s->maintenance->evictor_txn, .sample = {.set = s, .rng = txn_rng(s->maintenance->evictor_txn)}};
     struct quiet quiet = {0};
 
     while (!s->stopping) {
         bool indexing = key_index_maintain(s, &v.fill, clock_us(CLOCK_MONOTONIC) + INDEX_US);
         msec_t pause_ms = IDLE_MS;
 
-        if (atomic_load(&s->maxdata.bytes) != 0) {
+        if (atomic_load(&cache_of(s)->maxdata.bytes) != 0) {
             pause_ms = evict_cycle(&v);
         } else {
-            atomic_store(&s->weighs, false);
+            atomic_store(&cache_of(s)->maxdata.weighs, false);
             v.weighing = (struct weighing){0};
             if (!indexing && quiet_look(&quiet, s)) {
-                quiet_rest(s);
+                (void)background_wait(&cache_of(s)->maxdata.evictor, QUIET_REST_MS);
                 continue;
             }
         }
@@ -240,5 +241,4 @@ void *evictor_run(void *set)
     }
     key_index_fill_fini(&v.fill);
     sample_fini(&v.sample);
-    return NULL;
 }

@@ -20,8 +20,9 @@
 #include "base/log.h"
 #include "engine/key/row.h"
 #include "engine/set/cache/hints.h"
+#include "engine/set/maintain/maintain_priv.h"
+#include "engine/set/slot/counts.h"
 #include "engine/set/txn/incomplete.h"
-#include "engine/set/txn/txn_priv.h"
 
 enum {
     EXPIRE_KEYS_MAX = 256, /* in one transaction */
@@ -44,9 +45,10 @@ static void bound_lower(_Atomic msec_t *bound, msec_t ms)
 /* Removes the expired fields of o. Returns when the next field or the key itself expires; 0: never. */
 static msec_t expire_fields(struct txn *t, struct obj *o, msec_t now_ms)
 {
+    set_expire_fields *expire = txn_account_of(t)->set->maintenance->expire_fields;
     msec_t next = 0;
 
-    if (t->set->expire_fields != NULL && t->set->expire_fields(t, o, EXPIRE_FIELDS_MAX, &next) != OK) {
+    if (expire != NULL && expire(t, o, EXPIRE_FIELDS_MAX, &next) != OK) {
         log_event(LOG_WARNING, "keeper: cannot remove expired hash fields: %s", err_text());
         next = now_ms + OBJ_FIELDS_RETRY_MS;
     }
@@ -117,7 +119,7 @@ static void expire_cells(struct txn *t, struct space *space, slot_t number, stru
 
         if (due[k]->expire_ms != 0 && due[k]->expire_ms <= now_ms) {
             txn_delete(t, due[k]);
-            atomic_fetch_add(&t->set->expired, 1);
+            txn_count_expired(t);
         } else if ((next = expire_fields(t, due[k], now_ms)) != 0) {
             slot_expires(space, &slot->next_expire_ms, next);
             c->fields |= next <= now_ms;
@@ -140,7 +142,7 @@ static bool load_or_start_reads(struct txn *t, slot_t number, struct slice key, 
 
     if (preload_key(t, number, key, STORE_NEAR_ONCE, &o, &(struct txn_preloaded){0}) != ERR_COLD)
         return false;
-    preload_start_reads(t, number, keys, hints_due(&t->space->slots[number], now_ms, keys));
+    preload_start_reads(t, number, keys, hints_due(&txn_space(t)->slots[number], now_ms, keys));
     return true;
 }
 
@@ -150,8 +152,8 @@ static bool load_or_start_reads(struct txn *t, slot_t number, struct slice key, 
  */
 static enum err expire_hinted(struct txn *t, slot_t number, struct slice key, bool *started, msec_t *due_ms)
 {
-    struct slot *slot = &t->space->slots[number];
-    msec_t now_ms = t->options.now_ms, in_memory_ms = atomic_load_explicit(&slot->next_expire_ms, memory_order_relaxed);
+    struct slot *slot = &txn_space(t)->slots[number];
+    msec_t now_ms = txn_now(t), in_memory_ms = atomic_load_explicit(&slot->next_expire_ms, memory_order_relaxed);
     struct obj *o = NULL;
     enum err e;
 
@@ -159,7 +161,7 @@ static enum err expire_hinted(struct txn *t, slot_t number, struct slice key, bo
     e = txn_write(t, key, OBJ_ANY, &o);
     *due_ms = 0;
     if (e == ERR_CORRUPT && incomplete_is_marked(t, key)) { /* it is not due, and must not hold up the hints after this one */
-        *due_ms = table_find(&slot->table, txn_hash(t, key), key)->expire_ms;
+        *due_ms = table_find(&slot->table, hash_name(key), key)->expire_ms;
         return OK;
     }
     if (e == ERR_NOT_FOUND) { /* its short stay in memory is no reason to look through the table */
@@ -175,30 +177,34 @@ static enum err expire_hinted(struct txn *t, slot_t number, struct slice key, bo
 static enum err expire_cold(struct txn *t, struct space *space, slot_t number, msec_t now_ms, struct batch *stale)
 {
     struct slot *slot = &space->slots[number];
-    struct family *f = set_family(t->set, space);
+    struct set *s = txn_account_of(t)->set;
+    struct family *f = set_family(s, space);
+    struct buf row = {0};
     struct hint hint;
     bool started = false;
 
-    TRY(hints_begin(t->set, space, number, now_ms));
+    TRY(hints_begin(s, space, number, now_ms));
     while (hints_take(slot, now_ms, &hint)) {
         msec_t due_ms;
         enum err e = expire_hinted(t, number, hint.key, &started, &due_ms);
 
         if (e != OK) {
-            hints_forget(t->set, slot);
+            buf_free(&row);
+            hints_forget(s, slot);
             return e;
         }
-        row_expiry(&t->row, number, hint.ms, hint.key);
-        batch_delete(stale, f, buf_slice(&t->row));
+        row_expiry(&row, number, hint.ms, hint.key);
+        batch_delete(stale, f, buf_slice(&row));
         hints_uncount_one(slot);
         if (due_ms != 0) {
-            row_expiry(&t->row, number, due_ms, hint.key);
-            batch_put(stale, f, buf_slice(&t->row), (struct slice){0});
+            row_expiry(&row, number, due_ms, hint.key);
+            batch_put(stale, f, buf_slice(&row), (struct slice){0});
             slot_expires(space, &slot->next_expire_ms, due_ms);
             hints_added(space, number, due_ms);
         }
     }
-    hints_end(t->set, slot);
+    buf_free(&row);
+    hints_end(s, slot);
     atomic_store_explicit(&slot->cold_expire_ms, 0, memory_order_relaxed);
     if (slot->hint_ms != NEVER_MS)
         slot_expires(space, &slot->cold_expire_ms, slot->hint_ms);
@@ -217,7 +223,7 @@ static bool is_due(_Atomic msec_t *bound, msec_t now_ms)
 /* One transaction. Returns whether cells are left. */
 static bool expire_some(struct set *s, struct space *space, unsigned db, slot_t number, struct cells *c, msec_t now_ms)
 {
-    struct txn *t = s->keeper_txn;
+    struct txn *t = s->maintenance->keeper_txn;
     struct txn_options options = {.now_ms = now_ms, .db = db, .may_wait = true, .no_touch = true, .skips_long = true};
     struct slot *slot = &space->slots[number];
     struct batch *stale = NULL;
@@ -230,7 +236,7 @@ static bool expire_some(struct set *s, struct space *space, unsigned db, slot_t 
         return false;
     }
     /* Since the cycle began, there may have been a SWAPDB, a migration of the slot, a REPLICAOF or a pause of writes. */
-    if (t->space != space || atomic_load(&s->still[number]) || !set_may_remove_keys(s)) {
+    if (txn_space(t) != space || atomic_load(&s->modes.still[number]) || !set_may_remove_keys(s)) {
         slot_expires(space, &slot->next_expire_ms, 1);
         txn_end(t);
         return false;
@@ -262,7 +268,7 @@ static bool expire_some(struct set *s, struct space *space, unsigned db, slot_t 
 
 static bool slot_is_due(struct set *s, struct slot *slot, slot_t number, msec_t now_ms)
 {
-    return (is_due(&slot->next_expire_ms, now_ms) || is_due(&slot->cold_expire_ms, now_ms)) && !atomic_load(&s->still[number]);
+    return (is_due(&slot->next_expire_ms, now_ms) || is_due(&slot->cold_expire_ms, now_ms)) && !atomic_load(&s->modes.still[number]);
 }
 
 /* Returns whether hints are left that are due. */

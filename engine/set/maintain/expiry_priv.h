@@ -4,7 +4,7 @@
 #ifndef CAIRN_ENGINE_SET_EXPIRY_PRIV_H
 #define CAIRN_ENGINE_SET_EXPIRY_PRIV_H
 
-#include "engine/set/set_priv.h"
+#include "engine/set/txn/internal.h"
 
 struct expiry {    /* the progress of the expiry cycle */
     unsigned turn; /* of set_space_next */

@@ -5,13 +5,12 @@
  * A cycle uses a fifth of the thread's time. While more expires than that is enough for, expiry takes three quarters: keys that come
  * faster than they go would fill the disk. The same holds for the reaper. Eviction adds up to SWEEP_US to a cycle.
  */
-#include "engine/set/set_priv.h"
+#include "engine/set/maintain/maintain_priv.h"
 
 #include "base/clock.h"
 #include "engine/set/maintain/expiry_priv.h"
 #include "engine/set/maintain/reaper_priv.h"
 #include "engine/set/writer/quiet.h"
-#include "engine/set/writer/rank_tree.h"
 #include "engine/store/files.h"
 
 enum {
@@ -58,7 +57,7 @@ static void ttl_cycle(struct set *s)
     struct space *space;
 
     for (unsigned turn = 0, db; (space = set_space_next(s, &turn, &db)) != NULL;) {
-        unsigned count = 0, slots = 0, number = (unsigned)(rng_next(txn_rng(s->keeper_txn)) % SLOTS);
+        unsigned count = 0, slots = 0, number = (unsigned)(rng_next(txn_rng(s->maintenance->keeper_txn)) % SLOTS);
         msec_t sum = 0, before;
 
         if (atomic_load_explicit(&space->expires, memory_order_relaxed) == 0)
@@ -100,7 +99,7 @@ static void backlog_look(struct set *s, struct backlog *b, bool caught_up)
     *b = next;
 }
 
-void *keeper_run(void *set)
+void keeper_run(void *set)
 {
     struct set *s = set;
     struct reaper reaper = {.caught_up_ms = clock_steady_ms()};
@@ -114,24 +113,25 @@ void *keeper_run(void *set)
     for (unsigned cycle = 0; !s->stopping; cycle++) {
         int64_t began_us = clock_us(CLOCK_MONOTONIC);
 
-        if (atomic_load(&s->expire_enabled) && set_may_remove_keys(s))
+        if (atomic_load(&s->maintenance->expire_enabled) && set_may_remove_keys(s))
             expire_us = expiry_cycle(s, &expiry, clock_us(CLOCK_MONOTONIC) + expire_us) ? EXPIRE_US : EXPIRE_BEHIND_US;
         else
             expire_us = EXPIRE_US;
         backlog_look(s, &backlog, expire_us == EXPIRE_US);
-        if (cycle % TTL_CYCLES == 0 || (idle && atomic_load(&s->delay_us) != 0)) {
+        if (cycle % TTL_CYCLES == 0 || (idle && atomic_load(&writer_of(s)->pressure.delay_us) != 0)) {
             pressure_measure(s, backlog.delay_us);
             ttl_cycle(s);
         }
-        if (atomic_exchange(&s->garbage_wanted, false))
+        if (atomic_exchange(&s->databases.garbage_wanted, false))
             reaper_find(s);
         reaper_cycle(s, &reaper);
         store_files_tidy(s->store);
         rank_build_cycle(s, clock_us(CLOCK_MONOTONIC) + RANK_BUILD_US);
-        sweep_cycle(s, clock_us(CLOCK_MONOTONIC) + SWEEP_US);
-        idle = quiet_look(&quiet, s) && atomic_load(&s->sweep_cycles) == 0 && clock_us(CLOCK_MONOTONIC) - began_us < IDLE_CYCLE_US;
-        clock_nap_ms(idle ? QUIET_NAP_MS : CYCLE_MS);
+        if (!sweep_cycle(txn_account_of(s->maintenance->keeper_txn), clock_us(CLOCK_MONOTONIC) + SWEEP_US))
+            set_wake_writer(s);
+        idle =
+            quiet_look(&quiet, s) && atomic_load(&cache_of(s)->sweep.cycles) == 0 && clock_us(CLOCK_MONOTONIC) - began_us < IDLE_CYCLE_US;
+        (void)background_sleep(&s->maintenance->keeper, idle ? QUIET_NAP_MS : CYCLE_MS);
     }
     buf_free(&reaper.behind);
-    return NULL;
 }

@@ -79,7 +79,7 @@ static int longest_first(const void *a, const void *b)
 static bool is_up_to_date(const struct lru_survey *survey, const struct sample *v)
 {
     return survey->policy == v->policy && v->now_ms >= survey->taken_ms && v->now_ms - survey->taken_ms <= SURVEY_MS_MAX &&
-           atomic_load(&v->set->maxdata.evicted) < survey->valid_until_evicted;
+           atomic_load(&cache_of(v->set)->maxdata.evicted) < survey->valid_until_evicted;
 }
 
 void lru_survey_refresh(struct lru_survey *survey, const struct sample *v)
@@ -93,11 +93,12 @@ void lru_survey_refresh(struct lru_survey *survey, const struct sample *v)
     survey->count = 0;
     survey->policy = v->policy;
     survey->taken_ms = v->now_ms;
-    survey->valid_until_evicted = atomic_load(&s->maxdata.evicted) + keys / SURVEY_EVICTED_PART;
+    survey->valid_until_evicted = atomic_load(&cache_of(s)->maxdata.evicted) + keys / SURVEY_EVICTED_PART;
     if (v->count == 0 || keys <= v->count) /* there is nothing to judge, or the sample has all keys */
         return;
     for (unsigned number = 0; number < SLOTS; number++) {
-        if (v->empty[number] || atomic_load(&s->still[number]) || atomic_load(&s->hidden[number]) || !slot_lock_soon(s, (slot_t)number))
+        if (v->empty[number] || atomic_load(&s->modes.still[number]) || atomic_load(&s->modes.hidden[number]) ||
+            !slot_lock_soon(s, (slot_t)number))
             continue;
         survey_slot(survey, v, (slot_t)number, keys, &owed);
         pthread_mutex_unlock(&s->locks[number]);

@@ -10,12 +10,12 @@
  */
 #include "engine/set/maintain/reaper_priv.h"
 
-#include "base/check.h"
 #include "base/clock.h"
 #include "base/log.h"
 #include "engine/key/row.h"
+#include "engine/set/slot/garbage.h"
+#include "engine/set/slot/ids.h"
 #include "engine/set/writer/transfer.h"
-#include "engine/set/writer/writer_priv.h"
 
 #include <stdlib.h>
 
@@ -30,43 +30,9 @@ enum {
     ELEMENT_DELAY_US_MAX = 64,
 };
 
-void set_garbage_add(struct set *s, const struct garbage *g)
-{
-    pthread_mutex_lock(&s->garbage_lock);
-    if (s->garbage_count == s->garbage_capacity) {
-        s->garbage_capacity = s->garbage_capacity != 0 ? s->garbage_capacity * 2 : 64;
-        s->garbage = realloc(s->garbage, s->garbage_capacity * sizeof *s->garbage);
-        check(s->garbage != NULL);
-    }
-    s->garbage[s->garbage_count++] = *g;
-    pthread_mutex_unlock(&s->garbage_lock);
-}
-
-size_t reaper_backlog(struct set *s)
-{
-    size_t count;
-
-    pthread_mutex_lock(&s->garbage_lock);
-    count = s->garbage_count;
-    pthread_mutex_unlock(&s->garbage_lock);
-    return count;
-}
-
 bool reaper_is_busy(struct set *s)
 {
-    return reaper_backlog(s) > 0;
-}
-
-void set_garbage_forget(struct set *s, unsigned uid)
-{
-    size_t kept = 0;
-
-    pthread_mutex_lock(&s->garbage_lock);
-    for (size_t i = 0; i < s->garbage_count; i++)
-        if (s->garbage[i].uid != uid)
-            s->garbage[kept++] = s->garbage[i];
-    s->garbage_count = kept;
-    pthread_mutex_unlock(&s->garbage_lock);
+    return garbage_count(s->garbage) > 0;
 }
 
 /* Removes some rows of a kind of the id, from r->behind on; *done when none was left. A slot is locked: the family stays. */
@@ -157,24 +123,17 @@ static enum err reap_some(struct set *s, struct reaper *r, bool *done)
     return e;
 }
 
-static bool is_same(const struct garbage *a, const struct garbage *b)
-{
-    return a->id == b->id && a->uid == b->uid && a->slot == b->slot;
-}
-
 /* The oldest: r->behind is of use only to the id that it was of. */
 static bool reap_pick(struct set *s, struct reaper *r)
 {
-    bool found;
+    struct garbage first;
 
-    pthread_mutex_lock(&s->garbage_lock);
-    found = s->garbage_count > 0;
-    if (found && !is_same(&r->of, &s->garbage[0])) {
-        r->of = s->garbage[0];
+    if (!garbage_first(s->garbage, &first))
+        return false;
+    if (!garbage_equal(&r->of, &first))
         buf_clear(&r->behind);
-    }
-    pthread_mutex_unlock(&s->garbage_lock);
-    return found;
+    r->of = first;
+    return true;
 }
 
 static void reap_done(struct set *s, struct reaper *r)
@@ -187,13 +146,7 @@ static void reap_done(struct set *s, struct reaper *r)
         if (atomic_load(&space->uid) == r->of.uid)
             reclaim_note(space, rows.slot, -(int64_t)r->bytes);
     r->bytes = 0;
-    pthread_mutex_lock(&s->garbage_lock);
-    for (size_t i = 0; i < s->garbage_count; i++)
-        if (is_same(&s->garbage[i], &r->of)) {
-            s->garbage[i] = s->garbage[--s->garbage_count];
-            break;
-        }
-    pthread_mutex_unlock(&s->garbage_lock);
+    garbage_remove(s->garbage, &r->of);
     r->of = (struct garbage){0};
     buf_clear(&r->behind);
 }
@@ -202,22 +155,22 @@ static void reap_done(struct set *s, struct reaper *r)
 static int64_t pace(struct set *s, struct reaper *r)
 {
     msec_t now_ms = clock_steady_ms();
-    size_t backlog = reaper_backlog(s);
-    uint64_t changed = atomic_load(&s->elements_changed);
-    unsigned delay_us = atomic_load(&s->element_delay_us);
+    size_t backlog = garbage_count(s->garbage);
+    uint64_t changed = atomic_load(&writer_of(s)->pressure.elements_changed);
+    unsigned delay_us = atomic_load(&writer_of(s)->pressure.element_delay_us);
 
     if (now_ms - r->caught_up_ms < DELAYS_AFTER_MS) {
         r->backlog_allowed = backlog;
         r->rows = 0;
         if (changed != 0)
-            atomic_store(&s->elements_changed, 0);
+            atomic_store(&writer_of(s)->pressure.elements_changed, 0);
     } else if (changed == 0) {
-        atomic_store(&s->elements_changed, 1);
+        atomic_store(&writer_of(s)->pressure.elements_changed, 1);
     }
     if (now_ms - r->paced_ms >= PACE_MS) {
         r->paced_ms = now_ms;
         delay_us = backlog > r->backlog_allowed && ELEMENT_ROWS_MAX * changed > r->rows ? 2 * delay_us + 1 : delay_us / 2;
-        atomic_store(&s->element_delay_us, delay_us < ELEMENT_DELAY_US_MAX ? delay_us : ELEMENT_DELAY_US_MAX);
+        atomic_store(&writer_of(s)->pressure.element_delay_us, delay_us < ELEMENT_DELAY_US_MAX ? delay_us : ELEMENT_DELAY_US_MAX);
     }
     return now_ms - r->caught_up_ms > BEHIND_MS ? CYCLE_BEHIND_US : CYCLE_US;
 }
@@ -236,7 +189,7 @@ void reaper_cycle(struct set *s, struct reaper *r)
         if (e != OK || done)
             reap_done(s, r);
     }
-    if (reaper_backlog(s) <= 1)
+    if (garbage_count(s->garbage) <= 1)
         r->caught_up_ms = clock_steady_ms();
     if (!reaper_is_busy(s))
         r->long_holds = 0;
@@ -252,7 +205,7 @@ static void garbage_found(struct set *s, struct space *space, struct slice key, 
 
     pthread_mutex_lock(&s->locks[row->slot]);
     if (!transfers_use_id(s, row->id) && store_get(s->store, set_family(s, space), STORE_DISK_ONCE, key, &value) == OK)
-        set_garbage_add(s, &(struct garbage){space->uid, row->slot, row->id});
+        garbage_add(s->garbage, &(struct garbage){space->uid, row->slot, row->id});
     store_value_free(&value);
     pthread_mutex_unlock(&s->locks[row->slot]);
 }
@@ -288,7 +241,7 @@ void reaper_find(struct set *s)
 
     row_slot(&lower, 0);
     row_slot(&upper, SLOTS);
-    for (unsigned turn = 0, db; !atomic_load(&s->no_ids) && (space = set_space_next(s, &turn, &db)) != NULL;) {
+    for (unsigned turn = 0, db; !ids_are_unused(s->ids) && (space = set_space_next(s, &turn, &db)) != NULL;) {
         struct cursor *c = NULL;
         enum err e;
 

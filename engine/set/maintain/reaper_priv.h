@@ -4,7 +4,8 @@
 #ifndef CAIRN_ENGINE_SET_REAPER_PRIV_H
 #define CAIRN_ENGINE_SET_REAPER_PRIV_H
 
-#include "engine/set/set_priv.h"
+#include "engine/set/slot/garbage.h"
+#include "engine/set/txn/internal.h"
 
 struct reaper { /* what the keeper is at */
     struct garbage of;
@@ -18,8 +19,7 @@ struct reaper { /* what the keeper is at */
     msec_t long_hold_ms;    /* the time of the latest, which tells them apart */
 };
 
-void reaper_find(struct set *s);      /* what an earlier life left */
-size_t reaper_backlog(struct set *s); /* ids that still have rows */
+void reaper_find(struct set *s); /* what an earlier life left */
 bool reaper_is_busy(struct set *s);
 void reaper_cycle(struct set *s, struct reaper *r);
 

@@ -2,63 +2,85 @@
  * reclaim.c - runs one compaction of some or all databases, step by step, on the thinner's thread.
  *
  * (1) It begins by flushing everything that has changed, because a deletion frees space only when it is in a file.
- * (2) s->compact.figures.running is true from the moment of a request until the compaction has ended, so that whoever has asked for one
+ * (2) compact_state.figures.running is true from the moment of a request until the compaction has ended, so that whoever has asked for one
  *     can wait for that flag.
  */
 #include "engine/set/maintain/reclaim_priv.h"
 
-#include "base/clock.h"
 #include "base/log.h"
+#include "engine/set/maintain/maintain_priv.h"
 #include "engine/set/maintain/reaper_priv.h"
+#include "engine/set/maintain/reclaim.h"
 #include "engine/set/writer/hint_pruner.h"
+#include "engine/set/writer/reclaim_saved.h"
 
 #include <stdlib.h>
 
 enum { AGAIN_MS = 100, REAPER_LOOKS_MAX = 600 };
 
+struct compact_state {
+    pthread_mutex_t lock; /* guards the rest; a leaf */
+    bool start, cancel;   /* an operator's wish that the thinner has not fulfilled yet */
+    struct compact_figures figures;
+};
+
+struct compact_state *compact_state_new(void)
+{
+    struct compact_state *c = calloc(1, sizeof *c);
+
+    check(c != NULL);
+    pthread_mutex_init(&c->lock, NULL);
+    return c;
+}
+
 /* ---- For operators ---- */
 
 bool set_compact_start(struct set *s)
 {
+    struct compact_state *c = s->maintenance->compact;
     bool started;
 
-    pthread_mutex_lock(&s->compact.lock);
-    started = !(s->compact.figures.running && s->compact.figures.requested) || s->compact.cancel;
+    pthread_mutex_lock(&c->lock);
+    started = !(c->figures.running && c->figures.requested) || c->cancel;
     if (started) {
-        s->compact.figures.running = s->compact.figures.requested = s->compact.start = true;
-        s->compact.figures.percent = 0;
-        s->compact.figures.freed_bytes = 0;
-        s->compact.cancel = false;
+        c->figures.running = c->figures.requested = c->start = true;
+        c->figures.percent = 0;
+        c->figures.freed_bytes = 0;
+        c->cancel = false;
     }
-    pthread_mutex_unlock(&s->compact.lock);
-    pthread_cond_broadcast(&s->rested);
+    pthread_mutex_unlock(&c->lock);
+    background_wake(&s->maintenance->thinner);
     return started;
 }
 
 bool set_compact_cancel(struct set *s)
 {
+    struct compact_state *c = s->maintenance->compact;
     bool running;
 
-    pthread_mutex_lock(&s->compact.lock);
-    running = s->compact.cancel = s->compact.figures.running;
-    pthread_mutex_unlock(&s->compact.lock);
+    pthread_mutex_lock(&c->lock);
+    running = c->cancel = c->figures.running;
+    pthread_mutex_unlock(&c->lock);
     return running;
 }
 
 void set_compact_figures(struct set *s, struct compact_figures *out)
 {
-    pthread_mutex_lock(&s->compact.lock);
-    *out = s->compact.figures;
-    pthread_mutex_unlock(&s->compact.lock);
+    struct compact_state *c = s->maintenance->compact;
+
+    pthread_mutex_lock(&c->lock);
+    *out = c->figures;
+    pthread_mutex_unlock(&c->lock);
 }
 
 bool reclaim_is_urgent(struct set *s)
 {
+    struct compact_state *c = s->maintenance->compact;
     bool urgent;
 
-    pthread_mutex_lock(&s->compact.lock);
-    urgent = s->compact.figures.running && (s->compact.figures.requested || s->compact.cancel);
-    pthread_mutex_unlock(&s->compact.lock);
+    pthread_mutex_lock(&c->lock);
+    urgent = c->figures.running && (c->figures.requested || c->cancel);
+    pthread_mutex_unlock(&c->lock);
     return urgent;
 }
 
@@ -108,21 +130,22 @@ bool reclaim_has_work(struct set *s, struct reclaim *r)
 /* A request that has come meanwhile keeps the figures for itself. */
 static void publish(struct set *s, const struct reclaim *r, unsigned percent, enum compact_result result)
 {
-    struct compact_figures *f = &s->compact.figures;
+    struct compact_state *c = s->maintenance->compact;
+    struct compact_figures *f = &c->figures;
 
-    pthread_mutex_lock(&s->compact.lock);
-    if (!s->compact.start) {
+    pthread_mutex_lock(&c->lock);
+    if (!c->start) {
         f->percent = f->running && f->percent > percent ? f->percent : percent;
         f->freed_bytes = r->freed_bytes > 0 ? (uint64_t)r->freed_bytes : 0;
         f->running = result == COMPACT_NONE;
         f->requested = r->requested;
-        s->compact.cancel &= f->running;
+        c->cancel &= f->running;
     }
     if (result != COMPACT_NONE) {
         f->last = result;
         f->count++;
     }
-    pthread_mutex_unlock(&s->compact.lock);
+    pthread_mutex_unlock(&c->lock);
 }
 
 static void finish(struct set *s, struct reclaim *r, enum compact_result result)
@@ -175,14 +198,15 @@ static enum err advance(struct set *s, struct reclaim *r)
 
 void reclaim_step(struct set *s, struct reclaim *r)
 {
+    struct compact_state *c = s->maintenance->compact;
     bool start, cancel;
     enum err e = OK;
 
-    pthread_mutex_lock(&s->compact.lock);
-    start = s->compact.start;
-    cancel = s->compact.cancel;
-    s->compact.start = false;
-    pthread_mutex_unlock(&s->compact.lock);
+    pthread_mutex_lock(&c->lock);
+    start = c->start;
+    cancel = c->cancel;
+    c->start = false;
+    pthread_mutex_unlock(&c->lock);
     if (start) {
         reclaim_fini(r);
         r->requested = true;
@@ -194,7 +218,7 @@ void reclaim_step(struct set *s, struct reclaim *r)
     if (e == OK && r->requested && r->begun && r->at == r->count)
         e = hint_pruner_result(s);
     if (e == ERR_AGAIN)
-        clock_nap_ms(AGAIN_MS);
+        (void)background_sleep(&s->maintenance->thinner, AGAIN_MS);
     else if (cancel || e != OK || r->at == r->count)
         finish(s, r, cancel ? COMPACT_CANCELLED : e != OK ? COMPACT_FAILED : COMPACT_OK);
 }

@@ -13,6 +13,7 @@
 
 #include "base/clock.h"
 #include "engine/set/maintain/reaper_priv.h"
+#include "engine/set/writer/reclaim_saved.h"
 #include "engine/store/damage.h"
 
 enum {
@@ -23,27 +24,6 @@ enum {
     PAUSED_PART = 64,          /* of the count: a smaller growth between two looks is a pause */
     JUDGE_PART = 16,           /* of the count: after this much growth the files are looked at again */
 };
-
-void reclaim_note(struct space *space, slot_t number, int64_t growth)
-{
-    atomic_uint_fast64_t *shrunk = &space->shrunk[number / COMPACTION_RANGE_SLOTS];
-    uint_fast64_t before = atomic_load_explicit(shrunk, memory_order_relaxed);
-
-    if (growth < 0)
-        atomic_fetch_add_explicit(shrunk, (uint64_t)-growth, memory_order_relaxed);
-    while (growth > 0 && before > 0 &&
-           !atomic_compare_exchange_weak(shrunk, &before, before > (uint64_t)growth ? before - (uint64_t)growth : 0))
-        continue;
-}
-
-void reclaim_note_key(struct space *space, const struct obj *o, int64_t growth)
-{
-    slot_t slot = o->slot;
-
-    if (o->form == OBJ_BIG && (o->state & STATE_TOMB) == 0)
-        row_id_resolve(&slot, &(uint64_t){obj_big_get(o).id});
-    reclaim_note(space, slot, growth);
-}
 
 /* ---- One database ---- */
 

@@ -4,9 +4,7 @@
 #ifndef CAIRN_ENGINE_SET_RECLAIM_PRIV_H
 #define CAIRN_ENGINE_SET_RECLAIM_PRIV_H
 
-#include "engine/set/set_priv.h"
-
-enum { RECLAIM_BYTES_MIN = 4 << 20 }; /* less deleted data is not worth a compaction */
+#include "engine/set/txn/internal.h"
 
 struct reclaim_watch {              /* All zero at first. */
     msec_t look_ms, waits_since_ms; /* of the next look; 0: it is not waiting for deletions to end */
@@ -39,15 +37,5 @@ bool reclaim_has_work(struct set *s, struct reclaim *r);
 bool reclaim_is_urgent(struct set *s);
 void reclaim_step(struct set *s, struct reclaim *r);
 void reclaim_fini(struct reclaim *r);
-
-/* ---- reclaim_saved.c ---- */
-
-/* With `pass` or a slot held: writes the counts to the store; and the same after marking slots that were deleted as a range of rows. */
-void reclaim_save(struct set *s, struct space *space);
-void reclaim_owe(struct set *s, struct space *space, slot_t first, slot_t last);
-
-/* These take `pass`: reads the saved counts, which are zero if there are none; and clears the marks of a compaction that has ended. */
-void reclaim_load(struct set *s, struct space *space, uint64_t counts[COMPACTION_RANGES]);
-void reclaim_settle(struct set *s, const struct compaction *done);
 
 #endif

@@ -16,12 +16,8 @@
 #include "engine/set/cache/hints.h"
 #include "engine/set/cache/key_index.h"
 #include "engine/set/maintain/repair_revived.h"
-#include "engine/set/set_priv.h"
+#include "engine/set/txn/internal.h"
 #include "engine/set/slot/counts.h"
-#include "engine/set/txn/rename_priv.h"
-#include "engine/set/txn/rows/rows_priv.h"
-#include "engine/set/txn/txn_priv.h"
-#include "engine/set/writer/writer_priv.h"
 #include "engine/store/damage.h"
 #include "engine/store/salvage.h"
 
@@ -42,15 +38,16 @@ struct repair {
 
 struct obj *txn_stand_in(struct txn *t, struct slice key)
 {
-    struct obj *o = table_find(&t->space->slots[txn_slot(t, key)].table, txn_hash(t, key), key);
+    struct obj *o = table_find(&txn_space(t)->slots[hash_slot(key)].table, hash_name(key), key);
 
     if (o != NULL) /* an incomplete key has a readable record */
         return o;
-    o = obj_new(txn_hash(t, key), key, 0);
+    o = obj_new(hash_name(key), key, 0);
     o->type = OBJ_STRING;
     o->form = OBJ_PLAIN;
-    o->slot = txn_slot(t, key);
-    key_index_drop(t->set, &t->space->slots[o->slot]); /* the key may not have existed: then the slot's count is too low from now on */
+    o->slot = hash_slot(key);
+    /* The key may not have existed. Then the slot's count is too low from now on. */
+    key_index_drop(txn_account_of(t)->set, &txn_space(t)->slots[o->slot]);
     load_admit(t, o);
     return o;
 }
@@ -127,7 +124,7 @@ static enum err look_at(struct repair *r, struct slice key)
 
     check(e == OK); /* it may wait */
     e = read_key(r, key, &o);
-    if (e == ERR_CORRUPT && r->deletes && atomic_load(&r->set->following)) {
+    if (e == ERR_CORRUPT && r->deletes && atomic_load(&r->set->modes.following)) {
         e = err_set(ERR_INVALID, "this node has become a replica");
     } else if (e == ERR_CORRUPT) {
         r->each(r->context, r->db, key);

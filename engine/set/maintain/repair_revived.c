@@ -4,7 +4,6 @@
 #include "engine/set/maintain/repair_revived.h"
 
 #include "engine/key/row.h"
-#include "engine/set/txn/rows/rows_priv.h"
 
 struct search {
     struct set *set;

@@ -10,7 +10,7 @@
 #ifndef CAIRN_ENGINE_SET_REPAIR_REVIVED_H
 #define CAIRN_ENGINE_SET_REPAIR_REVIVED_H
 
-#include "engine/set/set_priv.h"
+#include "engine/set/txn/internal.h"
 #include "engine/store/salvage.h"
 
 /* For one slot of the gap. The world is stopped, nothing is dirty, and this thread's reads pass over the damaged blocks. */

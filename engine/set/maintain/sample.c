@@ -213,7 +213,7 @@ static bool may_lose_keys(struct sample *v, const struct visit *at)
     struct set *s = v->set;
 
     return at->space == set_space(s, at->db) && slot->keys > 0 && (slot->expires > 0 || !policy_is_volatile(v->policy)) &&
-           !atomic_load(&s->still[at->number]) && !atomic_load(&s->hidden[at->number]);
+           !atomic_load(&s->modes.still[at->number]) && !atomic_load(&s->modes.hidden[at->number]);
 }
 
 static enum err offer_cold_keys(struct sample *v, struct visit *at)

@@ -4,7 +4,7 @@
 #ifndef CAIRN_ENGINE_SET_SAMPLE_H
 #define CAIRN_ENGINE_SET_SAMPLE_H
 
-#include "engine/set/set_priv.h"
+#include "engine/set/txn/internal.h"
 
 struct candidate {
     uint64_t rank;  /* the highest is evicted first. Under an LRU policy its upper half is the idle time in seconds */

@@ -5,16 +5,16 @@
  * It also gives the space of deleted data back (reclaim.c). It works for a quarter of its time at most, however many such places there are.
  * It takes no pauses while it removes deleted rows on a node without writes, or runs a compaction that an operator has asked for.
  */
-#include "engine/set/set_priv.h"
+#include "engine/set/maintain/maintain_priv.h"
 
 #include "base/clock.h"
+#include "base/duty_cycle.h"
 #include "base/log.h"
 #include "engine/set/copy/range.h"
 #include "engine/set/maintain/reclaim_priv.h"
 #include "engine/set/writer/quiet.h"
-#include "engine/set/writer/writer_priv.h"
 
-enum { LOOK_MS = 50, REST_PART = 3, REST_MS_MAX = 60000 };
+enum { LOOK_MS = 50, WORK_PERCENT = 25, REST_MS_MAX = 60000 };
 
 static void thin_out(struct set *s)
 {
@@ -51,7 +51,7 @@ static void compact_flushed(struct set *s)
 /* Does one piece of work. False: there was none. */
 static bool work(struct set *s, struct reclaim *reclaim)
 {
-    if (atomic_exchange(&s->compact_wanted, false))
+    if (atomic_exchange(&s->databases.compact_wanted, false))
         compact_flushed(s);
     else if (store_is_dense(s->store))
         thin_out(s);
@@ -64,12 +64,12 @@ static bool work(struct set *s, struct reclaim *reclaim)
     return true;
 }
 
-void *thinner_run(void *set)
+void thinner_run(void *set)
 {
     struct set *s = set;
     struct reclaim reclaim = {0};
     struct quiet quiet = {0};
-    int64_t rest_until = 0;
+    struct duty_cycle duty = {.percent = WORK_PERCENT, .rest_ms_max = REST_MS_MAX};
 
     while (!s->stopping) {
         int64_t now = clock_ms(CLOCK_MONOTONIC);
@@ -77,17 +77,12 @@ void *thinner_run(void *set)
 
         if (reclaim_is_urgent(s) || (idle && reclaim_has_work(s, &reclaim))) {
             reclaim_step(s, &reclaim);
-        } else if ((now >= rest_until || (idle && store_is_dense(s->store))) && work(s, &reclaim)) {
-            int64_t rest = (clock_ms(CLOCK_MONOTONIC) - now) * REST_PART;
-
-            rest_until = clock_ms(CLOCK_MONOTONIC) + (rest < REST_MS_MAX ? rest : REST_MS_MAX);
-            clock_nap_ms(LOOK_MS);
-        } else if (idle) {
-            quiet_rest(s);
+        } else if ((duty_cycle_may_work(&duty, now) || (idle && store_is_dense(s->store))) && work(s, &reclaim)) {
+            duty_cycle_charge(&duty, now, clock_ms(CLOCK_MONOTONIC));
+            (void)background_sleep(&s->maintenance->thinner, LOOK_MS);
         } else {
-            clock_nap_ms(LOOK_MS);
+            (void)background_wait(&s->maintenance->thinner, idle ? QUIET_REST_MS : LOOK_MS);
         }
     }
     reclaim_fini(&reclaim);
-    return NULL;
 }

@@ -111,7 +111,7 @@ struct elements {
     struct elements_pass pass;
     size_t bytes;             /* of everything */
     size_t change_bytes;      /* of what is active */
-    size_t change_bytes_seen; /* when a transaction last counted them (txn.held_bytes) */
+    size_t change_bytes_seen; /* when a transaction last counted them (txn_memory.held_bytes) */
     size_t charged, charged_dirty; /* what the set's figures have of elements_memory and elements_dirty_memory */
 };
 

@@ -4,6 +4,7 @@
 #include "engine/set/object/obj_state.h"
 
 #include "base/check.h"
+#include "base/log.h"
 #include "engine/key/record.h"
 #include "engine/set/object/elements.h"
 
@@ -13,6 +14,7 @@ enum {
     UNIT_BYTES = 16,
     SMALL_BYTES_MAX = 3584, /* the largest size class that obj.units can name */
     SHRINK_BYTES_MIN = 1024,
+    LOGGED_NAME_BYTES_MAX = 128,
 };
 
 /* What jemalloc gives for so many bytes: multiples of 16, and four sizes for each doubling. */
@@ -185,4 +187,10 @@ msec_t obj_record_due_ms(const struct record *r)
         return r->expire_ms;
     memcpy(&big, r->value.data, sizeof big);
     return big.spare != 0 && (r->expire_ms == 0 || (msec_t)big.spare < r->expire_ms) ? (msec_t)big.spare : r->expire_ms;
+}
+
+void incomplete_log(unsigned db, struct slice key, lsn_t position, const char *cause)
+{
+    log_event(LOG_WARNING, "damage_skips_change position=%llu error=\"%s\" db=%u key=\"%.*s\"", (unsigned long long)position, cause, db,
+              (int)(key.size < LOGGED_NAME_BYTES_MAX ? key.size : LOGGED_NAME_BYTES_MAX), (const char *)key.data);
 }

@@ -212,4 +212,7 @@ msec_t obj_record_due_ms(const struct record *r);
 /* Memory that the object occupies, bytes (MEMORY USAGE). */
 size_t obj_memory(const struct obj *o);
 
+/* Logs which key lacks the change at that position, and therefore gets OBJ_MARK_INCOMPLETE. */
+void incomplete_log(unsigned db, struct slice key, lsn_t position, const char *cause);
+
 #endif

@@ -1,11 +1,24 @@
 /*
- * obj_priv.h - the parts of an object that only the working set uses.
+ * obj_state.h - the state and the accounting of an object, which the working set keeps and the data types do not see.
  */
 #ifndef CAIRN_ENGINE_SET_OBJ_PRIV_H
 #define CAIRN_ENGINE_SET_OBJ_PRIV_H
 
 #include "base/prefetch.h"
 #include "engine/set/object/obj.h"
+
+enum obj_state {
+    STATE_DIRTY = 1,      /* not (wholly) in the store; marked in its slot's table */
+    STATE_FLYING = 2,     /* picked by the writer, not yet in the store */
+    STATE_TOMB = 4,       /* deleted; stays until the deletion is in the store */
+    STATE_REFERENCED = 8, /* used since the eviction hand last passed */
+    STATE_HELD = 32,      /* the writer has its address: stays dirty, and so in memory, until the writer has settled it */
+    STATE_BLIND = 64,     /* made in replay without asking the store, which may have a BIG record of the key */
+    STATE_SURE = 16,      /* the store surely has no row of this key: its tombstone need not be drained */
+    STATE_AGAIN = 128,    /* changed since the writer picked it */
+};
+
+#define NEVER_MS INT64_MAX
 
 /* Of a BIG collection, what is in memory; NULL: nothing. */
 static inline struct elements *obj_elements(const struct obj *o)

@@ -9,11 +9,8 @@
 
 #include <sched.h>
 
-#include "base/check.h"
+#include "base/clock.h"
 #include "engine/key/row.h"
-#include "engine/set/cache/hints.h"
-#include "engine/set/txn/recall.h"
-#include "engine/set/txn/txn_priv.h"
 
 enum { COUNT_ROW_BYTES = 24, READ_SPINS = 2000 };
 
@@ -34,9 +31,9 @@ void set_hide(struct set *s, slot_t number, bool hidden)
         (void)!slot_lock_or_give_way(s, number, false);
         recall_end(s);
     }
-    if (atomic_load(&s->hidden[number]) != hidden) {
-        atomic_store(&s->hidden[number], hidden);
-        atomic_fetch_add(&s->hidden_count, hidden ? 1u : -1u);
+    if (atomic_load(&s->modes.hidden[number]) != hidden) {
+        atomic_store(&s->modes.hidden[number], hidden);
+        atomic_fetch_add(&s->modes.hidden_count, hidden ? 1u : -1u);
         for (unsigned i = 0, db; (space = set_space_next(s, &i, &db)) != NULL;)
             hide(space, &space->slots[number], hidden);
     }
@@ -52,108 +49,15 @@ void set_count(struct set *s, struct space *space, slot_t number, int64_t keys, 
     atomic_fetch_add_explicit(&space->keys, (uint64_t)keys, memory_order_relaxed);
     if (expires != 0)
         atomic_fetch_add_explicit(&space->expires, (uint64_t)expires, memory_order_relaxed);
-    if (atomic_load_explicit(&s->hidden_count, memory_order_relaxed) > 0 &&
-        atomic_load_explicit(&s->hidden[number], memory_order_relaxed)) {
+    if (atomic_load_explicit(&s->modes.hidden_count, memory_order_relaxed) > 0 &&
+        atomic_load_explicit(&s->modes.hidden[number], memory_order_relaxed)) {
         atomic_fetch_add(&space->hidden_keys, (uint64_t)keys);
         atomic_fetch_add(&space->hidden_expires, (uint64_t)expires);
     }
 }
 
-/* DBSIZE locks nothing. It must not see the key that a RENAME has created before the other one is deleted. */
-void txn_count(struct txn *t, struct space *space, slot_t number, int keys, int expires)
-{
-    if (atomic_load_explicit(&t->set->hidden_count, memory_order_relaxed) > 0 && atomic_load(&t->set->hidden[number])) {
-        set_count(t->set, space, number, keys, expires);
-        return;
-    }
-    if (t->unshown.space != space)
-        txn_show_counts(t);
-    slot_add_keys(&space->slots[number], keys);
-    space->slots[number].expires += (uint64_t)(int64_t)expires;
-    t->unshown.space = space;
-    t->unshown.keys += keys;
-    t->unshown.expires += expires;
-}
-
-static void add_to_totals(struct txn *t)
-{
-    if (t->unshown.keys != 0)
-        atomic_fetch_add_explicit(&t->unshown.space->keys, (uint64_t)t->unshown.keys, memory_order_relaxed);
-    if (t->unshown.expires != 0)
-        atomic_fetch_add_explicit(&t->unshown.space->expires, (uint64_t)t->unshown.expires, memory_order_relaxed);
-    t->unshown.space = NULL;
-    t->unshown.keys = t->unshown.expires = 0;
-}
-
-/*
- * Transactions of different slots could add to the count in another order than the log's, and DBSIZE would then report a number that the
- * database had at no position. Writers do not exclude each other. Readers go first, since they take only a moment.
- */
-void txn_counts_begin(struct txn *t)
-{
-    struct space *space = t->unshown.space;
-
-    for (;;) {
-        atomic_fetch_add(&space->count_writers, 1);
-        if (atomic_load(&space->count_readers) == 0)
-            return;
-        atomic_fetch_sub(&space->count_writers, 1);
-        while (atomic_load(&space->count_readers) != 0)
-            sched_yield();
-    }
-}
-
-void txn_counts_end(struct txn *t)
-{
-    struct space *space = t->unshown.space;
-
-    add_to_totals(t);
-    atomic_fetch_sub(&space->count_writers, 1);
-}
-
-/* An element of txn.uncommitted. */
-struct uncommitted {
-    struct space *space;
-    uint64_t keys;
-};
-
-static struct uncommitted *uncommitted_in(struct txn *t, struct space *space)
-{
-    for (size_t at = 0;; at += sizeof(struct uncommitted)) {
-        struct uncommitted *u;
-
-        if (at == t->uncommitted.size)
-            buf_append(&t->uncommitted, &(struct uncommitted){.space = space}, sizeof *u);
-        u = (void *)(t->uncommitted.data + at);
-        if (u->space == space)
-            return u;
-    }
-}
-
-void txn_show_counts(struct txn *t)
-{
-    if (t->unshown.keys == 0) {
-        add_to_totals(t);
-        return;
-    }
-    uncommitted_in(t, t->unshown.space)->keys += (uint64_t)t->unshown.keys;
-    txn_counts_begin(t);
-    atomic_fetch_add(&t->unshown.space->uncommitted_keys, (uint64_t)t->unshown.keys);
-    txn_counts_end(t);
-}
-
-void txn_counts_settle(struct txn *t)
-{
-    const struct uncommitted *all = (const void *)t->uncommitted.data;
-
-    add_to_totals(t);
-    for (size_t i = 0; i < t->uncommitted.size / sizeof *all; i++)
-        atomic_fetch_sub(&all[i].space->uncommitted_keys, all[i].keys);
-    if (all != NULL)
-        buf_free(&t->uncommitted);
-}
-
-bool counts_read(struct set *s, unsigned db, bool may_wait, uint64_t *out)
+/* As set_keys_shown, at a position of the log. False: a transaction is being logged, and the caller may not wait. */
+static bool counts_read(struct set *s, unsigned db, bool may_wait, uint64_t *out)
 {
     struct space *space = db < DATABASES_ALL ? set_space(s, db) : NULL;
     bool quiet;
@@ -170,9 +74,64 @@ bool counts_read(struct set *s, unsigned db, bool may_wait, uint64_t *out)
     return quiet;
 }
 
-uint64_t txn_keys_shown(const struct txn *t)
+enum err set_keys_committed(struct set *s, unsigned db, bool may_wait, uint64_t *out)
 {
-    return set_keys_shown(t->set, t->db) + (t->unshown.space == t->space ? (uint64_t)t->unshown.keys : 0);
+    for (;; clock_nap_ms(1)) {
+        unsigned before = atomic_load(&s->databases.replacing);
+        uint64_t keys;
+
+        if (before % 2 == 0 && counts_read(s, db, may_wait, &keys) && atomic_load(&s->databases.replacing) == before) {
+            *out = keys;
+            return OK;
+        }
+        if (!may_wait)
+            return ERR_BUSY;
+    }
+}
+
+uint64_t set_keys(struct set *s, unsigned db)
+{
+    struct space *space = db < DATABASES_ALL ? set_space(s, db) : NULL;
+
+    return space != NULL ? atomic_load(&space->keys) : 0;
+}
+
+uint64_t set_expires(struct set *s, unsigned db)
+{
+    struct space *space = db < DATABASES_ALL ? set_space(s, db) : NULL;
+
+    return space != NULL ? atomic_load(&space->expires) : 0;
+}
+
+msec_t set_average_ttl(struct set *s, unsigned db)
+{
+    struct space *space = db < DATABASES_ALL ? set_space(s, db) : NULL;
+
+    return space != NULL && atomic_load(&space->expires) > 0 ? atomic_load(&space->average_ttl_ms) : 0;
+}
+
+uint64_t set_slot_keys(struct set *s, unsigned db, slot_t slot)
+{
+    struct space *space = set_space(s, db);
+    uint64_t keys;
+
+    if (space == NULL)
+        return 0;
+    slot_visit(s, slot);
+    keys = space->slots[slot].keys;
+    slot_leave(s, slot);
+    return keys;
+}
+
+bool set_slot_keys_soon(struct set *s, unsigned db, slot_t slot, uint64_t *out)
+{
+    const struct space *space = set_space(s, db);
+
+    if (!slot_visit_within(s, slot, 0))
+        return false;
+    *out = space != NULL ? space->slots[slot].keys : 0;
+    slot_leave(s, slot);
+    return true;
 }
 
 /* Two counters that change one after the other. */
@@ -193,6 +152,23 @@ uint64_t set_expires_shown(struct set *s, unsigned db)
     struct space *space = db < DATABASES_ALL ? set_space(s, db) : NULL;
 
     return space != NULL ? shown(atomic_load(&space->expires), atomic_load(&space->hidden_expires)) : 0;
+}
+
+/* ---- Expiry hints ---- */
+
+void hints_count(struct space *space, slot_t number, uint64_t more)
+{
+    uint64_t count = atomic_load_explicit(&space->slots[number].hint_count, memory_order_relaxed) + more;
+
+    atomic_store_explicit(&space->slots[number].hint_count, count < HINTS_UNKNOWN ? (uint32_t)count : HINTS_UNKNOWN, memory_order_relaxed);
+    slot_bits_set(&space->hinted, number);
+}
+
+void hints_uncount_one(struct slot *slot)
+{
+    uint32_t count = atomic_load_explicit(&slot->hint_count, memory_order_relaxed);
+
+    atomic_store_explicit(&slot->hint_count, count - (count > 0), memory_order_relaxed);
 }
 
 /* ---- Rows ---- */
@@ -253,7 +229,7 @@ enum err counts_load(struct set *s, unsigned db)
         atomic_fetch_add(&space->keys, slot->keys);
         atomic_fetch_add(&space->expires, slot->expires);
         pthread_mutex_lock(&s->locks[number]);
-        if (atomic_load(&s->hidden[number]))
+        if (atomic_load(&s->modes.hidden[number]))
             hide(space, slot, true);
         pthread_mutex_unlock(&s->locks[number]);
     }

@@ -11,14 +11,11 @@
  * (2) The stage has family numbers that no database has (set_uid): what lies there at a start is of an unfinished copy.
  * (3) A database that nobody writes to costs nothing: it has no rows of its own for each new floor, and memory only for slots in use.
  */
-#include "engine/set/set_priv.h"
+#include "engine/set/slot/shared.h"
 #include "engine/set/slot/databases_old.h"
 
-#include "base/log.h"
 #include "engine/key/row.h"
-#include "engine/set/cache/key_index.h"
 #include "engine/set/slot/counts.h"
-#include "engine/set/writer/writer_priv.h"
 
 #include <stdlib.h>
 #include <sys/mman.h>
@@ -89,7 +86,7 @@ void space_empty(struct space *space)
     atomic_store(&space->expire_ms, 0);
 }
 
-void space_free(struct space *space)
+static void space_free(struct space *space)
 {
     if (space == NULL)
         return;
@@ -102,8 +99,6 @@ void space_free(struct space *space)
         table_free(&slot->table);
         free(slot->hints);
     }
-    for (unsigned i = 0; (i = slot_bits_next(&space->indexed, i)) < SLOTS; i++)
-        key_index_free(space->slots[i].index);
     munmap(space->slots, SLOTS_BYTES);
     free(space);
 }
@@ -119,14 +114,35 @@ void space_renumber(struct space *space, unsigned db)
     }
 }
 
+void reclaim_note(struct space *space, slot_t number, int64_t growth)
+{
+    atomic_uint_fast64_t *shrunk = &space->shrunk[number / COMPACTION_RANGE_SLOTS];
+    uint_fast64_t before = atomic_load_explicit(shrunk, memory_order_relaxed);
+
+    if (growth < 0)
+        atomic_fetch_add_explicit(shrunk, (uint64_t)-growth, memory_order_relaxed);
+    while (growth > 0 && before > 0 &&
+           !atomic_compare_exchange_weak(shrunk, &before, before > (uint64_t)growth ? before - (uint64_t)growth : 0))
+        continue;
+}
+
+void reclaim_note_key(struct space *space, const struct obj *o, int64_t growth)
+{
+    slot_t slot = o->slot;
+
+    if (o->form == OBJ_BIG && (o->state & STATE_TOMB) == 0)
+        row_id_resolve(&slot, &(uint64_t){obj_big_get(o).id});
+    reclaim_note(space, slot, growth);
+}
+
 void set_space_put(struct set *s, unsigned db, struct space *space)
 {
-    atomic_store_explicit(&s->spaces[db], space, memory_order_release);
-    if (space == NULL || s->listed[db])
+    atomic_store_explicit(&s->databases.spaces[db], space, memory_order_release);
+    if (space == NULL || s->databases.listed[db])
         return;
-    s->listed[db] = true;
-    s->made[atomic_load(&s->made_count)] = (uint16_t)db;
-    atomic_fetch_add(&s->made_count, 1);
+    s->databases.listed[db] = true;
+    s->databases.made[atomic_load(&s->databases.made_count)] = (uint16_t)db;
+    atomic_fetch_add(&s->databases.made_count, 1);
 }
 
 static void family_make(struct set *s, unsigned db)
@@ -139,10 +155,10 @@ static void family_make(struct set *s, unsigned db)
      * takes from the log's end is written again at the same positions, and replay would skip it.
      */
     if (db < SET_DATABASES_MAX && atomic_load(&s->replaying) == 0) {
-        born = s->journal->tail(s->journal->context);
+        born = set_log_tail(s);
         check(s->journal->sync(s->journal->context, born) == OK);
-    } else if (db < SET_DATABASES_MAX && s->replay_floors[db] > 0) {
-        born = s->replay_floors[db] - 1; /* a start after a crash in this replay begins at the same position */
+    } else if (db < SET_DATABASES_MAX && s->databases.replay_floors[db] > 0) {
+        born = s->databases.replay_floors[db] - 1; /* a start after a crash in this replay begins at the same position */
     }
     writer_check(store_family_create(s->store, set_uid(s, db), born, &old));
     check(old == NULL);
@@ -154,7 +170,7 @@ struct space *set_space_make(struct set *s, unsigned db)
 
     if (space != NULL)
         return space;
-    pthread_mutex_lock(&s->spaces_lock);
+    pthread_mutex_lock(&s->databases.lock);
     space = set_space(s, db);
     if (space == NULL) {
         unsigned uid = set_uid(s, db);
@@ -166,7 +182,7 @@ struct space *set_space_make(struct set *s, unsigned db)
         space->floor = space->counts_at + 1;
         set_space_put(s, db, space);
     }
-    pthread_mutex_unlock(&s->spaces_lock);
+    pthread_mutex_unlock(&s->databases.lock);
     return space;
 }
 
@@ -189,36 +205,51 @@ enum err set_order_save(struct set *s)
     struct buf row = {0};
     enum err e;
 
-    databases_order_row(s, s->swapped_at, s->histories, false, &row);
+    databases_order_row(s, s->databases.swapped_at, s->databases.histories, false, &row);
     e = store_meta_put(s->store, ORDER_ROW, buf_slice(&row));
     buf_free(&row);
     return e;
 }
 
-static enum err order_load(struct set *s)
+static enum err order_load(struct set *s, lsn_t log_first)
 {
     struct store_value v = {0};
     enum err e = store_meta_get(s->store, ORDER_ROW, &v);
 
     if (e == OK && v.bytes.size == ORDER_BYTES) {
-        memcpy(&s->swapped_at, v.bytes.data, sizeof s->swapped_at);
-        memcpy(&s->histories, v.bytes.data + sizeof s->swapped_at, sizeof s->histories);
-        memcpy(s->uids, v.bytes.data + ORDER_HEAD_BYTES, SET_DATABASES_MAX * sizeof *s->uids);
+        memcpy(&s->databases.swapped_at, v.bytes.data, sizeof s->databases.swapped_at);
+        memcpy(&s->databases.histories, v.bytes.data + sizeof s->databases.swapped_at, sizeof s->databases.histories);
+        memcpy(s->databases.uids, v.bytes.data + ORDER_HEAD_BYTES, SET_DATABASES_MAX * sizeof *s->databases.uids);
     } else if (e == OK) {
         e = err_set(ERR_CORRUPT, "the row of the databases' order has %zu bytes", v.bytes.size);
     }
     store_value_free(&v);
     if (e != ERR_NOT_FOUND)
         return e;
-    TRY(databases_old_load(s->store, s->log_first, s->uids, &s->swapped_at));
+    TRY(databases_old_load(s->store, log_first, s->databases.uids, &s->databases.swapped_at));
     return set_order_save(s);
 }
 
 /* ---- Floors ---- */
 
+lsn_t set_floor(struct set *s)
+{
+    return atomic_load(&s->databases.floor);
+}
+
+lsn_t set_replay_floor(struct set *s, unsigned db)
+{
+    return s->databases.replay_floors[db];
+}
+
+void set_replay_position(struct set *s, lsn_t lsn)
+{
+    atomic_store(&s->replaying, lsn);
+}
+
 enum err set_floor_save(struct set *s, lsn_t floor)
 {
-    const uint64_t words[2] = {s->histories, floor};
+    const uint64_t words[2] = {s->databases.histories, floor};
 
     return store_meta_put(s->store, FLOOR_ROW, slice_of(words, sizeof words));
 }
@@ -233,7 +264,7 @@ static enum err floor_common(struct set *s, lsn_t *floor)
     if (e == OK && v.bytes.size == sizeof words)
         memcpy(words, v.bytes.data, sizeof words);
     store_value_free(&v);
-    *floor = words[0] == s->histories ? words[1] : 0;
+    *floor = words[0] == s->databases.histories ? words[1] : 0;
     return e == ERR_NOT_FOUND ? OK : e;
 }
 
@@ -255,38 +286,60 @@ static enum err floor_load(struct set *s, unsigned db, lsn_t common)
     buf_free(&key);
     if (floor < common)
         floor = common;
-    s->replay_floors[db] = floor;
+    s->databases.replay_floors[db] = floor;
     set_space(s, db)->floor = floor;
     return e == ERR_NOT_FOUND ? OK : e;
 }
 
 /* ---- Open ---- */
 
-enum err databases_load(struct set *s)
+void databases_close(struct set *s)
+{
+    for (unsigned db = 0; db < DATABASES_ALL; db++)
+        space_free(set_space(s, db));
+    free((void *)s->databases.spaces);
+    free(s->databases.made);
+    free(s->databases.listed);
+    free(s->databases.uids);
+    free(s->databases.replay_floors);
+}
+
+void databases_init(struct databases *d)
+{
+    d->spaces = calloc(DATABASES_ALL, sizeof *d->spaces);
+    d->made = calloc(DATABASES_ALL, sizeof *d->made);
+    d->listed = calloc(DATABASES_ALL, sizeof *d->listed);
+    d->uids = calloc(SET_DATABASES_MAX, sizeof *d->uids);
+    d->replay_floors = calloc(SET_DATABASES_MAX, sizeof *d->replay_floors);
+    check(d->spaces != NULL && d->made != NULL && d->listed != NULL && d->uids != NULL && d->replay_floors != NULL);
+    pthread_mutex_init(&d->lock, NULL);
+}
+
+enum err databases_load(struct set *s, lsn_t log_first)
 {
     lsn_t least = UINT64_MAX, common = 0;
 
-    TRY(order_load(s));
+    TRY(order_load(s, log_first));
     TRY(floor_common(s, &common));
-    if (store_family(s->store, s->uids[0]) == NULL) {
+    if (store_family(s->store, s->databases.uids[0]) == NULL) {
         struct family *old = NULL;
 
-        TRY(store_family_create(s->store, s->uids[0], 0, &old));
+        TRY(store_family_create(s->store, s->databases.uids[0], 0, &old));
     }
     for (unsigned db = 0; db < SET_DATABASES_MAX; db++) {
-        if (store_family(s->store, s->uids[db]) == NULL)
+        if (store_family(s->store, s->databases.uids[db]) == NULL)
             continue;
         (void)set_space_make(s, db);
         TRY(counts_load(s, db));
         TRY(floor_load(s, db, common));
-        if (s->replay_floors[db] < least)
-            least = s->replay_floors[db];
+        if (s->databases.replay_floors[db] < least)
+            least = s->databases.replay_floors[db];
     }
     /* The log may know databases that the store lacks: a restored folder has the store of a backup and the log that was archived later. */
     for (unsigned db = 0; db < SET_DATABASES_MAX; db++)
         if (set_space(s, db) == NULL)
-            s->replay_floors[db] = least;
-    atomic_store(&s->floor, least);
+            s->databases.replay_floors[db] = least;
+    atomic_store(&s->databases.floor, least);
     return OK;
 }
 

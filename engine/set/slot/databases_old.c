@@ -15,7 +15,7 @@
 #include "base/log.h"
 #include "engine/key/record.h"
 #include "engine/key/row.h"
-#include "engine/set/set.h"
+#include "engine/set/slot/keyspace.h"
 #include "engine/store/store.h"
 
 #include <stdlib.h>

@@ -4,7 +4,7 @@
 #include "engine/set/slot/long_hold.h"
 
 #include "base/clock.h"
-#include "engine/set/set_priv.h"
+#include "engine/set/slot/shared.h"
 
 enum { WAITING_PART = 4, WALK_LOOK_US = 500 };
 
@@ -87,4 +87,25 @@ bool set_walk_begin(struct set *s)
 void set_walk_end(struct set *s)
 {
     atomic_fetch_sub(&s->long_holds.walks, 1);
+}
+
+void recall_begin(struct set *s)
+{
+    atomic_fetch_add(&s->long_holds.recalls, 1);
+}
+
+void recall_end(struct set *s)
+{
+    atomic_fetch_sub(&s->long_holds.recalls, 1);
+}
+
+void recall_for_good(struct set *s)
+{
+    atomic_store(&s->long_holds.recalls_all, true);
+    recall_begin(s);
+}
+
+bool recall_is_on(struct set *s)
+{
+    return atomic_load_explicit(&s->long_holds.recalls, memory_order_relaxed) != 0;
 }

@@ -25,6 +25,7 @@ struct long_holds {
     atomic_uint awaited;              /* slots that have a time below */
     atomic_uint clients;              /* transactions of clients that wait for a long hold */
     atomic_uint visitors;             /* threads that wait in slot_visit */
+    atomic_uint roam_waits;           /* the owner of `roam` waits for a slot */
     atomic_uint walks;                /* between set_walk_begin and set_walk_end */
     atomic_uint recalls;              /* between recall_begin and recall_end */
     atomic_bool recalls_all;          /* recall_for_good */
@@ -50,5 +51,23 @@ slot_t slot_lock_any(struct set *s) WARN_UNUSED;
 
 /* Waits until the present holder has released the slot. The caller holds no slot. */
 void long_hold_await(struct set *s, slot_t slot);
+
+/* The number of threads on which commands of clients may wait. Only a part of them is used to wait for long commands. */
+void set_client_threads(struct set *s, unsigned count);
+
+/*
+ * Around a client's command that calls set_scan or the like, on a thread that may wait. False: so many of them are waiting for slots that
+ * further ones would use up the threads, and the client has to try again later.
+ */
+bool set_walk_begin(struct set *s) WARN_UNUSED;
+void set_walk_end(struct set *s);
+
+/* A recall takes slots back from long reads (txn/recall.h). Any thread may call these. They do not wait, and recalls may overlap. */
+void recall_begin(struct set *s);
+void recall_end(struct set *s);
+bool recall_is_on(struct set *s);
+
+/* Begins the recall of a shutdown. It never ends, and also stops the reads that nobody waits for. */
+void recall_for_good(struct set *s);
 
 #endif

@@ -9,7 +9,7 @@
  * A table is not in that order, so each page reads all of its cells. A walk therefore takes a large slot in about PAGES_MAX pages, however
  * few keys it asks for; else its time would grow with the square of the keys.
  */
-#include "engine/set/set_priv.h"
+#include "engine/set/slot/shared.h"
 
 #include "base/check.h"
 #include "base/hash.h"
@@ -242,7 +242,7 @@ enum err set_scan(struct set *s, unsigned db, unsigned only, uint64_t cursor, si
 
         slot_visit(s, (slot_t)number);
         space = set_space(s, db); /* under the lock: who waited for a SWAPDB walks the other one */
-        if (space != NULL && space->slots[number].keys > 0 && (only < SLOTS || !atomic_load(&s->hidden[number])))
+        if (space != NULL && space->slots[number].keys > 0 && (only < SLOTS || !atomic_load(&s->modes.hidden[number])))
             e = page_read(s, space, (slot_t)number, from, page_keys(&space->slots[number], from, count - given), &p);
         for (size_t i = 0; e == OK && i < p.count; i++) {
             if (has_expired(p.keys[i].o, now_ms))
@@ -269,7 +269,7 @@ enum err set_scan(struct set *s, unsigned db, unsigned only, uint64_t cursor, si
 
         slot_visit(s, (slot_t)number);
         space = set_space(s, db);
-        empty = space == NULL || space->slots[number].keys == 0 || atomic_load(&s->hidden[number]);
+        empty = space == NULL || space->slots[number].keys == 0 || atomic_load(&s->modes.hidden[number]);
         slot_leave(s, (slot_t)number);
         if (!empty)
             break;

@@ -1,5 +1,5 @@
 /*
- * space_priv.h - one database in memory: its slots, and the bits that say which of them are in use.
+ * space.h - one database in memory: its slots, and the bits that say which of them are in use.
  */
 #ifndef CAIRN_ENGINE_SET_SPACE_PRIV_H
 #define CAIRN_ENGINE_SET_SPACE_PRIV_H
@@ -7,7 +7,6 @@
 #include "base/hash.h"
 #include "base/prefetch.h"
 #include "engine/set/object/table.h"
-#include "engine/set/set.h"
 #include "engine/store/compaction.h"
 
 #include <stdatomic.h>
@@ -121,5 +120,13 @@ static inline void slot_expires(struct space *space, _Atomic msec_t *bound, msec
     while ((all == 0 || ms < all) && !atomic_compare_exchange_weak(&space->expire_ms, &all, ms))
         continue;
 }
+
+/* Forgets everything: objects are freed by the caller before. */
+void space_empty(struct space *space);
+void space_renumber(struct space *space, unsigned db); /* its objects are of this database */
+
+/* The data of a slot has grown by so many bytes, or has shrunk. Needs no lock. */
+void reclaim_note(struct space *space, slot_t number, int64_t growth);
+void reclaim_note_key(struct space *space, const struct obj *o, int64_t growth); /* for the slot that has its rows */
 
 #endif

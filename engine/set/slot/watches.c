@@ -5,14 +5,15 @@
  *     finds the bucket empty takes no lock.
  * (2) `touched` is written and read with the key's slot locked.
  */
-#include "engine/set/set_priv.h"
+#include "engine/set/slot/watches.h"
 
-#include "engine/set/txn/txn_priv.h"
+#include "base/check.h"
+#include "base/hash.h"
 
 #include <stdlib.h>
 
 struct key_watch {
-    struct set *set;
+    struct watches *all;
     struct key_watch *previous, *next; /* Under the bucket's lock */
     uint32_t hash;
     unsigned db;
@@ -21,31 +22,25 @@ struct key_watch {
     uint8_t key[];
 };
 
-static pthread_mutex_t *lock_of(struct set *s, uint32_t hash)
+static pthread_mutex_t *lock_of(struct watches *all, uint32_t hash)
 {
-    return &s->watch_locks[hash % WATCH_BUCKETS % WATCH_LOCKS];
+    return &all->locks[hash % WATCH_BUCKETS % WATCH_LOCKS];
 }
 
-uint64_t txn_position_scope(const struct txn *t)
+struct key_watch *watches_add(struct watches *all, unsigned db, struct slice key)
 {
-    return t->set->histories << 32 | set_uid(t->set, t->db);
-}
-
-struct key_watch *key_watch_new(struct txn *t, struct slice key)
-{
-    struct set *s = t->set;
     struct key_watch *w = malloc(sizeof *w + key.size);
 
     check(w != NULL);
-    *w = (struct key_watch){.set = s, .hash = hash_name(key), .db = t->db, .key_size = key.size};
+    *w = (struct key_watch){.all = all, .hash = hash_name(key), .db = db, .key_size = key.size};
     if (key.size > 0)
         memcpy(w->key, key.data, key.size);
-    pthread_mutex_lock(lock_of(s, w->hash));
-    w->next = atomic_load(&s->watches[w->hash % WATCH_BUCKETS]);
+    pthread_mutex_lock(lock_of(all, w->hash));
+    w->next = atomic_load(&all->buckets[w->hash % WATCH_BUCKETS]);
     if (w->next != NULL)
         w->next->previous = w;
-    atomic_store(&s->watches[w->hash % WATCH_BUCKETS], w);
-    pthread_mutex_unlock(lock_of(s, w->hash));
+    atomic_store(&all->buckets[w->hash % WATCH_BUCKETS], w);
+    pthread_mutex_unlock(lock_of(all, w->hash));
     return w;
 }
 
@@ -53,14 +48,14 @@ void key_watch_free(struct key_watch *w)
 {
     if (w == NULL)
         return;
-    pthread_mutex_lock(lock_of(w->set, w->hash));
+    pthread_mutex_lock(lock_of(w->all, w->hash));
     if (w->previous != NULL)
         w->previous->next = w->next;
     else
-        atomic_store(&w->set->watches[w->hash % WATCH_BUCKETS], w->next);
+        atomic_store(&w->all->buckets[w->hash % WATCH_BUCKETS], w->next);
     if (w->next != NULL)
         w->next->previous = w->previous;
-    pthread_mutex_unlock(lock_of(w->set, w->hash));
+    pthread_mutex_unlock(lock_of(w->all, w->hash));
     free(w);
 }
 
@@ -69,11 +64,11 @@ bool key_watch_touched(const struct key_watch *w)
     return w->touched;
 }
 
-void watches_touch(struct set *s, const struct obj *o)
+void watches_touch(struct watches *all, const struct obj *o)
 {
-    pthread_mutex_lock(lock_of(s, o->hash));
-    for (struct key_watch *w = atomic_load(&s->watches[o->hash % WATCH_BUCKETS]); w != NULL; w = w->next)
+    pthread_mutex_lock(lock_of(all, o->hash));
+    for (struct key_watch *w = atomic_load(&all->buckets[o->hash % WATCH_BUCKETS]); w != NULL; w = w->next)
         if (w->hash == o->hash && w->db == o->db && slice_equal(slice_of(w->key, w->key_size), obj_key(o)))
             w->touched = true;
-    pthread_mutex_unlock(lock_of(s, o->hash));
+    pthread_mutex_unlock(lock_of(all, o->hash));
 }

@@ -7,9 +7,8 @@
 #include "engine/set/txn/bounds.h"
 
 #include "base/spool.h"
-#include "engine/set/set_priv.h"
-#include "engine/set/txn/frame_limit.h"
 #include "engine/set/txn/txn_priv.h"
+#include "engine/set/txn/frame_limit.h"
 
 #include <inttypes.h>
 #include <stdlib.h>
@@ -31,7 +30,7 @@ struct passing {
 
 size_t txn_work_bytes(const struct txn *t)
 {
-    uint64_t part = atomic_load_explicit(&t->set->budget_bytes, memory_order_relaxed) / WORK_PART;
+    uint64_t part = atomic_load_explicit(&cache_of(t->set)->budget_bytes, memory_order_relaxed) / WORK_PART;
 
     return part > TXN_WORK_BYTES_MIN ? part : TXN_WORK_BYTES_MIN;
 }
@@ -40,40 +39,40 @@ size_t txn_work_bytes(const struct txn *t)
 
 bool bounds_is_crowded(const struct txn *t)
 {
-    uint64_t most = atomic_load_explicit(&t->set->budget_bytes, memory_order_relaxed) + txn_work_bytes(t);
+    uint64_t most = atomic_load_explicit(&cache_of(t->set)->budget_bytes, memory_order_relaxed) + txn_work_bytes(t);
 
-    return atomic_load_explicit(&t->set->bytes, memory_order_relaxed) > (int64_t)most;
+    return atomic_load_explicit(&cache_of(t->set)->bytes, memory_order_relaxed) > (int64_t)most;
 }
 
 bool bounds_may_keep(struct txn *t, size_t bytes)
 {
-    t->loaded_bytes += bytes;
-    return t->loaded_bytes <= txn_allowance_bytes(t) || (t->loaded_bytes <= txn_work_bytes(t) && !bounds_is_crowded(t));
+    t->memory.loaded_bytes += bytes;
+    return t->memory.loaded_bytes <= txn_allowance_bytes(t) || (t->memory.loaded_bytes <= txn_work_bytes(t) && !bounds_is_crowded(t));
 }
 
 void txn_limit_loaded(struct txn *t, uint64_t bytes)
 {
-    t->passing_bytes_max = bytes;
+    t->memory.passing_bytes_max = bytes;
 }
 
 enum err bounds_loaded(struct txn *t, struct obj *o)
 {
-    bool is_first = t->passing.size == 0;
+    bool is_first = t->memory.passing.size == 0;
 
     if (bounds_may_keep(t, obj_memory(o)))
         return OK;
     if (is_first) {
-        t->passing_touched = t->touched_count;
-        t->passing_text = t->text.size;
-        t->passing_bytes = 0;
+        t->memory.passing_touched = t->changes.touched_count;
+        t->memory.passing_text = t->effects.text.size;
+        t->memory.passing_bytes = 0;
     }
-    buf_append(&t->passing, &(struct passing){.o = o}, sizeof(struct passing));
-    t->passing_bytes += obj_memory(o);
-    if (!is_first && t->passing_bytes > t->passing_bytes_max && !t->command_changed && !txn_is_replay(t))
+    buf_append(&t->memory.passing, &(struct passing){.o = o}, sizeof(struct passing));
+    t->memory.passing_bytes += obj_memory(o);
+    if (!is_first && t->memory.passing_bytes > t->memory.passing_bytes_max && !t->command_changed && !txn_is_replay(t))
         return err_set(ERR_INVALID, "OOM the command needs more than %" PRIu64 " MB of memory for the values of its keys. Split it up",
-                       t->passing_bytes_max >> 20);
-    if (t->passing_bytes > TXN_WORK_BYTES_MIN)
-        permit_await(t, t->passing_bytes);
+                       t->memory.passing_bytes_max >> 20);
+    if (t->memory.passing_bytes > TXN_WORK_BYTES_MIN)
+        permit_await(t, t->memory.passing_bytes);
     return OK;
 }
 
@@ -81,13 +80,13 @@ enum err bounds_loaded(struct txn *t, struct obj *o)
 struct obj *bounds_drop_value(struct txn *t, struct obj *o, size_t value_size)
 {
     struct slot *slot = &t->space->slots[o->slot];
-    size_t count = t->passing.size / sizeof(struct passing);
+    size_t count = t->memory.passing.size / sizeof(struct passing);
     struct obj *hollow;
 
-    if (count == 0 || ((const struct passing *)t->passing.data)[count - 1].o != o || o->form == OBJ_BIG)
+    if (count == 0 || ((const struct passing *)t->memory.passing.data)[count - 1].o != o || o->form == OBJ_BIG)
         return o;
-    t->passing.size -= sizeof(struct passing);
-    t->passing_bytes -= obj_memory(o);
+    t->memory.passing.size -= sizeof(struct passing);
+    t->memory.passing_bytes -= obj_memory(o);
     hollow = obj_new(o->hash, obj_key(o), value_size);
     hollow->type = o->type;
     hollow->form = o->form;
@@ -115,8 +114,8 @@ static int by_address(const void *a, const void *b)
 static void mark_changed(const struct txn *t, struct passing *list, size_t count)
 {
     qsort(list, count, sizeof *list, by_address);
-    for (size_t i = t->passing_touched; i < t->touched_count; i++) {
-        struct passing *found = bsearch(&(struct passing){.o = t->touched[i].o}, list, count, sizeof *list, by_address);
+    for (size_t i = t->memory.passing_touched; i < t->changes.touched_count; i++) {
+        struct passing *found = bsearch(&(struct passing){.o = t->changes.touched[i].o}, list, count, sizeof *list, by_address);
 
         if (found != NULL)
             found->is_changed = true;
@@ -126,19 +125,19 @@ static void mark_changed(const struct txn *t, struct passing *list, size_t count
 /* Values that are in the effects already count through txn_held_key_bytes. */
 static void hold_changed(struct txn *t, size_t bytes)
 {
-    size_t logged = t->text.size > t->passing_text ? t->text.size - t->passing_text : 0;
+    size_t logged = t->effects.text.size > t->memory.passing_text ? t->effects.text.size - t->memory.passing_text : 0;
 
     if (bytes <= logged)
         return;
     txn_hold(t, bytes - logged);
-    if (t->held_bytes > TXN_WORK_BYTES_MIN)
-        permit_await(t, t->held_bytes);
+    if (t->memory.held_bytes > TXN_WORK_BYTES_MIN)
+        permit_await(t, t->memory.held_bytes);
 }
 
 void txn_release_loaded(struct txn *t)
 {
-    struct passing *list = (struct passing *)t->passing.data;
-    size_t count = t->passing.size / sizeof *list, kept_bytes = 0;
+    struct passing *list = (struct passing *)t->memory.passing.data;
+    size_t count = t->memory.passing.size / sizeof *list, kept_bytes = 0;
 
     if (count == 0)
         return;
@@ -154,7 +153,7 @@ void txn_release_loaded(struct txn *t)
             obj_value_set(o, (struct slice){0});
         kept_bytes += obj_memory(o);
     }
-    buf_reset(&t->passing);
+    buf_reset(&t->memory.passing);
     hold_changed(t, kept_bytes);
 }
 
@@ -184,53 +183,53 @@ enum err txn_buffer_check(const struct txn *t, const struct buf *b)
 
 void txn_hold(struct txn *t, size_t bytes)
 {
-    t->held_bytes += bytes;
+    t->memory.held_bytes += bytes;
 }
 
 /* The bytes may include changes of earlier transactions. */
 void bounds_let_go(struct txn *t, size_t bytes)
 {
-    t->held_bytes -= bytes < t->held_bytes ? bytes : t->held_bytes;
+    t->memory.held_bytes -= bytes < t->memory.held_bytes ? bytes : t->memory.held_bytes;
 }
 
 uint64_t txn_held_bytes(const struct txn *t)
 {
-    return t->held_bytes;
+    return t->memory.held_bytes;
 }
 
 uint64_t txn_held_key_bytes(const struct txn *t, size_t effect_bytes)
 {
-    uint64_t bytes = t->text.size + t->effect_count * effect_bytes;
+    uint64_t bytes = t->effects.text.size + t->effects.count * effect_bytes;
 
-    bytes = bytes > t->changed_bytes ? bytes - t->changed_bytes : 0;
-    return t->value_growth > (int64_t)bytes ? (uint64_t)t->value_growth : bytes;
+    bytes = bytes > t->memory.changed_bytes ? bytes - t->memory.changed_bytes : 0;
+    return t->memory.value_growth > (int64_t)bytes ? (uint64_t)t->memory.value_growth : bytes;
 }
 
 size_t txn_change_count(const struct txn *t)
 {
-    return t->touched_count;
+    return t->changes.touched_count;
 }
 
 void txn_note_growth(struct txn *t, size_t first_change)
 {
-    for (size_t i = first_change; i < t->touched_count; i++) {
-        struct obj *o = t->touched[i].o;
+    for (size_t i = first_change; i < t->changes.touched_count; i++) {
+        struct obj *o = t->changes.touched[i].o;
 
         if (o->form == OBJ_BIG)
             continue;
         if ((o->state & STATE_TOMB) != 0)
             obj_value_set(o, (struct slice){0});
-        t->value_growth += (int64_t)obj_memory(o) - (int64_t)obj_charged(o);
-        obj_charge(t, o);
+        t->memory.value_growth += (int64_t)obj_memory(o) - (int64_t)obj_charged(o);
+        obj_charge(&t->account, o);
     }
 }
 
 bool txn_loose_is_full(const struct txn *t)
 {
-    return t->slot_count == 0 && t->changed_bytes > txn_work_bytes(t);
+    return t->locks.slot_count == 0 && t->memory.changed_bytes > txn_work_bytes(t);
 }
 
 uint64_t set_early_writes(struct set *s)
 {
-    return atomic_load(&s->early_writes);
+    return atomic_load(&txns_of(s)->early_writes);
 }

@@ -3,16 +3,15 @@
  *
  * Each change is noted (struct touched) for the effect that will explain it.
  */
-#include "engine/set/set_priv.h"
+#include "engine/set/txn/txn_priv.h"
 
 #include "base/check.h"
 #include "base/hash.h"
 #include "engine/key/row.h"
-#include "engine/set/slot/counts.h"
+#include "engine/set/slot/garbage.h"
 #include "engine/set/txn/bounds.h"
 #include "engine/set/txn/rename_priv.h"
 #include "engine/set/txn/rows/rows_priv.h"
-#include "engine/set/txn/txn_priv.h"
 #include "engine/set/writer/transfer.h"
 
 #include <stdlib.h>
@@ -23,15 +22,15 @@ struct touched *touch(struct txn *t, struct obj *o)
 {
     struct touched *entry;
 
-    for (size_t i = t->touched_count; i-- > t->unbound;)
-        if (t->touched[i].o == o && t->touched[i].effect == EFFECT_NONE) {
-            entry = &t->touched[i];
+    for (size_t i = t->changes.touched_count; i-- > t->changes.unbound;)
+        if (t->changes.touched[i].o == o && t->changes.touched[i].effect == EFFECT_NONE) {
+            entry = &t->changes.touched[i];
             goto found;
         }
-    t->touched_bytes.size = t->touched_count * sizeof *t->touched;
-    (void)buf_reserve(&t->touched_bytes, sizeof *t->touched);
-    t->touched = (struct touched *)(void *)t->touched_bytes.data;
-    entry = &t->touched[t->touched_count++];
+    t->changes.touched_bytes.size = t->changes.touched_count * sizeof *t->changes.touched;
+    (void)buf_reserve(&t->changes.touched_bytes, sizeof *t->changes.touched);
+    t->changes.touched = (struct touched *)(void *)t->changes.touched_bytes.data;
+    entry = &t->changes.touched[t->changes.touched_count++];
     *entry = (struct touched){.o = o, .space = set_space(t->set, o->db), .effect = EFFECT_NONE, .slot = o->slot, .db = o->db};
 found:
     t->changed = t->command_changed = true;
@@ -89,7 +88,7 @@ struct obj *txn_create(struct txn *t, struct slice key, enum obj_type type)
     make_empty(o, type);
     o->usage = usage_of((uint32_t)(t->options.now_ms / 1000), USAGE_NEW);
     count(t, touch(t, o), 1, 0);
-    watches_note(t->set, o);
+    watches_note(&t->set->watches, o);
     if (LISTENED(t))
         events_new(t);
     return o;
@@ -101,27 +100,27 @@ struct obj *txn_create(struct txn *t, struct slice key, enum obj_type type)
  */
 static void drop_later(struct txn *t, struct elements *e)
 {
-    if (e == NULL || e->flying || e->count < DROP_LATER_COUNT || t->held_bytes > TXN_WORK_BYTES_MIN) {
+    if (e == NULL || e->flying || e->count < DROP_LATER_COUNT || t->memory.held_bytes > TXN_WORK_BYTES_MIN) {
         bounds_let_go(t, e != NULL ? e->change_bytes : 0);
         elements_drop(e);
         return;
     }
-    if (t->dropped_count == t->dropped_capacity) {
-        t->dropped_capacity = t->dropped_capacity != 0 ? t->dropped_capacity * 2 : 4;
-        t->dropped = realloc(t->dropped, t->dropped_capacity * sizeof *t->dropped);
-        check(t->dropped != NULL);
+    if (t->changes.dropped_count == t->changes.dropped_capacity) {
+        t->changes.dropped_capacity = t->changes.dropped_capacity != 0 ? t->changes.dropped_capacity * 2 : 4;
+        t->changes.dropped = realloc(t->changes.dropped, t->changes.dropped_capacity * sizeof *t->changes.dropped);
+        check(t->changes.dropped != NULL);
     }
-    t->dropped[t->dropped_count++] = e;
+    t->changes.dropped[t->changes.dropped_count++] = e;
 }
 
 void txn_garbage_add(struct txn *t, const struct garbage *g)
 {
-    if (t->garbage_count == t->garbage_capacity) {
-        t->garbage_capacity = t->garbage_capacity != 0 ? t->garbage_capacity * 2 : 4;
-        t->garbage = realloc(t->garbage, t->garbage_capacity * sizeof *t->garbage);
-        check(t->garbage != NULL);
+    if (t->changes.garbage_count == t->changes.garbage_capacity) {
+        t->changes.garbage_capacity = t->changes.garbage_capacity != 0 ? t->changes.garbage_capacity * 2 : 4;
+        t->changes.garbage = realloc(t->changes.garbage, t->changes.garbage_capacity * sizeof *t->changes.garbage);
+        check(t->changes.garbage != NULL);
     }
-    t->garbage[t->garbage_count++] = *g;
+    t->changes.garbage[t->changes.garbage_count++] = *g;
 }
 
 static void drop_elements(struct txn *t, struct touched *entry)
@@ -133,7 +132,7 @@ static void drop_elements(struct txn *t, struct touched *entry)
     if (o->form != OBJ_BIG)
         return;
     if (!(o->state & STATE_SURE) || (obj_elements(o) != NULL && obj_elements(o)->count >= DROP_LATER_COUNT))
-        atomic_fetch_add_explicit(&t->set->freed_later, 1, memory_order_relaxed);
+        atomic_fetch_add_explicit(&txns_of(t->set)->freed_later, 1, memory_order_relaxed);
     drop_later(t, obj_take_elements(t->set, o));
     if ((transfer = transfer_of(t->set, o)) != NULL) { /* its release removes the rows */
         transfer_set_target(t->set, transfer, NULL);
@@ -143,7 +142,7 @@ static void drop_elements(struct txn *t, struct touched *entry)
         return;
     garbage = (struct garbage){entry->space->uid, o->slot, obj_big_get(o).id};
     if (entry->renamed) {
-        buf_append(&t->replaced, &garbage, sizeof garbage);
+        buf_append(&t->changes.replaced, &garbage, sizeof garbage);
         return;
     }
     entry->through = true;
@@ -168,7 +167,7 @@ void txn_delete(struct txn *t, struct obj *o)
 
     check(!(o->state & STATE_TOMB));
     if (o->expire_ms == 0 || o->expire_ms > txn_now(t)) /* SWAPDB may have brought a key that its watcher never saw */
-        watches_note(t->set, o);
+        watches_note(&t->set->watches, o);
     drop_elements(t, entry);
     count(t, entry, -1, o->expire_ms != 0 ? -1 : 0);
     obj_make_tomb(&entry->space->slots[o->slot], o);
@@ -215,12 +214,12 @@ void txn_field_expires(struct txn *t, struct obj *o, msec_t ms)
 
 struct txn_aside txn_aside_begin(const struct txn *t)
 {
-    return (struct txn_aside){t->command_effects, t->command_changed};
+    return (struct txn_aside){t->effects.of_command, t->command_changed};
 }
 
 void txn_aside_end(struct txn *t, struct txn_aside before)
 {
-    t->command_effects = before.effects;
+    t->effects.of_command = before.effects;
     t->command_changed = before.changed;
 }
 

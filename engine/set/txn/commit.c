@@ -6,19 +6,16 @@
  * (2) Rows land under the gate, held until the frame is in the journal.
  * (3) The frame is appended and the transaction's events and outputs are released in one step (events.c).
  */
-#include "engine/set/set_priv.h"
+#include "engine/set/txn/txn_priv.h"
 
 #include "base/array.h"
 #include "base/check.h"
 #include "base/words.h"
 #include "engine/set/cache/weight.h"
-#include "engine/set/slot/counts.h"
+#include "engine/set/slot/garbage.h"
 #include "engine/set/txn/bounds.h"
 #include "engine/set/txn/rename_priv.h"
 #include "engine/set/txn/rows/rows_priv.h"
-#include "engine/set/txn/txn_priv.h"
-#include "engine/set/writer/transfer.h"
-#include "engine/set/writer/writer_priv.h"
 
 #include <stdio.h>
 #include <stdlib.h>
@@ -31,55 +28,55 @@ static struct journal_effect *effect_add(struct txn *t, size_t bytes)
 {
     struct journal_effect *e;
 
-    t->effect_bytes.size = t->effect_count * sizeof *t->effects;
-    (void)buf_reserve(&t->effect_bytes, sizeof *t->effects);
-    t->effects = (struct journal_effect *)(void *)t->effect_bytes.data;
-    e = &t->effects[t->effect_count++];
+    t->effects.storage.size = t->effects.count * sizeof *t->effects.list;
+    (void)buf_reserve(&t->effects.storage, sizeof *t->effects.list);
+    t->effects.list = (struct journal_effect *)(void *)t->effects.storage.data;
+    e = &t->effects.list[t->effects.count++];
     *e = (struct journal_effect){.bytes = (uint32_t)bytes, .slot = SLOT_NODE, .kind = JOURNAL_MARK};
     return e;
 }
 
 static void text_begin(struct txn *t, unsigned db)
 {
-    if (t->effect_count == t->frame_effects) {
-        t->text.size = 0;
-        buf_reserve(&t->text, MULTI_BYTES);
-        t->text.size = MULTI_BYTES;
-    } else if (t->effects[t->effect_count - 1].db != db) {
+    if (t->effects.count == t->lane.frame_effects) {
+        t->effects.text.size = 0;
+        buf_reserve(&t->effects.text, MULTI_BYTES);
+        t->effects.text.size = MULTI_BYTES;
+    } else if (t->effects.list[t->effects.count - 1].db != db) {
         char digits[8];
         int n = snprintf(digits, sizeof digits, "%u", db % 100000);
         struct slice words[2] = {SLICE_LITERAL("SELECT"), slice_of(digits, (size_t)n)};
 
-        effect_add(t, words_append(&t->text, words, 2))->db = (uint16_t)db;
+        effect_add(t, words_append(&t->effects.text, words, 2))->db = (uint16_t)db;
     }
 }
 
 /* Gives the unbound changes of o (all, if o is NULL) to the effect that was added last. */
 static void bind(struct txn *t, const struct obj *o)
 {
-    struct journal_effect *e = &t->effects[t->effect_count - 1];
+    struct journal_effect *e = &t->effects.list[t->effects.count - 1];
 
-    for (size_t i = t->unbound; i < t->touched_count; i++) {
-        struct touched *entry = &t->touched[i];
+    for (size_t i = t->changes.unbound; i < t->changes.touched_count; i++) {
+        struct touched *entry = &t->changes.touched[i];
 
         if (entry->effect != EFFECT_NONE || (o != NULL && entry->o != o))
             continue;
         check(e->slot == SLOT_NODE || e->slot == entry->slot);
-        entry->effect = (uint32_t)(t->effect_count - 1);
+        entry->effect = (uint32_t)(t->effects.count - 1);
         e->slot = entry->slot;
         e->kind = JOURNAL_KEY;
         e->keys += entry->keys;
         e->expires += entry->expires;
     }
-    while (t->unbound < t->touched_count && t->touched[t->unbound].effect != EFFECT_NONE)
-        t->unbound++;
+    while (t->changes.unbound < t->changes.touched_count && t->changes.touched[t->changes.unbound].effect != EFFECT_NONE)
+        t->changes.unbound++;
 }
 
 void txn_effect_room(struct txn *t, size_t bytes)
 {
-    check(t->slot_count == 0 && t->effect_count == 0);
-    t->text.size = 0;
-    (void)buf_reserve_pages(&t->text, MULTI_BYTES + bytes);
+    check(t->locks.slot_count == 0 && t->effects.count == 0);
+    t->effects.text.size = 0;
+    (void)buf_reserve_pages(&t->effects.text, MULTI_BYTES + bytes);
     if (t->set->journal->room != NULL)
         t->set->journal->room(t->set->journal->context, bytes);
 }
@@ -88,9 +85,9 @@ void txn_effect(struct txn *t, struct obj *o, const struct slice *words, size_t 
 {
     (void)touch(t, o);
     text_begin(t, o->db);
-    effect_add(t, words_append(&t->text, words, word_count))->db = o->db;
+    effect_add(t, words_append(&t->effects.text, words, word_count))->db = o->db;
     bind(t, o);
-    t->command_effects++;
+    t->effects.of_command++;
 }
 
 void txn_node_effect(struct txn *t, enum journal_kind kind, unsigned db, struct slice text)
@@ -98,7 +95,7 @@ void txn_node_effect(struct txn *t, enum journal_kind kind, unsigned db, struct 
     struct journal_effect *e;
 
     text_begin(t, db);
-    buf_append_slice(&t->text, text);
+    buf_append_slice(&t->effects.text, text);
     e = effect_add(t, text.size);
     e->kind = (uint16_t)kind;
     e->db = (uint16_t)db;
@@ -109,41 +106,41 @@ void txn_mark(struct txn *t, const struct slice *words, size_t count)
     buf_clear(&t->record);
     (void)words_append(&t->record, words, count);
     txn_node_effect(t, JOURNAL_MARK, t->db, buf_slice(&t->record));
-    t->marks++;
+    t->effects.marks++;
 }
 
 void txn_change_outside(struct txn *t, struct slice command, void *context, txn_save *save)
 {
-    check(!t->options.replay && (t->save == NULL || t->save == save));
+    check(!t->options.replay && (t->effects.save == NULL || t->effects.save == save));
     t->changed = true;
-    t->save = save;
-    t->save_context = context;
+    t->effects.save = save;
+    t->effects.save_context = context;
     if (t->options.follow)
         return;
     txn_node_effect(t, JOURNAL_MARK, t->db, command);
-    t->marks++;
+    t->effects.marks++;
 }
 
 void txn_command_end(struct txn *t, struct slice raw, const struct slice *words, size_t count_)
 {
-    if (t->command_changed && t->command_effects == 0 && !t->options.replay) {
-        check(t->unbound < t->touched_count);
+    if (t->command_changed && t->effects.of_command == 0 && !t->options.replay) {
+        check(t->changes.unbound < t->changes.touched_count);
         text_begin(t, t->db);
         if (raw.size > 0)
-            buf_append_slice(&t->text, raw);
-        effect_add(t, raw.size > 0 ? raw.size : words_append(&t->text, words, count_))->db = (uint16_t)t->db;
+            buf_append_slice(&t->effects.text, raw);
+        effect_add(t, raw.size > 0 ? raw.size : words_append(&t->effects.text, words, count_))->db = (uint16_t)t->db;
         bind(t, NULL);
     }
-    check(t->options.replay || t->unbound == t->touched_count); /* a change without an effect would be lost */
+    check(t->options.replay || t->changes.unbound == t->changes.touched_count); /* a change without an effect would be lost */
     if (LISTENED(t))
         events_command(t);
-    if (t->slot_count == 1 && t->space != NULL && !t->options.follow)
-        slot_add_command(&t->space->slots[t->slots[0]]);
-    if (__builtin_expect(t->changed_bytes >= t->early_at_bytes, 0) && t->touched_count > 0)
-        txn_write_early(t, t->touched[t->touched_count - 1].o);
+    if (t->locks.slot_count == 1 && t->space != NULL && !t->options.follow)
+        slot_add_command(&t->space->slots[t->locks.slots[0]]);
+    if (__builtin_expect(t->memory.changed_bytes >= t->memory.early_at_bytes, 0) && t->changes.touched_count > 0)
+        txn_write_early(t, t->changes.touched[t->changes.touched_count - 1].o);
     t->command_changed = false;
-    t->command_effects = 0;
-    t->passing_bytes_max = UINT64_MAX;
+    t->effects.of_command = 0;
+    t->memory.passing_bytes_max = UINT64_MAX;
 }
 
 /* ---- Commit ---- */
@@ -151,24 +148,24 @@ void txn_command_end(struct txn *t, struct slice raw, const struct slice *words,
 static struct slice text_finish(struct txn *t)
 {
     struct journal_effect *own;
-    size_t commands = t->marks;
+    size_t commands = t->effects.marks;
     uint16_t db;
 
-    for (size_t i = t->frame_effects; i < t->effect_count; i++)
-        commands += t->effects[i].kind != JOURNAL_MARK;
+    for (size_t i = t->lane.frame_effects; i < t->effects.count; i++)
+        commands += t->effects.list[i].kind != JOURNAL_MARK;
     if (commands < 2)
-        return slice_of(t->text.data + MULTI_BYTES, t->text.size - MULTI_BYTES);
-    memcpy(t->text.data, "*1\r\n$5\r\nMULTI\r\n", MULTI_BYTES);
-    buf_append(&t->text, "*1\r\n$4\r\nEXEC\r\n", 14);
-    db = t->effects[t->effect_count - 1].db; /* before the list moves */
+        return slice_of(t->effects.text.data + MULTI_BYTES, t->effects.text.size - MULTI_BYTES);
+    memcpy(t->effects.text.data, "*1\r\n$5\r\nMULTI\r\n", MULTI_BYTES);
+    buf_append(&t->effects.text, "*1\r\n$4\r\nEXEC\r\n", 14);
+    db = t->effects.list[t->effects.count - 1].db; /* before the list moves */
     effect_add(t, 14)->db = db;
     effect_add(t, 0);
-    own = t->effects + t->frame_effects;
-    memmove(own + 1, own, (t->effect_count - t->frame_effects - 1) * sizeof *own);
+    own = t->effects.list + t->lane.frame_effects;
+    memmove(own + 1, own, (t->effects.count - t->lane.frame_effects - 1) * sizeof *own);
     own[0] = (struct journal_effect){.bytes = MULTI_BYTES, .slot = SLOT_NODE, .kind = JOURNAL_MARK, .db = own[1].db};
-    for (size_t i = t->frame_touched; i < t->touched_count; i++)
-        t->touched[i].effect++;
-    return buf_slice(&t->text);
+    for (size_t i = t->lane.frame_touched; i < t->changes.touched_count; i++)
+        t->changes.touched[i].effect++;
+    return buf_slice(&t->effects.text);
 }
 
 /*
@@ -208,21 +205,21 @@ static void deltas_join(struct journal_effect *effects, size_t count)
  */
 static void keep_local(struct txn *t, struct slice own)
 {
-    size_t kept = t->frame_effects, at = 0, passed = 0;
+    size_t kept = t->lane.frame_effects, at = 0, passed = 0;
 
-    for (size_t i = t->frame_effects; i < t->effect_count; i++) {
-        struct journal_effect e = t->effects[i];
+    for (size_t i = t->lane.frame_effects; i < t->effects.count; i++) {
+        struct journal_effect e = t->effects.list[i];
 
-        if (e.kind == JOURNAL_KEY && (t->replacement_count == 0 || replacements_follow(t, passed, &e.db))) {
-            buf_append(&t->translated, own.data + at, e.bytes);
+        if (e.kind == JOURNAL_KEY && (t->replacements.count == 0 || replacements_follow(t, passed, &e.db))) {
+            buf_append(&t->effects.translated, own.data + at, e.bytes);
             e.kind |= JOURNAL_LOCAL;
-            t->effects[kept++] = e;
+            t->effects.list[kept++] = e;
         }
         passed += e.kind == JOURNAL_FLUSH || e.kind == JOURNAL_SWAP;
         at += e.bytes;
     }
-    t->effect_count = kept;
-    deltas_join(t->effects + t->frame_effects, kept - t->frame_effects);
+    t->effects.count = kept;
+    deltas_join(t->effects.list + t->lane.frame_effects, kept - t->lane.frame_effects);
 }
 
 /* Inserts an effect for the next bytes of the stream at index *at, before the local effects. */
@@ -231,8 +228,9 @@ static void stream_add(struct txn *t, size_t *at, size_t bytes, enum journal_kin
     if (bytes == 0)
         return;
     (void)effect_add(t, 0);
-    memmove(t->effects + *at + 1, t->effects + *at, (t->effect_count - 1 - *at) * sizeof *t->effects);
-    t->effects[(*at)++] = (struct journal_effect){.bytes = (uint32_t)bytes, .slot = SLOT_NODE, .kind = (uint16_t)kind, .db = (uint16_t)db};
+    memmove(t->effects.list + *at + 1, t->effects.list + *at, (t->effects.count - 1 - *at) * sizeof *t->effects.list);
+    t->effects.list[(*at)++] =
+        (struct journal_effect){.bytes = (uint32_t)bytes, .slot = SLOT_NODE, .kind = (uint16_t)kind, .db = (uint16_t)db};
 }
 
 /*
@@ -243,29 +241,29 @@ static void stream_add(struct txn *t, size_t *at, size_t bytes, enum journal_kin
  */
 static bool stream_finish(struct txn *t, struct slice own, struct slice *text)
 {
-    size_t from = t->translated.size, at = t->frame_effects, done = 0;
+    size_t from = t->effects.translated.size, at = t->lane.frame_effects, done = 0;
 
-    if (slice_equal(own, t->stream))
+    if (slice_equal(own, t->effects.stream))
         return false;
-    buf_append_slice(&t->translated, t->stream);
+    buf_append_slice(&t->effects.translated, t->effects.stream);
     keep_local(t, own);
-    for (size_t i = 0; i < t->replacement_count; i++) {
-        const struct replacement *r = &t->replacements[i];
-        size_t begin = (size_t)(r->command.data - t->stream.data);
+    for (size_t i = 0; i < t->replacements.count; i++) {
+        const struct replacement *r = &t->replacements.list[i];
+        size_t begin = (size_t)(r->command.data - t->effects.stream.data);
 
-        check(begin >= done && begin + r->command.size <= t->stream.size);
+        check(begin >= done && begin + r->command.size <= t->effects.stream.size);
         stream_add(t, &at, begin - done, JOURNAL_MARK, r->a);
         stream_add(t, &at, r->command.size, r->kind, r->a);
         done = begin + r->command.size;
     }
-    stream_add(t, &at, t->stream.size - done, JOURNAL_MARK, t->stream_db);
-    *text = slice_of(t->translated.data + from, t->translated.size - from);
+    stream_add(t, &at, t->effects.stream.size - done, JOURNAL_MARK, t->effects.stream_db);
+    *text = slice_of(t->effects.translated.data + from, t->effects.translated.size - from);
     return true;
 }
 
 bool txn_frame(struct txn *t, struct slice *text)
 {
-    struct slice own = t->effect_count > t->frame_effects ? text_finish(t) : (struct slice){0};
+    struct slice own = t->effects.count > t->lane.frame_effects ? text_finish(t) : (struct slice){0};
 
     *text = own;
     return t->options.follow && stream_finish(t, own, text);
@@ -278,7 +276,7 @@ void txn_stamp(struct txn *t, const struct stamp *where)
     size_t next = where->effect;
 
     for (size_t i = where->touched; i < where->touched_end; i++) {
-        struct touched *entry = &t->touched[i];
+        struct touched *entry = &t->changes.touched[i];
         struct slot *slot = &entry->space->slots[entry->slot];
         lsn_t at = t->options.replay ? t->replay_lsn : where->all_at;
 
@@ -288,7 +286,7 @@ void txn_stamp(struct txn *t, const struct stamp *where)
                 lsn = where->base;
             }
             while (next <= entry->effect)
-                lsn += t->effects[next++].bytes;
+                lsn += t->effects.list[next++].bytes;
             at = lsn;
         }
         entry->o->last_change = at;
@@ -306,15 +304,15 @@ void txn_stamp(struct txn *t, const struct stamp *where)
 
 bool txn_lands_rows(const struct txn *t)
 {
-    return t->renames || txn_lands_own_rows(t);
+    return t->changes.renames || txn_lands_own_rows(t);
 }
 
 bool txn_lands_own_rows(const struct txn *t)
 {
     bool rows = batch_count(t->batch) > 0;
 
-    for (size_t i = 0; i < t->touched_count && !rows; i++)
-        rows = t->touched[i].through;
+    for (size_t i = 0; i < t->changes.touched_count && !rows; i++)
+        rows = t->changes.touched[i].through;
     return rows;
 }
 
@@ -345,11 +343,11 @@ void txn_settle(struct txn *t)
 {
     struct buf through = {0};
 
-    if (t->renames)
+    if (t->changes.renames)
         rename_commit(t);
-    for (size_t i = 0; i < t->touched_count; i++)
-        if (t->touched[i].through)
-            buf_append(&through, (const void *)&(struct touched *){&t->touched[i]}, sizeof(struct touched *));
+    for (size_t i = 0; i < t->changes.touched_count; i++)
+        if (t->changes.touched[i].through)
+            buf_append(&through, (const void *)&(struct touched *){&t->changes.touched[i]}, sizeof(struct touched *));
     for (size_t i = 0, count = touched_distinct(&through); i < count; i++) {
         const struct touched *entry = ((struct touched **)(void *)through.data)[i];
 
@@ -358,28 +356,28 @@ void txn_settle(struct txn *t)
     buf_free(&through);
     if (batch_count(t->batch) > 0)
         rows_write(t);
-    for (size_t i = 0; i < t->garbage_count; i++) /* only now: the reaper may start at once */
-        set_garbage_add(t->set, &t->garbage[i]);
-    t->garbage_count = 0;
-    if (t->transfers.size > 0)
+    for (size_t i = 0; i < t->changes.garbage_count; i++) /* only now: the reaper may start at once */
+        garbage_add(t->set->garbage, &t->changes.garbage[i]);
+    t->changes.garbage_count = 0;
+    if (t->changes.transfers.size > 0)
         move_committed(t);
 }
 
 /* Tombstones that the store never needs to hear of, and sizes. */
 void txn_account(struct txn *t)
 {
-    const bool finds_last_entry = t->touched_count <= 64; /* otherwise no object may be freed, since a later entry may name it */
+    const bool finds_last_entry = t->changes.touched_count <= 64; /* otherwise no object may be freed, since a later entry may name it */
 
-    for (size_t i = 0; i < t->touched_count; i++) {
-        struct touched *entry = &t->touched[i];
+    for (size_t i = 0; i < t->changes.touched_count; i++) {
+        struct touched *entry = &t->changes.touched[i];
         struct obj *o = entry->o;
 
-        for (size_t k = i + 1; o != NULL && k < t->touched_count && finds_last_entry; k++)
-            if (t->touched[k].o == o)
+        for (size_t k = i + 1; o != NULL && k < t->changes.touched_count && finds_last_entry; k++)
+            if (t->changes.touched[k].o == o)
                 o = NULL; /* its last entry does it */
         if (o == NULL)
             continue;
-        weigh_change(t, entry);
+        weigh_change(&t->account, entry->space, o, entry->renamed);
         if (finds_last_entry && o->state & STATE_TOMB && !(o->state & STATE_HELD) && (o->state & STATE_SURE || !(o->state & STATE_DIRTY))) {
             struct slot *slot = &entry->space->slots[entry->slot];
 
@@ -387,7 +385,7 @@ void txn_account(struct txn *t)
                 obj_clean(t->set, slot, o);
             obj_forget(t->set, slot, o);
         } else {
-            obj_charge(t, o);
+            obj_charge(&t->account, o);
         }
     }
 }
@@ -396,42 +394,43 @@ void txn_account(struct txn *t)
 static lsn_t append_and_release(struct txn *t, bool rows, struct stamp *where)
 {
     struct set *s = t->set;
-    const struct events_part all = {.events_end = t->events.count, .touched_end = t->touched_count};
+    const struct events_part all = {.events_end = t->events.count, .touched_end = t->changes.touched_count};
     bool releases = __builtin_expect((t->listens | t->events.count) != 0, 0) && events_any(t, &all);
     struct slice text;
     bool local = txn_frame(t, &text), counts;
     lsn_t end;
 
-    if (__builtin_expect(t->uncommitted.size > 0, 0)) /* the rest joins it, so that DBSIZE sees both at once */
+    if (__builtin_expect(t->changes.uncommitted.size > 0, 0)) /* the rest joins it, so that DBSIZE sees both at once */
         txn_show_counts(t);
-    counts = t->unshown.keys != 0;
-    atomic_store(&t->active_since, s->journal->tail(s->journal->context) + 1);
+    counts = t->changes.unshown.keys != 0;
+    atomic_store(&t->account.active_since, set_log_tail(s) + 1);
     if (rows)
         gate_read(t);
     if (releases)
         events_lock(s);
     if (counts)
         txn_counts_begin(t);
-    where->base = s->journal->append(s->journal->context, t->effects, t->effect_count, text, local ? &t->translated : &t->text);
+    where->base =
+        s->journal->append(s->journal->context, t->effects.list, t->effects.count, text, local ? &t->effects.translated : &t->effects.text);
     if (counts)
         txn_counts_end(t);
-    else if (t->unshown.space != NULL || t->uncommitted.size > 0)
+    else if (t->changes.unshown.space != NULL || t->changes.uncommitted.size > 0)
         txn_counts_settle(t);
     if (releases)
         events_release(t, &all, true);
-    end = where->base + (t->options.follow ? t->stream.size : text.size);
-    t->frame_bytes = text.size;
+    end = where->base + (t->options.follow ? t->effects.stream.size : text.size);
+    t->memory.frame_bytes = text.size;
     where->all_at = local ? end : 0;
     return end;
 }
 
 static enum err save_outside(struct txn *t, lsn_t end)
 {
-    txn_save *save = t->save;
+    txn_save *save = t->effects.save;
 
-    t->save = NULL;
+    t->effects.save = NULL;
     TRY(t->set->journal->sync(t->set->journal->context, end));
-    return save(t->save_context);
+    return save(t->effects.save_context);
 }
 
 enum err txn_commit(struct txn *t, lsn_t *end)
@@ -448,7 +447,7 @@ enum err txn_commit(struct txn *t, lsn_t *end)
         }
         return OK;
     }
-    check(t->options.replay || t->unbound == t->touched_count);
+    check(t->options.replay || t->changes.unbound == t->changes.touched_count);
     rows = txn_lands_rows(t);
     if (!t->options.replay) {
         *end = append_and_release(t, rows, &where);
@@ -457,19 +456,19 @@ enum err txn_commit(struct txn *t, lsn_t *end)
         if (rows)
             gate_read(t);
     }
-    where.touched_end = t->touched_count;
+    where.touched_end = t->changes.touched_count;
     txn_stamp(t, &where);
     if (rows)
         txn_settle(t);
     gate_done(t);
-    if (__builtin_expect(t->save != NULL, 0))
+    if (__builtin_expect(t->effects.save != NULL, 0))
         TRY(save_outside(t, *end));
-    atomic_store_explicit(&t->active_since, 0, memory_order_release);
+    atomic_store_explicit(&t->account.active_since, 0, memory_order_release);
     txn_account(t);
-    if (__builtin_expect(t->replacement_count > 0, 0))
+    if (__builtin_expect(t->replacements.count > 0, 0))
         replacements_place(t, where.base);
     if (__builtin_expect(t->events.count > 0, 0))
         events_clear(t);
-    t->touched_count = t->unbound = t->effect_count = t->events.touched = t->marks = t->passing.size = 0;
-    return __builtin_expect(t->replacement_count > 0, 0) ? replacements_finish(t) : OK;
+    t->changes.touched_count = t->changes.unbound = t->effects.count = t->events.touched = t->effects.marks = t->memory.passing.size = 0;
+    return __builtin_expect(t->replacements.count > 0, 0) ? replacements_finish(t) : OK;
 }

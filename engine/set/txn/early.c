@@ -12,24 +12,25 @@
  */
 #include "base/log.h"
 #include "engine/set/txn/bounds.h"
-#include "engine/set/txn/rename_priv.h"
 #include "engine/set/writer/flight.h"
 #include "engine/set/writer/settle.h"
 #include "engine/set/writer/sorted_files.h"
 #include "engine/set/writer/transfer.h"
 
+#include "engine/set/slot/garbage.h"
+#include "engine/set/slot/ids.h"
+#include "engine/set/txn/move.h"
 #include "engine/set/txn/rows/rows_priv.h"
 #include "engine/set/txn/txn_priv.h"
-#include "engine/set/writer/writer_priv.h"
 
 #include <stdlib.h>
 
 enum {
-    STRING_BYTES_MIN = 8 << 20, /* fewer edited bytes of a string stay in memory */
-    STRING_COPY_PART = 8,       /* a string is copied only if that part of it has changed, */
+    STRING_BYTES_MIN = 8 << 20,   /* fewer edited bytes of a string stay in memory */
+    STRING_COPY_PART = 8,         /* a string is copied only if that part of it has changed, */
     STRING_COPY_BYTES = 24 << 20, /* or so many bytes */
-    COPY_FACTOR = 2,            /* a copy of all rows is made only for so many times txn_work_bytes */
-    SURPLUS_PART = 16,          /* of txn_work_bytes */
+    COPY_FACTOR = 2,              /* a copy of all rows is made only for so many times txn_work_bytes */
+    SURPLUS_PART = 16,            /* of txn_work_bytes */
 };
 
 /* ---- An id of its own ---- */
@@ -49,7 +50,7 @@ static void guard_remove_at_commit(struct txn *t, struct sorted_files *f, struct
 static enum err move_to_new_id(struct txn *t, struct sorted_files *f, struct obj *o)
 {
     struct obj_big big = obj_big_get(o);
-    struct garbage garbage = {set_space(t->set, o->db)->uid, o->slot, set_new_id(t->set)};
+    struct garbage garbage = {set_space(t->set, o->db)->uid, o->slot, ids_next(t->set->ids)};
     struct rows_copy copy = {.source = f->family, .slot = o->slot, .from_id = big.id, .to_id = garbage.id};
     enum err e;
 
@@ -59,7 +60,7 @@ static enum err move_to_new_id(struct txn *t, struct sorted_files *f, struct obj
         e = rows_copy_piece(&copy, f);
     buf_free(&copy.last);
     if (e != OK) {
-        set_garbage_add(t->set, &garbage);
+        garbage_add(t->set->garbage, &garbage);
         return e;
     }
     garbage.id = big.id;
@@ -113,7 +114,7 @@ static enum err write_changes(struct txn *t, struct sorted_files *f, struct obj 
     if ((e = flight_to_files(flight, f)) == OK) {
         flight_settle_elements(t->set, flight, o->slot);
         elements_trim_all(elements);
-        obj_charge(t, o);
+        obj_charge(&t->account, o);
         bounds_let_go(t, untaken.change_bytes);
     } else {
         free(flight->elements[0].tombs);
@@ -152,7 +153,7 @@ static size_t string_bytes_min(const struct obj *o)
 /* There may be many transactions that have found no free permit, and the writer cannot pass their slots. So each keeps only a little. */
 static size_t new_bytes_max(const struct txn *t)
 {
-    size_t bytes = txn_work_bytes(t) / (t->is_surplus ? SURPLUS_PART : 1);
+    size_t bytes = txn_work_bytes(t) / (t->memory.is_surplus ? SURPLUS_PART : 1);
 
     return bytes > TXN_WORK_BYTES_MIN ? bytes : TXN_WORK_BYTES_MIN;
 }
@@ -161,19 +162,19 @@ static size_t new_bytes_max(const struct txn *t)
 static bool is_due(const struct txn *t, const struct obj *o)
 {
     const struct elements *elements = obj_elements(o);
-    size_t bytes = elements->rows == ROWS_NAMED ? COPY_FACTOR * txn_work_bytes(t) + t->longest_changed : new_bytes_max(t);
+    size_t bytes = elements->rows == ROWS_NAMED ? COPY_FACTOR * txn_work_bytes(t) + t->memory.longest_changed : new_bytes_max(t);
 
     if (elements->rows == ROWS_EARLY && bytes > SORTED_FILES_PIECE_BYTES)
         bytes = SORTED_FILES_PIECE_BYTES;
-    if (obj_rows(o->type) == OBJ_ROWS_CHUNKS && (elements->rows == ROWS_NAMED || !t->is_surplus) && bytes < string_bytes_min(o))
+    if (obj_rows(o->type) == OBJ_ROWS_CHUNKS && (elements->rows == ROWS_NAMED || !t->memory.is_surplus) && bytes < string_bytes_min(o))
         bytes = string_bytes_min(o);
-    return t->changed_bytes >= bytes && elements->change_bytes >= bytes; /* the others may be changes of earlier transactions */
+    return t->memory.changed_bytes >= bytes && elements->change_bytes >= bytes; /* the others may be changes of earlier transactions */
 }
 
 static void note_result(struct txn *t, struct sorted_files *f, enum err e)
 {
     if (e == OK) {
-        atomic_fetch_add_explicit(&t->set->early_writes, 1, memory_order_relaxed);
+        atomic_fetch_add_explicit(&txns_of(t->set)->early_writes, 1, memory_order_relaxed);
         return;
     }
     sorted_files_discard(f);
@@ -186,16 +187,16 @@ void early_look(struct txn *t, struct obj *o)
     struct sorted_files f = {.set = t->set};
     enum err e;
 
-    if (t->slot_count == 0 || !is_due(t, o)) /* a loose object has no place in the store */
+    if (t->locks.slot_count == 0 || !is_due(t, o)) /* a loose object has no place in the store */
         return;
     if ((e = txn_own_rows(t, o)) == OK) {
         f.family = family_of(t, o);
-        f.gate_held = t->gate_held;
+        f.gate_held = t->locks.gate_held;
         e = write_early(t, &f, o);
     }
     note_result(t, &f, e);
     if (e != OK) /* the next attempt is made with twice as much */
-        t->early_at_bytes = t->changed_bytes + obj_elements(o)->change_bytes;
+        t->memory.early_at_bytes = t->memory.changed_bytes + obj_elements(o)->change_bytes;
 }
 
 void txn_write_early(struct txn *t, struct obj *o)
@@ -204,7 +205,7 @@ void txn_write_early(struct txn *t, struct obj *o)
 
     if (transfer != NULL && !transfer->captured) /* its changes precede the MOVE, and the commit writes them to the old database */
         return;
-    if (t->changed_bytes >= t->early_at_bytes && obj_elements(o) != NULL && is_due(t, o) && touched_last(t, o) != NULL)
+    if (t->memory.changed_bytes >= t->memory.early_at_bytes && obj_elements(o) != NULL && is_due(t, o) && touched_last(t, o) != NULL)
         early_look(t, o);
 }
 
@@ -236,7 +237,7 @@ bool txn_string_is_large(const struct txn *t, uint64_t bytes)
 /* After a failure the garbage row may be there as well, and the caller writes the same chunks under the same id. */
 bool txn_string_write_early(struct txn *t, struct obj *o, struct slice value)
 {
-    struct sorted_files f = {.set = t->set, .family = family_of(t, o), .gate_held = t->gate_held};
+    struct sorted_files f = {.set = t->set, .family = family_of(t, o), .gate_held = t->locks.gate_held};
     enum err e = sorted_files_guard(&f, o->slot, obj_big_get(o).id);
 
     if (e == OK)

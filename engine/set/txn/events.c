@@ -7,11 +7,10 @@
  *     the order of the log, never before the frame is there, and nothing falls between two events of one transaction.
  * (2) A transaction with nothing to release does not take that lock.
  */
-#include "engine/set/set_priv.h"
+#include "engine/set/txn/txn_priv.h"
 
 #include "base/array.h"
 #include "base/check.h"
-#include "engine/set/txn/txn_priv.h"
 
 enum { RELEASE_SPINS = 200 };
 enum { SEARCHED_MAX = 64, SEARCHED_NEAR = 8 }; /* entries of a large command: its keys' changes stand side by side */
@@ -45,7 +44,7 @@ static void add(struct txn *t, unsigned db, struct slice key, enum event_class c
 
 void txn_add_output(struct txn *t, struct txn_output *output)
 {
-    check(t->open || t->lent);
+    check(t->open || t->locks.lent);
     append(&t->events, (struct key_event){.output = output});
 }
 
@@ -74,8 +73,8 @@ void events_listen(struct txn *t)
     if (t->options.replay || t->command_changed)
         return;
     if (t->listens == 0)
-        t->events.touched = t->touched_count;
-    t->listens = atomic_load_explicit(&t->set->listens, memory_order_relaxed);
+        t->events.touched = t->changes.touched_count;
+    t->listens = atomic_load_explicit(&txns_of(t->set)->listens, memory_order_relaxed);
     if ((t->listens & EVENTS_LOST) != 0)
         t->listens |= LOST_CLASSES;
 }
@@ -92,9 +91,9 @@ void txn_event_moved(struct txn *t, unsigned db, struct slice key, enum event_cl
     if (__builtin_expect(t->listens == 0, 1))
         return;
     add(t, db, key, class, name);
-    for (size_t i = t->events.touched; i < t->touched_count; i++)
-        if (t->touched[i].db == db && slice_equal(obj_key(t->touched[i].o), key))
-            t->touched[i].told = true;
+    for (size_t i = t->events.touched; i < t->changes.touched_count; i++)
+        if (t->changes.touched[i].db == db && slice_equal(obj_key(t->changes.touched[i].o), key))
+            t->changes.touched[i].told = true;
 }
 
 void txn_event(struct txn *t, struct slice key, enum event_class class, const char *name)
@@ -103,8 +102,8 @@ void txn_event(struct txn *t, struct slice key, enum event_class class, const ch
 
     if (__builtin_expect(t->listens == 0, 1))
         return;
-    for (size_t i = t->events.touched; i < t->touched_count; i++) {
-        const struct touched *entry = &t->touched[i];
+    for (size_t i = t->events.touched; i < t->changes.touched_count; i++) {
+        const struct touched *entry = &t->changes.touched[i];
 
         if (!entry->told && entry->db == t->db && slice_equal(obj_key(entry->o), key))
             gone = (entry->o->state & STATE_TOMB) != 0;
@@ -117,10 +116,10 @@ void txn_event(struct txn *t, struct slice key, enum event_class class, const ch
 void events_new(struct txn *t)
 {
     unsigned how = t->events.rule != NULL ? t->events.rule->how : 0;
-    struct touched *entry = &t->touched[t->touched_count - 1];
+    struct touched *entry = &t->changes.touched[t->changes.touched_count - 1];
 
-    for (size_t i = t->events.touched; (how & EVENT_REPLACES) != 0 && i + 1 < t->touched_count; i++)
-        if (t->touched[i].o == entry->o && !t->touched[i].told)
+    for (size_t i = t->events.touched; (how & EVENT_REPLACES) != 0 && i + 1 < t->changes.touched_count; i++)
+        if (t->changes.touched[i].o == entry->o && !t->changes.touched[i].told)
             return;
     if ((how & EVENT_EACH) != 0)
         entry->fresh = true;
@@ -137,7 +136,7 @@ void events_miss(struct txn *t, struct slice key, unsigned how)
 void events_expired(struct txn *t, struct obj *o)
 {
     add(t, o->db, obj_key(o), EVENT_EXPIRED, "expired");
-    t->touched[t->touched_count - 1].told = true; /* its deletion */
+    t->changes.touched[t->changes.touched_count - 1].told = true; /* its deletion */
 }
 
 /* ---- The keys that were changed ---- */
@@ -189,7 +188,7 @@ static bool is_again(const struct txn *t, size_t i)
     if (i - from > SEARCHED_MAX)
         from = i - SEARCHED_NEAR;
     for (size_t k = from; k < i; k++)
-        if (t->touched[k].o == t->touched[i].o && !t->touched[k].told)
+        if (t->changes.touched[k].o == t->changes.touched[i].o && !t->changes.touched[k].told)
             return true;
     return false;
 }
@@ -214,28 +213,28 @@ static void report(struct txn *t, const struct event_rule *rule, const struct to
 void events_command(struct txn *t)
 {
     const struct event_rule *rule = t->events.rule;
-    bool removes = t == t->set->keeper_txn || t == t->set->evictor_txn;
+    bool removes = t->account.role == ACCOUNT_KEEPER || t->account.role == ACCOUNT_EVICTOR;
     bool only_lost = (t->listens & ~(unsigned)(EVENTS_LOST | LOST_CLASSES)) == 0; /* events_expired has reported them */
 
-    for (size_t i = t->events.touched; i < t->touched_count && (removes || !only_lost); i++) {
-        const struct touched *entry = &t->touched[i];
+    for (size_t i = t->events.touched; i < t->changes.touched_count && (removes || !only_lost); i++) {
+        const struct touched *entry = &t->changes.touched[i];
 
         if (entry->told)
             continue;
-        if (t == t->set->keeper_txn) /* whatever it removes has expired */
+        if (t->account.role == ACCOUNT_KEEPER) /* whatever it removes has expired */
             add(t, entry->db, obj_key(entry->o), EVENT_EXPIRED, "expired");
-        else if (t == t->set->evictor_txn)
+        else if (t->account.role == ACCOUNT_EVICTOR)
             add(t, entry->db, obj_key(entry->o), EVENT_EVICTED, "evicted");
         else if (rule != NULL && ((rule->how & EVENT_EACH) != 0 || !is_again(t, i)))
             report(t, rule, entry);
     }
-    if ((t->listens & EVENTS_CHANGES) != 0 && t->touched_count > t->events.touched) {
-        const struct set_changes changes = {.txn = t, .first = t->touched + t->events.touched,
-                                            .count = t->touched_count - t->events.touched};
+    if ((t->listens & EVENTS_CHANGES) != 0 && t->changes.touched_count > t->events.touched) {
+        const struct set_changes changes = {.txn = t, .first = t->changes.touched + t->events.touched,
+                                            .count = t->changes.touched_count - t->events.touched};
 
-        t->set->listener.changed(t->set->listener.context, &changes);
+        txns_of(t->set)->listener.changed(txns_of(t->set)->listener.context, &changes);
     }
-    t->events.touched = t->touched_count;
+    t->events.touched = t->changes.touched_count;
     t->events.rule = NULL;
 }
 
@@ -253,13 +252,13 @@ bool events_any(const struct txn *t, const struct events_part *part)
 
 void events_lock(struct set *s)
 {
-    if (!lock_try(&s->release, RELEASE_SPINS))
-        pthread_mutex_lock(&s->release);
+    if (!lock_try(&txns_of(s)->release, RELEASE_SPINS))
+        pthread_mutex_lock(&txns_of(s)->release);
 }
 
 void events_release(struct txn *t, const struct events_part *part, bool logged)
 {
-    const struct set_listener *listener = &t->set->listener;
+    const struct set_listener *listener = &txns_of(t->set)->listener;
 
     for (size_t i = part->events; i < part->events_end; i++) {
         struct key_event *e = &t->events.list[i];
@@ -271,9 +270,9 @@ void events_release(struct txn *t, const struct events_part *part, bool logged)
         e->output = NULL;
     }
     if (reports_changes(t, part))
-        listener->committed(listener->context, &(struct set_changes){.txn = t, .first = t->touched + part->touched,
+        listener->committed(listener->context, &(struct set_changes){.txn = t, .first = t->changes.touched + part->touched,
                                                                      .count = part->touched_end - part->touched});
-    pthread_mutex_unlock(&t->set->release);
+    pthread_mutex_unlock(&txns_of(t->set)->release);
 }
 
 /* ---- Without a transaction ---- */
@@ -282,33 +281,33 @@ void set_release_output(struct set *s, struct txn_output *output)
 {
     events_lock(s);
     output->release(output, false);
-    pthread_mutex_unlock(&s->release);
+    pthread_mutex_unlock(&txns_of(s)->release);
 }
 
 void set_report_dropped(struct set *s, const struct slice *keys, size_t count)
 {
     const struct set_changes changes = {.set = s, .names = keys, .count = count};
 
-    if ((atomic_load(&s->listens) & EVENTS_CHANGES) == 0 || count == 0)
+    if ((atomic_load(&txns_of(s)->listens) & EVENTS_CHANGES) == 0 || count == 0)
         return;
-    s->listener.changed(s->listener.context, &changes);
+    txns_of(s)->listener.changed(txns_of(s)->listener.context, &changes);
     events_lock(s);
-    s->listener.committed(s->listener.context, &changes);
-    pthread_mutex_unlock(&s->release);
+    txns_of(s)->listener.committed(txns_of(s)->listener.context, &changes);
+    pthread_mutex_unlock(&txns_of(s)->release);
 }
 
 /* ---- Listeners ---- */
 
 void set_listen(struct set *s, const struct set_listener *listener)
 {
-    s->listener = *listener;
+    txns_of(s)->listener = *listener;
 }
 
 static void listens_replace(struct set *s, unsigned mask, unsigned bits)
 {
-    unsigned old = atomic_load(&s->listens);
+    unsigned old = atomic_load(&txns_of(s)->listens);
 
-    while (!atomic_compare_exchange_weak(&s->listens, &old, (old & ~mask) | bits))
+    while (!atomic_compare_exchange_weak(&txns_of(s)->listens, &old, (old & ~mask) | bits))
         ;
 }
 

@@ -10,21 +10,15 @@
  * new order of databases is saved with the frame's position. A crash before the save finds the old order and a frame
  * that replay redoes; after it, nothing before the frame is replayed for either database, and the frame is skipped.
  */
-#include "engine/set/set_priv.h"
+#include "engine/set/txn/txn_priv.h"
 
 #include "base/check.h"
 #include "base/clock.h"
-#include "base/log.h"
 #include "base/words.h"
 #include "engine/key/row.h"
-#include "engine/set/cache/hints.h"
-#include "engine/set/cache/key_index.h"
-#include "engine/set/cache/weight.h"
 #include "engine/set/slot/counts.h"
-#include "engine/set/txn/rename_priv.h"
-#include "engine/set/txn/txn_priv.h"
+#include "engine/set/txn/flush.h"
 #include "engine/set/writer/transfer.h"
-#include "engine/set/writer/writer_priv.h"
 
 #include <stdlib.h>
 
@@ -51,7 +45,7 @@ static unsigned lock_all(struct set *s, bool gives_way)
             unlock_below(s, i);
             return i;
         }
-        if (atomic_load(&s->roam_waits) > 0) { /* locks.c, rule (1) */
+        if (atomic_load(&s->long_holds.roam_waits) > 0) { /* locks.c, rule (1) */
             unlock_below(s, i);
             i = 0;
             slot_lock_yield(s);
@@ -66,7 +60,7 @@ int64_t set_stop_world(struct set *s)
         int64_t began_us;
         unsigned held;
 
-        pthread_mutex_lock(&s->pass);
+        pass_lock(s);
         transfers_complete(s, false); /* while commands go on */
         began_us = clock_us(CLOCK_MONOTONIC);
         if ((held = lock_all(s, round < LONG_HOLD_ROUNDS)) == SLOTS) {
@@ -74,7 +68,7 @@ int64_t set_stop_world(struct set *s)
             transfers_complete(s, true);
             return began_us;
         }
-        pthread_mutex_unlock(&s->pass);
+        pass_unlock(s);
         long_hold_await(s, (slot_t)held);
     }
 }
@@ -82,7 +76,7 @@ int64_t set_stop_world(struct set *s)
 void set_go_on(struct set *s)
 {
     unlock_below(s, SLOTS);
-    pthread_mutex_unlock(&s->pass);
+    pass_unlock(s);
 }
 
 static lsn_t append(struct set *s, unsigned db, enum journal_kind kind, struct slice text)
@@ -111,43 +105,6 @@ static enum err follow_frame(struct set *s, const struct journal_effect *local, 
     buf_free(&text);
     free(effects);
     return s->journal->sync(s->journal->context, *lsn);
-}
-
-void set_forget_slot(struct set *s, struct slot *slot)
-{
-    for (uint32_t k = 0; k < slot->table.capacity; k++) {
-        struct obj *o = table_at(&slot->table, k);
-
-        if (o == NULL)
-            continue;
-        if (o->state & STATE_DIRTY)
-            atomic_fetch_sub(&s->dirty_bytes, obj_charged(o));
-        obj_drop_elements(s, o);
-        if (obj_charged(o) != 0) {
-            atomic_fetch_sub(&s->bytes, obj_charged(o));
-            atomic_fetch_sub(&s->objects, 1);
-        }
-        obj_free(o);
-    }
-    table_free(&slot->table);
-    slot->live = 0;
-    slot->next_expire_ms = slot->cold_expire_ms = 0;
-    key_index_drop(s, slot);
-    slot->cold_s = 0;
-    hints_forget(s, slot);
-    weight_forget(s, slot);
-}
-
-void set_forget_all(struct set *s, struct space *space, lsn_t at)
-{
-    for (unsigned i = 0; (i = slot_bits_next(&space->loaded, i)) < SLOTS; i++)
-        set_forget_slot(s, &space->slots[i]);
-    for (unsigned i = 0; (i = slot_bits_next(&space->indexed, i)) < SLOTS; i++)
-        key_index_drop(s, &space->slots[i]);
-    for (unsigned i = 0; i < SLOTS && atomic_load(&s->data_bytes) != 0; i++)
-        weight_forget(s, &space->slots[i]);
-    space_empty(space);
-    space->counts_at = at;
 }
 
 /* Deletions of the rows from..to; *few: not more than FLUSH_ROWS_MAX. */
@@ -257,15 +214,15 @@ void swap_in_memory(struct set *s, struct replacement *r)
 
 enum err swap_on_disk(struct set *s, const struct replacement *r)
 {
-    uint16_t uid = s->uids[r->a];
+    uint16_t uid = s->databases.uids[r->a];
 
     /* Replay must still meet the frame itself, should the order not be saved. */
     TRY(drain_space(s, r->first, r->lsn, true));
     TRY(drain_space(s, r->second, r->lsn, true));
     TRY(writer_flush(s));
-    s->uids[r->a] = s->uids[r->b];
-    s->uids[r->b] = uid;
-    s->swapped_at = r->lsn;
+    s->databases.uids[r->a] = s->databases.uids[r->b];
+    s->databases.uids[r->b] = uid;
+    s->databases.swapped_at = r->lsn;
     return set_order_save(s);
 }
 
@@ -321,16 +278,11 @@ void set_follow(struct set *s, bool follow)
 {
     if (follow)
         set_stop_world(s);
-    atomic_fetch_add(&s->role_changes, atomic_load(&s->following) != follow);
-    atomic_store(&s->following, follow);
-    atomic_store(&s->maxdata.overfull, true); /* a replica may have more than its maxdata; whoever asks finds out */
+    atomic_fetch_add(&s->modes.role_changes, atomic_load(&s->modes.following) != follow);
+    atomic_store(&s->modes.following, follow);
+    atomic_store(&cache_of(s)->maxdata.overfull, true); /* a replica may have more than its maxdata; whoever asks finds out */
     if (follow)
         set_go_on(s);
-}
-
-bool set_is_following(struct set *s)
-{
-    return atomic_load(&s->following);
 }
 
 enum err set_follow_flush(struct set *s, unsigned first, unsigned count, struct slice stream, unsigned db, lsn_t *end)
@@ -383,13 +335,13 @@ enum err set_replay_range(struct set *s, unsigned kind, unsigned db, unsigned ot
     set_stop_world(s);
     e = transfers_complete_in_replay(s);
     if (e == OK && kind == JOURNAL_SWAP) {
-        if (lsn > s->swapped_at)
+        if (lsn > s->databases.swapped_at)
             e = swap_spaces(s, db, other, lsn);
     } else if (e == OK && lsn > store_family_born(set_family(s, set_space(s, db)))) {
         transfers_forget(s, set_space(s, db));
         e = flush_space(s, set_space(s, db), lsn);
-        if (s->replay_floors[db] <= lsn)
-            s->replay_floors[db] = lsn + 1;
+        if (s->databases.replay_floors[db] <= lsn)
+            s->databases.replay_floors[db] = lsn + 1;
     }
     set_go_on(s);
     return e;

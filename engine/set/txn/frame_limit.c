@@ -3,7 +3,6 @@
  */
 #include "engine/set/txn/frame_limit.h"
 
-#include "engine/set/set_priv.h"
 #include "engine/set/txn/txn_priv.h"
 
 #include <inttypes.h>
@@ -12,7 +11,7 @@
 
 static uint64_t limit_of(const struct txn *t)
 {
-    uint64_t lowered = atomic_load_explicit(&t->set->frame_bytes_max, memory_order_relaxed);
+    uint64_t lowered = atomic_load_explicit(&txns_of(t->set)->frame_bytes_max, memory_order_relaxed);
 
     return lowered != 0 ? lowered : FRAME_LIMIT_BYTES;
 }
@@ -23,7 +22,7 @@ uint64_t txn_frame_room(const struct txn *t)
 
     if (t->options.replay)
         return UINT64_MAX;
-    return t->text.size < limit ? limit - t->text.size : 0;
+    return t->effects.text.size < limit ? limit - t->effects.text.size : 0;
 }
 
 uint64_t frame_limit_effects(uint64_t count, uint64_t name_bytes)
@@ -36,30 +35,30 @@ uint64_t frame_limit_effects(uint64_t count, uint64_t name_bytes)
 /* No file can be ingested under the range deletion of a FLUSHDB, so nothing is written early (early.c) in that database. */
 static bool has_flushed_selected(const struct txn *t)
 {
-    return t->deleted_range && t->space != NULL && t->space->deleted_range;
+    return t->replacements.deleted_range && t->space != NULL && t->space->deleted_range;
 }
 
 enum err txn_frame_check(struct txn *t, uint64_t bytes)
 {
-    if (has_flushed_selected(t) && !txn_is_replay(t) && t->held_bytes + bytes > t->passing_bytes_max)
+    if (has_flushed_selected(t) && !txn_is_replay(t) && t->memory.held_bytes + bytes > t->memory.passing_bytes_max)
         return err_set(ERR_INVALID, "OOM after a flush, the results of a transaction must fit into %" PRIu64 " MB of memory. Split it up",
-                       t->passing_bytes_max >> 20);
+                       t->memory.passing_bytes_max >> 20);
     if (bytes <= txn_frame_room(t))
         return OK;
-    t->frame_refused = true;
+    t->effects.frame_refused = true;
     return err_set(ERR_INVALID, "the changes would take about %" PRIu64 " MB in the log, and one transaction may write %" PRIu64 " MB",
-                   (t->text.size + bytes) >> 20, limit_of(t) >> 20);
+                   (t->effects.text.size + bytes) >> 20, limit_of(t) >> 20);
 }
 
 bool txn_take_frame_refusal(struct txn *t)
 {
-    bool refused = t->frame_refused;
+    bool refused = t->effects.frame_refused;
 
-    t->frame_refused = false;
+    t->effects.frame_refused = false;
     return refused;
 }
 
 void set_frame_limit(struct set *s, uint64_t bytes)
 {
-    atomic_store(&s->frame_bytes_max, bytes < FRAME_LIMIT_BYTES ? bytes : 0);
+    atomic_store(&txns_of(s)->frame_bytes_max, bytes < FRAME_LIMIT_BYTES ? bytes : 0);
 }

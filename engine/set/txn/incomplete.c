@@ -3,24 +3,15 @@
  */
 #include "engine/set/txn/incomplete.h"
 
-#include "base/log.h"
-#include "engine/set/set_priv.h"
 #include "engine/set/txn/txn_priv.h"
 #include "engine/store/damage.h"
 
-enum { LOGGED_NAME_BYTES_MAX = 128 };
 static const msec_t YEAR_10000_MS = 253402300800000;
 
 enum err incomplete_error(void)
 {
     store_note_failed_read();
     return err_set(ERR_CORRUPT, "a change to a key was skipped because of a damaged file; INTEGRITY KEYS lists such keys");
-}
-
-void incomplete_log(unsigned db, struct slice key, lsn_t position, const char *cause)
-{
-    log_event(LOG_WARNING, "damage_skips_change position=%llu error=\"%s\" db=%u key=\"%.*s\"", (unsigned long long)position, cause, db,
-              (int)(key.size < LOGGED_NAME_BYTES_MAX ? key.size : LOGGED_NAME_BYTES_MAX), (const char *)key.data);
 }
 
 static struct obj *in_memory(struct txn *t, struct slice key)

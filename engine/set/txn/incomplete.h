@@ -17,9 +17,6 @@ struct txn;
 /* Returns ERR_CORRUPT with the text that clients see. It counts as a failed read of this thread (store_take_failed_read). */
 enum err incomplete_error(void);
 
-/* Logs which key lacks the change at that position. */
-void incomplete_log(unsigned db, struct slice key, lsn_t position, const char *cause);
-
 /* The transaction must have looked the key up, here and below. */
 bool incomplete_is_marked(struct txn *t, struct slice key);
 

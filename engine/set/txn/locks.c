@@ -9,112 +9,38 @@
  *     holders are noticed by those who wait for them (long_hold.h).
  * (4) A thread whose transaction holds every slot may call what walks over slots: slot_visit then locks nothing.
  */
-#include "engine/set/set_priv.h"
+#include "engine/set/txn/txn_priv.h"
 
 #include "base/check.h"
 #include "base/clock.h"
-#include "base/spin.h"
-#include "engine/set/txn/txn_priv.h"
 #include "engine/set/writer/transfer.h"
 
 #include <stdlib.h>
 #include <string.h>
 #include <time.h>
 
-enum { LOCK_SPINS = 200, ROAM_SPINS = 2000, LOOK_MS = 1, PATIENCE_MS = 1000 };
-
-static _Thread_local const struct set *held_whole; /* this thread's transaction holds all its slots */
-
-bool lock_try(pthread_mutex_t *lock, int spins)
-{
-    for (int i = 0; i < spins; i++) {
-        if (pthread_mutex_trylock(lock) == 0)
-            return true;
-        spin_pause();
-    }
-    return false;
-}
-
-/* False after LOOK_MS. */
-static bool lock_for_a_moment(pthread_mutex_t *lock)
-{
-    struct timespec until;
-
-    clock_gettime(CLOCK_REALTIME, &until);
-    until.tv_nsec += LOOK_MS * 1000000;
-    if (until.tv_nsec >= 1000000000) {
-        until.tv_nsec -= 1000000000;
-        until.tv_sec++;
-    }
-    return pthread_mutex_timedlock(lock, &until) == 0;
-}
-
-bool slot_lock_soon(struct set *s, slot_t slot)
-{
-    return lock_try(&s->locks[slot], LOCK_SPINS) || lock_for_a_moment(&s->locks[slot]);
-}
-
-bool slot_lock_next(struct set *s, slot_t slot)
-{
-    while (!slot_lock_soon(s, slot))
-        if (atomic_load(&s->roam_waits) > 0)
-            return false;
-    return true;
-}
-
-void slot_lock_yield(struct set *s)
-{
-    while (atomic_load(&s->roam_waits) > 0)
-        clock_nap_ms(LOOK_MS);
-}
-
-void slot_visit(struct set *s, slot_t slot)
-{
-    if (held_whole == s || lock_try(&s->locks[slot], LOCK_SPINS))
-        return;
-    if (long_hold_is(s, slot) || !lock_for_a_moment(&s->locks[slot])) {
-        long_hold_note(s, slot);
-        atomic_fetch_add(&s->long_holds.visitors, 1);
-        pthread_mutex_lock(&s->locks[slot]);
-        atomic_fetch_sub(&s->long_holds.visitors, 1);
-        long_hold_clear(s, slot);
-    }
-}
-
-bool slot_visit_within(struct set *s, slot_t slot, msec_t patience_ms)
-{
-    for (msec_t waited_ms = 0; held_whole != s && !slot_lock_soon(s, slot); waited_ms += LOOK_MS)
-        if (waited_ms >= patience_ms)
-            return false;
-    return true;
-}
-
-void slot_leave(struct set *s, slot_t slot)
-{
-    if (held_whole != s)
-        pthread_mutex_unlock(&s->locks[slot]);
-}
+enum { ROAM_SPINS = 2000, PATIENCE_MS = 1000 };
 
 static void slots_reserve(struct txn *t, size_t count)
 {
-    if (count <= t->slot_capacity)
+    if (count <= t->locks.slot_capacity)
         return;
-    t->slot_capacity = count > 2 * t->slot_capacity ? count : 2 * t->slot_capacity;
-    t->slots = realloc(t->slots, t->slot_capacity * sizeof *t->slots);
-    check(t->slots != NULL);
+    t->locks.slot_capacity = count > 2 * t->locks.slot_capacity ? count : 2 * t->locks.slot_capacity;
+    t->locks.slots = realloc(t->locks.slots, t->locks.slot_capacity * sizeof *t->locks.slots);
+    check(t->locks.slots != NULL);
 }
 
 /* `pass` is held. */
 static void stops_writer_set(struct txn *t, bool stops)
 {
-    t->stops_writer = stops;
-    atomic_store(&t->set->transfers.barred, stops);
+    t->locks.stops_writer = stops;
+    atomic_store(&writer_of(t->set)->transfers.barred, stops);
 }
 
 /* With no slot locked. */
 static void writer_stop(struct txn *t)
 {
-    pthread_mutex_lock(&t->set->pass);
+    pass_lock(t->set);
     stops_writer_set(t, true);
     transfers_complete(t->set, false);
 }
@@ -122,16 +48,16 @@ static void writer_stop(struct txn *t)
 static void writer_resume(struct txn *t)
 {
     stops_writer_set(t, false);
-    pthread_mutex_unlock(&t->set->pass);
+    pass_unlock(t->set);
 }
 
 /* ---- In order ---- */
 
-/* ERR_AGAIN: t->blocked says for how long it has been occupied. ERR_BUSY: this thread may not wait. */
+/* ERR_AGAIN: t->locks.blocked says for how long it has been occupied. ERR_BUSY: this thread may not wait. */
 static enum err may_wait_for(struct txn *t, const atomic_uchar *occupied, const struct txn_options *options)
 {
-    t->blocked = options->yields ? atomic_load_explicit(occupied, memory_order_relaxed) : 0;
-    if (t->blocked != 0)
+    t->locks.blocked = options->yields ? atomic_load_explicit(occupied, memory_order_relaxed) : 0;
+    if (t->locks.blocked != 0)
         return ERR_AGAIN;
     return options->may_wait ? OK : ERR_BUSY;
 }
@@ -151,7 +77,7 @@ static enum err lock_alone(struct txn *t, pthread_mutex_t *lock, const atomic_uc
 static enum err lock_slot_alone(struct txn *t, slot_t slot, const struct txn_options *options)
 {
     for (;;) {
-        TRY(may_wait_for(t, &t->set->occupied[slot], options));
+        TRY(may_wait_for(t, &txns_of(t->set)->occupied[slot], options));
         if (lock_for_a_moment(&t->set->locks[slot]))
             break;
         long_hold_note(t->set, slot);
@@ -168,7 +94,7 @@ static enum err lock_long(struct txn *t, slot_t slot, const struct txn_options *
     enum err e = ERR_AGAIN;
 
     if (is_crowded || options->skips_long)
-        t->blocked = TXN_OCCUPIES;
+        t->locks.blocked = TXN_OCCUPIES;
     else
         e = lock_slot_alone(t, slot, options);
     if (options->yields)
@@ -194,10 +120,10 @@ static enum err lock_slowly(struct txn *t, slot_t slot, bool alone, bool gives_w
     struct set *s = t->set;
 
     for (;;) {
-        TRY(may_wait_for(t, &s->occupied[slot], options));
+        TRY(may_wait_for(t, &txns_of(s)->occupied[slot], options));
         if (gives_way && long_hold_is(s, slot))
             return alone ? lock_long(t, slot, options) : ERR_BUSY;
-        if (!alone && atomic_load(&s->roam_waits) > 0)
+        if (!alone && atomic_load(&s->long_holds.roam_waits) > 0)
             return ERR_BUSY;
         if (lock_for_a_moment(&s->locks[slot]))
             break;
@@ -241,12 +167,12 @@ enum err locks_take(struct txn *t, const slot_t *slots, size_t count, const stru
     slots_reserve(t, options->all_slots ? SLOTS : count);
     if (__builtin_expect(options->all_slots, 0)) {
         for (count = 0; count < SLOTS; count++)
-            t->slots[count] = (slot_t)count;
-        slots = t->slots;
+            t->locks.slots[count] = (slot_t)count;
+        slots = t->locks.slots;
     }
     if (__builtin_expect(options->roams, 0)) {
-        TRY(lock_alone(t, &s->roam, &s->roam_occupied, options));
-        t->roams = true;
+        TRY(lock_alone(t, &txns_of(s)->roam, &txns_of(s)->roam_occupied, options));
+        t->locks.roams = true;
     }
     if (__builtin_expect(options->stops_writer, 0)) {
         check(options->may_wait);
@@ -258,16 +184,16 @@ enum err locks_take(struct txn *t, const slot_t *slots, size_t count, const stru
             return e;
         }
         if (options->yields) /* it looks again, for the slot may be occupied by then */
-            clock_nap_ms(LOOK_MS);
+            clock_nap_ms(LOCK_LOOK_MS);
         else
             slot_lock_yield(s);
     }
     for (size_t i = 0; i < count; i++)
-        t->slots[i] = slots[i];
-    t->slot_count = count;
+        t->locks.slots[i] = slots[i];
+    t->locks.slot_count = count;
     if (__builtin_expect(count == SLOTS, 0))
-        held_whole = s;
-    if (__builtin_expect(count == SLOTS && t->stops_writer, 0)) /* those that were under way at the first call */
+        slot_hold_all(s);
+    if (__builtin_expect(count == SLOTS && t->locks.stops_writer, 0)) /* those that were under way at the first call */
         transfers_complete(s, true);
     return OK;
 }
@@ -276,21 +202,21 @@ void locks_release(struct txn *t)
 {
     struct set *s = t->set;
 
-    if (__builtin_expect(t->occupies != 0, 0))
+    if (__builtin_expect(t->locks.occupies != 0, 0))
         txn_occupy(t, 0);
-    if (__builtin_expect(t->slot_count == SLOTS, 0))
-        held_whole = NULL;
-    for (size_t i = t->slot_count; i-- > 0;) {
+    if (__builtin_expect(t->locks.slot_count == SLOTS, 0))
+        slot_hold_all(NULL);
+    for (size_t i = t->locks.slot_count; i-- > 0;) {
         if (__builtin_expect(atomic_load_explicit(&s->long_holds.awaited, memory_order_relaxed) != 0, 0))
-            long_hold_clear(s, t->slots[i]);
-        pthread_mutex_unlock(&s->locks[t->slots[i]]);
+            long_hold_clear(s, t->locks.slots[i]);
+        pthread_mutex_unlock(&s->locks[t->locks.slots[i]]);
     }
-    t->slot_count = 0;
-    if (__builtin_expect(t->stops_writer, 0))
+    t->locks.slot_count = 0;
+    if (__builtin_expect(t->locks.stops_writer, 0))
         writer_resume(t);
-    if (t->roams)
-        pthread_mutex_unlock(&s->roam);
-    t->roams = false;
+    if (t->locks.roams)
+        pthread_mutex_unlock(&txns_of(s)->roam);
+    t->locks.roams = false;
 }
 
 /* ---- On the way ---- */
@@ -302,7 +228,7 @@ static enum err lock_out_of_order(const struct txn *t, pthread_mutex_t *lock)
         return OK;
     if (txn_can_restart(t))
         return ERR_BUSY;
-    for (int waited_ms = 0; waited_ms < PATIENCE_MS; waited_ms += LOOK_MS)
+    for (int waited_ms = 0; waited_ms < PATIENCE_MS; waited_ms += LOCK_LOOK_MS)
         if (lock_for_a_moment(lock))
             return OK;
     return ERR_AGAIN;
@@ -310,22 +236,22 @@ static enum err lock_out_of_order(const struct txn *t, pthread_mutex_t *lock)
 
 enum err txn_roam(struct txn *t)
 {
-    if (t->roams)
+    if (t->locks.roams)
         return OK;
-    TRY(lock_out_of_order(t, &t->set->roam));
-    t->roams = true;
-    if (t->occupies != 0)
-        txn_occupy(t, t->occupies);
+    TRY(lock_out_of_order(t, &txns_of(t->set)->roam));
+    t->locks.roams = true;
+    if (t->locks.occupies != 0)
+        txn_occupy(t, t->locks.occupies);
     return OK;
 }
 
 enum err txn_stop_writer(struct txn *t)
 {
-    if (t->stops_writer)
+    if (t->locks.stops_writer)
         return OK;
     if (transfers_exist(t->set) && txn_can_restart(t)) /* they are completed with no slot locked */
         return ERR_BUSY;
-    TRY(lock_out_of_order(t, &t->set->pass));
+    TRY(lock_out_of_order(t, &writer_of(t->set)->pass));
     stops_writer_set(t, true);
     return OK;
 }
@@ -334,20 +260,20 @@ enum err txn_stop_writer(struct txn *t)
 static void roam_wait(struct txn *t, slot_t slot)
 {
     struct set *s = t->set;
-    unsigned own = t->occupies;
+    unsigned own = t->locks.occupies;
 
     permit_release(t); /* the slot's owner may be waiting for it */
-    atomic_fetch_add(&s->roam_waits, 1);
+    atomic_fetch_add(&s->long_holds.roam_waits, 1);
     while (!lock_for_a_moment(&s->locks[slot])) {
-        unsigned theirs = atomic_load_explicit(&s->occupied[slot], memory_order_relaxed);
+        unsigned theirs = atomic_load_explicit(&txns_of(s)->occupied[slot], memory_order_relaxed);
 
-        if (theirs > t->occupies)
+        if (theirs > t->locks.occupies)
             txn_occupy(t, theirs);
         long_hold_note(s, slot);
     }
     long_hold_clear(s, slot);
-    atomic_fetch_sub(&s->roam_waits, 1);
-    if (t->occupies != own)
+    atomic_fetch_sub(&s->long_holds.roam_waits, 1);
+    if (t->locks.occupies != own)
         txn_occupy(t, own);
 }
 
@@ -356,22 +282,23 @@ static void adopt(struct txn *t, slot_t slot)
 {
     struct set *s = t->set;
 
-    slots_reserve(t, t->slot_count + 1);
-    t->slots[t->slot_count++] = slot;
-    if (t->slot_count == SLOTS)
-        held_whole = s;
-    if (t->occupies != 0)
-        atomic_store_explicit(&s->occupied[slot], (unsigned char)t->occupies, memory_order_relaxed);
-    if (atomic_load_explicit(&s->still_count, memory_order_relaxed) > 0 && atomic_load_explicit(&s->still[slot], memory_order_relaxed))
+    slots_reserve(t, t->locks.slot_count + 1);
+    t->locks.slots[t->locks.slot_count++] = slot;
+    if (t->locks.slot_count == SLOTS)
+        slot_hold_all(s);
+    if (t->locks.occupies != 0)
+        atomic_store_explicit(&txns_of(s)->occupied[slot], (unsigned char)t->locks.occupies, memory_order_relaxed);
+    if (atomic_load_explicit(&s->modes.still_count, memory_order_relaxed) > 0 &&
+        atomic_load_explicit(&s->modes.still[slot], memory_order_relaxed))
         t->options.keep_expired = true;
-    if (atomic_load_explicit(&s->following, memory_order_relaxed)) /* a script that held no slot may have begun on a master */
+    if (atomic_load_explicit(&s->modes.following, memory_order_relaxed)) /* a script that held no slot may have begun on a master */
         t->options.keep_expired = true;
 }
 
 enum err txn_cover(struct txn *t, slot_t slot)
 {
     if (!lock_try(&t->set->locks[slot], LOCK_SPINS)) {
-        if (!t->roams && txn_can_restart(t))
+        if (!t->locks.roams && txn_can_restart(t))
             return ERR_BUSY;
         TRY(txn_roam(t));
         roam_wait(t, slot);
@@ -399,11 +326,11 @@ enum err txn_cover_all(struct txn *t)
 {
     bool ours[SLOTS] = {false};
 
-    if (t->slot_count == SLOTS)
+    if (t->locks.slot_count == SLOTS)
         return OK;
     TRY(txn_roam(t));
-    for (size_t i = 0; i < t->slot_count; i++)
-        ours[t->slots[i]] = true;
+    for (size_t i = 0; i < t->locks.slot_count; i++)
+        ours[t->locks.slots[i]] = true;
     for (unsigned held; (held = lock_others(t->set, ours)) < SLOTS; ours[held] = true) {
         roam_wait(t, (slot_t)held);
         adopt(t, (slot_t)held);
@@ -416,8 +343,8 @@ enum err txn_cover_all(struct txn *t)
 
 const slot_t *txn_slots(const struct txn *t, size_t *count)
 {
-    *count = t->slot_count;
-    return t->slots;
+    *count = t->locks.slot_count;
+    return t->locks.slots;
 }
 
 /* ---- For long ---- */
@@ -426,14 +353,14 @@ void txn_occupy(struct txn *t, unsigned how)
 {
     struct set *s = t->set;
 
-    t->occupies = how;
-    for (size_t i = 0; i < t->slot_count; i++)
-        atomic_store_explicit(&s->occupied[t->slots[i]], (unsigned char)how, memory_order_relaxed);
-    if (t->roams)
-        atomic_store_explicit(&s->roam_occupied, (unsigned char)how, memory_order_relaxed);
+    t->locks.occupies = how;
+    for (size_t i = 0; i < t->locks.slot_count; i++)
+        atomic_store_explicit(&txns_of(s)->occupied[t->locks.slots[i]], (unsigned char)how, memory_order_relaxed);
+    if (t->locks.roams)
+        atomic_store_explicit(&txns_of(s)->roam_occupied, (unsigned char)how, memory_order_relaxed);
 }
 
 unsigned txn_occupied(const struct txn *t)
 {
-    return t->blocked;
+    return t->locks.blocked;
 }

@@ -5,18 +5,17 @@
  *     they had just been changed, which for everybody else they have.
  * (2) Its id may be given to nobody: ids are never used twice, so a gap does no harm.
  */
-#include "engine/set/set_priv.h"
+#include "engine/set/txn/txn_priv.h"
 
 #include "base/check.h"
 #include "base/hash.h"
 #include "engine/set/txn/rename_priv.h"
-#include "engine/set/txn/txn_priv.h"
 
 struct obj *txn_loose(struct txn *t, struct slice key, enum obj_type type)
 {
     struct obj *o;
 
-    check(t->slot_count == 0 && obj_rows(type) != OBJ_ROWS_CHUNKS); /* a long string would be written early */
+    check(t->locks.slot_count == 0 && obj_rows(type) != OBJ_ROWS_CHUNKS); /* a long string would be written early */
     o = obj_new(hash_name(key), key, 0);
     o->slot = hash_slot(key);
     o->db = (uint16_t)t->db;
@@ -28,8 +27,8 @@ struct obj *txn_loose(struct txn *t, struct slice key, enum obj_type type)
 
 void txn_loose_end(struct txn *t)
 {
-    check(t->slot_count == 0 && t->effect_count == 0 && batch_count(t->batch) == 0);
-    t->touched_count = t->unbound = t->passing.size = 0;
+    check(t->locks.slot_count == 0 && t->effects.count == 0 && batch_count(t->batch) == 0);
+    t->changes.touched_count = t->changes.unbound = t->memory.passing.size = 0;
     t->changed = t->command_changed = false;
 }
 

@@ -14,7 +14,6 @@
 #include "engine/set/txn/rows/rows_priv.h"
 #include "engine/set/writer/flight.h"
 #include "engine/set/writer/transfer.h"
-#include "engine/set/writer/writer_priv.h"
 #include "engine/store/damage.h"
 
 enum {
@@ -25,18 +24,18 @@ enum {
 
 static size_t own_count(const struct txn *t)
 {
-    return t->transfers.size / sizeof(struct transfer *);
+    return t->changes.transfers.size / sizeof(struct transfer *);
 }
 
 static struct transfer *own(const struct txn *t, size_t i)
 {
-    return ((struct transfer *const *)(const void *)t->transfers.data)[i];
+    return ((struct transfer *const *)(const void *)t->changes.transfers.data)[i];
 }
 
 static void own_add(struct txn *t, struct transfer *x)
 {
-    buf_append(&t->transfers, (const void *)&x, sizeof(struct transfer *));
-    t->renames = true;
+    buf_append(&t->changes.transfers, (const void *)&x, sizeof(struct transfer *));
+    t->changes.renames = true;
 }
 
 /* ---- The two halves ---- */
@@ -111,7 +110,8 @@ bool txn_moves_in_place(const struct txn *t, const struct obj *source)
 
     if (source->form != OBJ_BIG || bytes < IN_PLACE_BYTES_MIN || t->options.replay || t->db >= SET_DATABASES_MAX)
         return false;
-    if (atomic_load(&s->transfers.barred) || atomic_load(&s->transfers.count) >= TRANSFERS_MAX || has_moved(t, obj_key(source)))
+    if (atomic_load(&writer_of(s)->transfers.barred) || atomic_load(&writer_of(s)->transfers.count) >= TRANSFERS_MAX ||
+        has_moved(t, obj_key(source)))
         return false;
     return !store_is_damaged(s->store) && !store_has_suspects(s->store) && (txn_is_replay(t) || spool_disk_has(DISK_COPIES * bytes));
 }
@@ -157,9 +157,28 @@ void move_found(struct txn *t, const struct obj *o)
     }
 }
 
+enum err txn_own_rows(struct txn *t, struct obj *o)
+{
+    struct transfer *x = transfer_of(t->set, o);
+
+    if (x == NULL)
+        return OK;
+    if (!txn_may_wait(t))
+        return ERR_COLD;
+    parcels_deliver(t->set, x->slot);
+    for (bool done = false; !done;)
+        TRY(transfer_copy_piece(t->set, x, t->locks.gate_held, &done));
+    if (x->owner != NULL) { /* the record of the switch must not become durable without the transaction's other rows */
+        gate_read(t);
+        touched_last(t, o)->through = true;
+    }
+    transfer_switch(t->set, x);
+    return OK;
+}
+
 enum err txn_complete_moves(struct txn *t)
 {
-    check(t->stops_writer && t->slot_count == SLOTS);
+    check(t->locks.stops_writer && t->locks.slot_count == SLOTS);
     if (!transfers_exist(t->set))
         return OK;
     if (t->changed)
@@ -168,26 +187,15 @@ enum err txn_complete_moves(struct txn *t)
     return OK;
 }
 
-unsigned set_moves_pending(struct set *s)
-{
-    return atomic_load(&s->transfers.count);
-}
-
-void set_moves_hold(struct set *s, enum move_hold hold)
-{
-    atomic_store(&s->transfers.hold, hold);
-    set_wake_writer(s);
-}
-
 /* ---- The commit ---- */
 
 void move_stamp(struct txn *t, const struct obj *source, lsn_t position)
 {
-    pthread_mutex_lock(&t->set->transfers.lock);
+    pthread_mutex_lock(&writer_of(t->set)->transfers.lock);
     for (size_t i = 0; i < own_count(t); i++)
         if (own(t, i)->source == source)
             own(t, i)->position = position;
-    pthread_mutex_unlock(&t->set->transfers.lock);
+    pthread_mutex_unlock(&writer_of(t->set)->transfers.lock);
 }
 
 size_t move_changed_bytes(const struct txn *t)
@@ -228,7 +236,7 @@ void move_committed(struct txn *t)
 {
     for (size_t i = 0; i < own_count(t); i++)
         transfer_set_owner(t->set, own(t, i), NULL);
-    buf_free(&t->transfers);
+    buf_free(&t->changes.transfers);
     set_wake_writer(t->set);
 }
 

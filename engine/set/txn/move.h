@@ -7,6 +7,7 @@
 #define CAIRN_ENGINE_SET_MOVE_H
 
 #include "engine/set/txn/txn.h"
+#include "engine/set/writer/durable.h"
 
 /* Whether txn_move can take `source`. Any other value is logged as a copy and a deletion. */
 bool txn_moves_in_place(const struct txn *t, const struct obj *source);
@@ -32,12 +33,5 @@ enum err txn_replay_move_in(struct txn *t, struct slice key) WARN_UNUSED;
  * earlier moves. ERR_AGAIN: there is such work, and it cannot be done because the transaction has already changed something.
  */
 enum err txn_complete_moves(struct txn *t) WARN_UNUSED;
-
-/* The number of moves whose background work is not complete. */
-unsigned set_moves_pending(struct set *s);
-
-/* For tests: the writer stops before that step of every move. A command that needs the step still takes it. */
-enum move_hold { MOVE_HOLD_NOTHING, MOVE_HOLD_RELEASE, MOVE_HOLD_COPY };
-void set_moves_hold(struct set *s, enum move_hold hold);
 
 #endif

@@ -14,7 +14,6 @@
 
 #include "base/clock.h"
 #include "base/thread.h"
-#include "engine/set/set_priv.h"
 #include "engine/set/txn/txn_priv.h"
 
 enum {
@@ -36,7 +35,7 @@ void permits_init(struct permits *p)
 
 static size_t allowance_bytes(struct set *s)
 {
-    uint64_t part = atomic_load_explicit(&s->budget_bytes, memory_order_relaxed) / ALLOWANCE_PART;
+    uint64_t part = atomic_load_explicit(&cache_of(s)->budget_bytes, memory_order_relaxed) / ALLOWANCE_PART;
 
     return part > PERMIT_FROM_BYTES ? part : PERMIT_FROM_BYTES;
 }
@@ -66,7 +65,7 @@ static bool is_taken(const struct permit_count *count, enum permit size, bool to
 static void wait_until_free(struct permits *p, enum permit size, struct txn *t)
 {
     struct permit_count *count = &p->counts[size];
-    bool occupies = t != NULL && t->occupies == 0;
+    bool occupies = t != NULL && t->locks.occupies == 0;
     msec_t began_ms = clock_steady_ms(), now_ms;
 
     atomic_fetch_add(&p->waits, 1);
@@ -85,13 +84,13 @@ static void wait_until_free(struct permits *p, enum permit size, struct txn *t)
 /* Replaces the transaction's permit. Either may be PERMIT_NONE. */
 static void exchange(struct permits *p, struct txn *t, enum permit size)
 {
-    if (t->permit != PERMIT_NONE) {
-        p->counts[t->permit].held--;
+    if (t->memory.permit != PERMIT_NONE) {
+        p->counts[t->memory.permit].held--;
         pthread_cond_broadcast(&p->released);
     }
     if (size != PERMIT_NONE && p->counts[size].held++ < HELD_MAX[size])
         p->counts[size].admitted_ms = clock_steady_ms();
-    t->permit = (uint8_t)size;
+    t->memory.permit = (uint8_t)size;
 }
 
 /* ---- Transactions ---- */
@@ -99,21 +98,21 @@ static void exchange(struct permits *p, struct txn *t, enum permit size)
 /* Rule (2), or its thread has already waited. */
 static bool goes_ahead(const struct txn *t, enum permit size)
 {
-    return size <= t->options.permits.reserved || t->roams || t->stops_writer || t->gate_held;
+    return size <= t->options.permits.reserved || t->locks.roams || t->locks.stops_writer || t->locks.gate_held;
 }
 
 /* Returns false if the transaction is to be deferred. */
 static bool take(struct txn *t, enum permit size, bool may_defer)
 {
     enum permit reserved = (enum permit)t->options.permits.reserved;
-    struct permits *p = &t->set->permits;
+    struct permits *p = &txns_of(t->set)->permits;
     const struct permit_count *count = &p->counts[size];
     bool is_deferred;
 
     pthread_mutex_lock(&p->lock);
     is_deferred = may_defer && count->held + count->reserved + count->waiting >= HELD_MAX[size];
     if (!is_deferred && count->held >= HELD_MAX[size]) {
-        t->is_surplus = true;
+        t->memory.is_surplus = true;
         if (t->options.may_wait && !goes_ahead(t, size))
             wait_until_free(p, size, t);
     }
@@ -135,14 +134,14 @@ static enum permit needed(const struct txn *t, uint64_t bytes)
 enum err txn_permit_claim(struct txn *t, uint64_t bytes)
 {
     enum permit size = needed(t, bytes);
-    bool may_defer = txn_can_restart(t) && !t->options.permits.runs_once && !goes_ahead(t, size), is_new = size > t->permit;
-    bool meets_disk = may_defer && (is_new || t->is_surplus) && t->options.permits.writes && set_pressed(t->set);
+    bool may_defer = txn_can_restart(t) && !t->options.permits.runs_once && !goes_ahead(t, size), is_new = size > t->memory.permit;
+    bool meets_disk = may_defer && (is_new || t->memory.is_surplus) && t->options.permits.writes && set_pressed(t->set);
 
-    if (bytes > t->claimed_bytes)
-        t->claimed_bytes = bytes;
+    if (bytes > t->memory.claimed_bytes)
+        t->memory.claimed_bytes = bytes;
     if (!meets_disk && (!is_new || take(t, size, may_defer)))
         return OK;
-    t->permit_wanted = (uint8_t)size;
+    t->memory.permit_wanted = (uint8_t)size;
     return ERR_BUSY;
 }
 
@@ -150,7 +149,7 @@ void permit_await(struct txn *t, uint64_t bytes)
 {
     enum permit size = needed(t, bytes);
 
-    if (size > t->permit)
+    if (size > t->memory.permit)
         (void)take(t, size, false);
 }
 
@@ -158,8 +157,8 @@ static void on_long_read(void *txn, size_t bytes)
 {
     struct txn *t = txn;
 
-    t->long_read_bytes += bytes;
-    permit_await(t, t->long_read_bytes);
+    t->memory.long_read_bytes += bytes;
+    permit_await(t, t->memory.long_read_bytes);
 }
 
 void permit_watch_cursor(struct txn *t, struct cursor *c)
@@ -175,9 +174,9 @@ void permit_watch_lookup(struct txn *t, bool on)
 
 void permit_release(struct txn *t)
 {
-    struct permits *p = &t->set->permits;
+    struct permits *p = &txns_of(t->set)->permits;
 
-    if (t->permit == PERMIT_NONE)
+    if (t->memory.permit == PERMIT_NONE)
         return;
     pthread_mutex_lock(&p->lock);
     exchange(p, t, PERMIT_NONE);
@@ -191,28 +190,28 @@ void txn_permit_run_once(struct txn *t)
 
 enum permit txn_permit_wanted(const struct txn *t)
 {
-    return (enum permit)t->permit_wanted;
+    return (enum permit)t->memory.permit_wanted;
 }
 
 /* ---- Reservations ---- */
 
 void set_permit_reserve(struct set *s, enum permit size)
 {
-    pthread_mutex_lock(&s->permits.lock);
-    wait_until_free(&s->permits, size, NULL);
-    s->permits.counts[size].reserved++;
-    pthread_mutex_unlock(&s->permits.lock);
+    pthread_mutex_lock(&txns_of(s)->permits.lock);
+    wait_until_free(&txns_of(s)->permits, size, NULL);
+    txns_of(s)->permits.counts[size].reserved++;
+    pthread_mutex_unlock(&txns_of(s)->permits.lock);
 }
 
 void set_permit_unreserve(struct set *s, enum permit size)
 {
-    pthread_mutex_lock(&s->permits.lock);
-    s->permits.counts[size].reserved--;
-    pthread_cond_broadcast(&s->permits.released);
-    pthread_mutex_unlock(&s->permits.lock);
+    pthread_mutex_lock(&txns_of(s)->permits.lock);
+    txns_of(s)->permits.counts[size].reserved--;
+    pthread_cond_broadcast(&txns_of(s)->permits.released);
+    pthread_mutex_unlock(&txns_of(s)->permits.lock);
 }
 
 uint64_t set_permit_waits(struct set *s)
 {
-    return atomic_load(&s->permits.waits);
+    return atomic_load(&txns_of(s)->permits.waits);
 }

@@ -9,18 +9,9 @@
 
 #include <stdbool.h>
 
-#include "base/err.h"
+#include "engine/set/slot/long_hold.h"
 
-struct set;
 struct txn;
-
-/* Any thread may call these. They do not wait, and recalls may overlap. */
-void recall_begin(struct set *s);
-void recall_end(struct set *s);
-bool recall_is_on(struct set *s);
-
-/* Begins the recall of a shutdown. It never ends, and also stops the reads that nobody waits for. */
-void recall_for_good(struct set *s);
 
 /* Long work calls this between its steps. ERR_BUSY: end the transaction without a commit. */
 enum err recall_check(struct txn *t) WARN_UNUSED;

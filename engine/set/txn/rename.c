@@ -12,13 +12,14 @@
  */
 #include "engine/set/txn/rename.h"
 
+#include "engine/set/slot/garbage.h"
+#include "engine/set/txn/move.h"
 #include "engine/set/txn/rename_priv.h"
 #include "engine/set/txn/rows/rows_priv.h"
 #include "engine/set/txn/txn_priv.h"
 #include "engine/set/writer/flight.h"
 #include "engine/set/writer/settle.h"
 #include "engine/set/writer/transfer.h"
-#include "engine/set/writer/writer_priv.h"
 
 enum { THROUGH_BYTES_MAX = 256 << 10 }; /* of changed elements that a commit writes itself */
 enum { PARCEL_KEYS_MAX = 4096 };        /* a parcel is searched once for each of its slots */
@@ -51,7 +52,7 @@ struct touched *rename_touch(struct txn *t, struct obj *o)
 {
     struct touched *entry = touch(t, o);
 
-    entry->renamed = t->renames = true;
+    entry->renamed = t->changes.renames = true;
     o->state &= ~STATE_SURE;
     return entry;
 }
@@ -172,8 +173,8 @@ static void step_put(struct step *step, struct family *family, struct slice key,
 
 static void step_collect(struct step *step)
 {
-    for (size_t i = 0; i < step->t->touched_count; i++) {
-        struct touched *entry = &step->t->touched[i];
+    for (size_t i = 0; i < step->t->changes.touched_count; i++) {
+        struct touched *entry = &step->t->changes.touched[i];
 
         if (!entry->renamed)
             continue;
@@ -190,7 +191,8 @@ static bool wants_parcel(const struct step *step)
     const struct txn *t = step->t;
     size_t bytes = 0;
 
-    if (step->count == 0 || step->count > PARCEL_KEYS_MAX || t->options.replay || t->lent || t->stops_writer || txn_lands_own_rows(t))
+    if (step->count == 0 || step->count > PARCEL_KEYS_MAX || t->options.replay || t->locks.lent || t->locks.stops_writer ||
+        txn_lands_own_rows(t))
         return false;
     for (size_t i = 0; i < step->count; i++) {
         const struct touched *entry = step_entry(step, i);
@@ -230,9 +232,9 @@ static void put_notes(struct step *step)
 static void put_garbage(struct step *step)
 {
     struct txn *t = step->t;
-    const struct garbage *all = (const struct garbage *)t->replaced.data;
+    const struct garbage *all = (const struct garbage *)t->changes.replaced.data;
 
-    for (size_t i = 0; i < t->replaced.size / sizeof *all; i++) {
+    for (size_t i = 0; i < t->changes.replaced.size / sizeof *all; i++) {
         row_garbage(&t->row, all[i].slot, all[i].id);
         step_put(step, store_family(t->set->store, all[i].uid), buf_slice(&t->row), (struct slice){0});
         if (step->flight == NULL)
@@ -259,7 +261,7 @@ static void post(struct step *step)
         flight_add_object(f, o, o->slot);
         buf_append(&slots, &o->slot, sizeof o->slot);
     }
-    parcel_post(t->set, f, &slots, &t->replaced);
+    parcel_post(t->set, f, &slots, &t->changes.replaced);
 }
 
 void rename_commit(struct txn *t)
@@ -277,6 +279,6 @@ void rename_commit(struct txn *t)
     for (size_t i = 0; i < step.count && step.flight == NULL; i++)
         step_entry(&step, i)->through = true;
     buf_free(&step.entries);
-    buf_free(&t->replaced);
-    t->renames = false;
+    buf_free(&t->changes.replaced);
+    t->changes.renames = false;
 }

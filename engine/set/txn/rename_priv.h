@@ -1,10 +1,10 @@
 /*
- * rename_priv.h - what the rest of the working set must do for renamed keys (rename.c) and for their pending writes (parcel.c).
+ * rename_priv.h - what commits and replay must do for keys that are renamed (rename.c) or moved (move.c).
  */
 #ifndef CAIRN_ENGINE_SET_RENAME_PRIV_H
 #define CAIRN_ENGINE_SET_RENAME_PRIV_H
 
-#include "engine/set/set_priv.h"
+#include "engine/set/txn/txn_priv.h"
 
 /* ---- rename.c ---- */
 
@@ -23,24 +23,17 @@ void rename_commit(struct txn *t);
 /* In replay, with the slot locked: whether the store may hold a value that a rename at or after `lsn` brought into the slot. */
 bool rename_follows(struct set *s, struct space *space, slot_t number, lsn_t lsn);
 
-/* Whether some key of the database may have its rows in the range of another slot. True if that cannot be read. */
-bool rename_crossed_slots(struct set *s, struct space *space);
+/* ---- move.c ---- */
 
-/* ---- parcel.c ---- */
-
-/* Takes `f`, whose objects lie in these slots, and a buffer of struct garbage that the reaper gets once `f` has landed. */
-void parcel_post(struct set *s, struct flight *f, struct buf *slots, struct buf *garbage);
-
-/* With the slot locked, before any of its records or elements are written: lands and settles the parcels that have keys of it. */
-void parcels_deliver_now(struct set *s, slot_t number);
-static inline void parcels_deliver(struct set *s, slot_t number)
-{
-    if (__builtin_expect(atomic_load_explicit(&s->parcels.count, memory_order_relaxed) > 0, 0))
-        parcels_deliver_now(s, number);
-}
-
-void parcels_deliver_locked(struct set *s);         /* all of them; every slot is locked */
-enum err parcels_deliver_all(struct set *s);        /* all that are posted now; for the writer, which holds `pass` and no slot */
-void parcels_discard(struct set *s);                /* at the close: the log has their changes */
+/* While the transaction has uncommitted transfers: a look-up has found o, which may be changed next. */
+void move_found(struct txn *t, const struct obj *o);
+/* The commit. The effect MOVE of that source has got its position. */
+void move_stamp(struct txn *t, const struct obj *source, lsn_t position);
+/* The commit: how many bytes of changed elements must be written with the transfer rows. */
+size_t move_changed_bytes(const struct txn *t);
+/* The commit: adds the transfer rows and those elements to the flight, or to the transaction's batch if that is NULL. */
+void move_put_rows(struct txn *t, struct flight *flight);
+/* The commit: the store has these rows, or a parcel has. */
+void move_committed(struct txn *t);
 
 #endif

@@ -7,19 +7,32 @@
 
 #include "base/check.h"
 #include "base/clock.h"
-#include "base/hash.h"
 #include "engine/set/cache/key_index.h"
 #include "engine/set/cache/weight.h"
-#include "engine/set/slot/counts.h"
 #include "engine/set/txn/bounds.h"
 #include "engine/set/txn/frame_limit.h"
 #include "engine/set/txn/incomplete.h"
 #include "engine/set/txn/overwrite.h"
-#include "engine/set/writer/transfer.h"
+#include "engine/set/txn/rename_priv.h"
 
 #include <stdlib.h>
 
 static _Thread_local unsigned open_here; /* transactions of this thread between txn_begin and txn_end */
+
+const size_t TXNS_BYTES = sizeof(struct txns);
+
+void txns_init(struct set *s)
+{
+    atomic_init(&txns_of(s)->string_bytes_max, UINT64_C(512) << 20);
+    pthread_mutex_init(&txns_of(s)->roam, NULL);
+    pthread_mutex_init(&txns_of(s)->release, NULL);
+    permits_init(&txns_of(s)->permits);
+}
+
+struct txns_figures txns_figures(struct set *s)
+{
+    return (struct txns_figures){.expired = txns_of(s)->expired, .freed_later = txns_of(s)->freed_later};
+}
 
 struct txn *txn_new(struct set *set, uint64_t seed)
 {
@@ -30,45 +43,31 @@ struct txn *txn_new(struct set *set, uint64_t seed)
     t->set = set;
     rng_seed(&t->rng, seed);
     t->batch = batch_new();
-    pthread_mutex_lock(&set->threads_lock);
-    t->next_thread = set->threads;
-    set->threads = t;
-    pthread_mutex_unlock(&set->threads_lock);
+    account_open(&t->account, set);
     return t;
 }
 
 void txn_free(struct txn *t)
 {
-    struct txn **p;
-
     if (t == NULL)
         return;
-    pthread_mutex_lock(&t->set->threads_lock);
-    for (p = &t->set->threads; *p != t; p = &(*p)->next_thread)
-        check(*p != NULL);
-    *p = t->next_thread;
-    pthread_mutex_unlock(&t->set->threads_lock);
-    atomic_fetch_add(&t->set->hits, atomic_load(&t->hits));
-    atomic_fetch_add(&t->set->misses, atomic_load(&t->misses));
-    atomic_fetch_add(&t->set->bytes, t->bytes_delta);
-    atomic_fetch_add(&t->set->objects, t->objects_delta);
-    weight_pass_on(t);
+    account_close(&t->account);
     store_value_free(&t->value);
     batch_free(t->batch);
-    buf_free(&t->text);
-    buf_free(&t->translated);
-    buf_free(&t->passing);
+    buf_free(&t->effects.text);
+    buf_free(&t->effects.translated);
+    buf_free(&t->memory.passing);
     buf_free(&t->row);
     buf_free(&t->row2);
     buf_free(&t->record);
-    free(t->slots);
-    buf_free(&t->touched_bytes);
+    free(t->locks.slots);
+    buf_free(&t->changes.touched_bytes);
     events_free(t);
-    buf_free(&t->effect_bytes);
-    free(t->garbage);
-    free(t->dropped);
-    free(t->frames);
-    free(t->replacements);
+    buf_free(&t->effects.storage);
+    free(t->changes.garbage);
+    free(t->changes.dropped);
+    free(t->lane.frames);
+    free(t->replacements.list);
     free(t);
 }
 
@@ -77,21 +76,22 @@ void txn_free(struct txn *t)
 void txn_start(struct txn *t, const struct txn_options *options)
 {
     t->options = *options;
-    if (atomic_load_explicit(&t->set->following, memory_order_relaxed)) /* the primary says when a key goes */
+    if (atomic_load_explicit(&t->set->modes.following, memory_order_relaxed)) /* the primary says when a key goes */
         t->options.keep_expired = true;
-    t->stream = (struct slice){0};
-    t->changed = t->command_changed = t->loaded_late = t->lent = t->is_surplus = t->recalled = false;
-    t->touched_count = t->unbound = t->effect_count = t->command_effects = 0;
-    t->frame_effects = t->frame_touched = t->frame_count = 0;
-    t->text.size = t->translated.size = 0;
+    t->effects.stream = (struct slice){0};
+    t->changed = t->command_changed = t->loaded_late = t->locks.lent = t->memory.is_surplus = t->locks.recalled = false;
+    t->changes.touched_count = t->changes.unbound = t->effects.count = t->effects.of_command = 0;
+    t->lane.frame_effects = t->lane.frame_touched = t->lane.frame_count = 0;
+    t->effects.text.size = t->effects.translated.size = 0;
     t->replay_lsn = 0;
-    t->size_hint = t->marks = 0;
-    t->loaded_bytes = t->passing.size = t->changed_bytes = t->changed_count = t->held_bytes = t->long_read_bytes = t->frame_bytes = 0;
-    t->value_growth = 0;
-    t->longest_changed = t->claimed_bytes = 0;
-    t->passing_bytes_max = UINT64_MAX;
-    t->early_at_bytes = TXN_WORK_BYTES_MIN;
-    t->permit_wanted = PERMIT_NONE;
+    t->size_hint = t->effects.marks = 0;
+    t->memory.loaded_bytes = t->memory.passing.size = t->memory.changed_bytes = t->memory.changed_count = t->memory.held_bytes =
+        t->memory.long_read_bytes = t->memory.frame_bytes = 0;
+    t->memory.value_growth = 0;
+    t->memory.longest_changed = t->memory.claimed_bytes = 0;
+    t->memory.passing_bytes_max = UINT64_MAX;
+    t->memory.early_at_bytes = TXN_WORK_BYTES_MIN;
+    t->memory.permit_wanted = PERMIT_NONE;
     t->listens = 0;
     t->events.rule = NULL;
     txn_refresh_string_max(t);
@@ -106,8 +106,8 @@ enum err txn_begin(struct txn *t, const slot_t *slots, size_t count, const struc
     t->open = true;
     open_here++;
     txn_start(t, options);
-    for (size_t i = 0; i < t->slot_count && atomic_load_explicit(&s->still_count, memory_order_relaxed) > 0; i++)
-        if (atomic_load_explicit(&s->still[t->slots[i]], memory_order_relaxed))
+    for (size_t i = 0; i < t->locks.slot_count && atomic_load_explicit(&s->modes.still_count, memory_order_relaxed) > 0; i++)
+        if (atomic_load_explicit(&s->modes.still[t->locks.slots[i]], memory_order_relaxed))
             t->options.keep_expired = true;
     return OK;
 }
@@ -124,41 +124,50 @@ bool txn_open_in_this_thread(void)
 
 void txn_leave(struct txn *t)
 {
-    while (t->dropped_count > 0)
-        elements_drop(t->dropped[--t->dropped_count]);
+    while (t->changes.dropped_count > 0)
+        elements_drop(t->changes.dropped[--t->changes.dropped_count]);
     if (t->value.bytes.data != NULL || t->value.pin != NULL)
         store_value_free(&t->value);
     if (batch_count(t->batch) > 0) /* an aborted command */
         batch_reset_small(t->batch);
-    t->garbage_count = t->effect_count = 0;
-    if (__builtin_expect(t->renames, 0)) { /* it did not commit */
-        buf_free(&t->replaced);
-        buf_free(&t->transfers);
+    t->changes.garbage_count = t->effects.count = 0;
+    if (__builtin_expect(t->changes.renames, 0)) { /* it did not commit */
+        buf_free(&t->changes.replaced);
+        buf_free(&t->changes.transfers);
     }
-    t->renames = false;
-    t->touched_count = t->unbound = t->passing.size = 0;
-    buf_reset_small(&t->touched_bytes);
-    buf_reset_small(&t->effect_bytes);
-    buf_reset_small(&t->text);
-    buf_reset_small(&t->translated);
+    t->changes.renames = false;
+    t->changes.touched_count = t->changes.unbound = t->memory.passing.size = 0;
+    buf_reset_small(&t->changes.touched_bytes);
+    buf_reset_small(&t->effects.storage);
+    buf_reset_small(&t->effects.text);
+    buf_reset_small(&t->effects.translated);
     if (__builtin_expect(t->events.count > 0, 0))
         events_clear(t);
-    evict_some(t);
+    txn_evict(t);
+}
+
+/* An edit of a JSON document logs little, but the whole document must be written. Only claimed_bytes shows its size. */
+static size_t written_bytes(const struct txn *t)
+{
+    size_t bytes = t->memory.frame_bytes > t->memory.changed_bytes ? t->memory.frame_bytes : t->memory.changed_bytes;
+
+    return bytes > t->memory.claimed_bytes ? bytes : t->memory.claimed_bytes;
 }
 
 void txn_end(struct txn *t)
 {
-    check(!t->gate_held && !t->lent && t->replacement_count == 0);
-    if (__builtin_expect(t->unshown.space != NULL || t->uncommitted.size > 0, 0)) /* it did not commit */
+    check(!t->locks.gate_held && !t->locks.lent && t->replacements.count == 0);
+    if (__builtin_expect(t->changes.unshown.space != NULL || t->changes.uncommitted.size > 0, 0)) /* it did not commit */
         txn_counts_settle(t);
     open_here -= t->open;
     t->open = false;
     locks_release(t);
     txn_leave(t);
-    if (__builtin_expect(t->permit != PERMIT_NONE, 0))
+    if (__builtin_expect(t->memory.permit != PERMIT_NONE, 0))
         permit_release(t);
     if (t->changed)
-        pressure_wait(t);
+        pressure_wait(&t->account,
+                      &(struct finished_write){written_bytes(t), t->memory.changed_count, t->options.may_wait, t->options.follow});
 }
 
 void txn_select(struct txn *t, unsigned db)
@@ -166,8 +175,18 @@ void txn_select(struct txn *t, unsigned db)
     check(db < DATABASES_ALL);
     t->db = db;
     t->space = set_space(t->set, db);
-    if (__builtin_expect(t->listens != atomic_load_explicit(&t->set->listens, memory_order_relaxed), 0))
+    if (__builtin_expect(t->listens != atomic_load_explicit(&txns_of(t->set)->listens, memory_order_relaxed), 0))
         events_listen(t);
+}
+
+struct account *txn_account_of(struct txn *t)
+{
+    return &t->account;
+}
+
+struct space *txn_space(const struct txn *t)
+{
+    return t->space;
 }
 
 unsigned txn_db(const struct txn *t)
@@ -177,7 +196,7 @@ unsigned txn_db(const struct txn *t)
 
 uint64_t txn_database_epoch(const struct txn *t)
 {
-    return (uint64_t)atomic_load(&t->set->role_changes) << 32 | set_uid(t->set, t->db);
+    return (uint64_t)atomic_load(&t->set->modes.role_changes) << 32 | set_uid(t->set, t->db);
 }
 
 /* Most commands never ask, and so never pay for the clock. Remembering the answer does not change what the caller sees of t. */
@@ -209,7 +228,7 @@ bool txn_has_changes(const struct txn *t)
 
 bool txn_has_unlogged_changes(const struct txn *t)
 {
-    return t->unbound < t->touched_count;
+    return t->changes.unbound < t->changes.touched_count;
 }
 
 bool txn_can_restart(const struct txn *t)
@@ -255,6 +274,13 @@ enum err lookup_ended(struct txn *t, enum store_tier tier, enum err e)
     return e;
 }
 
+void set_string_max(struct set *s, uint64_t bytes)
+{
+    const uint64_t most = UINT32_MAX - (64 << 10); /* an effect's text has a length of 32 bits */
+
+    atomic_store(&txns_of(s)->string_bytes_max, bytes < most ? bytes : most);
+}
+
 uint64_t txn_string_max(const struct txn *t)
 {
     return t->string_bytes_max;
@@ -262,7 +288,7 @@ uint64_t txn_string_max(const struct txn *t)
 
 void txn_refresh_string_max(struct txn *t)
 {
-    t->string_bytes_max = atomic_load_explicit(&t->set->string_bytes_max, memory_order_relaxed);
+    t->string_bytes_max = atomic_load_explicit(&txns_of(t->set)->string_bytes_max, memory_order_relaxed);
 }
 
 void txn_size_hint(struct txn *t, size_t value_bytes)
@@ -278,8 +304,8 @@ void txn_replay_at(struct txn *t, lsn_t lsn)
 void txn_follow(struct txn *t, struct slice stream, unsigned db)
 {
     check(t->options.follow && stream.size > 0);
-    t->stream = stream;
-    t->stream_db = db;
+    t->effects.stream = stream;
+    t->effects.stream_db = db;
 }
 
 /* ---- Look-ups ---- */
@@ -294,6 +320,21 @@ static enum err load(struct txn *t, slot_t number, uint32_t hash, struct slice k
     e = load_record(t->set, t->space, number, hash, key, tier, &t->row, out);
     permit_watch_lookup(t, false);
     return lookup_ended(t, tier, e);
+}
+
+void load_admit(struct txn *t, struct obj *o)
+{
+    struct slot *slot = &t->space->slots[o->slot];
+
+    o->db = (uint16_t)t->db;
+    o->usage = cold_usage(t->set, slot);
+    obj_weight_set(o, weight_of(o));
+    slot_add(t->set, t->space, o->slot, o);
+    slot->live++;
+    if (obj_due_ms(o) != 0)
+        slot_expires(t->space, &slot->next_expire_ms, obj_due_ms(o));
+    obj_charge(&t->account, o);
+    atomic_fetch_add_explicit(&cache_of(t->set)->loads, 1, memory_order_relaxed);
 }
 
 static bool expired(const struct txn *t, const struct obj *o)
@@ -318,12 +359,12 @@ enum err lookup_key(struct txn *t, struct slice key, struct obj **out)
             return ERR_NOT_FOUND;
         TRY(load(t, number, hash, key, &o));
         load_admit(t, o);
-        t->loaded_late |= t->changed || t->roams;
+        t->loaded_late |= t->changed || t->locks.roams;
         TRY(bounds_loaded(t, o));
     }
     if (__builtin_expect(o->marks & OBJ_MARK_INCOMPLETE, 0) && !(o->state & STATE_TOMB) && !t->options.replay && !expired(t, o))
         return incomplete_error();
-    if (__builtin_expect(t->transfers.size > 0, 0))
+    if (__builtin_expect(t->changes.transfers.size > 0, 0))
         move_found(t, o);
     *out = o;
     return OK;
@@ -349,7 +390,7 @@ static void use(struct txn *t, struct obj *o)
 
     if (t->options.no_touch)
         return;
-    if (__builtin_expect(atomic_load_explicit(&t->set->counts_uses, memory_order_relaxed), 0)) {
+    if (__builtin_expect(atomic_load_explicit(&cache_of(t->set)->maxdata.counts_uses, memory_order_relaxed), 0)) {
         const struct usage_pace pace = usage_pace_of(t->set);
 
         o->usage = usage_add(o->usage, now_s, &pace, &t->rng);
@@ -363,27 +404,32 @@ static void tick(atomic_uint_fast64_t *counter)
     atomic_store_explicit(counter, atomic_load_explicit(counter, memory_order_relaxed) + 1, memory_order_relaxed);
 }
 
+void txn_count_expired(struct txn *t)
+{
+    atomic_fetch_add_explicit(&txns_of(t->set)->expired, 1, memory_order_relaxed);
+}
+
 /*
  * Removes a key whose time has come, whoever asks for it: a key that is hidden is not counted either. The deletion is its
  * own effect; the words of the command that met the key are not logged for it, and are logged if it changes more.
  */
 static void expire_now(struct txn *t, struct obj *o)
 {
-    size_t effects = t->command_effects;
+    size_t effects = t->effects.of_command;
     bool changed = t->command_changed;
 
     txn_delete(t, o);
     obj_value_set(o, (struct slice){0}); /* frees a long value: one transaction may meet many */
     if (LISTENED(t))
         events_expired(t, o);
-    t->command_effects = effects;
+    t->effects.of_command = effects;
     t->command_changed = changed;
-    atomic_fetch_add_explicit(&t->set->expired, 1, memory_order_relaxed);
+    txn_count_expired(t);
 }
 
 static bool leaves_expired(const struct txn *t, const struct obj *o)
 {
-    return t->options.keep_expired || (t->options.may_roam && !t->roams) || frame_limit_effects(1, o->key_size) > txn_frame_room(t);
+    return t->options.keep_expired || (t->options.may_roam && !t->locks.roams) || frame_limit_effects(1, o->key_size) > txn_frame_room(t);
 }
 
 enum err txn_read(struct txn *t, struct slice key, enum obj_type type, struct obj **out)
@@ -397,7 +443,7 @@ enum err txn_read(struct txn *t, struct slice key, enum obj_type type, struct ob
         e = ERR_NOT_FOUND;
     }
     if (e == OK || e == ERR_NOT_FOUND)
-        tick(e == OK ? &t->hits : &t->misses);
+        tick(e == OK ? &t->account.hits : &t->account.misses);
     if (LISTENED(t) && e == ERR_NOT_FOUND)
         events_miss(t, key, EVENT_MISSES);
     TRY(e);
@@ -481,4 +527,16 @@ enum err set_replay_needed(struct txn *t, struct slice key, lsn_t lsn, bool *nee
         return e;
     *needed = e == ERR_NOT_FOUND || o->last_change < lsn;
     return OK;
+}
+
+/* ---- WATCH ---- */
+
+uint64_t txn_position_scope(const struct txn *t)
+{
+    return t->set->databases.histories << 32 | set_uid(t->set, t->db);
+}
+
+struct key_watch *key_watch_new(struct txn *t, struct slice key)
+{
+    return watches_add(&t->set->watches, t->db, key);
 }

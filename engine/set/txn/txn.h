@@ -418,7 +418,35 @@ bool txn_lane_is_full(const struct txn *t, size_t lanes); /* it holds its share 
 void txn_lane_land(struct txn *t); /* when all frames of the wave are in the log */
 void txn_lane_end(struct txn *t);  /* after it; needs nothing of the wave any more */
 
+/* The longest string that commands may make, bytes (proto-max-bulk-len): at first 512 MB, at most 4 GB less 64 KB. */
+void set_string_max(struct set *s, uint64_t bytes);
+
 /* Unlocks. After ERR_COLD or ERR_BUSY of a command: txn_end without txn_commit. */
 void txn_end(struct txn *t);
+
+/* ---- WATCH ---- */
+
+/* The keys of one RDB file share a position. So positions compare only while this number stays the same. t must hold a slot. */
+uint64_t txn_position_scope(const struct txn *t);
+
+/* Watches a key of the transaction's database; its slot must be locked by t. The name is copied. */
+struct key_watch *key_watch_new(struct txn *t, struct slice key);
+
+/* ---- Replay, which has a single caller (persistence/recovery) ---- */
+
+/* Whether the effect at lsn about this key is already in the store; the slot's lock is held by t. */
+enum err set_replay_needed(struct txn *t, struct slice key, lsn_t lsn, bool *needed) WARN_UNUSED;
+/*
+ * The same for an effect that gives the key its whole state whatever it was before (SET without KEEPTTL, DEL): a key that
+ * is not in memory is not read but taken as absent and out of date. Redoing such an effect is right even if the store
+ * is ahead of it, because every later effect about the key is then redone too. Measured: a read costs 5-18 us, an effect
+ * without it 1.
+ */
+enum err set_replay_overwrite(struct txn *t, struct slice key, lsn_t lsn, bool *needed) WARN_UNUSED;
+/*
+ * For loading a file (txn in replay): creates a key that the store surely does not have. ERR_EXISTS: memory has it. Its slot's counts
+ * are the caller's (set_replay_count).
+ */
+enum err set_load_create(struct txn *t, struct slice key, enum obj_type type, struct obj **out) WARN_UNUSED;
 
 #endif

@@ -10,33 +10,30 @@
  *
  * Replay meets the same effects as for the commands alone. The store may be ahead of them, which replay allows for any key.
  */
-#include "engine/set/set_priv.h"
-
-#include "base/clock.h"
-#include "engine/set/maintain/reclaim_priv.h"
-#include "engine/set/slot/counts.h"
-#include "engine/set/txn/rename_priv.h"
 #include "engine/set/txn/txn_priv.h"
+
+#include "engine/set/slot/counts.h"
+#include "engine/set/writer/reclaim_saved.h"
 #include "engine/set/writer/transfer.h"
-#include "engine/set/writer/writer_priv.h"
 
 #include <stdlib.h>
 
 static struct replacement *replacement_add(struct txn *t, struct replacement r, struct slice text)
 {
-    check(t->stops_writer && t->slot_count == SLOTS && !t->options.replay && t->unbound == t->touched_count && !transfers_exist(t->set));
+    check(t->locks.stops_writer && t->locks.slot_count == SLOTS && !t->options.replay && t->changes.unbound == t->changes.touched_count &&
+          !transfers_exist(t->set));
     parcels_deliver_locked(t->set);
-    if (t->replacement_count == t->replacement_capacity) {
-        t->replacement_capacity = t->replacement_capacity != 0 ? 2 * t->replacement_capacity : 4;
-        t->replacements = realloc(t->replacements, t->replacement_capacity * sizeof *t->replacements);
-        check(t->replacements != NULL);
+    if (t->replacements.count == t->replacements.capacity) {
+        t->replacements.capacity = t->replacements.capacity != 0 ? 2 * t->replacements.capacity : 4;
+        t->replacements.list = realloc(t->replacements.list, t->replacements.capacity * sizeof *t->replacements.list);
+        check(t->replacements.list != NULL);
     }
-    if (t->replacement_count == 0)
-        atomic_fetch_add(&t->set->replacing, 1);
+    if (t->replacements.count == 0)
+        atomic_fetch_add(&t->set->databases.replacing, 1);
     txn_node_effect(t, r.kind, r.a, text);
     t->changed = true;
-    t->replacements[t->replacement_count] = r;
-    return &t->replacements[t->replacement_count++];
+    t->replacements.list[t->replacements.count] = r;
+    return &t->replacements.list[t->replacements.count++];
 }
 
 /* ---- FLUSHDB ---- */
@@ -46,13 +43,13 @@ static void forget_touched(struct txn *t, const struct space *space)
 {
     size_t kept = 0;
 
-    for (size_t i = 0; i < t->touched_count; i++)
-        if (t->touched[i].space != space)
-            t->touched[kept++] = t->touched[i];
-    t->touched_count = t->unbound = t->events.touched = kept;
+    for (size_t i = 0; i < t->changes.touched_count; i++)
+        if (t->changes.touched[i].space != space)
+            t->changes.touched[kept++] = t->changes.touched[i];
+    t->changes.touched_count = t->changes.unbound = t->events.touched = kept;
     if (kept == 0)
-        t->value_growth = 0;
-    buf_clear(&t->passing); /* some of them are freed with their database */
+        t->memory.value_growth = 0;
+    buf_clear(&t->memory.passing); /* some of them are freed with their database */
 }
 
 /* Like a row that lands early, a deletion that the store refuses ends the process: the frame is not in the log yet. */
@@ -81,9 +78,9 @@ static bool delete_all_rows(struct txn *t, struct space *space)
         row_successor(&t->row2);
         batch_delete_range(t->batch, family, buf_slice(&t->row), buf_slice(&t->row2));
         few = false;
-        t->deleted_range = space->deleted_range = true;
+        t->replacements.deleted_range = space->deleted_range = true;
         atomic_store(&space->compact_wanted, true);
-        atomic_store(&t->set->compact_wanted, true);
+        atomic_store(&t->set->databases.compact_wanted, true);
     }
     land_batch(t);
     return !few;
@@ -125,8 +122,8 @@ void txn_swap_db(struct txn *t, unsigned a, unsigned b, struct slice command)
 
 bool replacements_follow(const struct txn *t, size_t i, uint16_t *db)
 {
-    for (; i < t->replacement_count; i++) {
-        const struct replacement *r = &t->replacements[i];
+    for (; i < t->replacements.count; i++) {
+        const struct replacement *r = &t->replacements.list[i];
 
         if (r->kind == JOURNAL_FLUSH && r->a == *db)
             return false;
@@ -140,10 +137,10 @@ void replacements_place(struct txn *t, lsn_t base)
 {
     size_t next = 0;
 
-    for (size_t i = 0; next < t->replacement_count; i++) {
-        base += t->effects[i].bytes;
-        if (t->effects[i].kind == JOURNAL_FLUSH || t->effects[i].kind == JOURNAL_SWAP)
-            t->replacements[next++].lsn = base;
+    for (size_t i = 0; next < t->replacements.count; i++) {
+        base += t->effects.list[i].bytes;
+        if (t->effects.list[i].kind == JOURNAL_FLUSH || t->effects.list[i].kind == JOURNAL_SWAP)
+            t->replacements.list[next++].lsn = base;
     }
 }
 
@@ -153,32 +150,15 @@ enum err replacements_finish(struct txn *t)
     struct space *space;
     enum err e = OK;
 
-    for (size_t i = 0; i < t->replacement_count && e == OK; i++)
-        if (t->replacements[i].kind == JOURNAL_SWAP && (e = journal->sync(journal->context, journal->tail(journal->context))) == OK)
-            e = swap_on_disk(t->set, &t->replacements[i]);
-    if (e == OK && t->deleted_range) /* no file could be ingested into that database, which the copy of a transfer relies on */
+    for (size_t i = 0; i < t->replacements.count && e == OK; i++)
+        if (t->replacements.list[i].kind == JOURNAL_SWAP && (e = journal->sync(journal->context, journal->tail(journal->context))) == OK)
+            e = swap_on_disk(t->set, &t->replacements.list[i]);
+    if (e == OK && t->replacements.deleted_range) /* no file could be ingested into that database, which the copy of a transfer relies on */
         e = writer_flush(t->set);
     for (unsigned i = 0, db; (space = set_space_next(t->set, &i, &db)) != NULL;)
         space->deleted_range = false;
-    t->deleted_range = false;
-    t->replacement_count = 0;
-    atomic_fetch_add(&t->set->replacing, 1);
+    t->replacements.deleted_range = false;
+    t->replacements.count = 0;
+    atomic_fetch_add(&t->set->databases.replacing, 1);
     return e;
-}
-
-/* ---- For readers that lock nothing ---- */
-
-enum err set_keys_committed(struct set *s, unsigned db, bool may_wait, uint64_t *out)
-{
-    for (;; clock_nap_ms(1)) {
-        unsigned before = atomic_load(&s->replacing);
-        uint64_t keys;
-
-        if (before % 2 == 0 && counts_read(s, db, may_wait, &keys) && atomic_load(&s->replacing) == before) {
-            *out = keys;
-            return OK;
-        }
-        if (!may_wait)
-            return ERR_BUSY;
-    }
 }

@@ -1,10 +1,11 @@
 /*
- * txn_priv.h - a transaction from inside, and the steps from its start to its commit. set_priv.h has the lock order.
+ * txn_priv.h - a transaction from inside, and the steps from its start to its commit. engine/set/README.md has the lock order.
  */
 #ifndef CAIRN_ENGINE_SET_TXN_PRIV_H
 #define CAIRN_ENGINE_SET_TXN_PRIV_H
 
-#include "engine/set/set_priv.h"
+#include "engine/set/txn/internal.h"
+#include "engine/set/txn/permit_priv.h"
 
 struct touched {
     struct obj *o;
@@ -28,7 +29,7 @@ struct txn_events {                /* events.c */
     struct key_event *list;
     size_t count, capacity;
     struct buf keys;
-    size_t touched; /* the running command's entries of txn.touched begin there */
+    size_t touched; /* the running command's entries of txn_changes.touched begin there */
 };
 
 /* What one command of a lane becomes (wave.c): its parts of the lane's touched objects, effects and events. */
@@ -50,65 +51,38 @@ struct replacement {
     lsn_t lsn;            /* known at the commit */
 };
 
-struct txn {
-    struct set *set;
-    struct txn *next_thread;
-    struct rng rng;
-    atomic_uint_fast64_t hits, misses; /* of txn_read; written by the owner only */
-    atomic_uint_fast64_t active_since; /* journal position from before its frame; 0: none in the making */
-    int near_failed;                   /* moving share of the look-ups for which the page cache did not suffice: lookup_tier */
-    unsigned near_skipped;
-    unsigned owed_us; /* of delays that it has not waited yet: pressure.c */
-
-    /* While it runs */
-    struct txn_options options;
-    unsigned db;
-    struct space *space; /* of db; NULL until first written */
+/* What it has locked (locks.c). */
+struct txn_locks {
     slot_t *slots;
     size_t slot_count, slot_capacity;
-    bool open;
-    bool changed; /* since txn_begin */
-    bool command_changed;
-    bool loaded_late; /* txn_has_loaded_late */
     bool gate_held;
-    uint8_t permit, permit_wanted; /* enum permit: the one that it holds, and the one for which it was deferred */
-    bool is_surplus;               /* it found no permit free, and has waited with its slots locked or gone ahead */
-    bool recalled;                 /* recall_has_stopped */
-    bool roams;                    /* holds set->roam */
-    bool stops_writer;             /* holds set->pass */
-    unsigned occupies, blocked;    /* txn_occupy, txn_occupied */
-    bool failed;                   /* a write to the store failed: fatal */
-    uint64_t string_bytes_max;     /* txn_string_max */
-    lsn_t replay_lsn;
+    bool lent;                  /* locks and gate are held by the wave's owner */
+    bool recalled;              /* recall_has_stopped */
+    bool roams;                 /* holds `roam` */
+    bool stops_writer;          /* holds `pass` */
+    unsigned occupies, blocked; /* txn_occupy, txn_occupied */
+};
+
+/* What it will append to the log (commit.c). */
+struct txn_effects {
+    struct journal_effect *list;
+    size_t count, of_command;
+    struct buf storage;  /* holds the list */
+    struct buf text;     /* of the effects, behind room for MULTI */
     struct slice stream; /* of a primary: txn_follow */
     unsigned stream_db;
     struct buf translated;
-
-    /* Of a lane; 0 and false in any other transaction */
-    bool lent;                           /* locks and gate are held by the wave's owner */
-    size_t frame_effects, frame_touched; /* where the command's own begin */
-    struct lane_frame *frames;
-    size_t frame_count, frame_capacity;
-
-    struct replacement *replacements;
-    size_t replacement_count, replacement_capacity;
-    bool deleted_range; /* a FLUSHDB among them has left the deletion of a range in the memtable */
-    struct {            /* not yet in the totals of that space: txn_show_counts */
-        struct space *space;
-        int64_t keys, expires;
-    } unshown;
-    struct buf uncommitted; /* its part of each space's uncommitted_keys (counts.c) */
-    bool frame_refused;     /* txn_take_frame_refusal */
-    size_t marks;           /* effects from txn_mark and txn_change_outside */
-    txn_save *save;         /* of txn_change_outside; NULL: none */
+    bool frame_refused; /* txn_take_frame_refusal */
+    size_t marks;       /* effects from txn_mark and txn_change_outside */
+    txn_save *save;     /* of txn_change_outside; NULL: none */
     void *save_context;
-    unsigned listens; /* 0: nobody does, and events holds only outputs */
-    struct txn_events events;
-    struct buf touched_bytes, effect_bytes; /* hold the next two arrays, which have an entry for each effect */
+};
+
+/* What it has done to objects and counts (change.c). */
+struct txn_changes {
+    struct buf touched_bytes; /* holds the next array, which has an entry for each effect */
     struct touched *touched;
     size_t touched_count, unbound;
-    struct journal_effect *effects;
-    size_t effect_count, command_effects;
     struct garbage *garbage; /* ids dropped by this transaction */
     size_t garbage_count, garbage_capacity;
     bool renames;              /* some entry of touched is renamed */
@@ -116,36 +90,130 @@ struct txn {
     struct buf transfers;      /* struct transfer *: those that it owns (move.c) */
     struct elements **dropped; /* nobody's any more; freed when no slot is locked */
     size_t dropped_count, dropped_capacity;
-    struct buf text;          /* of the effects, behind room for MULTI */
+    struct { /* not yet in the totals of that space: txn_show_counts */
+        struct space *space;
+        int64_t keys, expires;
+    } unshown;
+    struct buf uncommitted; /* its part of each space's uncommitted_keys (txn_counts.c) */
+};
+
+/* What it has read and changed, which bounds.c and permit.c limit. */
+struct txn_memory {
+    size_t loaded_bytes; /* read from the store since txn_begin: bounds.c */
+    struct buf passing;  /* objects that were loaded beyond the bound (bounds.c); emptied whenever `touched` is */
+    uint64_t passing_bytes, passing_bytes_max;
+    size_t passing_touched;        /* touched_count when the first of them was loaded */
+    size_t passing_text;           /* text.size at that time */
+    size_t changed_bytes;          /* of elements since txn_begin */
+    size_t changed_count;          /* their number */
+    size_t longest_changed;        /* bytes of the longest among them */
+    size_t early_at_bytes;         /* from so many on, each change asks early_look */
+    int64_t value_growth;          /* in bytes; txn_note_growth */
+    size_t held_bytes;             /* of changed elements and outputs that are still in memory */
+    size_t long_read_bytes;        /* of the long blocks that it has read: permit.c */
+    size_t claimed_bytes;          /* the most that it has named to txn_permit */
+    size_t frame_bytes;            /* of its last commit */
+    uint8_t permit, permit_wanted; /* enum permit: the one that it holds, and the one for which it was deferred */
+    bool is_surplus;               /* it found no permit free, and has waited with its slots locked or gone ahead */
+};
+
+/* All zero unless the transaction is a lane (wave.c). */
+struct txn_lane {
+    size_t frame_effects, frame_touched; /* where the command's own begin */
+    struct lane_frame *frames;
+    size_t frame_count, frame_capacity;
+};
+
+struct txn_replacements {
+    struct replacement *list;
+    size_t count, capacity;
+    bool deleted_range; /* a FLUSHDB among them has left the deletion of a range in the memtable */
+};
+
+struct txn {
+    struct account account;
+    struct set *set;
+    struct rng rng;
+    int near_failed; /* moving share of the look-ups for which the page cache did not suffice: lookup_tier */
+    unsigned near_skipped;
+
+    /* While it runs */
+    struct txn_options options;
+    unsigned db;
+    struct space *space; /* of db; NULL until first written */
+    bool open;
+    bool changed; /* since txn_begin */
+    bool command_changed;
+    bool loaded_late;          /* txn_has_loaded_late */
+    unsigned listens;          /* 0: nobody does, and events holds only outputs */
+    uint64_t string_bytes_max; /* txn_string_max */
+    lsn_t replay_lsn;
+    size_t size_hint;
+    struct txn_locks locks;
+    struct txn_effects effects;
+    struct txn_changes changes;
+    struct txn_memory memory;
+    struct txn_events events;
+    struct txn_lane lane;
+    struct txn_replacements replacements;
     struct batch *batch;      /* rows not landed yet */
     struct buf row, row2;     /* scratch for keys of rows */
     struct buf record;        /* scratch for records */
     struct store_value value; /* what the last row look-up pinned */
-    size_t loaded_bytes;      /* read from the store since txn_begin: bounds.c */
-    struct buf passing;       /* objects that were loaded beyond the bound (bounds.c); emptied whenever `touched` is */
-    uint64_t passing_bytes, passing_bytes_max;
-    size_t passing_touched; /* touched_count when the first of them was loaded */
-    size_t passing_text;    /* text.size at that time */
-    size_t changed_bytes;   /* of elements since txn_begin */
-    size_t changed_count;   /* their number */
-    size_t longest_changed; /* bytes of the longest among them */
-    size_t early_at_bytes;  /* from so many on, each change asks early_look */
-    int64_t value_growth;   /* in bytes; txn_note_growth */
-    size_t held_bytes;      /* of changed elements and outputs that are still in memory */
-    size_t long_read_bytes; /* of the long blocks that it has read: permit.c */
-    size_t claimed_bytes;   /* the most that it has named to txn_permit */
-    size_t frame_bytes;     /* of its last commit */
-    size_t size_hint;
-    int64_t bytes_delta; /* not yet in set->bytes */
-    int64_t objects_delta;
-    size_t grown_bytes;               /* added to set->bytes since this thread last evicted */
-    atomic_int_fast64_t weight_delta; /* not yet in set->data_bytes; written by the owner only */
 };
+
+/* What all transactions of a set share. */
+struct txns { /* NOLINT(clang-analyzer-optin.performance.Padding): what is often written has cache lines of its own */
+    struct set_listener listener;
+    atomic_uint listens; /* enum event_class, EVENTS_CHANGES, EVENTS_LOST: what is reported */
+    atomic_uint_fast64_t string_bytes_max;
+    atomic_uint_fast64_t frame_bytes_max; /* 0: FRAME_LIMIT_BYTES */
+    atomic_uchar occupied[SLOTS];         /* by whom it is locked: txn_occupy */
+    atomic_uchar roam_occupied;
+    pthread_mutex_t roam; /* the right to lock slots out of order: txn_roam */
+    struct permits permits;
+    atomic_uint_fast64_t expired, freed_later, early_writes;
+    /* Held from the append of a frame until its transaction's outputs are released */
+    _Alignas(CACHE_LINE_BYTES) pthread_mutex_t release;
+};
+
+static inline struct txns *txns_of(const struct set *s)
+{
+    return (struct txns *)(writer_of(s) + 1);
+}
+
+/* With no slot locked: evicts about as much as the transaction has added. */
+static inline void txn_evict(struct txn *t)
+{
+    if (!evict_some(&t->account))
+        set_wake_writer(t->set);
+}
+
+/* rows.c: take the gate for reading unless the transaction has it, and release it if it has. */
+void gate_read(struct txn *t);
+void gate_done(struct txn *t);
+
+/* txn_counts.c: as set_count, but the database's totals change later, in one step for the whole transaction. */
+void txn_count(struct txn *t, struct space *space, slot_t number, int keys, int expires);
+/* Around the append of a frame that changes t->changes.unshown.keys, so that DBSIZE sees the frame and its count as one step. */
+void txn_counts_begin(struct txn *t);
+void txn_counts_end(struct txn *t);
+
+/* All that the transaction has changed counts from now on, also for the DBSIZE of other clients. */
+void txn_counts_settle(struct txn *t);
+
+/*
+ * Puts an object into the slot's table that stands in for a cold string, so that the string can be replaced or deleted without being read.
+ * It has an empty value and room for value_size bytes. Does nothing if the index does not know enough about the key.
+ */
+void key_index_stand_in(struct txn *t, slot_t number, struct slice key, size_t value_size);
 
 /* flush.c: the two halves of SWAPDB, with the world stopped: in memory, and on disk for a swap that the synced log has at r->lsn. */
 void swap_in_memory(struct set *s, struct replacement *r);
 enum err swap_on_disk(struct set *s, const struct replacement *r) WARN_UNUSED;
 void swap_words(struct buf *out, unsigned a, unsigned b);
+/* Adds deletions of all rows of a database to the batch. *few false: they are too many for that, and the batch is useless. */
+enum err flush_few_rows(struct set *s, struct space *space, struct batch *batch, bool *few) WARN_UNUSED;
 
 /* txn_databases.c; only for transactions that have replacements */
 void replacements_place(struct txn *t, lsn_t base);      /* the frame is in the journal at `base` */
@@ -171,8 +239,6 @@ void events_lock(struct set *s);
 void events_release(struct txn *t, const struct events_part *part, bool logged);
 void events_clear(struct txn *t); /* discards what was not released */
 void events_free(struct txn *t);
-/* Reports keys that were deleted without a transaction, with their slots locked. */
-void set_report_dropped(struct set *s, const struct slice *keys, size_t count);
 
 /* locks.c: for txn_begin and txn_end */
 enum err locks_take(struct txn *t, const slot_t *slots, size_t count, const struct txn_options *options);
@@ -210,9 +276,9 @@ void txn_garbage_add(struct txn *t, const struct garbage *g); /* its garbage row
 /* A key's slot: known without hashing while the transaction has one slot. */
 static inline slot_t txn_slot(const struct txn *t, struct slice key)
 {
-    if (t->slot_count == 1) {
-        check_slow(hash_slot(key) == t->slots[0]);
-        return t->slots[0];
+    if (t->locks.slot_count == 1) {
+        check_slow(hash_slot(key) == t->locks.slots[0]);
+        return t->locks.slots[0];
     }
     return hash_slot(key);
 }

@@ -18,12 +18,10 @@
  *     for the other one, which waits for the wave. No memtable becomes a file while rows wait for their frames.
  * (5) A lane's commands wait for the store and for what is in the air, never for another lane or for a lock of a slot.
  */
-#include "engine/set/set_priv.h"
+#include "engine/set/txn/txn_priv.h"
 
 #include "base/check.h"
-#include "engine/set/slot/counts.h"
 #include "engine/set/txn/bounds.h"
-#include "engine/set/txn/txn_priv.h"
 
 #include <stdlib.h>
 
@@ -40,24 +38,24 @@ void txn_wave_begin(struct txn *w)
 {
     struct set *s = w->set;
 
-    check(w->options.follow && w->options.may_wait && !w->gate_held);
-    atomic_store(&w->active_since, s->journal->tail(s->journal->context) + 1);
+    check(w->options.follow && w->options.may_wait && !w->locks.gate_held);
+    atomic_store(&w->account.active_since, set_log_tail(s) + 1);
     gate_read(w);
 }
 
 lsn_t txn_wave_append(struct txn *w, struct txn *lane, size_t i)
 {
     const struct journal *journal = w->set->journal;
-    struct lane_frame *f = &lane->frames[i];
-    struct slice text = f->local ? slice_of(lane->translated.data + f->text_at, f->text_size) : f->stream;
+    struct lane_frame *f = &lane->lane.frames[i];
+    struct slice text = f->local ? slice_of(lane->effects.translated.data + f->text_at, f->text_size) : f->stream;
     const struct events_part part = {f->events, f->events_end, f->touched, f->touched_end};
     bool releases = events_any(lane, &part);
 
-    check(w->gate_held && lane->lent && i < lane->frame_count && f->base == NOT_APPENDED);
+    check(w->locks.gate_held && lane->locks.lent && i < lane->lane.frame_count && f->base == NOT_APPENDED);
     if (releases)
         events_lock(w->set);
-    f->base = journal->append(journal->context, lane->effects + f->effects, f->effect_count, text, NULL);
-    w->frame_bytes += text.size + (i == 0 ? lane->claimed_bytes : 0); /* how long txn_end may wait for the writer */
+    f->base = journal->append(journal->context, lane->effects.list + f->effects, f->effect_count, text, NULL);
+    w->memory.frame_bytes += text.size + (i == 0 ? lane->memory.claimed_bytes : 0); /* how long txn_end may wait for the writer */
     if (releases)
         events_release(lane, &part, true);
     return f->base + f->stream.size;
@@ -66,7 +64,7 @@ lsn_t txn_wave_append(struct txn *w, struct txn *lane, size_t i)
 void txn_wave_end(struct txn *w)
 {
     gate_done(w);
-    atomic_store_explicit(&w->active_since, 0, memory_order_release);
+    atomic_store_explicit(&w->account.active_since, 0, memory_order_release);
     w->changed = true; /* txn_end gives the writer time */
 }
 
@@ -74,14 +72,14 @@ void txn_wave_end(struct txn *w)
 
 void txn_lane_begin(struct txn *t, const struct txn_options *options)
 {
-    check(t->slot_count == 0 && !t->gate_held && options->follow && options->may_wait);
-    if (t->slot_capacity == 0) {
-        t->slots = malloc(sizeof *t->slots);
-        check(t->slots != NULL);
-        t->slot_capacity = 1;
+    check(t->locks.slot_count == 0 && !t->locks.gate_held && options->follow && options->may_wait);
+    if (t->locks.slot_capacity == 0) {
+        t->locks.slots = malloc(sizeof *t->locks.slots);
+        check(t->locks.slots != NULL);
+        t->locks.slot_capacity = 1;
     }
     txn_start(t, options);
-    t->lent = t->gate_held = true;
+    t->locks.lent = t->locks.gate_held = true;
 }
 
 bool txn_lane_lacks(const struct txn *t, slot_t slot, uint32_t hash, struct slice key)
@@ -96,7 +94,7 @@ size_t txn_lane_load(struct txn *t, slot_t slot, struct slice key)
     struct txn_preloaded done = {0};
     struct obj *o;
 
-    check(t->lent && t->frame_count == 0 && t->space != NULL);
+    check(t->locks.lent && t->lane.frame_count == 0 && t->space != NULL);
     if (preload_key(t, slot, key, STORE_DISK_ONCE, &o, &done) != OK)
         err_clear();
     return done.bytes;
@@ -104,9 +102,9 @@ size_t txn_lane_load(struct txn *t, slot_t slot, struct slice key)
 
 void txn_lane_slot(struct txn *t, slot_t slot)
 {
-    check(t->lent && !t->command_changed);
-    t->slots[0] = slot;
-    t->slot_count = 1;
+    check(t->locks.lent && !t->command_changed);
+    t->locks.slots[0] = slot;
+    t->locks.slot_count = 1;
 }
 
 void txn_lane_frame(struct txn *t, struct slice stream, unsigned db)
@@ -114,40 +112,41 @@ void txn_lane_frame(struct txn *t, struct slice stream, unsigned db)
     struct lane_frame *f;
     struct slice text;
 
-    check(t->lent && t->unbound == t->touched_count && !t->command_changed);
-    if (t->frame_count == t->frame_capacity) {
-        t->frame_capacity = t->frame_capacity != 0 ? t->frame_capacity * 2 : 64;
-        t->frames = realloc(t->frames, t->frame_capacity * sizeof *t->frames);
-        check(t->frames != NULL);
+    check(t->locks.lent && t->changes.unbound == t->changes.touched_count && !t->command_changed);
+    if (t->lane.frame_count == t->lane.frame_capacity) {
+        t->lane.frame_capacity = t->lane.frame_capacity != 0 ? t->lane.frame_capacity * 2 : 64;
+        t->lane.frames = realloc(t->lane.frames, t->lane.frame_capacity * sizeof *t->lane.frames);
+        check(t->lane.frames != NULL);
     }
     txn_follow(t, stream, db);
-    f = &t->frames[t->frame_count++];
-    *f = (struct lane_frame){.effects = t->frame_effects, .stream = stream, .text_at = t->translated.size, .base = NOT_APPENDED};
+    f = &t->lane.frames[t->lane.frame_count++];
+    *f = (struct lane_frame){
+        .effects = t->lane.frame_effects, .stream = stream, .text_at = t->effects.translated.size, .base = NOT_APPENDED};
     f->local = txn_frame(t, &text);
-    if (t->unshown.space != NULL)
+    if (t->changes.unshown.space != NULL)
         txn_counts_settle(t);
     f->text_size = text.size;
-    f->effect_count = t->effect_count - f->effects;
-    f->touched = t->frame_touched;
-    f->touched_end = t->touched_count;
-    f->events = t->frame_count > 1 ? f[-1].events_end : 0;
+    f->effect_count = t->effects.count - f->effects;
+    f->touched = t->lane.frame_touched;
+    f->touched_end = t->changes.touched_count;
+    f->events = t->lane.frame_count > 1 ? f[-1].events_end : 0;
     f->events_end = t->events.count;
-    t->frame_effects = t->effect_count;
-    t->frame_touched = t->touched_count;
+    t->lane.frame_effects = t->effects.count;
+    t->lane.frame_touched = t->changes.touched_count;
 }
 
 bool txn_lane_is_full(const struct txn *t, size_t lanes)
 {
-    return t->loaded_bytes + t->changed_bytes + t->translated.size > txn_work_bytes(t) / lanes;
+    return t->memory.loaded_bytes + t->memory.changed_bytes + t->effects.translated.size > txn_work_bytes(t) / lanes;
 }
 
 void txn_lane_land(struct txn *t)
 {
     struct stamp where = {0};
 
-    check(t->lent);
-    for (size_t i = 0; i < t->frame_count; i++) {
-        const struct lane_frame *f = &t->frames[i];
+    check(t->locks.lent);
+    for (size_t i = 0; i < t->lane.frame_count; i++) {
+        const struct lane_frame *f = &t->lane.frames[i];
 
         check(f->base != NOT_APPENDED);
         where.touched_end = f->touched_end;
@@ -160,16 +159,16 @@ void txn_lane_land(struct txn *t)
     if (txn_lands_rows(t))
         txn_settle(t);
     txn_account(t);
-    t->touched_count = t->unbound = t->effect_count = t->passing.size = 0;
-    t->slot_count = 0;
-    t->lent = t->gate_held = false;
+    t->changes.touched_count = t->changes.unbound = t->effects.count = t->memory.passing.size = 0;
+    t->locks.slot_count = 0;
+    t->locks.lent = t->locks.gate_held = false;
 }
 
 void txn_lane_end(struct txn *t)
 {
-    check(!t->lent && t->slot_count == 0);
+    check(!t->locks.lent && t->locks.slot_count == 0);
     txn_leave(t);
-    for (size_t i = 1; i < t->frame_count; i++) /* one round after each command, as when they come one by one */
-        evict_some(t);
-    t->frame_count = 0;
+    for (size_t i = 1; i < t->lane.frame_count; i++) /* one round after each command, as when they come one by one */
+        txn_evict(t);
+    t->lane.frame_count = 0;
 }

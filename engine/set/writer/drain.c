@@ -18,10 +18,9 @@
 #include "base/clock.h"
 #include "engine/key/record.h"
 #include "engine/key/row.h"
-#include "engine/set/maintain/reclaim_priv.h"
 #include "engine/set/slot/counts.h"
-#include "engine/set/txn/rename_priv.h"
-#include "engine/set/txn/rows/rows_priv.h"
+#include "engine/set/slot/garbage.h"
+#include "engine/set/writer/reclaim_saved.h"
 #include "engine/set/writer/settle.h"
 #include "engine/set/writer/transfer.h"
 #include "engine/set/writer/writer_priv.h"
@@ -48,7 +47,7 @@ void obj_dirty(struct set *s, struct slot *slot, struct obj *o)
         return;
     table_mark(&slot->table, o);
     o->state |= STATE_DIRTY;
-    atomic_fetch_add_explicit(&s->dirty_bytes, obj_charged(o), memory_order_relaxed);
+    atomic_fetch_add_explicit(&cache_of(s)->dirty_bytes, obj_charged(o), memory_order_relaxed);
 }
 
 void obj_clean(struct set *s, struct slot *slot, struct obj *o)
@@ -58,7 +57,7 @@ void obj_clean(struct set *s, struct slot *slot, struct obj *o)
     check(!(o->state & STATE_HELD));
     table_unmark(&slot->table, o);
     o->state &= ~STATE_DIRTY;
-    atomic_fetch_sub_explicit(&s->dirty_bytes, obj_charged(o), memory_order_relaxed);
+    atomic_fetch_sub_explicit(&cache_of(s)->dirty_bytes, obj_charged(o), memory_order_relaxed);
 }
 
 void record_of(const struct obj *o, struct buf *out)
@@ -74,6 +73,17 @@ void record_of(const struct obj *o, struct buf *out)
     record_encode(out, &r);
 }
 
+void rows_resolve_blind(struct set *s, struct space *space, struct obj *o, struct batch *batch, struct buf *scratch)
+{
+    uint64_t id = o->state & STATE_BLIND ? blind_resolve(s, space, o, scratch) : 0;
+
+    if (id == 0)
+        return;
+    row_garbage(scratch, o->slot, id);
+    batch_put(batch, set_family(s, space), buf_slice(scratch), (struct slice){0});
+    garbage_add(s->garbage, &(struct garbage){space->uid, o->slot, id});
+}
+
 /* ---- Pick ---- */
 
 static void pick_object(struct set *s, struct flight *f, slot_t number, struct obj *o)
@@ -81,7 +91,7 @@ static void pick_object(struct set *s, struct flight *f, slot_t number, struct o
     uint64_t stale;
 
     if (transfer_of(s, o) != NULL) { /* it stays dirty until its rows are copied */
-        s->hold_floor = true;
+        drain_of(s)->hold_floor = true;
         slot_changed(f->space, number);
         return;
     }
@@ -176,7 +186,7 @@ static bool pick_slot(struct set *s, struct flight *f, slot_t number, struct pic
     } else if (slot->counts_since != 0) {
         /* Through which position these counts are right: in replay, through the last delta; else, the slot being
          * locked, through everything appended. */
-        lsn_t at = atomic_load(&s->replaying) != 0 ? slot->counts_at : s->journal->tail(s->journal->context);
+        lsn_t at = atomic_load(&s->replaying) != 0 ? slot->counts_at : set_log_tail(s);
 
         counts_row(&f->key, number);
         counts_encode(&f->record, slot, at);
@@ -189,29 +199,20 @@ static bool pick_slot(struct set *s, struct flight *f, slot_t number, struct pic
 
 /* ---- Land, settle ---- */
 
-static void in_air_set(struct set *s, bool in_air)
-{
-    pthread_mutex_lock(&s->wake_lock);
-    s->in_air = in_air;
-    if (!in_air)
-        pthread_cond_broadcast(&s->landed);
-    pthread_mutex_unlock(&s->wake_lock);
-}
-
 /* Puts the piece into the store and settles its objects. */
 static enum err land_piece(struct set *s, struct flight *f, bool locked)
 {
     if (f->object_count == 0) {
-        in_air_set(s, false);
+        writer_set_in_air(s, false);
         return OK;
     }
-    atomic_store(&s->piece_capacity, f->arena.capacity);
+    atomic_store(&drain_of(s)->piece_capacity, f->arena.capacity);
     TRY(flight_land(s, f));
-    in_air_set(s, false);
+    writer_set_in_air(s, false);
     settle_flight(s, f, locked);
-    atomic_fetch_add(&s->drained, f->object_count);
+    atomic_fetch_add(&drain_of(s)->drained, f->object_count);
     flight_clear(f);
-    atomic_store(&s->piece_capacity, f->arena.capacity);
+    atomic_store(&drain_of(s)->piece_capacity, f->arena.capacity);
     return OK;
 }
 
@@ -225,7 +226,7 @@ static bool lock_slot_soon(struct set *s, slot_t number)
 
 static uint64_t piece_bytes(struct set *s)
 {
-    uint64_t dirty = atomic_load(&s->dirty_bytes_max), part = dirty / PIECES;
+    uint64_t dirty = atomic_load(&writer_of(s)->dirty_bytes_max), part = dirty / PIECES;
 
     if (flight_ingest_bytes_min(s) <= PIECE_BYTES_TINY) /* only a node with little memory ingests pieces this small */
         return PIECE_BYTES_TINY;
@@ -236,13 +237,13 @@ static uint64_t piece_bytes(struct set *s)
 
 bool drain_is_large(struct set *s)
 {
-    return atomic_load(&s->dirty_bytes) > (int64_t)flight_ingest_bytes_min(s);
+    return atomic_load(&cache_of(s)->dirty_bytes) > (int64_t)flight_ingest_bytes_min(s);
 }
 
 /* The expected size of a pass's first piece. More objects become dirty while it is picked. */
 static uint64_t next_piece_bytes(struct set *s)
 {
-    int64_t dirty = atomic_load(&s->dirty_bytes);
+    int64_t dirty = atomic_load(&cache_of(s)->dirty_bytes);
     uint64_t expected = dirty > 0 ? (uint64_t)(dirty + dirty / 4) : 0, most = piece_bytes(s);
 
     return expected < most ? expected : most;
@@ -250,7 +251,7 @@ static uint64_t next_piece_bytes(struct set *s)
 
 uint64_t set_writer_needs(struct set *s)
 {
-    int64_t lacking = (int64_t)next_piece_bytes(s) - (int64_t)atomic_load(&s->piece_capacity);
+    int64_t lacking = (int64_t)next_piece_bytes(s) - (int64_t)atomic_load(&drain_of(s)->piece_capacity);
 
     return lacking > 0 ? (uint64_t)lacking * 3 / 2 : 0; /* half as much again for the list of rows and the file's buffers */
 }
@@ -259,7 +260,7 @@ uint64_t set_writer_needs(struct set *s)
 static enum err leave_out(struct set *s, struct flight *f, slot_t number)
 {
     slot_changed(f->space, number);
-    s->hold_floor = true;
+    drain_of(s)->hold_floor = true;
     f->busy_slot = number;
     return OK;
 }
@@ -285,7 +286,7 @@ static enum err drain_slot(struct set *s, struct flight *f, slot_t number, bool 
             slot_bits_clear(&f->space->changed, number);
         more = has_unsaved(&f->space->slots[number]);
         if (more && f->object_count == 0)
-            in_air_set(s, true);
+            writer_set_in_air(s, true);
         more = more && pick_slot(s, f, number, &p);
         if (!locked)
             pthread_mutex_unlock(&s->locks[number]);
@@ -303,7 +304,7 @@ static enum err drain_slot(struct set *s, struct flight *f, slot_t number, bool 
 
 enum err drain_space(struct set *s, struct space *space, lsn_t floor, bool locked)
 {
-    struct flight *f = s->flight;
+    struct flight *f = drain_of(s)->flight;
     struct family *family = set_family(s, space);
     enum err e = OK;
 
@@ -315,7 +316,7 @@ enum err drain_space(struct set *s, struct space *space, lsn_t floor, bool locke
     if (e == OK)
         e = land_piece(s, f, locked);
     if (e == OK && !f->without_counts) {
-        if (space->floor < floor && !s->hold_floor) /* a family's floor never falls: below it may be another database */
+        if (space->floor < floor && !drain_of(s)->hold_floor) /* a family's floor never falls: below it may be another database */
             space->floor = floor;
         row_node(&f->key, "floor", 0);
         buf_clear(&f->record);

@@ -12,7 +12,6 @@
 #include "base/spool.h"
 #include "engine/key/row.h"
 #include "engine/set/writer/rank_tree.h"
-#include "engine/set/writer/writer_priv.h"
 
 #include <stdlib.h>
 

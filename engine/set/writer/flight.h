@@ -9,7 +9,7 @@
 #ifndef CAIRN_ENGINE_SET_FLIGHT_H
 #define CAIRN_ENGINE_SET_FLIGHT_H
 
-#include "engine/set/set_priv.h"
+#include "engine/set/writer/writer.h"
 
 /* A row in the arena, or one of an element. */
 struct flight_row {

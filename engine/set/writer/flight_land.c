@@ -3,6 +3,7 @@
  */
 #include "engine/set/writer/flight.h"
 
+#include "engine/set/slot/garbage.h"
 #include "engine/set/writer/writer_priv.h"
 
 #include <stdio.h>
@@ -74,7 +75,7 @@ static void order_rows(struct flight *f)
 /* Above what an empty memtable already takes, and far below where RocksDB would switch memtables by itself. */
 uint64_t flight_memtable_bytes_max(struct set *s)
 {
-    uint64_t half = atomic_load(&s->dirty_bytes_max) / 2;
+    uint64_t half = atomic_load(&writer_of(s)->dirty_bytes_max) / 2;
 
     return half > MEMTABLE_BYTES_MIN ? half : MEMTABLE_BYTES_MIN;
 }
@@ -158,7 +159,7 @@ static enum err land_by_ingest(struct set *s, struct flight *f)
     for (size_t i = 0; i < count && e != OK; i++)
         unlink(paths[i]);
     if (e == OK)
-        atomic_fetch_add(&s->drain_ingests, 1);
+        atomic_fetch_add(&drain_of(s)->ingests, 1);
     return e;
 }
 
@@ -180,8 +181,8 @@ static enum err land_by_batch(struct set *s, struct flight *f)
     }
     e = store_write(s->store, b);
     batch_free(b);
-    atomic_store(&s->batch_unflushed, true);
-    atomic_fetch_add(&s->drain_batches, 1);
+    atomic_store(&drain_of(s)->batch_unflushed, true);
+    atomic_fetch_add(&drain_of(s)->batches, 1);
     return e;
 }
 
@@ -193,7 +194,7 @@ enum err flight_land(struct set *s, struct flight *f)
     e = is_worth_a_file(s, f) ? land_by_ingest(s, f) : ERR_AGAIN;
     TRY(e == ERR_AGAIN ? land_by_batch(s, f) : e);
     for (size_t i = 0; i < f->garbage.size / sizeof(struct garbage); i++)
-        set_garbage_add(s, (const struct garbage *)f->garbage.data + i);
+        garbage_add(s->garbage, (const struct garbage *)f->garbage.data + i);
     buf_clear(&f->garbage);
     return OK;
 }
@@ -208,11 +209,11 @@ void flight_settle_one(struct set *s, struct elements_flight *flight)
     if (e == NULL)
         return;
     orphan = e->orphan;
-    atomic_fetch_sub_explicit(&s->dirty_bytes, (int64_t)flight->dirty, memory_order_relaxed);
+    atomic_fetch_sub_explicit(&cache_of(s)->dirty_bytes, (int64_t)flight->dirty, memory_order_relaxed);
     elements_settle(flight);
     if (orphan)
         return;
-    atomic_fetch_add_explicit(&s->bytes, (int64_t)(elements_memory(e) - e->charged), memory_order_relaxed);
+    atomic_fetch_add_explicit(&cache_of(s)->bytes, (int64_t)(elements_memory(e) - e->charged), memory_order_relaxed);
     e->charged = elements_memory(e);
 }
 

@@ -13,6 +13,7 @@
 #include "base/log.h"
 #include "engine/key/record.h"
 #include "engine/set/cache/hints.h"
+#include "engine/set/slot/counts.h"
 #include "engine/set/writer/writer_priv.h"
 #include "engine/store/damage.h"
 
@@ -139,7 +140,7 @@ static enum err hint_prune(struct visit *v)
         return OK;
     }
     batch_delete(v->batch, set_family(v->set, space), cursor_key(v->hints));
-    atomic_fetch_add_explicit(&v->set->hints_pruned, 1, memory_order_relaxed);
+    atomic_fetch_add_explicit(&drain_of(v->set)->hints_pruned, 1, memory_order_relaxed);
     reclaim_note(space, v->number, -(int64_t)cursor_key(v->hints).size);
     if (need.has_fields && need.ms != 0) {
         row_expiry(&v->row, v->number, need.ms, hint.name);
@@ -168,7 +169,7 @@ static enum err prune_some(struct visit *v)
     if (batch_count(v->batch) > 0) {
         writer_check(store_write(s->store, v->batch));
         writer_count_unflushed(s, v->batch);
-        atomic_store(&s->batch_unflushed, true);
+        atomic_store(&drain_of(s)->batch_unflushed, true);
     }
     pthread_mutex_unlock(&s->locks[v->number]);
     batch_clear(v->batch);
@@ -292,7 +293,7 @@ void hint_pruner_step(struct set *s, struct hint_pruner *p)
 {
     struct visit v = {.set = s, .pruner = p, .batch = batch_new()};
 
-    pthread_mutex_lock(&s->pass);
+    pass_lock(s);
     v.until_us = clock_us(CLOCK_MONOTONIC) + STEP_US;
     if (p->space != NULL && !set_space_is_visible(s, p->space)) {
         visit_end(p, 0);
@@ -317,10 +318,10 @@ void hint_pruner_step(struct set *s, struct hint_pruner *p)
         }
         visit_end(p, p->counted);
     }
-    pthread_mutex_unlock(&s->pass);
+    pass_unlock(s);
     if (!p->in_round && p->request != 0) {
-        atomic_store(&s->hint_prune_failed, p->has_failed || store_is_damaged(s->store));
-        atomic_compare_exchange_strong(&s->hint_prune_request, &p->request, 0);
+        atomic_store(&drain_of(s)->hint_prune_failed, p->has_failed || store_is_damaged(s->store));
+        atomic_compare_exchange_strong(&drain_of(s)->hint_prune_request, &p->request, 0);
     }
     batch_free(v.batch);
     buf_free(&v.sums);
@@ -332,7 +333,7 @@ void hint_pruner_step(struct set *s, struct hint_pruner *p)
 static bool look_at_writes(struct set *s, struct hint_pruner *p)
 {
     msec_t passed_ms = clock_steady_ms() - p->looked_ms;
-    uint64_t writes = s->journal->tail(s->journal->context) + atomic_load(&s->drains);
+    uint64_t writes = set_log_tail(s) + atomic_load(&drain_of(s)->drains);
 
     if (passed_ms < ROUND_MS)
         return false;
@@ -345,7 +346,7 @@ static bool look_at_writes(struct set *s, struct hint_pruner *p)
 
 bool hint_pruner_is_due(struct set *s, struct hint_pruner *p)
 {
-    unsigned request = atomic_load(&s->hint_prune_request);
+    unsigned request = atomic_load(&drain_of(s)->hint_prune_request);
     bool has_looked = look_at_writes(s, p);
 
     if (p->in_round) {
@@ -367,21 +368,21 @@ void hint_pruner_request(struct set *s)
 {
     static atomic_uint requests;
 
-    atomic_store(&s->hint_prune_request, atomic_fetch_add(&requests, 1) + 1);
+    atomic_store(&drain_of(s)->hint_prune_request, atomic_fetch_add(&requests, 1) + 1);
     set_wake_writer(s);
 }
 
 bool hint_pruner_is_requested(struct set *s)
 {
-    return atomic_load(&s->hint_prune_request) != 0;
+    return atomic_load(&drain_of(s)->hint_prune_request) != 0;
 }
 
 enum err hint_pruner_result(struct set *s)
 {
-    return atomic_load(&s->hint_prune_failed) ? err_set(ERR_IO, "a part of the expiry index could not be read") : OK;
+    return atomic_load(&drain_of(s)->hint_prune_failed) ? err_set(ERR_IO, "a part of the expiry index could not be read") : OK;
 }
 
 void hint_pruner_cancel(struct set *s)
 {
-    atomic_store(&s->hint_prune_request, 0);
+    atomic_store(&drain_of(s)->hint_prune_request, 0);
 }

@@ -8,7 +8,7 @@
 #ifndef CAIRN_ENGINE_SET_HINT_PRUNER_H
 #define CAIRN_ENGINE_SET_HINT_PRUNER_H
 
-#include "engine/set/set_priv.h"
+#include "engine/set/writer/writer.h"
 
 struct hint_pruner { /* All zero at first. */
     msec_t looked_ms;

@@ -9,7 +9,6 @@
  * (3) A parcel's elements are settled slot by slot, under that slot's lock. It is freed with its last slot.
  * Lock order: slots, gate, `landing`, `lock`.
  */
-#include "engine/set/txn/rename_priv.h"
 #include "engine/set/writer/flight.h"
 
 #include "engine/set/writer/writer_priv.h"
@@ -50,13 +49,13 @@ void parcel_post(struct set *s, struct flight *f, struct buf *slots, struct buf 
     *p = (struct parcel){.flight = f, .slots = *slots};
     f->garbage = *garbage;
     *slots = *garbage = (struct buf){0};
-    pthread_mutex_lock(&s->parcels.lock);
-    p->number = ++s->parcels.posted;
-    for (end = &s->parcels.first; *end != NULL; end = &(*end)->next)
+    pthread_mutex_lock(&writer_of(s)->parcels.lock);
+    p->number = ++writer_of(s)->parcels.posted;
+    for (end = &writer_of(s)->parcels.first; *end != NULL; end = &(*end)->next)
         continue;
     *end = p;
-    atomic_fetch_add(&s->parcels.count, 1);
-    pthread_mutex_unlock(&s->parcels.lock);
+    atomic_fetch_add(&writer_of(s)->parcels.count, 1);
+    pthread_mutex_unlock(&writer_of(s)->parcels.lock);
     set_wake_writer(s);
 }
 
@@ -66,12 +65,12 @@ static struct parcel *next_to_land(struct set *s, uint64_t last)
 {
     struct parcel *p;
 
-    pthread_mutex_lock(&s->parcels.lock);
-    for (p = s->parcels.first; p != NULL && p->landed; p = p->next)
+    pthread_mutex_lock(&writer_of(s)->parcels.lock);
+    for (p = writer_of(s)->parcels.first; p != NULL && p->landed; p = p->next)
         continue;
     if (p != NULL && p->number > last)
         p = NULL;
-    pthread_mutex_unlock(&s->parcels.lock);
+    pthread_mutex_unlock(&writer_of(s)->parcels.lock);
     return p;
 }
 
@@ -80,15 +79,15 @@ static void land_through(struct set *s, uint64_t last)
 {
     struct parcel *p;
 
-    pthread_mutex_lock(&s->parcels.landing);
+    pthread_mutex_lock(&writer_of(s)->parcels.landing);
     while ((p = next_to_land(s, last)) != NULL) {
         flight_finish(s, p->flight, 0);
         writer_check(flight_land(s, p->flight));
-        pthread_mutex_lock(&s->parcels.lock);
+        pthread_mutex_lock(&writer_of(s)->parcels.lock);
         p->landed = true;
-        pthread_mutex_unlock(&s->parcels.lock);
+        pthread_mutex_unlock(&writer_of(s)->parcels.lock);
     }
-    pthread_mutex_unlock(&s->parcels.landing);
+    pthread_mutex_unlock(&writer_of(s)->parcels.landing);
 }
 
 /* ---- Settling ---- */
@@ -107,8 +106,8 @@ static void settle_slot(struct set *s, struct parcel *p, slot_t number)
 /* Settles the slot, which is locked, in the parcels up to the one with that number. */
 static void settle_through(struct set *s, slot_t number, uint64_t last)
 {
-    pthread_mutex_lock(&s->parcels.lock);
-    for (struct parcel **at = &s->parcels.first, *p; (p = *at) != NULL && p->number <= last;) {
+    pthread_mutex_lock(&writer_of(s)->parcels.lock);
+    for (struct parcel **at = &writer_of(s)->parcels.first, *p; (p = *at) != NULL && p->number <= last;) {
         if (has_slot(p, number))
             settle_slot(s, p, number);
         if (slot_count(p) > 0) {
@@ -116,12 +115,12 @@ static void settle_through(struct set *s, slot_t number, uint64_t last)
             continue;
         }
         *at = p->next;
-        atomic_fetch_sub(&s->parcels.count, 1);
+        atomic_fetch_sub(&writer_of(s)->parcels.count, 1);
         flight_free(p->flight);
         buf_free(&p->slots);
         free(p);
     }
-    pthread_mutex_unlock(&s->parcels.lock);
+    pthread_mutex_unlock(&writer_of(s)->parcels.lock);
 }
 
 /* A slot of the oldest parcel, if its number is at most `last`. */
@@ -129,11 +128,11 @@ static bool first_slot(struct set *s, uint64_t last, slot_t *number)
 {
     bool found;
 
-    pthread_mutex_lock(&s->parcels.lock);
-    found = s->parcels.first != NULL && s->parcels.first->number <= last;
+    pthread_mutex_lock(&writer_of(s)->parcels.lock);
+    found = writer_of(s)->parcels.first != NULL && writer_of(s)->parcels.first->number <= last;
     if (found)
-        *number = slots_of(s->parcels.first)[0];
-    pthread_mutex_unlock(&s->parcels.lock);
+        *number = slots_of(writer_of(s)->parcels.first)[0];
+    pthread_mutex_unlock(&writer_of(s)->parcels.lock);
     return found;
 }
 
@@ -143,11 +142,11 @@ void parcels_deliver_now(struct set *s, slot_t number)
 {
     uint64_t last = 0;
 
-    pthread_mutex_lock(&s->parcels.lock);
-    for (const struct parcel *p = s->parcels.first; p != NULL; p = p->next)
+    pthread_mutex_lock(&writer_of(s)->parcels.lock);
+    for (const struct parcel *p = writer_of(s)->parcels.first; p != NULL; p = p->next)
         if (has_slot(p, number))
             last = p->number;
-    pthread_mutex_unlock(&s->parcels.lock);
+    pthread_mutex_unlock(&writer_of(s)->parcels.lock);
     if (last == 0)
         return;
     land_through(s, last);
@@ -164,12 +163,12 @@ enum err parcels_deliver_all(struct set *s)
 {
     uint64_t last;
 
-    if (atomic_load(&s->parcels.count) == 0)
+    if (atomic_load(&writer_of(s)->parcels.count) == 0)
         return OK;
-    pthread_mutex_lock(&s->parcels.lock);
-    last = s->parcels.posted;
-    pthread_mutex_unlock(&s->parcels.lock);
-    if (next_to_land(s, last) != NULL && atomic_load(&s->dirty_bytes) >= (int64_t)flight_ingest_bytes_min(s))
+    pthread_mutex_lock(&writer_of(s)->parcels.lock);
+    last = writer_of(s)->parcels.posted;
+    pthread_mutex_unlock(&writer_of(s)->parcels.lock);
+    if (next_to_land(s, last) != NULL && atomic_load(&cache_of(s)->dirty_bytes) >= (int64_t)flight_ingest_bytes_min(s))
         TRY(writer_flush(s)); /* a file cannot be ingested over rows in the memtable */
     land_through(s, last);
     for (slot_t number; first_slot(s, last, &number);) {

@@ -7,7 +7,6 @@
  */
 #include "engine/set/writer/rank_tree.h"
 
-#include "base/check.h"
 #include "base/log.h"
 #include "engine/key/row.h"
 

@@ -90,18 +90,4 @@ static inline struct slice rank_position(struct slice row_key)
 enum err rank_tree_below(const struct rank_tree *tree, uint64_t members, struct slice position, uint64_t *below) WARN_UNUSED;
 enum err rank_tree_select(const struct rank_tree *tree, uint64_t members, uint64_t rank, struct cursor **out) WARN_UNUSED;
 
-/* ---- rank_build.c ---- */
-
-struct set;
-struct txn;
-
-struct rank_tree rank_tree_of(struct txn *t, const struct obj *o);
-
-struct rank_queue *rank_queue_new(void);
-void rank_queue_free(struct rank_queue *q);
-
-/* Asks the background thread to build the tree of a sorted set. The request may be dropped; the next query repeats it. */
-void rank_build_request(struct set *s, const struct obj *o);
-void rank_build_cycle(struct set *s, int64_t until_us); /* on the background thread; CLOCK_MONOTONIC */
-
 #endif

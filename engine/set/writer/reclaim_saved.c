@@ -4,10 +4,9 @@
  * The row has a u64 for each range of slots: its deleted bytes, or UINT64_MAX if its compaction is due or under way. It exists only while
  * there is much to compact. No data depends on it, so earlier versions can ignore it.
  */
-#include "engine/set/maintain/reclaim_priv.h"
+#include "engine/set/writer/reclaim_saved.h"
 
 #include "base/log.h"
-#include "engine/set/writer/writer_priv.h"
 
 void reclaim_save(struct set *s, struct space *space)
 {
@@ -42,14 +41,14 @@ void reclaim_load(struct set *s, struct space *space, uint64_t counts[COMPACTION
 
     memset(counts, 0, COMPACTION_RANGES * sizeof *counts);
     row_node(&row, "shrunk", 0);
-    pthread_mutex_lock(&s->pass);
+    pass_lock(s);
     if (set_space_is_visible(s, space) && store_get(s->store, set_family(s, space), STORE_DISK_ONCE, buf_slice(&row), &value) == OK &&
         value.bytes.size == COMPACTION_RANGES * sizeof *counts) {
         memcpy(counts, value.bytes.data, value.bytes.size);
         atomic_store(&space->shrunk_is_saved, true);
     }
     store_value_free(&value);
-    pthread_mutex_unlock(&s->pass);
+    pass_unlock(s);
     buf_free(&row);
 }
 
@@ -65,7 +64,7 @@ void reclaim_settle(struct set *s, const struct compaction *done)
     struct space *space;
     bool was_saved = false;
 
-    pthread_mutex_lock(&s->pass);
+    pass_lock(s);
     for (unsigned turn = 0, db; (space = set_space_next(s, &turn, &db)) != NULL;) {
         if (db >= SET_DATABASES_MAX || atomic_load(&space->uid) != done->uid)
             continue;
@@ -77,5 +76,5 @@ void reclaim_settle(struct set *s, const struct compaction *done)
     }
     if (was_saved && writer_flush(s) != OK) /* otherwise a crash of a quiet node would repeat the compaction */
         log_event(LOG_WARNING, "store: cannot save the end of a compaction: %s", err_text());
-    pthread_mutex_unlock(&s->pass);
+    pass_unlock(s);
 }

@@ -11,7 +11,6 @@
 #include "base/check.h"
 #include "base/clock.h"
 #include "engine/set/cache/hints.h"
-#include "engine/set/txn/rows/rows_priv.h"
 #include "engine/set/writer/writer_priv.h"
 
 /* Entries of a flight that belong to one slot. */
@@ -74,18 +73,18 @@ static void set_aside(struct set *s, const struct part *p)
     struct aside *a = malloc(sizeof *a);
 
     check(a != NULL);
-    pthread_mutex_lock(&s->aside.lock);
-    *a = (struct aside){s->aside.first, *p};
+    pthread_mutex_lock(&drain_of(s)->aside.lock);
+    *a = (struct aside){drain_of(s)->aside.first, *p};
     a->part.objects = copy_of(p->objects, p->object_count * sizeof *p->objects);
     a->part.elements = copy_of(p->elements, p->elements_count * sizeof *p->elements);
-    s->aside.first = a;
-    pthread_mutex_unlock(&s->aside.lock);
+    drain_of(s)->aside.first = a;
+    pthread_mutex_unlock(&drain_of(s)->aside.lock);
 }
 
 /* The link to the slot's entry, or the end of the list. */
 static struct aside **aside_find(struct set *s, slot_t slot)
 {
-    struct aside **at = &s->aside.first;
+    struct aside **at = &drain_of(s)->aside.first;
 
     while (*at != NULL && (*at)->part.slot != slot)
         at = &(*at)->next;
@@ -94,7 +93,7 @@ static struct aside **aside_find(struct set *s, slot_t slot)
 
 unsigned settle_aside_slot(const struct set *s)
 {
-    return s->aside.first != NULL ? s->aside.first->part.slot : SLOTS;
+    return drain_of(s)->aside.first != NULL ? drain_of(s)->aside.first->part.slot : SLOTS;
 }
 
 void settle_aside(struct set *s, slot_t slot)
@@ -103,9 +102,9 @@ void settle_aside(struct set *s, slot_t slot)
 
     if (a == NULL)
         return;
-    pthread_mutex_lock(&s->aside.lock);
+    pthread_mutex_lock(&drain_of(s)->aside.lock);
     *at = a->next;
-    pthread_mutex_unlock(&s->aside.lock);
+    pthread_mutex_unlock(&drain_of(s)->aside.lock);
     settle_part(s, &a->part);
     free(a->part.objects);
     free(a->part.elements);
@@ -114,7 +113,7 @@ void settle_aside(struct set *s, slot_t slot)
 
 void settle_aside_of_free_slots(struct set *s)
 {
-    for (const struct aside *a = s->aside.first; a != NULL;) {
+    for (const struct aside *a = drain_of(s)->aside.first; a != NULL;) {
         slot_t slot = a->part.slot;
 
         a = a->next;
@@ -130,12 +129,12 @@ void settle_elements_now(struct set *s, slot_t slot)
     const struct aside *a;
 
     wait_landed(s);
-    pthread_mutex_lock(&s->aside.lock);
+    pthread_mutex_lock(&drain_of(s)->aside.lock);
     if ((a = *aside_find(s, slot)) != NULL)
         settle_elements(s, &a->part);
     else
-        flight_settle_elements(s, s->flight, slot);
-    pthread_mutex_unlock(&s->aside.lock);
+        flight_settle_elements(s, drain_of(s)->flight, slot);
+    pthread_mutex_unlock(&drain_of(s)->aside.lock);
 }
 
 /* ---- A flight ---- */

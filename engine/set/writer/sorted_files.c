@@ -6,7 +6,7 @@
 #include "engine/set/writer/sorted_files.h"
 
 #include "base/clock.h"
-#include "engine/set/set_priv.h"
+#include "engine/set/writer/writer.h"
 
 #include <stdio.h>
 #include <unistd.h>
@@ -64,15 +64,15 @@ static enum err memtable_flush(struct sorted_files *f)
     struct set *s = f->set;
     enum err e;
 
-    for (int tries = 0; f->gate_held || pthread_rwlock_trywrlock(&s->gate) != 0; tries++) {
+    for (int tries = 0; f->gate_held || pthread_rwlock_trywrlock(&writer_of(s)->gate) != 0; tries++) {
         if (f->gate_held || tries == GATE_TRIES)
             return err_set(ERR_AGAIN, "the memtable overlaps the rows and cannot be flushed now");
         clock_nap_ms(1);
     }
-    e = s->journal->sync(s->journal->context, s->journal->tail(s->journal->context));
+    e = set_log_sync(s);
     if (e == OK)
         e = store_flush_family(s->store, f->family);
-    pthread_rwlock_unlock(&s->gate);
+    pthread_rwlock_unlock(&writer_of(s)->gate);
     return e;
 }
 

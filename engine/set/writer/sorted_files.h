@@ -1,7 +1,7 @@
 /*
  * sorted_files.h - puts rows into the store as sorted files, past the memtable. They are durable once they are ingested.
  *
- * For rows under an id that no record names yet (early.c, move_copy.c). Such rows may become durable at any time, ahead of the log.
+ * For rows under an id that no record names yet (early.c, transfer_copy.c). Such rows may become durable at any time, ahead of the log.
  * One thread uses a struct sorted_files at a time.
  */
 #ifndef CAIRN_ENGINE_SET_SORTED_FILES_H

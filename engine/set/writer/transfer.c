@@ -6,8 +6,8 @@
 #include "engine/set/writer/transfer.h"
 
 #include "engine/key/record.h"
-#include "engine/set/slot/counts.h"
-#include "engine/set/txn/rename_priv.h"
+#include "engine/set/slot/garbage.h"
+#include "engine/set/slot/ids.h"
 #include "engine/set/writer/writer_priv.h"
 
 #include <stdlib.h>
@@ -24,16 +24,16 @@ struct transfer *transfer_add(struct set *s, struct space *from, struct slice ke
     x->copy.slot = x->slot;
     if (r.form == OBJ_BIG) {
         memcpy(&x->copy.from_id, r.value.data, sizeof x->copy.from_id);
-        x->copy.to_id = set_new_id(s);
+        x->copy.to_id = ids_next(s->ids);
     }
     buf_append_slice(&x->key, key);
     buf_append_slice(&x->record, record);
-    pthread_mutex_lock(&s->transfers.lock);
-    for (end = &s->transfers.first; *end != NULL; end = &(*end)->next)
+    pthread_mutex_lock(&writer_of(s)->transfers.lock);
+    for (end = &writer_of(s)->transfers.first; *end != NULL; end = &(*end)->next)
         continue;
     *end = x;
-    atomic_fetch_add(&s->transfers.count, 1);
-    pthread_mutex_unlock(&s->transfers.lock);
+    atomic_fetch_add(&writer_of(s)->transfers.count, 1);
+    pthread_mutex_unlock(&writer_of(s)->transfers.lock);
     return x;
 }
 
@@ -44,15 +44,15 @@ static struct transfer *first_that(struct set *s, bool take, transfer_test *test
 {
     struct transfer **at, *x;
 
-    pthread_mutex_lock(&s->transfers.lock);
-    for (at = &s->transfers.first; *at != NULL && !test(*at, context); at = &(*at)->next)
+    pthread_mutex_lock(&writer_of(s)->transfers.lock);
+    for (at = &writer_of(s)->transfers.first; *at != NULL && !test(*at, context); at = &(*at)->next)
         continue;
     x = *at;
     if (x != NULL && take) {
         *at = x->next;
-        atomic_fetch_sub(&s->transfers.count, 1);
+        atomic_fetch_sub(&writer_of(s)->transfers.count, 1);
     }
-    pthread_mutex_unlock(&s->transfers.lock);
+    pthread_mutex_unlock(&writer_of(s)->transfers.lock);
     return x;
 }
 
@@ -75,26 +75,21 @@ void transfers_forget(struct set *s, const struct space *from)
         transfer_free(x);
 }
 
-void transfers_free(struct set *s)
-{
-    transfers_forget(s, NULL);
-}
-
 void transfer_set_target(struct set *s, struct transfer *x, struct obj *target)
 {
-    pthread_mutex_lock(&s->transfers.lock);
+    pthread_mutex_lock(&writer_of(s)->transfers.lock);
     x->target = target;
     if (target != NULL)
         x->to = set_space(s, target->db);
-    atomic_fetch_add(&s->transfers.targets, target != NULL ? 1U : -1U);
-    pthread_mutex_unlock(&s->transfers.lock);
+    atomic_fetch_add(&writer_of(s)->transfers.targets, target != NULL ? 1U : -1U);
+    pthread_mutex_unlock(&writer_of(s)->transfers.lock);
 }
 
 void transfer_set_owner(struct set *s, struct transfer *x, struct txn *owner)
 {
-    pthread_mutex_lock(&s->transfers.lock);
+    pthread_mutex_lock(&writer_of(s)->transfers.lock);
     x->owner = owner;
-    pthread_mutex_unlock(&s->transfers.lock);
+    pthread_mutex_unlock(&writer_of(s)->transfers.lock);
 }
 
 static bool has_target(const struct transfer *x, const void *o)
@@ -121,11 +116,11 @@ struct transfer *transfer_before(struct set *s, struct slice key, lsn_t position
 {
     struct transfer *latest = NULL;
 
-    pthread_mutex_lock(&s->transfers.lock);
-    for (struct transfer *x = s->transfers.first; x != NULL; x = x->next)
+    pthread_mutex_lock(&writer_of(s)->transfers.lock);
+    for (struct transfer *x = writer_of(s)->transfers.first; x != NULL; x = x->next)
         if (x->position <= position && (latest == NULL || x->position > latest->position) && slice_equal(buf_slice(&x->key), key))
             latest = x;
-    pthread_mutex_unlock(&s->transfers.lock);
+    pthread_mutex_unlock(&writer_of(s)->transfers.lock);
     return latest;
 }
 
@@ -188,9 +183,9 @@ static enum err release(struct set *s, const struct transfer *x)
     buf_free(&row);
     TRY(e);
     if (x->copy.from_id != 0)
-        set_garbage_add(s, &(struct garbage){x->from->uid, x->slot, x->copy.from_id});
+        garbage_add(s->garbage, &(struct garbage){x->from->uid, x->slot, x->copy.from_id});
     if (x->guarded && !x->switched)
-        set_garbage_add(s, &(struct garbage){x->to->uid, x->slot, x->copy.to_id});
+        garbage_add(s->garbage, &(struct garbage){x->to->uid, x->slot, x->copy.to_id});
     return OK;
 }
 
@@ -202,7 +197,7 @@ static bool is_passed(const struct transfer *x, const void *floor)
 /* A durable pass has just moved the recovery position: releases the transfers that lie before it. */
 static enum err release_passed(struct set *s)
 {
-    lsn_t floor = atomic_load(&s->floor);
+    lsn_t floor = atomic_load(&s->databases.floor);
     struct transfer *x;
     enum err e = OK;
 
@@ -225,7 +220,7 @@ static bool needs_copy(const struct transfer *x, const void *context)
 bool transfers_are_due(struct set *s)
 {
     const lsn_t any = UINT64_MAX;
-    unsigned hold = atomic_load(&s->transfers.hold);
+    unsigned hold = atomic_load(&writer_of(s)->transfers.hold);
 
     if (!transfers_exist(s) || hold == MOVE_HOLD_COPY)
         return false;
@@ -239,12 +234,12 @@ enum err transfers_step(struct set *s)
     struct transfer *x;
     enum err e = OK;
 
-    pthread_mutex_lock(&s->pass);
+    pass_lock(s);
     if ((x = first_that(s, false, needs_copy, NULL)) != NULL)
         e = transfer_advance(s, x, TRANSFER_GIVES_WAY);
     else if (atomic_load(&s->replaying) == 0 && transfers_exist(s) && (e = writer_pass_in_rounds(s)) == OK)
         e = release_passed(s);
-    pthread_mutex_unlock(&s->pass);
+    pass_unlock(s);
     return e;
 }
 
@@ -270,4 +265,15 @@ void transfers_complete(struct set *s, bool locked)
 enum err transfers_complete_in_replay(struct set *s)
 {
     return complete(s, true);
+}
+
+unsigned set_moves_pending(struct set *s)
+{
+    return atomic_load(&writer_of(s)->transfers.count);
+}
+
+void set_moves_hold(struct set *s, enum move_hold hold)
+{
+    atomic_store(&writer_of(s)->transfers.hold, hold);
+    set_wake_writer(s);
 }

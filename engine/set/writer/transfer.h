@@ -20,9 +20,10 @@
 #ifndef CAIRN_ENGINE_SET_TRANSFER_H
 #define CAIRN_ENGINE_SET_TRANSFER_H
 
-#include "engine/set/set_priv.h"
-#include "engine/set/txn/move.h"
+#include "engine/set/writer/writer.h"
 #include "engine/set/writer/sorted_files.h"
+
+struct txn;
 
 struct transfer {
     struct transfer *next; /* under transfers.lock */
@@ -32,7 +33,7 @@ struct transfer {
     lsn_t position; /* of the effect MOVE */
     struct buf key, record;
     /* Changed with both the slot and transfers.lock locked */
-    struct txn *owner;  /* has not committed its part yet */
+    struct txn *owner;  /* has not committed its part yet; this layer only compares it with NULL */
     struct obj *target; /* NULL: before replay has claimed it, after the switch, or after the key was deleted */
     struct space *to;   /* NULL: never claimed */
     /* Under the slot's lock */
@@ -48,7 +49,6 @@ struct transfer {
 /* ---- transfer.c ---- */
 
 enum err transfers_load(struct set *s) WARN_UNUSED; /* at the start: those whose rows the store has */
-void transfers_free(struct set *s);
 
 /* Lists a transfer of the value in `record`, which is valid. */
 struct transfer *transfer_add(struct set *s, struct space *from, struct slice key, struct slice record, lsn_t position, struct txn *owner);
@@ -61,12 +61,13 @@ struct transfer *transfer_before(struct set *s, struct slice key, lsn_t position
 struct transfer *transfer_find(struct set *s, const struct obj *o);
 static inline struct transfer *transfer_of(struct set *s, const struct obj *o)
 {
-    return __builtin_expect(atomic_load_explicit(&s->transfers.targets, memory_order_relaxed) > 0, 0) ? transfer_find(s, o) : NULL;
+    return __builtin_expect(atomic_load_explicit(&writer_of(s)->transfers.targets, memory_order_relaxed) > 0, 0) ? transfer_find(s, o)
+                                                                                                                 : NULL;
 }
 
 static inline bool transfers_exist(struct set *s)
 {
-    return atomic_load_explicit(&s->transfers.count, memory_order_relaxed) > 0;
+    return atomic_load_explicit(&writer_of(s)->transfers.count, memory_order_relaxed) > 0;
 }
 
 /* Whether the id belongs to a copy that is being made, whose garbage row must not be acted on yet. The id's slot is locked. */
@@ -84,7 +85,7 @@ void transfers_complete(struct set *s, bool locked);
 /* The same for the transfers before the replay position, which is that of a FLUSHDB or SWAPDB. The world is stopped. */
 enum err transfers_complete_in_replay(struct set *s) WARN_UNUSED;
 
-/* In replay, with the world stopped: the database is flushed, and the later transfers from it will be redone. */
+/* In replay, with the world stopped: the database is flushed, and the later transfers from it will be redone. NULL: all, at the close. */
 void transfers_forget(struct set *s, const struct space *from);
 
 /* ---- transfer_copy.c ---- */
@@ -98,17 +99,8 @@ enum transfer_locking {
 /* With `pass` held: copies a piece, and switches if it was the last. Gives the key up if its rows are damaged. */
 enum err transfer_advance(struct set *s, struct transfer *x, enum transfer_locking locking) WARN_UNUSED;
 
-/* ---- move.c ---- */
-
-/* While the transaction has uncommitted transfers: a look-up has found o, which may be changed next. */
-void move_found(struct txn *t, const struct obj *o);
-/* The commit. The effect MOVE of that source has got its position. */
-void move_stamp(struct txn *t, const struct obj *source, lsn_t position);
-/* The commit: how many bytes of changed elements must be written with the transfer rows. */
-size_t move_changed_bytes(const struct txn *t);
-/* The commit: adds the transfer rows and those elements to the flight, or to the transaction's batch if that is NULL. */
-void move_put_rows(struct txn *t, struct flight *flight);
-/* The commit: the store has these rows, or a parcel has. */
-void move_committed(struct txn *t);
+/* The two steps of rule (3). The store has all rows of the transfer. *done: the copy is complete. */
+enum err transfer_copy_piece(struct set *s, struct transfer *x, bool gate_held, bool *done) WARN_UNUSED;
+void transfer_switch(struct set *s, struct transfer *x); /* the slot is locked */
 
 #endif

@@ -7,36 +7,31 @@
  * (3) The writer and a command may both work on one copy. They take turns piece by piece.
  */
 #include "engine/key/record.h"
-#include "engine/set/txn/incomplete.h"
-#include "engine/set/txn/rename_priv.h"
 #include "engine/set/writer/transfer.h"
 #include "engine/store/damage.h"
 
 #include "engine/set/cache/weight.h"
-#include "engine/set/txn/rows/rows_priv.h"
-#include "engine/set/txn/txn_priv.h"
 #include "engine/set/writer/writer_priv.h"
 
-/* The store has all rows of the transfer. *done: the copy is complete. */
-static enum err copy_piece(struct set *s, struct transfer *x, bool gate_held, bool *done)
+enum err transfer_copy_piece(struct set *s, struct transfer *x, bool gate_held, bool *done)
 {
     struct sorted_files files = {.set = s, .family = set_family(s, x->to), .gate_held = gate_held};
     enum err e = OK;
 
-    pthread_mutex_lock(&s->transfers.copying);
+    pthread_mutex_lock(&writer_of(s)->transfers.copying);
     x->copy.source = set_family(s, x->from);
     if (!x->guarded && (e = sorted_files_guard(&files, x->slot, x->copy.to_id)) == OK && (e = sorted_files_ingest(&files)) == OK)
         x->guarded = true;
     if (e == OK && !rows_copy_is_done(&x->copy))
         e = rows_copy_piece(&x->copy, &files);
     *done = rows_copy_is_done(&x->copy);
-    pthread_mutex_unlock(&s->transfers.copying);
+    pthread_mutex_unlock(&writer_of(s)->transfers.copying);
     sorted_files_discard(&files);
     return e;
 }
 
 /* Rule (2). The slot is locked. */
-static void switch_to_copy(struct set *s, struct transfer *x)
+void transfer_switch(struct set *s, struct transfer *x)
 {
     struct obj *o = x->target;
     struct family *family = set_family(s, x->to);
@@ -81,7 +76,7 @@ static enum err give_up(struct set *s, struct transfer *x)
     incomplete_log(o->db, obj_key(o), x->position, err_text());
     TRY(store_set_incomplete(s->store, true));
     transfer_set_target(s, x, NULL);
-    watches_note(s, o);
+    watches_note(&s->watches, o);
     obj_drop_elements(s, o);
     o->type = OBJ_STRING;
     o->form = OBJ_PLAIN;
@@ -101,7 +96,7 @@ enum err transfer_advance(struct set *s, struct transfer *x, enum transfer_locki
 
     if (!locked)
         TRY(parcels_deliver_all(s));
-    e = copy_piece(s, x, false, &done);
+    e = transfer_copy_piece(s, x, false, &done);
     damaged = e == ERR_CORRUPT && store_take_failed_read();
     if (!damaged && (e != OK || !done))
         return e;
@@ -112,27 +107,8 @@ enum err transfer_advance(struct set *s, struct transfer *x, enum transfer_locki
     if (x->target != NULL && damaged)
         e = give_up(s, x);
     else if (x->target != NULL)
-        switch_to_copy(s, x);
+        transfer_switch(s, x);
     if (!locked)
         pthread_mutex_unlock(&s->locks[x->slot]);
     return e;
-}
-
-enum err txn_own_rows(struct txn *t, struct obj *o)
-{
-    struct transfer *x = transfer_of(t->set, o);
-
-    if (x == NULL)
-        return OK;
-    if (!txn_may_wait(t))
-        return ERR_COLD;
-    parcels_deliver(t->set, x->slot);
-    for (bool done = false; !done;)
-        TRY(copy_piece(t->set, x, t->gate_held, &done));
-    if (x->owner != NULL) { /* the record of the switch must not become durable without the transaction's other rows */
-        gate_read(t);
-        touched_last(t, o)->through = true;
-    }
-    switch_to_copy(t->set, x);
-    return OK;
 }

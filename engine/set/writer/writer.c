@@ -14,10 +14,6 @@
 #include "engine/set/writer/flight.h"
 
 #include "base/clock.h"
-#include "base/log.h"
-#include "base/thread.h"
-#include "engine/set/txn/rename_priv.h"
-#include "engine/set/txn/txn_priv.h"
 #include "engine/set/writer/hint_pruner.h"
 #include "engine/set/writer/quiet.h"
 #include "engine/set/writer/settle.h"
@@ -27,7 +23,6 @@
 
 #include <stdlib.h>
 #include <time.h>
-#include <unistd.h>
 
 enum {
     FLOOR_PASSES = 4,           /* the floor is saved when the log has grown by so many times what may be dirty, */
@@ -35,28 +30,104 @@ enum {
     IDLE_DRAIN_MS = 2000,
     NEARLY_FULL_PART = 8, /* of the budget, that is still free */
     OVERFULL_PART = 32,   /* of the budget, by which it is exceeded when eviction does not find enough */
-    REST_MS = 1000, /* without a pass */
-    LOOK_MS = 20, /* between two looks whether a pass is due */
-    BUSY_LOOK_MS = 100, /* the same while a slot is held for long */
+    REST_MS = 1000,       /* without a pass */
+    LOOK_MS = 20,         /* between two looks whether a pass is due */
+    BUSY_LOOK_MS = 100,   /* the same while a slot is held for long */
     EMPTY_PASS_REST_MS = 5,
     MEMTABLE_ROW_BYTES = 24, /* what a row takes there beyond its size in a batch */
 };
 
+struct writer_thread {
+    struct background background;
+    uint64_t log_bytes_max;
+    atomic_bool serving;  /* replay has ended */
+    pthread_mutex_t lock; /* guards changes of the rest; a leaf */
+    pthread_cond_t landed;
+    atomic_uint_fast64_t passes_wanted, passes_done;
+    bool in_air;
+};
+
+static struct writer_thread *thread_of(const struct set *s)
+{
+    return writer_of(s)->thread;
+}
+
+/* ---- Waiting for the writer ---- */
+
+void set_wake_writer(struct set *s)
+{
+    background_wake(&thread_of(s)->background);
+}
+
+/* A pass that fails ends the process, so there is no error to return. */
+enum err set_drain(struct set *s)
+{
+    struct writer_thread *w = thread_of(s);
+    uint64_t mine;
+
+    pthread_mutex_lock(&w->lock);
+    mine = ++w->passes_wanted;
+    set_wake_writer(s);
+    while (w->passes_done < mine && !s->stopping)
+        pthread_cond_wait(&w->landed, &w->lock);
+    pthread_mutex_unlock(&w->lock);
+    return OK;
+}
+
+static bool pass_is_wanted(struct set *s)
+{
+    return thread_of(s)->passes_wanted > thread_of(s)->passes_done;
+}
+
+void writer_set_in_air(struct set *s, bool in_air)
+{
+    struct writer_thread *w = thread_of(s);
+
+    pthread_mutex_lock(&w->lock);
+    w->in_air = in_air;
+    if (!in_air)
+        pthread_cond_broadcast(&w->landed);
+    pthread_mutex_unlock(&w->lock);
+}
+
+/* The writer holds older copies: those must be in the store before the caller's. */
+void wait_landed(struct set *s)
+{
+    struct writer_thread *w = thread_of(s);
+
+    pthread_mutex_lock(&w->lock);
+    while (w->in_air)
+        pthread_cond_wait(&w->landed, &w->lock);
+    pthread_mutex_unlock(&w->lock);
+}
+
 /* ---- Floor, flush ---- */
+
+/*
+ * A transaction that has landed rows keeps the gate up to its end, and may wait for a slot (txn_cover) whose owner waits here behind
+ * the writer: so this one lets others pass from time to time.
+ */
+static void gate_write(struct set *s)
+{
+    enum { PATIENCE_MS = 50 };
+
+    for (;;) {
+        const struct timespec until = lock_deadline(PATIENCE_MS);
+
+        if (pthread_rwlock_timedwrlock(&writer_of(s)->gate, &until) == 0)
+            return;
+        clock_nap_ms(1);
+    }
+}
 
 /* Every effect below this is either in a dirty object's past or will be marked dirty before its lock is released. */
 static lsn_t floor_now(struct set *s)
 {
-    lsn_t floor = s->journal->tail(s->journal->context) + 1;
+    lsn_t floor = set_log_tail(s) + 1;
+    lsn_t active = account_totals(s).active_since; /* must be read after the tail */
 
-    pthread_mutex_lock(&s->threads_lock);
-    for (struct txn *t = s->threads; t != NULL; t = t->next_thread) {
-        lsn_t active = atomic_load(&t->active_since);
-
-        if (active != 0 && active < floor)
-            floor = active;
-    }
-    pthread_mutex_unlock(&s->threads_lock);
+    if (active < floor)
+        floor = active;
     if (s->replaying != 0 && s->replaying < floor)
         floor = s->replaying;
     return floor;
@@ -65,28 +136,51 @@ static lsn_t floor_now(struct set *s)
 /* Switches the memtables with the journal synced through everything in them, and waits for the files. */
 enum err writer_flush(struct set *s)
 {
-    enum err e = s->journal->sync(s->journal->context, s->journal->tail(s->journal->context));
+    enum err e = set_log_sync(s);
 
     if (e != OK)
         return e;
     gate_write(s);
-    atomic_store(&s->batch_unflushed, false);
-    atomic_store(&s->unflushed_bytes, 0);
-    e = s->journal->sync(s->journal->context, s->journal->tail(s->journal->context));
+    atomic_store(&drain_of(s)->batch_unflushed, false);
+    atomic_store(&writer_of(s)->unflushed_bytes, 0);
+    e = set_log_sync(s);
     if (e == OK)
         e = store_flush_begin(s->store);
-    pthread_rwlock_unlock(&s->gate);
+    pthread_rwlock_unlock(&writer_of(s)->gate);
     return e == OK ? store_flush_await(s->store) : e;
+}
+
+enum err set_flush_memtables(struct set *s)
+{
+    enum err e;
+
+    pass_lock(s);
+    e = writer_flush(s);
+    pass_unlock(s);
+    return e;
+}
+
+enum err set_flush_memtable(struct set *s, unsigned db)
+{
+    enum err e = OK;
+
+    pass_lock(s);
+    gate_write(s);
+    if (set_space(s, db) != NULL && (e = set_log_sync(s)) == OK)
+        e = store_flush_family(s->store, set_family(s, set_space(s, db)));
+    pthread_rwlock_unlock(&writer_of(s)->gate);
+    pass_unlock(s);
+    return e;
 }
 
 void writer_count_unflushed(struct set *s, struct batch *b)
 {
-    atomic_fetch_add(&s->unflushed_bytes, batch_bytes(b) + batch_count(b) * MEMTABLE_ROW_BYTES);
+    atomic_fetch_add(&writer_of(s)->unflushed_bytes, batch_bytes(b) + batch_count(b) * MEMTABLE_ROW_BYTES);
 }
 
 bool writer_must_flush(struct set *s)
 {
-    return atomic_load(&s->unflushed_bytes) > flight_memtable_bytes_max(s);
+    return atomic_load(&writer_of(s)->unflushed_bytes) > flight_memtable_bytes_max(s);
 }
 
 static bool memtables_are_full(struct set *s)
@@ -96,19 +190,19 @@ static bool memtables_are_full(struct set *s)
 
 static bool flush_due(struct set *s, lsn_t floor)
 {
-    lsn_t persisted = atomic_load(&s->floor);
+    lsn_t persisted = atomic_load(&s->databases.floor);
 
-    return memtables_are_full(s) || (floor > persisted && floor - persisted > atomic_load(&s->log_bytes_max) / 2);
+    return memtables_are_full(s) || (floor > persisted && floor - persisted > thread_of(s)->log_bytes_max / 2);
 }
 
 /* Everything below the floor is in memtables, or on disk. */
 static enum err floor_raise(struct set *s, lsn_t floor)
 {
     TRY(writer_flush(s));
-    if (floor == atomic_load(&s->floor))
+    if (floor == atomic_load(&s->databases.floor))
         return OK;
     TRY(set_floor_save(s, floor)); /* for the databases that did not change, too */
-    atomic_store(&s->floor, floor);
+    atomic_store(&s->databases.floor, floor);
     s->journal->trim(s->journal->context, floor);
     return OK;
 }
@@ -130,27 +224,27 @@ static enum err pass_held(struct set *s, enum pass_kind kind, bool locked)
      * A piece that overlaps the memtable cannot be ingested, and as a batch it takes three times its size in memory. So the rows of big
      * collections and the small last piece of the previous pass are flushed first.
      */
-    if (large && (store_memtable_bytes(s->store) > (1 << 20) || atomic_load(&s->batch_unflushed)))
+    if (large && (store_memtable_bytes(s->store) > (1 << 20) || atomic_load(&drain_of(s)->batch_unflushed)))
         e = writer_flush(s);
     if (e == OK && !locked)
         e = parcels_deliver_all(s);
     floor = floor_now(s);
-    if (floor < atomic_load(&s->floor))
-        floor = atomic_load(&s->floor);
-    s->flight->without_counts = kind == PASS_OBJECTS;
-    s->flight->of_large_pass = large;
+    if (floor < atomic_load(&s->databases.floor))
+        floor = atomic_load(&s->databases.floor);
+    drain_of(s)->flight->without_counts = kind == PASS_OBJECTS;
+    drain_of(s)->flight->of_large_pass = large;
     for (unsigned i = 0, db; e == OK && (space = set_space_next(s, &i, &db)) != NULL;)
         if (slot_bits_next(&space->changed, 0) < SLOTS)
             e = drain_space(s, space, floor, locked);
-    s->flight->without_counts = s->flight->of_large_pass = false;
-    if (s->hold_floor)
-        floor = atomic_load(&s->floor);
-    s->hold_floor = false;
+    drain_of(s)->flight->without_counts = drain_of(s)->flight->of_large_pass = false;
+    if (drain_of(s)->hold_floor)
+        floor = atomic_load(&s->databases.floor);
+    drain_of(s)->hold_floor = false;
     if (e == OK && (kind == PASS_DURABLE || flush_due(s, floor)))
         e = kind == PASS_OBJECTS ? writer_flush(s) : floor_raise(s, floor);
-    if (atomic_load(&s->dirty_bytes) <= dirty_limit(s))
-        atomic_store(&s->dirty_grace, 0);
-    atomic_fetch_add(&s->drains, 1);
+    if (atomic_load(&cache_of(s)->dirty_bytes) <= dirty_limit(s))
+        atomic_store(&writer_of(s)->pressure.dirty_grace, 0);
+    atomic_fetch_add(&drain_of(s)->drains, 1);
     return e;
 }
 
@@ -164,11 +258,11 @@ static enum err pass_giving_way(struct set *s, enum pass_kind kind, unsigned *bu
 {
     enum err e;
 
-    s->flight->gives_way = true;
-    s->flight->busy_slot = SLOTS;
+    drain_of(s)->flight->gives_way = true;
+    drain_of(s)->flight->busy_slot = SLOTS;
     e = pass_held(s, kind, false);
-    s->flight->gives_way = false;
-    *busy = settle_aside_slot(s) < SLOTS ? settle_aside_slot(s) : s->flight->busy_slot;
+    drain_of(s)->flight->gives_way = false;
+    *busy = settle_aside_slot(s) < SLOTS ? settle_aside_slot(s) : drain_of(s)->flight->busy_slot;
     return e;
 }
 
@@ -180,7 +274,7 @@ static bool look_at_busy(struct set *s, slot_t busy)
     settle_aside_of_free_slots(s);
     keeps_pass = settle_aside_slot(s) < SLOTS;
     if (!keeps_pass)
-        pthread_mutex_unlock(&s->pass);
+        pass_unlock(s);
     if ((was_free = slot_visit_within(s, busy, BUSY_LOOK_MS))) {
         long_hold_clear(s, busy);
         if (keeps_pass)
@@ -188,7 +282,7 @@ static bool look_at_busy(struct set *s, slot_t busy)
         slot_leave(s, busy);
     }
     if (!keeps_pass)
-        pthread_mutex_lock(&s->pass);
+        pass_lock(s);
     return was_free;
 }
 
@@ -200,7 +294,7 @@ static enum err pass_round(struct set *s, enum pass_kind kind, bool *is_complete
     TRY(pass_giving_way(s, kind, &busy));
     *is_complete = busy == SLOTS;
     while (!*is_complete && !look_at_busy(s, (slot_t)busy))
-        if (atomic_load(&s->dirty_bytes) > dirty_limit(s) || memtables_are_full(s))
+        if (atomic_load(&cache_of(s)->dirty_bytes) > dirty_limit(s) || memtables_are_full(s))
             TRY(pass_giving_way(s, PASS_OBJECTS, &other));
     return OK;
 }
@@ -229,11 +323,11 @@ static enum err pass(struct set *s, enum pass_kind kind, bool with_transfers)
 {
     enum err e;
 
-    pthread_mutex_lock(&s->pass);
+    pass_lock(s);
     if (with_transfers)
         transfers_complete(s, false);
     e = pass_in_rounds(s, kind);
-    pthread_mutex_unlock(&s->pass);
+    pass_unlock(s);
     return e;
 }
 
@@ -242,23 +336,15 @@ enum err writer_pass(struct set *s, bool flush_always)
     return pass(s, flush_always ? PASS_DURABLE : PASS_FLOOR, true);
 }
 
-void writer_check(enum err e)
-{
-    if (e == OK)
-        return;
-    log_event(LOG_WARNING, "writer: cannot drain to the store: %s; the server exits, and the next start recovers from the log", err_text());
-    _exit(EXIT_FAILURE); /* other threads are running, so no exit handler may */
-}
-
 /* ---- The thread ---- */
 
 /* The kind of a pass that nobody has asked for. Postponed counts are flushed, so that the floor rises and the next can be postponed. */
 static enum pass_kind kind_due(struct set *s, enum pass_kind previous)
 {
-    uint64_t bytes = s->journal->tail(s->journal->context) + 1 - atomic_load(&s->floor);
+    uint64_t bytes = set_log_tail(s) + 1 - atomic_load(&s->databases.floor);
 
-    if (atomic_load(&s->replaying) == 0 && bytes < FLOOR_BYTES_MAX && bytes < FLOOR_PASSES * atomic_load(&s->dirty_bytes_max) &&
-        bytes < atomic_load(&s->log_bytes_max) / 2 && !transfers_exist(s))
+    if (atomic_load(&s->replaying) == 0 && bytes < FLOOR_BYTES_MAX && bytes < FLOOR_PASSES * atomic_load(&writer_of(s)->dirty_bytes_max) &&
+        bytes < thread_of(s)->log_bytes_max / 2 && !transfers_exist(s))
         return PASS_OBJECTS;
     return previous == PASS_OBJECTS ? PASS_DURABLE : PASS_FLOOR;
 }
@@ -270,7 +356,7 @@ static enum pass_kind kind_due(struct set *s, enum pass_kind previous)
  */
 static bool needs_room(struct set *s, bool quiet)
 {
-    int64_t budget = (int64_t)atomic_load(&s->budget_bytes), bytes = atomic_load(&s->bytes);
+    int64_t budget = (int64_t)atomic_load(&cache_of(s)->budget_bytes), bytes = atomic_load(&cache_of(s)->bytes);
 
     return quiet ? bytes > budget - budget / NEARLY_FULL_PART : bytes > budget + budget / OVERFULL_PART;
 }
@@ -278,31 +364,29 @@ static bool needs_room(struct set *s, bool quiet)
 /* quiet_looks: for so many looks in a row nothing was written. The store need not be asked each time then. */
 static bool pass_due(struct set *s, uint64_t idle_ms, unsigned quiet_looks)
 {
-    lsn_t floor = atomic_load(&s->floor);
-    lsn_t tail = s->journal->tail(s->journal->context);
+    lsn_t floor = atomic_load(&s->databases.floor);
+    lsn_t tail = set_log_tail(s);
 
-    if (s->passes_wanted > s->passes_done)
+    if (pass_is_wanted(s))
         return true;
-    if (atomic_load(&s->dirty_bytes) > dirty_limit(s))
+    if (atomic_load(&cache_of(s)->dirty_bytes) > dirty_limit(s))
         return true;
     /* What replay has not reached yet keeps the floor where it is, whatever is drained. */
-    if (atomic_load(&s->replaying) == 0 && tail > floor && tail - floor > atomic_load(&s->log_bytes_max))
+    if (atomic_load(&s->replaying) == 0 && tail > floor && tail - floor > thread_of(s)->log_bytes_max)
         return true;
     /* Rows that transactions have written are not dirty objects, and RocksDB never flushes them by itself. */
     if (quiet_looks % QUIET_LOOKS == 0 ? memtables_are_full(s) : writer_must_flush(s))
         return true;
-    return idle_ms >= IDLE_DRAIN_MS && atomic_load(&s->dirty_bytes) > 0 && needs_room(s, quiet_looks >= QUIET_LOOKS);
+    return idle_ms >= IDLE_DRAIN_MS && atomic_load(&cache_of(s)->dirty_bytes) > 0 && needs_room(s, quiet_looks >= QUIET_LOOKS);
 }
 
 /* The memory of the last pass goes back: up to 110 MB. */
 static void rest(struct set *s)
 {
-    pthread_mutex_unlock(&s->wake_lock); /* pass comes before it */
-    pthread_mutex_lock(&s->pass);
-    flight_rest(s->flight);
-    atomic_store(&s->piece_capacity, 0);
-    pthread_mutex_unlock(&s->pass);
-    pthread_mutex_lock(&s->wake_lock);
+    pass_lock(s);
+    flight_rest(drain_of(s)->flight);
+    atomic_store(&drain_of(s)->piece_capacity, 0);
+    pass_unlock(s);
 }
 
 static void idle_add(struct set *s, uint64_t *idle_ms, msec_t more_ms)
@@ -317,31 +401,30 @@ static bool deliver(struct set *s)
 {
     enum err e;
 
-    pthread_mutex_unlock(&s->wake_lock);
-    pthread_mutex_lock(&s->pass);
+    pass_lock(s);
     e = parcels_deliver_all(s);
-    pthread_mutex_unlock(&s->pass);
-    if (atomic_load(&s->parcels.count) > 0) /* a slot may be held for long, and others need `pass` too */
+    pass_unlock(s);
+    if (atomic_load(&writer_of(s)->parcels.count) > 0) /* a slot may be held for long, and others need `pass` too */
         clock_nap_ms(1);
-    pthread_mutex_lock(&s->wake_lock);
     return e == OK;
 }
 
 static bool may_prune(struct set *s)
 {
-    return s->started && s->passes_wanted <= s->passes_done && atomic_load(&s->replaying) == 0 && atomic_load(&s->parcels.count) == 0;
+    return thread_of(s)->serving && !pass_is_wanted(s) && atomic_load(&s->replaying) == 0 && atomic_load(&writer_of(s)->parcels.count) == 0;
 }
 
 /* The changes of a long transaction make a pass due, but cannot be written before its commit. The commit wakes the writer if need be. */
 static void rest_after_empty_pass(struct set *s)
 {
-    if (s->passes_wanted <= s->passes_done && !s->stopping)
-        (void)thread_wait_until(&s->wake, &s->wake_lock, clock_steady_ms() + EMPTY_PASS_REST_MS);
+    if (!pass_is_wanted(s))
+        (void)background_wait(&thread_of(s)->background, EMPTY_PASS_REST_MS);
 }
 
-void *writer_run(void *set)
+static void run(void *set)
 {
     struct set *s = set;
+    struct writer_thread *w = thread_of(s);
     struct quiet quiet = {0};
     struct hint_pruner pruner = {0};
     msec_t prunes_until_ms = 0; /* even if the next pass is due, the pruner gets as much time as the last one took */
@@ -349,63 +432,121 @@ void *writer_run(void *set)
     uint64_t idle_ms = 0;
     unsigned quiet_looks = 0;
 
-    pthread_mutex_lock(&s->wake_lock);
     while (!s->stopping) {
         bool resting = quiet_look(&quiet, s) && idle_ms >= REST_MS;
         bool due, asked;
         uint64_t wanted, drained;
         msec_t began_ms;
-        enum err e;
 
         writer_check(store_fatal_error(s->store)); /* a replica that waits for a full sync has no pass that would notice it */
         quiet_looks = resting ? quiet_looks + 1 : 0;
         due = pass_due(s, idle_ms, quiet_looks);
         if (transfers_are_due(s)) { /* a piece of a copy and a pass take turns */
-            pthread_mutex_unlock(&s->wake_lock);
             writer_check(transfers_step(s));
-            pthread_mutex_lock(&s->wake_lock);
             idle_ms = 0;
             if (!due)
                 continue;
         }
         if ((!due || clock_steady_ms() < prunes_until_ms) && may_prune(s) && hint_pruner_is_due(s, &pruner)) {
-            pthread_mutex_unlock(&s->wake_lock);
             began_ms = clock_steady_ms();
             hint_pruner_step(s, &pruner);
-            pthread_mutex_lock(&s->wake_lock);
             idle_add(s, &idle_ms, clock_steady_ms() - began_ms);
             continue;
         }
-        if (!due && atomic_load(&s->parcels.count) > 0) {
+        if (!due && atomic_load(&writer_of(s)->parcels.count) > 0) {
             if (deliver(s))
                 continue;
         } else if (!due) {
             msec_t look_ms = resting ? QUIET_NAP_MS : LOOK_MS;
 
-            (void)thread_wait_until(&s->wake, &s->wake_lock, clock_steady_ms() + look_ms);
+            (void)background_wait(&w->background, look_ms);
             idle_add(s, &idle_ms, look_ms);
             continue;
         }
-        wanted = s->passes_wanted;
-        asked = wanted > s->passes_done;
-        pthread_mutex_unlock(&s->wake_lock);
+        wanted = w->passes_wanted;
+        asked = wanted > w->passes_done;
         kind = asked ? PASS_DURABLE : kind_due(s, kind);
-        drained = atomic_load(&s->drained);
+        drained = atomic_load(&drain_of(s)->drained);
         began_ms = clock_steady_ms();
-        e = pass(s, kind, asked);
+        writer_check(pass(s, kind, asked));
         prunes_until_ms = 2 * clock_steady_ms() - began_ms;
         idle_ms = 0;
-        pthread_mutex_lock(&s->wake_lock);
-        if (e != OK)
-            s->drain_error = e;
-        writer_check(e);
-        if (wanted > s->passes_done)
-            s->passes_done = wanted;
-        pthread_cond_broadcast(&s->landed);
-        if (atomic_load(&s->drained) == drained)
+        pthread_mutex_lock(&w->lock);
+        w->passes_done = wanted;
+        pthread_cond_broadcast(&w->landed);
+        pthread_mutex_unlock(&w->lock);
+        if (atomic_load(&drain_of(s)->drained) == drained)
             rest_after_empty_pass(s);
     }
-    pthread_mutex_unlock(&s->wake_lock);
     hint_pruner_fini(&pruner);
-    return NULL;
+}
+
+/* ---- Start, stop ---- */
+
+void writer_init(struct set *s, struct writer_limits limits)
+{
+    struct writer *w = writer_of(s);
+    pthread_rwlockattr_t attr;
+
+    w->drain = calloc(1, sizeof *w->drain);
+    w->thread = calloc(1, sizeof *w->thread);
+    check(w->drain != NULL && w->thread != NULL);
+    atomic_init(&w->dirty_bytes_max, limits.dirty_bytes_max);
+    w->thread->log_bytes_max = limits.log_bytes_max;
+    w->drain->flight = flight_new();
+    pthread_rwlockattr_init(&attr);
+    pthread_rwlockattr_setkind_np(&attr, PTHREAD_RWLOCK_PREFER_WRITER_NONRECURSIVE_NP);
+    pthread_rwlock_init(&w->gate, &attr);
+    pthread_rwlockattr_destroy(&attr);
+    pthread_mutex_init(&w->pass, NULL);
+    pthread_mutex_init(&w->parcels.landing, NULL);
+    pthread_mutex_init(&w->parcels.lock, NULL);
+    pthread_mutex_init(&w->transfers.copying, NULL);
+    pthread_mutex_init(&w->transfers.lock, NULL);
+    pthread_mutex_init(&w->drain->aside.lock, NULL);
+    pthread_mutex_init(&w->thread->lock, NULL);
+    pthread_cond_init(&w->thread->landed, NULL);
+}
+
+void writer_start(struct set *s)
+{
+    check(background_start(&thread_of(s)->background, "set-writer", run, s) == OK);
+}
+
+void writer_end_replay(struct set *s)
+{
+    check(!thread_of(s)->serving);
+    atomic_store(&writer_of(s)->pressure.dirty_grace, atomic_load(&cache_of(s)->dirty_bytes));
+    set_replay_position(s, 0);
+    pass_lock(s);
+    transfers_complete(s, false); /* the node may have been started in cluster mode, where slots are dropped without regard to them */
+    pass_unlock(s);
+    thread_of(s)->serving = true;
+}
+
+void writer_join(struct set *s)
+{
+    struct writer_thread *w = thread_of(s);
+
+    pthread_mutex_lock(&w->lock);
+    pthread_cond_broadcast(&w->landed); /* the thinner may be in set_drain */
+    pthread_mutex_unlock(&w->lock);
+    background_stop(&w->background);
+}
+
+void writer_fini(struct set *s)
+{
+    parcels_discard(s);
+    transfers_forget(s, NULL);
+    flight_free(drain_of(s)->flight);
+    free(drain_of(s));
+    free(thread_of(s));
+    pthread_rwlock_destroy(&writer_of(s)->gate);
+}
+
+struct writer_figures writer_figures(struct set *s)
+{
+    const struct drain *d = drain_of(s);
+
+    return (struct writer_figures){d->drains, d->drained, d->ingests, d->batches, d->hints_pruned};
 }

@@ -1,7 +1,7 @@
 /*
  * test_counts.c - DBSIZE locks no slot, and still reports the number of keys at a position of the log.
  */
-#include "engine/set/set_priv.h"
+#include "engine/set/slot/shared.h"
 #include "engine/type/string/string.h"
 #include "tests/unit/engine/harness.h"
 #include "tests/unit/suite.h"

@@ -6,7 +6,6 @@
 
 #include "engine/set/cache/hints.h"
 #include "engine/set/maintain/expiry_priv.h"
-#include "engine/set/set_priv.h"
 
 #include <errno.h>
 #include <stdio.h>

@@ -5,7 +5,6 @@
 #include "tests/unit/suite.h"
 
 #include "engine/set/cache/hints.h"
-#include "engine/set/set_priv.h"
 #include "engine/set/txn/txn_priv.h"
 #include "engine/set/writer/writer_priv.h"
 #include "engine/store/rocksdb/files_rocksdb.h"

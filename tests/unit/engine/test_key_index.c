@@ -9,6 +9,7 @@
 #include "engine/set/cache/key_index.h"
 #include "engine/set/cache/memory.h"
 #include "engine/set/cache/weight.h"
+#include "engine/set/txn/internal.h"
 #include "engine/set/txn/overwrite.h"
 #include "engine/type/string/string.h"
 

@@ -3,7 +3,7 @@
  */
 #include "base/clock.h"
 #include "base/hash.h"
-#include "engine/set/set_priv.h"
+#include "engine/set/txn/txn_priv.h"
 #include "engine/type/string/string.h"
 #include "tests/unit/engine/harness.h"
 #include "tests/unit/suite.h"
@@ -21,7 +21,7 @@ static void open_harness(void)
 static void close_harness(void)
 {
     for (size_t size = 0; size < PERMIT_SIZES; size++) {
-        const struct permit_count *count = &h->set->permits.counts[size];
+        const struct permit_count *count = &txns_of(h->set)->permits.counts[size];
 
         ck_assert_uint_eq(count->held + count->reserved + count->waiting, 0);
     }
@@ -132,9 +132,9 @@ static void *change_and_claim(void *changer)
     harness_lock(h->txn, &slot, 1, &c->options);
     check(string_store(h->txn, key, key, &o) == OK);
     check(txn_permit(h->txn, LARGE) == OK);
-    pthread_mutex_lock(&h->set->permits.lock);
-    c->holders = h->set->permits.counts[PERMIT_LARGE].held;
-    pthread_mutex_unlock(&h->set->permits.lock);
+    pthread_mutex_lock(&txns_of(h->set)->permits.lock);
+    c->holders = txns_of(h->set)->permits.counts[PERMIT_LARGE].held;
+    pthread_mutex_unlock(&txns_of(h->set)->permits.lock);
     harness_end_as(h, "SET");
     return NULL;
 }
@@ -178,7 +178,7 @@ START_TEST(waiter__goes_ahead_when_the_holder_takes_too_long)
     struct txn *holder = holder_of(LARGE);
     struct changer c = {.options = CLIENT};
 
-    h->set->permits.counts[PERMIT_LARGE].admitted_ms -= 9900;
+    txns_of(h->set)->permits.counts[PERMIT_LARGE].admitted_ms -= 9900;
     (void)change_and_claim(&c);
     ck_assert_uint_eq(c.holders, 2);
     ck_assert_uint_eq(set_permit_waits(h->set), 1);
@@ -205,11 +205,11 @@ END_TEST
 START_TEST(transaction_that_runs_once__goes_ahead_on_a_worker_without_prolonging_the_wait_of_others)
 {
     struct txn *holder = holder_of(LARGE), *t = begin((struct txn_options){.permits = {.applies = true}});
-    msec_t admitted_ms = h->set->permits.counts[PERMIT_LARGE].admitted_ms -= 5000;
+    msec_t admitted_ms = txns_of(h->set)->permits.counts[PERMIT_LARGE].admitted_ms -= 5000;
 
     txn_permit_run_once(t);
     ck_assert_int_eq(txn_permit(t, LARGE), OK);
-    ck_assert_int_eq(h->set->permits.counts[PERMIT_LARGE].admitted_ms, admitted_ms);
+    ck_assert_int_eq(txns_of(h->set)->permits.counts[PERMIT_LARGE].admitted_ms, admitted_ms);
     end(t);
     end(holder);
 }

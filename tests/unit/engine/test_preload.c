@@ -6,6 +6,7 @@
 
 #include "base/hash.h"
 #include "engine/set/cache/key_index.h"
+#include "engine/set/txn/internal.h"
 
 enum { KEYS = 5 };
 

@@ -7,6 +7,7 @@
 #include "base/clock.h"
 #include "base/thread.h"
 #include "engine/set/writer/flight.h"
+#include "engine/set/writer/writer_priv.h"
 #include "engine/type/hash/hash.h"
 #include "engine/type/keyspace.h"
 
@@ -93,7 +94,7 @@ START_TEST(settle__the_writer_goes_on_with_other_slots_and_the_command_may_chang
     atomic_store(&may_land, true);
     ck_assert_int_eq(thread_start(&writer, "write", write_elsewhere, &other), OK);
     pthread_join(writer, NULL);
-    while (atomic_load(&h->set->drained) < OTHER_KEYS / 4)
+    while (atomic_load(&drain_of(h->set)->drained) < OTHER_KEYS / 4)
         clock_nap_ms(1);
     ck_assert(!atomic_load(&has_drained));
     set_fields(FIELDS / 2, "new");
@@ -103,7 +104,7 @@ START_TEST(settle__the_writer_goes_on_with_other_slots_and_the_command_may_chang
 
     pthread_join(drainer, NULL);
     expect_fields(renames ? "{c}hash" : "{a}hash");
-    ck_assert_int_eq(atomic_load(&h->set->dirty_bytes), 0);
+    ck_assert_int_eq(atomic_load(&cache_of(h->set)->dirty_bytes), 0);
     harness_close(h);
 }
 END_TEST

@@ -6,7 +6,7 @@
 
 #include "base/clock.h"
 #include "base/hash.h"
-#include "engine/set/set_priv.h"
+#include "engine/set/cache/cache.h"
 
 #include <stdio.h>
 
@@ -29,7 +29,7 @@ static void put(const char *format, unsigned number)
 /* Returns whether it came from the store. */
 static bool get(const char *format, unsigned number)
 {
-    uint64_t loads = atomic_load(&h->set->loads);
+    uint64_t loads = atomic_load(&cache_of(h->set)->loads);
     char key[32];
     struct obj *o = NULL;
 
@@ -37,7 +37,7 @@ static bool get(const char *format, unsigned number)
     if (txn_read(harness_begin(h, key, NULL), slice_str(key), OBJ_STRING, &o) != OK)
         ck_abort_msg("%s is missing", key);
     harness_end(h);
-    return atomic_load(&h->set->loads) != loads;
+    return atomic_load(&cache_of(h->set)->loads) != loads;
 }
 
 static void open_cold(void)
@@ -84,7 +84,7 @@ START_TEST(sweep__leaves_no_long_runs_in_the_table_of_a_large_slot)
         if (i % DRAIN_EVERY == 0)
             ck_assert_uint_lt(longest_run(), RUN_MAX);
     }
-    ck_assert_uint_gt(atomic_load(&h->set->evictions), KEYS / 2);
+    ck_assert_uint_gt(atomic_load(&cache_of(h->set)->evictions), KEYS / 2);
     ck_assert_uint_gt(large_table()->used, large_table()->capacity * 6 / 10);
 }
 END_TEST
@@ -117,11 +117,11 @@ START_TEST(sweep__follows_a_smaller_budget_without_commands)
 {
     for (unsigned i = 0; i < KEYS / 5; i++)
         (void)get("{a}%u", i);
-    ck_assert_int_gt(atomic_load(&h->set->bytes), BUDGET / 3);
+    ck_assert_int_gt(atomic_load(&cache_of(h->set)->bytes), BUDGET / 3);
     set_budget(h->set, BUDGET / 10);
-    while (atomic_load(&h->set->bytes) > BUDGET / 10)
+    while (atomic_load(&cache_of(h->set)->bytes) > BUDGET / 10)
         clock_nap_ms(1);
-    ck_assert_int_gt(atomic_load(&h->set->bytes), BUDGET / 40); /* the index may take half of what is left */
+    ck_assert_int_gt(atomic_load(&cache_of(h->set)->bytes), BUDGET / 40); /* the index may take half of what is left */
 }
 END_TEST
 

@@ -6,7 +6,7 @@
 #include "tests/unit/suite.h"
 
 #include "base/clock.h"
-#include "engine/set/set_priv.h"
+#include "engine/set/cache/cache.h"
 #include "engine/type/hash/hash.h"
 
 #include <stdio.h>
@@ -123,12 +123,12 @@ static size_t pages_in_use(void)
 static size_t evict_half(void)
 {
     size_t before = pages_in_use();
-    int64_t half = atomic_load(&h->set->bytes) / 2;
+    int64_t half = atomic_load(&cache_of(h->set)->bytes) / 2;
 
     set_budget(h->set, (uint64_t)half);
-    while (atomic_load(&h->set->bytes) > half)
+    while (atomic_load(&cache_of(h->set)->bytes) > half)
         clock_nap_ms(1);
-    ck_assert_int_gt(atomic_load(&h->set->bytes), half / 2);
+    ck_assert_int_gt(atomic_load(&cache_of(h->set)->bytes), half / 2);
     return pages_in_use() * 100 / before;
 }
 
@@ -165,7 +165,7 @@ START_TEST(sweep__by_region_evicts_large_values_too)
     open_with(1000, 20000);
     set_evict_by_region(h->set, true);
     (void)evict_half();
-    ck_assert_uint_le(atomic_load(&h->set->objects), 500);
+    ck_assert_uint_le(atomic_load(&cache_of(h->set)->objects), 500);
     harness_close(h);
 }
 END_TEST
@@ -176,7 +176,7 @@ START_TEST(sweep__takes_the_unused_fields_of_a_hash_that_is_in_use)
     uint64_t budget;
 
     open_with_hashes(1);
-    budget = (uint64_t)atomic_load(&h->set->bytes) * 3 / 2;
+    budget = (uint64_t)atomic_load(&cache_of(h->set)->bytes) * 3 / 2;
     set_budget(h->set, budget);
     for (unsigned i = 0; i < 3 * budget / sizeof value; i++) {
         char key[32];

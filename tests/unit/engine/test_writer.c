@@ -6,7 +6,6 @@
 
 #include "base/hash.h"
 #include "base/thread.h"
-#include "engine/set/set_priv.h"
 #include "engine/set/writer/writer_priv.h"
 
 /* The table doubles after a few more keys than these. */
@@ -98,11 +97,11 @@ START_TEST(writer__ingests_a_large_piece_that_follows_a_small_one_with_the_same_
     h = harness_open(256 << 20);
     change_kilobytes(10);
     ck_assert_int_eq(writer_pass(h->set, false), OK);
-    ck_assert_uint_eq(atomic_load(&h->set->drain_batches), 1);
+    ck_assert_uint_eq(atomic_load(&drain_of(h->set)->batches), 1);
     change_kilobytes(6500); /* enough for an ingest, and less than one piece */
     ck_assert_int_eq(writer_pass(h->set, false), OK);
-    ck_assert_uint_eq(atomic_load(&h->set->drain_ingests), 1);
-    ck_assert_uint_eq(atomic_load(&h->set->drain_batches), 1);
+    ck_assert_uint_eq(atomic_load(&drain_of(h->set)->ingests), 1);
+    ck_assert_uint_eq(atomic_load(&drain_of(h->set)->batches), 1);
     harness_close(h);
 }
 END_TEST

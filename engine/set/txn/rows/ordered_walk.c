@@ -6,13 +6,12 @@
  * (2) What the store gives is kept in memory, up to KEEP_MAX for each walk, and gaps that turned out empty are marked as joined.
  * (3) The object does not change under a walk; look-ups may bring more of it into memory.
  */
-#include "engine/set/set_priv.h"
+#include "engine/set/txn/txn_priv.h"
 
 #include "base/check.h"
 #include "engine/key/row.h"
 #include "engine/set/txn/rows/ordered_peek.h"
 #include "engine/set/txn/rows/rows_priv.h"
-#include "engine/set/txn/txn_priv.h"
 
 enum { KEEP_MAX = 10000 };
 
@@ -234,7 +233,7 @@ void ordered_walk_close(struct txn_cursor *c)
     }
     c->queue.size = 0;
     if (c->kept > 0)
-        obj_charge(c->txn, c->o);
+        obj_charge(&c->txn->account, c->o);
     c->kept = 0;
 }
 

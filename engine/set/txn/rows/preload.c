@@ -13,7 +13,7 @@
 #include "engine/key/row.h"
 #include "engine/set/cache/key_index.h"
 #include "engine/set/cache/weight.h"
-#include "engine/set/set_priv.h"
+#include "engine/set/txn/txn_priv.h"
 #include "engine/set/txn/rows/rows_priv.h"
 
 #include <stdlib.h>
@@ -108,7 +108,7 @@ static bool is_missing(const struct txn *t, const struct wanted *w, size_t i)
 {
     const struct slot *slot = &t->space->slots[w[i].slot];
 
-    if (!w[i].ours || slot->live == slot->keys || atomic_load(&t->set->hidden[w[i].slot]) ||
+    if (!w[i].ours || slot->live == slot->keys || atomic_load(&t->set->modes.hidden[w[i].slot]) ||
         table_find(&slot->table, w[i].hash, w[i].key) != NULL || key_index_excludes(t->set, slot, w[i].key))
         return false;
     for (size_t k = 0; k < i; k++)
@@ -149,7 +149,7 @@ void txn_preload(struct txn *t, unsigned db, const struct slice *keys, size_t co
     struct wanted w[TXN_PRELOAD_MAX];
     struct set_wanted places[TXN_PRELOAD_MAX];
 
-    check(count > 0 && count <= TXN_PRELOAD_MAX && t->slot_count == 0);
+    check(count > 0 && count <= TXN_PRELOAD_MAX && t->locks.slot_count == 0);
     out->named += count;
     if (atomic_load(&s->replaying) != 0)
         return;
@@ -165,7 +165,7 @@ void txn_preload(struct txn *t, unsigned db, const struct slice *keys, size_t co
     for (size_t i = 0; i < count; i++)
         if (w[i].locked)
             pthread_mutex_unlock(&s->locks[w[i].slot]);
-    evict_some(t);
+    txn_evict(t);
 }
 
 void preload_start_reads(struct txn *t, slot_t number, const struct slice *keys, size_t count)
@@ -245,7 +245,7 @@ static void load_elements(struct txn *t, struct obj *o, const struct named *list
         }
         store_value_free(&r.lookups[i].value);
     }
-    obj_charge(t, o);
+    obj_charge(&t->account, o);
 }
 
 void txn_preload_elements(struct txn *t, unsigned db, struct slice key, const struct slice *names, size_t count, struct txn_preloaded *out)
@@ -255,16 +255,16 @@ void txn_preload_elements(struct txn *t, unsigned db, struct slice key, const st
     struct named list[TXN_PRELOAD_MAX];
     struct obj *o = NULL;
 
-    check(count > 0 && count <= TXN_PRELOAD_MAX && t->slot_count == 0);
+    check(count > 0 && count <= TXN_PRELOAD_MAX && t->locks.slot_count == 0);
     out->named += count;
     if (atomic_load(&s->replaying) != 0 || pthread_mutex_trylock(&s->locks[number]) != 0)
         return;
     txn_select(t, db);
-    if (t->space != NULL && !atomic_load(&s->hidden[number]) && preload_key(t, number, key, STORE_DISK_ONCE, &o, out) == OK &&
+    if (t->space != NULL && !atomic_load(&s->modes.hidden[number]) && preload_key(t, number, key, STORE_DISK_ONCE, &o, out) == OK &&
         has_cold_elements(o))
         load_elements(t, o, list, list_unknown(o, names, count, 1, list), out);
     pthread_mutex_unlock(&s->locks[number]);
-    evict_some(t);
+    txn_evict(t);
 }
 
 /* ---- Elements, inside a transaction ---- */
@@ -312,7 +312,7 @@ enum err preload_element(struct txn *t, struct obj *o, struct slice name)
     hash = hash_name(name);
     if (elements_find(obj_elements(o), hash, name) == NULL && bounds_may_keep(t, sizeof(struct element) + name.size)) {
         elements_remember_absent(obj_elements(o), hash, name);
-        obj_charge(t, o);
+        obj_charge(&t->account, o);
     }
     return OK;
 }

@@ -7,7 +7,7 @@
 
 #include "engine/key/row.h"
 #include "engine/set/object/draw.h"
-#include "engine/set/set_priv.h"
+#include "engine/set/txn/txn_priv.h"
 #include "engine/set/txn/rows/rows_priv.h"
 
 enum {
@@ -158,7 +158,7 @@ static enum err element_in_store(struct txn *t, struct obj *o, const struct elem
         e = fetch_if_it_pays(t, o, &s);
     if (e == OK) {
         *out = find_or_remember(obj_elements(o), s.hash, buf_slice(&s.name), buf_slice(&s.value));
-        obj_charge(t, o);
+        obj_charge(&t->account, o);
     }
     source_fini(&s);
     return e;
@@ -184,7 +184,7 @@ enum err random_elements(struct txn *t, struct obj *o, size_t wanted, void *cont
     if (e == OK) {
         s.elements = elements_of(o);
         e = draw_batch(&rows, wanted, txn_rng(t), &s.elements->crowding);
-        obj_charge(t, o);
+        obj_charge(&t->account, o);
     }
     drawn = (const void **)(void *)s.drawn.data;
     for (size_t left = s.drawn.size / sizeof *drawn; left > 0 && e == OK; left--) {
@@ -265,7 +265,7 @@ static slot_t slot_of_rank(struct set *s, unsigned db, uint64_t rank, bool locks
     for (; space != NULL && number < SLOTS - 1; number++) {
         uint64_t here;
 
-        if (atomic_load(&s->hidden[number]))
+        if (atomic_load(&s->modes.hidden[number]))
             continue;
         here = locks ? set_slot_keys(s, db, (slot_t)number) : atomic_load(&space->slots[number].keys);
         if (rank < here)
@@ -293,7 +293,7 @@ enum err set_random_key(struct set *s, unsigned db, uint64_t random, struct buf 
             break;
         number = slot_of_rank(s, db, rng_below(&rng, keys), i > 0);
         slot_visit(s, number);
-        if ((space = set_space(s, db)) != NULL && space->slots[number].keys > 0 && !atomic_load(&s->hidden[number]))
+        if ((space = set_space(s, db)) != NULL && space->slots[number].keys > 0 && !atomic_load(&s->modes.hidden[number]))
             e = key_of_slot(s, space, number, &rng, key);
         slot_leave(s, number);
     }

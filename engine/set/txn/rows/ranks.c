@@ -6,13 +6,13 @@
  * is room, and otherwise, at the cost of other objects, when its queries on disk have taken as long as fetching does. Reads at its ends
  * are cheap without that (windows.c), so only the second rule applies to them.
  */
-#include "engine/set/set_priv.h"
+#include "engine/set/txn/txn_priv.h"
 
 #include "base/check.h"
-#include "base/hash.h"
+#include "engine/set/slot/rank_queue.h"
 #include "engine/set/txn/rows/rows_priv.h"
-#include "engine/set/txn/txn_priv.h"
 #include "engine/set/writer/rank_tree.h"
+#include "engine/set/writer/transfer.h"
 
 enum {
     SMALL = 4096,       /* a larger set keeps no client waiting while its order is made */
@@ -22,12 +22,18 @@ enum {
     MEMBER_BYTES = 128, /* about, in memory */
 };
 
+static struct rank_tree rank_tree_of(struct txn *t, const struct obj *o)
+{
+    return (struct rank_tree){t->set->store, family_of(t, o), o->slot, obj_big_get(o).id, STORE_DISK};
+}
+
 /* evicts: other objects may have to leave memory for it. */
 static bool fits(struct txn *t, uint64_t more, bool evicts)
 {
-    int64_t budget = (int64_t)atomic_load_explicit(&t->set->budget_bytes, memory_order_relaxed);
+    int64_t budget = (int64_t)atomic_load_explicit(&cache_of(t->set)->budget_bytes, memory_order_relaxed);
 
-    return (int64_t)more < budget / 8 && (evicts || atomic_load_explicit(&t->set->bytes, memory_order_relaxed) + (int64_t)more < budget);
+    return (int64_t)more < budget / 8 &&
+           (evicts || atomic_load_explicit(&cache_of(t->set)->bytes, memory_order_relaxed) + (int64_t)more < budget);
 }
 
 /* All members into memory. ERR_NOT_FOUND: they are too long for that, or other transactions have taken the room. */
@@ -43,11 +49,11 @@ static enum err fetch(struct txn *t, struct obj *o)
     while ((e = txn_cursor_next(&c)) == OK && fits(t, obj_elements(o)->bytes, true) && !bounds_is_crowded(t)) {
         if (elements_find(obj_elements(o), c.hash, c.name) == NULL)
             (void)elements_remember(obj_elements(o), c.hash, c.name, c.value);
-        obj_charge(t, o);
+        obj_charge(&t->account, o);
         n++;
     }
     txn_cursor_close(&c);
-    obj_charge(t, o);
+    obj_charge(&t->account, o);
     obj_elements(o)->too_long = e == OK && !fits(t, obj_elements(o)->bytes, true);
     if (e == OK) /* further queries have to pay for the next attempt */
         obj_elements(o)->rank_cost = 0;
@@ -111,7 +117,7 @@ static enum err order_of(struct txn *t, struct obj *o, bool may_fetch, struct or
             TRY(fetch(t, o));
         e->rank_cost = 0;
         (void)elements_order(e);
-        obj_charge(t, o);
+        obj_charge(&t->account, o);
     }
     *out = elements_order(e);
     if ((*out)->count != obj_count(o))
@@ -162,7 +168,7 @@ static enum err tree_asked(struct txn *t, struct obj *o, enum err e)
     if (e == OK || e == ERR_NOT_FOUND)
         elements_of(o)->rank_cost += ORDER_QUERY_ROWS;
     if (e == ERR_NOT_FOUND && o->type == OBJ_ZSET && obj_count(o) > RANK_TREE_MEMBERS_MIN)
-        rank_build_request(t->set, o);
+        rank_queue_add(t->set->rank_queue, o);
     return e;
 }
 
@@ -233,4 +239,27 @@ enum err order_walk_next(struct txn_cursor *c)
     c->name = element_name(entry->element);
     c->score = entry->score;
     return OK;
+}
+
+enum err txn_build_ranks(struct txn *t, struct slice key, uint64_t most, bool *done)
+{
+    struct obj *o = NULL;
+    struct buf rows = {0};
+    struct rank_tree tree;
+    enum err e;
+
+    TRY(txn_peek(t, key, &o));
+    if (o->type != OBJ_ZSET || o->form != OBJ_BIG || obj_count(o) <= RANK_TREE_MEMBERS_MIN)
+        return ERR_NOT_FOUND;
+    if (transfer_of(t->set, o) != NULL) /* its rows must not change now; the next query asks again */
+        return ERR_NOT_FOUND;
+    TRY(rows_down(t, o));
+    tree = rank_tree_of(t, o);
+    e = rank_tree_build(&tree, obj_count(o), most, &rows, done);
+    rank_rows_batch(buf_slice(&rows), tree.family, t->batch);
+    if (e == OK)
+        e = store_write(tree.store, t->batch);
+    batch_reset_small(t->batch);
+    buf_free(&rows);
+    return e;
 }

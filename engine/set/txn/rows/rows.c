@@ -11,16 +11,14 @@
 #include "engine/set/txn/rows/rows_priv.h"
 
 #include "base/check.h"
-#include "base/clock.h"
 #include "base/hash.h"
-#include "base/rng.h"
 #include "engine/key/row.h"
 #include "engine/set/cache/hints.h"
-#include "engine/set/txn/rename_priv.h"
+#include "engine/set/slot/ids.h"
+#include "engine/set/txn/move.h"
 #include "engine/set/txn/txn_priv.h"
 #include "engine/set/writer/rank_tree.h"
 #include "engine/set/writer/transfer.h"
-#include "engine/set/writer/writer_priv.h"
 
 #include <math.h>
 #include <stdlib.h>
@@ -32,38 +30,16 @@ enum {
 
 void gate_read(struct txn *t)
 {
-    if (!t->gate_held)
-        pthread_rwlock_rdlock(&t->set->gate);
-    t->gate_held = true;
-}
-
-/*
- * A transaction that has landed rows keeps the gate up to its end, and may wait for a slot (txn_cover) whose owner waits here behind
- * the writer: so this one lets others pass from time to time.
- */
-void gate_write(struct set *s)
-{
-    enum { PATIENCE_MS = 50 };
-    struct timespec until;
-
-    for (;;) {
-        clock_gettime(CLOCK_REALTIME, &until);
-        until.tv_nsec += PATIENCE_MS * 1000000;
-        if (until.tv_nsec >= 1000000000) {
-            until.tv_nsec -= 1000000000;
-            until.tv_sec++;
-        }
-        if (pthread_rwlock_timedwrlock(&s->gate, &until) == 0)
-            return;
-        clock_nap_ms(1);
-    }
+    if (!t->locks.gate_held)
+        pthread_rwlock_rdlock(&writer_of(t->set)->gate);
+    t->locks.gate_held = true;
 }
 
 void gate_done(struct txn *t)
 {
-    if (t->gate_held)
-        pthread_rwlock_unlock(&t->set->gate);
-    t->gate_held = false;
+    if (t->locks.gate_held)
+        pthread_rwlock_unlock(&writer_of(t->set)->gate);
+    t->locks.gate_held = false;
 }
 
 void rows_write(struct txn *t)
@@ -79,15 +55,6 @@ void rows_land(struct txn *t)
         return;
     gate_read(t);
     rows_write(t);
-}
-
-/* The writer holds older copies: those must be in the store before ours. */
-void wait_landed(struct set *s)
-{
-    pthread_mutex_lock(&s->wake_lock);
-    while (s->in_air && s->drain_error == OK)
-        pthread_cond_wait(&s->landed, &s->wake_lock);
-    pthread_mutex_unlock(&s->wake_lock);
 }
 
 struct family *family_of(struct txn *t, const struct obj *o)
@@ -140,7 +107,7 @@ void *txn_notes_make(struct txn *t, struct obj *o, size_t bytes)
         e->notes = calloc(1, bytes);
         check(e->notes != NULL);
         e->bytes += bytes;
-        obj_charge(t, o);
+        obj_charge(&t->account, o);
     }
     return e->notes;
 }
@@ -153,18 +120,18 @@ static void element_changed(struct txn *t, struct obj *o, size_t bytes)
 {
     struct elements *e = obj_elements(o);
 
-    t->changed_count++;
-    t->changed_bytes += sizeof(struct element) + bytes;
-    if (bytes > t->longest_changed)
-        t->longest_changed = bytes;
+    t->memory.changed_count++;
+    t->memory.changed_bytes += sizeof(struct element) + bytes;
+    if (bytes > t->memory.longest_changed)
+        t->memory.longest_changed = bytes;
     if (e->change_bytes > e->change_bytes_seen)
-        t->held_bytes += e->change_bytes - e->change_bytes_seen;
+        t->memory.held_bytes += e->change_bytes - e->change_bytes_seen;
     else
         bounds_let_go(t, e->change_bytes_seen - e->change_bytes);
     e->change_bytes_seen = e->change_bytes;
-    if (__builtin_expect(t->changed_bytes > PERMIT_FROM_BYTES, 0))
-        permit_await(t, t->changed_bytes);
-    if (__builtin_expect(t->changed_bytes >= t->early_at_bytes, 0) && !e->ordered)
+    if (__builtin_expect(t->memory.changed_bytes > PERMIT_FROM_BYTES, 0))
+        permit_await(t, t->memory.changed_bytes);
+    if (__builtin_expect(t->memory.changed_bytes >= t->memory.early_at_bytes, 0) && !e->ordered)
         early_look(t, o);
 }
 
@@ -192,10 +159,10 @@ static enum err element_find(struct txn *t, struct obj *o, uint32_t hash, struct
         return OK;
     if (e->ordered) {
         (void)ordered_remember(e, name, *value);
-        obj_charge(t, o);
+        obj_charge(&t->account, o);
     } else if (o->type != OBJ_LIST) {
         (void)elements_remember(e, hash, name, *value);
-        obj_charge(t, o);
+        obj_charge(&t->account, o);
     }
     return OK;
 }
@@ -220,7 +187,7 @@ static void ranks_batch(struct txn *t, struct family *f, const struct obj *o)
 
     rank_tree_follow(&tree, obj_elements(o), obj_count(o), &rows);
     rank_rows_batch(buf_slice(&rows), f, t->batch);
-    t->held_bytes += rows.size; /* the memtable keeps each version of a node until the transaction ends */
+    t->memory.held_bytes += rows.size; /* the memtable keeps each version of a node until the transaction ends */
     buf_free(&rows);
 }
 
@@ -241,17 +208,6 @@ void rows_batch_changes(struct txn *t, struct family *f, struct obj *o)
                 element_batch(t, f, o, id, el, which);
     }
     elements_landed(e);
-}
-
-void rows_resolve_blind(struct set *s, struct space *space, struct obj *o, struct batch *batch, struct buf *scratch)
-{
-    uint64_t id = o->state & STATE_BLIND ? blind_resolve(s, space, o, scratch) : 0;
-
-    if (id == 0)
-        return;
-    row_garbage(scratch, o->slot, id);
-    batch_put(batch, set_family(s, space), buf_slice(scratch), (struct slice){0});
-    set_garbage_add(s, &(struct garbage){space->uid, o->slot, id});
 }
 
 /* Record and changed rows of o go to the batch. For the target of a transfer, that is the state before the MOVE: there is no key. */
@@ -317,7 +273,7 @@ enum err txn_format_counted(struct txn *t)
 
 enum err txn_make_big(struct txn *t, struct obj *o)
 {
-    struct obj_big big = {.id = set_new_id(t->set), .first = OBJ_BIG_FIRST};
+    struct obj_big big = {.id = ids_next(t->set->ids), .first = OBJ_BIG_FIRST};
 
     check(o->form != OBJ_BIG);
     if (obj_rows(o->type) == OBJ_ROWS_ORDERED || o->type == OBJ_HASH_TIMED)
@@ -499,9 +455,9 @@ void txn_index_delete(struct txn *t, struct obj *o, uint64_t index)
 
 struct touched *touched_last(struct txn *t, const struct obj *o)
 {
-    for (size_t i = t->touched_count; i-- > 0;)
-        if (t->touched[i].o == o)
-            return &t->touched[i];
+    for (size_t i = t->changes.touched_count; i-- > 0;)
+        if (t->changes.touched[i].o == o)
+            return &t->changes.touched[i];
     return NULL;
 }
 
@@ -534,11 +490,11 @@ enum err rows_down(struct txn *t, struct obj *o)
         rows_land(t);
         return OK;
     }
-    gate_held = t->gate_held; /* for rows of this transaction, including those that have landed just above */
+    gate_held = t->locks.gate_held; /* for rows of this transaction, including those that have landed just above */
     write_through(t, set_space(t->set, o->db), o);
     rows_land(t);
     if (!gate_held)
         gate_done(t);
-    obj_charge(t, o);
+    obj_charge(&t->account, o);
     return OK;
 }

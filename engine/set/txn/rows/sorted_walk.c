@@ -7,7 +7,7 @@
  *   in the store, by hash           The rows already have this order.
  *   in the store, by another key    They are copied and sorted. Only small collections have such an order.
  */
-#include "engine/set/set_priv.h"
+#include "engine/set/txn/txn_priv.h"
 
 #include "base/check.h"
 #include "engine/set/object/sequence.h"
@@ -70,7 +70,7 @@ enum err txn_elements_sorted(struct txn *t, struct obj *o, void *context, sequen
         c->sequence = sequence_new();
     } else if (e->sorted == NULL || e->sorted->key != key) {
         keep_sorted(e, context, key);
-        obj_charge(t, o);
+        obj_charge(&t->account, o);
     }
     return OK;
 }

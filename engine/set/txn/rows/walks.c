@@ -6,7 +6,7 @@
  * (3) A list is walked from memory as far as its elements are there, and goes on in the store.
  * (4) A string is walked in memory and in the store side by side, and nothing lands for it. Its chunks are never deleted.
  */
-#include "engine/set/set_priv.h"
+#include "engine/set/txn/txn_priv.h"
 
 #include "base/check.h"
 #include "engine/key/row.h"
@@ -14,7 +14,6 @@
 #include "engine/set/txn/rows/rows_priv.h"
 
 enum { LARGE_BYTES = 1 << 20, LARGE_COUNT = 5000 };
-
 
 /* Opens over all rows of the object's kind and seeks to t->row (or backwards from it). */
 static enum err walk(struct txn *t, struct obj *o, int kind, bool reverse, struct txn_cursor *c)

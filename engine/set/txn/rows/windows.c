@@ -10,7 +10,6 @@
 #include "base/check.h"
 #include "base/clamp.h"
 #include "engine/set/object/score_window.h"
-#include "engine/set/txn/bounds.h"
 #include "engine/set/txn/rows/rows_priv.h"
 
 enum {
@@ -37,7 +36,7 @@ static void note_use(const struct obj *o, struct score_window *w)
 static void charge(struct txn *t, struct obj *o, const struct score_window *w, size_t bytes_before)
 {
     obj_elements(o)->bytes += w->bytes - bytes_before;
-    obj_charge(t, o);
+    obj_charge(&t->account, o);
 }
 
 static struct score_window *window_make(struct txn *t, struct obj *o, size_t index, struct score_position start, bool descends)
