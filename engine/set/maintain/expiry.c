@@ -14,13 +14,12 @@
  * (7) A hash with expiring fields has a hint only for its earliest time. That time can advance while the object stays clean, so the
  *     writer may never write the next hint. Whoever removes a hint of such a hash writes the next one.
  */
-#include "engine/set/maintain/expiry_priv.h"
+#include "engine/set/maintain/maintain_priv.h"
 
 #include "base/clock.h"
 #include "base/log.h"
 #include "engine/key/row.h"
 #include "engine/set/cache/hints.h"
-#include "engine/set/maintain/maintain_priv.h"
 #include "engine/set/slot/counts.h"
 #include "engine/set/txn/incomplete.h"
 
@@ -28,7 +27,6 @@ enum {
     EXPIRE_KEYS_MAX = 256, /* in one transaction */
     EXPIRE_CELLS_MAX = 4096,
     CELLS_PER_REST_MS = 8192, /* a walk over them takes about a tenth of that */
-    RETRY_MS = 1000, /* after an error */
     DAMAGE_RETRY_MS = 60000,
     EXPIRE_FIELDS_MAX = 2000, /* of one hash, while its slot is locked */
     CLOCK_SLOTS = 16, /* visited between two looks at the clock */

@@ -5,11 +5,8 @@
  * A cycle uses a fifth of the thread's time. While more expires than that is enough for, expiry takes three quarters: keys that come
  * faster than they go would fill the disk. The same holds for the reaper. Eviction adds up to SWEEP_US to a cycle.
  */
-#include "engine/set/maintain/maintain_priv.h"
-
 #include "base/clock.h"
-#include "engine/set/maintain/expiry_priv.h"
-#include "engine/set/maintain/reaper_priv.h"
+#include "engine/set/maintain/maintain_priv.h"
 #include "engine/set/writer/quiet.h"
 #include "engine/store/files.h"
 

@@ -8,7 +8,7 @@
  *     forgotten yet: of a million rows that was 12 s of processor time.
  * (4) Clients can write rows faster than the reaper deletes them. If it falls behind, it first works longer and then delays such writes.
  */
-#include "engine/set/maintain/reaper_priv.h"
+#include "engine/set/maintain/maintain_priv.h"
 
 #include "base/clock.h"
 #include "base/log.h"

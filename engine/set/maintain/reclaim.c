@@ -9,7 +9,6 @@
 
 #include "base/log.h"
 #include "engine/set/maintain/maintain_priv.h"
-#include "engine/set/maintain/reaper_priv.h"
 #include "engine/set/maintain/reclaim.h"
 #include "engine/set/writer/hint_pruner.h"
 #include "engine/set/writer/reclaim_saved.h"

@@ -12,7 +12,7 @@
 #include "engine/set/maintain/reclaim_priv.h"
 
 #include "base/clock.h"
-#include "engine/set/maintain/reaper_priv.h"
+#include "engine/set/maintain/maintain_priv.h"
 #include "engine/set/writer/reclaim_saved.h"
 #include "engine/store/damage.h"
 

@@ -11,6 +11,7 @@
 
 #include "base/check.h"
 #include "base/placement.h"
+#include "engine/set/object/grow.h"
 #include "engine/set/object/region.h"
 #include "engine/set/object/score_window.h"
 
@@ -316,11 +317,7 @@ static bool clean(const struct elements *e, const struct element *el)
 
 static void push(struct element ***list, size_t *count, size_t *capacity, struct element *el)
 {
-    if (*count == *capacity) {
-        *capacity = *capacity != 0 ? *capacity * 2 : 16;
-        *list = realloc(*list, *capacity * sizeof **list);
-        check(*list != NULL);
-    }
+    GROW(*list, *count, *capacity, 16);
     (*list)[(*count)++] = el;
 }
 

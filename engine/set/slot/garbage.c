@@ -4,6 +4,7 @@
 #include "engine/set/slot/garbage.h"
 
 #include "base/check.h"
+#include "engine/set/object/grow.h"
 
 #include <pthread.h>
 #include <stdlib.h>
@@ -33,11 +34,7 @@ void garbage_queue_free(struct garbage_queue *q)
 void garbage_add(struct garbage_queue *q, const struct garbage *g)
 {
     pthread_mutex_lock(&q->lock);
-    if (q->count == q->capacity) {
-        q->capacity = q->capacity != 0 ? q->capacity * 2 : 64;
-        q->list = realloc(q->list, q->capacity * sizeof *q->list);
-        check(q->list != NULL);
-    }
+    GROW(q->list, q->count, q->capacity, 64);
     q->list[q->count++] = *g;
     pthread_mutex_unlock(&q->lock);
 }

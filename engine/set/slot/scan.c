@@ -15,6 +15,7 @@
 #include "base/hash.h"
 #include "engine/key/record.h"
 #include "engine/key/row.h"
+#include "engine/set/object/grow.h"
 
 #include <stdlib.h>
 
@@ -41,11 +42,7 @@ struct page {
 
 static void page_add(struct page *p, struct obj *o, bool owned)
 {
-    if (p->count == p->capacity) {
-        p->capacity = p->capacity != 0 ? p->capacity * 2 : 64;
-        p->keys = realloc(p->keys, p->capacity * sizeof *p->keys);
-        check(p->keys != NULL);
-    }
+    GROW(p->keys, p->count, p->capacity, 64);
     p->keys[p->count++] = (struct page_key){o, o->hash, owned};
 }
 

@@ -3,15 +3,15 @@
  *
  * Each change is noted (struct touched) for the effect that will explain it.
  */
-#include "engine/set/txn/txn_priv.h"
+#include "engine/set/txn/rows/rows_priv.h"
 
 #include "base/check.h"
 #include "base/hash.h"
 #include "engine/key/row.h"
+#include "engine/set/object/grow.h"
 #include "engine/set/slot/garbage.h"
 #include "engine/set/txn/bounds.h"
 #include "engine/set/txn/rename_priv.h"
-#include "engine/set/txn/rows/rows_priv.h"
 #include "engine/set/writer/transfer.h"
 
 #include <stdlib.h>
@@ -105,21 +105,13 @@ static void drop_later(struct txn *t, struct elements *e)
         elements_drop(e);
         return;
     }
-    if (t->changes.dropped_count == t->changes.dropped_capacity) {
-        t->changes.dropped_capacity = t->changes.dropped_capacity != 0 ? t->changes.dropped_capacity * 2 : 4;
-        t->changes.dropped = realloc(t->changes.dropped, t->changes.dropped_capacity * sizeof *t->changes.dropped);
-        check(t->changes.dropped != NULL);
-    }
+    GROW(t->changes.dropped, t->changes.dropped_count, t->changes.dropped_capacity, 4);
     t->changes.dropped[t->changes.dropped_count++] = e;
 }
 
 void txn_garbage_add(struct txn *t, const struct garbage *g)
 {
-    if (t->changes.garbage_count == t->changes.garbage_capacity) {
-        t->changes.garbage_capacity = t->changes.garbage_capacity != 0 ? t->changes.garbage_capacity * 2 : 4;
-        t->changes.garbage = realloc(t->changes.garbage, t->changes.garbage_capacity * sizeof *t->changes.garbage);
-        check(t->changes.garbage != NULL);
-    }
+    GROW(t->changes.garbage, t->changes.garbage_count, t->changes.garbage_capacity, 4);
     t->changes.garbage[t->changes.garbage_count++] = *g;
 }
 
@@ -151,7 +143,8 @@ static void drop_elements(struct txn *t, struct touched *entry)
     txn_garbage_add(t, &garbage);
 }
 
-void obj_make_tomb(struct slot *slot, struct obj *o)
+/* The object's part of a deletion. It has no elements any more. */
+static void obj_make_tomb(struct slot *slot, struct obj *o)
 {
     slot->live--;
     o->state |= STATE_TOMB;

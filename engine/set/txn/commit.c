@@ -6,7 +6,7 @@
  * (2) Rows land under the gate, held until the frame is in the journal.
  * (3) The frame is appended and the transaction's events and outputs are released in one step (events.c).
  */
-#include "engine/set/txn/txn_priv.h"
+#include "engine/set/txn/rows/rows_priv.h"
 
 #include "base/array.h"
 #include "base/check.h"
@@ -15,7 +15,6 @@
 #include "engine/set/slot/garbage.h"
 #include "engine/set/txn/bounds.h"
 #include "engine/set/txn/rename_priv.h"
-#include "engine/set/txn/rows/rows_priv.h"
 
 #include <stdio.h>
 #include <stdlib.h>

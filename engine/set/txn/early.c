@@ -21,7 +21,6 @@
 #include "engine/set/slot/ids.h"
 #include "engine/set/txn/move.h"
 #include "engine/set/txn/rows/rows_priv.h"
-#include "engine/set/txn/txn_priv.h"
 
 #include <stdlib.h>
 

@@ -16,7 +16,6 @@
 #include "engine/set/txn/move.h"
 #include "engine/set/txn/rename_priv.h"
 #include "engine/set/txn/rows/rows_priv.h"
-#include "engine/set/txn/txn_priv.h"
 #include "engine/set/writer/flight.h"
 #include "engine/set/writer/settle.h"
 #include "engine/set/writer/transfer.h"

@@ -270,7 +270,6 @@ void txn_node_effect(struct txn *t, enum journal_kind kind, unsigned db, struct 
 
 /* change.c: the entry that collects what the running effect does to o */
 struct touched *touch(struct txn *t, struct obj *o);
-void obj_make_tomb(struct slot *slot, struct obj *o);         /* the object's part of a deletion; it has no elements any more */
 void txn_garbage_add(struct txn *t, const struct garbage *g); /* its garbage row is in the batch: the reaper gets it at the commit */
 
 /* A key's slot: known without hashing while the transaction has one slot. */

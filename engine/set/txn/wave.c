@@ -21,6 +21,7 @@
 #include "engine/set/txn/txn_priv.h"
 
 #include "base/check.h"
+#include "engine/set/object/grow.h"
 #include "engine/set/txn/bounds.h"
 
 #include <stdlib.h>
@@ -73,11 +74,7 @@ void txn_wave_end(struct txn *w)
 void txn_lane_begin(struct txn *t, const struct txn_options *options)
 {
     check(t->locks.slot_count == 0 && !t->locks.gate_held && options->follow && options->may_wait);
-    if (t->locks.slot_capacity == 0) {
-        t->locks.slots = malloc(sizeof *t->locks.slots);
-        check(t->locks.slots != NULL);
-        t->locks.slot_capacity = 1;
-    }
+    GROW(t->locks.slots, 0, t->locks.slot_capacity, 1);
     txn_start(t, options);
     t->locks.lent = t->locks.gate_held = true;
 }
@@ -113,11 +110,7 @@ void txn_lane_frame(struct txn *t, struct slice stream, unsigned db)
     struct slice text;
 
     check(t->locks.lent && t->changes.unbound == t->changes.touched_count && !t->command_changed);
-    if (t->lane.frame_count == t->lane.frame_capacity) {
-        t->lane.frame_capacity = t->lane.frame_capacity != 0 ? t->lane.frame_capacity * 2 : 64;
-        t->lane.frames = realloc(t->lane.frames, t->lane.frame_capacity * sizeof *t->lane.frames);
-        check(t->lane.frames != NULL);
-    }
+    GROW(t->lane.frames, t->lane.frame_count, t->lane.frame_capacity, 64);
     txn_follow(t, stream, db);
     f = &t->lane.frames[t->lane.frame_count++];
     *f = (struct lane_frame){

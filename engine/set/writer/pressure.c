@@ -8,12 +8,11 @@
  * (3) The delay begins small, long before there is trouble, and doubles with each half of the files that begin a compaction.
  * (4) Expiry (keeper.c) and the reaper (reaper.c) add delays of their own when they cannot keep up.
  */
-#include "engine/set/writer/writer.h"
+#include "engine/set/writer/writer_priv.h"
 
 #include "base/clock.h"
 #include "engine/set/writer/flight.h"
 #include "engine/set/writer/write_delay.h"
-#include "engine/set/writer/writer_priv.h"
 
 enum {
     BEHIND_FROM = 300, /* percent of the files that begin a compaction */

@@ -5,7 +5,7 @@
 #include "tests/unit/suite.h"
 
 #include "engine/set/cache/hints.h"
-#include "engine/set/maintain/expiry_priv.h"
+#include "engine/set/maintain/maintain_priv.h"
 
 #include <errno.h>
 #include <stdio.h>

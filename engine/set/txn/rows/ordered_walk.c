@@ -6,12 +6,11 @@
  * (2) What the store gives is kept in memory, up to KEEP_MAX for each walk, and gaps that turned out empty are marked as joined.
  * (3) The object does not change under a walk; look-ups may bring more of it into memory.
  */
-#include "engine/set/txn/txn_priv.h"
+#include "engine/set/txn/rows/rows_priv.h"
 
 #include "base/check.h"
 #include "engine/key/row.h"
 #include "engine/set/txn/rows/ordered_peek.h"
-#include "engine/set/txn/rows/rows_priv.h"
 
 enum { KEEP_MAX = 10000 };
 

@@ -13,7 +13,6 @@
 #include "engine/key/row.h"
 #include "engine/set/cache/key_index.h"
 #include "engine/set/cache/weight.h"
-#include "engine/set/txn/txn_priv.h"
 #include "engine/set/txn/rows/rows_priv.h"
 
 #include <stdlib.h>

@@ -7,7 +7,6 @@
 
 #include "engine/key/row.h"
 #include "engine/set/object/draw.h"
-#include "engine/set/txn/txn_priv.h"
 #include "engine/set/txn/rows/rows_priv.h"
 
 enum {

@@ -6,11 +6,10 @@
  * is room, and otherwise, at the cost of other objects, when its queries on disk have taken as long as fetching does. Reads at its ends
  * are cheap without that (windows.c), so only the second rule applies to them.
  */
-#include "engine/set/txn/txn_priv.h"
+#include "engine/set/txn/rows/rows_priv.h"
 
 #include "base/check.h"
 #include "engine/set/slot/rank_queue.h"
-#include "engine/set/txn/rows/rows_priv.h"
 #include "engine/set/writer/rank_tree.h"
 #include "engine/set/writer/transfer.h"
 

@@ -16,7 +16,6 @@
 #include "engine/set/cache/hints.h"
 #include "engine/set/slot/ids.h"
 #include "engine/set/txn/move.h"
-#include "engine/set/txn/txn_priv.h"
 #include "engine/set/writer/rank_tree.h"
 #include "engine/set/writer/transfer.h"
 

@@ -7,11 +7,10 @@
  *   in the store, by hash           The rows already have this order.
  *   in the store, by another key    They are copied and sorted. Only small collections have such an order.
  */
-#include "engine/set/txn/txn_priv.h"
+#include "engine/set/txn/rows/rows_priv.h"
 
 #include "base/check.h"
 #include "engine/set/object/sequence.h"
-#include "engine/set/txn/rows/rows_priv.h"
 
 #include <stdlib.h>
 

@@ -6,12 +6,11 @@
  * (3) A list is walked from memory as far as its elements are there, and goes on in the store.
  * (4) A string is walked in memory and in the store side by side, and nothing lands for it. Its chunks are never deleted.
  */
-#include "engine/set/txn/txn_priv.h"
+#include "engine/set/txn/rows/rows_priv.h"
 
 #include "base/check.h"
 #include "engine/key/row.h"
 #include "engine/set/txn/recall.h"
-#include "engine/set/txn/rows/rows_priv.h"
 
 enum { LARGE_BYTES = 1 << 20, LARGE_COUNT = 5000 };
 
