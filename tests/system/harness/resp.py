@@ -3,8 +3,14 @@
 A reply is a tuple (kind, value): kind is RESP's type byte, value is bytes, int, a list of replies, or None for the null
 of that type. Nothing is converted, so that two servers can be compared byte by byte. `show` prints one in a readable
 form; `plain` gives ordinary Python values for tests that only want the content.
+
+Long requests and replies would take much of the tests' time, so the inner loops run in C (resp_native.c) where that can be compiled.
 """
 import socket
+
+from harness import extension
+
+native = extension.load("resp_native")
 
 
 class ConnectionLost(Exception):
@@ -50,8 +56,8 @@ class Connection:
 
     def pipeline(self, commands):
         """Sends all commands in one go and returns their replies in order."""
-        self.send_raw(b"".join(encode(words) for words in commands))
-        return [self.read() for _ in commands]
+        self.send_raw(b"".join(map(encode, commands)))
+        return self.read_many(len(commands))
 
     def must(self, *words):
         """The plain value of the reply; an error reply raises."""
@@ -101,7 +107,7 @@ class Connection:
             data += self.buffer
             self.buffer = b""
         self.buffer = bytes(data[count:])
-        return bytes(data[:count])
+        return bytes(memoryview(data)[:count])
 
     def read(self):
         """Tests spend much of their time here, so a line and a string that have arrived already are taken without further calls."""
@@ -127,10 +133,19 @@ class Connection:
             return (kind, None) if count < 0 else (kind, self.exactly(count + 2)[:-2])
         if kind in "*~>":
             count = int(rest)
-            return (kind, None) if count < 0 else (kind, [self.read() for _ in range(count)])
+            return (kind, None) if count < 0 else (kind, self.read_many(count))
         if kind in "%|":
-            return kind, [self.read() for _ in range(2 * int(rest))]
+            return kind, self.read_many(2 * int(rest))
         raise AssertionError(f"not a reply: {kind!r} {rest!r}")
+
+    def read_many(self, count):
+        replies = []
+        while True:
+            if native:
+                self.at = native.parse(self.buffer, self.at, replies, count)
+            if len(replies) >= count:
+                return replies
+            replies.append(self.read())
 
     def closed_by_server(self, seconds=5.0):
         """True when the server closes the connection within the time; what it still sends is read away."""
@@ -154,6 +169,8 @@ def to_bytes(word):
 
 
 def encode(words):
+    if native:
+        return native.encode(words, to_bytes)
     parts = [b"*%d\r\n" % len(words)]
     for word in words:
         if type(word) is not bytes:
@@ -170,7 +187,7 @@ def plain(reply):
     if kind == "%":
         return {key[1]: plain(item) for key, item in zip(value[::2], value[1::2])}
     if kind in "*~>":
-        return None if value is None else [plain(item) for item in value]
+        return None if value is None else native.plain(value, plain) if native else [plain(item) for item in value]
     if kind == ",":
         return float(value)
     if kind == "#":
