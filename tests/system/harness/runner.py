@@ -6,6 +6,7 @@
 
 A test fails by raising, and leaves out what cannot be done here with skip("why"). Every test has a time limit. Tests run
 in lanes side by side (lanes.py); test(..., alone=True) is one that measures time and needs the machine for itself.
+test(..., extended=True) is one that `tests/run` leaves to its second tier; README.md says when that is allowed.
 """
 import concurrent.futures
 import fnmatch
@@ -15,10 +16,9 @@ import os
 import re
 import signal
 import sys
-import time
 import traceback
 
-from harness import lanes
+from harness import costs, lanes
 
 _IMPORT_OF_TESTS = re.compile(r"\n *(?:from|import) [\w., ]*\btest_\w+")
 
@@ -34,14 +34,14 @@ class TooSlow(BaseException):
 
 
 class Test:
-    def __init__(self, name, group, run, seconds, alone):
+    def __init__(self, name, group, run, seconds, alone, extended):
         self.name, self.group, self.run, self.seconds, self.alone = name, group, run, seconds, alone
-        self.folder = ""
+        self.extended, self.folder = extended, ""
 
 
-def test(name, seconds=120, alone=False):
+def test(name, seconds=120, alone=False, extended=False):
     def register(function):
-        _tests.append(Test(name, function.__module__.replace("test_", ""), function, seconds, alone))
+        _tests.append(Test(name, function.__module__.replace("test_", ""), function, seconds, alone, extended))
         return function
     return register
 
@@ -87,7 +87,7 @@ def _alarm(_signal, _frame):
 
 
 def _run_one(each):
-    started = time.monotonic()
+    before = costs.so_far()
     signal.signal(signal.SIGALRM, _alarm)
     signal.alarm(2 * each.seconds)      # twice: the machine may be a slow one
     try:
@@ -105,7 +105,7 @@ def _run_one(each):
         result = "failed"
     finally:
         signal.alarm(0)
-    return result, detail, time.monotonic() - started
+    return result, detail, costs.so_far().since(before)
 
 
 def _matches(pattern, each):
@@ -115,13 +115,16 @@ def _matches(pattern, each):
     return pattern == each.group or fnmatch.fnmatch(f"^{each.group}: {each.name}".lower(), f"*{pattern.lower()}*")
 
 
-def run(patterns, ports, use_ports, list_only=False, alone=None):
+def run(patterns, ports, use_ports, costs_path, list_only=False, alone=None, extended=None):
     """
     ports: first and last of them; use_ports(lane, lanes) takes a part of them for this process.
+    costs_path: the file that gets the cost of each test.
     alone: True runs only the chosen tests that measure time, False only the others.
+    extended: the same for the tests of the second tier.
     """
     unmatched = [p for p in patterns if not any(_matches(p, t) for t in _tests)]
     chosen = [t for t in _tests if (not patterns or any(_matches(p, t) for p in patterns)) and alone in (None, t.alone)]
+    chosen = [t for t in chosen if extended in (None, t.extended)]
     for pattern in unmatched:
         print(f"FAIL  no test's name contains {pattern!r}")
     if list_only:
@@ -130,18 +133,22 @@ def run(patterns, ports, use_ports, list_only=False, alone=None):
         return 1 if unmatched else 0
     counts = {"passed": 0, "failed": len(unmatched), "skipped": 0}
     failures = []
+    record = costs.Record(costs_path)
 
-    def report(each, result, detail, seconds, printed):
+    def report(each, result, detail, cost, printed):
+        record.add(f"{each.group}: {each.name}", result, cost)
         counts[result] += 1
         sys.stdout.write(printed)
         mark = {"passed": "ok  ", "failed": "FAIL", "skipped": "skip"}[result]
-        print(f"{mark}  {each.group}: {each.name} ({seconds:.1f} s)" + (f": {detail}" if result == "skipped" else ""))
+        print(f"{mark}  {each.group}: {each.name} ({cost.wall:.1f} s)" + (f": {detail}" if result == "skipped" else ""))
         if result == "failed":
             failures.append(f"{each.group}: {each.name}")
             print("      " + detail.rstrip().replace("\n", "\n      "))
         sys.stdout.flush()
 
-    lanes.run(chosen, lanes.count_for(chosen, ports), _run_one, use_ports, report)
+    lanes.run(chosen, ports, _run_one, use_ports, report)
+    if chosen:
+        print("\n" + record.summary())
     if failures:
         print("\nfailed:\n  " + "\n  ".join(failures))
     print(f"{counts['passed']} passed, {counts['failed']} failed, {counts['skipped']} skipped")

@@ -24,7 +24,7 @@ ROOT = os.path.dirname(os.path.dirname(SYSTEM))
 REDIS = os.environ.get("REDIS_SERVER", "redis-server")
 REDIS_CLI = os.environ.get("REDIS_CLI", "redis-cli")
 SUBJECT = os.environ.get("CAIRN_SERVER", os.path.join(ROOT, "build", "release", "cairn-server"))
-PORTS = [int(p) for p in os.environ.get("CAIRN_TEST_PORTS", "21800-21999").split("-")]
+PORTS = [int(p) for p in os.environ.get("CAIRN_TEST_PORTS", "21400-21999").split("-")]
 
 IO_ENGINE = os.environ.get("CAIRN_IO_ENGINE", "")
 
@@ -274,6 +274,11 @@ class Server:
         with open(f"/proc/{self.pid}/stat") as f:
             fields = f.read().rsplit(")", 1)[1].split()
         return (int(fields[11]) + int(fields[12])) / os.sysconf("SC_CLK_TCK")
+
+    def io_counter(self, name: str) -> int:
+        """A counter of /proc/PID/io: the calls (syscr, syscw) or bytes (rchar, wchar) of all reads or writes since the start."""
+        with open(f"/proc/{self.pid}/io") as f:
+            return int(dict(line.split(": ") for line in f)[name])
 
     def read_calls_of_worker(self) -> int:
         """How many system calls for reading its first worker has made. Those that read sockets with recv or io_uring do not count."""
