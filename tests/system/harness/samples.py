@@ -8,6 +8,7 @@ import glob
 import os
 import re
 
+from harness.runner import equal
 from harness.server import ROOT
 
 PIECE = 500
@@ -116,7 +117,7 @@ NEWER = ("fields that expire", "many fields that expire")                 # a Re
 def types():
     """The names in the engine's table of types. Hashes whose fields expire have a row of their own, and the name of the others."""
     names = set()
-    for path in glob.glob(os.path.join(ROOT, "engine", "type", "*_type.c")):
+    for path in glob.glob(os.path.join(ROOT, "engine", "type", "**", "*_type.c"), recursive=True):
         with open(path) as f:
             names.update(re.findall(r'^    \.name = "([^"]+)"', f.read(), re.M))
     return sorted(names)
@@ -131,8 +132,7 @@ def fill(connection, prefix="", newer=True, modules=False):
                 continue
             for expires in (False, True) if sample in ("packed", "large") else (False,):
                 key = f"{prefix}{kind}: {sample}" + (", expires" if expires else "")
-                for words in commands(key):
-                    connection.must(*words)
+                equal([text for mark, text in connection.pipeline(list(commands(key))) if mark == "-"], [], key)
                 if expires:
                     connection.must("PEXPIREAT", key, FAR + len(keys))
                 keys.append(key)
