@@ -1,6 +1,4 @@
 """Many databases, and other numbers of them than before."""
-import time
-
 from harness.runner import equal, test, true
 from harness.server import DidNotStart, Server, subject_is_redis
 
@@ -46,7 +44,7 @@ def _():
         equal(get(server, 0, "key"), b"of 0", "the key of database 0")
 
 
-@test("hundreds of databases with a key each take little memory and time, also to be emptied and after a restart", alone=True)
+@test("hundreds of databases with a key each take little memory, also after a restart, and are emptied with few writes")
 def _():
     count = 500
     with Server(databases=16384) as server:
@@ -62,9 +60,10 @@ def _():
             for db in range(0, count, 50):
                 c.must("SELECT", db)
                 equal(c.must("GET", "key"), b"%d" % db, f"the key of database {db}")
-            began = time.monotonic()
+            written = server.io_counter("wchar")
             c.must("FLUSHALL")
-            true(time.monotonic() - began < 5, f"FLUSHALL took {time.monotonic() - began:.1f} s")
+            written = server.io_counter("wchar") - written
+            true(written < count * 10000, f"FLUSHALL wrote {written} bytes")
             c.must("SET", "key", "new")
         server.restart(kill=True)
         with server.connect() as c:

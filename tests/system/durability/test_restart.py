@@ -189,20 +189,18 @@ def _():
             equal(c.must("CONFIG", "GET", "timeout")[1], b"77")
 
 
-@test("a restart with 200,000 writes behind it takes seconds", seconds=180)
+@test("a restart redoes 200,000 writes with less than one read or write call for a hundred of them", seconds=180)
 def _():
     with Server() as server:
         with server.connect() as c:
             for base in range(0, 200000, 2000):
                 c.pipeline([("SET", f"key:{i % 20000}", f"value-{i}") for i in range(base, base + 2000)])
-        started = time.monotonic()
         server.restart(kill=True)
-        seconds = time.monotonic() - started
+        calls = server.io_counter("syscr") + server.io_counter("syscw")
         with server.connect() as c:
             equal(c.must("DBSIZE"), 20000)
             equal(c.must("GET", "key:19999"), b"value-199999")
-        print(f"      back after {seconds:.2f} s")
-        true(seconds < (60 if subject_is_redis() else 20), f"the restart took {seconds:.1f} s")
+        true(calls < 2000 or subject_is_redis(), f"the restart made {calls} calls")
 
 
 def _persistence(c):
