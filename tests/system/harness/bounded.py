@@ -6,6 +6,7 @@ CAIRN_MEMORY_LIMIT_MB=N is the long variant. Each server then runs in a memory c
 N/2, and a key has 10 N MB, or CAIRN_KEY_MB. CAIRN_SHOW_PEAKS=1 prints the memory that each step has used.
 """
 import contextlib
+import mmap
 import os
 import threading
 import zlib
@@ -29,6 +30,16 @@ SECONDS = 3600 if LIMIT else 300
 def element(i: int) -> bytes:
     """Elements sort as their numbers do."""
     return b"%010d" % i * (ELEMENT_BYTES // 10)
+
+
+def anonymous_bytes(pid: int) -> int:
+    """RssAnon of a process. It is read hundreds of times a second, and statm costs a fraction of what the file status does."""
+    descriptor = os.open(f"/proc/{pid}/statm", os.O_RDONLY)
+    try:
+        _, resident, shared, *_ = os.read(descriptor, 256).split()
+    finally:
+        os.close(descriptor)
+    return (int(resident) - int(shared)) * mmap.PAGESIZE
 
 
 class Watched(Server):
@@ -55,7 +66,7 @@ class Watched(Server):
         while not self.ended.wait(0.005):
             with contextlib.suppress(OSError):
                 if self.process is not None:
-                    self.peak = max(self.peak, self.status("RssAnon"))
+                    self.peak = max(self.peak, anonymous_bytes(self.pid))
 
     def command_line(self) -> list[str]:
         words: list[str] = super().command_line()

@@ -130,7 +130,11 @@ class Cluster:
 
     def tags_of(self, node, count=1):
         """Names whose slots this node serves."""
-        return [t for t in (f"t{i}" for i in range(300)) if self.owner_of(t) is node][:count]
+        tags = [f"t{i}" for i in range(300)]
+        ranges = [(first, last) for first, last, port, _ in self.slot_map(self.nodes[0]) if port == node.port]
+        with self.nodes[0].connect() as c:
+            slots = [slot for _, slot in c.pipeline([("CLUSTER", "KEYSLOT", tag) for tag in tags])]
+        return [tag for tag, slot in zip(tags, slots) if any(first <= slot <= last for first, last in ranges)][:count]
 
     def owner(self, slot, seen_by=None):
         for first, last, port, _ in self.slot_map(seen_by or self.nodes[0]):

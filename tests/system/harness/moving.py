@@ -57,7 +57,7 @@ def ranges_of(c, node):
 
 
 def numbers(connection, commands):
-    return [plain(r) for r in connection.pipeline(commands)]
+    return plain(("*", connection.pipeline(commands)))
 
 
 def keys_per_slot(connection):
@@ -173,7 +173,7 @@ def move(c, source, target, *ranges):
 def dropped(c, node, *ranges):
     """The old keys of the slots are gone."""
     with node.connect() as x:
-        wait_until(lambda: sum(x.must("CLUSTER", "COUNTKEYSINSLOT", s) for a, b in ranges for s in range(a, b + 1)) == 0,
+        wait_until(lambda: not any(numbers(x, [("CLUSTER", "COUNTKEYSINSLOT", s) for a, b in ranges for s in range(a, b + 1)])),
                    60, "what does not belong here is dropped")
 
 

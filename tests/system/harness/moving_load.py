@@ -1,4 +1,5 @@
 """moving_load.py - clients that write while slots move as wholes, and what must hold when a move has ended, however it did."""
+import contextlib
 import random
 import threading
 import time
@@ -8,22 +9,26 @@ from harness.resp import ConnectionLost
 from harness.runner import equal, true
 from harness.server import wait_until
 
+PAUSE_SECONDS = 0.005       # between the writes of a client that pauses
+
 
 class Writer(threading.Thread):
     """Writes keys of every type, each value once, and remembers what was acknowledged and what may have happened."""
-    def __init__(self, c, number, replicas=0):
+    def __init__(self, c, number, replicas=0, pauses=False):
         super().__init__(daemon=True)
         self.cluster, self.replicas, self.rng, self.stopping = c, replicas, random.Random(number), False
         self.ports, self.connections, self.n, self.acknowledged = {}, {}, 0, 0
         self.keys = [(kind, f"{kind}:{number}:{i}") for i in range(60) for kind in ("string", "list", "set", "hash", "zset")]
         self.done = {k: [] for _, k in self.keys}   # acknowledged values, in order
         self.maybe = {k: set() for _, k in self.keys} # of which it is not known
-        self.trouble = None
+        self.trouble, self.pauses = None, pauses
 
     def run(self):
         try:
             while not self.stopping:
                 self.write(*self.rng.choice(self.keys))
+                if self.pauses:
+                    time.sleep(PAUSE_SECONDS)
         except Exception as e: # noqa: BLE001: the test tells it
             self.trouble = e
 
@@ -98,8 +103,9 @@ class Writer(threading.Thread):
 
 
 class Writers:
-    def __init__(self, c, count=3, replicas=0):
-        self.cluster, self.list = c, [Writer(c, i, replicas) for i in range(count)]
+    def __init__(self, c, count=3, replicas=0, pauses=False):
+        """pauses: the clients leave the processors to other tests, except inside at_full_speed()."""
+        self.cluster, self.pauses, self.list = c, pauses, [Writer(c, i, replicas, pauses) for i in range(count)]
 
     def __enter__(self):
         for w in self.list:
@@ -110,6 +116,16 @@ class Writers:
     def __exit__(self, *_):
         for w in self.list:
             w.stopping = True
+
+    @contextlib.contextmanager
+    def at_full_speed(self):
+        """Surrounds the moments of a fault or a handover, so that these meet writes that are under way."""
+        for w in self.list:
+            w.pauses = False
+        time.sleep(2 * PAUSE_SECONDS)
+        yield
+        for w in self.list:
+            w.pauses = self.pauses
 
     def more(self, count=100):
         """Waits until so many more writes were acknowledged."""

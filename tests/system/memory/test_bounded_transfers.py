@@ -6,7 +6,7 @@ import tempfile
 import time
 
 from harness.big_keys import CHECK
-from harness.bounded import BOUND, COUNT, KEY_BYTES, MB, SECONDS, Watched, ask, fill
+from harness.bounded import BOUND, COUNT, KEY_BYTES, MB, SECONDS, Watched, anonymous_bytes, ask, fill
 from harness.cluster import take_all_slots
 from harness.resp import Connection
 from harness.runner import equal, test, true
@@ -29,8 +29,8 @@ def run_bounded(*words: object) -> str:
     peak = 0
     with tempfile.TemporaryFile("w+") as out, subprocess.Popen([str(word) for word in words], stdout=out, stderr=out) as process:
         while process.poll() is None:
-            with contextlib.suppress(OSError), open(f"/proc/{process.pid}/status") as f:
-                peak = max([peak, *(int(line.split()[1]) * 1024 for line in f if line.startswith("RssAnon:"))])
+            with contextlib.suppress(OSError):
+                peak = max(peak, anonymous_bytes(process.pid))
             time.sleep(0.005)
         out.seek(0)
         text = out.read()

@@ -114,7 +114,7 @@ def _():
 
 def crash(at, who, again=True):
     """Kills one side in one step, and starts it again."""
-    with Cluster(3, enable_debug_command="yes", cluster_node_timeout=4000) as c, Writers(c) as writers:
+    with Cluster(3, enable_debug_command="yes", cluster_node_timeout=4000) as c, Writers(c, pauses=True) as writers:
         a, b, d = c.nodes
         first, last = ranges_of(c, a)[0]
         middle = (first + last) // 2
@@ -124,7 +124,8 @@ def crash(at, who, again=True):
         wait_until(lambda: state(a) == at.split()[0], 30, at)
         if at.endswith("claimed"):
             wait_until(lambda: state(b) == "success", 30, "the claim")
-        victim.kill()
+        with writers.at_full_speed():
+            victim.kill()
         time.sleep(0.2)
         victim.start()
         c.wait_ok(60)
@@ -143,7 +144,8 @@ def crash(at, who, again=True):
         for node in (a, b):
             step(node, 0)
         if again:
-            move(c, owner, other, (first, middle))
+            with writers.at_full_speed():
+                move(c, owner, other, (first, middle))
             writers.more()
             settled(c)
         writers.check()
@@ -160,7 +162,7 @@ def failover(at, who, how):
     """One side is failed over in one step: by command, or by kill -9 of the master."""
     with Cluster(6, replicas=1, enable_debug_command="yes", cluster_node_timeout=3000) as c:
         replicas_ready(c, 3)
-        with Writers(c, 2, replicas=1 if how == "killed" else 0) as writers:
+        with Writers(c, 2, replicas=1 if how == "killed" else 0, pauses=True) as writers:
             masters = [n for n in c.nodes if "master" in c.table(n)[c.id_of(n)]["flags"]]
             a, b = masters[0], masters[1]
             old, new = (a, replica_of(c, a)) if who == "source" else (b, replica_of(c, b))
@@ -169,11 +171,12 @@ def failover(at, who, how):
             step(b if at == "handing-over" else a, 2000)
             start(c, a, b, (first, middle))
             wait_until(lambda: state(a) == at, 30, at)
-            if how == "killed":
-                old.kill()
-            else:
-                text(new, "CLUSTER", "FAILOVER")
-            wait_until(lambda: "master" in c.table(new)[c.id_of(new)]["flags"], 60, "the replica is promoted")
+            with writers.at_full_speed():
+                if how == "killed":
+                    old.kill()
+                else:
+                    text(new, "CLUSTER", "FAILOVER")
+                wait_until(lambda: "master" in c.table(new)[c.id_of(new)]["flags"], 60, "the replica is promoted")
             if how == "killed":
                 old.start()
             settled(c)

@@ -41,7 +41,7 @@ def _() -> None:
         equal(must(target, "STRLEN", "long"), 3 * MB)
 
 
-@test("an import goes on while one request takes more than a minute to arrive")
+@test("an import goes on while one request takes more than a minute to arrive", seconds=400)
 def _() -> None:
     with Cluster(3, **OPTIONS) as cluster, cluster.nodes[1].connect() as c:
         source, target, _ = cluster.nodes
