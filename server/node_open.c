@@ -228,11 +228,6 @@ static uint64_t remotes_gauge(void *context)
     return remotes_kept(context);
 }
 
-static enum err remotes_tls(void *context, struct tls_context **out)
-{
-    return tls_settings_load_or_last(node_tls(context), out);
-}
-
 static void remotes_on_tick(void *context, msec_t now_ms)
 {
     (void)now_ms;
@@ -275,7 +270,7 @@ enum err node_prepare(const struct options *o, struct node **out)
     check(n->busy != NULL);
     busy_init(n->busy);
     n->tls = tls_settings_new(n->config);
-    n->remotes = remotes_new(remotes_tls, n);
+    n->remotes = remotes_new(n);
     node_add_tick(n, remotes_on_tick, n->remotes);
     n->waiting = waiting_new(n, workers_deliver);
     n->scripts = scripts_new(n);

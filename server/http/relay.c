@@ -7,7 +7,6 @@
 #include "server/http/relay.h"
 
 #include <stdio.h>
-#include <unistd.h>
 
 #include "base/words.h"
 #include "cluster/routing.h"
@@ -176,9 +175,9 @@ enum err relay_run(const struct relay *r, struct buf *replies)
     if (place.here && !r->signed_in && has_masteruser(r->node))
         return run_directly(r, replies);
     if (place.here) {
-        TRY(workers_connect(r->workers, &here.fd));
+        TRY(workers_connect(r->workers, &here.net.fd));
         e = run(r, &here, replies);
-        close(here.fd);
+        net_client_close(&here.net);
         buf_free(&here.in);
         return e;
     }

@@ -7,16 +7,10 @@
 #ifndef CAIRN_SERVER_NET_REMOTE_H
 #define CAIRN_SERVER_NET_REMOTE_H
 
-#include "base/buf.h"
-#include "base/err.h"
-#include "base/slice.h"
-#include "base/types.h"
-#include "server/net/tls.h"
+#include "base/net/net_client.h"
 
+struct node;
 struct remotes;
-
-/* What TLS connections are opened with; the caller's. ERR_INVALID: the settings do not allow any. */
-typedef enum err remote_tls(void *context, struct tls_context **out);
 
 enum { REMOTE_IDLE_MS = 10000, REMOTE_KEPT_MAX = 64 };
 
@@ -24,8 +18,7 @@ struct remote {
     struct remote *next;
     char *host;
     char port[8];
-    int fd;
-    void *tls;        /* NULL: plain text */
+    struct net_client net;
     int64_t db;       /* selected there; -1: not known */
     bool used_before; /* it was kept since an earlier use */
     bool is_checked;  /* its user has checked which node answers on it */
@@ -34,7 +27,7 @@ struct remote {
     size_t in_at;
 };
 
-struct remotes *remotes_new(remote_tls *tls, void *context);
+struct remotes *remotes_new(struct node *n);
 void remotes_free(struct remotes *r); /* accepts NULL; all connections were given back */
 
 struct remote_place {
@@ -42,6 +35,12 @@ struct remote_place {
     const char *port;
     bool tls;
 };
+
+/*
+ * Connects from bind-source-addr, with the node's certificates if the place has TLS. Every blocking connection to another server begins
+ * here. The errors are those of remote_take, and the caller closes the client after an error too.
+ */
+enum err remote_connect(struct node *n, const struct remote_place *place, msec_t timeout_ms, struct net_client *c) WARN_UNUSED;
 
 /*
  * One that is kept, or, if there is none or fresh, a new one. ERR_AGAIN: not within the time, or no such host; ERR_IO: refused;

@@ -1,10 +1,8 @@
 /*
- * tls.c - TLS under a connection. The handshake happens inside the first reads and writes.
+ * tls.c - two OpenSSL contexts from one set of options: one for incoming connections and one for outgoing ones.
  */
 #include "server/net/tls.h"
 
-#include <errno.h>
-#include <limits.h>
 #include <openssl/err.h>
 #include <openssl/ssl.h>
 #include <stdatomic.h>
@@ -158,31 +156,14 @@ void tls_context_free(struct tls_context *c)
     free(c);
 }
 
-static void *attach(SSL_CTX *context, int fd, bool accept)
-{
-    SSL *s = SSL_new(context);
-
-    if (s == NULL)
-        return NULL;
-    if (SSL_set_fd(s, fd) != 1) {
-        SSL_free(s);
-        return NULL;
-    }
-    if (accept)
-        SSL_set_accept_state(s);
-    else
-        SSL_set_connect_state(s);
-    return s;
-}
-
 void *tls_accept(struct tls_context *c, int fd)
 {
-    return attach(c->server, fd, true);
+    return tls_new_server(c->server, fd);
 }
 
-void *tls_connect(struct tls_context *c, int fd)
+struct ssl_ctx_st *tls_context_outgoing(const struct tls_context *c)
 {
-    return attach(c->client, fd, false);
+    return c->client;
 }
 
 void *tls_in_memory(struct tls_context *c, bool accept)
@@ -205,61 +186,4 @@ void *tls_in_memory(struct tls_context *c, bool accept)
     else
         SSL_set_connect_state(s);
     return s;
-}
-
-void tls_free(void *tls)
-{
-    if (tls == NULL)
-        return;
-    SSL_shutdown(tls);
-    ERR_clear_error();
-    SSL_free(tls);
-}
-
-static ssize_t outcome(SSL *s, int result, bool *wants_read, bool *wants_write)
-{
-    int error;
-
-    if (result > 0)
-        return result;
-    error = SSL_get_error(s, result);
-    ERR_clear_error();
-    switch (error) {
-    case SSL_ERROR_WANT_READ:
-        *wants_read = true;
-        errno = EAGAIN;
-        return -1;
-    case SSL_ERROR_WANT_WRITE:
-        *wants_write = true;
-        errno = EAGAIN;
-        return -1;
-    case SSL_ERROR_ZERO_RETURN:
-        return 0;
-    default:
-        errno = EPROTO;
-        return -1;
-    }
-}
-
-int tls_handshake(void *tls, bool *wants_read, bool *wants_write)
-{
-    ERR_clear_error();
-    return (int)outcome(tls, SSL_do_handshake(tls), wants_read, wants_write);
-}
-
-ssize_t tls_read(void *tls, void *to, size_t size, bool *wants_read, bool *wants_write)
-{
-    ERR_clear_error();
-    return outcome(tls, SSL_read(tls, to, size < INT_MAX ? (int)size : INT_MAX), wants_read, wants_write);
-}
-
-ssize_t tls_write(void *tls, const void *from, size_t size, bool *wants_read, bool *wants_write)
-{
-    ERR_clear_error();
-    return outcome(tls, SSL_write(tls, from, size < INT_MAX ? (int)size : INT_MAX), wants_read, wants_write);
-}
-
-bool tls_pending(void *tls)
-{
-    return SSL_pending(tls) > 0;
 }

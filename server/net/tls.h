@@ -1,14 +1,14 @@
 /*
- * tls.h - TLS under a connection: OpenSSL on a non-blocking socket.
+ * tls.h - the server's certificates and rules for TLS. base/net/tls_socket.h reads and writes the connections.
  */
 #ifndef CAIRN_SERVER_NET_TLS_H
 #define CAIRN_SERVER_NET_TLS_H
 
 #include <stdbool.h>
 #include <stdint.h>
-#include <sys/types.h>
 
 #include "base/err.h"
+#include "base/net/tls_socket.h"
 
 struct tls_options { /* NULL or "": not given */
     const char *cert_file, *key_file, *key_password, *ca_file, *ca_dir, *protocols, *ciphers, *ciphersuites;
@@ -35,19 +35,12 @@ struct tls_certificate {
 /* The certificates as they were loaded. Of several authorities it is the one that expires first. Constant, so any thread may ask. */
 const struct tls_certificate *tls_context_certificate(const struct tls_context *c, enum tls_role role);
 
+/* What net_client_start_tls needs for a connection to another server; borrowed. */
+struct ssl_ctx_st *tls_context_outgoing(const struct tls_context *c);
+
 /* A connection's state; the socket stays the caller's. NULL: out of memory. */
 void *tls_accept(struct tls_context *c, int fd);
-void *tls_connect(struct tls_context *c, int fd);
-void tls_free(void *tls);
 /* An SSL between two memory BIOs, for tls_pipe.c: the peer has to show a certificate if it is known whom to believe. */
 void *tls_in_memory(struct tls_context *c, bool accept);
-
-/* Goes on with the handshake, which the first reads and writes would do too: 1 when it is over, else as they answer. */
-int tls_handshake(void *tls, bool *wants_read, bool *wants_write);
-
-/* As read and write: -1 with errno EAGAIN when it would block, and then which readiness it waits for. 0 from read: end. */
-ssize_t tls_read(void *tls, void *to, size_t size, bool *wants_read, bool *wants_write);
-ssize_t tls_write(void *tls, const void *from, size_t size, bool *wants_read, bool *wants_write);
-bool tls_pending(void *tls); /* decrypted bytes wait that no poll will announce */
 
 #endif

@@ -28,11 +28,11 @@
 #include "server/replication/sync/repl_sync_priv.h"
 #include "server/replication/wire/full_sync_frame.h"
 #include "server/replication/wire/repl_text.h"
+#include "server/replication/wire/repl_wire.h"
 
 struct client;
 struct wal_reader;
 struct ack_wait;
-struct repl_wire;
 struct repl_verify;
 struct repl_ledger;
 struct ship;
@@ -270,33 +270,6 @@ void repl_link_stop(struct repl *r);
 void repl_link_halt(struct repl *r);
 /* True while generation is the one that is wanted. */
 bool repl_link_wanted(struct repl *r, unsigned generation);
-
-/* ---- repl_wire.c ---- */
-/* Bytes of the primary, by a socket with a timeout. */
-struct repl_wire {
-    struct repl *repl;
-    unsigned generation;
-    int fd;
-    void *tls;         /* NULL: plain */
-    struct tls_context *tls_context;
-    struct buf in;     /* received, not taken yet, from in_at on */
-    size_t in_at;
-    msec_t idle_from_ms; /* when the last byte came */
-    struct sync_link sync;
-    struct copy_peer peer; /* after repl_peer_check */
-    uint64_t peer_directory_id;
-};
-/* Waits for the events of poll(2). ERR_AGAIN: until_ms has come. Any other error has a text, and ends the link. */
-enum err repl_wire_wait(struct repl_wire *w, short events, msec_t until_ms) WARN_UNUSED;
-/* Waits for at least one more byte. ERR_IO with text: closed, timed out, no longer wanted. */
-enum err repl_wire_fill(struct repl_wire *w) WARN_UNUSED;
-/* The same, at most until the time; ERR_AGAIN: nothing came. */
-enum err repl_wire_fill_until(struct repl_wire *w, msec_t until_ms) WARN_UNUSED;
-enum err repl_wire_send(struct repl_wire *w, struct slice bytes) WARN_UNUSED;
-/* One line without its end, borrowed until the next fill. Longer than a page is ERR_PROTOCOL. */
-enum err repl_wire_line(struct repl_wire *w, struct slice *line) WARN_UNUSED;
-/* Sends and empties `request`, and takes the next line that is not empty. */
-enum err repl_wire_ask(struct repl_wire *w, struct buf *request, struct slice *line) WARN_UNUSED;
 
 /* ---- repl_stream.c ---- */
 /* Applies the stream until the link ends; returns why, with text. */

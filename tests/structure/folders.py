@@ -69,7 +69,7 @@ SHARED_PRIVATE_HEADERS: dict[str, set[str]] = {
 OUTSIDE_HEADERS: dict[str, tuple[str, ...]] = {
     r"rocksdb/.*": ("engine/store", "bench", "tests"),
     r"uv\.h": ("server", "tests", "bench"),
-    r"openssl/.*": ("server", "tests", "tools", "persistence/encrypted", "persistence/s3"),
+    r"openssl/.*": ("base/net", "server", "tests", "tools", "persistence/encrypted", "persistence/s3"),
     r"curl/.*": ("persistence/s3", "tests"),
     r"microhttpd\.h": ("server", "tests"),
     r"lua.*\.h": ("server", "tests", "bench"),

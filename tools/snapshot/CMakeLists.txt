@@ -70,5 +70,5 @@ add_executable(cairn-snapshot
     cairn_snapshot.c
     ../scratch.c)
 target_link_libraries(cairn-snapshot PRIVATE cairn_persistence cairn_persistence_encrypted cairn_persistence_s3 cairn_engine_store
-    cairn_flags PkgConfig::OPENSSL)
+    cairn_base_net cairn_flags PkgConfig::OPENSSL)
 set_target_properties(cairn-snapshot PROPERTIES RUNTIME_OUTPUT_DIRECTORY ${CMAKE_BINARY_DIR}/tools)

@@ -8,16 +8,11 @@
  *
  * One thread does all of it with blocking calls. Whoever wants it to end changes the generation and shuts the socket down.
  */
-#include <errno.h>
-#include <fcntl.h>
-#include <netdb.h>
-#include <poll.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/socket.h>
 #include <time.h>
-#include <unistd.h>
 
 #include "base/check.h"
 #include "base/clock.h"
@@ -25,11 +20,8 @@
 #include "base/thread.h"
 #include "base/words.h"
 #include "engine/set/txn/recall.h"
-#include "server/client/peer.h"
 #include "server/conf/config.h"
 #include "server/net/login.h"
-#include "server/net/tls.h"
-#include "server/net/tls_settings.h"
 #include "server/replication/repl_priv.h"
 #include "server/replication/replica/full_sync_receive.h"
 #include "server/replication/replica/repl_rewind.h"
@@ -91,7 +83,7 @@ static enum err introduce(struct repl_wire *w, struct buf *request)
     struct slice line;
     char port[16], text[COPY_PLACE_BYTES];
     int64_t announced = config_int(node_config(n), "replica-announce-port");
-    int own = w->tls != NULL || node_port(n) == 0 ? node_tls_port(n) : node_port(n);
+    int own = w->net.tls != NULL || node_port(n) == 0 ? node_tls_port(n) : node_port(n);
     enum err e;
 
     snprintf(port, sizeof port, "%d", announced != 0 ? (int)announced : own != 0 ? own : node_port(n));
@@ -300,83 +292,28 @@ static enum err talk(struct repl_wire *w)
 /* ---- The thread ---- */
 
 /* The descriptor is where REPLICAOF and a stop find it, to end the wait. */
-static void link_publish(struct repl_wire *w, int fd)
+static void link_publish(struct repl *r, int fd)
 {
-    w->fd = fd;
-    pthread_mutex_lock(&w->repl->link_lock);
-    w->repl->link_fd = fd;
-    pthread_mutex_unlock(&w->repl->link_lock);
+    pthread_mutex_lock(&r->link_lock);
+    r->link_fd = fd;
+    pthread_mutex_unlock(&r->link_lock);
 }
 
-/* bind-source-addr. An address of the other family says nothing about this connection. */
-static bool leave_from(struct repl_wire *w, int family)
+static void link_count_input(struct repl *r, size_t bytes, msec_t now_ms)
 {
-    struct addrinfo hints = {.ai_flags = AI_NUMERICHOST, .ai_socktype = SOCK_STREAM}, *source = NULL;
-    struct buf text = {0};
-    const char *address = config_string(node_config(w->repl->node), "bind-source-addr", &text);
-    bool good = true;
-
-    if (address[0] != '\0' && getaddrinfo(address, NULL, &hints, &source) == 0 && source->ai_family == family)
-        good = bind(w->fd, source->ai_addr, source->ai_addrlen) == 0;
-    if (source != NULL)
-        freeaddrinfo(source);
-    buf_free(&text);
-    return good;
+    atomic_fetch_add_explicit(&r->input_bytes, bytes, memory_order_relaxed);
+    pthread_mutex_lock(&r->link_lock);
+    r->last_io_ms = now_ms;
+    pthread_mutex_unlock(&r->link_lock);
 }
 
-static enum err dial_one(struct repl_wire *w, const struct addrinfo *a)
+static msec_t link_timeout_ms(struct repl *r)
 {
-    int fd = socket(a->ai_family, SOCK_STREAM | SOCK_CLOEXEC | SOCK_NONBLOCK, 0), error = 0;
-    socklen_t size = sizeof error;
-
-    if (fd < 0)
-        return err_set(ERR_IO, "socket: %s", strerror(errno));
-    link_publish(w, fd);
-    w->idle_from_ms = clock_steady_ms();
-    if (!leave_from(w, a->ai_family))
-        return err_set(ERR_IO, "bind-source-addr: %s", strerror(errno));
-    if (connect(fd, a->ai_addr, a->ai_addrlen) != 0 && errno != EINPROGRESS)
-        return err_set(ERR_IO, "%s", strerror(errno));
-    peer_options(fd, 60);
-    TRY(repl_wire_wait(w, POLLOUT, INT64_MAX));
-    if (getsockopt(fd, SOL_SOCKET, SO_ERROR, &error, &size) != 0 || error != 0)
-        return err_set(ERR_IO, "%s", strerror(error));
-    return OK;
+    return atomic_load(&r->settings.timeout_ms);
 }
 
-/* Every address that the name has, in the resolver's order: a master may listen on one of them only. */
-static enum err dial(struct repl_wire *w, const char *host, int port)
-{
-    struct addrinfo hints = {.ai_socktype = SOCK_STREAM}, *found = NULL;
-    char service[16];
-    enum err e = ERR_IO;
-    int why;
-
-    snprintf(service, sizeof service, "%d", port);
-    if ((why = getaddrinfo(host, service, &hints, &found)) != 0)
-        return err_set(ERR_IO, "cannot resolve %s: %s", host, gai_strerror(why));
-    for (const struct addrinfo *a = found; a != NULL && (e == ERR_IO || a == found); a = a->ai_next) {
-        if (w->fd >= 0) {
-            int old = w->fd;
-
-            link_publish(w, -1);
-            close(old);
-        }
-        e = dial_one(w, a);
-    }
-    freeaddrinfo(found);
-    return e == OK || e == ERR_CLOSED ? e : err_context(e, "connect to %s:%d", host, port);
-}
-
-/* tls-replication: the handshake happens in the first reads and writes. */
-static enum err secure(struct repl_wire *w)
-{
-    if (!config_bool(node_config(w->repl->node), "tls-replication"))
-        return OK;
-    TRY(tls_settings_load_or_last(node_tls(w->repl->node), &w->tls_context));
-    w->tls = tls_connect(w->tls_context, w->fd);
-    return w->tls != NULL ? OK : err_set(ERR_NO_MEMORY, "cannot set up TLS");
-}
+static const struct repl_wire_owner wire_owner = {
+    .is_wanted = repl_link_wanted, .timeout_ms = link_timeout_ms, .on_socket = link_publish, .on_input = link_count_input};
 
 /* INFO's lines end where a line ends. */
 static void error_note(struct repl *r, const char *text)
@@ -396,31 +333,24 @@ static bool is_repetition(struct repl *r)
 
 static void one_link(struct repl *r, const char *host, int port, unsigned generation)
 {
-    struct repl_wire w = {.repl = r, .generation = generation, .fd = -1, .idle_from_ms = clock_steady_ms()};
+    struct repl_wire w = {.repl = r, .generation = generation, .owner = &wire_owner, .net.fd = -1};
     enum err e;
 
     atomic_store(&r->link_state, REPL_LINK_CONNECTING);
     e = repl_unapplied_check(r);
     if (e == OK)
-        e = dial(&w, host, port);
-    if (e == OK)
-        e = secure(&w);
+        e = repl_wire_connect(&w, r->node, host, port);
     if (e == OK)
         e = talk(&w);
     if (!is_repetition(r))
         log_event(e == ERR_CLOSED ? LOG_NOTICE : LOG_WARNING, "primary_link_ended address=%s:%d reason=\"%s\"", host, port, err_text());
     pthread_mutex_lock(&r->link_lock);
     error_note(r, e == ERR_CLOSED ? "" : err_text());
-    r->link_fd = -1;
     if (atomic_load(&r->link_state) == REPL_LINK_CONNECTED)
         r->down_since_ms = clock_steady_ms();
     atomic_store(&r->link_state, r->host[0] != '\0' ? REPL_LINK_CONNECT : REPL_LINK_NONE);
     pthread_mutex_unlock(&r->link_lock);
-    tls_free(w.tls);
-    tls_context_free(w.tls_context);
-    if (w.fd >= 0)
-        close(w.fd);
-    buf_free(&w.in);
+    repl_wire_close(&w);
     slot_imports_fini(&r->imports);
 }
 

@@ -384,7 +384,7 @@ enum err repl_stream_run(struct repl_wire *w)
     applier_init(&st.a, r, 2);
     st.ahead = &st.aheads[0];
     st.coming = &st.aheads[1];
-    st.a.listed = clients_link_add(node_clients(r->node), w->fd, clock_steady_ms());
+    st.a.listed = clients_link_add(node_clients(r->node), w->net.fd, clock_steady_ms());
     resp_init(&st.parser, UINT32_MAX);
     resp_init(&st.again, UINT32_MAX);
     st.parser.authenticated = st.again.authenticated = true;

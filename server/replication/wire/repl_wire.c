@@ -1,75 +1,79 @@
 /*
- * repl_wire.c - sending to the master and receiving from it, with or without TLS.
- *
- * Every wait ends at repl-timeout, and within POLL_MS when the link is no longer wanted.
- * Threads: the link thread.
+ * repl_wire.c - sending to the master and receiving from it: repl-timeout, the input buffer and the wording of errors.
  */
-#include <errno.h>
-#include <poll.h>
-#include <string.h>
-#include <sys/socket.h>
+#include "server/replication/wire/repl_wire.h"
+
+#include <stdio.h>
 
 #include "base/clock.h"
-#include "server/net/tls.h"
-#include "server/replication/repl_priv.h"
+#include "base/net/net_line.h"
+#include "server/client/peer.h"
+#include "server/conf/config.h"
+#include "server/net/remote.h"
+#include "server/node/node.h"
 
-enum { LINE_MAX_BYTES = 4096, READ_BYTES = 256 << 10, POLL_MS = 100 };
+enum { LINE_MAX_BYTES = 4096, READ_BYTES = 256 << 10, KEEPALIVE_S = 60 };
 
-enum err repl_wire_wait(struct repl_wire *w, short events, msec_t until_ms)
+/*
+ * A master that is still receiving a request is not silent. That does not hold for a caller with a deadline, which sends acknowledgements
+ * between its waits: the kernel of a master that hangs accepts those too.
+ */
+static enum err may_wait(void *wire)
 {
-    struct repl *r = w->repl;
+    const struct repl_wire *w = wire;
+    const bool is_receiving = w->until_ms == NET_FOREVER && w->net.delivered_ms > w->idle_from_ms;
+    const msec_t now_ms = clock_steady_ms();
 
-    for (;;) {
-        struct pollfd p = {.fd = w->fd, .events = events};
-        msec_t now = clock_steady_ms();
-        int n;
-
-        if (!repl_link_wanted(r, w->generation))
-            return err_set(ERR_CLOSED, "the master has changed, or replication was stopped");
-        if (now - w->idle_from_ms > atomic_load(&r->settings.timeout_ms))
-            return err_set(ERR_IO, "the master did not respond within repl-timeout");
-        if (now >= until_ms)
-            return ERR_AGAIN;
-        n = poll(&p, 1, until_ms - now < POLL_MS ? (int)(until_ms - now) : POLL_MS);
-        if (n > 0)
-            return OK;
-        if (n < 0 && errno != EINTR)
-            return err_set(ERR_IO, "poll: %s", strerror(errno));
-    }
+    if (!w->owner->is_wanted(w->repl, w->generation))
+        return err_set(ERR_CLOSED, "the master has changed, or replication was stopped");
+    if (now_ms - (is_receiving ? w->net.delivered_ms : w->idle_from_ms) > w->owner->timeout_ms(w->repl))
+        return err_set(ERR_IO, "the master did not respond within repl-timeout");
+    return now_ms < w->until_ms ? OK : ERR_AGAIN;
 }
 
-/* As recv and send: -1 with errno; *events is what to wait for then. */
-static ssize_t receive(struct repl_wire *w, uint8_t *to, size_t room, short *events)
+static void on_socket(void *wire, int fd)
 {
-    bool wants_read = false, wants_write = false;
-    ssize_t n;
+    struct repl_wire *w = wire;
 
-    *events = POLLIN;
-    if (w->tls == NULL)
-        return recv(w->fd, to, room, MSG_DONTWAIT);
-    n = tls_read(w->tls, to, room, &wants_read, &wants_write);
-    *events = wants_write ? POLLOUT : POLLIN;
-    return n;
+    w->idle_from_ms = clock_steady_ms(); /* each of the master's addresses gets the whole timeout */
+    w->owner->on_socket(w->repl, fd);
 }
 
-static ssize_t transmit(struct repl_wire *w, struct slice bytes, short *events)
+static enum err explain(const struct repl_wire *w, const char *step, enum err e)
 {
-    bool wants_read = false, wants_write = false;
-    ssize_t n;
+    if (e == OK || e == ERR_AGAIN || w->net.failure == NET_CANCELLED)
+        return e;
+    return w->net.failure == NET_CLOSED ? err_set(ERR_IO, "the master closed the connection") : err_context(e, "%s", step);
+}
 
-    *events = POLLOUT;
-    if (w->tls == NULL)
-        return send(w->fd, bytes.data, bytes.size, MSG_DONTWAIT | MSG_NOSIGNAL);
-    n = tls_write(w->tls, bytes.data, bytes.size, &wants_read, &wants_write);
-    *events = wants_read ? POLLIN : POLLOUT;
-    return n;
+enum err repl_wire_connect(struct repl_wire *w, struct node *n, const char *host, int port)
+{
+    char service[16];
+    const struct remote_place place = {.host = slice_str(host), .port = service, .tls = config_bool(node_config(n), "tls-replication")};
+    enum err e;
+
+    snprintf(service, sizeof service, "%d", port);
+    w->net = (struct net_client){.fd = -1, .may_wait = may_wait, .on_socket = on_socket, .context = w};
+    w->until_ms = NET_FOREVER;
+    e = remote_connect(n, &place, NET_FOREVER, &w->net);
+    if (e == OK)
+        peer_options(w->net.fd, KEEPALIVE_S);
+    if (e == OK || e == ERR_CLOSED || e == ERR_INVALID)
+        return e;
+    if (w->net.failure == NET_UNRESOLVED)
+        return err_context(ERR_IO, "cannot resolve %s", host);
+    return err_context(e, "connect to %s:%d", host, port);
+}
+
+void repl_wire_close(struct repl_wire *w)
+{
+    net_client_close(&w->net);
+    buf_free(&w->in);
 }
 
 enum err repl_wire_fill_until(struct repl_wire *w, msec_t until_ms)
 {
-    struct repl *r = w->repl;
-    short events;
-    ssize_t n;
+    size_t had;
 
     if (w->in_at > 0 && w->in_at == w->in.size) {
         buf_reset(&w->in);
@@ -78,68 +82,33 @@ enum err repl_wire_fill_until(struct repl_wire *w, msec_t until_ms)
         buf_consume(&w->in, w->in_at);
         w->in_at = 0;
     }
-    for (;;) {
-        n = receive(w, buf_reserve(&w->in, READ_BYTES), READ_BYTES, &events);
-        if (n >= 0 || (errno != EAGAIN && errno != EINTR))
-            break;
-        TRY(repl_wire_wait(w, events, until_ms));
-    }
-    if (n == 0)
-        return err_set(ERR_IO, "the master closed the connection");
-    if (n < 0)
-        return err_set(ERR_IO, "read: %s", strerror(errno));
-    w->in.size += (size_t)n;
+    had = w->in.size;
+    w->until_ms = until_ms;
+    TRY(explain(w, "read", net_client_read(&w->net, &w->in, READ_BYTES, until_ms - clock_steady_ms())));
     w->idle_from_ms = clock_steady_ms();
-    atomic_fetch_add_explicit(&r->input_bytes, (uint64_t)n, memory_order_relaxed);
-    pthread_mutex_lock(&r->link_lock);
-    r->last_io_ms = w->idle_from_ms;
-    pthread_mutex_unlock(&r->link_lock);
+    w->owner->on_input(w->repl, w->in.size - had, w->idle_from_ms);
     return OK;
 }
 
 enum err repl_wire_fill(struct repl_wire *w)
 {
-    return repl_wire_fill_until(w, INT64_MAX);
+    return repl_wire_fill_until(w, NET_FOREVER);
 }
 
 enum err repl_wire_send(struct repl_wire *w, struct slice bytes)
 {
-    while (bytes.size > 0) {
-        short events;
-        ssize_t n = transmit(w, bytes, &events);
-
-        if (n > 0) {
-            bytes = slice_of(bytes.data + n, bytes.size - (size_t)n);
-            continue;
-        }
-        if (n < 0 && errno != EAGAIN && errno != EINTR)
-            return err_set(ERR_IO, "write: %s", strerror(errno));
-        TRY(repl_wire_wait(w, events, INT64_MAX));
-    }
-    return OK;
+    w->until_ms = NET_FOREVER;
+    return explain(w, "write", net_client_write(&w->net, bytes, NET_FOREVER));
 }
 
 enum err repl_wire_line(struct repl_wire *w, struct slice *line)
 {
-    size_t seen = 0;
-
-    for (;;) {
-        uint8_t *at = w->in.data + w->in_at, *end;
-        size_t have = w->in.size - w->in_at;
-
-        end = have > seen ? memchr(at + seen, '\n', have - seen) : NULL;
-        if (end != NULL) {
-            size_t n = (size_t)(end - at);
-
-            w->in_at += n + 1;
-            *line = slice_of(at, n > 0 && at[n - 1] == '\r' ? n - 1 : n);
-            return OK;
-        }
-        if (have > LINE_MAX_BYTES)
+    while (!net_line_take(&w->in, &w->in_at, line)) {
+        if (w->in.size - w->in_at > LINE_MAX_BYTES)
             return err_set(ERR_PROTOCOL, "the master sent a line that is too long");
-        seen = have;
         TRY(repl_wire_fill(w));
     }
+    return OK;
 }
 
 enum err repl_wire_ask(struct repl_wire *w, struct buf *request, struct slice *line)

@@ -1,6 +1,7 @@
 unit_test(array SOURCES test_array.c USES base)
 unit_test(background SOURCES test_background.c USES base)
 unit_test(machine SOURCES test_machine.c USES base)
+unit_test(net_client SOURCES test_net_client.c USES base_net)
 unit_test(num SOURCES test_num.c USES base)
 unit_test(placement SOURCES test_placement.c USES base)
 unit_test(spool SOURCES test_spool.c USES base)

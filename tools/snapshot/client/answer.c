@@ -4,6 +4,7 @@
 #include "tools/snapshot/client/answer.h"
 
 #include "base/check.h"
+#include "base/net/net_line.h"
 #include "base/num.h"
 
 #include <stdlib.h>
@@ -39,25 +40,12 @@ static enum err more(struct answer_source *s)
 /* Without its end; borrowed until the next call. */
 static enum err line_read(struct answer_source *s, struct slice *out)
 {
-    size_t seen = 0;
-
-    for (;;) {
-        const uint8_t *at = s->in.data + s->at, *end;
-        size_t have = s->in.size - s->at;
-
-        end = have > seen ? memchr(at + seen, '\n', have - seen) : NULL;
-        if (end != NULL) {
-            size_t n = (size_t)(end - at);
-
-            s->at += n + 1;
-            *out = slice_of(at, n > 0 && at[n - 1] == '\r' ? n - 1 : n);
-            return OK;
-        }
-        if (have > ANSWER_LINE_MAX)
+    while (!net_line_take(&s->in, &s->at, out)) {
+        if (s->in.size - s->at > ANSWER_LINE_MAX)
             return err_set(ERR_PROTOCOL, "the server sent a line that is too long");
-        seen = have;
         TRY(more(s));
     }
+    return OK;
 }
 
 static void text_set(struct answer *r, struct slice text)

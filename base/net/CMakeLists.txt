@@ -1,0 +1,4 @@
+room(base_net
+    SOURCES net_client.c tls_socket.c
+    USES base
+    LIBRARIES PkgConfig::OPENSSL)
