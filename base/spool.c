@@ -12,12 +12,12 @@
  */
 #include "base/spool.h"
 
+#include "base/background.h"
 #include "base/check.h"
 #include "base/clock.h"
 #include "base/log.h"
 #include "base/machine.h"
 #include "base/spool_map.h"
-#include "base/thread.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -53,13 +53,12 @@ static struct {
     atomic_bool has_rescued; /* and that has not been logged yet */
 
     pthread_mutex_t lock; /* guards the rest, and the `map` of listed files; a leaf, under which no mapping is touched */
-    pthread_cond_t changed;
     unsigned users;
     int dir; /* valid while there are users */
     struct file *live, *released;
     bool running, stopping;
-    pthread_t trimmer, closer;
-} spool = {.budget = UINT64_MAX, .lock = PTHREAD_ERRORCHECK_MUTEX_INITIALIZER_NP, .changed = PTHREAD_COND_INITIALIZER};
+    struct background trimmer, closer;
+} spool = {.budget = UINT64_MAX, .lock = PTHREAD_ERRORCHECK_MUTEX_INITIALIZER_NP};
 
 static void warn(const char *reason)
 {
@@ -79,37 +78,39 @@ static uint64_t mapped_bytes(int statm)
     return resident.bytes > 0 ? resident.bytes - resident.anonymous_bytes : UINT64_MAX;
 }
 
-static void *trim_run(void *unused)
+/* *least is the fewest mapped bytes since the last trim. Returns whether any file is still in use. */
+static bool trim(int statm, uint64_t *least)
+{
+    uint64_t mapped = mapped_bytes(statm);
+    bool any;
+
+    pthread_mutex_lock(&spool.lock);
+    if (mapped != UINT64_MAX && mapped < *least + TRIM_BYTES) {
+        *least = mapped < *least ? mapped : *least;
+    } else {
+        for (struct file *f = spool.live; f != NULL; f = f->next)
+            spool_map_trim(&f->map);
+        *least = mapped != UINT64_MAX ? mapped_bytes(statm) : 0;
+    }
+    any = spool.live != NULL;
+    pthread_mutex_unlock(&spool.lock);
+    return any;
+}
+
+static void trim_run(void *unused)
 {
     int statm = machine_resident_open();
     uint64_t least = 0;
 
-    pthread_mutex_lock(&spool.lock);
-    while (!spool.stopping) {
-        uint64_t mapped;
-
-        if (spool.live == NULL) {
-            pthread_cond_wait(&spool.changed, &spool.lock);
-            continue;
-        }
-        pthread_mutex_unlock(&spool.lock);
-        clock_nap_ms(TRIM_MS);
+    (void)unused;
+    while (background_sleep(&spool.trimmer, TRIM_MS)) {
         if (atomic_exchange(&spool.has_rescued, false))
             warn("the disk has refused a write, so a buffer continues in memory");
-        mapped = mapped_bytes(statm);
-        pthread_mutex_lock(&spool.lock);
-        if (mapped != UINT64_MAX && mapped < least + TRIM_BYTES) {
-            least = mapped < least ? mapped : least;
-            continue;
-        }
-        for (struct file *f = spool.live; f != NULL; f = f->next)
-            spool_map_trim(&f->map);
-        least = mapped != UINT64_MAX ? mapped_bytes(statm) : 0;
+        if (!trim(statm, &least))
+            (void)background_wait(&spool.trimmer, BACKGROUND_FOREVER);
     }
-    pthread_mutex_unlock(&spool.lock);
     if (statm >= 0)
         close(statm);
-    return unused;
 }
 
 static void file_drop_descriptor(struct file *f)
@@ -129,34 +130,31 @@ static void file_free(struct file *f)
     free(f);
 }
 
-static void *close_run(void *unused)
+static void close_run(void *unused)
 {
-    pthread_mutex_lock(&spool.lock);
-    while (!spool.stopping || spool.released != NULL) {
-        struct file *f = spool.released;
-
-        if (f == NULL) {
-            pthread_cond_wait(&spool.changed, &spool.lock);
-            continue;
-        }
-        spool.released = f->next;
-        pthread_mutex_unlock(&spool.lock);
-        file_free(f);
+    (void)unused;
+    for (bool goes_on = true; goes_on;) {
+        goes_on = background_wait(&spool.closer, BACKGROUND_FOREVER);
         pthread_mutex_lock(&spool.lock);
+        for (struct file *f; (f = spool.released) != NULL;) {
+            spool.released = f->next;
+            pthread_mutex_unlock(&spool.lock);
+            file_free(f);
+            pthread_mutex_lock(&spool.lock);
+        }
+        pthread_mutex_unlock(&spool.lock);
     }
-    pthread_mutex_unlock(&spool.lock);
-    return unused;
 }
 
 /* Under the lock. */
 static void threads_wake(void)
 {
     if (!spool.running && spool.users > 0) {
-        check(thread_start(&spool.trimmer, "spool-trim", trim_run, NULL) == OK);
-        check(thread_start(&spool.closer, "spool-close", close_run, NULL) == OK);
+        check(background_start(&spool.trimmer, "spool-trim", trim_run, NULL) == OK);
+        check(background_start(&spool.closer, "spool-close", close_run, NULL) == OK);
         spool.running = true;
     }
-    pthread_cond_broadcast(&spool.changed);
+    background_wake(&spool.trimmer);
 }
 
 /* ---- A write that the disk refuses ---- */
@@ -221,12 +219,11 @@ void spool_close(void)
     if (--spool.users == 0)
         close(spool.dir);
     joins = spool.stopping = spool.users == 0 && spool.running;
-    pthread_cond_broadcast(&spool.changed);
     pthread_mutex_unlock(&spool.lock);
     if (!joins)
         return;
-    pthread_join(spool.trimmer, NULL);
-    pthread_join(spool.closer, NULL);
+    background_stop(&spool.trimmer);
+    background_stop(&spool.closer);
     pthread_mutex_lock(&spool.lock);
     spool.running = spool.stopping = false;
     pthread_mutex_unlock(&spool.lock);
@@ -403,7 +400,7 @@ static void file_release(const struct buf *b)
         f->next = spool.released;
         spool.released = f;
         f = NULL;
-        pthread_cond_broadcast(&spool.changed);
+        background_wake(&spool.closer);
     }
     pthread_mutex_unlock(&spool.lock);
     if (f != NULL)

@@ -255,8 +255,7 @@ enum err wal_segment_begin(struct wal *wal, lsn_t first, uint64_t history, uint1
     pthread_mutex_lock(&wal->files_lock);
     wal_segment_add(wal, &segment);
     wal->dir_dirty = true;
-    wal->rotated = true;
-    pthread_cond_broadcast(&wal->wake);
+    background_wake(&wal->keeper); /* there may be something to seal */
     pthread_mutex_unlock(&wal->files_lock);
     return OK;
 }

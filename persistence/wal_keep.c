@@ -9,12 +9,10 @@
 #include "base/clock.h"
 #include "base/log.h"
 #include "base/rng.h"
-#include "base/thread.h"
 #include "persistence/seal.h"
 #include "persistence/wal_priv.h"
 
 #include <inttypes.h>
-#include <sys/resource.h>
 #include <time.h>
 #include <unistd.h>
 
@@ -267,27 +265,11 @@ lsn_t wal_damaged_end(struct wal *wal)
 
 /* ---- Threads ---- */
 
-/* Waits for a second, a wake-up that `flag` stands for, or the end. True: go on. */
-static bool pause_for(struct wal *wal, const bool *flag)
-{
-    msec_t until_ms = clock_steady_ms() + PAUSE_MS;
-    bool go_on;
-
-    pthread_mutex_lock(&wal->files_lock);
-    while (!wal->stopping && !(flag != NULL && *flag) &&
-           thread_wait_until(&wal->wake, &wal->files_lock, until_ms))
-        continue;
-    wal->rotated = flag == NULL && wal->rotated;
-    go_on = !wal->stopping;
-    pthread_mutex_unlock(&wal->files_lock);
-    return go_on;
-}
-
-static void *syncer_run(void *context)
+static void syncer_run(void *context)
 {
     struct wal *wal = context;
 
-    while (pause_for(wal, NULL)) {
+    while (background_wait(&wal->syncer, PAUSE_MS)) {
         lsn_t tail = wal_tail(wal);
         enum err e = wal_fsync_policy(wal) == WAL_FSYNC_NO ? wal_write_to(wal, tail) : wal_sync_to(wal, tail);
 
@@ -295,21 +277,19 @@ static void *syncer_run(void *context)
             break; /* the hook was told */
         wal_space_ask(wal);
     }
-    return NULL;
 }
 
-static void *keeper_run(void *context)
+static void keeper_run(void *context)
 {
     struct wal *wal = context;
 
-    if (setpriority(PRIO_PROCESS, (id_t)gettid(), 10) != 0)
+    if (!background_lower_priority())
         log_event(LOG_VERBOSE, "log_keeper_priority_unchanged");
-    while (pause_for(wal, &wal->rotated)) {
+    while (background_wait(&wal->keeper, PAUSE_MS)) {
         if (wal_check_presence(wal, PRESENCE_SEGMENTS) != OK)
             log_event(LOG_WARNING, "log_damaged error=\"%s\"", err_text());
         wal_keep(wal);
     }
-    return NULL;
 }
 
 enum err wal_threads_start(struct wal *wal)
@@ -317,29 +297,18 @@ enum err wal_threads_start(struct wal *wal)
     enum err e;
 
     TRY(wal_spare_start(wal)); /* it outlives the others: closing the log writes once more */
-    TRY(thread_start(&wal->syncer, "log-sync", syncer_run, wal));
-    if ((e = thread_start(&wal->keeper, "log-keeper", keeper_run, wal)) != OK) {
-        pthread_mutex_lock(&wal->files_lock);
-        wal->stopping = true;
-        pthread_cond_broadcast(&wal->wake);
-        pthread_mutex_unlock(&wal->files_lock);
-        pthread_join(wal->syncer, NULL);
-        return e;
-    }
-    wal->threads = true;
-    return OK;
+    TRY(background_start(&wal->syncer, "log-sync", syncer_run, wal));
+    if ((e = background_start(&wal->keeper, "log-keeper", keeper_run, wal)) != OK)
+        background_stop(&wal->syncer);
+    return e;
 }
 
 void wal_threads_stop(struct wal *wal)
 {
-    if (!wal->threads)
+    if (!background_is_running(&wal->keeper))
         return;
     wal_stop_sealing(wal);
-    pthread_mutex_lock(&wal->files_lock);
-    wal->stopping = true;
-    pthread_cond_broadcast(&wal->wake);
-    pthread_mutex_unlock(&wal->files_lock);
-    pthread_join(wal->syncer, NULL);
-    pthread_join(wal->keeper, NULL);
-    wal->threads = false;
+    background_request_stop(&wal->keeper);
+    background_stop(&wal->syncer);
+    background_stop(&wal->keeper);
 }

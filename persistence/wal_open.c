@@ -3,7 +3,6 @@
  */
 #include "base/check.h"
 #include "base/log.h"
-#include "base/thread.h"
 #include "persistence/control.h"
 #include "persistence/wal_priv.h"
 
@@ -34,7 +33,6 @@ static void locks_init(struct wal *wal)
     pthread_mutex_init(&wal->write_lock, NULL);
     pthread_mutex_init(&wal->sync_lock, NULL);
     pthread_mutex_init(&wal->keep_lock, NULL);
-    thread_cond_init(&wal->wake);
 }
 
 static void wal_free(struct wal *wal)
@@ -47,7 +45,6 @@ static void wal_free(struct wal *wal)
     free(wal->segments);
     wal_queue_free(&wal->pending);
     wal_queue_free(&wal->writing);
-    pthread_cond_destroy(&wal->wake);
     pthread_mutex_destroy(&wal->append_lock);
     pthread_mutex_destroy(&wal->files_lock);
     pthread_mutex_destroy(&wal->write_lock);

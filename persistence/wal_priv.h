@@ -7,6 +7,7 @@
 #ifndef CAIRN_PERSISTENCE_WAL_PRIV_H
 #define CAIRN_PERSISTENCE_WAL_PRIV_H
 
+#include "base/background.h"
 #include "persistence/segment.h"
 #include "persistence/vfs.h"
 #include "persistence/wal.h"
@@ -27,8 +28,7 @@ struct wal_segment {
 };
 
 struct wal_spare { /* wal_spare.c */
-    pthread_t thread;
-    bool running; /* changes only while nobody writes */
+    struct background thread; /* it starts and stops only while nobody writes */
     enum { SPARE_NONE, SPARE_WANTED, SPARE_READY, SPARE_FAILED } state;
     int handle;   /* while it is ready */
 };
@@ -40,8 +40,6 @@ struct wal {
     struct wal_options options;
     struct control *control;
     bool has_control; /* the history file is saved in the format that says so */
-    pthread_t syncer, keeper;
-    bool threads;
     _Atomic(wal_written_hook *) written_hook;
     void *written_context;
 
@@ -91,10 +89,9 @@ struct wal {
     bool dir_dirty;          /* a created name is not known to be durable */
     struct history history;
     lsn_t holds[WAL_HOLDS_MAX]; /* UINT64_MAX: free */
-    bool stopping;
-    bool rotated;            /* there may be something to seal */
     struct wal_spare spare;
-    pthread_cond_t wake;     /* of all threads */
+
+    struct background syncer, keeper;
 
     /* Under keep_lock */
     pthread_mutex_t keep_lock;

@@ -9,7 +9,6 @@
  * (2) The next spare is asked for only after this one was renamed: both happen under write_lock.
  * (3) Without a spare the writer creates the file itself, at the latest when the segment has twice its size.
  */
-#include "base/thread.h"
 #include "persistence/wal_priv.h"
 
 enum { ALLOCATED_BYTES_MAX = 64 << 20 };
@@ -32,50 +31,32 @@ static enum err spare_create(struct wal *wal, int *handle)
     return OK;
 }
 
-static void *spare_run(void *context)
+/* Each wake-up asks for one file. The next cannot come before the state has left SPARE_WANTED. */
+static void spare_run(void *context)
 {
     struct wal *wal = context;
 
-    pthread_mutex_lock(&wal->files_lock);
-    while (wal->spare.running) {
+    while (background_wait(&wal->spare.thread, BACKGROUND_FOREVER)) {
         int handle = -1;
-        enum err e;
+        enum err e = spare_create(wal, &handle);
 
-        if (wal->spare.state != SPARE_WANTED) {
-            pthread_cond_wait(&wal->wake, &wal->files_lock);
-            continue;
-        }
-        pthread_mutex_unlock(&wal->files_lock);
-        e = spare_create(wal, &handle);
         pthread_mutex_lock(&wal->files_lock);
         wal->spare.handle = handle;
         wal->spare.state = e == OK ? SPARE_READY : SPARE_FAILED;
+        pthread_mutex_unlock(&wal->files_lock);
     }
-    pthread_mutex_unlock(&wal->files_lock);
-    return NULL;
 }
 
 enum err wal_spare_start(struct wal *wal)
 {
-    enum err e;
-
-    wal->spare.running = true;
-    if ((e = thread_start(&wal->spare.thread, "log-spare", spare_run, wal)) != OK)
-        wal->spare.running = false;
-    return e;
+    return background_start(&wal->spare.thread, "log-spare", spare_run, wal);
 }
 
 void wal_spare_stop(struct wal *wal)
 {
     char path[VFS_PATH_MAX];
 
-    if (!wal->spare.running)
-        return;
-    pthread_mutex_lock(&wal->files_lock);
-    wal->spare.running = false;
-    pthread_cond_broadcast(&wal->wake);
-    pthread_mutex_unlock(&wal->files_lock);
-    pthread_join(wal->spare.thread, NULL);
+    background_stop(&wal->spare.thread);
     if (wal->spare.state != SPARE_READY)
         return;
     wal->vfs->close(wal->vfs->context, wal->spare.handle);
@@ -88,12 +69,12 @@ bool wal_spare_awaited(struct wal *wal, uint64_t bytes)
 {
     bool awaited;
 
-    if (!wal->spare.running || bytes / 2 >= wal->options.segment_bytes)
+    if (!background_is_running(&wal->spare.thread) || bytes / 2 >= wal->options.segment_bytes)
         return false;
     pthread_mutex_lock(&wal->files_lock);
     if (wal->spare.state == SPARE_NONE) {
         wal->spare.state = SPARE_WANTED;
-        pthread_cond_broadcast(&wal->wake);
+        background_wake(&wal->spare.thread);
     }
     awaited = wal->spare.state == SPARE_WANTED;
     pthread_mutex_unlock(&wal->files_lock);

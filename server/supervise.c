@@ -4,8 +4,6 @@
 #include "server/supervise.h"
 
 #include <errno.h>
-#include <pthread.h>
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -14,10 +12,9 @@
 #include <sys/un.h>
 #include <unistd.h>
 
+#include "base/background.h"
 #include "base/check.h"
-#include "base/clock.h"
 #include "base/log.h"
-#include "base/thread.h"
 
 void supervise_notify(const char *state)
 {
@@ -44,52 +41,28 @@ void supervise_notify(const char *state)
 enum { ASKED_PERIODS = 6 }; /* a few of the messages may come late */
 
 static struct {
-    pthread_mutex_t lock;
-    pthread_cond_t wake;
-    pthread_t thread;
+    struct background thread;
     char message[128]; /* Set once by each work, as is every_ms */
     msec_t every_ms;
-    bool running;      /* main thread only */
-    bool ended;        /* under lock */
-} work = {.lock = PTHREAD_MUTEX_INITIALIZER};
+} work;
 
-static void *work_run(void *context)
+static void work_run(void *context)
 {
     (void)context;
-    pthread_mutex_lock(&work.lock);
-    while (!work.ended) {
-        msec_t until_ms = clock_steady_ms() + work.every_ms;
-
-        pthread_mutex_unlock(&work.lock);
+    do
         supervise_notify(work.message);
-        pthread_mutex_lock(&work.lock);
-        while (!work.ended && thread_wait_until(&work.wake, &work.lock, until_ms))
-            ;
-    }
-    pthread_mutex_unlock(&work.lock);
-    return NULL;
+    while (background_sleep(&work.thread, work.every_ms));
 }
 
 void supervise_work_begin(const char *status, msec_t every_ms)
 {
-    check(!work.running);
+    check(!background_is_running(&work.thread));
     snprintf(work.message, sizeof work.message, "STATUS=%s\nEXTEND_TIMEOUT_USEC=%lld", status, (long long)every_ms * ASKED_PERIODS * 1000);
     work.every_ms = every_ms;
-    work.ended = false;
-    thread_cond_init(&work.wake);
-    check(thread_start(&work.thread, "supervise", work_run, NULL) == OK);
-    work.running = true;
+    check(background_start(&work.thread, "supervise", work_run, NULL) == OK);
 }
 
 void supervise_work_end(void)
 {
-    if (!work.running)
-        return;
-    pthread_mutex_lock(&work.lock);
-    work.ended = true;
-    pthread_cond_signal(&work.wake);
-    pthread_mutex_unlock(&work.lock);
-    pthread_join(work.thread, NULL);
-    pthread_cond_destroy(&work.wake);
-    work.running = false;
+    background_stop(&work.thread);
 }

@@ -8,11 +8,11 @@
  */
 #include "server/cluster/slot_drop.h"
 
+#include "base/background.h"
 #include "base/buf.h"
 #include "base/check.h"
 #include "base/clock.h"
 #include "base/log.h"
-#include "base/thread.h"
 #include "engine/set/copy/range.h"
 #include "engine/set/set.h"
 #include "engine/set/slot/journal.h"
@@ -28,11 +28,9 @@ enum { KEYS_PER_ROUND = 64 };
 struct slot_drop {
     /* Set once */
     struct slot_drop_options options;
-    pthread_t thread;
+    struct background thread;
 
     pthread_mutex_t lock;
-    pthread_cond_t wake;
-    bool stopping, joined;    /* Under lock; joined: by the owner */
     bool wanted[SLOTS];       /* Under lock */
     unsigned wanted_count;    /* Under lock */
     struct slot_drop_figures figures; /* Under lock */
@@ -102,16 +100,6 @@ done:
     return e;
 }
 
-static bool is_stopping(struct slot_drop *d)
-{
-    bool is;
-
-    pthread_mutex_lock(&d->lock);
-    is = d->stopping;
-    pthread_mutex_unlock(&d->lock);
-    return is;
-}
-
 /* More keys than one deletion of a range takes names for. */
 static enum err thin_out(struct slot_drop *d, slot_t slot)
 {
@@ -119,7 +107,8 @@ static enum err thin_out(struct slot_drop *d, slot_t slot)
     uint64_t cursor = 0;
     lsn_t end = 0;
 
-    while (left && !is_stopping(d) && set_slot_keys(d->options.set, 0, slot) > range_drop_keys_affordable(d->options.set))
+    while (left && !background_is_stopping(&d->thread) &&
+           set_slot_keys(d->options.set, 0, slot) > range_drop_keys_affordable(d->options.set))
         TRY(round_of(d, slot, &cursor, &left, &end));
     return OK;
 }
@@ -142,7 +131,7 @@ static unsigned drop(struct slot_drop *d, slot_t first, slot_t last)
     lsn_t end = 0;
     enum err e = thin_out(d, first);
 
-    if (e == OK && is_stopping(d))
+    if (e == OK && background_is_stopping(&d->thread))
         return SLOTS;
     if (e == OK)
         e = range_drop(d->options.set, 0, first, last, &next, &keys, &end, d->options.forbidden, d->options.context);
@@ -167,7 +156,7 @@ static void give_back(struct slot_drop *d)
 {
     uint64_t freed = 0;
 
-    for (unsigned i = 0; i < SLOTS && !is_stopping(d);) {
+    for (unsigned i = 0; i < SLOTS && !background_is_stopping(&d->thread);) {
         unsigned last = i;
         uint64_t some = 0;
 
@@ -209,33 +198,25 @@ static bool take_run(struct slot_drop *d, slot_t *first, slot_t *last)
     return true;
 }
 
-static void *run(void *context)
+static void run(void *context)
 {
     struct slot_drop *d = context;
 
-    pthread_mutex_lock(&d->lock);
-    while (!d->stopping) {
-        slot_t first, last;
-        unsigned next;
+    while (!background_is_stopping(&d->thread)) {
+        slot_t first = 0, last = 0;
+        bool taken;
 
-        if (!take_run(d, &first, &last)) {
-            if (d->slots > 0) {
-                pthread_mutex_unlock(&d->lock);
-                give_back(d);
-                pthread_mutex_lock(&d->lock);
-            } else {
-                pthread_cond_wait(&d->wake, &d->lock);
-            }
-            continue;
-        }
-        pthread_mutex_unlock(&d->lock);
-        for (next = first; next <= last;)
-            if ((next = drop(d, (slot_t)next, last)) == SLOTS)
-                break;
         pthread_mutex_lock(&d->lock);
+        taken = take_run(d, &first, &last);
+        pthread_mutex_unlock(&d->lock);
+        if (taken)
+            for (unsigned next = first; next <= last;)
+                next = drop(d, (slot_t)next, last);
+        else if (d->slots > 0)
+            give_back(d);
+        else
+            (void)background_wait(&d->thread, BACKGROUND_FOREVER);
     }
-    pthread_mutex_unlock(&d->lock);
-    return NULL;
 }
 
 struct slot_drop *slot_drop_new(const struct slot_drop_options *options)
@@ -246,21 +227,14 @@ struct slot_drop *slot_drop_new(const struct slot_drop_options *options)
     d->options = *options;
     d->txn = txn_new(options->set, 3);
     pthread_mutex_init(&d->lock, NULL);
-    pthread_cond_init(&d->wake, NULL);
-    check(thread_start(&d->thread, "slot-drop", run, d) == OK);
+    check(background_start(&d->thread, "slot-drop", run, d) == OK);
     return d;
 }
 
 void slot_drop_stop(struct slot_drop *d)
 {
-    if (d == NULL || d->joined)
-        return;
-    pthread_mutex_lock(&d->lock);
-    d->stopping = true;
-    pthread_cond_signal(&d->wake);
-    pthread_mutex_unlock(&d->lock);
-    pthread_join(d->thread, NULL);
-    d->joined = true;
+    if (d != NULL)
+        background_stop(&d->thread);
 }
 
 void slot_drop_free(struct slot_drop *d)
@@ -269,7 +243,6 @@ void slot_drop_free(struct slot_drop *d)
         return;
     slot_drop_stop(d);
     pthread_mutex_destroy(&d->lock);
-    pthread_cond_destroy(&d->wake);
     txn_free(d->txn);
     free(d);
 }
@@ -287,7 +260,7 @@ void slot_drop_add(struct slot_drop *d, slot_t slot)
     if (!d->wanted[slot]) {
         d->wanted[slot] = true;
         d->wanted_count++;
-        pthread_cond_signal(&d->wake);
+        background_wake(&d->thread);
     }
     pthread_mutex_unlock(&d->lock);
 }

@@ -6,9 +6,9 @@
  */
 #include "server/cluster/write_hold.h"
 
+#include "base/background.h"
 #include "base/check.h"
 #include "base/clock.h"
-#include "base/thread.h"
 #include "engine/set/set.h"
 #include "engine/set/txn/recall.h"
 #include "engine/set/txn/txn.h"
@@ -16,7 +16,6 @@
 #include "server/client/clients.h"
 #include "server/node/node.h"
 
-#include <pthread.h>
 #include <stdatomic.h>
 #include <stdlib.h>
 
@@ -27,14 +26,9 @@ struct write_hold {
     struct node *node;
     write_hold_done *done;
     void *context;
-    pthread_t thread;
 
+    struct background thread;
     atomic_bool active;
-
-    pthread_mutex_t lock;
-    pthread_cond_t wake;
-    bool stopping, joined; /* Under lock; joined: by the owner */
-    bool wanted;           /* Under lock */
 };
 
 /* Behind this, no transaction that began before is still open. */
@@ -66,28 +60,18 @@ static void wait_until_still(struct write_hold *h)
     }
 }
 
-static void *run(void *context)
+static void run(void *context)
 {
     struct write_hold *h = context;
     struct txn *t = txn_new(node_set(h->node), 5);
 
-    pthread_mutex_lock(&h->lock);
-    while (!h->stopping) {
-        if (!h->wanted) {
-            pthread_cond_wait(&h->wake, &h->lock);
-            continue;
-        }
-        h->wanted = false;
-        pthread_mutex_unlock(&h->lock);
+    while (background_wait(&h->thread, BACKGROUND_FOREVER)) {
         pass_all_slots(h, t);
         wait_until_still(h);
         if (atomic_load(&h->active))
             h->done(h->context);
-        pthread_mutex_lock(&h->lock);
     }
-    pthread_mutex_unlock(&h->lock);
     txn_free(t);
-    return NULL;
 }
 
 struct write_hold *write_hold_new(struct node *node, write_hold_done *done, void *context)
@@ -98,32 +82,21 @@ struct write_hold *write_hold_new(struct node *node, write_hold_done *done, void
     h->node = node;
     h->done = done;
     h->context = context;
-    pthread_mutex_init(&h->lock, NULL);
-    pthread_cond_init(&h->wake, NULL);
-    check(thread_start(&h->thread, "write-hold", run, h) == OK);
+    check(background_start(&h->thread, "write-hold", run, h) == OK);
     return h;
 }
 
 void write_hold_stop(struct write_hold *h)
 {
-    if (h == NULL || h->joined)
+    if (h == NULL)
         return;
     atomic_store(&h->active, false);
-    pthread_mutex_lock(&h->lock);
-    h->stopping = true;
-    pthread_cond_signal(&h->wake);
-    pthread_mutex_unlock(&h->lock);
-    pthread_join(h->thread, NULL);
-    h->joined = true;
+    background_stop(&h->thread);
 }
 
 void write_hold_free(struct write_hold *h)
 {
-    if (h == NULL)
-        return;
     write_hold_stop(h);
-    pthread_mutex_destroy(&h->lock);
-    pthread_cond_destroy(&h->wake);
     free(h);
 }
 
@@ -133,10 +106,7 @@ void write_hold_begin(struct write_hold *h, msec_t until_ms)
     set_expire_hold(node_set(h->node), until_ms);
     if (!atomic_exchange(&h->active, true))
         recall_begin(node_set(h->node));
-    pthread_mutex_lock(&h->lock);
-    h->wanted = true;
-    pthread_cond_signal(&h->wake);
-    pthread_mutex_unlock(&h->lock);
+    background_wake(&h->thread);
 }
 
 void write_hold_end(struct write_hold *h)

@@ -12,7 +12,6 @@
 #include "base/check.h"
 #include "base/clock.h"
 #include "base/log.h"
-#include "base/thread.h"
 #include "engine/set/set.h"
 #include "engine/store/damage.h"
 #include "engine/store/files.h"
@@ -74,12 +73,12 @@ static void tidy(struct integrity *i)
         log_event(LOG_WARNING, "scrub_failed error=\"%s\"", err_text());
 }
 
-static void *run(void *context)
+static void run(void *context)
 {
     struct integrity *i = context;
     msec_t tidied_ms = 0;
 
-    while (!atomic_load(&i->stopping)) {
+    do {
         scrub_suspects(i);
         if (atomic_load(&i->scrub) != SCRUB_IDLE)
             scrub(i);
@@ -87,12 +86,7 @@ static void *run(void *context)
             tidy(i);
             tidied_ms = clock_steady_ms();
         }
-        if (!integrity_is_damaged(i->node))
-            break;
-        clock_nap_ms(LOOK_MS);
-    }
-    atomic_store(&i->thread_done, true);
-    return NULL;
+    } while (integrity_is_damaged(i->node) && background_wait(&i->thread, LOOK_MS));
 }
 
 static void tick(void *context, msec_t now_ms)
@@ -109,13 +103,10 @@ static void tick(void *context, msec_t now_ms)
     }
     if (interval_s > 0 && now_s() - atomic_load(&i->due_from_s) >= interval_s)
         (void)integrity_scrub_start(i);
-    if (i->running && atomic_exchange(&i->thread_done, false)) {
-        pthread_join(i->thread, NULL);
-        i->running = false;
-    }
-    if (!i->running && (atomic_load(&i->scrub) != SCRUB_IDLE || atomic_load(&i->log_suspect) || atomic_load(&i->presence_wanted) ||
-                        store_has_suspects(node_store(i->node)) || integrity_is_damaged(i->node)))
-        i->running = thread_start(&i->thread, "scrub", run, i) == OK; /* else the next tick tries again */
+    if (!background_is_running(&i->thread) &&
+        (atomic_load(&i->scrub) != SCRUB_IDLE || atomic_load(&i->log_suspect) || atomic_load(&i->presence_wanted) ||
+         store_has_suspects(node_store(i->node)) || integrity_is_damaged(i->node)))
+        (void)!background_start(&i->thread, "scrub", run, i); /* if it fails, the next tick tries again */
 }
 
 /* ---- Commands ---- */
@@ -219,8 +210,6 @@ void integrity_free(struct integrity *i)
 {
     if (i == NULL)
         return;
-    atomic_store(&i->stopping, true);
-    if (i->running)
-        pthread_join(i->thread, NULL);
+    background_stop(&i->thread);
     free(i);
 }

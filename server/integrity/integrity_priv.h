@@ -4,9 +4,10 @@
 #ifndef CAIRN_SERVER_INTEGRITY_INTEGRITY_PRIV_H
 #define CAIRN_SERVER_INTEGRITY_INTEGRITY_PRIV_H
 
-#include <pthread.h>
 #include <stdatomic.h>
 
+#include "base/background.h"
+#include "base/rate_limit.h"
 #include "base/types.h"
 #include "server/integrity/integrity.h"
 
@@ -15,14 +16,13 @@ enum scrub_result { SCRUB_NONE, SCRUB_CLEAN, SCRUB_DAMAGED, SCRUB_FAILED };
 
 struct integrity {
     struct node *node;
+    struct background thread; /* it runs only while it has work */
     /* The main thread's */
-    pthread_t thread;
-    bool running;
     msec_t presence_asked_ms;
     /* The thread's */
-    int64_t paced_until_us; /* CLOCK_MONOTONIC */
+    struct rate_limit limit;
     /* Any thread */
-    atomic_bool stopping, thread_done, log_suspect, salvaging, presence_wanted, manifest_damaged;
+    atomic_bool log_suspect, salvaging, presence_wanted, manifest_damaged;
     atomic_int scrub, result;             /* enum scrub_state; enum scrub_result of the last one */
     _Atomic int64_t due_from_s;           /* unix time from which scrub-interval counts */
     _Atomic int64_t finished_s;           /* unix time of the last scrub that read everything; 0: none */

@@ -16,12 +16,12 @@
 #include "server/integrity/integrity_priv.h"
 #include "server/node/node.h"
 
-enum { NAP_US = 20000, LOG_STEP_BYTES = 256 << 10 };
+enum { NAP_MS = 20, LOG_STEP_BYTES = 256 << 10 };
 
 static bool full_speed(void *context, uint64_t bytes)
 {
     (void)bytes;
-    return !atomic_load(&((struct integrity *)context)->stopping);
+    return !background_is_stopping(&((struct integrity *)context)->thread);
 }
 
 void scrub_store_suspects(struct integrity *i)
@@ -31,27 +31,26 @@ void scrub_store_suspects(struct integrity *i)
 
 static bool goes_on(const struct integrity *i)
 {
-    return !atomic_load(&i->stopping) && atomic_load(&i->scrub) == SCRUB_RUNNING;
+    return !background_is_stopping(&i->thread) && atomic_load(&i->scrub) == SCRUB_RUNNING;
 }
 
-static int64_t rate_of(const struct integrity *i)
+/* Counts the bytes against scrub-rate, which may change at any time. */
+static bool is_too_fast(struct integrity *i, uint64_t bytes)
 {
-    return config_int(node_config(i->node), "scrub-rate");
+    int64_t now_us = clock_us(CLOCK_MONOTONIC);
+
+    rate_limit_set(&i->limit, (uint64_t)config_int(node_config(i->node), "scrub-rate"), now_us);
+    rate_limit_charge(&i->limit, bytes, now_us);
+    return rate_limit_delay_us(&i->limit, now_us) > 0;
 }
 
 static bool limited_speed(void *context, uint64_t bytes)
 {
     struct integrity *i = context;
-    int64_t rate = rate_of(i), now_us = clock_us(CLOCK_MONOTONIC);
 
     atomic_fetch_add(&i->done_bytes, bytes);
-    if (i->paced_until_us < now_us - NAP_US || rate == 0)
-        i->paced_until_us = now_us;
-    i->paced_until_us += rate > 0 ? (int64_t)((double)bytes * 1e6 / (double)rate) : 0;
-    while (goes_on(i) && clock_us(CLOCK_MONOTONIC) < i->paced_until_us) {
-        clock_nap_us(NAP_US);
-        if (rate_of(i) != rate)
-            i->paced_until_us = 0;
+    for (; goes_on(i) && is_too_fast(i, bytes); bytes = 0) {
+        (void)background_sleep(&i->thread, NAP_MS);
         scrub_store_suspects(i);
     }
     scrub_store_suspects(i);
@@ -169,6 +168,7 @@ enum scrub_result scrub_all(struct integrity *i)
     total = log.written - log.first;
     for (size_t k = 0; k < count; k++)
         total += files[k].bytes;
+    i->limit = (struct rate_limit){.credit_us_max = NAP_MS * 1000};
     atomic_store(&i->done_bytes, 0);
     atomic_store(&i->total_bytes, total);
     log_event(LOG_NOTICE, "scrub_begins files=%zu bytes=%" PRIu64, count, total);

@@ -33,6 +33,7 @@
 enum {
     CHUNK_BYTES = 256 << 10,
     ROWS_BYTES = 512 << 10,   /* of a frame of rows */
+    NAP_US_MAX = 100000,      /* under a rate limit; a cancellation or a new limit is noticed after it */
     PACE_BYTES = 2 << 20,     /* of commands; then the target waits for its replicas */
     ALIVE_MS = 1000,          /* the target gives up a source that is silent for a minute */
     STEP_MS = 30000,          /* a connection, a write, an answer but that of FINISH */
@@ -88,6 +89,7 @@ static enum err write_out(struct depart *d)
     if (d->out.size > 0) {
         TRY(remote_write(d->to, buf_slice(&d->out), STEP_MS));
         atomic_fetch_add(&d->v->bytes, d->out.size);
+        rate_limit_charge(&d->rate, d->out.size, clock_us(CLOCK_MONOTONIC));
         buf_clear(&d->out);
     }
     while ((e = remote_line(d->to, 0, &line)) == OK)
@@ -101,17 +103,13 @@ static enum err keep_rate(struct depart *d)
 {
     for (;;) {
         int64_t most = config_int(node_config(d->node), "slot-migration-max-mb-per-sec");
-        msec_t spent, due;
+        int64_t now_us = clock_us(CLOCK_MONOTONIC), delay_us;
 
-        if (most != d->rate.most)
-            d->rate = (struct depart_rate){.most = most, .since_ms = clock_steady_ms(), .bytes_before = atomic_load(&d->v->bytes)};
-        if (most <= 0)
+        rate_limit_set(&d->rate, (uint64_t)most << 20, now_us);
+        delay_us = rate_limit_delay_us(&d->rate, now_us);
+        if (delay_us == 0)
             return OK;
-        spent = clock_steady_ms() - d->rate.since_ms;
-        due = (msec_t)((atomic_load(&d->v->bytes) - d->rate.bytes_before) * 1000 / ((uint64_t)most << 20));
-        if (due <= spent)
-            return OK;
-        clock_nap_ms(due - spent < 100 ? due - spent : 100);
+        clock_nap_us(delay_us < NAP_US_MAX ? delay_us : NAP_US_MAX);
         TRY(write_out(d));
     }
 }

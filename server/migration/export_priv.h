@@ -4,6 +4,7 @@
 #ifndef CAIRN_SERVER_MIGRATION_EXPORT_PRIV_H
 #define CAIRN_SERVER_MIGRATION_EXPORT_PRIV_H
 
+#include "base/rate_limit.h"
 #include "server/migration/move_priv.h"
 #include "server/run/execute.h"
 
@@ -29,11 +30,7 @@ struct depart {
     uint64_t taken;  /* bytes of the effects from the log that were about the moving slots */
     int hold;        /* on the log; -1: none */
     msec_t alive_ms;      /* when a PACE was last due by the clock */
-    struct depart_rate {  /* the present limit, and when it began */
-        int64_t most;
-        msec_t since_ms;
-        uint64_t bytes_before;
-    } rate;
+    struct rate_limit rate;
     bool marked, finish_sent, tls;
     char host[64], port[8];
 };

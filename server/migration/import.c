@@ -42,7 +42,7 @@ static void on_lost(struct session_arrival *a)
     atomic_store(&v->live, false);
     pthread_mutex_lock(&v->moves->lock);
     v->attached = false;
-    pthread_cond_signal(&v->moves->wake);
+    background_wake(&v->moves->keeper);
     pthread_mutex_unlock(&v->moves->lock);
 }
 

@@ -15,7 +15,6 @@
 #include "base/clock.h"
 #include "base/log.h"
 #include "base/num.h"
-#include "base/thread.h"
 #include "engine/set/copy/range.h"
 #include "server/cluster/cluster_service.h"
 #include "server/migration/move_priv.h"
@@ -132,7 +131,7 @@ enum err move_enter(struct move *v)
     enum err e = OK;
 
     pthread_mutex_lock(&m->lock);
-    if (m->stopping || atomic_load(&m->active) >= MOVE_JOBS_MAX)
+    if (moves_stopping(m) || atomic_load(&m->active) >= MOVE_JOBS_MAX)
         e = ERR_EXISTS;
     for (size_t i = 0; i < v->slot_count && e == OK; i++)
         if (atomic_load(&m->taken[v->slots[i]]) != 0)
@@ -234,12 +233,7 @@ bool move_reserved(struct moves *m, uint64_t above, msec_t *asked_ms)
 
 bool moves_stopping(struct moves *m)
 {
-    bool is;
-
-    pthread_mutex_lock(&m->lock);
-    is = m->stopping;
-    pthread_mutex_unlock(&m->lock);
-    return is;
+    return background_is_stopping(&m->keeper);
 }
 
 static const char *const step_names[MOVE_STEPS] = {
@@ -332,23 +326,23 @@ static void tidy(struct moves *m)
 
 static void start_ledger_thread(struct moves *m)
 {
-    if (m->has_ledger_thread || !cluster_service_started(m->service) ||
+    if (background_is_running(&m->ledger_thread) || !cluster_service_started(m->service) ||
         (cluster_service_sync_state(m->service) == SYNC_OFF && !repl_ledger_exists(node_replication(m->node))))
         return;
-    m->has_ledger_thread = true;
-    check(thread_start(&m->ledger_thread, "move-ledger", moves_ledger_run, m) == OK);
+    check(background_start(&m->ledger_thread, "move-ledger", moves_ledger_run, m) == OK);
 }
 
-static void *keeper_run(void *context)
+static void keeper_run(void *context)
 {
     struct moves *m = context;
     msec_t archived_ms = 0;
 
-    pthread_mutex_lock(&m->lock);
-    while (!m->stopping) {
-        bool arriving = atomic_load(&m->arriving) > 0, mark;
+    do {
         msec_t now = clock_steady_ms();
+        bool arriving, mark;
 
+        pthread_mutex_lock(&m->lock);
+        arriving = atomic_load(&m->arriving) > 0;
         mark = (arriving && now - m->marked_ms >= MARK_MS) || (!arriving && m->marked);
         pthread_mutex_unlock(&m->lock);
         if (arriving)
@@ -364,12 +358,8 @@ static void *keeper_run(void *context)
         }
         pthread_mutex_lock(&m->lock);
         tidy(m);
-        if (m->stopping)
-            break;
-        (void)thread_wait_until(&m->wake, &m->lock, clock_steady_ms() + KEEPER_MS);
-    }
-    pthread_mutex_unlock(&m->lock);
-    return NULL;
+        pthread_mutex_unlock(&m->lock);
+    } while (background_wait(&m->keeper, KEEPER_MS));
 }
 
 static enum err ask_gate(void *context, const struct gate *g)
@@ -397,11 +387,9 @@ struct moves *moves_new(struct node *n, struct cluster_service *service)
     pthread_mutex_init(&m->lock, NULL);
     pthread_mutex_init(&m->telling, NULL);
     repl_on_skipped_marks(node_replication(n), moves_repeat_marks, m);
-    thread_cond_init(&m->wake);
-    thread_cond_init(&m->ledger_wake);
     cluster_service_set_migration(service, &(struct cluster_migration){.context = m, .gate = ask_gate, .has_slot = ask_slot,
                                                                        .holds_writes = ask_hold});
-    check(thread_start(&m->keeper, "move-keeper", keeper_run, m) == OK);
+    check(background_start(&m->keeper, "move-keeper", keeper_run, m) == OK);
     return m;
 }
 
@@ -410,15 +398,12 @@ void moves_stop(struct moves *m)
     if (m == NULL || m->stopped)
         return;
     pthread_mutex_lock(&m->lock);
-    m->stopping = true;
-    pthread_cond_broadcast(&m->wake);
-    pthread_cond_broadcast(&m->ledger_wake);
+    background_request_stop(&m->keeper);
     for (struct move *v = m->list; v != NULL; v = v->next)
         atomic_store(&v->cancelled, true);
     pthread_mutex_unlock(&m->lock);
-    pthread_join(m->keeper, NULL);
-    if (m->has_ledger_thread)
-        pthread_join(m->ledger_thread, NULL);
+    background_stop(&m->keeper);
+    background_stop(&m->ledger_thread);
     for (struct move *v = m->list; v != NULL; v = v->next)
         if (v->threaded)
             pthread_join(v->thread, NULL);
@@ -438,8 +423,6 @@ void moves_free(struct moves *m)
         move_free(m->list);
         m->list = next;
     }
-    pthread_cond_destroy(&m->wake);
-    pthread_cond_destroy(&m->ledger_wake);
     pthread_mutex_destroy(&m->telling);
     pthread_mutex_destroy(&m->lock);
     buf_free(&m->open_said);

@@ -194,29 +194,19 @@ static void run_round(struct round *r)
     r->turn++;
 }
 
-void *moves_ledger_run(void *moves)
+void moves_ledger_run(void *moves)
 {
     struct moves *m = moves;
     struct round r = {.m = m};
 
-    pthread_mutex_lock(&m->lock);
-    while (!m->stopping) {
-        m->ledger_due = false;
-        pthread_mutex_unlock(&m->lock);
+    while (!moves_stopping(m)) {
         run_round(&r);
-        pthread_mutex_lock(&m->lock);
-        if (!m->ledger_due && !m->stopping)
-            (void)thread_wait_until(&m->ledger_wake, &m->lock, clock_steady_ms() + ROUND_MS);
+        (void)background_wait(&m->ledger_thread, ROUND_MS);
     }
-    pthread_mutex_unlock(&m->lock);
     buf_free(&r.given);
-    return NULL;
 }
 
 void moves_ledger_wake(struct moves *m)
 {
-    pthread_mutex_lock(&m->lock);
-    m->ledger_due = true;
-    pthread_cond_signal(&m->ledger_wake);
-    pthread_mutex_unlock(&m->lock);
+    background_wake(&m->ledger_thread);
 }

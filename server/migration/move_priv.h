@@ -7,6 +7,7 @@
 #include <pthread.h>
 #include <stdatomic.h>
 
+#include "base/background.h"
 #include "cluster/ownership/handover.h"
 #include "cluster/sync/ledger_rules.h"
 #include "server/migration/move.h"
@@ -100,15 +101,12 @@ enum { MOVE_REPLICAS_MS = 20000 };
 struct moves {
     struct node *node;
     struct cluster_service *service;
-    pthread_t keeper;
-    pthread_t ledger_thread; /* started by the keeper when the shard is, or has been, synchronous */
-    bool has_ledger_thread;  /* the keeper's, and then moves_stop's */
+    struct background keeper;        /* it is asked to stop under the lock, and no job begins after that */
+    struct background ledger_thread; /* started by the keeper when the shard is, or has been, synchronous */
 
     pthread_mutex_t lock; /* a leaf, but for the lock of the pool of sessions */
-    pthread_cond_t wake, ledger_wake;
-    bool ledger_due;      /* the ledger thread has work */
     struct move *list;    /* newest first */
-    bool stopping, stopped;
+    bool stopped;
     bool marked;          /* the replicas were told of arriving slots */
     msec_t marked_ms;
 
@@ -189,7 +187,7 @@ enum err moves_commit(struct moves *m, era_t era, msec_t at_most_ms) WARN_UNUSED
 /* How long a job waits for a commit: long enough for its shard to drop a member that has died. */
 msec_t moves_commit_ms(const struct moves *m);
 /* The thread that commits the ledger, resumes its moves and finishes them. */
-void *moves_ledger_run(void *moves);
+void moves_ledger_run(void *moves);
 void moves_ledger_wake(struct moves *m);
 
 /* ---- move_status.c ---- */

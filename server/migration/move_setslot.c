@@ -43,7 +43,7 @@ static enum err await_job(struct moves *m, struct move *v)
         pthread_mutex_lock(&m->lock);
         if (move_ended(v->state))
             e = v->state == MOVE_SUCCESS ? OK : err_set(ERR_INVALID, "%s", v->message);
-        else if (overdue || m->stopping)
+        else if (overdue || moves_stopping(m))
             e = err_set(ERR_CLOSED, "its outcome is not known yet (CLUSTER GETSLOTMIGRATIONS)");
         v->attached = e == ERR_AGAIN;
         pthread_mutex_unlock(&m->lock);

@@ -12,10 +12,10 @@
 #include <stdatomic.h>
 #include <stdlib.h>
 
+#include "base/background.h"
 #include "base/check.h"
 #include "base/log.h"
 #include "base/spool_queue.h"
-#include "base/thread.h"
 #include "persistence/wal.h"
 #include "server/client/client_priv.h"
 #include "server/node/node_priv.h"
@@ -37,14 +37,14 @@ struct held {
 };
 
 struct syncer {
-    struct node *node; /* Set once, as are the next three */
+    struct node *node; /* Set once, as are the next two */
     struct worker_shared *const *workers;
     size_t count;
-    pthread_t thread;
 
-    pthread_mutex_t lock; /* a leaf; guards the rest of this group */
-    pthread_cond_t changed;
-    bool sync_asked, look_asked, stopping;
+    struct background thread; /* every wake-up makes it look at the held output */
+    atomic_bool sync_asked;
+
+    pthread_mutex_t lock;    /* a leaf; guards the queue */
     struct spool_queue held; /* only the thread removes any */
 
     atomic_size_t holding;
@@ -53,16 +53,10 @@ struct syncer {
 
 static _Thread_local const struct worker_shared *here; /* the worker whose thread this is; NULL: another thread */
 
-static void ask(struct syncer *s, bool *what)
+static void ask_sync(struct syncer *s)
 {
-    bool was;
-
-    pthread_mutex_lock(&s->lock);
-    was = *what;
-    *what = true;
-    pthread_mutex_unlock(&s->lock);
-    if (!was)
-        pthread_cond_signal(&s->changed);
+    if (!atomic_exchange(&s->sync_asked, true))
+        background_wake(&s->thread);
 }
 
 /* A worker that commits by reading a replica's acknowledgement looks at its state in the same turn, so it needs no signal. */
@@ -121,29 +115,17 @@ static void end_held(struct syncer *s, bool all)
     pthread_mutex_unlock(&s->lock);
 }
 
-static void *syncer_thread(void *syncer)
+static void syncer_thread(void *syncer)
 {
     struct syncer *s = syncer;
 
-    pthread_mutex_lock(&s->lock);
-    while (s->sync_asked || !s->stopping) {
-        bool sync = s->sync_asked;
-
-        if (!sync && !s->look_asked) {
-            pthread_cond_wait(&s->changed, &s->lock);
-            continue;
-        }
-        s->sync_asked = s->look_asked = false;
-        pthread_mutex_unlock(&s->lock);
-        if (sync)
+    while (background_wait(&s->thread, BACKGROUND_FOREVER) || atomic_load(&s->sync_asked)) {
+        if (atomic_exchange(&s->sync_asked, false))
             sync_log(s);
         if (atomic_load(&s->holding) > 0)
             end_held(s, false);
-        pthread_mutex_lock(&s->lock);
     }
-    pthread_mutex_unlock(&s->lock);
     end_held(s, true);
-    return NULL;
 }
 
 /* ---- The commit gate's calls ---- */
@@ -153,15 +135,17 @@ static void on_gate_wake(void *syncer, lsn_t position)
     struct syncer *s = syncer;
 
     wake_workers(s, position);
-    if (atomic_load(&s->holding) > 0) /* a new mode may ask more of the own log */
-        ask(s, position == UINT64_MAX ? &s->sync_asked : &s->look_asked);
+    if (atomic_load(&s->holding) == 0)
+        return;
+    if (position == UINT64_MAX) /* a new mode may ask more of the own log */
+        ask_sync(s);
+    else
+        background_wake(&s->thread);
 }
 
 static void on_gate_sync(void *syncer)
 {
-    struct syncer *s = syncer;
-
-    ask(s, &s->sync_asked);
+    ask_sync(syncer);
 }
 
 /* ---- Asking ---- */
@@ -181,7 +165,7 @@ void syncer_ask(struct syncer *s, size_t worker, lsn_t position, const struct co
     begins = atomic_compare_exchange_strong(&s->waiting[worker].state, &idle, WAITS);
     /* With the mode off, a worker that waits already is woken anyway, and asks again then. */
     if (seen->mode == COMMIT_OFF ? begins : seen->mode == COMMIT_MASTER && seen->tail > seen->safe)
-        ask(s, &s->sync_asked);
+        ask_sync(s);
     if (seen->mode == COMMIT_OFF && !commit_gate_is_on(s->node->commit_gate))
         return;
     commit_gate_look(s->node->commit_gate, &now); /* a change since `seen` may have found nobody to wake */
@@ -211,9 +195,8 @@ void syncer_hold(struct node *n, struct slice channel, struct slice text, syncer
         memcpy(h->bytes + channel.size, text.data, text.size);
         atomic_fetch_add(&s->holding, 1);
     }
-    s->sync_asked = true;
     pthread_mutex_unlock(&s->lock);
-    pthread_cond_signal(&s->changed);
+    ask_sync(s);
 }
 
 bool syncer_must_hold(struct node *n, bool logged)
@@ -239,8 +222,7 @@ struct syncer *syncer_start(struct node *n, struct worker_shared *const *workers
     s->workers = workers;
     s->count = count;
     pthread_mutex_init(&s->lock, NULL);
-    pthread_cond_init(&s->changed, NULL);
-    check(thread_start(&s->thread, "reply-syncer", syncer_thread, s) == OK);
+    check(background_start(&s->thread, "reply-syncer", syncer_thread, s) == OK);
     commit_gate_set_holder(n->commit_gate, &(struct commit_gate_holder){on_gate_wake, on_gate_sync, s});
     return s;
 }
@@ -248,11 +230,7 @@ struct syncer *syncer_start(struct node *n, struct worker_shared *const *workers
 void syncer_stop(struct syncer *s)
 {
     commit_gate_set_holder(s->node->commit_gate, NULL);
-    pthread_mutex_lock(&s->lock);
-    s->stopping = true;
-    pthread_cond_signal(&s->changed);
-    pthread_mutex_unlock(&s->lock);
-    pthread_join(s->thread, NULL);
+    background_stop(&s->thread);
 }
 
 void syncer_free(struct syncer *s)
@@ -261,6 +239,5 @@ void syncer_free(struct syncer *s)
         return;
     spool_queue_fini(&s->held);
     pthread_mutex_destroy(&s->lock);
-    pthread_cond_destroy(&s->changed);
     free(s);
 }

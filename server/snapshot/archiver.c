@@ -21,8 +21,6 @@
 #include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
-#include <sys/resource.h>
-#include <unistd.h>
 
 enum { PART_BYTES = 16 << 20, LOOK_MS = 1000, COMMIT_WAIT_MS = 1000 };
 
@@ -278,27 +276,22 @@ static void look(struct archiver *a, bool at_once)
     buf_free(&path);
 }
 
-static void *run(void *context)
+static void run(void *context)
 {
     struct archiver *a = context;
 
-    (void)setpriority(PRIO_PROCESS, (id_t)gettid(), 10);
-    pthread_mutex_lock(&a->lock);
-    while (!a->stopping && !a->finished) {
-        bool last = a->finishing;
-
-        a->hurried = false;
-        pthread_mutex_unlock(&a->lock);
-        look(a, atomic_exchange(&a->reconfigured, false) || last);
-        pthread_mutex_lock(&a->lock);
-        a->finished = last;
-        if (last)
-            pthread_cond_broadcast(&a->wake);
-        else if (!a->stopping && !a->finishing && !a->hurried)
-            (void)thread_wait_until(&a->wake, &a->lock, clock_steady_ms() + LOOK_MS);
+    (void)background_lower_priority();
+    while (!atomic_load(&a->finishing)) {
+        look(a, atomic_exchange(&a->reconfigured, false));
+        if (!background_wait(&a->thread, LOOK_MS))
+            return;
     }
+    look(a, true);
+    pthread_mutex_lock(&a->lock);
+    a->finished = true;
+    pthread_cond_signal(&a->on_finished);
     pthread_mutex_unlock(&a->lock);
-    return NULL;
+    (void)background_sleep(&a->thread, BACKGROUND_FOREVER); /* if the thread ended, a tick would start it again */
 }
 
 /* ---- INFO, life ---- */
@@ -323,10 +316,10 @@ static void tick(void *context, msec_t now_ms)
     struct archiver *a = context;
 
     (void)now_ms;
-    if (!a->running && has_repository(a))
-        a->running = thread_start(&a->thread, "archiver", run, a) == OK; /* else the next tick tries again */
+    if (!background_is_running(&a->thread) && has_repository(a))
+        (void)!background_start(&a->thread, "archiver", run, a); /* if it fails, the next tick tries again */
     limit_hold(a);
-    if (!a->running)
+    if (!background_is_running(&a->thread))
         slot_record_forget(record_of(a));
 }
 
@@ -334,10 +327,7 @@ static void hurry(void *context)
 {
     struct archiver *a = context;
 
-    pthread_mutex_lock(&a->lock);
-    a->hurried = true;
-    pthread_cond_broadcast(&a->wake);
-    pthread_mutex_unlock(&a->lock);
+    background_wake(&a->thread);
 }
 
 static enum err on_setting(void *context, struct config *c)
@@ -360,9 +350,9 @@ struct archiver *archiver_new(struct node *n)
     memcpy(a->start_replid, h.replid, sizeof a->start_replid);
     a->start_tail = wal_tail(node_wal(n));
     a->node = n;
-    archive_place_init(&a->place, &a->stopping);
+    archive_place_init(&a->place, &a->thread.stopping);
     pthread_mutex_init(&a->lock, NULL);
-    thread_cond_init(&a->wake);
+    thread_cond_init(&a->on_finished);
     archive_hold_init(&a->hold, node_wal(n));
     limit_hold(a); /* before recovery lets the log go */
     watch_section_add(node_watch(n), "archive", section, a);
@@ -380,12 +370,12 @@ void archiver_finish(struct archiver *a, msec_t timeout_ms)
     if (node_is_replica(a->node) || node_loading(a->node, NULL))
         return;
     tick(a, 0); /* the thread may not have been started yet */
-    if (!a->running)
+    if (!background_is_running(&a->thread))
         return;
+    atomic_store(&a->finishing, true);
+    background_wake(&a->thread);
     pthread_mutex_lock(&a->lock);
-    a->finishing = true;
-    pthread_cond_broadcast(&a->wake);
-    while (!a->finished && thread_wait_until(&a->wake, &a->lock, until_ms))
+    while (!a->finished && thread_wait_until(&a->on_finished, &a->lock, until_ms))
         continue;
     if (!a->finished || a->error[0] != '\0')
         log_event(LOG_WARNING, "archive_incomplete_at_stop behind=%" PRIu64 " error=\"%s\": the next start archives the rest",
@@ -397,16 +387,11 @@ void archiver_free(struct archiver *a)
 {
     if (a == NULL)
         return;
-    pthread_mutex_lock(&a->lock);
-    a->stopping = true;
-    pthread_cond_signal(&a->wake);
-    pthread_mutex_unlock(&a->lock);
-    if (a->running)
-        pthread_join(a->thread, NULL);
+    background_stop(&a->thread);
     /* The hold ends with the log. If it were released here, the rest of the shutdown could delete what the next start has to archive. */
     archive_place_fini(&a->place);
     archive_notes_free(&a->notes);
     pthread_mutex_destroy(&a->lock);
-    pthread_cond_destroy(&a->wake);
+    pthread_cond_destroy(&a->on_finished);
     free(a);
 }

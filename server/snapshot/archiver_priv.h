@@ -4,6 +4,7 @@
 #ifndef CAIRN_SERVER_SNAPSHOT_ARCHIVER_PRIV_H
 #define CAIRN_SERVER_SNAPSHOT_ARCHIVER_PRIV_H
 
+#include "base/background.h"
 #include "persistence/archive_notes.h"
 #include "persistence/wal.h"
 #include "server/node/node.h"
@@ -19,7 +20,7 @@ enum { ERROR_BYTES = 256 };
 
 struct archiver {
     struct node *node;
-    pthread_t thread;
+    struct background thread;
     /* The thread's own */
     struct archive_place place;
     struct archive_run run;     /* replid "": none */
@@ -35,10 +36,9 @@ struct archiver {
     msec_t tried_ms;
     /* Under lock */
     pthread_mutex_t lock;
-    pthread_cond_t wake;
-    bool running, hurried;
-    bool finishing, finished; /* the last round is wanted; it is over */
-    atomic_bool stopping;     /* requests to object storage read it without the lock */
+    pthread_cond_t on_finished;
+    bool finished;            /* the last round is over */
+    atomic_bool finishing;    /* the last round is wanted; needs no lock */
     atomic_bool reconfigured; /* the repository or its key was set since the last look; needs no lock */
     struct archive_hold hold;
     lsn_t saved;       /* how far a restore can read the archive: a segment counts only once the run's metadata includes it */

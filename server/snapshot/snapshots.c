@@ -6,13 +6,13 @@
  */
 #include "server/snapshot/snapshots.h"
 
+#include "base/background.h"
 #include "base/check.h"
 #include "base/clock.h"
 #include "base/folder.h"
 #include "base/hash.h"
 #include "base/log.h"
 #include "base/num.h"
-#include "base/thread.h"
 #include "cluster/cluster.h"
 #include "persistence/wal.h"
 #include "server/client/clients.h"
@@ -51,36 +51,29 @@ struct snapshots {
     atomic_uint count;
     atomic_uint number; /* of the next folder */
     _Atomic msec_t saved_ms, verified_ms; /* unix time of the newest backup that is said to be there, and to be whole; 0: nobody said */
-    pthread_t remover;
+    struct background remover; /* started under lock */
     pthread_mutex_t lock;
-    pthread_cond_t wake;
-    /* Under lock */
-    struct snapshot *over;
-    bool running, stopping;
+    struct snapshot *over; /* under lock */
 };
 
 /* ---- The end ---- */
 
-static void *remover_run(void *context)
+static void remover_run(void *context)
 {
     struct snapshots *all = context;
 
-    pthread_mutex_lock(&all->lock);
-    while (!all->stopping || all->over != NULL) {
-        struct snapshot *s = all->over;
-
-        if (s == NULL) {
-            pthread_cond_wait(&all->wake, &all->lock);
-            continue;
-        }
-        all->over = s->next;
-        pthread_mutex_unlock(&all->lock);
-        folder_remove(s->files.dir);
-        free(s);
+    for (bool goes_on = true; goes_on;) {
+        goes_on = background_wait(&all->remover, BACKGROUND_FOREVER);
         pthread_mutex_lock(&all->lock);
+        for (struct snapshot *s; (s = all->over) != NULL;) {
+            all->over = s->next;
+            pthread_mutex_unlock(&all->lock);
+            folder_remove(s->files.dir);
+            free(s);
+            pthread_mutex_lock(&all->lock);
+        }
+        pthread_mutex_unlock(&all->lock);
     }
-    pthread_mutex_unlock(&all->lock);
-    return NULL;
 }
 
 static void let_go(struct snapshots *all, struct session *session)
@@ -95,9 +88,8 @@ static void let_go(struct snapshots *all, struct session *session)
     pthread_mutex_lock(&all->lock);
     s->next = all->over;
     all->over = s;
-    if (!all->running)
-        all->running = thread_start(&all->remover, "snapshots", remover_run, all) == OK; /* else the next one tries again */
-    pthread_cond_signal(&all->wake);
+    (void)!background_start(&all->remover, "snapshots", remover_run, all); /* if it fails, the next snapshot tries again */
+    background_wake(&all->remover);
     pthread_mutex_unlock(&all->lock);
 }
 
@@ -336,7 +328,6 @@ struct snapshots *snapshots_new(struct node *n)
     vfs_path(all->dir, node_dir(n), "snapshots");
     folder_remove_own(all->dir, is_snapshot);
     pthread_mutex_init(&all->lock, NULL);
-    pthread_cond_init(&all->wake, NULL);
     node_add_session_end(n, on_session_end, all);
     watch_section_add(node_watch(n), "backup", section, all);
     return all;
@@ -351,15 +342,9 @@ void snapshots_free(struct snapshots *all)
 {
     if (all == NULL)
         return;
-    pthread_mutex_lock(&all->lock);
-    all->stopping = true;
-    pthread_cond_signal(&all->wake);
-    pthread_mutex_unlock(&all->lock);
-    if (all->running)
-        pthread_join(all->remover, NULL);
+    background_stop(&all->remover);
     folder_remove_own(all->dir, is_snapshot);
     slot_record_free(all->slot_record);
     pthread_mutex_destroy(&all->lock);
-    pthread_cond_destroy(&all->wake);
     free(all);
 }

@@ -7,13 +7,12 @@
 
 #include <inttypes.h>
 #include <stdio.h>
-#include <string.h>
 #include <stdlib.h>
 #include <string.h>
 #include <time.h>
 #include <unistd.h>
 
-enum { PRINT_US = 200000, NAP_US_MAX = 1000000, BAR_CHARS = 16 };
+enum { PRINT_US = 200000, BAR_CHARS = 16 };
 
 const char *progress_bytes(uint64_t bytes, char out[PROGRESS_TEXT_MAX])
 {
@@ -50,6 +49,7 @@ const char *progress_time(int64_t unix_ms, char out[PROGRESS_TEXT_MAX])
 void progress_begin(struct progress *p)
 {
     p->done = 0;
+    p->limit = (struct rate_limit){0};
     p->began_us = clock_us(CLOCK_MONOTONIC);
     p->printed_us = 0;
     p->shown = has_terminal();
@@ -81,16 +81,13 @@ static void print(struct progress *p, int64_t now)
 
 void progress_add(struct progress *p, uint64_t n)
 {
-    int64_t now = clock_us(CLOCK_MONOTONIC), due;
+    int64_t now = clock_us(CLOCK_MONOTONIC);
 
     p->done += n;
-    if (p->rate_max > 0) {
-        due = p->began_us + (int64_t)((double)p->done / (double)p->rate_max * 1e6);
-        while (due > now) {
-            clock_nap_us(due - now < NAP_US_MAX ? due - now : NAP_US_MAX);
-            now = clock_us(CLOCK_MONOTONIC);
-        }
-    }
+    rate_limit_set(&p->limit, p->rate_max, p->began_us);
+    rate_limit_charge(&p->limit, n, now);
+    clock_nap_us(rate_limit_delay_us(&p->limit, now));
+    now = clock_us(CLOCK_MONOTONIC);
     if (now - p->printed_us >= PRINT_US)
         print(p, now);
 }

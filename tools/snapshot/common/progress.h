@@ -5,6 +5,8 @@
 #ifndef CAIRN_TOOLS_SNAPSHOT_PROGRESS_H
 #define CAIRN_TOOLS_SNAPSHOT_PROGRESS_H
 
+#include "base/rate_limit.h"
+
 #include <stdbool.h>
 #include <stdint.h>
 
@@ -15,6 +17,7 @@ struct progress {
     uint64_t rate_max;   /* a second; 0: as fast as it goes */
     uint64_t done;       /* the rest is private */
     int64_t began_us, printed_us;
+    struct rate_limit limit;
     bool shown;
 };
 

@@ -6,10 +6,10 @@
  */
 #include "tools/snapshot/repository/bucket_lock.h"
 
+#include "base/background.h"
 #include "base/check.h"
 #include "base/clock.h"
 #include "base/num.h"
-#include "base/thread.h"
 #include "tools/snapshot/common/interrupt.h"
 
 #include <inttypes.h>
@@ -27,9 +27,8 @@ struct bucket_lock {
     struct s3 *s3; /* the thread's, once that runs */
     char name[NAME_BYTES];
     bool exclusive;
-    pthread_t thread;
+    struct background thread;
     _Atomic int64_t renewed_s;
-    atomic_bool released;
 };
 
 static int64_t now_s(void)
@@ -55,18 +54,17 @@ static enum err renew(struct bucket_lock *l)
     return OK;
 }
 
-static void *keep_renewing(void *lock)
+static void keep_renewing(void *lock)
 {
     struct bucket_lock *l = lock;
 
-    for (int64_t tried_s = now_s(); !atomic_load(&l->released) && !interrupt_has_stopped_writes(); clock_nap_ms(LOOK_MS))
+    for (int64_t tried_s = now_s(); background_wait(&l->thread, LOOK_MS) && !interrupt_has_stopped_writes();)
         if (now_s() - tried_s >= RENEW_S) {
             tried_s = now_s();
             (void)!renew(l); /* bucket_lock_check reports when it has failed for too long */
         }
     (void)!s3_delete_anyway(l->s3, l->name); /* or it becomes stale */
     interrupt_allow();
-    return NULL;
 }
 
 /* ---- The others ---- */
@@ -134,7 +132,7 @@ enum err bucket_lock_take(const struct s3_options *where, bool exclusive, struct
     e = renew(l);
     if (e == OK)
         e = look_around(l);
-    check(thread_start(&l->thread, "bucket-lock", keep_renewing, l) == OK); /* it also deletes the object */
+    check(background_start(&l->thread, "bucket-lock", keep_renewing, l) == OK); /* it also deletes the object */
     if (e == OK)
         *out = l;
     else
@@ -146,8 +144,7 @@ void bucket_lock_release(struct bucket_lock *l)
 {
     if (l == NULL)
         return;
-    atomic_store(&l->released, true);
-    pthread_join(l->thread, NULL);
+    background_stop(&l->thread);
     s3_close(l->s3);
     free(l);
 }
