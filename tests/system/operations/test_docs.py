@@ -1,13 +1,13 @@
 """COMMAND DOCS: what clients build their help from; and the project's own documents: directives, links, messages, examples."""
-import glob
 import os
 import re
 import subprocess
+from pathlib import Path
 
-from harness import manual
+from harness import manual, references
 from harness.resp import plain
 from harness.runner import equal, skip, test, true
-from harness.server import ROOT, SUBJECT, Server, redis, subject_is_redis
+from harness.server import ROOT, SUBJECT, Server, redis, subject_is_redis, temporary_folder
 
 # Where Cairn follows Redis 7.2 or later (SET has the conditions of 8.4, XADD and XTRIM the rules of 8.2), or is more exact than 7.0's own tables.
 OURS = {"shutdown", "bitop", "client|kill", "client|list", "command|getkeys", "command|getkeysandflags", "debug", "zrank", "zrevrank", "migrate",
@@ -112,47 +112,35 @@ def _():
     equal((check.returncode, check.stderr), (0, ""))
 
 
-def markdown():
-    """The manual's pages and the READMEs of all folders."""
-    tracked = subprocess.run(["git", "-C", ROOT, "ls-files", "*.md"], capture_output=True, text=True).stdout.split()
-    return sorted(page for page in set(tracked) | set(manual.pages()) if os.path.exists(os.path.join(ROOT, page)))
-
-
-def anchors(text):
-    """The names under which GitHub and others make headings reachable."""
-    titles = re.findall(r"^#+ (.*)$", re.sub(r"^```.*?^```$", "", text, flags=re.S | re.M), re.M)
-    return {re.sub(r"[^\w\- ]", "", title.replace("`", "").lower()).replace(" ", "-") for title in titles}
-
-
 @test("every link between the pages leads to a file and a heading that are there")
 def _():
-    wrong, links = [], 0
-    for page in markdown():
-        for link in re.findall(r"\]\(([^)\s]+)\)", manual.text_of(page)):
-            path, _, heading = link.partition("#")
-            if "://" in path:
-                continue
-            links += 1
-            target = os.path.normpath(os.path.join(os.path.dirname(page), path)) if path else page
-            if not os.path.exists(os.path.join(ROOT, target)):
-                wrong.append(f"{page}: {link}")
-            elif heading and heading not in anchors(manual.text_of(target)):
-                wrong.append(f"{page}: {link}: no such heading")
-    equal(wrong, [])
-    true(links > 50, f"only {links} links were found")
+    pages = [path for path in references.source_files() if path.suffix == ".md"]
+    dead = list(references.dead_links(pages))
+    true(not dead, "dead links:\n" + "\n".join(dead))
+    true(sum(len(references.links(page)) for page in pages) > 500, "too few links were found")
 
 
-@test("every file of the repository that a page names is there")
+# Files of other projects, and those that the build generates.
+OUTSIDE_THE_TREE = {"rocksdb/c.h", "db/c.cc", "rdb.c", "test_vsets.py", "tables.c", "tools/cairn-check", "tools/cairn-snapshot"}
+
+
+@test("every file that a page, a README or a comment names is there")
 def _():
-    tops = "base|engine|persistence|cluster|server|tests|tools|bench|cmake|docs"
-    wrong, named = [], 0
-    for page in markdown():
-        for path in re.findall(rf"`((?:{tops})/[a-z0-9_./*-]*)[` ]", manual.text_of(page)):
-            named += 1
-            if not glob.glob(os.path.join(ROOT, path)) and not glob.glob(os.path.join(ROOT, path + ".[ch]")):
-                wrong.append(f"{page}: {path}")
-    equal(wrong, [])
-    true(named > 50, f"only {named} files were found")
+    named = [(path, name) for path in references.source_files() for name in sorted(references.named_files(path) - OUTSIDE_THE_TREE)]
+    missing = [f"{path.relative_to(ROOT)}: {name}" for path, name in named if not references.exists(name)]
+    true(not missing, "no such files:\n" + "\n".join(missing))
+    true(len(named) > 2000, f"only {len(named)} names were found")
+
+
+@test("the checks of links and names find a missing file and a missing heading, and ignore placeholders and code")
+def _():
+    page, source = (Path(temporary_folder(), name) for name in ("README.md", "example.c"))
+    page.write_text("# Top\n[a](#top) [b](#gone) [c](gone.md) `base/gone` base/version.h fuzz_NAME.c\n"
+                    "| File | Purpose |\n|---|---|\n| version, vanished | |\n")
+    source.write_text('/* See gone.h, version.h and engine/version.h. */ char *text = "/* text.c */"; int n = point.h;')
+    equal(list(references.dead_links([page])), [f"{page}: #gone", f"{page}: gone.md"])
+    equal({name for path in (page, source) for name in references.named_files(path) if not references.exists(name)},
+          {"base/gone", "vanished", "gone.h", "engine/version.h"})
 
 
 @test("docs/monitoring.md explains every INFO field that only Cairn has")
