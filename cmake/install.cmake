@@ -1,6 +1,6 @@
 # What `cmake --install` copies, and the Debian package (cpack -G DEB).
 #
-# Component `programs`: everything below the prefix. Component `system`: files below /etc, in the package only.
+# The components `programs` and `manual` go below the prefix. The component `system` has the files below /etc, for the package only.
 include(GNUInstallDirs)
 set(CMAKE_SKIP_INSTALL_ALL_DEPENDENCY ON)
 set(CMAKE_INSTALL_DEFAULT_COMPONENT_NAME programs)
@@ -15,11 +15,17 @@ foreach(program cairn-check cairn-cluster cairn-snapshot)
 endforeach()
 install(FILES ${deploy}/man/cairn-server.1 ${deploy}/man/cairn-check.1 ${deploy}/man/cairn-cluster.1 ${deploy}/man/cairn-snapshot.1
     DESTINATION ${CMAKE_INSTALL_MANDIR}/man1)
-install(DIRECTORY docs/ DESTINATION ${CMAKE_INSTALL_DOCDIR} PATTERN internals EXCLUDE)
 install(DIRECTORY tools/dashboards/ DESTINATION ${CMAKE_INSTALL_DATADIR}/cairn/dashboards
     FILES_MATCHING PATTERN "*.json" PATTERN "*.yml" PATTERN __pycache__ EXCLUDE)
-install(FILES CHANGELOG.md SECURITY.md DESTINATION ${CMAKE_INSTALL_DOCDIR})
-install(FILES LICENSE DESTINATION ${CMAKE_INSTALL_DOCDIR} RENAME copyright)
+
+find_package(Python3 REQUIRED COMPONENTS Interpreter)
+install(DIRECTORY docs/ DESTINATION ${CMAKE_INSTALL_DOCDIR} COMPONENT manual)
+install(FILES README.md CHANGELOG.md SECURITY.md DESTINATION ${CMAKE_INSTALL_DOCDIR} COMPONENT manual)
+install(FILES LICENSE DESTINATION ${CMAKE_INSTALL_DOCDIR} RENAME copyright COMPONENT manual)
+install(CODE "
+    cmake_path(APPEND manual \"\${CMAKE_INSTALL_PREFIX}/\" \"${CMAKE_INSTALL_DOCDIR}\")
+    execute_process(COMMAND \"${Python3_EXECUTABLE}\" \"${CMAKE_SOURCE_DIR}/cmake/manual_links.py\" \"${CMAKE_SOURCE_DIR}\"
+        \"\$ENV{DESTDIR}\${manual}\" COMMAND_ERROR_IS_FATAL ANY)" COMPONENT manual)
 
 # The unit names /usr/local; the prefix may be another one, also than at configuration.
 install(CODE "file(READ ${deploy}/cairn-server.service unit)\nset(unit_file ${CMAKE_BINARY_DIR}/cairn-server.service)")
@@ -40,7 +46,8 @@ set(CPACK_GENERATOR DEB)
 set(CPACK_SET_DESTDIR ON)
 set(CPACK_INSTALL_PREFIX /usr)
 set(CPACK_STRIP_FILES ON)
-set(CPACK_INSTALL_CMAKE_PROJECTS "${CMAKE_BINARY_DIR};cairn;programs;/" "${CMAKE_BINARY_DIR};cairn;system;/")
+set(CPACK_INSTALL_CMAKE_PROJECTS "${CMAKE_BINARY_DIR};cairn;programs;/" "${CMAKE_BINARY_DIR};cairn;manual;/"
+    "${CMAKE_BINARY_DIR};cairn;system;/")
 set(CPACK_DEBIAN_FILE_NAME DEB-DEFAULT)
 set(CPACK_DEBIAN_PACKAGE_SECTION database)
 set(CPACK_DEBIAN_PACKAGE_SHLIBDEPS ON)

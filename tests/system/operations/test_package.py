@@ -3,9 +3,10 @@ import glob
 import os
 import re
 import subprocess
+from pathlib import Path
 
 import yaml
-from harness import manual, peers
+from harness import manual, peers, references
 from harness.cluster import cli, fields
 from harness.runner import equal, skip, test, true
 from harness.server import ROOT, SUBJECT, Server, free_port, subject_is_redis, temporary_folder, wait_until
@@ -23,7 +24,7 @@ mount --bind /dev {folder}/root/dev
 mount --bind /proc {folder}/root/proc
 cp {package} {folder}/root/opt/cairn.deb
 exec chroot {folder}/root sh -ec '
-    dpkg -i /opt/cairn.deb >/opt/log 2>&1 || {{ cat /opt/log; exit 1; }}
+    dpkg --path-include="/usr/share/doc/*" -i /opt/cairn.deb >/opt/log 2>&1 || {{ cat /opt/log; exit 1; }}
     start=$(sed -n "s/^ExecStart=//p" /lib/systemd/system/cairn-server.service | sed "s/ --supervised systemd//")
     setpriv --reuid=cairn --regid=cairn --clear-groups $start --port {port} --daemonize yes --pidfile /var/lib/cairn/pid
     until redis-cli -p {port} PING | grep -q PONG; do sleep 0.1; done
@@ -34,6 +35,7 @@ exec chroot {folder}/root sh -ec '
     while kill -0 $pid 2>/dev/null; do sleep 0.1; done
     cairn-check store /var/lib/cairn >/dev/null && echo whole
     cairn-cluster --help | head -n 1
+    grep -o "(install.md)" /usr/share/doc/cairn/README.md | uniq
     dpkg --purge cairn-server >/opt/log 2>&1 || {{ cat /opt/log; exit 1; }}
     ls /var/lib/cairn | grep store
     ls /etc/cairn 2>/dev/null | wc -l
@@ -57,7 +59,7 @@ def _() -> None:
         if done.returncode == 77:
             skip("overlay mounts are not permitted here")
         usage = "usage: cairn-cluster [-h] [--from ID] [--to ID] [--slots SLOTS] [--range A-B]"
-        equal(done.stdout.split("\n"), ["OK", "OK", "whole", usage, "store", "0", ""], done.stderr)
+        equal(done.stdout.split("\n"), ["OK", "OK", "whole", usage, "(install.md)", "store", "0", ""], done.stderr)
 
 
 class Folder:
@@ -69,6 +71,20 @@ class Folder:
 
     def __exit__(self, *_: object) -> None:
         subprocess.run(["rm", "-rf", self.path], check=True)
+
+
+@test("the installed manual has every page and no dead link, also after a second installation")
+def _() -> None:
+    with Folder() as folder:
+        for _turn in range(2):
+            subprocess.run(["cmake", "--install", BUILD, "--component", "manual", "--prefix", folder], check=True, capture_output=True)
+        top = Path(folder, "share/doc/cairn")
+        pages = sorted(top.rglob("*.md"))
+        equal({str(page.relative_to(top)) for page in pages},
+              {page.removeprefix("docs/") for page in manual.pages()} | {"CHANGELOG.md", "SECURITY.md"})
+        equal(list(references.dead_links(pages)), [])
+        true({"console.png", "install.md", "copyright"} <= set(references.links(top / "README.md")), "links within the manual remain")
+        true("`tests/README.md` in the source tree" in (top / "README.md").read_text(), "a link to the sources names its file")
 
 
 @test("a container starts with a configuration file, with directives, with a program, or with nothing")
@@ -167,7 +183,8 @@ def _() -> None:
 def _() -> None:
     if subject_is_redis():
         skip("about Cairn's version")
-    equal(re.findall(r"^## ([\d.]+)$", manual.text_of("CHANGELOG.md"), re.M)[0], version())
+    first_section = manual.text_of("CHANGELOG.md").split("\n## ")[1].splitlines()
+    equal(first_section[:3], [version().rpartition(".")[0], "", f"The latest release is {version()}."])
 
 
 @test("actionlint accepts the GitHub workflow, which calls .ci/run")
