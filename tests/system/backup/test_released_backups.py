@@ -1,4 +1,4 @@
-"""Backup repositories that a released build wrote (tests/released/repositories) stay restorable."""
+"""Backup repositories that a released build wrote (tests/released) stay restorable."""
 import json
 import os
 import subprocess
@@ -18,6 +18,12 @@ def unpack(name: str) -> tuple[Repository, list[Any]]:
     repository.path = os.path.join(folder, name)
     with open(ARCHIVE + ".json") as f:
         return repository, json.load(f).get(name, [])
+
+
+def unpack_of_0_6(name: str) -> tuple[Repository, Any]:
+    repository = Repository()
+    repository.path = released.unpack(name, release=released.RELEASED_0_6)[name]
+    return repository, released.contents(released.RELEASED_0_6)[name]
 
 
 def check(node: Server, moment: Any) -> None:
@@ -68,3 +74,26 @@ def _() -> None:
     with Server() as node:
         for words in (["--into-empty"], ["--keys=*:*"]):
             repository.run("restore", *words, f"--port={node.port}", "latest", status=1)
+
+
+@test("a released build's backup of store format 6 is restored with all its databases")
+def _() -> None:
+    need_tool()
+    repository, contents = unpack_of_0_6("format-6-backup")
+    true("status:ok" in repository.run("verify"), "it is whole")
+    node = repository.restore()
+    equal(released.store_format(node.folder), 6)
+    with node:
+        equal(released.databases_of(node), contents["databases"])
+
+
+@test("a released build's repository of a synchronous cluster is restored to its backup, and through a failover and a slot migration")
+def _() -> None:
+    need_tool()
+    repository, contents = unpack_of_0_6("sync-backup")
+    true("status:ok" in repository.run("verify"), "it is whole")
+    equal(len(contents["moments"]), 2)
+    for moment in contents["moments"]:
+        with Server() as node:
+            repository.run("restore", "--into-empty", f"--port={node.port}", *moment["words"])
+            check(node, moment)

@@ -1,15 +1,18 @@
 """
-offered.py - what a build offers to those who use it: commands, directives, fields of INFO, log events, words of the tools.
+offered.py - what a build offers to those who use it: commands, directives, fields of INFO, metrics, log events, words of the tools.
 
-The same questions are put to the released build (once: tests/released/offered.json) and to today's.
+The same questions are put to each released build (once, by tests/released/record) and to today's.
 """
+import contextlib
 import glob
 import os
 import re
 import subprocess
+from http.client import HTTPConnection
 
+from harness.in_sync import PATIENT_MS, wait_in_sync
 from harness.resp import plain
-from harness.server import Server, wait_until
+from harness.server import SUBJECT, Server, free_port, wait_until
 
 VARYING = re.compile(r"^(cmdstat|latency_percentiles_usec|errorstat)_(?!set$|ERR$)")
 SOURCES = ("base", "engine", "persistence", "cluster", "server")
@@ -58,17 +61,37 @@ def info_fields(*servers):
     return {section: sorted(fields) for section, fields in found.items()}
 
 
-def servers_of_each_role(binary=None):
-    """A master with a replica and a key, its replica, a node of a cluster; started, each with a command and an error behind it."""
-    master = Server(binary=binary).start()
-    replica = Server(binary=binary, replicaof=["127.0.0.1", master.port]).start()
-    node = Server(binary=binary, cluster=True).start()
-    with master.connect() as c:
-        c.must("SET", "k", "v")
-        c.command("NO SUCH COMMAND")
-    wait_until(lambda: replica.info("replication")["master_link_status"] == "up", 60, "the replica follows")
-    wait_until(lambda: "state=online" in master.info("replication").get("slave0", ""), 60, "the master lists it")
-    return master, replica, node
+def metrics(*servers):
+    """{metric: [labels]}"""
+    found = {}
+    for server in servers:
+        with contextlib.closing(HTTPConnection("127.0.0.1", server.options["metrics_port"], timeout=60)) as http:
+            http.request("GET", "/metrics")
+            for name, labels in re.findall(r"(?m)^(\w+)(.*)", http.getresponse().read().decode()):
+                found.setdefault(name, set()).update(re.findall(r'[{,](\w+)="', labels))
+    return {name: sorted(labels) for name, labels in found.items()}
+
+
+@contextlib.contextmanager
+def servers_of_each_role():
+    """An asynchronous and a synchronous master, each with a replica, a key and a failed command, and a node of a cluster."""
+    with contextlib.ExitStack() as stack:
+        def start(**options):
+            return stack.enter_context(Server(metrics_port=free_port(), **options))
+
+        servers = [start(cluster=True)]
+        for mode in ("no", "yes"):
+            master = start(sync_replication=mode, sync_replica_timeout=PATIENT_MS)
+            replica = start(sync_replication=mode, replicaof=["127.0.0.1", master.port])
+            wait_until(lambda: replica.info("replication")["master_link_status"] == "up", 60, "the replica follows")
+            wait_until(lambda: "state=online" in master.info("replication").get("slave0", ""), 60, "the master lists it")
+            if mode == "yes":
+                wait_in_sync(master, replica)
+            with master.connect() as c:
+                c.must("SET", "k", "v")
+                c.command("NO SUCH COMMAND")
+            servers += [master, replica]
+        yield servers
 
 
 def events(root):
@@ -97,3 +120,13 @@ def words_of(text):
     """Options and commands that a help text names."""
     parts = re.findall(r"(?m)^  ([a-z]+) +[\[-]", text) + re.findall(r"(?<=[{,])[a-z]+(?=[,}])", text)
     return sorted(set(re.findall(r"(?<![\w-])--?[a-z][\w-]*", text) + parts))
+
+
+def programs(root):
+    """{program or subcommand: [words of its help]} of the build under test, whose sources are in `root`."""
+    tools = os.path.join(os.path.dirname(SUBJECT), "tools")
+    snapshot = os.path.join(tools, "cairn-snapshot")
+    calls = {"cairn-server": [SUBJECT], "cairn-check": [os.path.join(tools, "cairn-check")],
+             "cairn-cluster": [os.path.join(root, "tools", "cairn-cluster")]}
+    calls.update((f"cairn-snapshot {name}", [snapshot, name]) for name in re.findall(r"(?m)^  ([a-z]+) ", help_of(snapshot)))
+    return {name: words_of(help_of(*call)) for name, call in calls.items()}

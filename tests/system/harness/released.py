@@ -2,6 +2,7 @@
 released.py - data folders that an earlier build wrote: what each holds, and how one is opened again on ports of today.
 
 A key is told as "type expiry digest": the expiry in unix ms or -1, the digest of the whole value as a client reads it.
+The parameter `release` names a folder in tests/released. The files of the first release are in tests/released itself.
 """
 import hashlib
 import json
@@ -9,6 +10,7 @@ import os
 import re
 import subprocess
 import time
+from pathlib import Path
 
 from harness import dump
 from harness.runner import equal, skip
@@ -16,16 +18,51 @@ from harness.server import ROOT, Server, free_port, temporary_folder
 
 FOLDER = os.path.join(ROOT, "tests", "released")
 DATABASES = 16
-RELEASED = "c948a89"
+PORT = re.compile(r"(^port |127\.0\.0\.1[: ]|@)(\d+)", re.M)
+RELEASED = "c948a89"            # version 0.1.0
+RELEASED_0_6 = "0bc7193"        # version 0.6.17
+FILTER_COMMANDS = {b"MBbloom--": "BF.SCANDUMP", b"MBbloomCF": "CF.SCANDUMP"}
 
 
 def described(kind, value, expiry):
     return f"{kind.decode()} {expiry} {hashlib.sha256(repr(value).encode()).hexdigest()[:24]}"
 
 
+def filter_chunks(connection, kind, key):
+    chunks = [connection.must(FILTER_COMMANDS[kind], key, 0)]
+    while cursor := chunks[-1][0]:
+        chunks.append(connection.must(FILTER_COMMANDS[kind], key, cursor))
+    return chunks
+
+
+def values_of(connection, keys=None):
+    """As dump.dump, but comparable between versions, which compress the DUMP of a filter differently."""
+    return {key: (kind, filter_chunks(connection, kind, key) if kind in FILTER_COMMANDS else value, expiry)
+            for key, (kind, value, expiry) in dump.dump(connection, keys).items()}
+
+
 def keys_of(connection):
     """{key: description} of the connection's database."""
-    return {key.decode("latin-1"): described(*what) for key, what in sorted(dump.dump(connection).items())}
+    return {key.decode("latin-1"): described(*what) for key, what in sorted(values_of(connection).items())}
+
+
+def keys_on(nodes):
+    """{key: description} of some masters or replicas of a cluster. No key may be on two of them."""
+    found = {}
+    for node in nodes:
+        with node.connect() as c:
+            c.must("READONLY")
+            mine = keys_of(c)
+        equal(sorted(set(found) & set(mine)), [], "keys on two nodes")
+        found.update(mine)
+    return found
+
+
+def store_format(folder):
+    """The format of a data directory. It is the name of a column family, which RocksDB's manifest stores after its length."""
+    store = Path(folder, "store")
+    manifest = (store / (store / "CURRENT").read_text().strip()).read_bytes()
+    return max(map(int, re.findall(rb"\x08format-(\d)", manifest)), default=1)
 
 
 def databases_of(server):
@@ -50,10 +87,10 @@ def cluster_rows(server):
     return rows
 
 
-def contents():
+def contents(release=""):
     """What each folder holds today: keys whose expiry has passed since are left out."""
     now = int(time.time() * 1000)
-    with open(os.path.join(FOLDER, "contents.json")) as f:
+    with open(os.path.join(FOLDER, release, "contents.json")) as f:
         told = json.load(f)
     for folder in told.values():
         for keys in folder.get("databases", {}).values():
@@ -62,43 +99,42 @@ def contents():
     return told
 
 
-def unpack(*names):
+def unpack(*names, release=""):
     """{name: folder} of some of them, in new temporary folders."""
     folders = {}
     for name in names:
         folders[name] = temporary_folder("cairn-released")
-        subprocess.run(["tar", "-xJf", os.path.join(FOLDER, "data", name + ".tar.xz"), "-C", folders[name]], check=True, timeout=60)
+        subprocess.run(["tar", "-xJf", os.path.join(FOLDER, release, "data", name + ".tar.xz"), "-C", folders[name]], check=True, timeout=60)
     return folders
 
 
 def renumber(folder, ports):
     """node.conf and nodes.conf name the ports of their first life. ports: {then: now}."""
+    ports = ports | {then + 10000: now + 10000 for then, now in ports.items()}
     for name in ("node.conf", "nodes.conf"):
         path = os.path.join(folder, name)
         if not os.path.exists(path):
             continue
         with open(path) as f:
             text = f.read()
-        for then, now in ports.items():
-            text = text.replace(f"127.0.0.1:{then}@{then + 10000}", f"127.0.0.1:{now}@{now + 10000}")
-            text = re.sub(rf"(?m)^(port|replicaof 127\.0\.0\.1) {then}$", rf"\1 {now}", text)
+        text = PORT.sub(lambda m: m[1] + str(ports.get(int(m[2]), m[2])), text)
         with open(path, "w") as f:
             f.write(text)
 
 
-def servers(told, *names, binary=None):
+def servers(told, *names, binary=None, release=""):
     """Servers, not started, on the data of these names; they know each other by their ports of today."""
-    folders, ports = unpack(*names), {told[name]["port"]: free_port() for name in names}
+    folders, ports = unpack(*names, release=release), {told[name]["port"]: free_port() for name in names}
     for folder in folders.values():
         renumber(folder, ports)
     return [Server(binary=binary, folder=folders[name], port=ports[told[name]["port"]], cluster=True) for name in names]
 
 
-def released_server() -> str:
+def released_server(commit: str = RELEASED) -> str:
     if program := os.environ.get("CAIRN_RELEASED_SERVER"):
         return program
-    done = subprocess.run([os.path.join(ROOT, "tests", "released", "build"), RELEASED], capture_output=True, text=True)
+    done = subprocess.run([os.path.join(ROOT, "tests", "released", "build"), commit], capture_output=True, text=True)
     if done.returncode == 77:
-        skip(f"the git history does not have the commit {RELEASED}")
+        skip(f"the git history does not have the commit {commit}")
     equal(done.returncode, 0, done.stderr[-1500:])
     return done.stdout.strip()

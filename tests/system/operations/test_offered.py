@@ -1,10 +1,11 @@
-"""What a released build offered (tests/released/offered.json), today's offers, too: commands, directives, INFO, log events, tools."""
+"""This build offers all that the builds in tests/released offered: commands, directives, INFO, metrics, log events and options."""
+import glob
 import json
 import os
 
 from harness import offered, released
 from harness.runner import equal, skip, test, true
-from harness.server import ROOT, SUBJECT, Server, subject_is_redis
+from harness.server import ROOT, Server, subject_is_redis
 
 # Their values name the place or the role of one server.
 OWN = {"port", "dir", "bind", "logfile", "pidfile", "replicaof", "slaveof", "cluster-enabled"}
@@ -13,12 +14,20 @@ OWN = {"port", "dir", "bind", "logfile", "pidfile", "replicaof", "slaveof", "clu
 # Events of what cannot happen any more.
 PAST = {"primary_copy_function_left_out"}               # functions are taken over
 
+# Commands that had a fixed number of arguments, and have got optional ones.
+WIDENED = {"snapshot|files"}
+
 
 def told(part):
+    """That part of the interface, of each release for which it was recorded."""
     if subject_is_redis():
         skip("what Cairn offered")
-    with open(os.path.join(released.FOLDER, "offered.json")) as f:
-        return json.load(f)[part]
+    parts = []
+    for path in sorted(glob.glob(os.path.join(released.FOLDER, "**", "offered.json"), recursive=True)):
+        with open(path) as f:
+            parts.append(json.load(f).get(part))
+    true(any(parts), f"no release has recorded its {part}")
+    return [each for each in parts if each]
 
 
 def superset(now, then, what):
@@ -28,49 +37,49 @@ def superset(now, then, what):
     true(not lost, f"{what} that were offered and are no more: {', '.join(sorted(lost))}")
 
 
-@test("every command and subcommand of the released build is there, with its arity")
+@test("every command and subcommand of the released builds is there, with its arity")
 def _():
-    then = told("commands")
     with Server() as server, server.connect() as c:
         now = offered.commands(c)
-    superset({n: [] for n in now}, {n: [] for n in then}, "commands")
-    equal({n: now[n] for n in then}, then, "arities")
+    for then in told("commands"):
+        superset({n: [] for n in now}, {n: [] for n in then}, "commands")
+        equal({n: (then[n], now[n]) for n in then if now[n] != (-abs(then[n]) if n in WIDENED else then[n])}, {}, "changed arities")
 
 
-@test("every directive of the released build is there, and a file that names them all with its values is accepted")
+@test("every directive of the released builds is there, and a file that names them all with their values is accepted")
 def _():
-    then = told("directives")
-    with Server() as server, server.connect() as c:
-        superset({n: [] for n in offered.directives(c, then)}, {n: [] for n in then}, "directives")
-        path = os.path.join(server.folder, "all.conf")
-        with open(path, "w") as f:
-            for name, value in then.items():
-                if name not in OWN:
-                    one_word = value == "" or name == "proc-title-template"
-                    f.write(f'{name} "{value}"\n' if one_word else f"{name} {value}\n")
-        with Server(arguments=[path]) as all_of_them, all_of_them.connect() as other:
-            equal(other.must("CONFIG", "GET", "hz")[1].decode(), then["hz"], "hz")
+    for then in told("directives"):
+        with Server() as server, server.connect() as c:
+            superset({n: [] for n in offered.directives(c, then)}, {n: [] for n in then}, "directives")
+            path = os.path.join(server.folder, "all.conf")
+            with open(path, "w") as f:
+                for name, value in then.items():
+                    if name not in OWN:
+                        one_word = value == "" or name == "proc-title-template"
+                        f.write(f'{name} "{value}"\n' if one_word else f"{name} {value}\n")
+            with Server(arguments=[path]) as all_of_them, all_of_them.connect() as other:
+                equal(other.must("CONFIG", "GET", "hz")[1].decode(), then["hz"], "hz")
 
 
-@test("every field of INFO that the released build had is there, in its section")
+@test("every field of INFO that the released builds had is there in its section, and every metric with its labels")
 def _():
-    then, servers = told("info"), offered.servers_of_each_role()
-    try:
-        superset(offered.info_fields(*servers), then, "sections and fields of INFO")
-    finally:
-        for server in servers:
-            server.__exit__()
+    fields, metrics = told("info"), told("metrics")
+    with offered.servers_of_each_role() as servers:
+        for then in fields:
+            superset(offered.info_fields(*servers), then, "sections and fields of INFO")
+        for then in metrics:
+            superset(offered.metrics(*servers), then, "metrics and their labels")
 
 
-@test("every log event of the released build has its name and its fields")
+@test("every log event of the released builds has its name and its fields")
 def _():
-    then = {name: fields for name, fields in told("events").items() if name not in PAST}
-    superset(offered.events(ROOT), then, "log events and their fields")
+    now = offered.events(ROOT)
+    for then in told("events"):
+        superset(now, {name: fields for name, fields in then.items() if name not in PAST}, "log events and their fields")
 
 
-@test("every option of the released build's programs is named by their help")
+@test("every option of the released builds' programs is named by their help")
 def _():
-    build = os.path.dirname(SUBJECT)
-    programs = {"cairn-server": SUBJECT, "cairn-check": os.path.join(build, "tools", "cairn-check"),
-                "cairn-cluster": os.path.join(ROOT, "tools", "cairn-cluster")}
-    superset({name: offered.words_of(offered.help_of(path)) for name, path in programs.items()}, told("programs"), "options")
+    releases, now = told("programs"), offered.programs(ROOT)
+    for then in releases:
+        superset(now, then, "options")

@@ -1,8 +1,12 @@
 """Data folders that a released build wrote (tests/released) open whole, and again behind a restart by this build."""
 from harness import moving, released
-from harness.cluster import Cluster
+from harness.big_keys import check_folder
+from harness.cluster import Cluster, wait_for_replicas
+from harness.in_sync import ask, field, wait_field, wait_in_sync
+from harness.released import RELEASED_0_6
 from harness.runner import equal, skip, test, true
 from harness.server import subject_is_redis, wait_until
+from harness.sync_moving import MOVING, SyncCluster, ledger
 
 
 def same(found, told, what):
@@ -23,11 +27,12 @@ def whole(server, told, what):
             equal(c.must("DBSIZE"), len(told["databases"].get(str(number), {})), f"{what}: DBSIZE of database {number}")
 
 
-def opens(name):
+def opens(name, release="", store_format=1):
     if subject_is_redis():
         skip("a folder of Cairn's")
-    told = released.contents()[name]
-    server, = released.servers(released.contents(), name)
+    told = released.contents(release)[name]
+    server, = released.servers({name: told}, name, release=release)
+    equal(released.store_format(server.folder), store_format, "the format that the released build wrote")
     with server:
         whole(server, told, name)
         for kill in (False, True):
@@ -37,6 +42,9 @@ def opens(name):
                 c.must("DEL", "writes of today")
             server.restart(kill=kill)
             whole(server, told, f"{name}, restarted after {'kill -9' if kill else 'a clean stop'}")
+        equal(server.stop(), 0)
+        equal(released.store_format(server.folder), store_format, "the format after reading every key")
+        check_folder(server)
 
 
 @test("a released build's folder of several databases and every type opens whole after its clean stop")
@@ -52,6 +60,38 @@ def _():
 @test("a released build's log is replayed from compressed segments")
 def _():
     opens("log-sealed")
+
+
+@test("a directory of store format 5 opens whole, and keeps its format")
+def _():
+    opens("format-5", RELEASED_0_6, 5)
+
+
+@test("a directory of store format 6, killed in the middle of a MOVE, opens whole and keeps its format")
+def _():
+    opens("format-6", RELEASED_0_6, 6)
+
+
+@test("the rank counts, filters, documents, renamed keys and expiring fields of store format 5 can be queried and changed")
+def _():
+    if subject_is_redis():
+        skip("a folder of Cairn's")
+    server, = released.servers(released.contents(RELEASED_0_6), "format-5", release=RELEASED_0_6)
+    true(check_folder(server)["ranked"] > 0, "the released build has stored rank counts")
+    with server:
+        with server.connect() as c:
+            for words, reply in ((("ZRANK", "ranked", "m1400"), 1400), (("ZREMRANGEBYRANK", "ranked", 100, 199), 100),
+                                 (("ZRANK", "ranked", "m1400"), 1300), (("JSON.NUMINCRBY", "json", "$.z", 1), b"[2]"),
+                                 (("BF.MEXISTS", "bloom", *range(400)), [1] * 400), (("BF.ADD", "bloom", "new"), 1),
+                                 (("CF.MEXISTS", "cuckoo", *range(8, 300)), [1] * 292), (("CF.DEL", "cuckoo", 8), 1),
+                                 (("SREM", "renamed", "m5"), 1), (("RENAME", "renamed", "old name"), b"OK"), (("SCARD", "old name"), 599),
+                                 (("HPERSIST", "timed", "FIELDS", 2, "f1", "f3"), [1, -1]),
+                                 (("HEXPIRE", "timed", 100000, "FIELDS", 1, "f3"), [1]), (("XTRIM", "long stream", "MAXLEN", 100), 8200)):
+                equal(c.must(*words), reply, str(words[:2]))
+        changed = {"databases": released.databases_of(server)}
+        whole(server.restart(kill=True), changed, "after the changes and kill -9")
+        equal(server.stop(), 0)
+        check_folder(server)
 
 
 @test("a released build's replica has everything by itself, and goes on with its primary without a full sync")
@@ -79,17 +119,6 @@ def without_times(keys):
     return {key: [kind, expiry != "-1", digest] for key, (kind, expiry, digest) in ((k, what.split()) for k, what in keys.items())}
 
 
-def keys_in_cluster(nodes):
-    """Everything that the masters hold; no key on two of them."""
-    found = {}
-    for node in nodes:
-        with node.connect() as c:
-            mine = released.keys_of(c)
-        true(not set(found) & set(mine), f"on two nodes: {sorted(set(found) & set(mine))[:5]}")
-        found.update(mine)
-    return found
-
-
 @test("a released build's cluster, killed in two moves of slots: the same nodes, epochs and open slots, and no key is lost", seconds=240)
 def _():
     if subject_is_redis():
@@ -114,5 +143,35 @@ def _():
         for node in (target, source):
             equal(moving.text(node, "CLUSTER", "SETSLOT", moving.SLOT, "NODE", c.id_of(target)), "OK")
         c.wait_ok()
-        same(without_times(keys_in_cluster((source, target))), without_times(told["cluster-source"]["cluster"]), "the cluster")
+        same(without_times(released.keys_on((source, target))), without_times(told["cluster-source"]["cluster"]), "the cluster")
         wait_until(lambda: replica.info("replication")["master_link_status"] == "up", 60, "the replica follows")
+
+
+@test("a released build's synchronous cluster, killed in a hand-over of slots, keeps its in-sync sets and every write", seconds=240)
+def _():
+    if subject_is_redis():
+        skip("a folder of Cairn's")
+    told = released.contents(RELEASED_0_6)
+    names = [f"sync-{shard}-{role}" for role in ("replica", "master") for shard in ("source", "target", "degraded")]
+    nodes = released.servers(told, *names, release=RELEASED_0_6)
+    _, _, dropped, source, target, only_member = nodes
+    true(":" in ledger(source), "the released build has left a hand-over in its ledger")
+    cluster = SyncCluster()
+    cluster.nodes, cluster.create_it = nodes[:-1], False
+    with cluster:
+        wait_field(dropped, "sync_is_member", 0)
+        refusal = ask(dropped, "CLUSTER", "FAILOVER", "TAKEOVER")
+        true(refusal.startswith("-") and "in-sync" in refusal, f"a replica that lacks acknowledged writes answers {refusal}")
+        cluster.nodes.append(only_member.start())
+        wait_in_sync(only_member, dropped)
+        cluster.settle()
+        true(cluster.owner(MOVING[0]) is target, "the target keeps the slots that it had taken")
+        cluster.wait_no_copies()
+        wait_for_replicas(nodes)
+        for name, node in zip(names, nodes):
+            equal((cluster.id_of(node), node.info("stats")["sync_full"]), (told[name]["id"], "0"), f"the ID and the full syncs of {name}")
+            true(int(field(node, "sync_term")) >= told[name]["term"], f"{name} has kept its term")
+        same(released.keys_on(shard.replica for shard in cluster.shards), told["sync-cluster"]["keys"], "the replicas")
+        moving.move(cluster, target, only_member, MOVING)
+        cluster.settle()
+        same(released.keys_on(shard.master for shard in cluster.shards), told["sync-cluster"]["keys"], "the masters, after another move")
