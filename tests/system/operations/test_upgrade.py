@@ -1,16 +1,19 @@
 """A rolling upgrade of a live cluster from a released build to this one, by the procedure of docs/upgrade.md.
 
-CAIRN_RELEASED_SERVER=PROGRAM starts from that program instead of building the commit below.
+CAIRN_RELEASED_SERVER=PROGRAM starts from that program instead of the released commits. It must have synchronous replication for the
+test of that mode.
 """
 from typing import Any, Iterator
 
 from harness import dump
 from harness.cluster import Cluster, wait_for_replicas
+from harness.in_sync import PATIENT_MS, impatient, wait_field, wait_in_sync
 from harness.moving import move, whole
 from harness.moving_load import Writers
-from harness.released import RELEASED, released_server
+from harness.released import RELEASED, RELEASED_0_6, released_server, values_of
 from harness.runner import equal, skip, test, true
 from harness.server import SUBJECT, Server, subject_is_redis, wait_until
+from harness.sync_moving import SyncCluster
 
 LARGE = 3000                    # elements: such a key has rows of its own in the store
 FAR_MS = 4102444800000
@@ -60,6 +63,13 @@ def changes(prefix: str, turn: int) -> Iterator[list[object]]:
     yield ["FCALL", "count", 1, prefix + "counter"]
 
 
+def changes_of_newer_types(prefix: str, turn: int) -> Iterator[list[object]]:
+    yield ["JSON.SET", prefix + "json", "$", '{"turns":[]}', "NX"]
+    yield ["JSON.ARRAPPEND", prefix + "json", "$.turns", turn]
+    yield ["BF.MADD", prefix + "bloom", *range(200 * turn, 200 * turn + 200)]
+    yield ["CF.INSERT", prefix + "cuckoo", "ITEMS", *range(200 * turn, 200 * turn + 200)]
+
+
 class Shard:
     """A master and its replica. The witness is a released server that gets the same commands and is never upgraded."""
 
@@ -77,7 +87,7 @@ class Shard:
     def keys_on(self, node: Server) -> Any:
         with node.connect(timeout=120) as c:
             c.command("READONLY")
-            return dump.dump(c, sorted(set(dump.scan_all(c, "MATCH", self.prefix + "*"))))
+            return values_of(c, sorted(set(dump.scan_all(c, "MATCH", self.prefix + "*"))))
 
     def compare(self, what: str) -> None:
         wait_for_replicas([self.master, self.replica])
@@ -91,9 +101,12 @@ class Shard:
         self.run(changes(self.prefix, self.turn))
         self.compare(what)
 
+    def stop_replica(self) -> None:
+        equal(self.replica.stop(), 0)
+
     def upgrade_replica(self) -> None:
         full_syncs = self.master.info("stats")["sync_full"]
-        equal(self.replica.stop(), 0)
+        self.stop_replica()
         self.replica.binary = SUBJECT
         self.replica.start()
         wait_for_replicas([self.master, self.replica])
@@ -108,16 +121,49 @@ class Shard:
         wait_until(lambda: empty.info("replication").get("master_link_status") == "up", 60, "the full sync ends")
         self.replica = empty
 
-    def fail_over(self) -> None:
+    def promote_replica(self, *options: str) -> None:
         def has_taken_over() -> bool:
             if self.replica.info("replication")["role"] == "master":
                 return True
             with self.replica.connect() as c:           # a manual failover gives up after five seconds, which a busy machine may need
-                c.command("CLUSTER", "FAILOVER")
+                c.command("CLUSTER", "FAILOVER", *options)
             return False
         wait_until(has_taken_over, 120, "the replica takes over", step=1)
         self.master, self.replica = self.replica, self.master
+
+    def fail_over(self) -> None:
+        self.promote_replica()
         wait_until(lambda: self.replica.info("replication").get("master_link_status") == "up", 60, "the former master follows")
+        self.cluster.wait_ok()
+
+
+class SyncShard(Shard):
+    """Each step ends with both nodes in the in-sync set."""
+
+    def change_and_compare(self, what: str) -> None:
+        self.run(changes_of_newer_types(self.prefix, self.turn))
+        super().change_and_compare(what)
+
+    def stop_replica(self) -> None:
+        with impatient(self.master):
+            super().stop_replica()
+            wait_field(self.master, "sync_members", 1)
+        self.run(iter([["INCR", self.prefix + "writes with one copy"]]))
+
+    def upgrade_replica(self) -> None:
+        super().upgrade_replica()
+        wait_in_sync(self.master, self.replica)
+
+    def fail_over(self) -> None:
+        super().fail_over()
+        wait_in_sync(self.master, self.replica)
+
+    def crash_and_upgrade_master(self) -> None:
+        self.master.kill()
+        self.promote_replica("FORCE")
+        self.replica.binary = SUBJECT
+        self.replica.start()
+        wait_in_sync(self.master, self.replica)
         self.cluster.wait_ok()
 
 
@@ -163,4 +209,37 @@ def _() -> None:
             equal([node.info()[field] for field in ("lost_writes", "damaged")], ["0", "0"], node.address)
         shards[1].replace_replica(cluster.add_server(old, cluster_node_timeout=60000))
         shards[1].compare("a released node that gets a full sync from a new master")
+        print(f"      {sum(writer.acknowledged for writer in writers.list)} acknowledged writes")
+
+
+@test(f"a rolling upgrade of a synchronous cluster from {RELEASED_0_6} loses no acknowledged write, even if a master crashes", seconds=1200)
+def _() -> None:
+    if subject_is_redis():
+        skip("about Cairn's releases")
+    old = released_server(RELEASED_0_6)
+    cluster = SyncCluster(binaries=[old] * 6, cluster_node_timeout=60000, sync_replica_timeout=PATIENT_MS)
+    with cluster, Server(binary=old) as witness:
+        cluster.settle()
+        for node in (*cluster.nodes[:3], witness):
+            must(node, "FUNCTION", "LOAD", LIBRARY)
+        first, second, third = shards = [SyncShard(cluster, master, witness) for master in cluster.nodes[:3]]
+        steps = [first.upgrade_replica, lambda: first.change_and_compare("a released master and a new replica"),
+                 first.fail_over, lambda: first.change_and_compare("a new master and a released replica"),
+                 first.upgrade_replica, first.fail_over,
+                 second.upgrade_replica, second.crash_and_upgrade_master,
+                 third.upgrade_replica, third.fail_over, third.upgrade_replica, third.fail_over,
+                 cluster.settle, lambda: move(cluster, third.master, first.master, (16000, 16383))]
+        with Writers(cluster, count=2) as writers:
+            for step in steps:
+                step()
+                writers.more()
+            for writer in writers.list:
+                writer.stop()
+        cluster.settle()
+        equal({node.binary for node in cluster.nodes}, {SUBJECT})
+        everything = whole(cluster)
+        for writer in writers.list:
+            writer.check(everything)
+        for shard in shards:
+            shard.compare("both upgraded")
         print(f"      {sum(writer.acknowledged for writer in writers.list)} acknowledged writes")
