@@ -104,7 +104,8 @@ def unpack(*names, release=""):
     folders = {}
     for name in names:
         folders[name] = temporary_folder("cairn-released")
-        subprocess.run(["tar", "-xJf", os.path.join(FOLDER, release, "data", name + ".tar.xz"), "-C", folders[name]], check=True, timeout=60)
+        archive = os.path.join(FOLDER, release, "data", name + ".tar.xz")
+        subprocess.run(["tar", "-xJf", archive, "-C", folders[name]], check=True, timeout=60)
     return folders
 
 
