@@ -64,7 +64,7 @@ def named_files(path: Path) -> set[str]:
     if path.name == "README.md" and not path.is_relative_to(Path(ROOT, "tests")):
         cells = [row.split("|")[1] for table in _TABLE_OF_FILES.findall(text) for row in table.splitlines()]
         names |= {name for cell in cells for part in cell.split(",") if re.fullmatch(r"[\w/.*-]+", name := part.strip(" `/[]"))}
-    return {name for name in names if not _PLACEHOLDER.search(name)}
+    return {name for name in names if not _PLACEHOLDER.search(name) and not name.startswith("build/")}
 
 
 @functools.cache
@@ -76,6 +76,11 @@ def _known_names() -> set[str]:
     return names | {os.path.splitext(name)[0] for name in names}
 
 
-def exists(name: str) -> bool:
-    """Whether the path of some file or folder ends with this name. The suffix may be left out."""
+def exists(name: str, named_in: Path) -> bool:
+    """
+    Whether the path of some file or folder ends with this name, whose suffix may be left out. A path that begins with the name of a top
+    folder must be complete, or relative to the file that names it.
+    """
+    if name.split("/")[0] in TOPS and "/" in name:
+        return any(any(folder.glob(name + suffix)) for folder in (Path(ROOT), named_in.parent) for suffix in ("", ".*"))
     return name in _known_names() or ("*" in name and bool(fnmatch.filter(_known_names(), name)))

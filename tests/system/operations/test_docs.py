@@ -127,7 +127,7 @@ OUTSIDE_THE_TREE = {"rocksdb/c.h", "db/c.cc", "rdb.c", "test_vsets.py", "tables.
 @test("every file that a page, a README or a comment names is there")
 def _():
     named = [(path, name) for path in references.source_files() for name in sorted(references.named_files(path) - OUTSIDE_THE_TREE)]
-    missing = [f"{path.relative_to(ROOT)}: {name}" for path, name in named if not references.exists(name)]
+    missing = [f"{path.relative_to(ROOT)}: {name}" for path, name in named if not references.exists(name, path)]
     true(not missing, "no such files:\n" + "\n".join(missing))
     true(len(named) > 2000, f"only {len(named)} names were found")
 
@@ -139,7 +139,7 @@ def _():
                     "| File | Purpose |\n|---|---|\n| version, vanished | |\n")
     source.write_text('/* See gone.h, version.h and engine/version.h. */ char *text = "/* text.c */"; int n = point.h;')
     equal(list(references.dead_links([page])), [f"{page}: #gone", f"{page}: gone.md"])
-    equal({name for path in (page, source) for name in references.named_files(path) if not references.exists(name)},
+    equal({name for path in (page, source) for name in references.named_files(path) if not references.exists(name, path)},
           {"base/gone", "vanished", "gone.h", "engine/version.h"})
 
 
