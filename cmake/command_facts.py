@@ -1,4 +1,4 @@
-"""Compiles the facts of all commands into C: usage: command_facts.py commands.tsv summaries.tsv out.c"""
+"""Compiles the facts of all commands into C: usage: command_facts.py commands.tsv summaries.tsv OUTPUT.c"""
 import re
 import sys
 

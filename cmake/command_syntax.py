@@ -1,4 +1,4 @@
-"""Compiles server/cmd/syntax.tsv into the arguments that COMMAND DOCS tells: usage: command_syntax.py commands.tsv syntax.tsv out.c
+"""Compiles server/cmd/syntax.tsv into the arguments that COMMAND DOCS tells: usage: command_syntax.py commands.tsv syntax.tsv OUTPUT.c
 
 A line: name, complexity, syntax, history ("7.0.0: what came;..."). The syntax is that of the documentation:
     word            an argument; word:integer gives its type; "key" is a key, "pattern" a pattern, else a string

@@ -1,4 +1,4 @@
-# room(NAME SOURCES a.c b.c USES other rooms LIBRARIES outside libraries)
+# room(NAME SOURCES FILE... USES other rooms LIBRARIES outside libraries)
 # A static library cairn_NAME. USES is the room's whole right to include others: tests/layers checks the includes.
 function(room NAME)
     cmake_parse_arguments(ROOM "" "" "SOURCES;USES;LIBRARIES" ${ARGN})
@@ -10,7 +10,7 @@ function(room NAME)
     target_link_libraries(cairn_${NAME} PUBLIC ${ROOM_LIBRARIES})
 endfunction()
 
-# unit_test(NAME SOURCES test_x.c USES rooms): a Check program, run by ctest and by tests/run.
+# unit_test(NAME SOURCES test_NAME.c USES rooms): a Check program, run by ctest and by tests/run.
 function(unit_test NAME)
     cmake_parse_arguments(TEST "" "" "SOURCES;USES" ${ARGN})
     pkg_check_modules(CHECK REQUIRED IMPORTED_TARGET check)
@@ -23,7 +23,7 @@ function(unit_test NAME)
     add_test(NAME ${NAME} COMMAND test_${NAME})
 endfunction()
 
-# fuzzer(NAME SOURCES fuzz_x.c USES rooms): a libFuzzer program, only with CAIRN_FUZZ. It starts from tests/fuzz/seeds/NAME.
+# fuzzer(NAME SOURCES fuzz_NAME.c USES rooms): a libFuzzer program, only with CAIRN_FUZZ. It starts from tests/fuzz/seeds/NAME.
 function(fuzzer NAME)
     file(GLOB seeds ${CMAKE_SOURCE_DIR}/tests/fuzz/seeds/${NAME}/*)
     if(NOT seeds)

@@ -1,7 +1,7 @@
 """node.py - the rules of docs/internals/log-and-recovery.md, as a node follows them while it serves.
 
 Threads are generators: each yields where another thread may go on. Who needs a lock that one of them holds runs it to its end first.
-`self.broken(name)` is the place of one rule; main.py says what its broken variant does.
+`self.broken(name)` is the place of one rule; tests/model/run says what its broken variant does.
 """
 from __future__ import annotations
 

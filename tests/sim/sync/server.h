@@ -2,7 +2,7 @@
  * server.h - a simulated server around a real cluster core: its log, its clients and its side of cluster/sync/sync.h.
  *
  * server.c has the disk, the clients and the core's actions. master.c and replica.c have the two ends of a replication link. They follow
- * server/replication/repl_sync*.c, and the master decides with the real server's table of replicas (sync_peers.h).
+ * server/replication/sync, and the master decides with the real server's table of replicas (sync_peers.h).
  */
 #ifndef CAIRN_TESTS_SIM_SYNC_SERVER_H
 #define CAIRN_TESTS_SIM_SYNC_SERVER_H
