@@ -6,16 +6,26 @@
 
 #include <arpa/inet.h>
 #include <openssl/evp.h>
+#include <pthread.h>
 #include <stdio.h>
 
 #include "base/check.h"
 #include "engine/type/common/type.h"
 
+static EVP_MD *algorithm; /* with EVP_sha1(), OpenSSL would look it up for each piece, which takes longer than the digest */
+
+static void algorithm_fetch(void)
+{
+    algorithm = EVP_MD_fetch(NULL, "SHA1", NULL);
+}
+
 static struct digest sha1(struct slice bytes)
 {
+    static pthread_once_t once = PTHREAD_ONCE_INIT;
     struct digest d;
 
-    check(EVP_Digest(bytes.data != NULL ? bytes.data : (const uint8_t *)"", bytes.size, d.bytes, NULL, EVP_sha1(), NULL) == 1);
+    pthread_once(&once, algorithm_fetch);
+    check(EVP_Digest(bytes.data != NULL ? bytes.data : (const uint8_t *)"", bytes.size, d.bytes, NULL, algorithm, NULL) == 1);
     return d;
 }
 
