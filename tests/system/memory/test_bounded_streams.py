@@ -2,9 +2,9 @@
 from typing import Any
 
 from harness.big_keys import fill_commands, pour
-from harness.bounded import SECONDS, Watched, elements_in
+from harness.bounded import SECONDS, Watched
 from harness.resp import Connection
-from harness.runner import equal, test
+from harness.runner import equal, test, true
 
 COUNT = 200_000             # the changes of so many pending entries take more than 100 MB
 IDS = [f"{i + 1}-0" for i in range(COUNT)]
@@ -12,8 +12,9 @@ IDS = [f"{i + 1}-0" for i in range(COUNT)]
 
 def run(server: Watched, c: Connection, *words: Any) -> list[str]:
     """Returns the IDs in the reply."""
-    c.send(*words)
-    ids = [word.decode() for word in elements_in(c, 2) if word.endswith(b"-0") and word != b"0-0"]
+    reply = c.must(*words)
+    entries = reply[0][1] if words[0] == "XREADGROUP" else reply[1] if words[0] == "XAUTOCLAIM" else reply
+    ids = [entry[0].decode() for entry in entries]
     server.check_peak(words[:8])
     return ids
 
@@ -24,17 +25,34 @@ def pending(c: Connection, group: str) -> dict[str, int]:
 
 
 def deliver_all(server: Watched, c: Connection, *groups: str) -> None:
-    pour(c, fill_commands("stream", "s", 0, COUNT))
     for group in groups:
         c.must("XGROUP", "CREATE", "s", group, 0)
         equal(run(server, c, "XREADGROUP", "GROUP", group, "first", "STREAMS", "s", ">"), IDS)
 
 
-@test("all pending entries of a long stream are read again, claimed and released in bounded memory", seconds=2 * SECONDS)
+@test("commands that deliver, claim and acknowledge many entries write their changes in pieces, which survive kill -9", seconds=SECONDS)
+def _() -> None:
+    count = 60_000
+    with Watched(maxmemory="16mb") as server:
+        with server.client() as c:
+            pour(c, (*fill_commands("stream", "s", 0, count), ("XGROUP", "CREATE", "s", "g", 0)))
+            for words in (("XREADGROUP", "GROUP", "g", "first", "STREAMS", "s", ">"),
+                          ("XAUTOCLAIM", "s", "g", "second", 0, 0, "COUNT", count, "JUSTID"), ("XACK", "s", "g", *IDS[3:count])):
+                before = int(server.info("cairn")["set_early_writes"])
+                c.must(*words)
+                true(int(server.info("cairn")["set_early_writes"]) > before, f"{words[0]} has kept all its changes in memory")
+                server.check_peak(words[0])
+        server.restart(kill=True)
+        with server.client() as c:
+            equal([pending(c, "g"), c.must("XLEN", "s")], [{"second": 3}, count])
+
+
+@test("all pending entries of a long stream are read again, claimed and released in bounded memory", seconds=2 * SECONDS, extended=True)
 def _() -> None:
     half = COUNT // 2
     with Watched() as server:
         with server.client() as c:
+            pour(c, fill_commands("stream", "s", 0, COUNT))
             deliver_all(server, c, "g")
             equal(run(server, c, "XREADGROUP", "GROUP", "g", "first", "STREAMS", "s", 0), IDS)
             equal(run(server, c, "XAUTOCLAIM", "s", "g", "second", 0, 0, "COUNT", COUNT), IDS)
@@ -49,14 +67,19 @@ def _() -> None:
             equal(c.must("XPENDING", "s", "g")[0], COUNT)
 
 
-@test("all pending entries of a long stream are acknowledged, deleted and trimmed in bounded memory", seconds=2 * SECONDS)
+@test("all pending entries of a long stream are acknowledged, deleted and trimmed in bounded memory", seconds=2 * SECONDS, extended=True)
 def _() -> None:
     half = COUNT // 2
     with Watched() as server:
         with server.client() as c:
-            deliver_all(server, c, "a", "b", "c", "d")
-            equal([c.must("XACK", "s", "a", *IDS[1:]), c.must("XGROUP", "DELCONSUMER", "s", "b", "first")], [COUNT - 1, COUNT])
-            server.check_peak("XACK and DELCONSUMER")
+            pour(c, fill_commands("stream", "s", 0, COUNT))
+            deliver_all(server, c, "a")     # each of these commands copies all rows of the stream, so a group is filled only when needed
+            equal(c.must("XACK", "s", "a", *IDS[1:]), COUNT - 1)
+            server.check_peak("XACK")
+            deliver_all(server, c, "b")
+            equal(c.must("XGROUP", "DELCONSUMER", "s", "b", "first"), COUNT)
+            server.check_peak("DELCONSUMER")
+            deliver_all(server, c, "c", "d")
             equal(c.must("XTRIM", "s", "MAXLEN", half, "DELREF"), half)
             server.check_peak("XTRIM")
             equal(c.must("XACKDEL", "s", "c", "DELREF", "IDS", half - 3, *IDS[half:-3]), [1] * (half - 3))
