@@ -27,6 +27,7 @@ LOOK_SECONDS = 0.25
 SPARE_CORES_MIN = 0.25  # with less spare time than this, the processors count as busy
 
 PR_SET_PDEATHSIG = 1
+M_TRIM_THRESHOLD, M_MMAP_THRESHOLD = -1, -3
 
 
 class Admission:
@@ -149,10 +150,17 @@ def _run_queue(queue, admission, tests, run_one, use_ports, report):
         lane.end()
 
 
+def _tune_memory():
+    """Tests allocate long replies and drop them soon. With the defaults, garbage collections and page faults cost more than the parsing."""
+    gc.freeze()
+    gc.set_threshold(2_000_000)
+    ctypes.CDLL(None).mallopt(M_MMAP_THRESHOLD, 32 << 20)
+    ctypes.CDLL(None).mallopt(M_TRIM_THRESHOLD, 64 << 20)
+
+
 def run(tests, ports, run_one, use_ports, report):
     """report(test, result, detail, cost, printed) in the order in which tests end."""
-    gc.freeze()                 # the collector would walk through all loaded modules in each lane,
-    gc.set_threshold(100_000)   # and through a long reply many times while it is read
+    _tune_memory()
     together = sorted((i for i, t in enumerate(tests) if not t.alone), key=lambda i: -tests[i].seconds)
     _run_queue(together, _admission_for(len(together), ports), tests, run_one, use_ports, report)
     _run_queue([i for i, t in enumerate(tests) if t.alone], Admission(1, 1), tests, run_one, use_ports, report)

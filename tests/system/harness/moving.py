@@ -1,18 +1,21 @@
 """moving.py - what tests of moving slots share: opening and closing a slot by hand, and everything that a cluster holds."""
+import collections
+import functools
 import logging
 import random
 import time
 
-from redis.cluster import ClusterNode, RedisCluster
+from redis.crc import key_slot
 
 from harness import dump
 from harness.cluster import cli
-from harness.resp import plain
+from harness.resp import Connection, encode, plain
 from harness.runner import equal, true
 from harness.server import wait_until
 
 logging.getLogger("redis.cluster").setLevel(logging.CRITICAL) # it tells every MOVED with a traceback
 SLOT = 12182 # of foo, and of everything with {foo}
+_ADD = {1: "RPUSH", 2: "SADD", 3: "HSET", 4: "ZADD"}
 
 
 def text(node, *words):
@@ -60,9 +63,15 @@ def numbers(connection, commands):
     return plain(("*", connection.pipeline(commands)))
 
 
+@functools.cache
+def _count_requests():
+    return b"".join(encode(("CLUSTER", "COUNTKEYSINSLOT", slot)) for slot in range(16384))
+
+
 def keys_per_slot(connection):
     """COUNTKEYSINSLOT of the slots that have keys. It includes the keys of a lost slot until they are deleted, in the background."""
-    told = numbers(connection, [("CLUSTER", "COUNTKEYSINSLOT", s) for s in range(16384)])
+    connection.send_raw(_count_requests())
+    told = plain(("*", connection.read_many(16384)))
     return {slot: count for slot, count in enumerate(told) if count}
 
 
@@ -95,25 +104,38 @@ def whole(c):
     return everything
 
 
+@functools.cache
+def _elements(kind, count):
+    return [word for n in range(count) for word in {1: (f"e{n}",), 2: (f"m{n}",), 3: (f"f{n}", f"v{n}"), 4: (str(n / 2), f"m{n}")}[kind]]
+
+
 def fill(c, count, seed=1):
     """Keys of every type, some with an expiry, some large."""
     rng = random.Random(seed)
-    client = RedisCluster(startup_nodes=[ClusterNode("127.0.0.1", c.nodes[0].port)])
+    commands = []
     for i in range(count):
         key, kind, many = f"key:{i}", i % 5, rng.choice([1, 3, 20, 300])
-        if kind == 0:
-            client.set(key, str(i) * many)
-        elif kind == 1:
-            client.rpush(key, *[f"e{n}" for n in range(many)])
-        elif kind == 2:
-            client.sadd(key, *[f"m{n}" for n in range(many)])
-        elif kind == 3:
-            client.hset(key, mapping={f"f{n}": f"v{n}" for n in range(many)})
-        else:
-            client.zadd(key, {f"m{n}": n / 2 for n in range(many)})
+        commands.append(("SET", key, str(i) * many) if kind == 0 else (_ADD[kind], key, *_elements(kind, many)))
         if i % 3 == 0:
-            client.pexpireat(key, int(time.time() * 1000) + 3600_000 + i)
-    client.close()
+            commands.append(("PEXPIREAT", key, int(time.time() * 1000) + 3600_000 + i))
+
+    def are_all_written():
+        """Those that a node has redirected, or has refused while the cluster was down, are sent again."""
+        nonlocal commands
+        owners, unwritten = c.slot_map(c.nodes[0]), []
+        by_port = collections.defaultdict(list)
+        for words in commands:
+            slot = key_slot(words[1].encode())
+            by_port[next(port for first, last, port, _ in owners if first <= slot <= last)].append(words)
+        for port, some in by_port.items():
+            with Connection(port) as x:
+                for words, (kind, value) in zip(some, x.pipeline(some)):
+                    if kind == "-":
+                        true(value.startswith((b"MOVED", b"CLUSTERDOWN")), f"{words[:2]}: {value}")
+                        unwritten.append(words)
+        commands = unwritten
+        return not commands
+    wait_until(are_all_written, 60, "all keys are written")
 
 
 def same(left, right, expiry_tolerance_ms=60000):

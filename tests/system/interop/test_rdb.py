@@ -250,6 +250,9 @@ def _():
             equal(server.info("persistence")["rdb_changes_since_last_save"], "0")
             c.must("SET", "k", "v")
             equal(server.info("persistence")["rdb_changes_since_last_save"], "1")
+            check_rdb(os.path.join(server.folder, "dump.rdb"))
+            c.must("FLUSHALL")                          # only the first save had to take a while
+            c.must("DEBUG", "POPULATE", 20000)
             c.must("CONFIG", "SET", "rdbcompression", "no")
             before = c.must("DEBUG", "DIGEST")
             equal(c.must("DEBUG", "RELOAD"), b"OK")

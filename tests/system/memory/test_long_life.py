@@ -2,7 +2,7 @@
 import pathlib
 import ssl
 
-from harness.certificates import certificate
+from harness.certificates import RSA, certificate
 from harness.resp import Connection
 from harness.runner import equal, test, true
 from harness.server import Server, free_port, wait_until
@@ -24,8 +24,8 @@ def _() -> None:
 
 @test("reloading the certificates frees the old ones, and their connections go on")
 def _() -> None:
-    tls, port = certificate(tls_auth_clients="no"), free_port()
-    large = certificate()
+    tls, port = certificate(RSA, tls_auth_clients="no"), free_port()
+    large = certificate(RSA)
     chain = pathlib.Path(large["tls_cert_file"])
     chain.write_text(chain.read_text() * 150)       # more than 1 MB in memory
     trust = ssl.create_default_context(cafile=tls["tls_ca_cert_file"])

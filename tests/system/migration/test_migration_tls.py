@@ -1,6 +1,6 @@
 """tls-cluster: MIGRATE and CLUSTER MIGRATESLOTS speak TLS, to and from Redis where Redis has them."""
 from harness import dump
-from harness.certificates import certificate, cli_words
+from harness.certificates import RSA, certificate, cli_words
 from harness.cluster import Cluster, cli
 from harness.moving import as_text, fill, same, text, whole
 from harness.runner import equal, test, true
@@ -25,7 +25,7 @@ def migrate(source, port, *keys, host="127.0.0.1", timeout_ms=20000):
 
 @test("tls-cluster: MIGRATE speaks TLS, to and from Redis too, and what is plain or unknown is refused", seconds=120)
 def _():
-    tls, other = certificate(tls_cluster="yes"), certificate()
+    tls, other = certificate(RSA, tls_cluster="yes"), certificate()
     kinds = [(Server, Server)] if subject_is_redis() else [(Server, Server), (redis, Server), (Server, redis)]
     for make_source, make_target in kinds:
         with make_source(tls_port=free_port(), **tls) as source, make_target(tls_port=free_port(), **tls) as target:

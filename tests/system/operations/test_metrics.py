@@ -7,7 +7,7 @@ import subprocess
 import time
 
 from harness import http
-from harness.certificates import certificate
+from harness.certificates import RSA, certificate
 from harness.cluster import Cluster
 from harness.library import shared_library
 from harness.netns import Network
@@ -174,7 +174,7 @@ def _():
 @test("with metrics-tls the port speaks TLS, and a certificate opens it to other machines")
 def _():
     cairn_only()
-    tls = certificate()
+    tls = certificate(RSA)
     with Network(1) as net:
         server, = net.servers(metrics_bind="*", metrics_tls="yes", **http.with_port(**tls))
         server.start()

@@ -6,7 +6,7 @@ import socket
 import ssl
 import subprocess
 
-from harness.certificates import certificate, cli_words
+from harness.certificates import RSA, certificate, cli_words
 from harness.on_disk import need_cairn
 from harness.runner import equal, test, true
 from harness.server import Server, free_port, must, temporary_folder, wait_until
@@ -37,7 +37,7 @@ def _() -> None:
 @test("a key of another algorithm and a list without any TLS version are refused, and replication without a CA causes a warning")
 def _() -> None:
     need_cairn()
-    with Server(tls_port=free_port(), **certificate(tls_replication="yes", tls_auth_clients="no")) as node:
+    with Server(tls_port=free_port(), **certificate(RSA, tls_replication="yes", tls_auth_clients="no")) as node:
         key = os.path.join(temporary_folder(), "ec.pem")
         subprocess.run(["openssl", "ecparam", "-genkey", "-name", "prime256v1", "-out", key], check=True, timeout=60)
         true(is_refused(node, "tls-key-file", key), "the key")
@@ -73,7 +73,7 @@ def expired_copy(tls: dict[str, str]) -> str:
 @test("an expired certificate and ciphers that do not fit the key are refused while the old settings work, and cause a warning at a start")
 def _() -> None:
     need_cairn()
-    tls = certificate(tls_protocols="TLSv1.2")
+    tls = certificate(RSA, tls_protocols="TLSv1.2")
     changes = (("tls-cert-file", expired_copy(tls), "has expired"), ("tls-ciphers", "ECDHE-ECDSA-AES128-GCM-SHA256", "no shared cipher"))
     with Server(tls_port=(port := free_port()), **tls) as node:
         for name, value, cause in changes:
