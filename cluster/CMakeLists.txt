@@ -3,10 +3,8 @@ room(cluster
         model/action.c
         model/announce.c
         model/codec.c
-        model/epoch.c
         model/ledger.c
         model/node.c
-        model/nodes_conf.c
         model/ranges.c
         model/slots.c
         model/syncset.c
@@ -28,6 +26,7 @@ room(cluster
         failover/vote.c
         ownership/arrival.c
         ownership/claim.c
+        ownership/epoch.c
         ownership/handover.c
         ownership/inherit.c
         ownership/missed_claim.c
@@ -47,6 +46,7 @@ room(cluster
         command_reply.c
         command_slots.c
         cron.c
+        nodes_conf.c
         receive.c
         report.c
         routing.c

@@ -4,7 +4,7 @@
 #ifndef CAIRN_CLUSTER_COMMAND_REPLY_H
 #define CAIRN_CLUSTER_COMMAND_REPLY_H
 
-#include "cluster/cluster_priv.h"
+#include "cluster/model/core.h"
 
 /* The arguments of "%.*s" for a client's word in an error. */
 #define WORD(s) (int)((s).size < 128 ? (s).size : 128), (const char *)(s).data

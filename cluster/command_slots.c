@@ -10,9 +10,9 @@
 #include "base/num.h"
 #include "cluster/failover/role.h"
 #include "cluster/model/action.h"
-#include "cluster/model/epoch.h"
 #include "cluster/model/node.h"
 #include "cluster/model/slots.h"
+#include "cluster/ownership/epoch.h"
 #include "cluster/sync/sync_role.h"
 
 static bool parse_slot(struct cluster *c, struct slice word, slot_t *out)

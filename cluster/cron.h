@@ -4,7 +4,7 @@
 #ifndef CAIRN_CLUSTER_CRON_H
 #define CAIRN_CLUSTER_CRON_H
 
-#include "cluster/cluster_priv.h"
+#include "cluster/model/core.h"
 
 void cron_tick(struct cluster *c);
 

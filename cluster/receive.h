@@ -4,7 +4,7 @@
 #ifndef CAIRN_CLUSTER_RECEIVE_H
 #define CAIRN_CLUSTER_RECEIVE_H
 
-#include "cluster/cluster_priv.h"
+#include "cluster/model/core.h"
 
 /* bytes: one whole message as cut by cluster_frame. A malformed one is dropped, the link stays. */
 void receive(struct cluster *c, link_t link, struct slice bytes);

@@ -3,12 +3,12 @@
  */
 #include "cluster/report.h"
 
-#include "cluster/cluster_priv.h"
 #include "cluster/model/announce.h"
 #include "cluster/model/codec.h"
+#include "cluster/model/core.h"
 #include "cluster/model/node.h"
-#include "cluster/model/nodes_conf.h"
 #include "cluster/model/slots.h"
+#include "cluster/nodes_conf.h"
 
 #include <stdlib.h>
 

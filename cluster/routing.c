@@ -3,8 +3,8 @@
  */
 #include "cluster/routing.h"
 
-#include "cluster/cluster_priv.h"
 #include "cluster/model/announce.h"
+#include "cluster/model/core.h"
 #include "cluster/model/node.h"
 #include "cluster/sync/sync_shard.h"
 

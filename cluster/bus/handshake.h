@@ -4,8 +4,8 @@
 #ifndef CAIRN_CLUSTER_HANDSHAKE_H
 #define CAIRN_CLUSTER_HANDSHAKE_H
 
-#include "cluster/cluster_priv.h"
 #include "cluster/model/codec.h"
+#include "cluster/model/core.h"
 
 /* Begins a handshake with an address; true if one is under way (new or old). meet: the first message is a MEET. */
 bool handshake_start(struct cluster *c, const char *ip, uint16_t base, uint16_t second, uint16_t bus, bool meet);

@@ -8,7 +8,7 @@
 #ifndef CAIRN_CLUSTER_PACE_H
 #define CAIRN_CLUSTER_PACE_H
 
-#include "cluster/cluster_priv.h"
+#include "cluster/model/core.h"
 
 /* Whether the cluster has so many nodes that messages to all of them have to be rationed. */
 bool pace_is_large(const struct cluster *c);

@@ -4,8 +4,8 @@
 #ifndef CAIRN_CLUSTER_MANUAL_H
 #define CAIRN_CLUSTER_MANUAL_H
 
-#include "cluster/cluster_priv.h"
 #include "cluster/model/codec.h"
+#include "cluster/model/core.h"
 
 enum manual_kind {
     MANUAL_PLANNED,  /* with the master's help: no write is lost */

@@ -4,7 +4,7 @@
 #ifndef CAIRN_CLUSTER_MIGRATION_H
 #define CAIRN_CLUSTER_MIGRATION_H
 
-#include "cluster/cluster_priv.h"
+#include "cluster/model/core.h"
 
 /* Cron. */
 void migration_tick(struct cluster *c);

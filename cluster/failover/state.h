@@ -4,7 +4,7 @@
 #ifndef CAIRN_CLUSTER_STATE_H
 #define CAIRN_CLUSTER_STATE_H
 
-#include "cluster/cluster_priv.h"
+#include "cluster/model/core.h"
 
 /* Recomputes it; true if it changed. */
 bool state_update(struct cluster *c);

@@ -8,7 +8,7 @@
  */
 #include "cluster/model/action.h"
 
-#include "cluster/model/nodes_conf.h"
+#include "cluster/nodes_conf.h"
 #include "cluster/sync/sync_driver.h"
 
 #include <stdarg.h>

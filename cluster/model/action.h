@@ -4,7 +4,7 @@
 #ifndef CAIRN_CLUSTER_ACTION_H
 #define CAIRN_CLUSTER_ACTION_H
 
-#include "cluster/cluster_priv.h"
+#include "cluster/model/core.h"
 
 /* Empties the list and what its actions borrowed. */
 void action_reset(struct cluster *c);

@@ -6,8 +6,8 @@
 #include <stdlib.h>
 
 #include "base/num.h"
-#include "cluster/cluster_priv.h"
 #include "cluster/model/codec.h"
+#include "cluster/model/core.h"
 
 const char *announce_ip(const struct cluster_client_address *a, unsigned client, const char *ip)
 {

@@ -6,7 +6,7 @@
 #ifndef CAIRN_CLUSTER_NODE_H
 #define CAIRN_CLUSTER_NODE_H
 
-#include "cluster/cluster_priv.h"
+#include "cluster/model/core.h"
 
 /* Adds a node. id NULL: a random one (handshakes, and myself at the first start). The shard id is random. */
 struct node *node_add(struct cluster *c, const char *id, unsigned flags);

@@ -4,7 +4,7 @@
 #ifndef CAIRN_CLUSTER_RANGES_H
 #define CAIRN_CLUSTER_RANGES_H
 
-#include "cluster/cluster_priv.h"
+#include "cluster/model/core.h"
 
 /* Appends the set bits; nothing if there are none. */
 void ranges_print(const uint8_t bits[SLOT_BYTES], struct buf *out);

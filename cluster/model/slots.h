@@ -4,7 +4,7 @@
 #ifndef CAIRN_CLUSTER_SLOTS_H
 #define CAIRN_CLUSTER_SLOTS_H
 
-#include "cluster/cluster_priv.h"
+#include "cluster/model/core.h"
 
 /* Gives the slot to n (a master), whoever had it; clears the "stopped claiming" mark. */
 void slots_assign(struct cluster *c, slot_t slot, struct node *n);

@@ -16,8 +16,8 @@
 #ifndef CAIRN_CLUSTER_CLAIM_H
 #define CAIRN_CLUSTER_CLAIM_H
 
-#include "cluster/cluster_priv.h"
 #include "cluster/model/codec.h"
+#include "cluster/model/core.h"
 #include "cluster/ownership/update.h"
 
 /* True if an open claim by n with that basis may not move the slot from its owner. */

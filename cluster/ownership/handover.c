@@ -7,11 +7,11 @@
  */
 #include "cluster/ownership/handover.h"
 
-#include "cluster/cluster_priv.h"
 #include "cluster/failover/ballot.h"
 #include "cluster/failover/state.h"
-#include "cluster/model/epoch.h"
+#include "cluster/model/core.h"
 #include "cluster/model/node.h"
+#include "cluster/ownership/epoch.h"
 #include "cluster/sync/ledger_rules.h"
 
 enum {

@@ -4,7 +4,7 @@
 #ifndef CAIRN_CLUSTER_UPDATE_H
 #define CAIRN_CLUSTER_UPDATE_H
 
-#include "cluster/cluster_priv.h"
+#include "cluster/model/core.h"
 
 /* Which of the slots in a claim are claimed openly, and by what basis (claim.h). slots NULL: none. */
 struct open_claim {

@@ -10,10 +10,10 @@
  *     claiming the slot for a node timeout. If it stops or fails first, the slot is claimed again.
  */
 #include "cluster/failover/state.h"
-#include "cluster/model/epoch.h"
 #include "cluster/model/node.h"
 #include "cluster/model/slots.h"
 #include "cluster/ownership/arrival.h"
+#include "cluster/ownership/epoch.h"
 #include "cluster/sync/ledger_priv.h"
 
 /* ---- Claims of other nodes ---- */

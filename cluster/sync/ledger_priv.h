@@ -4,7 +4,7 @@
 #ifndef CAIRN_CLUSTER_LEDGER_PRIV_H
 #define CAIRN_CLUSTER_LEDGER_PRIV_H
 
-#include "cluster/cluster_priv.h"
+#include "cluster/model/core.h"
 #include "cluster/sync/ledger_rules.h"
 
 struct ledger_state {

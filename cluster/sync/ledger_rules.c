@@ -7,10 +7,10 @@
 #include "cluster/sync/ledger_rules.h"
 
 #include "cluster/failover/state.h"
-#include "cluster/model/epoch.h"
 #include "cluster/model/node.h"
 #include "cluster/model/slots.h"
 #include "cluster/ownership/arrival.h"
+#include "cluster/ownership/epoch.h"
 #include "cluster/sync/ledger_priv.h"
 
 #include <stdio.h>

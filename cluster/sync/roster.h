@@ -4,7 +4,7 @@
 #ifndef CAIRN_CLUSTER_ROSTER_H
 #define CAIRN_CLUSTER_ROSTER_H
 
-#include "cluster/cluster_priv.h"
+#include "cluster/model/core.h"
 
 /* Proposes the first record of a term. */
 void roster_begin(struct cluster *c, const struct sync_record *first);

@@ -6,7 +6,7 @@
 #ifndef CAIRN_CLUSTER_SYNC_SHARD_H
 #define CAIRN_CLUSTER_SYNC_SHARD_H
 
-#include "cluster/cluster_priv.h"
+#include "cluster/model/core.h"
 
 static inline bool sync_has_bug(const struct cluster *c, unsigned bug)
 {

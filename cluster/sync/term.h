@@ -4,7 +4,7 @@
 #ifndef CAIRN_CLUSTER_TERM_H
 #define CAIRN_CLUSTER_TERM_H
 
-#include "cluster/cluster_priv.h"
+#include "cluster/model/core.h"
 
 /* At the start of a node that has a record. */
 void term_start(struct cluster *c);

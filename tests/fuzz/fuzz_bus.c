@@ -17,11 +17,11 @@
  * The core must neither crash nor contradict itself, and its nodes.conf must load again.
  */
 #include "base/check.h"
-#include "cluster/cluster_priv.h"
 #include "cluster/failover/ballot.h"
 #include "cluster/model/codec.h"
+#include "cluster/model/core.h"
 #include "cluster/model/node.h"
-#include "cluster/model/nodes_conf.h"
+#include "cluster/nodes_conf.h"
 #include "cluster/sync/sync.h"
 
 #include <stdlib.h>

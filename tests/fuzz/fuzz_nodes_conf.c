@@ -3,8 +3,8 @@
  * same lines.
  */
 #include "base/check.h"
-#include "cluster/cluster_priv.h"
-#include "cluster/model/nodes_conf.h"
+#include "cluster/model/core.h"
+#include "cluster/nodes_conf.h"
 
 #include <stdlib.h>
 

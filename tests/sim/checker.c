@@ -4,8 +4,8 @@
 #include "checker.h"
 
 #include "base/check.h"
-#include "cluster/cluster_priv.h"
 #include "cluster/model/codec.h"
+#include "cluster/model/core.h"
 #include "cluster/model/node.h"
 
 #include <stdarg.h>

@@ -6,7 +6,7 @@
 
 #include "base/check.h"
 #include "checker.h"
-#include "cluster/cluster_priv.h"
+#include "cluster/model/core.h"
 #include "cluster/model/node.h"
 
 #include <stdio.h>

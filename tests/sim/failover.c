@@ -8,8 +8,8 @@
 
 #include "base/check.h"
 #include "base/rng.h"
-#include "cluster/cluster_priv.h"
 #include "cluster/model/codec.h"
+#include "cluster/model/core.h"
 #include "cluster/model/node.h"
 #include "data.h"
 #include "layout.h"

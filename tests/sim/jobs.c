@@ -7,7 +7,7 @@
 #include "jobs.h"
 
 #include "base/check.h"
-#include "cluster/cluster_priv.h"
+#include "cluster/model/core.h"
 #include "cluster/model/node.h"
 #include "jobs_fault.h"
 

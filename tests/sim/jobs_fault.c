@@ -3,7 +3,7 @@
  */
 #include "jobs_fault.h"
 
-#include "cluster/cluster_priv.h"
+#include "cluster/model/core.h"
 #include "cluster/model/node.h"
 
 #include <stdio.h>

@@ -5,7 +5,7 @@
  */
 #include "large.h"
 
-#include "cluster/cluster_priv.h"
+#include "cluster/model/core.h"
 #include "cluster/model/node.h"
 #include "fleet.h"
 

@@ -3,7 +3,7 @@
  */
 #include "last_claim.h"
 
-#include "cluster/cluster_priv.h"
+#include "cluster/model/core.h"
 #include "fleet.h"
 
 #include <stdio.h>

@@ -3,7 +3,7 @@
  */
 #include "lost_election.h"
 
-#include "cluster/cluster_priv.h"
+#include "cluster/model/core.h"
 #include "fleet.h"
 
 enum { MASTERS = 3, NODES = 6, NODE_TIMEOUT_MS = 2000, WARM_UP_MS = 2600, VOTE_MS = 300, QUIET_TIMEOUTS = 5 };

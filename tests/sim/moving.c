@@ -4,7 +4,7 @@
 #include "moving.h"
 
 #include "base/check.h"
-#include "cluster/cluster_priv.h"
+#include "cluster/model/core.h"
 #include "cluster/model/node.h"
 #include "layout.h"
 

@@ -8,7 +8,7 @@
 #include "operator.h"
 
 #include "base/check.h"
-#include "cluster/cluster_priv.h"
+#include "cluster/model/core.h"
 #include "cluster/model/node.h"
 
 #include <stdio.h>

@@ -4,7 +4,7 @@
 #include "stock.h"
 
 #include "base/check.h"
-#include "cluster/cluster_priv.h"
+#include "cluster/model/core.h"
 #include "cluster/model/node.h"
 
 #include <stdio.h>

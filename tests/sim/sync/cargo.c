@@ -4,7 +4,7 @@
 #include "cargo.h"
 
 #include "base/check.h"
-#include "cluster/cluster_priv.h"
+#include "cluster/model/core.h"
 #include "cluster/sync/ledger_rules.h"
 #include "scene.h"
 

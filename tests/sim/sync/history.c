@@ -5,9 +5,9 @@
 
 #include "admin.h"
 #include "base/check.h"
-#include "cluster/cluster_priv.h"
+#include "cluster/model/core.h"
 #include "cluster/model/node.h"
-#include "cluster/model/nodes_conf.h"
+#include "cluster/nodes_conf.h"
 #include "scene.h"
 
 #include <stdio.h>

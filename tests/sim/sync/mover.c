@@ -3,7 +3,7 @@
  */
 #include "mover.h"
 
-#include "cluster/cluster_priv.h"
+#include "cluster/model/core.h"
 #include "cluster/model/node.h"
 #include "cluster/sync/ledger_rules.h"
 #include "scene.h"

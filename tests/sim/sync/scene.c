@@ -3,7 +3,7 @@
  */
 #include "scene.h"
 
-#include "cluster/cluster_priv.h"
+#include "cluster/model/core.h"
 #include "cluster/model/node.h"
 
 #include <stdarg.h>

@@ -6,7 +6,7 @@
 #include "server.h"
 
 #include "base/check.h"
-#include "cluster/cluster_priv.h"
+#include "cluster/model/core.h"
 #include "cluster/model/node.h"
 #include "scene.h"
 

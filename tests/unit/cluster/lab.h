@@ -5,8 +5,8 @@
 #define CAIRN_TESTS_UNIT_CLUSTER_LAB_H
 
 #include "base/buf.h"
-#include "cluster/cluster_priv.h"
 #include "cluster/model/codec.h"
+#include "cluster/model/core.h"
 #include "cluster/model/node.h"
 #include "cluster/report.h"
 

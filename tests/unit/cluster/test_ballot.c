@@ -4,7 +4,7 @@
 #include "scene.h"
 
 #include "cluster/failover/ballot.h"
-#include "cluster/model/nodes_conf.h"
+#include "cluster/nodes_conf.h"
 #include "tests/unit/suite.h"
 
 static void ask(struct town *t, struct peer *candidate, const struct peer *fails, struct peer *says, uint64_t epoch)

@@ -3,7 +3,7 @@
  */
 #include "scene.h"
 
-#include "cluster/model/epoch.h"
+#include "cluster/ownership/epoch.h"
 #include "cluster/ownership/handover.h"
 #include "tests/unit/suite.h"
 

@@ -3,8 +3,8 @@
  */
 #include "scene.h"
 
-#include "cluster/model/nodes_conf.h"
 #include "cluster/model/ranges.h"
+#include "cluster/nodes_conf.h"
 #include "cluster/ownership/inherit.h"
 #include "tests/unit/suite.h"
 

@@ -3,7 +3,7 @@
  */
 #include "lab.h"
 
-#include "cluster/model/nodes_conf.h"
+#include "cluster/nodes_conf.h"
 #include "tests/unit/suite.h"
 
 #include <stdlib.h>

@@ -13,7 +13,7 @@
  *     The bracketed ones are ours; Redis skips variables that it does not know.
  * (2) Any text either loads or gives ERR_CORRUPT: exactly one myself, each id defined once, no slot out of range.
  */
-#include "cluster/model/nodes_conf.h"
+#include "cluster/nodes_conf.h"
 
 #include "base/num.h"
 #include "cluster/bus/handshake.h"

@@ -1,7 +1,7 @@
 /*
  * epoch.c - epochs only grow, and each change is durable before it is spoken of.
  */
-#include "cluster/model/epoch.h"
+#include "cluster/ownership/epoch.h"
 
 #include "cluster/bus/message.h"
 #include "cluster/failover/state.h"

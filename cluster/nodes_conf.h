@@ -5,7 +5,7 @@
 #define CAIRN_CLUSTER_NODES_CONF_H
 
 #include "base/buf.h"
-#include "cluster/cluster_priv.h"
+#include "cluster/model/core.h"
 
 /* All nodes but those in handshake, then the vars line. */
 void nodes_conf_print(const struct cluster *c, struct buf *out);
