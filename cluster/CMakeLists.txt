@@ -3,6 +3,7 @@ room(cluster
         model/action.c
         model/announce.c
         model/codec.c
+        model/core.c
         model/ledger.c
         model/node.c
         model/ranges.c

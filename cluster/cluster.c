@@ -12,9 +12,6 @@
 #include "cluster/bus/handshake.h"
 #include "cluster/bus/link.h"
 #include "cluster/bus/message.h"
-#include "cluster/bus/pace.h"
-#include "cluster/command.h"
-#include "cluster/cron.h"
 #include "cluster/failover/ballot.h"
 #include "cluster/failover/election.h"
 #include "cluster/failover/manual.h"
@@ -29,7 +26,7 @@
 #include "cluster/ownership/claim.h"
 #include "cluster/ownership/epoch.h"
 #include "cluster/ownership/inherit.h"
-#include "cluster/receive.h"
+#include "cluster/step_priv.h"
 #include "cluster/sync/ledger_rules.h"
 #include "cluster/sync/round.h"
 #include "cluster/sync/sync_driver.h"
@@ -39,56 +36,6 @@
 
 #include <stdio.h>
 #include <stdlib.h>
-
-/* ---- Marks ---- */
-
-void cluster_changed_durable(struct cluster *c)
-{
-    c->persist_sync = true;
-}
-
-void cluster_changed(struct cluster *c)
-{
-    c->persist_lazy = true;
-}
-
-void cluster_changed_heard(struct cluster *c)
-{
-    if (pace_is_large(c))
-        c->persist_lazy = c->persist_owed = true;
-    else
-        cluster_changed_durable(c);
-}
-
-void cluster_changed_claim(struct cluster *c)
-{
-    c->persist_lazy = c->persist_owed = true;
-    cluster_tell_all(c, 1);
-}
-
-void cluster_tell_all(struct cluster *c, unsigned ticks)
-{
-    if (c->pong_ticks < ticks)
-        c->pong_ticks = ticks;
-}
-
-void cluster_map_changed(struct cluster *c)
-{
-    c->map_due = true;
-}
-
-uint64_t cluster_slot_keys(const struct cluster *c, slot_t slot)
-{
-    return c->keys.count != NULL ? c->keys.count(c->keys.context, slot) : 0;
-}
-
-bool cluster_has_keys(const struct cluster *c)
-{
-    for (unsigned s = 0; s < SLOTS && c->keys.count != NULL; s++)
-        if (cluster_slot_keys(c, (slot_t)s) > 0)
-            return true;
-    return false;
-}
 
 /* ---- Life ---- */
 
@@ -146,12 +93,18 @@ enum err cluster_new(const struct cluster_options *options, struct cluster **out
     enum err e = OK;
 
     check(c != NULL);
+    c->bus = calloc(1, sizeof *c->bus);
+    c->failover = calloc(1, sizeof *c->failover);
+    c->ownership = calloc(1, sizeof *c->ownership);
+    c->sync = calloc(1, sizeof *c->sync);
+    check(c->bus != NULL && c->failover != NULL && c->ownership != NULL && c->sync != NULL);
+    c->print_conf = nodes_conf_print;
     rng_seed(&c->rng, options->seed);
     c->config = options->config;
     c->keys = options->keys;
     c->replication = options->replication;
     c->planted_bugs = options->planted_bugs;
-    c->sync.bugs = options->sync_bugs;
+    c->sync->bugs = options->sync_bugs;
     if (options->nodes_conf.size > 0) {
         e = nodes_conf_load(c, options->nodes_conf);
         if (e != OK)
@@ -177,10 +130,14 @@ void cluster_free(struct cluster *c)
     for (size_t i = 0; i < c->node_count; i++)
         node_free(c->nodes[i]);
     free(c->nodes);
-    free(c->blacklist);
+    free(c->bus->blacklist);
     witness_clear(c);
-    free(c->ledger);
+    free(c->sync->ledger);
     action_free(c);
+    free(c->bus);
+    free(c->failover);
+    free(c->ownership);
+    free(c->sync);
     free(c);
 }
 
@@ -194,6 +151,11 @@ bool cluster_is_ok(const struct cluster *c)
     return c->ok;
 }
 
+bool cluster_probe_answered(const struct cluster *c)
+{
+    return handshake_probe_answered(c);
+}
+
 bool cluster_slot_dropping(const struct cluster *c, slot_t slot)
 {
     return bit_get(c->dropping, slot);
@@ -204,12 +166,12 @@ bool cluster_slots_in_between(const struct cluster *c, uint8_t bits[SLOTS / 8])
     bool any = false;
 
     memset(bits, 0, SLOTS / 8);
-    if (c->arriving_count + c->dropping_count == 0)
+    if (c->ownership->arriving_count + c->dropping_count == 0)
         return false;
     for (unsigned s = 0; s < SLOTS; s++) {
         const struct node *owner = c->owner[s];
 
-        if ((bit_get(c->arriving, s) || bit_get(c->dropping, s)) && owner != c->myself &&
+        if ((bit_get(c->ownership->arriving, s) || bit_get(c->dropping, s)) && owner != c->myself &&
             (owner == NULL || owner != c->myself->master)) {
             bit_set(bits, s);
             any = true;
@@ -225,7 +187,7 @@ bool cluster_slot_claimed(const struct cluster *c, slot_t slot)
 
 bool cluster_slot_arriving(const struct cluster *c, slot_t slot)
 {
-    return bit_get(c->arriving, slot);
+    return bit_get(c->ownership->arriving, slot);
 }
 
 const char *cluster_slot_owner(const struct cluster *c, slot_t slot, uint64_t *epoch)
@@ -253,7 +215,7 @@ bool cluster_must_catch_up(const struct cluster *c)
 
     if (master == NULL || !c->repl_link_up)
         return false;
-    if (c->manual.end != 0)
+    if (c->failover->manual.end != 0)
         return true;
     /* It begins before the master counts as failed, so that the last writes are applied by the time of the election. */
     is_suspect = node_is_silent(c, master) && c->now - master->ping_sent < SUSPECT_TIMEOUTS * c->config.node_timeout_ms;
@@ -363,14 +325,14 @@ static void replication(struct cluster *c, const struct cluster_replication *r)
     doubtful = r->master != NULL && !c->repl_whole && !r->link_up && witness_knows_of_set(c, master->shard_id) && !sync_is_active(c);
     if (r->whole && !doubtful && !c->repl_whole && r->master != NULL)
         cluster_tell_all(c, NEWS_TICKS); /* from now on its offset counts, and clients may read there */
-    if (r->whole && c->changed_shard) {
-        c->changed_shard = false;
+    if (r->whole && c->failover->changed_shard) {
+        c->failover->changed_shard = false;
         cluster_changed(c);
         cluster_map_changed(c);
     }
     c->repl_offset = r->offset;
     c->repl_whole = r->whole && !doubtful;
-    c->repl_restarted = r->restarted && !doubtful;
+    c->repl_unconfirmed = r->unconfirmed && !doubtful;
     c->repl_link_up = r->link_up;
     c->repl_heard = c->now - r->age_ms;
     handshake_probe_master(c, r->probe);
@@ -389,7 +351,7 @@ static void handle(struct cluster *c, const struct cluster_event *event)
         break;
     case CLUSTER_EVENT_LINK_UP:
         link_on_up(c, event->link);
-        c->sync.send_due = true;
+        c->sync->send_due = true;
         break;
     case CLUSTER_EVENT_LINK_FAILED:
         link_on_failed(c, event->link);

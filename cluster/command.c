@@ -4,13 +4,9 @@
  * (1) All words are checked before anything changes.
  * (2) +OK means durable: every change here is marked so that a synced PERSIST stands before the reply.
  */
-#include "cluster/command.h"
-
 #include "base/num.h"
 #include "cluster/bus/handshake.h"
 #include "cluster/bus/link.h"
-#include "cluster/command_reply.h"
-#include "cluster/command_slots.h"
 #include "cluster/failover/election.h"
 #include "cluster/failover/failure.h"
 #include "cluster/failover/manual.h"
@@ -21,6 +17,7 @@
 #include "cluster/model/slots.h"
 #include "cluster/ownership/claim.h"
 #include "cluster/ownership/epoch.h"
+#include "cluster/step_priv.h"
 #include "cluster/sync/round.h"
 #include "cluster/sync/sync_shard.h"
 #include "cluster/sync/witness.h"
@@ -104,7 +101,7 @@ static void forget(struct cluster *c, struct words w)
         command_error(c, "Can't forget my master!");
     } else {
         handshake_forget(c, n->id, BLACKLIST_TTL_MS);
-        node_remove(c, n);
+        handshake_remove_node(c, n);
         command_done(c);
     }
 }
@@ -119,7 +116,7 @@ static bool refuse_last_copy(struct cluster *c)
 
 static void reset(struct cluster *c, struct words w)
 {
-    bool hard = w.count == 1 && slice_is(w.at[0], "hard"), had_record = c->sync.own != NULL;
+    bool hard = w.count == 1 && slice_is(w.at[0], "hard"), had_record = c->sync->own != NULL;
     struct node *me = c->myself;
     char id[CLUSTER_ID_SIZE + 1] = "";
 
@@ -148,20 +145,20 @@ static void reset(struct cluster *c, struct words w)
     for (unsigned s = 0; s < SLOTS; s++)
         slots_unassign(c, (slot_t)s);
     while (c->node_count > 1)
-        node_remove(c, c->nodes[c->node_count - 1]);
-    c->ballot_count = 0;
+        handshake_remove_node(c, c->nodes[c->node_count - 1]);
+    c->failover->ballot_count = 0;
     claim_forget_all(c, c->myself);
     handshake_forget_none(c);
     /* If the node crashed before its flush, it would claim the slots of its old keys (S8). They are marked until the step ends. */
     for (unsigned s = 0; s < SLOTS; s++)
         slots_set_dropping(c, (slot_t)s, had_record && cluster_slot_keys(c, (slot_t)s) > 0);
     if (hard) {
-        c->current_epoch = c->last_vote_epoch = c->lost_since = me->config_epoch = 0;
+        c->current_epoch = c->failover->last_vote_epoch = c->failover->lost_since = me->config_epoch = 0;
         rng_hex(&c->rng, id, CLUSTER_ID_SIZE);
         node_rename(c, me, id);
         witness_clear(c);
-        c->sync.salt = 0;
-        c->sync.view_due = true;
+        c->sync->salt = 0;
+        c->sync->view_due = true;
         action_log(c, LOG_NOTICE, "Node hard reset, now I'm %.40s", me->id);
     }
     if (hard || had_record) { /* a synchronous shard takes every master with its id for a rival */
@@ -266,11 +263,11 @@ static void failover(struct cluster *c, struct words w)
         command_error(c, "I'm a replica but my master is unknown to me");
     else if (!force && !takeover && (node_is(me->master, NODE_FAIL) || me->master->out == NULL))
         command_error(c, "Master is down or failed, please use CLUSTER FAILOVER FORCE");
-    else if (!c->repl_whole && !((c->repl_restarted || sync_is_active(c)) && (force || takeover)))
+    else if (!c->repl_whole && !((c->repl_unconfirmed || sync_is_active(c)) && (force || takeover)))
         command_error(c, "The data of this replica is not complete, it cannot become a master");
-    else if (c->stepdown.damaged && !force && !takeover)
+    else if (c->failover->stepdown.damaged && !force && !takeover)
         command_error(c, "The data of this replica is damaged. If it is the last copy, use CLUSTER FAILOVER FORCE");
-    else if (sync_is_active(c) && round_is_hopeless(c, &c->sync.own->record))
+    else if (sync_is_active(c) && round_is_hopeless(c, &c->sync->own->record))
         command_error(c, "A majority of the shard's witnesses is unreachable. If they are gone for good, use SYNCSET RESET");
     else {
         manual_begin(c, takeover ? MANUAL_TAKEOVER : force ? MANUAL_FORCE : MANUAL_PLANNED);

@@ -1,10 +1,9 @@
 /*
  * command_reply.c - see command_reply.h.
  */
-#include "cluster/command_reply.h"
-
 #include "cluster/model/action.h"
 #include "cluster/model/node.h"
+#include "cluster/step_priv.h"
 
 #include <stdarg.h>
 #include <stdio.h>

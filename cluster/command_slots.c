@@ -5,14 +5,13 @@
  * They are durable at the next tick, or before the first message that could tell of a new claim. A reshard, in which redis-cli sends one
  * SETSLOT after the other, then costs a few syncs a second in place of several for each slot. New epochs never wait.
  */
-#include "cluster/command_slots.h"
-
 #include "base/num.h"
 #include "cluster/failover/role.h"
 #include "cluster/model/action.h"
 #include "cluster/model/node.h"
 #include "cluster/model/slots.h"
 #include "cluster/ownership/epoch.h"
+#include "cluster/step_priv.h"
 #include "cluster/sync/sync_role.h"
 
 static bool parse_slot(struct cluster *c, struct slice word, slot_t *out)
@@ -32,7 +31,7 @@ static bool parse_slot(struct cluster *c, struct slice word, slot_t *out)
 /* Keys of the time when this node owned the slot before must not be found among the new ones. */
 static bool refuse_dropping(struct cluster *c, slot_t slot)
 {
-    if (bit_get(c->arriving, slot)) {
+    if (bit_get(c->ownership->arriving, slot)) {
         command_error(c, "Slot %u is arriving here by an atomic migration", slot);
         return true;
     }
@@ -48,10 +47,10 @@ static bool check_assignable(struct cluster *c, uint8_t *named, slot_t first, sl
     for (unsigned s = first; s <= last; s++) {
         if (del && c->owner[s] == NULL) {
             command_error(c, "Slot %u is already unassigned", s);
-            if (c->now >= c->free_until)
-                memset(c->free, 0, sizeof c->free);
-            bit_set(c->free, s);
-            c->free_until = c->now + FREE_SLOT_MS;
+            if (c->now >= c->ownership->free_until)
+                memset(c->ownership->free, 0, sizeof c->ownership->free);
+            bit_set(c->ownership->free, s);
+            c->ownership->free_until = c->now + FREE_SLOT_MS;
             return false;
         }
         if (!del && c->owner[s] != NULL) {

@@ -1,8 +1,6 @@
 /*
  * cron.c - the clock's part of the protocol (docs/internals/cluster.md, T).
  */
-#include "cluster/cron.h"
-
 #include "cluster/bus/dial.h"
 #include "cluster/bus/handshake.h"
 #include "cluster/bus/link.h"
@@ -16,6 +14,7 @@
 #include "cluster/ownership/arrival.h"
 #include "cluster/ownership/claim.h"
 #include "cluster/ownership/update.h"
+#include "cluster/step_priv.h"
 #include "cluster/sync/sync_shard.h"
 
 enum { TICKS_PER_RANDOM_PING = 10, RANDOM_PING_DRAWS = 5 };
@@ -58,7 +57,7 @@ static void tend_link(struct cluster *c, struct node *n)
         link_close(c, n->out);
     if (n->out == NULL || !n->out->connected)
         return;
-    if ((n->ping_sent == 0 && pace_is_due(c, n)) || (manual_is_paused(c) && c->manual.replica == n))
+    if ((n->ping_sent == 0 && pace_is_due(c, n)) || (manual_is_paused(c) && c->failover->manual.replica == n))
         message_send_ping(c, n->out, CODEC_PING);
 }
 
@@ -93,9 +92,9 @@ void cron_tick(struct cluster *c)
     c->pong_ticks -= c->pong_ticks > 0;
     for (size_t i = c->node_count; i-- > 1;) /* backwards: a removal moves the last node into the gap */
         handshake_expire(c, c->nodes[i]);
-    if (c->ticks % TICKS_PER_RANDOM_PING == 0 || c->strangers > 0)
+    if (c->ticks % TICKS_PER_RANDOM_PING == 0 || c->bus->strangers > 0)
         ping_random_node(c);
-    c->strangers -= c->strangers > 0;
+    c->bus->strangers -= c->bus->strangers > 0;
     for (size_t i = 1; i < c->node_count; i++)
         tend_node(c, c->nodes[i]);
     pace_watch_master(c);

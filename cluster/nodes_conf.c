@@ -135,20 +135,20 @@ void nodes_conf_print(const struct cluster *c, struct buf *out)
         buf_append_byte(out, '\n');
     }
     buf_append_format(out, "vars currentEpoch %llu lastVoteEpoch %llu", (unsigned long long)c->current_epoch,
-                      (unsigned long long)(c->planted_bugs & CLUSTER_BUG_VOTE_NOT_PERSISTED ? 0 : c->last_vote_epoch));
-    if (c->lost_since != 0)
-        buf_append_format(out, " lostSince %llu", (unsigned long long)c->lost_since);
-    if (c->stepdown.copy_id != 0)
-        buf_append_format(out, " copyId %llu", (unsigned long long)c->stepdown.copy_id);
-    if (c->changed_shard)
+                      (unsigned long long)(c->planted_bugs & CLUSTER_BUG_VOTE_NOT_PERSISTED ? 0 : c->failover->last_vote_epoch));
+    if (c->failover->lost_since != 0)
+        buf_append_format(out, " lostSince %llu", (unsigned long long)c->failover->lost_since);
+    if (c->failover->stepdown.copy_id != 0)
+        buf_append_format(out, " copyId %llu", (unsigned long long)c->failover->stepdown.copy_id);
+    if (c->failover->changed_shard)
         buf_append_str(out, " changedShard 1");
     if (c->dropping_count > 0)
         print_bits("droppingSlots", c->dropping, out);
-    if (c->arriving_count > 0 && (c->planted_bugs & CLUSTER_BUG_ARRIVAL_NOT_MARKED) == 0)
-        print_bits("arrivingSlots", c->arriving, out);
+    if (c->ownership->arriving_count > 0 && (c->planted_bugs & CLUSTER_BUG_ARRIVAL_NOT_MARKED) == 0)
+        print_bits("arrivingSlots", c->ownership->arriving, out);
     if (c->departing_count > 0)
         print_bits("departingSlots", c->departing, out);
-    if (c->inherit.migrating_count + c->inherit.importing_count > 0) {
+    if (c->ownership->inherit.migrating_count + c->ownership->inherit.importing_count > 0) {
         buf_append_str(out, " masterOpen ");
         inherit_print(c, out);
     }
@@ -503,17 +503,17 @@ static enum err load_vars(struct cluster *c, struct slice rest)
             if (value > c->current_epoch)
                 c->current_epoch = value;
         } else if (slice_equal(name, SLICE_LITERAL("lastVoteEpoch"))) {
-            c->last_vote_epoch = value;
+            c->failover->last_vote_epoch = value;
         } else if (slice_equal(name, SLICE_LITERAL("lostSince"))) {
-            c->lost_since = value;
+            c->failover->lost_since = value;
         } else if (slice_equal(name, SLICE_LITERAL("claimBasis"))) {
             claim_load_basis(c, value);
         } else if (slice_equal(name, SLICE_LITERAL("copyId"))) {
-            c->stepdown.copy_id = value;
+            c->failover->stepdown.copy_id = value;
         } else if (slice_equal(name, SLICE_LITERAL("syncSalt"))) {
-            c->sync.salt = value;
+            c->sync->salt = value;
         } else if (slice_equal(name, SLICE_LITERAL("changedShard"))) {
-            c->changed_shard = value != 0;
+            c->failover->changed_shard = value != 0;
         } else {
             handshake_load_meet(c, name);
         }
@@ -546,7 +546,7 @@ enum err nodes_conf_load(struct cluster *c, struct slice text)
         struct node *n = c->nodes[i];
 
         if (!(n->flags & LOADED)) /* named as a master or target, but without a line of its own */
-            node_remove(c, n);
+            handshake_remove_node(c, n);
         else
             n->flags &= (uint16_t)~LOADED;
     }

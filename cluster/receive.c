@@ -5,8 +5,6 @@
  * (2) Any step here may close the link or remove a node; so the link is looked up again by its id after such a step.
  * (3) Only a known sender changes anything, apart from MEET, which starts a handshake.
  */
-#include "cluster/receive.h"
-
 #include "cluster/bus/gossip.h"
 #include "cluster/bus/handshake.h"
 #include "cluster/bus/link.h"
@@ -26,10 +24,13 @@
 #include "cluster/ownership/epoch.h"
 #include "cluster/ownership/missed_claim.h"
 #include "cluster/ownership/update.h"
+#include "cluster/step_priv.h"
 #include "cluster/sync/round.h"
 #include "cluster/sync/sync_role.h"
 #include "cluster/sync/sync_shard.h"
 #include "cluster/sync/witness.h"
+
+enum { STRANGER_TICKS = 10 };
 
 struct incoming {
     link_t link;
@@ -169,7 +170,7 @@ static void forget(struct cluster *c, const struct node *sender, const struct co
         return;
     action_log(c, LOG_NOTICE, "Forgot node %.40s at the request of node %.40s", n->id, sender->id);
     handshake_forget(c, n->id, ttl);
-    node_remove(c, n);
+    handshake_remove_node(c, n);
 }
 
 static void apply_forgotten(struct cluster *c, const struct incoming *in)
@@ -370,7 +371,7 @@ void receive(struct cluster *c, link_t link, struct slice bytes)
             action_log(c, LOG_WARNING, "Dropped a malformed bus message of %zu bytes", bytes.size);
         return;
     }
-    c->received[codec_counter(in.h.type)]++;
+    c->bus->received[codec_counter(in.h.type)]++;
     in.sender = known_sender(c, in.h.sender);
     if (is_ping_like(in.h.type))
         codec_read_extensions(bytes, &in.ext);
@@ -398,7 +399,7 @@ void receive(struct cluster *c, link_t link, struct slice bytes)
             l->from_cairn = in.h.features != 0;
             handshake_on_ping(c, l, &in.h, known);
             if (!known && in.h.type == CODEC_PING && !handshake_forgotten(c, in.h.sender))
-                c->strangers = STRANGER_TICKS; /* it has joined, and others know it */
+                c->bus->strangers = STRANGER_TICKS; /* it has joined, and others know it */
             if (in.sender != NULL)
                 apply_header(c, &in); /* the PONG tells what this message taught us */
             if (in.sender == NULL || in.open.slots == NULL)

@@ -3,9 +3,10 @@
  */
 #include "cluster/report.h"
 
+#include "cluster/bus/bus_state.h"
+#include "cluster/failover/failover_state.h"
 #include "cluster/model/announce.h"
 #include "cluster/model/codec.h"
-#include "cluster/model/core.h"
 #include "cluster/model/node.h"
 #include "cluster/model/slots.h"
 #include "cluster/nodes_conf.h"
@@ -59,8 +60,8 @@ void report_counts(const struct cluster *c, struct report_counts *out)
         .size = node_voters(c),
         .current_epoch = c->current_epoch,
         .my_epoch = node_effective_epoch(c->myself),
-        .links_overflowed = c->links_overflowed,
-        .failovers = c->failovers,
+        .links_overflowed = c->bus->links_overflowed,
+        .failovers = c->failover->failovers,
         .slots_migrating = c->migrating_count,
         .slots_importing = c->importing_count,
     };
@@ -75,8 +76,8 @@ void report_counts(const struct cluster *c, struct report_counts *out)
             out->slots_ok += n->slot_count;
     }
     for (unsigned t = 0; t < CODEC_COUNTERS; t++) {
-        out->messages_sent += c->sent[t];
-        out->messages_received += c->received[t];
+        out->messages_sent += c->bus->sent[t];
+        out->messages_received += c->bus->received[t];
     }
 }
 
@@ -106,8 +107,8 @@ void report_info(const struct cluster *c, struct buf *out)
                       "cluster_my_epoch:%llu\r\n",
                       n.ok ? "ok" : "fail", n.slots_assigned, n.slots_ok, n.slots_pfail, n.slots_fail, n.known_nodes,
                       n.size, (unsigned long long)n.current_epoch, (unsigned long long)n.my_epoch);
-    print_messages(c->sent, "sent", n.messages_sent, out);
-    print_messages(c->received, "received", n.messages_received, out);
+    print_messages(c->bus->sent, "sent", n.messages_sent, out);
+    print_messages(c->bus->received, "received", n.messages_received, out);
     buf_append_format(out, "total_cluster_links_buffer_limit_exceeded:%llu\r\n",
                       (unsigned long long)n.links_overflowed);
 }

@@ -3,8 +3,9 @@
  */
 #include "cluster/routing.h"
 
+#include "cluster/bus/bus_state.h"
+#include "cluster/failover/failover_state.h"
 #include "cluster/model/announce.h"
-#include "cluster/model/core.h"
 #include "cluster/model/node.h"
 #include "cluster/sync/sync_shard.h"
 
@@ -61,8 +62,8 @@ void cluster_map(struct cluster *c, struct cluster_map *out)
     out->version = ++c->map_version;
     out->ok = c->ok;
     out->replica = !node_is_master(c->myself);
-    out->unknown_to_master = out->replica && c->contact.is_unknown;
-    out->changed_shard = c->changed_shard;
+    out->unknown_to_master = out->replica && c->bus->contact.is_unknown;
+    out->changed_shard = c->failover->changed_shard;
     out->reads_when_down = c->config.allow_reads_when_down;
     out->pubsubshard_when_down = c->config.allow_pubsubshard_when_down;
     out->preferred_endpoint = c->config.preferred_endpoint;

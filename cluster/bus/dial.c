@@ -12,7 +12,6 @@
 #include "cluster/bus/dial.h"
 
 #include "cluster/bus/link.h"
-#include "cluster/bus/pace.h"
 #include "cluster/model/action.h"
 #include "cluster/model/node.h"
 
@@ -65,7 +64,7 @@ static bool hangs(const struct cluster *c, const struct link *l)
 /* Rule 4. */
 static bool is_paused(const struct cluster *c, const struct node *n)
 {
-    return pace_is_large(c) && c->now < n->dial_at && n->ping_sent != 0 && c->now - n->ping_sent > NAME_AFTER_MS &&
+    return cluster_is_large(c) && c->now < n->dial_at && n->ping_sent != 0 && c->now - n->ping_sent > NAME_AFTER_MS &&
            n->data_received <= n->dial_at - c->config.node_timeout_ms / REDIAL_PART;
 }
 

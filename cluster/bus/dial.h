@@ -7,7 +7,7 @@
 #ifndef CAIRN_CLUSTER_DIAL_H
 #define CAIRN_CLUSTER_DIAL_H
 
-#include "cluster/model/core.h"
+#include "cluster/bus/bus_state.h"
 
 /* Connects to the node if there is no link to it, and gives up an attempt that hangs. Cron. */
 void dial_tick(struct cluster *c, struct node *n);

@@ -13,11 +13,11 @@
 
 #include "cluster/bus/handshake.h"
 #include "cluster/bus/link.h"
-#include "cluster/bus/pace.h"
 #include "cluster/failover/failure.h"
 #include "cluster/model/action.h"
 #include "cluster/model/node.h"
 
+enum { GOSSIP_FUTURE_MS = 500 }; /* a pong time from gossip may be this far ahead of our clock */
 enum { GOSSIP_MIN = 3, GOSSIP_PART = 10, DRAWS_PER_ENTRY = 3, GOSSIP_MAX = 0xFFFF, NEWS_MS = 2000, NEWS_MAX = 32 };
 
 static void write_entry(struct cluster *c, struct buf *b, struct node *n)
@@ -34,12 +34,12 @@ static void write_entry(struct cluster *c, struct buf *b, struct node *n)
     memcpy(g.id, n->id, sizeof g.id);
     memcpy(g.ip, n->ip, sizeof g.ip);
     codec_write_gossip(b, &g);
-    n->stamp = c->gossip_stamp;
+    n->stamp = c->bus->gossip_stamp;
 }
 
 static bool has_news(const struct cluster *c)
 {
-    return c->last_joined != 0 && c->now - c->last_joined <= NEWS_MS;
+    return c->bus->last_joined != 0 && c->now - c->bus->last_joined <= NEWS_MS;
 }
 
 /* Who has just joined, so that a new cluster comes together at once. If there are many, each message has others. */
@@ -70,7 +70,7 @@ static unsigned write_failing(struct cluster *c, struct buf *b, unsigned room)
 
     if (c->pfail_count == 0)
         return 0;
-    if (pace_is_large(c) && c->minority_time != 0 && c->now - c->minority_time < c->config.node_timeout_ms / 2) {
+    if (cluster_is_large(c) && c->failover->minority_time != 0 && c->now - c->failover->minority_time < c->config.node_timeout_ms / 2) {
         room = GOSSIP_MIN;
         first = (size_t)rng_below(&c->rng, c->node_count);
     }
@@ -95,16 +95,16 @@ unsigned gossip_write(struct cluster *c, struct buf *b)
         wanted = 0;
     else if (wanted > known - 2)
         wanted = known - 2;
-    else if (pace_is_large(c) && !has_news(c))
+    else if (cluster_is_large(c) && !has_news(c))
         wanted = GOSSIP_MIN;
-    else if (pace_is_large(c) && wanted > NEWS_MAX)
+    else if (cluster_is_large(c) && wanted > NEWS_MAX)
         wanted = NEWS_MAX;
-    c->gossip_stamp++;
+    c->bus->gossip_stamp++;
     count = write_news(c, b);
     for (size_t draws = wanted * DRAWS_PER_ENTRY; draws > 0 && count < wanted; draws--) {
         struct node *n = c->nodes[rng_below(&c->rng, known)];
 
-        if (node_is(n, NODE_MYSELF | NODE_PFAIL | NODE_HANDSHAKE) || n->stamp == c->gossip_stamp ||
+        if (node_is(n, NODE_MYSELF | NODE_PFAIL | NODE_HANDSHAKE) || n->stamp == c->bus->gossip_stamp ||
             (n->out == NULL && n->slot_count == 0))
             continue;
         write_entry(c, b, n);
@@ -154,7 +154,7 @@ static void learn_node(struct cluster *c, struct node *sender, const struct code
     if (node_is(n, NODE_FAIL))
         n->fail_time = c->now;
     node_set_address(c, n, g->ip, g->port, g->second_port, g->bus_port);
-    n->joined = c->last_joined = c->now;
+    n->joined = c->bus->last_joined = c->now;
     action_log(c, LOG_VERBOSE, "Node %.40s (%s:%u) learnt from gossip of %.40s", n->id, n->ip, n->port, sender->id);
 }
 

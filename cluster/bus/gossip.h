@@ -4,8 +4,7 @@
 #ifndef CAIRN_CLUSTER_GOSSIP_H
 #define CAIRN_CLUSTER_GOSSIP_H
 
-#include "cluster/model/codec.h"
-#include "cluster/model/core.h"
+#include "cluster/bus/bus_state.h"
 
 /* Appends entries; returns their number. At least 3 and a tenth of the nodes, and every node held as PFAIL. */
 unsigned gossip_write(struct cluster *c, struct buf *b);

@@ -17,14 +17,19 @@
 #include "cluster/bus/dial.h"
 #include "cluster/bus/link.h"
 #include "cluster/bus/message.h"
+#include "cluster/failover/ballot.h"
+#include "cluster/failover/failure.h"
+#include "cluster/failover/manual.h"
 #include "cluster/model/action.h"
 #include "cluster/model/node.h"
+#include "cluster/ownership/inherit.h"
+#include "cluster/sync/sync_state.h"
 
 #include <stdlib.h>
 
 #define MEET_VARIABLE "meet-" /* and a node id. Its value is a number, so Redis and older versions skip it */
 
-enum { OWN_ADDRESS_MS = 1000, LONG_AGO = 1 };
+enum { OWN_ADDRESS_MS = 1000, LONG_AGO = 1, HANDSHAKE_MIN_MS = 1000, BLACKLIST_MAX = 1024 };
 
 bool handshake_start(struct cluster *c, const char *ip, uint16_t base, uint16_t second, uint16_t bus, bool meet)
 {
@@ -84,12 +89,12 @@ bool handshake_on_reply(struct cluster *c, struct link *l, const struct codec_he
                 node_set_address(c, known, ip, h->port, h->second_port, h->bus_port);
                 node_set_flags(c, known, 0, NODE_NOADDR);
             }
-            node_remove(c, n);
+            handshake_remove_node(c, n);
             return false;
         }
         node_rename(c, n, h->sender);
         node_set_flags(c, n, h->master[0] == '\0' ? NODE_MASTER : NODE_REPLICA, NODE_HANDSHAKE | NODE_MEET);
-        n->joined = c->last_joined = c->now;
+        n->joined = c->bus->last_joined = c->now;
         cluster_tell_all(c, 1); /* the others hear of it by gossip */
         action_log(c, LOG_NOTICE, "Handshake with node %.40s (%s:%u) completed", n->id, n->ip, n->port);
         return true;
@@ -141,10 +146,10 @@ void handshake_follow_address(struct cluster *c)
         weight = strcmp(other, l->local_ip) == 0 ? weight + 1 : weight - 1;
     }
     if (other == NULL)
-        c->elsewhere_since = 0;
-    else if (c->elsewhere_since == 0)
-        c->elsewhere_since = c->now;
-    else if (c->now - c->elsewhere_since >= OWN_ADDRESS_MS)
+        c->bus->elsewhere_since = 0;
+    else if (c->bus->elsewhere_since == 0)
+        c->bus->elsewhere_since = c->now;
+    else if (c->now - c->bus->elsewhere_since >= OWN_ADDRESS_MS)
         take_own_address(c, other);
 }
 
@@ -157,7 +162,7 @@ bool handshake_expire(struct cluster *c, struct node *n)
 {
     if (!node_is(n, NODE_HANDSHAKE) || c->now - n->created <= handshake_limit(c))
         return false;
-    node_remove(c, n);
+    handshake_remove_node(c, n);
     return true;
 }
 
@@ -215,7 +220,7 @@ static bool answers(const struct node *n)
 void handshake_watch_master(struct cluster *c)
 {
     const struct node *master = c->myself->master;
-    struct master_contact *k = &c->contact;
+    struct master_contact *k = &c->bus->contact;
     bool is_unknown = false;
 
     if (!answers(master) || master->in != NULL)
@@ -234,18 +239,18 @@ void handshake_watch_master(struct cluster *c)
 }
 
 /* A link under the master's host name proves nothing about its address, until the master has connected and reported that. */
-bool cluster_probe_answered(const struct cluster *c)
+bool handshake_probe_answered(const struct cluster *c)
 {
     const struct node *master = c->myself->master;
 
-    return c->contact.probe != 0 && answers(master) && master->heard_us > c->contact.probe_at &&
+    return c->bus->contact.probe != 0 && answers(master) && master->heard_us > c->bus->contact.probe_at &&
            (!master->dialled_name || master->in != NULL);
 }
 
 void handshake_probe_master(struct cluster *c, uint64_t probe)
 {
     const struct node *master = c->myself->master;
-    struct master_contact *k = &c->contact;
+    struct master_contact *k = &c->bus->contact;
 
     if (probe != k->probe) {
         k->probe = probe;
@@ -257,46 +262,62 @@ void handshake_probe_master(struct cluster *c, uint64_t probe)
 
 /* ---- The blacklist ---- */
 
+void handshake_remove_node(struct cluster *c, struct node *n)
+{
+    inherit_forget_node(c, n);
+    ballot_forget(c, n);
+    for (size_t i = 0; i < c->node_count; i++)
+        failure_report_remove(c, c->nodes[i], n);
+    if (c->failover->manual.replica == n)
+        manual_reset(c);
+    if (n->out != NULL)
+        link_close(c, n->out);
+    if (n->in != NULL)
+        link_close(c, n->in);
+    c->sync->roster.steer_at = 0; /* a witness must be replaced before the next one is forgotten too */
+    node_remove(c, n);
+}
+
 static void drop_expired(struct cluster *c)
 {
-    for (size_t i = c->blacklist_count; i-- > 0;)
-        if (c->blacklist[i].until <= c->now)
-            c->blacklist[i] = c->blacklist[--c->blacklist_count];
+    for (size_t i = c->bus->blacklist_count; i-- > 0;)
+        if (c->bus->blacklist[i].until <= c->now)
+            c->bus->blacklist[i] = c->bus->blacklist[--c->bus->blacklist_count];
 }
 
 bool handshake_forgotten(struct cluster *c, const char *id)
 {
     drop_expired(c);
-    for (size_t i = 0; i < c->blacklist_count; i++)
-        if (memcmp(c->blacklist[i].id, id, CLUSTER_ID_SIZE) == 0)
+    for (size_t i = 0; i < c->bus->blacklist_count; i++)
+        if (memcmp(c->bus->blacklist[i].id, id, CLUSTER_ID_SIZE) == 0)
             return true;
     return false;
 }
 
 void handshake_forget(struct cluster *c, const char *id, msec_t ttl_ms)
 {
-    if (handshake_forgotten(c, id) || c->blacklist_count >= BLACKLIST_MAX)
+    if (handshake_forgotten(c, id) || c->bus->blacklist_count >= BLACKLIST_MAX)
         return;
-    c->blacklist = realloc(c->blacklist, (c->blacklist_count + 1) * sizeof *c->blacklist);
-    check(c->blacklist != NULL);
-    memcpy(c->blacklist[c->blacklist_count].id, id, CLUSTER_ID_SIZE);
-    c->blacklist[c->blacklist_count].id[CLUSTER_ID_SIZE] = '\0';
-    c->blacklist[c->blacklist_count++].until = c->now + ttl_ms;
+    c->bus->blacklist = realloc(c->bus->blacklist, (c->bus->blacklist_count + 1) * sizeof *c->bus->blacklist);
+    check(c->bus->blacklist != NULL);
+    memcpy(c->bus->blacklist[c->bus->blacklist_count].id, id, CLUSTER_ID_SIZE);
+    c->bus->blacklist[c->bus->blacklist_count].id[CLUSTER_ID_SIZE] = '\0';
+    c->bus->blacklist[c->bus->blacklist_count++].until = c->now + ttl_ms;
 }
 
 void handshake_forget_none(struct cluster *c)
 {
-    c->blacklist_count = 0;
+    c->bus->blacklist_count = 0;
 }
 
 unsigned handshake_write_forgotten(struct cluster *c, struct buf *b)
 {
     drop_expired(c);
-    for (size_t i = 0; i < c->blacklist_count; i++) {
-        struct codec_forgotten f = {.ttl_s = (uint64_t)((c->blacklist[i].until - c->now) / 1000)};
+    for (size_t i = 0; i < c->bus->blacklist_count; i++) {
+        struct codec_forgotten f = {.ttl_s = (uint64_t)((c->bus->blacklist[i].until - c->now) / 1000)};
 
-        memcpy(f.id, c->blacklist[i].id, sizeof f.id);
+        memcpy(f.id, c->bus->blacklist[i].id, sizeof f.id);
         codec_write_extension_forgotten(b, &f);
     }
-    return (unsigned)c->blacklist_count;
+    return (unsigned)c->bus->blacklist_count;
 }

@@ -4,8 +4,7 @@
 #ifndef CAIRN_CLUSTER_HANDSHAKE_H
 #define CAIRN_CLUSTER_HANDSHAKE_H
 
-#include "cluster/model/codec.h"
-#include "cluster/model/core.h"
+#include "cluster/bus/bus_state.h"
 
 /* Begins a handshake with an address; true if one is under way (new or old). meet: the first message is a MEET. */
 bool handshake_start(struct cluster *c, const char *ip, uint16_t base, uint16_t second, uint16_t bus, bool meet);
@@ -43,11 +42,15 @@ void handshake_watch_master(struct cluster *c);
 
 /* The probe of the driver's report. */
 void handshake_probe_master(struct cluster *c, uint64_t probe);
+bool handshake_probe_answered(const struct cluster *c);
 
 /* The blacklist of FORGET. */
 bool handshake_forgotten(struct cluster *c, const char *id);
 void handshake_forget(struct cluster *c, const char *id, msec_t ttl_ms);
 void handshake_forget_none(struct cluster *c);
 unsigned handshake_write_forgotten(struct cluster *c, struct buf *b); /* extensions; returns their number */
+
+/* Removes a node other than myself from the table, with its slots, links, reports and everything else that points at it. */
+void handshake_remove_node(struct cluster *c, struct node *n);
 
 #endif

@@ -18,12 +18,12 @@
 
 static struct link **bucket_of(struct cluster *c, link_t id)
 {
-    return &c->link_buckets[id & (LINK_BUCKETS - 1)];
+    return &c->bus->link_buckets[id & (LINK_BUCKETS - 1)];
 }
 
 struct link *link_find(const struct cluster *c, link_t id)
 {
-    struct link *l = c->link_buckets[id & (LINK_BUCKETS - 1)];
+    struct link *l = c->bus->link_buckets[id & (LINK_BUCKETS - 1)];
 
     while (l != NULL && l->id != id)
         l = l->next;
@@ -60,7 +60,7 @@ static void link_forget(struct cluster *c, struct link *l)
 
 void link_connect(struct cluster *c, struct node *n, const char *host)
 {
-    struct link *l = link_add(c, ++c->next_link);
+    struct link *l = link_add(c, ++c->bus->next_link);
 
     check(n->out == NULL && n != c->myself);
     l->node = n;
@@ -118,7 +118,7 @@ void link_on_down(struct cluster *c, link_t id, bool overflow)
     struct link *l = link_find(c, id);
 
     if (overflow)
-        c->links_overflowed++;
+        c->bus->links_overflowed++;
     if (l != NULL)
         link_forget(c, l);
 }
@@ -137,6 +137,6 @@ void link_on_accepted(struct cluster *c, link_t id, const char *local_ip, const 
 void link_free_all(struct cluster *c)
 {
     for (size_t i = 0; i < LINK_BUCKETS; i++)
-        while (c->link_buckets[i] != NULL)
-            link_forget(c, c->link_buckets[i]);
+        while (c->bus->link_buckets[i] != NULL)
+            link_forget(c, c->bus->link_buckets[i]);
 }

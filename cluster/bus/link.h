@@ -4,7 +4,7 @@
 #ifndef CAIRN_CLUSTER_LINK_H
 #define CAIRN_CLUSTER_LINK_H
 
-#include "cluster/model/core.h"
+#include "cluster/bus/bus_state.h"
 
 struct link *link_find(const struct cluster *c, link_t id); /* NULL: unknown */
 

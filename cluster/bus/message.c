@@ -2,19 +2,21 @@
  * message.c - what this node says.
  *
  * (1) A replica puts its master's slots and config epoch into the header, or peers would correct it forever.
- * (2) Everything goes through action_send, which persists first what must be durable.
+ * (2) Everything goes through send_on. No SEND follows a durable change without a synced PERSIST between them, whether the change is
+ *     of this step or, as a claim by a lazy SETSLOT, of an earlier one.
+ * (3) No SEND tells of a promise before the driver has been told, by CLUSTER_SYNC, to keep it.
  */
 #include "cluster/bus/message.h"
 
 #include "cluster/bus/gossip.h"
 #include "cluster/bus/handshake.h"
-#include "cluster/bus/pace.h"
 #include "cluster/failover/manual.h"
 #include "cluster/model/action.h"
 #include "cluster/model/announce.h"
 #include "cluster/model/node.h"
 #include "cluster/model/slots.h"
 #include "cluster/ownership/claim.h"
+#include "cluster/sync/sync_driver.h"
 #include "cluster/sync/sync_shard.h"
 
 #include <stdio.h>
@@ -65,10 +67,19 @@ static struct slice end(struct cluster *c, struct buf *b, unsigned gossip_count,
     return bytes;
 }
 
+/* `bytes` must come from action_take or action_copy. */
 static void send_on(struct cluster *c, const struct link *l, enum codec_type type, struct slice bytes)
 {
-    action_send(c, l->id, bytes);
-    c->sent[codec_counter(type)]++;
+    struct cluster_action *a;
+
+    c->persist_sync |= c->persist_owed;
+    action_persist(c, false);
+    if (c->sync->view_due)
+        sync_driver_say(c);
+    a = action_add(c, CLUSTER_SEND);
+    a->link = l->id;
+    a->bytes = bytes;
+    c->bus->sent[codec_counter(type)]++;
 }
 
 static void broadcast(struct cluster *c, enum codec_type type, struct slice bytes)
@@ -95,8 +106,8 @@ static unsigned write_extensions(struct cluster *c, const struct link *l, struct
         codec_write_extension_claim(b, me->claim_basis, open);
         count++;
     }
-    if (c->lost_since != 0 && l->from_cairn) { /* only an answer is evidence, and Redis would log each one */
-        codec_write_extension_lost_since(b, c->lost_since);
+    if (c->failover->lost_since != 0 && l->from_cairn) { /* only an answer is evidence, and Redis would log each one */
+        codec_write_extension_lost_since(b, c->failover->lost_since);
         count++;
     }
     count += announce_write(announce_of(me), l->takes_ipv4 || (l->node != NULL && l->node->takes_ipv4), b);
@@ -158,7 +169,7 @@ void message_broadcast_pong(struct cluster *c)
 void message_ping_masters(struct cluster *c)
 {
     for (size_t i = 0; i < c->node_count; i++)
-        if (node_reachable(c->nodes[i]) && node_is_voter(c->nodes[i]) && !(pace_is_large(c) && node_is_silent(c, c->nodes[i])))
+        if (node_reachable(c->nodes[i]) && node_is_voter(c->nodes[i]) && !(cluster_is_large(c) && node_is_silent(c, c->nodes[i])))
             message_send_ping(c, c->nodes[i]->out, CODEC_PING);
 }
 

@@ -6,8 +6,7 @@
 #ifndef CAIRN_CLUSTER_MESSAGE_H
 #define CAIRN_CLUSTER_MESSAGE_H
 
-#include "cluster/model/codec.h"
-#include "cluster/model/core.h"
+#include "cluster/bus/bus_state.h"
 
 /* PING, PONG or MEET with gossip and, for peers that understand them, extensions. A PING starts the ping clock. */
 void message_send_ping(struct cluster *c, struct link *l, enum codec_type type);

@@ -15,14 +15,8 @@ enum {
     LATE_PART = 20,   /* of the node timeout: then an answer is late */
     CLOSE_VOTERS = 8, /* up to this many voters all watch each other closely */
     PING_MS = 10,     /* voters send each other at most one PING in this time, as far as rule 1 allows */
-    SMALL_NODES = 32,
     LINK_TEST_FACTOR = 4, /* x node timeout: every link carries a PING at least this often */
 };
-
-bool pace_is_large(const struct cluster *c)
-{
-    return c->node_count > SMALL_NODES && cluster_features(c) != 0;
-}
 
 static msec_t close_ms(const struct cluster *c)
 {
@@ -78,7 +72,7 @@ static bool is_quiet(const struct cluster *c, const struct node *n)
 {
     msec_t timeout = c->config.node_timeout_ms, quiet_ms = timeout * 3 / 4;
 
-    if (!pace_is_large(c))
+    if (!cluster_is_large(c))
         return c->now - n->pong_received > timeout / 2;
     if (node_is(n, NODE_FAIL)) /* only an answer on this link takes that back */
         return c->now - n->answered > timeout / 4;
@@ -95,7 +89,7 @@ bool pace_is_due(const struct cluster *c, const struct node *n)
     if (node_is_voter(n))
         return voter_is_due(c, n);
     /* Any node may become a voter. In a large cluster pace_on_new_voter sees to that instead. */
-    return is_quiet(c, n) || (!pace_is_large(c) && c->now - n->answered > c->config.node_timeout_ms / 2);
+    return is_quiet(c, n) || (!cluster_is_large(c) && c->now - n->answered > c->config.node_timeout_ms / 2);
 }
 
 static void ping_now(struct cluster *c, struct node *n)
@@ -113,9 +107,9 @@ void pace_watch_master(struct cluster *c)
         voters_watch_closely(c) || c->stood_still)
         return;
     if (master->ping_sent == 0 || c->now - master->ping_sent < late_ms || c->now - master->data_received < late_ms ||
-        master->ping_sent == c->suspected_ping)
+        master->ping_sent == c->bus->suspected_ping)
         return;
-    c->suspected_ping = master->ping_sent;
+    c->bus->suspected_ping = master->ping_sent;
     message_broadcast_suspect(c, master);
 }
 
@@ -127,6 +121,6 @@ void pace_on_suspect(struct cluster *c, struct node *n)
 
 void pace_on_new_voter(struct cluster *c, struct node *n)
 {
-    if (pace_is_large(c) && node_is_voter(c->myself) && c->now - n->heard_us > c->config.node_timeout_ms / 2)
+    if (cluster_is_large(c) && node_is_voter(c->myself) && c->now - n->heard_us > c->config.node_timeout_ms / 2)
         ping_now(c, n);
 }

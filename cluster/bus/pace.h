@@ -8,10 +8,7 @@
 #ifndef CAIRN_CLUSTER_PACE_H
 #define CAIRN_CLUSTER_PACE_H
 
-#include "cluster/model/core.h"
-
-/* Whether the cluster has so many nodes that messages to all of them have to be rationed. */
-bool pace_is_large(const struct cluster *c);
+#include "cluster/bus/bus_state.h"
 
 /* Whether a peer with no PING outstanding should get one at this tick. */
 bool pace_is_due(const struct cluster *c, const struct node *n);

@@ -24,7 +24,7 @@ _Static_assert(BALLOTS_MAX * RECORD_SIZE <= CODEC_SLOTS_SIZE, "all ballots go in
 
 static void drop(struct cluster *c, unsigned at)
 {
-    c->ballots[at] = c->ballots[--c->ballot_count];
+    c->failover->ballots[at] = c->failover->ballots[--c->failover->ballot_count];
     cluster_changed(c);
 }
 
@@ -32,18 +32,18 @@ static void add(struct cluster *c, struct node *master, const char *candidate, u
 {
     struct ballot *b = NULL;
 
-    for (unsigned i = 0; i < c->ballot_count && b == NULL; i++)
-        if (c->ballots[i].master == master && memcmp(c->ballots[i].candidate, candidate, CLUSTER_ID_SIZE) == 0)
-            b = &c->ballots[i];
+    for (unsigned i = 0; i < c->failover->ballot_count && b == NULL; i++)
+        if (c->failover->ballots[i].master == master && memcmp(c->failover->ballots[i].candidate, candidate, CLUSTER_ID_SIZE) == 0)
+            b = &c->failover->ballots[i];
     if (b != NULL && b->epoch >= epoch)
         return;
-    if (b == NULL && c->ballot_count < BALLOTS_MAX)
-        b = &c->ballots[c->ballot_count++];
+    if (b == NULL && c->failover->ballot_count < BALLOTS_MAX)
+        b = &c->failover->ballots[c->failover->ballot_count++];
     if (b == NULL) { /* more than a cluster has that forgets its dead: the oldest goes */
-        b = &c->ballots[0];
+        b = &c->failover->ballots[0];
         for (unsigned i = 1; i < BALLOTS_MAX; i++)
-            if (c->ballots[i].epoch < b->epoch)
-                b = &c->ballots[i];
+            if (c->failover->ballots[i].epoch < b->epoch)
+                b = &c->failover->ballots[i];
     }
     *b = (struct ballot){.master = master, .epoch = epoch, .at = c->now, .failed = node_is(master, NODE_FAIL)};
     memcpy(b->candidate, candidate, CLUSTER_ID_SIZE);
@@ -57,8 +57,8 @@ void ballot_cast(struct cluster *c, struct node *master, const struct node *cand
 
 bool ballot_doubts(const struct cluster *c, const struct node *n)
 {
-    for (unsigned i = 0; i < c->ballot_count; i++)
-        if (c->ballots[i].master == n && c->ballots[i].failed && c->ballots[i].quit == 0 && c->ballots[i].epoch > n->config_epoch)
+    for (unsigned i = 0; i < c->failover->ballot_count; i++)
+        if (c->failover->ballots[i].master == n && c->failover->ballots[i].failed && c->failover->ballots[i].quit == 0 && c->failover->ballots[i].epoch > n->config_epoch)
             return true;
     return false;
 }
@@ -67,17 +67,17 @@ uint64_t ballot_epoch_of(const struct cluster *c, const struct node *n)
 {
     uint64_t epoch = n->config_epoch;
 
-    for (unsigned i = 0; i < c->ballot_count; i++)
-        if (c->ballots[i].master == n && c->ballots[i].epoch > epoch)
-            epoch = c->ballots[i].epoch;
+    for (unsigned i = 0; i < c->failover->ballot_count; i++)
+        if (c->failover->ballots[i].master == n && c->failover->ballots[i].epoch > epoch)
+            epoch = c->failover->ballots[i].epoch;
     return epoch;
 }
 
 /* What says nothing any more: see the drawing above. */
 static void prune(struct cluster *c)
 {
-    for (unsigned i = c->ballot_count; i-- > 0;) {
-        const struct ballot *b = &c->ballots[i];
+    for (unsigned i = c->failover->ballot_count; i-- > 0;) {
+        const struct ballot *b = &c->failover->ballots[i];
 
         if (b->master->config_epoch >= b->epoch || (b->quit != 0 && c->current_epoch > b->quit))
             drop(c, i);
@@ -88,14 +88,14 @@ bool ballot_write(struct cluster *c, uint8_t *out)
 {
     memset(out, 0, CODEC_SLOTS_SIZE);
     prune(c);
-    for (unsigned i = 0; i < c->ballot_count; i++) {
+    for (unsigned i = 0; i < c->failover->ballot_count; i++) {
         for (unsigned k = 0; k < 8; k++)
-            out[k] = (uint8_t)(c->ballots[i].epoch >> (56 - 8 * k));
-        memcpy(out + AT_MASTER, c->ballots[i].master->id, CLUSTER_ID_SIZE);
-        memcpy(out + AT_CANDIDATE, c->ballots[i].candidate, CLUSTER_ID_SIZE);
+            out[k] = (uint8_t)(c->failover->ballots[i].epoch >> (56 - 8 * k));
+        memcpy(out + AT_MASTER, c->failover->ballots[i].master->id, CLUSTER_ID_SIZE);
+        memcpy(out + AT_CANDIDATE, c->failover->ballots[i].candidate, CLUSTER_ID_SIZE);
         out += RECORD_SIZE;
     }
-    return c->ballot_count > 0 && (c->planted_bugs & CLUSTER_BUG_BALLOTS_KEPT_BACK) == 0;
+    return c->failover->ballot_count > 0 && (c->planted_bugs & CLUSTER_BUG_BALLOTS_KEPT_BACK) == 0;
 }
 
 static bool read_id(const uint8_t *in, char out[CLUSTER_ID_SIZE + 1])
@@ -136,8 +136,8 @@ void ballot_on_pong(struct cluster *c, const struct node *n, const struct codec_
 {
     msec_t over = election_wait_ms(c) * 9 / 8; /* also by a clock that is slower */
 
-    for (unsigned i = c->ballot_count; i-- > 0;) {
-        const struct ballot *b = &c->ballots[i];
+    for (unsigned i = c->failover->ballot_count; i-- > 0;) {
+        const struct ballot *b = &c->failover->ballots[i];
         bool admits_loss = strcmp(b->candidate, n->id) == 0 && lost_since != 0 && lost_since <= b->epoch;
 
         if ((has_not_won(b, n, h) || admits_loss) && asked > b->at + over)
@@ -147,15 +147,15 @@ void ballot_on_pong(struct cluster *c, const struct node *n, const struct codec_
 
 void ballot_on_request(struct cluster *c, const struct node *candidate, const struct codec_header *h)
 {
-    for (unsigned i = c->ballot_count; i-- > 0;)
-        if (has_not_won(&c->ballots[i], candidate, h) && h->current_epoch > c->ballots[i].epoch)
+    for (unsigned i = c->failover->ballot_count; i-- > 0;)
+        if (has_not_won(&c->failover->ballots[i], candidate, h) && h->current_epoch > c->failover->ballots[i].epoch)
             drop(c, i);
 }
 
 void ballot_on_role(struct cluster *c, const struct node *n, const struct codec_header *h)
 {
-    for (unsigned i = 0; i < c->ballot_count; i++) {
-        struct ballot *b = &c->ballots[i];
+    for (unsigned i = 0; i < c->failover->ballot_count; i++) {
+        struct ballot *b = &c->failover->ballots[i];
         bool none = h->master[0] != '\0';
 
         if (b->master != n || h->current_epoch < b->epoch || b->quit != 0)
@@ -169,22 +169,22 @@ void ballot_on_role(struct cluster *c, const struct node *n, const struct codec_
 
 void ballot_forget(struct cluster *c, const struct node *n)
 {
-    for (unsigned i = c->ballot_count; i-- > 0;)
-        if (c->ballots[i].master == n || strcmp(c->ballots[i].candidate, n->id) == 0)
+    for (unsigned i = c->failover->ballot_count; i-- > 0;)
+        if (c->failover->ballots[i].master == n || strcmp(c->failover->ballots[i].candidate, n->id) == 0)
             drop(c, i);
 }
 
 void ballot_start(struct cluster *c)
 {
-    for (unsigned i = 0; i < c->ballot_count; i++)
-        c->ballots[i].at = c->now;
+    for (unsigned i = 0; i < c->failover->ballot_count; i++)
+        c->failover->ballots[i].at = c->now;
 }
 
 void ballot_print(const struct cluster *c, struct buf *out)
 {
-    for (unsigned i = 0; i < c->ballot_count; i++)
-        buf_append_format(out, "%s%.40s:%.40s:%llu", i == 0 ? " ballots " : ",", c->ballots[i].master->id, c->ballots[i].candidate,
-                          (unsigned long long)c->ballots[i].epoch);
+    for (unsigned i = 0; i < c->failover->ballot_count; i++)
+        buf_append_format(out, "%s%.40s:%.40s:%llu", i == 0 ? " ballots " : ",", c->failover->ballots[i].master->id, c->failover->ballots[i].candidate,
+                          (unsigned long long)c->failover->ballots[i].epoch);
 }
 
 bool ballot_parse(struct cluster *c, struct slice text)

@@ -10,8 +10,7 @@
 #ifndef CAIRN_CLUSTER_BALLOT_H
 #define CAIRN_CLUSTER_BALLOT_H
 
-#include "cluster/model/codec.h"
-#include "cluster/model/core.h"
+#include "cluster/failover/failover_state.h"
 
 /* This node votes for the candidate to replace the master, in the present epoch. The caller makes it durable. */
 void ballot_cast(struct cluster *c, struct node *master, const struct node *candidate);

@@ -104,14 +104,14 @@ static bool data_too_old(const struct cluster *c)
 /* The voters are asked to vote although the master is up. */
 static bool is_forced(const struct cluster *c)
 {
-    return c->manual.may_start || sync_role_is_usurped(c);
+    return c->failover->manual.may_start || sync_role_is_usurped(c);
 }
 
 static bool member_may_stand(const struct cluster *c)
 {
     if (!sync_is_electable(c, c->myself))
         return false;
-    if (c->manual.may_start)
+    if (c->failover->manual.may_start)
         return true;
     return (node_is(c->myself->master, NODE_FAIL) || sync_role_is_usurped(c) || sync_role_is_orphaned(c)) && sync_role_may_take_over(c) &&
            !term_is_yielding(c);
@@ -127,11 +127,11 @@ static bool may_stand(const struct cluster *c)
         return member_may_stand(c);
     if (master->slot_count == 0)
         return false;
-    if (!c->repl_whole && !(c->repl_restarted && c->manual.may_start) && (c->planted_bugs & CLUSTER_BUG_HALF_FULL_ELECTED) == 0)
+    if (!c->repl_whole && !(c->repl_unconfirmed && c->failover->manual.may_start) && (c->planted_bugs & CLUSTER_BUG_HALF_FULL_ELECTED) == 0)
         return false;
-    if (c->manual.may_start)
+    if (c->failover->manual.may_start)
         return true;
-    return node_is(master, NODE_FAIL) && !c->config.replica_no_failover && !c->stepdown.damaged && !data_too_old(c);
+    return node_is(master, NODE_FAIL) && !c->config.replica_no_failover && !c->failover->stepdown.damaged && !data_too_old(c);
 }
 
 msec_t election_wait_ms(const struct cluster *c)
@@ -149,10 +149,10 @@ static msec_t retry_ms(const struct cluster *c)
 
 static void plan(struct cluster *c)
 {
-    struct own_election *e = &c->election;
+    struct own_election *e = &c->failover->election;
 
     *e = (struct own_election){.at = c->now};
-    if (!c->manual.may_start) {
+    if (!c->failover->manual.may_start) {
         e->rank = rank(c);
         e->delay_ms = DELAY_MS + (msec_t)rng_below(&c->rng, DELAY_RANDOM_MS);
         e->at += e->delay_ms + (msec_t)e->rank * DELAY_RANK_MS;
@@ -164,7 +164,7 @@ static void plan(struct cluster *c)
 
 static void adjust(struct cluster *c)
 {
-    struct own_election *e = &c->election;
+    struct own_election *e = &c->failover->election;
     unsigned now_rank = rank(c);
 
     if (now_rank > e->rank) {
@@ -179,7 +179,7 @@ static void adjust(struct cluster *c)
 /* To all, then again to those who did not vote; always in the election's epoch, or a vote could count twice. */
 static void ask(struct cluster *c)
 {
-    struct own_election *e = &c->election;
+    struct own_election *e = &c->failover->election;
 
     for (size_t i = 1; i < c->node_count; i++) {
         struct node *n = c->nodes[i];
@@ -193,12 +193,12 @@ static void ask(struct cluster *c)
 
 static bool needs_no_votes(const struct cluster *c)
 {
-    return sync_is_active(c) && (c->manual.takeover || c->myself->master->slot_count == 0 || sync_role_is_orphaned(c));
+    return sync_is_active(c) && (c->failover->manual.takeover || c->myself->master->slot_count == 0 || sync_role_is_orphaned(c));
 }
 
 static void begin(struct cluster *c)
 {
-    struct own_election *e = &c->election;
+    struct own_election *e = &c->failover->election;
 
     if (needs_no_votes(c)) {
         *e = (struct own_election){.at = c->now, .won = true};
@@ -206,8 +206,8 @@ static void begin(struct cluster *c)
     }
     epoch_see(c, c->current_epoch + 1);
     e->epoch = c->current_epoch;
-    if (c->lost_since == 0)
-        c->lost_since = e->epoch;
+    if (c->failover->lost_since == 0)
+        c->failover->lost_since = e->epoch;
     e->sent = true;
     e->contested = false;
     e->ask_interval_ms = 0;
@@ -221,13 +221,13 @@ static void begin(struct cluster *c)
 void election_on_rival(struct cluster *c, const struct node *candidate, const struct codec_header *h)
 {
     turn_on_request(c, candidate, h->current_epoch);
-    if (c->election.sent && h->current_epoch == c->election.epoch && !is_sibling(c, candidate))
-        c->election.contested = true;
+    if (c->failover->election.sent && h->current_epoch == c->failover->election.epoch && !is_sibling(c, candidate))
+        c->failover->election.contested = true;
 }
 
 void election_on_denial(struct cluster *c, struct node *voter, uint64_t epoch)
 {
-    struct own_election *e = &c->election;
+    struct own_election *e = &c->failover->election;
 
     if (!e->sent || epoch != e->epoch || voter->vote_epoch == epoch || voter->denied_epoch == epoch)
         return;
@@ -239,7 +239,7 @@ void election_on_denial(struct cluster *c, struct node *voter, uint64_t epoch)
 /* Whether the voter would answer a new round. Redis votes only once in 2 x node timeout to replace a master. */
 static bool would_vote(const struct cluster *c, const struct node *n)
 {
-    return node_is_voter(n) && !node_is(n, NODE_PFAIL | NODE_FAIL) && n->refused_epoch != c->election.epoch &&
+    return node_is_voter(n) && !node_is(n, NODE_PFAIL | NODE_FAIL) && n->refused_epoch != c->failover->election.epoch &&
            (node_has(n, CODEC_FEATURE_TURNS) || n->vote_time == 0 || c->now - n->vote_time > c->config.node_timeout_ms * VOTE_PAUSE_FACTOR);
 }
 
@@ -249,7 +249,7 @@ static bool would_vote(const struct cluster *c, const struct node *n)
  */
 static bool should_retry(const struct cluster *c)
 {
-    const struct own_election *e = &c->election;
+    const struct own_election *e = &c->failover->election;
     unsigned willing = 0, undecided = 0, quorum;
 
     if ((!e->contested && c->current_epoch == e->epoch) || e->retries == RETRIES_MAX)
@@ -269,14 +269,14 @@ static bool should_retry(const struct cluster *c)
 /* Planned failovers do not take turns, so only a random delay keeps them from meeting again. */
 static void retry(struct cluster *c)
 {
-    struct own_election *e = &c->election;
+    struct own_election *e = &c->failover->election;
 
     action_log(c, LOG_NOTICE, "The failover election for epoch %llu is lost. Trying again.",
                (unsigned long long)e->epoch);
     e->sent = false;
     e->votes = 0;
     e->retry_at = c->now;
-    if (c->manual.may_start)
+    if (c->failover->manual.may_start)
         e->retry_at += 1 + (msec_t)rng_below(&c->rng, (uint64_t)RETRY_DELAY_MS * (1 + e->retries));
     else if (e->retries >= RETRIES_AT_ONCE)
         e->retry_at += (msec_t)rng_below(&c->rng, (uint64_t)RETRY_DELAY_MS << (e->retries - RETRIES_AT_ONCE));
@@ -288,7 +288,7 @@ static void retry(struct cluster *c)
 /* A replica that may not be its shard's best keeps its delay ahead of it, or it would stand together with the best when the turn comes. */
 static bool waits_for_turn(struct cluster *c)
 {
-    struct own_election *e = &c->election;
+    struct own_election *e = &c->failover->election;
 
     if (is_forced(c) || c->myself->master->slot_count == 0 || cluster_features(c) == 0 || turn_is_mine(c))
         return false;
@@ -300,7 +300,7 @@ static bool waits_for_turn(struct cluster *c)
 /* Votes count only as long as the voters expect the election to last (ballot.h). */
 bool election_is_won(const struct cluster *c)
 {
-    const struct own_election *e = &c->election;
+    const struct own_election *e = &c->failover->election;
 
     if (!e->won || !sync_is_active(c) || !may_stand(c))
         return false;
@@ -309,7 +309,7 @@ bool election_is_won(const struct cluster *c)
 
 void election_run(struct cluster *c)
 {
-    struct own_election *e = &c->election;
+    struct own_election *e = &c->failover->election;
 
     if (election_is_won(c))
         return;
@@ -324,7 +324,7 @@ void election_run(struct cluster *c)
         plan(c);
     if (e->sent && cluster_features(c) != 0 && should_retry(c))
         retry(c);
-    if (!e->sent && !c->manual.may_start)
+    if (!e->sent && !c->failover->manual.may_start)
         adjust(c);
     if ((!e->sent && waits_for_turn(c)) || c->now < e->at || c->now < e->retry_at)
         return;
@@ -336,7 +336,7 @@ void election_run(struct cluster *c)
 
 void election_cancel(struct cluster *c)
 {
-    c->election = (struct own_election){0};
+    c->failover->election = (struct own_election){0};
 }
 
 /* ---- The winner ---- */
@@ -348,8 +348,8 @@ static void take_over(struct cluster *c)
     bool goes_on; /* with an open claim of the master's */
 
     check(old != NULL);
-    check(c->repl_whole || c->repl_restarted || sync_is_active(c) || (c->planted_bugs & CLUSTER_BUG_HALF_FULL_ELECTED) != 0);
-    c->failovers++;
+    check(c->repl_whole || c->repl_unconfirmed || sync_is_active(c) || (c->planted_bugs & CLUSTER_BUG_HALF_FULL_ELECTED) != 0);
+    c->failover->failovers++;
     manual_reset(c);
     arrival_found(c);
     role_promote(c);
@@ -374,9 +374,9 @@ static void take_over(struct cluster *c)
 
 void election_conclude(struct cluster *c, bool by_force)
 {
-    const struct own_election *e = &c->election;
+    const struct own_election *e = &c->failover->election;
 
-    c->lost_since = 0; /* durable with the promotion */
+    c->failover->lost_since = 0; /* durable with the promotion */
     if (c->myself->master == NULL) {
         role_promote(c);
         c->pong_all = true;
@@ -395,7 +395,7 @@ void election_conclude(struct cluster *c, bool by_force)
 /* Those of this election that count. */
 static unsigned votes(const struct cluster *c)
 {
-    uint64_t epoch = c->election.epoch;
+    uint64_t epoch = c->failover->election.epoch;
     unsigned count = 0;
 
     for (size_t i = 1; i < c->node_count; i++)
@@ -405,7 +405,7 @@ static unsigned votes(const struct cluster *c)
 
 void election_on_ack(struct cluster *c, struct node *voter, const struct codec_header *h)
 {
-    struct own_election *e = &c->election;
+    struct own_election *e = &c->failover->election;
     unsigned needed = (c->planted_bugs & CLUSTER_BUG_MINORITY_WINS) != 0 ? 1 : node_quorum(c);
 
     /* A voter answers in the epoch of the request: any other epoch is not this election's. */

@@ -4,8 +4,7 @@
 #ifndef CAIRN_CLUSTER_ELECTION_H
 #define CAIRN_CLUSTER_ELECTION_H
 
-#include "cluster/model/codec.h"
-#include "cluster/model/core.h"
+#include "cluster/failover/failover_state.h"
 
 /* Another replica asks for votes. */
 void election_on_rival(struct cluster *c, const struct node *candidate, const struct codec_header *h);

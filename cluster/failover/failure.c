@@ -10,13 +10,16 @@
 #include "cluster/failover/failure.h"
 
 #include "cluster/bus/message.h"
-#include "cluster/bus/pace.h"
 #include "cluster/model/action.h"
 #include "cluster/model/node.h"
 
 #include <stdlib.h>
 #include <string.h>
 
+enum {
+    REPORT_LIFE_FACTOR = 2,    /* x node timeout: how long a failure report counts */
+    FAIL_UNDO_FACTOR = 2,      /* x node timeout: a failed master with slots that nobody took comes back */
+};
 enum { FIRST_SPEAKERS = 2, LATE_SPEAKER_PART = 10 /* of the node timeout */ };
 
 static void set_fail(struct cluster *c, struct node *n)
@@ -37,7 +40,7 @@ static bool speaks_first(const struct cluster *c, const struct node *failed)
     bool wrapped = memcmp(c->myself->id, failed->id, CLUSTER_ID_SIZE) < 0;
     unsigned ahead = 0;
 
-    if (!pace_is_large(c) || c->myself->master == failed)
+    if (!cluster_is_large(c) || c->myself->master == failed)
         return true;
     for (size_t i = 0; i < c->node_count && node_is_voter(c->myself); i++) {
         const struct node *n = c->nodes[i];
@@ -128,7 +131,7 @@ void failure_check(struct cluster *c, struct node *n)
     if ((c->planted_bugs & CLUSTER_REDIS_SCHEDULE) != 0)
         return;
     /* In a large cluster only a failure that leaves slots unserved is worth a message from every voter to every other. */
-    c->tell_masters |= node_is_voter(n) || !pace_is_large(c);
+    c->tell_masters |= node_is_voter(n) || !cluster_is_large(c);
     fail_by_quorum(c, n);
 }
 

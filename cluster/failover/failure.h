@@ -4,7 +4,7 @@
 #ifndef CAIRN_CLUSTER_FAILURE_H
 #define CAIRN_CLUSTER_FAILURE_H
 
-#include "cluster/model/core.h"
+#include "cluster/failover/failover_state.h"
 
 /* A master says n is failing; may complete the quorum. */
 void failure_report_add(struct cluster *c, struct node *n, struct node *reporter);

@@ -4,8 +4,7 @@
 #ifndef CAIRN_CLUSTER_MANUAL_H
 #define CAIRN_CLUSTER_MANUAL_H
 
-#include "cluster/model/codec.h"
-#include "cluster/model/core.h"
+#include "cluster/failover/failover_state.h"
 
 enum manual_kind {
     MANUAL_PLANNED,  /* with the master's help: no write is lost */
@@ -37,7 +36,7 @@ void manual_reset(struct cluster *c);
 /* This master's writes are held, and its offset is final: its messages say so. */
 static inline bool manual_is_paused(const struct cluster *c)
 {
-    return c->manual.end != 0 && c->manual.replica != NULL && c->manual.paused;
+    return c->failover->manual.end != 0 && c->failover->manual.replica != NULL && c->failover->manual.paused;
 }
 
 #endif

@@ -93,7 +93,7 @@ void migration_tick(struct cluster *c)
     const struct node *me = c->myself;
     struct node *target;
 
-    if (!c->replication || me->master == NULL || !c->config.allow_replica_migration || c->manual.end != 0)
+    if (!c->replication || me->master == NULL || !c->config.allow_replica_migration || c->failover->manual.end != 0)
         return;
     count_replicas(c);
     target = orphan(c);

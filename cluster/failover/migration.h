@@ -4,7 +4,7 @@
 #ifndef CAIRN_CLUSTER_MIGRATION_H
 #define CAIRN_CLUSTER_MIGRATION_H
 
-#include "cluster/model/core.h"
+#include "cluster/failover/failover_state.h"
 
 /* Cron. */
 void migration_tick(struct cluster *c);

@@ -16,7 +16,7 @@ void role_follow(struct cluster *c, struct node *master)
 {
     check(master != c->myself && c->replication);
     sync_role_on_follow(c, master);
-    c->changed_shard |= !node_same_shard(master, c->myself);
+    c->failover->changed_shard |= !node_same_shard(master, c->myself);
     manual_reset(c);
     election_cancel(c);
     slots_clear_marks(c);
@@ -26,10 +26,10 @@ void role_follow(struct cluster *c, struct node *master)
     memset(c->lost, 0, sizeof c->lost);
     memset(c->dropping, 0, sizeof c->dropping);
     c->any_lost = false;
-    memset(c->arriving, 0, sizeof c->arriving);
-    c->dropping_count = c->arriving_count = 0;
+    memset(c->ownership->arriving, 0, sizeof c->ownership->arriving);
+    c->dropping_count = c->ownership->arriving_count = 0;
     inherit_forget(c);
-    c->repl_whole = c->repl_restarted = c->repl_link_up = false;
+    c->repl_whole = c->repl_unconfirmed = c->repl_link_up = false;
     c->repl_heard = c->now;
     c->replicate_due = true;
     c->promote_due = false;
@@ -45,7 +45,7 @@ void role_promote(struct cluster *c)
         return;
     node_make_master(c, c->myself);
     election_cancel(c);
-    c->changed_shard = false;
+    c->failover->changed_shard = false;
     c->promote_due = true;
     c->replicate_due = false;
     c->state_due = true;

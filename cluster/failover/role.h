@@ -4,7 +4,7 @@
 #ifndef CAIRN_CLUSTER_ROLE_H
 #define CAIRN_CLUSTER_ROLE_H
 
-#include "cluster/model/core.h"
+#include "cluster/failover/failover_state.h"
 
 /* Makes myself a replica of master (a master, not myself); says REPLICATE at the end of the step. */
 void role_follow(struct cluster *c, struct node *master);

@@ -7,6 +7,7 @@
 #include "cluster/failover/state.h"
 
 #include "cluster/failover/ballot.h"
+#include "cluster/failover/standing.h"
 #include "cluster/model/action.h"
 #include "cluster/model/node.h"
 #include "cluster/ownership/arrival.h"
@@ -96,18 +97,18 @@ static msec_t rejoin_ms(const struct cluster *c)
 static bool is_new(struct cluster *c)
 {
     if ((node_is_master(c->myself) && c->myself->slot_count == 0) || c->node_count == 1)
-        c->new_until = c->now + c->config.node_timeout_ms / 2;
-    return c->now < c->new_until;
+        c->failover->new_until = c->now + c->config.node_timeout_ms / 2;
+    return c->now < c->failover->new_until;
 }
 
 bool state_is_heard(const struct cluster *c)
 {
-    return !in_minority(c) && (c->minority_time == 0 || c->now - c->minority_time >= rejoin_ms(c));
+    return !in_minority(c) && (c->failover->minority_time == 0 || c->now - c->failover->minority_time >= rejoin_ms(c));
 }
 
 bool cluster_is_unheard(const struct cluster *c)
 {
-    return !c->ok && (c->ok_from == 0 || c->now < c->ok_from || !state_is_heard(c) || cluster_data_lost(c));
+    return !c->ok && (c->failover->ok_from == 0 || c->now < c->failover->ok_from || !state_is_heard(c) || cluster_data_lost(c));
 }
 
 bool state_update(struct cluster *c)
@@ -115,19 +116,19 @@ bool state_update(struct cluster *c)
     bool minority = in_minority(c), new = is_new(c), master = node_is_master(c->myself);
     bool ok = !minority && !cluster_data_lost(c) && (!c->config.require_full_coverage || covered(c));
 
-    if (c->ok_from == 0)
-        c->ok_from = c->now + (new ? 0 : STARTUP_DELAY_MS);
+    if (c->failover->ok_from == 0)
+        c->failover->ok_from = c->now + (new ? 0 : STARTUP_DELAY_MS);
     /* A master that has just started does not look yet: it knows no peer, which is no minority it has to make up for. */
-    if (master && !c->ok && c->now < c->ok_from)
+    if (master && !c->ok && c->now < c->failover->ok_from)
         return false;
     if (minority) {
         if (!new)
-            c->minority_time = c->now;
+            c->failover->minority_time = c->now;
         arrival_doubt(c);
     }
     if (ok == c->ok)
         return false;
-    if (ok && master && c->minority_time != 0 && c->now - c->minority_time < rejoin_ms(c))
+    if (ok && master && c->failover->minority_time != 0 && c->now - c->failover->minority_time < rejoin_ms(c))
         return false;
     c->ok = ok;
     action_log(c, LOG_NOTICE, "Cluster state changed: %s", ok ? "ok" : "fail");

@@ -4,7 +4,7 @@
 #ifndef CAIRN_CLUSTER_STATE_H
 #define CAIRN_CLUSTER_STATE_H
 
-#include "cluster/model/core.h"
+#include "cluster/failover/failover_state.h"
 
 /* Recomputes it; true if it changed. */
 bool state_update(struct cluster *c);

@@ -11,6 +11,7 @@
 
 #include "cluster/bus/message.h"
 #include "cluster/failover/manual.h"
+#include "cluster/failover/standing.h"
 #include "cluster/model/action.h"
 #include "cluster/model/node.h"
 #include "cluster/sync/sync_role.h"
@@ -57,9 +58,9 @@ static struct node *next_candidate(const struct cluster *c)
 
     for (size_t i = 1; i < c->node_count; i++)
         count += is_candidate(c, c->nodes[i]);
-    if (c->stepdown.asked == 0 || count == 0)
+    if (c->failover->stepdown.asked == 0 || count == 0)
         return best_candidate(c);
-    turn = c->stepdown.asked % count;
+    turn = c->failover->stepdown.asked % count;
     for (size_t i = 1; i < c->node_count; i++)
         if (is_candidate(c, c->nodes[i]) && turn-- == 0)
             return c->nodes[i];
@@ -77,7 +78,7 @@ static bool reaches_quorum(const struct cluster *c)
 
 static void ask(struct cluster *c, struct node *replica, unsigned mflags, const char *reason)
 {
-    struct stepdown *s = &c->stepdown;
+    struct stepdown *s = &c->failover->stepdown;
 
     if (replica == NULL || c->now < s->ask_at || !reaches_quorum(c) || !message_send_plain(c, replica, CODEC_MFSTART, mflags))
         return;
@@ -104,8 +105,8 @@ bool cluster_can_step_down(const struct cluster *c)
 
 static void adopt_copy(struct cluster *c)
 {
-    c->stepdown.lost = false;
-    c->stepdown.copy_id = c->stepdown.found_copy_id;
+    c->failover->stepdown.lost = false;
+    c->failover->stepdown.copy_id = c->failover->stepdown.found_copy_id;
     c->state_due = true;
     cluster_changed_durable(c);
     cluster_map_changed(c);
@@ -113,7 +114,7 @@ static void adopt_copy(struct cluster *c)
 
 void stepdown_open(struct cluster *c, const struct cluster_options *options)
 {
-    struct stepdown *s = &c->stepdown;
+    struct stepdown *s = &c->failover->stepdown;
 
     s->found_copy_id = options->copy_id;
     if (options->copy_id == 0 || options->copy_id == s->copy_id)
@@ -130,12 +131,12 @@ void stepdown_open(struct cluster *c, const struct cluster_options *options)
 
 bool cluster_found_other_copy(const struct cluster *c)
 {
-    return c->stepdown.found_other_copy;
+    return c->failover->stepdown.found_other_copy;
 }
 
 bool cluster_data_lost(const struct cluster *c)
 {
-    return c->stepdown.lost && node_is_voter(c->myself);
+    return c->failover->stepdown.lost && node_is_voter(c->myself);
 }
 
 bool stepdown_accept_loss(struct cluster *c)
@@ -178,7 +179,7 @@ static bool awaits_report(const struct cluster *c, msec_t since)
 
 static void settle_loss(struct cluster *c)
 {
-    struct stepdown *s = &c->stepdown;
+    struct stepdown *s = &c->failover->stepdown;
     struct survey replicas = survey_replicas(c);
     struct node *best = best_candidate(c);
 
@@ -201,7 +202,7 @@ static void settle_loss(struct cluster *c)
 
 void stepdown_on_replication(struct cluster *c, const struct cluster_replication *r)
 {
-    struct stepdown *s = &c->stepdown;
+    struct stepdown *s = &c->failover->stepdown;
 
     if (r->damaged != s->damaged)
         cluster_tell_all(c, NEWS_TICKS); /* the offset that a replica reports changes */
@@ -215,7 +216,7 @@ void stepdown_on_replication(struct cluster *c, const struct cluster_replication
         if (!sync_is_active(c))
             settle_loss(c);
     } else if (node_is_voter(c->myself) && (s->leaving || s->damaged)) {
-        if (c->manual.end != 0)
+        if (c->failover->manual.end != 0)
             s->ask_at = c->now + (s->leaving ? 0 : AFTER_FAILURE_MS);
         else
             ask(c, next_candidate(c), 0, s->leaving ? "is stopping" : "has damaged files");
@@ -224,9 +225,9 @@ void stepdown_on_replication(struct cluster *c, const struct cluster_replication
 
 void stepdown_on_request(struct cluster *c, const struct codec_header *h)
 {
-    bool able = sync_is_active(c) ? sync_role_may_take_over(c) : c->repl_whole && !c->stepdown.damaged && !c->config.replica_no_failover;
+    bool able = sync_is_active(c) ? sync_role_may_take_over(c) : c->repl_whole && !c->failover->stepdown.damaged && !c->config.replica_no_failover;
 
-    if (!able || c->manual.end != 0)
+    if (!able || c->failover->manual.end != 0)
         return;
     action_log(c, LOG_NOTICE, "The master has asked this replica to take over.");
     if ((h->mflags & CODEC_MFLAG_FORCE_ACK) == 0)

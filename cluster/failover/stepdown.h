@@ -10,8 +10,7 @@
 #ifndef CAIRN_CLUSTER_STEPDOWN_H
 #define CAIRN_CLUSTER_STEPDOWN_H
 
-#include "cluster/model/codec.h"
-#include "cluster/model/core.h"
+#include "cluster/failover/failover_state.h"
 
 /* After nodes.conf was loaded: compares the copy ids. */
 void stepdown_open(struct cluster *c, const struct cluster_options *options);

@@ -7,7 +7,7 @@
 #ifndef CAIRN_CLUSTER_TURN_H
 #define CAIRN_CLUSTER_TURN_H
 
-#include "cluster/model/core.h"
+#include "cluster/failover/failover_state.h"
 
 /* Whether this replica may stand now: every failed master that comes before its own has been replaced, or has used up its turn. */
 bool turn_is_mine(struct cluster *c);

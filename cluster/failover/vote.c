@@ -77,7 +77,7 @@ static const char *refusal_for_now(const struct cluster *c, const struct node *c
         return "its master is not marked as failed yet";
     if (h->current_epoch < c->current_epoch)
         return "its epoch is old";
-    if (c->last_vote_epoch == c->current_epoch && (c->planted_bugs & CLUSTER_BUG_VOTE_TWICE) == 0)
+    if (c->failover->last_vote_epoch == c->current_epoch && (c->planted_bugs & CLUSTER_BUG_VOTE_TWICE) == 0)
         return "already voted in this epoch";
     return NULL;
 }
@@ -87,7 +87,7 @@ static void grant(struct cluster *c, struct node *candidate)
     uint8_t ballots[CODEC_SLOTS_SIZE];
     bool known;
 
-    c->last_vote_epoch = candidate->granted_epoch = candidate->master->voted_epoch = c->current_epoch;
+    c->failover->last_vote_epoch = candidate->granted_epoch = candidate->master->voted_epoch = c->current_epoch;
     candidate->master->voted_time = c->now;
     known = ballot_write(c, ballots);
     ballot_cast(c, candidate->master, candidate);

@@ -4,8 +4,7 @@
 #ifndef CAIRN_CLUSTER_VOTE_H
 #define CAIRN_CLUSTER_VOTE_H
 
-#include "cluster/model/codec.h"
-#include "cluster/model/core.h"
+#include "cluster/failover/failover_state.h"
 
 /* A replica asks for this master's vote. It gets the vote, or is told to try again, or gets no answer. */
 void vote_on_request(struct cluster *c, struct node *candidate, const struct codec_header *h);

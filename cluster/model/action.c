@@ -1,15 +1,9 @@
 /*
  * action.c - the list of actions of one step.
  *
- * (1) No SEND stands behind a durable change without a synced PERSIST between them, be the change of this step or (a claim
- *     by a lazy SETSLOT) of an earlier one.
- * (2) No SEND tells of a promise before the driver has been told, by CLUSTER_SYNC, to keep it.
- * (3) What an action borrows stays where it is until the next step.
+ * What an action borrows stays where it is until the next step.
  */
 #include "cluster/model/action.h"
-
-#include "cluster/nodes_conf.h"
-#include "cluster/sync/sync_driver.h"
 
 #include <stdarg.h>
 #include <stdio.h>
@@ -126,19 +120,6 @@ void action_close(struct cluster *c, link_t link)
     action_add(c, CLUSTER_CLOSE)->link = link;
 }
 
-void action_send(struct cluster *c, link_t link, struct slice bytes)
-{
-    struct cluster_action *a;
-
-    c->persist_sync |= c->persist_owed;
-    action_persist(c, false);
-    if (c->sync.view_due)
-        sync_driver_say(c);
-    a = action_add(c, CLUSTER_SEND);
-    a->link = link;
-    a->bytes = bytes;
-}
-
 void action_persist(struct cluster *c, bool lazy)
 {
     struct buf text = {0};
@@ -146,7 +127,7 @@ void action_persist(struct cluster *c, bool lazy)
 
     if (!c->persist_sync && !(lazy && c->persist_lazy))
         return;
-    nodes_conf_print(c, &text);
+    c->print_conf(c, &text);
     a = action_add(c, CLUSTER_PERSIST);
     a->sync = c->persist_sync;
     a->bytes = action_copy(c, buf_slice(&text));

@@ -1,5 +1,5 @@
 /*
- * action.h - the step's list of actions, and the rule "persist before send".
+ * action.h - the step's list of actions.
  */
 #ifndef CAIRN_CLUSTER_ACTION_H
 #define CAIRN_CLUSTER_ACTION_H
@@ -17,9 +17,6 @@ const char *action_text(struct cluster *c, const char *format, ...) __attribute_
 
 void action_connect(struct cluster *c, link_t link, const char *ip, uint16_t port);
 void action_close(struct cluster *c, link_t link);
-
-/* bytes must come from action_take or action_copy. Puts a PERSIST in front if something durable changed. */
-void action_send(struct cluster *c, link_t link, struct slice bytes);
 
 /* Writes nodes.conf if something changed: durable things always, the rest only with lazy. */
 void action_persist(struct cluster *c, bool lazy);

@@ -7,7 +7,7 @@
 
 #include "base/num.h"
 #include "cluster/model/codec.h"
-#include "cluster/model/core.h"
+#include "cluster/model/node.h"
 
 const char *announce_ip(const struct cluster_client_address *a, unsigned client, const char *ip)
 {

@@ -7,7 +7,7 @@
 #define CAIRN_CLUSTER_ANNOUNCE_H
 
 #include "base/buf.h"
-#include "cluster/cluster.h"
+#include "cluster/model/step.h"
 
 /* How a client is connected. A set of these bits decides which address and port it is given. */
 enum announce_client { ANNOUNCE_TLS = 1, ANNOUNCE_IPV6 = 2 };

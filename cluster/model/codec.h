@@ -7,7 +7,7 @@
 #define CAIRN_CLUSTER_CODEC_H
 
 #include "base/buf.h"
-#include "cluster/cluster.h"
+#include "cluster/model/step.h"
 #include "cluster/model/syncset.h"
 
 /* On the wire: never renumber. */

@@ -8,11 +8,6 @@
 #include "cluster/model/node.h"
 
 #include "base/hash.h"
-#include "cluster/bus/link.h"
-#include "cluster/bus/pace.h"
-#include "cluster/failover/ballot.h"
-#include "cluster/failover/failure.h"
-#include "cluster/failover/manual.h"
 #include "cluster/model/slots.h"
 
 #include <stdio.h>
@@ -106,27 +101,17 @@ void node_free(struct node *n)
 
 void node_remove(struct cluster *c, struct node *n)
 {
-    check(n != c->myself);
+    check(n != c->myself && n->out == NULL && n->in == NULL);
     slots_forget_node(c, n);
-    ballot_forget(c, n);
-    for (size_t i = 0; i < c->node_count; i++) {
-        failure_report_remove(c, c->nodes[i], n);
+    for (size_t i = 0; i < c->node_count; i++)
         if (c->nodes[i]->master == n)
             set_master(c, c->nodes[i], NULL);
-    }
     set_master(c, n, NULL);
-    if (c->manual.replica == n)
-        manual_reset(c);
-    if (n->out != NULL)
-        link_close(c, n->out);
-    if (n->in != NULL)
-        link_close(c, n->in);
     c->pfail_count -= node_is(n, NODE_PFAIL);
     bucket_remove(c, n);
     c->nodes[n->index] = c->nodes[--c->node_count];
     c->nodes[n->index]->index = n->index;
     node_free(n);
-    c->sync.roster.steer_at = 0; /* a witness must be replaced before the next one is forgotten too */
     c->state_due = true;
     cluster_changed(c);
     cluster_map_changed(c);
@@ -247,7 +232,7 @@ void node_set_config_epoch(struct cluster *c, struct node *n, uint64_t epoch)
         return;
     if (n == c->myself)
         cluster_changed_durable(c);
-    else if (pace_is_large(c) && n->config_epoch == 0 && n->master == NULL && n->slot_count == 0)
+    else if (cluster_is_large(c) && n->config_epoch == 0 && n->master == NULL && n->slot_count == 0)
         cluster_changed(c); /* the first news of a node: joining a large cluster must not cost a write for each peer */
     else
         cluster_changed_heard(c);

@@ -8,10 +8,123 @@
 
 #include "cluster/model/core.h"
 
+/* As in the header's and gossip's u16; never renumber. */
+enum node_flag {
+    NODE_MASTER = 1,
+    NODE_REPLICA = 2,
+    NODE_PFAIL = 4,
+    NODE_FAIL = 8,
+    NODE_MYSELF = 16,
+    NODE_HANDSHAKE = 32,
+    NODE_NOADDR = 64,
+    NODE_MEET = 128, /* the next message on a new link is a MEET */
+    NODE_MIGRATE_TO = 256,
+    NODE_NOFAILOVER = 512,
+};
+
+struct failure_report {
+    struct node *reporter;
+    msec_t at;
+};
+
+/* Two requests can be under way at once. See round.h. */
+enum round_kind {
+    ROUND_TERM,  /* SYNC_ASK for a term, or SYNC_STORE of this master's newest record */
+    ROUND_PROBE, /* SYNC_ASK with term 0: it changes nothing, and fetches the peer's record */
+    ROUND_KINDS,
+};
+
+/* What sync/ knows about one node. */
+struct sync_contact {
+    bool capable;            /* it has shown CODEC_MFLAG_WITNESS */
+    bool heard;              /* a message from it has arrived since the start */
+    msec_t pinged_at;        /* when the last PING that it has answered was sent */
+    bool keeps;              /* it has saved this master's record as that of its own shard */
+    bool follows;            /* in that answer it named this node as its master, */
+    uint64_t followed_epoch; /* with this config epoch */
+    struct {
+        uint64_t sent, answered, granted; /* ids of rounds */
+        link_t link;                      /* on which `sent` left */
+        msec_t sent_at;
+    } rounds[ROUND_KINDS];
+    msec_t heard_us;       /* when the newest round that it has answered began */
+    msec_t master_gone_at; /* when the last probe that it has answered began, if it held this replica's master as gone; otherwise 0 */
+};
+
+struct node {
+    /* What every tick and every look-up reads of all nodes comes first, to touch few cache lines. */
+    struct node *next; /* in its bucket */
+    char id[CLUSTER_ID_SIZE + 1];
+    uint16_t flags;
+    unsigned slot_count;
+    struct node *master; /* of a replica; NULL if unknown or a master */
+    struct link *out, *in;
+    msec_t ping_sent, pong_received, data_received;
+    msec_t answered; /* the last PONG on our own link; pong_received may also come from gossip */
+    msec_t heard_us; /* it is known to have heard this node at that time: the lease of state.c */
+
+    char shard_id[CLUSTER_ID_SIZE + 1];
+    uint64_t config_epoch;
+    const uint8_t *slots; /* SLOT_BYTES: own_slots, or zeros that all nodes share until they get a slot */
+    uint8_t *own_slots;
+    unsigned unclaimed_count; /* of its slots, those marked "owner stopped claiming" */
+    unsigned replica_count;   /* nodes whose master is this one */
+
+    char ip[CLUSTER_IP_SIZE];
+    uint16_t port;     /* plain text */
+    uint16_t tls_port;
+    uint16_t bus_port;
+
+    msec_t created, fail_time, voted_time;
+    msec_t master_since;   /* known to be one */
+    uint64_t repl_offset;
+    unsigned open_count;    /* of its slots, those of its open claim */
+    uint8_t features; /* enum codec_feature, as of its last message */
+
+    /* Kept by bus/. */
+    msec_t joined;         /* 0: it was known at the start */
+    msec_t meet_sent;      /* the last MEET to it, until it shows that it knows this node; otherwise 0 */
+    msec_t dial_at;    /* of a silent node in a large cluster: it is not dialled again before, unless it is heard */
+    msec_t name_at;    /* its host name is not tried again before: dial.c */
+    bool dialled_name; /* the last outbound link went to its host name instead of its address */
+    bool extensions; /* the peer showed that it understands ping extensions */
+    bool takes_ipv4; /* it reads CODEC_EXT_CLIENT_IPV4 as an address */
+    uint64_t stamp;  /* of the last message whose gossip names it: no entry twice */
+
+    /* Kept by failover/. */
+    struct failure_report *reports;
+    size_t report_count, report_capacity;
+    msec_t tell_fail_at; /* its FAIL is broadcast then, unless another node does that first; 0: nothing is due */
+    bool master_failed;    /* a replica that says it holds its master as FAIL */
+    unsigned live_replicas, ok_replicas; /* of its replicas, as migration.c has last counted them */
+    msec_t orphaned_since; /* a master whose replicas are all gone; 0: it is not orphaned */
+    uint64_t vote_epoch;   /* of my election for which it voted */
+    msec_t vote_time;      /* when that vote came */
+    uint64_t denied_epoch; /* of my election in which it answered AUTH_DENIED */
+    uint64_t refused_epoch; /* of my election in which its vote does not count: it may have been replaced */
+    uint64_t voted_epoch;   /* of this node's last vote to replace it; the time is voted_time */
+    uint64_t granted_epoch; /* of this node's last vote for it */
+    uint64_t turn_epoch;    /* a master: the last epoch in which one of its replicas asked for votes */
+    msec_t turn_end;        /* a failed master: when its replicas' turn is over (turn.h); 0: it has not begun */
+
+    /* Kept by ownership/. */
+    uint64_t claim_basis;   /* of its open claim */
+    uint64_t seen_epoch;    /* the greatest current epoch that it has spoken of */
+    uint64_t agreed;        /* to which open claim of this node: claim_number */
+
+    struct sync_contact sync;
+
+    size_t index; /* in cluster.nodes */
+
+    char hostname[CLUSTER_NAME_SIZE];
+    char nodename[CLUSTER_NAME_SIZE];
+    struct cluster_announce *announce; /* owned; NULL: nothing */
+};
+
 /* Adds a node. id NULL: a random one (handshakes, and myself at the first start). The shard id is random. */
 struct node *node_add(struct cluster *c, const char *id, unsigned flags);
 
-/* Removes it with its slots, links, reports and whatever points at it. Never myself. */
+/* Frees it and releases its slots. The protocols must have forgotten it, so they call handshake_remove_node instead. */
 void node_remove(struct cluster *c, struct node *n);
 
 /* Only its memory: for the end of the core. */

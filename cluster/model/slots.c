@@ -7,8 +7,6 @@
 #include "cluster/model/slots.h"
 
 #include "cluster/model/node.h"
-#include "cluster/ownership/claim.h"
-#include "cluster/ownership/inherit.h"
 
 #include <endian.h>
 #include <stdlib.h>
@@ -28,6 +26,16 @@ static void changed(struct cluster *c)
     cluster_map_changed(c);
 }
 
+void slots_close_claim(struct cluster *c, slot_t slot)
+{
+    if (!bit_get(c->claimed, slot))
+        return;
+    bit_clear(c->claimed, slot);
+    c->owner[slot]->open_count--;
+    cluster_changed(c);
+    cluster_map_changed(c);
+}
+
 void slots_unassign(struct cluster *c, slot_t slot)
 {
     struct node *n = c->owner[slot];
@@ -36,7 +44,7 @@ void slots_unassign(struct cluster *c, slot_t slot)
         return;
     slots_set_unclaimed(c, slot, false);
     slots_set_imported(c, slot, NULL);
-    claim_forget(c, slot);
+    slots_close_claim(c, slot);
     bit_clear(n->own_slots, slot);
     c->voter_count -= --n->slot_count == 0;
     c->owner[slot] = NULL;
@@ -76,7 +84,6 @@ void slots_release_all(struct cluster *c, struct node *n)
 void slots_forget_node(struct cluster *c, struct node *n)
 {
     slots_release_all(c, n);
-    inherit_forget_node(c, n);
     for (unsigned s = 0; s < SLOTS && c->migrating_count + c->importing_count + c->imported_count > 0; s++) {
         if (c->migrating[s] == n)
             slots_set_migrating(c, (slot_t)s, NULL);

@@ -14,6 +14,9 @@ void slots_release_all(struct cluster *c, struct node *n);
 /* Also drops the marks that point at n: for a node that leaves the table. */
 void slots_forget_node(struct cluster *c, struct node *n);
 
+/* The slot's claim is no longer open: a majority has heard of it, or the slot is about to have another owner. */
+void slots_close_claim(struct cluster *c, slot_t slot);
+
 /* NULL clears. */
 void slots_set_migrating(struct cluster *c, slot_t slot, struct node *to);
 void slots_set_importing(struct cluster *c, slot_t slot, struct node *from);

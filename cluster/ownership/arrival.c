@@ -12,6 +12,7 @@
  */
 #include "cluster/ownership/arrival.h"
 
+#include "cluster/failover/failover_state.h"
 #include "cluster/model/action.h"
 #include "cluster/model/node.h"
 #include "cluster/model/slots.h"
@@ -21,7 +22,7 @@
 
 void arrival_set(struct cluster *c, slot_t slot, bool arriving)
 {
-    if (slots_set_bit(c->arriving, &c->arriving_count, slot, arriving))
+    if (slots_set_bit(c->ownership->arriving, &c->ownership->arriving_count, slot, arriving))
         cluster_changed_durable(c);
 }
 
@@ -55,10 +56,10 @@ void arrival_found(struct cluster *c)
         bool was_taken = inherit_was_taken(c, (slot_t)s);
         bool is_free = was_taken || owner == NULL || (owner != master && slots_unclaimed(c, (slot_t)s));
 
-        if (!is_free || bit_get(c->arriving, s) || bit_get(c->dropping, s) || c->inherit.migrating[s] != NULL ||
-            c->inherit.importing[s] != NULL || ledger_slot_state(c, (slot_t)s) != LEDGER_PLAIN)
+        if (!is_free || bit_get(c->ownership->arriving, s) || bit_get(c->dropping, s) || c->ownership->inherit.migrating[s] != NULL ||
+            c->ownership->inherit.importing[s] != NULL || ledger_slot_state(c, (slot_t)s) != LEDGER_PLAIN)
             continue;
-        if (!was_taken && !bit_get(c->election.reported_slots, s) && (owner == NULL || cluster_slot_keys(c, (slot_t)s) == 0))
+        if (!was_taken && !bit_get(c->failover->election.reported_slots, s) && (owner == NULL || cluster_slot_keys(c, (slot_t)s) == 0))
             continue;
         claim_in_doubt(c, (slot_t)s);
         if (cluster_slot_keys(c, (slot_t)s) == 0) /* a report may be outdated, so this claim is open whatever its basis */
@@ -71,7 +72,7 @@ void arrival_found(struct cluster *c)
 
 static void abandon(struct cluster *c, slot_t slot)
 {
-    if (!bit_get(c->arriving, slot))
+    if (!bit_get(c->ownership->arriving, slot))
         return;
     arrival_set(c, slot, false);
     /* The master says no more that it arrives or is being dropped, and there are keys: it was claimed. The bus may be behind the stream. */
@@ -134,9 +135,9 @@ void arrival_forget_dropped(struct cluster *c)
 void arrival_abandon_all(struct cluster *c)
 {
     resume_drops(c);
-    if (c->arriving_count > 0)
+    if (c->ownership->arriving_count > 0)
         action_log(c, LOG_NOTICE, "The import of %u slots was interrupted. Deleting the keys that were received",
-                   c->arriving_count);
-    for (unsigned s = 0; s < SLOTS && c->arriving_count > 0; s++)
+                   c->ownership->arriving_count);
+    for (unsigned s = 0; s < SLOTS && c->ownership->arriving_count > 0; s++)
         abandon(c, (slot_t)s);
 }

@@ -7,7 +7,7 @@
 #ifndef CAIRN_CLUSTER_ARRIVAL_H
 #define CAIRN_CLUSTER_ARRIVAL_H
 
-#include "cluster/model/core.h"
+#include "cluster/ownership/ownership_state.h"
 
 void arrival_begin(struct cluster *c, const slot_t *slots, size_t count);
 

@@ -2,7 +2,7 @@
  * claim.c - open claims.
  *
  *   none --claim_open, claim_begin--> open --claim_on_pong: a majority agreed--> none (served)
- *                                       '----somebody was elected instead of the source: claim_forget--> none (lost)
+ *                                       '----somebody was elected instead of the source: slots_close_claim--> none (lost)
  *
  * (1) An answer counts if its PING left after the claim, on the same link, where answers come in order.
  * (2) Who answers has the claim in its nodes.conf before the answer leaves.
@@ -14,6 +14,7 @@
 #include "cluster/failover/ballot.h"
 #include "cluster/model/action.h"
 #include "cluster/model/node.h"
+#include "cluster/model/slots.h"
 
 bool claim_yields(const struct cluster *c, const struct node *n, slot_t slot, uint64_t basis)
 {
@@ -44,21 +45,11 @@ void claim_open(struct cluster *c, slot_t slot, uint64_t basis)
         cluster_map_changed(c);
 }
 
-void claim_forget(struct cluster *c, slot_t slot)
-{
-    if (!bit_get(c->claimed, slot))
-        return;
-    bit_clear(c->claimed, slot);
-    c->owner[slot]->open_count--;
-    cluster_changed(c);
-    cluster_map_changed(c);
-}
-
 void claim_forget_all(struct cluster *c, const struct node *owner)
 {
     for (unsigned s = 0; s < SLOTS && owner->open_count > 0; s++)
         if (c->owner[s] == owner)
-            claim_forget(c, (slot_t)s);
+            slots_close_claim(c, (slot_t)s);
 }
 
 struct node *claim_holder(const struct cluster *c)
@@ -98,7 +89,7 @@ static void settle(struct cluster *c)
     if (c->myself->open_count == 0)
         return;
     for (size_t i = 1; i < c->node_count; i++)
-        agreed += node_is_voter(c->nodes[i]) && c->nodes[i]->agreed == c->claim_number;
+        agreed += node_is_voter(c->nodes[i]) && c->nodes[i]->agreed == c->ownership->claim_number;
     if (agreed < node_quorum(c) && (c->planted_bugs & CLUSTER_BUG_CLAIM_NOT_HEARD) == 0)
         return;
     claim_forget_all(c, c->myself);
@@ -109,7 +100,7 @@ void claim_begin(struct cluster *c)
 {
     if (c->myself->open_count == 0)
         return;
-    c->claim_number++;
+    c->ownership->claim_number++;
     for (size_t i = 1; i < c->node_count; i++)
         if (c->nodes[i]->out != NULL)
             c->nodes[i]->out->claim_mark = c->nodes[i]->out->pings;
@@ -127,7 +118,7 @@ void claim_on_pong(struct cluster *c, struct node *n, const struct link *l, cons
 {
     if (c->myself->open_count == 0 || (h->mflags & CODEC_MFLAG_REFUSED) != 0 || l->pongs <= l->claim_mark)
         return;
-    n->agreed = c->claim_number;
+    n->agreed = c->ownership->claim_number;
     settle(c);
 }
 
@@ -137,7 +128,7 @@ void claim_tick(struct cluster *c)
     for (size_t i = 1; i < c->node_count && c->myself->open_count > 0; i++) {
         struct node *n = c->nodes[i];
 
-        if (node_is_voter(n) && n->agreed != c->claim_number && n->out != NULL && !node_is(n, NODE_HANDSHAKE))
+        if (node_is_voter(n) && n->agreed != c->ownership->claim_number && n->out != NULL && !node_is(n, NODE_HANDSHAKE))
             message_send_ping(c, n->out, CODEC_PING);
     }
 }

@@ -16,8 +16,7 @@
 #ifndef CAIRN_CLUSTER_CLAIM_H
 #define CAIRN_CLUSTER_CLAIM_H
 
-#include "cluster/model/codec.h"
-#include "cluster/model/core.h"
+#include "cluster/ownership/ownership_state.h"
 #include "cluster/ownership/update.h"
 
 /* True if an open claim by n with that basis may not move the slot from its owner. */
@@ -29,8 +28,7 @@ bool claim_gives_way(const struct cluster *c, slot_t slot, const struct node *n,
 /* The slot's owner has it by an open claim. Durable when the step ends, or before its next SEND. */
 void claim_open(struct cluster *c, slot_t slot, uint64_t basis);
 
-/* Not openly any more: a majority has heard of it, or the slot is about to have another owner. */
-void claim_forget(struct cluster *c, slot_t slot);
+/* None of the owner's slots is claimed openly any more. */
 void claim_forget_all(struct cluster *c, const struct node *owner);
 
 /* Of this node's slots, or its master's: those claimed openly, and the others. False: none is. */

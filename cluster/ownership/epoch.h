@@ -4,7 +4,7 @@
 #ifndef CAIRN_CLUSTER_EPOCH_H
 #define CAIRN_CLUSTER_EPOCH_H
 
-#include "cluster/model/core.h"
+#include "cluster/ownership/ownership_state.h"
 
 /* Raises the current epoch; never lowers it. */
 void epoch_see(struct cluster *c, uint64_t epoch);

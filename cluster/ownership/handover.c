@@ -9,7 +9,6 @@
 
 #include "cluster/failover/ballot.h"
 #include "cluster/failover/state.h"
-#include "cluster/model/core.h"
 #include "cluster/model/node.h"
 #include "cluster/ownership/epoch.h"
 #include "cluster/sync/ledger_rules.h"
@@ -52,7 +51,7 @@ static enum handover_problem slot_problem(const struct cluster *core, const stru
     /* redis-cli sends SETSLOT IMPORTING to the target before the SETSLOT MIGRATING that starts a synchronous move. */
     if (core->migrating[slot] != NULL || (core->importing[slot] != NULL && !h->synchronous))
         return HANDOVER_OPEN;
-    if (cluster_slot_dropping(core, slot) || cluster_slot_arriving(core, slot))
+    if (bit_get(core->dropping, slot) || bit_get(core->ownership->arriving, slot))
         return HANDOVER_DROPPING;
     return cluster_slot_keys(core, slot) > 0 ? HANDOVER_HAS_KEYS : HANDOVER_FINE;
 }
@@ -87,7 +86,7 @@ bool handover_may_claim(const struct cluster *core, const struct handover *h)
         return false;
     for (size_t i = 0; i < h->slot_count; i++)
         if ((!is(core->owner[h->slots[i]], h->source) && (core->planted_bugs & CLUSTER_BUG_CLAIM_OF_OTHERS) == 0) ||
-            !cluster_slot_arriving(core, h->slots[i]))
+            !bit_get(core->ownership->arriving, h->slots[i]))
             return false;
     return true;
 }

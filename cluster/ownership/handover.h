@@ -5,7 +5,7 @@
 #ifndef CAIRN_CLUSTER_HANDOVER_H
 #define CAIRN_CLUSTER_HANDOVER_H
 
-#include "cluster/cluster.h"
+#include "cluster/model/step.h"
 
 /* A job as both sides name it; all of it borrowed. */
 struct handover {

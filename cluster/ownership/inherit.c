@@ -65,8 +65,8 @@ void inherit_print_own(const struct cluster *c, struct buf *out)
 
 void inherit_print(const struct cluster *c, struct buf *out)
 {
-    print(c->inherit.migrating, c->inherit.migrating_count, MIGRATING, out);
-    print(c->inherit.importing, c->inherit.importing_count, IMPORTING, out);
+    print(c->ownership->inherit.migrating, c->ownership->inherit.migrating_count, MIGRATING, out);
+    print(c->ownership->inherit.importing, c->ownership->inherit.importing_count, IMPORTING, out);
 }
 
 struct part {
@@ -116,7 +116,7 @@ static void set_migrating(struct cluster *c, unsigned slot, struct node *to)
 {
     if (to != NULL)
         slots_set_dropping(c, (slot_t)slot, false); /* the claim was heard before the stream */
-    set(c, &c->inherit.migrating[slot], &c->inherit.migrating_count, to);
+    set(c, &c->ownership->inherit.migrating[slot], &c->ownership->inherit.migrating_count, to);
 }
 
 static void set_importing(struct cluster *c, unsigned slot, struct node *from)
@@ -125,7 +125,7 @@ static void set_importing(struct cluster *c, unsigned slot, struct node *from)
         slots_set_dropping(c, (slot_t)slot, false);
         arrival_set(c, (slot_t)slot, false);
     }
-    set(c, &c->inherit.importing[slot], &c->inherit.importing_count, from);
+    set(c, &c->ownership->inherit.importing[slot], &c->ownership->inherit.importing_count, from);
 }
 
 static void read_taken(struct cluster *c, const struct part *part)
@@ -136,15 +136,15 @@ static void read_taken(struct cluster *c, const struct part *part)
 
     if (memcmp(part->id.data, TAKEN_PREFIX, skip) != 0 || end == NULL || !num_parse_u64(slice_of(digits, (size_t)(end - digits)), &epoch))
         return;
-    c->inherit.taken_epoch = epoch;
-    memcpy(c->inherit.taken, part->bits, SLOT_BYTES);
+    c->ownership->inherit.taken_epoch = epoch;
+    memcpy(c->ownership->inherit.taken, part->bits, SLOT_BYTES);
 }
 
 bool inherit_was_taken(const struct cluster *c, slot_t slot)
 {
     const struct node *owner = c->owner[slot];
 
-    return bit_get(c->inherit.taken, slot) && owner != NULL && owner != c->myself->master && owner->config_epoch < c->inherit.taken_epoch;
+    return bit_get(c->ownership->inherit.taken, slot) && owner != NULL && owner != c->myself->master && owner->config_epoch < c->ownership->inherit.taken_epoch;
 }
 
 bool inherit_read(struct cluster *c, struct slice text)
@@ -154,7 +154,7 @@ bool inherit_read(struct cluster *c, struct slice text)
 
     if (!makes_sense(text))
         return false;
-    memset(c->inherit.taken, 0, SLOT_BYTES);
+    memset(c->ownership->inherit.taken, 0, SLOT_BYTES);
     while (text.size > 0 && next(&text, &part)) {
         struct node *n = node_find_slice(c, part.id);
 
@@ -169,7 +169,7 @@ bool inherit_read(struct cluster *c, struct slice text)
                 set_importing(c, s, n);
         }
     }
-    for (unsigned s = 0; s < SLOTS && c->inherit.migrating_count + c->inherit.importing_count > 0; s++) {
+    for (unsigned s = 0; s < SLOTS && c->ownership->inherit.migrating_count + c->ownership->inherit.importing_count > 0; s++) {
         if (!bit_get(out, s))
             set_migrating(c, s, NULL);
         if (!bit_get(in, s))
@@ -180,17 +180,17 @@ bool inherit_read(struct cluster *c, struct slice text)
 
 void inherit_forget_node(struct cluster *c, const struct node *n)
 {
-    for (unsigned s = 0; s < SLOTS && c->inherit.migrating_count + c->inherit.importing_count > 0; s++) {
-        if (c->inherit.migrating[s] == n)
+    for (unsigned s = 0; s < SLOTS && c->ownership->inherit.migrating_count + c->ownership->inherit.importing_count > 0; s++) {
+        if (c->ownership->inherit.migrating[s] == n)
             set_migrating(c, s, NULL);
-        if (c->inherit.importing[s] == n)
+        if (c->ownership->inherit.importing[s] == n)
             set_importing(c, s, NULL);
     }
 }
 
 void inherit_forget(struct cluster *c)
 {
-    memset(&c->inherit, 0, sizeof c->inherit);
+    memset(&c->ownership->inherit, 0, sizeof c->ownership->inherit);
 }
 
 /* Who leads now in place of n, if it was failed over, too. */
@@ -201,12 +201,12 @@ static struct node *leader(struct node *n)
 
 void inherit_adopt(struct cluster *c)
 {
-    unsigned open = c->inherit.migrating_count + c->inherit.importing_count;
+    unsigned open = c->ownership->inherit.migrating_count + c->ownership->inherit.importing_count;
 
     if (open > 0)
         action_log(c, LOG_NOTICE, "Continuing the key-by-key migration of %u slots that the former master had started", open);
     for (unsigned s = 0; s < SLOTS && open > 0; s++) {
-        struct node *to = leader(c->inherit.migrating[s]), *from = leader(c->inherit.importing[s]);
+        struct node *to = leader(c->ownership->inherit.migrating[s]), *from = leader(c->ownership->inherit.importing[s]);
         bool mine = c->owner[s] == c->myself;
 
         if (to != NULL && to != c->myself && (mine || cluster_slot_keys(c, (slot_t)s) > 0))

@@ -13,7 +13,7 @@
 #ifndef CAIRN_CLUSTER_INHERIT_H
 #define CAIRN_CLUSTER_INHERIT_H
 
-#include "cluster/model/core.h"
+#include "cluster/ownership/ownership_state.h"
 
 /* The marks of this node itself, for its replicas. */
 void inherit_print_own(const struct cluster *c, struct buf *out);

@@ -4,6 +4,7 @@
 #include "cluster/ownership/missed_claim.h"
 
 #include "cluster/bus/message.h"
+#include "cluster/failover/failover_state.h"
 #include "cluster/model/node.h"
 #include "cluster/sync/sync_shard.h"
 
@@ -78,8 +79,8 @@ void missed_claim_on_request(struct cluster *c, struct node *candidate, const st
 
 void missed_claim_on_update(struct cluster *c, const struct node *subject, const struct codec_update *update)
 {
-    if (subject != c->myself->master || update->config_epoch != subject->config_epoch || !c->election.sent || sync_is_on(c))
+    if (subject != c->myself->master || update->config_epoch != subject->config_epoch || !c->failover->election.sent || sync_is_on(c))
         return;
     for (unsigned byte = 0; byte < SLOT_BYTES; byte++)
-        c->election.reported_slots[byte] |= update->slots[byte];
+        c->failover->election.reported_slots[byte] |= update->slots[byte];
 }

@@ -7,8 +7,7 @@
 #ifndef CAIRN_CLUSTER_MISSED_CLAIM_H
 #define CAIRN_CLUSTER_MISSED_CLAIM_H
 
-#include "cluster/model/codec.h"
-#include "cluster/model/core.h"
+#include "cluster/ownership/ownership_state.h"
 
 /* Answers a request for a vote with an UPDATE if the candidate needs one. Call it before the vote is sent. */
 void missed_claim_on_request(struct cluster *c, struct node *candidate, const struct codec_header *h);

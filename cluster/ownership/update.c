@@ -90,7 +90,7 @@ static void claim_slot(struct cluster *c, struct claim *claim, slot_t slot)
     /* The source has moved on for other reasons; the slot is ours all the same, and its new epoch is what we took it from. */
     if (owner == c->myself && bit_get(c->claimed, slot) && c->imported[slot] == claim->s && owner->claim_basis < claim->epoch)
         owner->claim_basis = claim->epoch;
-    if (!may_take(c, slot, claim) || (owner == NULL && c->now < c->free_until && bit_get(c->free, slot)))
+    if (!may_take(c, slot, claim) || (owner == NULL && c->now < c->ownership->free_until && bit_get(c->ownership->free, slot)))
         return;
     if (ledger_defends(c, slot, claim->s)) {
         claim->beaten |= owner == c->myself && state_is_heard(c);
@@ -111,7 +111,7 @@ static void claim_slot(struct cluster *c, struct claim *claim, slot_t slot)
     } else if (owner == c->myself && has_keys && c->migrating[slot] == NULL) {
         slots_set_importing(c, slot, claim->s);
         claim->kept++;
-    } else if (owner != c->myself && has_keys && c->inherit.migrating[slot] == NULL) {
+    } else if (owner != c->myself && has_keys && c->ownership->inherit.migrating[slot] == NULL) {
         slots_set_dropping(c, slot, true); /* the master does it, unless this replica must take over before the end */
     }
     if (owner != NULL && owner == claim->my_master)

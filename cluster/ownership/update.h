@@ -4,7 +4,7 @@
 #ifndef CAIRN_CLUSTER_UPDATE_H
 #define CAIRN_CLUSTER_UPDATE_H
 
-#include "cluster/model/core.h"
+#include "cluster/ownership/ownership_state.h"
 
 /* Which of the slots in a claim are claimed openly, and by what basis (claim.h). slots NULL: none. */
 struct open_claim {

@@ -20,7 +20,7 @@
 
 static bool names_peer(const struct cluster *c, enum ledger_stage stage, slot_t slot, const struct node *n)
 {
-    const struct ledger *l = &c->ledger->ledger;
+    const struct ledger *l = &c->sync->ledger->ledger;
 
     for (const struct ledger_move *m = l->moves; m < l->moves + l->move_count; m++)
         if (m->stage == stage && bit_get(m->slots, slot) && strcmp(m->peer, n->shard_id) == 0)
@@ -49,7 +49,7 @@ static bool is_firm(const struct ledger_state *st, unsigned slot)
 /* Rule 4. */
 static void contest(struct cluster *c, slot_t slot)
 {
-    struct ledger_state *st = c->ledger;
+    struct ledger_state *st = c->sync->ledger;
     struct node *owner = c->owner[slot];
 
     if (owner == NULL || node_same_shard(owner, c->myself) || slots_unclaimed(c, slot) || node_is(owner, NODE_FAIL)) {
@@ -67,7 +67,7 @@ static void contest(struct cluster *c, slot_t slot)
 /* Rule 3. */
 static void yield(struct cluster *c, slot_t slot, enum cluster_event_type cause)
 {
-    struct ledger_state *st = c->ledger;
+    struct ledger_state *st = c->sync->ledger;
     const struct node *owner = c->owner[slot];
     const bool by_hand = cause == CLUSTER_EVENT_COMMAND;
 
@@ -104,7 +104,7 @@ static void disown(struct cluster *c, slot_t slot)
 
     if (c->owner[slot] != c->myself)
         return;
-    m = ledger_find_slot(&c->ledger->ledger, LEDGER_MOVE_GIVEN, slot);
+    m = ledger_find_slot(&c->sync->ledger->ledger, LEDGER_MOVE_GIVEN, slot);
     target = m != NULL ? ledger_newest_master(c, m->peer) : NULL;
     if (target != NULL)
         slots_assign(c, slot, target);
@@ -117,11 +117,11 @@ static void disown(struct cluster *c, slot_t slot)
 /* The slot counts as being dropped at once, so that nothing is imported into it. The driver is told when its state is firm. */
 static void delete_copies(struct cluster *c, slot_t slot)
 {
-    struct ledger_state *st = c->ledger;
+    struct ledger_state *st = c->sync->ledger;
 
     slots_set_importing(c, slot, NULL);
     bit_clear(c->lost, slot);
-    if (bit_get(st->uncounted, slot) && !bit_get(c->arriving, slot) && cluster_slot_keys(c, slot) > 0)
+    if (bit_get(st->uncounted, slot) && !bit_get(c->ownership->arriving, slot) && cluster_slot_keys(c, slot) > 0)
         slots_set_dropping(c, slot, true);
     bit_clear(st->uncounted, slot);
     if (bit_get(c->dropping, slot) && is_firm(st, slot) && !bit_get(st->ordered, slot)) {
@@ -133,7 +133,7 @@ static void delete_copies(struct cluster *c, slot_t slot)
 /* Claims the taken slots that the map gives to others. Returns whether some must wait, for rule 4 or until a majority hears this node. */
 static bool claim_taken(struct cluster *c)
 {
-    const struct ledger_state *st = c->ledger;
+    const struct ledger_state *st = c->sync->ledger;
     uint64_t above = 0;
     unsigned count = 0;
     bool waits = false;
@@ -169,7 +169,7 @@ static bool claim_taken(struct cluster *c)
 static void apply_rules(struct cluster *c, enum cluster_event_type cause)
 {
     static const uint8_t none[SLOT_BYTES];
-    struct ledger_state *st = c->ledger;
+    struct ledger_state *st = c->sync->ledger;
 
     for (unsigned s = 0; s < SLOTS; s++) {
         const slot_t slot = (slot_t)s;
@@ -194,7 +194,7 @@ static void apply_rules(struct cluster *c, enum cluster_event_type cause)
 /* What an event of another kind means for the ledger. */
 static void observe(struct cluster *c, const struct cluster_event *event)
 {
-    struct ledger_state *st = c->ledger;
+    struct ledger_state *st = c->sync->ledger;
 
     for (size_t i = 0; i < event->slot_count; i++) {
         if (event->type == CLUSTER_EVENT_DROPPED)
@@ -209,7 +209,7 @@ static void observe(struct cluster *c, const struct cluster_event *event)
 
 void ledger_enforce(struct cluster *c, const struct cluster_event *event)
 {
-    struct ledger_state *st = c->ledger;
+    struct ledger_state *st = c->sync->ledger;
 
     if (st == NULL)
         return;

@@ -4,8 +4,8 @@
 #ifndef CAIRN_CLUSTER_LEDGER_PRIV_H
 #define CAIRN_CLUSTER_LEDGER_PRIV_H
 
-#include "cluster/model/core.h"
 #include "cluster/sync/ledger_rules.h"
+#include "cluster/sync/sync_state.h"
 
 struct ledger_state {
     struct ledger ledger;

@@ -6,6 +6,7 @@
  */
 #include "cluster/sync/ledger_rules.h"
 
+#include "cluster/bus/bus_state.h"
 #include "cluster/failover/state.h"
 #include "cluster/model/node.h"
 #include "cluster/model/slots.h"
@@ -20,7 +21,7 @@
 
 const struct ledger *ledger_of(const struct cluster *c)
 {
-    return c->ledger != NULL && strcmp(c->ledger->ledger.shard, c->myself->shard_id) == 0 ? &c->ledger->ledger : NULL;
+    return c->sync->ledger != NULL && strcmp(c->sync->ledger->ledger.shard, c->myself->shard_id) == 0 ? &c->sync->ledger->ledger : NULL;
 }
 
 enum ledger_slot ledger_slot_state(const struct cluster *c, slot_t slot)
@@ -32,9 +33,9 @@ enum ledger_slot ledger_slot_state(const struct cluster *c, slot_t slot)
 
 struct ledger_versions ledger_versions(const struct cluster *c)
 {
-    struct ledger_versions v = c->ledger != NULL ? c->ledger->versions : (struct ledger_versions){0};
+    struct ledger_versions v = c->sync->ledger != NULL ? c->sync->ledger->versions : (struct ledger_versions){0};
 
-    v.latest += c->ledger != NULL && !c->ledger->leading; /* the version that a new master is about to make */
+    v.latest += c->sync->ledger != NULL && !c->sync->ledger->leading; /* the version that a new master is about to make */
     return v;
 }
 
@@ -96,17 +97,17 @@ bool ledger_load(struct cluster *c, struct slice text)
 
     check(l != NULL);
     valid = ledger_parse(text, l);
-    if (valid && c->ledger == NULL)
-        c->ledger = state_new();
-    if (valid && !c->ledger->leading)
-        c->ledger->ledger = *l;
+    if (valid && c->sync->ledger == NULL)
+        c->sync->ledger = state_new();
+    if (valid && !c->sync->ledger->leading)
+        c->sync->ledger->ledger = *l;
     free(l);
     return valid;
 }
 
 bool ledger_unsaved(struct cluster *c, struct buf *out)
 {
-    struct ledger_state *st = c->ledger;
+    struct ledger_state *st = c->sync->ledger;
 
     if (st == NULL || !st->leading || st->versions.saved == st->versions.latest)
         return false;
@@ -181,7 +182,7 @@ bool ledger_may_claim(const struct cluster *c, const struct ledger_event *event)
     for (size_t i = 0; i < event->job->slot_count; i++) {
         const slot_t slot = event->job->slots[i];
 
-        if (ledger_slot_state(c, slot) != LEDGER_STALE || !bit_get(c->arriving, slot) || c->owner[slot] == NULL ||
+        if (ledger_slot_state(c, slot) != LEDGER_STALE || !bit_get(c->ownership->arriving, slot) || c->owner[slot] == NULL ||
             strcmp(c->owner[slot]->shard_id, event->peer) != 0)
             return false;
     }
@@ -191,7 +192,7 @@ bool ledger_may_claim(const struct cluster *c, const struct ledger_event *event)
 bool ledger_may_end(const struct cluster *c)
 {
     static const uint8_t plain[SLOTS];
-    const struct ledger_state *st = c->ledger;
+    const struct ledger_state *st = c->sync->ledger;
 
     return st != NULL && st->leading && st->ledger.move_count == 0 && st->versions.committed == st->versions.latest &&
            memcmp(st->ledger.slots, plain, sizeof plain) != 0;
@@ -219,9 +220,9 @@ static void remove_move(struct ledger_state *st, struct ledger_move *m)
 static void arrive(struct cluster *c, const struct handover *job)
 {
     for (size_t i = 0; i < job->slot_count; i++)
-        ledger_set_slot(c->ledger, job->slots[i], LEDGER_STALE);
+        ledger_set_slot(c->sync->ledger, job->slots[i], LEDGER_STALE);
     arrival_begin(c, job->slots, job->slot_count);
-    c->ledger->look = true;
+    c->sync->ledger->look = true;
 }
 
 static void give(struct ledger_state *st, struct ledger_move *m)
@@ -244,11 +245,11 @@ static void stay(struct cluster *c, struct ledger_move *m)
         if (!bit_get(m->slots, s))
             continue;
         ours = owner == NULL || node_same_shard(owner, c->myself) || strcmp(owner->shard_id, m->peer) == 0;
-        ledger_set_slot(c->ledger, s, ours ? LEDGER_TAKEN : LEDGER_PLAIN);
+        ledger_set_slot(c->sync->ledger, s, ours ? LEDGER_TAKEN : LEDGER_PLAIN);
         if (!ours && cluster_slot_keys(c, (slot_t)s) > 0)
             slots_set_importing(c, (slot_t)s, owner);
     }
-    remove_move(c->ledger, m);
+    remove_move(c->sync->ledger, m);
 }
 
 static void forget(struct cluster *c, struct ledger_move *m, uint64_t source_epoch)
@@ -259,7 +260,7 @@ static void forget(struct cluster *c, struct ledger_move *m, uint64_t source_epo
         epoch_bump_above(c, source_epoch);
         c->pong_all = true;
     }
-    remove_move(c->ledger, m);
+    remove_move(c->sync->ledger, m);
 }
 
 static struct ledger_move *find_move(struct ledger_state *st, const char *name, bool leaving)
@@ -274,11 +275,11 @@ void ledger_on_event(struct cluster *c, const struct ledger_event *event)
     struct ledger_state *st;
     struct ledger_move *m;
 
-    if (!node_is_master(c->myself) || (c->ledger == NULL && event->op != LEDGER_BEGIN && event->op != LEDGER_ARRIVE))
+    if (!node_is_master(c->myself) || (c->sync->ledger == NULL && event->op != LEDGER_BEGIN && event->op != LEDGER_ARRIVE))
         return;
-    if (c->ledger == NULL)
-        c->ledger = state_new();
-    st = c->ledger;
+    if (c->sync->ledger == NULL)
+        c->sync->ledger = state_new();
+    st = c->sync->ledger;
     ledger_lead(c, st);
     switch (event->op) {
     case LEDGER_BEGIN:

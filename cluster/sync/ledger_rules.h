@@ -8,8 +8,8 @@
 #ifndef CAIRN_CLUSTER_LEDGER_RULES_H
 #define CAIRN_CLUSTER_LEDGER_RULES_H
 
-#include "cluster/cluster.h"
 #include "cluster/model/ledger.h"
+#include "cluster/model/step.h"
 #include "cluster/ownership/handover.h"
 
 /* ---- For the driver ---- */

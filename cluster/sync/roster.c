@@ -12,7 +12,6 @@
  */
 #include "cluster/sync/roster.h"
 
-#include "cluster/bus/pace.h"
 #include "cluster/model/action.h"
 #include "cluster/model/node.h"
 #include "cluster/sync/round.h"
@@ -52,8 +51,8 @@ static void wait_for(struct sync_view *view, const struct sync_member *list, uns
 
 void roster_waits(const struct cluster *c, struct sync_view *view)
 {
-    const struct roster *r = &c->sync.roster;
-    const struct sync_record *proposed = &c->sync.own->record;
+    const struct roster *r = &c->sync->roster;
+    const struct sync_record *proposed = &c->sync->own->record;
 
     if (!sync_has_bug(c, SYNC_BUG_DROP_EARLY))
         wait_for(view, r->stored.members, r->stored.member_count);
@@ -81,8 +80,8 @@ static const char *objection(const struct cluster *c, const struct sync_member *
 
 const char *roster_join(struct cluster *c, const struct sync_member *m)
 {
-    struct roster *r = &c->sync.roster;
-    const struct sync_record *record = &c->sync.own->record;
+    struct roster *r = &c->sync->roster;
+    const struct sync_record *record = &c->sync->own->record;
     bool replaces = sync_record_find(record, m->node) != NULL;
     const char *why = objection(c, m);
 
@@ -101,10 +100,10 @@ const char *roster_join(struct cluster *c, const struct sync_member *m)
 
 void roster_drop(struct cluster *c, const struct sync_member *m)
 {
-    struct roster *r = &c->sync.roster;
+    struct roster *r = &c->sync->roster;
 
     list_remove(r->joining, &r->joining_count, m);
-    if (sync_record_has(&c->sync.own->record, m) && !list_has(r->lagging, r->lagging_count, m))
+    if (sync_record_has(&c->sync->own->record, m) && !list_has(r->lagging, r->lagging_count, m))
         r->lagging[r->lagging_count++] = *m;
 }
 
@@ -112,9 +111,9 @@ void roster_drop(struct cluster *c, const struct sync_member *m)
 
 static void propose(struct cluster *c, const struct sync_record *record)
 {
-    struct roster *r = &c->sync.roster;
+    struct roster *r = &c->sync->roster;
 
-    c->sync.own->record = c->sync.term.basis = *record;
+    c->sync->own->record = c->sync->term.basis = *record;
     cluster_changed_durable(c);
     for (unsigned i = r->lagging_count; i-- > 0;)
         if (!sync_record_has(record, &r->lagging[i]))
@@ -129,12 +128,12 @@ void roster_begin(struct cluster *c, const struct sync_record *first)
 {
     propose(c, first);
     if (sync_has_bug(c, SYNC_BUG_NO_FIRST_RECORD))
-        c->sync.roster.stored = *first;
+        c->sync->roster.stored = *first;
 }
 
 void roster_dissolve(struct cluster *c)
 {
-    struct sync_record next = c->sync.own->record;
+    struct sync_record next = c->sync->own->record;
 
     next.serial++;
     next.mark = SYNC_OFF;
@@ -145,8 +144,8 @@ void roster_dissolve(struct cluster *c)
 /* The member that should leave the set now; NULL if there is none. */
 static const struct sync_member *due_to_drop(const struct cluster *c, const char **why)
 {
-    const struct roster *r = &c->sync.roster;
-    const struct sync_record *record = &c->sync.own->record;
+    const struct roster *r = &c->sync->roster;
+    const struct sync_record *record = &c->sync->own->record;
 
     if ((int)record->member_count <= c->config.sync_min_copies && !sync_has_bug(c, SYNC_BUG_BELOW_MINIMUM))
         return NULL;
@@ -163,7 +162,7 @@ static const struct sync_member *due_to_drop(const struct cluster *c, const char
 /* Notes since when a drop is due, and forgets replicas that may no longer join. */
 static void review_members(struct cluster *c)
 {
-    struct roster *r = &c->sync.roster;
+    struct roster *r = &c->sync->roster;
     const char *why;
 
     for (unsigned i = r->joining_count; i-- > 0;)
@@ -179,12 +178,12 @@ static void review_members(struct cluster *c)
 
 static bool drop_member(struct cluster *c, struct sync_record *next)
 {
-    struct roster *r = &c->sync.roster;
+    struct roster *r = &c->sync->roster;
     const char *why = "";
     const struct sync_member *m = due_to_drop(c, &why);
 
     if (!round_heard_since(c, next, r->drop_since)) {
-        if (c->sync.rounds[ROUND_PROBE].id == 0)
+        if (c->sync->rounds[ROUND_PROBE].id == 0)
             round_probe(c, false);
         return false;
     }
@@ -197,7 +196,7 @@ static bool drop_member(struct cluster *c, struct sync_record *next)
 
 static bool add_member(struct cluster *c, struct sync_record *next)
 {
-    struct roster *r = &c->sync.roster;
+    struct roster *r = &c->sync->roster;
     struct sync_member m = r->joining[0];
 
     list_remove(r->joining, &r->joining_count, &m);
@@ -221,7 +220,7 @@ static bool may_turn_on(const struct cluster *c)
 
         if (round_awaits_adoption(c, n))
             return false;
-        if (n->sync.pinged_at < c->sync.own_since && !node_is(n, NODE_HANDSHAKE))
+        if (n->sync.pinged_at < c->sync->own_since && !node_is(n, NODE_HANDSHAKE))
             return false;
     }
     return true;
@@ -229,9 +228,9 @@ static bool may_turn_on(const struct cluster *c)
 
 static bool steer(struct cluster *c, struct sync_record *next)
 {
-    if (c->now < c->sync.roster.steer_at)
+    if (c->now < c->sync->roster.steer_at)
         return false;
-    c->sync.roster.steer_at = c->now + (pace_is_large(c) ? STEER_LARGE_MS : next->mark == SYNC_ON ? CLUSTER_TICK_MS : 0);
+    c->sync->roster.steer_at = c->now + (cluster_is_large(c) ? STEER_LARGE_MS : next->mark == SYNC_ON ? CLUSTER_TICK_MS : 0);
     switch (witness_choice_step(c, next)) {
     case WITNESSES_CHANGED:
         return true;
@@ -249,7 +248,7 @@ static bool steer(struct cluster *c, struct sync_record *next)
 /* Makes the most urgent change to `next`. False if there is none to make now. */
 static bool change(struct cluster *c, struct sync_record *next)
 {
-    struct roster *r = &c->sync.roster;
+    struct roster *r = &c->sync->roster;
 
     if (r->turn_off || next->mark == SYNC_STOPPING) {
         r->turn_off = false;
@@ -267,11 +266,11 @@ static bool change(struct cluster *c, struct sync_record *next)
 
 static void note_stored(struct cluster *c)
 {
-    struct roster *r = &c->sync.roster;
-    const struct sync_record *record = &c->sync.own->record;
+    struct roster *r = &c->sync->roster;
+    const struct sync_record *record = &c->sync->own->record;
 
     for (unsigned i = 0; i < r->stored.member_count; i++)
-        c->sync.members_dropped += !sync_record_has(record, &r->stored.members[i]);
+        c->sync->members_dropped += !sync_record_has(record, &r->stored.members[i]);
     if (r->stored.term != 0 && r->stored.mark != record->mark)
         action_log(c, LOG_NOTICE, "Synchronous replication is %s", sync_state_name(record->mark));
     r->stored = *record;
@@ -279,7 +278,7 @@ static void note_stored(struct cluster *c)
         sync_role_assert(c);
     r->confirming = false;
     if (record->mark == SYNC_OFF) {
-        c->sync.term.turned_off = true;
+        c->sync->term.turned_off = true;
         term_end(c, NULL);
         round_store(c); /* replicas that are away must hear of it too */
     }
@@ -288,17 +287,17 @@ static void note_stored(struct cluster *c)
 void roster_run(struct cluster *c)
 {
     /* A master that is its own only witness stores a change at once, and can go on to the next. */
-    while (c->sync.term.phase == TERM_HELD) {
+    while (c->sync->term.phase == TERM_HELD) {
         struct sync_record next;
 
         review_members(c);
-        if (roster_is_changing(c) && round_has_majority(c, &c->sync.own->record)) {
+        if (roster_is_changing(c) && round_has_majority(c, &c->sync->own->record)) {
             note_stored(c);
             continue;
         }
         if (!sync_is_active(c) || (roster_is_changing(c) && !(sync_has_bug(c, SYNC_BUG_CHANGES_OVERLAP) && roster_is_leading(c))))
             return;
-        next = c->sync.own->record;
+        next = c->sync->own->record;
         if (!change(c, &next))
             return;
         next.serial++;

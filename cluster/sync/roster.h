@@ -4,7 +4,7 @@
 #ifndef CAIRN_CLUSTER_ROSTER_H
 #define CAIRN_CLUSTER_ROSTER_H
 
-#include "cluster/model/core.h"
+#include "cluster/sync/sync_state.h"
 
 /* Proposes the first record of a term. */
 void roster_begin(struct cluster *c, const struct sync_record *first);
@@ -15,12 +15,12 @@ void roster_run(struct cluster *c);
 /* This master holds the term, and a record of that term is stored. */
 static inline bool roster_is_leading(const struct cluster *c)
 {
-    return c->sync.term.phase == TERM_HELD && c->sync.roster.stored.term != 0;
+    return c->sync->term.phase == TERM_HELD && c->sync->roster.stored.term != 0;
 }
 
 static inline bool roster_is_changing(const struct cluster *c)
 {
-    return c->sync.term.phase == TERM_HELD && sync_record_compare(&c->sync.roster.stored, &c->sync.own->record) != 0;
+    return c->sync->term.phase == TERM_HELD && sync_record_compare(&c->sync->roster.stored, &c->sync->own->record) != 0;
 }
 
 /* The driver's events (sync.h), on a master with a term. roster_join returns NULL, or the reason why the replica cannot join. */

@@ -16,10 +16,10 @@ enum { REPEAT_MS = 200, REPEAT_FAILING_MS = 1000 };
 
 static void begin(struct cluster *c, enum round_kind kind, struct round r)
 {
-    r.id = ++c->sync.last_round;
+    r.id = ++c->sync->last_round;
     r.began = c->now;
-    c->sync.rounds[kind] = r;
-    c->sync.send_due = true;
+    c->sync->rounds[kind] = r;
+    c->sync->send_due = true;
 }
 
 void round_ask(struct cluster *c)
@@ -39,14 +39,14 @@ void round_probe(struct cluster *c, bool to_voters)
 
 void round_end(struct cluster *c, enum round_kind kind)
 {
-    c->sync.rounds[kind].id = 0;
+    c->sync->rounds[kind].id = 0;
 }
 
 /* ---- Sending ---- */
 
 static bool is_addressed(const struct cluster *c, const struct round *r, const struct node *n)
 {
-    const struct sync_record *record = &c->sync.own->record;
+    const struct sync_record *record = &c->sync->own->record;
 
     if (sync_record_has_witness(record, n->id) || sync_record_find(record, n->id) != NULL)
         return true;
@@ -68,7 +68,7 @@ bool round_awaits_adoption(const struct cluster *c, const struct node *n)
 
 static bool is_due(const struct cluster *c, enum round_kind kind, const struct node *n)
 {
-    const struct round *r = &c->sync.rounds[kind];
+    const struct round *r = &c->sync->rounds[kind];
     /* A node of the shard that did not follow this master yet has answered as a mere witness. */
     bool must_adopt = r->store && sync_is_active(c) && round_awaits_adoption(c, n);
 
@@ -82,11 +82,11 @@ static bool is_due(const struct cluster *c, enum round_kind kind, const struct n
 
 static void send_round(struct cluster *c, enum round_kind kind)
 {
-    const struct round *r = &c->sync.rounds[kind];
+    const struct round *r = &c->sync->rounds[kind];
     const struct codec_sync request = {
         .request = r->id,
-        .term = kind == ROUND_TERM && !r->store ? c->sync.term.number : 0,
-        .record = c->sync.own->record,
+        .term = kind == ROUND_TERM && !r->store ? c->sync->term.number : 0,
+        .record = c->sync->own->record,
     };
 
     for (size_t i = 1; i < c->node_count; i++) {
@@ -103,17 +103,17 @@ static void send_round(struct cluster *c, enum round_kind kind)
 
 void round_send(struct cluster *c)
 {
-    for (enum round_kind kind = 0; kind < ROUND_KINDS && c->sync.send_due; kind++)
-        if (c->sync.rounds[kind].id != 0)
+    for (enum round_kind kind = 0; kind < ROUND_KINDS && c->sync->send_due; kind++)
+        if (c->sync->rounds[kind].id != 0)
             send_round(c, kind);
-    c->sync.send_due = false;
+    c->sync->send_due = false;
 }
 
 /* ---- Answers ---- */
 
 static void count(struct cluster *c, enum round_kind kind, struct node *n, const struct codec_header *h, enum codec_verdict verdict)
 {
-    const struct round *r = &c->sync.rounds[kind];
+    const struct round *r = &c->sync->rounds[kind];
 
     n->sync.rounds[kind].answered = r->id;
     if (n->sync.heard_us < r->began)
@@ -124,7 +124,7 @@ static void count(struct cluster *c, enum round_kind kind, struct node *n, const
     }
     if (verdict != CODEC_VERDICT_REFUSED)
         n->sync.rounds[kind].granted = r->id;
-    else if (!r->store && sync_record_has_witness(&c->sync.own->record, n->id))
+    else if (!r->store && sync_record_has_witness(&c->sync->own->record, n->id))
         term_on_refusal(c);
     if (!r->store)
         return;
@@ -135,7 +135,7 @@ static void count(struct cluster *c, enum round_kind kind, struct node *n, const
 
 void round_on_answer(struct cluster *c, struct node *sender, const struct codec_header *h, const struct codec_sync *answer)
 {
-    struct sync_entry *own = c->sync.own;
+    struct sync_entry *own = c->sync->own;
 
     if (own == NULL)
         return;
@@ -145,13 +145,13 @@ void round_on_answer(struct cluster *c, struct node *sender, const struct codec_
         witness_learn(c, own, answer->term, &answer->record);
     }
     for (enum round_kind kind = 0; kind < ROUND_KINDS; kind++)
-        if (answer->request != 0 && answer->request == c->sync.rounds[kind].id)
+        if (answer->request != 0 && answer->request == c->sync->rounds[kind].id)
             count(c, kind, sender, h, answer->verdict);
 }
 
 bool round_is_granted_by(const struct cluster *c, const struct node *n)
 {
-    uint64_t id = c->sync.rounds[ROUND_TERM].id;
+    uint64_t id = c->sync->rounds[ROUND_TERM].id;
 
     return n != NULL && id != 0 && (n == c->myself || n->sync.rounds[ROUND_TERM].granted == id);
 }

@@ -6,7 +6,7 @@
 #ifndef CAIRN_CLUSTER_ROUND_H
 #define CAIRN_CLUSTER_ROUND_H
 
-#include "cluster/model/core.h"
+#include "cluster/sync/sync_state.h"
 
 enum { ROUND_PROBE_EVERY_MS = 1000 }; /* while a node is out of touch with its master */
 

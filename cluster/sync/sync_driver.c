@@ -18,12 +18,12 @@
 
 static const char *on_announce(struct cluster *c, const struct sync_event *event)
 {
-    struct sync_entry *own = c->sync.own;
+    struct sync_entry *own = c->sync->own;
     const struct sync_member *known;
 
     if (!node_is_master(c->myself))
         return "NOTERM this node is not a master";
-    if (!sync_is_active(c) && c->sync.term.phase != TERM_HELD)
+    if (!sync_is_active(c) && c->sync->term.phase != TERM_HELD)
         return NULL;
     if (event->promise > own->promise) {
         if (node_find(c, event->member.node) == NULL || event->promise - own->promise > PROMISE_LEAP_MAX || event->promise > SYNC_TERM_MAX)
@@ -42,7 +42,7 @@ static const char *on_member(struct cluster *c, const struct sync_event *event)
 {
     const char *why = NULL;
 
-    if (c->sync.term.phase != TERM_HELD || event->term != c->sync.term.number)
+    if (c->sync->term.phase != TERM_HELD || event->term != c->sync->term.number)
         return "NOTERM this node does not hold that term";
     if (event->type == SYNC_EVENT_DROP)
         roster_drop(c, &event->member);
@@ -66,7 +66,7 @@ static const char *on_turn_off(struct cluster *c)
     if (sync_is_active(c) && node_is_master(c->myself)) {
         if (!roster_is_leading(c))
             return "ERR this master has no term, so it cannot turn synchronous replication off";
-        c->sync.roster.turn_off = true;
+        c->sync->roster.turn_off = true;
     }
     c->config.sync_replication = false;
     return NULL;
@@ -76,12 +76,12 @@ static const char *on_reset(struct cluster *c)
 {
     if (!sync_is_active(c) || !c->replication)
         return "ERR synchronous replication is off";
-    if (c->sync.term.reset)
+    if (c->sync->term.reset)
         return NULL;
     action_log(c, LOG_WARNING, "SYNCSET RESET user request accepted.");
     term_end(c, "the in-sync set is being reset");
-    c->sync.term.reset = true;
-    c->sync.term.retry_at = 0;
+    c->sync->term.reset = true;
+    c->sync->term.retry_at = 0;
     return NULL;
 }
 
@@ -114,7 +114,7 @@ void sync_driver_event(struct cluster *c, const struct sync_event *event)
 
 static void fill(const struct cluster *c, struct sync_view *v)
 {
-    const struct sync_core *s = &c->sync;
+    const struct sync_core *s = c->sync;
 
     *v = (struct sync_view){.self = sync_self(c), .members_dropped = s->members_dropped};
     if (s->own == NULL)
@@ -159,7 +159,7 @@ static bool is_same(const struct sync_view *a, const struct sync_view *b)
 
 void sync_driver_say(struct cluster *c)
 {
-    struct sync_core *s = &c->sync;
+    struct sync_core *s = c->sync;
     struct sync_view view, *said;
 
     if (c->promote_due || (s->own == NULL && !s->view_due && s->view_said))

@@ -4,7 +4,7 @@
 #ifndef CAIRN_CLUSTER_SYNC_DRIVER_H
 #define CAIRN_CLUSTER_SYNC_DRIVER_H
 
-#include "cluster/model/core.h"
+#include "cluster/sync/sync_state.h"
 
 /* Handles the event and sets the step's reply. */
 void sync_driver_event(struct cluster *c, const struct sync_event *event);

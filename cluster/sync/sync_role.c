@@ -37,22 +37,22 @@ bool sync_role_may_migrate(const struct cluster *c)
 
     if (!sync_is_active(c) || !sync_is_member(c))
         return true;
-    others = (int)c->sync.own->record.member_count - 1;
+    others = (int)c->sync->own->record.member_count - 1;
     return c->repl_link_up && others >= 2 && others >= c->config.sync_min_copies;
 }
 
 void sync_role_on_follow(struct cluster *c, struct node *master)
 {
-    if (c->sync.own == NULL)
+    if (c->sync->own == NULL)
         return;
     if (!sync_in_shard(c, master))
         sync_leave(c);
     else if (!master->sync.heard) /* its shard id may be the random one of a node that gossip has told of */
-        node_set_shard_id(c, master, c->sync.own->record.shard);
+        node_set_shard_id(c, master, c->sync->own->record.shard);
     term_end(c, "this node follows another master");
     round_end(c, ROUND_TERM);
-    c->sync.roster.turn_off = false;
-    c->sync.usurped_since = c->sync.orphaned_since = 0;
+    c->sync->roster.turn_off = false;
+    c->sync->usurped_since = c->sync->orphaned_since = 0;
 }
 
 /* ---- Rivals ---- */
@@ -64,7 +64,7 @@ bool sync_role_is_rival(const struct cluster *c, const struct node *n)
 
 bool sync_role_resist(struct cluster *c, uint64_t epoch)
 {
-    struct roster *r = &c->sync.roster;
+    struct roster *r = &c->sync->roster;
 
     if (!sync_is_on(c) || !sync_is_last_master(c) || !sync_is_member(c))
         return false;
@@ -111,7 +111,7 @@ static struct node *holder_of_slots(const struct cluster *c)
 void sync_role_assert(struct cluster *c)
 {
     const struct node *holder = holder_of_slots(c);
-    uint64_t above = c->sync.roster.rival_epoch;
+    uint64_t above = c->sync->roster.rival_epoch;
 
     for (unsigned slot = 0; slot < SLOTS && holder != NULL; slot++)
         if (c->owner[slot] == holder && !slots_unclaimed(c, (slot_t)slot) && !bit_get(c->dropping, slot))
@@ -131,7 +131,7 @@ void sync_role_on_replica(struct cluster *c, const struct node *replica, const s
     const struct node *former;
     bool has_slots = c->myself->slot_count > 0, overlaps = false;
 
-    if (!roster_is_leading(c) || !replica->sync.keeps || strcmp(replica->shard_id, c->sync.own->record.shard) != 0)
+    if (!roster_is_leading(c) || !replica->sync.keeps || strcmp(replica->shard_id, c->sync->own->record.shard) != 0)
         return;
     former = node_find(c, h->master);
     if (former != NULL && (!node_is(former, NODE_PFAIL | NODE_FAIL) || !sync_in_shard(c, former)))
@@ -168,20 +168,20 @@ void sync_role_run(struct cluster *c)
     const struct node *present = node_is_master(c->myself) ? c->myself : c->myself->master;
     struct node *leader;
 
-    if (!sync_is_active(c) || !c->replication || c->sync.term.reset)
+    if (!sync_is_active(c) || !c->replication || c->sync->term.reset)
         return;
-    leader = node_find(c, c->sync.own->record.members[0].node);
+    leader = node_find(c, c->sync->own->record.members[0].node);
     if (leader == NULL || leader == c->myself || leader == present || !node_is_master(leader) ||
-        strcmp(leader->shard_id, c->sync.own->record.shard) != 0)
+        strcmp(leader->shard_id, c->sync->own->record.shard) != 0)
         return;
     /* The slots must not get lost on the way: they go to the leader first. */
     if (leader->slot_count == 0 && present != NULL && present->slot_count > 0)
         return;
     /* Until the record is marked on, a node without it can be elected, and its claim is as good as a term. */
-    if (!sync_is_on(c) && present != c->myself && present != NULL && sync_record_find(&c->sync.own->record, present->id) == NULL)
+    if (!sync_is_on(c) && present != c->myself && present != NULL && sync_record_find(&c->sync->own->record, present->id) == NULL)
         return;
     action_log(c, LOG_NOTICE, "%s has won term %llu. Reconfiguring myself as its replica", leader->id,
-               (unsigned long long)c->sync.own->record.term);
+               (unsigned long long)c->sync->own->record.term);
     role_follow(c, leader);
 }
 
@@ -189,7 +189,7 @@ void sync_role_run(struct cluster *c)
 
 bool sync_role_is_usurped(const struct cluster *c)
 {
-    return c->sync.usurped_since != 0 && c->now - c->sync.usurped_since >= USURPED_MS;
+    return c->sync->usurped_since != 0 && c->now - c->sync->usurped_since >= USURPED_MS;
 }
 
 static bool master_is_outsider(const struct cluster *c)
@@ -201,7 +201,7 @@ static bool master_is_outsider(const struct cluster *c)
 
 bool sync_role_is_orphaned(const struct cluster *c)
 {
-    return c->sync.orphaned_since != 0 && c->now - c->sync.orphaned_since >= 2 * election_wait_ms(c);
+    return c->sync->orphaned_since != 0 && c->now - c->sync->orphaned_since >= 2 * election_wait_ms(c);
 }
 
 static bool master_is_gone(const struct cluster *c)
@@ -221,7 +221,7 @@ static bool master_is_gone(const struct cluster *c)
 /* A node with cluster-replica-no-failover is a member only if it was a master. It may take back the place that the record gives it. */
 bool sync_role_may_take_over(const struct cluster *c)
 {
-    return sync_is_electable(c, c->myself) && !c->stepdown.damaged && (!c->config.replica_no_failover || sync_is_last_master(c));
+    return sync_is_electable(c, c->myself) && !c->failover->stepdown.damaged && (!c->config.replica_no_failover || sync_is_last_master(c));
 }
 
 /* ---- A master that is no member ---- */
@@ -229,19 +229,19 @@ bool sync_role_may_take_over(const struct cluster *c)
 /* The members are asked in turn, because any of them may have lost its data too. The first one that stands is left to finish. */
 static void ask_next_member(struct cluster *c)
 {
-    const struct sync_record *record = &c->sync.own->record;
+    const struct sync_record *record = &c->sync->own->record;
 
-    if (c->now < c->sync.ask_at || term_is_yielding(c))
+    if (c->now < c->sync->ask_at || term_is_yielding(c))
         return;
     for (unsigned i = 1; i <= record->member_count; i++) {
-        unsigned place = (c->sync.asked + i) % record->member_count;
+        unsigned place = (c->sync->asked + i) % record->member_count;
         struct node *n = node_find(c, record->members[place].node);
 
         if (n == NULL || n->master != c->myself || !round_reaches(c, n) || !message_send_plain(c, n, CODEC_MFSTART, CODEC_MFLAG_FORCE_ACK))
             continue;
         action_log(c, LOG_WARNING, "Asking replica %s to take over, because this master is not in the in-sync set", n->id);
-        c->sync.asked = place;
-        c->sync.ask_at = c->now + ASK_AGAIN_MS;
+        c->sync->asked = place;
+        c->sync->ask_at = c->now + ASK_AGAIN_MS;
         return;
     }
 }
@@ -252,12 +252,12 @@ static void ask_next_member(struct cluster *c)
  */
 static void hand_over(struct cluster *c)
 {
-    const struct sync_record *record = &c->sync.own->record;
+    const struct sync_record *record = &c->sync->own->record;
     bool listed = sync_record_find(record, c->myself->id) != NULL;
 
     if (listed && record->member_count == 1 && record->mark == SYNC_STARTING)
         sync_leave(c); /* nothing was promised yet, so the rules for asynchronous shards apply (stepdown.h) */
-    else if (listed || (!sync_is_on(c) && c->now - c->sync.deposed_since >= USURPED_MS))
+    else if (listed || (!sync_is_on(c) && c->now - c->sync->deposed_since >= USURPED_MS))
         ask_next_member(c);
 }
 
@@ -272,7 +272,7 @@ static void keep_time(const struct cluster *c, msec_t *since, bool holds)
 
 void sync_role_tick(struct cluster *c)
 {
-    struct sync_core *s = &c->sync;
+    struct sync_core *s = c->sync;
     const struct node *holder;
 
     keep_time(c, &s->usurped_since, master_is_outsider(c));

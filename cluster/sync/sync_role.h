@@ -4,8 +4,7 @@
 #ifndef CAIRN_CLUSTER_SYNC_ROLE_H
 #define CAIRN_CLUSTER_SYNC_ROLE_H
 
-#include "cluster/model/codec.h"
-#include "cluster/model/core.h"
+#include "cluster/sync/sync_state.h"
 
 /* Whether this node may become a replica of that master without an operator. A synchronous shard outlives its last slot. */
 bool sync_role_may_follow(const struct cluster *c, const struct node *master);

@@ -8,6 +8,7 @@
 #include "cluster/sync/sync_shard.h"
 
 #include "cluster/bus/message.h"
+#include "cluster/failover/failover_state.h"
 #include "cluster/model/action.h"
 #include "cluster/model/node.h"
 #include "cluster/sync/roster.h"
@@ -19,7 +20,7 @@
 
 struct sync_member sync_self(const struct cluster *c)
 {
-    struct sync_member self = {.copy = sync_has_bug(c, SYNC_BUG_NO_COPY_ID) ? 1 : c->stepdown.found_copy_id ^ c->sync.salt};
+    struct sync_member self = {.copy = sync_has_bug(c, SYNC_BUG_NO_COPY_ID) ? 1 : c->failover->stepdown.found_copy_id ^ c->sync->salt};
 
     memcpy(self.node, c->myself->id, sizeof self.node);
     return self;
@@ -29,19 +30,19 @@ bool sync_is_member(const struct cluster *c)
 {
     struct sync_member self = sync_self(c);
 
-    return c->sync.own != NULL && sync_record_has(&c->sync.own->record, &self);
+    return c->sync->own != NULL && sync_record_has(&c->sync->own->record, &self);
 }
 
 bool sync_is_electable(const struct cluster *c, const struct node *n)
 {
     if (!sync_is_active(c) || sync_has_bug(c, SYNC_BUG_OUTSIDER_STANDS))
         return true;
-    return n == c->myself ? sync_is_member(c) : sync_record_find(&c->sync.own->record, n->id) != NULL;
+    return n == c->myself ? sync_is_member(c) : sync_record_find(&c->sync->own->record, n->id) != NULL;
 }
 
 bool sync_in_shard(const struct cluster *c, const struct node *n)
 {
-    const struct sync_entry *own = c->sync.own;
+    const struct sync_entry *own = c->sync->own;
 
     return own != NULL && (strcmp(n->shard_id, own->record.shard) == 0 || sync_record_find(&own->record, n->id) != NULL);
 }
@@ -65,7 +66,7 @@ void sync_note_capable(struct cluster *c, struct node *n, bool capable)
 
 bool sync_is_last_copy(const struct cluster *c)
 {
-    return sync_is_active(c) && sync_is_member(c) && c->sync.own->record.member_count == 1 && cluster_has_keys(c);
+    return sync_is_active(c) && sync_is_member(c) && c->sync->own->record.member_count == 1 && cluster_has_keys(c);
 }
 
 /* A number that fits into nodes.conf. */
@@ -77,8 +78,8 @@ static uint64_t draw(struct cluster *c)
 /* The node is no member from then on (rule 11). */
 static void renew_copy(struct cluster *c)
 {
-    c->sync.salt = draw(c);
-    c->sync.view_due = true;
+    c->sync->salt = draw(c);
+    c->sync->view_due = true;
     cluster_changed_durable(c);
 }
 
@@ -86,37 +87,37 @@ static void renew_copy(struct cluster *c)
 
 void sync_leave(struct cluster *c)
 {
-    if (c->sync.own == NULL)
+    if (c->sync->own == NULL)
         return;
-    if (c->sync.term.phase == TERM_HELD && c->myself->slot_count == 0)
+    if (c->sync->term.phase == TERM_HELD && c->myself->slot_count == 0)
         roster_dissolve(c);
     term_end(c, "this node leaves the shard");
     sync_driver_say(c); /* held replies end with the term, and are not released as if the mode had been turned off */
     round_end(c, ROUND_TERM);
     round_end(c, ROUND_PROBE);
-    c->sync.term.reset = c->sync.roster.turn_off = false;
-    c->sync.term.retry_at = c->sync.term.yield_until = 0;
-    c->sync.usurped_since = c->sync.orphaned_since = c->sync.deposed_since = 0;
-    c->sync.own->known_at = c->now;
-    c->sync.own = NULL;
+    c->sync->term.reset = c->sync->roster.turn_off = false;
+    c->sync->term.retry_at = c->sync->term.yield_until = 0;
+    c->sync->usurped_since = c->sync->orphaned_since = c->sync->deposed_since = 0;
+    c->sync->own->known_at = c->now;
+    c->sync->own = NULL;
     renew_copy(c);
     sync_driver_say(c); /* the terms of the next set begin at 1 again */
 }
 
 static void enter(struct cluster *c, struct sync_entry *e)
 {
-    if (c->sync.own == e)
+    if (c->sync->own == e)
         return;
     sync_leave(c);
-    c->sync.own = e;
-    c->sync.own_since = c->now;
-    c->sync.view_due = true;
+    c->sync->own = e;
+    c->sync->own_since = c->now;
+    c->sync->view_due = true;
     cluster_changed_durable(c);
 }
 
 const char *sync_adopt(struct cluster *c, const struct sync_record *record)
 {
-    struct sync_entry *e = c->sync.own;
+    struct sync_entry *e = c->sync->own;
     bool same_set = record != NULL && e != NULL && sync_record_same_set(record, &e->record);
 
     if (!same_set && sync_is_on(c))
@@ -155,7 +156,7 @@ void sync_on_foreign_record(struct cluster *c, const struct node *sender, const 
     const struct node *me = c->myself;
 
     if (sync_is_on(c) || !node_is_master(me) || me->slot_count > 0 || !node_is_voter(sender) || record->mark == SYNC_OFF ||
-        strcmp(record->shard, me->shard_id) != 0 || (c->sync.own != NULL && sync_record_same_set(record, &c->sync.own->record)))
+        strcmp(record->shard, me->shard_id) != 0 || (c->sync->own != NULL && sync_record_same_set(record, &c->sync->own->record)))
         return;
     action_log(c, LOG_NOTICE, "Taking a new shard id, because %s is the master of shard %s", sender->id, record->shard);
     sync_leave(c);
@@ -197,9 +198,9 @@ static void create(struct cluster *c)
 
 void sync_start(struct cluster *c)
 {
-    c->sync.own_since = c->now;
+    c->sync->own_since = c->now;
     witness_start(c);
-    if (c->sync.own != NULL)
+    if (c->sync->own != NULL)
         term_start(c);
 }
 
@@ -207,10 +208,10 @@ void sync_start(struct cluster *c)
 static void probe(struct cluster *c)
 {
     const struct node *master = c->myself->master;
-    const struct round *r = &c->sync.rounds[ROUND_PROBE];
-    bool adrift = master == NULL || node_is(master, NODE_PFAIL | NODE_FAIL) || c->sync.usurped_since != 0;
+    const struct round *r = &c->sync->rounds[ROUND_PROBE];
+    bool adrift = master == NULL || node_is(master, NODE_PFAIL | NODE_FAIL) || c->sync->usurped_since != 0;
 
-    if (c->sync.term.phase == TERM_HELD)
+    if (c->sync->term.phase == TERM_HELD)
         return;
     if (!sync_is_active(c) || (!adrift && c->repl_link_up))
         round_end(c, ROUND_PROBE);
@@ -221,9 +222,9 @@ static void probe(struct cluster *c)
 void sync_tick(struct cluster *c)
 {
     witness_tick(c);
-    if (c->sync.own == NULL)
+    if (c->sync->own == NULL)
         return;
-    c->sync.send_due = true;
+    c->sync->send_due = true;
     sync_role_tick(c);
     probe(c);
 }
@@ -237,14 +238,14 @@ static void run_term(struct cluster *c)
 
 void sync_run(struct cluster *c)
 {
-    if (c->sync.own != NULL)
+    if (c->sync->own != NULL)
         run_term(c);
-    if (sync_is_active(c) || c->sync.term.phase == TERM_HELD)
+    if (sync_is_active(c) || c->sync->term.phase == TERM_HELD)
         return;
     /* The record that is marked off may be half stored, and a later term may bring back the one before it. */
     if (sync_is_member(c) && !sync_has_bug(c, SYNC_BUG_NO_COPY_ID))
         renew_copy(c);
-    if (c->config.sync_replication && c->replication && node_is_master(c->myself) && !c->stepdown.lost) {
+    if (c->config.sync_replication && c->replication && node_is_master(c->myself) && !c->failover->stepdown.lost) {
         create(c);
         roster_run(c);
     }

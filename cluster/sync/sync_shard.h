@@ -6,29 +6,29 @@
 #ifndef CAIRN_CLUSTER_SYNC_SHARD_H
 #define CAIRN_CLUSTER_SYNC_SHARD_H
 
-#include "cluster/model/core.h"
+#include "cluster/sync/sync_state.h"
 
 static inline bool sync_has_bug(const struct cluster *c, unsigned bug)
 {
-    return (c->sync.bugs & bug) != 0;
+    return (c->sync->bugs & bug) != 0;
 }
 
 /* This node's shard has a record that is not marked off, so its master needs a term. */
 static inline bool sync_is_active(const struct cluster *c)
 {
-    return c->sync.own != NULL && c->sync.own->record.mark != SYNC_OFF;
+    return c->sync->own != NULL && c->sync->own->record.mark != SYNC_OFF;
 }
 
 /* The record is marked on or stopping, so it outranks the slot map (rule 12). */
 static inline bool sync_is_on(const struct cluster *c)
 {
-    return c->sync.own != NULL && sync_record_is_on(&c->sync.own->record);
+    return c->sync->own != NULL && sync_record_is_on(&c->sync->own->record);
 }
 
 /* Whether the record names this node as the master of its term. The term may be over. */
 static inline bool sync_is_last_master(const struct cluster *c)
 {
-    return c->sync.own != NULL && strcmp(c->sync.own->record.members[0].node, c->myself->id) == 0;
+    return c->sync->own != NULL && strcmp(c->sync->own->record.members[0].node, c->myself->id) == 0;
 }
 
 /* Whether this node asks its peers if they can be witnesses. No node does so in a cluster that does not use the mode. */

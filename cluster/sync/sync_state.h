@@ -1,10 +1,10 @@
 /*
- * sync_state.h - the part of the core's struct that belongs to synchronous replication. Not for other folders.
+ * sync_state.h - the core's state of synchronous replication, c->sync->
  */
 #ifndef CAIRN_CLUSTER_SYNC_STATE_H
 #define CAIRN_CLUSTER_SYNC_STATE_H
 
-#include "cluster/cluster.h"
+#include "cluster/model/node.h"
 #include "cluster/sync/sync.h"
 
 /* What this node has accepted for one set. Promise and record are in nodes.conf. */
@@ -15,35 +15,11 @@ struct sync_entry {
     msec_t known_at;                    /* when a node of the shard was last in the table */
 };
 
-/* Two requests can be under way at once. See round.h. */
-enum round_kind {
-    ROUND_TERM,  /* SYNC_ASK for a term, or SYNC_STORE of this master's newest record */
-    ROUND_PROBE, /* SYNC_ASK with term 0: it changes nothing, and fetches the peer's record */
-    ROUND_KINDS,
-};
-
 struct round {
     uint64_t id; /* 0: none is under way */
     bool store;
     bool to_voters;
     msec_t began;
-};
-
-/* Part of struct node. */
-struct sync_contact {
-    bool capable;            /* it has shown CODEC_MFLAG_WITNESS */
-    bool heard;              /* a message from it has arrived since the start */
-    msec_t pinged_at;        /* when the last PING that it has answered was sent */
-    bool keeps;              /* it has saved this master's record as that of its own shard */
-    bool follows;            /* in that answer it named this node as its master, */
-    uint64_t followed_epoch; /* with this config epoch */
-    struct {
-        uint64_t sent, answered, granted; /* ids of rounds */
-        link_t link;                      /* on which `sent` left */
-        msec_t sent_at;
-    } rounds[ROUND_KINDS];
-    msec_t heard_us;       /* when the newest round that it has answered began */
-    msec_t master_gone_at; /* when the last probe that it has answered began, if it held this replica's master as gone; otherwise 0 */
 };
 
 enum term_phase { TERM_NONE, TERM_STANDING, TERM_HELD };
@@ -98,6 +74,8 @@ struct sync_core {
     msec_t deposed_since;  /* master: since when it is no member; 0: it is one */
     msec_t ask_at;         /* then: when it next asks a member to take over */
     unsigned asked;        /* and the place in the record of the member that it asked last */
+
+    struct ledger_state *ledger; /* owned; NULL until the shard has been synchronous: ledger_rules.h */
 
     uint64_t members_dropped;
     struct sync_view said; /* the last view */

@@ -35,31 +35,31 @@ enum {
 
 void term_yield(struct cluster *c, msec_t ms)
 {
-    if (c->sync.term.yield_until < c->now + ms)
-        c->sync.term.yield_until = c->now + ms;
+    if (c->sync->term.yield_until < c->now + ms)
+        c->sync->term.yield_until = c->now + ms;
 }
 
 void term_start(struct cluster *c)
 {
-    struct sync_entry *own = c->sync.own;
+    struct sync_entry *own = c->sync->own;
 
     if (!sync_is_last_master(c)) {
         /* The master of the newest term has granted no lease since it won: a replica saves a term before it takes its stream. */
         if (!sync_has_bug(c, SYNC_BUG_LEASE_FORGOTTEN))
-            c->sync.term.old_lease_end = c->now + SYNC_LEASE_MAX_MS;
+            c->sync->term.old_lease_end = c->now + SYNC_LEASE_MAX_MS;
         if (node_is_master(c->myself))
             term_yield(c, c->config.node_timeout_ms);
     } else if (!sync_is_active(c)) {
         round_store(c); /* the witnesses may not have heard that the mode is off */
     } else if (sync_has_bug(c, SYNC_BUG_RESUME) && node_is_master(c->myself) && sync_is_member(c) && own->promise == own->record.term) {
         term_hold(c, &own->record);
-        c->sync.roster.stored = own->record;
+        c->sync->roster.stored = own->record;
     }
 }
 
 void term_on_replication(struct cluster *c, const struct cluster_replication *r)
 {
-    struct own_term *t = &c->sync.term;
+    struct own_term *t = &c->sync->term;
 
     t->lease_promise = r->promise;
     t->lease_end = c->now + r->lease_ms;
@@ -70,7 +70,7 @@ void term_on_replication(struct cluster *c, const struct cluster_replication *r)
 
 void term_end(struct cluster *c, const char *reason)
 {
-    struct own_term *t = &c->sync.term;
+    struct own_term *t = &c->sync->term;
 
     if (t->phase == TERM_NONE)
         return;
@@ -81,18 +81,18 @@ void term_end(struct cluster *c, const char *reason)
         t->retry_at = c->now + (msec_t)rng_below(&c->rng, RETRY_RANDOM_MS);
     t->phase = TERM_NONE;
     /* The operator has been told that the mode will end, so the wish outlives the term. */
-    c->sync.roster = (struct roster){.turn_off = c->sync.roster.turn_off};
+    c->sync->roster = (struct roster){.turn_off = c->sync->roster.turn_off};
     round_end(c, ROUND_TERM);
     round_end(c, ROUND_PROBE);
-    c->sync.view_due = true;
+    c->sync->view_due = true;
 }
 
 void term_on_news(struct cluster *c, bool new_master)
 {
-    const struct sync_entry *own = c->sync.own;
-    struct own_term *t = &c->sync.term;
+    const struct sync_entry *own = c->sync->own;
+    struct own_term *t = &c->sync->term;
 
-    c->sync.view_due = true;
+    c->sync->view_due = true;
     if (t->phase == TERM_NONE)
         round_end(c, ROUND_TERM);
     else if (sync_record_compare(&own->record, &t->basis) > 0)
@@ -110,8 +110,8 @@ void term_on_news(struct cluster *c, bool new_master)
 
 void term_on_refusal(struct cluster *c)
 {
-    if (c->sync.term.refused_at == 0)
-        c->sync.term.refused_at = c->now;
+    if (c->sync->term.refused_at == 0)
+        c->sync->term.refused_at = c->now;
 }
 
 /* ---- Standing and winning ---- */
@@ -120,7 +120,7 @@ static bool wants_term(const struct cluster *c)
 {
     if (!sync_is_active(c) || !c->replication)
         return false;
-    if (c->sync.term.reset)
+    if (c->sync->term.reset)
         return true;
     if (!sync_is_electable(c, c->myself))
         return false;
@@ -129,8 +129,8 @@ static bool wants_term(const struct cluster *c)
 
 static void stand(struct cluster *c)
 {
-    struct sync_entry *own = c->sync.own;
-    struct own_term *t = &c->sync.term;
+    struct sync_entry *own = c->sync->own;
+    struct own_term *t = &c->sync->term;
     uint64_t step = t->reset ? RESET_LEAP : 1;
 
     if (own->promise > SYNC_TERM_MAX - step)
@@ -143,7 +143,7 @@ static void stand(struct cluster *c)
     t->basis = own->record;
     t->refused_at = 0;
     t->lease_promise = 0;
-    c->sync.view_due = true;
+    c->sync->view_due = true;
     action_log(c, LOG_NOTICE, "Asking for term %llu of the in-sync set", (unsigned long long)t->number);
     if (!t->reset)
         round_ask(c);
@@ -152,7 +152,7 @@ static void stand(struct cluster *c)
 /* Rule 3. A holder that has promised the new term has stopped using its lease. */
 static bool lease_is_over(const struct cluster *c)
 {
-    const struct own_term *t = &c->sync.term;
+    const struct own_term *t = &c->sync->term;
 
     if (sync_has_bug(c, SYNC_BUG_LEASE_IGNORED))
         return true;
@@ -163,9 +163,9 @@ static bool lease_is_over(const struct cluster *c)
 
 void term_hold(struct cluster *c, const struct sync_record *first)
 {
-    c->sync.term.phase = TERM_HELD;
-    c->sync.term.number = first->term;
-    c->sync.term.turned_off = false;
+    c->sync->term.phase = TERM_HELD;
+    c->sync->term.number = first->term;
+    c->sync->term.turned_off = false;
     round_end(c, ROUND_PROBE);
     node_set_shard_id(c, c->myself, first->shard);
     for (size_t i = 1; i < c->node_count; i++)
@@ -175,8 +175,8 @@ void term_hold(struct cluster *c, const struct sync_record *first)
 
 static void win(struct cluster *c)
 {
-    struct own_term *t = &c->sync.term;
-    struct sync_record first = c->sync.own->record;
+    struct own_term *t = &c->sync->term;
+    struct sync_record first = c->sync->own->record;
     struct sync_member self = sync_self(c);
     bool was_replaced = !sync_is_last_master(c);
 
@@ -201,7 +201,7 @@ static void win(struct cluster *c)
 
 void term_run(struct cluster *c)
 {
-    struct own_term *t = &c->sync.term;
+    struct own_term *t = &c->sync->term;
 
     if (t->phase == TERM_HELD)
         return;

@@ -4,7 +4,7 @@
 #ifndef CAIRN_CLUSTER_TERM_H
 #define CAIRN_CLUSTER_TERM_H
 
-#include "cluster/model/core.h"
+#include "cluster/sync/sync_state.h"
 
 /* At the start of a node that has a record. */
 void term_start(struct cluster *c);
@@ -29,7 +29,7 @@ void term_yield(struct cluster *c, msec_t ms);
 
 static inline bool term_is_yielding(const struct cluster *c)
 {
-    return c->now < c->sync.term.yield_until;
+    return c->now < c->sync->term.yield_until;
 }
 
 /* The driver's report of the leases that this node has granted. */

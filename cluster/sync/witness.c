@@ -30,7 +30,7 @@ static size_t index_of(const struct cluster *c, const struct sync_record *record
 {
     size_t at = 0;
 
-    while (at < c->sync.entry_count && !sync_record_same_set(&c->sync.entries[at]->record, record))
+    while (at < c->sync->entry_count && !sync_record_same_set(&c->sync->entries[at]->record, record))
         at++;
     return at;
 }
@@ -39,12 +39,12 @@ static struct sync_entry *find(const struct cluster *c, const struct sync_record
 {
     size_t at = index_of(c, record);
 
-    return at < c->sync.entry_count ? c->sync.entries[at] : NULL;
+    return at < c->sync->entry_count ? c->sync->entries[at] : NULL;
 }
 
 static void remove_at(struct cluster *c, size_t at)
 {
-    struct sync_core *s = &c->sync;
+    struct sync_core *s = c->sync;
 
     free(s->entries[at]);
     s->entry_count--;
@@ -57,19 +57,19 @@ static size_t oldest_off(const struct cluster *c)
 {
     size_t at = 0;
 
-    while (at < c->sync.entry_count && (c->sync.entries[at] == c->sync.own || c->sync.entries[at]->record.mark != SYNC_OFF))
+    while (at < c->sync->entry_count && (c->sync->entries[at] == c->sync->own || c->sync->entries[at]->record.mark != SYNC_OFF))
         at++;
     return at;
 }
 
 bool witness_has_room(const struct cluster *c)
 {
-    return c->sync.entry_count < WITNESS_ENTRIES_MAX || oldest_off(c) < c->sync.entry_count;
+    return c->sync->entry_count < WITNESS_ENTRIES_MAX || oldest_off(c) < c->sync->entry_count;
 }
 
 struct sync_entry *witness_entry(struct cluster *c, const struct sync_record *record)
 {
-    struct sync_core *s = &c->sync;
+    struct sync_core *s = c->sync;
     struct sync_entry *e, **entries;
     size_t at = index_of(c, record);
 
@@ -91,8 +91,8 @@ struct sync_entry *witness_entry(struct cluster *c, const struct sync_record *re
 
 bool witness_knows_of_set(const struct cluster *c, const char *shard)
 {
-    for (size_t i = 0; i < c->sync.entry_count; i++)
-        if (sync_record_is_on(&c->sync.entries[i]->record) && strcmp(c->sync.entries[i]->record.shard, shard) == 0)
+    for (size_t i = 0; i < c->sync->entry_count; i++)
+        if (sync_record_is_on(&c->sync->entries[i]->record) && strcmp(c->sync->entries[i]->record.shard, shard) == 0)
             return true;
     return false;
 }
@@ -113,24 +113,24 @@ void witness_learn(struct cluster *c, struct sync_entry *e, uint64_t promise, co
         e->promised_to[0] = '\0';
     }
     cluster_changed_durable(c);
-    if (e == c->sync.own)
+    if (e == c->sync->own)
         term_on_news(c, e->record.term > old_term);
 }
 
 void witness_clear(struct cluster *c)
 {
-    for (size_t i = 0; i < c->sync.entry_count; i++)
-        free(c->sync.entries[i]);
-    free((void *)c->sync.entries);
-    c->sync.entries = NULL;
-    c->sync.entry_count = 0;
-    c->sync.own = NULL;
+    for (size_t i = 0; i < c->sync->entry_count; i++)
+        free(c->sync->entries[i]);
+    free((void *)c->sync->entries);
+    c->sync->entries = NULL;
+    c->sync->entry_count = 0;
+    c->sync->own = NULL;
 }
 
 void witness_start(struct cluster *c)
 {
-    for (size_t i = 0; i < c->sync.entry_count; i++)
-        c->sync.entries[i]->known_at = c->now;
+    for (size_t i = 0; i < c->sync->entry_count; i++)
+        c->sync->entries[i]->known_at = c->now;
 }
 
 static bool knows_shard(const struct cluster *c, const char *shard)
@@ -145,11 +145,11 @@ void witness_tick(struct cluster *c)
 {
     if (c->ticks % SWEEP_TICKS != 0)
         return;
-    for (size_t i = c->sync.entry_count; i-- > 0;) {
-        struct sync_entry *e = c->sync.entries[i];
+    for (size_t i = c->sync->entry_count; i-- > 0;) {
+        struct sync_entry *e = c->sync->entries[i];
 
         /* A node that is alone after CLUSTER RESET SOFT has kept its id, and may meet its old cluster again. */
-        if (e == c->sync.own || c->node_count == 1 || knows_shard(c, e->record.shard))
+        if (e == c->sync->own || c->node_count == 1 || knows_shard(c, e->record.shard))
             e->known_at = c->now;
         else if (c->now - e->known_at > KEEP_MS)
             remove_at(c, i);
@@ -181,7 +181,7 @@ static enum codec_verdict on_ask(struct cluster *c, const struct node *candidate
         return CODEC_VERDICT_REFUSED;
     witness_learn(c, e, request->term, &request->record);
     memcpy(e->promised_to, candidate->id, sizeof e->promised_to);
-    if (e == c->sync.own)
+    if (e == c->sync->own)
         term_yield(c, c->config.node_timeout_ms);
     action_log(c, LOG_NOTICE, "Promised term %llu of shard %s to %s", (unsigned long long)request->term, e->record.shard, candidate->id);
     return CODEC_VERDICT_ACCEPTED;
@@ -200,13 +200,13 @@ static enum codec_verdict on_store(struct cluster *c, const struct node *sender,
     if (e == NULL || (record->term < e->promise && !sync_has_bug(c, SYNC_BUG_STORE_OLD_TERM)))
         return CODEC_VERDICT_REFUSED;
     witness_learn(c, e, 0, record);
-    return e == c->sync.own ? CODEC_VERDICT_ADOPTED : CODEC_VERDICT_ACCEPTED;
+    return e == c->sync->own ? CODEC_VERDICT_ADOPTED : CODEC_VERDICT_ACCEPTED;
 }
 
 static void forget_by_bug(struct cluster *c, const struct sync_entry *e)
 {
-    for (size_t i = 0; i < c->sync.entry_count; i++)
-        if (c->sync.entries[i] == e && e != c->sync.own && !sync_record_has_witness(&e->record, c->myself->id)) {
+    for (size_t i = 0; i < c->sync->entry_count; i++)
+        if (c->sync->entries[i] == e && e != c->sync->own && !sync_record_has_witness(&e->record, c->myself->id)) {
             remove_at(c, i);
             return;
         }
@@ -243,12 +243,12 @@ void witness_on_request(struct cluster *c, struct node *sender, struct link *l, 
 
 void witness_print(const struct cluster *c, struct buf *out)
 {
-    if (c->sync.salt != 0)
-        buf_append_format(out, " syncSalt %llu", (unsigned long long)c->sync.salt);
-    for (size_t i = 0; i < c->sync.entry_count; i++) {
-        const struct sync_entry *e = c->sync.entries[i];
+    if (c->sync->salt != 0)
+        buf_append_format(out, " syncSalt %llu", (unsigned long long)c->sync->salt);
+    for (size_t i = 0; i < c->sync->entry_count; i++) {
+        const struct sync_entry *e = c->sync->entries[i];
 
-        buf_append_format(out, "%s%s%llu/", i == 0 ? " syncRecords " : ",", e == c->sync.own ? "*" : "",
+        buf_append_format(out, "%s%s%llu/", i == 0 ? " syncRecords " : ",", e == c->sync->own ? "*" : "",
                           (unsigned long long)(sync_has_bug(c, SYNC_BUG_PROMISE_VOLATILE) ? e->record.term : e->promise));
         sync_record_print(&e->record, out);
     }
@@ -265,13 +265,13 @@ static bool parse_entry(struct cluster *c, struct slice text)
     if (slash == NULL || !num_parse_u64(slice_of(start, (size_t)(slash - start)), &promise) ||
         !sync_record_parse(slice_of(slash + 1, (size_t)(end - slash - 1)), &record))
         return false;
-    if (promise < record.term || promise > SYNC_TERM_MAX || index_of(c, &record) < c->sync.entry_count || (own && c->sync.own != NULL) ||
-        c->sync.entry_count == WITNESS_ENTRIES_MAX)
+    if (promise < record.term || promise > SYNC_TERM_MAX || index_of(c, &record) < c->sync->entry_count || (own && c->sync->own != NULL) ||
+        c->sync->entry_count == WITNESS_ENTRIES_MAX)
         return false;
     e = witness_entry(c, &record);
     e->promise = promise;
     if (own)
-        c->sync.own = e;
+        c->sync->own = e;
     return true;
 }
 

@@ -6,7 +6,7 @@
 #ifndef CAIRN_CLUSTER_WITNESS_H
 #define CAIRN_CLUSTER_WITNESS_H
 
-#include "cluster/model/core.h"
+#include "cluster/sync/sync_state.h"
 
 enum { WITNESS_ENTRIES_MAX = 4096 };
 

@@ -10,6 +10,7 @@
 #include "cluster/sync/witness_choice.h"
 
 #include "base/hash.h"
+#include "cluster/bus/bus_state.h"
 #include "cluster/model/announce.h"
 #include "cluster/model/node.h"
 #include "cluster/sync/round.h"

@@ -4,7 +4,7 @@
 #ifndef CAIRN_CLUSTER_WITNESS_CHOICE_H
 #define CAIRN_CLUSTER_WITNESS_CHOICE_H
 
-#include "cluster/model/core.h"
+#include "cluster/sync/sync_state.h"
 
 enum witness_step {
     WITNESSES_IN_PLACE,

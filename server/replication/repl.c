@@ -217,7 +217,7 @@ void repl_report(struct repl *r, struct cluster_replication *out)
     *out = (struct cluster_replication){
         .offset = wal_tail(r->wal),
         .whole = verdict.is_complete,
-        .restarted = !verdict.is_complete && verdict.lead == COPY_LEAD_BY_OPERATOR,
+        .unconfirmed = !verdict.is_complete && verdict.lead == COPY_LEAD_BY_OPERATOR,
         .damaged = store_is_damaged(node_store(r->node)) && verdict.lead != COPY_LEAD_YES,
         .probe = atomic_load(&r->probe),
         .link_up = repl_link_state(r) == REPL_LINK_CONNECTED,

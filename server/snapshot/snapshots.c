@@ -118,7 +118,7 @@ static enum err check_has_shard_data(struct node *n)
     if (repl_data_lost(node_replication(n)))
         return err_set(ERR_INVALID, "this master has lost data: back up when a replica has taken over");
     repl_report(node_replication(n), &state);
-    if (node_is_replica(n) && !state.link_up && !state.whole && !state.restarted)
+    if (node_is_replica(n) && !state.link_up && !state.whole && !state.unconfirmed)
         return err_set(ERR_INVALID, "this replica has not received its master's data yet: wait for master_link_status:up");
     return OK;
 }

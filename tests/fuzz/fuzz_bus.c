@@ -17,6 +17,7 @@
  * The core must neither crash nor contradict itself, and its nodes.conf must load again.
  */
 #include "base/check.h"
+#include "cluster/cluster.h"
 #include "cluster/failover/ballot.h"
 #include "cluster/model/codec.h"
 #include "cluster/model/core.h"
@@ -123,7 +124,7 @@ static void ballots(struct play *p, struct slice bytes)
     check(copy != NULL);
     memcpy(copy, bytes.data, bytes.size < CODEC_SLOTS_SIZE ? bytes.size : CODEC_SLOTS_SIZE);
     ballot_read(p->core, copy, 1);
-    check(p->core->ballot_count <= BALLOTS_MAX);
+    check(p->core->failover->ballot_count <= BALLOTS_MAX);
     free(copy);
 }
 
@@ -212,7 +213,7 @@ static void verify(struct play *p)
     options.nodes_conf = buf_slice(&text);
     cluster_config_default(&options.config);
     check(cluster_new(&options, &again) == OK);
-    check(again->current_epoch >= c->current_epoch && again->last_vote_epoch == c->last_vote_epoch);
+    check(again->current_epoch >= c->current_epoch && again->failover->last_vote_epoch == c->failover->last_vote_epoch);
     cluster_free(again);
     buf_free(&text);
 }

@@ -4,6 +4,7 @@
 #include "cluster/ownership/inherit.h"
 
 #include "base/check.h"
+#include "cluster/cluster.h"
 #include "cluster/model/node.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
@@ -30,11 +31,11 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
         inherit_print(c, &second);
         check(slice_equal(buf_slice(&first), buf_slice(&second)));
     } else {
-        check(c->inherit.migrating[7] != NULL && c->inherit.migrating_count == 1);
+        check(c->ownership->inherit.migrating[7] != NULL && c->ownership->inherit.migrating_count == 1);
     }
-    marks = c->inherit.migrating_count + c->inherit.importing_count;
+    marks = c->ownership->inherit.migrating_count + c->ownership->inherit.importing_count;
     for (unsigned s = 0; s < SLOTS; s++)
-        marks -= (c->inherit.migrating[s] != NULL) + (c->inherit.importing[s] != NULL);
+        marks -= (c->ownership->inherit.migrating[s] != NULL) + (c->ownership->inherit.importing[s] != NULL);
     check(marks == 0);
     buf_free(&first);
     buf_free(&second);

@@ -3,6 +3,7 @@
  * same lines.
  */
 #include "base/check.h"
+#include "cluster/cluster.h"
 #include "cluster/model/core.h"
 #include "cluster/nodes_conf.h"
 

@@ -8,6 +8,7 @@
 
 #include "base/check.h"
 #include "base/rng.h"
+#include "cluster/failover/failover_state.h"
 #include "cluster/model/codec.h"
 #include "cluster/model/core.h"
 #include "cluster/model/node.h"
@@ -61,7 +62,7 @@ static void on_sent(void *context, struct sim_node *node, unsigned to, struct sl
     struct world_observer o = checker_observer(&h->checker);
 
     o.sent(&h->checker, node, to, message);
-    if (message.data[13] == CODEC_AUTH_REQUEST && node->core->manual.target_known)
+    if (message.data[13] == CODEC_AUTH_REQUEST && node->core->failover->manual.target_known)
         data_mark_planned(&h->data, node);
 }
 

@@ -4,6 +4,7 @@
 #include "fleet.h"
 
 #include "base/check.h"
+#include "cluster/failover/failover_state.h"
 #include "cluster/model/core.h"
 #include "cluster/model/node.h"
 
@@ -45,7 +46,7 @@ static void on_obeyed(void *context, struct sim_node *node, const struct cluster
 {
     struct fleet *f = context;
 
-    if (a->type != CLUSTER_PROMOTE || node->core->failovers == 0) /* a master that starts */
+    if (a->type != CLUSTER_PROMOTE || node->core->failover->failovers == 0) /* a master that starts */
         return;
     f->promotions++;
     checker_promoted(&f->checker, node, false);

@@ -5,6 +5,7 @@
  */
 #include "large.h"
 
+#include "cluster/bus/bus_state.h"
 #include "cluster/model/core.h"
 #include "cluster/model/node.h"
 #include "fleet.h"

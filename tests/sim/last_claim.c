@@ -3,7 +3,7 @@
  */
 #include "last_claim.h"
 
-#include "cluster/model/core.h"
+#include "cluster/model/node.h"
 #include "fleet.h"
 
 #include <stdio.h>

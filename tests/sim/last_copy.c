@@ -4,6 +4,7 @@
 #include "last_copy.h"
 
 #include "checker.h"
+#include "cluster/failover/failover_state.h"
 #include "cluster/model/node.h"
 #include "layout.h"
 #include "server/replication/state/copy_rules.h"
@@ -92,7 +93,7 @@ static enum copy_source source_of(const struct history *h, unsigned node)
         return COPY_FROM_ELSEWHERE;
     if (strcmp(d->source, h->processes[node].master) == 0)
         return COPY_FROM_MASTER;
-    if ((h->bugs & LAST_COPY_BUG_ONLY_OWN_MASTER) != 0 || core->changed_shard)
+    if ((h->bugs & LAST_COPY_BUG_ONLY_OWN_MASTER) != 0 || core->failover->changed_shard)
         return COPY_FROM_ELSEWHERE;
     return owns(h, core->myself->master, d->data.shard) ? COPY_FROM_SHARD : COPY_FROM_ELSEWHERE;
 }
@@ -144,7 +145,7 @@ static void report(struct history *h, unsigned node)
     const struct cluster_replication r = {.master = p->master[0] != '\0' ? p->master : NULL,
                                           .offset = h->disks[node].data.offset,
                                           .whole = v.is_complete,
-                                          .restarted = !v.is_complete && v.lead == COPY_LEAD_BY_OPERATOR,
+                                          .unconfirmed = !v.is_complete && v.lead == COPY_LEAD_BY_OPERATOR,
                                           .link_up = p->link == LINK_UP,
                                           .age_ms = world_now(h->world) - p->heard_at};
 

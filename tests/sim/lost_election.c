@@ -3,6 +3,7 @@
  */
 #include "lost_election.h"
 
+#include "cluster/failover/failover_state.h"
 #include "cluster/model/core.h"
 #include "fleet.h"
 
@@ -16,7 +17,7 @@ static void lose_election(struct fleet *f)
     network->cut[CANDIDATE * NODES + FORMER_MASTER] = network->cut[CANDIDATE * NODES + VICTIM] = true;
     fleet_command(f, CANDIDATE, CLUSTER_CMD_FAILOVER, "force");
     fleet_run(f, VOTE_MS);
-    if (world_node(f->world, VOTER)->core->ballot_count != 1 || f->promotions != 0)
+    if (world_node(f->world, VOTER)->core->failover->ballot_count != 1 || f->promotions != 0)
         checker_fail(&f->checker, "the candidate did not get exactly one vote");
 }
 

@@ -4,8 +4,10 @@
 #include "stock.h"
 
 #include "base/check.h"
+#include "cluster/failover/failover_state.h"
 #include "cluster/model/core.h"
 #include "cluster/model/node.h"
+#include "cluster/ownership/ownership_state.h"
 
 #include <stdio.h>
 #include <string.h>
@@ -223,7 +225,7 @@ static bool is_contested(const struct stock *k, unsigned owner, unsigned at)
     for (unsigned i = 0; i < count_of(k); i++) {
         const struct cluster *core = node_at(k, i)->core;
 
-        if (core != NULL && core->election.sent)
+        if (core != NULL && core->failover->election.sent)
             return true; /* votes may have been given before a claim was heard of */
         if (i != owner && k->nodes[i].owns[at] >= k->nodes[owner].owns[at])
             return true;
@@ -321,7 +323,7 @@ void stock_watch(struct stock *k, slot_t slot)
             snprintf(now, sizeof now, "%s, owner %.8s (epoch %llu), %llu keys%s%s%s%s%s%s%s%s", n->master < 0 ? "master" : "replica",
                      owner != NULL ? owner->id : "nobody", owner != NULL ? (unsigned long long)owner->config_epoch : 0,
                      (unsigned long long)stock_keys(k, i, slot), bit_get(core->claimed, slot) ? ", claimed" : "",
-                     bit_get(core->arriving, slot) ? ", arriving" : "", bit_get(core->departing, slot) ? ", departing" : "",
+                     bit_get(core->ownership->arriving, slot) ? ", arriving" : "", bit_get(core->departing, slot) ? ", departing" : "",
                      bit_get(core->dropping, slot) ? ", dropping" : "", bit_get(core->unclaimed, slot) ? ", given up by its owner" : "",
                      core->migrating[slot] != NULL ? ", migrating" : "", core->importing[slot] != NULL ? ", importing" : "",
                      core->imported[slot] != NULL ? ", imported" : "");

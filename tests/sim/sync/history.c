@@ -5,6 +5,7 @@
 
 #include "admin.h"
 #include "base/check.h"
+#include "cluster/failover/failover_state.h"
 #include "cluster/model/core.h"
 #include "cluster/model/node.h"
 #include "cluster/nodes_conf.h"

@@ -4,6 +4,7 @@
 #include "oracle.h"
 
 #include "cluster/model/node.h"
+#include "cluster/sync/sync_state.h"
 #include "scene.h"
 
 void oracle_fini(struct oracle *o)
@@ -171,7 +172,7 @@ static void check_start(struct scene *scene, const struct server *s, const struc
         if (core == NULL || i == s->index || !core->repl_whole || core->myself->master == NULL ||
             strcmp(core->myself->shard_id, record->shard) != 0 || node_find(master, core->myself->id) == NULL)
             continue;
-        if (core->sync.own == NULL || core->sync.own->record.origin != record->origin)
+        if (core->sync->own == NULL || core->sync->own->record.origin != record->origin)
             checker_fail(&scene->checker, "node %u marks the record on, but node %u could be promoted without it", s->index, i);
     }
 }

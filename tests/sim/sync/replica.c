@@ -46,7 +46,7 @@ static void begin_streaming(struct server *s)
 {
     s->p.uplink.state = UPLINK_STREAMING;
     s->p.whole = s->p.report_due = true;
-    s->p.restarted = false;
+    s->p.unconfirmed = false;
     s->slot = s->p.uplink.slot;
     s->history = 0;
     snprintf(s->source, sizeof s->source, "%s", s->p.master_id);
@@ -92,7 +92,7 @@ static void on_snapshot(struct server *s, struct packet *packet)
     u->slot = packet->slot;
     packet->snapshot = NULL;
     u->loaded_at = u->heard + (msec_t)scene_below(s->scene, (uint64_t)s->scene->load_max_ms + 1);
-    s->p.whole = s->p.restarted = false;
+    s->p.whole = s->p.unconfirmed = false;
     s->p.report_due = true;
 }
 
@@ -165,7 +165,7 @@ void replica_receive(struct server *s, unsigned from, struct packet *packet)
         break;
     default:
         p->was_refused = p->uplink.state == UPLINK_ANNOUNCED;
-        p->whole |= p->restarted && packet->data_lost;
+        p->whole |= p->unconfirmed && packet->data_lost;
         replica_disconnect(s);
         break;
     }

@@ -41,7 +41,7 @@ void server_report(struct server *s)
         .master = p->master != NOBODY ? p->master_id : NULL,
         .offset = s->log.size,
         .whole = p->whole,
-        .restarted = p->restarted,
+        .unconfirmed = p->unconfirmed,
         .link_up = p->uplink.state == UPLINK_STREAMING,
         .age_ms = world_now(s->scene->world) - p->uplink.heard,
         .paused = p->pause_reported,
@@ -134,7 +134,7 @@ static void promote(struct server *s)
     replica_disconnect(s);
     s->p.master = NOBODY;
     s->p.whole = s->p.has_role = s->p.report_due = true;
-    s->p.restarted = false;
+    s->p.unconfirmed = false;
     s->source[0] = '\0';
 }
 
@@ -150,7 +150,7 @@ static void replicate(struct server *s, const struct cluster_action *a)
     p->master = (int)(a->text[0] != '\0' ? world_node_at(a->text) : s->index);
     snprintf(p->master_id, sizeof p->master_id, "%s", a->node);
     p->whole = p->whole && strcmp(s->source, a->node) == 0;
-    p->restarted = (p->restarted || !p->has_role) && strcmp(s->source, a->node) == 0;
+    p->unconfirmed = (p->unconfirmed || !p->has_role) && strcmp(s->source, a->node) == 0;
     p->uplink.heard = world_now(s->scene->world);
     p->has_role = p->report_due = true;
 }

@@ -5,10 +5,15 @@
 #define CAIRN_TESTS_UNIT_CLUSTER_LAB_H
 
 #include "base/buf.h"
+#include "cluster/bus/bus_state.h"
+#include "cluster/cluster.h"
+#include "cluster/failover/failover_state.h"
 #include "cluster/model/codec.h"
 #include "cluster/model/core.h"
 #include "cluster/model/node.h"
+#include "cluster/ownership/ownership_state.h"
 #include "cluster/report.h"
+#include "cluster/sync/sync_state.h"
 
 #include <check.h>
 

@@ -311,7 +311,7 @@ struct codec_sync sync_scene_store(struct sync_scene *s, char letter, const char
 void sync_scene_vote(struct sync_scene *s, const char *letters)
 {
     for (; *letters != '\0'; letters++) {
-        sync_scene_peer(s, *letters)->current_epoch = s->l.core->election.epoch;
+        sync_scene_peer(s, *letters)->current_epoch = s->l.core->failover->election.epoch;
         lab_say(&s->l, sync_scene_peer(s, *letters), CODEC_AUTH_ACK);
     }
 }

@@ -54,10 +54,10 @@ START_TEST(ballot__a_restart_keeps_it)
     ask(&t, t.r, t.c, t.d, 4);
     ck_assert_ptr_nonnull(memmem(t.l.persisted.data, t.l.persisted.size, "ballots cccc", 12));
     scene_restart(&again, &t.l, true);
-    ck_assert_uint_eq(again.core->ballot_count, 1);
-    ck_assert_str_eq(again.core->ballots[0].candidate, t.r->id);
-    ck_assert_uint_eq(again.core->ballots[0].epoch, 4);
-    ck_assert_uint_eq(ballot_epoch_of(again.core, again.core->ballots[0].master), 4);
+    ck_assert_uint_eq(again.core->failover->ballot_count, 1);
+    ck_assert_str_eq(again.core->failover->ballots[0].candidate, t.r->id);
+    ck_assert_uint_eq(again.core->failover->ballots[0].epoch, 4);
+    ck_assert_uint_eq(ballot_epoch_of(again.core, again.core->failover->ballots[0].master), 4);
     lab_close(&again);
     lab_close(&t.l);
 }
@@ -75,7 +75,7 @@ START_TEST(ballot__ends_when_the_candidate_is_a_replica_after_its_election)
     lab_ticks_alive(&t.l, 2 * LAB_TIMEOUT_MS, alive, 3);
     ck_assert(ballot_doubts(t.l.core, lab_node(&t.l, t.c)));
     lab_ticks_alive(&t.l, 3 * LAB_TIMEOUT_MS, alive, 3);
-    ck_assert_uint_eq(t.l.core->ballot_count, 0);
+    ck_assert_uint_eq(t.l.core->failover->ballot_count, 0);
     lab_close(&t.l);
 }
 END_TEST
@@ -89,10 +89,10 @@ START_TEST(ballot__does_not_end_because_the_candidate_is_silent)
     memcpy(alive, (struct peer *[]){t.d, t.e, t.c}, sizeof alive);
     ask(&t, t.r, t.c, t.d, 4);
     lab_ticks_alive(&t.l, 20 * LAB_TIMEOUT_MS, alive, 3);
-    ck_assert_uint_eq(t.l.core->ballot_count, 1);
+    ck_assert_uint_eq(t.l.core->failover->ballot_count, 1);
     ck_assert(ballot_doubts(t.l.core, lab_node(&t.l, t.c)));
     ck_assert_str_eq(lab_reply(&t.l, CLUSTER_CMD_FORGET, t.r->id), "OK");
-    ck_assert_uint_eq(t.l.core->ballot_count, 0);
+    ck_assert_uint_eq(t.l.core->failover->ballot_count, 0);
     lab_close(&t.l);
 }
 END_TEST
@@ -117,11 +117,11 @@ START_TEST(ballot__ends_when_a_candidate_in_another_shard_has_won_nothing_since_
     ask(&t, t.r, t.c, t.d, 4);
     t.r->master = t.d;
     for (msec_t waited = 0; waited < 5 * LAB_TIMEOUT_MS; waited += CLUSTER_TICK_MS) {
-        ck_assert(waited > 2 * LAB_TIMEOUT_MS || t.l.core->ballot_count == 1); /* the election may still be running */
+        ck_assert(waited > 2 * LAB_TIMEOUT_MS || t.l.core->failover->ballot_count == 1); /* the election may still be running */
         lab_ticks_alive(&t.l, CLUSTER_TICK_MS, (struct peer *[]){t.d, t.e}, 2);
         pong_with_lost_since(&t, t.r, lost_since[_i]);
     }
-    ck_assert_uint_eq(t.l.core->ballot_count, _i >= 2);
+    ck_assert_uint_eq(t.l.core->failover->ballot_count, _i >= 2);
     lab_close(&t.l);
 }
 END_TEST
@@ -137,7 +137,7 @@ START_TEST(ballot__says_nothing_of_a_master_that_knows_it_in_later_epochs)
     t.r->config_epoch = 4;
     memcpy(t.r->slots, t.c->slots, sizeof t.r->slots);
     lab_say(&t.l, t.r, CODEC_PONG);
-    ck_assert_uint_eq(t.l.core->ballot_count, 1);
+    ck_assert_uint_eq(t.l.core->failover->ballot_count, 1);
     t.c->master = t.r;
     t.c->current_epoch = 4;
     lab_say(&t.l, t.c, CODEC_PONG);
@@ -157,7 +157,7 @@ static void open_poll(struct shard *s)
     scene_open_shard(s);
     scene_copy(s);
     lab_say_fail(&s->l, s->b, s->a);
-    ck_assert(s->l.core->election.sent);
+    ck_assert(s->l.core->failover->election.sent);
 }
 
 static void vote_naming(struct shard *s, struct peer *voter, const struct peer *named, uint8_t epoch)
@@ -166,7 +166,7 @@ static void vote_naming(struct shard *s, struct peer *voter, const struct peer *
     uint8_t ballots[CODEC_SLOTS_SIZE] = {0};
     struct buf b = {0};
 
-    voter->current_epoch = s->l.core->election.epoch;
+    voter->current_epoch = s->l.core->failover->election.epoch;
     h = lab_header(voter, CODEC_AUTH_ACK);
     ballots[7] = epoch;
     memcpy(ballots + 8, named->id, CLUSTER_ID_SIZE);
@@ -180,7 +180,7 @@ static void vote_naming(struct shard *s, struct peer *voter, const struct peer *
 
 static void vote(struct shard *s, struct peer *voter)
 {
-    voter->current_epoch = s->l.core->election.epoch;
+    voter->current_epoch = s->l.core->failover->election.epoch;
     lab_say(&s->l, voter, CODEC_AUTH_ACK);
 }
 
@@ -196,7 +196,7 @@ START_TEST(ballot__a_master_that_may_have_been_replaced_does_not_count_whoever_v
         if (first == 1)
             vote(&s, s.c);
         ck_assert(!node_is_master(s.l.core->myself));
-        ck_assert_uint_eq(s.l.core->ballot_count, 1); /* and should it win with other votes, it will name c too */
+        ck_assert_uint_eq(s.l.core->failover->ballot_count, 1); /* and should it win with other votes, it will name c too */
         lab_close(&s.l);
     }
 }
@@ -219,13 +219,13 @@ START_TEST(ballot__a_candidate_tells_cairn_nodes_since_when_it_has_not_won_until
     uint64_t epoch;
 
     open_poll(&s);
-    epoch = s.l.core->election.epoch;
+    epoch = s.l.core->failover->election.epoch;
     s.b->features = CODEC_FEATURES;
     ck_assert_str_eq(lab_reply(&s.l, CLUSTER_CMD_REPLICATE, s.c->id), "OK");
     ck_assert_uint_eq(lost_since_in_pong(&s.l, s.b), epoch);
     ck_assert_uint_eq(lost_since_in_pong(&s.l, s.c), 0);
     scene_restart(&again, &s.l, true);
-    ck_assert_uint_eq(again.core->lost_since, epoch);
+    ck_assert_uint_eq(again.core->failover->lost_since, epoch);
     lab_step(&s.l, &(struct cluster_event){.type = CLUSTER_EVENT_REPLICATION,
                                            .replication = &(struct cluster_replication){.master = s.c->id, .whole = true}});
     ck_assert_str_eq(lab_reply(&s.l, CLUSTER_CMD_FAILOVER, "takeover"), "OK");

@@ -130,7 +130,7 @@ START_TEST(vote__is_given_once_per_epoch_also_after_a_restart)
     ck_assert(asks(&t));
     ck_assert(!asks(&t));
     scene_restart(&again, &t.l, true);
-    ck_assert_uint_eq(again.core->last_vote_epoch, 4);
+    ck_assert_uint_eq(again.core->failover->last_vote_epoch, 4);
     ck_assert_uint_eq(again.core->current_epoch, 4);
     lab_close(&again);
     lab_close(&t.l);

@@ -50,7 +50,7 @@ static void fail_master(struct shard *s)
 /* A vote for the running election. */
 static void vote(struct shard *s, struct peer *p)
 {
-    p->current_epoch = s->l.core->election.epoch;
+    p->current_epoch = s->l.core->failover->election.epoch;
     lab_say(&s->l, p, CODEC_AUTH_ACK);
 }
 
@@ -124,7 +124,7 @@ START_TEST(election__a_vote_of_another_epoch_does_not_count)
     open_shard(&s, false);
     fail_master(&s);
     vote(&s, s.c);
-    s.d->current_epoch = s.l.core->election.epoch + 1;
+    s.d->current_epoch = s.l.core->failover->election.epoch + 1;
     lab_say(&s.l, s.d, CODEC_AUTH_ACK);
     ck_assert(!is_master(&s));
     lab_close(&s.l);
@@ -166,10 +166,10 @@ START_TEST(election__waits_while_a_sibling_may_be_better)
     fail_master(&s);
     ck_assert_ptr_null(lab_sent(&s.l, CODEC_AUTH_REQUEST, 0));
     ck_assert_uint_eq(lab_sent(&s.l, CODEC_PONG, 0)->link, s.b->out);
-    ck_assert_int_ge(s.l.core->election.at - s.l.now, 500);
-    ck_assert_int_lt(s.l.core->election.at - s.l.now, 1000);
+    ck_assert_int_ge(s.l.core->failover->election.at - s.l.now, 500);
+    ck_assert_int_lt(s.l.core->failover->election.at - s.l.now, 1000);
     lab_ticks(&s.l, 1000);
-    ck_assert(s.l.core->election.sent);
+    ck_assert(s.l.core->failover->election.sent);
     lab_close(&s.l);
 }
 END_TEST
@@ -192,7 +192,7 @@ START_TEST(election__the_known_best_of_a_shard_does_not_wait)
     open_shard(&s, true);
     s.b->offset = 90;
     fail_master(&s);
-    ck_assert(!s.l.core->election.sent);
+    ck_assert(!s.l.core->failover->election.sent);
     sibling_says_failed(&s);
     ck_assert_ptr_nonnull(lab_sent(&s.l, CODEC_AUTH_REQUEST, 0));
     lab_close(&s.l);
@@ -208,9 +208,9 @@ START_TEST(election__a_replica_with_older_data_waits_a_second_more)
     lab_say(&s.l, s.b, CODEC_PING);
     fail_master(&s);
     sibling_says_failed(&s);
-    ck_assert(!s.l.core->election.sent);
-    ck_assert_uint_eq(s.l.core->election.rank, 1);
-    ck_assert_int_ge(s.l.core->election.at - s.l.now, 1500);
+    ck_assert(!s.l.core->failover->election.sent);
+    ck_assert_uint_eq(s.l.core->failover->election.rank, 1);
+    ck_assert_int_ge(s.l.core->failover->election.at - s.l.now, 1500);
     lab_close(&s.l);
 }
 END_TEST
@@ -223,7 +223,7 @@ START_TEST(election__a_replica_that_is_not_whole_never_stands)
     tell(&s, false, 0);
     fail_master(&s);
     lab_ticks(&s.l, 5000);
-    ck_assert_int_eq(s.l.core->election.at, 0);
+    ck_assert_int_eq(s.l.core->failover->election.at, 0);
     ck_assert_str_eq(lab_reply(&s.l, CLUSTER_CMD_FAILOVER, "takeover"),
                      "ERR The data of this replica is not complete, it cannot become a master");
     lab_close(&s.l);
@@ -250,9 +250,9 @@ START_TEST(election__data_older_than_the_validity_factor_is_not_offered)
     open_shard(&s, false);
     tell(&s, true, 10000 + LAB_TIMEOUT_MS * 11 + 1);
     fail_master(&s);
-    ck_assert_int_eq(s.l.core->election.at, 0);
+    ck_assert_int_eq(s.l.core->failover->election.at, 0);
     tell(&s, true, 10000 + LAB_TIMEOUT_MS * 11 - 500);
-    ck_assert_int_ne(s.l.core->election.at, 0);
+    ck_assert_int_ne(s.l.core->failover->election.at, 0);
     lab_close(&s.l);
 }
 END_TEST
@@ -267,7 +267,7 @@ START_TEST(election__no_failover_means_none)
     config.replica_no_failover = true;
     lab_step(&s.l, &(struct cluster_event){.type = CLUSTER_EVENT_CONFIG, .config = &config});
     fail_master(&s);
-    ck_assert_int_eq(s.l.core->election.at, 0);
+    ck_assert_int_eq(s.l.core->failover->election.at, 0);
     lab_close(&s.l);
 }
 END_TEST
@@ -282,7 +282,7 @@ START_TEST(election__without_votes_is_tried_again_in_a_new_epoch)
         tell(&s, true, 0);
         lab_ticks(&s.l, CLUSTER_TICK_MS);
     }
-    ck_assert_uint_eq(s.l.core->election.epoch, 5);
+    ck_assert_uint_eq(s.l.core->failover->election.epoch, 5);
     lab_close(&s.l);
 }
 END_TEST
@@ -310,11 +310,11 @@ START_TEST(planned__the_replica_waits_for_the_paused_offset)
     ck_assert_ptr_null(lab_action(&s.l, CLUSTER_OFFSET_WANTED, 0));
     ck_assert_uint_eq(lab_sent(&s.l, CODEC_PING, 0)->link, s.a->out);
     answer_all(&s);
-    ck_assert(s.l.core->manual.target_known);
-    ck_assert_uint_eq(s.l.core->manual.target, 150);
+    ck_assert(s.l.core->failover->manual.target_known);
+    ck_assert_uint_eq(s.l.core->failover->manual.target, 150);
     s.offset = 149;
     tell(&s, true, 0);
-    ck_assert(!s.l.core->election.sent);
+    ck_assert(!s.l.core->failover->election.sent);
     s.offset = 150;
     tell(&s, true, 0);
     ck_assert_uint_eq(lab_sent(&s.l, CODEC_AUTH_REQUEST, 0)->bytes.data[2253] & CODEC_MFLAG_FORCE_ACK,
@@ -339,10 +339,10 @@ START_TEST(planned__an_old_pause_names_no_target)
     s.a->offset = 100;
     lab_pong(&s.l, s.a); /* the answer to the PING before MFSTART */
     lab_say(&s.l, s.a, CODEC_PING);
-    ck_assert(!s.l.core->manual.target_known);
+    ck_assert(!s.l.core->failover->manual.target_known);
     s.a->offset = 99; /* less than is here already */
     answer_all(&s);
-    ck_assert(!s.l.core->manual.target_known);
+    ck_assert(!s.l.core->failover->manual.target_known);
     lab_close(&s.l);
 }
 END_TEST
@@ -356,14 +356,14 @@ START_TEST(planned__gives_up_after_five_seconds_and_counts_no_late_vote)
     s.a->mflags = CODEC_MFLAG_PAUSED;
     s.a->offset = 100;
     answer_all(&s);
-    ck_assert(s.l.core->election.sent);
+    ck_assert(s.l.core->failover->election.sent);
     vote(&s, s.c);
     for (int i = 0; i < 51; i++) {
         lab_pong(&s.l, s.a);
         tell(&s, true, 0);
         lab_ticks(&s.l, CLUSTER_TICK_MS);
     }
-    ck_assert_int_eq(s.l.core->manual.end, 0);
+    ck_assert_int_eq(s.l.core->failover->manual.end, 0);
     s.d->current_epoch = 4;
     lab_say(&s.l, s.d, CODEC_AUTH_ACK);
     ck_assert(!is_master(&s));

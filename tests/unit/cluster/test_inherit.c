@@ -72,7 +72,7 @@ START_TEST(inherit__marks_end_when_the_master_says_so)
     scene_open_shard(&s);
     told(&s.l, B40 ">150;");
     told(&s.l, "nonsense"); /* changes nothing */
-    ck_assert_ptr_nonnull(s.l.core->inherit.migrating[150]);
+    ck_assert_ptr_nonnull(s.l.core->ownership->inherit.migrating[150]);
     told(&s.l, "");
     s.l.keys[150] = 7;
     claim(&s, 150);
@@ -95,10 +95,10 @@ START_TEST(inherit__marks_survive_a_restart_of_the_replica)
     buf_append_byte(&conf, '\0');
     ck_assert_ptr_nonnull(strstr((char *)conf.data, " masterOpen " B40 ">100,150-151;" B40 "<300;"));
     lab_open_with(&again, (char *)conf.data, true);
-    ck_assert_ptr_nonnull(again.core->inherit.migrating[151]);
-    ck_assert_ptr_nonnull(again.core->inherit.importing[300]);
+    ck_assert_ptr_nonnull(again.core->ownership->inherit.migrating[151]);
+    ck_assert_ptr_nonnull(again.core->ownership->inherit.importing[300]);
     ck_assert_ptr_null(again.core->migrating[151]);
-    ck_assert_ptr_null(again.core->inherit.migrating[7]);
+    ck_assert_ptr_null(again.core->ownership->inherit.migrating[7]);
     buf_free(&conf);
     lab_close(&again);
     lab_close(&s.l);
@@ -122,8 +122,8 @@ START_TEST(inherit__what_a_master_says_is_what_its_replica_reads)
     ck_assert_str_eq((char *)text.data, B40 ">100,150;" B40 "<310;");
     scene_open_shard(&s);
     told(&s.l, (char *)text.data);
-    ck_assert_ptr_eq(s.l.core->inherit.migrating[150], lab_node(&s.l, s.b));
-    ck_assert_ptr_eq(s.l.core->inherit.importing[310], lab_node(&s.l, s.b));
+    ck_assert_ptr_eq(s.l.core->ownership->inherit.migrating[150], lab_node(&s.l, s.b));
+    ck_assert_ptr_eq(s.l.core->ownership->inherit.importing[310], lab_node(&s.l, s.b));
     ck_assert(!cluster_print_open(s.l.core, &text)); /* a replica has none to tell */
     buf_free(&text);
     lab_close(&l);

@@ -100,10 +100,10 @@ static void connect_back(struct lab *l, struct peer *p)
 /* How many MEETs the core sends in a little more than so many node timeouts, while the peer answers its PINGs. */
 static uint64_t meets_in(struct lab *l, struct peer *p, unsigned timeouts)
 {
-    uint64_t before = l->core->sent[codec_counter(CODEC_MEET)];
+    uint64_t before = l->core->bus->sent[codec_counter(CODEC_MEET)];
 
     lab_ticks_alive(l, (msec_t)timeouts * (LAB_TIMEOUT_MS + CLUSTER_TICK_MS), &p, 1);
-    return l->core->sent[codec_counter(CODEC_MEET)] - before;
+    return l->core->bus->sent[codec_counter(CODEC_MEET)] - before;
 }
 
 START_TEST(meet__is_repeated_until_the_peer_has_completed_its_own_handshake)
@@ -198,7 +198,7 @@ START_TEST(meet__is_not_repeated_on_a_new_link_before_the_same_node_has_answered
     p.out = lab_node(&l, &p)->out->id;
     lab_step(&l, &(struct cluster_event){.type = CLUSTER_EVENT_LINK_UP, .link = p.out});
     lab_ticks(&l, CLUSTER_TICK_MS);
-    ck_assert_uint_eq(l.core->sent[codec_counter(CODEC_MEET)], 1);
+    ck_assert_uint_eq(l.core->bus->sent[codec_counter(CODEC_MEET)], 1);
     lab_pong(&l, &p);
     lab_ticks(&l, CLUSTER_TICK_MS);
     ck_assert_ptr_nonnull(lab_sent(&l, CODEC_MEET, 0));

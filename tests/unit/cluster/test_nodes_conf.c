@@ -54,7 +54,7 @@ START_TEST(nodes_conf__loads_a_file_of_redis_7_0)
 
     ck_assert_str_eq(cluster_my_id(c), "bf5ec4cbec9e6864b6197e9410932be7c220fe65");
     ck_assert_uint_eq(c->current_epoch, 6);
-    ck_assert_uint_eq(c->last_vote_epoch, 5);
+    ck_assert_uint_eq(c->failover->last_vote_epoch, 5);
     ck_assert_uint_eq(c->myself->config_epoch, 1);
     ck_assert_uint_eq(c->myself->slot_count, 5461);
     ck_assert_ptr_eq(c->owner[5460], c->myself);

@@ -65,7 +65,7 @@ START_TEST(map__members_replace_a_master_that_is_no_member_although_it_is_up)
 
     sync_scene_open(&s, (struct sync_setup){.me = 'b', .record = "2.1 on b bcd"});
     sync_scene_run(&s, 1000, "acde");
-    ck_assert_uint_eq(s.l.core->election.at, 0); /* a newer record may still come */
+    ck_assert_uint_eq(s.l.core->failover->election.at, 0); /* a newer record may still come */
     for (int ticks = 0; request == NULL && ticks < 30; ticks++) {
         lab_ticks(&s.l, CLUSTER_TICK_MS);
         request = lab_sent(&s.l, CODEC_AUTH_REQUEST, 0);
@@ -202,7 +202,7 @@ END_TEST
 START_TEST(copy__a_node_that_left_the_set_and_came_back_is_not_promoted_with_its_old_data)
 {
     struct sync_scene s;
-    const struct cluster_replication old = {.master = sync_scene_peer(&s, 'a')->id, .offset = 7, .whole = true, .restarted = true};
+    const struct cluster_replication old = {.master = sync_scene_peer(&s, 'a')->id, .offset = 7, .whole = true, .unconfirmed = true};
 
     sync_scene_open(&s, (struct sync_setup){.me = 'b', .record = "1.0 on ab acd"});
     ck_assert_str_eq(lab_reply(&s.l, CLUSTER_CMD_REPLICATE, sync_scene_peer(&s, 'c')->id), "OK");

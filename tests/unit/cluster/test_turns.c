@@ -46,7 +46,7 @@ static void mark_failed(struct ward *w, const struct peer *p)
 
 static uint64_t round_of(const struct ward *w)
 {
-    return w->l.core->election.sent ? w->l.core->election.epoch : 0;
+    return w->l.core->failover->election.sent ? w->l.core->failover->election.epoch : 0;
 }
 
 static void vote(struct ward *w, unsigned voter, uint64_t epoch)

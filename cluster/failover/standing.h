@@ -1,0 +1,28 @@
+/*
+ * standing.h - the driver's questions about this node's standing as a master. state.c and stepdown.c answer them.
+ */
+#ifndef CAIRN_CLUSTER_FAILOVER_STANDING_H
+#define CAIRN_CLUSTER_FAILOVER_STANDING_H
+
+#include "cluster/model/step.h"
+
+/*
+ * Until when (on the core's clock) this node may accept writes, should it hear nothing more: see state.c. INT64_MAX if there
+ * is no such limit. The core says `fail` by itself at the next tick; a driver that may be late asks this after every tick
+ * and compares it with the clock at every write, so that a process that was stopped accepts nothing when it goes on.
+ */
+msec_t cluster_writes_until(const struct cluster *c);
+
+/* This node serves no keys and may have missed a failover, because it has just started or the majority does not hear it. */
+bool cluster_is_unheard(const struct cluster *c);
+
+/* This master has lost data that a replica may still have. It serves no keys and no replicas until that is settled (stepdown.h). */
+bool cluster_data_lost(const struct cluster *c);
+
+/* At the start, the data in place was not the copy that nodes.conf belongs to. False for a replica that still has a log to continue. */
+bool cluster_found_other_copy(const struct cluster *c);
+
+/* Whether this master reaches a replica that may be elected, and enough masters to elect it. */
+bool cluster_can_step_down(const struct cluster *c);
+
+#endif
