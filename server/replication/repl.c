@@ -297,7 +297,7 @@ enum err repl_open(struct node *n, bool lossless, struct repl **out)
     r->node = n;
     r->wal = node_wal(n);
     r->control = wal_control(r->wal);
-    r->link_fd = r->feed_wake = -1;
+    r->link_fd = -1;
     r->down_since_ms = clock_steady_ms();
     r->backlog_hold = -1;
     atomic_init(&r->copy_total, -1);
@@ -305,8 +305,7 @@ enum err repl_open(struct node *n, bool lossless, struct repl **out)
     pthread_mutex_init(&r->publish_lock, NULL);
     pthread_mutex_init(&r->link_lock, NULL);
     pthread_mutex_init(&r->list_lock, NULL);
-    thread_cond_init(&r->link_changed);
-    thread_cond_init(&r->copy_wanted);
+    thread_cond_init(&r->link_idle);
     r->cores_lanes = repl_lanes_by_cores(machine_here().cores);
     settings_open(r);
     repl_dialect_open(r);
@@ -351,11 +350,9 @@ void repl_stop(struct repl *r)
     if (r == NULL || !r->started)
         return;
     r->started = false;
+    atomic_store(&r->stopping, true);
     repl_link_stop(r);
     repl_sync_stop(r);
-    pthread_mutex_lock(&r->list_lock);
-    pthread_cond_broadcast(&r->copy_wanted);
-    pthread_mutex_unlock(&r->list_lock);
     repl_copy_stop(r);
     ship_stop(r->ship);
     repl_rewind_serve_stop(r);
@@ -378,8 +375,7 @@ void repl_close(struct repl *r)
     pthread_mutex_destroy(&r->publish_lock);
     pthread_mutex_destroy(&r->link_lock);
     pthread_mutex_destroy(&r->list_lock);
-    pthread_cond_destroy(&r->link_changed);
-    pthread_cond_destroy(&r->copy_wanted);
+    pthread_cond_destroy(&r->link_idle);
     for (int i = 0; i < REPL_MARKS; i++)
         buf_free(&r->marks[i].text);
     free(r);

@@ -16,6 +16,7 @@
 #include <pthread.h>
 #include <stdatomic.h>
 
+#include "base/background.h"
 #include "persistence/control.h"
 #include "persistence/history.h"
 #include "persistence/lost_writes.h"
@@ -123,13 +124,12 @@ struct repl {
 
     /* Under link_lock; short */
     pthread_mutex_t link_lock;
-    pthread_cond_t link_changed;
+    pthread_cond_t link_idle; /* link_busy has become false */
     char host[REPL_HOST_MAX]; /* "" : primary */
     int port;
     unsigned generation;      /* of host and port: a link of another one ends */
     bool link_busy;           /* the link thread is between connecting and its end */
     int link_fd;              /* -1; to shut it down */
-    bool stopping;
     msec_t down_since_ms, last_io_ms;
     struct {                  /* repl_copy_state.c */
         bool is_confirmed;
@@ -147,8 +147,7 @@ struct repl {
     bool needs_full_sync;     /* the link thread's: the next command of the stream is too large to apply */
     struct slot_imports imports; /* the link thread's, while a link lasts: what a Redis or Valkey master is importing */
     struct lost_writes_sum lost;
-    pthread_t link_thread;
-    bool link_running;
+    struct background link_thread;
 
     struct {
         bool told;            /* it is news */
@@ -158,6 +157,7 @@ struct repl {
     struct repl_dialect dialect;
 
     /* Any thread */
+    atomic_bool stopping;
     _Atomic int link_state;   /* enum repl_link_state */
     atomic_bool started_empty; /* for INFO: as the control file had it at the start, or this process began as a master without data */
     atomic_bool data_lost;    /* as in copy.cluster, for commands to read without a lock */
@@ -186,16 +186,13 @@ struct repl {
     msec_t kept_alive_ms;
 
     /* The feed thread */
-    pthread_t feed_thread;
-    int feed_wake;            /* eventfd */
-    atomic_bool feed_sleeps;
+    struct background feed_thread;
     atomic_bool getack_wanted; /* somebody waits for ACKs: the next round asks for them */
     atomic_size_t listed;     /* how many in replicas */
     atomic_size_t good;       /* online, and acknowledged lately */
 
     /* The copy thread */
-    pthread_t copy_thread;
-    pthread_cond_t copy_wanted; /* with list_lock */
+    struct background copy_thread;
     struct ship *ship;
     struct receive *receive;    /* the link thread's */
     struct rewinder *rewinder;
@@ -257,6 +254,8 @@ void repl_hold_update(struct repl *r);
 /* ---- full_sync_rdb.c ---- */
 void repl_copy_start(struct repl *r);
 void repl_copy_stop(struct repl *r);
+/* Makes both threads that begin full syncs look at the list again. */
+void repl_copy_wake(struct repl *r);
 bool repl_is_stopping(struct repl *r);
 /* Waits until the replica has taken enough of what it was sent; one that takes nothing for repl-timeout is closed. */
 void repl_wait_for_room(struct repl *r, struct client *client);

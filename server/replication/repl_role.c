@@ -102,7 +102,7 @@ static void aim(struct repl *r, const char *host, int port, bool failover)
         r->marks[REPL_MARK_OPEN].told = false; /* by another primary */
     r->down_since_ms = clock_steady_ms();
     atomic_store(&r->link_state, host[0] != '\0' ? REPL_LINK_CONNECT : REPL_LINK_NONE);
-    pthread_cond_broadcast(&r->link_changed);
+    background_wake(&r->link_thread);
     pthread_mutex_unlock(&r->link_lock);
 }
 
@@ -198,9 +198,7 @@ static enum err lead(struct repl *r)
         aim(r, host, port, atomic_load(&r->failover_state) == FAILOVER_RUNS);
         return e;
     }
-    pthread_mutex_lock(&r->link_lock);
-    pthread_cond_broadcast(&r->link_changed); /* half a copy is of no use any more */
-    pthread_mutex_unlock(&r->link_lock);
+    background_wake(&r->link_thread); /* half a copy is of no use any more */
     log_event(LOG_NOTICE, "primary_now position=%llu", (unsigned long long)wal_tail(r->wal));
     return OK;
 }

@@ -22,7 +22,6 @@
 #include "base/check.h"
 #include "base/clock.h"
 #include "base/log.h"
-#include "base/thread.h"
 #include "engine/store/damage.h"
 #include "engine/store/store.h"
 #include "server/client/clients.h"
@@ -37,15 +36,14 @@ struct job {
     struct ship *ship;
     struct replica *replica; /* in_copy: it stays */
     struct held *held;
-    pthread_t thread;
+    struct background thread;
     bool sending;            /* under list_lock: counts against the most */
-    atomic_bool done;
 };
 
 struct ship {
     struct repl *repl;
     struct helds *helds;
-    pthread_t thread;
+    struct background thread;
     struct job *jobs;        /* the ship's thread only */
     size_t running;          /* under list_lock */
     msec_t not_before_ms;    /* under list_lock: after a refusal */
@@ -203,7 +201,7 @@ static void sending_ends(struct job *j)
     if (j->sending)
         j->ship->running--;
     j->sending = false;
-    pthread_cond_broadcast(&r->copy_wanted);
+    repl_copy_wake(r);
     pthread_mutex_unlock(&r->list_lock);
 }
 
@@ -248,7 +246,7 @@ static enum err take_checkpoint(struct job *j, const struct copy_place *told)
     return err_set(ERR_INVALID, "an older version takes function libraries from another replica only in an RDB file");
 }
 
-static void *job_run(void *context)
+static void job_run(void *context)
 {
     struct job *j = context;
     struct repl *r = j->ship->repl;
@@ -280,8 +278,6 @@ static void *job_run(void *context)
     p->in_copy = false;
     pthread_mutex_unlock(&r->list_lock);
     repl_feed_wake(r);
-    atomic_store(&j->done, true);
-    return NULL;
 }
 
 /* ---- Turns ---- */
@@ -314,33 +310,31 @@ static void jobs_collect(struct ship *s, bool all)
     for (struct job **at = &s->jobs; *at != NULL;) {
         struct job *j = *at;
 
-        if (!all && !atomic_load(&j->done)) {
+        if (!all && background_is_running(&j->thread)) {
             at = &j->next;
             continue;
         }
-        pthread_join(j->thread, NULL);
+        background_stop(&j->thread);
         *at = j->next;
         free(j);
     }
 }
 
-static void *ship_run(void *context)
+static void ship_run(void *context)
 {
     struct ship *s = context;
     struct repl *r = s->repl;
 
     while (!repl_is_stopping(r)) {
         struct replica *p;
+        msec_t wait_ms;
 
         jobs_collect(s, false);
         helds_tick(s->helds, clock_steady_ms());
         pthread_mutex_lock(&r->list_lock);
         p = next_in_line(s);
-        if (p == NULL) {
-            msec_t wait_ms = s->jobs != NULL || repl_replica_waits(r) ? TURN_MS : REPL_REST_MS;
-
-            (void)thread_wait_until(&r->copy_wanted, &r->list_lock, clock_steady_ms() + wait_ms);
-        } else {
+        wait_ms = s->jobs != NULL || repl_replica_waits(r) ? TURN_MS : REPL_REST_MS;
+        if (p != NULL) {
             p->in_copy = true;
             s->running++;
         }
@@ -354,11 +348,12 @@ static void *ship_run(void *context)
             j->sending = true;
             j->next = s->jobs;
             s->jobs = j;
-            check(thread_start(&j->thread, "repl-ship-job", job_run, j) == OK);
+            check(background_start(&j->thread, "repl-ship-job", job_run, j) == OK);
+        } else {
+            (void)background_wait(&s->thread, wait_ms);
         }
     }
     jobs_collect(s, true);
-    return NULL;
 }
 
 struct ship *ship_open(struct repl *r)
@@ -373,12 +368,17 @@ struct ship *ship_open(struct repl *r)
 
 void ship_start(struct ship *s)
 {
-    check(thread_start(&s->thread, "repl-ship", ship_run, s) == OK);
+    check(background_start(&s->thread, "repl-ship", ship_run, s) == OK);
+}
+
+void ship_wake(struct ship *s)
+{
+    background_wake(&s->thread);
 }
 
 void ship_stop(struct ship *s)
 {
-    pthread_join(s->thread, NULL);
+    background_stop(&s->thread);
 }
 
 void ship_close(struct ship *s)

@@ -17,6 +17,7 @@ struct ship;
 
 struct ship *ship_open(struct repl *r); /* removes what an earlier life left */
 void ship_start(struct ship *s);
+void ship_wake(struct ship *s);
 void ship_stop(struct ship *s);  /* stopping is set */
 void ship_close(struct ship *s); /* NULL is fine */
 

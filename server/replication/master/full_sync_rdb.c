@@ -21,7 +21,6 @@
 #include "base/clock.h"
 #include "base/log.h"
 #include "base/rng.h"
-#include "base/thread.h"
 #include "engine/set/copy/view.h"
 #include "persistence/rdb/rdb_save.h"
 #include "persistence/vfs.h"
@@ -52,12 +51,7 @@ struct copy {
 
 bool repl_is_stopping(struct repl *r)
 {
-    bool is;
-
-    pthread_mutex_lock(&r->link_lock);
-    is = r->stopping;
-    pthread_mutex_unlock(&r->link_lock);
-    return is;
+    return atomic_load(&r->stopping);
 }
 
 void repl_wait_for_room(struct repl *r, struct client *client)
@@ -319,30 +313,37 @@ static void gather(struct copy *c)
     }
 }
 
-static void *copy_thread(void *context)
+static void copy_thread(void *context)
 {
     struct repl *r = context;
 
     while (!repl_is_stopping(r)) {
         struct copy c = {.repl = r, .file = -1};
+        msec_t wait_ms;
 
         pthread_mutex_lock(&r->list_lock);
         gather(&c);
-        if (c.count == 0)
-            (void)thread_wait_until(&r->copy_wanted, &r->list_lock, clock_steady_ms() + (repl_replica_waits(r) ? GATHER_MS : REPL_REST_MS));
+        wait_ms = repl_replica_waits(r) ? GATHER_MS : REPL_REST_MS;
         pthread_mutex_unlock(&r->list_lock);
         if (c.count > 0)
             copy(&c);
+        else
+            (void)background_wait(&r->copy_thread, wait_ms);
     }
-    return NULL;
 }
 
 void repl_copy_start(struct repl *r)
 {
-    check(thread_start(&r->copy_thread, "repl-copy", copy_thread, r) == OK);
+    check(background_start(&r->copy_thread, "repl-copy", copy_thread, r) == OK);
+}
+
+void repl_copy_wake(struct repl *r)
+{
+    background_wake(&r->copy_thread);
+    ship_wake(r->ship);
 }
 
 void repl_copy_stop(struct repl *r)
 {
-    pthread_join(r->copy_thread, NULL);
+    background_stop(&r->copy_thread);
 }

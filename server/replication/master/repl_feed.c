@@ -5,19 +5,12 @@
  * (2) Only what the kernel has is sent, so that kill -9 never leaves a replica ahead of its primary.
  * (3) A replica that reads slowly holds at most REPL_FEED_PENDING_MAX of memory: the rest waits in the log. One that
  *     falls behind the log's beginning is closed, and comes again for a whole copy.
- *
- * The thread sleeps on an eventfd, which the log's writer signals only when the thread says that it sleeps.
  */
-#include <errno.h>
-#include <poll.h>
 #include <stdlib.h>
 #include <string.h>
-#include <sys/eventfd.h>
-#include <unistd.h>
 
 #include "base/check.h"
 #include "base/log.h"
-#include "base/thread.h"
 #include "base/words.h"
 #include "persistence/wal_reader.h"
 #include "server/client/clients.h"
@@ -27,17 +20,14 @@ enum { REPLICAS_MAX = 1024, PRESSED_MS = 2, IDLE_MS = 100, KEEPALIVE_MS = 1000, 
 
 void repl_feed_wake(struct repl *r)
 {
-    uint64_t one = 1;
-
-    if (atomic_exchange(&r->feed_sleeps, false) && write(r->feed_wake, &one, sizeof one) < 0)
-        check(errno == EAGAIN);
+    background_wake(&r->feed_thread);
 }
 
 static void on_written(void *context)
 {
     struct repl *r = context;
 
-    if (atomic_load_explicit(&r->listed, memory_order_relaxed) > 0 && atomic_load(&r->feed_sleeps))
+    if (atomic_load_explicit(&r->listed, memory_order_relaxed) > 0)
         repl_feed_wake(r);
 }
 
@@ -149,44 +139,19 @@ static size_t collect(struct repl *r, struct replica **online)
 
 /* ---- The thread ---- */
 
-static bool stopping(struct repl *r)
-{
-    bool is;
-
-    pthread_mutex_lock(&r->link_lock);
-    is = r->stopping;
-    pthread_mutex_unlock(&r->link_lock);
-    return is;
-}
-
-static void rest(struct repl *r, lsn_t seen, int rest_ms)
-{
-    struct pollfd p = {.fd = r->feed_wake, .events = POLLIN};
-    uint64_t count;
-
-    atomic_store(&r->feed_sleeps, true);
-    if (wal_written(r->wal) == seen && !atomic_load(&r->getack_wanted))
-        (void)poll(&p, 1, atomic_load(&r->listed) > 0 ? rest_ms : REPL_REST_MS);
-    atomic_store(&r->feed_sleeps, false);
-    if (read(r->feed_wake, &count, sizeof count) < 0)
-        check(errno == EAGAIN || errno == EINTR);
-}
-
-static void *feed_run(void *context)
+static void feed_run(void *context)
 {
     struct repl *r = context;
     struct replica **online = calloc(REPLICAS_MAX, sizeof *online);
     struct buf chunk = {0};
 
     check(online != NULL);
-    while (!stopping(r)) {
-        lsn_t seen;
+    while (!repl_is_stopping(r)) {
         size_t count;
         int rest_ms = IDLE_MS;
 
         if (atomic_exchange(&r->getack_wanted, false))
             repl_mark(r, SLICE_LITERAL("*3\r\n$8\r\nREPLCONF\r\n$6\r\nGETACK\r\n$1\r\n*\r\n"));
-        seen = wal_written(r->wal);
         count = collect(r, online);
 
         for (size_t i = 0; i < count; i++) {
@@ -203,27 +168,21 @@ static void *feed_run(void *context)
                 p->from = UINT64_MAX;
             }
         }
-        rest(r, seen, rest_ms);
+        (void)background_wait(&r->feed_thread, atomic_load(&r->listed) > 0 ? rest_ms : REPL_REST_MS);
     }
     buf_free(&chunk);
     free(online);
-    return NULL;
 }
 
 void repl_feed_start(struct repl *r)
 {
-    r->feed_wake = eventfd(0, EFD_NONBLOCK | EFD_CLOEXEC);
-    check(r->feed_wake >= 0);
     wal_on_written(r->wal, on_written, r);
-    check(thread_start(&r->feed_thread, "repl-feed", feed_run, r) == OK);
+    check(background_start(&r->feed_thread, "repl-feed", feed_run, r) == OK);
 }
 
-/* link_lock's stopping is set. */
 void repl_feed_stop(struct repl *r)
 {
-    atomic_store(&r->feed_sleeps, true);
-    repl_feed_wake(r);
-    pthread_join(r->feed_thread, NULL);
+    background_stop(&r->feed_thread);
     wal_on_written(r->wal, NULL, NULL);
 }
 
@@ -235,8 +194,6 @@ void repl_feed_close(struct repl *r)
         replica_free(p);
     }
     r->replicas = NULL;
-    if (r->feed_wake >= 0)
-        close(r->feed_wake);
 }
 
 /* ---- What the primary adds to the stream ---- */

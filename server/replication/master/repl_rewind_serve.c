@@ -14,7 +14,6 @@
 #include "base/check.h"
 #include "base/clock.h"
 #include "base/log.h"
-#include "base/thread.h"
 #include "engine/set/copy/graft.h"
 #include "engine/set/copy/view.h"
 #include "engine/store/store.h"
@@ -47,8 +46,7 @@ struct rewind_request {
 
 struct job {
     /* Under list_lock */
-    pthread_t thread;
-    bool started, done;
+    struct background thread;
     /* The thread's */
     struct repl *repl;
     struct replica *replica; /* in_copy: it stays */
@@ -359,10 +357,10 @@ static void refuse(struct repl *r, struct replica *p, const char *reason)
     log_event(LOG_NOTICE, "rewind_refused address=%s reason=\"%s\"", client_address(p->client), reason);
     atomic_fetch_add(&r->sync_full, 1);
     p->in_copy = false;
-    pthread_cond_broadcast(&r->copy_wanted);
+    repl_copy_wake(r);
 }
 
-static void *job_run(void *context)
+static void job_run(void *context)
 {
     struct job *j = context;
     struct repl *r = j->repl;
@@ -393,10 +391,8 @@ static void *job_run(void *context)
         p->in_copy = false;
     else
         refuse(r, p, err_text());
-    j->done = true;
     pthread_mutex_unlock(&r->list_lock);
     repl_feed_wake(r);
-    return NULL;
 }
 
 /* Under list_lock, which a thread that is done no longer needs. */
@@ -405,10 +401,9 @@ static struct job *free_job(struct rewind_jobs *all)
     for (size_t i = 0; i < JOBS_MAX && !all->stopped; i++) {
         struct job *j = &all->jobs[i];
 
-        if (j->started && !j->done)
+        if (background_is_running(&j->thread))
             continue;
-        if (j->started)
-            pthread_join(j->thread, NULL);
+        background_stop(&j->thread);
         return j;
     }
     return NULL;
@@ -420,11 +415,9 @@ void repl_rewind_serve(struct repl *r, struct replica *p)
 
     pthread_mutex_lock(&r->list_lock);
     j = free_job(r->rewind_jobs);
-    if (j != NULL) {
+    if (j != NULL)
         *j = (struct job){.repl = r, .replica = p, .request = p->rewind};
-        j->started = thread_start(&j->thread, "repl-rewind", job_run, j) == OK;
-    }
-    if (j == NULL || !j->started) {
+    if (j == NULL || background_start(&j->thread, "repl-rewind", job_run, j) != OK) {
         repl_rewind_request_free(p->rewind);
         refuse(r, p, "too many rewinds are running");
     }
@@ -446,8 +439,7 @@ void repl_rewind_serve_stop(struct repl *r)
     all->stopped = true;
     pthread_mutex_unlock(&r->list_lock);
     for (size_t i = 0; i < JOBS_MAX; i++)
-        if (all->jobs[i].started)
-            pthread_join(all->jobs[i].thread, NULL);
+        background_stop(&all->jobs[i].thread);
 }
 
 void repl_rewind_serve_close(struct repl *r)

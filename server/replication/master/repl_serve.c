@@ -245,7 +245,7 @@ static void list(struct repl *r, struct session *s, struct replica *p, enum repl
     if (state == REPLICA_ONLINE)
         repl_hold_begin(r, p);
     atomic_fetch_add(&r->listed, 1);
-    pthread_cond_broadcast(&r->copy_wanted);
+    repl_copy_wake(r);
     pthread_mutex_unlock(&r->list_lock);
     repl_feed_wake(r);
 }

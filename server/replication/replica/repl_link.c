@@ -17,7 +17,6 @@
 #include "base/check.h"
 #include "base/clock.h"
 #include "base/log.h"
-#include "base/thread.h"
 #include "base/words.h"
 #include "engine/set/txn/recall.h"
 #include "server/conf/config.h"
@@ -39,7 +38,7 @@ bool repl_link_wanted(struct repl *r, unsigned generation)
     bool wanted;
 
     pthread_mutex_lock(&r->link_lock);
-    wanted = r->generation == generation && !r->stopping;
+    wanted = r->generation == generation && !repl_is_stopping(r);
     pthread_mutex_unlock(&r->link_lock);
     return wanted;
 }
@@ -356,12 +355,10 @@ static void one_link(struct repl *r, const char *host, int port, unsigned genera
 
 static void pause_ms(struct repl *r, unsigned generation, msec_t ms)
 {
-    msec_t until_ms = clock_steady_ms() + ms;
+    const msec_t until_ms = clock_steady_ms() + ms;
 
-    pthread_mutex_lock(&r->link_lock);
-    while (!r->stopping && r->generation == generation && thread_wait_until(&r->link_changed, &r->link_lock, until_ms))
-        ;
-    pthread_mutex_unlock(&r->link_lock);
+    while (repl_link_wanted(r, generation) && clock_steady_ms() < until_ms)
+        (void)background_wait(&r->link_thread, until_ms - clock_steady_ms());
 }
 
 /* Copies that break off before their first byte, or hold what cannot be taken, are asked for less and less often: each costs
@@ -375,33 +372,32 @@ static msec_t retry_ms(struct repl *r)
     return vain < 2 ? RETRY_MS : RETRY_MS << (vain < BARREN_MAX ? vain - 1 : BARREN_MAX - 1);
 }
 
-static void *link_run(void *context)
+static void link_run(void *context)
 {
     struct repl *r = context;
     unsigned last = 0, tries = 0;
     struct copy_place place;
 
     receive_recall(r->receive);
-    pthread_mutex_lock(&r->link_lock);
-    while (!r->stopping) {
+    while (!repl_is_stopping(r)) {
         char host[REPL_HOST_MAX];
-        unsigned generation = r->generation;
-        int port = r->port;
-        bool was_up;
+        unsigned generation;
+        bool is_master, was_up;
+        int port;
 
-        if (r->host[0] == '\0' && !node_is_replica(r->node) && receive_place(r->receive, &place)) {
-            pthread_mutex_unlock(&r->link_lock);
-            receive_discard(r->receive);
-            pthread_mutex_lock(&r->link_lock);
-            continue;
-        }
-        if (r->host[0] == '\0') {
-            pthread_cond_wait(&r->link_changed, &r->link_lock);
-            continue;
-        }
+        pthread_mutex_lock(&r->link_lock);
         memcpy(host, r->host, sizeof host);
-        r->link_busy = true;
+        port = r->port;
+        generation = r->generation;
+        is_master = !node_is_replica(r->node);
+        r->link_busy = host[0] != '\0';
         pthread_mutex_unlock(&r->link_lock);
+        if (host[0] == '\0') {
+            if (is_master && receive_place(r->receive, &place))
+                receive_discard(r->receive);
+            (void)background_wait(&r->link_thread, BACKGROUND_FOREVER);
+            continue;
+        }
         tries = generation == last ? tries + 1 : 0;
         if (generation != last) {
             receive_forget_refusal(r->receive);
@@ -411,22 +407,18 @@ static void *link_run(void *context)
         one_link(r, host, port, generation);
         pthread_mutex_lock(&r->link_lock);
         r->link_busy = false;
-        pthread_cond_broadcast(&r->link_changed);
+        pthread_cond_broadcast(&r->link_idle);
         was_up = clock_steady_ms() - r->down_since_ms < RETRY_FIRST_MS;
         if (was_up)
             tries = 0;
         pthread_mutex_unlock(&r->link_lock);
         pause_ms(r, generation, tries == 0 ? RETRY_FIRST_MS : retry_ms(r));
-        pthread_mutex_lock(&r->link_lock);
     }
-    pthread_mutex_unlock(&r->link_lock);
-    return NULL;
 }
 
 void repl_link_start(struct repl *r)
 {
-    check(thread_start(&r->link_thread, "repl-link", link_run, r) == OK);
-    r->link_running = true;
+    check(background_start(&r->link_thread, "repl-link", link_run, r) == OK);
 }
 
 void repl_link_halt(struct repl *r)
@@ -436,10 +428,10 @@ void repl_link_halt(struct repl *r)
     r->host[0] = '\0'; /* the thread must not begin anew meanwhile */
     if (r->link_fd >= 0)
         shutdown(r->link_fd, SHUT_RDWR);
-    pthread_cond_broadcast(&r->link_changed);
+    background_wake(&r->link_thread);
     recall_begin(node_set(r->node)); /* the link may be waiting for the slot of a long read */
     while (r->link_busy)
-        pthread_cond_wait(&r->link_changed, &r->link_lock);
+        pthread_cond_wait(&r->link_idle, &r->link_lock);
     recall_end(node_set(r->node));
     pthread_mutex_unlock(&r->link_lock);
 }
@@ -447,12 +439,8 @@ void repl_link_halt(struct repl *r)
 void repl_link_stop(struct repl *r)
 {
     pthread_mutex_lock(&r->link_lock);
-    r->stopping = true;
     if (r->link_fd >= 0)
         shutdown(r->link_fd, SHUT_RDWR);
-    pthread_cond_broadcast(&r->link_changed);
     pthread_mutex_unlock(&r->link_lock);
-    if (r->link_running)
-        pthread_join(r->link_thread, NULL);
-    r->link_running = false;
+    background_stop(&r->link_thread);
 }

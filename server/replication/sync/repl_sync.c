@@ -80,6 +80,7 @@ void repl_sync_apply(struct repl *r, const struct sync_view *view)
     repl_sync_set_mode(s);
     pthread_cond_broadcast(&s->changed);
     pthread_mutex_unlock(&s->lock);
+    background_wake(&s->thread);
     if (turned || new_term)
         close_links(r, on ? view->term : 0, turned && on);
 }
@@ -158,7 +159,7 @@ static enum err await_reset(struct repl_sync *s, const struct sync_record *set)
             break;
         if (!same_set || s->view.state == SYNC_OFF)
             e = err_set(ERR_INVALID, "the in-sync set was not reset, because it has ended or this node has left it");
-        else if (s->stopping || clock_steady_ms() >= until_ms)
+        else if (repl_is_stopping(s->repl) || clock_steady_ms() >= until_ms)
             e = err_set(ERR_INVALID, "the reset is not complete yet and may still take effect; check sync_state in INFO replication");
         else
             (void)thread_wait_until(&s->changed, &s->lock, until_ms);
@@ -182,22 +183,19 @@ enum err repl_sync_reset(struct repl *r)
     return await_reset(r->sync, &set);
 }
 
-static void *sync_run(void *context)
+static void sync_run(void *context)
 {
     struct repl_sync *s = context;
+    msec_t wait_ms = 0;
 
-    pthread_mutex_lock(&s->lock);
-    while (!s->stopping) {
+    while (background_wait(&s->thread, wait_ms)) {
+        pthread_mutex_lock(&s->lock);
         repl_sync_master_tick(s);
         if (s->offer.state == OFFER_WAITING)
             repl_sync_take_offer(s);
-        else if (s->view.term != 0)
-            (void)thread_wait_until(&s->changed, &s->lock, clock_steady_ms() + TICK_MS);
-        else if (!s->stopping)
-            pthread_cond_wait(&s->changed, &s->lock);
+        wait_ms = s->view.term != 0 ? TICK_MS : BACKGROUND_FOREVER;
+        pthread_mutex_unlock(&s->lock);
     }
-    pthread_mutex_unlock(&s->lock);
-    return NULL;
 }
 
 /* ---- Settings ---- */
@@ -275,7 +273,7 @@ void repl_sync_start(struct repl *r)
     pthread_mutex_lock(&s->lock);
     sync_peers_excuse(&s->peers, INT64_MAX / 2, s->ticked_us = commit_gate_now_us()); /* no replica could connect during recovery */
     pthread_mutex_unlock(&s->lock);
-    check(thread_start(&s->thread, "repl-sync", sync_run, s) == OK);
+    check(background_start(&s->thread, "repl-sync", sync_run, s) == OK);
 }
 
 void repl_sync_stop(struct repl *r)
@@ -283,10 +281,9 @@ void repl_sync_stop(struct repl *r)
     struct repl_sync *s = r->sync;
 
     pthread_mutex_lock(&s->lock);
-    s->stopping = true;
     pthread_cond_broadcast(&s->changed);
     pthread_mutex_unlock(&s->lock);
-    pthread_join(s->thread, NULL);
+    background_stop(&s->thread);
 }
 
 void repl_sync_close(struct repl *r)

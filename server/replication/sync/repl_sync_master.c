@@ -192,7 +192,7 @@ void repl_sync_disconnected(struct repl *r, uint64_t link)
 
     pthread_mutex_lock(&s->lock);
     sync_peers_disconnect(&s->peers, link);
-    pthread_cond_broadcast(&s->changed);
+    background_wake(&s->thread);
     pthread_mutex_unlock(&s->lock);
 }
 

@@ -14,6 +14,7 @@
 #include <pthread.h>
 #include <stdatomic.h>
 
+#include "base/background.h"
 #include "server/replication/sync/repl_sync.h"
 #include "server/replication/sync/sync_peers.h"
 
@@ -41,7 +42,7 @@ struct repl_sync {
     struct repl *repl;
     struct commit_gate *gate;
     struct repl_pair *pair; /* NULL in a cluster */
-    pthread_t thread;
+    struct background thread;
 
     /* Settings, and a summary of the view for the paths that take no lock */
     _Atomic int64_t timeout_ms, lease_ms;
@@ -50,8 +51,7 @@ struct repl_sync {
     atomic_bool on;
 
     pthread_mutex_t lock;
-    pthread_cond_t changed;
-    bool stopping;
+    pthread_cond_t changed; /* of the view, or of the offer */
     struct sync_keeper keeper; /* step is NULL until the keeper has started */
     struct sync_view view;
     uint64_t record_version; /* counts the changes of view.record */

@@ -52,7 +52,7 @@ static enum err offer(struct repl_wire *w, const struct sync_record *record)
     pthread_mutex_unlock(&r->link_lock);
     pthread_mutex_lock(&s->lock);
     s->offer = made;
-    pthread_cond_broadcast(&s->changed);
+    background_wake(&s->thread);
     while (wanted && s->offer.state != OFFER_ANSWERED) {
         (void)thread_wait_until(&s->changed, &s->lock, clock_steady_ms() + LOOK_MS);
         pthread_mutex_unlock(&s->lock);
