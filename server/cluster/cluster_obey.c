@@ -241,8 +241,7 @@ static void obey(struct cluster_service *s, const struct cluster_action *a)
     case CLUSTER_PROMOTE:
         promote(s);
         break;
-    case CLUSTER_OFFSET_WANTED:
-        repl_want_offset(s->repl, a->offset);
+    case CLUSTER_OFFSET_WANTED: /* the report before the next tick has the offset */
         break;
     case CLUSTER_SYNC:
         s->promise_rose = s->promise_rose || a->view->promise > s->promise;

@@ -13,6 +13,7 @@
 #include "base/clock.h"
 #include "base/log.h"
 #include "base/machine.h"
+#include "base/rng.h"
 #include "base/thread.h"
 #include "cluster/cluster.h"
 #include "engine/set/copy/stage.h"
@@ -31,6 +32,23 @@
 #include "server/run/registry.h"
 #include "server/run/session.h"
 #include "server/stat/watch.h"
+
+uint64_t repl_random(void)
+{
+    uint64_t random;
+
+    check(getrandom(&random, sizeof random, 0) == sizeof random);
+    return random;
+}
+
+void repl_random_hex(char *out, size_t digits)
+{
+    struct rng rng;
+
+    rng_seed(&rng, repl_random());
+    rng_hex(&rng, out, digits);
+    out[digits] = '\0';
+}
 
 /* ---- Settings ---- */
 
@@ -168,40 +186,20 @@ static enum err gate(void *context, const struct gate *g)
 
 /* ---- Figures ---- */
 
-static uint64_t sync_full(void *r)
+uint64_t repl_read_counter(void *counter)
 {
-    return atomic_load(&((struct repl *)r)->sync_full);
-}
-
-static uint64_t sync_partial_ok(void *r)
-{
-    return atomic_load(&((struct repl *)r)->sync_partial_ok);
-}
-
-static uint64_t sync_partial_err(void *r)
-{
-    return atomic_load(&((struct repl *)r)->sync_partial_err);
-}
-
-static uint64_t input_bytes(void *r)
-{
-    return atomic_load(&((struct repl *)r)->input_bytes);
-}
-
-static uint64_t output_bytes(void *r)
-{
-    return atomic_load(&((struct repl *)r)->output_bytes);
+    return atomic_load((_Atomic uint64_t *)counter);
 }
 
 static void figures_open(struct repl *r)
 {
     struct watch *w = node_watch(r->node);
 
-    watch_gauge_add(w, "sync_full", sync_full, r);
-    watch_gauge_add(w, "sync_partial_ok", sync_partial_ok, r);
-    watch_gauge_add(w, "sync_partial_err", sync_partial_err, r);
-    watch_gauge_add(w, "total_net_repl_input_bytes", input_bytes, r);
-    watch_gauge_add(w, "total_net_repl_output_bytes", output_bytes, r);
+    watch_gauge_add(w, "sync_full", repl_read_counter, &r->sync_full);
+    watch_gauge_add(w, "sync_partial_ok", repl_read_counter, &r->sync_partial_ok);
+    watch_gauge_add(w, "sync_partial_err", repl_read_counter, &r->sync_partial_err);
+    watch_gauge_add(w, "total_net_repl_input_bytes", repl_read_counter, &r->input_bytes);
+    watch_gauge_add(w, "total_net_repl_output_bytes", repl_read_counter, &r->output_bytes);
     watch_section_add(w, "replication", repl_info, r);
 }
 
@@ -233,11 +231,6 @@ bool repl_data_lost(const struct repl *r)
     return r != NULL && atomic_load_explicit(&r->data_lost, memory_order_relaxed);
 }
 
-void repl_want_offset(struct repl *r, uint64_t offset)
-{
-    atomic_store(&r->wanted, offset); /* the report of the next tick tells it */
-}
-
 /* ---- Life ---- */
 
 static void tick(void *context, msec_t now_ms)
@@ -262,7 +255,6 @@ static enum err history_open(struct repl *r, bool lossless)
     bool was_replica, has_primary;
     char **words = NULL;
     size_t count = config_words(node_config(r->node), "replicaof", &words);
-    uint64_t random;
     enum err e = OK;
 
     has_primary = count == 2 && !node_is_cluster(r->node);
@@ -281,10 +273,8 @@ static enum err history_open(struct repl *r, bool lossless)
             return err_context(e, "cannot start without replicaof");
         return repl_role_lead(r);
     }
-    if (!lossless && wal_tail(r->wal) > 0) {
-        check(getrandom(&random, sizeof random, 0) == sizeof random);
-        e = wal_history_fork(r->wal, random);
-    }
+    if (!lossless && wal_tail(r->wal) > 0)
+        e = wal_history_fork(r->wal, repl_random());
     return e;
 }
 

@@ -76,8 +76,6 @@ bool repl_data_lost(const struct repl *r);
 bool repl_lacks_change(struct repl *r);
 /* This replica refuses reads, because it lacks such a change or has skipped one for damage. Any thread. */
 bool repl_is_incomplete(struct repl *r);
-/* Tells the core once this position is applied. */
-void repl_want_offset(struct repl *r, uint64_t offset);
 
 /*
  * PUBLISH and SPUBLISH outside a cluster: replicas execute the words, behind everything that this node has written so far. Nothing

@@ -167,7 +167,6 @@ struct repl {
     _Atomic int64_t copy_total;    /* -1 unknown */
     _Atomic uint64_t input_bytes, output_bytes;
     _Atomic uint64_t sync_full, sync_partial_ok, sync_partial_err;
-    _Atomic lsn_t wanted;     /* repl_want_offset; 0: nothing */
     _Atomic uint64_t waves, wave_commands; /* applied by lanes */
     _Atomic uint64_t not_applied; /* commands of the stream that this node does not know or refuses */
 
@@ -216,6 +215,11 @@ void repl_feed_start(struct repl *r);
 void repl_feed_stop(struct repl *r);
 void repl_feed_close(struct repl *r);
 void repl_feed_wake(struct repl *r);
+/* Whether this node is a master whose writes are not paused. Under role_lock or publish_lock, which keep it from following another. */
+bool repl_may_mark(struct repl *r);
+/* Appends a command that changes no data to the stream, and returns the position of its first byte. Under one of the same locks. */
+lsn_t repl_append_mark(struct repl *r, struct slice text);
+#define REPL_GETACK SLICE_LITERAL("*3\r\n$8\r\nREPLCONF\r\n$6\r\nGETACK\r\n$1\r\n*\r\n")
 /* Appends a PING or REPLCONF GETACK to the stream, unless this node follows another one or writes are paused. */
 void repl_mark(struct repl *r, struct slice text);
 /* About ten times a second: pings, timeouts, figures. */
@@ -275,6 +279,9 @@ bool repl_link_wanted(struct repl *r, unsigned generation);
 enum err repl_stream_run(struct repl_wire *w) WARN_UNUSED;
 
 /* ---- repl.c ---- */
+uint64_t repl_read_counter(void *counter); /* for watch_gauge_add, with the address of an _Atomic uint64_t */
+uint64_t repl_random(void);
+void repl_random_hex(char *out, size_t digits); /* writes a terminator after them */
 /* How many threads execute commands of the stream; 1: the link thread alone. */
 size_t repl_apply_threads(struct repl *r);
 

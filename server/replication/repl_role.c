@@ -12,7 +12,6 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-#include <sys/random.h>
 #include <unistd.h>
 
 #include "base/check.h"
@@ -62,10 +61,7 @@ enum err repl_role_follow(struct repl *r)
 /* Under role_lock; the link does nothing any more. */
 enum err repl_role_lead(struct repl *r)
 {
-    uint64_t random;
-
-    check(getrandom(&random, sizeof random, 0) == sizeof random);
-    TRY(wal_history_fork(r->wal, random));
+    TRY(wal_history_fork(r->wal, repl_random()));
     TRY(repl_copy_lead(r));
     repl_sync_set_role(r, false);
     wal_follow(r->wal, false);

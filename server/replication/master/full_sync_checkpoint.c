@@ -11,7 +11,6 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-#include <sys/random.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
@@ -19,7 +18,6 @@
 #include "base/clock.h"
 #include "base/folder.h"
 #include "base/log.h"
-#include "base/rng.h"
 #include "engine/store/damage.h"
 #include "server/replication/repl_priv.h"
 #include "server/script/library.h"
@@ -120,16 +118,13 @@ static enum err take(struct helds *all, struct held **out)
 {
     struct repl *r = all->repl;
     struct held *h;
-    uint64_t random;
-    struct rng rng;
     enum err e;
 
     if (wal_space_low(r->wal))
         return err_set(ERR_NO_SPACE, "the disk has less than disk-free-min left");
     h = calloc(1, sizeof *h);
-    check(h != NULL && getrandom(&random, sizeof random, 0) == sizeof random);
-    rng_seed(&rng, random);
-    rng_hex(&rng, h->id, COPY_ID_BYTES);
+    check(h != NULL);
+    repl_random_hex(h->id, COPY_ID_BYTES);
     h->hold = -1;
     h->users = 1;
     if (snprintf(h->dir, sizeof h->dir, "%s/%s", all->dir, h->id) >= (int)sizeof h->dir)

@@ -13,14 +13,12 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-#include <sys/random.h>
 #include <time.h>
 #include <unistd.h>
 
 #include "base/check.h"
 #include "base/clock.h"
 #include "base/log.h"
-#include "base/rng.h"
 #include "engine/set/copy/view.h"
 #include "persistence/rdb/rdb_save.h"
 #include "persistence/vfs.h"
@@ -262,13 +260,9 @@ static void copy(struct copy *c)
     int hold = wal_hold(r->wal, wal_tail(r->wal));
     struct commit_gate *gate = node_commit_gate(r->node);
     era_t era = commit_gate_era(gate);
-    uint64_t random;
-    struct rng rng;
     enum err e;
 
-    check(getrandom(&random, sizeof random, 0) == sizeof random);
-    rng_seed(&rng, random);
-    rng_hex(&rng, c->mark, MARK_BYTES);
+    repl_random_hex(c->mark, MARK_BYTES);
     if (!node_is_replica(r->node))
         wal_select_again(r->wal);
     e = set_view_open(node_set(r->node), &view);

@@ -1,14 +1,17 @@
 /*
- * repl_catch_up.c - before a master stops, its replicas acknowledge the end of its log.
+ * repl_catch_up.c - waits until all replicas have acknowledged a position, such as the end of the log of a master that stops.
  *
  * The request (REPLCONF GETACK) is part of the stream, and Redis answers it with the offset before it. So the target is the end of the
  * log before the request.
  */
 #include <inttypes.h>
 
+#include "base/clock.h"
 #include "base/log.h"
 #include "server/client/clients.h"
 #include "server/replication/repl_priv.h"
+
+enum { LOOK_US = 200 };
 
 static bool acknowledges(const struct replica *p)
 {
@@ -32,10 +35,9 @@ static size_t count_lagging(struct repl *r, struct repl_catch_up *state)
 /* Under role_lock. */
 static void ask(struct repl *r, struct repl_catch_up *state)
 {
-    const struct slice text = SLICE_LITERAL("*3\r\n$8\r\nREPLCONF\r\n$6\r\nGETACK\r\n$1\r\n*\r\n");
-    const struct journal_effect effect = {.bytes = (uint32_t)text.size, .slot = SLOT_NODE, .kind = JOURNAL_MARK};
+    const struct slice text = REPL_GETACK;
 
-    state->target = wal_append(r->wal, &effect, 1, text);
+    state->target = repl_append_mark(r, text);
     state->seen = state->target + text.size;
     state->asked = true;
 }
@@ -68,4 +70,19 @@ void repl_catch_up_report(struct repl *r, const struct repl_catch_up *state)
         if (acknowledges(p) && p->acked < state->target)
             log_event(LOG_WARNING, "shutdown_replica_lags address=%s bytes=%" PRIu64, client_address(p->client), state->target - p->acked);
     pthread_mutex_unlock(&r->list_lock);
+}
+
+bool repl_all_have(struct repl *r, lsn_t lsn, msec_t deadline_ms)
+{
+    struct repl_catch_up state = {.target = lsn};
+
+    if (count_lagging(r, &state) == 0)
+        return true;
+    repl_mark(r, REPL_GETACK);
+    while (count_lagging(r, &state) > 0) {
+        if (clock_steady_ms() >= deadline_ms || node_is_stopping(r->node))
+            return false;
+        clock_nap_us(LOOK_US);
+    }
+    return true;
 }

@@ -151,7 +151,7 @@ static void feed_run(void *context)
         int rest_ms = IDLE_MS;
 
         if (atomic_exchange(&r->getack_wanted, false))
-            repl_mark(r, SLICE_LITERAL("*3\r\n$8\r\nREPLCONF\r\n$6\r\nGETACK\r\n$1\r\n*\r\n"));
+            repl_mark(r, REPL_GETACK);
         count = collect(r, online);
 
         for (size_t i = 0; i < count; i++) {
@@ -198,14 +198,23 @@ void repl_feed_close(struct repl *r)
 
 /* ---- What the primary adds to the stream ---- */
 
+bool repl_may_mark(struct repl *r)
+{
+    return !node_is_replica(r->node) && clients_paused(node_clients(r->node)) == CLIENT_PAUSE_NONE;
+}
+
+lsn_t repl_append_mark(struct repl *r, struct slice text)
+{
+    const struct journal_effect effect = {.bytes = (uint32_t)text.size, .slot = SLOT_NODE, .kind = JOURNAL_MARK};
+
+    return wal_append(r->wal, &effect, 1, text);
+}
+
 void repl_mark(struct repl *r, struct slice text)
 {
-    struct journal_effect effect = {.bytes = (uint32_t)text.size, .slot = SLOT_NODE, .kind = JOURNAL_MARK};
-
     pthread_mutex_lock(&r->role_lock);
-    if (!node_is_replica(r->node) && atomic_load(&r->listed) > 0 &&
-        clients_paused(node_clients(r->node)) == CLIENT_PAUSE_NONE) {
-        (void)wal_append(r->wal, &effect, 1, text);
+    if (atomic_load(&r->listed) > 0 && repl_may_mark(r)) {
+        (void)repl_append_mark(r, text);
         if (wal_write(r->wal) != OK)
             log_event(LOG_WARNING, "replica_ping_failed error=\"%s\"", err_text());
     }
@@ -219,15 +228,14 @@ bool repl_takes_messages(struct repl *r)
 
 void repl_publish(struct repl *r, const struct slice *words, size_t count)
 {
-    struct journal_effect effect = {.slot = SLOT_NODE, .kind = JOURNAL_MARK};
     struct buf text = {0};
 
     if (!repl_takes_messages(r))
         return;
-    effect.bytes = (uint32_t)words_append(&text, words, count);
+    words_append(&text, words, count);
     pthread_mutex_lock(&r->publish_lock);
-    if (!node_is_replica(r->node) && clients_paused(node_clients(r->node)) == CLIENT_PAUSE_NONE)
-        (void)wal_append(r->wal, &effect, 1, buf_slice(&text));
+    if (repl_may_mark(r))
+        (void)repl_append_mark(r, buf_slice(&text));
     pthread_mutex_unlock(&r->publish_lock);
     buf_free(&text);
 }

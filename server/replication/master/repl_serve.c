@@ -277,8 +277,6 @@ static bool is_other_log(struct repl *r, const struct call *c, lsn_t end)
 
 static enum err full_copy(struct repl *r, struct call *c, struct replica *p)
 {
-    char address[96];
-
     if (store_data_is_damaged(node_store(r->node)))
         return reply_error(c, REPL_DAMAGED);
     if (p->rewind != NULL && !p->no_acks) {
@@ -287,8 +285,7 @@ static enum err full_copy(struct repl *r, struct call *c, struct replica *p)
         repl_rewind_serve(r, p);
         return OK;
     }
-    snprintf(address, sizeof address, "%s", client_address(p->client));
-    log_event(LOG_NOTICE, "replica_copy_wanted address=%s", address);
+    log_event(LOG_NOTICE, "replica_copy_wanted address=%s", client_address(p->client));
     atomic_fetch_add(&r->sync_full, 1);
     list(r, c->session, p, REPLICA_WAITS, 0);
     return OK; /* the answer comes when the snapshot is there */
@@ -356,12 +353,8 @@ static enum err role_replica(struct repl *r, struct call *c)
     static const char *const names[] = {"none", "connect", "connecting", "handshake", "sync", "connected"};
     char host[REPL_HOST_MAX];
     enum repl_link_state state = repl_link_state(r);
-    int port;
+    int port = repl_master_address(r, host);
 
-    pthread_mutex_lock(&r->link_lock);
-    memcpy(host, r->host, sizeof host);
-    port = r->port;
-    pthread_mutex_unlock(&r->link_lock);
     (void)reply_array(c, 5);
     (void)reply_bulk_str(c, "slave");
     (void)reply_bulk_str(c, host);

@@ -15,6 +15,7 @@
 #include "persistence/restored.h"
 #include "server/net/node_id.h"
 #include "server/replication/repl_priv.h"
+#include "server/replication/replica/repl_rewind.h"
 
 #define KEEPS ", so this replica keeps its data. "
 
@@ -75,20 +76,6 @@ static enum copy_match compare_directory(const struct control_state *own, const 
 
 /* ---- Data ---- */
 
-/* Whether the master's history has begun with a restore since it parted from this node's. */
-static bool was_restored_since(const struct history *own, const struct history *master)
-{
-    for (uint32_t i = 0; i <= master->ancestors_count; i++) {
-        const char *replid = i == 0 ? master->replid : master->ancestors[i - 1].replid;
-
-        if (history_holds(own, replid, 0, 0))
-            return false;
-        if (restored_is_marked(replid))
-            return true;
-    }
-    return false;
-}
-
 static enum copy_history compare_history(struct repl *r, const struct repl_peer_history *master)
 {
     lsn_t tail = wal_tail(r->wal), branch;
@@ -99,7 +86,7 @@ static enum copy_history compare_history(struct repl *r, const struct repl_peer_
     wal_history(r->wal, &own);
     if (!history_branch(&own, tail, &master->history, master->tail, &branch))
         return COPY_HISTORY_UNRELATED;
-    if (node_is_cluster(r->node) && branch < tail && was_restored_since(&own, &master->history))
+    if (node_is_cluster(r->node) && branch < tail && repl_was_restored_since(&master->history, &own))
         return COPY_HISTORY_RESTORED;
     if (!master->has_lost_end || master->synchronous || branch >= tail) /* in a synchronous shard, the in-sync set decides */
         return COPY_HISTORY_SHARED;

@@ -104,12 +104,11 @@ static const char *id_at(const struct history *h, uint32_t i)
     return i == 0 ? h->replid : i <= h->ancestors_count ? h->ancestors[i - 1].replid : NULL;
 }
 
-/* A restore may have taken only some slots of a backup, which its log does not show. */
-static bool was_restored_since(const struct history *h, const char *common)
+bool repl_was_restored_since(const struct history *h, const struct history *other)
 {
     const char *id;
 
-    for (uint32_t i = 0; (id = id_at(h, i)) != NULL && strcmp(id, common) != 0; i++)
+    for (uint32_t i = 0; (id = id_at(h, i)) != NULL && !history_holds(other, id, 0, 0); i++)
         if (restored_is_marked(id))
             return true;
     return false;
@@ -123,7 +122,8 @@ static enum err find_common(const struct history *own, const struct repl_peer_hi
     for (uint32_t i = 0; (id = id_at(own, i)) != NULL; i++) {
         if (!history_holds(&master->history, id, branch, master->tail))
             continue;
-        if (was_restored_since(own, id) || was_restored_since(&master->history, id))
+        /* A restore may have taken only some slots of a backup, which its log does not show. */
+        if (repl_was_restored_since(own, &master->history) || repl_was_restored_since(&master->history, own))
             return err_set(ERR_INVALID, "one of the nodes was restored from a backup");
         *out = id;
         return OK;

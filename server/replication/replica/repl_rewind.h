@@ -15,6 +15,7 @@
 #include "base/types.h"
 
 struct call;
+struct history;
 struct repl;
 struct repl_peer_history;
 struct repl_wire;
@@ -25,6 +26,9 @@ struct rewind_request;
 
 void repl_rewind_open(struct repl *r); /* before the threads start; removes what a crash has left */
 void repl_rewind_close(struct repl *r);
+
+/* Whether the history h has begun anew with a restore since it parted from the other one. */
+bool repl_was_restored_since(const struct history *h, const struct history *other);
 
 /* Before PSYNC: asks for a rewind if this node needs one and can make it. Only a broken link is an error. */
 enum err repl_rewind_ask(struct repl_wire *w, const struct repl_peer_history *master) WARN_UNUSED;

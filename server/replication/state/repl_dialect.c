@@ -245,10 +245,7 @@ static enum err connect_and_ask(struct inquiry *q)
 
     repl_dialect_end(r);
     buf_clear(&q->request);
-    pthread_mutex_lock(&r->link_lock);
-    memcpy(host, r->host, sizeof host);
-    snprintf(port, sizeof port, "%d", r->port);
-    pthread_mutex_unlock(&r->link_lock);
+    snprintf(port, sizeof port, "%d", repl_master_address(r, host));
     if (host[0] == '\0')
         return ERR_CLOSED;
     place.host = slice_str(host);

@@ -189,7 +189,6 @@ lsn_t repl_ledger_position(const struct repl *r)
 void repl_ledger_repeat(struct repl *r)
 {
     struct repl_ledger *l = r->ledger;
-    struct journal_effect effect = {.slot = SLOT_NODE, .kind = JOURNAL_MARK};
     struct buf message = {0}, text = {0};
 
     if (!atomic_load(&l->exists))
@@ -200,8 +199,7 @@ void repl_ledger_repeat(struct repl *r)
         buf_append_str(&message, PREFIX);
         buf_append_slice(&message, buf_slice(&l->text));
         WORDS(&text, SLICE_LITERAL("PING"), buf_slice(&message));
-        effect.bytes = (uint32_t)text.size;
-        atomic_store(&l->position, wal_append(r->wal, &effect, 1, buf_slice(&text)) + text.size);
+        atomic_store(&l->position, repl_append_mark(r, buf_slice(&text)) + text.size);
     }
     pthread_mutex_unlock(&l->lock);
     pthread_mutex_unlock(&r->publish_lock);

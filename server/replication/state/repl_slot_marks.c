@@ -10,49 +10,22 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "base/clock.h"
 #include "base/log.h"
 #include "base/words.h"
-#include "server/client/clients.h"
 #include "server/replication/repl_priv.h"
 #include "server/replication/state/repl_ledger.h"
 #include "server/replication/state/repl_verify.h"
 
-enum { LOOK_US = 200, MARK_BYTES_MAX = 1 << 20 };
+enum { MARK_BYTES_MAX = 1 << 20 };
 
 static const char *const prefixes[REPL_MARKS] = {
     [REPL_MARK_ARRIVING] = "cairn-arriving ",
     [REPL_MARK_OPEN] = "cairn-open ",
 };
 
-static bool all_have(struct repl *r, lsn_t lsn)
-{
-    bool all = true;
-
-    pthread_mutex_lock(&r->list_lock);
-    for (const struct replica *p = r->replicas; p != NULL && all; p = p->next)
-        all = p->gone || p->state != REPLICA_ONLINE || p->no_acks || p->acked >= lsn;
-    pthread_mutex_unlock(&r->list_lock);
-    return all;
-}
-
-bool repl_all_have(struct repl *r, lsn_t lsn, msec_t deadline_ms)
-{
-    if (all_have(r, lsn))
-        return true;
-    repl_mark(r, SLICE_LITERAL("*3\r\n$8\r\nREPLCONF\r\n$6\r\nGETACK\r\n$1\r\n*\r\n"));
-    while (!all_have(r, lsn)) {
-        if (clock_steady_ms() >= deadline_ms || node_is_stopping(r->node))
-            return false;
-        clock_nap_us(LOOK_US);
-    }
-    return true;
-}
-
 bool repl_tell_mark(struct repl *r, enum repl_mark which, struct slice mark, bool needed)
 {
     struct buf text = {0}, message = {0};
-    struct journal_effect effect = {.slot = SLOT_NODE, .kind = JOURNAL_MARK};
     bool may;
 
     if (!needed && atomic_load(&r->listed) == 0)
@@ -60,11 +33,10 @@ bool repl_tell_mark(struct repl *r, enum repl_mark which, struct slice mark, boo
     buf_append_str(&message, prefixes[which]);
     buf_append_slice(&message, mark);
     WORDS(&text, SLICE_LITERAL("PING"), buf_slice(&message));
-    effect.bytes = (uint32_t)text.size;
     pthread_mutex_lock(&r->role_lock);
-    may = !node_is_replica(r->node) && clients_paused(node_clients(r->node)) == CLIENT_PAUSE_NONE;
+    may = repl_may_mark(r);
     if (may) {
-        (void)wal_append(r->wal, &effect, 1, buf_slice(&text));
+        (void)repl_append_mark(r, buf_slice(&text));
         may = wal_write(r->wal) == OK;
     }
     pthread_mutex_unlock(&r->role_lock);

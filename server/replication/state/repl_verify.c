@@ -10,7 +10,6 @@
 #include <math.h>
 #include <stdio.h>
 #include <stdlib.h>
-#include <sys/random.h>
 
 #include "base/check.h"
 #include "base/clock.h"
@@ -22,7 +21,6 @@
 #include "engine/type/common/type.h"
 #include "engine/type/common/value_walk.h"
 #include "engine/type/stream/stream_part.h"
-#include "server/client/clients.h"
 #include "server/replication/repl_priv.h"
 #include "server/run/call.h"
 
@@ -149,12 +147,11 @@ static void mark_append(void *context)
 {
     struct marking *m = context;
     struct repl *r = m->repl;
-    const struct journal_effect effect = {.bytes = (uint32_t)m->text.size, .slot = SLOT_NODE, .kind = JOURNAL_MARK};
 
     pthread_mutex_lock(&r->publish_lock);
-    m->done = !node_is_replica(r->node) && clients_paused(node_clients(r->node)) == CLIENT_PAUSE_NONE;
+    m->done = repl_may_mark(r);
     if (m->done)
-        (void)wal_append(r->wal, &effect, 1, buf_slice(&m->text));
+        (void)repl_append_mark(r, buf_slice(&m->text));
     pthread_mutex_unlock(&r->publish_lock);
 }
 
@@ -168,8 +165,7 @@ static enum err begin(struct repl *r, struct call *c)
     if (node_is_replica(r->node))
         return reply_error(c, "ERR Only a master can begin a view");
     view_close(v);
-    check(getrandom(&v->id, sizeof v->id, 0) == sizeof v->id);
-    v->id &= INT64_MAX;
+    v->id = (int64_t)(repl_random() & INT64_MAX);
     snprintf(message, sizeof message, MARK_PREFIX "%" PRId64, v->id);
     WORDS_STR(&m.text, "PING", message);
     e = set_view_open_marked(node_set(r->node), &v->view, mark_append, &m);

@@ -7,11 +7,9 @@
  *     acknowledge writes alone.
  */
 #include <stdlib.h>
-#include <sys/random.h>
 
 #include "base/check.h"
 #include "base/log.h"
-#include "base/rng.h"
 #include "persistence/atomic_file.h"
 #include "persistence/control.h"
 #include "persistence/vfs.h"
@@ -28,29 +26,12 @@ struct repl_pair {
     uint64_t taken_term; /* Under lock: saved for a FAILOVER that has not made this node the master yet; else 0 */
 };
 
-static uint64_t random_number(void)
-{
-    uint64_t random;
-
-    check(getrandom(&random, sizeof random, 0) == sizeof random);
-    return random;
-}
-
-static void random_id(char out[SYNC_ID_SIZE + 1])
-{
-    struct rng rng;
-
-    rng_seed(&rng, random_number());
-    rng_hex(&rng, out, SYNC_ID_SIZE);
-    out[SYNC_ID_SIZE] = '\0';
-}
-
 /* ---- Under the lock ---- */
 
 static void identify(struct repl_pair *p)
 {
     if (p->state.self.node[0] == '\0')
-        random_id(p->state.self.node);
+        repl_random_hex(p->state.self.node, SYNC_ID_SIZE);
     p->state.self.copy = control_get(p->repl->control).copy_id;
 }
 
@@ -106,8 +87,8 @@ static enum err follow_directive(struct repl_pair *p)
         return OK;
     identify(p);
     next = p->state;
-    random_id(shard);
-    sync_pair_turn_on(&next, shard, random_number() >> 2);
+    repl_random_hex(shard, SYNC_ID_SIZE);
+    sync_pair_turn_on(&next, shard, repl_random() >> 2);
     return adopt(p, &next);
 }
 
