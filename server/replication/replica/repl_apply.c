@@ -55,14 +55,14 @@ void applier_give_up(struct applier *a, const char *reason)
 {
     log_event(LOG_WARNING, "stream_change_too_large position=%llu reason=\"%s\": asking the master for a full sync",
               (unsigned long long)wal_tail(a->repl->wal), reason);
-    repl_unapplied_note_too_large(a->repl);
+    repl_unapplied_require_full_sync(a->repl);
 }
 
 static void give_up_unclear(struct applier *a, const struct command *command)
 {
     log_event(LOG_WARNING, "stream_change_unclear command=%s position=%llu reason=\"%s\": asking the master for a full sync", command->name,
               (unsigned long long)wal_tail(a->repl->wal), err_text());
-    repl_unapplied_note_too_large(a->repl);
+    repl_unapplied_require_full_sync(a->repl);
 }
 
 static bool every_slot(void *context, slot_t slot)

@@ -274,6 +274,6 @@ enum err repl_dialect_check(struct repl *r)
     r->dialect.unstable = q.unstable;
     if (dialect_same(&q.found.dialect, &r->dialect.master.dialect))
         return OK;
-    repl_unapplied_note_too_large(r);
+    repl_unapplied_require_full_sync(r);
     return err_set(ERR_RANGE, "the master's modules or their settings have changed, so a full sync follows");
 }

@@ -36,7 +36,7 @@ void repl_unapplied_note(struct repl *r, struct slice name, struct slice reason)
     commit_or_abort(r, name);
 }
 
-void repl_unapplied_note_too_large(struct repl *r)
+void repl_unapplied_require_full_sync(struct repl *r)
 {
     struct control_state *state = control_edit(r->control);
 

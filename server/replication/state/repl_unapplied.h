@@ -14,8 +14,11 @@ struct repl;
 /* Records durably that this command was not applied, and why. Call it before the command's bytes go into the log. Any thread. */
 void repl_unapplied_note(struct repl *r, struct slice name, struct slice reason);
 
-/* The same for a change that is too large to apply from the stream. A full sync brings it, so repl_unapplied_check asks for one. */
-void repl_unapplied_note_too_large(struct repl *r);
+/*
+ * Records durably that the data lacks a change which only a full sync can bring: it was too large to apply, its result is unclear, or the
+ * settings of the master's modules have changed. repl_unapplied_check then asks for that sync.
+ */
+void repl_unapplied_require_full_sync(struct repl *r);
 /* A full sync has replaced the data. */
 enum err repl_unapplied_replaced(struct repl *r) WARN_UNUSED;
 
