@@ -9,12 +9,9 @@ room(server_replication
         wire/rewind_message.c
         wire/slot_command.c
         state/copy_rules.c
-        state/full_sync_hold.c
         state/repl_copy_state.c
-        state/repl_damage.c
         state/repl_dialect.c
         state/repl_ledger.c
-        state/repl_lost_writes.c
         state/repl_slot_marks.c
         state/repl_tail_sum.c
         state/repl_unapplied.c
@@ -30,6 +27,7 @@ room(server_replication
         sync/sync_peers.c
         master/full_sync_checkpoint.c
         master/full_sync_files.c
+        master/full_sync_hold.c
         master/full_sync_rdb.c
         master/repl_catch_up.c
         master/repl_feed.c
@@ -42,7 +40,9 @@ room(server_replication
         replica/repl_apply.c
         replica/repl_apply_multi.c
         replica/repl_apply_threads.c
+        replica/repl_damage.c
         replica/repl_link.c
+        replica/repl_lost_writes.c
         replica/repl_peer.c
         replica/repl_rewind.c
         replica/repl_stream.c

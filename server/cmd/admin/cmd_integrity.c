@@ -5,7 +5,7 @@
 #include "server/cmd/common/help.h"
 #include "server/integrity/integrity.h"
 #include "server/node/node.h"
-#include "server/replication/state/repl_damage.h"
+#include "server/replication/replica/repl_damage.h"
 #include "server/replication/state/repl_verify.h"
 #include "server/run/call.h"
 #include "server/run/command.h"

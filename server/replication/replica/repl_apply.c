@@ -17,7 +17,7 @@
 #include "server/client/clients.h"
 #include "server/pubsub/tracking.h"
 #include "server/replication/repl_priv.h"
-#include "server/replication/state/repl_damage.h"
+#include "server/replication/replica/repl_damage.h"
 #include "server/replication/state/repl_unapplied.h"
 #include "server/run/resp.h"
 #include "server/run/waiting.h"

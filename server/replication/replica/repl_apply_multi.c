@@ -21,7 +21,7 @@
 #include "engine/set/txn/txn.h"
 #include "server/replication/repl_priv.h"
 #include "server/replication/replica/repl_apply_priv.h"
-#include "server/replication/state/repl_damage.h"
+#include "server/replication/replica/repl_damage.h"
 #include "server/replication/state/slot_keys.h"
 #include "server/run/oversize.h"
 #include "server/run/resp.h"

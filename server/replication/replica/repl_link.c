@@ -23,8 +23,8 @@
 #include "server/net/login.h"
 #include "server/replication/repl_priv.h"
 #include "server/replication/replica/full_sync_receive.h"
+#include "server/replication/replica/repl_damage.h"
 #include "server/replication/replica/repl_rewind.h"
-#include "server/replication/state/repl_damage.h"
 #include "server/replication/state/repl_unapplied.h"
 #include "server/script/library.h"
 

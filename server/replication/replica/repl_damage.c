@@ -1,7 +1,7 @@
 /*
  * repl_damage.c - a damaged replica replaces its data.
  */
-#include "server/replication/state/repl_damage.h"
+#include "server/replication/replica/repl_damage.h"
 
 #include <sys/socket.h>
 
