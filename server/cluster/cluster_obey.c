@@ -24,6 +24,7 @@
 #include "server/pubsub/pubsub.h"
 #include "server/pubsub/tracking.h"
 #include "server/replication/repl.h"
+#include "server/replication/state/replica_list.h"
 #include "server/replication/sync/repl_sync.h"
 #include "server/snapshot/origin.h"
 #include "server/snapshot/slot_record.h"

@@ -13,9 +13,11 @@ room(server_replication
         state/repl_dialect.c
         state/repl_ledger.c
         state/repl_slot_marks.c
+        state/repl_state.c
         state/repl_tail_sum.c
         state/repl_unapplied.c
         state/repl_verify.c
+        state/replica_list.c
         state/rewind_log.c
         state/slot_imports.c
         state/slot_keys.c
@@ -31,6 +33,7 @@ room(server_replication
         master/full_sync_rdb.c
         master/repl_catch_up.c
         master/repl_feed.c
+        master/repl_master.c
         master/repl_rewind_serve.c
         master/repl_serve.c
         master/repl_wait.c
@@ -41,9 +44,11 @@ room(server_replication
         replica/repl_apply_multi.c
         replica/repl_apply_threads.c
         replica/repl_damage.c
+        replica/repl_imports.c
         replica/repl_link.c
         replica/repl_lost_writes.c
         replica/repl_peer.c
+        replica/repl_replica.c
         replica/repl_rewind.c
         replica/repl_stream.c
         repl.c

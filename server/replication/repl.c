@@ -6,25 +6,14 @@
 #include <stdlib.h>
 #include <stdio.h>
 #include <string.h>
-#include <sys/random.h>
-#include <unistd.h>
 
 #include "base/check.h"
 #include "base/clock.h"
 #include "base/log.h"
-#include "base/machine.h"
-#include "base/rng.h"
-#include "base/thread.h"
-#include "cluster/cluster.h"
 #include "engine/set/copy/stage.h"
-#include "engine/store/damage.h"
 #include "server/conf/config.h"
-#include "server/replication/master/full_sync_files.h"
 #include "server/replication/repl_priv.h"
-#include "server/replication/replica/full_sync_receive.h"
-#include "server/replication/replica/repl_apply_threads.h"
 #include "server/replication/replica/repl_damage.h"
-#include "server/replication/replica/repl_rewind.h"
 #include "server/replication/state/repl_ledger.h"
 #include "server/replication/state/repl_verify.h"
 #include "server/run/facts.h"
@@ -32,23 +21,6 @@
 #include "server/run/registry.h"
 #include "server/run/session.h"
 #include "server/stat/watch.h"
-
-uint64_t repl_random(void)
-{
-    uint64_t random;
-
-    check(getrandom(&random, sizeof random, 0) == sizeof random);
-    return random;
-}
-
-void repl_random_hex(char *out, size_t digits)
-{
-    struct rng rng;
-
-    rng_seed(&rng, repl_random());
-    rng_hex(&rng, out, digits);
-    out[digits] = '\0';
-}
 
 /* ---- Settings ---- */
 
@@ -70,9 +42,9 @@ static enum err settings_read(void *context, struct config *c)
     atomic_store(&s->announced, config_bool(c, "replica-announced"));
     atomic_store(&s->skips_unapplied, config_bool(c, "replica-skip-unapplied"));
     atomic_store(&s->follows_empty_master, config_bool(c, "replica-follow-empty-master"));
-    pthread_mutex_lock(&r->list_lock);
+    pthread_mutex_lock(&r->list.lock);
     repl_count_good(r, clock_steady_ms());
-    pthread_mutex_unlock(&r->list_lock);
+    pthread_mutex_unlock(&r->list.lock);
     return OK;
 }
 
@@ -117,13 +89,6 @@ static void settings_open(struct repl *r)
         config_on_change(c, names[i], CONFIG_APPLY, settings_read, r);
 }
 
-size_t repl_apply_threads(struct repl *r)
-{
-    int64_t wanted = atomic_load_explicit(&r->settings.apply_threads, memory_order_relaxed);
-
-    return wanted > 0 ? (size_t)wanted : r->cores_lanes;
-}
-
 /* ---- Gates ---- */
 
 /*
@@ -137,16 +102,10 @@ static enum err redirect(struct repl *r, const struct gate *g)
     int port;
 
     if (s->in_script || node_is_cluster(r->node) || (g->command->flags & (s->readonly ? FACT_WRITE : FACT_WRITE | FACT_READONLY)) == 0 ||
-        atomic_load(&r->failover_state) != FAILOVER_NONE)
+        atomic_load(&r->role.failover_state) != FAILOVER_NONE)
         return OK;
     port = repl_master_address(r, host);
     return host[0] != '\0' ? gate_refuse(g, "REDIRECT %s:%d", host, port) : OK;
-}
-
-/* Every read on a replica asks this, so the verdict and its lock are needed only if a change is missing. */
-bool repl_is_incomplete(struct repl *r)
-{
-    return (repl_lacks_change(r) || repl_damage_has_skipped(r)) && !repl_verdict(r).may_serve;
 }
 
 /*
@@ -169,7 +128,7 @@ static enum err gate(void *context, const struct gate *g)
     if (!node_is_replica(r->node)) {
         if (write && repl_data_lost(r)) /* commands with keys are refused earlier, by the route */
             return gate_refuse(g, "CLUSTERDOWN This master has lost data and waits for a replica to take over");
-        if (__builtin_expect(write && least > 0, 0) && (int64_t)atomic_load(&r->good) < least)
+        if (__builtin_expect(write && least > 0, 0) && (int64_t)atomic_load(&r->list.good) < least)
             return gate_refuse(g, "NOREPLICAS Not enough good replicas to write.");
         return OK;
     }
@@ -182,53 +141,6 @@ static enum err gate(void *context, const struct gate *g)
     if (!atomic_load_explicit(&r->settings.serve_stale, memory_order_relaxed) && repl_link_state(r) != REPL_LINK_CONNECTED)
         return gate_refuse(g, "MASTERDOWN Link with MASTER is down and replica-serve-stale-data is set to 'no'.");
     return refuse_if_incomplete(r, g);
-}
-
-/* ---- Figures ---- */
-
-uint64_t repl_read_counter(void *counter)
-{
-    return atomic_load((_Atomic uint64_t *)counter);
-}
-
-static void figures_open(struct repl *r)
-{
-    struct watch *w = node_watch(r->node);
-
-    watch_gauge_add(w, "sync_full", repl_read_counter, &r->sync_full);
-    watch_gauge_add(w, "sync_partial_ok", repl_read_counter, &r->sync_partial_ok);
-    watch_gauge_add(w, "sync_partial_err", repl_read_counter, &r->sync_partial_err);
-    watch_gauge_add(w, "total_net_repl_input_bytes", repl_read_counter, &r->input_bytes);
-    watch_gauge_add(w, "total_net_repl_output_bytes", repl_read_counter, &r->output_bytes);
-    watch_section_add(w, "replication", repl_info, r);
-}
-
-/* ---- For the cluster core ---- */
-
-void repl_report(struct repl *r, struct cluster_replication *out)
-{
-    msec_t now = clock_steady_ms();
-    struct copy_verdict verdict;
-
-    pthread_mutex_lock(&r->link_lock);
-    verdict = repl_verdict_locked(r);
-    *out = (struct cluster_replication){
-        .offset = wal_tail(r->wal),
-        .whole = verdict.is_complete,
-        .unconfirmed = !verdict.is_complete && verdict.lead == COPY_LEAD_BY_OPERATOR,
-        .damaged = store_is_damaged(node_store(r->node)) && verdict.lead != COPY_LEAD_YES,
-        .probe = atomic_load(&r->probe),
-        .link_up = repl_link_state(r) == REPL_LINK_CONNECTED,
-    };
-    out->master = r->primary_id[0] != '\0' ? r->primary_id : NULL;
-    out->age_ms = !out->link_up ? now - r->down_since_ms : now > r->last_io_ms ? now - r->last_io_ms : 0;
-    pthread_mutex_unlock(&r->link_lock);
-    repl_sync_report(r, out);
-}
-
-bool repl_data_lost(const struct repl *r)
-{
-    return r != NULL && atomic_load_explicit(&r->data_lost, memory_order_relaxed);
 }
 
 /* ---- Life ---- */
@@ -259,9 +171,9 @@ static enum err history_open(struct repl *r, bool lossless)
 
     has_primary = count == 2 && !node_is_cluster(r->node);
     if (has_primary) {
-        snprintf(r->host, sizeof r->host, "%s", words[0]);
-        r->port = atoi(words[1]);
-        atomic_store(&r->link_state, REPL_LINK_CONNECT);
+        snprintf(r->link.host, sizeof r->link.host, "%s", words[0]);
+        r->link.port = atoi(words[1]);
+        atomic_store(&r->link.state, REPL_LINK_CONNECT);
     }
     config_words_free(words, count);
     TRY(repl_copy_load(r));
@@ -287,24 +199,20 @@ enum err repl_open(struct node *n, bool lossless, struct repl **out)
     r->node = n;
     r->wal = node_wal(n);
     r->control = wal_control(r->wal);
-    r->link_fd = -1;
-    r->down_since_ms = clock_steady_ms();
-    r->backlog_hold = -1;
-    atomic_init(&r->copy_total, -1);
-    pthread_mutex_init(&r->role_lock, NULL);
-    pthread_mutex_init(&r->publish_lock, NULL);
-    pthread_mutex_init(&r->link_lock, NULL);
-    pthread_mutex_init(&r->list_lock, NULL);
-    thread_cond_init(&r->link_idle);
-    r->cores_lanes = repl_lanes_by_cores(machine_here().cores);
+    r->failover = calloc(1, sizeof *r->failover);
+    check(r->failover != NULL);
+    pthread_mutex_init(&r->role.lock, NULL);
+    pthread_mutex_init(&r->role.publish_lock, NULL);
+    pthread_mutex_init(&r->link.lock, NULL);
+    pthread_mutex_init(&r->list.lock, NULL);
     settings_open(r);
     repl_dialect_open(r);
     repl_verify_open(r);
     repl_ledger_open(r);
-    r->ship = ship_open(r);
-    r->receive = receive_open(r);
-    repl_rewind_open(r);
-    repl_rewind_serve_open(r);
+    repl_copy_open(r);
+    repl_marks_open(r);
+    repl_master_open(r);
+    repl_replica_open(r);
     e = history_open(r, lossless);
     if (e == OK && !lossless)
         e = wal_loss_handled(r->wal);
@@ -319,18 +227,17 @@ enum err repl_open(struct node *n, bool lossless, struct repl **out)
     node_add_admit(n, gate, r);
     node_add_session_end(n, repl_session_end, r);
     node_add_tick(n, tick, r);
-    figures_open(r);
-    repl_lost_open(r);
+    repl_master_add_gauges(r);
+    repl_replica_add_gauges(r);
+    watch_section_add(node_watch(n), "replication", repl_info, r);
     *out = r;
     return OK;
 }
 
 void repl_start(struct repl *r)
 {
-    repl_feed_start(r);
+    repl_master_start(r);
     repl_sync_start(r);
-    repl_copy_start(r);
-    ship_start(r->ship);
     repl_link_start(r);
     r->started = true;
 }
@@ -343,30 +250,24 @@ void repl_stop(struct repl *r)
     atomic_store(&r->stopping, true);
     repl_link_stop(r);
     repl_sync_stop(r);
-    repl_copy_stop(r);
-    ship_stop(r->ship);
-    repl_rewind_serve_stop(r);
-    repl_feed_stop(r);
+    repl_master_stop(r);
 }
 
 void repl_close(struct repl *r)
 {
     if (r == NULL)
         return;
-    repl_feed_close(r);
+    repl_replica_close(r);
+    repl_master_close(r);
     repl_sync_close(r);
     repl_verify_close(r);
     repl_ledger_close(r);
-    ship_close(r->ship);
-    receive_close(r->receive);
-    repl_rewind_close(r);
-    repl_rewind_serve_close(r);
-    pthread_mutex_destroy(&r->role_lock);
-    pthread_mutex_destroy(&r->publish_lock);
-    pthread_mutex_destroy(&r->link_lock);
-    pthread_mutex_destroy(&r->list_lock);
-    pthread_cond_destroy(&r->link_idle);
-    for (int i = 0; i < REPL_MARKS; i++)
-        buf_free(&r->marks[i].text);
+    repl_marks_close(r);
+    repl_copy_close(r);
+    pthread_mutex_destroy(&r->role.lock);
+    pthread_mutex_destroy(&r->role.publish_lock);
+    pthread_mutex_destroy(&r->link.lock);
+    pthread_mutex_destroy(&r->list.lock);
+    free(r->failover);
     free(r);
 }

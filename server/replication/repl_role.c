@@ -25,23 +25,19 @@
 #include "server/node/commit_gate.h"
 #include "server/replication/repl_priv.h"
 #include "server/run/call.h"
+#include "server/run/session.h"
 
 enum { FAILOVER_PAUSE_MS = 24 * 3600 * 1000, FAILOVER_RETRY_MS = 5000 };
 
-enum repl_link_state repl_link_state(struct repl *r)
-{
-    return (enum repl_link_state)atomic_load(&r->link_state);
-}
-
 /* ---- Roles ---- */
 
-/* Under role_lock, after repl_copy_follow. From here on only the primary's stream goes into the log. */
+/* Under role.lock, after repl_copy_follow. From here on only the primary's stream goes into the log. */
 static void follow(struct repl *r)
 {
     repl_copy_set_confirmed(r, false);
     node_set_replica(r->node, true);
-    pthread_mutex_lock(&r->publish_lock); /* a message that is being written is in the log before the first foreign byte */
-    pthread_mutex_unlock(&r->publish_lock);
+    pthread_mutex_lock(&r->role.publish_lock); /* a message that is being written is in the log before the first foreign byte */
+    pthread_mutex_unlock(&r->role.publish_lock);
     recall_begin(node_set(r->node));
     set_follow(node_set(r->node), true);
     recall_end(node_set(r->node));
@@ -58,7 +54,7 @@ enum err repl_role_follow(struct repl *r)
     return OK;
 }
 
-/* Under role_lock; the link does nothing any more. */
+/* Under role.lock; the link does nothing any more. */
 enum err repl_role_lead(struct repl *r)
 {
     TRY(wal_history_fork(r->wal, repl_random()));
@@ -89,37 +85,27 @@ static void setting_note(struct repl *r, const char *host, int port)
 static void aim(struct repl *r, const char *host, int port, bool failover)
 {
     setting_note(r, host, port);
-    repl_link_halt(r);
-    pthread_mutex_lock(&r->link_lock);
-    snprintf(r->host, sizeof r->host, "%s", host);
-    r->port = port;
-    r->failover_psync = failover;
-    if (host[0] != '\0')
-        r->marks[REPL_MARK_OPEN].told = false; /* by another primary */
-    r->down_since_ms = clock_steady_ms();
-    atomic_store(&r->link_state, host[0] != '\0' ? REPL_LINK_CONNECT : REPL_LINK_NONE);
-    background_wake(&r->link_thread);
-    pthread_mutex_unlock(&r->link_lock);
+    repl_link_aim(r, host, port, failover);
 }
 
-/* Under role_lock. A failover that was left running would pause the writes of the new role. */
+/* Under role.lock. A failover that was left running would pause the writes of the new role. */
 static enum err check_not_failing_over(const struct repl *r)
 {
     return repl_is_failing_over(r) ? err_set(ERR_INVALID, "REPLICAOF not allowed while failing over.") : OK;
 }
 
-/* Under role_lock. */
+/* Under role.lock. */
 static void failover_end(struct repl *r)
 {
     if (!node_is_replica(r->node) && repl_copy_lead(r) != OK) /* the next start then begins one more history than it needs */
         log_event(LOG_WARNING, "cannot record that this server is still the master: %s", err_text());
-    atomic_store(&r->failover_refused, false);
-    atomic_store(&r->failover_has_term, false);
-    atomic_store(&r->failover_state, FAILOVER_NONE);
+    atomic_store(&r->role.failover_refused, false);
+    atomic_store(&r->role.failover_has_term, false);
+    atomic_store(&r->role.failover_state, FAILOVER_NONE);
     set_expire_hold(node_set(r->node), clients_hold_writes(node_clients(r->node), 0));
 }
 
-/* Under role_lock. */
+/* Under role.lock. */
 static enum err follow_address(struct repl *r, const char *host, int port, bool failover)
 {
     if (!node_is_replica(r->node))
@@ -135,42 +121,31 @@ enum err repl_become_replica(struct repl *r, const char *host, int port, bool *a
 
     if (strlen(host) >= REPL_HOST_MAX)
         return err_set(ERR_INVALID, "the host name is too long");
-    pthread_mutex_lock(&r->role_lock);
+    pthread_mutex_lock(&r->role.lock);
     if ((e = check_not_failing_over(r)) != OK) {
-        pthread_mutex_unlock(&r->role_lock);
+        pthread_mutex_unlock(&r->role.lock);
         return e;
     }
-    pthread_mutex_lock(&r->link_lock);
-    *already = node_is_replica(r->node) && r->port == port && strcmp(r->host, host) == 0;
-    pthread_mutex_unlock(&r->link_lock);
+    pthread_mutex_lock(&r->link.lock);
+    *already = node_is_replica(r->node) && r->link.port == port && strcmp(r->link.host, host) == 0;
+    pthread_mutex_unlock(&r->link.lock);
     if (!node_is_cluster(r->node) && node_is_replica(r->node) && (!*already || repl_link_state(r) != REPL_LINK_CONNECTED)) {
         *already = *already && !repl_verdict(r).keeps_data;
         e = repl_source_forget(r);
     }
     if (e == OK && !*already)
         e = follow_address(r, host, port, false);
-    pthread_mutex_unlock(&r->role_lock);
+    pthread_mutex_unlock(&r->role.lock);
     return e;
-}
-
-int repl_master_address(struct repl *r, char host[REPL_HOST_MAX])
-{
-    int port;
-
-    pthread_mutex_lock(&r->link_lock);
-    memcpy(host, r->host, REPL_HOST_MAX);
-    port = r->port;
-    pthread_mutex_unlock(&r->link_lock);
-    return port;
 }
 
 static bool is_synchronous_pair(const struct repl *r)
 {
-    return r->sync->pair != NULL && atomic_load(&r->sync->on);
+    return !node_is_cluster(r->node) && atomic_load(&r->synchronous);
 }
 
 /*
- * Under role_lock. Commands ask before they stop the link, so that a refusal does not interrupt the full sync. A master that hands over
+ * Under role.lock. Commands ask before they stop the link, so that a refusal does not interrupt the full sync. A master that hands over
  * may always take its role back.
  */
 static enum err check_may_lead(struct repl *r)
@@ -178,7 +153,7 @@ static enum err check_may_lead(struct repl *r)
     return node_is_replica(r->node) && !repl_is_failing_over(r) ? repl_check_promotion(r) : OK;
 }
 
-/* Under role_lock. After a failure the node follows its master as before. */
+/* Under role.lock. After a failure the node follows its master as before. */
 static enum err lead(struct repl *r)
 {
     char host[REPL_HOST_MAX];
@@ -191,15 +166,15 @@ static enum err lead(struct repl *r)
     /* The link may have skipped a change just now. A synchronous server has already changed its set or its term, and cannot go back. */
     e = is_synchronous_pair(r) ? OK : check_may_lead(r);
     if (e != OK || (e = repl_role_lead(r)) != OK) {
-        aim(r, host, port, atomic_load(&r->failover_state) == FAILOVER_RUNS);
+        aim(r, host, port, atomic_load(&r->role.failover_state) == FAILOVER_RUNS);
         return e;
     }
-    background_wake(&r->link_thread); /* half a copy is of no use any more */
+    repl_link_wake(r); /* half a copy is of no use any more */
     log_event(LOG_NOTICE, "primary_now position=%llu", (unsigned long long)wal_tail(r->wal));
     return OK;
 }
 
-/* Under role_lock. */
+/* Under role.lock. */
 static enum err reset(struct repl *r)
 {
     char host[REPL_HOST_MAX];
@@ -210,22 +185,26 @@ static enum err reset(struct repl *r)
         aim(r, "", 0, false);
     repl_sync_outwait_leases(r); /* the former master may serve reads until then */
     if ((e = check_may_lead(r)) == OK)
-        e = repl_sync_ask(r->sync, &(struct sync_event){.type = SYNC_EVENT_RESET});
+        e = repl_sync_reset_record(r);
     if (e == OK)
         e = lead(r);
     else if (node_is_replica(r->node)) /* it is still a member, and its master waits for it */
-        aim(r, host, port, atomic_load(&r->failover_state) == FAILOVER_RUNS);
+        aim(r, host, port, atomic_load(&r->role.failover_state) == FAILOVER_RUNS);
     return e;
 }
 
-enum err repl_role_reset(struct repl *r)
+enum err repl_sync_reset(struct repl *r)
 {
     enum err e;
 
-    pthread_mutex_lock(&r->role_lock);
+    if (!atomic_load(&r->synchronous))
+        return err_set(ERR_INVALID, "synchronous replication is off");
+    if (node_is_cluster(r->node))
+        return repl_sync_reset_record(r);
+    pthread_mutex_lock(&r->role.lock);
     if ((e = check_may_lead(r)) == OK && (e = reset(r)) == OK && repl_is_failing_over(r))
         failover_end(r);
-    pthread_mutex_unlock(&r->role_lock);
+    pthread_mutex_unlock(&r->role.lock);
     return e;
 }
 
@@ -233,10 +212,10 @@ enum err repl_become_primary(struct repl *r)
 {
     enum err e;
 
-    pthread_mutex_lock(&r->role_lock);
+    pthread_mutex_lock(&r->role.lock);
     if ((e = check_not_failing_over(r)) == OK && (e = check_may_lead(r)) == OK)
-        e = is_synchronous_pair(r) && commit_gate_mode(r->sync->gate) != COMMIT_MASTER ? reset(r) : lead(r);
-    pthread_mutex_unlock(&r->role_lock);
+        e = is_synchronous_pair(r) && commit_gate_mode(node_commit_gate(r->node)) != COMMIT_MASTER ? reset(r) : lead(r);
+    pthread_mutex_unlock(&r->role.lock);
     return e;
 }
 
@@ -254,21 +233,21 @@ void repl_follow(struct repl *r, const char *node_id, const char *ip, uint16_t p
 {
     bool already = false;
 
-    if (strcmp(r->primary_id, node_id) != 0) { /* only we write it, one at a time */
+    if (strcmp(r->link.primary_id, node_id) != 0) { /* only we write it, one at a time */
         repl_link_halt(r);
         repl_copy_set_confirmed(r, false); /* until that node takes us as one that has its data, or gives us a copy */
-        pthread_mutex_lock(&r->link_lock);
-        snprintf(r->primary_id, sizeof r->primary_id, "%s", node_id);
-        pthread_mutex_unlock(&r->link_lock);
+        pthread_mutex_lock(&r->link.lock);
+        snprintf(r->link.primary_id, sizeof r->link.primary_id, "%s", node_id);
+        pthread_mutex_unlock(&r->link.lock);
     }
     must(repl_become_replica(r, ip, port, &already), "following a primary");
 }
 
 void repl_promote(struct repl *r)
 {
-    pthread_mutex_lock(&r->link_lock);
-    r->primary_id[0] = '\0';
-    pthread_mutex_unlock(&r->link_lock);
+    pthread_mutex_lock(&r->link.lock);
+    r->link.primary_id[0] = '\0';
+    pthread_mutex_unlock(&r->link.lock);
     must(repl_become_primary(r), "becoming a primary");
 }
 
@@ -278,12 +257,12 @@ const char *repl_failover_name(const struct repl *r)
 {
     static const char *const names[] = {"no-failover", "waiting-for-sync", "failover-in-progress"};
 
-    return names[atomic_load(&r->failover_state)];
+    return names[atomic_load(&r->role.failover_state)];
 }
 
 bool repl_is_failing_over(const struct repl *r)
 {
-    return atomic_load(&r->failover_state) != FAILOVER_NONE;
+    return atomic_load(&r->role.failover_state) != FAILOVER_NONE;
 }
 
 static bool is_target(struct repl *r, const struct replica *p)
@@ -294,7 +273,7 @@ static bool is_target(struct repl *r, const struct replica *p)
     if (p->gone || p->state != REPLICA_ONLINE || !repl_sync_may_take_over(r, p))
         return false;
     replica_address(p, ip, &port);
-    return r->failover_port == 0 || (port == r->failover_port && strcmp(ip, r->failover_host) == 0);
+    return r->failover->port == 0 || (port == r->failover->port && strcmp(ip, r->failover->host) == 0);
 }
 
 struct failover_words {
@@ -337,8 +316,8 @@ static enum err failover_check(struct repl *r, struct call *c, const struct fail
 
     if (node_is_replica(r->node))
         return reply_error(c, "ERR FAILOVER is not valid when server is a replica.");
-    pthread_mutex_lock(&r->list_lock);
-    for (const struct replica *p = r->replicas; p != NULL; p = p->next) {
+    pthread_mutex_lock(&r->list.lock);
+    for (const struct replica *p = r->list.replicas; p != NULL; p = p->next) {
         char ip[REPL_IP_MAX];
         int port;
 
@@ -352,7 +331,7 @@ static enum err failover_check(struct repl *r, struct call *c, const struct fail
             member = repl_sync_may_take_over(r, p);
         }
     }
-    pthread_mutex_unlock(&r->list_lock);
+    pthread_mutex_unlock(&r->list.lock);
     if (!any)
         return reply_error(c, "ERR FAILOVER requires connected replicas.");
     if (f->force && (!f->has_timeout || !f->has_target))
@@ -372,12 +351,12 @@ static enum err failover_begin(struct repl *r, struct call *c, const struct fail
 
     TRY(failover_check(r, c, f));
     TRY(repl_copy_follow(r)); /* now a full disk can still be reported to the client */
-    snprintf(r->failover_host, sizeof r->failover_host, "%s", f->host);
-    r->failover_port = f->has_target ? (int)f->port : 0;
-    r->failover_force = f->force;
-    r->failover_deadline_ms = f->has_timeout ? now + f->timeout_ms : 0;
+    snprintf(r->failover->host, sizeof r->failover->host, "%s", f->host);
+    r->failover->port = f->has_target ? (int)f->port : 0;
+    r->failover->force = f->force;
+    r->failover->deadline_ms = f->has_timeout ? now + f->timeout_ms : 0;
     set_expire_hold(node_set(r->node), clients_hold_writes(node_clients(r->node), now + FAILOVER_PAUSE_MS));
-    atomic_store(&r->failover_state, FAILOVER_WAITS);
+    atomic_store(&r->role.failover_state, FAILOVER_WAITS);
     return reply_ok(c);
 }
 
@@ -389,27 +368,27 @@ enum err repl_failover(struct repl *r, struct call *c)
     if (node_is_cluster(r->node))
         return reply_error(c, "ERR FAILOVER not allowed in cluster mode. Use CLUSTER FAILOVER command instead.");
     TRY(failover_parse(c, &f));
-    pthread_mutex_lock(&r->role_lock);
+    pthread_mutex_lock(&r->role.lock);
     if (f.abort) {
-        if (atomic_load(&r->failover_state) == FAILOVER_NONE) {
+        if (atomic_load(&r->role.failover_state) == FAILOVER_NONE) {
             e = reply_error(c, "ERR No failover in progress.");
-        } else if (atomic_load(&r->failover_has_term)) {
+        } else if (atomic_load(&r->role.failover_has_term)) {
             e = reply_error(c, "ERR The target has a newer term, so this server could not commit writes. Repair the target, or use "
                                "SYNCSET RESET");
         } else if ((e = lead(r)) == OK) {
             failover_end(r);
             e = reply_ok(c);
         }
-    } else if (atomic_load(&r->failover_state) != FAILOVER_NONE) {
+    } else if (atomic_load(&r->role.failover_state) != FAILOVER_NONE) {
         e = reply_error(c, "ERR FAILOVER already in progress.");
     } else {
         e = failover_begin(r, c, &f);
     }
-    pthread_mutex_unlock(&r->role_lock);
+    pthread_mutex_unlock(&r->role.lock);
     return e;
 }
 
-/* Under role_lock: who has everything, if anybody. */
+/* Under role.lock: who has everything, if anybody. */
 static bool caught_up(struct repl *r, char ip[REPL_IP_MAX], int *port, bool force)
 {
     lsn_t tail = wal_tail(r->wal);
@@ -417,13 +396,13 @@ static bool caught_up(struct repl *r, char ip[REPL_IP_MAX], int *port, bool forc
 
     if (!force && !repl_sync_is_settled(r)) /* held replies would be lost with the term */
         return false;
-    pthread_mutex_lock(&r->list_lock);
-    for (const struct replica *p = r->replicas; p != NULL && !found; p = p->next)
+    pthread_mutex_lock(&r->list.lock);
+    for (const struct replica *p = r->list.replicas; p != NULL && !found; p = p->next)
         if (is_target(r, p) && (force || p->acked >= tail)) {
             replica_address(p, ip, port);
             found = true;
         }
-    pthread_mutex_unlock(&r->list_lock);
+    pthread_mutex_unlock(&r->list.lock);
     return found;
 }
 
@@ -441,7 +420,7 @@ static void step_down_if_still(void *context)
         node_set_replica(s->repl->node, true);
 }
 
-/* Under role_lock. False: the log has grown beyond that position, and the node is still the master. */
+/* Under role.lock. False: the log has grown beyond that position, and the node is still the master. */
 static bool step_down_at(struct repl *r, lsn_t acknowledged)
 {
     recall_begin(node_set(r->node));
@@ -452,13 +431,13 @@ static bool step_down_at(struct repl *r, lsn_t acknowledged)
 
 static void waits_tick(struct repl *r, msec_t now_ms)
 {
-    bool late = r->failover_deadline_ms != 0 && now_ms >= r->failover_deadline_ms, forced = late && r->failover_force;
+    bool late = r->failover->deadline_ms != 0 && now_ms >= r->failover->deadline_ms, forced = late && r->failover->force;
     lsn_t tail = wal_tail(r->wal);
     char ip[REPL_IP_MAX];
     int port = 0;
 
     if (caught_up(r, ip, &port, forced) && (forced || step_down_at(r, tail))) {
-        atomic_store(&r->failover_state, FAILOVER_RUNS);
+        atomic_store(&r->role.failover_state, FAILOVER_RUNS);
         follow(r);
         must(follow_address(r, ip, port, true), "failing over");
     } else if (late) {
@@ -474,25 +453,26 @@ static void take_role_back(struct repl *r, msec_t now_ms)
         return;
     }
     log_event(LOG_WARNING, "failover_abort_failed error=\"%s\"", err_text());
-    r->failover_retry_ms = now_ms + FAILOVER_RETRY_MS;
+    r->failover->retry_ms = now_ms + FAILOVER_RETRY_MS;
 }
 
 void repl_failover_tick(struct repl *r, msec_t now_ms)
 {
-    if (atomic_load(&r->failover_state) == FAILOVER_NONE)
+    if (atomic_load(&r->role.failover_state) == FAILOVER_NONE)
         return;
-    pthread_mutex_lock(&r->role_lock);
-    if (atomic_load(&r->failover_state) == FAILOVER_WAITS) {
+    pthread_mutex_lock(&r->role.lock);
+    if (atomic_load(&r->role.failover_state) == FAILOVER_WAITS) {
         waits_tick(r, now_ms);
-    } else if (atomic_load(&r->failover_state) == FAILOVER_RUNS && repl_link_state(r) == REPL_LINK_CONNECTED) {
+    } else if (atomic_load(&r->role.failover_state) == FAILOVER_RUNS && repl_link_state(r) == REPL_LINK_CONNECTED) {
         failover_end(r);
-    } else if (atomic_load(&r->failover_refused) && now_ms >= r->failover_retry_ms) {
+    } else if (atomic_load(&r->role.failover_refused) && now_ms >= r->failover->retry_ms) {
         take_role_back(r, now_ms);
     }
-    pthread_mutex_unlock(&r->role_lock);
+    pthread_mutex_unlock(&r->role.lock);
 }
 
-enum err repl_take_over(struct repl *r, struct call *c, struct slice replid)
+/* PSYNC ... FAILOVER: the master hands over to this node. */
+static enum err take_over(struct repl *r, struct call *c, struct slice replid)
 {
     struct history h;
     enum err e;
@@ -502,13 +482,28 @@ enum err repl_take_over(struct repl *r, struct call *c, struct slice replid)
     wal_history(r->wal, &h);
     if (!slice_equal(replid, slice_str(h.replid)))
         return reply_error(c, "ERR PSYNC FAILOVER replid must match my replid.");
-    if (node_is_cluster(r->node) && atomic_load(&r->sync->on))
+    if (node_is_cluster(r->node) && atomic_load(&r->synchronous))
         return reply_error(c, "ERR PSYNC FAILOVER is not allowed in a synchronous shard. Use CLUSTER FAILOVER instead.");
-    pthread_mutex_lock(&r->role_lock);
+    pthread_mutex_lock(&r->role.lock);
     if ((e = check_may_lead(r)) == OK && is_synchronous_pair(r))
-        e = repl_pair_take_over(r->sync->pair);
+        e = repl_pair_take_over(r);
     if (e == OK)
         e = lead(r);
-    pthread_mutex_unlock(&r->role_lock);
+    pthread_mutex_unlock(&r->role.lock);
     return e;
+}
+
+enum err repl_psync(struct repl *r, struct call *c)
+{
+    const struct session *s = c->session;
+
+    if (s->client == NULL || s->in_exec)
+        return reply_error(c, "ERR Command not allowed inside a transaction");
+    if (s->is_replica)
+        return OK; /* as Redis: a replica says it once */
+    if (c->argc == 2)
+        return reply_syntax(c);
+    if (c->argc > 3 && slice_is(c->argv[3], "failover")) /* other words are no error, as in Redis */
+        TRY(take_over(r, c, c->argv[1]));
+    return repl_serve_psync(r, c);
 }

@@ -6,7 +6,6 @@
 #include "server/cmd/common/args.h"
 #include "server/node/node.h"
 #include "server/replication/repl.h"
-#include "server/replication/sync/repl_sync.h"
 #include "server/run/command.h"
 
 static enum err psync(struct call *c) /* PSYNC replicationid offset [FAILOVER] */

@@ -19,7 +19,7 @@
 #include "base/folder.h"
 #include "base/log.h"
 #include "engine/store/damage.h"
-#include "server/replication/repl_priv.h"
+#include "server/replication/master/master_priv.h"
 #include "server/script/library.h"
 
 enum { BEHIND_MAX = 64 << 20 };

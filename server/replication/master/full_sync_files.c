@@ -26,7 +26,8 @@
 #include "engine/store/store.h"
 #include "server/client/clients.h"
 #include "server/replication/master/full_sync_checkpoint.h"
-#include "server/replication/repl_priv.h"
+#include "server/replication/master/master_priv.h"
+#include "server/replication/state/repl_slot_marks.h"
 #include "server/script/library.h"
 
 enum { CHUNK_BYTES = 512 << 10, TURN_MS = 100, REFUSED_MS = 1000, LINGER_MS = 10 };
@@ -37,7 +38,7 @@ struct job {
     struct replica *replica; /* in_copy: it stays */
     struct held *held;
     struct background thread;
-    bool sending;            /* under list_lock: counts against the most */
+    bool sending;            /* under list.lock: counts against the most */
 };
 
 struct ship {
@@ -45,8 +46,8 @@ struct ship {
     struct helds *helds;
     struct background thread;
     struct job *jobs;        /* the ship's thread only */
-    size_t running;          /* under list_lock */
-    msec_t not_before_ms;    /* under list_lock: after a refusal */
+    size_t running;          /* under list.lock */
+    msec_t not_before_ms;    /* under list.lock: after a refusal */
     atomic_uint_fast64_t copies, resumed, refused;
 };
 
@@ -72,7 +73,7 @@ static enum err send_frame(struct job *j, struct buf *bytes, const struct copy_f
     buf_clear(bytes);
     copy_frame_append(bytes, f);
     client_push(j->replica->client, buf_slice(bytes));
-    atomic_fetch_add_explicit(&r->output_bytes, bytes->size, memory_order_relaxed);
+    atomic_fetch_add_explicit(&r->master->output_bytes, bytes->size, memory_order_relaxed);
     return OK;
 }
 
@@ -156,11 +157,11 @@ static void announce(struct job *j)
     int n = snprintf(text, sizeof text, "+FULLRESYNC %s %llu\r\n$FILES:%s\r\n", j->held->replid,
                      (unsigned long long)j->held->lsn, j->held->id);
 
-    pthread_mutex_lock(&r->list_lock); /* no more newlines from here on */
+    pthread_mutex_lock(&r->list.lock); /* no more newlines from here on */
     p->state = REPLICA_COPIES;
     p->from = p->sent = p->acked = j->held->lsn;
     repl_hold_begin(r, p);
-    pthread_mutex_unlock(&r->list_lock);
+    pthread_mutex_unlock(&r->list.lock);
     client_push(p->client, slice_of(text, (size_t)n));
 }
 
@@ -181,10 +182,10 @@ static enum err ship_files(struct job *j, const struct copy_place *told)
     if (e == OK && j->replica->capa_libraries)
         e = send_libraries(j, &bytes);
     if (e == OK) {
-        pthread_mutex_lock(&r->list_lock);
+        pthread_mutex_lock(&r->list.lock);
         j->replica->wants_ack = true;
         j->replica->acked_ms = clock_steady_ms();
-        pthread_mutex_unlock(&r->list_lock);
+        pthread_mutex_unlock(&r->list.lock);
         e = send_frame(j, &bytes, &(struct copy_frame){.kind = COPY_END, .offset = j->held->bytes});
     }
     buf_free(&bytes);
@@ -197,12 +198,12 @@ static void sending_ends(struct job *j)
 {
     struct repl *r = j->ship->repl;
 
-    pthread_mutex_lock(&r->list_lock);
+    pthread_mutex_lock(&r->list.lock);
     if (j->sending)
         j->ship->running--;
     j->sending = false;
     repl_copy_wake(r);
-    pthread_mutex_unlock(&r->list_lock);
+    pthread_mutex_unlock(&r->list.lock);
 }
 
 /* Until it is online, or gone. */
@@ -213,9 +214,9 @@ static void linger(struct job *j)
 
     while (!over && fit_to_go_on(j) == OK) {
         clock_nap_ms(LINGER_MS);
-        pthread_mutex_lock(&r->list_lock);
+        pthread_mutex_lock(&r->list.lock);
         over = j->replica->state == REPLICA_ONLINE || j->replica->gone;
-        pthread_mutex_unlock(&r->list_lock);
+        pthread_mutex_unlock(&r->list.lock);
     }
 }
 
@@ -226,12 +227,12 @@ static void refuse(struct job *j, enum err e)
 
     atomic_fetch_add(&j->ship->refused, 1);
     log_event(LOG_WARNING, "copy_checkpoint_failed by_rdb=%d error=\"%s\"", e == ERR_INVALID, err_text());
-    pthread_mutex_lock(&r->list_lock);
+    pthread_mutex_lock(&r->list.lock);
     if (e == ERR_INVALID)
         j->replica->no_files = true;
     else
         j->ship->not_before_ms = clock_steady_ms() + REFUSED_MS;
-    pthread_mutex_unlock(&r->list_lock);
+    pthread_mutex_unlock(&r->list.lock);
 }
 
 /* An older replica takes the function libraries from the stream, where only a master can put them. */
@@ -254,9 +255,9 @@ static void job_run(void *context)
     struct copy_place told;
     enum err e;
 
-    pthread_mutex_lock(&r->list_lock);
+    pthread_mutex_lock(&r->list.lock);
     told = p->place;
-    pthread_mutex_unlock(&r->list_lock);
+    pthread_mutex_unlock(&r->list.lock);
     e = take_checkpoint(j, &told);
     if (e != OK) {
         refuse(j, e);
@@ -274,9 +275,9 @@ static void job_run(void *context)
         held_put(j->ship->helds, j->held);
     }
     sending_ends(j);
-    pthread_mutex_lock(&r->list_lock);
+    pthread_mutex_lock(&r->list.lock);
     p->in_copy = false;
-    pthread_mutex_unlock(&r->list_lock);
+    pthread_mutex_unlock(&r->list.lock);
     repl_feed_wake(r);
 }
 
@@ -291,7 +292,7 @@ bool ship_takes(const struct repl *r, const struct replica *p)
            atomic_load_explicit(&r->settings.copy_files, memory_order_relaxed);
 }
 
-/* Under list_lock: the longest waiting one, if there is room for it. The newest come first in the list. */
+/* Under list.lock: the longest waiting one, if there is room for it. The newest come first in the list. */
 static struct replica *next_in_line(struct ship *s)
 {
     struct repl *r = s->repl;
@@ -299,7 +300,7 @@ static struct replica *next_in_line(struct ship *s)
 
     if (s->running >= (size_t)atomic_load(&r->settings.copies_max) || clock_steady_ms() < s->not_before_ms)
         return NULL;
-    for (struct replica *p = r->replicas; p != NULL; p = p->next)
+    for (struct replica *p = r->list.replicas; p != NULL; p = p->next)
         if (!p->gone && !p->in_copy && p->state == REPLICA_WAITS && ship_takes(r, p))
             found = p;
     return found;
@@ -331,14 +332,14 @@ static void ship_run(void *context)
 
         jobs_collect(s, false);
         helds_tick(s->helds, clock_steady_ms());
-        pthread_mutex_lock(&r->list_lock);
+        pthread_mutex_lock(&r->list.lock);
         p = next_in_line(s);
         wait_ms = s->jobs != NULL || repl_replica_waits(r) ? TURN_MS : REPL_REST_MS;
         if (p != NULL) {
             p->in_copy = true;
             s->running++;
         }
-        pthread_mutex_unlock(&r->list_lock);
+        pthread_mutex_unlock(&r->list.lock);
         if (p != NULL) {
             struct job *j = calloc(1, sizeof *j);
 
@@ -391,14 +392,14 @@ void ship_close(struct ship *s)
 
 void ship_figures(struct repl *r, struct ship_figures *out)
 {
-    struct ship *s = r->ship;
+    struct ship *s = r->master->ship;
 
     *out = (struct ship_figures){
         .copies = atomic_load(&s->copies), .resumed = atomic_load(&s->resumed), .refused = atomic_load(&s->refused)};
     helds_figures(s->helds, &out->checkpoints, &out->checkpoint_bytes);
-    pthread_mutex_lock(&r->list_lock);
+    pthread_mutex_lock(&r->list.lock);
     out->running = s->running;
-    for (const struct replica *p = r->replicas; p != NULL; p = p->next)
+    for (const struct replica *p = r->list.replicas; p != NULL; p = p->next)
         out->waiting += !p->gone && p->state == REPLICA_WAITS && !p->in_copy;
-    pthread_mutex_unlock(&r->list_lock);
+    pthread_mutex_unlock(&r->list.lock);
 }

@@ -21,7 +21,7 @@ void ship_wake(struct ship *s);
 void ship_stop(struct ship *s);  /* stopping is set */
 void ship_close(struct ship *s); /* NULL is fine */
 
-/* Under list_lock: whether the replica gets its copy by files. */
+/* Under list.lock: whether the replica gets its copy by files. */
 bool ship_takes(const struct repl *r, const struct replica *p);
 
 struct ship_figures {

@@ -6,7 +6,7 @@
  * repl-copy-hold-seconds to come back.
  */
 #include "base/clock.h"
-#include "server/replication/repl_priv.h"
+#include "server/replication/master/master_priv.h"
 
 enum { LOADING_MS_MAX = 3600 * 1000 }; /* from the end of the transfer to the first acknowledgement */
 
@@ -37,13 +37,13 @@ static bool needs_log(struct repl *r, struct replica *p, msec_t now_ms)
 /* Replicas that leave later share the time of the first, so that a flapping link cannot keep an old position for ever. */
 static void await_return(struct repl *r, struct replica *p, msec_t now_ms)
 {
-    if (r->departed.until_ms <= now_ms) {
-        r->departed.until_ms = now_ms + atomic_load(&r->settings.copy_hold_ms);
-        r->departed.from = UINT64_MAX;
+    if (r->master->departed.until_ms <= now_ms) {
+        r->master->departed.until_ms = now_ms + atomic_load(&r->settings.copy_hold_ms);
+        r->master->departed.from = UINT64_MAX;
     }
-    if (position_of(p) < r->departed.from) {
-        r->departed.from = position_of(p);
-        r->departed.first_lag = p->backlog.first_lag;
+    if (position_of(p) < r->master->departed.from) {
+        r->master->departed.from = position_of(p);
+        r->master->departed.first_lag = p->backlog.first_lag;
     }
     p->backlog.held = false;
 }
@@ -53,22 +53,22 @@ void repl_hold_update(struct repl *r)
     msec_t now_ms = clock_steady_ms();
     lsn_t least = UINT64_MAX;
 
-    for (struct replica *p = r->replicas; p != NULL; p = p->next) {
+    for (struct replica *p = r->list.replicas; p != NULL; p = p->next) {
         p->backlog.held = p->backlog.held && needs_log(r, p, now_ms);
         if (p->backlog.held && p->gone)
             await_return(r, p, now_ms);
         if (p->backlog.held && position_of(p) < least)
             least = position_of(p);
     }
-    if (r->departed.until_ms > now_ms && r->departed.from < least && !wal_space_low(r->wal))
-        least = r->departed.from;
-    if (least != UINT64_MAX && r->backlog_hold >= 0) {
-        wal_hold_move(r->wal, r->backlog_hold, least);
+    if (r->master->departed.until_ms > now_ms && r->master->departed.from < least && !wal_space_low(r->wal))
+        least = r->master->departed.from;
+    if (least != UINT64_MAX && r->master->backlog_hold >= 0) {
+        wal_hold_move(r->wal, r->master->backlog_hold, least);
     } else if (least != UINT64_MAX) {
-        r->backlog_hold = wal_hold(r->wal, least);
-    } else if (r->backlog_hold >= 0) {
-        wal_hold_drop(r->wal, r->backlog_hold);
-        r->backlog_hold = -1;
+        r->master->backlog_hold = wal_hold(r->wal, least);
+    } else if (r->master->backlog_hold >= 0) {
+        wal_hold_drop(r->wal, r->master->backlog_hold);
+        r->master->backlog_hold = -1;
     }
 }
 
@@ -76,8 +76,8 @@ void repl_hold_begin(struct repl *r, struct replica *p)
 {
     bool continues = p->state == REPLICA_ONLINE;
 
-    p->backlog.held = !continues || r->departed.until_ms > clock_steady_ms();
+    p->backlog.held = !continues || r->master->departed.until_ms > clock_steady_ms();
     p->backlog.from = p->from;
-    p->backlog.first_lag = continues ? r->departed.first_lag : lag_of(r, p);
+    p->backlog.first_lag = continues ? r->master->departed.first_lag : lag_of(r, p);
     repl_hold_update(r);
 }

@@ -27,7 +27,8 @@
 #include "server/conf/config.h"
 #include "server/node/commit_gate.h"
 #include "server/replication/master/full_sync_files.h"
-#include "server/replication/repl_priv.h"
+#include "server/replication/master/master_priv.h"
+#include "server/replication/state/repl_slot_marks.h"
 #include "server/script/library.h"
 
 enum { MARK_BYTES = 40, FILE_CHUNK = 256 << 10, GATHER_MS = 100, COMMIT_WAIT_MS = 5000 };
@@ -46,11 +47,6 @@ struct copy {
 };
 
 /* ---- Sending ---- */
-
-bool repl_is_stopping(struct repl *r)
-{
-    return atomic_load(&r->stopping);
-}
 
 void repl_wait_for_room(struct repl *r, struct client *client)
 {
@@ -88,7 +84,7 @@ static enum err send_all(struct copy *c, struct slice bytes)
         open++;
     }
     c->sent += bytes.size;
-    atomic_fetch_add_explicit(&c->repl->output_bytes, bytes.size * open, memory_order_relaxed);
+    atomic_fetch_add_explicit(&c->repl->master->output_bytes, bytes.size * open, memory_order_relaxed);
     if (open == 0 || repl_is_stopping(c->repl))
         return err_set(ERR_CLOSED, "all replicas have disconnected");
     return OK;
@@ -201,14 +197,14 @@ static void announce(struct copy *c, const struct history *h, lsn_t lsn)
 
 static void states_set(struct copy *c, lsn_t lsn)
 {
-    pthread_mutex_lock(&c->repl->list_lock);
+    pthread_mutex_lock(&c->repl->list.lock);
     for (size_t i = 0; i < c->count; i++) {
         c->group[i]->state = REPLICA_COPIES;
         c->group[i]->from = c->group[i]->sent = lsn;
         c->group[i]->acked = lsn;
         repl_hold_begin(c->repl, c->group[i]);
     }
-    pthread_mutex_unlock(&c->repl->list_lock);
+    pthread_mutex_unlock(&c->repl->list.lock);
 }
 
 /* The file has gone out, or not: what becomes of the replicas. */
@@ -216,7 +212,7 @@ static void finish(struct copy *c, enum err e)
 {
     struct repl *r = c->repl;
 
-    pthread_mutex_lock(&r->list_lock);
+    pthread_mutex_lock(&r->list.lock);
     for (size_t i = 0; i < c->count; i++) {
         struct replica *p = c->group[i];
 
@@ -229,7 +225,7 @@ static void finish(struct copy *c, enum err e)
         else
             p->state = REPLICA_ONLINE;
     }
-    pthread_mutex_unlock(&r->list_lock);
+    pthread_mutex_unlock(&r->list.lock);
     repl_feed_wake(r);
 }
 
@@ -290,10 +286,10 @@ static enum rdb_dialect dialect_for(struct repl *r, const struct replica *p)
     return p->rdb_only && !p->reads_valkey ? configured : rdb_dialect_for(configured, p->reads_valkey);
 }
 
-/* Under list_lock: those that wait and take what the first of them takes. */
+/* Under list.lock: those that wait and take what the first of them takes. */
 static void gather(struct copy *c)
 {
-    for (struct replica *p = c->repl->replicas; p != NULL && c->count < REPL_COPY_GROUP_MAX; p = p->next) {
+    for (struct replica *p = c->repl->list.replicas; p != NULL && c->count < REPL_COPY_GROUP_MAX; p = p->next) {
         if (p->gone || p->in_copy || p->state != REPLICA_WAITS || ship_takes(c->repl, p) ||
             (c->count > 0 && (p->capa_eof != c->by_eof || p->no_keys != c->no_keys || p->rdb_only != c->is_backup ||
                               dialect_for(c->repl, p) != c->dialect)))
@@ -315,29 +311,29 @@ static void copy_thread(void *context)
         struct copy c = {.repl = r, .file = -1};
         msec_t wait_ms;
 
-        pthread_mutex_lock(&r->list_lock);
+        pthread_mutex_lock(&r->list.lock);
         gather(&c);
         wait_ms = repl_replica_waits(r) ? GATHER_MS : REPL_REST_MS;
-        pthread_mutex_unlock(&r->list_lock);
+        pthread_mutex_unlock(&r->list.lock);
         if (c.count > 0)
             copy(&c);
         else
-            (void)background_wait(&r->copy_thread, wait_ms);
+            (void)background_wait(&r->master->copy_thread, wait_ms);
     }
 }
 
 void repl_copy_start(struct repl *r)
 {
-    check(background_start(&r->copy_thread, "repl-copy", copy_thread, r) == OK);
+    check(background_start(&r->master->copy_thread, "repl-copy", copy_thread, r) == OK);
 }
 
 void repl_copy_wake(struct repl *r)
 {
-    background_wake(&r->copy_thread);
-    ship_wake(r->ship);
+    background_wake(&r->master->copy_thread);
+    ship_wake(r->master->ship);
 }
 
 void repl_copy_stop(struct repl *r)
 {
-    background_stop(&r->copy_thread);
+    background_stop(&r->master->copy_thread);
 }

@@ -9,7 +9,7 @@
 #include "base/clock.h"
 #include "base/log.h"
 #include "server/client/clients.h"
-#include "server/replication/repl_priv.h"
+#include "server/replication/master/master_priv.h"
 
 enum { LOOK_US = 200 };
 
@@ -23,16 +23,16 @@ static size_t count_lagging(struct repl *r, struct repl_catch_up *state)
     size_t lagging = 0;
 
     state->replicas = 0;
-    pthread_mutex_lock(&r->list_lock);
-    for (const struct replica *p = r->replicas; p != NULL; p = p->next) {
+    pthread_mutex_lock(&r->list.lock);
+    for (const struct replica *p = r->list.replicas; p != NULL; p = p->next) {
         state->replicas += acknowledges(p);
         lagging += acknowledges(p) && p->acked < state->target;
     }
-    pthread_mutex_unlock(&r->list_lock);
+    pthread_mutex_unlock(&r->list.lock);
     return lagging;
 }
 
-/* Under role_lock. */
+/* Under role.lock. */
 static void ask(struct repl *r, struct repl_catch_up *state)
 {
     const struct slice text = REPL_GETACK;
@@ -46,7 +46,7 @@ bool repl_catch_up(struct repl *r, struct repl_catch_up *state)
 {
     size_t lagging = 0;
 
-    pthread_mutex_lock(&r->role_lock);
+    pthread_mutex_lock(&r->role.lock);
     state->replicas = 0;
     if (!node_is_replica(r->node)) {
         lsn_t tail = wal_tail(r->wal);
@@ -59,17 +59,17 @@ bool repl_catch_up(struct repl *r, struct repl_catch_up *state)
         if (lagging > 0 && wal_write(r->wal) != OK)
             log_event(LOG_WARNING, "replica_ping_failed error=\"%s\"", err_text());
     }
-    pthread_mutex_unlock(&r->role_lock);
+    pthread_mutex_unlock(&r->role.lock);
     return lagging == 0;
 }
 
 void repl_catch_up_report(struct repl *r, const struct repl_catch_up *state)
 {
-    pthread_mutex_lock(&r->list_lock);
-    for (const struct replica *p = r->replicas; p != NULL && state->replicas > 0; p = p->next)
+    pthread_mutex_lock(&r->list.lock);
+    for (const struct replica *p = r->list.replicas; p != NULL && state->replicas > 0; p = p->next)
         if (acknowledges(p) && p->acked < state->target)
             log_event(LOG_WARNING, "shutdown_replica_lags address=%s bytes=%" PRIu64, client_address(p->client), state->target - p->acked);
-    pthread_mutex_unlock(&r->list_lock);
+    pthread_mutex_unlock(&r->list.lock);
 }
 
 bool repl_all_have(struct repl *r, lsn_t lsn, msec_t deadline_ms)

@@ -14,20 +14,21 @@
 #include "base/words.h"
 #include "persistence/wal_reader.h"
 #include "server/client/clients.h"
-#include "server/replication/repl_priv.h"
+#include "server/replication/master/master_priv.h"
+#include "server/replication/sync/repl_sync_hooks.h"
 
 enum { REPLICAS_MAX = 1024, PRESSED_MS = 2, IDLE_MS = 100, KEEPALIVE_MS = 1000, HEARD_MS = 2500 };
 
 void repl_feed_wake(struct repl *r)
 {
-    background_wake(&r->feed_thread);
+    background_wake(&r->master->feed_thread);
 }
 
 static void on_written(void *context)
 {
     struct repl *r = context;
 
-    if (atomic_load_explicit(&r->listed, memory_order_relaxed) > 0)
+    if (atomic_load_explicit(&r->list.listed, memory_order_relaxed) > 0)
         repl_feed_wake(r);
 }
 
@@ -82,7 +83,7 @@ static int feed(struct repl *r, struct replica *p, struct buf *chunk)
             rest_ms = repl_sync_feed(r, p, chunk);
         if (chunk->size > 0) {
             client_push(p->client, buf_slice(chunk));
-            atomic_fetch_add_explicit(&r->output_bytes, chunk->size, memory_order_relaxed);
+            atomic_fetch_add_explicit(&r->master->output_bytes, chunk->size, memory_order_relaxed);
         }
     }
     if (e == OK)
@@ -107,10 +108,10 @@ static void replica_free(struct replica *p)
 /* Takes those that have gone off the list; the others that are online into `online`. */
 static size_t collect(struct repl *r, struct replica **online)
 {
-    struct replica **at = &r->replicas, *gone = NULL;
+    struct replica **at = &r->list.replicas, *gone = NULL;
     size_t count = 0;
 
-    pthread_mutex_lock(&r->list_lock);
+    pthread_mutex_lock(&r->list.lock);
     while (*at != NULL) {
         struct replica *p = *at;
 
@@ -118,14 +119,14 @@ static size_t collect(struct repl *r, struct replica **online)
             *at = p->next;
             p->next = gone;
             gone = p;
-            atomic_fetch_sub(&r->listed, 1);
+            atomic_fetch_sub(&r->list.listed, 1);
             continue;
         }
         if (!p->gone && p->state == REPLICA_ONLINE && count < REPLICAS_MAX)
             online[count++] = p;
         at = &p->next;
     }
-    pthread_mutex_unlock(&r->list_lock);
+    pthread_mutex_unlock(&r->list.lock);
     while (gone != NULL) {
         struct replica *next = gone->next;
 
@@ -150,7 +151,7 @@ static void feed_run(void *context)
         size_t count;
         int rest_ms = IDLE_MS;
 
-        if (atomic_exchange(&r->getack_wanted, false))
+        if (atomic_exchange(&r->master->getack_wanted, false))
             repl_mark(r, REPL_GETACK);
         count = collect(r, online);
 
@@ -168,7 +169,7 @@ static void feed_run(void *context)
                 p->from = UINT64_MAX;
             }
         }
-        (void)background_wait(&r->feed_thread, atomic_load(&r->listed) > 0 ? rest_ms : REPL_REST_MS);
+        (void)background_wait(&r->master->feed_thread, atomic_load(&r->list.listed) > 0 ? rest_ms : REPL_REST_MS);
     }
     buf_free(&chunk);
     free(online);
@@ -177,53 +178,41 @@ static void feed_run(void *context)
 void repl_feed_start(struct repl *r)
 {
     wal_on_written(r->wal, on_written, r);
-    check(background_start(&r->feed_thread, "repl-feed", feed_run, r) == OK);
+    check(background_start(&r->master->feed_thread, "repl-feed", feed_run, r) == OK);
 }
 
 void repl_feed_stop(struct repl *r)
 {
-    background_stop(&r->feed_thread);
+    background_stop(&r->master->feed_thread);
     wal_on_written(r->wal, NULL, NULL);
 }
 
 /* Sessions have ended. */
 void repl_feed_close(struct repl *r)
 {
-    for (struct replica *p = r->replicas, *next; p != NULL; p = next) {
+    for (struct replica *p = r->list.replicas, *next; p != NULL; p = next) {
         next = p->next;
         replica_free(p);
     }
-    r->replicas = NULL;
+    r->list.replicas = NULL;
 }
 
 /* ---- What the primary adds to the stream ---- */
 
-bool repl_may_mark(struct repl *r)
-{
-    return !node_is_replica(r->node) && clients_paused(node_clients(r->node)) == CLIENT_PAUSE_NONE;
-}
-
-lsn_t repl_append_mark(struct repl *r, struct slice text)
-{
-    const struct journal_effect effect = {.bytes = (uint32_t)text.size, .slot = SLOT_NODE, .kind = JOURNAL_MARK};
-
-    return wal_append(r->wal, &effect, 1, text);
-}
-
 void repl_mark(struct repl *r, struct slice text)
 {
-    pthread_mutex_lock(&r->role_lock);
-    if (atomic_load(&r->listed) > 0 && repl_may_mark(r)) {
+    pthread_mutex_lock(&r->role.lock);
+    if (atomic_load(&r->list.listed) > 0 && repl_may_mark(r)) {
         (void)repl_append_mark(r, text);
         if (wal_write(r->wal) != OK)
             log_event(LOG_WARNING, "replica_ping_failed error=\"%s\"", err_text());
     }
-    pthread_mutex_unlock(&r->role_lock);
+    pthread_mutex_unlock(&r->role.lock);
 }
 
 bool repl_takes_messages(struct repl *r)
 {
-    return atomic_load_explicit(&r->listed, memory_order_relaxed) > 0;
+    return atomic_load_explicit(&r->list.listed, memory_order_relaxed) > 0;
 }
 
 void repl_publish(struct repl *r, const struct slice *words, size_t count)
@@ -233,10 +222,10 @@ void repl_publish(struct repl *r, const struct slice *words, size_t count)
     if (!repl_takes_messages(r))
         return;
     words_append(&text, words, count);
-    pthread_mutex_lock(&r->publish_lock);
+    pthread_mutex_lock(&r->role.publish_lock);
     if (repl_may_mark(r))
         (void)repl_append_mark(r, buf_slice(&text));
-    pthread_mutex_unlock(&r->publish_lock);
+    pthread_mutex_unlock(&r->role.publish_lock);
     buf_free(&text);
 }
 
@@ -245,15 +234,15 @@ void repl_count_good(struct repl *r, msec_t now_ms)
 {
     size_t good = 0;
 
-    for (const struct replica *p = r->replicas; p != NULL; p = p->next)
+    for (const struct replica *p = r->list.replicas; p != NULL; p = p->next)
         good += !p->gone && p->state == REPLICA_ONLINE && now_ms - p->acked_ms < atomic_load(&r->settings.max_lag_ms) + 1000;
-    atomic_store(&r->good, good);
+    atomic_store(&r->list.good, good);
 }
 
-/* Under list_lock: closes who is silent for too long; keeps those that wait for a copy from giving up. */
+/* Under list.lock: closes who is silent for too long; keeps those that wait for a copy from giving up. */
 static void look_after(struct repl *r, msec_t now_ms, bool keepalive)
 {
-    for (struct replica *p = r->replicas; p != NULL; p = p->next) {
+    for (struct replica *p = r->list.replicas; p != NULL; p = p->next) {
         if (p->gone)
             continue;
         if (p->state == REPLICA_ONLINE && !p->no_acks && now_ms - p->acked_ms > atomic_load(&r->settings.timeout_ms)) {
@@ -266,12 +255,12 @@ static void look_after(struct repl *r, msec_t now_ms, bool keepalive)
 }
 
 /*
- * Under list_lock. Whether a PING may get anywhere. It is a part of the stream: those that a primary which was cut off or
+ * Under list.lock. Whether a PING may get anywhere. It is a part of the stream: those that a primary which was cut off or
  * stopped says to nobody would put its log beyond where its successor began, and it could only come back by a whole copy.
  */
 static bool somebody_hears(const struct repl *r, msec_t now_ms)
 {
-    for (const struct replica *p = r->replicas; p != NULL; p = p->next)
+    for (const struct replica *p = r->list.replicas; p != NULL; p = p->next)
         if (!p->gone && (p->state != REPLICA_ONLINE || p->no_acks || now_ms - p->acked_ms <= HEARD_MS))
             return true;
     return false;
@@ -282,22 +271,22 @@ void repl_feed_tick(struct repl *r, msec_t now_ms)
     msec_t period_ms = atomic_load(&r->settings.ping_ms);
     bool ping = false;
 
-    pthread_mutex_lock(&r->list_lock);
+    pthread_mutex_lock(&r->list.lock);
     repl_hold_update(r);
     repl_count_good(r, now_ms);
-    pthread_mutex_unlock(&r->list_lock);
-    if (atomic_load(&r->listed) == 0) {
-        r->pinged_ms = now_ms; /* the period begins with the first replica */
+    pthread_mutex_unlock(&r->list.lock);
+    if (atomic_load(&r->list.listed) == 0) {
+        r->master->pinged_ms = now_ms; /* the period begins with the first replica */
         return;
     }
-    pthread_mutex_lock(&r->list_lock);
-    look_after(r, now_ms, now_ms / KEEPALIVE_MS != r->kept_alive_ms / KEEPALIVE_MS);
-    r->kept_alive_ms = now_ms;
-    if (now_ms - r->pinged_ms >= period_ms) {
+    pthread_mutex_lock(&r->list.lock);
+    look_after(r, now_ms, now_ms / KEEPALIVE_MS != r->master->kept_alive_ms / KEEPALIVE_MS);
+    r->master->kept_alive_ms = now_ms;
+    if (now_ms - r->master->pinged_ms >= period_ms) {
         ping = somebody_hears(r, now_ms);
-        r->pinged_ms = ping || period_ms < KEEPALIVE_MS ? now_ms : now_ms - period_ms + KEEPALIVE_MS; /* or: in a second */
+        r->master->pinged_ms = ping || period_ms < KEEPALIVE_MS ? now_ms : now_ms - period_ms + KEEPALIVE_MS; /* or: in a second */
     }
-    pthread_mutex_unlock(&r->list_lock);
+    pthread_mutex_unlock(&r->list.lock);
     if (ping)
         repl_mark(r, SLICE_LITERAL("*1\r\n$4\r\nPING\r\n"));
 }

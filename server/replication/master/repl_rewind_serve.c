@@ -19,8 +19,10 @@
 #include "engine/store/store.h"
 #include "server/client/clients.h"
 #include "server/conf/config.h"
-#include "server/replication/repl_priv.h"
-#include "server/replication/replica/repl_rewind.h"
+#include "server/replication/master/master_priv.h"
+#include "server/replication/state/repl_copy_state.h"
+#include "server/replication/state/repl_slot_marks.h"
+#include "server/replication/state/repl_tail_sum.h"
 #include "server/replication/state/rewind_log.h"
 #include "server/replication/wire/rewind_keys.h"
 #include "server/replication/wire/rewind_message.h"
@@ -45,7 +47,7 @@ struct rewind_request {
 };
 
 struct job {
-    /* Under list_lock */
+    /* Under list.lock */
     struct background thread;
     /* The thread's */
     struct repl *repl;
@@ -61,7 +63,7 @@ struct job {
     msec_t sent_ms;
 };
 
-struct rewind_jobs { /* under list_lock */
+struct rewind_jobs { /* under list.lock */
     struct job jobs[JOBS_MAX];
     bool stopped;
 };
@@ -136,7 +138,7 @@ static enum err push(struct job *j)
         repl_wait_for_room(j->repl, j->replica->client);
         TRY(check_connection(j));
         client_push(j->replica->client, slice_of(j->out.data + at, size));
-        atomic_fetch_add_explicit(&j->repl->output_bytes, size, memory_order_relaxed);
+        atomic_fetch_add_explicit(&j->repl->master->output_bytes, size, memory_order_relaxed);
     }
     buf_reset(&j->out);
     j->sent_ms = clock_steady_ms();
@@ -243,11 +245,11 @@ static enum err send_begin(struct job *j, const struct history *h)
     const int selected = repl_selected_at(r, j->lsn);
 
     repl_repeat_marks(r);
-    pthread_mutex_lock(&r->list_lock); /* no more newlines from here on */
+    pthread_mutex_lock(&r->list.lock); /* no more newlines from here on */
     p->state = REPLICA_COPIES;
     p->from = p->sent = j->lsn;
     repl_hold_begin(r, p);
-    pthread_mutex_unlock(&r->list_lock);
+    pthread_mutex_unlock(&r->list.lock);
     j->announced = true;
     buf_append_format(&j->out, "+FULLRESYNC %s %llu\r\n" REWIND_LINE "\r\n", h->replid, (unsigned long long)j->lsn);
     TRY(put(j, &(struct rewind_message){.kind = REWIND_BEGIN,
@@ -330,10 +332,10 @@ static enum err send_all(struct job *j, const struct history *h)
     TRY(rewind_log_walk(r->node, j->request->branch, j->lsn, send_effect, j));
     TRY(send_counts(j, &total));
     TRY(push(j));
-    pthread_mutex_lock(&r->list_lock);
+    pthread_mutex_lock(&r->list.lock);
     j->replica->wants_ack = true; /* the stream begins with the first ACK */
     j->replica->acked_ms = clock_steady_ms();
-    pthread_mutex_unlock(&r->list_lock);
+    pthread_mutex_unlock(&r->list.lock);
     TRY(put(j, &(struct rewind_message){.kind = REWIND_END, .keys = total}));
     return push(j);
 }
@@ -343,19 +345,19 @@ static void linger(struct job *j)
 {
     for (bool online = false; !online && check_connection(j) == OK;) {
         clock_nap_ms(LINGER_MS);
-        pthread_mutex_lock(&j->repl->list_lock);
+        pthread_mutex_lock(&j->repl->list.lock);
         online = j->replica->state == REPLICA_ONLINE;
-        pthread_mutex_unlock(&j->repl->list_lock);
+        pthread_mutex_unlock(&j->repl->list.lock);
     }
 }
 
 /* ---- Threads ---- */
 
-/* Under list_lock: the threads that send full syncs may take the replica. */
+/* Under list.lock: the threads that send full syncs may take the replica. */
 static void refuse(struct repl *r, struct replica *p, const char *reason)
 {
     log_event(LOG_NOTICE, "rewind_refused address=%s reason=\"%s\"", client_address(p->client), reason);
-    atomic_fetch_add(&r->sync_full, 1);
+    atomic_fetch_add(&r->master->sync_full, 1);
     p->in_copy = false;
     repl_copy_wake(r);
 }
@@ -386,16 +388,16 @@ static void job_run(void *context)
         linger(j);
     if (hold >= 0)
         wal_hold_drop(r->wal, hold);
-    pthread_mutex_lock(&r->list_lock);
+    pthread_mutex_lock(&r->list.lock);
     if (j->announced || e == ERR_CLOSED)
         p->in_copy = false;
     else
         refuse(r, p, err_text());
-    pthread_mutex_unlock(&r->list_lock);
+    pthread_mutex_unlock(&r->list.lock);
     repl_feed_wake(r);
 }
 
-/* Under list_lock, which a thread that is done no longer needs. */
+/* Under list.lock, which a thread that is done no longer needs. */
 static struct job *free_job(struct rewind_jobs *all)
 {
     for (size_t i = 0; i < JOBS_MAX && !all->stopped; i++) {
@@ -413,8 +415,8 @@ void repl_rewind_serve(struct repl *r, struct replica *p)
 {
     struct job *j;
 
-    pthread_mutex_lock(&r->list_lock);
-    j = free_job(r->rewind_jobs);
+    pthread_mutex_lock(&r->list.lock);
+    j = free_job(r->master->rewind_jobs);
     if (j != NULL)
         *j = (struct job){.repl = r, .replica = p, .request = p->rewind};
     if (j == NULL || background_start(&j->thread, "repl-rewind", job_run, j) != OK) {
@@ -422,27 +424,27 @@ void repl_rewind_serve(struct repl *r, struct replica *p)
         refuse(r, p, "too many rewinds are running");
     }
     p->rewind = NULL;
-    pthread_mutex_unlock(&r->list_lock);
+    pthread_mutex_unlock(&r->list.lock);
 }
 
 void repl_rewind_serve_open(struct repl *r)
 {
-    r->rewind_jobs = calloc(1, sizeof *r->rewind_jobs);
-    check(r->rewind_jobs != NULL);
+    r->master->rewind_jobs = calloc(1, sizeof *r->master->rewind_jobs);
+    check(r->master->rewind_jobs != NULL);
 }
 
 void repl_rewind_serve_stop(struct repl *r)
 {
-    struct rewind_jobs *all = r->rewind_jobs;
+    struct rewind_jobs *all = r->master->rewind_jobs;
 
-    pthread_mutex_lock(&r->list_lock);
+    pthread_mutex_lock(&r->list.lock);
     all->stopped = true;
-    pthread_mutex_unlock(&r->list_lock);
+    pthread_mutex_unlock(&r->list.lock);
     for (size_t i = 0; i < JOBS_MAX; i++)
         background_stop(&all->jobs[i].thread);
 }
 
 void repl_rewind_serve_close(struct repl *r)
 {
-    free(r->rewind_jobs);
+    free(r->master->rewind_jobs);
 }

@@ -15,10 +15,11 @@
 #include "base/num.h"
 #include "engine/store/damage.h"
 #include "server/client/clients.h"
-#include "server/replication/repl_priv.h"
-#include "server/replication/replica/repl_damage.h"
-#include "server/replication/replica/repl_rewind.h"
+#include "server/replication/master/master_priv.h"
+#include "server/replication/state/repl_copy_state.h"
 #include "server/replication/state/repl_ledger.h"
+#include "server/replication/state/repl_tail_sum.h"
+#include "server/replication/sync/repl_sync_hooks.h"
 #include "server/replication/wire/rewind_message.h"
 #include "server/run/call.h"
 #include "server/run/session.h"
@@ -44,10 +45,10 @@ static struct replica *replica_of(struct repl *r, struct session *s)
     check(p != NULL);
     p->client = client_ref(s->client);
     s->replica = p;
-    pthread_mutex_lock(&r->list_lock);
-    p->next = r->strays;
-    r->strays = p;
-    pthread_mutex_unlock(&r->list_lock);
+    pthread_mutex_lock(&r->list.lock);
+    p->next = r->list.strays;
+    r->list.strays = p;
+    pthread_mutex_unlock(&r->list.lock);
     return p;
 }
 
@@ -63,52 +64,26 @@ void repl_session_end(void *context, struct session *s)
     if (p->sync.term != 0)
         repl_sync_disconnected(r, client_id(p->client));
     repl_rewind_request_free(p->rewind);
-    pthread_mutex_lock(&r->list_lock);
+    pthread_mutex_lock(&r->list.lock);
     if (p->listed) {
         p->gone = true;
         repl_count_good(r, clock_steady_ms());
         repl_hold_update(r);
     } else {
-        unlink_from(&r->strays, p);
+        unlink_from(&r->list.strays, p);
         client_unref(p->client);
         free(p);
     }
-    pthread_mutex_unlock(&r->list_lock);
+    pthread_mutex_unlock(&r->list.lock);
     repl_feed_wake(r);
 }
 
 bool repl_replica_waits(const struct repl *r)
 {
-    for (const struct replica *p = r->replicas; p != NULL; p = p->next)
+    for (const struct replica *p = r->list.replicas; p != NULL; p = p->next)
         if (p->state == REPLICA_WAITS)
             return true;
     return false;
-}
-
-void repl_drop_replicas(struct repl *r)
-{
-    pthread_mutex_lock(&r->list_lock);
-    for (struct replica *p = r->replicas; p != NULL; p = p->next)
-        if (!p->gone)
-            client_close(p->client);
-    pthread_mutex_unlock(&r->list_lock);
-}
-
-void replica_address(const struct replica *p, char ip[REPL_IP_MAX], int *port)
-{
-    const char *address = client_address(p->client), *colon = strrchr(address, ':');
-    size_t n = colon != NULL ? (size_t)(colon - address) : 0;
-
-    *port = p->port;
-    if (p->ip[0] != '\0') {
-        snprintf(ip, REPL_IP_MAX, "%s", p->ip);
-        return;
-    }
-    if (n >= 2 && address[0] == '[') { /* [v6]:port */
-        address++;
-        n -= 2;
-    }
-    snprintf(ip, REPL_IP_MAX, "%.*s", (int)n, address);
 }
 
 /* ---- REPLCONF ---- */
@@ -126,7 +101,7 @@ static void acknowledge(struct repl *r, struct session *s, const struct repl_ack
     p->has_acked = true;
     if (p->sync.term != 0)
         repl_sync_acknowledged(r, p, ack);
-    pthread_mutex_lock(&r->list_lock);
+    pthread_mutex_lock(&r->list.lock);
     if (ack->acked > p->acked)
         p->acked = ack->acked;
     if (ack->has_fsynced && ack->fsynced > p->fsynced)
@@ -138,7 +113,7 @@ static void acknowledge(struct repl *r, struct session *s, const struct repl_ack
         repl_feed_wake(r);
     }
     repl_wait_look(r);
-    pthread_mutex_unlock(&r->list_lock);
+    pthread_mutex_unlock(&r->list.lock);
 }
 
 /* True: the option is one that is answered by nothing. */
@@ -153,7 +128,7 @@ static bool silent_option(struct repl *r, struct call *c)
     return true;
 }
 
-/* Under list_lock. ERR_NOT_FOUND: there is no such option. */
+/* Under list.lock. ERR_NOT_FOUND: there is no such option. */
 static enum err option_take(struct replica *p, struct slice name, struct slice value)
 {
     int64_t number;
@@ -197,9 +172,9 @@ static enum err option_set(struct repl *r, struct call *c, struct replica *p, st
 
     if (slice_is(name, REWIND_OPTION))
         return repl_rewind_option(r, c, p, value);
-    pthread_mutex_lock(&r->list_lock);
+    pthread_mutex_lock(&r->list.lock);
     e = option_take(p, name, value);
-    pthread_mutex_unlock(&r->list_lock);
+    pthread_mutex_unlock(&r->list.lock);
     if (e == ERR_INVALID)
         return reply_error(c, "ERR Unsupported rdb-filter-only option: %.*s", (int)(value.size < 128 ? value.size : 128),
                            (const char *)value.data);
@@ -234,19 +209,19 @@ static void list(struct repl *r, struct session *s, struct replica *p, enum repl
     s->is_replica = true;
     client_set_kind(p->client, CLIENT_REPLICA);
     client_set_flag(p->client, CLIENT_FLAG_REPLICA, true);
-    pthread_mutex_lock(&r->list_lock);
-    unlink_from(&r->strays, p);
+    pthread_mutex_lock(&r->list.lock);
+    unlink_from(&r->list.strays, p);
     p->listed = true;
     p->state = state;
     p->from = p->sent = p->acked = from;
     p->acked_ms = clock_steady_ms();
-    p->next = r->replicas;
-    r->replicas = p;
+    p->next = r->list.replicas;
+    r->list.replicas = p;
     if (state == REPLICA_ONLINE)
         repl_hold_begin(r, p);
-    atomic_fetch_add(&r->listed, 1);
+    atomic_fetch_add(&r->list.listed, 1);
     repl_copy_wake(r);
-    pthread_mutex_unlock(&r->list_lock);
+    pthread_mutex_unlock(&r->list.lock);
     repl_feed_wake(r);
 }
 
@@ -286,12 +261,12 @@ static enum err full_copy(struct repl *r, struct call *c, struct replica *p)
         return OK;
     }
     log_event(LOG_NOTICE, "replica_copy_wanted address=%s", client_address(p->client));
-    atomic_fetch_add(&r->sync_full, 1);
+    atomic_fetch_add(&r->master->sync_full, 1);
     list(r, c->session, p, REPLICA_WAITS, 0);
     return OK; /* the answer comes when the snapshot is there */
 }
 
-enum err repl_psync(struct repl *r, struct call *c)
+enum err repl_serve_psync(struct repl *r, struct call *c)
 {
     struct session *s = c->session;
     struct replica *p;
@@ -299,19 +274,11 @@ enum err repl_psync(struct repl *r, struct call *c)
     int64_t offset = -1;
     bool plain_sync = c->argc == 1;
 
-    if (s->client == NULL || s->in_exec)
-        return reply_error(c, "ERR Command not allowed inside a transaction");
-    if (s->is_replica)
-        return OK; /* as Redis: a replica says it once */
-    if (!plain_sync && c->argc < 3)
-        return reply_syntax(c);
-    if (c->argc > 3 && slice_is(c->argv[3], "failover")) /* other words are no error, as in Redis */
-        TRY(repl_take_over(r, c, c->argv[1]));
     if (node_is_replica(r->node) && repl_link_state(r) != REPL_LINK_CONNECTED)
         return reply_error(c, "NOMASTERLINK Can't SYNC while not connected with my master");
     if (repl_data_lost(r))
         return reply_error(c, REPL_DATA_LOST);
-    if (atomic_load(&r->failover_state) == FAILOVER_RUNS)
+    if (atomic_load(&r->role.failover_state) == FAILOVER_RUNS)
         return reply_error(c, "NOMASTERLINK Can't SYNC while failing over");
     if (!plain_sync && !num_parse_i64(c->argv[2], &offset))
         return ERR_NOT_INTEGER;
@@ -326,12 +293,12 @@ enum err repl_psync(struct repl *r, struct call *c)
     }
     if (!can_continue(r, c->argv[1], offset, &h) || is_other_log(r, c, (lsn_t)offset - 1)) {
         if (!slice_equal(c->argv[1], SLICE_LITERAL("?")))
-            atomic_fetch_add(&r->sync_partial_err, 1);
+            atomic_fetch_add(&r->master->sync_partial_err, 1);
         return full_copy(r, c, p);
     }
     repl_rewind_request_free(p->rewind); /* this node has caught up with the replica meanwhile */
     p->rewind = NULL;
-    atomic_fetch_add(&r->sync_partial_ok, 1);
+    atomic_fetch_add(&r->master->sync_partial_ok, 1);
     log_event(LOG_NOTICE, "replica_continues address=%s offset=%lld tail=%llu", client_address(p->client),
               (long long)offset, (unsigned long long)wal_tail(r->wal));
     if (p->capa_psync2) {
@@ -372,11 +339,11 @@ enum err repl_role(struct repl *r, struct call *c)
     (void)reply_array(c, 3);
     (void)reply_bulk_str(c, "master");
     (void)reply_int(c, (int64_t)wal_tail(r->wal));
-    pthread_mutex_lock(&r->list_lock);
-    for (struct replica *p = r->replicas; p != NULL; p = p->next)
+    pthread_mutex_lock(&r->list.lock);
+    for (struct replica *p = r->list.replicas; p != NULL; p = p->next)
         count += !p->gone && p->state == REPLICA_ONLINE;
     (void)reply_array(c, count);
-    for (struct replica *p = r->replicas; p != NULL; p = p->next) {
+    for (struct replica *p = r->list.replicas; p != NULL; p = p->next) {
         char ip[REPL_IP_MAX], text[24];
         int port;
 
@@ -390,6 +357,6 @@ enum err repl_role(struct repl *r, struct call *c)
         snprintf(text, sizeof text, "%llu", (unsigned long long)p->acked);
         (void)reply_bulk_str(c, text);
     }
-    pthread_mutex_unlock(&r->list_lock);
+    pthread_mutex_unlock(&r->list.lock);
     return OK;
 }

@@ -24,10 +24,9 @@
 #include "persistence/rdb/rdb_load.h"
 #include "server/conf/config.h"
 #include "server/pubsub/tracking.h"
-#include "server/replication/repl_priv.h"
 #include "server/replication/replica/full_sync_receive.h"
 #include "server/replication/replica/repl_rewind.h"
-#include "server/replication/state/repl_unapplied.h"
+#include "server/replication/replica/replica_priv.h"
 #include "server/replication/wire/rewind_message.h"
 #include "server/run/waiting.h"
 #include "server/script/library.h"
@@ -80,7 +79,7 @@ static enum err pull(void *context, uint8_t *out, size_t room, size_t *got)
     w->in_at += n;
     l->left -= l->by_mark ? 0 : n;
     *got = n;
-    atomic_fetch_add_explicit(&w->repl->copy_bytes, n, memory_order_relaxed);
+    atomic_fetch_add_explicit(&w->repl->replica->copy_bytes, n, memory_order_relaxed);
     return OK;
 }
 
@@ -156,8 +155,8 @@ static enum err framing(struct load *l)
     do
         TRY(repl_wire_line(l->wire, &line));
     while (line.size == 0);
-    atomic_store(&r->copy_bytes, 0);
-    atomic_store(&r->copy_total, -1);
+    atomic_store(&r->replica->copy_bytes, 0);
+    atomic_store(&r->replica->copy_total, -1);
     if (line.size == 5 + MARK_BYTES && memcmp(line.data, "$EOF:", 5) == 0) {
         l->by_mark = true;
         memcpy(l->mark, line.data + 5, MARK_BYTES);
@@ -176,7 +175,7 @@ static enum err framing(struct load *l)
         return err_set(ERR_PROTOCOL, "the master sent '%.*s' instead of a full sync", (int)(line.size < 100 ? line.size : 100),
                        (const char *)line.data);
     l->left = (uint64_t)length;
-    atomic_store(&r->copy_total, length);
+    atomic_store(&r->replica->copy_total, length);
     return OK;
 }
 
@@ -236,8 +235,8 @@ static enum err fill_stage(struct load *l)
 
     TRY(framing(l));
     if (l->by_files)
-        return receive_run(r->receive, l->wire, l->id, l->lsn, &l->selected, &l->libraries);
-    receive_discard(r->receive);
+        return receive_run(r->replica->receive, l->wire, l->id, l->lsn, &l->selected, &l->libraries);
+    receive_discard(r->replica->receive);
     return l->by_rewind ? repl_rewind_receive(l->wire, l->lsn, &l->selected) : receive_rdb(l);
 }
 
@@ -306,11 +305,11 @@ static enum err on_decided(void *context)
 static void take_the_rest(struct load *l)
 {
     struct repl *r = l->wire->repl;
-    struct slot_imports before = r->imports;
+    struct slot_imports before = r->replica->imports;
 
-    r->imports = l->imports;
+    r->replica->imports = l->imports;
     l->imports = before;
-    if (before.jobs.size > 0 || r->imports.jobs.size > 0)
+    if (before.jobs.size > 0 || r->replica->imports.jobs.size > 0)
         repl_imports_changed(r);
     if (l->libraries_refused)
         repl_unapplied_note(r, SLICE_LITERAL("FUNCTION"), SLICE_LITERAL("a library of the master does not load here"));

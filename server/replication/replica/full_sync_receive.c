@@ -26,9 +26,8 @@
 #include "persistence/atomic_file.h"
 #include "persistence/vfs.h"
 #include "server/conf/config.h"
-#include "server/replication/master/full_sync_checkpoint.h"
-#include "server/replication/repl_priv.h"
 #include "server/replication/replica/full_sync_resume.h"
+#include "server/replication/replica/replica_priv.h"
 #include "server/replication/wire/full_sync_note.h"
 
 #define NOTE "note"
@@ -304,7 +303,7 @@ static enum err chunk(struct receive *v, const struct copy_frame *f)
     if (copy_progress_add(&v->at, f->payload.size))
         file_end(v);
     atomic_store(&v->barren, 0);
-    atomic_store_explicit(&v->repl->copy_bytes, v->at.have, memory_order_relaxed);
+    atomic_store_explicit(&v->repl->replica->copy_bytes, v->at.have, memory_order_relaxed);
     return OK;
 }
 
@@ -320,8 +319,8 @@ static enum err take(struct receive *v, const struct copy_frame *f, lsn_t lsn)
     }
     if (f->kind == COPY_MANIFEST) {
         TRY(manifest(v, f->payload, lsn));
-        atomic_store(&v->repl->copy_bytes, v->at.have);
-        atomic_store(&v->repl->copy_total, (int64_t)v->total);
+        atomic_store(&v->repl->replica->copy_bytes, v->at.have);
+        atomic_store(&v->repl->replica->copy_total, (int64_t)v->total);
         return OK;
     }
     if (v->at.file != v->at.files || f->offset != v->total)

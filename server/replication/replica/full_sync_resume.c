@@ -11,7 +11,7 @@
 #include "base/check.h"
 #include "base/hash.h"
 #include "engine/store/files.h"
-#include "server/replication/repl_priv.h"
+#include "server/replication/replica/replica_priv.h"
 
 struct source {
     int fd; /* -1 */

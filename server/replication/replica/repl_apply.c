@@ -16,9 +16,9 @@
 #include "engine/set/txn/txn.h"
 #include "server/client/clients.h"
 #include "server/pubsub/tracking.h"
-#include "server/replication/repl_priv.h"
 #include "server/replication/replica/repl_damage.h"
-#include "server/replication/state/repl_unapplied.h"
+#include "server/replication/replica/replica_priv.h"
+#include "server/replication/state/repl_slot_marks.h"
 #include "server/run/resp.h"
 #include "server/run/waiting.h"
 
@@ -41,7 +41,7 @@ void applier_fini(struct applier *a)
 /* What this node cannot do makes it unlike its primary (repl_unapplied.h). It is logged each time that the number has doubled. */
 void applier_refuse(struct applier *a, struct slice name, struct slice reason)
 {
-    uint64_t count = atomic_fetch_add(&a->repl->not_applied, 1) + 1;
+    uint64_t count = atomic_fetch_add(&a->repl->unapplied.commands, 1) + 1;
 
     repl_unapplied_note(a->repl, name, reason);
     if ((count & (count - 1)) == 0)
@@ -108,7 +108,7 @@ enum err applier_run_raw(struct applier *a, const struct command *command, const
         log_event(LOG_WARNING, "stream_apply_failed command=%s error=\"%s\"", command->name, err_text());
         abort(); /* the log goes on from the last frame */
     }
-    if (e != OK && txn_take_frame_refusal(a->x.txn) && !a->repl->master_is_cairn)
+    if (e != OK && txn_take_frame_refusal(a->x.txn) && !a->repl->replica->master_is_cairn)
         applier_give_up(a, err_text());
     else if ((a->session.dialect_notes & DIALECT_UNCLEAR) != 0)
         give_up_unclear(a, command);

@@ -19,9 +19,9 @@
 #include "engine/set/txn/bounds.h"
 #include "engine/set/txn/frame_limit.h"
 #include "engine/set/txn/txn.h"
-#include "server/replication/repl_priv.h"
 #include "server/replication/replica/repl_apply_priv.h"
 #include "server/replication/replica/repl_damage.h"
+#include "server/replication/replica/replica_priv.h"
 #include "server/replication/state/slot_keys.h"
 #include "server/run/oversize.h"
 #include "server/run/resp.h"
@@ -178,7 +178,7 @@ static void apply_slot_command(struct applier *a, const struct step *s)
         return;
     if (c.action == SLOT_DELETE_KEYS)
         delete_keys(a, c.slots, SET_DATABASES_MAX);
-    else if (slot_imports_apply(&a->repl->imports, &c) != OK)
+    else if (slot_imports_apply(&a->repl->replica->imports, &c) != OK)
         applier_refuse(a, s->argv[0], slice_str(err_text()));
     else
         repl_imports_changed(a->repl);
@@ -222,11 +222,11 @@ static void apply_step(struct applier *a, const struct step *s)
 
 bool applier_fits_frame(struct applier *a, struct slice raw)
 {
-    if (a->repl->master_is_cairn || raw.size <= txn_frame_room(a->x.txn) / 2)
+    if (a->repl->replica->master_is_cairn || raw.size <= txn_frame_room(a->x.txn) / 2)
         return true;
     log_event(LOG_NOTICE, "stream_transaction_too_large bytes=%zu position=%llu: asking the master for a full sync", raw.size,
               (unsigned long long)wal_tail(a->repl->wal));
-    a->repl->needs_full_sync = true;
+    a->repl->unapplied.needs_full_sync = true;
     return false;
 }
 
@@ -237,7 +237,7 @@ void applier_together(struct applier *a, const struct stream_transaction *t, str
     if (needs.deletions > DELETIONS_MAX) {
         log_event(LOG_NOTICE, "stream_deletes_too_many keys=%llu position=%llu: asking the master for a full sync",
                   (unsigned long long)needs.deletions, (unsigned long long)wal_tail(a->repl->wal));
-        a->repl->needs_full_sync = true;
+        a->repl->unapplied.needs_full_sync = true;
         return;
     }
     if (!applier_fits_frame(a, raw))
@@ -257,7 +257,7 @@ void applier_together(struct applier *a, const struct stream_transaction *t, str
     for (size_t i = 0; i < t->count && !repl_lacks_change(a->repl); i++) {
         const struct step s = step_at(a, t, i);
 
-        if (!a->repl->master_is_cairn && oversize_exceeds(a->repl->node, txn_held_bytes(a->x.txn)))
+        if (!a->repl->replica->master_is_cairn && oversize_exceeds(a->repl->node, txn_held_bytes(a->x.txn)))
             applier_give_up(a, "the values that the transaction changes do not fit into memory");
         else
             apply_step(a, &s);

@@ -32,8 +32,8 @@
 #include "engine/set/set.h"
 #include "engine/set/txn/bounds.h"
 #include "engine/set/txn/txn.h"
-#include "server/replication/repl_priv.h"
 #include "server/replication/replica/repl_apply.h"
+#include "server/replication/replica/replica_priv.h"
 #include "server/run/read_ahead.h"
 
 enum { LOOKS = 400, SLOT_WORDS = SLOTS / 64 };
@@ -372,7 +372,7 @@ size_t repl_lanes_finish(struct repl_lanes *l)
             progress_await(&l->lanes[i].landed, l->waves, l->looks);
     txn_wave_end(owner);
     txn_end(owner);
-    atomic_fetch_add_explicit(&l->repl->waves, 1, memory_order_relaxed);
-    atomic_fetch_add_explicit(&l->repl->wave_commands, wave->count, memory_order_relaxed);
+    atomic_fetch_add_explicit(&l->repl->replica->waves, 1, memory_order_relaxed);
+    atomic_fetch_add_explicit(&l->repl->replica->wave_commands, wave->count, memory_order_relaxed);
     return wave->count;
 }

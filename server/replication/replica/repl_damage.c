@@ -7,22 +7,22 @@
 
 #include "base/log.h"
 #include "engine/store/damage.h"
-#include "server/replication/repl_priv.h"
+#include "server/replication/replica/replica_priv.h"
 
 enum { ASK_AGAIN_MS = 10000 };
 
 void repl_damage_tick(struct repl *r, msec_t now_ms)
 {
     if (!store_data_is_damaged(node_store(r->node))) {
-        r->ask_copy_ms = 0;
+        r->replica->ask_copy_ms = 0;
         return;
     }
-    pthread_mutex_lock(&r->link_lock);
-    if (now_ms >= r->ask_copy_ms && repl_link_state(r) == REPL_LINK_CONNECTED && r->link_fd >= 0) {
-        r->ask_copy_ms = now_ms + ASK_AGAIN_MS;
-        shutdown(r->link_fd, SHUT_RDWR);
+    pthread_mutex_lock(&r->link.lock);
+    if (now_ms >= r->replica->ask_copy_ms && repl_link_state(r) == REPL_LINK_CONNECTED && r->replica->link_fd >= 0) {
+        r->replica->ask_copy_ms = now_ms + ASK_AGAIN_MS;
+        shutdown(r->replica->link_fd, SHUT_RDWR);
     }
-    pthread_mutex_unlock(&r->link_lock);
+    pthread_mutex_unlock(&r->link.lock);
 }
 
 bool repl_damage_wants_copy(struct repl *r)
@@ -56,15 +56,4 @@ bool repl_damage_skips(struct repl *r, enum err e)
 bool repl_damage_has_skipped(struct repl *r)
 {
     return store_is_incomplete(node_store(r->node));
-}
-
-size_t repl_replica_count(struct repl *r)
-{
-    size_t count = 0;
-
-    pthread_mutex_lock(&r->list_lock);
-    for (const struct replica *p = r->replicas; p != NULL; p = p->next)
-        count += !p->gone;
-    pthread_mutex_unlock(&r->list_lock);
-    return count;
 }

@@ -16,8 +16,6 @@
 
 struct repl;
 
-#define REPL_DAMAGED "NOMASTERLINK This node has damaged files and gives no full sync until they are repaired"
-
 /* Ends the link of a damaged replica now and then, so that the next handshake can ask for a full sync. */
 void repl_damage_tick(struct repl *r, msec_t now_ms);
 
@@ -32,8 +30,5 @@ bool repl_damage_skips(struct repl *r, enum err e) WARN_UNUSED;
 
 /* Whether a change has been skipped. Commands that depend on it may fail, which must not keep the replica from taking a full sync. */
 bool repl_damage_has_skipped(struct repl *r);
-
-/* Replicas that are connected now. */
-size_t repl_replica_count(struct repl *r);
 
 #endif

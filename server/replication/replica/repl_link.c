@@ -21,27 +21,18 @@
 #include "engine/set/txn/recall.h"
 #include "server/conf/config.h"
 #include "server/net/login.h"
-#include "server/replication/repl_priv.h"
 #include "server/replication/replica/full_sync_receive.h"
 #include "server/replication/replica/repl_damage.h"
 #include "server/replication/replica/repl_rewind.h"
-#include "server/replication/state/repl_unapplied.h"
+#include "server/replication/replica/replica_priv.h"
+#include "server/replication/state/repl_slot_marks.h"
+#include "server/replication/state/repl_tail_sum.h"
 #include "server/script/library.h"
 
 /* The newest Valkey whose RDB format is read here. To a replica that names none, Valkey 9 cannot send hashes with expiring fields. */
 #define VALKEY_VERSION "9.0.0"
 
 enum { RETRY_MS = 1000, RETRY_FIRST_MS = 50, BARREN_MAX = 6 };
-
-bool repl_link_wanted(struct repl *r, unsigned generation)
-{
-    bool wanted;
-
-    pthread_mutex_lock(&r->link_lock);
-    wanted = r->generation == generation && !repl_is_stopping(r);
-    pthread_mutex_unlock(&r->link_lock);
-    return wanted;
-}
 
 /* ---- Handshake ---- */
 
@@ -71,7 +62,7 @@ static enum err log_in(struct repl_wire *w, struct buf *request)
 
 static bool takes_files(struct repl *r)
 {
-    return atomic_load(&r->settings.copy_files) && receive_wanted(r->receive);
+    return atomic_load(&r->settings.copy_files) && receive_wanted(r->replica->receive);
 }
 
 static enum err introduce(struct repl_wire *w, struct buf *request)
@@ -106,7 +97,7 @@ static enum err introduce(struct repl_wire *w, struct buf *request)
     WORDS_STR(request, "REPLCONF", "capa", "eof", "capa", "psync2", "capa", COPY_CAPA, "capa", COPY_FORMAT_CAPA, "capa",
               COPY_FORMAT_7_CAPA, "capa", COPY_LIBRARIES_CAPA); /* Redis ignores ours */
     TRY(repl_wire_ask(w, request, &line));
-    if (!receive_place(w->repl->receive, &place))
+    if (!receive_place(w->repl->replica->receive, &place))
         return OK;
     copy_place_format(&place, text);
     WORDS_STR(request, "REPLCONF", COPY_PLACE, text);
@@ -118,17 +109,17 @@ static bool hands_over(struct repl *r)
 {
     bool failover;
 
-    pthread_mutex_lock(&r->link_lock);
-    failover = r->failover_psync;
-    pthread_mutex_unlock(&r->link_lock);
+    pthread_mutex_lock(&r->link.lock);
+    failover = r->replica->failover_psync;
+    pthread_mutex_unlock(&r->link.lock);
     return failover;
 }
 
 static void end_handover(struct repl *r)
 {
-    pthread_mutex_lock(&r->link_lock);
-    r->failover_psync = false;
-    pthread_mutex_unlock(&r->link_lock);
+    pthread_mutex_lock(&r->link.lock);
+    r->replica->failover_psync = false;
+    pthread_mutex_unlock(&r->link.lock);
 }
 
 static enum err psync(struct repl_wire *w, const struct repl_peer_history *primary, struct buf *request, struct slice *line)
@@ -145,7 +136,7 @@ static enum err psync(struct repl_wire *w, const struct repl_peer_history *prima
     wal_history(r->wal, &h);
     snprintf(offset, sizeof offset, "%llu", (unsigned long long)end + 1);
     words[count++] = SLICE_LITERAL("PSYNC");
-    fresh = !failover && (r->needs_full_sync || repl_damage_wants_copy(r));
+    fresh = !failover && (r->unapplied.needs_full_sync || repl_damage_wants_copy(r));
     words[count++] = slice_str(fresh ? "?" : h.replid);
     words[count++] = slice_str(fresh ? "-1" : offset);
     if (failover)
@@ -174,7 +165,7 @@ static enum err go_on(struct repl_wire *w, const char *replid)
         TRY(wal_history_adopt(r->wal, replid));
         repl_drop_replicas(r); /* they hear of the new id by +CONTINUE */
     }
-    receive_discard(r->receive);
+    receive_discard(r->replica->receive);
     log_event(LOG_NOTICE, "primary_continues offset=%llu", (unsigned long long)wal_tail(r->wal));
     return repl_stream_run(w);
 }
@@ -187,12 +178,12 @@ static enum err copy_all(struct repl_wire *w, const char *replid, lsn_t offset, 
     if (!repl_verdict(r).may_discard)
         return err_set(ERR_AGAIN, "the master's state has changed during the handshake");
     log_event(LOG_NOTICE, "primary_copy_begins replid=%s offset=%llu", replid, (unsigned long long)offset);
-    atomic_store(&r->link_state, REPL_LINK_SYNC);
+    atomic_store(&r->link.state, REPL_LINK_SYNC);
     repl_copy_set_confirmed(r, false);
     repl_drop_replicas(r);
     TRY(repl_lost_save(r, primary));
     e = repl_load_run(w, replid, offset);
-    r->copies_unfit = e == OK ? 0 : r->copies_unfit + (e == ERR_INVALID);
+    r->replica->copies_unfit = e == OK ? 0 : r->replica->copies_unfit + (e == ERR_INVALID);
     TRY(e);
     TRY(repl_damage_replaced(r));
     TRY(repl_unapplied_replaced(r));
@@ -226,12 +217,12 @@ static enum err failover_refused(struct repl_wire *w, struct slice line)
     TRY(repl_lost_ask(w, &target));
     has_new_term = target.sync_term > repl_sync_known_term(r);
     if (has_new_term)
-        atomic_store(&r->failover_has_term, true);
+        atomic_store(&r->role.failover_has_term, true);
     if (target.known ? has_successor(r, &target) : strstr(answer, "can't be sent to a") != NULL) {
         end_handover(r);
     } else if (target.known && !has_new_term) {
         log_event(LOG_WARNING, "failover_refused answer=\"%s\"", answer);
-        atomic_store(&r->failover_refused, true);
+        atomic_store(&r->role.failover_refused, true);
     }
     return refused("PSYNC FAILOVER", slice_str(answer));
 }
@@ -247,11 +238,11 @@ static enum err talk(struct repl_wire *w)
     struct slice line;
     enum err e;
 
-    if (atomic_load(&r->failover_refused))
+    if (atomic_load(&r->role.failover_refused))
         return err_set(ERR_INVALID, "the target has refused FAILOVER, and this node is taking its role back");
-    atomic_store(&r->link_state, REPL_LINK_HANDSHAKE);
+    atomic_store(&r->link.state, REPL_LINK_HANDSHAKE);
     if (libraries_are_unconfirmed(r->node))
-        r->needs_full_sync = true;
+        r->unapplied.needs_full_sync = true;
     WORDS_STR(&request, "PING");
     e = repl_wire_ask(w, &request, &line);
     if (e == OK && !begins(line, "+") && !begins(line, "-NOAUTH") && !begins(line, "-NOPERM") &&
@@ -264,7 +255,7 @@ static enum err talk(struct repl_wire *w)
     if (e == OK)
         e = repl_lost_ask(w, &primary);
     if (e == OK) {
-        r->master_is_cairn = primary.is_cairn;
+        r->replica->master_is_cairn = primary.is_cairn;
         e = repl_peer_check(w, &primary);
     }
     if (e == OK && !failover)
@@ -284,7 +275,7 @@ static enum err talk(struct repl_wire *w)
     if (repl_text_fullresync(line, replid, &offset))
         return copy_all(w, replid, offset, &primary);
     if (begins(line, "-" REPL_DATA_LOST))
-        repl_peer_lost_data(w);
+        repl_peer_lost_data(r);
     return failover ? failover_refused(w, line) : refused("PSYNC", line);
 }
 
@@ -293,17 +284,17 @@ static enum err talk(struct repl_wire *w)
 /* The descriptor is where REPLICAOF and a stop find it, to end the wait. */
 static void link_publish(struct repl *r, int fd)
 {
-    pthread_mutex_lock(&r->link_lock);
-    r->link_fd = fd;
-    pthread_mutex_unlock(&r->link_lock);
+    pthread_mutex_lock(&r->link.lock);
+    r->replica->link_fd = fd;
+    pthread_mutex_unlock(&r->link.lock);
 }
 
 static void link_count_input(struct repl *r, size_t bytes, msec_t now_ms)
 {
-    atomic_fetch_add_explicit(&r->input_bytes, bytes, memory_order_relaxed);
-    pthread_mutex_lock(&r->link_lock);
-    r->last_io_ms = now_ms;
-    pthread_mutex_unlock(&r->link_lock);
+    atomic_fetch_add_explicit(&r->replica->input_bytes, bytes, memory_order_relaxed);
+    pthread_mutex_lock(&r->link.lock);
+    r->replica->last_io_ms = now_ms;
+    pthread_mutex_unlock(&r->link.lock);
 }
 
 static msec_t link_timeout_ms(struct repl *r)
@@ -317,8 +308,8 @@ static const struct repl_wire_owner wire_owner = {
 /* INFO's lines end where a line ends. */
 static void error_note(struct repl *r, const char *text)
 {
-    snprintf(r->link_error, sizeof r->link_error, "%s", text);
-    for (char *c = r->link_error; *c != '\0'; c++)
+    snprintf(r->replica->link_error, sizeof r->replica->link_error, "%s", text);
+    for (char *c = r->replica->link_error; *c != '\0'; c++)
         if ((unsigned char)*c < ' ' || *c == 0x7f)
             *c = '?';
 }
@@ -326,8 +317,8 @@ static void error_note(struct repl *r, const char *text)
 /* A synchronous replica tries ten times a second, so it logs a reason only once. */
 static bool is_repetition(struct repl *r)
 {
-    return atomic_load(&r->sync->on) && repl_link_state(r) < REPL_LINK_SYNC &&
-           strncmp(r->link_error, err_text(), sizeof r->link_error - 1) == 0; /* only this thread writes it */
+    return atomic_load(&r->synchronous) && repl_link_state(r) < REPL_LINK_SYNC &&
+           strncmp(r->replica->link_error, err_text(), sizeof r->replica->link_error - 1) == 0; /* only this thread writes it */
 }
 
 static void one_link(struct repl *r, const char *host, int port, unsigned generation)
@@ -335,7 +326,8 @@ static void one_link(struct repl *r, const char *host, int port, unsigned genera
     struct repl_wire w = {.repl = r, .generation = generation, .owner = &wire_owner, .net.fd = -1};
     enum err e;
 
-    atomic_store(&r->link_state, REPL_LINK_CONNECTING);
+    atomic_store(&r->link.state, REPL_LINK_CONNECTING);
+    repl_sync_link_begin(r);
     e = repl_unapplied_check(r);
     if (e == OK)
         e = repl_wire_connect(&w, r->node, host, port);
@@ -343,14 +335,14 @@ static void one_link(struct repl *r, const char *host, int port, unsigned genera
         e = talk(&w);
     if (!is_repetition(r))
         log_event(e == ERR_CLOSED ? LOG_NOTICE : LOG_WARNING, "primary_link_ended address=%s:%d reason=\"%s\"", host, port, err_text());
-    pthread_mutex_lock(&r->link_lock);
+    pthread_mutex_lock(&r->link.lock);
     error_note(r, e == ERR_CLOSED ? "" : err_text());
-    if (atomic_load(&r->link_state) == REPL_LINK_CONNECTED)
-        r->down_since_ms = clock_steady_ms();
-    atomic_store(&r->link_state, r->host[0] != '\0' ? REPL_LINK_CONNECT : REPL_LINK_NONE);
-    pthread_mutex_unlock(&r->link_lock);
+    if (atomic_load(&r->link.state) == REPL_LINK_CONNECTED)
+        r->replica->down_since_ms = clock_steady_ms();
+    atomic_store(&r->link.state, r->link.host[0] != '\0' ? REPL_LINK_CONNECT : REPL_LINK_NONE);
+    pthread_mutex_unlock(&r->link.lock);
     repl_wire_close(&w);
-    slot_imports_fini(&r->imports);
+    slot_imports_fini(&r->replica->imports);
 }
 
 static void pause_ms(struct repl *r, unsigned generation, msec_t ms)
@@ -358,16 +350,16 @@ static void pause_ms(struct repl *r, unsigned generation, msec_t ms)
     const msec_t until_ms = clock_steady_ms() + ms;
 
     while (repl_link_wanted(r, generation) && clock_steady_ms() < until_ms)
-        (void)background_wait(&r->link_thread, until_ms - clock_steady_ms());
+        (void)background_wait(&r->replica->link_thread, until_ms - clock_steady_ms());
 }
 
 /* Copies that break off before their first byte, or hold what cannot be taken, are asked for less and less often: each costs
  * the primary a snapshot. */
 static msec_t retry_ms(struct repl *r)
 {
-    unsigned barren = receive_barren(r->receive), vain = barren > r->copies_unfit ? barren : r->copies_unfit;
+    unsigned barren = receive_barren(r->replica->receive), vain = barren > r->replica->copies_unfit ? barren : r->replica->copies_unfit;
 
-    if (vain == 0 && atomic_load(&r->sync->on)) /* the master commits nothing without its members */
+    if (vain == 0 && atomic_load(&r->synchronous)) /* the master commits nothing without its members */
         return SYNC_BEAT_MS;
     return vain < 2 ? RETRY_MS : RETRY_MS << (vain < BARREN_MAX ? vain - 1 : BARREN_MAX - 1);
 }
@@ -378,69 +370,89 @@ static void link_run(void *context)
     unsigned last = 0, tries = 0;
     struct copy_place place;
 
-    receive_recall(r->receive);
+    receive_recall(r->replica->receive);
     while (!repl_is_stopping(r)) {
         char host[REPL_HOST_MAX];
         unsigned generation;
         bool is_master, was_up;
         int port;
 
-        pthread_mutex_lock(&r->link_lock);
-        memcpy(host, r->host, sizeof host);
-        port = r->port;
-        generation = r->generation;
+        pthread_mutex_lock(&r->link.lock);
+        memcpy(host, r->link.host, sizeof host);
+        port = r->link.port;
+        generation = r->link.generation;
         is_master = !node_is_replica(r->node);
-        r->link_busy = host[0] != '\0';
-        pthread_mutex_unlock(&r->link_lock);
+        r->replica->link_busy = host[0] != '\0';
+        pthread_mutex_unlock(&r->link.lock);
         if (host[0] == '\0') {
-            if (is_master && receive_place(r->receive, &place))
-                receive_discard(r->receive);
-            (void)background_wait(&r->link_thread, BACKGROUND_FOREVER);
+            if (is_master && receive_place(r->replica->receive, &place))
+                receive_discard(r->replica->receive);
+            (void)background_wait(&r->replica->link_thread, BACKGROUND_FOREVER);
             continue;
         }
         tries = generation == last ? tries + 1 : 0;
         if (generation != last) {
-            receive_forget_refusal(r->receive);
-            r->copies_unfit = 0;
+            receive_forget_refusal(r->replica->receive);
+            r->replica->copies_unfit = 0;
         }
         last = generation;
         one_link(r, host, port, generation);
-        pthread_mutex_lock(&r->link_lock);
-        r->link_busy = false;
-        pthread_cond_broadcast(&r->link_idle);
-        was_up = clock_steady_ms() - r->down_since_ms < RETRY_FIRST_MS;
+        pthread_mutex_lock(&r->link.lock);
+        r->replica->link_busy = false;
+        pthread_cond_broadcast(&r->replica->link_idle);
+        was_up = clock_steady_ms() - r->replica->down_since_ms < RETRY_FIRST_MS;
         if (was_up)
             tries = 0;
-        pthread_mutex_unlock(&r->link_lock);
+        pthread_mutex_unlock(&r->link.lock);
         pause_ms(r, generation, tries == 0 ? RETRY_FIRST_MS : retry_ms(r));
     }
 }
 
 void repl_link_start(struct repl *r)
 {
-    check(background_start(&r->link_thread, "repl-link", link_run, r) == OK);
+    check(background_start(&r->replica->link_thread, "repl-link", link_run, r) == OK);
 }
 
 void repl_link_halt(struct repl *r)
 {
-    pthread_mutex_lock(&r->link_lock);
-    r->generation++;
-    r->host[0] = '\0'; /* the thread must not begin anew meanwhile */
-    if (r->link_fd >= 0)
-        shutdown(r->link_fd, SHUT_RDWR);
-    background_wake(&r->link_thread);
+    pthread_mutex_lock(&r->link.lock);
+    r->link.generation++;
+    r->link.host[0] = '\0'; /* the thread must not begin anew meanwhile */
+    if (r->replica->link_fd >= 0)
+        shutdown(r->replica->link_fd, SHUT_RDWR);
+    background_wake(&r->replica->link_thread);
     recall_begin(node_set(r->node)); /* the link may be waiting for the slot of a long read */
-    while (r->link_busy)
-        pthread_cond_wait(&r->link_idle, &r->link_lock);
+    while (r->replica->link_busy)
+        pthread_cond_wait(&r->replica->link_idle, &r->link.lock);
     recall_end(node_set(r->node));
-    pthread_mutex_unlock(&r->link_lock);
+    pthread_mutex_unlock(&r->link.lock);
+}
+
+void repl_link_aim(struct repl *r, const char *host, int port, bool failover)
+{
+    repl_link_halt(r);
+    pthread_mutex_lock(&r->link.lock);
+    snprintf(r->link.host, sizeof r->link.host, "%s", host);
+    r->link.port = port;
+    r->replica->failover_psync = failover;
+    if (host[0] != '\0')
+        repl_forget_open_mark(r);
+    r->replica->down_since_ms = clock_steady_ms();
+    atomic_store(&r->link.state, host[0] != '\0' ? REPL_LINK_CONNECT : REPL_LINK_NONE);
+    background_wake(&r->replica->link_thread);
+    pthread_mutex_unlock(&r->link.lock);
+}
+
+void repl_link_wake(struct repl *r)
+{
+    background_wake(&r->replica->link_thread);
 }
 
 void repl_link_stop(struct repl *r)
 {
-    pthread_mutex_lock(&r->link_lock);
-    if (r->link_fd >= 0)
-        shutdown(r->link_fd, SHUT_RDWR);
-    pthread_mutex_unlock(&r->link_lock);
-    background_stop(&r->link_thread);
+    pthread_mutex_lock(&r->link.lock);
+    if (r->replica->link_fd >= 0)
+        shutdown(r->replica->link_fd, SHUT_RDWR);
+    pthread_mutex_unlock(&r->link.lock);
+    background_stop(&r->replica->link_thread);
 }

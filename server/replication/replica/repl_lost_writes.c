@@ -14,7 +14,7 @@
 #include "persistence/vfs.h"
 #include "server/conf/config.h"
 #include "server/node/commit_gate.h"
-#include "server/replication/repl_priv.h"
+#include "server/replication/replica/replica_priv.h"
 
 enum { INFO_BYTES_MAX = 64 << 10 };
 
@@ -73,14 +73,14 @@ static void sum(struct repl *r)
         log_event(LOG_WARNING, "lost_writes_unknown error=\"%s\"", err_text());
         return;
     }
-    pthread_mutex_lock(&r->link_lock);
-    r->lost = s;
-    pthread_mutex_unlock(&r->link_lock);
+    pthread_mutex_lock(&r->link.lock);
+    r->replica->lost = s;
+    pthread_mutex_unlock(&r->link.lock);
 }
 
 void repl_lost_open(struct repl *r)
 {
-    r->tail_hold = -1;
+    r->replica->tail_hold = -1;
     sum(r);
 }
 
@@ -92,13 +92,13 @@ void repl_lost_tick(struct repl *r)
     const lsn_t committed = mode != COMMIT_OFF ? commit_gate_position(gate) : 0;
     const bool wanted = (committed > 0 || mode == COMMIT_NO_TERM || mode == COMMIT_REPLICA_DOWN) && !wal_space_low(r->wal);
 
-    if (!wanted && r->tail_hold >= 0) {
-        wal_hold_drop(r->wal, r->tail_hold);
-        r->tail_hold = -1;
-    } else if (wanted && committed > 0 && r->tail_hold >= 0) {
-        wal_hold_move(r->wal, r->tail_hold, committed);
+    if (!wanted && r->replica->tail_hold >= 0) {
+        wal_hold_drop(r->wal, r->replica->tail_hold);
+        r->replica->tail_hold = -1;
+    } else if (wanted && committed > 0 && r->replica->tail_hold >= 0) {
+        wal_hold_move(r->wal, r->replica->tail_hold, committed);
     } else if (wanted && committed > 0) {
-        r->tail_hold = wal_hold(r->wal, committed);
+        r->replica->tail_hold = wal_hold(r->wal, committed);
     }
 }
 
@@ -135,9 +135,9 @@ void repl_lost_info(struct repl *r, struct buf *out)
 {
     struct lost_writes_sum s;
 
-    pthread_mutex_lock(&r->link_lock);
-    s = r->lost;
-    pthread_mutex_unlock(&r->link_lock);
+    pthread_mutex_lock(&r->link.lock);
+    s = r->replica->lost;
+    pthread_mutex_unlock(&r->link.lock);
     if (s.files > 0 && lost_writes_sum(vfs_posix(), node_dir(r->node), &s) != OK) /* the operator may have deleted some */
         err_clear();
     buf_append_format(out, "lost_writes:%llu\r\nlost_writes_files:%llu\r\nlost_writes_bytes:%llu\r\nlost_writes_last_file:%s\r\n",

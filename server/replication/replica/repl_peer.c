@@ -14,8 +14,8 @@
 #include "base/log.h"
 #include "persistence/restored.h"
 #include "server/net/node_id.h"
-#include "server/replication/repl_priv.h"
 #include "server/replication/replica/repl_rewind.h"
+#include "server/replication/replica/replica_priv.h"
 
 #define KEEPS ", so this replica keeps its data. "
 
@@ -25,7 +25,7 @@ enum { PROBE_MS = 5000, LOOK_MS = 10 };
 
 void repl_probe_answered(struct repl *r, uint64_t probe)
 {
-    (void)atomic_compare_exchange_strong(&r->probe, &probe, 0);
+    (void)atomic_compare_exchange_strong(&r->replica->probe, &probe, 0);
 }
 
 static bool answers_on_bus(struct repl_wire *w)
@@ -33,11 +33,11 @@ static bool answers_on_bus(struct repl_wire *w)
     struct repl *r = w->repl;
     const msec_t until_ms = clock_steady_ms() + PROBE_MS;
 
-    atomic_store(&r->probe, ++r->probes);
-    while (atomic_load(&r->probe) != 0 && clock_steady_ms() < until_ms && repl_link_wanted(r, w->generation))
+    atomic_store(&r->replica->probe, ++r->replica->probes);
+    while (atomic_load(&r->replica->probe) != 0 && clock_steady_ms() < until_ms && repl_link_wanted(r, w->generation))
         clock_nap_ms(LOOK_MS);
     w->idle_from_ms = clock_steady_ms();
-    return atomic_exchange(&r->probe, 0) == 0;
+    return atomic_exchange(&r->replica->probe, 0) == 0;
 }
 
 static enum err read_line(void *wire, struct slice *line)
@@ -61,9 +61,9 @@ static enum err identify(struct repl_wire *w, const struct repl_peer_history *ma
         return OK;
     }
     TRY(e);
-    pthread_mutex_lock(&r->link_lock);
-    *out = id[0] != '\0' && strcmp(id, r->primary_id) == 0 ? COPY_MATCH_SAME : COPY_MATCH_OTHER;
-    pthread_mutex_unlock(&r->link_lock);
+    pthread_mutex_lock(&r->link.lock);
+    *out = id[0] != '\0' && strcmp(id, r->link.primary_id) == 0 ? COPY_MATCH_SAME : COPY_MATCH_OTHER;
+    pthread_mutex_unlock(&r->link.lock);
     return OK;
 }
 
@@ -101,7 +101,7 @@ static enum copy_loss loss_of(const struct repl *r, const struct repl_peer_histo
     static const enum copy_loss by_mark[] = {
         [RESTORED_NO_LOSS] = COPY_LOSS_NONE, [RESTORED_LOSS] = COPY_LOSS_UNSETTLED, [RESTORED_LOSS_ACCEPTED] = COPY_LOSS_ACCEPTED};
 
-    if (master->awaits_takeover && !master->synchronous && !atomic_load(&r->sync->on))
+    if (master->awaits_takeover && !master->synchronous && !atomic_load(&r->synchronous))
         return COPY_LOSS_PENDING;
     return by_mark[restored_last_loss(&master->history)];
 }
@@ -127,17 +127,6 @@ static enum err ask_about_keys(struct repl_wire *w, const struct repl_peer_histo
     if (!master->is_cairn && master->tail < wal_tail(w->repl->wal) && has_loaded_no_rdb)
         peer->started_empty = !has_aof || keys < repl_key_count(w->repl) / 2;
     return OK;
-}
-
-/* Saves two requests where their answers could not matter, as in the first sync of a replica. */
-static bool may_have_data_of_master(struct repl *r)
-{
-    bool has_keys_of_shard;
-
-    pthread_mutex_lock(&r->link_lock);
-    has_keys_of_shard = r->copy.cluster.has_keys_of_shard;
-    pthread_mutex_unlock(&r->link_lock);
-    return has_keys_of_shard || repl_source_is_master(r);
 }
 
 /* ---- The decision ---- */
@@ -174,8 +163,8 @@ static enum err refuse(const struct repl *r, enum copy_follow why)
 /* A master that came back empty does not become acceptable because clients have written to it since. */
 static void remember_empty_master(struct repl *r, const struct repl_peer_history *master)
 {
-    memcpy(r->refused_replid, master->history.replid, sizeof r->refused_replid);
-    memcpy(control_edit(r->control)->refused_replid, r->refused_replid, sizeof r->refused_replid);
+    memcpy(r->replica->refused_replid, master->history.replid, sizeof r->replica->refused_replid);
+    memcpy(control_edit(r->control)->refused_replid, r->replica->refused_replid, sizeof r->replica->refused_replid);
     if (control_commit(r->control) != OK)
         log_event(LOG_WARNING, "replica: cannot record that the master came back empty: %s", err_text());
 }
@@ -184,12 +173,12 @@ enum err repl_peer_check(struct repl_wire *w, const struct repl_peer_history *ma
 {
     struct repl *r = w->repl;
     const struct control_state own = control_get(r->control);
-    const char *refused = r->refused_replid[0] != '\0' ? r->refused_replid : own.refused_replid;
+    const char *refused = r->replica->refused_replid[0] != '\0' ? r->replica->refused_replid : own.refused_replid;
     enum copy_follow follow;
     enum err e = OK;
 
-    w->peer_directory_id = master->directory_id;
-    w->peer = (struct copy_peer){
+    r->replica->peer_directory_id = master->directory_id;
+    r->replica->peer = (struct copy_peer){
         .directory = compare_directory(&own, master),
         .history = compare_history(r, master),
         .loss = loss_of(r, master),
@@ -198,19 +187,20 @@ enum err repl_peer_check(struct repl_wire *w, const struct repl_peer_history *ma
         .is_damaged = master->damaged,
     };
     if (node_is_cluster(r->node))
-        TRY(identify(w, master, &w->peer.node));
-    if (w->peer.history == COPY_HISTORY_UNRELATED && may_have_data_of_master(r))
-        e = ask_about_keys(w, master, &w->peer);
+        TRY(identify(w, master, &r->replica->peer.node));
+    /* Two requests are saved where their answers could not matter, as in the first sync of a replica. */
+    if (r->replica->peer.history == COPY_HISTORY_UNRELATED && repl_source_may_be_master(r))
+        e = ask_about_keys(w, master, &r->replica->peer);
     if (e != OK && e != ERR_NOT_FOUND) /* it may refuse these sections of INFO */
         return e;
-    follow = repl_verdict_on_peer(r, &w->peer).follow;
+    follow = repl_verdict_on_peer(r, &r->replica->peer).follow;
     if (follow == COPY_REFUSE_EMPTY)
         remember_empty_master(r, master);
     return refuse(r, follow);
 }
 
-void repl_peer_lost_data(struct repl_wire *w)
+void repl_peer_lost_data(struct repl *r)
 {
-    w->peer.loss = COPY_LOSS_PENDING;
-    (void)repl_verdict_on_peer(w->repl, &w->peer);
+    r->replica->peer.loss = COPY_LOSS_PENDING;
+    (void)repl_verdict_on_peer(r, &r->replica->peer);
 }

@@ -33,9 +33,9 @@
 #include "persistence/control.h"
 #include "persistence/restored.h"
 #include "server/conf/config.h"
-#include "server/replication/master/full_sync_checkpoint.h"
-#include "server/replication/repl_priv.h"
 #include "server/replication/replica/full_sync_receive.h"
+#include "server/replication/replica/replica_priv.h"
+#include "server/replication/state/repl_tail_sum.h"
 #include "server/replication/state/rewind_log.h"
 #include "server/replication/wire/rewind_keys.h"
 #include "server/replication/wire/rewind_message.h"
@@ -66,29 +66,20 @@ void repl_rewind_open(struct repl *r)
     check(v != NULL);
     vfs_path(v->dir, node_dir(r->node), "rewind");
     folder_remove_own(v->dir, store_files_is_numbered);
-    r->rewinder = v;
+    r->replica->rewinder = v;
 }
 
 void repl_rewind_close(struct repl *r)
 {
-    free(r->rewinder);
+    free(r->replica->rewinder);
 }
 
 void repl_rewind_info(struct repl *r, struct buf *out)
 {
-    struct rewinder *v = r->rewinder;
+    struct rewinder *v = r->replica->rewinder;
 
     buf_append_format(out, "rewinds:%llu\r\nrewind_keys:%llu\r\nrewind_fallbacks:%llu\r\n", (unsigned long long)atomic_load(&v->rewinds),
                       (unsigned long long)atomic_load(&v->keys), (unsigned long long)atomic_load(&v->fallbacks));
-}
-
-enum err repl_rewind_check_data(struct repl *r)
-{
-    if (store_data_is_damaged(node_store(r->node)))
-        return err_set(ERR_INVALID, "the data is damaged");
-    if (control_get(r->control).inexact)
-        return err_set(ERR_INVALID, "the data may differ from the log, because a write was not applied or the log was cut");
-    return OK;
 }
 
 static uint64_t key_sum(unsigned db, struct slice name)
@@ -137,9 +128,9 @@ static enum err check_possible(struct repl *r, const struct repl_peer_history *m
 
     if (!master->is_cairn)
         return err_set(ERR_INVALID, "the master is not a Cairn node");
-    if (r->rewinder->attempts >= ATTEMPTS_MAX)
-        return err_set(ERR_INVALID, "%s", r->rewinder->failure);
-    if (r->needs_full_sync || receive_place(r->receive, &place))
+    if (r->replica->rewinder->attempts >= ATTEMPTS_MAX)
+        return err_set(ERR_INVALID, "%s", r->replica->rewinder->failure);
+    if (r->unapplied.needs_full_sync || receive_place(r->replica->receive, &place))
         return err_set(ERR_INVALID, "a full sync is already due");
     return repl_rewind_check_data(r);
 }
@@ -189,7 +180,7 @@ static enum err send_request(struct repl_wire *w, struct buf *messages)
 
 static enum err send_keys(struct repl_wire *w, const struct rewind_message *ask, const struct rewind_keys *keys)
 {
-    struct rewinder *v = w->repl->rewinder;
+    struct rewinder *v = w->repl->replica->rewinder;
     struct rewind_message m = {.kind = REWIND_NAME};
     struct buf messages = {0};
     enum err e;
@@ -222,7 +213,7 @@ static enum err attempt_failed(struct rewinder *v, enum err e)
 enum err repl_rewind_ask(struct repl_wire *w, const struct repl_peer_history *master)
 {
     struct repl *r = w->repl;
-    struct rewinder *v = r->rewinder;
+    struct rewinder *v = r->replica->rewinder;
     const int64_t keys_max = config_int(node_config(r->node), "repl-rewind-max-keys");
     const lsn_t tail = wal_tail(r->wal);
     struct rewind_message ask = {.kind = REWIND_ASK};
@@ -437,7 +428,7 @@ static enum err take_all(struct build *b)
         TRY(e);
         TRY(take(b, &m));
         w->in_at += used;
-        atomic_fetch_add_explicit(&w->repl->copy_bytes, used, memory_order_relaxed);
+        atomic_fetch_add_explicit(&w->repl->replica->copy_bytes, used, memory_order_relaxed);
     }
     return OK;
 }
@@ -445,7 +436,7 @@ static enum err take_all(struct build *b)
 enum err repl_rewind_receive(struct repl_wire *w, lsn_t lsn, int *selected)
 {
     struct node *n = w->repl->node;
-    struct rewinder *v = w->repl->rewinder;
+    struct rewinder *v = w->repl->replica->rewinder;
     struct build b = {.wire = w, .rewinder = v, .set = node_set(n), .lsn = lsn, .replayed = v->branch};
     char text[TEXT_BYTES];
     enum err e, doubt;
@@ -468,14 +459,14 @@ enum err repl_rewind_receive(struct repl_wire *w, lsn_t lsn, int *selected)
 
 void repl_rewind_committed(struct repl *r, bool rewound)
 {
-    struct rewinder *v = r->rewinder;
+    struct rewinder *v = r->replica->rewinder;
 
     v->attempts = 0;
     if (rewound) {
         atomic_fetch_add(&v->keys, v->fetched);
         atomic_fetch_add(&v->rewinds, 1);
         log_event(LOG_NOTICE, "rewind_done offset=%llu keys=%llu effects=%llu bytes=%llu ms=%lld", (unsigned long long)wal_tail(r->wal),
-                  (unsigned long long)v->fetched, (unsigned long long)v->effects, (unsigned long long)atomic_load(&r->copy_bytes),
+                  (unsigned long long)v->fetched, (unsigned long long)v->effects, (unsigned long long)atomic_load(&r->replica->copy_bytes),
                   (long long)(clock_steady_ms() - v->began_ms));
         return;
     }

@@ -14,15 +14,12 @@
 #include "base/err.h"
 #include "base/types.h"
 
-struct call;
 struct history;
 struct repl;
 struct repl_peer_history;
 struct repl_wire;
-struct replica;
-struct rewind_request;
 
-/* ---- repl_rewind.c: the node that rewinds. For the link thread, unless stated otherwise ---- */
+/* ---- For the link thread, unless stated otherwise ---- */
 
 void repl_rewind_open(struct repl *r); /* before the threads start; removes what a crash has left */
 void repl_rewind_close(struct repl *r);
@@ -44,23 +41,5 @@ void repl_rewind_committed(struct repl *r, bool rewound);
 
 /* Any thread. */
 void repl_rewind_info(struct repl *r, struct buf *out);
-/* Any thread. ERR_INVALID, with the reason: the data may not be what the log says. */
-enum err repl_rewind_check_data(struct repl *r) WARN_UNUSED;
-
-/* ---- repl_rewind_serve.c: its master ---- */
-
-void repl_rewind_serve_open(struct repl *r);
-void repl_rewind_serve_stop(struct repl *r); /* waits for the rewinds that are being sent; r->stopping is set */
-void repl_rewind_serve_close(struct repl *r);
-
-/* "REPLCONF cairn-rewind value" adds to p->rewind. An error is ERR_REPLIED, and discards the request. */
-enum err repl_rewind_option(struct repl *r, struct call *c, struct replica *p, struct slice value) WARN_UNUSED;
-void repl_rewind_request_free(struct rewind_request *request); /* accepts NULL */
-
-/*
- * For a listed replica with p->rewind and p->in_copy: takes the request, and sends the rewind on a thread of its own. If that turns out to
- * be impossible, the replica goes on waiting, and gets a full sync.
- */
-void repl_rewind_serve(struct repl *r, struct replica *p);
 
 #endif

@@ -19,10 +19,9 @@
 #include "base/words.h"
 #include "server/client/clients.h"
 #include "server/pubsub/pubsub.h"
-#include "server/replication/repl_priv.h"
 #include "server/replication/replica/repl_apply.h"
 #include "server/replication/replica/repl_apply_threads.h"
-#include "server/replication/state/repl_unapplied.h"
+#include "server/replication/replica/replica_priv.h"
 #include "server/run/execute.h"
 #include "server/run/oversize.h"
 #include "server/run/resp.h"
@@ -46,6 +45,7 @@ struct ahead {
 struct stream {
     struct repl *repl;
     struct repl_wire *wire;
+    bool synchronous;
     struct applier a;
     struct repl_lanes *lanes; /* NULL: this thread alone */
     struct resp_parser parser;
@@ -253,7 +253,7 @@ static enum err step(struct stream *st)
     q = &a->requests[a->next];
     plan = &a->plans[a->next++];
     end = w->in_at + st->scanned + q->used;
-    if (w->sync.term != 0 && !st->in_multi && !plan->single) {
+    if (st->synchronous && !st->in_multi && !plan->single) {
         enum err e = repl_sync_message(w, a->words.words + q->first, q->argc);
 
         if (e != ERR_NOT_FOUND) {
@@ -305,21 +305,20 @@ static enum err acknowledge(struct stream *st)
     struct repl_wire *w = st->wire;
     lsn_t durable = wal_durable(st->repl->wal);
     msec_t lease_ms;
+    int64_t beat;
 
     TRY(repl_dialect_check(st->repl));
     st->a.ack_now = false;
     st->acked_ms = clock_steady_ms();
     buf_clear(&st->ack);
-    words_head(&st->ack, w->sync.term != 0 ? 9 : 5);
+    words_head(&st->ack, st->synchronous ? 9 : 5);
     words_add(&st->ack, SLICE_LITERAL("REPLCONF"));
     add_field(&st->ack, "ACK", (int64_t)wal_written(st->repl->wal));
     add_field(&st->ack, "FACK", (int64_t)durable);
-    if (w->sync.term != 0) {
-        TRY(repl_sync_grant(w, &lease_ms));
-        add_field(&st->ack, "BEAT", w->sync.beat);
+    if (st->synchronous) {
+        TRY(repl_sync_grant(w, durable, &beat, &lease_ms));
+        add_field(&st->ack, "BEAT", beat);
         add_field(&st->ack, "LEASE", lease_ms);
-        w->sync.answered_beat = w->sync.beat;
-        w->sync.answered_position = durable;
     }
     return repl_wire_send(w, buf_slice(&st->ack));
 }
@@ -339,14 +338,14 @@ static enum err follow(struct stream *st)
 
     TRY(acknowledge(st));
     for (;;) {
-        uint64_t not_applied = atomic_load_explicit(&st->repl->not_applied, memory_order_relaxed);
+        uint64_t not_applied = atomic_load_explicit(&st->repl->unapplied.commands, memory_order_relaxed);
         enum err e = step(st);
         size_t had;
         bool news;
 
-        if (atomic_load_explicit(&st->repl->not_applied, memory_order_relaxed) != not_applied)
+        if (atomic_load_explicit(&st->repl->unapplied.commands, memory_order_relaxed) != not_applied)
             TRY(repl_unapplied_check(st->repl));
-        if (st->repl->needs_full_sync || repl_lacks_change(st->repl))
+        if (st->repl->unapplied.needs_full_sync || repl_lacks_change(st->repl))
             return err_set(ERR_RANGE,
                            "a change of the master is too large to apply at once, or its result is unclear; a full sync follows");
         if (node_pubsub(st->repl->node) != NULL)
@@ -376,9 +375,9 @@ enum err repl_stream_run(struct repl_wire *w)
     struct stream st = {.repl = r, .wire = w};
     enum err e;
 
-    TRY(repl_source_note(w));
+    TRY(repl_source_note(r, r->replica->peer_directory_id));
     TRY(repl_unapplied_check(r)); /* a full sync may have left something out */
-    r->needs_full_sync = false;
+    r->unapplied.needs_full_sync = false;
     TRY(repl_dialect_begin(r));
     w->idle_from_ms = clock_steady_ms(); /* installing a full sync was not the master's silence */
     applier_init(&st.a, r, 2);
@@ -391,10 +390,10 @@ enum err repl_stream_run(struct repl_wire *w)
     if (!wal_selected(r->wal, &st.a.db))
         st.a.db = 0;
     repl_copy_set_confirmed(r, true);
-    repl_sync_stream_begin(w);
-    atomic_store(&r->link_state, REPL_LINK_CONNECTED);
+    st.synchronous = repl_sync_stream_begin(r);
+    atomic_store(&r->link.state, REPL_LINK_CONNECTED);
     e = follow(&st);
-    repl_sync_stream_end(w);
+    repl_sync_stream_end(r);
     repl_dialect_end(r);
     client_link_end(st.a.listed);
     repl_lanes_free(st.lanes);

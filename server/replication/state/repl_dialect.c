@@ -13,8 +13,10 @@
 #include "server/conf/config.h"
 #include "server/net/login.h"
 #include "server/net/remote.h"
-#include "server/replication/repl_priv.h"
+#include "server/replication/state/repl_state.h"
 #include "server/replication/state/repl_unapplied.h"
+#include "server/replication/wire/repl_text.h"
+#include "server/replication/wire/repl_wire.h"
 #include "server/run/call.h"
 #include "server/run/resp_scan.h"
 
@@ -30,9 +32,9 @@ static struct dialect_span current_span(struct repl *r)
     struct dialect_span saved, now = {.dialect = dialect_standard};
     struct history h;
 
-    pthread_mutex_lock(&r->link_lock);
+    pthread_mutex_lock(&r->link.lock);
     saved = r->dialect.saved;
-    pthread_mutex_unlock(&r->link_lock);
+    pthread_mutex_unlock(&r->link.lock);
     wal_history(r->wal, &h);
     if (strcmp(saved.replid, h.replid) == 0)
         return saved;
@@ -64,9 +66,9 @@ static enum err save(struct repl *r, const struct dialect_span *s)
     snprintf(control_edit(r->control)->dialect, CONTROL_DIALECT_MAX, "%.*s", (int)text.size, (const char *)text.data);
     buf_free(&text);
     TRY(control_commit(r->control));
-    pthread_mutex_lock(&r->link_lock);
+    pthread_mutex_lock(&r->link.lock);
     r->dialect.saved = *s;
-    pthread_mutex_unlock(&r->link_lock);
+    pthread_mutex_unlock(&r->link.lock);
     return OK;
 }
 
@@ -199,7 +201,7 @@ enum err repl_dialect_ask(struct repl_wire *w, const struct repl_peer_history *m
     r->dialect.unstable = q.unstable;
     if (wal_tail(r->wal) > 0 && has_missed_change(r)) {
         log_event(LOG_NOTICE, "stream_dialect_changed: the master's modules or their settings have changed, so a full sync follows");
-        r->needs_full_sync = true;
+        r->unapplied.needs_full_sync = true;
     }
     return OK;
 }
@@ -216,7 +218,7 @@ enum err repl_dialect_begin(struct repl *r)
     if (!r->dialect.is_answered || (has_ended && !dialect_same(&master->dialect, &dialect_standard)))
         return err_set(ERR_AGAIN, "the master's state changed during the handshake");
     if (wal_tail(r->wal) < master->since) {
-        r->needs_full_sync = true;
+        r->unapplied.needs_full_sync = true;
         return err_set(ERR_AGAIN, "the master's stream changes its dialect after this position, so a full sync follows");
     }
     if (is_same && own.has_modules == master->has_modules && own.since <= wal_tail(r->wal))

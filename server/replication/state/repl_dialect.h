@@ -20,7 +20,7 @@ struct repl_peer_history;
 struct repl_wire;
 
 struct repl_dialect {
-    struct dialect_span saved; /* Under link_lock: that of this node's log. Its replid is empty if none was saved */
+    struct dialect_span saved; /* Under link.lock: that of this node's log. Its replid is empty if none was saved */
 
     /* The link thread's. The apply threads read them while the stream runs. */
     struct dialect_span master;

@@ -15,7 +15,7 @@
 #include "persistence/atomic_file.h"
 #include "persistence/control.h"
 #include "persistence/vfs.h"
-#include "server/replication/repl_priv.h"
+#include "server/replication/state/repl_state.h"
 #include "server/replication/state/repl_unapplied.h"
 
 #define LEDGER_FILE "slot-ledger"
@@ -193,7 +193,7 @@ void repl_ledger_repeat(struct repl *r)
 
     if (!atomic_load(&l->exists))
         return;
-    pthread_mutex_lock(&r->publish_lock); /* this node does not begin to follow another one meanwhile */
+    pthread_mutex_lock(&r->role.publish_lock); /* this node does not begin to follow another one meanwhile */
     pthread_mutex_lock(&l->lock);
     if (!node_is_replica(r->node)) {
         buf_append_str(&message, PREFIX);
@@ -202,7 +202,7 @@ void repl_ledger_repeat(struct repl *r)
         atomic_store(&l->position, repl_append_mark(r, buf_slice(&text)) + text.size);
     }
     pthread_mutex_unlock(&l->lock);
-    pthread_mutex_unlock(&r->publish_lock);
+    pthread_mutex_unlock(&r->role.publish_lock);
     (void)!wal_write(r->wal); /* a log that cannot be written ends the process */
     buf_free(&message);
     buf_free(&text);
@@ -228,7 +228,7 @@ void repl_ledger_note_ping(struct repl *r, struct slice message)
         return;
     text = slice_of(message.data + size, message.size - size);
     if ((value = parse(text)) == NULL) {
-        atomic_fetch_add(&r->not_applied, 1);
+        atomic_fetch_add(&r->unapplied.commands, 1);
         repl_unapplied_note(r, SLICE_LITERAL("PING"), SLICE_LITERAL("the master's ledger of slots is malformed, or of a later version"));
         return;
     }

@@ -9,20 +9,13 @@
 #define CAIRN_SERVER_REPLICATION_REPL_TAIL_SUM_H
 
 #include "base/err.h"
-#include "base/types.h"
+#include "server/replication/wire/repl_text.h"
 
 #include <stdbool.h>
 
 struct wal;
 
 enum { REPL_TAIL_BYTES = 4096 }; /* at most that much is summed */
-
-#define REPL_TAIL "CAIRN-TAIL" /* PSYNC <id> <offset> [FAILOVER] CAIRN-TAIL <from> <sum> */
-
-struct repl_tail {
-    lsn_t from;
-    uint64_t sum; /* XXH3 of the stream's bytes from there to the offset */
-};
 
 /* Of what lies before position `end`. ERR_NOT_FOUND: nothing does, the log begins there; ERR_IO, ERR_CORRUPT. */
 enum err repl_tail_take(struct wal *wal, lsn_t end, struct repl_tail *out) WARN_UNUSED;

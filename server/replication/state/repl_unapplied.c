@@ -7,7 +7,7 @@
 #include <stdlib.h>
 
 #include "base/log.h"
-#include "server/replication/repl_priv.h"
+#include "server/replication/state/repl_state.h"
 
 enum { NAME_BYTES_MAX = 24, REASON_BYTES_MAX = 60 };
 
@@ -41,13 +41,13 @@ void repl_unapplied_require_full_sync(struct repl *r)
     struct control_state *state = control_edit(r->control);
 
     state->inexact = state->lacks_change = true;
-    atomic_store(&r->lacks_change, true);
+    atomic_store(&r->unapplied.lacks_change, true);
     commit_or_abort(r, SLICE_LITERAL("exec"));
 }
 
 bool repl_lacks_change(struct repl *r)
 {
-    return atomic_load_explicit(&r->lacks_change, memory_order_relaxed);
+    return atomic_load_explicit(&r->unapplied.lacks_change, memory_order_relaxed);
 }
 
 enum err repl_unapplied_replaced(struct repl *r)
@@ -56,7 +56,7 @@ enum err repl_unapplied_replaced(struct repl *r)
 
     state->lacks_change = state->needs_full_sync = false;
     TRY(control_commit(r->control));
-    atomic_store(&r->lacks_change, false);
+    atomic_store(&r->unapplied.lacks_change, false);
     return OK;
 }
 
@@ -65,7 +65,7 @@ enum err repl_unapplied_check(struct repl *r)
     const struct control_state state = control_get(r->control);
 
     if (state.lacks_change || state.needs_full_sync)
-        r->needs_full_sync = true;
+        r->unapplied.needs_full_sync = true;
     if (state.unapplied[0] == '\0')
         return OK;
     if (!atomic_load(&r->settings.skips_unapplied))

@@ -19,6 +19,9 @@ void repl_unapplied_note(struct repl *r, struct slice name, struct slice reason)
  * settings of the master's modules have changed. repl_unapplied_check then asks for that sync.
  */
 void repl_unapplied_require_full_sync(struct repl *r);
+/* Whether the data lacks such a change. Any thread. */
+bool repl_lacks_change(struct repl *r);
+
 /* A full sync has replaced the data. */
 enum err repl_unapplied_replaced(struct repl *r) WARN_UNUSED;
 

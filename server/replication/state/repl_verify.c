@@ -21,7 +21,7 @@
 #include "engine/type/common/type.h"
 #include "engine/type/common/value_walk.h"
 #include "engine/type/stream/stream_part.h"
-#include "server/replication/repl_priv.h"
+#include "server/replication/state/repl_state.h"
 #include "server/run/call.h"
 
 #define MARK_PREFIX "cairn-view "
@@ -148,11 +148,11 @@ static void mark_append(void *context)
     struct marking *m = context;
     struct repl *r = m->repl;
 
-    pthread_mutex_lock(&r->publish_lock);
+    pthread_mutex_lock(&r->role.publish_lock);
     m->done = repl_may_mark(r);
     if (m->done)
         (void)repl_append_mark(r, buf_slice(&m->text));
-    pthread_mutex_unlock(&r->publish_lock);
+    pthread_mutex_unlock(&r->role.publish_lock);
 }
 
 static enum err begin(struct repl *r, struct call *c)

@@ -15,7 +15,7 @@
 #include "server/client/clients.h"
 #include "server/conf/config.h"
 #include "server/node/commit_gate.h"
-#include "server/replication/repl_priv.h"
+#include "server/replication/sync/repl_sync_priv.h"
 
 enum { TICK_MS = 20, RESET_WAIT_MS = 30000 };
 
@@ -46,10 +46,10 @@ static void close_links_of(struct replica *list, uint64_t term, bool all_others)
 /* Closes the links of other terms. When the mode has been turned on, the asynchronous ones too, so that they announce themselves. */
 static void close_links(struct repl *r, uint64_t term, bool turned_on)
 {
-    pthread_mutex_lock(&r->list_lock);
-    close_links_of(r->replicas, term, turned_on);
-    close_links_of(r->strays, term, turned_on);
-    pthread_mutex_unlock(&r->list_lock);
+    pthread_mutex_lock(&r->list.lock);
+    close_links_of(r->list.replicas, term, turned_on);
+    close_links_of(r->list.strays, term, turned_on);
+    pthread_mutex_unlock(&r->list.lock);
 }
 
 static bool same_record(const struct sync_record *a, const struct sync_record *b)
@@ -76,7 +76,7 @@ void repl_sync_apply(struct repl *r, const struct sync_view *view)
     }
     s->view = *view;
     sync_peers_set_waits(&s->peers, view->waits, view->wait_count, commit_gate_now_us());
-    atomic_store(&s->on, on);
+    atomic_store(&s->repl->synchronous, on);
     repl_sync_set_mode(s);
     pthread_cond_broadcast(&s->changed);
     pthread_mutex_unlock(&s->lock);
@@ -139,7 +139,7 @@ enum err repl_sync_turn_off(struct repl *r)
 {
     if (node_is_cluster(r->node) && node_loading(r->node, NULL)) /* the record has not been read yet */
         return err_set(ERR_INVALID, "the server is still loading its data");
-    return atomic_load(&r->sync->on) ? repl_sync_ask(r->sync, &(struct sync_event){.type = SYNC_EVENT_TURN_OFF}) : OK;
+    return atomic_load(&r->synchronous) ? repl_sync_ask(r->sync, &(struct sync_event){.type = SYNC_EVENT_TURN_OFF}) : OK;
 }
 
 /*
@@ -168,19 +168,15 @@ static enum err await_reset(struct repl_sync *s, const struct sync_record *set)
     return e;
 }
 
-enum err repl_sync_reset(struct repl *r)
+enum err repl_sync_reset_record(struct repl *r)
 {
     struct sync_record set;
 
-    if (!atomic_load(&r->sync->on))
-        return err_set(ERR_INVALID, "synchronous replication is off");
-    if (r->sync->pair != NULL)
-        return repl_role_reset(r);
     pthread_mutex_lock(&r->sync->lock);
     set = r->sync->view.record;
     pthread_mutex_unlock(&r->sync->lock);
     TRY(repl_sync_ask(r->sync, &(struct sync_event){.type = SYNC_EVENT_RESET}));
-    return await_reset(r->sync, &set);
+    return r->sync->pair != NULL ? OK : await_reset(r->sync, &set);
 }
 
 static void sync_run(void *context)

@@ -42,6 +42,5 @@ uint64_t repl_sync_known_term(struct repl *r);
 
 /* For commands on a thread that may wait, with no slot locked. ERR_INVALID with a text: refused. */
 enum err repl_sync_turn_off(struct repl *r) WARN_UNUSED; /* CONFIG SET sync-replication no. In a cluster, OK: the change has begun */
-enum err repl_sync_reset(struct repl *r) WARN_UNUSED;    /* SYNCSET RESET. OK: this node leads, and the new record is on disk */
 
 #endif

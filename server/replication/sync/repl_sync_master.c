@@ -16,7 +16,7 @@
 #include "base/words.h"
 #include "server/client/clients.h"
 #include "server/node/commit_gate.h"
-#include "server/replication/repl_priv.h"
+#include "server/replication/sync/repl_sync_priv.h"
 #include "server/run/call.h"
 #include "server/run/execute.h"
 #include "server/run/session.h"
@@ -98,13 +98,13 @@ static uint64_t term_to_serve(const struct repl_sync *s)
     return s->view.leading ? s->view.term : 0;
 }
 
-/* list_lock is held around the decision, so that a view which ends the term finds the connection in that term and closes it. */
+/* list.lock is held around the decision, so that a view which ends the term finds the connection in that term and closes it. */
 static bool admit(struct repl *r, struct replica *p, const struct sync_member *member, struct buf *answer)
 {
     struct repl_sync *s = r->sync;
     bool admitted;
 
-    pthread_mutex_lock(&r->list_lock);
+    pthread_mutex_lock(&r->list.lock);
     pthread_mutex_lock(&s->lock);
     p->sync = (struct sync_feed){.term = s->view.state != SYNC_OFF ? term_to_serve(s) : 0, .told_version = s->record_version};
     admitted = s->view.state == SYNC_OFF || p->sync.term != 0;
@@ -117,7 +117,7 @@ static bool admit(struct repl *r, struct replica *p, const struct sync_member *m
     }
     buf_append_byte(answer, 0);
     pthread_mutex_unlock(&s->lock);
-    pthread_mutex_unlock(&r->list_lock);
+    pthread_mutex_unlock(&r->list.lock);
     return admitted;
 }
 
@@ -159,14 +159,14 @@ bool repl_sync_refuses(struct repl *r, struct replica *p)
     bool announced;
     int port;
 
-    pthread_mutex_lock(&r->list_lock);
+    pthread_mutex_lock(&r->list.lock);
     replica_address(p, ip, &port);
     pthread_mutex_lock(&s->lock);
     state = s->view.state;
     announced = p->sync.term != 0;
     keeper = s->keeper;
     pthread_mutex_unlock(&s->lock);
-    pthread_mutex_unlock(&r->list_lock);
+    pthread_mutex_unlock(&r->list.lock);
     if (announced || (state != SYNC_ON && state != SYNC_STARTING) || keeper.peer_kind == NULL)
         return false;
     kind = keeper.peer_kind(keeper.context, ip, port);

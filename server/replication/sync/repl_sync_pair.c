@@ -14,7 +14,8 @@
 #include "persistence/control.h"
 #include "persistence/vfs.h"
 #include "server/conf/config.h"
-#include "server/replication/repl_priv.h"
+#include "server/replication/state/repl_copy_state.h"
+#include "server/replication/sync/repl_sync_priv.h"
 #include "server/replication/sync/sync_pair.h"
 
 #define PAIR_FILE "syncset"
@@ -110,8 +111,9 @@ static enum err step(void *context, const struct sync_event *event)
     return e;
 }
 
-enum err repl_pair_take_over(struct repl_pair *p)
+enum err repl_pair_take_over(struct repl *r)
 {
+    struct repl_pair *p = r->sync->pair;
     struct sync_pair next;
     const char *refusal;
     enum err e;

@@ -17,7 +17,8 @@
 #include "cluster/cluster.h"
 #include "engine/store/damage.h"
 #include "server/node/commit_gate.h"
-#include "server/replication/repl_priv.h"
+#include "server/replication/sync/repl_sync_priv.h"
+#include "server/replication/wire/repl_wire.h"
 
 enum { LOOK_MS = 10, SHOWN_MAX = 200 };
 
@@ -47,9 +48,9 @@ static enum err offer(struct repl_wire *w, const struct sync_record *record)
     struct sync_offer made = {.state = OFFER_WAITING, .record = *record};
     bool wanted = true;
 
-    pthread_mutex_lock(&r->link_lock);
-    memcpy(made.master.node, r->primary_id, sizeof made.master.node);
-    pthread_mutex_unlock(&r->link_lock);
+    pthread_mutex_lock(&r->link.lock);
+    memcpy(made.master.node, r->link.primary_id, sizeof made.master.node);
+    pthread_mutex_unlock(&r->link.lock);
     pthread_mutex_lock(&s->lock);
     s->offer = made;
     background_wake(&s->thread);
@@ -68,6 +69,11 @@ static enum err offer(struct repl_wire *w, const struct sync_record *record)
 }
 
 /* ---- The handshake ---- */
+
+void repl_sync_link_begin(struct repl *r)
+{
+    r->sync->link = (struct sync_link){0};
+}
 
 static struct sync_view view_of(struct repl_sync *s)
 {
@@ -100,7 +106,7 @@ enum err repl_sync_announce(struct repl_wire *w, const struct repl_peer_history 
     struct slice line;
     bool synchronous;
 
-    if (!master->synchronous && !atomic_load(&s->on) && (master->known || !atomic_load(&s->wanted)))
+    if (!master->synchronous && !atomic_load(&s->repl->synchronous) && (master->known || !atomic_load(&s->wanted)))
         return OK;
     if (s->pair != NULL)
         TRY(repl_pair_identify(s->pair));
@@ -118,8 +124,8 @@ enum err repl_sync_announce(struct repl_wire *w, const struct repl_peer_history 
     if (!synchronous)
         return OK;
     commit_gate_end_term(s->gate); /* PSYNC may cut or replace the log */
-    w->sync = (struct sync_link){.term = record.term};
-    memcpy(w->sync.master, record.members[0].node, sizeof w->sync.master);
+    s->link = (struct sync_link){.term = record.term};
+    memcpy(s->link.master, record.members[0].node, sizeof s->link.master);
     return OK;
 }
 
@@ -133,14 +139,15 @@ static void set_stream_term(struct repl_sync *s, uint64_t term)
     pthread_mutex_unlock(&s->lock);
 }
 
-void repl_sync_stream_begin(struct repl_wire *w)
+bool repl_sync_stream_begin(struct repl *r)
 {
-    set_stream_term(w->repl->sync, w->sync.term);
+    set_stream_term(r->sync, r->sync->link.term);
+    return r->sync->link.term != 0;
 }
 
-void repl_sync_stream_end(struct repl_wire *w)
+void repl_sync_stream_end(struct repl *r)
 {
-    set_stream_term(w->repl->sync, 0);
+    set_stream_term(r->sync, 0);
 }
 
 enum err repl_sync_message(struct repl_wire *w, const struct slice *argv, size_t argc)
@@ -151,31 +158,32 @@ enum err repl_sync_message(struct repl_wire *w, const struct slice *argv, size_t
     if (argc < 3 || !slice_is(argv[0], "replconf"))
         return ERR_NOT_FOUND;
     if (slice_is(argv[1], "record")) {
-        if (!sync_record_parse(argv[2], &record) || record.term != w->sync.term)
+        if (!sync_record_parse(argv[2], &record) || record.term != s->link.term)
             return err_set(ERR_PROTOCOL, "the master sent a record that is malformed or belongs to another term");
         return offer(w, &record);
     }
     if (!slice_is(argv[1], "commit"))
         return ERR_NOT_FOUND;
-    if (argc < 4 || !num_parse_u64(argv[2], &w->sync.commit) || !num_parse_i64(argv[3], &w->sync.beat))
+    if (argc < 4 || !num_parse_u64(argv[2], &s->link.commit) || !num_parse_i64(argv[3], &s->link.beat))
         return err_set(ERR_PROTOCOL, "the master sent a malformed commit position");
     pthread_mutex_lock(&s->lock);
-    commit_gate_advance(s->gate, w->sync.commit, 0);
+    commit_gate_advance(s->gate, s->link.commit, 0);
     pthread_mutex_unlock(&s->lock);
     return OK;
 }
 
 enum err repl_sync_settle(struct repl_wire *w, bool *news)
 {
+    const struct repl_sync *s = w->repl->sync;
     struct wal *wal = w->repl->wal;
 
-    if (w->sync.term == 0) {
+    if (s->link.term == 0) {
         *news = false;
-        return atomic_load(&w->repl->sync->on) ? err_set(ERR_AGAIN, "the shard has become synchronous") : OK;
+        return atomic_load(&w->repl->synchronous) ? err_set(ERR_AGAIN, "the shard has become synchronous") : OK;
     }
-    if (w->sync.commit <= wal_tail(wal)) /* else the master has committed without this replica, which is still catching up */
+    if (s->link.commit <= wal_tail(wal)) /* else the master has committed without this replica, which is still catching up */
         TRY(wal_sync_to(wal, wal_tail(wal)));
-    *news = w->sync.beat != w->sync.answered_beat || wal_durable(wal) != w->sync.answered_position;
+    *news = s->link.beat != s->link.answered_beat || wal_durable(wal) != s->link.answered_position;
     return OK;
 }
 
@@ -206,16 +214,18 @@ static void record_lease(struct repl_sync *s, const char *master, msec_t lease_m
         s->lease_end_us = end_us;
 }
 
-enum err repl_sync_grant(struct repl_wire *w, msec_t *lease_ms)
+enum err repl_sync_grant(struct repl_wire *w, lsn_t durable, int64_t *beat, msec_t *lease_ms)
 {
     struct repl_sync *s = w->repl->sync;
     bool unfit = atomic_load(&s->never_joins) || store_data_is_damaged(node_store(w->repl->node)), outdated;
 
+    *beat = s->link.answered_beat = s->link.beat;
+    s->link.answered_position = durable;
     *lease_ms = unfit ? 0 : atomic_load(&s->lease_ms);
     pthread_mutex_lock(&s->lock);
-    outdated = s->view.promise > w->sync.term;
+    outdated = s->view.promise > s->link.term;
     if (!outdated)
-        record_lease(s, w->sync.master, *lease_ms);
+        record_lease(s, s->link.master, *lease_ms);
     pthread_mutex_unlock(&s->lock);
     return outdated ? fall_silent(w) : OK;
 }

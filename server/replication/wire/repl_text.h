@@ -12,7 +12,10 @@
 #include "base/types.h"
 #include "cluster/model/syncset.h"
 #include "persistence/history.h"
-#include "server/replication/state/repl_tail_sum.h"
+
+/* Two errors with which a master refuses PSYNC. */
+#define REPL_DATA_LOST "NOMASTERLINK This master has lost data and waits for a replica to take over"
+#define REPL_DAMAGED "NOMASTERLINK This node has damaged files and gives no full sync until they are repaired"
 
 /* "+CONTINUE" or "+CONTINUE <replid>"; replid "" if none is told. False: it is something else, or no id. */
 bool repl_text_continue(struct slice line, char replid[HISTORY_ID_BYTES + 1]);
@@ -53,6 +56,13 @@ bool repl_text_ack(const struct slice *argv, size_t argc, struct repl_ack *out);
  * term is 0 if there is none. False: any other answer.
  */
 bool repl_text_sync_answer(struct slice line, bool *synchronous, struct sync_record *record);
+
+#define REPL_TAIL "CAIRN-TAIL" /* PSYNC <id> <offset> [FAILOVER] CAIRN-TAIL <from> <sum> */
+
+struct repl_tail {
+    lsn_t from;
+    uint64_t sum; /* XXH3 of the stream's bytes from there to the offset */
+};
 
 /* "CAIRN-TAIL <from> <sum>" among the words behind PSYNC's id and offset. False: there is none. */
 bool repl_text_tail(const struct slice *argv, size_t argc, struct repl_tail *out);

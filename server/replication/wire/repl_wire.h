@@ -8,8 +8,6 @@
 #define CAIRN_SERVER_REPLICATION_WIRE_REPL_WIRE_H
 
 #include "base/net/net_client.h"
-#include "server/replication/state/copy_rules.h"
-#include "server/replication/sync/repl_sync_priv.h"
 
 struct node;
 struct repl;
@@ -32,9 +30,6 @@ struct repl_wire {
     size_t in_at;
     msec_t idle_from_ms; /* when the last byte arrived */
     msec_t until_ms;     /* the deadline of the current call, or NET_FOREVER */
-    struct sync_link sync;
-    struct copy_peer peer; /* after repl_peer_check */
-    uint64_t peer_directory_id;
 };
 
 /* Connects as bind-source-addr and tls-replication say. Close the wire after an error too. */

@@ -1,0 +1,96 @@
+/*
+ * repl_master.c - opens, starts and stops the master's side, and reports it in INFO.
+ */
+#include "server/replication/master/repl_master.h"
+
+#include <stdlib.h>
+
+#include "base/check.h"
+#include "engine/store/damage.h"
+#include "server/replication/master/full_sync_files.h"
+#include "server/replication/master/master_priv.h"
+#include "server/stat/watch.h"
+
+void repl_master_open(struct repl *r)
+{
+    r->master = calloc(1, sizeof *r->master);
+    check(r->master != NULL);
+    r->master->backlog_hold = -1;
+    r->master->ship = ship_open(r);
+    repl_rewind_serve_open(r);
+}
+
+void repl_master_start(struct repl *r)
+{
+    repl_feed_start(r);
+    repl_copy_start(r);
+    ship_start(r->master->ship);
+}
+
+void repl_master_stop(struct repl *r)
+{
+    repl_copy_stop(r);
+    ship_stop(r->master->ship);
+    repl_rewind_serve_stop(r);
+    repl_feed_stop(r);
+}
+
+void repl_master_close(struct repl *r)
+{
+    repl_feed_close(r);
+    ship_close(r->master->ship);
+    repl_rewind_serve_close(r);
+    free(r->master);
+}
+
+/* ---- INFO ---- */
+
+void repl_master_add_gauges(struct repl *r)
+{
+    struct watch *w = node_watch(r->node);
+
+    watch_gauge_add(w, "sync_full", repl_read_counter, &r->master->sync_full);
+    watch_gauge_add(w, "sync_partial_ok", repl_read_counter, &r->master->sync_partial_ok);
+    watch_gauge_add(w, "sync_partial_err", repl_read_counter, &r->master->sync_partial_err);
+    watch_gauge_add(w, "total_net_repl_output_bytes", repl_read_counter, &r->master->output_bytes);
+}
+
+static void ship_lines(struct repl *r, struct buf *out)
+{
+    struct ship_figures f;
+
+    ship_figures(r, &f);
+    REPL_LINE(out, "copies_running:%zu", f.running);
+    REPL_LINE(out, "copies_waiting:%zu", f.waiting);
+    REPL_LINE(out, "copies_by_files:%llu", (unsigned long long)f.copies);
+    REPL_LINE(out, "copies_resumed:%llu", (unsigned long long)f.resumed);
+    REPL_LINE(out, "copies_refused:%llu", (unsigned long long)f.refused);
+    REPL_LINE(out, "copies_blocked_by_damage:%d", store_data_is_damaged(node_store(r->node)));
+    REPL_LINE(out, "copy_checkpoints:%zu", f.checkpoints);
+    REPL_LINE(out, "copy_checkpoint_bytes:%llu", (unsigned long long)f.checkpoint_bytes);
+}
+
+void repl_master_info(struct repl *r, msec_t now, struct buf *out)
+{
+    static const char *const names[] = {"wait_bgsave", "send_bulk", "online"};
+    size_t count = 0, at = 0;
+
+    pthread_mutex_lock(&r->list.lock);
+    for (const struct replica *p = r->list.replicas; p != NULL; p = p->next)
+        count += !p->gone;
+    REPL_LINE(out, "connected_slaves:%zu", count);
+    if (atomic_load(&r->settings.min_replicas) > 0)
+        REPL_LINE(out, "min_slaves_good_slaves:%zu", atomic_load(&r->list.good));
+    for (const struct replica *p = r->list.replicas; p != NULL; p = p->next) {
+        char ip[REPL_IP_MAX];
+        int port;
+
+        if (p->gone)
+            continue;
+        replica_address(p, ip, &port);
+        REPL_LINE(out, "slave%zu:ip=%s,port=%d,state=%s,offset=%llu,lag=%lld", at++, ip, port, names[p->state],
+             (unsigned long long)p->acked, p->state == REPLICA_ONLINE ? repl_seconds(p->acked_ms, now) : 0);
+    }
+    pthread_mutex_unlock(&r->list.lock);
+    ship_lines(r, out);
+}

@@ -1,0 +1,46 @@
+/*
+ * repl_replica.h - the side of replication that follows a master.
+ */
+#ifndef CAIRN_SERVER_REPLICATION_REPLICA_REPL_REPLICA_H
+#define CAIRN_SERVER_REPLICATION_REPLICA_REPL_REPLICA_H
+
+#include "base/buf.h"
+#include "base/err.h"
+#include "base/types.h"
+
+struct cluster_replication;
+struct repl;
+struct store;
+struct wal;
+
+/* ---- For the rest of the server ---- */
+
+/* Before the working set is opened: completes the step of a whole copy that a crash has cut in two. */
+enum err repl_load_resume(struct wal *wal, struct store *store) WARN_UNUSED;
+
+/* Whose data this is, how far, and whether it is whole. Takes one short lock. */
+void repl_report(struct repl *r, struct cluster_replication *out);
+
+/* The master has answered the probe of that report. */
+void repl_probe_answered(struct repl *r, uint64_t probe);
+
+/* ---- For replication ---- */
+
+void repl_replica_open(struct repl *r);
+void repl_replica_add_gauges(struct repl *r);
+void repl_replica_close(struct repl *r);
+void repl_replica_info(struct repl *r, msec_t now, struct buf *out); /* only on a replica */
+void repl_lost_info(struct repl *r, struct buf *out);
+/* In a synchronous shard: keeps the uncommitted end of the log, which a rewind would have to read. */
+void repl_lost_tick(struct repl *r);
+
+void repl_link_start(struct repl *r);
+void repl_link_stop(struct repl *r); /* r->stopping is set */
+/* Forgets the address, ends the link and waits until its thread applies nothing any more. */
+void repl_link_halt(struct repl *r);
+/* Halts the link, and then connects to this master unless the host is empty. failover: the next PSYNC makes that server the master. */
+void repl_link_aim(struct repl *r, const char *host, int port, bool failover);
+/* This node has become a master, so the link thread can delete an unfinished full sync. */
+void repl_link_wake(struct repl *r);
+
+#endif

@@ -1,0 +1,41 @@
+/*
+ * repl_slot_marks.h - the slots that a master is importing or has open, as it tells its replicas in the stream.
+ */
+#ifndef CAIRN_SERVER_REPLICATION_STATE_REPL_SLOT_MARKS_H
+#define CAIRN_SERVER_REPLICATION_STATE_REPL_SLOT_MARKS_H
+
+#include "base/buf.h"
+#include "base/err.h"
+
+struct repl;
+
+/*
+ * What the replicas of a primary must know of its slots when one of them leads: it is said in the stream, in a PING with a message,
+ * which does nothing anywhere else. The whole text each time.
+ */
+enum repl_mark {
+    REPL_MARK_ARRIVING, /* "0-5,7-7" or empty: keys arrive there by an atomic migration; said in front of them */
+    REPL_MARK_OPEN,     /* slots that SETSLOT opened: cluster/ownership/inherit.h has the text */
+    REPL_MARKS,
+};
+/* needed: also if no replica listens now; one that comes back later finds it in the log. False: nothing was said. */
+bool repl_tell_mark(struct repl *r, enum repl_mark which, struct slice text, bool needed) WARN_UNUSED;
+/* `repeat` is called when a full sync or a rewind begins, which skips earlier marks. Set it before repl_start. */
+void repl_on_skipped_marks(struct repl *r, void (*repeat)(void *context), void *context);
+/* On a replica: replaces *text by what the primary said last; false: nothing since. Outside bytes. */
+bool repl_take_mark(struct repl *r, enum repl_mark which, struct buf *text) WARN_UNUSED;
+/* The link thread: the message of a PING in the stream. */
+void repl_note_ping(struct repl *r, struct slice message);
+
+/* ---- For replication ---- */
+
+void repl_marks_open(struct repl *r);
+void repl_marks_close(struct repl *r);
+/* The link thread: keeps the text for repl_take_mark. */
+void repl_note_mark(struct repl *r, enum repl_mark which, struct slice text);
+/* Under link.lock: the master has changed, so what the former one has said of its open slots is not passed on. */
+void repl_forget_open_mark(struct repl *r);
+/* A full sync or a rewind has got its position, and skips the marks before it. No lock may be held. */
+void repl_repeat_marks(struct repl *r);
+
+#endif
