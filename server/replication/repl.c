@@ -13,7 +13,6 @@
 #include "engine/set/copy/stage.h"
 #include "server/conf/config.h"
 #include "server/replication/repl_priv.h"
-#include "server/replication/replica/repl_damage.h"
 #include "server/replication/state/repl_ledger.h"
 #include "server/replication/state/repl_verify.h"
 #include "server/run/facts.h"

@@ -258,8 +258,6 @@ struct helds *helds_open(struct repl *r)
 
 void helds_close(struct helds *all)
 {
-    if (all == NULL)
-        return;
     for (struct held *h = all->first, *next; h != NULL; h = next) {
         next = h->next;
         held_free(all->repl, h);

@@ -39,7 +39,7 @@ struct held { /* constant but for `damaged` and the last group */
 
 struct helds;
 struct helds *helds_open(struct repl *r); /* removes what an earlier life left */
-void helds_close(struct helds *all);      /* and removes all; NULL is fine. Nobody uses one */
+void helds_close(struct helds *all);      /* and removes all. Nobody uses one */
 
 /*
  * The checkpoint that the replica knows, else a young one, else a new one; never one before the position `least`.

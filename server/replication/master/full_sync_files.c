@@ -1,6 +1,9 @@
 /*
  * full_sync_files.c - a whole copy by files, sent: a checkpoint's files in frames, while writes go on.
  *
+ * One thread gives waiting replicas their turn, repl-copies-max at a time, the longest waiting first; each copy has a thread.
+ * Who waits hears a newline every second (repl_feed.c), as of a primary that prepares.
+ *
  *   WAITS --turn--> held_get --> COPIES: "+FULLRESYNC", "$FILES:id", MANIFEST, CHUNK ..., LIBRARIES ..., END --first ACK--> ONLINE
  *
  * (1) The checkpoint, and with it the log from its position, is held until the replica is online or gone.
@@ -9,8 +12,6 @@
  * (4) A disk that fills up ends the copies: what they hold is then in the way.
  * (5) The checksums of each file are verified before it is sent, so that no replica inherits a damaged one.
  */
-#include "server/replication/master/full_sync_files.h"
-
 #include <errno.h>
 #include <fcntl.h>
 #include <stdio.h>
@@ -34,28 +35,18 @@ enum { CHUNK_BYTES = 512 << 10, TURN_MS = 100, REFUSED_MS = 1000, LINGER_MS = 10
 
 struct job {
     struct job *next;
-    struct ship *ship;
+    struct repl *repl;
     struct replica *replica; /* in_copy: it stays */
     struct held *held;
     struct background thread;
     bool sending;            /* under list.lock: counts against the most */
 };
 
-struct ship {
-    struct repl *repl;
-    struct helds *helds;
-    struct background thread;
-    struct job *jobs;        /* the ship's thread only */
-    size_t running;          /* under list.lock */
-    msec_t not_before_ms;    /* under list.lock: after a refusal */
-    atomic_uint_fast64_t copies, resumed, refused;
-};
-
 /* ---- One copy ---- */
 
 static enum err fit_to_go_on(struct job *j)
 {
-    struct repl *r = j->ship->repl;
+    struct repl *r = j->repl;
 
     if (repl_is_stopping(r) || !client_is_open(j->replica->client))
         return err_set(ERR_CLOSED, "the replica has disconnected");
@@ -66,7 +57,7 @@ static enum err fit_to_go_on(struct job *j)
 
 static enum err send_frame(struct job *j, struct buf *bytes, const struct copy_frame *f)
 {
-    struct repl *r = j->ship->repl;
+    struct repl *r = j->repl;
 
     repl_wait_for_room(r, j->replica->client);
     TRY(fit_to_go_on(j));
@@ -86,7 +77,7 @@ static bool is_wanted(void *job, uint64_t bytes)
 static enum err verify_file(struct job *j, uint32_t number, const char *path)
 {
     const struct store_check check = {.number = j->held->file_names[number], .link = path, .pace = is_wanted, .context = j};
-    enum err e = store_check_file(node_store(j->ship->repl->node), &check);
+    enum err e = store_check_file(node_store(j->repl->node), &check);
 
     if (e == ERR_CORRUPT)
         atomic_store(&j->held->damaged, true);
@@ -145,13 +136,13 @@ static struct copy_place place_of(struct job *j, const struct copy_place *told)
     if (strcmp(p.id, h->id) != 0 || p.file > h->files || p.offset > h->file_bytes[p.file])
         p.file = 0, p.offset = 0;
     if (p.file > 0 || p.offset > 0)
-        atomic_fetch_add(&j->ship->resumed, 1);
+        atomic_fetch_add(&j->repl->master->ship.resumed, 1);
     return p;
 }
 
 static void announce(struct job *j)
 {
-    struct repl *r = j->ship->repl;
+    struct repl *r = j->repl;
     struct replica *p = j->replica;
     char text[160];
     int n = snprintf(text, sizeof text, "+FULLRESYNC %s %llu\r\n$FILES:%s\r\n", j->held->replid,
@@ -167,7 +158,7 @@ static void announce(struct job *j)
 
 static enum err ship_files(struct job *j, const struct copy_place *told)
 {
-    struct repl *r = j->ship->repl;
+    struct repl *r = j->repl;
     struct copy_place place = place_of(j, told);
     struct buf bytes = {0};
     enum err e;
@@ -196,11 +187,11 @@ static enum err ship_files(struct job *j, const struct copy_place *told)
 
 static void sending_ends(struct job *j)
 {
-    struct repl *r = j->ship->repl;
+    struct repl *r = j->repl;
 
     pthread_mutex_lock(&r->list.lock);
     if (j->sending)
-        j->ship->running--;
+        j->repl->master->ship.running--;
     j->sending = false;
     repl_copy_wake(r);
     pthread_mutex_unlock(&r->list.lock);
@@ -209,7 +200,7 @@ static void sending_ends(struct job *j)
 /* Until it is online, or gone. */
 static void linger(struct job *j)
 {
-    struct repl *r = j->ship->repl;
+    struct repl *r = j->repl;
     bool over = false;
 
     while (!over && fit_to_go_on(j) == OK) {
@@ -223,34 +214,34 @@ static void linger(struct job *j)
 /* No checkpoint: it waits on, for a copy in the other way if this one cannot be. */
 static void refuse(struct job *j, enum err e)
 {
-    struct repl *r = j->ship->repl;
+    struct repl *r = j->repl;
 
-    atomic_fetch_add(&j->ship->refused, 1);
+    atomic_fetch_add(&j->repl->master->ship.refused, 1);
     log_event(LOG_WARNING, "copy_checkpoint_failed by_rdb=%d error=\"%s\"", e == ERR_INVALID, err_text());
     pthread_mutex_lock(&r->list.lock);
     if (e == ERR_INVALID)
         j->replica->no_files = true;
     else
-        j->ship->not_before_ms = clock_steady_ms() + REFUSED_MS;
+        j->repl->master->ship.not_before_ms = clock_steady_ms() + REFUSED_MS;
     pthread_mutex_unlock(&r->list.lock);
 }
 
 /* An older replica takes the function libraries from the stream, where only a master can put them. */
 static enum err take_checkpoint(struct job *j, const struct copy_place *told)
 {
-    TRY(held_get(j->ship->helds, told, j->replica->sync.copy_least, &j->held));
+    TRY(held_get(j->repl->master->ship.helds, told, j->replica->sync.copy_least, &j->held));
     if (!j->replica->capa_libraries)
-        libraries_announce(j->ship->repl->node);
-    if (j->replica->capa_libraries || j->held->libraries.size == 0 || !node_is_replica(j->ship->repl->node))
+        libraries_announce(j->repl->node);
+    if (j->replica->capa_libraries || j->held->libraries.size == 0 || !node_is_replica(j->repl->node))
         return OK;
-    held_put(j->ship->helds, j->held);
+    held_put(j->repl->master->ship.helds, j->held);
     return err_set(ERR_INVALID, "an older version takes function libraries from another replica only in an RDB file");
 }
 
 static void job_run(void *context)
 {
     struct job *j = context;
-    struct repl *r = j->ship->repl;
+    struct repl *r = j->repl;
     struct replica *p = j->replica;
     struct copy_place told;
     enum err e;
@@ -262,7 +253,7 @@ static void job_run(void *context)
     if (e != OK) {
         refuse(j, e);
     } else {
-        atomic_fetch_add(&j->ship->copies, 1);
+        atomic_fetch_add(&j->repl->master->ship.copies, 1);
         e = ship_files(j, &told);
         if (e != OK) {
             log_event(LOG_WARNING, "copy_failed address=%s id=%.8s error=\"%s\"", client_address(p->client), j->held->id,
@@ -272,13 +263,13 @@ static void job_run(void *context)
         sending_ends(j);
         if (e == OK)
             linger(j);
-        held_put(j->ship->helds, j->held);
+        held_put(j->repl->master->ship.helds, j->held);
     }
     sending_ends(j);
     pthread_mutex_lock(&r->list.lock);
     p->in_copy = false;
     pthread_mutex_unlock(&r->list.lock);
-    repl_feed_wake(r);
+    background_wake(&r->master->feed_thread);
 }
 
 /* ---- Turns ---- */
@@ -293,9 +284,9 @@ bool ship_takes(const struct repl *r, const struct replica *p)
 }
 
 /* Under list.lock: the longest waiting one, if there is room for it. The newest come first in the list. */
-static struct replica *next_in_line(struct ship *s)
+static struct replica *next_in_line(struct repl *r)
 {
-    struct repl *r = s->repl;
+    const struct ship *s = &r->master->ship;
     struct replica *found = NULL;
 
     if (s->running >= (size_t)atomic_load(&r->settings.copies_max) || clock_steady_ms() < s->not_before_ms)
@@ -306,9 +297,9 @@ static struct replica *next_in_line(struct ship *s)
     return found;
 }
 
-static void jobs_collect(struct ship *s, bool all)
+static void jobs_collect(struct job **jobs, bool all)
 {
-    for (struct job **at = &s->jobs; *at != NULL;) {
+    for (struct job **at = jobs; *at != NULL;) {
         struct job *j = *at;
 
         if (!all && background_is_running(&j->thread)) {
@@ -321,20 +312,21 @@ static void jobs_collect(struct ship *s, bool all)
     }
 }
 
-static void ship_run(void *context)
+void ship_run(void *context)
 {
-    struct ship *s = context;
-    struct repl *r = s->repl;
+    struct repl *r = context;
+    struct ship *s = &r->master->ship;
+    struct job *jobs = NULL;
 
     while (!repl_is_stopping(r)) {
         struct replica *p;
         msec_t wait_ms;
 
-        jobs_collect(s, false);
+        jobs_collect(&jobs, false);
         helds_tick(s->helds, clock_steady_ms());
         pthread_mutex_lock(&r->list.lock);
-        p = next_in_line(s);
-        wait_ms = s->jobs != NULL || repl_replica_waits(r) ? TURN_MS : REPL_REST_MS;
+        p = next_in_line(r);
+        wait_ms = jobs != NULL || repl_replica_waits(r) ? TURN_MS : REPL_REST_MS;
         if (p != NULL) {
             p->in_copy = true;
             s->running++;
@@ -344,62 +336,15 @@ static void ship_run(void *context)
             struct job *j = calloc(1, sizeof *j);
 
             check(j != NULL);
-            j->ship = s;
+            j->repl = r;
             j->replica = p;
             j->sending = true;
-            j->next = s->jobs;
-            s->jobs = j;
+            j->next = jobs;
+            jobs = j;
             check(background_start(&j->thread, "repl-ship-job", job_run, j) == OK);
         } else {
             (void)background_wait(&s->thread, wait_ms);
         }
     }
-    jobs_collect(s, true);
-}
-
-struct ship *ship_open(struct repl *r)
-{
-    struct ship *s = calloc(1, sizeof *s);
-
-    check(s != NULL);
-    s->repl = r;
-    s->helds = helds_open(r);
-    return s;
-}
-
-void ship_start(struct ship *s)
-{
-    check(background_start(&s->thread, "repl-ship", ship_run, s) == OK);
-}
-
-void ship_wake(struct ship *s)
-{
-    background_wake(&s->thread);
-}
-
-void ship_stop(struct ship *s)
-{
-    background_stop(&s->thread);
-}
-
-void ship_close(struct ship *s)
-{
-    if (s == NULL)
-        return;
-    helds_close(s->helds);
-    free(s);
-}
-
-void ship_figures(struct repl *r, struct ship_figures *out)
-{
-    struct ship *s = r->master->ship;
-
-    *out = (struct ship_figures){
-        .copies = atomic_load(&s->copies), .resumed = atomic_load(&s->resumed), .refused = atomic_load(&s->refused)};
-    helds_figures(s->helds, &out->checkpoints, &out->checkpoint_bytes);
-    pthread_mutex_lock(&r->list.lock);
-    out->running = s->running;
-    for (const struct replica *p = r->list.replicas; p != NULL; p = p->next)
-        out->waiting += !p->gone && p->state == REPLICA_WAITS && !p->in_copy;
-    pthread_mutex_unlock(&r->list.lock);
+    jobs_collect(&jobs, true);
 }

@@ -26,7 +26,6 @@
 #include "server/client/clients.h"
 #include "server/conf/config.h"
 #include "server/node/commit_gate.h"
-#include "server/replication/master/full_sync_files.h"
 #include "server/replication/master/master_priv.h"
 #include "server/replication/state/repl_slot_marks.h"
 #include "server/script/library.h"
@@ -226,7 +225,7 @@ static void finish(struct copy *c, enum err e)
             p->state = REPLICA_ONLINE;
     }
     pthread_mutex_unlock(&r->list.lock);
-    repl_feed_wake(r);
+    background_wake(&r->master->feed_thread);
 }
 
 static enum err copy_run(struct copy *c, struct set_view *view)
@@ -303,7 +302,7 @@ static void gather(struct copy *c)
     }
 }
 
-static void copy_thread(void *context)
+void repl_copy_run(void *context)
 {
     struct repl *r = context;
 
@@ -320,20 +319,4 @@ static void copy_thread(void *context)
         else
             (void)background_wait(&r->master->copy_thread, wait_ms);
     }
-}
-
-void repl_copy_start(struct repl *r)
-{
-    check(background_start(&r->master->copy_thread, "repl-copy", copy_thread, r) == OK);
-}
-
-void repl_copy_wake(struct repl *r)
-{
-    background_wake(&r->master->copy_thread);
-    ship_wake(r->master->ship);
-}
-
-void repl_copy_stop(struct repl *r)
-{
-    background_stop(&r->master->copy_thread);
 }

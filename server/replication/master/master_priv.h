@@ -15,10 +15,18 @@ enum {
     REPL_COPY_GROUP_MAX = 32,         /* replicas that share one snapshot */
 };
 
+/* Full syncs by files. */
+struct ship {
+    struct background thread;
+    struct helds *helds;
+    size_t running;       /* under list.lock */
+    msec_t not_before_ms; /* under list.lock: after a refusal */
+    atomic_uint_fast64_t copies, resumed, refused; /* begun; begun in the middle; checkpoints that could not be taken */
+};
+
 struct repl_master {
-    /* Set once */
     struct background feed_thread, copy_thread;
-    struct ship *ship;
+    struct ship ship;
     struct rewind_jobs *rewind_jobs;
 
     /* Under list.lock */
@@ -37,11 +45,14 @@ struct repl_master {
     _Atomic uint64_t output_bytes, sync_full, sync_partial_ok, sync_partial_err;
 };
 
+/* ---- repl_master.c ---- */
+/* Makes both threads that begin full syncs look at the list again. */
+void repl_copy_wake(struct repl *r);
+
 /* ---- repl_feed.c ---- */
 void repl_feed_start(struct repl *r);
 void repl_feed_stop(struct repl *r);
 void repl_feed_close(struct repl *r);
-void repl_feed_wake(struct repl *r);
 #define REPL_GETACK SLICE_LITERAL("*3\r\n$8\r\nREPLCONF\r\n$6\r\nGETACK\r\n$1\r\n*\r\n")
 /* Appends a PING or REPLCONF GETACK to the stream, unless this node follows another one or writes are paused. */
 void repl_mark(struct repl *r, struct slice text);
@@ -61,14 +72,16 @@ void repl_hold_begin(struct repl *r, struct replica *p);
 void repl_hold_update(struct repl *r);
 
 /* ---- full_sync_rdb.c ---- */
-void repl_copy_start(struct repl *r);
-void repl_copy_stop(struct repl *r);
-/* Makes both threads that begin full syncs look at the list again. */
-void repl_copy_wake(struct repl *r);
+void repl_copy_run(void *repl); /* the body of copy_thread */
 /* Waits until the replica has taken enough of what it was sent; one that takes nothing for repl-timeout is closed. */
 void repl_wait_for_room(struct repl *r, struct client *client);
 /* The database that is selected in the stream at a position; -1: none yet. */
 int repl_selected_at(struct repl *r, lsn_t lsn);
+
+/* ---- full_sync_files.c ---- */
+void ship_run(void *repl); /* the body of ship.thread */
+/* Under list.lock: whether the replica gets its full sync by files. */
+bool ship_takes(const struct repl *r, const struct replica *p);
 
 /* ---- repl_rewind_serve.c ---- */
 void repl_rewind_serve_open(struct repl *r);

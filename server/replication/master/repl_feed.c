@@ -19,17 +19,12 @@
 
 enum { REPLICAS_MAX = 1024, PRESSED_MS = 2, IDLE_MS = 100, KEEPALIVE_MS = 1000, HEARD_MS = 2500 };
 
-void repl_feed_wake(struct repl *r)
-{
-    background_wake(&r->master->feed_thread);
-}
-
 static void on_written(void *context)
 {
     struct repl *r = context;
 
     if (atomic_load_explicit(&r->list.listed, memory_order_relaxed) > 0)
-        repl_feed_wake(r);
+        background_wake(&r->master->feed_thread);
 }
 
 /* ---- One replica ---- */

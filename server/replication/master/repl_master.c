@@ -7,7 +7,7 @@
 
 #include "base/check.h"
 #include "engine/store/damage.h"
-#include "server/replication/master/full_sync_files.h"
+#include "server/replication/master/full_sync_checkpoint.h"
 #include "server/replication/master/master_priv.h"
 #include "server/stat/watch.h"
 
@@ -16,21 +16,27 @@ void repl_master_open(struct repl *r)
     r->master = calloc(1, sizeof *r->master);
     check(r->master != NULL);
     r->master->backlog_hold = -1;
-    r->master->ship = ship_open(r);
+    r->master->ship.helds = helds_open(r);
     repl_rewind_serve_open(r);
 }
 
 void repl_master_start(struct repl *r)
 {
     repl_feed_start(r);
-    repl_copy_start(r);
-    ship_start(r->master->ship);
+    check(background_start(&r->master->copy_thread, "repl-copy", repl_copy_run, r) == OK);
+    check(background_start(&r->master->ship.thread, "repl-ship", ship_run, r) == OK);
+}
+
+void repl_copy_wake(struct repl *r)
+{
+    background_wake(&r->master->copy_thread);
+    background_wake(&r->master->ship.thread);
 }
 
 void repl_master_stop(struct repl *r)
 {
-    repl_copy_stop(r);
-    ship_stop(r->master->ship);
+    background_stop(&r->master->copy_thread);
+    background_stop(&r->master->ship.thread);
     repl_rewind_serve_stop(r);
     repl_feed_stop(r);
 }
@@ -38,7 +44,7 @@ void repl_master_stop(struct repl *r)
 void repl_master_close(struct repl *r)
 {
     repl_feed_close(r);
-    ship_close(r->master->ship);
+    helds_close(r->master->ship.helds);
     repl_rewind_serve_close(r);
     free(r->master);
 }
@@ -57,17 +63,24 @@ void repl_master_add_gauges(struct repl *r)
 
 static void ship_lines(struct repl *r, struct buf *out)
 {
-    struct ship_figures f;
+    struct ship *s = &r->master->ship;
+    size_t running, waiting = 0, checkpoints;
+    uint64_t checkpoint_bytes;
 
-    ship_figures(r, &f);
-    REPL_LINE(out, "copies_running:%zu", f.running);
-    REPL_LINE(out, "copies_waiting:%zu", f.waiting);
-    REPL_LINE(out, "copies_by_files:%llu", (unsigned long long)f.copies);
-    REPL_LINE(out, "copies_resumed:%llu", (unsigned long long)f.resumed);
-    REPL_LINE(out, "copies_refused:%llu", (unsigned long long)f.refused);
+    helds_figures(s->helds, &checkpoints, &checkpoint_bytes);
+    pthread_mutex_lock(&r->list.lock);
+    running = s->running;
+    for (const struct replica *p = r->list.replicas; p != NULL; p = p->next)
+        waiting += !p->gone && p->state == REPLICA_WAITS && !p->in_copy;
+    pthread_mutex_unlock(&r->list.lock);
+    REPL_LINE(out, "copies_running:%zu", running);
+    REPL_LINE(out, "copies_waiting:%zu", waiting);
+    REPL_LINE(out, "copies_by_files:%llu", (unsigned long long)atomic_load(&s->copies));
+    REPL_LINE(out, "copies_resumed:%llu", (unsigned long long)atomic_load(&s->resumed));
+    REPL_LINE(out, "copies_refused:%llu", (unsigned long long)atomic_load(&s->refused));
     REPL_LINE(out, "copies_blocked_by_damage:%d", store_data_is_damaged(node_store(r->node)));
-    REPL_LINE(out, "copy_checkpoints:%zu", f.checkpoints);
-    REPL_LINE(out, "copy_checkpoint_bytes:%llu", (unsigned long long)f.checkpoint_bytes);
+    REPL_LINE(out, "copy_checkpoints:%zu", checkpoints);
+    REPL_LINE(out, "copy_checkpoint_bytes:%llu", (unsigned long long)checkpoint_bytes);
 }
 
 void repl_master_info(struct repl *r, msec_t now, struct buf *out)

@@ -394,7 +394,7 @@ static void job_run(void *context)
     else
         refuse(r, p, err_text());
     pthread_mutex_unlock(&r->list.lock);
-    repl_feed_wake(r);
+    background_wake(&r->master->feed_thread);
 }
 
 /* Under list.lock, which a thread that is done no longer needs. */

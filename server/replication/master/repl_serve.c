@@ -75,7 +75,7 @@ void repl_session_end(void *context, struct session *s)
         free(p);
     }
     pthread_mutex_unlock(&r->list.lock);
-    repl_feed_wake(r);
+    background_wake(&r->master->feed_thread);
 }
 
 bool repl_replica_waits(const struct repl *r)
@@ -110,7 +110,7 @@ static void acknowledge(struct repl *r, struct session *s, const struct repl_ack
     if (p->wants_ack) {
         p->wants_ack = false;
         p->state = REPLICA_ONLINE;
-        repl_feed_wake(r);
+        background_wake(&r->master->feed_thread);
     }
     repl_wait_look(r);
     pthread_mutex_unlock(&r->list.lock);
@@ -222,7 +222,7 @@ static void list(struct repl *r, struct session *s, struct replica *p, enum repl
     atomic_fetch_add(&r->list.listed, 1);
     repl_copy_wake(r);
     pthread_mutex_unlock(&r->list.lock);
-    repl_feed_wake(r);
+    background_wake(&r->master->feed_thread);
 }
 
 static bool can_continue(struct repl *r, struct slice id, int64_t offset, struct history *h)

@@ -163,7 +163,7 @@ enum err repl_wait(struct repl *r, struct call *c, const struct repl_wait *wante
     pthread_mutex_unlock(&r->list.lock);
     if (!enough) {
         atomic_store(&r->master->getack_wanted, true);
-        repl_feed_wake(r);
+        background_wake(&r->master->feed_thread);
     }
     if (!local_is_enough(r, wanted))
         sync_soon(r, wanted->lsn);

@@ -16,7 +16,6 @@
 #include "engine/set/txn/txn.h"
 #include "server/client/clients.h"
 #include "server/pubsub/tracking.h"
-#include "server/replication/replica/repl_damage.h"
 #include "server/replication/replica/replica_priv.h"
 #include "server/replication/state/repl_slot_marks.h"
 #include "server/run/resp.h"

@@ -20,7 +20,6 @@
 #include "engine/set/txn/frame_limit.h"
 #include "engine/set/txn/txn.h"
 #include "server/replication/replica/repl_apply_priv.h"
-#include "server/replication/replica/repl_damage.h"
 #include "server/replication/replica/replica_priv.h"
 #include "server/replication/state/slot_keys.h"
 #include "server/run/oversize.h"

@@ -1,8 +1,10 @@
 /*
- * repl_damage.c - a damaged replica replaces its data.
+ * repl_damage.c - replication on a node with damaged files.
+ *
+ * A damaged replica asks for a full sync, unless its master is damaged too. Until the copy is in place it follows the stream, and skips the
+ * changes that need an unreadable row. After the first such change it refuses reads. A damaged node gives no full sync, but replicas that
+ * have a copy go on following it.
  */
-#include "server/replication/replica/repl_damage.h"
-
 #include <sys/socket.h>
 
 #include "base/log.h"

@@ -22,7 +22,6 @@
 #include "server/conf/config.h"
 #include "server/net/login.h"
 #include "server/replication/replica/full_sync_receive.h"
-#include "server/replication/replica/repl_damage.h"
 #include "server/replication/replica/repl_rewind.h"
 #include "server/replication/replica/replica_priv.h"
 #include "server/replication/state/repl_slot_marks.h"

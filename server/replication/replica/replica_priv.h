@@ -76,6 +76,16 @@ enum err repl_lost_ask(struct repl_wire *w, struct repl_peer_history *out) WARN_
 /* Before a whole copy. An error: nothing may be thrown away. */
 enum err repl_lost_save(struct repl *r, const struct repl_peer_history *primary) WARN_UNUSED;
 
+/* ---- repl_damage.c ---- */
+/* In the handshake, after repl_peer_check. */
+bool repl_damage_wants_copy(struct repl *r);
+/* After a full sync has replaced the data. */
+enum err repl_damage_replaced(struct repl *r) WARN_UNUSED;
+/* A command of the stream has failed with e. True: a damaged file is the reason, and the data is durably marked as incomplete. */
+bool repl_damage_skips(struct repl *r, enum err e) WARN_UNUSED;
+/* Whether a change has been skipped. Commands that depend on it may fail, which must not keep the replica from taking a full sync. */
+bool repl_damage_has_skipped(struct repl *r);
+
 /* ---- full_sync_load.c ---- */
 /* Receives a whole copy that is replid's at lsn and puts it into the place of the data. */
 enum err repl_load_run(struct repl_wire *w, const char *replid, lsn_t lsn) WARN_UNUSED;
