@@ -22,6 +22,7 @@
 #include "server/replication/sync/repl_sync_hooks.h"
 #include "server/replication/wire/rewind_message.h"
 #include "server/run/call.h"
+#include "server/run/execute.h"
 #include "server/run/session.h"
 
 /* ---- The list ---- */
@@ -88,14 +89,13 @@ bool repl_replica_waits(const struct repl *r)
 
 /* ---- REPLCONF ---- */
 
-static void acknowledge(struct repl *r, struct session *s, const struct repl_ack *ack)
+/* The first one may have to sync the control file. It then runs again on a pool thread, and later ones wait behind it. */
+static enum err acknowledge(struct repl *r, struct call *c, const struct repl_ack *ack)
 {
-    struct replica *p = s->replica;
+    struct replica *p = c->session->replica;
 
-    if (p == NULL)
-        return;
     if (!p->has_acked) { /* before anything counts this acknowledgement */
-        repl_copy_shared(r);
+        TRY(repl_copy_shared(r, c->executor->may_wait || c->session->in_exec)); /* EXEC may have written, and cannot run again */
         repl_ledger_repeat(r);
     }
     p->has_acked = true;
@@ -114,18 +114,7 @@ static void acknowledge(struct repl *r, struct session *s, const struct repl_ack
     }
     repl_wait_look(r);
     pthread_mutex_unlock(&r->list.lock);
-}
-
-/* True: the option is one that is answered by nothing. */
-static bool silent_option(struct repl *r, struct call *c)
-{
-    struct repl_ack ack;
-
-    if (c->argc < 3 || !(slice_is(c->argv[1], "ack") || slice_is(c->argv[1], "getack"))) /* GETACK: of a primary's stream only */
-        return false;
-    if (repl_text_ack(c->argv, c->argc, &ack) && c->session->is_replica)
-        acknowledge(r, c->session, &ack);
-    return true;
+    return OK;
 }
 
 /* Under list.lock. ERR_NOT_FOUND: there is no such option. */
@@ -186,12 +175,14 @@ static enum err option_set(struct repl *r, struct call *c, struct replica *p, st
 
 enum err repl_replconf(struct repl *r, struct call *c)
 {
+    struct repl_ack ack;
+
     if (c->session->client == NULL)
         return reply_ok(c);
     if (c->argc % 2 == 0)
         return reply_syntax(c);
-    if (silent_option(r, c))
-        return OK;
+    if (c->argc >= 3 && (slice_is(c->argv[1], "ack") || slice_is(c->argv[1], "getack"))) /* neither gets a reply */
+        return repl_text_ack(c->argv, c->argc, &ack) && c->session->is_replica ? acknowledge(r, c, &ack) : OK;
     if (c->argc == 3 && slice_is(c->argv[1], DIALECT_OPTION))
         return repl_dialect_answer(r, c);
     if (c->argc == 5 && slice_is(c->argv[1], "sync"))

@@ -276,13 +276,16 @@ void repl_source_start(struct repl *r)
         log_event(LOG_WARNING, "cannot record that this master started without data: %s", err_text());
 }
 
-void repl_copy_shared(struct repl *r)
+enum err repl_copy_shared(struct repl *r, bool may_wait)
 {
     if (!control_get(r->control).started_empty)
-        return;
+        return OK;
+    if (!may_wait)
+        return ERR_COLD;
     control_edit(r->control)->started_empty = false;
     if (control_commit(r->control) != OK)
         log_event(LOG_WARNING, "cannot remove the record that this master started without data: %s", err_text());
+    return OK;
 }
 
 enum err repl_copy_follow(struct repl *r)

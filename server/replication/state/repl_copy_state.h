@@ -55,8 +55,11 @@ enum err repl_copy_follow(struct repl *r) WARN_UNUSED;
 enum err repl_copy_lead(struct repl *r) WARN_UNUSED;
 /* True when the stream begins. False when the node becomes a replica, and when a full sync begins. */
 void repl_copy_set_confirmed(struct repl *r, bool is_confirmed);
-/* Another node has this node's history now, so a later start no longer counts as that of a master that came back empty. */
-void repl_copy_shared(struct repl *r);
+/*
+ * Another node has this node's history now, so a later start no longer counts as that of a master that came back empty.
+ * ERR_COLD: recording that needs the disk, and the caller may not wait.
+ */
+enum err repl_copy_shared(struct repl *r, bool may_wait) WARN_UNUSED;
 /* Under role.lock: the operator has named a master, whose data may replace this node's. */
 enum err repl_source_forget(struct repl *r) WARN_UNUSED;
 /* Whether the data came from the present master, and the operator has not named that master anew since. */

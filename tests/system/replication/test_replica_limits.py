@@ -55,6 +55,25 @@ def _() -> None:
                 equal(syncs(master), (1, int(breaks)))
 
 
+@test("a master serves its clients while it records its first replica, and counts the acknowledgement only afterwards")
+def _() -> None:
+    stall = pathlib.Path(temporary_folder(), "stall")
+    slow = {"LD_PRELOAD": shared_library("slow_sync"), "SLOW_SYNC_FILE": str(stall)}
+    with Server(env=slow, workers=1) as master, master.connect(timeout=10) as client, master.connect() as replica:
+        client.must("SET", "k", 1)
+        client.must("WAITAOF", 1, 0, 0)
+        info = master.info("replication")
+        replica.must("PSYNC", info["master_replid"], 1)
+        stall.touch()
+        replica.send("REPLCONF", "ACK", info["master_repl_offset"])
+        file = pathlib.Path(master.folder, "log", "control")
+        wait_until(lambda: b"started_empty:0" in file.read_bytes(), 30, "the control file is written, and its sync hangs")
+        equal(client.must("WAIT", 0, 0), 0)
+        stall.unlink()
+        equal(client.must("WAIT", 1, 0), 1)
+        equal(master.restart(kill=True).info("replication")["started_empty"], "0")
+
+
 @test("a replica that has taken a full sync does not pass on a checkpoint from before it")
 def _() -> None:
     with Server(repl_copy_hold_seconds=0, **SHORT_LOG) as master, Proxy(master.port) as gate, Server() as last:
