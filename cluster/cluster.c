@@ -34,7 +34,6 @@
 #include "cluster/sync/term.h"
 #include "cluster/sync/witness.h"
 
-#include <stdio.h>
 #include <stdlib.h>
 
 /* ---- Life ---- */
@@ -144,11 +143,6 @@ void cluster_free(struct cluster *c)
 const char *cluster_my_id(const struct cluster *c)
 {
     return c->myself->id;
-}
-
-bool cluster_is_ok(const struct cluster *c)
-{
-    return c->ok;
 }
 
 bool cluster_probe_answered(const struct cluster *c)

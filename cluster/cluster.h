@@ -36,9 +36,6 @@ struct cluster_actions cluster_step(struct cluster *c, const struct cluster_even
 /* This node's id, 40 characters and a terminator; borrowed, changes with RESET HARD only. */
 const char *cluster_my_id(const struct cluster *c);
 
-/* cluster_state as last announced by CLUSTER_STATE; false until the start-up delay has passed. */
-bool cluster_is_ok(const struct cluster *c);
-
 /* The master has answered, at the address of the last CLUSTER_REPLICATE, a PING that was sent after the probe was first reported. */
 bool cluster_probe_answered(const struct cluster *c);
 

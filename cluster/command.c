@@ -6,7 +6,6 @@
  */
 #include "base/num.h"
 #include "cluster/bus/handshake.h"
-#include "cluster/bus/link.h"
 #include "cluster/failover/election.h"
 #include "cluster/failover/failure.h"
 #include "cluster/failover/manual.h"

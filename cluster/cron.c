@@ -9,7 +9,6 @@
 #include "cluster/failover/failure.h"
 #include "cluster/failover/manual.h"
 #include "cluster/failover/migration.h"
-#include "cluster/model/action.h"
 #include "cluster/model/node.h"
 #include "cluster/ownership/arrival.h"
 #include "cluster/ownership/claim.h"

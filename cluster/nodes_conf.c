@@ -28,9 +28,7 @@
 #include "cluster/ownership/inherit.h"
 #include "cluster/sync/witness.h"
 
-#include <stdio.h>
-
-enum { LINE_BYTES_USUAL = 224, FIELDS_MIN = 8, LINE_TOKENS_MAX = FIELDS_MIN + SLOTS * 2, LOADED = 1u << 15 };
+enum { LINE_BYTES_USUAL = 224, FIELDS_MIN = 8, LOADED = 1u << 15 };
 
 static const struct {
     unsigned flag;
@@ -238,7 +236,7 @@ static bool cut_last(struct slice *text, char separator, struct slice *tail)
     return true;
 }
 
-static bool parse_aux(struct node *n, struct slice pair, bool *main_is_tls)
+static bool parse_aux(struct node *n, struct slice pair)
 {
     struct slice value = pair, name;
 
@@ -252,7 +250,6 @@ static bool parse_aux(struct node *n, struct slice pair, bool *main_is_tls)
         return parse_u16(value, UINT16_MAX, &n->tls_port);
     if (slice_equal(name, SLICE_LITERAL("tcp-port"))) {
         /* The line's main port, already stored as the plain one, is the TLS port. */
-        *main_is_tls = true;
         n->tls_port = n->port;
         return parse_u16(value, UINT16_MAX, &n->port);
     }
@@ -262,7 +259,6 @@ static bool parse_aux(struct node *n, struct slice pair, bool *main_is_tls)
 static bool parse_address(struct node *n, struct slice text)
 {
     struct slice address, part, rest = text;
-    bool main_is_tls = false;
 
     if (!cut(&rest, ',', &address))
         return false;
@@ -279,7 +275,7 @@ static bool parse_address(struct node *n, struct slice text)
     if (cut(&rest, ',', &part) && !copy_text(part, CLUSTER_NAME_SIZE, codec_hostname_valid, n->hostname))
         return false;
     while (cut(&rest, ',', &part))
-        if (!parse_aux(n, part, &main_is_tls))
+        if (!parse_aux(n, part))
             return false;
     return true;
 }

@@ -85,7 +85,7 @@ void link_tie(struct cluster *c, struct link *l, struct node *n)
 
 void link_close(struct cluster *c, struct link *l)
 {
-    action_close(c, l->id);
+    action_add(c, CLUSTER_CLOSE)->link = l->id;
     link_forget(c, l);
 }
 

@@ -14,12 +14,9 @@
 #include "cluster/model/action.h"
 #include "cluster/model/announce.h"
 #include "cluster/model/node.h"
-#include "cluster/model/slots.h"
 #include "cluster/ownership/claim.h"
 #include "cluster/sync/sync_driver.h"
 #include "cluster/sync/sync_shard.h"
-
-#include <stdio.h>
 
 enum { FLAGS_ON_WIRE = 0x3FF };
 

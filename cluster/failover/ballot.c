@@ -15,7 +15,6 @@
 
 #include "base/num.h"
 #include "cluster/failover/election.h"
-#include "cluster/model/action.h"
 #include "cluster/model/node.h"
 
 /* One on the wire: epoch u64, master, candidate. Epoch 0 ends the list. */

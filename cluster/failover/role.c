@@ -5,7 +5,6 @@
 
 #include "cluster/failover/election.h"
 #include "cluster/failover/manual.h"
-#include "cluster/model/action.h"
 #include "cluster/model/node.h"
 #include "cluster/model/slots.h"
 #include "cluster/ownership/claim.h"

@@ -115,11 +115,6 @@ void action_connect(struct cluster *c, link_t link, const char *ip, uint16_t por
     a->port = port;
 }
 
-void action_close(struct cluster *c, link_t link)
-{
-    action_add(c, CLUSTER_CLOSE)->link = link;
-}
-
 void action_persist(struct cluster *c, bool lazy)
 {
     struct buf text = {0};

@@ -16,7 +16,6 @@ struct slice action_copy(struct cluster *c, struct slice bytes);
 const char *action_text(struct cluster *c, const char *format, ...) __attribute__((format(printf, 2, 3)));
 
 void action_connect(struct cluster *c, link_t link, const char *ip, uint16_t port);
-void action_close(struct cluster *c, link_t link);
 
 /* Writes nodes.conf if something changed: durable things always, the rest only with lazy. */
 void action_persist(struct cluster *c, bool lazy);

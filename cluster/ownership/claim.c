@@ -12,7 +12,6 @@
 
 #include "cluster/bus/message.h"
 #include "cluster/failover/ballot.h"
-#include "cluster/model/action.h"
 #include "cluster/model/node.h"
 #include "cluster/model/slots.h"
 

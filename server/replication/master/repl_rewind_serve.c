@@ -8,7 +8,6 @@
  *     Local effects share a position and the counts of their slot, so their keys are sent whole too. So are the keys of a MOVE.
  * (3) The log is held from the branch point until the replica is online or gone.
  */
-#include <stdio.h>
 #include <stdlib.h>
 
 #include "base/check.h"

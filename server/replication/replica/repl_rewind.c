@@ -13,7 +13,6 @@
  */
 #include "server/replication/replica/repl_rewind.h"
 
-#include <errno.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <sys/stat.h>
@@ -28,7 +27,6 @@
 #include "engine/set/copy/graft.h"
 #include "engine/set/copy/stage.h"
 #include "engine/set/set.h"
-#include "engine/store/damage.h"
 #include "engine/store/store.h"
 #include "persistence/control.h"
 #include "persistence/restored.h"

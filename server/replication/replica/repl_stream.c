@@ -8,13 +8,11 @@
  * (4) An ACK tells what is applied and in the log's file; FACK what is on stable storage.
  * (5) On a synchronous link the master puts messages between the frames. They are the only bytes that do not go into the log.
  */
-#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
 #include "base/array.h"
 #include "base/clock.h"
-#include "base/log.h"
 #include "base/spool.h"
 #include "base/words.h"
 #include "server/client/clients.h"

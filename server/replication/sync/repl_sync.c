@@ -10,7 +10,6 @@
 
 #include "base/check.h"
 #include "base/clock.h"
-#include "base/log.h"
 #include "base/thread.h"
 #include "server/client/clients.h"
 #include "server/conf/config.h"

@@ -13,7 +13,6 @@
 #include "persistence/atomic_file.h"
 #include "persistence/control.h"
 #include "persistence/vfs.h"
-#include "server/conf/config.h"
 #include "server/replication/state/repl_copy_state.h"
 #include "server/replication/sync/repl_sync_priv.h"
 #include "server/replication/sync/sync_pair.h"

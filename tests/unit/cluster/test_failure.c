@@ -299,7 +299,7 @@ static void start_again(struct scene *s)
 
 static void wait_ok(struct scene *s)
 {
-    while (!cluster_is_ok(s->l.core)) {
+    while (!s->l.core->ok) {
         ck_assert_int_lt(s->l.now, LAB_START + 10000);
         alive(s, CLUSTER_TICK_MS, true);
     }
@@ -327,9 +327,9 @@ START_TEST(state__of_a_new_cluster_comes_back_as_soon_as_an_operator_has_covered
     alive(&s, LAB_TIMEOUT_MS * 3 / 4, true);
     ck_assert_int_lt(s.l.now, LAB_START + STARTUP_DELAY_MS);
     lab_command(&s.l, CLUSTER_CMD_DELSLOTS, "0");
-    ck_assert(!cluster_is_ok(s.l.core));
+    ck_assert(!s.l.core->ok);
     lab_command(&s.l, CLUSTER_CMD_ADDSLOTS, "0");
-    ck_assert(cluster_is_ok(s.l.core));
+    ck_assert(s.l.core->ok);
     lab_close(&s.l);
 }
 END_TEST
@@ -355,12 +355,12 @@ START_TEST(state__fails_with_a_failed_owner_but_not_with_a_possibly_failed_one)
 
     scene_open(&s);
     alive(&s, 6000, true);
-    ck_assert(cluster_is_ok(s.l.core));
+    ck_assert(s.l.core->ok);
     alive(&s, 2 * LAB_TIMEOUT_MS, false);
     ck_assert(node_is(sick(&s), NODE_PFAIL));
-    ck_assert(cluster_is_ok(s.l.core));
+    ck_assert(s.l.core->ok);
     lab_say_fail(&s.l, s.a, s.sick);
-    ck_assert(!cluster_is_ok(s.l.core));
+    ck_assert(!s.l.core->ok);
     ck_assert_ptr_nonnull(lab_action(&s.l, CLUSTER_STATE, 0));
     ck_assert(!lab_action(&s.l, CLUSTER_STATE, 0)->ok);
     lab_close(&s.l);
@@ -375,11 +375,11 @@ START_TEST(state__fails_in_a_minority_and_comes_back_after_a_delay)
     scene_open(&s);
     alive(&s, 6000, true);
     lab_ticks(&s.l, 2 * LAB_TIMEOUT_MS);
-    ck_assert(!cluster_is_ok(s.l.core));
+    ck_assert(!s.l.core->ok);
     connect_all(&s);
     back = s.l.now;
-    ck_assert(!cluster_is_ok(s.l.core));
-    while (!cluster_is_ok(s.l.core))
+    ck_assert(!s.l.core->ok);
+    while (!s.l.core->ok)
         alive(&s, CLUSTER_TICK_MS, true);
     ck_assert_int_ge(s.l.now, back + LAB_TIMEOUT_MS);
     ck_assert_int_le(s.l.now, back + LAB_TIMEOUT_MS + 200);
@@ -395,11 +395,11 @@ START_TEST(state__without_full_coverage_only_a_majority_is_needed)
     scene_open(&s);
     lab_reply(&s.l, CLUSTER_CMD_DELSLOTS, "5");
     alive(&s, 6000, true);
-    ck_assert(!cluster_is_ok(s.l.core));
+    ck_assert(!s.l.core->ok);
     config = s.l.core->config;
     config.require_full_coverage = false;
     lab_step(&s.l, &(struct cluster_event){.type = CLUSTER_EVENT_CONFIG, .config = &config});
-    ck_assert(cluster_is_ok(s.l.core));
+    ck_assert(s.l.core->ok);
     lab_close(&s.l);
 }
 END_TEST
