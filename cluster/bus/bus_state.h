@@ -15,19 +15,19 @@ struct link {
     link_t id;
     struct node *node; /* outbound: always; inbound: once the sender is known */
     bool connected;
-    bool extensions, takes_ipv4; /* as in struct node */
-    bool seeks_witnesses;        /* inbound: its last PING had CODEC_MFLAG_WITNESS, so the PONG has it too */
-    bool from_cairn; /* its last PING or MEET has shown features; the sender may be unknown */
-    msec_t created, data_received; /* on this link */
-    uint64_t messages;     /* inbound: how many have come */
-    uint64_t pings, pongs; /* outbound: PINGs and MEETs sent, PONGs that came */
-    uint64_t claim_mark;   /* of them, PINGs from before this node's open claim: claim.h */
-    msec_t asked; /* the first PING since the last PONG on it; 0: all are answered */
-    unsigned unanswered; /* outbound: PINGs and MEETs without their PONG, which come in order */
-    struct buf published; /* while it connects: whole messages, sent when it is up */
+    bool extensions, takes_ipv4;    /* as in struct node */
+    bool seeks_witnesses;           /* inbound: its last PING had CODEC_MFLAG_WITNESS, so the PONG has it too */
+    bool from_cairn;                /* its last PING or MEET has shown features; the sender may be unknown */
+    msec_t created, data_received;  /* on this link */
+    uint64_t messages;              /* inbound: how many have come */
+    uint64_t pings, pongs;          /* outbound: PINGs and MEETs sent, PONGs that came */
+    uint64_t claim_mark;            /* of them, PINGs from before this node's open claim: claim.h */
+    msec_t asked;                   /* the first PING since the last PONG on it; 0: all are answered */
+    unsigned unanswered;            /* outbound: PINGs and MEETs without their PONG, which come in order */
+    struct buf published;           /* while it connects: whole messages, sent when it is up */
     char peer_ip[CLUSTER_IP_SIZE];  /* inbound only */
     char local_ip[CLUSTER_IP_SIZE]; /* inbound only */
-    struct link *next; /* in its bucket */
+    struct link *next;              /* in its bucket */
 };
 
 static inline bool link_is_inbound(const struct link *l)
@@ -55,11 +55,11 @@ struct bus_state {
     struct blacklist_entry *blacklist;
     size_t blacklist_count;
     struct master_contact contact;
-    msec_t last_joined; /* the greatest node.joined */
+    msec_t last_joined;     /* the greatest node.joined */
     msec_t elsewhere_since; /* its peers reach this node at another address than its own; 0: they do not */
 
     msec_t suspected_ping; /* the master's ping_sent for which SUSPECT was last sent */
-    unsigned strangers; /* ticks for which one more node is asked who has joined */
+    unsigned strangers;    /* ticks for which one more node is asked who has joined */
     uint64_t gossip_stamp;
 
     uint64_t sent[CODEC_COUNTERS], received[CODEC_COUNTERS]; /* by codec_counter */

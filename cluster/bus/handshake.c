@@ -63,8 +63,8 @@ void handshake_on_ping(struct cluster *c, const struct link *l, const struct cod
 {
     struct node *me = c->myself;
 
-    if (c->config.announce_ip[0] == '\0' && l->local_ip[0] != '\0' &&
-        (h->type == CODEC_MEET || me->ip[0] == '\0') && strcmp(me->ip, l->local_ip) != 0)
+    if (c->config.announce_ip[0] == '\0' && l->local_ip[0] != '\0' && (h->type == CODEC_MEET || me->ip[0] == '\0') &&
+        strcmp(me->ip, l->local_ip) != 0)
         take_own_address(c, l->local_ip);
     if (!known && h->type == CODEC_MEET)
         handshake_start(c, sender_ip(l, h), h->port, h->second_port, h->bus_port, false);
@@ -107,8 +107,7 @@ void handshake_update_address(struct cluster *c, struct node *n, const struct li
 {
     const char *ip = sender_ip(l, h);
 
-    if (!link_is_inbound(l) || ip[0] == '\0' ||
-        !node_set_address(c, n, ip, h->port, h->second_port, h->bus_port))
+    if (!link_is_inbound(l) || ip[0] == '\0' || !node_set_address(c, n, ip, h->port, h->second_port, h->bus_port))
         return;
     if (n->out != NULL)
         link_close(c, n->out);
@@ -234,8 +233,10 @@ void handshake_watch_master(struct cluster *c)
     k->is_unknown = is_unknown;
     cluster_map_changed(c);
     if (is_unknown)
-        action_log(c, LOG_WARNING, "Master %.40s does not know this replica, or cannot reach its bus port. Check the firewall, and use "
-                                   "CLUSTER MEET if this node has been forgotten", master->id);
+        action_log(c, LOG_WARNING,
+                   "Master %.40s does not know this replica, or cannot reach its bus port. Check the firewall, and use "
+                   "CLUSTER MEET if this node has been forgotten",
+                   master->id);
 }
 
 /* A link under the master's host name proves nothing about its address, until the master has connected and reported that. */

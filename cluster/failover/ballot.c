@@ -57,7 +57,8 @@ void ballot_cast(struct cluster *c, struct node *master, const struct node *cand
 bool ballot_doubts(const struct cluster *c, const struct node *n)
 {
     for (unsigned i = 0; i < c->failover->ballot_count; i++)
-        if (c->failover->ballots[i].master == n && c->failover->ballots[i].failed && c->failover->ballots[i].quit == 0 && c->failover->ballots[i].epoch > n->config_epoch)
+        if (c->failover->ballots[i].master == n && c->failover->ballots[i].failed && c->failover->ballots[i].quit == 0 &&
+            c->failover->ballots[i].epoch > n->config_epoch)
             return true;
     return false;
 }
@@ -182,8 +183,8 @@ void ballot_start(struct cluster *c)
 void ballot_print(const struct cluster *c, struct buf *out)
 {
     for (unsigned i = 0; i < c->failover->ballot_count; i++)
-        buf_append_format(out, "%s%.40s:%.40s:%llu", i == 0 ? " ballots " : ",", c->failover->ballots[i].master->id, c->failover->ballots[i].candidate,
-                          (unsigned long long)c->failover->ballots[i].epoch);
+        buf_append_format(out, "%s%.40s:%.40s:%llu", i == 0 ? " ballots " : ",", c->failover->ballots[i].master->id,
+                          c->failover->ballots[i].candidate, (unsigned long long)c->failover->ballots[i].epoch);
 }
 
 bool ballot_parse(struct cluster *c, struct slice text)

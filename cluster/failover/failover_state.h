@@ -26,18 +26,18 @@ struct ballot {
 
 /* This node's own election; a restart forgets it, and with it the votes. See election.c. */
 struct own_election {
-    msec_t at; /* when the request leaves or left; 0: none is planned */
+    msec_t at;       /* when the request leaves or left; 0: none is planned */
     msec_t delay_ms; /* of the plan: it starts again while other shards have their turn */
     bool sent;
     uint64_t epoch;
     unsigned rank, votes;
-    msec_t asked;                      /* first */
-    msec_t ask_again, ask_interval_ms; /* those who have not voted */
-    msec_t answered;                   /* the last vote or denial of this round, or its start */
-    bool contested;                    /* another shard's candidate has asked in this epoch, or a voter has denied its vote */
-    unsigned retries;                  /* rounds of this plan that were given up early */
-    msec_t retry_at;                   /* the next round does not start before */
-    bool won;                          /* in a synchronous shard: it has the votes or needs none, and waits for the term */
+    msec_t asked;                       /* first */
+    msec_t ask_again, ask_interval_ms;  /* those who have not voted */
+    msec_t answered;                    /* the last vote or denial of this round, or its start */
+    bool contested;                     /* another shard's candidate has asked in this epoch, or a voter has denied its vote */
+    unsigned retries;                   /* rounds of this plan that were given up early */
+    msec_t retry_at;                    /* the next round does not start before */
+    bool won;                           /* in a synchronous shard: it has the votes or needs none, and waits for the term */
     uint8_t reported_slots[SLOT_BYTES]; /* the slots that voters know as the master's (missed_claim.h) */
 };
 
@@ -63,9 +63,9 @@ struct stepdown {
     uint64_t found_copy_id; /* of the data in place */
     bool found_other_copy;
     bool lost, damaged, leaving;
-    msec_t ask_at;     /* the next request to a replica */
-    unsigned asked;    /* requests so far */
-    msec_t all_up_at;  /* lost: since when every replica answers; 0: not all do */
+    msec_t ask_at;    /* the next request to a replica */
+    unsigned asked;   /* requests so far */
+    msec_t all_up_at; /* lost: since when every replica answers; 0: not all do */
 };
 
 struct failover_state {
@@ -81,9 +81,9 @@ struct failover_state {
     bool changed_shard; /* this replica has come from another shard, and has no copy of its new one yet */
     uint64_t failovers; /* that this node has won */
 
-    msec_t ok_from;          /* a master that was started again is not ok before; 0: not computed yet */
-    msec_t minority_time;    /* when this node last saw itself in a minority */
-    msec_t new_until;        /* nobody can have replaced this node before: state.c */
+    msec_t ok_from;       /* a master that was started again is not ok before; 0: not computed yet */
+    msec_t minority_time; /* when this node last saw itself in a minority */
+    msec_t new_until;     /* nobody can have replaced this node before: state.c */
 };
 
 /* The offset that peers are told: a replica whose data is not whole, or is damaged, has none. */

@@ -80,7 +80,8 @@ static void check_target(struct cluster *c)
 
 static bool waits_for_pause(const struct cluster *c)
 {
-    return c->failover->manual.end != 0 && c->failover->manual.link != CLUSTER_LINK_NONE && !c->failover->manual.target_known && !c->failover->manual.may_start;
+    return c->failover->manual.end != 0 && c->failover->manual.link != CLUSTER_LINK_NONE && !c->failover->manual.target_known &&
+           !c->failover->manual.may_start;
 }
 
 /* Asks the master for its offset, on the link that told it to hold its writes. */

@@ -225,7 +225,8 @@ void stepdown_on_replication(struct cluster *c, const struct cluster_replication
 
 void stepdown_on_request(struct cluster *c, const struct codec_header *h)
 {
-    bool able = sync_is_active(c) ? sync_role_may_take_over(c) : c->repl_whole && !c->failover->stepdown.damaged && !c->config.replica_no_failover;
+    bool able =
+        sync_is_active(c) ? sync_role_may_take_over(c) : c->repl_whole && !c->failover->stepdown.damaged && !c->config.replica_no_failover;
 
     if (!able || c->failover->manual.end != 0)
         return;

@@ -17,10 +17,10 @@
 
 enum {
     NODE_BUCKETS = 1024, /* power of two */
-    SMALL_NODES = 32, /* a cluster with more nodes is large */
+    SMALL_NODES = 32,    /* a cluster with more nodes is large */
     SLOT_BYTES = SLOTS / 8,
-    NODES_MAX = 16000,         /* routing indices are u16; gossip beyond this adds nobody */
-    NEWS_TICKS = 2,       /* an older message on the other link may come behind the first PONG */
+    NODES_MAX = 16000, /* routing indices are u16; gossip beyond this adds nobody */
+    NEWS_TICKS = 2,    /* an older message on the other link may come behind the first PONG */
 };
 
 /* A block of bytes that actions point into; blocks never move and live until the next step. */
@@ -67,10 +67,10 @@ struct cluster {
     unsigned dropping_count;
     uint8_t departing[SLOT_BYTES]; /* offered to the target of an atomic migration: update.c, rule 4 */
     unsigned departing_count;
-    uint8_t claimed[SLOT_BYTES];   /* their owner has them by an open claim: claim.h */
+    uint8_t claimed[SLOT_BYTES]; /* their owner has them by an open claim: claim.h */
 
     uint64_t current_epoch; /* durable before any message tells of it */
-    bool ok; /* cluster_state */
+    bool ok;                /* cluster_state */
 
     uint64_t ticks;
     msec_t tick_time;
@@ -90,18 +90,18 @@ struct cluster {
     struct cluster_reply reply;
 
     /* What the end of the step, or the next SEND, must do. */
-    bool state_due;          /* recompute cluster_state */
-    uint8_t lost[SLOT_BYTES];      /* SLOT_LOST to be said at the end of this step */
+    bool state_due;           /* recompute cluster_state */
+    uint8_t lost[SLOT_BYTES]; /* SLOT_LOST to be said at the end of this step */
     bool any_lost;
-    bool tell_masters; /* a PFAIL is new: PING all masters at the end of this step */
-    bool tell_replicas; /* this master has a new config epoch: PONG to its replicas, ahead of the other news */
-    bool tell_siblings; /* my master is FAIL, or an election is planned: PONG to the shard's other replicas */
-    bool unpause_due;   /* PAUSE 0, behind everything else */
-    bool pong_all;     /* broadcast a PONG at the end of this step */
+    bool tell_masters;   /* a PFAIL is new: PING all masters at the end of this step */
+    bool tell_replicas;  /* this master has a new config epoch: PONG to its replicas, ahead of the other news */
+    bool tell_siblings;  /* my master is FAIL, or an election is planned: PONG to the shard's other replicas */
+    bool unpause_due;    /* PAUSE 0, behind everything else */
+    bool pong_all;       /* broadcast a PONG at the end of this step */
     unsigned pong_ticks; /* and at the end of so many ticks: cluster_tell_all */
-    bool persist_sync; /* something durable changed since the last PERSIST */
-    bool persist_lazy; /* something changed that may be lost in a crash; written at the next tick */
-    bool persist_owed; /* a claim of this node, or an epoch that it has heard, must be durable before the next SEND */
+    bool persist_sync;   /* something durable changed since the last PERSIST */
+    bool persist_lazy;   /* something changed that may be lost in a crash; written at the next tick */
+    bool persist_owed;   /* a claim of this node, or an epoch that it has heard, must be durable before the next SEND */
     bool map_due;
     bool replicate_due; /* REPLICATE of myself->master, at the end of the step */
     bool promote_due;
@@ -114,7 +114,7 @@ void cluster_changed(struct cluster *c);         /* the table: PERSIST at the ne
 void cluster_changed_heard(struct cluster *c);   /* a peer's epoch: as durable, but a large cluster may wait for a SEND or a tick */
 void cluster_changed_claim(struct cluster *c);   /* lazy_setslot: noted now, durable before the next SEND */
 void cluster_tell_all(struct cluster *c, unsigned ticks); /* a PONG to all at the end of each of the next ticks, for all news until then */
-void cluster_map_changed(struct cluster *c);     /* owners, addresses, roles */
+void cluster_map_changed(struct cluster *c);              /* owners, addresses, roles */
 
 /* Whether the cluster has so many nodes that messages to all of them have to be rationed. */
 bool cluster_is_large(const struct cluster *c);

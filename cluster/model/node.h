@@ -71,46 +71,46 @@ struct node {
     unsigned replica_count;   /* nodes whose master is this one */
 
     char ip[CLUSTER_IP_SIZE];
-    uint16_t port;     /* plain text */
+    uint16_t port; /* plain text */
     uint16_t tls_port;
     uint16_t bus_port;
 
     msec_t created, fail_time, voted_time;
-    msec_t master_since;   /* known to be one */
+    msec_t master_since; /* known to be one */
     uint64_t repl_offset;
-    unsigned open_count;    /* of its slots, those of its open claim */
-    uint8_t features; /* enum codec_feature, as of its last message */
+    unsigned open_count; /* of its slots, those of its open claim */
+    uint8_t features;    /* enum codec_feature, as of its last message */
 
     /* Kept by bus/. */
-    msec_t joined;         /* 0: it was known at the start */
-    msec_t meet_sent;      /* the last MEET to it, until it shows that it knows this node; otherwise 0 */
+    msec_t joined;     /* 0: it was known at the start */
+    msec_t meet_sent;  /* the last MEET to it, until it shows that it knows this node; otherwise 0 */
     msec_t dial_at;    /* of a silent node in a large cluster: it is not dialled again before, unless it is heard */
     msec_t name_at;    /* its host name is not tried again before: dial.c */
     bool dialled_name; /* the last outbound link went to its host name instead of its address */
-    bool extensions; /* the peer showed that it understands ping extensions */
-    bool takes_ipv4; /* it reads CODEC_EXT_CLIENT_IPV4 as an address */
-    uint64_t stamp;  /* of the last message whose gossip names it: no entry twice */
+    bool extensions;   /* the peer showed that it understands ping extensions */
+    bool takes_ipv4;   /* it reads CODEC_EXT_CLIENT_IPV4 as an address */
+    uint64_t stamp;    /* of the last message whose gossip names it: no entry twice */
 
     /* Kept by failover/. */
     struct failure_report *reports;
     size_t report_count, report_capacity;
-    msec_t tell_fail_at; /* its FAIL is broadcast then, unless another node does that first; 0: nothing is due */
-    bool master_failed;    /* a replica that says it holds its master as FAIL */
+    msec_t tell_fail_at;                 /* its FAIL is broadcast then, unless another node does that first; 0: nothing is due */
+    bool master_failed;                  /* a replica that says it holds its master as FAIL */
     unsigned live_replicas, ok_replicas; /* of its replicas, as migration.c has last counted them */
-    msec_t orphaned_since; /* a master whose replicas are all gone; 0: it is not orphaned */
-    uint64_t vote_epoch;   /* of my election for which it voted */
-    msec_t vote_time;      /* when that vote came */
-    uint64_t denied_epoch; /* of my election in which it answered AUTH_DENIED */
-    uint64_t refused_epoch; /* of my election in which its vote does not count: it may have been replaced */
-    uint64_t voted_epoch;   /* of this node's last vote to replace it; the time is voted_time */
-    uint64_t granted_epoch; /* of this node's last vote for it */
-    uint64_t turn_epoch;    /* a master: the last epoch in which one of its replicas asked for votes */
-    msec_t turn_end;        /* a failed master: when its replicas' turn is over (turn.h); 0: it has not begun */
+    msec_t orphaned_since;               /* a master whose replicas are all gone; 0: it is not orphaned */
+    uint64_t vote_epoch;                 /* of my election for which it voted */
+    msec_t vote_time;                    /* when that vote came */
+    uint64_t denied_epoch;               /* of my election in which it answered AUTH_DENIED */
+    uint64_t refused_epoch;              /* of my election in which its vote does not count: it may have been replaced */
+    uint64_t voted_epoch;                /* of this node's last vote to replace it; the time is voted_time */
+    uint64_t granted_epoch;              /* of this node's last vote for it */
+    uint64_t turn_epoch;                 /* a master: the last epoch in which one of its replicas asked for votes */
+    msec_t turn_end;                     /* a failed master: when its replicas' turn is over (turn.h); 0: it has not begun */
 
     /* Kept by ownership/. */
-    uint64_t claim_basis;   /* of its open claim */
-    uint64_t seen_epoch;    /* the greatest current epoch that it has spoken of */
-    uint64_t agreed;        /* to which open claim of this node: claim_number */
+    uint64_t claim_basis; /* of its open claim */
+    uint64_t seen_epoch;  /* the greatest current epoch that it has spoken of */
+    uint64_t agreed;      /* to which open claim of this node: claim_number */
 
     struct sync_contact sync;
 

@@ -9,10 +9,10 @@
 #include "base/types.h"
 
 enum {
-    CLUSTER_ID_SIZE = 40,       /* a node id: lower-case hex, on the wire without terminator */
-    CLUSTER_IP_SIZE = 46,       /* an address or a short host name with its terminator, as on the wire */
-    CLUSTER_NAME_SIZE = 256,    /* host name, node name, with terminator */
-    CLUSTER_TICK_MS = 100,      /* the driver's timer */
+    CLUSTER_ID_SIZE = 40,    /* a node id: lower-case hex, on the wire without terminator */
+    CLUSTER_IP_SIZE = 46,    /* an address or a short host name with its terminator, as on the wire */
+    CLUSTER_NAME_SIZE = 256, /* host name, node name, with terminator */
+    CLUSTER_TICK_MS = 100,   /* the driver's timer */
     CLUSTER_PORT_INCREMENT = 10000,
     CLUSTER_MESSAGE_MAX = 512 * 1024 * 1024 + 4096, /* the longest bus message that is accepted, bytes */
 };
@@ -44,29 +44,29 @@ struct cluster_announce { /* announce.h */
 
 /* The cluster-* directives, named as in redis.conf. cluster_config_default fills in Redis' defaults. */
 struct cluster_config {
-    uint16_t port;     /* what clients connect to in plain text; 0: none */
-    uint16_t tls_port; /* 0: none */
-    uint16_t bus_port; /* where the bus listens; 0: base port + 10000 */
-    bool tls_cluster;  /* the base port of the bus and of gossip is the TLS port */
-    bool tls_replication; /* replicas connect to their master's TLS port */
-    char announce_ip[CLUSTER_IP_SIZE]; /* "": learnt from peers */
+    uint16_t port;                                                /* what clients connect to in plain text; 0: none */
+    uint16_t tls_port;                                            /* 0: none */
+    uint16_t bus_port;                                            /* where the bus listens; 0: base port + 10000 */
+    bool tls_cluster;                                             /* the base port of the bus and of gossip is the TLS port */
+    bool tls_replication;                                         /* replicas connect to their master's TLS port */
+    char announce_ip[CLUSTER_IP_SIZE];                            /* "": learnt from peers */
     uint16_t announce_port, announce_tls_port, announce_bus_port; /* 0: the listening one */
     char announce_hostname[CLUSTER_NAME_SIZE];
     char announce_human_nodename[CLUSTER_NAME_SIZE];
     struct cluster_announce announce_client;
     enum cluster_endpoint preferred_endpoint;
-    msec_t node_timeout_ms;       /* 15000 */
-    int replica_validity_factor;  /* 10 */
-    int migration_barrier;        /* 1 */
-    bool allow_replica_migration; /* yes */
-    bool require_full_coverage;   /* yes */
-    bool replica_no_failover;     /* no */
-    bool lazy_setslot;            /* no: SETSLOT is durable before its reply; yes: before anything is sent (command_slots.c) */
-    bool allow_reads_when_down;   /* no */
+    msec_t node_timeout_ms;           /* 15000 */
+    int replica_validity_factor;      /* 10 */
+    int migration_barrier;            /* 1 */
+    bool allow_replica_migration;     /* yes */
+    bool require_full_coverage;       /* yes */
+    bool replica_no_failover;         /* no */
+    bool lazy_setslot;                /* no: SETSLOT is durable before its reply; yes: before anything is sent (command_slots.c) */
+    bool allow_reads_when_down;       /* no */
     bool allow_pubsubshard_when_down; /* yes */
-    msec_t repl_ping_period_ms;   /* repl-ping-replica-period: 10000; counts in the validity of a replica's data */
-    bool sync_replication;        /* no. A master without a record creates one; only SYNC_EVENT_TURN_OFF ends the mode */
-    int sync_min_copies;          /* 1; at most SYNC_MEMBERS_MAX */
+    msec_t repl_ping_period_ms;       /* repl-ping-replica-period: 10000; counts in the validity of a replica's data */
+    bool sync_replication;            /* no. A master without a record creates one; only SYNC_EVENT_TURN_OFF ends the mode */
+    int sync_min_copies;              /* 1; at most SYNC_MEMBERS_MAX */
 };
 
 /* Of a node's two ports (0: none, or not known), the one to tell a client that speaks TLS or does not. */
@@ -82,32 +82,32 @@ struct cluster_keys {
 };
 
 struct cluster_options {
-    uint64_t seed;              /* of all chance inside: ids, gossip draws; must differ between nodes */
-    struct slice nodes_conf;    /* what was last persisted; empty at the first start; read during cluster_new only */
+    uint64_t seed;           /* of all chance inside: ids, gossip draws; must differ between nodes */
+    struct slice nodes_conf; /* what was last persisted; empty at the first start; read during cluster_new only */
     struct cluster_config config;
     struct cluster_keys keys;
-    bool replication; /* the driver obeys REPLICATE, PROMOTE, PAUSE, OFFSET_WANTED; false: this node stays a master */
-    uint64_t copy_id; /* of the data in place, below 2^63; it changes when data may have been lost (stepdown.h). 0: not tracked */
-    bool no_history;  /* nothing was ever written to the data in place */
+    bool replication;      /* the driver obeys REPLICATE, PROMOTE, PAUSE, OFFSET_WANTED; false: this node stays a master */
+    uint64_t copy_id;      /* of the data in place, below 2^63; it changes when data may have been lost (stepdown.h). 0: not tracked */
+    bool no_history;       /* nothing was ever written to the data in place */
     unsigned planted_bugs; /* CLUSTER_BUG_*: only for the simulator's own test */
     unsigned sync_bugs;    /* SYNC_BUG_* (sync.h): likewise */
 };
 
 /* Faults that the simulator must find (tests/sim). Never set elsewhere. */
 enum {
-    CLUSTER_BUG_VOTE_NOT_PERSISTED = 1,  /* nodes.conf does not tell of the vote */
-    CLUSTER_BUG_OLD_CLAIM_WINS = 2,      /* a claim with an older epoch takes a slot */
-    CLUSTER_BUG_NO_COLLISION_RULE = 4,   /* two masters keep one epoch */
-    CLUSTER_BUG_EPOCH_NOT_PERSISTED = 8, /* a new config epoch leaves before it is durable */
-    CLUSTER_BUG_VOTE_TWICE = 16,         /* a voter votes as often as it is asked */
-    CLUSTER_BUG_HALF_FULL_ELECTED = 32,  /* a replica whose data is not whole becomes a master */
-    CLUSTER_BUG_NO_LEASE = 64,           /* a master that nobody hears goes on accepting writes */
-    CLUSTER_BUG_EARLY_OFFSET = 128,      /* a master names its offset before its writes are held */
-    CLUSTER_BUG_HISTORY_REUSED = 256,    /* the simulator's driver: a new master goes on in the old history */
-    CLUSTER_BUG_MINORITY_WINS = 512,     /* one vote is enough */
-    CLUSTER_BUG_CLAIM_OF_OTHERS = 1024,   /* the target of an atomic migration claims whatever the source has lost meanwhile */
-    CLUSTER_BUG_CLAIM_CUT_OFF = 2048,     /* it claims although no majority hears it */
-    CLUSTER_BUG_TAKE_BACK_CUT_OFF = 4096, /* the source takes slots back although no majority hears it */
+    CLUSTER_BUG_VOTE_NOT_PERSISTED = 1,      /* nodes.conf does not tell of the vote */
+    CLUSTER_BUG_OLD_CLAIM_WINS = 2,          /* a claim with an older epoch takes a slot */
+    CLUSTER_BUG_NO_COLLISION_RULE = 4,       /* two masters keep one epoch */
+    CLUSTER_BUG_EPOCH_NOT_PERSISTED = 8,     /* a new config epoch leaves before it is durable */
+    CLUSTER_BUG_VOTE_TWICE = 16,             /* a voter votes as often as it is asked */
+    CLUSTER_BUG_HALF_FULL_ELECTED = 32,      /* a replica whose data is not whole becomes a master */
+    CLUSTER_BUG_NO_LEASE = 64,               /* a master that nobody hears goes on accepting writes */
+    CLUSTER_BUG_EARLY_OFFSET = 128,          /* a master names its offset before its writes are held */
+    CLUSTER_BUG_HISTORY_REUSED = 256,        /* the simulator's driver: a new master goes on in the old history */
+    CLUSTER_BUG_MINORITY_WINS = 512,         /* one vote is enough */
+    CLUSTER_BUG_CLAIM_OF_OTHERS = 1024,      /* the target of an atomic migration claims whatever the source has lost meanwhile */
+    CLUSTER_BUG_CLAIM_CUT_OFF = 2048,        /* it claims although no majority hears it */
+    CLUSTER_BUG_TAKE_BACK_CUT_OFF = 4096,    /* the source takes slots back although no majority hears it */
     CLUSTER_BUG_ARRIVAL_NOT_MARKED = 8192,   /* keys arrive without the mark in nodes.conf */
     CLUSTER_BUG_ARRIVAL_PROMOTED = 16384,    /* a promoted replica keeps what was arriving */
     CLUSTER_BUG_QUERY_DOES_NOT_BIND = 32768, /* the simulator's driver: a claim after the answer "not claimed" */
@@ -115,7 +115,7 @@ enum {
     CLUSTER_BUG_DROP_EARLY = 131072,         /* the simulator's driver: the source drops the keys when FINISH has left */
     CLUSTER_BUG_BALLOTS_KEPT_BACK = 262144,  /* a vote does not name the masters whose votes must not count beside it */
     CLUSTER_BUG_CLAIM_NOT_HEARD = 524288,    /* the target serves what it claims before a majority has heard of it */
-    CLUSTER_REDIS_SCHEDULE = 1 << 30,    /* no fault: pings, reports and elections at the times of Redis 7, to compare */
+    CLUSTER_REDIS_SCHEDULE = 1 << 30,        /* no fault: pings, reports and elections at the times of Redis 7, to compare */
 };
 
 /* ---- Events --------------------------------------------------------------------------------------------------- */
@@ -205,7 +205,7 @@ struct cluster_replication {
 struct cluster_event {
     enum cluster_event_type type;
     link_t link;
-    struct slice bytes;   /* MESSAGE, PUBLISH, INHERIT */
+    struct slice bytes; /* MESSAGE, PUBLISH, INHERIT */
     struct slice channel;
     bool sharded;
     bool overflow;        /* LINK_DOWN because of cluster-link-sendbuf-limit */
@@ -224,18 +224,18 @@ struct cluster_event {
 /* ---- Actions -------------------------------------------------------------------------------------------------- */
 
 enum cluster_action_type {
-    CLUSTER_CONNECT,   /* link, text (an ip or a host name), port: connect; answer with LINK_UP or LINK_FAILED */
-    CLUSTER_CLOSE,     /* link: flush nothing, close; no LINK_DOWN follows */
-    CLUSTER_SEND,      /* link, bytes: one whole message; a connecting link is never written to */
-    CLUSTER_PERSIST,   /* bytes: the new nodes.conf. sync: durable before anything behind it, and before the reply */
-    CLUSTER_STATE,     /* ok: cluster_state changed; publish a new map; if !ok, blocked clients get CLUSTERDOWN */
-    CLUSTER_MAP,       /* slot owners, addresses, roles or migration marks changed: publish a new cluster_map */
-    CLUSTER_SLOT_LOST, /* slot: another node owns it now, and it had keys here: drop them, then say DROPPED. Until then
+    CLUSTER_CONNECT,       /* link, text (an ip or a host name), port: connect; answer with LINK_UP or LINK_FAILED */
+    CLUSTER_CLOSE,         /* link: flush nothing, close; no LINK_DOWN follows */
+    CLUSTER_SEND,          /* link, bytes: one whole message; a connecting link is never written to */
+    CLUSTER_PERSIST,       /* bytes: the new nodes.conf. sync: durable before anything behind it, and before the reply */
+    CLUSTER_STATE,         /* ok: cluster_state changed; publish a new map; if !ok, blocked clients get CLUSTERDOWN */
+    CLUSTER_MAP,           /* slot owners, addresses, roles or migration marks changed: publish a new cluster_map */
+    CLUSTER_SLOT_LOST,     /* slot: another node owns it now, and it had keys here: drop them, then say DROPPED. Until then
                         * nodes.conf remembers it, START says it again, and the slot may not come back here */
-    CLUSTER_FLUSH_DATA, /* RESET of a replica: drop all keys */
-    CLUSTER_LEFT,      /* RESET is complete: the node is an empty master that knows no other node */
+    CLUSTER_FLUSH_DATA,    /* RESET of a replica: drop all keys */
+    CLUSTER_LEFT,          /* RESET is complete: the node is an empty master that knows no other node */
     CLUSTER_LOSS_ACCEPTED, /* an operator has given up the data that this master lost: let its replicas know, durably. Before PERSIST */
-    CLUSTER_DELIVER,   /* channel, bytes, sharded: a PUBLISH from another node for this node's subscribers. offset: if it is from this
+    CLUSTER_DELIVER,       /* channel, bytes, sharded: a PUBLISH from another node for this node's subscribers. offset: if it is from this
                         * replica's master, where that one's stream stood; else 0 */
     /*
      * Roles; only with options.replication. START says one of the two, and so does every change.
@@ -251,8 +251,8 @@ enum cluster_action_type {
     CLUSTER_PAUSE,         /* until_ms: a manual failover: hold client writes, expiry too; say REPLICATION with `paused`
                             * as soon as it is in force. 0: go on */
     CLUSTER_OFFSET_WANTED, /* offset: say REPLICATION as soon as the applied offset is there (manual failover) */
-    CLUSTER_LOG,       /* level (enum log_level), text: an event for the log */
-    CLUSTER_SYNC,      /* view: the state of synchronous replication has changed (sync.h) */
+    CLUSTER_LOG,           /* level (enum log_level), text: an event for the log */
+    CLUSTER_SYNC,          /* view: the state of synchronous replication has changed (sync.h) */
 };
 
 struct cluster_action {

@@ -144,7 +144,8 @@ bool inherit_was_taken(const struct cluster *c, slot_t slot)
 {
     const struct node *owner = c->owner[slot];
 
-    return bit_get(c->ownership->inherit.taken, slot) && owner != NULL && owner != c->myself->master && owner->config_epoch < c->ownership->inherit.taken_epoch;
+    return bit_get(c->ownership->inherit.taken, slot) && owner != NULL && owner != c->myself->master &&
+           owner->config_epoch < c->ownership->inherit.taken_epoch;
 }
 
 bool inherit_read(struct cluster *c, struct slice text)

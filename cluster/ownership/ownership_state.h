@@ -7,16 +7,16 @@
 #include "cluster/model/node.h"
 
 enum {
-    FREE_SLOT_MS = 500,   /* redis-cli asks again at once, also on a busy machine */
+    FREE_SLOT_MS = 500, /* redis-cli asks again at once, also on a busy machine */
 };
 
 struct ownership_state {
-    uint8_t free[SLOT_BYTES];      /* DELSLOTS was refused, for nobody owns it: no claim takes it before free_until (update.c, rule 6) */
+    uint8_t free[SLOT_BYTES]; /* DELSLOTS was refused, for nobody owns it: no claim takes it before free_until (update.c, rule 6) */
     msec_t free_until;
-    uint8_t arriving[SLOT_BYTES];  /* keys come by an atomic migration: arrival.h */
+    uint8_t arriving[SLOT_BYTES]; /* keys come by an atomic migration: arrival.h */
     unsigned arriving_count;
     uint64_t claim_number; /* of this node's last open claim */
-    struct {                       /* replica: the marks of its master: inherit.h */
+    struct {               /* replica: the marks of its master: inherit.h */
         struct node *migrating[SLOTS], *importing[SLOTS];
         unsigned migrating_count, importing_count;
         uint8_t taken[SLOT_BYTES];

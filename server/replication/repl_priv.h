@@ -11,10 +11,10 @@
 /* The FAILOVER command that is in progress. Under role.lock. */
 struct repl_failover {
     char host[REPL_HOST_MAX];
-    int port;          /* 0: any replica */
+    int port; /* 0: any replica */
     bool force;
     msec_t deadline_ms; /* 0: none */
-    msec_t retry_ms;     /* after a failure to take the role back: when to try again */
+    msec_t retry_ms;    /* after a failure to take the role back: when to try again */
 };
 
 /* ---- repl_role.c ---- */

@@ -9,18 +9,18 @@
 #include "server/replication/state/repl_state.h"
 
 enum {
-    REPL_FEED_PENDING_MAX = 1 << 20,  /* a replica that has this much unsent gets no more: the rest waits on disk */
+    REPL_FEED_PENDING_MAX = 1 << 20, /* a replica that has this much unsent gets no more: the rest waits on disk */
     REPL_FEED_CHUNK = 256 << 10,
     REPL_COPY_PENDING_MAX = 4 << 20,
-    REPL_COPY_GROUP_MAX = 32,         /* replicas that share one snapshot */
+    REPL_COPY_GROUP_MAX = 32, /* replicas that share one snapshot */
 };
 
 /* Full syncs by files. */
 struct ship {
     struct background thread;
     struct helds *helds;
-    size_t running;       /* under list.lock */
-    msec_t not_before_ms; /* under list.lock: after a refusal */
+    size_t running;                                /* under list.lock */
+    msec_t not_before_ms;                          /* under list.lock: after a refusal */
     atomic_uint_fast64_t copies, resumed, refused; /* begun; begun in the middle; checkpoints that could not be taken */
 };
 
@@ -30,9 +30,9 @@ struct repl_master {
     struct rewind_jobs *rewind_jobs;
 
     /* Under list.lock */
-    struct ack_wait *waits;   /* repl_wait.c: clients in WAIT and WAITAOF */
-    int backlog_hold;         /* full_sync_hold.c; -1: none */
-    struct {                  /* replicas whose link broke while they were catching up */
+    struct ack_wait *waits; /* repl_wait.c: clients in WAIT and WAITAOF */
+    int backlog_hold;       /* full_sync_hold.c; -1: none */
+    struct {                /* replicas whose link broke while they were catching up */
         lsn_t from;
         uint64_t first_lag;
         msec_t until_ms;

@@ -102,7 +102,7 @@ void repl_master_info(struct repl *r, msec_t now, struct buf *out)
             continue;
         replica_address(p, ip, &port);
         REPL_LINE(out, "slave%zu:ip=%s,port=%d,state=%s,offset=%llu,lag=%lld", at++, ip, port, names[p->state],
-             (unsigned long long)p->acked, p->state == REPLICA_ONLINE ? repl_seconds(p->acked_ms, now) : 0);
+                  (unsigned long long)p->acked, p->state == REPLICA_ONLINE ? repl_seconds(p->acked_ms, now) : 0);
     }
     pthread_mutex_unlock(&r->list.lock);
     ship_lines(r, out);

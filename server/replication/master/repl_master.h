@@ -31,8 +31,8 @@ bool repl_takes_messages(struct repl *r); /* whether there are replicas to send 
  */
 struct repl_wait {
     lsn_t lsn;
-    bool fsynced;    /* replicas must have it on stable storage */
-    bool local;      /* and so must this node */
+    bool fsynced; /* replicas must have it on stable storage */
+    bool local;   /* and so must this node */
     size_t replicas;
 };
 enum err repl_wait(struct repl *r, struct call *c, const struct repl_wait *wanted, msec_t timeout_ms);

@@ -76,7 +76,7 @@ static enum err introduce(struct repl_wire *w, struct buf *request)
 
     snprintf(port, sizeof port, "%d", announced != 0 ? (int)announced : own != 0 ? own : node_port(n));
     WORDS_STR(request, "REPLCONF", "listening-port", port);
-    e = repl_wire_ask(w, request, &line); /* an error is an older primary: it goes without */
+    e = repl_wire_ask(w, request, &line);   /* an error is an older primary: it goes without */
     if (e == OK && begins(line, "-NOPERM")) /* the same answer to every ACK would land in the stream */
         return refused("REPLCONF", line);
     config_string(node_config(n), "replica-announce-ip", &ip);
@@ -92,8 +92,8 @@ static enum err introduce(struct repl_wire *w, struct buf *request)
         WORDS_STR(request, "REPLCONF", "capa", "eof", "capa", "psync2");
         return repl_wire_ask(w, request, &line);
     }
-    WORDS_STR(request, "REPLCONF", "capa", "eof", "capa", "psync2", "capa", COPY_CAPA, "capa", COPY_FORMAT_CAPA, "capa",
-              COPY_FORMAT_7_CAPA, "capa", COPY_LIBRARIES_CAPA); /* Redis ignores ours */
+    WORDS_STR(request, "REPLCONF", "capa", "eof", "capa", "psync2", "capa", COPY_CAPA, "capa", COPY_FORMAT_CAPA, "capa", COPY_FORMAT_7_CAPA,
+              "capa", COPY_LIBRARIES_CAPA); /* Redis ignores ours */
     TRY(repl_wire_ask(w, request, &line));
     if (!receive_place(w->repl->replica->receive, &place))
         return OK;

@@ -32,7 +32,7 @@ struct repl_replica {
     pthread_cond_t link_idle; /* link_busy has become false */
     int link_fd;              /* -1; to shut it down */
     msec_t down_since_ms, last_io_ms;
-    bool failover_psync;      /* the next PSYNC says FAILOVER */
+    bool failover_psync;             /* the next PSYNC says FAILOVER */
     char link_error[REPL_ERROR_MAX]; /* why the last link ended; one line */
     struct lost_writes_sum lost;
 
@@ -41,14 +41,14 @@ struct repl_replica {
     uint64_t peer_directory_id;
     bool master_is_cairn;
     char refused_replid[HISTORY_ID_BYTES + 1]; /* as in the control file, even if that could not be written */
-    uint64_t probes;          /* the number of its last probe */
-    unsigned copies_unfit;    /* copies in a row that hold what is not taken here */
-    struct slot_imports imports; /* while a link lasts: what a Redis or Valkey master is importing */
+    uint64_t probes;                           /* the number of its last probe */
+    unsigned copies_unfit;                     /* copies in a row that hold what is not taken here */
+    struct slot_imports imports;               /* while a link lasts: what a Redis or Valkey master is importing */
 
     /* Any thread */
-    _Atomic uint64_t probe;   /* the link thread waits for the master to answer it on the cluster bus; 0: none */
-    _Atomic uint64_t copy_bytes;   /* received of the copy under way */
-    _Atomic int64_t copy_total;    /* -1 unknown */
+    _Atomic uint64_t probe;                /* the link thread waits for the master to answer it on the cluster bus; 0: none */
+    _Atomic uint64_t copy_bytes;           /* received of the copy under way */
+    _Atomic int64_t copy_total;            /* -1 unknown */
     _Atomic uint64_t waves, wave_commands; /* applied by lanes */
     _Atomic uint64_t input_bytes;
 };

@@ -23,14 +23,14 @@ _Static_assert((int)REPL_SOURCE_MAX <= (int)CONTROL_TEXT_MAX, "the control file 
 struct repl_copy {
     /* Under link.lock */
     bool is_confirmed;
-    bool has_peer;        /* a server has answered at the master's address, and neither a stream nor a full sync has begun since */
+    bool has_peer; /* a server has answered at the master's address, and neither a stream nor a full sync has begun since */
     struct copy_peer peer;
-    bool had_keys;        /* this node, when that server answered */
+    bool had_keys; /* this node, when that server answered */
     struct repl_cluster_view cluster;
 
     /* Any thread */
     atomic_bool started_empty; /* for INFO: as the control file had it at the start, or this process began as a master without data */
-    atomic_bool data_lost;    /* as in `cluster`, for commands to read without a lock */
+    atomic_bool data_lost;     /* as in `cluster`, for commands to read without a lock */
 };
 
 void repl_copy_open(struct repl *r)

@@ -20,8 +20,8 @@ void repl_source_start(struct repl *r);
 /* What replication must know of the cluster. It is set with every new map, before a change of the master. */
 struct repl_cluster_view {
     char node_id[41];
-    bool data_lost;          /* this master has lost data (cluster/failover/stepdown.h), and refuses its replicas, which keep theirs */
-    bool has_keys_of_shard;  /* this replica has keys in its master's slots, and has not brought them from another shard */
+    bool data_lost;         /* this master has lost data (cluster/failover/stepdown.h), and refuses its replicas, which keep theirs */
+    bool has_keys_of_shard; /* this replica has keys in its master's slots, and has not brought them from another shard */
     bool master_has_failed;
 };
 

@@ -27,17 +27,17 @@ struct repl_role {
     pthread_mutex_t lock;          /* held to change the role, and to append PING or GETACK */
     pthread_mutex_t publish_lock;  /* held instead by those who append while slots may be locked */
     _Atomic int failover_state;    /* enum repl_failover_state; changed under `lock` */
-    atomic_bool failover_refused; /* set by the link, which then rests until the tick has taken the role back */
+    atomic_bool failover_refused;  /* set by the link, which then rests until the tick has taken the role back */
     atomic_bool failover_has_term; /* set by the link: a synchronous target has saved its new term, and then failed */
 };
 
 enum repl_link_state { /* as ROLE tells them */
-    REPL_LINK_NONE,
-    REPL_LINK_CONNECT,
-    REPL_LINK_CONNECTING,
-    REPL_LINK_HANDSHAKE,
-    REPL_LINK_SYNC,
-    REPL_LINK_CONNECTED,
+                       REPL_LINK_NONE,
+                       REPL_LINK_CONNECT,
+                       REPL_LINK_CONNECTING,
+                       REPL_LINK_HANDSHAKE,
+                       REPL_LINK_SYNC,
+                       REPL_LINK_CONNECTED,
 };
 
 /* The master that this node follows. */
@@ -64,7 +64,7 @@ struct repl {
     struct control *control; /* an update begins before link.lock is taken */
 
     struct repl_settings settings;
-    bool started;            /* the main thread's */
+    bool started; /* the main thread's */
     atomic_bool stopping;
     atomic_bool synchronous; /* the state of synchronous replication is not off; sync/ sets it */
 

@@ -32,36 +32,36 @@ struct replica {
     struct client *client; /* a reference */
     bool has_acked;        /* the session's own */
     /* Under the list's lock */
-    int port;              /* REPLCONF listening-port */
-    char ip[REPL_IP_MAX];  /* REPLCONF ip-address; "" */
+    int port;             /* REPLCONF listening-port */
+    char ip[REPL_IP_MAX]; /* REPLCONF ip-address; "" */
     bool capa_eof, capa_psync2, rdb_only, no_acks;
-    bool no_keys;          /* REPLCONF rdb-filter-only: of a copy it wants functions at most, and there are none */
-    bool reads_valkey;     /* REPLCONF version: it is Valkey 9 or later, or Cairn */
-    bool listed;           /* PSYNC was accepted */
-    bool gone;             /* the connection has ended: the feed thread frees it */
-    bool in_copy;          /* full_sync_rdb.c, full_sync_files.c or repl_rewind_serve.c works for it */
+    bool no_keys;                  /* REPLCONF rdb-filter-only: of a copy it wants functions at most, and there are none */
+    bool reads_valkey;             /* REPLCONF version: it is Valkey 9 or later, or Cairn */
+    bool listed;                   /* PSYNC was accepted */
+    bool gone;                     /* the connection has ended: the feed thread frees it */
+    bool in_copy;                  /* full_sync_rdb.c, full_sync_files.c or repl_rewind_serve.c works for it */
     struct rewind_request *rewind; /* owned; until PSYNC, and only for the connection's worker */
-    bool capa_files;       /* it takes files: full_sync_frame.h */
-    bool capa_format;      /* of format 5, too */
+    bool capa_files;               /* it takes files: full_sync_frame.h */
+    bool capa_format;              /* of format 5, too */
     bool capa_format_7;
-    bool capa_libraries;   /* and the function libraries with them */
-    bool no_files;         /* but cannot have them now */
+    bool capa_libraries;     /* and the function libraries with them */
+    bool no_files;           /* but cannot have them now */
     struct copy_place place; /* of an unfinished copy that it has */
-    bool wants_ack;        /* a copy was sent, the stream begins with its first ACK */
+    bool wants_ack;          /* a copy was sent, the stream begins with its first ACK */
     enum replica_state state;
     lsn_t acked, fsynced;
     msec_t acked_ms;
     struct sync_feed sync;
-    struct {               /* full_sync_hold.c */
+    struct { /* full_sync_hold.c */
         bool held;
         lsn_t from;
         uint64_t first_lag;
     } backlog;
     /* Feed thread only, once ONLINE */
-    lsn_t from;            /* set before it becomes ONLINE: what it has */
+    lsn_t from; /* set before it becomes ONLINE: what it has */
     struct wal_reader *reader;
     lsn_t sent;
-    struct slice unsent;   /* the rest of the frame that ends at `sent`; borrowed from the reader */
+    struct slice unsent; /* the rest of the frame that ends at `sent`; borrowed from the reader */
 };
 
 struct replica_list {

@@ -64,6 +64,6 @@ enum err repl_sync_grant(struct repl_wire *w, lsn_t durable, int64_t *beat, msec
 
 /* Any thread. */
 void repl_sync_report(struct repl *r, struct cluster_replication *out);
-void repl_sync_outwait_leases(struct repl *r);  /* the link has been halted */
+void repl_sync_outwait_leases(struct repl *r); /* the link has been halted */
 
 #endif

@@ -48,7 +48,7 @@ struct repl_sync {
     atomic_bool never_joins;
 
     pthread_mutex_t lock;
-    pthread_cond_t changed; /* of the view, or of the offer */
+    pthread_cond_t changed;    /* of the view, or of the offer */
     struct sync_keeper keeper; /* step is NULL until the keeper has started */
     struct sync_view view;
     uint64_t record_version; /* counts the changes of view.record */

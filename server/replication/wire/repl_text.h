@@ -27,14 +27,14 @@ bool repl_text_fullresync(struct slice line, char replid[HISTORY_ID_BYTES + 1], 
 struct repl_peer_history {
     bool known;
     bool is_cairn;
-    bool damaged;       /* it gives no full sync */
-    bool started_empty; /* a Cairn master whose process began without data */
-    bool has_lost_end;  /* its log has lost synced writes after lost_end */
-    bool synchronous;   /* its sync_state is not off */
+    bool damaged;                       /* it gives no full sync */
+    bool started_empty;                 /* a Cairn master whose process began without data */
+    bool has_lost_end;                  /* its log has lost synced writes after lost_end */
+    bool synchronous;                   /* its sync_state is not off */
     bool awaits_takeover;               /* a cluster master that has lost data */
     char node_id[HISTORY_ID_BYTES + 1]; /* "": it does not say */
     uint64_t directory_id;              /* 0: it does not say */
-    uint64_t sync_term; /* 0: it has none */
+    uint64_t sync_term;                 /* 0: it has none */
     lsn_t tail, lost_end;
     struct history history;
 };
