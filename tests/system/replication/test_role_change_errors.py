@@ -6,7 +6,7 @@ from collections.abc import Iterator
 from harness.control import control_state
 from harness.data_loss import replication
 from harness.failing_call import FailingCall
-from harness.replicas import follow, wait_caught_up
+from harness.replicas import follow, wait_caught_up, wait_linked
 from harness.runner import equal, test, true
 from harness.server import Server, must, redis, wait_until
 
@@ -34,6 +34,7 @@ def failing_pair(file: str, synchronous: str = "no") -> Iterator[tuple[Server, S
 def check_roles(master: Server, replica: Server) -> None:
     must(master, "SET", "after", 1)
     wait_caught_up(replica, master)
+    wait_linked(replica)  # INFO shows the offset of a rewind a moment before it shows the keys
     equal([replication(replica, "role"), replica.info("keyspace")], ["slave", master.info("keyspace")])
     equal([must(master, "DBSIZE"), control_state(master)["follows"]], [2, "0"])
 
