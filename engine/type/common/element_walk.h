@@ -80,4 +80,26 @@ void element_shrink(struct txn *t, struct obj *o);
  * For commands that name several elements of a BIG object; `step` words apart. */
 enum err element_warm(struct txn *t, struct obj *o, const struct slice *names, size_t count, size_t step) WARN_UNUSED;
 
+/* Removes the named elements with a type's function for one, and deletes the key if it becomes empty. */
+typedef enum err element_remover(struct txn *t, struct obj *o, struct slice name, bool *removed);
+static inline enum err element_remove_many(struct txn *t, struct obj *o, const struct slice *names, size_t count, uint64_t *removed,
+                                           element_remover *remove_one)
+{
+    uint64_t n = 0;
+
+    TRY(element_warm(t, o, names, count, 1));
+    for (size_t i = 0; i < count; i++) {
+        bool one = false;
+
+        TRY(remove_one(t, o, names[i], &one));
+        n += one;
+        if (obj_count(o) == 0) {
+            txn_delete(t, o);
+            break;
+        }
+    }
+    *removed = n;
+    return OK;
+}
+
 #endif

@@ -164,21 +164,7 @@ enum err hash_remove(struct txn *t, struct obj *o, struct slice field, bool *rem
 
 enum err hash_delete(struct txn *t, struct obj *o, const struct slice *fields, size_t count, uint64_t *removed)
 {
-    uint64_t n = 0;
-
-    TRY(element_warm(t, o, fields, count, 1));
-    for (size_t i = 0; i < count; i++) {
-        bool one;
-
-        TRY(hash_remove(t, o, fields[i], &one));
-        n += one;
-        if (obj_count(o) == 0) {
-            txn_delete(t, o);
-            break;
-        }
-    }
-    *removed = n;
-    return OK;
+    return element_remove_many(t, o, fields, count, removed, hash_remove);
 }
 
 /* As hash_set, but the field keeps its time. */

@@ -103,11 +103,6 @@ static void append_element(void *context, struct slice element)
     buf_append_slice(context, element);
 }
 
-enum err list_pop(struct txn *t, struct obj *o, enum list_end end, struct buf *out)
-{
-    return list_pop_many(t, o, end, 1, append_element, out);
-}
-
 enum err list_pop_many(struct txn *t, struct obj *o, enum list_end end, uint64_t n, list_each *each, void *context)
 {
     uint64_t listpack_bytes = 0, left = n, start = end == LIST_HEAD ? 0 : obj_count(o) - 1;
@@ -175,7 +170,7 @@ static enum err rotate(struct txn *t, struct obj *o, enum list_end from, enum li
         buf_append_slice(out, element);
         txn_changed(t, o);
     } else {
-        TRY(list_pop(t, o, from, out));
+        TRY(list_pop_many(t, o, from, 1, append_element, out));
         TRY(list_push(t, o, to, slice_of(out->data + mark, out->size - mark)));
     }
     TXN_EFFECT(t, o, SLICE_LITERAL("LMOVE"), obj_key(o), obj_key(o), end_word(from), end_word(to));

@@ -31,9 +31,6 @@ const char *list_encoding(const struct obj *o);
 /* o may be new and empty. */
 enum err list_push(struct txn *t, struct obj *o, enum list_end end, struct slice element) WARN_UNUSED;
 
-/* Appends the element to out and removes it. */
-enum err list_pop(struct txn *t, struct obj *o, enum list_end end, struct buf *out) WARN_UNUSED;
-
 /* Hands n elements (1 .. length) from this end to `each`, then removes them. After an error `each` may have been
  * called, and nothing was removed. */
 typedef void list_each(void *context, struct slice element);

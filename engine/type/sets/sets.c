@@ -194,21 +194,7 @@ static enum err remove_one(struct txn *t, struct obj *o, struct slice member, bo
 
 enum err sets_remove(struct txn *t, struct obj *o, const struct slice *members, size_t count, uint64_t *removed)
 {
-    uint64_t n = 0;
-
-    TRY(element_warm(t, o, members, count, 1));
-    for (size_t i = 0; i < count; i++) {
-        bool one;
-
-        TRY(remove_one(t, o, members[i], &one));
-        n += one;
-        if (obj_count(o) == 0) {
-            txn_delete(t, o);
-            break;
-        }
-    }
-    *removed = n;
-    return OK;
+    return element_remove_many(t, o, members, count, removed, remove_one);
 }
 
 enum err sets_pop_many(struct txn *t, struct obj *o, uint64_t count, struct element_list *l)

@@ -177,16 +177,6 @@ enum err zset_update(struct txn *t, struct obj *o, struct slice member, double s
     return update_packed(t, o, member, score, conditions, result, change);
 }
 
-enum err zset_add(struct txn *t, struct obj *o, struct slice member, double score, bool *added)
-{
-    enum zset_change change;
-    double result;
-
-    TRY(zset_update(t, o, member, score, 0, &result, &change));
-    *added = change == ZSET_ADDED;
-    return OK;
-}
-
 void zset_log_score(struct txn *t, struct obj *o, struct slice member, double score)
 {
     char text[NUM_TEXT_MAX];
@@ -225,21 +215,7 @@ static enum err remove_one(struct txn *t, struct obj *o, struct slice member, bo
 
 enum err zset_remove(struct txn *t, struct obj *o, const struct slice *members, size_t count, uint64_t *removed)
 {
-    uint64_t n = 0;
-
-    TRY(element_warm(t, o, members, count, 1));
-    for (size_t i = 0; i < count; i++) {
-        bool one;
-
-        TRY(remove_one(t, o, members[i], &one));
-        n += one;
-        if (obj_count(o) == 0) {
-            txn_delete(t, o);
-            break;
-        }
-    }
-    *removed = n;
-    return OK;
+    return element_remove_many(t, o, members, count, removed, remove_one);
 }
 
 /* ---- Pairs in memory ---- */

@@ -50,9 +50,6 @@ enum zset_condition {
 enum err zset_update(struct txn *t, struct obj *o, struct slice member, double score, unsigned conditions,
                      double *result, enum zset_change *change) WARN_UNUSED;
 
-/* The same without conditions. *added: the member is new. */
-enum err zset_add(struct txn *t, struct obj *o, struct slice member, double score, bool *added) WARN_UNUSED;
-
 /* The result of an increment is logged as ZADD key score member: a replica does not compute floats again. */
 void zset_log_score(struct txn *t, struct obj *o, struct slice member, double score);
 

@@ -93,7 +93,8 @@ static bool nothing_by_lex(const struct zset_range *r)
     return order > 0 || (order == 0 && (r->from.exclusive || r->to.exclusive));
 }
 
-uint64_t zset_range_ranks(const struct zset_range *r, uint64_t count, uint64_t *first)
+/* How many pairs a range by rank has in a set of `count`. */
+static uint64_t zset_range_ranks(const struct zset_range *r, uint64_t count, uint64_t *first)
 {
     int64_t n = (int64_t)count, start = r->start, stop = r->stop;
 

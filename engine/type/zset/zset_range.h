@@ -73,7 +73,4 @@ typedef void zset_range_each(void *context, struct slice member, double score);
 enum err zset_range_take(struct txn *t, struct obj *o, const struct zset_range *range, zset_range_each *each,
                          void *context, uint64_t *removed) WARN_UNUSED;
 
-/* How many pairs a range by rank has in a set of `count`. */
-uint64_t zset_range_ranks(const struct zset_range *range, uint64_t count, uint64_t *first);
-
 #endif

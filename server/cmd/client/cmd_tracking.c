@@ -10,8 +10,6 @@
 
 #define SWITCH_REFUSED " before disabling tracking for this client, and then re-enabling it with a different mode."
 
-enum { MODES = TRACKING_BCAST | TRACKING_OPTIN | TRACKING_OPTOUT };
-
 /* ---- TRACKING ---- */
 
 static enum err redirect_parse(struct call *c, struct slice word, struct tracking_options *options)

@@ -66,7 +66,7 @@ static void make(const char *key, enum obj_type type, int n)
             else if (type == OBJ_SET)
                 ck_assert_int_eq(sets_add(t, o, S(e), &added), OK);
             else if (type == OBJ_ZSET)
-                ck_assert_int_eq(zset_add(t, o, S(e), i % 7 - 3.5, &added), OK);
+                ck_assert_int_eq(zset_update(t, o, S(e), i % 7 - 3.5, 0, &(double){0}, &(enum zset_change){0}), OK);
             else
                 ck_assert_int_eq(hash_set(t, o, S(e), S(e + 1), &added), OK);
         }
