@@ -25,6 +25,7 @@
 #include "base/spool_medium.h"
 #include "engine/set/maintain/hint_filter.h"
 #include "engine/set/set.h"
+#include "engine/store/files.h"
 #include "engine/store/store.h"
 #include "engine/type/hash/hash_timed.h"
 #include "persistence/recovery.h"
@@ -127,7 +128,7 @@ static enum err open_data(struct node *n, const struct options *o)
     wal.retain_ms = o->retain_ms;
     wal.space_reserve = o->disk_free_min;
     wal.accept_lost_start = true;
-    TRY(folder_has(n->dir, "store/CURRENT", &wal.must_exist));
+    TRY(folder_has(n->dir, "store/" STORE_CURRENT_FILE, &wal.must_exist));
     check(getrandom(&wal.seed, sizeof wal.seed, 0) == sizeof wal.seed);
     TRY(wal_open(vfs_posix(), n->log_dir, &wal, &found, &n->wal));
     if (found.torn_bytes > 0)

@@ -6,6 +6,7 @@ that lie directly in the library's folder come last. Sub-folders that share a la
 from __future__ import annotations
 
 import os
+from typing import NamedTuple
 
 C_FILES_MAX = 36        # in one folder; about 30 is large
 
@@ -46,7 +47,7 @@ LAYERS: dict[str, list[str]] = {
     # Elections, claims and terms depend on each other by design.
     "cluster": ["model", "bus failover ownership sync"],
 
-    "server/script": ["vm", "vm/legacy"],
+    "server/script": ["vm/core", "vm/legacy", "vm"],
 
     "server/replication": ["wire", "state", "sync", "master", "replica"],
 
@@ -57,23 +58,49 @@ LAYERS: dict[str, list[str]] = {
 
 # The symbols that may be used from a lower layer, each with its reason.
 UPWARD_SYMBOLS: dict[str, str] = {
+    "type_of": "The table of types names every type, and the code that the types share looks up the row of a value in it.",
 }
 
 # A header named *_priv.h belongs to the layer of its folder. These are also included by the folders given here.
 SHARED_PRIVATE_HEADERS: dict[str, set[str]] = {
+    # It describes Lua's structures, not Cairn's, and all code inside that fence works on them.
+    "server/script/vm/core/vm_priv.h": {"server/script/vm", "server/script/vm/legacy"},
     "server/node/node_priv.h": {"server", "server/import", "server/run", "server/net"},
     "server/client/client_priv.h": {"server/net"},
 }
 
 # The headers of other projects that only some folders may include. bench/ compares designs of the store that the product does not have.
 OUTSIDE_HEADERS: dict[str, tuple[str, ...]] = {
-    r"rocksdb/.*": ("engine/store", "bench", "tests"),
+    r"rocksdb/c\.h": ("engine/store", "bench", "tests"),
+    r"rocksdb/(?!c\.h).*": ("engine/store/rocksdb", "bench", "tests"),
     r"uv\.h": ("server", "tests", "bench"),
     r"openssl/.*": ("base/net", "server", "tests", "tools", "persistence/encrypted", "persistence/s3"),
     r"curl/.*": ("persistence/s3", "tests"),
     r"microhttpd\.h": ("server", "tests"),
-    r"lua.*\.h": ("server", "tests", "bench"),
+    r"(lua.*|lauxlib)\.h": ("server/script", "tests", "bench"),
 }
+
+
+class Fence(NamedTuple):
+    """Outside its comments, a file of the product may match the pattern only if it lies in the folder or below it."""
+    folder: str
+    what: str
+    pattern: str
+
+
+# A new version of Lua or RocksDB may change these things without notice, so only one folder may depend on them.
+FENCES = [
+    Fence("server/script/vm", "Lua's internal functions and private fields", r"\blua[A-KM-Z]_\w+|\bi_ci\b"),
+    Fence("server/script/vm", "the linker's replacements of Lua's functions", r"\b__(wrap|real)_lua\w+"),
+    Fence("server/script/vm", "Lua's bytecode", r"\b(lua_dump|lua_load|luaL_load\w+|luaL_do\w+)\b"),
+    Fence("server/script", "the headers of server/script/vm", r'"server/script/vm/'),
+    Fence("engine/store/rocksdb", "RocksDB's C++ interface and struct layouts", r"\brocksdb::|\bstruct rocksdb_\w+ \{"),
+    Fence("engine/store/rocksdb", "RocksDB's block formats", r'/rocksdb/(block_trailer|varint)\.h"'),
+    Fence("engine/store/rocksdb", "the names of RocksDB's files", r'["/](CURRENT"|IDENTITY"|MANIFEST-|OPTIONS-)'),
+    Fence("engine/store/rocksdb", "the wording of RocksDB's errors",
+          r'"(Corruption|IO error|Result incomplete|Operation aborted|Invalid argument"|block checksum|External file)'),
+    Fence("engine/store", "the headers of engine/store/rocksdb", r'"engine/store/rocksdb/'),
+]
 
 
 def library_of(path: str) -> str | None:

@@ -21,7 +21,7 @@ size_t store_gather_read(void); /* returns how many blocks the page cache lacked
 void store_gather_end(void);
 bool store_is_gathering(void); /* this thread */
 
-/* Like cursor_announce_long_reads, for this thread's calls of store_get, until `announce` is NULL again. No cursor may be used meanwhile. */
+/* Like cursor_announce_long_reads, for this thread's store_get, until `announce` is NULL again. No cursor may be used meanwhile. */
 void store_announce_long_reads(void *context, void (*announce)(void *context, size_t bytes));
 
 #endif
