@@ -71,10 +71,10 @@ struct process {
 
     /* On a replica. */
     struct uplink uplink;
-    bool was_refused;      /* so it announces itself even if it has no record */
+    bool was_refused;        /* so it announces itself even if it has no record */
     bool whole, unconfirmed; /* as in struct cluster_replication */
-    size_t wanted;         /* CLUSTER_OFFSET_WANTED */
-    msec_t lease_end;      /* of the leases that it has granted, on its own clock */
+    size_t wanted;           /* CLUSTER_OFFSET_WANTED */
+    msec_t lease_end;        /* of the leases that it has granted, on its own clock */
     char lease_to[CLUSTER_ID_SIZE + 1];
 };
 
