@@ -1,5 +1,5 @@
 /*
- * command_reply.c - see command_reply.h.
+ * command_reply.c - the replies that all subcommands of CLUSTER share.
  */
 #include "cluster/model/action.h"
 #include "cluster/model/node.h"

@@ -1,5 +1,5 @@
 /*
- * command_slots.c - see command_slots.h.
+ * command_slots.c - the subcommands of CLUSTER that assign slots.
  *
  * The rules of command.c hold, with one exception. With lazy_setslot, the changes of SETSLOT are written before its reply, but not synced.
  * They are durable at the next tick, or before the first message that could tell of a new claim. A reshard, in which redis-cli sends one
