@@ -78,3 +78,16 @@ enum err atomic_file_read(struct vfs *vfs, const char *dir, const char *name, si
         out->size += got;
     return e;
 }
+
+enum err atomic_file_size(struct vfs *vfs, const char *dir, const char *name, uint64_t *bytes)
+{
+    char path[VFS_PATH_MAX];
+    int handle;
+    enum err e;
+
+    vfs_path(path, dir, name);
+    TRY(vfs->open(vfs->context, path, VFS_READ, &handle));
+    e = vfs->size(vfs->context, handle, bytes);
+    vfs->close(vfs->context, handle);
+    return e;
+}

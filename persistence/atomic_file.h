@@ -23,4 +23,7 @@ enum err atomic_file_write_by(struct vfs *vfs, const char *dir, const char *name
 enum err atomic_file_read(struct vfs *vfs, const char *dir, const char *name, size_t size_max,
                           struct buf *out) WARN_UNUSED;
 
+/* The size of a file, without reading it. */
+enum err atomic_file_size(struct vfs *vfs, const char *dir, const char *name, uint64_t *bytes) WARN_UNUSED;
+
 #endif

@@ -10,6 +10,7 @@
 #include "base/check.h"
 #include "base/log.h"
 #include "base/num.h"
+#include "persistence/atomic_file.h"
 #include "persistence/vfs.h"
 #include "persistence/wal.h"
 #include "persistence/wal_reader.h"
@@ -59,19 +60,6 @@ struct listing {
     struct buf names;
 };
 
-static enum err file_bytes(struct vfs *vfs, const char *dir, const char *name, uint64_t *bytes)
-{
-    char path[VFS_PATH_MAX];
-    int handle;
-    enum err e;
-
-    vfs_path(path, dir, name);
-    TRY(vfs->open(vfs->context, path, VFS_READ, &handle));
-    e = vfs->size(vfs->context, handle, bytes);
-    vfs->close(vfs->context, handle);
-    return e;
-}
-
 static void name_keep(void *context, const char *name)
 {
     struct listing *l = context;
@@ -84,7 +72,7 @@ static void name_keep(void *context, const char *name)
 static enum err list_one(struct listing *l, const char *name)
 {
     uint64_t commands = 0, bytes;
-    enum err e = file_bytes(l->vfs, l->dir, name, &bytes);
+    enum err e = atomic_file_size(l->vfs, l->dir, name, &bytes);
 
     if (e != OK)
         return e == ERR_NOT_FOUND ? OK : e; /* deleted since it was listed */
@@ -313,7 +301,7 @@ enum err lost_writes_save(struct vfs *vfs, struct wal *wal, const char *dir, lsn
     if (e == OK && l.found[0] != '\0') {
         snprintf(found.name, sizeof found.name, "%s", l.found);
         (void)name_parse(found.name, &found.commands);
-        e = file_bytes(vfs, dir, found.name, &found.bytes);
+        e = atomic_file_size(vfs, dir, found.name, &found.bytes);
     } else if (e == OK && from < w.tail) {
         e = wal_write(wal);
         if (e == OK)

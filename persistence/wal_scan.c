@@ -21,6 +21,7 @@
 #include "base/check.h"
 #include "base/log.h"
 #include "base/rng.h"
+#include "persistence/atomic_file.h"
 #include "persistence/newest_segment.h"
 #include "persistence/segment_dir.h"
 #include "persistence/wal_priv.h"
@@ -174,17 +175,6 @@ static enum err judge(const struct scan *s, const struct segment_behind *behind)
 
 /* ---- Cutting ---- */
 
-static enum err file_bytes(struct vfs *vfs, const char *path, uint64_t *bytes)
-{
-    int handle;
-    enum err e;
-
-    TRY(vfs->open(vfs->context, path, VFS_READ, &handle));
-    e = vfs->size(vfs->context, handle, bytes);
-    vfs->close(vfs->context, handle);
-    return e;
-}
-
 /* Out of the log's sight, but not deleted: somebody may want to look at it. */
 static enum err set_aside(struct scan *s, size_t index, uint64_t *bytes)
 {
@@ -196,7 +186,7 @@ static enum err set_aside(struct scan *s, size_t index, uint64_t *bytes)
     vfs_path(path, s->wal->dir, name);
     n = snprintf(aside, sizeof aside, "%s/%s.cut", s->wal->dir, name);
     check(n > 0 && (size_t)n < sizeof aside);
-    TRY(file_bytes(s->wal->vfs, path, &size));
+    TRY(atomic_file_size(s->wal->vfs, s->wal->dir, name, &size));
     *bytes += size;
     return s->wal->vfs->rename(s->wal->vfs->context, path, aside);
 }
@@ -326,7 +316,7 @@ static enum err drop_emptied(struct scan *s)
 
         segment_name(name, s->dir.generation, s->dir.first[0]);
         vfs_path(path, s->wal->dir, name);
-        TRY(file_bytes(s->wal->vfs, path, &size));
+        TRY(atomic_file_size(s->wal->vfs, s->wal->dir, name, &size));
         if (size > 0)
             break;
         TRY(s->wal->vfs->unlink(s->wal->vfs->context, path));

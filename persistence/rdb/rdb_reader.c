@@ -13,7 +13,7 @@
 #include "persistence/rdb/rdb_quote.h"
 #include "persistence/rdb/rdb_skip.h"
 
-enum { VERSION_WITH_SUM = 5, VERSION_WITH_LE_EXPIRY = 9, DATABASES_MAX = 1 << 20 };
+enum { VERSION_WITH_SUM = 5, DATABASES_MAX = 1 << 20 };
 
 struct rdb_reader {
     struct rdb_input in;

@@ -183,8 +183,6 @@ void move_set_state(struct move *v, enum move_state state, const char *message)
     check(!move_ended(v->state));
     v->state = state;
     v->updated_ms = clock_steady_ms();
-    if (state == MOVE_STREAMING)
-        v->streaming_ms = v->updated_ms;
     if (message != NULL)
         snprintf(v->message, sizeof v->message, "%s", message);
     if (move_ended(state)) {

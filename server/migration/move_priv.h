@@ -73,7 +73,7 @@ struct move {
     /* Under the list's lock */
     char message[MOVE_MESSAGE_MAX];
     enum move_state state;
-    msec_t updated_ms, ended_ms, streaming_ms;
+    msec_t updated_ms, ended_ms;
     bool threaded; /* the thread is to be joined */
     bool offered;  /* source: FINISH leaves, or has left: the target decides, and it is too late to cancel */
     bool left_marked; /* source: the process ended before it was known who owns the slots; theirs until moves_free */

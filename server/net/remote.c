@@ -136,7 +136,6 @@ void remote_give(struct remotes *r, struct remote *c, bool sound)
     }
     buf_clear(&c->in);
     c->in_at = 0;
-    c->used_before = true;
     c->idle_since_ms = clock_ms(CLOCK_MONOTONIC);
     pthread_mutex_lock(&r->lock);
     if (r->count < REMOTE_KEPT_MAX) {

@@ -20,7 +20,6 @@ struct remote {
     char port[8];
     struct net_client net;
     int64_t db;       /* selected there; -1: not known */
-    bool used_before; /* it was kept since an earlier use */
     bool is_checked;  /* its user has checked which node answers on it */
     msec_t idle_since_ms;
     struct buf in;    /* read and not taken */
