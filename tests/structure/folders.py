@@ -100,6 +100,10 @@ FENCES = [
     Fence("engine/store/rocksdb", "the wording of RocksDB's errors",
           r'"(Corruption|IO error|Result incomplete|Operation aborted|Invalid argument"|block checksum|External file)'),
     Fence("engine/store", "the headers of engine/store/rocksdb", r'"engine/store/rocksdb/'),
+    # The layers of the working set share these headers, so they cannot be private to one of them.
+    Fence("engine/set", "the headers with the state of the working set",
+          r'"engine/set/(object/obj_state|txn/internal|maintain/(lru|sample|repair_revived)|slot/(?!journal|keyspace|long_hold|watches)\w+|'
+          r'cache/(?!maxdata|memory)\w+|writer/(?!durable)\w+)\.h"'),
 ]
 
 
