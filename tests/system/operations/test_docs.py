@@ -9,9 +9,10 @@ from harness.resp import plain
 from harness.runner import equal, skip, test, true
 from harness.server import ROOT, SUBJECT, Server, redis, subject_is_redis, temporary_folder
 
-# Where Cairn follows Redis 7.2 or later (SET has the conditions of 8.4, XADD and XTRIM the rules of 8.2), or is more exact than 7.0's own tables.
-OURS = {"shutdown", "bitop", "client|kill", "client|list", "command|getkeys", "command|getkeysandflags", "debug", "zrank", "zrevrank", "migrate",
-        "geohash", "geopos", "georadius", "georadiusbymember", "pfmerge", "set", "xadd", "xtrim",
+# Where Cairn follows Redis 7.2 or later (SET has the conditions of 8.4, XADD and XTRIM the rules of 8.2), or is more exact than
+# 7.0's own tables.
+OURS = {"shutdown", "bitop", "client|kill", "client|list", "command|getkeys", "command|getkeysandflags", "debug", "zrank", "zrevrank",
+        "migrate", "geohash", "geopos", "georadius", "georadiusbymember", "pfmerge", "set", "xadd", "xtrim",
         "zinter", "zinterstore", "zunion", "zunionstore", "geosearch", "geosearchstore", "xreadgroup", "bgsave", "hscan", "zscan"}
 
 
