@@ -63,7 +63,7 @@ lsn_t store_family_born(const struct family *f);
  *
  * A store begins with format 1. Who is about to write the first row that format n-1 does not have calls store_format_raise(n), and
  * STORE_FORMAT is then n at least; until then the version before may still be started. What every version refuses is a family by a
- * name that it does not know: "format-<n>", which stays empty. Rows travel, too: the version of a copy's manifest (copy_frame.c) and
+ * name that it does not know: "format-<n>", which stays empty. Rows travel, too: the version of a copy's manifest (full_sync_frame.c) and
  * that of the frames of a slot migration (move_rows.h) rise with the first format that an older receiver would misread.
  */
 enum {
