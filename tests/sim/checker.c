@@ -249,6 +249,20 @@ static const char *owner_id(const struct cluster *core, unsigned slot)
     return core->owner[slot] != NULL ? core->owner[slot]->id : "nobody";
 }
 
+/* Returns the next slot at which the owner changes for either core, or SLOTS. Most ranges are long, so it compares in blocks. */
+static unsigned next_range(const struct cluster *a, const struct cluster *b, unsigned slot)
+{
+    enum { BLOCK = 128 };
+    const size_t size = BLOCK * sizeof *a->owner;
+
+    while (slot + BLOCK < SLOTS && memcmp(a->owner + slot, a->owner + slot + 1, size) == 0 &&
+           memcmp(b->owner + slot, b->owner + slot + 1, size) == 0)
+        slot += BLOCK;
+    while (slot + 1 < SLOTS && a->owner[slot] == a->owner[slot + 1] && b->owner[slot] == b->owner[slot + 1])
+        slot++;
+    return slot + 1;
+}
+
 const char *checker_difference(const struct checker *c)
 {
     static char text[256];
@@ -269,9 +283,8 @@ const char *checker_difference(const struct checker *c)
             first_index = i;
             continue;
         }
-        for (unsigned s = 0; s < SLOTS; s++) {
-            if ((s > 0 && first->owner[s] == first->owner[s - 1] && core->owner[s] == core->owner[s - 1]) ||
-                strcmp(owner_id(first, s), owner_id(core, s)) == 0)
+        for (unsigned s = 0; s < SLOTS; s = next_range(first, core, s)) {
+            if (strcmp(owner_id(first, s), owner_id(core, s)) == 0)
                 continue;
             snprintf(text, sizeof text, "slot %u: node %u says %.40s, node %u says %.40s", s, first_index,
                      owner_id(first, s), i, owner_id(core, s));
