@@ -17,6 +17,20 @@ __attribute__((constructor)) static void suite_patience(void)
     setenv("CK_DEFAULT_TIMEOUT", "60", 0);
 }
 
+/*
+ * Check writes the place of every assertion that holds to a file, so that it can say after which one a test crashed. That takes up to half
+ * of the time of a test with long loops, so a thread that has made many assertions records only a sample of the places.
+ */
+static inline void suite_mark_point(const char *file, int line)
+{
+    enum { ALWAYS_RECORDED = 5000, SAMPLE_PERIOD = 101 };
+    static _Thread_local uint64_t count;
+
+    if (++count <= ALWAYS_RECORDED || count % SAMPLE_PERIOD == 0)
+        _mark_point(file, line);
+}
+#define _mark_point suite_mark_point
+
 /* Turns "random" and the alias SEED into a number in CAIRN_SEED, before Check forks, so that one number replays the whole program. */
 __attribute__((constructor)) static void suite_choose_seed(void)
 {
