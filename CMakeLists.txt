@@ -25,6 +25,13 @@ add_subdirectory(server)
 foreach(hot base engine_set persistence server_run server_script)
     target_compile_options(cairn_${hot} PRIVATE -fno-semantic-interposition -fno-tree-slp-vectorize)
 endforeach()
+# The sanitizer presets use -Og, which compiles in three fifths of the time of -O2. Their tests spend most of their time in these libraries.
+if(CAIRN_SANITIZE AND CAIRN_OPTIMIZE MATCHES -Og)
+    foreach(hot base engine_key engine_set persistence)
+        target_compile_options(cairn_${hot} PRIVATE -O2)
+    endforeach()
+    target_compile_definitions(cairn_engine_type PRIVATE XXH_NO_INLINE_HINTS=1) # gcc cannot obey them at -Og
+endif()
 add_subdirectory(tools)
 include(cmake/install.cmake)
 if(CAIRN_TESTS)

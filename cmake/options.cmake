@@ -33,6 +33,12 @@ endif()
 if(CAIRN_SANITIZE)
     target_compile_options(cairn_flags INTERFACE -fsanitize=${CAIRN_SANITIZE} -fno-sanitize-recover=all)
     target_link_options(cairn_flags INTERFACE -fsanitize=${CAIRN_SANITIZE})
+    # These warnings of gcc rely on the optimizer and are often false in instrumented code. The release build checks them.
+    if(CMAKE_C_COMPILER_ID STREQUAL GNU)
+        target_compile_options(cairn_flags INTERFACE -Wno-maybe-uninitialized -Wno-format-truncation -Wno-format-overflow
+            -Wno-stringop-truncation -Wno-stringop-overflow -Wno-stringop-overread -Wno-array-bounds -Wno-restrict -Wno-nonnull
+            -Wno-clobbered -Wno-use-after-free -Wno-dangling-pointer -Wno-free-nonheap-object -Wno-alloc-size-larger-than)
+    endif()
 endif()
 if(CAIRN_FUZZ)
     # Undefined behaviour ends a fuzzer. Pointer arithmetic is left to the asan preset: clang reports NULL + 0 for every empty buffer,
