@@ -1,4 +1,4 @@
-# Runs all tests on Debian 12. .ci/run installs what it needs; tests/README.md describes the run.
+# Runs both tiers of tests on Debian 12. .ci/run installs what it needs; tests/README.md describes the run.
 name: tests
 
 on:
@@ -41,15 +41,15 @@ jobs:
           init-shell: none
           micromamba-binary-path: /usr/local/bin/micromamba
 
-      - name: Run all tests
+      - name: Run tests/run and then tests/run extended
         run: |
           git config --global --add safe.directory "$PWD"
           # Older sanitizers cannot start with the runner's 32 bits of address randomization.
           echo 28 >/proc/sys/vm/mmap_rnd_bits
           bash .ci/run
 
-      - name: Keep the logs of a failed run
-        if: failure()
+      - name: Keep the logs and the times
+        if: ${{ !cancelled() }}
         uses: actions/upload-artifact@v4
         with:
           name: logs

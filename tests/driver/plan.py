@@ -10,11 +10,20 @@ import glob
 import os
 from typing import Callable
 
+import simulations
 from results import read_list
 from scheduler import Job, Queue, Step
 
 KINDS = ("layers", "lint", "unit", "sim", "fuzz", "system", "sanitized")
+# The kinds that each choice has. Every check belongs to one of "standard" and "extended"; "quick" is a sample of both.
+TIERS = {
+    "quick": ("layers", "lint", "unit", "sim", "fuzz", "system"),
+    "standard": ("layers", "lint", "unit", "sim", "system"),
+    "extended": ("lint", "unit", "sim", "fuzz", "system", "sanitized"),
+    "all": KINDS,
+}
 LOGS = "build/logs"
+SYSTEM_SECONDS = 4200
 COMPUTE_SECONDS = 4200      # an idle job may stand still for as long as the tests keep the processor busy
 
 # Debian's RocksDB is not instrumented. The thread sanitizer's lock-order check ends at 64 locks held by one thread, while FLUSHDB and
@@ -37,55 +46,17 @@ SANITIZED = {
              {"TSAN_OPTIONS": TSAN_OPTIONS, "CAIRN_ROUNDS": "150"}),
 }
 
-# The broken rules of synchronous replication that the simulator must find (tests/sim/sync/plants.c).
-SYNC_PLANTS = ("replica_unsynced master_unsynced any_replica ack_any_term read_unheld replica_unheld no_lease lease_ignored "
-               "lease_forgotten held_kept outsider_stands old_record_wins promise_volatile store_old_term follow_old_term "
-               "no_first_record resume drop_early below_minimum join_behind join_at_commit join_late witnesses_jump changes_overlap "
-               "witness_forgets no_copy_id off_at_once").split()
-SYNC_MOVING_PLANTS = "finish_early leaving_reads take_back query_not_binding done_early slots_by_map".split()
-
-# What a run of the simulator shows, and its arguments. The longest come first.
-SIMULATIONS = [
-    ("simulated failovers keep their promises over seeds 1..5000", "--failover --seeds 1..5000"),
-    ("simulated failovers keep their promises over seeds 5001..10000", "--failover --seeds 5001..10000"),
-    ("simulated slot migrations keep their promises over 400 seeds", "--moving --seeds 601..1000 --all-cells"),
-    ("simulated synchronous shards lose no write and serve no stale read over 1000 seeds", "--sync --seeds 1..1000"),
-    ("simulated synchronous shards recover from the loss of new masters over 500 seeds", "--sync --new-masters --seeds 1..500"),
-    ("simulated slot moves between synchronous shards lose no write over 300 seeds", "--sync --moving --seeds 1..300"),
-    ("the simulated cluster keeps its promises over 300 seeds", "--seeds 1..300"),
-    ("the simulated cluster of a hundred nodes keeps its promises", "--seed 1 --nodes 100 --seconds 15"),
-    ("simulated failovers among a hundred nodes keep their promises", "--failover --seed 1 --nodes 100 --seconds 15"),
-    ("a simulated failover takes at most 1.3 node timeouts", "--measure --seeds 1..400 --timeout 2000 --limit 1.3"),
-    ("a simulated cluster of 120 nodes settles in time after each fault, and is quiet at rest", "--large --nodes 120"),
-    ("simulated failovers under the rules for large clusters keep their promises", "--failover --seeds 1..15 --nodes 36"),
-    *[(f"failovers take at most 1.3 node timeouts when a {outage} is lost", f"--lose {outage} --seeds 1..100 --limit 1.3")
-      for outage in ("minority", "machine", "zone")],
-    ("a candidate that loses and leaves its shard blocks no later election", "--lost-election --seeds 1..100"),
-    ("a replica that has missed its master's last claim takes over all its slots", "--last-claim --seeds 1..500"),
-    ("nodes that return empty or exchange their addresses erase no last copy", "--last-copy --seeds 1..400"),
-    *[(f"the simulator finds planted bug {bug} of a replica", f"--last-copy --seeds 1..2000 --plant {bug}") for bug in (1, 2, 4)],
-    ("a second planned failover during the first keeps the promises", "--failover --seed 7004238"),
-    ("a master that dies after its last message keeps the promises", "--failover --seed 7037235"),
-    *[(f"the simulator finds planted bug {bug}", f"--seeds 1..400 --plant {bug}") for bug in (1, 2, 4, 8)],
-    *[(f"the simulator finds planted bug {bug}", f"--failover --seeds 1..1200 --plant {bug}") for bug in (16, 32, 64, 128, 256, 512)],
-    ("the simulator finds lost writes or stale reads without synchronous replication", "--sync --seeds 1..100 --plant mode_off"),
-    *[(f"the simulator finds planted bug {name}", f"--sync --seeds 1..10000 --plant {name}") for name in SYNC_PLANTS],
-    *[(f"the simulator finds planted bug {name}", f"--sync --moving --seeds 1..10000 --plant {name}") for name in SYNC_MOVING_PLANTS],
-]
-QUICK_SIMULATIONS = [
-    ("simulated failovers keep their promises over 300 seeds", "--failover --seeds 1..300"),
-    ("simulated slot migrations keep their promises over 50 seeds", "--moving --seeds 601..650"),
-    ("the simulated cluster keeps its promises over 50 seeds", "--seeds 1..50"),
-    ("simulated synchronous shards lose no write and serve no stale read over 100 seeds", "--sync --seeds 1..100"),
-    ("the simulator finds planted bug 16", "--failover --seeds 1..1200 --plant 16"),
-]
+RELEASED_COMMITS = ("c948a89", "0bc7193")      # system tests run their servers
+NO_HISTORY = 77                                # the status of tests/released/build in a shallow clone; those tests are then skipped
+EXTENDED_BUILDS = {"asan": "tested", "tsan": "tested", "fuzz": "fuzzers"}      # the part of each preset that is built
 SIMULATION_SUMMARY = r"^(?:\d+ histories|found the planted|failover in node).*"
 
 
 @dataclasses.dataclass
 class Settings:
     kinds: list[str]
-    quick: bool
+    tier: str                   # one of TIERS
+    prepare_extended: bool
     compile_jobs: int
     seed: int | None            # None: each test has its usual one
     fresh_seeds: range          # more seeds for the simulator and the model
@@ -102,15 +73,30 @@ def _programs(pattern: str) -> list[str]:
     return [path for path in sorted(glob.glob(pattern)) if os.path.isfile(path) and os.access(path, os.X_OK)]
 
 
+def _simulator_jobs(runs: list[tuple[str, str]], preset: str, log: str) -> list[Job]:
+    huge_pages = {"MALLOC_CONF": "thp:always"}      # page faults are a fifth of the simulator's time otherwise
+    return [Job(name, [f"build/{preset}/sim/sim", *arguments.split()], _log(f"{log}-{number}"), environment=huge_pages,
+                summary=SIMULATION_SUMMARY) for number, (name, arguments) in enumerate(runs, 1)]
+
+
 class Plan:
     def __init__(self, settings: Settings) -> None:
         self.settings = settings
         self.steps: list[Step] = []
-        self.builds: dict[str, Step] = {}
+        self.builds: dict[tuple[str, str], Step] = {}
+        self.peers: list[Step] = []         # they provide the other programs that system tests run
+        self.quick = settings.tier == "quick"
+        self.standard = settings.tier != "extended"
+        self.extended = settings.tier in ("extended", "all")
         self.has_tests = any(kind in settings.kinds for kind in ("unit", "system", "sanitized"))
-        self.packages = self._install("packages", settings.kinds, [])
+        self.analyzes = self._wants("lint") and settings.tier != "standard"
+        tools = ["analyzer", "fuzz"] if settings.prepare_extended else ["analyzer"] if self.analyzes else []
+        self.compilers = self._install("compilers", [], [])
+        self.packages = self._install("packages", settings.kinds + tools, [self.compilers])
         self._add_tests()
         self._add_computations()
+        if settings.prepare_extended:
+            self._add_preparations()
 
     def _wants(self, kind: str) -> bool:
         return kind in self.settings.kinds
@@ -121,16 +107,13 @@ class Plan:
 
     def _add_tests(self) -> None:
         """In this order the builds with sanitizers have the most time before they are needed."""
-        settings = self.settings
         if self._wants("system") or self._wants("sanitized"):
-            self.peers = self._install("peers", [], [self.packages])
+            self.peers.append(self._install("peers", [], [self.packages]))
         if self._wants("system"):
-            self._system("release", "release", read_list("tests/quick.txt") if settings.quick else settings.system_tests, {}, 4200)
-            for engine in () if settings.quick or settings.system_tests else ("epoll", "io_uring"):
-                self._system(engine, "release", IO_ENGINE_TESTS, {"CAIRN_IO_ENGINE": engine}, 900)
-        if self._wants("unit"):
+            self._add_system_tests()
+        if self._wants("unit") and self.standard:
             self._unit("release")
-        for preset in () if settings.quick else SANITIZED:
+        for preset in SANITIZED if self.extended else ():
             if self._wants("sanitized"):
                 tests, environment = SANITIZED[preset]
                 lanes = os.environ.get("CAIRN_LANES") or "3"
@@ -138,36 +121,76 @@ class Plan:
             if self._wants("unit"):
                 self._unit(preset)
 
+    def _add_system_tests(self) -> None:
+        chosen = self.settings.system_tests
+        if self.quick:
+            self._system("release", "release", read_list("tests/quick.txt"), {}, SYSTEM_SECONDS)
+        elif self.standard:
+            if not chosen:      # otherwise the few tests that need these programs build them
+                self.peers.append(self._build_released())
+            self._system("release", "release", ["--standard", *chosen], {}, SYSTEM_SECONDS)
+            for engine in () if chosen else ("epoll", "io_uring"):
+                self._system(engine, "release", IO_ENGINE_TESTS, {"CAIRN_IO_ENGINE": engine}, 900)
+        if self.extended:
+            self._system("large", "release", ["--extended", *chosen], {}, SYSTEM_SECONDS)
+
     def _add_computations(self) -> None:
-        quick = self.settings.quick
         if self._wants("layers"):
-            self._compute("layers", "release", lambda: [Job("layers", ["tests/layers"], _log("layers"), form="totals")])
+            self._compute("layers and headers", "release", lambda: [
+                Job("layers", ["tests/layers"], _log("layers"), form="totals"),
+                Job("headers", ["tests/headers"], _log("headers"), form="totals", counts="header compilations")])
+        if self._wants("lint") and self.standard:
+            self._lint("lint", "--no-analyzer", "linted files")
         if self._wants("fuzz"):
             self._compute("fuzzers", "fuzz", self._fuzzers)
-        if self._wants("sim"):
-            self._compute("simulator and model", "release", self._simulations)
-            if "asan" in self.builds:
-                self._compute("simulator, asan", "asan", lambda: [
-                    Job("the simulated cluster is clean under the address sanitizer", ["build/asan/sim/sim", "--seeds", "1..20"],
-                        _log("sim-asan"), summary=SIMULATION_SUMMARY)])
-        if self._wants("lint"):
-            command = ["tests/lint", "--changed"] if quick else ["tests/lint"]
-            self._compute("lint", "release", lambda: [Job("lint", command, _log("lint"), form="totals")])
+        if self._wants("sim") and self.standard:
+            self._compute("simulator and models", "release", self._simulations)
+        if self._wants("sim") and self.extended:
+            self._compute("simulator, long runs", "release", lambda: _simulator_jobs(simulations.EXTENDED, "release", "sim-long"))
+            if self._wants("unit") or self._wants("sanitized"):     # alone, it is not worth the build
+                self._compute("simulator, asan", "asan", lambda: _simulator_jobs(simulations.SANITIZED, "asan", "sim-asan"))
+        if self.analyzes:
+            self._lint("static analyzer", "--analyzer", "analyzed files")
+
+    def _add_preparations(self) -> None:
+        """Ninja and the analyzer remember each file that they have finished, so cancelling these jobs loses almost nothing."""
+        commands = {preset: self._build_command(preset, part) for preset, part in EXTENDED_BUILDS.items()}
+        commands["analyzer"] = ["tests/lint", "--analyzer"]
+        required = [step for step in self.steps if step.queue in (Queue.INSTALL, Queue.COMPUTE)]
+        for name, command in commands.items():
+            jobs = [Job(f"prepare {name}", command, _log(f"prepare-{name}"), COMPUTE_SECONDS, whole_queue=True, form="ahead")]
+            self._add(Step(jobs[0].name, Queue.COMPUTE, jobs.copy, after=required, idle=True, optional=True))
 
     # ---- Installing and building ----
 
+    def _setup_log(self, name: str) -> str:
+        """Both tiers install and build, and the second must not overwrite a log that explains a failure of the first."""
+        return _log(name if self.standard else f"{name}-extended")
+
     def _install(self, what: str, arguments: list[str], after: list[Step]) -> Step:
-        job = Job(f"install {what}", ["tests/driver/install", what, *arguments], _log(f"install-{what}"), 1800, form="setup")
+        job = Job(f"install {what}", ["tests/driver/install", what, *arguments], self._setup_log(f"install-{what}"), 1800, form="setup")
         return self._add(Step(job.name, Queue.INSTALL, lambda: [job], after=after))
 
-    def _build(self, preset: str) -> Step:
-        """Nearly everything waits for the release build, so it has normal priority and the other builds start after it."""
-        if preset not in self.builds:
-            job = Job(f"{preset} builds without a warning", ["tests/driver/build", preset, str(self.settings.compile_jobs)],
-                      _log(f"build-{preset}"), COMPUTE_SECONDS, whole_queue=True)
-            self.builds[preset] = self._add(Step(f"build {preset}", Queue.COMPUTE, lambda: [job], after=[self.packages],
-                                                 idle=self.has_tests and preset != "release"))
-        return self.builds[preset]
+    def _build_command(self, preset: str, part: str) -> list[str]:
+        return ["tests/driver/build", preset, str(self.settings.compile_jobs), part]
+
+    def _build(self, preset: str, part: str = "all") -> Step:
+        """The first build has normal priority, because no test can start without it. The others run while tests do."""
+        part = EXTENDED_BUILDS.get(preset, part)
+        if (preset, part) not in self.builds:
+            name = f"build {preset}" + (", programs" if part == "programs" else "")
+            job = Job(name, self._build_command(preset, part), self._setup_log(f"build-{preset}-{part}"), COMPUTE_SECONDS,
+                      whole_queue=True, form="setup")
+            installed = self.compilers if preset == "release" else self.packages
+            self.builds[preset, part] = self._add(Step(name, Queue.COMPUTE, lambda: [job], after=[installed, *self.builds.values()],
+                                                       idle=self.has_tests and bool(self.builds)))
+        return self.builds[preset, part]
+
+    def _build_released(self) -> Step:
+        jobs = [Job(f"build {commit}", ["tests/released/build", commit], _log(f"build-{commit}"), COMPUTE_SECONDS, form="setup",
+                    good_statuses=(0, NO_HISTORY)) for commit in RELEASED_COMMITS]
+        programs = self._build("release", "programs")
+        return self._add(Step("build released versions", Queue.COMPUTE, lambda: jobs, after=[self.packages, programs]))
 
     # ---- Tests that depend on time ----
 
@@ -177,7 +200,7 @@ class Plan:
             names.sort(key=lambda name: name.removeprefix("test_") not in UNIT_LONGEST)
             return [Job(f"{preset}/{name}", [f"build/{preset}/unit/{name}"], _log(f"unit-{preset}-{name}"),
                         environment=UNIT_ENVIRONMENT, form="check") for name in names]
-        self._add(Step(f"unit tests, {preset}", Queue.TESTS, jobs, needs=[self._build(preset)]))
+        self._add(Step(f"unit tests, {preset}", Queue.TESTS, jobs, needs=[self._build(preset)], after=[self.packages]))
 
     def _system(self, name: str, preset: str, tests: list[str], environment: dict[str, str], seconds: int) -> None:
         """Two steps: the tests that run side by side, and those that need a quiet machine."""
@@ -185,7 +208,7 @@ class Plan:
 
         def add(queue: Queue, option: str, title: str, log: str) -> None:
             job = Job(title, ["tests/system/run", option, *tests], _log(log), seconds, environment, whole_queue=True, form="live")
-            self._add(Step(title, queue, lambda: [job], needs=[self._build(preset)], after=[self.peers]))
+            self._add(Step(title, queue, lambda: [job], needs=[self._build(preset, "programs")], after=self.peers))
         add(Queue.TESTS, "--together", f"system tests, {name}", f"system-{name}")
         add(Queue.ALONE, "--alone", f"system tests that measure time, {name}", f"system-{name}-alone")
 
@@ -194,10 +217,14 @@ class Plan:
     def _compute(self, name: str, preset: str, make_jobs: Callable[[], list[Job]]) -> None:
         seconds = COMPUTE_SECONDS + self.settings.fuzz_seconds
         self._add(Step(name, Queue.COMPUTE, lambda: [dataclasses.replace(job, seconds=seconds) for job in make_jobs()],
-                       needs=[self._build(preset)], idle=self.has_tests))
+                       needs=[self._build(preset)], after=[self.packages], idle=self.has_tests))
+
+    def _lint(self, name: str, option: str, counts: str) -> None:
+        command = ["tests/lint", option, *(["--changed"] if self.quick else [])]
+        self._compute(name, "release", lambda: [Job(name, command, _log(name.replace(" ", "-")), form="totals", counts=counts)])
 
     def _simulations(self) -> list[Job]:
-        runs = list(QUICK_SIMULATIONS if self.settings.quick else SIMULATIONS)
+        runs = list(simulations.QUICK if self.quick else simulations.STANDARD)
         models = [("the rules of recovery hold in random histories with crashes, and planted mistakes are found", "tests/model/run"),
                   ("the rules of synchronous replication hold in their model, and planted mistakes are found", "tests/model/sync/run")]
         if fresh := self.settings.fresh_seeds:
@@ -207,18 +234,15 @@ class Plan:
                      (f"simulated synchronous shards keep their guarantees over seeds {seeds}", f"--sync --seeds {seeds}")]
             models += [(f"the rules of recovery hold over seeds {seeds}", f"tests/model/run --seeds {seeds}"),
                        (f"the rules of synchronous replication hold over seeds {seeds}", f"tests/model/sync/run --seeds {seeds}")]
-        huge_pages = {"MALLOC_CONF": "thp:always"}      # page faults are a fifth of the simulator's time otherwise
-        return [*[Job(name, ["build/release/sim/sim", *arguments.split()], _log(f"sim-{number}"), environment=huge_pages,
-                      summary=SIMULATION_SUMMARY) for number, (name, arguments) in enumerate(runs, 1)],
-                *[Job(name, command.split(), _log(f"model-{number}"), summary=SIMULATION_SUMMARY)
-                  for number, (name, command) in enumerate(models, 1)]]
+        return [*[Job(name, command.split(), _log(f"model-{number}"), summary=SIMULATION_SUMMARY)
+                  for number, (name, command) in enumerate(models, 1)], *_simulator_jobs(runs, "release", "sim")]
 
     def _fuzzers(self) -> list[Job]:
         settings, jobs = self.settings, []
         if settings.fuzz_seconds:
             effort = [f"-max_total_time={settings.fuzz_seconds}", f"-seed={settings.seed or 0}"]        # 0: libFuzzer chooses
         else:
-            effort = [f"-runs={200 if settings.quick else 5000}", f"-seed={settings.seed or 1}"]
+            effort = [f"-runs={200 if self.quick else 5000}", f"-seed={settings.seed or 1}"]
         for program in _programs("build/fuzz/fuzz/fuzz_*"):
             name = os.path.basename(program)
             # libFuzzer writes what it finds into the first folder, and fails if the second one is missing.

@@ -7,12 +7,15 @@ A job's `form` says what its log holds:
     check     the output of a Check program
     totals    a line for each test and "N passed, N failed[, N skipped]" at the end; only what did not pass is shown
     live      the same, and every line is shown as it appears
+    ahead     work for a later run: nothing is counted, not even a failure
 
-Whatever the log says, a job that ran out of time or ended with another status than 0 counts at least one failure.
+Compiled headers and linted files are not tests. Their job counts as one test, and their numbers are reported on a line of their own.
+Whatever the log says, a counted job that ran out of time or ended with another status than 0 counts at least one failure.
 """
 from __future__ import annotations
 
 import fnmatch
+import json
 import re
 import time
 
@@ -24,6 +27,7 @@ TIMED_TEST = re.compile(r"^(?:ok  |FAIL)  (.*) \((\d+\.\d) s\)$", re.M)
 SKIPPED_TEST = re.compile(r"^skip  (.*)$", re.M)
 TROUBLE = re.compile(r"\berror\b|\bError\b|ERROR|FAILED|SUMMARY|undefined|Test unit|:[FE]:")
 FAILED_TEST = re.compile(r"^FAIL  .*(?:\n {6}.*){0,8}", re.M)      # with the first lines of its reason
+SAVED = ("passed", "failed", "skipped", "checked", "failures", "skips", "times")
 SLOWEST_SHOWN = 20
 REPEATED_FAILURES_MAX = 5       # of each job, in the summary
 
@@ -49,6 +53,8 @@ class Results:
         self.expected_skips = expected_skips
         self.began = time.monotonic()
         self.passed = self.failed = self.skipped = 0
+        self.checked: dict[str, int] = {}       # by Job.counts
+        self.times: list[dict] = []             # of each step, with its jobs
         self.failures: list[str] = []
         self.skips: list[str] = []
         self.durations: list[tuple[float, str]] = []
@@ -75,6 +81,8 @@ class Results:
                 print(line)
 
     def job_ended(self, job: Job) -> bool:
+        if job.form == "ahead":
+            return True
         self.job_running(job)
         text, failed_before = _log_bytes(job).decode(errors="replace"), self.failed
         read = {"status": self._read_status, "setup": self._read_status, "check": self._read_check,
@@ -82,15 +90,15 @@ class Results:
         note = read(job, text)
         if self.failed > failed_before:
             return False
-        if note is None or job.status != 0 or job.timed_out:
+        if note is None or job.status not in job.good_statuses or job.timed_out:
             lines = text.splitlines()
             for line in [*[line for line in lines[:-10] if TROUBLE.search(line)][:15], *lines[-10:]]:
                 print("      " + line[:300])
             how = f"took longer than {job.seconds:.0f} s" if job.timed_out else f"ended with status {job.status}"
             self.fail(f"{job.name}: {how}{' and counted no tests' if note is None else ''} (see {job.log})")
             return False
-        self.passed += job.form == "status"
-        print(f"ok    {job.name}{': ' + note if note else ''} ({job.ended - job.started:.1f} s)")
+        self.passed += job.form == "status" or bool(job.counts)
+        print(f"ok    {job.name}{': ' + note if note else ''} ({job.ended - job.started:.1f} s, CPU {job.cpu_seconds:.1f} s)")
         return True
 
     def step_left_out(self, step: Step, why: str) -> None:
@@ -122,7 +130,10 @@ class Results:
         if not totals:
             return None
         passed, failed, skipped = (int(number or 0) for number in totals[-1])
-        self.passed += passed
+        if job.counts:
+            self.checked[job.counts] = self.checked.get(job.counts, 0) + passed + failed
+        else:
+            self.passed += passed
         if failed:
             self.fail(f"{job.name}: {failed} of them (see {job.log})", failed)
             for found in FAILED_TEST.findall(text)[:REPEATED_FAILURES_MAX]:     # the end of a long run may be all that a reader gets
@@ -139,24 +150,49 @@ class Results:
         else:
             self.fail(f"{job.name}: a skip that is not in tests/expected-skips.txt: {what}")
 
+    # ---- The record of a run ----
+
+    def record_times(self, steps: list[Step]) -> None:
+        def times_of(name: str, jobs: list[Job]) -> dict:
+            start, end = min(job.started for job in jobs), max(job.ended for job in jobs)
+            return {"name": name, "start": round(start - self.began, 2), "elapsed": round(end - start, 2),
+                    "cpu": round(sum(job.cpu_seconds for job in jobs), 2)}
+
+        for step in steps:
+            if ended := [job for job in step.jobs or [] if job.ended]:
+                self.times.append({**times_of(step.name, ended), "jobs": [times_of(job.name, [job]) for job in ended]})
+
+    def save(self, path: str) -> None:
+        with open(path, "w") as f:
+            json.dump({"elapsed": round(time.monotonic() - self.began, 2), **{name: getattr(self, name) for name in SAVED}}, f, indent=1)
+
+    def continue_from(self, path: str) -> None:
+        """Starts from the counts, the failures and the clock of the run that saved this file."""
+        try:
+            with open(path) as f:
+                saved = json.load(f)
+            vars(self).update({name: saved[name] for name in SAVED})
+            self.began -= saved["elapsed"]
+        except (OSError, ValueError, KeyError) as e:
+            self.fail(f"the results of the previous run cannot be read from {path}: {e}")
+
     # ---- The end ----
 
-    def _print_times(self, steps: list[Step]) -> None:
+    def _print_times(self) -> None:
         print(f"\n{'step':<44}{'start':>8}{'elapsed':>9}{'CPU':>7}  (seconds; steps overlap)")
-        for step in steps:
-            jobs = [job for job in step.jobs or [] if job.ended]
-            if jobs:
-                start, end = min(job.started for job in jobs), max(job.ended for job in jobs)
-                print(f"{step.name:<44}{start - self.began:8.0f}{end - start:9.0f}{sum(job.cpu_seconds for job in jobs):7.0f}")
+        for step in sorted(self.times, key=lambda step: step["start"]):
+            print("{name:<44}{start:8.0f}{elapsed:9.0f}{cpu:7.0f}".format(**step))
         if self.durations:
             print("\nslowest tests:")
         for seconds, name in sorted(self.durations, reverse=True)[:SLOWEST_SHOWN]:
             print(f"{seconds:7.1f} s  {name}")
 
-    def print_summary(self, steps: list[Step]) -> None:
-        self._print_times(steps)
+    def print_summary(self) -> None:
+        self._print_times()
         for title, lines in (("skipped", self.skips), ("failed", self.failures)):
             if lines:
                 print(f"\n{title}:\n  " + "\n  ".join(lines))
-        print(f"\ntook {time.monotonic() - self.began:.0f} s; logs are in build/logs")
+        print(f"\ntook {time.monotonic() - self.began:.0f} s, CPU {sum(step['cpu'] for step in self.times):.0f} s; logs are in build/logs")
+        if self.checked:
+            print("checked besides the tests: " + ", ".join(f"{count} {what}" for what, count in sorted(self.checked.items())))
         print(f"{self.passed} passed, {self.failed} failed" + (f", {self.skipped} skipped" if self.skipped else ""))

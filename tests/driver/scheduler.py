@@ -6,6 +6,7 @@ their queue has room.
 (1) Every job that starts is reported exactly once, unless the run is interrupted.
 (2) A job of the queue ALONE runs when nothing else does, after all other steps.
 (3) When run() returns or raises, no descendant of this process is left.
+(4) An optional step never prolongs the run: it is cancelled as soon as only optional steps and the queue ALONE remain.
 """
 from __future__ import annotations
 
@@ -45,6 +46,8 @@ class Job:
     whole_queue: bool = False               # no other job of its queue runs beside it
     form: str = "status"                    # how results.py reads the log
     summary: str = ""                       # a regular expression for the line of the log that is shown after success
+    counts: str = ""                        # what the totals in its log count, if that is not tests
+    good_statuses: tuple[int, ...] = (0,)
     # Set by the scheduler:
     started: float = 0
     ended: float = 0
@@ -61,6 +64,7 @@ class Step:
     needs: list[Step] = dataclasses.field(default_factory=list)     # it is left out if one of these fails
     after: list[Step] = dataclasses.field(default_factory=list)     # it only waits for these
     idle: bool = False                      # its jobs get only the processor time that nothing else wants
+    optional: bool = False                  # it works ahead for a later run, which completes the work and judges it
     # Set by the scheduler:
     jobs: list[Job] | None = None
     failed: bool = False
@@ -126,6 +130,7 @@ class Scheduler:
                 if self.stop_signal:
                     raise Interrupted(self.stop_signal)
                 self._open_steps()
+                self._cancel_optional_steps()
                 for queue in Queue:
                     self._fill(queue)
                 time.sleep(POLL_SECONDS)
@@ -168,6 +173,14 @@ class Scheduler:
         self._finish(step, job, 127)
 
     # ---- Ending ----
+
+    def _cancel_optional_steps(self) -> None:
+        if not all(step.done() or step.optional or step.queue == Queue.ALONE for step in self.steps):
+            return
+        for step in (step for step in self.steps if step.optional):
+            step.jobs = [job for job in step.jobs or [] if job.started]
+            for job in step.jobs:
+                job.seconds = min(job.seconds, time.monotonic() - job.started)      # _watch() ends it like any job that is late
 
     def _finish(self, step: Step, job: Job, status: int) -> None:
         job.status, job.ended = status, time.monotonic()
