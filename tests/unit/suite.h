@@ -29,7 +29,9 @@ static inline void suite_mark_point(const char *file, int line)
     if (++count <= ALWAYS_RECORDED || count % SAMPLE_PERIOD == 0)
         _mark_point(file, line);
 }
+#ifndef __clang_analyzer__ /* a branch in every assertion would use up its budget of paths */
 #define _mark_point suite_mark_point
+#endif
 
 /* Turns "random" and the alias SEED into a number in CAIRN_SEED, before Check forks, so that one number replays the whole program. */
 __attribute__((constructor)) static void suite_choose_seed(void)
