@@ -30,7 +30,7 @@ def deliver_all(server: Watched, c: Connection, *groups: str) -> None:
         equal(run(server, c, "XREADGROUP", "GROUP", group, "first", "STREAMS", "s", ">"), IDS)
 
 
-@test("commands that deliver, claim and acknowledge many entries write their changes in pieces, which survive kill -9", seconds=SECONDS)
+@test("XREADGROUP, XAUTOCLAIM and XACK of many entries write their changes in pieces, which survive kill -9", seconds=SECONDS)
 def _() -> None:
     count = 60_000
     with Watched(maxmemory="16mb") as server:
