@@ -66,6 +66,7 @@ room(engine_set
         txn/txn_counts.c
         txn/txn_databases.c
         txn/wave.c
+        txn/work_budget.c
         txn/rows/ordered_walk.c
         txn/rows/preload.c
         txn/rows/random.c

@@ -11,6 +11,7 @@
 #include "base/keyword.h"
 #include "base/num.h"
 #include "engine/set/txn/bounds.h"
+#include "engine/set/txn/work_budget.h"
 #include "engine/type/common/element_list.h"
 #include "engine/type/common/element_walk.h"
 #include "engine/type/hash/hash.h"
@@ -271,8 +272,7 @@ static enum err load(struct job *j, struct slice key)
         return e == ERR_NOT_FOUND ? OK : e;
     if (o->type != OBJ_LIST && o->type != OBJ_SET && o->type != OBJ_ZSET)
         return ERR_WRONG_TYPE;
-    if (elements_too_many(j->txn, obj_count(o)))
-        return ERR_COLD;
+    TRY(work_check(j->txn, WORK_ROW, obj_count(o)));
     j->sorted = !options->unsorted;
     j->by_pattern = j->sorted && options->by.size > 0;
     j->by_bytes = options->alpha;

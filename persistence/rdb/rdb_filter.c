@@ -4,6 +4,7 @@
  *   Bloom    items, layers, options, expansion; for each layer: capacity, error rate, hashes, bits per item, bits, bits_log2, bytes, items
  *   cuckoo   layers, buckets, items, deletes, bucket size, iterations, expansion; for each layer: buckets, bytes
  */
+#include "engine/set/txn/work_budget.h"
 #include "engine/type/common/element_walk.h"
 #include "engine/type/filter/bloom.h"
 #include "engine/type/filter/cuckoo.h"
@@ -178,8 +179,8 @@ static enum err measure_layers(struct writing *w)
     longest = kind->layer_bytes(head, kind->layers(head) - 1);
     if (longest <= WHOLE_BYTES_MAX)
         return OK;
-    if (w->out->txn != NULL && elements_too_many(w->out->txn, longest / FILTER_CHUNK_BYTES)) /* zeros take time, but have no rows */
-        return ERR_COLD;
+    if (w->out->txn != NULL) /* zeros take time, but have no rows */
+        TRY(work_check(w->out->txn, WORK_ROW, longest / FILTER_CHUNK_BYTES));
     TRY(part_next(w));
     for (size_t layer = 0; layer < kind->layers(head); layer++) {
         struct rdb_sparse counter = {0};

@@ -12,6 +12,7 @@
 #include "engine/set/cache/weight.h"
 #include "engine/set/txn/rename_priv.h"
 #include "engine/set/txn/rows/rows_priv.h"
+#include "engine/set/txn/work_budget.h"
 #include "engine/set/writer/flight.h"
 #include "engine/set/writer/transfer.h"
 #include "engine/store/damage.h"
@@ -163,8 +164,7 @@ enum err txn_own_rows(struct txn *t, struct obj *o)
 
     if (x == NULL)
         return OK;
-    if (!txn_may_wait(t))
-        return ERR_COLD;
+    TRY(work_charge_unbounded(t));
     parcels_deliver(t->set, x->slot);
     for (bool done = false; !done;)
         TRY(transfer_copy_piece(t->set, x, t->locks.gate_held, &done));

@@ -16,6 +16,7 @@
 #include "engine/set/txn/move.h"
 #include "engine/set/txn/rename_priv.h"
 #include "engine/set/txn/rows/rows_priv.h"
+#include "engine/set/txn/work_budget.h"
 #include "engine/set/writer/flight.h"
 #include "engine/set/writer/settle.h"
 #include "engine/set/writer/transfer.h"
@@ -38,8 +39,7 @@ enum err rename_prepare(struct txn *t, struct obj *o)
     TRY(txn_own_rows(t, o));
     if (e == NULL || !e->flying)
         return OK;
-    if (!txn_may_wait(t))
-        return ERR_COLD;
+    TRY(work_charge_unbounded(t));
     parcels_deliver(t->set, o->slot);
     if (e->flying)
         settle_elements_now(t->set, o->slot);

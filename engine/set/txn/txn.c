@@ -14,6 +14,7 @@
 #include "engine/set/txn/incomplete.h"
 #include "engine/set/txn/overwrite.h"
 #include "engine/set/txn/rename_priv.h"
+#include "engine/set/txn/work_budget.h"
 
 #include <stdlib.h>
 
@@ -84,6 +85,7 @@ void txn_start(struct txn *t, const struct txn_options *options)
     t->lane.frame_effects = t->lane.frame_touched = t->lane.frame_count = 0;
     t->effects.text.size = t->effects.translated.size = 0;
     t->replay_lsn = 0;
+    t->work_ns = 0;
     t->size_hint = t->effects.marks = 0;
     t->memory.loaded_bytes = t->memory.passing.size = t->memory.changed_bytes = t->memory.changed_count = t->memory.held_bytes =
         t->memory.long_read_bytes = t->memory.frame_bytes = 0;
@@ -254,6 +256,7 @@ bool txn_meets_disk(const struct txn *t)
 
 enum err lookup_tier(struct txn *t, bool once, enum store_tier *out)
 {
+    TRY(work_charge(t, WORK_ROW, 1));
     if (txn_may_wait(t)) {
         *out = once ? STORE_DISK_ONCE : STORE_DISK;
     } else if (t->options.near == 0) {

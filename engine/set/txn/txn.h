@@ -79,8 +79,7 @@ void txn_effect(struct txn *t, struct obj *o, const struct slice *words, size_t 
 bool txn_has_changes(const struct txn *t);
 bool txn_has_unlogged_changes(const struct txn *t); /* some of them are not described by an effect yet */
 
-/* Whether look-ups may wait for the disk now. What is about to take long and may not says ERR_COLD before it changes
- * anything, and is run again on a thread where it keeps no other client waiting. */
+/* Whether look-ups may wait for the disk now. Code that is about to take long charges its work instead of asking (work_budget.h). */
 bool txn_may_wait(const struct txn *t);
 
 /* A number that changes when SWAPDB replaces the selected database, and when the node changes its role. A slot must be locked. */

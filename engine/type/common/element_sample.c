@@ -8,6 +8,7 @@
 #include "base/check.h"
 #include "engine/set/object/draw.h"
 #include "engine/set/txn/rows/random.h"
+#include "engine/set/txn/work_budget.h"
 #include "engine/type/common/element_walk.h"
 #include "engine/type/common/hash_field.h"
 #include "engine/type/common/name_set.h"
@@ -252,8 +253,7 @@ enum err element_sample(struct txn *t, struct obj *o, uint64_t count, bool repea
         enum err e = ERR_NOT_FOUND;
 
         /* A sample that was given up when it met the disk would favour what is cached. */
-        if (in_memory ? elements_too_many(t, count * WALK_SHARE) : !txn_may_wait(t))
-            return ERR_COLD;
+        TRY(work_check(t, WORK_ROW, in_memory ? count * WALK_SHARE : WORK_UNBOUNDED));
         if (count == 1 || count < obj_count(o) / (in_memory ? WALK_SHARE : WALK_SHARE_STORE))
             e = pick_by_draws(t, o, count, repeats, l);
         if (e != ERR_NOT_FOUND)

@@ -3,6 +3,7 @@
  */
 #include "engine/type/common/element_scan.h"
 
+#include "engine/set/txn/work_budget.h"
 #include "engine/type/common/element_walk.h"
 #include "engine/type/common/encoding_limits.h"
 #include "engine/type/common/hash_field.h"
@@ -59,8 +60,7 @@ enum err element_scan(struct txn *t, struct obj *o, uint64_t cursor, uint64_t co
         return scan_all(t, o, each, context);
     if (cursor > UINT32_MAX)
         return OK;
-    if (elements_too_many(t, count < obj_count(o) ? count : obj_count(o)))
-        return ERR_COLD;
+    TRY(work_charge(t, WORK_ROW, count < obj_count(o) ? count : obj_count(o)));
     if (cursor == 0 && o->type == OBJ_ZSET && obj_count(o) <= ZSET_LISTPACK_ENTRIES_MAX)
         TRY(has_few_bytes(t, o, &is_whole));
     if (is_whole)

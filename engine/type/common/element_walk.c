@@ -5,6 +5,7 @@
 
 #include "base/buf.h"
 #include "engine/set/txn/rows/preload.h"
+#include "engine/set/txn/work_budget.h"
 #include "engine/type/common/element_order.h"
 #include "engine/type/common/hash_field.h"
 #include "engine/type/common/intset.h"
@@ -27,7 +28,7 @@ static enum err begin(struct txn *t, struct obj *o, struct element_walk *w)
     w->value = (struct slice){0};
     w->sorted = NULL;
     w->packed = packed_begin(obj_value(o));
-    return w->big && elements_too_many(t, obj_count(o)) ? ERR_COLD : OK;
+    return w->big ? work_charge(t, WORK_ROW, obj_count(o)) : OK;
 }
 
 enum err element_walk_begin_unordered(struct txn *t, struct obj *o, struct element_walk *w)

@@ -4,7 +4,7 @@
  * value is empty for sets; for sorted sets it is the score, 8 bytes, little-endian double. The elements come in the collection's one
  * order (element_order.h). The object must not change while it is walked.
  *
- * A long walk (ELEMENTS_QUICK) where waiting is not allowed answers ERR_COLD when it begins.
+ * A walk charges all elements to the work budget when it begins, and may return ERR_COLD then.
  *
  *     struct element_walk w;
  *     TRY(element_walk_begin(t, o, &w));
@@ -19,8 +19,6 @@
 #include "base/slice.h"
 #include "engine/set/txn/txn.h"
 #include "engine/type/common/packed.h"
-
-enum { ELEMENTS_QUICK = 5000 }; /* about 2 ms */
 
 struct element_walk {
     struct slice name, value;
@@ -44,12 +42,6 @@ bool element_shown(const struct txn *t, const struct obj *o, struct slice *value
 static inline bool element_has_value(const struct obj *o)
 {
     return o->type != OBJ_SET;
-}
-
-/* Whether walking so many elements must be left to a thread that may wait. */
-static inline bool elements_too_many(const struct txn *t, uint64_t count)
-{
-    return count > ELEMENTS_QUICK && !txn_may_wait(t);
 }
 
 /* Whether a PACKED object has outgrown that form. */

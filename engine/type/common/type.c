@@ -3,6 +3,7 @@
  */
 #include "engine/type/common/type.h"
 
+#include "engine/set/txn/work_budget.h"
 #include "engine/type/common/element_walk.h"
 #include "engine/type/common/packed.h"
 
@@ -40,8 +41,7 @@ enum err value_rows_memory(struct txn *t, struct obj *o, uint64_t samples, uint6
         return OK;
     if (kind == OBJ_ROWS_CHUNKS)
         rows = (obj_count(o) + OBJ_CHUNK_BYTES - 1) / OBJ_CHUNK_BYTES;
-    if (elements_too_many(t, samples == 0 || samples > rows ? rows : samples))
-        return ERR_COLD;
+    TRY(work_charge(t, WORK_ROW, samples == 0 || samples > rows ? rows : samples));
     if (kind == OBJ_ROWS_CHUNKS || kind == OBJ_ROWS_INDEXED)
         TRY(txn_indexes(t, o, 0, false, &cursor));
     else if (kind == OBJ_ROWS_ORDERED)

@@ -4,6 +4,7 @@
 #include "engine/type/common/value_walk.h"
 
 #include "base/hash.h"
+#include "engine/set/txn/work_budget.h"
 #include "engine/type/common/element_order.h"
 #include "engine/type/common/element_walk.h"
 #include "engine/type/common/packed.h"
@@ -29,8 +30,8 @@ enum err value_walk_object(struct txn *t, struct obj *o, struct value_walk *w)
 
     if (type == NULL)
         return unknown(o->type);
-    if (o->form == OBJ_BIG && elements_too_many(t, rows_of(o)))
-        return ERR_COLD;
+    if (o->form == OBJ_BIG)
+        TRY(work_charge(t, WORK_ROW, rows_of(o)));
     *w = (struct value_walk){.type = type, .key = obj_key(o), .form = (enum obj_form)o->form, .marks = o->marks,
                              .count = plain ? o->value_size : obj_count(o), .value = obj_value(o), .run = obj_value(o), .txn = t, .o = o};
     return OK;

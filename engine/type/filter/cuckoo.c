@@ -7,13 +7,13 @@
 
 #include "base/check.h"
 #include "base/murmur.h"
+#include "engine/set/txn/work_budget.h"
 
 #include <stdlib.h>
 
 enum {
     FINGERPRINT_MIX = 0x5bd1e995,
-    COMPACT_PART = 10,          /* a filter is compacted when the deletions exceed this part of its items */
-    COMPACT_QUICK_BYTES = 4096, /* compacting a larger filter is left to a thread that may take its time */
+    COMPACT_PART = 10, /* a filter is compacted when the deletions exceed this part of its items */
 };
 
 struct cuckoo {
@@ -298,8 +298,7 @@ static enum err compact_warm(const struct cuckoo *f)
 
     if (f->head.layers == 1)
         return OK;
-    if (!txn_may_wait(f->txn) && filter_bytes(f->o) > COMPACT_QUICK_BYTES)
-        return ERR_COLD;
+    TRY(work_charge(f->txn, WORK_ROW, filter_bytes(f->o))); /* each byte is a fingerprint that may move */
     for (size_t layer = 0; layer < f->head.layers && !txn_in_memory(f->o); layer++)
         for (uint64_t offset = 0; offset < buckets_of(&f->head, layer) * f->head.bucket_size; offset += FILTER_CHUNK_BYTES)
             TRY(filter_read(f->txn, f->o, layer, offset, &byte, 1));

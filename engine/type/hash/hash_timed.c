@@ -8,6 +8,7 @@
 #include <sys/random.h>
 
 #include "base/check.h"
+#include "engine/set/txn/work_budget.h"
 #include "engine/type/common/effect_run.h"
 #include "engine/type/common/element_walk.h"
 #include "engine/type/common/insertion_order.h"
@@ -103,7 +104,7 @@ enum err hash_field_delete(struct txn *t, struct obj *o, struct slice field, boo
 enum err hash_may_expire(struct txn *t, const struct obj *o)
 {
     TRY(txn_format(t, OBJ_HASH_TIMED));
-    return !hash_is_timed(o) && o->form == OBJ_BIG && !txn_may_wait(t) ? ERR_COLD : OK;
+    return !hash_is_timed(o) && o->form == OBJ_BIG ? work_charge_unbounded(t) : OK;
 }
 
 /* All fields become rows with times. */

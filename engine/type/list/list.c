@@ -9,6 +9,7 @@
 #include "base/check.h"
 #include "base/num.h"
 #include "engine/set/txn/frame_limit.h"
+#include "engine/set/txn/work_budget.h"
 #include "engine/type/common/element_walk.h"
 #include "engine/type/list/list_big.h"
 
@@ -407,9 +408,9 @@ enum err list_trim(struct txn *t, struct obj *o, uint64_t start, uint64_t n)
 
 /* ---- The whole ---- */
 
-enum err list_long_walk(const struct txn *t, const struct obj *o, uint64_t n)
+enum err list_long_walk(struct txn *t, const struct obj *o, uint64_t n)
 {
-    return o->form == OBJ_BIG && elements_too_many(t, n) ? ERR_COLD : OK;
+    return o->form == OBJ_BIG ? work_charge(t, WORK_ROW, n) : OK;
 }
 
 enum err list_copy(struct txn *t, struct obj *from, struct obj *to)

@@ -60,8 +60,8 @@ enum err list_remove(struct txn *t, struct obj *o, struct slice element, int64_t
 /* Keeps `n` elements from `start` on; n = 0 deletes the list. */
 enum err list_trim(struct txn *t, struct obj *o, uint64_t start, uint64_t n) WARN_UNUSED;
 
-/* Whether walking so many elements must be left to a thread that may wait: ERR_COLD, before anything is changed. */
-enum err list_long_walk(const struct txn *t, const struct obj *o, uint64_t n) WARN_UNUSED;
+/* Charges a walk over n elements to the work budget. Call it before anything is changed, because it may return ERR_COLD. */
+enum err list_long_walk(struct txn *t, const struct obj *o, uint64_t n) WARN_UNUSED;
 
 /* `to` is a new, empty list and gets the same elements. Emits nothing. */
 enum err list_copy(struct txn *t, struct obj *from, struct obj *to) WARN_UNUSED;

@@ -6,6 +6,7 @@
 #include <stdlib.h>
 
 #include "base/check.h"
+#include "engine/set/txn/work_budget.h"
 #include "engine/type/common/element_walk.h"
 #include "engine/type/common/intset.h"
 #include "engine/type/common/tally.h"
@@ -185,7 +186,7 @@ enum err set_algebra(struct txn *t, enum set_operation operation, const struct s
     TRY(operands_init(&s, t, keys, count));
     if (operation == SET_INTERSECT)
         e = intersect(t, &s, limit, out, &n);
-    else if (elements_too_many(t, elements_of(&s)))
+    else if (work_check(t, WORK_ROW, elements_of(&s)) != OK)
         e = ERR_COLD;
     else if (operation == SET_UNITE)
         e = merge(t, &s, true, out);

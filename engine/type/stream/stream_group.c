@@ -5,7 +5,7 @@
 
 #include "base/check.h"
 #include "engine/set/txn/bounds.h"
-#include "engine/type/common/element_walk.h"
+#include "engine/set/txn/work_budget.h"
 #include "engine/type/stream/stream_priv.h"
 
 #include <stdlib.h>
@@ -386,7 +386,8 @@ enum err stream_groups_begin(struct txn *t, struct obj *o, struct stream_names *
 
 enum err stream_consumers_begin(struct txn *t, struct obj *o, const struct stream_group *g, struct stream_names *w)
 {
-    return elements_too_many(t, g->row.consumers) ? ERR_COLD : names_begin(t, o, consumer_names(g), w);
+    TRY(work_charge(t, WORK_ROW, g->row.consumers));
+    return names_begin(t, o, consumer_names(g), w);
 }
 
 enum err stream_names_next(struct stream_names *w)

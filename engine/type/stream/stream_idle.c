@@ -3,6 +3,7 @@
  */
 #include "engine/type/stream/stream_idle.h"
 
+#include "engine/set/txn/work_budget.h"
 #include "engine/type/common/element_list.h"
 
 enum { NOTED_GROUPS = 32, NOTED_PENDING_MIN = 256 };
@@ -114,8 +115,7 @@ enum err stream_idle_find(struct txn *t, struct obj *o, const struct stream_grou
         return OK;
     if ((search->next_ms = none_idle_until(t, oldest_of(o, g), search->idle_min_ms)) != 0)
         return OK;
-    if (g->row.pending > STREAM_IDLE_WINDOW && !txn_may_wait(t))
-        return ERR_COLD;
+    TRY(work_charge(t, WORK_ROW, g->row.pending));
     TRY(stream_pending_begin(t, o, g, NULL, (struct stream_id){0}, false, &w));
     for (bool ended = false; e == OK && !ended && still_wanted(search) > 0;) {
         struct element_list window = {0};

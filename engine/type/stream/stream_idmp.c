@@ -6,7 +6,7 @@
 #define XXH_INLINE_ALL
 #include <xxhash.h>
 
-#include "engine/type/common/element_walk.h"
+#include "engine/set/txn/work_budget.h"
 #include "engine/type/common/name_set.h"
 #include "engine/type/stream/stream_priv.h"
 
@@ -290,13 +290,12 @@ enum err stream_idmp_count(struct txn *t, struct obj *o, const struct stream_idm
     struct stream_idmp_record r;
     struct name_set names = {0};
     struct txn_cursor c;
-    uint64_t rows = 0;
     enum err e;
 
     *producers = *records = 0;
     TRY(txn_ordered(t, o, stream_name_slice(&prefix), false, &c));
     txn_ordered_at_queue(&c, prefix.size, false);
-    while ((e = elements_too_many(t, rows++) ? ERR_COLD : txn_cursor_next(&c)) == OK && stream_idmp_parse(c.name, &r)) {
+    while ((e = work_charge(t, WORK_ROW, 1)) == OK && (e = txn_cursor_next(&c)) == OK && stream_idmp_parse(c.name, &r)) {
         if (stream_idmp_has_expired(settings, r.id, (uint64_t)txn_now(t)))
             continue;
         *producers += name_set_add(&names, r.producer);

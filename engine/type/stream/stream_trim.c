@@ -10,6 +10,7 @@
 #include "engine/set/txn/bounds.h"
 #include "engine/set/txn/frame_limit.h"
 #include "engine/set/txn/move.h"
+#include "engine/set/txn/work_budget.h"
 #include "engine/type/common/element_walk.h"
 #include "engine/type/common/packed.h"
 #include "engine/type/stream/stream.h"
@@ -94,8 +95,9 @@ static enum err acks_check(struct txn *t, struct obj *o, const struct stream_tri
     struct stream_refs refs;
     enum err e = stream_refs_begin(t, o, &refs);
 
-    if (e == OK && trim->by == STREAM_TRIM_MINID && stream_refs_log_bytes(o, &refs, most) > txn_frame_room(t))
-        e = txn_may_wait(t) ? count_below(t, o, trim->id_min, most, &most) : ERR_COLD;
+    if (e == OK && trim->by == STREAM_TRIM_MINID && stream_refs_log_bytes(o, &refs, most) > txn_frame_room(t) &&
+        (e = work_charge_unbounded(t)) == OK)
+        e = count_below(t, o, trim->id_min, most, &most);
     if (e == OK)
         e = txn_frame_check(t, stream_refs_log_bytes(o, &refs, most));
     stream_refs_end(&refs);
@@ -109,7 +111,7 @@ static enum err search_check(struct txn *t, struct obj *o, struct stream_id id)
     bool needed = false;
     enum err e = stream_refs_begin(t, o, &refs);
 
-    if (e == OK && elements_too_many(t, stream_refs_pending(&refs)))
+    if (e == OK && work_check(t, WORK_ROW, stream_refs_pending(&refs)) != OK)
         e = stream_refs_needed(t, o, &refs, id, &needed);
     stream_refs_end(&refs);
     return e == OK && needed ? ERR_COLD : e;
@@ -125,16 +127,16 @@ enum err stream_trim_warm(struct txn *t, struct obj *o, const struct stream_trim
         TRY(acks_check(t, o, trim, n));
     if (n == 0 || obj_count(o) == 0 || txn_has_changes(t))
         return OK;
-    if (trim->by == STREAM_TRIM_MAXLEN && elements_too_many(t, n))
-        return ERR_COLD;
+    if (trim->by == STREAM_TRIM_MAXLEN)
+        TRY(work_charge(t, WORK_ROW, n));
     TRY(stream_walk_begin(t, o, (struct stream_id){0, 0}, STREAM_ID_MAX, false, &w));
-    for (uint64_t i = 0; i < n && i < ELEMENTS_QUICK && e == OK; i++)
+    for (uint64_t i = 0; i < n && i < WORK_ROWS_MAX && e == OK; i++)
         if ((e = stream_walk_next(&w)) == OK && trim->by == STREAM_TRIM_MINID && stream_id_compare(w.id, trim->id_min) >= 0)
             break;
-    if (e == OK && trim->by == STREAM_TRIM_MINID && elements_too_many(t, n) && stream_id_compare(w.id, trim->id_min) < 0)
-        e = ERR_COLD;
+    if (e == OK && trim->by == STREAM_TRIM_MINID && stream_id_compare(w.id, trim->id_min) < 0)
+        e = work_charge(t, WORK_ROW, n);
     stream_walk_end(&w);
-    if (e == OK && trim->by == STREAM_TRIM_MAXLEN && trim->refs == STREAM_REFS_ACKED && elements_too_many(t, obj_count(o)))
+    if (e == OK && trim->by == STREAM_TRIM_MAXLEN && trim->refs == STREAM_REFS_ACKED && work_check(t, WORK_ROW, obj_count(o)) != OK)
         e = search_check(t, o, w.id);
     return e == ERR_NOT_FOUND ? OK : e;
 }
@@ -263,8 +265,7 @@ static enum err remove_first_range(struct txn *t, struct obj *o, uint64_t gone)
     struct stream_prefix p = {0};
     enum err e;
 
-    if (!txn_may_wait(t))
-        return ERR_COLD;
+    TRY(work_charge_unbounded(t));
     TRY(txn_own_rows(t, o));
     e = stays > 0 ? stream_spans_measure(t, o, STREAM_ID_MAX, gone, &p) : ERR_NOT_FOUND;
     TRY(e == ERR_NOT_FOUND ? measure_walking(t, o, gone, &p) : e);

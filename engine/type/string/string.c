@@ -12,7 +12,7 @@
 #include "engine/set/maintain/repair.h"
 #include "engine/set/txn/bounds.h"
 #include "engine/set/txn/overwrite.h"
-#include "engine/type/common/element_walk.h"
+#include "engine/set/txn/work_budget.h"
 
 enum { EMBSTR_MAX = 44, INTEGER_TEXT_MAX = 20, REWRITE_PART = 8, REWRITE_BYTES = 24 << 20 };
 
@@ -152,8 +152,10 @@ static enum err rewrite(struct txn *t, struct obj *o, uint64_t at, struct slice 
 {
     struct buf whole = {0};
     struct slice old;
-    enum err e = txn_may_wait(t) ? string_range(t, o, 0, string_length(o), &whole, &old) : ERR_COLD;
+    enum err e;
 
+    TRY(work_charge_unbounded(t));
+    e = string_range(t, o, 0, string_length(o), &whole, &old);
     if (e == OK && o->form != OBJ_BIG)
         buf_append_slice(&whole, old);
     if (e == OK) {
@@ -218,8 +220,7 @@ enum err string_walk_begin(struct txn *t, struct obj *o, uint64_t from, uint64_t
         from = to;
     *w = (struct string_walk){.o = o, .from = from, .to = to, .done = from == to};
     if (o->form == OBJ_BIG && !w->done) {
-        if (elements_too_many(t, (to - from) / OBJ_CHUNK_BYTES))
-            return ERR_COLD;
+        TRY(work_charge(t, WORK_ROW, (to - from) / OBJ_CHUNK_BYTES));
         TRY(txn_indexes(t, o, from / OBJ_CHUNK_BYTES, false, &w->cursor));
         w->open = true;
     }

@@ -6,6 +6,7 @@
 #include <math.h>
 #include <stdlib.h>
 
+#include "engine/set/txn/work_budget.h"
 #include "engine/type/common/element_walk.h"
 #include "engine/type/common/tally.h"
 #include "engine/type/sets/sets.h"
@@ -213,8 +214,7 @@ static enum err merge(struct txn *t, const struct zset_operand *operands, size_t
 enum err zset_unite(struct txn *t, struct zset_operand *operands, size_t count, enum zset_aggregate aggregate,
                     struct element_list *out)
 {
-    if (elements_too_many(t, elements_of(operands, count)))
-        return ERR_COLD;
+    TRY(work_check(t, WORK_ROW, elements_of(operands, count)));
     order_by_size(operands, count);
     TRY(merge(t, operands, count, aggregate, true, out));
     zset_list_sort(out);
@@ -266,8 +266,7 @@ enum err zset_subtract(struct txn *t, struct zset_operand *operands, size_t coun
             return OK;
         present += operands[i].o != NULL;
     }
-    if (elements_too_many(t, size_of(&operands[0]) + others))
-        return ERR_COLD;
+    TRY(work_check(t, WORK_ROW, size_of(&operands[0]) + others));
     if (size_of(&operands[0]) * present <= others) /* else it is cheaper to read the others once */
         TRY(subtract_by_probing(t, operands, count, out));
     else

@@ -4,6 +4,7 @@
 #include "engine/type/zset/zset_walk.h"
 
 #include "base/buf.h"
+#include "engine/set/txn/work_budget.h"
 #include "engine/type/common/element_walk.h"
 #include "engine/type/zset/zset_ends.h"
 
@@ -176,6 +177,8 @@ static enum err big_rank_from_behind(struct txn *t, struct obj *o, uint64_t behi
 
 /* ---- Both ---- */
 
+enum { STEPS_PER_CHARGE = 64 }; /* a call for each step would slow down a walk in memory */
+
 enum err zset_walk_first(struct txn *t, struct obj *o, bool reverse, struct zset_walk *w)
 {
     init(w, t, o, reverse);
@@ -204,8 +207,7 @@ enum err zset_walk_rank(struct txn *t, struct obj *o, uint64_t rank, bool revers
     if (e != ERR_NOT_FOUND)
         return e;
     near = reverse ? rank * DOWN_COST <= behind : rank <= behind * DOWN_COST;
-    if (elements_too_many(t, near ? rank : behind))
-        return ERR_COLD;
+    TRY(work_charge(t, WORK_ROW, near ? rank : behind));
     if (near)
         return big_skip(t, o, rank, reverse, &w->cursor);
     return big_rank_from_behind(t, o, behind, reverse, &w->cursor);
@@ -217,8 +219,8 @@ enum err zset_walk_next(struct zset_walk *w)
         return packed_step(w);
     if (w->steps++ == w->count)
         return ERR_NOT_FOUND; /* behind the last there may be marks of removed rows, without end */
-    if (__builtin_expect(elements_too_many(w->txn, w->steps), 0))
-        return ERR_COLD;
+    if (__builtin_expect(w->steps % STEPS_PER_CHARGE == 0, 0))
+        TRY(work_charge(w->txn, WORK_ROW, STEPS_PER_CHARGE));
     TRY(txn_cursor_next(&w->cursor));
     w->member = w->cursor.name;
     w->score = w->cursor.score;
@@ -269,8 +271,8 @@ static enum err big_rank_of(struct txn *t, struct obj *o, double score, struct s
         } else if ((e = txn_cursor_next(&over)) == ERR_NOT_FOUND && n > 0) { /* n pairs: this one and those above */
             *below = obj_count(o) - n;
             found = true;
-        } else if (e == OK && elements_too_many(t, 2 * n)) {
-            e = ERR_COLD;
+        } else if (e == OK) {
+            e = work_charge(t, WORK_ROW, 2);
         }
     }
     txn_cursor_close(&under);

@@ -8,7 +8,7 @@
  *     if (e != ERR_NOT_FOUND) return e;                                    (ERR_NOT_FOUND is the end)
  *
  * The object must not change while it is walked.
- * A walk that gets long (ELEMENTS_QUICK) where waiting is not allowed answers ERR_COLD, at its beginning when that is
+ * A walk that exceeds the work budget (work_budget.h) returns ERR_COLD, at its beginning when that is
  * known then, else at a later step.
  * Cost of a beginning: PACKED O(bytes of the run); BIG one seek, and for zset_walk_rank O(log n). Only a set whose
  * rank counts are not built yet is walked from the nearer end.

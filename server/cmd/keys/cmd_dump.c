@@ -13,6 +13,7 @@
 #include "engine/set/maintain/repair.h"
 #include "engine/set/object/usage.h"
 #include "engine/set/txn/frame_limit.h"
+#include "engine/set/txn/work_budget.h"
 #include "engine/type/common/placeholder.h"
 #include "engine/type/common/value_copy.h"
 #include "engine/type/stream/stream_part.h"
@@ -28,7 +29,7 @@
 #include <stdlib.h>
 
 enum {
-    PAYLOAD_QUICK = 64 << 10, /* bytes that are checked and built in well under a millisecond */
+    SHORT_ELEMENT_BYTES = 13, /* in a payload; it gives an estimate of the elements before the payload is parsed */
     EFFECT_WORDS = 256,       /* room for what stands around key and payload in the effect */
 };
 
@@ -153,7 +154,7 @@ static enum err restore_prepare(struct call *c)
     struct element_sizes longest;
     enum obj_type type;
 
-    if (c->argv[3].size <= PAYLOAD_QUICK)
+    if (c->argv[3].size / SHORT_ELEMENT_BYTES <= WORK_ROWS_MAX) /* even a worker would build it with the slot locked */
         return OK;
     p = calloc(1, sizeof *p);
     check(p != NULL);
@@ -189,8 +190,8 @@ static enum err payload_check(struct call *c, struct rdb_payload_sizes *sizes)
     enum err e;
 
     *sizes = p != NULL ? p->sizes : (struct rdb_payload_sizes){0};
-    if (p == NULL && c->argv[3].size > PAYLOAD_QUICK && !txn_may_wait(c->txn))
-        return ERR_COLD;
+    if (p == NULL)
+        TRY(work_charge(c->txn, WORK_ROW, c->argv[3].size / SHORT_ELEMENT_BYTES));
     if ((p != NULL ? p->verified : rdb_payload_verify(c->argv[3])) != OK)
         return reply_error(c, "ERR DUMP payload version or checksum are wrong");
     e = p != NULL ? p->checked : rdb_payload_check(c->argv[3], sizes);

@@ -3,11 +3,12 @@
  *
  * The head has the iterator 1. A piece of a layer has 1 more than the position behind it, among the bytes of all layers. 0 is the end.
  */
+#include "engine/set/txn/work_budget.h"
 #include "engine/type/filter/cuckoo.h"
 #include "server/cmd/common/args.h"
 #include "server/run/command.h"
 
-enum { HEAD_ITERATOR = 1, PIECE_BYTES = 2 << 20, QUICK_BYTES = 16 << 10 }; /* more than the last keeps a worker too long */
+enum { HEAD_ITERATOR = 1, PIECE_BYTES = 2 << 20 };
 
 static enum err reply_piece(struct call *c, uint64_t iterator, struct slice bytes)
 {
@@ -45,8 +46,7 @@ static enum err scandump(struct call *c, enum obj_type type)
     if (iterator < 0 || !filter_locate(o, (uint64_t)iterator - 1, &place, &size))
         return reply_end(c, type);
     size = size < PIECE_BYTES ? size : PIECE_BYTES;
-    if (size > QUICK_BYTES && !txn_may_wait(c->txn))
-        return ERR_COLD;
+    TRY(work_charge(c->txn, WORK_READ, size / FILTER_CHUNK_BYTES));
     TRY(filter_read(c->txn, o, place.layer, place.offset, buf_reserve(c->scratch, size), size));
     return reply_piece(c, (uint64_t)iterator + size, slice_of(c->scratch->data, size));
 }
@@ -74,8 +74,7 @@ static enum err load_piece(struct call *c, struct obj *o, int64_t iterator)
                                     : iterator < (int64_t)bytes.size ? "ERR received bad data"
                                     : room == 0                      ? "ERR invalid offset - no link found"
                                                                      : "ERR invalid chunk - Too big for current filter");
-    if (!txn_may_wait(c->txn) && (bytes.size > QUICK_BYTES || !txn_in_memory(o)))
-        return ERR_COLD;
+    TRY(work_charge(c->txn, WORK_READ, txn_in_memory(o) ? bytes.size / FILTER_CHUNK_BYTES : WORK_UNBOUNDED));
     TRY(filter_write(c->txn, o, place.layer, place.offset, bytes));
     return reply_ok(c);
 }

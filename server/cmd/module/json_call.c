@@ -4,10 +4,9 @@
 #include "server/cmd/module/json_call.h"
 
 #include "engine/json/parse.h"
+#include "engine/set/txn/work_budget.h"
 #include "server/run/registry.h"
 #include "server/run/session.h"
-
-enum { QUICK_BYTES = 1 << 20 }; /* a larger document or value keeps a worker too long */
 
 static void forget(struct json_call *j)
 {
@@ -32,8 +31,8 @@ enum err json_call_run(struct call *c, enum err (*command)(struct json_call *j))
 
 static enum err found(const struct json_call *j, enum err e)
 {
-    if (e == OK && j->o->value_size > QUICK_BYTES && !txn_may_wait(j->c->txn) && !txn_has_changes(j->c->txn))
-        return ERR_COLD;
+    if (e == OK)
+        return work_charge(j->c->txn, WORK_BYTE, j->o->value_size);
     return e == ERR_NOT_FOUND ? OK : e;
 }
 
@@ -67,8 +66,7 @@ enum err json_call_parse(struct json_call *j, struct slice text, struct json_run
 {
     size_t before = j->edits.bytes.size;
 
-    if (text.size > QUICK_BYTES && !txn_may_wait(j->c->txn) && !txn_has_changes(j->c->txn))
-        return ERR_COLD;
+    TRY(work_charge(j->c->txn, WORK_BYTE, text.size));
     TRY(before <= JSON_BYTES_MAX ? json_parse(text, &j->edits.bytes) : err_set(ERR_INVALID, "ERR " JSON_TOO_LARGE));
     *out = json_edits_since(&j->edits, before);
     return OK;

@@ -5,14 +5,13 @@
  */
 #include "engine/set/txn/bounds.h"
 #include "engine/set/txn/frame_limit.h"
+#include "engine/set/txn/work_budget.h"
 #include "engine/type/common/effect_run.h"
 #include "engine/type/stream/stream_refs.h"
 #include "server/cmd/stream/cmd_stream_priv.h"
 #include "server/run/command.h"
 
 enum outcome { NO_ID = -1, DELETED = 1, STILL_NEEDED = 2 }; /* the reply for each id */
-/* A command with more IDs runs in the pool, because a worker cannot pass it on once it has deleted the first entry. */
-enum { QUICK_IDS = 16 };
 
 struct deletion {
     enum stream_refs_rule rule;
@@ -129,8 +128,8 @@ static enum err delete(struct call *c, size_t at, bool acks)
         e = stream_group_find(c->txn, o, c->argv[2], &own);
     if (e != OK)
         return e == ERR_NOT_FOUND ? reply_none(c, d.count) : e;
-    if (d.count > QUICK_IDS && !txn_in_memory(o) && !txn_may_wait(c->txn))
-        return ERR_COLD;
+    if (!txn_in_memory(o)) /* each deletion reads, and all but the first come after a change */
+        TRY(work_charge(c->txn, WORK_READ, d.count));
     for (size_t i = 0; i < d.count; i++) {
         struct stream_id id;
 

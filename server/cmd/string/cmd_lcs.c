@@ -1,12 +1,11 @@
 /*
  * cmd_lcs.c - LCS: the longest common subsequence of two strings.
  */
+#include "engine/set/txn/work_budget.h"
 #include "engine/type/string/lcs.h"
 #include "engine/type/string/string.h"
 #include "server/cmd/common/args.h"
 #include "server/run/command.h"
-
-enum { CELLS_QUICK = 1 << 22 }; /* some milliseconds */
 
 struct lcs_options {
     bool length, indexes, match_lengths;
@@ -110,8 +109,8 @@ static enum err lcs(struct call *c) /* LCS key1 key2 [LEN] [IDX] [MINMATCHLEN n]
         e = lcs_operand(c, 2, &second, &b);
     if (e == OK)
         e = lcs_options_parse(c, &options);
-    if (e == OK && (uint64_t)a.size * b.size > CELLS_QUICK && !txn_may_wait(c->txn))
-        e = ERR_COLD; /* not where other clients wait for this thread */
+    if (e == OK)
+        e = work_charge(c->txn, WORK_STEP, (uint64_t)a.size * b.size);
     if (e == OK)
         e = lcs_reply(c, &options, a, b);
     buf_free(&second);

@@ -1,6 +1,7 @@
 /*
  * test_sets.c - Redis' sets: both forms behave alike, algebra agrees with a model, random commands log what they did.
  */
+#include "engine/set/txn/work_budget.h"
 #include "tests/unit/engine/harness.h"
 #include "tests/unit/suite.h"
 
@@ -504,7 +505,7 @@ START_TEST(sets__a_long_walk_is_left_to_a_thread_that_may_wait)
     struct txn *t;
     struct obj *o;
 
-    add_range("a", "m", 0, ELEMENTS_QUICK + 1);
+    add_range("a", "m", 0, WORK_ROWS_MAX + 1);
     add_range("b", "m", 0, 3);
     h->may_wait = false;
     t = harness_begin(h, "a", "b", NULL);
@@ -516,7 +517,7 @@ START_TEST(sets__a_long_walk_is_left_to_a_thread_that_may_wait)
     h->may_wait = true;
     t = harness_begin(h, "a", "b", NULL);
     ck_assert_int_eq(set_algebra(t, SET_UNITE, names, 2, 0, &out), OK);
-    ck_assert_uint_eq(out.count, ELEMENTS_QUICK + 1);
+    ck_assert_uint_eq(out.count, WORK_ROWS_MAX + 1);
     harness_end(h);
     element_list_free(&out);
 }

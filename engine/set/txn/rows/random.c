@@ -8,6 +8,7 @@
 #include "engine/key/row.h"
 #include "engine/set/object/draw.h"
 #include "engine/set/txn/rows/rows_priv.h"
+#include "engine/set/txn/work_budget.h"
 
 enum {
     CELL_TRIES = 400,
@@ -130,8 +131,7 @@ static enum err fetch_if_it_pays(struct txn *t, struct obj *o, const struct sour
 static enum err source_open_elements(struct txn *t, struct obj *o, struct source *s)
 {
     *s = (struct source){.slot = o->slot, .id = obj_big_get(o).id};
-    if (!txn_may_wait(t))
-        return ERR_COLD;
+    TRY(work_charge_unbounded(t));
     TRY(rows_down(t, o));
     row_id_start(&t->row2, o->slot, ROW_ELEMENT, s->id);
     TRY(cursor_open_prefix(t->set->store, family_of(t, o), STORE_DISK, buf_slice(&t->row2), &s->cursor));

@@ -10,11 +10,11 @@
 
 #include "base/check.h"
 #include "engine/set/slot/rank_queue.h"
+#include "engine/set/txn/work_budget.h"
 #include "engine/set/writer/rank_tree.h"
 #include "engine/set/writer/transfer.h"
 
 enum {
-    SMALL = 4096,       /* a larger set keeps no client waiting while its order is made */
     FETCH_MAX = 32768,  /* elements that are kept because somebody has read all of them */
     RANKED_MAX = 1 << 18, /* members that are fetched because they are often read in order */
     NEAR_END = 32,      /* such a rank is reached sooner by a walk */
@@ -110,8 +110,7 @@ static enum err order_of(struct txn *t, struct obj *o, bool may_fetch, struct or
             return ERR_NOT_FOUND;
         if (!order_pays(t, o, e))
             return ERR_NOT_FOUND;
-        if (obj_count(o) > SMALL && !txn_may_wait(t))
-            return ERR_COLD;
+        TRY(work_charge(t, WORK_ROW, obj_count(o)));
         if (!e->complete)
             TRY(fetch(t, o));
         e->rank_cost = 0;

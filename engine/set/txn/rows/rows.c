@@ -16,6 +16,7 @@
 #include "engine/set/cache/hints.h"
 #include "engine/set/slot/ids.h"
 #include "engine/set/txn/move.h"
+#include "engine/set/txn/work_budget.h"
 #include "engine/set/writer/rank_tree.h"
 #include "engine/set/writer/transfer.h"
 
@@ -23,7 +24,6 @@
 #include <stdlib.h>
 
 enum {
-    DOWN_BYTES_MAX = 256 << 10,
     SHORT_MEMBER_BYTES = 32,
 };
 
@@ -253,7 +253,8 @@ enum err txn_raise_format(struct txn *t, unsigned format)
 {
     if (store_format(t->set->store) >= format)
         return OK;
-    return txn_may_wait(t) ? store_format_raise(t->set->store, format) : ERR_COLD;
+    TRY(work_charge_unbounded(t));
+    return store_format_raise(t->set->store, format);
 }
 
 enum err txn_format(struct txn *t, enum obj_type type)
@@ -473,8 +474,8 @@ enum err rows_down(struct txn *t, struct obj *o)
     rows_land(t);
     if (e == NULL || (!e->flying && e->change_count == 0))
         return OK;
-    if (!txn_may_wait(t) && (e->flying || e->change_bytes > DOWN_BYTES_MAX))
-        return ERR_COLD;
+    TRY(work_charge(t, WORK_ROW, e->flying ? WORK_UNBOUNDED : e->change_count));
+    TRY(work_charge(t, WORK_BYTE, e->change_bytes));
     parcels_deliver(t->set, o->slot);
     if (e->flying)
         wait_landed(t->set);
