@@ -52,6 +52,7 @@ room(engine_set
         txn/early.c
         txn/events.c
         txn/flush.c
+        txn/forecast.c
         txn/frame_limit.c
         txn/incomplete.c
         txn/locks.c
@@ -61,7 +62,6 @@ room(engine_set
         txn/permit.c
         txn/recall.c
         txn/rename.c
-        txn/residence.c
         txn/txn.c
         txn/txn_counts.c
         txn/txn_databases.c

@@ -13,7 +13,7 @@
 #include "server/net/conn_priv.h"
 
 #include "server/node/node_priv.h"
-#include "server/run/read_ahead.h"
+#include "server/run/access.h"
 
 #include <string.h>
 
@@ -47,10 +47,10 @@ static bool is_small(const struct conn *c, const struct command *command)
 
     if ((command->how & COMMAND_ROAMS) != 0)
         return c->argc > 2 && num_parse_i64(c->argv[2], &keys) && keys > 0 && keys <= TXN_PRELOAD_MAX;
-    if (strcmp(command->name, "exec") == 0)
+    if (command->access == ACCESS_QUEUE)
         return c->session.multi.count <= TXN_PRELOAD_MAX;
     if (command->single_key > 0)
-        return read_ahead_name_count(command, c->argc) <= 1;
+        return access_names(command, c->argc).count <= 1;
     return command->facts->spec_count > 0 && (command->how & COMMAND_NO_TXN) == 0 && !takes_elements(command) &&
            c->argc <= 1 + TXN_PRELOAD_MAX;
 }

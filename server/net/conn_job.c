@@ -8,7 +8,6 @@
 
 #include <stddef.h>
 #include <stdlib.h>
-#include <string.h>
 
 #include "engine/set/txn/permit.h"
 #include "engine/store/store.h"
@@ -23,6 +22,11 @@ static struct conn *conn_of(struct pool_job *job)
     return (struct conn *)((char *)job - offsetof(struct conn, job));
 }
 
+static struct invocation request_of(const struct conn *c, struct executor *x)
+{
+    return (struct invocation){execute_resolve(x, c->argv, c->argc), c->argv, c->argc};
+}
+
 /* Nobody will read the reply, and there is nothing else to it; or it would take an element for nobody (BLPOP). */
 static bool is_in_vain(const struct conn *c)
 {
@@ -33,7 +37,7 @@ static bool is_in_vain(const struct conn *c)
     if (takes_elements(command))
         return client_has_left(c->client);
     return (LOAD(c->client->flags) & CLIENT_FLAG_CLOSING) != 0 &&
-           ((command->flags & FACT_READONLY) != 0 || strcmp(command->name, "info") == 0);
+           ((command->flags & FACT_READONLY) != 0 || (command->how & COMMAND_REPORTS) != 0);
 }
 
 static void execute_request(struct conn *c, struct executor *x)
@@ -82,23 +86,13 @@ static void followers_parse(struct conn *c, struct executor *x, struct followers
 /* Commands with several keys are left out: each reads ahead when it runs. */
 static void followers_read_ahead(struct conn *c, struct executor *x, const struct followers *f)
 {
-    struct slice keys[1 + BATCH_MAX];
-    size_t count = 0;
-    struct txn_preloaded done = {0};
-    struct plan first;
+    struct invocation requests[1 + BATCH_MAX] = {request_of(c, x)};
+    size_t count = requests[0].command != NULL && requests[0].command->single_key > 0 ? 1 : 0;
 
-    execute_plan(x, c->argv, c->argc, &first);
-    if (first.single && read_ahead_is_useful(x, &c->session, first.command, c->argv, c->argc))
-        keys[count++] = c->argv[first.command->single_key];
     for (size_t i = 0; i < f->count; i++)
-        if (f->plans[i].single &&
-            read_ahead_is_useful(x, &c->session, f->plans[i].command, f->words.words + f->requests[i].first, f->requests[i].argc))
-            keys[count++] = f->words.words[f->requests[i].first + f->plans[i].command->single_key];
-    read_ahead_keys(x, &c->session, keys, count);
-    if (first.single)
-        read_ahead_elements(x, &c->session, first.command, c->argv, c->argc, &done);
-    for (size_t i = 0; i < f->count; i++)
-        read_ahead_elements(x, &c->session, f->plans[i].command, f->words.words + f->requests[i].first, f->requests[i].argc, &done);
+        if (f->plans[i].single)
+            requests[count++] = (struct invocation){f->plans[i].command, f->words.words + f->requests[i].first, f->requests[i].argc};
+    read_ahead(x, &c->session, requests, count);
 }
 
 static void followers_execute(struct conn *c, struct executor *x, const struct followers *f)
@@ -172,7 +166,9 @@ static bool try_request(struct conn *c, struct executor *x)
 {
     x->clock_ns = 0; /* the tries of others are not part of its duration */
     if (c->only_loads) {
-        read_ahead_gathered(x, &c->session, registry_resolve(x->node->registry, c->argv, c->argc, NULL), c->argv, c->argc);
+        const struct invocation request = request_of(c, x);
+
+        read_ahead(x, &c->session, &request, 1);
         c->job_result = EXECUTE_AWAY;
     } else {
         execute_request(c, x);

@@ -8,7 +8,38 @@ add_custom_command(OUTPUT ${facts}
             ${CMAKE_SOURCE_DIR}/server/cmd/summaries.tsv)
 
 room(server_run
-    SOURCES ${facts} registry.c keys.c redact.c resp.c resp_scan.c reply.c errors.c events.c session.c busy.c multi.c stats.c slot_usage.c hot_keys.c execute.c execute_keys.c execute_check.c execute_inside.c inside.c oversize.c element_limit.c read_ahead.c transaction.c pool.c waiting.c parked.c replay.c replay_walk.c
-            after_write.c interrupted.c dialect.c
+    SOURCES
+        ${facts}
+        access.c
+        busy.c
+        dialect.c
+        element_limit.c
+        errors.c
+        events.c
+        execute.c
+        execute_check.c
+        execute_inside.c
+        execute_keys.c
+        hot_keys.c
+        inside.c
+        interrupted.c
+        keys.c
+        multi.c
+        oversize.c
+        parked.c
+        pool.c
+        read_ahead.c
+        redact.c
+        registry.c
+        replay.c
+        replay_walk.c
+        reply.c
+        resp.c
+        resp_scan.c
+        session.c
+        slot_usage.c
+        stats.c
+        transaction.c
+        waiting.c
     USES base engine_set engine_key engine_type persistence server_conf server_client server_node
     LIBRARIES Threads::Threads)

@@ -70,11 +70,6 @@ static void note_keys(const struct call *c, struct element_sizes *sizes)
     key_places_free(&keys);
 }
 
-static bool is_command(const struct call *c, const char *name)
-{
-    return slice_is(slice_str(c->command->name), name);
-}
-
 /* All words of XADD make one entry. The words after IDMP or IDMPAUTO are names if the id "*" follows, which that option needs. */
 static void note_entry(const struct call *c, struct element_sizes *sizes)
 {
@@ -97,11 +92,8 @@ static void note_entry(const struct call *c, struct element_sizes *sizes)
 /* The other commands that write a stream may create a group or a consumer. */
 static void note_stream_words(const struct call *c, struct element_sizes *sizes)
 {
-    static const char *const naming[] = {"XREADGROUP", "XCLAIM", "XAUTOCLAIM", "XIDMPRECORD"};
-    bool has_names = (c->command->flags & FACT_DENYOOM) != 0;
+    bool has_names = (c->command->flags & FACT_DENYOOM) != 0 || (c->command->how & COMMAND_ADDS_NAMES) != 0;
 
-    for (size_t i = 0; i < sizeof naming / sizeof *naming; i++)
-        has_names |= is_command(c, naming[i]);
     for (size_t i = 2; i < c->argc && has_names; i++)
         note(&sizes->name_bytes, c->argv[i].size);
 }
@@ -109,7 +101,7 @@ static void note_stream_words(const struct call *c, struct element_sizes *sizes)
 /* 1 if the fields have odd indexes, else 0. Commands that add to a hash end with pairs, but options may follow those of HSETEX. */
 static size_t field_parity(const struct call *c)
 {
-    for (size_t i = 2; i < c->argc && is_command(c, "HSETEX"); i++)
+    for (size_t i = 2; i < c->argc && c->command->access == ACCESS_FIELDS_VALUES; i++)
         if (keyword_is(c->argv[i], "FIELDS"))
             return i % 2;
     return c->argc % 2;
@@ -138,7 +130,7 @@ struct element_sizes element_sizes_of(const struct call *c)
     if ((c->command->flags & FACT_WRITE) == 0)
         return sizes;
     note_keys(c, &sizes);
-    if (is_command(c, "XADD"))
+    if (c->command->access == ACCESS_ENTRY)
         note_entry(c, &sizes);
     else if ((c->command->facts->categories & CATEGORY_STREAM) != 0)
         note_stream_words(c, &sizes);

@@ -87,8 +87,7 @@ enum { BUSY_WAIT_MS = 5, ARRIVING_LARGE = 4 << 10 };
 bool execute_meets_busy(struct executor *x, const struct session *s, const struct command *command, bool writes, uint64_t *generation)
 {
     struct busy *b = x->node->busy;
-    bool crosses_databases = strcmp(command->name, "exec") == 0 || strcmp(command->name, "copy") == 0 || strcmp(command->name, "move") == 0;
-    unsigned db = crosses_databases ? BUSY_ANY_DB : s->db;
+    unsigned db = (command->how & COMMAND_ANY_DB) != 0 ? BUSY_ANY_DB : s->db;
 
     if (s->is_primary)
         return false;
@@ -143,7 +142,7 @@ static enum executed run_locked(struct executor *x, struct session *s, const str
 
     options.near = x->near;
     options.timeless = s->arrival != NULL;
-    options.no_touch = s->no_touch && strcmp(command->name, "touch") != 0;
+    options.no_touch = s->no_touch && (command->how & COMMAND_TOUCHES) == 0;
     options.may_roam = (command->how & COMMAND_ROAMS) != 0;
     options.roams = roams;
     options.stops_writer = roams && x->stops_writer;
@@ -164,19 +163,16 @@ static enum executed run_locked(struct executor *x, struct session *s, const str
         x->keys[0] = argv[command->single_key];
         x->slots[0] = plan->slot;
         x->key_count = x->slot_count = 1;
-        if (__builtin_expect(x->may_wait, 0) && read_ahead_name_count(command, argc) > 1)
-            read_ahead_elements(x, s, command, argv, argc, &(struct txn_preloaded){0});
-    } else if (keys_everywhere(command, argv, argc, node_is_cluster(x->node))) {
-        execute_keys_begin(x);
-        execute_keys_add(x, command, argv, argc);
-        execute_slots_all(x);
     } else {
         execute_keys_begin(x);
         execute_keys_add(x, command, argv, argc);
-        execute_keys_end(x);
-        if (x->may_wait && read_ahead_is_useful(x, s, command, argv, argc))
-            read_ahead_keys(x, s, x->keys, x->key_count);
+        if (keys_everywhere(command, argv, argc, node_is_cluster(x->node)))
+            execute_slots_all(x);
+        else
+            execute_keys_end(x);
     }
+    if (__builtin_expect(x->may_wait, 0) && (x->key_count > 1 || access_names(command, argc).count > 1))
+        read_ahead(x, s, &(struct invocation){command, argv, argc}, 1);
     e = txn_begin(x->txn, x->slots, x->slot_count, &options);
     if (__builtin_expect(e != OK, 0)) {
         if (e != ERR_AGAIN)
@@ -378,7 +374,7 @@ static bool held(struct executor *x, const struct session *s, const struct comma
     case CLIENT_PAUSE_ALL:
         return strcmp(command->name, "client|unpause") != 0;
     case CLIENT_PAUSE_WRITE:
-        if (strcmp(command->name, "exec") == 0)
+        if (command->access == ACCESS_QUEUE)
             return multi_may_write(&s->multi);
         return may_write(x, command, argv, argc) && !s->multi.open;
     }
@@ -524,7 +520,7 @@ enum executed execute(struct executor *x, struct session *s, const struct slice 
         x->slots = malloc(x->slot_capacity * sizeof *x->slots);
         check(x->slots != NULL);
     }
-    if (__builtin_expect(s->multi.open, 0) && (command->how & COMMAND_NOT_QUEUED) != 0 && strcmp(command->name, "exec") == 0)
+    if (__builtin_expect(s->multi.open, 0) && command->access == ACCESS_QUEUE)
         refresh_function_flags(x, &s->multi);
     if (__builtin_expect(s->client != NULL, 1)) {
         client_note_command(s->client, command);

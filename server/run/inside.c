@@ -3,39 +3,15 @@
  */
 #include "server/run/inside.h"
 
-#include <string.h>
-
 #include "base/check.h"
 #include "engine/set/txn/move.h"
-
-/* Commands whose needs depend on one of their words: on the subcommand, or on any word from there on. */
-static const struct {
-    const char *command, *word;
-    enum inside needs;
-} exceptions[] = {
-    {"debug", "digest", INSIDE_ALL_SLOTS},   {"debug", "digest-value", INSIDE_ALL_SLOTS}, {"debug", "object", INSIDE_ALL_SLOTS},
-    {"debug", "populate", INSIDE_ALL_SLOTS}, {"debug", "drain", INSIDE_APART},            {"debug", "evict", INSIDE_APART},
-    {"debug", "flush-store", INSIDE_APART},  {"debug", "loadaof", INSIDE_APART},          {"debug", "reload", INSIDE_APART},
-    {"config|set", "port", INSIDE_APART},    {"config|set", "bind", INSIDE_APART}, /* they wait for the main thread */
-};
-
-static bool has_word(const struct command *command, const struct slice *argv, size_t argc, const char *word)
-{
-    if (command->parent == NULL)
-        return argc > 1 && slice_is(argv[1], word);
-    for (size_t i = 2; i < argc; i += 2)
-        if (slice_is(argv[i], word))
-            return true;
-    return false;
-}
 
 enum inside inside_needs(const struct command *command, const struct slice *argv, size_t argc)
 {
     if ((command->how & COMMAND_NO_TXN) == 0)
         return INSIDE_KEYS;
-    for (size_t i = 0; (command->how & COMMAND_SLOW) != 0 && i < sizeof exceptions / sizeof *exceptions; i++)
-        if (strcmp(command->name, exceptions[i].command) == 0 && has_word(command, argv, argc, exceptions[i].word))
-            return exceptions[i].needs;
+    if ((command->how & COMMAND_NEEDS_VARY) != 0)
+        return command->needs(argv, argc);
     if ((command->how & COMMAND_FLUSHES) != 0)
         return INSIDE_NO_WRITER;
     if ((command->how & COMMAND_WALKS) != 0)

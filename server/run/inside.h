@@ -10,13 +10,6 @@
 
 #include "server/run/execute.h"
 
-enum inside { /* What a command needs; each of the first three includes those before it. */
-    INSIDE_KEYS,      /* the slots of its keys, if it has any */
-    INSIDE_ALL_SLOTS,
-    INSIDE_NO_WRITER, /* txn_stop_writer too */
-    INSIDE_APART,     /* no slot may be locked */
-};
-
 enum inside inside_needs(const struct command *command, const struct slice *argv, size_t argc);
 
 /* Whether the command reads or changes data, or publishes: then it has to be a part of the transaction. */

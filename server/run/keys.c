@@ -200,8 +200,6 @@ bool keys_everywhere(const struct command *c, const struct slice *argv, size_t a
 {
     if ((c->how & COMMAND_ALL_SLOTS) == 0)
         return false;
-    if (strcmp(c->name, "sort") != 0 && strcmp(c->name, "sort_ro") != 0)
-        return true;
     for (size_t i = 2; i + 1 < argc && !cluster; i++)
         if ((keyword_is(argv[i], "by") || keyword_is(argv[i], "get")) && argv[i + 1].size > 0 &&
             memchr(argv[i + 1].data, '*', argv[i + 1].size) != NULL)

@@ -16,6 +16,13 @@ struct alias { /* rename-command */
     const struct command *command;
 };
 
+enum { WIDE_FLAGS = COMMAND_WALKS | COMMAND_FLUSHES, WIDE_MAX = 32 };
+
+struct wide_command { /* see registry_wide_flags */
+    struct slice word; /* the last one of its name */
+    unsigned flags;
+};
+
 struct registry {
     struct command *commands;
     size_t count;
@@ -24,6 +31,9 @@ struct registry {
     size_t mask;
     struct alias *aliases;
     size_t alias_count;
+    struct wide_command wide[WIDE_MAX];
+    size_t wide_count;
+    uint64_t wide_sizes; /* a bit for the length of each of their words, modulo 64 */
 };
 
 /* Names are short: length and the first and last bytes tell nearly all of them apart. */
@@ -99,6 +109,20 @@ const struct command *registry_resolve(const struct registry *r, const struct sl
     if (container != NULL)
         *container = c;
     return NULL;
+}
+
+unsigned registry_wide_flags(const struct registry *r, const struct slice *words, size_t count)
+{
+    unsigned flags = 0;
+
+    for (size_t i = 0; i < count; i++) {
+        if ((r->wide_sizes >> words[i].size % 64 & 1) == 0)
+            continue;
+        for (const struct wide_command *w = r->wide; w < r->wide + r->wide_count; w++)
+            if (words[i].size == w->word.size && strncasecmp((const char *)words[i].data, (const char *)w->word.data, w->word.size) == 0)
+                flags |= w->flags;
+    }
+    return flags;
 }
 
 bool command_arity_fits(const struct command *c, size_t argc)
@@ -193,7 +217,17 @@ static bool touches_data(const struct command *c)
            (c->flags & (FACT_READONLY | FACT_WRITE | FACT_MAY_REPLICATE)) != 0;
 }
 
-static enum err row_add(struct registry *r, const struct command_binding *row)
+static void wide_add(struct registry *r, const struct command *c)
+{
+    const char *bar = strchr(c->name, '|');
+    struct slice word = slice_str(bar != NULL ? bar + 1 : c->name);
+
+    check(r->wide_count < WIDE_MAX);
+    r->wide[r->wide_count++] = (struct wide_command){word, c->how & WIDE_FLAGS};
+    r->wide_sizes |= UINT64_C(1) << word.size % 64;
+}
+
+static enum err row_add(struct registry *r, const struct command_table *table, const struct command_binding *row)
 {
     const struct command_facts *facts = facts_find(row->name);
     struct command *c = &r->commands[r->count];
@@ -204,7 +238,12 @@ static enum err row_add(struct registry *r, const struct command_binding *row)
         return err_set(ERR_INVALID, "'%s' is a container: bind its subcommands", row->name);
     command_fill(c, facts);
     c->run = row->run;
-    c->how = row->how;
+    c->how = row->how & ~(unsigned)ACCESS_MASK;
+    c->access = (enum access)(row->how & ACCESS_MASK);
+    c->needs = table->needs;
+    check((c->how & COMMAND_NEEDS_VARY) == 0 || c->needs != NULL);
+    if ((c->how & WIDE_FLAGS) != 0 && (c->flags & FACT_NOSCRIPT) == 0)
+        wide_add(r, c);
     c->touches_data = touches_data(c);
     TRY(cell_add(r, r->count++));
     return container_add(r, row->name);
@@ -257,7 +296,7 @@ enum err registry_new(const struct command_table *const *tables, size_t count, s
         goto fail;
     for (size_t i = 0; i < count; i++)
         for (size_t j = 0; j < tables[i]->count; j++)
-            if ((e = row_add(r, &tables[i]->rows[j])) != OK)
+            if ((e = row_add(r, tables[i], &tables[i]->rows[j])) != OK)
                 goto fail;
     for (size_t i = 0; i < r->count; i++)
         r->commands[i].index = (uint16_t)i;

@@ -16,9 +16,11 @@ struct command {
     int arity;
     uint32_t flags;   /* enum fact_flag */
     unsigned how;     /* COMMAND_* */
+    enum access access;
     int single_key;   /* > 0: the command's only key is always argv[single_key] */
     bool touches_data; /* its reply depends on keys or functions, or it publishes: in a synchronous shard it waits for a commit */
     enum err (*run)(struct call *c); /* NULL: a container */
+    enum inside (*needs)(const struct slice *argv, size_t argc); /* see COMMAND_NEEDS_VARY */
     const struct command_facts *facts;
     const struct event_rule *event;  /* what it reports of the keys that it changes */
     const struct command *parent;    /* of a subcommand */
@@ -45,6 +47,12 @@ const struct command *registry_find(const struct registry *r, struct slice name)
  * not NULL) an unknown subcommand of that container. A container without further words gives the container. */
 const struct command *registry_resolve(const struct registry *r, const struct slice *argv, size_t argc,
                                        const struct command **container);
+
+/*
+ * For words of a script that may be names: whether any is the name of a command or subcommand that a script may call and that locks every
+ * slot. Returns the flags COMMAND_WALKS and COMMAND_FLUSHES of those commands. Most other words are rejected by their length.
+ */
+unsigned registry_wide_flags(const struct registry *r, const struct slice *words, size_t count);
 
 /* A command by its name as a client wrote it. */
 struct recent_command {

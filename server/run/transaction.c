@@ -19,7 +19,7 @@
 #include "server/client/monitor.h"
 #include "server/conf/config.h"
 #include "server/node/node_priv.h"
-#include "server/run/after_write.h"
+#include "server/run/access.h"
 #include "server/run/busy.h"
 #include "server/run/errors.h"
 #include "server/run/execute_priv.h"
@@ -47,14 +47,7 @@ struct put_off { /* a command that runs apart, after commands that follow it in 
 
 static bool is_plain(const struct command *c)
 {
-    static const char *const repeatable[] = {"ping", "select", "echo", "publish", "spublish"};
-
-    if ((c->how & (COMMAND_NO_TXN | COMMAND_SLOW)) == 0)
-        return true;
-    for (size_t i = 0; i < sizeof repeatable / sizeof *repeatable; i++)
-        if (strcmp(c->name, repeatable[i]) == 0)
-            return true;
-    return false;
+    return (c->how & (COMMAND_NO_TXN | COMMAND_SLOW)) == 0 || (c->how & COMMAND_REPEATABLE) != 0;
 }
 
 /* The transaction ends at the first command that must run apart and is followed by none that uses data. */
@@ -77,7 +70,7 @@ static struct exec exec_plan(struct executor *x, const struct session *s)
             needs = inside_needs(c, argv, m->commands[i].argc);
             plan.options.stops_writer |= (c->how & COMMAND_ROAMS) != 0 && scripts != NULL &&
                                          scripts->may_flush(x->node, c, argv, m->commands[i].argc);
-            plan.configures |= strcmp(c->name, "config|set") == 0 || strcmp(c->name, "config|rewrite") == 0;
+            plan.configures |= (c->how & COMMAND_CONFIGURES) != 0;
         }
         plan.plain &= is_plain(c);
         plan.needs_pool |= (c->how & COMMAND_ALL_SLOTS) != 0;
@@ -185,13 +178,23 @@ static enum err check_long_read(struct executor *x, struct session *s, uint64_t 
     return recall_check(x->txn);
 }
 
-/* Before the first write on a worker, which is the command at `index`. ERR_COLD: the later ones would keep it waiting for the disk. */
-static enum err check_after_write(struct executor *x, const struct multi *m, size_t index, size_t end)
+/* Before the first write on a worker: charges what the commands after it, from `first` to `end`, are expected to read. */
+static enum err charge_later(struct executor *x, const struct multi *m, size_t first, size_t end)
 {
-    struct after_write later = {0};
+    for (size_t i = first; i < end; i++) {
+        const struct invocation later = {m->commands[i].command, execute_words(x, m, i), m->commands[i].argc};
+        struct forecast f = access_forecast(&later);
 
-    for (size_t i = index + 1; i < end; i++)
-        TRY(after_write_add(&later, x, m->commands[i].command, execute_words(x, m, i), m->commands[i].argc));
+        if (later.command->single_key > 0) {
+            TRY(forecast_charge(x->txn, &f, later.argv[later.command->single_key]));
+        } else if (later.command->access == ACCESS_SELECT) {
+            TRY(work_charge_unbounded(x->txn));
+        } else if ((later.command->how & COMMAND_NO_TXN) == 0) {
+            (void)keys_find(later.command, later.argv, later.argc, &x->places);
+            for (size_t k = 0; k < x->places.count; k++)
+                TRY(forecast_charge(x->txn, &f, later.argv[key_places_at(&x->places, k)->index]));
+        }
+    }
     return OK;
 }
 
@@ -215,7 +218,7 @@ static enum err run_inside(struct executor *x, struct call *c, struct exec *plan
         txn_select(x->txn, s->db);
         if (!is_checked && queued->may_write && !txn_may_wait(x->txn)) {
             is_checked = true;
-            if (check_after_write(x, m, i, plan->inside) != OK) {
+            if (charge_later(x, m, i + 1, plan->inside) != OK) {
                 s->db = db;
                 return ERR_COLD;
             }
@@ -297,21 +300,6 @@ static void run_after_commit(struct executor *x, struct call *c, const struct ex
         n->exec_guard(n->exec_guard_context, false);
     if (guarded && plan->configures)
         config_release(n->config);
-}
-
-static void read_ahead(struct executor *x, struct session *s)
-{
-    struct multi *m = &s->multi;
-    struct txn_preloaded done = {0};
-    bool useful = m->count == 0 || m->watch_count > 0;
-
-    for (size_t i = 0; i < m->count && x->may_wait && !useful; i++)
-        useful = read_ahead_is_useful(x, s, m->commands[i].command, execute_words(x, m, i), m->commands[i].argc);
-    if (useful)
-        read_ahead_keys(x, s, x->keys, x->key_count);
-    for (size_t i = 0; i < m->count && x->may_wait; i++)
-        if (read_ahead_name_count(m->commands[i].command, m->commands[i].argc) > 0)
-            read_ahead_elements(x, s, m->commands[i].command, execute_words(x, m, i), m->commands[i].argc, &done);
 }
 
 /* Locks the slots and makes the checks. OK with the transaction open; otherwise EXEC's result. *touched: a watched key has changed. */
@@ -407,7 +395,8 @@ enum err transaction_exec(struct call *c)
         set_await_eviction(node_set(x->node));
     }
     collect(x, m);
-    read_ahead(x, s);
+    if (x->may_wait)
+        read_ahead(x, s, &(struct invocation){c->command, c->argv, c->argc}, 1);
     if (plan.configures) /* another CONFIG SET may hold that lock while it waits, indirectly, for a slot */
         config_hold(x->node->config);
     e = run_transaction(x, c, &plan, &touched);

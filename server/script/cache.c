@@ -24,6 +24,7 @@ struct entry {
 };
 
 struct cache {
+    struct node *node;
     pthread_mutex_t lock;
     struct entry *buckets[BUCKETS];
     struct entry *newest, *oldest;
@@ -59,11 +60,12 @@ static struct script *ref(struct script *s)
     return s;
 }
 
-struct cache *cache_new(void)
+struct cache *cache_new(struct node *n)
 {
     struct cache *c = calloc(1, sizeof *c);
 
     check(c != NULL);
+    c->node = n;
     pthread_mutex_init(&c->lock, NULL);
     atomic_init(&c->generation, 1);
     return c;
@@ -135,7 +137,7 @@ static struct entry *add(struct cache *c, struct entry **at, struct slice body, 
     struct script *s = malloc(sizeof *s + body.size);
 
     check(e != NULL && s != NULL);
-    *s = (struct script){.references = 1, .flushes = (reach_of_names(body) & REACH_FLUSH) != 0, .size = body.size};
+    *s = (struct script){.references = 1, .flushes = (reach_of_names(c->node, body) & REACH_FLUSH) != 0, .size = body.size};
     memcpy(s->sha, sha, sizeof s->sha);
     memcpy(s->body, body.data, body.size);
     *e = (struct entry){.script = s, .kept = kept};

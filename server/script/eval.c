@@ -4,6 +4,7 @@
 #include "server/script/library_priv.h"
 
 #include "engine/set/cache/maxdata.h"
+#include "engine/set/txn/work_budget.h"
 #include "server/client/monitor.h"
 #include "server/node/node.h"
 #include "server/run/facts.h"
@@ -81,12 +82,12 @@ bool script_may_flush(struct node *n, const struct command *command, const struc
 
     if ((command->flags & FACT_READONLY) != 0)
         return false;
-    if ((reach_of_arguments(argv, argc) & REACH_FLUSH) != 0)
+    if ((reach_of_arguments(n, argv, argc) & REACH_FLUSH) != 0)
         return true;
     if (command->name[0] == 'f')
         return (function_reach(n, argv[1]) & REACH_FLUSH) != 0;
     if (strcmp(command->name, "eval") == 0)
-        return (reach_of_names(argv[1]) & REACH_FLUSH) != 0;
+        return (reach_of_names(n, argv[1]) & REACH_FLUSH) != 0;
     script = cache_find(node_scripts(n)->cache, argv[1]);
     flushes = script != NULL && script->flushes;
     script_unref(script);
@@ -96,8 +97,7 @@ bool script_may_flush(struct node *n, const struct command *command, const struc
 enum err script_monitor(struct call *c)
 {
     if (node_clients(c->node) != NULL && monitor_active(node_clients(c->node))) {
-        if (!txn_may_wait(c->txn)) /* what is shown should not happen twice */
-            return ERR_COLD;
+        TRY(work_charge_unbounded(c->txn)); /* what is shown should not happen twice */
         monitor_feed(node_clients(c->node), c->session->client, c->session->db, c->argv, c->argc);
     }
     return OK;

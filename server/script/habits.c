@@ -1,14 +1,13 @@
 /*
- * habits.c - decides from a script's declared keys and its earlier runs.
+ * habits.c - turns a script's earlier runs into charges to the work budget.
  *
  * Only its record shows that a key is large, so a new script has the records of its keys loaded before it writes. That is wasted on keys
  * that do not exist or are only overwritten. So it is continued only for a script that has been slow with a large key, or has
- * loaded a key too late (txn_has_loaded_late).
+ * loaded a key too late (forecast_has_missed).
  */
 #include "server/script/habits.h"
 
-#include "engine/set/txn/residence.h"
-#include "server/run/after_write.h"
+#include "engine/set/txn/forecast.h"
 #include "server/script/script_priv.h"
 
 enum { TRUSTED_RUNS = 3, FIRST_KEY = 3 };
@@ -28,42 +27,24 @@ enum err habits_check_start(struct run *run, struct habits *h, bool loops)
 {
     run->habits = h;
     run->loops = loops;
-    return loops && !txn_may_wait(run->call->txn) && !is_trusted(&h->quick_runs) ? ERR_COLD : OK;
-}
-
-static bool should_load(const struct habits *h, enum residence where)
-{
-    if (where != RESIDENCE_UNKNOWN && where != RESIDENCE_STRING)
-        return false;
-    return atomic_load_explicit(&h->loads_first, memory_order_relaxed) || (where == RESIDENCE_UNKNOWN && !is_trusted(&h->writing_runs));
-}
-
-/* Any other error is left to the command that uses the key, if there is one. */
-static enum err load(struct txn *t, struct slice key, enum residence *where)
-{
-    enum err e = txn_residence_load(t, key, where);
-
-    return e == ERR_COLD || e == ERR_BUSY ? e : OK;
+    return loops && !is_trusted(&h->quick_runs) ? work_charge_unbounded(run->call->txn) : OK;
 }
 
 enum err habits_check_first_write(struct run *run)
 {
-    struct txn *t = run->call->txn;
-    bool is_on_worker = !txn_may_wait(t);
-    size_t loads = 0;
+    const struct habits *h = run->habits;
+    const struct call *c = run->call;
+    bool loads_first = atomic_load_explicit(&h->loads_first, memory_order_relaxed);
+    struct forecast f = {.needs_record = loads_first || !is_trusted(&h->writing_runs),
+                         .needs_string = loads_first,
+                         .reads_if_large = is_trusted(&h->quick_runs_on_large) ? 0 : WORK_UNBOUNDED};
+    enum err e = OK;
 
-    txn_select(t, run->call->session->db);
-    for (size_t i = 0; i < run->key_count; i++) {
-        struct slice key = run->call->argv[FIRST_KEY + i];
-        enum residence where = txn_residence(t, key);
-
-        if (txn_can_restart(t) && should_load(run->habits, where) && ++loads <= AFTER_WRITE_READS_MAX)
-            TRY(load(t, key, &where));
-        run->has_large_key |= where == RESIDENCE_LARGE;
-    }
-    if (is_on_worker && (loads > AFTER_WRITE_READS_MAX || (run->has_large_key && !is_trusted(&run->habits->quick_runs_on_large))))
-        return ERR_COLD;
-    return OK;
+    txn_select(c->txn, c->session->db);
+    for (size_t i = 0; i < run->key_count && e == OK; i++)
+        e = forecast_charge(c->txn, &f, c->argv[FIRST_KEY + i]);
+    run->has_large_key |= f.has_large_key;
+    return e;
 }
 
 static void note_time(const struct run *run, atomic_uint *quick_runs)
@@ -77,7 +58,7 @@ static void note_time(const struct run *run, atomic_uint *quick_runs)
 void habits_note(const struct run *run)
 {
     struct habits *h = run->habits;
-    bool needs_keys_first = (run->has_large_key && run->is_slow) || (run->wrote && txn_has_loaded_late(run->call->txn));
+    bool needs_keys_first = (run->has_large_key && run->is_slow) || (run->wrote && forecast_has_missed(run->call->txn));
 
     if (run->loops)
         note_time(run, &h->quick_runs);

@@ -1,5 +1,5 @@
 /*
- * habits.h - what earlier runs have shown about a script or function, and whether a worker may run it.
+ * habits.h - what earlier runs have shown about a script or function. It takes the place of a command's access pattern.
  *
  * A script that has written cannot leave its thread, and a worker serves no other client meanwhile. What may take long therefore runs on
  * pool threads until it has been quick a few times: a script with a loop, and one that names a large key that is not wholly in memory.
@@ -14,8 +14,6 @@
 #include "base/err.h"
 
 struct run;
-
-enum { HABITS_SLOW_MS = 5 };
 
 struct habits { /* all zero for a new script; the counts stop at a small number */
     atomic_uint writing_runs;

@@ -12,36 +12,18 @@
 
 #include "server/node/node.h"
 
-#define WIDE(name, reach) {name, sizeof(name) - 1, REACH_ALL_SLOTS | (reach)}
+enum { NAME_BYTES_MAX = 32, FIRST_ARGUMENT = 3 };
 
-static const struct {
-    const char *name;
-    size_t size;
-    unsigned reach;
-} wide_commands[] = {
-    WIDE("flushdb", REACH_FLUSH), WIDE("flushall", REACH_FLUSH), WIDE("swapdb", REACH_FLUSH), WIDE("keys", 0),
-    WIDE("scan", 0),              WIDE("randomkey", 0),          WIDE("clusterscan", 0),      WIDE("getkeysinslot", 0),
-    WIDE("countkeysinslot", 0),   WIDE("slot-stats", 0),
-};
-enum { NAME_BYTES_MAX = 32, WIDE_BYTES_MIN = sizeof "keys" - 1, WIDE_BYTES_MAX = sizeof "countkeysinslot" - 1 };
-
-static unsigned reach_of_name(struct slice name)
+static unsigned reach_of_words(struct node *n, const struct slice *words, size_t count)
 {
-    if (name.size < WIDE_BYTES_MIN || name.size > WIDE_BYTES_MAX)
-        return 0;
-    for (size_t i = 0; i < sizeof wide_commands / sizeof *wide_commands; i++)
-        if (name.size == wide_commands[i].size && slice_is(name, wide_commands[i].name))
-            return wide_commands[i].reach;
-    return 0;
+    unsigned flags = registry_wide_flags(node_registry(n), words, count);
+
+    return (flags != 0 ? REACH_ALL_SLOTS : 0) | ((flags & COMMAND_FLUSHES) != 0 ? REACH_FLUSH : 0);
 }
 
-unsigned reach_of_arguments(const struct slice *argv, size_t argc)
+unsigned reach_of_arguments(struct node *n, const struct slice *argv, size_t argc)
 {
-    unsigned reach = 0;
-
-    for (size_t i = 3; i < argc; i++)
-        reach |= reach_of_name(argv[i]);
-    return reach;
+    return argc > FIRST_ARGUMENT ? reach_of_words(n, argv + FIRST_ARGUMENT, argc - FIRST_ARGUMENT) : 0;
 }
 
 /* ---- Reading the text ---- */
@@ -98,7 +80,7 @@ static bool is_confined_call(const struct registry *registry, struct slice rest)
     return skip(&rest, ")") || (command->single_key == 1 && skip(&rest, ","));
 }
 
-unsigned reach_of_names(struct slice text)
+unsigned reach_of_names(struct node *n, struct slice text)
 {
     struct slice rest, name;
     unsigned reach = 0;
@@ -106,7 +88,7 @@ unsigned reach_of_names(struct slice text)
     for (size_t i = 0; i < text.size; i++) {
         rest = slice_of(text.data + i, text.size - i);
         if ((text.data[i] == '\'' || text.data[i] == '"') && skip_name(&rest, &name))
-            reach |= reach_of_name(name);
+            reach |= reach_of_words(n, &name, 1);
     }
     return reach;
 }
@@ -114,7 +96,7 @@ unsigned reach_of_names(struct slice text)
 unsigned reach_of_text(struct node *n, struct slice text)
 {
     const uint8_t *end = text.data + text.size;
-    unsigned reach = reach_of_names(text);
+    unsigned reach = reach_of_names(n, text);
 
     for (const uint8_t *at = text.data; at != NULL && (at = memmem(at, (size_t)(end - at), "call", 4)) != NULL;) {
         at += 4;

@@ -13,6 +13,7 @@
 #include "base/check.h"
 #include "base/hash.h"
 #include "engine/set/set.h"
+#include "engine/set/txn/work_budget.h"
 #include "server/acl/acl.h"
 #include "server/node/node.h"
 #include "server/run/busy.h"
@@ -292,8 +293,8 @@ static enum err run_apart(struct run *run, struct interpreter *it, const struct 
 static enum err prepare_node(struct interpreter *it, struct executor *x, const struct command *command, enum inside needs,
                              struct reply *reply)
 {
-    if (((command->how & COMMAND_SLOW) != 0 || needs != INSIDE_KEYS) && !txn_may_wait(x->txn))
-        return ERR_COLD;
+    if ((command->how & COMMAND_SLOW) != 0 || needs != INSIDE_KEYS)
+        TRY(work_charge_unbounded(x->txn));
     TRY(locked(inside_prepare(x, needs), reply));
     if (needs != INSIDE_KEYS)
         run_note_locked(it, NULL, SLOTS);
@@ -370,7 +371,7 @@ enum err run_prepare(struct run *run, size_t keys)
 
     (void)txn_now(c->txn); /* time stands still from here on */
     run->key_count = keys;
-    run->reach |= reach_of_arguments(c->argv, c->argc);
+    run->reach |= reach_of_arguments(c->node, c->argv, c->argc);
     run->roams = !cluster || (run->reach & REACH_ALL_SLOTS) != 0 || (!one_slot && (run->reach & REACH_OTHER_KEYS) != 0);
     run->own_slot = one_slot && keys > 0 ? hash_slot(c->argv[3]) : SLOTS;
     if ((run->reach & REACH_FLUSH) == 0 || c->session->in_exec || (c->command->flags & FACT_READONLY) != 0 || !txn_can_restart(c->txn))

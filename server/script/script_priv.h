@@ -51,7 +51,7 @@ void script_unref(struct script *s);
 void script_sha(struct slice body, char out[SCRIPT_SHA + 1]);
 
 struct cache;
-struct cache *cache_new(void);
+struct cache *cache_new(struct node *n);
 void cache_free(struct cache *c);
 /* A reference, or NULL. sha in any case. */
 struct script *cache_find(struct cache *c, struct slice sha);
@@ -260,7 +260,7 @@ struct run {
     int protocol;          /* redis.setresp */
     bool wrote, killed; /* what its thread knows of its fate */
     bool has_random;       /* it has drawn a random number, or set the seed */
-    bool is_slow;          /* it took HABITS_SLOW_MS or more, if it is timed */
+    bool is_slow;          /* it took longer than the work budget, if it is timed */
     uint64_t random;       /* the state of its generator */
     const slot_t *slots;   /* of the declared keys */
     size_t reply_end;      /* how far the reply may go in its buffer */
@@ -273,8 +273,8 @@ struct run {
 /* What a script may need beyond the slots of its declared keys (reach.c). */
 enum { REACH_OTHER_KEYS = 1, REACH_ALL_SLOTS = 2, REACH_FLUSH = 4 };
 unsigned reach_of_text(struct node *n, struct slice text);
-unsigned reach_of_names(struct slice text); /* without REACH_OTHER_KEYS */
-unsigned reach_of_arguments(const struct slice *argv, size_t argc);
+unsigned reach_of_names(struct node *n, struct slice text); /* without REACH_OTHER_KEYS */
+unsigned reach_of_arguments(struct node *n, const struct slice *argv, size_t argc);
 
 /* With run->flags and run->reach set: takes what the script cannot wait for later. ERR_COLD, ERR_BUSY: it must begin anew. */
 enum err run_prepare(struct run *run, size_t keys) WARN_UNUSED;

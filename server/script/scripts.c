@@ -32,7 +32,7 @@ struct scripts *scripts_new(struct node *n)
     s->node = n;
     s->machine_bytes = machine_here().memory_bytes;
     check(getrandom(&s->random_secret, sizeof s->random_secret, 0) == sizeof s->random_secret);
-    s->cache = cache_new();
+    s->cache = cache_new(n);
     limit_memory(s, 0);
     s->libraries = libraries_new();
     pthread_mutex_init(&s->lock, NULL);

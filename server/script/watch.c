@@ -17,6 +17,7 @@
 #include "base/log.h"
 #include "engine/set/slot/journal.h"
 #include "engine/set/txn/recall.h"
+#include "engine/set/txn/work_budget.h"
 #include "server/node/node.h"
 #include "server/script/vm/legacy/depth.h"
 
@@ -165,7 +166,7 @@ void watch_begin(struct interpreter *it)
 void watch_end(struct interpreter *it)
 {
     if (it->run != NULL && (it->run->loops || it->run->has_large_key))
-        it->run->is_slow = age_ms(it) >= HABITS_SLOW_MS;
+        it->run->is_slow = age_ms(it) * 1000000 >= WORK_BUDGET_NS;
     atomic_store_explicit(&it->since_us, 0, memory_order_release);
     vm_running = NULL;
     if (it->shown_busy)

@@ -144,7 +144,7 @@ struct txn {
     bool open;
     bool changed; /* since txn_begin */
     bool command_changed;
-    bool loaded_late;          /* txn_has_loaded_late */
+    bool loaded_late;          /* forecast_has_missed */
     uint32_t work_ns;          /* charged since txn_begin: work_budget.h */
     unsigned listens;          /* 0: nobody does, and events holds only outputs */
     uint64_t string_bytes_max; /* txn_string_max */

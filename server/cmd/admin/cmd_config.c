@@ -113,6 +113,15 @@ static enum err config_set_(struct call *c) /* CONFIG SET name value [name value
     return reply_ok(c);
 }
 
+/* A change of the listening sockets waits for the main thread. */
+static enum inside config_set_needs(const struct slice *argv, size_t argc)
+{
+    for (size_t i = 2; i < argc; i += 2)
+        if (slice_is(argv[i], "port") || slice_is(argv[i], "bind"))
+            return INSIDE_APART;
+    return INSIDE_KEYS;
+}
+
 /* ---- The rest ---- */
 
 static enum err config_rewrite_(struct call *c) /* CONFIG REWRITE */
@@ -156,9 +165,9 @@ static enum err help(struct call *c) /* CONFIG HELP */
 /* Listeners of a change may take any lock but a slot's; REWRITE waits for the disk. */
 static const struct command_binding rows[] = {
     {"config|get", config_get, COMMAND_NO_TXN | COMMAND_ALONE},
-    {"config|set", config_set_, COMMAND_NO_TXN | COMMAND_SLOW | COMMAND_ALONE},
-    {"config|rewrite", config_rewrite_, COMMAND_NO_TXN | COMMAND_SLOW | COMMAND_ALONE},
+    {"config|set", config_set_, COMMAND_NO_TXN | COMMAND_SLOW | COMMAND_ALONE | COMMAND_NEEDS_VARY | COMMAND_CONFIGURES},
+    {"config|rewrite", config_rewrite_, COMMAND_NO_TXN | COMMAND_SLOW | COMMAND_ALONE | COMMAND_CONFIGURES},
     {"config|resetstat", config_resetstat, COMMAND_NO_TXN | COMMAND_ALONE},
     {"config|help", help, COMMAND_NO_TXN | COMMAND_ALONE},
 };
-const struct command_table cmd_config_table = COMMAND_TABLE(rows);
+const struct command_table cmd_config_table = COMMAND_TABLE_WITH_NEEDS(rows, config_set_needs);

@@ -348,33 +348,34 @@ static const struct {
     const char *name;
     size_t least, most; /* words in all */
     enum err (*run)(struct call *c);
+    enum inside needs;
 } subcommands[] = {
-    {"SLEEP", 3, 3, debug_sleep},
-    {"LOG", 3, 3, debug_log},
-    {"ERROR", 3, 3, debug_error},
-    {"SEGFAULT", 2, 2, debug_crash},
-    {"PANIC", 2, 2, debug_crash},
-    {"PAUSE-CRON", 3, 3, debug_pause_cron},
-    {"SET-ACTIVE-EXPIRE", 3, 3, debug_expire},
-    {"SET-DISABLE-DENY-SCRIPTS", 3, 3, debug_scripts},
-    {"SLOT-MIGRATION-DELAY", 3, 4, debug_migration_delay},
-    {"QUICKLIST-PACKED-THRESHOLD", 3, 3, debug_accepted},
-    {"STRINGMATCH-LEN", 4, 4, debug_match},
-    {"DRAIN", 2, 2, debug_drain},
-    {"EVICT", 2, 2, debug_evict},
-    {"EVICT-BLOCKS", 2, 2, debug_evict_blocks},
-    {"FLUSH-STORE", 2, 3, debug_flush_store},
-    {"HOLD-MOVES", 3, 3, debug_hold_moves},
-    {"FRAME-LIMIT", 3, 3, debug_frame_limit},
-    {"MACHINE-MEMORY", 3, 3, debug_machine_memory},
-    {"RELOAD", 2, SIZE_MAX, debug_reload},
-    {"LOADAOF", 2, 2, debug_loadaof},
-    {"OBJECT", 3, 4, debug_object},
-    {"DIGEST", 2, 2, debug_digest},
-    {"DIGEST-VALUE", 2, SIZE_MAX, debug_digest_value},
-    {"POPULATE", 3, 5, debug_populate},
-    {"PROTOCOL", 3, 3, debug_protocol},
-    {"HELP", 2, 2, help},
+    {"SLEEP", 3, 3, debug_sleep, INSIDE_KEYS},
+    {"LOG", 3, 3, debug_log, INSIDE_KEYS},
+    {"ERROR", 3, 3, debug_error, INSIDE_KEYS},
+    {"SEGFAULT", 2, 2, debug_crash, INSIDE_KEYS},
+    {"PANIC", 2, 2, debug_crash, INSIDE_KEYS},
+    {"PAUSE-CRON", 3, 3, debug_pause_cron, INSIDE_KEYS},
+    {"SET-ACTIVE-EXPIRE", 3, 3, debug_expire, INSIDE_KEYS},
+    {"SET-DISABLE-DENY-SCRIPTS", 3, 3, debug_scripts, INSIDE_KEYS},
+    {"SLOT-MIGRATION-DELAY", 3, 4, debug_migration_delay, INSIDE_KEYS},
+    {"QUICKLIST-PACKED-THRESHOLD", 3, 3, debug_accepted, INSIDE_KEYS},
+    {"STRINGMATCH-LEN", 4, 4, debug_match, INSIDE_KEYS},
+    {"DRAIN", 2, 2, debug_drain, INSIDE_APART},
+    {"EVICT", 2, 2, debug_evict, INSIDE_APART},
+    {"EVICT-BLOCKS", 2, 2, debug_evict_blocks, INSIDE_KEYS},
+    {"FLUSH-STORE", 2, 3, debug_flush_store, INSIDE_APART},
+    {"HOLD-MOVES", 3, 3, debug_hold_moves, INSIDE_KEYS},
+    {"FRAME-LIMIT", 3, 3, debug_frame_limit, INSIDE_KEYS},
+    {"MACHINE-MEMORY", 3, 3, debug_machine_memory, INSIDE_KEYS},
+    {"RELOAD", 2, SIZE_MAX, debug_reload, INSIDE_APART},
+    {"LOADAOF", 2, 2, debug_loadaof, INSIDE_APART},
+    {"OBJECT", 3, 4, debug_object, INSIDE_ALL_SLOTS},
+    {"DIGEST", 2, 2, debug_digest, INSIDE_ALL_SLOTS},
+    {"DIGEST-VALUE", 2, SIZE_MAX, debug_digest_value, INSIDE_ALL_SLOTS},
+    {"POPULATE", 3, 5, debug_populate, INSIDE_ALL_SLOTS},
+    {"PROTOCOL", 3, 3, debug_protocol, INSIDE_KEYS},
+    {"HELP", 2, 2, help, INSIDE_KEYS},
 };
 
 /* enable-debug-command: no, yes, local. */
@@ -401,7 +402,15 @@ static enum err debug(struct call *c) /* DEBUG subcommand [...] */
                        (int)(c->argv[1].size < 128 ? c->argv[1].size : 128), (const char *)c->argv[1].data);
 }
 
+static enum inside debug_needs(const struct slice *argv, size_t argc)
+{
+    for (size_t i = 0; i < sizeof subcommands / sizeof subcommands[0] && argc > 1; i++)
+        if (slice_is(argv[1], subcommands[i].name))
+            return subcommands[i].needs;
+    return INSIDE_KEYS;
+}
+
 static const struct command_binding rows[] = {
-    {"debug", debug, COMMAND_NO_TXN | COMMAND_SLOW | COMMAND_ALONE}, /* some subcommands need more: server/run/inside.c */
+    {"debug", debug, COMMAND_NO_TXN | COMMAND_SLOW | COMMAND_ALONE | COMMAND_NEEDS_VARY},
 };
-const struct command_table cmd_debug_table = COMMAND_TABLE(rows);
+const struct command_table cmd_debug_table = COMMAND_TABLE_WITH_NEEDS(rows, debug_needs);

@@ -14,7 +14,7 @@ static enum err info(struct call *c) /* INFO [section ...] */
 }
 
 static const struct command_binding rows[] = {
-    {"info", info, COMMAND_NO_TXN | COMMAND_SLOW | COMMAND_ALONE},
+    {"info", info, COMMAND_NO_TXN | COMMAND_SLOW | COMMAND_ALONE | COMMAND_REPORTS},
 };
 
 const struct command_table cmd_info_table = COMMAND_TABLE(rows);

@@ -491,7 +491,7 @@ static const struct command_binding rows[] = {
     {"latency|doctor", latency_advise, QUICK},
     {"latency|histogram", latency_histogram, SLOW},
     {"latency|help", latency_help, QUICK},
-    {"memory|usage", memory_usage, 0},
+    {"memory|usage", memory_usage, ACCESS_ANY},
     {"memory|stats", memory_stats, SLOW},
     {"memory|purge", memory_purge, SLOW},
     {"memory|malloc-stats", memory_malloc_stats, SLOW},

@@ -167,11 +167,11 @@ static enum err hello(struct call *c) /* HELLO [protover [AUTH username password
 enum { HERE = COMMAND_NO_TXN | COMMAND_CONNECTION };
 
 static const struct command_binding rows[] = {
-    {"ping", ping, HERE},
-    {"echo", echo, HERE},
+    {"ping", ping, HERE | COMMAND_REPEATABLE},
+    {"echo", echo, HERE | COMMAND_REPEATABLE},
     {"quit", quit, HERE | COMMAND_NOT_QUEUED},
     {"reset", reset, HERE | COMMAND_NOT_QUEUED},
-    {"select", select_db, HERE},
+    {"select", select_db, ACCESS_SELECT | HERE | COMMAND_REPEATABLE},
     {"auth", auth, HERE},
     {"hello", hello, HERE},
 };

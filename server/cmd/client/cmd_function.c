@@ -141,8 +141,8 @@ static enum err help(struct call *c) /* FUNCTION HELP */
 enum { QUICK = COMMAND_NO_TXN | COMMAND_ALONE, CHANGES = COMMAND_NO_TXN | COMMAND_SLOW | COMMAND_WALKS };
 
 static const struct command_binding rows[] = {
-    {"fcall", fcall, COMMAND_ROAMS},
-    {"fcall_ro", fcall_ro, COMMAND_ROAMS},
+    {"fcall", fcall, ACCESS_ANY | COMMAND_ROAMS},
+    {"fcall_ro", fcall_ro, ACCESS_ANY | COMMAND_ROAMS},
     {"function|load", load, CHANGES},
     {"function|delete", delete, CHANGES},
     {"function|flush", flush, CHANGES},

@@ -93,10 +93,10 @@ static enum err help(struct call *c) /* SCRIPT HELP */
 enum { QUICK = COMMAND_NO_TXN | COMMAND_ALONE };
 
 static const struct command_binding rows[] = {
-    {"eval", eval, COMMAND_ROAMS},
-    {"evalsha", evalsha, COMMAND_ROAMS},
-    {"eval_ro", eval_ro, COMMAND_ROAMS},
-    {"evalsha_ro", evalsha_ro, COMMAND_ROAMS},
+    {"eval", eval, ACCESS_ANY | COMMAND_ROAMS},
+    {"evalsha", evalsha, ACCESS_ANY | COMMAND_ROAMS},
+    {"eval_ro", eval_ro, ACCESS_ANY | COMMAND_ROAMS},
+    {"evalsha_ro", evalsha_ro, ACCESS_ANY | COMMAND_ROAMS},
     {"script|load", load, QUICK},
     {"script|exists", exists, QUICK},
     {"script|show", show, QUICK},

@@ -42,9 +42,9 @@ static enum err unwatch(struct call *c)
 
 static const struct command_binding rows[] = {
     {"multi", multi, COMMAND_NO_TXN | COMMAND_CONNECTION | COMMAND_NOT_QUEUED},
-    {"exec", transaction_exec, COMMAND_NO_TXN | COMMAND_CONNECTION | COMMAND_NOT_QUEUED},
+    {"exec", transaction_exec, ACCESS_QUEUE | COMMAND_NO_TXN | COMMAND_CONNECTION | COMMAND_NOT_QUEUED | COMMAND_ANY_DB},
     {"discard", discard, COMMAND_NO_TXN | COMMAND_CONNECTION | COMMAND_NOT_QUEUED},
-    {"watch", watch, COMMAND_NOT_QUEUED},
+    {"watch", watch, ACCESS_FEW | COMMAND_NOT_QUEUED},
     {"unwatch", unwatch, COMMAND_NO_TXN | COMMAND_CONNECTION},
 };
 

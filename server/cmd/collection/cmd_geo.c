@@ -150,9 +150,9 @@ static enum err geodist(struct call *c) /* GEODIST key member1 member2 [M|KM|FT|
 }
 
 static const struct command_binding rows[] = {
-    {"geoadd", geoadd, 0},
-    {"geodist", geodist, 0},
-    {"geohash", geohash, 0},
-    {"geopos", geopos, 0},
+    {"geoadd", geoadd, ACCESS_ANY},
+    {"geodist", geodist, ACCESS_ANY},
+    {"geohash", geohash, ACCESS_ANY},
+    {"geopos", geopos, ACCESS_ANY},
 };
 const struct command_table cmd_geo_table = COMMAND_TABLE(rows);

@@ -293,11 +293,11 @@ static enum err georadiusbymember_ro(struct call *c)
 }
 
 static const struct command_binding rows[] = {
-    {"geosearch", geosearch, 0},
-    {"geosearchstore", geosearchstore, 0},
-    {"georadius", georadius, 0},
-    {"georadius_ro", georadius_ro, 0},
-    {"georadiusbymember", georadiusbymember, 0},
-    {"georadiusbymember_ro", georadiusbymember_ro, 0},
+    {"geosearch", geosearch, ACCESS_ANY},
+    {"geosearchstore", geosearchstore, ACCESS_ANY},
+    {"georadius", georadius, ACCESS_ANY},
+    {"georadius_ro", georadius_ro, ACCESS_ANY},
+    {"georadiusbymember", georadiusbymember, ACCESS_ANY},
+    {"georadiusbymember_ro", georadiusbymember_ro, ACCESS_ANY},
 };
 const struct command_table cmd_geo_search_table = COMMAND_TABLE(rows);

@@ -247,19 +247,19 @@ static enum err hvals(struct call *c) /* HVALS key */
 }
 
 static const struct command_binding rows[] = {
-    {"hset", hset, COMMAND_NAMES_VALUES},
-    {"hmset", hmset, COMMAND_NAMES_VALUES},
-    {"hsetnx", hsetnx, COMMAND_NAMES_VALUES},
-    {"hincrby", hincrby, COMMAND_NAMES_VALUES},
-    {"hincrbyfloat", hincrbyfloat, COMMAND_NAMES_VALUES},
-    {"hdel", hdel, COMMAND_NAMES},
-    {"hget", hget, COMMAND_NAMES},
-    {"hmget", hmget, COMMAND_NAMES},
-    {"hexists", hexists, COMMAND_NAMES},
-    {"hstrlen", hstrlen, COMMAND_NAMES},
-    {"hlen", hlen, 0},
-    {"hgetall", hgetall, 0},
-    {"hkeys", hkeys, 0},
-    {"hvals", hvals, 0},
+    {"hset", hset, ACCESS_NAMES_VALUES},
+    {"hmset", hmset, ACCESS_NAMES_VALUES},
+    {"hsetnx", hsetnx, ACCESS_NAMES_VALUES},
+    {"hincrby", hincrby, ACCESS_NAMES_VALUES},
+    {"hincrbyfloat", hincrbyfloat, ACCESS_NAMES_VALUES},
+    {"hdel", hdel, ACCESS_NAMES},
+    {"hget", hget, ACCESS_NAMES},
+    {"hmget", hmget, ACCESS_NAMES},
+    {"hexists", hexists, ACCESS_NAMES},
+    {"hstrlen", hstrlen, ACCESS_NAMES},
+    {"hlen", hlen, ACCESS_FEW},
+    {"hgetall", hgetall, ACCESS_ANY},
+    {"hkeys", hkeys, ACCESS_ANY},
+    {"hvals", hvals, ACCESS_ANY},
 };
 const struct command_table cmd_hash_table = COMMAND_TABLE(rows);

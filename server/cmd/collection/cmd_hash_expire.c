@@ -469,17 +469,17 @@ static enum err hsetex(struct call *c)
 }
 
 static const struct command_binding rows[] = {
-    {"hexpire", hexpire, 0},
-    {"hexpireat", hexpireat, 0},
-    {"hexpiretime", hexpiretime, 0},
-    {"hgetdel", hgetdel, 0},
-    {"hgetex", hgetex, 0},
-    {"hpersist", hpersist, 0},
-    {"hpexpire", hpexpire, 0},
-    {"hpexpireat", hpexpireat, 0},
-    {"hpexpiretime", hpexpiretime, 0},
-    {"hpttl", hpttl, 0},
-    {"hsetex", hsetex, 0},
-    {"httl", httl, 0},
+    {"hexpire", hexpire, ACCESS_FEW},
+    {"hexpireat", hexpireat, ACCESS_FEW},
+    {"hexpiretime", hexpiretime, ACCESS_FEW},
+    {"hgetdel", hgetdel, ACCESS_FEW},
+    {"hgetex", hgetex, ACCESS_FEW},
+    {"hpersist", hpersist, ACCESS_FEW},
+    {"hpexpire", hpexpire, ACCESS_FEW},
+    {"hpexpireat", hpexpireat, ACCESS_FEW},
+    {"hpexpiretime", hpexpiretime, ACCESS_FEW},
+    {"hpttl", hpttl, ACCESS_FEW},
+    {"hsetex", hsetex, ACCESS_FIELDS_VALUES},
+    {"httl", httl, ACCESS_FEW},
 };
 const struct command_table cmd_hash_expire_table = COMMAND_TABLE(rows);

@@ -103,11 +103,11 @@ static enum err brpoplpush(struct call *c) /* BRPOPLPUSH source destination time
 }
 
 static const struct command_binding rows[] = {
-    {"blmove", blmove, 0},
-    {"blmpop", blmpop, 0},
-    {"blpop", blpop, 0},
-    {"brpop", brpop, 0},
-    {"brpoplpush", brpoplpush, 0},
+    {"blmove", blmove, ACCESS_ANY},
+    {"blmpop", blmpop, ACCESS_ANY},
+    {"blpop", blpop, ACCESS_ANY},
+    {"brpop", brpop, ACCESS_ANY},
+    {"brpoplpush", brpoplpush, ACCESS_ANY},
 };
 
 const struct command_table cmd_list_blocking_table = COMMAND_TABLE(rows);

@@ -86,8 +86,8 @@ static enum err zrandmember(struct call *c) /* ZRANDMEMBER key [count [WITHSCORE
 }
 
 static const struct command_binding rows[] = {
-    {"hrandfield", hrandfield, 0},
-    {"srandmember", srandmember, 0},
-    {"zrandmember", zrandmember, 0},
+    {"hrandfield", hrandfield, ACCESS_ANY},
+    {"srandmember", srandmember, ACCESS_ANY},
+    {"zrandmember", zrandmember, ACCESS_ANY},
 };
 const struct command_table cmd_random_table = COMMAND_TABLE(rows);

@@ -266,14 +266,14 @@ static enum err zscan(struct call *c) /* ZSCAN key cursor [MATCH pattern] [COUNT
 }
 
 static const struct command_binding rows[] = {
-    {"zadd", zadd, COMMAND_SCORES_NAMES},
-    {"zincrby", zincrby, COMMAND_SCORES_NAMES},
-    {"zrem", zrem, COMMAND_NAMES},
-    {"zcard", zcard, 0},
-    {"zscore", zscore, COMMAND_NAMES},
-    {"zmscore", zmscore, COMMAND_NAMES},
-    {"zrank", zrank, 0},
-    {"zrevrank", zrevrank, 0},
-    {"zscan", zscan, 0},
+    {"zadd", zadd, ACCESS_SCORES_NAMES},
+    {"zincrby", zincrby, ACCESS_SCORES_NAMES},
+    {"zrem", zrem, ACCESS_NAMES},
+    {"zcard", zcard, ACCESS_FEW},
+    {"zscore", zscore, ACCESS_NAMES},
+    {"zmscore", zmscore, ACCESS_NAMES},
+    {"zrank", zrank, ACCESS_FEW},
+    {"zrevrank", zrevrank, ACCESS_FEW},
+    {"zscan", zscan, ACCESS_ANY},
 };
 const struct command_table cmd_zset_table = COMMAND_TABLE(rows);

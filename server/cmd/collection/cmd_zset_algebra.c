@@ -176,12 +176,12 @@ static enum err zintercard(struct call *c) /* ZINTERCARD numkeys key [key ...] [
 }
 
 static const struct command_binding rows[] = {
-    {"zunion", zunion, 0},
-    {"zinter", zinter, 0},
-    {"zdiff", zdiff, 0},
-    {"zunionstore", zunionstore, 0},
-    {"zinterstore", zinterstore, 0},
-    {"zdiffstore", zdiffstore, 0},
-    {"zintercard", zintercard, 0},
+    {"zunion", zunion, ACCESS_ANY},
+    {"zinter", zinter, ACCESS_ANY},
+    {"zdiff", zdiff, ACCESS_ANY},
+    {"zunionstore", zunionstore, ACCESS_ANY},
+    {"zinterstore", zinterstore, ACCESS_ANY},
+    {"zdiffstore", zdiffstore, ACCESS_ANY},
+    {"zintercard", zintercard, ACCESS_ANY},
 };
 const struct command_table cmd_zset_algebra_table = COMMAND_TABLE(rows);

@@ -176,11 +176,11 @@ static enum err bzpopmax(struct call *c) /* BZPOPMAX key [key ...] timeout */
 }
 
 static const struct command_binding rows[] = {
-    {"zpopmin", zpopmin, 0},
-    {"zpopmax", zpopmax, 0},
-    {"zmpop", zmpop, 0},
-    {"bzpopmin", bzpopmin, 0},
-    {"bzpopmax", bzpopmax, 0},
-    {"bzmpop", bzmpop, 0},
+    {"zpopmin", zpopmin, ACCESS_COUNT},
+    {"zpopmax", zpopmax, ACCESS_COUNT},
+    {"zmpop", zmpop, ACCESS_ANY},
+    {"bzpopmin", bzpopmin, ACCESS_FEW},
+    {"bzpopmax", bzpopmax, ACCESS_FEW},
+    {"bzmpop", bzmpop, ACCESS_ANY},
 };
 const struct command_table cmd_zset_pop_table = COMMAND_TABLE(rows);

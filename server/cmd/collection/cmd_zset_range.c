@@ -239,17 +239,17 @@ static enum err zremrangebylex(struct call *c) /* ZREMRANGEBYLEX key min max */
 }
 
 static const struct command_binding rows[] = {
-    {"zrange", zrange, 0},
-    {"zrevrange", zrevrange, 0},
-    {"zrangebyscore", zrangebyscore, 0},
-    {"zrevrangebyscore", zrevrangebyscore, 0},
-    {"zrangebylex", zrangebylex, 0},
-    {"zrevrangebylex", zrevrangebylex, 0},
-    {"zrangestore", zrangestore, 0},
-    {"zcount", zcount, 0},
-    {"zlexcount", zlexcount, 0},
-    {"zremrangebyrank", zremrangebyrank, 0},
-    {"zremrangebyscore", zremrangebyscore, 0},
-    {"zremrangebylex", zremrangebylex, 0},
+    {"zrange", zrange, ACCESS_ANY},
+    {"zrevrange", zrevrange, ACCESS_ANY},
+    {"zrangebyscore", zrangebyscore, ACCESS_ANY},
+    {"zrevrangebyscore", zrevrangebyscore, ACCESS_ANY},
+    {"zrangebylex", zrangebylex, ACCESS_ANY},
+    {"zrevrangebylex", zrevrangebylex, ACCESS_ANY},
+    {"zrangestore", zrangestore, ACCESS_ANY},
+    {"zcount", zcount, ACCESS_FEW},
+    {"zlexcount", zlexcount, ACCESS_FEW},
+    {"zremrangebyrank", zremrangebyrank, ACCESS_ANY},
+    {"zremrangebyscore", zremrangebyscore, ACCESS_ANY},
+    {"zremrangebylex", zremrangebylex, ACCESS_ANY},
 };
 const struct command_table cmd_zset_range_table = COMMAND_TABLE(rows);

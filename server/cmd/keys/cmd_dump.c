@@ -301,8 +301,8 @@ static enum err restore(struct call *c) /* RESTORE key ttl payload [REPLACE] [AB
 }
 
 static const struct command_binding rows[] = {
-    {"dump", dump, 0},
-    {"restore", restore, COMMAND_PREPARES},
-    {"restore-asking", restore, COMMAND_PREPARES},
+    {"dump", dump, ACCESS_ANY},
+    {"restore", restore, ACCESS_ANY | COMMAND_PREPARES},
+    {"restore-asking", restore, ACCESS_ANY | COMMAND_PREPARES},
 };
 const struct command_table cmd_dump_table = COMMAND_TABLE(rows);

@@ -129,8 +129,8 @@ static enum err scan(struct call *c) /* SCAN cursor [MATCH pattern] [COUNT count
 }
 
 static const struct command_binding rows[] = {
-    {"hscan", hscan, 0},
-    {"sscan", sscan, 0},
+    {"hscan", hscan, ACCESS_ANY},
+    {"sscan", sscan, ACCESS_ANY},
     {"scan", scan, COMMAND_NO_TXN | COMMAND_SLOW | COMMAND_WALKS | COMMAND_WALKS_ALL},
 };
 const struct command_table cmd_scan_table = COMMAND_TABLE(rows);

@@ -156,7 +156,7 @@ static enum err sort_ro(struct call *c) /* SORT_RO key [...] */
 }
 
 static const struct command_binding rows[] = {
-    {"sort", sort, COMMAND_ALL_SLOTS},
-    {"sort_ro", sort_ro, COMMAND_ALL_SLOTS},
+    {"sort", sort, ACCESS_ANY | COMMAND_ALL_SLOTS},
+    {"sort_ro", sort_ro, ACCESS_ANY | COMMAND_ALL_SLOTS},
 };
 const struct command_table cmd_sort_table = COMMAND_TABLE(rows);

@@ -296,15 +296,15 @@ static enum err debug(struct call *c) /* BF.DEBUG key */
 }
 
 static const struct command_binding rows[] = {
-    {"bf.add", add, 0},
-    {"bf.card", card, 0},
-    {"bf.debug", debug, 0},
-    {"bf.exists", exists, 0},
-    {"bf.info", info, 0},
-    {"bf.insert", insert, 0},
-    {"bf.madd", madd, 0},
-    {"bf.mexists", mexists, 0},
-    {"bf.reserve", reserve, 0},
+    {"bf.add", add, ACCESS_ANY},
+    {"bf.card", card, ACCESS_FEW},
+    {"bf.debug", debug, ACCESS_FEW},
+    {"bf.exists", exists, ACCESS_FEW},
+    {"bf.info", info, ACCESS_FEW},
+    {"bf.insert", insert, ACCESS_ANY},
+    {"bf.madd", madd, ACCESS_ANY},
+    {"bf.mexists", mexists, ACCESS_FEW},
+    {"bf.reserve", reserve, ACCESS_FEW},
 };
 
 const struct command_table cmd_bloom_table = COMMAND_TABLE(rows);

@@ -328,18 +328,18 @@ static enum err debug(struct call *c) /* CF.DEBUG key */
 }
 
 static const struct command_binding rows[] = {
-    {"cf.add", add, 0},
-    {"cf.addnx", addnx, 0},
-    {"cf.compact", compact, 0},
-    {"cf.count", count, 0},
-    {"cf.debug", debug, 0},
-    {"cf.del", del, 0},
-    {"cf.exists", exists, 0},
-    {"cf.info", info, 0},
-    {"cf.insert", insert, COMMAND_STEPWISE},
-    {"cf.insertnx", insertnx, COMMAND_STEPWISE},
-    {"cf.mexists", mexists, 0},
-    {"cf.reserve", reserve, 0},
+    {"cf.add", add, ACCESS_ANY},
+    {"cf.addnx", addnx, ACCESS_ANY},
+    {"cf.compact", compact, ACCESS_ANY},
+    {"cf.count", count, ACCESS_FEW},
+    {"cf.debug", debug, ACCESS_FEW},
+    {"cf.del", del, ACCESS_FEW},
+    {"cf.exists", exists, ACCESS_FEW},
+    {"cf.info", info, ACCESS_FEW},
+    {"cf.insert", insert, ACCESS_ANY | COMMAND_STEPWISE},
+    {"cf.insertnx", insertnx, ACCESS_ANY | COMMAND_STEPWISE},
+    {"cf.mexists", mexists, ACCESS_FEW},
+    {"cf.reserve", reserve, ACCESS_FEW},
 };
 
 const struct command_table cmd_cuckoo_table = COMMAND_TABLE(rows);

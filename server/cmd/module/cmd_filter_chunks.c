@@ -115,10 +115,10 @@ static enum err cf_loadchunk(struct call *c) /* CF.LOADCHUNK key iterator data *
 }
 
 static const struct command_binding rows[] = {
-    {"bf.loadchunk", bf_loadchunk, 0},
-    {"bf.scandump", bf_scandump, 0},
-    {"cf.loadchunk", cf_loadchunk, 0},
-    {"cf.scandump", cf_scandump, 0},
+    {"bf.loadchunk", bf_loadchunk, ACCESS_ANY},
+    {"bf.scandump", bf_scandump, ACCESS_ANY},
+    {"cf.loadchunk", cf_loadchunk, ACCESS_ANY},
+    {"cf.scandump", cf_scandump, ACCESS_ANY},
 };
 
 const struct command_table cmd_filter_chunks_table = COMMAND_TABLE(rows);

@@ -337,17 +337,17 @@ JSON_COMMAND(str_len)
 JSON_COMMAND(type)
 
 static const struct command_binding rows[] = {
-    {"json.arrindex", arr_index_command, 0},
-    {"json.arrlen", arr_len_command, 0},
+    {"json.arrindex", arr_index_command, ACCESS_ANY},
+    {"json.arrlen", arr_len_command, ACCESS_ANY},
     {"json.debug|help", debug_help, COMMAND_NO_TXN | COMMAND_ALONE},
-    {"json.debug|memory", debug_memory_command, 0},
-    {"json.get", get_command, 0},
-    {"json.mget", mget_command, 0},
-    {"json.objkeys", obj_keys_command, 0},
-    {"json.objlen", obj_len_command, 0},
-    {"json.resp", resp_command, 0},
-    {"json.strlen", str_len_command, 0},
-    {"json.type", type_command, 0},
+    {"json.debug|memory", debug_memory_command, ACCESS_ANY},
+    {"json.get", get_command, ACCESS_ANY},
+    {"json.mget", mget_command, ACCESS_ANY},
+    {"json.objkeys", obj_keys_command, ACCESS_ANY},
+    {"json.objlen", obj_len_command, ACCESS_ANY},
+    {"json.resp", resp_command, ACCESS_ANY},
+    {"json.strlen", str_len_command, ACCESS_ANY},
+    {"json.type", type_command, ACCESS_ANY},
 };
 
 const struct command_table cmd_json_get_table = COMMAND_TABLE(rows);

@@ -289,12 +289,12 @@ JSON_COMMAND(mset)
 JSON_COMMAND(set)
 
 static const struct command_binding rows[] = {
-    {"json.clear", clear_command, 0},
-    {"json.del", del_command, 0},
-    {"json.forget", del_command, 0},
-    {"json.merge", merge_command, 0},
-    {"json.mset", mset_command, 0},
-    {"json.set", set_command, 0},
+    {"json.clear", clear_command, ACCESS_ANY},
+    {"json.del", del_command, ACCESS_ANY},
+    {"json.forget", del_command, ACCESS_ANY},
+    {"json.merge", merge_command, ACCESS_ANY},
+    {"json.mset", mset_command, ACCESS_ANY},
+    {"json.set", set_command, ACCESS_ANY},
 };
 
 const struct command_table cmd_json_set_table = COMMAND_TABLE(rows);

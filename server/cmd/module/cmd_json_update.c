@@ -359,15 +359,15 @@ JSON_COMMAND(str_append)
 JSON_COMMAND(toggle)
 
 static const struct command_binding rows[] = {
-    {"json.arrappend", arr_append_command, 0},
-    {"json.arrinsert", arr_insert_command, 0},
-    {"json.arrpop", arr_pop_command, 0},
-    {"json.arrtrim", arr_trim_command, 0},
-    {"json.numincrby", num_incr_by_command, 0},
-    {"json.nummultby", num_mult_by_command, 0},
-    {"json.numpowby", num_pow_by_command, 0},
-    {"json.strappend", str_append_command, 0},
-    {"json.toggle", toggle_command, 0},
+    {"json.arrappend", arr_append_command, ACCESS_ANY},
+    {"json.arrinsert", arr_insert_command, ACCESS_ANY},
+    {"json.arrpop", arr_pop_command, ACCESS_ANY},
+    {"json.arrtrim", arr_trim_command, ACCESS_ANY},
+    {"json.numincrby", num_incr_by_command, ACCESS_ANY},
+    {"json.nummultby", num_mult_by_command, ACCESS_ANY},
+    {"json.numpowby", num_pow_by_command, ACCESS_ANY},
+    {"json.strappend", str_append_command, ACCESS_ANY},
+    {"json.toggle", toggle_command, ACCESS_ANY},
 };
 
 const struct command_table cmd_json_update_table = COMMAND_TABLE(rows);

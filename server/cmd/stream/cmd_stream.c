@@ -503,13 +503,13 @@ static enum err xrevrange(struct call *c) /* XREVRANGE key end start [COUNT coun
 }
 
 static const struct command_binding rows[] = {
-    {"xadd", xadd, COMMAND_STEPWISE},
-    {"xdel", xdel, 0},
-    {"xlen", xlen, 0},
-    {"xrange", xrange, 0},
-    {"xrevrange", xrevrange, 0},
-    {"xsetid", xsetid, 0},
-    {"xtrim", xtrim, COMMAND_STEPWISE},
+    {"xadd", xadd, ACCESS_ENTRY | COMMAND_STEPWISE},
+    {"xdel", xdel, ACCESS_FEW},
+    {"xlen", xlen, ACCESS_FEW},
+    {"xrange", xrange, ACCESS_ANY},
+    {"xrevrange", xrevrange, ACCESS_ANY},
+    {"xsetid", xsetid, ACCESS_FEW},
+    {"xtrim", xtrim, ACCESS_ANY | COMMAND_STEPWISE},
 };
 
 const struct command_table cmd_stream_table = COMMAND_TABLE(rows);

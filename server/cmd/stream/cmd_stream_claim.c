@@ -336,8 +336,8 @@ static enum err xautoclaim(struct call *c) /* XAUTOCLAIM key group consumer min-
 }
 
 static const struct command_binding rows[] = {
-    {"xautoclaim", xautoclaim, COMMAND_STEPWISE},
-    {"xclaim", xclaim, COMMAND_STEPWISE},
+    {"xautoclaim", xautoclaim, ACCESS_ANY | COMMAND_STEPWISE | COMMAND_ADDS_NAMES},
+    {"xclaim", xclaim, ACCESS_FEW | COMMAND_STEPWISE | COMMAND_ADDS_NAMES},
 };
 
 const struct command_table cmd_stream_claim_table = COMMAND_TABLE(rows);

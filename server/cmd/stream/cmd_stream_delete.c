@@ -164,8 +164,8 @@ static enum err xackdel(struct call *c) /* XACKDEL key group [KEEPREF|DELREF|ACK
 }
 
 static const struct command_binding rows[] = {
-    {"xackdel", xackdel, COMMAND_STEPWISE},
-    {"xdelex", xdelex, COMMAND_STEPWISE},
+    {"xackdel", xackdel, ACCESS_FEW | COMMAND_STEPWISE},
+    {"xdelex", xdelex, ACCESS_FEW | COMMAND_STEPWISE},
 };
 
 const struct command_table cmd_stream_delete_table = COMMAND_TABLE(rows);

@@ -459,14 +459,14 @@ static enum err xpending(struct call *c) /* XPENDING key group [[IDLE ms] start 
 }
 
 static const struct command_binding rows[] = {
-    {"xack", xack, 0},
-    {"xgroup|create", xgroup_create, 0},
-    {"xgroup|createconsumer", xgroup_createconsumer, 0},
-    {"xgroup|delconsumer", xgroup_delconsumer, 0},
-    {"xgroup|destroy", xgroup_destroy, 0},
+    {"xack", xack, ACCESS_FEW},
+    {"xgroup|create", xgroup_create, ACCESS_ANY},
+    {"xgroup|createconsumer", xgroup_createconsumer, ACCESS_ANY},
+    {"xgroup|delconsumer", xgroup_delconsumer, ACCESS_ANY},
+    {"xgroup|destroy", xgroup_destroy, ACCESS_ANY},
     {"xgroup|help", xgroup_help, COMMAND_NO_TXN | COMMAND_ALONE},
-    {"xgroup|setid", xgroup_setid, 0},
-    {"xpending", xpending, 0},
+    {"xgroup|setid", xgroup_setid, ACCESS_ANY},
+    {"xpending", xpending, ACCESS_ANY},
 };
 
 const struct command_table cmd_stream_group_table = COMMAND_TABLE(rows);

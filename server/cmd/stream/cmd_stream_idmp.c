@@ -179,8 +179,8 @@ static enum err xidmprecord(struct call *c) /* XIDMPRECORD key producer-id idemp
 }
 
 static const struct command_binding rows[] = {
-    {"xcfgset", xcfgset, 0},
-    {"xidmprecord", xidmprecord, 0},
+    {"xcfgset", xcfgset, ACCESS_FEW},
+    {"xidmprecord", xidmprecord, ACCESS_FEW | COMMAND_ADDS_NAMES},
 };
 
 const struct command_table cmd_stream_idmp_table = COMMAND_TABLE(rows);

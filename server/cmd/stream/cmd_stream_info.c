@@ -359,10 +359,10 @@ static enum err xinfo_help(struct call *c) /* XINFO HELP */
 }
 
 static const struct command_binding rows[] = {
-    {"xinfo|consumers", xinfo_consumers, 0},
-    {"xinfo|groups", xinfo_groups, 0},
+    {"xinfo|consumers", xinfo_consumers, ACCESS_ANY},
+    {"xinfo|groups", xinfo_groups, ACCESS_ANY},
     {"xinfo|help", xinfo_help, COMMAND_NO_TXN | COMMAND_ALONE},
-    {"xinfo|stream", xinfo_stream, 0},
+    {"xinfo|stream", xinfo_stream, ACCESS_ANY},
 };
 
 const struct command_table cmd_stream_info_table = COMMAND_TABLE(rows);

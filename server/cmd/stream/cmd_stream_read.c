@@ -549,8 +549,8 @@ static enum err xreadgroup(struct call *c)
 }
 
 static const struct command_binding rows[] = {
-    {"xread", xread, 0},
-    {"xreadgroup", xreadgroup, COMMAND_STEPWISE},
+    {"xread", xread, ACCESS_ANY},
+    {"xreadgroup", xreadgroup, ACCESS_ANY | COMMAND_STEPWISE | COMMAND_ADDS_NAMES},
 };
 
 const struct command_table cmd_stream_read_table = COMMAND_TABLE(rows);

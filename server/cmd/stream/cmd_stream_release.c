@@ -114,7 +114,7 @@ static enum err xnack(struct call *c) /* XNACK key group SILENT|FAIL|FATAL IDS n
 }
 
 static const struct command_binding rows[] = {
-    {"xnack", xnack, COMMAND_STEPWISE},
+    {"xnack", xnack, ACCESS_FEW | COMMAND_STEPWISE},
 };
 
 const struct command_table cmd_stream_release_table = COMMAND_TABLE(rows);

@@ -378,13 +378,13 @@ static enum err bitfield_ro(struct call *c) /* BITFIELD_RO key [GET type offset 
 }
 
 static const struct command_binding rows[] = {
-    {"bitcount", bitcount, 0},
-    {"bitfield", bitfield, 0},
-    {"bitfield_ro", bitfield_ro, 0},
-    {"bitop", bitop, 0},
-    {"bitpos", bitpos, 0},
-    {"getbit", getbit, 0},
-    {"setbit", setbit, 0},
+    {"bitcount", bitcount, ACCESS_ANY},
+    {"bitfield", bitfield, ACCESS_ANY},
+    {"bitfield_ro", bitfield_ro, ACCESS_FEW},
+    {"bitop", bitop, ACCESS_ANY},
+    {"bitpos", bitpos, ACCESS_ANY},
+    {"getbit", getbit, ACCESS_FEW},
+    {"setbit", setbit, ACCESS_ANY},
 };
 
 const struct command_table cmd_bitmap_table = COMMAND_TABLE(rows);

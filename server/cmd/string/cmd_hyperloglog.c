@@ -220,10 +220,10 @@ static enum err pfselftest(struct call *c) /* PFSELFTEST */
 }
 
 static const struct command_binding rows[] = {
-    {"pfadd", pfadd, 0},
-    {"pfcount", pfcount, 0},
-    {"pfmerge", pfmerge, 0},
-    {"pfdebug", pfdebug, 0},
+    {"pfadd", pfadd, ACCESS_FEW},
+    {"pfcount", pfcount, ACCESS_ANY},
+    {"pfmerge", pfmerge, ACCESS_ANY},
+    {"pfdebug", pfdebug, ACCESS_ANY},
     {"pfselftest", pfselftest, COMMAND_NO_TXN | COMMAND_SLOW | COMMAND_ALONE},
 };
 const struct command_table cmd_hyperloglog_table = COMMAND_TABLE(rows);

@@ -118,7 +118,7 @@ static enum err lcs(struct call *c) /* LCS key1 key2 [LEN] [IDX] [MINMATCHLEN n]
 }
 
 static const struct command_binding rows[] = {
-    {"lcs", lcs, 0},
+    {"lcs", lcs, ACCESS_ANY},
 };
 
 const struct command_table cmd_lcs_table = COMMAND_TABLE(rows);

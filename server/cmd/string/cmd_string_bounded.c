@@ -196,7 +196,7 @@ static enum err increx(struct call *c)
 }
 
 static const struct command_binding rows[] = {
-    {"increx", increx, 0},
+    {"increx", increx, ACCESS_FEW},
 };
 
 const struct command_table cmd_string_bounded_table = COMMAND_TABLE(rows);

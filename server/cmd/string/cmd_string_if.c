@@ -112,9 +112,9 @@ static enum err msetex(struct call *c) /* MSETEX numkeys key value [key value ..
 }
 
 static const struct command_binding rows[] = {
-    {"digest", digest, 0},
-    {"delex", delex, 0},
-    {"delifeq", delifeq, 0},
-    {"msetex", msetex, 0},
+    {"digest", digest, ACCESS_FEW},
+    {"delex", delex, ACCESS_FEW},
+    {"delifeq", delifeq, ACCESS_FEW},
+    {"msetex", msetex, ACCESS_ANY},
 };
 const struct command_table cmd_string_if_table = COMMAND_TABLE(rows);

@@ -34,7 +34,7 @@
 #include "engine/set/txn/txn.h"
 #include "server/replication/replica/repl_apply.h"
 #include "server/replication/replica/replica_priv.h"
-#include "server/run/read_ahead.h"
+#include "server/run/access.h"
 
 enum { LOOKS = 400, SLOT_WORDS = SLOTS / 64 };
 
@@ -149,7 +149,8 @@ static void lane_load(struct lane *lane)
         const struct slice *argv = lane->lanes->wave.words + lane->requests[i]->first;
         struct slice key = argv[plan->command->single_key];
 
-        if (txn_lane_lacks(t, plan->slot, plan->hash, key) && !read_ahead_overwrites(plan->command, argv, lane->requests[i]->argc))
+        if (txn_lane_lacks(t, plan->slot, plan->hash, key) &&
+            !access_overwrites(&(struct invocation){plan->command, argv, lane->requests[i]->argc}))
             bytes += txn_lane_load(t, plan->slot, key);
     }
     lane->ready = i;

@@ -119,6 +119,18 @@ def _() -> None:
             wait_until(lambda: runs_on_worker(server, c, ("FCALL", "field", 2, "count", "hash")), 30, "the function stays on the worker")
 
 
+@test("short walks add up, so a transaction or script with many of them moves to a pool thread, and its write takes effect once")
+def _() -> None:
+    walk: Command = ("LRANGE", "list", 0, -1)
+    script = "redis.call('LRANGE', KEYS[1], 0, -1) " * 6 + "return redis.call('INCR', KEYS[2])"
+    with cairn() as server, server.connect() as c:
+        c.must("RPUSH", "list", *range(1000))
+        true(runs_on_worker(server, c, walk, ("INCR", "count")), "one walk stays on the worker")
+        true(not runs_on_worker(server, c, *[walk] * 6, ("INCR", "count")), "the transaction leaves the worker")
+        true(not runs_on_worker(server, c, ("EVAL", script, 2, "list", "count")), "the script leaves the worker")
+        equal(c.must("GET", "count"), b"60")
+
+
 @test("keys that a script declares but does not use are neither expired nor counted as used")
 def _() -> None:
     with cairn() as server:

@@ -141,14 +141,14 @@ START_TEST(registry__refuses_what_is_bound_twice_or_unknown)
     const struct command_binding twice[] = {{"get", nothing, 0}, {"get", nothing, 0}};
     const struct command_binding unknown[] = {{"frobnicate", nothing, 0}};
     const struct command_binding container[] = {{"config", nothing, 0}};
-    struct command_table t = {twice, 2};
+    struct command_table t = COMMAND_TABLE(twice);
     const struct command_table *tables[] = {&t};
     struct registry *r;
 
     ck_assert_int_eq(registry_new(tables, 1, &r), ERR_INVALID);
-    t = (struct command_table){unknown, 1};
+    t = (struct command_table)COMMAND_TABLE(unknown);
     ck_assert_int_eq(registry_new(tables, 1, &r), ERR_INVALID);
-    t = (struct command_table){container, 1};
+    t = (struct command_table)COMMAND_TABLE(container);
     ck_assert_int_eq(registry_new(tables, 1, &r), ERR_INVALID);
 }
 END_TEST
