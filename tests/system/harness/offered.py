@@ -17,7 +17,7 @@ from harness.server import SUBJECT, Server, free_port, wait_until
 VARYING = re.compile(r"^(cmdstat|latency_percentiles_usec|errorstat)_(?!set$|ERR$)")
 SOURCES = ("base", "engine", "persistence", "cluster", "server")
 TEXT = r'"(?:[^"\\]|\\.)*"'
-EVENT = re.compile(r"log_event\([^\"]*?((?:" + TEXT + r"|\s|PRI\w+)+)")
+EVENT = re.compile(r"log_event\([^\"]*?((?:" + TEXT + r"|\s|PRI\w+|[A-Z_]+_FORMAT\b)+)")
 
 
 def commands(connection):

@@ -178,9 +178,9 @@ def _():
     for folder in ("base", "server", "persistence", "engine", "cluster"):
         for base, _, names in os.walk(os.path.join(ROOT, folder)):
             for name in sorted(names):
-                if name.endswith(".c"):
+                if name.endswith((".c", ".h")):
                     with open(os.path.join(base, name)) as f:
-                        source += f.read()
+                        source += f.read() if name.endswith(".c") else "".join(line for line in f if line.startswith("#define"))
     source = joined(source)
     equal([f"{message}: {part}" for message, part in quoted() if part not in source], [])
     true(len(list(quoted())) > 20, "texts were found")
