@@ -121,8 +121,9 @@ def _():
     true(sum(len(references.links(page)) for page in pages) > 500, "too few links were found")
 
 
-# Files of other projects, and those that the build generates.
-OUTSIDE_THE_TREE = {"rocksdb/c.h", "db/c.cc", "rdb.c", "test_vsets.py", "tables.c", "tools/cairn-check", "tools/cairn-snapshot"}
+# Files of other projects, and those that a build or a test run generates.
+OUTSIDE_THE_TREE = {"rocksdb/c.h", "db/c.cc", "rdb.c", "test_vsets.py", "tables.c", "system-costs*.tsv",
+                    "tools/cairn-check", "tools/cairn-snapshot"}
 
 
 @test("every file that a page, a README or a comment names is there")
