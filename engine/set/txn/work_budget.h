@@ -13,7 +13,8 @@
 /* The value of each kind of work is its price: a cautious estimate in nanoseconds. */
 enum work {
     WORK_STEP = 1,      /* one turn of a tight loop */
-    WORK_BYTE = 5,      /* a byte that is parsed, printed or written to the store */
+    WORK_BYTE = 5,      /* a byte that is parsed or printed */
+    WORK_STORED = 20,   /* a byte that is written to the store */
     WORK_ROW = 1000,    /* an element or a chunk that is visited, or a look-up in the store that does not wait */
     WORK_READ = 300000, /* a look-up that may wait for the disk */
 };

@@ -60,11 +60,11 @@ enum err element_scan(struct txn *t, struct obj *o, uint64_t cursor, uint64_t co
         return scan_all(t, o, each, context);
     if (cursor > UINT32_MAX)
         return OK;
-    TRY(work_charge(t, WORK_ROW, count < obj_count(o) ? count : obj_count(o)));
     if (cursor == 0 && o->type == OBJ_ZSET && obj_count(o) <= ZSET_LISTPACK_ENTRIES_MAX)
         TRY(has_few_bytes(t, o, &is_whole));
     if (is_whole)
         return scan_all(t, o, each, context);
+    TRY(work_charge(t, WORK_ROW, count < obj_count(o) ? count : obj_count(o)));
     TRY(txn_elements(t, o, first_hash((uint32_t)cursor), &c));
     while ((e = txn_cursor_next(&c)) == OK) {
         if (given >= count && c.hash >> CURSOR_SHIFT != last) {

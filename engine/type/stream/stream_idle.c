@@ -115,7 +115,7 @@ enum err stream_idle_find(struct txn *t, struct obj *o, const struct stream_grou
         return OK;
     if ((search->next_ms = none_idle_until(t, oldest_of(o, g), search->idle_min_ms)) != 0)
         return OK;
-    TRY(work_charge(t, WORK_ROW, g->row.pending));
+    TRY(work_check(t, WORK_ROW, g->row.pending));
     TRY(stream_pending_begin(t, o, g, NULL, (struct stream_id){0}, false, &w));
     for (bool ended = false; e == OK && !ended && still_wanted(search) > 0;) {
         struct element_list window = {0};

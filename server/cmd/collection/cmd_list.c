@@ -4,6 +4,7 @@
  */
 #include "server/cmd/collection/cmd_list.h"
 
+#include "engine/set/txn/work_budget.h"
 #include "engine/type/list/list.h"
 #include "server/cmd/common/args.h"
 
@@ -299,7 +300,8 @@ static enum err lpos_reply(struct call *c, struct obj *o, const struct lpos_opti
     enum err e = OK;
 
     *found = 0;
-    TRY(list_long_walk(c->txn, o, left < list_length(o) ? left : list_length(o)));
+    if (o->form == OBJ_BIG) /* the search usually ends early, so its worst case is not charged */
+        TRY(work_check(c->txn, WORK_ROW, left < list_length(o) ? left : list_length(o)));
     TRY(list_walk_begin(c->txn, o, reverse ? list_length(o) - 1 : 0, reverse, &w));
     for (; left > 0 && *found < limit && (e = list_walk_next(&w)) == OK; left--) {
         if (!slice_equal(w.element, c->argv[2]) || skip-- > 0)

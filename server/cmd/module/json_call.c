@@ -32,7 +32,7 @@ enum err json_call_run(struct call *c, enum err (*command)(struct json_call *j))
 static enum err found(const struct json_call *j, enum err e)
 {
     if (e == OK)
-        return work_charge(j->c->txn, WORK_BYTE, j->o->value_size);
+        return work_check(j->c->txn, WORK_BYTE, j->o->value_size); /* most paths visit a small part */
     return e == ERR_NOT_FOUND ? OK : e;
 }
 

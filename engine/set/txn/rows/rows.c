@@ -475,7 +475,7 @@ enum err rows_down(struct txn *t, struct obj *o)
     if (e == NULL || (!e->flying && e->change_count == 0))
         return OK;
     TRY(work_charge(t, WORK_ROW, e->flying ? WORK_UNBOUNDED : e->change_count));
-    TRY(work_charge(t, WORK_BYTE, e->change_bytes));
+    TRY(work_charge(t, WORK_STORED, e->change_bytes));
     parcels_deliver(t->set, o->slot);
     if (e->flying)
         wait_landed(t->set);
