@@ -11,7 +11,7 @@
  *   X  expiry hint     expire_ms u64 BE, user key
  *   G  garbage         id u64 BE                                 elements of this id wait for the reaper
  *   slot 0xFFFF: rows of the node itself: N, name (floor, counts of a slot, ...)
- *   N  transfer        "moved", 0, log position u64 BE, user key value: the record of a key that MOVE has taken (engine/set/writer/transfer.h)
+ *   N  transfer        "moved", 0, log position u64 BE, user key value: the record of a key that MOVE has taken (transfer.h)
  *
  * Each row_* clears `out` and writes one key. `hash` is hash_name() of the name. The byte order is the logical order:
  * by slot, kind, id, then hash and name, index, or score and member.
