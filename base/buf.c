@@ -3,6 +3,7 @@
  */
 #include "base/buf.h"
 
+#include "base/alloc.h"
 #include "base/check.h"
 #include "base/spool.h"
 #include "base/spool_medium.h"
@@ -61,8 +62,7 @@ static size_t capacity_for(const struct buf *b, size_t more)
 
 static void reallocate(struct buf *b, size_t capacity)
 {
-    b->data = realloc(b->data, capacity);
-    check(b->data != NULL);
+    b->data = xrealloc(b->data, capacity);
     b->capacity = capacity;
 }
 

@@ -9,7 +9,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#include "base/check.h"
+#include "base/alloc.h"
 
 bool num_parse_u64(struct slice text, uint64_t *out)
 {
@@ -87,8 +87,7 @@ enum num_reading num_read_double(struct slice text, double *out)
 
     if (text.size > NUM_READ_TEXT_MAX)
         return NUM_INVALID;
-    copy = text.size < sizeof small ? small : malloc(text.size + 1);
-    check(copy != NULL);
+    copy = text.size < sizeof small ? small : xmalloc(text.size + 1);
     if (text.size > 0)
         memcpy(copy, text.data, text.size);
     copy[text.size] = '\0';

@@ -12,6 +12,7 @@
  */
 #include "base/spool.h"
 
+#include "base/alloc.h"
 #include "base/background.h"
 #include "base/check.h"
 #include "base/clock.h"
@@ -309,8 +310,7 @@ static struct file *file_new(void)
     if (fd < 0)
         return NULL;
     spool_map_prepare_file(fd);
-    f = calloc(1, sizeof *f);
-    check(f != NULL);
+    f = xcalloc(1, sizeof *f);
     f->fd = fd;
     atomic_fetch_add(&spool.descriptors, 1);
     return f;
@@ -431,8 +431,7 @@ static void grow_in_memory(struct buf *b, size_t capacity)
         buf_move(b, malloc(capacity), capacity, BUF_COUNTED);
         return;
     }
-    b->data = realloc(b->data, capacity);
-    check(b->data != NULL);
+    b->data = xrealloc(b->data, capacity);
     b->capacity = capacity;
     b->place = BUF_COUNTED;
 }

@@ -7,6 +7,7 @@
  */
 #include "base/spool_medium.h"
 
+#include "base/alloc.h"
 #include "base/check.h"
 #include "base/spool.h"
 
@@ -76,8 +77,7 @@ static uint8_t *take_block_of_new_slab(size_t block_bytes)
 
     if (!spool_make_file(&file, SLAB_BLOCKS * block_bytes))
         return NULL;
-    s = malloc(sizeof *s);
-    check(s != NULL);
+    s = xmalloc(sizeof *s);
     pthread_mutex_lock(&medium.lock);
     *s = (struct slab){.next = *slabs_of(block_bytes), .file = file, .used = 1};
     *slabs_of(block_bytes) = s;

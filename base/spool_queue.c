@@ -3,6 +3,7 @@
  */
 #include "base/spool_queue.h"
 
+#include "base/alloc.h"
 #include "base/buf.h"
 #include "base/check.h"
 #include "base/clamp.h"
@@ -25,10 +26,9 @@ void spool_queue_fini(struct spool_queue *q)
 
 static void add_chunk(struct spool_queue *q, size_t record_size)
 {
-    struct spool_chunk *c = calloc(1, sizeof *c);
+    struct spool_chunk *c = xcalloc(1, sizeof *c);
     size_t size = clamp_u64(q->bytes, CHUNK_BYTES_MIN, CHUNK_BYTES_MAX);
 
-    check(c != NULL);
     c->bytes.numerous = true;
     (void)buf_reserve(&c->bytes, size > record_size ? size : record_size);
     *(q->last != NULL ? &q->last->next : &q->first) = c;

@@ -9,6 +9,7 @@
  */
 #include "cluster/cluster.h"
 
+#include "base/alloc.h"
 #include "cluster/bus/handshake.h"
 #include "cluster/bus/link.h"
 #include "cluster/bus/message.h"
@@ -88,15 +89,13 @@ static void apply_config(struct cluster *c, const struct cluster_config *config)
 
 enum err cluster_new(const struct cluster_options *options, struct cluster **out)
 {
-    struct cluster *c = calloc(1, sizeof *c);
+    struct cluster *c = xcalloc(1, sizeof *c);
     enum err e = OK;
 
-    check(c != NULL);
-    c->bus = calloc(1, sizeof *c->bus);
-    c->failover = calloc(1, sizeof *c->failover);
-    c->ownership = calloc(1, sizeof *c->ownership);
-    c->sync = calloc(1, sizeof *c->sync);
-    check(c->bus != NULL && c->failover != NULL && c->ownership != NULL && c->sync != NULL);
+    c->bus = xcalloc(1, sizeof *c->bus);
+    c->failover = xcalloc(1, sizeof *c->failover);
+    c->ownership = xcalloc(1, sizeof *c->ownership);
+    c->sync = xcalloc(1, sizeof *c->sync);
     c->print_conf = nodes_conf_print;
     rng_seed(&c->rng, options->seed);
     c->config = options->config;

@@ -3,6 +3,7 @@
  */
 #include "cluster/report.h"
 
+#include "base/alloc.h"
 #include "cluster/bus/bus_state.h"
 #include "cluster/failover/failover_state.h"
 #include "cluster/model/announce.h"
@@ -16,10 +17,7 @@
 /* A growing array; element size and pointer by the caller's types. */
 #define APPEND(array, count, value)                                                                \
     do {                                                                                           \
-        if (((count) & ((count)-1)) == 0) { /* full at every power of two */                       \
-            (array) = realloc((array), ((count) == 0 ? 1 : (count)*2) * sizeof *(array));          \
-            check((array) != NULL);                                                                \
-        }                                                                                          \
+        ALLOC_GROW_BY_COUNT(array, count);                                                         \
         (array)[(count)++] = (value);                                                              \
     } while (0)
 
@@ -202,9 +200,8 @@ static void append_shard_nodes(const struct cluster *c, const char *shard_id, bo
 
 void report_shards(const struct cluster *c, struct report_shards *r)
 {
-    bool *seen = calloc(c->node_count, sizeof *seen);
+    bool *seen = xcalloc(c->node_count, sizeof *seen);
 
-    check(seen != NULL);
     *r = (struct report_shards){0};
     for (size_t i = 0; i < c->node_count; i++) {
         struct report_shard shard = {c->nodes[i]->shard_id, r->range_count, 0, r->node_count, 0};

@@ -3,6 +3,7 @@
  */
 #include "cluster/routing.h"
 
+#include "base/alloc.h"
 #include "cluster/bus/bus_state.h"
 #include "cluster/failover/failover_state.h"
 #include "cluster/model/announce.h"
@@ -78,8 +79,7 @@ void cluster_map(struct cluster *c, struct cluster_map *out)
     copy_marks(c->migrating, c->migrating_count, out->migrating);
     copy_marks(c->importing, c->importing_count, out->importing);
     out->node_count = c->node_count;
-    out->nodes = malloc(c->node_count * sizeof *out->nodes);
-    check(out->nodes != NULL);
+    out->nodes = xmalloc(c->node_count * sizeof *out->nodes);
     for (size_t i = 0; i < c->node_count; i++)
         copy_node(c->nodes[i], &out->nodes[i]);
 }

@@ -3,7 +3,7 @@
  */
 #include "persistence/archive.h"
 
-#include "base/check.h"
+#include "base/alloc.h"
 #include "base/hash.h"
 #include "base/num.h"
 #include "persistence/atomic_file.h"
@@ -99,9 +99,7 @@ static void name_take(void *context, const char *name)
     if (strlen(name) != ARCHIVE_NAME_BYTES + strlen(SUFFIX) || strcmp(name + ARCHIVE_NAME_BYTES, SUFFIX) != 0 ||
         n->count == ARCHIVE_RUNS_MAX)
         return;
-    if ((n->count & (n->count - 1)) == 0) /* room for a power of two */
-        n->names = realloc(n->names, (n->count == 0 ? 1 : 2 * n->count) * sizeof *n->names);
-    check(n->names != NULL);
+    ALLOC_GROW_BY_COUNT(n->names, n->count);
     snprintf(n->names[n->count++], sizeof *n->names, "%s", name);
 }
 
@@ -134,8 +132,7 @@ enum err archive_runs(struct vfs *vfs, const char *dir, struct archive_run **out
         return e;
     }
     e = OK;
-    runs = calloc(found.count + 1, sizeof *runs);
-    check(runs != NULL);
+    runs = xcalloc(found.count + 1, sizeof *runs);
     for (size_t i = 0; i < found.count && e == OK; i++)
         e = read_one(vfs, dir, found.names[i], &runs[i]);
     free(found.names);

@@ -3,7 +3,7 @@
  */
 #include "persistence/archive_notes.h"
 
-#include "base/check.h"
+#include "base/alloc.h"
 #include "base/hash.h"
 #include "base/num.h"
 #include "persistence/atomic_file.h"
@@ -27,11 +27,7 @@ void archive_notes_free(struct archive_notes *n)
 
 void archive_changes_add(struct archive_changes *c, const struct archive_change *change)
 {
-    if (c->count == c->room) {
-        c->room = c->room == 0 ? 16 : 2 * c->room;
-        c->all = realloc(c->all, c->room * sizeof *c->all);
-        check(c->all != NULL);
-    }
+    ALLOC_GROW(c->all, c->count, c->room, 16);
     c->all[c->count++] = *change;
 }
 

@@ -3,7 +3,7 @@
  */
 #include "persistence/control.h"
 
-#include "base/check.h"
+#include "base/alloc.h"
 #include "base/log.h"
 #include "persistence/atomic_file.h"
 
@@ -140,9 +140,8 @@ static enum err save(struct control *c, const struct control_state *state)
 
 static struct control *control_new(struct vfs *vfs, const char *dir, const struct found *found)
 {
-    struct control *c = calloc(1, sizeof *c);
+    struct control *c = xcalloc(1, sizeof *c);
 
-    check(c != NULL);
     c->vfs = vfs;
     vfs_path(c->path, dir, CONTROL_FILE);
     memcpy(c->dir, dir, strlen(dir) + 1);

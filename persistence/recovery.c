@@ -6,6 +6,7 @@
  */
 #include "persistence/recovery.h"
 
+#include "base/alloc.h"
 #include "base/check.h"
 #include "persistence/wal.h"
 #include "persistence/wal_reader.h"
@@ -148,8 +149,7 @@ enum err recovery_run(struct wal *wal, const struct recovery_options *options, s
     enum err e;
 
     check(options->databases > 0 && wal_written(wal) == wal_tail(wal));
-    r.floors = calloc(options->databases, sizeof *r.floors);
-    check(r.floors != NULL);
+    r.floors = xcalloc(options->databases, sizeof *r.floors);
     e = run(&r, wal);
     free(r.floors);
     if (e == OK && figures != NULL)

@@ -3,7 +3,7 @@
  */
 #include "persistence/segment_dir.h"
 
-#include "base/check.h"
+#include "base/alloc.h"
 #include "base/log.h"
 #include "persistence/vfs.h"
 
@@ -35,17 +35,12 @@ static void listing_add(void *context, const char *name)
     struct entry e;
 
     if (is_leftover(name)) {
-        l->leftovers = realloc(l->leftovers, (l->leftovers_count + 1) * sizeof l->leftovers[0]);
-        check(l->leftovers != NULL);
+        l->leftovers = xrealloc(l->leftovers, (l->leftovers_count + 1) * sizeof l->leftovers[0]);
         memcpy(l->leftovers[l->leftovers_count++], name, strlen(name) + 1);
     }
     if (!segment_name_parse(name, &e.generation, &e.first))
         return;
-    if (l->count == l->capacity) {
-        l->capacity = l->capacity ? l->capacity * 2 : 64;
-        l->entries = realloc(l->entries, l->capacity * sizeof *l->entries);
-        check(l->entries != NULL);
-    }
+    ALLOC_GROW(l->entries, l->count, l->capacity, 64);
     l->entries[l->count++] = e;
 }
 
@@ -92,8 +87,7 @@ enum err segment_dir_read(struct vfs *vfs, const char *path, uint32_t generation
     if (e == OK && clean)
         e = leftovers_remove(vfs, path, &l, d.generation);
     if (e == OK && l.count > 0) {
-        d.first = calloc(l.count, sizeof *d.first);
-        check(d.first != NULL);
+        d.first = xcalloc(l.count, sizeof *d.first);
         for (size_t i = 0; i < l.count; i++)
             if (l.entries[i].generation == d.generation)
                 d.first[d.count++] = l.entries[i].first;

@@ -11,6 +11,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/alloc.h"
 #include "base/check.h"
 #include "base/hash.h"
 #include "persistence/atomic_file.h"
@@ -42,14 +43,12 @@ struct state_file {
 
 struct state_file *state_file_new(struct vfs *vfs, const char *dir, const char *name)
 {
-    struct state_file *f = calloc(1, sizeof *f);
+    struct state_file *f = xcalloc(1, sizeof *f);
     int n;
 
-    check(f != NULL);
     f->vfs = vfs;
-    f->dir = strdup(dir);
-    f->name = strdup(name);
-    check(f->dir != NULL && f->name != NULL);
+    f->dir = xstrdup(dir);
+    f->name = xstrdup(name);
     n = snprintf(f->notes_name, sizeof f->notes_name, "%s.noted", name);
     check(n > 0 && (size_t)n < sizeof f->notes_name);
     vfs_path(f->notes, dir, f->notes_name);

@@ -11,6 +11,7 @@
  * A full segment is left when the next one's file is there (wal_spare.c); it stays on the list of unsynced ones until a sync has
  * covered it, so that no writer waits for a disk.
  */
+#include "base/alloc.h"
 #include "base/check.h"
 #include "base/log.h"
 #include "persistence/newest_segment.h"
@@ -207,9 +208,8 @@ struct wal_segment *wal_segment_add(struct wal *wal, const struct wal_segment *s
 {
     if (wal->segments_count == wal->segments_capacity) {
         size_t capacity = wal->segments_capacity ? wal->segments_capacity * 2 : 16;
-        struct wal_segment *grown = realloc(wal->segments, capacity * sizeof *grown);
+        struct wal_segment *grown = xrealloc(wal->segments, capacity * sizeof *grown);
 
-        check(grown != NULL);
         wal->segments = grown;
         wal->segments_capacity = capacity;
     }

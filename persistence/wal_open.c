@@ -1,6 +1,7 @@
 /*
  * wal_open.c - opening and closing a log. What the directory holds is read by wal_scan.c.
  */
+#include "base/alloc.h"
 #include "base/check.h"
 #include "base/log.h"
 #include "persistence/control.h"
@@ -64,8 +65,7 @@ enum err wal_open(struct vfs *vfs, const char *dir, const struct wal_options *op
     check(wal != NULL);
     memset(wal, 0, sizeof *wal);
     wal->vfs = vfs;
-    wal->dir = strdup(dir);
-    check(wal->dir != NULL);
+    wal->dir = xstrdup(dir);
     wal->options = *options;
     if (wal->options.segment_bytes == 0)
         wal->options.segment_bytes = wal_options_default().segment_bytes;

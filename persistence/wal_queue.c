@@ -3,6 +3,7 @@
  */
 #include "persistence/wal_queue.h"
 
+#include "base/alloc.h"
 #include "base/check.h"
 
 #include <stdlib.h>
@@ -23,11 +24,7 @@ uint8_t *wal_queue_add(struct wal_queue *q, size_t size)
 void wal_queue_link(struct wal_queue *q, struct slice text, struct buf *owner)
 {
     check(text.data >= owner->data && text.data + text.size <= owner->data + owner->size);
-    if (q->large_count == q->large_capacity) {
-        q->large_capacity = q->large_capacity != 0 ? q->large_capacity * 2 : 4;
-        q->large = realloc(q->large, q->large_capacity * sizeof *q->large);
-        check(q->large != NULL);
-    }
+    ALLOC_GROW(q->large, q->large_count, q->large_capacity, 4);
     q->large[q->large_count++] = (struct wal_queue_large){.at = q->bytes.size, .owner = *owner, .text = text};
     q->size += text.size;
     *owner = (struct buf){0};

@@ -7,7 +7,7 @@
  */
 #include "persistence/wal_reader.h"
 
-#include "base/check.h"
+#include "base/alloc.h"
 #include "persistence/history.h"
 #include "persistence/wal_priv.h"
 
@@ -26,9 +26,8 @@ struct wal_reader {
 
 static struct wal_reader *reader_new(struct vfs *vfs, const char *dir, lsn_t from)
 {
-    struct wal_reader *r = calloc(1, sizeof *r + strlen(dir) + 1);
+    struct wal_reader *r = xcalloc(1, sizeof *r + strlen(dir) + 1);
 
-    check(r != NULL);
     memcpy(r->path, dir, strlen(dir) + 1);
     r->dir.vfs = vfs;
     r->dir.path = r->path;

@@ -14,6 +14,7 @@
 #include <unistd.h>
 #include <uv.h>
 
+#include "base/alloc.h"
 #include "base/check.h"
 #include "base/clock.h"
 #include "base/folder.h"
@@ -237,13 +238,12 @@ static void remotes_on_tick(void *context, msec_t now_ms)
 
 enum err node_prepare(const struct options *o, struct node **out)
 {
-    struct node *n = calloc(1, sizeof *n);
+    struct node *n = xcalloc(1, sizeof *n);
     char text[512];
     struct rng rng;
     uint64_t seed;
     enum err e;
 
-    check(n != NULL);
     check(getrandom(&seed, sizeof seed, 0) == sizeof seed);
     rng_seed(&rng, seed);
     rng_hex(&rng, n->run_id, 40);
@@ -267,8 +267,7 @@ enum err node_prepare(const struct options *o, struct node **out)
     atomic_init(&n->loading, true);
     atomic_init(&n->loading_since_ms, n->started_ms);
     n->clients = clients_new(&o->limits);
-    n->busy = calloc(1, sizeof *n->busy);
-    check(n->busy != NULL);
+    n->busy = xcalloc(1, sizeof *n->busy);
     busy_init(n->busy);
     n->tls = tls_settings_new(n->config);
     n->remotes = remotes_new(n);

@@ -10,6 +10,7 @@
 #include <stdlib.h>
 #include <uv.h>
 
+#include "base/alloc.h"
 #include "base/check.h"
 #include "base/log.h"
 #include "server/conf/config.h"
@@ -164,9 +165,9 @@ void ports_tick(struct ports *p)
 
 struct ports *ports_new(struct node *n, struct uv_loop_s *loop)
 {
-    struct ports *p = calloc(1, sizeof *p);
+    struct ports *p = xcalloc(1, sizeof *p);
 
-    check(p != NULL && uv_async_init(loop, &p->ask, on_asked) == 0);
+    check(uv_async_init(loop, &p->ask, on_asked) == 0);
     p->ask.data = p;
     p->node = n;
     pthread_mutex_init(&p->lock, NULL);

@@ -8,7 +8,7 @@
  */
 #include "tools/check_rows.h"
 
-#include "base/check.h"
+#include "base/alloc.h"
 #include "base/hash.h"
 #include "engine/key/rank_node.h"
 #include "engine/key/record.h"
@@ -51,11 +51,7 @@ static struct id_rows *id_get(struct walk *w, uint64_t id)
 {
     if (w->count > 0 && w->ids[w->count - 1].id == id)
         return &w->ids[w->count - 1];
-    if (w->count == w->capacity) {
-        w->capacity = w->capacity != 0 ? w->capacity * 2 : 64;
-        w->ids = realloc(w->ids, w->capacity * sizeof *w->ids);
-        check(w->ids != NULL);
-    }
+    ALLOC_GROW(w->ids, w->count, w->capacity, 64);
     w->ids[w->count] = (struct id_rows){.id = id, .slot = w->slot};
     return &w->ids[w->count++];
 }

@@ -11,7 +11,7 @@
  */
 #include "tools/check_store.h"
 
-#include "base/check.h"
+#include "base/alloc.h"
 #include "base/log.h"
 #include "engine/store/store.h"
 #include "persistence/history.h"
@@ -124,8 +124,7 @@ static enum err rows_read(struct checked *c)
             continue;
         c->count = db + 1;
         c->current = db;
-        d->rows = calloc(1, sizeof *d->rows);
-        check(d->rows != NULL);
+        d->rows = xcalloc(1, sizeof *d->rows);
         TRY(check_rows(c->store, d->family, d->rows, row_finding, c));
         if (d->rows->floor == 0)
             d->rows->floor = store_family_born(d->family) + 1;
@@ -315,8 +314,7 @@ int check_store(int argc, char **argv)
         fprintf(stderr, "usage: cairn-check\n%s", check_store_usage);
         return 2;
     }
-    c.databases = calloc(DATABASES_MAX, sizeof *c.databases);
-    check(c.databases != NULL);
+    c.databases = xcalloc(DATABASES_MAX, sizeof *c.databases);
     e = run(&c, dir);
     if (e != OK)
         fprintf(stderr, "cairn-check: %s\n", err_text());

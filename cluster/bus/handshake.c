@@ -14,6 +14,7 @@
  */
 #include "cluster/bus/handshake.h"
 
+#include "base/alloc.h"
 #include "cluster/bus/dial.h"
 #include "cluster/bus/link.h"
 #include "cluster/bus/message.h"
@@ -299,8 +300,7 @@ void handshake_forget(struct cluster *c, const char *id, msec_t ttl_ms)
 {
     if (handshake_forgotten(c, id) || c->bus->blacklist_count >= BLACKLIST_MAX)
         return;
-    c->bus->blacklist = realloc(c->bus->blacklist, (c->bus->blacklist_count + 1) * sizeof *c->bus->blacklist);
-    check(c->bus->blacklist != NULL);
+    c->bus->blacklist = xrealloc(c->bus->blacklist, (c->bus->blacklist_count + 1) * sizeof *c->bus->blacklist);
     memcpy(c->bus->blacklist[c->bus->blacklist_count].id, id, CLUSTER_ID_SIZE);
     c->bus->blacklist[c->bus->blacklist_count].id[CLUSTER_ID_SIZE] = '\0';
     c->bus->blacklist[c->bus->blacklist_count++].until = c->now + ttl_ms;

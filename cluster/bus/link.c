@@ -9,6 +9,7 @@
  */
 #include "cluster/bus/link.h"
 
+#include "base/alloc.h"
 #include "cluster/bus/message.h"
 #include "cluster/model/action.h"
 #include "cluster/model/node.h"
@@ -32,10 +33,9 @@ struct link *link_find(const struct cluster *c, link_t id)
 
 static struct link *link_add(struct cluster *c, link_t id)
 {
-    struct link *l = calloc(1, sizeof *l);
+    struct link *l = xcalloc(1, sizeof *l);
     struct link **head = bucket_of(c, id);
 
-    check(l != NULL);
     l->id = id;
     l->created = c->now;
     l->next = *head;

@@ -9,6 +9,7 @@
  */
 #include "cluster/failover/failure.h"
 
+#include "base/alloc.h"
 #include "cluster/bus/message.h"
 #include "cluster/model/action.h"
 #include "cluster/model/node.h"
@@ -77,11 +78,7 @@ void failure_report_add(struct cluster *c, struct node *n, struct node *reporter
     while (i < n->report_count && n->reports[i].reporter != reporter)
         i++;
     if (i == n->report_count) {
-        if (n->report_count == n->report_capacity) {
-            n->report_capacity = n->report_capacity == 0 ? 4 : n->report_capacity * 2;
-            n->reports = realloc(n->reports, n->report_capacity * sizeof *n->reports);
-            check(n->reports != NULL);
-        }
+        ALLOC_GROW(n->reports, n->report_count, n->report_capacity, 4);
         n->reports[n->report_count++].reporter = reporter;
         action_log(c, LOG_VERBOSE, "Node %.40s reported node %.40s as not reachable", reporter->id, n->id);
     }

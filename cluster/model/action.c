@@ -5,6 +5,8 @@
  */
 #include "cluster/model/action.h"
 
+#include "base/alloc.h"
+
 #include <stdarg.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -47,8 +49,7 @@ void *action_take(struct cluster *c, size_t size)
     if (block == NULL || block->size - block->used < size) {
         size_t room = size > BLOCK_SIZE ? size : BLOCK_SIZE;
 
-        block = malloc(sizeof *block + room);
-        check(block != NULL);
+        block = xmalloc(sizeof *block + room);
         *block = (struct arena_block){.next = c->arena, .size = room};
         c->arena = block;
     }
@@ -95,11 +96,7 @@ struct cluster_action *action_add(struct cluster *c, enum cluster_action_type ty
 {
     struct cluster_action *a;
 
-    if (c->action_count == c->action_capacity) {
-        c->action_capacity = c->action_capacity == 0 ? 16 : c->action_capacity * 2;
-        c->actions = realloc(c->actions, c->action_capacity * sizeof *c->actions);
-        check(c->actions != NULL);
-    }
+    ALLOC_GROW(c->actions, c->action_count, c->action_capacity, 16);
     a = &c->actions[c->action_count++];
     *a = (struct cluster_action){.type = type};
     return a;

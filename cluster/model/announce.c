@@ -5,6 +5,7 @@
 
 #include <stdlib.h>
 
+#include "base/alloc.h"
 #include "base/num.h"
 #include "cluster/model/codec.h"
 #include "cluster/model/node.h"
@@ -74,8 +75,7 @@ const struct cluster_announce *announce_of(const struct node *n)
 static struct cluster_announce *to_change(struct node *n)
 {
     if (n->announce == NULL)
-        n->announce = calloc(1, sizeof *n->announce);
-    check(n->announce != NULL);
+        n->announce = xcalloc(1, sizeof *n->announce);
     return n->announce;
 }
 

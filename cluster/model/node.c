@@ -7,6 +7,7 @@
  */
 #include "cluster/model/node.h"
 
+#include "base/alloc.h"
 #include "base/hash.h"
 #include "cluster/model/slots.h"
 
@@ -52,9 +53,8 @@ struct node *node_find_slice(const struct cluster *c, struct slice id)
 struct node *node_add(struct cluster *c, const char *id, unsigned flags)
 {
     static const uint8_t no_slots[SLOT_BYTES];
-    struct node *n = calloc(1, sizeof *n);
+    struct node *n = xcalloc(1, sizeof *n);
 
-    check(n != NULL);
     n->slots = no_slots;
     if (id != NULL)
         memcpy(n->id, id, CLUSTER_ID_SIZE);
@@ -63,11 +63,7 @@ struct node *node_add(struct cluster *c, const char *id, unsigned flags)
     rng_hex(&c->rng, n->shard_id, CLUSTER_ID_SIZE);
     n->flags = (uint16_t)flags;
     n->created = n->answered = n->heard_us = c->now;
-    if (c->node_count == c->node_capacity) {
-        c->node_capacity = c->node_capacity == 0 ? 8 : c->node_capacity * 2;
-        c->nodes = realloc(c->nodes, c->node_capacity * sizeof *c->nodes);
-        check(c->nodes != NULL);
-    }
+    ALLOC_GROW(c->nodes, c->node_count, c->node_capacity, 8);
     n->index = c->node_count;
     c->nodes[c->node_count++] = n;
     bucket_insert(c, n);

@@ -6,6 +6,7 @@
  */
 #include "cluster/model/slots.h"
 
+#include "base/alloc.h"
 #include "cluster/model/node.h"
 
 #include <endian.h>
@@ -63,10 +64,8 @@ void slots_assign(struct cluster *c, slot_t slot, struct node *n)
     /* Its first slot, in a cluster that keeps replicas: replicas may migrate to it. */
     if (n->slot_count == 0 && any_master_has_replicas(c))
         n->flags |= NODE_MIGRATE_TO;
-    if (n->own_slots == NULL) {
-        n->slots = n->own_slots = calloc(1, SLOT_BYTES);
-        check(n->own_slots != NULL);
-    }
+    if (n->own_slots == NULL)
+        n->slots = n->own_slots = xcalloc(1, SLOT_BYTES);
     bit_set(n->own_slots, slot);
     c->voter_count += n->slot_count++ == 0;
     c->owner[slot] = n;

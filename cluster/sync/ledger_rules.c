@@ -6,6 +6,7 @@
  */
 #include "cluster/sync/ledger_rules.h"
 
+#include "base/alloc.h"
 #include "cluster/bus/bus_state.h"
 #include "cluster/failover/state.h"
 #include "cluster/model/node.h"
@@ -84,18 +85,14 @@ struct node *ledger_newest_master(const struct cluster *c, const char *shard)
 
 static struct ledger_state *state_new(void)
 {
-    struct ledger_state *st = calloc(1, sizeof *st);
-
-    check(st != NULL);
-    return st;
+    return xcalloc(1, sizeof(struct ledger_state));
 }
 
 bool ledger_load(struct cluster *c, struct slice text)
 {
-    struct ledger *l = malloc(sizeof *l);
+    struct ledger *l = xmalloc(sizeof *l);
     bool valid;
 
-    check(l != NULL);
     valid = ledger_parse(text, l);
     if (valid && c->sync->ledger == NULL)
         c->sync->ledger = state_new();

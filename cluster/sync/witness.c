@@ -8,6 +8,7 @@
  */
 #include "cluster/sync/witness.h"
 
+#include "base/alloc.h"
 #include "base/num.h"
 #include "cluster/bus/message.h"
 #include "cluster/model/action.h"
@@ -79,9 +80,8 @@ struct sync_entry *witness_entry(struct cluster *c, const struct sync_record *re
         return NULL;
     if (s->entry_count == WITNESS_ENTRIES_MAX)
         remove_at(c, oldest_off(c));
-    e = malloc(sizeof *e);
-    entries = (struct sync_entry **)realloc((void *)s->entries, (s->entry_count + 1) * sizeof *entries);
-    check(e != NULL && entries != NULL);
+    e = xmalloc(sizeof *e);
+    entries = xrealloc((void *)s->entries, (s->entry_count + 1) * sizeof *entries);
     *e = (struct sync_entry){.promise = record->term, .record = *record, .known_at = c->now};
     entries[s->entry_count++] = e;
     s->entries = entries;

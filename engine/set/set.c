@@ -3,6 +3,7 @@
  */
 #include "engine/set/set.h"
 
+#include "base/alloc.h"
 #include "engine/set/slot/garbage.h"
 #include "engine/set/slot/ids.h"
 #include "engine/set/txn/internal.h"
@@ -24,8 +25,7 @@ enum err set_open(const struct set_options *options, struct set **out)
     s->store = options->store;
     s->journal = options->journal;
     s->visible = options->databases;
-    s->slot_memory_bytes = calloc(SLOTS, sizeof *s->slot_memory_bytes);
-    check(s->slot_memory_bytes != NULL);
+    s->slot_memory_bytes = xcalloc(SLOTS, sizeof *s->slot_memory_bytes);
     slots_init(s);
     cache_init(s, options->budget_bytes);
     writer_init(s, (struct writer_limits){.dirty_bytes_max = options->dirty_bytes_max, .log_bytes_max = options->log_bytes_max});

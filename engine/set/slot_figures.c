@@ -3,6 +3,7 @@
  */
 #include <stdlib.h>
 
+#include "base/alloc.h"
 #include "engine/key/row.h"
 #include "engine/set/set.h"
 #include "engine/set/slot/shared.h"
@@ -42,10 +43,9 @@ uint64_t set_slot_memory_bytes(struct set *s, unsigned db, slot_t number)
 void set_slot_disk_bytes(struct set *s, unsigned db, slot_t first, size_t count, uint64_t *bytes)
 {
     struct space *space = set_space(s, db);
-    struct slice *bounds = calloc(count + 1, sizeof *bounds);
+    struct slice *bounds = xcalloc(count + 1, sizeof *bounds);
     struct buf text = {0}, bound = {0};
 
-    check(bounds != NULL);
     for (size_t i = 0; i <= count; i++) {
         row_slot(&bound, (uint32_t)(first + i));
         buf_append_slice(&text, buf_slice(&bound));

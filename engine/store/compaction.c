@@ -9,6 +9,7 @@
  */
 #include "engine/store/compaction.h"
 
+#include "base/alloc.h"
 #include "base/check.h"
 #include "engine/store/rocksdb/compaction_rocksdb.h"
 #include "engine/store/store_priv.h"
@@ -38,11 +39,7 @@ static void files_add(void *context, const struct compaction_rocksdb_file *from)
     struct files *all = context;
     struct file *f;
 
-    if (all->count == all->capacity) {
-        all->capacity = all->capacity != 0 ? 2 * all->capacity : 64;
-        all->list = realloc(all->list, all->capacity * sizeof *all->list);
-        check(all->list != NULL);
-    }
+    ALLOC_GROW(all->list, all->count, all->capacity, 64);
     f = &all->list[all->count++];
     *f = (struct file){.name = strdup(from->name), .bytes = from->bytes, .level = from->level};
     check(f->name != NULL);
@@ -202,8 +199,7 @@ static enum err run(struct store *s, struct family *f, const struct files *all, 
             return store_error(error, "compact");
     }
     TRY(check_room(s, input_bytes(all, step)));
-    job.names = names = calloc(job.count, sizeof *names);
-    check(names != NULL);
+    job.names = names = xcalloc(job.count, sizeof *names);
     for (size_t i = 0; i < job.count; i++)
         names[i] = first[i].name;
     error = compaction_rocksdb_run(s->db, f->handle, &job, freed_bytes);

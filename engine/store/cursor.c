@@ -14,8 +14,8 @@
 #include "engine/store/rocksdb/scan_buffers.h"
 #include "engine/store/store_priv.h"
 
+#include "base/alloc.h"
 #include "base/buf.h"
-#include "base/check.h"
 #include "engine/key/row.h"
 
 #include <stdlib.h>
@@ -208,8 +208,7 @@ enum err cursor_error(const struct cursor *c)
     char *error = NULL;
 
     if (c->watch.failure != NULL) {
-        error = strdup(c->watch.failure);
-        check(error != NULL);
+        error = xstrdup(c->watch.failure);
     } else {
         rocksdb_iter_get_error(c->iterator, &error);
     }

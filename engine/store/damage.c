@@ -8,7 +8,7 @@
  */
 #include "engine/store/damage_priv.h"
 
-#include "base/check.h"
+#include "base/alloc.h"
 #include "base/folder.h"
 #include "base/log.h"
 #include "base/spool.h"
@@ -63,8 +63,7 @@ size_t store_live_files(struct store *s, struct store_live_file **out)
     const rocksdb_livefiles_t *live = rocksdb_livefiles(s->db);
     int count = rocksdb_livefiles_count(live);
 
-    *out = calloc((size_t)count + 1, sizeof **out);
-    check(*out != NULL);
+    *out = xcalloc((size_t)count + 1, sizeof **out);
     for (int i = 0; i < count; i++)
         (*out)[i] = (struct store_live_file){texts_file_number(rocksdb_livefiles_name(live, i)), rocksdb_livefiles_size(live, i)};
     rocksdb_livefiles_destroy(live);

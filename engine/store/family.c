@@ -8,6 +8,7 @@
  */
 #include "engine/store/store_priv.h"
 
+#include "base/alloc.h"
 #include "base/check.h"
 #include "base/log.h"
 #include "engine/store/rocksdb/files_rocksdb.h"
@@ -33,9 +34,8 @@ static bool format_parse(const char *name, unsigned *format)
 
 static struct family *family_new(rocksdb_column_family_handle_t *handle, unsigned uid, lsn_t born)
 {
-    struct family *f = calloc(1, sizeof *f);
+    struct family *f = xcalloc(1, sizeof *f);
 
-    check(f != NULL);
     f->handle = handle;
     f->uid = uid;
     f->born = born;
@@ -175,9 +175,8 @@ enum err family_open_all(struct store *s)
     if (names == NULL)
         count = 1;
     open_names = names != NULL ? (const char **)names : only_default;
-    options = calloc(count, sizeof *options);
-    handles = calloc(count, sizeof *handles);
-    check(options != NULL && handles != NULL);
+    options = xcalloc(count, sizeof *options);
+    handles = xcalloc(count, sizeof *handles);
     for (size_t i = 0; i < count; i++) {
         unsigned uid;
         lsn_t born;
@@ -285,12 +284,11 @@ struct family *family_use(struct store *s, unsigned uid)
 
 void store_range_bytes(struct store *s, unsigned uid, const struct slice *bounds, size_t count, uint64_t *bytes)
 {
-    const char **keys = malloc((count + 1) * sizeof *keys);
-    size_t *sizes = malloc((count + 1) * sizeof *sizes);
+    const char **keys = xmalloc((count + 1) * sizeof *keys);
+    size_t *sizes = xmalloc((count + 1) * sizeof *sizes);
     struct family *f = family_use(s, uid);
     char *error = NULL;
 
-    check(keys != NULL && sizes != NULL);
     for (size_t i = 0; i <= count; i++) {
         keys[i] = (const char *)bounds[i].data;
         sizes[i] = bounds[i].size;

@@ -7,6 +7,7 @@
  */
 #include "engine/store/files.h"
 
+#include "base/alloc.h"
 #include "base/check.h"
 #include "base/clock.h"
 #include "engine/store/rocksdb/files_rocksdb.h"
@@ -82,8 +83,8 @@ static void list_add(void *context, const struct files_rocksdb *file)
     struct store_files *list = context;
     struct store_file *out;
 
-    list->files = realloc(list->files, (list->count + 1) * sizeof *list->files);
-    check(list->files != NULL && strlen(file->name) < STORE_FILE_NAME_BYTES);
+    list->files = xrealloc(list->files, (list->count + 1) * sizeof *list->files);
+    check(strlen(file->name) < STORE_FILE_NAME_BYTES);
     out = &list->files[list->count++];
     *out = (struct store_file){.level = (unsigned)file->level,
                                .bytes = file->bytes,
@@ -110,10 +111,9 @@ enum err store_files_list(struct store *s, struct family *f, struct store_files 
 /* Between file systems, and on some network and overlay ones, the kernel does not copy by itself. */
 static enum err copy_by_hand(int from, int to, const char *path)
 {
-    uint8_t *block = malloc(COPY_BLOCK_BYTES);
+    uint8_t *block = xmalloc(COPY_BLOCK_BYTES);
     ssize_t got = 1, put = 0;
 
-    check(block != NULL);
     while (got != 0 && put >= 0) {
         got = read(from, block, COPY_BLOCK_BYTES);
         if (got < 0 && errno != EINTR)
@@ -186,13 +186,13 @@ enum err store_files_link(struct store *s, const struct store_files *list, const
 static enum err import(struct store *s, const struct store_files_import *how, struct family **old)
 {
     const struct store_files *list = how->list;
-    struct files_rocksdb *files = calloc(list->count, sizeof *files);
+    struct files_rocksdb *files = xcalloc(list->count, sizeof *files);
     char(*names)[STORE_FILE_NAME_BYTES] = calloc(list->count, sizeof *names);
     rocksdb_column_family_handle_t *handle = NULL;
     char name[FAMILY_NAME_BYTES], *error;
     enum err e;
 
-    check(files != NULL && names != NULL && list->count > 0);
+    check(names != NULL && list->count > 0);
     for (size_t i = 0; i < list->count; i++) {
         snprintf(names[i], sizeof names[i], "%zu.sst", how->first + i);
         files[i] = (struct files_rocksdb){.name = names[i],

@@ -6,6 +6,7 @@
  */
 #include "engine/store/image.h"
 
+#include "base/alloc.h"
 #include "base/check.h"
 #include "engine/store/rocksdb/files_rocksdb.h"
 #include "engine/store/rocksdb/manifest.h"
@@ -36,10 +37,7 @@ static void take_name(void *context, const char *name)
         snprintf(image->manifest, sizeof image->manifest, "%s", name);
     if (!store_file_is_sorted(name)) /* CURRENT is written anew; files of options are not kept */
         return;
-    if ((image->count & (image->count - 1)) == 0) { /* room for a power of two */
-        image->names = realloc(image->names, (image->count == 0 ? 1 : 2 * image->count) * sizeof *image->names);
-        check(image->names != NULL);
-    }
+    ALLOC_GROW_BY_COUNT(image->names, image->count);
     snprintf(image->names[image->count++], STORE_FILE_NAME_BYTES, "%s", name);
 }
 
@@ -79,10 +77,9 @@ static enum err failed(const char *path)
 
 static enum err copy_part(int from, int to, uint64_t size, const char *path)
 {
-    uint8_t *block = malloc(BLOCK_COPY_BYTES);
+    uint8_t *block = xmalloc(BLOCK_COPY_BYTES);
     enum err e = OK;
 
-    check(block != NULL);
     while (size > 0 && e == OK) {
         ssize_t got = read(from, block, size < BLOCK_COPY_BYTES ? size : BLOCK_COPY_BYTES);
 

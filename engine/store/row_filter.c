@@ -3,7 +3,7 @@
  */
 #include "engine/store/row_filter.h"
 
-#include "base/check.h"
+#include "base/alloc.h"
 #include "engine/store/store_priv.h"
 
 #include <stdlib.h>
@@ -47,8 +47,7 @@ static rocksdb_compactionfilter_t *run_begin(void *store, rocksdb_compactionfilt
 
     if (rocksdb_compactionfiltercontext_is_manual_compaction(context) || !atomic_load(&s->levels.is_shallow))
         return NULL;
-    r = malloc(sizeof *r);
-    check(r != NULL);
+    r = xmalloc(sizeof *r);
     r->filter = s->filter;
     r->state = r->filter->begin();
     return rocksdb_compactionfilter_create(r, run_end, run_row, name_of);

@@ -3,7 +3,7 @@
  */
 #include "engine/store/salvage.h"
 
-#include "base/check.h"
+#include "base/alloc.h"
 #include "base/clock.h"
 #include "engine/store/rocksdb/block_keys.h"
 #include "engine/store/rocksdb/damage_rocksdb.h"
@@ -84,8 +84,7 @@ static bool walk_on(struct store *s, struct walk *w, const char *path)
     if (!is_hole)
         return false;
     if (w->open == NULL) {
-        w->open = malloc(sizeof *w->open);
-        check(w->open != NULL);
+        w->open = xmalloc(sizeof *w->open);
         *w->open = (struct salvage_gap){.next = w->salvage->gaps, .uid = w->uid};
         buf_append_slice(&w->open->first, buf_slice(&w->row));
         w->salvage->gaps = w->open;

@@ -3,7 +3,7 @@
  */
 #include "engine/store/snapshot.h"
 
-#include "base/check.h"
+#include "base/alloc.h"
 #include "engine/store/rocksdb/defaults_rocksdb.h"
 #include "engine/store/store_priv.h"
 
@@ -17,9 +17,8 @@ struct store_snapshot {
 
 struct store_snapshot *store_snapshot_open(struct store *s)
 {
-    struct store_snapshot *snapshot = malloc(sizeof *snapshot);
+    struct store_snapshot *snapshot = xmalloc(sizeof *snapshot);
 
-    check(snapshot != NULL);
     *snapshot = (struct store_snapshot){.store = s, .snapshot = rocksdb_create_snapshot(s->db), .read = defaults_rocksdb_read()};
     rocksdb_readoptions_set_snapshot(snapshot->read, snapshot->snapshot);
     return snapshot;

@@ -6,7 +6,7 @@
  */
 #include "engine/store/store_priv.h"
 
-#include "base/check.h"
+#include "base/alloc.h"
 #include "engine/store/rocksdb/file_system_rocksdb.h"
 #include "engine/store/rocksdb/files_rocksdb.h"
 
@@ -24,11 +24,10 @@ struct sst {
 
 static enum err open_with(rocksdb_sstfilewriter_t *take_writer, const char *path, struct sst **out)
 {
-    struct sst *w = calloc(1, sizeof *w);
+    struct sst *w = xcalloc(1, sizeof *w);
     char *error = NULL;
     enum err e;
 
-    check(w != NULL);
     w->path = strdup(path);
     w->writer = take_writer;
     rocksdb_sstfilewriter_open(w->writer, path, &error);

@@ -16,6 +16,7 @@
 #include "engine/store/rocksdb/table_file.h"
 #include "engine/store/store_priv.h"
 
+#include "base/alloc.h"
 #include "base/check.h"
 #include "base/clock.h"
 #include "base/machine.h"
@@ -331,9 +332,8 @@ struct batch {
 
 struct batch *batch_new(void)
 {
-    struct batch *b = calloc(1, sizeof *b);
+    struct batch *b = xcalloc(1, sizeof *b);
 
-    check(b != NULL);
     b->rows = rocksdb_writebatch_create();
     return b;
 }

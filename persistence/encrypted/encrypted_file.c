@@ -5,6 +5,7 @@
  */
 #include "persistence/encrypted/encrypted_file.h"
 
+#include "base/alloc.h"
 #include "base/check.h"
 
 #include <openssl/crypto.h>
@@ -42,9 +43,8 @@ bool encrypted_has_header(struct slice content)
 struct encrypted_run *encrypted_begin(const struct key *key, const char *name, enum encrypted_way way)
 {
     size_t size = strlen(name) + 1;
-    struct encrypted_run *r = calloc(1, sizeof *r + size);
+    struct encrypted_run *r = xcalloc(1, sizeof *r + size);
 
-    check(r != NULL);
     r->key = *key;
     r->way = way;
     r->cipher = EVP_CIPHER_CTX_new();

@@ -3,7 +3,7 @@
  */
 #include "persistence/encrypted/encrypted_vfs.h"
 
-#include "base/check.h"
+#include "base/alloc.h"
 #include "persistence/encrypted/encrypted_file.h"
 
 #include <pthread.h>
@@ -40,10 +40,9 @@ static const char *name_of(const char *path)
 
 static struct open_file *file_new(const char *path)
 {
-    struct open_file *f = calloc(1, sizeof *f);
+    struct open_file *f = xcalloc(1, sizeof *f);
     size_t size;
 
-    check(f != NULL);
     f->below = -1;
     snprintf(f->name, sizeof f->name, "%s", name_of(path));
     size = strlen(f->name);
@@ -65,10 +64,8 @@ static int handle_take(struct encrypted_vfs *v, struct open_file *f)
     pthread_mutex_lock(&v->lock);
     while (i < v->count && v->files[i] != NULL)
         i++;
-    if (i == v->count) {
-        v->files = realloc(v->files, (size_t)++v->count * sizeof *v->files);
-        check(v->files != NULL);
-    }
+    if (i == v->count)
+        v->files = xrealloc(v->files, (size_t)++v->count * sizeof *v->files);
     v->files[i] = f;
     pthread_mutex_unlock(&v->lock);
     return i;
@@ -278,9 +275,8 @@ static void vfs_boot(void *context, char out[VFS_BOOT_MAX])
 
 struct vfs *encrypted_vfs_new(struct vfs *below, const struct key *key)
 {
-    struct encrypted_vfs *v = calloc(1, sizeof *v);
+    struct encrypted_vfs *v = xcalloc(1, sizeof *v);
 
-    check(v != NULL);
     v->below = below;
     v->key = key;
     pthread_mutex_init(&v->lock, NULL);

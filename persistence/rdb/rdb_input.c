@@ -12,6 +12,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "base/alloc.h"
 #include "base/check.h"
 #include "base/hash.h"
 #include "base/num.h"
@@ -33,8 +34,7 @@ void rdb_input_memory(struct rdb_input *in, struct slice bytes)
 
 void rdb_input_stream(struct rdb_input *in, rdb_pull *pull, void *context)
 {
-    *in = (struct rdb_input){.pull = pull, .context = context, .window = malloc(RDB_WINDOW_BYTES)};
-    check(in->window != NULL);
+    *in = (struct rdb_input){.pull = pull, .context = context, .window = xmalloc(RDB_WINDOW_BYTES)};
     in->data = in->window;
 }
 

@@ -5,6 +5,7 @@
 
 #include <stdlib.h>
 
+#include "base/alloc.h"
 #include "base/check.h"
 #include "base/hash.h"
 #include "engine/set/object/usage.h"
@@ -149,10 +150,8 @@ static void count_key(struct load *l)
 {
     struct slot_counts **counts = &l->counts[l->item->db];
 
-    if (*counts == NULL) {
-        *counts = calloc(SLOTS, sizeof **counts);
-        check(*counts != NULL);
-    }
+    if (*counts == NULL)
+        *counts = xcalloc(SLOTS, sizeof **counts);
     (*counts)[l->slot].keys++;
     (*counts)[l->slot].expires += l->item->expire_ms != 0;
     l->figures->keys++;
@@ -254,8 +253,7 @@ enum err rdb_load(const struct rdb_load_options *options, struct buf *rest, stru
 
     check(l.txn != NULL && options->lsn > 0);
     *figures = (struct rdb_load_figures){0};
-    l.counts = calloc(options->databases, sizeof *l.counts);
-    check(l.counts != NULL);
+    l.counts = xcalloc(options->databases, sizeof *l.counts);
     l.build.txn = l.txn;
     rdb_reader_open(&source, &r);
     while ((e = rdb_reader_next(r, &item)) == OK && (e = take(&l, r, &item)) == OK)

@@ -5,7 +5,7 @@
 
 #include <stdlib.h>
 
-#include "base/check.h"
+#include "base/alloc.h"
 #include "persistence/rdb/rdb_input.h"
 #include "persistence/rdb/rdb_output.h"
 
@@ -28,9 +28,8 @@ struct rdb_inflater {
 
 struct rdb_inflater *rdb_inflater_new(uint64_t packed_bytes, uint64_t bytes)
 {
-    struct rdb_inflater *z = calloc(1, sizeof *z);
+    struct rdb_inflater *z = xcalloc(1, sizeof *z);
 
-    check(z != NULL);
     z->packed_left = packed_bytes;
     z->left = bytes;
     return z;

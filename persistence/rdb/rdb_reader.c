@@ -5,6 +5,7 @@
 
 #include <stdlib.h>
 
+#include "base/alloc.h"
 #include "base/check.h"
 #include "base/num.h"
 #include "persistence/rdb/rdb.h"
@@ -27,9 +28,8 @@ struct rdb_reader {
 
 void rdb_reader_open(const struct rdb_reader_options *options, struct rdb_reader **out)
 {
-    struct rdb_reader *r = calloc(1, sizeof *r);
+    struct rdb_reader *r = xcalloc(1, sizeof *r);
 
-    check(r != NULL);
     rdb_input_stream(&r->in, options->pull, options->context);
     r->in.sums = true;
     r->in.templates = &r->templates;

@@ -3,6 +3,7 @@
  */
 #include "persistence/s3/s3_priv.h"
 
+#include "base/alloc.h"
 #include "base/check.h"
 #include "base/log.h"
 
@@ -164,10 +165,9 @@ static enum err configure(struct s3 *s, const struct s3_options *o)
 
 enum err s3_open(const struct s3_options *o, struct s3 **out)
 {
-    struct s3 *s = calloc(1, sizeof *s);
+    struct s3 *s = xcalloc(1, sizeof *s);
     enum err e;
 
-    check(s != NULL);
     e = configure(s, o);
     if (e != OK) {
         free(s);

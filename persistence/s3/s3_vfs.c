@@ -3,6 +3,7 @@
  */
 #include "persistence/s3/s3_vfs.h"
 
+#include "base/alloc.h"
 #include "base/check.h"
 #include "base/spool.h"
 
@@ -150,8 +151,7 @@ enum err s3_vfs_open(const struct s3_options *o, struct vfs **out)
     struct s3 *s3;
 
     TRY(s3_open(o, &s3));
-    v = malloc(sizeof *v);
-    check(v != NULL);
+    v = xmalloc(sizeof *v);
     *v = (struct s3_vfs){.vfs = *vfs_posix(), .s3 = s3, .url_size = strlen(o->url), .created = -1};
     v->vfs.context = v;
     v->vfs.open = object_open;

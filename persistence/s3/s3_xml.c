@@ -5,6 +5,7 @@
  */
 #include "persistence/s3/s3_xml.h"
 
+#include "base/alloc.h"
 #include "base/check.h"
 #include "base/num.h"
 #include "base/timestamp.h"
@@ -62,9 +63,7 @@ static void entry_begin(struct parser *p)
         refuse(p, "too many entries");
         return;
     }
-    if ((d->count & (d->count - 1)) == 0) /* the capacity is a power of two */
-        d->entries = realloc(d->entries, (d->count == 0 ? 1 : 2 * d->count) * sizeof *d->entries);
-    check(d->entries != NULL);
+    ALLOC_GROW_BY_COUNT(d->entries, d->count);
     d->entries[d->count++] = (struct s3_record){{NULL}};
     p->in_entry = true;
 }
@@ -119,8 +118,7 @@ static void on_end(void *parser, const char *name)
     (void)name;
     if (p->field != NULL && p->problem == NULL) {
         buf_append_byte(&p->text, '\0');
-        *p->field = strdup((const char *)p->text.data);
-        check(*p->field != NULL);
+        *p->field = xstrdup((const char *)p->text.data);
     }
     p->field = NULL;
     if (p->depth-- == 2)

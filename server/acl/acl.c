@@ -8,6 +8,7 @@
  */
 #include <stdlib.h>
 
+#include "base/alloc.h"
 #include "base/check.h"
 #include "base/log.h"
 #include "server/acl/acl_priv.h"
@@ -531,10 +532,9 @@ static enum err users_open(struct acl *a)
 
 enum err acl_open(struct node *n, struct acl **out)
 {
-    struct acl *a = calloc(1, sizeof *a);
+    struct acl *a = xcalloc(1, sizeof *a);
     enum err e;
 
-    check(a != NULL);
     a->node = n;
     a->denials = denials_new();
     pthread_mutex_init(&a->saving, NULL);

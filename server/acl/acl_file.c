@@ -7,7 +7,7 @@
 #include <ctype.h>
 #include <stdlib.h>
 
-#include "base/check.h"
+#include "base/alloc.h"
 #include "base/log.h"
 #include "server/acl/acl_priv.h"
 #include "server/conf/config.h"
@@ -47,8 +47,7 @@ static size_t words_split(struct slice line, struct slice **words)
 {
     size_t count = 0, capacity = 16;
 
-    *words = malloc(capacity * sizeof **words);
-    check(*words != NULL);
+    *words = xmalloc(capacity * sizeof **words);
     for (size_t at = 0; at < line.size;) {
         size_t begin;
 
@@ -60,8 +59,7 @@ static size_t words_split(struct slice line, struct slice **words)
             break;
         if (count == capacity) {
             capacity *= 2;
-            *words = realloc(*words, capacity * sizeof **words);
-            check(*words != NULL);
+            *words = xrealloc(*words, capacity * sizeof **words);
         }
         (*words)[count++] = slice_of(line.data + begin, at - begin);
     }
@@ -207,11 +205,10 @@ enum err acl_save(struct acl *a)
 /* words: the name and its rules. */
 static enum err setting_read(struct users *t, char *const *words, size_t count, bool all_channels)
 {
-    struct slice *rules = calloc(count, sizeof *rules);
+    struct slice *rules = xcalloc(count, sizeof *rules);
     struct buf wrong = {0};
     enum err e;
 
-    check(rules != NULL);
     for (size_t i = 1; i < count; i++)
         rules[i - 1] = slice_str(words[i]);
     if ((e = acl_name_check(slice_str(words[0]))) == OK)

@@ -6,7 +6,7 @@
 #include <pthread.h>
 #include <stdlib.h>
 
-#include "base/check.h"
+#include "base/alloc.h"
 
 enum { ALIKE_WITHIN_MS = 60000, ALIKE_LOOKED_AT = 10 };
 
@@ -27,9 +27,8 @@ struct denials {
 
 struct denials *denials_new(void)
 {
-    struct denials *d = calloc(1, sizeof *d);
+    struct denials *d = xcalloc(1, sizeof *d);
 
-    check(d != NULL);
     pthread_mutex_init(&d->lock, NULL);
     return d;
 }
@@ -75,9 +74,8 @@ static struct slice cut(struct slice s)
 static struct link *link_new(const struct denial_entry *e, int64_t now_ms)
 {
     struct slice object = cut(e->object);
-    struct link *l = calloc(1, sizeof *l + object.size + e->user.size);
+    struct link *l = xcalloc(1, sizeof *l + object.size + e->user.size);
 
-    check(l != NULL);
     l->entry = *e;
     l->entry.count = 1;
     l->entry.created_ms = l->entry.updated_ms = now_ms;

@@ -9,6 +9,7 @@
 #include <openssl/sha.h>
 #include <stdlib.h>
 
+#include "base/alloc.h"
 #include "base/check.h"
 #include "server/acl/rules_priv.h"
 #include "server/conf/config.h"
@@ -19,12 +20,10 @@ _Static_assert(RULES_DIGEST_BYTES == SHA256_DIGEST_LENGTH, "passwords are kept a
 
 struct rules *rules_new(bool all_channels)
 {
-    struct rules *r = calloc(1, sizeof *r);
+    struct rules *r = xcalloc(1, sizeof *r);
 
-    check(r != NULL);
     atomic_init(&r->references, 1);
-    r->selectors = malloc(sizeof *r->selectors);
-    check(r->selectors != NULL);
+    r->selectors = xmalloc(sizeof *r->selectors);
     selector_init(&r->selectors[0], all_channels);
     r->selector_count = 1;
     return r;
@@ -43,15 +42,13 @@ struct rules *rules_new_default(void)
 
 struct rules *rules_copy(const struct rules *r)
 {
-    struct rules *copy = malloc(sizeof *copy);
+    struct rules *copy = xmalloc(sizeof *copy);
 
-    check(copy != NULL);
     *copy = (struct rules){.on = r->on, .nopass = r->nopass, .skip_sanitize = r->skip_sanitize,
                            .digest_count = r->digest_count, .selector_count = r->selector_count};
     atomic_init(&copy->references, 1);
-    copy->digests = malloc((r->digest_count + 1) * sizeof *copy->digests);
-    copy->selectors = malloc(r->selector_count * sizeof *copy->selectors);
-    check(copy->digests != NULL && copy->selectors != NULL);
+    copy->digests = xmalloc((r->digest_count + 1) * sizeof *copy->digests);
+    copy->selectors = xmalloc(r->selector_count * sizeof *copy->selectors);
     if (r->digest_count > 0)
         memcpy(copy->digests, r->digests, r->digest_count * sizeof *copy->digests);
     for (size_t i = 0; i < r->selector_count; i++)
@@ -129,8 +126,7 @@ static enum err password_add(struct rules *r, struct slice word)
         return OK;
     if (r->digest_count == RULES_PASSWORDS_MAX)
         return err_set(ERR_INVALID, "More than %d passwords", RULES_PASSWORDS_MAX);
-    r->digests = realloc(r->digests, (r->digest_count + 1) * sizeof *r->digests);
-    check(r->digests != NULL);
+    r->digests = xrealloc(r->digests, (r->digest_count + 1) * sizeof *r->digests);
     memcpy(r->digests[r->digest_count++], digest, sizeof digest);
     return OK;
 }
@@ -177,8 +173,7 @@ static enum err selector_add(struct rules *r, struct slice word, bool all_channe
         selector_fini(&s);
         return e;
     }
-    r->selectors = realloc(r->selectors, (r->selector_count + 1) * sizeof *r->selectors);
-    check(r->selectors != NULL);
+    r->selectors = xrealloc(r->selectors, (r->selector_count + 1) * sizeof *r->selectors);
     r->selectors[r->selector_count++] = s;
     return OK;
 }

@@ -6,6 +6,7 @@
 #include <ctype.h>
 #include <stdlib.h>
 
+#include "base/alloc.h"
 #include "base/check.h"
 #include "server/run/registry.h"
 
@@ -18,16 +19,6 @@ static char *text_new(struct slice s)
         memcpy(text, s.data, s.size);
     text[s.size] = '\0';
     return text;
-}
-
-/* Room for one more: arrays have that of the next power of two. */
-static void *grown(void *array, size_t count, size_t item_bytes)
-{
-    if ((count & (count - 1)) != 0)
-        return array;
-    array = realloc(array, (count == 0 ? 1 : 2 * count) * item_bytes);
-    check(array != NULL);
-    return array;
 }
 
 /* ---- Patterns ---- */
@@ -49,7 +40,7 @@ static enum err patterns_add(struct patterns *p, struct slice text, unsigned rig
         }
     if (p->count == RULES_PATTERNS_MAX)
         return err_set(ERR_INVALID, "More than %d patterns", RULES_PATTERNS_MAX);
-    p->all = grown(p->all, p->count, sizeof *p->all);
+    ALLOC_GROW_BY_COUNT(p->all, p->count);
     p->all[p->count++] = (struct pattern){.rights = rights, .size = text.size, .text = text_new(text)};
     return OK;
 }
@@ -57,7 +48,7 @@ static enum err patterns_add(struct patterns *p, struct slice text, unsigned rig
 static void patterns_copy(struct patterns *to, const struct patterns *from)
 {
     for (size_t i = 0; i < from->count; i++) {
-        to->all = grown(to->all, to->count, sizeof *to->all);
+        ALLOC_GROW_BY_COUNT(to->all, to->count);
         to->all[to->count] = from->all[i];
         to->all[to->count++].text = text_new(slice_of(from->all[i].text, from->all[i].size));
     }
@@ -131,15 +122,14 @@ static void said_forget(struct selector *s, struct slice name)
 
 static void said_add(struct selector *s, bool allow, struct slice name)
 {
-    char *text = malloc(name.size + 2);
+    char *text = xmalloc(name.size + 2);
 
-    check(text != NULL);
     text[0] = allow ? '+' : '-';
     for (size_t i = 0; i < name.size; i++)
         text[i + 1] = (char)tolower(name.data[i]);
     text[name.size + 1] = '\0';
     said_forget(s, slice_of(text + 1, name.size));
-    s->said = grown(s->said, s->said_count, sizeof *s->said);
+    ALLOC_GROW_BY_COUNT(s->said, s->said_count);
     s->said[s->said_count++] = text;
 }
 
@@ -176,7 +166,7 @@ static enum err first_word_add(struct selector *s, size_t command, struct slice 
             return OK;
     if (s->first_word_count == RULES_FIRST_WORDS_MAX)
         return err_set(ERR_INVALID, "More than %d first arguments", RULES_FIRST_WORDS_MAX);
-    s->first_words = grown(s->first_words, s->first_word_count, sizeof *s->first_words);
+    ALLOC_GROW_BY_COUNT(s->first_words, s->first_word_count);
     s->first_words[s->first_word_count++] = (struct first_word){command, text_new(word)};
     return OK;
 }
@@ -311,7 +301,7 @@ void selector_copy(struct selector *to, const struct selector *from)
     for (size_t i = 0; i < from->first_word_count; i++)
         check(first_word_add(to, from->first_words[i].command, slice_str(from->first_words[i].word)) == OK);
     for (; to->said_count < from->said_count; to->said_count++) {
-        to->said = grown(to->said, to->said_count, sizeof *to->said);
+        ALLOC_GROW_BY_COUNT(to->said, to->said_count);
         to->said[to->said_count] = text_new(slice_str(from->said[to->said_count]));
     }
 }

@@ -4,14 +4,13 @@
 #include <ctype.h>
 #include <stdlib.h>
 
-#include "base/check.h"
+#include "base/alloc.h"
 #include "server/acl/acl_priv.h"
 
 struct acl_user *acl_user_new(struct slice name, struct rules *take_rules)
 {
-    struct acl_user *u = malloc(sizeof *u + name.size + 1);
+    struct acl_user *u = xmalloc(sizeof *u + name.size + 1);
 
-    check(u != NULL);
     atomic_init(&u->everything, rules_allow_everything(take_rules));
     atomic_init(&u->references, 1);
     atomic_init(&u->rules, take_rules);
@@ -81,11 +80,7 @@ enum err users_add(struct users *t, struct acl_user *take_u)
         acl_user_unref(take_u);
         return found ? ERR_EXISTS : err_set(ERR_INVALID, "More than %d users", ACL_USERS_MAX);
     }
-    if (t->count == t->capacity) {
-        t->capacity = t->capacity == 0 ? 8 : 2 * t->capacity;
-        t->all = realloc(t->all, t->capacity * sizeof *t->all);
-        check(t->all != NULL);
-    }
+    ALLOC_GROW(t->all, t->count, t->capacity, 8);
     memmove(&t->all[at + 1], &t->all[at], (t->count++ - at) * sizeof *t->all);
     t->all[at] = take_u;
     return OK;

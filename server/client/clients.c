@@ -8,6 +8,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "base/alloc.h"
 #include "base/check.h"
 #include "base/log.h"
 #include "server/client/client_priv.h"
@@ -30,9 +31,8 @@ struct client_limits client_limits_default(void)
 
 struct clients *clients_new(const struct client_limits *limits)
 {
-    struct clients *c = calloc(1, sizeof *c);
+    struct clients *c = xcalloc(1, sizeof *c);
 
-    check(c != NULL);
     pthread_mutex_init(&c->lock, NULL);
     c->limits = *limits;
     c->limits_version = 1;
@@ -73,9 +73,8 @@ struct client_limits clients_limits(struct clients *c)
 struct client *client_new(struct clients *c, struct worker_shared *w, int fd, const char *address, const char *local_address,
                           msec_t now_ms)
 {
-    struct client *client = calloc(1, sizeof *client);
+    struct client *client = xcalloc(1, sizeof *client);
 
-    check(client != NULL);
     client->registry = c;
     client->worker = w;
     client->fd = fd;

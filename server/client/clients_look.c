@@ -3,7 +3,7 @@
  */
 #include <stdlib.h>
 
-#include "base/check.h"
+#include "base/alloc.h"
 #include "base/clock.h"
 #include "server/client/client_priv.h"
 
@@ -24,9 +24,8 @@ uint64_t client_memory(const struct client *c)
 
 static char *copy_text(const char *text)
 {
-    char *copy = strdup(text != NULL ? text : "");
+    char *copy = xstrdup(text != NULL ? text : "");
 
-    check(copy != NULL);
     return copy;
 }
 
@@ -87,8 +86,7 @@ void clients_list(struct clients *c, clients_each *each, void *context)
     for (const struct client *client = c->first; client != NULL; client = client->next) {
         if (count == capacity) {
             capacity = capacity < 16 ? 16 : 2 * capacity;
-            all = realloc(all, capacity * sizeof *all);
-            check(all != NULL);
+            all = xrealloc(all, capacity * sizeof *all);
         }
         snapshot(client, now_ms, &all[count++]);
     }

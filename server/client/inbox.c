@@ -3,14 +3,13 @@
  */
 #include <stdlib.h>
 
-#include "base/check.h"
+#include "base/alloc.h"
 #include "server/client/client_priv.h"
 
 struct message *message_new(enum message_kind kind, struct client *client)
 {
-    struct message *m = calloc(1, sizeof *m);
+    struct message *m = xcalloc(1, sizeof *m);
 
-    check(m != NULL);
     m->kind = kind;
     m->fd = -1;
     m->client = client != NULL ? client_ref(client) : NULL;

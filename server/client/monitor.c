@@ -7,7 +7,7 @@
 #include <stdlib.h>
 #include <time.h>
 
-#include "base/check.h"
+#include "base/alloc.h"
 #include "server/client/client_priv.h"
 
 void monitor_add(struct clients *c, struct client *client)
@@ -23,8 +23,7 @@ void monitor_add(struct clients *c, struct client *client)
         }
     if (count == c->monitor_capacity) {
         c->monitor_capacity = count < 4 ? 4 : 2 * count;
-        c->monitors = realloc(c->monitors, c->monitor_capacity * sizeof *c->monitors);
-        check(c->monitors != NULL);
+        c->monitors = xrealloc(c->monitors, c->monitor_capacity * sizeof *c->monitors);
     }
     c->monitors[count] = client_ref(client);
     atomic_store(&c->monitor_count, count + 1);

@@ -9,6 +9,7 @@
  */
 #include "server/cluster/bus.h"
 
+#include "base/alloc.h"
 #include "base/check.h"
 #include "base/thread.h"
 #include "server/cluster/bus_priv.h"
@@ -130,8 +131,7 @@ static void connect_to(struct bus *b, const struct request *r)
         connect_at(l, &address);
         return;
     }
-    l->name = strdup(host);
-    check(l->name != NULL);
+    l->name = xstrdup(host);
     connect_by_name(l);
 }
 
@@ -288,10 +288,9 @@ static void *run(void *context)
 
 enum err bus_open(const struct bus_options *options, struct bus **out)
 {
-    struct bus *b = calloc(1, sizeof *b);
+    struct bus *b = xcalloc(1, sizeof *b);
     enum err e = OK;
 
-    check(b != NULL);
     b->event = options->event;
     b->context = options->context;
     b->tls = options->take_tls;
@@ -369,9 +368,8 @@ void bus_close(struct bus *b)
 void bus_obey(struct bus *b, const struct cluster_action *action)
 {
     struct slice bytes = action->type == CLUSTER_CONNECT ? slice_of(action->text, strlen(action->text) + 1) : action->bytes;
-    struct request *r = malloc(sizeof *r);
+    struct request *r = xmalloc(sizeof *r);
 
-    check(r != NULL);
     *r = (struct request){.type = action->type, .link = action->link, .port = action->port};
     r->bytes.numerous = bytes.size > BUF_SMALL_BYTES; /* a long message is copied for every peer; a ping must not wait for a file */
     buf_append_slice(&r->bytes, bytes);

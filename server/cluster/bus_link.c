@@ -10,6 +10,7 @@
  */
 #include "server/cluster/bus_priv.h"
 
+#include "base/alloc.h"
 #include "base/check.h"
 #include "base/log.h"
 #include "base/spool.h"
@@ -39,9 +40,8 @@ struct link *bus_link_find(struct bus *b, link_t id)
 
 struct link *bus_link_new(struct bus *b, link_t id)
 {
-    struct link *l = calloc(1, sizeof *l);
+    struct link *l = xcalloc(1, sizeof *l);
 
-    check(l != NULL);
     l->bus = b;
     l->id = id;
     l->since_ms = uv_now(&b->loop);

@@ -9,7 +9,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "base/check.h"
+#include "base/alloc.h"
 #include "base/log.h"
 #include "cluster/sync/sync.h"
 #include "engine/set/set.h"
@@ -129,9 +129,8 @@ static void update_replication(struct cluster_service *s, const struct cluster_m
 
 void cluster_obey_publish(struct cluster_service *s)
 {
-    struct cluster_map *map = malloc(sizeof *map);
+    struct cluster_map *map = xmalloc(sizeof *map);
 
-    check(map != NULL);
     cluster_map(s->core, map);
     if (s->repl != NULL)
         update_replication(s, map);
@@ -262,8 +261,7 @@ static void record_step(struct cluster_service *s, const struct cluster_actions 
         i++;
     if (i == todo->count)
         return;
-    map = malloc(sizeof *map);
-    check(map != NULL);
+    map = xmalloc(sizeof *map);
     cluster_map(s->core, map);
     record_slots(s, map);
     cluster_map_free(map);

@@ -11,6 +11,7 @@
 #include <stdatomic.h>
 #include <stdlib.h>
 
+#include "base/alloc.h"
 #include "base/check.h"
 #include "base/clock.h"
 #include "base/log.h"
@@ -100,8 +101,7 @@ static void report_arriving(struct cluster_service *s)
     buf_free(&text);
     if (!news)
         return;
-    slots = malloc(SLOTS * sizeof *slots);
-    check(slots != NULL);
+    slots = xmalloc(SLOTS * sizeof *slots);
     for (int on = 0; on < 2; on++) {
         count = 0;
         for (unsigned slot = 0; slot < SLOTS; slot++)
@@ -366,8 +366,7 @@ void cluster_service_configure(struct cluster_service *s, const struct cluster_c
     }
     pthread_mutex_lock(&s->core_lock);
     if (s->put_off == NULL)
-        s->put_off = malloc(sizeof *config);
-    check(s->put_off != NULL);
+        s->put_off = xmalloc(sizeof *config);
     *s->put_off = *config;
     pthread_mutex_unlock(&s->core_lock);
 }

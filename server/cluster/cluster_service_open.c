@@ -11,6 +11,7 @@
 #include <sys/random.h>
 #include <unistd.h>
 
+#include "base/alloc.h"
 #include "base/check.h"
 #include "base/clock.h"
 #include "base/log.h"
@@ -172,10 +173,9 @@ static enum err bus_make(struct cluster_service *s, const struct cluster_service
 
 enum err cluster_service_open(const struct cluster_service_options *options, struct cluster_service **out)
 {
-    struct cluster_service *s = calloc(1, sizeof *s);
+    struct cluster_service *s = xcalloc(1, sizeof *s);
     enum err e = OK;
 
-    check(s != NULL);
     s->node = options->node;
     s->repl = node_replication(options->node);
     place_file(s, options);

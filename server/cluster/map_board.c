@@ -7,6 +7,7 @@
  */
 #include "server/cluster/map_board.h"
 
+#include "base/alloc.h"
 #include "base/check.h"
 
 #include <pthread.h>
@@ -66,10 +67,7 @@ static unsigned number(void)
 
 struct map_board *map_board_new(void)
 {
-    struct map_board *b = calloc(1, sizeof *b);
-
-    check(b != NULL);
-    return b;
+    return xcalloc(1, sizeof(struct map_board));
 }
 
 static void map_free(struct cluster_map *map)
@@ -110,9 +108,8 @@ void map_publish(struct map_board *b, struct cluster_map *take_map)
     struct cluster_map *old = atomic_exchange(&b->current, take_map);
 
     if (old != NULL) {
-        struct retired *r = malloc(sizeof *r);
+        struct retired *r = xmalloc(sizeof *r);
 
-        check(r != NULL);
         *r = (struct retired){old, b->retired};
         b->retired = r;
     }

@@ -9,7 +9,7 @@
  */
 #include "server/cluster/resolver.h"
 
-#include "base/check.h"
+#include "base/alloc.h"
 #include "base/clock.h"
 #include "base/log.h"
 #include "base/thread.h"
@@ -100,10 +100,9 @@ static unsigned running(const struct resolver *r)
 /* Without a thread nothing starts, and the next question tries again. */
 static void start_lookup(struct entry *e)
 {
-    struct lookup *l = calloc(1, sizeof *l);
+    struct lookup *l = xcalloc(1, sizeof *l);
     pthread_t thread;
 
-    check(l != NULL);
     memcpy(l->name, e->name, sizeof l->name);
     snprintf(l->port, sizeof l->port, "%u", e->port);
     atomic_init(&l->references, 2);
@@ -155,9 +154,8 @@ static struct entry *find(const struct resolver *r, const char *name, uint16_t p
 /* A full cache drops the entry that was asked for longest ago. */
 static struct entry *add(struct resolver *r, const char *name, uint16_t port)
 {
-    struct entry *e = calloc(1, sizeof *e), **oldest = &r->entries;
+    struct entry *e = xcalloc(1, sizeof *e), **oldest = &r->entries;
 
-    check(e != NULL);
     if (r->entries != NULL && r->entry_count == ENTRIES_MAX) {
         for (struct entry **at = &r->entries; *at != NULL; at = &(*at)->next)
             if ((*at)->asked < (*oldest)->asked)
@@ -174,10 +172,7 @@ static struct entry *add(struct resolver *r, const char *name, uint16_t port)
 
 struct resolver *resolver_new(void)
 {
-    struct resolver *r = calloc(1, sizeof *r);
-
-    check(r != NULL);
-    return r;
+    return xcalloc(1, sizeof(struct resolver));
 }
 
 void resolver_free(struct resolver *r)

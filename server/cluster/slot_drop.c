@@ -8,6 +8,7 @@
  */
 #include "server/cluster/slot_drop.h"
 
+#include "base/alloc.h"
 #include "base/background.h"
 #include "base/buf.h"
 #include "base/check.h"
@@ -221,9 +222,8 @@ static void run(void *context)
 
 struct slot_drop *slot_drop_new(const struct slot_drop_options *options)
 {
-    struct slot_drop *d = calloc(1, sizeof *d);
+    struct slot_drop *d = xcalloc(1, sizeof *d);
 
-    check(d != NULL);
     d->options = *options;
     d->txn = txn_new(options->set, 3);
     pthread_mutex_init(&d->lock, NULL);

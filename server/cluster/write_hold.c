@@ -6,6 +6,7 @@
  */
 #include "server/cluster/write_hold.h"
 
+#include "base/alloc.h"
 #include "base/background.h"
 #include "base/check.h"
 #include "base/clock.h"
@@ -76,9 +77,8 @@ static void run(void *context)
 
 struct write_hold *write_hold_new(struct node *node, write_hold_done *done, void *context)
 {
-    struct write_hold *h = calloc(1, sizeof *h);
+    struct write_hold *h = xcalloc(1, sizeof *h);
 
-    check(h != NULL);
     h->node = node;
     h->done = done;
     h->context = context;

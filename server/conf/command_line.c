@@ -7,6 +7,7 @@
 #include <stdlib.h>
 #include <unistd.h>
 
+#include "base/alloc.h"
 #include "base/check.h"
 
 static void file_remember(struct config *c, const char *path)
@@ -44,8 +45,8 @@ static enum err read_option(struct config *c, int argc, char **argv, int *used)
     TRY(config_split(slice_str(argv[0] + 2), &words, &count));
     if (count == 1 && (equals = strchr(words[0], '=')) != NULL) {
         *equals = '\0';
-        words = realloc(words, 2 * sizeof *words);
-        check(words != NULL && (words[1] = strdup(equals + 1)) != NULL);
+        words = xrealloc(words, 2 * sizeof *words);
+        check((words[1] = strdup(equals + 1)) != NULL);
         count = 2;
     }
     if (count == 1 && argc > 1 && strncmp(argv[1], "--", 2) == 0 && is_value(words[0], argv[1]))
@@ -53,10 +54,9 @@ static enum err read_option(struct config *c, int argc, char **argv, int *used)
     while (end < argc && strncmp(argv[end], "--", 2) != 0 && strcmp(argv[end], "-") != 0)
         end++;
     *used = end;
-    words = realloc(words, (count + (size_t)end) * sizeof *words);
-    check(words != NULL);
+    words = xrealloc(words, (count + (size_t)end) * sizeof *words);
     for (int i = 1; i < end; i++)
-        check((words[count++] = strdup(argv[i])) != NULL);
+        words[count++] = xstrdup(argv[i]);
     if (count == 2 && strcasecmp(words[0], "include") == 0)
         e = config_include(c, words[1], 0);
     else

@@ -9,6 +9,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "base/alloc.h"
 #include "base/check.h"
 #include "base/log.h"
 #include "base/num.h"
@@ -156,8 +157,7 @@ enum err value_parse(const struct option *o, struct slice old, struct slice valu
     if (o->type == OPTION_LIST) {
         TRY(config_split(value, &words, &count));
     } else {
-        words = malloc(sizeof *words);
-        check(words != NULL);
+        words = xmalloc(sizeof *words);
         words[0] = strndup(value.size > 0 ? (const char *)value.data : "", value.size);
         check(words[0] != NULL);
         count = 1;
@@ -178,11 +178,10 @@ void value_store(struct config *c, size_t option, struct slice text, int64_t num
 
 struct config *config_new(void)
 {
-    struct config *c = calloc(1, sizeof *c + option_count * sizeof *c->values);
+    struct config *c = xcalloc(1, sizeof *c + option_count * sizeof *c->values);
     pthread_mutexattr_t recursive;
     struct buf text = {0};
 
-    check(c != NULL);
     pthread_mutexattr_init(&recursive);
     pthread_mutexattr_settype(&recursive, PTHREAD_MUTEX_RECURSIVE);
     pthread_mutex_init(&c->change, &recursive); /* see config_hold */
@@ -300,9 +299,8 @@ const char *config_file(const struct config *c)
 
 void config_on_change(struct config *c, const char *name, enum config_stage stage, config_changed *fn, void *context)
 {
-    struct listener *l = malloc(sizeof *l), **last = &c->listeners;
+    struct listener *l = xmalloc(sizeof *l), **last = &c->listeners;
 
-    check(l != NULL);
     while (*last != NULL && (*last)->stage <= stage)
         last = &(*last)->next;
     *l = (struct listener){config_index(name), stage, fn, context, *last};
@@ -422,10 +420,9 @@ static enum err take_back(struct config *c, const struct config_change *changes,
 enum err config_set(struct config *c, const struct config_change *changes, size_t count, bool may_protected,
                     size_t *failed)
 {
-    struct draft *drafts = calloc(count, sizeof *drafts);
+    struct draft *drafts = xcalloc(count, sizeof *drafts);
     enum err e = OK;
 
-    check(drafts != NULL);
     pthread_mutex_lock(&c->change);
     for (size_t i = 0; i < count && e == OK; i++) {
         *failed = i;

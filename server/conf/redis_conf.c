@@ -10,6 +10,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "base/alloc.h"
 #include "base/check.h"
 #include "base/version.h"
 #include "server/conf/modules.h"
@@ -31,8 +32,7 @@ static int hex_digit(int c)
 
 static void word_add(char ***words, size_t *count, struct buf *word)
 {
-    *words = realloc(*words, (*count + 1) * sizeof **words);
-    check(*words != NULL);
+    *words = xrealloc(*words, (*count + 1) * sizeof **words);
     buf_append_byte(word, 0);
     (*words)[*count] = strdup((const char *)word->data);
     check((*words)[(*count)++] != NULL);
@@ -130,8 +130,8 @@ static bool adds(struct config *c, size_t option)
 
 static void part_add(char ***parts, size_t *count, const char *text, size_t size)
 {
-    *parts = realloc(*parts, (*count + 1) * sizeof **parts);
-    check(*parts != NULL && ((*parts)[*count] = strndup(text, size)) != NULL);
+    *parts = xrealloc(*parts, (*count + 1) * sizeof **parts);
+    check(((*parts)[*count] = strndup(text, size)) != NULL);
     ++*count;
 }
 

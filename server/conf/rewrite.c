@@ -14,7 +14,7 @@
 #include <string.h>
 #include <sys/stat.h>
 
-#include "base/check.h"
+#include "base/alloc.h"
 #include "server/conf/shape.h"
 #include "server/conf/text.h"
 #include "server/conf/user_file.h"
@@ -182,11 +182,10 @@ static bool needs_line(struct config *c, size_t option, bool has_include)
 /* `lines` are those of c->lines_option. */
 static void rewrite_text(struct config *c, struct slice old, struct slice lines, struct buf *out)
 {
-    size_t *written = calloc(option_count, sizeof *written); /* the part in which each option was last written; 0: none */
+    size_t *written = xcalloc(option_count, sizeof *written); /* the part in which each option was last written; 0: none */
     size_t part = 1;                                         /* each include begins a new one */
     bool added = false;
 
-    check(written != NULL);
     for (size_t at = 0; at < old.size;) {
         const uint8_t *end = memchr(old.data + at, '\n', old.size - at);
         size_t size = end != NULL ? (size_t)(end - old.data) - at : old.size - at;

@@ -13,6 +13,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/alloc.h"
 #include "base/buf.h"
 #include "base/check.h"
 #include "base/log.h"
@@ -85,11 +86,10 @@ static enum err parse_pems(const struct pems *p, struct credentials *into)
 
 static enum err credentials_load(struct config *c, struct credentials **out)
 {
-    struct credentials *fresh = calloc(1, sizeof *fresh);
+    struct credentials *fresh = xcalloc(1, sizeof *fresh);
     struct pems p = {0};
     enum err e;
 
-    check(fresh != NULL);
     check(gnutls_certificate_allocate_credentials(&fresh->gnutls) == 0);
     atomic_init(&fresh->references, 1);
     e = read_pems(c, &p);
@@ -140,8 +140,7 @@ enum err certificates_new(struct config *c, struct certificates **out)
     struct certificates *all;
 
     TRY(credentials_load(c, &first));
-    all = calloc(1, sizeof *all);
-    check(all != NULL);
+    all = xcalloc(1, sizeof *all);
     pthread_mutex_init(&all->lock, NULL);
     all->current = first;
     for (size_t i = 0; i < sizeof settings / sizeof settings[0]; i++)

@@ -3,7 +3,7 @@
  */
 #include "server/http/connections.h"
 
-#include "base/check.h"
+#include "base/alloc.h"
 #include "base/clock.h"
 
 #include <pthread.h>
@@ -32,9 +32,8 @@ struct http_connections {
 
 struct http_connections *http_connections_new(void)
 {
-    struct http_connections *all = calloc(1, sizeof *all);
+    struct http_connections *all = xcalloc(1, sizeof *all);
 
-    check(all != NULL);
     pthread_mutex_init(&all->lock, NULL);
     return all;
 }
@@ -85,10 +84,9 @@ static void make_room(struct http_connections *all)
 
 struct http_connection *http_connections_add(struct http_connections *all, int socket)
 {
-    struct http_connection *c = malloc(sizeof *c);
+    struct http_connection *c = xmalloc(sizeof *c);
     msec_t excess;
 
-    check(c != NULL);
     pthread_mutex_lock(&all->lock);
     make_room(all);
     *c = (struct http_connection){.next = all->first, .socket = socket, .state = STATE_NEW, .since_ms = clock_steady_ms()};

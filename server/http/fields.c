@@ -5,7 +5,7 @@
 
 #include <stdlib.h>
 
-#include "base/check.h"
+#include "base/alloc.h"
 #include "base/num.h"
 
 static void add(struct fields *f, size_t *capacity, struct slice line)
@@ -15,11 +15,7 @@ static void add(struct fields *f, size_t *capacity, struct slice line)
 
     if (colon == NULL || line.data[0] == '#')
         return;
-    if (f->count == *capacity) {
-        *capacity = *capacity != 0 ? 2 * *capacity : 512;
-        f->list = realloc(f->list, *capacity * sizeof *f->list);
-        check(f->list != NULL);
-    }
+    ALLOC_GROW(f->list, f->count, *capacity, 512);
     name = (size_t)(colon - line.data);
     f->list[f->count++] = (struct field){slice_of(line.data, name), slice_of(colon + 1, line.size - name - 1)};
 }

@@ -17,7 +17,7 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
-#include "base/check.h"
+#include "base/alloc.h"
 #include "base/log.h"
 #include "base/version.h"
 #include "server/client/peer.h"
@@ -196,10 +196,9 @@ static void body_free(void *body)
 /* The response owns the body from now on. A large body can be a spool file, so libmicrohttpd must not free() it. */
 static struct MHD_Response *response_of(struct buf *take_body)
 {
-    struct buf *body = malloc(sizeof *body);
+    struct buf *body = xmalloc(sizeof *body);
     struct MHD_Response *response;
 
-    check(body != NULL);
     *body = *take_body;
     *take_body = (struct buf){0};
     response = MHD_create_response_from_buffer_with_free_callback_cls(body->size, body->data, body_free, body);
@@ -328,8 +327,7 @@ static void on_connection(void *context, struct MHD_Connection *c, void **state,
     if (code == MHD_CONNECTION_NOTIFY_STARTED) {
         const union MHD_ConnectionInfo *tls = MHD_get_connection_info(c, MHD_CONNECTION_INFO_GNUTLS_SESSION);
 
-        s = malloc(sizeof *s);
-        check(s != NULL);
+        s = xmalloc(sizeof *s);
         s->credentials = tls != NULL ? certificates_apply(h->certificates, tls->tls_session) : NULL;
         s->connection = http_connections_add(h->connections, MHD_get_connection_info(c, MHD_CONNECTION_INFO_CONNECTION_FD)->connect_fd);
         *state = s;
@@ -393,8 +391,7 @@ enum err http_open(struct node *n, struct workers *workers, struct http **out)
     e = listen_on(config_string(c, "metrics-bind", &address), port, &fd);
     buf_free(&address);
     TRY(e);
-    h = calloc(1, sizeof *h);
-    check(h != NULL);
+    h = xcalloc(1, sizeof *h);
     h->node = n;
     h->sizes = slot_sizes_new();
     h->connections = http_connections_new();

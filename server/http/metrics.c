@@ -3,7 +3,7 @@
  */
 #include <stdlib.h>
 
-#include "base/check.h"
+#include "base/alloc.h"
 #include "base/num.h"
 #include "cluster/report.h"
 #include "server/cluster/cluster_service.h"
@@ -299,8 +299,7 @@ static void scrape_commands(struct scrape *s)
 {
     const struct registry *r = node_registry(s->node);
 
-    s->commands = malloc(registry_count(r) * sizeof *s->commands);
-    check(s->commands != NULL);
+    s->commands = xmalloc(registry_count(r) * sizeof *s->commands);
     for (size_t i = 0; i < registry_count(r); i++) {
         struct command_figures *c = &s->commands[s->command_count];
 

@@ -11,7 +11,7 @@
 #include <pthread.h>
 #include <stdlib.h>
 
-#include "base/check.h"
+#include "base/alloc.h"
 #include "base/clock.h"
 #include "base/num.h"
 #include "cluster/routing.h"
@@ -37,9 +37,8 @@ struct slots {
 
 struct slot_sizes *slot_sizes_new(void)
 {
-    struct slot_sizes *z = malloc(sizeof *z);
+    struct slot_sizes *z = xmalloc(sizeof *z);
 
-    check(z != NULL);
     pthread_mutex_init(&z->lock, NULL);
     z->next = 0;
     for (size_t slot = 0; slot < SLOTS; slot++)
@@ -124,9 +123,8 @@ static void put_sample(struct buf *out, struct slice name, size_t slot, uint64_t
 
 void http_slots(const struct http_request *r, struct http_answer *a)
 {
-    struct slots *s = calloc(1, sizeof *s);
+    struct slots *s = xcalloc(1, sizeof *s);
 
-    check(s != NULL);
     a->type = HTTP_METRICS;
     for (size_t slot = 0; slot < SLOTS; slot++)
         set_slot_figures(node_set(r->node), 0, (slot_t)slot, &s->figures[slot]);

@@ -11,7 +11,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#include "base/check.h"
+#include "base/alloc.h"
 #include "base/clock.h"
 #include "base/log.h"
 #include "engine/set/set.h"
@@ -70,8 +70,7 @@ enum err import_prepare(struct node *n, struct import **out)
     TRY(import_folder_has_data(n->dir, &has_data));
     if (has_data)
         return import_not_needed(n);
-    i = calloc(1, sizeof *i);
-    check(i != NULL);
+    i = xcalloc(1, sizeof *i);
     i->fd = -1;
     i->node = n;
     i->unknown = (struct rdb_left_out){.dir = n->dir, .name = "import-unknown.txt"};

@@ -11,6 +11,7 @@
 #include <string.h>
 #include <sys/stat.h>
 
+#include "base/alloc.h"
 #include "base/check.h"
 #include "base/folder.h"
 #include "base/log.h"
@@ -38,8 +39,7 @@ static void file_add(struct import *i, const char *path, const struct stat *abou
 {
     struct import_file *f;
 
-    i->files = realloc(i->files, (i->count + 1) * sizeof *i->files);
-    check(i->files != NULL);
+    i->files = xrealloc(i->files, (i->count + 1) * sizeof *i->files);
     f = &i->files[i->count++];
     *f = (struct import_file){.path = strdup(path), .bytes = (uint64_t)about->st_size, .base = base};
     check(f->path != NULL);
@@ -343,13 +343,12 @@ enum err import_first_is_rdb(const struct import *i, bool *out)
 
 enum err import_check_settings(struct config *c, const char *dir)
 {
-    struct import *i = calloc(1, sizeof *i);
+    struct import *i = xcalloc(1, sizeof *i);
     struct buf text = {0};
     const char *path = config_string(c, "import", &text);
     bool has_data = false, rdb;
     enum err e = import_folder_has_data(dir, &has_data);
 
-    check(i != NULL);
     i->fd = -1;
     if (e == OK && !has_data && path[0] != '\0')
         e = named(i, path);

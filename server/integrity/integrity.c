@@ -9,7 +9,7 @@
 #include <stdlib.h>
 #include <sys/stat.h>
 
-#include "base/check.h"
+#include "base/alloc.h"
 #include "base/clock.h"
 #include "base/log.h"
 #include "engine/set/set.h"
@@ -178,9 +178,8 @@ static void schedule_load(struct integrity *i)
 
 struct integrity *integrity_new(struct node *n)
 {
-    struct integrity *i = calloc(1, sizeof *i);
+    struct integrity *i = xcalloc(1, sizeof *i);
 
-    check(i != NULL);
     i->node = n;
     i->presence_asked_ms = clock_steady_ms();
     schedule_load(i);

@@ -8,7 +8,7 @@
  */
 #include <stdlib.h>
 
-#include "base/check.h"
+#include "base/alloc.h"
 #include "base/clock.h"
 #include "base/num.h"
 #include "engine/set/set.h"
@@ -119,10 +119,9 @@ void arrive_end_claimed(struct moves *m)
 /* The source's number of keys of each slot that has any is ours too. */
 static enum err compare(struct call *c, struct move *v)
 {
-    uint64_t *expected = calloc(SLOTS, sizeof *expected), total = 0;
+    uint64_t *expected = xcalloc(SLOTS, sizeof *expected), total = 0;
     enum err e = OK;
 
-    check(expected != NULL);
     for (size_t i = 4; i + 1 < c->argc && e == OK; i += 2) {
         int64_t slot, keys;
 

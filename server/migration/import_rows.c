@@ -11,6 +11,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "base/alloc.h"
 #include "base/check.h"
 #include "base/clock.h"
 #include "base/thread.h"
@@ -95,9 +96,8 @@ static void *lander_run(void *context)
 
 struct lander *lander_new(struct move *v)
 {
-    struct lander *l = calloc(1, sizeof *l);
+    struct lander *l = xcalloc(1, sizeof *l);
 
-    check(l != NULL);
     l->v = v;
     pthread_mutex_init(&l->lock, NULL);
     pthread_cond_init(&l->wake, NULL);

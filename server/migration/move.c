@@ -11,6 +11,7 @@
 #include <string.h>
 #include <time.h>
 
+#include "base/alloc.h"
 #include "base/check.h"
 #include "base/clock.h"
 #include "base/log.h"
@@ -66,16 +67,14 @@ static enum err parse_slots(struct call *c, const struct slice *words, size_t co
 
 struct move *move_of_slots(struct moves *m, const uint8_t bits[SLOTS / 8], bool import)
 {
-    struct move *v = calloc(1, sizeof *v);
+    struct move *v = xcalloc(1, sizeof *v);
     size_t n = 0;
 
-    check(v != NULL);
     memcpy(v->bits, bits, sizeof v->bits);
     for (size_t i = 0; i < sizeof v->bits; i++)
         n += (size_t)__builtin_popcount(bits[i]);
     check(n > 0);
-    v->slots = malloc(n * sizeof *v->slots);
-    check(v->slots != NULL);
+    v->slots = xmalloc(n * sizeof *v->slots);
     for (unsigned s = 0; s < SLOTS; s++)
         if (move_has(v, (slot_t)s))
             v->slots[v->slot_count++] = (slot_t)s;
@@ -377,9 +376,8 @@ static bool ask_hold(void *context, slot_t slot)
 
 struct moves *moves_new(struct node *n, struct cluster_service *service)
 {
-    struct moves *m = calloc(1, sizeof *m);
+    struct moves *m = xcalloc(1, sizeof *m);
 
-    check(m != NULL);
     m->node = n;
     m->service = service;
     pthread_mutex_init(&m->lock, NULL);

@@ -11,6 +11,7 @@
 #include <stdlib.h>
 #include <unistd.h>
 
+#include "base/alloc.h"
 #include "base/array.h"
 #include "base/check.h"
 #include "base/log.h"
@@ -170,10 +171,9 @@ void conn_close_soon(struct conn *c)
 
 void conn_open(struct worker *w, int fd, unsigned flags, void *tls)
 {
-    struct conn *c = calloc(1, sizeof *c);
+    struct conn *c = xcalloc(1, sizeof *c);
     char address[64], local_address[64];
 
-    check(c != NULL);
     peer_addresses(fd, address, local_address);
     c->worker = w;
     c->fd = fd;

@@ -15,7 +15,7 @@
 #include <unistd.h>
 #include <uv.h>
 
-#include "base/check.h"
+#include "base/alloc.h"
 #include "base/clock.h"
 #include "base/log.h"
 #include "server/client/peer.h"
@@ -259,10 +259,9 @@ static enum err bind_unix(struct listener *l, const char *path)
 
 enum err listener_open(const struct listener_options *options, struct listener **out)
 {
-    struct listener *l = calloc(1, sizeof *l);
+    struct listener *l = xcalloc(1, sizeof *l);
     enum err e = OK;
 
-    check(l != NULL);
     l->options = *options;
     uv_timer_init(options->loop, &l->retry);
     l->retry.data = l;

@@ -9,6 +9,7 @@
 #include <sys/resource.h>
 #include <sys/socket.h>
 
+#include "base/alloc.h"
 #include "base/check.h"
 #include "base/clock.h"
 #include "base/log.h"
@@ -386,9 +387,8 @@ static void worker_init(struct worker *w, struct node *n, size_t index)
     uv_check_start(&w->check, on_check);
     uv_timer_start(&w->cron, on_cron, CRON_MS, CRON_MS);
     executor_init(&w->x, n, stats_clock_ns() * 31 + index, false);
-    w->input = malloc(INPUT_BYTES);
-    w->to_wake = calloc(n->workers, sizeof *w->to_wake);
-    check(w->input != NULL && w->to_wake != NULL);
+    w->input = xmalloc(INPUT_BYTES);
+    w->to_wake = xcalloc(n->workers, sizeof *w->to_wake);
     worker_fresh(w);
     w->fresh = false;
 }
@@ -407,14 +407,13 @@ static void worker_fini(struct worker *w)
 
 enum err workers_start(struct node *n, size_t count, struct workers **out)
 {
-    struct workers *all = calloc(1, sizeof *all);
+    struct workers *all = xcalloc(1, sizeof *all);
 
-    check(all != NULL && count > 0);
+    check(count > 0);
     all->node = n;
     all->count = count;
-    all->worker = calloc(count, sizeof *all->worker);
-    all->pointers = calloc(count, sizeof *all->pointers);
-    check(all->worker != NULL && all->pointers != NULL);
+    all->worker = xcalloc(count, sizeof *all->worker);
+    all->pointers = xcalloc(count, sizeof *all->pointers);
     for (size_t i = 0; i < count; i++) {
         worker_init(&all->worker[i], n, i);
         all->pointers[i] = &all->worker[i].shared;

@@ -8,6 +8,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/alloc.h"
 #include "base/check.h"
 #include "base/clock.h"
 #include "base/net/net_line.h"
@@ -36,9 +37,8 @@ static void remote_free(struct remote *c)
 
 struct remotes *remotes_new(struct node *n)
 {
-    struct remotes *r = calloc(1, sizeof *r);
+    struct remotes *r = xcalloc(1, sizeof *r);
 
-    check(r != NULL);
     r->node = n;
     pthread_mutex_init(&r->lock, NULL);
     return r;
@@ -112,8 +112,7 @@ enum err remote_take(struct remotes *r, const struct remote_place *place, msec_t
     enum err e;
 
     if (c == NULL) {
-        c = calloc(1, sizeof *c);
-        check(c != NULL);
+        c = xcalloc(1, sizeof *c);
         *c = (struct remote){.host = strndup((const char *)place->host.data, place->host.size), .net.fd = -1, .db = -1};
         check(c->host != NULL);
         snprintf(c->port, sizeof c->port, "%s", place->port);

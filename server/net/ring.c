@@ -16,6 +16,7 @@
 #include <sys/syscall.h>
 #include <unistd.h>
 
+#include "base/alloc.h"
 #include "base/check.h"
 
 struct ring {
@@ -53,11 +54,10 @@ enum err ring_open(struct ring **out)
 {
     /* SUBMIT_ALL: a request that is refused does not hold up those behind it. Linux 5.18; all else here is older. */
     struct io_uring_params p = {.flags = IORING_SETUP_SUBMIT_ALL};
-    struct ring *r = calloc(1, sizeof *r);
+    struct ring *r = xcalloc(1, sizeof *r);
     uint32_t *order;
     uint8_t *queues;
 
-    check(r != NULL);
     r->fd = (int)syscall(SYS_io_uring_setup, RING_MAX, &p);
     if (r->fd < 0) {
         enum err e = err_set(ERR_IO, "%s", strerror(errno));

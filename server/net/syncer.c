@@ -12,6 +12,7 @@
 #include <stdatomic.h>
 #include <stdlib.h>
 
+#include "base/alloc.h"
 #include "base/background.h"
 #include "base/check.h"
 #include "base/log.h"
@@ -215,9 +216,8 @@ bool syncer_must_hold(struct node *n, bool logged)
 
 struct syncer *syncer_start(struct node *n, struct worker_shared *const *workers, size_t count)
 {
-    struct syncer *s = calloc(1, sizeof *s + count * sizeof *s->waiting);
+    struct syncer *s = xcalloc(1, sizeof *s + count * sizeof *s->waiting);
 
-    check(s != NULL);
     s->node = n;
     s->workers = workers;
     s->count = count;

@@ -9,7 +9,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "base/check.h"
+#include "base/alloc.h"
 #include "server/net/tls_certificate.h"
 
 struct tls_context {
@@ -106,10 +106,9 @@ const struct tls_certificate *tls_context_certificate(const struct tls_context *
 
 enum err tls_context_new(const struct tls_options *o, struct tls_context **out)
 {
-    struct tls_context *c = calloc(1, sizeof *c);
+    struct tls_context *c = xcalloc(1, sizeof *c);
     enum err e = OK;
 
-    check(c != NULL);
     c->server = SSL_CTX_new(TLS_server_method());
     c->client = SSL_CTX_new(TLS_client_method());
     if (c->server == NULL || c->client == NULL)

@@ -8,6 +8,7 @@
 #include <openssl/ssl.h>
 #include <stdlib.h>
 
+#include "base/alloc.h"
 #include "base/check.h"
 #include "server/net/tls.h"
 
@@ -19,9 +20,8 @@ struct tls_pipe {
 
 struct tls_pipe *tls_pipe_new(struct tls_context *c, bool accept)
 {
-    struct tls_pipe *p = calloc(1, sizeof *p);
+    struct tls_pipe *p = xcalloc(1, sizeof *p);
 
-    check(p != NULL);
     p->ssl = tls_in_memory(c, accept);
     if (p->ssl == NULL) {
         free(p);

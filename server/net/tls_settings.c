@@ -7,8 +7,8 @@
 #include <stdatomic.h>
 #include <stdlib.h>
 
+#include "base/alloc.h"
 #include "base/buf.h"
-#include "base/check.h"
 #include "base/log.h"
 #include "server/conf/config.h"
 #include "server/net/tls.h"
@@ -25,9 +25,8 @@ struct tls_settings {
 
 struct tls_settings *tls_settings_new(struct config *c)
 {
-    struct tls_settings *s = calloc(1, sizeof *s);
+    struct tls_settings *s = xcalloc(1, sizeof *s);
 
-    check(s != NULL);
     s->config = c;
     pthread_mutex_init(&s->lock, NULL);
     return s;

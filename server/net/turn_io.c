@@ -15,7 +15,7 @@
 
 #include <stdlib.h>
 
-#include "base/check.h"
+#include "base/alloc.h"
 #include "base/log.h"
 #include "server/conf/config.h"
 #include "server/node/node_priv.h"
@@ -56,8 +56,7 @@ void turn_io_open(struct worker *w)
             log_event(engine == ENGINE_AUTO ? LOG_NOTICE : LOG_WARNING, "io_uring is not available, using epoll: error=\"%s\"", err_text());
         return;
     }
-    w->io = calloc(1, sizeof *w->io);
-    check(w->io != NULL);
+    w->io = xcalloc(1, sizeof *w->io);
     w->io->ring = ring;
     w->io->fewest = engine == ENGINE_AUTO ? FEWEST : 1;
 }
@@ -101,8 +100,7 @@ static void reserve_slots(struct turn_io *io, size_t count)
         return;
     free(io->slots);
     io->slot_count = count;
-    io->slots = malloc(io->slot_count * SLOT_STRIDE);
-    check(io->slots != NULL);
+    io->slots = xmalloc(io->slot_count * SLOT_STRIDE);
 }
 
 /* Without those that were closed, or told to end, since they were reported. */

@@ -11,7 +11,7 @@
 #include <stddef.h>
 #include <stdlib.h>
 
-#include "base/check.h"
+#include "base/alloc.h"
 #include "base/clock.h"
 #include "base/thread.h"
 #include "persistence/wal.h"
@@ -72,9 +72,8 @@ static uint64_t state_of(era_t era, enum commit_mode mode, bool stalled)
 
 struct commit_gate *commit_gate_new(struct wal *wal)
 {
-    struct commit_gate *g = malloc(sizeof *g);
+    struct commit_gate *g = xmalloc(sizeof *g);
 
-    check(g != NULL);
     *g = (struct commit_gate){.state = state_of(1, COMMIT_OFF, false), .wal = wal, .patience_ms = PATIENCE_DEFAULT_MS};
     pthread_mutex_init(&g->lock, NULL);
     pthread_mutex_init(&g->hooks_lock, NULL);

@@ -9,6 +9,7 @@
 
 #include <stdlib.h>
 
+#include "base/alloc.h"
 #include "base/check.h"
 #include "base/hash.h"
 #include "server/acl/acl.h"
@@ -35,9 +36,8 @@ struct channel *channel_find(const struct pubsub *p, enum channel_kind kind, str
 static void names_grow(struct names *names)
 {
     size_t capacity = names->capacity != 0 ? 2 * names->capacity : BUCKETS_MIN;
-    struct channel **buckets = calloc(capacity, sizeof *buckets), *next;
+    struct channel **buckets = xcalloc(capacity, sizeof *buckets), *next;
 
-    check(buckets != NULL);
     for (size_t i = 0; i < names->capacity; i++)
         for (struct channel *c = names->buckets[i]; c != NULL; c = next) {
             struct channel **bucket = &buckets[c->hash & (capacity - 1)];
@@ -54,17 +54,15 @@ static void names_grow(struct names *names)
 static struct channel *channel_add(struct pubsub *p, enum channel_kind kind, struct slice name)
 {
     struct names *names = &p->names[kind];
-    struct channel *c = calloc(1, sizeof *c + name.size), **bucket;
+    struct channel *c = xcalloc(1, sizeof *c + name.size), **bucket;
 
-    check(c != NULL);
     if (names->count >= names->capacity)
         names_grow(names);
     atomic_init(&c->references, 1);
     c->hash = hash_name(name);
     c->kind = kind;
     c->listed = true;
-    c->of_worker = calloc(p->workers, sizeof *c->of_worker);
-    check(c->of_worker != NULL);
+    c->of_worker = xcalloc(p->workers, sizeof *c->of_worker);
     c->name_size = name.size;
     memcpy(c->name, name.data, name.size);
     bucket = &names->buckets[c->hash & (names->capacity - 1)];
@@ -121,14 +119,9 @@ static size_t seat_bytes(const struct channel *c)
 
 static void seat_take(struct pubsub *p, struct subscriber *who, struct channel *c)
 {
-    struct seat *seat = calloc(1, sizeof *seat);
+    struct seat *seat = xcalloc(1, sizeof *seat);
 
-    check(seat != NULL);
-    if (c->count == c->capacity) {
-        c->capacity = c->capacity != 0 ? 2 * c->capacity : 4;
-        c->seats = realloc(c->seats, c->capacity * sizeof(struct seat *));
-        check(c->seats != NULL);
-    }
+    ALLOC_GROW(c->seats, c->count, c->capacity, 4);
     *seat = (struct seat){.who = who, .where = c, .at = c->count, .since = p->published, .next = who->first[c->kind]};
     c->seats[c->count++] = seat;
     c->of_worker[who->worker]++;
@@ -178,8 +171,7 @@ void pubsub_subscribe(struct pubsub *p, struct session *s, enum channel_kind kin
     struct channel *c;
 
     if (who == NULL) {
-        who = s->pubsub = calloc(1, sizeof *who);
-        check(who != NULL);
+        who = s->pubsub = xcalloc(1, sizeof *who);
         *who = (struct subscriber){.session = s, .client = s->client, .worker = client_worker(s->client)};
     }
     pthread_rwlock_wrlock(&p->lock);
@@ -335,10 +327,9 @@ static uint64_t shard_gauge(void *context)
 
 struct pubsub *pubsub_new(struct node *n)
 {
-    struct pubsub *p = calloc(1, sizeof *p);
+    struct pubsub *p = xcalloc(1, sizeof *p);
     pthread_rwlockattr_t writers_first;
 
-    check(p != NULL);
     p->node = n;
     p->workers = node_workers(n);
     pthread_rwlockattr_init(&writers_first);

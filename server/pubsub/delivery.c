@@ -9,7 +9,7 @@
 
 #include <stdlib.h>
 
-#include "base/check.h"
+#include "base/alloc.h"
 #include "base/glob.h"
 #include "base/log.h"
 #include "base/words.h"
@@ -51,9 +51,8 @@ struct message {
 
 static struct message *message_new(void)
 {
-    struct message *m = calloc(1, sizeof *m);
+    struct message *m = xcalloc(1, sizeof *m);
 
-    check(m != NULL);
     atomic_init(&m->references, 1);
     m->bytes.numerous = true;
     return m;
@@ -74,8 +73,7 @@ static struct match *match_add(struct message *m, struct channel *c)
 {
     if (m->count == m->capacity) {
         m->capacity = m->capacity != 0 ? 4 * m->capacity : 1;
-        m->matches = realloc(m->matches, m->capacity * sizeof *m->matches);
-        check(m->matches != NULL);
+        m->matches = xrealloc(m->matches, m->capacity * sizeof *m->matches);
     }
     atomic_fetch_add_explicit(&c->references, 1, memory_order_relaxed);
     m->matches[m->count] = (struct match){.channel = c};
@@ -377,8 +375,7 @@ static void on_deliver(void *context, size_t worker)
 
 void delivery_open(struct pubsub *p)
 {
-    p->queues = calloc(p->workers, sizeof *p->queues);
-    check(p->queues != NULL);
+    p->queues = xcalloc(p->workers, sizeof *p->queues);
     for (size_t i = 0; i < p->workers; i++)
         pthread_mutex_init(&p->queues[i].lock, NULL);
     node_set_deliver(p->node, on_deliver, p);

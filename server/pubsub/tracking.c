@@ -9,6 +9,7 @@
 
 #include <stdlib.h>
 
+#include "base/alloc.h"
 #include "base/check.h"
 #include "base/words.h"
 #include "engine/set/txn/events.h"
@@ -159,8 +160,7 @@ static struct prefix *prefix_make(struct tracking *t, struct slice name)
         prefix = prefix->next;
     if (prefix != NULL)
         return prefix;
-    prefix = calloc(1, sizeof *prefix);
-    check(prefix != NULL);
+    prefix = xcalloc(1, sizeof *prefix);
     buf_append_slice(&prefix->name, name);
     prefix->next = t->first_prefix;
     t->first_prefix = prefix;
@@ -177,9 +177,8 @@ static void prefix_join(struct tracking *t, struct tracker *who, struct slice na
         at++;
     if (at < who->prefix_count && who->prefixes[at] == prefix)
         return;
-    who->prefixes = realloc(who->prefixes, (who->prefix_count + 1) * sizeof(struct prefix *));
-    prefix->who = realloc(prefix->who, (prefix->count + 1) * sizeof(struct tracker *));
-    check(who->prefixes != NULL && prefix->who != NULL);
+    who->prefixes = xrealloc(who->prefixes, (who->prefix_count + 1) * sizeof(struct prefix *));
+    prefix->who = xrealloc(prefix->who, (prefix->count + 1) * sizeof(struct tracker *));
     memmove(&who->prefixes[at + 1], &who->prefixes[at], (who->prefix_count - at) * sizeof(struct prefix *));
     who->prefixes[at] = prefix;
     who->prefix_count++;
@@ -206,9 +205,8 @@ static void prefix_leave(struct tracking *t, struct tracker *who, struct prefix 
 
 static struct tracker *tracker_add(struct tracking *t, struct client *client)
 {
-    struct tracker *who = calloc(1, sizeof *who);
+    struct tracker *who = xcalloc(1, sizeof *who);
 
-    check(who != NULL);
     atomic_init(&who->references, 1);
     atomic_init(&who->on, true);
     who->client = client_ref(client);
@@ -325,9 +323,8 @@ static uint64_t prefixes_gauge(void *context)
 
 void tracking_open(struct pubsub *p)
 {
-    struct tracking *t = calloc(1, sizeof *t);
+    struct tracking *t = xcalloc(1, sizeof *t);
 
-    check(t != NULL);
     p->tracking = t;
     for (int i = 0; i < SHARDS; i++)
         pthread_mutex_init(&t->shards[i].lock, NULL);

@@ -10,7 +10,7 @@
 
 #include <stdlib.h>
 
-#include "base/check.h"
+#include "base/alloc.h"
 #include "base/hash.h"
 #include "base/words.h"
 #include "engine/set/txn/txn.h"
@@ -56,8 +56,7 @@ static void shard_grow(struct shard *shard)
     struct shard old = *shard;
 
     shard->capacity = old.capacity != 0 ? 2 * old.capacity : CELLS_MIN;
-    shard->cells = calloc(shard->capacity, sizeof *shard->cells);
-    check(shard->cells != NULL);
+    shard->cells = xcalloc(shard->capacity, sizeof *shard->cells);
     for (size_t i = 0; i < old.capacity; i++)
         for (struct kept *k = old.cells[i], *next; k != NULL; k = next) {
             struct kept **cell = cell_of(shard, k->hash);
@@ -101,8 +100,7 @@ static void kept_make_room(struct tracking *t, struct kept *k)
         return;
     atomic_fetch_add_explicit(&t->bytes, (capacity - k->capacity) * sizeof(struct tracker *), memory_order_relaxed);
     k->capacity = capacity;
-    k->who = realloc(k->who, capacity * sizeof(struct tracker *));
-    check(k->who != NULL);
+    k->who = xrealloc(k->who, capacity * sizeof(struct tracker *));
 }
 
 /* The index that the client has, or would get. */
@@ -209,9 +207,8 @@ void tracking_remember(struct pubsub *p, struct tracker *who, struct slice key)
         shard_grow(shard);
     at = kept_find(shard, hash, key);
     if (*at == NULL) {
-        struct kept *k = calloc(1, sizeof *k + key.size);
+        struct kept *k = xcalloc(1, sizeof *k + key.size);
 
-        check(k != NULL);
         k->hash = hash;
         k->slot = hash_slot(key);
         k->size = key.size;
@@ -261,9 +258,8 @@ static void invalidation_discard(struct txn_output *output)
 
 static struct txn_output *invalidation_new(struct pubsub *p, const struct client *client, struct kept *take_keys)
 {
-    struct invalidation *v = malloc(sizeof *v);
+    struct invalidation *v = xmalloc(sizeof *v);
 
-    check(v != NULL);
     *v = (struct invalidation){{invalidation_release, invalidation_discard}, p, client, take_keys};
     return &v->output;
 }

@@ -7,6 +7,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "base/alloc.h"
 #include "base/check.h"
 #include "base/clock.h"
 #include "base/log.h"
@@ -191,15 +192,13 @@ static enum err history_open(struct repl *r, bool lossless)
 
 enum err repl_open(struct node *n, bool lossless, struct repl **out)
 {
-    struct repl *r = calloc(1, sizeof *r);
+    struct repl *r = xcalloc(1, sizeof *r);
     enum err e;
 
-    check(r != NULL);
     r->node = n;
     r->wal = node_wal(n);
     r->control = wal_control(r->wal);
-    r->failover = calloc(1, sizeof *r->failover);
-    check(r->failover != NULL);
+    r->failover = xcalloc(1, sizeof *r->failover);
     pthread_mutex_init(&r->role.lock, NULL);
     pthread_mutex_init(&r->role.publish_lock, NULL);
     pthread_mutex_init(&r->link.lock, NULL);

@@ -8,6 +8,7 @@
 #include <string.h>
 #include <time.h>
 
+#include "base/alloc.h"
 #include "base/check.h"
 #include "base/clock.h"
 #include "base/hash.h"
@@ -55,8 +56,7 @@ bool busy_mark(struct busy *b, unsigned db, struct slice key)
     at = find(b, db, key, hash);
     new = *at == NULL;
     if (new) {
-        entry = malloc(sizeof *entry + key.size);
-        check(entry != NULL);
+        entry = xmalloc(sizeof *entry + key.size);
         *entry = (struct busy_entry){.hash = hash, .db = db, .size = key.size};
         if (key.size > 0)
             memcpy(entry->key, key.data, key.size);

@@ -12,6 +12,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/alloc.h"
 #include "base/array.h"
 #include "base/check.h"
 #include "base/hash.h"
@@ -517,8 +518,7 @@ enum executed execute(struct executor *x, struct session *s, const struct slice 
     if (__builtin_expect(x->key_capacity == 0, 0)) {
         x->key_capacity = x->slot_capacity = KEY_PLACES_INLINE;
         x->keys = array_grow(NULL, x->key_capacity, sizeof *x->keys);
-        x->slots = malloc(x->slot_capacity * sizeof *x->slots);
-        check(x->slots != NULL);
+        x->slots = xmalloc(x->slot_capacity * sizeof *x->slots);
     }
     if (__builtin_expect(s->multi.open, 0) && command->access == ACCESS_QUEUE)
         refresh_function_flags(x, &s->multi);

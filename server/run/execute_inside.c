@@ -7,7 +7,7 @@
 
 #include <stdlib.h>
 
-#include "base/check.h"
+#include "base/alloc.h"
 #include "base/hash.h"
 #include "base/log.h"
 #include "engine/set/txn/bounds.h"
@@ -147,9 +147,8 @@ static void report_read(struct executor *x, struct session *s, const struct comm
 /* The caller frees them. */
 static struct slice *words_with_own_name(const struct call *c)
 {
-    struct slice *words = malloc(c->argc * sizeof *words);
+    struct slice *words = xmalloc(c->argc * sizeof *words);
 
-    check(words != NULL);
     memcpy(words, c->argv, c->argc * sizeof *words);
     if (c->command->how & COMMAND_RENAMED)
         words[0] = slice_str(c->command->parent != NULL ? c->command->parent->name : c->command->name);

@@ -5,8 +5,8 @@
 
 #include <stdlib.h>
 
+#include "base/alloc.h"
 #include "base/array.h"
-#include "base/check.h"
 #include "base/hash.h"
 
 enum { SLOTS_LISTED_MAX = 4 * SLOTS }; /* then the duplicates are removed at once */
@@ -26,8 +26,7 @@ static void slots_reserve(struct executor *x, size_t more)
 {
     if (x->slot_count + more > x->slot_capacity) {
         x->slot_capacity = 2 * (x->slot_count + more);
-        x->slots = realloc(x->slots, x->slot_capacity * sizeof *x->slots);
-        check(x->slots != NULL);
+        x->slots = xrealloc(x->slots, x->slot_capacity * sizeof *x->slots);
     }
 }
 

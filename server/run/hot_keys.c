@@ -13,7 +13,7 @@
 #include <stdlib.h>
 #include <sys/resource.h>
 
-#include "base/check.h"
+#include "base/alloc.h"
 #include "base/clock.h"
 #include "base/hash.h"
 #include "base/rng.h"
@@ -62,9 +62,8 @@ static void forget(struct hot_keys *h)
 
 struct hot_keys *hot_keys_new(void)
 {
-    struct hot_keys *h = calloc(1, sizeof *h);
+    struct hot_keys *h = xcalloc(1, sizeof *h);
 
-    check(h != NULL);
     pthread_mutex_init(&h->lock, NULL);
     return h;
 }
@@ -93,8 +92,7 @@ bool hot_keys_start(struct hot_keys *h, const struct hot_options *options)
     idle = !atomic_exchange(&h->active, true);
     if (idle) {
         forget(h);
-        h->recording = calloc(1, sizeof *h->recording);
-        check(h->recording != NULL);
+        h->recording = xcalloc(1, sizeof *h->recording);
         h->recording->report.options = *options;
         h->recording->report.began_ms = clock_ms(CLOCK_REALTIME);
         h->recording->began = clocks_now();
@@ -222,9 +220,8 @@ static void rank(const struct entry table[ENTRIES], size_t most, struct hot_rank
 static struct hot_report *report_of(const struct recording *r, bool active)
 {
     const struct clocks end = active ? clocks_now() : r->ended;
-    struct hot_report *report = malloc(sizeof *report);
+    struct hot_report *report = xmalloc(sizeof *report);
 
-    check(report != NULL);
     *report = r->report;
     report->active = active;
     report->duration_ms = end.steady_ms - r->began.steady_ms;

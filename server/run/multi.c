@@ -5,8 +5,8 @@
 
 #include <stdlib.h>
 
+#include "base/alloc.h"
 #include "base/array.h"
-#include "base/check.h"
 #include "engine/set/slot/watches.h"
 #include "engine/set/txn/bounds.h"
 #include "engine/set/txn/txn.h"
@@ -133,8 +133,7 @@ enum err multi_watch(struct multi *m, struct txn *t, struct slice key)
     w = &m->watches[m->watch_count++];
     m->watch_bytes += sizeof *m->watches + key.size;
     *w = (struct multi_watch){.db = db, .last_change = o != NULL ? o->last_change : 0, .missing = o == NULL ? key_watch_new(t, key) : NULL,
-                              .scope = txn_position_scope(t), .key_size = key.size, .key = malloc(key.size + 1)};
-    check(w->key != NULL);
+                              .scope = txn_position_scope(t), .key_size = key.size, .key = xmalloc(key.size + 1)};
     memcpy(w->key, key.data, key.size);
     txn_release_loaded(t);
     return OK;

@@ -9,6 +9,7 @@
 #include <stdlib.h>
 #include <time.h>
 
+#include "base/alloc.h"
 #include "base/check.h"
 #include "base/clock.h"
 #include "base/thread.h"
@@ -217,9 +218,8 @@ static size_t threads_for_permits(size_t permits, size_t threads)
 
 enum err pool_new(struct node *n, size_t threads, struct pool **out)
 {
-    struct pool *p = calloc(1, sizeof *p);
+    struct pool *p = xcalloc(1, sizeof *p);
 
-    check(p != NULL);
     check(threads >= POOL_THREADS_MIN && threads <= POOL_THREADS_MAX);
     p->node = n;
     p->queues[POOL_READ].threads_max = n->workers + GROUPS - 1 < threads / 2 ? n->workers + GROUPS - 1 : threads / 2;
@@ -232,8 +232,7 @@ enum err pool_new(struct node *n, size_t threads, struct pool **out)
     pthread_mutex_init(&p->lock, NULL);
     thread_cond_init(&p->long_work);
     pthread_cond_init(&p->long_gone, NULL);
-    p->thread = calloc(threads, sizeof *p->thread);
-    check(p->thread != NULL);
+    p->thread = xcalloc(threads, sizeof *p->thread);
     for (; p->threads < threads; p->threads++) {
         enum err e = thread_start(&p->thread[p->threads], "pool", pool_thread, p);
 

@@ -5,6 +5,7 @@
 
 #include <stdlib.h>
 
+#include "base/alloc.h"
 #include "base/check.h"
 #include "server/run/events.h"
 
@@ -332,8 +333,7 @@ enum err registry_rename(struct registry *r, struct slice name, struct slice to)
             return ERR_EXISTS;
         if (to.size > NAME_BYTES_MAX)
             return err_set(ERR_INVALID, "rename-command: a name has at most %d bytes", (int)NAME_BYTES_MAX);
-        r->aliases = realloc(r->aliases, (r->alias_count + 1) * sizeof *r->aliases);
-        check(r->aliases != NULL);
+        r->aliases = xrealloc(r->aliases, (r->alias_count + 1) * sizeof *r->aliases);
         alias = &r->aliases[r->alias_count++];
         alias->size = lower(alias->name, to);
         alias->command = found;

@@ -5,6 +5,7 @@
 
 #include <stdlib.h>
 
+#include "base/alloc.h"
 #include "base/check.h"
 #include "base/hash.h"
 #include "base/log.h"
@@ -41,9 +42,8 @@ struct replay {
 
 struct replay *replay_new(struct node *n)
 {
-    struct replay *r = calloc(1, sizeof *r);
+    struct replay *r = xcalloc(1, sizeof *r);
 
-    check(r != NULL);
     r->node = n;
     executor_init(&r->x, n, 1, true);
     session_init(&r->session, n, NULL);
@@ -71,9 +71,8 @@ static void suspects_clear(struct replay *r, unsigned db, struct slice key)
 
 static void suspect_add(struct replay *r, unsigned db, struct slice key, lsn_t lsn)
 {
-    struct suspect *s = malloc(sizeof *s + key.size);
+    struct suspect *s = xmalloc(sizeof *s + key.size);
 
-    check(s != NULL);
     *s = (struct suspect){.next = r->suspects, .db = db, .lsn = lsn, .key_size = key.size};
     memcpy(s->key, key.data, key.size);
     r->suspects = s;

@@ -13,6 +13,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "base/alloc.h"
 #include "base/buf.h"
 #include "base/array.h"
 #include "base/check.h"
@@ -236,8 +237,7 @@ static enum err settle(struct walk *w)
 static void keep(struct lane *l, const struct recovery_effect *effect)
 {
     if (l->filling == NULL) {
-        l->filling = calloc(1, sizeof *l->filling);
-        check(l->filling != NULL);
+        l->filling = xcalloc(1, sizeof *l->filling);
         l->filling->first = effect->lsn;
     }
     l->filling->last = effect->lsn;
@@ -391,8 +391,7 @@ static void lanes_start(struct walk *w)
         l->replay = w->all[i] = replay_new(w->node);
         if (w->count == 1)
             return;
-        start = malloc(sizeof *start);
-        check(start != NULL);
+        start = xmalloc(sizeof *start);
         *start = (struct lane_start){w, l};
         l->at = UINT64_MAX;
         pthread_mutex_init(&l->lock, NULL);

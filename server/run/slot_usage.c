@@ -6,7 +6,7 @@
 #include <stdatomic.h>
 #include <stdlib.h>
 
-#include "base/check.h"
+#include "base/alloc.h"
 
 struct counters {
     atomic_uint_fast64_t cpu_ns, bytes_in, bytes_out;
@@ -19,10 +19,7 @@ struct slot_usage {
 
 struct slot_usage *slot_usage_new(void)
 {
-    struct slot_usage *u = calloc(1, sizeof *u);
-
-    check(u != NULL);
-    return u;
+    return xcalloc(1, sizeof(struct slot_usage));
 }
 
 void slot_usage_free(struct slot_usage *u)

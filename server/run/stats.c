@@ -8,6 +8,7 @@
 #include <stdlib.h>
 #include <time.h>
 
+#include "base/alloc.h"
 #include "base/check.h"
 
 enum { SHARDS_MAX = 512, ERRORS_MAX = 128, CODE_BYTES_MAX = 32, SUB_BITS = 2 };
@@ -43,9 +44,8 @@ struct stats {
 
 struct stats *stats_new(size_t commands)
 {
-    struct stats *s = calloc(1, sizeof *s);
+    struct stats *s = xcalloc(1, sizeof *s);
 
-    check(s != NULL);
     s->commands = commands;
     pthread_mutex_init(&s->lock, NULL);
     return s;
@@ -75,8 +75,7 @@ struct stats_shard *stats_shard_new(struct stats *s)
             shard = s->shard[i];
     if (shard == NULL) {
         check(s->shards < SHARDS_MAX);
-        shard = calloc(1, sizeof *shard + s->commands * sizeof shard->commands[0]);
-        check(shard != NULL);
+        shard = xcalloc(1, sizeof *shard + s->commands * sizeof shard->commands[0]);
         shard->stats = s;
         s->shard[s->shards] = shard;
         s->shards++;
@@ -131,8 +130,7 @@ void stats_record(struct stats_shard *shard, size_t command, uint64_t duration_n
         BUMP(c->failed, 1);
     buckets = atomic_load_explicit(&c->buckets, memory_order_relaxed);
     if (__builtin_expect(buckets == NULL, 0)) {
-        buckets = calloc(STATS_BUCKETS, sizeof *buckets);
-        check(buckets != NULL);
+        buckets = xcalloc(STATS_BUCKETS, sizeof *buckets);
         atomic_store_explicit(&c->buckets, buckets, memory_order_release);
     }
     BUMP(buckets[bucket_of(duration_ns)], 1);
@@ -267,9 +265,8 @@ void stats_each(struct stats *s, stats_each_error *each, void *context)
 
 void stats_reset(struct stats *s)
 {
-    struct stats_command *zero = calloc(s->commands, sizeof *zero), *old;
+    struct stats_command *zero = xcalloc(s->commands, sizeof *zero), *old;
 
-    check(zero != NULL);
     for (size_t j = 0; j < s->commands; j++)
         sum(s, j, &zero[j]);
     pthread_mutex_lock(&s->lock);

@@ -13,6 +13,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "base/alloc.h"
 #include "base/check.h"
 #include "base/hash.h"
 #include "engine/set/txn/events.h"
@@ -79,9 +80,8 @@ static void tick(void *waiting, msec_t steady_ms);
 
 struct waiting *waiting_new(struct node *n, waiting_deliver *deliver)
 {
-    struct waiting *w = calloc(1, sizeof *w);
+    struct waiting *w = xcalloc(1, sizeof *w);
 
-    check(w != NULL);
     w->node = n;
     w->deliver = deliver;
     pthread_mutex_init(&w->lock, NULL);
@@ -116,8 +116,7 @@ static struct queue *queue_get(struct waiting *w, struct slice key)
 
     if (q != NULL)
         return q;
-    q = calloc(1, sizeof *q + key.size);
-    check(q != NULL);
+    q = xcalloc(1, sizeof *q + key.size);
     q->hash = hash_name(key);
     q->key_size = key.size;
     memcpy(q->key, key.data, key.size);
@@ -194,13 +193,11 @@ void waiting_add(struct waiting *w, struct session *s, const struct slice *argv,
     }
     if (how->first_key_only)
         key_count = 1;
-    waiter = calloc(1, sizeof *waiter + key_count * sizeof waiter->entries[0]);
-    check(waiter != NULL);
+    waiter = xcalloc(1, sizeof *waiter + key_count * sizeof waiter->entries[0]);
     waiter->session = s;
     waiter->argc = argc;
     waiter->request.numerous = true;
-    waiter->argv = calloc(argc, sizeof *waiter->argv);
-    check(waiter->argv != NULL);
+    waiter->argv = xcalloc(argc, sizeof *waiter->argv);
     for (size_t i = 0; i < argc; i++)
         buf_append_slice(&waiter->request, argv[i]);
     buf_append_slice(&waiter->request, how->group);
@@ -439,9 +436,8 @@ static void run_serve_job(struct pool_job *job, struct executor *x)
 
 static void serve_later(struct waiting *w, struct slice key)
 {
-    struct serve_job *serve = calloc(1, sizeof *serve + key.size);
+    struct serve_job *serve = xcalloc(1, sizeof *serve + key.size);
 
-    check(serve != NULL);
     serve->job.run = run_serve_job;
     serve->waiting = w;
     serve->key_size = key.size;

@@ -12,6 +12,7 @@
 #include <openssl/sha.h>
 #include <stdlib.h>
 
+#include "base/alloc.h"
 #include "base/check.h"
 
 enum { EVALUATED_MAX = 10000, BUCKETS = 1024, SHA_BYTES = 20 };
@@ -62,9 +63,8 @@ static struct script *ref(struct script *s)
 
 struct cache *cache_new(struct node *n)
 {
-    struct cache *c = calloc(1, sizeof *c);
+    struct cache *c = xcalloc(1, sizeof *c);
 
-    check(c != NULL);
     c->node = n;
     pthread_mutex_init(&c->lock, NULL);
     atomic_init(&c->generation, 1);
@@ -133,10 +133,9 @@ static void drop_all(struct cache *c)
 
 static struct entry *add(struct cache *c, struct entry **at, struct slice body, const char *sha, bool kept)
 {
-    struct entry *e = calloc(1, sizeof *e);
-    struct script *s = malloc(sizeof *s + body.size);
+    struct entry *e = xcalloc(1, sizeof *e);
+    struct script *s = xmalloc(sizeof *s + body.size);
 
-    check(e != NULL && s != NULL);
     *s = (struct script){.references = 1, .flushes = (reach_of_names(c->node, body) & REACH_FLUSH) != 0, .size = body.size};
     memcpy(s->sha, sha, sizeof s->sha);
     memcpy(s->body, body.data, body.size);

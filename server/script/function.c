@@ -7,7 +7,7 @@
 
 #include <stdlib.h>
 
-#include "base/check.h"
+#include "base/alloc.h"
 #include "base/glob.h"
 #include "base/log.h"
 #include "server/client/monitor.h"
@@ -54,8 +54,7 @@ static void read_all(struct interpreter *it)
     size_t memory_max = atomic_load(&it->scripts->memory_max);
 
     it->library_failed_under = 0;
-    it->callbacks = calloc(set->function_count + 1, sizeof *it->callbacks);
-    check(it->callbacks != NULL);
+    it->callbacks = xcalloc(set->function_count + 1, sizeof *it->callbacks);
     for (size_t i = 0; i < set->function_count; i++)
         it->callbacks[i] = LUA_NOREF;
     for (size_t i = 0; i < set->count; i++) {

@@ -6,7 +6,7 @@
 #include <stdlib.h>
 #include <strings.h>
 
-#include "base/check.h"
+#include "base/alloc.h"
 #include "server/conf/config.h"
 
 enum { HEADER_MAX = 64 << 10 }; /* bytes */
@@ -98,10 +98,8 @@ enum err header_parse(struct slice body, bool library, struct header *out)
         config_split(slice_of(body.data, h.size), &words, &count) != OK)
         return err_set(ERR_INVALID, library ? "ERR Invalid library metadata" : "ERR Invalid script shebang");
     e = parse_words(words, count, library, &h);
-    if (e == OK && h.name != NULL) {
-        h.name = strdup(h.name);
-        check(h.name != NULL);
-    }
+    if (e == OK && h.name != NULL)
+        h.name = xstrdup(h.name);
     for (size_t i = 0; i < count; i++)
         free(words[i]);
     free(words);

@@ -8,6 +8,7 @@
 
 #include <stdlib.h>
 
+#include "base/alloc.h"
 #include "base/array.h"
 #include "base/check.h"
 #include "base/hash.h"
@@ -137,8 +138,7 @@ static void *allocate(void *context, void *old, size_t old_size, size_t size)
     it->bytes += size - old_size;
     if (old == NULL && (p = blocks_take(&it->blocks, size)) != NULL)
         return p;
-    p = realloc(old, blocks_round(size));
-    check(p != NULL);
+    p = xrealloc(old, blocks_round(size));
     return p;
 }
 
@@ -201,9 +201,8 @@ static int on_panic(lua_State *lua)
 
 struct interpreter *interpreter_new(struct scripts *s)
 {
-    struct interpreter *it = calloc(1, sizeof *it);
+    struct interpreter *it = xcalloc(1, sizeof *it);
 
-    check(it != NULL);
     it->base.free = forget;
     it->scripts = s;
     it->permit_at = SIZE_MAX;
@@ -303,12 +302,11 @@ static void index_add(struct compiled_list *l, uint32_t *index, uint64_t hash, u
 static void list_grow(struct compiled_list *l)
 {
     l->capacity = l->capacity != 0 ? 2 * l->capacity : 64;
-    l->entries = realloc(l->entries, l->capacity * sizeof *l->entries);
+    l->entries = xrealloc(l->entries, l->capacity * sizeof *l->entries);
     free(l->by_sha);
     free(l->by_body);
-    l->by_sha = calloc(2 * l->capacity, sizeof *l->by_sha);
-    l->by_body = calloc(2 * l->capacity, sizeof *l->by_body);
-    check(l->entries != NULL && l->by_sha != NULL && l->by_body != NULL);
+    l->by_sha = xcalloc(2 * l->capacity, sizeof *l->by_sha);
+    l->by_body = xcalloc(2 * l->capacity, sizeof *l->by_body);
     for (uint32_t i = 0; i < l->count; i++) {
         index_add(l, l->by_sha, sha_hash((const uint8_t *)l->entries[i].script->sha), i);
         index_add(l, l->by_body, l->entries[i].body_hash, i);

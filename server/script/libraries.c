@@ -6,6 +6,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "base/alloc.h"
 #include "base/check.h"
 #include "base/words.h"
 #include "engine/set/slot/journal.h"
@@ -26,17 +27,15 @@ static int by_name(const void *a, const void *b)
 /* Takes the references in the list. ERR_EXISTS, with the text for the client: two functions of one name. */
 static enum err set_new(struct library **take_libraries, size_t count, struct library_set **out)
 {
-    struct library_set *set = calloc(1, sizeof *set);
+    struct library_set *set = xcalloc(1, sizeof *set);
     size_t at = 0;
 
-    check(set != NULL);
     atomic_init(&set->references, 1);
     set->libraries = take_libraries;
     set->count = count;
     for (size_t i = 0; i < count; i++)
         set->function_count += take_libraries[i]->count;
-    set->functions = calloc(set->function_count + 1, sizeof *set->functions);
-    check(set->functions != NULL);
+    set->functions = xcalloc(set->function_count + 1, sizeof *set->functions);
     for (size_t i = 0; i < count; i++)
         for (size_t k = 0; k < take_libraries[i]->count; k++)
             set->functions[at++] = &take_libraries[i]->functions[k];
@@ -65,9 +64,8 @@ void libraries_unref(struct library_set *set)
 
 struct libraries *libraries_new(void)
 {
-    struct libraries *l = calloc(1, sizeof *l);
+    struct libraries *l = xcalloc(1, sizeof *l);
 
-    check(l != NULL);
     pthread_mutex_init(&l->lock, NULL);
     atomic_init(&l->generation, 1);
     check(set_new(NULL, 0, &l->set) == OK);
@@ -105,9 +103,8 @@ size_t libraries_lua_bytes(const struct library_set *set)
 /* A copy of the list, with references, and room for `more`. */
 static struct library **list_copy(const struct library_set *set, size_t more)
 {
-    struct library **list = calloc(set->count + more + 1, sizeof *list);
+    struct library **list = xcalloc(set->count + more + 1, sizeof *list);
 
-    check(list != NULL);
     for (size_t i = 0; i < set->count; i++) {
         list[i] = set->libraries[i];
         atomic_fetch_add(&list[i]->references, 1);
@@ -204,8 +201,7 @@ static enum err undump(struct scripts *s, struct slice payload, bool is_from_cli
             e = err_set(ERR_INVALID, "ERR Failed loading library data");
         if (e != OK)
             break;
-        list = realloc(list, (count + 1) * sizeof *list);
-        check(list != NULL);
+        list = xrealloc(list, (count + 1) * sizeof *list);
         if ((e = library_read(it, source, &list[count])) == OK)
             count++;
     }

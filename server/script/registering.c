@@ -6,15 +6,14 @@
 #include <ctype.h>
 #include <stdlib.h>
 
-#include "base/check.h"
+#include "base/alloc.h"
 
 enum { FUNCTIONS_MAX = 10000 }; /* of one library */
 
 static char *text_copy(struct slice s)
 {
-    char *text = malloc(s.size + 1);
+    char *text = xmalloc(s.size + 1);
 
-    check(text != NULL);
     memcpy(text, s.data, s.size);
     text[s.size] = '\0';
     return text;
@@ -132,8 +131,7 @@ static void add(lua_State *lua, struct library *l, unsigned flags)
     for (size_t i = 0; i < l->count; i++)
         if (slice_is(name, l->functions[i].name))
             refuse(lua, "Function already exists in the library");
-    l->functions = realloc(l->functions, (l->count + 1) * sizeof *l->functions);
-    check(l->functions != NULL);
+    l->functions = xrealloc(l->functions, (l->count + 1) * sizeof *l->functions);
     l->functions[l->count] = (struct function){.name = text_copy(name), .flags = flags, .library = l,
                                                .description = lua_isnil(lua, 4) ? NULL : text_copy(text_at(lua, 4))};
     l->count++;
@@ -231,8 +229,7 @@ enum err library_read(struct interpreter *it, struct slice code, struct library 
         lua_settop(it->lua, 0);
         return e;
     }
-    l = calloc(1, sizeof *l);
-    check(l != NULL);
+    l = xcalloc(1, sizeof *l);
     atomic_init(&l->references, 1);
     l->name = header.name;
     l->loops = it->loops;

@@ -10,8 +10,8 @@
 
 #include <stdlib.h>
 
+#include "base/alloc.h"
 #include "base/array.h"
-#include "base/check.h"
 #include "server/node/node.h"
 #include "server/run/errors.h"
 
@@ -151,8 +151,7 @@ static void lend(struct interpreter *it, struct run *run, struct lent *l)
     if (it->key_capacity == 0) {
         it->key_capacity = it->slot_capacity = KEYS_AT_FIRST;
         it->keys = array_grow(NULL, it->key_capacity, sizeof *it->keys);
-        it->slots = malloc(it->slot_capacity * sizeof *it->slots);
-        check(it->slots != NULL);
+        it->slots = xmalloc(it->slot_capacity * sizeof *it->slots);
     }
     x->keys = it->keys;
     x->slots = it->slots;

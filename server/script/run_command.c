@@ -10,6 +10,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "base/alloc.h"
 #include "base/check.h"
 #include "base/hash.h"
 #include "engine/set/set.h"
@@ -79,8 +80,7 @@ static const char *words_take(lua_State *lua, struct interpreter *it, size_t cou
         return "Please specify at least one argument for this redis lib call";
     if (count > it->word_capacity) {
         it->word_capacity = 2 * count;
-        it->words = realloc(it->words, it->word_capacity * sizeof *it->words);
-        check(it->words != NULL);
+        it->words = xrealloc(it->words, it->word_capacity * sizeof *it->words);
     }
     if (vm_read_words(lua, it->words))
         return NULL;

@@ -7,6 +7,7 @@
 #include <stdlib.h>
 #include <sys/random.h>
 
+#include "base/alloc.h"
 #include "base/check.h"
 #include "base/clamp.h"
 #include "base/machine.h"
@@ -26,9 +27,8 @@ static void limit_memory(struct scripts *s, int64_t maxmemory)
 
 struct scripts *scripts_new(struct node *n)
 {
-    struct scripts *s = calloc(1, sizeof *s);
+    struct scripts *s = xcalloc(1, sizeof *s);
 
-    check(s != NULL);
     s->node = n;
     s->machine_bytes = machine_here().memory_bytes;
     check(getrandom(&s->random_secret, sizeof s->random_secret, 0) == sizeof s->random_secret);

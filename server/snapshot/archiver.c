@@ -5,7 +5,7 @@
  */
 #include "server/snapshot/archiver.h"
 
-#include "base/check.h"
+#include "base/alloc.h"
 #include "base/clock.h"
 #include "base/log.h"
 #include "base/spool.h"
@@ -342,10 +342,9 @@ static enum err on_setting(void *context, struct config *c)
 
 struct archiver *archiver_new(struct node *n)
 {
-    struct archiver *a = calloc(1, sizeof *a);
+    struct archiver *a = xcalloc(1, sizeof *a);
     struct history h;
 
-    check(a != NULL);
     wal_history(node_wal(n), &h);
     memcpy(a->start_replid, h.replid, sizeof a->start_replid);
     a->start_tail = wal_tail(node_wal(n));

@@ -6,7 +6,7 @@
  */
 #include "server/snapshot/slot_record.h"
 
-#include "base/check.h"
+#include "base/alloc.h"
 #include "base/clock.h"
 #include "cluster/routing.h"
 
@@ -39,9 +39,8 @@ struct slot_record {
 
 struct slot_record *slot_record_new(void)
 {
-    struct slot_record *r = calloc(1, sizeof *r);
+    struct slot_record *r = xcalloc(1, sizeof *r);
 
-    check(r != NULL);
     pthread_mutex_init(&r->lock, NULL);
     return r;
 }

@@ -3,6 +3,7 @@
  */
 #include "server/snapshot/snapshot_files.h"
 
+#include "base/alloc.h"
 #include "base/check.h"
 #include "base/folder.h"
 #include "base/hash.h"
@@ -251,9 +252,7 @@ static void identify(const struct snapshot_files *f, struct snapshot_file *file,
 
 static void file_add(struct snapshot_files *f, const struct snapshot_file *file)
 {
-    if ((f->count & (f->count - 1)) == 0) /* room for a power of two */
-        f->files = realloc(f->files, (f->count == 0 ? 1 : 2 * f->count) * sizeof *f->files);
-    check(f->files != NULL);
+    ALLOC_GROW_BY_COUNT(f->files, f->count);
     f->files[f->count++] = *file;
 }
 

@@ -6,8 +6,8 @@
  */
 #include "server/snapshot/snapshots.h"
 
+#include "base/alloc.h"
 #include "base/background.h"
-#include "base/check.h"
 #include "base/clock.h"
 #include "base/folder.h"
 #include "base/hash.h"
@@ -175,8 +175,7 @@ enum err snapshot_begin(struct snapshots *all, struct call *c)
         atomic_fetch_sub(&all->count, 1);
         return reply_error(c, "ERR %d snapshots are being read already", SNAPSHOTS_MAX);
     }
-    s = calloc(1, sizeof *s);
-    check(s != NULL);
+    s = xcalloc(1, sizeof *s);
     s->files.hold = -1;
     s->taken_ms = clock_steady_ms();
     s->era = commit_gate_era(node_commit_gate(all->node));
@@ -320,9 +319,8 @@ static bool is_snapshot(const char *path, const char *name)
 
 struct snapshots *snapshots_new(struct node *n)
 {
-    struct snapshots *all = calloc(1, sizeof *all);
+    struct snapshots *all = xcalloc(1, sizeof *all);
 
-    check(all != NULL);
     all->node = n;
     all->slot_record = slot_record_new();
     vfs_path(all->dir, node_dir(n), "snapshots");

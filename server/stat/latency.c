@@ -8,7 +8,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#include "base/check.h"
+#include "base/alloc.h"
 
 struct latency {
     atomic_int_fast64_t threshold_ms;
@@ -19,9 +19,8 @@ struct latency {
 
 struct latency *latency_new(void)
 {
-    struct latency *l = calloc(1, sizeof *l);
+    struct latency *l = xcalloc(1, sizeof *l);
 
-    check(l != NULL);
     pthread_mutex_init(&l->lock, NULL);
     return l;
 }
@@ -69,8 +68,7 @@ static struct latency_event *event_of(struct latency *l, const char *name)
         return NULL;
     memmove(l->events + i + 1, l->events + i, (l->count - i) * sizeof l->events[0]);
     l->count++;
-    l->events[i] = calloc(1, sizeof *l->events[i]);
-    check(l->events[i] != NULL);
+    l->events[i] = xcalloc(1, sizeof *l->events[i]);
     l->events[i]->name = name;
     return l->events[i];
 }
@@ -135,10 +133,9 @@ bool latency_event(struct latency *l, struct slice name, struct latency_event *o
 
 void latency_list(struct latency *l, latency_each *each, void *context)
 {
-    struct latency_event *copies = calloc(LATENCY_EVENTS_MAX, sizeof *copies);
+    struct latency_event *copies = xcalloc(LATENCY_EVENTS_MAX, sizeof *copies);
     size_t count;
 
-    check(copies != NULL);
     pthread_mutex_lock(&l->lock);
     count = l->count;
     for (size_t i = 0; i < count; i++)

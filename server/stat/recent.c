@@ -10,7 +10,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "base/check.h"
+#include "base/alloc.h"
 #include "base/clock.h"
 #include "base/log_listener.h"
 
@@ -110,9 +110,8 @@ static void on_log(void *context, const char *text)
 
 struct recent *recent_new(void)
 {
-    struct recent *e = calloc(1, sizeof *e);
+    struct recent *e = xcalloc(1, sizeof *e);
 
-    check(e != NULL);
     pthread_mutex_init(&e->lock, NULL);
     log_listener_set(e, on_log);
     return e;

@@ -13,6 +13,7 @@
 #include <stdlib.h>
 #include <unistd.h>
 
+#include "base/alloc.h"
 #include "base/check.h"
 #include "base/clock.h"
 #include "base/log.h"
@@ -76,9 +77,8 @@ static void temporary_remove(struct node *n)
 
 struct save *save_new(struct node *n)
 {
-    struct save *s = calloc(1, sizeof *s);
+    struct save *s = xcalloc(1, sizeof *s);
 
-    check(s != NULL);
     pthread_mutex_init(&s->lock, NULL);
     pthread_cond_init(&s->opened, NULL);
     s->node = n;

@@ -7,7 +7,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#include "base/check.h"
+#include "base/alloc.h"
 
 struct node_of_list {
     struct slowlog_entry entry;
@@ -23,9 +23,8 @@ struct slowlog {
 
 struct slowlog *slowlog_new(size_t entries_max)
 {
-    struct slowlog *s = calloc(1, sizeof *s);
+    struct slowlog *s = xcalloc(1, sizeof *s);
 
-    check(s != NULL);
     pthread_mutex_init(&s->lock, NULL);
     s->most = entries_max;
     return s;
@@ -75,9 +74,8 @@ void slowlog_resize(struct slowlog *s, size_t entries_max)
 static char *copy(const void *data, size_t size, const char *tail)
 {
     size_t more = strlen(tail);
-    char *out = malloc(size + more + 1);
+    char *out = xmalloc(size + more + 1);
 
-    check(out != NULL);
     if (size > 0)
         memcpy(out, data, size);
     memcpy(out + size, tail, more + 1);
@@ -102,9 +100,8 @@ static void words_put(struct slowlog_entry *e, const struct slice *words, size_t
     size_t kept = count < SLOWLOG_WORDS_MAX ? count : SLOWLOG_WORDS_MAX, whole = kept < count ? kept - 1 : kept;
 
     e->count = kept;
-    e->words = calloc(kept + 1, sizeof *e->words);
-    e->sizes = calloc(kept + 1, sizeof *e->sizes);
-    check(e->words != NULL && e->sizes != NULL);
+    e->words = xcalloc(kept + 1, sizeof *e->words);
+    e->sizes = xcalloc(kept + 1, sizeof *e->sizes);
     for (size_t i = 0; i < whole; i++)
         word_put(e, i, words[i]);
     if (whole < kept) {
@@ -118,9 +115,8 @@ static void words_put(struct slowlog_entry *e, const struct slice *words, size_t
 void slowlog_add(struct slowlog *s, int64_t time_s, uint64_t cost, const struct slice *words, size_t count,
                  const char *address, struct slice name)
 {
-    struct node_of_list *n = calloc(1, sizeof *n);
+    struct node_of_list *n = xcalloc(1, sizeof *n);
 
-    check(n != NULL);
     n->entry = (struct slowlog_entry){.time_s = time_s, .cost = cost};
     words_put(&n->entry, words, count);
     n->entry.address = copy(address, strlen(address), "");

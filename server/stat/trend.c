@@ -10,7 +10,7 @@
 #include <pthread.h>
 #include <stdlib.h>
 
-#include "base/check.h"
+#include "base/alloc.h"
 
 static const char *const field_names[TREND_COUNTERS] = {
     [TREND_COMMANDS] = "history_commands_per_sec",
@@ -32,9 +32,8 @@ struct trend {
 
 struct trend *trend_new(void)
 {
-    struct trend *t = calloc(1, sizeof *t);
+    struct trend *t = xcalloc(1, sizeof *t);
 
-    check(t != NULL);
     pthread_mutex_init(&t->lock, NULL);
     return t;
 }

@@ -7,6 +7,7 @@
 #include <stdatomic.h>
 #include <stdlib.h>
 
+#include "base/alloc.h"
 #include "base/check.h"
 #include "persistence/wal.h"
 #include "server/client/clients.h"
@@ -198,11 +199,10 @@ static enum err thresholds(void *context, struct config *c)
 
 struct watch *watch_new(struct node *n)
 {
-    struct watch *w = calloc(1, sizeof *w);
+    struct watch *w = xcalloc(1, sizeof *w);
     struct config *c = node_config(n);
     struct memory_figures m;
 
-    check(w != NULL);
     w->node = n;
     for (size_t i = 0; i < SLOWLOG_TYPES; i++) {
         w->logs[i] = slowlog_new(128);

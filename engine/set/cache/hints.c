@@ -9,6 +9,7 @@
  */
 #include "engine/set/cache/hints.h"
 
+#include "base/alloc.h"
 #include "engine/set/cache/cache.h"
 #include "engine/set/slot/counts.h"
 
@@ -68,9 +69,8 @@ static enum err list_read(struct cursor *c, msec_t now_ms, size_t room, struct b
 
 static void list_keep(struct set *s, struct space *space, slot_t number, struct slice list, const struct hints *about)
 {
-    struct hints *h = malloc(sizeof *h + list.size);
+    struct hints *h = xmalloc(sizeof *h + list.size);
 
-    check(h != NULL);
     *h = *about;
     h->size = list.size;
     if (list.size > 0)

@@ -11,6 +11,7 @@
  */
 #include "engine/set/copy/checkpoint.h"
 
+#include "base/alloc.h"
 #include "base/check.h"
 #include "base/clock.h"
 #include "engine/set/copy/view.h"
@@ -53,8 +54,7 @@ static enum err list_db(struct set *s, unsigned db, struct set_checkpoint *c)
 {
     struct set_checkpoint_db *out;
 
-    c->dbs = realloc(c->dbs, (c->count + 1) * sizeof *c->dbs);
-    check(c->dbs != NULL);
+    c->dbs = xrealloc(c->dbs, (c->count + 1) * sizeof *c->dbs);
     out = &c->dbs[c->count];
     *out = (struct set_checkpoint_db){.db = db};
     TRY(store_files_list(s->store, set_family(s, set_space(s, db)), &out->list));

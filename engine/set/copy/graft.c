@@ -7,6 +7,7 @@
  */
 #include "engine/set/copy/graft.h"
 
+#include "base/alloc.h"
 #include "engine/key/record.h"
 #include "engine/set/cache/hints.h"
 #include "engine/set/copy/view.h"
@@ -75,13 +76,11 @@ static void take_snapshot(void *context)
 
 enum err graft_reader_open(struct set *s, struct graft_reader **out)
 {
-    struct graft_reader *r = calloc(1, sizeof *r);
+    struct graft_reader *r = xcalloc(1, sizeof *r);
     enum err e;
 
-    check(r != NULL);
     r->set = s;
-    r->families = calloc(s->visible, sizeof *r->families);
-    check(r->families != NULL);
+    r->families = xcalloc(s->visible, sizeof *r->families);
     e = set_view_open_marked(s, &r->view, take_snapshot, r);
     if (e != OK) {
         graft_reader_close(r);
@@ -190,9 +189,8 @@ struct graft {
 
 struct graft *graft_new(struct set *s)
 {
-    struct graft *g = calloc(1, sizeof *g);
+    struct graft *g = xcalloc(1, sizeof *g);
 
-    check(g != NULL);
     g->set = s;
     g->batch = batch_new();
     return g;

@@ -11,6 +11,7 @@
  */
 #include "engine/set/copy/range.h"
 
+#include "base/alloc.h"
 #include "base/array.h"
 #include "base/check.h"
 #include "engine/key/record.h"
@@ -49,9 +50,8 @@ struct landing {
 
 struct landing *landing_new(unsigned db)
 {
-    struct landing *l = calloc(1, sizeof *l);
+    struct landing *l = xcalloc(1, sizeof *l);
 
-    check(l != NULL);
     l->words.db = (uint16_t)db;
     return l;
 }
@@ -222,8 +222,7 @@ static enum err append(struct set *s, struct space *space, struct landing *l, si
     enum err e = OK;
     size_t i = 0, synced = 0;
 
-    l->bases = realloc(l->bases, words->frame_count * sizeof *l->bases);
-    check(l->bases != NULL);
+    l->bases = xrealloc(l->bases, words->frame_count * sizeof *l->bases);
     while (i < words->frame_count && e == OK) {
         slot_t number = words->frames[i].slot;
 
@@ -295,8 +294,7 @@ static enum err put_rows(struct file *f, struct landing *l, size_t frames)
 
     if (l->hint_capacity < l->count) {
         l->hint_capacity = l->count;
-        l->hints = realloc(l->hints, l->hint_capacity * sizeof *l->hints);
-        check(l->hints != NULL);
+        l->hints = xrealloc(l->hints, l->hint_capacity * sizeof *l->hints);
     }
     for (size_t i = 0; i < l->count && l->rows[i].frame < frames; i++) {
         const struct landing_row *r = &l->rows[i];

@@ -4,6 +4,7 @@
  */
 #include "engine/set/copy/view.h"
 
+#include "base/alloc.h"
 #include "base/check.h"
 #include "base/clock.h"
 #include "base/hash.h"
@@ -57,8 +58,7 @@ static enum err open_db(struct set *s, struct space *space, struct view_db *db)
     db->expire_count = atomic_load(&space->expires);
     if (db->key_count == 0)
         return OK;
-    db->slot_keys = malloc(SLOTS * sizeof *db->slot_keys);
-    check(db->slot_keys != NULL);
+    db->slot_keys = xmalloc(SLOTS * sizeof *db->slot_keys);
     for (unsigned i = 0; i < SLOTS; i++)
         db->slot_keys[i] = (uint32_t)space->slots[i].keys;
     TRY(open_cursor(s, space, STORE_SCAN, &db->keys));
@@ -104,14 +104,12 @@ enum err set_view_open(struct set *s, struct set_view **out)
 
 enum err set_view_open_marked(struct set *s, struct set_view **out, set_view_stopped *stopped, void *context)
 {
-    struct set_view *v = calloc(1, sizeof *v);
+    struct set_view *v = xcalloc(1, sizeof *v);
     int64_t began;
     enum err e;
 
-    check(v != NULL);
     v->databases = s->visible;
-    v->dbs = calloc(s->visible, sizeof *v->dbs);
-    check(v->dbs != NULL);
+    v->dbs = xcalloc(s->visible, sizeof *v->dbs);
     v->done = true;
     e = set_drain_most(s);
     if (e == OK) {
@@ -176,13 +174,10 @@ enum err set_view_open_key(struct set *s, unsigned db, struct slice name, slot_t
 
     if (space == NULL)
         return ERR_NOT_FOUND;
-    v = calloc(1, sizeof *v);
-    check(v != NULL);
+    v = xcalloc(1, sizeof *v);
     v->databases = 1;
-    v->dbs = calloc(1, sizeof *v->dbs);
-    check(v->dbs != NULL);
-    v->dbs->slot_keys = calloc(SLOTS, sizeof *v->dbs->slot_keys);
-    check(v->dbs->slot_keys != NULL);
+    v->dbs = xcalloc(1, sizeof *v->dbs);
+    v->dbs->slot_keys = xcalloc(SLOTS, sizeof *v->dbs->slot_keys);
     v->done = true;
     for (int i = 0; i < KEY_PASSES_MAX && e == ERR_BUSY; i++) {
         pthread_mutex_lock(&s->locks[slot]);

@@ -7,8 +7,8 @@
  */
 #include "engine/set/maintain/hint_filter.h"
 
+#include "base/alloc.h"
 #include "base/array.h"
-#include "base/check.h"
 #include "base/hash.h"
 #include "engine/key/record.h"
 #include "engine/key/row.h"
@@ -70,10 +70,7 @@ static bool deletes(void *seen, struct slice key, struct slice value)
 
 static void *begin(void)
 {
-    struct seen *s = calloc(1, sizeof *s);
-
-    check(s != NULL);
-    return s;
+    return xcalloc(1, sizeof(struct seen));
 }
 
 static void end(void *seen)

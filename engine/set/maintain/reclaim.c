@@ -7,6 +7,7 @@
  */
 #include "engine/set/maintain/reclaim_priv.h"
 
+#include "base/alloc.h"
 #include "base/log.h"
 #include "engine/set/maintain/maintain_priv.h"
 #include "engine/set/maintain/reclaim.h"
@@ -25,9 +26,8 @@ struct compact_state {
 
 struct compact_state *compact_state_new(void)
 {
-    struct compact_state *c = calloc(1, sizeof *c);
+    struct compact_state *c = xcalloc(1, sizeof *c);
 
-    check(c != NULL);
     pthread_mutex_init(&c->lock, NULL);
     return c;
 }
@@ -87,8 +87,7 @@ bool reclaim_is_urgent(struct set *s)
 
 void reclaim_add(struct reclaim *r, const struct compaction *part)
 {
-    r->parts = realloc(r->parts, (r->count + 1) * sizeof *r->parts);
-    check(r->parts != NULL);
+    r->parts = xrealloc(r->parts, (r->count + 1) * sizeof *r->parts);
     r->parts[r->count++] = (struct reclaim_part){.compaction = *part};
 }
 

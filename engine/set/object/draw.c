@@ -18,7 +18,7 @@
 #include <stdbool.h>
 #include <stdlib.h>
 
-#include "base/check.h"
+#include "base/alloc.h"
 
 enum {
     WINDOW_ROWS = 8,
@@ -159,11 +159,10 @@ static int ascending(const void *a, const void *b)
 enum err draw_batch(const struct draw_rows *rows, size_t wanted, struct rng *rng, uint8_t *crowding)
 {
     size_t tries = (wanted < DRAW_BATCH_MAX ? wanted : DRAW_BATCH_MAX) * (WINDOW_PLACES / WINDOW_ROWS);
-    int64_t *starts = calloc(tries + 1, sizeof *starts);
+    int64_t *starts = xcalloc(tries + 1, sizeof *starts);
     struct starts s;
     enum err e = OK;
 
-    check(starts != NULL);
     starts_init(&s, rows->count, *crowding);
     for (size_t i = 0; i < tries; i++)
         (void)starts_pick(&s, rng, &starts[i]);

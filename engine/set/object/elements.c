@@ -9,6 +9,7 @@
  */
 #include "engine/set/object/elements.h"
 
+#include "base/alloc.h"
 #include "base/check.h"
 #include "base/placement.h"
 #include "engine/set/object/grow.h"
@@ -66,8 +67,7 @@ static void segment_resize(struct segment *s, uint32_t capacity)
 {
     struct segment old = *s;
 
-    s->cells = calloc(capacity, sizeof *s->cells);
-    check(s->cells != NULL);
+    s->cells = xcalloc(capacity, sizeof *s->cells);
     s->capacity = capacity;
     s->used = 0;
     for (uint32_t i = 0; i < old.capacity; i++)
@@ -125,8 +125,7 @@ static void grow(struct elements *e)
 
     if (e->segment_count == e->segment_capacity) {
         e->segment_capacity *= 2;
-        e->segments = realloc(e->segments, e->segment_capacity * sizeof *e->segments);
-        check(e->segments != NULL);
+        e->segments = xrealloc(e->segments, e->segment_capacity * sizeof *e->segments);
     }
     if (e->segment_count > e->segment_mask)
         e->segment_mask = e->segment_mask * 2 + 1;
@@ -207,12 +206,10 @@ struct element *elements_find(const struct elements *e, uint32_t hash, struct sl
 
 struct elements *elements_new(enum obj_type type, bool complete)
 {
-    struct elements *e = calloc(1, sizeof *e);
+    struct elements *e = xcalloc(1, sizeof *e);
 
-    check(e != NULL);
     e->segment_count = e->segment_capacity = 1;
-    e->segments = calloc(1, sizeof *e->segments);
-    check(e->segments != NULL);
+    e->segments = xcalloc(1, sizeof *e->segments);
     e->complete = complete;
     e->scored = obj_rows(type) == OBJ_ROWS_SCORED;
     e->ordered = obj_rows(type) == OBJ_ROWS_ORDERED;
@@ -266,9 +263,8 @@ static size_t weight(const struct element *el)
 
 static struct element *element_new(struct elements *e, uint32_t hash, struct slice name, struct slice value)
 {
-    struct element *el = malloc(sizeof *el + name.size + value.size + (e->scored ? SCORE_BYTES : 0));
+    struct element *el = xmalloc(sizeof *el + name.size + value.size + (e->scored ? SCORE_BYTES : 0));
 
-    check(el != NULL);
     *el = (struct element){.hash = hash, .name_size = (uint32_t)name.size, .value_size = (uint32_t)value.size,
                            .referenced = 1, .has_room = e->scored};
     if (name.size > 0)
@@ -416,8 +412,7 @@ struct order *elements_order(struct elements *e)
     e->order_used = true;
     if (e->order != NULL)
         return e->order;
-    entries = malloc((e->count + 1) * sizeof *entries);
-    check(entries != NULL);
+    entries = xmalloc((e->count + 1) * sizeof *entries);
     for (uint32_t i = 0; i < e->segment_count; i++)
         for (uint32_t k = 0; k < e->segments[i].capacity; k++) {
             struct element *el = element_of_cell(e->segments[i].cells[k]);

@@ -3,6 +3,7 @@
  */
 #include "engine/set/object/obj_state.h"
 
+#include "base/alloc.h"
 #include "base/check.h"
 #include "base/log.h"
 #include "engine/key/record.h"
@@ -34,9 +35,9 @@ static size_t head_bytes(const struct obj *o)
 static void body_resize(struct obj *o, size_t size)
 {
     size_t whole = size_class(sizeof *o->body + size);
-    struct obj_body *body = realloc(o->has_body ? o->body : NULL, whole);
+    struct obj_body *body = xrealloc(o->has_body ? o->body : NULL, whole);
 
-    check(body != NULL && whole <= UINT32_MAX);
+    check(whole <= UINT32_MAX);
     if (!o->has_body) {
         *body = (struct obj_body){.count = o->small.count, .charged = (uint32_t)obj_charged(o), .weight = o->small.weight};
         memcpy(body->value, obj_bytes(o), o->value_size);
@@ -58,9 +59,8 @@ struct obj *obj_new(uint32_t hash, struct slice key, size_t value_room)
     size_t least = sizeof(struct obj) + key.size;
     bool small = least + value_room <= SMALL_BYTES_MAX;
     size_t whole = small ? size_class(least + value_room) : least;
-    struct obj *o = malloc(whole);
+    struct obj *o = xmalloc(whole);
 
-    check(o != NULL);
     *o = (struct obj){.hash = hash, .key_size = (uint32_t)key.size, .units = small ? (uint8_t)(whole / UNIT_BYTES) : 0, .small = {0}};
     if (key.size > 0)
         memcpy(o->key, key.data, key.size);

@@ -6,6 +6,7 @@
  */
 #include "engine/set/object/order.h"
 
+#include "base/alloc.h"
 #include "base/check.h"
 #include "engine/set/object/elements.h"
 
@@ -33,16 +34,14 @@ static void block_insert(struct order *o, uint32_t at)
 {
     if (o->block_count == o->block_capacity) {
         o->block_capacity = o->block_capacity != 0 ? o->block_capacity * 2 : 8;
-        o->blocks = realloc(o->blocks, o->block_capacity * sizeof *o->blocks);
-        o->sizes = realloc(o->sizes, o->block_capacity * sizeof *o->sizes);
-        o->lasts = realloc(o->lasts, o->block_capacity * sizeof *o->lasts);
-        check(o->blocks != NULL && o->sizes != NULL && o->lasts != NULL);
+        o->blocks = xrealloc(o->blocks, o->block_capacity * sizeof *o->blocks);
+        o->sizes = xrealloc(o->sizes, o->block_capacity * sizeof *o->sizes);
+        o->lasts = xrealloc(o->lasts, o->block_capacity * sizeof *o->lasts);
     }
     memmove(o->blocks + at + 1, o->blocks + at, (o->block_count - at) * sizeof *o->blocks);
     memmove(o->sizes + at + 1, o->sizes + at, (o->block_count - at) * sizeof *o->sizes);
     memmove(o->lasts + at + 1, o->lasts + at, (o->block_count - at) * sizeof *o->lasts);
-    o->blocks[at] = malloc(sizeof **o->blocks);
-    check(o->blocks[at] != NULL);
+    o->blocks[at] = xmalloc(sizeof **o->blocks);
     o->sizes[at] = 0;
     o->block_count++;
 }
@@ -72,9 +71,8 @@ static inline bool block_is_before(const struct order *o, uint32_t at, double sc
 
 struct order *order_new(struct order_entry *entries, size_t count)
 {
-    struct order *o = calloc(1, sizeof *o);
+    struct order *o = xcalloc(1, sizeof *o);
 
-    check(o != NULL);
     if (count > 1)
         qsort(entries, count, sizeof *entries, by_order);
     for (size_t i = 0; i < count; i += FILL) {

@@ -5,7 +5,7 @@
 
 #include <stdlib.h>
 
-#include "base/check.h"
+#include "base/alloc.h"
 #include "base/clamp.h"
 
 enum {
@@ -37,8 +37,7 @@ static struct score_position position_copy(struct score_window *w, struct score_
     uint8_t *name = NULL;
 
     if (p.name.size != SIZE_MAX) {
-        name = malloc(p.name.size + 1);
-        check(name != NULL);
+        name = xmalloc(p.name.size + 1);
         if (p.name.size > 0)
             memcpy(name, p.name.data, p.name.size);
         w->bytes += p.name.size + ALLOCATION_BYTES;
@@ -65,9 +64,8 @@ static void take_edge(struct score_window *w, struct score_position edge, bool h
 
 struct score_window *score_window_new(struct score_position start, bool descends, bool is_inner)
 {
-    struct score_window *w = malloc(sizeof *w);
+    struct score_window *w = xmalloc(sizeof *w);
 
-    check(w != NULL);
     *w = (struct score_window){.descends = descends, .is_inner = is_inner, .has_rank = !is_inner, .was_used = true, .bytes = sizeof *w};
     w->start = position_copy(w, start);
     w->edge = position_copy(w, start);
@@ -140,9 +138,8 @@ static void insert_at(struct score_window *w, size_t at, struct score_position r
 {
     if (w->count == w->capacity) {
         size_t more = w->capacity > 0 ? w->capacity : CAPACITY_MIN;
-        struct score_position *rows = realloc(w->rows, (w->capacity + more) * sizeof *rows);
+        struct score_position *rows = xrealloc(w->rows, (w->capacity + more) * sizeof *rows);
 
-        check(rows != NULL);
         w->rows = rows;
         w->capacity += more;
         w->bytes += more * sizeof *rows;

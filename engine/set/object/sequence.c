@@ -6,6 +6,7 @@
  */
 #include "engine/set/object/sequence.h"
 
+#include "base/alloc.h"
 #include "base/array.h"
 #include "base/check.h"
 #include "engine/set/object/elements.h"
@@ -32,10 +33,7 @@ struct sequence {
 
 struct sequence *sequence_new(void)
 {
-    struct sequence *s = calloc(1, sizeof *s);
-
-    check(s != NULL);
-    return s;
+    return xcalloc(1, sizeof(struct sequence));
 }
 
 void sequence_free(struct sequence *s)

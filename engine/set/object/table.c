@@ -7,6 +7,7 @@
  */
 #include "engine/set/object/table.h"
 
+#include "base/alloc.h"
 #include "base/check.h"
 
 #include <stdlib.h>
@@ -60,10 +61,8 @@ static bool is_marked(const struct table *t, uint32_t i)
 
 static void mark(struct table *t, uint32_t i)
 {
-    if (t->marks == NULL) {
-        t->marks = calloc((t->capacity + WORD_BITS - 1) / WORD_BITS, sizeof *t->marks);
-        check(t->marks != NULL);
-    }
+    if (t->marks == NULL)
+        t->marks = xcalloc((t->capacity + WORD_BITS - 1) / WORD_BITS, sizeof *t->marks);
     t->marks[i / WORD_BITS] |= UINT64_C(1) << i % WORD_BITS;
 }
 
@@ -111,8 +110,7 @@ static void resize(struct table *t, uint32_t capacity)
 {
     struct table old = *t;
 
-    *t = (struct table){.cells = calloc(capacity, sizeof *t->cells), .capacity = capacity, .used = old.used};
-    check(t->cells != NULL);
+    *t = (struct table){.cells = xcalloc(capacity, sizeof *t->cells), .capacity = capacity, .used = old.used};
     for (uint32_t i = 0; i < old.capacity; i++) {
         uint32_t at;
 

@@ -14,6 +14,7 @@
 #include "engine/set/slot/shared.h"
 #include "engine/set/slot/databases_old.h"
 
+#include "base/alloc.h"
 #include "engine/key/row.h"
 #include "engine/set/slot/counts.h"
 
@@ -29,9 +30,8 @@ enum { ORDER_HEAD_BYTES = 16, ORDER_BYTES = ORDER_HEAD_BYTES + SET_DATABASES_MAX
 
 static struct space *space_new(unsigned uid)
 {
-    struct space *space = calloc(1, sizeof *space);
+    struct space *space = xcalloc(1, sizeof *space);
 
-    check(space != NULL);
     space->slots = mmap(NULL, SLOTS_BYTES, PROT_READ | PROT_WRITE, MAP_PRIVATE | MAP_ANONYMOUS | MAP_NORESERVE, -1, 0);
     check(space->slots != MAP_FAILED);
     atomic_init(&space->uid, uid);
@@ -306,12 +306,11 @@ void databases_close(struct set *s)
 
 void databases_init(struct databases *d)
 {
-    d->spaces = calloc(DATABASES_ALL, sizeof *d->spaces);
-    d->made = calloc(DATABASES_ALL, sizeof *d->made);
-    d->listed = calloc(DATABASES_ALL, sizeof *d->listed);
-    d->uids = calloc(SET_DATABASES_MAX, sizeof *d->uids);
-    d->replay_floors = calloc(SET_DATABASES_MAX, sizeof *d->replay_floors);
-    check(d->spaces != NULL && d->made != NULL && d->listed != NULL && d->uids != NULL && d->replay_floors != NULL);
+    d->spaces = xcalloc(DATABASES_ALL, sizeof *d->spaces);
+    d->made = xcalloc(DATABASES_ALL, sizeof *d->made);
+    d->listed = xcalloc(DATABASES_ALL, sizeof *d->listed);
+    d->uids = xcalloc(SET_DATABASES_MAX, sizeof *d->uids);
+    d->replay_floors = xcalloc(SET_DATABASES_MAX, sizeof *d->replay_floors);
     pthread_mutex_init(&d->lock, NULL);
 }
 

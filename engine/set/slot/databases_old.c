@@ -11,7 +11,7 @@
  */
 #include "engine/set/slot/databases_old.h"
 
-#include "base/check.h"
+#include "base/alloc.h"
 #include "base/log.h"
 #include "engine/key/record.h"
 #include "engine/key/row.h"
@@ -46,10 +46,9 @@ static enum err row_load(struct store *store, uint16_t *uids, unsigned *served, 
 /* A row that was cut short by a start with fewer databases may name the families of databases behind it: those get others. */
 static void make_unique(uint16_t *uids)
 {
-    bool *taken = calloc(SET_DATABASES_MAX, sizeof *taken), *doubtful = calloc(SET_DATABASES_MAX, sizeof *doubtful);
+    bool *taken = xcalloc(SET_DATABASES_MAX, sizeof *taken), *doubtful = xcalloc(SET_DATABASES_MAX, sizeof *doubtful);
     unsigned free_uid = 0;
 
-    check(taken != NULL && doubtful != NULL);
     for (unsigned db = 0; db < SET_DATABASES_MAX; db++) {
         doubtful[db] = uids[db] >= SET_DATABASES_MAX || taken[uids[db]];
         if (!doubtful[db])

@@ -3,7 +3,7 @@
  */
 #include "engine/set/slot/garbage.h"
 
-#include "base/check.h"
+#include "base/alloc.h"
 #include "engine/set/object/grow.h"
 
 #include <pthread.h>
@@ -17,9 +17,8 @@ struct garbage_queue {
 
 struct garbage_queue *garbage_queue_new(void)
 {
-    struct garbage_queue *q = calloc(1, sizeof *q);
+    struct garbage_queue *q = xcalloc(1, sizeof *q);
 
-    check(q != NULL);
     pthread_mutex_init(&q->lock, NULL);
     return q;
 }

@@ -3,6 +3,7 @@
  */
 #include "engine/set/slot/ids.h"
 
+#include "base/alloc.h"
 #include "engine/set/slot/shared.h"
 
 #include <stdlib.h>
@@ -31,8 +32,7 @@ enum err ids_open(struct store *store, struct ids **out)
     store_value_free(&v);
     if (e != OK && e != ERR_NOT_FOUND)
         return e;
-    *out = malloc(sizeof **out);
-    check(*out != NULL);
+    *out = xmalloc(sizeof **out);
     **out = (struct ids){.store = store, .unused = e == ERR_NOT_FOUND, .next = limit, .limit = limit};
     pthread_mutex_init(&(*out)->lock, NULL);
     return OK;

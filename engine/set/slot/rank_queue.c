@@ -3,7 +3,7 @@
  */
 #include "engine/set/slot/rank_queue.h"
 
-#include "base/check.h"
+#include "base/alloc.h"
 
 #include <pthread.h>
 #include <stdlib.h>
@@ -18,9 +18,8 @@ struct rank_queue {
 
 struct rank_queue *rank_queue_new(void)
 {
-    struct rank_queue *q = calloc(1, sizeof *q);
+    struct rank_queue *q = xcalloc(1, sizeof *q);
 
-    check(q != NULL);
     pthread_mutex_init(&q->lock, NULL);
     return q;
 }

@@ -11,7 +11,7 @@
  */
 #include "engine/set/slot/shared.h"
 
-#include "base/check.h"
+#include "base/alloc.h"
 #include "base/hash.h"
 #include "engine/key/record.h"
 #include "engine/key/row.h"
@@ -164,8 +164,7 @@ static uint32_t page_end(const struct table *t, uint32_t from, size_t count)
 
     if (count == 0 || count >= t->used)
         return UINT32_MAX;
-    heap = malloc(count * sizeof *heap);
-    check(heap != NULL);
+    heap = xmalloc(count * sizeof *heap);
     for (uint32_t i = 0; i < t->capacity; i++) {
         const struct obj *o;
 

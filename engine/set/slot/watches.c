@@ -7,7 +7,7 @@
  */
 #include "engine/set/slot/watches.h"
 
-#include "base/check.h"
+#include "base/alloc.h"
 #include "base/hash.h"
 
 #include <stdlib.h>
@@ -29,9 +29,8 @@ static pthread_mutex_t *lock_of(struct watches *all, uint32_t hash)
 
 struct key_watch *watches_add(struct watches *all, unsigned db, struct slice key)
 {
-    struct key_watch *w = malloc(sizeof *w + key.size);
+    struct key_watch *w = xmalloc(sizeof *w + key.size);
 
-    check(w != NULL);
     *w = (struct key_watch){.all = all, .hash = hash_name(key), .db = db, .key_size = key.size};
     if (key.size > 0)
         memcpy(w->key, key.data, key.size);

@@ -12,6 +12,7 @@
  */
 #include "engine/set/txn/txn_priv.h"
 
+#include "base/alloc.h"
 #include "base/check.h"
 #include "base/clock.h"
 #include "base/words.h"
@@ -90,10 +91,9 @@ static lsn_t append(struct set *s, unsigned db, enum journal_kind kind, struct s
 static enum err follow_frame(struct set *s, const struct journal_effect *local, size_t count, struct slice local_text,
                              struct slice stream, unsigned db, lsn_t *lsn)
 {
-    struct journal_effect *effects = calloc(count + 1, sizeof *effects);
+    struct journal_effect *effects = xcalloc(count + 1, sizeof *effects);
     struct buf text = {0};
 
-    check(effects != NULL);
     effects[0] = (struct journal_effect){
         .bytes = (uint32_t)stream.size, .slot = SLOT_NODE, .kind = JOURNAL_MARK, .db = (uint16_t)db};
     buf_append_slice(&text, stream);
@@ -186,8 +186,8 @@ enum err set_flush_dbs(struct set *s, unsigned first, unsigned count, const stru
     enum err e = OK;
 
     TRY(stop_world_unless(s, veto));
-    at = calloc(count, sizeof *at);
-    check(at != NULL && first + count <= SET_DATABASES_MAX);
+    at = xcalloc(count, sizeof *at);
+    check(first + count <= SET_DATABASES_MAX);
     *end = 0;
     for (unsigned i = 0; i < count; i++)
         if (set_space(s, first + i) != NULL && atomic_load(&set_space(s, first + i)->keys) > 0)
@@ -288,11 +288,11 @@ void set_follow(struct set *s, bool follow)
 enum err set_follow_flush(struct set *s, unsigned first, unsigned count, struct slice stream, unsigned db, lsn_t *end)
 {
     const struct slice words = SLICE_LITERAL("*1\r\n$7\r\nFLUSHDB\r\n");
-    struct journal_effect *local = calloc(count, sizeof *local);
+    struct journal_effect *local = xcalloc(count, sizeof *local);
     size_t kept = 0;
     enum err e;
 
-    check(local != NULL && first + count <= s->visible);
+    check(first + count <= s->visible);
     set_stop_world(s);
     for (unsigned i = first; i < first + count; i++)
         if (set_space(s, i) != NULL)

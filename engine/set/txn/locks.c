@@ -11,6 +11,7 @@
  */
 #include "engine/set/txn/txn_priv.h"
 
+#include "base/alloc.h"
 #include "base/check.h"
 #include "base/clock.h"
 #include "engine/set/writer/transfer.h"
@@ -26,8 +27,7 @@ static void slots_reserve(struct txn *t, size_t count)
     if (count <= t->locks.slot_capacity)
         return;
     t->locks.slot_capacity = count > 2 * t->locks.slot_capacity ? count : 2 * t->locks.slot_capacity;
-    t->locks.slots = realloc(t->locks.slots, t->locks.slot_capacity * sizeof *t->locks.slots);
-    check(t->locks.slots != NULL);
+    t->locks.slots = xrealloc(t->locks.slots, t->locks.slot_capacity * sizeof *t->locks.slots);
 }
 
 /* `pass` is held. */

@@ -7,7 +7,7 @@
  */
 #include "engine/set/writer/flight.h"
 
-#include "base/check.h"
+#include "base/alloc.h"
 #include "base/prefetch.h"
 #include "base/spool.h"
 #include "engine/key/row.h"
@@ -26,9 +26,8 @@ enum {
 
 struct flight *flight_new(void)
 {
-    struct flight *f = calloc(1, sizeof *f);
+    struct flight *f = xcalloc(1, sizeof *f);
 
-    check(f != NULL);
     f->batch = batch_new();
     return f;
 }
@@ -170,9 +169,8 @@ static int by_name(const void *a, const void *b)
 static void sort(struct rank_change *items, struct rank_change *spare, size_t count)
 {
     struct rank_change *from = items, *to = spare;
-    size_t (*counts)[256] = calloc(8, sizeof *counts);
+    size_t (*counts)[256] = xcalloc(8, sizeof *counts);
 
-    check(counts != NULL);
     for (size_t i = 0; i < count; i++)
         for (int digit = 0; digit < 8; digit++)
             counts[digit][items[i].score >> 8 * digit & 255]++;
@@ -207,8 +205,7 @@ static void sort_reserve(struct flight *f, size_t count)
 {
     if (count > f->sort_capacity) {
         free(f->sort);
-        f->sort = malloc(count * sizeof *f->sort);
-        check(f->sort != NULL);
+        f->sort = xmalloc(count * sizeof *f->sort);
         f->sort_capacity = count;
     }
 }
@@ -225,8 +222,7 @@ static void rows_reserve(struct flight *f, size_t first)
     if (count <= 2 * f->row_capacity)
         return;
     f->row_capacity = count + count / 2; /* for old scores and rank counts; pages that stay unused take no memory */
-    f->rows = realloc(f->rows, f->row_capacity * sizeof *f->rows);
-    check(f->rows != NULL);
+    f->rows = xrealloc(f->rows, f->row_capacity * sizeof *f->rows);
 }
 
 static uint64_t number_of(const struct elements_flight *flight, const struct element *el)
@@ -323,8 +319,7 @@ void flight_finish(struct set *s, struct flight *f, size_t first)
     /* In a slot: rows E of elements, G and K of the small ones, S by score, T of rank counts, X of the small ones. */
     _Static_assert(ROW_ELEMENT < ROW_GARBAGE && ROW_GARBAGE < ROW_KEY && ROW_KEY < ROW_SCORE && ROW_SCORE < ROW_RANKS &&
                    ROW_RANKS < ROW_EXPIRY, "");
-    copies = malloc(small * sizeof *copies);
-    check(copies != NULL);
+    copies = xmalloc(small * sizeof *copies);
     if (small > 0) /* an early write has no rows yet, and f->rows is NULL */
         memcpy(copies, f->rows + first, small * sizeof *copies);
     while (before < small && f->arena.data[copies[before].key_at + sizeof(slot_t)] < ROW_SCORE)

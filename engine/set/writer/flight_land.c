@@ -3,6 +3,7 @@
  */
 #include "engine/set/writer/flight.h"
 
+#include "base/alloc.h"
 #include "engine/set/slot/garbage.h"
 #include "engine/set/writer/writer_priv.h"
 
@@ -42,12 +43,11 @@ static bool continues(const struct flight_row *a, const struct flight_row *b)
 
 static void order_rows(struct flight *f)
 {
-    struct flight_row *rows = malloc(f->row_capacity * sizeof *rows);
+    struct flight_row *rows = xmalloc(f->row_capacity * sizeof *rows);
     struct buf list = {0}, keys = {0};
     struct stretch *all;
     size_t count;
 
-    check(rows != NULL);
     for (size_t i = 0, end; i < f->row_count; i = end) {
         struct slice key, value;
         bool tomb;

@@ -11,6 +11,7 @@
  */
 #include "engine/set/writer/flight.h"
 
+#include "base/alloc.h"
 #include "engine/set/writer/writer_priv.h"
 
 #include <stdlib.h>
@@ -43,9 +44,8 @@ static bool has_slot(const struct parcel *p, slot_t number)
 
 void parcel_post(struct set *s, struct flight *f, struct buf *slots, struct buf *garbage)
 {
-    struct parcel *p = calloc(1, sizeof *p), **end;
+    struct parcel *p = xcalloc(1, sizeof *p), **end;
 
-    check(p != NULL);
     *p = (struct parcel){.flight = f, .slots = *slots};
     f->garbage = *garbage;
     *slots = *garbage = (struct buf){0};

@@ -8,7 +8,7 @@
 
 #include <stdlib.h>
 
-#include "base/check.h"
+#include "base/alloc.h"
 #include "base/clock.h"
 #include "engine/set/cache/hints.h"
 #include "engine/set/writer/writer_priv.h"
@@ -62,17 +62,15 @@ static void settle_part(struct set *s, const struct part *p)
 
 static void *copy_of(const void *items, size_t bytes)
 {
-    void *copy = malloc(bytes + 1);
+    void *copy = xmalloc(bytes + 1);
 
-    check(copy != NULL);
     return bytes > 0 ? memcpy(copy, items, bytes) : copy;
 }
 
 static void set_aside(struct set *s, const struct part *p)
 {
-    struct aside *a = malloc(sizeof *a);
+    struct aside *a = xmalloc(sizeof *a);
 
-    check(a != NULL);
     pthread_mutex_lock(&drain_of(s)->aside.lock);
     *a = (struct aside){drain_of(s)->aside.first, *p};
     a->part.objects = copy_of(p->objects, p->object_count * sizeof *p->objects);

@@ -5,6 +5,7 @@
  */
 #include "engine/set/writer/transfer.h"
 
+#include "base/alloc.h"
 #include "engine/key/record.h"
 #include "engine/set/slot/garbage.h"
 #include "engine/set/slot/ids.h"
@@ -16,10 +17,10 @@
 
 struct transfer *transfer_add(struct set *s, struct space *from, struct slice key, struct slice record, lsn_t position, struct txn *owner)
 {
-    struct transfer *x = calloc(1, sizeof *x), **end;
+    struct transfer *x = xcalloc(1, sizeof *x), **end;
     struct record r;
 
-    check(x != NULL && record_decode(record, &r) == OK);
+    check(record_decode(record, &r) == OK);
     *x = (struct transfer){.from = from, .slot = hash_slot(key), .position = position, .owner = owner, .captured = owner == NULL};
     x->copy.slot = x->slot;
     if (r.form == OBJ_BIG) {

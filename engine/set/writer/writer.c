@@ -13,6 +13,7 @@
  */
 #include "engine/set/writer/flight.h"
 
+#include "base/alloc.h"
 #include "base/clock.h"
 #include "engine/set/writer/hint_pruner.h"
 #include "engine/set/writer/quiet.h"
@@ -488,9 +489,8 @@ void writer_init(struct set *s, struct writer_limits limits)
     struct writer *w = writer_of(s);
     pthread_rwlockattr_t attr;
 
-    w->drain = calloc(1, sizeof *w->drain);
-    w->thread = calloc(1, sizeof *w->thread);
-    check(w->drain != NULL && w->thread != NULL);
+    w->drain = xcalloc(1, sizeof *w->drain);
+    w->thread = xcalloc(1, sizeof *w->thread);
     atomic_init(&w->dirty_bytes_max, limits.dirty_bytes_max);
     w->thread->log_bytes_max = limits.log_bytes_max;
     w->drain->flight = flight_new();

@@ -9,8 +9,8 @@
  */
 #include "engine/store/rocksdb/block_keys.h"
 
+#include "base/alloc.h"
 #include "base/buf.h"
-#include "base/check.h"
 #include "engine/store/rocksdb/varint.h"
 
 #include <lz4.h>
@@ -70,8 +70,7 @@ void block_keys(struct slice block, block_keys_each *each, void *context)
     plain_read(block, sink);
     if (!varint_take(&block, &size) || size == 0 || size > BLOCK_KEYS_BYTES_MAX || size > block.size * LZ4_RATIO_MAX)
         return;
-    plain = calloc(size, 1);
-    check(plain != NULL);
+    plain = xcalloc(size, 1);
     /* If it fails, what came before the damaged place has been written all the same. */
     (void)LZ4_decompress_safe((const char *)block.data, plain, (int)block.size, (int)size);
     plain_read(slice_of(plain, size), sink);

@@ -5,6 +5,7 @@
  */
 #include "engine/store/rocksdb/holes.h"
 
+#include "base/alloc.h"
 #include "base/check.h"
 #include "engine/store/rocksdb/block_trailer.h"
 
@@ -32,10 +33,9 @@ static _Thread_local bool shown;
 
 static uint32_t checksum_of_zeros(size_t size)
 {
-    uint8_t *zeros = calloc(size + 1, 1);
+    uint8_t *zeros = xcalloc(size + 1, 1);
     uint32_t checksum;
 
-    check(zeros != NULL);
     checksum = block_trailer_checksum(slice_of(zeros, size), 0);
     free(zeros);
     return checksum;
@@ -51,9 +51,8 @@ bool holes_add(const char *path, uint64_t offset, size_t size)
     for (const struct hole *h = holes.first; h != NULL && is_new; h = h->next)
         is_new = h->offset != offset || strcmp(h->path, path) != 0;
     if (is_new) {
-        struct hole *h = malloc(sizeof *h);
+        struct hole *h = xmalloc(sizeof *h);
 
-        check(h != NULL);
         *h = (struct hole){holes.first, strdup(path), offset, size + BLOCK_TRAILER_BYTES, checksum};
         check(h->path != NULL);
         holes.first = h;

@@ -9,7 +9,7 @@
  */
 #include "engine/store/rocksdb/scan_buffers.h"
 
-#include "base/check.h"
+#include "base/alloc.h"
 
 #include <stdatomic.h>
 #include <stdlib.h>
@@ -34,9 +34,8 @@ static atomic_size_t walks; /* of the whole process */
 
 struct scan_buffers *scan_buffers_new(size_t bytes_max)
 {
-    struct scan_buffers *s = calloc(1, sizeof *s);
+    struct scan_buffers *s = xcalloc(1, sizeof *s);
 
-    check(s != NULL);
     s->bytes_max = bytes_max;
     atomic_fetch_add(&walks, 1);
     return s;
@@ -81,8 +80,7 @@ static struct buffer *buffer_for(struct scan_buffers *s, uint64_t file_id, uint6
             return b;
     }
     make_room(s);
-    b = realloc(s->buffers, (s->count + 1) * sizeof *b);
-    check(b != NULL);
+    b = xrealloc(s->buffers, (s->count + 1) * sizeof *b);
     s->buffers = b;
     b[s->count] = (struct buffer){.file_id = file_id, .offset = offset};
     return &b[s->count++];
@@ -97,8 +95,7 @@ static bool refill(const struct scan_buffers *s, struct buffer *b, struct table_
 
     if (b->bytes == NULL || wanted != b->size) {
         free(b->bytes);
-        b->bytes = malloc(wanted);
-        check(b->bytes != NULL);
+        b->bytes = xmalloc(wanted);
     }
     got = table_file_read(f, offset, wanted, b->bytes);
     b->offset = offset;

@@ -12,6 +12,7 @@
  */
 #include "engine/store/rocksdb/table_file.h"
 
+#include "base/alloc.h"
 #include "base/check.h"
 #include "base/spool.h"
 #include "engine/store/rocksdb/direct_read.h"
@@ -61,9 +62,8 @@ static atomic_uint_fast64_t next_id;
 
 struct table_file *table_file_new(int take_fd)
 {
-    struct table_file *f = malloc(sizeof *f);
+    struct table_file *f = xmalloc(sizeof *f);
 
-    check(f != NULL);
     atomic_init(&f->references, 1);
     f->id = atomic_fetch_add(&next_id, 1);
     f->fd = take_fd;
@@ -198,8 +198,7 @@ static struct block *block_of(struct gather *g, struct table_file *f, uint64_t o
     if (g->count == GATHER_BLOCKS_MAX || size > GATHER_BYTES_MAX - g->bytes)
         return NULL;
     atomic_fetch_add(&f->references, 1);
-    *b = (struct block){.file = f, .offset = offset, .size = size, .bytes = malloc(size)};
-    check(b->bytes != NULL);
+    *b = (struct block){.file = f, .offset = offset, .size = size, .bytes = xmalloc(size)};
     g->count++;
     g->bytes += size;
     return b;
@@ -222,8 +221,7 @@ ssize_t table_file_read(struct table_file *f, uint64_t offset, size_t size, void
 void store_gather_begin(void)
 {
     check(gathering == NULL);
-    gathering = malloc(sizeof *gathering);
-    check(gathering != NULL);
+    gathering = xmalloc(sizeof *gathering);
     gathering->count = gathering->bytes = gathering->tried = 0;
     gathering->wanted = false;
 }

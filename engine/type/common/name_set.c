@@ -5,6 +5,7 @@
 
 #include <stdlib.h>
 
+#include "base/alloc.h"
 #include "base/check.h"
 #include "base/hash.h"
 
@@ -43,8 +44,7 @@ static void grow(struct name_set *n)
     size_t size = n->cells_size != 0 ? n->cells_size * 2 : CELLS_MIN;
 
     free(n->cells);
-    n->cells = calloc(size, sizeof *n->cells);
-    check(n->cells != NULL);
+    n->cells = xcalloc(size, sizeof *n->cells);
     n->cells_size = size;
     for (size_t i = 0; i < n->count; i++) {
         size_t cell = n->places[i].hash & (size - 1);
@@ -55,8 +55,7 @@ static void grow(struct name_set *n)
     }
     if (n->capacity < size / 2) {
         n->capacity = size / 2;
-        n->places = realloc(n->places, n->capacity * sizeof *n->places);
-        check(n->places != NULL);
+        n->places = xrealloc(n->places, n->capacity * sizeof *n->places);
     }
 }
 

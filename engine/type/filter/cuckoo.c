@@ -5,6 +5,7 @@
  */
 #include "engine/type/filter/cuckoo.h"
 
+#include "base/alloc.h"
 #include "base/check.h"
 #include "base/murmur.h"
 #include "engine/set/txn/work_budget.h"
@@ -221,8 +222,7 @@ static enum err add_by_evicting(const struct cuckoo *f, struct item item, bool *
     struct moves m = {.mask = power_of_two_from(2 * ((uint64_t)f->head.iterations + 1)) - 1};
     enum err e;
 
-    m.cells = calloc(m.mask + 1, sizeof *m.cells);
-    check(m.cells != NULL);
+    m.cells = xcalloc(m.mask + 1, sizeof *m.cells);
     e = evictions_plan(f, f->head.layers - 1, item, &m, added);
     for (size_t i = 0; e == OK && *added && i <= m.mask; i++)
         if (m.cells[i].fingerprint != 0)

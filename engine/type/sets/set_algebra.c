@@ -5,7 +5,7 @@
 
 #include <stdlib.h>
 
-#include "base/check.h"
+#include "base/alloc.h"
 #include "engine/set/txn/work_budget.h"
 #include "engine/type/common/element_walk.h"
 #include "engine/type/common/intset.h"
@@ -33,10 +33,8 @@ static enum err operands_init(struct operands *s, struct txn *t, const struct sl
     s->sets = s->few;
     s->count = count;
     s->any_absent = false;
-    if (count > OPERANDS_INLINE) {
-        s->sets = malloc(count * sizeof *s->sets);
-        check(s->sets != NULL);
-    }
+    if (count > OPERANDS_INLINE)
+        s->sets = xmalloc(count * sizeof *s->sets);
     for (size_t i = 0; i < count; i++) {
         enum err e = txn_read(t, keys[i], OBJ_SET, &s->sets[i]);
 

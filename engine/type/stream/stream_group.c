@@ -3,7 +3,7 @@
  */
 #include "engine/type/stream/stream_group.h"
 
-#include "base/check.h"
+#include "base/alloc.h"
 #include "engine/set/txn/bounds.h"
 #include "engine/set/txn/work_budget.h"
 #include "engine/type/stream/stream_priv.h"
@@ -16,9 +16,8 @@ enum { REMOVE_PIECE = 256, ROW_BYTES = 256, SEEN_LOGGED_MS = 1000 };
 
 static void put_named(struct txn *t, struct obj *o, struct stream_name row, const void *head, size_t size, struct slice name)
 {
-    uint8_t small[ROW_BYTES], *bytes = size + name.size <= sizeof small ? small : malloc(size + name.size);
+    uint8_t small[ROW_BYTES], *bytes = size + name.size <= sizeof small ? small : xmalloc(size + name.size);
 
-    check(bytes != NULL);
     memcpy(bytes, head, size);
     if (name.size > 0)
         memcpy(bytes + size, name.data, name.size);
@@ -50,8 +49,7 @@ static void long_name(struct long_name *n, struct stream_name prefix, struct sli
 {
     size_t size = prefix.size + name.size;
 
-    n->bytes = size <= sizeof n->small ? n->small : malloc(size);
-    check(n->bytes != NULL);
+    n->bytes = size <= sizeof n->small ? n->small : xmalloc(size);
     memcpy(n->bytes, prefix.bytes, prefix.size);
     if (name.size > 0)
         memcpy(n->bytes + prefix.size, name.data, name.size);

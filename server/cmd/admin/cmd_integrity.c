@@ -1,7 +1,7 @@
 /*
  * cmd_integrity.c - INTEGRITY SCRUB, KEYS, REPAIR and VIEW (docs/repair.md).
  */
-#include "base/check.h"
+#include "base/alloc.h"
 #include "server/cmd/common/help.h"
 #include "server/integrity/integrity.h"
 #include "server/node/node.h"
@@ -77,11 +77,10 @@ static void listing_reply(struct call *c, struct listing *l)
 
 static enum err salvage(struct call *c, bool repair)
 {
-    struct listing l = {.keys = calloc(LISTED_KEYS_MAX, sizeof *l.keys)};
+    struct listing l = {.keys = xcalloc(LISTED_KEYS_MAX, sizeof *l.keys)};
     struct repair_figures figures;
     enum err e;
 
-    check(l.keys != NULL);
     e = integrity_salvage(node_integrity(c->node), repair, &figures, listing_add, &l);
     if (e == OK) {
         (void)reply_map(c, repair ? 4 : 3);

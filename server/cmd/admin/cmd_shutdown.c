@@ -6,7 +6,7 @@
  */
 #include <stdlib.h>
 
-#include "base/check.h"
+#include "base/alloc.h"
 #include "server/node/node.h"
 #include "server/run/call.h"
 #include "server/run/command.h"
@@ -40,8 +40,7 @@ static enum err wait_for_stop(struct call *c)
 
     if (!call_can_park(c))
         return OK;
-    w = malloc(sizeof *w);
-    check(w != NULL);
+    w = xmalloc(sizeof *w);
     *w = (struct stop_wait){.parked = {.ready = is_cancelled, .answer = answer, .free = wait_free}, .node = c->node};
     client_look(c->session->client); /* the stop may be cancelled before the client counts as blocked */
     return call_park(c, &w->parked, 0);

@@ -4,7 +4,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#include "base/check.h"
+#include "base/alloc.h"
 #include "engine/set/set.h"
 #include "engine/set/txn/txn.h"
 #include "engine/store/store.h"
@@ -167,9 +167,8 @@ static struct latency *latency_of(const struct call *c)
 
 static enum err latency_history(struct call *c) /* LATENCY HISTORY event */
 {
-    struct latency_event *e = malloc(sizeof *e);
+    struct latency_event *e = xmalloc(sizeof *e);
 
-    check(e != NULL);
     if (!latency_event(latency_of(c), c->argv[2], e)) {
         free(e);
         return reply_array(c, 0);
@@ -225,10 +224,9 @@ static enum err latency_forget(struct call *c) /* LATENCY RESET [event ...] */
 
 static enum err latency_show(struct call *c) /* LATENCY GRAPH event */
 {
-    struct latency_event *e = malloc(sizeof *e);
+    struct latency_event *e = xmalloc(sizeof *e);
     enum err result;
 
-    check(e != NULL);
     if (latency_event(latency_of(c), c->argv[2], e)) {
         latency_graph(e, node_now(c->node) / 1000, c->scratch);
         result = reply_verbatim(c, buf_slice(c->scratch));

@@ -9,6 +9,7 @@
 #include <stdlib.h>
 #include <sys/random.h>
 
+#include "base/alloc.h"
 #include "base/check.h"
 #include "base/hash.h"
 #include "engine/set/object/usage.h"
@@ -126,11 +127,7 @@ static void name_add(void *context, const struct obj *o)
 {
     struct names *n = context;
 
-    if (n->count == n->capacity) {
-        n->capacity = n->capacity > 0 ? 2 * n->capacity : KEYS_PAGE;
-        n->ends = realloc(n->ends, n->capacity * sizeof *n->ends);
-        check(n->ends != NULL);
-    }
+    ALLOC_GROW(n->ends, n->count, n->capacity, KEYS_PAGE);
     buf_append_slice(&n->bytes, obj_key(o));
     n->ends[n->count++] = n->bytes.size;
 }

@@ -6,7 +6,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#include "base/check.h"
+#include "base/alloc.h"
 #include "base/clock.h"
 #include "engine/set/set.h"
 #include "server/client/clients.h"
@@ -143,10 +143,7 @@ static void kill_one(void *context, const struct client_snapshot *s)
         me->close_after_reply = true;
         return;
     }
-    if ((l->count & (l->count - 1)) == 0) { /* full: a power of two */
-        l->ids = realloc(l->ids, (l->count > 0 ? 2 * l->count : 1) * sizeof *l->ids);
-        check(l->ids != NULL);
-    }
+    ALLOC_GROW_BY_COUNT(l->ids, l->count);
     l->ids[l->count++] = s->id;
 }
 

@@ -6,7 +6,7 @@
  */
 #include <stdlib.h>
 
-#include "base/check.h"
+#include "base/alloc.h"
 #include "base/glob.h"
 #include "engine/set/txn/bounds.h"
 #include "server/cluster/cluster_service.h"
@@ -160,10 +160,9 @@ static void send_copy(struct txn_output *output, bool logged)
 static void publish_at_commit(struct txn *t, const struct publication *message)
 {
     struct slice channel = message->words[1], text = message->words[2];
-    struct publication *p = malloc(sizeof *p + channel.size + text.size);
+    struct publication *p = xmalloc(sizeof *p + channel.size + text.size);
     struct repl *repl = node_replication(message->node);
 
-    check(p != NULL);
     *p = *message;
     p->output = (struct txn_output){send_copy, free_copy};
     p->words[1] = slice_of(memcpy(p->bytes, channel.data, channel.size), channel.size);

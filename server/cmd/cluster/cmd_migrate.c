@@ -17,6 +17,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/alloc.h"
 #include "base/check.h"
 #include "base/clock.h"
 #include "base/hash.h"
@@ -568,10 +569,9 @@ static enum err run(struct migrate *m)
 
 static enum err migrate(struct call *c)
 {
-    struct migrate *m = calloc(1, sizeof *m);
+    struct migrate *m = xcalloc(1, sizeof *m);
     enum err e;
 
-    check(m != NULL);
     m->c = c;
     m->x = c->executor;
     m->inside = txn_is_open(m->x->txn);

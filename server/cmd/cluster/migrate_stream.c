@@ -7,6 +7,7 @@
 
 #include <stdlib.h>
 
+#include "base/alloc.h"
 #include "base/buf.h"
 #include "base/check.h"
 #include "base/clock.h"
@@ -72,11 +73,10 @@ static enum err walk(struct migrate_stream *s, struct sink *sink, uint64_t *byte
 
 enum err migrate_stream_open(struct set *set, unsigned db, struct slice key, enum rdb_dialect dialect, struct migrate_stream **out)
 {
-    struct migrate_stream *s = calloc(1, sizeof *s);
+    struct migrate_stream *s = xcalloc(1, sizeof *s);
     struct sink nowhere = {0};
     enum err e;
 
-    check(s != NULL);
     s->key = key;
     s->dialect = dialect;
     e = set_view_open_key(set, db, key, &s->slot, &s->view);

@@ -9,7 +9,7 @@
  * any Redis from 7.0 on or Valkey, so a payload in a newer encoding is converted first, or logged as commands. Where no
  * encoding suits them all (rdb_blob.h), rdb-format decides.
  */
-#include "base/check.h"
+#include "base/alloc.h"
 #include "engine/set/maintain/repair.h"
 #include "engine/set/object/usage.h"
 #include "engine/set/txn/frame_limit.h"
@@ -156,8 +156,7 @@ static enum err restore_prepare(struct call *c)
 
     if (c->argv[3].size / SHORT_ELEMENT_BYTES <= WORK_ROWS_MAX) /* even a worker would build it with the slot locked */
         return OK;
-    p = calloc(1, sizeof *p);
-    check(p != NULL);
+    p = xcalloc(1, sizeof *p);
     *p = (struct restore_prepared){.base.free = prepared_free, .payload = c->argv[3]};
     c->executor->prepared = &p->base;
     p->verified = rdb_payload_verify(p->payload);

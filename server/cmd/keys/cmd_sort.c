@@ -4,7 +4,7 @@
  */
 #include <stdlib.h>
 
-#include "base/check.h"
+#include "base/alloc.h"
 #include "base/hash.h"
 #include "engine/type/sort.h"
 #include "server/acl/acl.h"
@@ -61,8 +61,7 @@ static enum err parse_get(struct call *c, size_t i, struct request *r)
     if (!may_follow_patterns(c))
         return reply_error(c, "ERR GET option of SORT denied due to insufficient ACL permissions.");
     if (r->gets == NULL) {
-        r->gets = malloc(c->argc * sizeof *r->gets);
-        check(r->gets != NULL);
+        r->gets = xmalloc(c->argc * sizeof *r->gets);
         r->options.gets = r->gets;
     }
     r->gets[r->options.get_count++] = c->argv[i];

@@ -13,6 +13,7 @@
 #include <string.h>
 #include <sys/stat.h>
 
+#include "base/alloc.h"
 #include "base/check.h"
 #include "base/clock.h"
 #include "base/folder.h"
@@ -57,9 +58,8 @@ static void describe(struct held *h, const struct set_checkpoint *c, int selecte
     h->lsn = c->lsn;
     h->bytes = set_checkpoint_bytes(c);
     h->files = 0;
-    h->file_bytes = calloc(set_checkpoint_files(c) + 1, sizeof *h->file_bytes);
-    h->file_names = calloc(set_checkpoint_files(c) + 1, sizeof *h->file_names);
-    check(h->file_bytes != NULL && h->file_names != NULL);
+    h->file_bytes = xcalloc(set_checkpoint_files(c) + 1, sizeof *h->file_bytes);
+    h->file_names = xcalloc(set_checkpoint_files(c) + 1, sizeof *h->file_names);
     for (size_t i = 0; i < c->count; i++)
         for (size_t k = 0; k < c->dbs[i].list.count; k++) {
             h->file_names[h->files] = strtoull(c->dbs[i].list.files[k].name, NULL, 10);
@@ -121,8 +121,7 @@ static enum err take(struct helds *all, struct held **out)
 
     if (wal_space_low(r->wal))
         return err_set(ERR_NO_SPACE, "the disk has less than disk-free-min left");
-    h = calloc(1, sizeof *h);
-    check(h != NULL);
+    h = xcalloc(1, sizeof *h);
     repl_random_hex(h->id, COPY_ID_BYTES);
     h->hold = -1;
     h->users = 1;
@@ -244,9 +243,8 @@ void helds_figures(struct helds *all, size_t *count, uint64_t *bytes)
 
 struct helds *helds_open(struct repl *r)
 {
-    struct helds *all = calloc(1, sizeof *all);
+    struct helds *all = xcalloc(1, sizeof *all);
 
-    check(all != NULL);
     all->repl = r;
     pthread_mutex_init(&all->taking, NULL);
     pthread_mutex_init(&all->lock, NULL);

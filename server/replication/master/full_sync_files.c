@@ -19,6 +19,7 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "base/alloc.h"
 #include "base/check.h"
 #include "base/clock.h"
 #include "base/log.h"
@@ -85,12 +86,11 @@ static enum err verify_file(struct job *j, uint32_t number, const char *path)
 
 static enum err send_file(struct job *j, uint32_t number, uint64_t from, struct buf *bytes)
 {
-    uint8_t *chunk = malloc(CHUNK_BYTES);
+    uint8_t *chunk = xmalloc(CHUNK_BYTES);
     char path[STORE_PATH_BYTES];
     enum err e = OK;
     int file;
 
-    check(chunk != NULL);
     store_files_path(path, j->held->dir, number);
     file = open(path, O_RDONLY | O_CLOEXEC);
     if (file < 0)
@@ -332,9 +332,8 @@ void ship_run(void *context)
         }
         pthread_mutex_unlock(&r->list.lock);
         if (p != NULL) {
-            struct job *j = calloc(1, sizeof *j);
+            struct job *j = xcalloc(1, sizeof *j);
 
-            check(j != NULL);
             j->repl = r;
             j->replica = p;
             j->sending = true;

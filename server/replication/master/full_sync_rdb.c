@@ -15,7 +15,7 @@
 #include <string.h>
 #include <unistd.h>
 
-#include "base/check.h"
+#include "base/alloc.h"
 #include "base/clock.h"
 #include "base/log.h"
 #include "engine/set/copy/view.h"
@@ -108,12 +108,11 @@ static enum err push_bytes(void *context, struct slice bytes)
 
 static enum err send_file(struct copy *c)
 {
-    uint8_t *chunk = malloc(FILE_CHUNK);
+    uint8_t *chunk = xmalloc(FILE_CHUNK);
     off_t size = lseek(c->file, 0, SEEK_END);
     char head[32];
     enum err e;
 
-    check(chunk != NULL);
     lseek(c->file, 0, SEEK_SET);
     e = send_all(c, slice_of(head, (size_t)snprintf(head, sizeof head, "$%lld\r\n", (long long)size)));
     while (e == OK) {

@@ -9,6 +9,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/alloc.h"
 #include "base/check.h"
 #include "base/log.h"
 #include "base/words.h"
@@ -138,10 +139,9 @@ static size_t collect(struct repl *r, struct replica **online)
 static void feed_run(void *context)
 {
     struct repl *r = context;
-    struct replica **online = calloc(REPLICAS_MAX, sizeof *online);
+    struct replica **online = xcalloc(REPLICAS_MAX, sizeof *online);
     struct buf chunk = {0};
 
-    check(online != NULL);
     while (!repl_is_stopping(r)) {
         size_t count;
         int rest_ms = IDLE_MS;

@@ -5,6 +5,7 @@
 
 #include <stdlib.h>
 
+#include "base/alloc.h"
 #include "base/check.h"
 #include "engine/store/damage.h"
 #include "server/replication/master/full_sync_checkpoint.h"
@@ -13,8 +14,7 @@
 
 void repl_master_open(struct repl *r)
 {
-    r->master = calloc(1, sizeof *r->master);
-    check(r->master != NULL);
+    r->master = xcalloc(1, sizeof *r->master);
     r->master->backlog_hold = -1;
     r->master->ship.helds = helds_open(r);
     repl_rewind_serve_open(r);

@@ -10,7 +10,7 @@
  */
 #include <stdlib.h>
 
-#include "base/check.h"
+#include "base/alloc.h"
 #include "base/clock.h"
 #include "base/log.h"
 #include "engine/set/copy/graft.h"
@@ -84,8 +84,7 @@ static enum err request_begin(struct repl *r, struct replica *p, const struct re
 
     if (keys_max == 0 || m->ask.keys > (uint64_t)keys_max)
         return err_set(ERR_TOO_BIG, "repl-rewind-max-keys is %lld", (long long)keys_max);
-    request = calloc(1, sizeof *request);
-    check(request != NULL);
+    request = xcalloc(1, sizeof *request);
     *request = (struct rewind_request){
         .branch = m->ask.branch, .tail = {m->ask.tail_from, m->ask.tail_sum}, .format = m->ask.format, .announced = m->ask.keys};
     memcpy(request->replid, m->name.data, HISTORY_ID_BYTES);
@@ -428,8 +427,7 @@ void repl_rewind_serve(struct repl *r, struct replica *p)
 
 void repl_rewind_serve_open(struct repl *r)
 {
-    r->master->rewind_jobs = calloc(1, sizeof *r->master->rewind_jobs);
-    check(r->master->rewind_jobs != NULL);
+    r->master->rewind_jobs = xcalloc(1, sizeof *r->master->rewind_jobs);
 }
 
 void repl_rewind_serve_stop(struct repl *r)

@@ -9,7 +9,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "base/check.h"
+#include "base/alloc.h"
 #include "base/clock.h"
 #include "base/log.h"
 #include "base/num.h"
@@ -42,8 +42,7 @@ static struct replica *replica_of(struct repl *r, struct session *s)
 
     if (p != NULL)
         return p;
-    p = calloc(1, sizeof *p);
-    check(p != NULL);
+    p = xcalloc(1, sizeof *p);
     p->client = client_ref(s->client);
     s->replica = p;
     pthread_mutex_lock(&r->list.lock);

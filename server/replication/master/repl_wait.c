@@ -9,7 +9,7 @@
  */
 #include <stdlib.h>
 
-#include "base/check.h"
+#include "base/alloc.h"
 #include "server/client/clients.h"
 #include "server/replication/master/master_priv.h"
 #include "server/run/parked.h"
@@ -130,9 +130,8 @@ static void run_sync_job(struct pool_job *job, struct executor *x)
 /* Sooner than the log would by itself. */
 static void sync_soon(struct repl *r, lsn_t lsn)
 {
-    struct sync_job *sync = calloc(1, sizeof *sync);
+    struct sync_job *sync = xcalloc(1, sizeof *sync);
 
-    check(sync != NULL);
     *sync = (struct sync_job){.job = {.run = run_sync_job}, .repl = r, .lsn = lsn};
     pool_submit(node_pool(r->node), &sync->job, POOL_QUICK);
 }
@@ -149,8 +148,7 @@ enum err repl_wait(struct repl *r, struct call *c, const struct repl_wait *wante
     pthread_mutex_unlock(&r->list.lock);
     if (enough || !call_can_park(c))
         return reply(r, c, wanted);
-    w = calloc(1, sizeof *w);
-    check(w != NULL);
+    w = xcalloc(1, sizeof *w);
     *w = (struct ack_wait){.parked = {.ready = ready, .answer = answer, .free = wait_free}, .repl = r,
                            .client = client_ref(c->session->client), .wanted = *wanted};
     pthread_mutex_lock(&r->list.lock);

@@ -18,7 +18,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#include "base/check.h"
+#include "base/alloc.h"
 #include "base/clock.h"
 #include "base/folder.h"
 #include "base/hash.h"
@@ -95,9 +95,8 @@ void receive_discard(struct receive *v)
 
 struct receive *receive_open(struct repl *r)
 {
-    struct receive *v = calloc(1, sizeof *v);
+    struct receive *v = xcalloc(1, sizeof *v);
 
-    check(v != NULL);
     v->repl = r;
     v->fd = v->note = -1;
     vfs_path(v->dir, node_dir(r->node), "receive");
@@ -221,8 +220,7 @@ static enum err describe(struct receive *v, struct slice payload)
     TRY(copy_manifest_parse(payload, &v->checkpoint, &v->selected));
     v->total = set_checkpoint_bytes(&v->checkpoint);
     v->at.files = set_checkpoint_files(&v->checkpoint);
-    v->file_bytes = calloc(v->at.files + 1, sizeof *v->file_bytes);
-    check(v->file_bytes != NULL);
+    v->file_bytes = xcalloc(v->at.files + 1, sizeof *v->file_bytes);
     for (size_t i = 0; i < v->checkpoint.count; i++)
         for (size_t k = 0; k < v->checkpoint.dbs[i].list.count; k++)
             v->file_bytes[n++] = v->checkpoint.dbs[i].list.files[k].bytes;

@@ -8,7 +8,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#include "base/check.h"
+#include "base/alloc.h"
 #include "base/hash.h"
 #include "engine/store/files.h"
 #include "server/replication/replica/replica_priv.h"
@@ -47,12 +47,11 @@ static bool is_there(const struct recall *r, struct source *in, const struct cop
 
 enum err recall_run(const struct recall *r, struct buf *note)
 {
-    struct source in = {.fd = -1, .bytes = malloc(COPY_CHUNK_MAX)};
+    struct source in = {.fd = -1, .bytes = xmalloc(COPY_CHUNK_MAX)};
     struct slice rest = r->pieces;
     struct copy_piece p;
     bool stopping = false;
 
-    check(in.bytes != NULL);
     while (!stopping && copy_piece_take(&rest, &p) && copy_progress_fits(r->at, p.file, p.offset, p.bytes) &&
            is_there(r, &in, &p)) {
         copy_piece_append(note, &p);

@@ -6,7 +6,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "base/check.h"
+#include "base/alloc.h"
 #include "base/clock.h"
 #include "base/machine.h"
 #include "base/thread.h"
@@ -21,8 +21,7 @@
 
 void repl_replica_open(struct repl *r)
 {
-    r->replica = calloc(1, sizeof *r->replica);
-    check(r->replica != NULL);
+    r->replica = xcalloc(1, sizeof *r->replica);
     r->replica->link_fd = -1;
     r->replica->down_since_ms = clock_steady_ms();
     atomic_init(&r->replica->copy_total, -1);

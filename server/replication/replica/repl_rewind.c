@@ -17,7 +17,7 @@
 #include <stdlib.h>
 #include <sys/stat.h>
 
-#include "base/check.h"
+#include "base/alloc.h"
 #include "base/clock.h"
 #include "base/folder.h"
 #include "base/hash.h"
@@ -59,9 +59,8 @@ struct rewinder {
 
 void repl_rewind_open(struct repl *r)
 {
-    struct rewinder *v = calloc(1, sizeof *v);
+    struct rewinder *v = xcalloc(1, sizeof *v);
 
-    check(v != NULL);
     vfs_path(v->dir, node_dir(r->node), "rewind");
     folder_remove_own(v->dir, store_files_is_numbered);
     r->replica->rewinder = v;

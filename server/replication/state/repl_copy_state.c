@@ -9,7 +9,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "base/check.h"
+#include "base/alloc.h"
 #include "base/log.h"
 #include "engine/set/set.h"
 #include "engine/store/damage.h"
@@ -35,8 +35,7 @@ struct repl_copy {
 
 void repl_copy_open(struct repl *r)
 {
-    r->copy = calloc(1, sizeof *r->copy);
-    check(r->copy != NULL);
+    r->copy = xcalloc(1, sizeof *r->copy);
 }
 
 void repl_copy_close(struct repl *r)

@@ -9,6 +9,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/alloc.h"
 #include "base/check.h"
 #include "base/log.h"
 #include "base/words.h"
@@ -37,8 +38,7 @@ struct repl_ledger {
 
 void repl_ledger_open(struct repl *r)
 {
-    r->ledger = calloc(1, sizeof *r->ledger);
-    check(r->ledger != NULL);
+    r->ledger = xcalloc(1, sizeof *r->ledger);
     pthread_mutex_init(&r->ledger->lock, NULL);
 }
 
@@ -55,9 +55,8 @@ void repl_ledger_close(struct repl *r)
 /* NULL if the text is malformed. */
 static struct ledger *parse(struct slice text)
 {
-    struct ledger *value = malloc(sizeof *value);
+    struct ledger *value = xmalloc(sizeof *value);
 
-    check(value != NULL);
     if (ledger_parse(text, value))
         return value;
     free(value);

@@ -10,7 +10,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "base/check.h"
+#include "base/alloc.h"
 #include "base/words.h"
 #include "server/replication/state/repl_ledger.h"
 #include "server/replication/state/repl_state.h"
@@ -34,8 +34,7 @@ struct repl_marks {
 
 void repl_marks_open(struct repl *r)
 {
-    r->marks = calloc(1, sizeof *r->marks);
-    check(r->marks != NULL);
+    r->marks = xcalloc(1, sizeof *r->marks);
 }
 
 void repl_marks_close(struct repl *r)

@@ -11,7 +11,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#include "base/check.h"
+#include "base/alloc.h"
 #include "base/clock.h"
 #include "base/hash.h"
 #include "base/log.h"
@@ -360,8 +360,7 @@ void repl_verify_tick(struct repl *r, msec_t now_ms)
 
 void repl_verify_open(struct repl *r)
 {
-    r->verify = calloc(1, sizeof *r->verify);
-    check(r->verify != NULL);
+    r->verify = xcalloc(1, sizeof *r->verify);
     pthread_mutex_init(&r->verify->lock, NULL);
     r->verify->pieces = hash_run_new();
 }

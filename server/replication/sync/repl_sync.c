@@ -8,6 +8,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/alloc.h"
 #include "base/check.h"
 #include "base/clock.h"
 #include "base/thread.h"
@@ -242,9 +243,8 @@ enum err repl_sync_open(struct repl *r)
 {
     static const char *const names[] = {"sync-replication", "sync-min-copies", "sync-replica-timeout", "cluster-node-timeout",
                                         "cluster-replica-no-failover"};
-    struct repl_sync *s = calloc(1, sizeof *s);
+    struct repl_sync *s = xcalloc(1, sizeof *s);
 
-    check(s != NULL);
     s->repl = r;
     s->gate = node_commit_gate(r->node);
     s->is_replica = node_is_replica(r->node);

@@ -8,7 +8,7 @@
  */
 #include <stdlib.h>
 
-#include "base/check.h"
+#include "base/alloc.h"
 #include "base/log.h"
 #include "persistence/atomic_file.h"
 #include "persistence/control.h"
@@ -202,9 +202,8 @@ static enum err load(struct repl_pair *p)
 
 enum err repl_pair_open(struct repl *r, struct repl_pair **out)
 {
-    struct repl_pair *p = calloc(1, sizeof *p);
+    struct repl_pair *p = xcalloc(1, sizeof *p);
 
-    check(p != NULL);
     p->repl = r;
     p->state.is_master = !node_is_replica(r->node);
     pthread_mutex_init(&p->lock, NULL);

@@ -8,6 +8,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/alloc.h"
 #include "base/check.h"
 #include "base/hash.h"
 #include "base/num.h"
@@ -120,16 +121,12 @@ static enum err file_add(struct set_checkpoint *c, const uint8_t *row)
         (last != NULL && db < last->db))
         return ERR_CORRUPT;
     if (last == NULL || last->db != db) {
-        c->dbs = realloc(c->dbs, (c->count + 1) * sizeof *c->dbs);
-        check(c->dbs != NULL);
+        c->dbs = xrealloc(c->dbs, (c->count + 1) * sizeof *c->dbs);
         last = &c->dbs[c->count++];
         *last = (struct set_checkpoint_db){.db = db};
     }
     list = &last->list;
-    if ((list->count & (list->count - 1)) == 0) { /* room for a power of two */
-        list->files = realloc(list->files, (list->count == 0 ? 1 : 2 * list->count) * sizeof *list->files);
-        check(list->files != NULL);
-    }
+    ALLOC_GROW_BY_COUNT(list->files, list->count);
     list->files[list->count++] = file;
     return OK;
 }

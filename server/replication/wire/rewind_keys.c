@@ -6,6 +6,7 @@
 #include <stdlib.h>
 #include <sys/random.h>
 
+#include "base/alloc.h"
 #include "base/check.h"
 
 enum { CELLS_MIN = 64 };
@@ -63,8 +64,7 @@ static void grow(struct rewind_keys *k)
 
     free(k->cells);
     k->capacity = k->capacity > 0 ? k->capacity * 2 : CELLS_MIN;
-    k->cells = calloc(k->capacity, sizeof *k->cells);
-    check(k->cells != NULL);
+    k->cells = xcalloc(k->capacity, sizeof *k->cells);
     for (size_t at = 0, start = 0; rewind_keys_next(k, &at, &db, &name); start = at)
         *cell_of(k, db, name) = (uint32_t)start + 1;
 }

@@ -9,7 +9,7 @@
 
 #include <stdlib.h>
 
-#include "base/check.h"
+#include "base/alloc.h"
 #include "server/script/vm/legacy/dialect.h"
 #include "server/script/vm/legacy/equality.h"
 #include "server/script/vm/legacy/lexer.h"
@@ -47,12 +47,11 @@ static int write_dump(lua_State *lua, const void *data, size_t size, void *dump)
 /* Pushes the function and returns true, or pushes nothing. None of these calls of Lua raises an error. */
 static bool load_dialect(lua_State *lua, struct slice text, const char *name, bool renames_arg, bool *has_literals)
 {
-    struct dialect *d = calloc(1, sizeof *d);
+    struct dialect *d = xcalloc(1, sizeof *d);
     struct buf dump = {0}, completed = {0};
     int top = lua_gettop(lua);
     bool loaded;
 
-    check(d != NULL);
     d->renames_arg = renames_arg;
     loaded = dialect_translate(text, d) && load_source(lua, buf_slice(&d->text), name) == 0 && lua_dump(lua, write_dump, &dump) == 0;
     lua_settop(lua, top);

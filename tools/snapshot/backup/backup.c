@@ -12,7 +12,7 @@
  */
 #include "tools/snapshot/client/parts.h"
 
-#include "base/check.h"
+#include "base/alloc.h"
 #include "base/clock.h"
 #include "tools/snapshot/backup/fetch.h"
 #include "tools/snapshot/backup/pause.h"
@@ -47,9 +47,8 @@ static enum err add_node(struct backup *b, struct link *take_l)
 {
     struct manifest_node *n;
 
-    b->links = realloc(b->links, (b->count + 1) * sizeof *b->links);
-    b->masters = realloc(b->masters, (b->count + 1) * sizeof *b->masters);
-    check(b->links != NULL && b->masters != NULL);
+    b->links = xrealloc(b->links, (b->count + 1) * sizeof *b->links);
+    b->masters = xrealloc(b->masters, (b->count + 1) * sizeof *b->masters);
     b->masters[b->count] = take_l;
     b->links[b->count++] = take_l;
     n = manifest_add_node(&b->manifest);

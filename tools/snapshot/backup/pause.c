@@ -6,7 +6,7 @@
  */
 #include "tools/snapshot/backup/pause.h"
 
-#include "base/check.h"
+#include "base/alloc.h"
 #include "base/clock.h"
 
 #include <stdio.h>
@@ -106,10 +106,9 @@ static enum err attempts(struct pause *p, int64_t *paused_us, enum err (*work)(v
 
 enum err pause_during(struct link **masters, size_t count, int64_t *paused_us, enum err (*work)(void *context), void *context)
 {
-    struct pause p = {.masters = masters, .count = count, .old = calloc(count, sizeof *p.old)};
+    struct pause p = {.masters = masters, .count = count, .old = xcalloc(count, sizeof *p.old)};
     enum err e;
 
-    check(p.old != NULL);
     e = attempts(&p, paused_us, work, context);
     free(p.old);
     return e;

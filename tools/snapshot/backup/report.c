@@ -3,7 +3,7 @@
  */
 #include "tools/snapshot/backup/report.h"
 
-#include "base/check.h"
+#include "base/alloc.h"
 #include "tools/snapshot/client/identity.h"
 
 #include <inttypes.h>
@@ -122,11 +122,10 @@ static enum err newest_of(const struct repository *r, const struct known *k, int
 
 enum err report_verified(const struct repository *r, const struct link_options *asked)
 {
-    struct known *k = calloc(1, sizeof *k);
+    struct known *k = xcalloc(1, sizeof *k);
     int64_t time_ms = 0;
     enum err e;
 
-    check(k != NULL);
     e = connect_all(k, asked);
     if (e == OK)
         e = newest_of(r, k, &time_ms);

@@ -3,7 +3,7 @@
  */
 #include "tools/snapshot/client/answer.h"
 
-#include "base/check.h"
+#include "base/alloc.h"
 #include "base/net/net_line.h"
 #include "base/num.h"
 
@@ -98,8 +98,7 @@ static enum err items_read(struct answer_source *s, int64_t count, int depth, st
     while ((int64_t)out->count < count) {
         if (out->count == room) { /* as they come: a number alone allocates little */
             room = room == 0 ? ITEMS_FIRST : room * 2;
-            out->items = realloc(out->items, room * sizeof *out->items);
-            check(out->items != NULL);
+            out->items = xrealloc(out->items, room * sizeof *out->items);
         }
         out->items[out->count] = (struct answer){.kind = ANSWER_NULL};
         out->count++;

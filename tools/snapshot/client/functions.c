@@ -3,7 +3,7 @@
  */
 #include "tools/snapshot/client/functions.h"
 
-#include "base/check.h"
+#include "base/alloc.h"
 
 #include <stdio.h>
 #include <stdlib.h>
@@ -32,10 +32,9 @@ static enum err library_add(struct functions *f, const struct answer *listed)
                     known->name);
         return OK;
     }
-    added.name = strdup(answer_text(name));
+    added.name = xstrdup(answer_text(name));
     buf_append_slice(&added.code, buf_slice(&code->text));
-    f->all = realloc(f->all, (f->count + 1) * sizeof *f->all);
-    check(added.name != NULL && f->all != NULL);
+    f->all = xrealloc(f->all, (f->count + 1) * sizeof *f->all);
     f->all[f->count++] = added;
     return OK;
 }

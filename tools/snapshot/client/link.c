@@ -3,8 +3,8 @@
  */
 #include "tools/snapshot/client/link.h"
 
+#include "base/alloc.h"
 #include "base/bom.h"
-#include "base/check.h"
 #include "base/net/net_client.h"
 
 #include <errno.h>
@@ -180,10 +180,9 @@ static enum err log_in(struct link *l, const struct link_options *o)
 
 enum err link_open(const struct link_options *o, struct link **out)
 {
-    struct link *l = calloc(1, sizeof *l);
+    struct link *l = xcalloc(1, sizeof *l);
     enum err e;
 
-    check(l != NULL);
     l->net.fd = -1;
     l->timeout_ms = o->timeout_s > 0 && o->timeout_s < NET_FOREVER / 1000 ? o->timeout_s * 1000 : NET_FOREVER;
     l->in.more = fill;

@@ -3,7 +3,7 @@
  */
 #include "tools/snapshot/client/nodes.h"
 
-#include "base/check.h"
+#include "base/alloc.h"
 #include "persistence/history.h"
 
 #include <stdio.h>
@@ -75,8 +75,7 @@ static enum err node_take(const struct line *line, const struct choice *c, struc
         return OK;
     if (failed)
         return err_set(ERR_INVALID, "node %s has failed and owns the slots %.80s: a backup would miss them", line->fields[1], line->slots);
-    m->masters = realloc(m->masters, (m->count + 1) * sizeof *m->masters);
-    check(m->masters != NULL);
+    m->masters = xrealloc(m->masters, (m->count + 1) * sizeof *m->masters);
     if (m->count == MANIFEST_NODES_MAX || !nodes_address_parse(line->fields[1], c->asked, &m->masters[m->count]))
         return err_set(ERR_PROTOCOL, "CLUSTER NODES contains an invalid address: %.100s", line->fields[1]);
     snprintf(m->masters[m->count].id, sizeof m->masters->id, "%s", line->fields[0]);
@@ -151,9 +150,8 @@ void nodes_free(struct cluster_masters *m)
 /* Finds the line of a node in a copy of the text, which the caller frees. id: NULL for the node that answered. */
 static char *line_find(const struct answer *r, const char *id, struct line *out, bool *found)
 {
-    char *copy = strdup(answer_text(r)), *text = copy;
+    char *copy = xstrdup(answer_text(r)), *text = copy;
 
-    check(copy != NULL);
     *found = false;
     while (!*found && text != NULL && line_next(&text, out))
         *found = strlen(out->fields[0]) == MANIFEST_NODE_ID_BYTES &&

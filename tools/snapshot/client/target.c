@@ -5,6 +5,7 @@
  */
 #include "tools/snapshot/client/target.h"
 
+#include "base/alloc.h"
 #include "base/check.h"
 #include "base/clock.h"
 #include "base/hash.h"
@@ -142,11 +143,10 @@ static enum err map_read(struct target *t, struct link *seed)
 
 enum err target_open(const struct link_options *o, struct target **out)
 {
-    struct target *t = calloc(1, sizeof *t);
+    struct target *t = xcalloc(1, sizeof *t);
     struct link *seed = NULL;
     enum err e;
 
-    check(t != NULL);
     t->options = *o;
     e = link_open(o, &seed);
     if (e == OK)

@@ -3,7 +3,7 @@
  */
 #include "tools/snapshot/maintain/listing.h"
 
-#include "base/check.h"
+#include "base/alloc.h"
 #include "persistence/archive_notes.h"
 #include "persistence/segment.h"
 #include "tools/snapshot/repository/repository.h"
@@ -52,9 +52,7 @@ void listing_add(void *context, const char *name, uint64_t bytes)
     o->marked = o->marked || strcmp(name, REPOSITORY_MARK) == 0;
     if (kind == KIND_NONE)
         return;
-    if ((o->count & (o->count - 1)) == 0) /* room for a power of two */
-        o->all = realloc(o->all, (o->count == 0 ? 1 : 2 * o->count) * sizeof *o->all);
-    check(o->all != NULL);
+    ALLOC_GROW_BY_COUNT(o->all, o->count);
     o->all[o->count] = (struct object){.kind = kind, .bytes = bytes};
     memcpy(o->all[o->count++].name, name, strlen(name) + 1);
 }

@@ -3,7 +3,7 @@
  */
 #include "tools/snapshot/client/parts.h"
 
-#include "base/check.h"
+#include "base/alloc.h"
 #include "tools/snapshot/backup/report.h"
 #include "tools/snapshot/repository/file_check.h"
 #include "tools/snapshot/repository/inner_sums.h"
@@ -129,9 +129,8 @@ static void verify_files(struct verify *v, bool is_first_listing)
     const struct file_check reading = {.repository = v->repository, .progress = &v->progress};
     size_t count;
     const struct repository_file *files = repository_files(v->repository, &count);
-    const char **inner_paths = calloc(count + 1, sizeof *inner_paths);
+    const char **inner_paths = xcalloc(count + 1, sizeof *inner_paths);
 
-    check(inner_paths != NULL);
     for (size_t i = 0; i < v->catalog->backup_count; i++)
         if (v->catalog->backups[i].damage == NULL)
             inner_paths_note(v, &v->catalog->backups[i].manifest, files, inner_paths);

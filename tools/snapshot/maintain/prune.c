@@ -9,7 +9,7 @@
  */
 #include "tools/snapshot/client/parts.h"
 
-#include "base/check.h"
+#include "base/alloc.h"
 #include "tools/snapshot/repository/file_check.h"
 #include "tools/snapshot/repository/inner_sums.h"
 #include "tools/snapshot/repository/uploads.h"
@@ -168,11 +168,7 @@ static enum err use_files(struct prune *p, const struct manifest *m)
 
             if (there == NULL || there->bytes != repository_file_bytes(p->repository, f->bytes))
                 return err_set(ERR_CORRUPT, "backup %s lacks its file %s", m->name, f->path);
-            if (p->used_count == p->used_room) {
-                p->used_room = p->used_room == 0 ? 1024 : p->used_room * 2;
-                p->used = realloc(p->used, p->used_room * sizeof *p->used);
-                check(p->used != NULL);
-            }
+            ALLOC_GROW(p->used, p->used_count, p->used_room, 1024);
             memcpy(p->used[p->used_count++], f->id, sizeof *p->used);
         }
     return OK;
@@ -254,8 +250,7 @@ static enum err check_replacement(const struct prune *p, size_t chosen, const st
     enum err e;
 
     (void)repository_files(p->repository, &files);
-    counts = calloc(files + 1, sizeof *counts);
-    check(counts != NULL);
+    counts = xcalloc(files + 1, sizeof *counts);
     for (size_t i = chosen; i-- > 0;) {
         if (!same_series(p->catalog, &backups[i], &backups[chosen]))
             continue;
@@ -341,10 +336,9 @@ static enum err prune_all(struct prune *p)
 
     if (owner_name != NULL)
         TRY(owners_find(c, owner_name, &p->only));
-    p->stays = calloc(c->backup_count + 1, sizeof *p->stays);
-    p->chosen = calloc(c->backup_count + 1, sizeof *p->chosen);
-    p->needs_base = calloc(c->history_count + 1, sizeof *p->needs_base);
-    check(p->stays != NULL && p->chosen != NULL && p->needs_base != NULL);
+    p->stays = xcalloc(c->backup_count + 1, sizeof *p->stays);
+    p->chosen = xcalloc(c->backup_count + 1, sizeof *p->chosen);
+    p->needs_base = xcalloc(c->history_count + 1, sizeof *p->needs_base);
     e = decide(p);
     if (e != OK)
         return err_context(e, "nothing was deleted (cairn-snapshot verify shows the details)");

@@ -6,6 +6,7 @@
  */
 #include "tools/snapshot/repository/bucket_lock.h"
 
+#include "base/alloc.h"
 #include "base/background.h"
 #include "base/check.h"
 #include "base/clock.h"
@@ -124,8 +125,8 @@ enum err bucket_lock_take(const struct s3_options *where, bool exclusive, struct
     enum err e;
 
     TRY(s3_open(where, &s3));
-    l = malloc(sizeof *l);
-    check(l != NULL && getrandom(&random, sizeof random, 0) == sizeof random);
+    l = xmalloc(sizeof *l);
+    check(getrandom(&random, sizeof random, 0) == sizeof random);
     *l = (struct bucket_lock){.s3 = s3, .exclusive = exclusive, .renewed_s = now_s()};
     snprintf(l->name, sizeof l->name, "%s%016" PRIx64, exclusive ? EXCLUSIVE : SHARED, random);
     interrupt_defer();

@@ -3,7 +3,7 @@
  */
 #include "tools/snapshot/repository/file_check.h"
 
-#include "base/check.h"
+#include "base/alloc.h"
 #include "base/hash.h"
 #include "base/spool.h"
 #include "tools/snapshot/repository/inner_sums.h"
@@ -30,12 +30,11 @@ static enum err read_file(const struct file_check *c, const struct repository_fi
     const struct key *key = repository_key(c->repository);
     struct encrypted_run *encrypted = key != NULL ? encrypted_begin(key, f->id, DECRYPT) : NULL;
     struct hash_run *run = hash_run_new();
-    uint8_t *block = malloc(BLOCK_BYTES);
+    uint8_t *block = xmalloc(BLOCK_BYTES);
     struct buf plain = {0};
     enum err e = OK;
     ssize_t n;
 
-    check(block != NULL);
     (void)posix_fadvise(fd, 0, 0, POSIX_FADV_SEQUENTIAL);
     do {
         n = read(fd, block, BLOCK_BYTES);

@@ -5,6 +5,7 @@
  */
 #include "tools/snapshot/repository/file_writer.h"
 
+#include "base/alloc.h"
 #include "base/check.h"
 #include "tools/snapshot/repository/repository.h"
 
@@ -36,9 +37,8 @@ static bool direct_set(int fd, bool on)
 
 struct file_writer *file_writer_new(int fd, const char *path, bool cached)
 {
-    struct file_writer *w = calloc(1, sizeof *w);
+    struct file_writer *w = xcalloc(1, sizeof *w);
 
-    check(w != NULL);
     w->fd = fd;
     w->path = path;
     w->direct = !cached && direct_set(fd, true);

@@ -3,7 +3,7 @@
  */
 #include "tools/snapshot/repository/manifest.h"
 
-#include "base/check.h"
+#include "base/alloc.h"
 #include "base/hash.h"
 #include "base/num.h"
 
@@ -14,24 +14,16 @@
 
 enum { VERSION = 1, SUM_LINE_BYTES = 21, WORDS_MAX = 4 }; /* "sum " 16 digits "\n" */
 
-#define GROW(array, count)                                                                                  \
-    do {                                                                                                    \
-        if (((count) & ((count)-1)) == 0) { /* room for a power of two */                                   \
-            (array) = realloc((array), ((count) == 0 ? 1 : 2 * (count)) * sizeof *(array));                  \
-            check((array) != NULL);                                                                         \
-        }                                                                                                   \
-    } while (0)
-
 struct manifest_node *manifest_add_node(struct manifest *m)
 {
-    GROW(m->nodes, m->count);
+    ALLOC_GROW_BY_COUNT(m->nodes, m->count);
     m->nodes[m->count] = (struct manifest_node){.count = 0};
     return &m->nodes[m->count++];
 }
 
 struct manifest_file *manifest_add_file(struct manifest_node *n)
 {
-    GROW(n->files, n->count);
+    ALLOC_GROW_BY_COUNT(n->files, n->count);
     n->files[n->count] = (struct manifest_file){.bytes = 0};
     return &n->files[n->count++];
 }
@@ -277,8 +269,7 @@ enum err manifest_parse(struct slice text, struct manifest *out)
 
     if (text.size <= SUM_LINE_BYTES || memchr(text.data, '\0', text.size) != NULL)
         return err_set(ERR_CORRUPT, "it is not a manifest");
-    copy = malloc(text.size + 1);
-    check(copy != NULL);
+    copy = xmalloc(text.size + 1);
     memcpy(copy, text.data, text.size);
     copy[text.size - 1] = '\0';
     r.rest = copy + text.size - SUM_LINE_BYTES;

@@ -3,7 +3,7 @@
  */
 #include "tools/snapshot/repository/repository_priv.h"
 
-#include "base/check.h"
+#include "base/alloc.h"
 #include "base/hash.h"
 #include "persistence/atomic_file.h"
 #include "persistence/encrypted/encrypted_vfs.h"
@@ -193,10 +193,7 @@ void repository_index(void *repository, const char *name, uint64_t bytes)
     if (!path_parse(name, &f))
         return;
     f.bytes = bytes;
-    if ((r->count & (r->count - 1)) == 0) { /* room for a power of two */
-        r->files = realloc(r->files, (r->count == 0 ? 1 : 2 * r->count) * sizeof *r->files);
-        check(r->files != NULL);
-    }
+    ALLOC_GROW_BY_COUNT(r->files, r->count);
     r->files[r->count++] = f;
 }
 
@@ -323,10 +320,7 @@ static void add_name(void *context, const char *name)
 
     if (!manifest_name_valid(name) || strstr(name, ".tmp") != NULL)
         return;
-    if ((n->count & (n->count - 1)) == 0) { /* room for a power of two */
-        n->names = realloc(n->names, (n->count == 0 ? 1 : 2 * n->count) * sizeof *n->names);
-        check(n->names != NULL);
-    }
+    ALLOC_GROW_BY_COUNT(n->names, n->count);
     memcpy(n->names[n->count++], name, strlen(name) + 1);
 }
 
@@ -431,10 +425,9 @@ enum err repository_remove(struct repository *r, const char *name)
 
 static enum err open_as(const char *path, enum repository_use use, const struct slice *sealed, struct repository **out)
 {
-    struct repository *r = calloc(1, sizeof *r);
+    struct repository *r = xcalloc(1, sizeof *r);
     enum err e = OK;
 
-    check(r != NULL);
     r->lock = -1;
     r->use = use;
     r->medium = s3_is_url(path) ? &medium_bucket : &medium_folder;

@@ -3,7 +3,7 @@
  */
 #include "tools/snapshot/restore/helper.h"
 
-#include "base/check.h"
+#include "base/alloc.h"
 #include "base/clock.h"
 #include "base/folder.h"
 #include "base/machine.h"
@@ -157,11 +157,10 @@ static enum err await(struct helper *h)
 
 enum err helper_start(const struct helper_options *o, struct helper **out)
 {
-    struct helper *h = calloc(1, sizeof *h);
+    struct helper *h = xcalloc(1, sizeof *h);
     char program[VFS_PATH_MAX];
     enum err e;
 
-    check(h != NULL);
     h->process = -1;
     h->memory_bytes = machine_here().memory_bytes / MEMORY_PART;
     helper_program(o->program, program);

@@ -3,6 +3,7 @@
  */
 #include "tools/snapshot/restore/layout.h"
 
+#include "base/alloc.h"
 #include "base/check.h"
 #include "base/hash.h"
 #include "base/num.h"
@@ -77,11 +78,10 @@ static enum err ports_check(const struct layout *l, const struct layout_node *n)
 
 static enum err addresses_parse(struct layout *l, const struct layout_options *o)
 {
-    char *copy = strdup(o->addresses), *rest = copy;
+    char *copy = xstrdup(o->addresses), *rest = copy;
     size_t found = 0;
     enum err e = OK;
 
-    check(copy != NULL);
     for (; e == OK && rest != NULL && found < l->count; found++) {
         e = address_parse(strsep(&rest, ","), &l->nodes[found]);
         if (e == OK)
@@ -130,8 +130,7 @@ enum err layout_make(const struct sources *masters, const struct layout_options 
     if (o->replicas > 0 && o->addresses == NULL)
         return err_set(ERR_INVALID, "--replicas needs --nodes");
     l.count = masters->count * (o->replicas + 1);
-    l.nodes = calloc(l.count, sizeof *l.nodes);
-    check(l.nodes != NULL);
+    l.nodes = xcalloc(l.count, sizeof *l.nodes);
     e = o->addresses != NULL ? addresses_parse(&l, o) : OK;
     ids_make(&l, o);
     if (e != OK)

@@ -6,7 +6,7 @@
  */
 #include "tools/snapshot/restore/place.h"
 
-#include "base/check.h"
+#include "base/alloc.h"
 #include "base/folder.h"
 #include "base/hash.h"
 #include "engine/store/damage.h"
@@ -269,8 +269,7 @@ enum err place_node(const struct place *p, const char *dir)
     if (stat(dir, &g.owner) != 0)
         return repository_failed(dir);
     g.run = hash_run_new();
-    g.block = malloc(BLOCK_BYTES);
-    check(g.block != NULL);
+    g.block = xmalloc(BLOCK_BYTES);
     e = place(&g);
     if (e != OK && remove_parts(&g, PARTS))
         folder_remove(g.inside);

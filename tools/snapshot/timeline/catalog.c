@@ -3,6 +3,7 @@
  */
 #include "tools/snapshot/timeline/catalog.h"
 
+#include "base/alloc.h"
 #include "base/check.h"
 #include "persistence/segment_dir.h"
 #include "persistence/wal_reader.h"
@@ -39,10 +40,9 @@ static size_t history_add(struct catalog *c, const char *replid)
     if (i != CATALOG_NONE)
         return i;
     i = c->history_count++;
-    if ((i & (i - 1)) == 0) /* room for a power of two */
-        c->histories = realloc(c->histories, (i == 0 ? 1 : 2 * i) * sizeof *c->histories);
-    entry = malloc(sizeof *entry);
-    check(c->histories != NULL && entry != NULL);
+    ALLOC_GROW_BY_COUNT(c->histories, i);
+    entry = xmalloc(sizeof *entry);
+    check(c->histories != NULL);
     c->histories[i] = (struct catalog_history){.parent = CATALOG_NONE, .owner = CATALOG_NONE};
     memcpy(c->histories[i].replid, replid, sizeof entry->replid);
     memcpy(entry->replid, replid, sizeof entry->replid);
@@ -135,8 +135,7 @@ static enum err backup_read(struct catalog *c, struct catalog_backup *b)
 
     TRY(repository_load(c->repository, b->name, &b->manifest));
     b->partial = is_partial(m);
-    b->histories = calloc(m->count, sizeof *b->histories);
-    check(b->histories != NULL);
+    b->histories = xcalloc(m->count, sizeof *b->histories);
     for (size_t i = 0; i < m->count; i++) {
         struct history h = {.ancestors_count = 0};
 
@@ -155,10 +154,7 @@ static enum err backup_read(struct catalog *c, struct catalog_backup *b)
 
 static char *error_copy(void)
 {
-    char *text = strdup(err_text());
-
-    check(text != NULL);
-    return text;
+    return xstrdup(err_text());
 }
 
 static enum err backups_read(struct catalog *c)
@@ -166,8 +162,7 @@ static enum err backups_read(struct catalog *c)
     struct repository_names names;
 
     TRY(repository_names(c->repository, &names));
-    c->backups = calloc(names.count + 1, sizeof *c->backups);
-    check(c->backups != NULL);
+    c->backups = xcalloc(names.count + 1, sizeof *c->backups);
     for (; c->backup_count < names.count; c->backup_count++) {
         struct catalog_backup *b = &c->backups[c->backup_count];
 
@@ -217,8 +212,7 @@ static void runs_read(struct catalog *c)
         c->log_damage = error_copy();
         return;
     }
-    c->runs = calloc(count + 1, sizeof *c->runs);
-    check(c->runs != NULL);
+    c->runs = xcalloc(count + 1, sizeof *c->runs);
     for (size_t i = 0; i < count; i++) {
         if (runs[i].reached == runs[i].begun && runs[i].reached_ms == runs[i].begun_ms) /* its first round has not ended */
             continue;
@@ -348,10 +342,9 @@ enum err catalog_frames(const struct catalog *c, const struct catalog_run *r, ls
 
 enum err catalog_read(const struct repository *r, struct catalog **out)
 {
-    struct catalog *c = calloc(1, sizeof *c);
+    struct catalog *c = xcalloc(1, sizeof *c);
     enum err e;
 
-    check(c != NULL);
     c->repository = r;
     c->vfs = repository_vfs(r);
     vfs_path(c->log_dir, repository_path(r), ARCHIVE_FOLDER);

@@ -9,7 +9,7 @@
  */
 #include "tools/snapshot/timeline/claims.h"
 
-#include "base/check.h"
+#include "base/alloc.h"
 #include "persistence/restored.h"
 #include "tools/snapshot/common/progress.h"
 
@@ -47,13 +47,11 @@ struct claims {
 
 struct claims *claims_new(const struct catalog *c, size_t owner)
 {
-    struct claims *all = calloc(1, sizeof *all);
+    struct claims *all = xcalloc(1, sizeof *all);
 
-    check(all != NULL);
     all->catalog = c;
     all->owner = owner;
-    all->cursors = calloc(c->run_count + 1, sizeof *all->cursors);
-    check(all->cursors != NULL);
+    all->cursors = xcalloc(c->run_count + 1, sizeof *all->cursors);
     return all;
 }
 
@@ -75,8 +73,7 @@ static void cursor_move(struct cursor *at, const struct archive_changes *changes
 {
     for (; at->next < changes->count && changes->all[at->next].time_ms <= time_ms; at->next++) {
         if (at->last == NULL)
-            at->last = calloc(SLOTS, sizeof *at->last);
-        check(at->last != NULL);
+            at->last = xcalloc(SLOTS, sizeof *at->last);
         for (unsigned slot = changes->all[at->next].first; slot <= changes->all[at->next].last; slot++)
             at->last[slot] = (uint32_t)at->next + 1;
     }

@@ -9,7 +9,7 @@
  */
 #include "tools/snapshot/timeline/owners.h"
 
-#include "base/check.h"
+#include "base/alloc.h"
 #include "persistence/frame.h"
 #include "persistence/restored.h"
 #include "tools/snapshot/common/progress.h"
@@ -76,9 +76,8 @@ static void join_clusters(struct grouping *g)
 static void join_nodes_without_slots(struct grouping *g)
 {
     const struct catalog *c = g->c;
-    bool *settled = calloc(c->history_count + 1, sizeof *settled); /* by group: it has a backup, or slots, or is no cluster */
+    bool *settled = xcalloc(c->history_count + 1, sizeof *settled); /* by group: it has a backup, or slots, or is no cluster */
 
-    check(settled != NULL);
     for (const struct catalog_backup *b = c->backups; b < c->backups + c->backup_count; b++)
         if (b->damage == NULL)
             settled[group_of(g, b->histories[0])] = true;
@@ -278,8 +277,7 @@ static void owners_make(struct grouping *g, const size_t *order, size_t count)
 {
     struct catalog *c = g->c;
 
-    c->owners = calloc(count + 1, sizeof *c->owners);
-    check(c->owners != NULL);
+    c->owners = xcalloc(count + 1, sizeof *c->owners);
     for (size_t i = 0; i < count; i++) {
         struct catalog_history *h = &c->histories[order[i]];
         struct catalog_owner *o;
@@ -304,11 +302,10 @@ static void owners_make(struct grouping *g, const size_t *order, size_t count)
 enum err owners_assign(struct catalog *c)
 {
     struct grouping g = {.c = c};
-    size_t *order = calloc(c->history_count + 1, sizeof *order), count = 0;
+    size_t *order = xcalloc(c->history_count + 1, sizeof *order), count = 0;
 
-    g.group = calloc(c->history_count + 1, sizeof *g.group);
-    g.beside = calloc(c->history_count + 1, sizeof *g.beside);
-    check(order != NULL && g.group != NULL && g.beside != NULL);
+    g.group = xcalloc(c->history_count + 1, sizeof *g.group);
+    g.beside = xcalloc(c->history_count + 1, sizeof *g.beside);
     for (size_t i = 0; i < c->history_count; i++) {
         g.group[i] = i;
         g.beside[i] = CATALOG_NONE;

@@ -5,7 +5,7 @@
  */
 #include "tools/snapshot/timeline/peers.h"
 
-#include "base/check.h"
+#include "base/alloc.h"
 
 #include <stdlib.h>
 
@@ -22,11 +22,7 @@ struct stays {
 
 static void stay_add(struct stays *s, struct stay stay)
 {
-    if (s->count == s->room) {
-        s->room = s->room == 0 ? 64 : 2 * s->room;
-        s->all = realloc(s->all, s->room * sizeof *s->all);
-        check(s->all != NULL);
-    }
+    ALLOC_GROW(s->all, s->count, s->room, 64);
     s->all[s->count++] = stay;
 }
 
@@ -38,9 +34,8 @@ static int by_node(const void *a, const void *b)
 /* A run of an older version does not name its node, but a backup of its history does. Its end is not known exactly, so it has none. */
 static void stays_add_backups(const struct catalog *c, struct stays *s)
 {
-    bool *unnoted = calloc(c->history_count + 1, sizeof *unnoted);
+    bool *unnoted = xcalloc(c->history_count + 1, sizeof *unnoted);
 
-    check(unnoted != NULL);
     for (const struct catalog_run *r = c->runs; r < c->runs + c->run_count; r++)
         for (size_t h = r->history; !r->noted && h != CATALOG_NONE && !unnoted[h]; h = c->histories[h].parent)
             unnoted[h] = true;

@@ -4,7 +4,7 @@
  */
 #include "tools/snapshot/timeline/ranges.h"
 
-#include "base/check.h"
+#include "base/alloc.h"
 #include "tools/snapshot/timeline/plan.h"
 
 #include <stdlib.h>
@@ -54,18 +54,15 @@ static void range_add(struct ranges *r, const struct range *next, const char *ga
     struct range *last = r->count > 0 ? &r->all[r->count - 1] : NULL;
 
     if (last == NULL || (last->gap == NULL) != (gap == NULL)) {
-        if ((r->count & (r->count - 1)) == 0) /* room for a power of two */
-            r->all = realloc(r->all, (r->count == 0 ? 1 : 2 * r->count) * sizeof *r->all);
-        check(r->all != NULL);
+        ALLOC_GROW_BY_COUNT(r->all, r->count);
         last = &r->all[r->count++];
         *last = *next;
     }
     last->to_ms = next->to_ms;
     if (gap != NULL && (last->gap == NULL || (last->failure == SOURCES_NOT_YET && next->failure != SOURCES_NOT_YET))) {
         free(last->gap);
-        last->gap = strdup(gap);
+        last->gap = xstrdup(gap);
         last->failure = next->failure;
-        check(last->gap != NULL);
     }
 }
 

@@ -6,6 +6,7 @@
  */
 #include "tools/snapshot/timeline/sources.h"
 
+#include "base/alloc.h"
 #include "base/check.h"
 #include "tools/snapshot/timeline/claims.h"
 #include "tools/snapshot/timeline/recent.h"
@@ -24,8 +25,7 @@ struct source *sources_add(struct sources *s, const struct manifest *m, const st
 {
     struct source *added;
 
-    if ((s->count & (s->count - 1)) == 0) /* room for a power of two */
-        s->all = realloc(s->all, (s->count == 0 ? 1 : 2 * s->count) * sizeof *s->all);
+    ALLOC_GROW_BY_COUNT(s->all, s->count);
     check(s->all != NULL && m->nodes != NULL);
     added = &s->all[s->count++];
     *added = (struct source){.node = node, .databases = (node != NULL ? node : m->nodes)->databases, .cluster = m->cluster};
@@ -63,9 +63,8 @@ enum err sources_read_settings(struct sources *s, const struct repository *r)
 
 struct source_finder *source_finder_new(const struct catalog *c, size_t owner)
 {
-    struct source_finder *f = malloc(sizeof *f);
+    struct source_finder *f = xmalloc(sizeof *f);
 
-    check(f != NULL);
     *f = (struct source_finder){.catalog = c, .owner = owner, .claims = claims_new(c, owner)};
     return f;
 }

@@ -9,6 +9,7 @@
  */
 #include "engine/set/txn/rows/preload.h"
 
+#include "base/alloc.h"
 #include "base/hash.h"
 #include "engine/key/row.h"
 #include "engine/set/cache/key_index.h"
@@ -290,8 +291,7 @@ void preload_named(struct txn *t, struct obj *o, const struct slice *names, size
     if (count < BATCHED_MIN || !txn_may_wait(t) || !has_cold_elements(o) || !bounds_may_keep(t, 0) ||
         weight_bytes(o) > obj_count(o) * BATCHED_ELEMENT_BYTES_MAX)
         return;
-    list = malloc((count < SORTED_MAX ? count : SORTED_MAX) * sizeof *list);
-    check(list != NULL);
+    list = xmalloc((count < SORTED_MAX ? count : SORTED_MAX) * sizeof *list);
     for (size_t at = 0; at < count && has_room; at += SORTED_MAX) {
         size_t unknown = list_unknown(o, names + at * step, count - at < SORTED_MAX ? count - at : SORTED_MAX, step, list);
 

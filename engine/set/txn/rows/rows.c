@@ -10,6 +10,7 @@
  */
 #include "engine/set/txn/rows/rows_priv.h"
 
+#include "base/alloc.h"
 #include "base/check.h"
 #include "base/hash.h"
 #include "engine/key/row.h"
@@ -103,8 +104,7 @@ void *txn_notes_make(struct txn *t, struct obj *o, size_t bytes)
     struct elements *e = elements_of(o);
 
     if (e->notes == NULL) {
-        e->notes = calloc(1, bytes);
-        check(e->notes != NULL);
+        e->notes = xcalloc(1, bytes);
         e->bytes += bytes;
         obj_charge(&t->account, o);
     }

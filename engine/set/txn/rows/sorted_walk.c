@@ -9,7 +9,7 @@
  */
 #include "engine/set/txn/rows/rows_priv.h"
 
-#include "base/check.h"
+#include "base/alloc.h"
 #include "engine/set/object/sequence.h"
 
 #include <stdlib.h>
@@ -23,10 +23,9 @@ enum {
 static void keep_sorted(struct elements *e, void *context, sequence_key *key)
 {
     size_t bytes = sizeof *e->sorted + e->count * sizeof(void *);
-    struct elements_sorted *sorted = malloc(bytes);
+    struct elements_sorted *sorted = xmalloc(bytes);
     struct sequence *s = sequence_new();
 
-    check(sorted != NULL);
     *sorted = (struct elements_sorted){.key = key, .bytes = bytes};
     sequence_fill(s, e, 0, 1);
     sequence_sort(s, context, key);

@@ -7,7 +7,7 @@
  */
 #include <stdlib.h>
 
-#include "base/check.h"
+#include "base/alloc.h"
 #include "base/clamp.h"
 #include "engine/set/object/score_window.h"
 #include "engine/set/txn/rows/rows_priv.h"
@@ -45,8 +45,7 @@ static struct score_window *window_make(struct txn *t, struct obj *o, size_t ind
     struct elements *e = elements_of(o);
 
     if (e->windows == NULL) {
-        e->windows = calloc(1, sizeof *e->windows);
-        check(e->windows != NULL);
+        e->windows = xcalloc(1, sizeof *e->windows);
         e->bytes += sizeof *e->windows;
     }
     e->windows->all[index] = w;

@@ -16,6 +16,7 @@
 #include <lua.h>
 #include <stdlib.h>
 
+#include "base/alloc.h"
 #include "base/check.h"
 #include "server/script/vm/core/vm_priv.h"
 
@@ -152,9 +153,8 @@ static size_t copy_code(struct copier *c, struct code *code)
 static void copy_constants(struct copier *c, const struct code *code, size_t start)
 {
     int count = copy_count(c);
-    long *marks = calloc((size_t)count + 1, sizeof *marks);
+    long *marks = xcalloc((size_t)count + 1, sizeof *marks);
 
-    check(marks != NULL);
     for (int i = 0; i < count; i++)
         marks[i] = copy_constant(c);
     for (int pc = find(code, 0, OP_SETGLOBAL); pc < code->length; pc = find(code, pc + 1, OP_SETGLOBAL)) {
@@ -207,10 +207,9 @@ static bool replace_mark(struct copier *c, size_t number)
 
 bool bytecode_complete(const struct dialect *d, struct slice dump, struct buf *out)
 {
-    struct copier *c = calloc(1, sizeof *c);
+    struct copier *c = xcalloc(1, sizeof *c);
     bool valid;
 
-    check(c != NULL);
     c->dialect = d;
     c->rest = dump;
     c->out = out;

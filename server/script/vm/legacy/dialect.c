@@ -21,7 +21,7 @@
 #include <stdlib.h>
 #include <strings.h>
 
-#include "base/check.h"
+#include "base/alloc.h"
 #include "base/hash.h"
 #include "server/script/vm/legacy/cdata.h"
 #include "server/script/vm/legacy/lexer.h"
@@ -349,8 +349,7 @@ bool dialect_translate(struct slice text, struct dialect *out)
     snprintf(out->prefix, sizeof out->prefix, "_%016" PRIx64, (uint64_t)hash_sum(text));
     if (memmem(text.data, text.size, out->prefix, DIALECT_PREFIX_BYTES) != NULL)
         return false;
-    t = calloc(1, sizeof *t);
-    check(t != NULL);
+    t = xcalloc(1, sizeof *t);
     t->lexer = lexer_of(text);
     t->out = out;
     skip_preamble(&t->lexer);
