@@ -34,4 +34,10 @@ size_t num_format_double(char out[NUM_TEXT_MAX], double value);
 /* "%.17Lf" without trailing zeros: the reply of INCRBYFLOAT. */
 size_t num_format_long_double(char out[NUM_LONG_TEXT_MAX], long double value);
 
+/* The value of a hexadecimal digit in either case, or -1. */
+static inline int num_hex_digit(int c)
+{
+    return c >= '0' && c <= '9' ? c - '0' : (c | 0x20) >= 'a' && (c | 0x20) <= 'f' ? (c | 0x20) - 'a' + 10 : -1;
+}
+
 #endif

@@ -58,4 +58,18 @@ static inline bool slice_is(struct slice s, const char *word)
     return strlen(word) == s.size && strncasecmp((const char *)s.data, word, s.size) == 0;
 }
 
+static inline bool slice_starts(struct slice s, const char *prefix)
+{
+    return s.size >= strlen(prefix) && slice_equal(slice_of(s.data, strlen(prefix)), slice_str(prefix));
+}
+
+/* Removes the prefix from *s, or returns false if *s does not start with it. */
+static inline bool slice_skip(struct slice *s, const char *prefix)
+{
+    if (!slice_starts(*s, prefix))
+        return false;
+    *s = slice_of(s->data + strlen(prefix), s->size - strlen(prefix));
+    return true;
+}
+
 #endif

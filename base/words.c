@@ -77,3 +77,32 @@ size_t words_append_str(struct buf *out, const char *const *words, size_t count)
         words_add(out, slice_str(words[i]));
     return out->size - before;
 }
+
+/* "$3\r\nSET\r\n" or "*2\r\n": the number behind `mark`; false if there is none. */
+static bool number_take(struct slice *rest, char mark, uint64_t *number)
+{
+    const uint8_t *end;
+
+    if (rest->size < 4 || rest->data[0] != (uint8_t)mark || (end = memchr(rest->data, '\r', rest->size - 1)) == NULL)
+        return false;
+    if (end[1] != '\n' || !num_parse_u64(slice_of(rest->data + 1, (size_t)(end - rest->data) - 1), number))
+        return false;
+    *rest = slice_of(end + 2, rest->size - (size_t)(end - rest->data) - 2);
+    return true;
+}
+
+bool words_take_head(struct slice *rest, uint64_t *count)
+{
+    return number_take(rest, '*', count);
+}
+
+bool words_take(struct slice *rest, struct slice *word)
+{
+    uint64_t size;
+
+    if (!number_take(rest, '$', &size) || rest->size < 2 || size > rest->size - 2)
+        return false;
+    *word = slice_of(rest->data, size);
+    *rest = slice_of(rest->data + size + 2, rest->size - size - 2);
+    return true;
+}

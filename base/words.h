@@ -31,4 +31,8 @@ size_t words_append_str(struct buf *out, const char *const *words, size_t count)
     words_append_str((out), (const char *const[]){__VA_ARGS__},                                                        \
                      sizeof((const char *const[]){__VA_ARGS__}) / sizeof(const char *))
 
+/* These take the head or the next word from the front of *rest. They return false if it is missing or malformed. */
+bool words_take_head(struct slice *rest, uint64_t *count);
+bool words_take(struct slice *rest, struct slice *word);
+
 #endif

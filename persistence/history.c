@@ -122,16 +122,6 @@ static bool line_take(struct slice *rest, struct slice *line)
     return true;
 }
 
-static bool word_take(struct slice *line, const char *word)
-{
-    size_t n = strlen(word);
-
-    if (line->size < n || memcmp(line->data, word, n) != 0)
-        return false;
-    *line = slice_of(line->data + n, line->size - n);
-    return true;
-}
-
 static bool id_take(struct slice *line, char out[HISTORY_ID_BYTES + 1])
 {
     if (line->size < HISTORY_ID_BYTES || !hex_digits((const char *)line->data, HISTORY_ID_BYTES))
@@ -146,7 +136,7 @@ static bool ancestor_take(struct slice line, struct history *h)
 {
     struct history_ancestor *a = &h->ancestors[h->ancestors_count];
 
-    if (h->ancestors_count == HISTORY_ANCESTORS_MAX || !id_take(&line, a->replid) || !word_take(&line, " ") ||
+    if (h->ancestors_count == HISTORY_ANCESTORS_MAX || !id_take(&line, a->replid) || !slice_skip(&line, " ") ||
         !num_parse_u64(line, &a->end))
         return false;
     h->ancestors_count++;
@@ -157,23 +147,23 @@ static bool line_read(struct slice line, struct history *h)
 {
     uint64_t number;
 
-    if (word_take(&line, "replid "))
+    if (slice_skip(&line, "replid "))
         return id_take(&line, h->replid) && line.size == 0;
-    if (word_take(&line, "ancestor "))
+    if (slice_skip(&line, "ancestor "))
         return ancestor_take(line, h);
-    if (word_take(&line, "first "))
+    if (slice_skip(&line, "first "))
         return num_parse_u64(line, &h->first);
-    if (word_take(&line, "clean ")) {
+    if (slice_skip(&line, "clean ")) {
         h->clean = true;
         return num_parse_u64(line, &h->clean_end);
     }
-    if (word_take(&line, "generation ")) {
+    if (slice_skip(&line, "generation ")) {
         if (!num_parse_u64(line, &number) || number > UINT32_MAX)
             return false;
         h->generation = (uint32_t)number;
         return true;
     }
-    if (word_take(&line, "boot ")) {
+    if (slice_skip(&line, "boot ")) {
         if (line.size >= VFS_BOOT_MAX || memchr(line.data, '\0', line.size) != NULL)
             return false;
         memcpy(h->boot, line.data, line.size);
@@ -204,7 +194,7 @@ enum err history_parse(struct slice text, struct history *out)
     uint64_t format;
 
     TRY(sum_check(text, &rest));
-    if (!line_take(&rest, &line) || !word_take(&line, "cairn-history ") || !num_parse_u64(line, &format) || format == 0)
+    if (!line_take(&rest, &line) || !slice_skip(&line, "cairn-history ") || !num_parse_u64(line, &format) || format == 0)
         return err_set(ERR_CORRUPT, "the history file does not begin with its version");
     if (format > FORMAT)
         return err_later_format("the log's history file", format, FORMAT);

@@ -4,6 +4,7 @@
 #include "persistence/segment_dir.h"
 
 #include "base/alloc.h"
+#include "base/array.h"
 #include "base/log.h"
 #include "persistence/vfs.h"
 
@@ -42,13 +43,6 @@ static void listing_add(void *context, const char *name)
         return;
     ALLOC_GROW(l->entries, l->count, l->capacity, 64);
     l->entries[l->count++] = e;
-}
-
-static int by_position(const void *a, const void *b)
-{
-    lsn_t x = *(const lsn_t *)a, y = *(const lsn_t *)b;
-
-    return (x > y) - (x < y);
 }
 
 static enum err remove_file(struct vfs *vfs, const char *dir, const char *name)
@@ -91,7 +85,7 @@ enum err segment_dir_read(struct vfs *vfs, const char *path, uint32_t generation
         for (size_t i = 0; i < l.count; i++)
             if (l.entries[i].generation == d.generation)
                 d.first[d.count++] = l.entries[i].first;
-        qsort(d.first, d.count, sizeof *d.first, by_position);
+        qsort(d.first, d.count, sizeof *d.first, array_compare_u64);
     }
     free(l.entries);
     free(l.leftovers);

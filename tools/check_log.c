@@ -9,6 +9,7 @@
 #include "base/check.h"
 #include "base/folder.h"
 #include "base/num.h"
+#include "base/words.h"
 #include "persistence/control.h"
 #include "persistence/history.h"
 #include "persistence/newest_segment.h"
@@ -81,30 +82,6 @@ static bool arguments_parse(int argc, char **argv, struct arguments *a)
 
 /* ---- RESP, only to be looked at ---- */
 
-/* "$3\r\nSET\r\n" or "*2\r\n": the number behind `mark`; false if there is none. */
-static bool number_take(struct slice *rest, char mark, uint64_t *number)
-{
-    const uint8_t *end;
-
-    if (rest->size < 4 || rest->data[0] != (uint8_t)mark || (end = memchr(rest->data, '\r', rest->size - 1)) == NULL)
-        return false;
-    if (end[1] != '\n' || !num_parse_u64(slice_of(rest->data + 1, (size_t)(end - rest->data) - 1), number))
-        return false;
-    *rest = slice_of(end + 2, rest->size - (size_t)(end - rest->data) - 2);
-    return true;
-}
-
-static bool word_take(struct slice *rest, struct slice *word)
-{
-    uint64_t size;
-
-    if (!number_take(rest, '$', &size) || rest->size < 2 || size > rest->size - 2)
-        return false;
-    *word = slice_of(rest->data, size);
-    *rest = slice_of(rest->data + size + 2, rest->size - size - 2);
-    return true;
-}
-
 static void print_quoted(struct slice word)
 {
     size_t n = word.size < WORD_PRINTED_MAX ? word.size : WORD_PRINTED_MAX;
@@ -128,11 +105,11 @@ static void print_text(struct slice text)
     struct slice rest = text, word;
     uint64_t count;
 
-    if (!number_take(&rest, '*', &count)) {
+    if (!words_take_head(&rest, &count)) {
         print_quoted(text);
         return;
     }
-    for (uint64_t i = 0; i < count && word_take(&rest, &word); i++) {
+    for (uint64_t i = 0; i < count && words_take(&rest, &word); i++) {
         if (i > 0)
             putchar(' ');
         print_quoted(word);
@@ -161,7 +138,7 @@ static void count_command(struct totals *t, struct slice text)
     uint64_t count;
     size_t i = 0;
 
-    if (number_take(&rest, '*', &count) && word_take(&rest, &word) && word.size < COMMAND_MAX) {
+    if (words_take_head(&rest, &count) && words_take(&rest, &word) && word.size < COMMAND_MAX) {
         for (size_t k = 0; k < word.size; k++)
             name[k] = (char)(isprint(word.data[k]) ? toupper(word.data[k]) : '?');
         name[word.size] = '\0';

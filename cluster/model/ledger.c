@@ -65,16 +65,6 @@ static struct slice cut(struct slice *text, char separator)
     return word;
 }
 
-static bool cut_prefix(struct slice *word, const char *prefix)
-{
-    const size_t size = strlen(prefix);
-
-    if (word->size < size || memcmp(word->data, prefix, size) != 0)
-        return false;
-    *word = slice_of(word->data + size, word->size - size);
-    return true;
-}
-
 static bool parse_id(struct slice word, char out[LEDGER_ID_SIZE + 1])
 {
     if (word.size != LEDGER_ID_SIZE)
@@ -105,7 +95,7 @@ static bool parse_move(struct slice word, struct ledger *l)
     struct ledger_move move = {0};
     int stage = 0;
 
-    while (stage < LEDGER_STAGES && !cut_prefix(&word, stage_prefixes[stage]))
+    while (stage < LEDGER_STAGES && !slice_skip(&word, stage_prefixes[stage]))
         stage++;
     if (stage == LEDGER_STAGES || l->move_count == LEDGER_MOVES_MAX)
         return false;
@@ -128,7 +118,7 @@ bool ledger_parse(struct slice text, struct ledger *out)
         uint8_t bits[SLOT_BYTES] = {0};
         struct slice word = cut(&text, ' ');
 
-        if (!cut_prefix(&word, sets[i].prefix) || (word.size > 0 && !ranges_parse(word, bits)) || !set_states(out, bits, sets[i].state))
+        if (!slice_skip(&word, sets[i].prefix) || (word.size > 0 && !ranges_parse(word, bits)) || !set_states(out, bits, sets[i].state))
             return false;
     }
     while (text.size > 0)

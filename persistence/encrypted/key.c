@@ -6,6 +6,7 @@
 #include "base/bom.h"
 #include "base/check.h"
 #include "base/folder.h"
+#include "base/num.h"
 #include "persistence/atomic_file.h"
 #include "persistence/vfs.h"
 
@@ -25,11 +26,6 @@
 enum { FILE_BYTES_MAX = 1 << 10 };
 
 /* ---- Key files ---- */
-
-static int digit(uint8_t c)
-{
-    return c >= '0' && c <= '9' ? c - '0' : c >= 'a' && c <= 'f' ? c - 'a' + 10 : c >= 'A' && c <= 'F' ? c - 'A' + 10 : -1;
-}
 
 static void identify(struct key *k)
 {
@@ -53,7 +49,7 @@ bool key_parse(struct slice text, struct key *out)
     if (text.size != (size_t)2 * KEY_BYTES)
         return false;
     for (int i = 0; i < KEY_BYTES; i++) {
-        int high = digit(text.data[2 * i]), low = digit(text.data[2 * i + 1]);
+        int high = num_hex_digit(text.data[2 * i]), low = num_hex_digit(text.data[2 * i + 1]);
 
         if (high < 0 || low < 0)
             return false;

@@ -12,6 +12,7 @@
 
 #include "base/alloc.h"
 #include "base/check.h"
+#include "base/num.h"
 #include "base/version.h"
 #include "server/conf/modules.h"
 #include "server/conf/secret.h"
@@ -21,14 +22,6 @@
 enum { FILE_BYTES_MAX = 16 << 20, FILE_CHUNK_BYTES = 16 << 10, INCLUDE_DEPTH_MAX = 16 };
 
 /* ---- Words ---- */
-
-static int hex_digit(int c)
-{
-    if (c >= '0' && c <= '9')
-        return c - '0';
-    c |= 0x20;
-    return c >= 'a' && c <= 'f' ? c - 'a' + 10 : -1;
-}
 
 static void word_add(char ***words, size_t *count, struct buf *word)
 {
@@ -52,8 +45,8 @@ static bool quoted(struct slice line, size_t *at, char quote, struct buf *word)
             if (s[i + 1] == '\'')
                 i++;
             buf_append_byte(word, (uint8_t)s[i]);
-        } else if (s[i + 1] == 'x' && i + 3 < line.size && hex_digit(s[i + 2]) >= 0 && hex_digit(s[i + 3]) >= 0) {
-            buf_append_byte(word, (uint8_t)(hex_digit(s[i + 2]) << 4 | hex_digit(s[i + 3])));
+        } else if (s[i + 1] == 'x' && i + 3 < line.size && num_hex_digit(s[i + 2]) >= 0 && num_hex_digit(s[i + 3]) >= 0) {
+            buf_append_byte(word, (uint8_t)(num_hex_digit(s[i + 2]) << 4 | num_hex_digit(s[i + 3])));
             i += 3;
         } else {
             static const char names[] = "nrtba", bytes[] = "\n\r\t\b\a";

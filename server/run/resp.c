@@ -239,14 +239,6 @@ static enum resp_status parse_array(struct resp_parser *p, const uint8_t *data, 
 
 /* ---- Inline ---- */
 
-static int hex_digit(uint8_t byte)
-{
-    if (byte >= '0' && byte <= '9')
-        return byte - '0';
-    byte |= 0x20;
-    return byte >= 'a' && byte <= 'f' ? byte - 'a' + 10 : -1;
-}
-
 static bool is_space(uint8_t byte)
 {
     return byte == ' ' || (byte >= '\t' && byte <= '\r') || byte == '\0';
@@ -255,8 +247,8 @@ static bool is_space(uint8_t byte)
 /* One double-quoted escape at at[0] == '\\'; returns how many bytes it took. */
 static size_t unescape(const uint8_t *at, const uint8_t *end, uint8_t *out)
 {
-    if (end - at >= 4 && at[1] == 'x' && hex_digit(at[2]) >= 0 && hex_digit(at[3]) >= 0) {
-        *out = (uint8_t)(hex_digit(at[2]) * 16 + hex_digit(at[3]));
+    if (end - at >= 4 && at[1] == 'x' && num_hex_digit(at[2]) >= 0 && num_hex_digit(at[3]) >= 0) {
+        *out = (uint8_t)(num_hex_digit(at[2]) * 16 + num_hex_digit(at[3]));
         return 4;
     }
     switch (at[1]) {

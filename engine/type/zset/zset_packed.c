@@ -23,18 +23,13 @@ bool zset_pair_next_long(struct slice run, struct zset_pair *p)
     return true;
 }
 
-static inline bool same_member(struct slice a, struct slice b)
-{
-    return a.size == b.size && (a.size == 0 || memcmp(a.data, b.data, a.size) == 0);
-}
-
 bool zset_packed_find(const struct obj *o, struct slice member, struct zset_pair *pair)
 {
     struct slice run = obj_value(o);
     struct zset_pair p = {0};
 
     while (zset_pair_next(run, &p)) {
-        if (!same_member(p.member, member))
+        if (!slice_equal(p.member, member))
             continue;
         *pair = p;
         return true;
@@ -54,7 +49,7 @@ void zset_packed_place(const struct obj *o, struct slice member, double score, s
             place->insert_at = p.at;
             placed = true;
         }
-        if (!place->found && same_member(p.member, member)) {
+        if (!place->found && slice_equal(p.member, member)) {
             place->found = true;
             place->old = p;
         }

@@ -374,15 +374,10 @@ static bool is_error(struct migrate *m, struct slice line)
     return true;
 }
 
-static bool begins_with(struct slice line, const char *text)
-{
-    return line.size >= strlen(text) && memcmp(line.data, text, strlen(text)) == 0;
-}
-
 /* Whether the reply says that the target cannot read the payload. The key is then noted for the other dialect, or has failed in both. */
 static bool is_unread(struct migrate *m, const struct item *item, struct slice line)
 {
-    if (!item->has_dialect || !(begins_with(line, "-ERR Bad data format") || begins_with(line, "-ERR DUMP payload version")))
+    if (!item->has_dialect || !(slice_starts(line, "-ERR Bad data format") || slice_starts(line, "-ERR DUMP payload version")))
         return false;
     if (m->second_dialect)
         return is_error(m, SLICE_LITERAL("-ERR Bad data format (a hash with expiring fields needs Redis 7.4 or Valkey 9)"));
@@ -430,7 +425,7 @@ static enum err read_replies(struct migrate *m, struct remote *to, size_t greeti
     TRY(read_greeting(m, to, greeting_lines, &refused));
     for (size_t i = 0; i < m->item_count; i++) {
         TRY(remote_line(to, m->timeout_ms, &line));
-        if (!m->copy && !begins_with(line, "+OK") && !begins_with(line, "-")) /* such as a web server at a mistyped port */
+        if (!m->copy && !slice_starts(line, "+OK") && !slice_starts(line, "-")) /* such as a web server at a mistyped port */
             return ERR_PROTOCOL;
         m->items[i].acknowledged = !is_unread(m, &m->items[i], line) && !is_error(m, line) && !refused;
     }

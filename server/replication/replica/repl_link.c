@@ -34,11 +34,6 @@ enum { RETRY_MS = 1000, RETRY_FIRST_MS = 50, BARREN_MAX = 6 };
 
 /* ---- Handshake ---- */
 
-static bool begins(struct slice line, const char *text)
-{
-    return line.size >= strlen(text) && memcmp(line.data, text, strlen(text)) == 0;
-}
-
 static enum err refused(const char *what, struct slice line)
 {
     return err_set(ERR_PROTOCOL, "%s: the primary answered '%.*s'", what, (int)(line.size < 200 ? line.size : 200),
@@ -53,9 +48,9 @@ static enum err log_in(struct repl_wire *w, struct buf *request)
     if (!login_request(node_config(w->repl->node), request))
         return OK;
     e = repl_wire_ask(w, request, &line);
-    if (e == OK && begins(line, "-ERR unknown command")) /* the rest of this error repeats the password */
+    if (e == OK && slice_starts(line, "-ERR unknown command")) /* the rest of this error repeats the password */
         line.size = strlen("-ERR unknown command");
-    return e == OK && !begins(line, "+") ? refused("Unable to AUTH to MASTER", line) : e; /* Redis' words, for who looks for them */
+    return e == OK && !slice_starts(line, "+") ? refused("Unable to AUTH to MASTER", line) : e; /* Redis' words, for who looks for them */
 }
 
 static bool takes_files(struct repl *r)
@@ -77,7 +72,7 @@ static enum err introduce(struct repl_wire *w, struct buf *request)
     snprintf(port, sizeof port, "%d", announced != 0 ? (int)announced : own != 0 ? own : node_port(n));
     WORDS_STR(request, "REPLCONF", "listening-port", port);
     e = repl_wire_ask(w, request, &line);   /* an error is an older primary: it goes without */
-    if (e == OK && begins(line, "-NOPERM")) /* the same answer to every ACK would land in the stream */
+    if (e == OK && slice_starts(line, "-NOPERM")) /* the same answer to every ACK would land in the stream */
         return refused("REPLCONF", line);
     config_string(node_config(n), "replica-announce-ip", &ip);
     if (e == OK && ip.size > 0 && ip.data[0] != '\0') {
@@ -148,7 +143,7 @@ static enum err psync(struct repl_wire *w, const struct repl_peer_history *prima
     }
     words_append(request, words, count);
     TRY(repl_wire_ask(w, request, line));
-    if (begins(*line, "+"))
+    if (slice_starts(*line, "+"))
         end_handover(r);
     return OK;
 }
@@ -243,8 +238,8 @@ static enum err talk(struct repl_wire *w)
         r->unapplied.needs_full_sync = true;
     WORDS_STR(&request, "PING");
     e = repl_wire_ask(w, &request, &line);
-    if (e == OK && !begins(line, "+") && !begins(line, "-NOAUTH") && !begins(line, "-NOPERM") &&
-        !begins(line, "-ERR operation not permitted"))
+    if (e == OK && !slice_starts(line, "+") && !slice_starts(line, "-NOAUTH") && !slice_starts(line, "-NOPERM") &&
+        !slice_starts(line, "-ERR operation not permitted"))
         e = refused("PING", line);
     if (e == OK)
         e = log_in(w, &request);
@@ -272,7 +267,7 @@ static enum err talk(struct repl_wire *w)
         return go_on(w, replid);
     if (repl_text_fullresync(line, replid, &offset))
         return copy_all(w, replid, offset, &primary);
-    if (begins(line, "-" REPL_DATA_LOST))
+    if (slice_starts(line, "-" REPL_DATA_LOST))
         repl_peer_lost_data(r);
     return failover ? failover_refused(w, line) : refused("PSYNC", line);
 }

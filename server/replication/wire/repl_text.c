@@ -10,11 +10,6 @@
 
 enum { DIGITS = 20 };
 
-static bool begins(struct slice line, const char *text)
-{
-    return line.size >= strlen(text) && memcmp(line.data, text, strlen(text)) == 0;
-}
-
 static bool id_take(struct slice text, char out[HISTORY_ID_BYTES + 1])
 {
     if (text.size < HISTORY_ID_BYTES)
@@ -46,7 +41,7 @@ bool repl_text_continue(struct slice line, char replid[HISTORY_ID_BYTES + 1])
     const size_t head = strlen("+CONTINUE ");
 
     replid[0] = '\0';
-    if (!begins(line, "+CONTINUE"))
+    if (!slice_starts(line, "+CONTINUE"))
         return false;
     return line.size <= head || id_take(behind(line, head), replid);
 }
@@ -55,7 +50,7 @@ bool repl_text_fullresync(struct slice line, char replid[HISTORY_ID_BYTES + 1], 
 {
     const size_t head = strlen("+FULLRESYNC "), size = head + HISTORY_ID_BYTES + 1;
 
-    return begins(line, "+FULLRESYNC ") && line.size > size && id_take(behind(line, head), replid) &&
+    return slice_starts(line, "+FULLRESYNC ") && line.size > size && id_take(behind(line, head), replid) &&
            line.data[size - 1] == ' ' && offset_take(behind(line, size), offset);
 }
 
@@ -78,12 +73,12 @@ bool repl_text_ack(const struct slice *argv, size_t argc, struct repl_ack *out)
 bool repl_text_sync_answer(struct slice line, bool *synchronous, struct sync_record *record)
 {
     *record = (struct sync_record){0};
-    *synchronous = begins(line, "+SYNC ");
+    *synchronous = slice_starts(line, "+SYNC ");
     if (*synchronous)
         return sync_record_parse(behind(line, strlen("+SYNC ")), record);
-    if (begins(line, "+ASYNC "))
+    if (slice_starts(line, "+ASYNC "))
         return sync_record_parse(behind(line, strlen("+ASYNC ")), record);
-    return slice_is(line, "+async") || begins(line, "-ERR Unrecognized REPLCONF option");
+    return slice_is(line, "+async") || slice_starts(line, "-ERR Unrecognized REPLCONF option");
 }
 
 /* ---- PSYNC's words ---- */

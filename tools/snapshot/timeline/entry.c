@@ -6,6 +6,7 @@
 
 #include "base/glob.h"
 #include "base/num.h"
+#include "base/words.h"
 
 enum { SHOWN_WORDS = 12, SHOWN_BYTES = 64, SHOWN_KEY_BYTES = 1024 };
 
@@ -39,27 +40,6 @@ static const struct logged_as {
 };
 
 /* ---- Words ---- */
-
-static bool number_take(struct slice *rest, uint8_t mark, uint64_t *out)
-{
-    const uint8_t *end = rest->size >= 4 && rest->data[0] == mark ? memchr(rest->data, '\r', rest->size - 1) : NULL;
-
-    if (end == NULL || !num_parse_u64(slice_of(rest->data + 1, (size_t)(end - rest->data) - 1), out))
-        return false;
-    *rest = slice_of(end + 2, rest->size - (size_t)(end - rest->data) - 2);
-    return true;
-}
-
-static bool word_take(struct slice *rest, struct slice *out)
-{
-    uint64_t size;
-
-    if (!number_take(rest, '$', &size) || rest->size < 2 || size > rest->size - 2)
-        return false;
-    *out = slice_of(rest->data, size);
-    *rest = slice_of(rest->data + size + 2, rest->size - size - 2);
-    return true;
-}
 
 /* The next name of a list like "DEL,SET"; false at its end. */
 static bool name_take(const char **list, struct slice *out)
@@ -110,18 +90,18 @@ static bool key_matches(const char *pattern, struct slice command, struct slice 
 {
     struct slice key;
 
-    if ((slice_is(command, "XGROUP") || slice_is(command, "PFDEBUG")) && !word_take(&arguments, &key))
+    if ((slice_is(command, "XGROUP") || slice_is(command, "PFDEBUG")) && !words_take(&arguments, &key))
         return false;
-    if (slice_is(command, "RENAME") && word_take(&arguments, &key) && glob_match(slice_str(pattern), key, false))
+    if (slice_is(command, "RENAME") && words_take(&arguments, &key) && glob_match(slice_str(pattern), key, false))
         return true;
-    return word_take(&arguments, &key) && glob_match(slice_str(pattern), key, false);
+    return words_take(&arguments, &key) && glob_match(slice_str(pattern), key, false);
 }
 
 static bool swaps(struct slice arguments, long db)
 {
     uint64_t number;
 
-    for (struct slice word; word_take(&arguments, &word);)
+    for (struct slice word; words_take(&arguments, &word);)
         if (num_parse_u64(word, &number) && number == (uint64_t)db)
             return true;
     return false;
@@ -133,7 +113,7 @@ bool entry_matches(const struct entry_filter *f, const struct journal_effect *ef
     struct slice command;
     uint64_t count;
 
-    if (!number_take(&text, '*', &count) || !word_take(&text, &command))
+    if (!words_take_head(&text, &count) || !words_take(&text, &command))
         return false;
     if (kind == JOURNAL_MARK && !slice_is(command, "FUNCTION"))
         return false;
@@ -175,8 +155,8 @@ void entry_format(struct slice text, bool whole, struct buf *out)
     uint64_t count = 0, shown = 0;
     struct slice word;
 
-    (void)number_take(&text, '*', &count);
-    for (; shown < count && (whole || shown < SHOWN_WORDS) && word_take(&text, &word); shown++) {
+    (void)words_take_head(&text, &count);
+    for (; shown < count && (whole || shown < SHOWN_WORDS) && words_take(&text, &word); shown++) {
         if (shown > 0)
             buf_append_byte(out, ' ');
         word_format(word, whole ? SIZE_MAX : shown == 1 ? SHOWN_KEY_BYTES : SHOWN_BYTES, out);
