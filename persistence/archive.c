@@ -5,7 +5,6 @@
 
 #include "base/alloc.h"
 #include "base/hash.h"
-#include "base/num.h"
 #include "persistence/atomic_file.h"
 #include "persistence/seal.h"
 #include "persistence/segment_dir.h"

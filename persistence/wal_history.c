@@ -3,7 +3,6 @@
  *
  * The history file is the point of no return in each case: what it names is complete and durable before it is written.
  */
-#include "base/check.h"
 #include "base/log.h"
 #include "base/rng.h"
 #include "persistence/newest_segment.h"

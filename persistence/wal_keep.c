@@ -6,9 +6,7 @@
  * and every second, at low priority).
  */
 #include "base/check.h"
-#include "base/clock.h"
 #include "base/log.h"
-#include "base/rng.h"
 #include "persistence/seal.h"
 #include "persistence/wal_priv.h"
 

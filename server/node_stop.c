@@ -16,7 +16,6 @@
 
 #include "base/clock.h"
 #include "base/log.h"
-#include "engine/set/set.h"
 #include "server/client/clients.h"
 #include "server/cluster/cluster_service.h"
 #include "server/conf/config.h"

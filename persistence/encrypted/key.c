@@ -7,7 +7,6 @@
 #include "base/check.h"
 #include "base/folder.h"
 #include "base/num.h"
-#include "persistence/atomic_file.h"
 #include "persistence/vfs.h"
 
 #include <ctype.h>

@@ -7,7 +7,6 @@
 
 #include "base/alloc.h"
 #include "base/check.h"
-#include "base/num.h"
 #include "persistence/rdb/rdb.h"
 #include "persistence/rdb/rdb_hash_template.h"
 #include "persistence/rdb/rdb_module.h"

@@ -6,7 +6,6 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#include "base/check.h"
 #include "base/num.h"
 #include "persistence/rdb/rdb.h"
 

@@ -10,7 +10,6 @@
 
 #include "base/alloc.h"
 #include "base/check.h"
-#include "base/log.h"
 #include "server/client/client_priv.h"
 #include "server/client/monitor.h"
 #include "server/client/peer.h"

@@ -11,7 +11,6 @@
 
 #include "base/alloc.h"
 #include "base/log.h"
-#include "cluster/sync/sync.h"
 #include "engine/set/set.h"
 #include "persistence/state_file.h"
 #include "server/cluster/bus.h"

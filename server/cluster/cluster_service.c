@@ -17,7 +17,6 @@
 #include "base/log.h"
 #include "cluster/report.h"
 #include "cluster/sync/ledger_rules.h"
-#include "cluster/sync/sync.h"
 #include "engine/set/txn/recall.h"
 #include "engine/set/txn/txn.h"
 #include "persistence/wal.h"

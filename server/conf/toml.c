@@ -9,7 +9,6 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#include "base/check.h"
 #include "base/num.h"
 #include "server/conf/toml_syntax.h"
 

@@ -20,7 +20,6 @@
 #include "base/alloc.h"
 #include "base/log.h"
 #include "base/version.h"
-#include "server/client/peer.h"
 #include "server/conf/config.h"
 #include "server/http/access.h"
 #include "server/http/answer.h"

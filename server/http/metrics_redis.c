@@ -6,7 +6,6 @@
 #include <stdio.h>
 
 #include "base/num.h"
-#include "engine/set/set.h"
 #include "server/http/metric.h"
 #include "server/node/node.h"
 #include "server/run/stats.h"

@@ -12,12 +12,10 @@
 
 #include "base/check.h"
 #include "base/clock.h"
-#include "base/log.h"
 #include "base/num.h"
 #include "base/words.h"
 #include "engine/set/copy/view.h"
 #include "engine/set/set.h"
-#include "engine/set/txn/txn.h"
 #include "persistence/wal.h"
 #include "persistence/wal_reader.h"
 #include "server/client/clients.h"

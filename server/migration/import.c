@@ -12,10 +12,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "base/check.h"
 #include "base/clock.h"
-#include "base/hash.h"
-#include "base/log.h"
 #include "base/num.h"
 #include "engine/set/set.h"
 #include "engine/set/slot/journal.h"

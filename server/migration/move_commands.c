@@ -6,7 +6,6 @@
  */
 #include <string.h>
 
-#include "base/num.h"
 #include "base/words.h"
 #include "engine/set/copy/script.h"
 #include "engine/set/copy/view.h"

@@ -4,7 +4,6 @@
 #include <string.h>
 
 #include "base/clock.h"
-#include "base/num.h"
 #include "server/cluster/cluster_service.h"
 #include "server/migration/move_priv.h"
 #include "server/node/node.h"

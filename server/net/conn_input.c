@@ -13,7 +13,6 @@
 #include <sys/socket.h>
 
 #include "base/array.h"
-#include "base/check.h"
 #include "base/log.h"
 #include "base/spool.h"
 #include "persistence/wal.h"

@@ -9,7 +9,6 @@
  */
 #include "server/pubsub/pubsub_priv.h"
 
-#include "base/check.h"
 #include "engine/set/set.h"
 #include "engine/set/txn/events.h"
 #include "server/conf/config.h"

@@ -13,7 +13,6 @@
 #include "base/check.h"
 #include "base/words.h"
 #include "engine/set/txn/events.h"
-#include "engine/set/set.h"
 #include "server/conf/config.h"
 #include "server/client/clients.h"
 #include "server/node/node.h"

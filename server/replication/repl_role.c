@@ -17,7 +17,6 @@
 #include "base/log.h"
 #include "base/num.h"
 #include "engine/set/set.h"
-#include "engine/set/txn/recall.h"
 #include "server/client/clients.h"
 #include "server/conf/config.h"
 #include "server/node/commit_gate.h"

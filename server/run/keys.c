@@ -7,7 +7,6 @@
 #include <stdlib.h>
 
 #include "base/array.h"
-#include "base/check.h"
 #include "base/keyword.h"
 #include "base/num.h"
 

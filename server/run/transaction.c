@@ -9,7 +9,6 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "base/check.h"
 #include "base/hash.h"
 #include "engine/set/cache/maxdata.h"
 #include "engine/set/set.h"

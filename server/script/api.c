@@ -6,7 +6,6 @@
 #include <stdio.h>
 
 #include "base/log.h"
-#include "server/node/node.h"
 
 enum { VERSION_NUMBER = 0x070400 };
 

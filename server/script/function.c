@@ -10,7 +10,6 @@
 #include "base/alloc.h"
 #include "base/glob.h"
 #include "base/log.h"
-#include "server/client/monitor.h"
 #include "server/node/node.h"
 
 /* ---- The libraries in an interpreter ---- */

@@ -15,7 +15,6 @@
 #include "persistence/rdb/rdb_object.h"
 #include "persistence/rdb/rdb_output.h"
 #include "server/node/node.h"
-#include "server/run/execute.h"
 
 /* ---- Sets ---- */
 

@@ -7,7 +7,6 @@
 #include "server/script/library_priv.h"
 
 #include "engine/store/store.h"
-#include "persistence/rdb/rdb.h"
 #include "persistence/rdb/rdb_object.h"
 #include "server/node/node.h"
 #include "server/script/pin.h"

@@ -8,7 +8,6 @@
 #include "engine/set/txn/bounds.h"
 #include "engine/set/cache/maxdata.h"
 #include "engine/set/maintain/reclaim.h"
-#include "engine/set/txn/move.h"
 #include "engine/set/set.h"
 #include "engine/store/store.h"
 #include "persistence/wal.h"

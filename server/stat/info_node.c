@@ -9,7 +9,6 @@
 
 #include "base/clock.h"
 #include "base/version.h"
-#include "engine/set/set.h"
 #include "server/client/clients.h"
 #include "server/conf/config.h"
 #include "server/node/node.h"

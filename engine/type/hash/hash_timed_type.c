@@ -8,7 +8,6 @@
 #include "engine/type/common/insertion_order.h"
 #include "engine/type/common/type.h"
 #include "engine/type/common/value_copy.h"
-#include "engine/type/hash/hash.h"
 #include "engine/type/hash/hash_timed.h"
 
 static const char *encoding(const struct obj *o)

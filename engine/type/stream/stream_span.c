@@ -4,7 +4,6 @@
 #include "engine/type/stream/stream_span.h"
 
 #include "engine/set/txn/rows/ordered_peek.h"
-#include "engine/type/stream/stream_priv.h"
 
 enum {
     FIRST_SPAN_AT = 2 * STREAM_SPAN_ENTRIES, /* entries; a shorter stream gets no spans */

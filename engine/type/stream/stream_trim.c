@@ -6,7 +6,6 @@
  * (2) Where groups are asked, each entry costs a look-up for each of them.
  * (3) Redis lets go of whole nodes if it may (~). stream_node.c finds where they would end.
  */
-#include "base/check.h"
 #include "engine/set/txn/bounds.h"
 #include "engine/set/txn/frame_limit.h"
 #include "engine/set/txn/move.h"

@@ -8,7 +8,6 @@
 
 #include "engine/set/txn/bounds.h"
 #include "engine/type/common/element_list.h"
-#include "engine/type/zset/zset.h"
 #include "engine/type/zset/zset_range.h"
 
 enum { SQUARES = 9 };

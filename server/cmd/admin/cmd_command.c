@@ -5,7 +5,6 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#include "base/check.h"
 #include "base/glob.h"
 #include "server/cmd/common/args.h"
 #include "server/cmd/common/help.h"

@@ -3,7 +3,6 @@
  */
 #include <stdlib.h>
 
-#include "base/check.h"
 #include "base/glob.h"
 #include "server/client/clients.h"
 #include "server/cmd/common/help.h"

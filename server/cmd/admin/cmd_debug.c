@@ -7,13 +7,10 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#include "base/check.h"
 #include "base/clock.h"
 #include "base/glob.h"
 #include "base/log.h"
-#include "engine/set/set.h"
 #include "engine/set/txn/frame_limit.h"
-#include "engine/set/txn/move.h"
 #include "engine/store/store.h"
 #include "server/client/clients.h"
 #include "server/cluster/cluster_service.h"

@@ -5,9 +5,7 @@
 #include <stdlib.h>
 
 #include "base/alloc.h"
-#include "engine/set/set.h"
 #include "engine/set/txn/txn.h"
-#include "engine/store/store.h"
 #include "engine/type/common/type.h"
 #include "server/client/clients.h"
 #include "server/cmd/common/args.h"

@@ -6,7 +6,6 @@
 
 #include <string.h>
 
-#include "base/check.h"
 #include "base/num.h"
 #include "server/acl/acl.h"
 #include "server/node/node.h"

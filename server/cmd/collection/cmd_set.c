@@ -1,7 +1,6 @@
 /*
  * cmd_set.c - the set commands. SADD and SREM log themselves; what is random or about several keys logs what it did.
  */
-#include "engine/type/common/element_sample.h"
 #include "engine/type/common/element_walk.h"
 #include "engine/type/common/name_set.h"
 #include "engine/type/sets/set_algebra.h"

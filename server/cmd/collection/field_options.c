@@ -3,7 +3,6 @@
  */
 #include "server/cmd/collection/field_options.h"
 
-#include "engine/set/txn/txn.h"
 #include "server/cmd/common/args.h"
 #include "server/cmd/common/ttl_base.h"
 #include "server/run/registry.h"

@@ -5,7 +5,6 @@
 #include <stdatomic.h>
 #include <stdlib.h>
 
-#include "base/check.h"
 #include "engine/set/txn/bounds.h"
 #include "engine/type/string/hyperloglog.h"
 #include "engine/type/string/hyperloglog_sparse.h"

@@ -1,7 +1,6 @@
 /*
  * cmd_string_if.c - commands of Redis 8.4 and Valkey 9 about strings: DIGEST, DELEX, DELIFEQ, MSETEX.
  */
-#include "base/num.h"
 #include "engine/set/txn/bounds.h"
 #include "engine/set/txn/overwrite.h"
 #include "engine/set/txn/txn.h"

@@ -5,7 +5,6 @@
  */
 #include "tools/snapshot/backup/fetch.h"
 
-#include "base/check.h"
 #include "base/hash.h"
 #include "tools/snapshot/repository/file_writer.h"
 

@@ -3,7 +3,6 @@
  */
 #include "tools/snapshot/restore/keys.h"
 
-#include "base/check.h"
 #include "base/folder.h"
 #include "base/hash.h"
 #include "tools/snapshot/restore/helper.h"

@@ -6,8 +6,6 @@
  */
 #include "tools/snapshot/restore/slots.h"
 
-#include "base/check.h"
-
 #include <inttypes.h>
 #include <stdio.h>
 

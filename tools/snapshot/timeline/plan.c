@@ -3,7 +3,6 @@
  */
 #include "tools/snapshot/timeline/plan.h"
 
-#include "base/check.h"
 #include "base/clock.h"
 #include "persistence/frame.h"
 #include "tools/snapshot/common/progress.h"

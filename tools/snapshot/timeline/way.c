@@ -6,7 +6,6 @@
  */
 #include "tools/snapshot/timeline/way.h"
 
-#include "base/check.h"
 #include "persistence/segment.h"
 #include "tools/snapshot/common/progress.h"
 
